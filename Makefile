@@ -191,7 +191,6 @@ OBJS = \
 	src/replication/writeset/apply.o \
 	src/replication/writeset/capture.o \
 	src/replication/writeset/codec.o \
-	src/replication/writeset/collisions.o \
 	src/replication/writeset/containers.o \
 	src/replication/writeset/decode.o \
 	src/replication/writeset/encode.o \
@@ -205,7 +204,6 @@ OBJS = \
 	src/replication/writeset/search.o \
 	src/replication/writeset/segments.o \
 	src/replication/writeset/sequences.o \
-	src/replication/writeset/strays.o \
 	src/replication/writeset/tids.o \
 	src/replication/writeset/unseen.o \
 	src/replication/writeset/values.o \

@@ -45,7 +45,6 @@
 #include "replication/snapshot/historic.h"
 #include "replication/snapshot/kept_files.h"
 #include "replication/writeset/large_objects.h"
-#include "replication/writeset/strays.h"
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/xids.h"
 #include "server/catalog/guard.h"
@@ -209,7 +208,6 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
 	note_statement,				/* not for a skipped statement */
 	raft_guard_utility,			/* protects the extension's objects */
-	raft_strays_utility,		/* refuses unique indexes that a new leader could not enforce */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
 	execute_statement,
 };

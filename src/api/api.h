@@ -131,8 +131,7 @@ extern RaftPositions *raft_positions_read(RaftGroup *group, RaftIndex index);
 
 /* The last committed position of a sequence; NULL if the log does not tell. */
 extern const FormData_pg_sequence_data *raft_positions_find(const RaftPositions *positions,
-															const char *schema,
-															const char *sequence);
+															Oid sequence);
 
 /* --- checksum.c --- */
 

@@ -70,8 +70,7 @@ typedef struct Named
 typedef struct Sequence
 {
 	char	   *name;			/* qualified and quoted */
-	char	   *schema;
-	char	   *relation;
+	Oid			oid;
 	bool		ascends;
 	FormData_pg_sequence_data value;
 } Sequence;
@@ -145,8 +144,7 @@ read_sequences(State *state)
 		if (!HeapTupleIsValid(definition))
 			elog(ERROR, "cache lookup failed for sequence %u", named->oid);
 		sequence->name = named->name;
-		sequence->schema = get_namespace_name(RelationGetNamespace(relation));
-		sequence->relation = pstrdup(RelationGetRelationName(relation));
+		sequence->oid = named->oid;
 		sequence->ascends = ((Form_pg_sequence) GETSTRUCT(definition))->seqincrement > 0;
 		raft_sequence_read(relation, &sequence->value);
 		relation_close(relation, AccessShareLock);
@@ -248,8 +246,7 @@ put_sequences(ReturnSetInfo *result, RaftGroup *group, const State *state)
 	foreach(cell, state->sequences)
 	{
 		const Sequence *sequence = lfirst(cell);
-		const FormData_pg_sequence_data *committed =
-			raft_positions_find(positions, sequence->schema, sequence->relation);
+		const FormData_pg_sequence_data *committed = raft_positions_find(positions, sequence->oid);
 		Row			row = begin_row(state, psprintf("position of %s", sequence->name));
 
 		set_checksum(&row, 0);

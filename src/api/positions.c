@@ -18,21 +18,14 @@
 #include "server/catalog/requests.h"
 #include "server/catalog/skips.h"
 #include "server/log/reader.h"
-#include "utils/builtins.h"
 #include "utils/hsearch.h"
 #include "utils/memutils.h"
 
 #define MAX_ENTRIES		1000000
 
-typedef struct Key
-{
-	NameData	schema;
-	NameData	sequence;
-} Key;
-
 typedef struct Position
 {
-	Key			name;
+	Oid			sequence;
 	RaftIndex	index;			/* of its entry; 0 = that may have had no effect */
 	FormData_pg_sequence_data value;
 } Position;
@@ -40,26 +33,9 @@ typedef struct Position
 struct RaftPositions
 {
 	HTAB	   *table;			/* Position */
-	RaftIndex	doubtful;		/* the last entry after which a name may mean another sequence */
+	RaftIndex	doubtful;		/* the last entry whose positions we have not seen */
 	RaftIndex	last_skip;		/* the last decision to skip an entry */
 };
-
-static Key
-name_of(const char *schema, const char *sequence)
-{
-	Key			name;
-
-	namestrcpy(&name.schema, schema);
-	namestrcpy(&name.sequence, sequence);
-	return name;
-}
-
-/* May a name mean another sequence after this segment?  Chunks can hold any statement. */
-static bool
-raises_doubt(const RaftSegment *segment)
-{
-	return segment->type == RAFT_SEGMENT_CHUNKS || segment->type == RAFT_SEGMENT_CATALOG;
-}
 
 /*
  * Do we know that the entry, which begins with this segment, has taken effect?  It has not if the
@@ -89,14 +65,13 @@ visit(void *arg, RaftIndex index, const RaftEntry *entry)
 	{
 		if (i == 0)
 			counts = has_taken_effect(positions, index, &segment);
-		if (raises_doubt(&segment))
+		if (segment.type == RAFT_SEGMENT_CHUNKS)
 			positions->doubtful = index;
 		else if (segment.type == RAFT_SEGMENT_SEQUENCE)
 		{
 			FormData_pg_sequence_data value;
-			RangeVar   *sequence = raft_sequence_decode(segment.data, segment.size, &value);
-			Key			name = name_of(sequence->schemaname, sequence->relname);
-			Position   *position = hash_search(positions->table, &name, HASH_ENTER, NULL);
+			Oid			sequence = raft_sequence_decode(segment.data, segment.size, &value);
+			Position   *position = hash_search(positions->table, &sequence, HASH_ENTER, NULL);
 
 			position->index = counts ? index : 0;
 			position->value = value;
@@ -109,7 +84,7 @@ raft_positions_read(RaftGroup *group, RaftIndex index)
 {
 	RaftPositions *positions = palloc0(sizeof(RaftPositions));
 	RaftLogReader *reader = raft_log_reader_create(group->log, group->log_file);
-	HASHCTL		control = {.keysize = sizeof(Key),.entrysize = sizeof(Position),
+	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Position),
 	.hcxt = CurrentMemoryContext};
 	MemoryContext scratch =
 		AllocSetContextCreate(CurrentMemoryContext, "raft_pg positions", ALLOCSET_DEFAULT_SIZES);
@@ -138,10 +113,9 @@ raft_positions_read(RaftGroup *group, RaftIndex index)
 }
 
 const FormData_pg_sequence_data *
-raft_positions_find(const RaftPositions *positions, const char *schema, const char *sequence)
+raft_positions_find(const RaftPositions *positions, Oid sequence)
 {
-	Key			name = name_of(schema, sequence);
-	const Position *position = hash_search(positions->table, &name, HASH_FIND, NULL);
+	const Position *position = hash_search(positions->table, &sequence, HASH_FIND, NULL);
 
 	return position != NULL && position->index > positions->doubtful ? &position->value : NULL;
 }

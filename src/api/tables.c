@@ -16,7 +16,9 @@
 #include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "replication/apply/scope.h"
+#include "replication/writeset/values.h"
 #include "server/catalog/named.h"
+#include "server/catalog/node.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -46,6 +48,8 @@ check_added(Oid oid)
 	char	   *name = check_owner(oid);
 
 	raft_scope_check_table(oid);
+	if (!raft_replicates_database())
+		(void) raft_codec_make_portable(get_rel_type_id(oid));	/* can snapshots copy its rows? */
 	return quote_qualified_identifier(get_namespace_name(get_rel_namespace(oid)), name);
 }
 

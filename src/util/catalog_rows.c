@@ -11,14 +11,11 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "catalog/indexing.h"
-#include "catalog/pg_collation.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_shdepend.h"
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
-#include "utils/syscache.h"
 
 List *
 raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot)
@@ -71,17 +68,6 @@ List *
 raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapshot)
 {
 	return depend_rows(DependDependerIndexId, Anum_pg_depend_classid, class_id, object, snapshot);
-}
-
-/* A snapshot can turn one for any encoding into one for ours. */
-Oid
-raft_find_collation(Datum name, Datum schema)
-{
-	Oid			oid = GetSysCacheOid3(COLLNAMEENCNSP, Anum_pg_collation_oid, name,
-									  Int32GetDatum(GetDatabaseEncoding()), schema);
-
-	return OidIsValid(oid) ? oid :
-		GetSysCacheOid3(COLLNAMEENCNSP, Anum_pg_collation_oid, name, Int32GetDatum(-1), schema);
 }
 
 void

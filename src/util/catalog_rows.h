@@ -36,9 +36,6 @@ extern List *raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapsh
 /* The rows (HeapTuple) of pg_shdepend about an object of this database and its columns, now. */
 extern List *raft_catalog_shared_dependencies(const ObjectAddress *object);
 
-/* The collation of this name and schema, whoever may use that; InvalidOid = none. */
-extern Oid	raft_find_collation(Datum name, Datum schema);
-
 /* Updates one column of a row of the open catalog.  A value of 0 stands for null. */
 extern void raft_catalog_set(Relation catalog, HeapTuple row, int column, Datum value);
 

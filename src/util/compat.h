@@ -596,15 +596,6 @@ raft_new_bounds(const AlterTableCmd *command)
 #define RAFT_REGDATABASEOID		InvalidOid
 #endif
 
-/* Would a new row collide in none of these indexes?  Since 18 an existing row can be ignored. */
-#if PG_VERSION_NUM >= 180000
-#define raft_fits_indexes(result, slot, estate, other, indexes) \
-	ExecCheckIndexConstraints(result, slot, estate, other, &(ItemPointerData) {0}, indexes)
-#else
-#define raft_fits_indexes(result, slot, estate, other, indexes) \
-	ExecCheckIndexConstraints(result, slot, estate, other, indexes)
-#endif
-
 /* The server's counters of OIDs and transaction ids. */
 #if PG_VERSION_NUM >= 170000
 #define raft_counters	TransamVariables

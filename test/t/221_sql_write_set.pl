@@ -28,6 +28,7 @@ my $functions = <<'END';
 CREATE EXTENSION raft_pg;
 CREATE FUNCTION test_write_set() RETURNS bytea LANGUAGE c AS 'raft_pg', 'raft_test_write_set';
 CREATE FUNCTION test_apply(bytea) RETURNS void STRICT LANGUAGE c AS 'raft_pg', 'raft_test_apply';
+CREATE FUNCTION test_next_oid(oid) RETURNS oid STRICT LANGUAGE c AS 'raft_pg', 'raft_test_next_oid';
 CREATE SCHEMA test;
 -- the rows of each table and of each partition; long ones as a checksum
 CREATE FUNCTION test.contents(pattern text) RETURNS text LANGUAGE plpgsql SET search_path = public
@@ -62,13 +63,20 @@ sub sql
 	return $value;
 }
 
-# Defines the same in both databases.
+sub next_oid { return sql('two', 'SELECT public.test_next_oid(' . ($_[0] // 0) . ')') }
+
+# Defines the same in both databases, with the same OIDs.
 sub define
 {
-	my (@statements) = @_;
+	foreach my $statement (@_)
+	{
+		my $first = next_oid();
 
-	sql('one', @statements);
-	sql('two', @statements);
+		sql('one', $statement);
+		my $next = next_oid($first);
+		sql('two', $statement);
+		next_oid($next) if next_oid() < $next;
+	}
 	return;
 }
 
@@ -158,13 +166,8 @@ sub failure_to_apply
 		@statements, "SELECT test_apply('\\x$changes')");
 }
 
-define($functions);
+sql($_, $functions) foreach 'one', 'two';
 sql('one', 'SELECT raft_start()', 'SELECT raft_barrier()');    # it commits the transactions
-
-# so that the OIDs of what follows differ
-sql('two',
-	q{CREATE TYPE test.other AS ENUM ('a', 'b', 'c')},
-	'CREATE TABLE test.others (o test.other, oo test.other[])');
 
 # --- rows ---
 
@@ -521,7 +524,9 @@ differs(
 	$update,
 	'ALTER TABLE t DROP CONSTRAINT t_pkey',
 	'DELETE FROM t WHERE id = 2');
-like(failure_to_apply($update, 'DROP TABLE t'), qr/^42P01 .*"public.t"/, 'the table is missing');
+differs('the table is missing', qr/table with OID \d+ does not exist/, $update, 'DROP TABLE t');
+is(failure_to_apply($update, 'ALTER TABLE t RENAME TO other', 'ALTER TABLE other SET SCHEMA test'),
+	'  ', 'its name and its schema do not matter');
 
 my $other = RaftClient->connect($node, dbname => 'two');
 $other->query('BEGIN');

@@ -1,5 +1,5 @@
-# Values arrive as the leader has stored them, by the log and by a snapshot, and the OIDs in them
-# become those of each node.
+# Values arrive as the leader has stored them, by the log and by a snapshot, and the roles in them
+# get the OIDs of each node.
 
 use strict;
 use warnings;
@@ -49,6 +49,8 @@ sub same
 	is(on_follower($query), run($query), $what);
 	return;
 }
+
+sub error_of { return $client{$leader}->query(shift)->{error}{C} // 'none' }
 
 sub differences
 {
@@ -170,51 +172,62 @@ same('references name the same objects', 'SELECT *, p::regprocedure FROM naming'
 
 run('CREATE TABLE audit (what regclass, who regrole, acl aclitem)',
 	'CREATE TEMP TABLE staging ()',
-	q{INSERT INTO audit VALUES ('staging'), ('staging'), ('audit'), (4000000000)},
-	'DROP TABLE staging',
+	'CREATE TABLE gone ()',
+	q{INSERT INTO audit VALUES ('staging'), ('staging'), ('gone'), ('audit'), (4000000000)},
+	'DROP TABLE staging, gone',
 	q{DELETE FROM audit WHERE ctid = '(0,1)'});
 same(
-	'one to a temporary or unknown object keeps its number',
-	'SELECT what FROM audit ORDER BY what::text');
+	'one to a temporary, dropped or unknown object keeps its number',
+	'SELECT what, what::oid FROM audit WHERE what IS NOT NULL ORDER BY 2');
 
-my $taken = on_follower(q{SELECT 'odd'::regclass::oid});
-run('TRUNCATE audit', "INSERT INTO audit VALUES ($taken)");
-like(on_follower('SELECT what FROM audit'), qr/^\d+$/, 'unless that would name an object here');
-@comparisons = grep { $_->[1] !~ /audit/ } @comparisons;
+# --- roles, whose OIDs differ ---
 
-run('SET raft_pg.local_writes = on',
-	'CREATE ROLE only_here',
-	'RESET raft_pg.local_writes',
-	q{INSERT INTO audit VALUES (NULL, 'only_here', 'only_here=r/alice')},
-	map { ("CREATE TABLE gone_$_ ()", "INSERT INTO audit VALUES ('gone_$_')") } 1 .. 3);
-like(on_follower('SELECT who, acl FROM audit WHERE who IS NOT NULL'),
+my $alice = q{SELECT 'alice'::regrole::oid};
+my $taken = on_follower($alice);
+isnt($taken, run($alice), 'the nodes have different OIDs for a role');
+run("INSERT INTO audit (who) VALUES ($taken)");
+like(on_follower('SELECT who FROM audit WHERE who IS NOT NULL'),
+	qr/^\d+$/, 'a number that names no role on the leader names none here');
+
+$cluster->locally($leader, 'CREATE ROLE only_here');
+run(q{INSERT INTO audit VALUES (NULL, 'only_here', 'only_here=r/alice')},
+	map { ("CREATE ROLE gone_$_", "INSERT INTO audit (who) VALUES ('gone_$_')") } 1 .. 3);
+like(on_follower('SELECT who, acl FROM audit WHERE acl IS NOT NULL'),
 	qr{^(\d+)\|\1=r/alice$}, "a role that only the leader's server has is a number");
-run('DROP TABLE gone_2, gone_3');
+run('DROP ROLE gone_2, gone_3');
 is(differences(), '', 'raft_verify() takes all that for equal');
-run(q{DELETE FROM audit WHERE what::text ~ '^\d' OR who IS NOT NULL});
-is(on_follower('SELECT what FROM audit'), 'gone_1', 'and such rows are found without a key');
+run(q{DELETE FROM audit WHERE who::text ~ '^\d' OR acl IS NOT NULL});
+is(on_follower('SELECT who FROM audit WHERE who IS NOT NULL'),
+	'gone_1', 'and such rows are found without a key');
 
-run('CREATE TABLE registry (what regclass PRIMARY KEY, note text)',
-	map { ("CREATE TABLE listed_$_ ()", "INSERT INTO registry VALUES ('listed_$_', $_)") } 1 .. 3);
-my $dropped = on_follower(q{SELECT 'listed_3'::regclass::oid});
-run('DROP TABLE listed_2, listed_3',
-	"INSERT INTO registry VALUES ($dropped, 'collides')",
-	q{UPDATE registry SET note = 'changed' WHERE note = '2'});
+# An update leaves the leader's number on the follower, and the next one must replace that very row.
+run('CREATE TABLE registry (who regrole PRIMARY KEY, n int)',
+	map({ ("CREATE ROLE listed_$_", "INSERT INTO registry VALUES ('listed_$_', 0)") } 1 .. 4),
+	'DROP ROLE listed_2, listed_3, listed_4',
+	'UPDATE registry SET n = 1',
+	'UPDATE registry SET n = 2 WHERE who IN (SELECT who FROM registry ORDER BY who DESC OFFSET 2)
+		OR who = (SELECT max(who::oid) FROM registry)');
 same(
-	'they can be a key, whatever numbers the nodes have for dropped objects',
-	q{SELECT regexp_replace(what::text, '^\d+', '#'), note FROM registry ORDER BY 2});
+	'they can be a key, whatever numbers the nodes have for dropped roles',
+	q{SELECT regexp_replace(who::text, '^\d+', '#'), n FROM registry ORDER BY 1, 2});
 
-# The follower gives one of these numbers to the next table, and the leader does not.
-my $next = on_follower('SELECT max(oid) FROM pg_class');
-run('CREATE TABLE guesses (what regclass PRIMARY KEY)',
-	"INSERT INTO guesses SELECT generate_series($next + 100, $next + 200)");
-$cluster->catch_up;
-$cluster->node($follower)
-  ->safe_psql('template1', 'SELECT lo_create(0) FROM generate_series(1, 120)');
-run('CREATE TABLE guessed ()', q{INSERT INTO guesses VALUES ('guessed')});
-is(on_follower('SELECT count(*) FROM guesses'), 102, 'numbers that a client makes up stop no node');
-run('DELETE FROM guesses');
-is(on_follower('SELECT count(*) FROM guesses'), 0, 'and their rows are found');
+run(q{CREATE TYPE grant_of AS (who regrole, acl aclitem[])},
+	q{CREATE DOMAIN person AS regrole},
+	q{CREATE VIEW people AS SELECT '{alice}'::regrole[] AS r, 'alice=r/alice'::aclitem AS a,
+		'(alice,{=w/alice})'::grant_of AS g, '{alice}'::person[] AS p, 0 AS "{CONST :consttype 4096 }"},
+	q{CREATE TABLE granted AS SELECT 1 AS id},
+	q{ALTER TABLE granted ADD who regrole[] DEFAULT '{alice}' CHECK (who <> '{listed_1}'),
+		ADD one regrole DEFAULT to_regrole('alice')},
+	q{INSERT INTO granted VALUES (2)},
+	'CREATE TABLE by_role (who person) PARTITION BY LIST (who)',
+	q{CREATE TABLE by_alice PARTITION OF by_role FOR VALUES IN ('alice')},
+	q{INSERT INTO by_role VALUES ('alice')});
+same(
+	'roles in views, defaults, constraints and the bounds of partitions',
+	q{SELECT people.*, granted.*, (SELECT count(*) FROM by_role WHERE who = 'alice'::regrole),
+		pg_get_expr(adbin, adrelid), pg_get_constraintdef(c.oid) FROM people, granted,
+		LATERAL (SELECT adbin, adrelid FROM pg_attrdef WHERE adrelid = granted.tableoid AND adnum = 2) d,
+		LATERAL (SELECT oid FROM pg_constraint WHERE conrelid = granted.tableoid) c ORDER BY id});
 
 # --- how large values are stored ---
 
@@ -285,7 +298,6 @@ foreach my $type (sort keys %keys)
 		 FROM $table t ORDER BY 1");
 }
 
-# A snapshot creates these tables in another order.  The hash key is as if older than the group.
 run(map({ "CREATE TABLE mark$_ ()" } reverse 1 .. 6),
 	'CREATE TABLE marks AS SELECT oid::regclass AS k FROM pg_class WHERE relname ~ $$^mark\d$$',
 	'CREATE TABLE ranged (k regclass) PARTITION BY RANGE (k)',
@@ -308,7 +320,7 @@ foreach my $table (qw(ranged hashed numbered))
 {
 	run("INSERT INTO $table TABLE marks");
 	same(
-		"each node finds the rows of $table, whose partitions depend on the leader's OIDs",
+		"each node finds the rows of $table, whose partitions depend on OIDs",
 		join ' UNION ALL ',
 		map { "SELECT count(*) FROM $table WHERE k = $_ AND k::int8 = ${_}::int8" } @marks);
 }
@@ -326,20 +338,42 @@ like(
 	qr/^Seq Scan on dated2/,
 	'ranges within one object are pruned');
 
-sub error_of { return $client{$leader}->query(shift)->{error}{C} // 'none' }
+# For a new leader, at the end.
+run('CREATE TABLE keyed (k regclass PRIMARY KEY, n int) PARTITION BY HASH (k)',
+	'CREATE TABLE linked (k regclass REFERENCES keyed)',
+	map({ "CREATE TABLE keyed$_ PARTITION OF keyed FOR VALUES WITH (MODULUS 2, REMAINDER $_)" } 0, 1),
+	'ALTER TABLE hashed ADD UNIQUE (k)',
+	map({ "CREATE UNIQUE INDEX ON numbered$_ (k)" } 0 .. 5),
+	'INSERT INTO keyed TABLE marks');
 
-# A new leader would look for a duplicate in another partition.
-run('CREATE TABLE keyed (k regclass PRIMARY KEY) PARTITION BY HASH (k by_number)');
-is(error_of($_), '0A000', "such partitions get no unique index: $_")
-  foreach 'ALTER TABLE hashed ADD UNIQUE (k)', 'CREATE UNIQUE INDEX ON numbered0 (k)',
-  'ALTER TABLE ranged00 ADD EXCLUDE (k WITH =)',
-  'ALTER TABLE marks ALTER k SET NOT NULL;
-  ALTER TABLE keyed ATTACH PARTITION marks FOR VALUES WITH (MODULUS 1, REMAINDER 0)' =~ s/\s+/ /gr;
-run('CREATE TABLE keyed0 PARTITION OF keyed FOR VALUES WITH (MODULUS 1, REMAINDER 0)');
-is(error_of('INSERT INTO keyed TABLE marks'), '0A000', 'one that has such an index takes no row');
-run('CREATE UNIQUE INDEX ON dated (k, day)', q{INSERT INTO dated VALUES ('mark1', 1)},
-	'CREATE TABLE many AS SELECT oid::regclass AS k FROM pg_class WHERE relkind = $$r$$ AND oid > 16383',
-	'INSERT INTO hashed TABLE many');
+is(error_of("CREATE TABLE refused $_"), '0A000', "the OIDs of roles choose no partition: $_")
+  foreach '(k regrole) PARTITION BY HASH (k)', '(n int, k person) PARTITION BY RANGE (n, k)',
+  '(k aclitem[]) PARTITION BY HASH (k)', '(k regrole) PARTITION BY LIST ((k::int8 % 2))';
+run('CREATE TYPE growing AS (n int)',
+	'CREATE TABLE by_growing (k growing) PARTITION BY HASH (k)',
+	'CREATE TABLE by_growing0 PARTITION OF by_growing FOR VALUES WITH (MODULUS 1, REMAINDER 0)',
+	'ALTER TYPE growing ADD ATTRIBUTE who regrole');
+is(error_of(q{INSERT INTO by_growing VALUES ('(1,alice)')}),
+	'0A000', 'nor if the type of the key gets a role later');
+run('DROP TABLE by_growing', q{CREATE TABLE converted AS SELECT 'alice'::regrole AS who});
+is(error_of('ALTER TABLE converted ALTER who TYPE oid'),
+	'0A000', "a conversion must not expose each node's own OID of a role");
+run('ALTER TABLE converted ALTER who TYPE oid USING who::int8');
+same("but one that rewrites the table gives the leader's", 'TABLE converted');
+
+my $node = $cluster->node($leader);
+$node->safe_psql('template1', "CREATE DATABASE older");
+$node->safe_psql('older',
+	'CREATE EXTENSION raft_pg; CREATE TABLE t (k regrole) PARTITION BY HASH (k); CREATE TABLE u (k regclass)');
+like(
+	($node->psql('older', 'SELECT raft_start()'))[2],
+	qr/cannot replicate table "t" because of its partition key/,
+	'raft_start() refuses such a table');
+$node->safe_psql('older', 'SELECT raft_start(commands_only => true); SELECT raft_barrier()');
+like(
+	($node->psql('older', q{SELECT raft_add_table('u')}))[2],
+	qr/cannot copy values of type regclass/,
+	'a group for commands only, whose nodes have their own OIDs, refuses a table with regclass');
 
 # --- constants in DDL ---
 
@@ -365,24 +399,27 @@ on_follower('SELECT raft_repair()');
 is(on_follower($_->[1]), run($_->[1]), "after a snapshot: $_->[0]") foreach @comparisons;
 is(differences(),        '',           'and raft_verify() agrees');
 
-sql($follower, 'SET raft_pg.local_writes = on', q{UPDATE audit SET what = 'odd' WHERE who IS NULL});
-like(differences(), qr/audit/, 'but not if a reference names another object');
+$cluster->locally($follower, q{UPDATE audit SET who = 'alice' WHERE who = 'gone_1'::regrole});
+like(differences(), qr/audit/, 'but not if a value names another role');
 
 run('ALTER SCHEMA public RENAME TO former; CREATE SCHEMA public');
 on_follower('SELECT raft_repair()');
 run(q{CREATE TABLE places AS SELECT 'former'::regnamespace AS place});
-is(on_follower('TABLE places'), 'former', 'the first schema public need not have its OID everywhere');
+is(on_follower('TABLE places'), 'former', 'a snapshot keeps the OID of the first schema public');
 
-# --- a leader with other OIDs than the one that has placed the rows ---
+# --- another leader than the one that has placed the rows ---
 
-sql($follower, 'RESET raft_pg.local_writes', 'SET search_path = former');
+sql($follower, 'SET search_path = former');
 run("SELECT raft_transfer_leadership('$follower')");
 ($leader, $follower) = ($follower, $leader);
 $cluster->wait_until('the new leader takes writes',
 	sub { run('SHOW transaction_read_only') eq 'off' });
-run('UPDATE hashed SET k = k');
-is( on_follower('SELECT count(*) FROM former.hashed'),
-	run('SELECT count(*) + 6 FROM many'),
-	'an update moves the rows that now belong into another partition, and loses none');
+foreach my $table (qw(keyed hashed numbered))
+{
+	is(join(' ', map { error_of("INSERT INTO $table (k) VALUES ($_)") } @marks),
+		join(' ', ('23505') x @marks), "a new leader finds each duplicate in $table");
+}
+run('INSERT INTO linked TABLE marks');
+is(error_of('DELETE FROM keyed'), '23503', 'and the rows that a foreign key needs');
 
 done_testing();

@@ -1,4 +1,4 @@
-# DDL is replayed for the catalogs only: a follower validates no row and evaluates no default,
+# A follower stores the leader's catalog rows: it validates no row and evaluates no default,
 # conversion, bound or check.  The values, and the rows of a rewritten table, are the leader's.
 
 use strict;
@@ -282,10 +282,6 @@ same('bounds and constants');
 is( on_follower(q{SELECT pg_get_expr(relpartbound, oid) FROM pg_class WHERE relname = 'p2'}),
 	'FOR VALUES IN (2)',
 	'each has its own bound');
-like(
-	run('SELECT raft.partition_bound(1, 0, 0)'),
-	qr/only for replayed statements/,
-	'the function that returns bounds serves nobody else');
 
 # --- event triggers in the middle and at the end of a statement ---
 

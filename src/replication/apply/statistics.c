@@ -23,13 +23,13 @@
 #include "catalog/pg_inherits.h"
 #include "catalog/pg_statistic.h"
 #include "commands/vacuum.h"
+#include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
 #include "pgstat.h"
 #include "replication/apply/apply.h"
 #include "replication/apply/builder.h"
 #include "replication/indexes/path.h"
-#include "replication/writeset/segments.h"
 #include "server/group/workers.h"
 #include "storage/bufmgr.h"
 #include "util/privileges.h"
@@ -178,9 +178,7 @@ raft_statistics_note(const char *data, Size size)
 
 	while (in.cursor < in.len)
 	{
-		const RangeVar *name = raft_segment_get_relation(&in);
-		Oid			table = get_relname_relid(name->relname,
-											  get_namespace_oid(name->schemaname, true));
+		Oid			table = pq_getmsgint(&in, sizeof(Oid));
 
 		if (raft_statistics_concern(table))
 			add_table(&noted, table);

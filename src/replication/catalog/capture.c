@@ -13,6 +13,7 @@
 
 #include "catalog/catalog.h"
 #include "catalog/pg_authid.h"
+#include "catalog/pg_partitioned_table.h"
 #include "catalog/pg_shdepend.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
@@ -32,6 +33,7 @@
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 /* Of the transaction that is committing, in its memory context; NULL = it has no rows to send. */
 static RaftChanges *captured = NULL;
@@ -51,6 +53,53 @@ refuse_local(void)
 }
 
 /*
+ * Refuses an ALTER TABLE that has turned this old row of pg_attribute from regrole into a plain
+ * number, or the other way round, without a rewrite.  Each node would keep its own numbers.
+ */
+static void
+check_conversion(const RaftChanges *changes, Form_pg_attribute old)
+{
+	Oid			type = get_atttype(old->attrelid, old->attnum);
+	ListCell   *cell;
+
+	if (!OidIsValid(type) || type == old->atttypid ||
+		get_rel_relkind(old->attrelid) != RELKIND_RELATION ||
+		!SearchSysCacheExists1(TYPEOID, ObjectIdGetDatum(old->atttypid)) ||
+		raft_type_has_references(type) == raft_type_has_references(old->atttypid))
+		return;
+	foreach(cell, changes->relations)
+	{
+		const RaftFileChange *change = lfirst(cell);
+
+		if (change->oid == old->attrelid && change->holder != change->oid)
+			return;
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("cannot replicate the conversion of column \"%s\" of table \"%s\"",
+					NameStr(old->attname), get_rel_name(old->attrelid)),
+			 errdetail("It keeps the stored OIDs of roles or databases, which differ between nodes."),
+			 errhint("Convert it with a USING clause that rewrites the table, such as a cast to bigint.")));
+}
+
+/* Refuses the definitions that cannot work because each server has its own OIDs for roles. */
+static void
+check_references(const RaftChanges *changes)
+{
+	ListCell   *cell;
+
+	foreach(cell, changes->rows)
+	{
+		const RaftChange *change = lfirst(cell);
+
+		if (change->catalog->oid == PartitionedRelationId && change->is_new)
+			raft_check_partition_key(RAFT_FORM(pg_partitioned_table, change->row)->partrelid);
+		else if (change->catalog->oid == AttributeRelationId && !change->is_new)
+			check_conversion(changes, RAFT_FORM(pg_attribute, change->row));
+	}
+}
+
+/*
  * Decides what becomes of the changes.  They stay on this node while the database is being adopted,
  * and with raft_pg.local_writes before the node has a log: a snapshot then brings or replaces them.
  */
@@ -59,6 +108,7 @@ accept(RaftChanges *changes)
 {
 	bool		has_rows = changes->rows != NIL || changes->dependents != NIL;
 
+	check_references(changes);
 	if (raft_local_writes_forced)
 		return;
 	if (raft_local_writes && !raft_unseen_has_switched() && (!has_rows || !raft_log_exists()))

@@ -180,7 +180,7 @@ raft_constants_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row)
 		for (; rest != NULL && find_constant(rest, &constant); rest = constant.end)
 		{
 			if ((codec = codec_if_varying(constant.type)) != NULL)
-				raft_value_send(codec, parse_constant(&constant)->constvalue, out);
+				raft_constant_send(codec, parse_constant(&constant)->constvalue, out);
 		}
 	}
 }

@@ -3,7 +3,7 @@
  * analyzed.c
  *	  The tables that the current transaction has analyzed, which other nodes then analyze, too.
  *
- * Only their names travel (apply/statistics.c).  So their place in the entry does not matter, and
+ * Only their OIDs travel (apply/statistics.c).  So their place in the entry does not matter, and
  * one too many does no harm.  A statement of several transactions sends all in the last one.
  *
  *-------------------------------------------------------------------------
@@ -14,6 +14,7 @@
 #include "catalog/pg_authid.h"
 #include "catalog/pg_inherits.h"
 #include "commands/defrem.h"
+#include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/apply/statistics.h"
 #include "replication/commit/fence.h"
@@ -113,7 +114,7 @@ raft_analyzed_encode(StringInfo out)
 	list_deduplicate_oid(analyzed);
 	begin = raft_segment_begin(out, RAFT_SEGMENT_ANALYZED);
 	foreach(cell, analyzed)
-		raft_segment_put_relation(out, lfirst_oid(cell));
+		pq_sendint32(out, lfirst_oid(cell));
 	raft_segment_end(out, begin);
 }
 

@@ -53,14 +53,14 @@ raft_streaming_forget(void)
 
 /*
  * Without a key, a follower may take another of equal rows than the one that we have locked.  And
- * no lock keeps the object of a reference from being renamed.
+ * no lock keeps a role from being renamed, or a composite type from being altered, meanwhile.
  */
 static bool
 is_streamable(Relation table, const RaftTouched *touched)
 {
 	const RaftLayout *layout = raft_layout_of(table);
 
-	return (layout->has_unique_key || touched->old.n == 0) && !layout->has_references &&
+	return (layout->has_unique_key || touched->old.n == 0) && !layout->image_varies &&
 		!raft_touched_by(touched->replaced) && !raft_local_writes_forced && !IsInParallelMode();
 }
 

@@ -85,12 +85,11 @@ raft_rows_copy(Relation table, const RaftSnapshotItem *item)
 	MemoryContext context =
 		AllocSetContextCreate(CurrentMemoryContext, "raft_pg table", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old_context = MemoryContextSwitchTo(context);
-	RaftDecodedTable decoded = {.schema = item->schema,.name = item->name};
 	Rows		rows = {.unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool))};
 
 	raft_remote_copy(psprintf("SELECT %s.stored_rows(%u)", RAFT_SCHEMA, item->source_oid));
 	check(read_batch(&rows));
-	(void) raft_decode_columns(&rows.decoder, &decoded, table);
+	(void) raft_decode_columns(&rows.decoder, table);
 	raft_storage_load(table, read_row, &rows);
 	MemoryContextSwitchTo(old_context);
 	MemoryContextDelete(context);

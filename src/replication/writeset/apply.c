@@ -15,6 +15,7 @@
 #include "raft_pg.h"
 
 #include "access/heapam.h"
+#include "access/relation.h"
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
@@ -27,7 +28,6 @@
 #include "replication/indexes/insert.h"
 #include "replication/indexes/settings.h"
 #include "replication/indexes/unbuilt.h"
-#include "replication/writeset/collisions.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/search.h"
 #include "replication/writeset/touched.h"
@@ -35,7 +35,6 @@
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "util/storage.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -49,12 +48,10 @@
 typedef struct Target
 {
 	Relation	table;
-	char	   *schema;
 	char	   *settings;		/* with which it was opened; "" = none */
 	bool		calls_functions;	/* an index does: see raft_index_calls_functions() */
 	RaftDecodedColumns *columns;
 	RaftSearch *search;			/* NULL until a row is needed */
-	List	   *at_risk;		/* indexes: see collisions.h */
 	EState	   *estate;
 	ResultRelInfo *result;
 	RaftInserter *inserter;
@@ -139,13 +136,6 @@ insert_batch(Target *target)
 
 	if (n == 0)
 		return;
-	if (target->at_risk != NIL)
-	{
-		raft_inserter_suspect(target->inserter, target->at_risk);
-		raft_collisions_avoid(target->result, target->at_risk, target->columns, target->batch[0],
-							  target->estate);
-		raft_inserter_suspect(target->inserter, NIL);
-	}
 	loosened = raft_storage_loosen(target->table, target->batch, n);
 	if (n == 1)
 		table_tuple_insert(target->table, target->batch[0], GetCurrentCommandId(true),
@@ -156,8 +146,7 @@ insert_batch(Target *target)
 	raft_storage_tighten(target->table, loosened);
 	for (int i = 0; i < n; i++)
 	{
-		raft_inserter_insert(target->inserter, target->batch[i],
-							 target->search != NULL || target->at_risk != NIL);
+		raft_inserter_insert(target->inserter, target->batch[i], target->search != NULL);
 		ExecClearTuple(target->batch[i]);
 	}
 	target->n_batched = 0;
@@ -301,7 +290,7 @@ write_rows(Target *target, RaftDecoder *decoder)
 	raft_assert(GetUserId() == target->table->rd_rel->relowner && raft_is_inert());
 	while (write_row(target, decoder))
 	{
-		if (target->n_batched == BATCH_ROWS || target->at_risk != NIL || target->calls_functions)
+		if (target->n_batched == BATCH_ROWS || target->calls_functions)
 			insert_batch(target);
 		if (target->calls_functions)
 		{
@@ -319,21 +308,20 @@ write_rows(Target *target, RaftDecoder *decoder)
 
 /* --- tables --- */
 
+/* Opens and locks the table that a heading names, and checks that a write set may name it. */
 static Relation
 open_table(const RaftDecodedTable *decoded)
 {
-	Oid			oid = get_relname_relid(decoded->name, get_namespace_oid(decoded->schema, true));
-	Relation	table = OidIsValid(oid) ?
-		try_table_open(oid, decoded->is_emptied ? AccessExclusiveLock : RowExclusiveLock) : NULL;
+	Relation	table = try_relation_open(decoded->oid, decoded->is_emptied ? AccessExclusiveLock :
+										  RowExclusiveLock);
 
 	if (table == NULL)
 		ereport(ERROR,
-				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("replicated table \"%s.%s\" does not exist on this node",
-						decoded->schema, decoded->name),
-				 errhint("Create it as on the other nodes.")));
+				(errcode(RAFT_ERRCODE_DIFFERS),
+				 errmsg("replicated table with OID %u does not exist on this node", decoded->oid)));
 	if ((table->rd_rel->relkind != RELKIND_RELATION && table->rd_rel->relkind != RELKIND_MATVIEW) ||
-		IsSystemRelation(table) || strcmp(decoded->schema, RAFT_SCHEMA) == 0)
+		!RelationIsPermanent(table) || IsSystemRelation(table) ||
+		RelationGetNamespace(table) == get_namespace_oid(RAFT_SCHEMA, true))
 		raft_report_corrupted("a table that cannot be replicated");
 	return table;
 }
@@ -349,7 +337,6 @@ begin_target(Target *target, Relation table)
 	InitResultRelInfo(target->result, table, 0, NULL, 0);
 	target->inserter = raft_inserter_begin(target->result, target->estate);
 	target->calls_functions = raft_inserter_calls_functions(target->inserter);
-	target->at_risk = raft_collisions_indexes(target->result, target->columns);
 	target->found = table_slot_create(table, NULL);
 	target->row = table_slot_create(table, NULL);
 	target->unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool));
@@ -399,8 +386,7 @@ find_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 	{
 		Target	   *target = lfirst(cell);
 
-		if (strcmp(RelationGetRelationName(target->table), decoded->name) != 0 ||
-			strcmp(target->schema, decoded->schema) != 0)
+		if (RelationGetRelid(target->table) != decoded->oid)
 			continue;
 		if (decoded->settings != NULL && strcmp(target->settings, decoded->settings) != 0)
 		{
@@ -426,9 +412,8 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 												 ALLOCSET_DEFAULT_SIZES);
 	old_context = MemoryContextSwitchTo(targets->context);
 	target = palloc0(sizeof(Target));
-	target->schema = pstrdup(decoded->schema);
 	target->settings = pstrdup(decoded->settings != NULL ? decoded->settings : "");
-	target->columns = raft_decode_columns(decoder, decoded, table);
+	target->columns = raft_decode_columns(decoder, table);
 	raft_invalid_switch_off(table);
 	if (decoded->is_emptied)
 	{

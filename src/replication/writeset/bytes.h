@@ -5,7 +5,8 @@
  *
  *	  write set	version (1 byte), encoding of text, tables, perhaps RAFT_TABLE_CONTINUED
  *	  table		perhaps RAFT_TABLE_SETTINGS and the writer's settings (indexes/settings.h);
- *				RaftTableOperation, schema, name, number of columns (2), columns, rows
+ *				RaftTableOperation, OID (4), columns, rows
+ *	  columns	are their codecs portable (1), their number (2), each column
  *	  column	name, shape of its type (4), is key (1)
  *	  row		RaftRowOperation, and a value for each column; if deleted, only for those of the key
  *	  value		see codec.h; or a RaftMark

@@ -18,11 +18,11 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/catalog.h"
+#include "catalog/partition.h"
 #include "catalog/pg_class.h"
 #include "common/hashfn.h"
 #include "replication/indexes/writers.h"
 #include "replication/writeset/layout.h"
-#include "replication/writeset/strays.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
@@ -316,7 +316,13 @@ note_first_new(Relation table, RaftTouched *touched)
 	touched->calls_functions =
 		touched->needs_settings && raft_layout_of(table)->needs.calls_functions;
 	if (table->rd_rel->relispartition && raft_layout_of(table)->has_references)
-		raft_strays_check_partition(RelationGetRelid(table));
+	{
+		ListCell   *cell;
+
+		/* The key was checked when it was created, but its type may have got a field since. */
+		foreach(cell, get_partition_ancestors(RelationGetRelid(table)))
+			raft_check_partition_key(lfirst_oid(cell));
+	}
 	touched->has_new = true;
 }
 

@@ -12,20 +12,22 @@
 #include "catalog/pg_type.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
+#include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/syscache.h"
 
-static const RaftCodec *make(Oid type, List **made);
+static const RaftCodec *make(Oid type, bool is_portable, List **made);
 
+/* Decides how the values of a type that is no domain travel. */
 static RaftKind
-kind_of(Form_pg_type form)
+kind_of(Form_pg_type form, bool is_portable)
 {
 	switch (form->typtype)
 	{
 		case TYPTYPE_ENUM:
-			return RAFT_KIND_ENUM;
+			return is_portable ? RAFT_KIND_ENUM : RAFT_KIND_PLAIN;
 		case TYPTYPE_COMPOSITE:
 			return RAFT_KIND_COMPOSITE;
 		case TYPTYPE_RANGE:
@@ -39,33 +41,46 @@ kind_of(Form_pg_type form)
 		return RAFT_KIND_ARRAY;
 	if (form->oid == ACLITEMOID)
 		return RAFT_KIND_ACLITEM;
-	return raft_is_reference_type(form->oid) ? RAFT_KIND_REFERENCE : RAFT_KIND_PLAIN;
+	if (form->oid == REGROLEOID || form->oid == RAFT_REGDATABASEOID)
+		return RAFT_KIND_REFERENCE;
+	if (is_portable && form->oid < FirstGenbkiObjectId &&
+		strncmp(NameStr(form->typname), "reg", 3) == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("a group for commands only cannot copy values of type %s",
+						format_type_be(form->oid)),
+				 errdetail("They are OIDs, and each node of such a group has its own."),
+				 errhint("Store the name as text.")));
+	return RAFT_KIND_PLAIN;
 }
 
-/* OIDs that PostgreSQL's sources assign by hand are the same in every version. */
+/*
+ * Returns the shape of a type without that of its parts.  In a replicated database that is its OID,
+ * which does not change with its name.  Built-in types have the same OID on every server.
+ */
 static uint32
-own_shape(RaftKind kind, Form_pg_type form)
+own_shape(const RaftCodec *codec, const char *name)
 {
-	const char *name = NameStr(form->typname);
-
-	if (form->oid < FirstGenbkiObjectId)
-		return form->oid;
-	if (kind == RAFT_KIND_PLAIN)
+	if (!codec->is_portable || codec->type < FirstGenbkiObjectId)
+		return codec->type;
+	if (codec->kind == RAFT_KIND_PLAIN)
 		return hash_bytes((const unsigned char *) name, (int) strlen(name));
-	return murmurhash32(kind);
+	return murmurhash32(codec->kind);
 }
 
+/* Returns the codec of a part of the type, and lets the whole inherit its properties. */
 static const RaftCodec *
 add_part(RaftCodec *codec, Oid type, List **made)
 {
-	const RaftCodec *part = make(type, made);
+	const RaftCodec *part = make(type, codec->is_portable, made);
 
 	codec->has_references |= part->has_references;
-	codec->text_varies |= part->text_varies;
-	codec->shape = hash_combine(codec->shape, part->shape);
+	if (codec->is_portable)
+		codec->shape = hash_combine(codec->shape, part->shape);
 	return part;
 }
 
+/* Adds the descriptor of a composite type, and the codecs of its fields. */
 static void
 add_fields(RaftCodec *codec, List **made)
 {
@@ -75,10 +90,8 @@ add_fields(RaftCodec *codec, List **made)
 	{
 		Form_pg_attribute field = TupleDescAttr(codec->descriptor, i);
 
-		if (field->attisdropped)
-			continue;
-		codec->fields[i] = add_part(codec, field->atttypid, made);
-		codec->n_fields++;
+		if (!field->attisdropped)
+			codec->fields[i] = add_part(codec, field->atttypid, made);
 	}
 }
 
@@ -103,7 +116,7 @@ add_parts(RaftCodec *codec, List **made)
 
 /* Makes each codec once: a tree of them could grow exponentially with the depth of the types. */
 static const RaftCodec *
-make(Oid type, List **made)
+make(Oid type, bool is_portable, List **made)
 {
 	HeapTuple	tuple;
 	Form_pg_type form;
@@ -122,15 +135,15 @@ make(Oid type, List **made)
 		elog(ERROR, "cache lookup failed for type %u", type);
 	form = (Form_pg_type) GETSTRUCT(tuple);
 	codec = palloc0(sizeof(RaftCodec));
-	codec->kind = kind_of(form);
+	codec->kind = kind_of(form, is_portable);
 	codec->type = type;
 	codec->length = form->typlen;
 	codec->is_by_value = form->typbyval;
 	codec->is_packable = form->typlen == -1 && form->typstorage != TYPSTORAGE_PLAIN;
 	codec->alignment = form->typalign;
 	codec->has_references = codec->kind == RAFT_KIND_REFERENCE || codec->kind == RAFT_KIND_ACLITEM;
-	codec->text_varies = codec->has_references || type == PG_LSNOID;
-	codec->shape = own_shape(codec->kind, form);
+	codec->is_portable = is_portable;
+	codec->shape = own_shape(codec, NameStr(form->typname));
 	codec->element = form->typelem;
 	ReleaseSysCache(tuple);
 	add_parts(codec, made);
@@ -142,10 +155,16 @@ const RaftCodec *
 raft_codec_make(Oid type)
 {
 	List	   *made = NIL;
-	const RaftCodec *codec = make(type, &made);
 
-	list_free(made);
-	return codec;
+	return make(type, false, &made);
+}
+
+const RaftCodec *
+raft_codec_make_portable(Oid type)
+{
+	List	   *made = NIL;
+
+	return make(type, true, &made);
 }
 
 uint32
@@ -166,12 +185,6 @@ raft_codec_image_varies(const RaftCodec *codec)
 	while (codec->part != NULL)
 		codec = codec->part;
 	return codec->has_references || codec->kind == RAFT_KIND_COMPOSITE;
-}
-
-bool
-raft_codec_text_varies(const RaftCodec *codec)
-{
-	return codec->text_varies;
 }
 
 bool

@@ -9,12 +9,13 @@
  *	  kind			head						then
  *	  -------------------------------------------------------------------------------------
  *	  plain			2 * size + is compressed	the stored bytes, without a varlena's header
- *	  enum			size						the label
+ *	  enum			size						the label; only in a portable codec
  *	  array			2 * dimensions + has nulls	their lengths and lower bounds; the elements
- *	  composite		number of fields			those that are not dropped
+ *	  composite		1 + number of fields		for each a null, or its size, shape and value
+ *					0							nothing: the value is outdated
  *	  range			its flags					the bounds that it has
  *	  multirange	number of ranges			these
- *	  reference		see references.c			its OID on the sender; the object's name
+ *	  reference		see references.c			its OID on the sender; the role's name
  *	  aclitem		0							two references; privileges; grant options
  *
  * A domain has the kind of its base type.  Only the outermost value can be compressed.  If that
@@ -31,13 +32,13 @@
 
 typedef enum RaftKind
 {
-	RAFT_KIND_PLAIN,			/* contains no OID, as far as we can know */
+	RAFT_KIND_PLAIN,			/* has the same bytes on all nodes */
 	RAFT_KIND_ENUM,
 	RAFT_KIND_ARRAY,
 	RAFT_KIND_COMPOSITE,
 	RAFT_KIND_RANGE,
 	RAFT_KIND_MULTIRANGE,
-	RAFT_KIND_REFERENCE,
+	RAFT_KIND_REFERENCE,		/* regrole or regdatabase */
 	RAFT_KIND_ACLITEM,
 	RAFT_KIND_PSEUDO			/* only system catalogs have such columns */
 } RaftKind;
@@ -51,7 +52,7 @@ struct RaftCodec
 	bool		is_packable;	/* a varlena that may be compressed, or have a short header */
 	char		alignment;
 	bool		has_references;
-	bool		text_varies;
+	bool		is_portable;	/* see raft_codec_make_portable() */
 	uint32		shape;
 
 	const RaftCodec *part;		/* of an array's elements, of bounds, of a multirange's ranges */
@@ -59,22 +60,27 @@ struct RaftCodec
 	TypeCacheEntry *range;		/* of a range; of a multirange's ranges */
 	TupleDesc	descriptor;		/* of a composite type */
 	const RaftCodec **fields;	/* for each of its attributes; NULL if that is dropped */
-	uint32		n_fields;		/* that are not */
 };
+
+/* What the bytes are for.  It makes a difference only to references. */
+typedef enum RaftPurpose
+{
+	RAFT_FOR_SENDING,
+	RAFT_FOR_DESCRIBING,		/* see raft_value_describe() */
+	RAFT_FOR_COMPARING			/* see raft_value_is_same() */
+} RaftPurpose;
 
 typedef struct RaftWriter
 {
 	StringInfo	out;
-	bool		travels;		/* if not, the bytes are only compared, by this: */
-	RaftLikeness likeness;
+	RaftPurpose purpose;
+	bool		is_constant;	/* see raft_constant_send() */
 } RaftWriter;
 
 typedef struct RaftReader
 {
 	const char *next;
 	const char *end;
-	bool		renumbers;		/* these two: see raft_value_renumber() */
-	bool		renumbers_all;
 } RaftReader;
 
 /* --- numbers and bytes --- */
@@ -177,7 +183,6 @@ extern Datum raft_get_range(RaftReader *in, const RaftCodec *codec, uint32 head)
 extern void raft_put_multirange(const RaftWriter *writer, const RaftCodec *codec, Datum value);
 extern Datum raft_get_multirange(RaftReader *in, const RaftCodec *codec, uint32 head);
 
-extern bool raft_is_reference_type(Oid type);
 extern void raft_put_reference(const RaftWriter *writer, Oid type, Oid object);
 extern Oid	raft_get_reference(RaftReader *in, Oid type, uint32 head);
 extern void raft_put_aclitem(const RaftWriter *writer, Datum value);

@@ -3,9 +3,10 @@
  * containers.c
  *	  Values that consist of others: arrays, composite values, ranges and multiranges.
  *
- * Each has the OID of a type in its header, so they travel part by part.  We lay out ranges and
- * multiranges ourselves: PostgreSQL's constructors would compare and canonicalize the bounds again,
- * with functions of the type's owner.  These layouts are on disk, so no version changes them.
+ * They travel part by part, since a part can be a role, and a composite value can have a version
+ * that is valid only on one server (catalog/constants.c).  We lay out ranges and multiranges
+ * ourselves: PostgreSQL's constructors would compare and canonicalize the bounds again, with
+ * functions of the type's owner.  These layouts are on disk, so no version changes them.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,6 +14,7 @@
 
 #include "access/htup_details.h"
 #include "miscadmin.h"
+#include "util/pg_private_versions.h"
 #include "utils/array.h"
 #include "utils/datum.h"
 #include "utils/memutils.h"
@@ -164,48 +166,170 @@ raft_get_array(RaftReader *in, const RaftCodec *codec, uint32 head)
 
 /* --- composite values --- */
 
-/* The value may still contain dropped fields, and lack those that were added later. */
+/* Does this varlena begin like an array, a composite value or a range of the codec's type? */
+static bool
+has_header_of(const RaftCodec *codec, const struct varlena *value)
+{
+	Size		offset = codec->kind == RAFT_KIND_ARRAY ? offsetof(ArrayType, elemtype) :
+		codec->kind == RAFT_KIND_COMPOSITE ? offsetof(DatumTupleFields, datum_typeid) :
+		offsetof(RangeType, rangetypid);
+	Oid			type;
+
+	if (VARSIZE_ANY_EXHDR(value) < offset - VARHDRSZ + sizeof(Oid))
+		return false;
+	memcpy(&type, VARDATA_ANY(value) + offset - VARHDRSZ, sizeof(Oid));
+	return type == (codec->kind == RAFT_KIND_ARRAY ? codec->element : codec->type);
+}
+
+/*
+ * Do the fields of a composite constant fill it exactly, if they have the types that the codec has?
+ * A server without versions lets ALTER TYPE change a field under a constant in a view, and
+ * heap_deform_tuple() would then read out of bounds.  This walks through the tuple as that does.
+ * record_in() has made the value, so no field is toasted.
+ */
+static bool
+fits_type(const RaftCodec *codec, HeapTupleHeader tuple)
+{
+	const char *data = (const char *) tuple + tuple->t_hoff;
+	Size		size = HeapTupleHeaderGetDatumLength(tuple) - tuple->t_hoff;
+	Size		offset = 0;
+
+	if (HeapTupleHeaderGetNatts(tuple) > codec->descriptor->natts)
+		return false;
+	for (int i = 0; i < HeapTupleHeaderGetNatts(tuple); i++)
+	{
+		int16		length = TupleDescAttr(codec->descriptor, i)->attlen;
+		const struct varlena *field;
+
+		if ((tuple->t_infomask & HEAP_HASNULL) != 0 && att_isnull(i, tuple->t_bits))
+			continue;
+		if (offset >= size)
+			return false;
+		offset = att_align_pointer(offset, TupleDescAttr(codec->descriptor, i)->attalign, length,
+								   data + offset);
+		field = (const struct varlena *) (data + offset);
+		if (length == -1 && (offset >= size || VARATT_IS_EXTERNAL(field) ||
+							 (VARATT_IS_4B(field) && (offset + VARHDRSZ > size ||
+													  VARATT_IS_COMPRESSED(field) ||
+													  VARSIZE(field) < VARHDRSZ))))
+			return false;
+		offset = att_addlength_pointer(offset, length, (const char *) field);
+		if (offset > size || (length == -1 && codec->fields[i] != NULL &&
+							  codec->fields[i]->kind != RAFT_KIND_PLAIN &&
+							  !has_header_of(codec->fields[i], field)))
+			return false;
+	}
+	return offset == size;
+}
+
+/* Does this attribute have a place in the format?  Only a portable codec omits dropped ones. */
+static inline bool
+has_place(const RaftCodec *codec, int attribute)
+{
+	return codec->fields[attribute] != NULL || !codec->is_portable;
+}
+
+/* Appends a field that is not null, such that a reader who does not know its type can skip it. */
+static void
+put_field(const RaftWriter *writer, const RaftCodec *codec, Datum value)
+{
+	StringInfoData field;
+
+	begin_image(&field, 0);
+	raft_put_number(&field, codec->shape);
+	raft_put_part(&(RaftWriter) {&field, writer->purpose, writer->is_constant}, codec, value);
+	raft_put_counted(writer->out, RAFT_MARK_VALUE + field.len, field.data, field.len);
+	pfree(field.data);
+}
+
+/*
+ * The value may still contain dropped fields, and lack those that were added later.  If a field has
+ * changed its type since the value was made, nothing may read it, and we send only that fact.
+ */
 void
 raft_put_composite(const RaftWriter *writer, const RaftCodec *codec, Datum value)
 {
 	int			n = codec->descriptor->natts;
 	HeapTupleData tuple = {.t_data = DatumGetHeapTupleHeader(value)};
-	Datum	   *values = palloc(n * (sizeof(Datum) + sizeof(bool)));
-	bool	   *nulls = (bool *) (values + n);
+	uint32		n_fields = 0;
+	Datum	   *values;
+	bool	   *nulls;
 
 	check_stack_depth();
+	if (raft_composite_is_outdated(tuple.t_data, codec->descriptor) ||
+		(writer->is_constant && !fits_type(codec, tuple.t_data)))
+	{
+		raft_put_head(writer->out, 0);
+		return;
+	}
+	values = palloc(n * (sizeof(Datum) + sizeof(bool)));
+	nulls = (bool *) (values + n);
 	tuple.t_len = HeapTupleHeaderGetDatumLength(tuple.t_data);
 	heap_deform_tuple(&tuple, codec->descriptor, values, nulls);
-	raft_put_head(writer->out, codec->n_fields);
+	for (int i = 0; i < n; i++)
+		n_fields += has_place(codec, i);
+	raft_put_head(writer->out, 1 + n_fields);
 	for (int i = 0; i < n; i++)
 	{
-		if (codec->fields[i] == NULL)
-			continue;
-		if (nulls[i])
+		if (codec->fields[i] != NULL && !nulls[i])
+			put_field(writer, codec->fields[i], values[i]);
+		else if (has_place(codec, i))
 			raft_put_number(writer->out, RAFT_MARK_NULL);
-		else
-			raft_put_part(writer, codec->fields[i], values[i]);
 	}
 	pfree(values);
 }
 
+/*
+ * Reads a field, and stores it unless it is null or dropped here (codec is NULL).  Returns false if
+ * it has another type here.
+ */
+static bool
+get_field(RaftReader *in, const RaftCodec *codec, Datum *value, bool *is_null)
+{
+	uint32		number = raft_get_number(in);
+	RaftReader	field;
+
+	if (number == RAFT_MARK_NULL)
+		return true;
+	field.next = raft_get_bytes(in, number - RAFT_MARK_VALUE);
+	field.end = in->next;
+	if (codec == NULL)
+		return true;
+	if (raft_get_number(&field) != codec->shape)
+		return false;
+	*value = raft_get_part(&field, codec, NULL);
+	*is_null = false;
+	return true;
+}
+
+/*
+ * A writer holds no lock on the types of its values, so an ALTER TYPE can enter the log between its
+ * encoding and its commit.  The value then gets what the sender's copy gets: new fields are null,
+ * dropped ones vanish, and a field with another type makes it outdated.
+ */
 Datum
 raft_get_composite(RaftReader *in, const RaftCodec *codec, uint32 head)
 {
 	int			n = codec->descriptor->natts;
 	Datum	   *values = palloc0(n * (sizeof(Datum) + sizeof(bool)));
 	bool	   *nulls = memset(values + n, true, n * sizeof(bool));
+	bool		is_current = head > 0;
+	uint32		n_read = 0;
 	HeapTuple	tuple;
 
 	check_stack_depth();
-	if (head != codec->n_fields)
-		raft_report_corrupted("a composite value with another number of fields");
-	for (int i = 0; i < n; i++)
+	for (int i = 0; i < n && 1 + n_read < head; i++)
 	{
-		if (codec->fields[i] != NULL)
-			values[i] = raft_get_part(in, codec->fields[i], &nulls[i]);
+		if (!has_place(codec, i))
+			continue;
+		is_current &= get_field(in, codec->fields[i], &values[i], &nulls[i]);
+		n_read++;
 	}
+	if (1 + n_read < head)
+		raft_report_corrupted("a composite value with too many fields");
 	tuple = heap_form_tuple(codec->descriptor, values, nulls);
+	if (!is_current)
+		raft_composite_set_outdated(tuple->t_data);
 	pfree(values);
 	return PointerGetDatum(tuple->t_data);
 }

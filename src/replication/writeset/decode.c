@@ -12,6 +12,7 @@
 #include "port/pg_bswap.h"
 #include "replication/writeset/writeset.h"
 #include "util/assert.h"
+#include "utils/lsyscache.h"
 #include "utils/rel.h"
 
 void
@@ -101,18 +102,18 @@ raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table)
 	table->is_emptied = operation == RAFT_TABLE_EMPTIED || table->is_frozen;
 	if (operation != RAFT_TABLE && !table->is_emptied)
 		raft_report_corrupted("neither a table nor a row");
-	table->schema = take_string(decoder);
-	table->name = take_string(decoder);
+	table->oid = (Oid) take_int32(decoder);
 	return true;
 }
 
 static void
-report_mismatch(const RaftDecodedTable *decoded, const char *detail)
+report_mismatch(Relation table, const char *detail)
 {
 	ereport(ERROR,
 			(errcode(RAFT_ERRCODE_DIFFERS),
-			 errmsg("table \"%s.%s\" is not defined as on the other nodes", decoded->schema,
-					decoded->name),
+			 errmsg("table \"%s.%s\" is not defined as on the other nodes",
+					get_namespace_name(RelationGetNamespace(table)),
+					RelationGetRelationName(table)),
 			 errdetail_internal("%s", detail),
 			 errhint("Alter it as on the other nodes.")));
 }
@@ -133,7 +134,7 @@ find_column(Relation table, const char *name)
 }
 
 static void
-decode_column(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table,
+decode_column(RaftDecoder *decoder, Relation table, bool is_portable,
 			  RaftDecodedColumn *decoded_column)
 {
 	const char *name = take_string(decoder);
@@ -142,22 +143,24 @@ decode_column(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation ta
 	Form_pg_attribute column = find_column(table, name);
 
 	if (column == NULL)
-		report_mismatch(decoded, psprintf("Column \"%s\" does not exist on this node.", name));
-	decoded_column->codec = raft_codec_make(column->atttypid);
+		report_mismatch(table, psprintf("Column \"%s\" does not exist on this node.", name));
+	decoded_column->codec = is_portable ? raft_codec_make_portable(column->atttypid) :
+		raft_codec_make(column->atttypid);
 	if (raft_codec_shape(decoded_column->codec) != shape)
-		report_mismatch(decoded, psprintf("Column \"%s\" has type %s on this node.", name,
-										  format_type_be(column->atttypid)));
+		report_mismatch(table, psprintf("Column \"%s\" has type %s on this node.", name,
+										format_type_be(column->atttypid)));
 	decoded_column->index = column->attnum - 1;
 	decoded_column->is_key = is_key;
 }
 
 RaftDecodedColumns *
-raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table)
+raft_decode_columns(RaftDecoder *decoder, Relation table)
 {
 	TupleDesc	descriptor = RelationGetDescr(table);
 	Bitmapset  *seen = NULL;
 	RaftDecodedColumns *columns = palloc(sizeof(RaftDecodedColumns));
 	const char *begin = decoder->next;
+	bool		is_portable = take_byte(decoder) != 0;
 
 	columns->natts = descriptor->natts;
 	columns->n = take_int16(decoder);
@@ -166,7 +169,7 @@ raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relat
 	columns->of = palloc0((columns->n + 1) * sizeof(RaftDecodedColumn));
 	for (int i = 0; i < columns->n; i++)
 	{
-		decode_column(decoder, decoded, table, &columns->of[i]);
+		decode_column(decoder, table, is_portable, &columns->of[i]);
 		if (bms_is_member(columns->of[i].index, seen))
 			raft_report_corrupted("the same column twice");
 		seen = bms_add_member(seen, columns->of[i].index);
@@ -176,8 +179,8 @@ raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relat
 		Form_pg_attribute column = TupleDescAttr(descriptor, i);
 
 		if (raft_column_travels(column) && !bms_is_member(i, seen))
-			report_mismatch(decoded, psprintf("Column \"%s\" exists only on this node.",
-											  NameStr(column->attname)));
+			report_mismatch(table, psprintf("Column \"%s\" exists only on this node.",
+											NameStr(column->attname)));
 	}
 	columns->size = decoder->next - begin;
 	columns->bytes = memcpy(palloc(columns->size), begin, columns->size);

@@ -44,8 +44,7 @@ typedef struct RaftDecodedTable
 {
 	bool		is_emptied;
 	bool		is_frozen;
-	const char *schema;
-	const char *name;
+	Oid			oid;
 	const char *settings;		/* of the writer; NULL = no index needs any */
 } RaftDecodedTable;
 
@@ -57,8 +56,7 @@ extern void raft_decode_begin(RaftDecoder *decoder, const char *data, Size size)
 extern bool raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table);
 
 /* Raises ERROR 55R02 unless the local table has the same columns and types. */
-extern RaftDecodedColumns *raft_decode_columns(RaftDecoder *decoder,
-											   const RaftDecodedTable *decoded, Relation table);
+extern RaftDecodedColumns *raft_decode_columns(RaftDecoder *decoder, Relation table);
 
 /* Reuses an earlier result of that.  Returns false, and reads nothing, if the columns differ. */
 extern bool raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns);

@@ -33,6 +33,7 @@
 #include "libpq/pqformat.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "replication/roles/roles.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/layout.h"
@@ -410,6 +411,8 @@ begin_source(Source *source, Relation table, const RaftTouched *touched, Output 
 	source->touched = touched;
 	source->output = output;
 	source->layout = raft_layout_of(table);
+	if (source->layout->has_references)
+		raft_role_names_lock();
 	if (source->layout->needs_settings)
 		source->settings = raft_index_settings_get(&source->layout->needs);
 	source->is_emptied = raft_touched_by(touched->truncated);

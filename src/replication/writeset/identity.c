@@ -50,7 +50,7 @@ is_new_key(Relation index)
 /*
  * Do the index's columns tell all rows apart at any moment?  A deferrable constraint does not
  * promise that, nor, since 18, one WITHOUT OVERLAPS, which is also an exclusion constraint.
- * References to dropped objects do not either: each node has its own numbers for them.
+ * References to dropped roles do not either: each node has its own numbers for them.
  */
 static bool
 is_suitable(Relation table, Relation index)
@@ -125,20 +125,6 @@ raft_identity_columns(Relation table, bool *is_unique)
 
 	*is_unique = columns != NULL;
 	return *is_unique ? columns : all_columns(table);
-}
-
-bool
-raft_identity_has_references(Relation table)
-{
-	TupleDesc	descriptor = RelationGetDescr(table);
-
-	for (int i = 0; i < descriptor->natts; i++)
-	{
-		if (raft_column_travels(TupleDescAttr(descriptor, i)) &&
-			raft_type_has_references(TupleDescAttr(descriptor, i)->atttypid))
-			return true;
-	}
-	return false;
 }
 
 /* As stored: RelationGetIndexExpressions() folds constants, calling the owner's functions. */

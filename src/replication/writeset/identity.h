@@ -16,9 +16,6 @@
 /* The numbers of the key's columns: those of a unique index if one is suitable, else all. */
 extern Bitmapset *raft_identity_columns(Relation table, bool *is_unique);
 
-/* Does a column have values of regclass or the like? */
-extern bool raft_identity_has_references(Relation table);
-
 /*
  * Numbers of the columns on which the key, or a unique or exclusion index, depends.
  * An update that changes none of them cannot collide with another row.

@@ -13,10 +13,10 @@
 #include "libpq/pqformat.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/identity.h"
+#include "server/catalog/node.h"
 #include "util/assert.h"
 #include "utils/hsearch.h"
 #include "utils/inval.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -33,10 +33,12 @@ raft_layout_columns(Relation table, const Bitmapset *key, StringInfo out)
 {
 	TupleDesc	descriptor = RelationGetDescr(table);
 	const RaftCodec **codecs = palloc0(descriptor->natts * sizeof(RaftCodec *));
+	bool		is_portable = !raft_replicates_database();
 	int			n = 0;
 
 	for (int i = 0; i < descriptor->natts; i++)
 		n += raft_column_travels(TupleDescAttr(descriptor, i));
+	pq_sendint8(out, is_portable);
 	pq_sendint16(out, n);
 	for (int i = 0; i < descriptor->natts; i++)
 	{
@@ -44,7 +46,8 @@ raft_layout_columns(Relation table, const Bitmapset *key, StringInfo out)
 
 		if (!raft_column_travels(column))
 			continue;
-		codecs[i] = raft_codec_make(column->atttypid);
+		codecs[i] = is_portable ? raft_codec_make_portable(column->atttypid) :
+			raft_codec_make(column->atttypid);
 		raft_send_string(out, NameStr(column->attname));
 		pq_sendint32(out, raft_codec_shape(codecs[i]));
 		pq_sendint8(out, bms_is_member(column->attnum, key));
@@ -61,16 +64,20 @@ look_up(RaftLayout *layout, Relation table)
 	*layout = (RaftLayout) {.table = RelationGetRelid(table)};
 	layout->key = raft_identity_columns(table, &layout->has_unique_key);
 	layout->unique = raft_identity_unique_columns(table, layout->key);
-	layout->has_references = raft_identity_has_references(table);
-	/* a search that disregards references (search.c) might take the new version for the old one */
-	layout->has_successors = !layout->has_references && raft_identity_allows_duplicates(table);
+	layout->has_successors = raft_identity_allows_duplicates(table);
 	foreach(cell, RelationGetIndexList(table))
 		layout->needs_settings |= raft_index_needs_add(&layout->needs, lfirst_oid(cell));
 	raft_assert(bms_is_subset(layout->key, layout->unique));
 	initStringInfo(&layout->heading);
-	raft_send_string(&layout->heading, get_namespace_name(RelationGetNamespace(table)));
-	raft_send_string(&layout->heading, RelationGetRelationName(table));
+	pq_sendint32(&layout->heading, RelationGetRelid(table));
 	layout->codecs = raft_layout_columns(table, layout->key, &layout->heading);
+	for (int i = 0; i < RelationGetNumberOfAttributes(table); i++)
+	{
+		if (layout->codecs[i] == NULL)
+			continue;
+		layout->has_references |= raft_codec_has_references(layout->codecs[i]);
+		layout->image_varies |= raft_codec_image_varies(layout->codecs[i]);
+	}
 	layout->is_complete = true;
 	MemoryContextSwitchTo(context);
 }
@@ -86,7 +93,7 @@ table_changed(Datum arg, Oid table)
 		layouts = NULL;
 }
 
-/* If a schema, function, type or field changes, PostgreSQL does not mention the tables. */
+/* If a function, type or field changes, PostgreSQL does not mention the tables. */
 static void
 other_changed(Datum arg, int cache, uint32 hash)
 {
@@ -103,7 +110,6 @@ reset_cache(void)
 		layouts_context = AllocSetContextCreate(CacheMemoryContext, "raft_pg layouts",
 												ALLOCSET_DEFAULT_SIZES);
 		CacheRegisterRelcacheCallback(table_changed, (Datum) 0);
-		CacheRegisterSyscacheCallback(NAMESPACEOID, other_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(PROCOID, other_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(TYPEOID, other_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(ATTNUM, other_changed, (Datum) 0);

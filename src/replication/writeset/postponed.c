@@ -40,7 +40,6 @@ struct RaftPostponed
 	int			n_taken;
 	uint32		n_buckets;		/* a power of two; 0 = rows are still being added */
 	uint32	   *buckets;
-	uint32		n_emptied;		/* so many of the first are known to be empty */
 	uint16	   *filter;
 	RaftWanted	wanted;			/* the row that was read last */
 	HeapTupleData tuple;		/* its values */
@@ -179,22 +178,4 @@ raft_postponed_take(RaftPostponed *postponed, uint32 hash,
 		}
 	}
 	return NULL;
-}
-
-const RaftWanted *
-raft_postponed_take_any(RaftPostponed *postponed)
-{
-	uint32	   *link;
-	const Place *place;
-
-	if (raft_postponed_count(postponed) == 0)
-		return NULL;
-	if (postponed->n_buckets == 0)
-		fill_buckets(postponed);
-	while (*(link = &postponed->buckets[postponed->n_emptied]) == 0)
-		postponed->n_emptied++;
-	place = &postponed->places[*link];
-	*link = place->u.next;
-	postponed->n_taken++;
-	return read_row(postponed, place);
 }

@@ -41,7 +41,4 @@ extern const RaftWanted *raft_postponed_take(RaftPostponed *postponed, uint32 ha
 											 bool (*matches) (const RaftWanted *wanted, void *arg),
 											 void *arg);
 
-/* The same for whichever row. */
-extern const RaftWanted *raft_postponed_take_any(RaftPostponed *postponed);
-
 #endif							/* RAFT_WRITESET_POSTPONED_H */

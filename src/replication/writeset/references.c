@@ -1,13 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * references.c
- *	  Values that are the OID of an object: regclass and the like, and the roles in an aclitem.
+ *	  Values that are the OID of a role or a database: regrole, regdatabase and aclitem.
  *
- * They travel by the object's name.  But nothing keeps such a value from being the OID of an object
- * that is temporary, dropped, or only on the sender's server, or of none at all.  Here it must then
- * stand for nothing.  So it keeps the sender's number, unless that is taken by an object of ours.
+ * Roles and databases belong to a server, so each node has its own OIDs for them, and such a value
+ * travels by name.  But nothing keeps it from being the OID of a role that is dropped, or only on
+ * the sender's server, or of none at all.  Here it must then stand for nothing.  So it keeps the
+ * sender's number, unless one of our roles has that.
  *
- * We read the catalogs' caches, and check no privilege: the value was valid where it was written.
+ * When a role is dropped, the values that named it keep each node's own number.  That is why all
+ * references to nothing compare as equal.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,22 +18,13 @@
 #include "access/htup_details.h"
 #include "access/transam.h"
 #include "catalog/catalog.h"
-#include "catalog/namespace.h"
-#include "catalog/pg_authid.h"
-#include "catalog/pg_collation.h"
-#include "catalog/pg_database.h"
-#include "catalog/pg_namespace.h"
-#include "catalog/pg_operator.h"
-#include "catalog/pg_proc.h"
-#include "catalog/pg_ts_config.h"
-#include "catalog/pg_ts_dict.h"
+#include "catalog/pg_partitioned_table.h"
 #include "catalog/pg_type.h"
 #include "commands/dbcommands.h"
-#include "common/pg_prng.h"
 #include "miscadmin.h"
-#include "server/catalog/large_objects.h"
+#include "nodes/nodeFuncs.h"
+#include "optimizer/optimizer.h"
 #include "server/catalog/roles.h"
-#include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -44,325 +37,77 @@
 /* The head of a reference.  The sender's OID follows, and then what is said here. */
 typedef enum Form
 {
-	FORM_BUILT_IN,				/* nothing: the OID is the same in every version; or it is 0 */
-	FORM_NAMED,					/* schema and name, and the types of its arguments */
-	FORM_ARRAY,					/* the type of its elements: names of array types are arbitrary */
+	FORM_NUMBER,				/* nothing: the OID is the same on every server, as role 10 is */
+	FORM_NAMED,					/* the name */
 	FORM_THIS_DATABASE,			/* nothing: each node has its own name for it */
-	FORM_GONE,					/* nothing: no other node has the object, if there is one */
-	FORM_INVENTED				/* nothing: the sender has not even used that number yet */
+	FORM_NOTHING				/* nothing: no object has that OID */
 } Form;
 
-typedef struct Catalog
-{
-	Oid			type;
-	int			by_oid;			/* its cache */
-	AttrNumber	name;
-	AttrNumber	schema;			/* InvalidAttrNumber: its objects have none */
-} Catalog;
+/* --- regrole and regdatabase --- */
 
-static const Catalog catalogs[] = {
-	{REGCLASSOID, RELOID, Anum_pg_class_relname, Anum_pg_class_relnamespace},
-	{REGTYPEOID, TYPEOID, Anum_pg_type_typname, Anum_pg_type_typnamespace},
-	{REGPROCOID, PROCOID, Anum_pg_proc_proname, Anum_pg_proc_pronamespace},
-	{REGPROCEDUREOID, PROCOID, Anum_pg_proc_proname, Anum_pg_proc_pronamespace},
-	{REGOPEROID, OPEROID, Anum_pg_operator_oprname, Anum_pg_operator_oprnamespace},
-	{REGOPERATOROID, OPEROID, Anum_pg_operator_oprname, Anum_pg_operator_oprnamespace},
-	{REGCOLLATIONOID, COLLOID, Anum_pg_collation_collname, Anum_pg_collation_collnamespace},
-	{REGCONFIGOID, TSCONFIGOID, Anum_pg_ts_config_cfgname, Anum_pg_ts_config_cfgnamespace},
-	{REGDICTIONARYOID, TSDICTOID, Anum_pg_ts_dict_dictname, Anum_pg_ts_dict_dictnamespace},
-	{REGNAMESPACEOID, NAMESPACEOID, Anum_pg_namespace_nspname, InvalidAttrNumber},
-	{REGROLEOID, AUTHOID, Anum_pg_authid_rolname, InvalidAttrNumber},
-	{RAFT_REGDATABASEOID, DATABASEOID, Anum_pg_database_datname, InvalidAttrNumber},
-};
-
-static const Catalog *
-catalog_of(Oid type)
+/* Returns the name of the role or the database with this OID, or NULL if there is none. */
+static const char *
+name_of(Oid type, Oid oid)
 {
-	for (int i = 0; i < (int) lengthof(catalogs); i++)
-	{
-		if (catalogs[i].type == type)
-			return &catalogs[i];
-	}
-	return NULL;
+	return type == REGROLEOID ? GetUserNameFromId(oid, true) : get_database_name(oid);
 }
 
-bool
-raft_is_reference_type(Oid type)
-{
-	return catalog_of(type) != NULL;
-}
-
-/* --- objects of this node --- */
-
-static Datum
-column_of(const Catalog *catalog, HeapTuple object, AttrNumber column)
-{
-	bool		is_null;
-
-	return SysCacheGetAttr(catalog->by_oid, object, column, &is_null);
-}
-
-/* The names of temporary schemas and of TOAST tables mean something else on another node. */
+/* Do all nodes have a role or a database of this name? */
 static bool
-is_local_schema(Oid schema)
+belongs_to_group(Oid type, const char *name)
 {
-	return schema != PG_CATALOG_NAMESPACE &&
-		(schema == PG_TOAST_NAMESPACE || isAnyTempNamespace(schema));
-}
-
-/* Returns the object's row in the cache; NULL if there is none that other nodes can have. */
-static HeapTuple
-find_shared(const Catalog *catalog, Oid oid)
-{
-	HeapTuple	object = SearchSysCache1(catalog->by_oid, ObjectIdGetDatum(oid));
-	bool		is_local;
-
-	if (!HeapTupleIsValid(object))
-		return NULL;
-	if (catalog->schema != InvalidAttrNumber)
-		is_local = is_local_schema(DatumGetObjectId(column_of(catalog, object, catalog->schema)));
-	else
-		is_local = catalog->by_oid == NAMESPACEOID && is_local_schema(oid);
-	if (!is_local)
-		return object;
-	ReleaseSysCache(object);
-	return NULL;
-}
-
-/* Other servers may or may not have a role or database of this name. */
-static bool
-belongs_to_server(const Catalog *catalog, HeapTuple object)
-{
-	const char *name = NameStr(*DatumGetName(column_of(catalog, object, catalog->name)));
-
-	if (catalog->by_oid == AUTHOID)
-		return !IsReservedName(name) && !raft_role_is_listed(name, GetActiveSnapshot()) &&
-			raft_listed_roles_exist(GetActiveSnapshot());
-	return catalog->by_oid == DATABASEOID;
-}
-
-/* --- writing --- */
-
-static Form
-form_of(const RaftWriter *writer, const Catalog *catalog, Oid oid, HeapTuple object)
-{
-	if (object == NULL)
-		return writer->travels && oid >= raft_next_oid() ? FORM_INVENTED : FORM_GONE;
-	if (catalog->by_oid == DATABASEOID && oid == MyDatabaseId)
-		return FORM_THIS_DATABASE;
-	if (!writer->travels && belongs_to_server(catalog, object))
-		return FORM_GONE;
-	if (catalog->by_oid == TYPEOID && get_array_type(get_element_type(oid)) == oid)
-		return FORM_ARRAY;
-	return FORM_NAMED;
-}
-
-static void
-put_name(StringInfo out, const char *name)
-{
-	raft_put_counted(out, (uint32) strlen(name), name, strlen(name));
-}
-
-static void
-put_types(const RaftWriter *writer, const Oid *types, int n)
-{
-	raft_put_number(writer->out, n);
-	for (int i = 0; i < n; i++)
-		raft_put_reference(writer, REGTYPEOID, types[i]);
-}
-
-static void
-put_named(const RaftWriter *writer, const Catalog *catalog, HeapTuple object)
-{
-	if (catalog->schema != InvalidAttrNumber)
-	{
-		char	   *schema =
-			get_namespace_name(DatumGetObjectId(column_of(catalog, object, catalog->schema)));
-
-		put_name(writer->out, schema != NULL ? schema : "");	/* it was just dropped */
-	}
-	put_name(writer->out, NameStr(*DatumGetName(column_of(catalog, object, catalog->name))));
-	if (catalog->by_oid == PROCOID)
-	{
-		Form_pg_proc function = (Form_pg_proc) GETSTRUCT(object);
-
-		put_types(writer, function->proargtypes.values, function->pronargs);
-	}
-	else if (catalog->by_oid == OPEROID)
-	{
-		Form_pg_operator operator = (Form_pg_operator) GETSTRUCT(object);
-
-		put_types(writer, (Oid[]) {operator->oprleft, operator->oprright}, 2);
-	}
-}
-
-/* Schema public can be dropped and renamed, and a snapshot then gives it another OID. */
-bool
-raft_has_fixed_oid(Oid type, Oid oid)
-{
-	return oid < FirstGenbkiObjectId && (type != REGNAMESPACEOID || oid != PG_PUBLIC_NAMESPACE);
+	return type == REGROLEOID &&
+		(IsReservedName(name) || raft_role_is_listed(name, GetActiveSnapshot()) ||
+		 !raft_listed_roles_exist(GetActiveSnapshot()));
 }
 
 void
 raft_put_reference(const RaftWriter *writer, Oid type, Oid oid)
 {
-	const Catalog *catalog = catalog_of(type);
-	HeapTuple	object;
+	const char *name = NULL;
 	Form		form;
 
-	if (!writer->travels && writer->likeness == RAFT_ANY_OBJECT)
-		oid = InvalidOid;
-	if (raft_has_fixed_oid(type, oid) || (!writer->travels && writer->likeness == RAFT_SAME_NUMBER))
-	{
-		raft_put_head(writer->out, FORM_BUILT_IN);
-		raft_put_number(writer->out, oid);
-		return;
-	}
-	object = find_shared(catalog, oid);
-	form = form_of(writer, catalog, oid, object);
+	if (type != REGROLEOID && oid == MyDatabaseId)
+		form = FORM_THIS_DATABASE;
+	else if (oid == InvalidOid || (type == REGROLEOID && oid < FirstGenbkiObjectId))
+		form = FORM_NUMBER;
+	else if ((name = name_of(type, oid)) == NULL ||
+			 (writer->purpose == RAFT_FOR_DESCRIBING && !belongs_to_group(type, name)))
+		form = FORM_NOTHING;
+	else
+		form = writer->purpose == RAFT_FOR_COMPARING ? FORM_NUMBER : FORM_NAMED;
 	raft_put_head(writer->out, form);
-	raft_put_number(writer->out, writer->travels ? oid : InvalidOid);
+	raft_put_number(writer->out,
+					form == FORM_NUMBER || writer->purpose == RAFT_FOR_SENDING ? oid : InvalidOid);
 	if (form == FORM_NAMED)
-		put_named(writer, catalog, object);
-	else if (form == FORM_ARRAY)
-		raft_put_reference(writer, REGTYPEOID, get_element_type(oid));
-	if (object != NULL)
-		ReleaseSysCache(object);
-}
-
-/* --- reading --- */
-
-static Oid	get_object(RaftReader *in, const Catalog *catalog, uint32 form, Oid number);
-
-/* Returns InvalidOid for an unknown one. */
-static Oid
-get_type(RaftReader *in)
-{
-	uint32		form = raft_get_head(in);
-
-	check_stack_depth();
-	return get_object(in, catalog_of(REGTYPEOID), form, raft_get_number(in));
-}
-
-static oidvector *
-get_types(RaftReader *in)
-{
-	uint32		n = raft_get_number(in);
-	Oid			types[FUNC_MAX_ARGS];
-
-	if (n > FUNC_MAX_ARGS)
-		raft_report_corrupted("a function with too many arguments");
-	for (uint32 i = 0; i < n; i++)
-		types[i] = get_type(in);
-	return buildoidvector(types, (int) n);
-}
-
-static Oid
-get_operator(RaftReader *in, Datum name, Datum schema)
-{
-	oidvector  *types = get_types(in);
-
-	if (types->dim1 != 2)
-		raft_report_corrupted("an operator without two arguments");
-	return GetSysCacheOid4(OPERNAMENSP, Anum_pg_operator_oid, name,
-						   ObjectIdGetDatum(types->values[0]), ObjectIdGetDatum(types->values[1]),
-						   schema);
-}
-
-/* Reads what else tells the object from others of its name. */
-static Oid
-look_up(RaftReader *in, const Catalog *catalog, Datum name, Datum schema)
-{
-	switch (catalog->by_oid)
-	{
-		case RELOID:
-			return GetSysCacheOid2(RELNAMENSP, Anum_pg_class_oid, name, schema);
-		case TYPEOID:
-			return GetSysCacheOid2(TYPENAMENSP, Anum_pg_type_oid, name, schema);
-		case PROCOID:
-			return GetSysCacheOid3(PROCNAMEARGSNSP, Anum_pg_proc_oid, name,
-								   PointerGetDatum(get_types(in)), schema);
-		case OPEROID:
-			return get_operator(in, name, schema);
-		case COLLOID:
-			return raft_find_collation(name, schema);
-		case TSCONFIGOID:
-			return GetSysCacheOid2(TSCONFIGNAMENSP, Anum_pg_ts_config_oid, name, schema);
-		case TSDICTOID:
-			return GetSysCacheOid2(TSDICTNAMENSP, Anum_pg_ts_dict_oid, name, schema);
-		case NAMESPACEOID:
-			return GetSysCacheOid1(NAMESPACENAME, Anum_pg_namespace_oid, name);
-		case AUTHOID:
-			return GetSysCacheOid1(AUTHNAME, Anum_pg_authid_oid, name);
-		default:
-			return get_database_oid(NameStr(*DatumGetName(name)), true);
-	}
-}
-
-static Oid
-get_named(RaftReader *in, const Catalog *catalog)
-{
-	Oid			schema = InvalidOid;
-	NameData	name;
-
-	if (catalog->schema != InvalidAttrNumber)
-	{
-		raft_get_name(in, raft_get_number(in), &name);
-		schema = GetSysCacheOid1(NAMESPACENAME, Anum_pg_namespace_oid, NameGetDatum(&name));
-	}
-	raft_get_name(in, raft_get_number(in), &name);
-	return look_up(in, catalog, NameGetDatum(&name), ObjectIdGetDatum(schema));
-}
-
-/* Returns InvalidOid if this node has no such object. */
-static Oid
-get_object(RaftReader *in, const Catalog *catalog, uint32 form, Oid number)
-{
-	switch (form)
-	{
-		case FORM_BUILT_IN:
-			return number;
-		case FORM_NAMED:
-			return get_named(in, catalog);
-		case FORM_ARRAY:
-			return get_array_type(get_type(in));
-		case FORM_THIS_DATABASE:
-			return MyDatabaseId;
-		case FORM_GONE:
-		case FORM_INVENTED:
-			return InvalidOid;
-	}
-	raft_report_corrupted("an unknown form of reference");
-}
-
-/* The number, or else a far one that no object has. */
-static Oid
-unused_number(const Catalog *catalog, Oid number)
-{
-	for (Oid other = number;; number = other++ | FAR_AWAY)
-	{
-		HeapTuple	object = find_shared(catalog, number);
-
-		if (object == NULL)
-			return number;
-		ReleaseSysCache(object);
-	}
+		raft_put_counted(writer->out, (uint32) strlen(name), name, strlen(name));
 }
 
 Oid
 raft_get_reference(RaftReader *in, Oid type, uint32 head)
 {
-	const Catalog *catalog = catalog_of(type);
 	Oid			number = raft_get_number(in);
-	Oid			object = get_object(in, catalog, head, number);
 
-	if (head == FORM_BUILT_IN || (OidIsValid(object) && !in->renumbers_all))
-		return object;
-	if (in->renumbers)
-		number = pg_prng_uint32(&pg_global_prng_state) | FAR_AWAY;
-	else if (head != FORM_INVENTED)
-		raft_advance_next_oid(number + 1);	/* so that no later object gets it */
-	return unused_number(catalog, number);
+	if (head == FORM_NUMBER)
+		return number;
+	if (head == FORM_THIS_DATABASE)
+		return MyDatabaseId;
+	if (head == FORM_NAMED)
+	{
+		NameData	name;
+		Oid			oid;
+
+		raft_get_name(in, raft_get_number(in), &name);
+		oid = type == REGROLEOID ? get_role_oid(NameStr(name), true) :
+			get_database_oid(NameStr(name), true);
+		if (OidIsValid(oid))
+			return oid;
+	}
+	else if (head != FORM_NOTHING)
+		raft_report_corrupted("an unknown form of reference");
+	for (Oid next = number; name_of(type, number) != NULL; next++)
+		number = next | FAR_AWAY;
+	return number;
 }
 
 /* --- aclitem, whose size has changed in 16 --- */
@@ -391,4 +136,39 @@ raft_get_aclitem(RaftReader *in)
 	privileges = raft_get_number(in);
 	ACLITEM_SET_PRIVS_GOPTIONS(*item, privileges, raft_get_number(in));
 	return PointerGetDatum(item);
+}
+
+/* --- partition keys --- */
+
+/*
+ * A list of references works, because each node has its own OIDs in the bounds, too.  Their order and
+ * their hashes differ between nodes, and so may whatever an expression makes of them.
+ */
+void
+raft_check_partition_key(Oid table)
+{
+	HeapTuple	row = SearchSysCache1(PARTRELID, ObjectIdGetDatum(table));
+	Form_pg_partitioned_table key;
+	bool		differs = false;
+	bool		is_null;
+	Datum		expressions;
+	ListCell   *cell;
+
+	if (!HeapTupleIsValid(row))
+		return;
+	key = (Form_pg_partitioned_table) GETSTRUCT(row);
+	for (int i = 0; key->partstrat != PARTITION_STRATEGY_LIST && i < key->partnatts; i++)
+		differs |= key->partattrs.values[i] != InvalidAttrNumber &&
+			raft_type_has_references(get_atttype(table, key->partattrs.values[i]));
+	expressions = SysCacheGetAttr(PARTRELID, row, Anum_pg_partitioned_table_partexprs, &is_null);
+	foreach(cell, is_null ? NIL : pull_var_clause(stringToNode(TextDatumGetCString(expressions)), 0))
+		differs |= raft_type_has_references(exprType(lfirst(cell)));
+	ReleaseSysCache(row);
+	if (differs)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot replicate table \"%s\" because of its partition key",
+						get_rel_name(table)),
+				 errdetail("The key depends on the OIDs of roles or databases, which differ between nodes."),
+				 errhint("Partition it by a list of the column's values, or store names as text.")));
 }

@@ -24,6 +24,7 @@
 #include "catalog/pg_type.h"
 #include "commands/trigger.h"
 #include "nodes/makefuncs.h"
+#include "replication/writeset/values.h"
 #include "server/catalog/node.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
@@ -274,6 +275,9 @@ raft_tables_to_replicate(void)
 	{
 		Form_pg_class form = (Form_pg_class) GETSTRUCT((HeapTuple) lfirst(cell));
 
+		if (form->relkind == RELKIND_PARTITIONED_TABLE &&
+			form->relpersistence != RELPERSISTENCE_TEMP)
+			raft_check_partition_key(form->oid);
 		if (form->relkind != RELKIND_RELATION || !raft_is_replicated(form->oid))
 			continue;
 		raft_check_access_method(form->oid, form->relam);

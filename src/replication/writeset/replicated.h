@@ -39,7 +39,10 @@ extern void raft_replicated_begin_all(void);
 /* The same beside writers: those that have locked the table before the commit may miss them. */
 extern void raft_replicated_begin_concurrently(Oid table);
 
-/* The OIDs of all tables that need the triggers, without locks.  Raises the same error. */
+/*
+ * The OIDs of all tables that need the triggers, without locks.  Raises the same error, and that of
+ * raft_check_partition_key().
+ */
 extern List *raft_tables_to_replicate(void);
 
 /* Drops the triggers, if the table has them. */

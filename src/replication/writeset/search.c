@@ -11,8 +11,8 @@
  * collect the other wanted rows in a hash table, and find them all in one scan.  So the time is
  * never quadratic in the rows of a transaction.
  *
- * Nodes have their own numbers for references to dropped objects (references.c).  If the key has
- * references, rows that we have not found get further scans, which compare these less strictly.
+ * Nodes have their own numbers for dropped roles (references.c), which an index tells apart although
+ * we do not.  So if the key has references, a row that the index lacks is left to that scan.
  *
  * In log order no other transaction can change a row first, so we need not lock it.
  *
@@ -60,7 +60,6 @@ struct RaftSearch
 	int			n_columns;
 	KeyColumn  *columns;
 	bool		has_references;
-	RaftLikeness likeness;		/* of the current scan */
 
 	Relation	index;			/* NULL = none is of use */
 	IndexScanDesc index_scan;
@@ -275,8 +274,7 @@ has_key(RaftSearch *search, TupleTableSlot *row, const RaftWanted *wanted)
 		Datum		value = slot_getattr(row, index + 1, &is_null);
 
 		is_same = is_null == wanted->nulls[index] &&
-			(is_null || raft_value_is_same(search->columns[i].codec, value, wanted->values[index],
-										   search->likeness));
+			(is_null || raft_value_is_same(search->columns[i].codec, value, wanted->values[index]));
 	}
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(search->row_context);
@@ -295,8 +293,7 @@ hash_key(RaftSearch *search, const Datum *values, const bool *nulls, bool is_rou
 		KeyColumn  *column = &search->columns[i];
 
 		hash = hash_combine(hash, nulls[column->index] ? 0 :
-							raft_value_hash(column->codec, values[column->index], search->likeness,
-											is_rough));
+							raft_value_hash(column->codec, values[column->index], is_rough));
 	}
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(search->row_context);
@@ -323,14 +320,15 @@ set_keys(RaftSearch *search, const RaftWanted *wanted)
 
 /*
  * The leader sends rows in the order of its heap, and ours is often the same.  The first row of a
- * page still comes from the index, whose scan prunes the page.
+ * page still comes from the index, whose scan prunes the page.  So does a key with references: of
+ * the rows for dropped roles we must prefer the one with the leader's number, which may come again.
  */
 static bool
 find_neighbor(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
 {
 	ItemPointerData tid = search->last;
 
-	if (!ItemPointerIsValid(&tid))
+	if (!ItemPointerIsValid(&tid) || search->has_references)
 		return false;
 	ItemPointerSetOffsetNumber(&tid, OffsetNumberNext(ItemPointerGetOffsetNumber(&tid)));
 	return table_tuple_fetch_row_version(search->table, &tid, SnapshotSelf, found) &&
@@ -482,24 +480,6 @@ take_wanted(RaftSearch *search, TupleTableSlot *row)
 							   is_candidate, search);
 }
 
-/* Begins another scan, in which less of a reference counts.  Returns false if that is no use. */
-static bool
-relax(RaftSearch *search, TupleTableSlot *row)
-{
-	RaftPostponed *missing = search->postponed;
-	const RaftWanted *wanted;
-
-	if (!search->has_references || search->likeness == RAFT_ANY_OBJECT)
-		return false;
-	search->likeness++;
-	search->postponed = NULL;
-	while ((wanted = raft_postponed_take_any(missing)) != NULL)
-		postpone(search, wanted);
-	end_table_scan(search, row);
-	begin_table_scan(search);
-	return true;
-}
-
 const RaftWanted *
 raft_search_next(RaftSearch *search, TupleTableSlot *found)
 {
@@ -508,18 +488,12 @@ raft_search_next(RaftSearch *search, TupleTableSlot *found)
 
 	if (search->table_scan == NULL)
 		begin_table_scan(search);
-	while (wanted == NULL && raft_search_postponed(search) > 0)
-	{
-		if (next_row(search, found))
-			wanted = take_wanted(search, found);
-		else if (!relax(search, found))
-			break;
-	}
+	while (wanted == NULL && raft_search_postponed(search) > 0 && next_row(search, found))
+		wanted = take_wanted(search, found);
 	MemoryContextSwitchTo(context);
 	if (wanted != NULL)
 		return wanted;
 	end_table_scan(search, found);
-	search->likeness = RAFT_SAME_NUMBER;
 	if (raft_search_postponed(search) == 0)
 	{
 		search->postponed = NULL;

@@ -8,11 +8,8 @@
 #include "raft_pg.h"
 
 #include "libpq/pqformat.h"
-#include "mb/pg_wchar.h"
-#include "nodes/makefuncs.h"
 #include "port/pg_bswap.h"
 #include "replication/writeset/segments.h"
-#include "utils/lsyscache.h"
 
 int
 raft_segment_begin(StringInfo out, RaftSegmentType type)
@@ -39,42 +36,6 @@ raft_segment_append(StringInfo out, RaftSegmentType type, const char *data, Size
 
 	appendBinaryStringInfo(out, data, (int) size);
 	raft_segment_end(out, begin);
-}
-
-static void
-put_name(StringInfo out, const char *name)
-{
-	const char *converted = pg_server_to_any(name, (int) strlen(name), PG_UTF8);
-
-	appendBinaryStringInfo(out, converted, (int) strlen(converted) + 1);
-}
-
-void
-raft_segment_put_relation(StringInfo out, Oid relation)
-{
-	const char *name = get_rel_name(relation);
-	const char *schema = get_namespace_name(get_rel_namespace(relation));
-
-	if (name == NULL || schema == NULL)
-		return;
-	put_name(out, schema);
-	put_name(out, name);
-}
-
-static char *
-get_name(StringInfo in)
-{
-	const char *name = pq_getmsgrawstring(in);
-
-	return pg_any_to_server(name, (int) strlen(name), PG_UTF8);
-}
-
-RangeVar *
-raft_segment_get_relation(StringInfo in)
-{
-	char	   *schema = get_name(in);
-
-	return makeRangeVar(schema, get_name(in), -1);
 }
 
 static void

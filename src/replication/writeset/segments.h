@@ -60,10 +60,6 @@ typedef struct RaftStream
 	void		(*drain) (struct RaftStream *stream);
 } RaftStream;
 
-/* The schema and name of a relation within a segment, in UTF-8.  A dropped one is left out. */
-extern void raft_segment_put_relation(StringInfo out, Oid relation);
-extern RangeVar *raft_segment_get_relation(StringInfo in);
-
 /* Reads RAFT_SEGMENT_HEADER bytes, and assumes that the data follow them. */
 extern void raft_segment_read_header(const char *header, RaftSegment *segment);
 

@@ -45,7 +45,7 @@
 /* Between two entries, sessions do not get halfway around a CYCLE of this many values. */
 #define LONG_CYCLE		(UINT64CONST(1) << 30)
 
-/* A segment contains this byte, is_called, last_value and the name of the sequence. */
+/* A segment contains this byte, is_called, last_value and the OID of the sequence. */
 typedef enum PositionKind
 {
 	POSITION_REACHED = 0,		/* the sequence is at least there */
@@ -231,14 +231,14 @@ encode_sequence(StringInfo out, Oid oid, PositionKind kind)
 	pq_sendint8(out, kind);
 	pq_sendint8(out, value.is_called);
 	pq_sendint64(out, (uint64) value.last_value);
-	raft_segment_put_relation(out, oid);
+	pq_sendint32(out, oid);
 	raft_segment_end(out, begin);
 	RelationClose(sequence);
 }
 
 /*
  * Takes the one lock, for all sequences, that orders positions which are sent for other
- * transactions with the commits that can drop, rename, restart or set back a sequence.  Two commits
+ * transactions with the commits that can drop, restart or set back a sequence.  Two commits
  * of the same kind do not wait for each other, and an ordinary one takes no lock here.
  */
 static void
@@ -297,17 +297,14 @@ is_later(const FormData_pg_sequence *definition, const FormData_pg_sequence_data
 	return ((one->last_value == high) == (definition->seqincrement > 0)) != has_wrapped;
 }
 
+/* Opens and locks the sequence that a segment names. */
 static Relation
-open_sequence(const RangeVar *name)
+open_sequence(Oid oid)
 {
-	Oid			oid = get_relname_relid(name->relname, get_namespace_oid(name->schemaname, true));
-
-	if (!OidIsValid(oid) || get_rel_relkind(oid) != RELKIND_SEQUENCE)
+	if (persistence_of(oid) == 0)
 		ereport(ERROR,
-				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("replicated sequence \"%s.%s\" does not exist on this node",
-						name->schemaname, name->relname),
-				 errhint("Create it as on the other nodes.  This node then continues by itself.")));
+				(errcode(RAFT_ERRCODE_DIFFERS),
+				 errmsg("replicated sequence with OID %u does not exist on this node", oid)));
 	return relation_open(oid, RowExclusiveLock);
 }
 
@@ -321,8 +318,7 @@ check_bounds(Relation sequence, const FormData_pg_sequence *definition, int64 va
 						RelationGetRelationName(sequence)),
 				 errdetail("Value %lld is out of bounds on this node (%lld..%lld).",
 						   (long long) value, (long long) definition->seqmin,
-						   (long long) definition->seqmax),
-				 errhint("Alter it as on the other nodes.")));
+						   (long long) definition->seqmax)));
 }
 
 static void
@@ -332,7 +328,7 @@ set_position(Oid sequence, int64 last_value, bool is_called)
 							   BoolGetDatum(is_called));
 }
 
-RangeVar *
+Oid
 raft_sequence_decode(const char *data, Size size, FormData_pg_sequence_data *value)
 {
 	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size,.maxlen = (int) size};
@@ -340,7 +336,7 @@ raft_sequence_decode(const char *data, Size size, FormData_pg_sequence_data *val
 	(void) pq_getmsgbyte(&in);	/* the kind */
 	value->is_called = pq_getmsgbyte(&in) != 0;
 	value->last_value = pq_getmsgint64(&in);
-	return raft_segment_get_relation(&in);
+	return pq_getmsgint(&in, sizeof(Oid));
 }
 
 /*
@@ -349,9 +345,8 @@ raft_sequence_decode(const char *data, Size size, FormData_pg_sequence_data *val
  * keep no lock, and make setval() forget that it has one.
  */
 static void
-apply_fetched(const RangeVar *name, const FormData_pg_sequence_data *there)
+apply_fetched(Oid oid, const FormData_pg_sequence_data *there)
 {
-	Oid			oid = get_relname_relid(name->relname, get_namespace_oid(name->schemaname, true));
 	FormData_pg_sequence_data here;
 	FormData_pg_sequence definition;
 	Relation	sequence;
@@ -375,7 +370,7 @@ void
 raft_sequence_apply(const char *data, Size size, bool is_own)
 {
 	FormData_pg_sequence_data there;
-	RangeVar   *name = raft_sequence_decode(data, size, &there);
+	Oid			oid = raft_sequence_decode(data, size, &there);
 	PositionKind kind = data[0];
 	FormData_pg_sequence_data here;
 	FormData_pg_sequence definition;
@@ -386,15 +381,15 @@ raft_sequence_apply(const char *data, Size size, bool is_own)
 		return;
 	if (kind == POSITION_FETCHED)
 	{
-		apply_fetched(name, &there);
+		apply_fetched(oid, &there);
 		return;
 	}
-	sequence = open_sequence(name);
-	get_definition(RelationGetRelid(sequence), &definition);
+	sequence = open_sequence(oid);
+	get_definition(oid, &definition);
 	check_bounds(sequence, &definition, there.last_value);
 	raft_sequence_read(sequence, &here);
 	if (kind != POSITION_REACHED || is_later(&definition, &there, &here))
-		set_position(RelationGetRelid(sequence), there.last_value, there.is_called);
+		set_position(oid, there.last_value, there.is_called);
 	relation_close(sequence, NoLock);
 }
 

@@ -40,13 +40,12 @@ extern void raft_sequences_encode(StringInfo out, const List *own, const List *o
 
 /* --- the applier --- */
 
-/* Reads such a segment: returns the name of the sequence, and stores its position. */
-extern RangeVar *raft_sequence_decode(const char *data, Size size,
-									  FormData_pg_sequence_data *value);
+/* Reads such a segment: returns the OID of the sequence, and stores its position. */
+extern Oid	raft_sequence_decode(const char *data, Size size, FormData_pg_sequence_data *value);
 
 /*
  * Moves a sequence to where the leader's transaction left it.  is_own: this node is still that
- * leader.  Raises ERROR 42P01 if the sequence does not exist, and 55R02 if its definition differs.
+ * leader.  Raises ERROR 55R02 if the sequence does not exist, or if its definition differs.
  */
 extern void raft_sequence_apply(const char *data, Size size, bool is_own);
 

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * values.c
- *	  How values travel between nodes: as they are stored, with the OIDs in them mapped.
+ *	  How values travel between nodes: as they are stored, except for the OIDs of roles.
  *
  * codec.h has the format.  We check the sizes of what we read, and build everything that has parts
  * ourselves.  What a plain value contains is the matter of its type, as it is on disk.
@@ -108,7 +108,7 @@ get_plain(RaftReader *in, const RaftCodec *codec, uint32 head, bool is_outermost
 	return PointerGetDatum(memcpy(palloc(size), bytes, size));
 }
 
-/* --- enums --- */
+/* --- enums, in a portable codec --- */
 
 void
 raft_get_name(RaftReader *in, uint32 size, Name name)
@@ -246,7 +246,15 @@ raft_value_send(const RaftCodec *codec, Datum value, StringInfo out)
 	}
 	if (codec->is_packable)
 		raft_put_compression(out, value);
-	raft_put_part(&(RaftWriter) {.out = out,.travels = true}, codec, value);
+	raft_put_part(&(RaftWriter) {.out = out,.purpose = RAFT_FOR_SENDING}, codec, value);
+}
+
+void
+raft_constant_send(const RaftCodec *codec, Datum value, StringInfo out)
+{
+	RaftWriter	writer = {.out = out,.purpose = RAFT_FOR_SENDING,.is_constant = true};
+
+	raft_put_part(&writer, codec, value);
 }
 
 static Datum
@@ -277,59 +285,26 @@ raft_value_receive(const RaftCodec *codec, const char **next, const char *end, D
 	return (RaftMark) Min(number, RAFT_MARK_VALUE);
 }
 
-/* --- single values --- */
-
-void
-raft_value_put(StringInfo out, Oid type, Datum value)
-{
-	const RaftCodec *codec = raft_codec_make(type);
-
-	raft_put_number(out, codec->shape);
-	raft_value_send(codec, value, out);
-}
-
-Datum
-raft_value_get(StringInfo in, Oid type)
-{
-	const RaftCodec *codec = raft_codec_make(type);
-	RaftReader	reader = {.next = in->data + in->cursor,.end = in->data + in->len};
-	Datum		value = (Datum) 0;
-
-	if (raft_get_number(&reader) != codec->shape)
-		ereport(ERROR,
-				(errcode(RAFT_ERRCODE_DIFFERS),
-				 errmsg("type %s is not defined as on the other nodes", format_type_be(type)),
-				 errhint("Alter it as on the other nodes.")));
-	if (raft_value_receive(codec, &reader.next, reader.end, &value) != RAFT_MARK_VALUE)
-		raft_report_corrupted("no value where one must be");
-	in->cursor = (int) (reader.next - in->data);
-	return value;
-}
-
 /* --- comparing --- */
 
 void
-raft_value_describe(const RaftCodec *codec, Datum value, RaftLikeness likeness, StringInfo out)
+raft_value_describe(const RaftCodec *codec, Datum value, StringInfo out)
 {
-	raft_put_part(&(RaftWriter) {.out = out,.likeness = likeness}, codec, value);
+	raft_put_part(&(RaftWriter) {.out = out,.purpose = RAFT_FOR_DESCRIBING}, codec, value);
 }
 
+/*
+ * Returns bytes by which a value that is not plain can be compared.  Its stored bytes cannot: a
+ * composite value may lack the newest fields, for example.
+ */
 static StringInfoData
-describe(const RaftCodec *codec, Datum value, RaftLikeness likeness)
+normalize(const RaftCodec *codec, Datum value)
 {
 	StringInfoData bytes;
 
 	initStringInfo(&bytes);
-	raft_value_describe(codec, value, likeness, &bytes);
+	raft_put_part(&(RaftWriter) {.out = &bytes,.purpose = RAFT_FOR_COMPARING}, codec, value);
 	return bytes;
-}
-
-/* Do values that are alike have the same bytes?  A composite one may lack the newest fields. */
-static inline bool
-has_one_image(const RaftCodec *codec, RaftLikeness likeness)
-{
-	return codec->kind == RAFT_KIND_PLAIN || codec->kind == RAFT_KIND_ENUM ||
-		(codec->kind == RAFT_KIND_REFERENCE && likeness == RAFT_SAME_NUMBER);
 }
 
 /* The rest of the Datum depends on who has made it. */
@@ -341,25 +316,25 @@ bits_of(const RaftCodec *codec, Datum value)
 
 /* Needs no operators, so it works for json or point, and tells 1.0 from 1.00. */
 bool
-raft_value_is_same(const RaftCodec *codec, Datum one, Datum other, RaftLikeness likeness)
+raft_value_is_same(const RaftCodec *codec, Datum one, Datum other)
 {
 	StringInfoData first;
 	StringInfoData second;
 
-	if (has_one_image(codec, likeness))
+	if (codec->kind == RAFT_KIND_PLAIN)
 		return codec->is_by_value ? bits_of(codec, one) == bits_of(codec, other) :
 			datum_image_eq(one, other, false, codec->length);
-	first = describe(codec, one, likeness);
-	second = describe(codec, other, likeness);
+	first = normalize(codec, one);
+	second = normalize(codec, other);
 	return first.len == second.len && memcmp(first.data, second.data, first.len) == 0;
 }
 
 uint32
-raft_value_hash(const RaftCodec *codec, Datum value, RaftLikeness likeness, bool is_rough)
+raft_value_hash(const RaftCodec *codec, Datum value, bool is_rough)
 {
 	StringInfoData bytes;
 
-	if (has_one_image(codec, likeness))
+	if (codec->kind == RAFT_KIND_PLAIN)
 	{
 		if (codec->is_by_value)
 		{
@@ -373,20 +348,8 @@ raft_value_hash(const RaftCodec *codec, Datum value, RaftLikeness likeness, bool
 	}
 	if (is_rough)
 		return 1;
-	bytes = describe(codec, value, likeness);
+	bytes = normalize(codec, value);
 	return hash_bytes((const unsigned char *) bytes.data, bytes.len);
-}
-
-Datum
-raft_value_renumber(const RaftCodec *codec, Datum value, bool all)
-{
-	StringInfoData bytes;
-	RaftReader	in;
-
-	initStringInfo(&bytes);
-	raft_put_part(&(RaftWriter) {.out = &bytes,.travels = true}, codec, value);
-	in = (RaftReader) {bytes.data, bytes.data + bytes.len,.renumbers = true,.renumbers_all = all};
-	return raft_get_part(&in, codec, NULL);
 }
 
 /* --- values that arrive compressed --- */

@@ -8,9 +8,11 @@
  */
 #include "host_test.h"
 
+#include "access/transam.h"
 #include "fmgr.h"
 #include "replication/catalog/entry.h"
 #include "replication/writeset/writeset.h"
+#include "storage/lwlock.h"
 
 static void
 keep_all(RaftStream *stream)
@@ -84,4 +86,24 @@ raft_test_apply_catalogs(PG_FUNCTION_ARGS)
 			raft_catalog_apply(&state, segment.data, segment.size);
 	}
 	PG_RETURN_BOOL(state != NULL && raft_catalog_apply_end(state));
+}
+
+/*
+ * raft_test_next_oid(oid): sets the server's counter of OIDs unless the argument is 0, and returns
+ * its former value.  So two databases can give the same OIDs to their objects.
+ */
+PG_FUNCTION_INFO_V1(raft_test_next_oid);
+extern PGDLLEXPORT Datum raft_test_next_oid(PG_FUNCTION_ARGS);
+
+Datum
+raft_test_next_oid(PG_FUNCTION_ARGS)
+{
+	Oid			former;
+
+	LWLockAcquire(OidGenLock, LW_EXCLUSIVE);
+	former = raft_counters->nextOid;
+	if (OidIsValid(PG_GETARG_OID(0)))
+		raft_counters->nextOid = PG_GETARG_OID(0);
+	LWLockRelease(OidGenLock);
+	PG_RETURN_OID(former);
 }

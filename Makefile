@@ -54,6 +54,7 @@ DATA = raft_pg--1.0.sql
 PGFILEDESC = "raft_pg - Raft consensus between PostgreSQL servers"
 
 OBJS = \
+	src/api/catalog_checksums.o \
 	src/api/check.o \
 	src/api/checksum.o \
 	src/api/clone.o \

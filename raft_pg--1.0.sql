@@ -623,20 +623,6 @@ COMMENT ON FUNCTION raft.snapshot_contents(boolean, boolean)
 -- Checksums of what is replicated
 -- ---------------------------------------------------------------------------
 
--- PostgreSQL prints some expressions in another way once it has read its own output, as on a node
--- that got them from a snapshot: the cast of an array moves to its elements, and columns of
--- subqueries get names.
-CREATE FUNCTION raft.canonical(definition text) RETURNS text
-    LANGUAGE sql IMMUTABLE STRICT
-    RETURN regexp_replace(
-        CASE WHEN strpos(definition, 'ARRAY[') = 0 THEN definition
-            ELSE translate(regexp_replace(definition,
-                '::[\w."]+( varying| precision)?(\([\d,]+\))?( with(out)? time zone)?(\[\])?',
-                '', 'g'), '()', '') END,
-        ' AS (\w+|"[^"]+")(?=[,)\n;]|$)', '', 'g');
-COMMENT ON FUNCTION raft.canonical(text)
-    IS 'text of an expression or query, without what a dump and restore can change in it';
-
 CREATE FUNCTION raft.sorted(items text[]) RETURNS text
     LANGUAGE sql IMMUTABLE
     RETURN array_to_string(ARRAY(SELECT i FROM unnest(items) i ORDER BY i COLLATE "C"), ', ');
@@ -647,225 +633,6 @@ CREATE FUNCTION raft.is_shared(object oid, schema oid) RETURNS boolean
     RETURN object >= 16384 AND schema::regnamespace::text !~ '^(pg_temp_|pg_toast|raft$)';
 COMMENT ON FUNCTION raft.is_shared(oid, oid)
     IS 'false for an object that is built in, temporary, or in schema raft';
-
--- The next functions describe objects by names, never by OIDs, and leave out what concerns one
--- node: tablespaces, statistics, invalid indexes, versions of collations, and the options "pg_..."
--- that a server gives columns.  Columns that not every version has are read from jsonb.
-CREATE FUNCTION raft.relation_definitions(OUT catalog regclass, OUT id oid, OUT owner oid,
-                                          OUT privileges aclitem[], OUT definition text)
-    RETURNS SETOF record
-    LANGUAGE sql STABLE
-    AS $$
-    WITH relations AS MATERIALIZED (
-        SELECT tableoid, * FROM pg_class WHERE raft.is_shared(oid, relnamespace))
-    SELECT c.tableoid, c.oid, c.relowner,
-           coalesce(c.relacl, acldefault(CASE c.relkind WHEN 'S' THEN 's' ELSE 'r' END::"char",
-                                         c.relowner)),
-           concat_ws(E'\n',
-               ROW(c.relpersistence, c.relreplident, c.relrowsecurity, c.relforcerowsecurity,
-                   c.relispopulated, c.reloftype::regtype, raft.sorted(c.reloptions),
-                   (SELECT amname FROM pg_am WHERE oid = c.relam),
-                   ARRAY(SELECT inhparent::regclass FROM pg_inherits WHERE inhrelid = c.oid
-                         ORDER BY inhseqno)),
-               (SELECT string_agg(ROW(a.attname, format_type(a.atttypid, a.atttypmod),
-                        a.attcollation::regcollation, a.attnotnull, a.attidentity, a.attgenerated,
-                        raft.canonical(pg_get_expr(d.adbin, d.adrelid, true)), a.attstorage,
-                        a.attcompression, a.attstattarget,
-                        raft.sorted(ARRAY(SELECT o FROM unnest(a.attoptions) o WHERE o !~ '^pg_')),
-                        raft.sorted(a.attfdwoptions), raft.sorted(a.attacl::text[]),
-                        col_description(c.oid, a.attnum))::text, E'\n' ORDER BY a.attnum)
-                FROM pg_attribute a
-                    LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
-                WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped),
-               pg_get_expr(c.relpartbound, c.oid),
-               (SELECT 'captured' FROM pg_trigger
-                WHERE tgrelid = c.oid AND tgfoid = 'raft.capture()'::regprocedure LIMIT 1),
-               CASE WHEN c.relkind = 'p' THEN raft.canonical(pg_get_partkeydef(c.oid))
-                   WHEN c.relkind IN ('v', 'm') THEN raft.canonical(pg_get_viewdef(c.oid, true))
-                   WHEN c.relkind = 'f' THEN
-                       (SELECT ROW(s.srvname, raft.sorted(f.ftoptions))::text
-                        FROM pg_foreign_table f JOIN pg_foreign_server s ON s.oid = f.ftserver
-                        WHERE f.ftrelid = c.oid)
-                   WHEN c.relkind = 'S' THEN
-                       (SELECT ROW(seqtypid::regtype, seqstart, seqincrement, seqmin, seqmax,
-                                   seqcache, seqcycle,
-                                   ARRAY(SELECT pg_describe_object(refclassid, refobjid,
-                                                                   refobjsubid)
-                                         FROM pg_depend WHERE classid = c.tableoid
-                                             AND objid = c.oid AND deptype IN ('a', 'i')))::text
-                        FROM pg_sequence WHERE seqrelid = c.oid) END)
-        FROM relations c WHERE c.relkind NOT IN ('i', 'I')
-    UNION ALL
-    SELECT c.tableoid, c.oid, NULL, NULL,
-           ROW(raft.canonical(pg_get_indexdef(c.oid, 0, true)), i.indisreplident,
-               i.indisvalid OR c.relkind = 'i', i.indisclustered)::text
-        FROM relations c JOIN pg_index i ON i.indexrelid = c.oid
-        WHERE i.indisvalid OR c.relkind = 'I' OR raft.is_valid(c.oid)
-    UNION ALL
-    -- PostgreSQL chooses the names of the foreign keys that it derives for partitions
-    SELECT o.tableoid, o.oid, NULL, NULL,
-           concat_ws(' ', raft.canonical(pg_get_constraintdef(o.oid, true)),
-               (SELECT string_agg(tgenabled::text, '' ORDER BY tgenabled) FROM pg_trigger
-                WHERE tgconstraint = o.oid AND tgenabled <> 'O'))
-        FROM pg_constraint o
-        WHERE raft.is_shared(o.oid, o.connamespace) AND (o.contype <> 'f' OR o.conparentid = 0)
-    UNION ALL
-    SELECT t.tableoid, t.oid, NULL, NULL,
-           ROW(raft.canonical(pg_get_triggerdef(t.oid, true)), t.tgenabled)::text
-        FROM pg_trigger t JOIN relations c ON c.oid = t.tgrelid WHERE NOT t.tgisinternal
-    UNION ALL
-    SELECT r.tableoid, r.oid, NULL, NULL,
-           ROW(raft.canonical(pg_get_ruledef(r.oid, true)), r.ev_enabled)::text
-        FROM pg_rewrite r JOIN relations c ON c.oid = r.ev_class WHERE r.rulename <> '_RETURN'
-    UNION ALL
-    SELECT p.tableoid, p.oid, NULL, NULL,
-           ROW(p.polcmd, p.polpermissive, raft.sorted(p.polroles::regrole[]::text[]),
-               raft.canonical(pg_get_expr(p.polqual, c.oid, true)),
-               raft.canonical(pg_get_expr(p.polwithcheck, c.oid, true)))::text
-        FROM pg_policy p JOIN relations c ON c.oid = p.polrelid
-    UNION ALL
-    SELECT s.tableoid, s.oid, s.stxowner, NULL,
-           ROW(raft.canonical(pg_get_statisticsobjdef(s.oid)), s.stxstattarget)::text
-        FROM pg_statistic_ext s JOIN relations c ON c.oid = s.stxrelid
-    UNION ALL
-    SELECT p.tableoid, p.oid, NULL, NULL,
-           ROW(raft.canonical(pg_get_expr(p.prqual, c.oid, true)),
-               raft.sorted(ARRAY(SELECT attname::text FROM pg_attribute
-                                 WHERE attrelid = c.oid AND attnum = ANY (p.prattrs))))::text
-        FROM pg_publication_rel p JOIN relations c ON c.oid = p.prrelid
-    $$;
-COMMENT ON FUNCTION raft.relation_definitions()
-    IS 'relations and what belongs to them, for raft.definitions()';
-
-CREATE FUNCTION raft.code_definitions(OUT catalog regclass, OUT id oid, OUT owner oid,
-                                      OUT privileges aclitem[], OUT definition text)
-    RETURNS SETOF record
-    LANGUAGE sql STABLE
-    AS $$
-    SELECT p.tableoid, p.oid, p.proowner, coalesce(p.proacl, acldefault('f', p.proowner)),
-           ROW(p.prokind, raft.canonical(pg_get_function_arguments(p.oid)),
-               pg_get_function_result(p.oid),
-               (SELECT lanname FROM pg_language WHERE oid = p.prolang),
-               p.procost, p.prorows, p.prosupport, p.prosecdef, p.proleakproof, p.proisstrict,
-               p.provolatile, p.proparallel, p.protrftypes::regtype[], raft.sorted(p.proconfig),
-               p.probin, p.prosrc,
-               translate(raft.canonical(pg_get_function_sqlbody(p.oid)), '()', ''),
-               (SELECT ROW(to_jsonb(a) - '{aggsortop,aggtranstype,aggmtranstype}'::text[],
-                           a.aggsortop::regoperator, a.aggtranstype::regtype,
-                           a.aggmtranstype::regtype)
-                FROM pg_aggregate a WHERE a.aggfnoid = p.oid))::text
-        FROM pg_proc p WHERE raft.is_shared(p.oid, p.pronamespace)
-    UNION ALL
-    SELECT t.tableoid, t.oid, t.typowner, coalesce(t.typacl, acldefault('T', t.typowner)),
-           ROW(t.typtype, t.typisdefined, t.typlen, t.typbyval, t.typcategory, t.typispreferred,
-               t.typdelim, t.typelem::regtype, t.typinput, t.typoutput, t.typreceive, t.typsend,
-               t.typmodin, t.typmodout, t.typanalyze, t.typsubscript, t.typalign, t.typstorage,
-               t.typnotnull, format_type(t.typbasetype, t.typtypmod), t.typcollation::regcollation,
-               coalesce(raft.canonical(pg_get_expr(t.typdefaultbin, 0, true)), t.typdefault),
-               ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder),
-               (SELECT ROW(r.rngsubtype::regtype, r.rngmultitypid::regtype,
-                           r.rngcollation::regcollation, r.rngcanonical, r.rngsubdiff,
-                           pg_describe_object('pg_opclass'::regclass, r.rngsubopc, 0))
-                FROM pg_range r WHERE r.rngtypid = t.oid))::text
-        FROM pg_type t WHERE raft.is_shared(t.oid, t.typnamespace)
-    UNION ALL
-    SELECT tableoid, oid, oprowner, NULL,
-           ROW(oprcanmerge, oprcanhash, oprresult::regtype, oprcom::regoperator,
-               oprnegate::regoperator, oprcode, oprrest, oprjoin)::text
-        FROM pg_operator WHERE raft.is_shared(oid, oprnamespace)
-    UNION ALL
-    SELECT tableoid, oid, opcowner, NULL,
-           ROW(opcintype::regtype, opcdefault, opckeytype::regtype,
-               pg_describe_object('pg_opfamily'::regclass, opcfamily, 0))::text
-        FROM pg_opclass WHERE raft.is_shared(oid, opcnamespace)
-    UNION ALL
-    SELECT f.tableoid, f.oid, f.opfowner, NULL, raft.sorted(ARRAY(
-               SELECT pg_describe_object(tableoid, oid, 0) FROM pg_amop WHERE amopfamily = f.oid
-               UNION ALL
-               SELECT pg_describe_object(tableoid, oid, 0) FROM pg_amproc
-                   WHERE amprocfamily = f.oid))
-        FROM pg_opfamily f WHERE raft.is_shared(f.oid, f.opfnamespace)
-    UNION ALL
-    SELECT c.tableoid, c.oid, NULL, NULL,
-           ROW(c.castfunc::regprocedure, c.castcontext, c.castmethod)::text
-        FROM pg_cast c JOIN pg_type s ON s.oid = c.castsource JOIN pg_type t ON t.oid = c.casttarget
-            LEFT JOIN pg_proc p ON p.oid = c.castfunc
-        WHERE raft.is_shared(c.oid, s.typnamespace) AND raft.is_shared(c.oid, t.typnamespace)
-            AND raft.is_shared(c.oid, coalesce(p.pronamespace, 0))
-    UNION ALL
-    SELECT tableoid, oid, lanowner, coalesce(lanacl, acldefault('l', lanowner)),
-           ROW(lanpltrusted, lanplcallfoid::regproc, laninline::regproc,
-               lanvalidator::regproc)::text
-        FROM pg_language WHERE oid >= 16384
-    UNION ALL
-    SELECT tableoid, oid, NULL, NULL, ROW(trffromsql, trftosql)::text FROM pg_transform
-    UNION ALL
-    SELECT tableoid, oid, NULL, NULL, ROW(amhandler, amtype)::text FROM pg_am WHERE oid >= 16384
-    UNION ALL
-    SELECT tableoid, oid, evtowner, NULL,
-           ROW(evtevent, evtfoid::regproc, evtenabled, raft.sorted(evttags))::text
-        FROM pg_event_trigger
-    $$;
-COMMENT ON FUNCTION raft.code_definitions()
-    IS 'functions, types, operators and their like, for raft.definitions()';
-
-CREATE FUNCTION raft.other_definitions(OUT catalog regclass, OUT id oid, OUT owner oid,
-                                       OUT privileges aclitem[], OUT definition text)
-    RETURNS SETOF record
-    LANGUAGE sql STABLE
-    AS $$
-    SELECT tableoid, oid, nspowner, coalesce(nspacl, acldefault('n', nspowner)), ''
-        FROM pg_namespace WHERE nspname = 'public' OR raft.is_shared(oid, oid)
-    UNION ALL
-    SELECT tableoid, oid, extowner, NULL,
-           ROW(extnamespace::regnamespace, extversion, raft.sorted(ARRAY(
-               SELECT pg_describe_object(classid, objid, 0) FROM pg_depend
-               WHERE refclassid = e.tableoid AND refobjid = e.oid AND deptype = 'e')))::text
-        FROM pg_extension e WHERE oid >= 16384 AND extname NOT IN ('plpgsql', 'raft_pg')
-    UNION ALL
-    SELECT tableoid, oid, NULL, defaclacl, '' FROM pg_default_acl
-    UNION ALL
-    SELECT c.tableoid, c.oid, c.collowner, NULL,
-           (to_jsonb(c) - '{oid,collnamespace,collowner,collencoding,collversion}'::text[])::text
-        FROM pg_collation c WHERE raft.is_shared(c.oid, c.collnamespace)
-    UNION ALL
-    SELECT tableoid, oid, conowner, NULL,
-           ROW(conforencoding, contoencoding, conproc, condefault)::text
-        FROM pg_conversion WHERE raft.is_shared(oid, connamespace)
-    UNION ALL
-    SELECT tableoid, oid, NULL, NULL, ROW(prsstart, prstoken, prsend, prsheadline, prslextype)::text
-        FROM pg_ts_parser WHERE raft.is_shared(oid, prsnamespace)
-    UNION ALL
-    SELECT tableoid, oid, NULL, NULL, ROW(tmplinit, tmpllexize)::text
-        FROM pg_ts_template WHERE raft.is_shared(oid, tmplnamespace)
-    UNION ALL
-    SELECT tableoid, oid, dictowner, NULL,
-           ROW(pg_describe_object('pg_ts_template'::regclass, dicttemplate, 0),
-               dictinitoption)::text
-        FROM pg_ts_dict WHERE raft.is_shared(oid, dictnamespace)
-    UNION ALL
-    SELECT c.tableoid, c.oid, c.cfgowner, NULL,
-           ROW(pg_describe_object('pg_ts_parser'::regclass, c.cfgparser, 0),
-               ARRAY(SELECT maptokentype || ' ' || mapdict::regdictionary FROM pg_ts_config_map
-                     WHERE mapcfg = c.oid ORDER BY maptokentype, mapseqno))::text
-        FROM pg_ts_config c WHERE raft.is_shared(c.oid, c.cfgnamespace)
-    UNION ALL
-    SELECT tableoid, oid, fdwowner, coalesce(fdwacl, acldefault('F', fdwowner)),
-           ROW(fdwhandler::regproc, fdwvalidator::regproc, raft.sorted(fdwoptions))::text
-        FROM pg_foreign_data_wrapper
-    UNION ALL
-    SELECT s.tableoid, s.oid, s.srvowner, coalesce(s.srvacl, acldefault('S', s.srvowner)),
-           ROW(w.fdwname, s.srvtype, s.srvversion, raft.sorted(s.srvoptions))::text
-        FROM pg_foreign_server s JOIN pg_foreign_data_wrapper w ON w.oid = s.srvfdw
-    UNION ALL
-    SELECT tableoid, oid, NULL, NULL, raft.sorted(umoptions) FROM pg_user_mapping
-    UNION ALL
-    SELECT p.tableoid, p.oid, p.pubowner, NULL, (to_jsonb(p) - '{oid,pubowner}'::text[])::text
-        FROM pg_publication p
-    UNION ALL
-    SELECT tableoid, oid, NULL, NULL, '' FROM pg_publication_namespace
-    $$;
-COMMENT ON FUNCTION raft.other_definitions() IS 'all other objects, for raft.definitions()';
 
 -- Pages of zeros and missing pages read the same.  There can be millions of large objects.
 CREATE FUNCTION raft.large_object_checksums(OUT object text, OUT definition text)
@@ -887,55 +654,14 @@ CREATE FUNCTION raft.large_object_checksums(OUT object text, OUT definition text
 COMMENT ON FUNCTION raft.large_object_checksums()
     IS 'checksums of large objects, by ranges of their OIDs, for raft_verify()';
 
--- An extension stands for its members, and a type or table for the objects that come with it.
--- By the statistics of catalogs, the planner might scan a whole one for each object.
-CREATE FUNCTION raft.definitions(OUT object text, OUT definition text)
-    RETURNS SETOF record
-    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off
-    AS $$
-    SELECT i.type || ' ' || i.identity,
-           concat_ws(E'\n', o.definition, 'owner ' || o.owner::regrole,
-               'privileges ' || nullif(raft.sorted(o.privileges::text[]), ''),
-               (SELECT 'comment ' || description FROM pg_description
-                WHERE classoid = o.catalog AND objoid = o.id AND objsubid = 0),
-               'labels ' || nullif(raft.sorted(ARRAY(
-                   SELECT provider || ' ' || label FROM pg_seclabel
-                   WHERE classoid = o.catalog AND objoid = o.id)), ''))
-        FROM (SELECT * FROM raft.relation_definitions()
-              UNION ALL SELECT * FROM raft.code_definitions()
-              UNION ALL SELECT * FROM raft.other_definitions()) o,
-            pg_identify_object(o.catalog, o.id, 0) i
-        WHERE i.identity IS NOT NULL AND NOT EXISTS (
-            SELECT FROM pg_depend d WHERE d.classid = o.catalog AND d.objid = o.id
-                AND (d.deptype = 'e' OR d.deptype = 'i' AND d.objsubid = 0 AND
-                     o.catalog = ANY ('{pg_type,pg_proc,pg_cast}'::regclass[])))
-    UNION ALL
-    -- what was granted or revoked on built-in objects and on members of extensions
-    SELECT 'privileges on ' || pg_describe_object(o.catalog, o.id, 0), raft.sorted(o.acl::text[])
-        FROM (SELECT tableoid, oid, relnamespace, relacl, acldefault(
-                      CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::"char", relowner) FROM pg_class
-              UNION ALL SELECT tableoid, oid, pronamespace, proacl, acldefault('f', proowner)
-                  FROM pg_proc
-              UNION ALL SELECT tableoid, oid, oid, nspacl, acldefault('n', nspowner)
-                  FROM pg_namespace WHERE nspname <> 'public') o(catalog, id, schema, acl, usual)
-            LEFT JOIN pg_init_privs p ON p.classoid = o.catalog AND p.objoid = o.id
-                AND p.objsubid = 0
-            LEFT JOIN pg_depend d ON d.classid = o.catalog AND d.objid = o.id AND d.deptype = 'e'
-        WHERE (o.id < 16384 AND o.schema = 'pg_catalog'::regnamespace OR d.objid IS NOT NULL)
-            AND NOT (o.acl @> coalesce(p.initprivs, o.usual) AND
-                     coalesce(p.initprivs, o.usual) @> o.acl)
-    $$;
-COMMENT ON FUNCTION raft.definitions()
-    IS 'definitions that raft_verify() compares, as this node has them; with the passwords of user '
-       'mappings';
-
 -- The text of a value depends on these settings.  The applier waits for this session's locks.
--- A definition has the major "version" that has printed it.  A sequence has "reached" a position,
--- and the log may tell which one is "committed"; both grow in the direction of the sequence.
-CREATE FUNCTION raft.own_checksums(term bigint, timeout integer,
+-- Checksums of catalogs have the server's major "version"; for "buckets", see catalog_checksums.c.
+-- A sequence has "reached" a position, and the log may tell which one is "committed"; both grow in
+-- the direction of the sequence.
+CREATE FUNCTION raft.own_checksums(term bigint, timeout integer, buckets bigint,
                                    OUT index bigint, OUT object text, OUT table_name text,
                                    OUT row_count bigint, OUT checksum bigint, OUT version integer,
-                                   OUT reached bigint, OUT committed bigint)
+                                   OUT bucket integer, OUT reached bigint, OUT committed bigint)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_own_checksums' LANGUAGE c STRICT ROWS 10
     SET search_path = pg_catalog, pg_temp SET lock_timeout = '1s' SET jit = off
@@ -943,7 +669,7 @@ CREATE FUNCTION raft.own_checksums(term bigint, timeout integer,
     SET datestyle = 'ISO, YMD' SET intervalstyle = 'postgres' SET timezone = 'UTC'
     SET extra_float_digits = 1 SET bytea_output = 'hex' SET lc_monetary = 'C'
     SET quote_all_identifiers = off SET standard_conforming_strings = on;
-COMMENT ON FUNCTION raft.own_checksums(bigint, integer)
+COMMENT ON FUNCTION raft.own_checksums(bigint, integer, bigint)
     IS 'waits until the applier comes to the expected entry, and returns checksums of what is '
        'replicated as it is there';
 
@@ -953,28 +679,29 @@ COMMENT ON FUNCTION raft.expect_checksums(uuid, text, bigint)
     IS 'called by another member before it proposes the entry with this number, at which this '
        'session is going to compute checksums';
 
-CREATE FUNCTION raft.checksums(timeout integer,
+CREATE FUNCTION raft.checksums(timeout integer, buckets bigint,
                                OUT index bigint, OUT object text, OUT table_name text,
                                OUT row_count bigint, OUT checksum bigint, OUT version integer,
-                               OUT reached bigint, OUT committed bigint)
+                               OUT bucket integer, OUT reached bigint, OUT committed bigint)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 10
-    AS 'SELECT c.* FROM raft.own_checksums(0, $1) c WHERE raft.may_ask()';
-COMMENT ON FUNCTION raft.checksums(integer)
+    AS 'SELECT c.* FROM raft.own_checksums(0, $1, $2) c WHERE raft.may_ask()';
+COMMENT ON FUNCTION raft.checksums(integer, bigint)
     IS 'raft.own_checksums(), called by another member after raft.expect_checksums()';
 
-CREATE FUNCTION raft.ask_checksums(timeout interval, OUT place integer, OUT node text,
-                                   OUT error text,
+CREATE FUNCTION raft.ask_checksums(timeout interval, buckets bigint,
+                                   OUT place integer, OUT node text, OUT error text,
                                    OUT index bigint, OUT object text, OUT table_name text,
                                    OUT row_count bigint, OUT checksum bigint, OUT version integer,
-                                   OUT reached bigint, OUT committed bigint)
+                                   OUT bucket integer, OUT reached bigint, OUT committed bigint)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_ask_checksums' LANGUAGE c ROWS 1000;
-COMMENT ON FUNCTION raft.ask_checksums(interval)
+COMMENT ON FUNCTION raft.ask_checksums(interval, bigint)
     IS 'checksums of all members, for raft_verify()';
 
 -- What most nodes have counts as right; in a tie, what the leader has, whose place is 0.  The
--- checksum of a definition stays here, since it would help to guess a password.
+-- checksum of a role or of a catalog row stays here, since it would help to guess a password.  If
+-- buckets of the catalogs differ, a second round asks for their objects, and shows the unusual ones.
 CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT object text,
                                         OUT table_name text, OUT node text, OUT equal boolean,
                                         OUT row_count bigint, OUT checksum bigint, OUT index bigint,
@@ -982,19 +709,29 @@ CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT o
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off ROWS 10
     AS $$
-    WITH answers AS MATERIALIZED (SELECT * FROM raft.ask_checksums($1)),
+    WITH first_round AS MATERIALIZED (SELECT * FROM raft.ask_checksums($1, 0)),
+    differing AS MATERIALIZED (
+        SELECT bit_or(1::bigint << bucket) AS buckets
+            FROM (SELECT bucket FROM first_round WHERE bucket IS NOT NULL
+                  GROUP BY bucket, version HAVING min(checksum) <> max(checksum)) b
+            HAVING count(*) > 0),
+    answers AS MATERIALIZED (
+        SELECT 1 AS round, * FROM first_round WHERE bucket IS NULL
+        UNION ALL SELECT 2, a.* FROM differing, raft.ask_checksums($1, buckets) a),
     nodes AS (
-        SELECT node, place, index, max(version) AS version
-            FROM answers WHERE error IS NULL GROUP BY node, place, index),
+        SELECT round, node, place, index, max(version) AS version
+            FROM answers WHERE error IS NULL GROUP BY round, node, place, index),
     objects AS (
-        SELECT object, table_name, version, max(committed) AS committed,
+        SELECT round, object, table_name, version, max(committed) AS committed,
                max(reached) FILTER (WHERE place = 0) AS on_leader
-            FROM answers WHERE error IS NULL GROUP BY object, table_name, version),
+            FROM answers WHERE error IS NULL GROUP BY round, object, table_name, version),
     cells AS (
-        SELECT o.object, o.table_name, o.version, n.node, n.place, n.index, a.row_count, a.checksum,
+        SELECT o.round, o.object, o.table_name, o.version, n.node, n.place, n.index, a.row_count,
+               a.checksum,
                a.reached < least(o.committed, o.on_leader) AND o.committed IS NOT NULL AS is_behind,
                count(*) OVER (PARTITION BY o.object, o.version, a.row_count, a.checksum) AS alike
-            FROM objects o JOIN nodes n ON coalesce(o.version = n.version, true)
+            FROM objects o
+                JOIN nodes n ON n.round = o.round AND coalesce(o.version = n.version, true)
                 LEFT JOIN answers a ON a.node = n.node AND a.object = o.object),
     judged AS (
         SELECT c.*, first_value(checksum) OVER best AS usual,
@@ -1009,10 +746,11 @@ CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT o
                    WHEN usual IS NULL THEN 'it does not exist on the other nodes'
                    WHEN is_behind THEN 'it would hand out committed values again' END AS error
             FROM judged
-            WHERE checksum IS NOT NULL OR NOT is_usual OR alike = (SELECT count(*) FROM nodes)
+            WHERE NOT is_usual OR round = 1 AND
+                (checksum IS NOT NULL OR alike = (SELECT count(*) FROM nodes WHERE round = 1))
         UNION ALL
-        SELECT NULL, NULL, node, place, NULL, NULL, NULL, NULL, error
-            FROM answers WHERE error IS NOT NULL) r
+        SELECT NULL, NULL, node, min(place), NULL, NULL, NULL, NULL, min(error)
+            FROM answers WHERE error IS NOT NULL GROUP BY node) r
         ORDER BY table_name, object, place
     $$;
 COMMENT ON FUNCTION @extschema@.raft_verify(interval)
@@ -1966,7 +1704,8 @@ GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.snapshot_contents(boolean, boolean), raft.describe_table(regclass),
                           raft.stored_rows(regclass), raft.is_valid(oid),
                           raft.sequence_value(regclass), raft.catalog_rows(),
-                          raft.expect_checksums(uuid, text, bigint), raft.checksums(integer)
+                          raft.expect_checksums(uuid, text, bigint),
+                          raft.checksums(integer, bigint)
     TO PUBLIC;
 
 GRANT USAGE ON SCHEMA raft TO pg_monitor;

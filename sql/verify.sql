@@ -47,20 +47,20 @@ BEGIN;
 SELECT raft_verify();
 ROLLBACK;
 SELECT raft_verify('-1 s');
-SELECT raft.own_checksums(0, 1);
+SELECT raft.own_checksums(0, 1, 0);
 SELECT raft.expect_checksums(gen_random_uuid(), 'solo', 1);
 SELECT raft.expect_checksums(group_id, 'other', 1) FROM raft.node;
 SELECT raft.expect_checksums(group_id, 'solo', 1) FROM raft.node;
 \set VERBOSITY terse
-SELECT raft.own_checksums(0, 1);
+SELECT raft.own_checksums(0, 1, 0);
 
 -- privileges: like other functions that read whole tables
 CREATE ROLE regress_raft_nobody;
 CREATE ROLE regress_raft_scanner IN ROLE pg_stat_scan_tables;
 SET ROLE regress_raft_nobody;
 SELECT raft_verify();
-SELECT raft.own_checksums(0, 1);
-SELECT raft.checksums(1);
+SELECT raft.own_checksums(0, 1, 0);
+SELECT raft.checksums(1, 0);
 SET ROLE regress_raft_scanner;
 SELECT table_name, equal, row_count FROM raft_verify();
 RESET ROLE;

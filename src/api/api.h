@@ -120,7 +120,7 @@ extern void raft_check_may_ask(void);
 
 /* --- contents.c --- */
 
-#define RAFT_CONTENTS_COLUMNS	8	/* of raft.own_checksums() */
+#define RAFT_CONTENTS_COLUMNS	9	/* of raft.own_checksums() */
 
 /* --- positions.c --- */
 
@@ -143,6 +143,23 @@ typedef struct RaftChecksum
 
 /* Reads a table that the caller has locked, with its partitions, by the active snapshot. */
 extern RaftChecksum raft_checksum(Oid oid);
+
+/* --- catalog_checksums.c --- */
+
+/* A prime, since the OIDs of similar objects have equal distances; a set of buckets fits bigint. */
+#define RAFT_CATALOG_BUCKETS	61
+
+typedef struct RaftObjectChecksum
+{
+	char	   *name;			/* such as "table public.item" */
+	uint64		value;
+} RaftObjectChecksum;
+
+/* Returns an array with the checksum of the catalog rows in each bucket. */
+extern uint64 *raft_checksums_of_buckets(void);
+
+/* Returns the objects (RaftObjectChecksum) in the buckets whose bits are set, in any order. */
+extern List *raft_checksums_of_objects(uint64 buckets);
 
 /* --- state.c --- */
 

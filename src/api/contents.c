@@ -49,8 +49,8 @@ RAFT_SQL_FUNCTION(raft_sql_own_checksums);
 /* The columns of raft.own_checksums(). */
 enum
 {
-	SUM_INDEX, SUM_OBJECT, SUM_TABLE, SUM_ROWS, SUM_CHECKSUM, SUM_VERSION, SUM_REACHED,
-	SUM_COMMITTED, SUM_COLUMNS
+	SUM_INDEX, SUM_OBJECT, SUM_TABLE, SUM_ROWS, SUM_CHECKSUM, SUM_VERSION, SUM_BUCKET,
+	SUM_REACHED, SUM_COMMITTED, SUM_COLUMNS
 };
 
 StaticAssertDecl(SUM_COLUMNS == RAFT_CONTENTS_COLUMNS, "columns of raft.own_checksums()");
@@ -257,53 +257,93 @@ put_sequences(ReturnSetInfo *result, RaftGroup *group, const State *state)
 	}
 }
 
-/* From a row of an object and its definition. */
-static Row
-described(const State *state, const SPITupleTable *table, uint64 i)
+/* Adds a checksum of catalog rows, which counts only among members of one major version. */
+static void
+put_catalog_checksum(ReturnSetInfo *result, Row row, uint64 checksum)
 {
-	Row			row = begin_row(state, SPI_getvalue(table->vals[i], table->tupdesc, 1));
-	char	   *text = SPI_getvalue(table->vals[i], table->tupdesc, 2);
-
-	set_checksum(&row, hash_bytes_extended((unsigned char *) text, (int) strlen(text), 0));
-	pfree(text);
-	return row;
+	set_checksum(&row, checksum);
+	set(&row, SUM_VERSION, Int32GetDatum(PG_VERSION_NUM / 10000));
+	tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
 }
 
+/* Adds the checksum of all catalogs, and that of each bucket: see catalog_checksums.c. */
 static void
-put_definitions(ReturnSetInfo *result, const State *state)
+put_catalogs(ReturnSetInfo *result, const State *state)
 {
-	raft_injection_point("definitions");
-	query("SELECT object, definition FROM " RAFT_SCHEMA ".definitions()");
-	for (uint64 i = 0; i < SPI_processed; i++)
-	{
-		Row			row = described(state, SPI_tuptable, i);
+	uint64	   *sums;
+	uint64		total = 0;
 
-		set(&row, SUM_VERSION, Int32GetDatum(PG_VERSION_NUM / 10000));
-		tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
+	raft_injection_point("catalogs");
+	sums = raft_checksums_of_buckets();
+	for (int bucket = 0; bucket < RAFT_CATALOG_BUCKETS; bucket++)
+	{
+		Row			row = begin_row(state, "bucket");
+
+		set(&row, SUM_BUCKET, Int32GetDatum(bucket));
+		put_catalog_checksum(result, row, sums[bucket]);
+		total += sums[bucket];
+	}
+	put_catalog_checksum(result, begin_row(state, "catalogs"), total);
+}
+
+/* Adds the checksum of each object in the buckets whose bits are set. */
+static void
+put_objects(ReturnSetInfo *result, const State *state, uint64 buckets)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_checksums_of_objects(buckets))
+	{
+		const RaftObjectChecksum *object = lfirst(cell);
+
+		put_catalog_checksum(result, begin_row(state, object->name), object->value);
 	}
 }
 
-/* For what every version describes in the same way, by the active snapshot. */
+/* Adds a checksum for each row of a query, which returns an object and a text that describes it. */
 static void
 put_described(ReturnSetInfo *result, const State *state, const char *text)
 {
 	query(text);
 	for (uint64 i = 0; i < SPI_processed; i++)
 	{
-		Row			row = described(state, SPI_tuptable, i);
+		Row			row = begin_row(state, text_value(i, 1));
+		char	   *description = text_value(i, 2);
 
+		set_checksum(&row, hash_bytes_extended((unsigned char *) description,
+											   (int) strlen(description), 0));
 		tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
 	}
 }
 
-/* Arguments: term of the entry, 0 if it is not known; milliseconds. */
+/* Adds the checksums of everything that the group replicates. */
+static void
+put_everything(ReturnSetInfo *result, RaftGroup *group, const State *state)
+{
+	ListCell   *cell;
+
+	if (state->is_whole)
+	{
+		put_catalogs(result, state);
+		put_sequences(result, group, state);
+		put_described(result, state, ROLES);
+		put_described(result, state, LARGE_OBJECTS);
+	}
+	foreach(cell, find_relations(state->is_whole ? TABLES : TABLES_OF_COMMANDS))
+		put_rows(result, state, lfirst(cell));
+}
+
+/*
+ * Arguments: term of the entry, 0 if it is not known; milliseconds; 0 for everything, or a bit for
+ * each bucket of the catalogs, to get only the objects in these.
+ */
 Datum
 raft_sql_own_checksums(PG_FUNCTION_ARGS)
 {
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
 	RaftGroup  *group = raft_group_require();
 	State		state = {.is_whole = raft_replicates_database()};
-	ListCell   *cell;
+	uint64		buckets = (uint64) PG_GETARG_INT64(2);
 
 	InitMaterializedSRF(fcinfo, 0);
 	SPI_connect();
@@ -320,15 +360,10 @@ raft_sql_own_checksums(PG_FUNCTION_ARGS)
 
 	/* until the function returns; now only the caller waits with us for DDL */
 	raft_set_temporarily("lock_timeout", psprintf("%d", Max(PG_GETARG_INT32(1), 0)));
-	if (state.is_whole)
-	{
-		put_definitions(result, &state);
-		put_sequences(result, group, &state);
-		put_described(result, &state, ROLES);
-		put_described(result, &state, LARGE_OBJECTS);
-	}
-	foreach(cell, find_relations(state.is_whole ? TABLES : TABLES_OF_COMMANDS))
-		put_rows(result, &state, lfirst(cell));
+	if (buckets == 0)
+		put_everything(result, group, &state);
+	else
+		put_objects(result, &state, buckets);
 	PopActiveSnapshot();
 	raft_historic_end();
 	SPI_finish();

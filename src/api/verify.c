@@ -16,6 +16,7 @@
  *		collect the answers <-----------------------
  *
  * The entry changes nothing.  A member that is not asked, or comes to it later, does not pause.
+ * If the catalogs differ, all this happens once more, to name the objects (catalog_checksums.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -137,12 +138,12 @@ put_answer(ReturnSetInfo *result, int rank, const RaftAnswer *answer)
 
 /* The same for this node, without a connection. */
 static void
-put_own(ReturnSetInfo *result, RaftGroup *group, int rank, RaftTerm term, long timeout_ms)
+put_own(ReturnSetInfo *result, RaftGroup *group, int rank, RaftTerm term, const char *arguments)
 {
 	char	   *query = psprintf("SELECT %d, %s, NULL::text, *"
-								 " FROM " RAFT_SCHEMA ".own_checksums(%llu, %ld)",
+								 " FROM " RAFT_SCHEMA ".own_checksums(%llu, %s)",
 								 rank, quote_literal_cstr(group->node_name),
-								 (unsigned long long) term, timeout_ms);
+								 (unsigned long long) term, arguments);
 
 	SPI_connect();
 	if (SPI_execute(query, true, 0) != SPI_OK_SELECT)
@@ -152,10 +153,12 @@ put_own(ReturnSetInfo *result, RaftGroup *group, int rank, RaftTerm term, long t
 	SPI_finish();
 }
 
+/* Proposes the entry, and adds the answers of all members at its index to the result. */
 static void
 collect(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 number, Others *others,
-		long timeout_ms)
+		long timeout_ms, int64 buckets)
 {
+	char	   *arguments = psprintf("%ld, %lld", timeout_ms, (long long) buckets);
 	RaftTime	deadline = raft_deadline_in(timeout_ms);
 	RaftTerm	term;
 
@@ -164,14 +167,14 @@ collect(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 numbe
 		RaftAnswer *answer = &others->answers[i];
 
 		answer->keep = false;
-		answer->query = psprintf("SELECT * FROM " RAFT_SCHEMA ".checksums(%ld)", timeout_ms);
+		answer->query = psprintf("SELECT * FROM " RAFT_SCHEMA ".checksums(%s)", arguments);
 		if (answer->error == NULL)
 			raft_ask_ahead(answer);
 	}
 	raft_kept_files_request();
 	raft_pause_request(group, number);
 	term = propose(group, number);
-	put_own(result, group, rank_of(group->node_id, leader), term, timeout_ms);
+	put_own(result, group, rank_of(group->node_id, leader), term, arguments);
 
 	raft_ask_members(others->answers, others->n, group->node_name,
 					 deadline == 0 ? INT_MAX : (int) Max(raft_remaining_ms(deadline), 1));
@@ -189,6 +192,7 @@ hang_up(Others *others)
 	}
 }
 
+/* Arguments: timeout; buckets, as for raft.own_checksums(). */
 Datum
 raft_sql_ask_checksums(PG_FUNCTION_ARGS)
 {
@@ -210,7 +214,8 @@ raft_sql_ask_checksums(PG_FUNCTION_ARGS)
 	PG_TRY();
 	{
 		expect_checksums(group, number, others);
-		collect((ReturnSetInfo *) fcinfo->resultinfo, group, leader, number, others, timeout_ms);
+		collect((ReturnSetInfo *) fcinfo->resultinfo, group, leader, number, others, timeout_ms,
+				PG_GETARG_INT64(1));
 	}
 	PG_FINALLY();
 	{

@@ -18,8 +18,8 @@
 #   make check-versions PG_SOURCES='/tree ..'
 #                                 the same on servers built from source, with assertions
 #   make pg-suites [PG_SOURCE=/tree]
-#                                 run PostgreSQL's own tests on the leader of three servers, and
-#                                 compare all tables
+#                                 run PostgreSQL's own tests on three servers whose leader changes
+#                                 after each, and compare all tables and catalogs
 #   make apps [APP=django]        run real applications through a failover; installs their packages
 #   make [install] [PG_CONFIG=]   build and install, as with any PGXS extension
 #   make deb                      build packages for Debian in build/, and check them with lintian
@@ -414,7 +414,7 @@ check-versions:
 	@PG_SOURCES='$(PG_SOURCES)' PG_SUITE='$(PG_SUITE)' $(here)/test/versions
 
 pg-suites:
-	@PG_CONFIG='$(PG_CONFIG)' PG_SOURCE='$(PG_SOURCE)' SUITES='$(SUITES)' PARTS='$(PARTS)' $(here)/test/suites/run
+	@PG_CONFIG='$(PG_CONFIG)' PG_SOURCE='$(PG_SOURCE)' SUITES='$(SUITES)' PARTS='$(PARTS)' PARALLEL='$(PARALLEL)' $(here)/test/suites/run
 
 apps:
 	@PG_CONFIG='$(PG_CONFIG)' APP='$(APP)' $(here)/test/apps/run

@@ -1,19 +1,23 @@
 /*-------------------------------------------------------------------------
  *
  * digests.c
- *	  Writes to the server log what each table contains when it is dropped.
+ *	  Compares a table with its copies on the followers, just before it is dropped.
  *
- * Most tests drop their tables at the end.  So each server loads this library, and the lines of all
- * servers are compared.
+ * Most tests drop their tables at the end, and then raft_verify() has nothing left to compare.  So
+ * each server loads this library, which writes the results to the server log.  The setting
+ * digests.ports has the ports of the other servers.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
+#include "access/xact.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "executor/spi.h"
 #include "fmgr.h"
+#include "libpq-fe.h"
+#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "nodes/parsenodes.h"
 #include "storage/lmgr.h"
@@ -25,70 +29,103 @@
 
 PG_MODULE_MAGIC;
 
-#define DIGEST "SELECT md5(string_agg(row, ' ' ORDER BY row)), count(*) FROM (SELECT md5(t::text) AS row FROM ONLY %s t) t"
+#define N_FOLLOWERS	2
+#define DIGEST \
+	"SELECT count(*) || ' rows, ' || coalesce(md5(string_agg(row, ' ' ORDER BY row)), 'none')" \
+	" FROM (SELECT md5(t::text) AS row FROM ONLY %s t) t"
+
+/* The settings of the test's session must have no influence. */
+static const char *const settings[][2] = {
+	{"datestyle", "ISO"}, {"intervalstyle", "postgres"}, {"timezone", "UTC"},
+	{"extra_float_digits", "1"}, {"bytea_output", "hex"}, {"search_path", "public"},
+	{"client_min_messages", "error"}, {"row_security", "on"}, {"quote_all_identifiers", "off"}
+};
 
 static ProcessUtility_hook_type previous = NULL;
+static PGconn *followers[N_FOLLOWERS];	/* they stay open as long as this session */
 
-static void
-set(const char *name, const char *value)
+/* Returns the digest of a table on this server.  Some tests have functions for one role only. */
+static char *
+read_here(const char *table, Oid owner)
 {
-	(void) set_config_option(name, value, PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0,
-							 false);
-}
-
-static void
-report(const char *table)
-{
-	if (SPI_execute(psprintf(DIGEST, table), false, 0) == SPI_OK_SELECT)
-	{
-		char	   *digest = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1);
-
-		ereport(LOG, (errmsg_internal("dropped %s %s %s", table,
-									  SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 2),
-									  digest ? digest : "empty"), errhidestmt(true),
-					  errhidecontext(true)));
-	}
-}
-
-/* Some tests have functions that must not be called by others. */
-static Oid
-owner_of(Oid table)
-{
-	HeapTuple	tuple = SearchSysCache1(RELOID, ObjectIdGetDatum(table));
-	Oid			owner = ((Form_pg_class) GETSTRUCT(tuple))->relowner;
-
-	ReleaseSysCache(tuple);
-	return owner;
-}
-
-/* Settings of the session must have no influence. */
-static void
-read_table(Oid table)
-{
+	MemoryContext context = CurrentMemoryContext;
 	int			level = NewGUCNestLevel();
 	Oid			user;
 	int			security;
+	char	   *digest;
 
 	GetUserIdAndSecContext(&user, &security);
-	SetUserIdAndSecContext(owner_of(table), security | SECURITY_LOCAL_USERID_CHANGE);
-	set("datestyle", "ISO");
-	set("intervalstyle", "postgres");
-	set("timezone", "UTC");
-	set("extra_float_digits", "1");
-	set("bytea_output", "hex");
-	set("search_path", "public");
-	set("client_min_messages", "error");
-	set("row_security", "on");
+	SetUserIdAndSecContext(owner, security | SECURITY_LOCAL_USERID_CHANGE);
+	for (int i = 0; i < lengthof(settings); i++)
+		(void) set_config_option(settings[i][0], settings[i][1], PGC_SUSET, PGC_S_SESSION,
+								 GUC_ACTION_SAVE, true, 0, false);
 	SPI_connect();
-	report(quote_qualified_identifier(get_namespace_name(get_rel_namespace(table)),
-									  get_rel_name(table)));
+	if (SPI_execute(psprintf(DIGEST, table), false, 0) != SPI_OK_SELECT)
+		elog(ERROR, "could not read %s", table);
+	digest = MemoryContextStrdup(context,
+								 SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1));
 	SPI_finish();
 	SetUserIdAndSecContext(user, security);
 	AtEOXact_GUC(false, level);
+	return digest;
 }
 
+/* Opens the connections to the followers, unless they are open. */
 static void
-read_dropped(const DropStmt *statement)
+connect_to_followers(void)
+{
+	char	   *ports = pstrdup(GetConfigOption("digests.ports", false, false));
+
+	for (int i = 0; i < N_FOLLOWERS && followers[i] == NULL; i++)
+	{
+		followers[i] = PQconnectdb(psprintf("host=%s port=%ld dbname=%s user=postgres",
+											GetConfigOption("unix_socket_directories", false, false),
+											strtol(ports, &ports, 10), MyProcPort->database_name));
+		for (int j = 0; j < lengthof(settings); j++)
+			PQclear(PQexec(followers[i], psprintf("SET %s = '%s'", settings[j][0], settings[j][1])));
+	}
+}
+
+/* Returns the digest of a table on a follower that has applied everything, or the error. */
+static char *
+read_there(PGconn *follower, const char *table, Oid owner)
+{
+	PGresult   *result;
+	char	   *digest;
+
+	PQclear(PQexec(follower, "SELECT raft_barrier('20s')"));
+	result = PQexec(follower, psprintf("SET LOCAL ROLE %s; " DIGEST,
+									   quote_identifier(GetUserNameFromId(owner, false)), table));
+	digest = pstrdup(PQntuples(result) == 1 ? PQgetvalue(result, 0, 0) : PQerrorMessage(follower));
+	PQclear(result);
+	return digest;
+}
+
+/* Compares a table that we have locked on all servers, and logs the results. */
+static void
+compare(Oid table)
+{
+	HeapTuple	row = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(table));
+	Form_pg_class form = (Form_pg_class) GETSTRUCT(row);
+	char	   *name = quote_qualified_identifier(get_namespace_name(form->relnamespace),
+												  NameStr(form->relname));
+	char	   *here = read_here(name, form->relowner);
+
+	connect_to_followers();
+	for (int i = 0; i < N_FOLLOWERS; i++)
+	{
+		char	   *there = read_there(followers[i], name, form->relowner);
+
+		ereport(LOG,
+				(strcmp(here, there) == 0 ? errmsg_internal("dropped table %s is the same", name) :
+				 errmsg_internal("dropped table %s differs: %s here, but %s", name, here, there),
+				 errhidestmt(true), errhidecontext(true)));
+	}
+}
+
+/* Compares the permanent tables that a DROP TABLE names. */
+static void
+compare_dropped(const DropStmt *statement)
 {
 	ListCell   *cell;
 
@@ -102,22 +139,24 @@ read_dropped(const DropStmt *statement)
 			continue;
 		LockRelationOid(table, AccessExclusiveLock);
 		if (get_rel_name(table) != NULL)
-			read_table(table);
+			compare(table);
 	}
 }
 
+/* A transaction that has written, or has an old snapshot, does not see what the followers have. */
 static void
 process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 				ProcessUtilityContext context, ParamListInfo params,
 				QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
 {
 	if (IsA(planned->utilityStmt, DropStmt) &&
-		((DropStmt *) planned->utilityStmt)->removeType == OBJECT_TABLE)
-		read_dropped((const DropStmt *) planned->utilityStmt);
+		((DropStmt *) planned->utilityStmt)->removeType == OBJECT_TABLE && MyProcPort != NULL &&
+		!TransactionIdIsValid(GetTopTransactionIdIfAny()) && !IsolationUsesXactSnapshot())
+		compare_dropped((const DropStmt *) planned->utilityStmt);
 	previous(planned, text, read_only_tree, context, params, environment, receiver, completion);
 }
 
-void _PG_init(void);
+void		_PG_init(void);
 
 void
 _PG_init(void)

@@ -18,7 +18,6 @@
 
 #include "access/genam.h"
 #include "access/table.h"
-#include "access/xact.h"
 #include "api/api.h"
 #include "catalog/pg_attribute.h"
 #include "catalog/pg_index.h"
@@ -28,9 +27,9 @@
 #include "replication/catalog/rows.h"
 #include "replication/catalog/temporary.h"
 #include "server/catalog/indexes.h"
+#include "util/privileges.h"
 #include "utils/hsearch.h"
 #include "utils/memutils.h"
-#include "utils/resowner.h"
 #include "utils/snapmgr.h"
 
 /* An entry of the hash table of objects. */
@@ -38,6 +37,7 @@ typedef struct ObjectSum
 {
 	ObjectAddress object;		/* the key, which has no padding */
 	uint64		sum;
+	char	   *name;			/* see identify() */
 } ObjectSum;
 
 /* The state of one pass through all catalogs. */
@@ -132,40 +132,30 @@ raft_checksums_of_buckets(void)
 	return pass.sums;
 }
 
+/* Sets the name of an ObjectSum to its type and identity, as pg_identify_object() prints them. */
+static void
+identify(void *arg)
+{
+	ObjectSum  *entry = arg;
+
+	entry->name = psprintf("%s %s", getObjectTypeDescription(&entry->object, false),
+						   getObjectIdentity(&entry->object, false));
+}
+
 /*
- * Returns the type and the identity of an object, as pg_identify_object() prints them.  In damaged
- * catalogs the object may be missing, or getObjectIdentity() may fail to find something else that
- * is a part of its name.  The name then consists of OIDs.
+ * Returns the name of an object.  In damaged catalogs the object may be missing, or something else
+ * that is a part of its name.  PostgreSQL then raises an internal error, and we name it by its OIDs.
  */
 static char *
-name_object(const ObjectAddress *object)
+name_object(ObjectSum *entry)
 {
-	MemoryContext context = CurrentMemoryContext;
-	ResourceOwner owner = CurrentResourceOwner;
-	char	   *volatile name = NULL;
+	ErrorData  *error = raft_call_in_subtransaction(identify, entry);
 
-	BeginInternalSubTransaction(NULL);
-	MemoryContextSwitchTo(context);
-	PG_TRY();
-	{
-		name = psprintf("%s %s", getObjectTypeDescription(object, false),
-						getObjectIdentity(object, false));
-		ReleaseCurrentSubTransaction();
-	}
-	PG_CATCH();
-	{
-		if (geterrcode() != ERRCODE_INTERNAL_ERROR && geterrcode() != ERRCODE_UNDEFINED_OBJECT)
-			PG_RE_THROW();
-		MemoryContextSwitchTo(context);
-		FlushErrorState();
-		RollbackAndReleaseCurrentSubTransaction();
-	}
-	PG_END_TRY();
-	MemoryContextSwitchTo(context);
-	CurrentResourceOwner = owner;
-	if (name == NULL)
-		return psprintf("object %u of catalog %u", object->objectId, object->classId);
-	return name;
+	if (error == NULL)
+		return entry->name;
+	if (error->sqlerrcode != ERRCODE_INTERNAL_ERROR)
+		ReThrowError(error);
+	return psprintf("object %u of catalog %u", entry->object.objectId, entry->object.classId);
 }
 
 List *
@@ -189,7 +179,7 @@ raft_checksums_of_objects(uint64 buckets)
 	{
 		RaftObjectChecksum *checksum = palloc(sizeof(RaftObjectChecksum));
 
-		checksum->name = name_object(&entry->object);
+		checksum->name = name_object(entry);
 		checksum->value = entry->sum;
 		result = lappend(result, checksum);
 	}

@@ -3,7 +3,8 @@
 
 =head1 NAME
 
-Checks - what must hold between transactions: working appliers, no snapshots, equal dumps
+Checks - what must hold between transactions: working appliers, no snapshots, equal dumps and
+catalogs
 
 =head1 DESCRIPTION
 
@@ -18,6 +19,7 @@ use strict;
 use warnings;
 
 use Encode qw(decode);
+use RaftCatalogs;
 use RaftDump;
 use Time::HiRes qw(time);
 
@@ -34,15 +36,11 @@ sub finding
 
 sub found { die finding(@_); }
 
-# What the plain server has warned its client of, it also tells those who replay the same DDL.
-my %warned;
-
 # The log also has the errors that a node has got over.
 sub logs
 {
 	my ($servers) = @_;
 
-	$warned{$_} = 1 foreach $servers->news('plain') =~ /client backend: (WARNING: .*)/g;
 	foreach my $name ($servers->members)
 	{
 		my $news = $servers->news($name);
@@ -51,8 +49,7 @@ sub logs
 		{
 			my ($error, $rest) = ($1, $2);
 
-			found(applier => "$error on $name", $rest =~ /applier: ((?:DETAIL|CONTEXT): .*)/g)
-			  if !$warned{$error};
+			found(applier => "$error on $name", $rest =~ /applier: ((?:DETAIL|CONTEXT): .*)/g);
 		}
 		found(applier => "$1 on $name") if $news =~ /(terminated by signal \d+|PANIC: .*|TRAP: .*)/;
 	}
@@ -65,10 +62,7 @@ sub appliers
 	my ($servers) = @_;
 	my $deadline  = time + $RaftCluster::patience;
 	my $index     = $servers->admin($servers->leader)->value('SELECT raft_barrier()');
-
-	# a REINDEX CONCURRENTLY that fails leaves its copies on its own node
-	my $invalid = q{SELECT count(*) FROM pg_index
-		WHERE NOT indisvalid AND indexrelid::regclass::text !~ '_cc(new|old)[0-9]*"?$'};
+	my $invalid   = 'SELECT count(*) FROM pg_index WHERE NOT indisvalid';
 	my $expected = $servers->admin($servers->leader)->value($invalid);
 
 	foreach my $name ($servers->followers)
@@ -86,14 +80,14 @@ sub appliers
 	return logs($servers);
 }
 
-# Changes whenever a node takes a snapshot.
+# Changes whenever a node takes a snapshot.  It begins with a counter that a crash resets.
 sub last_snapshot
 {
 	my ($servers, $name) = @_;
 
 	return $servers->admin($name)->value(
-		q{SELECT concat((SELECT installed_at FROM raft.installed),
-			(SELECT repairs FROM pg_stat_raft),
+		q{SELECT concat_ws(' ', coalesce((SELECT repairs FROM pg_stat_raft), 0),
+			(SELECT installed_at FROM raft.installed),
 			(SELECT max(started_at) FROM pg_stat_progress_raft_snapshot
 				WHERE direction = 'receiving' AND (index IS NULL OR last_error IS NOT NULL)))});
 }
@@ -120,20 +114,21 @@ SELECT string_agg(format(
 	FROM (SELECT concat_ws('' | '', %s) FROM %s %s OFFSET 0) s (r)',
 	scope, name || ': ', list, CASE relkind WHEN 'r' THEN 'ONLY' END, name), ' UNION ALL ')
 FROM (SELECT c.oid::regclass::text AS name, scope, relkind, relname,
-		string_agg(format('format(''%%L'', %1$I)' || CASE WHEN typtype = 'd' OR t.oid IN (
+		string_agg(format(CASE WHEN attname ~ '^l' THEN 'format(''%%L'', %1$I::oid)'
+			ELSE 'format(''%%L'', %1$I)' END || CASE WHEN typtype = 'd' OR t.oid IN (
 				SELECT castsource FROM pg_cast WHERE casttarget = 'text'::regtype)
 			THEN ', nullif(%1$I::text, concat(%1$I))' ELSE '' END, attname),
 			', ' ORDER BY attnum) AS list
 	FROM pg_class c JOIN pg_attribute ON attrelid = c.oid JOIN pg_type t ON t.oid = atttypid,
 		LATERAL (VALUES (CASE WHEN relpersistence = 'u' THEN 'leader' WHEN relname !~ '^h' THEN 'all' END,
 				'^[^nl]'),
-			(CASE relpersistence WHEN 'p' THEN 'group' END, '^[^l]')) v (scope, pattern)
+			(CASE relpersistence WHEN 'p' THEN 'group' END, '')) v (scope, pattern)
 	WHERE c.oid >= 16384 AND relispopulated AND relpersistence <> 't'
 		AND c.relnamespace::regnamespace::text NOT IN ('raft', 'pg_catalog')
 		AND (relkind IN ('r', 'm') OR relkind = 'p' AND c.oid IN (SELECT inhparent FROM pg_inherits
 			JOIN pg_class h ON h.oid = inhrelid WHERE h.relname ~ '^h'))
 		AND attnum > 0 AND NOT attisdropped AND attname ~ pattern AND scope IS NOT NULL
-	GROUP BY 1, 2, 3, 4 HAVING scope <> 'group' OR relname ~ '^h' OR bool_or(attname ~ '^n')) relations
+	GROUP BY 1, 2, 3, 4 HAVING scope <> 'group' OR relname ~ '^h' OR bool_or(attname ~ '^[nl]')) relations
 END
 
 # PostgreSQL 19 pads an LSN with zeroes.
@@ -204,7 +199,6 @@ sub rows
 	return;
 }
 
-# Only in a group does a hash key with OIDs in it get an operator class of raft_pg.
 sub definitions
 {
 	my ($servers, $only_group) = @_;
@@ -215,12 +209,32 @@ sub definitions
 	foreach my $name ('plain', $servers->members)
 	{
 		my @lines = eval { RaftDump::definitions($servers->cluster->node($name)) };
-		$dump{$name} =
-		  [ $@ || map { s/ raft\.\w+_ops\b//gr } grep { !/EXTENSION .*raft_pg/ } @lines ];
+		$dump{$name} = [ $@ || grep { !/EXTENSION .*raft_pg/ } @lines ];
 	}
 	same_lines('definitions', map { $_ => $dump{$_} } 'plain', $leader) if !$only_group;
 	same_lines('definitions', $leader => $dump{$leader}, $_ => $dump{$_})
 	  foreach $servers->followers;
+	return;
+}
+
+# Do these followers (default: both) have the leader's catalogs, including OIDs?
+sub catalogs
+{
+	my ($servers, @names) = @_;
+	my $difference = RaftCatalogs::difference($servers->cluster, $servers->leader,
+		@names ? @names : $servers->followers);
+
+	found(catalogs => 'they differ within the group', split /\n/, $difference) if $difference;
+	return;
+}
+
+# Having passed all other checks, the members must also pass raft_verify().
+sub verify
+{
+	my ($servers) = @_;
+	my $difference = $servers->cluster->differences($servers->leader);
+
+	found(verify => 'raft_verify() is not content', split /\n/, $difference) if $difference;
 	return;
 }
 

@@ -233,7 +233,7 @@ sub parsed_body
 	  . '(a text DEFAULT '
 	  . expression(builtin('text'), 'steady|fickle')
 	  . ') RETURNS bigint RETURN (SELECT count(*) FROM ('
-	  . query('pu') . ') q)';
+	  . query('put') . ') q)';
 }
 
 sub alter

@@ -70,7 +70,7 @@ my %settings = (
 	xmloption                   => [qw(content content document)]);
 
 my $keeps_catalog = qr/^(INSERT|UPDATE|DELETE|SELECT(?!.*\ INTO\ )|MERGE|WITH|COPY|TRUNCATE
-	|BEGIN|SAVEPOINT|RELEASE|SET\ (?!(LOCAL\ )?ROLE|SESSION)|--\ (meanwhile|compare))|^COMMIT/x;
+	|BEGIN|SAVEPOINT|RELEASE|SET\ (?!(LOCAL\ )?ROLE|SESSION)|--\ (racer|compare))|^COMMIT/x;
 
 # Runs a line; returns whether it has succeeded.
 sub run
@@ -145,6 +145,14 @@ sub lines
 		});
 }
 
+# What a second session does and commits while the first one is in a transaction block.
+sub meanwhile
+{
+	need(allowed('second session'));
+	return '-- meanwhile: ' . join ' \; ',
+	  one_of(1 => sub { Changes::insert(table('p')) }, 1 => \&change, 2 => \&definition);
+}
+
 # A transaction block.  After an error it goes back to a savepoint, if there is one.
 sub block
 {
@@ -158,10 +166,7 @@ sub block
 		my @lines = one_of(
 			30 => \&lines,
 			2  => sub { 'SET CONSTRAINTS ALL ' . pick(qw(DEFERRED DEFERRED IMMEDIATE)) },
-			2  => sub {
-				need(allowed('second session') && !$level)
-				  && '-- meanwhile: ' . Changes::insert(table('p'));
-			},
+			5  => sub { need($level !~ /SERIALIZABLE/) && meanwhile() },
 			2 => sub { need($depth) && 'RELEASE s' . $depth-- },
 			3 => sub { need($depth) && 'ROLLBACK TO s' . ($depth = between(1, $depth)) });
 
@@ -183,7 +188,8 @@ sub outside_blocks
 		3 => sub { need(allowed('index')) && Tables::create_index('CONCURRENTLY ') },
 		1 => sub { Tables::detach() . ' CONCURRENTLY' },
 		1 => sub { need(allowed('cluster')) && Tables::cluster() },
-		1 => \&Tables::reindex_concurrently,
+		1 => sub { 'REINDEX TABLE CONCURRENTLY ' . table()->{name} },
+		1 => sub { 'REINDEX INDEX CONCURRENTLY ' . relation('iI')->{name} },
 		1 => sub { 'DROP INDEX CONCURRENTLY ' . relation('i')->{name} },
 		2 =>
 		  sub { pick('VACUUM', 'VACUUM FULL', 'ANALYZE', 'REINDEX TABLE') . ' ' . table()->{name} },
@@ -221,12 +227,42 @@ sub begin_session
 
 sub event
 {
-	my $event = pick(qw(transfer transfer transfer repair repair join));
+	my $event = pick(qw(transfer transfer transfer repair repair join crash crash));
 
 	return if !allowed($event);
+	if ($event eq 'crash')
+	{
+		my $number = between(0, 2);
+
+		run("-- crash $number");
+		begin_session() if $number == 0;
+		return;
+	}
 	my $goes_on = $event ne 'transfer' && allowed('transactions during a snapshot') && chance(60);
 	run("-- $event " . between(1, 2) . ($goes_on ? ' &' : ''));
 	begin_session() if $event eq 'transfer';
+	return;
+}
+
+# The lines of one transaction of a racing session.
+sub racing_transaction
+{
+	my $either = sub { one_of(1 => \&change, 2 => \&definition) };
+
+	return one_of(
+		4 => $either,
+		4 => sub { ('BEGIN', $either->(), $either->(), 'COMMIT') },
+		1 => \&outside_blocks);
+}
+
+# Three sessions work on the same objects at the same time, often through a crash.
+sub race
+{
+	foreach my $racer (1 .. 3)
+	{
+		run("-- racer $racer: $_") foreach map { attempt(\&racing_transaction) } 1 .. 8;
+	}
+	run('-- race' . maybe(allowed('crash') ? 50 : 0, ', crash ' . pick(0, 0, 1, 2)));
 	return;
 }
 
@@ -266,6 +302,7 @@ sub random_script
 		event()           if chance(3);
 	}
 	run("-- $_") foreach @{ $options{events} // [] };
+	race() if allowed('race');
 	return;
 }
 

@@ -259,6 +259,40 @@ sub role
 		"ALTER DATABASE postgres SET $setting");
 }
 
+# One statement that names both a temporary object and a permanent one.
+sub mixed
+{
+	return one_of(
+		2 => sub { 'GRANT ALL ON ' . table('t')->{name} . ', ' . table()->{name} . ' TO bob' },
+		1 => sub {
+			'DROP FUNCTION '
+			  . join(', ', map { pick(functions($_))->{name} } qw(temporary fickle))
+			  . ' CASCADE';
+		},
+		1 => sub {
+			my $schema = new_name('s');
+			(   "CREATE SCHEMA $schema CREATE TABLE "
+				  . new_name('t')
+				  . ' (LIKE '
+				  . relation('r', 't')->{name}
+				  . ' INCLUDING INDEXES)',
+				"GRANT ALL ON SCHEMA $schema TO PUBLIC");
+		});
+}
+
+# Harmless changes of the catalogs themselves, as tools and administrators make them.
+sub direct_change
+{
+	my $table = literal(table('put')->{name}) . '::regclass';
+
+	return pick(
+		"UPDATE pg_attribute SET attstattarget = 7 WHERE attrelid = $table AND attname = 'id'",
+		"UPDATE pg_class SET reloptions = '{fillfactor=70}' WHERE oid = $table AND relkind = 'r'",
+		"UPDATE pg_class SET reltuples = 5, relpages = 1 WHERE oid = $table",
+		"DELETE FROM pg_description WHERE objoid = $table AND classoid = 'pg_class'::regclass",
+		q{UPDATE pg_proc SET procost = procost + 1 WHERE proname = 'note'});
+}
+
 our @productions = (
 	[ domain              => 5, \&domain ],
 	[ 'alter domain'      => 3, \&alter_domain ],
@@ -275,6 +309,8 @@ our @productions = (
 	[ schema              => 2, \&schema ],
 	[ policy              => 2, \&policy ],
 	[ privilege           => 2, \&privilege ],
+	[ 'mixed objects'     => 2, \&mixed ],
+	[ 'catalog'           => 1, \&direct_change ],
 	[ role                => 2, \&role ]);
 
 1;

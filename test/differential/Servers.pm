@@ -12,12 +12,18 @@ package Servers;
 use strict;
 use warnings;
 
+use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Time::HiRes qw(time);
 
 # Scripts change the database's settings.  These sessions must not notice.
 our $fixed_settings = join ' ', map { "-c $_" } qw(DateStyle=ISO extra_float_digits=3 array_nulls=on
   xmloption=content search_path=pg_catalog max_parallel_workers_per_gather=0);
+
+# Options of pg_resetwal, so that the members' WAL positions, transaction ids and OIDs are far apart.
+my %counters = (
+	a => [qw(-l 000000010000010000000000 -x 0x3000000 -o 1000000)],
+	c => [qw(-l 000000010000001000000000 -x 0x6000000 -o 500000 -e 3)]);
 
 sub new
 {
@@ -43,11 +49,17 @@ sub new
 
 	$cluster->node('plain')->append_conf('postgresql.conf', "shared_preload_libraries = ''");
 
+	foreach my $name (sort keys %counters)
+	{
+		my $node = $cluster->node($name);
+		system_or_bail($node->installed_command('pg_resetwal'), @{ $counters{$name} },
+			$node->data_dir);
+	}
 	$_->append_conf('postgresql.conf', 'escape_string_warning = off')
 	  foreach grep { $_->pg_version->major < 19 } map { $cluster->node($_) } 'plain', $cluster->names;
 
 	# otherwise glibc returns memory after each statement, and the next one faults it in again
-	local @ENV{qw(MALLOC_TRIM_THRESHOLD_ MALLOC_MMAP_THRESHOLD_)} = (32 << 20) x 2;
+	@ENV{qw(MALLOC_TRIM_THRESHOLD_ MALLOC_MMAP_THRESHOLD_)} = (32 << 20) x 2;
 	$cluster->node($_)->start foreach 'plain', $cluster->names;
 	return bless { cluster => $cluster }, $class;
 }
@@ -91,22 +103,13 @@ sub news
 
 my $drop_roles = 'DROP ROLE IF EXISTS alice, bob, carol';
 
-# A table whose hash key has an operator class of raft_pg keeps its node from leaving.
-my $drop_dependents = <<'END';
-DO $$DECLARE name text; BEGIN
-	FOR name IN SELECT partrelid::regclass FROM pg_partitioned_table WHERE partclass[0] >= 16384
-	LOOP EXECUTE format('DROP TABLE IF EXISTS %s CASCADE', name); END LOOP; END$$
-END
-
 # Gives a server an empty database, whatever state its node is in.
 sub erase
 {
 	my ($self, $name) = @_;
 
 	delete $self->{admin}{$name};
-	$self->admin($name)->query($_)
-	  foreach 'SELECT raft_stop()', 'SET raft_pg.local_writes = on', $drop_dependents,
-	  'RESET raft_pg.local_writes', 'SELECT raft_leave()';
+	$self->admin($name)->query($_) foreach 'SELECT raft_stop()', 'SELECT raft_leave()';
 	delete $self->{admin}{$name};
 	my $client = $self->client($name, dbname => 'template1');
 	$client->value($_)
@@ -125,21 +128,22 @@ sub add
 	$self->admin($name)->value(
 		sprintf q{SELECT raft_start('%s', join_to => '%s', conninfo => '%s')}, $name,
 		map { $cluster->conninfo($_) } $self->{leader},                        $name);
+	delete $self->{admin}{$name};    # a node's first snapshot ends its sessions
 	return sub { $self->await_join($name) };
 }
 
 sub await_join
 {
 	my ($self, $name) = @_;
+	my $cluster = $self->{cluster};
 	my $error;
 
-	$self->{cluster}->wait_until(
+	$cluster->wait_until(
 		"$name to join",
 		sub {
-			$error =
-			  $self->admin($name)->value('SELECT last_error FROM pg_stat_progress_raft_snapshot');
-			$error || $self->admin($name)->value(
-				q{SELECT count(*) FROM raft.members, raft.installed
+			$error = $cluster->value($name, 'SELECT last_error FROM pg_stat_progress_raft_snapshot');
+			$error || $cluster->value(
+				$name, q{SELECT count(*) FROM raft.members, raft.installed
 				WHERE node = (raft_state()).node AND role = 'voter' AND change IS NULL});
 		}) or return 'it takes too long';
 	return $error;
@@ -189,20 +193,46 @@ sub attempt
 	return error_of($self->admin($name)->query($sql));
 }
 
+# Changes a setting of all members.  The value is SQL, and may be DEFAULT.
+sub configure
+{
+	my ($self, $setting, $value) = @_;
+
+	foreach my $name ($self->members)
+	{
+		$self->admin($name)->value($_)
+		  foreach "ALTER SYSTEM SET $setting = $value", 'SELECT pg_reload_conf()';
+	}
+	return;
+}
+
 # With small entries, even a few rows are streamed and sent in chunks.
 sub set_small_entries
 {
 	my ($self, $are_small) = @_;
-	my $size = $are_small ? q{'1kB'} : 'DEFAULT';
 
 	return if !$are_small == !$self->{has_small_entries};
 	$self->{has_small_entries} = $are_small;
-	foreach my $name ($self->members)
-	{
-		$self->admin($name)->value($_)
-		  foreach "ALTER SYSTEM SET raft_pg.max_command_size = $size", 'SELECT pg_reload_conf()';
-	}
-	return;
+	return $self->configure('raft_pg.max_command_size', $are_small ? q{'1kB'} : 'DEFAULT');
+}
+
+# Kills all processes of a member, whatever they are doing, and starts it again.  If it has led, any
+# member may lead afterwards.  Returns the error, if any.
+sub crash
+{
+	my ($self, $name) = @_;
+	my $cluster = $self->{cluster};
+	my $has_led = $name eq $self->{leader};
+
+	$cluster->crash($name);
+	delete $self->{admin}{$name};
+	$cluster->start_again($name);
+	return if !$has_led;
+	$self->configure('raft_pg.election_timeout', q{'500ms'});
+	$cluster->wait_leader;
+	$self->configure('raft_pg.election_timeout', 'DEFAULT');
+	my $leader = $cluster->wait_leader or return 'no leader is elected';
+	return !$self->await_leader($leader) && 'the new leader takes no writes';
 }
 
 # The three events are given a follower.  Like add(), they return a function that waits for the end.

@@ -107,7 +107,8 @@ sub shrink
 	};
 
 	$improves->($_->($finding))
-	  foreach \&related, without(qr/^-- (transfer|repair|join)/), \&without_blocks, \&related,
+	  foreach \&related, without(qr/^-- race/),
+	  without(qr/^-- (transfer|repair|join|crash)/), \&without_blocks, \&related,
 	  without(qr/^(SET|RESET)/), without(qr/^(CREATE ROLE|GRANT|ALTER DEFAULT)/),
 	  without(qr/journal/),      without(qr/^(INSERT|UPDATE|DELETE|MERGE|SELECT)/);
 

@@ -129,7 +129,17 @@ sub by_value
 		map { 'CREATE TABLE ' . new_qualified_name($letter) . " PARTITION OF $name $_" } @bounds);
 }
 
-# The order of OIDs differs between servers, and so do their hashes: see "Noise" in README.md.
+# Can a value of this type contain a role?  A group refuses hash and range partitions by those.
+sub has_roles
+{
+	my ($type) = @_;
+
+	return scalar grep { has_roles(type_of($_)) } Values::fields($type) if $type->{kind} eq 'c';
+	return has_roles(Values::inner($type)) if $type->{inner};
+	return $type->{bare} =~ /^(regrole|regdatabase|aclitem)$/;
+}
+
+# The plain server has other OIDs, and so other hashes: see "Noise" in README.md.
 sub partitioned_by_value
 {
 	my ($type,  $declaration) = any_type();
@@ -139,12 +149,12 @@ sub partitioned_by_value
 		1 =>
 		  sub { by_value('list', $declaration, 't', 'DEFAULT', "FOR VALUES IN ($first, $second)") },
 		1 => sub {
-			need($first !~ /::"?_?(reg|aclitem)/);
+			need(!has_roles($type));
 			by_value('range', $declaration, 't', 'DEFAULT',
 				"FOR VALUES FROM ($first) TO (MAXVALUE)");
 		},
 		2 => sub {
-			need(allowed('hashes of any type'));
+			need(allowed('hashes of any type') && !has_roles($type));
 			my @enums = map { $_->{name} } grep { $_->{kind} eq 'e' } objects('type');
 			by_value('hash', pick($declaration, 'regclass', (@enums) x 3), 'h', @halves);
 		});
@@ -210,6 +220,14 @@ sub derived
 		1 => sub {
 			my $plan = new_name('p');
 			("PREPARE $plan AS " . query('put'), "$create AS EXECUTE $plan");
+		},
+		1 => sub {
+			my $plan = new_name('p');
+			(   "PREPARE $plan AS SELECT * INTO "
+				  . new_qualified_name('t')
+				  . ' FROM ('
+				  . query('put') . ') q',
+				"DO 'BEGIN EXECUTE ''EXPLAIN ANALYZE EXECUTE $plan''; END'");
 		},
 		3 => sub { "$create OF " . relation('c')->{name} . maybe(50, ' (PRIMARY KEY (id))') });
 }
@@ -304,10 +322,8 @@ sub add_constraint
 		1 => sub { 'UNIQUE USING INDEX ' . index_of($table) . deferrable() },
 		1 => sub { 'EXCLUDE (' . key('id') . ' WITH =)' . deferrable() },
 		3 => sub {
-			need($table->{persistence} ne 't');
 			my $key = pick(grep { $_->{kind} =~ /[pu]/ } objects('constraint'));
 			my $to  = need(Catalog::by_oid($key->{on}));
-			need($to->{persistence} ne 't');
 			"FOREIGN KEY (id) REFERENCES $to->{name} (id) ON DELETE CASCADE"
 			  . maybe(50, ' ON UPDATE CASCADE')
 			  . deferrable()
@@ -383,27 +399,10 @@ sub create_index
 	  . maybe($method eq 'btree' ? 25 : 0, 'UNIQUE ')
 	  . 'INDEX '
 	  . ($concurrently // '')
-	  . maybe(50, new_name('i') . ' ')
+	  . maybe(50, new_name('i') =~ s/\d$/$& . maybe(20, '_ccnew')/er . ' ')
 	  . "ON $table->{name} USING $method ("
 	  . ($method eq 'hash' ? $keys[0] : join ', ', @keys) . ')'
 	  . maybe(20, ' WHERE ' . key('id') . ' > 2');
-}
-
-sub has_exclusion
-{
-	my ($table) = @_;
-
-	return grep({ $_->{on} == $table->{oid} && $_->{kind} eq 'x' } objects('constraint'))
-	  || grep { $_->{partition} && has_exclusion($_) } Catalog::children($table);
-}
-
-# It skips exclusion constraints, and so would change the order of indexes: see "Noise" in README.md.
-sub reindex_concurrently
-{
-	my $table = table();
-
-	need(!has_exclusion($table));
-	return "REINDEX TABLE CONCURRENTLY $table->{name}";
 }
 
 sub cluster
@@ -422,6 +421,20 @@ sub statistics
 	  . ' ON id, '
 	  . key(pick(columns($table, 'c'))->{name})
 	  . " FROM $table->{name}";
+}
+
+# The triggers of foreign keys have OIDs in their names.
+sub internal_trigger
+{
+	my $table = literal(table()->{name});
+
+	need(allowed('disabled constraints'));
+	return
+		'DO $t$DECLARE name text; BEGIN FOR name IN SELECT tgname FROM pg_trigger'
+	  . " WHERE tgrelid = ${table}::regclass AND tgconstraint <> 0 ORDER BY oid LIMIT 1 LOOP"
+	  . " EXECUTE format('ALTER TABLE %s "
+	  . pick(qw(DISABLE ENABLE))
+	  . " TRIGGER %I', $table, name); END LOOP; END\$t\$";
 }
 
 our @productions = (
@@ -444,6 +457,7 @@ our @productions = (
 	[ 'change constraint'        => 3,  alter(\&change_constraint) ],
 	[ 'table property'           => 4,  alter(\&property) ],
 	[ 'rename column'            => 2,  \&rename_column ],
+	[ 'internal trigger'         => 1,  \&internal_trigger ],
 	[ index                      => 7,  \&create_index ]);
 
 1;

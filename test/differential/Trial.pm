@@ -27,6 +27,12 @@ my $error_of_a_row = qr/^(22|23|27|44|54|P0|42501)/;
 # Whether an index fails like this depends on its dead entries: see "Noise" in README.md.
 our $cannot_compare = 'could not identify a comparison function';
 
+# The internal errors that concurrent DDL also causes on a plain server.
+my $error_of_a_race =
+  qr/^(tuple concurrently|cache lookup failed|could not (open relation|find tuple)|attempted to lock)/;
+
+my $begin_session = q{SET search_path = app, public; SET app.tenant = 'a'};
+
 our %counts;    # of lines that have succeeded and failed, transactions, and each event
 
 # Has $script run its lines in empty databases, and makes all checks.  Returns a finding (see
@@ -82,14 +88,19 @@ sub note_snapshots
 	return;
 }
 
+# Makes all checks, including those that take long.
 sub finish
 {
 	my ($self) = @_;
+	my $servers = $self->{servers};
 
-	$self->statement('ROLLBACK') if $self->in_transaction && !$self->{has_diverged};
+	$self->statement('ROLLBACK') if $self->in_transaction && !$self->{only_group};
 	$self->disconnect;
 	$self->compare;
-	Checks::definitions($self->{servers}, $self->{has_diverged}) if !$self->{without_pg_dump};
+	Checks::definitions($servers, $self->{only_group}) if !$self->{without_pg_dump};
+	return                                             if $ENV{OLD_BIN};
+	Checks::catalogs($servers);
+	Checks::verify($servers);
 	return;
 }
 
@@ -100,7 +111,7 @@ sub compare
 	$self->end_event;
 	Checks::appliers($self->{servers});
 	Checks::snapshots($self->{servers}, $self->{snapshots});
-	Checks::rows($self->{servers}, $self->{has_diverged});
+	Checks::rows($self->{servers}, $self->{only_group});
 	return;
 }
 
@@ -164,7 +175,7 @@ sub diverge
 {
 	my ($self) = @_;
 
-	$self->{has_diverged} = ++$counts{'scripts ended by noise'};
+	$self->{only_group} = $self->{has_diverged} = ++$counts{'scripts ended by noise'};
 	die "the servers have diverged\n";
 }
 
@@ -196,40 +207,82 @@ sub statement
 	return $self->same_outcome(map { outcome($_) } @clients);
 }
 
-# Only in a group may the DDL of a trigger wait for other DDL, and a writer for DDL that has changed
-# the type of one of its columns.
-sub may_wait
-{
-	my ($self, $error) = @_;
-	my $leader = $self->{servers}->admin($self->{servers}->leader);
-
-	return ($error->{W} // '') =~ /^SQL statement "CREATE/
-	  || $leader->value(
-		q{SELECT count(*) FROM pg_locks WHERE (locktype, mode) = ('relation', 'ShareLock')});
-}
-
-# A statement of a second session, unless it would wait for the first one.
+# Statements of a second session, unless they would wait for the first one on the plain server.  If
+# they fail there, they may still wait in the group, whose rows have another order.
 sub meanwhile
 {
 	my ($self, $sql)    = @_;
 	my ($plain, $group) = $self->clients('second');
-	my $begin = q{SET search_path = app, public; SET app.tenant = 'a'; BEGIN};
-	my $try   = sub {
+	my $try = sub {
 		my ($client, $timeout) = @_;
 		submit($client,
-			"$begin; SET LOCAL lock_timeout = $timeout; $sql; SET CONSTRAINTS ALL IMMEDIATE");
+			"$begin_session; BEGIN; SET LOCAL lock_timeout = $timeout; $sql; SET CONSTRAINTS ALL IMMEDIATE"
+		);
 		return outcome($client);
 	};
 	my $expected = $try->($plain, 1);
-	my $got      = $expected->{C} ne '55P03' && $try->($group, 10_000);
+	my $by_a_row = $expected->{C} =~ $error_of_a_row;
+	my $got      = $expected->{C} ne '55P03' && $try->($group, $by_a_row ? 100 : 10_000);
 
-	if (!$got || $got->{C} eq '55P03' && $self->may_wait($got))
+	if (!$got || $got->{C} eq '55P03' && $by_a_row)
 	{
 		$_->query('ROLLBACK') foreach $plain, $group;
 		return 0;
 	}
 	my $succeeded = $self->same_outcome($expected, $got);
+	$counts{'succeeded in a second session'}++ if $succeeded;
 	return $self->statement('COMMIT', 'second') && $succeeded;
+}
+
+# Reads so many answers of a session in a race.  None may be an internal error of raft_pg.
+sub read_answers
+{
+	my ($self, $client, $count) = @_;
+
+	foreach my $outcome (map { outcome($client) } 1 .. $count)
+	{
+		$counts{'succeeded in a race'}++ if $outcome->{C} eq '00000';
+		next if $outcome->{C} !~ /^(XX|08|..R)/ || $outcome->{M} =~ $error_of_a_race;
+		Checks::logs($self->{servers});
+		Checks::found(outcome => "in a race: $outcome->{C} $outcome->{M}");
+	}
+	return;
+}
+
+# Sends the lines of all racing sessions to the leader at once.  The plain server cannot follow,
+# since their order is left to chance.  A member may crash when the first session is half done.
+sub race
+{
+	my ($self, $victim) = @_;
+	my $servers  = $self->{servers};
+	my @sessions = map { +{ lines => $_ } } grep { defined } @{ delete $self->{racers} // [] };
+
+	$self->disconnect;
+	$self->compare;
+	Checks::definitions($servers) if !$self->{without_pg_dump};
+	$self->{only_group} = ++$counts{race};
+	foreach my $session (@sessions)
+	{
+		$session->{client} = $servers->client($servers->leader);
+		$session->{client}->value("$begin_session; SET deadlock_timeout = 20");
+		$session->{left} = @{ $session->{lines} };
+	}
+	foreach my $session (@sessions)
+	{
+		submit($session->{client}, $_) foreach @{ $session->{lines} }, 'ROLLBACK';
+	}
+	if (defined $victim && @sessions)
+	{
+		my $half = int($sessions[0]{left} / 2);
+
+		$self->read_answers($sessions[0]{client}, $half);
+		$sessions[0]{left} -= $half;
+		$self->crash($victim);
+		return if $victim == 0;
+	}
+	$self->read_answers($_->{client}, $_->{left} + 1) foreach @sessions;
+	$_->{client}->query('DISCARD ALL')                foreach @sessions;
+	return;
 }
 
 # --- events ---
@@ -253,6 +306,21 @@ sub leave_leader
 	return;
 }
 
+# Crashes the leader (0) or a follower, which need not have applied everything yet.
+sub crash
+{
+	my ($self, $number) = @_;
+	my $servers = $self->{servers};
+	my $name    = ($servers->leader, $servers->followers)[$number];
+
+	$self->end_event;
+	my $error = $servers->crash($name);
+	Checks::found(applier => "after a crash, $error") if $error;
+	$self->{snapshots}{$name} =~ s/^\d+/0/;
+	$counts{crash}++;
+	return;
+}
+
 sub begin_event
 {
 	my ($self, $event, $number) = @_;
@@ -262,6 +330,7 @@ sub begin_event
 
 	$self->leave_leader if $event eq 'transfer';
 	$self->compare;
+	Checks::catalogs($servers, $name) if $event ne 'transfer' && !$ENV{OLD_BIN};    # last chance
 	$self->{event} = [ $event, $name, $servers->$method($name) ];
 	$counts{$event}++;
 	return;
@@ -286,11 +355,18 @@ sub run
 
 	push @{ $self->{lines} }, $line;
 	return $self->meanwhile($1) if $line =~ /^-- meanwhile: (.*)/;
+	return push @{ $self->{racers}[$1] }, $2 if $line =~ /^-- racer (\d): (.*)/;
 	if ($line =~ /^--/)
 	{
 		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
 		$self->compare if $line eq '-- compare';
 		$self->{servers}->set_small_entries(1) if $line eq '-- small entries';
+		$self->race($1) if $line =~ /^-- race(?:, crash ([012]))?$/;
+		if (my ($number) = $line =~ /^-- crash ([012])$/)
+		{
+			$self->leave_leader if $number == 0;
+			$self->crash($number);
+		}
 		if (my ($event, $number, $goes_on) = $line =~ /^-- (transfer|repair|join) ([12])( &)?$/)
 		{
 			$self->begin_event($event, $number);

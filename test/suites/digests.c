@@ -14,10 +14,10 @@
 #include "access/xact.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
+#include "commands/dbcommands.h"
 #include "executor/spi.h"
 #include "fmgr.h"
 #include "libpq-fe.h"
-#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "nodes/parsenodes.h"
 #include "storage/lmgr.h"
@@ -80,7 +80,7 @@ connect_to_followers(void)
 	{
 		followers[i] = PQconnectdb(psprintf("host=%s port=%ld dbname=%s user=postgres",
 											GetConfigOption("unix_socket_directories", false, false),
-											strtol(ports, &ports, 10), MyProcPort->database_name));
+											strtol(ports, &ports, 10), get_database_name(MyDatabaseId)));
 		for (int j = 0; j < lengthof(settings); j++)
 			PQclear(PQexec(followers[i], psprintf("SET %s = '%s'", settings[j][0], settings[j][1])));
 	}
@@ -150,7 +150,8 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 				QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
 {
 	if (IsA(planned->utilityStmt, DropStmt) &&
-		((DropStmt *) planned->utilityStmt)->removeType == OBJECT_TABLE && MyProcPort != NULL &&
+		((DropStmt *) planned->utilityStmt)->removeType == OBJECT_TABLE &&
+		MyBackendType == B_BACKEND &&
 		!TransactionIdIsValid(GetTopTransactionIdIfAny()) && !IsolationUsesXactSnapshot())
 		compare_dropped((const DropStmt *) planned->utilityStmt);
 	previous(planned, text, read_only_tree, context, params, environment, receiver, completion);

@@ -101,9 +101,11 @@ sub sabotage
 
 			$trial->run($_)
 			  foreach 'CREATE TABLE t (id int)', 'INSERT INTO t VALUES (1)', '-- compare';
-			my $client =
-			  $servers->client($server eq 'follower' ? ($servers->followers)[0] : $server);
-			$client->value($_) foreach 'SET raft_pg.local_writes = on', $sql;
+			my $name = $server eq 'follower' ? ($servers->followers)[0] : $server;
+			if    ($name eq 'plain')  { $servers->admin($name)->value("SET LOCAL search_path = public; $sql") }
+			elsif ($sql =~ /^SELECT/) { $servers->admin($name)->value($sql) }
+			elsif ($sql =~ /^INSERT/) { $servers->cluster->locally($name, $sql) }
+			else                      { $servers->cluster->secretly($name, $sql) }
 			$trial->run($_) foreach @lines;
 		});
 
@@ -130,6 +132,10 @@ like(
 	sabotage('follower', 'ALTER TABLE t ALTER id SET DEFAULT 1'),
 	qr/^dumps: definitions differ within/,
 	'so is a definition of one follower');
+like(
+	sabotage('follower', q{UPDATE pg_type SET typdelim = ';' WHERE typname = 't'}),
+	qr/^catalogs: they differ.*pg_type/s,
+	'so is a catalog row that pg_dump does not show');
 like(
 	sabotage('follower', 'SELECT raft_repair()'),
 	qr/^snapshot: .* unasked/,
@@ -158,7 +164,7 @@ passes(
 	'the edge values of every type are stored, found and copied');
 is(encode('UTF-8', join "\n", @refused), '', 'PostgreSQL accepts all of them');
 
-my @events = $ENV{RAFT_LONG} ? () : qw(transfer repair join);
+my @events = $ENV{RAFT_LONG} ? () : qw(transfer repair join crash);
 %Trial::counts = ();
 for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 {
@@ -173,6 +179,6 @@ for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 }
 note('ran ', join ', ', map { "$_: $Trial::counts{$_}" } sort keys %Trial::counts);
 cmp_ok($Trial::counts{succeeded}, '>', 2 * $Trial::counts{failed}, 'most lines succeed');
-ok($Trial::counts{$_}, "there was a $_") foreach @events;
+ok($Trial::counts{$_}, "there was a $_") foreach @events ? (@events, 'race') : ();
 
 done_testing();

@@ -324,6 +324,7 @@ ifdef INJECTION_POINTS
 PG_CPPFLAGS += -DRAFT_INJECTION_POINTS -DRAFT_MAX_RUNS=16
 # These tests are part of the library, because it does not export its functions.
 OBJS += \
+	test/unit/host/catalogs_test.o \
 	test/unit/host/host_test.o \
 	test/unit/host/inbox_test.o \
 	test/unit/host/injection_point.o \

@@ -62,7 +62,6 @@ hash_row(const CatalogPass *pass, const RaftCatalog *catalog, HeapTuple row)
 	StringInfoData rest;
 
 	initStringInfo(&rest);
-	appendBinaryStringInfo(&rest, catalog->name, strlen(catalog->name));
 	if (catalog->oid == IndexRelationId)
 		appendStringInfoChar(&rest, raft_row_index_is_valid(row, pass->unbuilt));
 	if (catalog->oid != AttributeRelationId)

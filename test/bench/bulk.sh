@@ -116,9 +116,10 @@ bulk_round()
     done
 }
 
-measure_bulk()
+# Starts quorum replication, and prepares both variants for bulk_run.
+start_bulk()
 {
-    local node variant round i writer others database
+    local node variant writer others database
 
     for node in a b c; do
         drop_database $node upsert
@@ -133,6 +134,13 @@ measure_bulk()
     for node in s1 s2; do
         wait_for 'standby' sql $node postgres "SELECT to_regproc('await_replay') IS NOT NULL"
     done
+}
+
+measure_bulk()
+{
+    local round i writer others database
+
+    start_bulk
     for round in $(seq "$ROUNDS"); do
         bulk_round quorum
         bulk_round raft_pg

@@ -16,8 +16,7 @@ my $cluster = RaftCluster->new(
 my $leader = $cluster->start;
 my ($odd, $copy) = $cluster->others($leader);
 
-sub run     { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
-sub by_hand { my ($name, $sql) = @_; return run($name, "SET raft_pg.local_writes = on; $sql"); }
+sub run { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
 
 sub differing
 {
@@ -29,10 +28,17 @@ sub differing
 
 run($leader, slurp_file("$FindBin::RealBin/lib/objects.sql"));
 run($leader,
-	'CREATE EXTENSION tsm_system_rows; CREATE TABLE app.twin (id int UNIQUE REFERENCES app.twin (id))'
+	'CREATE EXTENSION tsm_system_rows; CREATE TABLE app.twin (id int UNIQUE REFERENCES app.twin (id));
+	CREATE VIEW app.constant AS SELECT \'(1,sad)\'::app.pair;
+	CREATE TABLE app.owned (owners regrole[] DEFAULT \'{reader}\');
+	CREATE TABLE app.watched (owners regrole[] DEFAULT \'{watcher}\');
+	ALTER TABLE item ADD fast app.pair DEFAULT \'(2,glad)\''
 );
 $cluster->catch_up;
-is(differing(), '', 'nodes that have replayed the log are equal');
+is(differing(), '', 'nodes that have applied the log are equal');
+is(run($leader, q{SELECT string_agg(DISTINCT object, ', ') FROM raft_verify()
+		WHERE object !~ '^(rows of|position of|role|database|large objects)'}),
+	'catalogs', 'the answer does not grow with the number of objects that are equal');
 
 run($leader, q{BEGIN; SELECT nextval('free'), nextval('down'); ROLLBACK});
 run($copy,   'SELECT raft_repair()');
@@ -42,7 +48,7 @@ my $session = $cluster->client($leader);
 $session->query(
 	q{CREATE TEMP TABLE mine (id serial PRIMARY KEY CHECK (id > 0)); INSERT INTO scratch VALUES (1);
 	CREATE FUNCTION pg_temp.mine() RETURNS int RETURN 1; CREATE TYPE pg_temp.own AS ENUM ()});
-run($leader, 'REINDEX TABLE CONCURRENTLY item; VACUUM FULL item');
+run($leader, 'REINDEX TABLE CONCURRENTLY item; VACUUM FULL item; VACUUM ANALYZE');
 is(differing(), '', 'what is local by nature makes no difference');
 
 run($leader,
@@ -52,56 +58,76 @@ is(differing(), '', 'a sequence is not compared with an earlier one of the same 
 
 run($leader, q{SELECT nextval('free'), nextval('down') FROM generate_series(1, 3)});
 $cluster->catch_up;
-my @changes = (
+
+# Pairs of a statement on one node, and the objects in which it makes that differ.
+my @in_rows = (
 	[ q{UPDATE item SET word = 'b'},                   'rows of public.item' ],
 	[ 'DELETE FROM app.part_1',                        'rows of app.part_1' ],
-	[ 'REFRESH MATERIALIZED VIEW app.total',           'rows of app.total' ],
 	[ q{SELECT setval('free', 2)},                     'position of public.free' ],
 	[ q{SELECT setval('down', -2)},                    'position of public.down' ],
+	[ q{ALTER ROLE reader PASSWORD 'odd'},             'role reader' ],
+	[ 'GRANT pg_signal_backend TO watcher',            'role watcher' ],
+	[ q{ALTER DATABASE postgres SET work_mem = '5MB'}, 'database' ]);
+my @in_catalogs = (
+	[ 'REFRESH MATERIALIZED VIEW app.total',           'rows of app.total' ],
 	[ q{SELECT lo_put(4711, 1, 'x')},                  'large objects 4000 to 4999' ],
 	[ 'GRANT SELECT ON LARGE OBJECT 5711 TO PUBLIC',   'large objects 5000 to 5999' ],
-	[ 'ALTER TABLE item ALTER word SET DEFAULT NULL',  'table public.item' ],
+	[ 'ALTER TABLE item ALTER id SET STATISTICS 5',    'table public.item' ],
 	[ 'GRANT UPDATE (id) ON app.parted TO reader',     'table app.parted' ],
-	[ 'ALTER VIEW app.both OWNER TO reader',           'view app."both"' ],
+	[ 'ALTER SCHEMA app OWNER TO reader',              'schema app' ],
 	[ 'DROP INDEX item_word',                          'index public.item_word' ],
 	[ 'ALTER TABLE item DROP CONSTRAINT known',        'table constraint known on public.item' ],
-	[ 'ALTER POLICY own ON item USING (true)',         'policy own on public.item' ],
+	[ 'ALTER POLICY own ON item TO reader, watcher',   'policy own on public.item' ],
 	[ 'ALTER TABLE item DISABLE TRIGGER touch',        'trigger touch on public.item' ],
 	[ 'ALTER SEQUENCE item_id_seq INCREMENT 2',        'sequence public.item_id_seq' ],
 	[ 'ALTER FUNCTION app.twice SECURITY DEFINER',     'function app.twice(integer)' ],
 	[ q{ALTER TYPE app.mood ADD VALUE 'odd'},          'type app.mood' ],
-	[ q{COMMENT ON SCHEMA app IS 'odd'},               'schema app' ],
-	[ 'GRANT ALL ON FUNCTION raft_stop TO reader',     'privileges on function raft_stop()' ],
+	[ q{COMMENT ON VIEW app.both IS 'odd'},            'view app."both"' ],
 	[ 'CREATE SCHEMA extra',                           'schema extra' ],
 	[ 'ALTER PUBLICATION news SET (publish = insert)', 'publication news' ],
 	[ q{ALTER SERVER far VERSION '2'},                 'server far' ],
-	[ q{ALTER ROLE reader PASSWORD 'odd'},             'role reader' ],
-	[ 'GRANT pg_signal_backend TO watcher',            'role watcher' ],
-	[ q{ALTER DATABASE postgres SET work_mem = '5MB'}, 'database' ],
-	[ 'REVOKE ALL ON FUNCTION pi() FROM PUBLIC',       'privileges on function pi()' ],
-	[   'ALTER EXTENSION tsm_system_rows ADD SCHEMA information_schema',
-		'extension tsm_system_rows' ],
-	[ 'ALTER TABLE app.twin DISABLE TRIGGER ALL', 'table constraint twin_id_fkey on app.twin' ],
+	[ 'REVOKE ALL ON FUNCTION pi() FROM PUBLIC',       'function pg_catalog.pi()' ],
+	[ 'ALTER EXTENSION tsm_system_rows ADD SCHEMA information_schema', 'schema information_schema' ],
 	[   'ALTER DEFAULT PRIVILEGES FOR ROLE reader GRANT INSERT ON TABLES TO watcher',
-		'default acl for role reader on tables' ]);
-by_hand($odd, join ";\n", map { $_->[0] } @changes);
+		'default acl for role reader on tables' ],
+
+	# the same definition with another OID
+	[   'DROP CAST (app.mood AS int); CREATE CAST (app.mood AS int) WITH INOUT',
+		'cast (app.mood AS integer)' ],
+
+	# what raft_row_checksum() leaves out
+	[   q{UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'app.twin_id_key'::regclass},
+		'index app.twin_id_key' ],
+	[   q{CREATE OR REPLACE VIEW app.constant AS SELECT '(2,sad)'::app.pair},
+		'rule "_RETURN" on app.constant' ],
+	[   q{UPDATE pg_attrdef SET adbin = (SELECT adbin FROM pg_attrdef WHERE adrelid = 'app.watched'::regclass)
+			WHERE adrelid = 'app.owned'::regclass},
+		'default value for app.owned.owners' ],
+
+	# an object that has no name any more
+	[   q{DELETE FROM pg_ts_config WHERE cfgname = 'words'},
+		'text search configuration app.words',
+		'object ' . run($leader, q{SELECT 'app.words'::regconfig::oid}) . ' of catalog 3602' ]);
+$cluster->locally($odd, join ";\n", map { $_->[0] } @in_rows);
+$cluster->secretly($odd, join ";\n", map { $_->[0] } @in_catalogs);
 my %found = map { $_ => 1 } split /\n/, differing();
-ok(delete $found{"$odd $_->[1]"}, "a difference in $_->[1] is found") foreach @changes;
+ok(delete $found{"$odd $_"}, "a difference in $_ is found")
+  foreach 'catalogs', map { @$_[ 1 .. $#$_ ] } @in_rows, @in_catalogs;
 is(join("\n", sort keys %found), '', 'and no other');
 run($odd, 'SELECT raft_repair()');
 is(differing(), '', 'a repair removes them all');
 
 my $stop = RaftInjection->new($cluster, $copy);
-$stop->set('definitions', 'wait');
+$stop->set('catalogs', 'wait');
 $session->send_query('SELECT object, equal, error FROM raft_verify() WHERE equal IS NOT true');
-ok($stop->wait_reached('definitions'), 'a member is about to read its definitions');
+ok($stop->wait_reached('catalogs'), 'a member is about to read its catalogs');
 $cluster->node($odd)
   ->poll_query_until('postgres',
 	q{SELECT count(*) = 0 FROM pg_stat_activity WHERE query ~ 'checksums[(]'})
   or die 'no other member has read them';
 run($leader, 'ALTER FUNCTION app.twice RENAME TO double');
 $cluster->catch_up;
-$stop->clear('definitions');
+$stop->clear('catalogs');
 is_deeply($session->answer->{rows}, [], 'what DDL changes meanwhile is not taken for a difference');
 
 # --- raft_check() ---
@@ -125,10 +151,10 @@ is($cluster->client($leader, user => 'reader')->query('SELECT * FROM raft.facts(
 	'42501', 'other roles learn nothing');
 
 run($leader, q{SELECT pg_create_physical_replication_slot('standby')});
-by_hand(
+$cluster->locally(
 	$leader, q{CREATE TABLESPACE fast LOCATION '';
 	CREATE SUBSCRIPTION feed CONNECTION '' PUBLICATION p WITH (connect = false, slot_name = NONE)});
-by_hand(
+$cluster->secretly(
 	$odd, q{SET allow_system_table_mods = on;
 	UPDATE pg_extension SET extname = 'gone' WHERE extname = 'plpgsql';
 	SET check_function_bodies = off;
@@ -152,13 +178,13 @@ SKIP:
 	my $name =
 	  run($odd, 'SELECT min(collname::text) FROM pg_collation WHERE collversion IS NOT NULL')
 	  or skip 'no collation has a version', 1;
-	by_hand(
+	$cluster->secretly(
 		$odd, qq{CREATE COLLATION aged FROM "$name"; CREATE TABLE words (word text COLLATE aged);
 		UPDATE pg_collation SET collversion = '0' WHERE collname = 'aged'});
 	like(findings($leader), qr/$odd changed collation public.aged/, 'so is a changed collation');
 }
 
-by_hand($odd, 'DROP TABLE app.part_1 CASCADE');
+$cluster->secretly($odd, 'DROP TABLE app.part_1 CASCADE');
 run($leader, 'INSERT INTO app.parted VALUES (1, 1)');
 ok($cluster->wait_until('the finding', sub { (findings($leader) // '') =~ /$odd stuck/ }),
 	'a member that is stuck');

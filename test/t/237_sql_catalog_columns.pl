@@ -1,0 +1,74 @@
+# The table in src/replication/catalog/catalogs.c has classified every catalog of this server, and
+# every column.  If a new version of PostgreSQL fails this, read what its new column contains: it
+# can be shared only if its value means the same on another server.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use RaftInjection;
+use Test::More;
+
+my $cluster = RaftCluster->new(nodes => ['a'], settings => { 'allow_system_table_mods' => 'on' });
+my $node    = $cluster->node('a');
+
+RaftInjection->new($cluster, 'a');
+$node->start;
+$node->safe_psql(
+	'postgres', q{
+	CREATE FUNCTION classes(regclass) RETURNS text[] STRICT LANGUAGE c
+		AS 'raft_pg', 'raft_test_column_classes';
+	CREATE VIEW catalogs AS SELECT oid, relname, relisshared, classes(oid) FROM pg_class
+		WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r';
+	CREATE VIEW columns AS
+		SELECT attrelid, attname, atttypid, relname || '.' || attname AS name, classes[attnum] AS class
+		FROM catalogs JOIN pg_attribute ON attrelid = oid AND attnum > 0 WHERE classes IS NOT NULL});
+
+# Returns the rows of a query, or its error.  A new session first makes a change, which is not kept.
+sub answer
+{
+	my ($query, $change) = @_;
+	my $result = $cluster->client('a')->query(join '; ', 'BEGIN', $change // (), $query);
+
+	return join ' ', map { $_ // () } @{ $result->{error} }{qw(C M D)} if $result->{error};
+	return join ' ', sort map { $_->[0] } @{ $result->{rows} };
+}
+
+my $all = 'SELECT count(*) > 0 FROM catalogs WHERE classes IS NOT NULL';
+is(answer($all), 't', 'every catalog and every column is classified');
+like(
+	answer($all, 'ALTER TABLE pg_seclabel ADD position pg_lsn'),
+	qr/^0A000 .*"pg_seclabel".*column "position"/,
+	'a new column would be noticed');
+like(
+	answer($all, 'ALTER TABLE pg_seclabel RENAME TO pg_novelty'),
+	qr/^0A000 .*"pg_novelty"/,
+	'so would a new catalog');
+
+is( answer('SELECT relname FROM catalogs WHERE classes IS NULL AND NOT relisshared'),
+	'pg_largeobject pg_largeobject_metadata pg_statistic pg_statistic_ext_data pg_subscription_rel',
+	"of a database's catalogs, only large objects, statistics and subscriptions are left out");
+is(answer('SELECT relname FROM catalogs WHERE classes IS NOT NULL AND relisshared'),
+	'pg_shdepend', "of the server's, only the dependencies are sent as rows");
+
+# pg_shdepend.dbid is always this database.  refobjid has no foreign key, as its catalog varies.
+my $must_be_mapped = q{
+	SELECT name FROM columns WHERE name <> 'pg_shdepend.dbid' AND (
+		name = 'pg_shdepend.refobjid'
+		OR format_type(atttypid, NULL) ~ '^(aclitem|regrole|regdatabase)'
+		OR EXISTS (SELECT FROM pg_get_catalog_foreign_keys() JOIN pg_class p ON p.oid = pktable
+			WHERE fktable = attrelid AND attname = ANY (fkcols) AND p.relisshared))};
+is( answer(q{SELECT name FROM columns WHERE class = 'mapped'}),
+	answer($must_be_mapped),
+	'exactly the columns that have privileges or refer to a shared catalog are mapped');
+like(answer($must_be_mapped), qr/pg_class.relacl .*pg_policy.polroles/, 'there are such columns');
+
+is( answer(
+		q{SELECT name FROM columns WHERE class <> 'local'
+			AND format_type(atttypid, NULL) ~ '^(xid|xid8|cid|tid|pg_lsn|anyarray)\M'}),
+	'',
+	'transaction ids, WAL positions and values of any type are local');
+
+done_testing();

@@ -193,6 +193,9 @@ raft_sql_xact_status(PG_FUNCTION_ARGS)
 	uint64		id = DatumGetUInt64(PG_GETARG_DATUM(0));
 	uint64		offset = raft_xids_offset(NULL);
 
+	/* the ids of bootstrap and of frozen rows are the same everywhere */
+	if (id < FirstNormalTransactionId)
+		offset = 0;
 	if (id < offset)
 		PG_RETURN_NULL();
 	fcinfo->args[0].value = UInt64GetDatum(id - offset);

@@ -13,6 +13,8 @@
 #include "miscadmin.h"
 #include "replication/snapshot/snapshot.h"
 #include "storage/ipc.h"
+#include "storage/lock.h"
+#include "tcop/pquery.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
 #include "utils/tuplestore.h"
@@ -37,6 +39,31 @@ cancel_repair(int code, Datum arg)
 	raft_snapshot_cancel(repair->group, repair->request);
 }
 
+/*
+ * Releases the locks that were taken while our statement was planned, unless it uses a relation.
+ *
+ * A planner hook may have read a table, as that of pg_hint_plan does, and the snapshot worker would
+ * wait for us while we wait for it.  Such locks belong to the transaction's resource owner, whereas
+ * those of the execution belong to the portal's.  The lock on a transaction ID must stay.
+ */
+static void
+release_locks_of_planner(void)
+{
+	ResourceOwner owner = CurrentResourceOwner;
+	ListCell   *cell;
+
+	if (ActivePortal == NULL || TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		return;
+	foreach(cell, ActivePortal->stmts)
+	{
+		if (lfirst_node(PlannedStmt, cell)->relationOids != NIL)
+			return;
+	}
+	CurrentResourceOwner = CurTransactionResourceOwner;
+	LockReleaseCurrentOwner(NULL, 0);
+	CurrentResourceOwner = owner;
+}
+
 Datum
 raft_sql_repair(PG_FUNCTION_ARGS)
 {
@@ -51,6 +78,7 @@ raft_sql_repair(PG_FUNCTION_ARGS)
 				 errmsg("%s cannot run while a command is being applied", "raft_repair()")));
 	/* the snapshot worker would wait for what the transaction has locked */
 	PreventInTransactionBlock(true, "raft_repair()");
+	release_locks_of_planner();
 	repair.group = raft_group_require_data("raft_repair()");
 	if (raft_group_check_failed(repair.group) != RAFT_GROUP_RUNNING)
 		ereport(ERROR,

@@ -285,7 +285,12 @@ foreach my $name (qw(a b))
 	{
 		is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has needed no repair")
 		  foreach @all;
-		$cluster->node('b')->safe_psql('postgres', 'SELECT raft_repair()');
+
+		# The planner calls this function, and so locks a table, as the hook of pg_hint_plan does.
+		run(q{CREATE FUNCTION source() RETURNS text IMMUTABLE RETURN (SELECT min('a') FROM mail)});
+		$cluster->catch_up;
+		like($cluster->value('b', 'SELECT raft_repair(source())'),
+			qr/^\d+$/, 'raft_repair() does not wait for what its own planning has locked');
 		lead('b');
 	}
 
@@ -340,7 +345,7 @@ like(
 put(['a'], 'tiny--3--4.sql' => 'SELECT 1;');
 like(
 	run("ALTER EXTENSION tiny UPDATE TO '4'"),
-	qr/^55000 .*"[bc]" has no update path/,
+	qr/^55000 .*"[bc]" lacks the files of version "4"/,
 	'... or an update');
 unlink glob "$installed{b}{libraries}/hstore.*";
 like(run('CREATE EXTENSION hstore'), qr/^55000 .*"b" lacks library "hstore"/, '... or a library');

@@ -12,12 +12,7 @@ SET LOCAL extra_float_digits = 1;
 SET LOCAL quote_all_identifiers = off;
 
 -- Subscriptions, and the objects that end with a session, each as its catalog << 32 | its OID.
--- A view ends with its rule.
-WITH RECURSIVE needs (classid, objid, refclassid, refobjid) AS (
-    SELECT classid, objid, refclassid, refobjid FROM pg_depend
-    UNION ALL SELECT refclassid, refobjid, classid, objid FROM pg_depend
-        WHERE classid = 'pg_rewrite'::regclass AND deptype = 'i'),
-objects (class, id) AS (
+WITH RECURSIVE objects (class, id) AS (
     SELECT tableoid, oid FROM pg_namespace WHERE nspname ~ '^pg_(toast_)?temp_'
     UNION SELECT tableoid, oid FROM pg_subscription
     UNION SELECT classid, objid

@@ -109,6 +109,7 @@ OBJS = \
 	src/raft_pg.o \
 	src/replication/adoption/adopter.o \
 	src/replication/adoption/sessions.o \
+	src/replication/apply/alignment.o \
 	src/replication/apply/applier.o \
 	src/replication/apply/batch.o \
 	src/replication/apply/blockers.o \
@@ -133,10 +134,12 @@ OBJS = \
 	src/replication/catalog/constants.o \
 	src/replication/catalog/files.o \
 	src/replication/catalog/merge.o \
+	src/replication/catalog/refresh.o \
 	src/replication/catalog/relations.o \
 	src/replication/catalog/rows.o \
 	src/replication/catalog/store.o \
 	src/replication/catalog/temporary.o \
+	src/replication/catalog/upgrade.o \
 	src/replication/commit/analyzed.o \
 	src/replication/commit/chunks.o \
 	src/replication/commit/commit.o \

@@ -382,7 +382,9 @@ CREATE TABLE raft.peers (
     boot_count   bigint NOT NULL,
     start_seen   timestamptz NOT NULL,
     acknowledged bigint NOT NULL,
-    term         bigint NOT NULL
+    term         bigint NOT NULL,
+    major_version integer NOT NULL,
+    upgraded_at  bigint NOT NULL
 ) WITH (fillfactor = 50, vacuum_truncate = off);
 COMMENT ON TABLE raft.peers
     IS 'what this node knows about each other member; a member whose log has changed since the '
@@ -399,6 +401,10 @@ COMMENT ON COLUMN raft.peers.acknowledged
        'seconds';
 COMMENT ON COLUMN raft.peers.term
     IS 'highest term in which it sent a message to this node; written with the same delay';
+COMMENT ON COLUMN raft.peers.major_version IS 'major version of its PostgreSQL at that start';
+COMMENT ON COLUMN raft.peers.upgraded_at
+    IS 'if its OIDs were still those that pg_upgrade had assigned, the last entry that it had '
+       'applied before pg_upgrade; otherwise 0';
 
 CREATE TABLE raft.resets (
     incarnation bigint NOT NULL,

@@ -182,8 +182,11 @@ place_of_caller(const char *own_place_of_caller, const char *own_conninfo)
 	return raft_conninfo_combine(place, own_conninfo);
 }
 
-/* The database that is to join holds the lock with this number: does the address lead there? */
-static void
+/*
+ * Checks that the address leads to the database that is to join, which holds the advisory lock with
+ * this number.  Returns the major version of its server.
+ */
+static int
 check_way_back(const char *node, const char *conninfo, int64 number)
 {
 	RaftGroup  *group = raft_group_require();
@@ -191,8 +194,8 @@ check_way_back(const char *node, const char *conninfo, int64 number)
 	const char *hint =
 		"Give raft_start() a connection string, as \"conninfo\", by which the members can reach that server.";
 
-	answer.query =
-		psprintf("SELECT pg_catalog.pg_try_advisory_lock_shared(" INT64_FORMAT ")", number);
+	answer.query = psprintf("SELECT pg_catalog.pg_try_advisory_lock_shared(" INT64_FORMAT "), "
+							RAFT_MAJOR_VERSION_SQL, number);
 	raft_ask_members(&answer, 1, group->node_name, raft_connect_timeout_ms);
 	if (answer.error != NULL)
 		ereport(ERROR,
@@ -206,6 +209,7 @@ check_way_back(const char *node, const char *conninfo, int64 number)
 				 errmsg("connection string of node \"%s\" leads to another database", node),
 				 errdetail("It is \"%s\".", conninfo),
 				 errhint("%s", hint)));
+	return atoi(raft_answer_text(&answer, 1));
 }
 
 /* The active configuration: the new member finds a source for its snapshot in it. */
@@ -270,6 +274,23 @@ check_contents(RaftGroup *group, const Joining *joining, bool commands_only)
 							   "Use an empty database, or give up its contents with overwrite => true.");
 }
 
+/*
+ * Refuses a server that could not install its first snapshot, since the catalog rows of one major
+ * version mean nothing to another.  A witness gets none, nor does a group for commands only.
+ */
+static void
+check_major_version(const Joining *joining, int version)
+{
+	if (version != PG_MAJORVERSION_NUM && raft_replicates_database() &&
+		(joining->role & RAFT_MEMBER_WITNESS) == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("node \"%s\" cannot join with another major version of PostgreSQL",
+						joining->node),
+				 errdetail("It has version %d, and the leader %d.", version, PG_MAJORVERSION_NUM),
+				 errhint("Let a server with the leader's version join.  Members get a newer one by pg_upgrade.")));
+}
+
 /* Adds the member to the group; returns it with its id and log. */
 static RaftMemberRequest
 add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, RaftTime deadline)
@@ -277,6 +298,7 @@ add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, Raft
 	RaftMemberRequest	list[2] = {{0}};
 	RaftMemberRequests	requests = {.n = 1,.of = list};
 	const char *own_conninfo = self->conninfo;
+	int			version;
 
 	raft_environment_check(joining->node, joining->environment);
 
@@ -292,7 +314,8 @@ add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, Raft
 		joining->conninfo = place_of_caller(joining->place, own_conninfo);
 	raft_check_conninfo(joining->node, joining->conninfo);
 	joining->conninfo = raft_conninfo_normalize(joining->conninfo, false);
-	check_way_back(joining->node, joining->conninfo, joining->number);
+	version = check_way_back(joining->node, joining->conninfo, joining->number);
+	check_major_version(joining, version);
 
 	list[0] = (RaftMemberRequest) {
 		.kind = RAFT_MEMBER_ADD,.name = joining->node,.conninfo = joining->conninfo,

@@ -17,7 +17,7 @@
 
 #include "api/api.h"
 #include "miscadmin.h"
-#include "replication/writeset/replicated.h"
+#include "replication/catalog/upgrade.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/node.h"
 #include "server/log/log.h"
@@ -293,7 +293,7 @@ raft_sql_recover(PG_FUNCTION_ARGS)
 	raft_group_stop_for_drop(MyDatabaseId);
 	read_position(&self);
 	store_new_group(&self);
-	raft_replicated_begin_all();	/* pg_upgrade leaves out the capture triggers */
+	raft_upgrade_confirm(self.log.is_upgraded);
 	raft_autostart_set(true);
 	raft_group_start_at_commit();
 	ereport(WARNING,
@@ -346,6 +346,6 @@ raft_sql_reset_identity(PG_FUNCTION_ARGS)
 				 errdetail("Its log may contain transactions that committed after the target."),
 				 errhint("Use raft_recover().")));
 	raft_resets_add(log.incarnation);
-	raft_replicated_begin_all();	/* pg_upgrade leaves out the capture triggers */
+	raft_upgrade_confirm(log.is_upgraded);
 	PG_RETURN_VOID();
 }

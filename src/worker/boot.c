@@ -15,6 +15,7 @@
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "replication/catalog/upgrade.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "server/catalog/applied.h"
@@ -163,6 +164,7 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		keep_base(&row->base);
 		row->is_founder &= row->applied == 0 && row->base.index == 0 && !raft_log_exists();
 		row->identity.vouched_for = find_voucher(row->log_file);
+		row->upgraded_at = raft_upgraded_at();
 		row->environment = MemoryContextStrdup(TopMemoryContext, raft_node_environment());
 	}
 
@@ -255,6 +257,7 @@ create_peers(RaftNode *node, const RaftNodeOrigin *row, const RaftLogRecovery *r
 	init.incarnation = recovery->incarnation;
 	init.former_starts = recovery->former_starts;
 	init.n_former_starts = recovery->n_former_starts;
+	init.upgraded_at = row->upgraded_at;
 	init.environment = row->environment;
 	init.opened = note_opened;
 	init.unreachable = note_unreachable;

@@ -34,7 +34,9 @@
 #define FIRST_DELAY_MS		200
 #define LONGEST_DELAY_MS	5000
 
-#define QUESTION	"SELECT node, group_id, commands_only, state FROM " RAFT_SCHEMA ".founder"
+#define QUESTION \
+	"SELECT node, group_id, commands_only, state, " RAFT_MAJOR_VERSION_SQL \
+	" FROM " RAFT_SCHEMA ".founder"
 
 #define SEVERAL_HINT \
 	"Keep one of these databases.  In each other one, call raft_leave(); then use an empty database in its place, or let it join a running group with overwrite => true."
@@ -111,7 +113,7 @@ raft_founder_describe(const RaftNodeRow *row)
 static const char *
 read_answer(const RaftAnswer *answer, const char *group_id, State *state)
 {
-	const char *values[4];
+	const char *values[5];
 
 	if (answer->error != NULL)
 		return psprintf("cannot be asked: %s", answer->error);
@@ -124,6 +126,8 @@ read_answer(const RaftAnswer *answer, const char *group_id, State *state)
 		return "was started as another node, or with other members";
 	if (values[2][0] == 't')
 		return "was started with commands_only, and this node without it";
+	if (atoi(values[4]) != PG_MAJORVERSION_NUM)
+		return psprintf("has PostgreSQL %s, and this node %s", values[4], PG_MAJORVERSION);
 	for (int i = FOUNDER_EMPTY; i < (int) lengthof(state_names); i++)
 	{
 		if (strcmp(values[3], state_names[i]) == 0)
@@ -276,7 +280,7 @@ decide(RaftGroup *group, const Founders *founders)
 	if ((text = find_awaited(founders)) == NULL)
 		return founders->self;
 	report(group, psprintf("the group is being formed: %s", text),
-		   "All members have to be running and reachable once, with the same members and commands_only.");
+		   "All members have to be running and reachable once, with the same members, commands_only and major version of PostgreSQL.");
 	return -1;
 }
 

@@ -220,6 +220,7 @@ typedef struct RaftNodeOrigin
 	RaftRelFile log_file;
 	RaftIndex	applied;
 	RaftLogBase base;			/* the last snapshot installed here; index 0 = none */
+	RaftIndex	upgraded_at;	/* the result of raft_upgraded_at() */
 	char	   *environment;	/* allocated for the life of the process */
 } RaftNodeOrigin;
 

@@ -187,6 +187,8 @@ fuzz_introduction(const uint8_t *bytes, size_t size)
 		fuzz_check(length > 0 && raft_introduction_encode(encoded, length - 1, &introduction) == 0);
 		fuzz_check(raft_introduction_decode(encoded, length, &again) == RAFT_DECODE_OK);
 		fuzz_check(again.id == introduction.id && again.term == introduction.term &&
+				   again.major_version == introduction.major_version &&
+				   again.upgraded_at == introduction.upgraded_at &&
 				   again.recipient_log == introduction.recipient_log &&
 				   again.place.size == introduction.place.size &&
 				   again.former.size == introduction.former.size);

@@ -1,7 +1,7 @@
-# Servers are updated one at a time to a version of raft_pg with another protocol version and an
-# update script.  The group keeps its quorum, and loses no command or transaction that it has
-# acknowledged.  Two servers speak the highest version that both know.  Then one server goes back to
-# the old library.
+# Servers are updated one at a time to a version of raft_pg with another protocol version, and then
+# the leader runs its update script for all.  The group keeps its quorum, and loses no command or
+# transaction that it has acknowledged.  Two servers speak the highest version that both know.  Then
+# one server goes back to the old library.
 
 use strict;
 use warnings;
@@ -95,11 +95,6 @@ foreach my $name ($cluster->others($leader), $leader)
 	ok(update($name, $next_bin), "$name is updated, and all follow one leader");
 	$highest{$name} = $first + 1;
 	ok(streams_are_as_expected(), 'each pair of servers speaks the highest version that both know');
-	$cluster->node($name)->safe_psql('postgres', 'ALTER EXTENSION raft_pg UPDATE TO trial');
-	is( $cluster->value(
-			$name, q{SELECT count(*) FROM pg_stat_raft_cluster WHERE version LIKE 'trial%'}),
-		scalar(grep { $_ > $first } values %highest),
-		'the extension is updated on that node alone');
 	ok($load->wait_progress(30),   'the group takes commands');
 	ok($writes->wait_progress(10), 'and transactions');
 }
@@ -107,6 +102,19 @@ is_deeply(
 	[ sort { $a <=> $b } values %{ versions() } ],
 	[ ($first + 1) x 6 ],
 	'all servers speak the new version');
+
+$leader = $cluster->wait_leader;
+my ($follower) = $cluster->others($leader);
+is($cluster->client($follower)->query('ALTER EXTENSION raft_pg UPDATE TO trial')->{error}{C},
+	'25006', 'a follower does not update the extension');
+ok($cluster->define('ALTER EXTENSION raft_pg UPDATE TO trial'), 'the leader updates the extension');
+is( $cluster->value(
+		$_, q{SELECT min(extversion || ' ' || trial) FROM pg_extension, raft.members
+		WHERE extname = 'raft_pg'}),
+	'trial new',
+	"which reaches $_") foreach $cluster->names;
+ok($load->wait_progress(30),   'the group takes commands');
+ok($writes->wait_progress(10), 'and transactions');
 
 ok(update($leader), "$leader goes back to the old version");
 $highest{$leader} = $first;

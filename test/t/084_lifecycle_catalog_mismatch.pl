@@ -72,10 +72,22 @@ foreach my $name (sort keys %update)
 		CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE plpgsql
 			AS $$ BEGIN IF $2 = 'fails' THEN RAISE EXCEPTION 'as asked'; END IF; END $$});
 	$node->safe_psql($name, "ALTER EXTENSION raft_pg UPDATE TO 'planted'") if $name eq 'planted';
-	$node->safe_psql($name, 'SELECT raft_start()');
+
+	# a replicated database would refuse these updates, see below
+	$node->safe_psql($name, 'SELECT raft_start(commands_only => true)');
 	$node->poll_query_until($name, 'SELECT raft_is_leader()');
 	$node->safe_psql($name, q{SELECT raft_set_apply('apply(bigint, bytea)')});
 	$node->safe_psql($name, "ALTER EXTENSION raft_pg UPDATE TO '$name'") if $name ne 'planted';
+}
+
+# --- an update that would reach all members ---
+
+foreach my $case ([ node => 55000 ], [ node_type => '0A000' ], [ unlogged => '0A000' ])
+{
+	my ($name, $code) = @$case;
+
+	is($cluster->client('a')->query("ALTER EXTENSION raft_pg UPDATE TO '$name'")->{error}{C},
+		$code, "$name: a replicated database refuses the update");
 }
 
 # --- while it runs ---

@@ -1,7 +1,7 @@
-# pg_upgrade of a group's members: no Raft worker runs during the upgrade, and its result is a clone
-# of the node's log that a superuser must confirm.  Meanwhile the group keeps working, with members
-# of two versions.  The old version's programs are in $OLD_BIN; without it, both versions are the
-# same.
+# A group is upgraded with pg_upgrade, one member at a time and under load.  The result of pg_upgrade
+# is a clone that a superuser must confirm, and has other OIDs than the group.  DDL is refused until
+# all members have one major version, and the leader has aligned their OIDs.  The old version's
+# programs are in $OLD_BIN; without it, both versions are the same.
 
 use strict;
 use warnings;
@@ -11,33 +11,59 @@ use lib "$FindBin::RealBin/lib";
 use Cwd ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
+use RaftCatalogs;
 use RaftCluster;
+use RaftLoad;
 use Test::More;
 
-my $old_bin = $ENV{OLD_BIN} || undef;
-my $cluster = RaftCluster->new(older => [qw(a b c)]);
-my $leader  = $cluster->start;
-my @members = ($cluster->others($leader), $leader);
-my $newer   = PostgreSQL::Test::Cluster->new('newer');
-my $bin     = $newer->config_data('--bindir');
-my $version = $newer->pg_version;
-note 'from ' . $cluster->node($leader)->pg_version . " to $version";
+my $cluster = RaftCluster->new(
+	older    => [qw(a b c)],
+	spares   => ['newer'],
+	settings => { 'raft_pg.election_timeout' => '1s' });
+my $third = $cluster->start;
+my ($first, $second) = $cluster->others($third);
+my $bin      = $cluster->node('newer')->config_data('--bindir');
+my $version  = $cluster->node('newer')->pg_version->major;
+my $is_major = $version != $cluster->node($third)->pg_version->major;
+my $upgrades = 0;
+note 'from ' . $cluster->node($third)->pg_version->major . " to $version";
 
-$cluster->propose($leader, "before $_") foreach 1 .. 3;
-ok( $cluster->on_leader(
-		q{CREATE SCHEMA app; CREATE TABLE app.item (id serial PRIMARY KEY, word text); INSERT INTO app.item (word) VALUES ('before')}
-	),
-	'with a replicated table');
-ok($cluster->wait_same_state, 'all three hold the same');
+# Dropped objects make the OIDs differ from those that pg_upgrade will assign.
+ok( $cluster->define(
+		q{CREATE SCHEMA dropped; DROP SCHEMA dropped; CREATE SCHEMA app;
+		CREATE TYPE app.mood AS ENUM ('calm', 'glad');
+		CREATE TYPE app.pair AS (n int, mood app.mood);
+		CREATE FUNCTION app.twice(int) RETURNS int IMMUTABLE RETURN 2 * $1;
+		CREATE TABLE app.item (id serial PRIMARY KEY, word text CHECK (word <> ''),
+			pair app.pair DEFAULT (1, 'glad'));
+		CREATE INDEX ON app.item (app.twice(id));
+		CREATE STATISTICS app.both_columns ON id, word FROM app.item;
+		CREATE FUNCTION app.shout() RETURNS trigger LANGUAGE plpgsql
+			AS 'BEGIN NEW.word := upper(NEW.word); RETURN NEW; END';
+		CREATE TRIGGER shout BEFORE INSERT ON app.item FOR EACH ROW EXECUTE FUNCTION app.shout();
+		INSERT INTO app.item (word) VALUES ('before');
+		CREATE TABLE app.batch (id serial PRIMARY KEY, item int REFERENCES app.item);
+		CREATE VIEW app.doubled AS SELECT app.twice(id), word FROM app.item;
+		CREATE MATERIALIZED VIEW app.wide AS
+			SELECT id, (SELECT string_agg(md5(word || i), '') FROM generate_series(1, 300) i) AS text
+			FROM app.item WITH NO DATA;
+		CREATE UNIQUE INDEX ON app.wide (id);
+		CREATE MATERIALIZED VIEW app.narrow AS SELECT count(*) FROM app.item WITH NO DATA})
+	  && $cluster->define('ALTER TABLE app.item ADD late int DEFAULT 7'),
+	'the database has objects of many kinds');
+$cluster->node($_)->safe_psql('postgres', 'ANALYZE app.item') foreach $cluster->names;
 
-my $has_checksums = $cluster->value($leader, 'SHOW data_checksums') eq 'on';
+my $has_checksums = $cluster->value($third, 'SHOW data_checksums') eq 'on';
+my $load          = RaftLoad->start($cluster, clients => 1, pause => 0.03);
 
-# Upgrades a stopped server; the new directory takes the place of the old one.
-sub upgrade
+# Upgrades a stopped server; the new directory takes the place of the old one.  If that fails,
+# returns what pg_upgrade has written to its logs.
+sub try_upgrade
 {
 	my ($name, @options) = @_;
 	my $old    = $cluster->node($name);
-	my $new    = PostgreSQL::Test::Cluster->new("new_$name");
+	my $new    = PostgreSQL::Test::Cluster->new('new_' . ++$upgrades);
+	my $old_bin = $old->config_data('--bindir');
 	my $conf   = PostgreSQL::Test::Utils::slurp_file($old->data_dir . '/postgresql.conf');
 	my $cwd    = Cwd::getcwd();
 	my $output = '';
@@ -50,79 +76,265 @@ sub upgrade
 	chdir PostgreSQL::Test::Utils::tempdir();
 	my $done = IPC::Run::run(
 		[   'pg_upgrade',     '-d', $old->data_dir, '-D', $new->data_dir, '-b',
-			$old_bin // $bin, '-B', $bin,           '-s', $old->host,     '-p',
+			$old_bin, '-B', $bin,           '-s', $old->host,     '-p',
 			$old->port,       '-P', $new->port,     @options ],
 		'<',
 		\undef,
 		'>&',
 		\$output);
 	chdir $cwd;
-	ok($done, "pg_upgrade @options of $name") or diag($output);
+	return join '', $output, map { slurp_file($_) } glob $new->data_dir . '/pg_upgrade_output.d/*/log/*'
+	  if !$done;
 
-	rename $old->data_dir, $old->data_dir . '.old' or die "rename: $!";
+	rename $old->data_dir, $old->data_dir . ".$upgrades" or die "rename: $!";
 	rename $new->data_dir, $old->data_dir          or die "rename: $!";
 	open my $file, '>', $old->data_dir . '/postgresql.conf' or die "postgresql.conf: $!";
 	print $file $conf;
 	close $file;
 	delete $old->{_install_path};
+	return '';
+}
+
+sub upgrade
+{
+	my ($name, @options) = @_;
+
+	$cluster->node($name)->stop;
+	return is(try_upgrade($name, @options), '', "pg_upgrade @options of $name");
+}
+
+sub confirm
+{
+	my ($name) = @_;
+
+	$cluster->node($name)->safe_psql('postgres', $_)
+	  foreach 'SELECT raft_reset_identity()', 'SELECT raft_start()';
 	return;
 }
 
-foreach my $case (
-	[ $members[0] ],
-	[ $members[1], '--link' ],
-	[ $members[2], $version >= 18 ? '--swap' : () ])
+sub comes_true
 {
-	my ($name, @options) = @$case;
-	my $node = $cluster->node($name);
-	my @rest = $cluster->others($name);
-
-	my $before = $cluster->digest($name);
-	$node->safe_psql('postgres', 'SELECT raft_stop()') if $name eq $members[1];
-	$node->stop;
-	upgrade($name, @options);
-	ok($cluster->on_leader("SELECT raft_propose('while $name is away'::text)", @rest),
-		'the others continue');
-	ok( $cluster->on_leader(
-			"ALTER TABLE app.item ADD without_$name int DEFAULT 1;
-			INSERT INTO app.item (word) VALUES ('without $name')",
-			@rest),
-		'also with transactions and DDL');
-	$node->start;
-	like(
-		$cluster->client($name)->query(q{INSERT INTO app.item VALUES (0, 'too early')})->{error}{C},
-		qr/^(25006|55000)$/, 'the new server takes no write that it could not replicate');
-	$node->safe_psql('postgres', 'SELECT raft_start()') if $name eq $members[1];
-	ok( $cluster->wait_until(
-			"the refusal of $name",
-			sub { ($cluster->state($name)->{state} // '') eq 'failed' }),
-		'the new server does not take the place of the old one by itself');
-	like(
-		$cluster->state($name)->{error},
-		qr/this clone of the Raft log was written by another server: .*system identifier/,
-		'and says why');
-	like(
-		$cluster->client($name)->query(q{SELECT raft_propose('x'::text)})->{error}{H} // '',
-		qr/upgraded by pg_upgrade.*raft_reset_identity/,
-		'and what to do');
-	is($cluster->digest($name), $before, 'the data are there');
-	$node->safe_psql('postgres', $_) foreach 'SELECT raft_reset_identity()', 'SELECT raft_start()';
-	ok($cluster->wait_leader,     'vouched for, it is the node');
-	ok($cluster->wait_same_state, 'and catches up');
-	is($cluster->differences($name), '', 'with the same tables as the others');
+	my ($name, $sql) = @_;
+	return $cluster->wait_until("$sql on $name", sub { ($cluster->value($name, $sql) // '') eq 't' });
 }
+
+# Returns the SQLSTATE, message, detail and hint of a statement's error; '' = it has none.
+sub error_of
+{
+	my ($name, $sql) = @_;
+	my $error = $cluster->client($name)->query($sql)->{error};
+
+	return $error ? join ' ', map { $error->{$_} // () } qw(C M D H) : '';
+}
+
+sub lead
+{
+	my ($name) = @_;
+
+	return $cluster->wait_until(
+		"$name to lead",
+		sub {
+			my $now = $cluster->wait_leader;
+			$cluster->value($now, "SELECT raft_transfer_leadership('$name')") if $now ne $name;
+			return $now eq $name;
+		});
+}
+
+# The value of a query must be this on every member.
+sub everywhere
+{
+	my ($sql, $expected, $what) = @_;
+
+	$cluster->catch_up;
+	is_deeply([ map { $cluster->value($_, $sql) } $cluster->names ], [ ($expected) x 3 ], $what);
+	return;
+}
+
+# Changes when a snapshot is installed, or a table or index gets another file.
+sub files
+{
+	return join ' ', map {
+		$cluster->value(
+			$_, q{SELECT concat((SELECT index FROM raft.installed), array_agg(relfilenode ORDER BY oid))
+			FROM pg_class WHERE relnamespace = 'app'::regnamespace})
+	} @_;
+}
+
+# Waits for the alignment, and checks that DDL works again, whoever leads.
+sub check_aligned
+{
+	my ($what) = @_;
+
+	comes_true($_, q{SELECT label LIKE 'aligned %' FROM pg_seclabel WHERE provider = 'raft_pg'})
+	  foreach $cluster->names;
+	$cluster->catch_up;
+	is(RaftCatalogs::difference($cluster), '', "$what, all members get the same catalogs unasked");
+	foreach my $name ($cluster->names)
+	{
+		lead($name);
+		is( error_of(
+				$name, "CREATE OR REPLACE VIEW app.doubled AS SELECT app.twice(id), word FROM app.item;
+				ALTER TABLE app.item ADD CHECK (app.twice(id) > 0), ADD ${name}_$upgrades app.mood;
+				INSERT INTO app.item (word) VALUES ('aligned')"),
+			'',
+			"DDL commits on $name");
+	}
+	everywhere(
+		q{SELECT concat_ws(' ', word, pair, late, (SELECT min(twice) FROM app.doubled))
+		FROM app.item WHERE app.twice(id) = 2},
+		'BEFORE (1,glad) 7 2',
+		'old rows are read as before');
+	is(RaftCatalogs::difference($cluster), '', 'the catalogs stay the same');
+	is($cluster->differences($first),      '', 'and so do the rows');
+	ok($load->wait_progress(5), 'the clients go on');
+	return;
+}
+
+# --- an index that one member has not built ---
+
+my $port = $cluster->node($first)->port;
+$cluster->define(
+	"CREATE FUNCTION app.fussy(int) RETURNS int IMMUTABLE LANGUAGE sql
+		AS 'SELECT \$1 / (current_setting(''port'')::int - $port)';
+	CREATE INDEX ON app.item (app.fussy(id))");
+$cluster->node($first)->stop;
+like(try_upgrade($first), qr/cannot dump table "item"/, 'pg_upgrade does not lose an unbuilt index');
+$cluster->node($first)->start;
+$cluster->define('DROP FUNCTION app.fussy CASCADE');
+
+# --- the first member, while the group executes DDL ---
+
+upgrade($first);
+ok($load->wait_progress(5), 'the others continue');
+ok($cluster->on_leader('CREATE TABLE app.missed AS SELECT 1 AS id', $second, $third),
+	'also with DDL, since they cannot know why a member is away');
+$cluster->node($first)->start;
+like(
+	error_of($first, q{INSERT INTO app.item VALUES (0, 'too early')}),
+	qr/^(25006|55000)/, 'the new server takes no write that it could not replicate');
+ok(comes_true($first, q{SELECT state = 'failed' FROM raft_state()}),
+	'it does not take the place of the old one by itself');
+like(
+	$cluster->state($first)->{error},
+	qr/this clone of the Raft log was written by another server: .*system identifier/,
+	'and says why');
+like(
+	error_of($first, q{SELECT raft_propose('x'::text)}),
+	qr/upgraded by pg_upgrade.*raft_reset_identity/,
+	'and what to do');
+confirm($first);
+ok($cluster->wait_leader, 'vouched for, it is the node');
+ok( comes_true($first, q{SELECT apply_error LIKE '%during pg_upgrade of this node' FROM pg_stat_raft}),
+	'it stops at the DDL, whose OIDs are not its own');
+ok($load->wait_progress(5), 'the clients go on');
+$cluster->node($first)->append_conf('postgresql.conf', q{raft_pg.repair_delay = 0});
+$cluster->node($first)->reload;
+
+if ($is_major)
+{
+	ok( $cluster->wait_until(
+			'a snapshot to fail',
+			sub { slurp_file($cluster->node($first)->logfile) =~ /ERROR: .*major version/ }),
+		'an older member cannot repair it');
+}
+else
+{
+	ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'another member repairs it');
+	check_aligned('after that');
+}
+
+# --- the second member ---
+
+$cluster->node($second)->safe_psql('postgres', 'SELECT raft_stop()');
+upgrade($second, '--link');
+ok($load->wait_progress(5), 'the first one counts for the majority');
+$cluster->node($second)->start;
+my $files = files($second, $third);
+confirm($second);
+ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'the first one has caught up');
+
+# All but DDL works, and reaches the members of both versions.
+sub check_mixed
+{
+	my ($name) = @_;
+
+	lead($name);
+	like(
+		error_of($name, $_),
+		qr/^55000 .* different major versions Node "\w" has PostgreSQL \d+.* Upgrade the remaining/,
+		"$name refuses $_")
+	  foreach 'CREATE TABLE app.refused ()', 'GRANT SELECT ON app.item TO PUBLIC',
+	  'ALTER MATERIALIZED VIEW app.wide SET (toast.autovacuum_enabled = off)',
+	  'REFRESH MATERIALIZED VIEW app.wide; ALTER MATERIALIZED VIEW app.wide RENAME TO refused';
+	is(error_of($name, $_), '', "$name executes $_")
+	  foreach "INSERT INTO app.item (word) VALUES ('mixed')",
+	  'INSERT INTO app.batch (item) VALUES (1), (1)',
+	  'TRUNCATE app.batch RESTART IDENTITY; INSERT INTO app.batch (item) VALUES (1)',
+	  'ALTER SEQUENCE app.batch_id_seq RESTART 50',
+	  "SELECT lo_unlink(oid) FROM pg_largeobject_metadata; SELECT lo_from_bytea(0, '$name')",
+	  "CREATE ROLE role_$name",
+	  'CREATE TEMP TABLE scratch AS TABLE app.item',
+	  'VACUUM FULL app.item',
+	  'REFRESH MATERIALIZED VIEW app.wide WITH NO DATA',
+	  'REFRESH MATERIALIZED VIEW app.wide; REFRESH MATERIALIZED VIEW app.narrow',
+	  'REFRESH MATERIALIZED VIEW CONCURRENTLY app.wide';
+	my $state = "SELECT concat_ws(' ', (SELECT md5(string_agg(text, '' ORDER BY id)) FROM app.wide),
+		(SELECT reltoastrelid FROM pg_class WHERE relname = 'wide'), (TABLE app.narrow),
+		(SELECT lo_get(oid) FROM pg_largeobject_metadata), 'role_$name'::regrole,
+		(SELECT array_agg(id) FROM app.batch), (SELECT last_value FROM app.batch_id_seq))";
+	everywhere($state, $cluster->value($name, $state) // 'an error', 'all members have the results');
+	is($cluster->differences($name), '', 'raft_verify() agrees');
+	return;
+}
+
+if ($is_major)
+{
+	check_mixed($_) foreach $second, $third;
+	$cluster->start_spares('newer');
+	my $join_to = $cluster->conninfo($third);
+	like(
+		error_of('newer', "SELECT raft_start('newer', join_to => '$join_to')"),
+		qr/^55000 node "newer" cannot join with another major version/,
+		'an empty server of the new version cannot join');
+}
+else
+{
+	comes_true($second, q{SELECT label LIKE 'aligned %' FROM pg_seclabel WHERE provider = 'raft_pg'});
+	is(files($second, $third), $files, 'the alignment keeps the files');
+	check_aligned('after one member was upgraded');
+}
+
+# --- the last member; within one major version, all at once and so the others again ---
+
+my @last = $is_major ? $third : $cluster->names;
+$cluster->catch_up;
+$cluster->node($_)->stop foreach @last;
+upgrade($_, $version >= 18 ? '--swap' : '--link') foreach @last;
+if ($is_major)
+{
+	my $leader = $cluster->wait_leader($first, $second);
+
+	$cluster->node($leader)->restart;
+	$leader = $cluster->wait_leader($first, $second);
+	like(
+		error_of($leader, 'CREATE TABLE app.refused ()'),
+		qr/^55000 .* Node "$third" has PostgreSQL/,
+		'a member that is away counts with its last version');
+}
+$cluster->node($_)->start foreach @last;
+$files = files($cluster->names);
+confirm($_) foreach @last;
+comes_true($_, q{SELECT label LIKE 'aligned %' FROM pg_seclabel WHERE provider = 'raft_pg'})
+  foreach $cluster->names;
+is(files($cluster->names), $files, 'the alignment keeps the files');
+check_aligned('after the last upgrade');
+
+my $history = $load->stop;
 $cluster->node($_)->restart foreach $cluster->names;
-ok($cluster->wait_leader, 'the upgraded group starts again by itself');
-ok($cluster->on_leader(q{SELECT raft_propose('after the upgrade'::text)}), 'and takes commands');
-ok($cluster->on_leader(q{UPDATE app.item SET word = 'after'; INSERT INTO app.item DEFAULT VALUES}),
-	'and transactions');
-ok($cluster->wait_same_state, 'on all three');
-is($cluster->value($_, q{SELECT count(*) FROM app.item WHERE word = 'after'}),
-	4, "whose rows reach $_")
-  foreach $cluster->names;
-is($cluster->differences($members[0]), '', 'with the same result');
-is($cluster->value($_, 'SHOW server_version_num') =~ s/....$//r,
-	int("$version"), "$_ has the version that it was upgraded to")
-  foreach $cluster->names;
+ok($cluster->wait_leader,     'the upgraded group starts again by itself');
+ok($cluster->wait_same_state, 'with the same state on all three');
+RaftLoad::check($cluster, $history);
+everywhere(q{SELECT current_setting('server_version_num')::int / 10000},
+	$version, 'all have the new version');
 
 done_testing();

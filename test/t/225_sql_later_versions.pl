@@ -1,5 +1,4 @@
-# What PostgreSQL 16 to 19 have added works on replicated tables as on others, or is refused when it
-# is issued.
+# What PostgreSQL 16 to 19 have added works on replicated tables as on others.
 
 use strict;
 use warnings;
@@ -23,13 +22,6 @@ sub same
 
 	is(run(@statements), '', "$what: done on the leader") or return;
 	return RaftDefinitions::compare($cluster, $leader, $what);
-}
-
-sub refused
-{
-	my ($what, $pattern, @statements) = @_;
-	like(run(@statements), $pattern, "$what is refused");
-	return;
 }
 
 is(run('CREATE SCHEMA app'), '', 'a schema is created');
@@ -152,10 +144,7 @@ if ($version >= '19devel')
 		'a computed bound of a new partition',
 		'ALTER TABLE day SPLIT PARTITION day_all INTO (PARTITION day_1 FOR VALUES FROM (0) TO ((50 + 0 * random())::int), PARTITION day_2 FOR VALUES FROM (50) TO (100))'
 	);
-	refused(
-		'a property graph',
-		qr/PROPERTY GRAPH/,
-		'CREATE PROPERTY GRAPH graph VERTEX TABLES (item)');
+	same('a property graph', 'CREATE PROPERTY GRAPH graph VERTEX TABLES (item)');
 	same('a row that is there',
 		'INSERT INTO item VALUES (1, 1) ON CONFLICT (id) DO SELECT FOR UPDATE RETURNING *');
 	$cluster->node($leader)->safe_psql('postgres', 'REPACK (CONCURRENTLY) app.item');
@@ -166,13 +155,6 @@ if ($version >= '19devel')
 # a node that gets a snapshot has the same, and can continue
 $cluster->node($others[0])->safe_psql('postgres', 'SELECT raft_repair()');
 same('after a snapshot', 'UPDATE item SET n = n + 1', 'INSERT INTO item VALUES (1000, 1)');
-$cluster->node($others[0])
-  ->safe_psql('postgres', 'SET raft_pg.local_writes = on; DROP SCHEMA app CASCADE');
-$cluster->node($others[0])->safe_psql('postgres', 'SELECT raft_repair()');
-same(
-	'after a snapshot with all definitions',
-	'UPDATE item SET n = n + 1',
-	'INSERT INTO item VALUES (1001, 1)');
 
 # This comes last: when all streams end, another node may be elected.
 if ($version >= 17)
@@ -182,8 +164,10 @@ if ($version >= 17)
 		CREATE EVENT TRIGGER note_login ON login EXECUTE FUNCTION public.note_login(); ALTER EVENT TRIGGER note_login ENABLE ALWAYS';
 	same('a table for logins', 'CREATE TABLE login (id uuid PRIMARY KEY)');
 	my %client = map { $_ => $cluster->client($_) } $cluster->names;
-	$cluster->node($leader)->safe_psql('postgres', "SET raft_pg.local_writes = on; $log_in");
-	$cluster->node($_)->safe_psql('postgres', "SET raft_pg.local_writes = on; $log_in")
+	$client{$leader}->query($log_in);
+	$client{$_}->query('SELECT raft_barrier()') foreach @others;
+	is($client{$_}->value('SELECT dathasloginevt FROM pg_database WHERE datname = current_database()'),
+		't', "$_ knows that it has a trigger for logins")
 	  foreach @others;
 	$client{$_}->query(
 		q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'}
@@ -196,8 +180,6 @@ if ($version >= 17)
 				!grep { $client{$_}->value($streams) != 2 } $cluster->names;
 			}),
 		'a trigger that notes logins in a replicated table does not keep the members apart');
-	$client{$_}->query('SET raft_pg.local_writes = on; DROP EVENT TRIGGER note_login')
-	  foreach $cluster->names;
 }
 
 done_testing();

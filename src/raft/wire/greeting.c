@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#define NUMBERS		56
+#define NUMBERS		72
 
 /* --- introduction --- */
 
@@ -39,6 +39,8 @@ raft_introduction_encode(uint8_t *out, size_t out_size, const RaftIntroduction *
 	put_u64(out + 32, introduction->incarnation);
 	put_u64(out + 40, introduction->last);
 	put_u64(out + 48, introduction->term);
+	put_u64(out + 56, introduction->major_version);
+	put_u64(out + 64, introduction->upgraded_at);
 	at += put_text(out + at, &introduction->environment);
 	at += put_text(out + at, &introduction->place);
 	at += put_text(out + at, &introduction->former);
@@ -78,6 +80,8 @@ raft_introduction_decode(const uint8_t *bytes, size_t size, RaftIntroduction *in
 	introduction->incarnation = get_u64(numbers + 32);
 	introduction->last = get_u64(numbers + 40);
 	introduction->term = get_u64(numbers + 48);
+	introduction->major_version = get_u64(numbers + 56);
+	introduction->upgraded_at = get_u64(numbers + 64);
 	if (!get_text(bytes, size, &at, &introduction->environment) ||
 		!get_text(bytes, size, &at, &introduction->place) ||
 		!get_text(bytes, size, &at, &introduction->former))

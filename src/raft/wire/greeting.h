@@ -13,7 +13,8 @@
  * Introduction:
  *		 0	uint32	size of the numbers, including this one
  *		 4	uint32	sender
- *		 8	uint64	log, recipient's log, boot, incarnation, last index, term
+ *		 8	uint64	log, recipient's log, boot, incarnation, last index, term,
+ *					major version, index of the upgrade
  *		 ..	texts, each after its size (uint32): environment, place, former starts
  * Hello:
  *		 0	uint16	protocol version
@@ -51,6 +52,8 @@ typedef struct RaftIntroduction
 	uint64_t	incarnation;	/* random number of this start */
 	RaftIndex	last;			/* last index of its log */
 	RaftTerm	term;			/* its current term */
+	uint64_t	major_version;	/* of its PostgreSQL, such as 15 */
+	RaftIndex	upgraded_at;	/* see raft_upgraded_at() in replication/catalog/upgrade.h */
 	RaftBytes	environment;	/* properties of its database, see server/net/environment.h */
 	RaftBytes	place;			/* connection string of the node; empty = unknown */
 	RaftBytes	former;			/* incarnations of earlier starts, uint64 each */

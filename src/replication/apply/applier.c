@@ -25,6 +25,7 @@
 #include "pgstat.h"
 #include "postmaster/autovacuum.h"
 #include "postmaster/interrupt.h"
+#include "replication/apply/alignment.h"
 #include "replication/apply/applier.h"
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
@@ -80,6 +81,7 @@ prepare_fence(Applier *applier, RaftTerm term)
 		raft_sequences_skip(raft_sequence_gap);
 		raft_catalog_skip_oids();
 	}
+	raft_alignment_request(applier->group);
 	own = U64FromFullTransactionId(GetTopFullTransactionId());
 	raft_session_commit();
 	MemoryContextSwitchTo(context);
@@ -420,6 +422,8 @@ apply_batch(Applier *applier, RaftBatch *batch, RaftIndex end)
 		raft_retry_end(applier);
 	raft_batch_committed(batch, applier->group);
 	publish_batch(applier, batch);
+	if (raft_alignment_has_renumbered())
+		proc_exit(0);			/* the launcher starts another applier, with empty caches */
 	raft_parallel_note(applier->group, batch);
 
 	MemoryContextSwitchTo(TopMemoryContext);

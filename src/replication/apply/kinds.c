@@ -11,6 +11,7 @@
  */
 #include "postgres.h"
 
+#include "replication/apply/alignment.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/pause.h"
 #include "server/catalog/applied.h"
@@ -37,6 +38,7 @@ execute_config(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	RaftConfiguration configuration = {index, item->entry.data, item->entry.size};
 
 	raft_configuration_store(&configuration);
+	raft_alignment_request(raft_group_require());	/* the last older member may have left */
 }
 
 /* Sessions of raft_verify() take their MVCC snapshots here. */

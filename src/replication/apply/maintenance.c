@@ -5,6 +5,7 @@
  *
  * It builds indexes (builder.c) and analyzes tables (statistics.c).  Both need the same lock, and
  * one process needs only one of max_worker_processes.  It exists only while it has something to do.
+ * After pg_upgrade, the leader's also aligns the OIDs of the members (alignment.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -12,6 +13,7 @@
 
 #include "miscadmin.h"
 #include "pgstat.h"
+#include "replication/apply/alignment.h"
 #include "replication/apply/apply.h"
 #include "replication/apply/builder.h"
 #include "replication/apply/statistics.h"
@@ -59,6 +61,7 @@ maintenance_body(void *arg)
 		raft_stack_extend(true);	/* as the applier does; a reload may have undone it */
 		wanted = raft_group_maintenance_wanted(group);
 		MemoryContextSwitchTo(PortalContext);
+		raft_alignment_run(group);
 		raft_statistics_make(group);
 		timeout = raft_builder_run(group);
 		MemoryContextReset(PortalContext);

@@ -13,9 +13,11 @@
 
 #include "miscadmin.h"
 #include "raft/wire/request.h"
+#include "replication/apply/alignment.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/statistics.h"
 #include "replication/catalog/entry.h"
+#include "replication/catalog/refresh.h"
 #include "replication/ddl/unlogged.h"
 #include "replication/indexes/creators.h"
 #include "replication/roles/roles.h"
@@ -87,7 +89,7 @@ next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
 		raft_chunks_expect(segments->chunks, raft_segment_chunks(segment));
 	}
 	if (is_rows(segment) || segment->type == RAFT_SEGMENT_LARGE_OBJECTS ||
-		segment->type == RAFT_SEGMENT_CATALOG)
+		segment->type == RAFT_SEGMENT_CATALOG || segment->type == RAFT_SEGMENT_ALIGNMENT)
 		segments->rows = unconstify(char *, segment->data);
 	return true;
 }
@@ -98,6 +100,7 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 	RaftTargets *targets = &run->targets;
 	const RaftEntry *entry = segments->entry;
 	RaftCatalogApply *catalogs = NULL;
+	RaftAlignment *alignment = NULL;
 	RaftSegment segment;
 
 	while (next_segment(run, segments, &segment))
@@ -114,6 +117,12 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				break;
 			case RAFT_SEGMENT_CATALOG:
 				raft_catalog_apply(&catalogs, segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_REFRESH:
+				raft_refresh_apply(segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_ALIGNMENT:
+				raft_alignment_apply(&alignment, segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_ROLES:
 			case RAFT_SEGMENT_STAND_INS:
@@ -151,7 +160,8 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 								(unsigned long long) index),
 						 errhint("Update the raft_pg library on this server and restart it.")));
 		}
-		run->has_defined |= segment.type == RAFT_SEGMENT_ROLES;
+		run->has_defined |= segment.type == RAFT_SEGMENT_ROLES ||
+			segment.type == RAFT_SEGMENT_REFRESH || segment.type == RAFT_SEGMENT_ALIGNMENT;
 	}
 	if (catalogs != NULL)
 	{

@@ -24,6 +24,7 @@
 #include "replication/catalog/entry.h"
 #include "replication/catalog/store.h"
 #include "replication/catalog/temporary.h"
+#include "replication/catalog/upgrade.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/large_objects.h"
@@ -386,7 +387,10 @@ raft_catalog_apply(RaftCatalogApply **state, const char *data, Size size)
 		if (type == RAFT_CATALOG_INVALIDATE || type == RAFT_CATALOG_RESYNC)
 			invalidate(type, raft_receive_uint32(&in));
 		else if (type == RAFT_CATALOG_HEADER)
+		{
+			raft_upgrade_check_apply();
 			raft_rows_receive_header(&in);
+		}
 		else
 			receive_part(*state, type, &in);
 		(*state)->has_header |= type == RAFT_CATALOG_HEADER;

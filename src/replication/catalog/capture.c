@@ -19,7 +19,9 @@
 #include "miscadmin.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/files.h"
+#include "replication/catalog/refresh.h"
 #include "replication/catalog/rows.h"
+#include "replication/catalog/upgrade.h"
 #include "replication/indexes/creators.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/touched.h"
@@ -38,6 +40,9 @@
 /* Of the transaction that is committing, in its memory context; NULL = it has no rows to send. */
 static RaftChanges *captured = NULL;
 static bool needs_entry = false;
+
+/* Likewise, what it sends in their place during an upgrade; NULL = nothing. */
+static StringInfo refreshes = NULL;
 
 /* --- the decision --- */
 
@@ -117,7 +122,12 @@ accept(RaftChanges *changes)
 		(has_rows || raft_files_need_contents(changes->relations, false)))
 		refuse_local();
 	needs_entry = raft_files_need_contents(changes->relations, true) || has_rows;
-	if (has_rows)
+	if (has_rows && !raft_upgrade_allows_ddl())
+	{
+		if ((refreshes = raft_refresh_encode(changes)) == NULL)
+			raft_upgrade_refuse_ddl();
+	}
+	else if (has_rows)
 	{
 		captured = changes;
 		raft_touched_end_streaming();	/* those rows had the old definitions */
@@ -150,6 +160,7 @@ void
 raft_catalog_xact_event(XactEvent event)
 {
 	captured = NULL;
+	refreshes = NULL;
 	needs_entry = false;
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 		capture();
@@ -159,6 +170,12 @@ const RaftChanges *
 raft_catalog_changes(void)
 {
 	return captured;
+}
+
+bool
+raft_catalog_is_changed(void)
+{
+	return captured != NULL || refreshes != NULL;
 }
 
 bool
@@ -383,6 +400,8 @@ raft_catalog_encode_rows(RaftStream *stream)
 	ListCell   *cell;
 	int			settings;
 
+	if (refreshes != NULL)
+		raft_segment_append(&stream->data, RAFT_SEGMENT_REFRESH, refreshes->data, refreshes->len);
 	if (captured == NULL)
 		return;
 	raft_role_names_lock();

@@ -46,6 +46,9 @@ extern void raft_catalog_xact_event(XactEvent event);
 /* Returns the changes that were found, if any catalog rows must be sent; otherwise NULL. */
 extern const RaftChanges *raft_catalog_changes(void);
 
+/* Returns true if other nodes will change catalog rows, by these or as refresh.c does. */
+extern bool raft_catalog_is_changed(void);
+
 /* Returns true if the transaction needs an entry for them, or for a new file. */
 extern bool raft_catalog_needs_entry(void);
 

@@ -278,6 +278,26 @@ check_schema(const Relations *relations, const RaftFileChange *change)
 				 errhint("Use another schema.")));
 }
 
+/*
+ * Checks what a script of ALTER EXTENSION UPDATE has done to one of raft_pg's own tables.  Columns
+ * that the library does not know would stop all nodes at once.  And each node has other rows there,
+ * which would keep their old format if this node rewrote its own.
+ */
+static void
+check_own_table(const Relations *relations, const RaftFileChange *change)
+{
+	if (change->old == NULL || OLD_FORM(change)->relnamespace != relations->own_schema ||
+		OLD_FORM(change)->relkind != RELKIND_RELATION)
+		return;
+	if (!is_copy(change))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot rewrite table \"%s.%s\"", RAFT_SCHEMA,
+						NameStr(OLD_FORM(change)->relname)),
+				 errdetail("Each node has its own rows in that table.")));
+	raft_tables_check();
+}
+
 /* The passes of the decision.  Each needs the results of those before it. */
 typedef enum Pass
 {
@@ -304,6 +324,7 @@ decide(Relations *relations, RaftFileChange *change, Pass pass)
 	else if (pass == PASS_RESULT)
 	{
 		check_schema(relations, change);
+		check_own_table(relations, change);
 		NEW_FORM(change)->relfilenode = change->holder;
 	}
 }

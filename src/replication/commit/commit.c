@@ -29,7 +29,9 @@
 #include "access/xlog.h"
 #include "commands/tablecmds.h"
 #include "miscadmin.h"
+#include "replication/apply/alignment.h"
 #include "replication/catalog/entry.h"
+#include "replication/catalog/upgrade.h"
 #include "replication/commit/analyzed.h"
 #include "replication/commit/chunks.h"
 #include "replication/commit/commit.h"
@@ -296,6 +298,8 @@ encode(RaftStream *stream)
 {
 	if (raft_catalog_changes() != NULL)
 		raft_libraries_require(raft_catalog_changes());
+	if (raft_alignment_is_running())
+		raft_alignment_encode(stream);
 	raft_catalog_encode_locks(stream);
 	raft_large_objects_encode_removed(stream);
 	raft_roles_encode(&stream->data);
@@ -319,7 +323,7 @@ encode(RaftStream *stream)
 static bool
 has_changes(void)
 {
-	return raft_writeset_exist() || raft_catalog_needs_entry() || raft_roles_are_changed();
+	return raft_writeset_exist() || raft_catalog_needs_entry() || raft_changes_definitions();
 }
 
 /* The transaction's part of what the applier would do for its entry. */

@@ -16,6 +16,7 @@
 #include "miscadmin.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/files.h"
+#include "replication/catalog/upgrade.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/statement.h"
 #include "replication/snapshot/ddl_lock.h"
@@ -32,7 +33,7 @@
 bool
 raft_changes_definitions(void)
 {
-	return raft_catalog_changes() != NULL || raft_roles_are_changed();
+	return raft_catalog_is_changed() || raft_alignment_is_running() || raft_roles_are_changed();
 }
 
 /* --- the scope of a statement --- */

@@ -27,6 +27,7 @@
 #include "catalog/pg_inherits.h"
 #include "catalog/pg_type.h"
 #include "commands/defrem.h"
+#include "commands/extension.h"
 #include "miscadmin.h"
 #include "parser/parsetree.h"
 #include "replication/indexes/build.h"
@@ -340,7 +341,11 @@ check_dump(Oid table)
 {
 	ListCell   *cell;
 
-	if (!XactReadOnly || !IsolationUsesXactSnapshot() || !FirstSnapshotSet || raft_is_worker ||
+	if (!XactReadOnly || !IsolationUsesXactSnapshot() || !FirstSnapshotSet || raft_is_worker)
+		return;
+
+	/* no database counts as replicated in pg_upgrade, which would lose the index in the same way */
+	if (IsBinaryUpgrade ? !OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) :
 		!raft_replicates_database())
 		return;
 	foreach(cell, raft_index_rows_unbuilt(GetTransactionSnapshot()))

@@ -9,7 +9,7 @@
  * Usually each OID means the same object afterwards, and invalidation messages are all that a
  * session needs.  That is not so after a node's first snapshot, or after pg_upgrade.  Neither
  * PostgreSQL's caches nor those of drivers expect an OID to change its meaning, so we end the
- * sessions then.  raft_pg's workers go on: they find their tables by name.
+ * sessions then.  The node worker goes on: it finds its tables by name.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,11 +25,13 @@
 #include "miscadmin.h"
 #include "replication/catalog/merge.h"
 #include "replication/catalog/temporary.h"
+#include "replication/catalog/upgrade.h"
 #include "replication/snapshot/many_locks.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
 #include "server/catalog/indexes.h"
 #include "server/catalog/own_rows.h"
+#include "server/net/peer.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
@@ -41,6 +43,8 @@ struct RaftDefinitions
 	List	   *indexes;		/* of their indexes */
 	List	   *own;			/* of raft_pg's old relations */
 	bool		renumbers;		/* an OID may mean another object after the commit */
+	RaftIndex	upgraded_at;	/* these two as before the snapshot: see catalog/upgrade.h */
+	RaftIndex	aligned_at;
 	int			requester;
 	RaftStore  *store;
 };
@@ -72,6 +76,8 @@ raft_definitions_begin(bool is_first, int requester)
 	ListCell   *cell;
 
 	definitions->requester = requester;
+	definitions->upgraded_at = raft_upgraded_at();
+	definitions->aligned_at = raft_aligned_at();
 	definitions->renumbers = is_first && raft_find_user_object() != NULL;
 	raft_temporary_evict_all();
 	rows = raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL);
@@ -124,17 +130,21 @@ raft_definitions_build_indexes(RaftDefinitions *definitions)
 }
 
 /*
- * Terminates all processes of this database but raft_pg's workers and the requester.  New sessions
- * wait for our commit, since InitPostgres() locks the database, as it does for CREATE DATABASE.
+ * New sessions wait for our commit, since InitPostgres() locks the database, as it does for CREATE
+ * DATABASE.  Some caches are never invalidated, such as that of LookupOpclassInfo().
  */
-static void
-end_sessions(int requester)
+void
+raft_definitions_end_sessions(int requester, bool is_upgrade)
 {
+	const char *spared = !is_upgrade ? "backend_type ~ '^raft_pg '" :
+		"backend_type ~ '^raft_pg (node|snapshot|spooler)'"
+		" OR application_name ~ '^" RAFT_APPLICATION_NAME "'";
+
 	LockSharedObject(DatabaseRelationId, MyDatabaseId, 0, ShareLock);
 	SPI_connect();
 	if (SPI_execute(psprintf("SELECT pg_terminate_backend(pid) FROM pg_stat_get_activity(NULL)"
-							 " WHERE datid = %u AND pid <> %d AND backend_type !~ '^raft_pg '",
-							 MyDatabaseId, requester), false, 0) != SPI_OK_SELECT)
+							 " WHERE datid = %u AND pid <> %d AND NOT (%s)",
+							 MyDatabaseId, requester, spared), false, 0) != SPI_OK_SELECT)
 		elog(ERROR, "could not terminate the sessions of this database");
 	if (SPI_processed > 0)
 		ereport(LOG,
@@ -155,9 +165,12 @@ lock_all(const List *relations)
 void
 raft_definitions_lock(const RaftDefinitions *definitions)
 {
-	if (definitions->renumbers)
+	bool		is_upgrade = definitions->upgraded_at != 0 || raft_upgraded_at() != 0 ||
+		definitions->aligned_at != raft_aligned_at();
+
+	if (definitions->renumbers || is_upgrade)
 	{
-		end_sessions(definitions->requester);
+		raft_definitions_end_sessions(definitions->requester, is_upgrade);
 		lock_all(definitions->own);
 	}
 	if (!raft_locks_are_shed())

@@ -29,4 +29,11 @@ extern void raft_definitions_build_indexes(RaftDefinitions *definitions);
 /* Call this just before the commit: locks out the readers of the old relations. */
 extern void raft_definitions_lock(const RaftDefinitions *definitions);
 
+/*
+ * Terminates the sessions of this database, except the requester's, because OIDs are about to change
+ * their meaning.  is_upgrade: the node is running, so we also end the workers that may have used the
+ * users' objects, but spare the connections of other members.
+ */
+extern void raft_definitions_end_sessions(int requester, bool is_upgrade);
+
 #endif							/* RAFT_SNAPSHOT_DEFINITIONS_H */

@@ -287,15 +287,6 @@ raft_tables_to_replicate(void)
 }
 
 void
-raft_replicated_begin_all(void)
-{
-	ListCell   *cell;
-
-	foreach(cell, raft_tables_to_replicate())
-		(void) raft_replicated_begin(lfirst_oid(cell));
-}
-
-void
 raft_replicated_end(Oid table)
 {
 	List	   *triggers = triggers_of(table);

@@ -33,9 +33,6 @@ extern List *raft_replicated_tables(void);
  */
 extern bool raft_replicated_begin(Oid table);
 
-/* The same for all tables of the database. */
-extern void raft_replicated_begin_all(void);
-
 /* The same beside writers: those that have locked the table before the commit may miss them. */
 extern void raft_replicated_begin_concurrently(Oid table);
 

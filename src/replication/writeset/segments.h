@@ -27,6 +27,8 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_ORIGIN = 'O',	/* the progress of a subscription: see origin.h */
 	RAFT_SEGMENT_LARGE_OBJECTS = 'L',	/* see large_objects.h */
 	RAFT_SEGMENT_CATALOG = 'D', /* catalog rows: see catalog/entry.h */
+	RAFT_SEGMENT_REFRESH = 'F', /* in their place during an upgrade: see catalog/refresh.c */
+	RAFT_SEGMENT_ALIGNMENT = 'G',	/* all catalog rows, after it: see apply/alignment.c */
 	RAFT_SEGMENT_ROLES = 'A',	/* roles, properties of the database: see roles/records.h */
 	RAFT_SEGMENT_STAND_INS = 'U',	/* the same, but only roles that the next segment uses */
 	RAFT_SEGMENT_INDEX_SETTINGS = 'B',	/* of the indexes that DDL builds: see indexes/creators.c */

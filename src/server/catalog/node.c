@@ -167,7 +167,7 @@ raft_replicates_database(void)
 	Relation	relation;
 	Snapshot	snapshot;
 
-	/* our own scripts concern one node, and may be halfway through rewriting the table */
+	/* our own scripts may be halfway through altering the table; their commit asks again */
 	if (creating_extension && CurrentExtensionObject == get_extension_oid(RAFT_EXTENSION, true))
 		return false;
 	if (OidIsValid(cached_table))

@@ -32,6 +32,8 @@ enum
 	PEER_START_SEEN,
 	PEER_ACKNOWLEDGED,
 	PEER_TERM,
+	PEER_MAJOR_VERSION,
+	PEER_UPGRADED_AT,
 	PEER_COLUMNS
 };
 
@@ -115,6 +117,8 @@ raft_peer_row_read(RaftNodeId node_id, RaftPeerRow *row)
 		row->start_seen = DatumGetTimestampTz(values[PEER_START_SEEN]);
 		row->acknowledged = (RaftIndex) DatumGetInt64(values[PEER_ACKNOWLEDGED]);
 		row->term = (RaftTerm) DatumGetInt64(values[PEER_TERM]);
+		row->major_version = DatumGetInt32(values[PEER_MAJOR_VERSION]);
+		row->upgraded_at = (RaftIndex) DatumGetInt64(values[PEER_UPGRADED_AT]);
 		heap_freetuple(tuple);
 	}
 	table_close(relation, AccessShareLock);
@@ -135,6 +139,8 @@ write_row(Relation relation, const RaftPeerRow *row)
 	values[PEER_START_SEEN] = TimestampTzGetDatum(row->start_seen);
 	values[PEER_ACKNOWLEDGED] = Int64GetDatum((int64) row->acknowledged);
 	values[PEER_TERM] = Int64GetDatum((int64) row->term);
+	values[PEER_MAJOR_VERSION] = Int32GetDatum(row->major_version);
+	values[PEER_UPGRADED_AT] = Int64GetDatum((int64) row->upgraded_at);
 	if (ItemPointerIsValid(&row->tid))
 		(void) raft_table_update(relation, row->tid, values, nulls);
 	else

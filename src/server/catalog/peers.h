@@ -27,6 +27,8 @@ typedef struct RaftPeerRow
 	TimestampTz start_seen;
 	RaftIndex	acknowledged;	/* its log was durable and committed up to here */
 	RaftTerm	term;
+	int			major_version;	/* of its PostgreSQL at that start; 0 = it has not said */
+	RaftIndex	upgraded_at;	/* likewise: see replication/catalog/upgrade.h */
 } RaftPeerRow;
 
 /*

@@ -127,6 +127,8 @@ static const RaftColumn peers_columns[] = {
 	{"start_seen", TIMESTAMPTZOID, false},
 	{"acknowledged", INT8OID, false},
 	{"term", INT8OID, false},
+	{"major_version", INT4OID, false},
+	{"upgraded_at", INT8OID, false},
 };
 
 static const RaftColumn requests_columns[] = {

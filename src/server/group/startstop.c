@@ -530,6 +530,8 @@ check_relabel(const ObjectAddress *object, const char *label)
 		!raft_database_is_member(object->objectId) &&
 		(label_has_word(label, LABEL_AUTOSTART) || label_has_word(label, LABEL_STOPPED)))
 		return;
+	if (IsBinaryUpgrade)
+		return;					/* the label of our schema: see replication/catalog/upgrade.c */
 
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),

@@ -485,6 +485,7 @@ raft_log_summarize(RaftLogSummary *summary)
 	summary->timeline = meta.timeline;
 	summary->is_promoted = meta.system_identifier == here.system_identifier &&
 		meta.database == here.database && meta.timeline < here.timeline;
+	summary->is_upgraded = meta.system_identifier != here.system_identifier;
 	summary->is_clone = find_other_server(&meta, &here) != NULL ||
 		find_other_file(&meta, file) != NULL || find_other_backup(&meta) != NULL;
 	summary->is_at_target = is_at_target(&meta);

@@ -181,6 +181,7 @@ typedef struct RaftLogSummary
 	RaftTerm	term;			/* the node's current one */
 	uint32		timeline;		/* on which it was last written */
 	bool		is_promoted;	/* this server is on a later one, with the same system identifier */
+	bool		is_upgraded;	/* pg_upgrade has given the server another system identifier */
 	bool		is_clone;		/* last written on another server, or to another file */
 	bool		is_at_target;	/* since then, PostgreSQL has recovered to a recovery target */
 } RaftLogSummary;

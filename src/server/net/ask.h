@@ -12,6 +12,9 @@
 
 #include "libpq-fe.h"
 
+/* An SQL expression for the major version of the server that is asked, such as 15. */
+#define RAFT_MAJOR_VERSION_SQL	"pg_catalog.current_setting('server_version_num')::integer / 10000"
+
 typedef struct RaftAnswer
 {
 	/* the member and its query */

@@ -90,6 +90,8 @@ raft_peers_create(const RaftPeersInit *init)
 	introduction->log_id = init->log_id;
 	introduction->boot = init->boot;
 	introduction->incarnation = init->incarnation;
+	introduction->major_version = PG_MAJORVERSION_NUM;
+	introduction->upgraded_at = init->upgraded_at;
 	introduction->environment = text_bytes(pstrdup(init->environment));
 	introduction->former = encode_starts(init->former_starts, init->n_former_starts);
 	peers->rebuild = true;

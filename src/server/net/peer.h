@@ -53,6 +53,7 @@ typedef struct RaftPeersInit
 	uint64		incarnation;
 	uint64	   *former_starts;	/* oldest first */
 	uint32		n_former_starts;
+	RaftIndex	upgraded_at;
 	const char *environment;
 	/* a stream was opened, or an open one ended; called only by raft_peers_wait() */
 	void		(*opened) (void *arg, RaftNodeId peer);

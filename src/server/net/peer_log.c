@@ -148,6 +148,8 @@ raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 	peer.incarnation = caller->intro.incarnation;
 	peer.boot = caller->intro.boot;
 	peer.start_seen = now;
+	peer.major_version = (int) caller->intro.major_version;
+	peer.upgraded_at = caller->intro.upgraded_at;
 	(void) raft_peer_row_store(&peer, false);
 
 	/* wait for this server's disk only: members must be able to connect while a standby is down */

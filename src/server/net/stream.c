@@ -413,6 +413,10 @@ run_stream(RaftStream *stream)
 
 	PopActiveSnapshot();
 	leave_transaction();
+
+	/* now that raft.peers has it: the leader may have to align the OIDs of an upgraded member */
+	if (stream->caller.intro.upgraded_at != 0 && raft_group_role(stream->group) == RAFT_LEADER)
+		raft_group_want_maintenance(stream->group);
 	ExitOnAnyError = true;
 	pgstat_report_activity(STATE_IDLE, NULL);
 	send_hello(stream);

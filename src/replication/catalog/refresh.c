@@ -1,0 +1,222 @@
+/*-------------------------------------------------------------------------
+ *
+ * refresh.c
+ *	  REFRESH MATERIALIZED VIEW while no catalog rows can be sent.
+ *
+ * REFRESH must go on during an upgrade (upgrade.c), although it does write catalog rows: it sets
+ * relispopulated, and finish_heap_swap() leaves the view with another TOAST table.  So we send only
+ * that flag and the new OIDs, and each node changes its own rows, in the format of its own version.
+ * A node cannot just keep its old TOAST table, whose OID is in each TOAST pointer: the alignment
+ * could then not give it the leader's.
+ *
+ * For each view we send its OID, relispopulated, and the OIDs of its TOAST table and the index of
+ * that, or 0 if it has none.  The write set follows, and replaces the contents of all three.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/catalog/refresh.h"
+
+#include "access/relation.h"
+#include "access/toast_internals.h"
+#include "catalog/pg_attribute.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_index.h"
+#include "libpq/pqformat.h"
+#include "replication/catalog/files.h"
+#include "replication/catalog/store.h"
+#include "replication/catalog/temporary.h"
+#include "replication/writeset/decode.h"
+#include "replication/writeset/writeset.h"
+#include "util/catalog_rows.h"
+#include "util/dependents.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+
+/* --- the leader --- */
+
+/* Returns the OID of the index of a TOAST table; InvalidOid if that is. */
+static Oid
+index_of(Oid toast)
+{
+	return OidIsValid(toast) ? toast_get_valid_index(toast, AccessShareLock) : InvalidOid;
+}
+
+/*
+ * Returns true if a relation that exists before and after the transaction has the same row of
+ * pg_class, apart from what REFRESH changes.  Then appends a view to "out", and its old and new
+ * TOAST tables to *replaced.
+ */
+static bool
+is_only_refreshed(const RaftFileChange *change, StringInfo out, List **replaced)
+{
+	HeapTuple	expected = heap_copytuple(change->old->row);
+	Form_pg_class old = RAFT_FORM(pg_class, expected);
+	Form_pg_class new = RAFT_FORM(pg_class, change->new->row);
+
+	if (new->relkind == RELKIND_MATVIEW && !OidIsValid(change->holder) &&
+		OidIsValid(old->reltoastrelid) == OidIsValid(new->reltoastrelid))
+	{
+		if (old->reltoastrelid != new->reltoastrelid)
+			*replaced = lappend_oid(lappend_oid(*replaced, old->reltoastrelid), new->reltoastrelid);
+		old->reltoastrelid = new->reltoastrelid;
+		old->relispopulated = new->relispopulated;
+		pq_sendint32(out, new->oid);
+		pq_sendint8(out, new->relispopulated);
+		pq_sendint32(out, new->reltoastrelid);
+		pq_sendint32(out, index_of(new->reltoastrelid));
+	}
+	return (!OidIsValid(change->holder) || change->holder == change->oid) &&
+		raft_rows_are_equal(change->new->catalog, expected, change->new->row);
+}
+
+StringInfo
+raft_refresh_encode(const RaftChanges *changes)
+{
+	StringInfo	out = makeStringInfo();
+	List	   *replaced = NIL;
+	List	   *kept = NIL;
+	ListCell   *cell;
+
+	foreach(cell, changes->relations)
+	{
+		const RaftFileChange *change = lfirst(cell);
+
+		if (change->old != NULL && change->new != NULL && is_only_refreshed(change, out, &replaced))
+			kept = lappend_oid(kept, change->oid);
+	}
+	foreach(cell, changes->rows)
+	{
+		const RaftChange *change = lfirst(cell);
+
+		if (change->catalog->oid == IndexRelationId &&
+			list_member_oid(replaced, RAFT_FORM(pg_index, change->row)->indrelid))
+			replaced = lappend_oid(replaced, RAFT_FORM(pg_index, change->row)->indexrelid);
+	}
+	foreach(cell, changes->rows)
+	{
+		const RaftChange *change = lfirst(cell);
+		ObjectAddress owner = raft_catalog_owner(change->catalog, change->row);
+
+		if (owner.classId != RelationRelationId ||
+			!(list_member_oid(replaced, owner.objectId) ||
+			  (change->catalog->oid == RelationRelationId && list_member_oid(kept, owner.objectId))))
+			return NULL;
+	}
+	return changes->dependents == NIL ? out : NULL;
+}
+
+/* --- other nodes --- */
+
+/* What REFRESH has done to one view. */
+typedef struct Refresh
+{
+	bool		is_populated;
+	Oid			old[2];			/* the TOAST table and its index on this node */
+	Oid			new[2];			/* and on the leader */
+} Refresh;
+
+/* Replaces the OID if it is one of the old ones. */
+static void
+renumber(const Refresh *refresh, Oid *oid)
+{
+	if (*oid == refresh->old[0] || *oid == refresh->old[1])
+		*oid = refresh->new[*oid == refresh->old[1]];
+}
+
+/* Changes a row of the view, its TOAST table or the index of that.  Each of these keeps its file. */
+static void
+change_row(const Refresh *refresh, Oid catalog, HeapTuple row)
+{
+	if (catalog == RelationRelationId)
+	{
+		Form_pg_class form = RAFT_FORM(pg_class, row);
+
+		form->relfilenode = form->oid;
+		form->relispopulated = form->relkind != RELKIND_MATVIEW || refresh->is_populated;
+		renumber(refresh, &form->oid);
+		renumber(refresh, &form->reltoastrelid);
+	}
+	else if (catalog == AttributeRelationId)
+		renumber(refresh, &RAFT_FORM(pg_attribute, row)->attrelid);
+	else if (catalog == IndexRelationId)
+	{
+		renumber(refresh, &RAFT_FORM(pg_index, row)->indexrelid);
+		renumber(refresh, &RAFT_FORM(pg_index, row)->indrelid);
+	}
+	else
+	{
+		renumber(refresh, &RAFT_FORM(pg_depend, row)->objid);
+		renumber(refresh, &RAFT_FORM(pg_depend, row)->refobjid);
+	}
+}
+
+/*
+ * Replaces the rows about a relation in one catalog, as if the leader had sent them.  The catalog's
+ * index begins with the OID of the relation; in pg_depend, that of pg_class precedes it.
+ */
+static void
+replace_rows(RaftStore *store, const Refresh *refresh, Oid catalog_oid, Oid relation)
+{
+	const RaftCatalog *catalog = raft_catalog_get(catalog_oid);
+	int			n_keys = catalog_oid == DependRelationId ? 2 : 1;
+	ScanKeyData keys[2];
+	ListCell   *cell;
+
+	memcpy(keys, catalog->keys, n_keys * sizeof(ScanKeyData));
+	keys[0].sk_argument = ObjectIdGetDatum(RelationRelationId);
+	keys[n_keys - 1].sk_argument = ObjectIdGetDatum(relation);
+	foreach(cell, raft_catalog_scan(catalog_oid, catalog->index, keys, n_keys, NULL))
+	{
+		HeapTuple	row = heap_copytuple(lfirst(cell));
+		StringInfo	bytes = makeStringInfo();
+
+		change_row(refresh, catalog_oid, row);
+		raft_row_send(bytes, catalog, row);
+		raft_store_delete(store, catalog, lfirst(cell));
+		raft_store_insert(store, raft_row_receive(bytes));
+	}
+}
+
+/* Reads the record of one view, and changes the catalogs accordingly. */
+static void
+apply_one(StringInfo in)
+{
+	static const Oid catalogs[] =
+	{RelationRelationId, AttributeRelationId, IndexRelationId, DependRelationId};
+	Relation	view = try_relation_open(raft_receive_uint32(in), AccessExclusiveLock);
+	Refresh		refresh = {.is_populated = pq_getmsgbyte(in) != 0};
+	List	   *occupied = NIL;
+	RaftStore  *store;
+
+	refresh.old[0] = view != NULL ? view->rd_rel->reltoastrelid : InvalidOid;
+	refresh.old[1] = index_of(refresh.old[0]);
+	for (int i = 0; i < 2; i++)
+	{
+		refresh.new[i] = raft_receive_uint32(in);
+		if (get_rel_relkind(refresh.new[i]) != '\0')
+			occupied = raft_append_object(occupied, RelationRelationId, refresh.new[i]);
+	}
+	if (view == NULL || view->rd_rel->relkind != RELKIND_MATVIEW ||
+		OidIsValid(refresh.old[0]) != OidIsValid(refresh.new[0]))
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_DIFFERS),
+				 errmsg("a materialized view differs from that of the other nodes"),
+				 errhint("Repair this node with raft_repair().")));
+	raft_temporary_evict(occupied, NIL);
+
+	store = raft_store_begin(false, NULL);
+	replace_rows(store, &refresh, RelationRelationId, RelationGetRelid(view));
+	for (int i = 0; i < 2 * (int) lengthof(catalogs) && refresh.old[0] != refresh.new[0]; i++)
+		replace_rows(store, &refresh, catalogs[i / 2], refresh.old[i % 2]);
+	relation_close(view, NoLock);
+	raft_store_end(store);
+}
+
+void
+raft_refresh_apply(const char *data, Size size)
+{
+	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size};
+
+	while (in.cursor < in.len)
+		apply_one(&in);
+}

@@ -1,0 +1,234 @@
+/*-------------------------------------------------------------------------
+ *
+ * upgrade.c
+ *	  Members that pg_upgrade has given other OIDs, and perhaps another major version.
+ *
+ * pg_upgrade keeps the OIDs of relations, types and enum labels, which is all that a write set
+ * needs.  Schemas, functions, constraints and the like get new ones, so the upgraded node could not
+ * use the group's catalog rows even within one major version.  Therefore:
+ *
+ *	1. The upgraded node records that it has other OIDs, and refuses entries with catalog rows.  This
+ *	   rule alone keeps the nodes from differing silently.
+ *	2. It tells its peers when it opens its streams, and they keep that in raft.peers.  A leader that
+ *	   knows of such a member, or is one, refuses DDL.
+ *	3. Once all members have its major version, the leader aligns their OIDs: it commits an entry
+ *	   with all of its catalog rows, which replace those of the others.  See apply/alignment.c.
+ *
+ * The record is a security label of our schema.  As a catalog row, it is copied by whatever copies
+ * the OIDs that it describes: a snapshot, an alignment or a base backup.  It is one of these:
+ *
+ *	upgraded N		the OIDs are those of a pg_upgrade after entry N was applied
+ *	aligned N		they are the group's, by an alignment whose entry follows entry N
+ *	(none)			no member was ever upgraded
+ *
+ * So the leader needs no answer from a member to know that it is aligned: one that was upgraded at
+ * entry N or earlier meets that alignment before it meets later DDL.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/catalog/upgrade.h"
+
+#include "access/xact.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_namespace.h"
+#include "commands/seclabel.h"
+#include "replication/writeset/replicated.h"
+#include "server/catalog/applied.h"
+#include "server/catalog/peers.h"
+#include "storage/lmgr.h"
+#include "util/settings.h"
+
+#define UPGRADED	"upgraded "
+#define ALIGNED		"aligned "
+
+/* The last transaction of this process that has begun an alignment. */
+static FullTransactionId aligning = {0};
+
+/* --- the label --- */
+
+/* Returns the address of our schema, which has the label. */
+static ObjectAddress
+labeled_object(void)
+{
+	return (ObjectAddress) {NamespaceRelationId, get_namespace_oid(RAFT_SCHEMA, false), 0};
+}
+
+/* Returns the index in the label if that begins with this word, and 0 otherwise. */
+static RaftIndex
+read_label(const char *word)
+{
+	ObjectAddress schema = labeled_object();
+	char	   *label = GetSecurityLabel(&schema, RAFT_EXTENSION);
+
+	if (label == NULL || strncmp(label, word, strlen(word)) != 0)
+		return 0;
+	return strtou64(label + strlen(word), NULL, 10);
+}
+
+/* Replaces the label by this word and index. */
+static void
+write_label(const char *word, RaftIndex index)
+{
+	ObjectAddress schema = labeled_object();
+
+	SetSecurityLabel(&schema, RAFT_EXTENSION, psprintf("%s" UINT64_FORMAT, word, index));
+	CommandCounterIncrement();
+}
+
+/* --- the upgraded node --- */
+
+RaftIndex
+raft_upgraded_at(void)
+{
+	return read_label(UPGRADED);
+}
+
+RaftIndex
+raft_aligned_at(void)
+{
+	return read_label(ALIGNED);
+}
+
+void
+raft_upgrade_confirm(bool is_upgraded)
+{
+	RaftApplied applied;
+	ListCell   *cell;
+
+	/* pg_dump leaves out internal triggers, and those that we create get this node's own OIDs */
+	foreach(cell, raft_tables_to_replicate())
+		is_upgraded |= raft_replicated_begin(lfirst_oid(cell));
+	if (!is_upgraded || !raft_replicates_database())
+		return;
+	raft_force_local_writes(true);
+	raft_applied_read(&applied);
+	write_label(UPGRADED, Max(applied.index, 1));
+}
+
+void
+raft_upgrade_check_apply(void)
+{
+	if (raft_upgraded_at() != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot apply DDL that the group has committed during pg_upgrade of this node"),
+				 errdetail("Its catalog rows refer to OIDs that pg_upgrade has changed here."),
+				 errhint("This node needs a snapshot from a member that has PostgreSQL %s.  If there is none, upgrade the next one.",
+						 PG_MAJORVERSION)));
+}
+
+/* --- the leader --- */
+
+/* What this node knows about the members that have data, itself included. */
+typedef struct Members
+{
+	bool		are_aligned;	/* all have the same OIDs, or will before they meet our next entry */
+	const char *other_name;		/* one that has another major version; NULL = none */
+	int			other_version;
+} Members;
+
+/*
+ * Looks up the members of the active configuration in raft.peers.  So one that is away counts as it
+ * was at its last start, and one that we have never met as being like this node.
+ */
+static Members
+survey_members(RaftGroup *group)
+{
+	Members		found = {.are_aligned = raft_upgraded_at() == 0};
+	RaftIndex	aligned_at = raft_aligned_at();
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+
+	for (int i = 0; i < n; i++)
+	{
+		RaftPeerRow peer;
+
+		if ((members[i].flags & RAFT_MEMBER_WITNESS) != 0 ||
+			!raft_peer_row_read(members[i].id, &peer))
+			continue;
+		found.are_aligned &= peer.upgraded_at <= aligned_at;
+		if (peer.major_version != 0 && peer.major_version != PG_MAJORVERSION_NUM)
+		{
+			found.other_name = members[i].name;
+			found.other_version = peer.major_version;
+		}
+	}
+	return found;
+}
+
+/*
+ * Takes the lock by which DDL and an alignment exclude each other from their commits.  An alignment
+ * would undo DDL that precedes it in the log, but is missing in its MVCC snapshot.  The lock is on a
+ * part of our schema, of which PostgreSQL locks none.
+ */
+static void
+lock_catalogs(LOCKMODE mode)
+{
+	LockDatabaseObject(NamespaceRelationId, labeled_object().objectId, 1, mode);
+}
+
+bool
+raft_upgrade_allows_ddl(void)
+{
+	RaftGroup  *group = raft_my_group();
+	Members		members;
+
+	if (group == NULL || raft_group_role(group) != RAFT_LEADER)
+		return true;			/* the commit fails for that reason */
+	lock_catalogs(ShareLock);
+	members = survey_members(group);
+	return members.are_aligned && members.other_name == NULL;
+}
+
+void
+raft_upgrade_refuse_ddl(void)
+{
+	Members		members = survey_members(raft_group_require());
+
+	if (members.other_name != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot commit DDL while the members of the Raft group have different major versions"),
+				 errdetail("Node \"%s\" has PostgreSQL %d, and this one %d.",
+						   members.other_name, members.other_version, PG_MAJORVERSION_NUM),
+				 errhint("Upgrade the remaining members, or remove them from the group.")));
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("cannot commit DDL before the members of the Raft group have the same OIDs again"),
+			 errdetail("pg_upgrade has changed those of a member.  The leader is about to align them."),
+			 errhint("Retry the transaction in a moment.")));
+}
+
+bool
+raft_alignment_is_due(RaftGroup *group)
+{
+	Members		members;
+
+	if (raft_group_role(group) != RAFT_LEADER || !raft_replicates_database())
+		return false;
+	members = survey_members(group);
+	return !members.are_aligned && members.other_name == NULL;
+}
+
+bool
+raft_alignment_begin(RaftGroup *group)
+{
+	if (!raft_alignment_is_due(group))
+		return false;
+	lock_catalogs(ExclusiveLock);
+	aligning = GetCurrentFullTransactionId();
+	return true;
+}
+
+bool
+raft_alignment_is_running(void)
+{
+	return FullTransactionIdIsValid(aligning) &&
+		FullTransactionIdEquals(aligning, GetTopFullTransactionIdIfAny());
+}
+
+void
+raft_alignment_record(RaftIndex index)
+{
+	write_label(ALIGNED, index);
+}

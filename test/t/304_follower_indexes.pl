@@ -307,7 +307,7 @@ is(code_of($client->answer), '', '... and drops it');
 run('DROP INDEX tree_f');
 run('DROP TABLE pointer');
 $cluster->catch_up;
-ok($keeper->query('SELECT')->{lost}, 'a session ends if its temporary view blocks the leader's DDL');
+ok($keeper->query('SELECT')->{lost}, 'a session ends if its temporary view blocks DDL');
 unlike(log_of($first), qr/is stuck at entry/, '... and the former leader needs no snapshot');
 $cluster->client($first)->value('SELECT raft_repair()');
 invalid_on([$first], '', '... and its snapshot has these indexes as valid ones');

@@ -287,9 +287,9 @@ OBJS = \
 	src/util/core_host.o \
 	src/util/dependents.o \
 	src/util/forced_settings.o \
-	src/util/locks.o \
 	src/util/log_throttle.o \
 	src/util/pg_private.o \
+	src/util/pg_private_proc.o \
 	src/util/privileges.o \
 	src/util/queue.o \
 	src/util/settings.o \

@@ -37,7 +37,7 @@
 #include "server/proposal/waiting.h"
 #include "session/deposed.h"
 #include "session/residents.h"
-#include "util/locks.h"
+#include "util/pg_private.h"
 #include "utils/guc.h"
 
 PG_MODULE_MAGIC;

@@ -133,9 +133,6 @@ typedef RelFileNode RaftRelFile;
 #define raft_lock_table_size()	LockShmemSize()
 #endif
 
-/* 19 cannot turn standard_conforming_strings off, and has no escape_string_warning. */
-#define RAFT_HAS_NONSTANDARD_STRINGS	(PG_VERSION_NUM < 190000)
-
 /* 18 removed "execute_once" from ExecutorRun(). */
 #if PG_VERSION_NUM >= 180000
 #define RAFT_EXECUTOR_RUN_PARAMS	QueryDesc *query, ScanDirection direction, uint64 count
@@ -155,21 +152,6 @@ typedef RelFileNode RaftRelFile;
 #define RAFT_PLANNER_PARAMS \
 	Query *query, const char *text, int options, ParamListInfo params
 #define RAFT_PLANNER_ARGS			query, text, options, params
-#endif
-
-/* 19 has replaced the hook for a table by one for anything that a query reads. */
-#if PG_VERSION_NUM >= 190000
-#define RAFT_RELATION_HOOK			build_simple_rel_hook
-#define RaftRelationHook			build_simple_rel_hook_type
-#define RAFT_RELATION_PARAMS		PlannerInfo *root, RelOptInfo *relation, RangeTblEntry *entry
-#define RAFT_RELATION_ARGS			root, relation, entry
-#define RAFT_RELATION_OID			(entry->rtekind == RTE_RELATION ? entry->relid : InvalidOid)
-#else
-#define RAFT_RELATION_HOOK			get_relation_info_hook
-#define RaftRelationHook			get_relation_info_hook_type
-#define RAFT_RELATION_PARAMS		PlannerInfo *root, Oid table, bool inherits, RelOptInfo *relation
-#define RAFT_RELATION_ARGS			root, table, inherits, relation
-#define RAFT_RELATION_OID			table
 #endif
 
 /* Since 16 the permissions to check are separate from the range table. */
@@ -335,56 +317,6 @@ typedef int RaftInsertOptions;
 #define raft_index_build(table, index, info)	index_build(table, index, info, true, false)
 #endif
 
-/* Defines an index without building it, and checks no privileges. */
-#if PG_VERSION_NUM >= 190000
-#define raft_define_unbuilt_index(table, statement) \
-	DefineIndex(make_parsestate(NULL), table, statement, InvalidOid, InvalidOid, InvalidOid, -1, \
-				false, false, false, true, true)
-#elif PG_VERSION_NUM >= 160000
-#define raft_define_unbuilt_index(table, statement) \
-	DefineIndex(table, statement, InvalidOid, InvalidOid, InvalidOid, -1, \
-				false, false, false, true, true)
-#else
-#define raft_define_unbuilt_index(table, statement) \
-	DefineIndex(table, statement, InvalidOid, InvalidOid, InvalidOid, \
-				false, false, false, true, true)
-#endif
-
-/* Rebuilds all indexes of a table, and makes them valid, as a rewrite does. */
-#if PG_VERSION_NUM >= 170000
-#define raft_reindex_table(oid) \
-	reindex_relation(NULL, oid, REINDEX_REL_CHECK_CONSTRAINTS, &(ReindexParams) {0})
-#else
-#define raft_reindex_table(oid) \
-	reindex_relation(oid, REINDEX_REL_CHECK_CONSTRAINTS, &(ReindexParams) {0})
-#endif
-
-/*
- * What the cache of types keeps to itself, the same in all versions: a domain's constraints, and
- * the flag which says that they are current.  test/t/302_replay_alter.pl fails if they change.
- */
-typedef struct RaftDomainConstraints
-{
-	List	   *constraints;
-	MemoryContext context;
-	long		n_references;
-} RaftDomainConstraints;
-#define RAFT_DOMAIN_IS_LOADED	0x080000
-
-/* What a callback gets as the number of a catalog's cache. */
-#if PG_VERSION_NUM >= 190000
-#define RaftCacheId		SysCacheIdentifier
-#else
-#define RaftCacheId		int
-#endif
-
-/* Since 18 a constraint can be NOT ENFORCED. */
-#if PG_VERSION_NUM >= 180000
-#define raft_set_enforced(constraint)	((constraint)->is_enforced = true)
-#else
-#define raft_set_enforced(constraint)	((void) 0)
-#endif
-
 /* A scan of an index for rows.  18 added instrumentation, and 19 options. */
 #if PG_VERSION_NUM >= 190000
 #define raft_index_beginscan(table, index, snapshot, n_keys) \
@@ -497,24 +429,6 @@ typedef struct RaftDomainConstraints
 #define raft_may_maintain(oid, role)	raft_table_ownercheck(oid, role)
 #endif
 
-/* Our locks in PGPROC.  16 changed the type of its lists; since 18 the fast path has groups. */
-#if PG_VERSION_NUM >= 160000
-#define RaftLockLink				dlist_node
-#define raft_lock_list(partition)	(&MyProc->myProcLocks[partition].head)
-#else
-#define RaftLockLink				SHM_QUEUE
-#define raft_lock_list(partition)	(&MyProc->myProcLocks[partition])
-#endif
-#if PG_VERSION_NUM >= 180000
-#define RAFT_FAST_PATH_GROUPS		FastPathLockGroupsPerBackend
-#define RAFT_FAST_PATH_SLOTS		FP_LOCK_SLOTS_PER_GROUP
-#define raft_fast_path_bits(group)	(MyProc->fpLockBits[group])
-#else
-#define RAFT_FAST_PATH_GROUPS		1
-#define RAFT_FAST_PATH_SLOTS		FP_LOCK_SLOTS_PER_BACKEND
-#define raft_fast_path_bits(group)	(MyProc->fpLockBits)
-#endif
-
 /* CLUSTER, which is a form of REPACK since 19. */
 #if PG_VERSION_NUM >= 190000
 #define T_RaftClusterStmt	T_RepackStmt
@@ -556,37 +470,11 @@ raft_clustered_table(Node *statement)
 #endif
 }
 
-/* The partition bounds that an ALTER TABLE subcommand sets.  Since 19 it can split a partition. */
-static inline List *
-raft_new_bounds(const AlterTableCmd *command)
-{
-	List	   *bounds = NIL;
-
-	if (command->subtype == AT_AttachPartition)
-		bounds = list_make1(((PartitionCmd *) command->def)->bound);
-#if PG_VERSION_NUM >= 190000
-	if (command->subtype == AT_SplitPartition)
-	{
-		foreach_node(SinglePartitionSpec, part, ((PartitionCmd *) command->def)->partlist)
-			bounds = lappend(bounds, part->bound);
-	}
-#endif
-	return bounds;
-}
-
 /* The relation to which a backend's pending statistics belong. */
 #if PG_VERSION_NUM >= 160000
 #define raft_counted_relation(status)	((status)->id)
 #else
 #define raft_counted_relation(status)	((status)->t_id)
-#endif
-
-/* Since 18 functions can set the statistics in pg_class. */
-#if PG_VERSION_NUM >= 180000
-#define raft_sets_statistics(function) \
-	((function) == F_PG_RESTORE_RELATION_STATS || (function) == F_PG_CLEAR_RELATION_STATS)
-#else
-#define raft_sets_statistics(function)	false
 #endif
 
 /* The type regdatabase is new in 19. */

@@ -4,7 +4,7 @@
  *	  Uses of state that PostgreSQL does not offer to extensions.
  *
  * Each function names the code of PostgreSQL that it relies on.  Read that code again for every new
- * major version.
+ * major version.  README.md names the test of each, and test/lint/private keeps such uses here.
  *
  *-------------------------------------------------------------------------
  */
@@ -423,7 +423,54 @@ raft_shift_snapshot(Datum snapshot, uint64 offset, uint64 floor)
 	return snapshot;
 }
 
+/* Relies on GetNewObjectId(), which hands out nextOid under this lock. */
+Oid
+raft_next_oid(void)
+{
+	Oid			next;
+
+	LWLockAcquire(OidGenLock, LW_SHARED);
+	next = raft_counters->nextOid;
+	LWLockRelease(OidGenLock);
+	return next;
+}
+
+/* oidCount says for how many more OIDs the WAL has a record.  Ours precedes the caller's commit. */
+void
+raft_advance_next_oid(Oid next)
+{
+	LWLockAcquire(OidGenLock, LW_EXCLUSIVE);
+	if (next > raft_counters->nextOid)
+	{
+		uint32		skipped = next - raft_counters->nextOid;
+
+		if (skipped > raft_counters->oidCount)
+			XLogPutNextOid(next);
+		raft_counters->oidCount -= Min(skipped, raft_counters->oidCount);
+		raft_counters->nextOid = next;
+	}
+	LWLockRelease(OidGenLock);
+}
+
+/* Relies on GetTransactionSnapshot(), which asserts !FirstSnapshotSet for a historic snapshot. */
+void
+raft_set_historic_snapshot(Snapshot snapshot)
+{
+	FirstSnapshotSet = snapshot == NULL;
+	if (snapshot != NULL)
+		SetupHistoricSnapshot(snapshot, NULL);
+	else
+		TeardownHistoricSnapshot(false);
+}
+
 /* --- relations --- */
+
+/* Relies on pgstat_init_relation(), which looks at the variable whenever a relation is opened. */
+void
+raft_force_write_counts(void)
+{
+	pgstat_track_counts = true;
+}
 
 /*
  * Relies on add_tabstat_xact_level(), which gives a relation one PgStat_TableXactStatus for each open

@@ -11,6 +11,7 @@
 #include "raft_pg.h"
 
 #include "access/transam.h"
+#include "datatype/timestamp.h"
 #include "postmaster/bgworker.h"
 #include "utils/relcache.h"
 #include "utils/snapshot.h"
@@ -100,6 +101,19 @@ extern uint64 raft_full_xid(TransactionId xid);
  */
 extern Datum raft_shift_snapshot(Datum snapshot, uint64 offset, uint64 floor);
 
+/*
+ * This server's counter of OIDs.  It follows that of the leader, because a row may still refer to a
+ * removed object: a new leader must not give that OID to another one.
+ */
+extern Oid	raft_next_oid(void);
+extern void raft_advance_next_oid(Oid next);
+
+/* Makes the current transaction read catalogs by this MVCC snapshot; with NULL, as usual again. */
+extern void raft_set_historic_snapshot(Snapshot snapshot);
+
+/* Makes PostgreSQL count this process's writes, although track_counts is off. */
+extern void raft_force_write_counts(void);
+
 /* What the open transaction has written in a relation, by PostgreSQL's statistics. */
 typedef struct RaftWriteCounts
 {
@@ -118,5 +132,31 @@ extern void raft_drop_relation_counters(Oid relation);
 
 /* Writes the page of a sequence, at its start value, into its new and empty file. */
 extern void raft_sequence_initialize(Relation sequence);
+
+/* --- pg_private_proc.c --- */
+
+/* The relations of this database that we hold in ROW EXCLUSIVE mode: their OIDs, sorted. */
+extern List *raft_row_exclusive_locks(void);
+
+/* The number of entries that we have in the server's lock table. */
+extern int	raft_count_own_locks(void);
+
+/* Makes room for our locks, so that a transaction fits if it would without raft_pg. */
+extern void raft_locks_shmem_request(void);
+
+/* Returns true if that process seems to wait for a lock, and stores since when; 0 = just now. */
+extern bool raft_process_waits(int pid, TimestampTz *since);
+
+/* While this is on, PostgreSQL cancels us if another process has waited deadlock_timeout for us. */
+extern void raft_yield_like_autovacuum(bool on);
+
+/* Is that process an autovacuum worker, or does it yield like one? */
+extern bool raft_process_is_autovacuum(int pid);
+
+/* Until this transaction ends, CREATE INDEX CONCURRENTLY does not wait for its MVCC snapshot. */
+extern void raft_let_index_builds_pass(void);
+
+/* Returns the process that uses this temporary schema, or 0. */
+extern int	raft_temp_schema_user(Oid schema);
 
 #endif							/* RAFT_PG_PRIVATE_H */

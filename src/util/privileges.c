@@ -31,48 +31,20 @@
 void
 raft_become_user(Oid user, RaftConfinement confinement, RaftSelf *self)
 {
-	int			security = SECURITY_LOCAL_USERID_CHANGE;
+	int			security = SECURITY_LOCAL_USERID_CHANGE | SECURITY_RESTRICTED_OPERATION;
 
 	GetUserIdAndSecContext(&self->user, &self->security);
-	self->guc_level = 0;
-	self->discards = confinement == RAFT_RESTRICTED ||
-		(raft_is_worker && self->security == 0);
-	if (confinement != RAFT_ROLE_FIXED)
-	{
-		self->guc_level = NewGUCNestLevel();
-		security |= SECURITY_RESTRICTED_OPERATION;
-	}
+	self->guc_level = NewGUCNestLevel();
+	self->discards = confinement == RAFT_RESTRICTED || (raft_is_worker && self->security == 0);
 	if (confinement == RAFT_INERT)
 		security |= SECURITY_RAFT_INERT;
 	SetUserIdAndSecContext(user, self->security | security);
 }
 
-static void
-set_user(const char *setting, Oid user)
-{
-	(void) set_config_option(setting, GetUserNameFromId(user, false), PGC_SUSET, PGC_S_SESSION,
-							 GUC_ACTION_SAVE, true, ERROR, false);
-}
-
-/* A worker's session_authorization may have no value to return to, so it gets one first. */
-void
-raft_become_session(Oid superuser, Oid role, RaftSelf *self)
-{
-	GetUserIdAndSecContext(&self->user, &self->security);
-	self->discards = true;
-	self->guc_level = NewGUCNestLevel();
-	set_user("session_authorization", GetSessionUserId());
-	(void) NewGUCNestLevel();
-	set_user("session_authorization", superuser);
-	if (role != superuser)
-		set_user("role", role);
-}
-
 void
 raft_become_self(const RaftSelf *self)
 {
-	if (self->guc_level != 0)
-		AtEOXact_GUC(false, self->guc_level);
+	AtEOXact_GUC(false, self->guc_level);
 
 	/* a restricted operation can create a temporary domain that hides a type from the next role */
 	if (self->discards)

@@ -15,7 +15,6 @@
 /* What the functions that run meanwhile can do.  None of them can change the role. */
 typedef enum RaftConfinement
 {
-	RAFT_ROLE_FIXED,			/* anything else: the client's own statement calls them */
 	RAFT_RESTRICTED,			/* change the database, but not the session, which is a worker's */
 	RAFT_INERT					/* only compute: their DDL is skipped, their writes are errors */
 } RaftConfinement;
@@ -25,7 +24,7 @@ typedef struct RaftSelf
 {
 	Oid			user;
 	int			security;
-	int			guc_level;		/* 0 = settings stay */
+	int			guc_level;
 	bool		discards;		/* cursors and temporary objects */
 } RaftSelf;
 
@@ -35,12 +34,6 @@ typedef struct RaftSelf
  */
 extern void raft_become_user(Oid user, RaftConfinement confinement, RaftSelf *self);
 extern void raft_become_self(const RaftSelf *self);
-
-/*
- * In place of raft_become_user(): as in a superuser's own session after SET ROLE, without any
- * confinement.  Only for what that superuser has executed in the same way on the leader.
- */
-extern void raft_become_session(Oid superuser, Oid role, RaftSelf *self);
 
 /*
  * Executes GRANT as the current user, without passing through ProcessUtility().  objects: as in a

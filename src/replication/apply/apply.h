@@ -46,9 +46,6 @@ extern void raft_session_commit(void);
 /* Cleans up after an error, from any nesting level.  Call this with interrupts held. */
 extern void raft_session_abort(void);
 
-/* While this is on, PostgreSQL cancels us if another process has waited deadlock_timeout for us. */
-extern void raft_session_yield_locks(bool on);
-
 /* Releases the advisory locks of the session after a command. */
 extern void raft_session_release_locks(void);
 

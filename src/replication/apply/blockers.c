@@ -28,6 +28,7 @@
 #include "storage/proc.h"
 #include "storage/procarray.h"
 #include "storage/standby.h"
+#include "util/pg_private.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -116,12 +117,10 @@ bool
 raft_applier_waits(RaftGroup *group, RaftLockWait *wait)
 {
 	int			pid = applier_pid(group);
-	PGPROC	   *proc = pid == 0 ? NULL : BackendPidGetProc(pid);
 
 	/* check without a lock first: most of the time the applier is not waiting */
-	if (proc == NULL || proc->waitLock == NULL || !awaited_lock(pid, &wait->tag))
+	if (!raft_process_waits(pid, &wait->since) || !awaited_lock(pid, &wait->tag))
 		return false;
-	wait->since = (TimestampTz) pg_atomic_read_u64(&proc->waitStart);
 	get_blockers(pid, wait);
 	return wait->n > 0;
 }

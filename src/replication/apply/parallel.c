@@ -280,12 +280,12 @@ static void
 apply_transaction(RaftParallel *shared)
 {
 	raft_session_begin();
-	raft_session_yield_locks(true);
+	raft_yield_like_autovacuum(true);
 	run.begun = raft_chunks_begin_reading(&shared->origin);
 	run.begun->await = await_chunk;
 	apply_streamed_rows(run.begun);
 	(void) await_chunk(PG_UINT32_MAX);
-	raft_session_yield_locks(false);
+	raft_yield_like_autovacuum(false);
 	apply_entry(pg_atomic_read_u64(&shared->entry), shared->stored);
 	raft_session_commit();
 	pg_atomic_write_u64(&shared->commit_end, XactLastCommitEnd);

@@ -104,17 +104,6 @@ raft_session_abort(void)
 	raft_session_release_locks();
 }
 
-/* It does that for autovacuum. */
-void
-raft_session_yield_locks(bool on)
-{
-	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
-	MyProc->statusFlags &= ~PROC_IS_AUTOVACUUM;
-	MyProc->statusFlags |= on ? PROC_IS_AUTOVACUUM : 0;
-	ProcGlobal->statusFlags[MyProc->pgxactoff] = MyProc->statusFlags;
-	LWLockRelease(ProcArrayLock);
-}
-
 /* --- leftovers --- */
 
 /* Session-level advisory locks survive the end of the transaction, even its rollback. */

@@ -32,6 +32,7 @@
 #include "replication/indexes/path.h"
 #include "server/group/workers.h"
 #include "storage/bufmgr.h"
+#include "util/pg_private.h"
 #include "util/privileges.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
@@ -295,10 +296,10 @@ analyze_tables(RaftGroup *group, List *tables, RaftSweep sweep)
 		{
 			(void) raft_builder_run(group); /* writers may be waiting for it */
 			pgstat_report_activity(STATE_RUNNING, "analyzing tables");
-			raft_session_yield_locks(true);
+			raft_yield_like_autovacuum(true);
 			if (try_table(lfirst_oid(cell), sweep))
 				tables = foreach_delete_current(tables, cell);
-			raft_session_yield_locks(false);
+			raft_yield_like_autovacuum(false);
 		}
 	}
 	list_free(tables);

@@ -32,6 +32,7 @@
 #include "storage/proc.h"
 #include "util/catalog_rows.h"
 #include "util/dependents.h"
+#include "util/pg_private.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/hsearch.h"
@@ -232,18 +233,14 @@ temporary_schemas(void)
 static void
 terminate_session(Oid schema)
 {
-	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
-	{
-		const volatile PGPROC *proc = &ProcGlobal->allProcs[i];
-		int			pid = proc->pid;
+	int			pid = raft_temp_schema_user(schema);
 
-		if (pid == 0 || proc->databaseId != MyDatabaseId || proc->tempNamespaceId != schema)
-			continue;
-		ereport(LOG,
-				(errmsg("terminating process %d, whose temporary objects conflict with replicated ones",
-						pid)));
-		(void) kill(pid, SIGTERM);
-	}
+	if (pid == 0)
+		return;
+	ereport(LOG,
+			(errmsg("terminating process %d, whose temporary objects conflict with replicated ones",
+					pid)));
+	(void) kill(pid, SIGTERM);
 }
 
 /*

@@ -22,7 +22,7 @@
 #include "replication/order/shared.h"
 #include "replication/writeset/sequences.h"
 #include "storage/spin.h"
-#include "util/locks.h"
+#include "util/pg_private.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 

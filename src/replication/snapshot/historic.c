@@ -22,7 +22,7 @@
 #include "miscadmin.h"
 #include "replication/snapshot/kept_files.h"
 #include "storage/lmgr.h"
-#include "storage/proc.h"
+#include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
@@ -48,8 +48,7 @@ raft_historic_begin(void)
 	raft_kept_files_request();
 	historic = RegisterSnapshotOnOwner(GetLatestSnapshot(), TopTransactionResourceOwner);
 	begun_in = GetCurrentSubTransactionId();
-	FirstSnapshotSet = false;	/* PostgreSQL asserts that while it hands out this snapshot */
-	SetupHistoricSnapshot(historic, NULL);
+	raft_set_historic_snapshot(historic);
 	InvalidateSystemCaches();
 }
 
@@ -58,8 +57,7 @@ raft_historic_end(void)
 {
 	if (historic != NULL)
 	{
-		TeardownHistoricSnapshot(false);
-		FirstSnapshotSet = true;
+		raft_set_historic_snapshot(NULL);
 		UnregisterSnapshotFromOwner(historic, TopTransactionResourceOwner);
 		historic = NULL;
 		is_transaction = false;
@@ -87,16 +85,6 @@ turn_off(const char *setting, const char *value)
 							 ERROR, false);
 }
 
-/* CREATE INDEX CONCURRENTLY need not wait for our MVCC snapshot: we shall never see its index. */
-static void
-let_index_builds_pass(void)
-{
-	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
-	MyProc->statusFlags |= PROC_IN_SAFE_IC; /* until the transaction ends */
-	ProcGlobal->statusFlags[MyProc->pgxactoff] = MyProc->statusFlags;
-	LWLockRelease(ProcArrayLock);
-}
-
 static void
 check_read_only(void)
 {
@@ -112,7 +100,7 @@ raft_historic_transaction(void)
 	check_read_only();
 	raft_historic_begin();
 	is_transaction = true;
-	let_index_builds_pass();
+	raft_let_index_builds_pass();	/* we shall never see their indexes */
 
 	/* parallel workers would see the present; an index that has been replaced is not vacuumed */
 	turn_off("max_parallel_workers_per_gather", "0");

@@ -28,7 +28,7 @@
 #include "storage/proc.h"
 #include "storage/procarray.h"
 #include "storage/sinval.h"
-#include "util/locks.h"
+#include "util/pg_private.h"
 #include "utils/catcache.h"
 #include "utils/lsyscache.h"
 #include "utils/resowner.h"
@@ -109,9 +109,7 @@ raft_locks_are_shed(void)
 static void
 cancel_if_autovacuum(int pid)
 {
-	PGPROC	   *proc = BackendPidGetProc(pid);
-
-	if (proc != NULL && (proc->statusFlags & PROC_IS_AUTOVACUUM) != 0)
+	if (raft_process_is_autovacuum(pid))
 		(void) kill(pid, SIGINT);
 }
 

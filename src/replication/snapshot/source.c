@@ -15,10 +15,10 @@
 #include "replication/snapshot/source.h"
 #include "replication/snapshot/spool.h"
 #include "server/catalog/applied.h"
-#include "server/catalog/large_objects.h"
 #include "server/catalog/node.h"
 #include "server/catalog/skips.h"
 #include "util/injection_point.h"
+#include "util/pg_private.h"
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 

@@ -33,6 +33,7 @@
 #include "storage/bufmgr.h"
 #include "storage/large_object.h"
 #include "storage/lmgr.h"
+#include "util/pg_private.h"
 #include "utils/acl.h"
 #include "utils/fmgroids.h"
 #include "utils/memutils.h"

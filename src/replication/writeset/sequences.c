@@ -34,7 +34,7 @@
 #include "replication/writeset/writeset.h"
 #include "server/catalog/named.h"
 #include "storage/lmgr.h"
-#include "util/locks.h"
+#include "util/pg_private.h"
 #include "util/privileges.h"
 #include "util/storage.h"
 #include "utils/fmgrprotos.h"

@@ -302,7 +302,7 @@ void
 raft_unseen_note(bool may_write)
 {
 	if (lacks_counts())
-		pgstat_track_counts = true;
+		raft_force_write_counts();
 	if (own.is_local != raft_local_writes)
 	{
 		if (has_written())
@@ -370,6 +370,6 @@ raft_unseen_xact_event(XactEvent event)
 		memset(&own, 0, sizeof(own));
 		raft_versions_forget();
 		if (lacks_counts())
-			pgstat_track_counts = true;
+			raft_force_write_counts();
 	}
 }

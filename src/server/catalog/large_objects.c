@@ -127,33 +127,3 @@ raft_large_object_delete_page(Oid object, int32 page)
 		CatalogTupleDelete(catalog, &tid);
 	table_close(catalog, NoLock);
 }
-
-/* --- OIDs --- */
-
-Oid
-raft_next_oid(void)
-{
-	Oid			next;
-
-	LWLockAcquire(OidGenLock, LW_SHARED);
-	next = raft_counters->nextOid;
-	LWLockRelease(OidGenLock);
-	return next;
-}
-
-/* oidCount says for how many more OIDs the WAL has a record.  Ours precedes the caller's commit. */
-void
-raft_advance_next_oid(Oid next)
-{
-	LWLockAcquire(OidGenLock, LW_EXCLUSIVE);
-	if (next > raft_counters->nextOid)
-	{
-		uint32		skipped = next - raft_counters->nextOid;
-
-		if (skipped > raft_counters->oidCount)
-			XLogPutNextOid(next);
-		raft_counters->oidCount -= Min(skipped, raft_counters->oidCount);
-		raft_counters->nextOid = next;
-	}
-	LWLockRelease(OidGenLock);
-}

@@ -26,11 +26,4 @@ extern void raft_large_objects_check_page_size(uint32 size);
 extern void raft_large_object_insert_page(Oid object, int32 page, const char *bytes, uint32 size);
 extern void raft_large_object_delete_page(Oid object, int32 page);
 
-/*
- * This server's counter of OIDs.  It follows that of the leader, because a row may still refer to a
- * removed object: a new leader must not give that OID to another one.
- */
-extern Oid	raft_next_oid(void);
-extern void raft_advance_next_oid(Oid next);
-
 #endif							/* RAFT_CATALOG_LARGE_OBJECTS_H */

@@ -83,11 +83,13 @@ List *
 raft_catalog_shared_dependencies(const ObjectAddress *object)
 {
 	Oid			values[] = {MyDatabaseId, object->classId, object->objectId};
-	ScanKeyData keys[lengthof(values)];
+	ScanKeyData keys[lengthof(values) + 1];
 
 	for (int i = 0; i < (int) lengthof(values); i++)
 		ScanKeyInit(&keys[i], Anum_pg_shdepend_dbid + i, BTEqualStrategyNumber, F_OIDEQ,
 					ObjectIdGetDatum(values[i]));
+	ScanKeyInit(&keys[lengthof(values)], Anum_pg_shdepend_objsubid, BTEqualStrategyNumber, F_INT4EQ,
+				Int32GetDatum(object->objectSubId));
 	return raft_catalog_scan(SharedDependRelationId, SharedDependDependerIndexId, keys,
 							 lengthof(keys), NULL);
 }

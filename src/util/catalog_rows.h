@@ -33,7 +33,7 @@ extern List *raft_catalog_dependents(Oid class_id, Oid object);
 /* Likewise, those about what the object or its columns depend on, as the snapshot shows it. */
 extern List *raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapshot);
 
-/* The rows (HeapTuple) of pg_shdepend about an object of this database and its columns, now. */
+/* The rows (HeapTuple) of pg_shdepend about an object or a column of this database, now. */
 extern List *raft_catalog_shared_dependencies(const ObjectAddress *object);
 
 /* Updates one column of a row of the open catalog.  A value of 0 stands for null. */

@@ -214,6 +214,7 @@ delete_row(RaftStore *store, const OldRow *old)
 	const RaftCatalog *catalog = old->key->catalog;
 	ListCell   *cell;
 
+	LockRelationOid(catalog->oid, RowExclusiveLock);	/* VACUUM FULL would move the row */
 	foreach(cell, raft_catalog_find(catalog, old->key->tuple, SnapshotSelf))
 	{
 		if (raft_row_checksum(catalog, lfirst(cell), false) == old->checksum)
@@ -281,14 +282,18 @@ store_rows(RaftCatalogApply *state)
 	raft_injection_point("catalog_rows_stored");
 }
 
-/* Deletes the rows of pg_shdepend about an object.  Those that it still has arrive as new rows. */
+/* Reads an object, and deletes its rows of pg_shdepend.  Those that remain arrive as new rows. */
 static void
-delete_shared_dependencies(Oid class_id, Oid object_id)
+delete_shared_dependencies(StringInfo in)
 {
 	Relation	catalog = table_open(SharedDependRelationId, RowExclusiveLock);
+	ObjectAddress object;
 	ListCell   *cell;
 
-	foreach(cell, raft_catalog_shared_dependencies(&(ObjectAddress) {class_id, object_id, 0}))
+	object.classId = raft_receive_uint32(in);
+	object.objectId = raft_receive_uint32(in);
+	object.objectSubId = (int32) raft_receive_uint32(in);
+	foreach(cell, raft_catalog_shared_dependencies(&object))
 		CatalogTupleDelete(catalog, &((HeapTuple) lfirst(cell))->t_self);
 	table_close(catalog, NoLock);
 }
@@ -323,8 +328,7 @@ receive_part(RaftCatalogApply *state, RaftCatalogRecord type, StringInfo in)
 			add_lock(state, oid, raft_receive_uint32(in));
 			break;
 		case RAFT_CATALOG_DEPENDENT:
-			oid = raft_receive_uint32(in);
-			delete_shared_dependencies(oid, raft_receive_uint32(in));
+			delete_shared_dependencies(in);
 			break;
 		case RAFT_CATALOG_OLD:
 			old = palloc(sizeof(OldRow));

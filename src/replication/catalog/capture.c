@@ -331,6 +331,7 @@ raft_catalog_encode_locks(RaftStream *stream)
 
 		pq_sendint32(begin_record(&output, RAFT_CATALOG_DEPENDENT), object->classId);
 		pq_sendint32(&stream->data, object->objectId);
+		pq_sendint32(&stream->data, object->objectSubId);
 	}
 	end_output(&output);
 }

@@ -27,7 +27,6 @@
 #include "replication/indexes/unbuilt.h"
 #include "replication/writeset/versions.h"
 #include "server/catalog/indexes.h"
-#include "util/dependents.h"
 #include "util/pg_private.h"
 #include "utils/hsearch.h"
 #include "utils/snapmgr.h"
@@ -53,7 +52,7 @@ typedef struct Search
 /* An object of which we have seen a version. */
 typedef struct SeenObject
 {
-	Oid			key[2];			/* catalog and OID */
+	ObjectAddress object;		/* key */
 	bool		is_local;
 } SeenObject;
 
@@ -115,9 +114,8 @@ check_dependency(Search *search, Form_pg_depend row)
 static bool
 note_object(HTAB *objects, const ObjectAddress *object, bool is_local)
 {
-	Oid			key[] = {object->classId, object->objectId};
 	bool		found;
-	SeenObject *seen = hash_search(objects, key, HASH_ENTER, &found);
+	SeenObject *seen = hash_search(objects, object, HASH_ENTER, &found);
 
 	if (found && seen->is_local != is_local)
 		ereport(ERROR,
@@ -265,8 +263,9 @@ search_catalog(Search *search, const RaftCatalog *catalog)
 }
 
 /*
- * Adds the rows that are not canceled to the result.  Of pg_shdepend we keep only the objects:
- * other nodes get all their rows anew, and so need not find one by the name of a dropped role.
+ * Adds the rows that are not canceled to the result.  Of pg_shdepend we keep only the object or the
+ * column: other nodes get all its rows anew, and so need not find one by the name of a dropped role.
+ * No other transaction can change these rows meanwhile, since it would write the same ACL or owner.
  */
 static void
 keep_rows(Search *search, List *rows)
@@ -277,15 +276,20 @@ keep_rows(Search *search, List *rows)
 	foreach(cell, rows)
 	{
 		RaftChange *change = lfirst(cell);
-		ObjectAddress owner = raft_catalog_owner(change->catalog, change->row);
+		ObjectAddress *dependent;
 
 		if (change->is_canceled)
 			continue;
 		if (change->catalog->oid != SharedDependRelationId)
+		{
 			changes->rows = lappend(changes->rows, change);
-		else if (note_object(search->dependents, &owner, false))
-			changes->dependents =
-				raft_append_object(changes->dependents, owner.classId, owner.objectId);
+			continue;
+		}
+		dependent = palloc(sizeof(ObjectAddress));
+		*dependent = raft_catalog_owner(change->catalog, change->row);
+		dependent->objectSubId = RAFT_FORM(pg_shdepend, change->row)->objsubid;
+		if (note_object(search->dependents, dependent, false))
+			changes->dependents = lappend(changes->dependents, dependent);
 	}
 }
 
@@ -304,7 +308,7 @@ begin_state(CommandId command)
 static HTAB *
 create_objects(void)
 {
-	HASHCTL		control = {.keysize = 2 * sizeof(Oid),.entrysize = sizeof(SeenObject),
+	HASHCTL		control = {.keysize = sizeof(ObjectAddress),.entrysize = sizeof(SeenObject),
 	.hcxt = CurrentMemoryContext};
 
 	return hash_create("raft_pg objects", 16, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);

@@ -22,7 +22,7 @@ typedef struct RaftChange
 typedef struct RaftChanges
 {
 	List	   *rows;			/* RaftChange, by catalog, with pg_class first; without canceled ones */
-	List	   *dependents;		/* the objects (ObjectAddress) whose rows in pg_shdepend differ */
+	List	   *dependents;		/* ObjectAddress: those whose rows in pg_shdepend differ */
 	List	   *relations;		/* RaftFileChange: see files.h */
 } RaftChanges;
 

@@ -33,6 +33,7 @@
 #include "replication/writeset/xids.h"
 #include "server/catalog/indexes.h"
 #include "server/catalog/table.h"
+#include "storage/lmgr.h"
 #include "util/spill.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
@@ -472,6 +473,7 @@ RaftMerge *
 raft_merge_begin(bool keeps_files, void (*after_relation) (void))
 {
 	RaftMerge  *merge = palloc0(sizeof(RaftMerge));
+	ListCell   *cell;
 
 	CommandCounterIncrement();
 	merge->keeps_files = keeps_files;
@@ -483,6 +485,8 @@ raft_merge_begin(bool keeps_files, void (*after_relation) (void))
 	merge->unbuilt = raft_index_rows_unbuilt(merge->snapshot);
 	merge->named = find_named(merge->snapshot);
 	merge->catalogs = list_copy(raft_catalogs_all());
+	foreach(cell, merge->catalogs)	/* VACUUM FULL would move the rows that we have marked */
+		LockRelationOid(((const RaftCatalog *) lfirst(cell))->oid, RowExclusiveLock);
 	merge->waiting = raft_spill_create(CurrentMemoryContext);
 	merge->store = raft_store_begin(!keeps_files, after_relation);
 	return merge;

@@ -44,6 +44,7 @@
 #include "utils/memutils.h"
 #include "utils/pg_locale.h"
 #include "utils/rel.h"
+#include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
 /*
@@ -137,6 +138,9 @@ raft_store_delete(RaftStore *store, const RaftCatalog *catalog, HeapTuple row)
 
 	switch_catalog(store, catalog);
 	CatalogTupleDelete(store->catalog, &row->t_self);
+
+	/* a local VACUUM FULL may just have written this version, whose local columns we shall need */
+	InvalidateCatalogSnapshot();
 	if (catalog->oid == RelationRelationId)
 		raft_relations_note_deleted(store->relations, row);
 	else if (catalog->oid == ConstraintRelationId)

@@ -240,7 +240,7 @@ add_role_settings(RaftRecord *whole, Oid role, Snapshot snapshot)
 		add_settings(whole, linitial(rows), RAFT_NO_ROLE);
 }
 
-/* What a statement that is replayed as this role depends on: its attributes and memberships. */
+/* Describes a role for a node that may lack it: only its attributes and memberships. */
 static RaftRecord *
 describe_stand_in(HeapTuple row, Snapshot snapshot)
 {

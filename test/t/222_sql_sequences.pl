@@ -282,7 +282,10 @@ leader_does(
 	'LOCK ' . join(', ', map { "part$_" } 1 .. 150) . ' IN ROW EXCLUSIVE MODE',
 	'ROLLBACK',
 	'INSERT INTO turns DEFAULT VALUES');
-is(leader_does(q{SELECT position('more1' IN command) FROM raft.log ORDER BY index DESC LIMIT 1}), 0,
+is( leader_does(
+		q{SELECT position(oidsend('more1'::regclass) IN command) FROM raft.log ORDER BY index DESC LIMIT 1}
+	),
+	0,
 	'a rollback with the locks of many partitions does not make the next commit send all sequences'
 );
 
@@ -327,13 +330,6 @@ is($taker->query('COMMIT')->{error}{C},
 
 my ($follower) = $cluster->others($leader);
 
-sub follower_does
-{
-	my ($statement) = @_;
-	return $cluster->node($follower)
-	  ->safe_psql('postgres', "SET raft_pg.local_writes = on; $statement");
-}
-
 sub stops_with
 {
 	my ($what, $message) = @_;
@@ -358,18 +354,17 @@ sub goes_on
 }
 
 $cluster->value($follower, 'SELECT raft_barrier()');
-follower_does('ALTER SEQUENCE "späte" RENAME TO hidden');
-leader_does('INSERT INTO late DEFAULT VALUES');
-stops_with('a node waits for a sequence that it lacks',
-	qr/sequence "public.späte".* does not exist/);
-follower_does('ALTER SEQUENCE hidden RENAME TO "späte"');
-goes_on('and then continues');
-follower_does('ALTER SEQUENCE "späte" MAXVALUE 50');
+$cluster->secretly($follower, 'ALTER SEQUENCE "späte" MAXVALUE 50');
 leader_does(q{SELECT setval('"späte"', 100)});
-stops_with('a sequence that ends earlier here',
+stops_with('a node notices a sequence that ends earlier here',
 	qr/sequence "späte" is not defined as on the other nodes/);
-follower_does('ALTER SEQUENCE "späte" NO MAXVALUE');
-goes_on('has to be altered');
+$cluster->value($follower, 'SELECT raft_repair()');
+goes_on('and continues after a repair');
+$cluster->secretly($follower, 'DROP SEQUENCE "späte" CASCADE');
+leader_does('INSERT INTO late DEFAULT VALUES');
+stops_with('it notices one that it lacks', qr/sequence with OID \d+ does not exist/);
+$cluster->value($follower, 'SELECT raft_repair()');
+goes_on('and gets it back');
 
 # --- followers ---
 

@@ -326,13 +326,13 @@ $cluster->node($leader)->psql(
 	ALTER TABLE app.commanded ADD d int DEFAULT pg_backend_pid(); ALTER TABLE app.commanded ALTER d SET DEFAULT 1;
 	SELECT raft_propose('1'::text); SELECT raft_propose('-1'::text); SELECT raft_propose('2'::text)},
 	on_error_stop => 0);
-is(run('ALTER TABLE commanded ALTER d TYPE bigint'), '', 'each node casts the rows of commands');
 is(on_follower(q{SELECT string_agg(n || ':' || d, ' ' ORDER BY n) FROM app.commanded}),
 	'1:3 2:2', 'commands find rows, defaults and constraints as they are');
 like(
-	run('ALTER TABLE commanded ADD r float8 DEFAULT random()'),
-	qr/only commands can write table "commanded"/,
-	"the leader's rows cannot replace those of commands, which it may have yet to execute");
+	run("ALTER TABLE commanded $_"),
+	qr/cannot rewrite table "commanded", which commands write/,
+	"the leader's rows cannot replace those of commands, which it may have yet to execute: $_"
+) foreach 'ADD r float8 DEFAULT random()', 'ALTER d TYPE bigint';
 
 same('in the end');
 is($cluster->value($follower, 'SELECT count(*) FROM raft.installed WHERE index > 1'),

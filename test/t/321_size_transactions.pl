@@ -114,21 +114,6 @@ is($cluster->client($leader)->query('INSERT INTO small VALUES (1)')->{error}{M},
 $_->query('COMMIT') foreach @readers;
 is($client->answer->{error}{M}, undef, 'and the large one commits when they can');
 
-# --- a full disk before DDL ---
-
-run('BEGIN', q{UPDATE wide SET text = text || 'y' WHERE id <= 6000}, 'SAVEPOINT before');
-$disk->fill($leader);
-$error = $client->query('CREATE TABLE later ()')->{error};
-$disk->go_on($leader);
-like(
-	"$error->{C} $error->{M}",
-	qr/^53100 could not write rows of a large transaction/,
-	'without room for the rows before it, DDL fails');
-run('ROLLBACK TO before', 'CREATE TABLE later ()', 'COMMIT');
-is( on_all(q{SELECT count(*) FROM wide WHERE text LIKE '%y'}),
-	'6000 6000 6000',
-	'a savepoint can catch that');
-
 # --- statements and savepoints ---
 
 my $loops = 500 * $scale;
@@ -173,7 +158,7 @@ run('BEGIN',
 	'COMMIT');
 is(on_all('SELECT count(*) FROM bag'), '9 9 9', 'rows before DDL are undone with their savepoint');
 
-# No trigger sees these writes: each statement has to find them in the counts of some savepoint.
+# No trigger sees these writes: the commit has to find them by the counts of all savepoints.
 sub put { return "SELECT lo_put(2000, $_[0], 'x')", 'COMMENT ON TABLE bag IS NULL' }
 
 run('BEGIN',

@@ -19,7 +19,6 @@
 #include "access/genam.h"
 #include "access/table.h"
 #include "api/api.h"
-#include "catalog/pg_attribute.h"
 #include "catalog/pg_index.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
@@ -54,7 +53,7 @@ typedef struct CatalogPass
 /*
  * Returns a hash of all that must be equal in the nodes' copies of a row.  raft_row_checksum()
  * leaves out two such things: whether an index is valid, and constants that have other bytes on each
- * node.  The only constant in pg_attribute is attmissingval, which belongs to this node's file.
+ * node.
  */
 static uint64
 hash_row(const CatalogPass *pass, const RaftCatalog *catalog, HeapTuple row)
@@ -64,8 +63,7 @@ hash_row(const CatalogPass *pass, const RaftCatalog *catalog, HeapTuple row)
 	initStringInfo(&rest);
 	if (catalog->oid == IndexRelationId)
 		appendStringInfoChar(&rest, raft_row_index_is_valid(row, pass->unbuilt));
-	if (catalog->oid != AttributeRelationId)
-		raft_constants_send(&rest, catalog, row);
+	raft_constants_describe(&rest, catalog, row);
 	return hash_bytes_extended((const unsigned char *) rest.data, rest.len,
 							   raft_row_checksum(catalog, row, true));
 }

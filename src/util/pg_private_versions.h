@@ -5,7 +5,7 @@
  *
  * A minor upgrade of PostgreSQL does not rebuild extensions, so the headers do not tell whether the
  * running server has versions.  We therefore declare its functions as weak symbols, which are null
- * pointers in a server that lacks them.  test/t/237_sql_column_versions.pl checks what we rely on.
+ * pointers in a server that lacks them.  test/t/235_sql_column_versions.pl checks what we rely on.
  *
  *-------------------------------------------------------------------------
  */

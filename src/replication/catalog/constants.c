@@ -159,6 +159,25 @@ raft_tree_mask(Datum tree)
 
 /* --- sending and receiving them --- */
 
+/* Appends the constants in a row's trees: those that are sent, or else all that are masked. */
+static void
+put_trees(StringInfo out, const RaftCatalog *catalog, HeapTuple row, bool is_sent)
+{
+	for (int column = 1; column <= catalog->descriptor->natts; column++)
+	{
+		const char *rest = tree_in_column(catalog, row, column);
+		Constant	constant;
+
+		for (; rest != NULL && find_constant(rest, &constant); rest = constant.end)
+		{
+			const RaftCodec *codec = raft_codec_make(constant.type);
+
+			if (!is_sent || raft_codec_image_varies(codec))
+				raft_constant_put(codec, parse_constant(&constant)->constvalue, is_sent, out);
+		}
+	}
+}
+
 void
 raft_constants_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row)
 {
@@ -172,17 +191,13 @@ raft_constants_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row)
 		raft_value_send(codec, fetch_att(ARR_DATA_PTR(missing), column->attbyval, column->attlen),
 						out);
 	}
-	for (int column = 1; column <= catalog->descriptor->natts; column++)
-	{
-		const char *rest = tree_in_column(catalog, row, column);
-		Constant	constant;
+	put_trees(out, catalog, row, true);
+}
 
-		for (; rest != NULL && find_constant(rest, &constant); rest = constant.end)
-		{
-			if ((codec = codec_if_varying(constant.type)) != NULL)
-				raft_constant_send(codec, parse_constant(&constant)->constvalue, out);
-		}
-	}
+void
+raft_constants_describe(StringInfo out, const RaftCatalog *catalog, HeapTuple row)
+{
+	put_trees(out, catalog, row, false);
 }
 
 /* Reads the next of the values that raft_constants_send() has appended. */

@@ -30,6 +30,12 @@ extern Datum raft_tree_mask(Datum tree);
 extern void raft_constants_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row);
 
 /*
+ * Appends what raft_tree_mask() removes from the trees of a row, as bytes that are equal on all nodes.
+ * Needs an active snapshot.
+ */
+extern void raft_constants_describe(StringInfo out, const RaftCatalog *catalog, HeapTuple row);
+
+/*
  * Returns a copy of the stored row with these constants as this node needs them.  All types must be
  * visible.  Raises ERROR XX001 if the bytes are corrupted.
  */

@@ -74,7 +74,7 @@ typedef struct RaftWriter
 {
 	StringInfo	out;
 	RaftPurpose purpose;
-	bool		is_constant;	/* see raft_constant_send() */
+	bool		is_constant;	/* see raft_constant_put() */
 } RaftWriter;
 
 typedef struct RaftReader

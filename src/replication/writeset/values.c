@@ -249,14 +249,6 @@ raft_value_send(const RaftCodec *codec, Datum value, StringInfo out)
 	raft_put_part(&(RaftWriter) {.out = out,.purpose = RAFT_FOR_SENDING}, codec, value);
 }
 
-void
-raft_constant_send(const RaftCodec *codec, Datum value, StringInfo out)
-{
-	RaftWriter	writer = {.out = out,.purpose = RAFT_FOR_SENDING,.is_constant = true};
-
-	raft_put_part(&writer, codec, value);
-}
-
 static Datum
 get_outermost(RaftReader *in, const RaftCodec *codec, uint32 head)
 {
@@ -291,6 +283,14 @@ void
 raft_value_describe(const RaftCodec *codec, Datum value, StringInfo out)
 {
 	raft_put_part(&(RaftWriter) {.out = out,.purpose = RAFT_FOR_DESCRIBING}, codec, value);
+}
+
+void
+raft_constant_put(const RaftCodec *codec, Datum value, bool is_sent, StringInfo out)
+{
+	RaftWriter	writer = {out, is_sent ? RAFT_FOR_SENDING : RAFT_FOR_DESCRIBING,.is_constant = true};
+
+	raft_put_part(&writer, codec, value);
 }
 
 /*

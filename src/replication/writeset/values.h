@@ -58,12 +58,6 @@ extern void raft_check_partition_key(Oid table);
 extern void raft_value_send(const RaftCodec *codec, Datum value, StringInfo out);
 extern void raft_mark_send(RaftMark mark, StringInfo out);
 
-/*
- * The same for a constant of a stored expression.  Not every server keeps ALTER TYPE from changing the
- * fields of such a value, so this also checks that composite values still fit their types.
- */
-extern void raft_constant_send(const RaftCodec *codec, Datum value, StringInfo out);
-
 /* Reads what one of them has appended, and advances *next.  The value is a copy. */
 extern RaftMark raft_value_receive(const RaftCodec *codec, const char **next, const char *end,
 								   Datum *value);
@@ -75,6 +69,13 @@ extern RaftMark raft_value_receive(const RaftCodec *codec, const char **next, co
  * that are dropped or do not belong to the group are all alike.  Needs an active snapshot.
  */
 extern void raft_value_describe(const RaftCodec *codec, Datum value, StringInfo out);
+
+/*
+ * Like raft_value_send() or else raft_value_describe(), for a constant of a stored expression.  Not
+ * every server keeps ALTER TYPE from changing the fields of such a value, so this also checks that
+ * composite values still fit their types.
+ */
+extern void raft_constant_put(const RaftCodec *codec, Datum value, bool is_sent, StringInfo out);
 
 /*
  * Compare two values of this node; references to nothing are all alike.  Equal values have equal

@@ -72,7 +72,7 @@ sub both_say
 }
 
 lead_on('a');
-my $has_versions = run(q{SELECT current_setting('composite_type_mismatch', true)}) ne '';
+my $has_versions = run(q{SELECT count(*) FROM pg_settings WHERE name = 'composite_type_mismatch'});
 my $outdated     = qr/^error: row type of datum tuple was altered/;
 
 # --- definitions by the node with the longer WAL ---

@@ -31,7 +31,10 @@ is( run('CREATE ROLE alice; CREATE ROLE nobody',
 		'GRANT SELECT ON t TO PUBLIC',
 		'CREATE FUNCTION f() RETURNS int RETURN 1',
 		'CREATE TABLE u (id int)',
-		'CREATE TYPE e AS ENUM ()'),
+		'CREATE TYPE e AS ENUM ()',
+
+		# on one server, too, anybody's GRANT replaces a null ACL by the default one
+		'GRANT SELECT ON u TO PUBLIC; GRANT ALL ON FUNCTION f TO PUBLIC; GRANT ALL ON TYPE e TO PUBLIC'),
 	'',
 	'alice has objects');
 
@@ -161,7 +164,7 @@ RaftDefinitions::like_one_server(
 		AS 'BEGIN CREATE MATERIALIZED VIEW m AS TABLE added; RETURN NULL; END'},
 	'CREATE TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE AS added EXECUTE FUNCTION f()',
 	'INSERT INTO t VALUES (1); CREATE TABLE copy AS TABLE m',
-	'ALTER MATERIALIZED VIEW m SET SCHEMA public');    # which pg_dump could not print
+	'RESET SESSION AUTHORIZATION; ALTER MATERIALIZED VIEW m SET SCHEMA public');    # which pg_dump could not print
 $cluster->catch_up;
 is($cluster->value($follower, 'TABLE public.m'), 1, 'the follower has that view');
 run('DROP MATERIALIZED VIEW public.m');

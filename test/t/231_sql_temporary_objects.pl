@@ -189,6 +189,7 @@ foreach (
 	ok(!lives($session), "which ends a follower's session with $local");
 	run("DROP $kind IF EXISTS x CASCADE");
 }
+catch_up();
 is($cluster->value($follower, $dangling), '', 'no dependency is left dangling');
 
 $session = session_with($follower, 'CREATE TEMP VIEW v AS SELECT id FROM item');

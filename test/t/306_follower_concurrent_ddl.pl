@@ -163,9 +163,9 @@ pair('CREATE TABLE t (f feeling)', 'DROP TYPE mood CASCADE');
 alike(
 	'two sessions add a partition each, as the manual recommends',
 	0 => 'CREATE TABLE event (tenant int) PARTITION BY LIST (tenant)',
-	map({ $_ => "BEGIN; CREATE TABLE event_$_ (LIKE event INCLUDING ALL)" } 1, 2),
-	map({ $_ => "ALTER TABLE event ATTACH PARTITION event_$_ FOR VALUES IN ($_)" } 1, 2),
-	map({ $_ => 'COMMIT' } 1, 2));
+	map({ ($_ => "BEGIN; CREATE TABLE event_$_ (LIKE event INCLUDING ALL)") } 1, 2),
+	map({ ($_ => "ALTER TABLE event ATTACH PARTITION event_$_ FOR VALUES IN ($_)") } 1, 2),
+	map({ ($_ => 'COMMIT') } 1, 2));
 alike(
 	'a reader goes on with DDL while a migration waits for it',
 	1 => 'BEGIN; TABLE item',
@@ -182,15 +182,15 @@ alike(
 my $long = 'sensor_measurements_2025';
 alike(
 	'indexes of tables with similar names, as in a parallel restore',
-	map({ 0 => "CREATE TABLE ${long}_$_ (v int)" } 1 .. 3),
-	map({ $_ => "BEGIN; CREATE INDEX ON ${long}_$_ (v)" } 1 .. 3),
-	map({ $_ => "ALTER TABLE ${long}_$_ ADD PRIMARY KEY (v)" } 1 .. 3),
-	map({ $_ => 'COMMIT' } 3, 1, 2));
+	map({ (0 => "CREATE TABLE ${long}_$_ (v int)") } 1 .. 3),
+	map({ ($_ => "BEGIN; CREATE INDEX ON ${long}_$_ (v)") } 1 .. 3),
+	map({ ($_ => "ALTER TABLE ${long}_$_ ADD PRIMARY KEY (v)") } 1 .. 3),
+	map({ ($_ => 'COMMIT') } 3, 1, 2));
 alike(
 	'each of two sessions executes DDL, and then statements about roles',
-	map({ $_ => "BEGIN; CREATE TABLE t$_ ()" } 1, 2),
-	map({ $_ => "CREATE ROLE clerk_$_; ALTER TABLE t$_ OWNER TO clerk_$_" } 1, 2),
-	map({ $_ => 'COMMIT' } 2, 1));
+	map({ ($_ => "BEGIN; CREATE TABLE t$_ ()") } 1, 2),
+	map({ ($_ => "CREATE ROLE clerk_$_; ALTER TABLE t$_ OWNER TO clerk_$_") } 1, 2),
+	map({ ($_ => 'COMMIT') } 2, 1));
 like(
 	alike(
 		'tables are altered in opposite orders',
@@ -198,7 +198,7 @@ like(
 		2 => 'BEGIN; ALTER TABLE shelf ADD b int',
 		1 => q{SET LOCAL deadlock_timeout = '1h'; ALTER TABLE shelf ADD a int},
 		2 => q{SET LOCAL deadlock_timeout = '10ms'; ALTER TABLE item ADD b int},
-		map({ $_ => 'COMMIT' } 1, 2)),
+		map({ ($_ => 'COMMIT') } 1, 2)),
 	qr/40P01/,
 	'a deadlock is noticed');
 compare('the follower has the same catalogs');

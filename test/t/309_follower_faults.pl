@@ -113,14 +113,14 @@ foreach (
 	[ 'no such row',   'DROP FUNCTION f',            'DROP FUNCTION f' ],
 	[ 'a row with the name of a new one', 'CREATE SCHEMA twice', 'CREATE SCHEMA twice' ],
 	[ 'a row with the key of a new one',  q{COMMENT ON TABLE drift IS 'a'}, q{COMMENT ON TABLE drift IS 'b'} ],
-	[ 'no table for a new index',         'DROP TABLE drift', 'CREATE INDEX ON drift (n)' ])
+	[ 'no table for a new index',         'DROP TABLE drift', 'CREATE INDEX ON drift (n)', 'XX001' ])
 {
-	my ($what, $own, $statement) = @$_;
+	my ($what, $own, $statement, $sqlstate) = @$_;
 
 	$cluster->catch_up;
 	$cluster->secretly($follower, $own);
 	run($statement);
-	stops('55R02', "a follower stops if it has $what");
+	stops($sqlstate // '55R02', "a follower stops if it has $what");
 	on_follower('SELECT raft_repair()');
 	same('and a snapshot repairs it');
 }

@@ -80,7 +80,7 @@ static RaftTime
 watch_group(RaftGroup *group, int n)
 {
 	raft_watch_applier(group, n, raft_client_may_fail);
-	raft_watch_residents(group);
+	raft_watch_residents(group, n);
 	return raft_close_deposed_sessions(group);
 }
 

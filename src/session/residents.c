@@ -14,6 +14,11 @@
  * The workers of subscriptions are residents too.  PostgreSQL starts them again by other means, and
  * they must not read the progress of their origins before the applier has brought it up to date.
  *
+ * A resident without a database, such as TimescaleDB's launcher, starts workers for the databases
+ * in which it finds its extension.  It serves the whole server, so it never waits.  But it has not
+ * noticed what a follower has applied, and its workers there have failed for good.  So it is
+ * started anew when a follower becomes the leader, as it would be when a standby is promoted.
+ *
  * Other workers that run once are left alone: some process waits for their end, and a terminated
  * one would not come back.  Their writes are refused like those of clients.
  *
@@ -26,6 +31,7 @@
 #include "catalog/pg_database.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
+#include "replication/logicallauncher.h"
 #include "replication/logicalworker.h"
 #include "replication/order/shared.h"
 #include "server/group/workers.h"
@@ -48,8 +54,9 @@ typedef struct Resident
 	ResidentState state;
 	pid_t		pid;
 	Latch	   *latch;
-	Oid			database;
+	Oid			database;		/* InvalidOid = none */
 	RaftTerm	term;			/* in which it began to work; 0 = the database had no group */
+	uint64		followed;		/* without a database: a bit for each group that has followed */
 } Resident;
 
 typedef struct Residents
@@ -92,11 +99,14 @@ raft_residents_shmem_startup(void)
 
 /* --- in the resident --- */
 
+/* Returns true for a resident.  The launchers of PostgreSQL and of raft_pg are none. */
 static bool
 is_resident(const BackgroundWorker *worker)
 {
-	return worker != NULL && worker->bgw_start_time == BgWorkerStart_RecoveryFinished &&
-		(worker->bgw_restart_time != BGW_NEVER_RESTART || IsLogicalWorker());
+	if (worker == NULL || worker->bgw_start_time != BgWorkerStart_RecoveryFinished ||
+		IsLogicalLauncher() || strcmp(worker->bgw_library_name, "raft_pg") == 0)
+		return false;
+	return worker->bgw_restart_time != BGW_NEVER_RESTART || IsLogicalWorker();
 }
 
 /* Many workers answer SIGTERM with exit code 0, after which they would never be started again. */
@@ -123,7 +133,7 @@ take_slot(void)
 	while (residents->slots[i].state != RESIDENT_ABSENT)
 		i++;
 	me = &residents->slots[i];
-	*me = (Resident) {RESIDENT_WAITING, MyProcPid, MyLatch, MyDatabaseId, 0};
+	*me = (Resident) {RESIDENT_WAITING, MyProcPid, MyLatch, MyDatabaseId, 0, 0};
 	residents->n = Max(residents->n, i + 1);
 	SpinLockRelease(&residents->mutex);
 	before_shmem_exit(leave_at_exit, (Datum) 0);
@@ -143,10 +153,10 @@ needs_leader(Oid database)
 static bool
 begin_work(void)
 {
-	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	RaftGroup  *group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
 	RaftTerm	term = group == NULL ? 0 : raft_group_term(group);
 
-	if (needs_leader(MyDatabaseId))
+	if (OidIsValid(MyDatabaseId) && needs_leader(MyDatabaseId))
 	{
 		if (group == NULL || raft_group_role(group) != RAFT_LEADER)
 			return false;
@@ -213,7 +223,7 @@ void
 raft_residents_xact_event(XactEvent event)
 {
 	if (!IsInitProcessingMode() || event != XACT_EVENT_PRE_COMMIT || IsBinaryUpgrade ||
-		!OidIsValid(MyDatabaseId) || !is_resident(MyBgworkerEntry))
+		!is_resident(MyBgworkerEntry))
 		return;
 	take_slot();
 	if (!begin_work())
@@ -222,14 +232,15 @@ raft_residents_xact_event(XactEvent event)
 
 /* --- in the launcher --- */
 
+/* Terminates a resident because the node of this database has another role, if that concerns it. */
 static void
-dismiss(Resident *slot, const Resident *seen)
+dismiss(Resident *slot, const Resident *seen, Oid database)
 {
 	MemoryContext context = CurrentMemoryContext;
 	bool		must_end;
 
 	StartTransactionCommand();
-	must_end = needs_leader(seen->database);
+	must_end = needs_leader(database);
 	CommitTransactionCommand();
 	MemoryContextSwitchTo(context);
 
@@ -240,12 +251,28 @@ dismiss(Resident *slot, const Resident *seen)
 	SpinLockRelease(&residents->mutex);
 	if (must_end && kill(seen->pid, SIGTERM) == 0)
 		ereport(LOG,
-				(errmsg("restarting the background worker with PID %d, which may work only while this node leads its Raft group",
+				(errmsg("restarting the background worker with PID %d because the leader of a Raft group has changed",
 						(int) seen->pid)));
 }
 
+/* Restarts a resident without a database if the n-th group's node leads, after it has followed. */
+static void
+watch_server_wide(Resident *slot, const Resident *seen, RaftGroup *group, int n)
+{
+	uint64		bit = UINT64CONST(1) << n;
+
+	if (raft_group_role(group) == RAFT_LEADER && (seen->followed & bit) != 0)
+		dismiss(slot, seen, group->database);
+	else if (raft_group_role(group) == RAFT_FOLLOWER && raft_group_leader(group) != 0)
+	{
+		SpinLockAcquire(&residents->mutex);
+		slot->followed |= bit;
+		SpinLockRelease(&residents->mutex);
+	}
+}
+
 void
-raft_watch_residents(RaftGroup *group)
+raft_watch_residents(RaftGroup *group, int n)
 {
 	for (int i = 0; i < residents->n; i++)
 	{
@@ -258,8 +285,10 @@ raft_watch_residents(RaftGroup *group)
 		/* one that waits may have no group: its node is stopped, or has just left */
 		if (seen.state == RESIDENT_WAITING)
 			SetLatch(seen.latch);
+		else if (seen.state == RESIDENT_WORKING && !OidIsValid(seen.database))
+			watch_server_wide(&residents->slots[i], &seen, group, n);
 		else if (seen.state == RESIDENT_WORKING && seen.database == group->database &&
 				 (raft_group_role(group) != RAFT_LEADER || raft_group_term(group) != seen.term))
-			dismiss(&residents->slots[i], &seen);
+			dismiss(&residents->slots[i], &seen, group->database);
 	}
 }

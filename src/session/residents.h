@@ -20,7 +20,7 @@ extern void raft_residents_shmem_startup(void);
 /* Holds such a worker in the transaction that connects it to its database, until it may work. */
 extern void raft_residents_xact_event(XactEvent event);
 
-/* Called by the launcher for each slot of a group, whenever it wakes up. */
-extern void raft_watch_residents(RaftGroup *group);
+/* Called by the launcher for the n-th slot of a group, whenever it wakes up. */
+extern void raft_watch_residents(RaftGroup *group, int n);
 
 #endif							/* RAFT_RESIDENTS_H */

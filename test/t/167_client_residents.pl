@@ -40,10 +40,16 @@ ok(becomes($next, 'backend_xmin IS NULL'), 'without holding back VACUUM');
 ok(becomes($next, q{pid NOT IN (SELECT pid FROM pg_locks WHERE locktype <> 'virtualxid')}),
 	'and without locks');
 
+my $supervisor = q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'supervisor'};
+my %supervisor = map { $_ => $cluster->value($_, $supervisor) } $cluster->names;
+
 $cluster->value($leader, 'CREATE TABLE started (pid int)');
 $cluster->value($leader, "SELECT raft_transfer_leadership('$next')");
 ok(works($next),   'the worker of a new leader writes');
 ok(waits($leader), 'that of the former one is started again, and waits');
+ok(becomes($next, "($supervisor) <> $supervisor{$next}"),
+	'a worker without a database is started again on a new leader');
+is($cluster->value($third, $supervisor), $supervisor{$third}, 'but not on a follower');
 $cluster->value($next, "SELECT raft_transfer_leadership('$leader')");
 ok(works($leader), 'until its node leads again');
 

@@ -3,7 +3,8 @@
  * resident.c
  *	  An extension that does not know raft_pg, with a background worker that always runs.
  *
- * Like pg_cron's, the worker writes at its start, and answers SIGTERM with exit code 0.
+ * Like pg_cron's, the worker writes at its start, and answers SIGTERM with exit code 0.  A
+ * second one has no database, like TimescaleDB's launcher.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,6 +22,19 @@ PG_MODULE_MAGIC;
 
 extern PGDLLEXPORT void _PG_init(void);
 extern PGDLLEXPORT void resident_main(Datum arg);
+extern PGDLLEXPORT void supervisor_main(Datum arg);
+
+/* Does nothing until SIGTERM. */
+static void
+idle(void)
+{
+	while (!ShutdownRequestPending)
+	{
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, 0, 0);
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
 
 void
 resident_main(Datum arg)
@@ -37,13 +51,16 @@ resident_main(Datum arg)
 	PopActiveSnapshot();
 	SPI_finish();
 	CommitTransactionCommand();
+	idle();
+}
 
-	while (!ShutdownRequestPending)
-	{
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, 0, 0);
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
-	}
+void
+supervisor_main(Datum arg)
+{
+	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
+	BackgroundWorkerUnblockSignals();
+	BackgroundWorkerInitializeConnection(NULL, NULL, 0);
+	idle();
 }
 
 void
@@ -58,5 +75,9 @@ _PG_init(void)
 		.bgw_function_name = "resident_main"
 	};
 
+	RegisterBackgroundWorker(&worker);
+	strcpy(worker.bgw_name, "supervisor");
+	strcpy(worker.bgw_type, "supervisor");
+	strcpy(worker.bgw_function_name, "supervisor_main");
 	RegisterBackgroundWorker(&worker);
 }

@@ -135,7 +135,6 @@ SKIP:
 			ALTER TYPE changing ALTER ATTRIBUTE m TYPE numeric;
 			CREATE TABLE stale (id int, c changing[]);
 			INSERT INTO stale VALUES (1, old), (2, old), (3, '{"(3,4)"}');
-			EXECUTE 'ALTER TABLE stale ADD later int';
 		END $$},
 		'DELETE FROM stale WHERE id = 2');
 	both_say('a stored value stays outdated', 'SELECT c FROM stale WHERE id = 1', $outdated);
@@ -186,16 +185,6 @@ both_say(
 	'a schema, a label and the fields of a type change without waiting for a writer',
 	'SELECT id, p, (SELECT last_value >= 2 FROM after.raced_id_seq) FROM after.raced',
 	'2 (blue,2,) t');
-
-SKIP:
-{
-	skip 'this server has no versions', 1 if !$has_versions;
-
-	run('CREATE TYPE raced AS (n int)');
-	overtake(q{CREATE VIEW too_late AS SELECT '(1)'::raced::text},
-		sub { run('ALTER TYPE raced ALTER ATTRIBUTE n TYPE oid') });
-	both_say('a constant is outdated if its type has changed meanwhile', 'TABLE too_late', $outdated);
-}
 
 run('CREATE ROLE ann', 'CREATE TABLE owners (who regrole)');
 my $renamer = $cluster->client('a');

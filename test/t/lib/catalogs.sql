@@ -11,10 +11,13 @@ SET LOCAL jit = off;
 SET LOCAL extra_float_digits = 1;
 SET LOCAL quote_all_identifiers = off;
 
--- Subscriptions, and the objects that end with a session, each as its catalog << 32 | its OID.
+-- The objects that end with a session, and subscriptions, whose comments outlive them.  Each is its
+-- catalog << 32 | its OID.
 WITH RECURSIVE objects (class, id) AS (
     SELECT tableoid, oid FROM pg_namespace WHERE nspname ~ '^pg_(toast_)?temp_'
-    UNION SELECT tableoid, oid FROM pg_subscription
+    UNION SELECT classoid, objoid FROM (SELECT classoid, objoid FROM pg_description
+                                        UNION SELECT classoid, objoid FROM pg_seclabel) remarks
+        WHERE classoid = 'pg_subscription'::regclass
     UNION SELECT classid, objid
         FROM (SELECT classid, objid, refclassid, refobjid FROM pg_depend
               -- a view goes with its query

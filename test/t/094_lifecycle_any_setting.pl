@@ -179,6 +179,7 @@ sub repair
 {
 	my ($client) = @_;
 
+	local $ENV{PGUSER} = 'dba';
 	$cluster->secretly($follower, 'DROP TABLE small');
 	$client->value('SET raft_pg.local_writes = on; DELETE FROM account WHERE id = 1');
 	$client->value('RESET raft_pg.local_writes');

@@ -94,6 +94,8 @@ ok($cluster->wait_same_state, 'once it is logged, the node continues');
 
 my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
 $cluster->start_spares('d');
+$cluster->node('d')->safe_psql('postgres', "$create; CREATE TABLE kept (i int) PARTITION BY LIST (i);
+	CREATE TABLE kept_1 PARTITION OF kept DEFAULT");
 ok($cluster->on_leader("SELECT raft_add_node('d', '" . $cluster->conninfo('d') . "')"),
 	'a node joins a group for commands only');
 $cluster->set_names(qw(a b c d));

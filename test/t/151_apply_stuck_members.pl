@@ -113,8 +113,8 @@ like(
   [ q{SELECT raft_propose(repeat('x', 60000))}, 'a command' ];
 like(error($one, q{SELECT raft_propose(repeat('x', 60000), '60s')}),
 	qr/^53400/, 'and a forwarded one');
-is(run($leader, 'SELECT last_index - commit_index FROM raft_state()'),
-	0, 'no entry is left undecided');
+comes_true($leader, 'SELECT last_index = commit_index FROM raft_state()',
+	'no entry is left undecided');
 set('propose_timeout', '30s', $leader);
 
 $cluster->kill9($leader);
@@ -165,7 +165,7 @@ set('repair_delay', -1, $one, $two);
 poison('z', $one, $two);
 run($leader,
 	q{BEGIN; INSERT INTO item (word) VALUES ('z'); CREATE TYPE doomed AS ENUM ('a'); COMMIT;
-	COMMENT ON TYPE doomed IS 'needs the type'; CREATE TYPE later AS ENUM ('a'); INSERT INTO item (word) VALUES ('kept')}
+	CREATE DOMAIN needs_it AS doomed; CREATE TYPE later AS ENUM ('a'); INSERT INTO item (word) VALUES ('kept')}
 );
 $cluster->kill9($leader);
 my $old = $leader;

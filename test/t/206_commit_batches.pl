@@ -70,25 +70,15 @@ foreach my $change (
 	q{mood RENAME VALUE 'sad' TO 'blue'},
 	'pair ADD ATTRIBUTE more int',
 	'pair DROP ATTRIBUTE n',
-	'pair RENAME TO couple')
+	'pair RENAME TO couple',
+	q{mood ADD VALUE 'glad'})
 {
 	run($writer, 'BEGIN', q{INSERT INTO s.felt SELECT * FROM s.felt WHERE pair::text <> ''});
-	$definer->send_query("ALTER TYPE s.$change");
-	$cluster->wait_until(
-		'it to end or to wait',
-		sub {
-			$definer->is_answered
-			  || $cluster->value($leader, 'SELECT count(*) FROM pg_locks WHERE NOT granted');
-		});
-	ok(!$definer->is_answered, "ALTER TYPE $change waits for a writer");
+	is($definer->query("ALTER TYPE s.$change")->{error},
+		undef, "ALTER TYPE $change waits for no writer, as on one server");
 	run($writer, 'COMMIT');
-	is($definer->answer->{error}, undef, 'and succeeds');
 	same('the rows arrive');
 }
-run($writer, 'BEGIN', 'INSERT INTO s.felt TABLE s.felt');
-is($definer->query(q{ALTER TYPE s.mood ADD VALUE 'glad'})->{error},
-	undef, 'a new label waits for nobody');
-run($writer, 'COMMIT');
 
 # the rollback gives up the lock, so that the pages which the transaction has noted can be cut off
 run($definer, 'CREATE TABLE s.shrinking (id int PRIMARY KEY)');

@@ -14,6 +14,7 @@
 #include "catalog/index.h"
 #include "catalog/indexing.h"
 #include "catalog/partition.h"
+#include "catalog/pg_depend.h"
 #include "catalog/pg_enum.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_inherits.h"
@@ -258,6 +259,25 @@ insert_rows(RaftCatalogApply *state)
 	PG_END_TRY();
 }
 
+/*
+ * Raises an error if a new object depends on one that this node does not have, because it differs
+ * or because raft_skip() has given up the transaction that created it.  PostgreSQL trusts that the
+ * objects which pg_depend names exist.
+ */
+static void
+check_dependency(const RaftRow *row)
+{
+	Form_pg_depend dependency = RAFT_FORM(pg_depend, row->tuple);
+	const RaftCatalog *catalog = raft_catalog_get(dependency->refclassid);
+
+	if (catalog != NULL && catalog->has_objects &&
+		raft_catalog_rows(catalog->oid, catalog->index, 1, dependency->refobjid,
+						  SnapshotSelf) == NIL)
+		report_difference(catalog->name,
+						  psprintf("The row with OID %u is missing, and a new object depends on it.",
+								   dependency->refobjid));
+}
+
 /* Replaces the old rows by the new ones.  All deletions come first: names may have been swapped. */
 static void
 store_rows(RaftCatalogApply *state)
@@ -278,6 +298,14 @@ store_rows(RaftCatalogApply *state)
 	}
 	MemoryContextSwitchTo(state->context);
 	insert_rows(state);
+	MemoryContextSwitchTo(context);
+	foreach(cell, state->new)
+	{
+		if (((RaftRow *) lfirst(cell))->catalog->oid == DependRelationId)
+			check_dependency(lfirst(cell));
+		MemoryContextReset(context);
+	}
+	MemoryContextSwitchTo(state->context);
 	raft_store_end(state->store);
 	raft_injection_point("catalog_rows_stored");
 }

@@ -481,6 +481,7 @@ raft_commit_xact_event(XactEvent event)
 			raft_chunks_discard();
 			break;
 		case XACT_EVENT_PREPARE:
+			raft_xids_end(false);
 			forget_transaction();
 			raft_chunks_discard();
 			break;

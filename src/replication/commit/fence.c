@@ -191,7 +191,7 @@ raft_fence_before_call(Oid function)
 		return;
 	if (!raft_xids_are_ready(group))
 		raft_fence_await(group);
-	raft_xids_note_shown();
+	raft_xids_note_requested();
 	AcceptInvalidationMessages();
 	offset = raft_xids_offset(&floor);
 	if (OidIsValid(get_func_support(function)) ||

@@ -115,7 +115,7 @@ report_mismatch(Relation table, const char *detail)
 					get_namespace_name(RelationGetNamespace(table)),
 					RelationGetRelationName(table)),
 			 errdetail_internal("%s", detail),
-			 errhint("Alter it as on the other nodes.")));
+			 errhint("Repair this node with raft_repair().")));
 }
 
 static Form_pg_attribute

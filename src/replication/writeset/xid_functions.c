@@ -159,7 +159,7 @@ raft_sql_current_xact_id(PG_FUNCTION_ARGS)
 {
 	FullTransactionId xid = DatumGetFullTransactionId(pg_current_xact_id(fcinfo));
 
-	raft_xids_note_shown();
+	raft_xids_note_requested();
 	PG_RETURN_UINT64(U64FromFullTransactionId(xid) + raft_xids_offset(NULL));
 }
 

@@ -39,7 +39,7 @@ static uint64 sent = 0;
 static uint64 encoded = 0;
 
 /* Has the current transaction asked this leader for its id? */
-static bool is_shown = false;
+static bool is_requested = false;
 
 /* The leader's copy of two columns of raft.applied, which do not change during its term. */
 struct RaftXids
@@ -112,9 +112,9 @@ raft_xids_bound(const RaftApplied *applied)
 }
 
 void
-raft_xids_note_shown(void)
+raft_xids_note_requested(void)
 {
-	is_shown |= !raft_is_worker && !raft_local_writes && raft_replicates_database() &&
+	is_requested |= !raft_is_worker && !raft_local_writes && raft_replicates_database() &&
 		raft_xids_are_ready(raft_group_find_unlocked(MyDatabaseId));
 }
 
@@ -123,7 +123,7 @@ raft_xids_need_entry(void)
 {
 	uint64		own = U64FromFullTransactionId(GetTopFullTransactionIdIfAny());
 
-	return is_shown && own != 0 && own + raft_xids_offset(NULL) >= sent + ELECTION_GAP;
+	return is_requested && own != 0 && own + raft_xids_offset(NULL) >= sent + ELECTION_GAP;
 }
 
 void
@@ -132,7 +132,7 @@ raft_xids_end(bool has_committed)
 	if (has_committed)
 		sent = Max(sent, encoded);
 	encoded = 0;
-	is_shown = false;
+	is_requested = false;
 }
 
 /* If the node is not ready, the epochs may be wrong, but the write fence refuses the commit. */
@@ -179,9 +179,9 @@ consume_up_to(uint64 target, uint64 epochs, uint64 least)
 }
 
 void
-raft_xids_follow(uint64 next)
+raft_xids_follow(const RaftApplied *applied)
 {
-	(void) consume_up_to(next, raft_xids_offset(NULL) >> 32, FOLLOW_DISTANCE);
+	(void) consume_up_to(applied->next_xid, applied->xid_epochs, FOLLOW_DISTANCE);
 }
 
 /* Gets the next visible id beyond those of earlier leaders.  Updates applied->xid_epochs. */

@@ -27,7 +27,7 @@ extern void raft_xids_encode(StringInfo out);
  * it needs an entry even if it changes nothing, unless an earlier entry of its session covers the id.
  * Call the last function at the end of each transaction.
  */
-extern void raft_xids_note_shown(void);
+extern void raft_xids_note_requested(void);
 extern bool raft_xids_need_entry(void);
 extern void raft_xids_end(bool has_committed);
 
@@ -37,8 +37,8 @@ extern uint64 raft_xids_decode(const RaftSegment *segment);
 /* Returns a visible id that is beyond all that this node's tables can contain. */
 extern uint64 raft_xids_bound(const RaftApplied *applied);
 
-/* Applier, in a transaction: lets this server's counter follow a leader that has reached "next". */
-extern void raft_xids_follow(uint64 next);
+/* Applier, in a transaction: lets this server's counter follow the leader's, applied->next_xid. */
+extern void raft_xids_follow(const RaftApplied *applied);
 
 /* Applier, outside a transaction: prepares this node to lead in the term, before it takes writes. */
 extern void raft_xids_take_over(RaftGroup *group, RaftTerm term);

@@ -1694,8 +1694,6 @@ BEGIN
 END
 $$;
 
--- a statement is replayed as the role that executed it; this fails for any other caller
-
 -- these check their callers themselves, and REVOKE does not take them from PUBLIC
 GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;

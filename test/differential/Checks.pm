@@ -131,10 +131,6 @@ FROM (SELECT c.oid::regclass::text AS name, scope, relkind, relname,
 	GROUP BY 1, 2, 3, 4 HAVING scope <> 'group' OR relname ~ '^h' OR bool_or(attname ~ '^[nl]')) relations
 END
 
-# PostgreSQL 19 pads an LSN with zeroes.
-$make_query =~ s{concat_ws\(.*?\)}{regexp_replace($&, ''/0+(?=[0-9A-F])'', ''/'', ''g'')}
-  if $ENV{OLD_BIN};
-
 # What pg_dump does not show.
 my $other_rows = <<'END';
 SELECT 'all', concat_ws(' ', 'columns of', c.oid::regclass, relispopulated,

@@ -322,12 +322,6 @@ sub edge_table
 	return (@lines, "UPDATE $table SET id = 1");
 }
 
-sub is_catalog_row
-{
-	my ($type) = @_;
-	return $type->{name} =~ /^"?(_?pg_|information_schema)/ && $type->{name} !~ /pg_(lsn|snapshot)/;
-}
-
 # A script with every edge value of every type of PostgreSQL that a column can have.  Returns the
 # lines that the plain server refuses.  Options: without, events (those at its end).
 sub edge_script
@@ -339,8 +333,6 @@ sub edge_script
 	run($_) foreach @Values::samples;
 	my @types = Expressions::storable_types();
 
-	# the row type of a catalog has other columns in another major version
-	@types = grep { !is_catalog_row($_) } @types if $ENV{OLD_BIN};
 	while (my @some = splice @types, 0, 20)
 	{
 		push @refused, grep { !run($_) } edge_table(@some);

@@ -30,7 +30,6 @@ sub new
 	my ($class) = @_;
 	my $cluster = RaftCluster->new(
 		spares   => ['plain'],
-		older    => [qw(plain a)],
 		settings => {
 
 			# what happens in the background would make the servers' plans differ

@@ -98,7 +98,6 @@ sub finish
 	$self->disconnect;
 	$self->compare;
 	Checks::definitions($servers, $self->{only_group}) if !$self->{without_pg_dump};
-	return                                             if $ENV{OLD_BIN};
 	Checks::catalogs($servers);
 	Checks::verify($servers);
 	return;
@@ -330,7 +329,7 @@ sub begin_event
 
 	$self->leave_leader if $event eq 'transfer';
 	$self->compare;
-	Checks::catalogs($servers, $name) if $event ne 'transfer' && !$ENV{OLD_BIN};    # last chance
+	Checks::catalogs($servers, $name) if $event ne 'transfer';    # last chance
 	$self->{event} = [ $event, $name, $servers->$method($name) ];
 	$counts{$event}++;
 	return;

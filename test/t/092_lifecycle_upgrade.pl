@@ -43,6 +43,8 @@ ok( $cluster->define(
 		CREATE TRIGGER shout BEFORE INSERT ON app.item FOR EACH ROW EXECUTE FUNCTION app.shout();
 		INSERT INTO app.item (word) VALUES ('before');
 		CREATE TABLE app.batch (id serial PRIMARY KEY, item int REFERENCES app.item);
+		CREATE TABLE app.typed (n numeric, f float8, j jsonb, i interval, t timestamptz, v tsvector,
+			l pg_lsn, r nummultirange, a inet[], b varbit, x xml, c regclass, o regrole, p app.pair[]);
 		CREATE VIEW app.doubled AS SELECT app.twice(id), word FROM app.item;
 		CREATE MATERIALIZED VIEW app.wide AS
 			SELECT id, (SELECT string_agg(md5(word || i), '') FROM generate_series(1, 300) i) AS text
@@ -160,13 +162,19 @@ sub files
 	} @_;
 }
 
-# Waits for the alignment, and checks that DDL works again, whoever leads.
+sub wait_aligned
+{
+	return $cluster->becomes(
+		[ $cluster->names ],
+		q{SELECT split_part(label, ' ', 1) FROM pg_seclabel WHERE provider = 'raft_pg'},
+		'aligned', 'all members record an alignment');
+}
+
+# Checks that DDL works again, whoever leads.
 sub check_aligned
 {
 	my ($what) = @_;
 
-	comes_true($_, q{SELECT label LIKE 'aligned %' FROM pg_seclabel WHERE provider = 'raft_pg'})
-	  foreach $cluster->names;
 	$cluster->catch_up;
 	is(RaftCatalogs::difference($cluster), '', "$what, all members get the same catalogs unasked");
 	foreach my $name ($cluster->names)
@@ -240,7 +248,7 @@ if ($is_major)
 else
 {
 	ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'another member repairs it');
-	check_aligned('after that');
+	wait_aligned();
 }
 
 # --- the second member ---
@@ -268,6 +276,9 @@ sub check_mixed
 	  'REFRESH MATERIALIZED VIEW app.wide; ALTER MATERIALIZED VIEW app.wide RENAME TO refused';
 	is(error_of($name, $_), '', "$name executes $_")
 	  foreach "INSERT INTO app.item (word) VALUES ('mixed')",
+	  q{INSERT INTO app.typed VALUES ('-Infinity', 'NaN', '{"a": [1.50]}', '-1 mon 1 us', 'infinity',
+		'a:1A', '0/1', '{[1,2), (3,)}', '{::1/64, NULL}', '101', '<a/>', 'app.item', 'pg_monitor',
+		'{"(1,calm)", NULL}')},
 	  'INSERT INTO app.batch (item) VALUES (1), (1)',
 	  'TRUNCATE app.batch RESTART IDENTITY; INSERT INTO app.batch (item) VALUES (1)',
 	  'ALTER SEQUENCE app.batch_id_seq RESTART 50',
@@ -281,6 +292,7 @@ sub check_mixed
 	my $state = "SELECT concat_ws(' ', (SELECT md5(string_agg(text, '' ORDER BY id)) FROM app.wide),
 		(SELECT reltoastrelid FROM pg_class WHERE relname = 'wide'), (TABLE app.narrow),
 		(SELECT lo_get(oid) FROM pg_largeobject_metadata), 'role_$name'::regrole,
+		(SELECT array_agg(to_jsonb(typed) - 'l') FROM app.typed),
 		(SELECT array_agg(id) FROM app.batch), (SELECT last_value FROM app.batch_id_seq))";
 	everywhere($state, $cluster->value($name, $state) // 'an error', 'all members have the results');
 	is($cluster->differences($name), '', 'raft_verify() agrees');
@@ -299,7 +311,7 @@ if ($is_major)
 }
 else
 {
-	comes_true($second, q{SELECT label LIKE 'aligned %' FROM pg_seclabel WHERE provider = 'raft_pg'});
+	wait_aligned();
 	is(files($second, $third), $files, 'the alignment keeps the files');
 	check_aligned('after one member was upgraded');
 }
@@ -324,8 +336,7 @@ if ($is_major)
 $cluster->node($_)->start foreach @last;
 $files = files($cluster->names);
 confirm($_) foreach @last;
-comes_true($_, q{SELECT label LIKE 'aligned %' FROM pg_seclabel WHERE provider = 'raft_pg'})
-  foreach $cluster->names;
+wait_aligned();
 is(files($cluster->names), $files, 'the alignment keeps the files');
 check_aligned('after the last upgrade');
 

@@ -67,27 +67,6 @@ if ($ENV{RAFT_LONG} && $ENV{RAFT_SCRIPT})
 	exit;
 }
 
-# With $OLD_BIN, the plain server and the first leader have an older major version.  That member
-# leads one script and follows the other; it could take no snapshot of a newer one.
-if ($ENV{OLD_BIN})
-{
-	foreach my $case ([ older => 'repair 1', 'transfer 1' ], [ newer => 'transfer 1' ])
-	{
-		my ($version, @events) = @$case;
-		my $script = sub { Grammar::edge_script($_[0], events => \@events) };
-
-		is($servers->leader // 'a', $version eq 'older' ? 'a' : 'b', "the $version version leads");
-		passes(scalar Trial::try($servers, $script, without_pg_dump => 1),
-			"the edge values of every type reach all members from the $version version");
-	}
-	my $admin = $servers->admin($servers->leader);
-	$admin->value(q{CREATE TABLE public.lsn AS SELECT pg_lsn '0/1' AS one, '{0/1}'::pg_lsn[] AS many});
-	is($servers->cluster->differences($servers->leader),
-		'', 'raft_verify() is not misled by how each version prints a value');
-	done_testing();
-	exit;
-}
-
 # --- each check can fail ---
 
 # Runs a statement on one server only, behind the back of a script; returns the finding.

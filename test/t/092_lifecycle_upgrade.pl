@@ -198,6 +198,25 @@ sub check_aligned
 	return;
 }
 
+# --- an empty server of the new version ---
+
+if ($is_major)
+{
+	my $join = "SELECT raft_start('newer', join_to => '" . $cluster->conninfo($third) . "'";
+
+	$cluster->start_spares('newer');
+	like(
+		error_of('newer', "$join)"),
+		qr/^55000 node "newer" cannot join with another major version/,
+		'an empty server of the new version cannot join');
+	is(error_of('newer', "$join, role => 'witness')"), '', 'except as a witness');
+	$cluster->becomes([$third], "SELECT max(major_version) FROM raft.peers",
+		$version, 'the leader knows its version');
+	ok($cluster->define('CREATE TABLE app.witnessed ()'), 'which does not keep DDL from working');
+	$cluster->on_leader(q{SELECT raft_remove_node('newer')});
+	$cluster->node('newer')->stop;
+}
+
 # --- an index that one member has not built ---
 
 my $port = $cluster->node($first)->port;
@@ -302,12 +321,6 @@ sub check_mixed
 if ($is_major)
 {
 	check_mixed($_) foreach $second, $third;
-	$cluster->start_spares('newer');
-	my $join_to = $cluster->conninfo($third);
-	like(
-		error_of('newer', "SELECT raft_start('newer', join_to => '$join_to')"),
-		qr/^55000 node "newer" cannot join with another major version/,
-		'an empty server of the new version cannot join');
 }
 else
 {

@@ -35,6 +35,7 @@
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
+#include "utils/hsearch.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"

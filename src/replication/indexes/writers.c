@@ -17,6 +17,7 @@
  */
 #include "replication/indexes/writers.h"
 
+#include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/index.h"

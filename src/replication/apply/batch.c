@@ -212,7 +212,7 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	run->applied.clock = last->clock;
 	run->applied.next_xid = run->next_xid;
 	if (run->next_xid != 0)
-		raft_xids_follow(&run->applied);
+		raft_xids_follow(run->next_xid);
 	raft_applied_store(&before, &run->applied);
 }
 

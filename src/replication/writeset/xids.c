@@ -179,9 +179,9 @@ consume_up_to(uint64 target, uint64 epochs, uint64 least)
 }
 
 void
-raft_xids_follow(const RaftApplied *applied)
+raft_xids_follow(uint64 next)
 {
-	(void) consume_up_to(applied->next_xid, applied->xid_epochs, FOLLOW_DISTANCE);
+	(void) consume_up_to(next, raft_xids_offset(NULL) >> 32, FOLLOW_DISTANCE);
 }
 
 /* Gets the next visible id beyond those of earlier leaders.  Updates applied->xid_epochs. */

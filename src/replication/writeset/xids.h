@@ -37,8 +37,8 @@ extern uint64 raft_xids_decode(const RaftSegment *segment);
 /* Returns a visible id that is beyond all that this node's tables can contain. */
 extern uint64 raft_xids_bound(const RaftApplied *applied);
 
-/* Applier, in a transaction: lets this server's counter follow the leader's, applied->next_xid. */
-extern void raft_xids_follow(const RaftApplied *applied);
+/* Applier, in a transaction: lets this server's counter follow a leader that has reached "next". */
+extern void raft_xids_follow(uint64 next);
 
 /* Applier, outside a transaction: prepares this node to lead in the term, before it takes writes. */
 extern void raft_xids_take_over(RaftGroup *group, RaftTerm term);

@@ -32,4 +32,16 @@ is($module->value('SELECT hold(900000, 900000, 8)'), 50000, 'but never for long'
 is($module->value('SELECT hold(2000, 2000, 1)'),     0,     'and not for a single client');
 is($module->value('SELECT hold(200, 900000, 8)'),    0,     'one long flush is no slow disk');
 
+$module->value(
+	q{CREATE FUNCTION is_autovacuum(int) RETURNS bool LANGUAGE c AS 'raft_pg', 'raft_test_is_autovacuum';
+	CREATE TABLE crawling WITH (autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1)
+	  AS SELECT generate_series(1, 100000);
+	ALTER SYSTEM SET autovacuum = on; ALTER SYSTEM SET autovacuum_naptime = 1; SELECT pg_reload_conf()}
+);
+ok( $module->{node}->poll_query_until(
+		'postgres',
+		q{SELECT bool_or(is_autovacuum(pid)) AND NOT is_autovacuum(pg_backend_pid())
+		  FROM pg_stat_activity WHERE backend_type = 'autovacuum worker'}),
+	"a process's flags tell an autovacuum worker from a session");
+
 done_testing();

@@ -10,9 +10,9 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	settings => {
-		'autovacuum_naptime'      => '1d',
-		'deadlock_timeout'        => '100ms',
-		'raft_pg.max_apply_delay' => '1h',
+		'autovacuum_naptime'             => '1d',
+		'deadlock_timeout'               => '100ms',
+		'raft_pg.max_apply_delay'        => '1h',
 		'raft_pg.index_function_timeout' => 0 });
 my $leader = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);
@@ -23,15 +23,7 @@ sub on
 	return $cluster->node($name)->safe_psql('postgres', $sql);
 }
 
-sub becomes
-{
-	my ($what, $name, $query, $expected) = @_;
-	my $value;
-
-	$cluster->wait_until($what,
-		sub { ($value = $cluster->value($name, $query) // '') eq $expected });
-	return is($value, $expected, $what);
-}
+sub becomes { return $cluster->becomes([ $_[1] ], @_[ 2, 3, 0 ]) }
 
 my $analyzed = q{SELECT string_agg(DISTINCT tablename, ' ') FROM pg_stats WHERE schemaname = 'app'};
 my $workers  = q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance'};
@@ -109,7 +101,14 @@ becomes('the applier continues meanwhile', $follower, 'SELECT n FROM app.slow', 
 on($leader, 'ALTER TABLE app.slow ADD m int DEFAULT 5');
 becomes('the worker yields to its DDL', $follower, 'SELECT m FROM app.slow', 5);
 becomes('and then tries again',         $follower, $analyzed, $all =~ s/rest/rest slow/r . ' tail');
+my $counters =
+	"SELECT pg_stat_have_stats('relation', oid, "
+  . on($leader, q{SELECT 'app.slow'::regclass::oid})
+  . ') FROM pg_database WHERE datname = current_database()';
+becomes('a follower counts what happens to a table', $follower, $counters, 't');
+becomes('the worker exits',                          $follower, $workers,  0);
 on($leader, 'DROP TABLE app.hostile, app.slow, app.tail');
+becomes("a dropped table's counters go", $follower, $counters, 'f');
 
 # --- what a node has missed ---
 

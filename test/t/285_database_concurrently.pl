@@ -14,7 +14,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	settings => { 'raft_pg.election_timeout' => '1s', 'allow_in_place_tablespaces' => 'on' });
-my $leader  = $cluster->start;
+my $leader = $cluster->start;
 my $client;
 
 sub find_leader
@@ -218,7 +218,8 @@ is( run('CREATE EXTENSION amcheck',
 # Has the index of this name all rows on the follower?
 sub is_complete
 {
-	return $cluster->value($follower,
+	return $cluster->value(
+		$follower,
 		qq{SELECT count(bt_index_check(indexrelid, true)) FROM pg_index
 		   WHERE indexrelid = '$_[0]'::regclass AND indisvalid});
 }
@@ -238,7 +239,8 @@ foreach my $statement (
 	$reader = $cluster->client($follower);
 	$reader->value('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
 	is(run($statement), '', $statement);
-	cmp_ok(everywhere("SELECT coalesce(sum(length(command)), 0) FROM raft.log WHERE index > $before"),
+	cmp_ok(
+		everywhere("SELECT coalesce(sum(length(command)), 0) FROM raft.log WHERE index > $before"),
 		'<', 30000, '... sends no rows');
 	is($reader->value(q{SELECT count(*) || ' ' || sum(length(toasted)) FROM large}),
 		'5000 9000', "... and a follower's older transaction finds them all");
@@ -256,12 +258,13 @@ foreach my $wait ('REPEATABLE READ; SELECT 1', 'READ COMMITTED; LOCK large IN AC
 	$blocker->value("BEGIN ISOLATION LEVEL $wait");
 	($session) = begin_waiting('REINDEX INDEX CONCURRENTLY large_hash');
 	run('INSERT INTO large VALUES (' . ++$id . q{, 'during')});
-	like(indexes('large'), qr/^large_hash, large_hash_cc(new|old) invalid$/, 'REINDEX CONCURRENTLY');
+	like(indexes('large'), qr/^large_hash, large_hash_cc(new|old) invalid$/,
+		'REINDEX CONCURRENTLY');
 	is(is_complete('large_hash'), 1, "... leaves the follower's index valid meanwhile");
 	$blocker->close;
 	is(code_of($session->answer) . indexes('large'), 'large_hash', '... and in the end');
 }
-is(is_complete('large_hash'),        1,         '... with all rows');
+is(is_complete('large_hash'),         1,         '... with all rows');
 is($cluster->value($follower, $file), $own_file, '... and without another build');
 
 # --- a cancel, a failover and a crash halfway ---
@@ -314,6 +317,28 @@ $blocker->close;
 like(code_of($session->answer), qr/^08007/, 'the outcome of the last transaction is unknown');
 $stop->clear('commit_is_next');
 is(indexes('u'), 'u_a', '... and the appliers complete the index');
+
+# The leader's own applier leaves an index unbuilt, while DDL that needs it waits for a lock.
+run(q{CREATE FUNCTION picky(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
+		ASSERT (SELECT backend_type FROM pg_stat_get_activity(pg_backend_pid())) = 'client backend';
+		RETURN i;
+	  END $$;
+	  CREATE TABLE tree (a int) PARTITION BY LIST (a); CREATE TABLE leaf PARTITION OF tree DEFAULT;
+	  CREATE INDEX leaf_picky ON leaf (picky(a))});
+$blocker = blocker('LOCK ONLY tree IN ROW EXCLUSIVE MODE');
+$client->send_query('CREATE INDEX ON tree (picky(a))');
+$cluster->becomes([$leader], 'SELECT count(*) FROM pg_locks WHERE NOT granted', 1, 'DDL waits');
+$session = $cluster->client($leader);
+$stop->set('commit_is_next', 'error ' . $session->value('SELECT pg_backend_pid()'));
+$session->query('INSERT INTO leaf VALUES (1)');
+$stop->clear('commit_is_next');
+is(indexes('leaf'), 'leaf_picky invalid', '... while an index becomes unbuilt');
+$blocker->close;
+like(
+	code_of($client->answer),
+	qr/^(55000|40P01) cannot index table "leaf"/,
+	'... and fails, rather than make an invalid index on the parent');
+run('DROP TABLE tree');
 
 # --- partitions ---
 

@@ -175,7 +175,8 @@ is( run(q{CREATE TABLE unordered (j json[]); CREATE INDEX ON unordered (j);
 		q{INSERT INTO unordered VALUES ('{2}')}),
 	'',
 	'an index on a type without an order takes one row');
-$cluster->becomes(\@followers, 'TABLE unordered', '{2}', '... also on followers that have a dead one');
+$cluster->becomes(\@followers, 'TABLE unordered',
+	'{2}', '... also on followers that have a dead one');
 run('DROP TABLE unordered');
 
 run(q{CREATE TABLE twice (id int NOT NULL, what text);
@@ -233,7 +234,7 @@ run(new_table('t'),
 	q{CREATE TABLE tree (id int, a int) PARTITION BY LIST (id);
 	  CREATE TABLE leaf PARTITION OF tree DEFAULT; CREATE INDEX leaf_f ON leaf (f(a));
 	  CREATE INDEX leaf_g ON leaf (f(id)); CREATE INDEX leaf_h ON leaf (f(id + a));
-	  CREATE INDEX tree_f ON ONLY tree (f(a)); CREATE TABLE forest (LIKE t) PARTITION BY LIST (id);
+	  CREATE TABLE forest (LIKE t) PARTITION BY LIST (id);
 	  CREATE TABLE t_child (id int REFERENCES t);
 	  CREATE MATERIALIZED VIEW seen AS SELECT a FROM leaf; CREATE INDEX seen_f ON seen (f(a))});
 all_built('indexes with a function');
@@ -254,7 +255,9 @@ like(
 is($cluster->value($followers[0], 'SELECT apply_retries FROM pg_stat_raft'),
 	0, '... without an error of the applier');
 
-run('INSERT INTO leaf VALUES (1, 1)', 'REFRESH MATERIALIZED VIEW seen');
+run('INSERT INTO leaf VALUES (1, 1)',
+	'REFRESH MATERIALIZED VIEW seen',
+	'CREATE INDEX tree_f ON ONLY tree (f(a))');
 invalid_on([ $followers[0] ], 'leaf_f leaf_g leaf_h seen_f t_f t_g tree_f', 'more of them');
 
 sub dump_error
@@ -275,6 +278,7 @@ like(
 	run('INSERT INTO t VALUES (102, 101)'),
 	qr/^55000 cannot write table "t" until index "t_f" is built/,
 	'as the leader, that node refuses writes to the table');
+
 foreach my $statement (
 	'CREATE TABLE t_other (id int REFERENCES t)',
 	'ALTER TABLE other ADD t int REFERENCES t',
@@ -337,7 +341,8 @@ $cluster->becomes(\@followers, $builder_waits, 1, '... and is built beside them'
 run('INSERT INTO slow VALUES (101, 101)',
 	'UPDATE slow SET a = -a WHERE id < 10',
 	'DELETE FROM slow WHERE id = 50');
-$cluster->becomes(\@followers, 'SELECT sum(a) FROM slow', 5011, '... which write its table meanwhile');
+$cluster->becomes(\@followers, 'SELECT sum(a) FROM slow',
+	5011, '... which write its table meanwhile');
 
 # The first index takes all the time that the applier has for this transaction.
 is( run(q{CREATE INDEX keyless_f ON keyless (f(a));
@@ -382,7 +387,8 @@ my $old = $leader;
 run('CREATE TEMP TABLE orphan () INHERITS (twins_copy)');
 $cluster->crash($old);
 find_leader(@followers);
-$cluster->becomes([$leader], q{SELECT current_setting('transaction_read_only')}, 'off', 'a new leader');
+$cluster->becomes([$leader], q{SELECT current_setting('transaction_read_only')},
+	'off', 'a new leader');
 $client = $cluster->client($leader);
 is(run('INSERT INTO other VALUES (1000, 1)'), '', '... takes writes to other tables');
 is( run("SET lock_timeout = 10", 'INSERT INTO slow VALUES (200, 20)', 'RESET lock_timeout'),
@@ -393,7 +399,8 @@ my @writers = map { $cluster->client($leader) } 1 .. 3;
 $writers[0]->send_query('INSERT INTO slow VALUES (200, 20)');
 $writers[1]->send_query('INSERT INTO slow VALUES (200, 21) ON CONFLICT (f(a)) DO UPDATE SET b = 1');
 $writers[2]->send_query('ALTER TABLE slow CLUSTER ON slow_f');
-$cluster->becomes([$leader], q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'},
+$cluster->becomes([$leader],
+	q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'},
 	3, '... where writers and DDL wait');
 
 my ($last) = grep { $_ ne $leader && $_ ne $old } $cluster->names;

@@ -193,6 +193,11 @@ keys_are('built_plain',        '12p', "a build gets the creator's settings");
 keys_are('built_concurrently', '13c', '... also with CONCURRENTLY');
 must(q{SET timezone = 14; SET app.label = 'r'; ALTER TABLE built ADD id serial});
 keys_are('built_plain', '14r', '... and a rewrite those of ALTER TABLE');
+must('CREATE TABLE late (at timestamptz)', "INSERT INTO late VALUES ($midnight)");
+reconnect;
+like(run('CREATE INDEX CONCURRENTLY late_label ON late (label(at))'), qr/^42704/, 'a build fails');
+must(q{SET timezone = 10; SET app.label = 'v'}, 'REINDEX INDEX late_label');
+keys_are('late_label', '10v', '... and followers get the settings of the REINDEX that mends it');
 
 # It takes followers too long, so they leave the index to their builders.
 must(
@@ -348,7 +353,8 @@ $cluster->client($victim)->value('SELECT raft_repair()');
 $cluster->becomes([$victim], $invalid, $given_up, 'they stop neither a snapshot nor other builds');
 
 $cluster->on_leader("SELECT raft_transfer_leadership('$victim')");
-$cluster->becomes([$victim], q{SELECT current_setting('transaction_read_only')}, 'off', 'that node can lead');
+$cluster->becomes([$victim], q{SELECT current_setting('transaction_read_only')},
+	'off', 'that node can lead');
 reconnect;
 is(run('INSERT INTO bulk VALUES (0)'), '', '... and write a table without its index');
 like(

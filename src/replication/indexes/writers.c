@@ -238,7 +238,7 @@ raft_indexes_check_written(Oid table)
 
 /* --- DDL --- */
 
-/* Returns the table of this name, or that of the index of this name; InvalidOid if there is none. */
+/* Returns the table of this name, or that of the index of this name, or else InvalidOid. */
 static Oid
 table_named(const RangeVar *name)
 {

@@ -11,6 +11,7 @@
 #include "server/group/shared.h"
 #include "server/net/inbox.h"
 #include "server/proposal/proposals.h"
+#include "util/pg_private.h"
 
 RaftGroup *
 host_test_take_group(void)
@@ -40,4 +41,13 @@ host_test_return_group(RaftGroup *group)
 	memset(group->worker_latch, 0, sizeof(group->worker_latch));
 	raft_group_reset_slot(group, InvalidOid);
 	LWLockRelease(raft_shared->lock);
+}
+
+/* raft_test_is_autovacuum(pid) */
+RAFT_SQL_FUNCTION(raft_test_is_autovacuum);
+
+Datum
+raft_test_is_autovacuum(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_BOOL(raft_process_is_autovacuum(PG_GETARG_INT32(0)));
 }

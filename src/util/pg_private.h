@@ -52,7 +52,7 @@ extern bool raft_have_free_connections(Oid role, int n);
  */
 extern BackgroundWorkerHandle *raft_occupy_worker_slot(void);
 
-/* Reads from the client's socket as secure_read() does, but fails with EAGAIN instead of waiting. */
+/* Reads from the client as secure_read() does, but fails with EAGAIN instead of waiting. */
 extern ssize_t raft_client_read_nowait(void *buffer, Size size);
 
 /*

@@ -36,7 +36,7 @@
 #define BITS_PER_SLOT		3
 #define ROW_EXCLUSIVE_BIT	(RowExclusiveLock - AccessShareLock)
 
-/* Appends the relations that FastPathGrantRelationLock() has locked for us in ROW EXCLUSIVE mode. */
+/* Appends the relations that FastPathGrantRelationLock() has locked in ROW EXCLUSIVE mode. */
 static List *
 add_fast_path(List *relations)
 {
@@ -78,9 +78,9 @@ add_partition(List *relations, int partition)
 }
 
 /*
- * PostgreSQL hides a process's own table of locks, and GetLockStatusData() copies those of the whole
- * server.  So we read our PGPROC.  Relies on FastPathTransferRelationLocks(), by which others move
- * our locks from the fast path to the partitions, but never back.
+ * PostgreSQL hides a process's own table of locks, and GetLockStatusData() copies those of the
+ * whole server.  So we read our PGPROC.  Relies on FastPathTransferRelationLocks(), by which others
+ * move our locks from the fast path to the partitions, but never back.
  */
 List *
 raft_row_exclusive_locks(void)

@@ -5,8 +5,8 @@
  *
  * A follower builds an index later, and in another process, so it needs the settings that the
  * leader's build had (see settings.c).  Each node keeps them, since any node may have to build the
- * index again, or become the source of a snapshot.  The leader stores the row, and its entry carries
- * a copy.  The columns is_unbuilt and error are local, and are not sent.
+ * index again, or become the source of a snapshot.  The leader stores the row, and its entry
+ * carries a copy.  The columns is_unbuilt and error are local, and are not sent.
  *
  *-------------------------------------------------------------------------
  */

@@ -155,7 +155,8 @@ open_index(RaftInserter *inserter, Oid oid)
 	{
 		suspect->index = oid;
 		suspect->runs_users_code = raft_index_runs_users_code(oid);
-		suspect->calls_functions = suspect->runs_users_code && raft_index_calls_functions(oid, NULL);
+		suspect->calls_functions =
+			suspect->runs_users_code && raft_index_calls_functions(oid, NULL);
 	}
 	if (!index->rd_index->indisready || switch_off(table->ri_RelationDesc, oid))
 	{

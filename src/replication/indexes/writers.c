@@ -9,9 +9,9 @@
  * A writer waits here with its lock on the table.  So the builder of such a table does not wait for
  * writers, as CREATE INDEX CONCURRENTLY would: there are none (apply/builder.c).
  *
- * Some DDL waits, too, because PostgreSQL would take another way for an invalid index: it would find
- * no key for a foreign key, give a partition a second index, or make a partitioned index invalid.
- * Other DDL never waits, so that an index which cannot be built can be dropped or mended.
+ * Some DDL waits, too, because PostgreSQL would take another way for an invalid index: it would
+ * find no key for a foreign key, give a partition a second index, or make a partitioned index
+ * invalid.  Other DDL never waits, so that an index which cannot be built can be dropped or mended.
  *
  *-------------------------------------------------------------------------
  */
@@ -265,7 +265,7 @@ await_for_constraints(Oid table, const Node *definition)
 		await_builder(table, true, "alter");
 }
 
-/* Waits for the keys that a table refers to: ATPostAlterTypeCleanup() adds its foreign keys anew. */
+/* Waits for the keys that a table refers to: ATPostAlterTypeCleanup() adds foreign keys anew. */
 static void
 await_referenced(Oid root)
 {
@@ -374,8 +374,8 @@ raft_indexes_before_call(Oid function)
 }
 
 /*
- * The applier may have left an index unbuilt while the statement waited for its locks.  Then we wait
- * again, which ends in a deadlock error, since the builder needs one of these locks.
+ * The applier may have left an index unbuilt while the statement waited for its locks.  Then we
+ * wait again, which ends in a deadlock error, since the builder needs one of these locks.
  */
 void
 raft_indexes_after_statement(Node *statement)

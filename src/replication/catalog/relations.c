@@ -58,6 +58,7 @@ typedef struct Change
 	Oid			holder;			/* who had its contents before; InvalidOid = it is empty */
 
 	/* for an index: */
+	bool		is_of_toast;	/* it is in schema pg_toast */
 	Oid			indexed;		/* the table whose rows are all in its file; InvalidOid = none */
 	bool		checks_xmin;	/* indcheckxmin of that file */
 	bool		has_flags;		/* those in pg_index are as they should be */
@@ -233,6 +234,7 @@ note_entries(Change *change)
 	HeapTuple	row = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(change->holder));
 	Form_pg_index index = row == NULL ? NULL : RAFT_FORM(pg_index, row);
 
+	change->is_of_toast = IsToastNamespace(get_rel_namespace(change->holder));
 	change->indexed = index != NULL && index->indisvalid ? index->indrelid : InvalidOid;
 	change->checks_xmin = index != NULL && index->indcheckxmin;
 }
@@ -286,6 +288,7 @@ raft_relations_complete_class(RaftRelations *relations, HeapTuple sent, HeapTupl
 		raft_report_corrupted("a relation that cannot be replicated");
 	change->is_inserted = true;
 	change->kind = form->relkind;
+	change->is_of_toast = IsToastNamespace(form->relnamespace);
 	change->holder = IsCatalogRelationOid(form->oid) ? form->oid :
 		has_storage ? form->relfilenode : InvalidOid;
 	form->relfilenode = InvalidOid;
@@ -342,6 +345,9 @@ raft_relations_drop(RaftRelations *relations)
  * Sets the flags of an index as its file allows, given whether it is valid for the group.  They
  * come in as this node has had them.  An index gets rows only while it is valid, so one that is
  * being built or dropped concurrently on the leader rejects none.
+ *
+ * That of a TOAST table is valid in advance, and is built before any row is written, because
+ * RelationReloadIndexInfo() would not notice that the flags of a system index have changed.
  */
 static void
 set_flags(RaftRelations *relations, Change *change, Form_pg_index index, bool is_valid)
@@ -356,7 +362,7 @@ set_flags(RaftRelations *relations, Change *change, Form_pg_index index, bool is
 		return;					/* the builder goes on */
 	change->ends_unbuilt = was_unbuilt;
 	change->needs_build = is_valid && !is_complete;
-	index->indisvalid = index->indisready = is_valid && is_complete;
+	index->indisvalid = index->indisready = is_valid && (is_complete || change->is_of_toast);
 	index->indcheckxmin = index->indisvalid && change->checks_xmin;
 }
 
@@ -429,8 +435,9 @@ build(RaftRelations *relations, Change *change)
 	bool		is_urgent;
 	bool		is_plain;
 
-	if (!change->needs_build || get_index_isvalid(change->oid))
+	if (!change->needs_build || (!change->is_of_toast && get_index_isvalid(change->oid)))
 		return;
+	change->needs_build = false;
 	table = table_open(IndexGetRelation(change->oid, false), ShareLock);
 	index = index_open(change->oid, RowExclusiveLock);
 	is_emptied = raft_relations_is_emptied(relations, RelationGetRelid(table));

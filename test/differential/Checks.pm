@@ -63,7 +63,7 @@ sub appliers
 	my $deadline  = time + $RaftCluster::patience;
 	my $index     = $servers->admin($servers->leader)->value('SELECT raft_barrier()');
 	my $invalid   = 'SELECT count(*) FROM pg_index WHERE NOT indisvalid';
-	my $expected = $servers->admin($servers->leader)->value($invalid);
+	my $expected  = $servers->admin($servers->leader)->value($invalid);
 
 	foreach my $name ($servers->followers)
 	{
@@ -190,7 +190,7 @@ sub rows
 		($name, [ map { $_->[1] } grep { $_->[0] ne $scope } @{ $rows{$name} } ]);
 	};
 	same_lines('rows', map { $without->($_, 'group') } 'plain', $leader) if !$only_group;
-	same_lines('rows', $without->($leader, 'leader'), $without->($_, 'leader'))
+	same_lines('rows', $without->($leader, 'leader'),           $without->($_, 'leader'))
 	  foreach $servers->followers;
 	return;
 }

@@ -77,7 +77,7 @@ sub any_type
 		25 => sub { builtin(pick(qw(int4 text text numeric timestamptz))) },
 		25 => sub { pick(@$scalars) },
 		8  => sub { pick(@$arrays) },
-		1 => sub {
+		1  => sub {
 			pick(grep { $_->{bare} ne 'time_stamp' } storable_types());
 		},    # defaults to now()
 		8  => sub { my $pair = pick(@modifiers); (builtin($pair->[0]), $pair->[1]) },

@@ -195,8 +195,7 @@ sub event_trigger
 	my $fill =
 		'FOR name IN SELECT object_identity FROM pg_event_trigger_ddl_commands()'
 	  . q{ WHERE object_type = 'table' LOOP}
-	  . q{ BEGIN EXECUTE format('INSERT INTO %s (id) VALUES (8)', name);}
-	  . ' '
+	  . q{ BEGIN EXECUTE format('INSERT INTO %s (id) VALUES (8)', name);} . ' '
 	  . catch_errors()
 	  . 'END; END LOOP';
 	my ($event, $body) = @{

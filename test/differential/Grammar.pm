@@ -167,8 +167,8 @@ sub block
 			30 => \&lines,
 			2  => sub { 'SET CONSTRAINTS ALL ' . pick(qw(DEFERRED DEFERRED IMMEDIATE)) },
 			5  => sub { need($level !~ /SERIALIZABLE/) && meanwhile() },
-			2 => sub { need($depth) && 'RELEASE s' . $depth-- },
-			3 => sub { need($depth) && 'ROLLBACK TO s' . ($depth = between(1, $depth)) });
+			2  => sub { need($depth)                   && 'RELEASE s' . $depth-- },
+			3  => sub { need($depth) && 'ROLLBACK TO s' . ($depth = between(1, $depth)) });
 
 		foreach my $line (@lines)
 		{

@@ -51,11 +51,14 @@ sub new
 	foreach my $name (sort keys %counters)
 	{
 		my $node = $cluster->node($name);
-		system_or_bail($node->installed_command('pg_resetwal'), @{ $counters{$name} },
+		system_or_bail(
+			$node->installed_command('pg_resetwal'),
+			@{ $counters{$name} },
 			$node->data_dir);
 	}
 	$_->append_conf('postgresql.conf', 'escape_string_warning = off')
-	  foreach grep { $_->pg_version->major < 19 } map { $cluster->node($_) } 'plain', $cluster->names;
+	  foreach grep { $_->pg_version->major < 19 } map { $cluster->node($_) } 'plain',
+	  $cluster->names;
 
 	# otherwise glibc returns memory after each statement, and the next one faults it in again
 	@ENV{qw(MALLOC_TRIM_THRESHOLD_ MALLOC_MMAP_THRESHOLD_)} = (32 << 20) x 2;
@@ -140,7 +143,8 @@ sub await_join
 	$cluster->wait_until(
 		"$name to join",
 		sub {
-			$error = $cluster->value($name, 'SELECT last_error FROM pg_stat_progress_raft_snapshot');
+			$error =
+			  $cluster->value($name, 'SELECT last_error FROM pg_stat_progress_raft_snapshot');
 			$error || $cluster->value(
 				$name, q{SELECT count(*) FROM raft.members, raft.installed
 				WHERE node = (raft_state()).node AND role = 'voter' AND change IS NULL});

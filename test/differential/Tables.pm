@@ -135,7 +135,7 @@ sub has_roles
 	my ($type) = @_;
 
 	return scalar grep { has_roles(type_of($_)) } Values::fields($type) if $type->{kind} eq 'c';
-	return has_roles(Values::inner($type)) if $type->{inner};
+	return has_roles(Values::inner($type))                              if $type->{inner};
 	return $type->{bare} =~ /^(regrole|regdatabase|aclitem)$/;
 }
 

@@ -44,7 +44,8 @@ sub try
 
 	$self->prepare;
 	my $passed = eval {
-		eval { $script->($self); 1 } or $self->{has_diverged} or die $@;
+		eval { $script->($self); 1 } or $self->{has_diverged}
+		  or die $@;
 		$self->finish;
 		1;
 	};
@@ -210,7 +211,7 @@ sub statement
 # they fail there, they may still wait in the group, whose rows have another order.
 sub meanwhile
 {
-	my ($self, $sql)    = @_;
+	my ($self,  $sql)   = @_;
 	my ($plain, $group) = $self->clients('second');
 	my $try = sub {
 		my ($client, $timeout) = @_;
@@ -280,7 +281,7 @@ sub race
 		return if $victim == 0;
 	}
 	$self->read_answers($_->{client}, $_->{left} + 1) foreach @sessions;
-	$_->{client}->query('DISCARD ALL')                foreach @sessions;
+	$_->{client}->query('DISCARD ALL') foreach @sessions;
 	return;
 }
 
@@ -360,7 +361,7 @@ sub run
 		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
 		$self->compare if $line eq '-- compare';
 		$self->{servers}->set_small_entries(1) if $line eq '-- small entries';
-		$self->race($1) if $line =~ /^-- race(?:, crash ([012]))?$/;
+		$self->race($1)                        if $line =~ /^-- race(?:, crash ([012]))?$/;
 		if (my ($number) = $line =~ /^-- crash ([012])$/)
 		{
 			$self->leave_leader if $number == 0;

@@ -7,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
+use RaftCatalogs;
 use RaftCluster;
 use RaftInjection;
 use Test::More;
@@ -36,9 +37,10 @@ run($leader,
 );
 $cluster->catch_up;
 is(differing(), '', 'nodes that have applied the log are equal');
-is(run($leader, q{SELECT string_agg(DISTINCT object, ', ') FROM raft_verify()
+is( run($leader, q{SELECT string_agg(DISTINCT object, ', ') FROM raft_verify()
 		WHERE object !~ '^(rows of|position of|role|database|large objects)'}),
-	'catalogs', 'the answer does not grow with the number of objects that are equal');
+	'catalogs',
+	'the answer does not grow with the number of objects that are equal');
 
 run($leader, q{BEGIN; SELECT nextval('free'), nextval('down'); ROLLBACK});
 run($copy,   'SELECT raft_repair()');
@@ -49,7 +51,20 @@ $session->query(
 	q{CREATE TEMP TABLE mine (id serial PRIMARY KEY CHECK (id > 0)); INSERT INTO scratch VALUES (1);
 	CREATE FUNCTION pg_temp.mine() RETURNS int RETURN 1; CREATE TYPE pg_temp.own AS ENUM ()});
 run($leader, 'REINDEX TABLE CONCURRENTLY item; VACUUM FULL item; VACUUM ANALYZE');
+$cluster->catch_up;
+run($odd, 'VACUUM FULL pg_class, pg_proc, app.part_1');
 is(differing(), '', 'what is local by nature makes no difference');
+
+my $port = $cluster->node($odd)->port;
+run($leader,
+	qq{CREATE FUNCTION fussy(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+		AS 'BEGIN RETURN \$1 / (current_setting(''port'')::int - $port); END';
+	CREATE INDEX fussy ON item (fussy(id))});
+$cluster->becomes([$odd], q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fussy'::regclass},
+	'f', 'one node cannot build an index');
+is(differing(),                        '', 'that is no difference');
+is(RaftCatalogs::difference($cluster), '', 'and the comparison in SQL agrees');
+run($leader, 'DROP FUNCTION fussy CASCADE');
 
 run($leader,
 	q{CREATE SEQUENCE anew; SELECT setval('anew', 100); DROP SEQUENCE anew; CREATE SEQUENCE anew;
@@ -87,7 +102,8 @@ my @in_catalogs = (
 	[ 'ALTER PUBLICATION news SET (publish = insert)', 'publication news' ],
 	[ q{ALTER SERVER far VERSION '2'},                 'server far' ],
 	[ 'REVOKE ALL ON FUNCTION pi() FROM PUBLIC',       'function pg_catalog.pi()' ],
-	[ 'ALTER EXTENSION tsm_system_rows ADD SCHEMA information_schema', 'schema information_schema' ],
+	[   'ALTER EXTENSION tsm_system_rows ADD SCHEMA information_schema',
+		'schema information_schema' ],
 	[   'ALTER DEFAULT PRIVILEGES FOR ROLE reader GRANT INSERT ON TABLES TO watcher',
 		'default acl for role reader on tables' ],
 

@@ -65,7 +65,8 @@ SKIP:
 	my $use = 'CREATE TABLE words (word text COLLATE mine)';
 	run($leader, "CREATE COLLATION mine FROM $usual; $use");
 	$cluster->catch_up;
-	$cluster->secretly($odd, "DROP TABLE words; DROP COLLATION mine; CREATE COLLATION mine FROM $other; $use");
+	$cluster->secretly($odd,
+		"DROP TABLE words; DROP COLLATION mine; CREATE COLLATION mine FROM $other; $use");
 	reports($leader, "$odd collation public.mine", 'a collation of another version is reported');
 	run($leader, 'DROP TABLE words');
 	reports($leader, '', 'as long as it is in use');

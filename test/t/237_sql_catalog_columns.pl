@@ -32,7 +32,7 @@ sub answer
 	my ($query, $change) = @_;
 	my $result = $cluster->client('a')->query(join '; ', 'BEGIN', $change // (), $query);
 
-	return join ' ', map { $_ // () } @{ $result->{error} }{qw(C M D)} if $result->{error};
+	return join ' ', map      { $_ // () } @{ $result->{error} }{qw(C M D)} if $result->{error};
 	return join ' ', sort map { $_->[0] } @{ $result->{rows} };
 }
 
@@ -60,7 +60,7 @@ my $must_be_mapped = q{
 		OR format_type(atttypid, NULL) ~ '^(aclitem|regrole|regdatabase)'
 		OR EXISTS (SELECT FROM pg_get_catalog_foreign_keys() JOIN pg_class p ON p.oid = pktable
 			WHERE fktable = attrelid AND attname = ANY (fkcols) AND p.relisshared))};
-is( answer(q{SELECT name FROM columns WHERE class = 'mapped'}),
+is(answer(q{SELECT name FROM columns WHERE class = 'mapped'}),
 	answer($must_be_mapped),
 	'exactly the columns that have privileges or refer to a shared catalog are mapped');
 like(answer($must_be_mapped), qr/pg_class.relacl .*pg_policy.polroles/, 'there are such columns');

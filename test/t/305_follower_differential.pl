@@ -81,7 +81,10 @@ sub sabotage
 			$trial->run($_)
 			  foreach 'CREATE TABLE t (id int)', 'INSERT INTO t VALUES (1)', '-- compare';
 			my $name = $server eq 'follower' ? ($servers->followers)[0] : $server;
-			if    ($name eq 'plain')  { $servers->admin($name)->value("SET LOCAL search_path = public; $sql") }
+			if ($name eq 'plain')
+			{
+				$servers->admin($name)->value("SET LOCAL search_path = public; $sql");
+			}
 			elsif ($sql =~ /^SELECT/) { $servers->admin($name)->value($sql) }
 			elsif ($sql =~ /^INSERT/) { $servers->cluster->locally($name, $sql) }
 			else                      { $servers->cluster->secretly($name, $sql) }

@@ -737,7 +737,7 @@ CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT o
                a.reached < least(o.committed, o.on_leader) AND o.committed IS NOT NULL AS is_behind,
                count(*) OVER (PARTITION BY o.object, o.version, a.row_count, a.checksum) AS alike
             FROM objects o
-                JOIN nodes n ON n.round = o.round AND coalesce(o.version = n.version, true)
+                JOIN nodes n ON n.round = o.round AND (o.version IS NULL OR o.version = n.version)
                 LEFT JOIN answers a ON a.node = n.node AND a.object = o.object),
     judged AS (
         SELECT c.*, first_value(checksum) OVER best AS usual,

@@ -18,6 +18,7 @@
 #include "executor/spi.h"
 #include "funcapi.h"
 #include "replication/apply/pause.h"
+#include "replication/catalog/upgrade.h"
 #include "replication/snapshot/historic.h"
 #include "server/catalog/applied.h"
 #include "util/injection_point.h"
@@ -80,6 +81,7 @@ typedef struct State
 {
 	RaftIndex	index;
 	bool		is_whole;		/* the group replicates the database */
+	bool		has_group_oids; /* and pg_upgrade has not given this node others meanwhile */
 	List	   *sequences;		/* Sequence */
 } State;
 
@@ -322,9 +324,10 @@ put_everything(ReturnSetInfo *result, RaftGroup *group, const State *state)
 {
 	ListCell   *cell;
 
+	if (state->has_group_oids)
+		put_catalogs(result, state);
 	if (state->is_whole)
 	{
-		put_catalogs(result, state);
 		put_sequences(result, group, state);
 		put_described(result, state, ROLES);
 		put_described(result, state, LARGE_OBJECTS);
@@ -360,9 +363,10 @@ raft_sql_own_checksums(PG_FUNCTION_ARGS)
 
 	/* until the function returns; now only the caller waits with us for DDL */
 	raft_set_temporarily("lock_timeout", psprintf("%d", Max(PG_GETARG_INT32(1), 0)));
+	state.has_group_oids = state.is_whole && raft_upgraded_at() == 0;
 	if (buckets == 0)
 		put_everything(result, group, &state);
-	else
+	else if (state.has_group_oids)
 		put_objects(result, &state, buckets);
 	PopActiveSnapshot();
 	raft_historic_end();

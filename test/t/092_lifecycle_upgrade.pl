@@ -279,6 +279,7 @@ $cluster->node($second)->start;
 my $files = files($second, $third);
 confirm($second);
 ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'the first one has caught up');
+is($cluster->differences($third), '', "raft_verify() does not take pg_upgrade's OIDs for damage");
 
 # All but DDL works, and reaches the members of both versions.
 sub check_mixed

@@ -28,13 +28,11 @@ sub differing
 # --- raft_verify() ---
 
 run($leader, slurp_file("$FindBin::RealBin/lib/objects.sql"));
-run($leader,
-	'CREATE EXTENSION tsm_system_rows; CREATE TABLE app.twin (id int UNIQUE REFERENCES app.twin (id));
-	CREATE VIEW app.constant AS SELECT \'(1,sad)\'::app.pair;
-	CREATE TABLE app.owned (owners regrole[] DEFAULT \'{reader}\');
-	CREATE TABLE app.watched (owners regrole[] DEFAULT \'{watcher}\');
-	ALTER TABLE item ADD fast app.pair DEFAULT \'(2,glad)\''
-);
+run($leader, q{CREATE EXTENSION tsm_system_rows;
+	CREATE TABLE app.twin (id int UNIQUE REFERENCES app.twin (id));
+	CREATE TABLE app.one (pair app.pair DEFAULT '(1,sad)', owners regrole[] DEFAULT '{reader}');
+	CREATE TABLE app.two (pair app.pair DEFAULT '(2,sad)', owners regrole[] DEFAULT '{watcher}');
+	ALTER TABLE item ADD fast app.pair DEFAULT '(2,glad)'});
 $cluster->catch_up;
 is(differing(), '', 'nodes that have applied the log are equal');
 is( run($leader, q{SELECT string_agg(DISTINCT object, ', ') FROM raft_verify()
@@ -114,11 +112,10 @@ my @in_catalogs = (
 	# what raft_row_checksum() leaves out
 	[   q{UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'app.twin_id_key'::regclass},
 		'index app.twin_id_key' ],
-	[   q{CREATE OR REPLACE VIEW app.constant AS SELECT '(2,sad)'::app.pair},
-		'rule "_RETURN" on app.constant' ],
-	[   q{UPDATE pg_attrdef SET adbin = (SELECT adbin FROM pg_attrdef WHERE adrelid = 'app.watched'::regclass)
-			WHERE adrelid = 'app.owned'::regclass},
-		'default value for app.owned.owners' ],
+	[   q{UPDATE pg_attrdef one SET adbin = two.adbin FROM pg_attrdef two WHERE one.adnum = two.adnum
+			AND one.adrelid = 'app.one'::regclass AND two.adrelid = 'app.two'::regclass},
+		'default value for app.one.pair',
+		'default value for app.one.owners' ],
 
 	# an object that has no name any more
 	[   q{DELETE FROM pg_ts_config WHERE cfgname = 'words'},

@@ -123,6 +123,7 @@ my @pairs = (
 	[ 'ALTER DEFAULT PRIVILEGES IN SCHEMA early GRANT ALL ON TABLES TO clerk', 'CREATE TABLE t ()' ],
 	[ 'GRANT SELECT ON item TO clerk',                      'GRANT UPDATE ON item TO clerk' ],
 	[ 'GRANT SELECT ON item TO clerk',                      'INSERT INTO item VALUES (1)' ],
+	[ 'GRANT SELECT (n) ON item TO clerk',                  'GRANT UPDATE ON item TO clerk' ],
 	[ 'SET LOCAL ROLE clerk; CREATE TABLE t (m late.mood)', 'REVOKE ALL ON TYPE mood FROM PUBLIC' ],
 	[ 'SET LOCAL ROLE clerk; CREATE TABLE t ()', 'REVOKE ALL ON SCHEMA early FROM clerk' ],
 	[ q{CREATE TABLE t (f feeling DEFAULT 'sad')}, q{ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'} ],

@@ -707,7 +707,7 @@ COMMENT ON FUNCTION raft.ask_checksums(interval, bigint)
 
 -- What most nodes have counts as right; in a tie, what the leader has, whose place is 0.  The
 -- checksum of a role or of a catalog row stays here, since it would help to guess a password.  If
--- buckets of the catalogs differ, a second round asks for their objects, and shows the unusual ones.
+-- buckets of the catalogs differ, a second round asks for their objects, and shows the odd ones.
 CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT object text,
                                         OUT table_name text, OUT node text, OUT equal boolean,
                                         OUT row_count bigint, OUT checksum bigint, OUT index bigint,

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * catalog_checksums.c
- *	  Checksums of the replicated catalogs, which are the same on all nodes that have the same rows.
+ *	  Checksums of the replicated catalogs, which are equal on nodes that have the same rows.
  *
  * Each row belongs to an object, and the checksum of an object is the sum of its rows' hashes.  An
  * empty database has some eight thousand objects, and each table adds about ten.  That is too much
@@ -52,8 +52,8 @@ typedef struct CatalogPass
 
 /*
  * Returns a hash of all that must be equal in the nodes' copies of a row.  raft_row_checksum()
- * leaves out two such things: whether an index is valid, and constants that have other bytes on each
- * node.
+ * leaves out two such things: whether an index is valid, and constants that have other bytes on
+ * each node.
  */
 static uint64
 hash_row(const CatalogPass *pass, const RaftCatalog *catalog, HeapTuple row)
@@ -141,7 +141,7 @@ identify(void *arg)
 
 /*
  * Returns the name of an object.  In damaged catalogs the object may be missing, or something else
- * that is a part of its name.  PostgreSQL then raises an internal error, and we name it by its OIDs.
+ * that is a part of its name.  PostgreSQL then raises an internal error, and we use its OIDs.
  */
 static char *
 name_object(ObjectSum *entry)

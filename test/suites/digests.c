@@ -75,14 +75,16 @@ static void
 connect_to_followers(void)
 {
 	char	   *ports = pstrdup(GetConfigOption("digests.ports", false, false));
+	const char *host = GetConfigOption("unix_socket_directories", false, false);
+	const char *database = get_database_name(MyDatabaseId);
 
 	for (int i = 0; i < N_FOLLOWERS && followers[i] == NULL; i++)
 	{
-		followers[i] = PQconnectdb(psprintf("host=%s port=%ld dbname=%s user=postgres",
-											GetConfigOption("unix_socket_directories", false, false),
-											strtol(ports, &ports, 10), get_database_name(MyDatabaseId)));
+		followers[i] = PQconnectdb(psprintf("host=%s port=%ld dbname=%s user=postgres", host,
+											strtol(ports, &ports, 10), database));
 		for (int j = 0; j < lengthof(settings); j++)
-			PQclear(PQexec(followers[i], psprintf("SET %s = '%s'", settings[j][0], settings[j][1])));
+			PQclear(PQexec(followers[i],
+						   psprintf("SET %s = '%s'", settings[j][0], settings[j][1])));
 	}
 }
 

@@ -95,7 +95,7 @@ foreach my $name ($cluster->others($leader), $leader)
 	ok(update($name, $next_bin), "$name is updated, and all follow one leader");
 	$highest{$name} = $first + 1;
 	ok(streams_are_as_expected(), 'each pair of servers speaks the highest version that both know');
-	ok($load->wait_progress(30),   'the group takes commands');
+	ok($load->wait_progress(30),  'the group takes commands');
 	ok($writes->wait_progress(10), 'and transactions');
 }
 is_deeply(

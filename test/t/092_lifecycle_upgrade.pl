@@ -63,12 +63,12 @@ my $load          = RaftLoad->start($cluster, clients => 1, pause => 0.03);
 sub try_upgrade
 {
 	my ($name, @options) = @_;
-	my $old    = $cluster->node($name);
-	my $new    = PostgreSQL::Test::Cluster->new('new_' . ++$upgrades);
+	my $old     = $cluster->node($name);
+	my $new     = PostgreSQL::Test::Cluster->new('new_' . ++$upgrades);
 	my $old_bin = $old->config_data('--bindir');
-	my $conf   = PostgreSQL::Test::Utils::slurp_file($old->data_dir . '/postgresql.conf');
-	my $cwd    = Cwd::getcwd();
-	my $output = '';
+	my $conf    = PostgreSQL::Test::Utils::slurp_file($old->data_dir . '/postgresql.conf');
+	my $cwd     = Cwd::getcwd();
+	my $output  = '';
 
 	# initdb of 18 enables checksums by default, but pg_upgrade cannot add them.
 	my @checksums = $version >= 18 && !$has_checksums ? '--no-data-checksums' : ();
@@ -77,19 +77,20 @@ sub try_upgrade
 	$new->append_conf('postgresql.conf', "shared_preload_libraries = 'raft_pg'");
 	chdir PostgreSQL::Test::Utils::tempdir();
 	my $done = IPC::Run::run(
-		[   'pg_upgrade',     '-d', $old->data_dir, '-D', $new->data_dir, '-b',
-			$old_bin, '-B', $bin,           '-s', $old->host,     '-p',
-			$old->port,       '-P', $new->port,     @options ],
+		[   'pg_upgrade', '-d', $old->data_dir, '-D', $new->data_dir, '-b',
+			$old_bin,     '-B', $bin,           '-s', $old->host,     '-p',
+			$old->port,   '-P', $new->port,     @options ],
 		'<',
 		\undef,
 		'>&',
 		\$output);
 	chdir $cwd;
-	return join '', $output, map { slurp_file($_) } glob $new->data_dir . '/pg_upgrade_output.d/*/log/*'
+	return join '', $output,
+	  map { slurp_file($_) } glob $new->data_dir . '/pg_upgrade_output.d/*/log/*'
 	  if !$done;
 
 	rename $old->data_dir, $old->data_dir . ".$upgrades" or die "rename: $!";
-	rename $new->data_dir, $old->data_dir          or die "rename: $!";
+	rename $new->data_dir, $old->data_dir                or die "rename: $!";
 	open my $file, '>', $old->data_dir . '/postgresql.conf' or die "postgresql.conf: $!";
 	print $file $conf;
 	close $file;
@@ -117,7 +118,8 @@ sub confirm
 sub comes_true
 {
 	my ($name, $sql) = @_;
-	return $cluster->wait_until("$sql on $name", sub { ($cluster->value($name, $sql) // '') eq 't' });
+	return $cluster->wait_until("$sql on $name",
+		sub { ($cluster->value($name, $sql) // '') eq 't' });
 }
 
 # Returns the SQLSTATE, message, detail and hint of a statement's error; '' = it has none.
@@ -157,7 +159,8 @@ sub files
 {
 	return join ' ', map {
 		$cluster->value(
-			$_, q{SELECT concat((SELECT index FROM raft.installed), array_agg(relfilenode ORDER BY oid))
+			$_,
+			q{SELECT concat((SELECT index FROM raft.installed), array_agg(relfilenode ORDER BY oid))
 			FROM pg_class WHERE relnamespace = 'app'::regnamespace})
 	} @_;
 }
@@ -181,7 +184,8 @@ sub check_aligned
 	{
 		lead($name);
 		is( error_of(
-				$name, "CREATE OR REPLACE VIEW app.doubled AS SELECT app.twice(id), word FROM app.item;
+				$name,
+				"CREATE OR REPLACE VIEW app.doubled AS SELECT app.twice(id), word FROM app.item;
 				ALTER TABLE app.item ADD CHECK (app.twice(id) > 0), ADD ${name}_$upgrades app.mood;
 				INSERT INTO app.item (word) VALUES ('aligned')"),
 			'',
@@ -210,7 +214,8 @@ if ($is_major)
 		qr/^55000 node "newer" cannot join with another major version/,
 		'an empty server of the new version cannot join');
 	is(error_of('newer', "$join, role => 'witness')"), '', 'except as a witness');
-	$cluster->becomes([$third], "SELECT max(major_version) FROM raft.peers",
+	$cluster->becomes(
+		[$third], "SELECT max(major_version) FROM raft.peers",
 		$version, 'the leader knows its version');
 	ok($cluster->define('CREATE TABLE app.witnessed ()'), 'which does not keep DDL from working');
 	$cluster->on_leader(q{SELECT raft_remove_node('newer')});
@@ -225,7 +230,8 @@ $cluster->define(
 		AS 'SELECT \$1 / (current_setting(''port'')::int - $port)';
 	CREATE INDEX ON app.item (app.fussy(id))");
 $cluster->node($first)->stop;
-like(try_upgrade($first), qr/cannot dump table "item"/, 'pg_upgrade does not lose an unbuilt index');
+like(try_upgrade($first), qr/cannot dump table "item"/,
+	'pg_upgrade does not lose an unbuilt index');
 $cluster->node($first)->start;
 $cluster->define('DROP FUNCTION app.fussy CASCADE');
 
@@ -236,10 +242,9 @@ ok($load->wait_progress(5), 'the others continue');
 ok($cluster->on_leader('CREATE TABLE app.missed AS SELECT 1 AS id', $second, $third),
 	'also with DDL, since they cannot know why a member is away');
 $cluster->node($first)->start;
-like(
-	error_of($first, q{INSERT INTO app.item VALUES (0, 'too early')}),
+like(error_of($first, q{INSERT INTO app.item VALUES (0, 'too early')}),
 	qr/^(25006|55000)/, 'the new server takes no write that it could not replicate');
-ok(comes_true($first, q{SELECT state = 'failed' FROM raft_state()}),
+ok( comes_true($first, q{SELECT state = 'failed' FROM raft_state()}),
 	'it does not take the place of the old one by itself');
 like(
 	$cluster->state($first)->{error},
@@ -251,7 +256,8 @@ like(
 	'and what to do');
 confirm($first);
 ok($cluster->wait_leader, 'vouched for, it is the node');
-ok( comes_true($first, q{SELECT apply_error LIKE '%during pg_upgrade of this node' FROM pg_stat_raft}),
+ok( comes_true(
+		$first, q{SELECT apply_error LIKE '%during pg_upgrade of this node' FROM pg_stat_raft}),
 	'it stops at the DDL, whose OIDs are not its own');
 ok($load->wait_progress(5), 'the clients go on');
 $cluster->node($first)->append_conf('postgresql.conf', q{raft_pg.repair_delay = 0});
@@ -284,7 +290,7 @@ is($cluster->differences($third), '', "raft_verify() does not take pg_upgrade's 
 # All but DDL works, and reaches the members of both versions.
 sub check_mixed
 {
-	my ($name) = @_;
+	my ($name, $other) = @_;
 
 	lead($name);
 	like(
@@ -294,7 +300,7 @@ sub check_mixed
 	  foreach 'CREATE TABLE app.refused ()', 'GRANT SELECT ON app.item TO PUBLIC',
 	  'ALTER MATERIALIZED VIEW app.wide SET (toast.autovacuum_enabled = off)',
 	  'REFRESH MATERIALIZED VIEW app.wide; ALTER MATERIALIZED VIEW app.wide RENAME TO refused';
-	is(error_of($name, $_), '', "$name executes $_")
+	is(error_of($name, $_), '', "$name executes " . s/\n.*//sr)
 	  foreach "INSERT INTO app.item (word) VALUES ('mixed')",
 	  q{INSERT INTO app.typed VALUES ('-Infinity', 'NaN', '{"a": [1.50]}', '-1 mon 1 us', 'infinity',
 		'a:1A', '0/1', '{[1,2), (3,)}', '{::1/64, NULL}', '101', '<a/>', 'app.item', 'pg_monitor',
@@ -314,14 +320,19 @@ sub check_mixed
 		(SELECT lo_get(oid) FROM pg_largeobject_metadata), 'role_$name'::regrole,
 		(SELECT array_agg(to_jsonb(typed) - 'l') FROM app.typed),
 		(SELECT array_agg(id) FROM app.batch), (SELECT last_value FROM app.batch_id_seq))";
-	everywhere($state, $cluster->value($name, $state) // 'an error', 'all members have the results');
+	$cluster->catch_up;
+	is(error_of($other, "SELECT raft_repair('$name')"),
+		'', "$other gets rows from the other version");
+	everywhere($state, $cluster->value($name, $state) // 'an error',
+		'all members have the results');
 	is($cluster->differences($name), '', 'raft_verify() agrees');
 	return;
 }
 
 if ($is_major)
 {
-	check_mixed($_) foreach $second, $third;
+	check_mixed($second, $third);
+	check_mixed($third,  $second);
 }
 else
 {

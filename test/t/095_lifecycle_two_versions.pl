@@ -13,7 +13,7 @@ use Test::More;
 
 if (!$ENV{OLD_BIN})
 {
-  SKIP: { skip 'OLD_PG_CONFIG names no second version', 1 }
+	SKIP: { skip 'OLD_PG_CONFIG names no second version', 1 }
 	done_testing();
 	exit;
 }
@@ -29,7 +29,8 @@ if ($old != $new)
 	ok( $cluster->wait_until(
 			'the reasons',
 			sub {
-				($cluster->state('a')->{error} // '') =~ /"b" has PostgreSQL $new, and this node $old/
+				($cluster->state('a')->{error} // '') =~
+				  /"b" has PostgreSQL $new, and this node $old/
 				  && ($cluster->state('b')->{error} // '') =~
 				  /"a" has PostgreSQL $old, and this node $new/;
 			}),

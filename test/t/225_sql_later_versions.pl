@@ -166,9 +166,9 @@ if ($version >= 17)
 	my %client = map { $_ => $cluster->client($_) } $cluster->names;
 	$client{$leader}->query($log_in);
 	$client{$_}->query('SELECT raft_barrier()') foreach @others;
-	is($client{$_}->value('SELECT dathasloginevt FROM pg_database WHERE datname = current_database()'),
-		't', "$_ knows that it has a trigger for logins")
-	  foreach @others;
+	is( $client{$_}
+		  ->value('SELECT dathasloginevt FROM pg_database WHERE datname = current_database()'),
+		't', "$_ knows that it has a trigger for logins") foreach @others;
 	$client{$_}->query(
 		q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'}
 	) foreach $cluster->names;

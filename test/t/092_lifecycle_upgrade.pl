@@ -131,19 +131,6 @@ sub error_of
 	return $error ? join ' ', map { $error->{$_} // () } qw(C M D H) : '';
 }
 
-sub lead
-{
-	my ($name) = @_;
-
-	return $cluster->wait_until(
-		"$name to lead",
-		sub {
-			my $now = $cluster->wait_leader;
-			$cluster->value($now, "SELECT raft_transfer_leadership('$name')") if $now ne $name;
-			return $now eq $name;
-		});
-}
-
 # The value of a query must be this on every member.
 sub everywhere
 {
@@ -182,7 +169,7 @@ sub check_aligned
 	is(RaftCatalogs::difference($cluster), '', "$what, all members get the same catalogs unasked");
 	foreach my $name ($cluster->names)
 	{
-		lead($name);
+		$cluster->make_leader($name);
 		is( error_of(
 				$name,
 				"CREATE OR REPLACE VIEW app.doubled AS SELECT app.twice(id), word FROM app.item;
@@ -292,7 +279,7 @@ sub check_mixed
 {
 	my ($name, $other) = @_;
 
-	lead($name);
+	$cluster->make_leader($name);
 	like(
 		error_of($name, $_),
 		qr/^55000 .* different major versions Node "\w" has PostgreSQL \d+.* Upgrade the remaining/,

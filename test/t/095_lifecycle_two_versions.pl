@@ -44,19 +44,6 @@ if ($old != $new)
 $cluster->start;
 note join ', ', map { "$_: " . $cluster->value($_, 'SHOW server_version') } $cluster->names;
 
-sub lead
-{
-	my ($name) = @_;
-
-	return $cluster->wait_until(
-		"$name to lead",
-		sub {
-			my $now = $cluster->wait_leader;
-			$cluster->value($now, "SELECT raft_transfer_leadership('$name')") if $now ne $name;
-			return $now eq $name;
-		});
-}
-
 # Every member must be able to read all composite values, wherever they are stored.
 sub check_equal
 {
@@ -86,7 +73,7 @@ foreach my $case ([qw(a b)], [qw(b a)])
 	};
 
 	push @schemas, "by_$leader";
-	lead($leader);
+	$cluster->make_leader($leader);
 	$run->(
 		$leader,
 		"CREATE SCHEMA by_$leader",
@@ -102,7 +89,7 @@ foreach my $case ([qw(a b)], [qw(b a)])
 	$cluster->crash($leader);
 	$cluster->wait_leader($cluster->others($leader));
 	$cluster->start_again($leader);
-	lead($next);
+	$cluster->make_leader($next);
 	$run->(
 		$next,
 		'ALTER TYPE pair ADD ATTRIBUTE more int',

@@ -470,6 +470,20 @@ sub wait_leader
 		});
 }
 
+# Transfers the leadership until this node has it.
+sub make_leader
+{
+	my ($self, $name) = @_;
+
+	return $self->wait_until(
+		"$name to lead",
+		sub {
+			my $now = $self->wait_leader;
+			$self->value($now, "SELECT raft_transfer_leadership('$name')") if $now ne $name;
+			return $now eq $name;
+		});
+}
+
 sub wait_applied
 {
 	my ($self, $index, @names) = @_;

@@ -272,6 +272,7 @@ $cluster->node($second)->start;
 my $files = files($second, $third);
 confirm($second);
 ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'the first one has caught up');
+$cluster->catch_up;    # the repair has restarted an applier
 is($cluster->differences($third), '', "raft_verify() does not take pg_upgrade's OIDs for damage");
 
 # All but DDL works, and reaches the members of both versions.

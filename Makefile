@@ -179,13 +179,10 @@ OBJS = \
 	src/replication/snapshot/historic.o \
 	src/replication/snapshot/install.o \
 	src/replication/snapshot/kept_files.o \
-	src/replication/snapshot/large_objects.o \
 	src/replication/snapshot/many_locks.o \
-	src/replication/snapshot/position.o \
 	src/replication/snapshot/progress.o \
 	src/replication/snapshot/remote.o \
 	src/replication/snapshot/requests.o \
-	src/replication/snapshot/roles.o \
 	src/replication/snapshot/rows.o \
 	src/replication/snapshot/serving.o \
 	src/replication/snapshot/source.o \

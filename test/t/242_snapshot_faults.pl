@@ -147,6 +147,19 @@ spoil();
 repaired('a session that keeps reading is ended after raft_pg.max_apply_delay');
 ok($reader->query('SELECT 1')->{lost}, 'like anybody who keeps commands from being applied');
 
+$reader = $cluster->client($other);
+$reader->query('SET raft_pg.local_writes = on; SET deadlock_timeout = 3600000');
+$reader->query('BEGIN READ WRITE; SELECT FROM commands');
+$stop->set('snapshot_copied', 'wait');
+$client = start_repair();
+$stop->wait_reached('snapshot_copied');
+$reader->send_query('DELETE FROM commands');
+$cluster->wait_until('the reader to wait',
+	sub { sql($other, q{SELECT count(*) FROM pg_locks WHERE NOT granted AND mode = 'RowExclusiveLock'}) });
+$stop->clear('snapshot_copied');
+is($client->answer->{error}, undef, 'a reader that waits to write does not make the snapshot fail');
+$reader->close;
+
 # --- the process, and the server, are killed ---
 
 foreach my $point (qw(snapshot_rows snapshot_copied snapshot_commit snapshot_committed))

@@ -111,6 +111,23 @@ is($session->value('EXECUTE one(1)'), 'glad item mood 32000', 'a prepared statem
 is($session->value("SELECT ${type}::regtype"), 'mood', 'and so does an OID that a client has cached');
 is(sql('c', 'SELECT count(*) FROM scratch'), 0, 'an unlogged table is empty, as after a crash');
 
+# --- a source that has not built an index, and has linearizable reads by default ---
+
+$cluster->define(
+	q{CREATE TABLE held (); CREATE TABLE account AS SELECT 1 AS id;
+	CREATE FUNCTION key(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+		AS 'BEGIN ASSERT NOT EXISTS (TABLE public.held); RETURN $1; END'});
+my ($follower) = $cluster->others($leader, 'c');
+$cluster->locally($follower, 'INSERT INTO held DEFAULT VALUES');
+$cluster->define(
+	'CREATE UNIQUE INDEX by_key ON account (key(id));
+	ALTER DATABASE postgres SET raft_pg.linearizable_reads = on');
+my $is_valid = q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'by_key'::regclass};
+is(sql($follower, "VACUUM account; $is_valid"), 'f', 'a follower cannot build an index');
+sql('c', "SET raft_pg.linearizable_reads = off; SELECT raft_repair('$follower')");
+$cluster->becomes(['c'], $is_valid, 't', 'a node that it has repaired builds that index');
+$cluster->define('DROP TABLE account; ALTER DATABASE postgres RESET ALL');
+
 # --- it leads ---
 
 sql($leader, q{SELECT raft_transfer_leadership('c')});

@@ -246,7 +246,7 @@ analyze_table(Oid oid, RaftSweep sweep)
 		bool		is_due = sweep == RAFT_SWEEP_NONE ||
 			((sweep == RAFT_SWEEP_ALL || !has_statistics(table)) && has_pages(oid));
 
-		relation_close(table, NoLock);
+		relation_close(table, AccessShareLock); /* ANALYZE must not wait while it holds this */
 		if (is_due)
 		{
 			PushActiveSnapshot(GetTransactionSnapshot());

@@ -159,7 +159,7 @@ lock_all(const List *relations)
 	const ListCell *cell;
 
 	foreach(cell, relations)
-		LockRelationOid(lfirst_oid(cell), AccessExclusiveLock);
+		raft_locks_exclude(lfirst_oid(cell));
 }
 
 void

@@ -20,19 +20,20 @@
 #include "miscadmin.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt.h"
+#include "replication/roles/roles.h"
 #include "replication/snapshot/contents.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
-#include "replication/snapshot/large_objects.h"
 #include "replication/snapshot/many_locks.h"
 #include "replication/snapshot/progress.h"
-#include "replication/snapshot/roles.h"
+#include "replication/snapshot/remote.h"
 #include "replication/snapshot/rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
 #include "replication/snapshot/spool.h"
 #include "replication/writeset/origin.h"
 #include "replication/writeset/replicated.h"
+#include "server/catalog/applied.h"
 #include "server/catalog/node.h"
 #include "server/catalog/own_rows.h"
 #include "server/catalog/skips.h"
@@ -40,6 +41,7 @@
 #include "util/assert.h"
 #include "util/injection_point.h"
 #include "util/storage.h"
+#include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
@@ -112,7 +114,7 @@ copy_items(const RaftSourceState *state)
 		raft_locks_shed();
 	}
 	if (raft_replicates_database())
-		raft_copy_large_objects();
+		raft_rows_copy_large_objects();
 	raft_source_release();
 	raft_injection_point("snapshot_copied");
 }
@@ -196,10 +198,9 @@ lock_readers_out(const RaftSourceState *state, const RaftDefinitions *definition
 
 		if (!item->is_own && (state->has_catalogs || raft_locks_are_shed()))
 			continue;
+		raft_locks_exclude(item->oid);
 		if (raft_item_has_rows(item))
 			raft_storage_lock(item->oid);
-		else if (item->kind == RELKIND_SEQUENCE)
-			LockRelationOid(item->oid, AccessExclusiveLock);
 	}
 	if (state->has_catalogs)
 		raft_definitions_lock(definitions);
@@ -336,7 +337,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_injection_point("snapshot_taken");
 	if (!is_repair)
 		check_own_rows(&before);
-	roles = raft_replicates_database() ? raft_snapshot_copy_roles() : NIL;
+	roles = raft_replicates_database() ? raft_source_copy_roles() : NIL;
 	definitions = replace_contents(state, before.index == 0, request->pid);
 	raft_roles_install_drops(roles, before.index == 0);
 
@@ -357,4 +358,47 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_spool_commit(group);
 	publish_installed(group, description);
 	return index;
+}
+
+/* --- a witness --- */
+
+/*
+ * A witness that joins, or was away while entries were dropped, has no log to continue, but no
+ * state that needs those entries either.  It needs only the last of them, and the configuration at
+ * that point.  Its log starts no later than the source's, because it may have to send the following
+ * entries to a node with data.
+ */
+RaftIndex
+raft_install_position(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
+{
+	Datum		group_id = DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id));
+	PGresult   *row = raft_remote_query(psprintf(
+		"SELECT index, term, clock, configuration_index, configuration, source_term"
+		" FROM " RAFT_SCHEMA ".log_position(%s)", quote_literal_cstr(DatumGetCString(group_id))));
+	size_t		size;
+	RaftInstalled installed = {
+		.index = raft_remote_number(row, 0, 0),.term = raft_remote_number(row, 0, 1),
+		.clock = raft_remote_number(row, 0, 2),.source_term = raft_remote_number(row, 0, 5),
+		.source = source->name,
+		.configuration = {
+			.index = raft_remote_number(row, 0, 3),
+			.data = PQunescapeBytea((unsigned char *) raft_remote_value(row, 0, 4), &size)
+		}
+	};
+
+	installed.configuration.size = (uint32) size;
+	if (installed.index < least)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("the log of node \"%s\" does not begin where that of the leader begins",
+						source->name),
+				 errdetail("It continues after index %llu, that of the leader after index %llu.",
+						   (unsigned long long) installed.index, (unsigned long long) least)));
+	StartTransactionCommand();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	raft_installed_store(&installed);
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+	raft_installed_publish(group, &installed);
+	return installed.index;
 }

@@ -20,6 +20,13 @@
 extern RaftIndex raft_install(RaftGroup *group, const RaftGroupMember *source,
 							  const RaftSnapshotRequest *request);
 
+/*
+ * What a witness gets instead: the position at which the source's log begins.  Returns that index,
+ * and raises ERROR 55000 if it is less than "least".
+ */
+extern RaftIndex raft_install_position(RaftGroup *group, const RaftGroupMember *source,
+									   RaftIndex least);
+
 /* Tells the node worker what the last transaction has installed: its log continues after that. */
 extern void raft_installed_publish(RaftGroup *group, const RaftInstalled *installed);
 

@@ -3,11 +3,11 @@
  * many_locks.c
  *	  Installs more objects in one transaction than the server's lock table has room for.
  *
- * A table with a serial key takes about six locks to drop, and as many to create, and by default a
- * server has room for some 8,000.  But we can do without them.  No other session sees what we
- * create.  What we replace stays as it is for the others until we commit, and DDL is kept out
- * (ddl_lock.c).  Only the commit, which deletes the old files, must not meet a session that uses
- * them.  One lock can ensure that: without reading pg_class, no session can open a relation.
+ * A table with a serial key is five relations, and by default a server has room for some 8,000
+ * locks.  But we can do without them.  No other session sees the new relations and files.  The old
+ * ones stay as they are until we commit, and DDL is kept out (ddl_lock.c).  Only the commit, which
+ * deletes the old files, must not meet a session that uses them.  One lock can ensure that: without
+ * reading pg_class, no session can open a relation.
  *
  * That lock stops the whole database for a moment, and a physical standby learns less from it than
  * from those of the tables.  So we keep the usual locks as long as they fit.
@@ -105,6 +105,38 @@ raft_locks_are_shed(void)
 
 /* --- before the commit --- */
 
+/* Does another process hold a lock on this relation, and wait for a stronger one? */
+static bool
+is_being_upgraded(const LOCKTAG *tag)
+{
+	LockData   *locks = GetLockStatusData();
+	bool		found = false;
+
+	for (int i = 0; i < locks->nelements && !found; i++)
+		found = memcmp(&locks->locks[i].locktag, tag, sizeof(LOCKTAG)) == 0 &&
+			locks->locks[i].holdMask != 0 && locks->locks[i].waitLockMode != NoLock;
+	pfree(locks->locks);
+	return found;
+}
+
+/*
+ * A reader may already be waiting for us, to write the table.  ProcSleep() would then report that
+ * deadlock to us at once, whatever deadlock_timeout says, and the whole snapshot would be lost.  So
+ * we wait for the reader's transaction, which the launcher ends like any other that blocks us.
+ */
+void
+raft_locks_exclude(Oid relation)
+{
+	LOCKTAG		tag;
+
+	if (ConditionalLockRelationOid(relation, AccessExclusiveLock))
+		return;
+	SET_LOCKTAG_RELATION(tag, MyDatabaseId, relation);
+	while (is_being_upgraded(&tag))
+		WaitForLockers(tag, AccessExclusiveLock, false);
+	LockRelationOid(relation, AccessExclusiveLock);
+}
+
 /* It may be waiting for our transaction, to update a row of pg_class that we have deleted. */
 static void
 cancel_if_autovacuum(int pid)
@@ -163,7 +195,7 @@ raft_locks_close_database(void)
 	for (;;)
 	{
 		foreach(cell, in_use)
-			LockRelationOid(lfirst_oid(cell), AccessExclusiveLock);
+			raft_locks_exclude(lfirst_oid(cell));
 		LockRelationOid(RelationRelationId, AccessExclusiveLock);
 		empty_caches();
 		in_use = relations_in_use();

@@ -28,6 +28,9 @@ extern void raft_locks_give_up(void);
 /* Have they been released?  Then call raft_locks_close_database() just before the commit. */
 extern bool raft_locks_are_shed(void);
 
+/* Takes an ACCESS EXCLUSIVE lock on a relation, whose writers we may have locked out before. */
+extern void raft_locks_exclude(Oid relation);
+
 /* Waits until no other session uses a relation outside schema raft, and keeps them from it. */
 extern void raft_locks_close_database(void);
 

@@ -104,6 +104,8 @@ raft_progress_set_size(RaftIndex index, uint32 tables, uint64 bytes)
 void
 raft_progress_received(uint64 bytes)
 {
+	if (status.phase != RAFT_SNAPSHOT_COPYING)
+		return;
 	table_bytes += bytes;
 	if (my_group == NULL || table_bytes < published_bytes + PUBLISH_BYTES)
 		return;

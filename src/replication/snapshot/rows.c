@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * rows.c
- *	  The rows of a table or materialized view in a snapshot: as in a write set.
+ *	  The rows of tables and materialized views in a snapshot, and the large objects.
  *
  * raft.stored_rows() returns the columns, and then batches of whole rows (writeset/bytes.h).
  *
@@ -9,8 +9,18 @@
  */
 #include "replication/snapshot/rows.h"
 
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "catalog/pg_largeobject.h"
+#include "catalog/pg_largeobject_metadata.h"
+#include "libpq/pqformat.h"
+#include "miscadmin.h"
 #include "replication/snapshot/remote.h"
 #include "replication/writeset/decode.h"
+#include "server/catalog/large_objects.h"
 #include "util/storage.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
@@ -91,6 +101,92 @@ raft_rows_copy(Relation table, const RaftSnapshotItem *item)
 	check(read_batch(&rows));
 	(void) raft_decode_columns(&rows.decoder, table);
 	raft_storage_load(table, read_row, &rows);
+	MemoryContextSwitchTo(old_context);
+	MemoryContextDelete(context);
+}
+
+/* --- large objects --- */
+
+/*
+ * We read the source's catalogs.  That is open to pg_read_all_data, which lo_get() is not, and it
+ * keeps the holes of an object.  Here we delete and insert rows, so readers are not blocked, and see
+ * the old ones until we commit.  Comments and security labels arrive with the other catalog rows.
+ */
+#define OBJECTS \
+	"SELECT oid, pg_catalog.pg_get_userbyid(lomowner), lomacl::pg_catalog.text" \
+	" FROM pg_catalog.pg_largeobject_metadata"
+#define PAGES		"SELECT loid, pageno, data FROM pg_catalog.pg_largeobject"
+#define PAGE_SIZE_QUERY	"SELECT large_object_chunk_size FROM pg_catalog.pg_control_init()"
+
+/* Returns a field of type text or name as a string, or NULL for null. */
+static char *
+string_of(const StringInfoData *field)
+{
+	return field->data == NULL ? NULL : pnstrdup(field->data, field->len);
+}
+
+/* Stores the source's rows of one of the two catalogs.  Resets the current memory context. */
+static void
+copy_rows(Oid catalog)
+{
+	StringInfoData fields[3];
+
+	raft_remote_copy(catalog == LargeObjectRelationId ? PAGES : OBJECTS);
+	while (raft_remote_copy_row(fields, lengthof(fields)))
+	{
+		Oid			object = pq_getmsgint(&fields[0], sizeof(Oid));
+
+		if (catalog == LargeObjectRelationId)
+			raft_large_object_insert_page(object, (int32) pq_getmsgint(&fields[1], sizeof(int32)),
+										  fields[2].data, (uint32) fields[2].len);
+		else
+			raft_large_object_create(object, string_of(&fields[1]), string_of(&fields[2]));
+		MemoryContextReset(CurrentMemoryContext);
+		CHECK_FOR_INTERRUPTS();
+	}
+	CommandCounterIncrement();
+}
+
+/* Deletes this node's rows of one of the two catalogs. */
+static void
+remove_rows(Oid table, MemoryContext row_context)
+{
+	Relation	catalog = table_open(table, RowExclusiveLock);
+	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
+	HeapTuple	tuple;
+
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		MemoryContext context = MemoryContextSwitchTo(row_context);
+
+		if (table == LargeObjectMetadataRelationId)
+			raft_large_object_remove(((Form_pg_largeobject_metadata) GETSTRUCT(tuple))->oid);
+		else
+			CatalogTupleDelete(catalog, &tuple->t_self);
+		MemoryContextSwitchTo(context);
+		MemoryContextReset(row_context);
+		CHECK_FOR_INTERRUPTS();
+	}
+	systable_endscan(scan);
+	table_close(catalog, NoLock);
+	CommandCounterIncrement();
+}
+
+void
+raft_rows_copy_large_objects(void)
+{
+	PGresult   *size = raft_remote_query(PAGE_SIZE_QUERY);
+	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg large objects",
+												  ALLOCSET_DEFAULT_SIZES);
+	MemoryContext old_context;
+
+	raft_large_objects_check_page_size((uint32) raft_remote_number(size, 0, 0));
+	PQclear(size);
+	remove_rows(LargeObjectMetadataRelationId, context);
+	remove_rows(LargeObjectRelationId, context);
+	old_context = MemoryContextSwitchTo(context);
+	copy_rows(LargeObjectMetadataRelationId);
+	copy_rows(LargeObjectRelationId);
 	MemoryContextSwitchTo(old_context);
 	MemoryContextDelete(context);
 }

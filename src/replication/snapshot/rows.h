@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * rows.h
- *	  The rows of a table or materialized view in a snapshot: as in a write set.
+ *	  The rows of tables and materialized views in a snapshot, and the large objects.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,5 +20,8 @@ extern void raft_rows_put(StringInfo batch, const RaftCodec **codecs, TupleTable
 
 /* Fills an empty table, but not its indexes, with the source's rows of that item. */
 extern void raft_rows_copy(Relation table, const RaftSnapshotItem *item);
+
+/* Replaces all large objects of this node with those of the source. */
+extern void raft_rows_copy_large_objects(void);
 
 #endif							/* RAFT_SNAPSHOT_ROWS_H */

@@ -30,6 +30,12 @@ typedef struct RaftSourceState
 extern RaftSourceState *raft_source_take(RaftGroup *group, const RaftGroupMember *source,
 										 RaftIndex least);
 
+/*
+ * Gives this server the source's roles, and the database its owner, privileges and settings.
+ * Returns the records for raft_roles_install_drops().
+ */
+extern List *raft_source_copy_roles(void);
+
 /* Ends that transaction, for which the source keeps old rows and files. */
 extern void raft_source_release(void);
 

@@ -15,7 +15,6 @@
 #include "pgstat.h"
 #include "replication/order/applying.h"
 #include "replication/snapshot/install.h"
-#include "replication/snapshot/position.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
 #include "server/group/workers.h"
@@ -159,7 +158,7 @@ fetch_snapshot(RaftGroup *group, const RaftSnapshotRequest *request)
 
 	if (group->is_witness)
 	{
-		index = raft_position_take(group, source, request->least);
+		index = raft_install_position(group, source, request->least);
 		raft_remote_close();
 		ereport(LOG,
 				(errmsg("the log of this witness continues after index %llu, like that of Raft node \"%s\"",

@@ -174,12 +174,11 @@ OBJS = \
 	src/replication/roles/state.o \
 	src/replication/roles/store.o \
 	src/replication/snapshot/contents.o \
-	src/replication/snapshot/ddl_lock.o \
 	src/replication/snapshot/definitions.o \
 	src/replication/snapshot/historic.o \
 	src/replication/snapshot/install.o \
 	src/replication/snapshot/kept_files.o \
-	src/replication/snapshot/many_locks.o \
+	src/replication/snapshot/locks.o \
 	src/replication/snapshot/progress.o \
 	src/replication/snapshot/remote.o \
 	src/replication/snapshot/requests.o \

@@ -41,7 +41,6 @@
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
 
 /* A batch ends with the row that makes it this long. */
 #define BATCH_BYTES		(64 * 1024)
@@ -265,6 +264,7 @@ struct RaftMerge
 	List	   *unbuilt;		/* OIDs of this node's unbuilt indexes */
 	List	   *named;			/* NamedRelation */
 	bool		has_header;
+	bool		has_end;
 	bool		renumbers;		/* see raft_merge_renumbers() */
 	List	   *other_kind;		/* OIDs of relations whose relkind changes */
 	List	   *catalogs;		/* the current one, and those that follow */
@@ -318,31 +318,22 @@ choose_file(const RaftMerge *merge, Oid relation)
 static bool
 can_stay(const RaftMerge *merge, HeapTuple old, const RaftRow *row)
 {
-	if (row->catalog->oid == RelationRelationId)
-	{
-		Form_pg_class form = RAFT_FORM(pg_class, row->tuple);
+	Oid			catalog = row->catalog->oid;
+	Oid			relation = *(Oid *) GETSTRUCT(old); /* the first column of these three catalogs */
 
-		if (RELKIND_HAS_STORAGE(form->relkind) && choose_file(merge, form->oid) != form->oid)
-			return false;
-	}
-	else if (row->catalog->oid == IndexRelationId)
-	{
-		Form_pg_index form = RAFT_FORM(pg_index, row->tuple);
+	if (catalog == RelationRelationId && RELKIND_HAS_STORAGE(RAFT_FORM(pg_class, old)->relkind) &&
+		choose_file(merge, relation) != relation)
+		return false;
+	if (catalog == IndexRelationId &&
+		(choose_file(merge, relation) != relation ||
+		 raft_row_index_is_valid(old, merge->unbuilt) != RAFT_FORM(pg_index, row->tuple)->indisvalid))
+		return false;
 
-		if (choose_file(merge, form->indexrelid) != form->indexrelid ||
-			raft_row_index_is_valid(old, merge->unbuilt) != form->indisvalid)
-			return false;
-	}
-	else if (row->catalog->oid == AttributeRelationId)
-	{
-		Oid			relation = RAFT_FORM(pg_attribute, old)->attrelid;
-
-		/* the version, default and statistics of a column would pass to an unrelated one */
-		if (list_member_oid(merge->other_kind, relation) ||
-			(merge->renumbers && !IsCatalogRelationOid(relation) &&
-			 !OidIsValid(choose_file(merge, relation))))
-			return false;
-	}
+	/* the version, fast default and statistics of a column would pass to an unrelated one */
+	if (catalog == AttributeRelationId &&
+		(list_member_oid(merge->other_kind, relation) ||
+		 (merge->renumbers && !OidIsValid(choose_file(merge, relation)))))
+		return false;
 	return row->constants.len == 0 && raft_rows_are_equal(row->catalog, old, row->tuple);
 }
 
@@ -376,12 +367,8 @@ end_catalog(RaftMerge *merge)
 		get_piece(merge->waiting, &offset, &bytes);
 		row = raft_row_receive(&bytes);
 		if (row->catalog->oid == RelationRelationId)
-		{
-			Form_pg_class form = RAFT_FORM(pg_class, row->tuple);
-
-			form->relfilenode =
-				RELKIND_HAS_STORAGE(form->relkind) ? choose_file(merge, form->oid) : InvalidOid;
-		}
+			RAFT_FORM(pg_class, row->tuple)->relfilenode =
+				choose_file(merge, RAFT_FORM(pg_class, row->tuple)->oid);
 		raft_store_insert(merge->store, row);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -437,10 +424,9 @@ take_named(RaftMerge *merge, StringInfo in)
 	{
 		NamedRelation *named = lfirst(cell);
 
-		if (strcmp(named->name, name) != 0)
-			continue;
-		named->new_oid = oid;
-		merge->renumbers |= oid != named->oid;
+		if (strcmp(named->name, name) == 0)
+			named->new_oid = oid;
+		merge->renumbers |= OidIsValid(named->new_oid) && named->new_oid != named->oid;
 	}
 }
 
@@ -450,7 +436,7 @@ take_item(RaftMerge *merge, StringInfo in)
 {
 	int			kind = pq_getmsgbyte(in);
 
-	check_bytes(merge->catalogs != NIL && merge->has_header == (kind != ITEM_HEADER));
+	check_bytes(!merge->has_end && merge->has_header == (kind != ITEM_HEADER));
 	if (kind == ITEM_HEADER)
 	{
 		raft_rows_receive_header(in);
@@ -462,11 +448,8 @@ take_item(RaftMerge *merge, StringInfo in)
 	else if (kind == ITEM_ROW)
 		take_row(merge, in);
 	else
-	{
 		check_bytes(kind == ITEM_END);
-		while (merge->catalogs != NIL)
-			end_catalog(merge);
-	}
+	merge->has_end = kind == ITEM_END;
 }
 
 RaftMerge *
@@ -475,7 +458,7 @@ raft_merge_begin(bool keeps_files, void (*after_relation) (void))
 	RaftMerge  *merge = palloc0(sizeof(RaftMerge));
 	ListCell   *cell;
 
-	CommandCounterIncrement();
+	merge->store = raft_store_begin(!keeps_files, after_relation);	/* ends the command */
 	merge->keeps_files = keeps_files;
 	merge->context = CurrentMemoryContext;
 	merge->row_context =
@@ -488,7 +471,6 @@ raft_merge_begin(bool keeps_files, void (*after_relation) (void))
 	foreach(cell, merge->catalogs)	/* VACUUM FULL would move the rows that we have marked */
 		LockRelationOid(((const RaftCatalog *) lfirst(cell))->oid, RowExclusiveLock);
 	merge->waiting = raft_spill_create(CurrentMemoryContext);
-	merge->store = raft_store_begin(!keeps_files, after_relation);
 	return merge;
 }
 
@@ -498,12 +480,8 @@ raft_merge_add(RaftMerge *merge, const char *data, Size size)
 	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size};
 	MemoryContext old_context = MemoryContextSwitchTo(merge->row_context);
 
-	while (in.cursor < in.len)
-	{
+	for (; in.cursor < in.len; MemoryContextReset(merge->row_context))
 		take_item(merge, &in);
-		MemoryContextReset(merge->row_context);
-		CHECK_FOR_INTERRUPTS();
-	}
 	MemoryContextSwitchTo(old_context);
 }
 
@@ -545,7 +523,9 @@ raft_merge_end(RaftMerge *merge)
 	List	   *toasted = NIL;
 	ListCell   *cell;
 
-	check_bytes(merge->catalogs == NIL);
+	check_bytes(merge->has_end);
+	while (merge->catalogs != NIL)
+		end_catalog(merge);
 	foreach(cell, merge->named)
 	{
 		const NamedRelation *named = lfirst(cell);

@@ -205,6 +205,9 @@ complete_attribute(RaftStore *store, RaftRow *row, HeapTuple old)
 	/* the rows for an empty file arrive with all their values */
 	if (old != NULL || is_emptied)
 	{
+		/* in a snapshot, the old row may be of another table that had this OID */
+		is_emptied |= store->is_unrelated && old != NULL &&
+			column->atttypid != RAFT_FORM(pg_attribute, old)->atttypid;
 		row->tuple = keep_fast_default(row->catalog, row->tuple,
 									   is_emptied || column->attisdropped ? NULL : old);
 		row->constants.len = 0;

@@ -19,7 +19,7 @@
 #include "replication/catalog/upgrade.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/statement.h"
-#include "replication/snapshot/ddl_lock.h"
+#include "replication/snapshot/locks.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
 #include "server/catalog/guard.h"

@@ -26,7 +26,7 @@
 #include "replication/catalog/merge.h"
 #include "replication/catalog/temporary.h"
 #include "replication/catalog/upgrade.h"
-#include "replication/snapshot/many_locks.h"
+#include "replication/snapshot/locks.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
 #include "server/catalog/indexes.h"
@@ -63,8 +63,7 @@ add_relation(RaftDefinitions *definitions, Form_pg_class form)
 	{
 		definitions->tables = lappend_oid(definitions->tables, form->oid);
 		LockRelationOid(form->oid, ExclusiveLock);
-		if (raft_locks_are_shed())
-			UnlockRelationOid(form->oid, ExclusiveLock);
+		raft_locks_shed();
 	}
 }
 
@@ -152,30 +151,20 @@ raft_definitions_end_sessions(int requester, bool is_upgrade)
 	SPI_finish();
 }
 
-/* Locks each of these relations (OIDs) against all other sessions. */
-static void
-lock_all(const List *relations)
-{
-	const ListCell *cell;
-
-	foreach(cell, relations)
-		raft_locks_exclude(lfirst_oid(cell));
-}
-
 void
 raft_definitions_lock(const RaftDefinitions *definitions)
 {
 	bool		is_upgrade = definitions->upgraded_at != 0 || raft_upgraded_at() != 0 ||
 		definitions->aligned_at != raft_aligned_at();
+	List	   *relations =
+		raft_locks_are_shed() ? NIL : list_concat_copy(definitions->tables, definitions->indexes);
+	ListCell   *cell;
 
 	if (definitions->renumbers || is_upgrade)
 	{
 		raft_definitions_end_sessions(definitions->requester, is_upgrade);
-		lock_all(definitions->own);
+		relations = list_concat(relations, definitions->own);
 	}
-	if (!raft_locks_are_shed())
-	{
-		lock_all(definitions->tables);
-		lock_all(definitions->indexes);
-	}
+	foreach(cell, relations)
+		raft_locks_exclude(lfirst_oid(cell));
 }

@@ -23,7 +23,7 @@
 #include "catalog/namespace.h"
 #include "catalog/storage.h"
 #include "miscadmin.h"
-#include "replication/snapshot/ddl_lock.h"
+#include "replication/snapshot/locks.h"
 #include "replication/snapshot/shared.h"
 #include "server/catalog/table.h"
 #include "storage/ipc.h"

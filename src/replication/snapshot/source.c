@@ -12,6 +12,7 @@
 #include "libpq/crypt.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/members.h"
+#include "replication/roles/roles.h"
 #include "replication/snapshot/contents.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/snapshot.h"

@@ -1,20 +1,23 @@
 /*-------------------------------------------------------------------------
  *
- * many_locks.c
- *	  Installs more objects in one transaction than the server's lock table has room for.
+ * locks.c
+ *	  Keeps other sessions out of the way of a snapshot, however many relations it has.
+ *
+ * All DDL waits while a snapshot is installed.  An object that is created meanwhile, even a
+ * temporary one, could get an OID that the snapshot needs, or depend on what it removes.
  *
  * A table with a serial key is five relations, and by default a server has room for some 8,000
- * locks.  But we can do without them.  No other session sees the new relations and files.  The old
- * ones stay as they are until we commit, and DDL is kept out (ddl_lock.c).  Only the commit, which
- * deletes the old files, must not meet a session that uses them.  One lock can ensure that: without
- * reading pg_class, no session can open a relation.
+ * locks.  But we can do without them.  No other session sees the new relations and files, and the
+ * old ones stay as they are until we commit.  Only the commit, which deletes the old files, must not
+ * meet a session that uses them.  One lock can ensure that: without reading pg_class, no session can
+ * open a relation.
  *
  * That lock stops the whole database for a moment, and a physical standby learns less from it than
  * from those of the tables.  So we keep the usual locks as long as they fit.
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/snapshot/many_locks.h"
+#include "replication/snapshot/locks.h"
 
 #include <signal.h>
 
@@ -42,6 +45,34 @@
 static ResourceOwner owner = NULL;	/* of the locks that may be shed */
 static bool are_shed = false;
 static uint32 n_shed = 0;
+
+/* --- DDL --- */
+
+/* PostgreSQL locks relations by another type of tag, so these are ours alone. */
+LOCKTAG
+raft_snapshot_lock_tag(RaftSnapshotLock lock)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, MyDatabaseId, RelationRelationId, InvalidOid, lock);
+	return tag;
+}
+
+void
+raft_ddl_exclude(void)
+{
+	LOCKTAG		tag = raft_snapshot_lock_tag(RAFT_LOCK_DDL);
+
+	(void) LockAcquire(&tag, ShareLock, false, false);
+}
+
+void
+raft_ddl_lock_begin(void)
+{
+	LOCKTAG		tag = raft_snapshot_lock_tag(RAFT_LOCK_DDL);
+
+	(void) LockAcquire(&tag, RowExclusiveLock, false, false);
+}
 
 /* --- shedding --- */
 

@@ -113,12 +113,11 @@ is(sql('c', 'SELECT count(*) FROM scratch'), 0, 'an unlogged table is empty, as 
 
 # --- a source that has not built an index, and has linearizable reads by default ---
 
-$cluster->define(
-	q{CREATE TABLE held (); CREATE TABLE account AS SELECT 1 AS id;
-	CREATE FUNCTION key(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
-		AS 'BEGIN ASSERT NOT EXISTS (TABLE public.held); RETURN $1; END'});
 my ($follower) = $cluster->others($leader, 'c');
-$cluster->locally($follower, 'INSERT INTO held DEFAULT VALUES');
+my $port = $cluster->node($follower)->port;
+$cluster->define(
+	qq{CREATE TABLE account AS SELECT 1 AS id; CREATE FUNCTION key(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+		AS 'BEGIN ASSERT current_setting(''port'') <> ''$port''; RETURN \$1; END'});
 $cluster->define(
 	'CREATE UNIQUE INDEX by_key ON account (key(id));
 	ALTER DATABASE postgres SET raft_pg.linearizable_reads = on');

@@ -123,8 +123,8 @@ put_piece(RaftSpill *spill, const char *data, int size)
 	raft_spill_append(spill, data, size);
 }
 
-/* Appends the piece at *offset to "out", and advances the offset. */
-static void
+/* Appends the piece at *offset to "out", which it returns, and advances the offset. */
+static StringInfo
 get_piece(const RaftSpill *spill, uint64 *offset, StringInfo out)
 {
 	int			size;
@@ -135,6 +135,7 @@ get_piece(const RaftSpill *spill, uint64 *offset, StringInfo out)
 	out->len += size;
 	out->data[out->len] = '\0';
 	*offset += sizeof(size) + size;
+	return out;
 }
 
 /* Calls the function for each row of a catalog, in a memory context that is reset after each. */
@@ -247,7 +248,7 @@ raft_export_next(RaftExport *export, StringInfo out)
 			pq_sendbyte(&export->batch, ITEM_END);
 		end_batch(export);
 	}
-	get_piece(export->spill, &export->offset, out);
+	(void) get_piece(export->spill, &export->offset, out);
 	return true;
 }
 
@@ -360,12 +361,8 @@ end_catalog(RaftMerge *merge)
 	old_context = MemoryContextSwitchTo(context);
 	for (uint64 offset = 0; offset < raft_spill_size(merge->waiting); MemoryContextReset(context))
 	{
-		StringInfoData bytes;
-		RaftRow    *row;
+		RaftRow    *row = raft_row_receive(get_piece(merge->waiting, &offset, makeStringInfo()));
 
-		initStringInfo(&bytes);
-		get_piece(merge->waiting, &offset, &bytes);
-		row = raft_row_receive(&bytes);
 		if (row->catalog->oid == RelationRelationId)
 			RAFT_FORM(pg_class, row->tuple)->relfilenode =
 				choose_file(merge, RAFT_FORM(pg_class, row->tuple)->oid);

@@ -320,14 +320,14 @@ static bool
 can_stay(const RaftMerge *merge, HeapTuple old, const RaftRow *row)
 {
 	Oid			catalog = row->catalog->oid;
-	Oid			relation = *(Oid *) GETSTRUCT(old); /* the first column of these three catalogs */
+	Oid			relation = *(Oid *) GETSTRUCT(old); /* first in these three catalogs */
 
 	if (catalog == RelationRelationId && RELKIND_HAS_STORAGE(RAFT_FORM(pg_class, old)->relkind) &&
 		choose_file(merge, relation) != relation)
 		return false;
 	if (catalog == IndexRelationId &&
-		(choose_file(merge, relation) != relation ||
-		 raft_row_index_is_valid(old, merge->unbuilt) != RAFT_FORM(pg_index, row->tuple)->indisvalid))
+		(choose_file(merge, relation) != relation || raft_row_index_is_valid(old, merge->unbuilt) !=
+		 RAFT_FORM(pg_index, row->tuple)->indisvalid))
 		return false;
 
 	/* the version, fast default and statistics of a column would pass to an unrelated one */

@@ -126,7 +126,8 @@ check_definition(const RaftSnapshotItem *item)
 		elog(ERROR, "could not describe table %u", item->oid);
 	check_same(item, item->shape, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1));
 	if (raft_remote_has_same_version())
-		check_same(item, item->rules, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 2));
+		check_same(item, item->rules,
+				   SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 2));
 	if ((column = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 3)) != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),

@@ -30,9 +30,9 @@ extern void raft_definitions_build_indexes(RaftDefinitions *definitions);
 extern void raft_definitions_lock(const RaftDefinitions *definitions);
 
 /*
- * Terminates the sessions of this database, except the requester's, because OIDs are about to change
- * their meaning.  is_upgrade: the node is running, so we also end the workers that may have used the
- * users' objects, but spare the connections of other members.
+ * Terminates the sessions of this database, except the requester's, because OIDs are about to
+ * change their meaning.  is_upgrade: the node is running, so we also end the workers that may have
+ * used the users' objects, but spare the connections of other members.
  */
 extern void raft_definitions_end_sessions(int requester, bool is_upgrade);
 

@@ -8,9 +8,9 @@
  *
  * A table with a serial key is five relations, and by default a server has room for some 8,000
  * locks.  But we can do without them.  No other session sees the new relations and files, and the
- * old ones stay as they are until we commit.  Only the commit, which deletes the old files, must not
- * meet a session that uses them.  One lock can ensure that: without reading pg_class, no session can
- * open a relation.
+ * old ones stay as they are until we commit.  Only the commit, which deletes the old files, must
+ * not meet a session that uses them.  One lock can ensure that: without reading pg_class, no
+ * session can open a relation.
  *
  * That lock stops the whole database for a moment, and a physical standby learns less from it than
  * from those of the tables.  So we keep the usual locks as long as they fit.

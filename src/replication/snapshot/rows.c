@@ -109,8 +109,8 @@ raft_rows_copy(Relation table, const RaftSnapshotItem *item)
 
 /*
  * We read the source's catalogs.  That is open to pg_read_all_data, which lo_get() is not, and it
- * keeps the holes of an object.  Here we delete and insert rows, so readers are not blocked, and see
- * the old ones until we commit.  Comments and security labels arrive with the other catalog rows.
+ * keeps the holes of an object.  Here we delete and insert rows, so readers are not blocked, and
+ * see the old ones until we commit.  Comments and labels arrive with the other catalog rows.
  */
 #define OBJECTS \
 	"SELECT oid, pg_catalog.pg_get_userbyid(lomowner), lomacl::pg_catalog.text" \

@@ -91,7 +91,8 @@ has_executed_skipped(RaftIndex applied)
 static void
 check_same_definitions(const RaftGroupMember *source)
 {
-	PGresult   *row = raft_remote_query("SELECT coalesce(max(index), 0) FROM " RAFT_SCHEMA ".defined");
+	PGresult   *row =
+		raft_remote_query("SELECT coalesce(max(index), 0) FROM " RAFT_SCHEMA ".defined");
 	RaftApplied applied;
 
 	raft_applied_read(&applied);

@@ -85,6 +85,12 @@ DELETE FROM commanded;
 TRUNCATE ancestor;
 UPDATE ancestor SET id = 3;
 ALTER TABLE commanded ADD note text;
+
+-- commands define nothing, and their tables are not rewritten
+\set VERBOSITY terse
+SELECT raft_propose('ALTER TABLE public.commanded ADD more int');
+\set VERBOSITY default
+ALTER TABLE commanded ADD number float8 DEFAULT random();
 SELECT raft_remove_table('commanded') > 0 AS removed;
 UPDATE ancestor SET id = id + 1 RETURNING id;
 

@@ -114,6 +114,7 @@ sub same_rows
 	return;
 }
 
+my $all_locks = 0;    # a second statement of DDL needs no other lock of raft_pg
 foreach my $case (@cases)
 {
 	my ($prelude, $statement) = @$case;
@@ -121,10 +122,13 @@ foreach my $case (@cases)
 	  split /\|/, sql("SET client_min_messages = error; CALL walk('$prelude', '$statement')");
 
 	note "$locks locks, $allocations allocations";
-	ok($locks > 0 && $allocations > 0,
+	$all_locks += $locks;
+	ok($allocations > 0,
 		"$statement, after $prelude: each lock and allocation fails once");
 	same_rows('and the nodes have the same rows');
 }
+
+cmp_ok($all_locks, '>', 0, 'there were locks among them');
 
 my $holder = $cluster->client($leader);
 $holder->query('BEGIN; CREATE TABLE app.late ()');

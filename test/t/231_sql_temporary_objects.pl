@@ -139,6 +139,7 @@ my @needs = (
 	'ALTER TABLE item ADD CHECK (pg_temp.one() = 1) NOT VALID',
 	'CREATE MATERIALIZED VIEW needs AS SELECT pg_temp.one()',
 	'CREATE FUNCTION bound() RETURNS int RETURN pg_temp.one(); ALTER TABLE item ALTER id SET DEFAULT bound()',
+	'CREATE STATISTICS pg_temp.needs ON id, n FROM item',
 	'CREATE POLICY needs ON item USING (id = pg_temp.one())',
 	'CREATE OR REPLACE FUNCTION lasting() RETURNS int RETURN pg_temp.one()');
 

@@ -382,7 +382,9 @@ my $strays = q{SELECT string_agg(f, ' ') FROM pg_database d, pg_ls_dir('base/' |
 is($client{$_}->value("CHECKPOINT; $strays"), undef, "no file is left behind on $_")
   foreach $cluster->names;
 
+lead('ALTER DATABASE postgres SET raft_pg.linearizable_reads = on');    # must not hinder the source
 follow('SELECT raft_repair()');
+lead('ALTER DATABASE postgres RESET ALL');
 fail_over();
 cached_oids_work('cached OIDs also stay valid through a repair');
 

@@ -94,6 +94,16 @@ is(on_follower(q{SELECT count(*), lo_get(1), to_regclass('s.fresh') FROM s.dropp
 $points->clear('catalog_rows_stored');
 same('and the same applier can try again');
 
+# GRANT takes no lock, so VACUUM can update the row in place after the applier has read it.
+$points->set('catalog_row_found', 'wait');
+run('GRANT SELECT ON s.moved TO PUBLIC');
+$points->wait_reached('catalog_row_found');
+my $vacuumed = q{SELECT reltuples, relfrozenxid FROM pg_class WHERE relname = 'moved'};
+my $before   = on_follower("VACUUM FREEZE s.moved; $vacuumed");
+$points->clear('catalog_row_found');
+$cluster->catch_up;
+is(on_follower($vacuumed), $before, "what a follower's VACUUM stores meanwhile is not lost");
+
 # --- catalogs that differ ---
 
 sub stops

@@ -220,6 +220,7 @@ delete_row(RaftStore *store, const OldRow *old)
 	{
 		if (raft_row_checksum(catalog, lfirst(cell), false) == old->checksum)
 		{
+			raft_injection_point("catalog_row_found");
 			raft_store_delete(store, catalog, lfirst(cell));
 			return;
 		}

@@ -318,10 +318,12 @@ alone(
 	qr/it fails/);
 compare('what that has left');
 is( $cluster->value(
-		$_, q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'app.item_strict_ccnew'::regclass}),
+		$_, q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'app.item_strict_ccnew'::regclass}
+	),
 	'f',
 	"an invalid index, on $_") foreach @names;
-alone('it can be dropped',
+alone(
+	'it can be dropped',
 	q{COMMENT ON INDEX app.item_strict_ccnew IS 'left'; DROP INDEX CONCURRENTLY app.item_strict_ccnew}
 );
 alone(
@@ -329,7 +331,7 @@ alone(
 	q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict},
 	qr/it fails/);
 alone('what it leaves becomes valid', 'REINDEX TABLE app.item');
-same('and is dropped', 'DROP INDEX item_strict_ccnew');
+same('and is dropped',      'DROP INDEX item_strict_ccnew');
 same('an index is dropped', 'DROP INDEX item_strict');
 same('tables are dropped', 'DROP TABLE many_1, many_2', 'DROP TABLE log CASCADE',
 	'DROP VIEW short');
@@ -392,8 +394,7 @@ same(
 same(
 	'a rule turns a table into a view',
 	'CREATE TABLE turned (a int)',
-	'CREATE RULE "_RETURN" AS ON SELECT TO turned DO INSTEAD SELECT 1 AS a'
-) if $version < 16;
+	'CREATE RULE "_RETURN" AS ON SELECT TO turned DO INSTEAD SELECT 1 AS a') if $version < 16;
 same(
 	'an event trigger is told of no capture trigger',
 	q{CREATE FUNCTION public.told() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -520,7 +521,7 @@ same(
 	'the next leader defines a table',
 	'CREATE TABLE last (id int PRIMARY KEY)',
 	'INSERT INTO last VALUES (1)');
-is(rows_of($former, 'cache'), 0, 'a former leader keeps no outdated unlogged rows');
+is(rows_of($former, 'cache'),      0,  'a former leader keeps no outdated unlogged rows');
 is($cluster->differences($leader), '', 'all catalogs and rows are equal');
 
 done_testing();

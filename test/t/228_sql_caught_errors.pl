@@ -123,8 +123,7 @@ foreach my $case (@cases)
 
 	note "$locks locks, $allocations allocations";
 	$all_locks += $locks;
-	ok($allocations > 0,
-		"$statement, after $prelude: each lock and allocation fails once");
+	ok($allocations > 0, "$statement, after $prelude: each lock and allocation fails once");
 	same_rows('and the nodes have the same rows');
 }
 

@@ -34,7 +34,8 @@ is( run('CREATE ROLE alice; CREATE ROLE nobody',
 		'CREATE TYPE e AS ENUM ()',
 
 		# on one server, too, anybody's GRANT replaces a null ACL by the default one
-		'GRANT SELECT ON u TO PUBLIC; GRANT ALL ON FUNCTION f TO PUBLIC; GRANT ALL ON TYPE e TO PUBLIC'),
+		'GRANT SELECT ON u TO PUBLIC; GRANT ALL ON FUNCTION f TO PUBLIC; GRANT ALL ON TYPE e TO PUBLIC'
+	),
 	'',
 	'alice has objects');
 
@@ -151,7 +152,8 @@ same('the capture triggers');
 # --- names that other nodes lack ---
 
 RaftDefinitions::like_one_server(
-	$cluster, $leader,
+	$cluster,
+	$leader,
 	'statements name temporary objects beside permanent ones',
 	'CREATE TEMP TABLE scratch (id int)',
 	'DROP SCHEMA alike',
@@ -164,7 +166,8 @@ RaftDefinitions::like_one_server(
 		AS 'BEGIN CREATE MATERIALIZED VIEW m AS TABLE added; RETURN NULL; END'},
 	'CREATE TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE AS added EXECUTE FUNCTION f()',
 	'INSERT INTO t VALUES (1); CREATE TABLE copy AS TABLE m',
-	'RESET SESSION AUTHORIZATION; ALTER MATERIALIZED VIEW m SET SCHEMA public');    # which pg_dump could not print
+	'RESET SESSION AUTHORIZATION; ALTER MATERIALIZED VIEW m SET SCHEMA public'
+);    # which pg_dump could not print
 $cluster->catch_up;
 is($cluster->value($follower, 'TABLE public.m'), 1, 'the follower has that view');
 run('DROP MATERIALIZED VIEW public.m');

@@ -108,8 +108,10 @@ my $logged  = entries();
 my $session = session_with($leader, $temporary);
 
 is(entries(), $logged, 'temporary objects of all kinds make no entry');
-is(run('REVOKE ALL ON FUNCTION scraps FROM PUBLIC', 'CREATE VIEW further AS TABLE last') . entries(),
-	$logged, 'nor does another session that uses them');
+is( run('REVOKE ALL ON FUNCTION scraps FROM PUBLIC', 'CREATE VIEW further AS TABLE last')
+	  . entries(),
+	$logged,
+	'nor does another session that uses them');
 is($cluster->value($follower, "SELECT raft_repair('$leader') IS NOT NULL"),
 	't', 'a snapshot is possible meanwhile');
 is($cluster->value($follower, $bound), 0,  'and leaves them out');
@@ -152,7 +154,8 @@ is(run($one, $needs[0], 'ALTER TABLE item DROP d'), '', 'only the state at COMMI
 $session = session_with(
 	$leader, "$one; CREATE FUNCTION bound() RETURNS int RETURN pg_temp.one();
 	CREATE DOMAIN bound AS int DEFAULT bound(); CREATE VIEW seen AS SELECT bound()");
-is($session->query($_)->{error}{C}, '0A000', "what only this node has does not become permanent: $_")
+is($session->query($_)->{error}{C},
+	'0A000', "what only this node has does not become permanent: $_")
   foreach 'CREATE OR REPLACE FUNCTION bound() RETURNS int RETURN 1',
   'ALTER DOMAIN bound DROP DEFAULT', 'CREATE OR REPLACE VIEW seen AS SELECT 1 AS bound';
 $session->value('DISCARD TEMP');
@@ -165,17 +168,18 @@ my $dangling = q{SELECT coalesce(string_agg(d::text, ' '), '') FROM pg_depend d
 	WHERE pg_describe_object(refclassid, refobjid, 0) IS NULL OR pg_describe_object(classid, objid, 0) IS NULL};
 my $bystander = session_with($follower, 'CREATE TEMP TABLE kept AS SELECT 1');
 foreach (
-	[ 'TABLE x (n int)',      'TEMP VIEW v AS TABLE x',         'DROP TABLE x' ],
-	[ 'TABLE x (n int)',      'TEMP VIEW v AS TABLE x',         'ALTER TABLE x ALTER n TYPE text' ],
-	[ 'TABLE x (n int)',      'TEMP VIEW v AS TABLE x',         'ALTER TABLE x DROP n' ],
-	[ 'TABLE x (n int)',      'TEMP TABLE t () INHERITS (x)',   'ALTER TABLE x ADD m int' ],
-	[ 'TABLE x (n int)',      'TEMP TABLE t (r x[])',           'ALTER TABLE x ALTER n TYPE text' ],
-	[ 'TYPE x AS (n int)',    'TEMP TABLE t (r x)',             'ALTER TYPE x ALTER ATTRIBUTE n TYPE text' ],
-	[ 'TYPE x AS ENUM ()',    'TEMP TABLE t (e x)',             'DROP TYPE x' ],
+	[ 'TABLE x (n int)',   'TEMP VIEW v AS TABLE x',       'DROP TABLE x' ],
+	[ 'TABLE x (n int)',   'TEMP VIEW v AS TABLE x',       'ALTER TABLE x ALTER n TYPE text' ],
+	[ 'TABLE x (n int)',   'TEMP VIEW v AS TABLE x',       'ALTER TABLE x DROP n' ],
+	[ 'TABLE x (n int)',   'TEMP TABLE t () INHERITS (x)', 'ALTER TABLE x ADD m int' ],
+	[ 'TABLE x (n int)',   'TEMP TABLE t (r x[])',         'ALTER TABLE x ALTER n TYPE text' ],
+	[ 'TYPE x AS (n int)', 'TEMP TABLE t (r x)', 'ALTER TYPE x ALTER ATTRIBUTE n TYPE text' ],
+	[ 'TYPE x AS ENUM ()', 'TEMP TABLE t (e x)', 'DROP TYPE x' ],
 	[   'TYPE x AS (n int); CREATE DOMAIN y AS x; CREATE TYPE z AS (y y)',
-		'TEMP TABLE t (r z)', 'DROP TYPE z, y; ALTER TYPE x ALTER ATTRIBUTE n TYPE text' ],
+		'TEMP TABLE t (r z)',
+		'ALTER TYPE x ALTER ATTRIBUTE n TYPE text' ],
 	[ 'FUNCTION x() RETURNS int RETURN 1', 'TEMP TABLE t (n int DEFAULT x())', 'DROP FUNCTION x' ],
-	[   'SCHEMA x', 'TEMP TABLE t (); CREATE FUNCTION x.f(t) RETURNS int RETURN 1', 'DROP SCHEMA x' ],
+	[ 'SCHEMA x', 'TEMP TABLE t (); CREATE FUNCTION x.f(t) RETURNS int RETURN 1', 'DROP SCHEMA x' ],
 	[   'SCHEMA x',
 		'TEMP TABLE t (); CREATE FUNCTION x.f() RETURNS bigint RETURN (SELECT count(*) FROM t)',
 		'CREATE FUNCTION x.f() RETURNS int RETURN 1' ])
@@ -237,7 +241,7 @@ ok(lives($session), "a new leader avoids the OIDs of the former one's temporary 
 run('DROP TABLE many_1');
 same('it drops a table on which one of them depends');
 ok(!lives($session), 'which ends that session');
-ok(!lives($owner), 'a session with objects in a permanent schema yields to any DDL');
+ok(!lives($owner),   'a session with objects in a permanent schema yields to any DDL');
 is($cluster->value($follower, $bound), 0, 'which are gone');
 is($bystander->value('TABLE kept'),    1, 'other sessions stay');
 

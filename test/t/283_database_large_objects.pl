@@ -251,7 +251,8 @@ is(value('SELECT array_agg(id ORDER BY id) FROM small'), '{51,60}', 'but only on
 # --- catalogs ---
 
 my $comment = q{SELECT obj_description('small'::regclass)};
-my $rename  = q{UPDATE pg_attribute SET attname = 'remark' WHERE attrelid = 'big'::regclass AND attnum = 2};
+my $rename =
+  q{UPDATE pg_attribute SET attname = 'remark' WHERE attrelid = 'big'::regclass AND attnum = 2};
 like(run_on($client{$follower}, "BEGIN READ WRITE; $rename; COMMIT"),
 	qr/^25006/, 'a follower refuses UPDATE of a catalog');
 run_on($client{$follower}, 'ROLLBACK');
@@ -301,8 +302,7 @@ same(
 
 run('BEGIN',
 	q{DELETE FROM pg_trigger WHERE tgrelid = 'doc'::regclass AND tgisinternal},
-	q{UPDATE pg_class SET relpages = relpages WHERE oid = 'doc'::regclass},
-	'COMMIT');
+	q{UPDATE pg_class SET relpages = relpages WHERE oid = 'doc'::regclass}, 'COMMIT');
 like(run($_), qr/^55000 cannot replicate writes/, "without capture triggers, $_ fails")
   foreach 'INSERT INTO doc VALUES (1)', 'TRUNCATE doc';
 

@@ -149,64 +149,80 @@ holds(
 # --- how old rows are identified, and what is left of rewrites ---
 
 # Each case has a new table, a transaction, and the rows that are left.
-my $keyless = 'CREATE TABLE k (id int, n int); INSERT INTO k VALUES (1, 1), (1, 2), (NULL, 3), (NULL, 4)';
-my $keyed   = 'CREATE TABLE k (id int PRIMARY KEY, n int); INSERT INTO k VALUES (1, 1), (2, 1), (3, 3)';
-my $unique  = "$keyless; DELETE FROM k WHERE n = 1; CREATE UNIQUE INDEX k_id ON k (id)";
+my $keyless =
+  'CREATE TABLE k (id int, n int); INSERT INTO k VALUES (1, 1), (1, 2), (NULL, 3), (NULL, 4)';
+my $keyed =
+  'CREATE TABLE k (id int PRIMARY KEY, n int); INSERT INTO k VALUES (1, 1), (2, 1), (3, 3)';
+my $unique = "$keyless; DELETE FROM k WHERE n = 1; CREATE UNIQUE INDEX k_id ON k (id)";
 foreach (
-	[   'a key is created after its duplicates are deleted', $keyless,
+	[   'a key is created after its duplicates are deleted',                      $keyless,
 		'DELETE FROM k WHERE n IN (2, 3, 4); ALTER TABLE k ADD PRIMARY KEY (id)', '(1,1)' ],
-	[   '... or updated', $keyless,
+	[   '... or updated',
+		$keyless,
 		'UPDATE k SET id = n WHERE n > 1; ALTER TABLE k ADD PRIMARY KEY (id); UPDATE k SET n = 0 WHERE id = 2',
 		'(1,1) (2,0) (3,3) (4,4)' ],
-	[   'a unique column becomes NOT NULL', $unique,
+	[   'a unique column becomes NOT NULL',
+		$unique,
 		'UPDATE k SET id = 7 WHERE n = 4; DELETE FROM k WHERE n = 3; ALTER TABLE k ALTER id SET NOT NULL',
 		'(1,2) (7,4)' ],
 	[   '... and the replica identity', $unique,
 		'DELETE FROM k WHERE n = 4; UPDATE k SET id = 7 WHERE n = 3;
 		 ALTER TABLE k ALTER id SET NOT NULL, REPLICA IDENTITY USING INDEX k_id', '(1,2) (7,3)' ],
-	[   'a key is dropped', $keyed,
+	[   'a key is dropped',
+		$keyed,
 		'UPDATE k SET n = 5 WHERE id = 2; ALTER TABLE k DROP CONSTRAINT k_pkey; UPDATE k SET id = 1 WHERE id = 3',
 		'(1,1) (1,3) (2,5)' ],
-	[   'its column is dropped', $keyed,
-		'DELETE FROM k WHERE id = 2; UPDATE k SET n = 4 WHERE id = 3; ALTER TABLE k DROP id', '(1) (4)' ],
-	[   'it moves to another column', $keyed,
+	[   'its column is dropped',
+		$keyed,
+		'DELETE FROM k WHERE id = 2; UPDATE k SET n = 4 WHERE id = 3; ALTER TABLE k DROP id',
+		'(1) (4)' ],
+	[   'it moves to another column',
+		$keyed,
 		'DELETE FROM k WHERE id = 2; ALTER TABLE k DROP CONSTRAINT k_pkey, ADD PRIMARY KEY (n)',
 		'(1,1) (3,3)' ],
 	[   '... with the name of the old one', $keyed,
 		'DELETE FROM k WHERE id = 1; ALTER TABLE k DROP id, ADD id int; UPDATE k SET id = n + 1;
 		 ALTER TABLE k ADD PRIMARY KEY (id)', '(1,2) (3,4)' ],
-	[   'its index is built anew', $keyed,
-		'UPDATE k SET id = 9 WHERE id = 1; REINDEX TABLE k; DELETE FROM k WHERE id = 2', '(3,3) (9,1)' ],
+	[   'its index is built anew',
+		$keyed, 'UPDATE k SET id = 9 WHERE id = 1; REINDEX TABLE k; DELETE FROM k WHERE id = 2',
+		'(3,3) (9,1)' ],
 	[   'it gets another type without a rewrite',
 		q{CREATE TABLE k (id varchar(3) PRIMARY KEY); INSERT INTO k VALUES ('a'), ('b')},
 		q{DELETE FROM k WHERE id = 'a'; ALTER TABLE k ALTER id TYPE text; UPDATE k SET id = 'long'},
 		'(long)' ],
-	[   'rows without a key are changed before they get a column', $keyless,
+	[   'rows without a key are changed before they get a column',
+		$keyless,
 		'DELETE FROM k WHERE n > 2; UPDATE k SET n = 5 WHERE n = 2; ALTER TABLE k ADD d int DEFAULT 7',
 		'(1,1,7) (1,5,7)' ],
 	[   'two columns swap their names', $keyed,
 		'UPDATE k SET n = 0 WHERE id = 1; ALTER TABLE k RENAME id TO x; ALTER TABLE k RENAME n TO id;
 		 ALTER TABLE k RENAME x TO n; DELETE FROM k WHERE id = 3', '(1,0) (2,1)' ],
-	[   'two tables do', "$keyed; CREATE TABLE k2 (LIKE k INCLUDING ALL); INSERT INTO k2 VALUES (8, 8)",
+	[   'two tables do',
+		"$keyed; CREATE TABLE k2 (LIKE k INCLUDING ALL); INSERT INTO k2 VALUES (8, 8)",
 		'DELETE FROM k; UPDATE k2 SET n = 9; ALTER TABLE k RENAME TO k3; ALTER TABLE k2 RENAME TO k;
 		 ALTER TABLE k3 RENAME TO k2; INSERT INTO k VALUES (1, 1)', '(1,1) (8,9)' ],
-	[   'a table takes the name of one that was written and dropped', $keyed,
+	[   'a table takes the name of one that was written and dropped',            $keyed,
 		"UPDATE k SET n = 0; DROP TABLE k; $keyless; DELETE FROM k WHERE n > 1", '(1,1)' ],
 	[   'a rewrite is undone', $keyed,
 		'BEGIN; DELETE FROM k WHERE id = 1; SAVEPOINT s; ALTER TABLE k ALTER n TYPE text; DELETE FROM k;
 		 ROLLBACK TO s; UPDATE k SET n = 4 WHERE id = 2; COMMIT', '(2,4) (3,3)' ],
 	[   'the second of two is', $keyed,
 		'BEGIN; ALTER TABLE k ALTER n TYPE bigint USING n * 2; SAVEPOINT s; TRUNCATE k;
-		 ALTER TABLE k ALTER n TYPE text; ROLLBACK TO s; DELETE FROM k WHERE id = 2; COMMIT', '(1,2) (3,6)' ],
-	[   'a rewrite leaves the definition as it was', $keyed,
-		'ALTER TABLE k ALTER n TYPE int USING n + 1', '(1,2) (2,2) (3,4)' ],
+		 ALTER TABLE k ALTER n TYPE text; ROLLBACK TO s; DELETE FROM k WHERE id = 2; COMMIT',
+		'(1,2) (3,6)' ],
+	[   'a rewrite leaves the definition as it was',
+		$keyed,
+		'ALTER TABLE k ALTER n TYPE int USING n + 1',
+		'(1,2) (2,2) (3,4)' ],
 	[   'CLUSTER comes between changes, and after a rewrite', $keyed,
 		'DELETE FROM k WHERE id = 1; CLUSTER k USING k_pkey; ALTER TABLE k ALTER n TYPE int USING -n;
 		 CLUSTER k; DELETE FROM k WHERE id = 2', '(3,-3)' ],
 	[   'CLUSTER alone does, and is undone once', $keyed,
 		'BEGIN; DELETE FROM k WHERE id = 1; SAVEPOINT s; CLUSTER k USING k_pkey; ROLLBACK TO s;
-		 UPDATE k SET n = 5 WHERE id = 2; CLUSTER k USING k_pkey; DELETE FROM k WHERE id = 3; COMMIT', '(2,5)' ],
-	[   'a dropped table comes back', $keyed,
+		 UPDATE k SET n = 5 WHERE id = 2; CLUSTER k USING k_pkey; DELETE FROM k WHERE id = 3; COMMIT',
+		'(2,5)' ],
+	[   'a dropped table comes back',
+		$keyed,
 		"BEGIN; DELETE FROM k WHERE id = 1; SAVEPOINT s; DROP TABLE k; $keyless; ROLLBACK TO s; COMMIT",
 		'(2,1) (3,3)' ])
 {
@@ -310,7 +326,8 @@ else
 		[   "$off CREATE TABLE s1 (a text DEFAULT 'C:\\temp' CHECK (a <> U&'x'));
 			 CREATE MATERIALIZED VIEW s2 AS SELECT 'C:\\temp' AS a",
 			"$on CREATE TABLE s3 (a text DEFAULT 'it\\'s\\x41')" ],
-		sprintf(q{SELECT concat((%s), pg_get_viewdef('s2'), (%s))}, map { default_of($_) } qw(s1 s3)),
+		sprintf(q{SELECT concat((%s), pg_get_viewdef('s2'), (%s))},
+			map { default_of($_) } qw(s1 s3)),
 		q{'C:\temp'::text SELECT 'C:\temp'::text AS a;'it''sA'::text});
 	holds(
 		'... also if PL/pgSQL has kept the statement',

@@ -20,7 +20,10 @@ my ($follower) = $cluster->others($leader);
 $cluster->node('plain')->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
 $cluster->node('plain')->start;
 
-my %sessions = map { my $name = $_; $name => [ map { $cluster->client($name) } 0 .. 3 ] } $leader, 'plain';
+my %sessions = map {
+	my $name = $_;
+	$name => [ map { $cluster->client($name) } 0 .. 3 ]
+} $leader, 'plain';
 my $observer = $sessions{$leader}[0];
 my $round    = 0;
 
@@ -89,8 +92,12 @@ sub pair
 {
 	my ($one, $other, $before) = @_;
 
-	return alike("$other, beside $one" =~ s/\s+/ /gr,
-		0 => $before // 'SELECT', 1 => "BEGIN; $one", 2 => $other, 1 => 'COMMIT');
+	return alike(
+		"$other, beside $one" =~ s/\s+/ /gr,
+		0 => $before // 'SELECT',
+		1 => "BEGIN; $one",
+		2 => $other,
+		1 => 'COMMIT');
 }
 
 sub compare
@@ -106,8 +113,8 @@ sub compare
 
 # --- pairs ---
 
-is(pair('DROP TABLE item', 'DROP TABLE IF EXISTS item'), '2 waits', 'a wait is noticed');
-is(pair(('CREATE TABLE IF NOT EXISTS t ()') x 2), '2 waits, 23505', 'and so is an error');
+is(pair('DROP TABLE item', 'DROP TABLE IF EXISTS item'), '2 waits',        'a wait is noticed');
+is(pair(('CREATE TABLE IF NOT EXISTS t ()') x 2),        '2 waits, 23505', 'and so is an error');
 
 my @pairs = (
 	[ 'CREATE VIEW v AS TABLE item',      'CREATE TABLE item (z text)' ],
@@ -119,43 +126,51 @@ my @pairs = (
 	[ 'CREATE TABLE other ()',            'CREATE INDEX CONCURRENTLY ON item (n)' ],
 	[ 'ALTER TABLE item ADD n_m int CHECK (n_m > 0)', 'ALTER TABLE item_n ADD CHECK (m > 0)' ],
 	[ 'CREATE TABLE copy (LIKE shelf INCLUDING ALL)', q{COMMENT ON INDEX item_n_idx IS 'new'} ],
-	[ 'GRANT ALL ON ALL TABLES IN SCHEMA early, late TO clerk',         'CREATE TABLE t ()' ],
-	[ 'ALTER DEFAULT PRIVILEGES IN SCHEMA early GRANT ALL ON TABLES TO clerk', 'CREATE TABLE t ()' ],
+	[ 'GRANT ALL ON ALL TABLES IN SCHEMA early, late TO clerk', 'CREATE TABLE t ()' ],
+	[   'ALTER DEFAULT PRIVILEGES IN SCHEMA early GRANT ALL ON TABLES TO clerk',
+		'CREATE TABLE t ()' ],
 	[ 'GRANT SELECT ON item TO clerk',                      'GRANT UPDATE ON item TO clerk' ],
 	[ 'GRANT SELECT ON item TO clerk',                      'INSERT INTO item VALUES (1)' ],
 	[ 'GRANT SELECT (n) ON item TO clerk',                  'GRANT UPDATE ON item TO clerk' ],
 	[ 'SET LOCAL ROLE clerk; CREATE TABLE t (m late.mood)', 'REVOKE ALL ON TYPE mood FROM PUBLIC' ],
 	[ 'SET LOCAL ROLE clerk; CREATE TABLE t ()', 'REVOKE ALL ON SCHEMA early FROM clerk' ],
-	[ q{CREATE TABLE t (f feeling DEFAULT 'sad')}, q{ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'} ],
-	[   q{CREATE TABLE t AS SELECT 'sad'::mood}, q{ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'} ],
-	[ 'INSERT INTO item VALUES (1)',      'ALTER SCHEMA late RENAME TO late_moved' ],
-	[ 'ALTER TABLE item ADD x int',       'ALTER SCHEMA late RENAME TO late_moved' ],
-	[ 'CREATE COLLATION c FROM "C"',      'CREATE CAST (mood AS int) WITH INOUT' ],
-	[ 'CREATE TABLE t ()',                'CREATE EXTENSION IF NOT EXISTS lo' ],
+	[   q{CREATE TABLE t (f feeling DEFAULT 'sad')},
+		q{ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'} ],
+	[ q{CREATE TABLE t AS SELECT 'sad'::mood}, q{ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'} ],
+	[ 'INSERT INTO item VALUES (1)',           'ALTER SCHEMA late RENAME TO late_moved' ],
+	[ 'ALTER TABLE item ADD x int',            'ALTER SCHEMA late RENAME TO late_moved' ],
+	[ 'CREATE COLLATION c FROM "C"',           'CREATE CAST (mood AS int) WITH INOUT' ],
+	[ 'CREATE TABLE t ()',                     'CREATE EXTENSION IF NOT EXISTS lo' ],
 
 	# roles
-	[ 'GRANT ALL ON item TO clerk', 'ALTER ROLE clerk RENAME TO clerk_former' ],
+	[ 'GRANT ALL ON item TO clerk',              'ALTER ROLE clerk RENAME TO clerk_former' ],
 	[ 'ALTER ROLE clerk RENAME TO clerk_former', 'ALTER TABLE item OWNER TO clerk' ],
-	[ 'CREATE TABLE t ()',          'ALTER ROLE clerk LOGIN; ALTER ROLE clerk SUPERUSER' ],
-	[ 'CREATE TABLE t ()',          'CREATE ROLE clerk_a IN ROLE pg_monitor ROLE clerk' ],
-	[ 'CREATE ROLE clerk_a',        'CREATE ROLE clerk_b; CREATE TABLE t ()' ],
-	[ 'CREATE ROLE clerk_a',        'CREATE ROLE clerk_a' ],
+	[ 'CREATE TABLE t ()',   'ALTER ROLE clerk LOGIN; ALTER ROLE clerk SUPERUSER' ],
+	[ 'CREATE TABLE t ()',   'CREATE ROLE clerk_a IN ROLE pg_monitor ROLE clerk' ],
+	[ 'CREATE ROLE clerk_a', 'CREATE ROLE clerk_b; CREATE TABLE t ()' ],
+	[ 'CREATE ROLE clerk_a', 'CREATE ROLE clerk_a' ],
 	[ 'DROP OWNED BY clerk; CREATE ROLE clerk_a; DROP ROLE clerk', 'CREATE ROLE clerk_b' ],
-	[ 'GRANT pg_monitor TO clerk',  'ALTER ROLE clerk CREATEDB' ],
-	[ 'ALTER ROLE clerk CREATEDB',  'ALTER ROLE clerk SET jit = off' ],
-	[ 'ALTER ROLE clerk SET jit = off', 'GRANT pg_monitor TO clerk' ],
-	[ 'CREATE ROLE clerk_a IN ROLE clerk', 'ALTER ROLE clerk RENAME TO clerk_former' ],
-	[ 'DROP OWNED BY clerk',        'CREATE TABLE t (); ALTER TABLE t OWNER TO clerk' ],
+	[ 'GRANT pg_monitor TO clerk',                                 'ALTER ROLE clerk CREATEDB' ],
+	[ 'ALTER ROLE clerk CREATEDB',            'ALTER ROLE clerk SET jit = off' ],
+	[ 'ALTER ROLE clerk SET jit = off',       'GRANT pg_monitor TO clerk' ],
+	[ 'CREATE ROLE clerk_a IN ROLE clerk',    'ALTER ROLE clerk RENAME TO clerk_former' ],
+	[ 'DROP OWNED BY clerk',                  'CREATE TABLE t (); ALTER TABLE t OWNER TO clerk' ],
 	[ 'DROP OWNED BY clerk; DROP ROLE clerk', 'GRANT ALL ON item TO clerk' ]);
 
 pair(@$_) foreach @pairs;
 
 # The first statement does not name what the second changes.
-pair('CREATE INDEX ON item (f(n))', 'ALTER FUNCTION twice RENAME TO doubled',
+pair(
+	'CREATE INDEX ON item (f(n))',
+	'ALTER FUNCTION twice RENAME TO doubled',
 	q{CREATE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT $1'});
-pair('ALTER TABLE shelf ADD m int', 'CREATE VIEW v AS SELECT * FROM f()',
+pair(
+	'ALTER TABLE shelf ADD m int',
+	'CREATE VIEW v AS SELECT * FROM f()',
 	q{CREATE FUNCTION f() RETURNS shelf LANGUAGE sql AS 'SELECT NULL::shelf'});
-pair('DROP SCHEMA early CASCADE', 'ALTER TABLE item ADD price int',
+pair(
+	'DROP SCHEMA early CASCADE',
+	'ALTER TABLE item ADD price int',
 	q{CREATE FUNCTION item_stats(item) RETURNS int LANGUAGE sql AS 'SELECT 1'});
 pair('CREATE TABLE t (f feeling)', 'DROP TYPE mood CASCADE');
 
@@ -164,9 +179,9 @@ pair('CREATE TABLE t (f feeling)', 'DROP TYPE mood CASCADE');
 alike(
 	'two sessions add a partition each, as the manual recommends',
 	0 => 'CREATE TABLE event (tenant int) PARTITION BY LIST (tenant)',
-	map({ ($_ => "BEGIN; CREATE TABLE event_$_ (LIKE event INCLUDING ALL)") } 1, 2),
+	map({ ($_ => "BEGIN; CREATE TABLE event_$_ (LIKE event INCLUDING ALL)") } 1,        2),
 	map({ ($_ => "ALTER TABLE event ATTACH PARTITION event_$_ FOR VALUES IN ($_)") } 1, 2),
-	map({ ($_ => 'COMMIT') } 1, 2));
+	map({ ($_ => 'COMMIT') } 1,                                                         2));
 alike(
 	'a reader goes on with DDL while a migration waits for it',
 	1 => 'BEGIN; TABLE item',
@@ -183,15 +198,15 @@ alike(
 my $long = 'sensor_measurements_2025';
 alike(
 	'indexes of tables with similar names, as in a parallel restore',
-	map({ (0 => "CREATE TABLE ${long}_$_ (v int)") } 1 .. 3),
+	map({ (0  => "CREATE TABLE ${long}_$_ (v int)") } 1 .. 3),
 	map({ ($_ => "BEGIN; CREATE INDEX ON ${long}_$_ (v)") } 1 .. 3),
 	map({ ($_ => "ALTER TABLE ${long}_$_ ADD PRIMARY KEY (v)") } 1 .. 3),
 	map({ ($_ => 'COMMIT') } 3, 1, 2));
 alike(
 	'each of two sessions executes DDL, and then statements about roles',
-	map({ ($_ => "BEGIN; CREATE TABLE t$_ ()") } 1, 2),
+	map({ ($_ => "BEGIN; CREATE TABLE t$_ ()") } 1,                              2),
 	map({ ($_ => "CREATE ROLE clerk_$_; ALTER TABLE t$_ OWNER TO clerk_$_") } 1, 2),
-	map({ ($_ => 'COMMIT') } 2, 1));
+	map({ ($_ => 'COMMIT') } 2,                                                  1));
 like(
 	alike(
 		'tables are altered in opposite orders',
@@ -222,7 +237,8 @@ $cluster->wait_until('the applier to wait',
 $observer->value($_)
   foreach q{ALTER TYPE size ADD VALUE 'large'}, q{CREATE TABLE shirt (s size DEFAULT 'large')},
   'INSERT INTO shirt DEFAULT VALUES', 'ALTER TABLE shirt ADD n serial', 'UPDATE shirt SET n = 2',
-  'DROP TABLE shirt', 'CREATE TABLE shirt (s size PRIMARY KEY)', q{INSERT INTO shirt VALUES ('large')};
+  'DROP TABLE shirt', 'CREATE TABLE shirt (s size PRIMARY KEY)',
+  q{INSERT INTO shirt VALUES ('large')};
 $reader->value('COMMIT');
 compare('each can use what the one before it has defined');
 

@@ -38,9 +38,9 @@ sub follow
 }
 
 sub follower_error { follow(); return $client{$follower}->query($_[0])->{error}{C} // 'none' }
-sub logged  { return lead('SELECT sum(length(command)) FROM raft.log') }
-sub file_of { return follow("SELECT pg_relation_filepath('$_[0]')") }
-sub class   { return "SELECT concat_ws(' ', $_[1]) FROM pg_class WHERE oid = '$_[0]'::regclass" }
+sub logged         { return lead('SELECT sum(length(command)) FROM raft.log') }
+sub file_of        { return follow("SELECT pg_relation_filepath('$_[0]')") }
+sub class { return "SELECT concat_ws(' ', $_[1]) FROM pg_class WHERE oid = '$_[0]'::regclass" }
 
 sub same
 {
@@ -78,13 +78,16 @@ lead(
 
 # --- catalogs and columns that are local ---
 
-lead(q{CREATE TABLE item (id int PRIMARY KEY, n int, code varchar(5) UNIQUE);
+lead(
+	q{CREATE TABLE item (id int PRIMARY KEY, n int, code varchar(5) UNIQUE);
 	INSERT INTO item SELECT i, i, i FROM generate_series(1, 1000) i});
 my $logged = logged();
 lead(
 	q{CREATE SUBSCRIPTION news CONNECTION 'port=1' PUBLICATION news WITH (connect = off, slot_name = NONE)},
-	q{COMMENT ON SUBSCRIPTION news IS 'local'}, 'CREATE DATABASE other',
-	q{COMMENT ON TABLESPACE fast IS 'local'},   'GRANT CREATE ON TABLESPACE fast TO ann');
+	q{COMMENT ON SUBSCRIPTION news IS 'local'},
+	'CREATE DATABASE other',
+	q{COMMENT ON TABLESPACE fast IS 'local'},
+	'GRANT CREATE ON TABLESPACE fast TO ann');
 is(logged(), $logged, 'subscriptions, other databases and tablespaces make no entry');
 lead('VACUUM FULL pg_class, pg_attribute, pg_proc, pg_shdepend', 'REINDEX SYSTEM postgres');
 is(logged(), $logged, 'nor do new files of catalogs');
@@ -92,11 +95,13 @@ follow('VACUUM FULL pg_class, pg_type, pg_description');
 same('and the catalogs count as equal');
 lead('COMMENT ON SUBSCRIPTION news IS NULL', 'DROP SUBSCRIPTION news');
 
-my $own = class('item', 'relfilenode, relpages, reltuples, relallvisible, relfrozenxid, relminmxid');
+my $own =
+  class('item', 'relfilenode, relpages, reltuples, relallvisible, relfrozenxid, relminmxid');
 follow('VACUUM FULL item', 'VACUUM FREEZE item');
 my $before = follow($own);
 lead('ALTER TABLE item SET (fillfactor = 90), OWNER TO ann');
-is(follow($own), $before, "a follower's file, estimates and horizons outlast a new row of pg_class");
+is(follow($own), $before,
+	"a follower's file, estimates and horizons outlast a new row of pg_class");
 
 # The leader's flags are still set, so it does not write these rows of pg_class again.
 my $parts = 'CREATE INDEX hinted_n ON hinted (n); CREATE TABLE heir () INHERITS (hinted);
@@ -113,7 +118,8 @@ is(follow($hints), 't t t t', 'and they are set when there is something to find 
 
 my $body = q{SELECT md5(prosrc || obj_description(oid) || pg_get_viewdef('wide')) FROM pg_proc
 	WHERE proname = 'long'};
-lead(q{DO $$ BEGIN
+lead(
+	q{DO $$ BEGIN
 	EXECUTE format('CREATE FUNCTION long() RETURNS text LANGUAGE sql AS %L', format('SELECT %L', noise(90000)));
 	EXECUTE format('COMMENT ON FUNCTION long IS %L', noise(20000));
 	EXECUTE format('CREATE VIEW wide AS SELECT %L::text', noise(20000)); END $$});
@@ -136,7 +142,8 @@ lead(
 	CREATE FOREIGN DATA WRAPPER none; CREATE SERVER far FOREIGN DATA WRAPPER none;
 	CREATE USER MAPPING FOR bob SERVER far; CREATE USER MAPPING FOR PUBLIC SERVER far});
 same('owners, privileges, policies, user mappings and tablespaces go by name');
-is( follow(q{SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class, pg_tablespace t
+is( follow(
+		q{SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class, pg_tablespace t
 		WHERE spcname = 'fast' AND pg_relation_filepath(pg_class.oid) ~ ('^pg_tblspc/' || t.oid)
 			AND relname !~ 'toast'}),
 	'archive_1 placed placed_pkey',
@@ -152,7 +159,8 @@ my $sound = q{SELECT count(bt_index_check(indexrelid, true)) FROM pg_index
 		AND relpersistence = 'p' AND relnamespace <> 'raft'::regnamespace)};
 $before = file_of('item_code_key');
 lead('ALTER TABLE item ALTER code TYPE varchar(9)');
-is(file_of('item_code_key'), $before, 'an index that is created anew takes over the file of the old one');
+is(file_of('item_code_key'),
+	$before, 'an index that is created anew takes over the file of the old one');
 
 $before = file_of('item');
 foreach ('VACUUM FULL item', 'CLUSTER item USING item_pkey', 'REINDEX TABLE item')
@@ -170,7 +178,8 @@ foreach my $space (qw(fast pg_default))
 	  foreach qw(item item_pkey);
 }
 is(follow('SELECT count(*) FROM item'), 1000, 'the rows are still there');
-lead('DELETE FROM item WHERE id % 2 = 0; ALTER TABLE item SET TABLESPACE fast;
+lead(
+	'DELETE FROM item WHERE id % 2 = 0; ALTER TABLE item SET TABLESPACE fast;
 	UPDATE item SET n = 0 WHERE id < 9; ALTER TABLE placed SET TABLESPACE pg_default');
 ok(follow($sound), 'indexes fit a table that was written and moved');
 
@@ -191,17 +200,22 @@ lead(
 	'CREATE TABLE toasted (id int PRIMARY KEY); INSERT INTO toasted VALUES (1), (2)',
 	'ALTER TABLE toasted ADD t text; UPDATE toasted SET t = noise(9000)');
 is(follow($text), $md5, 'a table with rows gets a TOAST table');
-foreach ('VACUUM FULL toasted', 'CLUSTER toasted USING toasted_pkey', 'REINDEX TABLE CONCURRENTLY toasted',
-	'ALTER TABLE toasted ALTER id TYPE bigint', 'TRUNCATE toasted; INSERT INTO toasted VALUES (1, noise(9000))')
+foreach (
+	'VACUUM FULL toasted',
+	'CLUSTER toasted USING toasted_pkey',
+	'REINDEX TABLE CONCURRENTLY toasted',
+	'ALTER TABLE toasted ALTER id TYPE bigint',
+	'TRUNCATE toasted; INSERT INTO toasted VALUES (1, noise(9000))')
 {
 	lead($_);
 	is(follow($text), $md5, "its values outlast $_");
 }
 lead('VACUUM FULL ' . lead(class('toasted', 'reltoastrelid::regclass')));
-is(follow($text), $md5, 'and VACUUM FULL of the TOAST table alone');
+is(follow($text),                        $md5, 'and VACUUM FULL of the TOAST table alone');
 is(follow('VACUUM FULL toasted', $text), $md5, "and the follower's own VACUUM FULL");
 lead('ALTER TABLE toasted DROP t');
-is(follower_error('VACUUM FULL toasted'), '25006', 'which is refused if it would drop the TOAST table');
+is(follower_error('VACUUM FULL toasted'),
+	'25006', 'which is refused if it would drop the TOAST table');
 is(follower_error('REINDEX TABLE CONCURRENTLY toasted'), '25006', 'and so is REINDEX CONCURRENTLY');
 lead('VACUUM FULL toasted');
 is(follow(class('toasted', 'reltoastrelid')), 0, "the leader's drops it on both nodes");
@@ -212,27 +226,33 @@ same('catalogs and rows are equal after all that');
 lead(
 	'CREATE UNLOGGED TABLE loose (id serial PRIMARY KEY, t text)',
 	'CREATE TABLE firm (id serial PRIMARY KEY, t text); INSERT INTO firm DEFAULT VALUES',
-	'ALTER TABLE firm SET UNLOGGED', 'TRUNCATE loose');
-my $forks = q{SELECT string_agg(relpersistence::text || ((pg_stat_file(pg_relation_filepath(oid) || '_init', true)).size IS NOT NULL), ' ')
+	'ALTER TABLE firm SET UNLOGGED',
+	'TRUNCATE loose');
+my $forks =
+  q{SELECT string_agg(relpersistence::text || ((pg_stat_file(pg_relation_filepath(oid) || '_init', true)).size IS NOT NULL), ' ')
 	FROM pg_class WHERE relname ~ '^%1$s' OR relname ~ ('^pg_toast_' || '%1$s'::regclass::oid)};
 is(follow(sprintf $forks, $_), join(' ', ('utrue') x 5), "all parts of $_ have init forks")
   foreach qw(loose firm);
 lead('ALTER TABLE firm SET LOGGED');
 is(follow(sprintf $forks, 'firm'), join(' ', ('pfalse') x 5), 'and lose them when it is logged');
 
-lead('CREATE SEQUENCE fresh START 5; CREATE SEQUENCE moved; CREATE SEQUENCE altered',
+lead(
+	'CREATE SEQUENCE fresh START 5; CREATE SEQUENCE moved; CREATE SEQUENCE altered',
 	q{SELECT setval('moved', 70), setval('altered', 70)},
 	'ALTER SEQUENCE moved RESTART 500; ALTER SEQUENCE altered AS int INCREMENT 2');
-is(follow('SELECT (last_value, is_called) FROM fresh'), '(5,f)',   'a new sequence is at its start');
-is(follow('SELECT (last_value, is_called) FROM moved'), '(500,f)', 'one with a new file has its position');
+is(follow('SELECT (last_value, is_called) FROM fresh'), '(5,f)', 'a new sequence is at its start');
+is(follow('SELECT (last_value, is_called) FROM moved'),
+	'(500,f)', 'one with a new file has its position');
 cmp_ok(follow('SELECT last_value FROM altered'), '>=', 70, 'also if the statement has set none');
 
 # --- locks ---
 
 my $reader = $cluster->client($follower);
 $reader->value('BEGIN; TABLE item');
-lead(q{CREATE INDEX ON item (n); COMMENT ON TABLE item IS 'x'; GRANT SELECT ON item TO bob},
-	'CREATE TABLE refers (id int REFERENCES item)', 'VACUUM FULL item');
+lead(
+	q{CREATE INDEX ON item (n); COMMENT ON TABLE item IS 'x'; GRANT SELECT ON item TO bob},
+	'CREATE TABLE refers (id int REFERENCES item)',
+	'VACUUM FULL item');
 ok(follow('SELECT true'), 'DDL that lets readers in does not wait for one on a follower');
 lead('ALTER TABLE item DROP n');
 ok(waiting(), 'other DDL does');
@@ -259,10 +279,12 @@ $reader->value('COMMIT');
 
 # --- the caches of open sessions ---
 
-lead(q{ALTER TABLE item ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON item USING (id < 10);
+lead(
+	q{ALTER TABLE item ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON item USING (id < 10);
 	CREATE DOMAIN digit AS int; CREATE TYPE mood AS ENUM ('sad');
 	CREATE FUNCTION answer() RETURNS int RETURN 1});
-follow(q{PREPARE visible AS SELECT count(*) FROM item; PREPARE digit AS SELECT 10::digit;
+follow(
+	q{PREPARE visible AS SELECT count(*) FROM item; PREPARE digit AS SELECT 10::digit;
 	PREPARE answer AS SELECT answer(); PREPARE parts AS SELECT count(*) FROM whole},
 	'EXECUTE digit; EXECUTE answer; EXECUTE parts');
 my $visible = 'SET LOCAL ROLE bob; EXECUTE visible';
@@ -280,9 +302,11 @@ is(follower_error($visible), '42501', 'it loses a revoked privilege');
 
 # --- statistics of the follower ---
 
-my $statistics = q{SELECT concat(ARRAY(SELECT staattnum FROM pg_statistic WHERE starelid = %d ORDER BY 1),
+my $statistics =
+  q{SELECT concat(ARRAY(SELECT staattnum FROM pg_statistic WHERE starelid = %d ORDER BY 1),
 	(SELECT count(*) FROM pg_statistic_ext_data))};
-lead('CREATE TABLE measured AS SELECT i % 9 a, i % 7 b, i % 5 c, i % 3 d FROM generate_series(1, 500) i',
+lead(
+	'CREATE TABLE measured AS SELECT i % 9 a, i % 7 b, i % 5 c, i % 3 d FROM generate_series(1, 500) i',
 	'CREATE STATISTICS ab ON a, b FROM measured; CREATE STATISTICS cd ON c, d FROM measured');
 $statistics = sprintf $statistics, lead(class('measured', 'oid'));
 is(follow('ANALYZE measured', $statistics), '{1,2,3,4}2', 'a follower has statistics of its own');
@@ -290,7 +314,8 @@ lead('ALTER TABLE measured RENAME c TO e; ALTER STATISTICS cd SET STATISTICS 5')
 is(follow($statistics), '{1,2,3,4}2', 'which outlast harmless changes');
 lead('ALTER TABLE measured ALTER a TYPE text');
 is(follow($statistics), '{2,3,4}1', 'those of a column go when it changes its type');
-is(follow(q{SELECT count(*) FROM measured WHERE a = '1' AND b = 1}), 8, 'so that the planner survives');
+is(follow(q{SELECT count(*) FROM measured WHERE a = '1' AND b = 1}),
+	8, 'so that the planner survives');
 lead('ALTER TABLE measured DROP d');
 is(follow($statistics), '{2,3}0', 'or is dropped');
 lead('DROP TABLE measured');
@@ -300,13 +325,16 @@ is(follow($statistics), '{}0', 'and all go with the table');
 
 foreach my $rewriter (\&lead, \&follow)
 {
-	lead(q{DROP TABLE IF EXISTS late; CREATE TABLE late AS SELECT 1 id},
+	lead(
+		q{DROP TABLE IF EXISTS late; CREATE TABLE late AS SELECT 1 id},
 		q{ALTER TABLE late ADD n int DEFAULT 7, ADD v varchar(3) DEFAULT 'x'});
 	$rewriter->('VACUUM FULL late');
 	lead('ALTER TABLE late RENAME n TO m', 'ALTER TABLE late ALTER v TYPE text');
-	is(follow('SELECT late FROM late'), '(1,7,x)', 'they stay if only one node has rewritten the table');
+	is(follow('SELECT late FROM late'),
+		'(1,7,x)', 'they stay if only one node has rewritten the table');
 }
-lead('TRUNCATE late', 'ALTER TABLE late ADD z int DEFAULT 1; INSERT INTO late VALUES (2, NULL, NULL, NULL)');
+lead('TRUNCATE late',
+	'ALTER TABLE late ADD z int DEFAULT 1; INSERT INTO late VALUES (2, NULL, NULL, NULL)');
 is(follow('SELECT late FROM late'), '(2,,,)', 'and replace no null');
 
 # --- no function of a user runs ---
@@ -316,8 +344,9 @@ lead(
 	qq{CREATE FUNCTION loud(int) RETURNS int IMMUTABLE $called RETURN \$1; END';
 	CREATE FUNCTION on_ddl() RETURNS event_trigger $called END';
 	CREATE FUNCTION on_row() RETURNS trigger $called RETURN new; END'},
-	(map { "CREATE EVENT TRIGGER $_ ON $_ EXECUTE FUNCTION on_ddl(); ALTER EVENT TRIGGER $_ ENABLE ALWAYS" }
-		  qw(ddl_command_start ddl_command_end sql_drop table_rewrite)),
+	(   map {
+			"CREATE EVENT TRIGGER $_ ON $_ EXECUTE FUNCTION on_ddl(); ALTER EVENT TRIGGER $_ ENABLE ALWAYS"
+		} qw(ddl_command_start ddl_command_end sql_drop table_rewrite)),
 	q{CREATE DOMAIN checked AS int DEFAULT loud(1) CHECK (loud(VALUE) > 0);
 	CREATE TABLE noisy (id int CHECK (loud(id) > loud(0)), c checked, cs checked[] DEFAULT '{1}',
 		g int GENERATED ALWAYS AS (loud(id)) STORED) PARTITION BY LIST ((loud(id) + loud(0)));
@@ -337,7 +366,8 @@ unlike(slurp_file($cluster->node($follower)->logfile), qr/called by DDL/, 'but n
 
 if ($cluster->node($leader)->pg_version >= 17)
 {
-	lead(q{CREATE FUNCTION greet() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN SET my.greeted = yes; END';
+	lead(
+		q{CREATE FUNCTION greet() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN SET my.greeted = yes; END';
 		CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION greet()});
 	follow();
 	is($cluster->value($follower, 'SHOW my.greeted'), 'yes', 'a login trigger fires on a follower');
@@ -346,7 +376,9 @@ if ($cluster->node($leader)->pg_version >= 17)
 
 # --- OIDs that an application has kept ---
 
-lead(q{CREATE TABLE kept AS SELECT 'item'::regclass::oid t, 'mood'::regtype::oid e, 'answer'::regproc::oid f});
+lead(
+	q{CREATE TABLE kept AS SELECT 'item'::regclass::oid t, 'mood'::regtype::oid e, 'answer'::regproc::oid f}
+);
 my ($type, $function) = map { lead("SELECT $_ FROM kept") } qw(e f);
 
 sub cached_oids_work
@@ -370,8 +402,11 @@ same('all catalogs and rows are equal');
 is(follow('SELECT apply_retries FROM pg_stat_raft'), 0, 'the applier has met no error');
 fail_over();
 cached_oids_work('OIDs of types, functions and tables stay valid through a failover');
-is(lead(q{INSERT INTO loose DEFAULT VALUES; SELECT nextval('moved') >= 500 AND nextval('altered') > 70}),
-	't', 'the new leader can use unlogged tables and sequences');
+is( lead(
+		q{INSERT INTO loose DEFAULT VALUES; SELECT nextval('moved') >= 500 AND nextval('altered') > 70}
+	),
+	't',
+	'the new leader can use unlogged tables and sequences');
 lead('ALTER TABLE late RENAME m TO n; ALTER TABLE item ADD more text; DROP TABLE placed, archive');
 same('and the former one follows its DDL');
 ok(follow($sound) && lead($sound), 'all indexes are sound');

@@ -36,15 +36,18 @@ sub same
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
 
 	$cluster->catch_up or BAIL_OUT($cluster->value($follower, 'SELECT error FROM raft_state()'));
-	return is(RaftCatalogs::difference($cluster, $leader, $follower) . $cluster->differences($leader),
+	return is(
+		RaftCatalogs::difference($cluster, $leader, $follower) . $cluster->differences($leader),
 		'', $what);
 }
 
-$cluster->node($_)->safe_psql('postgres', q{CREATE TABLESPACE fast LOCATION ''}) foreach $cluster->names;
+$cluster->node($_)->safe_psql('postgres', q{CREATE TABLESPACE fast LOCATION ''})
+  foreach $cluster->names;
 run(q{CREATE EXTENSION amcheck; CREATE ROLE ann;
 	CREATE FUNCTION noise() RETURNS text
 		RETURN (SELECT string_agg(md5(i::text), '') FROM generate_series(1, 300) i);
-	CREATE FUNCTION test_apply(bytea) RETURNS bool STRICT LANGUAGE c AS 'raft_pg', 'raft_test_apply_catalogs'});
+	CREATE FUNCTION test_apply(bytea) RETURNS bool STRICT LANGUAGE c AS 'raft_pg', 'raft_test_apply_catalogs'}
+);
 
 # --- crashes ---
 
@@ -88,7 +91,8 @@ run($tables);
 $cluster->catch_up;
 $points->set('catalog_rows_stored', 'error');
 run($migration);
-$cluster->wait_until('some attempts', sub { on_follower('SELECT apply_retries FROM pg_stat_raft') > 1 });
+$cluster->wait_until('some attempts',
+	sub { on_follower('SELECT apply_retries FROM pg_stat_raft') > 1 });
 is(on_follower(q{SELECT count(*), lo_get(1), to_regclass('s.fresh') FROM s.dropped, s.moved}),
 	'1|\x6f6c64|', 'an error in the middle of the entry leaves the old state');
 $points->clear('catalog_rows_stored');
@@ -111,19 +115,25 @@ sub stops
 	my ($sqlstate, $what) = @_;
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
 
-	$cluster->wait_until('the error',
-		sub { $cluster->value($follower, 'SELECT apply_error IS NOT NULL FROM pg_stat_raft') eq 't' });
-	my ($logged) = slurp_file($cluster->node($follower)->logfile) =~ /.*(?:ERROR|WARNING):  (\w{5}): /s;
+	$cluster->wait_until(
+		'the error',
+		sub {
+			$cluster->value($follower, 'SELECT apply_error IS NOT NULL FROM pg_stat_raft') eq 't';
+		});
+	my ($logged) =
+	  slurp_file($cluster->node($follower)->logfile) =~ /.*(?:ERROR|WARNING):  (\w{5}): /s;
 	return is($logged, $sqlstate, $what);
 }
 
 run('CREATE TABLE drift (n int); CREATE FUNCTION f() RETURNS int RETURN 1');
 foreach (
-	[ 'another value', 'ALTER FUNCTION f IMMUTABLE', 'ALTER FUNCTION f COST 5' ],
-	[ 'no such row',   'DROP FUNCTION f',            'DROP FUNCTION f' ],
-	[ 'a row with the name of a new one', 'CREATE SCHEMA twice', 'CREATE SCHEMA twice' ],
-	[ 'a row with the key of a new one',  q{COMMENT ON TABLE drift IS 'a'}, q{COMMENT ON TABLE drift IS 'b'} ],
-	[ 'no table for a new index',         'DROP TABLE drift', 'CREATE INDEX ON drift (n)', 'XX001' ])
+	[ 'another value',                    'ALTER FUNCTION f IMMUTABLE', 'ALTER FUNCTION f COST 5' ],
+	[ 'no such row',                      'DROP FUNCTION f',            'DROP FUNCTION f' ],
+	[ 'a row with the name of a new one', 'CREATE SCHEMA twice',        'CREATE SCHEMA twice' ],
+	[   'a row with the key of a new one',
+		q{COMMENT ON TABLE drift IS 'a'},
+		q{COMMENT ON TABLE drift IS 'b'} ],
+	[ 'no table for a new index', 'DROP TABLE drift', 'CREATE INDEX ON drift (n)', 'XX001' ])
 {
 	my ($what, $own, $statement, $sqlstate) = @$_;
 
@@ -188,6 +198,9 @@ like($states, qr/"XX001"/,       'damaged bytes are refused');
 unlike($states, qr/"XX000/, 'always for a reason that we know');
 on_follower('SELECT raft_start()');
 same('the server lives, and nothing is left of the attempts');
-unlike(slurp_file($cluster->node($follower)->logfile), qr/terminated by signal|TRAP/, 'no process has crashed');
+unlike(
+	slurp_file($cluster->node($follower)->logfile),
+	qr/terminated by signal|TRAP/,
+	'no process has crashed');
 
 done_testing();

@@ -42,7 +42,8 @@ sub like_one_server
 	my ($cluster, $leader, $what, @statements) = @_;
 	my $node = $cluster->node($leader);
 	my $sql  = join ";\n", 'SET client_min_messages = warning; DROP SCHEMA IF EXISTS alike CASCADE',
-	  'CREATE SCHEMA alike; GRANT ALL ON SCHEMA alike TO PUBLIC; SET search_path = alike', @statements;
+	  'CREATE SCHEMA alike; GRANT ALL ON SCHEMA alike TO PUBLIC; SET search_path = alike',
+	  @statements;
 	my %result;
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
 
@@ -51,7 +52,8 @@ sub like_one_server
 	{
 		my (undef, undef, $error) = $node->psql($database, "BEGIN; $sql; COMMIT");
 
-		$result{$database} = [ $error, RaftDump::dumped($node, '-n', 'alike', '-d', $node->connstr($database)) ];
+		$result{$database} =
+		  [ $error, RaftDump::dumped($node, '-n', 'alike', '-d', $node->connstr($database)) ];
 	}
 	$result{plain}[0] .= 'fails on one server' if $result{plain}[0];
 	return is_deeply($result{postgres}, $result{plain}, "as on one server: $what");

@@ -272,8 +272,12 @@ $cluster->node($second)->start;
 my $files = files($second, $third);
 confirm($second);
 ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'the first one has caught up');
-$cluster->catch_up;    # the repair has restarted an applier
-is($cluster->differences($third), '', "raft_verify() does not take pg_upgrade's OIDs for damage");
+
+# A repair and an alignment restart the applier, and raft_verify() then asks for another try.
+my $found;
+$cluster->wait_until('raft_verify() to get all states',
+	sub { ($found = $cluster->differences($third)) !~ /could not read the state/ });
+is($found, '', "raft_verify() does not take pg_upgrade's OIDs for damage");
 
 # All but DDL works, and reaches the members of both versions.
 sub check_mixed

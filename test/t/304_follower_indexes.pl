@@ -338,6 +338,10 @@ hold($WAIT, @followers);
 is(run('CREATE UNIQUE INDEX slow_f ON slow (f(a))'), '', 'an index that takes long on followers');
 invalid_on(\@followers, 'slow_f', '... does not hold up their appliers');
 $cluster->becomes(\@followers, $builder_waits, 1, '... and is built beside them');
+my $dumper = $cluster->client($followers[0]);
+$dumper->value(q{SET statement_timeout = '200ms'; SET application_name = pg_dump});
+like(code_of($dumper->query('SET row_security = off')), qr/^57014/, '... for which pg_dump waits');
+$dumper->close;
 run('INSERT INTO slow VALUES (101, 101)',
 	'UPDATE slow SET a = -a WHERE id < 10',
 	'DELETE FROM slow WHERE id = 50');

@@ -40,9 +40,11 @@
 #include "server/proposal/waiting.h"
 #include "storage/proc.h"
 #include "util/catalog_rows.h"
+#include "util/settings.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
+#include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
@@ -236,6 +238,54 @@ raft_indexes_check_written(Oid table)
 			   "Rows were written without a check of its constraint.", "Retry the transaction.");
 }
 
+/* Returns true if the builder has an index left whose last attempt, if any, has not failed. */
+static bool
+is_building(void)
+{
+	ListCell   *cell;
+
+	AcceptInvalidationMessages();
+	foreach(cell, raft_unbuilt_list())
+	{
+		RaftIndexRow row;
+
+		if (raft_index_row_read(((const RaftUnbuilt *) lfirst(cell))->index, &row) &&
+			row.error == NULL)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Lets pg_dump wait for the builder at its first SET, for raft_pg.propose_timeout at most.
+ *
+ * It has not taken its MVCC snapshot yet, so a backup that begins just after a migration need not
+ * fail.  Nothing depends on this: check_dump() refuses an incomplete dump under any name.
+ */
+static void
+delay_dump(void)
+{
+	static bool is_first = true;
+	RaftGroup  *group;
+	RaftTime	start;
+
+	if (!is_first || strcmp(application_name, "pg_dump") != 0 || IsTransactionBlock() ||
+		(group = raft_group_find(MyDatabaseId)) == NULL)
+		return;
+	is_first = false;
+	start = raft_now();
+	ConditionVariablePrepareToSleep(&group->state_cv);
+	while (raft_group_is_running(group) && is_building() &&
+		   (raft_propose_timeout_ms == 0 ||
+			raft_now() - start < (RaftTime) raft_propose_timeout_ms * 1000))
+	{
+		InvalidateCatalogSnapshot();	/* the builder waits for older snapshots */
+		(void) ConditionVariableTimedSleep(&group->state_cv, DeadlockTimeout,
+										   raft_wait_event("RaftIndexBuild"));
+	}
+	ConditionVariableCancelSleep();
+}
+
 /* --- DDL --- */
 
 /* Returns the table of this name, or that of the index of this name, or else InvalidOid. */
@@ -324,6 +374,8 @@ raft_indexes_before_statement(Node *node)
 				await_builder(table_named(((ReindexStmt *) node)->relation), false, "reindex");
 		}
 	}
+	else if (IsA(node, VariableSetStmt))
+		delay_dump();
 	else if (IsA(node, RaftClusterStmt))
 		await_builder(table_named(raft_clustered_table(node)), false, "cluster");
 	else if (IsA(node, RefreshMatViewStmt) && ((RefreshMatViewStmt *) node)->concurrent)

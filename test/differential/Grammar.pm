@@ -160,6 +160,9 @@ sub block
 	my $depth = 0;
 
 	run("BEGIN$level");
+
+	# otherwise Catalog would take the snapshot, and only on the plain server
+	run('SELECT 1') if $level;
 	foreach (0 .. between(1, 6))
 	{
 		run('SAVEPOINT s' . ++$depth) if allowed('savepoints') && chance($depth ? 25 : 65);

@@ -34,6 +34,13 @@ PG_MODULE_MAGIC;
 	"SELECT count(*) || ' rows, ' || coalesce(md5(string_agg(row, ' ' ORDER BY row)), 'none')" \
 	" FROM (SELECT md5(t::text) AS row FROM ONLY %s t) t"
 
+/* A test has a login event trigger that writes, which it cannot do on a follower. */
+#if PG_VERSION_NUM >= 170000
+#define LOGIN	"user=postgres options=--event_triggers=off"
+#else
+#define LOGIN	"user=postgres"
+#endif
+
 /* The settings of the test's session must have no influence. */
 static const char *const settings[][2] = {
 	{"datestyle", "ISO"}, {"intervalstyle", "postgres"}, {"timezone", "UTC"},
@@ -80,7 +87,7 @@ connect_to_followers(void)
 
 	for (int i = 0; i < N_FOLLOWERS && followers[i] == NULL; i++)
 	{
-		followers[i] = PQconnectdb(psprintf("host=%s port=%ld dbname=%s user=postgres", host,
+		followers[i] = PQconnectdb(psprintf("host=%s port=%ld dbname=%s " LOGIN, host,
 											strtol(ports, &ports, 10), database));
 		for (int j = 0; j < lengthof(settings); j++)
 			PQclear(PQexec(followers[i],

@@ -143,11 +143,21 @@ my @needs = (
 	'CREATE FUNCTION bound() RETURNS int RETURN pg_temp.one(); ALTER TABLE item ALTER id SET DEFAULT bound()',
 	'CREATE STATISTICS pg_temp.needs ON id, n FROM item',
 	'CREATE POLICY needs ON item USING (id = pg_temp.one())',
-	'CREATE OR REPLACE FUNCTION lasting() RETURNS int RETURN pg_temp.one()');
+	'CREATE OR REPLACE FUNCTION lasting() RETURNS int RETURN pg_temp.one()',
+	'CREATE TYPE pg_temp.shape AS (n int); CREATE TABLE shaped OF pg_temp.shape',
+	'CREATE FUNCTION pg_temp.same(int) RETURNS int IMMUTABLE RETURN $1; '
+	  . 'CREATE TABLE parted (id serial) PARTITION BY LIST (pg_temp.same(id))',
+	'CREATE TEXT SEARCH DICTIONARY pg_temp.brief (template = simple); '
+	  . 'ALTER TEXT SEARCH CONFIGURATION lasting ALTER MAPPING FOR word WITH pg_temp.brief',
+	'CREATE OPERATOR pg_temp.<<< (leftarg = int, rightarg = int, function = int4lt, '
+	  . 'commutator = OPERATOR(public.>>>))',
+	'CREATE FUNCTION pg_temp.hash(int) RETURNS int RETURN 1; '
+	  . 'CREATE OPERATOR CLASS needs FOR TYPE int USING hash AS FUNCTION 1 pg_temp.hash(int)');
 
 # PostgreSQL 19 refuses that itself
 push @needs, 'CREATE OR REPLACE VIEW lasting AS SELECT pg_temp.one() a' if $version < '19devel';
-run('CREATE FUNCTION lasting() RETURNS int RETURN 1; CREATE VIEW lasting AS SELECT 1 a');
+run('CREATE FUNCTION lasting() RETURNS int RETURN 1; CREATE VIEW lasting AS SELECT 1 a',
+	'CREATE TEXT SEARCH CONFIGURATION lasting (COPY = english)');
 like(run($one, $_), qr/^0A000 .*(temporary|cannot depend)/, "refused: $_") foreach @needs;
 is(run($one, $needs[0], 'ALTER TABLE item DROP d'), '', 'only the state at COMMIT counts');
 

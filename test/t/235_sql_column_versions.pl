@@ -142,6 +142,22 @@ SKIP:
 		'2 4');
 }
 
+# The usual way to change a type that columns have.  Their rows of pg_attribute end as they began.
+run('CREATE TYPE inner_one AS (n int); CREATE DOMAIN outer_one AS inner_one[]',
+	'CREATE TABLE detour AS SELECT ARRAY[ROW(2000000000)::inner_one]::outer_one AS analyzed FROM generate_series(1, 9)',
+	q{ALTER TABLE detour ADD added inner_one DEFAULT '(2000000000)'},
+	'ALTER TABLE detour ALTER added DROP DEFAULT');
+$cluster->catch_up;
+sql('b', 'ANALYZE detour');
+run('ALTER TABLE detour ALTER analyzed TYPE text, ALTER added TYPE text;
+	ALTER TYPE inner_one ALTER ATTRIBUTE n TYPE text;
+	ALTER TABLE detour ALTER analyzed TYPE outer_one USING analyzed::outer_one,
+		ALTER added TYPE inner_one USING added::inner_one');
+both_say('no statistics keep values of a type that has changed',
+	q{SELECT count(*) FROM detour WHERE analyzed = '{(2000000000)}'::inner_one[]}, 9);
+both_say('nor does a fast default',
+	q{SELECT count(*) FROM pg_attribute WHERE attrelid = 'detour'::regclass AND atthasmissing}, 0);
+
 # A server without versions allows this, and then must not read the constant, even for a snapshot.
 run('CREATE TYPE loose AS (n int, t text)',
 	q{CREATE VIEW broken AS SELECT ('(2147483644,"some text of this length")'::loose).n IS NULL AS a,

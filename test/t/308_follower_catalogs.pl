@@ -183,6 +183,21 @@ lead(
 	UPDATE item SET n = 0 WHERE id < 9; ALTER TABLE placed SET TABLESPACE pg_default');
 ok(follow($sound), 'indexes fit a table that was written and moved');
 
+# Within VACUUM FULL, an index gets the name of another one, as it would by REINDEX CONCURRENTLY.
+lead(
+	q{CREATE TABLE named AS SELECT 1 a, 'text' b; CREATE INDEX by_a ON named (a);
+	CREATE INDEX by_b ON named (b); CREATE TABLE renamer AS SELECT 1 n;
+	CREATE FUNCTION rename() RETURNS void LANGUAGE sql
+		AS 'ALTER INDEX public.by_a RENAME TO former; ALTER INDEX public.by_b RENAME TO by_a';
+	CREATE FUNCTION renaming(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
+		IF current_setting('my.rename', true) = 'on' THEN PERFORM public.rename(); END IF;
+		RETURN n; END $$;
+	CREATE INDEX ON renamer (renaming(n))},
+	'SET my.rename = on', 'VACUUM FULL renamer', 'RESET my.rename', 'DROP TABLE renamer');
+is(follow('SET enable_seqscan = off', 'SELECT count(*) FROM named WHERE a = 1'),
+	1, 'indexes that are only renamed keep their files');
+follow('RESET enable_seqscan');
+
 # as pg_repack does
 lead(
 	'CREATE TABLE one AS SELECT 1 n; CREATE TABLE other AS SELECT 2 n',

@@ -14,8 +14,10 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/dependency.h"
+#include "catalog/pg_class.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_index.h"
+#include "catalog/pg_operator.h"
 #include "catalog/pg_shdepend.h"
 #include "catalog/pg_trigger.h"
 #include "catalog/pg_type.h"
@@ -27,6 +29,7 @@
 #include "replication/indexes/unbuilt.h"
 #include "replication/writeset/versions.h"
 #include "server/catalog/indexes.h"
+#include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/hsearch.h"
 #include "utils/snapmgr.h"
@@ -45,16 +48,9 @@ typedef struct Search
 	State		after;
 	const RaftCatalog *catalog; /* that is being searched */
 	List	   *rows;			/* RaftChange: found there so far */
-	HTAB	   *objects;		/* SeenObject: those whose own row has changed */
-	HTAB	   *dependents;		/* SeenObject: those in changes->dependents */
+	HTAB	   *checked;		/* ObjectAddress: see check_stays_temporary() */
+	HTAB	   *dependents;		/* ObjectAddress: those in changes->dependents */
 } Search;
-
-/* An object of which we have seen a version. */
-typedef struct SeenObject
-{
-	ObjectAddress object;		/* key */
-	bool		is_local;
-} SeenObject;
 
 /* The old rows with one checksum. */
 typedef struct Bucket
@@ -62,6 +58,16 @@ typedef struct Bucket
 	uint64		checksum;		/* key */
 	List	   *rows;			/* RaftChange */
 } Bucket;
+
+/* Adds an object to a hash table, and returns true if it was not there. */
+static bool
+add_object(HTAB *objects, const ObjectAddress *object)
+{
+	bool		found;
+
+	(void) hash_search(objects, object, HASH_ENTER, &found);
+	return !found;
+}
 
 /* --- temporary objects --- */
 
@@ -80,7 +86,8 @@ refuse_dependency(const ObjectAddress *object, const ObjectAddress *needed)
 /*
  * Checks a new row of pg_depend.  An object that needs a temporary one is temporary itself, and
  * simply stays on this node.  But that does not work for a part of a permanent table or type, such
- * as a column, a default or a trigger.
+ * as a column, a default or a trigger, nor for an internal part of any object:
+ * findDependentObjects() would drop the whole with it.
  */
 static void
 check_dependency(Search *search, Form_pg_depend row)
@@ -95,8 +102,9 @@ check_dependency(Search *search, Form_pg_depend row)
 		return;
 	if (!is_temporary)
 		refuse_dependency(&object, &needed);
-	if ((row->deptype == DEPENDENCY_AUTO || row->deptype == DEPENDENCY_INTERNAL) &&
-		(row->refclassid == RelationRelationId || row->refclassid == TypeRelationId))
+	if (row->deptype == DEPENDENCY_INTERNAL ||
+		(row->deptype == DEPENDENCY_AUTO &&
+		 (row->refclassid == RelationRelationId || row->refclassid == TypeRelationId)))
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("%s cannot depend on a temporary object",
@@ -107,25 +115,62 @@ check_dependency(Search *search, Form_pg_depend row)
 }
 
 /*
- * Notes a version of an object, and returns true if it is the first one.  Raises an error if the
- * object has become temporary, or has ceased to be: so has all that depends on it, whose rows we
- * would not find.
+ * Refuses a permanent operator whose commutator or negator is temporary.  pg_depend does not record
+ * that link, and RemoveOperatorById() clears it at the end of the session, on this node only.
  */
-static bool
-note_object(HTAB *objects, const ObjectAddress *object, bool is_local)
+static void
+check_operator(Search *search, Form_pg_operator row)
 {
-	bool		found;
-	SeenObject *seen = hash_search(objects, object, HASH_ENTER, &found);
+	ObjectAddress object = {OperatorRelationId, row->oid, 0};
+	ObjectAddress links[] = {
+		{OperatorRelationId, row->oprcom, 0}, {OperatorRelationId, row->oprnegate, 0}
+	};
 
-	if (found && seen->is_local != is_local)
+	for (int i = 0; i < (int) lengthof(links); i++)
+	{
+		if (raft_object_is_temporary(search->after.temporary, links[i].classId, links[i].objectId))
+			refuse_dependency(&object, &links[i]);
+	}
+}
+
+/*
+ * Checks a new row of pg_class whose relation ends with a session.  Write sets and snapshots tell a
+ * temporary table or sequence by its relpersistence, so they would send what no other node can
+ * store.
+ */
+static void
+check_temporary_relation(Form_pg_class row)
+{
+	if ((row->relkind == RELKIND_RELATION || row->relkind == RELKIND_SEQUENCE) &&
+		row->relpersistence != RELPERSISTENCE_TEMP)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("%s cannot begin or cease to depend on temporary objects",
-						getObjectDescription(object, false)),
-				 errdetail("It exists on all nodes only if it does not end with a session."),
-				 errhint("Drop it, and create it anew.")));
-	seen->is_local = is_local;
-	return !found;
+				 errmsg("permanent relation \"%s\" cannot depend on a temporary object",
+						NameStr(row->relname)),
+				 errhint("Use only permanent objects, or only temporary ones.")));
+}
+
+/*
+ * Checks an object that is temporary before the transaction or after it.  In the other state, it
+ * must be temporary as well, or not exist.  Otherwise we would have to create or drop it on other
+ * nodes, with all that depends on it, but we find only the rows that the transaction has written.
+ */
+static void
+check_stays_temporary(Search *search, const ObjectAddress *object, const State *other)
+{
+	const RaftCatalog *catalog = raft_catalog_get(object->classId);
+
+	if (catalog == NULL || !add_object(search->checked, object) ||
+		raft_catalog_rows(catalog->oid, catalog->index, catalog->owner_column, object->objectId,
+						  other->snapshot) == NIL ||
+		raft_object_is_temporary(other->temporary, object->classId, object->objectId))
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("%s cannot begin or cease to depend on temporary objects",
+					getObjectDescription(object, false)),
+			 errdetail("It exists on all nodes only if it does not end with a session."),
+			 errhint("Drop it, and create it anew.")));
 }
 
 /* --- one catalog --- */
@@ -143,8 +188,14 @@ visit(HeapTuple row, bool is_new, void *arg)
 
 	if (catalog->oid == DependRelationId && is_new)
 		check_dependency(search, RAFT_FORM(pg_depend, row));
-	if (catalog->has_objects)
-		(void) note_object(search->objects, &owner, is_local);
+	if (catalog->oid == OperatorRelationId && is_new && !is_local)
+		check_operator(search, RAFT_FORM(pg_operator, row));
+	if (catalog->oid == RelationRelationId && is_new && is_local)
+		check_temporary_relation(RAFT_FORM(pg_class, row));
+
+	/* the shared dependencies of other databases are local, too */
+	if (is_local && catalog->oid != SharedDependRelationId)
+		check_stays_temporary(search, &owner, is_new ? &search->before : &search->after);
 	if (is_local)
 		return;
 	change = palloc(sizeof(RaftChange));
@@ -288,7 +339,7 @@ keep_rows(Search *search, List *rows)
 		dependent = palloc(sizeof(ObjectAddress));
 		*dependent = raft_catalog_owner(change->catalog, change->row);
 		dependent->objectSubId = RAFT_FORM(pg_shdepend, change->row)->objsubid;
-		if (note_object(search->dependents, dependent, false))
+		if (add_object(search->dependents, dependent))
 			changes->dependents = lappend(changes->dependents, dependent);
 	}
 }
@@ -304,11 +355,11 @@ begin_state(CommandId command)
 	return (State) {snapshot, raft_temporary_begin(snapshot)};
 }
 
-/* Returns an empty hash table of SeenObject. */
+/* Returns an empty hash table of ObjectAddress. */
 static HTAB *
 create_objects(void)
 {
-	HASHCTL		control = {.keysize = sizeof(ObjectAddress),.entrysize = sizeof(SeenObject),
+	HASHCTL		control = {.keysize = sizeof(ObjectAddress),.entrysize = sizeof(ObjectAddress),
 	.hcxt = CurrentMemoryContext};
 
 	return hash_create("raft_pg objects", 16, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
@@ -318,7 +369,7 @@ create_objects(void)
 RaftChanges *
 raft_changes_find(List *written)
 {
-	Search		search = {.changes = palloc0(sizeof(RaftChanges)),.objects = create_objects(),
+	Search		search = {.changes = palloc0(sizeof(RaftChanges)),.checked = create_objects(),
 	.dependents = create_objects()};
 	List	   *classes = NIL;
 	ListCell   *cell;

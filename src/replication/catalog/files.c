@@ -23,6 +23,7 @@
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "replication/catalog/files.h"
+#include "replication/indexes/unbuilt.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
@@ -236,7 +237,8 @@ take_old_file(Relations *relations, RaftFileChange *change)
 
 /*
  * REINDEX CONCURRENTLY builds another index, and then gives it the name of the old one.  Other nodes
- * have not built it, so there the two exchange their files.
+ * have not built it, so there the two exchange their files.  Names alone do not prove that this has
+ * happened, since an index's function can rename others: the old index must also be invalid now.
  */
 static void
 exchange_with_predecessor(Relations *relations, RaftFileChange *change)
@@ -253,7 +255,8 @@ exchange_with_predecessor(Relations *relations, RaftFileChange *change)
 
 		if (other->old != NULL && other->new != NULL && other->holder == other->oid &&
 			namestrcmp(&OLD_FORM(other)->relname, NameStr(NEW_FORM(change)->relname)) == 0 &&
-			IndexGetRelation(other->oid, true) == IndexGetRelation(change->oid, false))
+			IndexGetRelation(other->oid, true) == IndexGetRelation(change->oid, false) &&
+			!get_index_isvalid(other->oid) && !raft_is_unbuilt(other->oid))
 		{
 			change->holder = other->oid;
 			other->holder = change->oid;

@@ -11,6 +11,7 @@
  */
 #include "raft_pg.h"
 
+#include "access/relation.h"
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/heap.h"
@@ -18,6 +19,7 @@
 #include "catalog/pg_collation.h"
 #include "catalog/pg_constraint.h"
 #include "catalog/pg_database.h"
+#include "catalog/pg_depend.h"
 #include "catalog/pg_event_trigger.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_inherits.h"
@@ -78,6 +80,7 @@ struct RaftStore
 	List	   *with_constants; /* RaftRow, as it was stored */
 	List	   *hinted[lengthof(hints)];	/* OIDs of relations */
 	List	   *domains;		/* OIDs of those whose constraints have changed */
+	List	   *retyped;		/* OIDs of the relations in which a column has got another type */
 	List	   *functions;		/* OIDs of those whose rows were deleted */
 	List	   *statistics;		/* likewise for extended statistics */
 	bool		has_login_trigger;
@@ -201,6 +204,9 @@ complete_attribute(RaftStore *store, RaftRow *row, HeapTuple old)
 		(column->atttypid != RAFT_FORM(pg_attribute, old)->atttypid ||
 		 column->attcollation != RAFT_FORM(pg_attribute, old)->attcollation))
 		RemoveStatistics(column->attrelid, column->attnum);
+	if (old != NULL && !column->attisdropped &&
+		column->atttypid != RAFT_FORM(pg_attribute, old)->atttypid)
+		remember(store, &store->retyped, column->attrelid);
 
 	/* the rows for an empty file arrive with all their values */
 	if (old != NULL || is_emptied)
@@ -396,6 +402,39 @@ remove_extended_statistics(Oid object)
 	table_close(catalog, NoLock);
 }
 
+/*
+ * Removes this node's statistics and fast defaults that contain values of a type whose layout has
+ * changed.  PostgreSQL allows that change only while no column has the type.  But one transaction
+ * can convert a column to text, alter the type and convert the column back, which leaves its row of
+ * pg_attribute as it was.  We follow pg_depend as find_composite_type_dependencies() does.
+ */
+static void
+remove_values_of_type(RaftStore *store, Oid type)
+{
+	ListCell   *cell;
+
+	check_stack_depth();
+	foreach(cell, OidIsValid(type) ? raft_catalog_dependents(TypeRelationId, type) : NIL)
+	{
+		Form_pg_depend user = lfirst(cell);
+
+		if (user->classid == TypeRelationId)
+			remove_values_of_type(store, user->objid);
+		if (user->classid != RelationRelationId || user->objsubid == 0)
+			continue;
+		RemoveStatistics(user->objid, (AttrNumber) user->objsubid);
+		if (raft_relations_is_emptied(store->relations, user->objid))
+		{
+			Relation	relation = relation_open(user->objid, AccessShareLock);
+
+			RelationClearMissing(relation);
+			relation_close(relation, AccessShareLock);
+		}
+		CommandCounterIncrement();
+		remove_values_of_type(store, get_rel_type_id(user->objid));
+	}
+}
+
 /* Forgets the statistics of the functions and of the statistics objects that are gone. */
 static void
 remove_statistics(RaftStore *store)
@@ -443,6 +482,8 @@ raft_store_end(RaftStore *store)
 #endif
 	foreach(cell, store->domains)
 		invalidate_domain(lfirst_oid(cell));
+	foreach(cell, store->retyped)
+		remove_values_of_type(store, get_rel_type_id(lfirst_oid(cell)));
 	remove_statistics(store);
 	raft_relations_prepare(store->relations);
 	CommandCounterIncrement();

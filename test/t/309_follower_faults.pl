@@ -133,14 +133,14 @@ foreach (
 	[   'a row with the key of a new one',
 		q{COMMENT ON TABLE drift IS 'a'},
 		q{COMMENT ON TABLE drift IS 'b'} ],
-	[ 'no table for a new index', 'DROP TABLE drift', 'CREATE INDEX ON drift (n)', 'XX001' ])
+	[ 'no table for a new index', 'DROP TABLE drift', 'CREATE INDEX ON drift (n)' ])
 {
-	my ($what, $own, $statement, $sqlstate) = @$_;
+	my ($what, $own, $statement) = @$_;
 
 	$cluster->catch_up;
 	$cluster->secretly($follower, $own);
 	run($statement);
-	stops($sqlstate // '55R02', "a follower stops if it has $what");
+	stops('55R02', "a follower stops if it has $what");
 	on_follower('SELECT raft_repair()');
 	same('and a snapshot repairs it');
 }

@@ -34,7 +34,7 @@
 #include "replication/catalog/constants.h"
 #include "replication/catalog/relations.h"
 #include "replication/catalog/store.h"
-#include "replication/writeset/decode.h"
+#include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
@@ -367,7 +367,12 @@ set_flag(Oid catalog, int cache, Oid oid, Size flag)
 	HeapTuple	row = SearchSysCacheCopy1(cache, ObjectIdGetDatum(oid));
 
 	if (row == NULL)
-		raft_report_corrupted("a part of a relation that does not exist");
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_DIFFERS),
+				 errmsg("system catalog \"%s\" differs from that of the other nodes",
+						get_rel_name(catalog)),
+				 errdetail("The row with OID %u is missing.", oid),
+				 errhint("Repair this node with raft_repair().")));
 	if (!((bool *) GETSTRUCT(row))[flag])
 	{
 		row = SearchSysCacheLockedCopy1(cache, ObjectIdGetDatum(oid));

@@ -4,8 +4,8 @@
  *	  The checksum of a table, which is the same on all nodes that have the same rows.
  *
  * It is the sum of the rows' hashes, so it does not depend on the order of the rows.  A row is
- * hashed as raft_value_describe() puts its values, in the order of the columns' names.  That depends
- * neither on settings nor on the server's major version.
+ * hashed as raft_value_describe() puts its values, in the order of the columns' names.  That
+ * depends neither on settings nor on the server's major version.
  *
  * This reads tables without SQL, and calls no function of a type.  Planning a query would evaluate
  * the expressions of indexes, and so execute functions of the table's owner.

@@ -42,8 +42,9 @@ raft_server_has_column_versions(void)
 }
 
 /*
- * Would heap_datum_check() refuse this composite value, because its type has changed?  The value must
- * have the version of its last field.  One that was stored before there were versions has version 0.
+ * Would heap_datum_check() refuse this composite value, because its type has changed?  The value
+ * must have the version of its last field.  One that was stored before there were versions has
+ * version 0.
  */
 static inline bool
 raft_composite_is_outdated(HeapTupleHeader value, TupleDesc type)

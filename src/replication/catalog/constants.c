@@ -11,8 +11,8 @@
  * Composite values differ because recent minor releases (15.20, for example) give each column a
  * version: the WAL position at which it got its type.  The versions of a relation never decrease
  * from one column to the next.  A composite value has the version of its last field, and
- * heap_datum_check() refuses it once that column has another.  WAL positions mean nothing on another
- * server, so each node assigns its own versions, and never sees those of the others.
+ * heap_datum_check() refuses it once that column has another.  WAL positions mean nothing on
+ * another server, so each node assigns its own versions, and never sees those of the others.
  *
  *-------------------------------------------------------------------------
  */
@@ -249,8 +249,8 @@ replace_column(HeapTuple row, TupleDesc descriptor, int column, Datum value)
 }
 
 /*
- * Returns the row of pg_attribute with the received fast default.  It gets none if it has none: this
- * node may have rewritten the table, so that all rows have the column.
+ * Returns the row of pg_attribute with the received fast default.  It gets none if it has none:
+ * this node may have rewritten the table, so that all rows have the column.
  */
 static HeapTuple
 receive_fast_default(StringInfo in, const RaftCatalog *catalog, HeapTuple row)
@@ -309,7 +309,8 @@ relation_is_versioned(Oid relation)
 	HeapTuple	row;
 	bool		has_row_type;
 
-	ScanKeyInit(&key, Anum_pg_class_oid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(relation));
+	ScanKeyInit(&key, Anum_pg_class_oid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(relation));
 	scan = systable_beginscan(pg_class, ClassOidIndexId, true, SnapshotSelf, 1, &key);
 	row = systable_getnext(scan);
 	if (row == NULL)
@@ -323,9 +324,9 @@ relation_is_versioned(Oid relation)
 /*
  * Would a composite value that has the old column be misread with the new one?
  *
- * ALTER TABLE also assigns a new version if the type stays, but the rows do not tell us that it has.
- * A version that changes only here would make valid values unreadable, and one that changes only
- * there harms nobody.  DROP COLUMN clears atttypid, and keeps the version.
+ * ALTER TABLE also assigns a new version if the type stays, but the rows do not tell us that it
+ * has.  A version that changes only here would make valid values unreadable, and one that changes
+ * only there harms nobody.  DROP COLUMN clears atttypid, and keeps the version.
  */
 static bool
 is_retyped(Form_pg_attribute new, Form_pg_attribute old)

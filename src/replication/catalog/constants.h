@@ -3,8 +3,8 @@
  * constants.h
  *	  What differs between nodes within the values of shared columns.
  *
- * A stored expression or a fast default can contain the OID of a role, or a composite value.  Recent
- * minor releases stamp the latter with a WAL position, which they also keep in attoptions.
+ * A stored expression or a fast default can contain the OID of a role, or a composite value.
+ * Recent minor releases stamp the latter with a WAL position, which they also keep in attoptions.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,8 +30,8 @@ extern Datum raft_tree_mask(Datum tree);
 extern void raft_constants_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row);
 
 /*
- * Appends what raft_tree_mask() removes from the trees of a row, as bytes that are equal on all nodes.
- * Needs an active snapshot.
+ * Appends what raft_tree_mask() removes from the trees of a row, as bytes that are equal on all
+ * nodes.  Needs an active snapshot.
  */
 extern void raft_constants_describe(StringInfo out, const RaftCatalog *catalog, HeapTuple row);
 
@@ -62,8 +62,8 @@ extern HeapTuple raft_attribute_set_version(RaftAttributeVersions *versions, Hea
 											HeapTuple old);
 
 /*
- * Gives a new version to the columns that have changed their type, and ends the command if there are
- * any.  Call it once all rows are visible, before any composite value is built.
+ * Gives a new version to the columns that have changed their type, and ends the command if there
+ * are any.  Call it once all rows are visible, before any composite value is built.
  */
 extern void raft_attribute_versions_finish(RaftAttributeVersions *versions);
 

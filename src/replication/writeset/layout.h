@@ -33,8 +33,8 @@ typedef struct RaftLayout
 extern const RaftLayout *raft_layout_of(Relation table);
 
 /*
- * Appends a table's columns as in bytes.h, with this key.  Returns what "codecs" contains; in a group
- * for commands only, these are portable.
+ * Appends a table's columns as in bytes.h, with this key.  Returns what "codecs" contains; in a
+ * group for commands only, these are portable.
  */
 extern const RaftCodec **raft_layout_columns(Relation table, const Bitmapset *key, StringInfo out);
 

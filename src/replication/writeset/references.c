@@ -142,8 +142,8 @@ raft_get_aclitem(RaftReader *in)
 /* --- partition keys --- */
 
 /*
- * A list of references works, because each node has its own OIDs in the bounds, too.  Their order and
- * their hashes differ between nodes, and so may whatever an expression makes of them.
+ * A list of references works, because each node has its own OIDs in the bounds, too.  Their order
+ * and their hashes differ between nodes, and so may whatever an expression makes of them.
  */
 void
 raft_check_partition_key(Oid table)
@@ -162,7 +162,8 @@ raft_check_partition_key(Oid table)
 		differs |= key->partattrs.values[i] != InvalidAttrNumber &&
 			raft_type_has_references(get_atttype(table, key->partattrs.values[i]));
 	expressions = SysCacheGetAttr(PARTRELID, row, Anum_pg_partitioned_table_partexprs, &is_null);
-	foreach(cell, is_null ? NIL : pull_var_clause(stringToNode(TextDatumGetCString(expressions)), 0))
+	foreach(cell, is_null ? NIL :
+			pull_var_clause(stringToNode(TextDatumGetCString(expressions)), 0))
 		differs |= raft_type_has_references(exprType(lfirst(cell)));
 	ReleaseSysCache(row);
 	if (differs)

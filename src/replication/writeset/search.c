@@ -11,8 +11,9 @@
  * collect the other wanted rows in a hash table, and find them all in one scan.  So the time is
  * never quadratic in the rows of a transaction.
  *
- * Nodes have their own numbers for dropped roles (references.c), which an index tells apart although
- * we do not.  So if the key has references, a row that the index lacks is left to that scan.
+ * Nodes have their own numbers for dropped roles (references.c), which an index tells apart
+ * although we do not.  So if the key has references, a row that the index lacks is left to that
+ * scan.
  *
  * In log order no other transaction can change a row first, so we need not lock it.
  *

@@ -288,7 +288,7 @@ raft_value_describe(const RaftCodec *codec, Datum value, StringInfo out)
 void
 raft_constant_put(const RaftCodec *codec, Datum value, bool is_sent, StringInfo out)
 {
-	RaftWriter	writer = {out, is_sent ? RAFT_FOR_SENDING : RAFT_FOR_DESCRIBING,.is_constant = true};
+	RaftWriter	writer = {out, is_sent ? RAFT_FOR_SENDING : RAFT_FOR_DESCRIBING, true};
 
 	raft_put_part(&writer, codec, value);
 }

@@ -39,7 +39,9 @@ extern const RaftCodec *raft_codec_make_portable(Oid type);
 /* Returns a number that is the same on two nodes if each can read the other's values. */
 extern uint32 raft_codec_shape(const RaftCodec *codec);
 
-/* Can the values contain references: OIDs of roles or databases, of which each server has its own? */
+/*
+ * Can the values contain references: OIDs of roles or databases, of which each server has its own?
+ */
 extern bool raft_codec_has_references(const RaftCodec *codec);
 extern bool raft_type_has_references(Oid type);
 

@@ -231,7 +231,11 @@ sub meanwhile
 	}
 	my $succeeded = $self->same_outcome($expected, $got);
 	$counts{'succeeded in a second session'}++ if $succeeded;
-	return $self->statement('COMMIT', 'second') && $succeeded;
+	$succeeded = 0 if !$self->statement('COMMIT', 'second');
+
+	# The first session notices such DDL when it next takes a lock, which raft_pg may do earlier.
+	$self->statement(q{SELECT pg_relation_size('pg_transform') IS NULL});
+	return $succeeded;
 }
 
 # Reads so many answers of a session in a race.  None may be an internal error of raft_pg.

@@ -473,8 +473,9 @@ raft_force_write_counts(void)
 }
 
 /*
- * Relies on add_tabstat_xact_level(), which gives a relation one PgStat_TableXactStatus for each open
- * subtransaction that writes it, and on pgstat_count_truncate(), which resets the innermost one.
+ * Relies on add_tabstat_xact_level(), which gives a relation one PgStat_TableXactStatus for each
+ * open subtransaction that writes it, and on pgstat_count_truncate(), which resets the innermost
+ * one.
  */
 RaftWriteCounts
 raft_write_counts(Oid relation)

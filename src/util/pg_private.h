@@ -126,7 +126,9 @@ extern RaftWriteCounts raft_write_counts(Oid relation);
 /* Returns the OIDs of the relations that have such counts, perhaps some twice. */
 extern List *raft_written_relations(void);
 
-/* These do at the commit, without a relcache entry, what dropping a relation of this database does. */
+/*
+ * These do at the commit, without a relcache entry, what dropping a relation of this database does.
+ */
 extern void raft_drop_file_at_commit(RaftRelFile file);
 extern void raft_drop_relation_counters(Oid relation);
 

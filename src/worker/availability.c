@@ -155,7 +155,9 @@ run_probes(RaftAvailability *state)
 	return error;
 }
 
-/* Returns what is wrong according to a probe, or NULL.  Its last result holds while it runs again. */
+/*
+ * Returns what is wrong according to a probe, or NULL.  Its last result holds while it runs again.
+ */
 static const char *
 probe_trouble(const RaftAvailability *state, const RaftProbe *probe)
 {
@@ -174,9 +176,9 @@ probe_trouble(const RaftAvailability *state, const RaftProbe *probe)
 }
 
 /*
- * Returns a reason if GetNewTransactionId() or GetNewMultiXactId() would fail, or NULL.  Their locks
- * can be held during I/O, so we wait for neither: 32 bits are read atomically, and a shared lock
- * that we hold is granted again at once.
+ * Returns a reason if GetNewTransactionId() or GetNewMultiXactId() would fail, or NULL.  Their
+ * locks can be held during I/O, so we wait for neither: 32 bits are read atomically, and a shared
+ * lock that we hold is granted again at once.
  */
 static const char *
 wraparound_trouble(RaftAvailability *state)

@@ -19,8 +19,8 @@
  * Hello:
  *		 0	uint16	protocol version
  *
- * Between frames, the caller may send a keepalive, which the recipient answers with another one.  It
- * is a message of one byte, and so shorter than any frame.
+ * Between frames, the caller may send a keepalive, which the recipient answers with another one.
+ * It is a message of one byte, and so shorter than any frame.
  *
  *-------------------------------------------------------------------------
  */

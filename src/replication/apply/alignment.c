@@ -4,9 +4,9 @@
  *	  The entry that gives all members the leader's OIDs again after pg_upgrade.
  *
  * catalog/upgrade.c decides when it is due.  The leader's maintenance worker then commits a
- * transaction like any session, whose entry has all catalog rows.  Other nodes merge them into their
- * catalogs as for a snapshot.  But pg_upgrade has kept the OIDs of relations, so each relation keeps
- * its file, and no row of a table is copied.
+ * transaction like any session, whose entry has all catalog rows.  Other nodes merge them into
+ * their catalogs as for a snapshot.  But pg_upgrade has kept the OIDs of relations, so each
+ * relation keeps its file, and no row of a table is copied.
  *
  * Each segment begins with a Part.
  *

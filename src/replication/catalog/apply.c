@@ -122,9 +122,9 @@ add_lock(RaftCatalogApply *state, Oid relation, uint32 mode)
 }
 
 /*
- * Adds the lock that a new row needs beyond those of the leader.  With CONCURRENTLY, the leader waits
- * for the queries that may use an index or a partition.  We lock them out instead.  Nor may anybody
- * use a file that another relation gets.
+ * Adds the lock that a new row needs beyond those of the leader.  With CONCURRENTLY, the leader
+ * waits for the queries that may use an index or a partition.  We lock them out instead.  Nor may
+ * anybody use a file that another relation gets.
  */
 static void
 add_lock_for_row(RaftCatalogApply *state, const RaftRow *row)
@@ -142,7 +142,9 @@ add_lock_for_row(RaftCatalogApply *state, const RaftRow *row)
 		add_lock(state, RAFT_FORM(pg_class, row->tuple)->oid, AccessExclusiveLock);
 }
 
-/* Takes the locks in the order in which queries take theirs, so that we seldom deadlock with one. */
+/*
+ * Takes the locks in the order in which queries take theirs, so that we seldom deadlock with one.
+ */
 static void
 take_locks(RaftCatalogApply *state)
 {
@@ -230,7 +232,9 @@ delete_row(RaftStore *store, const OldRow *old)
 							   *(Oid *) GETSTRUCT(old->key->tuple)));
 }
 
-/* Inserts the new rows.  One that violates a unique index shows that this node has a row too many. */
+/*
+ * Inserts the new rows.  One that violates a unique index shows that this node has a row too many.
+ */
 static void
 insert_rows(RaftCatalogApply *state)
 {
@@ -255,7 +259,8 @@ insert_rows(RaftCatalogApply *state)
 		MemoryContextSwitchTo(context);
 		error = CopyErrorData();
 		FlushErrorState();
-		report_difference(error->table_name, error->detail != NULL ? error->detail : error->message);
+		report_difference(error->table_name,
+						  error->detail != NULL ? error->detail : error->message);
 	}
 	PG_END_TRY();
 }

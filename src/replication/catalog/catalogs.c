@@ -3,9 +3,9 @@
  * catalogs.c
  *	  Which system catalogs are replicated, and which of their columns.
  *
- * The table below lists every catalog and every column of all supported versions.  A server that has
- * another one refuses to replicate it: a new column might contain something that only one server
- * can understand, such as a transaction id or a WAL position.
+ * The table below lists every catalog and every column of all supported versions.  A server that
+ * has another one refuses to replicate it: a new column might contain something that only one
+ * server can understand, such as a transaction id or a WAL position.
  *
  *-------------------------------------------------------------------------
  */

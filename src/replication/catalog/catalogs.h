@@ -44,8 +44,8 @@ typedef struct RaftCatalog
 } RaftCatalog;
 
 /*
- * Returns the replicated catalog with this OID, or NULL if the relation is none.  Raises ERROR 0A000
- * for a catalog or a column that catalogs.c does not list.  Needs a transaction.
+ * Returns the replicated catalog with this OID, or NULL if the relation is none.  Raises ERROR
+ * 0A000 for a catalog or a column that catalogs.c does not list.  Needs a transaction.
  */
 extern const RaftCatalog *raft_catalog_get(Oid relation);
 

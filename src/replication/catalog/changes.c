@@ -175,7 +175,9 @@ check_stays_temporary(Search *search, const ObjectAddress *object, const State *
 
 /* --- one catalog --- */
 
-/* Keeps a copy of a version of a row, unless that is local.  A callback of raft_versions_visit(). */
+/*
+ * Keeps a copy of a version of a row, unless that is local.  A callback of raft_versions_visit().
+ */
 static void
 visit(HeapTuple row, bool is_new, void *arg)
 {
@@ -204,8 +206,8 @@ visit(HeapTuple row, bool is_new, void *arg)
 }
 
 /*
- * Makes indisvalid say, in our copies of the rows of pg_index, what holds for the group.  Other nodes
- * will build an index that has become valid, so they need this session's settings.
+ * Makes indisvalid say, in our copies of the rows of pg_index, what holds for the group.  Other
+ * nodes will build an index that has become valid, so they need this session's settings.
  */
 static void
 use_validity_for_group(Search *search)
@@ -243,7 +245,8 @@ is_same(const RaftChange *old, const RaftChange *new)
 	if (!raft_rows_are_equal(old->catalog, old->row, new->row))
 		return false;
 	if (new->catalog->oid == IndexRelationId)
-		return RAFT_FORM(pg_index, old->row)->indisvalid == RAFT_FORM(pg_index, new->row)->indisvalid;
+		return RAFT_FORM(pg_index, old->row)->indisvalid ==
+			RAFT_FORM(pg_index, new->row)->indisvalid;
 	return true;
 }
 
@@ -315,8 +318,9 @@ search_catalog(Search *search, const RaftCatalog *catalog)
 
 /*
  * Adds the rows that are not canceled to the result.  Of pg_shdepend we keep only the object or the
- * column: other nodes get all its rows anew, and so need not find one by the name of a dropped role.
- * No other transaction can change these rows meanwhile, since it would write the same ACL or owner.
+ * column: other nodes get all its rows anew, and so need not find one by the name of a dropped
+ * role.  No other transaction can change these rows meanwhile, since it would write the same ACL or
+ * owner.
  */
 static void
 keep_rows(Search *search, List *rows)

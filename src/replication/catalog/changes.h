@@ -28,8 +28,9 @@ typedef struct RaftChanges
 
 /*
  * Finds the changes, in the current memory context, and gives new tables their capture triggers.
- * "written" has the OIDs of the catalogs to look at.  Call this at the top level of the transaction,
- * with an active snapshot.  Raises ERROR 0A000 if a permanent object depends on a temporary one.
+ * "written" has the OIDs of the catalogs to look at.  Call this at the top level of the
+ * transaction, with an active snapshot.  Raises ERROR 0A000 if a permanent object depends on a
+ * temporary one.
  */
 extern RaftChanges *raft_changes_find(List *written);
 

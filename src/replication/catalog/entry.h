@@ -4,9 +4,9 @@
  *	  The catalog rows in an entry of the log: capturing, encoding and applying them.
  *
  * A segment of type RAFT_SEGMENT_CATALOG is a series of records, each with its type (1) first,
- * and then a CRC-32C of them (4).  PostgreSQL trusts its catalogs, and would crash on a wrong length
- * or offset in a row that no check of ours could find.
- * An entry has its parts in this order:
+ * and then a CRC-32C of them (4).  PostgreSQL trusts its catalogs, and would crash on a wrong
+ * length or offset in a row that no check of ours could find.  An entry has its parts in this
+ * order:
  *
  *	  locks; objects whose shared dependencies go; removed large objects; roles;
  *	  header, old rows, new rows, end; invalidations; the settings of indexes; the write set
@@ -38,8 +38,8 @@ extern uint32 raft_catalog_checksum(const char *records, int size);
 /* --- the session that commits (capture.c) --- */
 
 /*
- * Finds the changes at XACT_EVENT_PRE_COMMIT and _PRE_PREPARE, and adds the contents of new files to
- * the write set.  Raises an ERROR if they cannot be replicated.  Costs little if there are none.
+ * Finds the changes at XACT_EVENT_PRE_COMMIT and _PRE_PREPARE, and adds the contents of new files
+ * to the write set.  Raises an ERROR if they cannot be replicated.  Costs little if there are none.
  */
 extern void raft_catalog_xact_event(XactEvent event);
 
@@ -52,7 +52,9 @@ extern bool raft_catalog_is_changed(void);
 /* Returns true if the transaction needs an entry for them, or for a new file. */
 extern bool raft_catalog_needs_entry(void);
 
-/* These append the segments that precede the roles, and those that follow them, if there are rows. */
+/*
+ * These append the segments that precede the roles, and those that follow them, if there are rows.
+ */
 extern void raft_catalog_encode_locks(RaftStream *stream);
 extern void raft_catalog_encode_rows(RaftStream *stream);
 

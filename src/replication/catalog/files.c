@@ -89,9 +89,9 @@ forget_copies(void *arg)
 }
 
 /*
- * swap_relation_files() and ATExecSetTableSpace() call the hook before the caches show the new file.
- * The former takes it from a transient table, and keeps the rows only for CLUSTER and the like.  The
- * latter copies the blocks into a file that no relation has had.
+ * swap_relation_files() and ATExecSetTableSpace() call the hook before the caches show the new
+ * file.  The former takes it from a transient table, and keeps the rows only for CLUSTER and the
+ * like.  The latter copies the blocks into a file that no relation has had.
  */
 void
 raft_files_note_altered(Oid relation)
@@ -100,14 +100,16 @@ raft_files_note_altered(Oid relation)
 	HeapTuple	old_row = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(relation));
 	HeapTuple	new_row = old_row == NULL ? NULL : raft_altered_tuple(RelationRelationId, relation);
 	Form_pg_class new;
+	RaftRelFile file;
 	MemoryContext context;
 	Copy	   *copy;
 
-	if (new_row == NULL ||
-		(new = RAFT_FORM(pg_class, new_row))->relfilenode == RAFT_FORM(pg_class, old_row)->relfilenode)
+	if (new_row == NULL)
 		return;
-	if (!is_maintenance &&
-		OidIsValid(raft_rel_file_relation(((RaftRelFile) {new->reltablespace, 0, new->relfilenode}))))
+	new = RAFT_FORM(pg_class, new_row);
+	file = (RaftRelFile) {new->reltablespace, 0, new->relfilenode};
+	if (new->relfilenode == RAFT_FORM(pg_class, old_row)->relfilenode ||
+		(!is_maintenance && OidIsValid(raft_rel_file_relation(file))))
 		return;
 	context = MemoryContextSwitchTo(TopTransactionContext);
 	copy = palloc(sizeof(Copy));
@@ -192,7 +194,8 @@ decide_table(Relations *relations, RaftFileChange *change)
 {
 	if (!may_keep_file(change))
 		return;
-	if (change->oid < FirstNormalObjectId || NEW_FORM(change)->relnamespace == relations->own_schema)
+	if (change->oid < FirstNormalObjectId ||
+		NEW_FORM(change)->relnamespace == relations->own_schema)
 		change->holder = change->oid;	/* its rows are each node's own */
 	else if (is_copy(change))
 	{
@@ -229,16 +232,18 @@ take_old_file(Relations *relations, RaftFileChange *change)
 		return;
 
 	/* we could not tell the versions that were written under one name from those under the other */
-	if (holder != change && raft_unseen_is_written(change->oid) && raft_unseen_is_written(holder->oid))
+	if (holder != change && raft_unseen_is_written(change->oid) &&
+		raft_unseen_is_written(holder->oid))
 		return;
 	change->holder = holder->oid;
 	holder->is_taken = holder != change;
 }
 
 /*
- * REINDEX CONCURRENTLY builds another index, and then gives it the name of the old one.  Other nodes
- * have not built it, so there the two exchange their files.  Names alone do not prove that this has
- * happened, since an index's function can rename others: the old index must also be invalid now.
+ * REINDEX CONCURRENTLY builds another index, and then gives it the name of the old one.  Other
+ * nodes have not built it, so there the two exchange their files.  Names alone do not prove that
+ * this has happened, since an index's function can rename others: the old index must also be
+ * invalid now.
  */
 static void
 exchange_with_predecessor(Relations *relations, RaftFileChange *change)
@@ -316,7 +321,8 @@ decide(Relations *relations, RaftFileChange *change, Pass pass)
 
 	if (pass == PASS_OLD_FILES)
 		take_old_file(relations, change);
-	else if (pass == PASS_TABLES && is_open && (kind == RELKIND_RELATION || kind == RELKIND_MATVIEW))
+	else if (pass == PASS_TABLES && is_open &&
+			 (kind == RELKIND_RELATION || kind == RELKIND_MATVIEW))
 		decide_table(relations, change);
 	else if (pass == PASS_TOAST && is_open && kind == RELKIND_TOASTVALUE)
 		decide_part(relations, change, change->table);
@@ -391,8 +397,9 @@ raft_files_update_triggers(List *relations)
 }
 
 /*
- * If nothing has changed but that relations have empty files, the write set says all, in a form that
- * every major version can read.  Otherwise a row is also needed to say which file a relation gets.
+ * If nothing has changed but that relations have empty files, the write set says all, in a form
+ * that every major version can read.  Otherwise a row is also needed to say which file a relation
+ * gets.
  */
 List *
 raft_files_rows_to_send(const RaftChanges *changes, List *classes)
@@ -457,7 +464,7 @@ note_contents(const RaftFileChange *change)
 	if (change->old != NULL)
 		check_not_of_commands(change->oid);
 
-	/* after VACUUM FULL or REFRESH, a reader with an older snapshot must not find the table empty */
+	/* after VACUUM FULL or REFRESH, a reader with an older snapshot must still find rows */
 	if (change->old != NULL || raft_storage_has_pages(change->oid))
 		raft_writeset_replace(change->oid,
 							  change->is_resent || NEW_FORM(change)->relkind == RELKIND_MATVIEW);

@@ -26,8 +26,8 @@ typedef struct RaftFileChange
 /* --- while statements run --- */
 
 /*
- * Says whether the innermost statement is VACUUM, CLUSTER or REINDEX, which change no rows when they
- * replace a file.  Returns what was said before.
+ * Says whether the innermost statement is VACUUM, CLUSTER or REINDEX, which change no rows when
+ * they replace a file.  Returns what was said before.
  */
 extern bool raft_files_set_maintenance(bool is_running);
 
@@ -50,7 +50,8 @@ extern List *raft_files_rows_to_send(const RaftChanges *changes, List *classes);
 
 /*
  * Returns true if other nodes need all rows of a table, or the position of a sequence, because of
- * its new file.  With "notes", adds these to the write set, and raises ERROR 0A000 if that cannot be.
+ * its new file.  With "notes", adds these to the write set, and raises ERROR 0A000 if that cannot
+ * be.
  */
 extern bool raft_files_need_contents(List *relations, bool notes);
 

@@ -123,7 +123,9 @@ renumber(const Refresh *refresh, Oid *oid)
 		*oid = refresh->new[*oid == refresh->old[1]];
 }
 
-/* Changes a row of the view, its TOAST table or the index of that.  Each of these keeps its file. */
+/*
+ * Changes a row of the view, its TOAST table or the index of that.  Each of these keeps its file.
+ */
 static void
 change_row(const Refresh *refresh, Oid catalog, HeapTuple row)
 {

@@ -175,8 +175,8 @@ choose_file(Form_pg_class form)
 }
 
 /*
- * Creates an empty file, as heap_create() does.  An unlogged table also needs its init fork; that of
- * an index or a sequence comes with its contents.
+ * Creates an empty file, as heap_create() does.  An unlogged table also needs its init fork; that
+ * of an index or a sequence comes with its contents.
  */
 static void
 create_file(Form_pg_class form)
@@ -200,7 +200,8 @@ create_file(Form_pg_class form)
 
 /*
  * Copies the file of a relation to the tablespace of a new row, and drops it at the commit.  The
- * heap's function copies the blocks of all forks without looking at them, so it serves indexes, too.
+ * heap's function copies the blocks of all forks without looking at them, so it serves indexes,
+ * too.
  */
 static void
 move_file(Form_pg_class form, Oid holder)
@@ -265,7 +266,9 @@ take_file(RaftRelations *relations, Change *change, HeapTuple row)
 	return row;
 }
 
-/* Sets each of the flags relhasindex and so on that another row has.  Only VACUUM may clear them. */
+/*
+ * Sets each of the flags relhasindex and so on that another row has.  Only VACUUM may clear them.
+ */
 static void
 add_hints(Form_pg_class form, HeapTuple row)
 {
@@ -423,8 +426,8 @@ build_directly(Relation table, Oid index)
 }
 
 /*
- * Builds an index that needs it, or leaves it to the builder.  The applier cannot do without the key
- * of a table that it has just filled, nor without the index of a TOAST table.
+ * Builds an index that needs it, or leaves it to the builder.  The applier cannot do without the
+ * key of a table that it has just filled, nor without the index of a TOAST table.
  */
 static void
 build(RaftRelations *relations, Change *change)

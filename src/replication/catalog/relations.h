@@ -22,7 +22,8 @@ extern void raft_relations_note_deleted(RaftRelations *relations, HeapTuple row)
 
 /*
  * Returns a new row of pg_class (see RaftRow) with this node's local columns, after it has got its
- * file.  "old" is the row with the same OID, or NULL.  Raises ERROR XX001 if it cannot get that file.
+ * file.  "old" is the row with the same OID, or NULL.  Raises ERROR XX001 if it cannot get that
+ * file.
  */
 extern HeapTuple raft_relations_complete_class(RaftRelations *relations, HeapTuple row,
 											   HeapTuple old);

@@ -6,8 +6,8 @@
  *	  row	the catalog's OID (4); the columns that are sent; size (4) and bytes of its constants
  *	  key	the catalog's OID (4); the columns of its key; the checksum (8)
  *
- * A column is a value as in a write set (writeset/codec.h), whose reader checks all sizes and builds
- * arrays anew.  A role is sent as a regrole, and a tablespace as its name.
+ * A column is a value as in a write set (writeset/codec.h), whose reader checks all sizes and
+ * builds arrays anew.  A role is sent as a regrole, and a tablespace as its name.
  *
  *-------------------------------------------------------------------------
  */

@@ -38,8 +38,8 @@ extern void raft_rows_send_header(StringInfo out);
 extern void raft_rows_receive_header(StringInfo in);
 
 /*
- * Appends a row of this node, which needs an active snapshot if it is toasted.  In a row of pg_class
- * or pg_index, the caller must have set relfilenode or indisvalid as RaftRow says.
+ * Appends a row of this node, which needs an active snapshot if it is toasted.  In a row of
+ * pg_class or pg_index, the caller must have set relfilenode or indisvalid as RaftRow says.
  */
 extern void raft_row_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row);
 

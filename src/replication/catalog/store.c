@@ -108,7 +108,8 @@ switch_catalog(RaftStore *store, const RaftCatalog *catalog)
 	MemoryContext context;
 
 	raft_assert(GetCurrentCommandId(false) == store->command);
-	if (store->catalog != NULL && catalog != NULL && RelationGetRelid(store->catalog) == catalog->oid)
+	if (store->catalog != NULL && catalog != NULL &&
+		RelationGetRelid(store->catalog) == catalog->oid)
 		return;
 	if (store->catalog != NULL)
 	{
@@ -241,7 +242,8 @@ complete_collation(const RaftCatalog *catalog, HeapTuple row, HeapTuple old)
 	version = isnull || heap_attisnull(row, Anum_pg_collation_collversion, NULL) ? NULL :
 		get_collation_actual_version(provider, TextDatumGetCString(value));
 	return replace_value(catalog, row, Anum_pg_collation_collversion,
-						 version != NULL ? CStringGetTextDatum(version) : (Datum) 0, version == NULL);
+						 version != NULL ? CStringGetTextDatum(version) : (Datum) 0,
+						 version == NULL);
 }
 
 /* Returns the row with the same key that this node had before, or NULL. */

@@ -4,8 +4,8 @@
  *	  Catalog rows that belong to temporary objects, and so to one node.
  *
  * PostgreSQL ends a session by dropping all that depends on its temporary schema.  That includes a
- * function in any schema whose argument is a temporary table's row type.  So only pg_depend can tell
- * which objects are temporary.
+ * function in any schema whose argument is a temporary table's row type.  So only pg_depend can
+ * tell which objects are temporary.
  *
  * A follower, or a former leader, gives its temporary objects OIDs that the leader may use as well,
  * and the leader knows nothing of what they depend on.  Its entry is committed, so the session must
@@ -39,7 +39,9 @@
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 
-/* With more answers than this, we forget them all, so that memory does not grow with the catalogs. */
+/*
+ * With more answers than this, we forget them all, so that memory does not grow with the catalogs.
+ */
 #define MAX_ANSWERS		10000
 
 typedef struct Answer
@@ -244,8 +246,8 @@ terminate_session(Oid schema)
 }
 
 /*
- * Drops a temporary schema and its twin for TOAST tables, unless they are gone.  The session empties
- * the schema as it exits; the lock that performDeletion() takes lets one of us go first.
+ * Drops a temporary schema and its twin for TOAST tables, unless they are gone.  The session
+ * empties the schema as it exits; the lock that performDeletion() takes lets one of us go first.
  */
 static void
 evict(Oid schema)
@@ -281,7 +283,8 @@ add_schema(List *schemas, RaftTemporary *known, Oid class_id, Oid object_id)
 
 /*
  * Adds the temporary schemas of all that depends on an object.  The values of a relation's row type
- * can also be within those of other types, which we follow as find_composite_type_dependencies() does.
+ * can also be within those of other types, which we follow as find_composite_type_dependencies()
+ * does.
  */
 static List *
 add_dependent_schemas(List *schemas, RaftTemporary *known, Oid class_id, Oid object_id)

@@ -158,8 +158,8 @@ survey_members(RaftGroup *group)
 
 /*
  * Takes the lock by which DDL and an alignment exclude each other from their commits.  An alignment
- * would undo DDL that precedes it in the log, but is missing in its MVCC snapshot.  The lock is on a
- * part of our schema, of which PostgreSQL locks none.
+ * would undo DDL that precedes it in the log, but is missing in its MVCC snapshot.  The lock is on
+ * a part of our schema, of which PostgreSQL locks none.
  */
 static void
 lock_catalogs(LOCKMODE mode)

@@ -22,8 +22,8 @@
 extern void raft_upgrade_confirm(bool is_upgraded);
 
 /*
- * If this node has the OIDs that pg_upgrade has assigned, returns the last entry that it had applied
- * before.  Returns 0 if it has the group's OIDs.
+ * If this node has the OIDs that pg_upgrade has assigned, returns the last entry that it had
+ * applied before.  Returns 0 if it has the group's OIDs.
  */
 extern RaftIndex raft_upgraded_at(void);
 
@@ -37,8 +37,8 @@ extern void raft_upgrade_check_apply(void);
 
 /*
  * Returns whether catalog rows can be sent to all members, as far as this node knows.  Call it
- * when a transaction that has changed some commits.  Waits for an alignment that is in progress, and
- * delays the next one until the transaction has ended.
+ * when a transaction that has changed some commits.  Waits for an alignment that is in progress,
+ * and delays the next one until the transaction has ended.
  */
 extern bool raft_upgrade_allows_ddl(void);
 

@@ -231,8 +231,9 @@ end_wait(RaftGroup *group, const char *reason)
 
 /*
  * Waits until this transaction is next in the commit order.  A cancel or termination gets a
- * definite answer, if there is one within two election timeouts.  The wait for a majority ends after
- * raft_pg.propose_timeout, since PostgreSQL has turned statement_timeout off before the commit.
+ * definite answer, if there is one within two election timeouts.  The wait for a majority ends
+ * after raft_pg.propose_timeout, since PostgreSQL has turned statement_timeout off before the
+ * commit.
  */
 static void
 await_commit_order(RaftGroup *group, RaftApplied *applied)
@@ -292,7 +293,9 @@ propose(RaftGroup *group, const StringInfoData *entry)
 	raft_order_announce(group);
 }
 
-/* Encodes the entry, in the order of catalog/entry.h.  Adds nothing that has no effect elsewhere. */
+/*
+ * Encodes the entry, in the order of catalog/entry.h.  Adds nothing that has no effect elsewhere.
+ */
 static void
 encode(RaftStream *stream)
 {

@@ -311,8 +311,8 @@ raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot)
 }
 
 /*
- * Waits before DDL, and returns true if that can commit.  Only the commit can tell for sure whether a
- * statement changes something permanent.  So unless that is plain to see, we let it run anyway.
+ * Waits before DDL, and returns true if that can commit.  Only the commit can tell for sure whether
+ * a statement changes something permanent.  So unless that is plain to see, we let it run anyway.
  */
 static bool
 await_definition(RaftGroup *group, Node *statement)

@@ -13,8 +13,8 @@
 #include "replication/catalog/changes.h"
 
 /*
- * Asks the other members whether they have what the extensions need that the transaction has created
- * or updated, and blocks meanwhile.  Raises ERROR 55000 if one lacks something.  Leaves out
+ * Asks the other members whether they have what the extensions need that the transaction has
+ * created or updated, and blocks meanwhile.  Raises ERROR 55000 if one lacks something.  Leaves out
  * witnesses, and members that do not answer.
  */
 extern void raft_libraries_require(const RaftChanges *changes);

@@ -5,7 +5,8 @@
  *
  * The catalogs of roles belong to the server, whose other databases have their own ideas of the
  * OIDs.  So other nodes do not get these rows, but what has become of each role, by its name
- * (replication/roles).  Any database can change roles, so we look at these statements in all of them.
+ * (replication/roles).  Any database can change roles, so we look at these statements in all of
+ * them.
  *
  *-------------------------------------------------------------------------
  */
@@ -311,7 +312,8 @@ is_reused(const char *name, const List *records, int first)
 /*
  * Takes the records of dropped and renamed roles in their order, appends a segment for each rename,
  * and returns the drops.  These must come last, when other nodes have learned what each role has
- * lost, such as a database.  If its name is needed before that, the role gets another one meanwhile.
+ * lost, such as a database.  If its name is needed before that, the role gets another one
+ * meanwhile.
  */
 static List *
 append_renames(StringInfo out, const List *records)
@@ -380,7 +382,10 @@ raft_roles_encode(StringInfo out)
 
 /* --- the hook --- */
 
-/* Executes a statement about roles or databases, checks its effects, and notes them if they are ours. */
+/*
+ * Executes a statement about roles or databases, checks its effects, and notes them if they are
+ * ours.
+ */
 static void
 execute(const RaftUtility *call, Subject subject)
 {

@@ -50,7 +50,9 @@ scope_of_relation(const RangeVar *name)
 		RAFT_SCOPE_PERMANENT;
 }
 
-/* Returns the scope of a statement that creates a table, which the search path can make temporary. */
+/*
+ * Returns the scope of a statement that creates a table, which the search path can make temporary.
+ */
 static RaftStatementScope
 scope_of_new_table(const RangeVar *name)
 {
@@ -115,8 +117,8 @@ raft_statement_scope(Node *node)
 /* --- the hook --- */
 
 /*
- * Executes a statement, and tells catalog/files.c meanwhile whether it is one that keeps the rows of
- * the tables that it rewrites.
+ * Executes a statement, and tells catalog/files.c meanwhile whether it is one that keeps the rows
+ * of the tables that it rewrites.
  */
 static void
 execute(const RaftUtility *call)

@@ -3,8 +3,8 @@
  * unlogged.c
  *	  Rows of unlogged tables exist only on the leader that has written them.
  *
- * An application expects such a table to be current or empty, never outdated.  And the leader has not
- * checked such rows against a new constraint.  So a follower keeps none.
+ * An application expects such a table to be current or empty, never outdated.  And the leader has
+ * not checked such rows against a new constraint.  So a follower keeps none.
  *
  *-------------------------------------------------------------------------
  */

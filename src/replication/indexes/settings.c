@@ -58,8 +58,9 @@ static const char *const formats[][2] = {
 #define BLANKS	" \t\r\n"
 
 /*
- * Notes the first argument of current_setting().  Unless it is a literal, it could be any name.  Any
- * role may have written the source, so a name must not contain "=", which would give it a value.
+ * Notes the first argument of current_setting().  Unless it is a literal, it could be any name.
+ * Any role may have written the source, so a name must not contain "=", which would give it a
+ * value.
  */
 static void
 add_argument(RaftIndexNeeds *needs, const char *argument)
@@ -78,7 +79,9 @@ add_argument(RaftIndexNeeds *needs, const char *argument)
 		needs->all_custom = true;
 }
 
-/* Appends the functions of users that have this name, in any permanent schema, to a list of OIDs. */
+/*
+ * Appends the functions of users that have this name, in any permanent schema, to a list of OIDs.
+ */
 static List *
 add_namesakes(List *functions, const char *name)
 {

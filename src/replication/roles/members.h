@@ -23,8 +23,8 @@ extern char *raft_conninfo_role(const char *conninfo);
 extern const char *raft_own_member_role(void);
 
 /*
- * Returns why the members could not connect here as this role, or NULL if they can.  is_changed: the
- * role has just been altered; then a VALID UNTIL in the future counts too.
+ * Returns why the members could not connect here as this role, or NULL if they can.  is_changed:
+ * the role has just been altered; then a VALID UNTIL in the future counts too.
  */
 extern const char *raft_member_role_problem(Oid role, bool is_changed);
 

@@ -355,10 +355,11 @@ written_table(FmgrInfo *condition, Oid oid)
 }
 
 /*
- * Raises an error unless the call is the condition of a capture trigger.  Every role may execute the
- * function, and a false note would change the table on the other nodes.  Our conditions have the
- * format COERCE_SQL_SYNTAX, which the parser gives only to built-in functions such as EXTRACT.  A
- * call by the fast-path protocol, or for an operator or an aggregate, has no such FuncExpr either.
+ * Raises an error unless the call is the condition of a capture trigger.  Every role may execute
+ * the function, and a false note would change the table on the other nodes.  Our conditions have
+ * the format COERCE_SQL_SYNTAX, which the parser gives only to built-in functions such as EXTRACT.
+ * A call by the fast-path protocol, or for an operator or an aggregate, has no such FuncExpr
+ * either.
  */
 static void
 check_is_condition(const FmgrInfo *function)
@@ -373,8 +374,8 @@ check_is_condition(const FmgrInfo *function)
 }
 
 /*
- * raft.note_write(relation oid, old tid, new tid): the condition of the capture triggers.  Notes the
- * versions of the row, of which TRUNCATE has neither, and returns false.
+ * raft.note_write(relation oid, old tid, new tid): the condition of the capture triggers.  Notes
+ * the versions of the row, of which TRUNCATE has neither, and returns false.
  */
 Datum
 raft_note_write(PG_FUNCTION_ARGS)

@@ -82,7 +82,9 @@ extern bool raft_touched_can_stream(void);
 extern bool raft_touched_is_truncated(RaftFile file);
 extern bool raft_touched_is_replaced(RaftFile file);
 
-/* Notes that a table now has a file of another one, so that the versions noted there are its own. */
+/*
+ * Notes that a table now has a file of another one, so that the versions noted there are its own.
+ */
 extern void raft_touched_follow_file(Oid holder, Oid table);
 
 /* Of the surviving (sub)transactions that have touched something, the one that is undone first. */

@@ -222,7 +222,9 @@ is_sent_catalog(Oid oid)
 											 oid != SubscriptionRelRelationId);
 }
 
-/* Accounts for rows in the file of a relation that PostgreSQL has counted for it, or for another. */
+/*
+ * Accounts for rows in the file of a relation that PostgreSQL has counted for it, or for another.
+ */
 static void
 settle(Oid oid, Oid counted)
 {
@@ -352,7 +354,9 @@ raft_unseen_check_write(Oid relation)
 			 errhint("Use a statement such as ALTER ROLE, or make the change on each node with \"raft_pg.local_writes\" on.")));
 }
 
-/* A background worker may reach no other hook before it writes, so we set track_counts here, too. */
+/*
+ * A background worker may reach no other hook before it writes, so we set track_counts here, too.
+ */
 void
 raft_unseen_xact_event(XactEvent event)
 {

@@ -27,12 +27,14 @@ extern bool raft_unseen_exist(Relation table);
 extern bool raft_unseen_is_written(Oid relation);
 
 /*
- * Returns the OIDs of the system catalogs that the transaction has written.  Returns NIL unless this
- * process must replicate that.  Call it at the top level of the transaction.
+ * Returns the OIDs of the system catalogs that the transaction has written.  Returns NIL unless
+ * this process must replicate that.  Call it at the top level of the transaction.
  */
 extern List *raft_unseen_catalogs(void);
 
-/* Notes that a table now has the file of another one, so that the rows written there are its own. */
+/*
+ * Notes that a table now has the file of another one, so that the rows written there are its own.
+ */
 extern void raft_unseen_follow_file(Oid holder, Oid table);
 
 /* Has the transaction written something permanent that its entry will not contain? */

@@ -302,7 +302,8 @@ raft_versions_find(Relation table, Oid counted, CommandId since)
 void
 raft_versions_visit(Relation catalog, RaftVersionVisitor visit, void *arg)
 {
-	Search		search = {catalog, raft_write_counts(catalog->rd_id).versions,.visit = visit,.arg = arg};
+	Search		search = {catalog, raft_write_counts(catalog->rd_id).versions,
+	.visit = visit,.arg = arg};
 
 	search_relation(&search, false);
 	raft_assert(search.missing >= 0);

@@ -24,8 +24,8 @@ extern void raft_xids_encode(StringInfo out);
 
 /*
  * A client may keep its transaction's id outside the database.  So a transaction that has asked for
- * it needs an entry even if it changes nothing, unless an earlier entry of its session covers the id.
- * Call the last function at the end of each transaction.
+ * it needs an entry even if it changes nothing, unless an earlier entry of its session covers the
+ * id.  Call the last function at the end of each transaction.
  */
 extern void raft_xids_note_requested(void);
 extern bool raft_xids_need_entry(void);
@@ -40,7 +40,9 @@ extern uint64 raft_xids_bound(const RaftApplied *applied);
 /* Applier, in a transaction: lets this server's counter follow a leader that has reached "next". */
 extern void raft_xids_follow(uint64 next);
 
-/* Applier, outside a transaction: prepares this node to lead in the term, before it takes writes. */
+/*
+ * Applier, outside a transaction: prepares this node to lead in the term, before it takes writes.
+ */
 extern void raft_xids_take_over(RaftGroup *group, RaftTerm term);
 
 /* Has raft_xids_take_over() ended in the group's current term?  The group may be NULL. */

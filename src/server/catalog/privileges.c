@@ -5,9 +5,9 @@
  *
  * Every writer calls raft.note_write(), and the members call raft.stream() and other functions as
  * an ordinary role.  These check their callers themselves, and PUBLIC may execute them.  Scripts
- * that harden a database revoke everything from PUBLIC in every schema.  That would stop all writes,
- * or keep the members from electing the leader that could grant it again.  So such a statement
- * succeeds, but leaves these privileges in place.
+ * that harden a database revoke everything from PUBLIC in every schema.  That would stop all
+ * writes, or keep the members from electing the leader that could grant it again.  So such a
+ * statement succeeds, but leaves these privileges in place.
  *
  * The log holds the rows of all tables, and pg_read_all_data may read every table, the log too.
  * But that role is subject to row-level security, so it must not find the rows there.

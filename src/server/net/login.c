@@ -5,8 +5,8 @@
  *
  * A member's session is an ordinary backend, so it competes with clients for max_connections.  We
  * keep all clients, superusers too, out of the last connections, and exempt members from the limits
- * that PostgreSQL checks.  WAL senders have slots of their own, but max_wal_senders may be 0 or used
- * up by others.
+ * that PostgreSQL checks.  WAL senders have slots of their own, but max_wal_senders may be 0 or
+ * used up by others.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,8 +34,8 @@
 
 /*
  * A login trigger (PostgreSQL 17) may write a replicated table.  Only the leader can do that, so no
- * stream would ever reach another node.  The timeout is not forced in the node worker, where it says
- * how long clients wait for room in the logs.
+ * stream would ever reach another node.  The timeout is not forced in the node worker, where it
+ * says how long clients wait for room in the logs.
  */
 static const RaftSetting member_settings[] = {
 	{"event_triggers", "off"}, {"raft_pg.propose_timeout", "30s"}, {NULL}

@@ -35,8 +35,8 @@ extern bool raft_login_is_member(const struct Port *port);
 
 /*
  * Called when a new session has been authenticated.  If it is another member's, forces its settings
- * and exempts it from connection limits.  If it is a client's, raises FATAL 53300 when the remaining
- * connections are reserved for members.
+ * and exempts it from connection limits.  If it is a client's, raises FATAL 53300 when the
+ * remaining connections are reserved for members.
  */
 extern void raft_login_authenticated(const struct Port *port);
 

@@ -267,6 +267,37 @@ foreach my $wait ('REPEATABLE READ; SELECT 1', 'READ COMMITTED; LOCK large IN AC
 is(is_complete('large_hash'),         1,         '... with all rows');
 is($cluster->value($follower, $file), $own_file, '... and without another build');
 
+# --- an index whose function was replaced ---
+
+run('CREATE FUNCTION shifted(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$BEGIN RETURN i; END$$',
+	'CREATE INDEX large_shifted ON large (shifted(id))');
+my $shift = 0;
+foreach my $statement ('REINDEX INDEX large_shifted',
+	'REINDEX TABLE CONCURRENTLY large', 'VACUUM FULL large')
+{
+	$shift++;
+	is( run("CREATE OR REPLACE FUNCTION shifted(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+			 AS 'BEGIN RETURN i + $shift; END'", $statement),
+		'', "$statement after the function of an index was replaced");
+	$cluster->catch_up;
+	$cluster->becomes(
+		[ $cluster->names ],
+		q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'large_shifted'::regclass},
+		't', '... leaves it valid');
+	is(everywhere('SET enable_seqscan = off; SELECT id FROM large WHERE shifted(id) = 10'),
+		10 - $shift, '... and every node finds the right row through it');
+}
+run('CREATE TEXT SEARCH CONFIGURATION words (COPY = simple)',
+	q{CREATE TABLE story AS SELECT 'cats' AS line},
+	q{CREATE INDEX ON story USING gin (to_tsvector('public.words', line))},
+	'ALTER TEXT SEARCH CONFIGURATION words ALTER MAPPING FOR asciiword WITH english_stem',
+	'REINDEX TABLE story');
+is( everywhere(
+		q{SET enable_seqscan = off; SELECT count(*) FROM story WHERE to_tsvector('words', line) @@ 'cat'}),
+	1, 'likewise after a text search configuration was altered');
+is(code_of($other->query('REINDEX INDEX large_shifted')), '', 'a follower can rebuild its own');
+is(RaftCatalogs::difference($cluster), '', 'the catalogs are still the same');
+
 # --- a cancel, a failover and a crash halfway ---
 
 new_table('u');

@@ -10,6 +10,7 @@
  *	any other new file					it gets an empty one, and all its rows are sent
  *
  * An index or a TOAST table with a new file keeps its old one there, unless its table does not.
+ * The exception is an index whose entries users can redefine: see must_rebuild().
  *
  *-------------------------------------------------------------------------
  */
@@ -20,9 +21,15 @@
 #include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/partition.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_ts_config.h"
+#include "catalog/pg_ts_dict.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "replication/catalog/files.h"
+#include "replication/catalog/upgrade.h"
+#include "replication/indexes/creators.h"
+#include "replication/indexes/path.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/touched.h"
@@ -32,6 +39,8 @@
 #include "server/catalog/named.h"
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
+#include "util/settings.h"
 #include "util/storage.h"
 #include "utils/builtins.h"
 #include "utils/hsearch.h"
@@ -206,13 +215,49 @@ decide_table(Relations *relations, RaftFileChange *change)
 	}
 }
 
+/* Returns true if an index uses a function or a text search object that users can alter. */
+static bool
+is_redefinable(Oid index)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_dependencies(RelationRelationId, index, NULL))
+	{
+		Oid			catalog = ((const FormData_pg_depend *) lfirst(cell))->refclassid;
+
+		if (catalog == TSConfigRelationId || catalog == TSDictionaryRelationId)
+			return true;
+	}
+	return raft_index_calls_functions(index, NULL);
+}
+
+/*
+ * Returns true if other nodes must build an index that this node has just built anew.  That is how
+ * users bring an index in line with a function that they have replaced.  On a follower, and while
+ * DDL is refused, a rebuild stays local like that of any other index.
+ */
+static bool
+must_rebuild(Oid index)
+{
+	RaftGroup  *group = raft_my_group();
+
+	return group != NULL && raft_group_role(group) == RAFT_LEADER && !raft_is_worker &&
+		!raft_local_writes && is_redefinable(index) && raft_upgrade_allows_ddl();
+}
+
 /* Decides for an index or a TOAST table with a new file, after its table. */
 static void
 decide_part(Relations *relations, RaftFileChange *change, Oid table)
 {
 	const RaftFileChange *whole = find(relations->by_oid, table, 0);
 
-	if (may_keep_file(change) && (whole == NULL || OidIsValid(whole->holder)))
+	if (!may_keep_file(change) || (whole != NULL && !OidIsValid(whole->holder)))
+		return;
+	change->is_rebuilt =
+		NEW_FORM(change)->relkind == RELKIND_INDEX && !is_copy(change) && must_rebuild(change->oid);
+	if (change->is_rebuilt)
+		raft_creator_note(change->oid);
+	else
 		change->holder = change->oid;
 }
 
@@ -252,7 +297,7 @@ exchange_with_predecessor(Relations *relations, RaftFileChange *change)
 
 	if (change->old == NULL || NEW_FORM(change)->relkind != RELKIND_INDEX ||
 		namestrcmp(&OLD_FORM(change)->relname, NameStr(NEW_FORM(change)->relname)) == 0 ||
-		!get_index_isvalid(change->oid))
+		!get_index_isvalid(change->oid) || must_rebuild(change->oid))
 		return;
 	foreach(cell, relations->all)
 	{
@@ -412,7 +457,7 @@ raft_files_rows_to_send(const RaftChanges *changes, List *classes)
 	{
 		const RaftFileChange *change = lfirst(cell);
 
-		has_rows |= change->new == NULL || !change->new->is_canceled ||
+		has_rows |= change->new == NULL || !change->new->is_canceled || change->is_rebuilt ||
 			(OidIsValid(change->holder) && change->holder != change->oid);
 	}
 	foreach(cell, has_rows ? changes->relations : NIL)

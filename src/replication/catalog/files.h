@@ -21,6 +21,7 @@ typedef struct RaftFileChange
 	Oid			table;			/* of a TOAST table, if that has changed, too */
 	bool		is_taken;		/* another relation has its old file */
 	bool		is_resent;		/* it has the same rows as before, but other nodes need them again */
+	bool		is_rebuilt;		/* an index that other nodes must build again, too */
 } RaftFileChange;
 
 /* --- while statements run --- */

@@ -178,6 +178,21 @@ like(
 	'the detail says why');
 unlike(join(' ', values %{ $answer->{error} }), qr/will be applied/, 'and promises nothing');
 
+my $slow = $cluster->client('a');
+$cluster->secretly('a', 'ALTER FUNCTION apply_command RENAME TO hidden');
+$stop->set('left', 'wait');
+$slow->send_query(q{SELECT raft_propose('slow'::text, '0')});
+$cluster->becomes(
+	['a'], q{SELECT count(*) FROM raft.log, raft_state() WHERE command = 'slow' AND index <= commit_index},
+	1, 'another such command is committed');
+$cluster->value('a', 'SELECT raft_stop()');
+$stop->wait_reached('left');
+$stop->clear('left');
+like($slow->answer->{error}{M}, qr/is committed/, 'its session says so even after the group has gone');
+$cluster->secretly('a', 'ALTER FUNCTION hidden RENAME TO apply_command');
+$cluster->start_groups('a');
+is(count_of('slow'), 1, 'and it is applied after the next start');
+
 # --- a statement that fails after it has proposed a command ---
 
 # Runs a statement, in which %s stands for each of its commands, and checks the SQLSTATE.

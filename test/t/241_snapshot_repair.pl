@@ -153,15 +153,16 @@ is(contents($other), contents($leader), 'and are the same');
 
 # --- values that name objects, which have another number on each server ---
 
-run_on($_, 'CREATE DOMAIN place AS regclass; CREATE TABLE naming (who regrole, what place[])')
+run_on($_, 'CREATE DOMAIN place AS regclass; CREATE TABLE naming (who regrole)')
   foreach $other, $leader;
 run_on($leader, 'CREATE ROLE first; CREATE ROLE clerk');
-run_on($leader, q{INSERT INTO naming VALUES ('clerk', '{naming}')});
-ok($cluster->add_table('naming'), 'a table with the OIDs of relations is named');
+run_on($leader, q{INSERT INTO naming VALUES ('clerk')});
+ok($cluster->add_table('naming'), 'a table with roles is named');
+run_on($_, 'ALTER TABLE naming ADD what place[]') foreach $other, $leader;
 $error = error_of($other, 'SELECT raft_repair()');
-like("$error->{C} $error->{M}", qr/^0A000 cannot copy column "what"/, 'it cannot be copied');
+like("$error->{C} $error->{M}", qr/^0A000 cannot copy column "what"/, 'with the OIDs of relations it cannot be copied');
 run_on($_, 'ALTER TABLE naming DROP what') foreach $other, $leader;
-repair('one with roles can');
+repair('roles can');
 is(sql($other, 'SELECT who FROM naming'), 'clerk', 'by their names');
 
 # --- a table that is locked on the source ---

@@ -253,8 +253,9 @@ report_open(RaftGroup *group, const RaftProposalResult *result)
 {
 	unsigned long long index = result->index;
 	unsigned long long term = result->term;
-	bool		committed = index != 0 && raft_group_ready(group) >= index &&
-		raft_group_term(group) == term && group->database == MyDatabaseId;
+	bool		committed = result->is_committed ||
+		(index != 0 && raft_group_ready(group) >= index && raft_group_term(group) == term &&
+		 group->database == MyDatabaseId);
 	bool		applied = result->outcome == RAFT_OUTCOME_APPLIED ||
 		result->outcome == RAFT_OUTCOME_FAILED ||
 		(committed && raft_group_visible(group) >= index);

@@ -32,6 +32,7 @@ typedef struct RaftProposalResult
 	RaftTerm	term;
 	RaftNodeId	leader;			/* NOT_LEADER */
 	int			sqlstate;		/* FAILED */
+	bool		is_committed;	/* UNKNOWN: it was committed when the node worker exited */
 	char	   *interrupted;	/* message of the error that ended the wait, palloc'd; or NULL */
 	char		message[256];	/* FAILED: primary message of the error; must be the last field */
 } RaftProposalResult;

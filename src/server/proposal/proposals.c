@@ -118,7 +118,7 @@ raft_proposals_abandon(RaftGroup *group)
 	LWLockRelease(group->proposal_lock);
 	raft_injection_point("abandoning");
 
-	raft_slots_abandon(group->slots);
+	raft_slots_abandon(group->slots, raft_group_term(group), raft_group_ready(group));
 	raft_queue_wake_writers(group->queue);
 }
 

@@ -221,7 +221,7 @@ raft_slot_refused(RaftSlots *slots, const RaftOrigin *origin,
 }
 
 void
-raft_slots_abandon(RaftSlots *slots)
+raft_slots_abandon(RaftSlots *slots, RaftTerm term, RaftIndex ready)
 {
 	for (uint32 i = 0; i < slots->n; i++)
 	{
@@ -231,6 +231,8 @@ raft_slots_abandon(RaftSlots *slots)
 		SpinLockAcquire(&slot->mutex);
 		if (slot->phase == SLOT_QUEUED)
 			result.outcome = RAFT_OUTCOME_STOPPED;
+		result.is_committed =
+			slot->phase == SLOT_PLACED && slot->result.term == term && slot->result.index <= ready;
 		if ((IN(slot->phase) & (IN(SLOT_QUEUED) | HANDED_OVER | IN(SLOT_PLACED))) != 0)
 			settle_and_unlock(slot, &result);
 		else

@@ -92,8 +92,12 @@ extern void raft_slot_placed(RaftSlots *slots, const RaftOrigin *origin, RaftInd
 extern void raft_slot_refused(RaftSlots *slots, const RaftOrigin *origin,
 							  RaftOutcome outcome, RaftNodeId leader);
 
-/* After the node worker's exit: settles taken commands as UNKNOWN, queued ones as STOPPED. */
-extern void raft_slots_abandon(RaftSlots *slots);
+/*
+ * Settles all commands after the node worker's exit: taken ones as UNKNOWN, queued ones as STOPPED.
+ * "term" is the node's last term, and "ready" its last committed index.  They tell which commands
+ * are committed; a backend cannot find that out later, when the group's shared memory is reset.
+ */
+extern void raft_slots_abandon(RaftSlots *slots, RaftTerm term, RaftIndex ready);
 
 /* --- applier --- */
 

@@ -362,7 +362,8 @@ sub property
 		});
 }
 
-# The production of an ALTER TABLE with this part, and sometimes with a second one.
+# The production of an ALTER TABLE with this part, and sometimes with a second one.  TRIGGER ALL stays
+# alone: a plain server refuses it to an ordinary role if the second part adds an internal trigger.
 sub alter
 {
 	my ($part) = @_;
@@ -373,7 +374,7 @@ sub alter
 
 		need(!$table->{partition} || chance(25));
 		push @parts, pick(\&add_column, \&change_type, \&add_constraint)->($table)
-		  if allowed('several alterations') && chance(15);
+		  if allowed('several alterations') && chance(15) && $parts[0] !~ /TRIGGER ALL/;
 		return "ALTER TABLE $table->{name} " . join ', ', @parts;
 	};
 }

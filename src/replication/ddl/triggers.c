@@ -124,7 +124,8 @@ switches_all(const AlterTableCmd *command)
 
 /*
  * Only superusers may switch internal triggers.  If ours are the only ones, ALL means USER.
- * Otherwise PostgreSQL refuses the statement as it would without ours.
+ * Otherwise PostgreSQL refuses the statement as it would without ours.  If the same statement adds
+ * the first foreign key or the like, PostgreSQL would refuse it, too; we leave that trigger alone.
  */
 static bool
 must_spare_capture(Node *statement)

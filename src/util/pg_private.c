@@ -14,6 +14,7 @@
 #undef ENABLE_GSS
 
 #include "access/htup_details.h"
+#include "access/nbtree.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "access/xloginsert.h"
@@ -574,4 +575,21 @@ raft_sequence_initialize(Relation sequence)
 	log_smgrcreate(&raft_rel_file(sequence), INIT_FORKNUM);
 	write_sequence_page(sequence, INIT_FORKNUM, tuple);
 	FlushRelationBuffers(sequence);
+}
+
+/* Relies on btbuildempty(): an empty B-tree is the one page that _bt_initmetapage() makes. */
+void
+raft_btree_initialize(Relation index)
+{
+	bool		can_deduplicate = _bt_allequalimage(index, false);
+	Buffer		buffer = ReadBufferExtended(index, MAIN_FORKNUM, P_NEW, RBM_ZERO_AND_LOCK, NULL);
+
+	raft_assert(BufferGetBlockNumber(buffer) == BTREE_METAPAGE);
+	START_CRIT_SECTION();
+	_bt_initmetapage(BufferGetPage(buffer), P_NONE, 0, can_deduplicate);
+	MarkBufferDirty(buffer);
+	if (RelationNeedsWAL(index))
+		(void) log_newpage_buffer(buffer, true);
+	END_CRIT_SECTION();
+	UnlockReleaseBuffer(buffer);
 }

@@ -135,6 +135,9 @@ extern void raft_drop_relation_counters(Oid relation);
 /* Writes the page of a sequence, at its start value, into its new and empty file. */
 extern void raft_sequence_initialize(Relation sequence);
 
+/* Makes the empty file of a permanent B-tree a valid index without entries, by way of the WAL. */
+extern void raft_btree_initialize(Relation index);
+
 /* --- pg_private_proc.c --- */
 
 /* The relations of this database that we hold in ROW EXCLUSIVE mode: their OIDs, sorted. */

@@ -438,4 +438,15 @@ lead('ALTER DATABASE postgres RESET ALL');
 fail_over();
 cached_oids_work('cached OIDs also stay valid through a repair');
 
+# --- the first pages of a new table's indexes and sequences are in the WAL ---
+
+follow('CHECKPOINT');
+lead('CREATE TABLE newest (id serial PRIMARY KEY, body text)');
+follow('SET synchronous_commit = local', 'SELECT pg_switch_wal()');
+$cluster->crash($follower);
+$cluster->start_again($follower);
+$client{$follower} = $cluster->client($follower);
+ok(follow($sound), 'after a crash of the follower, the indexes of an empty table are sound');
+is(follow('SELECT last_value FROM newest_id_seq'), 1, 'and so is its sequence');
+
 done_testing();

@@ -17,6 +17,7 @@
 #include "access/genam.h"
 #include "access/xact.h"
 #include "catalog/index.h"
+#include "catalog/pg_am.h"
 #include "nodes/makefuncs.h"
 #include "postmaster/interrupt.h"
 #include "replication/indexes/path.h"
@@ -25,6 +26,7 @@
 #include "server/catalog/node.h"
 #include "storage/bufmgr.h"
 #include "storage/proc.h"
+#include "util/pg_private.h"
 #include "util/settings.h"
 #include "util/storage.h"
 #include "utils/builtins.h"
@@ -88,6 +90,17 @@ raft_index_info(Relation index)
 	return info;
 }
 
+/*
+ * Returns true if the index is a B-tree that gets no entries, like those of a new table.  We spare
+ * it index_build(), which before version 17 waits for an fsync() of each index.
+ */
+static bool
+is_empty_btree(Relation table, Relation index)
+{
+	return index->rd_rel->relam == BTREE_AM_OID && RelationIsPermanent(index) &&
+		table->rd_rel->relam == HEAP_TABLE_AM_OID && RelationGetNumberOfBlocks(table) == 0;
+}
+
 /* The leader has checked the constraint.  But duplicates are cheap to find, and show a fault. */
 void
 raft_index_fill(Relation table, Oid oid)
@@ -99,7 +112,10 @@ raft_index_fill(Relation table, Oid oid)
 	info->ii_Unique &= index->rd_index->indimmediate;
 	info->ii_ExclusionOps = NULL;
 	raft_storage_loosen_keys(index);
-	raft_index_build(table, index, info);
+	if (is_empty_btree(table, index))
+		raft_btree_initialize(index);
+	else
+		raft_index_build(table, index, info);
 	index_close(index, NoLock);
 }
 

@@ -182,7 +182,7 @@ sub key
 my %noise = (
 	float8 => ['random()'],
 	int4   => [ 'pg_backend_pid()', "current_setting('port')::int" ],
-	int8   => ['txid_current()'],
+	int8   => ['mod(txid_current(), 1000000)'],    # the column may become an int4
 	text   =>
 	  [ 'md5(random()::text)', "coalesce(inet_server_addr()::text, current_setting('port'))" ],
 	timestamptz => [ 'now()', 'clock_timestamp()', 'statement_timestamp()' ],

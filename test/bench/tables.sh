@@ -9,8 +9,8 @@ for_tables()
     seq "$1" | sed "s/.*/$2;/"
 }
 
-# create_tables variant count: each in a transaction of its own.  Prints the milliseconds.
-create_tables()
+# time_creation variant count: each in a transaction of its own.  Prints the milliseconds.
+time_creation()
 {
     choose_servers "$1"
     bulk_run "$1" "SET client_min_messages = warning; CREATE SCHEMA IF NOT EXISTS many;
@@ -63,8 +63,8 @@ measure_tables()
     create_server alone
     start_server alone
     for round in $(seq "$ROUNDS"); do
-        theirs=$(create_tables quorum "$count")
-        ours=$(create_tables raft_pg "$count")
+        theirs=$(time_creation quorum "$count")
+        ours=$(time_creation raft_pg "$count")
         echo "$theirs $ours" >>"$work/created"
         choose_servers raft_pg
         theirs=$(dump_tables)

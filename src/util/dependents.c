@@ -17,11 +17,13 @@
 #include "catalog/pg_depend.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_rewrite.h"
+#include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/hsearch.h"
+#include "utils/lsyscache.h"
 
 /* Objects in the order in which they were found, each once.  A loop over them sees new ones. */
 typedef struct Found
@@ -112,6 +114,37 @@ raft_with_dependents(const List *objects)
 			((ObjectAddress *) lfirst(cell))->objectId);
 	add_dependents(&found, false);
 	return finish(&found);
+}
+
+/*
+ * Follows pg_depend as find_composite_type_dependencies() does, but visits each type once: the
+ * default of a domain can make it depend on itself.
+ */
+List *
+raft_type_dependents(Oid type)
+{
+	Found		types = {0};
+	List	   *rows = NIL;
+
+	add(&types, TypeRelationId, type);
+	for (int i = 0; i < list_length(types.objects); i++)
+	{
+		Oid			oid = ((const ObjectAddress *) list_nth(types.objects, i))->objectId;
+		ListCell   *cell;
+
+		foreach(cell, OidIsValid(oid) ? raft_catalog_dependents(TypeRelationId, oid) : NIL)
+		{
+			Form_pg_depend row = lfirst(cell);
+
+			rows = lappend(rows, row);
+			if (row->classid == TypeRelationId)
+				add(&types, TypeRelationId, row->objid);
+			else if (row->classid == RelationRelationId && row->objsubid != 0)
+				add(&types, TypeRelationId, get_rel_type_id(row->objid));
+		}
+	}
+	list_free_deep(finish(&types));
+	return rows;
 }
 
 /* Names are ordered by their bytes, and a digit follows the prefix. */

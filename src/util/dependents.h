@@ -18,6 +18,12 @@ extern List *raft_append_object(List *objects, Oid class_id, Oid object_id);
 /* These objects (ObjectAddress), and all whole ones that CASCADE would drop with them. */
 extern List *raft_with_dependents(const List *objects);
 
+/*
+ * Returns the rows of pg_depend (Form_pg_depend) for all that depends on a type, or on a domain,
+ * array, range or row type whose values can contain it.  InvalidOid has none.
+ */
+extern List *raft_type_dependents(Oid type);
+
 /* The objects (ObjectAddress) outside temporary schemas that will be dropped with one of these. */
 extern List *raft_session_bound_objects(void);
 

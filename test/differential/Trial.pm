@@ -42,8 +42,8 @@ sub try
 	my ($servers, $script, %options) = @_;
 	my $self = bless { %options, servers => $servers, lines => [] }, __PACKAGE__;
 
-	$self->prepare;
 	my $passed = eval {
+		$self->prepare;
 		eval { $script->($self); 1 } or $self->{has_diverged}
 		  or die $@;
 		$self->finish;
@@ -53,6 +53,7 @@ sub try
 
 	$self->disconnect;
 	eval { $self->end_event };
+	$servers->{has_passed} = $passed;
 	return                                         if $passed;
 	$finding = Checks::finding(fuzzer => $finding) if ref $finding ne 'HASH';
 	if ($finding->{text} =~ /is invalid on this node .*$cannot_compare/s)
@@ -63,7 +64,8 @@ sub try
 	return { %$finding, lines => $self->{lines}, failed => $self->{failed} };
 }
 
-# Whatever the last script has left, this one begins with a healthy group.
+# Whatever the last script has left, this one begins with a healthy group.  If that script has passed,
+# the appliers must also be able to drop its objects.
 sub prepare
 {
 	my ($self) = @_;
@@ -71,6 +73,8 @@ sub prepare
 
 	if (!$servers->leader || !eval { !$servers->wipe && !$self->note_snapshots && !$self->compare })
 	{
+		die { %{$@}, text => "in the clean-up after the last script: $@->{text}" }
+		  if $servers->{has_passed} && ref $@ eq 'HASH';
 		$servers->rebuild;
 		$servers->news($_) foreach $servers->members;
 		$self->note_snapshots;

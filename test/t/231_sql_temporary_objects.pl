@@ -188,6 +188,7 @@ foreach (
 	[   'TYPE x AS (n int); CREATE DOMAIN y AS x; CREATE TYPE z AS (y y)',
 		'TEMP TABLE t (r z)',
 		'ALTER TYPE x ALTER ATTRIBUTE n TYPE text' ],
+	[ 'DOMAIN x AS int; ALTER DOMAIN x SET DEFAULT 1::x', 'TEMP TABLE t (d x)', 'DROP DOMAIN x' ],
 	[ 'FUNCTION x() RETURNS int RETURN 1', 'TEMP TABLE t (n int DEFAULT x())', 'DROP FUNCTION x' ],
 	[ 'SCHEMA x', 'TEMP TABLE t (); CREATE FUNCTION x.f(t) RETURNS int RETURN 1', 'DROP SCHEMA x' ],
 	[   'SCHEMA x',

@@ -39,6 +39,7 @@
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
+#include "util/dependents.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
@@ -413,20 +414,17 @@ remove_extended_statistics(Oid object)
  * Removes this node's statistics and fast defaults that contain values of a type whose layout has
  * changed.  PostgreSQL allows that change only while no column has the type.  But one transaction
  * can convert a column to text, alter the type and convert the column back, which leaves its row of
- * pg_attribute as it was.  We follow pg_depend as find_composite_type_dependencies() does.
+ * pg_attribute as it was.
  */
 static void
 remove_values_of_type(RaftStore *store, Oid type)
 {
 	ListCell   *cell;
 
-	check_stack_depth();
-	foreach(cell, OidIsValid(type) ? raft_catalog_dependents(TypeRelationId, type) : NIL)
+	foreach(cell, raft_type_dependents(type))
 	{
 		Form_pg_depend user = lfirst(cell);
 
-		if (user->classid == TypeRelationId)
-			remove_values_of_type(store, user->objid);
 		if (user->classid != RelationRelationId || user->objsubid == 0)
 			continue;
 		RemoveStatistics(user->objid, (AttrNumber) user->objsubid);
@@ -438,7 +436,6 @@ remove_values_of_type(RaftStore *store, Oid type)
 			relation_close(relation, AccessShareLock);
 		}
 		CommandCounterIncrement();
-		remove_values_of_type(store, get_rel_type_id(user->objid));
 	}
 }
 

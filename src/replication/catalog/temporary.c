@@ -282,27 +282,25 @@ add_schema(List *schemas, RaftTemporary *known, Oid class_id, Oid object_id)
 }
 
 /*
- * Adds the temporary schemas of all that depends on an object.  The values of a relation's row type
- * can also be within those of other types, which we follow as find_composite_type_dependencies()
- * does.
+ * Adds the temporary schemas of all that depends on an object.  The values of a type, or of a
+ * relation's row type, can also be within those of other types.
  */
 static List *
 add_dependent_schemas(List *schemas, RaftTemporary *known, Oid class_id, Oid object_id)
 {
-	Oid			row_type = class_id == RelationRelationId ? get_rel_type_id(object_id) : InvalidOid;
+	List	   *rows = class_id == TypeRelationId ? raft_type_dependents(object_id) :
+		raft_catalog_dependents(class_id, object_id);
 	ListCell   *cell;
 
-	check_stack_depth();
-	foreach(cell, raft_catalog_dependents(class_id, object_id))
+	if (class_id == RelationRelationId)
+		rows = list_concat(rows, raft_type_dependents(get_rel_type_id(object_id)));
+	foreach(cell, rows)
 	{
 		Form_pg_depend row = lfirst(cell);
 
 		schemas = add_schema(schemas, known, row->classid, row->objid);
-		if (class_id == TypeRelationId && (row->classid == TypeRelationId || row->objsubid != 0))
-			schemas = add_dependent_schemas(schemas, known, row->classid, row->objid);
 	}
-	return OidIsValid(row_type) ? add_dependent_schemas(schemas, known, TypeRelationId, row_type) :
-		schemas;
+	return schemas;
 }
 
 /* Returns true if any temporary schema has contents.  Most nodes but the leader have none. */

@@ -65,7 +65,8 @@ sub try
 }
 
 # Whatever the last script has left, this one begins with a healthy group.  If that script has passed,
-# the appliers must also be able to drop its objects.
+# the appliers must also be able to drop its objects.  Only a role may stay, since it can own the
+# temporary objects that a crash has left behind.
 sub prepare
 {
 	my ($self) = @_;
@@ -74,7 +75,7 @@ sub prepare
 	if (!$servers->leader || !eval { !$servers->wipe && !$self->note_snapshots && !$self->compare })
 	{
 		die { %{$@}, text => "in the clean-up after the last script: $@->{text}" }
-		  if $servers->{has_passed} && ref $@ eq 'HASH';
+		  if $servers->{has_passed} && ref $@ eq 'HASH' && $@->{text} !~ /disabled role/;
 		$servers->rebuild;
 		$servers->news($_) foreach $servers->members;
 		$self->note_snapshots;

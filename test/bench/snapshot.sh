@@ -67,7 +67,7 @@ by_repair()
 }
 
 # Prints the most private memory, in MB, that a process of this kind has taken since the last call.
-private_memory()
+snapshot_memory()
 {
     local pid kilobytes most=0
 
@@ -84,9 +84,9 @@ watch_copy()
     local most_here=0 most_there=0 now
 
     while [ -e "$work/copying" ]; do
-        now=$(private_memory "$target_node")
+        now=$(snapshot_memory "$target_node")
         [ "$now" -le $most_here ] || most_here=$now
-        now=$(private_memory "$source_node")
+        now=$(snapshot_memory "$source_node")
         [ "$now" -le $most_there ] || most_there=$now
         sleep 0.2
     done

@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftInjection;
 use RaftManual;
 use Test::More;
 
@@ -176,5 +177,21 @@ run($cut,
 ok( RaftManual::wait_voters($cluster, $leader, $cut),
 	'a node joins a group that was started from a dump');
 is(RaftManual::words($cluster, $cut), 'x y z new', 'and gets the restored rows');
+
+# --- a stream that notes its peer's progress does not deadlock with raft_leave() ---
+
+my $injection = RaftInjection->new($cluster, $leader);
+my $leaving   = $cluster->client($leader);
+$injection->set('peers_locked', 'wait');
+run($leader, q{INSERT INTO item (word) VALUES ('last')}) foreach 1 .. 2;
+ok($injection->wait_reached('peers_locked'), 'a stream locks raft.peers');
+run($leader, 'ANALYZE raft.node');    # so the stream will read that table again
+$leaving->value('SELECT raft_stop()');
+$leaving->send_query('SELECT raft_leave()');
+$cluster->becomes([$leader], 'SELECT count(*) FROM pg_locks WHERE NOT granted',
+	1, 'raft_leave() waits for it');
+$injection->clear('peers_locked');
+is($leaving->answer->{error}{M}, undef, 'and then succeeds');
+unlike(slurp_file($cluster->node($leader)->logfile), qr/deadlock/, 'without a deadlock');
 
 done_testing();

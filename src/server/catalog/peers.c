@@ -12,7 +12,10 @@
 #include "access/tableam.h"
 #include "access/xact.h"
 #include "catalog/namespace.h"
+#include "catalog/pg_extension.h"
+#include "commands/extension.h"
 #include "executor/tuptable.h"
+#include "miscadmin.h"
 #include "server/catalog/peers.h"
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
@@ -52,6 +55,21 @@ lock_error_context(void *holder)
 		errdetail("A stream must be recorded in this table before it is accepted.");
 }
 
+/*
+ * Keeps DROP EXTENSION out until the transaction ends; returns false if that would have to wait.
+ * The drop locks the extension first, and then all our tables.  A stream would otherwise deadlock
+ * with it, since its commit may read raft.node while it has the lock on raft.peers.
+ */
+static bool
+lock_extension(bool nowait)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, MyDatabaseId, ExtensionRelationId,
+					   get_extension_oid(RAFT_EXTENSION, true), 0);
+	return LockAcquire(&tag, AccessShareLock, false, nowait) != LOCKACQUIRE_NOT_AVAIL;
+}
+
 bool
 raft_peers_lock(bool nowait)
 {
@@ -59,6 +77,8 @@ raft_peers_lock(bool nowait)
 	ErrorContextCallback locked = {error_context_stack, lock_error_context, &holder};
 	Oid			table;
 
+	if (!lock_extension(nowait))
+		return false;
 	if (nowait)
 	{
 		table = get_relname_relid("peers", get_namespace_oid(RAFT_SCHEMA, false));

@@ -25,6 +25,7 @@
 #include "datatype/timestamp.h"
 #include "server/catalog/peers.h"
 #include "server/net/peer_log.h"
+#include "util/injection_point.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
@@ -171,6 +172,8 @@ raft_note_peer_progress(RaftNodeId id, RaftIndex position, RaftTerm term)
 	if (raft_peers_lock(true))
 	{
 		RaftPeerRow peer;
+
+		raft_injection_point("peers_locked");
 
 		/* there is no row if a superuser has deleted it */
 		if (raft_peer_row_read(id, &peer))

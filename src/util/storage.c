@@ -61,6 +61,13 @@ raft_storage_loosen_keys(Relation index)
 	}
 }
 
+bool
+raft_storage_is_empty_unlogged(Relation table)
+{
+	return table->rd_rel->relpersistence == RELPERSISTENCE_UNLOGGED &&
+		RelationGetNumberOfBlocks(table) == 0;
+}
+
 /* Builds an index for the table's new file.  Parallel workers would lock readers out of it. */
 static void
 rebuild_index(Relation table, Oid oid)
@@ -74,7 +81,8 @@ rebuild_index(Relation table, Oid oid)
 		index_close(index, NoLock);
 		return;
 	}
-	info = BuildIndexInfo(index);
+	info = raft_storage_is_empty_unlogged(table) ?
+		BuildDummyIndexInfo(index) : BuildIndexInfo(index);
 	if (!index->rd_index->indisvalid || !index->rd_index->indimmediate)
 	{
 		/* duplicates may be why it is invalid; or they were written with its trigger disabled */

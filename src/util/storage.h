@@ -48,6 +48,13 @@ extern void raft_storage_load(Relation table, RaftRowSource source, void *argume
 /* Builds the indexes of the table. */
 extern void raft_storage_index(Relation table);
 
+/*
+ * Returns true for an unlogged table without pages, as on a follower.  Its indexes cannot be left
+ * unbuilt, so their builds must not fail.  They use BuildDummyIndexInfo(), like TRUNCATE, since
+ * BuildIndexInfo() calls the functions that have constant arguments.
+ */
+extern bool raft_storage_is_empty_unlogged(Relation table);
+
 /* Call just before the commit: waits until no session reads the old file, which it deletes. */
 extern void raft_storage_lock(Oid table);
 

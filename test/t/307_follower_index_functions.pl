@@ -279,6 +279,56 @@ is( $cluster->value(
 	"0$offset{$followers[0]} 01.03.2025",
 	'... or else the defaults of the server and the database');
 
+# --- expressions that give something else when the index is built again ---
+
+my ($other) = @followers;
+my $stems = 'ALTER TEXT SEARCH CONFIGURATION %s ALTER MAPPING FOR asciiword WITH english_stem';
+
+must(
+	'CREATE TEXT SEARCH CONFIGURATION plain (COPY = simple)',
+	q{CREATE TABLE story AS SELECT 'plain'::regconfig AS language, 'cats' AS line},
+	'CREATE INDEX ON story USING gin (to_tsvector(language, line))',
+	sprintf($stems, 'plain'),
+	'REINDEX TABLE story');
+$cluster->becomes(
+	[$other],
+	q{SET enable_seqscan = off;
+	  SELECT count(*) FROM story WHERE to_tsvector(language, line) @@ 'cat'},
+	1, 'REINDEX reaches an index whose text search configuration is in a column');
+
+must(
+	'CREATE TABLE measure (x float8); SET extra_float_digits = -14',
+	'CREATE UNIQUE INDEX measure_text ON measure ((x::text)); RESET extra_float_digits',
+	'INSERT INTO measure VALUES (1.01), (1.02)');
+$cluster->catch_up;
+is($cluster->client($other)->query('SELECT raft_repair()')->{error}{M},
+	undef, 'duplicates that only a build computes do not stop a snapshot');
+must('DROP TABLE measure');
+
+must(
+	function('picky()',
+		q{1 / (current_setting('port') = '} . $cluster->node($leader)->port . q{')::int}),
+	'CREATE UNLOGGED TABLE scratch (t text); CREATE INDEX ON scratch ((t || picky()))',
+	'CREATE INDEX ON scratch USING hash (t) WHERE t = picky()',
+	'REINDEX TABLE scratch');
+ok($cluster->catch_up, "followers call no function for an unlogged table's index");
+is($cluster->client($other)->query('SELECT raft_repair()')->{error}{M},
+	undef, '... nor does a snapshot');
+must('DROP TABLE scratch');
+
+my $index = q{CREATE UNIQUE INDEX word_key ON word (to_tsvector('public.exact', t))};
+my $table = 'CREATE TEXT SEARCH CONFIGURATION exact (COPY = simple); CREATE TABLE word (t text)';
+my $rows  = q{INSERT INTO word VALUES ('cat'), ('cats')};
+foreach ([ 'a build', $table, "$rows; $index" ], [ 'an insertion', "$table; $index", $rows ])
+{
+	my ($what, $before, $statements) = @$_;
+
+	must($before, "$statements; " . sprintf($stems, 'exact'));
+	ok($cluster->catch_up, "duplicates in $what by an altered configuration stop no follower");
+	$cluster->becomes([$other], $invalid, 'word_key', '... but cost the index');
+	must('DROP TABLE word; DROP TEXT SEARCH CONFIGURATION exact');
+}
+
 # --- functions that hang ---
 
 my %hangs = (

@@ -21,13 +21,13 @@
 #include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/partition.h"
-#include "catalog/pg_depend.h"
-#include "catalog/pg_ts_config.h"
-#include "catalog/pg_ts_dict.h"
+#include "catalog/pg_type.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "nodes/nodeFuncs.h"
 #include "replication/catalog/files.h"
 #include "replication/catalog/upgrade.h"
+#include "replication/indexes/build.h"
 #include "replication/indexes/creators.h"
 #include "replication/indexes/path.h"
 #include "replication/indexes/unbuilt.h"
@@ -39,7 +39,6 @@
 #include "server/catalog/named.h"
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
-#include "util/catalog_rows.h"
 #include "util/settings.h"
 #include "util/storage.h"
 #include "utils/builtins.h"
@@ -215,20 +214,34 @@ decide_table(Relations *relations, RaftFileChange *change)
 	}
 }
 
+/*
+ * Returns true if an expression passes a text search configuration or dictionary to a function.
+ * pg_depend would not tell if that comes from a column.
+ */
+static bool
+uses_text_search(Node *node, void *context)
+{
+	ListCell   *cell;
+
+	if (node == NULL)
+		return false;
+	foreach(cell, IsA(node, FuncExpr) ? ((FuncExpr *) node)->args : NIL)
+	{
+		if (exprType(lfirst(cell)) == REGCONFIGOID || exprType(lfirst(cell)) == REGDICTIONARYOID)
+			return true;
+	}
+	return expression_tree_walker(node, uses_text_search, context);
+}
+
 /* Returns true if an index uses a function or a text search object that users can alter. */
 static bool
 is_redefinable(Oid index)
 {
-	ListCell   *cell;
+	HeapTuple	row = raft_index_tuple_copy(index);
 
-	foreach(cell, raft_catalog_dependencies(RelationRelationId, index, NULL))
-	{
-		Oid			catalog = ((const FormData_pg_depend *) lfirst(cell))->refclassid;
-
-		if (catalog == TSConfigRelationId || catalog == TSDictionaryRelationId)
-			return true;
-	}
-	return raft_index_calls_functions(index, NULL);
+	return uses_text_search(raft_index_stored_tree(row, Anum_pg_index_indexprs), NULL) ||
+		uses_text_search(raft_index_stored_tree(row, Anum_pg_index_indpred), NULL) ||
+		raft_index_calls_functions(index, NULL);
 }
 
 /*

@@ -70,12 +70,11 @@ raft_index_become_owner(Relation table, Oid index, RaftSelf *self)
 	raft_path_use_creators(table, &row);
 }
 
-/* Returns the expressions or the predicate of an index as that column of pg_index has them. */
-static Node *
-stored_tree(Relation index, AttrNumber column)
+Node *
+raft_index_stored_tree(HeapTuple row, AttrNumber column)
 {
 	bool		isnull;
-	Datum		tree = SysCacheGetAttr(INDEXRELID, index->rd_indextuple, column, &isnull);
+	Datum		tree = SysCacheGetAttr(INDEXRELID, row, column, &isnull);
 
 	return isnull ? NULL : stringToNode(TextDatumGetCString(tree));
 }
@@ -84,9 +83,11 @@ IndexInfo *
 raft_index_info(Relation index)
 {
 	IndexInfo  *info = BuildIndexInfo(index);
+	Node	   *predicate = raft_index_stored_tree(index->rd_indextuple, Anum_pg_index_indpred);
 
-	info->ii_Expressions = (List *) stored_tree(index, Anum_pg_index_indexprs);
-	info->ii_Predicate = make_ands_implicit((Expr *) stored_tree(index, Anum_pg_index_indpred));
+	info->ii_Expressions =
+		(List *) raft_index_stored_tree(index->rd_indextuple, Anum_pg_index_indexprs);
+	info->ii_Predicate = make_ands_implicit((Expr *) predicate);
 	return info;
 }
 
@@ -106,7 +107,8 @@ void
 raft_index_fill(Relation table, Oid oid)
 {
 	Relation	index = index_open(oid, RowExclusiveLock);
-	IndexInfo  *info = raft_index_info(index);
+	IndexInfo  *info = raft_storage_is_empty_unlogged(table) ?
+		BuildDummyIndexInfo(index) : raft_index_info(index);
 
 	info->ii_Concurrent = true; /* by an MVCC snapshot */
 	info->ii_Unique &= index->rd_index->indimmediate;
@@ -156,14 +158,18 @@ raft_index_can_wait(Relation index)
 }
 
 /*
- * Must this error of a build fail the worker's transaction?  Duplicates in an index that cannot
- * have computed anything else show that the rows differ.  After other errors the builder retries.
+ * Must this error of a build fail the worker's transaction?  Duplicates in plain columns
+ * show that the rows differ.  Those of an expression do not, even if it is built in: a setting or a
+ * text search configuration may have changed.  After other errors the builder retries.
  */
 static bool
-is_fatal(const ErrorData *error, Oid index)
+is_fatal(const ErrorData *error, Oid oid)
 {
-	return ShutdownRequestPending ||
-		(error->sqlerrcode == ERRCODE_UNIQUE_VIOLATION && !raft_index_runs_users_code(index));
+	Relation	index = index_open(oid, RowExclusiveLock);
+	bool		is_plain = !raft_index_may_fail(index);
+
+	index_close(index, NoLock);
+	return ShutdownRequestPending || (error->sqlerrcode == ERRCODE_UNIQUE_VIOLATION && is_plain);
 }
 
 /* Builds the index and makes it valid.  If that fails, it is unbuilt, and we return false. */

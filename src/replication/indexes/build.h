@@ -10,11 +10,16 @@
 
 #include "raft_pg.h"
 
+#include "access/attnum.h"
+#include "access/htup.h"
 #include "util/privileges.h"
 #include "utils/relcache.h"
 
 /* As raft_become_user() for the table's owner, with the settings that the index needs. */
 extern void raft_index_become_owner(Relation table, Oid index, RaftSelf *self);
+
+/* Returns the expressions or the predicate in that column of a row of pg_index, or NULL. */
+extern Node *raft_index_stored_tree(HeapTuple row, AttrNumber column);
 
 /*
  * As BuildIndexInfo(), but with the expressions as they are stored: in the relcache's copies, calls

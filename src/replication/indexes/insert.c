@@ -34,7 +34,6 @@
 typedef struct Suspect
 {
 	Oid			index;			/* InvalidOid = it is never to blame */
-	bool		runs_users_code;
 	bool		calls_functions;	/* see raft_index_calls_functions() */
 } Suspect;
 
@@ -69,7 +68,7 @@ set_running(const Suspect *suspect)
 		raft_watchdog_start(raft_index_function_timeout_ms);
 }
 
-/* Duplicates in an index that cannot have computed anything else show that the rows differ. */
+/* An index on plain columns is never to blame: duplicates there show that the rows differ. */
 void
 raft_inserter_blame(void)
 {
@@ -81,9 +80,7 @@ raft_inserter_blame(void)
 	Blamed	   *index;
 
 	running = NULL;
-	if (suspect == NULL || !OidIsValid(suspect->index) || ShutdownRequestPending ||
-		(!suspect->runs_users_code &&
-		 ERRCODE_TO_CATEGORY(geterrcode()) == ERRCODE_INTEGRITY_CONSTRAINT_VIOLATION))
+	if (suspect == NULL || !OidIsValid(suspect->index) || ShutdownRequestPending)
 		return;
 	context = MemoryContextSwitchTo(TopMemoryContext);
 	error = CopyErrorData();
@@ -149,14 +146,13 @@ open_index(RaftInserter *inserter, Oid oid)
 	Relation	index = index_open(oid, RowExclusiveLock);
 	Suspect    *suspect = &inserter->suspects[table->ri_NumIndices];
 
-	*suspect = (Suspect) {InvalidOid, false, false};
+	*suspect = (Suspect) {InvalidOid, false};
 	if (raft_index_may_fail(index) && raft_index_can_wait(index) &&
 		(index->rd_index->indisvalid || raft_is_unbuilt(oid)))
 	{
 		suspect->index = oid;
-		suspect->runs_users_code = raft_index_runs_users_code(oid);
 		suspect->calls_functions =
-			suspect->runs_users_code && raft_index_calls_functions(oid, NULL);
+			raft_index_runs_users_code(oid) && raft_index_calls_functions(oid, NULL);
 	}
 	if (!index->rd_index->indisready || switch_off(table->ri_RelationDesc, oid))
 	{

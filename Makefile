@@ -285,7 +285,6 @@ OBJS = \
 	src/util/forced_settings.o \
 	src/util/log_throttle.o \
 	src/util/pg_private.o \
-	src/util/pg_private_proc.o \
 	src/util/privileges.o \
 	src/util/queue.o \
 	src/util/settings.o \

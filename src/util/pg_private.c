@@ -28,7 +28,9 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "storage/bufmgr.h"
+#include "storage/lock.h"
 #include "storage/proc.h"
+#include "storage/procarray.h"
 #include "tcop/tcopprot.h"
 #include "util/assert.h"
 #include "utils/acl.h"
@@ -592,4 +594,264 @@ raft_btree_initialize(Relation index)
 		(void) log_newpage_buffer(buffer, true);
 	END_CRIT_SECTION();
 	UnlockReleaseBuffer(buffer);
+}
+
+/* --- locks --- */
+
+/* Our locks in PGPROC.  16 changed the type of its lists; since 18 the fast path has groups. */
+#if PG_VERSION_NUM >= 160000
+#define RaftLockLink				dlist_node
+#define raft_lock_list(partition)	(&MyProc->myProcLocks[partition].head)
+#else
+#define RaftLockLink				SHM_QUEUE
+#define raft_lock_list(partition)	(&MyProc->myProcLocks[partition])
+#endif
+#if PG_VERSION_NUM >= 180000
+#define RAFT_FAST_PATH_GROUPS		FastPathLockGroupsPerBackend
+#define RAFT_FAST_PATH_SLOTS		FP_LOCK_SLOTS_PER_GROUP
+#define raft_fast_path_bits(group)	(MyProc->fpLockBits[group])
+#else
+#define RAFT_FAST_PATH_GROUPS		1
+#define RAFT_FAST_PATH_SLOTS		FP_LOCK_SLOTS_PER_BACKEND
+#define raft_fast_path_bits(group)	(MyProc->fpLockBits)
+#endif
+
+/* Each slot of the fast path has a bit for each of the three weakest modes. */
+#define BITS_PER_SLOT		3
+#define ROW_EXCLUSIVE_BIT	(RowExclusiveLock - AccessShareLock)
+
+/* Appends the relations that FastPathGrantRelationLock() has locked in ROW EXCLUSIVE mode. */
+static List *
+add_fast_path(List *relations)
+{
+	LWLockAcquire(&MyProc->fpInfoLock, LW_SHARED);
+	for (int group = 0; group < RAFT_FAST_PATH_GROUPS; group++)
+	{
+		int			slot = group * RAFT_FAST_PATH_SLOTS;
+
+		for (uint64 bits = raft_fast_path_bits(group); bits != 0; bits >>= BITS_PER_SLOT, slot++)
+		{
+			if ((bits >> ROW_EXCLUSIVE_BIT & 1) != 0)
+				relations = lappend_oid(relations, MyProc->fpRelId[slot]);
+		}
+	}
+	LWLockRelease(&MyProc->fpInfoLock);
+	return relations;
+}
+
+/* Appends those that SetupLockInTable() has linked to our PGPROC, in one partition of the table. */
+static List *
+add_partition(List *relations, int partition)
+{
+	RaftLockLink *head = raft_lock_list(partition);
+
+	if (head->next == head)
+		return relations;
+	LWLockAcquire(LockHashPartitionLockByIndex(partition), LW_SHARED);
+	for (RaftLockLink *link = head->next; link != head; link = link->next)
+	{
+		const PROCLOCK *held = (const PROCLOCK *) ((char *) link - offsetof(PROCLOCK, procLink));
+		const LOCKTAG *tag = &held->tag.myLock->tag;
+
+		if (tag->locktag_type == LOCKTAG_RELATION && tag->locktag_field1 == MyDatabaseId &&
+			(held->holdMask & LOCKBIT_ON(RowExclusiveLock)) != 0)
+			relations = lappend_oid(relations, tag->locktag_field2);
+	}
+	LWLockRelease(LockHashPartitionLockByIndex(partition));
+	return relations;
+}
+
+/*
+ * PostgreSQL hides a process's own table of locks, and GetLockStatusData() copies those of the
+ * whole server.  So we read our PGPROC.  Relies on FastPathTransferRelationLocks(), by which others
+ * move our locks from the fast path to the partitions, but never back.
+ */
+List *
+raft_row_exclusive_locks(void)
+{
+	List	   *relations = add_fast_path(NIL);
+
+	for (int partition = 0; partition < NUM_LOCK_PARTITIONS; partition++)
+		relations = add_partition(relations, partition);
+	list_sort(relations, list_oid_cmp);
+	list_deduplicate_oid(relations);
+	return relations;
+}
+
+/* Relies on the same lists, which LockReleaseAll() walks, too. */
+int
+raft_count_own_locks(void)
+{
+	int			n = 0;
+
+	for (int partition = 0; partition < NUM_LOCK_PARTITIONS; partition++)
+	{
+		RaftLockLink *head = raft_lock_list(partition);
+
+		LWLockAcquire(LockHashPartitionLockByIndex(partition), LW_SHARED);
+		for (RaftLockLink *link = head->next; link != head; link = link->next)
+			n++;
+		LWLockRelease(LockHashPartitionLockByIndex(partition));
+	}
+	return n;
+}
+
+/*
+ * Dropping a table takes at least three locks, and four more for its capture triggers.  Relies on
+ * ShmemInitHash(), whose table grows into any shared memory that nobody has claimed.
+ */
+void
+raft_locks_shmem_request(void)
+{
+	RequestAddinShmemSpace(mul_size(raft_lock_table_size(), 2));
+}
+
+/* Relies on ProcSleep(), which sets both fields.  We read them without a lock, as a hint. */
+bool
+raft_process_waits(int pid, TimestampTz *since)
+{
+	PGPROC	   *proc = pid == 0 ? NULL : BackendPidGetProc(pid);
+
+	if (proc == NULL || proc->waitLock == NULL)
+		return false;
+	*since = (TimestampTz) pg_atomic_read_u64(&proc->waitStart);
+	return true;
+}
+
+/* --- processes --- */
+
+/* Sets or clears one of our statusFlags, and its copy in ProcGlobal, as vacuum_rel() does. */
+static void
+set_status_flag(uint8 flag, bool on)
+{
+	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
+	MyProc->statusFlags = on ? MyProc->statusFlags | flag : MyProc->statusFlags & ~flag;
+	ProcGlobal->statusFlags[MyProc->pgxactoff] = MyProc->statusFlags;
+	LWLockRelease(ProcArrayLock);
+}
+
+/* Relies on ProcSleep(), which cancels a process with PROC_IS_AUTOVACUUM that blocks another. */
+void
+raft_yield_like_autovacuum(bool on)
+{
+	set_status_flag(PROC_IS_AUTOVACUUM, on);
+}
+
+bool
+raft_process_is_autovacuum(int pid)
+{
+	PGPROC	   *proc = BackendPidGetProc(pid);
+
+	return proc != NULL && (proc->statusFlags & PROC_IS_AUTOVACUUM) != 0;
+}
+
+/* Relies on WaitForOlderSnapshots(), and on ProcArrayEndTransaction(), which clears the flag. */
+void
+raft_let_index_builds_pass(void)
+{
+	set_status_flag(PROC_IN_SAFE_IC, true);
+}
+
+/* Relies on InitTempTableNamespace(), which sets the field for checkTempNamespaceStatus(). */
+int
+raft_temp_schema_user(Oid schema)
+{
+	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
+	{
+		const volatile PGPROC *proc = &ProcGlobal->allProcs[i];
+		int			pid = proc->pid;
+
+		if (pid != 0 && proc->databaseId == MyDatabaseId && proc->tempNamespaceId == schema)
+			return pid;
+	}
+	return 0;
+}
+
+/* --- the versions of columns and of composite values --- */
+
+/* HEAP_IS_DATUM and VersionedDatumOffsetNumber: how a value's header says that it has a version. */
+#define RAFT_IS_DATUM			(HEAP_XMAX_COMMITTED | HEAP_XMAX_INVALID)
+#define RAFT_VERSIONED_OFFSET	0xfffc
+
+/*
+ * A minor upgrade of PostgreSQL does not rebuild extensions, so the headers do not tell whether the
+ * running server has versions.  We therefore declare its functions as weak symbols, which are null
+ * pointers in a server that lacks them.
+ */
+extern XLogRecPtr TupleDescGetAttrVersion(TupleDesc tupdesc,
+										  AttrNumber attnum) __attribute__((weak));
+extern XLogRecPtr GetNextAttributeVersion(void) __attribute__((weak));
+extern void SetAttributeVersions(Relation rel, AttrNumber fromAttnum,
+								 XLogRecPtr version) __attribute__((weak));
+extern XLogRecPtr attoptions_get_version(Datum attoptions, bool isnull) __attribute__((weak));
+extern Datum attoptions_set_version(Datum attoptions, bool isnull,
+									XLogRecPtr version) __attribute__((weak));
+
+/* The functions above come all together, or not at all. */
+bool
+raft_server_has_column_versions(void)
+{
+	return attoptions_set_version != NULL;
+}
+
+/* Relies on GetNextAttributeVersion(), which ALTER TABLE uses. */
+XLogRecPtr
+raft_next_column_version(void)
+{
+	return GetNextAttributeVersion();
+}
+
+/* Relies on attoptions_get_version(). */
+XLogRecPtr
+raft_attoptions_get_version(Datum options, bool isnull)
+{
+	return attoptions_get_version(options, isnull);
+}
+
+/* Relies on attoptions_set_version(). */
+Datum
+raft_attoptions_set_version(Datum options, bool isnull, XLogRecPtr version)
+{
+	return attoptions_set_version(options, isnull, version);
+}
+
+/* Relies on SetAttributeVersions(), which ALTER COLUMN TYPE uses. */
+void
+raft_renew_column_versions(Relation relation, AttrNumber first)
+{
+	SetAttributeVersions(relation, first, GetNextAttributeVersion());
+}
+
+/*
+ * Relies on heap_datum_check(): a value must have the version of its last field.  One that was
+ * stored before there were versions has version 0.
+ */
+bool
+raft_composite_is_outdated(HeapTupleHeader value, TupleDesc type)
+{
+	int			n_fields = HeapTupleHeaderGetNatts(value);
+	XLogRecPtr	version = InvalidXLogRecPtr;
+
+	if (!raft_server_has_column_versions() || n_fields == 0 ||
+		HeapTupleHeaderGetTypeId(value) != type->tdtypeid)
+		return false;
+	if ((value->t_infomask & RAFT_IS_DATUM) == RAFT_IS_DATUM)
+	{
+		if (ItemPointerGetOffsetNumberNoCheck(&value->t_ctid) != RAFT_VERSIONED_OFFSET)
+			return false;
+		version = (uint64) ItemPointerGetBlockNumberNoCheck(&value->t_ctid) << 32 |
+			(uint32) value->t_choice.t_datum.datum_typmod;
+	}
+	return n_fields > type->natts ||
+		version != TupleDescGetAttrVersion(type, (AttrNumber) n_fields);
+}
+
+/* Relies on HeapTupleHeaderSetVersion().  The value gets version 1, which is no WAL position. */
+void
+raft_composite_set_outdated(HeapTupleHeader value)
+{
+	if (!raft_server_has_column_versions())
+		return;
+	value->t_choice.t_datum.datum_typmod = 1;
+	ItemPointerSet(&value->t_ctid, 0, RAFT_VERSIONED_OFFSET);
 }

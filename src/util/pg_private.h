@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "access/htup.h"
 #include "access/transam.h"
 #include "datatype/timestamp.h"
 #include "postmaster/bgworker.h"
@@ -138,7 +139,7 @@ extern void raft_sequence_initialize(Relation sequence);
 /* Makes the empty file of a permanent B-tree a valid index without entries, by way of the WAL. */
 extern void raft_btree_initialize(Relation index);
 
-/* --- pg_private_proc.c --- */
+/* --- locks and processes --- */
 
 /* The relations of this database that we hold in ROW EXCLUSIVE mode: their OIDs, sorted. */
 extern List *raft_row_exclusive_locks(void);
@@ -163,5 +164,29 @@ extern void raft_let_index_builds_pass(void);
 
 /* Returns the process that uses this temporary schema, or 0. */
 extern int	raft_temp_schema_user(Oid schema);
+
+/* --- the versions of columns and of composite values, which only recent minor releases have --- */
+
+/* ATTRIBUTE_VERSION_ATTOPTION: the element of attoptions that has a column's version. */
+#define RAFT_VERSION_OPTION		"pg_attver"
+
+/* Returns true if this server has versions.  Only then may the next four functions be called. */
+extern bool raft_server_has_column_versions(void);
+
+/* Returns a version for a new column: a WAL position beyond all earlier versions. */
+extern XLogRecPtr raft_next_column_version(void);
+
+/* These read the version in a value of attoptions, and return a copy that has another one. */
+extern XLogRecPtr raft_attoptions_get_version(Datum options, bool isnull);
+extern Datum raft_attoptions_set_version(Datum options, bool isnull, XLogRecPtr version);
+
+/* Gives a new version to this column of a relation, and to all later ones. */
+extern void raft_renew_column_versions(Relation relation, AttrNumber first);
+
+/* Returns true if PostgreSQL would refuse this composite value, because its type has changed. */
+extern bool raft_composite_is_outdated(HeapTupleHeader value, TupleDesc type);
+
+/* Makes a value from heap_form_tuple() outdated, if the server has versions. */
+extern void raft_composite_set_outdated(HeapTupleHeader value);
 
 #endif							/* RAFT_PG_PRIVATE_H */

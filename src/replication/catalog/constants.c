@@ -30,7 +30,7 @@
 #include "catalog/pg_type.h"
 #include "nodes/makefuncs.h"
 #include "replication/writeset/decode.h"
-#include "util/pg_private_versions.h"
+#include "util/pg_private.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
@@ -355,7 +355,7 @@ raft_attribute_set_version(RaftAttributeVersions *versions, HeapTuple row, HeapT
 
 	/* All new columns get one version, so that the order of their rows does not matter. */
 	if (versions->version == InvalidXLogRecPtr)
-		versions->version = GetNextAttributeVersion();
+		versions->version = raft_next_column_version();
 	version = versions->version;
 
 	pg_attribute = table_open(AttributeRelationId, AccessShareLock);
@@ -363,11 +363,11 @@ raft_attribute_set_version(RaftAttributeVersions *versions, HeapTuple row, HeapT
 	if (old != NULL)
 	{
 		options = heap_getattr(old, Anum_pg_attribute_attoptions, descriptor, &isnull);
-		version = attoptions_get_version(options, isnull);
+		version = raft_attoptions_get_version(options, isnull);
 	}
 	options = heap_getattr(row, Anum_pg_attribute_attoptions, descriptor, &isnull);
 	row = replace_column(row, descriptor, Anum_pg_attribute_attoptions,
-						 attoptions_set_version(options, isnull, version));
+						 raft_attoptions_set_version(options, isnull, version));
 	table_close(pg_attribute, AccessShareLock);
 
 	/* The later columns must get the new version too, and their rows may not have been sent. */
@@ -393,7 +393,7 @@ raft_attribute_versions_finish(RaftAttributeVersions *versions)
 		const ObjectAddress *column = lfirst(cell);
 		Relation	relation = relation_open(column->objectId, AccessShareLock);
 
-		SetAttributeVersions(relation, (AttrNumber) column->objectSubId, GetNextAttributeVersion());
+		raft_renew_column_versions(relation, (AttrNumber) column->objectSubId);
 		relation_close(relation, AccessShareLock);
 		CommandCounterIncrement();
 	}

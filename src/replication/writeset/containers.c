@@ -14,7 +14,7 @@
 
 #include "access/htup_details.h"
 #include "miscadmin.h"
-#include "util/pg_private_versions.h"
+#include "util/pg_private.h"
 #include "utils/array.h"
 #include "utils/datum.h"
 #include "utils/memutils.h"

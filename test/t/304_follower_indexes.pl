@@ -196,6 +196,8 @@ if ($builds_without_path)
 	run('ALTER FUNCTION shop.slug SET search_path = lib');
 }
 invalid_on([ $followers[0] ], '', 'a snapshot builds all these indexes');
+$cluster->client($followers[0])->value('SELECT raft_repair()') foreach 1 .. 2;
+invalid_on([ $followers[0] ], '', '... also if the last snapshot had the same index');
 $cluster->becomes([ $followers[0] ], $by_slug, 1, "... with their creator's search path");
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', '... which does not stay in effect');

@@ -197,11 +197,11 @@ keep_function(Applier *applier, const char *function)
 static void
 load_state(Applier *applier)
 {
-	RaftIndex	installed_before = applier->installed;
+	uint64		installed_before = applier->installed;
 	RaftApplied applied;
 
 	/* the snapshot worker may have replaced the state while we were asleep */
-	applier->installed = raft_snapshot_installed_index(applier->group);
+	applier->installed = raft_snapshot_count(applier->group);
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
 	raft_applied_read(&applied);
@@ -386,7 +386,7 @@ report_spooled(Applier *applier, RaftIndex wanted)
 {
 	MemoryContextSwitchTo(applier->batch_context);
 	raft_spool_report(applier->group, wanted);
-	applier->installed = raft_snapshot_installed_index(applier->group);
+	applier->installed = raft_snapshot_count(applier->group);
 	MemoryContextSwitchTo(TopMemoryContext);
 	MemoryContextReset(applier->batch_context);
 }
@@ -458,7 +458,7 @@ suspend(Applier *applier)
 static bool
 is_replaced(const Applier *applier)
 {
-	return applier->installed != raft_snapshot_installed_index(applier->group);
+	return applier->installed != raft_snapshot_count(applier->group);
 }
 
 /* Has the group decided to skip the entry that awaits its retry?  New commits set our latch. */

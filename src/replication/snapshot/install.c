@@ -145,6 +145,7 @@ publish_installed(RaftGroup *group, RaftGroupInstalled *out)
 	raft_publish(&group->snapshots->installed, out);
 	pg_write_barrier();
 	pg_atomic_write_u64(&group->snapshots->installed_index, out->index);
+	(void) pg_atomic_fetch_add_u64(&group->snapshots->n_installed, 1);
 	raft_group_wake_node(group);
 	pfree(out);
 }

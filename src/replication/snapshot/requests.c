@@ -36,6 +36,7 @@ shmem_init(void *memory)
 	memset(snapshots, 0, sizeof(RaftSnapshots));
 	SpinLockInit(&snapshots->mutex);
 	pg_atomic_init_u64(&snapshots->installed_index, 0);
+	pg_atomic_init_u64(&snapshots->n_installed, 0);
 	pg_atomic_init_u32(&snapshots->files_due, false);
 	raft_published_init(&snapshots->status, next, sizeof(RaftSnapshotStatus));
 	next += raft_published_shmem_size(sizeof(RaftSnapshotStatus));
@@ -47,6 +48,7 @@ reset(RaftGroup *group)
 {
 	raft_publish(&group->snapshots->installed, NULL);
 	pg_atomic_write_u64(&group->snapshots->installed_index, 0);
+	pg_atomic_write_u64(&group->snapshots->n_installed, 0);
 	pg_atomic_write_u32(&group->snapshots->files_due, true);
 }
 
@@ -61,6 +63,12 @@ RaftIndex
 raft_snapshot_installed_index(RaftGroup *group)
 {
 	return pg_atomic_read_u64(&group->snapshots->installed_index);
+}
+
+uint64
+raft_snapshot_count(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->snapshots->n_installed);
 }
 
 void

@@ -20,6 +20,7 @@ struct RaftSnapshots
 	RaftPublished status;		/* snapshot worker: RaftSnapshotStatus */
 	RaftPublished installed;	/* snapshot worker: RaftGroupInstalled */
 	pg_atomic_uint64 installed_index;	/* its index, written afterwards */
+	pg_atomic_uint64 n_installed;	/* how many there were since the group was started */
 	pg_atomic_uint32 files_due; /* the applier is to look at raft.kept_files */
 };
 

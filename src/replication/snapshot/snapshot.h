@@ -121,6 +121,12 @@ extern void raft_snapshot_cancel(RaftGroup *group, uint64 request);
 extern RaftIndex raft_snapshot_installed_index(RaftGroup *group);
 extern void raft_snapshot_get_installed(RaftGroup *group, RaftGroupInstalled *installed);
 
+/*
+ * Returns how many snapshots were installed since the group was started.  Unlike the index, this
+ * changes with each one, even if two repairs follow each other in an idle group.
+ */
+extern uint64 raft_snapshot_count(RaftGroup *group);
+
 extern void raft_snapshot_get_status(RaftGroup *group, RaftSnapshotStatus *status);
 
 /* Raises ERROR 42501 if a member that connects as this role could take no snapshot here. */

@@ -229,7 +229,13 @@ sub crash
 
 	$cluster->crash($name);
 	delete $self->{admin}{$name};
-	$cluster->start_again($name);
+
+	# PostgreSQL's recovery fails once ("File exists") if the crash has lost the abort record of a
+	# transaction that created an unlogged table.
+	my $node   = $cluster->node($name);
+	my $offset = -s $node->logfile;
+	$cluster->start_again($name)
+	  if !$node->start(fail_ok => 1) && $node->log_contains(qr/FATAL: .*File exists/, $offset);
 	return if !$has_led;
 	$self->configure('raft_pg.election_timeout', q{'500ms'});
 	$cluster->wait_leader;

@@ -1,0 +1,121 @@
+# costs.sh
+#     Counts what a small commit costs, in units that a noisy machine does not disturb.  Sourced by
+#     propose.
+#
+#     instructions   of the session, in user space, for one prepared INSERT with a serial key
+#     WAL            bytes that the leader writes for it
+#     growth         of raft_pg's own tables, while another session keeps an old snapshot
+
+# create_item node database
+create_item()
+{
+    sql "$1" "$2" 'CREATE TABLE item (id bigserial PRIMARY KEY, what text)'
+}
+
+# insert_items node database option...: runs pgbench, and prints the number of commits.
+insert_items()
+{
+    as_user pgbench -n -M prepared -f "$work/item.sql" -h "$work/run" -p "${port[$1]}" \
+        -U postgres "${@:3}" "$2" 2>"$work/pgbench.err" |
+        sed -n 's/^number of transactions actually processed: \([0-9]*\).*/\1/p' | grep . ||
+        { cat "$work/pgbench.err" >&2; die 'pgbench failed'; }
+}
+
+# session_instructions database commits: prints those of a session that makes so many.  Valgrind
+# writes a file for each process when that ends.
+session_instructions()
+{
+    local file
+
+    insert_items alone "$1" -t "$2" >/dev/null
+    file=$work/callgrind.$(sed -n 's/.*\[\([0-9]*\)\].*application_name=pgbench.*/\1/p' \
+        "$work/alone.log" | tail -n 1)
+    wait_for 'count' sh -c "grep -q '^totals:' '$file' && echo t"
+    sed -n 's/^totals: //p' "$file"
+}
+
+# commit_instructions database: the difference between two sessions leaves out their start.
+commit_instructions()
+{
+    echo $((($(session_instructions "$1" 1200) - $(session_instructions "$1" 200)) / 1000))
+}
+
+# A session does the same in a group of any size, so one server under Valgrind is enough.
+count_instructions()
+{
+    local database
+
+    install_packages valgrind
+    create_server alone
+    printf '%s\n' "shared_preload_libraries = 'raft_pg'" 'max_connections = 20' 'autovacuum = off' \
+        'log_connections = on' | as_user tee -a "$work/alone/postgresql.conf" >/dev/null
+    start_server alone
+    for database in grouped single; do
+        sql alone postgres "CREATE DATABASE $database"
+        create_item alone $database
+    done
+    sql alone grouped 'CREATE EXTENSION raft_pg'
+    sql alone grouped 'SELECT raft_start()' >/dev/null
+    sql alone grouped "$(cat "$work/item.sql")"
+    as_user pg_ctl -s -w -D "$work/alone" stop
+    as_user valgrind --tool=callgrind --callgrind-out-file="$work/callgrind.%p" \
+        "$bin/postgres" -D "$work/alone" >>"$work/alone.log" 2>&1 </dev/null &
+    wait_for 'leader under Valgrind' sql alone grouped 'SELECT raft_is_leader()'
+    print_cost 'instructions of the session' 'no group' \
+        "$(commit_instructions single)" "$(commit_instructions grouped)"
+    as_user pg_ctl -s -w -D "$work/alone" -m immediate stop
+}
+
+# wal_bytes node database: prints those of one commit, once the table's pages have been logged.
+wal_bytes()
+{
+    local before
+
+    insert_items "$1" "$2" -t 200 >/dev/null
+    before=$(sql "$1" "$2" 'SELECT pg_current_wal_insert_lsn()')
+    insert_items "$1" "$2" -t 2000 >/dev/null
+    sql "$1" "$2" "SELECT round((pg_current_wal_insert_lsn() - '$before') / 2000)"
+}
+
+# own_bytes node: prints the size of raft_pg's tables, except for the log.
+own_bytes()
+{
+    sql "$1" plain "SELECT sum(pg_total_relation_size(oid)) FROM pg_class
+        WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r' AND relname <> 'log'"
+}
+
+# growth node: prints by how many bytes a commit enlarges them at full load, as during pg_dump.
+growth()
+{
+    local before commits holder="FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+
+    sql "$1" plain 'SELECT pg_sleep(3600)' >/dev/null 2>&1 &
+    wait_for 'old snapshot' sql "$1" plain "SELECT count(backend_xmin) = 1 $holder"
+    before=$(own_bytes "$1")
+    commits=$(insert_items "$1" plain -c 16 -j 4 -T "$DURATION")
+    awk "BEGIN { printf \"%.1f\", ($(own_bytes "$1") - $before) / $commits }"
+    sql "$1" plain "SELECT pg_terminate_backend(pid) $holder" >/dev/null
+}
+
+# print_cost what yardstick theirs ours
+print_cost()
+{
+    printf '%-38s %-20s %8s %8s %s\n' "$@" \
+        "$(awk "BEGIN { if ($3 > 0) printf \"%5.2f x\", $4 / $3 }")"
+}
+
+measure_costs()
+{
+    local leader
+
+    echo "INSERT INTO item (what) VALUES (lpad('', 80, '0'));" | as_user tee "$work/item.sql" >/dev/null
+    leader=$(raft_leader plain)
+    start_quorum
+    create_item p postgres
+    create_item "$leader" plain
+    printf '\n%-38s %-20s %8s %8s %7s\n' 'for each commit' beside '' raft_pg ratio
+    print_cost 'bytes of WAL on the leader' 'quorum replication' \
+        "$(wal_bytes p postgres)" "$(wal_bytes "$leader" plain)"
+    print_cost 'bytes of growth, with an old snapshot' 'no group' 0 "$(growth "$leader")"
+    count_instructions
+}

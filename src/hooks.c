@@ -46,6 +46,7 @@
 #include "replication/snapshot/kept_files.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/unseen.h"
+#include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/old_rows.h"
@@ -260,6 +261,7 @@ start_query(QueryDesc *query, int eflags)
 	raft_taken_note_query();
 	raft_unseen_note(raft_is_write(query->plannedstmt));
 	previous.executor_start(query, eflags);
+	raft_capture_executor_start(query->estate);
 }
 
 /* A linearizable read waits first, so that the transaction's mode follows the role after that. */

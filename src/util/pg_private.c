@@ -596,6 +596,46 @@ raft_btree_initialize(Relation index)
 	UnlockReleaseBuffer(buffer);
 }
 
+/* --- conditions of triggers --- */
+
+/* An ExprState that has a C function in place of steps. */
+typedef struct Condition
+{
+	ExprState	state;
+	Relation	table;
+	RaftTriggerCondition function;
+} Condition;
+
+/* Evaluates a Condition.  TriggerEnabled() passes OLD as the inner tuple, and NEW as the outer. */
+static Datum
+evaluate_condition(ExprState *state, ExprContext *context, bool *isnull)
+{
+	const Condition *condition = (const Condition *) state;
+	TupleTableSlot *old = context->ecxt_innertuple;
+	TupleTableSlot *new = context->ecxt_outertuple;
+
+	*isnull = false;
+	return BoolGetDatum(condition->function(condition->table, old == NULL ? NULL : &old->tts_tid,
+											new == NULL ? NULL : &new->tts_tid));
+}
+
+/*
+ * Relies on TriggerEnabled(), which parses a condition only if its element of ri_TrigWhenExprs is
+ * NULL, and on ExecQual(), which just calls evalfunc, as it does for JIT-compiled expressions.
+ */
+void
+raft_set_trigger_condition(EState *estate, ResultRelInfo *target, int trigger,
+						   RaftTriggerCondition function)
+{
+	Condition  *condition = MemoryContextAlloc(estate->es_query_cxt, sizeof(Condition));
+
+	*condition = (Condition) {
+		.state = {.type = T_ExprState,.flags = EEO_FLAG_IS_QUAL,.evalfunc = evaluate_condition},
+		.table = target->ri_RelationDesc,.function = function
+	};
+	target->ri_TrigWhenExprs[trigger] = &condition->state;
+}
+
 /* --- locks --- */
 
 /* Our locks in PGPROC.  16 changed the type of its lists; since 18 the fast path has groups. */

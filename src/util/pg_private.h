@@ -13,6 +13,7 @@
 #include "access/htup.h"
 #include "access/transam.h"
 #include "datatype/timestamp.h"
+#include "nodes/execnodes.h"
 #include "postmaster/bgworker.h"
 #include "utils/relcache.h"
 #include "utils/snapshot.h"
@@ -77,6 +78,19 @@ extern void raft_placeholders_show(void);
 
 /* Changes the storage of a column, numbered from 0, in this process's relcache entry alone. */
 extern void raft_set_cached_storage(Relation relation, int column, char storage);
+
+/*
+ * Evaluates a trigger's WHEN condition for a row of the table.  It gets the TIDs of the old and the
+ * new version, or NULL if the event has no such version, and returns whether the trigger fires.
+ */
+typedef bool (*RaftTriggerCondition) (Relation table, ItemPointer old, ItemPointer new);
+
+/*
+ * Makes the executor call this function in place of the stored condition of a trigger, which is
+ * given by its position in ri_TrigDesc.  That lasts as long as the ResultRelInfo.
+ */
+extern void raft_set_trigger_condition(EState *estate, ResultRelInfo *target, int trigger,
+									   RaftTriggerCondition function);
 
 /* Pushes and returns a copy of an MVCC snapshot that sees our changes before this command. */
 extern Snapshot raft_push_snapshot_at(Snapshot snapshot, CommandId command);

@@ -198,6 +198,13 @@ unsent(
 unsent('a row gets the values that it has', 'UPDATE t SET x = x, y = y + 0');
 unsent('nothing is changed',                'SELECT count(*) FROM t');
 
+my $calls = q{SELECT coalesce(pg_stat_get_xact_function_calls('raft.note_write'::regproc), 0)};
+sql('one', 'BEGIN', q{SET LOCAL track_functions = 'all'});
+is(sql('one', 'INSERT INTO t VALUES (2, 200)', 'UPDATE t SET y = 0', 'DELETE FROM t', $calls),
+	0, "these statements do without the stored condition of the capture triggers");
+is(sql('one', q{COPY t (id) FROM PROGRAM 'echo 1'}, $calls), 1, 'COPY evaluates it');
+sql('one', 'ROLLBACK');
+
 apply(
 	change('UPDATE t SET y = 1 WHERE u = 10', 'INSERT INTO t VALUES (1, 1)'),
 	change('UPDATE t SET y = 2 WHERE u IN (1, 10)'),

@@ -20,7 +20,7 @@ $cluster->node('a')->safe_psql(
 	CREATE ROLE report LOGIN;
 	CREATE ROLE analyst LOGIN IN ROLE pg_read_all_data;
 	CREATE TABLE ledger AS SELECT 1 AS id;
-	GRANT INSERT ON ledger TO report;
+	GRANT INSERT, TRUNCATE ON ledger TO report;
 	ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO report;
 	ALTER DEFAULT PRIVILEGES GRANT ALL ON FUNCTIONS TO report WITH GRANT OPTION;
 	ALTER DEFAULT PRIVILEGES GRANT ALL ON SCHEMAS TO report, PUBLIC;
@@ -124,7 +124,7 @@ $cluster->node($_)->stop foreach $cluster->names;
 $cluster->start_again($cluster->names);
 $cluster->catch_up;
 $leader = $cluster->wait_leader;
-is(outcome('report', 'INSERT INTO ledger VALUES (2)'),
+is(outcome('report', 'TRUNCATE ledger; INSERT INTO ledger VALUES (2)'),
 	'ok', 'the members connect again, and an ordinary role can write');
 is($cluster->differences($leader), '', 'all nodes have the same rows');
 

@@ -9,6 +9,7 @@
  * An AFTER trigger fires at the end of its statement.  By then other triggers and functions may
  * have changed the same rows again, and executed DDL.  But PostgreSQL evaluates its WHEN condition
  * as soon as the row is written.  So the condition takes the notes, and the trigger never fires.
+ * Most statements do not even parse it: see raft_capture_executor_start().
  *
  *-------------------------------------------------------------------------
  */
@@ -23,10 +24,12 @@
 #include "common/hashfn.h"
 #include "replication/indexes/writers.h"
 #include "replication/writeset/layout.h"
+#include "replication/writeset/replicated.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
+#include "util/pg_private.h"
 #include "utils/hsearch.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
@@ -342,6 +345,66 @@ raft_touched_add(Relation table, ItemPointer tid, bool is_new)
 	note_version(table, touch_unstreamable(table), tid, is_new);
 }
 
+/*
+ * Notes the old and the new version of a row, of which TRUNCATE has neither.  This is the condition
+ * of the capture triggers, so it always returns false.
+ */
+static bool
+note_write(Relation table, ItemPointer old, ItemPointer new)
+{
+	RaftTouched *touched;
+
+	/* every node executes commands itself */
+	if (raft_is_worker)
+		return false;
+	if (old != NULL || new != NULL)
+		raft_unseen_count(RelationGetRelid(table));
+	else
+		raft_unseen_note_emptied(RelationGetRelid(table));
+
+	/* an event trigger can write a table right after SET UNLOGGED */
+	if (raft_local_writes || !RelationIsPermanent(table))
+		return false;
+	if (old == NULL && new == NULL)
+	{
+		set_mark(&touch_unstreamable(table)->truncated);
+		return false;
+	}
+	touched = touch_table(table);
+	if (old != NULL)
+		note_version(table, touched, old, false);
+	if (new != NULL)
+		note_version(table, touched, new, true);
+	if (++touched->n_noted >= touched->stream_at && can_stream)
+		raft_streaming_hook(table, touched);
+	return false;
+}
+
+void
+raft_capture_executor_start(EState *estate)
+{
+	Oid			capture = InvalidOid;
+	ListCell   *cell;
+
+	foreach(cell, estate->es_opened_result_relations)
+	{
+		ResultRelInfo *target = lfirst(cell);
+
+		for (int i = 0; target->ri_TrigDesc != NULL && i < target->ri_TrigDesc->numtriggers; i++)
+		{
+			const Trigger *trigger = &target->ri_TrigDesc->triggers[i];
+
+			/* PostgreSQL's own internal triggers have no condition */
+			if (!trigger->tgisinternal || trigger->tgqual == NULL)
+				continue;
+			if (trigger->tgfoid != capture && !raft_is_capture(trigger->tgfoid))
+				continue;
+			capture = trigger->tgfoid;
+			raft_set_trigger_condition(estate, target, i, note_write);
+		}
+	}
+}
+
 /* The executor keeps the table open for as long as it has the condition. */
 static Relation
 written_table(FmgrInfo *condition, Oid oid)
@@ -373,46 +436,14 @@ check_is_condition(const FmgrInfo *function)
 				 errmsg("function \"raft.note_write\" can only be called by raft_pg's triggers")));
 }
 
-/*
- * raft.note_write(relation oid, old tid, new tid): the condition of the capture triggers.  Notes
- * the versions of the row, of which TRUNCATE has neither, and returns false.
- */
+/* raft.note_write(relation oid, old tid, new tid): the condition as pg_trigger stores it. */
 Datum
 raft_note_write(PG_FUNCTION_ARGS)
 {
-	Oid			oid = PG_GETARG_OID(0);
-	bool		has_old = !PG_ARGISNULL(1);
-	bool		has_new = !PG_ARGISNULL(2);
-	Relation	table;
-	RaftTouched *touched;
-
 	check_is_condition(fcinfo->flinfo);
-
-	/* every node executes commands itself */
-	if (raft_is_worker)
-		PG_RETURN_BOOL(false);
-	if (has_old || has_new)
-		raft_unseen_count(oid);
-	else
-		raft_unseen_note_emptied(oid);
-	if (raft_local_writes)
-		PG_RETURN_BOOL(false);
-	table = written_table(fcinfo->flinfo, oid);
-	if (!RelationIsPermanent(table))
-		PG_RETURN_BOOL(false);	/* an event trigger writes it, right after SET UNLOGGED */
-	if (!has_old && !has_new)
-	{
-		set_mark(&touch_unstreamable(table)->truncated);
-		PG_RETURN_BOOL(false);
-	}
-	touched = touch_table(table);
-	if (has_old)
-		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(1), false);
-	if (has_new)
-		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(2), true);
-	if (++touched->n_noted >= touched->stream_at && can_stream)
-		raft_streaming_hook(table, touched);
-	PG_RETURN_BOOL(false);
+	PG_RETURN_BOOL(note_write(written_table(fcinfo->flinfo, PG_GETARG_OID(0)),
+							  PG_ARGISNULL(1) ? NULL : (ItemPointer) PG_GETARG_POINTER(1),
+							  PG_ARGISNULL(2) ? NULL : (ItemPointer) PG_GETARG_POINTER(2)));
 }
 
 /* raft.capture(): the function by which we know the capture triggers. */

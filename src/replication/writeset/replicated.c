@@ -140,8 +140,8 @@ version(int number, bool exists)
 }
 
 /*
- * Builds the WHEN condition of a capture trigger, which does the work: see raft_note_write().  That
- * function tells this call from one in a query by its format.
+ * Builds the WHEN condition of a capture trigger, which does the work: see capture.c.  There,
+ * check_is_condition() tells this call from one in a query by its format.
  */
 static char *
 condition(Oid table, int16 type)

@@ -12,11 +12,19 @@
 
 #include "raft_pg.h"
 
+#include "nodes/execnodes.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/touched.h"
 
 /* The rows of this node differ from those of the others. */
 #define RAFT_ERRCODE_DIFFERS	MAKE_SQLSTATE('5', '5', 'R', '0', '2')
+
+/*
+ * Gives the capture triggers of a query's target tables a condition that is ready to run; call it
+ * after ExecutorStart().  Parsing the stored one would take a fifth of a small transaction's
+ * instructions.  COPY, TRUNCATE and partitions that rows are routed to still use the stored one.
+ */
+extern void raft_capture_executor_start(EState *estate);
 
 /*
  * Sends all rows of a table that is not partitioned.  The caller has locked out writers.  With

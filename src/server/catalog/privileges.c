@@ -3,9 +3,9 @@
  * privileges.c
  *	  Privileges on the extension's objects that GRANT and REVOKE alone would get wrong.
  *
- * Every writer calls raft.note_write(), and the members call raft.stream() and other functions as
- * an ordinary role.  These check their callers themselves, and PUBLIC may execute them.  Scripts
- * that harden a database revoke everything from PUBLIC in every schema.  That would stop all
+ * COPY and TRUNCATE call raft.note_write(), and the members call raft.stream() and other functions
+ * as an ordinary role.  These check their callers themselves, and PUBLIC may execute them.  Scripts
+ * that harden a database revoke everything from PUBLIC in every schema.  That would stop such
  * writes, or keep the members from electing the leader that could grant it again.  So such a
  * statement succeeds, but leaves these privileges in place.
  *

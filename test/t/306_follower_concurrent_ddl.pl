@@ -195,6 +195,13 @@ alike(
 	2 => 'GRANT clerk TO clerk_a',
 	3 => 'DROP TABLE IF EXISTS scratch; CREATE TEMP TABLE scratch (a int) ON COMMIT DROP',
 	1 => 'COMMIT');
+alike(
+	'a table is written while the type of another of its columns is being altered',
+	0 => 'CREATE TABLE box (id int, content item); INSERT INTO box VALUES (1, ROW(1))',
+	1 => 'BEGIN; ALTER TABLE item ADD note text',
+	2 => 'UPDATE box SET id = 2; INSERT INTO box VALUES (3)',
+	1 => 'COMMIT',
+	2 => q{UPDATE box SET content.note = 'new'});
 my $long = 'sensor_measurements_2025';
 alike(
 	'indexes of tables with similar names, as in a parallel restore',

@@ -276,6 +276,12 @@ sub race
 		$session->{client}->value("$begin_session; SET deadlock_timeout = 20");
 		$session->{left} = @{ $session->{lines} };
 	}
+
+	# one whose long answer nobody reads would keep its locks
+	foreach my $n (0 .. $#sessions)
+	{
+		$sessions[$n]{client}{beside} = [ map { $_->{client} } @sessions[ $n + 1 .. $#sessions ] ];
+	}
 	foreach my $session (@sessions)
 	{
 		submit($session->{client}, $_) foreach @{ $session->{lines} }, 'ROLLBACK';

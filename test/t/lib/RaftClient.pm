@@ -139,6 +139,19 @@ sub is_answered
 	return !$self->{socket} || $self->is_ready('read', 0);
 }
 
+# Reads what has arrived into the buffer, so that the server is not blocked in sending.  A client does
+# this while it waits, for the clients in its field "beside".
+sub prefetch
+{
+	my ($self) = @_;
+
+	while ($self->{socket} && $self->is_ready('read', 0))
+	{
+		sysread($self->{socket}, $self->{buffer}, 65536, length $self->{buffer}) or last;
+	}
+	return;
+}
+
 # Waits until the socket is ready to "read" or to "write".  IO::Select takes several times as long.
 sub is_ready
 {
@@ -211,7 +224,12 @@ sub receive
 
 		my $left = $deadline - time;
 		return if $left <= 0;
-		next   if !$self->is_ready('read', $left);
+		$left = 0.05 if $left > 0.05 && $self->{beside};
+		if (!$self->is_ready('read', $left))
+		{
+			$_->prefetch foreach @{ $self->{beside} // [] };
+			next;
+		}
 		my $got = sysread($self->{socket}, $self->{buffer}, 65536, length $self->{buffer});
 		if (!$got)
 		{

@@ -19,6 +19,7 @@
 #include "server/catalog/peers.h"
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
+#include "storage/lock.h"
 #include "storage/procarray.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"

@@ -24,6 +24,7 @@
 #include "catalog/pg_type.h"
 #include "catalog/storage.h"
 #include "catalog/storage_xlog.h"
+#include "commands/sequence.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
@@ -577,6 +578,25 @@ raft_sequence_initialize(Relation sequence)
 	log_smgrcreate(&raft_rel_file(sequence), INIT_FORKNUM);
 	write_sequence_page(sequence, INIT_FORKNUM, tuple);
 	FlushRelationBuffers(sequence);
+}
+
+/* Relies on nextval_internal(), which writes a WAL record whenever log_cnt is used up. */
+void
+raft_sequence_log(Relation sequence)
+{
+	Buffer		buffer = ReadBuffer(sequence, 0);
+	Page		page = BufferGetPage(buffer);
+	HeapTupleHeader row;
+
+	LockBuffer(buffer, BUFFER_LOCK_EXCLUSIVE);
+	row = (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, FirstOffsetNumber));
+	START_CRIT_SECTION();
+	((Form_pg_sequence_data) ((char *) row + row->t_hoff))->log_cnt = 0;
+	MarkBufferDirty(buffer);
+	if (RelationNeedsWAL(sequence))
+		(void) log_newpage_buffer(buffer, true);
+	END_CRIT_SECTION();
+	UnlockReleaseBuffer(buffer);
 }
 
 /* Relies on btbuildempty(): an empty B-tree is the one page that _bt_initmetapage() makes. */

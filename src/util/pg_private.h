@@ -150,6 +150,9 @@ extern void raft_drop_relation_counters(Oid relation);
 /* Writes the page of a sequence, at its start value, into its new and empty file. */
 extern void raft_sequence_initialize(Relation sequence);
 
+/* Writes the position of a sequence to the WAL, and makes the next nextval() do so again. */
+extern void raft_sequence_log(Relation sequence);
+
 /* Makes the empty file of a permanent B-tree a valid index without entries, by way of the WAL. */
 extern void raft_btree_initialize(Relation index);
 

@@ -458,4 +458,19 @@ my (undef, $verdicts) = $load->endure(
 	sub { my ($name) = @_; $cluster->value($name, 'SELECT raft_transfer_leadership()') });
 is($verdicts->{'refused 23505'} // 0, 0, 'no key is ever given out twice');
 
+# --- PostgreSQL believes that the next values of a formerly unlogged sequence are in the WAL ---
+
+$cluster->catch_up;
+$leader = $cluster->wait_leader;
+my $fill = 'INSERT INTO loaded DEFAULT VALUES';
+leader_does('CREATE UNLOGGED TABLE loaded (id serial)',
+	$fill, "ALTER TABLE loaded SET LOGGED; $fill", $fill, 'SELECT pg_switch_wal()');
+$cluster->catch_up;
+$cluster->crash($leader);
+$cluster->start_again($leader);
+$cluster->becomes(
+	[ $cluster->names ],
+	'SELECT last_value >= (SELECT max(id) FROM loaded) FROM loaded_id_seq',
+	't', 'a sequence does not go back in a crash soon after SET LOGGED');
+
 done_testing();

@@ -227,6 +227,13 @@ encode_sequence(StringInfo out, Oid oid, PositionKind kind)
 	if ((sequence = RelationIdGetRelation(oid)) == NULL)
 		elog(ERROR, "could not open sequence with OID %u", oid);
 	raft_sequence_read(sequence, &value);
+
+	/*
+	 * SequenceChangePersistence() copies log_cnt, so after SET LOGGED the next values are not in
+	 * the WAL.  A crash would set the sequence back, on this node alone.
+	 */
+	if (kind == POSITION_NEW && value.log_cnt > 0)
+		raft_sequence_log(sequence);
 	begin = raft_segment_begin(out, RAFT_SEGMENT_SEQUENCE);
 	pq_sendint8(out, kind);
 	pq_sendint8(out, value.is_called);

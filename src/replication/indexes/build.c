@@ -158,9 +158,9 @@ raft_index_can_wait(Relation index)
 }
 
 /*
- * Must this error of a build fail the worker's transaction?  Duplicates in plain columns
- * show that the rows differ.  Those of an expression do not, even if it is built in: a setting or a
- * text search configuration may have changed.  After other errors the builder retries.
+ * Must this error of a build fail the worker's transaction?  Duplicates in plain columns show that
+ * the rows differ.  Those of an expression do not, even if it is built in: a setting or a text
+ * search configuration may have changed.  After other errors the builder retries.
  */
 static bool
 is_fatal(const ErrorData *error, Oid oid)

@@ -21,7 +21,7 @@
 
 /*
  * Gives the capture triggers of a query's target tables a condition that is ready to run; call it
- * after ExecutorStart().  Parsing the stored one would take a fifth of a small transaction's
+ * after ExecutorStart().  Parsing the stored one would take a sixth of a small transaction's
  * instructions.  COPY, TRUNCATE and partitions that rows are routed to still use the stored one.
  */
 extern void raft_capture_executor_start(EState *estate);

@@ -253,12 +253,12 @@ report_open(RaftGroup *group, const RaftProposalResult *result)
 {
 	unsigned long long index = result->index;
 	unsigned long long term = result->term;
-	bool		committed = result->is_committed ||
-		(index != 0 && raft_group_ready(group) >= index && raft_group_term(group) == term &&
-		 group->database == MyDatabaseId);
+	bool		is_ready = index != 0 && raft_group_ready(group) >= index &&
+		raft_group_term(group) == term && group->database == MyDatabaseId;
+	bool		committed = is_ready || result->is_committed;
 	bool		applied = result->outcome == RAFT_OUTCOME_APPLIED ||
 		result->outcome == RAFT_OUTCOME_FAILED ||
-		(committed && raft_group_visible(group) >= index);
+		(is_ready && raft_group_visible(group) >= index);
 	char	   *reason = result->interrupted ?
 		psprintf("The wait for it ended with \"%s\".  ", result->interrupted) : "";
 	RaftApplierStatus applier;

@@ -45,14 +45,13 @@ sub logs
 		$what);
 }
 
-# These nodes get a constraint of their own, and are stuck at the next row with this word.
+# These nodes give this unique tag to a row, and so are stuck at the next row that has it.
 sub poison
 {
-	my ($word, @names) = @_;
+	my ($tag, @names) = @_;
 
 	$cluster->catch_up;
-	$cluster->secretly($_, "CREATE UNIQUE INDEX own_$word ON item (word) WHERE word = '$word'")
-	  foreach @names;
+	$cluster->locally($_, "UPDATE item SET tag = '$tag' WHERE id = 1") foreach @names;
 	return;
 }
 
@@ -60,8 +59,9 @@ sub poison
 
 run($leader, 'CREATE TABLE filler (id int PRIMARY KEY, data text)');
 run($leader, 'ALTER TABLE filler ALTER data SET STORAGE EXTERNAL');
+run($leader, 'ALTER TABLE item ADD tag text UNIQUE');
 poison($_->[0], $_->[1]) foreach [ 'x', $one ], [ 'y', $two ];
-run($leader, q{INSERT INTO item (word) VALUES ('x')});
+run($leader, q{INSERT INTO item (word, tag) VALUES ('x', 'x')});
 like(error($leader, "SELECT raft_transfer_leadership('$one', '1s')"),
 	qr/^57014/, 'a transfer waits for a node that has only just met its entry');
 comes_true(
@@ -90,7 +90,7 @@ like(
 
 # --- two stuck followers ---
 
-run($leader, q{INSERT INTO item (word) VALUES ('y')});
+run($leader, q{INSERT INTO item (word, tag) VALUES ('y', 'y')});
 comes_true(
 	$leader,
 	q{SELECT error ~ 'no other member could take over: .* is stuck .* is stuck' FROM raft_state()},
@@ -164,7 +164,7 @@ ok($cluster->catch_up, 'a snapshot also helps if the entry ends the applier');
 set('repair_delay', -1, $one, $two);
 poison('z', $one, $two);
 run($leader,
-	q{BEGIN; INSERT INTO item (word) VALUES ('z'); CREATE TYPE doomed AS ENUM ('a'); COMMIT;
+	q{BEGIN; INSERT INTO item (word, tag) VALUES ('z', 'z'); CREATE TYPE doomed AS ENUM ('a'); COMMIT;
 	CREATE DOMAIN needs_it AS doomed; CREATE TYPE later AS ENUM ('a'); INSERT INTO item (word) VALUES ('kept')}
 );
 $cluster->kill9($leader);

@@ -415,7 +415,9 @@ sub start_other
 	# a setting of the database holds for clients, but not for workers and members
 	sql($_, 'CREATE EXTENSION raft_pg; ALTER DATABASE other SET role = "r app"', dbname => 'other')
 	  foreach qw(a b c);
-	sql($_, 'SELECT ' . $cluster->start_call($_, $members), dbname => 'other') foreach qw(a b c);
+
+	# a node's first snapshot may end this session, and those that look for the leader
+	run($_, 'SELECT ' . $cluster->start_call($_, $members), dbname => 'other') foreach qw(a b c);
 	return;
 }
 
@@ -426,8 +428,9 @@ sub leader_of_other
 	$cluster->wait_until(
 		'a leader of the second group',
 		sub {
-			($found) =
-			  grep { sql($_, 'SELECT raft_is_leader()', dbname => 'other') eq 't' } qw(a b c);
+			($found) = grep {
+				eval { sql($_, 'SELECT raft_is_leader()', dbname => 'other') eq 't' }
+			} qw(a b c);
 		});
 	return $found;
 }

@@ -62,13 +62,15 @@ SKIP:
 				AND to_regcollation(quote_ident(collname)) = oid});
 	skip 'the collations have fewer than two versions', 2 unless $other;
 
-	my $use = 'CREATE TABLE words (word text COLLATE mine)';
-	run($leader, "CREATE COLLATION mine FROM $usual; $use");
+	run($leader, "CREATE COLLATION mine FROM $usual; CREATE TABLE words (word text COLLATE mine)");
 	$cluster->catch_up;
-	$cluster->secretly($odd,
-		"DROP TABLE words; DROP COLLATION mine; CREATE COLLATION mine FROM $other; $use");
+	my $oid = run($leader, q{SELECT 'mine'::regcollation::oid});
+	$cluster->secretly(
+		$odd, "DELETE FROM pg_collation WHERE oid = $oid; CREATE COLLATION mine FROM $other;
+		UPDATE pg_collation SET oid = $oid WHERE collname = 'mine'");
 	reports($leader, "$odd collation public.mine", 'a collation of another version is reported');
 	run($leader, 'DROP TABLE words');
+	$cluster->catch_up or die "$odd cannot drop the table";
 	reports($leader, '', 'as long as it is in use');
 }
 

@@ -47,10 +47,7 @@ raft_sql_expect_checksums(PG_FUNCTION_ARGS)
 
 	raft_check_may_ask();
 	group = raft_group_require();
-	if (memcmp(PG_GETARG_UUID_P(0)->data, group->group_id, RAFT_GROUP_ID_BYTES) != 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("this node belongs to another Raft group")));
+	raft_group_check_id(group, PG_GETARG_UUID_P(0)->data);
 	if (strcmp(text_to_cstring(PG_GETARG_TEXT_PP(1)), group->node_name) != 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

@@ -273,10 +273,11 @@ my $files = files($second, $third);
 confirm($second);
 ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'the first one has caught up');
 
-# A repair and an alignment restart the applier, and raft_verify() then asks for another try.
+# A repair and an alignment restart the applier, and the second member may not have opened its log.
+# In both cases raft_verify() asks for another try.
 my $found;
 $cluster->wait_until('raft_verify() to get all states',
-	sub { ($found = $cluster->differences($third)) !~ /could not read the state/ });
+	sub { ($found = $cluster->differences($third)) !~ /could not read the state|still starting/ });
 is($found, '', "raft_verify() does not take pg_upgrade's OIDs for damage");
 
 # All but DDL works, and reaches the members of both versions.

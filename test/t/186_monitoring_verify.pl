@@ -129,7 +129,15 @@ is( verify('NOT equal', $_),
 	"public.prices $changed f",
 	"if they differ, what the leader has is right, says $_") foreach $leader, $changed;
 run_on($changed, q{DELETE FROM prices WHERE item = 'nuts'});
+
+my $opening = RaftInjection->new($cluster, $third);
+$opening->set('opening', 'wait');
 $cluster->node($third)->start;
+$opening->wait_reached('opening');
+is( verify('equal IS NOT true'),
+	"$third Raft is still starting on this node",
+	'a member that has not opened its log is not taken for one of another group');
+$opening->clear('opening');
 
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'the members hold the same');

@@ -177,15 +177,6 @@ check_role(void)
 	raft_snapshot_check_reader(GetUserId());
 }
 
-static void
-check_group(const RaftGroup *group, const pg_uuid_t *group_id)
-{
-	if (memcmp(group_id->data, group->group_id, RAFT_GROUP_ID_BYTES) != 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("this node belongs to another Raft group")));
-}
-
 /* The address of a former member can lead to the node that has replaced it. */
 static void
 check_reader(const RaftGroup *group, const char *reader)
@@ -275,7 +266,7 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 	check_role();
 	group = raft_group_require_data("raft.offer_snapshot()");
 	format = choose_format(PG_GETARG_INT32(0), PG_GETARG_INT32(1));
-	check_group(group, PG_GETARG_UUID_P(2));
+	raft_group_check_id(group, PG_GETARG_UUID_P(2)->data);
 	check_reader(group, reader);
 	check_not_installing(group);
 	take_slot(group, reader, false);
@@ -517,7 +508,7 @@ raft_sql_log_position(PG_FUNCTION_ARGS)
 				 errmsg("permission denied to read the position of the log"),
 				 errdetail("Only superusers and roles with REPLICATION may do so.")));
 	group = raft_group_require();
-	check_group(group, PG_GETARG_UUID_P(0));
+	raft_group_check_id(group, PG_GETARG_UUID_P(0)->data);
 	if (!raft_log_read_base(group->log, group->log_file, &base))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -577,7 +568,7 @@ raft_sql_committed_entries(PG_FUNCTION_ARGS)
 
 	check_role();
 	group = raft_group_require();
-	check_group(group, PG_GETARG_UUID_P(0));
+	raft_group_check_id(group, PG_GETARG_UUID_P(0)->data);
 	take_slot(group, text_to_cstring(PG_GETARG_TEXT_PP(1)), true);
 	set_needed(first);
 	await_committed(group, first, raft_deadline_in(PG_GETARG_INT32(3)));

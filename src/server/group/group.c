@@ -349,6 +349,31 @@ raft_group_require_data(const char *function)
 	return group;
 }
 
+void
+raft_group_check_id(RaftGroup *group, const uint8 *group_id)
+{
+	bool		is_known;
+	bool		is_same;
+
+	SpinLockAcquire(&group->mutex);
+	is_known = group->node_id != 0; /* see raft_group_set_identity() */
+	is_same = memcmp(group->group_id, group_id, RAFT_GROUP_ID_BYTES) == 0;
+	SpinLockRelease(&group->mutex);
+
+	if (!is_known)
+	{
+		(void) raft_group_check_failed(group);
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("Raft is still starting on this node"),
+				 errhint("Try again.")));
+	}
+	if (!is_same)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this node belongs to another Raft group")));
+}
+
 /* --- workers --- */
 
 void

@@ -413,6 +413,12 @@ extern RaftGroup *raft_group_require(void);
 /* The same for a function that needs the data: ERROR 55000 on a witness. */
 extern RaftGroup *raft_group_require_data(const char *function);
 
+/*
+ * Checks that a request from another node is meant for this group; group_id has RAFT_GROUP_ID_BYTES.
+ * Raises ERROR 55000 if it is not, and 57P03 if the node worker has not published the id yet.
+ */
+extern void raft_group_check_id(RaftGroup *group, const uint8 *group_id);
+
 /* ERROR 55000, with a hint how to join again, if this node was removed from its group. */
 extern void raft_node_check_removed(const RaftNodeRow *row);
 

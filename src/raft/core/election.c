@@ -32,6 +32,21 @@ election_reset_timer(RaftCore *core)
 }
 
 /*
+ * Shortens the running timer after the election timeout was lowered.  Otherwise a node without a
+ * leader would wait out the old timeout, and nothing but a restart could make it campaign sooner.
+ */
+void
+election_shorten_timer(RaftCore *core)
+{
+	RaftTime	deadline = core->election_deadline;
+
+	if (deadline == RAFT_NEVER)
+		return;
+	election_reset_timer(core);
+	core->election_deadline = raft_min(core->election_deadline, deadline);
+}
+
+/*
  * The leader says whether a healthier member could take over.  If so, that one gets the longest
  * election timeout to do it.  We do not wait longer, because it may have failed, too.
  */

@@ -334,6 +334,7 @@ extern void convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId 
 
 /* --- election.c --- */
 extern void election_reset_timer(RaftCore *core);
+extern void election_shorten_timer(RaftCore *core);
 extern void election_defer(RaftCore *core, bool defer);
 extern bool election_leader_is_alive(const RaftCore *core);
 extern void election_tick(RaftCore *core);

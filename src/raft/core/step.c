@@ -152,6 +152,17 @@ peer_unreachable(RaftCore *core, RaftNodeId peer)
 }
 
 static void
+change_settings(RaftCore *core, const RaftSettings *settings)
+{
+	bool		is_sooner = settings->election_timeout < core->settings.election_timeout;
+
+	check_settings(core, settings);
+	core->settings = *settings;
+	if (is_sooner)
+		election_shorten_timer(core);
+}
+
+static void
 dispatch(RaftCore *core, const RaftEvent *event)
 {
 	switch (event->type)
@@ -193,8 +204,7 @@ dispatch(RaftCore *core, const RaftEvent *event)
 			peer_unreachable(core, event->u.peer);
 			break;
 		case RAFT_EVENT_SETTINGS:
-			check_settings(core, event->u.settings);
-			core->settings = *event->u.settings;
+			change_settings(core, event->u.settings);
 			break;
 		case RAFT_EVENT_RESIGN:
 			transfer_resign(core);

@@ -123,6 +123,26 @@ core_bursts(Sim *sim)
 	sim_check(sim, solo.actions->deadline > solo.now, "a step is to come for nothing");
 }
 
+/* A lower election timeout takes effect at once; a higher one does not put off the campaign. */
+static void
+core_lowered_timeout(Sim *sim)
+{
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
+	RaftSettings usual = solo.core->settings;
+	RaftSettings patient = usual;
+	RaftTime	deadline = solo.core->election_deadline;
+
+	patient.election_timeout *= 100;
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &patient});
+	sim_check(sim, solo.core->election_deadline == deadline, "the campaign is put off");
+	solo_receive(&solo, solo_append(1, 1, 0, 1, NULL, 0));
+	sim_check(sim, solo.core->election_deadline >= solo.now + patient.election_timeout,
+			  "the leader's message has not restarted the timer");
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &usual});
+	sim_check(sim, solo.core->election_deadline < solo.now + 3 * usual.election_timeout,
+			  "the old timeout is waited out");
+}
+
 /* An entry depends on the newest write that contains any entry up to this one. */
 static void
 core_op_of_an_entry(Sim *sim)
@@ -908,6 +928,7 @@ const SimTest core_tests[] = {
 	{"core_leader_lacks_committed", "unit", 0, 1, core_leader_lacks_committed},
 	{"core_refused_campaigns", "unit", 0, 5, core_refused_campaigns},
 	{"core_batch_of_one_step", "unit", 0, 1, core_batch_of_one_step},
+	{"core_lowered_timeout", "unit", 0, 1, core_lowered_timeout},
 	{"core_window_of_bytes", "unit", 0, 1, core_window_of_bytes},
 	{"core_compacted_below_a_peer", "unit", 0, 1, core_compacted_below_a_peer},
 	{"core_odd_answers", "unit", 0, 1, core_odd_answers},

@@ -234,8 +234,12 @@ sub crash
 	# transaction that created an unlogged table.
 	my $node   = $cluster->node($name);
 	my $offset = -s $node->logfile;
-	$cluster->start_again($name)
-	  if !$node->start(fail_ok => 1) && $node->log_contains(qr/FATAL: .*File exists/, $offset);
+	if (!$node->start(fail_ok => 1))
+	{
+		die "$name does not start after its crash"
+		  if !$node->log_contains(qr/FATAL: .*File exists/, $offset);
+		$cluster->start_again($name);
+	}
 	return if !$has_led;
 	$self->configure('raft_pg.election_timeout', q{'500ms'});
 	$cluster->wait_leader;

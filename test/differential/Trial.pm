@@ -65,8 +65,8 @@ sub try
 }
 
 # Whatever the last script has left, this one begins with a healthy group.  If that script has passed,
-# the appliers must also be able to drop its objects.  Only a role may stay, since it can own the
-# temporary objects that a crash has left behind.
+# the appliers must also be able to drop its objects.  Only a role may stay: a follower disables one
+# that it cannot drop because something local depends on it.
 sub prepare
 {
 	my ($self) = @_;

@@ -402,6 +402,19 @@ is($cluster->differences($leader), '', 'which raft_verify() does not compare');
 
 # --- a second replicated database on a server ---
 
+# Like sql(), but returns '' if a node's first snapshot ends the session.
+sub sql_in_other
+{
+	my ($name, $sql) = @_;
+	my $result = eval { run($name, $sql, dbname => 'other') };
+
+	return '' if !$result && $@ =~ /^$name: (57P01|the server closed)/;    # during the login
+	die $@    if !$result;
+	my $error = $result->{error};
+	die "$sql: $error->{M}" if $error && $error->{C} ne '57P01';
+	return $error || $result->{lost} ? '' : $result->{rows}[0][0];
+}
+
 sub start_other
 {
 	my $members = '{'
@@ -416,8 +429,7 @@ sub start_other
 	sql($_, 'CREATE EXTENSION raft_pg; ALTER DATABASE other SET role = "r app"', dbname => 'other')
 	  foreach qw(a b c);
 
-	# a node's first snapshot may end this session, and those that look for the leader
-	run($_, 'SELECT ' . $cluster->start_call($_, $members), dbname => 'other') foreach qw(a b c);
+	sql_in_other($_, 'SELECT ' . $cluster->start_call($_, $members)) foreach qw(a b c);
 	return;
 }
 
@@ -428,9 +440,7 @@ sub leader_of_other
 	$cluster->wait_until(
 		'a leader of the second group',
 		sub {
-			($found) = grep {
-				eval { sql($_, 'SELECT raft_is_leader()', dbname => 'other') eq 't' }
-			} qw(a b c);
+			($found) = grep { sql_in_other($_, 'SELECT raft_is_leader()') eq 't' } qw(a b c);
 		});
 	return $found;
 }

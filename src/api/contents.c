@@ -22,6 +22,7 @@
 #include "replication/snapshot/historic.h"
 #include "server/catalog/applied.h"
 #include "util/injection_point.h"
+#include "util/pg_private.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"

@@ -11,11 +11,15 @@
 #include "raft_pg.h"
 
 #include "access/htup.h"
+#include "access/htup_details.h"
 #include "access/skey.h"
 #include "catalog/objectaddress.h"
 #include "nodes/pg_list.h"
 #include "utils/relcache.h"
 #include "utils/snapshot.h"
+
+/* The form of a catalog's row, as in RAFT_FORM(pg_class, tuple)->relname. */
+#define RAFT_FORM(catalog, tuple)	((Form_##catalog) GETSTRUCT(tuple))
 
 /*
  * The rows (HeapTuple) that match the keys of the index, or all if there are no keys.  Sees what

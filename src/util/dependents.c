@@ -147,23 +147,35 @@ raft_type_dependents(Oid type)
 	return rows;
 }
 
-/* Names are ordered by their bytes, and a digit follows the prefix. */
-static void
-add_temporary_schemas(Found *found)
+bool
+raft_schema_row_is_temporary(HeapTuple row)
 {
+	const char *name = NameStr(RAFT_FORM(pg_namespace, row)->nspname);
+
+	return strncmp(name, "pg_temp_", 8) == 0 || strncmp(name, "pg_toast_temp_", 14) == 0;
+}
+
+/* Reads only a range of the index, which orders names by their bytes. */
+List *
+raft_temporary_schemas(void)
+{
+	List	   *schemas = NIL;
 	NameData	limits[2];
 	ScanKeyData keys[2];
 	ListCell   *cell;
 
-	namestrcpy(&limits[0], "pg_temp_0");
-	namestrcpy(&limits[1], "pg_temp_:");
+	namestrcpy(&limits[0], "pg_t");
+	namestrcpy(&limits[1], "pg_u");
 	ScanKeyInit(&keys[0], Anum_pg_namespace_nspname, BTGreaterEqualStrategyNumber, F_NAMEGE,
 				NameGetDatum(&limits[0]));
 	ScanKeyInit(&keys[1], Anum_pg_namespace_nspname, BTLessStrategyNumber, F_NAMELT,
 				NameGetDatum(&limits[1]));
 	foreach(cell, raft_catalog_scan(NamespaceRelationId, NamespaceNameIndexId, keys, 2, NULL))
-		add(found, NamespaceRelationId,
-			((Form_pg_namespace) GETSTRUCT((HeapTuple) lfirst(cell)))->oid);
+	{
+		if (raft_schema_row_is_temporary(lfirst(cell)))
+			schemas = lappend_oid(schemas, RAFT_FORM(pg_namespace, (HeapTuple) lfirst(cell))->oid);
+	}
+	return schemas;
 }
 
 List *
@@ -171,8 +183,10 @@ raft_session_bound_objects(void)
 {
 	Found		found = {0};
 	int			n_temporary;
+	ListCell   *cell;
 
-	add_temporary_schemas(&found);
+	foreach(cell, raft_temporary_schemas())
+		add(&found, NamespaceRelationId, lfirst_oid(cell));
 	add_dependents(&found, true);
 	n_temporary = list_length(found.objects);
 	add_dependents(&found, false);

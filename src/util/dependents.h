@@ -24,6 +24,12 @@ extern List *raft_with_dependents(const List *objects);
  */
 extern List *raft_type_dependents(Oid type);
 
+/* Tells by its name, as isAnyTempNamespace() does, whether a row of pg_namespace is temporary. */
+extern bool raft_schema_row_is_temporary(HeapTuple row);
+
+/* Returns the OIDs of the temporary schemas of this database, with those for TOAST tables. */
+extern List *raft_temporary_schemas(void);
+
 /* The objects (ObjectAddress) outside temporary schemas that will be dropped with one of these. */
 extern List *raft_session_bound_objects(void);
 

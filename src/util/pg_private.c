@@ -29,6 +29,7 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "storage/bufmgr.h"
+#include "storage/lmgr.h"
 #include "storage/lock.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
@@ -37,6 +38,7 @@
 #include "utils/acl.h"
 #include "utils/backend_status.h"
 #include "utils/guc_tables.h"
+#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/pgstat_internal.h"
 #include "utils/rel.h"
@@ -328,6 +330,27 @@ raft_set_cached_storage(Relation relation, int column, char storage)
 #endif
 }
 
+/*
+ * Relies on RelationIdGetRelation(), which needs no lock to build an entry from the committed
+ * catalog rows, and on the invalidation of that entry when the altering transaction commits.
+ */
+TupleDesc
+raft_composite_copy_descriptor(Oid type)
+{
+	Oid			oid = get_typ_typrelid(type);
+	bool		is_locked = ConditionalLockRelationOid(oid, AccessShareLock);
+	Relation	relation = RelationIdGetRelation(oid);
+	TupleDesc	descriptor;
+
+	if (!RelationIsValid(relation))
+		elog(ERROR, "could not open relation with OID %u", oid);
+	descriptor = CreateTupleDescCopyConstr(RelationGetDescr(relation));
+	RelationClose(relation);
+	if (is_locked)
+		UnlockRelationOid(oid, AccessShareLock);
+	return descriptor;
+}
+
 /* Relies on HeapTupleSatisfiesMVCC(), which compares our own tuples' command IDs with curcid. */
 Snapshot
 raft_push_snapshot_at(Snapshot snapshot, CommandId command)
@@ -580,18 +603,36 @@ raft_sequence_initialize(Relation sequence)
 	FlushRelationBuffers(sequence);
 }
 
+/* Returns the position in a sequence's locked page, which is where read_seq_tuple() finds it. */
+static Form_pg_sequence_data
+sequence_position(Buffer buffer)
+{
+	Page		page = BufferGetPage(buffer);
+	HeapTupleHeader row = (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, FirstOffsetNumber));
+
+	return (Form_pg_sequence_data) ((char *) row + row->t_hoff);
+}
+
+/* Relies on nextval_internal(), which changes the position only under the buffer's lock. */
+void
+raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value)
+{
+	Buffer		buffer = ReadBuffer(sequence, 0);
+
+	LockBuffer(buffer, BUFFER_LOCK_SHARE);
+	memcpy(value, sequence_position(buffer), sizeof(*value));
+	UnlockReleaseBuffer(buffer);
+}
+
 /* Relies on nextval_internal(), which writes a WAL record whenever log_cnt is used up. */
 void
 raft_sequence_log(Relation sequence)
 {
 	Buffer		buffer = ReadBuffer(sequence, 0);
-	Page		page = BufferGetPage(buffer);
-	HeapTupleHeader row;
 
 	LockBuffer(buffer, BUFFER_LOCK_EXCLUSIVE);
-	row = (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, FirstOffsetNumber));
 	START_CRIT_SECTION();
-	((Form_pg_sequence_data) ((char *) row + row->t_hoff))->log_cnt = 0;
+	sequence_position(buffer)->log_cnt = 0;
 	MarkBufferDirty(buffer);
 	if (RelationNeedsWAL(sequence))
 		(void) log_newpage_buffer(buffer, true);
@@ -861,14 +902,14 @@ raft_next_column_version(void)
 	return GetNextAttributeVersion();
 }
 
-/* Relies on attoptions_get_version(). */
+/* Relies on attoptions_get_version(), which finds the element RAFT_VERSION_OPTION in the array. */
 XLogRecPtr
 raft_attoptions_get_version(Datum options, bool isnull)
 {
 	return attoptions_get_version(options, isnull);
 }
 
-/* Relies on attoptions_set_version(). */
+/* Relies on attoptions_set_version(), which keeps the column's other options. */
 Datum
 raft_attoptions_set_version(Datum options, bool isnull, XLogRecPtr version)
 {

@@ -12,6 +12,7 @@
 
 #include "access/htup.h"
 #include "access/transam.h"
+#include "commands/sequence.h"
 #include "datatype/timestamp.h"
 #include "nodes/execnodes.h"
 #include "postmaster/bgworker.h"
@@ -78,6 +79,13 @@ extern void raft_placeholders_show(void);
 
 /* Changes the storage of a column, numbered from 0, in this process's relcache entry alone. */
 extern void raft_set_cached_storage(Relation relation, int column, char storage);
+
+/*
+ * Returns a copy of the committed descriptor of a composite type, and never waits.
+ * lookup_rowtype_tupdesc_copy() would wait for a transaction that is altering the type, whereas one
+ * server lets a write of other columns pass.
+ */
+extern TupleDesc raft_composite_copy_descriptor(Oid type);
 
 /*
  * Evaluates a trigger's WHEN condition for a row of the table.  It gets the TIDs of the old and the
@@ -149,6 +157,9 @@ extern void raft_drop_relation_counters(Oid relation);
 
 /* Writes the page of a sequence, at its start value, into its new and empty file. */
 extern void raft_sequence_initialize(Relation sequence);
+
+/* Reads the position of a sequence from its page. */
+extern void raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value);
 
 /* Writes the position of a sequence to the WAL, and makes the next nextval() do so again. */
 extern void raft_sequence_log(Relation sequence);

@@ -320,20 +320,6 @@ raft_storage_load(Relation table, RaftRowSource source, void *argument)
 
 /* --- sequences --- */
 
-void
-raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value)
-{
-	Buffer		buffer = ReadBuffer(sequence, 0);
-	Page		page;
-	HeapTupleHeader row;
-
-	LockBuffer(buffer, BUFFER_LOCK_SHARE);
-	page = BufferGetPage(buffer);
-	row = (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, FirstOffsetNumber));
-	memcpy(value, (char *) row + row->t_hoff, sizeof(*value));
-	UnlockReleaseBuffer(buffer);
-}
-
 bool
 raft_storage_has_pages(Oid table)
 {

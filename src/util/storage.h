@@ -58,7 +58,4 @@ extern bool raft_storage_is_empty_unlogged(Relation table);
 /* Call just before the commit: waits until no session reads the old file, which it deletes. */
 extern void raft_storage_lock(Oid table);
 
-/* Reads the position of a sequence from its file. */
-extern void raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value);
-
 #endif							/* RAFT_STORAGE_H */

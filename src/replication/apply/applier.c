@@ -197,11 +197,11 @@ keep_function(Applier *applier, const char *function)
 static void
 load_state(Applier *applier)
 {
-	uint64		installed_before = applier->installed;
+	uint64		installed_before = applier->n_installed;
 	RaftApplied applied;
 
 	/* the snapshot worker may have replaced the state while we were asleep */
-	applier->installed = raft_snapshot_count(applier->group);
+	applier->n_installed = raft_snapshot_count(applier->group);
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
 	raft_applied_read(&applied);
@@ -211,9 +211,9 @@ load_state(Applier *applier)
 		raft_group_want_maintenance(applier->group);
 
 	/* ANALYZE calls users' functions as the table's owner: unasked only if autovacuum would, too */
-	if ((applier->installed != installed_before || applier->reader == NULL) &&
+	if ((applier->n_installed != installed_before || applier->reader == NULL) &&
 		autovacuum_start_daemon && raft_replicates_database())
-		raft_statistics_note_sweep(applier->installed != installed_before ? RAFT_SWEEP_ALL :
+		raft_statistics_note_sweep(applier->n_installed != installed_before ? RAFT_SWEEP_ALL :
 								   RAFT_SWEEP_LACKING);
 
 	/* This may be another process's asynchronous commit, so flush a later one. */
@@ -386,7 +386,7 @@ report_spooled(Applier *applier, RaftIndex wanted)
 {
 	MemoryContextSwitchTo(applier->batch_context);
 	raft_spool_report(applier->group, wanted);
-	applier->installed = raft_snapshot_count(applier->group);
+	applier->n_installed = raft_snapshot_count(applier->group);
 	MemoryContextSwitchTo(TopMemoryContext);
 	MemoryContextReset(applier->batch_context);
 }
@@ -458,7 +458,7 @@ suspend(Applier *applier)
 static bool
 is_replaced(const Applier *applier)
 {
-	return applier->installed != raft_snapshot_count(applier->group);
+	return applier->n_installed != raft_snapshot_count(applier->group);
 }
 
 /* Has the group decided to skip the entry that awaits its retry?  New commits set our latch. */

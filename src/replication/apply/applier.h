@@ -20,7 +20,7 @@ typedef struct Applier
 	RaftBatch  *batch;			/* the batch being applied */
 	bool		loaded;			/* false after an error: what was committed is unknown */
 	RaftTerm	skipped_in;		/* the last term in which sequences were moved */
-	uint64		installed;		/* raft_snapshot_count() when the state was loaded */
+	uint64		n_installed;	/* raft_snapshot_count() when the state was loaded */
 	MemoryContext batch_context;
 	RaftApplyState state;
 	RaftIndex	applied;		/* <= group->ready, except after a snapshot */

@@ -215,20 +215,26 @@ raft_statistics_request(RaftGroup *group)
 
 /* --- the worker --- */
 
-/* ANALYZE evaluates the expressions of indexes and of extended statistics. */
+/*
+ * Closes the table, and analyzes it as its owner, because ANALYZE evaluates the expressions of
+ * indexes and of extended statistics.
+ */
 static void
-analyze_as_owner(Oid table, Oid owner)
+analyze_as_owner(Relation table)
 {
 	VacuumStmt *statement = makeNode(VacuumStmt);
 	RaftSelf	self;
 
 	/* by OID, so that its partitions, which may have other owners, are not analyzed with it */
-	statement->rels = list_make1(makeVacuumRelation(NULL, table, NIL));
+	statement->rels = list_make1(makeVacuumRelation(NULL, RelationGetRelid(table), NIL));
 	XactReadOnly = true;		/* against setval() */
-	raft_become_user(owner, RAFT_INERT, &self);
+	PushActiveSnapshot(GetTransactionSnapshot());
+	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
 	raft_path_use_first(table);
+	relation_close(table, AccessShareLock); /* ANALYZE must not wait while it holds this */
 	ExecVacuum(make_parsestate(NULL), statement, true);
 	raft_become_self(&self);
+	PopActiveSnapshot();
 }
 
 /* RAFT_SWEEP_NONE: the leader has named the table. */
@@ -242,17 +248,11 @@ analyze_table(Oid oid, RaftSweep sweep)
 	table = try_relation_open(oid, AccessShareLock);
 	if (table != NULL)
 	{
-		Oid			owner = table->rd_rel->relowner;
-		bool		is_due = sweep == RAFT_SWEEP_NONE ||
-			((sweep == RAFT_SWEEP_ALL || !has_statistics(table)) && has_pages(oid));
-
-		relation_close(table, AccessShareLock); /* ANALYZE must not wait while it holds this */
-		if (is_due)
-		{
-			PushActiveSnapshot(GetTransactionSnapshot());
-			analyze_as_owner(oid, owner);
-			PopActiveSnapshot();
-		}
+		if (sweep == RAFT_SWEEP_NONE ||
+			((sweep == RAFT_SWEEP_ALL || !has_statistics(table)) && has_pages(oid)))
+			analyze_as_owner(table);
+		else
+			relation_close(table, AccessShareLock);
 	}
 	raft_session_discard();
 	raft_session_commit();

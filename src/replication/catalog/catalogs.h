@@ -13,10 +13,8 @@
 #include "catalog/objectaddress.h"
 #include "nodes/pg_list.h"
 #include "replication/writeset/values.h"
+#include "util/catalog_rows.h"
 #include "utils/snapshot.h"
-
-/* The form of a catalog's row, as in RAFT_FORM(pg_class, tuple)->relname. */
-#define RAFT_FORM(catalog, tuple)	((Form_##catalog) GETSTRUCT(tuple))
 
 typedef enum RaftColumnClass
 {

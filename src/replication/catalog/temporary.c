@@ -78,15 +78,6 @@ raft_temporary_begin(Snapshot snapshot)
 	return known;
 }
 
-/* Tells by its name, as isAnyTempNamespace() does, whether a row of pg_namespace is temporary. */
-static bool
-is_temporary_schema(HeapTuple row)
-{
-	const char *name = NameStr(RAFT_FORM(pg_namespace, row)->nspname);
-
-	return strncmp(name, "pg_temp_", 8) == 0 || strncmp(name, "pg_toast_temp_", 14) == 0;
-}
-
 /* Returns the rule that has the query of a view, or InvalidOid if the relation is no view. */
 static Oid
 query_rule_of(Oid relation, Snapshot snapshot)
@@ -131,7 +122,7 @@ search(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
 		List	   *rows = raft_catalog_rows(NamespaceRelationId, NamespaceOidIndexId,
 											 Anum_pg_namespace_oid, object_id, known->snapshot);
 
-		if (rows != NIL && is_temporary_schema(linitial(rows)))
+		if (rows != NIL && raft_schema_row_is_temporary(linitial(rows)))
 			return object_id;
 	}
 	foreach(cell, raft_catalog_dependencies(class_id, object_id, known->snapshot))
@@ -204,29 +195,6 @@ raft_row_is_local(RaftTemporary *known, const RaftCatalog *catalog, HeapTuple ro
 }
 
 /* --- eviction --- */
-
-/* Returns the OIDs of the temporary schemas of this database, with those for TOAST tables. */
-static List *
-temporary_schemas(void)
-{
-	List	   *schemas = NIL;
-	NameData	limits[2];
-	ScanKeyData keys[2];
-	ListCell   *cell;
-
-	namestrcpy(&limits[0], "pg_t");
-	namestrcpy(&limits[1], "pg_u");
-	ScanKeyInit(&keys[0], Anum_pg_namespace_nspname, BTGreaterEqualStrategyNumber, F_NAMEGE,
-				NameGetDatum(&limits[0]));
-	ScanKeyInit(&keys[1], Anum_pg_namespace_nspname, BTLessStrategyNumber, F_NAMELT,
-				NameGetDatum(&limits[1]));
-	foreach(cell, raft_catalog_scan(NamespaceRelationId, NamespaceNameIndexId, keys, 2, NULL))
-	{
-		if (is_temporary_schema(lfirst(cell)))
-			schemas = lappend_oid(schemas, RAFT_FORM(pg_namespace, (HeapTuple) lfirst(cell))->oid);
-	}
-	return schemas;
-}
 
 /*
  * Terminates the session that uses a temporary schema, if any does: a crash leaves such objects
@@ -309,7 +277,7 @@ any_schema_is_used(void)
 {
 	ListCell   *cell;
 
-	foreach(cell, temporary_schemas())
+	foreach(cell, raft_temporary_schemas())
 	{
 		if (raft_catalog_dependents(NamespaceRelationId, lfirst_oid(cell)) != NIL)
 			return true;
@@ -347,6 +315,6 @@ raft_temporary_evict_all(void)
 {
 	ListCell   *cell;
 
-	foreach(cell, temporary_schemas())
+	foreach(cell, raft_temporary_schemas())
 		evict(lfirst_oid(cell));
 }

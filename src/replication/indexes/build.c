@@ -107,17 +107,20 @@ void
 raft_index_fill(Relation table, Oid oid)
 {
 	Relation	index = index_open(oid, RowExclusiveLock);
-	IndexInfo  *info = raft_storage_is_empty_unlogged(table) ?
-		BuildDummyIndexInfo(index) : raft_index_info(index);
 
-	info->ii_Concurrent = true; /* by an MVCC snapshot */
-	info->ii_Unique &= index->rd_index->indimmediate;
-	info->ii_ExclusionOps = NULL;
 	raft_storage_loosen_keys(index);
 	if (is_empty_btree(table, index))
 		raft_btree_initialize(index);
 	else
+	{
+		IndexInfo  *info = raft_storage_is_empty_unlogged(table) ?
+			BuildDummyIndexInfo(index) : raft_index_info(index);
+
+		info->ii_Concurrent = true; /* by an MVCC snapshot */
+		info->ii_Unique &= index->rd_index->indimmediate;
+		info->ii_ExclusionOps = NULL;
 		raft_index_build(table, index, info);
+	}
 	index_close(index, NoLock);
 }
 

@@ -68,7 +68,7 @@ set_running(const Suspect *suspect)
 		raft_watchdog_start(raft_index_function_timeout_ms);
 }
 
-/* An index on plain columns is never to blame: duplicates there show that the rows differ. */
+/* Remembers the index that set_running() has noted, if open_index() allowed that to be blamed. */
 void
 raft_inserter_blame(void)
 {

@@ -278,13 +278,10 @@ raft_path_use_creators(Relation table, const RaftIndexRow *row)
 }
 
 void
-raft_path_use_first(Oid oid)
+raft_path_use_first(Relation table)
 {
-	Relation	table = try_table_open(oid, AccessShareLock);
 	ListCell   *cell;
 
-	if (table == NULL)
-		return;
 	foreach(cell, RelationGetIndexList(table))
 	{
 		RaftIndexRow row = {.index = lfirst_oid(cell),.search_path = ""};
@@ -295,5 +292,4 @@ raft_path_use_first(Oid oid)
 		raft_path_use_creators(table, &row);
 		break;
 	}
-	table_close(table, AccessShareLock);	/* ANALYZE must not wait while it holds this */
 }

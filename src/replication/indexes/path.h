@@ -38,6 +38,6 @@ extern void raft_path_use_writers(Relation table, const char *path);
 extern void raft_path_use_creators(Relation table, const RaftIndexRow *row);
 
 /* The latter for the first index of the table that needs it, for ANALYZE. */
-extern void raft_path_use_first(Oid table);
+extern void raft_path_use_first(Relation table);
 
 #endif							/* RAFT_INDEXES_PATH_H */

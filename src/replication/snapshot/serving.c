@@ -34,7 +34,6 @@
 #include "storage/ipc.h"
 #include "util/pg_private.h"
 #include "util/result.h"
-#include "util/storage.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"

@@ -12,12 +12,11 @@
 #include "catalog/pg_type.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
-#include "storage/lmgr.h"
+#include "util/pg_private.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
-#include "utils/rel.h"
 #include "utils/syscache.h"
 
 static const RaftCodec *make(Oid type, bool is_portable, List **made);
@@ -82,33 +81,11 @@ add_part(RaftCodec *codec, Oid type, List **made)
 	return part;
 }
 
-/*
- * Returns a copy of the descriptor of a composite type.  lookup_rowtype_tupdesc_copy() would wait
- * for a transaction that is altering the type, whereas one server lets a write of other columns
- * pass.  The relcache has the committed definition even then, and is invalidated at that commit.
- */
-static TupleDesc
-copy_descriptor(Oid type)
-{
-	Oid			oid = get_typ_typrelid(type);
-	bool		is_locked = ConditionalLockRelationOid(oid, AccessShareLock);
-	Relation	relation = RelationIdGetRelation(oid);
-	TupleDesc	descriptor;
-
-	if (!RelationIsValid(relation))
-		elog(ERROR, "could not open relation with OID %u", oid);
-	descriptor = CreateTupleDescCopyConstr(RelationGetDescr(relation));
-	RelationClose(relation);
-	if (is_locked)
-		UnlockRelationOid(oid, AccessShareLock);
-	return descriptor;
-}
-
 /* Adds the descriptor of a composite type, and the codecs of its fields. */
 static void
 add_fields(RaftCodec *codec, List **made)
 {
-	codec->descriptor = copy_descriptor(codec->type);
+	codec->descriptor = raft_composite_copy_descriptor(codec->type);
 	codec->fields = palloc0(codec->descriptor->natts * sizeof(RaftCodec *));
 	for (int i = 0; i < codec->descriptor->natts; i++)
 	{

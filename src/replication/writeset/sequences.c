@@ -36,7 +36,6 @@
 #include "storage/lmgr.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
-#include "util/storage.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"

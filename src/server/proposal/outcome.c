@@ -244,21 +244,23 @@ describe_retention(RaftGroup *group)
 }
 
 /*
- * The command was handed over, but the wait ended before its result was known.  If its index is
- * committed and the node is still in the term in which it placed the command, the command itself
- * is committed: only this node leads in that term, so no other entry can have replaced it.
+ * Raises the error for a command that was handed over, but whose wait ended before its result was
+ * known.  It says as much as is certain.  The command is committed if the wait has seen that
+ * (result->is_committed), or if its index is committed now and the node is still in the term in
+ * which it placed the command: only this node leads in that term, so no other entry can have
+ * replaced it.
  */
 static void
 report_open(RaftGroup *group, const RaftProposalResult *result)
 {
 	unsigned long long index = result->index;
 	unsigned long long term = result->term;
-	bool		is_ready = index != 0 && raft_group_ready(group) >= index &&
+	bool		is_committed_now = index != 0 && raft_group_ready(group) >= index &&
 		raft_group_term(group) == term && group->database == MyDatabaseId;
-	bool		committed = is_ready || result->is_committed;
+	bool		committed = is_committed_now || result->is_committed;
 	bool		applied = result->outcome == RAFT_OUTCOME_APPLIED ||
 		result->outcome == RAFT_OUTCOME_FAILED ||
-		(is_ready && raft_group_visible(group) >= index);
+		(is_committed_now && raft_group_visible(group) >= index);
 	char	   *reason = result->interrupted ?
 		psprintf("The wait for it ended with \"%s\".  ", result->interrupted) : "";
 	RaftApplierStatus applier;

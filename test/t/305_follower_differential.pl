@@ -33,6 +33,10 @@ push @without, 'catching in immutable functions'
 	q{SELECT current_setting('debug_assertions')::bool
 		AND current_setting('server_version_num')::int >= 180000}) eq 't';
 
+# Since 17 no server can build an index whose function needs a search path (doc/concepts/indexes.md).
+push @without, 'unqualified calls'
+  if $servers->admin('plain')->value('SHOW server_version_num') >= 170000;
+
 # Keeps a finding's script beside the servers' logs, and returns it.
 sub keep
 {

@@ -99,7 +99,7 @@ is( run('CREATE EXTENSION amcheck',
 
 # Since 17 PostgreSQL defines and builds an index with only pg_catalog in the path.
 my $builds_without_path = $cluster->node($leader)->pg_version >= 17;
-my $squeeze             = $builds_without_path ? 'lib.squeeze' : 'squeeze';
+my ($squeeze, $minus) = map { $builds_without_path ? "lib.$_" : $_ } qw(squeeze minus);
 
 is( run(q{CREATE SCHEMA shop; CREATE SCHEMA lib; CREATE SCHEMA decoy; CREATE ROLE writer;
 		  GRANT USAGE ON SCHEMA shop, lib TO writer; CREATE SCHEMA evil AUTHORIZATION writer;
@@ -158,7 +158,7 @@ invalid_on(\@followers, '', '... gets it on followers');
 is( run(q{SET search_path = lib;
 		  CREATE FUNCTION minus(float8, float8) RETURNS float8 IMMUTABLE RETURN $1 - $2;
 		  CREATE FUNCTION gap(float8, float8) RETURNS float8 IMMUTABLE LANGUAGE plpgsql
-			AS 'BEGIN RETURN minus($1, $2); END';
+			AS 'BEGIN RETURN } . $minus . q{($1, $2); END';
 		  CREATE TYPE span AS RANGE (subtype = float8, subtype_diff = gap);
 		  CREATE TABLE spans (s span); CREATE INDEX ON spans USING gist (s);
 		  INSERT INTO spans SELECT span(i, i + 1) FROM generate_series(1, 600) i;
@@ -186,7 +186,6 @@ run(q{CREATE TABLE twice (id int NOT NULL, what text);
 $cluster->becomes(\@followers, q{SELECT string_agg(what, ' ') FROM twice},
 	'kept', 'a key that REINDEX makes valid does not identify the rows that were deleted before');
 
-run('ALTER FUNCTION lib.gap SET search_path = lib') if $builds_without_path;
 $cluster->catch_up;
 $cluster->client($followers[0])->value('SELECT raft_repair()');
 if ($builds_without_path)
@@ -229,6 +228,24 @@ invalid_on(\@followers, '', 'no expression is evaluated for a deleted row that a
 $reader->close;
 
 # --- an expression that fails on one node ---
+
+# The constant call makes the build fail even without rows.
+run('CREATE TABLE lone (a int)', 'CREATE UNIQUE INDEX lone_f ON lone ((a + f(0)))');
+$cluster->catch_up;
+hold($FAIL, $followers[0]);
+run('INSERT INTO lone VALUES (1)', 'DELETE FROM lone');
+invalid_on([ $followers[0] ], 'lone_f', "a table's only index is unbuilt");
+my $lone = q{SELECT concat(relhasindex, pg_relation_size(oid)) FROM pg_class WHERE relname = 'lone'};
+$cluster->wait_until(
+	'VACUUM to find neither rows nor an index',
+	sub {
+		$cluster->value($followers[0], 'VACUUM lone');
+		$cluster->value($followers[0], $lone) eq 'f0';
+	});
+release;
+invalid_on([ $followers[0] ], '', '... and is built after VACUUM has emptied the table');
+is($cluster->value($followers[0], $lone), 't0', '... so that writers find it again');
+run('DROP TABLE lone');
 
 run(new_table('t'),
 	'CREATE UNIQUE INDEX t_f ON t (f(a))',

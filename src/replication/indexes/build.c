@@ -93,13 +93,15 @@ raft_index_info(Relation index)
 
 /*
  * Returns true if the index is a B-tree that gets no entries, like those of a new table.  We spare
- * it index_build(), which before version 17 waits for an fsync() of each index.
+ * it index_build(), which before version 17 waits for an fsync() of each index.  But we need that
+ * function to set relhasindex again if VACUUM has cleared it, as it does if no index is ready.
  */
 static bool
 is_empty_btree(Relation table, Relation index)
 {
 	return index->rd_rel->relam == BTREE_AM_OID && RelationIsPermanent(index) &&
-		table->rd_rel->relam == HEAP_TABLE_AM_OID && RelationGetNumberOfBlocks(table) == 0;
+		table->rd_rel->relam == HEAP_TABLE_AM_OID && table->rd_rel->relhasindex &&
+		RelationGetNumberOfBlocks(table) == 0;
 }
 
 /* The leader has checked the constraint.  But duplicates are cheap to find, and show a fault. */

@@ -482,6 +482,8 @@ client_authentication(Port *port, int status)
 		raft_login_authenticated(port);
 	if (!IsBinaryUpgrade)
 		raft_client_login(port, status);
+	if (status == STATUS_OK)
+		raft_forget_role_memberships();
 }
 
 /* Other libraries do not get a message that we have dropped. */

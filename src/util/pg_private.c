@@ -193,6 +193,17 @@ raft_have_free_connections(Oid role, int n)
 }
 
 /*
+ * Relies on roles_is_member_of(), which caches its result for one role only, so that a question
+ * about another role replaces it.  No invalidation would: initialize_acl() has not run yet.
+ */
+void
+raft_forget_role_memberships(void)
+{
+	(void) has_privs_of_role(ROLE_PG_DATABASE_OWNER, ROLE_PG_MONITOR);
+	(void) is_member_of_role(ROLE_PG_DATABASE_OWNER, ROLE_PG_MONITOR);
+}
+
+/*
  * Relies on bgworker_should_start_now(), which returns false for a start time that it does not
  * know.  The postmaster then keeps the registration like that of a worker whose time has not come.
  */

@@ -49,6 +49,12 @@ extern void raft_skip_connection_limits_end(void);
 extern bool raft_have_free_connections(Oid role, int n);
 
 /*
+ * Makes PostgreSQL forget the memberships that it has cached during the authentication.  The session
+ * has no database yet, so they lack pg_database_owner, and the owner could not use schema public.
+ */
+extern void raft_forget_role_memberships(void);
+
+/*
  * Takes a slot of max_worker_processes, without starting a process, until the handle is passed to
  * TerminateBackgroundWorker().  That sets our latch.  Returns NULL if no slot is free; the handle
  * is allocated in the current memory context.

@@ -27,7 +27,9 @@ sub restore
 {
 	my ($name, $from, $target) = @_;
 	my $node = $cluster->{nodes}{$name} = PostgreSQL::Test::Cluster->new($name);
-	my $wal  = run($from, 'SELECT pg_walfile_name(pg_switch_wal())');
+
+	# If nothing was written since the last switch, the position is the start of the next file.
+	my $wal = run($from, 'SELECT pg_walfile_name(pg_switch_wal() - 1)');
 
 	$cluster->node($from)
 	  ->poll_query_until('postgres', "SELECT last_archived_wal >= '$wal' FROM pg_stat_archiver")

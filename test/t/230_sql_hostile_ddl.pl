@@ -158,19 +158,24 @@ RaftDefinitions::like_one_server(
 	'CREATE TEMP TABLE scratch (id int)',
 	'DROP SCHEMA alike',
 	'CREATE SCHEMA alike CREATE TABLE copy (LIKE scratch) GRANT SELECT ON scratch, copy TO alice');
-RaftDefinitions::like_one_server(
-	$cluster, $leader,
-	"a materialized view is made of a trigger's transition table",
-	'SET SESSION AUTHORIZATION alice; CREATE TABLE t (a int)',
-	q{CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql
-		AS 'BEGIN CREATE MATERIALIZED VIEW m AS TABLE added; RETURN NULL; END'},
-	'CREATE TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE AS added EXECUTE FUNCTION f()',
-	'INSERT INTO t VALUES (1); CREATE TABLE copy AS TABLE m',
-	'RESET SESSION AUTHORIZATION; ALTER MATERIALIZED VIEW m SET SCHEMA public'
-);    # which pg_dump could not print
-$cluster->catch_up;
-is($cluster->value($follower, 'TABLE public.m'), 1, 'the follower has that view');
-run('DROP MATERIALIZED VIEW public.m');
+
+# PostgreSQL 18 refuses this itself.
+if ($cluster->node($leader)->pg_version < 18)
+{
+	RaftDefinitions::like_one_server(
+		$cluster, $leader,
+		"a materialized view is made of a trigger's transition table",
+		'SET SESSION AUTHORIZATION alice; CREATE TABLE t (a int)',
+		q{CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql
+			AS 'BEGIN CREATE MATERIALIZED VIEW m AS TABLE added; RETURN NULL; END'},
+		'CREATE TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE AS added EXECUTE FUNCTION f()',
+		'INSERT INTO t VALUES (1); CREATE TABLE copy AS TABLE m',
+		'RESET SESSION AUTHORIZATION; ALTER MATERIALIZED VIEW m SET SCHEMA public'
+	);    # which pg_dump could not print
+	$cluster->catch_up;
+	is($cluster->value($follower, 'TABLE public.m'), 1, 'the follower has that view');
+	run('DROP MATERIALIZED VIEW public.m');
+}
 is( run('CREATE TEMP TABLE scratch (id int)',
 		'CREATE FUNCTION typed(int) RETURNS int RETURN 1',
 		'DROP FUNCTION typed(scratch.id%TYPE)',

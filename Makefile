@@ -185,8 +185,6 @@ OBJS = \
 	src/replication/snapshot/rows.o \
 	src/replication/snapshot/serving.o \
 	src/replication/snapshot/source.o \
-	src/replication/snapshot/spool.o \
-	src/replication/snapshot/spooler.o \
 	src/replication/snapshot/worker.o \
 	src/replication/writeset/apply.o \
 	src/replication/writeset/capture.o \
@@ -246,6 +244,7 @@ OBJS = \
 	src/server/log/recover.o \
 	src/server/log/ring.o \
 	src/server/log/scan.o \
+	src/server/log/size.o \
 	src/server/log/tableam.o \
 	src/server/log/vacuum.o \
 	src/server/log/writer.o \

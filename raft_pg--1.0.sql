@@ -476,12 +476,6 @@ COMMENT ON FUNCTION raft.log_position(uuid)
     IS 'last entry that was dropped from the log of this node, and the configuration active '
        'there; for a witness, which needs no data';
 
-CREATE FUNCTION raft.committed_entries(group_id uuid, reader text, first_index bigint,
-                                       timeout integer, OUT source_term bigint, OUT records bytea)
-    AS 'MODULE_PATHNAME', 'raft_sql_committed_entries' LANGUAGE c STRICT;
-COMMENT ON FUNCTION raft.committed_entries(uuid, text, bigint, integer)
-    IS 'waits for committed entries, and returns them for a member that installs a snapshot';
-
 CREATE FUNCTION raft.snapshot_roles() RETURNS bytea
     AS 'MODULE_PATHNAME', 'raft_sql_snapshot_roles' LANGUAGE c STABLE;
 COMMENT ON FUNCTION raft.snapshot_roles()
@@ -1114,12 +1108,13 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag
     IS 'number of entries that are known to be committed, but not applied here; null on a witness';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag_time IS 'age of the oldest of these';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.floor_index
-    IS 'last entry that every member has in its log';
+    IS 'last entry that every member has in its log, except those that are away and need a snapshot';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.log_bytes IS 'bytes used by the entries in the log';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.log_capacity IS 'bytes that the log can hold';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.log_capacity
+    IS 'bytes that the log can grow to: raft_pg.max_log_size, or its present size if the disk is full';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_by
     IS 'member that keeps the oldest entries from being dropped, as far as this node knows; null '
-       'unless the log is more than half full';
+       'unless the log has more than 32 MB, or half of raft_pg.max_log_size';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_from
     IS 'first entry that this member lacks or, if it is this node, has not applied durably; null '
        'if it has confirmed nothing to this leader';
@@ -1659,12 +1654,6 @@ COMMENT ON FUNCTION @extschema@.raft_compact()
     IS 'drops all entries of this node''s log that no member needs any more, and returns the '
        'index of the first one that is left';
 
-CREATE FUNCTION @extschema@.raft_resize_log(megabytes integer, timeout interval DEFAULT NULL)
-    RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_resize_log' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_resize_log(integer, interval)
-    IS 'changes the size of this node''s log on disk while the group is running';
-
 -- ---------------------------------------------------------------------------
 -- Privileges: PUBLIC may only call what members call; pg_monitor may read status
 -- ---------------------------------------------------------------------------
@@ -1703,7 +1692,6 @@ GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
-                          raft.committed_entries(uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),
                           raft.snapshot_contents(boolean, boolean), raft.describe_table(regclass),
                           raft.stored_rows(regclass), raft.is_valid(oid),

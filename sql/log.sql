@@ -72,21 +72,8 @@ SELECT raft_propose('after the vacuum') - :first AS place;
 SELECT count(*) = max(index) AS without_gaps FROM raft.log;
 SELECT pg_relation_size('raft.log') > 0 AS has_pages;
 
-
--- the size of the log, while the group is running
-SELECT raft_propose('before the change') - :first AS place;
-SELECT log_capacity / 1024 / 1024 AS megabytes, pg_relation_size('raft.log') / 1024 / 1024 AS on_disk FROM pg_stat_raft;
-SELECT raft_resize_log(8);
-SELECT log_capacity / 1024 / 1024 AS megabytes, pg_relation_size('raft.log') / 1024 / 1024 AS on_disk FROM pg_stat_raft;
-SELECT raft_propose('after the change') - :first AS place;
-SELECT convert_from(command, 'UTF8') AS command, index - :first AS place FROM raft.log;
-SELECT raft_resize_log(16);
-SELECT log_capacity / 1024 / 1024 AS megabytes, pg_relation_size('raft.log') / 1024 / 1024 AS on_disk FROM pg_stat_raft;
-SELECT convert_from(command, 'UTF8') AS command, index - :first AS place FROM raft.log;
-SELECT raft_resize_log(0);
-SELECT raft_resize_log(65537);
-SELECT raft_resize_log(NULL);
-SELECT raft_resize_log(16, '-1s');
+-- the log may grow, but takes little room while no member lags
+SELECT round(log_capacity / 1024.0 ^ 3) AS gigabytes, pg_relation_size('raft.log') / 1024 / 1024 AS megabytes_on_disk FROM pg_stat_raft;
 
 -- a node of one needs no entry once it has applied it
 CREATE FUNCTION compacted() RETURNS boolean LANGUAGE plpgsql AS $$
@@ -104,9 +91,7 @@ SELECT raft_propose('after that') - :first AS place;
 SELECT convert_from(command, 'UTF8') AS command FROM raft.log;
 SELECT raft_stop();
 SELECT raft_compact();
-SELECT raft_resize_log(8);
 SELECT node FROM raft_start();
-SELECT raft_propose('in the log of its new size') - :first AS place;
-SELECT log_capacity / 1024 / 1024 AS megabytes FROM pg_stat_raft;
+SELECT raft_propose('after the start') - :first AS place;
 
 DROP EXTENSION raft_pg;

@@ -22,7 +22,6 @@
 #include "replication/order/pressure.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/snapshot.h"
-#include "replication/snapshot/spool.h"
 #include "replication/writeset/xids.h"
 #include "server/group/control.h"
 #include "server/group/group.h"
@@ -69,7 +68,7 @@ static const RaftGroupPart queue_part = {
 
 /* The parts of a group's shared memory besides RaftGroup.  Callbacks run in this order. */
 static const RaftGroupPart *const group_parts[] = {
-	&raft_spool_part, &raft_xids_part, &raft_fetched_part,
+	&raft_xids_part, &raft_fetched_part,
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
 	&raft_statistics_part, &raft_history_part, &raft_parallel_part, &raft_pressure_part
@@ -94,6 +93,7 @@ shmem_request(void)
 	raft_residents_shmem_request();
 	raft_clients_shmem_request();
 	raft_group_shmem_request(group_parts, lengthof(group_parts));
+	RequestNamedLWLockTranche(RAFT_LOG_TRANCHE, 1);
 }
 
 static void

@@ -212,7 +212,7 @@ raft_sql_snapshots(PG_FUNCTION_ARGS)
 	raft_snapshot_get_served(group, served);
 	for (int i = 0; i < RAFT_MAX_SERVED; i++)
 	{
-		if (served[i].pid != 0 && !served[i].is_spooler)
+		if (served[i].pid != 0)
 			put_served(result, &served[i], now);
 	}
 	return (Datum) 0;

@@ -20,9 +20,7 @@ int			raft_max_groups = 2;
 int			raft_max_members = 7;
 int			raft_ring_size_kb = 4096;
 int			raft_inbox_size_kb = 1024;
-int			raft_log_size_mb = 64;
-int			raft_log_hold_percent = 75;
-int			raft_log_keep_percent = 25;
+int			raft_max_log_size_mb = 16 * 1024;
 int			raft_heartbeat_interval_ms = 100;
 int			raft_election_timeout_ms = 600;
 int			raft_disk_timeout_ms = 2000;
@@ -78,7 +76,7 @@ max_command_limit_kb(void)
 {
 	int64		frame_kb = Min(raft_inbox_size_kb / 2, raft_ring_size_kb / 4);
 	int64		overhead_kb = RAFT_MAX_BATCH_BYTES / 1024 + 1;
-	int64		log_kb = (int64) raft_log_size_mb * 1024 / 4;
+	int64		log_kb = (int64) raft_max_log_size_mb * 1024 / 4;
 
 	return (int) Max(1, Min(MAX_COMMAND_SIZE_KB, Min(frame_kb - overhead_kb, log_kb)));
 }
@@ -94,7 +92,7 @@ check_max_command_size(int *newval, void **extra, GucSource source)
 	if (sizes_are_fixed && !InitializingParallelWorker && *newval > max_command_limit_kb() &&
 		*newval != raft_max_command_size_kb)
 	{
-		GUC_check_errdetail("With the current \"raft_pg.inbox_size\", \"raft_pg.ring_size\" and \"raft_pg.log_size\", commands can have at most %d kB.",
+		GUC_check_errdetail("With the current \"raft_pg.inbox_size\", \"raft_pg.ring_size\" and \"raft_pg.max_log_size\", commands can have at most %d kB.",
 							max_command_limit_kb());
 		return false;
 	}
@@ -109,9 +107,9 @@ raft_settings_fix_sizes(void)
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("\"raft_pg.max_command_size\" (%d kB) is lowered to %d kB",
 						raft_max_command_size_kb, max_command_limit_kb()),
-				 errdetail("A command of this size and a batch of %d kB have to fit into half of \"raft_pg.inbox_size\" (%d kB) and a quarter of \"raft_pg.ring_size\" (%d kB); a command into a quarter of \"raft_pg.log_size\" (%d MB).",
+				 errdetail("A command of this size and a batch of %d kB have to fit into half of \"raft_pg.inbox_size\" (%d kB) and a quarter of \"raft_pg.ring_size\" (%d kB); a command into a quarter of \"raft_pg.max_log_size\" (%d MB).",
 						   RAFT_MAX_BATCH_BYTES / 1024, raft_inbox_size_kb,
-						   raft_ring_size_kb, raft_log_size_mb)));
+						   raft_ring_size_kb, raft_max_log_size_mb)));
 	sizes_are_fixed = true;
 }
 
@@ -193,12 +191,6 @@ define_server_settings(void)
 							NULL,
 							&raft_inbox_size_kb, 1024, 256, RAFT_MAX_INBOX_SIZE_KB,
 							PGC_POSTMASTER, GUC_UNIT_KB, NULL, NULL, NULL);
-
-	DefineCustomIntVariable("raft_pg.log_size",
-							"Sets the size of each group's log on disk.",
-							"Applies to logs that are created later.",
-							&raft_log_size_mb, 64, 1, RAFT_MAX_LOG_SIZE_MB,
-							PGC_POSTMASTER, GUC_UNIT_MB, NULL, NULL, NULL);
 }
 
 static void
@@ -229,17 +221,11 @@ define_reloadable_settings(void)
 							&raft_snapshot_timeout_ms, 60000, 0, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
-	DefineCustomIntVariable("raft_pg.max_log_hold",
-							"Sets the percentage of the log that is retained for a lagging member.",
-							"Beyond that, entries are dropped and the member gets a snapshot.",
-							&raft_log_hold_percent, 75, 50, 90,
-							PGC_SIGHUP, 0, NULL, NULL, NULL);
-
-	DefineCustomIntVariable("raft_pg.min_log_keep",
-							"Sets the percentage of the log that is kept for slow members.",
-							"Applies when raft_pg.max_log_hold is exceeded.",
-							&raft_log_keep_percent, 25, 0, 50,
-							PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomIntVariable("raft_pg.max_log_size",
+							"Sets the size to which each group's log may grow on disk.",
+							"A member that lacks more than three quarters of this gets a snapshot.",
+							&raft_max_log_size_mb, 16 * 1024, 1, RAFT_MAX_LOG_SIZE_MB,
+							PGC_SIGHUP, GUC_UNIT_MB, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.max_apply_delay",
 							"Sets the maximum time that the applier waits for a lock.",

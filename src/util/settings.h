@@ -19,18 +19,18 @@
  */
 #define RAFT_MAX_RING_SIZE_KB	(1024 * 1024)
 #define RAFT_MAX_INBOX_SIZE_KB	(128 * 1024)
-#define RAFT_MAX_LOG_SIZE_MB	(64 * 1024)
+#define RAFT_MAX_LOG_SIZE_MB	(1024 * 1024)
+
+#define RAFT_USUAL_LOG_SIZE_MB	64
 
 /* Settings fixed at server start. */
 extern int	raft_max_groups;	/* databases that can run a group at once */
 extern int	raft_max_members;	/* of a group: inboxes */
 extern int	raft_ring_size_kb;	/* newest part of the log in shared memory, per group */
 extern int	raft_inbox_size_kb; /* incoming messages, per group and peer */
-extern int	raft_log_hold_percent;	/* of the log, retained for a member that lags */
-extern int	raft_log_keep_percent;	/* of the log, kept when that is exceeded */
-extern int	raft_log_size_mb;	/* capacity of the durable log, per group */
 
 /* Settings that can be changed by a reload. */
+extern int	raft_max_log_size_mb;	/* of the log's table, per group */
 extern int	raft_heartbeat_interval_ms;
 extern int	raft_election_timeout_ms;
 extern int	raft_disk_timeout_ms;	/* for a leader's flush; 0 = none */
@@ -87,5 +87,12 @@ extern Size raft_max_frame_bytes(void);
 
 /* Changes a setting that any user may change, until AtEOXact_GUC() of the current nesting level. */
 extern void raft_set_temporarily(const char *name, const char *value);
+
+/* Returns the size of the log's table while no member lags, in bytes. */
+static inline uint64
+raft_usual_log_bytes(void)
+{
+	return (uint64) Min(raft_max_log_size_mb, RAFT_USUAL_LOG_SIZE_MB) * 1024 * 1024;
+}
 
 #endif							/* RAFT_SETTINGS_H */

@@ -6,7 +6,7 @@
  * There is one process per group, connected to no database.  The node worker says up to where it
  * needs WAL flushed, and continues.  What it writes meanwhile belongs to the next flush.  So if a
  * flush takes seconds, that delays acknowledgements, but neither heartbeats nor answers to other
- * nodes.
+ * nodes.  Between flushes, this process also extends the log's file (server/log/size.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -18,9 +18,14 @@
 #include "postmaster/interrupt.h"
 #include "server/group/group.h"
 #include "server/group/workers.h"
+#include "server/log/log.h"
 #include "storage/ipc.h"
 #include "util/injection_point.h"
 #include "utils/guc.h"
+#include "utils/memutils.h"
+
+/* The wait after the log could not be extended.  No event says that a disk has room again. */
+#define EXTEND_RETRY_MS		1000
 
 static void
 handle_signals(void)
@@ -34,11 +39,32 @@ handle_signals(void)
 	}
 }
 
-static void
-wait_for_request(void)
+/*
+ * Extends the log's file by a step, if the node worker wants that.  Returns the milliseconds after
+ * which to call this again; -1 = when we are woken.
+ */
+static long
+extend_log(RaftGroup *group)
 {
-	pgstat_report_wal(false);
-	raft_wait_latch(-1, raft_wait_event("RaftFlusherMain"));
+	static RaftTime retry_at = 0;
+	static MemoryContext context = NULL;
+
+	/* before the log is opened, the request may be that of the slot's last group */
+	if (!raft_log_needs_extension(group->log) ||
+		raft_group_get_state(group, NULL, NULL) != RAFT_GROUP_RUNNING)
+		return -1;
+	if (raft_now() < retry_at)
+		return raft_remaining_ms(retry_at);
+
+	if (context == NULL)
+		context = AllocSetContextCreate(TopMemoryContext, "raft_pg flusher", ALLOCSET_SMALL_SIZES);
+	MemoryContextSwitchTo(context);
+	if (!raft_log_extend(group->log))
+		retry_at = raft_deadline_in(EXTEND_RETRY_MS);
+	MemoryContextSwitchTo(TopMemoryContext);
+	MemoryContextReset(context);
+	raft_group_wake_node(group);
+	return 0;
 }
 
 void
@@ -59,17 +85,22 @@ raft_flusher_main(Datum arg)
 	for (;;)
 	{
 		XLogRecPtr	wanted = raft_group_flush_wanted(group);
+		long		timeout;
 
 		handle_signals();
-		if (wanted <= flushed)
+		if (wanted > flushed)
 		{
-			wait_for_request();
-			continue;
+			raft_injection_point("flushing");
+			XLogFlush(wanted);
+			raft_injection_point("flushed");
+			flushed = wanted;
+			raft_group_wake_node(group);
 		}
-		raft_injection_point("flushing");
-		XLogFlush(wanted);
-		raft_injection_point("flushed");
-		flushed = wanted;
-		raft_group_wake_node(group);
+		timeout = extend_log(group);
+		if (timeout != 0 && raft_group_flush_wanted(group) <= flushed)
+		{
+			pgstat_report_wal(false);
+			raft_wait_latch(timeout, raft_wait_event("RaftFlusherMain"));
+		}
 	}
 }

@@ -145,8 +145,6 @@ typedef struct RaftNode
 	uint64		read_asked;		/* number of the last read that the core was asked for */
 	RaftTime	read_again;		/* when to retry it, if there is no answer */
 
-	XLogRecPtr	resized;		/* WAL position of a resize of the log; 0 = none in progress */
-
 	/* snapshots.c */
 	RaftGroupInstalled installed;	/* the last one reported to the core */
 	RaftTime	next_snapshot;	/* earliest time of the next request */
@@ -340,9 +338,6 @@ extern void raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *ori
 /* Requests a snapshot from the leader, at this index or a later one. */
 extern void raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least);
 
-/* Closes the spool of the last snapshot when it is of no more use. */
-extern void raft_node_watch_spool(RaftNode *node);
-
 /* Reports an installed snapshot to the core. */
 extern void raft_node_observe_snapshot(RaftNode *node);
 extern void raft_node_begin_log(RaftNode *node, const RaftWrite *write);
@@ -393,13 +388,26 @@ extern bool raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes);
 /* Sets status.quorum_full.  Returns true if appended entries have waited too long for room. */
 extern bool raft_node_watch_quorum_room(RaftNode *node);
 
+/* Returns the bytes that a batch may take from the queue.  Other proposals wait there for room. */
+extern uint64 raft_node_batch_room(RaftNode *node);
+
 /* Returns the bytes that received entries may use, not counting what a truncation frees. */
 extern uint64 raft_node_receive_room(RaftNode *node);
 
-/* Drops old entries when the log becomes full. */
-extern void raft_node_compact(RaftNode *node);
+/* Entries that a member lacks may fill this share of the log's capacity. */
+#define RAFT_LOG_HOLD_PERCENT	75
 
-/* Executes requests of raft_compact() and raft_resize_log(). */
+/* Must entries be dropped, because the core cannot keep track of many more terms? */
+static inline bool
+raft_node_has_many_terms(const RaftNode *node)
+{
+	return node->published.n_runs >= RAFT_MAX_RUNS / 4 * 3;
+}
+
+/* Drops old entries, and makes the log's table grow or shrink with what remains.  Never waits. */
+extern void raft_node_make_room(RaftNode *node);
+
+/* Executes requests of raft_compact(). */
 extern void raft_node_serve_log_requests(RaftNode *node);
 
 /* --- retention.c --- */

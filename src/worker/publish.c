@@ -133,10 +133,8 @@ raft_node_publish(RaftNode *node)
 	raft_peers_set_position(node->peers, status->last, status->term);
 	out->leader_contact = (status->leader_contact == 0) ? 0
 		: GetCurrentTimestamp() - (TimestampTz) (node->now - status->leader_contact);
-	out->log_pages = raft_log_size(node->writer);
-	out->log_blocks = raft_log_blocks(node->writer);
 	out->log_capacity = raft_log_capacity(node->writer);
-	out->log_bytes = out->log_capacity - raft_log_free(node->writer);
+	out->log_bytes = raft_log_used(node->writer);
 	out->health = status->health;
 	out->clock_offset = node->clock - node->clock_set_at;
 	stalled = raft_node_watch_quorum_room(node);

@@ -5,8 +5,8 @@
  *	  before the log is full.
  *
  * We always record what each member has confirmed, because it would be too late to start with that
- * when the log is full.  But the member is reported only if the log is more than half full, of
- * bytes or of terms.  While there is enough room, it does no harm to be behind.
+ * when the log is full.  But the member is reported only if the log has more than its usual
+ * history, or many terms.  Until then, it does no harm to be behind.
  *
  *-------------------------------------------------------------------------
  */
@@ -139,10 +139,10 @@ raft_node_watch_log(RaftNode *node)
 {
 	RaftGroupStatus *out = &node->status;
 	uint64		percent = out->log_bytes * 100 / Max(out->log_capacity, 1);
-	bool		many_terms = node->published.n_runs >= RAFT_MAX_RUNS / 4 * 3;
-	bool		kept_for_others = percent <= (uint64) raft_log_hold_percent && !many_terms;
+	bool		many_terms = raft_node_has_many_terms(node);
+	bool		kept_for_others = percent <= RAFT_LOG_HOLD_PERCENT && !many_terms;
 	const RaftConfirmed *holder = find_holder(node, kept_for_others);
-	bool		crowded = percent >= 50 || many_terms;
+	bool		crowded = out->log_bytes >= raft_usual_log_bytes() / 2 || many_terms;
 
 	memset(&out->retention, 0, sizeof(out->retention));
 	if (crowded && holder != NULL)

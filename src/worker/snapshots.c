@@ -10,8 +10,6 @@
  */
 #include "raft_pg.h"
 
-#include "replication/order/applying.h"
-#include "replication/snapshot/spool.h"
 #include "worker/node.h"
 
 /* Delays between two attempts, in microseconds. */
@@ -48,8 +46,6 @@ raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 	const char *reason = "this node lacks entries that are no longer in the leader's log";
 
 	node->source_named_at = node->now;
-	if (raft_spool_request(node->group, least))
-		return;
 	if (node->now < node->next_snapshot ||
 		raft_snapshot_request(node->group, any ? NULL : raft_peers_name(node->peers, leader),
 							  any ? NULL : raft_peers_conninfo(node->peers, leader), least,
@@ -65,27 +61,6 @@ raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 					   (unsigned long long) least)));
 	node->snapshot_backoff = Min(Max(node->snapshot_backoff * 2, FIRST_BACKOFF), LONGEST_BACKOFF);
 	node->next_snapshot = node->now + node->snapshot_backoff;
-}
-
-/*
- * The spool has done its work once the log has the same entries, and room for more.  It cannot help
- * an applier that is stuck.  A leader must have none: its sessions could wait for the same entries.
- */
-void
-raft_node_watch_spool(RaftNode *node)
-{
-	RaftGroup  *group = node->group;
-	RaftIndex	visible = raft_group_visible(group);
-	RaftIndex	first;
-	RaftIndex	last;
-
-	if (!raft_spool_range(group, &first, &last))
-		return;
-	if (node->role == RAFT_LEADER ||
-		(visible + 1 >= first && raft_applying_is_stuck(group, visible + 1)) ||
-		(node->published.last >= last &&
-		 raft_log_free(node->writer) >= raft_log_capacity(node->writer) / 4))
-		raft_spool_close(group);
 }
 
 /* Call this before reading the applier's progress, which may already include the snapshot. */

@@ -3,7 +3,7 @@
  * space.c
  *	  Room in the log: what may use it, and how it is freed.
  *
- *	  |<------------------------ capacity -------------------------->|
+ *	  |<------------------------ the table ------------------------->|
  *	  | entries                        | free            | reserve   |
  *	                                    proposals        ^ received entries
  *	                                    stop here -------'  may use half of it
@@ -17,21 +17,24 @@
  * store could neither be committed nor taken back, and its client would hang.  So proposals wait in
  * the queue until there is room, and are refused if that takes too long.
  *
- * Entries are dropped lazily, so that raft.log shows history as long as there is room, and in large
- * steps, because dropping entries is also a write.
+ * Entries are dropped lazily, so that raft.log shows some history, and in large steps, because
+ * dropping entries is also a write.  Those that a member lacks are kept, and the table grows
+ * (server/log/size.c), until they fill three quarters of its capacity.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
-#include "access/xlog.h"
 #include "server/group/control.h"
 #include "util/injection_point.h"
 #include "worker/node.h"
 
 #define MIN_RESERVE_BYTES	(64 * 1024)
-#define RESERVE_SHARE		32	/* fraction of the capacity */
-#define COMPACT_SHARE		16	/* fraction of the capacity that is freed in one step */
+#define RESERVE_SHARE		32	/* fraction of the log's usual size */
+#define COMPACT_SHARE		16	/* fraction of it that is freed in one step */
+
+/* A member that is catching up may fill more of the log than RAFT_LOG_HOLD_PERCENT. */
+#define CATCH_UP_PERCENT	90
 
 /* How long proposals wait for room on a stuck member: enough to repair a small database. */
 #define STUCK_PATIENCE_MS	10000
@@ -39,12 +42,19 @@
 /* Active while entries are being dropped that a member lacks. */
 static RaftLogThrottle laggards = {0};
 
+/* Returns the size of the log while no member lags.  A full disk may have kept it smaller. */
+static uint64
+usual_bytes(RaftNode *node)
+{
+	return Min(raft_usual_log_bytes(), raft_log_capacity(node->writer));
+}
+
 static uint64
 reserve(RaftNode *node)
 {
 	if (raft_injected("no_reserve"))
 		return 0;
-	return Max(MIN_RESERVE_BYTES, raft_log_capacity(node->writer) / RESERVE_SHARE);
+	return Max(MIN_RESERVE_BYTES, usual_bytes(node) / RESERVE_SHARE);
 }
 
 static uint64
@@ -85,6 +95,15 @@ raft_node_proposal_room(RaftNode *node, uint8 kind)
 	return Min(own_room(node), raft_node_quorum_room(node));
 }
 
+uint64
+raft_node_batch_room(RaftNode *node)
+{
+	uint64		room = raft_node_quorum_room(node);
+
+	return node->role == RAFT_LEADER && raft_log_is_growing(node->writer) ?
+		Min(room, own_room(node)) : room;
+}
+
 /* Returns when a wait for room that began at this time ends; PG_UINT64_MAX = never. */
 static RaftTime
 end_of_patience(const RaftNode *node, RaftTime since)
@@ -103,7 +122,11 @@ end_of_patience(const RaftNode *node, RaftTime since)
 bool
 raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes)
 {
-	if (may_use_reserve(kind) || bytes <= raft_node_quorum_room(node) || bytes > own_room(node))
+	if (may_use_reserve(kind))
+		return false;
+	if (bytes > own_room(node))
+		return raft_log_is_growing(node->writer);
+	if (bytes <= raft_node_quorum_room(node))
 		return false;
 	if (node->short_of <= raft_node_quorum_room(node))	/* a new shortage */
 	{
@@ -178,19 +201,19 @@ droppable(const RaftStatus *status)
 }
 
 /*
- * Returns true if a member that answers waits for a snapshot, or a new one will answer only after
- * its first snapshot.  They will need the entries after it, unless they fetch them meanwhile.
+ * Returns true if the entries are kept for a member that is catching up, perhaps after a snapshot.
+ * That is one that answers, or a new one, which will answer only after its first snapshot.
  */
 static bool
-is_retained_for_snapshot(RaftNode *node, const RaftStatus *status)
+is_catching_up(RaftNode *node, const RaftStatus *status)
 {
 	for (uint32 i = 0; i < status->n_peers; i++)
 	{
 		const RaftPeerStatus *peer = &status->peers[i];
 		bool		is_new = (peer->flags & RAFT_MEMBER_JOINING) != 0 && peer->contact == 0;
 
-		if (is_new ||
-			(peer->state == RAFT_SNAPSHOT && node->now < peer->contact + raft_election_timeout()))
+		if (is_new || (peer->match <= status->floor && peer->health != RAFT_STUCK &&
+					   node->now < peer->contact + raft_election_timeout()))
 			return true;
 	}
 	return false;
@@ -207,73 +230,94 @@ drop(RaftNode *node, RaftIndex upto)
 	raft_log_compact(node->writer, upto);
 }
 
+/* Is the log about to refuse proposals? */
+static bool
+is_full(RaftNode *node)
+{
+	return own_room(node) < raft_max_command_bytes() && !raft_log_is_growing(node->writer);
+}
+
 /*
- * A member that lacks entries may hold back a part of the log.  If the log exceeds that, everything
- * is dropped except the newest part, which members need that are only slow.  The others get a
- * snapshot.  The entries from "needed" on, which a spooler has yet to fetch, go last.
+ * Drops entries that a member lacks, if the log can keep no more for it.  That member gets a
+ * snapshot.  The newest third stays for members that are only slow.
  */
 static void
-give_up_laggards(RaftNode *node, const RaftStatus *status, uint64 capacity, RaftIndex needed)
+give_up_laggards(RaftNode *node, const RaftStatus *status)
 {
-	uint64		used = capacity - Min(raft_log_free(node->writer), capacity);
-	uint64		kept = capacity / 100 * raft_log_keep_percent;
-	uint64		room = own_room(node);
-	bool		full_of_terms = status->n_runs >= RAFT_MAX_RUNS / 4 * 3;
-	bool		can_wait = !full_of_terms && room > capacity / COMPACT_SHARE;
+	uint64		capacity = raft_log_capacity(node->writer);
+	uint64		used = raft_log_used(node->writer);
+	uint64		percent = is_catching_up(node, status) ? CATCH_UP_PERCENT : RAFT_LOG_HOLD_PERCENT;
 	RaftIndex	upto = status->applied;
 
-	if ((!full_of_terms && used <= capacity / 100 * raft_log_hold_percent) ||
-		(can_wait && needed == 0 && is_retained_for_snapshot(node, status)))
-		return;
-	if (!full_of_terms)
-		upto = Min(upto, raft_log_index_to_free(node->reader, used - kept));
-	if (needed != 0 && (can_wait || needed > status->first))
-		upto = Min(upto, needed - 1);
+	if (!raft_node_has_many_terms(node))
+	{
+		if (used <= capacity / 100 * percent && !is_full(node))
+			return;
+		upto = Min(upto, raft_log_index_to_free(node->reader, used - Min(used, capacity) / 3));
+	}
 	if (upto < status->first)
 		return;
 	if (raft_log_throttle_due(&laggards, ""))
-		ereport(LOG,
+		ereport(WARNING,
 				(errmsg("dropping entries %llu to %llu of the Raft log, which a member lacks",
 						(unsigned long long) status->first, (unsigned long long) upto),
-				 errdetail("It will take a snapshot from another member.")));
+				 errdetail("It will take a snapshot from another member."),
+				 errhint("A member can be away for longer if \"raft_pg.max_log_size\" and the disk are larger.")));
 	drop(node, upto);
 }
 
-void
-raft_node_compact(RaftNode *node)
+/* While the table is too long, no history is kept, because the newest pages are at its end. */
+static void
+compact(RaftNode *node)
 {
-	uint64		capacity = raft_log_capacity(node->writer);
-	bool		log_is_filling = raft_log_free(node->writer) < capacity / 2;
 	const RaftStatus *status = &node->published;	/* one iteration old at most */
-	RaftIndex	needed;
-	RaftIndex	limit;
+	uint64		step = usual_bytes(node) / COMPACT_SHARE;
+	uint64		history = raft_log_is_shrinking(node->writer) ? 0 : usual_bytes(node) / 2;
+	uint64		used = raft_log_used(node->writer);
+	uint64		excess = used - Min(used, history);
+	RaftIndex	limit = droppable(status);
 
-	if (!log_is_filling && status->n_runs < RAFT_MAX_RUNS / 4 * 3)
+	if (excess == 0 && !raft_node_has_many_terms(node))
 		return;
-	needed = raft_snapshot_first_needed(node->group);
-	limit = needed == 0 ? droppable(status) : Min(droppable(status), needed - 1);
 	if (limit < status->first)
 	{
-		give_up_laggards(node, status, capacity, needed);
+		give_up_laggards(node, status);
 		return;
 	}
 
 	if (node->goal_for != status->first)
 	{
-		node->goal = raft_log_index_to_free(node->reader, capacity / COMPACT_SHARE);
+		node->goal = raft_log_index_to_free(node->reader, step);
 		node->goal_for = status->first;
 	}
 
-	/* drop a whole step; less only if proposals or terms need room */
+	/* drop at least a step; less only if proposals or terms need room */
 	if (limit >= node->goal)
 	{
 		(void) raft_log_throttle_end(&laggards);
-		drop(node, node->goal);
+		drop(node, Min(limit, raft_log_index_to_free(node->reader, Max(excess, step))));
 	}
-	else if (own_room(node) < raft_max_command_bytes() || !log_is_filling)
+	else if (is_full(node) || excess == 0)
 		drop(node, limit);
 	else
-		give_up_laggards(node, status, capacity, needed);
+		give_up_laggards(node, status);
+}
+
+void
+raft_node_make_room(RaftNode *node)
+{
+	compact(node);
+	switch (raft_log_adjust_size(node->writer))
+	{
+		case RAFT_LOG_NEEDS_NOTHING:
+			break;
+		case RAFT_LOG_NEEDS_EXTENSION:
+			raft_group_wake(node->group, RAFT_WORKER_FLUSHER);
+			break;
+		case RAFT_LOG_NEEDS_TRUNCATION:
+			raft_group_want_maintenance(node->group);
+			break;
+	}
 }
 
 /* --- requests of sessions --- */
@@ -288,46 +332,6 @@ drop_all(RaftNode *node)
 		drop(node, droppable(&status));
 }
 
-/* Resizes the log.  Returns false if entries that cannot be dropped yet prevent that. */
-static bool
-change_size(RaftNode *node, uint32 pages)
-{
-	uint32		before = raft_log_size(node->writer);
-	bool		done = raft_log_resize(node->writer, pages);
-
-	if (!done)
-	{
-		drop_all(node);
-		done = raft_log_resize(node->writer, pages);
-	}
-	if (raft_log_size(node->writer) != before)
-		ereport(LOG,
-				(errmsg("log of Raft node \"%s\" now has room for %llu kB",
-						node->name,
-						(unsigned long long) (raft_log_capacity(node->writer) / 1024))));
-	return done;
-}
-
-/* The requesting session is notified when the change is durable. */
-static void
-serve_resize(RaftNode *node, uint32 pages)
-{
-	RaftGroup  *group = node->group;
-
-	if (pages == 0 || !change_size(node, pages))
-		node->resized = 0;
-	else if (node->resized == 0)
-	{
-		node->resized = raft_log_end(node->writer);
-		raft_group_request_flush(group, node->resized);
-	}
-	if (node->resized != 0 && node->resized <= GetFlushRecPtr(NULL))
-	{
-		raft_resize_end(group, pages);
-		node->state_changed = true;
-	}
-}
-
 void
 raft_node_serve_log_requests(RaftNode *node)
 {
@@ -340,5 +344,4 @@ raft_node_serve_log_requests(RaftNode *node)
 		raft_compaction_done(group, compactions);
 		node->state_changed = true;
 	}
-	serve_resize(node, raft_resize_wanted(group));
 }

@@ -20,8 +20,9 @@
  *		publish		publishes the status, wakes the applier and waiting processes
  *		wait		for the latch, a socket or the next deadline
  *
- * Nothing here waits for the disk.  The flusher does, and wakes this process.  An ERROR ends the
- * process.  Everything that it has acknowledged is on disk, and the launcher starts it again.
+ * Nothing here waits for a flush.  The flusher does, and wakes this process.  But old entries for a
+ * member that lags may have to be read from the disk.  An ERROR ends the process.  Everything that
+ * it has acknowledged is on disk, and the launcher starts it again.
  *
  *-------------------------------------------------------------------------
  */
@@ -247,8 +248,8 @@ propose(RaftNode *node)
 	/* a batch is one write, which must leave room for others in the ring */
 	Size		max_bytes = Min(RAFT_ITERATION_BYTES, (Size) raft_ring_size_kb * 1024 / 4);
 
-	/* what a quorum has no room for stays in the queue: half of it is for data, half for headers */
-	uint64		half = raft_node_quorum_room(node) / 2;
+	/* what has no room yet stays in the queue: half of the room is for data, half for headers */
+	uint64		half = raft_node_batch_room(node) / 2;
 	int			most = (int) Max(Min(half / RAFT_RECORD_HEADER, RAFT_ITERATION_PROPOSALS), 1);
 	int			n = raft_proposals_take(node->group, node->taken, most, Min(max_bytes, half));
 	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE};
@@ -333,15 +334,14 @@ node_iteration(RaftNode *node)
 	receive(node);
 	raft_node_watch_applier(node);
 	raft_node_watch_repair(node);
-	raft_node_watch_spool(node);
 	raft_node_name_logs(node);
 	raft_node_hand_over(node);
 	if (has_proposals(node))
 		propose(node);
 	raft_node_read(node);
 	tick(node);
-	raft_node_compact(node);
 	raft_node_serve_log_requests(node);
+	raft_node_make_room(node);
 	raft_node_settle(node);
 	while (raft_node_advance_change(node))
 		raft_node_settle(node);

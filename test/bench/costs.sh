@@ -5,6 +5,8 @@
 #     instructions   of the session, in user space, for one prepared INSERT with a serial key
 #     WAL            bytes that the leader writes for it
 #     growth         of raft_pg's own tables, while another session keeps an old snapshot
+#
+#     It also shows whether a follower that has missed 2 GB of log needs a snapshot.
 
 # create_item node database
 create_item()
@@ -97,6 +99,32 @@ growth()
     sql "$1" plain "SELECT pg_terminate_backend(pid) $holder" >/dev/null
 }
 
+# returning_follower leader: stops a follower, writes 2 GB of log, and says how it catches up.
+returning_follower()
+{
+    local away=a snapshots begin
+    local size="SELECT pg_relation_size('raft.log') / 1024 / 1024" longest
+
+    [ "$1" != a ] || away=b
+    sql "$1" plain 'CREATE TABLE bulk (what text)'
+    wait_for 'follower' sql $away plain 'SELECT raft_barrier() > 0'
+    as_user pg_ctl -s -w -D "$work/$away" stop
+    snapshots=$(grep -c 'installed a snapshot' "$work/$away.log" || true)
+    for _ in $(seq 43); do
+        sql "$1" plain "TRUNCATE bulk;
+            INSERT INTO bulk SELECT repeat('x', 1000) FROM generate_series(1, 50000)"
+    done
+    longest=$(sql "$1" plain "$size")
+    begin=$SECONDS
+    start_server $away
+    wait_for 'node' sql $away plain "SELECT state = 'running' FROM raft_state()"
+    sql $away plain "SELECT raft_barrier('15 min')" >/dev/null
+    printf '\na follower returns after 2 GB of log: %d s, %d snapshots\n' $((SECONDS - begin)) \
+        $(($(grep -c 'installed a snapshot' "$work/$away.log" || true) - snapshots))
+    wait_for 'truncation' sql "$1" plain "SELECT ($size) = 64"
+    echo "the leader's log has grown to $longest MB, and has 64 MB again"
+}
+
 # print_cost what yardstick theirs ours
 print_cost()
 {
@@ -118,4 +146,5 @@ measure_costs()
         "$(wal_bytes p postgres)" "$(wal_bytes "$leader" plain)"
     print_cost 'bytes of growth, with an old snapshot' 'no group' 0 "$(growth "$leader")"
     count_instructions
+    returning_follower "$leader"
 }

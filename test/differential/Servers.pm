@@ -42,7 +42,7 @@ sub new
 			'log_min_messages'          => 'warning',
 			'max_locks_per_transaction' => 256,
 			'raft_pg.election_timeout'  => '60s',
-			'raft_pg.log_size'          => '16MB',
+			'raft_pg.max_log_size'      => '16MB',
 			'raft_pg.repair_delay'      => '10s',
 			'shared_buffers'            => '64MB' });
 

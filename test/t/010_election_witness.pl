@@ -13,7 +13,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
 	spares   => [qw(w x)],
-	settings => { 'raft_pg.log_size' => '4MB' });
+	settings => { 'raft_pg.max_log_size' => '4MB' });
 my $leader = $cluster->start;
 
 sub error_of
@@ -148,6 +148,11 @@ ok($cluster->kill9(other($leader)),       'and replaces a node that is lost');
 ok($cluster->propose($leader, 'without'), 'commands continue');
 $cluster->start_again(other($leader));
 ok($leader = $cluster->wait_leader, 'it is back');
+
+$cluster->node('w')->append_conf('postgresql.conf', q{raft_pg.max_log_size = '2MB'});
+$cluster->node('w')->reload;
+$cluster->becomes(['w'], q{SELECT pg_relation_size('raft.log') / 1024 / 1024},
+	2, 'a witness truncates its log, too');
 
 # --- another witness takes its place ---
 

@@ -12,7 +12,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	settings => {
-		'raft_pg.log_size'         => '4MB',
+		'raft_pg.max_log_size'     => '4MB',
 		'raft_pg.max_apply_delay'  => -1,
 		'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;

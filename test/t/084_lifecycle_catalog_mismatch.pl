@@ -16,7 +16,7 @@ my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.max_groups'       => 8,
 		'max_worker_processes'     => 32,
-		'raft_pg.log_size'         => '4MB',
+		'raft_pg.max_log_size'     => '4MB',
 		'raft_pg.max_command_size' => '64kB' });
 my $node = $cluster->node('a');
 $cluster->start;

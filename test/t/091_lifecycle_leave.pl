@@ -15,7 +15,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b c d e)],
 	proxy    => 1,
-	settings => { 'raft_pg.log_size' => '4MB' });
+	settings => { 'raft_pg.max_log_size' => '4MB' });
 my $leader;
 {
 	# the members' role is no superuser

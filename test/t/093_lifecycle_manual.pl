@@ -18,7 +18,7 @@ my $cluster = RaftCluster->new(
 	settings => {
 		'shared_preload_libraries' => '',
 		'raft_pg.election_timeout' => '1s',
-		'raft_pg.log_size'         => '4MB' });
+		'raft_pg.max_log_size'     => '4MB' });
 
 sub run     { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
 sub perform { return RaftManual::perform($cluster, @_); }
@@ -126,7 +126,7 @@ ok($cluster->catch_up, 'all nodes continue');
 
 # --- operations.md and upgrade.md ---
 
-perform('Resize the log');
+perform('Let a member be away for longer');
 like((perform('Replace a node'))[0], qr/^c\|follower\|running/m, 'a majority is running');
 perform('Add a node', steps => [ 3, 4 ], 'the new server' => new_server('d'));
 ok(voters(qw(a b c d)), 'd votes');

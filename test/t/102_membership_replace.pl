@@ -14,7 +14,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b c)],
 	spares   => [qw(d e f)],
-	settings => { 'raft_pg.log_size' => '32MB' });
+	settings => { 'raft_pg.max_log_size' => '32MB' });
 $cluster->start;
 $cluster->start_spares(qw(d e f));
 my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d e f)]);

@@ -21,7 +21,7 @@ my $cluster = RaftCluster->new(
 		'max_locks_per_transaction' => 10,
 		'max_prepared_transactions' => 1,
 		'raft_pg.election_timeout'  => '1s',
-		'raft_pg.log_size'          => '1MB' });
+		'raft_pg.max_log_size'      => '1MB' });
 
 sub run   { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
 sub error { return RaftManual::error($cluster, @_); }

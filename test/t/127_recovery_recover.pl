@@ -11,7 +11,7 @@ use RaftCluster;
 use RaftManual;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'raft_pg.log_size' => '4MB' });
+my $cluster = RaftCluster->new(settings => { 'raft_pg.max_log_size' => '4MB' });
 $cluster->node($_)->enable_archiving foreach $cluster->names;
 my $leader = RaftManual::start($cluster);
 my ($follower, $third) = $cluster->others($leader);

@@ -13,7 +13,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	settings => {
 		'max_connections'          => 100,
-		'raft_pg.log_size'         => '1MB',
+		'raft_pg.max_log_size'     => '1MB',
 		'raft_pg.max_replay_lag'   => '1s',
 		'raft_pg.max_apply_delay'  => -1,
 		'raft_pg.election_timeout' => '1s' });

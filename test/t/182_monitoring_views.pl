@@ -13,7 +13,7 @@ use RaftDirectory;
 use Test::More;
 
 my $cluster =
-  RaftCluster->new(settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.max_apply_delay' => -1 });
+  RaftCluster->new(settings => { 'raft_pg.max_log_size' => '4MB', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;
 
 sub peer
@@ -103,7 +103,8 @@ like(
 	$result->{error}{D},
 	qr/Node "$leader" itself has not applied the entries from index [1-9]\d+ on, and nothing since \d{4}-/,
 	'the error says who holds the log, from where, and since when');
-my @warnings = grep { /WARNING: / } split /\n/, slurp_file($cluster->node($leader)->logfile, $from);
+my @warnings = grep { /WARNING: / && !/dropping entries .* which a member lacks/ }
+  split /\n/, slurp_file($cluster->node($leader)->logfile, $from);
 is(scalar @warnings, 2, 'the server log has warned twice') or diag(join "\n", @warnings);
 like($warnings[0] // '', qr/Raft log is 7\d% full/, 'at 75 percent');
 like($warnings[1] // '', qr/Raft log is 9\d% full/, 'and at 90');

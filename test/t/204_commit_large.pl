@@ -13,7 +13,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.max_command_size' => '64kB',
-		'raft_pg.log_size'         => '2MB' });
+		'raft_pg.max_log_size'     => '2MB' });
 my $leader = $cluster->start;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;

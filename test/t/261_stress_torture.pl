@@ -27,7 +27,7 @@ my @servers = qw(a b c d e);
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b c)],
 	spares   => [qw(d e)],
-	settings => { 'raft_pg.log_size' => '16MB', 'raft_pg.max_replay_lag' => '1s' });
+	settings => { 'raft_pg.max_log_size' => '16MB', 'raft_pg.max_replay_lag' => '1s' });
 my @members = $cluster->names;
 my %history;
 

@@ -17,7 +17,7 @@ my $cluster = RaftCluster->new(
 	settings => {
 		jit                        => 'off',
 		'raft_pg.election_timeout' => '5s',
-		'raft_pg.log_size'         => '16MB',
+		'raft_pg.max_log_size'     => '16MB',
 		'raft_pg.max_apply_delay'  => -1 });
 my $disk = RaftDisk->new($cluster);
 my $leader;

@@ -11,7 +11,6 @@ use RaftInjection;
 use Test::More;
 
 my $long    = $ENV{RAFT_LONG};
-my $log_mb  = $long ? 64 : 2;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
 	spares   => ['c'],
@@ -20,8 +19,7 @@ my $cluster = RaftCluster->new(
 		'max_locks_per_transaction' => $long ? 64  : 10,
 		'max_connections'           => $long ? 100 : 20,
 		'log_min_messages'          => 'warning',
-		'raft_pg.election_timeout'  => '3s',
-		'raft_pg.log_size'          => "${log_mb}MB" });
+		'raft_pg.election_timeout'  => '3s' });
 local $RaftCluster::patience = $long ? 1200 : $RaftCluster::patience;
 my $leader = $cluster->start;
 my $stop   = RaftInjection->new($cluster, 'c');
@@ -76,10 +74,14 @@ sql(q{CREATE TABLE item (id serial PRIMARY KEY, v text);
 sql(qq{DO 'BEGIN FOR n IN 0 .. ${\ ($long ? 1999 : 0)} LOOP INSERT INTO large SELECT n * 1000 + i,
 	repeat(md5(i::text), 32) FROM generate_series(1, 1000) i; COMMIT; END LOOP; END'});
 
-sub wrap_log
+# Writes more than a log has while no member lags.
+sub outgrow_log
 {
-	my $steps = 20 * $log_mb * $_[0];
-	return sql("DO 'BEGIN FOR n IN 1 .. $steps LOOP PERFORM step(n); COMMIT; END LOOP; END'");
+	my $steps = $long ? 4000 : 20;
+
+	sql("DO 'BEGIN FOR n IN 1 .. $steps LOOP PERFORM step(n); COMMIT; END LOOP; END'");
+	sql(q{CREATE TABLE bulk AS SELECT repeat('x', 1000) FROM generate_series(1, 70000)});
+	return sql('DROP TABLE bulk');
 }
 
 sub start_writer
@@ -88,11 +90,6 @@ sub start_writer
 	return begin(
 		$leader, q{DO 'DECLARE n int := 0; BEGIN WHILE NOT EXISTS (TABLE enough) LOOP
 			n := n + 1; PERFORM step(n); COMMIT; PERFORM pg_sleep(0.02); END LOOP; END'});
-}
-
-sub has_spooler
-{
-	return qq{SELECT count(*) = $_[0] FROM pg_stat_activity WHERE backend_type = 'raft_pg spooler'};
 }
 
 sub hold_snapshot
@@ -110,11 +107,13 @@ sub catches_up
 	my ($what, $sql) = @_;
 	my $client = hold_snapshot($sql);
 
-	wrap_log(3);
+	outgrow_log();
 	my $writer = start_writer();
 	$stop->clear('snapshot_copied');
 	is($client->answer->{error}{M}, undef, "$what succeeds");
-	ok(comes_true('c', has_spooler(0)), "$what: the log takes over, while writes go on");
+	my $last = $cluster->state($leader)->{commit_index};
+	ok( comes_true('c', "SELECT applied_index >= $last FROM raft_state()"),
+		"$what: the node catches up, while writes go on");
 	sql('INSERT INTO enough DEFAULT VALUES');
 	is($writer->answer->{error}{M}, undef, "$what: no write fails");
 	$cluster->set_names(qw(a b c));
@@ -123,22 +122,12 @@ sub catches_up
 	return;
 }
 
-# --- the log wraps meanwhile ---
+# --- the log grows meanwhile ---
 
 $cluster->start_spares('c');
 catches_up('a join', "SELECT raft_start('c', join_to => '" . $cluster->conninfo($leader) . "')");
 my ($follower) = grep { $_ ne $leader } qw(a b);
 catches_up('a repair from a follower', "SELECT raft_repair('$follower')");
-is(sql(q{SELECT count(*) FROM pg_ls_tmpdir()}, 'c'), 0, 'no file is left');
-
-my $repair = hold_snapshot('SELECT raft_repair()');
-wrap_log(3);
-$stop->set('spool_applied', 'wait');
-$stop->clear('snapshot_copied');
-ok($stop->kill_server('spool_applied'), 'the server dies while its tables are ahead of its log');
-$stop->clear('spool_applied');
-$cluster->start_again('c');
-all_equal('after that');
 
 # --- DDL on the source, before the rows are read ---
 
@@ -150,7 +139,7 @@ sql(q{CREATE TABLE emptied AS SELECT i, (SELECT string_agg(md5(i || '/' || k), '
 		FROM unnest('{emptied,dropped,rewritten,vacuumed}'::text[]) t); END$$});
 my $file = sql(q{SELECT pg_relation_filepath('dropped')});
 $stop->set('snapshot_begun', 'wait');
-$repair = begin('c', "SELECT raft_repair('$leader')");
+my $repair = begin('c', "SELECT raft_repair('$leader')");
 $stop->wait_reached('snapshot_begun');
 
 # the node could not apply the first statement if the rows were missing

@@ -13,7 +13,7 @@ use RaftDump;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
+	settings => { 'raft_pg.max_log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
 

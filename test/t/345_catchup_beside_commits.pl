@@ -12,7 +12,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	proxy    => 1,
-	settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
+	settings => { 'raft_pg.max_log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
 my $old    = $cluster->start;
 my @others = $cluster->others($old);
 my $stop   = RaftInjection->new($cluster, $old);

@@ -602,7 +602,7 @@ typedef struct RaftStatus
 	RaftIndex	verified;		/* follower: confirmed by this term's leader up to here */
 	RaftIndex	commit;
 	RaftIndex	applied;		/* durably applied; witness: entries up to here can be dropped */
-	RaftIndex	floor;			/* every member has the entries up to here */
+	RaftIndex	floor;			/* no member can use the entries up to here */
 	bool		removed;		/* committed: this node is no longer a member */
 	bool		witness;		/* this node has no data */
 	RaftHealth	health;

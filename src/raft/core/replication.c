@@ -13,6 +13,9 @@
  */
 #include "internal.h"
 
+/* See is_given_up().  A short break of the network must not waste a snapshot that took hours. */
+#define GIVE_UP_TIMEOUTS		60
+
 /* Returns the size of the data of an entry that was appended in this step.  A no-op has none. */
 static uint32_t
 size_in_event(const RaftCore *core, uint32_t i)
@@ -303,10 +306,22 @@ match_of(const RaftCore *core, RaftNodeId id)
 }
 
 /*
+ * Returns true if keeping entries would not help this peer: it needs a snapshot anyway, and has not
+ * answered for long.  One that answers may be installing that snapshot, and will need the entries
+ * after it.  So may a new member, which answers only afterwards.
+ */
+static bool
+is_given_up(const RaftCore *core, const RaftProgress *progress)
+{
+	return progress->state == RAFT_SNAPSHOT && (progress->flags & RAFT_MEMBER_JOINING) == 0 &&
+		core->now >= progress->contact + GIVE_UP_TIMEOUTS * core->settings.election_timeout;
+}
+
+/*
  * Advances the index up to which every member has the log, voter or learner.  No member
  * needs these entries any more.  A member that has lost entries is left out, because
- * sending them again does not repair it.  The members are certain only once their
- * configuration is committed: a removed one may be back under the next leader.
+ * sending them again does not repair it.  So is one that is given up.  The members are certain
+ * only once their configuration is committed: a removed one may be back under the next leader.
  */
 static void
 advance_floor(RaftCore *core)
@@ -316,7 +331,8 @@ advance_floor(RaftCore *core)
 	if (membership_active(core)->index > core->commit)
 		return;
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		if (!core->progress[i].lost && core->progress[i].flags != 0)
+		if (!core->progress[i].lost && core->progress[i].flags != 0 &&
+			!is_given_up(core, &core->progress[i]))
 			lowest = raft_min(lowest, core->progress[i].match);
 	core->floor = raft_max(core->floor, lowest);
 }

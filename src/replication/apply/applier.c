@@ -37,7 +37,6 @@
 #include "replication/order/shared.h"
 #include "replication/snapshot/kept_files.h"
 #include "replication/snapshot/snapshot.h"
-#include "replication/snapshot/spool.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/xids.h"
 #include "server/catalog/chunks.h"
@@ -113,11 +112,6 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 	applier->status.failures += batch->n_failed;
 	applier->status.term = applier->state.term;
 	raft_group_set_applier(group, &applier->status);
-	if (batch->known_in != 0)
-	{
-		raft_order_installed(group, applier->applied);
-		raft_injection_point("spool_applied");
-	}
 	(void) publish_applied(applier, applier->applied);
 	raft_maintenance_request(group);
 
@@ -275,7 +269,7 @@ store_applied(Applier *applier)
 
 	if (applier->store_at == 0 || raft_injected("store_late") ||
 		(raft_applying_store_wanted(applier->group) <= applier->stored &&
-		 applier->unstored_bytes < (uint64) raft_log_size_mb * 1024 * 1024 / STORE_LOG_SHARE &&
+		 applier->unstored_bytes < raft_usual_log_bytes() / STORE_LOG_SHARE &&
 		 raft_now() < applier->store_at) ||
 		!raft_order_begin_store(applier->group, applier->applied))
 		return;
@@ -363,32 +357,6 @@ read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 	raft_session_commit();
 	MemoryContextSwitchTo(applier->batch_context);
 	return batch;
-}
-
-/* Like read_batch(), from the spool. */
-static RaftBatch *
-read_spooled(Applier *applier, RaftIndex end)
-{
-	RaftIndex	first = applier->applied + 1;
-	RaftBatch  *batch;
-
-	raft_session_begin();
-	MemoryContextSwitchTo(applier->batch_context);
-	batch = raft_batch_read_spooled(applier->group, applier->decisions, first, end);
-	raft_session_commit();
-	MemoryContextSwitchTo(applier->batch_context);
-	return batch;
-}
-
-/* Has the log restart after the spooled entries.  Unlike after a snapshot, we know the state. */
-static void
-report_spooled(Applier *applier, RaftIndex wanted)
-{
-	MemoryContextSwitchTo(applier->batch_context);
-	raft_spool_report(applier->group, wanted);
-	applier->n_installed = raft_snapshot_count(applier->group);
-	MemoryContextSwitchTo(TopMemoryContext);
-	MemoryContextReset(applier->batch_context);
 }
 
 /* Applies a batch that ends at "end" at the latest.  Returns false if there is none. */
@@ -508,7 +476,6 @@ applier_iteration(Applier *applier)
 	for (;;)
 	{
 		RaftIndex	ready = raft_group_ready(applier->group);
-		RaftIndex	spooled;
 		RaftShare	share;
 
 		if (!raft_applying_begin(applier->group))
@@ -518,10 +485,7 @@ applier_iteration(Applier *applier)
 		store_applied(applier);
 		check_durable(applier);
 		delete_kept_files(applier);
-		spooled = raft_spool_wanted(applier->group);
-		if (spooled != 0 && spooled <= applier->applied)
-			report_spooled(applier, spooled);
-		if (applier->applied >= Max(share.end, spooled) || ConfigReloadPending)
+		if (applier->applied >= share.end || ConfigReloadPending)
 			break;
 
 		/* "ready" was read first, but decisions to skip must be known for the whole share */
@@ -529,11 +493,8 @@ applier_iteration(Applier *applier)
 		if (!worked)
 			pgstat_report_activity(STATE_RUNNING, "applying entries of the Raft log");
 		worked = true;
-		if (applier->applied < share.end)
-			applier->undecided = !apply_batch(applier, read_batch(applier, share.end, ready),
-											  share.end);
-		else
-			applier->undecided = !apply_batch(applier, read_spooled(applier, spooled), spooled);
+		applier->undecided =
+			!apply_batch(applier, read_batch(applier, share.end, ready), share.end);
 		if (applier->undecided)
 			break;
 		report_statistics(applier);

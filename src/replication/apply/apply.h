@@ -125,7 +125,6 @@ typedef struct RaftBatch
 	Size		bytes;			/* size of the applied entries in the log */
 	bool		stored;			/* the transaction has stored the applied index */
 	RaftIndex	current;		/* the entry that is being applied; 0 = none */
-	RaftTerm	known_in;		/* if it comes from the spool, the term of its source; else 0 */
 	RaftBatchEntry *entries;
 } RaftBatch;
 
@@ -154,10 +153,6 @@ typedef struct RaftApplyState
  */
 extern RaftBatch *raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 								  RaftIndex first, RaftIndex last);
-
-/* The same from the spool.  Also returns NULL if that has been closed. */
-extern RaftBatch *raft_batch_read_spooled(RaftGroup *group, const RaftDecisions *decisions,
-										  RaftIndex first, RaftIndex last);
 
 /* Returns the number of entries in its first commit group, which is usually one. */
 extern int	raft_batch_first_group(const RaftBatch *batch);

@@ -21,7 +21,6 @@
 #include "replication/apply/parallel.h"
 #include "replication/indexes/insert.h"
 #include "replication/order/shared.h"
-#include "replication/snapshot/spool.h"
 #include "replication/writeset/xids.h"
 #include "storage/proc.h"
 #include "util/assert.h"
@@ -116,23 +115,6 @@ raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 	/* only damage ends a read within its first commit group; one that begins there reports it */
 	if (batch == NULL && end < last)
 		(void) raft_log_read(reader, end + 1, end + 1, MAX_BYTES, records);
-	return batch;
-}
-
-RaftBatch *
-raft_batch_read_spooled(RaftGroup *group, const RaftDecisions *decisions,
-						RaftIndex first, RaftIndex last)
-{
-	StringInfo	records = empty_records();
-	RaftTerm	known_in;
-	RaftIndex	end;
-	RaftBatch  *batch;
-
-	last = Min(last, first + MAX_ENTRIES - 1);
-	end = raft_spool_read(group, first, last, MAX_BYTES, records, &known_in);
-	if (end < first || (batch = decode_batch(records, decisions, first, end)) == NULL)
-		return NULL;
-	batch->known_in = Max(known_in, 1);
 	return batch;
 }
 
@@ -271,8 +253,6 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	raft_session_discard();
 	raft_assert(!careful || batch->n_commands <= MAX_CAREFUL_COMMANDS);
 	raft_batch_store(&run, i, stored);
-	if (batch->known_in != 0)
-		raft_spool_store_position(&run.applied, batch->known_in);
 
 	/* do all that may fail before the commit: after an error, the batch is applied again */
 	function = state->function;
@@ -335,8 +315,7 @@ apply_batch(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 		return;
 	}
 
-	/* raft.applied must never be ahead of both the log and raft.installed */
-	if (batch->known_in != 0 || batch_has_effects(batch, state))
+	if (batch_has_effects(batch, state))
 	{
 		Size		bytes = 0;
 		Attempt		attempt;

@@ -5,6 +5,7 @@
  *
  * It builds indexes (builder.c) and analyzes tables (statistics.c).  Both need the same lock, and
  * one process needs only one of max_worker_processes.  It exists only while it has something to do.
+ * It also truncates the log's file (server/log/size.c), which is all that it does on a witness.
  * After pg_upgrade, the leader's also aligns the OIDs of the members (alignment.c).
  *
  *-------------------------------------------------------------------------
@@ -21,6 +22,7 @@
 #include "replication/indexes/unbuilt.h"
 #include "replication/indexes/watchdog.h"
 #include "server/group/workers.h"
+#include "server/log/log.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "util/pg_private.h"
@@ -32,6 +34,21 @@ raft_maintenance_request(RaftGroup *group)
 	raft_statistics_request(group);
 	if (raft_unbuilt_take_news())
 		raft_group_want_maintenance(group);
+}
+
+/* Returns the milliseconds after which an index is to be tried again; -1 = nothing is left. */
+static long
+maintain(RaftGroup *group)
+{
+	raft_session_begin();
+	raft_log_truncate(group->log);
+	raft_session_commit();
+	MemoryContextSwitchTo(PortalContext);
+	if (group->is_witness)
+		return -1;
+	raft_alignment_run(group);
+	raft_statistics_make(group);
+	return raft_builder_run(group);
 }
 
 /* While an index is left, the request counts as unmet: the launcher restarts us if we exit. */
@@ -60,10 +77,7 @@ maintenance_body(void *arg)
 		raft_handle_interrupts();
 		raft_stack_extend(true);	/* as the applier does; a reload may have undone it */
 		wanted = raft_group_maintenance_wanted(group);
-		MemoryContextSwitchTo(PortalContext);
-		raft_alignment_run(group);
-		raft_statistics_make(group);
-		timeout = raft_builder_run(group);
+		timeout = maintain(group);
 		MemoryContextReset(PortalContext);
 		pgstat_report_activity(STATE_IDLE, NULL);
 		if (timeout < 0)

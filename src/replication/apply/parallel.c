@@ -145,7 +145,7 @@ is_removed(const RaftBatch *batch, int position)
 void
 raft_parallel_note(RaftGroup *group, const RaftBatch *batch)
 {
-	for (int i = 0; i < batch->n_applied && batch->known_in == 0; i++)
+	for (int i = 0; i < batch->n_applied; i++)
 	{
 		const RaftEntry *entry = &batch->entries[i].entry;
 		uint32		n_chunks;
@@ -190,7 +190,7 @@ raft_parallel_apply(RaftBatch *batch, RaftIndex stored)
 			continue;
 
 		/* an entry in a commit group has no chunks; the one that discards ours can be lost */
-		if (item->skipped_by != 0 || batch->known_in != 0 || !raft_batch_can_end(batch, i) ||
+		if (item->skipped_by != 0 || !raft_batch_can_end(batch, i) ||
 			!raft_batch_can_end(batch, i + 1))
 			raft_parallel_stop(NULL);
 		else if (i > 0)

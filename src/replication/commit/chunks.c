@@ -31,11 +31,11 @@
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
-/* Chunks in flight are limited to this many bytes, and to this fraction of the log. */
+/* Chunks in flight are limited to this many bytes, and to this fraction of the log's usual size. */
 #define WINDOW_BYTES	(2 * 1024 * 1024)
 #define WINDOW_SHARE	4
 
-/* Chunks that other members have not applied are limited to this fraction of the log. */
+/* Chunks that other members have not applied are limited to this fraction of that size. */
 #define LEAD_SHARE		4
 
 /* How much longer than a majority the other members may always take to apply them. */
@@ -262,16 +262,14 @@ begin_sending(void)
 	RaftGroup  *group = raft_group_require_data("COMMIT");
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 	Sender	   *sender = palloc0(sizeof(Sender));
-	RaftGroupStatus status;
+	uint64		log_bytes = raft_usual_log_bytes();
 
-	raft_group_get_status(group, &status);
 	sender->group = group;
 	sender->chunk_size = Min(raft_max_command_bytes(),
-							 Max(status.log_capacity / CHUNK_SHARE, MIN_CHUNK_BYTES));
+							 Max(log_bytes / CHUNK_SHARE, MIN_CHUNK_BYTES));
 	sender->chunk_size -= RAFT_CHUNK_HEAD;
-	sender->window =
-		Max(1, Min(WINDOW_BYTES, status.log_capacity / WINDOW_SHARE) / sender->chunk_size);
-	sender->lead = Max(sender->window, status.log_capacity / LEAD_SHARE / sender->chunk_size);
+	sender->window = Max(1, Min(WINDOW_BYTES, log_bytes / WINDOW_SHARE) / sender->chunk_size);
+	sender->lead = Max(sender->window, log_bytes / LEAD_SHARE / sender->chunk_size);
 	sender->indexes = palloc(sizeof(RaftIndex) * sender->lead);
 	sender->waits_for_all = true;
 	sender->wait_event = raft_wait_event("RaftCommitChunks");

@@ -136,7 +136,7 @@ void
 raft_definitions_end_sessions(int requester, bool is_upgrade)
 {
 	const char *spared = !is_upgrade ? "backend_type ~ '^raft_pg '" :
-		"backend_type ~ '^raft_pg (node|snapshot|spooler)'"
+		"backend_type ~ '^raft_pg (node|snapshot)'"
 		" OR application_name ~ '^" RAFT_APPLICATION_NAME "'";
 
 	LockSharedObject(DatabaseRelationId, MyDatabaseId, 0, ShareLock);

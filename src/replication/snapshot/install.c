@@ -29,7 +29,6 @@
 #include "replication/snapshot/rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
-#include "replication/snapshot/spool.h"
 #include "replication/writeset/origin.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/applied.h"
@@ -148,12 +147,6 @@ publish_installed(RaftGroup *group, RaftGroupInstalled *out)
 	(void) pg_atomic_fetch_add_u64(&group->snapshots->n_installed, 1);
 	raft_group_wake_node(group);
 	pfree(out);
-}
-
-void
-raft_installed_publish(RaftGroup *group, const RaftInstalled *installed)
-{
-	publish_installed(group, describe_installed(installed));
 }
 
 /*
@@ -355,7 +348,6 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	PopActiveSnapshot();
 	CommitTransactionCommand();
 	raft_injection_point("snapshot_committed");
-	raft_spool_commit(group);
 	publish_installed(group, description);
 	return index;
 }
@@ -399,6 +391,6 @@ raft_install_position(RaftGroup *group, const RaftGroupMember *source, RaftIndex
 	raft_installed_store(&installed);
 	PopActiveSnapshot();
 	CommitTransactionCommand();
-	raft_installed_publish(group, &installed);
+	publish_installed(group, describe_installed(&installed));
 	return installed.index;
 }

@@ -27,7 +27,4 @@ extern RaftIndex raft_install(RaftGroup *group, const RaftGroupMember *source,
 extern RaftIndex raft_install_position(RaftGroup *group, const RaftGroupMember *source,
 									   RaftIndex least);
 
-/* Tells the node worker what the last transaction has installed: its log continues after that. */
-extern void raft_installed_publish(RaftGroup *group, const RaftInstalled *installed);
-
 #endif							/* RAFT_SNAPSHOT_INSTALL_H */

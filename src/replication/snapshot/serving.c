@@ -11,14 +11,10 @@
  */
 #include "raft_pg.h"
 
-/* See session/read_only.c. */
-#undef ENABLE_GSS
-
 #include "access/relation.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_class.h"
 #include "funcapi.h"
-#include "libpq/libpq-be.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/catalog/merge.h"
@@ -50,7 +46,6 @@ RAFT_SQL_FUNCTION(raft_sql_sequence_value);
 RAFT_SQL_FUNCTION(raft_sql_stored_rows);
 RAFT_SQL_FUNCTION(raft_sql_catalog_rows);
 RAFT_SQL_FUNCTION(raft_sql_log_position);
-RAFT_SQL_FUNCTION(raft_sql_committed_entries);
 
 /* --- snapshots in progress --- */
 
@@ -67,7 +62,7 @@ release_slot(int code, Datum arg)
 }
 
 static void
-take_slot(RaftGroup *group, const char *reader, bool is_spooler)
+take_slot(RaftGroup *group, const char *reader)
 {
 	RaftSnapshots *snapshots = group->snapshots;
 	TimestampTz now = GetCurrentTimestamp();
@@ -84,8 +79,7 @@ take_slot(RaftGroup *group, const char *reader, bool is_spooler)
 	{
 		own_slot->pid = MyProcPid;
 		strlcpy(own_slot->reader, reader, sizeof(own_slot->reader));
-		own_slot->index = own_slot->needed = 0;
-		own_slot->is_spooler = is_spooler;
+		own_slot->index = 0;
 		own_slot->since = now;
 	}
 	SpinLockRelease(&snapshots->mutex);
@@ -104,39 +98,7 @@ set_index(RaftIndex index)
 		return;
 	SpinLockAcquire(&own_snapshots->mutex);
 	own_slot->index = index;
-	own_slot->needed = index + 1;
 	SpinLockRelease(&own_snapshots->mutex);
-}
-
-/* The reader's spooler speaks for its other session, too. */
-static void
-set_needed(RaftIndex needed)
-{
-	SpinLockAcquire(&own_snapshots->mutex);
-	for (int i = 0; i < RAFT_MAX_SERVED; i++)
-	{
-		if (strcmp(own_snapshots->served[i].reader, own_slot->reader) == 0)
-			own_snapshots->served[i].needed = 0;
-	}
-	own_slot->needed = needed;
-	SpinLockRelease(&own_snapshots->mutex);
-}
-
-RaftIndex
-raft_snapshot_first_needed(RaftGroup *group)
-{
-	RaftIndex	first = 0;
-
-	SpinLockAcquire(&group->snapshots->mutex);
-	for (int i = 0; i < RAFT_MAX_SERVED; i++)
-	{
-		const RaftServed *served = &group->snapshots->served[i];
-
-		if (served->pid != 0 && served->needed != 0 && (first == 0 || served->needed < first))
-			first = served->needed;
-	}
-	SpinLockRelease(&group->snapshots->mutex);
-	return first;
 }
 
 void
@@ -268,7 +230,7 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 	raft_group_check_id(group, PG_GETARG_UUID_P(2)->data);
 	check_reader(group, reader);
 	check_not_installing(group);
-	take_slot(group, reader, false);
+	take_slot(group, reader);
 
 	/* until then, transactions commit that are neither in the snapshot nor in the log after it */
 	raft_group_await_adopted(group, raft_deadline_in(PG_GETARG_INT32(5)));
@@ -519,72 +481,5 @@ raft_sql_log_position(PG_FUNCTION_ARGS)
 	values[LOG_CONFIG] =
 		PointerGetDatum(cstring_to_text_with_len((const char *) base.config, base.config_size));
 	values[LOG_SOURCE_TERM] = Int64GetDatum((int64) base.known_in);
-	return raft_result_row(fcinfo, values, nulls);
-}
-
-/* --- raft.committed_entries() --- */
-
-#define ENTRIES_BYTES	(4 * 1024 * 1024)
-
-/*
- * Waits until this entry is committed, or the time is over.  If the client sends anything, it has
- * hung up: end the session quietly, since that is how every spooler ends.
- */
-static void
-await_committed(RaftGroup *group, RaftIndex index, RaftTime deadline)
-{
-	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (deadline != 0 ? WL_TIMEOUT : 0) |
-		(MyProcPort != NULL ? WL_SOCKET_READABLE : 0);
-	int			occurred = 0;
-
-	while ((occurred & WL_TIMEOUT) == 0)
-	{
-		ConditionVariablePrepareToSleep(&group->applied_cv);
-		if (raft_group_ready(group) >= index || raft_group_find(MyDatabaseId) != group)
-			break;
-		occurred = WaitLatchOrSocket(MyLatch, events,
-									 MyProcPort != NULL ? MyProcPort->sock : PGINVALID_SOCKET,
-									 raft_remaining_ms(deadline),
-									 raft_wait_event("RaftSnapshotEntries"));
-		if (occurred & WL_SOCKET_READABLE)
-			proc_exit(0);
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
-	}
-	ConditionVariableCancelSleep();
-}
-
-/* Arguments: group, name of the reader, first entry, milliseconds. */
-Datum
-raft_sql_committed_entries(PG_FUNCTION_ARGS)
-{
-	RaftIndex	first = (RaftIndex) PG_GETARG_INT64(2);
-	RaftGroup  *group;
-	RaftIndex	last;
-	StringInfoData records;
-	Datum		values[2];
-	bool		nulls[2] = {false};
-
-	check_role();
-	group = raft_group_require();
-	raft_group_check_id(group, PG_GETARG_UUID_P(0)->data);
-	take_slot(group, text_to_cstring(PG_GETARG_TEXT_PP(1)), true);
-	set_needed(first);
-	await_committed(group, first, raft_deadline_in(PG_GETARG_INT32(3)));
-
-	initStringInfo(&records);
-	appendStringInfoSpaces(&records, VARHDRSZ);
-	last = raft_group_ready(group);
-	if (last >= first &&
-		raft_log_read(raft_log_reader_create(group->log, group->log_file), first, last,
-					  ENTRIES_BYTES, &records) == 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("entry %llu is no longer in the log of this node",
-						(unsigned long long) first)));
-	SET_VARSIZE(records.data, records.len);
-	pg_read_barrier();			/* a term in which "last" was known to be committed */
-	values[0] = Int64GetDatum((int64) raft_group_term(group));
-	values[1] = PointerGetDatum(records.data);
 	return raft_result_row(fcinfo, values, nulls);
 }

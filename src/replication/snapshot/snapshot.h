@@ -72,11 +72,9 @@ typedef struct RaftServed
 	char		reader[RAFT_MAX_NODE_NAME + 1];
 	RaftIndex	index;			/* of the snapshot; 0 = not taken yet */
 	TimestampTz since;
-	bool		is_spooler;		/* the backend serves the entries that follow the snapshot */
-	RaftIndex	needed;			/* the first entry that the reader has yet to fetch; 0 = none */
 } RaftServed;
 
-/* Each member may have two sessions. */
+/* A member's last session may not have ended yet when it opens the next. */
 #define RAFT_MAX_SERVED		(2 * RAFT_MAX_MEMBERS)
 
 /* The last snapshot that was installed, which the log has to continue. */
@@ -134,8 +132,5 @@ extern void raft_snapshot_check_reader(Oid role);
 
 /* Copies the RAFT_MAX_SERVED entries about members that get a snapshot from this node. */
 extern void raft_snapshot_get_served(RaftGroup *group, RaftServed *served);
-
-/* Returns the first entry of our log that such a member has yet to fetch; 0 = none. */
-extern RaftIndex raft_snapshot_first_needed(RaftGroup *group);
 
 #endif							/* RAFT_SNAPSHOT_H */

@@ -17,7 +17,6 @@
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/source.h"
-#include "replication/snapshot/spool.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/node.h"
 #include "server/catalog/skips.h"
@@ -123,7 +122,6 @@ raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex leas
 	state->has_catalogs = raft_replicates_database() && raft_remote_has_same_version();
 	if (raft_replicates_database() && !state->has_catalogs)
 		check_same_definitions(source);
-	raft_spool_open(group, source, state->applied.index);
 	state->items = raft_contents_read();
 	raft_injection_point("snapshot_begun");
 	if (!state->has_catalogs)

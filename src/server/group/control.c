@@ -11,7 +11,6 @@ struct RaftControl
 {
 	pg_atomic_uint32 compactions_wanted;	/* number of requests made .. */
 	pg_atomic_uint32 compactions_done;	/* .. and served */
-	pg_atomic_uint32 log_pages;
 	pg_atomic_uint32 successor;
 	pg_atomic_uint64 shutdown_deadline;
 };
@@ -23,7 +22,6 @@ shmem_init(void *memory)
 
 	pg_atomic_init_u32(&control->compactions_wanted, 0);
 	pg_atomic_init_u32(&control->compactions_done, 0);
-	pg_atomic_init_u32(&control->log_pages, 0);
 	pg_atomic_init_u32(&control->successor, 0);
 	pg_atomic_init_u64(&control->shutdown_deadline, 0);
 }
@@ -57,25 +55,6 @@ void
 raft_compaction_done(RaftGroup *group, uint32 request)
 {
 	pg_atomic_write_u32(&group->control->compactions_done, request);
-}
-
-void
-raft_resize_request(RaftGroup *group, uint32 pages)
-{
-	pg_atomic_write_u32(&group->control->log_pages, pages);
-	raft_group_wake_node(group);
-}
-
-uint32
-raft_resize_wanted(RaftGroup *group)
-{
-	return pg_atomic_read_u32(&group->control->log_pages);
-}
-
-void
-raft_resize_end(RaftGroup *group, uint32 pages)
-{
-	(void) pg_atomic_compare_exchange_u32(&group->control->log_pages, &pages, 0);
 }
 
 bool

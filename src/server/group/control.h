@@ -24,17 +24,6 @@ extern bool raft_compaction_is_done(RaftGroup *group, uint32 request);
 extern uint32 raft_compaction_wanted(RaftGroup *group);
 extern void raft_compaction_done(RaftGroup *group, uint32 request);
 
-/* --- size of the log, in pages --- */
-
-/* Replaces any earlier request. */
-extern void raft_resize_request(RaftGroup *group, uint32 pages);
-
-/* Returns the requested size; 0 = none. */
-extern uint32 raft_resize_wanted(RaftGroup *group);
-
-/* Answers or withdraws the request, if it is still for this size. */
-extern void raft_resize_end(RaftGroup *group, uint32 pages);
-
 /* --- transfer of leadership, to a member or RAFT_ANY_SUCCESSOR --- */
 
 /* Returns false if another transfer is requested. */

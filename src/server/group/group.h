@@ -57,10 +57,8 @@ typedef struct RaftGroupStatus
 	TimestampTz leader_contact; /* 0 = none yet */
 	uint64		log_bytes;		/* used by uncompacted entries */
 	uint64		log_capacity;
-	uint32		log_pages;		/* the same in pages */
-	uint32		log_blocks;		/* of its table; may exceed that after a shrink */
 	RaftLogTrouble log_trouble;
-	RaftRetention retention;	/* only while the log is more than half full */
+	RaftRetention retention;	/* only while the log has over half its usual size */
 	RaftHealth	health;
 	char		unavailable[160];	/* why the server could not serve clients; empty = it could */
 	bool		is_recovering;	/* that trouble is over, but only for a short time yet */
@@ -146,7 +144,6 @@ typedef struct RaftPressure RaftPressure;
 typedef struct RaftXids RaftXids;
 typedef struct RaftFetched RaftFetched;
 typedef struct RaftSnapshots RaftSnapshots;
-typedef struct RaftSpool RaftSpool;
 typedef struct RaftControl RaftControl;
 typedef struct RaftReadState RaftReadState;
 typedef struct RaftApplying RaftApplying;
@@ -162,12 +159,11 @@ typedef enum RaftWorkerKind
 	RAFT_WORKER_FLUSHER,
 	RAFT_WORKER_PARALLEL,		/* only while a large transaction is running on the leader */
 	RAFT_WORKER_SNAPSHOT,		/* only while a snapshot is wanted */
-	RAFT_WORKER_SPOOLER,		/* from a snapshot until the node has caught up */
 	RAFT_WORKER_NOTIFIER,		/* only after a leader change */
-	RAFT_WORKER_MAINTENANCE,		/* only while it builds indexes or analyzes tables */
+	RAFT_WORKER_MAINTENANCE,		/* only while it has something to do */
 	RAFT_WORKER_ADOPTER			/* only until an existing database is adopted */
 } RaftWorkerKind;
-#define RAFT_WORKER_KINDS	9
+#define RAFT_WORKER_KINDS	(RAFT_WORKER_ADOPTER + 1)
 
 /* What the function raft_pg.on_leader_change knows about this node. */
 typedef enum RaftNotified
@@ -255,7 +251,6 @@ typedef struct RaftGroup
 	RaftInboxes *inboxes;
 	RaftQueue  *queue;			/* commands from backends */
 	RaftSnapshots *snapshots;	/* state of the snapshot transfers */
-	RaftSpool  *spool;			/* the entries that follow a snapshot */
 	RaftSlots  *slots;			/* outcomes of these commands */
 	RaftOrder  *order;			/* the commit order */
 	RaftPressure *pressure;		/* how fast transactions may commit */
@@ -414,7 +409,7 @@ extern RaftGroup *raft_group_require(void);
 extern RaftGroup *raft_group_require_data(const char *function);
 
 /*
- * Checks that a request from another node is meant for this group; group_id has RAFT_GROUP_ID_BYTES.
+ * Checks that a request from another node is meant for this group, whose id is given.
  * Raises ERROR 55000 if it is not, and 57P03 if the node worker has not published the id yet.
  */
 extern void raft_group_check_id(RaftGroup *group, const uint8 *group_id);

@@ -84,7 +84,6 @@ static const struct
 	[RAFT_WORKER_FLUSHER] = {"raft_pg flusher", "raft_flusher_main"},
 	[RAFT_WORKER_PARALLEL] = {"raft_pg parallel applier", "raft_parallel_main"},
 	[RAFT_WORKER_SNAPSHOT] = {"raft_pg snapshot", "raft_snapshot_main"},
-	[RAFT_WORKER_SPOOLER] = {"raft_pg spooler", "raft_spooler_main"},
 	[RAFT_WORKER_NOTIFIER] = {"raft_pg notifier", "raft_notifier_main"},
 	[RAFT_WORKER_MAINTENANCE] = {"raft_pg maintenance", "raft_maintenance_main"},
 	[RAFT_WORKER_ADOPTER] = {"raft_pg adopter", "raft_adopter_main"}
@@ -449,13 +448,13 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 		case RAFT_WORKER_SNAPSHOT:
 			return pg_atomic_read_u32(&group->snapshot_wanted) != 0;
 		case RAFT_WORKER_PARALLEL:
-		case RAFT_WORKER_SPOOLER:
-			return false;		/* the applier and the snapshot worker start these */
+			return false;		/* the applier starts it */
 		case RAFT_WORKER_NOTIFIER:
 			return state == RAFT_GROUP_RUNNING && alive[RAFT_WORKER_APPLIER] &&
 				needs_notifier(group);
 		case RAFT_WORKER_MAINTENANCE:
-			return state == RAFT_GROUP_RUNNING && alive[RAFT_WORKER_APPLIER] &&
+			return state == RAFT_GROUP_RUNNING &&
+				(alive[RAFT_WORKER_APPLIER] || group->is_witness) &&
 				raft_group_maintenance_wanted(group) != raft_group_maintenance_made(group);
 		case RAFT_WORKER_ADOPTER:
 			return state == RAFT_GROUP_RUNNING && raft_group_is_adopting(group);

@@ -58,7 +58,6 @@ extern PGDLLEXPORT void raft_launcher_main(Datum arg);
 extern PGDLLEXPORT void raft_node_main(Datum arg);
 extern PGDLLEXPORT void raft_flusher_main(Datum arg);
 extern PGDLLEXPORT void raft_snapshot_main(Datum arg);	/* in replication/snapshot */
-extern PGDLLEXPORT void raft_spooler_main(Datum arg);	/* likewise */
 extern PGDLLEXPORT void raft_adopter_main(Datum arg);	/* in replication/adoption */
 extern PGDLLEXPORT void raft_applier_main(Datum arg);	/* in replication/apply */
 extern PGDLLEXPORT void raft_parallel_main(Datum arg);	/* likewise */

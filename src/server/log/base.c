@@ -26,9 +26,8 @@ set_config(RaftLogMeta *meta, RaftIndex index, const uint8 *config, uint32 size)
 
 /* --- compaction --- */
 
-/* Reads and decodes an entry, using scratch. */
-static void
-fetch_entry(RaftLogWriter *writer, RaftIndex index, RaftEntry *entry)
+void
+raft_log_fetch(RaftLogWriter *writer, RaftIndex index, RaftEntry *entry)
 {
 	RaftIndex	found;
 	uint32		length;
@@ -41,18 +40,18 @@ fetch_entry(RaftLogWriter *writer, RaftIndex index, RaftEntry *entry)
 		raft_log_report_damage(index, NULL);
 }
 
-/* Removes the configurations up to an index from the list.  Returns the newest of them, or 0. */
-static RaftIndex
-take_config_below(RaftLogWriter *writer, RaftIndex index)
+RaftIndex
+raft_log_config_before(RaftLogWriter *writer, RaftIndex index)
 {
-	RaftIndex	newest = 0;
-	uint32		n = 0;
+	const RaftLogMeta *meta = &writer->meta;
+	RaftIndex	config_index = writer->config_index;
+	uint64		pos;
 
-	while (n < writer->n_configs && writer->configs[n] <= index)
-		newest = writer->configs[n++];
-	memmove(writer->configs, writer->configs + n, (writer->n_configs - n) * sizeof(RaftIndex));
-	writer->n_configs -= n;
-	return newest;
+	if (index <= meta->last_index &&
+		!raft_pages_locate(writer->pages->file, &meta->map, meta->first_pos, meta->tail, index,
+						   &pos, &config_index))
+		raft_log_report_damage(index, NULL);
+	return config_index;
 }
 
 void
@@ -73,14 +72,15 @@ raft_log_compact(RaftLogWriter *writer, RaftIndex index)
 	meta.first_pos = raft_log_position(writer->reader, index + 1);
 	meta.first_index = index + 1;
 	meta.commit = Max(meta.commit, index);
-	fetch_entry(writer, index, &entry);
+	raft_log_fetch(writer, index, &entry);
 	meta.base_term = entry.term;
 	meta.base_clock = entry.clock;
+	raft_log_plan(&meta, writer->limit);
 
-	config_index = take_config_below(writer, index);
-	if (config_index != 0)
+	config_index = raft_log_config_before(writer, index + 1);
+	if (config_index >= writer->meta.first_index)
 	{
-		fetch_entry(writer, config_index, &entry);
+		raft_log_fetch(writer, config_index, &entry);
 		set_config(&meta, config_index, entry.data, entry.size);
 		raft_meta_seal(&meta);
 		writer->lsn = raft_pages_write_config(writer->pages, &meta, entry.data);
@@ -88,11 +88,11 @@ raft_log_compact(RaftLogWriter *writer, RaftIndex index)
 	else
 	{
 		raft_meta_seal(&meta);
-		writer->lsn = raft_pages_write(writer->pages, &meta, meta.tail,
-									   meta.last_index + 1, NULL, 0);
+		writer->lsn = raft_pages_write(writer->pages, &meta, meta.tail, 0, 0, NULL, 0);
 	}
 	writer->meta = meta;
 	raft_ring_compact(writer->shared, meta.first_index, meta.first_pos);
+	raft_ring_set_map(writer->shared, &meta.map);
 	raft_pages_end(saved);
 }
 
@@ -172,16 +172,6 @@ raft_log_knows_base(const RaftLogRecovery *recovery, const RaftLogBase *base)
 	return base->index <= boot->last && term_at(boot, base->index) == base->term;
 }
 
-/*
- * Returns the start of the next unused page.  A page contains the index of the first
- * record on it, from which readers count, so no index may be missing on a page.
- */
-static uint64
-next_page_start(uint64 pos)
-{
-	return raft_page_start(raft_page_of(pos + RAFT_PAGE_PAYLOAD - 1));
-}
-
 void
 raft_log_begin_behind(RaftLogWriter *writer, RaftTerm term, RaftNodeId vote,
 					  const RaftLogBase *base)
@@ -202,18 +192,21 @@ raft_log_begin_behind(RaftLogWriter *writer, RaftTerm term, RaftNodeId vote,
 
 	meta.term = term;
 	meta.vote = vote;
-	meta.first_pos = meta.tail = next_page_start(meta.tail);
+
+	/* readers count from the index of a page's first record, so no index may be missing on it */
+	meta.first_pos = meta.tail = raft_page_start(raft_next_page(meta.tail));
 	meta.first_index = base->index + 1;
 	meta.last_index = meta.commit = base->index;
 	meta.base_term = base->term;
 	meta.base_clock = base->clock;
 	meta.truncations++;
+	raft_log_plan(&meta, writer->limit);
 	set_config(&meta, base->config_index, base->config, base->config_size);
 	raft_meta_seal(&meta);
 	writer->lsn = raft_pages_write_config(writer->pages, &meta, base->config);
 
 	writer->meta = meta;
-	writer->n_configs = 0;
+	writer->config_index = base->config_index;
 	raft_ring_reset(writer->shared, writer->pages->file, &meta.map, meta.first_index,
 					meta.first_pos);
 	raft_ring_set_ready(writer->shared);

@@ -528,7 +528,6 @@ raft_log_leave_group(RaftLogWriter *writer, const RaftLogIdentity *identity,
 	appendBinaryStringInfo(&writer->scratch, (const char *) config, (int) entry.size);
 	memcpy(meta->group, identity->group, RAFT_GROUP_ID_BYTES);
 	raft_log_write(writer, &write, writer->scratch.data, writer->scratch.len, meta->commit);
-	writer->n_configs = 0;		/* the caller reads the log again */
 	ereport(LOG,
 			(errmsg("Raft node is the only member of a new group from entry %llu on",
 					(unsigned long long) write.first)));

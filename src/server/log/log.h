@@ -26,6 +26,9 @@
 /* The shared part of the log, in the group's part of shared memory. */
 typedef struct RaftLogShared RaftLogShared;
 
+/* Whoever requests that memory must request this tranche of LWLocks, too. */
+#define RAFT_LOG_TRANCHE	"raft_pg_log"
+
 extern Size raft_log_shmem_size(void);
 extern void raft_log_shmem_init(void *memory);
 
@@ -88,9 +91,9 @@ typedef struct RaftLogRecovery
 typedef struct RaftLogWriter RaftLogWriter;
 
 /*
- * Opens the log.  If the table is empty, creates a log of the size raft_pg.log_size with the
- * bootstrap configuration as entry 1 of term 1.  Increments the boot count and draws an
- * incarnation.  It also replaces the log of a clone that has joined with new_log_id.
+ * Opens the log.  If the table is empty, creates a log with the bootstrap configuration as entry 1
+ * of term 1.  Increments the boot count and draws an incarnation.
+ * It also replaces the log of a clone that has joined with new_log_id.
  *
  * Raises ERROR 55000 if the log belongs to another node or is a clone (identity.c), and XX001 if a
  * record is damaged.  boot.applied is only the lowest possible value, which the caller must
@@ -139,30 +142,47 @@ extern void raft_log_compact(RaftLogWriter *writer, RaftIndex index);
 extern void raft_log_begin_behind(RaftLogWriter *writer, RaftTerm term, RaftNodeId vote,
 								  const RaftLogBase *base);
 
-/* Extends the table for a log of this size.  Any process may call this. */
-extern void raft_log_reserve(RaftRelFile file, int megabytes);
-
-/* Return the number of pages in the ring: of a log with this size on disk, and of this log. */
-extern uint32 raft_log_pages(int megabytes);
-extern uint32 raft_log_size(RaftLogWriter *writer);
-
 /*
- * Changes the size of the log.  Its table must already have enough blocks.  Call this
- * again until it returns true: then the log has this size and needs no other blocks.
- * Until then, entries must be dropped, because less than half of a smaller log would be
- * free, or pages from before the last change are still in use.
+ * These return bytes: those that can be appended now, those that the entries occupy, and those that
+ * the log can grow to.  The last are limited by raft_pg.max_log_size, and by a disk that is full.
  */
-extern bool raft_log_resize(RaftLogWriter *writer, uint32 n_pages);
-
-/*
- * Returns the number of blocks in use.  After the log was made smaller, these are more
- * than it needs, until the old pages have been dropped.
- */
-extern BlockNumber raft_log_blocks(RaftLogWriter *writer);
-
-/* The bytes that can still be appended, and the capacity.  A log can be larger than memory. */
 extern uint64 raft_log_free(RaftLogWriter *writer);
+extern uint64 raft_log_used(RaftLogWriter *writer);
 extern uint64 raft_log_capacity(RaftLogWriter *writer);
+
+/* Will the log soon have more room, although nothing is dropped? */
+extern bool raft_log_is_growing(RaftLogWriter *writer);
+
+/* Is the table too long, until the entries at its end are dropped? */
+extern bool raft_log_is_shrinking(RaftLogWriter *writer);
+
+typedef enum RaftLogNeed
+{
+	RAFT_LOG_NEEDS_NOTHING,
+	RAFT_LOG_NEEDS_EXTENSION,	/* by raft_log_extend() */
+	RAFT_LOG_NEEDS_TRUNCATION	/* by raft_log_truncate() */
+} RaftLogNeed;
+
+/*
+ * Says how long the table should be for its present contents, and uses the blocks that were added.
+ * Never waits.  Call this after entries were written or dropped, and when raft_log_extend() has
+ * run.  Returns what another process must be woken for.
+ */
+extern RaftLogNeed raft_log_adjust_size(RaftLogWriter *writer);
+
+/* --- the size of the file: other processes, while the node runs --- */
+
+/* Is the file shorter than the writer wants it? */
+extern bool raft_log_needs_extension(RaftLogShared *shared);
+
+/*
+ * Extends the file by one step, without a transaction.  Returns false if that should be tried again
+ * later: the disk is full, which is logged as a warning, or the file is being truncated.
+ */
+extern bool raft_log_extend(RaftLogShared *shared);
+
+/* Gives the blocks that the writer does not want back to the file system.  Needs a transaction. */
+extern void raft_log_truncate(RaftLogShared *shared);
 
 /* --- readers: any process --- */
 

@@ -1,16 +1,18 @@
 /*-------------------------------------------------------------------------
  *
  * page_map.c
- *	  Maps pages of the log to blocks of the table, also after a change of size.
+ *	  Maps the pages of the log to blocks of its table.
  *
- * The pages use the blocks in a ring.  When the size of the log changes, its pages remain where
- * they are, and from the next page on a new ring is used, over the same blocks:
+ * Page numbers only grow, and the blocks of dropped pages are used again.  The map is a list of
+ * extents, which the pages fill in order.  It covers the pages in use and those to come.  Usually
+ * there are two extents, and the table is a ring.  A log that has had to grow has more:
  *
- *		former ring of 6:	 8 |   | 4 | 5 | 6 | 7			pages 4 to 8 are in use
- *		new ring of 10:		 8 |   | 4 | 5 | 6 | 7 | 9 |10 |11 |12
+ *		block		 0	 1	 2	 3	 4	 5	 6	 7	 8	 9
+ *		page		 8 | 9 | 4 | 5 | 6 | 7 |10 |11 |   |			pages 4 to 11 are in use
+ *		extents		2-5, 0-1, 6-9
  *
- * Page 13 has to wait until page 8, which occupies its block, has been dropped.  The number of a
- * page and the two rings determine its block, so nothing has to be copied, and nothing else stored.
+ * A page keeps its block until it is dropped, so nothing is ever copied.  Only the blocks of future
+ * pages are chosen again, whenever pages are dropped or the table changes its size.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,71 +20,116 @@
 
 #include "server/log/pages.h"
 
-static uint32
-offset_of(const RaftPageRing *ring, uint64 page_no)
+static BlockNumber
+end_of(const RaftExtent *extent)
 {
-	return (uint32) ((ring->at + (page_no - ring->from)) % ring->n_pages);
+	return extent->start + extent->n_blocks;
 }
 
 BlockNumber
 raft_page_block(const RaftPageMap *map, uint64 page_no)
 {
-	return RAFT_RING_BLOCK +
-		offset_of(page_no >= map->now.from ? &map->now : &map->former, page_no);
+	uint64		offset = page_no - map->first_page;
+
+	for (uint32 i = 0; i < map->n_extents; i++)
+	{
+		if (offset < map->extents[i].n_blocks)
+			return map->extents[i].start + (BlockNumber) offset;
+		offset -= map->extents[i].n_blocks;
+	}
+	return InvalidBlockNumber;
 }
 
-/* Returns how many pages a ring can take before it reaches one of the offsets low .. high - 1. */
-static uint32
-pages_before(const RaftPageRing *ring, uint32 low, uint32 high)
-{
-	if (low >= ring->n_pages || low == high)
-		return ring->n_pages;
-	if (ring->at >= low && ring->at < high)
-		return 0;
-	return (low + ring->n_pages - ring->at) % ring->n_pages;
-}
-
-/* Returns the first page whose block is still occupied by the log that starts at first_page. */
 uint64
-raft_page_map_end(const RaftPageMap *map, uint64 first_page)
+raft_page_map_end(const RaftPageMap *map)
 {
-	const RaftPageRing *former = &map->former;
-	uint32		low;
-	uint32		high;
-	uint32		room;
+	uint64		end = map->first_page;
 
-	if (first_page >= map->now.from)
-		return first_page + map->now.n_pages;
+	for (uint32 i = 0; i < map->n_extents; i++)
+		end += map->extents[i].n_blocks;
+	return end;
+}
 
-	/* the pages in the former ring may wrap around */
-	low = offset_of(former, first_page);
-	high = low + (uint32) (map->now.from - first_page);
-	room = pages_before(&map->now, low, Min(high, former->n_pages));
-	if (high > former->n_pages)
-		room = Min(room, pages_before(&map->now, 0, high - former->n_pages));
-	return map->now.from + room;
+BlockNumber
+raft_page_map_blocks(const RaftPageMap *map)
+{
+	BlockNumber blocks = RAFT_RING_BLOCK;
+
+	for (uint32 i = 0; i < map->n_extents; i++)
+		blocks = Max(blocks, end_of(&map->extents[i]));
+	return blocks;
+}
+
+/* Returns the part of a map that has the pages from "first" up to but not including "end". */
+static RaftPageMap
+slice(const RaftPageMap *map, uint64 first, uint64 end)
+{
+	RaftPageMap part = {.first_page = first};
+	uint64		page_no = map->first_page;
+
+	for (uint32 i = 0; i < map->n_extents; page_no += map->extents[i++].n_blocks)
+	{
+		uint64		low = Max(page_no, first);
+		uint64		high = Min(page_no + map->extents[i].n_blocks, end);
+
+		if (low < high)
+			part.extents[part.n_extents++] = (RaftExtent) {
+				map->extents[i].start + (BlockNumber) (low - page_no), (uint32) (high - low)
+			};
+	}
+	return part;
+}
+
+/* Returns the unmapped blocks that begin at "start" and lie below "limit"; there may be none. */
+static RaftExtent
+free_extent_at(const RaftPageMap *map, BlockNumber start, BlockNumber limit)
+{
+	for (uint32 i = 0; i < map->n_extents; i++)
+	{
+		if (end_of(&map->extents[i]) > start)
+			limit = Min(limit, map->extents[i].start);
+	}
+	return (RaftExtent) {start, limit > start ? limit - start : 0};
+}
+
+/* Returns the largest free extent.  Each begins at the first block, or where a mapped one ends. */
+static RaftExtent
+largest_free_extent(const RaftPageMap *map, BlockNumber limit)
+{
+	RaftExtent	largest = free_extent_at(map, RAFT_RING_BLOCK, limit);
+
+	for (uint32 i = 0; i < map->n_extents; i++)
+	{
+		RaftExtent	extent = free_extent_at(map, end_of(&map->extents[i]), limit);
+
+		if (extent.n_blocks > largest.n_blocks)
+			largest = extent;
+	}
+	return largest;
 }
 
 /*
- * Returns the map of a log that continues in a ring of n_pages from page next on.  The
- * new ring starts where it can take the most pages at once: after the last page as
- * before, in the blocks that were added, or at the first block.
+ * The last extent in use is continued as far as possible, and then the largest free ones follow.
+ * That keeps the extents few, because small ones are reached only if the table is nearly full.
  */
 RaftPageMap
-raft_page_map_resized(const RaftPageMap *map, uint64 first_page, uint64 next, uint32 n_pages)
+raft_page_map_plan(const RaftPageMap *map, uint64 first, uint64 next, BlockNumber limit)
 {
-	uint32		offsets[] = {offset_of(&map->now, next), map->now.n_pages, 0};
-	RaftPageMap best = {
-		.now = {.from = next, .at = offsets[0] % n_pages, .n_pages = n_pages}, .former = map->now
-	};
+	RaftPageMap plan = slice(map, first, next);
 
-	for (size_t i = 1; i < lengthof(offsets); i++)
+	if (plan.n_extents > 0)
 	{
-		RaftPageMap other = best;
+		RaftExtent *last = &plan.extents[plan.n_extents - 1];
 
-		other.now.at = offsets[i] % n_pages;
-		if (raft_page_map_end(&other, first_page) > raft_page_map_end(&best, first_page))
-			best = other;
+		last->n_blocks += free_extent_at(&plan, end_of(last), limit).n_blocks;
 	}
-	return best;
+	while (plan.n_extents < RAFT_MAX_EXTENTS)
+	{
+		RaftExtent	extent = largest_free_extent(&plan, limit);
+
+		if (extent.n_blocks == 0)
+			break;
+		plan.extents[plan.n_extents++] = extent;
+	}
+	return plan;
 }

@@ -16,6 +16,7 @@
 
 #include "access/generic_xlog.h"
 #include "access/xlogutils.h"
+#include "util/assert.h"
 #include "utils/memutils.h"
 
 #include "server/log/pages.h"
@@ -35,6 +36,7 @@ typedef struct RecordWalk
 	uint64		pos;			/* position where it starts */
 	uint64		end;			/* position after the last record */
 	RaftIndex	index;			/* its index */
+	RaftIndex	config_index;	/* of the newest configuration before it */
 } RecordWalk;
 
 /*
@@ -147,11 +149,15 @@ set_page_start(Page image, uint64 page_no, RecordWalk *walk)
 	{
 		uint32		length = raft_record_length(walk->next);
 
+		if (raft_record_kind(walk->next) == RAFT_ENTRY_CONFIG)
+			walk->config_index = walk->index;
 		walk->next += length;
 		walk->pos += length;
 		walk->index++;
 	}
 	special->first_index = walk->index;
+	special->config_index = walk->config_index;
+	special->config_crc = raft_host_crc32c(0, &special->config_index, sizeof(uint64));
 	if (walk->pos < start + RAFT_PAGE_PAYLOAD)
 		special->first_offset = walk->pos - start;
 }
@@ -167,6 +173,7 @@ put_ring_page(RaftLogPages *pages, PageChange *change, const RaftPageMap *map, u
 	Size		part = Min(size, RAFT_PAGE_PAYLOAD - offset);
 	Page		image;
 
+	raft_assert(block != InvalidBlockNumber);	/* which would mean P_NEW */
 	if (offset == 0)
 	{
 		image = fresh_page(pages, change, block, RAFT_PAGE_RING, page_no);
@@ -194,18 +201,18 @@ raft_pages_write_is_atomic(uint64 pos, Size size)
 }
 
 /*
- * Writes records at pos, starting with the index first, and the meta data.  If size is 0,
- * writes only the meta data.
+ * Writes records at pos, starting with the index first, and the meta data.  config_index is that
+ * of the newest configuration before them.  If size is 0, writes only the meta data.
  *
  * More than three pages need several WAL records.  A crash between them leaves the old
  * meta page, so the caller must not overwrite anything to which it refers.
  */
 XLogRecPtr
 raft_pages_write(RaftLogPages *pages, const RaftLogMeta *meta, uint64 pos,
-				 RaftIndex first, const char *records, Size size)
+				 RaftIndex first, RaftIndex config_index, const char *records, Size size)
 {
 	MemoryContext caller = MemoryContextSwitchTo(pages->context);
-	RecordWalk	walk = {(const uint8 *) records, pos, pos + size, first};
+	RecordWalk	walk = {(const uint8 *) records, pos, pos + size, first, config_index};
 	XLogRecPtr	lsn;
 	bool		last;
 

@@ -144,16 +144,12 @@ read_locked(RaftRelFile file, BlockNumber block, BufferAccessStrategy strategy)
 #define BLOCKS_PER_STEP		2048	/* between two checks for interrupts */
 
 /*
- * Extends the file to the length of the ring and syncs it, so that the disk cannot become
- * full for this file later.  The zeroed blocks are not WAL-logged.  Each is logged as a
- * full image when the ring first reaches it, and replay extends the file if necessary.
- *
+ * Extends the file to this many blocks, when the log is created or opened.  Later, size.c does.
  * If there is not enough space for a new log, the file is emptied again.
  */
 void
-raft_pages_reserve(RaftRelFile file, uint32 n_pages, bool creating)
+raft_pages_reserve(RaftRelFile file, BlockNumber want, bool creating)
 {
-	BlockNumber want = RAFT_RING_BLOCK + n_pages;
 	BlockNumber have = smgrnblocks(raft_smgropen(file), MAIN_FORKNUM);
 
 	if (have >= want)
@@ -211,13 +207,13 @@ check_meta(const RaftLogMeta *meta)
 	if (meta->format != RAFT_LOG_FORMAT || meta->page_payload != RAFT_PAGE_PAYLOAD)
 		return RAFT_META_FORMAT;
 	if (meta->crc != meta_crc(meta) ||
-		meta->map.now.n_pages == 0 || meta->map.now.at >= meta->map.now.n_pages ||
-		(raft_page_of(meta->first_pos) < meta->map.now.from && meta->map.former.n_pages == 0) ||
+		meta->map.n_extents > RAFT_MAX_EXTENTS ||
+		meta->map.first_page != raft_page_of(meta->first_pos) ||
 		meta->config_size > RAFT_MAX_CONFIG_BYTES ||
 		meta->first_index == 0 ||
 		meta->first_index > meta->last_index + 1 ||
 		meta->first_pos > meta->tail ||
-		meta->tail > raft_page_start(raft_page_map_end(&meta->map, raft_page_of(meta->first_pos))))
+		meta->tail > raft_page_start(raft_page_map_end(&meta->map)))
 		return RAFT_META_DAMAGED;
 	return RAFT_META_OK;
 }
@@ -305,6 +301,26 @@ raft_pages_read_history(RaftRelFile file, RaftLogHistory *history)
 
 /* --- the ring --- */
 
+/*
+ * Pins and share-locks a page of the ring, and returns its special space.  Returns NULL, with
+ * nothing pinned, if the page is not where the map has it.
+ */
+static const RaftPageSpecial *
+read_ring_page(RaftRelFile file, const RaftPageMap *map, uint64 page_no,
+			   BufferAccessStrategy strategy, Buffer *buffer)
+{
+	BlockNumber block = raft_page_block(map, page_no);
+	const RaftPageSpecial *special;
+
+	if (block == InvalidBlockNumber)
+		return NULL;
+	*buffer = read_locked(file, block, strategy);
+	special = raft_page_check(BufferGetPage(*buffer), RAFT_PAGE_RING, page_no);
+	if (special == NULL)
+		UnlockReleaseBuffer(*buffer);
+	return special;
+}
+
 /* Copies the bytes at pos.  Returns false if a page does not, or no longer, contain them. */
 bool
 raft_pages_copy(RaftRelFile file, const RaftPageMap *map, uint64 pos, Size size,
@@ -315,12 +331,14 @@ raft_pages_copy(RaftRelFile file, const RaftPageMap *map, uint64 pos, Size size,
 		uint64		page_no = raft_page_of(pos);
 		Size		offset = pos - raft_page_start(page_no);
 		Size		part = Min(size, RAFT_PAGE_PAYLOAD - offset);
-		Buffer		buffer = read_locked(file, raft_page_block(map, page_no), strategy);
-		Page		page = BufferGetPage(buffer);
+		Buffer		buffer;
+		Page		page;
 		bool		good;
 
-		good = raft_page_check(page, RAFT_PAGE_RING, page_no) != NULL &&
-			((PageHeader) page)->pd_lower >= RAFT_PAGE_HEADER + offset + part;
+		if (read_ring_page(file, map, page_no, strategy, &buffer) == NULL)
+			return false;
+		page = BufferGetPage(buffer);
+		good = ((PageHeader) page)->pd_lower >= RAFT_PAGE_HEADER + offset + part;
 		if (good)
 			memcpy(out, PageGetContents(page) + offset, part);
 		UnlockReleaseBuffer(buffer);
@@ -338,52 +356,62 @@ raft_pages_copy(RaftRelFile file, const RaftPageMap *map, uint64 pos, Size size,
 bool
 raft_pages_first_from(RaftRelFile file, const RaftPageMap *map, uint64 page_no, RaftIndex *index)
 {
-	Buffer		buffer = read_locked(file, raft_page_block(map, page_no), NULL);
-	RaftPageSpecial *special = raft_page_check(BufferGetPage(buffer), RAFT_PAGE_RING, page_no);
+	Buffer		buffer;
+	const RaftPageSpecial *special = read_ring_page(file, map, page_no, NULL, &buffer);
 
-	if (special != NULL)
-		*index = special->first_index;
+	if (special == NULL)
+		return false;
+	*index = special->first_index;
 	UnlockReleaseBuffer(buffer);
-	return special != NULL;
+	return true;
 }
 
 /*
- * Walks through the records that start on a page up to index.  The length field of each
- * earlier record is entirely on this page, because the record of index starts here, too.
+ * Walks through the records that start on a page up to index.  Each earlier record is entirely on
+ * this page, because the record of index starts here, too.
  */
 static bool
-walk_page(Page page, const RaftPageSpecial *special, RaftIndex index, uint64 *pos)
+walk_page(Page page, const RaftPageSpecial *special, RaftIndex index, uint64 *pos,
+		  RaftIndex *config_index)
 {
 	const uint8 *payload = (const uint8 *) PageGetContents(page);
 	Size		used = ((PageHeader) page)->pd_lower - RAFT_PAGE_HEADER;
 	Size		offset = special->first_offset;
 
-	if (offset == RAFT_PAGE_NO_START || special->first_index > index)
+	if (offset == RAFT_PAGE_NO_START || special->first_index > index ||
+		special->config_crc != raft_host_crc32c(0, &special->config_index, sizeof(uint64)))
 		return false;
+	*config_index = special->config_index;
 	for (RaftIndex i = special->first_index; i < index; i++)
 	{
+		RaftIndex	found;
+		RaftEntry	entry;
 		uint32		length;
 
-		if (offset + sizeof(uint32) > used)
+		if (offset >= used ||
+			raft_record_decode(payload + offset, used - offset, used - offset, &found, &entry,
+							   &length) != RAFT_DECODE_OK || found != i)
 			return false;
-		length = raft_record_length(payload + offset);
-		if (length < RAFT_RECORD_HEADER || length >= used - offset)
-			return false;
+		if (entry.kind == RAFT_ENTRY_CONFIG)
+			*config_index = i;
 		offset += length;
 	}
 	*pos = raft_page_start(special->page_no) + offset;
 	return true;
 }
 
-/* Finds a record up to the tail, by a binary search over the pages and a walk within one. */
+/*
+ * Finds the position of a record up to the tail, and the index of the newest configuration before
+ * it, by a binary search over the pages and a walk within one.
+ */
 bool
 raft_pages_locate(RaftRelFile file, const RaftPageMap *map, uint64 first_pos,
-				  uint64 tail, RaftIndex index, uint64 *pos)
+				  uint64 tail, RaftIndex index, uint64 *pos, RaftIndex *config_index)
 {
 	uint64		low = raft_page_of(first_pos);
 	uint64		high;
 	Buffer		buffer;
-	RaftPageSpecial *special;
+	const RaftPageSpecial *special;
 	bool		found;
 
 	if (tail <= first_pos)
@@ -404,9 +432,10 @@ raft_pages_locate(RaftRelFile file, const RaftPageMap *map, uint64 first_pos,
 			high = middle - 1;
 	}
 
-	buffer = read_locked(file, raft_page_block(map, low), NULL);
-	special = raft_page_check(BufferGetPage(buffer), RAFT_PAGE_RING, low);
-	found = special != NULL && walk_page(BufferGetPage(buffer), special, index, pos);
+	special = read_ring_page(file, map, low, NULL, &buffer);
+	if (special == NULL)
+		return false;
+	found = walk_page(BufferGetPage(buffer), special, index, pos, config_index);
 	UnlockReleaseBuffer(buffer);
 	return found;
 }

@@ -21,13 +21,15 @@
  * server refuses a log with another number.  See README.md.
  */
 #define RAFT_LOG_MAGIC			0x54464152	/* "RAFT" */
-#define RAFT_LOG_FORMAT			6
+#define RAFT_LOG_FORMAT			7
 
 /* The special space at the end of every page. */
 typedef struct RaftPageSpecial
 {
 	uint64		page_no;		/* ring page: its number, which grows with the positions */
 	uint64		first_index;	/* lowest index whose record starts on this page or a later one */
+	uint64		config_index;	/* of the newest configuration before that record */
+	uint64		config_crc;		/* CRC-32C of that index, which no record would show to be wrong */
 	uint16		first_offset;	/* offset in the payload where it starts, or RAFT_PAGE_NO_START */
 	uint16		kind;			/* RaftPageKind */
 	uint32		magic;			/* RAFT_LOG_MAGIC */
@@ -53,19 +55,23 @@ typedef enum RaftPageKind
 #define RAFT_HISTORY_BLOCK		(RAFT_CONFIG_BLOCK + RAFT_CONFIG_BLOCKS)
 #define RAFT_RING_BLOCK			(RAFT_HISTORY_BLOCK + 1)
 
-/* A ring of blocks for the pages from number "from" on.  That page is at offset "at". */
-typedef struct RaftPageRing
+/* Consecutive blocks of the table. */
+typedef struct RaftExtent
 {
-	uint64		from;
-	uint32		at;				/* < n_pages */
-	uint32		n_pages;
-} RaftPageRing;
+	BlockNumber start;
+	uint32		n_blocks;
+} RaftExtent;
+
+/* A log that had this many could not grow until the pages of the first are dropped. */
+#define RAFT_MAX_EXTENTS		32
 
 /* Maps pages to blocks: see page_map.c. */
 typedef struct RaftPageMap
 {
-	RaftPageRing now;
-	RaftPageRing former;		/* for the pages before now.from; n_pages 0 = none */
+	uint64		first_page;		/* the page in the first block of the first extent */
+	uint32		n_extents;
+	uint32		unused;
+	RaftExtent	extents[RAFT_MAX_EXTENTS];
 } RaftPageMap;
 
 /* Payload of block 0.  Positions and page_no count payload bytes, starting from 0. */
@@ -157,20 +163,35 @@ raft_page_start(uint64 page_no)
 	return page_no * RAFT_PAGE_PAYLOAD;
 }
 
+/* Returns the first page that has no byte before this position. */
+static inline uint64
+raft_next_page(uint64 pos)
+{
+	return raft_page_of(pos + RAFT_PAGE_PAYLOAD - 1);
+}
+
 /* Bracket access to buffers.  Outside a transaction, pins belong to our own resource owner. */
 extern ResourceOwner raft_pages_begin(void);
 extern void raft_pages_end(ResourceOwner saved);
 
-/* page_map.c */
+/* page_map.c: returns the block of a page, or InvalidBlockNumber if the map does not have it. */
 extern BlockNumber raft_page_block(const RaftPageMap *map, uint64 page_no);
-extern uint64 raft_page_map_end(const RaftPageMap *map, uint64 first_page);
-extern RaftPageMap raft_page_map_resized(const RaftPageMap *map, uint64 first_page, uint64 next,
-										 uint32 n_pages);
+
+/* These return the first page that has no block, and the length of a table that has all blocks. */
+extern uint64 raft_page_map_end(const RaftPageMap *map);
+extern BlockNumber raft_page_map_blocks(const RaftPageMap *map);
+
+/*
+ * Returns a map in which the pages from "first" up to but not including "next" have the same
+ * blocks.  The later pages get the other blocks below "limit".
+ */
+extern RaftPageMap raft_page_map_plan(const RaftPageMap *map, uint64 first, uint64 next,
+									  BlockNumber limit);
 
 /* pages.c: layout, space on disk, reading */
 extern void raft_page_init(Page page, RaftPageKind kind, uint64 page_no);
 extern RaftPageSpecial *raft_page_check(Page page, RaftPageKind kind, uint64 page_no);
-extern void raft_pages_reserve(RaftRelFile file, uint32 n_pages, bool creating);
+extern void raft_pages_reserve(RaftRelFile file, BlockNumber blocks, bool creating);
 extern RaftMetaResult raft_pages_read_meta(RaftRelFile file, RaftLogMeta *meta);
 extern void raft_meta_seal(RaftLogMeta *meta);
 extern uint32 raft_history_crc(const RaftLogHistory *history);
@@ -179,14 +200,15 @@ extern bool raft_pages_read_history(RaftRelFile file, RaftLogHistory *history);
 extern bool raft_pages_copy(RaftRelFile file, const RaftPageMap *map, uint64 pos, Size size,
 							char *out, BufferAccessStrategy strategy);
 extern bool raft_pages_locate(RaftRelFile file, const RaftPageMap *map,
-							  uint64 first_pos, uint64 tail, RaftIndex index, uint64 *pos);
+							  uint64 first_pos, uint64 tail, RaftIndex index, uint64 *pos,
+							  RaftIndex *config_index);
 extern bool raft_pages_first_from(RaftRelFile file, const RaftPageMap *map,
 								  uint64 page_no, RaftIndex *index);
 
 /* page_write.c: every change, WAL-logged */
 extern RaftLogPages *raft_pages_open(RaftRelFile file);
 extern XLogRecPtr raft_pages_write(RaftLogPages *pages, const RaftLogMeta *meta,
-								   uint64 pos, RaftIndex first,
+								   uint64 pos, RaftIndex first, RaftIndex config_index,
 								   const char *records, Size size);
 extern bool raft_pages_write_is_atomic(uint64 pos, Size size);
 extern XLogRecPtr raft_pages_write_config(RaftLogPages *pages, const RaftLogMeta *meta,

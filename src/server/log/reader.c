@@ -201,10 +201,13 @@ keep_hint(RaftLogReader *reader, const RaftLogView *view, RaftIndex index, uint6
 static bool
 locate(RaftLogReader *reader, const RaftLogView *view, RaftIndex index, uint64 *pos)
 {
+	RaftIndex	config_index;
+
 	if (view->shared && raft_ring_position(reader->shared, index, pos))
 		return true;
 	return find_hint(reader, view, index, pos) ||
-		raft_pages_locate(reader->file, &view->map, view->first_pos, view->tail, index, pos);
+		raft_pages_locate(reader->file, &view->map, view->first_pos, view->tail, index, pos,
+						  &config_index);
 }
 
 /*
@@ -281,6 +284,15 @@ read_pages(RaftLogReader *reader, const RaftLogView *view, RaftIndex first,
 	return next - 1;
 }
 
+/* Returns the lock that keeps the file from being truncated; NULL if this reader needs none. */
+static LWLock *
+truncation_lock(RaftLogReader *reader)
+{
+	RaftLogFile *file = reader->shared == NULL ? NULL : raft_ring_file(reader->shared);
+
+	return file == NULL || file->writer_pid == MyProcPid ? NULL : &file->lock;
+}
+
 /* --- the interface --- */
 
 RaftIndex
@@ -288,6 +300,7 @@ raft_log_read(RaftLogReader *reader, RaftIndex first, RaftIndex last,
 			  Size max_bytes, StringInfo out)
 {
 	ResourceOwner saved = raft_pages_begin();
+	LWLock	   *lock = truncation_lock(reader);
 	int			len_before = out->len;
 	RaftIndex	end = 0;
 
@@ -309,10 +322,18 @@ raft_log_read(RaftLogReader *reader, RaftIndex first, RaftIndex last,
 			if (end != 0 && raft_ring_unchanged(reader->shared, &view))
 				break;
 			out->len = len_before;
+			end = 0;
 		}
 
-		end = read_pages(reader, &view, first, Min(last, view.last_index), max_bytes, out, &detail);
-		if (view_holds(reader, &view, first))
+		/* if the first page is still in the log now, the file has all blocks of the view */
+		if (lock != NULL)
+			LWLockAcquire(lock, LW_SHARED);
+		if (view_holds(reader, &view, view.first_index))
+			end = read_pages(reader, &view, first, Min(last, view.last_index), max_bytes, out,
+							 &detail);
+		if (lock != NULL)
+			LWLockRelease(lock);
+		if (view_holds(reader, &view, end == 0 ? view.first_index : first))
 		{
 			if (end == 0)
 				raft_log_report_damage(first, detail);

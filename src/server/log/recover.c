@@ -3,10 +3,13 @@
  * recover.c
  *	  Reads the log when a node starts.
  *
- * PostgreSQL's own recovery has already replayed the pages.  Between the first position and the
- * tail in block 0, every record must be intact, indexes must have no gap, and terms must not
- * decrease.  A damaged record may have been acknowledged.  Without it, the node must not continue
- * with its old identity, because it could help to elect a leader that lacks the entry.
+ * PostgreSQL's own recovery has already replayed the pages.  Up to the tail in block 0, the newest
+ * records must be intact, indexes must have no gap, and terms must not decrease.  A damaged record
+ * may have been acknowledged.  Without it, the node must not continue with its old identity,
+ * because it could help to elect a leader that lacks the entry.
+ *
+ * The time for this must not grow with the log.  So of a long log's older part we only look up the
+ * terms and configurations.  Its records are checked when they are read (reader.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -78,13 +81,19 @@ scan_next(RecordScan *scan, RaftIndex index, RaftEntry *entry, uint32 *length)
 	return record;
 }
 
-/* Adds a run if the term has changed. */
+/* Checks the term of an entry, and adds a run if it has changed. */
 static void
-note_term(RaftBoot *boot, uint32 *max_runs, RaftIndex index, RaftTerm term)
+note_term(RaftLogWriter *writer, RaftBoot *boot, uint32 *max_runs, RaftIndex index, RaftTerm term)
 {
 	RaftRun    *runs = (RaftRun *) boot->runs;
+	RaftTerm	before = boot->n_runs > 0 ? runs[boot->n_runs - 1].term : writer->meta.base_term;
 
-	if (boot->n_runs > 0 && runs[boot->n_runs - 1].term == term)
+	if (term < before || term > writer->meta.term)
+		raft_log_report_damage(index, psprintf("Its term %llu is not between %llu and %llu.",
+											   (unsigned long long) term,
+											   (unsigned long long) before,
+											   (unsigned long long) writer->meta.term));
+	if (boot->n_runs > 0 && term == before)
 		return;
 	if (boot->n_runs == *max_runs)
 	{
@@ -139,37 +148,63 @@ recover_base_config(RaftLogWriter *writer, RaftLogRecovery *recovery)
 	pfree(data);
 }
 
+/*
+ * Adds the runs that begin after entry "low" and up to entry "high".  "low" has the term of the
+ * last run.  Terms never decrease, so entries between two of one term need not be read.
+ */
 static void
-recover_entries(RaftLogWriter *writer, RaftLogRecovery *recovery)
+search_terms(RaftLogWriter *writer, RaftBoot *boot, uint32 *max_runs, RaftIndex low, RaftIndex high)
+{
+	RaftIndex	middle = low + (high - low) / 2;
+	RaftEntry	entry;
+
+	raft_log_fetch(writer, high, &entry);
+	if (middle == low)
+		note_term(writer, boot, max_runs, high, entry.term);
+	else if (entry.term != boot->runs[boot->n_runs - 1].term)
+	{
+		search_terms(writer, boot, max_runs, low, middle);
+		search_terms(writer, boot, max_runs, middle, high);
+	}
+}
+
+/* Adds the newest n configurations of the log that precede this entry, the oldest first. */
+static void
+search_configs(RaftLogWriter *writer, RaftLogRecovery *recovery, RaftIndex before, int n)
+{
+	RaftIndex	index = raft_log_config_before(writer, before);
+	RaftEntry	entry;
+
+	if (n == 0 || index < writer->meta.first_index)
+		return;
+	if (index >= before)
+		raft_log_report_damage(before, "Its page names a later configuration.");
+	search_configs(writer, recovery, index, n - 1);
+	raft_log_fetch(writer, index, &entry);
+	note_config(recovery, index, entry.data, entry.size);
+}
+
+/* Checks the entries from "first" on, whose record is at pos, and copies them into the ring. */
+static void
+scan_entries(RaftLogWriter *writer, RaftLogRecovery *recovery, uint32 *max_runs, RaftIndex first,
+			 uint64 pos)
 {
 	const RaftLogMeta *meta = &writer->meta;
-	RecordScan	scan = {.writer = writer, .pos = meta->first_pos};
-	RaftTerm	term = meta->base_term;
-	uint32		max_runs = 64;
+	RecordScan	scan = {.writer = writer, .pos = pos};
 
-	recovery->boot.runs = palloc(max_runs * sizeof(RaftRun));
 	scan.strategy = GetAccessStrategy(BAS_BULKREAD);
 	initStringInfo(&scan.buffer);
 
-	for (RaftIndex index = meta->first_index; index <= meta->last_index; index++)
+	for (RaftIndex index = first; index <= meta->last_index; index++)
 	{
 		RaftEntry	entry;
 		uint32		length;
 		const uint8 *record = scan_next(&scan, index, &entry, &length);
 
-		if (entry.term < term || entry.term > meta->term)
-			raft_log_report_damage(index, psprintf("Its term %llu is not between %llu and %llu.",
-												   (unsigned long long) entry.term,
-												   (unsigned long long) term,
-												   (unsigned long long) meta->term));
-		term = entry.term;
 		recovery->clock = entry.clock;
-		note_term(&recovery->boot, &max_runs, index, term);
+		note_term(writer, &recovery->boot, max_runs, index, entry.term);
 		if (entry.kind == RAFT_ENTRY_CONFIG)
-		{
 			note_config(recovery, index, entry.data, entry.size);
-			raft_log_note_config(writer, index);
-		}
 		raft_ring_append(writer->shared, index, 1, (const char *) record, length);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -178,6 +213,35 @@ recover_entries(RaftLogWriter *writer, RaftLogRecovery *recovery)
 
 	pfree(scan.buffer.data);
 	FreeAccessStrategy(scan.strategy);
+}
+
+/* Scans as much as a log of the usual size can have, and searches what comes before that. */
+static void
+recover_entries(RaftLogWriter *writer, RaftLogRecovery *recovery)
+{
+	const RaftLogMeta *meta = &writer->meta;
+	RaftIndex	first = meta->first_index;
+	uint64		pos = meta->first_pos;
+	uint32		max_runs = 64;
+
+	recovery->boot.runs = palloc(max_runs * sizeof(RaftRun));
+	raft_ring_reset(writer->shared, writer->pages->file, &meta->map, first, pos);
+	if (raft_log_used(writer) > raft_usual_log_bytes())
+	{
+		first = raft_log_index_to_free(writer->reader,
+									   raft_log_used(writer) - raft_usual_log_bytes()) + 1;
+		first = Min(first, meta->last_index);
+	}
+	if (first > meta->first_index)
+	{
+		search_terms(writer, &recovery->boot, &max_runs, meta->first_index, meta->first_index);
+		search_terms(writer, &recovery->boot, &max_runs, meta->first_index, first - 1);
+		search_configs(writer, recovery, first, RAFT_MAX_CONFIGS);
+		pos = raft_log_position(writer->reader, first);
+		raft_ring_reset(writer->shared, writer->pages->file, &meta->map, first, pos);
+	}
+	scan_entries(writer, recovery, &max_runs, Max(first, meta->first_index), pos);
+	raft_ring_compact(writer->shared, meta->first_index, meta->first_pos);
 }
 
 void
@@ -198,8 +262,7 @@ raft_log_recover(RaftLogWriter *writer, RaftLogRecovery *recovery)
 	recovery->clock = meta->base_clock;
 	boot->configs = palloc(RAFT_MAX_CONFIGS * sizeof(RaftConfig));
 
-	raft_ring_reset(writer->shared, writer->pages->file, &meta->map,
-					meta->first_index, meta->first_pos);
 	recover_base_config(writer, recovery);
 	recover_entries(writer, recovery);
+	writer->config_index = boot->n_configs == 0 ? 0 : boot->configs[boot->n_configs - 1].index;
 }

@@ -10,7 +10,7 @@
  *	bytes_low		bytes at lower positions may have been overwritten
  *	slots_low		the positions of lower indexes may have been overwritten
  *	generation		incremented after each truncation, because other records will overwrite
- *					the positions after the new tail
+ *					the positions after the new tail; also when the map of the pages changes
  *
  * The writer changes these fields, then overwrites data, then increases last_index, with a write
  * barrier after each step.  A reader proceeds in the opposite order.  So if a reader has copied a
@@ -40,6 +40,8 @@ StaticAssertDecl(UINT64CONST(1024) * RAFT_MAX_RING_SIZE_KB * 2 < PG_UINT32_MAX &
 
 struct RaftLogShared
 {
+	RaftLogFile on_disk;
+
 	/* these fields change only while "ready" is not set */
 	pg_atomic_uint32 ready;
 	RaftPageMap map;
@@ -87,6 +89,8 @@ raft_log_shmem_init(void *memory)
 	RaftLogShared *shared = memory;
 
 	memset(shared, 0, offsetof(RaftLogShared, slots));
+	LWLockInitialize(&shared->on_disk.lock, GetNamedLWLockTranche(RAFT_LOG_TRANCHE)->lock.tranche);
+	SpinLockInit(&shared->on_disk.mutex);
 	shared->ring_bytes = configured_ring_bytes();
 	shared->n_slots = configured_slots();
 	pg_atomic_init_u32(&shared->ready, 0);
@@ -99,6 +103,12 @@ raft_log_shmem_init(void *memory)
 	pg_atomic_init_u64(&shared->slots_low, 1);
 	for (uint64 i = 0; i < shared->n_slots; i++)
 		pg_atomic_init_u64(&shared->slots[i], 0);
+}
+
+RaftLogFile *
+raft_ring_file(RaftLogShared *shared)
+{
+	return &shared->on_disk;
 }
 
 static inline pg_atomic_uint64 *

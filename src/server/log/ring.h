@@ -9,6 +9,8 @@
 #define RAFT_LOG_RING_H
 
 #include "server/log/pages.h"
+#include "storage/lwlock.h"
+#include "storage/spin.h"
 
 /*
  * The positions of the log at some moment.  They may be outdated at once, so a reader
@@ -17,7 +19,7 @@
 typedef struct RaftLogView
 {
 	bool		shared;			/* from shared memory, else from block 0 */
-	uint64		generation;		/* changes with each truncation */
+	uint64		generation;		/* changes with each truncation, and each new map */
 	RaftPageMap map;
 	RaftIndex	first_index;
 	uint64		first_pos;
@@ -25,13 +27,33 @@ typedef struct RaftLogView
 	uint64		tail;			/* at or after the end of last_index */
 } RaftLogView;
 
+/* What the processes that change the size of the log's file share: see size.c. */
+typedef struct RaftLogFile
+{
+	/*
+	 * Held exclusively while the file is truncated, and shared while it is extended or pages are
+	 * read from it.  The writer's own process reads without it: its map is never outdated.
+	 */
+	LWLock		lock;
+	RaftRelFile file;
+	int			writer_pid;
+
+	slock_t		mutex;			/* protects the following */
+	BlockNumber wanted;			/* the writer needs no block from here on .. */
+	XLogRecPtr	lsn;			/* .. once WAL is flushed up to here */
+	BlockNumber usable;			/* the file has at least this many blocks */
+	bool		is_disk_full;	/* the last attempt to extend it has failed */
+} RaftLogFile;
+
+extern RaftLogFile *raft_ring_file(RaftLogShared *shared);
+
 /* --- the writer --- */
 
 /* Initializes the shared part for a log: empty, and not ready for readers. */
 extern void raft_ring_reset(RaftLogShared *shared, RaftRelFile file, const RaftPageMap *map,
 							RaftIndex first_index, uint64 first_pos);
 
-/* Changes the map from pages to blocks. */
+/* Changes the map from pages to blocks, and allows readers to use the shared part. */
 extern void raft_ring_set_map(RaftLogShared *shared, const RaftPageMap *map);
 
 /* Allows readers to use the shared part. */

@@ -18,90 +18,7 @@
 
 #include "server/log/writer.h"
 
-/* --- size --- */
-
-uint32
-raft_log_pages(int megabytes)
-{
-	return (uint32) ((uint64) megabytes * 1024 * 1024 / BLCKSZ - RAFT_RING_BLOCK);
-}
-
-void
-raft_log_reserve(RaftRelFile file, int megabytes)
-{
-	raft_pages_reserve(file, raft_log_pages(megabytes), false);
-}
-
-BlockNumber
-raft_log_blocks(RaftLogWriter *writer)
-{
-	const RaftPageMap *map = &writer->meta.map;
-
-	if (raft_page_of(writer->meta.first_pos) >= map->now.from)
-		return RAFT_RING_BLOCK + map->now.n_pages;
-	return RAFT_RING_BLOCK + Max(map->now.n_pages, map->former.n_pages);
-}
-
-/* Writes a new map from pages to blocks. */
-static void
-write_map(RaftLogWriter *writer, RaftLogMeta *meta)
-{
-	ResourceOwner saved = raft_pages_begin();
-
-	raft_meta_seal(meta);
-	writer->lsn = raft_pages_write(writer->pages, meta, meta->tail, meta->last_index + 1, NULL, 0);
-	if (meta->tail != writer->meta.tail)
-	{
-		raft_ring_reset(writer->shared, writer->pages->file, &meta->map, meta->first_index,
-						meta->first_pos);
-		raft_ring_set_ready(writer->shared);
-	}
-	else
-		raft_ring_set_map(writer->shared, &meta->map);
-	writer->meta = *meta;
-	raft_pages_end(saved);
-}
-
-bool
-raft_log_resize(RaftLogWriter *writer, uint32 n_pages)
-{
-	RaftLogMeta meta = writer->meta;
-	uint64		next = raft_page_of(meta.tail + RAFT_PAGE_PAYLOAD - 1);
-	uint64		room = raft_page_map_end(&meta.map, raft_page_of(meta.first_pos)) - next;
-	uint64		new_room;
-
-	if (raft_log_blocks(writer) == RAFT_RING_BLOCK + n_pages && raft_log_size(writer) == n_pages)
-		return true;
-	if (meta.first_index > meta.last_index)
-	{
-		/* an empty log needs no page of the former ring */
-		meta.first_pos = meta.tail = raft_page_start(next);
-		meta.truncations++;
-	}
-	else if (raft_page_of(meta.first_pos) < meta.map.now.from || raft_log_size(writer) == n_pages)
-		return false;			/* a map contains at most two rings */
-
-	meta.map = raft_page_map_resized(&meta.map, raft_page_of(meta.first_pos), next, n_pages);
-	new_room = raft_page_map_end(&meta.map, raft_page_of(meta.first_pos)) - next;
-	if (new_room < room && new_room < n_pages / 2)
-		return false;
-	write_map(writer, &meta);
-	return raft_log_blocks(writer) == RAFT_RING_BLOCK + n_pages;
-}
-
 /* --- opening --- */
-
-/* Remembers the index of a configuration for compaction. */
-void
-raft_log_note_config(RaftLogWriter *writer, RaftIndex index)
-{
-	if (writer->n_configs == writer->max_configs)
-	{
-		writer->max_configs *= 2;
-		writer->configs = repalloc(writer->configs, writer->max_configs * sizeof(RaftIndex));
-	}
-	writer->configs[writer->n_configs++] = index;
-}
 
 StaticAssertDecl(UINT64CONST(1024) * 1024 * RAFT_MAX_LOG_SIZE_MB / BLCKSZ < MaxBlockNumber,
 				 "the pages of the largest log can be numbered");
@@ -145,7 +62,7 @@ write_bootstrap(RaftLogWriter *writer, const uint8 *bootstrap, uint32 bootstrap_
 	resetStringInfo(&writer->scratch);
 	appendBinaryStringInfo(&writer->scratch, (char *) header, RAFT_RECORD_HEADER);
 	appendBinaryStringInfo(&writer->scratch, (const char *) config, entry.size);
-	raft_pages_write(writer->pages, meta, 0, 1, writer->scratch.data, writer->scratch.len);
+	raft_pages_write(writer->pages, meta, 0, 1, 0, writer->scratch.data, writer->scratch.len);
 	pfree(config);
 }
 
@@ -162,13 +79,13 @@ create_log(RaftLogWriter *writer, const RaftLogIdentity *identity,
 	memset(meta, 0, sizeof(RaftLogMeta));
 	meta->magic = RAFT_LOG_MAGIC;
 	meta->format = RAFT_LOG_FORMAT;
-	meta->map.now.n_pages = raft_log_pages(raft_log_size_mb);
 	meta->page_payload = RAFT_PAGE_PAYLOAD;
 	memcpy(meta->group, identity->group, RAFT_GROUP_ID_BYTES);
 	meta->node = identity->node;
 	meta->log_id = identity->new_log_id != 0 ? identity->new_log_id : raft_log_random();
 
-	raft_pages_reserve(writer->pages->file, meta->map.now.n_pages, is_empty);
+	raft_pages_reserve(writer->pages->file, raft_log_usual_blocks(), is_empty);
+	raft_log_open_file(writer);
 	raft_log_set_identity(meta, writer->pages->file, identity);
 	if (base != NULL)
 		raft_log_begin_behind(writer, base->known_in, 0, base);
@@ -226,8 +143,6 @@ raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *id
 	writer->pages = raft_pages_open(file);
 	writer->reader = raft_log_reader_create(shared, file);
 	initStringInfo(&writer->scratch);
-	writer->max_configs = 16;
-	writer->configs = palloc(writer->max_configs * sizeof(RaftIndex));
 
 	result = raft_pages_read_meta(file, &writer->meta);
 	raft_log_check_meta(result, &writer->meta);
@@ -237,7 +152,9 @@ raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *id
 	{
 		raft_log_check_identity(&writer->meta, file, identity);
 		/* after some restores, blocks are missing that no WAL record has mentioned */
-		raft_pages_reserve(file, raft_log_blocks(writer) - RAFT_RING_BLOCK, false);
+		raft_pages_reserve(file, Min(raft_page_map_blocks(&writer->meta.map),
+									 raft_log_usual_blocks()), false);
+		raft_log_open_file(writer);
 	}
 
 	MemoryContextSwitchTo(caller);
@@ -261,25 +178,11 @@ raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *id
 
 /* --- writing --- */
 
-uint32
-raft_log_size(RaftLogWriter *writer)
-{
-	return writer->meta.map.now.n_pages;
-}
-
-uint64
-raft_log_capacity(RaftLogWriter *writer)
-{
-	return (uint64) writer->meta.map.now.n_pages * RAFT_PAGE_PAYLOAD;
-}
-
 /* The page with the first record is not free, even if a part of it was dropped. */
 static uint64
 free_after(const RaftLogMeta *meta)
 {
-	uint64		end = raft_page_map_end(&meta->map, raft_page_of(meta->first_pos));
-
-	return raft_page_start(end) - meta->tail;
+	return raft_page_start(raft_page_map_end(&meta->map)) - meta->tail;
 }
 
 uint64
@@ -337,12 +240,11 @@ truncate_tail(RaftLogWriter *writer, RaftLogMeta *meta, RaftIndex from)
 	meta->last_index = from - 1;
 	meta->tail = pos;
 	meta->truncations++;
-	while (writer->n_configs > 0 && writer->configs[writer->n_configs - 1] >= from)
-		writer->n_configs--;
+	writer->config_index = raft_log_config_before(writer, from);
 	raft_ring_truncate(writer->shared, from, pos);
 }
 
-/* Remembers the configurations among the new entries. */
+/* Remembers the newest configuration among the new entries. */
 static void
 note_configs(RaftLogWriter *writer, const RaftWrite *write, const char *records)
 {
@@ -351,7 +253,7 @@ note_configs(RaftLogWriter *writer, const RaftWrite *write, const char *records)
 	for (uint32 i = 0; i < write->n_entries; i++)
 	{
 		if (raft_record_kind(record) == RAFT_ENTRY_CONFIG)
-			raft_log_note_config(writer, write->first + i);
+			writer->config_index = write->first + i;
 		record += raft_record_length(record);
 	}
 }
@@ -383,7 +285,7 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 	if (truncate && !raft_pages_write_is_atomic(pos, size))
 	{
 		raft_meta_seal(&meta);
-		raft_pages_write(writer->pages, &meta, pos, write->first, NULL, 0);
+		raft_pages_write(writer->pages, &meta, pos, 0, 0, NULL, 0);
 	}
 
 	if (write->n_entries > 0)
@@ -391,7 +293,8 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 	meta.tail = pos + size;
 	meta.commit = Max(meta.commit, Min(commit, meta.last_index));
 	raft_meta_seal(&meta);
-	writer->lsn = raft_pages_write(writer->pages, &meta, pos, write->first, records, size);
+	writer->lsn = raft_pages_write(writer->pages, &meta, pos, write->first, writer->config_index,
+								   records, size);
 	writer->meta = meta;
 
 	if (write->n_entries > 0)

@@ -20,14 +20,27 @@ struct RaftLogWriter
 	RaftLogHistory history;		/* same as in the history block */
 	XLogRecPtr	lsn;			/* end of the last WAL record written */
 	StringInfoData scratch;
-
-	/* indexes of the configurations in the log, ascending */
-	RaftIndex  *configs;
-	uint32		n_configs;
-	uint32		max_configs;
+	RaftIndex	config_index;	/* of the newest configuration, even if it was dropped */
+	BlockNumber limit;			/* new pages get blocks below this one */
+	bool		is_disk_full;	/* as in RaftLogFile, at the last raft_log_adjust_size() */
 };
 
-extern void raft_log_note_config(RaftLogWriter *writer, RaftIndex index);
+/* --- size.c --- */
+
+/* Returns the length of the table while the log is short, and when it is created. */
+extern BlockNumber raft_log_usual_blocks(void);
+
+/* Measures the file when the log is opened, and gives writer->meta a map that fits into it. */
+extern void raft_log_open_file(RaftLogWriter *writer);
+
+/* Chooses the blocks of future pages again, below this limit.  Writes nothing. */
+extern void raft_log_plan(RaftLogMeta *meta, BlockNumber limit);
+
+/*
+ * Makes new pages use the blocks below this limit, which the file must have.  Returns true if it
+ * has written a new map.
+ */
+extern bool raft_log_set_limit(RaftLogWriter *writer, BlockNumber limit);
 
 /* --- identity.c --- */
 extern uint64 raft_log_random(void);
@@ -43,10 +56,21 @@ extern void raft_log_check_identity(RaftLogMeta *meta, RaftRelFile file,
 									const RaftLogIdentity *identity);
 extern void raft_log_begin_incarnation(RaftLogWriter *writer, RaftLogRecovery *recovery);
 
-/* base.c: returns true if the recovered log can continue after this snapshot. */
+/* --- base.c --- */
+
+/* Reads and decodes an entry of the log, into writer->scratch.  Raises XX001 if it is damaged. */
+extern void raft_log_fetch(RaftLogWriter *writer, RaftIndex index, RaftEntry *entry);
+
+/*
+ * Returns the index of the newest configuration before an entry of the log, or before the next one
+ * to be written.  That configuration may have been dropped.
+ */
+extern RaftIndex raft_log_config_before(RaftLogWriter *writer, RaftIndex index);
+
+/* Returns true if the recovered log can continue after this snapshot. */
 extern bool raft_log_knows_base(const RaftLogRecovery *recovery, const RaftLogBase *base);
 
-/* recover.c: checks every record, fills the ring, and sets the result. */
+/* recover.c: checks the newest records, fills the ring, and sets the result. */
 extern void raft_log_recover(RaftLogWriter *writer, RaftLogRecovery *recovery);
 
 #endif							/* RAFT_LOG_WRITER_H */

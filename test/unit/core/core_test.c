@@ -860,6 +860,35 @@ core_window_of_bytes(Sim *sim)
 	sim_check(sim, appends == 3, "%u appends are under way", appends);
 }
 
+/* Entries are kept for a peer that needs a snapshot, but not for ever if it does not answer. */
+static void
+core_floor_passes_the_absent(Sim *sim)
+{
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
+	RaftEvent	applied = {.type = RAFT_EVENT_APPLIED, .u.applied = {.visible = 4, .durable = 4}};
+	RaftTime	timeout = solo.core->settings.election_timeout;
+
+	solo_become_leader(&solo, 1, 3);
+	solo_propose(&solo, 2);
+	solo_durable(&solo);
+	solo_receive(&solo, solo_ack(2, 2, 4));
+	for (int i = 0; i < 200; i++)
+	{
+		if (i == 100)
+		{
+			sim_check(sim, solo.status.floor == 0, "a peer is given up although the log can help it");
+			solo_step(&solo, applied);
+			solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 4});
+			solo_receive(&solo, solo_rejection(3, 2, 4, 1, 1));
+		}
+		if (i == 150)
+			sim_check(sim, solo.status.floor == 0, "a peer is given up after a short silence");
+		solo.now += timeout;
+		solo_receive(&solo, solo_ack(2, 2, 4));
+	}
+	sim_check(sim, solo.status.floor == 4, "entries are kept that cannot help an absent peer");
+}
+
 /* A peer that has lost its log cannot catch up if entries have been dropped. */
 static void
 core_compacted_below_a_peer(Sim *sim)
@@ -929,6 +958,7 @@ const SimTest core_tests[] = {
 	{"core_refused_campaigns", "unit", 0, 5, core_refused_campaigns},
 	{"core_batch_of_one_step", "unit", 0, 1, core_batch_of_one_step},
 	{"core_lowered_timeout", "unit", 0, 1, core_lowered_timeout},
+	{"core_floor_passes_the_absent", "unit", 0, 1, core_floor_passes_the_absent},
 	{"core_window_of_bytes", "unit", 0, 1, core_window_of_bytes},
 	{"core_compacted_below_a_peer", "unit", 0, 1, core_compacted_below_a_peer},
 	{"core_odd_answers", "unit", 0, 1, core_odd_answers},

@@ -46,7 +46,7 @@ set_page(LogTest *test, BlockNumber block, const char *page)
 static BlockNumber
 count_blocks(LogTest *test)
 {
-	return RAFT_RING_BLOCK + test->model.map.now.n_pages;
+	return test->model.limit;
 }
 
 /* Returns true if the block contains anything that the log needs. */

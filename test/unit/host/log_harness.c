@@ -84,10 +84,33 @@ log_test_install_unfinished(LogTest *test)
 	install(test);
 }
 
+static void
+adopt_map(LogTest *test)
+{
+	const char *wrong = log_model_adopt(&test->model, &test->writer->meta.map);
+
+	expect(test, wrong == NULL, wrong);
+}
+
+/* A start would use the whole file, which is 1 MB. */
+static void
+force_limit(LogTest *test)
+{
+	RaftLogWriter *writer = test->writer;
+
+	writer->limit = test->model.limit;
+	raft_log_plan(&writer->meta, writer->limit);
+	raft_meta_seal(&writer->meta);
+	XLogFlush(raft_pages_write(writer->pages, &writer->meta, writer->meta.tail, 0, 0, NULL, 0));
+	raft_ring_set_map(test->shared, &writer->meta.map);
+	adopt_map(test);
+}
+
 void
 log_test_open(LogTest *test)
 {
 	MemoryContext caller = CurrentMemoryContext;
+	int			saved_mb = raft_max_log_size_mb;
 	StringInfoData bootstrap;
 
 	initStringInfo(&bootstrap);
@@ -101,34 +124,33 @@ log_test_open(LogTest *test)
 	}
 
 	MemoryContextSwitchTo(test->context);
-	test->writer = raft_log_open(test->shared, test->file, &test->identity,
-								 (uint8 *) bootstrap.data, bootstrap.len,
-								 test->installed.index == 0 ? NULL : &test->installed,
-								 &test->recovery);
+	raft_max_log_size_mb = test->searches ? 0 : 1;
+	PG_TRY();
+	{
+		test->writer = raft_log_open(test->shared, test->file, &test->identity,
+									 (uint8 *) bootstrap.data, bootstrap.len,
+									 test->installed.index == 0 ? NULL : &test->installed,
+									 &test->recovery);
+	}
+	PG_FINALLY();
+	{
+		raft_max_log_size_mb = saved_mb;
+	}
+	PG_END_TRY();
 	test->warm = raft_log_reader_create(test->shared, test->file);
 	test->cold = raft_log_reader_create(NULL, test->file);
 	MemoryContextSwitchTo(caller);
 	pfree(bootstrap.data);
+	force_limit(test);
 }
 
 /* Creates the log, with a ring of pages so small that it wraps around all the time. */
 void
 log_test_begin(LogTest *test)
 {
-	int			saved_mb = raft_log_size_mb;
-	RaftLogMeta *meta;
-
 	if (test->model.last == 0)
 		log_test_install_unfinished(test);
-	raft_log_size_mb = 1;
 	log_test_open(test);
-	raft_log_size_mb = saved_mb;
-
-	meta = &test->writer->meta;
-	meta->map = test->model.map;
-	raft_meta_seal(meta);
-	XLogFlush(raft_pages_write(test->writer->pages, meta, meta->tail, meta->last_index + 1, NULL,
-							   0));
 	test->boot_count = test->recovery.boot_count;
 	log_test_open(test);
 	log_test_check_recovery(test);
@@ -159,39 +181,34 @@ log_test_change(LogTest *test)
 					   change->commit);
 	}
 	log_model_apply(&test->model, change);
+	if (change->compact != 0 || change->base.index != 0)
+		adopt_map(test);
 }
 
-/* Changes the size.  A log can always grow, unless the last change of size is not complete. */
+/* Changes the limit.  A higher one is always accepted; a lower one only if it leaves room. */
 void
 log_test_resize(LogTest *test)
 {
 	LogModel   *model = &test->model;
-	const RaftLogMeta *meta = &test->writer->meta;
-	uint32		before = model->map.now.n_pages;
-	uint32		n_pages = 6 + draw(test, draw(test, 2) ? 20 : MAX_PAGES - 5);
+	BlockNumber limit = RAFT_RING_BLOCK + 6 + draw(test, draw(test, 2) ? 20 : MAX_PAGES - 5);
+	bool		is_lower = limit < model->limit;
 	uint64		free = log_model_free(model);
-	bool		settled = raft_page_of(model->first_pos) >= model->map.now.from ||
-		model->first > model->last;
-	bool		done = raft_log_resize(test->writer, n_pages);
 
-	expect(test, !done || (meta->map.now.n_pages == n_pages &&
-						   raft_log_blocks(test->writer) == RAFT_RING_BLOCK + n_pages),
-		   "a log has not the size that it was given");
-	if (memcmp(&model->map, &meta->map, sizeof(RaftPageMap)) == 0)
+	if (!raft_log_set_limit(test->writer, limit))
 	{
-		expect(test, done || !settled || n_pages < before, "a log that is to grow stays as it is");
+		expect(test, limit <= model->limit, "a log that is to grow stays as it is");
+		expect(test, !is_lower || model->first <= model->last, "an empty log does not shrink");
 		return;
 	}
-	expect(test, settled, "a change of size is not over when the next one begins");
-	expect(test, done || model->first <= model->last,
-		   "an empty log keeps blocks that it does not need");
-	model->map = meta->map;
-
-	/* an empty log continues on the next page */
+	model->limit = limit;
 	if (model->first > model->last)
-		model->first_pos = model->tail =
-			(model->tail + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD * RAFT_PAGE_PAYLOAD;
-	expect(test, log_model_free(model) >= Min(free, (uint64) n_pages / 2 * RAFT_PAGE_PAYLOAD),
+	{
+		expect(test, raft_page_map_blocks(&test->writer->meta.map) <= limit,
+			   "an empty log keeps blocks that it does not need");
+		model->first_pos = model->tail = test->writer->meta.tail;	/* perhaps on the next page */
+	}
+	adopt_map(test);
+	expect(test, !is_lower || log_model_free(model) >= Min(free, limit / 8 * RAFT_PAGE_PAYLOAD),
 		   "a log has little room after a change of size");
 }
 
@@ -424,7 +441,7 @@ void
 log_test_check_freeing(LogTest *test)
 {
 	const LogModel *model = &test->model;
-	uint64		bytes = draw(test, model->map.now.n_pages * RAFT_PAGE_PAYLOAD);
+	uint64		bytes = draw(test, model->limit * RAFT_PAGE_PAYLOAD);
 	RaftIndex	index = raft_log_index_to_free(draw(test, 2) ? test->warm : test->cold, bytes);
 	uint64		page_no = raft_page_of(model->first_pos) +
 		(bytes + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD;

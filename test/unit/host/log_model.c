@@ -13,12 +13,21 @@ log_model_entry(const LogModel *model, RaftIndex index)
 	return &model->entries[index % MODEL_ENTRIES];
 }
 
+/* Returns InvalidBlockNumber for a page that has none. */
 BlockNumber
 log_model_block(const LogModel *model, uint64 page_no)
 {
-	const RaftPageRing *ring = page_no < model->map.now.from ? &model->map.former : &model->map.now;
+	uint64		page = model->map.first_page;
 
-	return RAFT_RING_BLOCK + (BlockNumber) ((ring->at + page_no - ring->from) % ring->n_pages);
+	for (uint32 i = 0; i < model->map.n_extents; i++)
+	{
+		for (uint32 k = 0; k < model->map.extents[i].n_blocks; k++)
+		{
+			if (page++ == page_no)
+				return model->map.extents[i].start + k;
+		}
+	}
+	return InvalidBlockNumber;
 }
 
 /* Returns the page after the last one of the log. */
@@ -40,19 +49,44 @@ log_model_holds_page(const LogModel *model, BlockNumber block)
 	return false;
 }
 
-/* Returns the number of free bytes: counts pages until one has no free block. */
+/* Returns the number of free bytes: counts pages until one has no block. */
 uint64
 log_model_free(const LogModel *model)
 {
-	bool		used[RAFT_RING_BLOCK + MAX_PAGES] = {0};
-	uint64		next = raft_page_of(model->first_pos);
-	uint64		in_use = Max(begun_pages(model), model->map.now.from);
+	uint64		next = begun_pages(model);
 
-	for (; next < in_use; next++)
-		used[log_model_block(model, next)] = true;
-	for (; !used[log_model_block(model, next)]; next++)
-		used[log_model_block(model, next)] = true;
+	while (log_model_block(model, next) != InvalidBlockNumber)
+		next++;
 	return next * RAFT_PAGE_PAYLOAD - model->tail;
+}
+
+const char *
+log_model_adopt(LogModel *model, const RaftPageMap *map)
+{
+	bool		used[RAFT_RING_BLOCK + MAX_PAGES] = {0};
+	BlockNumber block;
+
+	for (uint64 page = raft_page_of(model->first_pos); page < begun_pages(model); page++)
+	{
+		if (model->map.n_extents > 0 && raft_page_block(map, page) != log_model_block(model, page))
+			return "a page in use has got another block";
+	}
+	model->map = *map;
+	for (uint64 page = raft_page_of(model->first_pos);
+		 (block = log_model_block(model, page)) != InvalidBlockNumber; page++)
+	{
+		if (block < RAFT_RING_BLOCK || (page >= begun_pages(model) && block >= model->limit))
+			return "a new page has a block that it must not use";
+		if (used[block])
+			return "two pages have one block";
+		used[block] = true;
+	}
+	for (block = RAFT_RING_BLOCK; block < model->limit && map->n_extents < RAFT_MAX_EXTENTS; block++)
+	{
+		if (!used[block])
+			return "a free block is left unused";
+	}
+	return NULL;
 }
 
 RaftIndex
@@ -149,7 +183,7 @@ log_model_init(LogModel *model, uint64 seed)
 
 	memset(model, 0, sizeof(*model));
 	pg_prng_seed(&model->random, seed);
-	model->map.now.n_pages = 6 + draw(model, 20);
+	model->limit = RAFT_RING_BLOCK + 6 + draw(model, 20);
 	model->next_serial = 1;
 	if (seed % 4 == 0)
 		return;					/* it joins a group, and begins after what the others have */
@@ -303,7 +337,7 @@ void
 log_model_draw(LogModel *model, LogChange *change)
 {
 	bool		full =
-		log_model_free(model) < (uint64) model->map.now.n_pages * RAFT_PAGE_PAYLOAD / 4;
+		log_model_free(model) < (uint64) (model->limit - RAFT_RING_BLOCK) * RAFT_PAGE_PAYLOAD / 4;
 
 	memset(change, 0, offsetof(LogChange, entries));
 	if (model->first <= model->last && draw(model, full ? 3 : 40) == 0)

@@ -36,7 +36,8 @@ typedef struct LogModel
 {
 	pg_prng_state random;
 	uint64		next_serial;
-	RaftPageMap map;
+	RaftPageMap map;			/* as the log has chosen it; log_model_adopt() checks it */
+	BlockNumber limit;			/* new pages have blocks below this one */
 
 	RaftTerm	term;
 	RaftNodeId	vote;
@@ -70,6 +71,9 @@ extern void log_model_draw_base(LogModel *model, LogChange *change);
 extern void log_model_know_base(LogModel *model, LogChange *change);
 extern void log_model_apply(LogModel *model, const LogChange *change);
 
+/* Takes over the log's new map.  Returns what is wrong with it, or NULL. */
+extern const char *log_model_adopt(LogModel *model, const RaftPageMap *map);
+
 extern uint64 log_model_free(const LogModel *model);
 extern BlockNumber log_model_block(const LogModel *model, uint64 page_no);
 extern bool log_model_holds_page(const LogModel *model, BlockNumber block);
@@ -100,6 +104,7 @@ typedef struct LogTest
 	RaftLogBase installed;		/* the last snapshot of the state machine; index 0 = none */
 	uint8		installed_config[RAFT_MAX_CONFIG_BYTES];
 	uint64		boot_count;		/* of the last start; 0 = unknown */
+	bool		searches;		/* a start scans only the last entry, as if the log were long */
 	bool		has_view;
 	RaftLogView view;			/* of a reader that has not copied yet */
 	StringInfoData records;

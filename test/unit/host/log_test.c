@@ -26,6 +26,7 @@ reopen(LogTest *test)
 {
 	if (draw(test, 4) == 0)
 		log_test_install_unfinished(test);
+	test->searches = draw(test, 2) == 0;
 	log_test_open(test);
 	log_test_check_recovery(test);
 	test->has_view = false;

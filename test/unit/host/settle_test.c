@@ -53,7 +53,7 @@ boot(Test *test, Oid table)
 	RaftMemberInfo self = {.id = 1, .flags = RAFT_MEMBER_VOTER, .name = "a", .name_size = 1,
 						   .conninfo = ""};
 	RaftNodeOrigin origin = {.name = "a",.environment = ""};
-	int			saved_mb = raft_log_size_mb;
+	int			saved_mb = raft_max_log_size_mb;
 
 	origin.identity.node = 1;
 	origin.identity.system_identifier = GetSystemIdentifier();
@@ -68,9 +68,9 @@ boot(Test *test, Oid table)
 
 	InitLatch(&test->flusher);
 	group->worker_latch[RAFT_WORKER_FLUSHER] = &test->flusher;
-	raft_log_size_mb = 1;
+	raft_max_log_size_mb = 1;
 	test->node = raft_node_boot(group, &origin);
-	raft_log_size_mb = saved_mb;
+	raft_max_log_size_mb = saved_mb;
 }
 
 /* Records what the core has written in its last step. */

@@ -1,0 +1,332 @@
+/*-------------------------------------------------------------------------
+ *
+ * size.c
+ *	  Makes the log's table grow and shrink with its contents.
+ *
+ * The node worker must not wait for the disk.  So it only says how many blocks it wants, and uses
+ * those that the file is known to have.  The flusher extends the file, ahead of need.  The
+ * maintenance worker truncates it, since that may take long.
+ *
+ *	  |<-- mapped to pages: <= wanted -->|
+ *	  |<------------- usable ------------------->|
+ *	  |<------------------ the file ------------------>|
+ *
+ * The node worker lowers "wanted" only after it has written a map without the blocks beyond, and
+ * the file is truncated only after that WAL record is durable.  Extensions are not WAL-logged: a
+ * page is logged as a full image when it is first written, and replay extends the file.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <sys/statvfs.h>
+
+#include "access/table.h"
+#include "access/xlog.h"
+#include "catalog/storage.h"
+#include "miscadmin.h"
+#include "server/log/writer.h"
+#include "storage/latch.h"
+#include "storage/smgr.h"
+#include "storage/standby.h"
+#include "util/injection_point.h"
+#include "util/pg_private.h"
+#include "utils/rel.h"
+
+#define BLOCKS_PER_MB		(1024 * 1024 / BLCKSZ)
+
+/* The size changes in steps of this many blocks, and the flusher adds one between two flushes. */
+#define STEP_BLOCKS			(4 * BLOCKS_PER_MB)
+
+/* The table has this much room beyond its contents, or this fraction of them if that is more. */
+#define MIN_SLACK_BLOCKS	(16 * BLOCKS_PER_MB)
+#define SLACK_SHARE			4
+
+/* --- the node worker --- */
+
+BlockNumber
+raft_log_usual_blocks(void)
+{
+	return (BlockNumber) (raft_usual_log_bytes() / BLCKSZ);
+}
+
+static BlockNumber
+most_blocks(void)
+{
+	return (BlockNumber) raft_max_log_size_mb * BLOCKS_PER_MB;
+}
+
+/* Returns the size that suits the log's contents. */
+static BlockNumber
+ideal_blocks(RaftLogWriter *writer)
+{
+	uint64		used = RAFT_RING_BLOCK + raft_log_used(writer) / RAFT_PAGE_PAYLOAD;
+	uint64		ideal = TYPEALIGN64(STEP_BLOCKS, used + Max(MIN_SLACK_BLOCKS, used / SLACK_SHARE));
+
+	return (BlockNumber) Min(Max(ideal, raft_log_usual_blocks()), most_blocks());
+}
+
+uint64
+raft_log_used(RaftLogWriter *writer)
+{
+	return writer->meta.tail - raft_page_start(raft_page_of(writer->meta.first_pos));
+}
+
+uint64
+raft_log_capacity(RaftLogWriter *writer)
+{
+	uint64		blocks = most_blocks();
+
+	if (writer->is_disk_full)
+		blocks = Min(blocks, writer->limit);
+	return (blocks - RAFT_RING_BLOCK) * RAFT_PAGE_PAYLOAD;
+}
+
+bool
+raft_log_is_growing(RaftLogWriter *writer)
+{
+	return !writer->is_disk_full && writer->limit < ideal_blocks(writer);
+}
+
+bool
+raft_log_is_shrinking(RaftLogWriter *writer)
+{
+	return raft_page_map_blocks(&writer->meta.map) > ideal_blocks(writer);
+}
+
+void
+raft_log_plan(RaftLogMeta *meta, BlockNumber limit)
+{
+	meta->map = raft_page_map_plan(&meta->map, raft_page_of(meta->first_pos),
+								   raft_next_page(meta->tail), limit);
+}
+
+void
+raft_log_open_file(RaftLogWriter *writer)
+{
+	RaftLogFile *file = raft_ring_file(writer->shared);
+
+	/* the flusher and the maintenance worker may still be serving the last node worker */
+	LWLockAcquire(&file->lock, LW_EXCLUSIVE);
+	smgrclose(raft_smgropen(writer->pages->file));	/* mdnblocks() trusts the open segments */
+	writer->limit = smgrnblocks(raft_smgropen(writer->pages->file), MAIN_FORKNUM);
+	file->file = writer->pages->file;
+	file->writer_pid = MyProcPid;
+	SpinLockAcquire(&file->mutex);
+	file->wanted = file->usable = writer->limit;
+	file->is_disk_full = false;
+	SpinLockRelease(&file->mutex);
+	LWLockRelease(&file->lock);
+	raft_log_plan(&writer->meta, writer->limit);
+}
+
+/*
+ * A lower limit is not accepted while it would leave little room, because entries that cannot be
+ * dropped yet are in the way: without room, the node could not even append a leader's no-op.
+ */
+bool
+raft_log_set_limit(RaftLogWriter *writer, BlockNumber limit)
+{
+	RaftLogMeta meta = writer->meta;
+	uint64		end = raft_page_map_end(&meta.map);
+	ResourceOwner saved;
+
+	/* an empty log leaves its last page, which would keep the table long */
+	if (meta.first_index > meta.last_index && raft_page_map_blocks(&meta.map) > limit)
+	{
+		meta.first_pos = meta.tail = raft_page_start(raft_next_page(meta.tail));
+		meta.truncations++;
+	}
+	else if (limit == writer->limit)
+		return false;
+
+	raft_log_plan(&meta, limit);
+	if (limit < writer->limit &&
+		raft_page_map_end(&meta.map) < Min(end, raft_next_page(meta.tail) + limit / 8))
+		return false;
+
+	saved = raft_pages_begin();
+	raft_meta_seal(&meta);
+	writer->lsn = raft_pages_write(writer->pages, &meta, meta.tail, 0, 0, NULL, 0);
+	if (meta.tail != writer->meta.tail)
+		raft_ring_reset(writer->shared, writer->pages->file, &meta.map, meta.first_index,
+						meta.first_pos);
+	raft_ring_set_map(writer->shared, &meta.map);
+	writer->meta = meta;
+	writer->limit = limit;
+	raft_pages_end(saved);
+	return true;
+}
+
+/* A table that is a little too long stays so while the log is large, since it may grow again. */
+RaftLogNeed
+raft_log_adjust_size(RaftLogWriter *writer)
+{
+	RaftLogFile *file = raft_ring_file(writer->shared);
+	BlockNumber ideal = ideal_blocks(writer);
+	BlockNumber wanted = Max(Max(ideal, writer->limit), raft_page_map_blocks(&writer->meta.map));
+	BlockNumber tolerated = wanted + (wanted > raft_log_usual_blocks() ? wanted / SLACK_SHARE : 0);
+	BlockNumber usable;
+	bool		is_news;
+
+	SpinLockAcquire(&file->mutex);
+	is_news = file->wanted != wanted;
+	file->wanted = wanted;
+	file->lsn = writer->lsn;
+	usable = file->usable;
+	file->is_disk_full &= wanted > usable;
+	writer->is_disk_full = file->is_disk_full;
+	SpinLockRelease(&file->mutex);
+
+	if (raft_log_set_limit(writer, Min(ideal, usable)))
+		SetLatch(MyLatch);		/* proposals may wait for room, and "wanted" may be lower now */
+	if (is_news && wanted > usable)
+		return RAFT_LOG_NEEDS_EXTENSION;
+	if (is_news && usable > Max(wanted, Min(tolerated, most_blocks())))
+		return RAFT_LOG_NEEDS_TRUNCATION;
+	return RAFT_LOG_NEEDS_NOTHING;
+}
+
+/* --- the flusher --- */
+
+/*
+ * Raises an error if the log must not grow to this size.  A disk without room for WAL would stop
+ * the server, so "max_wal_size" has to remain free.  So does as much again as the log has: its
+ * entries have made the tables grow, too, and later ones will.
+ */
+static void
+check_disk(RaftRelFile file, BlockNumber blocks)
+{
+	char	   *path = raft_rel_path(file);
+	uint64		needed = (uint64) max_wal_size_mb * 1024 * 1024 + (uint64) blocks * BLCKSZ;
+	struct statvfs disk;
+
+	if (blocks > raft_log_usual_blocks() && statvfs(path, &disk) == 0 &&
+		(uint64) disk.f_bavail * disk.f_frsize < needed)
+		ereport(ERROR,
+				(errcode(ERRCODE_DISK_FULL),
+				 errmsg("its disk has %llu MB free, which is less than \"max_wal_size\" and the size of the log together",
+						(unsigned long long) disk.f_bavail * disk.f_frsize / (1024 * 1024))));
+}
+
+/* Extends the file to this size.  Returns the error if that fails, or NULL. */
+static ErrorData *
+try_to_extend(RaftRelFile file, BlockNumber blocks)
+{
+	MemoryContext context = CurrentMemoryContext;
+	uint32		holdoffs = raft_interrupts_allow();
+	ErrorData  *volatile error = NULL;
+
+	PG_TRY();
+	{
+		BlockNumber have = smgrnblocks(raft_smgropen(file), MAIN_FORKNUM);
+
+		check_disk(file, blocks);
+		raft_injection_point("log_extending");
+		if (have < blocks)
+			raft_smgr_zeroextend(raft_smgropen(file), have, blocks);
+	}
+	PG_CATCH();
+	{
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+	}
+	PG_END_TRY();
+	raft_interrupts_hold(holdoffs);
+
+	/* this process gets no invalidations, so it would not learn of a truncation */
+	smgrclose(raft_smgropen(file));
+	return error;
+}
+
+/* Returns how many more blocks the node worker wants; less than 0 if the file is too long. */
+static int64
+missing_blocks(RaftLogFile *file)
+{
+	int64		missing;
+
+	SpinLockAcquire(&file->mutex);
+	missing = (int64) file->wanted - file->usable;
+	SpinLockRelease(&file->mutex);
+	return missing;
+}
+
+bool
+raft_log_needs_extension(RaftLogShared *shared)
+{
+	return missing_blocks(raft_ring_file(shared)) > 0;
+}
+
+bool
+raft_log_extend(RaftLogShared *shared)
+{
+	RaftLogFile *file = raft_ring_file(shared);
+	BlockNumber blocks;
+	ErrorData  *error;
+	bool		was_full;
+
+	if (!LWLockConditionalAcquire(&file->lock, LW_SHARED))
+		return false;
+	SpinLockAcquire(&file->mutex);
+	blocks = Max(file->usable, Min(file->wanted, file->usable + STEP_BLOCKS));
+	SpinLockRelease(&file->mutex);
+
+	error = try_to_extend(file->file, blocks);
+
+	SpinLockAcquire(&file->mutex);
+	was_full = file->is_disk_full;
+	file->is_disk_full = error != NULL;
+	if (error == NULL)
+		file->usable = blocks;
+	SpinLockRelease(&file->mutex);
+	LWLockRelease(&file->lock);
+
+	if (error != NULL && !was_full)
+		ereport(WARNING,
+				(errcode(error->sqlerrcode),
+				 errmsg("the Raft log cannot grow: %s", error->message),
+				 errdetail("Entries that a member lacks are dropped, and that member will need a snapshot.")));
+	return error == NULL;
+}
+
+/* --- the maintenance worker --- */
+
+/*
+ * RelationTruncate() expects that nobody reads the blocks.  The table's lock cannot ensure that,
+ * since our workers read without it, and pg_dump would hold us up; file->lock does.  Readers on a
+ * hot standby do not take that, so there the table is locked, as for the truncation by VACUUM.
+ */
+void
+raft_log_truncate(RaftLogShared *shared)
+{
+	RaftLogFile *file = raft_ring_file(shared);
+	Relation	log;
+	BlockNumber blocks;
+	XLogRecPtr	lsn;
+
+	if (missing_blocks(file) >= 0)
+		return;
+	log = table_open(raft_log_find_relation(), RowExclusiveLock);
+	if (XLogStandbyInfoActive())
+	{
+		LogAccessExclusiveLockPrepare();
+		LogAccessExclusiveLock(MyDatabaseId, RelationGetRelid(log));
+	}
+	LWLockAcquire(&file->lock, LW_EXCLUSIVE);
+	SpinLockAcquire(&file->mutex);
+	blocks = file->wanted;
+	lsn = file->lsn;
+	file->usable = Min(file->usable, blocks);
+	SpinLockRelease(&file->mutex);
+
+	if (RelationGetNumberOfBlocks(log) > blocks)
+	{
+		XLogFlush(lsn);
+		raft_injection_point("log_truncating");
+		RelationTruncate(log, blocks);
+		raft_injection_point("log_truncated");
+	}
+	LWLockRelease(&file->lock);
+	table_close(log, RowExclusiveLock);
+}

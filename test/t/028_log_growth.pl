@@ -1,0 +1,127 @@
+# The log grows while a member is away, so that the member needs no snapshot, and gives the room back
+# afterwards.  It stops growing at raft_pg.max_log_size, and before the disk is full.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftInjection;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s', 'log_min_messages' => 'warning' }
+);
+my $leader = $cluster->start;
+my ($away, $other) = $cluster->others($leader);
+my $megabytes = q{SELECT pg_relation_size('raft.log') / 1024 / 1024};
+my $stop      = RaftInjection->new($cluster, $other);
+
+sub log_of    { return slurp_file($cluster->node($_[0])->logfile); }
+sub snapshots { return scalar(() = log_of($away) =~ /installed a snapshot/g); }
+
+# Proposes so many megabytes, and returns the error, if any.
+sub write_log
+{
+	my $client = $cluster->client($leader, timeout => $RaftCluster::patience);
+
+	foreach (1 .. 4 * $_[0])
+	{
+		my $result = $client->query(q{SELECT raft_propose(repeat('0123456789', 26000)::bytea)});
+		return $result->{error}{M} // 'connection lost' if $result->{error} || $result->{lost};
+	}
+	return '';
+}
+
+sub configure
+{
+	my ($setting, $value) = @_;
+
+	foreach my $name ($leader, $other)
+	{
+		$cluster->node($name)->append_conf('postgresql.conf', "$setting = '$value'");
+		$cluster->node($name)->reload;
+		$cluster->wait_until('the setting',
+			sub { ($cluster->value($name, "SHOW $setting") // '') eq $value });
+	}
+	return;
+}
+
+sub restart_other
+{
+	$cluster->start_again($other);
+	$cluster->set_names($leader, $other);
+	$cluster->make_leader($leader);
+	$cluster->set_names(qw(a b c));
+	return;
+}
+
+# --- a member is away ---
+
+my $snapshots = snapshots();
+$cluster->node($away)->stop;
+is(write_log(40), '', 'commands go on without a member');
+
+$stop->set('log_extending', 'wait');
+my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
+$writer->send_query(
+	q{SELECT count(raft_propose_async(repeat('0123456789', 26000)::bytea)) FROM generate_series(1, 40)});
+ok($stop->kill_server('log_extending'), 'a server dies while its log is being extended');
+$stop->clear('log_extending');
+restart_other();
+$writer->answer;
+
+is(write_log(110), '', 'commands go on beyond the usual size of the log');
+cmp_ok($cluster->value($_, $megabytes), '>', 140, "the log of $_ has grown") foreach $leader, $other;
+is($cluster->value($leader, 'SELECT log_held_by FROM pg_stat_raft'), $away, 'the leader says why');
+
+$cluster->node($other)->stop;
+restart_other();
+SKIP:
+{
+	my $pid = $cluster->value($other,
+		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+	skip 'the kernel does not count the reads of a process', 1 if !-r "/proc/$pid/io";
+	my ($read) = slurp_file("/proc/$pid/io") =~ /rchar: (\d+)/;
+	cmp_ok($read / 1024 / 1024, '<', 100, 'a start does not read all of a long log');
+}
+
+# --- it returns ---
+
+$stop->set('log_truncating', 'wait');
+$cluster->start_again($away);
+ok($stop->kill_server('log_truncating'), 'a server dies before its log is truncated');
+$stop->set('log_truncated', 'wait');
+$stop->clear('log_truncating');
+$cluster->start_again($other);
+ok($stop->kill_server('log_truncated'), 'and again just after that');
+$stop->clear('log_truncated');
+$cluster->start_again($other);
+
+ok($cluster->wait_same_state, 'the member is back, and all have the same state');
+is(snapshots(), $snapshots, 'it has needed no snapshot');
+$cluster->becomes([ $cluster->names ], $megabytes, 64, 'the logs give the room back, without writes');
+
+# --- the limits ---
+
+$cluster->make_leader($leader);
+configure('max_wal_size', '2147483647MB');
+$cluster->node($away)->stop;
+is(write_log(70), '', 'commands go on although the disk has no room for a longer log');
+is($cluster->value($_, $megabytes), 64, "the log of $_ has not grown") foreach $leader, $other;
+like(log_of($leader), qr/WARNING: +the Raft log cannot grow: its disk has \d+ MB free/,
+	'the server log says why');
+like(log_of($leader), qr/WARNING: +dropping entries .* which a member lacks/, 'and what follows');
+
+configure('max_wal_size',         '1GB');
+configure('raft_pg.max_log_size', '8MB');
+is(write_log(10), '', 'commands go on with a lower raft_pg.max_log_size');
+$cluster->becomes([ $leader, $other ], $megabytes, 8, 'the logs shrink to it');
+
+$cluster->start_again($away);
+ok($cluster->wait_same_state, 'the member is back again');
+is(snapshots(), $snapshots + 1, 'this time with a snapshot');
+
+done_testing();

@@ -12,7 +12,7 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => { 'raft_pg.log_size' => '1MB', 'raft_pg.max_command_size' => '64kB' });
+	settings => { 'raft_pg.max_log_size' => '1MB', 'raft_pg.max_command_size' => '64kB' });
 $cluster->start;
 
 # Two logs must be full at the same entry.  That of the first member is a little longer than the
@@ -48,6 +48,7 @@ sub block_appliers
 
 # --- no term is left (this build has room for 16) ---
 
+$cluster->hold_appliers;    # the first call needs all members
 ok($cluster->kill9($away), 'a member goes away');
 block_appliers($leader, $other);
 my $elections = 0;

@@ -93,6 +93,10 @@ sql($leader, $_)
 judge($leader,   "a superuser's COMMIT and raft_verify()");
 judge($follower, 'her types in the tables of others');
 
+# A snapshot evaluates nothing for the index of an empty table.
+by_alice('INSERT INTO p VALUES (1)');
+judge($_, "a new row on $_") foreach $leader, $follower;
+
 RaftDefinitions::compare($cluster, $leader, 'after replay');
 
 sql($follower, 'SELECT raft_repair()');

@@ -99,21 +99,25 @@ growth()
     sql "$1" plain "SELECT pg_terminate_backend(pid) $holder" >/dev/null
 }
 
+# Writes 50 MB of log.  If all servers share one disk, its stalls can cost the leader its role.
+write_bulk()
+{
+    sql "$(raft_leader plain)" plain "TRUNCATE bulk;
+        INSERT INTO bulk SELECT repeat('x', 1000) FROM generate_series(1, 50000); SELECT true"
+}
+
 # returning_follower leader: stops a follower, writes 2 GB of log, and says how it catches up.
 returning_follower()
 {
-    local away=a snapshots begin
+    local away=b snapshots begin
     local size="SELECT pg_relation_size('raft.log') / 1024 / 1024" longest
 
-    [ "$1" != a ] || away=b
+    [ "$1" != b ] || away=c
     sql "$1" plain 'CREATE TABLE bulk (what text)'
     wait_for 'follower' sql $away plain 'SELECT raft_barrier() > 0'
     as_user pg_ctl -s -w -D "$work/$away" stop
     snapshots=$(grep -c 'installed a snapshot' "$work/$away.log" || true)
-    for _ in $(seq 43); do
-        sql "$1" plain "TRUNCATE bulk;
-            INSERT INTO bulk SELECT repeat('x', 1000) FROM generate_series(1, 50000)"
-    done
+    for _ in $(seq 43); do wait_for 'write' write_bulk; done
     longest=$(sql "$1" plain "$size")
     begin=$SECONDS
     start_server $away

@@ -209,7 +209,6 @@ OBJS = \
 	src/replication/writeset/xid_functions.o \
 	src/replication/writeset/xids.o \
 	src/server/catalog/applied.o \
-	src/server/catalog/chunks.o \
 	src/server/catalog/failures.o \
 	src/server/catalog/guard.o \
 	src/server/catalog/indexes.o \
@@ -292,6 +291,7 @@ OBJS = \
 	src/worker/actions.o \
 	src/worker/availability.o \
 	src/worker/boot.o \
+	src/worker/chunks.o \
 	src/worker/confchange.o \
 	src/worker/flusher.o \
 	src/worker/formation.o \

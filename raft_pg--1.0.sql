@@ -34,8 +34,9 @@ COMMENT ON COLUMN raft.log.term IS 'term of the leader that appended the entry t
 COMMENT ON COLUMN raft.log.kind
     IS 'no-op, configuration, command, request (a command with a request id), transaction (its '
        'write set), grouped-transaction (one that followers commit with the next entry), chunk '
-       '(of a large write set), abort (of a request), set-apply, skip, add-table, remove-table or '
-       'verify; "unknown" and its number for what only a newer version executes';
+       '(of a large write set), release (of chunks), abort (of a request), set-apply, skip, '
+       'add-table, remove-table or verify; "unknown" and its number for what only a newer version '
+       'executes';
 COMMENT ON COLUMN raft.log.node_id
     IS 'node whose session proposed the entry; 0 for the leader itself';
 COMMENT ON COLUMN raft.log.proposed_at IS 'when the leader appended the entry, by its own clock';
@@ -100,11 +101,12 @@ CREATE TABLE raft.applied (
     clock          bigint NOT NULL,
     ahead          bigint NOT NULL,
     next_xid       bigint NOT NULL,
-    xid_epochs     bigint NOT NULL
+    xid_epochs     bigint NOT NULL,
+    oldest_chunk   bigint NOT NULL
 ) WITH (fillfactor = 10, vacuum_truncate = off,
         autovacuum_vacuum_threshold = 1000, autovacuum_vacuum_scale_factor = 0,
         autovacuum_analyze_threshold = 1000000000);
-INSERT INTO raft.applied VALUES (0, 0, NULL, 0, 0, 0, 0, 0);
+INSERT INTO raft.applied VALUES (0, 0, NULL, 0, 0, 0, 0, 0, 0);
 COMMENT ON TABLE raft.applied
     IS 'how far this database has applied the log; updated in the same transaction as the effects '
        'of the commands';
@@ -124,6 +126,9 @@ COMMENT ON COLUMN raft.applied.ahead
 COMMENT ON COLUMN raft.applied.next_xid
     IS 'a transaction id beyond all that other nodes have committed; as leader, this node '
        'continues after it';
+COMMENT ON COLUMN raft.applied.oldest_chunk
+    IS 'index of the first chunk of the oldest large transaction that may still commit, from '
+       'which on the log is kept; 0 if there is none';
 COMMENT ON COLUMN raft.applied.xid_epochs
     IS 'epochs that pg_current_xact_id() and the like add to this server''s ids in this database';
 
@@ -179,7 +184,8 @@ CREATE TABLE raft.installed (
 COMMENT ON TABLE raft.installed
     IS 'last snapshot of another node that was installed here; at most one row';
 COMMENT ON COLUMN raft.installed.index
-    IS 'the snapshot contains the effects of all entries up to this one';
+    IS 'the snapshot contains the effects of all entries up to this one, and of later ones if a '
+       'large transaction was in progress; the log continues here';
 COMMENT ON COLUMN raft.installed.term IS 'term of that entry';
 COMMENT ON COLUMN raft.installed.clock
     IS 'microseconds that the group had run before that entry, by monotonic clocks';
@@ -228,22 +234,6 @@ COMMENT ON COLUMN raft.requests.message IS 'primary message of that error, its f
 COMMENT ON COLUMN raft.requests.kept_until
     IS 'the result is valid until raft.applied.clock reaches this value; the row may be deleted '
        'afterwards';
-
--- The chunks are not compressed, because they are needed only for a moment.
-CREATE TABLE raft.chunks (
-    node_id integer NOT NULL,
-    session integer NOT NULL,
-    number  integer NOT NULL,
-    data    bytea NOT NULL,
-    PRIMARY KEY (node_id, session, number)
-);
-ALTER TABLE raft.chunks ALTER data SET STORAGE EXTERNAL;
-COMMENT ON TABLE raft.chunks
-    IS 'chunks of large write sets, until the entry that completes them is applied';
-COMMENT ON COLUMN raft.chunks.node_id IS 'node on which the transaction runs';
-COMMENT ON COLUMN raft.chunks.session IS 'number of its session there';
-COMMENT ON COLUMN raft.chunks.number IS 'position of the chunk in the write set, from 0';
-COMMENT ON COLUMN raft.chunks.data IS 'this piece of the write set';
 
 CREATE TABLE raft.roles (
     name name NOT NULL PRIMARY KEY
@@ -303,8 +293,6 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE ON raft.failures
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.requests
     EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.chunks
-    EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.roles
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.skips
@@ -315,7 +303,6 @@ ALTER TABLE raft.node ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.applied ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.failures ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.requests ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.chunks ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.roles ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.skips ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.tables ENABLE ALWAYS TRIGGER refuse_change;
@@ -462,19 +449,20 @@ CREATE FUNCTION raft.snapshot_position(OUT index bigint, OUT term bigint, OUT cl
                                        OUT failures bigint, OUT apply_function text,
                                        OUT configuration_index bigint, OUT configuration bytea,
                                        OUT source_term bigint, OUT ahead bigint,
-                                       OUT next_xid bigint, OUT next_oid oid)
+                                       OUT next_xid bigint, OUT next_oid oid,
+                                       OUT oldest_chunk bigint)
     AS 'MODULE_PATHNAME', 'raft_sql_snapshot_position' LANGUAGE c;
 COMMENT ON FUNCTION raft.snapshot_position()
     IS 'makes the rest of the transaction see the database as it is now, whatever DDL follows; '
        'returns its position in the log, and what the group replicates outside of tables';
 
-CREATE FUNCTION raft.log_position(group_id uuid, OUT index bigint, OUT term bigint,
+CREATE FUNCTION raft.log_position(group_id uuid, wanted bigint, OUT index bigint, OUT term bigint,
                                   OUT clock bigint, OUT configuration_index bigint,
                                   OUT configuration bytea, OUT source_term bigint)
     AS 'MODULE_PATHNAME', 'raft_sql_log_position' LANGUAGE c;
-COMMENT ON FUNCTION raft.log_position(uuid)
-    IS 'last entry that was dropped from the log of this node, and the configuration active '
-       'there; for a witness, which needs no data';
+COMMENT ON FUNCTION raft.log_position(uuid, bigint)
+    IS 'an entry after which the log of another member can begin, and the configuration active '
+       'there; 0 means the last entry that was dropped from the log of this node';
 
 CREATE FUNCTION raft.snapshot_roles() RETURNS bytea
     AS 'MODULE_PATHNAME', 'raft_sql_snapshot_roles' LANGUAGE c STABLE;
@@ -578,7 +566,7 @@ CREATE FUNCTION raft.snapshot_contents(whole_database boolean, with_catalogs boo
             FROM (SELECT schema_name, table_name FROM raft.tables
                   UNION ALL
                   SELECT 'raft',
-                  unnest('{defined,failures,chunks,requests,skips,tables}'::text[])
+                  unnest('{defined,failures,requests,skips,tables}'::text[])
                   UNION ALL
                   SELECT 'raft', 'indexes' WHERE with_catalogs) t),
     everything AS (
@@ -1692,7 +1680,8 @@ GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
-                          raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),
+                          raft.snapshot_position(), raft.log_position(uuid, bigint),
+                          raft.snapshot_roles(),
                           raft.snapshot_contents(boolean, boolean), raft.describe_table(regclass),
                           raft.stored_rows(regclass), raft.is_valid(oid),
                           raft.sequence_value(regclass), raft.catalog_rows(),

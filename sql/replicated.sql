@@ -64,7 +64,6 @@ INSERT INTO entry SELECT 1, repeat('9', 1800)::numeric, n FROM generate_series(1
 COMMIT;
 SELECT kind FROM raft.log WHERE kind IN ('chunk', 'transaction') ORDER BY index DESC LIMIT 4;
 SELECT count(*) FROM entry;
-SELECT count(*) FROM raft.chunks;
 BEGIN;
 UPDATE account SET balance = 1;
 PREPARE TRANSACTION 'p';

@@ -188,6 +188,18 @@ raft_clone_keep_state(const RaftNodeRow *stored)
 	installed.index = applied.index;
 	installed.term = applied.term;
 	installed.clock = applied.clock;
+	if (applied.oldest_chunk != 0)	/* the new log must get them again */
+	{
+		RaftLogBase base;
+
+		if (!raft_log_read_base(NULL, log.file, applied.oldest_chunk - 1, &base) ||
+			base.term != applied.term)
+			refuse("Its log lacks the beginning of a large transaction.");
+		installed.index = base.index;
+		installed.clock = base.clock;
+		installed.configuration =
+			(RaftConfiguration) {base.config_index, base.config, base.config_size};
+	}
 	installed.source_term = Max(installed.source_term, Max(log.term, applied.term));
 	installed.source = stored->node;
 	raft_installed_store(&installed);

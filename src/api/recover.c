@@ -92,12 +92,13 @@ majority_runs(const RaftGroupMember *members, const bool *runs, int n, uint8 fla
 
 /* Raises an ERROR if the other node, which runs, has what this one lacks. */
 static void
-check_not_behind(const RaftLogSummary *log, const RaftAnswer *answer, bool is_witness)
+check_not_behind(const Survivor *self, const RaftAnswer *answer, bool is_witness)
 {
+	const RaftLogSummary *log = &self->log;
 	RaftTerm	term = strtou64(raft_answer_text(answer, 1), NULL, 10);
 	RaftIndex	last = strtou64(raft_answer_text(answer, 2), NULL, 10);
 
-	if (term < log->last_term || (term == log->last_term && last <= log->last))
+	if (term < log->last_term || (term == log->last_term && last <= self->last))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -198,8 +199,7 @@ check_others(Survivor *self)
 	for (int i = 0; i < n && !self->log.is_at_target; i++)
 	{
 		if (runs[i] && (members[i].id != self->row.node_id || self->log.is_clone))
-			check_not_behind(&self->log, &answers[i],
-							 (members[i].flags & RAFT_MEMBER_WITNESS) != 0);
+			check_not_behind(self, &answers[i], (members[i].flags & RAFT_MEMBER_WITNESS) != 0);
 	}
 	return lost.data;
 }
@@ -217,6 +217,26 @@ errdetail_plan(const Survivor *self, const char *lost)
 						 (unsigned long long) self->applied, lost);
 	return errdetail("The node keeps its whole log and applies it, up to index %llu.  What the group has committed after that is lost.%s",
 					 (unsigned long long) self->last, lost);
+}
+
+/*
+ * After a snapshot with open chunks, the log may end before the applied index, and no leader will
+ * fill that gap now.  Moves raft.installed there, so that such a log restarts after it.
+ */
+static void
+close_gap(void)
+{
+	RaftApplied applied;
+	RaftInstalled installed;
+
+	raft_applied_read(&applied);
+	if (!raft_installed_read(&installed) || installed.index + 1 != applied.oldest_chunk)
+		return;
+	(void) raft_configuration_read(&installed.configuration);
+	installed.index = applied.index;
+	installed.term = applied.term;
+	installed.clock = applied.clock;
+	raft_installed_store(&installed);
 }
 
 static void
@@ -292,6 +312,7 @@ raft_sql_recover(PG_FUNCTION_ARGS)
 
 	raft_group_stop_for_drop(MyDatabaseId);
 	read_position(&self);
+	close_gap();
 	store_new_group(&self);
 	raft_upgrade_confirm(self.log.is_upgraded);
 	raft_autostart_set(true);

@@ -133,6 +133,7 @@ encode_own_records(RaftNode *node, const RaftEvent *event, const RaftWrite *writ
 			entry.clock = raft_node_next_clock(node);	/* a no-op, or forwarded by another node */
 		entry.wall_clock = wall_clock;
 		note_entry(node, write->first + i, &entry);
+		raft_node_note_appended(node, write->first + i, &entry);
 		append_record(&node->records, write->first + i, &entry);
 	}
 }

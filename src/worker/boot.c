@@ -162,6 +162,8 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		raft_applied_read(&applied);
 		row->applied = Max(applied.index, visible);
 		keep_base(&row->base);
+		if (applied.oldest_chunk == row->base.index + 1)
+			row->applied = row->base.index; /* that snapshot may be ahead of the log */
 		row->is_founder &= row->applied == 0 && row->base.index == 0 && !raft_log_exists();
 		row->identity.vouched_for = find_voucher(row->log_file);
 		row->upgraded_at = raft_upgraded_at();

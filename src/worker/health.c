@@ -43,7 +43,8 @@ raft_node_observe_applier(RaftNode *node)
 	raft_order_check_durable(node->group);
 	durable = raft_group_durable_applied(node->group);
 	visible = raft_group_visible(node->group);
-	stuck = raft_applying_is_stuck(node->group, visible + 1);
+	stuck = raft_applying_is_stuck(node->group, visible + 1) ||
+		(visible >= node->ready && raft_node_is_full_of_chunks(node));
 	unavailable = raft_node_is_unavailable(node);
 
 	/* the core must see no decrease, even if the applier is restarted */
@@ -127,7 +128,8 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 		return;
 	snprintf(reason, sizeof(reason), "this node is stuck at entry %llu: %s",
 			 (unsigned long long) index,
-			 applier.last_error[0] != '\0' ? applier.last_error : "its applier ends");
+			 applier.last_error[0] != '\0' ? applier.last_error :
+			 raft_node_is_full_of_chunks(node) ? "its log is full" : "its applier ends");
 	node->repair = raft_snapshot_request(node->group, name,
 										 raft_peers_conninfo(node->peers, source), index, reason);
 	if (node->repair == 0)

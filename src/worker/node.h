@@ -120,6 +120,7 @@ typedef struct RaftNode
 	RaftIndex	commit;
 	RaftIndex	ready;
 	RaftIndex	last_grouped;	/* no later entry is of kind RAFT_ENTRY_GROUPED */
+	RaftIndex	oldest_chunk;	/* leader: the oldest one that is open at the log's end; 0 = none */
 	RaftIndex	visible;		/* the applier's progress, as reported to the core */
 	RaftIndex	durable_applied;
 	RaftPace	pace;
@@ -271,6 +272,17 @@ extern const char *raft_node_member_name(RaftNode *node, RaftNodeId id);
 /* Returns the payload of a configuration that can become active. */
 extern const RaftGroupConfig *raft_node_config(RaftNode *node, RaftIndex index);
 
+/* --- chunks.c: on the leader --- */
+
+/* Call this for each entry that is appended. */
+extern void raft_node_note_appended(RaftNode *node, RaftIndex index, const RaftEntry *entry);
+
+/* Call this for each proposed chunk and transaction.  Returns false if it must be refused. */
+extern bool raft_node_admit_chunks(RaftNode *node, const RaftTaken *taken);
+
+/* Appends an entry that releases the oldest chunks, if they are not needed or cannot be kept. */
+extern void raft_node_release_chunks(RaftNode *node);
+
 /* --- formation.c --- */
 
 /* Returns false for a message of a member whose log differs from that in the configuration. */
@@ -384,6 +396,12 @@ extern uint64 raft_node_quorum_room(RaftNode *node);
 
 /* Returns true if a proposal of this kind and size should wait until a quorum has room for it. */
 extern bool raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes);
+
+/* Have proposals waited for room in the logs of a quorum for half as long as they will? */
+extern bool raft_node_quorum_stays_full(RaftNode *node);
+
+/* Is this a follower whose log is full, and can drop nothing because it begins with open chunks? */
+extern bool raft_node_is_full_of_chunks(RaftNode *node);
 
 /* Sets status.quorum_full.  Returns true if appended entries have waited too long for room. */
 extern bool raft_node_watch_quorum_room(RaftNode *node);

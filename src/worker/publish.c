@@ -21,33 +21,18 @@
 
 #define STATISTICS_INTERVAL_US	1000000
 
-static bool
-applies_alike(const RaftPeerStatus *one, const RaftPeerStatus *other)
-{
-	return one->id == other->id && one->applied == other->applied && one->state == other->state &&
-		one->health == other->health;
-}
-
-/*
- * Adds the other members of the active configuration.  Only a leader knows their progress.  Returns
- * whether there is news of what they apply.
- */
-static bool
+/* Adds the other members of the active configuration.  Only a leader knows their progress. */
+static void
 fill_peers(RaftGroupStatus *out, const RaftStatus *status)
 {
-	int			n_before = out->n_peers;
-	bool		has_news = false;
-
 	out->n_peers = 0;
 	for (uint32 i = 0; i < status->config->n_members; i++)
 	{
 		const RaftMember *member = &status->config->members[i];
 		RaftPeerStatus *peer = &out->peers[out->n_peers];
-		RaftPeerStatus before;
 
 		if (member->id == status->self)
 			continue;
-		before = *peer;
 		memset(peer, 0, sizeof(*peer));
 		peer->id = member->id;
 		peer->flags = member->flags;
@@ -56,10 +41,8 @@ fill_peers(RaftGroupStatus *out, const RaftStatus *status)
 			if (status->peers[k].id == member->id)
 				*peer = status->peers[k];
 		}
-		has_news |= !applies_alike(peer, &before);
 		out->n_peers++;
 	}
-	return has_news || out->n_peers != n_before;
 }
 
 /* Does the leader's server refuse our stream?  Then we hear it, but it does not hear us. */
@@ -117,7 +100,6 @@ raft_node_publish(RaftNode *node)
 	RaftGroupStatus *out = &node->status;
 	RaftStatus *status = &node->published;
 	bool		stalled;
-	bool		has_news;
 
 	raft_core_status(node->core, status);
 	out->role = status->role;
@@ -138,7 +120,7 @@ raft_node_publish(RaftNode *node)
 	out->health = status->health;
 	out->clock_offset = node->clock - node->clock_set_at;
 	stalled = raft_node_watch_quorum_room(node);
-	has_news = fill_peers(out, status);
+	fill_peers(out, status);
 	raft_node_watch_successors(node);
 	raft_node_watch_replay_lag(node);
 	raft_node_watch_log(node);
@@ -146,8 +128,6 @@ raft_node_publish(RaftNode *node)
 	publish_contact(node, status);
 	raft_group_set_status(group, out);
 	raft_order_set_stalled(group, stalled); /* sessions then read the status */
-	if (has_news)
-		ConditionVariableBroadcast(&group->members_cv);
 
 	/*
 	 * Force this, because from version 16 on pgstat_report_stat() uses the end of the last

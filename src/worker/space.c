@@ -75,14 +75,14 @@ own_room(RaftNode *node)
 static bool
 may_use_reserve(uint8 kind)
 {
-	return kind == RAFT_ENTRY_CONFIG || kind == RAFT_ENTRY_SKIP;
+	return kind == RAFT_ENTRY_CONFIG || kind == RAFT_ENTRY_SKIP || kind == RAFT_ENTRY_RELEASE;
 }
 
 /* The logs of the others may be smaller than ours, so we leave them only the smallest reserve. */
 uint64
 raft_node_quorum_room(RaftNode *node)
 {
-	uint64		room = raft_core_quorum_room(node->core);
+	uint64		room = raft_core_quorum_room(node->core, node->oldest_chunk == 0);
 
 	return room - Min(room, Min(reserve(node), MIN_RESERVE_BYTES) / 2);
 }
@@ -134,6 +134,13 @@ raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes)
 		node->short_since = node->now;
 	}
 	return node->now < end_of_patience(node, node->short_since);
+}
+
+bool
+raft_node_quorum_stays_full(RaftNode *node)
+{
+	return node->short_of > raft_node_quorum_room(node) &&
+		node->now + (node->now - node->short_since) >= end_of_patience(node, node->short_since);
 }
 
 /* Returns true if entries are uncommitted, and a member that answers cannot take them. */
@@ -193,11 +200,22 @@ raft_node_may_campaign(RaftNode *node)
 	return (!node->defers || node->published.last != 1) && raft_node_has_room_to_lead(node);
 }
 
-/* Returns the last entry that is durably applied here, and that every member has. */
+/* Returns the last entry that this node does not need: it is durably applied, and no open chunk. */
 static RaftIndex
-droppable(const RaftStatus *status)
+last_unneeded(RaftNode *node, const RaftStatus *status)
 {
-	return Min(status->floor, status->applied);
+	RaftIndex	oldest_chunk;
+
+	pg_read_barrier();			/* the applier has published this before its index */
+	oldest_chunk = raft_group_oldest_chunk(node->group);
+	return oldest_chunk == 0 ? status->applied : Min(status->applied, oldest_chunk - 1);
+}
+
+/* Returns the last of these entries that every member has. */
+static RaftIndex
+droppable(RaftNode *node, const RaftStatus *status)
+{
+	return Min(status->floor, last_unneeded(node, status));
 }
 
 /*
@@ -237,6 +255,13 @@ is_full(RaftNode *node)
 	return own_room(node) < raft_max_command_bytes() && !raft_log_is_growing(node->writer);
 }
 
+bool
+raft_node_is_full_of_chunks(RaftNode *node)
+{
+	return node->role != RAFT_LEADER &&
+		raft_group_oldest_chunk(node->group) == node->published.first && is_full(node);
+}
+
 /*
  * Drops entries that a member lacks, if the log can keep no more for it.  That member gets a
  * snapshot.  The newest third stays for members that are only slow.
@@ -247,7 +272,7 @@ give_up_laggards(RaftNode *node, const RaftStatus *status)
 	uint64		capacity = raft_log_capacity(node->writer);
 	uint64		used = raft_log_used(node->writer);
 	uint64		percent = is_catching_up(node, status) ? CATCH_UP_PERCENT : RAFT_LOG_HOLD_PERCENT;
-	RaftIndex	upto = status->applied;
+	RaftIndex	upto = last_unneeded(node, status);
 
 	if (!raft_node_has_many_terms(node))
 	{
@@ -275,7 +300,7 @@ compact(RaftNode *node)
 	uint64		history = raft_log_is_shrinking(node->writer) ? 0 : usual_bytes(node) / 2;
 	uint64		used = raft_log_used(node->writer);
 	uint64		excess = used - Min(used, history);
-	RaftIndex	limit = droppable(status);
+	RaftIndex	limit = droppable(node, status);
 
 	if (excess == 0 && !raft_node_has_many_terms(node))
 		return;
@@ -328,8 +353,8 @@ drop_all(RaftNode *node)
 	RaftStatus	status;
 
 	raft_core_status(node->core, &status);
-	if (droppable(&status) >= status.first)
-		drop(node, droppable(&status));
+	if (droppable(node, &status) >= status.first)
+		drop(node, droppable(node, &status));
 }
 
 void

@@ -11,6 +11,7 @@
  *		name logs	if the group is being formed: the leader proposes its members' logs
  *		hand over	if a session has requested another leader
  *		propose		takes all queued proposals as one batch
+ *		release		chunks that the logs need not keep any longer
  *		read		asks for the index that waiting reads need
  *		tick		if the core's deadline has passed
  *		compact		drops old entries if the log is filling up
@@ -153,7 +154,8 @@ receive(RaftNode *node)
 
 /*
  * Refuses transactions that were checked in an earlier term, because another leader may have
- * changed the rows since.  Moves the other proposals to the front, and returns their number.
+ * changed the rows since, and entries whose chunks were released.  Moves the other proposals to the
+ * front, and returns their number.
  */
 static int
 refuse_old_transactions(RaftNode *node, int n)
@@ -168,6 +170,10 @@ refuse_old_transactions(RaftNode *node, int n)
 		if (taken->kind == RAFT_ENTRY_TRANSACTION &&
 			!raft_order_may_place(node->group, taken->origin.slot, term))
 			raft_slot_refused(node->group->slots, &taken->origin, RAFT_OUTCOME_SUPERSEDED, 0);
+		else if (taken->kind == RAFT_ENTRY_TRANSACTION && !raft_node_admit_chunks(node, taken))
+			raft_node_refuse(node, taken->kind, &taken->origin, RAFT_OUTCOME_LOG_FULL, 0);
+		else if (taken->kind == RAFT_ENTRY_CHUNK && !raft_node_admit_chunks(node, taken))
+			raft_node_refuse(node, taken->kind, &taken->origin, RAFT_OUTCOME_SUPERSEDED, 0);
 		else
 			node->taken[kept++] = *taken;
 	}
@@ -338,6 +344,7 @@ node_iteration(RaftNode *node)
 	raft_node_hand_over(node);
 	if (has_proposals(node))
 		propose(node);
+	raft_node_release_chunks(node);
 	raft_node_read(node);
 	tick(node);
 	raft_node_serve_log_requests(node);

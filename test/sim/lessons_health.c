@@ -123,14 +123,14 @@ health_commits_what_it_takes(Sim *sim)
 	cluster_sleep(sim, T / 2);
 	for (int i = 0; i < 300; i++)
 	{
-		if (raft_core_quorum_room(leader->core) >= 400)
+		if (raft_core_quorum_room(leader->core, true) >= 400)
 			cluster_start(sim, id, cluster_random_command(sim, 200));
 		cluster_sleep(sim, rng_below(&sim->rng_test, 2 * MS));
 	}
 	cluster_sleep(sim, T);
 	sim_check(sim, leader->status.commit == leader->status.last,
 			  "entries wait for room that never comes");
-	sim_check(sim, raft_core_quorum_room(leader->core) < 400, "the logs are not full");
+	sim_check(sim, raft_core_quorum_room(leader->core, true) < 400, "the logs are not full");
 }
 
 const SimTest lesson_health_tests[] = {

@@ -233,7 +233,7 @@ $cluster->node('d')->restart;
 run('a', q{SELECT raft_transfer_leadership('d')});
 ok($cluster->on_leader(q{INSERT INTO early VALUES ('led by d')}, 'd'), 'it can lead');
 
-run('d', 'UPDATE large SET n = -n');
+run('d', "UPDATE large SET n = -n WHERE n % 10 = $_") foreach 0 .. 9;
 ok( $cluster->wait_until(
 		'the log to move on',
 		sub {

@@ -1,5 +1,5 @@
-# Transactions that are too large for one entry of the log, and even for the whole log, commit like
-# others. If one fails between its chunks, then it has had no effect, and nothing remains of them.
+# Transactions that are too large for one entry of the log commit like others.  If one fails between
+# its chunks, then it has had no effect, and they are released.  324_size_log.pl has the limits.
 
 use strict;
 use warnings;
@@ -13,7 +13,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.max_command_size' => '64kB',
-		'raft_pg.max_log_size'     => '2MB' });
+		'raft_pg.max_log_size'     => '16MB' });
 my $leader = $cluster->start;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;
@@ -30,8 +30,8 @@ sub rows
 	return "SELECT $id, n, repeat('x', 1000) FROM generate_series(1, ${hundreds}00) n";
 }
 
-# Waits until all nodes have applied the same; returns how many rows each of them has, and how many
-# chunks.
+# Waits until all nodes have applied the same; returns how many rows each of them has, once no
+# chunks are open.
 sub found
 {
 	my ($id) = @_;
@@ -50,7 +50,7 @@ sub found
 			sub { $cluster->value($name, "SELECT 1 FROM item WHERE id = $after") })
 		  or return "$name is behind";
 		$cluster->wait_until("no chunks on $name",
-			sub { $cluster->value($name, 'SELECT count(*) FROM raft.chunks') eq '0' })
+			sub { $cluster->value($name, 'SELECT oldest_chunk FROM raft.applied') eq '0' })
 		  or return "chunks remain on $name";
 		$found{ $cluster->value($name, "SELECT count(*) FROM item WHERE id = $id") } = 1;
 	}
@@ -82,7 +82,7 @@ foreach my $level ('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE')
 	  foreach "BEGIN ISOLATION LEVEL $level", 'SELECT count(*) FROM item',
 	  'INSERT INTO item ' . rows(++$serial, 30);
 	is($client->query('COMMIT')->{error}{M},
-		undef, "a $level transaction that is larger than the log");
+		undef, "a $level transaction of 3 MB");
 	is(found($serial), 3000, 'is on every node');
 }
 my $client = $cluster->client($leader);
@@ -101,7 +101,7 @@ is($cluster->client($leader)->query('INSERT INTO item VALUES (0, 1)')->{error}{M
 	undef, 'others can commit between the chunks');
 my ($follower) = $cluster->others($leader);
 ok( $cluster->wait_until(
-		'a part', sub { $cluster->value($follower, 'SELECT count(*) FROM raft.chunks') > 0 }),
+		'a part', sub { $cluster->value($follower, 'SELECT oldest_chunk FROM raft.applied') > 0 }),
 	'a follower has a part');
 is($cluster->client($follower)->query('SELECT raft_repair()')->{error}{M},
 	undef, 'and gets a snapshot of the state');

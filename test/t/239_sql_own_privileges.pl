@@ -85,10 +85,8 @@ is( $cluster->value(
 
 # --- the log ---
 
-my $toast = $cluster->value($leader,
-	q{SELECT reltoastrelid::regclass FROM pg_class WHERE oid = 'raft.chunks'::regclass});
 is(outcome('analyst', $_), '42501', "pg_read_all_data does not allow $_")
-  foreach 'TABLE raft.log', 'COPY raft.log TO STDOUT', 'TABLE raft.chunks', "TABLE $toast",
+  foreach 'TABLE raft.log', 'COPY raft.log TO STDOUT',
   'CREATE TEMP VIEW entries AS TABLE raft.log; TABLE entries';
 is(outcome('member', 'TABLE raft.log'), 'ok', 'with BYPASSRLS it does');
 $cluster->on_leader('GRANT SELECT ON raft.log TO analyst');

@@ -54,7 +54,7 @@ sub outcome
 	run('INSERT INTO other VALUES (0)');
 	$cluster->catch_up;
 	worker_ends() or return 'the worker remains';
-	return 'chunks remain' if $cluster->value($follower, 'SELECT count(*) FROM raft.chunks') ne '0';
+	return 'chunks remain' if $cluster->value($follower, 'SELECT oldest_chunk FROM raft.applied');
 	return $cluster->differences($leader) || $cluster->value($leader, $query);
 }
 

@@ -164,12 +164,11 @@ health_forget_committed(RaftCore *core)
 }
 
 /*
- * RaftMemberValue: bytes that a member can take after our last entry.  A member that has applied
- * all it has drops entries when it needs room.  One that lacks committed entries needs an unknown
- * number of bytes for these.
+ * RaftMemberValue: bytes that a member can take after our last entry, if it drops none.  One that
+ * lacks committed entries needs an unknown number of bytes for these.
  */
 static uint64_t
-room_of(const RaftCore *core, RaftNodeId id)
+free_room_of(const RaftCore *core, RaftNodeId id)
 {
 	uint64_t	uncommitted = core->uncommitted.older + core->uncommitted.newer;
 	const RaftProgress *progress;
@@ -179,20 +178,30 @@ room_of(const RaftCore *core, RaftNodeId id)
 	progress = progress_of(core, id);
 	if (!progress_is_heard(core, progress))
 		return 0;
-	if (uncommitted == 0 &&
-		(progress->health == RAFT_HEALTHY || progress->health == RAFT_UNAVAILABLE) &&
-		(progress->applied >= raft_min(core->commit, progress->match) ||
-		 (progress->flags & RAFT_MEMBER_WITNESS) != 0))
-		return RAFT_ROOM_ENOUGH;
 	return progress->match < core->commit ? 0 :
 		progress->room - raft_min(progress->room, uncommitted);
 }
 
+/* RaftMemberValue: the same, but a member that has applied all it has drops entries for room. */
+static uint64_t
+room_of(const RaftCore *core, RaftNodeId id)
+{
+	const RaftProgress *progress = id == core->self ? NULL : progress_of(core, id);
+
+	if (progress != NULL && progress_is_heard(core, progress) &&
+		core->uncommitted.older + core->uncommitted.newer == 0 &&
+		(progress->health == RAFT_HEALTHY || progress->health == RAFT_UNAVAILABLE) &&
+		(progress->applied >= raft_min(core->commit, progress->match) ||
+		 (progress->flags & RAFT_MEMBER_WITNESS) != 0))
+		return RAFT_ROOM_ENOUGH;
+	return free_room_of(core, id);
+}
+
 uint64_t
-raft_core_quorum_room(const RaftCore *core)
+raft_core_quorum_room(const RaftCore *core, bool can_drop)
 {
 	if (core->role != RAFT_LEADER || core->commit < core->first_of_term ||
 		core->now >= progress_quorum_contact(core) + core->settings.election_timeout)
 		return RAFT_ROOM_ENOUGH;
-	return membership_quorum(core, room_of);
+	return membership_quorum(core, can_drop ? room_of : free_room_of);
 }

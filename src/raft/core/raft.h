@@ -641,9 +641,9 @@ extern RaftTerm raft_core_term_at(const RaftCore *core, RaftIndex index);
 /*
  * Returns how many more bytes of entries the logs of a quorum can take; RAFT_ROOM_ENOUGH if that
  * is unknown.  An entry beyond that can be neither committed nor taken back until a member has
- * applied more.
+ * applied more.  can_drop: the hosts can drop all entries that they have applied.
  */
-extern uint64_t raft_core_quorum_room(const RaftCore *core);
+extern uint64_t raft_core_quorum_room(const RaftCore *core, bool can_drop);
 
 /*
  * Returns entry i, from 0, of a write, as it must be stored in the log.  For the host, in

@@ -1,15 +1,18 @@
 /*-------------------------------------------------------------------------
  *
  * chunk.h
- *	  A transaction that is too large for one entry: the data of its entries of kind
- *	  RAFT_ENTRY_CHUNK, and what the last one, of kind RAFT_ENTRY_TRANSACTION, says about them.
+ *	  The entries of a transaction that is too large for one entry.
  *
- *	  chunk									summary
- *		 0	uint32	number, from 0			 0	uint32	number of chunks
- *		 4	bytes							 4	uint64	bytes in all of them
- *											12	uint32	CRC-32C of these
+ * An entry of kind RAFT_ENTRY_CHUNK has this header, and then a piece of the write set:
+ *		 0	uint64	index of the transaction's chunk 0; 0 in that chunk itself
+ *		 8	uint32	number of this chunk
  *
- * Chunk 0 replaces all that the same session has left.  So without any bytes it removes them.
+ * Chunk 0 discards the earlier chunks of its session, and if it is empty, that is all.  Another
+ * empty chunk announces the COMMIT.  The entry of kind RAFT_ENTRY_TRANSACTION ends with the header
+ * that the next chunk would have.
+ *
+ * An entry of kind RAFT_ENTRY_RELEASE has a uint64: no later entry refers to a chunk before that
+ * index, or, if it is 0, before this entry.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,29 +20,50 @@
 #define RAFT_WIRE_CHUNK_H
 
 #include "raft/wire/bytes.h"
+#include "raft/wire/kinds.h"
 
-#define RAFT_CHUNK_HEAD		4
-#define RAFT_CHUNKS_BYTES	16
+#define RAFT_CHUNK_HEAD		12
+#define RAFT_RELEASE_BYTES	8
 
-typedef struct RaftChunks
+typedef struct RaftChunkHead
 {
-	uint32_t	n;
-	uint64_t	size;
-	uint32_t	crc;
-} RaftChunks;
+	uint64_t	first;
+	uint32_t	number;
+} RaftChunkHead;
 
 static inline void
-raft_chunks_encode(uint8_t out[RAFT_CHUNKS_BYTES], const RaftChunks *chunks)
+raft_chunk_encode(uint8_t out[RAFT_CHUNK_HEAD], RaftChunkHead head)
 {
-	put_u32(out, chunks->n);
-	put_u64(out + 4, chunks->size);
-	put_u32(out + 12, chunks->crc);
+	put_u64(out, head.first);
+	put_u32(out + 8, head.number);
 }
 
-static inline RaftChunks
-raft_chunks_decode(const uint8_t data[RAFT_CHUNKS_BYTES])
+static inline RaftChunkHead
+raft_chunk_decode(const uint8_t data[RAFT_CHUNK_HEAD])
 {
-	return (RaftChunks) {get_u32(data), get_u64(data + 4), get_u32(data + 12)};
+	return (RaftChunkHead) {get_u64(data), get_u32(data + 8)};
+}
+
+/* Is this chunk 0 of a transaction? */
+static inline bool
+raft_chunk_is_first(const RaftEntry *entry)
+{
+	return entry->kind == RAFT_ENTRY_CHUNK && entry->size > RAFT_CHUNK_HEAD &&
+		raft_chunk_decode(entry->data).number == 0;
+}
+
+/*
+ * Returns the index of the oldest open chunk after this entry, given that before it; 0 = none.  A
+ * transaction commits only in the term in which it began to write, so a no-op closes all chunks.
+ */
+static inline RaftIndex
+raft_oldest_chunk_after(RaftIndex oldest, RaftIndex index, const RaftEntry *entry)
+{
+	if (entry->kind == RAFT_ENTRY_NOOP)
+		return 0;
+	if (entry->kind == RAFT_ENTRY_RELEASE)
+		return get_u64(entry->data);
+	return oldest == 0 && raft_chunk_is_first(entry) ? index : oldest;
 }
 
 #endif							/* RAFT_WIRE_CHUNK_H */

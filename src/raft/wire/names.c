@@ -40,7 +40,8 @@ raft_entry_kind_name(uint8_t kind)
 		[RAFT_ENTRY_TRANSACTION] = "transaction",
 		[RAFT_ENTRY_ABORT] = "abort",
 		[RAFT_ENTRY_CHUNK] = "chunk",
-		[RAFT_ENTRY_GROUPED] = "grouped-transaction"
+		[RAFT_ENTRY_GROUPED] = "grouped-transaction",
+		[RAFT_ENTRY_RELEASE] = "release"
 	};
 
 	return kind <= RAFT_ENTRY_KIND_MAX ? names[kind] : NULL;

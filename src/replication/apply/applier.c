@@ -39,7 +39,6 @@
 #include "replication/snapshot/snapshot.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/xids.h"
-#include "server/catalog/chunks.h"
 #include "server/catalog/failures.h"
 #include "server/catalog/requests.h"
 #include "server/group/group.h"
@@ -112,6 +111,11 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 	applier->status.failures += batch->n_failed;
 	applier->status.term = applier->state.term;
 	raft_group_set_applier(group, &applier->status);
+	if (applier->state.oldest_chunk != raft_group_oldest_chunk(group))
+	{
+		XLogFlush(XactLastCommitEnd);	/* or after a crash we might need dropped chunks again */
+		raft_group_set_oldest_chunk(group, applier->state.oldest_chunk);
+	}
 	(void) publish_applied(applier, applier->applied);
 	raft_maintenance_request(group);
 
@@ -200,7 +204,6 @@ load_state(Applier *applier)
 	MemoryContextSwitchTo(applier->batch_context);
 	raft_applied_read(&applied);
 	check_stored(applier, applied.index);
-	applier->state.may_have_chunks = raft_chunks_exist();
 	if (raft_unbuilt_list() != NIL)
 		raft_group_want_maintenance(applier->group);
 
@@ -224,6 +227,8 @@ load_state(Applier *applier)
 	raft_requests_reset();
 	keep_function(applier, applied.function);
 	applier->state.failures = applied.failures;
+	applier->state.oldest_chunk = applied.oldest_chunk;
+	raft_group_set_oldest_chunk(applier->group, applied.oldest_chunk);
 	applier->state.ahead = applied.ahead;
 	if (applied.index >= applier->applied)	/* otherwise we have those of a later entry */
 	{
@@ -264,7 +269,8 @@ store_applied(Applier *applier)
 	RaftApplyState *state = &applier->state;
 	RaftApplied before = {.index = applier->stored,.ahead = state->ahead};
 	RaftApplied applied = {
-		applier->applied, state->failures, state->function, state->term, state->clock, 0, 0, 0
+		applier->applied, state->failures, state->function, state->term, state->clock, 0, 0, 0,
+		state->oldest_chunk
 	};
 
 	if (applier->store_at == 0 || raft_injected("store_late") ||

@@ -144,7 +144,7 @@ typedef struct RaftApplyState
 	RaftTerm	term;			/* of the last entry applied */
 	uint64		clock;			/* of the last entry applied */
 	uint64		ahead;			/* as stored in raft.applied */
-	bool		may_have_chunks; /* raft.chunks may have rows; sessions delete them, too */
+	RaftIndex	oldest_chunk;	/* likewise */
 } RaftApplyState;
 
 /*

@@ -222,7 +222,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 
 	batch->n_applied = batch->n_failed = batch->n_commands = 0;
 	batch->current = 0;
-	run.may_have_chunks = state->may_have_chunks;
+	run.applied.oldest_chunk = state->oldest_chunk;
 	run.applied.failures = state->failures;
 	run.applied.function = state->function;
 	run.applied.ahead = state->ahead;
@@ -267,7 +267,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	batch->n_applied = i;
 	batch->stored = true;
 	state->failures = run.applied.failures;
-	state->may_have_chunks = run.may_have_chunks;
+	state->oldest_chunk = run.applied.oldest_chunk;
 	remember_function(state, function);
 }
 

@@ -3,132 +3,120 @@
  * chunks.c
  *	  Entries of kind RAFT_ENTRY_CHUNK: pieces of a transaction that is too large for one entry.
  *
- * Each chunk is stored until the entry of its transaction arrives.  If the session fails in
- * between, that never happens.  Then the session removes its chunks, or its next large transaction
- * replaces them, or the next leader's first entry removes all chunks: what was checked under an
- * earlier leader can no longer commit (replication/order/order.h).
+ * Chunks are stored only in the log, and are read when the entry of their transaction is applied.
+ * Until then the log must keep them.  So raft.applied has the index of the oldest chunk to which a
+ * later entry may refer, and the node worker drops nothing from there on.  The leader says when
+ * that index advances (worker/chunks.c).
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
-#include "access/xact.h"
-#include "raft/wire/chunk.h"
+#include "miscadmin.h"
 #include "raft/wire/record.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/parallel.h"
-#include "server/catalog/chunks.h"
-#include "utils/memutils.h"
+
+/* How much of the log is read at a time, unless a single entry is larger. */
+#define READ_BYTES		(256 * 1024)
 
 void
 raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
 	const RaftEntry *entry = &item->entry;
-	uint32		number;
 
-	if (entry->size < RAFT_CHUNK_HEAD)
+	if (entry->kind == RAFT_ENTRY_CHUNK ? entry->size < RAFT_CHUNK_HEAD :
+		entry->kind == RAFT_ENTRY_RELEASE && entry->size != RAFT_RELEASE_BYTES)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
-				 errdetail("It is a chunk without a number.")));
-	number = get_u32(entry->data);
-	if (number == 0)
-	{
+				 errdetail("It has the wrong size for its kind.")));
+	run->applied.oldest_chunk = raft_oldest_chunk_after(run->applied.oldest_chunk, index, entry);
+	if (run->applied.oldest_chunk == 0)
+		raft_parallel_stop(NULL);
+	else if (entry->kind == RAFT_ENTRY_CHUNK && raft_chunk_decode(entry->data).number == 0)
 		raft_parallel_stop(&entry->origin);
-		raft_chunks_delete(&entry->origin);
-	}
-	if (entry->size > RAFT_CHUNK_HEAD)
-		raft_chunk_store(&entry->origin, number, entry->data + RAFT_CHUNK_HEAD,
-						 entry->size - RAFT_CHUNK_HEAD);
-	CommandCounterIncrement();
-	run->may_have_chunks = true;
 }
 
 bool
 raft_noop_has_effects(const RaftBatchEntry *item, const RaftApplyState *state)
 {
-	return state->may_have_chunks;
-}
-
-void
-raft_noop_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
-{
-	raft_parallel_stop(NULL);
-	if (run->may_have_chunks)
-		raft_chunks_delete_all();
-	run->may_have_chunks = false;
+	return state->oldest_chunk != 0;
 }
 
 /* --- reading them --- */
 
-static void
-report_damaged(void)
+/* Raises the error for chunks that the log lacks, or that do not add up to segments. */
+pg_noreturn static void
+report_damaged(const RaftChunkReader *reader)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("chunks of a transaction in table \"%s.chunks\" are damaged", RAFT_SCHEMA),
+			 errmsg("the chunks that begin at entry %llu of the log are missing or damaged",
+					(unsigned long long) reader->loaded.first),
 			 errhint("Call raft_repair() on this node.")));
 }
 
-static void
-check_loaded(const RaftChunkReader *reader)
+/* Advances to the next entry of the log, and returns true if it is a chunk of our transaction. */
+static bool
+read_entry(RaftChunkReader *reader, RaftEntry *entry)
 {
-	const RaftChunks *expected = &reader->expected;
-	const RaftChunks *loaded = &reader->loaded;
+	StringInfo	records = &reader->records;
+	const uint8 *record;
+	RaftIndex	index;
+	uint32		length;
 
-	if (loaded->n < expected->n ? loaded->size >= expected->size :
-		loaded->n != expected->n || loaded->size != expected->size || loaded->crc != expected->crc)
-		report_damaged();
-}
-
-static void
-load_chunk(RaftChunkReader *reader)
-{
-	MemoryContext old_context;
-	bytea	   *chunk;
-
-	MemoryContextReset(reader->context);
-	old_context = MemoryContextSwitchTo(reader->context);
-	chunk = raft_chunk_read(&reader->origin, reader->loaded.n++);
-	MemoryContextSwitchTo(old_context);
-	if (chunk == NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("chunks of a transaction are missing in table \"%s.chunks\"", RAFT_SCHEMA),
-				 errdetail("Chunk %u is the first of these.", reader->loaded.n - 1),
-				 errhint("Call raft_repair() on this node.")));
-	reader->next = VARDATA(chunk);
-	reader->rest = VARSIZE(chunk) - VARHDRSZ;
-	reader->loaded.size += reader->rest;
-	reader->loaded.crc = raft_host_crc32c(reader->loaded.crc, reader->next, reader->rest);
-	if (reader->await == NULL)
-		check_loaded(reader);
+	if (records->cursor == records->len)
+	{
+		CHECK_FOR_INTERRUPTS();
+		resetStringInfo(records);
+		if (raft_log_read(reader->log, reader->index, PG_INT64_MAX, READ_BYTES, records) == 0)
+			report_damaged(reader);
+	}
+	record = (const uint8 *) records->data + records->cursor;
+	length = raft_record_length(record);
+	records->cursor += length;
+	reader->index++;
+	if (raft_record_kind(record) != RAFT_ENTRY_CHUNK)
+		return false;
+	if (raft_record_decode(record, length, length, &index, entry, &length) != RAFT_DECODE_OK ||
+		entry->size < RAFT_CHUNK_HEAD)
+		report_damaged(reader);
+	return index == reader->loaded.first ||
+		raft_chunk_decode(entry->data).first == reader->loaded.first;
 }
 
 /* Makes sure that the next byte is in memory.  Returns false if there is none. */
 static bool
 has_more(RaftChunkReader *reader)
 {
-	if (reader->rest == 0 && (reader->await != NULL ? reader->await(reader->loaded.n) :
-							  reader->loaded.n < reader->expected.n))
-		load_chunk(reader);
+	while (reader->rest == 0 && (reader->await != NULL ? reader->await(reader->loaded.number) :
+								 reader->loaded.number < reader->n_chunks))
+	{
+		RaftEntry	entry;
+
+		while (!read_entry(reader, &entry))
+			continue;
+		if (raft_chunk_decode(entry.data).number != reader->loaded.number++)
+			report_damaged(reader);
+		reader->next = (const char *) entry.data + RAFT_CHUNK_HEAD;
+		reader->rest = entry.size - RAFT_CHUNK_HEAD;
+	}
 	return reader->rest > 0;
 }
 
+/* Returns a palloc'd copy of the next bytes, which may span chunks. */
 static char *
 read_bytes(RaftChunkReader *reader, Size size)
 {
-	char	   *bytes;
+	char	   *bytes = palloc(size);
 
-	if (reader->await == NULL && size > reader->expected.size - reader->loaded.size + reader->rest)
-		report_damaged();
-	bytes = palloc(size);
 	for (Size done = 0; done < size;)
 	{
 		Size		part;
 
 		if (!has_more(reader))
-			report_damaged();
+			report_damaged(reader);
 		part = Min(size - done, reader->rest);
 		memcpy(bytes + done, reader->next, part);
 		reader->next += part;
@@ -139,22 +127,15 @@ read_bytes(RaftChunkReader *reader, Size size)
 }
 
 RaftChunkReader *
-raft_chunks_begin_reading(const RaftOrigin *origin)
+raft_chunks_begin_reading(RaftIndex first)
 {
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 	RaftChunkReader *reader = palloc0(sizeof(RaftChunkReader));
 
-	reader->origin = *origin;
-	reader->context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg chunk",
-											ALLOCSET_DEFAULT_SIZES);
+	reader->log = raft_log_reader_create(group->log, group->log_file);
+	reader->index = reader->loaded.first = first;
+	initStringInfo(&reader->records);
 	return reader;
-}
-
-void
-raft_chunks_expect(RaftChunkReader *reader, RaftChunks chunks)
-{
-	reader->expected = chunks;
-	reader->await = NULL;
-	check_loaded(reader);
 }
 
 bool
@@ -174,14 +155,7 @@ raft_chunks_next_segment(RaftChunkReader *reader, RaftSegment *segment)
 	raft_segment_read_header(header, segment);
 	pfree(header);
 	if (segment->type == RAFT_SEGMENT_CHUNKS)
-		report_damaged();
+		report_damaged(reader);
 	segment->data = read_bytes(reader, segment->size);
 	return true;
-}
-
-void
-raft_chunks_end_reading(RaftChunkReader *reader)
-{
-	raft_chunks_delete(&reader->origin);
-	MemoryContextDelete(reader->context);
 }

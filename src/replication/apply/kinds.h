@@ -20,7 +20,6 @@ typedef struct RaftBatchRun
 	bool		careful;		/* each command has a subtransaction */
 	RaftApplied applied;		/* state after the entries applied so far */
 	RaftApplyCall *call;		/* for applied.function; NULL until needed */
-	bool		may_have_chunks; /* as in RaftApplyState */
 	RaftTargets targets;		/* open from one replicated transaction to the next */
 	bool		has_defined;	/* definitions have changed, so the batch ends here */
 	uint64		next_xid;		/* the highest of other leaders in these entries; 0 = none */
@@ -75,32 +74,29 @@ extern void raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBat
 
 /* --- chunks.c --- */
 
+/* Executes a chunk, a release or a no-op: notes which chunks are open after it. */
 extern void raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
-
-/* A new leader's first entry removes all chunks. */
 extern bool raft_noop_has_effects(const RaftBatchEntry *item, const RaftApplyState *state);
-extern void raft_noop_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
-/* Reads the segments that the chunks of a transaction contain, with one chunk in memory. */
+/* Reads the segments that the chunks of a transaction contain, from the log. */
 typedef struct RaftChunkReader
 {
-	RaftOrigin	origin;
-	RaftChunks	expected;
-	RaftChunks	loaded;			/* so far */
-	MemoryContext context;		/* of the last one */
-	const char *next;			/* what is left of it */
+	RaftLogReader *log;
+	StringInfoData records;		/* a part of the log; the cursor is at .. */
+	RaftIndex	index;			/* .. this entry */
+	RaftChunkHead loaded;		/* the transaction, and how many of its chunks were read */
+	const char *next;			/* what is left of the last one */
 	Size		rest;
 
-	/* Until we know what to expect: waits for a chunk, and returns false if it will not come. */
+	/* The caller sets one of these.  "await" waits for a chunk; false if it will not come. */
+	uint32		n_chunks;
 	bool		(*await) (uint32 number);
 } RaftChunkReader;
 
-/* A segment's data are palloc'd.  The end removes the chunks.  ERROR XX001 if they are damaged. */
-extern RaftChunkReader *raft_chunks_begin_reading(const RaftOrigin *origin);
-extern void raft_chunks_expect(RaftChunkReader *reader, RaftChunks chunks);
+/* "first" is the index of chunk 0.  A segment's data are palloc'd.  ERROR XX001 on damage. */
+extern RaftChunkReader *raft_chunks_begin_reading(RaftIndex first);
 extern bool raft_chunks_is_next(RaftChunkReader *reader, RaftSegmentType type);
 extern bool raft_chunks_next_segment(RaftChunkReader *reader, RaftSegment *segment);
-extern void raft_chunks_end_reading(RaftChunkReader *reader);
 
 /* --- scope.c --- */
 

@@ -4,7 +4,7 @@
  *	  The parallel applier: applies a large transaction while it is still running on the leader.
  *
  *	log					applier							parallel applier
- *	chunk 0, 1, 2 ..	stores each in raft.chunks		reads them there, and applies their rows
+ *	chunk 0, 1, 2 ..	counts them						reads them, and applies their rows
  *	other entries		applies them					in one open transaction
  *	the last entry		waits							the rest, raft.applied, commit
  *
@@ -42,6 +42,7 @@
 struct RaftParallel
 {
 	RaftOrigin	origin;			/* applier, before the start: whose transaction it is */
+	RaftIndex	first;			/* likewise: the index of its chunk 0 */
 	pg_atomic_uint32 n_chunks;	/* applier: so many can be read */
 	RaftIndex	stored;			/* applier, before the next: the index in raft.applied */
 	pg_atomic_uint64 entry;		/* applier: it waits for this one to be applied; 0 = not yet */
@@ -108,7 +109,7 @@ stop_at_exit(int code, Datum arg)
 }
 
 static void
-start(RaftGroup *group, const RaftOrigin *origin)
+start(RaftGroup *group, const RaftOrigin *origin, RaftIndex first)
 {
 	pid_t		pid;
 
@@ -119,15 +120,16 @@ start(RaftGroup *group, const RaftOrigin *origin)
 		before_shmem_exit(stop_at_exit, (Datum) 0);
 	own_group = group;
 	group->parallel->origin = *origin;
+	group->parallel->first = first;
 	pg_atomic_write_u32(&group->parallel->n_chunks, 0);
 	pg_atomic_write_u64(&group->parallel->entry, 0);
 	pg_atomic_write_u64(&group->parallel->commit_end, 0);
 	worker = raft_worker_start(group, RAFT_WORKER_PARALLEL, 0);
 }
 
-/* Has a later entry of the batch removed the chunks to which this one belongs? */
+/* Has a later entry of the batch ended the transaction to which this one belongs? */
 static bool
-is_removed(const RaftBatch *batch, int position)
+is_ended(const RaftBatch *batch, int position)
 {
 	for (int i = position + 1; i < batch->n_applied; i++)
 	{
@@ -136,7 +138,7 @@ is_removed(const RaftBatch *batch, int position)
 		if (entry->kind == RAFT_ENTRY_NOOP ||
 			(is_same(&entry->origin, &batch->entries[position].entry.origin) &&
 			 (raft_is_transaction(entry->kind) ||
-			  (entry->kind == RAFT_ENTRY_CHUNK && get_u32(entry->data) == 0))))
+			  (entry->kind == RAFT_ENTRY_CHUNK && raft_chunk_decode(entry->data).number == 0))))
 			return true;
 	}
 	return false;
@@ -152,12 +154,12 @@ raft_parallel_note(RaftGroup *group, const RaftBatch *batch)
 
 		if (entry->kind != RAFT_ENTRY_CHUNK || entry->origin.node == group->node_id)
 			continue;
-		n_chunks = get_u32(entry->data) + 1;
-		if (n_chunks < MIN_CHUNKS || is_removed(batch, i))
+		n_chunks = raft_chunk_decode(entry->data).number + 1;
+		if (n_chunks < MIN_CHUNKS || is_ended(batch, i))
 			continue;
 		/* only at powers of two, so that attempts in vain add up to little */
 		if ((n_chunks & (n_chunks - 1)) == 0)
-			start(group, &entry->origin);
+			start(group, &entry->origin, raft_chunk_decode(entry->data).first);
 		if (!works_for(&entry->origin))
 			continue;
 		pg_atomic_write_u32(&group->parallel->n_chunks, n_chunks);
@@ -281,7 +283,7 @@ apply_transaction(RaftParallel *shared)
 {
 	raft_session_begin();
 	raft_yield_like_autovacuum(true);
-	run.begun = raft_chunks_begin_reading(&shared->origin);
+	run.begun = raft_chunks_begin_reading(shared->first);
 	run.begun->await = await_chunk;
 	apply_streamed_rows(run.begun);
 	(void) await_chunk(PG_UINT32_MAX);

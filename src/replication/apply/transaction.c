@@ -29,6 +29,7 @@
 #include "replication/writeset/xids.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/requests.h"
+#include "util/assert.h"
 #include "util/pg_private.h"
 
 /* Returns false if the entry must have no effect, because its request has a result already. */
@@ -74,6 +75,7 @@ static bool
 next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
 {
 	const RaftEntry *entry = segments->entry;
+	RaftChunkHead end;
 
 	if (segments->rows != NULL)
 		pfree(segments->rows);
@@ -84,9 +86,18 @@ next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
 			return false;
 		if (segment->type != RAFT_SEGMENT_CHUNKS)
 			return true;
-		segments->chunks = run->begun ? run->begun : raft_chunks_begin_reading(&entry->origin);
-		run->begun = NULL;
-		raft_chunks_expect(segments->chunks, raft_segment_chunks(segment));
+		end = raft_segment_chunks(segment);
+		raft_assert(run->begun != NULL ||
+					(run->applied.oldest_chunk != 0 && run->applied.oldest_chunk <= end.first));
+		if (run->begun != NULL && run->begun->loaded.first == end.first)
+		{
+			segments->chunks = run->begun;
+			run->begun = NULL;
+		}
+		else
+			segments->chunks = raft_chunks_begin_reading(end.first);
+		segments->chunks->n_chunks = end.number;
+		segments->chunks->await = NULL;
 	}
 	if (is_rows(segment) || segment->type == RAFT_SEGMENT_LARGE_OBJECTS ||
 		segment->type == RAFT_SEGMENT_CATALOG || segment->type == RAFT_SEGMENT_ALIGNMENT)
@@ -198,6 +209,6 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 	else
 		execute_segments(run, &segments, index);
 	if (segments.chunks != NULL)
-		raft_chunks_end_reading(segments.chunks);
+		pfree(segments.chunks->records.data);
 	raft_stack_extend(false);
 }

@@ -3,16 +3,12 @@
  * chunks.c
  *	  Sends a transaction that exceeds the size of one entry in chunks, before it commits.
  *
- *	session						log						raft.chunks, on every node
- *	chunk 0, 1, 2 ..			chunk 0 .. n - 1		0 .. n - 1
- *	pending commit, last entry	"n chunks, m bytes"		-
- *
  * The chunks leave while the transaction is encoded, and other sessions commit between them.  Only
- * a few are in flight at a time, so that no session waits long.  And they wait for members that are
- * still applying something else, so that they fill no log.  So a transaction can have any size.
+ * a few are in flight at a time, so that no session waits long.
  *
  * Nothing depends on the chunks until the last entry.  That commits only if this node has led ever
  * since the transaction began to write (order/order.h), so it follows all of them in every log.
+ * The node worker refuses it, and further chunks, if it has released the others (worker/chunks.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -24,22 +20,14 @@
 #include "replication/commit/request.h"
 #include "replication/order/shared.h"
 #include "replication/writeset/segments.h"
-#include "server/catalog/chunks.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/proposals.h"
 #include "util/injection_point.h"
 #include "utils/memutils.h"
-#include "utils/snapmgr.h"
 
 /* Chunks in flight are limited to this many bytes, and to this fraction of the log's usual size. */
 #define WINDOW_BYTES	(2 * 1024 * 1024)
 #define WINDOW_SHARE	4
-
-/* Chunks that other members have not applied are limited to this fraction of that size. */
-#define LEAD_SHARE		4
-
-/* How much longer than a majority the other members may always take to apply them. */
-#define PATIENCE_MS		10000
 
 /* No chunk exceeds this fraction of the log, which is always freed if a member lacks entries. */
 #define CHUNK_SHARE		16
@@ -53,10 +41,9 @@ typedef struct Sender
 	RaftGroup  *group;
 	Size		chunk_size;
 	uint32		window;			/* number of chunks in flight */
-	uint32		lead;			/* number that other members may lack; at least the window */
 	RaftIndex  *indexes;		/* of so many last chunks: a ring */
-	bool		waits_for_all;	/* and not only for a majority of the members */
-	RaftChunks	sent;
+	RaftChunkHead next;			/* of the next chunk */
+	bool		is_released;	/* the node worker has refused a chunk, so we send no more */
 	StringInfoData data;		/* of the current entry */
 	uint32		wait_event;
 } Sender;
@@ -66,6 +53,7 @@ static struct
 {
 	RaftStream	stream;			/* without data until it is needed */
 	Sender	   *sender;			/* NULL = there are no chunks */
+	uint64		drained;		/* bytes that have left the stream */
 }			outgoing;
 
 /* Raises an error if the transaction cannot commit any more. */
@@ -77,7 +65,7 @@ check_fence(RaftGroup *group)
 	raft_fence_obey(group, raft_order_judge(group, &committer));
 }
 
-/* The applier would retry for ever, and the client should learn why. */
+/* Raises an error if the applier cannot note our chunks for want of disk space: it would retry. */
 static void
 check_disk(RaftGroup *group)
 {
@@ -89,9 +77,7 @@ check_disk(RaftGroup *group)
 				(errcode(ERRCODE_DISK_FULL),
 				 errmsg("not enough disk space to replicate the transaction"),
 				 errdetail("The transaction had no effect.  The applier fails with: %s",
-						   applier.last_error),
-				 errhint("Each node needs room for the write set in table \"%s.chunks\".",
-						 RAFT_SCHEMA)));
+						   applier.last_error)));
 }
 
 static void
@@ -107,69 +93,6 @@ await_applied(const Sender *sender, RaftIndex index)
 		if (raft_order_is_stalled(group))
 			raft_check_quorum_room(group);
 		ConditionVariableSleep(&group->applied_cv, sender->wait_event);
-	}
-	ConditionVariableCancelSleep();
-}
-
-/* The other members that will apply an entry without a repair. */
-typedef struct Members
-{
-	int			n;
-	int			behind;			/* so many have not yet */
-	RaftTime	silent_at;		/* when the first of these stops counting, unless it answers */
-} Members;
-
-static Members
-count_members(RaftGroup *group, RaftIndex index)
-{
-	RaftGroupStatus status;
-	Members		members = {.silent_at = PG_UINT64_MAX};
-
-	raft_group_get_status(group, &status);
-	for (int i = 0; i < status.n_peers; i++)
-	{
-		const RaftPeerStatus *peer = &status.peers[i];
-		RaftTime	silent_at = peer->contact + raft_election_timeout();
-
-		if (peer->flags == 0 || (peer->flags & RAFT_MEMBER_WITNESS) != 0 ||
-			peer->state == RAFT_SNAPSHOT || peer->health == RAFT_STUCK || silent_at <= raft_now())
-			continue;
-		members.n++;
-		if (peer->applied >= index)
-			continue;
-		members.behind++;
-		members.silent_at = Min(members.silent_at, silent_at);
-	}
-	return members;
-}
-
-/*
- * A member may need minutes for an earlier large transaction.  We wait for a majority; and for the
- * others, which would otherwise need a snapshot, as long again.
- */
-static void
-await_members(Sender *sender, RaftIndex index)
-{
-	RaftGroup  *group = sender->group;
-	RaftTime	begin = raft_now();
-	RaftTime	give_up = PG_UINT64_MAX;
-	Members		members;
-
-	ConditionVariablePrepareToSleep(&group->members_cv);
-	while ((members = count_members(group, index)).behind > 0)
-	{
-		if (members.behind * 2 <= members.n && give_up == PG_UINT64_MAX)
-			give_up = sender->waits_for_all ?
-				raft_deadline_in(PATIENCE_MS) + (raft_now() - begin) : begin;
-		if (raft_now() >= give_up)
-		{
-			sender->waits_for_all = false;
-			break;
-		}
-		check_fence(group);
-		(void) ConditionVariableTimedSleep(&group->members_cv,
-										   raft_remaining_ms(Min(give_up, members.silent_at)),
-										   sender->wait_event);
 	}
 	ConditionVariableCancelSleep();
 }
@@ -201,7 +124,7 @@ propose(const Sender *sender)
 	return result;
 }
 
-/* Returns the index of the current entry. */
+/* Returns the index of the current entry; 0 if it cannot follow the earlier chunks any more. */
 static RaftIndex
 place(const Sender *sender)
 {
@@ -214,6 +137,8 @@ place(const Sender *sender)
 		if (result.outcome == RAFT_OUTCOME_PLACED)
 			return result.index;
 		check_fence(sender->group);
+		if (result.outcome == RAFT_OUTCOME_SUPERSEDED)
+			return 0;
 		if (result.outcome != RAFT_OUTCOME_LOG_FULL)
 			raft_refuse_transaction("The node worker of this server has exited.");
 		if (raft_remaining_ms(deadline) == 0)
@@ -226,33 +151,34 @@ place(const Sender *sender)
 static RaftIndex
 index_of(const Sender *sender, uint32 number)
 {
-	return sender->indexes[number % sender->lead];
+	return sender->indexes[number % sender->window];
 }
 
+/* Appends the next chunk to the log, once not too many others are in flight. */
 static void
 send_chunk(Sender *sender, const char *bytes, Size size)
 {
-	uint32		n = sender->sent.n;
+	uint32		n = sender->next.number;
 	uint8		head[RAFT_CHUNK_HEAD];
+
+	if (sender->is_released)
+		return;
 
 	/* the transaction may have been idle while Raft was stopped */
 	if (sender->group != raft_group_require_data("COMMIT"))
 		raft_refuse_transaction("The node worker of this server has exited.");
 	check_fence(sender->group);
-	put_u32(head, n);
+	raft_chunk_encode(head, sender->next);
 	resetStringInfo(&sender->data);
 	appendBinaryStringInfo(&sender->data, (const char *) head, RAFT_CHUNK_HEAD);
 	appendBinaryStringInfo(&sender->data, bytes, (int) size);
 	raft_order_at_fence(sender->group, MyProcPid);
 	if (n >= sender->window)
 		await_applied(sender, index_of(sender, n - sender->window));
-	if (n >= sender->lead)
-		await_members(sender, index_of(sender, n - sender->lead));
-	sender->indexes[n % sender->lead] = place(sender);
+	sender->indexes[n % sender->window] = place(sender);
 	raft_order_at_fence(sender->group, 0);
-	sender->sent.n++;
-	sender->sent.size += size;
-	sender->sent.crc = raft_host_crc32c(sender->sent.crc, bytes, size);
+	sender->is_released = index_of(sender, n) == 0;
+	sender->next = (RaftChunkHead) {n == 0 ? index_of(sender, 0) : sender->next.first, n + 1};
 	raft_injection_point("chunk_placed");
 }
 
@@ -269,9 +195,7 @@ begin_sending(void)
 							 Max(log_bytes / CHUNK_SHARE, MIN_CHUNK_BYTES));
 	sender->chunk_size -= RAFT_CHUNK_HEAD;
 	sender->window = Max(1, Min(WINDOW_BYTES, log_bytes / WINDOW_SHARE) / sender->chunk_size);
-	sender->lead = Max(sender->window, log_bytes / LEAD_SHARE / sender->chunk_size);
-	sender->indexes = palloc(sizeof(RaftIndex) * sender->lead);
-	sender->waits_for_all = true;
+	sender->indexes = palloc(sizeof(RaftIndex) * sender->window);
 	sender->wait_event = raft_wait_event("RaftCommitChunks");
 	initStringInfo(&sender->data);
 	MemoryContextSwitchTo(context);
@@ -294,6 +218,7 @@ drain(RaftStream *stream)
 		send_chunk(outgoing.sender, data->data + offset, size);
 	if (offset == 0)
 		return;
+	outgoing.drained += offset;
 	data->len -= (int) offset;
 	memmove(data->data, data->data + offset, data->len);
 }
@@ -315,7 +240,7 @@ raft_chunks_stream(void)
 uint64
 raft_chunks_size(void)
 {
-	return (outgoing.sender == NULL ? 0 : outgoing.sender->sent.size) + outgoing.stream.data.len;
+	return outgoing.drained + outgoing.stream.data.len;
 }
 
 bool
@@ -324,25 +249,24 @@ raft_chunks_are_sent(void)
 	return outgoing.sender != NULL;
 }
 
-/*
- * The process that executes the last entry removes the chunks: on this node, the session.  It does
- * so before it is next in the commit order, where it would keep others waiting.
- */
-static void
-remove_chunks(RaftGroup *group)
+bool
+raft_chunks_are_released(void)
 {
-	RaftOrigin	self = {.node = group->node_id,.slot = (uint32) raft_my_backend_slot()};
+	return outgoing.sender != NULL && outgoing.sender->is_released;
+}
 
-	PushActiveSnapshot(GetTransactionSnapshot());	/* for TOAST */
-	raft_chunks_delete(&self);
-	PopActiveSnapshot();
+void
+raft_chunks_announce_commit(void)
+{
+	if (outgoing.sender != NULL && outgoing.sender->next.number > 0)
+		send_chunk(outgoing.sender, "", 0);
 }
 
 void
 raft_chunks_finish(void)
 {
 	StringInfo	data = &outgoing.stream.data;
-	uint8		summary[RAFT_CHUNKS_BYTES];
+	uint8		end[RAFT_CHUNK_HEAD];
 	Sender	   *sender;
 
 	drain(&outgoing.stream);
@@ -350,15 +274,21 @@ raft_chunks_finish(void)
 		return;
 	if (data->len > 0)
 		send_chunk(sender, data->data, data->len);
+	if (sender->is_released)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("transaction is too large for the Raft log"),
+				 errdetail("The transaction had no effect.  Its write set has %llu bytes.  With what others commit meanwhile, it must fit into half of the leader's log, and into the logs of a majority.",
+						   (unsigned long long) raft_chunks_size()),
+				 errhint("Split the transaction, or increase \"raft_pg.max_log_size\" and check the free disk space on all nodes.")));
 	raft_order_at_fence(sender->group, MyProcPid);
-	await_applied(sender, index_of(sender, sender->sent.n - 1));
+	await_applied(sender, index_of(sender, sender->next.number - 1));
 	raft_order_at_fence(sender->group, 0);
 	raft_injection_point("chunks_sent");
-	remove_chunks(sender->group);
 
-	raft_chunks_encode(summary, &sender->sent);
+	raft_chunk_encode(end, sender->next);
 	resetStringInfo(data);
-	raft_segment_append(data, RAFT_SEGMENT_CHUNKS, (const char *) summary, RAFT_CHUNKS_BYTES);
+	raft_segment_append(data, RAFT_SEGMENT_CHUNKS, (const char *) end, RAFT_CHUNK_HEAD);
 }
 
 void
@@ -368,21 +298,19 @@ raft_chunks_forget(void)
 }
 
 /*
- * Proposes an empty chunk, which removes the others.  If the last entry commits without us, this
- * one follows it and finds nothing.  If it is lost, the chunks remain until this session sends new
- * ones, or another node leads.
+ * Proposes an empty chunk 0, which discards the others.  If the last entry commits without us, this
+ * one follows it and finds nothing.  If it is lost, the node worker releases the chunks later.
  */
 void
 raft_chunks_discard(void)
 {
 	RaftGroup  *group = outgoing.sender == NULL ? NULL : outgoing.sender->group;
-	uint8		nothing[RAFT_CHUNK_HEAD];
+	uint8		nothing[RAFT_CHUNK_HEAD] = {0};
 
 	raft_chunks_forget();
 	if (group == NULL || group != raft_group_find_unlocked(MyDatabaseId))
 		return;
 	raft_order_at_fence(group, 0);
-	put_u32(nothing, 0);
 	if (raft_proposals_put(group, RAFT_ENTRY_CHUNK, (const char *) nothing, RAFT_CHUNK_HEAD,
 						   RAFT_WAIT_PLACED, RAFT_SERIAL_OF_NOBODY) == RAFT_PUT_QUEUED)
 		raft_group_wake_node(group);

@@ -372,6 +372,7 @@ before_commit(void)
 		return;
 	if (commits_without_log())
 		return;
+	raft_chunks_announce_commit();
 	raft_streaming_check();
 	entry = raft_chunks_stream();
 	encode(entry);

@@ -10,7 +10,8 @@
  *
  * Streaming only saves time.  The trigger's notes remain complete, and if what was streamed becomes
  * void, it is discarded and COMMIT sends everything anew.  That happens after ROLLBACK TO of rows
- * that have left, after DDL, and if a table is emptied or has unseen writes after it was streamed.
+ * that have left, after DDL, if a table is emptied or has unseen writes after it was streamed, and
+ * if the log cannot keep the chunks for so long.
  *
  *-------------------------------------------------------------------------
  */
@@ -37,7 +38,8 @@ void
 raft_streaming_check(void)
 {
 	if (!TransactionIdIsValid(innermost) ||
-		(raft_touched_by(innermost) && raft_touched_can_stream() && !is_encoding))
+		(raft_touched_by(innermost) && raft_touched_can_stream() && !is_encoding &&
+		 !raft_chunks_are_released()))
 		return;
 	raft_touched_end_streaming();
 	raft_chunks_discard();
@@ -99,4 +101,5 @@ raft_streaming_consider(Relation table, RaftTouched *touched)
 	is_encoding = true;
 	raft_writeset_stream(raft_chunks_stream(), table, touched);
 	is_encoding = false;
+	raft_streaming_check();
 }

@@ -272,7 +272,6 @@ unlock(RaftGroup *group)
 	{
 		ConditionVariableBroadcast(&group->state_cv);
 		ConditionVariableBroadcast(&group->applied_cv); /* sessions that send chunks must fail */
-		ConditionVariableBroadcast(&group->members_cv);
 	}
 }
 

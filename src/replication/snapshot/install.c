@@ -264,6 +264,24 @@ set_size(RaftIndex index, List *items)
 	raft_progress_set_size(index, tables, bytes);
 }
 
+/*
+ * Our log has to begin before the snapshot's open chunks.  Raises an error if that would not get it
+ * to "least", which it lacks.  Open chunks are of one term, so another term means that the source
+ * has just installed a snapshot itself, and has yet to restart its log.
+ */
+static void
+check_open_chunks(RaftGroup *group, const RaftSourceState *state, RaftIndex least)
+{
+	if ((state->installed.index < least && raft_group_ready(group) < least) ||
+		state->installed.term != state->applied.term)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("a snapshot of node \"%s\" is of no use until a large transaction has ended",
+						state->installed.source),
+				 errdetail("This node cannot get the chunks from entry %llu on into its log.",
+						   (unsigned long long) state->applied.oldest_chunk)));
+}
+
 /* A first snapshot must not overwrite what was written after raft_start() had found nothing. */
 static void
 check_own_rows(const RaftApplied *before)
@@ -326,6 +344,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	state = raft_source_take(group, source, least);
 	index = state->applied.index;
 	raft_assert(index >= least);
+	check_open_chunks(group, state, request->least);
 	set_size(index, state->items);
 	raft_injection_point("snapshot_taken");
 	if (!is_repair)
@@ -338,7 +357,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	if (raft_replicates_database())
 		raft_origin_disable_subscriptions();
 	raft_applied_store(&before, &state->applied);
-	raft_configuration_store(&state->installed.configuration);
+	raft_configuration_store(&state->configuration);
 	raft_installed_store(&state->installed);
 	description = describe_installed(&state->installed);
 	if (is_repair)				/* the log continues */
@@ -363,22 +382,9 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 RaftIndex
 raft_install_position(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 {
-	Datum		group_id = DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id));
-	PGresult   *row = raft_remote_query(psprintf(
-		"SELECT index, term, clock, configuration_index, configuration, source_term"
-		" FROM " RAFT_SCHEMA ".log_position(%s)", quote_literal_cstr(DatumGetCString(group_id))));
-	size_t		size;
-	RaftInstalled installed = {
-		.index = raft_remote_number(row, 0, 0),.term = raft_remote_number(row, 0, 1),
-		.clock = raft_remote_number(row, 0, 2),.source_term = raft_remote_number(row, 0, 5),
-		.source = source->name,
-		.configuration = {
-			.index = raft_remote_number(row, 0, 3),
-			.data = PQunescapeBytea((unsigned char *) raft_remote_value(row, 0, 4), &size)
-		}
-	};
+	RaftInstalled installed = {.source = source->name};
 
-	installed.configuration.size = (uint32) size;
+	raft_source_log_position(group, 0, &installed);
 	if (installed.index < least)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

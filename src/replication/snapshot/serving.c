@@ -244,7 +244,7 @@ enum
 {
 	POSITION_INDEX, POSITION_TERM, POSITION_CLOCK, POSITION_FAILURES, POSITION_FUNCTION,
 	POSITION_CONFIG_INDEX, POSITION_CONFIG, POSITION_SOURCE_TERM, POSITION_AHEAD, POSITION_NEXT_XID,
-	POSITION_NEXT_OID, POSITION_COLUMNS
+	POSITION_NEXT_OID, POSITION_OLDEST_CHUNK, POSITION_COLUMNS
 };
 
 /*
@@ -285,6 +285,7 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 	values[POSITION_AHEAD] = Int64GetDatum((int64) applied.ahead);
 	values[POSITION_NEXT_XID] = UInt64GetDatum(raft_xids_bound(&applied));
 	values[POSITION_NEXT_OID] = ObjectIdGetDatum(raft_next_oid());
+	values[POSITION_OLDEST_CHUNK] = Int64GetDatum((int64) applied.oldest_chunk);
 	values[POSITION_FAILURES] = Int64GetDatum((int64) applied.failures);
 	nulls[POSITION_FUNCTION] = applied.function == NULL;
 	if (applied.function != NULL)
@@ -453,7 +454,7 @@ enum
 	LOG_INDEX, LOG_TERM, LOG_CLOCK, LOG_CONFIG_INDEX, LOG_CONFIG, LOG_SOURCE_TERM, LOG_COLUMNS
 };
 
-/* Where our log begins, for a witness whose own log ends before that.  Argument: the group. */
+/* Describes an entry as raft_log_read_base() does.  Arguments: the group, and the index. */
 Datum
 raft_sql_log_position(PG_FUNCTION_ARGS)
 {
@@ -470,7 +471,7 @@ raft_sql_log_position(PG_FUNCTION_ARGS)
 				 errdetail("Only superusers and roles with REPLICATION may do so.")));
 	group = raft_group_require();
 	raft_group_check_id(group, PG_GETARG_UUID_P(0)->data);
-	if (!raft_log_read_base(group->log, group->log_file, &base))
+	if (!raft_log_read_base(group->log, group->log_file, (RaftIndex) PG_GETARG_INT64(1), &base))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("could not read the Raft log of this node")));

@@ -46,7 +46,7 @@ read_position(RaftInstalled *installed, RaftApplied *applied)
 {
 	PGresult   *row = raft_remote_query(
 		"SELECT index, term, clock, failures, apply_function, configuration_index,"
-		" configuration, source_term, ahead, next_xid, next_oid"
+		" configuration, source_term, ahead, next_xid, next_oid, oldest_chunk"
 		" FROM " RAFT_SCHEMA ".snapshot_position()");
 	size_t		size;
 
@@ -55,6 +55,7 @@ read_position(RaftInstalled *installed, RaftApplied *applied)
 	applied->clock = installed->clock = raft_remote_number(row, 0, 2);
 	applied->ahead = raft_remote_number(row, 0, 8);
 	applied->next_xid = raft_remote_number(row, 0, 9);
+	applied->oldest_chunk = raft_remote_number(row, 0, 11);
 	applied->xid_epochs = 0;	/* this node keeps its own */
 	applied->failures = raft_remote_number(row, 0, 3);
 	applied->function = raft_remote_value(row, 0, 4);
@@ -65,6 +66,27 @@ read_position(RaftInstalled *installed, RaftApplied *applied)
 	installed->source_term = raft_remote_number(row, 0, 7);
 	if (raft_replicates_database())
 		raft_advance_next_oid((Oid) raft_remote_number(row, 0, 10));
+	PQclear(row);
+}
+
+void
+raft_source_log_position(RaftGroup *group, RaftIndex index, RaftInstalled *installed)
+{
+	Datum		group_id = DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id));
+	PGresult   *row = raft_remote_query(psprintf(
+		"SELECT index, term, clock, configuration_index, configuration, source_term"
+		" FROM " RAFT_SCHEMA ".log_position(%s, %llu)",
+		quote_literal_cstr(DatumGetCString(group_id)), (unsigned long long) index));
+	size_t		size;
+
+	installed->index = raft_remote_number(row, 0, 0);
+	installed->term = raft_remote_number(row, 0, 1);
+	installed->clock = raft_remote_number(row, 0, 2);
+	installed->configuration.index = raft_remote_number(row, 0, 3);
+	installed->configuration.data = PQunescapeBytea((unsigned char *) raft_remote_value(row, 0, 4),
+													&size);
+	installed->configuration.size = (uint32) size;
+	installed->source_term = Max(installed->source_term, raft_remote_number(row, 0, 5));
 	PQclear(row);
 }
 
@@ -119,6 +141,9 @@ raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex leas
 	PQclear(raft_remote_query(psprintf("BEGIN READ ONLY; SET LOCAL lock_timeout = %d",
 									   raft_snapshot_timeout_ms / 4 * 3)));
 	read_position(&state->installed, &state->applied);
+	state->configuration = state->installed.configuration;
+	if (state->applied.oldest_chunk != 0)
+		raft_source_log_position(group, state->applied.oldest_chunk - 1, &state->installed);
 	state->has_catalogs = raft_replicates_database() && raft_remote_has_same_version();
 	if (raft_replicates_database() && !state->has_catalogs)
 		check_same_definitions(source);

@@ -17,8 +17,9 @@
 /* Everything of a snapshot except the rows. */
 typedef struct RaftSourceState
 {
-	RaftInstalled installed;
+	RaftInstalled installed;	/* the entry after which this node needs the log */
 	RaftApplied applied;
+	RaftConfiguration configuration;	/* active at the applied index */
 	List	   *items;			/* RaftSnapshotItem */
 	bool		has_catalogs;	/* otherwise this node has been found to have all items */
 } RaftSourceState;
@@ -29,6 +30,9 @@ typedef struct RaftSourceState
  */
 extern RaftSourceState *raft_source_take(RaftGroup *group, const RaftGroupMember *source,
 										 RaftIndex least);
+
+/* Asks the source about an entry after which our log can begin; 0 = where its own begins. */
+extern void raft_source_log_position(RaftGroup *group, RaftIndex index, RaftInstalled *installed);
 
 /*
  * Gives this server the source's roles, and the database its owner, privileges and settings.

@@ -72,10 +72,10 @@ raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segmen
 	return true;
 }
 
-RaftChunks
+RaftChunkHead
 raft_segment_chunks(const RaftSegment *segment)
 {
-	if (segment->size != RAFT_CHUNKS_BYTES)
+	if (segment->size != RAFT_CHUNK_HEAD)
 		report_corrupted("The description of its chunks has the wrong size.");
-	return raft_chunks_decode((const uint8 *) segment->data);
+	return raft_chunk_decode((const uint8 *) segment->data);
 }

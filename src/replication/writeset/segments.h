@@ -69,6 +69,6 @@ extern void raft_segment_read_header(const char *header, RaftSegment *segment);
 extern bool raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segment);
 
 /* Reads a segment of type RAFT_SEGMENT_CHUNKS.  Raises ERROR XX001 if it is corrupted. */
-extern RaftChunks raft_segment_chunks(const RaftSegment *segment);
+extern RaftChunkHead raft_segment_chunks(const RaftSegment *segment);
 
 #endif							/* RAFT_WRITESET_SEGMENTS_H */

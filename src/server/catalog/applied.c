@@ -37,7 +37,8 @@ enum
 	APPLIED_CLOCK,
 	APPLIED_AHEAD,
 	APPLIED_NEXT_XID,
-	APPLIED_XID_EPOCHS
+	APPLIED_XID_EPOCHS,
+	APPLIED_OLDEST_CHUNK
 };
 
 /* Last known TID of the row.  Saves a scan as long as nothing else changes the table. */
@@ -102,6 +103,7 @@ raft_applied_read(RaftApplied *applied)
 	applied->ahead = (uint64) DatumGetInt64(values[APPLIED_AHEAD]);
 	applied->next_xid = DatumGetUInt64(values[APPLIED_NEXT_XID]);
 	applied->xid_epochs = DatumGetUInt64(values[APPLIED_XID_EPOCHS]);
+	applied->oldest_chunk = DatumGetUInt64(values[APPLIED_OLDEST_CHUNK]);
 	UnregisterSnapshot(snapshot);
 	table_close(relation, AccessShareLock);
 }
@@ -161,6 +163,7 @@ raft_applied_store(const RaftApplied *before, const RaftApplied *applied)
 	check_ahead(values, before->ahead);
 
 	values[APPLIED_FAILURES] = Int64GetDatum((int64) applied->failures);
+	values[APPLIED_OLDEST_CHUNK] = UInt64GetDatum(applied->oldest_chunk);
 	if (applied->next_xid > DatumGetUInt64(values[APPLIED_NEXT_XID]))
 		values[APPLIED_NEXT_XID] = UInt64GetDatum(applied->next_xid);
 	if (applied->xid_epochs > DatumGetUInt64(values[APPLIED_XID_EPOCHS]))

@@ -24,6 +24,7 @@ typedef struct RaftApplied
 	uint64		ahead;			/* bit n: entry index + 1 + n is applied, too, if it has that term */
 	uint64		next_xid;		/* beyond the ids that other nodes have committed: writeset/xids.h */
 	uint64		xid_epochs;		/* added to this server's ids, to get beyond that */
+	RaftIndex	oldest_chunk;	/* later entries may need the log from here on; 0 = they do not */
 } RaftApplied;
 
 /* Call both functions in a transaction. */
@@ -82,7 +83,7 @@ extern void raft_defined_store(RaftIndex index);
 
 typedef struct RaftInstalled
 {
-	RaftIndex	index;			/* the last entry that the snapshot contains */
+	RaftIndex	index;			/* its last entry, or the one before its oldest open chunk */
 	RaftTerm	term;			/* of that entry */
 	uint64		clock;			/* likewise */
 	RaftConfiguration configuration;	/* active at that index */

@@ -19,7 +19,6 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
-#include "catalog/catalog.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_init_privs.h"
@@ -121,21 +120,6 @@ raft_public_privileges_after_statement(const Node *statement)
 
 /* --- who reads the log --- */
 
-/* Returns true if the relation is raft.log, raft.chunks, or the TOAST table of the latter. */
-static bool
-holds_entries(Oid relation)
-{
-	Oid			schema = get_rel_namespace(relation);
-	Oid			own_schema = get_namespace_oid(RAFT_SCHEMA, true);
-	Oid			chunks;
-
-	if (schema != own_schema && !IsToastNamespace(schema))
-		return false;
-	chunks = get_relname_relid("chunks", own_schema);
-	return relation == chunks || relation == get_relname_relid("log", own_schema) ||
-		relation == GetSysCacheOid1(RELOID, Anum_pg_class_reltoastrelid, ObjectIdGetDatum(chunks));
-}
-
 /* Returns true if the role owns the table or was granted SELECT, apart from pg_read_all_data. */
 static bool
 is_granted(Oid relation, Oid role)
@@ -155,7 +139,8 @@ raft_log_permits_reading(const RaftPermissions *wanted, bool complain)
 	Oid			role = OidIsValid(wanted->checkAsUser) ? wanted->checkAsUser : GetUserId();
 
 	if ((wanted->requiredPerms & ACL_SELECT) == 0 || superuser_arg(role) ||
-		!has_privs_of_role(role, ROLE_PG_READ_ALL_DATA) || !holds_entries(wanted->relid) ||
+		!has_privs_of_role(role, ROLE_PG_READ_ALL_DATA) ||
+		wanted->relid != get_relname_relid("log", get_namespace_oid(RAFT_SCHEMA, true)) ||
 		has_bypassrls_privilege(role) || is_granted(wanted->relid, role))
 		return true;
 	if (complain)

@@ -61,6 +61,7 @@ static const RaftColumn applied_columns[] = {
 	{"ahead", INT8OID, false},
 	{"next_xid", INT8OID, false},
 	{"xid_epochs", INT8OID, false},
+	{"oldest_chunk", INT8OID, false},
 };
 
 static const RaftColumn configuration_columns[] = {
@@ -109,13 +110,6 @@ static const RaftColumn named_columns[] = {
 
 static const RaftColumn roles_columns[] = {
 	{"name", NAMEOID, false},
-};
-
-static const RaftColumn chunks_columns[] = {
-	{"node_id", INT4OID, false},
-	{"session", INT4OID, false},
-	{"number", INT4OID, false},
-	{"data", BYTEAOID, false},
 };
 
 static const RaftColumn peers_columns[] = {
@@ -184,9 +178,6 @@ const RaftTable raft_named_table = {
 const RaftTable raft_roles_table = {
 	"roles", RAFT_DELETE_NOBODY, lengthof(roles_columns), roles_columns
 };
-const RaftTable raft_chunks_table = {
-	"chunks", RAFT_DELETE_NOBODY, lengthof(chunks_columns), chunks_columns
-};
 const RaftTable raft_kept_files_table = {
 	"kept_files", RAFT_DELETE_NOBODY, lengthof(kept_files_columns), kept_files_columns
 };
@@ -207,7 +198,7 @@ const RaftTable raft_skips_table = {
 static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_named_table,
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_kept_files_table,
-	&raft_chunks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
+	&raft_peers_table, &raft_requests_table, &raft_resets_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table,
 };
 

@@ -102,6 +102,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u32(&group->adopting, 0);
 	pg_atomic_init_u32(&group->news, 0);
 	pg_atomic_init_u64(&group->durable_applied, 0);
+	pg_atomic_init_u64(&group->oldest_chunk, 0);
 	pg_atomic_init_u64(&group->term, 0);
 	pg_atomic_init_u64(&group->first_of_term, 0);
 	pg_atomic_init_u32(&group->role, RAFT_FOLLOWER);
@@ -117,7 +118,6 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->due, PG_UINT64_MAX);
 	ConditionVariableInit(&group->state_cv);
 	ConditionVariableInit(&group->applied_cv);
-	ConditionVariableInit(&group->members_cv);
 
 	init_published(&group->status, sizeof(RaftGroupStatus), memory);
 	init_published(&group->links, sizeof(RaftGroupLinks), memory);
@@ -203,6 +203,7 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	pg_atomic_write_u32(&group->snapshot_wanted, 0);
 	pg_atomic_write_u32(&group->adopting, 0);
 	pg_atomic_write_u64(&group->durable_applied, 0);
+	pg_atomic_write_u64(&group->oldest_chunk, 0);
 	pg_atomic_write_u64(&group->term, 0);
 	pg_atomic_write_u64(&group->first_of_term, 0);
 	pg_atomic_write_u32(&group->role, RAFT_FOLLOWER);

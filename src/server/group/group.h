@@ -212,6 +212,7 @@ typedef struct RaftGroup
 	pg_atomic_uint64 ready;		/* node worker: last entry that may be applied */
 	pg_atomic_uint64 visible;	/* holder of order_lock: last entry that has taken effect */
 	pg_atomic_uint64 durable_applied;	/* applier, node worker: last entry durably applied */
+	pg_atomic_uint64 oldest_chunk;	/* applier, before "visible": as is durable in raft.applied */
 	pg_atomic_uint64 term;		/* node worker: current term */
 	pg_atomic_uint64 first_of_term; /* node worker: as leader, its first entry; set before role */
 	pg_atomic_uint32 role;		/* node worker: RaftRole */
@@ -236,7 +237,6 @@ typedef struct RaftGroup
 
 	ConditionVariable state_cv; /* state, role, known leader or write fence changed */
 	ConditionVariable applied_cv;	/* visible advanced, or the group is stopping or has failed */
-	ConditionVariable members_cv;	/* what another member has applied, or the fence, changed */
 
 	/*
 	 * Written by the worker that is attached to the group.  When there is none, written by the
@@ -317,6 +317,7 @@ extern pid_t raft_group_worker_pid(RaftGroup *group, RaftWorkerKind kind);
 RAFT_GROUP_READER(RaftIndex, ready, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftIndex, visible, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftIndex, durable_applied, pg_atomic_read_u64)
+RAFT_GROUP_READER(RaftIndex, oldest_chunk, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftTerm, term, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftRole, role, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftNodeId, leader, pg_atomic_read_u32)
@@ -335,6 +336,7 @@ RAFT_GROUP_READER(RaftTime, contact, pg_atomic_read_u64)
 	static inline void raft_group_set_##field(RaftGroup *group, type v) { write(&group->field, v); }
 RAFT_GROUP_WRITER(RaftIndex, ready, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftIndex, visible, pg_atomic_write_u64)
+RAFT_GROUP_WRITER(RaftIndex, oldest_chunk, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftTerm, term, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftIndex, first_of_term, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftTime, contact, pg_atomic_write_u64)

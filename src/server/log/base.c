@@ -101,27 +101,7 @@ raft_log_compact(RaftLogWriter *writer, RaftIndex index)
 /* The log may be compacted while it is read. */
 #define MAX_READS		10
 
-/* The first entry of every log is the group's first configuration. */
-static bool
-read_first(RaftLogReader *reader, RaftLogBase *base)
-{
-	StringInfoData record;
-	RaftEntry	entry;
-	RaftIndex	found;
-	uint32		length;
-
-	initStringInfo(&record);
-	if (raft_log_read(reader, 1, 1, 1, &record) != 1 ||
-		raft_record_decode((const uint8 *) record.data, record.len, record.len, &found, &entry,
-						   &length) != RAFT_DECODE_OK)
-		return false;
-	*base = (RaftLogBase) {
-		.index = 1,.term = entry.term,.clock = entry.clock,
-		.config_index = 1,.config = entry.data,.config_size = entry.size
-	};
-	return true;
-}
-
+/* Describes the last entry that was dropped. */
 static bool
 read_dropped(RaftRelFile file, const RaftLogMeta *meta, RaftLogBase *base)
 {
@@ -134,16 +114,62 @@ read_dropped(RaftRelFile file, const RaftLogMeta *meta, RaftLogBase *base)
 	return raft_pages_read_config(file, meta, config);
 }
 
+/* Describes an entry that is in the log.  The configuration is only right if it is one itself. */
+static bool
+read_entry(RaftLogReader *reader, RaftIndex index, RaftLogBase *base)
+{
+	StringInfoData record;
+	RaftEntry	entry;
+	uint32		length;
+
+	initStringInfo(&record);
+	if (raft_log_read(reader, index, index, 1, &record) != index ||
+		raft_record_decode((const uint8 *) record.data, record.len, record.len, &index, &entry,
+						   &length) != RAFT_DECODE_OK)
+		return false;
+	*base = (RaftLogBase) {
+		.index = index,.term = entry.term,.clock = entry.clock,
+		.config_index = index,.config = entry.data,.config_size = entry.size
+	};
+	return true;
+}
+
+/* Describes an entry that has a successor in the log, and the configuration active there. */
+static bool
+read_inner(RaftLogReader *reader, RaftRelFile file, const RaftLogMeta *meta, RaftIndex index,
+		   RaftLogBase *base)
+{
+	RaftLogBase entry;
+	RaftIndex	config_index;
+
+	if (!read_entry(reader, index, &entry) ||
+		(config_index = raft_log_config_index(reader, index + 1)) == 0 ||
+		!(config_index == meta->config_index && meta->first_index > 1 ?
+		  read_dropped(file, meta, base) : read_entry(reader, config_index, base)))
+		return false;
+	base->index = index;
+	base->term = entry.term;
+	base->clock = entry.clock;
+	return true;
+}
+
 bool
-raft_log_read_base(RaftLogShared *shared, RaftRelFile file, RaftLogBase *base)
+raft_log_read_base(RaftLogShared *shared, RaftRelFile file, RaftIndex index, RaftLogBase *base)
 {
 	RaftLogReader *reader = raft_log_reader_create(shared, file);
 	RaftLogMeta meta;
 	bool		found = false;
 
 	for (int i = 0; !found && i < MAX_READS; i++)
-		found = raft_pages_read_meta(file, &meta) == RAFT_META_OK &&
-			(meta.first_index == 1 ? read_first(reader, base) : read_dropped(file, &meta, base));
+	{
+		if (raft_pages_read_meta(file, &meta) != RAFT_META_OK)
+			continue;
+		if (index != 0 && index + 1 != meta.first_index)
+			found = read_inner(reader, file, &meta, index, base);
+		else					/* the first entry of every log is a configuration */
+			found = meta.first_index == 1 ? read_entry(reader, 1, base) :
+				read_dropped(file, &meta, base);
+	}
 	raft_log_reader_free(reader);
 	base->known_in = meta.term;
 	return found;

@@ -215,11 +215,12 @@ extern void raft_log_summarize(RaftLogSummary *summary);
 typedef struct RaftLogReader RaftLogReader;
 
 /*
- * Finds the last entry that was dropped from the log, or the first entry if none was, and the
- * configuration active there.  Allocates the configuration.  Returns false if the log cannot be
- * read.
+ * Describes an entry after which another log could begin, and the configuration active there, which
+ * it allocates.  Index 0 means the last entry that was dropped, or the first if none was.  Returns
+ * false if the log cannot be read, or does not contain the entry after that index.
  */
-extern bool raft_log_read_base(RaftLogShared *shared, RaftRelFile file, RaftLogBase *base);
+extern bool raft_log_read_base(RaftLogShared *shared, RaftRelFile file, RaftIndex index,
+							   RaftLogBase *base);
 
 /* Creates a reader.  It reads block 0 if shared is NULL or contains another log. */
 extern RaftLogReader *raft_log_reader_create(RaftLogShared *shared, RaftRelFile file);

@@ -446,6 +446,25 @@ raft_log_position(RaftLogReader *reader, RaftIndex index)
 }
 
 RaftIndex
+raft_log_config_index(RaftLogReader *reader, RaftIndex index)
+{
+	LWLock	   *lock = truncation_lock(reader);
+	RaftLogView view;
+	RaftIndex	config_index;
+	uint64		pos;
+	bool		found;
+
+	if (lock != NULL)
+		LWLockAcquire(lock, LW_SHARED);
+	found = get_view(reader, &view) && view.first_index <= index && index <= view.last_index &&
+		raft_pages_locate(reader->file, &view.map, view.first_pos, view.tail, index, &pos,
+						  &config_index);
+	if (lock != NULL)
+		LWLockRelease(lock);
+	return found && view_holds(reader, &view, view.first_index) ? config_index : 0;
+}
+
+RaftIndex
 raft_log_index_to_free(RaftLogReader *reader, uint64 bytes)
 {
 	ResourceOwner saved = raft_pages_begin();

@@ -18,6 +18,9 @@ extern void raft_log_reader_range(RaftLogReader *reader, RaftIndex *first, RaftI
 /* Returns the position of a record; raises an error if the index is not in the log. */
 extern uint64 raft_log_position(RaftLogReader *reader, RaftIndex index);
 
+/* Returns the index of the newest configuration before this entry; 0 if that cannot be read now. */
+extern RaftIndex raft_log_config_index(RaftLogReader *reader, RaftIndex index);
+
 /* Converts an entry's wall clock (Unix time in microseconds) to a timestamp. */
 static inline TimestampTz
 raft_log_timestamp(uint64 clock)

@@ -212,7 +212,8 @@ health_moves_an_unavailable_leader(Sim *sim)
 	solo = lead(sim);
 	hear_peer(&solo, 2, 5, RAFT_UNAVAILABLE, 0);
 	hear_peer(&solo, 3, 5, RAFT_UNAVAILABLE, 0);
-	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "it cannot make room");
+	sim_check(sim, raft_core_quorum_room(solo.core, true) == RAFT_ROOM_ENOUGH,
+			  "it cannot make room");
 }
 
 /* Neither a request nor a priority gives the lead to a sick peer. */
@@ -272,21 +273,23 @@ health_limits_proposals(Sim *sim)
 
 	hear_peer(&solo, 2, 1, RAFT_STUCK, 1000);
 	hear_peer(&solo, 3, 5, RAFT_HEALTHY, 0);
-	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH,
+	sim_check(sim, raft_core_quorum_room(solo.core, true) == RAFT_ROOM_ENOUGH,
 			  "a healthy peer cannot make room");
+	sim_check(sim, raft_core_quorum_room(solo.core, false) == 1000, "room by compaction counts");
 	hear_peer(&solo, 3, 1, RAFT_STUCK, 2000);
-	sim_check(sim, raft_core_quorum_room(solo.core) == 2000, "a quorum needs the fullest log");
+	sim_check(sim, raft_core_quorum_room(solo.core, true) == 2000,
+			  "a quorum needs the fullest log");
 	solo_propose(&solo, 2);
-	room = raft_core_quorum_room(solo.core);
+	room = raft_core_quorum_room(solo.core, true);
 	sim_check(sim, room > 1000 && room <= 2000 - 2 * RAFT_ENTRY_OVERHEAD, "room for %llu bytes",
 			  ULL(room));
 	solo_durable(&solo);
 	solo.now += SOLO_TIMEOUT;
 	hear_peer(&solo, 2, 1, RAFT_STUCK, 500);
-	sim_check(sim, raft_core_quorum_room(solo.core) == 500, "a silent peer has room");
+	sim_check(sim, raft_core_quorum_room(solo.core, true) == 500, "a silent peer has room");
 	solo.now += SOLO_TIMEOUT;
 	apply(&solo, 1, false);
-	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH,
+	sim_check(sim, raft_core_quorum_room(solo.core, true) == RAFT_ROOM_ENOUGH,
 			  "a lost quorum counts as a full log");
 }
 

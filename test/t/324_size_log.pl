@@ -1,0 +1,209 @@
+# The log is the only place that stores the chunks of a large transaction.  It keeps them through
+# crashes, compaction and snapshots, but not at the price of stopping other writers.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use RaftInjection;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	spares   => ['d'],
+	settings => {
+		'raft_pg.election_timeout' => '2s',
+		'raft_pg.max_command_size' => '16kB',
+		'raft_pg.max_log_size'     => '4MB' });
+my $leader = $cluster->start;
+my ($one, $two) = $cluster->others($leader);
+my $client = $cluster->client($leader);
+my $writer = $cluster->client($leader);
+my $oldest = 'SELECT oldest_chunk FROM raft.applied';
+my $id     = 0;
+
+sub error { return $client->query($_[0])->{error}{C} // 'none' }
+sub run   { return $cluster->node($_[0])->safe_psql('postgres', $_[1]) }
+
+sub configure
+{
+	my ($setting, $value, @names) = @_;
+
+	run($_, "ALTER SYSTEM SET raft_pg.$setting = '$value'; SELECT pg_reload_conf()") foreach @names;
+	return;
+}
+
+# A statement that writes so many kB.
+sub insert
+{
+	return "INSERT INTO item SELECT $id, repeat('x', 1000) FROM generate_series(1, $_[0])";
+}
+
+# Others commit so many kB, in small transactions.  Returns how many of these have failed.
+sub write_others
+{
+	my $insert = q{INSERT INTO other SELECT repeat('x', 1000) FROM generate_series(1, 10)};
+	return scalar grep { $writer->query($insert)->{error} } 1 .. $_[0] / 10;
+}
+
+# Begins a transaction that streams 300 kB, and returns the index of its first chunk.
+sub begin
+{
+	$id++;
+	$cluster->wait_until('no open chunks', sub { $cluster->value($leader, $oldest) eq '0' });
+	$client->value($_) foreach 'BEGIN', insert(300);
+	return $cluster->wait_until('its chunks', sub { $cluster->value($leader, $oldest) });
+}
+
+# Drops all that this node's log may drop.  Returns true if it then begins at this index.
+sub compacts_to
+{
+	my ($name, $first) = @_;
+
+	return $cluster->wait_until(
+		"the log of $name to begin at $first",
+		sub {
+			$cluster->value($name, 'SELECT raft_compact()');
+			$cluster->value($name, 'SELECT first_index FROM pg_stat_raft') == $first;
+		});
+}
+
+# A test: all members have so many rows of the last transaction, and no open chunks.
+sub arrives
+{
+	my ($rows, $name) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	return $cluster->becomes(
+		[ $cluster->names ],
+		"SELECT count(*) || ' ' || ($oldest) FROM item WHERE id = $id",
+		"$rows 0", $name);
+}
+
+sub join_call { return "SELECT raft_start('$_[0]', join_to => '${\ $cluster->conninfo($leader)}')" }
+
+$cluster->define('CREATE TABLE item (id int, text text); CREATE TABLE other (text text)');
+
+# --- compaction and crashes ---
+
+my $first = begin();
+write_others(50);
+ok(compacts_to($_, $first), "$_ drops its log only up to the first chunk") foreach $cluster->names;
+$cluster->crash($one);
+$cluster->start_again($one);
+run($two,
+	q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}
+);
+write_others(50);
+$cluster->catch_up;
+ok(compacts_to($one, $first), 'also after a crash');
+ok(compacts_to($two, $first), 'and with another applier');
+is(error('COMMIT'), 'none', 'the transaction commits');
+arrives(300, 'on all nodes');
+ok(compacts_to($leader, $cluster->state($leader)->{last_index} + 1), 'then the log can drop it');
+
+# --- too large, or too slow ---
+
+$id++;
+my $error = $client->query(insert(3000))->{error};
+like(
+	"$error->{C} $error->{M} $error->{H}",
+	qr/^54000 transaction is too large.*"raft_pg.max_log_size"/,
+	'a transaction that exceeds half of the log is refused');
+arrives(0, 'and has no effect');
+
+begin();
+is(write_others(5000), 0,
+	'an idle transaction does not keep others from writing more than the log');
+is(error(insert(300) . '; COMMIT'), 'none', 'it can go on, and commit');
+arrives(600, 'with all its rows');
+
+begin();
+write_others(1400);
+is(error(q{SELECT lo_from_bytea(0, convert_to(repeat('x', 700000), 'UTF8')); COMMIT}),
+	'none', 'one whose chunks could not be kept until the end of its COMMIT sends them again');
+arrives(300, 'and they arrive once');
+
+my $points = RaftInjection->new($cluster, $leader);
+begin();
+$points->set('chunks_sent', 'wait');
+$client->send_query('COMMIT');
+$points->wait_reached('chunks_sent');
+write_others(2500);
+$points->clear('chunks_sent');
+is($client->answer->{error}{C}, '53400', 'the last entry is refused if the chunks were released');
+arrives(0, 'so that no node needs them');
+
+# --- members whose logs are smaller than the leader's ---
+
+configure('max_log_size', '1MB', $one, $two);
+configure('propose_timeout', '4s', $leader);
+$cluster->becomes(
+	[ $one, $two ],
+	q{SELECT raft_compact() * 0 + pg_relation_size('raft.log')},
+	1 << 20, 'two members get smaller logs');
+$id++;
+is(error(insert(1500)), '54000', 'a transaction that no majority can store is refused');
+is(write_others(2000),  0,       'and does not stop the group');
+
+configure('propose_timeout', '30s', $leader);
+configure('max_log_size',    '4MB', $two);
+configure('repair_delay',    '1s',  $one);
+is(error(insert(1500)), 'none', 'a single member with too small a log does not prevent it');
+arrives(1500, 'and gets it by a snapshot');
+configure('repair_delay', -1,    $one);
+configure('max_log_size', '4MB', $one);
+
+# --- snapshots and clones in the middle of a transaction ---
+
+$cluster->kill9($one);
+write_others(4000);
+$first = begin();
+write_others(50);
+$cluster->start_again($one);
+$cluster->node($two)->backup('backup');
+$cluster->start_spares('d');
+run('d', join_call('d'));
+
+my $clone = $cluster->{nodes}{e} = PostgreSQL::Test::Cluster->new('e');
+$clone->init_from_backup($cluster->node($two), 'backup');
+$clone->set_standby_mode;
+$clone->start;
+$clone->promote;
+run('e', join_call('e'));
+$cluster->set_names($cluster->names, qw(d e));
+$cluster->becomes(
+	[ $one, qw(d e) ],
+	'SELECT first_index FROM pg_stat_raft',
+	$first, 'the logs of a returning member, a new one and a clone begin with the open chunks');
+$cluster->catch_up;
+is(error('COMMIT'), 'none', 'which does not disturb the transaction');
+arrives(300, 'they apply it');
+is($cluster->differences($leader), '', 'all nodes are alike');
+
+# --- the tables of a node are ahead of its log when the others are lost ---
+
+$cluster->kill9($one);
+write_others(4000);
+begin();
+write_others(50);
+$points = RaftInjection->new($cluster, $one);
+$points->set('snapshot_commit', 'wait');
+$cluster->start_again($one);
+$points->wait_reached('snapshot_commit');
+my $rows = run($leader, 'SELECT count(*) FROM other');
+$cluster->crash($cluster->others($one));
+$points->clear('snapshot_commit');
+$cluster->becomes([$one], 'SELECT count(*) FROM other', $rows, 'a node installs a snapshot');
+$cluster->node($one)->restart;
+$cluster->becomes(
+	[$one], q{SELECT state = 'running' AND NOT EXISTS (TABLE raft.log) FROM raft_state()},
+	't',    'it starts although its log has yet to reach the snapshot');
+run($one, 'SELECT raft_recover(true)');
+$cluster->set_names($one);
+$cluster->on_leader('INSERT INTO other VALUES (NULL)');
+is(run($one, 'SELECT count(*) FROM other'), $rows + 1, 'it can continue alone');
+arrives(0, 'without the open transaction');
+
+done_testing();

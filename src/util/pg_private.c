@@ -35,6 +35,7 @@
 #include "storage/procarray.h"
 #include "tcop/tcopprot.h"
 #include "util/assert.h"
+#include "util/storage.h"
 #include "utils/acl.h"
 #include "utils/backend_status.h"
 #include "utils/guc_tables.h"
@@ -628,7 +629,8 @@ sequence_position(Buffer buffer)
 void
 raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value)
 {
-	Buffer		buffer = ReadBuffer(sequence, 0);
+	static Buffer recent = InvalidBuffer;
+	Buffer		buffer = raft_read_buffer(sequence, 0, &recent);
 
 	LockBuffer(buffer, BUFFER_LOCK_SHARE);
 	memcpy(value, sequence_position(buffer), sizeof(*value));

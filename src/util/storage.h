@@ -12,7 +12,21 @@
 
 #include "commands/sequence.h"
 #include "executor/tuptable.h"
-#include "utils/relcache.h"
+#include "storage/bufmgr.h"
+#include "utils/rel.h"
+
+/*
+ * Pins a block as ReadBuffer() does, but first tries *recent, the buffer of the previous call, or
+ * InvalidBuffer.  ReadRecentBuffer() checks its tag, so that it may hold any other page by now.
+ */
+static inline Buffer
+raft_read_buffer(Relation relation, BlockNumber block, Buffer *recent)
+{
+	if (!BufferIsValid(*recent) ||
+		!ReadRecentBuffer(raft_rel_file(relation), MAIN_FORKNUM, block, *recent))
+		*recent = ReadBuffer(relation, block);
+	return *recent;
+}
 
 /* Does its file have any?  The caller must have locked the table. */
 extern bool raft_storage_has_pages(Oid table);

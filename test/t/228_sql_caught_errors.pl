@@ -149,6 +149,16 @@ is(sql(q{SELECT count(*) FROM item WHERE note = 'cursor'}),
 	1, 'a row of a cursor that fails later is committed');
 same_rows('on all nodes: its table cannot be rewritten meanwhile');
 
+# ROLLBACK TO releases the lock on a table, but the notes of its rows remain.
+sql('CREATE TABLE undone (n int)');
+$holder->query($_)
+  foreach q{BEGIN; INSERT INTO app.item (note) VALUES ('kept'); SAVEPOINT s},
+  'INSERT INTO app.undone VALUES (1); ROLLBACK TO s';
+sql('DROP TABLE undone');
+is($holder->query('COMMIT')->{error},
+	undef, 'a transaction commits after the table of its undone write was dropped');
+same_rows('and all nodes have its other row');
+
 RaftDefinitions::compare($cluster, $leader, 'all definitions and rows');
 is($cluster->value($follower, 'SELECT count(*) FROM raft.installed WHERE index > 1'),
 	0, 'no snapshot has covered up a difference');

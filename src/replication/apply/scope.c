@@ -173,11 +173,18 @@ look_up_named(Oid relation)
 	return InvalidOid;
 }
 
+/* Returns the cached answers for a table, or NULL.  Any access to a catalog may free them. */
+static const KnownTable *
+find_cached(Oid relation)
+{
+	return known_tables == NULL ? NULL : hash_search(known_tables, &relation, HASH_FIND, NULL);
+}
+
+/* Returns the answers for a table, and looks them up if they are not cached. */
 static KnownTable
 find_table(Oid relation)
 {
-	KnownTable *known = known_tables == NULL ? NULL :
-		hash_search(known_tables, &relation, HASH_FIND, NULL);
+	const KnownTable *known = find_cached(relation);
 	uint64		before = generation;
 	KnownTable	found = {.relation = relation};
 
@@ -218,8 +225,11 @@ has_indexes(Oid relation)
 void
 raft_scope_check_session(Oid relation, bool only_inserts)
 {
+	const KnownTable *known = find_cached(relation);
 	Oid			named;
 
+	if (known != NULL && !OidIsValid(known->named))
+		return;
 	if (raft_local_writes || raft_is_worker || !raft_is_replicated(relation))
 		return;
 	named = find_table(relation).named;

@@ -228,10 +228,8 @@ raft_taken_exists(void)
 
 /* With an xid, the write fence notices a change of the leader from here on. */
 static void
-check_term(void)
+check_term(RaftGroup *group)
 {
-	RaftGroup  *group = raft_group_require_data("COMMIT");
-
 	(void) GetTopTransactionId();
 	raft_taken_note_query();
 	if (transaction.is_older || (transaction.term != 0 && transaction.term == ready_term(group)))
@@ -243,11 +241,13 @@ check_term(void)
 void
 raft_taken_encode(StringInfo out, bool defines)
 {
+	RaftGroup  *group = raft_group_require_data("COMMIT");
 	List	   *sequences = raft_sequences_locked();
 
 	if (sequences != NIL)
-		check_term();
-	raft_sequences_encode(out, sequences, raft_fetched_list(), transaction.may_have_set, defines);
+		check_term(group);
+	raft_sequences_encode(out, sequences, raft_fetched_list(group), transaction.may_have_set,
+						  defines);
 	list_free(sequences);
 }
 
@@ -313,10 +313,10 @@ raft_fetched_add(const List *relations)
 }
 
 List *
-raft_fetched_list(void)
+raft_fetched_list(RaftGroup *group)
 {
 	static Oid	copy[RING_SIZE];
-	RaftFetched *fetched = raft_group_require_data("COMMIT")->fetched;
+	RaftFetched *fetched = group->fetched;
 	List	   *list = NIL;
 	uint64		n;
 

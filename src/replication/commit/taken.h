@@ -49,7 +49,7 @@ extern const RaftGroupPart raft_fetched_part;
 extern void raft_fetched_add(const List *relations);
 
 /* Returns the OIDs whose positions the current transaction must send, if they are of sequences. */
-extern List *raft_fetched_list(void);
+extern List *raft_fetched_list(RaftGroup *group);
 
 /* The transaction has ended.  If its entry has committed, removes what it has sent. */
 extern void raft_fetched_end(bool has_committed);

@@ -234,7 +234,8 @@ touch_table(Relation table)
 	if (raft_touched_by(touched->by))
 		return touched;
 	CurrentResourceOwner = CurTransactionResourceOwner;
-	if (CheckRelationLockedByMe(table, RowExclusiveLock, false))
+	touched->is_locked = CheckRelationLockedByMe(table, RowExclusiveLock, false);
+	if (touched->is_locked)
 		LockRelation(table, RowExclusiveLock);
 	CurrentResourceOwner = owner;
 	touched->by = GetCurrentTransactionId();
@@ -383,7 +384,6 @@ note_write(Relation table, ItemPointer old, ItemPointer new)
 void
 raft_capture_executor_start(EState *estate)
 {
-	Oid			capture = InvalidOid;
 	ListCell   *cell;
 
 	foreach(cell, estate->es_opened_result_relations)
@@ -392,15 +392,8 @@ raft_capture_executor_start(EState *estate)
 
 		for (int i = 0; target->ri_TrigDesc != NULL && i < target->ri_TrigDesc->numtriggers; i++)
 		{
-			const Trigger *trigger = &target->ri_TrigDesc->triggers[i];
-
-			/* PostgreSQL's own internal triggers have no condition */
-			if (!trigger->tgisinternal || trigger->tgqual == NULL)
-				continue;
-			if (trigger->tgfoid != capture && !raft_is_capture(trigger->tgfoid))
-				continue;
-			capture = trigger->tgfoid;
-			raft_set_trigger_condition(estate, target, i, note_write);
+			if (raft_is_row_capture(&target->ri_TrigDesc->triggers[i]))
+				raft_set_trigger_condition(estate, target, i, note_write);
 		}
 	}
 }

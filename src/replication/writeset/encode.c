@@ -43,7 +43,9 @@
 #include "replication/writeset/writeset.h"
 #include "server/catalog/table.h"
 #include "storage/bufmgr.h"
+#include "storage/lmgr.h"
 #include "util/assert.h"
+#include "util/storage.h"
 #include "utils/datum.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
@@ -127,6 +129,7 @@ version_state(HeapTupleHeader row, ItemPointer tid, const Source *source)
 static void
 read_version(Source *source, ItemPointer tid, Version *version)
 {
+	static Buffer recent = InvalidBuffer;
 	BlockNumber block = ItemPointerGetBlockNumber(tid);
 	OffsetNumber offset = ItemPointerGetOffsetNumber(tid);
 	Page		page;
@@ -135,7 +138,9 @@ read_version(Source *source, ItemPointer tid, Version *version)
 	version->next = *tid;
 	if (!raft_has_block(source->table, block))
 		return;					/* truncated since */
-	version->buffer = ReleaseAndReadBuffer(version->buffer, source->table, block);
+	version->buffer = BufferIsValid(version->buffer) ?
+		ReleaseAndReadBuffer(version->buffer, source->table, block) :
+		raft_read_buffer(source->table, block, &recent);
 	LockBuffer(version->buffer, BUFFER_LOCK_SHARE);
 	page = BufferGetPage(version->buffer);
 	if (offset >= FirstOffsetNumber && offset <= PageGetMaxOffsetNumber(page) &&
@@ -475,15 +480,22 @@ encode_rest(Relation table, RaftTouched *touched, Output *output)
 /*
  * Encodes what was touched in one file.  If its table has another file now, that is sent as a whole
  * (catalog/files.h).  Nothing is sent for a table that was dropped, or is no longer logged.
+ * Usually we still have the lock of touch_table(), and another would cost more than a row does.
  */
 static void
 encode_touched(RaftTouched *touched, Output *output)
 {
 	Oid			oid = OidIsValid(touched->successor) ? touched->successor : touched->file.table;
-	Relation	table = raft_holds_large_objects(oid) ? NULL : try_table_open(oid, AccessShareLock);
+	bool		is_locked = oid == touched->file.table && touched->is_locked &&
+		raft_touched_by(touched->by);
+	Relation	table;
 
+	if (raft_holds_large_objects(oid))
+		return;
+	table = is_locked ? RelationIdGetRelation(oid) : try_table_open(oid, AccessShareLock);
 	if (table == NULL)
 		return;
+	Assert(CheckRelationLockedByMe(table, AccessShareLock, true));
 	if (table->rd_rel->relfilenode == touched->file.file)
 	{
 		if (touched->is_streamed && raft_touched_can_stream())
@@ -491,7 +503,7 @@ encode_touched(RaftTouched *touched, Output *output)
 		else
 			encode_table(table, touched, output, false);
 	}
-	table_close(table, AccessShareLock);
+	table_close(table, is_locked ? NoLock : AccessShareLock);
 }
 
 static void

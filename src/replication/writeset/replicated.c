@@ -34,6 +34,9 @@
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
+/* The name of a capture trigger is this and its OID. */
+#define NAME_PREFIX		"raft_capture_"
+
 /* InvalidOid if the extension does not exist. */
 static Oid
 own_function(const char *name, const Oid *types, int n)
@@ -57,6 +60,17 @@ bool
 raft_is_capture(Oid function)
 {
 	return function == capture_function();
+}
+
+/*
+ * No SQL statement creates an internal trigger that has a condition, and ddl/triggers.c refuses to
+ * rename ours.  So the name is enough to tell them from those of other extensions.
+ */
+bool
+raft_is_row_capture(const Trigger *trigger)
+{
+	return trigger->tgisinternal && trigger->tgqual != NULL && TRIGGER_FOR_ROW(trigger->tgtype) &&
+		strncmp(trigger->tgname, NAME_PREFIX, strlen(NAME_PREFIX)) == 0;
 }
 
 bool
@@ -172,7 +186,7 @@ create_trigger(Oid table, int16 type)
 	ObjectAddress trigger;
 	ObjectAddress other;
 
-	namestrcpy(&name, psprintf("raft_capture_%u", oid));
+	namestrcpy(&name, psprintf(NAME_PREFIX "%u", oid));
 	values[Anum_pg_trigger_oid - 1] = ObjectIdGetDatum(oid);
 	values[Anum_pg_trigger_tgrelid - 1] = ObjectIdGetDatum(table);
 	values[Anum_pg_trigger_tgname - 1] = NameGetDatum(&name);

@@ -14,6 +14,7 @@
 #include "raft_pg.h"
 
 #include "nodes/pg_list.h"
+#include "utils/reltrigger.h"
 
 /* Is this a permanent table or a materialized view of a database that is replicated? */
 extern bool raft_is_replicated(Oid table);
@@ -47,5 +48,8 @@ extern void raft_replicated_end(Oid table);
 
 /* Is this the function of these triggers? */
 extern bool raft_is_capture(Oid function);
+
+/* Is this the one for INSERT, UPDATE or DELETE?  Reads no catalog, since each statement asks. */
+extern bool raft_is_row_capture(const Trigger *trigger);
 
 #endif							/* RAFT_WRITESET_REPLICATED_H */

@@ -197,34 +197,42 @@ raft_sequences_locked(void)
 
 /* Returns the kind of position to send for a sequence that this transaction has used. */
 static PositionKind
-position_kind(Oid oid, bool was_set)
+position_kind(Relation sequence, bool was_set)
 {
-	Relation	sequence = relation_open(oid, NoLock);
-	bool		is_new = sequence->rd_createSubid != InvalidSubTransactionId ||
-		raft_has_new_file(sequence);
-
-	relation_close(sequence, NoLock);
-	if (is_new)
+	if (sequence->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(sequence))
 		return POSITION_NEW;
-	return was_set || has_short_cycle(oid) ? POSITION_EXACT : POSITION_REACHED;
+	if (was_set || has_short_cycle(RelationGetRelid(sequence)))
+		return POSITION_EXACT;
+	return POSITION_REACHED;
+}
+
+/* Opens a sequence without locking it.  The caller knows that nobody can drop it meanwhile. */
+static Relation
+open_unlocked(Oid oid)
+{
+	Relation	sequence = RelationIdGetRelation(oid);
+
+	if (sequence == NULL)
+		elog(ERROR, "could not open sequence with OID %u", oid);
+	return sequence;
 }
 
 /*
+ * Appends the segment for a sequence, and closes it.
+ *
  * The lock is not that of the relation, which would make setval() wait for open transactions.  A
  * new position needs none, because RESTART does lock the relation against them.
  */
 static void
-encode_sequence(StringInfo out, Oid oid, PositionKind kind)
+encode_sequence(StringInfo out, Relation sequence, PositionKind kind)
 {
-	Relation	sequence;
+	Oid			oid = RelationGetRelid(sequence);
 	FormData_pg_sequence_data value;
 	int			begin;
 
 	if (kind == POSITION_REACHED || kind == POSITION_EXACT)
 		LockDatabaseObject(SequenceRelationId, oid, 0,
 						   kind == POSITION_EXACT ? ExclusiveLock : RowShareLock);
-	if ((sequence = RelationIdGetRelation(oid)) == NULL)
-		elog(ERROR, "could not open sequence with OID %u", oid);
 	raft_sequence_read(sequence, &value);
 
 	/*
@@ -263,9 +271,18 @@ raft_sequences_encode(StringInfo out, const List *own, const List *others, bool 
 	bool		changes = defines;
 	List	   *fetched = NIL;
 	const ListCell *cell;
+	struct
+	{
+		Relation	sequence;
+		PositionKind kind;		/* cannot change, since we have locked the sequence */
+	}		   *used = palloc(list_length(own) * sizeof(*used));
 
-	foreach(cell, own)
-		changes |= position_kind(lfirst_oid(cell), were_set) != POSITION_REACHED;
+	for (int i = 0; i < list_length(own); i++)
+	{
+		used[i].sequence = open_unlocked(list_nth_oid(own, i));
+		used[i].kind = position_kind(used[i].sequence, were_set);
+		changes |= used[i].kind != POSITION_REACHED;
+	}
 	foreach(cell, others)
 	{
 		if (persistence_of(lfirst_oid(cell)) == RELPERSISTENCE_PERMANENT &&
@@ -276,13 +293,13 @@ raft_sequences_encode(StringInfo out, const List *own, const List *others, bool 
 		changes |= has_short_cycle(lfirst_oid(cell));
 	lock_for_others(fetched != NIL, changes);
 
-	foreach(cell, own)
-		encode_sequence(out, lfirst_oid(cell), position_kind(lfirst_oid(cell), were_set));
+	for (int i = 0; i < list_length(own); i++)
+		encode_sequence(out, used[i].sequence, used[i].kind);
 	foreach(cell, fetched)
 	{
 		/* it may have been dropped while we waited */
 		if (persistence_of(lfirst_oid(cell)) == RELPERSISTENCE_PERMANENT)
-			encode_sequence(out, lfirst_oid(cell), POSITION_FETCHED);
+			encode_sequence(out, open_unlocked(lfirst_oid(cell)), POSITION_FETCHED);
 	}
 }
 

@@ -30,6 +30,7 @@ typedef struct RaftTouched
 	RaftFile	file;
 	Oid			successor;		/* the table that has this file now; InvalidOid = the same */
 	TransactionId by;			/* first surviving (sub)transaction that touched it */
+	bool		is_locked;		/* "by" keeps the table locked until it ends */
 	TransactionId truncated;	/* the one that emptied it, when it got this file or later */
 	TransactionId replaced;		/* the one because of which all rows are sent */
 	bool		is_frozen;		/* then older snapshots are to see them, too */

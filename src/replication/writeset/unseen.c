@@ -60,7 +60,8 @@ typedef struct Table
 /* Of the current transaction; the tables are in its memory context. */
 static struct
 {
-	HTAB	   *tables;
+	Table		first;			/* one table alone is not worth a hash table */
+	HTAB	   *tables;			/* all others */
 	Table	   *recent;			/* most statements write one table */
 	CommandId	compared;		/* the first command after the last comparison */
 	bool		is_local;		/* raft_pg.local_writes, when we last looked */
@@ -76,6 +77,10 @@ table_of(Oid oid)
 {
 	bool		found;
 
+	if (!OidIsValid(own.first.oid))
+		own.first.oid = oid;
+	if (own.first.oid == oid)
+		return &own.first;
 	if (own.recent != NULL && own.recent->oid == oid)
 		return own.recent;
 	if (own.tables == NULL)

@@ -7,7 +7,7 @@
 #     etcd            a "get" of one key, linearizable or serializable (local); only if etcd is
 #                     installed
 #
-# Each round runs all variants; the medians are printed.
+# Each round runs all variants; the medians are printed, and the lowest and highest ratio.
 
 # read_load node setting clients variant: runs pgbench for a while.
 read_load()
@@ -80,11 +80,12 @@ END
         done
         for name in $names; do
             paste -d' ' "$work/reads.$clients.$name" "$work/reads.$clients.local" |
-                awk '{ print $1 / $5 }' >"$work/ratio"
-            printf '%-8s %-32s %9.0f %9.3f %9.3f   %.2f x\n' "$clients" "${name//_/ }" \
-                "$(median "$work/reads.$clients.$name" 1)" \
+                awk '{ print $1 / $5 }' | sort -n >"$work/ratio"
+            printf '%-8s %-32s %9.0f %9.3f %9.3f   %.2f x (%.2f to %.2f)\n' "$clients" \
+                "${name//_/ }" "$(median "$work/reads.$clients.$name" 1)" \
                 "$(median "$work/reads.$clients.$name" 2)" \
-                "$(median "$work/reads.$clients.$name" 4)" "$(median "$work/ratio" 1)"
+                "$(median "$work/reads.$clients.$name" 4)" "$(median "$work/ratio" 1)" \
+                "$(head -n 1 "$work/ratio")" "$(tail -n 1 "$work/ratio")"
         done
     done
 }

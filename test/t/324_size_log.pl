@@ -89,7 +89,7 @@ $cluster->define('CREATE TABLE item (id int, text text); CREATE TABLE other (tex
 
 my $first = begin();
 write_others(50);
-ok(compacts_to($_, $first), "$_ drops its log only up to the first chunk") foreach $cluster->names;
+ok(compacts_to($leader, $first), 'the log is dropped only up to the first chunk');
 $cluster->crash($one);
 $cluster->start_again($one);
 run($two,

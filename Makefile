@@ -163,6 +163,7 @@ OBJS = \
 	src/replication/indexes/writers.o \
 	src/replication/order/applying.o \
 	src/replication/order/order.o \
+	src/replication/order/position.o \
 	src/replication/order/pressure.o \
 	src/replication/order/shared.o \
 	src/replication/order/throttle.o \

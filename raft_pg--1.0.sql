@@ -112,7 +112,7 @@ COMMENT ON TABLE raft.applied
        'of the commands';
 COMMENT ON COLUMN raft.applied.applied_index
     IS 'every entry up to this index is applied; pg_stat_raft may be ahead when later entries had '
-       'nothing to store';
+       'nothing to store, or were committed by sessions of this node';
 COMMENT ON COLUMN raft.applied.failures
     IS 'number of commands up to that index whose result is an error';
 COMMENT ON COLUMN raft.applied.apply_function

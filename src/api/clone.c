@@ -27,6 +27,7 @@
 #include "catalog/pg_statistic.h"
 #include "catalog/pg_statistic_ext_data.h"
 #include "miscadmin.h"
+#include "replication/order/position.h"
 #include "server/catalog/applied.h"
 #include "server/log/log.h"
 #include "utils/lsyscache.h"
@@ -181,7 +182,9 @@ raft_clone_keep_state(const RaftNodeRow *stored)
 
 	raft_group_stop_for_drop(MyDatabaseId);
 	raft_log_summarize(&log);
-	raft_applied_read(&applied);
+
+	/* the new member's log will not have the entries of the original's sessions */
+	raft_applied_store(raft_position_read(&applied, false), &applied);
 	(void) raft_installed_read(&installed);
 	if (!raft_configuration_read(&installed.configuration))
 		elog(ERROR, "table \"%s.configuration\" is empty", RAFT_SCHEMA);

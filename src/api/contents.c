@@ -19,6 +19,7 @@
 #include "funcapi.h"
 #include "replication/apply/pause.h"
 #include "replication/catalog/upgrade.h"
+#include "replication/order/position.h"
 #include "replication/snapshot/historic.h"
 #include "server/catalog/applied.h"
 #include "util/injection_point.h"
@@ -159,13 +160,10 @@ read_sequences(State *state)
 static void
 check_snapshot(RaftIndex index)
 {
-	bool		isnull;
 	RaftApplied applied;
 	RaftIndex	seen;
 
-	query("SELECT applied_index, ahead FROM " RAFT_SCHEMA ".applied");
-	applied.index = (RaftIndex) DatumGetInt64(value(0, 1, &isnull));
-	applied.ahead = (uint64) DatumGetInt64(value(0, 2, &isnull));
+	(void) raft_position_read(&applied, false);
 	seen = raft_applied_last(&applied);
 	if (seen != index)
 		ereport(ERROR,

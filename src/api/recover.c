@@ -18,6 +18,7 @@
 #include "api/api.h"
 #include "miscadmin.h"
 #include "replication/catalog/upgrade.h"
+#include "replication/order/position.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/node.h"
 #include "server/log/log.h"
@@ -57,7 +58,7 @@ read_position(Survivor *self)
 	RaftApplied applied;
 	RaftLogReader *reader;
 
-	raft_applied_read(&applied);
+	(void) raft_position_read(&applied, false);
 	raft_log_summarize(&self->log);
 	self->applied = Max(applied.index, 1);	/* the first entry has no effects */
 	self->last = Max(self->log.last, self->applied);	/* a snapshot may be ahead of the log */

@@ -88,7 +88,7 @@ extern Size raft_max_frame_bytes(void);
 /* Changes a setting that any user may change, until AtEOXact_GUC() of the current nesting level. */
 extern void raft_set_temporarily(const char *name, const char *value);
 
-/* Returns the size of the log's table while no member lags, in bytes. */
+/* Returns the "usual size" in bytes: that of the log's table while no member lags. */
 static inline uint64
 raft_usual_log_bytes(void)
 {

@@ -118,13 +118,26 @@ note_received(RaftNode *node, RaftIndex index, const RaftEntry *entry)
 	}
 }
 
+/*
+ * Stores the xid of the session that is going to commit this entry, if there is one, in the record
+ * at the end of node->records.  "index" is as for raft_pending_xid().
+ */
+static void
+set_session_xid(RaftNode *node, RaftIndex index, const RaftEntry *entry)
+{
+	char	   *record = node->records.data + node->records.len - entry->size - RAFT_RECORD_HEADER;
+
+	if (entry->origin.node == node->id && raft_is_transaction(entry->kind))
+		raft_record_set_xid((uint8 *) record,
+							raft_order_xid(node->group, entry->origin.slot, index, entry->term));
+}
+
 /* Encodes proposals or a no-op as records, because their index and term are known now. */
 static void
 encode_own_records(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
 {
 	uint64		wall_clock = raft_wall_clock();
 
-	resetStringInfo(&node->records);
 	for (uint32 i = 0; i < write->n_entries; i++)
 	{
 		RaftEntry	entry = raft_written_entry(node->core, event, write, i);
@@ -135,32 +148,28 @@ encode_own_records(RaftNode *node, const RaftEvent *event, const RaftWrite *writ
 		note_entry(node, write->first + i, &entry);
 		raft_node_note_appended(node, write->first + i, &entry);
 		append_record(&node->records, write->first + i, &entry);
+		set_session_xid(node, 0, &entry);
 	}
 }
 
-/* Received entries are already encoded.  Returns the part of the frame that must be stored. */
-static const char *
-find_received_records(RaftNode *node, const RaftWrite *write, Size *size)
+/* Copies the records of received entries from their frame, where they are encoded already. */
+static void
+copy_received_records(RaftNode *node, const RaftWrite *write)
 {
-	const uint8 *first = raft_frame_records(node->frame);
-	const uint8 *end;
+	for (uint32 i = 0; i < write->n_entries; i++)
+	{
+		const RaftEntry *entry = &node->received[write->skip + i];
 
-	for (uint32 i = 0; i < write->skip; i++)
-		first += RAFT_RECORD_HEADER + node->received[i].size;
-	end = first;
-	for (uint32 i = write->skip; i < write->skip + write->n_entries; i++)
-		end += RAFT_RECORD_HEADER + node->received[i].size;
-
-	*size = end - first;
-	return (const char *) first;
+		note_received(node, write->first + i, entry);
+		appendBinaryStringInfo(&node->records, (const char *) entry->data - RAFT_RECORD_HEADER,
+							   RAFT_RECORD_HEADER + entry->size);
+		set_session_xid(node, write->first + i, entry);
+	}
 }
 
 static void
 execute_write(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
 {
-	const char *records = NULL;
-	Size		size = 0;
-
 	if (write->base != 0)
 	{
 		raft_node_begin_log(node, write);
@@ -174,22 +183,15 @@ execute_write(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
 			node->range_first = node->range_last = 0;
 	}
 
+	resetStringInfo(&node->records);
 	if (write->source == RAFT_WRITE_EVENT && event->type == RAFT_EVENT_RECEIVE &&
 		event->u.receive.message->type == RAFT_MSG_APPEND)
-	{
-		records = find_received_records(node, write, &size);
-		for (uint32 i = 0; i < write->n_entries; i++)
-			note_received(node, write->first + i, &node->received[write->skip + i]);
-	}
+		copy_received_records(node, write);
 	else if (write->source != RAFT_WRITE_NOTHING)
-	{
 		encode_own_records(node, event, write);
-		records = node->records.data;
-		size = node->records.len;
-	}
 
 	raft_injection_point("writing");
-	raft_log_write(node->writer, write, records, size, node->commit);
+	raft_log_write(node->writer, write, node->records.data, node->records.len, node->commit);
 	raft_injection_point("written");
 	node->written = write->op;
 	if (write->term != node->written_term)
@@ -218,6 +220,9 @@ read_range(RaftNode *node, RaftIndex first, RaftIndex last)
 	resetStringInfo(&node->range);
 	if (raft_log_read(node->reader, first, last, MaxAllocSize, &node->range) != last)
 		return false;
+	for (uint8 *record = (uint8 *) node->range.data;
+		 record < (uint8 *) node->range.data + node->range.len; record += raft_record_length(record))
+		raft_record_set_xid(record, 0);
 	node->range_first = first;
 	node->range_last = last;
 	return true;

@@ -17,6 +17,7 @@
 #include "miscadmin.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/order/applying.h"
+#include "replication/order/position.h"
 #include "replication/order/shared.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/node.h"
@@ -159,7 +160,7 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		log = relation_open(row->log_relation, AccessShareLock);
 		row->log_file = raft_rel_file(log);
 		relation_close(log, AccessShareLock);
-		raft_applied_read(&applied);
+		(void) raft_position_read(&applied, true);
 		row->applied = Max(applied.index, visible);
 		keep_base(&row->base);
 		if (applied.oldest_chunk == row->base.index + 1)

@@ -40,7 +40,6 @@ raft_node_observe_applier(RaftNode *node)
 
 	if (node->group->is_witness)
 		return;
-	raft_order_check_durable(node->group);
 	durable = raft_group_durable_applied(node->group);
 	visible = raft_group_visible(node->group);
 	stuck = raft_applying_is_stuck(node->group, visible + 1) ||

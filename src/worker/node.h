@@ -182,7 +182,6 @@ typedef struct RaftNode
 	RaftTaken  *taken;			/* has RAFT_ITERATION_PROPOSALS elements */
 	RaftEntry  *proposed;		/* the same as entries */
 	RaftEntry  *received;		/* of the current frame; has RAFT_MAX_MESSAGE_ENTRIES elements */
-	const uint8 *frame;			/* the current frame; NULL outside its step */
 
 	RaftGroupConfig configs[RAFT_MAX_CONFIGS];	/* the newest configurations, in no order */
 
@@ -387,6 +386,9 @@ extern RaftTime raft_node_read_at(RaftNode *node);
 extern void raft_node_answer_reads(RaftNode *node, uint64 context, RaftIndex index);
 
 /* --- space.c --- */
+
+/* Returns how many bytes of entries the log keeps although nobody needs them. */
+extern uint64 raft_node_history_bytes(RaftNode *node);
 
 /* Returns the bytes that proposals of this kind may use, in our log and in those of a quorum. */
 extern uint64 raft_node_proposal_room(RaftNode *node, uint8 kind);

@@ -83,13 +83,19 @@ report_level(RaftNode *node, uint64 percent)
 			 errhint("Entries are dropped once this node has applied them. When there is no room, proposals are refused.")));
 }
 
-/* Logs a line when a level is reached, and one when there is room again. */
+/*
+ * Logs a line when a level is reached, and one when there is room again.  Entries that are kept only
+ * for another member do not count, because they are dropped before any proposal is refused.
+ */
 static void
 watch_level(RaftNode *node, uint64 percent)
 {
-	int			level = percent >= SECOND_LEVEL ? SECOND_LEVEL :
-		percent >= FIRST_LEVEL ? FIRST_LEVEL : 0;
+	int			level;
 
+	if (percent >= FIRST_LEVEL - LEVEL_GAP)
+		percent = raft_log_bytes_after(node->writer, node->published.applied) * 100 /
+			node->status.log_capacity;
+	level = percent >= SECOND_LEVEL ? SECOND_LEVEL : percent >= FIRST_LEVEL ? FIRST_LEVEL : 0;
 	if (level > node->level)
 	{
 		report_level(node, percent);
@@ -142,7 +148,7 @@ raft_node_watch_log(RaftNode *node)
 	bool		many_terms = raft_node_has_many_terms(node);
 	bool		kept_for_others = percent <= RAFT_LOG_HOLD_PERCENT && !many_terms;
 	const RaftConfirmed *holder = find_holder(node, kept_for_others);
-	bool		crowded = out->log_bytes >= raft_usual_log_bytes() / 2 || many_terms;
+	bool		crowded = out->log_bytes >= raft_node_history_bytes(node) || many_terms;
 
 	memset(&out->retention, 0, sizeof(out->retention));
 	if (crowded && holder != NULL)

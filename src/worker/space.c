@@ -49,6 +49,12 @@ usual_bytes(RaftNode *node)
 	return Min(raft_usual_log_bytes(), raft_log_capacity(node->writer));
 }
 
+uint64
+raft_node_history_bytes(RaftNode *node)
+{
+	return usual_bytes(node) / 2;
+}
+
 static uint64
 reserve(RaftNode *node)
 {
@@ -297,7 +303,7 @@ compact(RaftNode *node)
 {
 	const RaftStatus *status = &node->published;	/* one iteration old at most */
 	uint64		step = usual_bytes(node) / COMPACT_SHARE;
-	uint64		history = raft_log_is_shrinking(node->writer) ? 0 : usual_bytes(node) / 2;
+	uint64		history = raft_log_is_shrinking(node->writer) ? 0 : raft_node_history_bytes(node);
 	uint64		used = raft_log_used(node->writer);
 	uint64		excess = used - Min(used, history);
 	RaftIndex	limit = droppable(node, status);

@@ -118,12 +118,10 @@ receive_frame(RaftNode *node, const RaftInboxItem *item)
 
 	/* a lease that this message asks for begins at its arrival, not with the iteration */
 	node->now = raft_now();
-	node->frame = item->bytes;
 	event.u.receive.room = message.type == RAFT_MSG_FORWARD ?
 		raft_node_proposal_room(node, message.entries[0].kind) : raft_node_receive_room(node);
 	event.u.receive.message = &message;
 	raft_node_step(node, &event);
-	node->frame = NULL;
 }
 
 static void

@@ -268,7 +268,7 @@ start(Host *host, Reader *reader)
 		.settings = {
 			.heartbeat_interval = ELECTION_TIMEOUT / 10, .election_timeout = ELECTION_TIMEOUT,
 			.commit_notice = 50, .batch_delay = 20, .max_replay_lag = 300,
-			.max_batch_bytes = 60 * (1 + take_below(reader, 8)),
+			.max_batch_bytes = RAFT_ENTRY_OVERHEAD * (1 + take_below(reader, 8)),
 			.max_inflight = 1 + take_below(reader, RAFT_MAX_INFLIGHT), .max_inflight_bytes = 500
 		}
 	};

@@ -13,7 +13,7 @@
 
 /*
  * Maximum size of each server's log.  The original ladder has the same limit for records
- * of a few bytes, although ours have a header of 60 bytes.
+ * of a few bytes, although ours have a header of 68 bytes.
  */
 #define MAX_LOG_BYTES	2000
 

@@ -317,6 +317,13 @@ my @hostile = (
 				n_entries => 1,
 				records   => RaftFrame::record(index => 1, term => $term, data => 'x', kind => 0)))
 	],
+	[   'an entry with the xid of another server',
+		RaftFrame::copy_data(
+			RaftFrame::frame(
+				%right,
+				n_entries => 1,
+				records   => RaftFrame::record(index => 1, term => $term, data => 'x', xid => 700)))
+	],
 	[   'an entry count without end',
 		RaftFrame::copy_data(RaftFrame::frame(%right, n_entries => 0xffffffff, records => $record))
 	]);

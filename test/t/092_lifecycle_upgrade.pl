@@ -273,11 +273,12 @@ my $files = files($second, $third);
 confirm($second);
 ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'the first one has caught up');
 
-# A repair and an alignment restart the applier, and the second member may not have opened its log.
-# In both cases raft_verify() asks for another try.
+comes_true($second, q{SELECT state = 'running' FROM raft_state()});
+
+# A repair and an alignment restart the applier.  Then raft_verify() asks for another try.
 my $found;
 $cluster->wait_until('raft_verify() to get all states',
-	sub { ($found = $cluster->differences($third)) !~ /could not read the state|still starting/ });
+	sub { ($found = $cluster->differences($third)) !~ /could not read the state/ });
 is($found, '', "raft_verify() does not take pg_upgrade's OIDs for damage");
 
 # All but DDL works, and reaches the members of both versions.

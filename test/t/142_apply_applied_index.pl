@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => ['a']);
+my $cluster = RaftCluster->new(nodes => ['a'], commands_only => 1);
 $cluster->start;
 my $stop = RaftInjection->new($cluster, 'a');
 my ($shown, $stored);
@@ -23,7 +23,7 @@ sub figures
 }
 
 # Without an apply function, the applied index need not be stored at once, and raft.applied lags by
-# up to a second.  Here it lags for as long as the test needs.
+# a moment.  Here it lags for as long as the test needs.
 ok($cluster->on_leader('SELECT raft_set_apply(NULL)'), 'nothing is applied by a function');
 $stop->set('store_late', 'on');
 my $pid =

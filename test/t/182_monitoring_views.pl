@@ -93,7 +93,12 @@ is(propose_until(sub { $cluster->value($leader, "$held > 1") })->{error},
 	undef, 'it goes away again');
 is($cluster->value($leader, "$held > 1"), $away, 'now the leader knows what it lacks');
 
-# Only an applier can fill the log.
+# Only an applier can fill the log: what is kept for the absent member is dropped on the way.
+$cluster->wait_until(
+	'all to be applied',
+	sub {
+		$cluster->value($leader, 'SELECT durable_applied_index = last_index FROM pg_stat_raft') eq 't';
+	});
 my $blocker = $cluster->client($leader);
 $blocker->query('BEGIN');
 $blocker->query('LOCK TABLE commands');
@@ -103,11 +108,11 @@ like(
 	$result->{error}{D},
 	qr/Node "$leader" itself has not applied the entries from index [1-9]\d+ on, and nothing since \d{4}-/,
 	'the error says who holds the log, from where, and since when');
-my @warnings = grep { /WARNING: / && !/dropping entries .* which a member lacks/ }
-  split /\n/, slurp_file($cluster->node($leader)->logfile, $from);
-is(scalar @warnings, 2, 'the server log has warned twice') or diag(join "\n", @warnings);
-like($warnings[0] // '', qr/Raft log is 7\d% full/, 'at 75 percent');
-like($warnings[1] // '', qr/Raft log is 9\d% full/, 'and at 90');
+my @warnings = slurp_file($cluster->node($leader)->logfile, $from) =~ /WARNING: +(.*)/g;
+is(scalar @warnings, 3, 'the server log has warned three times') or diag(join "\n", @warnings);
+like($warnings[0] // '', qr/dropping entries .* which a member lacks/, 'for the absent member');
+like($warnings[1] // '', qr/Raft log is 7\d% full/,                    'at 75 percent');
+like($warnings[2] // '', qr/Raft log is 9\d% full/,                    'and at 90');
 is($cluster->value($leader, "$held > 1"), $leader, 'the view says the same');
 $blocker->query('ROLLBACK');
 ok($cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }),

@@ -94,15 +94,17 @@ is($cluster->value($leader, 'SELECT count(*) FROM own'),
 
 $leader = $cluster->wait_leader;
 $cluster->node($leader)->safe_psql('postgres', 'CREATE TABLE read (id int)');
+my $id = '00000000-0000-0000-0000-000000000001';
 my ($pivot, $writer, $reader) = map { $cluster->client($leader) } 1 .. 3;
 $pivot->value($_) foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'SELECT count(*) FROM read';
 $writer->value($_)
   foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'INSERT INTO read VALUES (2)', 'COMMIT';
 $reader->value($_)
-  foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'SELECT applied_index FROM raft.applied';
+  foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', "SELECT raft_request_status('$id')";
+$pivot->value("SET LOCAL raft_pg.request_id = '$id'");
 $pivot->value('INSERT INTO item VALUES (1000)');
 is($pivot->query('COMMIT')->{error}{C}, '40001',
-	'if others have read raft.applied, a SERIALIZABLE transaction can fail, but not without a result'
+	'if others have asked for its id, a SERIALIZABLE transaction can fail, but not without a result'
 );
 $_->close foreach $pivot, $writer, $reader;
 
@@ -129,7 +131,10 @@ foreach my $point (@points)
 	foreach my $how (qw(cancel terminate kill),
 		$point =~ /^(?:commit_pending|commit_is_next)$/ ? qw(error fatal memory:1 memory:3) : ())
 	{
-		my $result  = committed_with($point, $how);
+		my $result = committed_with($point, $how);
+
+		# an allocation that fails after the command's tag belongs to the next message
+		delete $result->{error} if $result->{committed};
 		my $state   = $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : 'none';
 		my $found   = nodes_with($result->{id});
 		my $allowed = $state eq 'none' ? '3' : $state =~ /^(?:08007|lost)$/ ? '[03]' : '0';

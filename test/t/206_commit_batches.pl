@@ -134,7 +134,7 @@ run($writer,
 my $count = q{SELECT count(*) FROM s.item WHERE remark = 'two'};
 is($cluster->value($_, $count), 0, "$_ has not applied what nobody waits for") foreach @followers;
 my @requests = (
-	'raft_wait(' . $writer->value('SELECT applied_index FROM raft.applied') . ')',
+	'raft_wait(' . $writer->value('SELECT applied_index FROM pg_stat_raft') . ')',
 	'raft_barrier()', q{raft_propose('x')});
 foreach my $round (1 .. @requests)
 {

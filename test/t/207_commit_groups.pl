@@ -160,13 +160,6 @@ go_on($slow);
 
 # --- a snapshot of a part ---
 
-# the follower has yet to store the index of an entry without effects
-$cluster->on_leader('SELECT raft_set_apply(NULL)');
-$cluster->catch_up;
-$points{$follower}->set('store_late', 'on');
-$cluster->on_leader(q{SELECT raft_propose('no function gets this'::text)});
-$cluster->catch_up;
-$cluster->value($follower, 'SELECT pg_sleep(1)');
 $points{$follower}->set('applier_iteration', 'wait');
 $cluster->value($follower, 'SELECT pg_reload_conf()');
 $points{$follower}->wait_reached('applier_iteration');
@@ -175,7 +168,7 @@ my $repair = $cluster->client($follower);
 $repair->send_query('SELECT raft_repair()');
 $cluster->wait_until('the snapshot', sub { rows_on($follower) });
 is(rows_on($follower), '2 3', 'a snapshot has what its source shows');
-$points{$follower}->clear('store_late', 'applier_iteration');
+$points{$follower}->clear('applier_iteration');
 is($repair->answer->{error}, undef, 'the repair succeeds');
 go_on($slow);
 all_have('1 2 3', 'the applier completes the commit group of a snapshot');

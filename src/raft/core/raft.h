@@ -110,7 +110,7 @@ typedef uint32_t RaftNodeId;	/* identity of a node, from 1; 0 = none */
 #define RAFT_MAX_CONFIGS	2	/* the newest, and the one that a truncation brings back */
 #define RAFT_MAX_MESSAGE_ENTRIES	8192	/* entries in one message */
 /* Size of an entry in the log and on the wire, without its data. */
-#define RAFT_ENTRY_OVERHEAD	60
+#define RAFT_ENTRY_OVERHEAD	68
 /* Means "no limit": a host may report more room than this, a message never contains more. */
 #define RAFT_ROOM_ENOUGH	(UINT64_MAX / 2)
 

@@ -116,7 +116,7 @@ raft_frame_decode(const uint8_t *bytes, size_t size, uint8_t group[RAFT_GROUP_ID
 		result = raft_record_decode(bytes + at, size - at, size - at, &index, &scratch[i], &length);
 		if (result != RAFT_DECODE_OK)
 			return result;
-		if (index != previous + 1 + i)
+		if (index != previous + 1 + i || raft_record_xid(bytes + at) != 0)
 			return RAFT_DECODE_MALFORMED;
 		at += length;
 	}

@@ -1,22 +1,31 @@
 /*-------------------------------------------------------------------------
  *
  * record.c
- *	  The entry record: the same bytes in the log and on the wire.
+ *	  The entry record: the same bytes in the log and on the wire, except for one field.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft/wire/bytes.h"
 #include "raft/wire/record.h"
 
-/* Returns the CRC of everything after the CRC field, then of the length before it. */
+#define XID_OFFSET	60
+
+/* Returns the xid's part of the checksum.  So the xid can change without a pass over the data. */
+static uint32_t
+xid_checksum(const uint8_t header[RAFT_RECORD_HEADER])
+{
+	return get_u32(header + XID_OFFSET) ^ get_u32(header + XID_OFFSET + 4);
+}
+
+/* Returns the checksum of a record, as record.h describes it. */
 static uint32_t
 record_crc(const uint8_t header[RAFT_RECORD_HEADER], const uint8_t *data, size_t size)
 {
-	uint32_t	crc = raft_host_crc32c(0, header + 8, RAFT_RECORD_HEADER - 8);
+	uint32_t	crc = raft_host_crc32c(0, header + 8, XID_OFFSET - 8);
 
 	if (size > 0)
 		crc = raft_host_crc32c(crc, data, size);
-	return raft_host_crc32c(crc, header, 4);
+	return raft_host_crc32c(crc, header, 4) ^ xid_checksum(header);
 }
 
 void
@@ -32,6 +41,7 @@ raft_record_header(uint8_t out[RAFT_RECORD_HEADER], RaftIndex index, const RaftE
 	out[48] = entry->kind;
 	out[49] = out[50] = out[51] = 0;
 	put_u64(out + 52, entry->wall_clock);
+	put_u64(out + XID_OFFSET, 0);
 	put_u32(out + 4, record_crc(out, entry->data, entry->size));
 }
 
@@ -45,6 +55,21 @@ uint8_t
 raft_record_kind(const uint8_t *bytes)
 {
 	return bytes[48];
+}
+
+uint64_t
+raft_record_xid(const uint8_t *bytes)
+{
+	return get_u64(bytes + XID_OFFSET);
+}
+
+void
+raft_record_set_xid(uint8_t *bytes, uint64_t xid)
+{
+	uint32_t	crc = get_u32(bytes + 4) ^ xid_checksum(bytes);
+
+	put_u64(bytes + XID_OFFSET, xid);
+	put_u32(bytes + 4, crc ^ xid_checksum(bytes));
 }
 
 RaftDecodeResult

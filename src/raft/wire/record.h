@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * record.h
- *	  The entry record: the same bytes in the log and on the wire.
+ *	  The entry record: the same bytes in the log and on the wire, except for one field.
  *
  * All integers are little-endian.  The decoders accept arbitrary bytes, and never
  * read outside them.
  *
  * RAFT_RECORD_HEADER bytes and the data:
  *		 0	uint32	length of the whole record
- *		 4	uint32	CRC-32C of bytes 8 .. length, then of the length
+ *		 4	uint32	CRC-32C of bytes 8 .. 60, the data and the length; XOR both halves of the xid
  *		 8	uint64	index
  *		16	uint64	term
  *		24	uint64	clock
@@ -18,7 +18,8 @@
  *		48	uint8	kind, not 0; not interpreted here
  *		49	uint8[3] zero
  *		52	uint64	wall clock
- *		60	data
+ *		60	uint64	xid, see raft_record_set_xid(); 0 on the wire
+ *		68	data
  *
  *-------------------------------------------------------------------------
  */
@@ -61,5 +62,13 @@ extern uint32_t raft_record_length(const uint8_t *bytes);
 
 /* Returns the kind of a record, without verifying it.  Needs only the header. */
 extern uint8_t raft_record_kind(const uint8_t *bytes);
+
+/*
+ * Reads or replaces the xid of a valid record, which stays valid.  In the log of the node whose
+ * session has proposed the entry, this is the id of that session's transaction; otherwise it is 0.
+ * It means nothing on another server, so it must be set to 0 before the record is sent.
+ */
+extern uint64_t raft_record_xid(const uint8_t *bytes);
+extern void raft_record_set_xid(uint8_t *bytes, uint64_t xid);
 
 #endif							/* RAFT_WIRE_RECORD_H */

@@ -12,8 +12,8 @@
  * commit asynchronously, because the log is already durable, and after a crash raft.applied says
  * where to continue.  So durable_applied advances only once the commit record is flushed.
  *
- * Entries without effects in the database (those of the core, and commands while no function is
- * set) need no transaction of their own.  Their index is stored within a second.
+ * Some entries need no transaction of the applier: those that sessions commit, and in a database
+ * that is not replicated those without effects.  Their index is stored after a short delay.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,6 +34,7 @@
 #include "replication/catalog/entry.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/order/applying.h"
+#include "replication/order/position.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/kept_files.h"
 #include "replication/snapshot/snapshot.h"
@@ -51,9 +52,8 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
-/* Store the applied index after this time at the latest, or after this fraction of the log. */
-#define STORE_DELAY_MS			1000
-#define STORE_LOG_SHARE			16
+/* Store the applied index after this time at the latest. */
+#define STORE_DELAY_MS			250
 
 /* Interval at which to check whether a commit record has been flushed. */
 #define DURABLE_CHECK_MS		200
@@ -141,25 +141,41 @@ note_commit(Applier *applier)
 {
 	raft_assert(applier->stored <= applier->applied);
 	applier->stored = applier->applied;
-	applier->state.ahead = 0;
 	applier->unstored_bytes = 0;
 	applier->store_at = 0;
 
-	raft_unflushed_add(&applier->unflushed, applier->stored);
+	applier->newest = (UnflushedCommit) {applier->stored, XactLastCommitEnd};
+	if (applier->oldest.index == 0)
+		applier->oldest = applier->newest;
 }
 
-/* Publishes which commits have been flushed. */
+/* Remembers that so many bytes of entries are applied, whose index raft.applied lacks. */
+static void
+note_unstored(Applier *applier, uint64 bytes)
+{
+	applier->unstored_bytes += bytes;
+	if (applier->store_at == 0)
+		applier->store_at = raft_deadline_in(STORE_DELAY_MS);
+}
+
+/* Publishes which commits have been flushed, and wakes the node worker, which may drop entries. */
 static void
 check_durable(Applier *applier)
 {
-	RaftIndex	durable = raft_unflushed_take(&applier->unflushed);
+	XLogRecPtr	flushed;
+	RaftIndex	durable;
 
-	if (durable == 0)
+	if (applier->oldest.index == 0 || applier->oldest.end > (flushed = GetFlushRecPtr(NULL)))
 		return;
+	durable = applier->newest.end <= flushed ? applier->newest.index : applier->oldest.index;
 	raft_assert(durable <= applier->stored);
 	raft_group_advance_durable(applier->group, durable);
-	if (applier->unflushed.oldest.index == 0)
-		raft_group_wake_node(applier->group);	/* it may want to drop entries */
+	applier->oldest = applier->newest;
+	if (applier->newest.index == durable)
+	{
+		applier->oldest.index = 0;
+		raft_group_wake_node(applier->group);
+	}
 }
 
 /* --- one iteration --- */
@@ -189,7 +205,7 @@ keep_function(Applier *applier, const char *function)
 }
 
 /*
- * Reads from raft.applied where to continue, and makes that durable.  Also used after an
+ * Finds out where to continue, and makes that durable in raft.applied.  Also used after an
  * error, which may have occurred after the commit.
  */
 static void
@@ -197,6 +213,7 @@ load_state(Applier *applier)
 {
 	uint64		installed_before = applier->n_installed;
 	RaftApplied applied;
+	RaftIndex	stored;
 
 	/* the snapshot worker may have replaced the state while we were asleep */
 	applier->n_installed = raft_snapshot_count(applier->group);
@@ -204,6 +221,7 @@ load_state(Applier *applier)
 	MemoryContextSwitchTo(applier->batch_context);
 	raft_applied_read(&applied);
 	check_stored(applier, applied.index);
+	stored = raft_position_read(&applied, true);	/* see raft_position_check_aborted() */
 	if (raft_unbuilt_list() != NIL)
 		raft_group_want_maintenance(applier->group);
 
@@ -214,12 +232,8 @@ load_state(Applier *applier)
 								   RAFT_SWEEP_LACKING);
 
 	/* This may be another process's asynchronous commit, so flush a later one. */
-	if (raft_order_begin_store(applier->group, applied.index))
-		raft_applied_store(&applied, &applied);
-	else
-		(void) GetCurrentTransactionId();
+	raft_applied_store(stored, &applied);
 	raft_session_commit();
-	raft_order_end_store(applier->group);
 	XLogFlush(XactLastCommitEnd);
 
 	raft_scope_forget();
@@ -242,7 +256,7 @@ load_state(Applier *applier)
 		raft_pause_missed(applier->group);
 	applier->applied = Max(applier->applied, applied.index);
 	if (applier->applied == applier->stored)
-		applier->store_at = 0;	/* storing it again would lose "ahead" */
+		applier->store_at = 0;
 	if (applied.index > raft_group_ready(applier->group))
 		raft_order_installed(applier->group, applied.index);
 	else
@@ -262,35 +276,31 @@ load_state(Applier *applier)
 	applier->loaded = true;
 }
 
-/* Stores the index of entries that needed no transaction, if it is time. */
-static void
+/* Stores the index of entries that needed no transaction, if it is time.  Returns true if so. */
+static bool
 store_applied(Applier *applier)
 {
 	RaftApplyState *state = &applier->state;
-	RaftApplied before = {.index = applier->stored,.ahead = state->ahead};
 	RaftApplied applied = {
-		applier->applied, state->failures, state->function, state->term, state->clock, 0, 0, 0,
-		state->oldest_chunk
+		applier->applied, state->failures, state->function, state->term, state->clock, state->ahead,
+		0, 0, state->oldest_chunk
 	};
 
 	if (applier->store_at == 0 || raft_injected("store_late") ||
 		(raft_applying_store_wanted(applier->group) <= applier->stored &&
-		 applier->unstored_bytes < raft_usual_log_bytes() / STORE_LOG_SHARE &&
-		 raft_now() < applier->store_at) ||
-		!raft_order_begin_store(applier->group, applier->applied))
-		return;
+		 applier->unstored_bytes < raft_store_applied_bytes() && raft_now() < applier->store_at))
+		return false;
 
-	raft_assert(applier->applied > applier->stored);	/* so nothing is ahead of it */
 	SetCurrentStatementStartTimestamp();
 	raft_session_begin();
-	raft_applied_store(&before, &applied);
+	raft_applied_store(applier->stored, &applied);
 	raft_session_commit();
-	raft_order_end_store(applier->group);
 	note_commit(applier);
 
 	applier->status.transactions++;
 	raft_group_set_applier(applier->group, &applier->status);
 	ConditionVariableBroadcast(&applier->group->applied_cv);
+	return true;
 }
 
 static void
@@ -312,30 +322,25 @@ decisions_end(const Applier *applier, RaftIndex ready)
 }
 
 /*
- * Catches up with entries that sessions have committed, each of which is noted in raft.applied.
- * Other visible entries had no effects: a restarted applier executes them again, to learn the term.
+ * Catches up with the entries that sessions have committed.  load_state() may have seen a later
+ * commit already, which its session has not reported yet.
  */
 static void
-follow_sessions(Applier *applier, RaftShare share)
+follow_sessions(Applier *applier)
 {
-	RaftApplied applied;
+	RaftSessionCommits commits = raft_order_take_commits(applier->group, applier->store_at != 0);
 
-	if (share.visible <= applier->applied && !share.is_ahead)
+	if (commits.bytes == 0)
 		return;
-	raft_session_begin();
-	MemoryContextSwitchTo(applier->batch_context);
-	raft_applied_read(&applied);
-	raft_session_commit();
-	MemoryContextSwitchTo(TopMemoryContext);
-	MemoryContextReset(applier->batch_context);
-	if (applied.index < applier->applied || raft_applied_last(&applied) == applier->applied)
+	note_unstored(applier, commits.bytes);
+	if (commits.index < applier->applied)
 		return;
-	applier->state.ahead = applied.ahead;
-	applier->state.term = applied.term;
-	applier->state.clock = applied.clock;
-	applier->stored = applier->applied = applied.index;
-	applier->unstored_bytes = 0;
-	applier->store_at = 0;
+	if (commits.index > applier->applied)
+		applier->state.ahead = 0;
+	applier->applied = commits.index;
+	applier->state.ahead |= commits.ahead;
+	applier->state.term = commits.term;
+	applier->state.clock = commits.clock;
 }
 
 /*
@@ -352,6 +357,7 @@ read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
+	applier->state.is_replicated = raft_replicates_database();
 	raft_decisions_look(applier->decisions, applier->reader, applier->applied,
 						decisions_end(applier, ready));
 	undecided = raft_decisions_first_undecided(applier->reader, applier->applied, ready,
@@ -365,9 +371,9 @@ read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 	return batch;
 }
 
-/* Applies a batch that ends at "end" at the latest.  Returns false if there is none. */
+/* Applies a batch, or a part of it.  Returns false if there is none. */
 static bool
-apply_batch(Applier *applier, RaftBatch *batch, RaftIndex end)
+apply_batch(Applier *applier, RaftBatch *batch)
 {
 	if (batch == NULL)
 	{
@@ -376,7 +382,6 @@ apply_batch(Applier *applier, RaftBatch *batch, RaftIndex end)
 		return false;
 	}
 	raft_assert(batch->first == applier->applied + 1);
-	raft_assert(batch->first + batch->n - 1 <= end);
 	/* after an error, a batch is one commit group: see find_culprit() */
 	if (applier->applied < applier->alone_until)
 		batch->n = raft_batch_first_group(batch);
@@ -387,11 +392,7 @@ apply_batch(Applier *applier, RaftBatch *batch, RaftIndex end)
 	if (batch->stored)
 		note_commit(applier);
 	else
-	{
-		applier->unstored_bytes += batch->bytes;
-		if (applier->store_at == 0)
-			applier->store_at = raft_deadline_in(STORE_DELAY_MS);
-	}
+		note_unstored(applier, batch->bytes);
 	if (applier->backoff_ms > 0 && applier->applied >= applier->alone_until)
 		raft_retry_end(applier);
 	raft_batch_committed(batch, applier->group);
@@ -487,8 +488,9 @@ applier_iteration(Applier *applier)
 		if (!raft_applying_begin(applier->group))
 			return suspend(applier);
 		share = publish_applied(applier, applier->applied);
-		follow_sessions(applier, share);
-		store_applied(applier);
+		follow_sessions(applier);
+		if (store_applied(applier))
+			follow_sessions(applier);	/* which tells them that the timer is off */
 		check_durable(applier);
 		delete_kept_files(applier);
 		if (applier->applied >= share.end || ConfigReloadPending)
@@ -499,8 +501,7 @@ applier_iteration(Applier *applier)
 		if (!worked)
 			pgstat_report_activity(STATE_RUNNING, "applying entries of the Raft log");
 		worked = true;
-		applier->undecided =
-			!apply_batch(applier, read_batch(applier, share.end, ready), share.end);
+		applier->undecided = !apply_batch(applier, read_batch(applier, share.end, ready));
 		if (applier->undecided)
 			break;
 		report_statistics(applier);
@@ -551,7 +552,7 @@ next_timeout(const Applier *applier)
 	if (applier->backoff_ms > 0 && !applier->undecided)
 		next = applier->retry_at;
 	timeout = raft_remaining_ms(next);
-	if (applier->unflushed.oldest.index != 0 && (timeout < 0 || timeout > DURABLE_CHECK_MS))
+	if (applier->oldest.index != 0 && (timeout < 0 || timeout > DURABLE_CHECK_MS))
 		timeout = DURABLE_CHECK_MS;
 	return timeout;
 }

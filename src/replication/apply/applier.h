@@ -12,6 +12,13 @@
 #include "replication/order/shared.h"
 #include "util/log_throttle.h"
 
+/* An asynchronous commit of the applier that may not be durable yet. */
+typedef struct UnflushedCommit
+{
+	RaftIndex	index;			/* that it has stored; 0 = there is no such commit */
+	XLogRecPtr	end;			/* of its commit record */
+} UnflushedCommit;
+
 typedef struct Applier
 {
 	RaftGroup  *group;
@@ -27,7 +34,8 @@ typedef struct Applier
 	RaftIndex	stored;			/* index in raft.applied; <= applied */
 	uint64		unstored_bytes; /* size of the log between the two */
 	RaftTime	store_at;		/* when "applied" must be stored; 0 = it is stored */
-	RaftUnflushedCommits unflushed;
+	UnflushedCommit oldest;		/* wait until this one is flushed */
+	UnflushedCommit newest;
 	bool		suspended;		/* until the snapshot worker has finished or given up */
 	bool		undecided;		/* it is not known yet whether the next entry is skipped */
 	RaftIndex	alone_until;	/* after an error: up to here, batches are as short as can be */

@@ -101,6 +101,7 @@ extern RaftIndex raft_skip_target(const RaftEntry *entry);
 typedef struct RaftBatchEntry
 {
 	RaftEntry	entry;			/* data points into the batch */
+	uint64		xid;			/* of this node's session that has proposed it; 0 = none */
 	RaftIndex	skipped_by;		/* the entry that skips it; 0 = none */
 	const uint8 *request;		/* see raft/wire/request.h; NULL = none */
 	RaftIndex	first_index;	/* the earlier entry whose result it shares; 0 = none */
@@ -143,8 +144,9 @@ typedef struct RaftApplyState
 	char	   *function;		/* the apply function, as of the last RAFT_ENTRY_SET_APPLY */
 	RaftTerm	term;			/* of the last entry applied */
 	uint64		clock;			/* of the last entry applied */
-	uint64		ahead;			/* as stored in raft.applied */
+	uint64		ahead;			/* as in RaftApplied, after the last entry applied */
 	RaftIndex	oldest_chunk;	/* likewise */
+	bool		is_replicated;	/* raft_replicates_database() */
 } RaftApplyState;
 
 /*

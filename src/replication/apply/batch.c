@@ -83,6 +83,7 @@ decode_batch(StringInfo records, const RaftDecisions *decisions, RaftIndex first
 					 errdetail_internal("%s", result == RAFT_DECODE_OK ?
 										"It contains another index." :
 										raft_decode_message(result))));
+		batch->entries[i].xid = raft_record_xid((const uint8 *) records->data + offset);
 		kind = raft_kind_find(batch->entries[i].entry.kind);
 		if (kind->prepare)
 			kind->prepare(index, &batch->entries[i], decisions);
@@ -157,9 +158,15 @@ apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	error_context_stack = callback.previous;
 }
 
+/*
+ * Does the batch need a transaction?  If sessions commit entries in this database it always does,
+ * because raft_position_read() looks no further than the first entry that is not theirs.
+ */
 static bool
 batch_has_effects(const RaftBatch *batch, const RaftApplyState *state)
 {
+	if (state->is_replicated)
+		return true;
 	for (int i = 0; i < batch->n; i++)
 	{
 		const RaftBatchEntry *item = &batch->entries[i];
@@ -185,7 +192,6 @@ void
 raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 {
 	const RaftEntry *last = &run->batch->entries[n - 1].entry;
-	RaftApplied before = {.index = stored,.ahead = run->applied.ahead};
 
 	raft_assert(raft_batch_can_end(run->batch, n));
 	run->applied.ahead = 0;
@@ -195,7 +201,7 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	run->applied.next_xid = run->next_xid;
 	if (run->next_xid != 0)
 		raft_xids_follow(run->next_xid);
-	raft_applied_store(&before, &run->applied);
+	raft_applied_store(stored, &run->applied);
 }
 
 /*
@@ -203,10 +209,10 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
  * it from another that raft_recover() has put in its place.
  */
 static bool
-is_ahead(const RaftBatch *batch, int i, RaftIndex stored, const RaftApplyState *state)
+is_ahead(const RaftBatch *batch, int i, const RaftApplyState *state)
 {
-	return batch->first == stored + 1 && i < RAFT_COMMIT_GROUP_MAX &&
-		(state->ahead >> i & 1) != 0 && batch->entries[i].entry.term == state->term;
+	return i < RAFT_COMMIT_GROUP_MAX && (state->ahead >> i & 1) != 0 &&
+		batch->entries[i].entry.term == state->term;
 }
 
 /* Applies the first entries, and stores the applied index, in one transaction. */
@@ -225,7 +231,6 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	run.applied.oldest_chunk = state->oldest_chunk;
 	run.applied.failures = state->failures;
 	run.applied.function = state->function;
-	run.applied.ahead = state->ahead;
 
 	SetCurrentStatementStartTimestamp();
 	raft_session_begin();
@@ -235,7 +240,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	INSTR_TIME_SET_CURRENT(start);
 	while (i < batch->n)
 	{
-		if (!is_ahead(batch, i, stored, state))
+		if (!is_ahead(batch, i, state))
 			apply_entry(&run, batch->first + i, &batch->entries[i]);
 		CHECK_FOR_INTERRUPTS();
 		if (!raft_batch_can_end(batch, ++i))
@@ -347,6 +352,7 @@ raft_batch_apply(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 	apply_batch(batch, stored, state);
 	raft_assert(batch->n_applied >= 1 && batch->n_applied <= batch->n);
 	last = &batch->entries[batch->n_applied - 1].entry;
+	state->ahead = 0;
 	state->term = last->term;
 	state->clock = last->clock;
 }

@@ -59,7 +59,6 @@ raft_retry_schedule(Applier *applier)
 	FlushErrorState();
 	raft_session_abort();
 	raft_parallel_stop(NULL);
-	raft_order_end_store(applier->group);
 	pgstat_report_activity(STATE_IDLE, NULL);
 	raft_applying_end(applier->group);
 	RESUME_INTERRUPTS();

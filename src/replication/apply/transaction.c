@@ -20,6 +20,7 @@
 #include "replication/catalog/refresh.h"
 #include "replication/ddl/unlogged.h"
 #include "replication/indexes/creators.h"
+#include "replication/order/position.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/origin.h"
@@ -202,6 +203,8 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 {
 	Segments	segments = {.entry = &item->entry};
 
+	if (item->xid != 0)
+		raft_position_check_aborted(index, item->xid);
 	note_leader(&item->entry);
 	raft_stack_extend(true);	/* the leader's session may have had a higher max_stack_depth */
 	if (item->skipped_by != 0)

@@ -32,6 +32,7 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_namespace.h"
 #include "commands/seclabel.h"
+#include "replication/order/position.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/peers.h"
@@ -101,7 +102,7 @@ raft_upgrade_confirm(bool is_upgraded)
 	if (!is_upgraded || !raft_replicates_database())
 		return;
 	raft_force_local_writes(true);
-	raft_applied_read(&applied);
+	(void) raft_position_read(&applied, false);
 	write_label(UPGRADED, Max(applied.index, 1));
 }
 

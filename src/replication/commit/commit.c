@@ -8,7 +8,7 @@
  *	1	everything that can fail is done, above all the check for SERIALIZABLE
  *	2	pending commit: from here on, the transaction commits if and only if its entry does
  *	3	quorum: the node worker writes the entry to the log, and the members confirm it
- *	4	commit order: all before its commit group is visible here; it notes itself in raft.applied
+ *	4	commit order: all before its commit group is visible here
  *	5	PostgreSQL commits.  The entry is durable, so it waits for the disk only if the
  *		transaction has changed something that is not in the entry
  *	6	the session wakes the next processes in the commit order
@@ -43,6 +43,7 @@
 #include "replication/ddl/libraries.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/statement.h"
+#include "replication/order/position.h"
 #include "replication/order/pressure.h"
 #include "replication/order/shared.h"
 #include "replication/syncrep.h"
@@ -138,7 +139,7 @@ check_notifications(void)
 /*
  * The last point at which an error is definite.  PostgreSQL runs the steps after the first one
  * again, and then they cannot fail.  A transaction that has passed the check for SERIALIZABLE is
- * not aborted later: those that conflict with it are.  That check includes readers of raft.applied.
+ * not aborted later: those that conflict with it are.
  */
 static void
 do_what_can_fail(void)
@@ -146,7 +147,7 @@ do_what_can_fail(void)
 	raft_applied_lock(RowExclusiveLock);
 	check_notifications();
 	PreCommit_on_commit_actions();
-	if (IsolationIsSerializable())
+	if (IsolationIsSerializable() && raft_own_request_exists())
 		raft_applied_check_conflicts();
 	PreCommit_CheckForSerializationFailure();
 }
@@ -335,6 +336,8 @@ store(const RaftApplied *applied)
 {
 	RaftRequest request;
 
+	if (!raft_own_request_exists() && !raft_changes_definitions())
+		return;
 	PushActiveSnapshot(GetTransactionSnapshot());	/* for TOAST */
 	if (!raft_own_request_store(applied, &request))
 	{
@@ -343,7 +346,6 @@ store(const RaftApplied *applied)
 	}
 	if (raft_changes_definitions())
 		raft_defined_store(applied->index);
-	raft_applied_advance(applied, raft_order_applied_row(pending_group));
 	PopActiveSnapshot();
 }
 
@@ -385,6 +387,7 @@ before_commit(void)
 	raft_own_request_prepend(&entry->data);
 	do_what_can_fail();
 	begin_pending_commit(group, (Size) size);
+	raft_position_log_xid(raft_writeset_exist());
 	raft_injection_point("commit_pending");
 	propose(group, &entry->data);
 	await_commit_order(group, &applied);

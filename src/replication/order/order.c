@@ -157,16 +157,22 @@ raft_pending_take_turn(RaftCommitOrder *order, uint32_t session)
 	return true;
 }
 
+/* Adds an entry after "index" to a set of applied entries.  Returns its new index. */
+static RaftIndex
+add_applied(RaftIndex index, uint64_t *ahead, RaftIndex entry)
+{
+	order_assert(entry > index && entry - index <= RAFT_COMMIT_GROUP_MAX);
+	for (*ahead |= UINT64_C(1) << (entry - index - 1); (*ahead & 1) != 0; *ahead >>= 1)
+		index++;
+	return index;
+}
+
 RaftIndex
 raft_pending_result(const RaftCommitOrder *order, uint32_t session, uint64_t *ahead)
 {
-	RaftIndex	visible = order->visible;
-	uint64_t	bit = order->pending[session].index - visible - 1;
-
-	order_assert(raft_commit_order_is_next(order, session) && bit < RAFT_COMMIT_GROUP_MAX);
-	for (*ahead = order->ahead | UINT64_C(1) << bit; (*ahead & 1) != 0; *ahead >>= 1)
-		visible++;
-	return visible;
+	order_assert(raft_commit_order_is_next(order, session));
+	*ahead = order->ahead;
+	return add_applied(order->visible, ahead, order->pending[session].index);
 }
 
 void
@@ -233,6 +239,20 @@ raft_pending_placed(RaftCommitOrder *order, uint32_t session, RaftIndex index)
 	pending->index = index;
 	if (index <= order->ready)	/* the node worker does not know of the snapshot yet */
 		settle(order, pending, RAFT_PENDING_COVERED);
+}
+
+uint64_t
+raft_pending_xid(const RaftCommitOrder *order, uint32_t session, RaftIndex index, RaftTerm term)
+{
+	const RaftPendingCommit *pending;
+
+	if (session >= order->end)
+		return 0;
+	pending = &order->pending[session];
+	if (index == 0 ? pending->state != RAFT_PENDING_QUEUED :
+		pending->state != RAFT_PENDING_PLACED || pending->index != index)
+		return 0;
+	return pending->term == term ? pending->transaction : 0;
 }
 
 void
@@ -326,22 +346,6 @@ raft_commit_order_applied(RaftCommitOrder *order, RaftIndex index)
 	order->ahead = 0;
 }
 
-bool
-raft_commit_order_begin_store(RaftCommitOrder *order, RaftIndex index)
-{
-	if (raft_commit_order_next(order) >= 0 || order->visible > index || order->ahead != 0)
-		return false;
-	order->committing = RAFT_NEXT_APPLIER;
-	return true;
-}
-
-void
-raft_commit_order_end_store(RaftCommitOrder *order)
-{
-	if (order->committing == RAFT_NEXT_APPLIER)
-		order->committing = RAFT_NEXT_NONE;
-}
-
 void
 raft_commit_order_installed(RaftCommitOrder *order, RaftIndex index)
 {
@@ -358,6 +362,15 @@ raft_commit_order_installed(RaftCommitOrder *order, RaftIndex index)
 	order->ahead = 0;
 	if (order->ready < index)
 		order->ready = index;
+}
+
+bool
+raft_commit_order_recover(RaftIndex *index, uint64_t *ahead, RaftIndex entry, bool is_grouped,
+						  bool has_committed)
+{
+	if (has_committed && entry > *index)
+		*index = add_applied(*index, ahead, entry);
+	return entry <= *index || (is_grouped && entry - *index < RAFT_COMMIT_GROUP_MAX);
 }
 
 /* --- the write fence --- */

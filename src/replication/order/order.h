@@ -26,6 +26,9 @@
  * had written before.  One that had only its COMMIT left passes all the same: it could have
  * registered its pending commit then.  On a node that does not lead, the fence is raised.
  *
+ * A session does not note in raft.applied that it has committed.  This node's log has the session's
+ * xid with its entry instead, and raft_commit_order_recover() finds out from that.
+ *
  * This is plain C.  The caller lets in one process at a time, and after each change wakes one
  * that is next.  Transactions are numbered in the order in which they began to write, without a
  * wraparound, also across restarts.
@@ -67,7 +70,7 @@ typedef struct RaftCommitOrder
 	RaftIndex	visible;		/* entries up to here have taken effect .. */
 	uint64_t	ahead;			/* .. and so has entry visible + 1 + n, if bit n is set */
 	RaftIndex	ready;			/* entries up to here are committed, and durable here */
-	int			committing;		/* whose turn it is: a session, or RAFT_NEXT_... */
+	int			committing;		/* the session whose turn it is, or RAFT_NEXT_NONE */
 
 	/* the write fence */
 	bool		leads;
@@ -189,6 +192,14 @@ extern bool raft_pending_may_place(RaftCommitOrder *order, uint32_t session, Raf
 /* The entry will follow that of "previous".  Returns false if their commit group is full. */
 extern bool raft_pending_join(RaftCommitOrder *order, uint32_t session, uint32_t previous);
 
+/*
+ * Returns the xid that this node's log must store with an entry of this session and term; 0 = none.
+ * "index" is 0 for an entry that is being placed.  Otherwise the entry has come back from another
+ * leader after a truncation, and its session may still be waiting to commit it.
+ */
+extern uint64_t raft_pending_xid(const RaftCommitOrder *order, uint32_t session, RaftIndex index,
+								 RaftTerm term);
+
 extern void raft_pending_placed(RaftCommitOrder *order, uint32_t session, RaftIndex index);
 extern void raft_pending_refused(RaftCommitOrder *order, uint32_t session);
 
@@ -212,21 +223,27 @@ extern bool raft_commit_order_batch_is_due(const RaftCommitOrder *order);
 
 /*
  * The last entry that the applier may execute now; visible = none.  Of a commit group it gets what
- * the sessions have left, and raft.applied says what that is.
+ * the sessions have left.
  */
 extern RaftIndex raft_commit_order_applier_end(const RaftCommitOrder *order);
 
-/* The applier has made entries up to this one visible. */
-extern void raft_commit_order_applied(RaftCommitOrder *order, RaftIndex index);
-
 /*
- * The applier takes a turn to write this index to raft.applied, although it has executed nothing.
- * Returns false if a session has written a later one, or is about to.  Ending it is then harmless.
+ * The applier has made entries up to this one visible.  It must have stored the index in
+ * raft.applied, even if they had no effects: only entries of sessions may follow the stored index.
  */
-extern bool raft_commit_order_begin_store(RaftCommitOrder *order, RaftIndex index);
-extern void raft_commit_order_end_store(RaftCommitOrder *order);
+extern void raft_commit_order_applied(RaftCommitOrder *order, RaftIndex index);
 
 /* A snapshot up to this entry has replaced this node's tables.  No session may be next. */
 extern void raft_commit_order_installed(RaftCommitOrder *order, RaftIndex index);
+
+/* --- after a crash, or for an MVCC snapshot --- */
+
+/*
+ * Finds out which entries the tables contain.  Begin with *index and *ahead from raft.applied, and
+ * pass the following entries of the log one by one, for as long as this returns true.
+ * "has_committed" says that the entry has an xid, and that the tables contain that transaction.
+ */
+extern bool raft_commit_order_recover(RaftIndex *index, uint64_t *ahead, RaftIndex entry,
+									  bool is_grouped, bool has_committed);
 
 #endif							/* RAFT_COMMIT_ORDER_H */

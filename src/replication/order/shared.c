@@ -11,7 +11,6 @@
 #include "raft_pg.h"
 
 #include "access/transam.h"
-#include "access/xlog.h"
 #include "miscadmin.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
@@ -37,11 +36,11 @@ struct RaftOrder
 	pg_atomic_uint64 fence_raises;	/* how often it was raised */
 	pg_atomic_uint32 batch_deferred;	/* transactions stay in the queue, for a larger batch */
 	pg_atomic_uint32 batch_in_flight;	/* the node worker will wake up anyway; it writes this */
-	pg_atomic_uint64 applied_row;	/* TID in raft.applied, a hint for the session that is next */
 	pg_atomic_uint32 stalled;	/* node worker: no quorum can store the appended entries */
 
 	RaftIndex	woken_for;		/* the applier was last woken for this entry; 0 = none */
-	RaftUnflushedCommits unflushed; /* of sessions */
+	RaftSessionCommits commits; /* what the applier has not seen yet */
+	bool		applier_has_timer;	/* it will look at them without being woken */
 	RaftCommitCounters counters;
 	SessionInfo *sessions;
 	RaftCommitOrder rules;		/* must be the last field */
@@ -63,7 +62,8 @@ static void
 clear(RaftOrder *order)
 {
 	order->woken_for = 0;
-	order->unflushed.oldest.index = 0;
+	order->commits = (RaftSessionCommits) {0};
+	order->applier_has_timer = false;
 	order->counters = (RaftCommitCounters) {0};
 	memset(order->sessions, 0, sizeof(SessionInfo) * (Size) MaxBackends);
 	raft_commit_order_init(&order->rules, (uint32) MaxBackends, 0);
@@ -79,7 +79,6 @@ shmem_init(void *memory)
 	pg_atomic_init_u32(&order->batch_deferred, 0);
 	pg_atomic_init_u32(&order->batch_in_flight, 0);
 	pg_atomic_init_u32(&order->stalled, 0);
-	pg_atomic_init_u64(&order->applied_row, 1); /* the first one of the first page */
 	order->sessions = (SessionInfo *) ((char *) memory + rules_size());
 	clear(order);
 }
@@ -127,8 +126,7 @@ reset(RaftGroup *group)
 /* A stopping group is deposed at once: raft_start() may come before its node worker exits. */
 const RaftGroupPart raft_order_part = {
 	.pointer = offsetof(RaftGroup, order),.compute_size = shmem_size,.init = shmem_init,
-	.reset = reset,.stopping = raft_order_depose,.applier_ended = raft_order_end_store,
-	.node_ended = raft_order_depose
+	.reset = reset,.stopping = raft_order_depose,.node_ended = raft_order_depose
 };
 
 /* --- without the lock --- */
@@ -151,12 +149,6 @@ raft_order_is_stalled(RaftGroup *group)
 	return pg_atomic_read_u32(&group->order->stalled) != 0;
 }
 
-pg_atomic_uint64 *
-raft_order_applied_row(RaftGroup *group)
-{
-	return &group->order->applied_row;
-}
-
 bool
 raft_order_defers_batch(RaftGroup *group, bool in_flight)
 {
@@ -171,34 +163,6 @@ raft_order_announce(RaftGroup *group)
 	if (pg_atomic_read_u32(&group->order->batch_deferred) == 0 &&
 		pg_atomic_read_u32(&group->order->batch_in_flight) == 0)
 		raft_group_wake_node(group);
-}
-
-/* --- commits that may not be durable yet --- */
-
-void
-raft_unflushed_add(RaftUnflushedCommits *unflushed, RaftIndex index)
-{
-	unflushed->newest = (RaftUnflushedCommit) {index, XactLastCommitEnd};
-	if (unflushed->oldest.index == 0)
-		unflushed->oldest = unflushed->newest;
-}
-
-RaftIndex
-raft_unflushed_take(RaftUnflushedCommits *unflushed)
-{
-	XLogRecPtr	flushed;
-	RaftIndex	durable;
-
-	if (unflushed->oldest.index == 0)
-		return 0;
-	flushed = GetFlushRecPtr(NULL);
-	if (unflushed->oldest.end > flushed)
-		return 0;
-	durable = unflushed->newest.end <= flushed ? unflushed->newest.index : unflushed->oldest.index;
-	unflushed->oldest = unflushed->newest;
-	if (unflushed->newest.index == durable)
-		unflushed->oldest.index = 0;
-	return durable;
 }
 
 /* --- the lock --- */
@@ -363,25 +327,45 @@ raft_order_fate(RaftGroup *group, RaftIndex *index, RaftApplied *applied)
 	return fate;
 }
 
-/* If the group has restarted since, its applier learns from raft.applied that this is visible. */
+/*
+ * Records a session's commit for the applier, which stores it in raft.applied after a while.
+ * Returns true if the applier must be woken: to set its timer, or because the log fills quickly.
+ */
+static bool
+note_commit(RaftOrder *order, RaftTerm term, const SessionInfo *session)
+{
+	RaftSessionCommits *commits = &order->commits;
+	uint64		before = commits->bytes;
+	uint64		limit = raft_store_applied_bytes();
+
+	*commits = (RaftSessionCommits) {
+		order->rules.visible, order->rules.ahead, term, session->clock,
+		before + RAFT_RECORD_HEADER + session->size
+	};
+	order->counters.commits++;
+	order->counters.bytes += session->size;
+	order->counters.waits += session->waits;
+	return before == 0 ? !order->applier_has_timer || commits->bytes >= limit :
+		before < limit && commits->bytes >= limit;
+}
+
+/* If the group has restarted since, its applier learns from our xid that this is visible. */
 void
 raft_order_finish(RaftGroup *group)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
 	RaftCommitOrder *rules = lock(group);
-	RaftOrder  *order = group->order;
-	RaftIndex	before = rules->visible;
+	RaftTerm	term = rules->pending[session].term;
+	bool		wakes_applier = false;
 
 	if (rules->pending[session].state != RAFT_PENDING_NONE)
 	{
 		raft_pending_finish(rules, session);
-		if (rules->visible > before)
-			raft_unflushed_add(&order->unflushed, rules->visible);
-		order->counters.commits++;
-		order->counters.bytes += order->sessions[session].size;
-		order->counters.waits += order->sessions[session].waits;
+		wakes_applier = note_commit(group->order, term, &group->order->sessions[session]);
 	}
 	unlock(group);
+	if (wakes_applier)
+		raft_applying_wake(group);
 	ConditionVariableBroadcast(&group->applied_cv);
 }
 
@@ -528,6 +512,17 @@ raft_order_placed(RaftGroup *group, uint32 session, RaftIndex index, uint64 cloc
 	unlock(group);
 }
 
+uint64
+raft_order_xid(RaftGroup *group, uint32 session, RaftIndex index, RaftTerm term)
+{
+	uint64		xid;
+
+	LWLockAcquire(group->order_lock, LW_SHARED);
+	xid = raft_pending_xid(&group->order->rules, session, index, term);
+	LWLockRelease(group->order_lock);
+	return xid;
+}
+
 void
 raft_order_refused(RaftGroup *group, uint32 session)
 {
@@ -606,21 +601,6 @@ raft_order_refuse_queued(RaftGroup *group)
 	unlock(group);
 }
 
-void
-raft_order_check_durable(RaftGroup *group)
-{
-	RaftUnflushedCommits *unflushed = &group->order->unflushed;
-	RaftIndex	durable;
-
-	/* no lock: this runs in each iteration, and a commit that we miss is not flushed yet */
-	if (unflushed->oldest.index == 0)
-		return;
-	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
-	durable = raft_unflushed_take(unflushed);
-	LWLockRelease(group->order_lock);
-	raft_group_advance_durable(group, durable);
-}
-
 /* --- applier --- */
 
 RaftTerm
@@ -643,7 +623,7 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 	uint32		orphans = rules->orphans;
 	RaftShare	share;
 
-	/* raft.applied may include a session that has committed, but has not reported it yet */
+	/* the index may include a session that has committed, but has not reported it yet */
 	index = Min(index, raft_commit_order_applier_end(rules));
 	if (index > rules->visible)
 		raft_commit_order_applied(rules, index);
@@ -651,25 +631,23 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 		order->counters.orphans += orphans - rules->orphans;
 	if (next != 0 && raft_fence_can_lift(rules))
 		raft_fence_lift(rules, next);
-	share = (RaftShare) {rules->visible, raft_commit_order_applier_end(rules), rules->ahead != 0};
+	share = (RaftShare) {rules->visible, raft_commit_order_applier_end(rules)};
 	unlock(group);
 	return share;
 }
 
-bool
-raft_order_begin_store(RaftGroup *group, RaftIndex index)
+RaftSessionCommits
+raft_order_take_commits(RaftGroup *group, bool has_timer)
 {
-	bool		may_store = raft_commit_order_begin_store(lock(group), index);
+	RaftOrder  *order = group->order;
+	RaftSessionCommits commits;
 
-	unlock(group);
-	return may_store;
-}
-
-void
-raft_order_end_store(RaftGroup *group)
-{
-	raft_commit_order_end_store(lock(group));
-	unlock(group);
+	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
+	commits = order->commits;
+	order->commits.bytes = 0;
+	order->applier_has_timer = has_timer || commits.bytes > 0;
+	LWLockRelease(group->order_lock);
+	return commits;
 }
 
 void

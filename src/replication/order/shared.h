@@ -33,9 +33,6 @@ extern uint64 raft_order_fence_raises(RaftGroup *group);
 extern bool raft_order_is_stalled(RaftGroup *group);
 extern void raft_order_set_stalled(RaftGroup *group, bool stalled);
 
-/* Returns the hint for raft_applied_advance(). */
-extern pg_atomic_uint64 *raft_order_applied_row(RaftGroup *group);
-
 /*
  * Node worker: returns true if transactions should stay in the queue, because many wait for earlier
  * ones.  "in_flight" says that it will wake up anyway before it takes the next batch.
@@ -44,26 +41,6 @@ extern bool raft_order_defers_batch(RaftGroup *group, bool in_flight);
 
 /* Session: wakes the node worker for the queued entry, unless that would not take it now. */
 extern void raft_order_announce(RaftGroup *group);
-
-/* --- commits that may not be durable yet --- */
-
-typedef struct RaftUnflushedCommit
-{
-	RaftIndex	index;			/* 0 = none */
-	XLogRecPtr	end;
-} RaftUnflushedCommit;
-
-typedef struct RaftUnflushedCommits
-{
-	RaftUnflushedCommit oldest;	/* wait until this one is flushed */
-	RaftUnflushedCommit newest;
-} RaftUnflushedCommits;
-
-/* This process has just committed what makes entries up to this index visible. */
-extern void raft_unflushed_add(RaftUnflushedCommits *unflushed, RaftIndex index);
-
-/* Returns the last index whose commit is flushed, and forgets it; 0 = none since the last call. */
-extern RaftIndex raft_unflushed_take(RaftUnflushedCommits *unflushed);
 
 /* --- sessions; each uses the pending commit with its own number --- */
 
@@ -89,7 +66,7 @@ typedef enum RaftFate
 
 /*
  * Returns what this session must do, and the index of its entry; 0 = not placed yet.  If it is
- * next, sets what its commit must store in raft.applied.
+ * next, sets the index and the clock that the tables have after its commit.
  */
 extern RaftFate raft_order_fate(RaftGroup *group, RaftIndex *index, RaftApplied *applied);
 
@@ -123,6 +100,9 @@ extern bool raft_order_may_place(RaftGroup *group, uint32 session, RaftTerm term
 #define RAFT_COMMIT_GROUP_BYTES	(64 * 1024)
 extern void raft_order_form_groups(RaftGroup *group, RaftEntry *entries, int n);
 
+/* See raft_pending_xid(). */
+extern uint64 raft_order_xid(RaftGroup *group, uint32 session, RaftIndex index, RaftTerm term);
+
 extern void raft_order_placed(RaftGroup *group, uint32 session, RaftIndex index, uint64 clock);
 extern void raft_order_refused(RaftGroup *group, uint32 session);
 
@@ -138,9 +118,6 @@ extern uint32 raft_order_count_queued(RaftGroup *group);
 extern bool raft_order_is_queued(RaftGroup *group, uint32 session);
 extern void raft_order_refuse_queued(RaftGroup *group);
 
-/* Finds out which commits of sessions have been flushed. */
-extern void raft_order_check_durable(RaftGroup *group);
-
 /* --- applier --- */
 
 /* What the applier can do now: execute the entries visible + 1 .. end. */
@@ -148,7 +125,6 @@ typedef struct RaftShare
 {
 	RaftIndex	visible;
 	RaftIndex	end;			/* visible = none */
-	bool		is_ahead;		/* sessions have committed some entries after "visible", too */
 } RaftShare;
 
 /*
@@ -158,14 +134,33 @@ typedef struct RaftShare
 extern RaftTerm raft_order_could_lift(RaftGroup *group, RaftIndex index);
 
 /*
- * The applier has executed entries up to this one, or raft.applied says so.  This may lift the
- * fence, if "next" is the xid after a transaction that has begun since (see order.h); 0 = none.
+ * The applier has executed entries up to this one, or has found them applied.  This may lift
+ * the fence, if "next" is the xid after a transaction that has begun since (see order.h); 0 = none.
  */
 extern RaftShare raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next);
 
-/* See raft_commit_order_begin_store().  No session commits until the end. */
-extern bool raft_order_begin_store(RaftGroup *group, RaftIndex index);
-extern void raft_order_end_store(RaftGroup *group);
+/* How far sessions have brought the tables. */
+typedef struct RaftSessionCommits
+{
+	RaftIndex	index;			/* these four as in RaftApplied, after the last commit */
+	uint64		ahead;
+	RaftTerm	term;
+	uint64		clock;
+	uint64		bytes;			/* of the entries since the last call; 0 = there are none */
+} RaftSessionCommits;
+
+/*
+ * Returns what sessions have committed.  If there is something, or with "has_timer", the applier
+ * promises to call again soon.  Otherwise the next commit wakes it.
+ */
+extern RaftSessionCommits raft_order_take_commits(RaftGroup *group, bool has_timer);
+
+/* Returns after how many bytes of entries the applier stores its index without further delay. */
+static inline uint64
+raft_store_applied_bytes(void)
+{
+	return raft_usual_log_bytes() / 16;
+}
 
 /* A snapshot was installed. */
 extern void raft_order_installed(RaftGroup *group, RaftIndex index);

@@ -20,6 +20,7 @@
 #include "miscadmin.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt.h"
+#include "replication/order/position.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/contents.h"
 #include "replication/snapshot/definitions.h"
@@ -327,6 +328,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	RaftSourceState *state;
 	RaftDefinitions *definitions;
 	RaftApplied before;
+	RaftIndex	stored;
 	RaftIndex	least;
 	RaftIndex	index;
 	bool		is_repair = request->least == 0;	/* otherwise the node worker has requested it */
@@ -336,7 +338,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	lock_commits_out(group);
-	raft_applied_read(&before);
+	stored = raft_position_read(&before, true);
 	least = Max(request->least, Max(raft_applied_last(&before), raft_group_visible(group)));
 
 	/* a source that is not past our decisions to skip entries may have executed these */
@@ -356,7 +358,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
 	if (raft_replicates_database())
 		raft_origin_disable_subscriptions();
-	raft_applied_store(&before, &state->applied);
+	raft_applied_store(stored, &state->applied);
 	raft_configuration_store(&state->configuration);
 	raft_installed_store(&state->installed);
 	description = describe_installed(&state->installed);

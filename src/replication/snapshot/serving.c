@@ -19,6 +19,7 @@
 #include "miscadmin.h"
 #include "replication/catalog/merge.h"
 #include "replication/order/applying.h"
+#include "replication/order/position.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/historic.h"
 #include "replication/snapshot/rows.h"
@@ -178,7 +179,7 @@ choose_format(int32 lowest, int32 highest)
 	return RAFT_SNAPSHOT_FORMAT;
 }
 
-/* Returns the applied index in the table, which is the index of a snapshot. */
+/* Returns the index in raft.applied.  A snapshot that is taken later has at least that. */
 static RaftIndex
 stored_index(void)
 {
@@ -188,7 +189,7 @@ stored_index(void)
 	return applied.index;
 }
 
-/* Waits until the index is stored.  The applier delays that for entries without effects: ask it. */
+/* Waits until the index is stored.  The applier delays that for some entries, so ask it. */
 static void
 await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
 {
@@ -272,7 +273,7 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 
 	check_role();
 	raft_historic_transaction();
-	raft_applied_read(&applied);
+	(void) raft_position_read(&applied, false);
 	if (!raft_configuration_read(&configuration))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

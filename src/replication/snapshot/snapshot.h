@@ -74,8 +74,7 @@ typedef struct RaftServed
 	TimestampTz since;
 } RaftServed;
 
-/* A member's last session may not have ended yet when it opens the next. */
-#define RAFT_MAX_SERVED		(2 * RAFT_MAX_MEMBERS)
+#define RAFT_MAX_SERVED		RAFT_MAX_MEMBERS
 
 /* The last snapshot that was installed, which the log has to continue. */
 typedef struct RaftGroupInstalled

@@ -10,6 +10,7 @@
 #include "raft_pg.h"
 
 #include "libpq/crypt.h"
+#include "replication/order/position.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/members.h"
 #include "replication/roles/roles.h"
@@ -116,7 +117,7 @@ check_same_definitions(const RaftGroupMember *source)
 		raft_remote_query("SELECT coalesce(max(index), 0) FROM " RAFT_SCHEMA ".defined");
 	RaftApplied applied;
 
-	raft_applied_read(&applied);
+	(void) raft_position_read(&applied, true);
 	if (applied.index == 0 || raft_remote_number(row, 0, 0) != raft_defined_read() ||
 		has_executed_skipped(applied.index))
 		ereport(ERROR,

@@ -78,7 +78,7 @@ raft_xids_are_ready(RaftGroup *group)
 	return term != 0 && term == raft_group_term(group);
 }
 
-/* A leader does not read the table: all commits write it, so SERIALIZABLE would find conflicts. */
+/* A leader does not read the table, because each commit comes here. */
 uint64
 raft_xids_offset(uint64 *floor)
 {
@@ -194,7 +194,7 @@ pass_earlier_leaders(RaftApplied *applied)
 		return;
 	while (own_next(applied->xid_epochs) < target)
 		applied->xid_epochs++;
-	raft_applied_store(applied, applied);
+	raft_applied_store(applied->index, applied);
 	ereport(LOG,
 			(errmsg("transaction ids in this database continue in epoch %u",
 					(uint32) (own_next(applied->xid_epochs) >> 32)),

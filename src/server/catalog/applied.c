@@ -4,8 +4,9 @@
  *	  The table raft.applied, and three more tables that say how far this node has executed the log.
  *
  * raft.applied has one row, which is updated in the transaction that contains the effects of the
- * commands.  This is why each command takes effect exactly once.  We update the row directly, which
- * costs a quarter of an UPDATE through SPI; therefore the table has no index.
+ * entries that the applier executes.  This is why each of them takes effect exactly once.  We update
+ * the row directly, which costs a quarter of an UPDATE through SPI; therefore the table has no
+ * index.  Sessions do not update it: see replication/order/position.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,7 +16,6 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
-#include "catalog/index.h"
 #include "port/pg_bitutils.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/table.h"
@@ -84,11 +84,9 @@ get_applied(Relation relation, Snapshot snapshot)
 }
 
 void
-raft_applied_read(RaftApplied *applied)
+raft_applied_read_as_of(RaftApplied *applied, Snapshot snapshot)
 {
 	Relation	relation = raft_table_open(&raft_applied_table, AccessShareLock);
-	Snapshot	snapshot =
-		RegisterSnapshot(IsInParallelMode() ? GetActiveSnapshot() : GetTransactionSnapshot());
 	HeapTuple	tuple = get_applied(relation, snapshot);
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
@@ -104,6 +102,17 @@ raft_applied_read(RaftApplied *applied)
 	applied->next_xid = DatumGetUInt64(values[APPLIED_NEXT_XID]);
 	applied->xid_epochs = DatumGetUInt64(values[APPLIED_XID_EPOCHS]);
 	applied->oldest_chunk = DatumGetUInt64(values[APPLIED_OLDEST_CHUNK]);
+	table_close(relation, AccessShareLock);
+}
+
+void
+raft_applied_read(RaftApplied *applied)
+{
+	Relation	relation = raft_table_open(&raft_applied_table, AccessShareLock);
+	Snapshot	snapshot =
+		RegisterSnapshot(IsInParallelMode() ? GetActiveSnapshot() : GetTransactionSnapshot());
+
+	raft_applied_read_as_of(applied, snapshot);
 	UnregisterSnapshot(snapshot);
 	table_close(relation, AccessShareLock);
 }
@@ -112,18 +121,6 @@ RaftIndex
 raft_applied_last(const RaftApplied *applied)
 {
 	return applied->index + (applied->ahead == 0 ? 0 : pg_leftmost_one_pos64(applied->ahead) + 1);
-}
-
-static void
-update_applied(Relation relation, HeapTuple old, const RaftApplied *applied, Datum *values,
-			   bool *nulls)
-{
-	values[APPLIED_INDEX] = Int64GetDatum((int64) applied->index);
-	values[APPLIED_TERM] = Int64GetDatum((int64) applied->term);
-	values[APPLIED_CLOCK] = Int64GetDatum((int64) applied->clock);
-	values[APPLIED_AHEAD] = Int64GetDatum((int64) applied->ahead);
-	applied_tid = raft_table_update(relation, old->t_self, values, nulls);
-	applied_tid_relation = RelationGetRelid(relation);
 }
 
 static void
@@ -137,18 +134,8 @@ check_before(RaftIndex stored, RaftIndex before)
 				 errdetail("The table was modified outside raft_pg.")));
 }
 
-static void
-check_ahead(const Datum *values, uint64 allowed)
-{
-	if (((uint64) DatumGetInt64(values[APPLIED_AHEAD]) & ~allowed) != 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("table \"%s.applied\" contains an unexpected entry after index %llu",
-						RAFT_SCHEMA, (unsigned long long) DatumGetInt64(values[APPLIED_INDEX]))));
-}
-
 void
-raft_applied_store(const RaftApplied *before, const RaftApplied *applied)
+raft_applied_store(RaftIndex before, const RaftApplied *applied)
 {
 	Relation	relation = raft_table_open(&raft_applied_table, RowExclusiveLock);
 
@@ -159,9 +146,12 @@ raft_applied_store(const RaftApplied *before, const RaftApplied *applied)
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
 
 	raft_table_deform(&raft_applied_table, relation, old, values, nulls);
-	check_before((RaftIndex) DatumGetInt64(values[APPLIED_INDEX]), before->index);
-	check_ahead(values, before->ahead);
+	check_before((RaftIndex) DatumGetInt64(values[APPLIED_INDEX]), before);
 
+	values[APPLIED_INDEX] = Int64GetDatum((int64) applied->index);
+	values[APPLIED_TERM] = Int64GetDatum((int64) applied->term);
+	values[APPLIED_CLOCK] = Int64GetDatum((int64) applied->clock);
+	values[APPLIED_AHEAD] = Int64GetDatum((int64) applied->ahead);
 	values[APPLIED_FAILURES] = Int64GetDatum((int64) applied->failures);
 	values[APPLIED_OLDEST_CHUNK] = UInt64GetDatum(applied->oldest_chunk);
 	if (applied->next_xid > DatumGetUInt64(values[APPLIED_NEXT_XID]))
@@ -171,7 +161,8 @@ raft_applied_store(const RaftApplied *before, const RaftApplied *applied)
 	nulls[APPLIED_FUNCTION] = applied->function == NULL;
 	if (applied->function != NULL)
 		values[APPLIED_FUNCTION] = CStringGetTextDatum(applied->function);
-	update_applied(relation, old, applied, values, nulls);
+	applied_tid = raft_table_update(relation, old->t_self, values, nulls);
+	applied_tid_relation = RelationGetRelid(relation);
 
 	heap_freetuple(old);
 	UnregisterSnapshot(snapshot);
@@ -198,8 +189,8 @@ forget_check(Datum arg, Oid table)
 }
 
 /* Every commit comes here, so we do not look up and check the table each time. */
-static Relation
-open_checked(LOCKMODE mode)
+void
+raft_applied_lock(LOCKMODE mode)
 {
 	static bool registered = false;
 	Relation	relation;
@@ -210,46 +201,9 @@ open_checked(LOCKMODE mode)
 	if (OidIsValid(checked_table))
 		LockRelationOid(checked_table, mode);	/* may call forget_check() */
 	if (OidIsValid(checked_table))
-		return table_open(checked_table, NoLock);
+		return;
 	relation = raft_table_open(&raft_applied_table, mode);
 	checked_table = RelationGetRelid(relation);
-	return relation;
-}
-
-void
-raft_applied_lock(LOCKMODE mode)
-{
-	table_close(open_checked(mode), NoLock);
-}
-
-void
-raft_applied_advance(const RaftApplied *applied, pg_atomic_uint64 *row)
-{
-	Relation	relation = open_checked(RowExclusiveLock);
-	HeapTuple	old;
-	RaftIndex	stored;
-	Datum		values[RAFT_TABLE_MAX_COLUMNS];
-	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
-
-	/* a scan would visit one version per waiting session, while all of them wait for this one */
-	itemptr_decode(&applied_tid, (int64) pg_atomic_read_u64(row));
-	applied_tid_relation = RelationGetRelid(relation);
-
-	/* the newest version, which the transaction's snapshot may not contain */
-	old = get_applied(relation, SnapshotSelf);
-	raft_table_deform(&raft_applied_table, relation, old, values, nulls);
-	stored = (RaftIndex) DatumGetInt64(values[APPLIED_INDEX]);
-
-	/* the index advances, unless our entry is ahead of it */
-	if (stored >= applied->index)
-	{
-		check_before(stored, applied->index - (applied->ahead == 0));
-		check_ahead(values, applied->ahead);
-	}
-	update_applied(relation, old, applied, values, nulls);
-	pg_atomic_write_u64(row, (uint64) itemptr_encode(&applied_tid));
-
-	heap_freetuple(old);
 	table_close(relation, NoLock);
 }
 

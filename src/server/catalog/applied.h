@@ -10,8 +10,8 @@
 
 #include "raft_pg.h"
 
-#include "port/atomics.h"
 #include "storage/lockdefs.h"
+#include "utils/snapshot.h"
 
 /* The one row of raft.applied. */
 typedef struct RaftApplied
@@ -27,28 +27,26 @@ typedef struct RaftApplied
 	RaftIndex	oldest_chunk;	/* later entries may need the log from here on; 0 = they do not */
 } RaftApplied;
 
-/* Call both functions in a transaction. */
+/*
+ * These read the row, as the transaction or the given MVCC snapshot sees it.  It may lack entries
+ * that this node's sessions have committed; raft_position_read() includes them.
+ */
 extern void raft_applied_read(RaftApplied *applied);
+extern void raft_applied_read_as_of(RaftApplied *applied, Snapshot snapshot);
 
 /*
- * Raises an ERROR unless index and ahead are as "before": something else has changed the row.
+ * Updates the row.  Raises an ERROR unless its index is "before": something else has changed it.
  * Never decreases next_xid and xid_epochs, so 0 keeps them.
  */
-extern void raft_applied_store(const RaftApplied *before, const RaftApplied *applied);
-
-/*
- * Stores index, term, clock and ahead for the current transaction's own entry, in any isolation
- * level.  It must be the caller's turn in the commit order.  "row" is shared by the sessions: the
- * row's last known TID.
- */
-extern void raft_applied_advance(const RaftApplied *applied, pg_atomic_uint64 *row);
+extern void raft_applied_store(RaftIndex before, const RaftApplied *applied);
 
 /* Returns the last entry that is applied, be it ahead of others. */
 extern RaftIndex raft_applied_last(const RaftApplied *applied);
 
 /*
- * Call this in a SERIALIZABLE transaction while it may still fail: raises the serialization failure
- * that raft_applied_advance() would meet because others have read the table.
+ * Call this in a SERIALIZABLE transaction with a request id while it may still fail.  Raises the
+ * serialization failure that storing the id might meet because of raft_request_status(), which
+ * reads this table, too.
  */
 extern void raft_applied_check_conflicts(void);
 

@@ -29,14 +29,7 @@ set_config(RaftLogMeta *meta, RaftIndex index, const uint8 *config, uint32 size)
 void
 raft_log_fetch(RaftLogWriter *writer, RaftIndex index, RaftEntry *entry)
 {
-	RaftIndex	found;
-	uint32		length;
-
-	resetStringInfo(&writer->scratch);
-	if (raft_log_read(writer->reader, index, index, 0, &writer->scratch) != index ||
-		raft_record_decode((uint8 *) writer->scratch.data, writer->scratch.len,
-						   MaxAllocSize, &found, entry, &length) != RAFT_DECODE_OK ||
-		found != index)
+	if (!raft_log_read_entry(writer->reader, index, &writer->scratch, entry))
 		raft_log_report_damage(index, NULL);
 }
 
@@ -88,7 +81,7 @@ raft_log_compact(RaftLogWriter *writer, RaftIndex index)
 	else
 	{
 		raft_meta_seal(&meta);
-		writer->lsn = raft_pages_write(writer->pages, &meta, meta.tail, 0, 0, NULL, 0);
+		writer->lsn = raft_pages_write_meta(writer->pages, &meta);
 	}
 	writer->meta = meta;
 	raft_ring_compact(writer->shared, meta.first_index, meta.first_pos);

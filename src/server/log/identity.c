@@ -433,14 +433,9 @@ read_last_term(RaftRelFile file, const RaftLogMeta *meta)
 	RaftLogReader *reader = raft_log_reader_create(NULL, file);
 	RaftEntry	entry = {.term = meta->base_term};
 	StringInfoData record;
-	RaftIndex	index;
-	uint32		length;
 
 	initStringInfo(&record);
-	if (raft_log_read(reader, meta->last_index, meta->last_index, 0, &record) != 0 &&
-		raft_record_decode((uint8 *) record.data, record.len, record.len, &index, &entry,
-						   &length) != RAFT_DECODE_OK)
-		raft_log_report_damage(meta->last_index, NULL);
+	(void) raft_log_read_entry(reader, meta->last_index, &record, &entry);
 	raft_log_reader_free(reader);
 	return entry.term;
 }

@@ -150,6 +150,9 @@ extern uint64 raft_log_free(RaftLogWriter *writer);
 extern uint64 raft_log_used(RaftLogWriter *writer);
 extern uint64 raft_log_capacity(RaftLogWriter *writer);
 
+/* Returns the bytes of the entries after this one.  This may have to search the pages. */
+extern uint64 raft_log_bytes_after(RaftLogWriter *writer, RaftIndex index);
+
 /* Will the log soon have more room, although nothing is dropped? */
 extern bool raft_log_is_growing(RaftLogWriter *writer);
 
@@ -234,6 +237,13 @@ extern void raft_log_reader_free(RaftLogReader *reader);
  */
 extern RaftIndex raft_log_read(RaftLogReader *reader, RaftIndex first, RaftIndex last,
 							   Size max_bytes, StringInfo out);
+
+/*
+ * Reads one record into "record", which it resets, and decodes it.  The entry's data points into the
+ * record.  Returns false if it is not in the log, and raises ERROR XX001 if it is damaged.
+ */
+extern bool raft_log_read_entry(RaftLogReader *reader, RaftIndex index, StringInfo record,
+								RaftEntry *entry);
 
 /*
  * Calls "visit" for each entry of this kind from first to last, or to an earlier entry if there are

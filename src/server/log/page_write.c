@@ -157,7 +157,7 @@ set_page_start(Page image, uint64 page_no, RecordWalk *walk)
 	}
 	special->first_index = walk->index;
 	special->config_index = walk->config_index;
-	special->config_crc = raft_host_crc32c(0, &special->config_index, sizeof(uint64));
+	special->config_crc = raft_page_config_crc(special);
 	if (walk->pos < start + RAFT_PAGE_PAYLOAD)
 		special->first_offset = walk->pos - start;
 }
@@ -202,7 +202,7 @@ raft_pages_write_is_atomic(uint64 pos, Size size)
 
 /*
  * Writes records at pos, starting with the index first, and the meta data.  config_index is that
- * of the newest configuration before them.  If size is 0, writes only the meta data.
+ * of the newest configuration before them.
  *
  * More than three pages need several WAL records.  A crash between them leaves the old
  * meta page, so the caller must not overwrite anything to which it refers.
@@ -238,6 +238,13 @@ raft_pages_write(RaftLogPages *pages, const RaftLogMeta *meta, uint64 pos,
 
 	MemoryContextSwitchTo(caller);
 	return lsn;
+}
+
+/* Writes only the meta data. */
+XLogRecPtr
+raft_pages_write_meta(RaftLogPages *pages, const RaftLogMeta *meta)
+{
+	return raft_pages_write(pages, meta, meta->tail, 0, 0, NULL, 0);
 }
 
 /* Writes the base configuration (meta->config_size bytes) and the meta data in one WAL record. */

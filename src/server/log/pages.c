@@ -379,7 +379,7 @@ walk_page(Page page, const RaftPageSpecial *special, RaftIndex index, uint64 *po
 	Size		offset = special->first_offset;
 
 	if (offset == RAFT_PAGE_NO_START || special->first_index > index ||
-		special->config_crc != raft_host_crc32c(0, &special->config_index, sizeof(uint64)))
+		special->config_crc != raft_page_config_crc(special))
 		return false;
 	*config_index = special->config_index;
 	for (RaftIndex i = special->first_index; i < index; i++)

@@ -21,7 +21,7 @@
  * server refuses a log with another number.  See README.md.
  */
 #define RAFT_LOG_MAGIC			0x54464152	/* "RAFT" */
-#define RAFT_LOG_FORMAT			7
+#define RAFT_LOG_FORMAT			8
 
 /* The special space at the end of every page. */
 typedef struct RaftPageSpecial
@@ -34,6 +34,13 @@ typedef struct RaftPageSpecial
 	uint16		kind;			/* RaftPageKind */
 	uint32		magic;			/* RAFT_LOG_MAGIC */
 } RaftPageSpecial;
+
+/* Computes config_crc. */
+static inline uint32
+raft_page_config_crc(const RaftPageSpecial *special)
+{
+	return raft_host_crc32c(0, &special->config_index, sizeof(uint64));
+}
 
 #define RAFT_PAGE_NO_START		0xFFFF
 
@@ -210,6 +217,7 @@ extern RaftLogPages *raft_pages_open(RaftRelFile file);
 extern XLogRecPtr raft_pages_write(RaftLogPages *pages, const RaftLogMeta *meta,
 								   uint64 pos, RaftIndex first, RaftIndex config_index,
 								   const char *records, Size size);
+extern XLogRecPtr raft_pages_write_meta(RaftLogPages *pages, const RaftLogMeta *meta);
 extern bool raft_pages_write_is_atomic(uint64 pos, Size size);
 extern XLogRecPtr raft_pages_write_config(RaftLogPages *pages, const RaftLogMeta *meta,
 										  const uint8 *config);

@@ -347,6 +347,23 @@ raft_log_read(RaftLogReader *reader, RaftIndex first, RaftIndex last,
 	return end;
 }
 
+bool
+raft_log_read_entry(RaftLogReader *reader, RaftIndex index, StringInfo record, RaftEntry *entry)
+{
+	RaftDecodeResult result;
+	RaftIndex	found;
+	uint32		length;
+
+	resetStringInfo(record);
+	if (raft_log_read(reader, index, index, 0, record) != index)
+		return false;
+	result = raft_record_decode((uint8 *) record->data, record->len, record->len, &found, entry,
+								&length);
+	if (result != RAFT_DECODE_OK || found != index)
+		raft_log_report_damage(index, raft_log_describe(result));
+	return true;
+}
+
 RaftIndex
 raft_log_visit(RaftLogReader *reader, RaftIndex first, RaftIndex last, uint8 kind,
 			   void (*visit) (void *arg, RaftIndex index, const RaftEntry *entry), void *arg)
@@ -500,13 +517,10 @@ raft_log_entry_clock(RaftLogShared *shared, RaftRelFile file, RaftIndex index, u
 	RaftLogReader *reader = raft_log_reader_create(shared, file);
 	StringInfoData record;
 	RaftEntry	entry;
-	uint32		length;
 	bool		found;
 
 	initStringInfo(&record);
-	found = raft_log_read(reader, index, index, MaxAllocSize, &record) == index &&
-		raft_record_decode((const uint8 *) record.data, record.len, record.len,
-						   &index, &entry, &length) == RAFT_DECODE_OK;
+	found = raft_log_read_entry(reader, index, &record, &entry);
 	if (found)
 		*clock = entry.clock;
 	pfree(record.data);

@@ -234,6 +234,7 @@ recover_entries(RaftLogWriter *writer, RaftLogRecovery *recovery)
 	}
 	if (first > meta->first_index)
 	{
+		/* the first call only adds the run of the first entry, which the second one relies on */
 		search_terms(writer, &recovery->boot, &max_runs, meta->first_index, meta->first_index);
 		search_terms(writer, &recovery->boot, &max_runs, meta->first_index, first - 1);
 		search_configs(writer, recovery, first, RAFT_MAX_CONFIGS);

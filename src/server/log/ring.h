@@ -42,7 +42,7 @@ typedef struct RaftLogFile
 	BlockNumber wanted;			/* the writer needs no block from here on .. */
 	XLogRecPtr	lsn;			/* .. once WAL is flushed up to here */
 	BlockNumber usable;			/* the file has at least this many blocks */
-	bool		is_disk_full;	/* the last attempt to extend it has failed */
+	bool		cannot_grow;	/* the last attempt to extend it has failed */
 } RaftLogFile;
 
 extern RaftLogFile *raft_ring_file(RaftLogShared *shared);

@@ -73,11 +73,21 @@ raft_log_used(RaftLogWriter *writer)
 }
 
 uint64
+raft_log_bytes_after(RaftLogWriter *writer, RaftIndex index)
+{
+	ResourceOwner saved = raft_pages_begin();
+	uint64		pos = raft_log_position(writer->reader, Max(index + 1, writer->meta.first_index));
+
+	raft_pages_end(saved);
+	return writer->meta.tail - pos;
+}
+
+uint64
 raft_log_capacity(RaftLogWriter *writer)
 {
 	uint64		blocks = most_blocks();
 
-	if (writer->is_disk_full)
+	if (writer->cannot_grow)
 		blocks = Min(blocks, writer->limit);
 	return (blocks - RAFT_RING_BLOCK) * RAFT_PAGE_PAYLOAD;
 }
@@ -85,7 +95,7 @@ raft_log_capacity(RaftLogWriter *writer)
 bool
 raft_log_is_growing(RaftLogWriter *writer)
 {
-	return !writer->is_disk_full && writer->limit < ideal_blocks(writer);
+	return !writer->cannot_grow && writer->limit < ideal_blocks(writer);
 }
 
 bool
@@ -114,7 +124,7 @@ raft_log_open_file(RaftLogWriter *writer)
 	file->writer_pid = MyProcPid;
 	SpinLockAcquire(&file->mutex);
 	file->wanted = file->usable = writer->limit;
-	file->is_disk_full = false;
+	file->cannot_grow = false;
 	SpinLockRelease(&file->mutex);
 	LWLockRelease(&file->lock);
 	raft_log_plan(&writer->meta, writer->limit);
@@ -147,7 +157,7 @@ raft_log_set_limit(RaftLogWriter *writer, BlockNumber limit)
 
 	saved = raft_pages_begin();
 	raft_meta_seal(&meta);
-	writer->lsn = raft_pages_write(writer->pages, &meta, meta.tail, 0, 0, NULL, 0);
+	writer->lsn = raft_pages_write_meta(writer->pages, &meta);
 	if (meta.tail != writer->meta.tail)
 		raft_ring_reset(writer->shared, writer->pages->file, &meta.map, meta.first_index,
 						meta.first_pos);
@@ -174,8 +184,8 @@ raft_log_adjust_size(RaftLogWriter *writer)
 	file->wanted = wanted;
 	file->lsn = writer->lsn;
 	usable = file->usable;
-	file->is_disk_full &= wanted > usable;
-	writer->is_disk_full = file->is_disk_full;
+	file->cannot_grow &= wanted > usable;
+	writer->cannot_grow = file->cannot_grow;
 	SpinLockRelease(&file->mutex);
 
 	if (raft_log_set_limit(writer, Min(ideal, usable)))
@@ -209,7 +219,10 @@ check_disk(RaftRelFile file, BlockNumber blocks)
 						(unsigned long long) disk.f_bavail * disk.f_frsize / (1024 * 1024))));
 }
 
-/* Extends the file to this size.  Returns the error if that fails, or NULL. */
+/*
+ * Extends the file to this size.  Returns the error if that fails, or NULL.  The caller holds an
+ * LWLock and so holds off interrupts; an error resets that count, so we restore it afterwards.
+ */
 static ErrorData *
 try_to_extend(RaftRelFile file, BlockNumber blocks)
 {
@@ -275,8 +288,8 @@ raft_log_extend(RaftLogShared *shared)
 	error = try_to_extend(file->file, blocks);
 
 	SpinLockAcquire(&file->mutex);
-	was_full = file->is_disk_full;
-	file->is_disk_full = error != NULL;
+	was_full = file->cannot_grow;
+	file->cannot_grow = error != NULL;
 	if (error == NULL)
 		file->usable = blocks;
 	SpinLockRelease(&file->mutex);

@@ -285,7 +285,7 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 	if (truncate && !raft_pages_write_is_atomic(pos, size))
 	{
 		raft_meta_seal(&meta);
-		raft_pages_write(writer->pages, &meta, pos, 0, 0, NULL, 0);
+		raft_pages_write_meta(writer->pages, &meta);
 	}
 
 	if (write->n_entries > 0)

@@ -22,7 +22,7 @@ struct RaftLogWriter
 	StringInfoData scratch;
 	RaftIndex	config_index;	/* of the newest configuration, even if it was dropped */
 	BlockNumber limit;			/* new pages get blocks below this one */
-	bool		is_disk_full;	/* as in RaftLogFile, at the last raft_log_adjust_size() */
+	bool		cannot_grow;	/* as in RaftLogFile, at the last raft_log_adjust_size() */
 };
 
 /* --- size.c --- */

@@ -28,11 +28,19 @@ interrupt_holder(World *world, Server *server, uint64_t transaction, RaftIndex i
 	}
 }
 
+/* Does the applier know that a session has committed this entry, here or on another server? */
+static bool
+is_ahead(const Server *server, RaftIndex index)
+{
+	return applied_contains(server->recovered, index) ||
+		applied_contains((Applied) {server->order->visible, server->order->ahead}, index);
+}
+
 /* NULL if the entry has no effects, or if the tables have them. */
 static const Transaction *
 still_to_do(World *world, Server *server, RaftIndex index)
 {
-	return applied_contains(server->database.applied, index) && !HOST_MUTANT(ORDER_AHEAD_IGNORED) ?
+	return is_ahead(server, index) && !HOST_MUTANT(ORDER_AHEAD_IGNORED) ?
 		NULL : server_entry(world, server, index)->transaction;
 }
 
@@ -98,8 +106,7 @@ commit(World *world, Server *server)
 {
 	Applied		applied = {server->executed, 0};
 
-	database_record(&server->database, server->executing, applied);
-	database_show(&server->database, server->executing, false);
+	database_store(&server->database, server->executing, applied, applied);
 	oracle_check_rows(world, server, applied);
 	server->executing = 0;
 	server->applying = applied.index;
@@ -152,25 +159,22 @@ applier_step(World *world, Server *server)
 	else if (raft_commit_order_applier_end(order) > order->visible)
 	{
 		entry = server_entry(world, server, order->visible + 1);
-		if (entry->transaction == NULL)
+		if (entry->transaction == NULL && HOST_MUTANT(ORDER_NOOP_UNSTORED))
 			server->applying = order->visible + 1;
 		else
 			execute_group(world, server, order->visible + 1);
 	}
 }
 
-/* Stores how far the tables are after entries without effects. */
+/* Stores how far the sessions have come.  One of them may be committing meanwhile. */
 void
 applier_store(Server *server)
 {
 	Database   *database = &server->database;
-	uint64_t	xid;
 
 	if (server->applying != 0 || server->executing != 0 ||
-		server->order->visible <= database->applied.index ||
-		raft_commit_order_next(server->order) >= 0)
+		server->order->visible <= database->stored.index)
 		return;
-	xid = database_begin(database);
-	database_record(database, xid, (Applied) {server->order->visible, 0});
-	database_show(database, xid, false);
+	database_store(database, database_begin(database), (Applied) {0},
+				   (Applied) {server->order->visible, server->order->ahead});
 }

@@ -26,8 +26,14 @@ void
 database_flush(Database *database, size_t upto)
 {
 	for (; database->flushed < upto; database->flushed++)
-		if (database->wal[database->flushed].applied.index != 0)
-			database->durable_applied = database->wal[database->flushed].applied.index;
+	{
+		const WalRecord *record = &database->wal[database->flushed];
+
+		if (record->applied.index != 0)
+			database->durable_applied = record->applied.index;
+		if (record->stored.index != 0)
+			database->durable_stored = record->stored.index;
+	}
 }
 
 /* --- transactions --- */
@@ -66,8 +72,6 @@ void
 database_record(Database *database, uint64_t transaction, Applied applied)
 {
 	set_state(database, transaction, RECORDED);
-	if (applied.index != 0)
-		database->applied = applied;
 	database_write(database, (WalRecord) {.type = WAL_COMMIT, .transaction = transaction,
 										  .applied = applied});
 }
@@ -77,6 +81,18 @@ unlock(Row *row)
 {
 	row->locked_by = 0;
 	row->written = row->checked = false;
+}
+
+/* Commits a transaction of the applier, which has updated raft.applied. */
+void
+database_store(Database *database, uint64_t transaction, Applied applied, Applied stored)
+{
+	database_record(database, transaction, applied);
+	database->wal[database->written - 1].stored = stored;
+	database_show(database, transaction, false);
+	database->stored = stored;
+	if (applied.index != 0)
+		database->applied = applied;
 }
 
 /* From now on, snapshots contain the transaction, and its rows can be locked. */
@@ -147,6 +163,8 @@ replay(Server *server, const WalRecord *record)
 		case WAL_SEQUENCE:
 			database->sequence = record->value;
 			break;
+		case WAL_NOOP:
+			break;
 		case WAL_COMMIT:
 			database_show(database, record->transaction, false);
 			break;
@@ -168,6 +186,8 @@ replay(Server *server, const WalRecord *record)
 	}
 	if (applied != 0)
 		database->applied = record->applied;
+	if (record->stored.index != 0)
+		database->stored = record->stored;
 }
 
 /* The server has crashed, and finds this many records. */

@@ -23,6 +23,31 @@ server_entry(World *world, const Server *server, RaftIndex index)
 	return &server->log[index];
 }
 
+/* Finds out what an MVCC snapshot of this moment contains, by raft.applied and the log alone. */
+Applied
+server_find_applied(World *world, const Server *server)
+{
+	const Database *database = &server->database;
+	Applied		found = database->stored;
+
+	for (RaftIndex index = found.index + 1; index <= server->last; index++)
+	{
+		const Entry *entry = server_entry(world, server, index);
+		TransactionState state = entry->xid == 0 ? UNUSED : database_state(database, entry->xid);
+
+		if (!raft_commit_order_recover(&found.index, &found.ahead, index, entry->is_grouped,
+									   state == COMMITTED ||
+									   (state == RECORDED && HOST_MUTANT(ORDER_XID_RECORDED))))
+			break;
+	}
+	sim_check(world->sim,
+			  found.index == database->applied.index && found.ahead == database->applied.ahead,
+			  "s%u takes its tables for those after entry %llu (%llx), not %llu (%llx)", server->id,
+			  ULL(found.index), ULL(found.ahead), ULL(database->applied.index),
+			  ULL(database->applied.ahead));
+	return found;
+}
+
 static RaftTerm
 term_at(void *log, RaftIndex index)
 {
@@ -99,7 +124,8 @@ form_entries(Server *server, Entry *entries)
 			raft_pending_refused(server->order, session);
 		if (!server->leads || !raft_pending_may_place(server->order, session, server->term))
 			continue;
-		entries[n] = (Entry) {.term = server->term, .transaction = server->taken[i]};
+		entries[n] = (Entry) {.term = server->term, .transaction = server->taken[i],
+							  .xid = raft_pending_xid(server->order, session, 0, server->term)};
 		if (n > 0 && entries[n - 1].transaction->is_plain && entries[n].transaction->is_plain)
 			entries[n - 1].is_grouped =
 				raft_pending_join(server->order, session, server->taken_from[n - 1]);
@@ -206,6 +232,18 @@ server_needs_copy(const Server *server, const Server *leader)
 		(server->first <= base && server->log[base].term != leader->log[base].term);
 }
 
+/* Returns an entry of the leader's log as the peer stores it. */
+static Entry
+receive(const Server *peer, RaftIndex index, Entry entry)
+{
+	if (!HOST_MUTANT(ORDER_XID_SENT))
+		entry.xid = 0;
+	if (entry.transaction != NULL && entry.transaction->origin == peer->id &&
+		!HOST_MUTANT(ORDER_XID_NOT_RESTORED))
+		entry.xid = raft_pending_xid(peer->order, entry.transaction->session, index, entry.term);
+	return entry;
+}
+
 /* The leader sends a peer the entries that it lacks, at most so many. */
 void
 server_send(World *world, Server *leader, Server *peer, uint32_t max)
@@ -230,7 +268,7 @@ server_send(World *world, Server *leader, Server *peer, uint32_t max)
 			database_write(&peer->database, (WalRecord) {.type = WAL_TRUNCATE, .index = index});
 			peer->last = index - 1;
 		}
-		server_append(peer, index, leader->log[index]);
+		server_append(peer, index, receive(peer, index, leader->log[index]));
 	}
 	peer->commit = raft_max(peer->commit, raft_min(leader->commit, index - 1));
 	server_publish(world, peer);
@@ -274,12 +312,12 @@ server_install(Server *server, const Rows *rows, uint64_t sequence, Applied posi
 	for (Key key = 0; key < KEYS; key++)
 		database->rows[key] = (Row) {.value = rows->value[key], .changed = database->clock};
 	database->sequence = sequence;
-	database->applied = position;
+	database->applied = database->stored = server->recovered = position;
 	server_append(server, applied, entry);
 	database->written--;		/* the next record contains it */
 	database_write(database,
 				   (WalRecord) {.type = WAL_SNAPSHOT, .value = sequence, .rows = rows, .entry = entry,
-		.index = applied, .applied = position});
+		.index = applied, .applied = position, .stored = position});
 	database_flush(database, database->written);
 	server->first = applied + 1;
 	server->commit = applied;
@@ -305,8 +343,8 @@ outlasts_copy(const Server *server, const Session *session)
 bool
 server_copy(World *world, Server *server, const Server *source)
 {
-	RaftIndex	applied = source->order->visible;
-	Applied		position = {applied, source->database.applied.ahead};
+	Applied		position = server_find_applied(world, source);
+	RaftIndex	applied = position.index;
 	Rows	   *rows = run_alloc(sizeof(Rows));
 	bool		writing = server->applying != 0 || server->executing != 0;
 
@@ -317,14 +355,11 @@ server_copy(World *world, Server *server, const Server *source)
 		Session    *session = &server->sessions[i];
 
 		session->interrupted = session->xid != 0 && !outlasts_copy(server, session);
+		session->has_outlasted = session->xid != 0;
 		writing |= session->interrupted;
 	}
-	if (writing || server->n_queued > 0 || server->n_taken > 0 || source->applying != 0)
+	if (writing || server->n_queued > 0 || server->n_taken > 0)
 		return false;
-	for (uint32_t i = 0; i < world->n_sessions; i++)
-		if (source->sessions[i].step == SESSION_SHOWS ||
-			source->sessions[i].step == SESSION_FINISHES)
-			return false;		/* raft.applied has one entry more */
 
 	for (Key key = 0; key < KEYS; key++)
 		rows->value[key] = source->database.rows[key].value;
@@ -336,12 +371,13 @@ server_copy(World *world, Server *server, const Server *source)
 	return true;
 }
 
-/* Entries whose effects no crash can take back are dropped. */
+/* Entries are dropped when no crash can take back that raft.applied has them. */
 void
 server_drop_entries(Server *server)
 {
 	RaftIndex	upto = HOST_MUTANT(ORDER_DROPS_VISIBLE) ? server->order->visible :
-		server->database.durable_applied;
+		HOST_MUTANT(ORDER_DROPS_COMMITTED) ? server->database.durable_applied :
+		server->database.durable_stored;
 
 	server->first = raft_max(server->first, upto + 1);
 }
@@ -367,10 +403,12 @@ server_crash(World *world, Server *server, size_t kept)
 void
 server_start(World *world, Server *server)
 {
-	RaftIndex	visible = server->database.applied.index;
+	RaftIndex	visible;
 
-	sim_check(world->sim, visible + 1 >= server->first,
-			  "s%u has dropped entries that it must apply again", server->id);
+	sim_check(world->sim, server->database.stored.index + 1 >= server->first,
+			  "s%u has dropped entries that raft.applied does not have", server->id);
+	server->recovered = server_find_applied(world, server);
+	visible = server->recovered.index;
 	server->up = true;
 	server->commit = visible;
 	raft_commit_order_init(server->order, world->n_sessions, visible);

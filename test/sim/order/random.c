@@ -144,6 +144,7 @@ happen(World *world, Happening what, Server *server, uint32_t links)
 			server_drop_entries(server);
 			break;
 		case SNAPSHOT_IS_MADE:
+			(void) server_find_applied(world, server);
 			if (linked && !server->leads && server_needs_copy(server, other))
 				server_copy(world, server, other);
 			break;
@@ -316,7 +317,37 @@ commits_by_quorum(Sim *sim)
 	oracle_finish(&world);
 }
 
+/* Too rare to be drawn: one leader truncates a waiting session's entry, and the next restores it. */
+static void
+entry_returns_to_its_session(Sim *sim)
+{
+	static World world;
+	Server	   *s = world.servers;
+	Session    *session = &s[1].sessions[0];
+
+	world_init(&world, sim, 5, 1);
+	world.calm = true;
+	come_to_rest(&world);
+	while (session->step != SESSION_WAITS)
+	{
+		if (session->step == SESSION_IDLE)
+			session_begin(&world, &s[1], session);
+		session_step(&world, &s[1], session);
+	}
+	server_take(&world, &s[1]);
+	server_take(&world, &s[1]);
+	server_send(&world, &s[1], &s[2], UINT32_MAX);
+	server_campaign(&world, &s[3], 1u << 3 | 1u << 4 | 1u << 5);
+	server_send(&world, &s[3], &s[1], UINT32_MAX);
+	sim_check(sim, s[1].log[s[1].last].transaction == NULL, "the entry is not truncated");
+	server_campaign(&world, &s[2], 1u << 2 | 1u << 4 | 1u << 5);
+	come_to_rest(&world);
+	sim_check(sim, has_committed(&world, 0), "the session has not committed");
+	oracle_finish(&world);
+}
+
 const SimTest order_tests[] = {
+	{"entry_returns_to_its_session", "order", 0, 0, entry_returns_to_its_session},
 	{"commits_by_quorum", "order", 0, 0, commits_by_quorum},
 	{NULL, NULL, 0, 0, NULL}
 };

@@ -97,6 +97,8 @@ change_rows(World *world, Server *server, Session *session)
 						  sizeof(Transaction *));
 	world->all[world->transactions++] = session->transaction = transaction;
 	transaction->number = world->transactions;
+	transaction->origin = server->id;
+	transaction->session = session->number;
 	transaction->is_plain = rng_percent(world->rng, 90);
 	if (session->locks[0] <= COUNTER_C)
 		transaction->id = database_next_id(database);
@@ -113,7 +115,8 @@ change_rows(World *world, Server *server, Session *session)
 	}
 	if (session->since != server->order->raises)
 		session->since = RAFT_NOT_SINCE;
-	if (transaction->n == 0)
+	/* one that has changed nothing may still need an entry, as for a request id */
+	if (transaction->n == 0 && rng_percent(world->rng, 50))
 		abort_it(world, session, TOLD_FAILED);
 	else
 		session->step = session->serializable ? SESSION_CHECKS : SESSION_SCANS;
@@ -208,6 +211,9 @@ begin_pending_commit(World *world, Server *server, Session *session)
 static void
 propose(Server *server, Session *session)
 {
+	if (session->transaction->n == 0 && !HOST_MUTANT(ORDER_XID_UNLOGGED))
+		database_write(&server->database,
+					   (WalRecord) {.type = WAL_NOOP, .transaction = session->xid});
 	server->queue[server->n_queued] = session;
 	server->queued[server->n_queued++] = session->transaction;
 	session->step = SESSION_WAITS;
@@ -238,7 +244,8 @@ withdraw(Server *server, Session *session, bool has_locks)
 static void
 wait_for_order(World *world, Server *server, Session *session)
 {
-	bool		interrupted = session->interrupted ||
+	/* after a snapshot, only another entry could decide it: then raft_pg.propose_timeout ends it */
+	bool		interrupted = session->interrupted || (world->calm && session->has_outlasted) ||
 		(!world->calm && rng_below(world->rng, 1000) < world->interrupt_permille);
 
 	if (raft_pending_take_turn(server->order, session->number))
@@ -276,8 +283,7 @@ record_commit(World *world, Server *server, Session *session)
 	{
 		if (HOST_MUTANT(ORDER_PASSED_EARLY))
 			raft_pending_finish(server->order, session->number);
-		database_record(&server->database, session->xid,
-						HOST_MUTANT(ORDER_UNMARKED) ? (Applied) {0} : session->result);
+		database_record(&server->database, session->xid, session->result);
 		session->step = SESSION_SHOWS;
 	}
 }
@@ -286,8 +292,10 @@ static void
 show_commit(World *world, Server *server, Session *session)
 {
 	database_show(&server->database, session->xid, session->serializable);
+	server->database.applied = session->result;
 	if (!HOST_MUTANT(ORDER_PASSED_EARLY))
 		oracle_check_rows(world, server, session->result);
+	(void) server_find_applied(world, server);
 	session->step = SESSION_FINISHES;
 }
 

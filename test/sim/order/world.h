@@ -70,6 +70,8 @@ typedef enum Told
 typedef struct Transaction
 {
 	uint64_t	number;			/* in this run */
+	RaftNodeId	origin;			/* its server, and its session there */
+	uint32_t	session;
 	uint32_t	n;
 	Change		changes[2];
 	uint64_t	id;				/* from the sequence, stored in a row; 0 = none */
@@ -83,6 +85,7 @@ typedef struct Entry
 	RaftTerm	term;
 	Transaction *transaction;	/* NULL = a leader's first entry */
 	bool		is_grouped;		/* its commit group continues */
+	uint64_t	xid;			/* of its session, in the log of that server; 0 = none */
 } Entry;
 
 /* Which entries the tables contain, as in RaftCommitOrder. */
@@ -126,6 +129,7 @@ typedef enum WalType
 {
 	WAL_CHANGE,					/* of a row */
 	WAL_SEQUENCE,
+	WAL_NOOP,					/* only there for its transaction's number */
 	WAL_COMMIT,
 	WAL_ENTRY,					/* of the log */
 	WAL_TRUNCATE,
@@ -135,12 +139,13 @@ typedef enum WalType
 typedef struct WalRecord
 {
 	WalType		type;
-	uint64_t	transaction;	/* CHANGE, COMMIT */
+	uint64_t	transaction;	/* CHANGE, NOOP, COMMIT */
 	Key			key;			/* CHANGE */
 	uint64_t	value;			/* CHANGE, SEQUENCE, SNAPSHOT: the sequence */
 	RaftIndex	index;			/* ENTRY, TRUNCATE: the first that goes */
 	Entry		entry;			/* ENTRY */
 	Applied		applied;		/* COMMIT: how far the tables are then, 0 = unchanged; SNAPSHOT */
+	Applied		stored;			/* likewise, what raft.applied says then */
 	const Rows *rows;			/* SNAPSHOT */
 } WalRecord;
 
@@ -152,13 +157,15 @@ typedef struct Database
 	uint64_t	next;			/* number of the next transaction */
 	uint8_t    *states;			/* TransactionState by number */
 	size_t		capacity;
-	Applied		applied;		/* according to the table raft.applied */
+	Applied		applied;		/* what the tables contain; only for checks */
+	Applied		stored;			/* according to the table raft.applied */
 
 	WalRecord  *wal;
 	size_t		written;
 	size_t		flushed;
 	size_t		wal_capacity;
 	RaftIndex	durable_applied;
+	RaftIndex	durable_stored;
 } Database;
 
 extern void database_write(Database *database, WalRecord record);
@@ -166,6 +173,8 @@ extern void database_flush(Database *database, size_t upto);
 extern uint64_t database_begin(Database *database);
 extern TransactionState database_state(const Database *database, uint64_t transaction);
 extern void database_record(Database *database, uint64_t transaction, Applied applied);
+extern void database_store(Database *database, uint64_t transaction, Applied applied,
+						   Applied stored);
 extern void database_show(Database *database, uint64_t transaction, bool serializable);
 extern void database_abort(Database *database, uint64_t transaction);
 extern void database_change(Database *database, uint64_t transaction, Key key, uint64_t value);
@@ -209,6 +218,7 @@ typedef struct Session
 	bool		pending_group;
 	Applied		result;			/* of its commit, from its turn on */
 	bool		interrupted;
+	bool		has_outlasted;	/* a snapshot */
 	Transaction *transaction;	/* NULL = it has changed nothing yet */
 } Session;
 
@@ -224,6 +234,7 @@ struct Server
 	Database	database;
 	RaftCommitOrder  *order;
 	Session		sessions[MAX_SESSIONS];
+	Applied		recovered;		/* what the applier has found at the start, or in a snapshot */
 	uint64_t	executing;		/* transaction of the applier, not visible yet; 0 = none */
 	RaftIndex	executed;		/* its last entry */
 	RaftIndex	applying;		/* visible, but the applier has not said so yet; 0 = none */
@@ -250,6 +261,7 @@ struct Server
 };
 
 extern const Entry *server_entry(World *world, const Server *server, RaftIndex index);
+extern Applied server_find_applied(World *world, const Server *server);
 extern void server_append(Server *server, RaftIndex index, Entry entry);
 extern void server_publish(World *world, Server *server);
 extern void server_take(World *world, Server *server);

@@ -160,16 +160,19 @@ sub configuration
 		} @members);
 }
 
-# Builds a log record.  Fields: index, term, kind, data, crc (to make it invalid).
+# Builds a log record.  Fields: index, term, kind, data, xid, crc (to make it invalid).
 sub record
 {
 	my (%field) = @_;
 	my $data    = $field{data} // '';
-	my $length  = pack('V', $field{length} // 60 + length $data);
+	my $length  = pack('V', $field{length} // 68 + length $data);
 	my $body =
-	  pack('Q< Q< Q< Q< V V C x11', @field{qw(index term)}, 0, 0, 0, 0, $field{kind} // 3) . $data;
+	  pack('Q< Q< Q< Q< V V C x11', @field{qw(index term)}, 0, 0, 0, 0, $field{kind} // 3);
+	my $xid = $field{xid} // 0;
 
-	return $length . pack('V', $field{crc} // crc32c($body . $length)) . $body;
+	return pack('a* V a* Q< a*',
+		$length, $field{crc} // crc32c($body . $data . $length) ^ $xid,
+		$body,   $xid, $data);
 }
 
 1;

@@ -147,22 +147,6 @@ applier_completes_a_group(Sim *sim)
 }
 
 static void
-applier_takes_a_turn(Sim *sim)
-{
-	RaftCommitOrder *order = begin();
-
-	give_group(sim, order, 2);
-	sim_check(sim, raft_commit_order_begin_store(order, 5), "it may not store");
-	commit(order, 7, 99);
-	sim_check(sim, !raft_pending_take_turn(order, 0), "a session commits meanwhile");
-	raft_commit_order_end_store(order);
-	sim_check(sim, raft_pending_take_turn(order, 0), "its turn does not end");
-	sim_check(sim, !raft_commit_order_begin_store(order, 5), "it stores while a session commits");
-	raft_commit_order_end_store(order);
-	sim_check(sim, !raft_pending_take_turn(order, 1), "it has ended the turn of a session");
-}
-
-static void
 group_has_a_limit(Sim *sim)
 {
 	RaftCommitOrder *order = begin();
@@ -341,7 +325,6 @@ const SimTest order_rules[] = {
 	{"order_follows_the_log", "unit", 0, 1, order_follows_the_log},
 	{"group_commits_in_any_order", "unit", 0, 1, group_commits_in_any_order},
 	{"applier_completes_a_group", "unit", 0, 1, applier_completes_a_group},
-	{"applier_takes_a_turn", "unit", 0, 1, applier_takes_a_turn},
 	{"group_has_a_limit", "unit", 0, 1, group_has_a_limit},
 	{"orphan_raises_the_fence", "unit", 0, 1, orphan_raises_the_fence},
 	{"late_orphan_makes_no_exceptions", "unit", 0, 1, late_orphan_makes_no_exceptions},

@@ -1,0 +1,128 @@
+# A session that commits updates no row of raft.applied.  The log has its xid instead, and whatever
+# happens before the applier has brought the row up to date, each transaction takes effect once.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftInjection;
+use Test::More;
+
+my $cluster = RaftCluster->new(settings => { autovacuum => 'off' });
+my $leader  = $cluster->start;
+my %points  = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my $row     = q{SELECT concat_ws(' ', applied_index, ctid) FROM raft.applied};
+my $stored  = 'SELECT applied_index = (SELECT last_index FROM raft_state()) FROM raft.applied';
+my $round   = 0;
+
+# without a key, so that nothing else keeps a row from coming twice
+$cluster->on_leader('CREATE TABLE item (round int); CREATE SEQUENCE counter');
+
+# Begins a round on a leader whose applier does not store the commits of sessions.
+sub begin_round
+{
+	$cluster->catch_up;
+	$leader = $cluster->wait_leader;
+	$cluster->wait_until('the row', sub { $cluster->value($leader, $stored) eq 't' });
+	$points{$leader}->set('store_late', 'on');
+	$round++;
+	return;
+}
+
+sub insert
+{
+	my ($n) = @_;
+	return $cluster->node($leader)->safe_psql('postgres', "INSERT INTO item VALUES ($round);" x $n);
+}
+
+sub all_have
+{
+	my ($n, $what) = @_;
+
+	$points{$leader}->clear('store_late');
+	$cluster->catch_up or return fail($what);
+	return $cluster->becomes([ $cluster->names ],
+		"SELECT count(*) FROM item WHERE round = $round", $n, $what);
+}
+
+# --- without faults ---
+
+begin_round();
+my $before = $cluster->value($leader, $row);
+insert(20);
+is($cluster->value($leader, $row), $before, 'commits do not update the row');
+cmp_ok(
+	$cluster->value($leader, 'SELECT raft_compact()'),
+	'<=', (split ' ', $before)[0] + 1,
+	'the log keeps their entries meanwhile');
+$points{$leader}->clear('store_late');
+insert(1);
+$cluster->becomes([$leader], $stored, 't', 'the applier updates it by itself');
+insert(1);
+$cluster->becomes([$leader], $stored, 't', 'also after a single commit');
+
+# --- restarts ---
+
+begin_round();
+insert(5);
+$cluster->value($leader, 'CHECKPOINT');    # flushes the commits
+$cluster->crash($leader);
+$cluster->start_again($leader);
+all_have(5, 'after a crash, what has committed is not applied again');
+
+begin_round();
+insert(5);
+$cluster->value($leader,
+	q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type ~ 'raft_pg applier'});
+$cluster->on_leader(q{SELECT raft_propose('for the next applier'::text)});
+all_have(5, 'nor after a restart of the applier');
+
+# Before the second nextval() of a session, PostgreSQL writes no WAL.
+begin_round();
+my $client = $cluster->client($leader);
+$client->value(q{SELECT nextval('counter')});
+$points{$leader}->set('commit_is_next', 'wait');
+$client->send_query(q{SELECT nextval('counter')});
+my $pid = $points{$leader}->wait_reached('commit_is_next');
+my $xid = $cluster->value($leader, "SELECT backend_xid FROM pg_stat_activity WHERE pid = $pid");
+$points{$leader}->kill_server('commit_is_next');
+$points{$leader}->clear('commit_is_next');
+$cluster->start_again($leader);
+is($cluster->value($leader, "SELECT pg_catalog.txid_status($xid)"),
+	'aborted', 'the xid in an entry is not used again, even if its transaction wrote nothing');
+all_have(0, 'the group goes on');
+
+# --- a session that the commit order no longer knows ---
+
+begin_round();
+$client = $cluster->client($leader);
+$points{$leader}->set('commit_is_next', 'wait');
+$client->send_query("INSERT INTO item VALUES ($round)");
+$points{$leader}->wait_reached('commit_is_next');
+$cluster->node($leader)->safe_psql('postgres', $_) foreach 'SELECT raft_stop()', 'SELECT raft_start()';
+$cluster->becomes(
+	[$leader], q{SELECT count(*) FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted},
+	1, 'after a restart of the group, the applier waits for a session that is committing');
+$points{$leader}->clear('commit_is_next');
+$client->answer;
+all_have(1, 'and does not apply its entry again');
+
+# --- PostgreSQL has forgotten the xid ---
+
+begin_round();
+my $installed = $cluster->value($leader, 'SELECT applied_index FROM raft.applied');
+insert(5);
+$cluster->node($leader)->stop;
+command_ok([ 'pg_resetwal', '--epoch=2', $cluster->node($leader)->data_dir ], 'xids become too old');
+my $from = -s $cluster->node($leader)->logfile;
+$cluster->node($leader)->start;
+ok( $cluster->node($leader)->wait_for_log(qr/could not determine whether entry \d+ has taken/, $from),
+	'the node does not guess');
+$cluster->becomes([$leader], "SELECT index > $installed FROM raft.installed",
+	't', 'and a snapshot repairs it');
+all_have(5, 'without a row too many');
+
+done_testing();

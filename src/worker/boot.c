@@ -448,7 +448,7 @@ raft_node_boot(RaftGroup *group, const RaftNodeOrigin *row)
 	node->visible = node->durable_applied = recovery.boot.applied;
 	node->last_grouped = recovery.boot.last;
 	node->installed.index = row->base.index;	/* the log continues after it */
-	raft_applying_note_skip(group, recovery.boot.last); /* the applier will check the whole log */
+	raft_applying_note_skip(group, recovery.skip_index);
 	for (uint32 i = 0; i < recovery.boot.n_configs; i++)
 		raft_node_keep_config(node, recovery.boot.configs[i].index,
 							  recovery.config_data[i], recovery.config_size[i]);

@@ -64,16 +64,22 @@ my $snapshots = snapshots();
 $cluster->node($away)->stop;
 is(write_log(40), '', 'commands go on without a member');
 
-$stop->set('log_extending', 'wait');
-my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
-$writer->send_query(
-	q{SELECT count(raft_propose_async(repeat('0123456789', 26000)::bytea)) FROM generate_series(1, 40)});
-ok($stop->kill_server('log_extending'), 'a server dies while its log is being extended');
-$stop->clear('log_extending');
-restart_other();
-$writer->answer;
+foreach my $step ([ log_extending => 'its log is being extended' ],
+	[ log_mapped => 'its log begins to use the new blocks' ])
+{
+	my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
 
-is(write_log(110), '', 'commands go on beyond the usual size of the log');
+	$stop->set($step->[0], 'wait');
+	$writer->send_query(
+		q{SELECT count(raft_propose_async(repeat('0123456789', 26000)::bytea))
+		FROM generate_series(1, 40)});
+	ok($stop->kill_server($step->[0]), "a server dies while $step->[1]");
+	$stop->clear($step->[0]);
+	restart_other();
+	$writer->answer;
+}
+
+is(write_log(100), '', 'commands go on beyond the usual size of the log');
 cmp_ok($cluster->value($_, $megabytes), '>', 140, "the log of $_ has grown") foreach $leader, $other;
 is($cluster->value($leader, 'SELECT log_held_by FROM pg_stat_raft'), $away, 'the leader says why');
 

@@ -66,12 +66,17 @@ $cluster->becomes([$leader], $stored, 't', 'also after a single commit');
 
 # --- restarts ---
 
+$cluster->on_leader('SELECT raft_set_apply(NULL)');
 begin_round();
-insert(5);
+insert(2);
+$cluster->value($leader, q{SELECT raft_propose('an entry without effects'::text)});
+insert(3);
 $cluster->value($leader, 'CHECKPOINT');    # flushes the commits
 $cluster->crash($leader);
 $cluster->start_again($leader);
 all_have(5, 'after a crash, what has committed is not applied again');
+is($cluster->value($leader, 'SELECT apply_retries FROM pg_stat_raft'),
+	0, 'the applier does not even try');
 
 begin_round();
 insert(5);

@@ -13,8 +13,11 @@
  */
 #include "internal.h"
 
-/* See is_given_up().  A short break of the network must not waste a snapshot that took hours. */
-#define GIVE_UP_TIMEOUTS		60
+/*
+ * See is_given_up().  A short break of the network must not waste a snapshot that took hours.  With
+ * the default settings this is 72 s, longer than a snapshot waits for a silent source.
+ */
+#define GIVE_UP_TIMEOUTS		120
 
 /* Returns the size of the data of an entry that was appended in this step.  A no-op has none. */
 static uint32_t

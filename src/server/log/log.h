@@ -77,6 +77,7 @@ typedef struct RaftLogRecovery
 {
 	RaftBoot	boot;			/* commit = the newest commit index that was stored */
 	uint64		clock;			/* clock of the newest entry, dropped or not */
+	RaftIndex	skip_index;		/* no later entry is of kind RAFT_ENTRY_SKIP */
 	uint64		log_id;			/* random number, drawn when the log was created */
 	uint64		boot_count;		/* number of this start; durable when raft_log_open() returns */
 	uint64		incarnation;	/* of this start; durable, too */

@@ -109,6 +109,8 @@ typedef struct RaftLogMeta
 	uint32		config_size;	/* 0 = none */
 	uint32		config_crc;
 
+	RaftIndex	skip_index;		/* no later entry is of kind RAFT_ENTRY_SKIP */
+
 	/* the following fields change with almost every write */
 	RaftIndex	first_index;	/* last_index + 1 if the log is empty */
 	uint64		first_pos;		/* position of its record */

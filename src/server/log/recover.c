@@ -261,6 +261,7 @@ raft_log_recover(RaftLogWriter *writer, RaftLogRecovery *recovery)
 	boot->commit = meta->commit;
 	boot->applied = meta->first_index - 1;
 	recovery->clock = meta->base_clock;
+	recovery->skip_index = Min(meta->skip_index, meta->last_index);
 	boot->configs = palloc(RAFT_MAX_CONFIGS * sizeof(RaftConfig));
 
 	recover_base_config(writer, recovery);

@@ -158,6 +158,7 @@ raft_log_set_limit(RaftLogWriter *writer, BlockNumber limit)
 	saved = raft_pages_begin();
 	raft_meta_seal(&meta);
 	writer->lsn = raft_pages_write_meta(writer->pages, &meta);
+	raft_injection_point("log_mapped");
 	if (meta.tail != writer->meta.tail)
 		raft_ring_reset(writer->shared, writer->pages->file, &meta.map, meta.first_index,
 						meta.first_pos);

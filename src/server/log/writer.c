@@ -244,18 +244,20 @@ truncate_tail(RaftLogWriter *writer, RaftLogMeta *meta, RaftIndex from)
 	raft_ring_truncate(writer->shared, from, pos);
 }
 
-/* Remembers the newest configuration among the new entries. */
-static void
-note_configs(RaftLogWriter *writer, const RaftWrite *write, const char *records)
+/* Returns the index of the last new entry of this kind, or "otherwise" if there is none. */
+static RaftIndex
+last_of_kind(const RaftWrite *write, const char *records, uint8 kind, RaftIndex otherwise)
 {
 	const uint8 *record = (const uint8 *) records;
+	RaftIndex	last = otherwise;
 
 	for (uint32 i = 0; i < write->n_entries; i++)
 	{
-		if (raft_record_kind(record) == RAFT_ENTRY_CONFIG)
-			writer->config_index = write->first + i;
+		if (raft_record_kind(record) == kind)
+			last = write->first + i;
 		record += raft_record_length(record);
 	}
+	return last;
 }
 
 void
@@ -291,6 +293,7 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 	if (write->n_entries > 0)
 		meta.last_index = write->first + write->n_entries - 1;
 	meta.tail = pos + size;
+	meta.skip_index = last_of_kind(write, records, RAFT_ENTRY_SKIP, meta.skip_index);
 	meta.commit = Max(meta.commit, Min(commit, meta.last_index));
 	raft_meta_seal(&meta);
 	writer->lsn = raft_pages_write(writer->pages, &meta, pos, write->first, writer->config_index,
@@ -299,7 +302,7 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 
 	if (write->n_entries > 0)
 	{
-		note_configs(writer, write, records);
+		writer->config_index = last_of_kind(write, records, RAFT_ENTRY_CONFIG, writer->config_index);
 		raft_ring_append(writer->shared, write->first, write->n_entries, records, size);
 	}
 	raft_pages_end(saved);

@@ -872,16 +872,16 @@ core_floor_passes_the_absent(Sim *sim)
 	solo_propose(&solo, 2);
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 4));
-	for (int i = 0; i < 200; i++)
+	for (int i = 0; i < 300; i++)
 	{
-		if (i == 100)
+		if (i == 150)
 		{
 			sim_check(sim, solo.status.floor == 0, "a peer is given up although the log can help it");
 			solo_step(&solo, applied);
 			solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 4});
 			solo_receive(&solo, solo_rejection(3, 2, 4, 1, 1));
 		}
-		if (i == 150)
+		if (i == 250)
 			sim_check(sim, solo.status.floor == 0, "a peer is given up after a short silence");
 		solo.now += timeout;
 		solo_receive(&solo, solo_ack(2, 2, 4));

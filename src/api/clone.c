@@ -184,7 +184,7 @@ raft_clone_keep_state(const RaftNodeRow *stored)
 	raft_log_summarize(&log);
 
 	/* the new member's log will not have the entries of the original's sessions */
-	raft_applied_store(raft_position_read(&applied, false), &applied);
+	raft_applied_store(raft_position_read(&applied, NULL), &applied);
 	(void) raft_installed_read(&installed);
 	if (!raft_configuration_read(&installed.configuration))
 		elog(ERROR, "table \"%s.configuration\" is empty", RAFT_SCHEMA);

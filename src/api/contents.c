@@ -163,7 +163,7 @@ check_snapshot(RaftIndex index)
 	RaftApplied applied;
 	RaftIndex	seen;
 
-	(void) raft_position_read(&applied, false);
+	(void) raft_position_read(&applied, NULL);
 	seen = raft_applied_last(&applied);
 	if (seen != index)
 		ereport(ERROR,

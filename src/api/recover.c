@@ -58,7 +58,7 @@ read_position(Survivor *self)
 	RaftApplied applied;
 	RaftLogReader *reader;
 
-	(void) raft_position_read(&applied, false);
+	(void) raft_position_read(&applied, NULL);
 	raft_log_summarize(&self->log);
 	self->applied = Max(applied.index, 1);	/* the first entry has no effects */
 	self->last = Max(self->log.last, self->applied);	/* a snapshot may be ahead of the log */

@@ -155,12 +155,13 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 	{
 		Relation	log;
 		RaftApplied applied;
+		RaftIndex	upper_bound;
 
 		row->log_relation = raft_log_find_relation();
 		log = relation_open(row->log_relation, AccessShareLock);
 		row->log_file = raft_rel_file(log);
 		relation_close(log, AccessShareLock);
-		(void) raft_position_read(&applied, true);
+		(void) raft_position_read(&applied, &upper_bound);
 		row->applied = Max(applied.index, visible);
 		keep_base(&row->base);
 		if (applied.oldest_chunk == row->base.index + 1)

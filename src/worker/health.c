@@ -42,8 +42,10 @@ raft_node_observe_applier(RaftNode *node)
 		return;
 	durable = raft_group_durable_applied(node->group);
 	visible = raft_group_visible(node->group);
-	stuck = raft_applying_is_stuck(node->group, visible + 1) ||
-		(visible >= node->ready && raft_node_is_full_of_chunks(node));
+
+	/* an applier that has applied everything is not stuck, even if it fails to store its index */
+	stuck = visible < node->ready ? raft_applying_is_stuck(node->group, visible + 1) :
+		raft_node_is_full_of_chunks(node);
 	unavailable = raft_node_is_unavailable(node);
 
 	/* the core must see no decrease, even if the applier is restarted */

@@ -64,6 +64,13 @@ $cluster->becomes([$leader], $stored, 't', 'the applier updates it by itself');
 insert(1);
 $cluster->becomes([$leader], $stored, 't', 'also after a single commit');
 
+$points{$leader}->set('committed', 'error');
+insert(1);
+$cluster->becomes([$leader], 'SELECT apply_retries > 4 FROM pg_stat_raft', 't', 'the update fails');
+is($cluster->value($leader, 'SELECT state FROM pg_stat_raft'),
+	'running', 'that does not make the node stuck');
+$points{$leader}->clear('committed');
+
 # --- restarts ---
 
 $cluster->on_leader('SELECT raft_set_apply(NULL)');

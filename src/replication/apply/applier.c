@@ -214,6 +214,7 @@ load_state(Applier *applier)
 	uint64		installed_before = applier->n_installed;
 	RaftApplied applied;
 	RaftIndex	stored;
+	RaftIndex	upper_bound;
 
 	/* the snapshot worker may have replaced the state while we were asleep */
 	applier->n_installed = raft_snapshot_count(applier->group);
@@ -221,7 +222,9 @@ load_state(Applier *applier)
 	MemoryContextSwitchTo(applier->batch_context);
 	raft_applied_read(&applied);
 	check_stored(applier, applied.index);
-	stored = raft_position_read(&applied, true);	/* see raft_position_check_aborted() */
+
+	/* if this is too low, raft_position_check_aborted() stops us at the entry that is in doubt */
+	stored = raft_position_read(&applied, &upper_bound);
 	if (raft_unbuilt_list() != NIL)
 		raft_group_want_maintenance(applier->group);
 
@@ -490,7 +493,7 @@ applier_iteration(Applier *applier)
 		share = publish_applied(applier, applier->applied);
 		follow_sessions(applier);
 		if (store_applied(applier))
-			follow_sessions(applier);	/* which tells them that the timer is off */
+			follow_sessions(applier);	/* from now on, the next commit must wake us */
 		check_durable(applier);
 		delete_kept_files(applier);
 		if (applier->applied >= share.end || ConfigReloadPending)

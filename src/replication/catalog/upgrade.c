@@ -102,7 +102,7 @@ raft_upgrade_confirm(bool is_upgraded)
 	if (!is_upgraded || !raft_replicates_database())
 		return;
 	raft_force_local_writes(true);
-	(void) raft_position_read(&applied, false);
+	(void) raft_position_read(&applied, NULL);
 	write_label(UPGRADED, Max(applied.index, 1));
 }
 

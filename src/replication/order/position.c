@@ -43,11 +43,11 @@ raft_position_log_xid(bool has_written_rows)
 
 /*
  * Returns whether the transaction of an entry has committed.  If VACUUM has truncated that part of
- * pg_xact, raises an error, or returns false with "unknown_ok".  pg_xact_status() takes the lock
- * that makes this check safe.
+ * pg_xact, this raises an error; or, if is_exact is not NULL, clears *is_exact and returns false.
+ * pg_xact_status() takes the lock that makes this check safe.
  */
 static bool
-has_committed(RaftIndex index, uint64 xid, bool unknown_ok)
+has_committed(RaftIndex index, uint64 xid, bool *is_exact)
 {
 	LOCAL_FCINFO(call, 1);
 	Datum		status;
@@ -55,7 +55,9 @@ has_committed(RaftIndex index, uint64 xid, bool unknown_ok)
 	InitFunctionCallInfoData(*call, NULL, 1, InvalidOid, NULL, NULL);
 	call->args[0] = (NullableDatum) {UInt64GetDatum(xid), false};
 	status = pg_xact_status(call);
-	if (call->isnull && !unknown_ok)
+	if (!call->isnull)
+		return strcmp(TextDatumGetCString(status), "committed") == 0;
+	if (is_exact == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("could not determine whether entry %llu has taken effect on this node",
@@ -63,7 +65,8 @@ has_committed(RaftIndex index, uint64 xid, bool unknown_ok)
 				 errdetail("PostgreSQL no longer has the status of its transaction %llu.",
 						   (unsigned long long) xid),
 				 errhint("This node needs a snapshot from another member.  If there is none, call raft_leave() and start a new group.")));
-	return !call->isnull && strcmp(TextDatumGetCString(status), "committed") == 0;
+	*is_exact = false;
+	return false;
 }
 
 /*
@@ -72,7 +75,7 @@ has_committed(RaftIndex index, uint64 xid, bool unknown_ok)
  */
 static bool
 add_entry(RaftLogReader *reader, RaftIndex index, Snapshot snapshot, RaftApplied *applied,
-		  bool lower_bound_ok)
+		  bool *is_exact)
 {
 	StringInfoData record;
 	RaftEntry	entry;
@@ -84,7 +87,7 @@ add_entry(RaftLogReader *reader, RaftIndex index, Snapshot snapshot, RaftApplied
 		return false;
 	xid = raft_record_xid((uint8 *) record.data);
 	pfree(record.data);
-	is_visible = xid != 0 && has_committed(index, xid, lower_bound_ok) &&
+	is_visible = xid != 0 && has_committed(index, xid, is_exact) &&
 		!XidInMVCCSnapshot((TransactionId) xid, snapshot);
 	if (is_visible)
 	{
@@ -95,33 +98,53 @@ add_entry(RaftLogReader *reader, RaftIndex index, Snapshot snapshot, RaftApplied
 									 entry.kind == RAFT_ENTRY_GROUPED, is_visible);
 }
 
-RaftIndex
-raft_position_read(RaftApplied *applied, bool lower_bound_ok)
+/* Adds the entries after the stored index that the snapshot contains.  See raft_position_read(). */
+static void
+add_entries(RaftRelFile file, Snapshot snapshot, RaftApplied *applied, RaftIndex *upper_bound)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-	Relation	log = relation_open(raft_log_find_relation(), AccessShareLock);
-	RaftLogReader *reader = raft_log_reader_create(group ? group->log : NULL, raft_rel_file(log));
-	Snapshot	snapshot = RegisterSnapshot(GetTransactionSnapshot());
-	RaftIndex	stored;
-	RaftIndex	index;
+	RaftLogReader *reader = raft_log_reader_create(group ? group->log : NULL, file);
+	RaftIndex	index = applied->index + 1;
+	bool		is_exact = true;
 	RaftIndex	first;
 	RaftIndex	last;
 
-	raft_applied_read_as_of(applied, snapshot);
-	stored = applied->index;
-	for (index = stored + 1; add_entry(reader, index, snapshot, applied, lower_bound_ok); index++)
+	for (; add_entry(reader, index, snapshot, applied, upper_bound ? &is_exact : NULL); index++)
 		CHECK_FOR_INTERRUPTS();
 
 	/* since the snapshot was taken, the applier may have stored a later index */
 	raft_log_reader_range(reader, &first, &last, NULL);
-	if (index < first && !lower_bound_ok)
+	if (index < first && upper_bound == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("entry %llu is no longer in the log of this node",
 						(unsigned long long) index),
 				 errdetail("Without it, the position of this transaction's snapshot is unknown.")));
-	UnregisterSnapshot(snapshot);
+	if (index < first || !is_exact)
+		*upper_bound = last;
 	raft_log_reader_free(reader);
+}
+
+/*
+ * A node that has followed other leaders since its last commit does not read its log here, so a
+ * damaged entry does not keep it from installing the snapshot that replaces that entry.
+ */
+RaftIndex
+raft_position_read(RaftApplied *applied, RaftIndex *upper_bound)
+{
+	Relation	log = relation_open(raft_log_find_relation(), AccessShareLock);
+	Snapshot	snapshot = RegisterSnapshot(GetTransactionSnapshot());
+	RaftIndex	stored;
+
+	raft_applied_read_as_of(applied, snapshot);
+	stored = applied->index;
+	if (upper_bound != NULL)
+		*upper_bound = 0;
+	if (raft_log_may_have_xids(raft_rel_file(log), applied->term))
+		add_entries(raft_rel_file(log), snapshot, applied, upper_bound);
+	if (upper_bound != NULL)
+		*upper_bound = Max(*upper_bound, raft_applied_last(applied));
+	UnregisterSnapshot(snapshot);
 	relation_close(log, AccessShareLock);
 	return stored;
 }
@@ -133,9 +156,9 @@ raft_position_read(RaftApplied *applied, bool lower_bound_ok)
 void
 raft_position_check_aborted(RaftIndex index, uint64 xid)
 {
-	if (!has_committed(index, xid, false))
+	if (!has_committed(index, xid, NULL))
 		XactLockTableWait((TransactionId) xid, NULL, NULL, XLTW_None);
-	if (has_committed(index, xid, false))
+	if (has_committed(index, xid, NULL))
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("entry %llu has been committed by its own session",

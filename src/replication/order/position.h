@@ -15,9 +15,10 @@
  * that the snapshot contains.  Returns the index in the row itself, for raft_applied_store().
  *
  * Raises an ERROR if the log has dropped these entries, or PostgreSQL no longer knows whether their
- * transactions have committed.  With "lower_bound_ok", it stops at such an entry instead.
+ * transactions have committed.  Unless upper_bound is NULL, it stops at such an entry instead, so
+ * that *applied is a lower bound.  No entry after *upper_bound has taken effect.
  */
-extern RaftIndex raft_position_read(RaftApplied *applied, bool lower_bound_ok);
+extern RaftIndex raft_position_read(RaftApplied *applied, RaftIndex *upper_bound);
 
 /*
  * Session: call this before the transaction's entry is queued.  "has_written_rows" says that it has

@@ -338,8 +338,8 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	lock_commits_out(group);
-	stored = raft_position_read(&before, true);
-	least = Max(request->least, Max(raft_applied_last(&before), raft_group_visible(group)));
+	stored = raft_position_read(&before, &least);
+	least = Max(request->least, Max(least, raft_group_visible(group)));
 
 	/* a source that is not past our decisions to skip entries may have executed these */
 	least = Max(least, raft_skips_last_decision());

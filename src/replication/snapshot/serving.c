@@ -3,9 +3,9 @@
  * serving.c
  *	  The functions that another member's snapshot worker calls on this node, the source.
  *
- * The snapshot is what one transaction sees from raft.snapshot_position() on (historic.c).  The
- * applied index is in a table, too, so that transaction knows its position in the log, and nothing
- * has to stop meanwhile.
+ * The snapshot is what one transaction sees from raft.snapshot_position() on (historic.c).
+ * raft_position_read() tells that transaction its position in the log, so nothing has to stop
+ * meanwhile.
  *
  *-------------------------------------------------------------------------
  */
@@ -273,7 +273,7 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 
 	check_role();
 	raft_historic_transaction();
-	(void) raft_position_read(&applied, false);
+	(void) raft_position_read(&applied, NULL);
 	if (!raft_configuration_read(&configuration))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

@@ -74,6 +74,7 @@ typedef struct RaftServed
 	TimestampTz since;
 } RaftServed;
 
+/* The number of snapshots that a node serves at a time. */
 #define RAFT_MAX_SERVED		RAFT_MAX_MEMBERS
 
 /* The last snapshot that was installed, which the log has to continue. */

@@ -116,10 +116,11 @@ check_same_definitions(const RaftGroupMember *source)
 	PGresult   *row =
 		raft_remote_query("SELECT coalesce(max(index), 0) FROM " RAFT_SCHEMA ".defined");
 	RaftApplied applied;
+	RaftIndex	last;
 
-	(void) raft_position_read(&applied, true);
+	(void) raft_position_read(&applied, &last);
 	if (applied.index == 0 || raft_remote_number(row, 0, 0) != raft_defined_read() ||
-		has_executed_skipped(applied.index))
+		has_executed_skipped(last))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot copy the definitions of node \"%s\", which has another major version of PostgreSQL",

@@ -78,7 +78,7 @@ raft_xids_are_ready(RaftGroup *group)
 	return term != 0 && term == raft_group_term(group);
 }
 
-/* A leader does not read the table, because each commit comes here. */
+/* A leader uses its copy in shared memory: reading the table would slow down every commit. */
 uint64
 raft_xids_offset(uint64 *floor)
 {

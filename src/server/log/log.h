@@ -193,6 +193,9 @@ extern void raft_log_truncate(RaftLogShared *shared);
 /* Returns the incarnation of the last start; 0 if the log was never opened or is damaged. */
 extern uint64 raft_log_last_incarnation(RaftRelFile file);
 
+/* Returns false if no entry of this term or a later one has an xid (raft_record_xid()). */
+extern bool raft_log_may_have_xids(RaftRelFile file, RaftTerm term);
+
 /* What a log says about itself, whether its node runs or not. */
 typedef struct RaftLogSummary
 {

@@ -110,6 +110,7 @@ typedef struct RaftLogMeta
 	uint32		config_crc;
 
 	RaftIndex	skip_index;		/* no later entry is of kind RAFT_ENTRY_SKIP */
+	RaftTerm	xid_term;		/* no entry of a later term has an xid; 0 = none has */
 
 	/* the following fields change with almost every write */
 	RaftIndex	first_index;	/* last_index + 1 if the log is empty */

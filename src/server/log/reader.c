@@ -364,6 +364,18 @@ raft_log_read_entry(RaftLogReader *reader, RaftIndex index, StringInfo record, R
 	return true;
 }
 
+bool
+raft_log_may_have_xids(RaftRelFile file, RaftTerm term)
+{
+	ResourceOwner saved = raft_pages_begin();
+	RaftLogMeta meta;
+	RaftMetaResult result = raft_pages_read_meta(file, &meta);
+
+	raft_pages_end(saved);
+	raft_log_check_meta(result, &meta);
+	return result == RAFT_META_OK && meta.xid_term >= Max(term, 1);
+}
+
 RaftIndex
 raft_log_visit(RaftLogReader *reader, RaftIndex first, RaftIndex last, uint8 kind,
 			   void (*visit) (void *arg, RaftIndex index, const RaftEntry *entry), void *arg)

@@ -244,20 +244,23 @@ truncate_tail(RaftLogWriter *writer, RaftLogMeta *meta, RaftIndex from)
 	raft_ring_truncate(writer->shared, from, pos);
 }
 
-/* Returns the index of the last new entry of this kind, or "otherwise" if there is none. */
-static RaftIndex
-last_of_kind(const RaftWrite *write, const char *records, uint8 kind, RaftIndex otherwise)
+/* Remembers the newest entries that a reader must be able to find without a search. */
+static void
+note_entries(RaftLogMeta *meta, RaftIndex *config_index, const RaftWrite *write,
+			 const char *records)
 {
 	const uint8 *record = (const uint8 *) records;
-	RaftIndex	last = otherwise;
 
 	for (uint32 i = 0; i < write->n_entries; i++)
 	{
-		if (raft_record_kind(record) == kind)
-			last = write->first + i;
+		if (raft_record_kind(record) == RAFT_ENTRY_CONFIG)
+			*config_index = write->first + i;
+		if (raft_record_kind(record) == RAFT_ENTRY_SKIP)
+			meta->skip_index = write->first + i;
+		if (raft_record_xid(record) != 0)
+			meta->xid_term = write->term;
 		record += raft_record_length(record);
 	}
-	return last;
 }
 
 void
@@ -267,6 +270,7 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 	ResourceOwner saved = raft_pages_begin();
 	RaftLogMeta meta = writer->meta;
 	uint64		pos;
+	RaftIndex	config_index;
 	bool		truncate = write->truncate_from != 0 &&
 		write->truncate_from <= meta.last_index;
 
@@ -293,18 +297,16 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 	if (write->n_entries > 0)
 		meta.last_index = write->first + write->n_entries - 1;
 	meta.tail = pos + size;
-	meta.skip_index = last_of_kind(write, records, RAFT_ENTRY_SKIP, meta.skip_index);
+	config_index = writer->config_index;
+	note_entries(&meta, &writer->config_index, write, records);
 	meta.commit = Max(meta.commit, Min(commit, meta.last_index));
 	raft_meta_seal(&meta);
-	writer->lsn = raft_pages_write(writer->pages, &meta, pos, write->first, writer->config_index,
-								   records, size);
+	writer->lsn = raft_pages_write(writer->pages, &meta, pos, write->first, config_index, records,
+								   size);
 	writer->meta = meta;
 
 	if (write->n_entries > 0)
-	{
-		writer->config_index = last_of_kind(write, records, RAFT_ENTRY_CONFIG, writer->config_index);
 		raft_ring_append(writer->shared, write->first, write->n_entries, records, size);
-	}
 	raft_pages_end(saved);
 }
 

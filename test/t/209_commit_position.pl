@@ -129,6 +129,7 @@ my $installed = $cluster->value($leader, 'SELECT applied_index FROM raft.applied
 insert(5);
 $cluster->node($leader)->stop;
 command_ok([ 'pg_resetwal', '--epoch=2', $cluster->node($leader)->data_dir ], 'xids become too old');
+$cluster->node($leader)->append_conf('postgresql.conf', 'raft_pg.repair_delay = 0');
 my $from = -s $cluster->node($leader)->logfile;
 $cluster->node($leader)->start;
 ok( $cluster->node($leader)->wait_for_log(qr/could not determine whether entry \d+ has taken/, $from),

@@ -153,13 +153,9 @@ raft_read_entry(RaftGroup *group, RaftIndex index)
 	RaftLogReader *reader = raft_log_reader_create(group->log, group->log_file);
 	StringInfoData record;
 	RaftEntry	entry;
-	RaftIndex	found;
-	uint32		length;
 
 	initStringInfo(&record);
-	if (raft_log_read(reader, index, index, 1, &record) != index ||
-		raft_record_decode((const uint8 *) record.data, record.len, record.len,
-						   &found, &entry, &length) != RAFT_DECODE_OK)
+	if (!raft_log_read_entry(reader, index, &record, &entry))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("could not read entry %llu from the log of this node",

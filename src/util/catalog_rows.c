@@ -70,15 +70,6 @@ raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapshot)
 	return depend_rows(DependDependerIndexId, Anum_pg_depend_classid, class_id, object, snapshot);
 }
 
-void
-raft_catalog_set(Relation catalog, HeapTuple row, int column, Datum value)
-{
-	bool		is_null = value == (Datum) 0;
-
-	row = heap_modify_tuple_by_cols(row, RelationGetDescr(catalog), 1, &column, &value, &is_null);
-	CatalogTupleUpdate(catalog, &row->t_self, row);
-}
-
 List *
 raft_catalog_shared_dependencies(const ObjectAddress *object)
 {

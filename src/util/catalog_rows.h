@@ -40,7 +40,4 @@ extern List *raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapsh
 /* The rows (HeapTuple) of pg_shdepend about an object or a column of this database, now. */
 extern List *raft_catalog_shared_dependencies(const ObjectAddress *object);
 
-/* Updates one column of a row of the open catalog.  A value of 0 stands for null. */
-extern void raft_catalog_set(Relation catalog, HeapTuple row, int column, Datum value);
-
 #endif							/* RAFT_CATALOG_ROWS_H */

@@ -22,7 +22,7 @@
 static inline Buffer
 raft_read_buffer(Relation relation, BlockNumber block, Buffer *recent)
 {
-	if (!BufferIsValid(*recent) ||
+	if (!BufferIsValid(*recent) || RelationUsesLocalBuffers(relation) || BufferIsLocal(*recent) ||
 		!ReadRecentBuffer(raft_rel_file(relation), MAIN_FORKNUM, block, *recent))
 		*recent = ReadBuffer(relation, block);
 	return *recent;

@@ -269,7 +269,7 @@ execute_send(RaftNode *node, const RaftMessage *message)
 
 /* --- proposals --- */
 
-/* Returns false for configurations that this process has proposed itself. */
+/* Returns false for entries that this process has proposed itself: configurations and releases. */
 static bool
 has_proposer(const RaftEvent *event)
 {
@@ -351,6 +351,8 @@ execute_refused(RaftNode *node, const RaftEvent *event, const RaftAction *action
 		execute_forward_refused(node, event);
 	if (event->type != RAFT_EVENT_PROPOSE)
 		return;					/* a transfer will be requested again */
+	if (event->u.propose.entries[0].kind == RAFT_ENTRY_RELEASE)
+		return;					/* so will this */
 	if (!has_proposer(event))
 	{
 		ereport(LOG,

@@ -164,8 +164,10 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		(void) raft_position_read(&applied, &upper_bound);
 		row->applied = Max(applied.index, visible);
 		keep_base(&row->base);
+
+		/* the log began before the open chunks of a snapshot, and may not have reached it yet */
 		if (applied.oldest_chunk == row->base.index + 1)
-			row->applied = row->base.index; /* that snapshot may be ahead of the log */
+			row->applied = row->base.index;
 		row->is_founder &= row->applied == 0 && row->base.index == 0 && !raft_log_exists();
 		row->identity.vouched_for = find_voucher(row->log_file);
 		row->upgraded_at = raft_upgraded_at();

@@ -22,7 +22,7 @@
 /* The entries from a transaction's first chunk on may fill this fraction of the log's capacity. */
 #define OPEN_SHARE		2
 
-/* If they exceed this one when its COMMIT begins, it starts over, and has all of the former. */
+/* A transaction that has used this fraction before its COMMIT sends all its chunks again. */
 #define COMMIT_SHARE	4
 
 typedef struct OpenTransaction

@@ -35,6 +35,7 @@ raft_node_observe_applier(RaftNode *node)
 	RaftEvent	event = {.type = RAFT_EVENT_APPLIED};
 	RaftIndex	durable;
 	RaftIndex	visible;
+	RaftIndex	oldest_chunk;
 	bool		stuck;
 	bool		unavailable;
 
@@ -42,6 +43,11 @@ raft_node_observe_applier(RaftNode *node)
 		return;
 	durable = raft_group_durable_applied(node->group);
 	visible = raft_group_visible(node->group);
+
+	/* open chunks count as not applied, so they are not dropped; the applier publishes them first */
+	pg_read_barrier();
+	if ((oldest_chunk = raft_group_oldest_chunk(node->group)) != 0)
+		durable = Min(durable, oldest_chunk - 1);
 
 	/* an applier that has applied everything is not stuck, even if it fails to store its index */
 	stuck = visible < node->ready ? raft_applying_is_stuck(node->group, visible + 1) :

@@ -206,22 +206,11 @@ raft_node_may_campaign(RaftNode *node)
 	return (!node->defers || node->published.last != 1) && raft_node_has_room_to_lead(node);
 }
 
-/* Returns the last entry that this node does not need: it is durably applied, and no open chunk. */
+/* Returns the last entry that this node does not need any more, and that every member has. */
 static RaftIndex
-last_unneeded(RaftNode *node, const RaftStatus *status)
+droppable(const RaftStatus *status)
 {
-	RaftIndex	oldest_chunk;
-
-	pg_read_barrier();			/* the applier has published this before its index */
-	oldest_chunk = raft_group_oldest_chunk(node->group);
-	return oldest_chunk == 0 ? status->applied : Min(status->applied, oldest_chunk - 1);
-}
-
-/* Returns the last of these entries that every member has. */
-static RaftIndex
-droppable(RaftNode *node, const RaftStatus *status)
-{
-	return Min(status->floor, last_unneeded(node, status));
+	return Min(status->floor, status->applied);
 }
 
 /*
@@ -278,7 +267,7 @@ give_up_laggards(RaftNode *node, const RaftStatus *status)
 	uint64		capacity = raft_log_capacity(node->writer);
 	uint64		used = raft_log_used(node->writer);
 	uint64		percent = is_catching_up(node, status) ? CATCH_UP_PERCENT : RAFT_LOG_HOLD_PERCENT;
-	RaftIndex	upto = last_unneeded(node, status);
+	RaftIndex	upto = status->applied;
 
 	if (!raft_node_has_many_terms(node))
 	{
@@ -306,7 +295,7 @@ compact(RaftNode *node)
 	uint64		history = raft_log_is_shrinking(node->writer) ? 0 : raft_node_history_bytes(node);
 	uint64		used = raft_log_used(node->writer);
 	uint64		excess = used - Min(used, history);
-	RaftIndex	limit = droppable(node, status);
+	RaftIndex	limit = droppable(status);
 
 	if (excess == 0 && !raft_node_has_many_terms(node))
 		return;
@@ -359,8 +348,8 @@ drop_all(RaftNode *node)
 	RaftStatus	status;
 
 	raft_core_status(node->core, &status);
-	if (droppable(node, &status) >= status.first)
-		drop(node, droppable(node, &status));
+	if (droppable(&status) >= status.first)
+		drop(node, droppable(&status));
 }
 
 void

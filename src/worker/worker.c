@@ -156,7 +156,7 @@ receive(RaftNode *node)
  * front, and returns their number.
  */
 static int
-refuse_old_transactions(RaftNode *node, int n)
+refuse_outdated(RaftNode *node, int n)
 {
 	RaftTerm	term = raft_group_term(node->group);
 	int			kept = 0;
@@ -263,7 +263,7 @@ propose(RaftNode *node)
 	if (n > 0 && node->taken[0].kind == RAFT_ENTRY_CONFIG)
 		n = raft_node_take_change(node, &node->taken[0]) ? 1 : 0;
 	else if (n > 0 && node->role == RAFT_LEADER)
-		n = refuse_what_does_not_fit(node, refuse_old_transactions(node, n));
+		n = refuse_what_does_not_fit(node, refuse_outdated(node, n));
 	if (n > 0)
 	{
 		for (int i = 0; i < n; i++)

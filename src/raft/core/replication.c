@@ -323,8 +323,9 @@ is_given_up(const RaftCore *core, const RaftProgress *progress)
 /*
  * Advances the index up to which every member has the log, voter or learner.  No member
  * needs these entries any more.  A member that has lost entries is left out, because
- * sending them again does not repair it.  So is one that is given up.  The members are certain
- * only once their configuration is committed: a removed one may be back under the next leader.
+ * sending them again does not repair it.  One that is given up will continue after a snapshot, so
+ * it needs only what we have not applied.  The members are certain only once their configuration is
+ * committed: a removed one may be back under the next leader.
  */
 static void
 advance_floor(RaftCore *core)
@@ -334,9 +335,12 @@ advance_floor(RaftCore *core)
 	if (membership_active(core)->index > core->commit)
 		return;
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		if (!core->progress[i].lost && core->progress[i].flags != 0 &&
-			!is_given_up(core, &core->progress[i]))
-			lowest = raft_min(lowest, core->progress[i].match);
+	{
+		const RaftProgress *progress = &core->progress[i];
+
+		if (!progress->lost && progress->flags != 0)
+			lowest = raft_min(lowest, is_given_up(core, progress) ? core->applied : progress->match);
+	}
 	core->floor = raft_max(core->floor, lowest);
 }
 

@@ -9,6 +9,7 @@
  *-------------------------------------------------------------------------
  */
 #include "raft/wire/bytes.h"
+#include "raft/wire/kinds.h"
 #include "raft/wire/message.h"
 
 #include <string.h>
@@ -193,7 +194,7 @@ is_rejected(const RaftMessage *message)
 		is_entry(message, message->rejected.hint, message->rejected.hint_term);
 }
 
-/* The core's own kinds cannot be forwarded. */
+/* Only the leader itself proposes the core's kinds, and those that belong to transactions. */
 static bool
 is_forward(const RaftMessage *message)
 {
@@ -202,6 +203,8 @@ is_forward(const RaftMessage *message)
 		const RaftEntry *entry = &message->entries[i];
 
 		if (entry->term != message->term || entry->kind < RAFT_ENTRY_HOST ||
+			raft_is_transaction(entry->kind) || entry->kind == RAFT_ENTRY_CHUNK ||
+			entry->kind == RAFT_ENTRY_RELEASE ||
 			entry->origin.node != message->from || entry->origin.serial == 0 ||
 			entry->origin.serial > MAX_NUMBER)
 			return false;

@@ -290,8 +290,7 @@ store_applied(Applier *applier)
 	};
 
 	if (applier->store_at == 0 || raft_injected("store_late") ||
-		(raft_applying_store_wanted(applier->group) <= applier->stored &&
-		 applier->unstored_bytes < raft_store_applied_bytes() && raft_now() < applier->store_at))
+		(applier->unstored_bytes < raft_store_applied_bytes() && raft_now() < applier->store_at))
 		return false;
 
 	SetCurrentStatementStartTimestamp();

@@ -38,12 +38,6 @@ raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		raft_parallel_stop(&entry->origin);
 }
 
-bool
-raft_noop_has_effects(const RaftBatchEntry *item, const RaftApplyState *state)
-{
-	return state->oldest_chunk != 0;
-}
-
 /* --- reading them --- */
 
 /* Raises the error for chunks that the log lacks, or that do not add up to segments. */

@@ -64,7 +64,7 @@ refuse_unknown(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 
 static const RaftKind kinds[] = {
 	/* kind, has_effects, prepare, execute, committed */
-	{RAFT_ENTRY_NOOP, raft_noop_has_effects, NULL, raft_chunk_execute, NULL},
+	{RAFT_ENTRY_NOOP, NULL, NULL, raft_chunk_execute, NULL},
 	{RAFT_ENTRY_CONFIG, always, NULL, execute_config, NULL},
 	{RAFT_ENTRY_COMMAND, raft_command_has_effects, raft_skip_prepare, raft_command_execute, NULL},
 	{RAFT_ENTRY_REQUEST, always, raft_request_prepare, raft_request_execute, NULL},

@@ -76,7 +76,6 @@ extern void raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBat
 
 /* Executes a chunk, a release or a no-op: notes which chunks are open after it. */
 extern void raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
-extern bool raft_noop_has_effects(const RaftBatchEntry *item, const RaftApplyState *state);
 
 /* Reads the segments that the chunks of a transaction contain, from the log. */
 typedef struct RaftChunkReader

@@ -29,7 +29,6 @@ struct RaftApplying
 	pg_atomic_uint64 failed_index;	/* the entry at which the applier has failed .. */
 	pg_atomic_uint32 failed_attempts;	/* .. so many times in a row */
 	pg_atomic_uint64 skips_end; /* no later entry skips another; set before the group's "ready" */
-	pg_atomic_uint64 store_wanted;	/* a session waits until raft.applied says at least this */
 };
 
 /* Fewer failures may be bad luck: a deadlock, a cancel. */
@@ -48,7 +47,6 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&applying->failed_index, 0);
 	pg_atomic_init_u32(&applying->failed_attempts, 0);
 	pg_atomic_init_u64(&applying->skips_end, 0);
-	pg_atomic_init_u64(&applying->store_wanted, 0);
 }
 
 static void
@@ -60,7 +58,6 @@ reset(RaftGroup *group)
 	pg_atomic_write_u64(&applying->since, 0);
 	pg_atomic_write_u32(&applying->failed_attempts, 0);
 	pg_atomic_write_u64(&applying->skips_end, 0);
-	pg_atomic_write_u64(&applying->store_wanted, 0);
 }
 
 const RaftGroupPart raft_applying_part = {
@@ -79,19 +76,6 @@ RaftTime
 raft_applying_since(RaftGroup *group)
 {
 	return pg_atomic_read_u64(&group->applying->since);
-}
-
-void
-raft_applying_request_store(RaftGroup *group, RaftIndex index)
-{
-	pg_atomic_write_u64(&group->applying->store_wanted, index);
-	raft_applying_wake(group);
-}
-
-RaftIndex
-raft_applying_store_wanted(RaftGroup *group)
-{
-	return pg_atomic_read_u64(&group->applying->store_wanted);
 }
 
 void

@@ -19,13 +19,9 @@ extern RaftWorkerKind raft_applying_worker(RaftGroup *group);
 extern RaftTime raft_applying_since(RaftGroup *group);
 #define raft_applying_wake(group) raft_group_wake(group, raft_applying_worker(group))
 
-/* Asks the applier to store its index without the usual delay, until it has reached this one. */
-extern void raft_applying_request_store(RaftGroup *group, RaftIndex index);
-
 /* --- applier --- */
 
-/* Return that index, and the last entry that may skip another one. */
-extern RaftIndex raft_applying_store_wanted(RaftGroup *group);
+/* Returns the last entry that may skip another one. */
 extern RaftIndex raft_applying_skips_end(RaftGroup *group);
 
 /* Before each batch; false while the snapshot worker replaces the state. */

@@ -155,7 +155,7 @@ publish_installed(RaftGroup *group, RaftGroupInstalled *out)
  *
  * They may never come: the log may be full of entries that are applied only after this snapshot, or
  * the leader may have dropped them.  If no more arrive, install the snapshot, and the log restarts
- * after it.
+ * after it, or before its open chunks.
  */
 static void
 await_log(RaftGroup *group, RaftIndex index)

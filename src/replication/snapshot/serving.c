@@ -179,17 +179,18 @@ choose_format(int32 lowest, int32 highest)
 	return RAFT_SNAPSHOT_FORMAT;
 }
 
-/* Returns the index in raft.applied.  A snapshot that is taken later has at least that. */
+/* Returns the index that the tables have.  A snapshot that is taken later has at least that. */
 static RaftIndex
 stored_index(void)
 {
 	RaftApplied applied;
+	RaftIndex	upper_bound;
 
-	raft_applied_read(&applied);
+	(void) raft_position_read(&applied, &upper_bound);
 	return applied.index;
 }
 
-/* Waits until the index is stored.  The applier delays that for some entries, so ask it. */
+/* Waits until a snapshot would have this index.  For entries without effects that takes a moment. */
 static void
 await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
 {
@@ -211,7 +212,6 @@ await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
 					 errmsg("this node has not applied enough of the log to serve a snapshot"),
 					 errdetail("It has applied the log up to index %llu; the snapshot must reach %llu.",
 							   (unsigned long long) stored, (unsigned long long) least)));
-		raft_applying_request_store(group, least);
 		ConditionVariableTimedSleep(&group->applied_cv, remaining_ms, wait_event);
 	}
 	ConditionVariableCancelSleep();

@@ -45,8 +45,8 @@ append_item(RaftTids *tids, uint64 item)
 		tids->items[tids->n++] = item;
 }
 
-static void
-add_item(RaftTids *tids, uint64 item)
+void
+raft_tids_add(RaftTids *tids, ItemPointer tid)
 {
 	if (tids->n == tids->allocated)
 	{
@@ -57,28 +57,7 @@ add_item(RaftTids *tids, uint64 item)
 			repalloc_huge(tids->items, size);
 		tids->allocated = allocated;
 	}
-	append_item(tids, item);
-}
-
-void
-raft_tids_add(RaftTids *tids, ItemPointer tid)
-{
-	add_item(tids, item_of(tid));
-}
-
-void
-raft_tids_add_all(RaftTids *tids, const RaftTids *more)
-{
-	for (int64 i = 0; i < more->n; i++)
-		add_item(tids, more->items[i]);
-}
-
-void
-raft_tids_free(RaftTids *tids)
-{
-	if (tids->items != NULL)
-		pfree(tids->items);
-	*tids = (RaftTids) {0};
+	append_item(tids, item_of(tid));
 }
 
 /* Usually the heap has filled up in this order anyway. */

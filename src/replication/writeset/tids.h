@@ -28,11 +28,8 @@ typedef struct RaftTidCursor
 	int			bit;
 } RaftTidCursor;
 
-/* These leave the set unsorted. */
+/* This leaves the set unsorted. */
 extern void raft_tids_add(RaftTids *tids, ItemPointer tid);
-extern void raft_tids_add_all(RaftTids *tids, const RaftTids *more);
-
-extern void raft_tids_free(RaftTids *tids);
 
 /* Returns a copy of those that were added since the last call.  The set must never be sorted. */
 extern RaftTids raft_tids_since(RaftTids *tids);

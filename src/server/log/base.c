@@ -113,12 +113,9 @@ read_entry(RaftLogReader *reader, RaftIndex index, RaftLogBase *base)
 {
 	StringInfoData record;
 	RaftEntry	entry;
-	uint32		length;
 
 	initStringInfo(&record);
-	if (raft_log_read(reader, index, index, 1, &record) != index ||
-		raft_record_decode((const uint8 *) record.data, record.len, record.len, &index, &entry,
-						   &length) != RAFT_DECODE_OK)
+	if (!raft_log_read_entry(reader, index, &record, &entry))
 		return false;
 	*base = (RaftLogBase) {
 		.index = index,.term = entry.term,.clock = entry.clock,

@@ -321,16 +321,12 @@ raft_fetch_row(Relation rel, ItemPointer tid, Snapshot snapshot, TupleTableSlot 
 {
 	RaftLogReader *reader = raft_log_reader_for(rel);
 	RaftIndex	index = index_of_tid(tid);
-	RaftIndex	found;
 	RaftEntry	entry;
-	uint32		length;
 	StringInfoData record;
 	bool		there;
 
 	initStringInfo(&record);
-	there = raft_log_read(reader, index, index, 0, &record) == index &&
-		raft_record_decode((uint8 *) record.data, record.len, MaxAllocSize,
-						   &found, &entry, &length) == RAFT_DECODE_OK;
+	there = raft_log_read_entry(reader, index, &record, &entry);
 	if (there)
 	{
 		store_entry(rel, slot, index, &entry);

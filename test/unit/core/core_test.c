@@ -887,6 +887,11 @@ core_floor_passes_the_absent(Sim *sim)
 		solo_receive(&solo, solo_ack(2, 2, 4));
 	}
 	sim_check(sim, solo.status.floor == 4, "entries are kept that cannot help an absent peer");
+	solo_propose(&solo, 2);
+	solo_durable(&solo);
+	solo_receive(&solo, solo_ack(2, 2, 6));
+	sim_check(sim, solo.status.commit == 6 && solo.status.floor == 4,
+			  "entries may be dropped that would follow its snapshot");
 }
 
 /* A peer that has lost its log cannot catch up if entries have been dropped. */

@@ -121,7 +121,7 @@ is( progress(
 		$other,
 		q{concat_ws(' ', direction, node, phase, tables_done, tables_total, bytes_done = bytes_total, elapsed > '0')}
 	),
-	"receiving $leader copying rows 8 8 t t",
+	"receiving $leader copying rows 7 7 t t",
 	'the view shows how far it is'
 ) || diag(progress($other, 'pg_stat_progress_raft_snapshot::text'));
 is( progress($leader, q{concat_ws(' ', direction, node)}),

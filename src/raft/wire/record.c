@@ -21,8 +21,10 @@ xid_checksum(const uint8_t header[RAFT_RECORD_HEADER])
 static uint32_t
 record_crc(const uint8_t header[RAFT_RECORD_HEADER], const uint8_t *data, size_t size)
 {
+	static const uint8_t no_xid[8];
 	uint32_t	crc = raft_host_crc32c(0, header + 8, XID_OFFSET - 8);
 
+	crc = raft_host_crc32c(crc, no_xid, sizeof(no_xid));
 	if (size > 0)
 		crc = raft_host_crc32c(crc, data, size);
 	return raft_host_crc32c(crc, header, 4) ^ xid_checksum(header);

@@ -8,7 +8,7 @@
  *
  * RAFT_RECORD_HEADER bytes and the data:
  *		 0	uint32	length of the whole record
- *		 4	uint32	CRC-32C of bytes 8 .. 60, the data and the length; XOR both halves of the xid
+ *		 4	uint32	CRC-32C of bytes 8 .. length with xid 0, then of the length; XOR the xid's halves
  *		 8	uint64	index
  *		16	uint64	term
  *		24	uint64	clock

@@ -212,7 +212,7 @@ typedef struct RaftGroup
 	pg_atomic_uint64 ready;		/* node worker: last entry that may be applied */
 	pg_atomic_uint64 visible;	/* holder of order_lock: last entry that has taken effect */
 	pg_atomic_uint64 durable_applied;	/* applier: last entry durably applied */
-	pg_atomic_uint64 oldest_chunk;	/* applier, before "visible": as is durable in raft.applied */
+	pg_atomic_uint64 oldest_chunk;	/* applier: that of raft.applied, once it is flushed */
 	pg_atomic_uint64 term;		/* node worker: current term */
 	pg_atomic_uint64 first_of_term; /* node worker: as leader, its first entry; set before role */
 	pg_atomic_uint32 role;		/* node worker: RaftRole */

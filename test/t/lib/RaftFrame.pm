@@ -171,7 +171,7 @@ sub record
 	my $xid = $field{xid} // 0;
 
 	return pack('a* V a* Q< a*',
-		$length, $field{crc} // crc32c($body . $data . $length) ^ $xid,
+		$length, $field{crc} // crc32c($body . "\0" x 8 . $data . $length) ^ $xid,
 		$body,   $xid, $data);
 }
 

@@ -821,7 +821,7 @@ core_batch_of_one_step(Sim *sim)
 	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	RaftSettings settings = solo.core->settings;
 
-	settings.max_batch_bytes = 150;	/* two entries of 68 bytes */
+	settings.max_batch_bytes = 170;	/* two entries of 76 bytes */
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
 	solo_become_leader(&solo, 1, 3);
 	solo_durable(&solo);
@@ -847,7 +847,7 @@ core_window_of_bytes(Sim *sim)
 	RaftSettings settings = solo.core->settings;
 	uint32_t	appends = 0;
 
-	settings.max_inflight_bytes = 150;	/* the third entry of 68 bytes fills it */
+	settings.max_inflight_bytes = 170;	/* the third entry of 76 bytes fills it */
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
 	solo_become_leader(&solo, 1, 3);
 	solo_durable(&solo);

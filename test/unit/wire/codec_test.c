@@ -167,7 +167,7 @@ encode_frame(Rng *rng, RaftMessage *message, uint16_t version, uint32_t n, RaftE
 		entries[i] = random_entry(rng, term, 40);
 		if (forward)
 		{
-			entries[i].kind |= 4;
+			entries[i].kind |= 16;
 			entries[i].origin.node = message->from;
 			entries[i].origin.serial = rng_between(rng, 1, 1000);
 		}
@@ -259,6 +259,10 @@ codec_record_round_trip(Sim *sim)
 		sim_check(sim, raft_record_decode(bytes, size, size - 1, &decoded_index, &decoded,
 										  &length) ==
 				  RAFT_DECODE_LENGTH, "a record over the limit is accepted");
+		raft_record_set_xid(bytes, index);
+		sim_check(sim, raft_record_xid(bytes) == index &&
+				  raft_record_decode(bytes, size, size, &decoded_index, &decoded, &length) ==
+				  RAFT_DECODE_OK, "a record with an xid is refused");
 	}
 }
 
@@ -412,7 +416,7 @@ codec_forward_rules(Sim *sim)
 {
 	const RaftEntry right = {.term = 5, .kind = RAFT_ENTRY_HOST,
 							 .origin = {.node = 1, .serial = 9}};
-	RaftEntry	entries[] = {right, right, right, right, right, right};
+	RaftEntry	entries[] = {right, right, right, right, right, right, right, right, right};
 	RaftMessage message = {.type = RAFT_MSG_FORWARD, .from = 1, .to = 2, .boot = 1, .term = 5,
 						   .n_entries = 1};
 
@@ -421,6 +425,9 @@ codec_forward_rules(Sim *sim)
 	entries[3].origin.node = 2;
 	entries[4].origin.serial = 0;
 	entries[5].origin.serial = UINT64_MAX;
+	entries[6].kind = RAFT_ENTRY_TRANSACTION;
+	entries[7].kind = RAFT_ENTRY_CHUNK;
+	entries[8].kind = RAFT_ENTRY_RELEASE;
 	for (size_t i = 0; i < lengthof(entries); i++)
 	{
 		RaftEntry	scratch[MAX_ENTRIES];

@@ -698,8 +698,8 @@ evaluate_condition(ExprState *state, ExprContext *context, bool *isnull)
  * NULL, and on ExecQual(), which just calls evalfunc, as it does for JIT-compiled expressions.
  */
 void
-raft_set_trigger_condition(EState *estate, ResultRelInfo *target, int trigger,
-						   RaftTriggerCondition function)
+raft_set_trigger_condition(EState *estate, ResultRelInfo *target,
+						   bool (*matches) (const Trigger *), RaftTriggerCondition function)
 {
 	Condition  *condition = MemoryContextAlloc(estate->es_query_cxt, sizeof(Condition));
 
@@ -707,7 +707,11 @@ raft_set_trigger_condition(EState *estate, ResultRelInfo *target, int trigger,
 		.state = {.type = T_ExprState,.flags = EEO_FLAG_IS_QUAL,.evalfunc = evaluate_condition},
 		.table = target->ri_RelationDesc,.function = function
 	};
-	target->ri_TrigWhenExprs[trigger] = &condition->state;
+	for (int i = 0; i < target->ri_TrigDesc->numtriggers; i++)
+	{
+		if (matches(&target->ri_TrigDesc->triggers[i]))
+			target->ri_TrigWhenExprs[i] = &condition->state;
+	}
 }
 
 /* --- locks --- */

@@ -100,10 +100,11 @@ extern TupleDesc raft_composite_copy_descriptor(Oid type);
 typedef bool (*RaftTriggerCondition) (Relation table, ItemPointer old, ItemPointer new);
 
 /*
- * Makes the executor call this function in place of the stored condition of a trigger, which is
- * given by its position in ri_TrigDesc.  That lasts as long as the ResultRelInfo.
+ * Makes the executor call this function in place of the stored condition of each trigger in
+ * ri_TrigDesc that matches.  That lasts as long as the ResultRelInfo.
  */
-extern void raft_set_trigger_condition(EState *estate, ResultRelInfo *target, int trigger,
+extern void raft_set_trigger_condition(EState *estate, ResultRelInfo *target,
+									   bool (*matches) (const Trigger *),
 									   RaftTriggerCondition function);
 
 /* Pushes and returns a copy of an MVCC snapshot that sees our changes before this command. */

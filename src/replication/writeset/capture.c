@@ -388,13 +388,8 @@ raft_capture_executor_start(EState *estate)
 
 	foreach(cell, estate->es_opened_result_relations)
 	{
-		ResultRelInfo *target = lfirst(cell);
-
-		for (int i = 0; target->ri_TrigDesc != NULL && i < target->ri_TrigDesc->numtriggers; i++)
-		{
-			if (raft_is_row_capture(&target->ri_TrigDesc->triggers[i]))
-				raft_set_trigger_condition(estate, target, i, note_write);
-		}
+		if (((ResultRelInfo *) lfirst(cell))->ri_TrigDesc != NULL)
+			raft_set_trigger_condition(estate, lfirst(cell), raft_is_row_capture, note_write);
 	}
 }
 

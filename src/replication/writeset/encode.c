@@ -423,9 +423,12 @@ begin_source(Source *source, Relation table, const RaftTouched *touched, Output 
 	source->is_emptied = raft_touched_by(touched->truncated);
 	source->is_new = table->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(table);
 	source->is_partial = only_noted || raft_has_new_file(table);
-	source->same = palloc(n * sizeof(bool));
-	source->old.values = palloc(n * sizeof(Datum));
-	source->old.nulls = palloc(n * sizeof(bool));
+	if (touched->old.n > 0)
+	{
+		source->same = palloc(n * sizeof(bool));
+		source->old.values = palloc(n * sizeof(Datum));
+		source->old.nulls = palloc(n * sizeof(bool));
+	}
 	source->new.values = palloc(n * sizeof(Datum));
 	source->new.nulls = palloc(n * sizeof(bool));
 	source->row_context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg row",
@@ -454,7 +457,7 @@ encode_table(Relation table, RaftTouched *touched, Output *output, bool only_not
 	{
 		raft_tids_sort(&touched->old);
 		raft_tids_sort(&touched->new);
-		source.unsent = raft_tids_copy(&touched->new);
+		source.unsent = touched->old.n > 0 ? raft_tids_copy(&touched->new) : touched->new;
 		send_old(&source);
 		send_new(&source);
 	}

@@ -13,7 +13,6 @@
 #include "replication/apply/blockers.h"
 #include "replication/order/applying.h"
 #include "replication/order/pressure.h"
-#include "replication/order/shared.h"
 #include "server/group/health.h"
 #include "server/group/workers.h"
 #include "worker/node.h"

@@ -29,7 +29,6 @@
 #include "replication/snapshot/locks.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/writeset.h"
-#include "server/catalog/large_objects.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/snapmgr.h"

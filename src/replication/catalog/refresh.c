@@ -25,7 +25,6 @@
 #include "replication/catalog/files.h"
 #include "replication/catalog/store.h"
 #include "replication/catalog/temporary.h"
-#include "replication/writeset/decode.h"
 #include "replication/writeset/writeset.h"
 #include "util/catalog_rows.h"
 #include "util/dependents.h"

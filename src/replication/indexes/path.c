@@ -27,7 +27,6 @@
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "replication/indexes/settings.h"
-#include "server/catalog/node.h"
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/array.h"

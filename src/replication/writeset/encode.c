@@ -37,7 +37,6 @@
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/layout.h"
-#include "replication/writeset/replicated.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/values.h"
 #include "replication/writeset/writeset.h"

@@ -35,7 +35,6 @@
 #include "server/catalog/named.h"
 #include "storage/lmgr.h"
 #include "util/pg_private.h"
-#include "util/privileges.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"

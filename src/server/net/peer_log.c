@@ -159,8 +159,13 @@ raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 
 /* --- progress --- */
 
-bool
-raft_note_peer_progress(RaftNodeId id, RaftIndex position, RaftTerm term)
+/*
+ * Stores that the peer's log is durable and committed up to position, and that the peer is in
+ * this term.  Uses a transaction of its own, which waits neither for locks nor for the disk.
+ * Returns false if another transaction has locked the table or the row.
+ */
+static bool
+note_peer_progress(RaftNodeId id, RaftIndex position, RaftTerm term)
 {
 	MemoryContext context = CurrentMemoryContext;
 	bool		noted = false;
@@ -229,7 +234,7 @@ raft_high_water_note(RaftHighWater *marks, RaftNodeId sender)
 	if (!has_news(marks))
 		return;
 	marks->noted_at = raft_now();
-	if (!raft_note_peer_progress(sender, marks->acknowledged, marks->term))
+	if (!note_peer_progress(sender, marks->acknowledged, marks->term))
 		return;					/* try again next time */
 	marks->noted_acknowledged = marks->acknowledged;
 	marks->noted_term = marks->term;

@@ -43,13 +43,6 @@ extern void raft_check_peer_log(const RaftCaller *caller, const RaftPeerNaming *
  */
 extern void raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming);
 
-/*
- * Stores that the peer's log is durable and committed up to position, and that the peer is in
- * this term.  Uses a transaction of its own, which waits neither for locks nor for the disk.
- * Returns false if another transaction has locked the table or the row.
- */
-extern bool raft_note_peer_progress(RaftNodeId peer, RaftIndex position, RaftTerm term);
-
 /* --- what the sender of a stream must never lose --- */
 
 typedef struct RaftHighWater

@@ -42,8 +42,15 @@ ok($cluster->on_leader("SELECT raft_propose('without the third'::text)", $leader
 
 my $node = $cluster->node($third);
 $node->safe_psql('postgres', 'CREATE DATABASE other');
-$node->safe_psql('other',    'CREATE EXTENSION raft_pg');
-$node->safe_psql('other',    'SELECT raft_start()');
+
+# These sessions write, and so learn that the database has no extension.
+my %early = map { $_ => $cluster->client($third, dbname => 'other') } qw(creator bystander);
+$early{$_}->query("CREATE TABLE $_ (id int PRIMARY KEY); DELETE FROM $_") foreach keys %early;
+$early{creator}->query('BEGIN; CREATE EXTENSION raft_pg; DELETE FROM creator; ROLLBACK');
+ok(!$early{creator}->query('DELETE FROM creator')->{error},
+	'a session writes after its CREATE EXTENSION was rolled back');
+$early{creator}->query('CREATE EXTENSION raft_pg');
+$node->safe_psql('other', 'SELECT raft_start()');
 ok( $cluster->wait_until(
 		'a group of one in another database',
 		sub {
@@ -53,6 +60,16 @@ ok( $cluster->wait_until(
 	'a second database runs a group of its own');
 ok($cluster->value($third, "SELECT raft_propose('x'::text)", dbname => 'other'),
 	'which takes commands');
+$cluster->value($third, 'SELECT raft_barrier()', dbname => 'other');
+foreach my $name (sort keys %early)
+{
+	my $entries = q{SELECT count(*) FROM raft.log WHERE kind LIKE '%transaction'};
+	my $before  = $early{$name}->value($entries);
+
+	$early{$name}->query("CREATE TABLE later_$name (id int)");
+	cmp_ok($early{$name}->value($entries), '>', $before, 'an earlier session notices the extension');
+	$early{$name}->close;
+}
 my $out = $node->psql('postgres', 'DROP DATABASE other', on_error_die => 0);
 is($out, 0, 'DROP DATABASE works while its workers run');
 is($cluster->value($third, "SELECT count(*) FROM pg_database WHERE datname = 'other'"),

@@ -123,9 +123,14 @@ static Oid	cached_table = InvalidOid;
 static bool cached_answer;
 static RaftAdoptionStage cached_stage;
 
+/* That there is no such table holds until any relation is invalidated, as a new one always is. */
+static uint64 invalidations = 1;
+static uint64 absent_at = 0;
+
 static void
 invalidate(Datum arg, Oid relation)
 {
+	invalidations++;
 	if (relation == cached_table || !OidIsValid(relation))
 		cached_table = InvalidOid;
 }
@@ -163,6 +168,7 @@ bool
 raft_replicates_database(void)
 {
 	static bool registered = false;
+	uint64		seen = invalidations;	/* the lookup itself may receive more */
 	Oid			table;
 	Relation	relation;
 	Snapshot	snapshot;
@@ -170,15 +176,17 @@ raft_replicates_database(void)
 	/* our own scripts may be halfway through altering the table; their commit asks again */
 	if (creating_extension && CurrentExtensionObject == get_extension_oid(RAFT_EXTENSION, true))
 		return false;
-	if (OidIsValid(cached_table))
-		return cached_answer;
-	table = get_relname_relid(raft_node_table.name, get_namespace_oid(RAFT_SCHEMA, true));
-	if (!OidIsValid(table) || IsBinaryUpgrade ||
-		!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
-		return false;
+	if (OidIsValid(cached_table) || absent_at == seen)
+		return OidIsValid(cached_table) && cached_answer;
 	if (!registered)
 		CacheRegisterRelcacheCallback(invalidate, (Datum) 0);
 	registered = true;
+	table = get_relname_relid(raft_node_table.name, get_namespace_oid(RAFT_SCHEMA, true));
+	if (!OidIsValid(table) && !raft_is_worker)	/* a worker may be replacing the catalogs */
+		absent_at = seen;
+	if (!OidIsValid(table) || IsBinaryUpgrade ||
+		!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+		return false;
 
 	relation = table_open(table, AccessShareLock);
 	InvalidateCatalogSnapshot();

@@ -8,9 +8,11 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	spares   => ['d'],
 	settings => {
 		'raft_pg.max_log_size'     => '4MB',
 		'raft_pg.max_apply_delay'  => -1,
@@ -55,5 +57,19 @@ $blocker->query('ROLLBACK');
 ok($cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }),
 	'they can be applied: proposals are accepted again');
 ok($cluster->wait_same_state, 'all three hold the same');
+
+# A member that is away gets three quarters of the log.  One that is joining gets more, because it
+# would have to take its snapshot again.
+$cluster->start_spares('d');
+my $joining = RaftInjection->new($cluster, 'd');
+$joining->set('opening', 'wait');
+$cluster->node('d')
+  ->safe_psql('postgres', "SELECT raft_start('d', join_to => '" . $cluster->conninfo($leader) . "')");
+$joining->wait_reached('opening');
+my $joined = $cluster->state($leader)->{last_index};
+$client->query($large) foreach 1 .. 17;    # 82 percent
+cmp_ok($cluster->value($leader, 'SELECT first_index FROM pg_stat_raft'),
+	'<=', $joined + 1, 'the log keeps more than three quarters for a member that is joining');
+$joining->clear('opening');
 
 done_testing();

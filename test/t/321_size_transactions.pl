@@ -64,9 +64,11 @@ run('BEGIN',
 $disk->fill($leader);
 my $error = $client->query('COMMIT')->{error};
 $disk->go_on($leader);
+
+# If it is the log, the leader may refuse a chunk before or after it has released the earlier ones.
 like(
 	"$error->{C} $error->{M}",
-	qr/^(?:53100 not enough disk space to replicate|54000 transaction is too large)/,
+	qr/^(?:53100 not enough disk space|53400 the Raft log is full|54000 transaction is too large)/,
 	'without room for its chunks, COMMIT fails');
 $cluster->on_leader('INSERT INTO small VALUES (-1)');
 is(on_all('SELECT oldest_chunk FROM raft.applied'), '0 0 0', 'and its chunks are released');

@@ -3,7 +3,7 @@
 #     until all three servers show their effects, and the processor time that these have used.
 #     Sourced by propose.
 
-bulk_rows=500000
+bulk_rows=${ROWS:-500000}
 
 # name|statement, in the order in which they run
 bulk_works=(
@@ -14,6 +14,7 @@ bulk_works=(
     'UPDATE of 10000, no key|UPDATE few SET number = number + 1'
     'UPDATE of 1000000, no key|UPDATE many SET number = number + 1'
 )
+[ -z "${ROWS:-}" ] || bulk_works=("${bulk_works[0]}")
 
 # Prints SQL that makes a table without a key: name rows.
 keyless()

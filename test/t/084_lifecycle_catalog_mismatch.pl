@@ -43,7 +43,7 @@ my %update = (
 			EXECUTE FUNCTION raft.planted();
 		CREATE RULE planted AS ON INSERT TO raft.failures DO ALSO SELECT 1 / 0});
 my %reason = (
-	applied  => qr/"raft\.applied" does not match this version .*48 columns instead of 8/,
+	applied  => qr/"raft\.applied" does not match this version .*49 columns instead of 9/,
 	failures => qr/"raft\.failures" does not match this version .*7 columns instead of 6/,
 	node     => qr/"raft\.node" does not match this version .*15 columns instead of 14/,
 	unlogged => qr/"raft\.applied" does not match this version .*survive/);

@@ -213,6 +213,8 @@ execute_write(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
 static bool
 read_range(RaftNode *node, RaftIndex first, RaftIndex last)
 {
+	uint8	   *records;
+
 	if (node->range_first == first && node->range_last == last)
 		return true;
 
@@ -220,9 +222,11 @@ read_range(RaftNode *node, RaftIndex first, RaftIndex last)
 	resetStringInfo(&node->range);
 	if (raft_log_read(node->reader, first, last, MaxAllocSize, &node->range) != last)
 		return false;
-	for (uint8 *record = (uint8 *) node->range.data;
-		 record < (uint8 *) node->range.data + node->range.len; record += raft_record_length(record))
-		raft_record_set_xid(record, 0);
+
+	/* the xids of our sessions stay on this node */
+	records = (uint8 *) node->range.data;
+	for (int at = 0; at < node->range.len; at += raft_record_length(records + at))
+		raft_record_set_xid(records + at, 0);
 	node->range_first = first;
 	node->range_last = last;
 	return true;

@@ -43,7 +43,7 @@ raft_node_observe_applier(RaftNode *node)
 	durable = raft_group_durable_applied(node->group);
 	visible = raft_group_visible(node->group);
 
-	/* open chunks count as not applied, so they are not dropped; the applier publishes them first */
+	/* open chunks count as not applied, so that they stay; the applier publishes them first */
 	pg_read_barrier();
 	if ((oldest_chunk = raft_group_oldest_chunk(node->group)) != 0)
 		durable = Min(durable, oldest_chunk - 1);

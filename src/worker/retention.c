@@ -84,8 +84,8 @@ report_level(RaftNode *node, uint64 percent)
 }
 
 /*
- * Logs a line when a level is reached, and one when there is room again.  Entries that are kept only
- * for another member do not count, because they are dropped before any proposal is refused.
+ * Logs a line when a level is reached, and one when there is room again.  Entries that are kept
+ * only for another member do not count, because they are dropped before any proposal is refused.
  */
 static void
 watch_level(RaftNode *node, uint64 percent)

@@ -339,7 +339,8 @@ advance_floor(RaftCore *core)
 		const RaftProgress *progress = &core->progress[i];
 
 		if (!progress->lost && progress->flags != 0)
-			lowest = raft_min(lowest, is_given_up(core, progress) ? core->applied : progress->match);
+			lowest = raft_min(lowest,
+							  is_given_up(core, progress) ? core->applied : progress->match);
 	}
 	core->floor = raft_max(core->floor, lowest);
 }

@@ -8,7 +8,8 @@
  *
  * RAFT_RECORD_HEADER bytes and the data:
  *		 0	uint32	length of the whole record
- *		 4	uint32	CRC-32C of bytes 8 .. length with xid 0, then of the length; XOR the xid's halves
+ *		 4	uint32	CRC-32C of bytes 8 .. length with an xid of 0, then of the length;
+ *					combined by XOR with both halves of the xid
  *		 8	uint64	index
  *		16	uint64	term
  *		24	uint64	clock

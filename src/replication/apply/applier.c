@@ -220,11 +220,10 @@ load_state(Applier *applier)
 	applier->n_installed = raft_snapshot_count(applier->group);
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
-	raft_applied_read(&applied);
-	check_stored(applier, applied.index);
 
 	/* if this is too low, raft_position_check_aborted() stops us at the entry that is in doubt */
 	stored = raft_position_read(&applied, &upper_bound);
+	check_stored(applier, stored);
 	if (raft_unbuilt_list() != NIL)
 		raft_group_want_maintenance(applier->group);
 

@@ -3,11 +3,11 @@
  * position.c
  *	  Which entries of the log the tables contain, including those that sessions have committed.
  *
- * A session commits its own entry without updating raft.applied: that would make each commit slower,
- * and leave a dead row for as long as any old MVCC snapshot is open.  Instead, the node worker stores
- * the session's xid with the entry, in this node's log only.  The entry has taken effect if that
- * transaction has committed.  The applier brings the row up to date a few times a second, and the
- * log keeps the entries until it has done so.
+ * A session commits its own entry without updating raft.applied: that would make each commit
+ * slower, and leave a dead row for as long as any old MVCC snapshot is open.  Instead, the node
+ * worker stores the session's xid with the entry, in this node's log only.  The entry has taken
+ * effect if that transaction has committed.  The applier brings the row up to date a few times a
+ * second, and the log keeps the entries until it has done so.
  *
  *-------------------------------------------------------------------------
  */

@@ -190,7 +190,7 @@ stored_index(void)
 	return applied.index;
 }
 
-/* Waits until a snapshot would have this index.  For entries without effects that takes a moment. */
+/* Waits until a snapshot would have this index.  Entries without effects take a moment. */
 static void
 await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
 {

@@ -4,9 +4,9 @@
  *	  The table raft.applied, and three more tables that say how far this node has executed the log.
  *
  * raft.applied has one row, which is updated in the transaction that contains the effects of the
- * entries that the applier executes.  This is why each of them takes effect exactly once.  We update
- * the row directly, which costs a quarter of an UPDATE through SPI; therefore the table has no
- * index.  Sessions do not update it: see replication/order/position.c.
+ * entries that the applier executes.  This is why each of them takes effect exactly once.  We
+ * update the row directly, which costs a quarter of an UPDATE through SPI; therefore the table has
+ * no index.  Sessions do not update it: see replication/order/position.c.
  *
  *-------------------------------------------------------------------------
  */

@@ -243,8 +243,8 @@ extern RaftIndex raft_log_read(RaftLogReader *reader, RaftIndex first, RaftIndex
 							   Size max_bytes, StringInfo out);
 
 /*
- * Reads one record into "record", which it resets, and decodes it.  The entry's data points into the
- * record.  Returns false if it is not in the log, and raises ERROR XX001 if it is damaged.
+ * Reads one record into "record", which it resets, and decodes it.  The entry's data points into
+ * the record.  Returns false if it is not in the log, and raises ERROR XX001 if it is damaged.
  */
 extern bool raft_log_read_entry(RaftLogReader *reader, RaftIndex index, StringInfo record,
 								RaftEntry *entry);

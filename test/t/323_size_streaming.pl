@@ -118,7 +118,12 @@ is(outcome('SELECT count(*) FROM item'), 0, 'nothing remains after ROLLBACK');
 
 begin('SAVEPOINT undone', fill('item'));
 run('ROLLBACK TO undone');
-ok(worker_ends(), 'after ROLLBACK TO, the follower gives up the rows at once');
+
+# the worker would also end by itself, after being idle for long
+ok( $cluster->wait_until('the release',
+		sub { $cluster->value($follower, 'SELECT oldest_chunk FROM raft.applied') eq '0' })
+	  && worker_ends(),
+	'after ROLLBACK TO, the follower gives up the rows at once');
 $cluster->client($leader)->query('INSERT INTO item VALUES (1, 1)');
 run(fill('bag'), 'COMMIT');
 is(outcome('SELECT count(*) FROM item'), 1, 'others can take their keys');

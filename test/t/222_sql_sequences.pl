@@ -257,8 +257,9 @@ foreach my $i (0 .. $#fetches)
 leader_does('INSERT INTO turns DEFAULT VALUES');
 $_->close foreach @fetchers;
 lead_on();
+is(leader_does("SELECT nextval('f0')"), 11, 'the next commit covers ROLLBACK');
 is(leader_does("SELECT nextval('f$_')"), 11, "the next commit covers $fetches[$_][0]")
-  foreach 0 .. $#fetches;
+  foreach 1 .. $#fetches;
 
 leader_does('BEGIN', q{SELECT nextval('f0'), nextval('f1'), nextval('f2')},
 	'ROLLBACK', 'ALTER SEQUENCE f0 RENAME TO renamed; ALTER SEQUENCE f1 RESTART; DROP SEQUENCE f2');

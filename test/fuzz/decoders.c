@@ -62,7 +62,7 @@ fuzz_fix_frame(uint8_t *bytes, size_t size, uint8_t flags)
 		bytes[10] = (uint8_t) (1 + bytes[10] % RAFT_MSG_TYPE_MAX);
 		bytes[11] = body_words(bytes[10]);
 	}
-	at = (size_t) (raft_frame_records(bytes) - bytes);
+	at = raft_frame_header_size(bytes);
 	if (size < at)
 		return;
 	put_u32(bytes, (uint32_t) size);
@@ -212,7 +212,7 @@ fuzz_frame(const uint8_t *bytes, size_t size, RaftMessage *message, RaftEntry *s
 	fuzz_check(raft_frame_length(bytes) == size);
 	fuzz_check(raft_message_name(message->type)[0] != '?');
 	fuzz_check(message->n_entries <= MAX_ENTRIES && message->from != 0 && message->to != 0);
-	at = (size_t) (raft_frame_records(bytes) - bytes);
+	at = raft_frame_header_size(bytes);
 	fuzz_check(raft_frame_header(header, get_u16(bytes + 8), group, message,
 								 (uint32_t) (size - at)) == at);
 	fuzz_check(memcmp(header, bytes, at) == 0);

@@ -303,7 +303,7 @@ ok( $cluster->wait_until(
 		'setval() to wait',
 		sub {
 			$cluster->value($leader,
-				q{SELECT count(*) FROM pg_locks WHERE classid = 'pg_sequence'::regclass AND NOT granted}
+				q{SELECT count(*) FROM pg_locks WHERE relation <= 32 AND NOT granted}
 			);
 		}),
 	'its COMMIT waits for one that has read an older position');

@@ -26,7 +26,7 @@ sub begin
 }
 
 $cluster->node($old)
-  ->safe_psql('postgres', q{CREATE SCHEMA app; CREATE TABLE app.item (id int PRIMARY KEY)});
+  ->safe_psql('postgres', q{CREATE SCHEMA app; CREATE TABLE app.item (id int PRIMARY KEY); CREATE SEQUENCE app.n});
 
 # --- a leader is repaired ---
 
@@ -35,13 +35,17 @@ my $repair = begin('SELECT raft_repair()');
 $stop->wait_reached('snapshot_taken');
 my @writers = map { begin($_) } 'INSERT INTO app.item VALUES (1)', 'ALTER TABLE app.item ADD n int',
   q{BEGIN; SET LOCAL raft_pg.request_id = '00000000-0000-0000-0000-000000000001'; COMMIT};
+push @writers, begin(q{SELECT nextval('app.n')});
 $cluster->wait_until(
 	'the writers to wait, or to be through',
 	sub {
 		$cluster->value($old, 'SELECT count(*) FROM pg_locks WHERE NOT granted') +
 		  grep({ $_->is_answered } @writers) >= @writers;
 	});
+is(scalar(grep { $_->is_answered } @writers), 0, 'nothing commits beside a snapshot');
 $stop->clear('snapshot_taken');
+like(pop(@writers)->answer->{error}{C} // '',
+	qr/^(40P01)?$/, 'one that has locked only a sequence may lose a deadlock with it');
 is(join('', map { $_->answer->{error}{M} // '' } $repair, @writers),
 	'', 'commits wait for the repair of their leader');
 is($cluster->differences($old), '', 'and are on all nodes');

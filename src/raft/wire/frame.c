@@ -10,8 +10,8 @@
 
 #include <string.h>
 
-static uint32_t
-header_size(const uint8_t *bytes)
+uint32_t
+raft_frame_header_size(const uint8_t *bytes)
 {
 	return RAFT_MIN_FRAME_HEADER + 8 * (uint32_t) bytes[11];
 }
@@ -19,7 +19,7 @@ header_size(const uint8_t *bytes)
 static uint32_t
 header_crc(const uint8_t *bytes)
 {
-	uint32_t	crc = raft_host_crc32c(0, bytes + 8, header_size(bytes) - 8);
+	uint32_t	crc = raft_host_crc32c(0, bytes + 8, raft_frame_header_size(bytes) - 8);
 
 	return raft_host_crc32c(crc, bytes, 4);
 }
@@ -58,12 +58,6 @@ raft_frame_version(const uint8_t *bytes)
 	return get_u16(bytes + 8);
 }
 
-const uint8_t *
-raft_frame_records(const uint8_t *bytes)
-{
-	return bytes + header_size(bytes);
-}
-
 static RaftDecodeResult
 decode_header(const uint8_t *bytes, size_t size, uint8_t group[RAFT_GROUP_ID_BYTES],
 			  RaftMessage *message)
@@ -74,7 +68,7 @@ decode_header(const uint8_t *bytes, size_t size, uint8_t group[RAFT_GROUP_ID_BYT
 		return RAFT_DECODE_SHORT;
 	if (get_u32(bytes) != size)
 		return get_u32(bytes) > size ? RAFT_DECODE_SHORT : RAFT_DECODE_LENGTH;
-	if (header_size(bytes) > size)
+	if (raft_frame_header_size(bytes) > size)
 		return RAFT_DECODE_LENGTH;
 	if (get_u32(bytes + 4) != header_crc(bytes))
 		return RAFT_DECODE_CHECKSUM;
@@ -90,7 +84,7 @@ decode_header(const uint8_t *bytes, size_t size, uint8_t group[RAFT_GROUP_ID_BYT
 	message->term = get_u64(bytes + 48);
 	message->round = get_u64(bytes + 56);
 	return raft_body_decode(bytes + RAFT_MIN_FRAME_HEADER,
-							header_size(bytes) - RAFT_MIN_FRAME_HEADER,
+							raft_frame_header_size(bytes) - RAFT_MIN_FRAME_HEADER,
 							message, version) ? RAFT_DECODE_OK : RAFT_DECODE_MALFORMED;
 }
 
@@ -107,7 +101,7 @@ raft_frame_decode(const uint8_t *bytes, size_t size, uint8_t group[RAFT_GROUP_ID
 	if (message->n_entries >
 		(message->type == RAFT_MSG_APPEND || message->type == RAFT_MSG_FORWARD ? max_scratch : 0))
 		return RAFT_DECODE_MALFORMED;
-	at = header_size(bytes);
+	at = raft_frame_header_size(bytes);
 	for (uint32_t i = 0; i < message->n_entries; i++)
 	{
 		RaftIndex	index;

@@ -55,7 +55,7 @@ extern uint32_t raft_frame_length(const uint8_t *bytes);
 /* Returns the protocol version of a frame that has been decoded. */
 extern uint16_t raft_frame_version(const uint8_t *bytes);
 
-/* Returns the records of a frame that has been decoded. */
-extern const uint8_t *raft_frame_records(const uint8_t *bytes);
+/* Returns where the records of a frame begin, without verifying it.  Needs 12 bytes. */
+extern uint32_t raft_frame_header_size(const uint8_t *bytes);
 
 #endif							/* RAFT_WIRE_FRAME_H */

@@ -87,8 +87,8 @@ prepare_fence(Applier *applier, RaftTerm term)
 	return own + 1;
 }
 
-/* Entries up to this one are visible. */
-static RaftShare
+/* Says that entries up to this one are visible.  Returns the last one that we may execute now. */
+static RaftIndex
 publish_applied(Applier *applier, RaftIndex index)
 {
 	RaftTerm	term = raft_order_could_lift(applier->group, index);
@@ -484,25 +484,25 @@ applier_iteration(Applier *applier)
 	for (;;)
 	{
 		RaftIndex	ready = raft_group_ready(applier->group);
-		RaftShare	share;
+		RaftIndex	end;
 
 		if (!raft_applying_begin(applier->group))
 			return suspend(applier);
-		share = publish_applied(applier, applier->applied);
+		end = publish_applied(applier, applier->applied);
 		follow_sessions(applier);
 		if (store_applied(applier))
 			follow_sessions(applier);	/* from now on, the next commit must wake us */
 		check_durable(applier);
 		delete_kept_files(applier);
-		if (applier->applied >= share.end || ConfigReloadPending)
+		if (applier->applied >= end || ConfigReloadPending)
 			break;
 
-		/* "ready" was read first, but decisions to skip must be known for the whole share */
-		ready = Max(ready, share.end);
+		/* "ready" was read first, but decisions to skip must be known up to "end" */
+		ready = Max(ready, end);
 		if (!worked)
 			pgstat_report_activity(STATE_RUNNING, "applying entries of the Raft log");
 		worked = true;
-		applier->undecided = !apply_batch(applier, read_batch(applier, share.end, ready));
+		applier->undecided = !apply_batch(applier, read_batch(applier, end, ready));
 		if (applier->undecided)
 			break;
 		report_statistics(applier);

@@ -32,7 +32,7 @@ typedef struct Applier
 	RaftApplyState state;
 	RaftIndex	applied;		/* <= group->ready, except after a snapshot */
 	RaftIndex	stored;			/* index in raft.applied; <= applied */
-	uint64		unstored_bytes; /* size of the log between the two */
+	uint64		unstored_bytes; /* size of the entries after "stored" */
 	RaftTime	store_at;		/* when "applied" must be stored; 0 = it is stored */
 	UnflushedCommit oldest;		/* wait until this one is flushed */
 	UnflushedCommit newest;

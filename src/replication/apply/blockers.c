@@ -23,6 +23,7 @@
 
 #include "catalog/pg_type.h"
 #include "replication/order/applying.h"
+#include "replication/order/commit_locks.h"
 #include "replication/order/shared.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
@@ -164,6 +165,8 @@ table_name(Oid relation)
 {
 	char	   *name = get_rel_name(relation);
 
+	if (relation <= RAFT_COMMIT_LOCKS)
+		return pstrdup("a commit lock");
 	if (name == NULL)
 		return psprintf("relation %u", relation);
 	return psprintf("table %s",

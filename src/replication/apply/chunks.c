@@ -21,7 +21,7 @@
 #define READ_BYTES		(256 * 1024)
 
 void
-raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+raft_chunks_track(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
 	const RaftEntry *entry = &item->entry;
 

@@ -64,7 +64,8 @@ refuse_unknown(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 
 static const RaftKind kinds[] = {
 	/* kind, has_effects, prepare, execute, committed */
-	{RAFT_ENTRY_NOOP, NULL, NULL, raft_chunk_execute, NULL},
+	/* chunks exist only in a replicated database, where batch_has_effects() is always true */
+	{RAFT_ENTRY_NOOP, NULL, NULL, raft_chunks_track, NULL},
 	{RAFT_ENTRY_CONFIG, always, NULL, execute_config, NULL},
 	{RAFT_ENTRY_COMMAND, raft_command_has_effects, raft_skip_prepare, raft_command_execute, NULL},
 	{RAFT_ENTRY_REQUEST, always, raft_request_prepare, raft_request_execute, NULL},
@@ -72,8 +73,8 @@ static const RaftKind kinds[] = {
 	{RAFT_ENTRY_SET_APPLY, always, NULL, execute_set_apply, NULL},
 	{RAFT_ENTRY_TRANSACTION, always, raft_skip_prepare, raft_transaction_execute, NULL},
 	{RAFT_ENTRY_GROUPED, always, raft_skip_prepare, raft_transaction_execute, NULL},
-	{RAFT_ENTRY_CHUNK, always, NULL, raft_chunk_execute, NULL},
-	{RAFT_ENTRY_RELEASE, always, NULL, raft_chunk_execute, NULL},
+	{RAFT_ENTRY_CHUNK, always, NULL, raft_chunks_track, NULL},
+	{RAFT_ENTRY_RELEASE, always, NULL, raft_chunks_track, NULL},
 	{RAFT_ENTRY_SKIP, always, NULL, raft_skip_execute, NULL},
 	{RAFT_ENTRY_ADD_TABLE, always, NULL, raft_scope_add, NULL},
 	{RAFT_ENTRY_REMOVE_TABLE, always, NULL, raft_scope_remove, NULL},

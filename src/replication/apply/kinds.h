@@ -75,17 +75,17 @@ extern void raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBat
 /* --- chunks.c --- */
 
 /* Executes a chunk, a release or a no-op: notes which chunks are open after it. */
-extern void raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+extern void raft_chunks_track(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
 /* Reads the segments that the chunks of a transaction contain, from the log. */
 typedef struct RaftChunkReader
 {
 	RaftLogReader *log;
-	StringInfoData records;		/* a part of the log; the cursor is at .. */
-	RaftIndex	index;			/* .. this entry */
+	StringInfoData records;		/* records that have been read from the log */
+	RaftIndex	index;			/* the entry at records.cursor */
 	RaftChunkHead loaded;		/* the transaction, and how many of its chunks were read */
-	const char *next;			/* what is left of the last one */
-	Size		rest;
+	const char *next;			/* the unread bytes of the last of these chunks */
+	Size		rest;			/* their number */
 
 	/* The caller sets one of these.  "await" waits for a chunk; false if it will not come. */
 	uint32		n_chunks;

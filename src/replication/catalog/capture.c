@@ -278,10 +278,14 @@ send_all_invalidations(Output *output)
 void
 raft_catalog_encode_invalidations(RaftStream *stream)
 {
-	Output		output = begin_output(stream);
+	SharedInvalidationMessage *messages;
+	bool		init_file;
+	Output		output;
 
-	if (captured == NULL)
-		send_all_invalidations(&output);
+	if (captured != NULL || xactGetCommittedInvalidationMessages(&messages, &init_file) == 0)
+		return;
+	output = begin_output(stream);
+	send_all_invalidations(&output);
 	end_output(&output);
 }
 

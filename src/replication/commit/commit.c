@@ -43,6 +43,7 @@
 #include "replication/ddl/libraries.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/statement.h"
+#include "replication/order/commit_locks.h"
 #include "replication/order/position.h"
 #include "replication/order/pressure.h"
 #include "replication/order/shared.h"
@@ -137,14 +138,13 @@ check_notifications(void)
 }
 
 /*
- * The last point at which an error is definite.  PostgreSQL runs the steps after the first one
- * again, and then they cannot fail.  A transaction that has passed the check for SERIALIZABLE is
- * not aborted later: those that conflict with it are.
+ * The last point at which an error is definite.  PostgreSQL runs these steps again, and then they
+ * cannot fail.  A transaction that has passed the check for SERIALIZABLE is not aborted later:
+ * those that conflict with it are.
  */
 static void
 do_what_can_fail(void)
 {
-	raft_applied_lock(RowExclusiveLock);
 	check_notifications();
 	PreCommit_on_commit_actions();
 	if (IsolationIsSerializable() && raft_own_request_exists())
@@ -295,11 +295,15 @@ propose(RaftGroup *group, const StringInfoData *entry)
 }
 
 /*
- * Encodes the entry, in the order of catalog/entry.h.  Adds nothing that has no effect elsewhere.
+ * Encodes the entry, in the order of catalog/entry.h, and takes a commit lock.  Adds nothing that
+ * has no effect elsewhere.  Returns the group, or NULL if the transaction needs no entry.
  */
-static void
+static RaftGroup *
 encode(RaftStream *stream)
 {
+	RaftGroup  *group = NULL;
+	bool		is_locked = false;
+
 	if (raft_catalog_changes() != NULL)
 		raft_libraries_require(raft_catalog_changes());
 	if (raft_alignment_is_running())
@@ -312,15 +316,23 @@ encode(RaftStream *stream)
 	raft_large_objects_encode(stream);
 	if (raft_chunks_size() > 0 || raft_taken_exists() || raft_catalog_needs_entry())
 	{
+		group = raft_group_require_data("COMMIT");
 		raft_catalog_encode_invalidations(stream);
-		raft_taken_encode(&stream->data, raft_catalog_changes() != NULL);
+		is_locked = raft_taken_encode(group, &stream->data, raft_catalog_changes() != NULL);
 	}
 	raft_analyzed_encode(&stream->data);
+	if (raft_chunks_size() == 0 && !raft_xids_need_entry() && !raft_own_request_exists())
+		return NULL;
+	if (group == NULL)
+		group = raft_group_require_data("COMMIT");
+	if (!is_locked)
+		raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
 	if (raft_chunks_size() > 0 || raft_xids_need_entry())
 	{
 		raft_origin_encode(&stream->data);
-		raft_xids_encode(&stream->data);
+		raft_xids_encode(group, &stream->data);
 	}
+	return group;
 }
 
 /* Returns true if the transaction may have changed replicated tables, definitions or roles. */
@@ -377,10 +389,9 @@ before_commit(void)
 	raft_chunks_announce_commit();
 	raft_streaming_check();
 	entry = raft_chunks_stream();
-	encode(entry);
-	if ((size = raft_chunks_size()) == 0 && !raft_own_request_exists())
+	if ((group = encode(entry)) == NULL)
 		return;
-	group = raft_group_require_data("COMMIT");
+	size = raft_chunks_size();
 	raft_chunks_finish();
 	raft_pressure_await(group);
 	raft_own_request_check();

@@ -75,7 +75,7 @@ must_keep_order(const RaftTouched *touched)
 {
 	slist_iter	iter;
 
-	slist_foreach(iter, &raft_touched_files()->list)
+	slist_foreach(iter, raft_touched_files())
 	{
 		const RaftTouched *other = slist_container(RaftTouched, link, iter.cur);
 

@@ -238,17 +238,15 @@ check_term(RaftGroup *group)
 	raft_refuse_transaction("The leader has changed since the transaction began to use sequences.");
 }
 
-void
-raft_taken_encode(StringInfo out, bool defines)
+bool
+raft_taken_encode(RaftGroup *group, StringInfo out, bool defines)
 {
-	RaftGroup  *group = raft_group_require_data("COMMIT");
 	List	   *sequences = raft_sequences_locked();
 
 	if (sequences != NIL)
 		check_term(group);
-	raft_sequences_encode(out, sequences, raft_fetched_list(group), transaction.may_have_set,
-						  defines);
-	list_free(sequences);
+	return raft_sequences_encode(out, sequences, raft_fetched_list(group), transaction.may_have_set,
+								 defines);
 }
 
 void

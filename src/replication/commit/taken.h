@@ -34,9 +34,10 @@ extern bool raft_taken_exists(void);
 
 /*
  * Appends their positions, and those of raft_fetched_list().  defines: the transaction has
- * DDL.  Raises an ERROR if another leader may have handed out its values.
+ * DDL.  Raises an ERROR if another leader may have handed out its values.  Returns true if it has
+ * taken a commit lock (order/commit_locks.h).
  */
-extern void raft_taken_encode(StringInfo out, bool defines);
+extern bool raft_taken_encode(RaftGroup *group, StringInfo out, bool defines);
 
 /* The transaction has ended. */
 extern void raft_taken_forget(void);

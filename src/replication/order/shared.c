@@ -245,9 +245,8 @@ bool
 raft_order_has_orphan(RaftGroup *group)
 {
 	RaftCommitOrder *rules = &group->order->rules;
-	uint64	   *suspects = palloc(sizeof(uint64) * (Size) MaxBackends);
-	int			n = 0;
-	bool		found = false;
+	List	   *suspects = NIL;	/* xids, as OIDs */
+	ListCell   *cell;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
 	for (int session = raft_pending_next_open(rules, RAFT_NEXT_NONE);
@@ -257,19 +256,17 @@ raft_order_has_orphan(RaftGroup *group)
 
 		/* most are still waiting, and searching the ProcArray for each would be slow */
 		if (group->order->sessions[session].proc->xid != (TransactionId) transaction)
-			suspects[n++] = transaction;
+			suspects = lappend_oid(suspects, (TransactionId) transaction);
 	}
 	LWLockRelease(group->order_lock);
 
-	for (int i = 0; i < n && !found; i++)
+	foreach(cell, suspects)
 	{
-		TransactionId xid = XidFromFullTransactionId(FullTransactionIdFromU64(suspects[i]));
-
 		/* in this order, because a transaction is marked as committed before it ceases to run */
-		found = !TransactionIdIsInProgress(xid) && !TransactionIdDidCommit(xid);
+		if (!TransactionIdIsInProgress(lfirst_oid(cell)) && !TransactionIdDidCommit(lfirst_oid(cell)))
+			return true;
 	}
-	pfree(suspects);
-	return found;
+	return false;
 }
 
 RaftVerdict
@@ -332,7 +329,7 @@ raft_order_fate(RaftGroup *group, RaftIndex *index, RaftApplied *applied)
  * Returns true if the applier must be woken: to set its timer, or because the log fills quickly.
  */
 static bool
-note_commit(RaftOrder *order, RaftTerm term, const SessionInfo *session)
+record_for_applier(RaftOrder *order, RaftTerm term, const SessionInfo *session)
 {
 	RaftSessionCommits *commits = &order->commits;
 	uint64		before = commits->bytes;
@@ -345,8 +342,7 @@ note_commit(RaftOrder *order, RaftTerm term, const SessionInfo *session)
 	order->counters.commits++;
 	order->counters.bytes += session->size;
 	order->counters.waits += session->waits;
-	return before == 0 ? !order->applier_has_timer || commits->bytes >= limit :
-		before < limit && commits->bytes >= limit;
+	return (before == 0 && !order->applier_has_timer) || (before < limit && commits->bytes >= limit);
 }
 
 /* If the group has restarted since, its applier learns from our xid that this is visible. */
@@ -361,7 +357,7 @@ raft_order_finish(RaftGroup *group)
 	if (rules->pending[session].state != RAFT_PENDING_NONE)
 	{
 		raft_pending_finish(rules, session);
-		wakes_applier = note_commit(group->order, term, &group->order->sessions[session]);
+		wakes_applier = record_for_applier(group->order, term, &group->order->sessions[session]);
 	}
 	unlock(group);
 	if (wakes_applier)
@@ -615,13 +611,13 @@ raft_order_could_lift(RaftGroup *group, RaftIndex index)
 	return term;
 }
 
-RaftShare
+RaftIndex
 raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 {
 	RaftCommitOrder *rules = lock(group);
 	RaftOrder  *order = group->order;
 	uint32		orphans = rules->orphans;
-	RaftShare	share;
+	RaftIndex	end;
 
 	/* the index may include a session that has committed, but has not reported it yet */
 	index = Min(index, raft_commit_order_applier_end(rules));
@@ -631,9 +627,9 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 		order->counters.orphans += orphans - rules->orphans;
 	if (next != 0 && raft_fence_can_lift(rules))
 		raft_fence_lift(rules, next);
-	share = (RaftShare) {rules->visible, raft_commit_order_applier_end(rules)};
+	end = raft_commit_order_applier_end(rules);
 	unlock(group);
-	return share;
+	return end;
 }
 
 RaftSessionCommits

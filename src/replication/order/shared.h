@@ -120,13 +120,6 @@ extern void raft_order_refuse_queued(RaftGroup *group);
 
 /* --- applier --- */
 
-/* What the applier can do now: execute the entries visible + 1 .. end. */
-typedef struct RaftShare
-{
-	RaftIndex	visible;
-	RaftIndex	end;			/* visible = none */
-} RaftShare;
-
 /*
  * Can the fence be lifted once entries up to this one are visible?  Returns the term of this node's
  * leadership; 0 = no, or it is lifted already.
@@ -136,8 +129,9 @@ extern RaftTerm raft_order_could_lift(RaftGroup *group, RaftIndex index);
 /*
  * The applier has executed entries up to this one, or has found them applied.  This may lift
  * the fence, if "next" is the xid after a transaction that has begun since (see order.h); 0 = none.
+ * Returns the last entry that the applier may execute now.
  */
-extern RaftShare raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next);
+extern RaftIndex raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next);
 
 /* How far sessions have brought the tables. */
 typedef struct RaftSessionCommits

@@ -20,6 +20,7 @@
 #include "miscadmin.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt.h"
+#include "replication/order/commit_locks.h"
 #include "replication/order/position.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/contents.h"
@@ -240,7 +241,7 @@ lock_commits_out(RaftGroup *group)
 	tables = raft_group_role(group) == RAFT_LEADER ? raft_replicated_tables() : NIL;
 	foreach(cell, raft_locks_fit(list_length(tables)) ? tables : NIL)
 		lock_with_ancestors(lfirst_oid(cell));
-	raft_applied_lock(ExclusiveLock);
+	raft_commit_locks_acquire(0, RAFT_COMMIT_LOCKS_ALL);
 
 	/* see what they have committed */
 	PopActiveSnapshot();

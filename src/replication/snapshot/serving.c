@@ -181,7 +181,7 @@ choose_format(int32 lowest, int32 highest)
 
 /* Returns the index that the tables have.  A snapshot that is taken later has at least that. */
 static RaftIndex
-stored_index(void)
+applied_index(void)
 {
 	RaftApplied applied;
 	RaftIndex	upper_bound;
@@ -192,14 +192,14 @@ stored_index(void)
 
 /* Waits until a snapshot would have this index.  Entries without effects take a moment. */
 static void
-await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
+await_applied(RaftGroup *group, RaftIndex least, long timeout_ms)
 {
 	uint32		wait_event = raft_wait_event("RaftSnapshotOffer");
 	RaftTime	deadline = raft_deadline_in(timeout_ms);
-	RaftIndex	stored;
+	RaftIndex	applied;
 
 	ConditionVariablePrepareToSleep(&group->applied_cv);
-	while ((stored = stored_index()) < least)
+	while ((applied = applied_index()) < least)
 	{
 		long		remaining_ms = raft_remaining_ms(deadline);
 
@@ -211,7 +211,7 @@ await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 					 errmsg("this node has not applied enough of the log to serve a snapshot"),
 					 errdetail("It has applied the log up to index %llu; the snapshot must reach %llu.",
-							   (unsigned long long) stored, (unsigned long long) least)));
+							   (unsigned long long) applied, (unsigned long long) least)));
 		ConditionVariableTimedSleep(&group->applied_cv, remaining_ms, wait_event);
 	}
 	ConditionVariableCancelSleep();
@@ -235,7 +235,7 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 
 	/* until then, transactions commit that are neither in the snapshot nor in the log after it */
 	raft_group_await_adopted(group, raft_deadline_in(PG_GETARG_INT32(5)));
-	await_stored(group, (RaftIndex) PG_GETARG_INT64(4), PG_GETARG_INT32(5));
+	await_applied(group, (RaftIndex) PG_GETARG_INT64(4), PG_GETARG_INT32(5));
 	PG_RETURN_INT32(format);
 }
 

@@ -41,43 +41,13 @@ await_offer(RaftGroup *group, RaftIndex applied)
 	PQclear(raft_remote_query(query));
 }
 
-/* Takes the MVCC snapshot on the source.  Also moves our counter of OIDs beyond the source's. */
+/* The first columns of both queries for a position, as parse_position() expects them. */
+#define POSITION_COLUMNS	"index, term, clock, configuration_index, configuration, source_term"
+
+/* Fills *installed from such a row.  The source's term never goes back. */
 static void
-read_position(RaftInstalled *installed, RaftApplied *applied)
+parse_position(PGresult *row, RaftInstalled *installed)
 {
-	PGresult   *row = raft_remote_query(
-		"SELECT index, term, clock, failures, apply_function, configuration_index,"
-		" configuration, source_term, ahead, next_xid, next_oid, oldest_chunk"
-		" FROM " RAFT_SCHEMA ".snapshot_position()");
-	size_t		size;
-
-	applied->index = installed->index = raft_remote_number(row, 0, 0);
-	applied->term = installed->term = raft_remote_number(row, 0, 1);
-	applied->clock = installed->clock = raft_remote_number(row, 0, 2);
-	applied->ahead = raft_remote_number(row, 0, 8);
-	applied->next_xid = raft_remote_number(row, 0, 9);
-	applied->oldest_chunk = raft_remote_number(row, 0, 11);
-	applied->xid_epochs = 0;	/* this node keeps its own */
-	applied->failures = raft_remote_number(row, 0, 3);
-	applied->function = raft_remote_value(row, 0, 4);
-	installed->configuration.index = raft_remote_number(row, 0, 5);
-	installed->configuration.data = PQunescapeBytea((unsigned char *) raft_remote_value(row, 0, 6),
-													&size);
-	installed->configuration.size = (uint32) size;
-	installed->source_term = raft_remote_number(row, 0, 7);
-	if (raft_replicates_database())
-		raft_advance_next_oid((Oid) raft_remote_number(row, 0, 10));
-	PQclear(row);
-}
-
-void
-raft_source_log_position(RaftGroup *group, RaftIndex index, RaftInstalled *installed)
-{
-	Datum		group_id = DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id));
-	PGresult   *row = raft_remote_query(psprintf(
-		"SELECT index, term, clock, configuration_index, configuration, source_term"
-		" FROM " RAFT_SCHEMA ".log_position(%s, %llu)",
-		quote_literal_cstr(DatumGetCString(group_id)), (unsigned long long) index));
 	size_t		size;
 
 	installed->index = raft_remote_number(row, 0, 0);
@@ -88,6 +58,38 @@ raft_source_log_position(RaftGroup *group, RaftIndex index, RaftInstalled *insta
 													&size);
 	installed->configuration.size = (uint32) size;
 	installed->source_term = Max(installed->source_term, raft_remote_number(row, 0, 5));
+}
+
+/* Takes the MVCC snapshot on the source.  Also moves our counter of OIDs beyond the source's. */
+static void
+read_position(RaftInstalled *installed, RaftApplied *applied)
+{
+	PGresult   *row = raft_remote_query(
+		"SELECT " POSITION_COLUMNS ", failures, apply_function, ahead, next_xid, next_oid,"
+		" oldest_chunk FROM " RAFT_SCHEMA ".snapshot_position()");
+
+	parse_position(row, installed);
+	*applied = (RaftApplied) {
+		.index = installed->index,.term = installed->term,.clock = installed->clock,
+		.failures = raft_remote_number(row, 0, 6),.function = raft_remote_value(row, 0, 7),
+		.ahead = raft_remote_number(row, 0, 8),.next_xid = raft_remote_number(row, 0, 9),
+		.oldest_chunk = raft_remote_number(row, 0, 11),
+		.xid_epochs = 0			/* this node keeps its own */
+	};
+	if (raft_replicates_database())
+		raft_advance_next_oid((Oid) raft_remote_number(row, 0, 10));
+	PQclear(row);
+}
+
+void
+raft_source_log_position(RaftGroup *group, RaftIndex index, RaftInstalled *installed)
+{
+	Datum		group_id = DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id));
+	PGresult   *row = raft_remote_query(psprintf(
+		"SELECT " POSITION_COLUMNS " FROM " RAFT_SCHEMA ".log_position(%s, %llu)",
+		quote_literal_cstr(DatumGetCString(group_id)), (unsigned long long) index));
+
+	parse_position(row, installed);
 	PQclear(row);
 }
 

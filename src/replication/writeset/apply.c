@@ -520,7 +520,7 @@ raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 	MemoryContext old_context = CurrentMemoryContext;
 	MemoryContext context = AllocSetContextCreate(old_context, "raft_pg write set",
 												  ALLOCSET_DEFAULT_SIZES);
-	const void *captured = raft_touched_files()->table;
+	const void *captured = raft_touched_files()->head.next;
 	RaftDecoder *decoder;
 
 	MemoryContextSwitchTo(context);
@@ -536,7 +536,7 @@ raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
-	raft_assert(raft_touched_files()->table == captured);	/* no trigger has fired */
+	raft_assert(raft_touched_files()->head.next == captured);	/* no trigger has fired */
 	CommandCounterIncrement();	/* what follows can change the same rows */
 	MemoryContextSwitchTo(old_context);
 	MemoryContextDelete(context);

@@ -58,7 +58,8 @@ typedef struct TouchedSlot
 #include "lib/simplehash.h"
 
 /* Of the current transaction, in its memory context. */
-static RaftTouchedFiles files = {NULL, SLIST_STATIC_INIT(files.list)};
+static slist_head files = SLIST_STATIC_INIT(files);
+static touched_hash *file_hash = NULL;
 
 /* The file that was touched last, since most statements write only one. */
 static RaftTouched *recent = NULL;
@@ -96,8 +97,8 @@ void		(*raft_streaming_hook) (Relation table, RaftTouched *touched) = NULL;
 static void
 forget(void *arg)
 {
-	files.table = NULL;
-	slist_init(&files.list);
+	file_hash = NULL;
+	slist_init(&files);
 	recent = NULL;
 	writers = NIL;
 	recent_writer = InvalidTransactionId;
@@ -167,11 +168,15 @@ set_mark(TransactionId *mark)
 		*mark = GetCurrentTransactionId();
 }
 
+/* Returns the notes on a file, or NULL.  While there is only one file, there is no hash table. */
 static RaftTouched *
 find(RaftFile file)
 {
-	TouchedSlot *slot = files.table == NULL ? NULL : touched_lookup(files.table, file);
+	TouchedSlot *slot;
 
+	if (recent != NULL && recent->file.table == file.table && recent->file.file == file.file)
+		return recent;
+	slot = file_hash == NULL ? NULL : touched_lookup(file_hash, file);
 	return slot == NULL ? NULL : slot->touched;
 }
 
@@ -181,40 +186,43 @@ insert(RaftTouched *touched)
 {
 	bool		found;
 #if PG_VERSION_NUM >= 170000
-	touched_insert(files.table, touched->file, &found)->touched = touched;
+	touched_insert(file_hash, touched->file, &found)->touched = touched;
 #else
-	touched_hash before = *files.table;
+	touched_hash before = *file_hash;
 
 	PG_TRY();
 	{
-		touched_insert(files.table, touched->file, &found)->touched = touched;
+		touched_insert(file_hash, touched->file, &found)->touched = touched;
 	}
 	PG_CATCH();
 	{
-		if (files.table->data == before.data)
-			*files.table = before;
+		if (file_hash->data == before.data)
+			*file_hash = before;
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
 #endif
 }
 
+/* Returns the notes on a file, which are empty if the transaction has not touched it yet. */
 static RaftTouched *
 enter(RaftFile file)
 {
-	RaftTouched *touched;
+	RaftTouched *touched = find(file);
 
-	if (recent != NULL && recent->file.table == file.table && recent->file.file == file.file)
-		return recent;
-	if ((recent = find(file)) != NULL)
-		return recent;
-	if (files.table == NULL)
-		files.table = touched_create(TopTransactionContext, 2, NULL);
+	if (touched != NULL)
+		return recent = touched;
 	touched = MemoryContextAllocZero(TopTransactionContext, sizeof(RaftTouched));
 	touched->file = file;
 	touched->stream_at = raft_streamed_rows();
-	insert(touched);
-	slist_push_head(&files.list, &touched->link);
+	if (recent != NULL && file_hash == NULL)
+	{
+		file_hash = touched_create(TopTransactionContext, 2, NULL);
+		insert(recent);
+	}
+	if (file_hash != NULL)
+		insert(touched);
+	slist_push_head(&files, &touched->link);
 	return recent = touched;
 }
 
@@ -461,10 +469,10 @@ raft_writeset_replace(Oid oid, bool is_frozen)
 bool
 raft_writeset_exist(void)
 {
-	return files.table != NULL;
+	return recent != NULL;
 }
 
-RaftTouchedFiles *
+slist_head *
 raft_touched_files(void)
 {
 	return &files;
@@ -509,7 +517,7 @@ raft_writeset_can_be_deferred(void)
 {
 	slist_iter	item;
 
-	slist_foreach(item, &files.list)
+	slist_foreach(item, &files)
 	{
 		Oid			table = slist_container(RaftTouched, link, item.cur)->file.table;
 		Relation	relation = try_relation_open(table, AccessShareLock);

@@ -550,7 +550,7 @@ raft_writeset_encode(RaftStream *stream)
 	if (!raft_writeset_exist())
 		return;
 	begin_output(&output, stream, RAFT_SEGMENT_WRITESET);
-	slist_foreach(iter, &raft_touched_files()->list)
+	slist_foreach(iter, raft_touched_files())
 		files = lappend(files, slist_container(RaftTouched, link, iter.cur));
 	list_sort(files, compare_order);
 	foreach(cell, files)

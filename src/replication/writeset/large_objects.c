@@ -213,7 +213,7 @@ send_catalogs(Output *output, Oid table, bool is_new)
 {
 	slist_iter	iter;
 
-	slist_foreach(iter, &raft_touched_files()->list)
+	slist_foreach(iter, raft_touched_files())
 	{
 		RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
 
@@ -263,7 +263,7 @@ send_stand_ins(StringInfo out)
 	StringInfo	data;
 	slist_iter	iter;
 
-	slist_foreach(iter, &raft_touched_files()->list)
+	slist_foreach(iter, raft_touched_files())
 	{
 		RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
 
@@ -282,7 +282,7 @@ is_any_touched(void)
 {
 	slist_iter	iter;
 
-	slist_foreach(iter, &raft_touched_files()->list)
+	slist_foreach(iter, raft_touched_files())
 	{
 		if (raft_holds_large_objects(slist_container(RaftTouched, link, iter.cur)->file.table))
 			return true;

@@ -26,6 +26,9 @@ static MemoryContext layouts_context = NULL;
 /* NULL: all that the context contains is out of date. */
 static HTAB *layouts = NULL;
 
+/* The entry of that table which was looked up last, or NULL. */
+static RaftLayout *recent = NULL;
+
 /* --- lookup --- */
 
 const RaftCodec **
@@ -114,6 +117,7 @@ reset_cache(void)
 		CacheRegisterSyscacheCallback(TYPEOID, other_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(ATTNUM, other_changed, (Datum) 0);
 	}
+	recent = NULL;
 	MemoryContextReset(layouts_context);
 	control.hcxt = layouts_context;
 	layouts = hash_create("raft_pg layouts", 16, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
@@ -127,8 +131,10 @@ raft_layout_of(Relation table)
 
 	if (layouts == NULL)
 		reset_cache();
+	if (recent != NULL && recent->table == RelationGetRelid(table))
+		return recent;
 	layout = hash_search(layouts, &RelationGetRelid(table), HASH_ENTER, &found);
 	if (!found || !layout->is_complete)
 		look_up(layout, table);
-	return layout;
+	return recent = layout;
 }

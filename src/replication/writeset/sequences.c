@@ -30,6 +30,7 @@
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
+#include "replication/order/commit_locks.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/named.h"
@@ -216,12 +217,7 @@ open_unlocked(Oid oid)
 	return sequence;
 }
 
-/*
- * Appends the segment for a sequence, and closes it.
- *
- * The lock is not that of the relation, which would make setval() wait for open transactions.  A
- * new position needs none, because RESTART does lock the relation against them.
- */
+/* Appends the segment for a sequence, and closes it. */
 static void
 encode_sequence(StringInfo out, Relation sequence, PositionKind kind)
 {
@@ -229,9 +225,6 @@ encode_sequence(StringInfo out, Relation sequence, PositionKind kind)
 	FormData_pg_sequence_data value;
 	int			begin;
 
-	if (kind == POSITION_REACHED || kind == POSITION_EXACT)
-		LockDatabaseObject(SequenceRelationId, oid, 0,
-						   kind == POSITION_EXACT ? ExclusiveLock : RowShareLock);
 	raft_sequence_read(sequence, &value);
 
 	/*
@@ -262,12 +255,17 @@ lock_for_others(bool sends, bool changes)
 						   !changes ? RowExclusiveLock : !sends ? ShareLock : ShareRowExclusiveLock);
 }
 
-/* All transactions lock in the order of the OIDs, so they cannot deadlock. */
-void
+/*
+ * We take commit locks, and not those of the relations, which would make setval() wait for open
+ * transactions.  A new position needs none, because RESTART does lock the relation against them.
+ */
+bool
 raft_sequences_encode(StringInfo out, const List *own, const List *others, bool were_set,
 					  bool defines)
 {
 	bool		changes = defines;
+	RaftCommitLocks shared = 0;
+	RaftCommitLocks exclusive = 0;
 	List	   *fetched = NIL;
 	const ListCell *cell;
 	struct
@@ -281,6 +279,10 @@ raft_sequences_encode(StringInfo out, const List *own, const List *others, bool 
 		used[i].sequence = open_unlocked(list_nth_oid(own, i));
 		used[i].kind = position_kind(used[i].sequence, were_set);
 		changes |= used[i].kind != POSITION_REACHED;
+		if (used[i].kind == POSITION_REACHED)
+			shared |= RAFT_COMMIT_LOCK_OF(list_nth_oid(own, i));
+		if (used[i].kind == POSITION_EXACT)
+			exclusive |= RAFT_COMMIT_LOCK_OF(list_nth_oid(own, i));
 	}
 	foreach(cell, others)
 	{
@@ -291,6 +293,7 @@ raft_sequences_encode(StringInfo out, const List *own, const List *others, bool 
 	foreach(cell, fetched)
 		changes |= has_short_cycle(lfirst_oid(cell));
 	lock_for_others(fetched != NIL, changes);
+	raft_commit_locks_acquire(shared, exclusive);
 
 	for (int i = 0; i < list_length(own); i++)
 		encode_sequence(out, used[i].sequence, used[i].kind);
@@ -300,6 +303,7 @@ raft_sequences_encode(StringInfo out, const List *own, const List *others, bool 
 		if (persistence_of(lfirst_oid(cell)) == RELPERSISTENCE_PERMANENT)
 			encode_sequence(out, open_unlocked(lfirst_oid(cell)), POSITION_FETCHED);
 	}
+	return (shared | exclusive) != 0;
 }
 
 /* --- the applier --- */

@@ -29,13 +29,13 @@ extern bool raft_sequences_any_cached(void);
 
 /*
  * Appends a segment with the position of each of these sequences.  Call it right before the commit:
- * it may wait for other commits, and they for ours.
+ * it may wait for other commits, and they for ours.  Returns true if it has taken a commit lock.
  *
  * own: the result of raft_sequences_locked().  were_set: setval() may have moved those back.
  * others: OIDs that other transactions have used; any but replicated sequences are ignored.
  * defines: the transaction has DDL.
  */
-extern void raft_sequences_encode(StringInfo out, const List *own, const List *others,
+extern bool raft_sequences_encode(StringInfo out, const List *own, const List *others,
 								  bool were_set, bool defines);
 
 /* --- the applier --- */

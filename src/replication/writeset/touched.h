@@ -46,14 +46,8 @@ typedef struct RaftTouched
 	slist_node	link;
 } RaftTouched;
 
-/* All that the transaction has touched. */
-typedef struct RaftTouchedFiles
-{
-	struct touched_hash *table; /* NULL = nothing */
-	slist_head	list;			/* the newest first */
-} RaftTouchedFiles;
-
-extern RaftTouchedFiles *raft_touched_files(void);
+/* Returns all files that the transaction has touched (RaftTouched), the newest first. */
+extern slist_head *raft_touched_files(void);
 
 /* Notes a version that was written (is_new), or replaced, as the trigger does. */
 extern void raft_touched_add(Relation table, ItemPointer tid, bool is_new);

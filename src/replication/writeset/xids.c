@@ -137,9 +137,8 @@ raft_xids_end(bool has_committed)
 
 /* If the node is not ready, the epochs may be wrong, but the write fence refuses the commit. */
 void
-raft_xids_encode(StringInfo out)
+raft_xids_encode(RaftGroup *group, StringInfo out)
 {
-	RaftGroup  *group = raft_group_require_data("COMMIT");
 	int			begin = raft_segment_begin(out, RAFT_SEGMENT_NEXT_XID);
 
 	(void) GetTopTransactionId();

@@ -20,7 +20,7 @@ extern const RaftGroupPart raft_xids_part;
 /* --- xids.c --- */
 
 /* Appends a segment with the leader's next visible id to the entry of the current transaction. */
-extern void raft_xids_encode(StringInfo out);
+extern void raft_xids_encode(RaftGroup *group, StringInfo out);
 
 /*
  * A client may keep its transaction's id outside the database.  So a transaction that has asked for

@@ -20,10 +20,8 @@
 #include "server/catalog/applied.h"
 #include "server/catalog/table.h"
 #include "storage/bufmgr.h"
-#include "storage/lmgr.h"
 #include "storage/predicate.h"
 #include "utils/builtins.h"
-#include "utils/inval.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
@@ -108,13 +106,11 @@ raft_applied_read_as_of(RaftApplied *applied, Snapshot snapshot)
 void
 raft_applied_read(RaftApplied *applied)
 {
-	Relation	relation = raft_table_open(&raft_applied_table, AccessShareLock);
 	Snapshot	snapshot =
 		RegisterSnapshot(IsInParallelMode() ? GetActiveSnapshot() : GetTransactionSnapshot());
 
 	raft_applied_read_as_of(applied, snapshot);
 	UnregisterSnapshot(snapshot);
-	table_close(relation, AccessShareLock);
 }
 
 RaftIndex
@@ -176,35 +172,6 @@ raft_applied_check_conflicts(void)
 
 	CheckForSerializableConflictIn(relation, NULL, InvalidBlockNumber);
 	table_close(relation, AccessShareLock);
-}
-
-/* The table, as long as raft_table_open()'s check of it is valid. */
-static Oid	checked_table = InvalidOid;
-
-static void
-forget_check(Datum arg, Oid table)
-{
-	if (!OidIsValid(table) || table == checked_table)
-		checked_table = InvalidOid;
-}
-
-/* Every commit comes here, so we do not look up and check the table each time. */
-void
-raft_applied_lock(LOCKMODE mode)
-{
-	static bool registered = false;
-	Relation	relation;
-
-	if (!registered)
-		CacheRegisterRelcacheCallback(forget_check, (Datum) 0);
-	registered = true;
-	if (OidIsValid(checked_table))
-		LockRelationOid(checked_table, mode);	/* may call forget_check() */
-	if (OidIsValid(checked_table))
-		return;
-	relation = raft_table_open(&raft_applied_table, mode);
-	checked_table = RelationGetRelid(relation);
-	table_close(relation, NoLock);
 }
 
 /* --- raft.configuration: the newest configuration that this node has applied --- */

@@ -50,13 +50,6 @@ extern RaftIndex raft_applied_last(const RaftApplied *applied);
  */
 extern void raft_applied_check_conflicts(void);
 
-/*
- * Locks the table until the transaction ends.  Sessions do so before their commit is pending, and
- * the snapshot worker does in a conflicting mode, so that no snapshot is installed while a session
- * waits in the commit order.
- */
-extern void raft_applied_lock(LOCKMODE mode);
-
 /* --- raft.configuration: the newest configuration that this node has applied --- */
 
 /* The payload of a configuration entry (raft/wire/config.h), and where that entry is. */

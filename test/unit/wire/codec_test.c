@@ -216,7 +216,7 @@ relabel(uint8_t *frame, uint16_t version)
 {
 	frame[8] = (uint8_t) version;
 	frame[9] = (uint8_t) (version >> 8);
-	sign(frame, (size_t) (raft_frame_records(frame) - frame));
+	sign(frame, raft_frame_header_size(frame));
 }
 
 /* ------------------------------------------------------------- the tests */
@@ -567,7 +567,7 @@ codec_random_headers(Sim *sim)
 			bytes[11] = (uint8_t) rng_below(rng, RAFT_MAX_BODY / 8 + 2);
 			put_u32(bytes + 20, (uint32_t) rng_below(rng, 3));
 		}
-		header = (uint32_t) (raft_frame_records(bytes) - bytes);
+		header = raft_frame_header_size(bytes);
 		if (header <= size)
 			sign(bytes, header);
 		if (decode_frame(bytes, size, &message, scratch) != RAFT_DECODE_OK)

@@ -77,6 +77,7 @@ missing_packages()
         command -v ccache >/dev/null || echo ccache
         command -v patch >/dev/null || echo patch
         command -v openssl >/dev/null || echo openssl
+        command -v pgbackrest >/dev/null || echo pgbackrest
         PATH=/usr/local/bin:/usr/bin:/bin python3 -c 'import psycopg' 2>/dev/null ||
             echo python3-psycopg
     fi

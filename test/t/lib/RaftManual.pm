@@ -252,8 +252,10 @@ sub executor
 
 # Executes the blocks of each step, where and as whom it says; one that fails is a failed test.
 # Options: steps (the numbers of those to do, if not all), python (code that calls what a block
-# defines), and further places, each with a name or a function that returns names.  Returns the
-# output of each block of SQL, connection string and Python program, on the last node.
+# defines), adapt (a function that gets a node's name and a block, and returns the block with what
+# else differs in the test), executors ({language => function}, in place of those above), and further
+# places, each with a name or a function that returns names.  Returns the output of each block of
+# SQL, connection string and Python program, on the last node.
 sub perform
 {
 	my ($cluster, $title, %options) = @_;
@@ -269,13 +271,16 @@ sub perform
 		foreach my $block (pairs $text =~ /$fenced/g)
 		{
 			my ($language, $code) = @$block;
+			my $executor = $options{executors}{$language} // executor($language, $code);
 			my @output;
 
 			foreach my $name (nodes_at($cluster, $place, %options))
 			{
-				@output = executor($language, $code)->(
+				my $adapted = $options{adapt} ? $options{adapt}->($name, $code) : $code;
+
+				@output = $executor->(
 					$cluster->node($name),
-					localize($cluster, $name, $code),
+					localize($cluster, $name, $adapted),
 					{ %options, name => "$title: step $number on $name", role => $role });
 			}
 			push @outputs, @output;

@@ -1,0 +1,132 @@
+# doc/tasks/pgbackrest.md, as printed: the nodes are backed up, the leader dies, rows are deleted by
+# mistake, and the group is rebuilt as it was between the failover and the mistake.
+
+use strict;
+use warnings;
+
+use File::Path qw(remove_tree);
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftManual;
+use Test::More;
+
+# The first release of pgBackRest that knows each version of PostgreSQL.
+my %known_since = (15 => 2.41, 16 => 2.46, 17 => 2.53, 18 => 2.55);
+my ($release)   = `pgbackrest version`  =~ /(\d+\.\d+)/ or die 'pgBackRest is not installed';
+my ($major)     = `pg_config --version` =~ /(\d+)/;
+
+if (!$known_since{$major} || $release < $known_since{$major})
+{
+	Test::More->builder->skip("pgBackRest $release does not know PostgreSQL $major");
+	done_testing();
+	exit;
+}
+
+my $directory = PostgreSQL::Test::Utils::tempdir();
+my $cluster   = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1s' });
+my $time;    # to restore to
+
+sub run   { return $cluster->node($_[0])->safe_psql('postgres', $_[1]); }
+sub words { return RaftManual::words($cluster, @_); }
+
+# Gives a block of the page the stanza and the paths of one server.
+sub adapt
+{
+	my ($name, $code) = @_;
+
+	$code =~ s/node-a/node-$name/g;
+	$code =~ s{pgbackrest }{pgbackrest --config=$directory/$name.conf }g;
+	$code =~ s{/mnt/backup}{$directory/repository};
+	$code =~ s{/var/lib/postgresql/15/main}{$cluster->node($name)->data_dir}e;
+	$code =~ s/--target='.*'/--target='$time'/;
+	return $code;
+}
+
+# Writes pgbackrest.conf.  What is added is needed only because the servers share a machine.
+sub configure
+{
+	my ($node, $code) = @_;
+	my ($name, $host, $port) = ($node->name, $node->host, $node->port);
+
+	$code =~ s{^\[global\]\n\K}{log-path=$directory\nlock-path=$directory\nspool-path=$directory\n}m;
+	append_to_file("$directory/$name.conf", "${code}pg1-socket-path=$host\npg1-port=$port\n");
+	return;
+}
+
+sub perform
+{
+	return RaftManual::perform($cluster, @_, adapt => \&adapt, executors => { ini => \&configure });
+}
+
+# --- back up ---
+
+# With checksums, pgBackRest also checks each page of raft_pg's log.
+run_log([ qw(pg_checksums --enable --no-sync), $cluster->node($_)->data_dir ])
+  foreach $cluster->names;
+perform('Archive the WAL of each node', steps => [ 1, 2 ]);
+$cluster->node($_)->stop foreach $cluster->names;
+RaftManual::start($cluster);
+perform('Archive the WAL of each node', steps => [3]);
+perform('Take backups',                 steps => [1]);
+$cluster->on_leader(q{INSERT INTO item (word) VALUES ('incremental')});
+$cluster->catch_up;
+perform('Take backups', steps => [2]);
+is(run('a', 'SHOW data_checksums'), 'on', 'pages have checksums');
+unlike(slurp_file("$directory/node-$_-backup.log"), qr/invalid page/, "which are right on $_")
+  foreach $cluster->names;
+
+# --- fail over, and make a mistake ---
+
+$cluster->on_leader(q{INSERT INTO item (word) VALUES ('archived')});
+my $dead = $cluster->wait_leader;
+$cluster->crash($dead);
+my @left = $cluster->others($dead);
+$cluster->on_leader(q{ALTER TABLE item ADD n int; INSERT INTO item (word) VALUES ('failed-over')},
+	@left);
+my $chosen = $cluster->wait_leader(@left);
+$time = run($chosen, 'SELECT clock_timestamp()');
+$cluster->on_leader(q{DELETE FROM item; INSERT INTO item (word) VALUES ('mistake')}, @left);
+
+# --- restore ---
+
+my $wanted = 'x y z incremental archived failed-over';
+my @chosen = ('the chosen server' => $chosen);
+
+$cluster->node($_)->stop('fast') foreach @left;
+perform('Restore to a point in time', steps => [2], @chosen);
+$cluster->node($chosen)->start;
+$cluster->becomes([$chosen], 'SELECT pg_get_wal_replay_pause_state()',
+	'paused', 'the recovery reaches its target');
+is((perform('Restore to a point in time', steps => [3], @chosen))[0], 'paused', 'as the page says');
+is(words($chosen), $wanted, 'with the commits of both leaders, and without the mistake');
+like((perform('Restore to a point in time', steps => [4], @chosen))[0],
+	qr/^visible\|/m, 'the new group keeps that');
+run($chosen, q{INSERT INTO item (word, n) VALUES ('restored', 1)});
+
+# --- rebuild ---
+
+foreach my $name ($cluster->others($chosen))
+{
+	my $node     = $cluster->node($name);
+	my $settings = slurp_file($node->data_dir . '/postgresql.conf');
+	local $ENV{PATH} = "$FindBin::RealBin/../programs:$ENV{PATH}";
+
+	remove_tree($node->data_dir);
+	system_or_bail(qw(initdb -A trust -N --no-locale -E UTF8 -D), $node->data_dir);
+	$node->append_conf('postgresql.conf', $settings);
+	$node->start;
+	$cluster->create_state($name);
+	run($name, "SELECT raft_start('$name', join_to => '" . $cluster->conninfo($chosen) . "')");
+}
+ok(RaftManual::wait_voters($cluster, $cluster->names), 'two new servers join');
+perform('Rebuild the group', 'each other server' => sub { $cluster->others($chosen) });
+is(words($_), "$wanted restored", "$_ has the rows") foreach $cluster->names;
+is($cluster->differences($chosen), '', 'and the nodes are equal');
+
+$cluster->crash($chosen);
+ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('again')}, $cluster->others($chosen)),
+	'the new group survives the loss of the restored server');
+
+done_testing();

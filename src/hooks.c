@@ -338,16 +338,12 @@ changes_rows(const RaftPermissions *wanted)
 static bool
 check_perms(RAFT_CHECK_PERMS_PARAMS)
 {
-	ListCell   *cell;
-
 	if (previous.check_perms && !previous.check_perms(RAFT_CHECK_PERMS_ARGS))
 		return false;
 	if (creating_extension || IsBinaryUpgrade)
 		return true;
-	foreach(cell, permissions)
+	foreach_ptr(const RaftPermissions, wanted, permissions)
 	{
-		const RaftPermissions *wanted = (const RaftPermissions *) lfirst(cell);
-
 		if (!OidIsValid(wanted->relid))
 			continue;
 		if (!raft_log_permits_reading(wanted, complain))

@@ -10,6 +10,7 @@
 
 #include "postgres.h"
 #include "fmgr.h"
+#include "utils/hsearch.h"
 
 #include "util/compat.h"
 #include "raft/core/raft.h"
@@ -57,6 +58,13 @@ extern uint32 raft_wait_event(const char *name);
  * Exits if the postmaster has died.  The caller must handle interrupts.
  */
 extern void raft_wait_latch(long timeout_ms, uint32 wait_event);
+
+/* Creates a hash table whose keys are compared as bytes.  It can grow beyond n_entries. */
+extern HTAB *raft_hash_create(const char *name, int n_entries, Size key_size, Size entry_size,
+							  MemoryContext context);
+
+/* Loops over a list of HeapTuple. */
+#define foreach_tuple(tuple, list)	foreach_ptr(HeapTupleData, tuple, list)
 
 /* Converts an SQLSTATE of five characters. */
 static inline int

@@ -27,7 +27,6 @@
 #include "replication/catalog/temporary.h"
 #include "server/catalog/indexes.h"
 #include "util/privileges.h"
-#include "utils/hsearch.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
@@ -91,15 +90,13 @@ static void
 scan_catalogs(CatalogPass *pass)
 {
 	Snapshot	snapshot = GetActiveSnapshot();
-	ListCell   *cell;
 
 	pass->temporary = raft_temporary_begin(snapshot);
 	pass->unbuilt = raft_index_rows_unbuilt(snapshot);
 	pass->row_context =
 		AllocSetContextCreate(CurrentMemoryContext, "raft_pg row", ALLOCSET_DEFAULT_SIZES);
-	foreach(cell, raft_catalogs_all())
+	foreach_ptr(const RaftCatalog, catalog, raft_catalogs_all())
 	{
-		const RaftCatalog *catalog = lfirst(cell);
 		Relation	relation = table_open(catalog->oid, AccessShareLock);
 		SysScanDesc rows = systable_beginscan(relation, InvalidOid, false, snapshot, 0, NULL);
 		HeapTuple	row;
@@ -158,18 +155,13 @@ name_object(ObjectSum *entry)
 List *
 raft_checksums_of_objects(uint64 buckets)
 {
-	HASHCTL		control = {
-		.keysize = sizeof(ObjectAddress),
-		.entrysize = sizeof(ObjectSum),
-		.hcxt = CurrentMemoryContext
-	};
 	CatalogPass pass = {.buckets = buckets};
 	List	   *result = NIL;
 	HASH_SEQ_STATUS status;
 	ObjectSum  *entry;
 
-	pass.objects =
-		hash_create("raft_pg objects", 256, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	pass.objects = raft_hash_create("raft_pg objects", 256, sizeof(ObjectAddress),
+									sizeof(ObjectSum), CurrentMemoryContext);
 	scan_catalogs(&pass);
 	hash_seq_init(&status, pass.objects);
 	while ((entry = hash_seq_search(&status)) != NULL)

@@ -108,16 +108,15 @@ raft_checksum(Oid oid)
 {
 	RaftChecksum sum = {0};
 	List	   *partitions = list_make1_oid(oid);
-	ListCell   *cell;
 
 	if (get_rel_relkind(oid) == RELKIND_PARTITIONED_TABLE)
 		partitions = find_all_inheritors(oid, NoLock, NULL);
-	foreach(cell, partitions)
+	foreach_oid(partition, partitions)
 	{
-		char		kind = get_rel_relkind(lfirst_oid(cell));
+		char		kind = get_rel_relkind(partition);
 
 		if (kind == RELKIND_RELATION || kind == RELKIND_MATVIEW)
-			add_rows(lfirst_oid(cell), &sum);
+			add_rows(partition, &sum);
 	}
 	return sum;
 }

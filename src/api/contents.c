@@ -136,11 +136,8 @@ find_relations(const char *text)
 static void
 read_sequences(State *state)
 {
-	ListCell   *cell;
-
-	foreach(cell, find_relations(SEQUENCES))
+	foreach_ptr(const Named, named, find_relations(SEQUENCES))
 	{
-		const Named *named = lfirst(cell);
 		Relation	relation = relation_open(named->oid, AccessShareLock);
 		HeapTuple	definition = SearchSysCacheCopy1(SEQRELID, ObjectIdGetDatum(named->oid));
 		Sequence   *sequence = palloc(sizeof(Sequence));
@@ -242,11 +239,9 @@ static void
 put_sequences(ReturnSetInfo *result, RaftGroup *group, const State *state)
 {
 	RaftPositions *positions = raft_positions_read(group, state->index);
-	ListCell   *cell;
 
-	foreach(cell, state->sequences)
+	foreach_ptr(const Sequence, sequence, state->sequences)
 	{
-		const Sequence *sequence = lfirst(cell);
 		const FormData_pg_sequence_data *committed = raft_positions_find(positions, sequence->oid);
 		Row			row = begin_row(state, psprintf("position of %s", sequence->name));
 
@@ -291,14 +286,8 @@ put_catalogs(ReturnSetInfo *result, const State *state)
 static void
 put_objects(ReturnSetInfo *result, const State *state, uint64 buckets)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_checksums_of_objects(buckets))
-	{
-		const RaftObjectChecksum *object = lfirst(cell);
-
+	foreach_ptr(const RaftObjectChecksum, object, raft_checksums_of_objects(buckets))
 		put_catalog_checksum(result, begin_row(state, object->name), object->value);
-	}
 }
 
 /* Adds a checksum for each row of a query, which returns an object and a text that describes it. */
@@ -321,8 +310,6 @@ put_described(ReturnSetInfo *result, const State *state, const char *text)
 static void
 put_everything(ReturnSetInfo *result, RaftGroup *group, const State *state)
 {
-	ListCell   *cell;
-
 	if (state->has_group_oids)
 		put_catalogs(result, state);
 	if (state->is_whole)
@@ -331,8 +318,8 @@ put_everything(ReturnSetInfo *result, RaftGroup *group, const State *state)
 		put_described(result, state, ROLES);
 		put_described(result, state, LARGE_OBJECTS);
 	}
-	foreach(cell, find_relations(state->is_whole ? TABLES : TABLES_OF_COMMANDS))
-		put_rows(result, state, lfirst(cell));
+	foreach_ptr(Named, table, find_relations(state->is_whole ? TABLES : TABLES_OF_COMMANDS))
+		put_rows(result, state, table);
 }
 
 /*

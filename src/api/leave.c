@@ -125,14 +125,12 @@ static List *
 collect_dropped(const ObjectAddress *object, ObjectAddresses *dropped)
 {
 	List	   *dependents = NIL;
-	ListCell   *cell;
 
 	if (object_address_present(object, dropped))
 		return NIL;
 	add_exact_object_address(object, dropped);
-	foreach(cell, raft_catalog_dependents(object->classId, object->objectId))
+	foreach_ptr(FormData_pg_depend, row, raft_catalog_dependents(object->classId, object->objectId))
 	{
-		Form_pg_depend row = lfirst(cell);
 		ObjectAddress *other = palloc(sizeof(ObjectAddress));
 
 		ObjectAddressSubSet(*other, row->classid, row->objid, row->objsubid);
@@ -150,16 +148,15 @@ check_dependents(void)
 {
 	ObjectAddresses *dropped = new_object_addresses();
 	ObjectAddress extension;
-	ListCell   *cell;
 
 	ObjectAddressSet(extension, ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false));
-	foreach(cell, collect_dropped(&extension, dropped))
+	foreach_ptr(ObjectAddress, object, collect_dropped(&extension, dropped))
 	{
-		if (!object_address_present(lfirst(cell), dropped))
+		if (!object_address_present(object, dropped))
 			ereport(ERROR,
 					(errcode(ERRCODE_DEPENDENT_OBJECTS_STILL_EXIST),
 					 errmsg("cannot leave the Raft group because %s depends on extension %s",
-							getObjectDescription(lfirst(cell), false), RAFT_EXTENSION),
+							getObjectDescription(object, false), RAFT_EXTENSION),
 					 errhint("Drop it here, with \"raft_pg.local_writes\" on, and call raft_leave() again.")));
 	}
 }

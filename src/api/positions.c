@@ -18,7 +18,6 @@
 #include "server/catalog/requests.h"
 #include "server/catalog/skips.h"
 #include "server/log/reader.h"
-#include "utils/hsearch.h"
 #include "utils/memutils.h"
 
 #define MAX_ENTRIES		1000000
@@ -84,15 +83,13 @@ raft_positions_read(RaftGroup *group, RaftIndex index)
 {
 	RaftPositions *positions = palloc0(sizeof(RaftPositions));
 	RaftLogReader *reader = raft_log_reader_create(group->log, group->log_file);
-	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Position),
-	.hcxt = CurrentMemoryContext};
 	MemoryContext scratch =
 		AllocSetContextCreate(CurrentMemoryContext, "raft_pg positions", ALLOCSET_DEFAULT_SIZES);
 	RaftIndex	next;
 	RaftIndex	last;
 
-	positions->table =
-		hash_create("raft_pg positions", 64, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	positions->table = raft_hash_create("raft_pg positions", 64, sizeof(Oid), sizeof(Position),
+										CurrentMemoryContext);
 	positions->last_skip = raft_skips_last_decision();
 	raft_log_reader_range(reader, &next, &last, NULL);
 	next = Max(next, index - Min(index, MAX_ENTRIES));

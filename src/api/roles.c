@@ -45,14 +45,12 @@ Datum
 raft_sql_role_digests(PG_FUNCTION_ARGS)
 {
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
-	ListCell   *cell;
 
 	InitMaterializedSRF(fcinfo, 0);
 	if (!raft_database_is_replicated(MyDatabaseId))
 		return (Datum) 0;
-	foreach(cell, raft_roles_comparable(GetActiveSnapshot()))
+	foreach_ptr(RaftRecord, record, raft_roles_comparable(GetActiveSnapshot()))
 	{
-		RaftRecord *record = lfirst(cell);
 		bool		is_role = record->kind == RAFT_RECORD_ROLE;
 		const char *name = record->name[0] == '\0' ? "public" : record->name;
 		Datum		values[] = {CStringGetTextDatum(is_role ? "role" : "database"),

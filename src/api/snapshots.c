@@ -50,13 +50,12 @@ static void
 release_locks_of_planner(void)
 {
 	ResourceOwner owner = CurrentResourceOwner;
-	ListCell   *cell;
 
 	if (ActivePortal == NULL || TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		return;
-	foreach(cell, ActivePortal->stmts)
+	foreach_node(PlannedStmt, plan, ActivePortal->stmts)
 	{
-		if (lfirst_node(PlannedStmt, cell)->relationOids != NIL)
+		if (plan->relationOids != NIL)
 			return;
 	}
 	CurrentResourceOwner = CurTransactionResourceOwner;

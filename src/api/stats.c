@@ -470,12 +470,10 @@ raft_sql_history(PG_FUNCTION_ARGS)
 {
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
 	RaftGroup  *group = raft_my_group();
-	ListCell   *cell;
 
 	InitMaterializedSRF(fcinfo, 0);
-	foreach(cell, group != NULL ? raft_history_read(group) : NIL)
+	foreach_ptr(const RaftHistoryItem, item, group != NULL ? raft_history_read(group) : NIL)
 	{
-		const RaftHistoryItem *item = lfirst(cell);
 		Datum		values[] = {
 			TimestampTzGetDatum(item->time), Int64GetDatum((int64) item->term),
 			CStringGetTextDatum(raft_history_kind_name(item->kind)),

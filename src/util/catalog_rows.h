@@ -31,6 +31,9 @@ extern List *raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys,
 extern List *raft_catalog_rows(Oid catalog, Oid index, AttrNumber column, Oid value,
 							   Snapshot snapshot);
 
+/* Likewise, all rows. */
+#define raft_catalog_all(oid, snapshot)	raft_catalog_scan(oid, InvalidOid, NULL, 0, snapshot)
+
 /* The rows of pg_depend (Form_pg_depend) about what depends on an object or on its columns, now. */
 extern List *raft_catalog_dependents(Oid class_id, Oid object);
 

@@ -40,6 +40,23 @@
 extern PGDLLEXPORT Datum name(PG_FUNCTION_ARGS); \
 PG_FUNCTION_INFO_V1(name)
 
+/*
+ * Loops over a list that declare a variable for the element, as 17 has them.  The outer loops run
+ * once, and only give the variable its scope.  foreach_delete_current() still needs foreach().
+ */
+#if PG_VERSION_NUM < 170000
+#define raft_foreach(type, var, list, element) \
+	for (bool var##__once = true; var##__once;) \
+		for (type var = 0; var##__once; var##__once = false) \
+			for (ForEachState var##__state = {(list), 0}; \
+				 var##__state.i < list_length(var##__state.l) && \
+				 (var = element(var##__state.l, var##__state.i), true); var##__state.i++)
+#define foreach_ptr(type, var, list)	raft_foreach(type *, var, list, list_nth)
+#define foreach_node(type, var, list)	raft_foreach(type *, var, list, list_nth)
+#define foreach_oid(var, list)			raft_foreach(Oid, var, list, list_nth_oid)
+#define foreach_int(var, list)			raft_foreach(int, var, list, list_nth_int)
+#endif
+
 /* 16 renamed the physical identity of a relation. */
 #if PG_VERSION_NUM >= 160000
 #include "storage/relfilelocator.h"

@@ -2,7 +2,8 @@
  *
  * core_host.c
  *	  What the core requires of its host: a clock, a checksum, and a way to stop
- *	  when it reaches an impossible state.  Also deadlines on that clock, and waiting for them.
+ *	  when it reaches an impossible state.  Also deadlines on that clock, waiting for them,
+ *	  and hash tables.
  *
  *-------------------------------------------------------------------------
  */
@@ -135,4 +136,13 @@ raft_require_preload(void)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("raft_pg must be loaded via \"shared_preload_libraries\""),
 				 errhint("Add raft_pg to \"shared_preload_libraries\" in postgresql.conf and restart the server.")));
+}
+
+HTAB *
+raft_hash_create(const char *name, int n_entries, Size key_size, Size entry_size,
+				 MemoryContext context)
+{
+	HASHCTL		control = {.keysize = key_size,.entrysize = entry_size,.hcxt = context};
+
+	return hash_create(name, n_entries, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
 }

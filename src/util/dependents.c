@@ -22,7 +22,6 @@
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
-#include "utils/hsearch.h"
 #include "utils/lsyscache.h"
 
 /* Objects in the order in which they were found, each once.  A loop over them sees new ones. */
@@ -45,14 +44,12 @@ static void
 add(Found *found, Oid class_id, Oid object_id)
 {
 	Oid			key[] = {class_id, object_id};
-	HASHCTL		control = {.keysize = sizeof(key),.entrysize = sizeof(key)};
 	bool		is_known;
 
 	CHECK_FOR_INTERRUPTS();
-	control.hcxt = CurrentMemoryContext;
 	if (found->known == NULL)
-		found->known = hash_create("raft_pg objects", 16, &control,
-								   HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+		found->known = raft_hash_create("raft_pg objects", 16, sizeof(key), sizeof(key),
+										CurrentMemoryContext);
 	(void) hash_search(found->known, key, HASH_ENTER, &is_known);
 	if (!is_known)
 		found->objects = raft_append_object(found->objects, class_id, object_id);
@@ -70,12 +67,8 @@ finish(Found *found)
 static void
 add_view_of(Found *found, Oid rule)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_catalog_dependencies(RewriteRelationId, rule, NULL))
+	foreach_ptr(FormData_pg_depend, row, raft_catalog_dependencies(RewriteRelationId, rule, NULL))
 	{
-		Form_pg_depend row = lfirst(cell);
-
 		if (row->deptype == DEPENDENCY_INTERNAL)
 			add(found, row->refclassid, row->refobjid);
 	}
@@ -88,14 +81,12 @@ add_dependents(Found *found, bool only_parts)
 	for (int i = 0; i < list_length(found->objects); i++)
 	{
 		const ObjectAddress *object = list_nth(found->objects, i);
-		ListCell   *cell;
 
 		if (object->classId == RewriteRelationId)
 			add_view_of(found, object->objectId);
-		foreach(cell, raft_catalog_dependents(object->classId, object->objectId))
+		foreach_ptr(FormData_pg_depend, row,
+					raft_catalog_dependents(object->classId, object->objectId))
 		{
-			Form_pg_depend row = lfirst(cell);
-
 			if (row->objsubid == 0 && (!only_parts || row->deptype != DEPENDENCY_NORMAL ||
 									   object->classId == NamespaceRelationId))
 				add(found, row->classid, row->objid);
@@ -107,11 +98,10 @@ List *
 raft_with_dependents(const List *objects)
 {
 	Found		found = {0};
-	ListCell   *cell;
 
-	foreach(cell, objects)
-		add(&found, ((ObjectAddress *) lfirst(cell))->classId,
-			((ObjectAddress *) lfirst(cell))->objectId);
+	foreach_ptr(ObjectAddress, object, objects)
+		add(&found, object->classId,
+			object->objectId);
 	add_dependents(&found, false);
 	return finish(&found);
 }
@@ -130,12 +120,10 @@ raft_type_dependents(Oid type)
 	for (int i = 0; i < list_length(types.objects); i++)
 	{
 		Oid			oid = ((const ObjectAddress *) list_nth(types.objects, i))->objectId;
-		ListCell   *cell;
 
-		foreach(cell, OidIsValid(oid) ? raft_catalog_dependents(TypeRelationId, oid) : NIL)
+		foreach_ptr(FormData_pg_depend, row,
+					OidIsValid(oid) ? raft_catalog_dependents(TypeRelationId, oid) : NIL)
 		{
-			Form_pg_depend row = lfirst(cell);
-
 			rows = lappend(rows, row);
 			if (row->classid == TypeRelationId)
 				add(&types, TypeRelationId, row->objid);
@@ -162,7 +150,6 @@ raft_temporary_schemas(void)
 	List	   *schemas = NIL;
 	NameData	limits[2];
 	ScanKeyData keys[2];
-	ListCell   *cell;
 
 	namestrcpy(&limits[0], "pg_t");
 	namestrcpy(&limits[1], "pg_u");
@@ -170,10 +157,11 @@ raft_temporary_schemas(void)
 				NameGetDatum(&limits[0]));
 	ScanKeyInit(&keys[1], Anum_pg_namespace_nspname, BTLessStrategyNumber, F_NAMELT,
 				NameGetDatum(&limits[1]));
-	foreach(cell, raft_catalog_scan(NamespaceRelationId, NamespaceNameIndexId, keys, 2, NULL))
+	foreach_tuple(tuple,
+				  raft_catalog_scan(NamespaceRelationId, NamespaceNameIndexId, keys, 2, NULL))
 	{
-		if (raft_schema_row_is_temporary(lfirst(cell)))
-			schemas = lappend_oid(schemas, RAFT_FORM(pg_namespace, (HeapTuple) lfirst(cell))->oid);
+		if (raft_schema_row_is_temporary(tuple))
+			schemas = lappend_oid(schemas, RAFT_FORM(pg_namespace, tuple)->oid);
 	}
 	return schemas;
 }
@@ -183,10 +171,9 @@ raft_session_bound_objects(void)
 {
 	Found		found = {0};
 	int			n_temporary;
-	ListCell   *cell;
 
-	foreach(cell, raft_temporary_schemas())
-		add(&found, NamespaceRelationId, lfirst_oid(cell));
+	foreach_oid(schema, raft_temporary_schemas())
+		add(&found, NamespaceRelationId, schema);
 	add_dependents(&found, true);
 	n_temporary = list_length(found.objects);
 	add_dependents(&found, false);

@@ -100,13 +100,12 @@ static void
 rebuild_indexes(Relation table)
 {
 	List	   *indexes = RelationGetIndexList(table);
-	ListCell   *cell;
 	RaftSelf	self;
 
 	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
-	foreach(cell, indexes)
+	foreach_oid(index, indexes)
 	{
-		rebuild_index(table, lfirst_oid(cell));
+		rebuild_index(table, index);
 		CommandCounterIncrement();
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -161,10 +160,9 @@ lock_with_indexes(Oid oid)
 {
 	Relation	table = table_open(oid, AccessExclusiveLock);
 	List	   *indexes = RelationGetIndexList(table);
-	ListCell   *cell;
 
-	foreach(cell, indexes)
-		LockRelationOid(lfirst_oid(cell), AccessExclusiveLock);
+	foreach_oid(index, indexes)
+		LockRelationOid(index, AccessExclusiveLock);
 	list_free(indexes);
 	table_close(table, NoLock);
 }
@@ -199,7 +197,6 @@ raft_storage_loosen(Relation table, TupleTableSlot **rows, int n)
 {
 	TupleDesc	descriptor = RelationGetDescr(table);
 	List	   *columns = NIL;
-	ListCell   *cell;
 	int			row = 0;
 
 	for (int i = 0; i < descriptor->natts; i++)
@@ -214,18 +211,16 @@ raft_storage_loosen(Relation table, TupleTableSlot **rows, int n)
 		row++;
 	if (row == n)
 		return NIL;
-	foreach(cell, columns)
-		raft_set_cached_storage(table, lfirst_int(cell), TYPSTORAGE_MAIN);
+	foreach_int(column, columns)
+		raft_set_cached_storage(table, column, TYPSTORAGE_MAIN);
 	return columns;
 }
 
 void
 raft_storage_tighten(Relation table, const List *columns)
 {
-	ListCell   *cell;
-
-	foreach(cell, columns)
-		raft_set_cached_storage(table, lfirst_int(cell), TYPSTORAGE_PLAIN);
+	foreach_int(column, columns)
+		raft_set_cached_storage(table, column, TYPSTORAGE_PLAIN);
 }
 
 typedef struct Loading

@@ -63,13 +63,11 @@ await_holders(RaftUnlogged which, const char *activity)
 static void
 add_triggers(List *tables)
 {
-	ListCell   *cell;
-
-	foreach(cell, tables)
+	foreach_oid(table, tables)
 	{
 		begin("creating capture triggers");
 		PushActiveSnapshot(GetTransactionSnapshot());
-		raft_replicated_begin_concurrently(lfirst_oid(cell));
+		raft_replicated_begin_concurrently(table);
 		PopActiveSnapshot();
 		commit();
 	}
@@ -80,14 +78,13 @@ static void
 await_writers(List *tables)
 {
 	List	   *tags = NIL;
-	ListCell   *cell;
 
 	begin("waiting for writers that began without capture triggers");
-	foreach(cell, tables)
+	foreach_oid(table, tables)
 	{
 		LOCKTAG    *tag = palloc(sizeof(LOCKTAG));
 
-		SET_LOCKTAG_RELATION(*tag, MyDatabaseId, lfirst_oid(cell));
+		SET_LOCKTAG_RELATION(*tag, MyDatabaseId, table);
 		tags = lappend(tags, tag);
 	}
 	WaitForLockersMultiple(tags, ShareLock, false);
@@ -143,7 +140,6 @@ static void
 await_running_xids(void)
 {
 	List	   *xids = NIL;
-	ListCell   *cell;
 
 	begin("waiting for transactions that began before raft_start()");
 	PushActiveSnapshot(GetTransactionSnapshot());
@@ -163,8 +159,8 @@ await_running_xids(void)
 	commit();					/* our MVCC snapshot must not hold back VACUUM meanwhile */
 
 	StartTransactionCommand();
-	foreach(cell, xids)
-		XactLockTableWait(lfirst_oid(cell), NULL, NULL, XLTW_None);
+	foreach_oid(xid, xids)
+		XactLockTableWait(xid, NULL, NULL, XLTW_None);
 	commit();
 }
 

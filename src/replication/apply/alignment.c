@@ -55,11 +55,10 @@ static uint32
 hash_tables(void)
 {
 	uint32		hash = 0;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL))
+	foreach_tuple(tuple, raft_catalog_all(RelationRelationId, NULL))
 	{
-		Form_pg_class form = RAFT_FORM(pg_class, (HeapTuple) lfirst(cell));
+		Form_pg_class form = RAFT_FORM(pg_class, tuple);
 
 		if (form->oid >= FirstNormalObjectId && form->relpersistence != RELPERSISTENCE_TEMP &&
 			RELKIND_HAS_STORAGE(form->relkind) && form->relkind != RELKIND_INDEX)

@@ -278,12 +278,10 @@ report(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *me
 static Blocker *
 find_blocker(Watch *watch, int pid)
 {
-	ListCell   *cell;
-
-	foreach(cell, watch->blockers)
+	foreach_ptr(Blocker, known, watch->blockers)
 	{
-		if (((Blocker *) lfirst(cell))->pid == pid)
-			return lfirst(cell);
+		if (known->pid == pid)
+			return known;
 	}
 	return NULL;
 }

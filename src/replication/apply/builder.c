@@ -246,13 +246,11 @@ due_indexes(bool with_failed, bool *has_failed)
 	MemoryContext context = CurrentMemoryContext;
 	List	   *constraints = NIL;
 	List	   *others = NIL;
-	ListCell   *cell;
 
 	raft_session_begin();
 	MemoryContextSwitchTo(context);
-	foreach(cell, raft_unbuilt_list())
+	foreach_ptr(RaftUnbuilt, unbuilt, raft_unbuilt_list())
 	{
-		RaftUnbuilt *unbuilt = lfirst(cell);
 		RaftIndexRow row;
 
 		if (!with_failed && raft_index_row_read(unbuilt->index, &row) && row.error != NULL)
@@ -276,11 +274,10 @@ build_due(RaftGroup *group)
 	bool		has_failed = false;
 	bool		has_yielded = false;
 	List	   *due = due_indexes(is_retry, &has_failed);
-	ListCell   *cell;
 
-	foreach(cell, due)
+	foreach_ptr(RaftUnbuilt, unbuilt, due)
 	{
-		Outcome		outcome = try_index(group, lfirst(cell));
+		Outcome		outcome = try_index(group, unbuilt);
 
 		has_failed |= outcome == OUTCOME_FAILED;
 		has_yielded |= outcome == OUTCOME_YIELDED;

@@ -37,9 +37,9 @@
 #include "storage/lmgr.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
-#include "utils/hsearch.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
+#include "utils/memutils.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"
 
@@ -83,7 +83,6 @@ static void
 create_table(void)
 {
 	static bool registered = false;
-	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(KnownTable)};
 
 	if (!registered)
 	{
@@ -94,7 +93,8 @@ create_table(void)
 		CacheRegisterRelcacheCallback(forget_relations, (Datum) 0);
 		registered = true;
 	}
-	known_tables = hash_create("raft_pg tables", 32, &control, HASH_ELEM | HASH_BLOBS);
+	known_tables = raft_hash_create("raft_pg tables", 32, sizeof(Oid), sizeof(KnownTable),
+									TopMemoryContext);
 }
 
 /* --- what a command may write --- */
@@ -111,15 +111,13 @@ is_named(Oid relation)
 bool
 raft_scope_contains(Oid relation)
 {
-	ListCell   *cell;
-
 	if (is_named(relation))
 		return true;
 	if (!get_rel_relispartition(relation))
 		return false;
-	foreach(cell, get_partition_ancestors(relation))
+	foreach_oid(ancestor, get_partition_ancestors(relation))
 	{
-		if (is_named(lfirst_oid(cell)))
+		if (is_named(ancestor))
 			return true;
 	}
 	return false;
@@ -132,8 +130,6 @@ raft_scope_contains(Oid relation)
 static Oid
 look_up(Oid relation)
 {
-	ListCell   *cell;
-
 	switch (get_rel_relkind(relation))
 	{
 		case RELKIND_RELATION:
@@ -147,10 +143,10 @@ look_up(Oid relation)
 		return relation;
 	if (get_rel_relkind(relation) != RELKIND_RELATION || !has_subclass(relation))
 		return InvalidOid;
-	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
+	foreach_oid(member, find_all_inheritors(relation, NoLock, NULL))
 	{
-		if (!raft_scope_contains(lfirst_oid(cell)))
-			return lfirst_oid(cell);
+		if (!raft_scope_contains(member))
+			return member;
 	}
 	return InvalidOid;
 }
@@ -159,16 +155,14 @@ look_up(Oid relation)
 static Oid
 look_up_named(Oid relation)
 {
-	ListCell   *cell;
-
 	if (raft_scope_contains(relation))
 		return relation;
 	if (get_rel_relkind(relation) != RELKIND_RELATION || !has_subclass(relation))
 		return InvalidOid;
-	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
+	foreach_oid(member, find_all_inheritors(relation, NoLock, NULL))
 	{
-		if (is_named(lfirst_oid(cell)))
-			return lfirst_oid(cell);
+		if (is_named(member))
+			return member;
 	}
 	return InvalidOid;
 }
@@ -206,11 +200,10 @@ static bool
 has_indexes(Oid relation)
 {
 	bool		found = false;
-	ListCell   *cell;
 
-	foreach(cell, find_all_inheritors(relation, RowExclusiveLock, NULL))
+	foreach_oid(member, find_all_inheritors(relation, RowExclusiveLock, NULL))
 	{
-		Relation	table = table_open(lfirst_oid(cell), NoLock);
+		Relation	table = table_open(member, NoLock);
 
 		found |= RelationGetIndexList(table) != NIL;
 		table_close(table, NoLock);
@@ -325,8 +318,6 @@ check_relation(Oid relation)
 void
 raft_scope_check_table(Oid relation)
 {
-	ListCell   *cell;
-
 	check_relation(relation);
 	if (IsCatalogRelationOid(relation) ||
 		get_rel_namespace(relation) == get_namespace_oid(RAFT_SCHEMA, true))
@@ -340,8 +331,8 @@ raft_scope_check_table(Oid relation)
 				 errhint("Name the partitioned table, to which all of its partitions belong.")));
 	if (get_rel_relkind(relation) != RELKIND_PARTITIONED_TABLE)
 		return;
-	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
-		check_relation(lfirst_oid(cell));
+	foreach_oid(member, find_all_inheritors(relation, NoLock, NULL))
+		check_relation(member);
 }
 
 /* --- the entries that name tables --- */

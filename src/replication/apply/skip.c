@@ -117,13 +117,12 @@ raft_decisions_first_undecided(RaftLogReader *reader, RaftIndex applied, RaftInd
 {
 	RaftDecisions pending = {.context = CurrentMemoryContext,.seen = ready};
 	RaftIndex	first = 0;
-	ListCell   *cell;
 
 	while (pending.seen < last && read_more(&pending, reader, last))
 		CHECK_FOR_INTERRUPTS();
-	foreach(cell, pending.list)
+	foreach_ptr(const Decision, decision, pending.list)
 	{
-		RaftIndex	index = ((const Decision *) lfirst(cell))->index;
+		RaftIndex	index = decision->index;
 
 		if (index > applied && index <= ready && (first == 0 || index < first))
 			first = index;
@@ -141,12 +140,8 @@ raft_decisions_complete(const RaftDecisions *decisions, RaftIndex last)
 RaftIndex
 raft_decisions_find(const RaftDecisions *decisions, RaftIndex index)
 {
-	ListCell   *cell;
-
-	foreach(cell, decisions->list)
+	foreach_ptr(const Decision, decision, decisions->list)
 	{
-		const Decision *decision = lfirst(cell);
-
 		if (decision->index == index)
 			return decision->decided_at;
 	}

@@ -139,11 +139,10 @@ static bool
 has_pages(Oid table)
 {
 	bool		found = false;
-	ListCell   *cell;
 
-	foreach(cell, find_all_inheritors(table, NoLock, NULL))
+	foreach_oid(oid, find_all_inheritors(table, NoLock, NULL))
 	{
-		Relation	member = found ? NULL : try_relation_open(lfirst_oid(cell), AccessShareLock);
+		Relation	member = found ? NULL : try_relation_open(oid, AccessShareLock);
 
 		if (member == NULL)
 			continue;

@@ -148,13 +148,11 @@ add_lock_for_row(RaftCatalogApply *state, const RaftRow *row)
 static void
 take_locks(RaftCatalogApply *state)
 {
-	ListCell   *cell;
-
-	foreach(cell, state->new)
-		add_lock_for_row(state, lfirst(cell));
+	foreach_ptr(RaftRow, row, state->new)
+		add_lock_for_row(state, row);
 	list_sort(state->locks, compare_locks);
-	foreach(cell, state->locks)
-		LockRelationOid(((Lock *) lfirst(cell))->relation, ((Lock *) lfirst(cell))->mode);
+	foreach_ptr(Lock, lock, state->locks)
+		LockRelationOid(lock->relation, lock->mode);
 }
 
 /* --- rows --- */
@@ -166,17 +164,13 @@ take_locks(RaftCatalogApply *state)
 static void
 evict_temporary(RaftCatalogApply *state)
 {
-	HASHCTL		control = {.keysize = sizeof(ObjectAddress),.entrysize = sizeof(ObjectAddress),
-	.hcxt = CurrentMemoryContext};
-	HTAB	   *kept = hash_create("raft_pg objects", 16, &control,
-								   HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	HTAB	   *kept = raft_hash_create("raft_pg objects", 16, sizeof(ObjectAddress),
+										sizeof(ObjectAddress), CurrentMemoryContext);
 	List	   *occupied = NIL;
 	List	   *changed = NIL;
-	ListCell   *cell;
 
-	foreach(cell, state->new)
+	foreach_ptr(const RaftRow, row, state->new)
 	{
-		const RaftRow *row = lfirst(cell);
 		bool		has_oid = row->catalog->has_objects || row->catalog->oid == EnumRelationId;
 		List	   *here = has_oid ? raft_catalog_find(row->catalog, row->tuple, NULL) : NIL;
 		ObjectAddress owner = raft_catalog_owner(row->catalog, here ? linitial(here) : row->tuple);
@@ -188,9 +182,9 @@ evict_temporary(RaftCatalogApply *state)
 		if (row->catalog->oid == AttributeRelationId)
 			changed = raft_append_object(changed, owner.classId, owner.objectId);
 	}
-	foreach(cell, state->old)
+	foreach_ptr(OldRow, old, state->old)
 	{
-		const RaftRow *key = ((OldRow *) lfirst(cell))->key;
+		const RaftRow *key = old->key;
 		ObjectAddress owner = raft_catalog_owner(key->catalog, key->tuple);
 
 		if (key->catalog->has_objects && hash_search(kept, &owner, HASH_FIND, NULL) == NULL)
@@ -215,15 +209,14 @@ static void
 delete_row(RaftStore *store, const OldRow *old)
 {
 	const RaftCatalog *catalog = old->key->catalog;
-	ListCell   *cell;
 
 	LockRelationOid(catalog->oid, RowExclusiveLock);	/* VACUUM FULL would move the row */
-	foreach(cell, raft_catalog_find(catalog, old->key->tuple, SnapshotSelf))
+	foreach_tuple(tuple, raft_catalog_find(catalog, old->key->tuple, SnapshotSelf))
 	{
-		if (raft_row_checksum(catalog, lfirst(cell), false) == old->checksum)
+		if (raft_row_checksum(catalog, tuple, false) == old->checksum)
 		{
 			raft_injection_point("catalog_row_found");
-			raft_store_delete(store, catalog, lfirst(cell));
+			raft_store_delete(store, catalog, tuple);
 			return;
 		}
 	}
@@ -242,12 +235,10 @@ insert_rows(RaftCatalogApply *state)
 
 	PG_TRY();
 	{
-		ListCell   *cell;
-
-		foreach(cell, state->new)
+		foreach_ptr(RaftRow, row, state->new)
 		{
 			CHECK_FOR_INTERRUPTS();
-			raft_store_insert(state->store, lfirst(cell));
+			raft_store_insert(state->store, row);
 		}
 	}
 	PG_CATCH();
@@ -290,25 +281,24 @@ store_rows(RaftCatalogApply *state)
 {
 	MemoryContext context = AllocSetContextCreate(state->context, "raft_pg old row",
 												  ALLOCSET_DEFAULT_SIZES);
-	ListCell   *cell;
 
 	take_locks(state);
 	evict_temporary(state);
 	state->store = raft_store_begin(false, NULL);
 	MemoryContextSwitchTo(context);
-	foreach(cell, state->old)
+	foreach_ptr(OldRow, old, state->old)
 	{
 		CHECK_FOR_INTERRUPTS();
-		delete_row(state->store, lfirst(cell));
+		delete_row(state->store, old);
 		MemoryContextReset(context);
 	}
 	MemoryContextSwitchTo(state->context);
 	insert_rows(state);
 	MemoryContextSwitchTo(context);
-	foreach(cell, state->new)
+	foreach_ptr(RaftRow, row, state->new)
 	{
-		if (((RaftRow *) lfirst(cell))->catalog->oid == DependRelationId)
-			check_dependency(lfirst(cell));
+		if (row->catalog->oid == DependRelationId)
+			check_dependency(row);
 		MemoryContextReset(context);
 	}
 	MemoryContextSwitchTo(state->context);
@@ -322,13 +312,12 @@ delete_shared_dependencies(StringInfo in)
 {
 	Relation	catalog = table_open(SharedDependRelationId, RowExclusiveLock);
 	ObjectAddress object;
-	ListCell   *cell;
 
 	object.classId = raft_receive_uint32(in);
 	object.objectId = raft_receive_uint32(in);
 	object.objectSubId = (int32) raft_receive_uint32(in);
-	foreach(cell, raft_catalog_shared_dependencies(&object))
-		CatalogTupleDelete(catalog, &((HeapTuple) lfirst(cell))->t_self);
+	foreach_tuple(tuple, raft_catalog_shared_dependencies(&object))
+		CatalogTupleDelete(catalog, &tuple->t_self);
 	table_close(catalog, NoLock);
 }
 

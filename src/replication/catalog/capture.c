@@ -65,17 +65,14 @@ static void
 check_conversion(const RaftChanges *changes, Form_pg_attribute old)
 {
 	Oid			type = get_atttype(old->attrelid, old->attnum);
-	ListCell   *cell;
 
 	if (!OidIsValid(type) || type == old->atttypid ||
 		get_rel_relkind(old->attrelid) != RELKIND_RELATION ||
 		!SearchSysCacheExists1(TYPEOID, ObjectIdGetDatum(old->atttypid)) ||
 		raft_type_has_references(type) == raft_type_has_references(old->atttypid))
 		return;
-	foreach(cell, changes->relations)
+	foreach_ptr(const RaftFileChange, change, changes->relations)
 	{
-		const RaftFileChange *change = lfirst(cell);
-
 		if (change->oid == old->attrelid && change->holder != change->oid)
 			return;
 	}
@@ -91,12 +88,8 @@ check_conversion(const RaftChanges *changes, Form_pg_attribute old)
 static void
 check_references(const RaftChanges *changes)
 {
-	ListCell   *cell;
-
-	foreach(cell, changes->rows)
+	foreach_ptr(const RaftChange, change, changes->rows)
 	{
-		const RaftChange *change = lfirst(cell);
-
 		if (change->catalog->oid == PartitionedRelationId && change->is_new)
 			raft_check_partition_key(RAFT_FORM(pg_partitioned_table, change->row)->partrelid);
 		else if (change->catalog->oid == AttributeRelationId && !change->is_new)
@@ -140,12 +133,11 @@ capture(void)
 {
 	List	   *written = NIL;
 	MemoryContext context;
-	ListCell   *cell;
 
-	foreach(cell, raft_unseen_catalogs())
+	foreach_oid(catalog, raft_unseen_catalogs())
 	{
-		if (raft_catalog_get(lfirst_oid(cell)) != NULL)
-			written = lappend_oid(written, lfirst_oid(cell));
+		if (raft_catalog_get(catalog) != NULL)
+			written = lappend_oid(written, catalog);
 	}
 	if (written == NIL)
 		return;
@@ -253,12 +245,8 @@ invalidated_relations(int8 type)
 static void
 send_invalidations(Output *output, int8 type, RaftCatalogRecord record)
 {
-	ListCell   *cell;
-
-	foreach(cell, invalidated_relations(type))
+	foreach_oid(oid, invalidated_relations(type))
 	{
-		Oid			oid = lfirst_oid(cell);
-
 		if (!OidIsValid(oid) ||
 			(get_rel_relkind(oid) != '\0' && get_rel_persistence(oid) != RELPERSISTENCE_TEMP))
 			pq_sendint32(begin_record(output, record), oid);
@@ -312,15 +300,13 @@ void
 raft_catalog_encode_locks(RaftStream *stream)
 {
 	Output		output;
-	ListCell   *cell;
 
 	if (captured == NULL)
 		return;
 	output = begin_output(stream);
 	raft_rows_send_header(begin_record(&output, RAFT_CATALOG_HEADER));
-	foreach(cell, invalidated_relations(SHAREDINVALRELCACHE_ID))
+	foreach_oid(oid, invalidated_relations(SHAREDINVALRELCACHE_ID))
 	{
-		Oid			oid = lfirst_oid(cell);
 		LOCKMODE	mode = IsCatalogRelationOid(oid) ? NoLock : strongest_lock(oid);
 
 		if (mode != NoLock)
@@ -329,10 +315,8 @@ raft_catalog_encode_locks(RaftStream *stream)
 			pq_sendint32(&stream->data, mode);
 		}
 	}
-	foreach(cell, captured->dependents)
+	foreach_ptr(const ObjectAddress, object, captured->dependents)
 	{
-		const ObjectAddress *object = lfirst(cell);
-
 		pq_sendint32(begin_record(&output, RAFT_CATALOG_DEPENDENT), object->classId);
 		pq_sendint32(&stream->data, object->objectId);
 		pq_sendint32(&stream->data, object->objectSubId);
@@ -347,10 +331,9 @@ static List *
 shared_dependencies(void)
 {
 	List	   *rows = NIL;
-	ListCell   *cell;
 
-	foreach(cell, captured->dependents)
-		rows = list_concat(rows, raft_catalog_shared_dependencies(lfirst(cell)));
+	foreach_ptr(ObjectAddress, dependent, captured->dependents)
+		rows = list_concat(rows, raft_catalog_shared_dependencies(dependent));
 	return rows;
 }
 
@@ -360,11 +343,10 @@ send_stand_ins(StringInfo out, const List *rows)
 {
 	List	   *roles = NIL;
 	StringInfo	data;
-	const ListCell *cell;
 
-	foreach(cell, rows)
+	foreach_tuple(tuple, rows)
 	{
-		Form_pg_shdepend row = RAFT_FORM(pg_shdepend, (HeapTuple) lfirst(cell));
+		Form_pg_shdepend row = RAFT_FORM(pg_shdepend, tuple);
 
 		if (row->refclassid == AuthIdRelationId)
 			roles = list_append_unique_oid(roles, row->refobjid);
@@ -381,12 +363,9 @@ send_rows(Output *output, bool are_new)
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg catalog row",
 												  ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old_context = MemoryContextSwitchTo(context);
-	ListCell   *cell;
 
-	foreach(cell, captured->rows)
+	foreach_ptr(const RaftChange, change, captured->rows)
 	{
-		const RaftChange *change = lfirst(cell);
-
 		if (change->is_new && are_new)
 			raft_row_send(begin_record(output, RAFT_CATALOG_NEW), change->catalog, change->row);
 		else if (!change->is_new && !are_new)
@@ -402,7 +381,6 @@ raft_catalog_encode_rows(RaftStream *stream)
 {
 	List	   *dependencies;
 	Output		output;
-	ListCell   *cell;
 	int			settings;
 
 	if (refreshes != NULL)
@@ -417,9 +395,9 @@ raft_catalog_encode_rows(RaftStream *stream)
 	output = begin_output(stream);
 	send_rows(&output, false);
 	send_rows(&output, true);
-	foreach(cell, dependencies)
+	foreach_tuple(tuple, dependencies)
 		raft_row_send(begin_record(&output, RAFT_CATALOG_NEW),
-					  raft_catalog_get(SharedDependRelationId), lfirst(cell));
+					  raft_catalog_get(SharedDependRelationId), tuple);
 	pq_sendint32(begin_record(&output, RAFT_CATALOG_END), raft_next_oid());
 	send_all_invalidations(&output);
 	end_output(&output);

@@ -278,14 +278,13 @@ const RaftCatalog *
 raft_catalog_get(Oid relation)
 {
 	const char *name;
-	ListCell   *cell;
 
 	if (!IsCatalogRelationOid(relation))
 		return NULL;
-	foreach(cell, described)
+	foreach_ptr(RaftCatalog, known, described)
 	{
-		if (((const RaftCatalog *) lfirst(cell))->oid == relation)
-			return lfirst(cell);
+		if (known->oid == relation)
+			return known;
 	}
 	if (get_rel_relkind(relation) != RELKIND_RELATION)
 		return NULL;

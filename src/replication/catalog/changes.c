@@ -31,7 +31,6 @@
 #include "server/catalog/indexes.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
-#include "utils/hsearch.h"
 #include "utils/snapmgr.h"
 
 /* The catalogs before the transaction, or after it. */
@@ -216,11 +215,9 @@ use_validity_for_group(Search *search)
 	List	   *after = raft_index_rows_unbuilt(search->after.snapshot);
 	List	   *was_invalid = NIL;
 	List	   *is_valid = NIL;
-	ListCell   *cell;
 
-	foreach(cell, search->rows)
+	foreach_ptr(RaftChange, change, search->rows)
 	{
-		RaftChange *change = lfirst(cell);
 		Form_pg_index index = RAFT_FORM(pg_index, change->row);
 
 		if (change->is_new && index->indisvalid && list_member_oid(after, index->indexrelid))
@@ -231,10 +228,10 @@ use_validity_for_group(Search *search)
 		else if (!change->is_new && !index->indisvalid)
 			was_invalid = lappend_oid(was_invalid, index->indexrelid);
 	}
-	foreach(cell, was_invalid)
+	foreach_oid(index, was_invalid)
 	{
-		if (list_member_oid(is_valid, lfirst_oid(cell)))
-			raft_creator_note(lfirst_oid(cell));
+		if (list_member_oid(is_valid, index))
+			raft_creator_note(index);
 	}
 }
 
@@ -267,16 +264,11 @@ bucket_of(HTAB *buckets, const RaftChange *change)
 static void
 cancel_pairs(List *rows)
 {
-	HASHCTL		control = {.keysize = sizeof(uint64),.entrysize = sizeof(Bucket),
-	.hcxt = CurrentMemoryContext};
-	HTAB	   *buckets = hash_create("raft_pg old rows", 16, &control,
-									  HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
-	ListCell   *cell;
-	ListCell   *other;
+	HTAB	   *buckets = raft_hash_create("raft_pg old rows", 16, sizeof(uint64), sizeof(Bucket),
+										   CurrentMemoryContext);
 
-	foreach(cell, rows)
+	foreach_ptr(RaftChange, old, rows)
 	{
-		RaftChange *old = lfirst(cell);
 		Bucket	   *bucket = old->is_new ? NULL : bucket_of(buckets, old);
 
 		if (bucket != NULL)
@@ -284,15 +276,12 @@ cancel_pairs(List *rows)
 	}
 	if (hash_get_num_entries(buckets) == 0)
 		return;
-	foreach(cell, rows)
+	foreach_ptr(RaftChange, new, rows)
 	{
-		RaftChange *new = lfirst(cell);
 		List	   *candidates = new->is_new ? bucket_of(buckets, new)->rows : NIL;
 
-		foreach(other, candidates)
+		foreach_ptr(RaftChange, old, candidates)
 		{
-			RaftChange *old = lfirst(other);
-
 			if (!old->is_canceled && !new->is_canceled && is_same(old, new))
 				old->is_canceled = new->is_canceled = true;
 		}
@@ -326,11 +315,9 @@ static void
 keep_rows(Search *search, List *rows)
 {
 	RaftChanges *changes = search->changes;
-	ListCell   *cell;
 
-	foreach(cell, rows)
+	foreach_ptr(RaftChange, change, rows)
 	{
-		RaftChange *change = lfirst(cell);
 		ObjectAddress *dependent;
 
 		if (change->is_canceled)
@@ -363,10 +350,8 @@ begin_state(CommandId command)
 static HTAB *
 create_objects(void)
 {
-	HASHCTL		control = {.keysize = sizeof(ObjectAddress),.entrysize = sizeof(ObjectAddress),
-	.hcxt = CurrentMemoryContext};
-
-	return hash_create("raft_pg objects", 16, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	return raft_hash_create("raft_pg objects", 16, sizeof(ObjectAddress), sizeof(ObjectAddress),
+							CurrentMemoryContext);
 }
 
 /* pg_class comes first, since the capture triggers of new tables are rows of other catalogs. */
@@ -376,7 +361,6 @@ raft_changes_find(List *written)
 	Search		search = {.changes = palloc0(sizeof(RaftChanges)),.checked = create_objects(),
 	.dependents = create_objects()};
 	List	   *classes = NIL;
-	ListCell   *cell;
 
 	CommandCounterIncrement();
 	search.before = begin_state(FirstCommandId);
@@ -387,10 +371,10 @@ raft_changes_find(List *written)
 	if (raft_files_update_triggers(search.changes->relations))
 		written = list_append_unique_oid(list_append_unique_oid(written, TriggerRelationId),
 										 DependRelationId);
-	foreach(cell, written)
+	foreach_oid(catalog, written)
 	{
-		if (lfirst_oid(cell) != RelationRelationId)
-			keep_rows(&search, search_catalog(&search, raft_catalog_get(lfirst_oid(cell))));
+		if (catalog != RelationRelationId)
+			keep_rows(&search, search_catalog(&search, raft_catalog_get(catalog)));
 	}
 	search.changes->rows = list_concat(raft_files_rows_to_send(search.changes, classes),
 									   search.changes->rows);

@@ -386,11 +386,8 @@ raft_attribute_set_version(RaftAttributeVersions *versions, HeapTuple row, HeapT
 void
 raft_attribute_versions_finish(RaftAttributeVersions *versions)
 {
-	ListCell   *cell;
-
-	foreach(cell, versions->retyped)
+	foreach_ptr(const ObjectAddress, column, versions->retyped)
 	{
-		const ObjectAddress *column = lfirst(cell);
 		Relation	relation = relation_open(column->objectId, AccessShareLock);
 
 		raft_renew_column_versions(relation, (AttrNumber) column->objectSubId);

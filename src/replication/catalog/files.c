@@ -42,7 +42,6 @@
 #include "util/settings.h"
 #include "util/storage.h"
 #include "utils/builtins.h"
-#include "utils/hsearch.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/syscache.h"
@@ -181,12 +180,9 @@ static bool
 is_copy(const RaftFileChange *change)
 {
 	Oid			file = change->file;
-	ListCell   *cell;
 
-	foreach(cell, copies)
+	foreach_ptr(const Copy, copy, copies)
 	{
-		const Copy *copy = lfirst(cell);
-
 		if (copy->table == change->oid && copy->to == file)
 			file = copy->from;
 	}
@@ -221,13 +217,11 @@ decide_table(Relations *relations, RaftFileChange *change)
 static bool
 uses_text_search(Node *node, void *context)
 {
-	ListCell   *cell;
-
 	if (node == NULL)
 		return false;
-	foreach(cell, IsA(node, FuncExpr) ? ((FuncExpr *) node)->args : NIL)
+	foreach_ptr(Node, argument, IsA(node, FuncExpr) ? ((FuncExpr *) node)->args : NIL)
 	{
-		if (exprType(lfirst(cell)) == REGCONFIGOID || exprType(lfirst(cell)) == REGDICTIONARYOID)
+		if (exprType(argument) == REGCONFIGOID || exprType(argument) == REGDICTIONARYOID)
 			return true;
 	}
 	return expression_tree_walker(node, uses_text_search, context);
@@ -306,16 +300,12 @@ take_old_file(Relations *relations, RaftFileChange *change)
 static void
 exchange_with_predecessor(Relations *relations, RaftFileChange *change)
 {
-	ListCell   *cell;
-
 	if (change->old == NULL || NEW_FORM(change)->relkind != RELKIND_INDEX ||
 		namestrcmp(&OLD_FORM(change)->relname, NameStr(NEW_FORM(change)->relname)) == 0 ||
 		!get_index_isvalid(change->oid) || must_rebuild(change->oid))
 		return;
-	foreach(cell, relations->all)
+	foreach_ptr(RaftFileChange, other, relations->all)
 	{
-		RaftFileChange *other = lfirst(cell);
-
 		if (other->old != NULL && other->new != NULL && other->holder == other->oid &&
 			namestrcmp(&OLD_FORM(other)->relname, NameStr(NEW_FORM(change)->relname)) == 0 &&
 			IndexGetRelation(other->oid, true) == IndexGetRelation(change->oid, false) &&
@@ -399,24 +389,22 @@ decide(Relations *relations, RaftFileChange *change, Pass pass)
 List *
 raft_files_decide(List *classes)
 {
-	HASHCTL		control = {.keysize = 2 * sizeof(Oid),.entrysize = sizeof(Entry),
-	.hcxt = CurrentMemoryContext};
-	int			flags = HASH_ELEM | HASH_BLOBS | HASH_CONTEXT;
 	Relations	relations = {
-		.by_oid = hash_create("raft_pg relations", 16, &control, flags),
-		.by_old_file = hash_create("raft_pg files", 16, &control, flags),
+		.by_oid = raft_hash_create("raft_pg relations", 16, 2 * sizeof(Oid), sizeof(Entry),
+								   CurrentMemoryContext),
+		.by_old_file = raft_hash_create("raft_pg files", 16, 2 * sizeof(Oid), sizeof(Entry),
+										CurrentMemoryContext),
 		.own_schema = get_namespace_oid(RAFT_SCHEMA, false)
 	};
-	ListCell   *cell;
 
-	foreach(cell, classes)
-		enter(&relations, lfirst(cell));
+	foreach_ptr(RaftChange, row, classes)
+		enter(&relations, row);
 	for (Pass pass = PASS_OLD_FILES; pass <= PASS_RESULT; pass++)
 	{
-		foreach(cell, relations.all)
+		foreach_ptr(RaftFileChange, change, relations.all)
 		{
-			if (((RaftFileChange *) lfirst(cell))->new != NULL)
-				decide(&relations, lfirst(cell), pass);
+			if (change->new != NULL)
+				decide(&relations, change, pass);
 		}
 	}
 	return relations.all;
@@ -436,12 +424,9 @@ bool
 raft_files_update_triggers(List *relations)
 {
 	bool		has_changed = false;
-	ListCell   *cell;
 
-	foreach(cell, relations)
+	foreach_ptr(RaftFileChange, change, relations)
 	{
-		RaftFileChange *change = lfirst(cell);
-
 		if (!is_emptied(change, RELKIND_RELATION) ||
 			raft_is_replicated(change->oid) == raft_is_captured(change->oid))
 			continue;
@@ -464,26 +449,19 @@ raft_files_rows_to_send(const RaftChanges *changes, List *classes)
 {
 	bool		has_rows = changes->rows != NIL || changes->dependents != NIL;
 	List	   *needed = NIL;
-	ListCell   *cell;
 
-	foreach(cell, changes->relations)
-	{
-		const RaftFileChange *change = lfirst(cell);
-
+	foreach_ptr(const RaftFileChange, change, changes->relations)
 		has_rows |= change->new == NULL || !change->new->is_canceled || change->is_rebuilt ||
 			(OidIsValid(change->holder) && change->holder != change->oid);
-	}
-	foreach(cell, has_rows ? changes->relations : NIL)
+	foreach_ptr(const RaftFileChange, change, has_rows ? changes->relations : NIL)
 	{
-		const RaftFileChange *change = lfirst(cell);
-
 		if (change->old != NULL && change->new != NULL && change->holder != change->oid)
 			change->old->is_canceled = change->new->is_canceled = false;
 	}
-	foreach(cell, classes)
+	foreach_ptr(RaftChange, row, classes)
 	{
-		if (!((RaftChange *) lfirst(cell))->is_canceled)
-			needed = lappend(needed, lfirst(cell));
+		if (!row->is_canceled)
+			needed = lappend(needed, row);
 	}
 	return needed;
 }
@@ -496,12 +474,11 @@ static void
 check_not_of_commands(Oid table)
 {
 	List	   *tables = get_rel_relispartition(table) ? get_partition_ancestors(table) : NIL;
-	ListCell   *cell;
 
-	foreach(cell, lappend_oid(tables, table))
+	foreach_oid(member, lappend_oid(tables, table))
 	{
-		if (raft_named_contains(get_namespace_name(get_rel_namespace(lfirst_oid(cell))),
-								get_rel_name(lfirst_oid(cell))))
+		if (raft_named_contains(get_namespace_name(get_rel_namespace(member)),
+								get_rel_name(member)))
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 					 errmsg("cannot rewrite table \"%s\", which commands write", get_rel_name(table)),
@@ -532,12 +509,9 @@ bool
 raft_files_need_contents(List *relations, bool notes)
 {
 	bool		found = false;
-	ListCell   *cell;
 
-	foreach(cell, relations)
+	foreach_ptr(const RaftFileChange, change, relations)
 	{
-		const RaftFileChange *change = lfirst(cell);
-
 		if (notes && change->new != NULL && OidIsValid(change->holder) &&
 			change->holder != change->oid && RELKIND_HAS_TABLE_AM(NEW_FORM(change)->relkind))
 			raft_unseen_follow_file(change->holder, change->oid);

@@ -70,15 +70,14 @@ add_named(List *named, Oid oid, const char *name, const NamedRelation *parent)
 {
 	Relation	table = table_open(oid, AccessShareLock);
 	NamedRelation *entry = palloc(sizeof(NamedRelation));
-	ListCell   *cell;
 
 	*entry = (NamedRelation) {name, oid, InvalidOid, parent};
 	named = lappend(named, entry);
-	foreach(cell, RelationGetIndexList(table))
+	foreach_oid(index_oid, RelationGetIndexList(table))
 	{
 		NamedRelation *index = palloc0(sizeof(NamedRelation));
 
-		index->oid = lfirst_oid(cell);
+		index->oid = index_oid;
 		index->name = psprintf("%s index %s", name, parent != NULL ? "" : get_rel_name(index->oid));
 		named = lappend(named, index);
 	}
@@ -208,7 +207,6 @@ RaftExport *
 raft_export_begin(Snapshot snapshot)
 {
 	RaftExport *export = palloc0(sizeof(RaftExport));
-	ListCell   *cell;
 
 	export->snapshot = snapshot;
 	export->temporary = raft_temporary_begin(snapshot);
@@ -219,10 +217,8 @@ raft_export_begin(Snapshot snapshot)
 	pq_sendbyte(&export->batch, ITEM_HEADER);
 	raft_rows_send_header(&export->batch);
 	pq_sendint32(&export->batch, get_namespace_oid(RAFT_SCHEMA, false));
-	foreach(cell, find_named(snapshot))
+	foreach_ptr(const NamedRelation, relation, find_named(snapshot))
 	{
-		const NamedRelation *relation = lfirst(cell);
-
 		pq_sendbyte(&export->batch, ITEM_NAMED);
 		pq_sendint32(&export->batch, relation->oid);
 		appendBinaryStringInfo(&export->batch, relation->name, (int) strlen(relation->name) + 1);
@@ -296,14 +292,11 @@ static Oid
 choose_file(const RaftMerge *merge, Oid relation)
 {
 	bool		is_taken = false;
-	ListCell   *cell;
 
 	if (IsCatalogRelationOid(relation))
 		return relation;
-	foreach(cell, merge->named)
+	foreach_ptr(const NamedRelation, named, merge->named)
 	{
-		const NamedRelation *named = lfirst(cell);
-
 		if (named->new_oid == relation)
 			return named->oid;
 		is_taken |= named->oid == relation;
@@ -383,16 +376,14 @@ take_row(RaftMerge *merge, StringInfo in)
 {
 	int			begin = in->cursor;
 	RaftRow    *row = raft_row_receive(in);
-	ListCell   *cell;
 
 	check_bytes(list_member_ptr(merge->catalogs, row->catalog));
 	while (linitial(merge->catalogs) != row->catalog)
 		end_catalog(merge);
 
 	/* pg_depend can have the same row several times */
-	foreach(cell, raft_catalog_find(row->catalog, row->tuple, merge->snapshot))
+	foreach_tuple(old, raft_catalog_find(row->catalog, row->tuple, merge->snapshot))
 	{
-		HeapTuple	old = lfirst(cell);
 		int			number = row_number(old);
 		bool		stays = !bms_is_member(number, merge->staying) && can_stay(merge, old, row);
 
@@ -415,12 +406,9 @@ take_named(RaftMerge *merge, StringInfo in)
 {
 	Oid			oid = pq_getmsgint(in, sizeof(Oid));
 	const char *name = pq_getmsgrawstring(in);
-	ListCell   *cell;
 
-	foreach(cell, merge->named)
+	foreach_ptr(NamedRelation, named, merge->named)
 	{
-		NamedRelation *named = lfirst(cell);
-
 		if (strcmp(named->name, name) == 0)
 			named->new_oid = oid;
 		merge->renumbers |= OidIsValid(named->new_oid) && named->new_oid != named->oid;
@@ -453,7 +441,6 @@ RaftMerge *
 raft_merge_begin(bool keeps_files, void (*after_relation) (void))
 {
 	RaftMerge  *merge = palloc0(sizeof(RaftMerge));
-	ListCell   *cell;
 
 	merge->store = raft_store_begin(!keeps_files, after_relation);	/* ends the command */
 	merge->keeps_files = keeps_files;
@@ -465,8 +452,9 @@ raft_merge_begin(bool keeps_files, void (*after_relation) (void))
 	merge->unbuilt = raft_index_rows_unbuilt(merge->snapshot);
 	merge->named = find_named(merge->snapshot);
 	merge->catalogs = list_copy(raft_catalogs_all());
-	foreach(cell, merge->catalogs)	/* VACUUM FULL would move the rows that we have marked */
-		LockRelationOid(((const RaftCatalog *) lfirst(cell))->oid, RowExclusiveLock);
+	/* VACUUM FULL would move the rows that we have marked */
+	foreach_ptr(const RaftCatalog, catalog, merge->catalogs)
+		LockRelationOid(catalog->oid, RowExclusiveLock);
 	merge->waiting = raft_spill_create(CurrentMemoryContext);
 	return merge;
 }
@@ -518,15 +506,12 @@ raft_merge_end(RaftMerge *merge)
 {
 	bool		replaces_xids = OidIsValid(get_func_support(F_PG_CURRENT_XACT_ID));
 	List	   *toasted = NIL;
-	ListCell   *cell;
 
 	check_bytes(merge->has_end);
 	while (merge->catalogs != NIL)
 		end_catalog(merge);
-	foreach(cell, merge->named)
+	foreach_ptr(const NamedRelation, named, merge->named)
 	{
-		const NamedRelation *named = lfirst(cell);
-
 		if (named->parent != NULL && named->new_oid != named->oid &&
 			OidIsValid(named->parent->new_oid))
 			toasted = take_toasted(merge, named->parent, toasted);
@@ -537,11 +522,11 @@ raft_merge_end(RaftMerge *merge)
 	CacheInvalidateRelcacheAll();
 	raft_store_end(merge->store);
 	raft_tables_check();
-	foreach(cell, toasted)
+	foreach_tuple(tuple, toasted)
 	{
-		Relation	table = table_open(((HeapTuple) lfirst(cell))->t_tableOid, RowExclusiveLock);
+		Relation	table = table_open(tuple->t_tableOid, RowExclusiveLock);
 
-		CatalogTupleInsert(table, lfirst(cell));
+		CatalogTupleInsert(table, tuple);
 		table_close(table, NoLock);
 	}
 	CommandCounterIncrement();

@@ -74,26 +74,20 @@ raft_refresh_encode(const RaftChanges *changes)
 	StringInfo	out = makeStringInfo();
 	List	   *replaced = NIL;
 	List	   *kept = NIL;
-	ListCell   *cell;
 
-	foreach(cell, changes->relations)
+	foreach_ptr(const RaftFileChange, change, changes->relations)
 	{
-		const RaftFileChange *change = lfirst(cell);
-
 		if (change->old != NULL && change->new != NULL && is_only_refreshed(change, out, &replaced))
 			kept = lappend_oid(kept, change->oid);
 	}
-	foreach(cell, changes->rows)
+	foreach_ptr(const RaftChange, change, changes->rows)
 	{
-		const RaftChange *change = lfirst(cell);
-
 		if (change->catalog->oid == IndexRelationId &&
 			list_member_oid(replaced, RAFT_FORM(pg_index, change->row)->indrelid))
 			replaced = lappend_oid(replaced, RAFT_FORM(pg_index, change->row)->indexrelid);
 	}
-	foreach(cell, changes->rows)
+	foreach_ptr(const RaftChange, change, changes->rows)
 	{
-		const RaftChange *change = lfirst(cell);
 		ObjectAddress owner = raft_catalog_owner(change->catalog, change->row);
 
 		if (owner.classId != RelationRelationId ||
@@ -161,19 +155,18 @@ replace_rows(RaftStore *store, const Refresh *refresh, Oid catalog_oid, Oid rela
 	const RaftCatalog *catalog = raft_catalog_get(catalog_oid);
 	int			n_keys = catalog_oid == DependRelationId ? 2 : 1;
 	ScanKeyData keys[2];
-	ListCell   *cell;
 
 	memcpy(keys, catalog->keys, n_keys * sizeof(ScanKeyData));
 	keys[0].sk_argument = ObjectIdGetDatum(RelationRelationId);
 	keys[n_keys - 1].sk_argument = ObjectIdGetDatum(relation);
-	foreach(cell, raft_catalog_scan(catalog_oid, catalog->index, keys, n_keys, NULL))
+	foreach_tuple(old, raft_catalog_scan(catalog_oid, catalog->index, keys, n_keys, NULL))
 	{
-		HeapTuple	row = heap_copytuple(lfirst(cell));
+		HeapTuple	row = heap_copytuple(old);
 		StringInfo	bytes = makeStringInfo();
 
 		change_row(refresh, catalog_oid, row);
 		raft_row_send(bytes, catalog, row);
-		raft_store_delete(store, catalog, lfirst(cell));
+		raft_store_delete(store, catalog, old);
 		raft_store_insert(store, raft_row_receive(bytes));
 	}
 }

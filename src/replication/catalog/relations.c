@@ -35,7 +35,6 @@
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
-#include "utils/hsearch.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
@@ -79,11 +78,10 @@ RaftRelations *
 raft_relations_begin(void (*after_relation) (void))
 {
 	RaftRelations *relations = palloc0(sizeof(RaftRelations));
-	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Change)};
 
-	control.hcxt = relations->context = CurrentMemoryContext;
-	relations->by_oid = hash_create("raft_pg relations", 32, &control,
-									HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	relations->context = CurrentMemoryContext;
+	relations->by_oid = raft_hash_create("raft_pg relations", 32, sizeof(Oid), sizeof(Change),
+										 CurrentMemoryContext);
 	relations->unbuilt = raft_index_rows_unbuilt(NULL);
 	relations->after_relation = after_relation;
 	return relations;
@@ -315,11 +313,11 @@ static void
 forget_subscribed(Oid table)
 {
 	Relation	catalog = table_open(SubscriptionRelRelationId, RowExclusiveLock);
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_rows(SubscriptionRelRelationId, SubscriptionRelSrrelidSrsubidIndexId,
+	foreach_tuple(tuple,
+				  raft_catalog_rows(SubscriptionRelRelationId, SubscriptionRelSrrelidSrsubidIndexId,
 									Anum_pg_subscription_rel_srrelid, table, NULL))
-		CatalogTupleDelete(catalog, &((HeapTuple) lfirst(cell))->t_self);
+		CatalogTupleDelete(catalog, &tuple->t_self);
 	table_close(catalog, NoLock);
 }
 
@@ -491,7 +489,6 @@ static void
 prepare_file(RaftRelations *relations, Change *change)
 {
 	Relation	relation;
-	ListCell   *cell;
 
 	if (change->is_deleted && !change->is_inserted)
 		forget_dropped(change);
@@ -504,8 +501,8 @@ prepare_file(RaftRelations *relations, Change *change)
 		raft_sequence_initialize(relation);
 	if (RELKIND_HAS_TABLE_AM(change->kind) && change->holder != change->oid)
 	{
-		foreach(cell, RelationGetIndexList(relation))
-			enter(relations, lfirst_oid(cell))->kind = RELKIND_INDEX;
+		foreach_oid(index, RelationGetIndexList(relation))
+			enter(relations, index)->kind = RELKIND_INDEX;
 	}
 	relation_close(relation, AccessShareLock);
 }

@@ -402,11 +402,11 @@ static void
 remove_extended_statistics(Oid object)
 {
 	Relation	catalog = table_open(StatisticExtDataRelationId, RowExclusiveLock);
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_rows(StatisticExtDataRelationId, StatisticExtDataStxoidInhIndexId,
+	foreach_tuple(tuple,
+				  raft_catalog_rows(StatisticExtDataRelationId, StatisticExtDataStxoidInhIndexId,
 									Anum_pg_statistic_ext_data_stxoid, object, NULL))
-		CatalogTupleDelete(catalog, &((HeapTuple) lfirst(cell))->t_self);
+		CatalogTupleDelete(catalog, &tuple->t_self);
 	table_close(catalog, NoLock);
 }
 
@@ -419,12 +419,8 @@ remove_extended_statistics(Oid object)
 static void
 remove_values_of_type(RaftStore *store, Oid type)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_type_dependents(type))
+	foreach_ptr(FormData_pg_depend, user, raft_type_dependents(type))
 	{
-		Form_pg_depend user = lfirst(cell);
-
 		if (user->classid != RelationRelationId || user->objsubid == 0)
 			continue;
 		RemoveStatistics(user->objid, (AttrNumber) user->objsubid);
@@ -443,37 +439,33 @@ remove_values_of_type(RaftStore *store, Oid type)
 static void
 remove_statistics(RaftStore *store)
 {
-	ListCell   *cell;
-
-	foreach(cell, store->functions)
+	foreach_oid(function, store->functions)
 	{
-		if (!SearchSysCacheExists1(PROCOID, ObjectIdGetDatum(lfirst_oid(cell))))
-			pgstat_drop_function(lfirst_oid(cell));
+		if (!SearchSysCacheExists1(PROCOID, ObjectIdGetDatum(function)))
+			pgstat_drop_function(function);
 	}
-	foreach(cell, store->statistics)
+	foreach_oid(object, store->statistics)
 	{
 		if (store->is_unrelated ||
-			!SearchSysCacheExists1(STATEXTOID, ObjectIdGetDatum(lfirst_oid(cell))))
-			remove_extended_statistics(lfirst_oid(cell));
+			!SearchSysCacheExists1(STATEXTOID, ObjectIdGetDatum(object)))
+			remove_extended_statistics(object);
 	}
 }
 
 void
 raft_store_end(RaftStore *store)
 {
-	ListCell   *cell;
-
 	switch_catalog(store, NULL);
 	raft_relations_drop(store->relations);
 	CommandCounterIncrement();
 
 	raft_attribute_versions_finish(&store->versions);
-	foreach(cell, store->with_constants)
-		rebuild_constants(lfirst(cell));
+	foreach_ptr(RaftRow, row, store->with_constants)
+		rebuild_constants(row);
 	for (int i = 0; i < (int) lengthof(hints); i++)
 	{
-		foreach(cell, store->hinted[i])
-			set_flag(RelationRelationId, RELOID, lfirst_oid(cell), hints[i].flag);
+		foreach_oid(relation, store->hinted[i])
+			set_flag(RelationRelationId, RELOID, relation, hints[i].flag);
 	}
 #if PG_VERSION_NUM >= 170000
 	if (store->has_login_trigger)
@@ -484,10 +476,10 @@ raft_store_end(RaftStore *store)
 				 offsetof(FormData_pg_database, dathasloginevt));
 	}
 #endif
-	foreach(cell, store->domains)
-		invalidate_domain(lfirst_oid(cell));
-	foreach(cell, store->retyped)
-		remove_values_of_type(store, get_rel_type_id(lfirst_oid(cell)));
+	foreach_oid(domain, store->domains)
+		invalidate_domain(domain);
+	foreach_oid(relation, store->retyped)
+		remove_values_of_type(store, get_rel_type_id(relation));
 	remove_statistics(store);
 	raft_relations_prepare(store->relations);
 	CommandCounterIncrement();

@@ -35,7 +35,6 @@
 #include "util/pg_private.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
-#include "utils/hsearch.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 
@@ -61,9 +60,7 @@ struct RaftTemporary
 static HTAB *
 create_answers(MemoryContext context)
 {
-	HASHCTL		control = {.keysize = 2 * sizeof(Oid),.entrysize = sizeof(Answer),.hcxt = context};
-
-	return hash_create("raft_pg objects", 32, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	return raft_hash_create("raft_pg objects", 32, 2 * sizeof(Oid), sizeof(Answer), context);
 }
 
 RaftTemporary *
@@ -82,12 +79,10 @@ raft_temporary_begin(Snapshot snapshot)
 static Oid
 query_rule_of(Oid relation, Snapshot snapshot)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_catalog_rows(RewriteRelationId, RewriteRelRulenameIndexId,
-									Anum_pg_rewrite_ev_class, relation, snapshot))
+	foreach_tuple(tuple, raft_catalog_rows(RewriteRelationId, RewriteRelRulenameIndexId,
+										   Anum_pg_rewrite_ev_class, relation, snapshot))
 	{
-		Form_pg_rewrite rule = RAFT_FORM(pg_rewrite, (HeapTuple) lfirst(cell));
+		Form_pg_rewrite rule = RAFT_FORM(pg_rewrite, tuple);
 		List	   *class = raft_catalog_rows(RelationRelationId, ClassOidIndexId,
 											  Anum_pg_class_oid, relation, snapshot);
 
@@ -109,7 +104,6 @@ search(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
 	Oid			key[] = {class_id, object_id};
 	const Answer *answer = hash_search(known->answers, key, HASH_FIND, NULL);
 	bool		was_visited;
-	ListCell   *cell;
 
 	if (object_id < FirstNormalObjectId || answer != NULL)
 		return answer != NULL ? answer->schema : InvalidOid;
@@ -125,9 +119,9 @@ search(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
 		if (rows != NIL && raft_schema_row_is_temporary(linitial(rows)))
 			return object_id;
 	}
-	foreach(cell, raft_catalog_dependencies(class_id, object_id, known->snapshot))
+	foreach_ptr(FormData_pg_depend, needed,
+				raft_catalog_dependencies(class_id, object_id, known->snapshot))
 	{
-		Form_pg_depend needed = lfirst(cell);
 		Oid			schema = needed->objsubid != 0 ? InvalidOid :
 			search(known, needed->refclassid, needed->refobjid, visited);
 
@@ -258,16 +252,11 @@ add_dependent_schemas(List *schemas, RaftTemporary *known, Oid class_id, Oid obj
 {
 	List	   *rows = class_id == TypeRelationId ? raft_type_dependents(object_id) :
 		raft_catalog_dependents(class_id, object_id);
-	ListCell   *cell;
 
 	if (class_id == RelationRelationId)
 		rows = list_concat(rows, raft_type_dependents(get_rel_type_id(object_id)));
-	foreach(cell, rows)
-	{
-		Form_pg_depend row = lfirst(cell);
-
+	foreach_ptr(FormData_pg_depend, row, rows)
 		schemas = add_schema(schemas, known, row->classid, row->objid);
-	}
 	return schemas;
 }
 
@@ -275,11 +264,9 @@ add_dependent_schemas(List *schemas, RaftTemporary *known, Oid class_id, Oid obj
 static bool
 any_schema_is_used(void)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_temporary_schemas())
+	foreach_oid(schema, raft_temporary_schemas())
 	{
-		if (raft_catalog_dependents(NamespaceRelationId, lfirst_oid(cell)) != NIL)
+		if (raft_catalog_dependents(NamespaceRelationId, schema) != NIL)
 			return true;
 	}
 	return false;
@@ -292,29 +279,19 @@ raft_temporary_evict(const List *created, const List *changed)
 	RaftTemporary *known = raft_temporary_begin(NULL);
 	bool		is_used = any_schema_is_used();
 	List	   *schemas = NIL;
-	const ListCell *cell;
 
-	foreach(cell, list_concat_copy(created, is_used ? raft_session_bound_objects() : NIL))
-	{
-		const ObjectAddress *object = lfirst(cell);
-
+	foreach_ptr(const ObjectAddress, object,
+				list_concat_copy(created, is_used ? raft_session_bound_objects() : NIL))
 		schemas = add_schema(schemas, known, object->classId, object->objectId);
-	}
-	foreach(cell, is_used ? changed : NIL)
-	{
-		const ObjectAddress *object = lfirst(cell);
-
+	foreach_ptr(const ObjectAddress, object, is_used ? changed : NIL)
 		schemas = add_dependent_schemas(schemas, known, object->classId, object->objectId);
-	}
-	foreach(cell, schemas)
-		evict(lfirst_oid(cell));
+	foreach_oid(schema, schemas)
+		evict(schema);
 }
 
 void
 raft_temporary_evict_all(void)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_temporary_schemas())
-		evict(lfirst_oid(cell));
+	foreach_oid(schema, raft_temporary_schemas())
+		evict(schema);
 }

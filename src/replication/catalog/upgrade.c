@@ -94,11 +94,10 @@ void
 raft_upgrade_confirm(bool is_upgraded)
 {
 	RaftApplied applied;
-	ListCell   *cell;
 
 	/* pg_dump leaves out internal triggers, and those that we create get this node's own OIDs */
-	foreach(cell, raft_tables_to_replicate())
-		is_upgraded |= raft_replicated_begin(lfirst_oid(cell));
+	foreach_oid(table, raft_tables_to_replicate())
+		is_upgraded |= raft_replicated_begin(table);
 	if (!is_upgraded || !raft_replicates_database())
 		return;
 	raft_force_local_writes(true);

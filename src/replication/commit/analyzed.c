@@ -29,14 +29,13 @@ static bool
 analyzes(const Node *node)
 {
 	const VacuumStmt *statement = (const VacuumStmt *) node;
-	ListCell   *cell;
 
 	if (!IsA(node, VacuumStmt))
 		return false;
-	foreach(cell, statement->options)
+	foreach_node(DefElem, option, statement->options)
 	{
-		if (strcmp(lfirst_node(DefElem, cell)->defname, "analyze") == 0)
-			return defGetBoolean(lfirst(cell));
+		if (strcmp(option->defname, "analyze") == 0)
+			return defGetBoolean(option);
 	}
 	return !statement->is_vacuumcmd;
 }
@@ -45,11 +44,10 @@ static List *
 named_tables(const VacuumStmt *statement)
 {
 	List	   *tables = NIL;
-	ListCell   *cell;
 
-	foreach(cell, statement->rels)
+	foreach_node(VacuumRelation, target, statement->rels)
 	{
-		const RangeVar *name = lfirst_node(VacuumRelation, cell)->relation;
+		const RangeVar *name = target->relation;
 		Oid			table = name == NULL ? InvalidOid : RangeVarGetRelid(name, NoLock, true);
 
 		if (OidIsValid(table))
@@ -66,12 +64,9 @@ note_tables(const VacuumStmt *statement)
 	bool		owns_database = has_privs_of_role(GetUserId(), ROLE_PG_DATABASE_OWNER);
 	List	   *tables = statement->rels != NIL ? named_tables(statement) :
 		raft_statistics_tables();
-	ListCell   *cell;
 
-	foreach(cell, tables)
+	foreach_oid(table, tables)
 	{
-		Oid			table = lfirst_oid(cell);
-
 		if (raft_statistics_concern(table) &&
 			(owns_database || raft_may_maintain(table, GetUserId())))
 		{
@@ -106,15 +101,14 @@ void
 raft_analyzed_encode(StringInfo out)
 {
 	int			begin;
-	ListCell   *cell;
 
 	if (!raft_analyzed_exists())
 		return;
 	list_sort(analyzed, list_oid_cmp);
 	list_deduplicate_oid(analyzed);
 	begin = raft_segment_begin(out, RAFT_SEGMENT_ANALYZED);
-	foreach(cell, analyzed)
-		pq_sendint32(out, lfirst_oid(cell));
+	foreach_oid(table, analyzed)
+		pq_sendint32(out, table);
 	raft_segment_end(out, begin);
 }
 

@@ -273,12 +273,8 @@ raft_fence_obey(RaftGroup *group, RaftVerdict verdict)
 static bool
 writes_replicated(const List *range_table)
 {
-	ListCell   *cell;
-
-	foreach(cell, range_table)
+	foreach_node(RangeTblEntry, entry, range_table)
 	{
-		const RangeTblEntry *entry = lfirst_node(RangeTblEntry, cell);
-
 		if (entry->rtekind == RTE_RELATION && entry->rellockmode == RowExclusiveLock &&
 			raft_is_replicated(entry->relid))
 			return true;
@@ -337,7 +333,6 @@ raft_fence_await_statement(Node *statement)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 	List	   *tables = NIL;
-	ListCell   *cell;
 
 	if (raft_local_writes)
 		return false;
@@ -347,9 +342,9 @@ raft_fence_await_statement(Node *statement)
 		tables = list_make1(((CopyStmt *) statement)->relation);
 	else if (IsA(statement, RefreshMatViewStmt) && ((RefreshMatViewStmt *) statement)->concurrent)
 		tables = list_make1(((RefreshMatViewStmt *) statement)->relation);
-	foreach(cell, group == NULL ? NIL : tables)
+	foreach_node(RangeVar, name, group == NULL ? NIL : tables)
 	{
-		Oid			table = RangeVarGetRelid(lfirst_node(RangeVar, cell), NoLock, true);
+		Oid			table = RangeVarGetRelid(name, NoLock, true);
 
 		if (OidIsValid(table) && raft_is_replicated(table))
 			raft_fence_await(group);

@@ -298,14 +298,13 @@ void
 raft_fetched_add(const List *relations)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-	const ListCell *cell;
 
-	foreach(cell, group == NULL ? NIL : relations)
+	foreach_oid(relation, group == NULL ? NIL : relations)
 	{
 		RaftFetched *fetched = group->fetched;
 
 		SpinLockAcquire(&fetched->mutex);
-		fetched->ring[fetched->added++ % RING_SIZE] = lfirst_oid(cell);
+		fetched->ring[fetched->added++ % RING_SIZE] = relation;
 		SpinLockRelease(&fetched->mutex);
 	}
 }

@@ -56,11 +56,9 @@ static List *
 new_extensions(const RaftChanges *changes)
 {
 	List	   *extensions = NIL;
-	ListCell   *cell;
 
-	foreach(cell, changes->rows)
+	foreach_ptr(const RaftChange, change, changes->rows)
 	{
-		const RaftChange *change = lfirst(cell);
 		Form_pg_extension form = RAFT_FORM(pg_extension, change->row);
 		RaftExtension *extension;
 		bool		isnull;
@@ -101,13 +99,12 @@ bool
 raft_preloads_library(const char *name)
 {
 	List	   *libraries;
-	ListCell   *cell;
 
 	if (!SplitDirectoriesString(pstrdup(shared_preload_libraries_string), ',', &libraries))
 		return false;
-	foreach(cell, libraries)
+	foreach_ptr(char, library, libraries)
 	{
-		if (strcmp(library_name(lfirst(cell)), name) == 0)
+		if (strcmp(library_name(library), name) == 0)
 			return true;
 	}
 	return false;
@@ -136,12 +133,10 @@ libraries_of(const RaftExtension *extension)
 {
 	List	   *libraries = raft_preloads_library(extension->name) ?
 		list_make1(makeString(extension->name)) : NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_dependents(ExtensionRelationId, extension->oid))
+	foreach_ptr(FormData_pg_depend, member,
+				raft_catalog_dependents(ExtensionRelationId, extension->oid))
 	{
-		Form_pg_depend member = lfirst(cell);
-
 		if (member->classid == ProcedureRelationId)
 			libraries = add_library_of(libraries, member->objid);
 	}
@@ -163,17 +158,13 @@ static List *
 list_needs(const List *extensions)
 {
 	List	   *needs = NIL;
-	ListCell   *cell;
 
-	foreach(cell, extensions)
+	foreach_ptr(const RaftExtension, extension, extensions)
 	{
-		const RaftExtension *extension = lfirst(cell);
-		ListCell   *library;
-
 		needs = add_need(needs, NEED_VERSION, extension, NULL);
-		foreach(library, libraries_of(extension))
+		foreach_ptr(String, file, libraries_of(extension))
 		{
-			const char *name = strVal(lfirst(library));
+			const char *name = strVal(file);
 
 			if (raft_has_library(name))
 				needs = add_need(needs, NEED_LIBRARY, extension, name);

@@ -60,12 +60,11 @@ static Subject
 about_grant(const GrantStmt *grant)
 {
 	Subject		subject = ABOUT_NOTHING;
-	ListCell   *cell;
 
-	foreach(cell, grant->objects)
+	foreach_ptr(Node, name, grant->objects)
 	{
 		if (subject != ABOUT_THIS_DATABASE)
-			subject = about_object(grant->objtype, lfirst(cell));
+			subject = about_object(grant->objtype, name);
 	}
 	return subject;
 }
@@ -74,11 +73,9 @@ about_grant(const GrantStmt *grant)
 static Subject
 about_options(const AlterDatabaseStmt *alter)
 {
-	ListCell   *cell;
-
-	foreach(cell, alter->options)
+	foreach_node(DefElem, option, alter->options)
 	{
-		if (strcmp(lfirst_node(DefElem, cell)->defname, "connection_limit") == 0)
+		if (strcmp(option->defname, "connection_limit") == 0)
 			return about_database(alter->dbname);
 	}
 	return ABOUT_NOTHING;
@@ -159,7 +156,6 @@ static void
 check_database(const RaftRoleChanges *changes, Subject subject)
 {
 	Oid			governing = raft_roles_database();
-	ListCell   *cell;
 
 	if ((changes->records != NIL || changes->roles != NIL) && governing != MyDatabaseId)
 		ereport(ERROR,
@@ -168,10 +164,8 @@ check_database(const RaftRoleChanges *changes, Subject subject)
 				 errdetail("The Raft group of database \"%s\" governs the roles of this server.",
 						   get_database_name(governing)),
 				 hint_at(governing, subject)));
-	foreach(cell, changes->databases)
+	foreach_oid(database, changes->databases)
 	{
-		Oid			database = lfirst_oid(cell);
-
 		if (database != MyDatabaseId && raft_database_is_replicated(database))
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -189,16 +183,15 @@ static List *
 protected_roles(List **missing)
 {
 	List	   *working = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_member_roles())
+	foreach_ptr(String, name, raft_member_roles())
 	{
-		Oid			role = get_role_oid(strVal(lfirst(cell)), true);
+		Oid			role = get_role_oid(strVal(name), true);
 
 		if (!OidIsValid(role))
-			*missing = lappend(*missing, lfirst(cell));
+			*missing = lappend(*missing, name);
 		else if (raft_member_role_problem(role, false) == NULL)
-			working = lappend(working, lfirst(cell));
+			working = lappend(working, name);
 	}
 	return working;
 }
@@ -225,15 +218,13 @@ check_member_role(const char *name, const RaftRoleChanges *changes)
 static void
 check_member_roles(List *working, const List *missing, const RaftRoleChanges *changes)
 {
-	ListCell   *cell;
-
-	foreach(cell, missing)
+	foreach_ptr(String, name, missing)
 	{
-		if (OidIsValid(get_role_oid(strVal(lfirst(cell)), true)))
-			working = lappend(working, lfirst(cell));
+		if (OidIsValid(get_role_oid(strVal(name), true)))
+			working = lappend(working, name);
 	}
-	foreach(cell, working)
-		check_member_role(strVal(lfirst(cell)), changes);
+	foreach_ptr(String, name, working)
+		check_member_role(strVal(name), changes);
 }
 
 /* --- what the transaction has changed --- */
@@ -356,9 +347,9 @@ raft_roles_encode(StringInfo out)
 
 	if (!raft_roles_are_changed())
 		return;
-	foreach(cell, changes_so_far)
+	foreach_ptr(const Change, change, changes_so_far)
 	{
-		const RaftRoleChanges *changes = &((Change *) lfirst(cell))->roles;
+		const RaftRoleChanges *changes = &change->roles;
 
 		records = list_concat(records, changes->records);
 		all.roles = list_concat_unique_oid(all.roles, changes->roles);
@@ -424,11 +415,10 @@ raft_roles_has_password(Node *statement)
 {
 	List	   *options = IsA(statement, CreateRoleStmt) ? ((CreateRoleStmt *) statement)->options :
 		IsA(statement, AlterRoleStmt) ? ((AlterRoleStmt *) statement)->options : NIL;
-	ListCell   *cell;
 
-	foreach(cell, options)
+	foreach_node(DefElem, option, options)
 	{
-		if (strcmp(lfirst_node(DefElem, cell)->defname, "password") == 0)
+		if (strcmp(option->defname, "password") == 0)
 			return OidIsValid(raft_roles_database());
 	}
 	return false;

@@ -68,14 +68,13 @@ static RaftStatementScope
 scope_of_drop(const DropStmt *drop)
 {
 	RaftStatementScope scope = RAFT_SCOPE_TEMPORARY;
-	ListCell   *cell;
 
 	if (drop->removeType != OBJECT_TABLE && drop->removeType != OBJECT_INDEX)
 		return raft_is_drop_of_extension((Node *) drop) ? RAFT_SCOPE_NONE : RAFT_SCOPE_UNKNOWN;
-	foreach(cell, drop->objects)
+	foreach_ptr(List, name, drop->objects)
 	{
 		if (scope != RAFT_SCOPE_PERMANENT &&
-			scope_of_relation(makeRangeVarFromNameList(lfirst(cell))) == RAFT_SCOPE_PERMANENT)
+			scope_of_relation(makeRangeVarFromNameList(name)) == RAFT_SCOPE_PERMANENT)
 			scope = RAFT_SCOPE_PERMANENT;
 	}
 	return scope;
@@ -154,12 +153,11 @@ execute_drop_of_extension(const RaftUtility *call)
 static bool
 is_vacuum_full(Node *statement)
 {
-	ListCell   *cell;
-
-	foreach(cell, IsA(statement, VacuumStmt) ? ((VacuumStmt *) statement)->options : NIL)
+	foreach_node(DefElem, option,
+				 IsA(statement, VacuumStmt) ? ((VacuumStmt *) statement)->options : NIL)
 	{
-		if (strcmp(lfirst_node(DefElem, cell)->defname, "full") == 0)
-			return defGetBoolean(lfirst(cell));
+		if (strcmp(option->defname, "full") == 0)
+			return defGetBoolean(option);
 	}
 	return false;
 }

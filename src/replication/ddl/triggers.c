@@ -43,12 +43,11 @@ static List *
 internal_triggers(Oid table)
 {
 	List	   *triggers = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_rows(TriggerRelationId, TriggerRelidNameIndexId,
-									Anum_pg_trigger_tgrelid, table, NULL))
+	foreach_tuple(tuple, raft_catalog_rows(TriggerRelationId, TriggerRelidNameIndexId,
+										   Anum_pg_trigger_tgrelid, table, NULL))
 	{
-		Form_pg_trigger trigger = (Form_pg_trigger) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_trigger trigger = (Form_pg_trigger) GETSTRUCT(tuple);
 
 		if (trigger->tgisinternal)
 			triggers = lappend(triggers, trigger);
@@ -62,12 +61,9 @@ internal_triggers(Oid table)
 static void
 check_name(RangeVar *table, const char *name)
 {
-	ListCell   *cell;
-
-	foreach(cell, internal_triggers(RangeVarGetRelid(table, NoLock, true)))
+	foreach_ptr(FormData_pg_trigger, trigger,
+				internal_triggers(RangeVarGetRelid(table, NoLock, true)))
 	{
-		const FormData_pg_trigger *trigger = lfirst(cell);
-
 		if (strcmp(NameStr(trigger->tgname), name) == 0 && raft_is_capture(trigger->tgfoid))
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
@@ -95,8 +91,6 @@ names_trigger(const AlterTableCmd *command)
 static void
 check_statement(Node *node)
 {
-	ListCell   *cell;
-
 	if (IsA(node, CommentStmt) && ((CommentStmt *) node)->objtype == OBJECT_TRIGGER)
 		check_qualified_name((List *) ((CommentStmt *) node)->object);
 	else if (IsA(node, DropStmt) && ((DropStmt *) node)->removeType == OBJECT_TRIGGER)
@@ -107,10 +101,11 @@ check_statement(Node *node)
 			 ((AlterObjectDependsStmt *) node)->objectType == OBJECT_TRIGGER)
 		check_name(((AlterObjectDependsStmt *) node)->relation,
 				   strVal(llast((List *) ((AlterObjectDependsStmt *) node)->object)));
-	foreach(cell, IsA(node, AlterTableStmt) ? ((AlterTableStmt *) node)->cmds : NIL)
+	foreach_ptr(AlterTableCmd, command,
+				IsA(node, AlterTableStmt) ? ((AlterTableStmt *) node)->cmds : NIL)
 	{
-		if (names_trigger(lfirst(cell)))
-			check_name(((AlterTableStmt *) node)->relation, ((AlterTableCmd *) lfirst(cell))->name);
+		if (names_trigger(command))
+			check_name(((AlterTableStmt *) node)->relation, command->name);
 	}
 }
 
@@ -131,16 +126,17 @@ static bool
 must_spare_capture(Node *statement)
 {
 	bool		found = false;
-	ListCell   *cell;
 
-	foreach(cell, IsA(statement, AlterTableStmt) ? ((AlterTableStmt *) statement)->cmds : NIL)
-		found |= switches_all(lfirst(cell));
+	foreach_ptr(AlterTableCmd, command,
+				IsA(statement, AlterTableStmt) ? ((AlterTableStmt *) statement)->cmds : NIL)
+		found |= switches_all(command);
 	if (!found || superuser())
 		return false;
-	foreach(cell, internal_triggers(RangeVarGetRelid(((AlterTableStmt *) statement)->relation,
-													 NoLock, true)))
+	foreach_ptr(FormData_pg_trigger, trigger,
+				internal_triggers(RangeVarGetRelid(((AlterTableStmt *) statement)->relation, NoLock,
+												   true)))
 	{
-		if (!raft_is_capture(((Form_pg_trigger) lfirst(cell))->tgfoid))
+		if (!raft_is_capture(trigger->tgfoid))
 			return false;
 	}
 	return true;
@@ -150,12 +146,9 @@ static PlannedStmt *
 switch_user_triggers(const PlannedStmt *original)
 {
 	PlannedStmt *planned = (PlannedStmt *) copyObjectImpl(original);
-	ListCell   *cell;
 
-	foreach(cell, ((AlterTableStmt *) planned->utilityStmt)->cmds)
+	foreach_ptr(AlterTableCmd, command, ((AlterTableStmt *) planned->utilityStmt)->cmds)
 	{
-		AlterTableCmd *command = lfirst(cell);
-
 		if (switches_all(command))
 			command->subtype =
 				command->subtype == AT_EnableTrigAll ? AT_EnableTrigUser : AT_DisableTrigUser;
@@ -190,16 +183,15 @@ static List *
 named_objects(const DropStmt *statement)
 {
 	List	   *objects = NIL;
-	ListCell   *cell;
 
-	foreach(cell, statement->objects)
+	foreach_ptr(void, name, statement->objects)
 	{
 		if (statement->removeType == OBJECT_SCHEMA)
 			objects = add_if_owned(objects, NamespaceRelationId,
-								   get_namespace_oid(strVal(lfirst(cell)), true));
+								   get_namespace_oid(strVal(name), true));
 		else if (statement->removeType == OBJECT_TABLE)
 			objects = add_if_owned(objects, RelationRelationId,
-								   RangeVarGetRelid(makeRangeVarFromNameList(lfirst(cell)), NoLock,
+								   RangeVarGetRelid(makeRangeVarFromNameList(name), NoLock,
 													true));
 	}
 	return objects;
@@ -209,21 +201,19 @@ static List *
 owned_objects(const DropOwnedStmt *statement)
 {
 	List	   *objects = NIL;
-	ListCell   *role;
-	ListCell   *cell;
 
-	foreach(role, statement->roles)
+	foreach_ptr(RoleSpec, owner, statement->roles)
 	{
 		ScanKeyData keys[2];
 
 		ScanKeyInit(&keys[0], Anum_pg_shdepend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
 					ObjectIdGetDatum(AuthIdRelationId));
 		ScanKeyInit(&keys[1], Anum_pg_shdepend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-					ObjectIdGetDatum(get_rolespec_oid(lfirst(role), false)));
-		foreach(cell, raft_catalog_scan(SharedDependRelationId, SharedDependReferenceIndexId, keys,
-										2, NULL))
+					ObjectIdGetDatum(get_rolespec_oid(owner, false)));
+		foreach_tuple(tuple, raft_catalog_scan(SharedDependRelationId, SharedDependReferenceIndexId,
+											   keys, 2, NULL))
 		{
-			Form_pg_shdepend row = (Form_pg_shdepend) GETSTRUCT((HeapTuple) lfirst(cell));
+			Form_pg_shdepend row = (Form_pg_shdepend) GETSTRUCT(tuple);
 
 			if (row->dbid == MyDatabaseId && row->deptype == SHARED_DEPENDENCY_OWNER &&
 				(row->classid == NamespaceRelationId || row->classid == RelationRelationId))
@@ -238,17 +228,15 @@ static List *
 dropped_tables(Node *statement)
 {
 	List	   *tables = NIL;
-	ListCell   *cell;
 
 	if ((!IsA(statement, DropStmt) && !IsA(statement, DropOwnedStmt)) || raft_is_worker ||
 		EventCacheLookup(EVT_SQLDrop) == NIL)
 		return NIL;
-	foreach(cell, raft_with_dependents(IsA(statement, DropStmt) ?
-									   named_objects((DropStmt *) statement) :
-									   owned_objects((DropOwnedStmt *) statement)))
+	foreach_ptr(const ObjectAddress, object,
+				raft_with_dependents(IsA(statement, DropStmt) ?
+									 named_objects((DropStmt *) statement) :
+									 owned_objects((DropOwnedStmt *) statement)))
 	{
-		const ObjectAddress *object = lfirst(cell);
-
 		if (object->classId == RelationRelationId && raft_is_replicated(object->objectId))
 			tables = lappend_oid(tables, object->objectId);
 	}
@@ -260,16 +248,15 @@ static List *
 release_tables(Node *statement)
 {
 	List	   *released = NIL;
-	ListCell   *cell;
 
-	foreach(cell, IsA(statement, RuleStmt) ? converted_tables((RuleStmt *) statement) :
-			dropped_tables(statement))
+	foreach_oid(table, IsA(statement, RuleStmt) ? converted_tables((RuleStmt *) statement) :
+				dropped_tables(statement))
 	{
-		LockRelationOid(lfirst_oid(cell), AccessExclusiveLock);
-		if (!raft_is_captured(lfirst_oid(cell)))
+		LockRelationOid(table, AccessExclusiveLock);
+		if (!raft_is_captured(table))
 			continue;
-		raft_replicated_end(lfirst_oid(cell));
-		released = lappend_oid(released, lfirst_oid(cell));
+		raft_replicated_end(table);
+		released = lappend_oid(released, table);
 	}
 	return released;
 }
@@ -281,7 +268,6 @@ raft_triggers_utility(const RaftUtility *call)
 	RaftUtility changed = *call;
 	Node	   *statement = call->planned->utilityStmt;
 	List	   *released = NIL;
-	ListCell   *cell;
 
 	if (GetCommandLogLevel(statement) == LOGSTMT_DDL && raft_replicates_database())
 	{
@@ -294,10 +280,10 @@ raft_triggers_utility(const RaftUtility *call)
 	raft_utility_next(&changed);
 	if (released != NIL)
 		CommandCounterIncrement();
-	foreach(cell, released)
+	foreach_oid(table, released)
 	{
-		if (raft_replicated_begin(lfirst_oid(cell)) && !raft_is_worker && !raft_local_writes)
-			raft_writeset_replace(lfirst_oid(cell), true);
+		if (raft_replicated_begin(table) && !raft_is_worker && !raft_local_writes)
+			raft_writeset_replace(table, true);
 	}
 }
 
@@ -312,7 +298,7 @@ keep_enabled(HeapTuple copy)
 
 	CommandCounterIncrement();
 	catalog = table_open(TriggerRelationId, RowExclusiveLock);
-	((Form_pg_trigger) GETSTRUCT(copy))->tgenabled = TRIGGER_FIRES_ALWAYS;
+	RAFT_FORM(pg_trigger, copy)->tgenabled = TRIGGER_FIRES_ALWAYS;
 	CatalogTupleUpdate(catalog, &copy->t_self, copy);
 	table_close(catalog, RowExclusiveLock);
 	CommandCounterIncrement();
@@ -327,13 +313,13 @@ raft_triggers_object_access(ObjectAccessType access, Oid class_id, Oid object_id
 		(access != OAT_POST_CREATE && access != OAT_POST_ALTER))
 		return;
 	tuple = raft_altered_tuple(TriggerRelationId, object_id);
-	if (!HeapTupleIsValid(tuple) || !raft_is_capture(((Form_pg_trigger) GETSTRUCT(tuple))->tgfoid))
+	if (!HeapTupleIsValid(tuple) || !raft_is_capture(RAFT_FORM(pg_trigger, tuple)->tgfoid))
 		return;
 	if (access == OAT_POST_CREATE)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot create a trigger with function %s.capture()", RAFT_SCHEMA),
 				 errdetail("raft_pg creates the capture triggers itself.")));
-	if (((Form_pg_trigger) GETSTRUCT(tuple))->tgenabled != TRIGGER_FIRES_ALWAYS)
+	if (RAFT_FORM(pg_trigger, tuple)->tgenabled != TRIGGER_FIRES_ALWAYS)
 		keep_enabled(tuple);
 }

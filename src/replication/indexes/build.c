@@ -228,21 +228,20 @@ void
 raft_indexes_provide(Relation table)
 {
 	List	   *own = NIL;
-	ListCell   *cell;
 
-	foreach(cell, RelationGetIndexList(table))
+	foreach_oid(oid, RelationGetIndexList(table))
 	{
-		Relation	index = index_open(lfirst_oid(cell), RowExclusiveLock);
+		Relation	index = index_open(oid, RowExclusiveLock);
 
 		if (index->rd_index->indisvalid ? raft_index_may_fail(index) && raft_index_can_wait(index) :
-			raft_is_unbuilt(lfirst_oid(cell)))
+			raft_is_unbuilt(oid))
 		{
-			own = lappend_oid(own, lfirst_oid(cell));
-			raft_index_set_flags(lfirst_oid(cell), RAFT_FLAGS_OFF);
+			own = lappend_oid(own, oid);
+			raft_index_set_flags(oid, RAFT_FLAGS_OFF);
 		}
 		index_close(index, NoLock);
 	}
 	raft_storage_index(table);	/* those that are ready */
-	foreach(cell, own)
-		raft_index_provide(table, lfirst_oid(cell));
+	foreach_oid(index, own)
+		raft_index_provide(table, index);
 }

@@ -69,18 +69,17 @@ rename_in_path(const char *path, const char *old_name, const char *new_name)
 	StringInfoData renamed;
 	bool		found = false;
 	List	   *names;
-	ListCell   *cell;
 
 	if (!SplitIdentifierString(pstrdup(path), ',', &names))
 		return NULL;
 	initStringInfo(&renamed);
-	foreach(cell, names)
+	foreach_ptr(char, schema, names)
 	{
-		bool		is_old = strcmp(lfirst(cell), old_name) == 0;
+		bool		is_old = strcmp(schema, old_name) == 0;
 
 		found |= is_old;
 		appendStringInfo(&renamed, "%s%s", renamed.len > 0 ? ", " : "",
-						 quote_identifier(is_old ? new_name : lfirst(cell)));
+						 quote_identifier(is_old ? new_name : schema));
 	}
 	return found ? renamed.data : NULL;
 }
@@ -89,11 +88,8 @@ rename_in_path(const char *path, const char *old_name, const char *new_name)
 void
 raft_creators_rename_schema(const char *old_name, const char *new_name)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_index_rows(SnapshotSelf))
+	foreach_ptr(RaftIndexRow, row, raft_index_rows(SnapshotSelf))
 	{
-		RaftIndexRow *row = lfirst(cell);
 		const char *path = rename_in_path(row->search_path, old_name, new_name);
 
 		if (path == NULL)
@@ -128,7 +124,6 @@ note_new_relation(Oid oid)
 {
 	Relation	relation = RelationIdGetRelation(oid);	/* its row is not visible yet */
 	FormData_pg_class form = *relation->rd_rel;
-	ListCell   *cell;
 
 	RelationClose(relation);
 	if (form.relpersistence == RELPERSISTENCE_TEMP)
@@ -142,8 +137,8 @@ note_new_relation(Oid oid)
 	else if (form.relrewrite >= FirstNormalObjectId && form.relkind != RELKIND_TOASTVALUE)
 	{
 		relation = relation_open(form.relrewrite, NoLock);
-		foreach(cell, RelationGetIndexList(relation))
-			raft_creator_note(lfirst_oid(cell));
+		foreach_oid(index, RelationGetIndexList(relation))
+			raft_creator_note(index);
 		relation_close(relation, NoLock);
 	}
 }
@@ -185,11 +180,10 @@ void
 raft_creators_encode(StringInfo out)
 {
 	RaftIndexRow row;
-	ListCell   *cell;
 
-	foreach(cell, stored)
+	foreach_oid(index, stored)
 	{
-		if (!raft_index_row_read(lfirst_oid(cell), &row))
+		if (!raft_index_row_read(index, &row))
 			continue;			/* dropped, or rolled back */
 		pq_sendint32(out, row.index);
 		pq_sendint32(out, row.memory);

@@ -115,12 +115,8 @@ raft_inserter_forget(void)
 static bool
 switch_off(Relation table, Oid oid)
 {
-	ListCell   *cell;
-
-	foreach(cell, blamed)
+	foreach_ptr(const Blamed, index, blamed)
 	{
-		const Blamed *index = lfirst(cell);
-
 		if (index->index != oid)
 			continue;
 		LockRelation(table, AccessExclusiveLock);	/* a query may be using the index */
@@ -171,7 +167,6 @@ raft_inserter_begin(ResultRelInfo *table, EState *estate)
 	RaftInserter *inserter = palloc(sizeof(RaftInserter));
 	List	   *indexes = RelationGetIndexList(table->ri_RelationDesc);
 	int			n = list_length(indexes);
-	ListCell   *cell;
 	RaftSelf	self;
 
 	*inserter = (RaftInserter) {table, estate, palloc(n * sizeof(Suspect)),
@@ -179,8 +174,8 @@ raft_inserter_begin(ResultRelInfo *table, EState *estate)
 	table->ri_IndexRelationDescs = palloc(n * sizeof(Relation));
 	table->ri_IndexRelationInfo = palloc(n * sizeof(IndexInfo *));
 	raft_become_user(table->ri_RelationDesc->rd_rel->relowner, RAFT_INERT, &self);
-	foreach(cell, indexes)
-		open_index(inserter, lfirst_oid(cell));
+	foreach_oid(index, indexes)
+		open_index(inserter, index);
 	raft_become_self(&self);
 	return inserter;
 }

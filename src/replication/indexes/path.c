@@ -46,14 +46,13 @@ static char *
 text_of(const List *schemas)
 {
 	StringInfoData path;
-	ListCell   *cell;
 
 	initStringInfo(&path);
-	foreach(cell, schemas)
+	foreach_oid(schema, schemas)
 	{
-		const char *name = get_namespace_name(lfirst_oid(cell));
+		const char *name = get_namespace_name(schema);
 
-		if (name != NULL && !isAnyTempNamespace(lfirst_oid(cell)))
+		if (name != NULL && !isAnyTempNamespace(schema))
 			appendStringInfo(&path, "%s%s", path.len > 0 ? ", " : "", quote_identifier(name));
 	}
 	return path.data;
@@ -78,12 +77,11 @@ static List *
 add_path(List *schemas, const char *path)
 {
 	List	   *names;
-	ListCell   *cell;
 
 	if (!SplitIdentifierString(pstrdup(path), ',', &names))
 		return schemas;
-	foreach(cell, names)
-		schemas = add_schema(schemas, get_namespace_oid(lfirst(cell), true));
+	foreach_ptr(char, name, names)
+		schemas = add_schema(schemas, get_namespace_oid(name, true));
 	return schemas;
 }
 
@@ -123,11 +121,10 @@ raft_index_has_users_range(Oid oid)
 bool
 raft_index_runs_users_code(Oid index)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_catalog_dependencies(RelationRelationId, index, NULL))
+	foreach_ptr(FormData_pg_depend, dependency,
+				raft_catalog_dependencies(RelationRelationId, index, NULL))
 	{
-		Oid			catalog = ((Form_pg_depend) lfirst(cell))->refclassid;
+		Oid			catalog = dependency->refclassid;
 
 		if (catalog == ProcedureRelationId || catalog == OperatorRelationId ||
 			catalog == OperatorClassRelationId || catalog == TypeRelationId)
@@ -141,12 +138,10 @@ raft_index_calls_functions(Oid index, List **functions)
 {
 	List	   *found = NIL;
 	bool		has_others = raft_index_has_users_range(index);
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_dependencies(RelationRelationId, index, NULL))
+	foreach_ptr(FormData_pg_depend, used,
+				raft_catalog_dependencies(RelationRelationId, index, NULL))
 	{
-		const FormData_pg_depend *used = lfirst(cell);
-
 		if (used->refclassid == ProcedureRelationId)
 			found = lappend_oid(found, used->refobjid);
 		else if (used->refclassid == OperatorRelationId)
@@ -166,11 +161,10 @@ static List *
 add_schemas_of_functions(List *schemas, Oid index)
 {
 	List	   *functions;
-	ListCell   *cell;
 
 	(void) raft_index_calls_functions(index, &functions);
-	foreach(cell, functions)
-		schemas = add_schema(schemas, get_func_namespace(lfirst_oid(cell)));
+	foreach_oid(function, functions)
+		schemas = add_schema(schemas, get_func_namespace(function));
 	return schemas;
 }
 
@@ -193,7 +187,7 @@ is_trusted(Oid schema, Oid owner)
 	const Acl  *acl;
 
 	if (!HeapTupleIsValid(tuple) ||
-		!can_act_as(((Form_pg_namespace) GETSTRUCT(tuple))->nspowner, owner))
+		!can_act_as(RAFT_FORM(pg_namespace, tuple)->nspowner, owner))
 		return false;
 	datum = SysCacheGetAttr(NAMESPACEOID, tuple, Anum_pg_namespace_nspacl, &isnull);
 	acl = isnull ? NULL : DatumGetAclP(datum);
@@ -211,15 +205,14 @@ static List *
 relied_on(Relation table)
 {
 	List	   *schemas = NIL;
-	ListCell   *cell;
 
-	foreach(cell, RelationGetIndexList(table))
+	foreach_oid(index, RelationGetIndexList(table))
 	{
 		RaftIndexRow row;
 
-		if (raft_index_row_read(lfirst_oid(cell), &row))
+		if (raft_index_row_read(index, &row))
 			schemas = add_path(schemas, row.search_path);
-		schemas = add_schemas_of_functions(schemas, lfirst_oid(cell));
+		schemas = add_schemas_of_functions(schemas, index);
 	}
 	return add_path(schemas, "public");
 }
@@ -229,14 +222,13 @@ raft_path_use_writers(Relation table, const char *path)
 {
 	List	   *schemas = NIL;
 	List	   *others = NIL;
-	ListCell   *cell;
 
-	foreach(cell, add_path(NIL, path))
+	foreach_oid(schema, add_path(NIL, path))
 	{
-		if (is_trusted(lfirst_oid(cell), table->rd_rel->relowner))
-			schemas = lappend_oid(schemas, lfirst_oid(cell));
+		if (is_trusted(schema, table->rd_rel->relowner))
+			schemas = lappend_oid(schemas, schema);
 		else
-			others = lappend_oid(others, lfirst_oid(cell));
+			others = lappend_oid(others, schema);
 	}
 	if (others != NIL)
 		others = list_difference_oid(others, list_difference_oid(others, relied_on(table)));
@@ -248,14 +240,13 @@ static List *
 add_guesses(List *schemas, Relation table, Oid index)
 {
 	Oid			owner = table->rd_rel->relowner;
-	ListCell   *cell;
 
 	if (is_trusted(RelationGetNamespace(table), owner))
 		schemas = add_schema(schemas, RelationGetNamespace(table));
 	schemas = add_path(add_schemas_of_functions(schemas, index), "public");
-	foreach(cell, raft_catalog_rows(NamespaceRelationId, InvalidOid, 0, InvalidOid, NULL))
+	foreach_tuple(tuple, raft_catalog_all(NamespaceRelationId, NULL))
 	{
-		Form_pg_namespace schema = (Form_pg_namespace) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_namespace schema = (Form_pg_namespace) GETSTRUCT(tuple);
 
 		if (list_length(schemas) < MAX_GUESSED_SCHEMAS && schema->oid >= FirstNormalObjectId &&
 			strcmp(NameStr(schema->nspname), RAFT_SCHEMA) != 0 && is_trusted(schema->oid, owner))
@@ -279,11 +270,9 @@ raft_path_use_creators(Relation table, const RaftIndexRow *row)
 void
 raft_path_use_first(Relation table)
 {
-	ListCell   *cell;
-
-	foreach(cell, RelationGetIndexList(table))
+	foreach_oid(index, RelationGetIndexList(table))
 	{
-		RaftIndexRow row = {.index = lfirst_oid(cell),.search_path = ""};
+		RaftIndexRow row = {.index = index,.search_path = ""};
 
 		if (!raft_index_runs_users_code(row.index))
 			continue;

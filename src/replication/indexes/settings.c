@@ -208,7 +208,6 @@ char *
 raft_index_settings_get(const RaftIndexNeeds *needs)
 {
 	StringInfoData out;
-	ListCell   *cell;
 
 	initStringInfo(&out);
 	if (needs->path)
@@ -220,10 +219,10 @@ raft_index_settings_get(const RaftIndexNeeds *needs)
 		if (strcmp(value, formats[i][1]) != 0)
 			put_item(&out, formats[i][0], value);
 	}
-	foreach(cell, needs->names)
-		put_named(&out, strVal(lfirst(cell)));
-	foreach(cell, needs->all_custom ? raft_custom_setting_names() : NIL)
-		put_named(&out, lfirst(cell));
+	foreach_ptr(String, name, needs->names)
+		put_named(&out, strVal(name));
+	foreach_ptr(char, name, needs->all_custom ? raft_custom_setting_names() : NIL)
+		put_named(&out, name);
 	if (needs->all_custom)
 		put_item(&out, "*", NULL);
 	return out.data;
@@ -280,12 +279,9 @@ static const char *
 find_item(const List *items, const char *name)
 {
 	Size		length = strlen(name);
-	ListCell   *cell;
 
-	foreach(cell, items)
+	foreach_ptr(const char, item, items)
 	{
-		const char *item = lfirst(cell);
-
 		if (pg_strncasecmp(item, name, length) == 0 && strchr("=", item[length]) != NULL)
 			return item + length;
 	}
@@ -306,7 +302,6 @@ raft_index_settings_use(const char *settings, Relation table)
 {
 	static char *previous = NULL;
 	List	   *items;
-	ListCell   *cell;
 	bool		has_undefined = false;
 
 	if (!SplitGUCList(pstrdup(settings), ',', &items))
@@ -324,9 +319,8 @@ raft_index_settings_use(const char *settings, Relation table)
 			pfree(old);
 	}
 	raft_placeholders_show();
-	foreach(cell, items)
+	foreach_ptr(const char, item, items)
 	{
-		const char *item = lfirst(cell);
 		const char *value = strchr(item, '=');
 		const char *name = value == NULL ? NULL : pnstrdup(item, value++ - item);
 

@@ -112,11 +112,10 @@ List *
 raft_unbuilt_list(void)
 {
 	List	   *all = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_replicates_database() ? raft_index_rows_unbuilt(NULL) : NIL)
+	foreach_oid(index, raft_replicates_database() ? raft_index_rows_unbuilt(NULL) : NIL)
 	{
-		RaftUnbuilt *unbuilt = describe(lfirst_oid(cell));
+		RaftUnbuilt *unbuilt = describe(index);
 
 		if (unbuilt != NULL)
 			all = lappend(all, unbuilt);
@@ -136,12 +135,8 @@ raft_is_unbuilt(Oid index)
 Oid
 raft_unbuilt_constraint(Oid table)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_unbuilt_list())
+	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
 	{
-		const RaftUnbuilt *unbuilt = lfirst(cell);
-
 		if (unbuilt->table == table && unbuilt->is_constraint)
 			return unbuilt->index;
 	}
@@ -191,15 +186,14 @@ find_ready_invalid(Relation table)
 {
 	List	   *indexes = RelationGetIndexList(table);
 	Oid			found = InvalidOid;
-	ListCell   *cell;
 
-	foreach(cell, indexes)
+	foreach_oid(oid, indexes)
 	{
-		Relation	index = index_open(lfirst_oid(cell), RowExclusiveLock);
+		Relation	index = index_open(oid, RowExclusiveLock);
 
 		if (!index->rd_index->indisvalid && index->rd_index->indisready &&
-			!raft_is_unbuilt(lfirst_oid(cell)))
-			found = lfirst_oid(cell);
+			!raft_is_unbuilt(oid))
+			found = oid;
 		index_close(index, NoLock);
 	}
 	list_free(indexes);

@@ -100,12 +100,8 @@ raft_watchdog_subxact_abort(void)
 static bool
 is_support_function(Oid function)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_catalog_dependents(ProcedureRelationId, function))
+	foreach_ptr(FormData_pg_depend, user, raft_catalog_dependents(ProcedureRelationId, function))
 	{
-		const FormData_pg_depend *user = lfirst(cell);
-
 		if (user->classid == AccessMethodProcedureRelationId ||
 			(user->classid == TypeRelationId && type_is_range(user->objid)))
 			return true;

@@ -74,11 +74,8 @@ is_within(Oid table, Oid root)
 static void
 build_all(Oid root)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_unbuilt_list())
+	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
 	{
-		const RaftUnbuilt *unbuilt = lfirst(cell);
 		Relation	table;
 
 		if (!is_within(unbuilt->table, root))
@@ -100,12 +97,8 @@ build_all(Oid root)
 static const RaftUnbuilt *
 find_awaited(const Need *need)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_unbuilt_list())
+	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
 	{
-		const RaftUnbuilt *unbuilt = lfirst(cell);
-
 		if ((unbuilt->is_constraint || !need->only_constraints) &&
 			is_within(unbuilt->table, need->root))
 			return unbuilt;
@@ -220,12 +213,10 @@ raft_indexes_await(Oid table)
 void
 raft_indexes_await_query(const Query *query)
 {
-	ListCell   *cell;
-
 	if (query->onConflict != NULL)
 		raft_indexes_await(rt_fetch(query->resultRelation, query->rtable)->relid);
-	foreach(cell, query->hasModifyingCTE ? query->cteList : NIL)
-		raft_indexes_await_query(castNode(Query, lfirst_node(CommonTableExpr, cell)->ctequery));
+	foreach_node(CommonTableExpr, cte, query->hasModifyingCTE ? query->cteList : NIL)
+		raft_indexes_await_query(castNode(Query, cte->ctequery));
 }
 
 void
@@ -242,14 +233,12 @@ raft_indexes_check_written(Oid table)
 static bool
 is_building(void)
 {
-	ListCell   *cell;
-
 	AcceptInvalidationMessages();
-	foreach(cell, raft_unbuilt_list())
+	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
 	{
 		RaftIndexRow row;
 
-		if (raft_index_row_read(((const RaftUnbuilt *) lfirst(cell))->index, &row) &&
+		if (raft_index_row_read(unbuilt->index, &row) &&
 			row.error == NULL)
 			return true;
 	}
@@ -303,11 +292,10 @@ static void
 await_for_constraints(Oid table, const Node *definition)
 {
 	const Constraint *constraint = (const Constraint *) definition;
-	ListCell   *cell;
 
 	if (IsA(definition, ColumnDef))
-		foreach(cell, ((const ColumnDef *) definition)->constraints)
-			await_for_constraints(table, lfirst(cell));
+		foreach_ptr(Node, item, ((const ColumnDef *) definition)->constraints)
+			await_for_constraints(table, item);
 	else if (constraint->contype == CONSTR_FOREIGN)
 		await_builder(table_named(constraint->pktable), true, "reference");
 	else if (constraint->contype == CONSTR_PRIMARY || constraint->contype == CONSTR_UNIQUE ||
@@ -319,13 +307,11 @@ await_for_constraints(Oid table, const Node *definition)
 static void
 await_referenced(Oid root)
 {
-	ListCell   *table;
-	ListCell   *cell;
-
-	foreach(table, find_all_inheritors(root, NoLock, NULL))
-		foreach(cell, raft_catalog_rows(ConstraintRelationId, ConstraintRelidTypidNameIndexId,
-										Anum_pg_constraint_conrelid, lfirst_oid(table), NULL))
-			await_builder(((Form_pg_constraint) GETSTRUCT((HeapTuple) lfirst(cell)))->confrelid,
+	foreach_oid(table, find_all_inheritors(root, NoLock, NULL))
+		foreach_tuple(tuple,
+					  raft_catalog_rows(ConstraintRelationId, ConstraintRelidTypidNameIndexId,
+										Anum_pg_constraint_conrelid, table, NULL))
+			await_builder(RAFT_FORM(pg_constraint, tuple)->confrelid,
 						  true, "reference");
 }
 
@@ -351,13 +337,13 @@ void
 raft_indexes_before_statement(Node *node)
 {
 	Oid			table;
-	ListCell   *cell;
 
 	if (IsA(node, AlterTableStmt) && raft_unbuilt_list() != NIL)
 	{
 		table = table_named(((AlterTableStmt *) node)->relation);
-		foreach(cell, OidIsValid(table) ? ((AlterTableStmt *) node)->cmds : NIL)
-			await_for_subcommand(table, lfirst(cell));
+		foreach_ptr(AlterTableCmd, command,
+					OidIsValid(table) ? ((AlterTableStmt *) node)->cmds : NIL)
+			await_for_subcommand(table, command);
 	}
 	else if (IsA(node, IndexStmt))
 	{
@@ -367,10 +353,10 @@ raft_indexes_before_statement(Node *node)
 	}
 	else if (IsA(node, ReindexStmt))
 	{
-		foreach(cell, ((ReindexStmt *) node)->params)
+		foreach_node(DefElem, option, ((ReindexStmt *) node)->params)
 		{
-			if (strcmp(lfirst_node(DefElem, cell)->defname, "concurrently") == 0 &&
-				defGetBoolean(lfirst(cell)))
+			if (strcmp(option->defname, "concurrently") == 0 &&
+				defGetBoolean(option))
 				await_builder(table_named(((ReindexStmt *) node)->relation), false, "reindex");
 		}
 	}
@@ -392,8 +378,6 @@ raft_indexes_before_statement(Node *node)
 static void
 check_dump(Oid table)
 {
-	ListCell   *cell;
-
 	if (!XactReadOnly || !IsolationUsesXactSnapshot() || !FirstSnapshotSet || raft_is_worker)
 		return;
 
@@ -401,10 +385,10 @@ check_dump(Oid table)
 	if (IsBinaryUpgrade ? !OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) :
 		!raft_replicates_database())
 		return;
-	foreach(cell, raft_index_rows_unbuilt(GetTransactionSnapshot()))
+	foreach_oid(oid, raft_index_rows_unbuilt(GetTransactionSnapshot()))
 	{
 		List	   *rows = raft_catalog_rows(IndexRelationId, IndexRelidIndexId,
-											 Anum_pg_index_indexrelid, lfirst_oid(cell),
+											 Anum_pg_index_indexrelid, oid,
 											 GetTransactionSnapshot());
 		Form_pg_index index = rows == NIL ? NULL : (void *) GETSTRUCT((HeapTuple) linitial(rows));
 
@@ -433,7 +417,6 @@ void
 raft_indexes_after_statement(Node *statement)
 {
 	RenameStmt *rename = (RenameStmt *) statement;
-	ListCell   *cell;
 
 	if (IsA(statement, AlterTableStmt) || IsA(statement, IndexStmt))
 		raft_indexes_before_statement(statement);
@@ -441,6 +424,6 @@ raft_indexes_after_statement(Node *statement)
 			 raft_replicates_database())
 		raft_creators_rename_schema(rename->subname, rename->newname);
 	else if (IsA(statement, LockStmt) && ((LockStmt *) statement)->mode == AccessShareLock)
-		foreach(cell, ((LockStmt *) statement)->relations)
-			check_dump(table_named(lfirst(cell)));
+		foreach_ptr(RangeVar, name, ((LockStmt *) statement)->relations)
+			check_dump(table_named(name));
 }

@@ -246,7 +246,6 @@ raft_order_has_orphan(RaftGroup *group)
 {
 	RaftCommitOrder *rules = &group->order->rules;
 	List	   *suspects = NIL;	/* xids, as OIDs */
-	ListCell   *cell;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
 	for (int session = raft_pending_next_open(rules, RAFT_NEXT_NONE);
@@ -260,10 +259,10 @@ raft_order_has_orphan(RaftGroup *group)
 	}
 	LWLockRelease(group->order_lock);
 
-	foreach(cell, suspects)
+	foreach_oid(xid, suspects)
 	{
 		/* in this order, because a transaction is marked as committed before it ceases to run */
-		if (!TransactionIdIsInProgress(lfirst_oid(cell)) && !TransactionIdDidCommit(lfirst_oid(cell)))
+		if (!TransactionIdIsInProgress(xid) && !TransactionIdDidCommit(xid))
 			return true;
 	}
 	return false;

@@ -121,11 +121,10 @@ static void
 drop_roles(const Applying *applying, const List *records)
 {
 	List	   *disabled = NIL;
-	ListCell   *cell;
 
-	foreach(cell, records)
+	foreach_ptr(const RaftRecord, record, records)
 	{
-		const char *name = ((const RaftRecord *) lfirst(cell))->name;
+		const char *name = record->name;
 		Oid			role = get_role_oid(name, true);
 
 		raft_role_unlist(name);
@@ -139,12 +138,12 @@ drop_roles(const Applying *applying, const List *records)
 			disabled = lappend_oid(disabled, role);
 		}
 	}
-	foreach(cell, disabled)
+	foreach_oid(role, disabled)
 	{
-		if (!raft_store_drop_role(lfirst_oid(cell)))
+		if (!raft_store_drop_role(role))
 			ereport(WARNING,
 					(errmsg("disabled role \"%s\" on this server instead of dropping it",
-							GetUserNameFromId(lfirst_oid(cell), false)),
+							GetUserNameFromId(role, false)),
 					 errdetail("The Raft group has dropped the role, but objects of this server depend on it."),
 					 errhint("Reassign or drop these, then drop the role with \"raft_pg.local_writes\" on.")));
 	}
@@ -157,12 +156,9 @@ static void
 keep_password(const Applying *applying, Oid role, RaftRecord *record)
 {
 	const char *own = raft_record_value(raft_describe_role(role, NULL), RAFT_RECORD_PASSWORD, "");
-	ListCell   *cell;
 
-	foreach(cell, raft_record_parts(record, RAFT_RECORD_PASSWORD))
+	foreach_ptr(RaftRecord, part, raft_record_parts(record, RAFT_RECORD_PASSWORD))
 	{
-		RaftRecord *part = lfirst(cell);
-
 		if (own[0] != '\0' && !applying->takes_password &&
 			!raft_record_has(part, RAFT_OPTION_CHANGED))
 			part->value = own;
@@ -242,24 +238,17 @@ static void
 take_roles(const Applying *applying, const List *records)
 {
 	List	   *taken = NIL;
-	ListCell   *cell;
 
-	foreach(cell, records)
+	foreach_ptr(RaftRecord, record, records)
 	{
-		RaftRecord *record = lfirst(cell);
-
 		if (record->kind != RAFT_RECORD_ROLE && record->kind != RAFT_RECORD_STAND_IN)
 			continue;
 		if (record->kind == RAFT_RECORD_ROLE && applying->governs ?
 			take_role(applying, record) : take_stand_in(record))
 			taken = lappend(taken, record);
 	}
-	foreach(cell, taken)
-	{
-		const RaftRecord *record = lfirst(cell);
-
+	foreach_ptr(const RaftRecord, record, taken)
 		raft_store_role_parts(get_role_oid(record->name, true), record);
-	}
 }
 
 /* --- the database --- */
@@ -287,13 +276,11 @@ let_members_connect(const Applying *applying)
 static void
 apply(const Applying *applying, const List *records)
 {
-	ListCell   *cell;
-
 	if (applying->governs)
 	{
 		drop_roles(applying, of_kind(records, RAFT_RECORD_DROP));
-		foreach(cell, of_kind(records, RAFT_RECORD_RENAME))
-			rename_role(applying, lfirst(cell));
+		foreach_ptr(RaftRecord, record, of_kind(records, RAFT_RECORD_RENAME))
+			rename_role(applying, record);
 	}
 	else if (is_from_governor(records))
 		ereport(WARNING,
@@ -301,8 +288,8 @@ apply(const Applying *applying, const List *records)
 				 errdetail("The group of database \"%s\" governs them.",
 						   get_database_name(raft_roles_database()))));
 	take_roles(applying, records);
-	foreach(cell, of_kind(records, RAFT_RECORD_DATABASE))
-		raft_store_database(lfirst(cell));
+	foreach_ptr(RaftRecord, record, of_kind(records, RAFT_RECORD_DATABASE))
+		raft_store_database(record);
 	let_members_connect(applying);
 }
 
@@ -336,20 +323,19 @@ raft_roles_install_drops(const List *records, bool is_first)
 	Applying	applying = begin(records, false);
 	List	   *roles = of_kind(records, RAFT_RECORD_ROLE);
 	List	   *dropped = NIL;
-	ListCell   *cell;
 
 	if (!applying.governs && !is_first)
 		return;
 	raft_records_sort(roles);
-	foreach(cell, raft_listed_roles())
+	foreach_ptr(char, name, raft_listed_roles())
 	{
-		if (applying.governs && bsearch(lfirst(cell), list_head(roles), list_length(roles),
+		if (applying.governs && bsearch(name, list_head(roles), list_length(roles),
 										sizeof(ListCell), compare_name) != NULL)
 			continue;
 		if (is_first)
-			raft_role_unlist(lfirst(cell));
+			raft_role_unlist(name);
 		else
-			dropped = lappend(dropped, raft_record_make(RAFT_RECORD_DROP, lfirst(cell), ""));
+			dropped = lappend(dropped, raft_record_make(RAFT_RECORD_DROP, name, ""));
 	}
 	drop_roles(&applying, dropped);
 	if (applying.governs)

@@ -79,12 +79,10 @@ changed_rows(Difference *difference, Oid catalog)
 static HeapTuple
 counterpart(const Difference *difference, HeapTuple row)
 {
-	ListCell   *cell;
-
-	foreach(cell, list_member_ptr(difference->old, row) ? difference->new : difference->old)
+	foreach_tuple(other, list_member_ptr(difference->old, row) ? difference->new : difference->old)
 	{
-		if (*(Oid *) GETSTRUCT((HeapTuple) lfirst(cell)) == *(Oid *) GETSTRUCT(row))
-			return lfirst(cell);
+		if (*(Oid *) GETSTRUCT(other) == *(Oid *) GETSTRUCT(row))
+			return other;
 	}
 	return NULL;
 }
@@ -126,13 +124,11 @@ name_in(HeapTuple role)
 static void
 find_roles(Difference *difference, RaftRoleChanges *changes)
 {
-	ListCell   *cell;
-
 	compare_catalog(difference, AuthIdRelationId);
-	foreach(cell, difference->old)
+	foreach_tuple(old, difference->old)
 	{
-		char	   *name = name_in(lfirst(cell));
-		HeapTuple	new = counterpart(difference, lfirst(cell));
+		char	   *name = name_in(old);
+		HeapTuple	new = counterpart(difference, old);
 
 		if (new == NULL)
 			changes->records = lappend(changes->records,
@@ -141,9 +137,8 @@ find_roles(Difference *difference, RaftRoleChanges *changes)
 			changes->records = lappend(changes->records,
 									   raft_record_make(RAFT_RECORD_RENAME, name, name_in(new)));
 	}
-	foreach(cell, difference->new)
+	foreach_tuple(new, difference->new)
 	{
-		HeapTuple	new = lfirst(cell);
 		Oid			role = ((Form_pg_authid) GETSTRUCT(new))->oid;
 
 		note_object(changes, AuthIdRelationId, role);
@@ -156,11 +151,9 @@ find_roles(Difference *difference, RaftRoleChanges *changes)
 static void
 find_memberships(Difference *difference, RaftRoleChanges *changes)
 {
-	ListCell   *cell;
-
-	foreach(cell, changed_rows(difference, AuthMemRelationId))
+	foreach_tuple(tuple, changed_rows(difference, AuthMemRelationId))
 	{
-		Form_pg_auth_members form = (Form_pg_auth_members) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_auth_members form = (Form_pg_auth_members) GETSTRUCT(tuple);
 
 		if (!is_dropped(form->roleid))
 			note_object(changes, AuthIdRelationId, form->member);
@@ -170,12 +163,10 @@ find_memberships(Difference *difference, RaftRoleChanges *changes)
 static void
 find_settings(Difference *difference, RaftRoleChanges *changes)
 {
-	ListCell   *cell;
-
-	foreach(cell, changed_rows(difference, DbRoleSettingRelationId))
+	foreach_tuple(tuple, changed_rows(difference, DbRoleSettingRelationId))
 	{
 		Form_pg_db_role_setting form =
-			(Form_pg_db_role_setting) GETSTRUCT((HeapTuple) lfirst(cell));
+			(Form_pg_db_role_setting) GETSTRUCT(tuple);
 
 		if (!OidIsValid(form->setdatabase))
 			note_object(changes, AuthIdRelationId, form->setrole);
@@ -206,12 +197,10 @@ parameter_acl(HeapTuple row)
 static void
 find_parameters(Difference *difference, RaftRoleChanges *changes)
 {
-	ListCell   *cell;
-
-	foreach(cell, changed_rows(difference, ParameterAclRelationId))
+	foreach_tuple(tuple, changed_rows(difference, ParameterAclRelationId))
 	{
-		Acl		   *acl = parameter_acl(lfirst(cell));
-		Acl		   *other = parameter_acl(counterpart(difference, lfirst(cell)));
+		Acl		   *acl = parameter_acl(tuple);
+		Acl		   *other = parameter_acl(counterpart(difference, tuple));
 
 		for (int i = 0; acl != NULL && i < ACL_NUM(acl); i++)
 		{
@@ -224,17 +213,15 @@ find_parameters(Difference *difference, RaftRoleChanges *changes)
 static void
 find_remarks(Difference *difference, RaftRoleChanges *changes)
 {
-	ListCell   *cell;
-
-	foreach(cell, changed_rows(difference, SharedDescriptionRelationId))
+	foreach_tuple(tuple, changed_rows(difference, SharedDescriptionRelationId))
 	{
-		Form_pg_shdescription form = (Form_pg_shdescription) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_shdescription form = (Form_pg_shdescription) GETSTRUCT(tuple);
 
 		note_object(changes, form->classoid, form->objoid);
 	}
-	foreach(cell, changed_rows(difference, SharedSecLabelRelationId))
+	foreach_tuple(tuple, changed_rows(difference, SharedSecLabelRelationId))
 	{
-		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT(tuple);
 
 		note_object(changes, form->classoid, form->objoid);
 	}
@@ -255,12 +242,9 @@ privileges_differ(HeapTuple old, HeapTuple new)
 static void
 find_databases(Difference *difference, RaftRoleChanges *changes)
 {
-	ListCell   *cell;
-
 	compare_catalog(difference, DatabaseRelationId);
-	foreach(cell, difference->old)
+	foreach_tuple(old, difference->old)
 	{
-		HeapTuple	old = lfirst(cell);
 		HeapTuple	new = counterpart(difference, old);
 		Form_pg_database was = (Form_pg_database) GETSTRUCT(old);
 		Form_pg_database is = new == NULL ? NULL : (Form_pg_database) GETSTRUCT(new);

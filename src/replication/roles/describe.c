@@ -25,7 +25,6 @@
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
-#include "utils/hsearch.h"
 #include "utils/rel.h"
 #include "utils/timestamp.h"
 
@@ -75,7 +74,7 @@ name_of(Oid role, Snapshot snapshot)
 {
 	HeapTuple	row = find_role(role, snapshot);
 
-	return row == NULL ? RAFT_NO_ROLE : NameStr(((Form_pg_authid) GETSTRUCT(row))->rolname);
+	return row == NULL ? RAFT_NO_ROLE : NameStr(RAFT_FORM(pg_authid, row)->rolname);
 }
 
 /* What any superuser grants is recorded under the bootstrap superuser, whatever its name. */
@@ -136,14 +135,10 @@ add_settings(RaftRecord *whole, HeapTuple row, const char *role)
 static void
 add_comment(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_catalog_rows(SharedDescriptionRelationId, SharedDescriptionObjIndexId,
-									Anum_pg_shdescription_objoid, object, snapshot))
+	foreach_tuple(row, raft_catalog_rows(SharedDescriptionRelationId, SharedDescriptionObjIndexId,
+										 Anum_pg_shdescription_objoid, object, snapshot))
 	{
-		HeapTuple	row = lfirst(cell);
-
-		if (((Form_pg_shdescription) GETSTRUCT(row))->classoid == catalog)
+		if (RAFT_FORM(pg_shdescription, row)->classoid == catalog)
 			raft_record_add(whole, RAFT_RECORD_COMMENT, "",
 							text_of(SharedDescriptionRelationId, row,
 									Anum_pg_shdescription_description));
@@ -155,16 +150,14 @@ static void
 add_labels(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
 {
 	List	   *parts = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_rows(SharedSecLabelRelationId, SharedSecLabelObjectIndexId,
-									Anum_pg_shseclabel_objoid, object, snapshot))
+	foreach_tuple(row, raft_catalog_rows(SharedSecLabelRelationId, SharedSecLabelObjectIndexId,
+										 Anum_pg_shseclabel_objoid, object, snapshot))
 	{
-		HeapTuple	row = lfirst(cell);
 		char	   *provider = text_of(SharedSecLabelRelationId, row, Anum_pg_shseclabel_provider);
 		char	   *label = text_of(SharedSecLabelRelationId, row, Anum_pg_shseclabel_label);
 
-		if (((Form_pg_shseclabel) GETSTRUCT(row))->classoid == catalog &&
+		if (RAFT_FORM(pg_shseclabel, row)->classoid == catalog &&
 			strcmp(provider, RAFT_EXTENSION) != 0)
 			parts = lappend(parts, raft_record_make(RAFT_RECORD_LABEL, provider, label));
 	}
@@ -177,12 +170,11 @@ static void
 add_memberships(RaftRecord *whole, Form_pg_authid member, Snapshot snapshot)
 {
 	List	   *parts = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_rows(AuthMemRelationId, AuthMemMemRoleIndexId,
-									Anum_pg_auth_members_member, member->oid, snapshot))
+	foreach_tuple(tuple, raft_catalog_rows(AuthMemRelationId, AuthMemMemRoleIndexId,
+										   Anum_pg_auth_members_member, member->oid, snapshot))
 	{
-		Form_pg_auth_members form = (Form_pg_auth_members) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_auth_members form = (Form_pg_auth_members) GETSTRUCT(tuple);
 		RaftRecord *part = raft_record_make(RAFT_RECORD_MEMBERSHIP,
 											name_of(form->roleid, snapshot), "");
 
@@ -201,13 +193,11 @@ static void
 add_parameters(RaftRecord *whole, Oid role, Snapshot snapshot)
 {
 	List	   *parts = NIL;
-	ListCell   *cell;
 
 	if (role == BOOTSTRAP_SUPERUSERID)
 		return;
-	foreach(cell, raft_catalog_rows(ParameterAclRelationId, InvalidOid, 0, InvalidOid, snapshot))
+	foreach_tuple(row, raft_catalog_all(ParameterAclRelationId, snapshot))
 	{
-		HeapTuple	row = lfirst(cell);
 		char	   *name = text_of(ParameterAclRelationId, row, Anum_pg_parameter_acl_parname);
 		Acl		   *acl = raft_catalog_acl(ParameterAclRelationId, row,
 										   Anum_pg_parameter_acl_paracl);
@@ -307,20 +297,19 @@ static void
 add_database_settings(RaftRecord *whole, Snapshot snapshot)
 {
 	List	   *roles = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
+	foreach_tuple(row,
+				  raft_catalog_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
 									Anum_pg_db_role_setting_setdatabase, MyDatabaseId, snapshot))
 	{
-		HeapTuple	row = lfirst(cell);
-		const char *name = name_of(((Form_pg_db_role_setting) GETSTRUCT(row))->setrole, snapshot);
+		const char *name = name_of(RAFT_FORM(pg_db_role_setting, row)->setrole, snapshot);
 
 		roles = lappend(roles, raft_record_make(RAFT_RECORD_ROLE, name, ""));
 		add_settings(llast(roles), row, name);
 	}
 	raft_records_sort(roles);
-	foreach(cell, roles)
-		whole->parts = list_concat(whole->parts, ((RaftRecord *) lfirst(cell))->parts);
+	foreach_ptr(RaftRecord, role, roles)
+		whole->parts = list_concat(whole->parts, role->parts);
 }
 
 RaftRecord *
@@ -358,14 +347,11 @@ static List *
 add_references(List *roles, const RaftRecord *record, Snapshot snapshot)
 {
 	bool		is_database = record->kind == RAFT_RECORD_DATABASE;
-	ListCell   *cell;
 
 	if (is_database)
 		roles = lappend_oid(roles, role_named(record->name, snapshot));
-	foreach(cell, record->parts)
+	foreach_ptr(const RaftRecord, part, record->parts)
 	{
-		const RaftRecord *part = lfirst(cell);
-
 		if (part->grantor[0] != '\0')
 			roles = lappend_oid(roles, role_named(part->grantor, snapshot));
 		if (part->kind == RAFT_RECORD_MEMBERSHIP ||
@@ -389,17 +375,12 @@ enter(HTAB *set, Oid role)
 List *
 raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
 {
-	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Oid),
-	.hcxt = CurrentMemoryContext};
-	HTAB	   *described = hash_create("raft_pg roles", 16, &control,
-										HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	HTAB	   *described = raft_hash_create("raft_pg roles", 16, sizeof(Oid), sizeof(Oid),
+											 CurrentMemoryContext);
 	List	   *wanted = list_copy(roles);
-	ListCell   *cell;
 
-	foreach(cell, records)
+	foreach_ptr(const RaftRecord, record, records)
 	{
-		const RaftRecord *record = lfirst(cell);
-
 		if (record->kind == RAFT_RECORD_ROLE)
 			(void) enter(described, role_named(record->name, snapshot));
 		wanted = add_references(wanted, record, snapshot);

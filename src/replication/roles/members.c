@@ -136,22 +136,21 @@ revoked_functions(Oid role)
 {
 	List	   *restricted = NIL;
 	List	   *functions = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_rows(InitPrivsRelationId, InvalidOid, 0, InvalidOid, NULL))
+	foreach_tuple(tuple, raft_catalog_all(InitPrivsRelationId, NULL))
 	{
-		Form_pg_init_privs row = (Form_pg_init_privs) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_init_privs row = (Form_pg_init_privs) GETSTRUCT(tuple);
 
 		if (row->classoid == ProcedureRelationId)
 			restricted = lappend_oid(restricted, row->objoid);
 	}
-	foreach(cell, raft_catalog_rows(ProcedureRelationId, InvalidOid, 0, InvalidOid, NULL))
+	foreach_tuple(tuple, raft_catalog_all(ProcedureRelationId, NULL))
 	{
-		Form_pg_proc row = (Form_pg_proc) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_proc row = (Form_pg_proc) GETSTRUCT(tuple);
 		ObjectWithArgs *name;
 
 		if (row->pronamespace != PG_CATALOG_NAMESPACE || row->oid >= FirstNormalObjectId ||
-			heap_attisnull(lfirst(cell), Anum_pg_proc_proacl, NULL) ||
+			heap_attisnull(tuple, Anum_pg_proc_proacl, NULL) ||
 			list_member_oid(restricted, row->oid) ||
 			raft_function_aclcheck(row->oid, role, ACL_EXECUTE) == ACLCHECK_OK)
 			continue;
@@ -168,11 +167,9 @@ revoked_functions(Oid role)
 static bool
 revokes_from_public(const GrantStmt *statement)
 {
-	ListCell   *cell;
-
-	foreach(cell, statement->grantees)
+	foreach_node(RoleSpec, grantee, statement->grantees)
 	{
-		if (lfirst_node(RoleSpec, cell)->roletype == ROLESPEC_PUBLIC)
+		if (grantee->roletype == ROLESPEC_PUBLIC)
 			return true;
 	}
 	return false;
@@ -205,11 +202,10 @@ void
 raft_member_privileges_after_statement(const Node *node)
 {
 	const GrantStmt *statement = (const GrantStmt *) node;
-	ListCell   *cell;
 
 	if (!IsA(statement, GrantStmt) || statement->is_grant)
 		return;
 	CommandCounterIncrement();
-	foreach(cell, raft_member_roles())
-		grant_again(strVal(lfirst(cell)), statement);
+	foreach_ptr(String, name, raft_member_roles())
+		grant_again(strVal(name), statement);
 }

@@ -40,12 +40,11 @@ List *
 raft_record_parts(const RaftRecord *whole, RaftRecordKind kind)
 {
 	List	   *parts = NIL;
-	ListCell   *cell;
 
-	foreach(cell, whole->parts)
+	foreach_ptr(RaftRecord, part, whole->parts)
 	{
-		if (((const RaftRecord *) lfirst(cell))->kind == kind)
-			parts = lappend(parts, lfirst(cell));
+		if (part->kind == kind)
+			parts = lappend(parts, part);
 	}
 	return parts;
 }
@@ -88,11 +87,8 @@ raft_records_sort(List *records)
 static void
 append_records(StringInfo out, const List *records)
 {
-	ListCell   *cell;
-
-	foreach(cell, records)
+	foreach_ptr(const RaftRecord, record, records)
 	{
-		const RaftRecord *record = lfirst(cell);
 		const char *strings[] = {record->name, record->grantor, record->options, record->value};
 
 		appendStringInfoChar(out, (char) record->kind);

@@ -35,14 +35,13 @@ describe_roles(Snapshot snapshot)
 {
 	bool		has_list = raft_listed_roles_exist(snapshot);
 	List	   *records;
-	ListCell   *cell;
 
 	if (!governs())
 		return NIL;
 	records = list_make1(raft_describe_role(InvalidOid, snapshot));
-	foreach(cell, raft_catalog_rows(AuthIdRelationId, InvalidOid, 0, InvalidOid, snapshot))
+	foreach_tuple(tuple, raft_catalog_all(AuthIdRelationId, snapshot))
 	{
-		Form_pg_authid form = (Form_pg_authid) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_authid form = (Form_pg_authid) GETSTRUCT(tuple);
 		const char *name = NameStr(form->rolname);
 		RaftRecord *record = NULL;
 
@@ -58,12 +57,10 @@ describe_roles(Snapshot snapshot)
 void
 raft_roles_list_all(void)
 {
-	ListCell   *cell;
-
 	if (!governs())
 		return;
-	foreach(cell, raft_catalog_rows(AuthIdRelationId, InvalidOid, 0, InvalidOid, NULL))
-		raft_role_list(NameStr(((Form_pg_authid) GETSTRUCT((HeapTuple) lfirst(cell)))->rolname));
+	foreach_tuple(tuple, raft_catalog_all(AuthIdRelationId, NULL))
+		raft_role_list(NameStr(RAFT_FORM(pg_authid, tuple)->rolname));
 }
 
 /* --- for the log --- */
@@ -87,13 +84,12 @@ static List *
 describe_changed_roles(const RaftRoleChanges *changes)
 {
 	List	   *records = list_copy(changes->records);
-	ListCell   *cell;
 
-	foreach(cell, changes->roles)
+	foreach_oid(role, changes->roles)
 	{
-		RaftRecord *record = raft_describe_role(lfirst_oid(cell), NULL);
+		RaftRecord *record = raft_describe_role(role, NULL);
 
-		if (list_member_oid(changes->passwords, lfirst_oid(cell)))
+		if (list_member_oid(changes->passwords, role))
 			raft_record_set(linitial(raft_record_parts(record, RAFT_RECORD_PASSWORD)),
 							RAFT_OPTION_CHANGED, true);
 		records = lappend(records, record);
@@ -105,7 +101,6 @@ List *
 raft_roles_share(const RaftRoleChanges *changes)
 {
 	List	   *records = describe_changed_roles(changes);
-	ListCell   *cell;
 
 	if (records != NIL)
 		raft_roles_database_confirm();
@@ -113,10 +108,8 @@ raft_roles_share(const RaftRoleChanges *changes)
 	/* the group that has governed the roles so far has left this server */
 	if (records != NIL && !raft_listed_roles_exist(NULL))
 		records = list_concat(records, describe_roles(NULL));
-	foreach(cell, records)
+	foreach_ptr(const RaftRecord, record, records)
 	{
-		const RaftRecord *record = lfirst(cell);
-
 		if (record->kind == RAFT_RECORD_ROLE)
 			raft_role_list(record->name);
 		else
@@ -131,12 +124,11 @@ List *
 raft_roles_unlisted(const List *roles)
 {
 	List	   *unlisted = NIL;
-	ListCell   *cell;
 
-	foreach(cell, roles)
+	foreach_oid(role, roles)
 	{
-		if (!raft_role_is_listed(GetUserNameFromId(lfirst_oid(cell), false), NULL))
-			unlisted = lappend_oid(unlisted, lfirst_oid(cell));
+		if (!raft_role_is_listed(GetUserNameFromId(role, false), NULL))
+			unlisted = lappend_oid(unlisted, role);
 	}
 	return unlisted == NIL ? NIL : raft_describe_stand_ins(NIL, unlisted, NULL);
 }
@@ -148,16 +140,15 @@ static List *
 roles_in_use(Snapshot snapshot)
 {
 	List	   *roles = list_make1_oid(BOOTSTRAP_SUPERUSERID);	/* has no dependencies */
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_rows(SharedDependRelationId, SharedDependDependerIndexId,
-									Anum_pg_shdepend_dbid, MyDatabaseId, snapshot))
+	foreach_tuple(tuple, raft_catalog_rows(SharedDependRelationId, SharedDependDependerIndexId,
+										   Anum_pg_shdepend_dbid, MyDatabaseId, snapshot))
 	{
-		Form_pg_shdepend form = (Form_pg_shdepend) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_shdepend form = (Form_pg_shdepend) GETSTRUCT(tuple);
 
 		if (form->refclassid == AuthIdRelationId && form->refobjid != llast_oid(roles))
 			roles = lappend_oid(roles, form->refobjid);
-		heap_freetuple(lfirst(cell));
+		heap_freetuple(tuple);
 	}
 	return roles;
 }
@@ -208,11 +199,9 @@ remove_local_parts(RaftRecord *record, const List *member_roles)
 static bool
 is_as_predefined(const RaftRecord *record)
 {
-	ListCell   *cell;
-
-	foreach(cell, record->parts)
+	foreach_ptr(const RaftRecord, part, record->parts)
 	{
-		RaftRecordKind kind = ((const RaftRecord *) lfirst(cell))->kind;
+		RaftRecordKind kind = part->kind;
 
 		if (kind != RAFT_RECORD_PASSWORD && kind != RAFT_RECORD_LIMIT)
 			return false;

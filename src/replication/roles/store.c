@@ -164,12 +164,10 @@ store_settings(Oid database, Oid role, const List *parts)
 	ArrayBuildState *settings = NULL;
 	ListCell   *cell;
 
-	foreach(cell, raft_catalog_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
-									Anum_pg_db_role_setting_setdatabase, database, NULL))
+	foreach_tuple(row, raft_catalog_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
+										 Anum_pg_db_role_setting_setdatabase, database, NULL))
 	{
-		HeapTuple	row = lfirst(cell);
-
-		if (OidIsValid(database) || ((Form_pg_db_role_setting) GETSTRUCT(row))->setrole == role)
+		if (OidIsValid(database) || RAFT_FORM(pg_db_role_setting, row)->setrole == role)
 			delete_row(DbRoleSettingRelationId, row);
 	}
 	foreach(cell, parts)
@@ -192,15 +190,10 @@ static void
 set_labels(Oid catalog, Oid object, const RaftRecord *record, bool removes)
 {
 	ObjectAddress address;
-	ListCell   *cell;
 
 	ObjectAddressSet(address, catalog, object);
-	foreach(cell, raft_record_parts(record, RAFT_RECORD_LABEL))
-	{
-		const RaftRecord *part = lfirst(cell);
-
+	foreach_ptr(const RaftRecord, part, raft_record_parts(record, RAFT_RECORD_LABEL))
 		SetSecurityLabel(&address, part->name, removes ? NULL : part->value);
-	}
 	CommandCounterIncrement();
 }
 
@@ -230,16 +223,14 @@ limit_of(const RaftRecord *record)
 static void
 delete_memberships(Oid index, AttrNumber column, Oid role)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_catalog_rows(AuthMemRelationId, index, column, role, NULL))
+	foreach_tuple(tuple, raft_catalog_rows(AuthMemRelationId, index, column, role, NULL))
 	{
 #if RAFT_HAS_GRANT_OPTIONS
-		Form_pg_auth_members form = (Form_pg_auth_members) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_auth_members form = (Form_pg_auth_members) GETSTRUCT(tuple);
 
 		deleteSharedDependencyRecordsFor(AuthMemRelationId, form->oid, 0);
 #endif
-		delete_row(AuthMemRelationId, lfirst(cell));
+		delete_row(AuthMemRelationId, tuple);
 	}
 }
 
@@ -284,12 +275,9 @@ insert_membership(Oid role, Oid member, const RaftRecord *part, Values *values)
 static void
 store_memberships(Oid member, const List *parts)
 {
-	ListCell   *cell;
-
 	delete_memberships(AuthMemMemRoleIndexId, Anum_pg_auth_members_member, member);
-	foreach(cell, parts)
+	foreach_ptr(const RaftRecord, part, parts)
 	{
-		const RaftRecord *part = lfirst(cell);
 		Oid			role = get_role_oid(part->name, true);
 		Values		values = {0};
 
@@ -316,7 +304,6 @@ store_parameter(const char *name, Oid grantee, const List *parts)
 	Acl		   *acl = make_empty_acl();
 	Values		values = {0};
 	Oid			oid;
-	ListCell   *cell;
 
 	old = old != NULL ? old : initial;
 	for (int i = 0; i < ACL_NUM(old); i++)
@@ -324,15 +311,15 @@ store_parameter(const char *name, Oid grantee, const List *parts)
 		if (ACL_DAT(old)[i].ai_grantee != grantee)
 			acl = append_item(acl, &ACL_DAT(old)[i]);
 	}
-	foreach(cell, parts)
+	foreach_ptr(const RaftRecord, part, parts)
 	{
-		if (strcmp(((const RaftRecord *) lfirst(cell))->name, name) == 0)
-			acl = append_privilege(acl, grantee, lfirst(cell));
+		if (strcmp(part->name, name) == 0)
+			acl = append_privilege(acl, grantee, part);
 	}
 	if (aclequal(acl, old))
 		return;
 
-	oid = row != NULL ? ((Form_pg_parameter_acl) GETSTRUCT(row))->oid :
+	oid = row != NULL ? RAFT_FORM(pg_parameter_acl, row)->oid :
 		set_new_oid(&values, ParameterAclRelationId, ParameterAclOidIndexId,
 					Anum_pg_parameter_acl_oid);
 	set(&values, Anum_pg_parameter_acl_parname, CStringGetTextDatum(name));
@@ -348,10 +335,10 @@ static void
 store_parameters(Oid grantee, const RaftRecord *old, const RaftRecord *record)
 {
 	List	   *parts = raft_record_parts(record, RAFT_RECORD_PRIVILEGE);
-	ListCell   *cell;
 
-	foreach(cell, list_concat(raft_record_parts(old, RAFT_RECORD_PRIVILEGE), parts))
-		store_parameter(((const RaftRecord *) lfirst(cell))->name, grantee, parts);
+	foreach_ptr(const RaftRecord, part,
+				list_concat(raft_record_parts(old, RAFT_RECORD_PRIVILEGE), parts))
+		store_parameter(part->name, grantee, parts);
 }
 
 /* --- roles --- */
@@ -479,11 +466,9 @@ static Acl *
 database_acl(const RaftRecord *record)
 {
 	Acl		   *acl = make_empty_acl();
-	ListCell   *cell;
 
-	foreach(cell, raft_record_parts(record, RAFT_RECORD_PRIVILEGE))
+	foreach_ptr(const RaftRecord, part, raft_record_parts(record, RAFT_RECORD_PRIVILEGE))
 	{
-		const RaftRecord *part = lfirst(cell);
 		Oid			grantee = get_role_oid(part->name, true);
 
 		if (part->name[0] == '\0' || OidIsValid(grantee))

@@ -141,12 +141,10 @@ check_definition(const RaftSnapshotItem *item)
 static void
 check_partitions(const RaftSnapshotItem *item, const List *oids)
 {
-	ListCell   *cell;
-
-	foreach(cell, find_inheritance_children(item->oid, NoLock))
+	foreach_oid(partition, find_inheritance_children(item->oid, NoLock))
 	{
-		if (!list_member_oid(oids, lfirst_oid(cell)))
-			check_same(item, NULL, psprintf("partition %s", get_rel_name(lfirst_oid(cell))));
+		if (!list_member_oid(oids, partition))
+			check_same(item, NULL, psprintf("partition %s", get_rel_name(partition)));
 	}
 }
 
@@ -154,13 +152,10 @@ void
 raft_contents_match(List *items)
 {
 	List	   *oids = NIL;
-	ListCell   *cell;
 
 	SPI_connect();
-	foreach(cell, items)
+	foreach_ptr(RaftSnapshotItem, item, items)
 	{
-		RaftSnapshotItem *item = lfirst(cell);
-
 		item->oid = find_by_name(item);
 		if (!OidIsValid(item->oid) || get_rel_relkind(item->oid) != item->kind)
 			ereport(ERROR,
@@ -175,10 +170,10 @@ raft_contents_match(List *items)
 			check_definition(item);
 		oids = lappend_oid(oids, item->oid);
 	}
-	foreach(cell, items)
+	foreach_ptr(RaftSnapshotItem, item, items)
 	{
-		if (((RaftSnapshotItem *) lfirst(cell))->kind == RELKIND_PARTITIONED_TABLE)
-			check_partitions(lfirst(cell), oids);
+		if (item->kind == RELKIND_PARTITIONED_TABLE)
+			check_partitions(item, oids);
 	}
 	SPI_finish();
 }
@@ -238,12 +233,9 @@ raft_contents_check_references(List *items)
 	Datum		argument;
 	Oid			type = OIDARRAYOID;
 	SPITupleTable *rows;
-	ListCell   *cell;
 
-	foreach(cell, items)
+	foreach_ptr(const RaftSnapshotItem, item, items)
 	{
-		const RaftSnapshotItem *item = lfirst(cell);
-
 		if (item->kind != RELKIND_SEQUENCE)
 			copied = accumArrayResult(copied, ObjectIdGetDatum(item->oid), false, OIDOID,
 									  CurrentMemoryContext);

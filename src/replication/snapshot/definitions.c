@@ -72,20 +72,19 @@ raft_definitions_begin(bool is_first, int requester)
 {
 	RaftDefinitions *definitions = palloc0(sizeof(RaftDefinitions));
 	List	   *rows;
-	ListCell   *cell;
 
 	definitions->requester = requester;
 	definitions->upgraded_at = raft_upgraded_at();
 	definitions->aligned_at = raft_aligned_at();
 	definitions->renumbers = is_first && raft_find_user_object() != NULL;
 	raft_temporary_evict_all();
-	rows = raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL);
+	rows = raft_catalog_all(RelationRelationId, NULL);
 	if (!raft_locks_fit(list_length(rows)))
 		raft_locks_give_up();
-	foreach(cell, rows)
+	foreach_tuple(tuple, rows)
 	{
-		if (RAFT_FORM(pg_class, (HeapTuple) lfirst(cell))->oid >= FirstNormalObjectId)
-			add_relation(definitions, RAFT_FORM(pg_class, (HeapTuple) lfirst(cell)));
+		if (RAFT_FORM(pg_class, tuple)->oid >= FirstNormalObjectId)
+			add_relation(definitions, RAFT_FORM(pg_class, tuple));
 	}
 	list_free_deep(rows);
 	return definitions;
@@ -109,13 +108,9 @@ raft_definitions_copy(RaftDefinitions *definitions)
 void
 raft_definitions_build_indexes(RaftDefinitions *definitions)
 {
-	ListCell   *cell;
-
 	raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
-	foreach(cell, raft_index_rows(SnapshotSelf))
+	foreach_ptr(RaftIndexRow, row, raft_index_rows(SnapshotSelf))
 	{
-		RaftIndexRow *row = lfirst(cell);
-
 		if (get_rel_relkind(row->index) == '\0')
 			raft_index_row_delete(row->index);	/* a temporary one */
 		else if (row->is_unbuilt || row->error != NULL)
@@ -158,13 +153,12 @@ raft_definitions_lock(const RaftDefinitions *definitions)
 		definitions->aligned_at != raft_aligned_at();
 	List	   *relations =
 		raft_locks_are_shed() ? NIL : list_concat_copy(definitions->tables, definitions->indexes);
-	ListCell   *cell;
 
 	if (definitions->renumbers || is_upgrade)
 	{
 		raft_definitions_end_sessions(definitions->requester, is_upgrade);
 		relations = list_concat(relations, definitions->own);
 	}
-	foreach(cell, relations)
-		raft_locks_exclude(lfirst_oid(cell));
+	foreach_oid(relation, relations)
+		raft_locks_exclude(relation);
 }

@@ -101,12 +101,8 @@ copy_sequence(const RaftSnapshotItem *item, bool is_new)
 static void
 copy_items(const RaftSourceState *state)
 {
-	ListCell   *cell;
-
-	foreach(cell, state->items)
+	foreach_ptr(const RaftSnapshotItem, item, state->items)
 	{
-		const RaftSnapshotItem *item = lfirst(cell);
-
 		if (raft_item_has_rows(item))
 			copy_table(item, state->has_catalogs && !item->is_own);
 		else if (item->kind == RELKIND_SEQUENCE)
@@ -185,12 +181,8 @@ await_log(RaftGroup *group, RaftIndex index)
 static void
 lock_readers_out(const RaftSourceState *state, const RaftDefinitions *definitions)
 {
-	ListCell   *cell;
-
-	foreach(cell, state->items)
+	foreach_ptr(const RaftSnapshotItem, item, state->items)
 	{
-		const RaftSnapshotItem *item = lfirst(cell);
-
 		if (!item->is_own && (state->has_catalogs || raft_locks_are_shed()))
 			continue;
 		raft_locks_exclude(item->oid);
@@ -207,11 +199,9 @@ lock_readers_out(const RaftSourceState *state, const RaftDefinitions *definition
 static void
 lock_writers_out(List *items)
 {
-	ListCell   *cell;
-
-	foreach(cell, items)
+	foreach_ptr(RaftSnapshotItem, item, items)
 	{
-		LockRelationOid(((RaftSnapshotItem *) lfirst(cell))->oid, ExclusiveLock);
+		LockRelationOid(item->oid, ExclusiveLock);
 		raft_locks_shed();
 	}
 }
@@ -234,13 +224,12 @@ static void
 lock_commits_out(RaftGroup *group)
 {
 	List	   *tables;
-	ListCell   *cell;
 
 	if (raft_replicates_database())
 		raft_ddl_exclude();
 	tables = raft_group_role(group) == RAFT_LEADER ? raft_replicated_tables() : NIL;
-	foreach(cell, raft_locks_fit(list_length(tables)) ? tables : NIL)
-		lock_with_ancestors(lfirst_oid(cell));
+	foreach_oid(table, raft_locks_fit(list_length(tables)) ? tables : NIL)
+		lock_with_ancestors(table);
 	raft_commit_locks_acquire(0, RAFT_COMMIT_LOCKS_ALL);
 
 	/* see what they have committed */
@@ -256,12 +245,11 @@ set_size(RaftIndex index, List *items)
 {
 	uint32		tables = 0;
 	uint64		bytes = 0;
-	ListCell   *cell;
 
-	foreach(cell, items)
+	foreach_ptr(RaftSnapshotItem, item, items)
 	{
-		tables += raft_item_has_rows(lfirst(cell));
-		bytes += ((RaftSnapshotItem *) lfirst(cell))->bytes;
+		tables += raft_item_has_rows(item);
+		bytes += item->bytes;
 	}
 	raft_progress_set_size(index, tables, bytes);
 }

@@ -101,13 +101,12 @@ static void
 release_sequences(void)
 {
 	List	   *relations = raft_row_exclusive_locks();
-	ListCell   *cell;
 
 	CurrentResourceOwner = TopTransactionResourceOwner;
-	foreach(cell, relations)
+	foreach_oid(relation, relations)
 	{
-		if (get_rel_relkind(lfirst_oid(cell)) == RELKIND_SEQUENCE)
-			UnlockRelationOid(lfirst_oid(cell), RowExclusiveLock);
+		if (get_rel_relkind(relation) == RELKIND_SEQUENCE)
+			UnlockRelationOid(relation, RowExclusiveLock);
 	}
 	CurrentResourceOwner = owner;
 	ResetSequenceCaches();
@@ -221,12 +220,11 @@ void
 raft_locks_close_database(void)
 {
 	List	   *in_use = relations_in_use();
-	ListCell   *cell;
 
 	for (;;)
 	{
-		foreach(cell, in_use)
-			raft_locks_exclude(lfirst_oid(cell));
+		foreach_oid(relation, in_use)
+			raft_locks_exclude(relation);
 		LockRelationOid(RelationRelationId, AccessExclusiveLock);
 		empty_caches();
 		in_use = relations_in_use();

@@ -361,14 +361,12 @@ end_target(Target *target)
 void
 raft_targets_close(RaftTargets *targets)
 {
-	ListCell   *cell;
-
 	if (targets->context == NULL)
 		return;
 	if (targets->continued != NULL)
 		raft_report_corrupted("a table whose rows do not continue");
-	foreach(cell, targets->open)
-		end_target(lfirst(cell));
+	foreach_ptr(Target, target, targets->open)
+		end_target(target);
 	MemoryContextDelete(targets->context);
 	*targets = (RaftTargets) {.are_many = targets->are_many};
 }
@@ -380,12 +378,8 @@ raft_targets_close(RaftTargets *targets)
 static Target *
 find_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
 {
-	ListCell   *cell;
-
-	foreach(cell, targets->open)
+	foreach_ptr(Target, target, targets->open)
 	{
-		Target	   *target = lfirst(cell);
-
 		if (RelationGetRelid(target->table) != decoded->oid)
 			continue;
 		if (decoded->settings != NULL && strcmp(target->settings, decoded->settings) != 0)

@@ -30,7 +30,6 @@
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
 #include "util/pg_private.h"
-#include "utils/hsearch.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
@@ -268,12 +267,10 @@ search_page(Relation table, ItemPointer tid, HASHACTION action, bool *found)
 {
 	Oid			key[3] = {RelationGetRelid(table), table->rd_rel->relfilenode,
 	tid == NULL ? InvalidBlockNumber : ItemPointerGetBlockNumber(tid)};
-	HASHCTL		control = {.keysize = sizeof(key),.entrysize = sizeof(SettingsPage),
-	.hcxt = TopTransactionContext};
 
 	if (settings_pages == NULL)
-		settings_pages = hash_create("raft_pg settings of rows", 8, &control,
-									 HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+		settings_pages = raft_hash_create("raft_pg settings of rows", 8, sizeof(key),
+										  sizeof(SettingsPage), TopTransactionContext);
 	return hash_search(settings_pages, key, action, found);
 }
 
@@ -329,11 +326,9 @@ note_first_new(Relation table, RaftTouched *touched)
 		touched->needs_settings && raft_layout_of(table)->needs.calls_functions;
 	if (table->rd_rel->relispartition && raft_layout_of(table)->has_references)
 	{
-		ListCell   *cell;
-
 		/* The key was checked when it was created, but its type may have got a field since. */
-		foreach(cell, get_partition_ancestors(RelationGetRelid(table)))
-			raft_check_partition_key(lfirst_oid(cell));
+		foreach_oid(ancestor, get_partition_ancestors(RelationGetRelid(table)))
+			raft_check_partition_key(ancestor);
 	}
 	touched->has_new = true;
 }
@@ -392,12 +387,10 @@ note_write(Relation table, ItemPointer old, ItemPointer new)
 void
 raft_capture_executor_start(EState *estate)
 {
-	ListCell   *cell;
-
-	foreach(cell, estate->es_opened_result_relations)
+	foreach_ptr(ResultRelInfo, result, estate->es_opened_result_relations)
 	{
-		if (((ResultRelInfo *) lfirst(cell))->ri_TrigDesc != NULL)
-			raft_set_trigger_condition(estate, lfirst(cell), raft_is_row_capture, note_write);
+		if (result->ri_TrigDesc != NULL)
+			raft_set_trigger_condition(estate, result, raft_is_row_capture, note_write);
 	}
 }
 

@@ -122,14 +122,13 @@ make(Oid type, bool is_portable, List **made)
 	HeapTuple	tuple;
 	Form_pg_type form;
 	RaftCodec  *codec;
-	ListCell   *cell;
 
 	check_stack_depth();
 	type = getBaseType(type);
-	foreach(cell, *made)
+	foreach_ptr(RaftCodec, known, *made)
 	{
-		if (((const RaftCodec *) lfirst(cell))->type == type)
-			return lfirst(cell);
+		if (known->type == type)
+			return known;
 	}
 	tuple = SearchSysCache1(TYPEOID, ObjectIdGetDatum(type));
 	if (!HeapTupleIsValid(tuple))

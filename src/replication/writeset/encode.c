@@ -545,7 +545,6 @@ raft_writeset_encode(RaftStream *stream)
 	Output		output;
 	List	   *files = NIL;
 	slist_iter	iter;
-	ListCell   *cell;
 
 	if (!raft_writeset_exist())
 		return;
@@ -553,14 +552,14 @@ raft_writeset_encode(RaftStream *stream)
 	slist_foreach(iter, raft_touched_files())
 		files = lappend(files, slist_container(RaftTouched, link, iter.cur));
 	list_sort(files, compare_order);
-	foreach(cell, files)
+	foreach_ptr(RaftTouched, touched, files)
 	{
 		if (is_full(&output))
 		{
 			end_segment(&output);
 			begin_segment(&output);
 		}
-		encode_touched(lfirst(cell), &output);
+		encode_touched(touched, &output);
 	}
 	end_output(&output);
 }

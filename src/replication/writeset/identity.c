@@ -104,11 +104,10 @@ unique_key(Relation table)
 {
 	List	   *indexes = RelationGetIndexList(table);
 	Bitmapset  *columns = NULL;
-	ListCell   *cell;
 
-	foreach(cell, indexes)
+	foreach_oid(oid, indexes)
 	{
-		Relation	index = index_open(lfirst_oid(cell), AccessShareLock);
+		Relation	index = index_open(oid, AccessShareLock);
 
 		if ((columns == NULL || index->rd_index->indisprimary) && is_suitable(table, index))
 			columns = key_columns(index);
@@ -161,11 +160,10 @@ raft_identity_unique_columns(Relation table, const Bitmapset *key)
 {
 	List	   *indexes = RelationGetIndexList(table);
 	Bitmapset  *columns = bms_copy(key);
-	ListCell   *cell;
 
-	foreach(cell, indexes)
+	foreach_oid(oid, indexes)
 	{
-		Relation	index = index_open(lfirst_oid(cell), AccessShareLock);
+		Relation	index = index_open(oid, AccessShareLock);
 
 		if (index->rd_index->indisunique || index->rd_index->indisexclusion)
 			columns = add_columns(columns, index);
@@ -180,11 +178,10 @@ raft_identity_allows_duplicates(Relation table)
 {
 	List	   *indexes = RelationGetIndexList(table);
 	bool		allows = true;
-	ListCell   *cell;
 
-	foreach(cell, indexes)
+	foreach_oid(oid, indexes)
 	{
-		Relation	index = index_open(lfirst_oid(cell), AccessShareLock);
+		Relation	index = index_open(oid, AccessShareLock);
 
 		allows &= !index->rd_index->indisunique && !index->rd_index->indisexclusion;
 		index_close(index, AccessShareLock);

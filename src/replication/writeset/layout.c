@@ -15,7 +15,6 @@
 #include "replication/writeset/identity.h"
 #include "server/catalog/node.h"
 #include "util/assert.h"
-#include "utils/hsearch.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
@@ -62,14 +61,13 @@ static void
 look_up(RaftLayout *layout, Relation table)
 {
 	MemoryContext context = MemoryContextSwitchTo(layouts_context);
-	ListCell   *cell;
 
 	*layout = (RaftLayout) {.table = RelationGetRelid(table)};
 	layout->key = raft_identity_columns(table, &layout->has_unique_key);
 	layout->unique = raft_identity_unique_columns(table, layout->key);
 	layout->has_successors = raft_identity_allows_duplicates(table);
-	foreach(cell, RelationGetIndexList(table))
-		layout->needs_settings |= raft_index_needs_add(&layout->needs, lfirst_oid(cell));
+	foreach_oid(index, RelationGetIndexList(table))
+		layout->needs_settings |= raft_index_needs_add(&layout->needs, index);
 	raft_assert(bms_is_subset(layout->key, layout->unique));
 	initStringInfo(&layout->heading);
 	pq_sendint32(&layout->heading, RelationGetRelid(table));
@@ -106,8 +104,6 @@ other_changed(Datum arg, int cache, uint32 hash)
 static void
 reset_cache(void)
 {
-	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(RaftLayout)};
-
 	if (layouts_context == NULL)
 	{
 		layouts_context = AllocSetContextCreate(CacheMemoryContext, "raft_pg layouts",
@@ -119,8 +115,8 @@ reset_cache(void)
 	}
 	recent = NULL;
 	MemoryContextReset(layouts_context);
-	control.hcxt = layouts_context;
-	layouts = hash_create("raft_pg layouts", 16, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	layouts = raft_hash_create("raft_pg layouts", 16, sizeof(Oid), sizeof(RaftLayout),
+							   layouts_context);
 }
 
 const RaftLayout *

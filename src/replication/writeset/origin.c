@@ -92,11 +92,9 @@ raft_origin_apply(const char *data, Size size)
 void
 raft_origin_disable_subscriptions(void)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_catalog_rows(SubscriptionRelationId, InvalidOid, 0, InvalidOid, NULL))
+	foreach_tuple(tuple, raft_catalog_all(SubscriptionRelationId, NULL))
 	{
-		Form_pg_subscription row = (Form_pg_subscription) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_subscription row = (Form_pg_subscription) GETSTRUCT(tuple);
 
 		if (row->subdbid != MyDatabaseId || !row->subenabled)
 			continue;

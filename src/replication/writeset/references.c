@@ -153,7 +153,6 @@ raft_check_partition_key(Oid table)
 	bool		differs = false;
 	bool		is_null;
 	Datum		expressions;
-	ListCell   *cell;
 
 	if (!HeapTupleIsValid(row))
 		return;
@@ -162,9 +161,9 @@ raft_check_partition_key(Oid table)
 		differs |= key->partattrs.values[i] != InvalidAttrNumber &&
 			raft_type_has_references(get_atttype(table, key->partattrs.values[i]));
 	expressions = SysCacheGetAttr(PARTRELID, row, Anum_pg_partitioned_table_partexprs, &is_null);
-	foreach(cell, is_null ? NIL :
-			pull_var_clause(stringToNode(TextDatumGetCString(expressions)), 0))
-		differs |= raft_type_has_references(exprType(lfirst(cell)));
+	foreach_ptr(Node, column,
+				is_null ? NIL : pull_var_clause(stringToNode(TextDatumGetCString(expressions)), 0))
+		differs |= raft_type_has_references(exprType(column));
 	ReleaseSysCache(row);
 	if (differs)
 		ereport(ERROR,

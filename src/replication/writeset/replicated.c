@@ -134,8 +134,8 @@ raft_replicated_tables(void)
 	scan = systable_beginscan(catalog, InvalidOid, false, NULL, 1, &key);
 	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
 	{
-		if (TRIGGER_FOR_INSERT(((Form_pg_trigger) GETSTRUCT(tuple))->tgtype))
-			tables = lappend_oid(tables, ((Form_pg_trigger) GETSTRUCT(tuple))->tgrelid);
+		if (TRIGGER_FOR_INSERT(RAFT_FORM(pg_trigger, tuple)->tgtype))
+			tables = lappend_oid(tables, RAFT_FORM(pg_trigger, tuple)->tgrelid);
 	}
 	systable_endscan(scan);
 	table_close(catalog, AccessShareLock);
@@ -216,11 +216,11 @@ set_has_triggers(Oid table, bool has_triggers)
 
 	if (!HeapTupleIsValid(tuple))
 		elog(ERROR, "cache lookup failed for relation %u", table);
-	if (((Form_pg_class) GETSTRUCT(tuple))->relhastriggers == has_triggers)
+	if (RAFT_FORM(pg_class, tuple)->relhastriggers == has_triggers)
 		CacheInvalidateRelcacheByTuple(tuple);
 	else
 	{
-		((Form_pg_class) GETSTRUCT(tuple))->relhastriggers = has_triggers;
+		RAFT_FORM(pg_class, tuple)->relhastriggers = has_triggers;
 		CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
 	}
 	table_close(catalog, RowExclusiveLock);
@@ -283,11 +283,10 @@ List *
 raft_tables_to_replicate(void)
 {
 	List	   *tables = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL))
+	foreach_tuple(tuple, raft_catalog_all(RelationRelationId, NULL))
 	{
-		Form_pg_class form = (Form_pg_class) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
 
 		if (form->relkind == RELKIND_PARTITIONED_TABLE &&
 			form->relpersistence != RELPERSISTENCE_TEMP)
@@ -304,13 +303,12 @@ void
 raft_replicated_end(Oid table)
 {
 	List	   *triggers = triggers_of(table);
-	ListCell   *cell;
 
-	foreach(cell, triggers)
+	foreach_oid(trigger, triggers)
 	{
 		ObjectAddress address;
 
-		ObjectAddressSet(address, TriggerRelationId, lfirst_oid(cell));
+		ObjectAddressSet(address, TriggerRelationId, trigger);
 		performDeletion(&address, DROP_RESTRICT, PERFORM_DELETION_INTERNAL);
 		CommandCounterIncrement();
 	}

@@ -184,12 +184,11 @@ raft_sequences_locked(void)
 {
 	List	   *relations = raft_row_exclusive_locks();
 	List	   *sequences = NIL;
-	ListCell   *cell;
 
-	foreach(cell, relations)
+	foreach_oid(relation, relations)
 	{
-		if (persistence_of(lfirst_oid(cell)) == RELPERSISTENCE_PERMANENT)
-			sequences = lappend_oid(sequences, lfirst_oid(cell));
+		if (persistence_of(relation) == RELPERSISTENCE_PERMANENT)
+			sequences = lappend_oid(sequences, relation);
 	}
 	list_free(relations);
 	return sequences;
@@ -267,7 +266,6 @@ raft_sequences_encode(StringInfo out, const List *own, const List *others, bool 
 	RaftCommitLocks shared = 0;
 	RaftCommitLocks exclusive = 0;
 	List	   *fetched = NIL;
-	const ListCell *cell;
 	struct
 	{
 		Relation	sequence;
@@ -284,24 +282,24 @@ raft_sequences_encode(StringInfo out, const List *own, const List *others, bool 
 		if (used[i].kind == POSITION_EXACT)
 			exclusive |= RAFT_COMMIT_LOCK_OF(list_nth_oid(own, i));
 	}
-	foreach(cell, others)
+	foreach_oid(relation, others)
 	{
-		if (persistence_of(lfirst_oid(cell)) == RELPERSISTENCE_PERMANENT &&
-			!list_member_oid(own, lfirst_oid(cell)))
-			fetched = lappend_oid(fetched, lfirst_oid(cell));
+		if (persistence_of(relation) == RELPERSISTENCE_PERMANENT &&
+			!list_member_oid(own, relation))
+			fetched = lappend_oid(fetched, relation);
 	}
-	foreach(cell, fetched)
-		changes |= has_short_cycle(lfirst_oid(cell));
+	foreach_oid(sequence, fetched)
+		changes |= has_short_cycle(sequence);
 	lock_for_others(fetched != NIL, changes);
 	raft_commit_locks_acquire(shared, exclusive);
 
 	for (int i = 0; i < list_length(own); i++)
 		encode_sequence(out, used[i].sequence, used[i].kind);
-	foreach(cell, fetched)
+	foreach_oid(sequence, fetched)
 	{
 		/* it may have been dropped while we waited */
-		if (persistence_of(lfirst_oid(cell)) == RELPERSISTENCE_PERMANENT)
-			encode_sequence(out, open_unlocked(lfirst_oid(cell)), POSITION_FETCHED);
+		if (persistence_of(sequence) == RELPERSISTENCE_PERMANENT)
+			encode_sequence(out, open_unlocked(sequence), POSITION_FETCHED);
 	}
 	return (shared | exclusive) != 0;
 }
@@ -447,13 +445,11 @@ skip_values(Relation sequence, int values)
 void
 raft_sequences_skip(int values)
 {
-	ListCell   *cell;
-
 	if (values == 0)
 		return;
-	foreach(cell, raft_sequences_all())
+	foreach_oid(oid, raft_sequences_all())
 	{
-		Relation	sequence = try_relation_open(lfirst_oid(cell), RowExclusiveLock);
+		Relation	sequence = try_relation_open(oid, RowExclusiveLock);
 
 		CHECK_FOR_INTERRUPTS();
 		if (sequence == NULL)

@@ -85,11 +85,8 @@ table_of(Oid oid)
 		return own.recent;
 	if (own.tables == NULL)
 	{
-		HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Table)};
-
-		control.hcxt = TopTransactionContext;
-		own.tables = hash_create("raft_pg write counts", 8, &control,
-								 HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+		own.tables = raft_hash_create("raft_pg write counts", 8, sizeof(Oid), sizeof(Table),
+									  TopTransactionContext);
 	}
 	own.recent = hash_search(own.tables, &oid, HASH_ENTER, &found);
 	if (!found)
@@ -251,11 +248,9 @@ settle(Oid oid, Oid counted)
 static void
 compare(void)
 {
-	ListCell   *cell;
-
-	foreach(cell, has_written() ? raft_written_relations() : NIL)
+	foreach_oid(relation, has_written() ? raft_written_relations() : NIL)
 	{
-		Table	   *table = table_of(lfirst_oid(cell));
+		Table	   *table = table_of(relation);
 		int64		rows = raft_write_counts(table->oid).rows;
 
 		if (rows != counted_rows(table))
@@ -272,12 +267,11 @@ List *
 raft_unseen_catalogs(void)
 {
 	List	   *catalogs = NIL;
-	ListCell   *cell;
 
-	foreach(cell, has_written() ? raft_written_relations() : NIL)
+	foreach_oid(relation, has_written() ? raft_written_relations() : NIL)
 	{
-		if (IsCatalogRelationOid(lfirst_oid(cell)))
-			catalogs = lappend_oid(catalogs, lfirst_oid(cell));
+		if (IsCatalogRelationOid(relation))
+			catalogs = lappend_oid(catalogs, relation);
 	}
 	return catalogs != NIL && raft_replicates_database() ? catalogs : NIL;
 }

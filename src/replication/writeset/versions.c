@@ -93,11 +93,9 @@ static bool
 is_worth_reading(const List *parts, BlockNumber n_blocks)
 {
 	uint64		cost = XLogNeedsFlush(XactLastRecEnd) ? FLUSH_COST : FLUSH_COST / 8;
-	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach_ptr(const Stretch, part, parts)
 	{
-		const Stretch *part = lfirst(cell);
 		XLogSegNo	segment;
 
 		XLByteToSeg(part->begin, segment, wal_segment_size);
@@ -131,11 +129,8 @@ add_blocks(List *blocks, XLogReaderState *record, Relation table)
 static bool
 read_parts(XLogReaderState *reader, const List *parts, Relation table, List **blocks)
 {
-	ListCell   *cell;
-
-	foreach(cell, parts)
+	foreach_ptr(const Stretch, part, parts)
 	{
-		const Stretch *part = lfirst(cell);
 		char	   *error;
 
 		raft_begin_wal_read(reader, part->begin);
@@ -237,11 +232,9 @@ static void
 search_page(Search *search, BlockNumber block)
 {
 	List	   *rows = read_page(search->table, block);
-	ListCell   *cell;
 
-	foreach(cell, rows)
+	foreach_tuple(row, rows)
 	{
-		HeapTuple	row = lfirst(cell);
 		bool		is_written = raft_touched_by(HeapTupleHeaderGetXmin(row->t_data));
 		bool		is_deleted = raft_is_deleted_by_us(row->t_data);
 
@@ -262,7 +255,6 @@ search_relation(Search *search, bool is_same_file)
 	BlockNumber rest = RelationGetNumberOfBlocks(search->table);
 	List	   *blocks = NIL;
 	int			n_named;
-	ListCell   *cell;
 
 	for (int i = 0; i < LAST_PAGES && rest > 0 && search->missing > 0; i++)
 		search_page(search, --rest);
@@ -270,10 +262,10 @@ search_relation(Search *search, bool is_same_file)
 	if (search->missing > 0 && RelationNeedsWAL(search->table) && is_worth_reading(stretches, rest) &&
 		find_blocks(stretches, search->table, &blocks))
 	{
-		foreach(cell, blocks)
+		foreach_oid(block, blocks)
 		{
-			if (lfirst_oid(cell) < rest)
-				search_page(search, lfirst_oid(cell));
+			if (block < rest)
+				search_page(search, block);
 		}
 		if (is_same_file)
 			return;

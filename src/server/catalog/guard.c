@@ -243,16 +243,12 @@ locks_member(Oid relation, List **views)
 static bool
 query_locks_member(Node *node, void *views)
 {
-	ListCell   *cell;
-
 	if (node == NULL)
 		return false;
 	if (!IsA(node, Query))
 		return expression_tree_walker(node, query_locks_member, views);
-	foreach(cell, ((Query *) node)->rtable)
+	foreach_node(RangeTblEntry, entry, ((Query *) node)->rtable)
 	{
-		RangeTblEntry *entry = lfirst_node(RangeTblEntry, cell);
-
 		if (entry->rtekind == RTE_RELATION && locks_member(entry->relid, views))
 			return true;
 	}
@@ -264,13 +260,11 @@ static void
 check_lock(const LockStmt *statement)
 {
 	List	   *views = NIL;
-	ListCell   *cell;
 
 	if (statement->mode == AccessShareLock || !OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
 		return;
-	foreach(cell, statement->relations)
+	foreach_node(RangeVar, table, statement->relations)
 	{
-		RangeVar   *table = lfirst_node(RangeVar, cell);
 		Oid			relation = RangeVarGetRelid(table, NoLock, true);
 
 		if (OidIsValid(relation) && locks_member(relation, &views))
@@ -296,11 +290,9 @@ altered_table(Node *statement)
 		return ((RenameStmt *) statement)->relation;
 	if (IsA(statement, AlterTableStmt))
 	{
-		ListCell   *cell;
-
-		foreach(cell, ((AlterTableStmt *) statement)->cmds)
+		foreach_node(AlterTableCmd, command, ((AlterTableStmt *) statement)->cmds)
 		{
-			if (lfirst_node(AlterTableCmd, cell)->subtype != AT_ChangeOwner)
+			if (command->subtype != AT_ChangeOwner)
 				return ((AlterTableStmt *) statement)->relation;
 		}
 	}
@@ -310,13 +302,11 @@ altered_table(Node *statement)
 bool
 raft_is_drop_of_extension(Node *statement)
 {
-	ListCell   *cell;
-
 	if (!IsA(statement, DropStmt) || ((DropStmt *) statement)->removeType != OBJECT_EXTENSION)
 		return false;
-	foreach(cell, ((DropStmt *) statement)->objects)
+	foreach_ptr(String, name, ((DropStmt *) statement)->objects)
 	{
-		if (strcmp(strVal(lfirst(cell)), RAFT_EXTENSION) == 0)
+		if (strcmp(strVal(name), RAFT_EXTENSION) == 0)
 			return true;
 	}
 	return false;

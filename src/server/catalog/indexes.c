@@ -171,12 +171,9 @@ static List *
 read_unbuilt(Snapshot snapshot)
 {
 	List	   *indexes = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_index_rows(snapshot))
+	foreach_ptr(const RaftIndexRow, row, raft_index_rows(snapshot))
 	{
-		const RaftIndexRow *row = lfirst(cell);
-
 		if (row->is_unbuilt)
 			indexes = lappend_oid(indexes, row->index);
 	}

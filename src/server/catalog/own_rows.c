@@ -38,14 +38,13 @@ raft_has_rows(Oid table, LOCKMODE mode)
 {
 	Relation	relation = try_relation_open(table, mode);
 	bool		found = false;
-	ListCell   *cell;
 
 	if (relation == NULL)
 		return false;
 	if (relation->rd_rel->relkind == RELKIND_PARTITIONED_TABLE)
 	{
-		foreach(cell, find_inheritance_children(table, NoLock))
-			found = found || raft_has_rows(lfirst_oid(cell), mode);
+		foreach_oid(child, find_inheritance_children(table, NoLock))
+			found = found || raft_has_rows(child, mode);
 	}
 	else if (relation->rd_rel->relkind == RELKIND_RELATION)
 	{
@@ -67,11 +66,10 @@ static List *
 user_tables(void)
 {
 	List	   *tables = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL))
+	foreach_tuple(tuple, raft_catalog_all(RelationRelationId, NULL))
 	{
-		Form_pg_class form = (Form_pg_class) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
 
 		if (form->oid >= FirstNormalObjectId &&
 			(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_PARTITIONED_TABLE) &&
@@ -85,13 +83,10 @@ user_tables(void)
 void
 raft_check_database_is_empty(const char *hint)
 {
-	ListCell   *cell;
 	char	   *object;
 
-	foreach(cell, user_tables())
+	foreach_oid(table, user_tables())
 	{
-		Oid			table = lfirst_oid(cell);
-
 		if (!OidIsValid(getExtensionOfObject(RelationRelationId, table)) &&
 			raft_has_rows(table, ShareLock))
 			ereport(ERROR,
@@ -151,11 +146,9 @@ find_in_catalog(Oid class_id)
 static char *
 find_in_public(void)
 {
-	ListCell   *cell;
-
-	foreach(cell, raft_catalog_dependents(NamespaceRelationId, get_namespace_oid("public", true)))
+	foreach_ptr(FormData_pg_depend, row,
+				raft_catalog_dependents(NamespaceRelationId, get_namespace_oid("public", true)))
 	{
-		Form_pg_depend row = lfirst(cell);
 		char	   *found = row->deptype == DEPENDENCY_NORMAL ?
 			describe_if_own(row->classid, row->objid) : NULL;
 

@@ -44,13 +44,12 @@ revoked_routines(Oid schema)
 {
 	Relation	catalog = table_open(InitPrivsRelationId, AccessShareLock);
 	List	   *routines = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_rows(InitPrivsRelationId, InvalidOid, 0, InvalidOid, NULL))
+	foreach_tuple(tuple, raft_catalog_all(InitPrivsRelationId, NULL))
 	{
-		Form_pg_init_privs row = (Form_pg_init_privs) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_init_privs row = (Form_pg_init_privs) GETSTRUCT(tuple);
 		bool		isnull;
-		Datum		initial = heap_getattr(lfirst(cell), Anum_pg_init_privs_initprivs,
+		Datum		initial = heap_getattr(tuple, Anum_pg_init_privs_initprivs,
 										   RelationGetDescr(catalog), &isnull);
 
 		if (row->classoid == ProcedureRelationId && get_func_namespace(row->objoid) == schema &&
@@ -67,7 +66,6 @@ static bool
 restore_public_privileges(Oid schema)
 {
 	bool		restored = false;
-	ListCell   *cell;
 
 	if (raft_schema_aclcheck(schema, ACL_ID_PUBLIC, ACL_USAGE) != ACLCHECK_OK &&
 		raft_schema_ownercheck(schema, GetUserId()))
@@ -75,14 +73,14 @@ restore_public_privileges(Oid schema)
 		raft_grant(OBJECT_SCHEMA, list_make1(makeString(RAFT_SCHEMA)), "usage", NULL);
 		restored = true;
 	}
-	foreach(cell, revoked_routines(schema))
+	foreach_oid(routine, revoked_routines(schema))
 	{
 		ObjectWithArgs *name = makeNode(ObjectWithArgs);
 
-		if (!raft_function_ownercheck(lfirst_oid(cell), GetUserId()))
+		if (!raft_function_ownercheck(routine, GetUserId()))
 			continue;
 		name->objname = list_make2(makeString(RAFT_SCHEMA),
-								   makeString(get_func_name(lfirst_oid(cell))));
+								   makeString(get_func_name(routine)));
 		name->args_unspecified = true;	/* none of them is overloaded */
 		raft_grant(OBJECT_ROUTINE, list_make1(name), "execute", NULL);
 		restored = true;
@@ -125,7 +123,7 @@ static bool
 is_granted(Oid relation, Oid role)
 {
 	HeapTuple	row = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(relation));
-	Oid			owner = ((Form_pg_class) GETSTRUCT(row))->relowner;
+	Oid			owner = RAFT_FORM(pg_class, row)->relowner;
 	bool		isnull;
 	Datum		acl = SysCacheGetAttr(RELOID, row, Anum_pg_class_relacl, &isnull);
 

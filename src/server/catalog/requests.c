@@ -111,12 +111,11 @@ static Oid
 index_on_time(Relation relation)
 {
 	Oid			primary_key = raft_primary_key(relation);
-	ListCell   *cell;
 
-	foreach(cell, RelationGetIndexList(relation))
+	foreach_oid(index, RelationGetIndexList(relation))
 	{
-		if (lfirst_oid(cell) != primary_key)
-			return lfirst_oid(cell);
+		if (index != primary_key)
+			return index;
 	}
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

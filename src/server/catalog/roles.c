@@ -59,10 +59,9 @@ List *
 raft_listed_roles(void)
 {
 	List	   *names = NIL;
-	ListCell   *cell;
 
-	foreach(cell, find_rows(BTGreaterStrategyNumber, "", INT_MAX, NULL))
-		names = lappend(names, NameStr(*(Name) GETSTRUCT((HeapTuple) lfirst(cell))));
+	foreach_tuple(tuple, find_rows(BTGreaterStrategyNumber, "", INT_MAX, NULL))
+		names = lappend(names, NameStr(*(Name) GETSTRUCT(tuple)));
 	return names;
 }
 

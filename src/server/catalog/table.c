@@ -267,12 +267,11 @@ static char *
 index_misfit(Relation relation)
 {
 	List	   *indexes = RelationGetIndexList(relation);
-	ListCell   *cell;
 	char	   *misfit = NULL;
 
-	foreach(cell, indexes)
+	foreach_oid(oid, indexes)
 	{
-		HeapTuple	index = SearchSysCache1(INDEXRELID, ObjectIdGetDatum(lfirst_oid(cell)));
+		HeapTuple	index = SearchSysCache1(INDEXRELID, ObjectIdGetDatum(oid));
 
 		if (!HeapTupleIsValid(index))
 			continue;			/* just dropped */
@@ -280,7 +279,7 @@ index_misfit(Relation relation)
 			!heap_attisnull(index, Anum_pg_index_indpred, NULL) ||
 			((Form_pg_index) GETSTRUCT(index))->indisexclusion)
 			misfit =
-				psprintf("It has the unexpected index \"%s\".", get_rel_name(lfirst_oid(cell)));
+				psprintf("It has the unexpected index \"%s\".", get_rel_name(oid));
 		ReleaseSysCache(index);
 	}
 	list_free(indexes);

@@ -149,21 +149,19 @@ change_aborted(const Change *change)
 void
 raft_startstop_xact_event(XactEvent event)
 {
-	ListCell   *cell;
-
 	if (changes == NIL)
 		return;
 
 	switch (event)
 	{
 		case XACT_EVENT_COMMIT:
-			foreach(cell, changes)
-				change_committed(lfirst(cell));
+			foreach_ptr(Change, change, changes)
+				change_committed(change);
 			break;
 
 		case XACT_EVENT_ABORT:
-			foreach(cell, changes)
-				change_aborted(lfirst(cell));
+			foreach_ptr(Change, change, changes)
+				change_aborted(change);
 			break;
 
 		case XACT_EVENT_PRE_PREPARE:
@@ -191,10 +189,8 @@ raft_startstop_subxact_event(SubXactEvent event, SubTransactionId subid,
 
 	if (event == SUBXACT_EVENT_COMMIT_SUB)
 	{
-		foreach(cell, changes)
+		foreach_ptr(Change, change, changes)
 		{
-			Change	   *change = lfirst(cell);
-
 			if (change->subid == subid)
 				change->subid = parent_subid;
 		}
@@ -597,12 +593,11 @@ find_ranks(int *highest)
 {
 	Oid			first = InvalidOid;
 	int			lowest = INT_MAX;
-	ListCell   *cell;
 
 	*highest = CONFIRMED_RANK;
-	foreach(cell, raft_catalog_scan(SharedSecLabelRelationId, InvalidOid, NULL, 0, NULL))
+	foreach_tuple(tuple, raft_catalog_all(SharedSecLabelRelationId, NULL))
 	{
-		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT(tuple);
 		int			rank = form->classoid == DatabaseRelationId ? rank_of(form->objoid) : NO_RANK;
 
 		*highest = Max(*highest, rank);

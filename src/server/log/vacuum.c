@@ -22,15 +22,12 @@
 static bool
 is_vacuum_full(const VacuumStmt *statement)
 {
-	ListCell   *cell;
 	bool		full = false;
 
 	if (!statement->is_vacuumcmd)
 		return false;
-	foreach(cell, statement->options)
+	foreach_node(DefElem, option, statement->options)
 	{
-		DefElem    *option = lfirst_node(DefElem, cell);
-
 		if (strcmp(option->defname, "full") == 0)
 			full = defGetBoolean(option);
 	}
@@ -45,11 +42,10 @@ static List *
 all_tables_without(Oid log)
 {
 	List	   *tables = NIL;
-	ListCell   *cell;
 
-	foreach(cell, raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL))
+	foreach_tuple(tuple, raft_catalog_all(RelationRelationId, NULL))
 	{
-		Form_pg_class form = (Form_pg_class) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
 
 		if (form->oid != log &&
 			(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_MATVIEW) &&
@@ -65,12 +61,9 @@ static List *
 named_tables_without(List *named, Oid log)
 {
 	List	   *tables = NIL;
-	ListCell   *cell;
 
-	foreach(cell, named)
+	foreach_node(VacuumRelation, table, named)
 	{
-		VacuumRelation *table = lfirst_node(VacuumRelation, cell);
-
 		if (table->relation != NULL && RangeVarGetRelid(table->relation, NoLock, true) == log)
 			ereport(WARNING,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
@@ -90,14 +83,11 @@ static VacuumStmt *
 repack_as_vacuum(List *options)
 {
 	VacuumStmt *vacuum = makeNode(VacuumStmt);
-	ListCell   *cell;
 
 	vacuum->is_vacuumcmd = true;
 	vacuum->options = list_make1(makeDefElem("full", NULL, -1));
-	foreach(cell, options)
+	foreach_node(DefElem, option, options)
 	{
-		DefElem    *option = lfirst_node(DefElem, cell);
-
 		if (strcmp(option->defname, "verbose") == 0)
 			vacuum->options = lappend(vacuum->options, option);
 		else if ((strcmp(option->defname, "analyze") != 0 &&

@@ -76,6 +76,17 @@ foreach my $name (qw(a b))
 ok($cluster->propose($leader, "without c $_"), 'commands continue') foreach 1 .. 3;
 is($cluster->state($leader)->{term}, $term, 'in one term');
 
+# One attempt may be under way when the address changes.  The one after it must use the new address.
+write_names('raft-c' => '0 127.0.0.2');
+$cluster->wait_until('a wrong address', sub { link_of('a', 'c', 'last_error') =~ /127\.0\.0\.2/ });
+write_names('raft-c' => '0 127.0.0.3');
+foreach (1 .. 2)
+{
+	my $before = link_of('a', 'c', 'last_error_time');
+	$cluster->wait_until('an attempt', sub { link_of('a', 'c', 'last_error_time') ne $before });
+}
+like(link_of('a', 'c', 'last_error'), qr/127\.0\.0\.3/, 'an address that has failed is not kept');
+
 write_names('raft-c' => '0 127.0.0.1');
 ok($cluster->wait_leader,     'once the name exists the third follows');
 ok($cluster->wait_same_state, 'and holds the same');

@@ -111,7 +111,7 @@ raft_link_dial(RaftLink *link, RaftTime now)
 		raft_link_end_lookup(link);
 	}
 
-	if (host[0] == '\0' || (link->addresses.n > 0 && now - link->resolved < ADDRESS_LIFE))
+	if (host[0] == '\0' || (link->addresses.n > 0 && now < link->addresses_expire))
 		raft_link_connect(link, now);
 	else
 		begin_resolving(link, now);
@@ -130,7 +130,7 @@ advance_resolving(RaftLink *link, RaftTime now)
 	if (found.n > 0)
 	{
 		link->addresses = found;
-		link->resolved = now;
+		link->addresses_expire = now + ADDRESS_LIFE;
 	}
 	else if (found.error != EAI_AGAIN)
 		link->addresses.n = 0;

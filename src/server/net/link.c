@@ -178,6 +178,8 @@ raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failu
 		link->backoff_ms = MIN_BACKOFF_MS;
 		(void) raft_log_throttle_end(&link->trouble);
 	}
+	if (!was_open)
+		link->addresses_expire = now;	/* the host may have moved, as containers do */
 	if (link->conn != NULL && !was_open)
 		link->address++;			/* try the next address next time, .. */
 	if (!was_open && link->conninfos[1 - link->source][0] != '\0')

@@ -50,7 +50,7 @@ typedef struct RaftLink
 	/* addresses of the host, if the connection string has a host name */
 	char		host[RAFT_MAX_CONNINFO + 1];	/* "" = it has none */
 	RaftAddresses addresses;	/* n = 0: unknown */
-	RaftTime	resolved;		/* when the addresses were looked up */
+	RaftTime	addresses_expire;	/* from then on, an attempt begins with a lookup */
 	uint32		address;			/* addresses.address[address % n] is dialed */
 	int			lookup;			/* in progress; -1 = none */
 

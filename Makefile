@@ -226,6 +226,7 @@ OBJS = \
 	src/server/catalog/table.o \
 	src/server/group/control.o \
 	src/server/group/crashloop.o \
+	src/server/group/drain.o \
 	src/server/group/group.o \
 	src/server/group/health.o \
 	src/server/group/history.o \

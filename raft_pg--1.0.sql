@@ -802,6 +802,12 @@ CREATE FUNCTION @extschema@.raft_transfer_leadership(node text DEFAULT NULL,
 COMMENT ON FUNCTION @extschema@.raft_transfer_leadership(text, interval)
     IS 'makes another member the leader, by default the best one; on any node';
 
+CREATE FUNCTION raft.transfer_for_member(node text, timeout interval, proof text, OUT leader text,
+                                         OUT term bigint)
+    AS 'MODULE_PATHNAME', 'raft_sql_transfer_leadership' LANGUAGE c;
+COMMENT ON FUNCTION raft.transfer_for_member(text, interval, text)
+    IS 'called on the leader by raft_transfer_leadership() of another member';
+
 CREATE FUNCTION @extschema@.raft_set_members(members json, timeout interval DEFAULT NULL,
                                              overwrite boolean DEFAULT false) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_set_members' LANGUAGE c;
@@ -1678,6 +1684,7 @@ GRANT EXECUTE ON FUNCTION raft.note_write TO PUBLIC;    -- every writer calls it
 GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned,
                           raft.current_snapshot, raft.xact_status TO PUBLIC;    -- as the originals
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
+GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid, bigint),

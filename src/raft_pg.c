@@ -68,7 +68,7 @@ static const RaftGroupPart queue_part = {
 
 /* The parts of a group's shared memory besides RaftGroup.  Callbacks run in this order. */
 static const RaftGroupPart *const group_parts[] = {
-	&raft_xids_part, &raft_fetched_part,
+	&raft_xids_part, &raft_fetched_part, &raft_drain_part,
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
 	&raft_statistics_part, &raft_history_part, &raft_parallel_part, &raft_pressure_part

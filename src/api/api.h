@@ -109,9 +109,22 @@ extern Datum raft_propose_call(FunctionCallInfo fcinfo, const char *function, ui
 
 /*
  * If another node leads, forwards this call to it, stores its result and returns true, or raises
- * ERROR 25006 if raft_pg.forward_proposals is off.  Returns false if this node leads.
+ * ERROR 25006 if raft_pg.forward_proposals is off.  Returns false if this node leads.  The leader
+ * executes "query" instead of the same call, unless that is NULL.
  */
-extern bool raft_call_on_leader(FunctionCallInfo fcinfo, RaftTime deadline, Datum *result);
+extern bool raft_call_on_leader(FunctionCallInfo fcinfo, const char *query, RaftTime deadline,
+								Datum *result);
+
+/* Shows that the caller knows the number of a member's log, which no server log must contain. */
+extern char *raft_membership_proof(const char *purpose, uint64 log_id);
+
+/* Returns the member with this proof.  ERROR 42501 if none, or if the role may not open a stream. */
+extern char *raft_require_membership(RaftGroup *group, const char *purpose, const char *proof);
+
+/* --- transfer.c --- */
+
+/* If a configuration change has taken this leader's vote, waits until it has handed over. */
+extern void raft_await_step_down(RaftGroup *group, RaftTime deadline);
 
 /* --- cluster.c --- */
 

@@ -31,17 +31,6 @@ RAFT_SQL_FUNCTION(raft_sql_dismiss);
 /* An election begins within three election timeouts. */
 #define QUORUM_PATIENCE		(4 * raft_election_timeout())
 
-/* Shows that the caller knows the number of a member's log, which no server log must contain. */
-static char *
-proof_of(uint64 log_id)
-{
-	Datum		number = CStringGetTextDatum(psprintf("dismiss " UINT64_FORMAT, log_id));
-
-	return TextDatumGetCString(DirectFunctionCall2(binary_encode,
-												   DirectFunctionCall1(sha256_bytea, number),
-												   CStringGetTextDatum("hex")));
-}
-
 static void
 remove_member(RaftGroup *group, const char *name)
 {
@@ -51,6 +40,7 @@ remove_member(RaftGroup *group, const char *name)
 
 	raft_change_members(group, &requests, deadline);
 	raft_await_change(group, &requests, deadline);
+	raft_await_step_down(group, deadline);
 }
 
 /*
@@ -61,25 +51,12 @@ Datum
 raft_sql_dismiss(PG_FUNCTION_ARGS)
 {
 	char	   *proof = text_to_cstring(PG_GETARG_TEXT_PP(0));
-	bool		may_stream = superuser() || has_rolreplication(GetUserId());
 	RaftGroup  *group;
-	RaftGroupMember *members;
-	int			n;
 
 	raft_check_may_propose("raft.dismiss()");
 	group = raft_group_require();
-	n = raft_group_get_members(group, &members);
-	for (int i = 0; i < n && may_stream; i++)
-	{
-		if (members[i].log_id != 0 && strcmp(proof, proof_of(members[i].log_id)) == 0)
-		{
-			remove_member(group, members[i].name);
-			PG_RETURN_VOID();
-		}
-	}
-	ereport(ERROR,
-			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-			 errmsg("the caller is not a member of this Raft group")));
+	remove_member(group, raft_require_membership(group, "dismiss", proof));
+	PG_RETURN_VOID();
 }
 
 /* Has the group remove this node.  Returns false if the node does not reach a majority. */
@@ -110,7 +87,8 @@ remove_self(RaftGroup *group)
 	}
 	answer.name = leader->name;
 	answer.conninfo = leader->conninfo;
-	answer.query = psprintf("SELECT %s.dismiss('%s')", RAFT_SCHEMA, proof_of(group->log_id));
+	answer.query = psprintf("SELECT %s.dismiss('%s')", RAFT_SCHEMA,
+							raft_membership_proof("dismiss", group->log_id));
 	raft_ask_members(&answer, 1, pstrdup(group->node_name),
 					 raft_propose_timeout_ms > 0 ? raft_propose_timeout_ms : INT_MAX);
 	raft_check_answer(&answer, psprintf("node \"%s\", which leads the group", leader->name));

@@ -136,17 +136,10 @@ change_and_wait(RaftGroup *group, RaftMemberRequest *requests, int n, bool other
 				RaftTime deadline)
 {
 	RaftMemberRequests	all = {.n = n,.of = requests,.others_go = others_go};
-	RaftGroupMember *members;
-	const RaftGroupMember *self;
 
 	raft_change_members(group, &all, deadline);
 	raft_await_change(group, &all, deadline);
-
-	/* this node steps down if the change has removed it, or taken its vote */
-	n = raft_group_get_members(group, &members);
-	self = raft_group_find_member(members, n, group->node_id);
-	if (self == NULL || !raft_member_may_lead(self->flags))
-		raft_client_resign();
+	raft_await_step_down(group, deadline);
 }
 
 /* Returns the group, if this session may request a configuration change. */
@@ -166,7 +159,7 @@ raft_sql_remove_node(PG_FUNCTION_ARGS)
 	RaftGroup  *group = begin("raft_remove_node()");
 	Datum		result;
 
-	if (raft_call_on_leader(fcinfo, deadline, &result))
+	if (raft_call_on_leader(fcinfo, NULL, deadline, &result))
 		return result;
 	change_and_wait(group, &request, 1, false, deadline);
 	PG_RETURN_VOID();
@@ -186,7 +179,7 @@ raft_sql_alter_node(PG_FUNCTION_ARGS)
 		request.role = raft_member_role(role);
 	if (conninfo != NULL)
 		check_may_give_conninfo("raft_alter_node()");
-	if (raft_call_on_leader(fcinfo, deadline, &result))
+	if (raft_call_on_leader(fcinfo, NULL, deadline, &result))
 		return result;
 	if (conninfo != NULL)
 	{
@@ -231,7 +224,7 @@ raft_sql_add_node(PG_FUNCTION_ARGS)
 	raft_check_node_name(request.name);
 	request.role = raft_member_role(role);
 	conninfo = checked_conninfo(request.name, conninfo);
-	if (raft_call_on_leader(fcinfo, deadline, &result))
+	if (raft_call_on_leader(fcinfo, NULL, deadline, &result))
 		return result;
 
 	ask(asked, request.name, conninfo, join_query(group, request.name, conninfo, role, overwrite));
@@ -310,7 +303,7 @@ raft_sql_set_members(PG_FUNCTION_ARGS)
 	raft_check_first_arg(fcinfo, "members");
 	check_may_give_conninfo("raft_set_members()");
 	raft_members_parse_some(PG_GETARG_DATUM(0), given);
-	if (raft_call_on_leader(fcinfo, deadline, &result))
+	if (raft_call_on_leader(fcinfo, NULL, deadline, &result))
 		return result;
 	prepare_members(group, given, !PG_ARGISNULL(2) && PG_GETARG_BOOL(2), deadline);
 

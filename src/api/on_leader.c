@@ -5,7 +5,7 @@
  *
  * Only the leader can change the configuration: it connects to new members, and knows which have
  * caught up.  So we forward the whole call over a client connection.  The role with which members
- * connect needs the privilege, too.
+ * connect needs the privilege, too, unless the function takes a proof of membership instead.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,6 +16,7 @@
 #include "api/api.h"
 #include "catalog/pg_type.h"
 #include "funcapi.h"
+#include "miscadmin.h"
 #include "server/proposal/propose.h"
 #include "server/proposal/read.h"
 #include "utils/builtins.h"
@@ -82,7 +83,7 @@ ask(RaftAnswer *answer, const char *query, bool keep, const char *self_name, int
 }
 
 bool
-raft_call_on_leader(FunctionCallInfo fcinfo, RaftTime deadline, Datum *result)
+raft_call_on_leader(FunctionCallInfo fcinfo, const char *query, RaftTime deadline, Datum *result)
 {
 	RaftGroup  *group = raft_group_require();
 	RaftNodeId	leader = raft_require_known_leader(group, deadline);
@@ -100,12 +101,41 @@ raft_call_on_leader(FunctionCallInfo fcinfo, RaftTime deadline, Datum *result)
 	}
 	answer.name = member->name;
 	answer.conninfo = member->conninfo;
-	/* connecting has a shorter timeout than the call */
-	(void) ask(&answer, "SELECT 1", true, group->node_name, raft_connect_timeout_ms);
-	text = ask(&answer, call_text(fcinfo), false, group->node_name,
+	/* connecting has a shorter timeout than the call, which must end there if it is canceled here */
+	(void) ask(&answer, "SELECT pg_catalog.set_config('client_connection_check_interval', '100', false)",
+			   true, group->node_name, raft_connect_timeout_ms);
+	text = ask(&answer, query != NULL ? query : call_text(fcinfo), false, group->node_name,
 			   left < 0 ? INT_MAX : (int) Min(left + raft_connect_timeout_ms, INT_MAX));
 	*result = result_from_text(fcinfo, text);
 	/* the session sees what it has changed, unless this node was removed */
 	raft_read_try_barrier(group, raft_deadline_in(raft_connect_timeout_ms));
 	return true;
+}
+
+char *
+raft_membership_proof(const char *purpose, uint64 log_id)
+{
+	Datum		number = CStringGetTextDatum(psprintf("%s " UINT64_FORMAT, purpose, log_id));
+
+	return TextDatumGetCString(DirectFunctionCall2(binary_encode,
+												   DirectFunctionCall1(sha256_bytea, number),
+												   CStringGetTextDatum("hex")));
+}
+
+char *
+raft_require_membership(RaftGroup *group, const char *purpose, const char *proof)
+{
+	bool		may_stream = superuser() || has_rolreplication(GetUserId());
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+
+	for (int i = 0; i < n && may_stream; i++)
+	{
+		if (members[i].log_id != 0 &&
+			strcmp(proof, raft_membership_proof(purpose, members[i].log_id)) == 0)
+			return members[i].name;
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+			 errmsg("the caller is not a member of this Raft group")));
 }

@@ -3,8 +3,8 @@
  * transfer.c
  *	  raft_transfer_leadership(): makes another node the leader.
  *
- * The node worker of the leader hands over as soon as the other node is up to date.  This function
- * asks it to, and waits.
+ * The node worker of the leader hands over as soon as the other node is up to date and the clients
+ * are drained.  This function asks it to, and waits.
  *
  *-------------------------------------------------------------------------
  */
@@ -74,6 +74,7 @@ report_late(RaftGroup *group, RaftNodeId successor)
 	ereport(ERROR,
 			(errcode(ERRCODE_QUERY_CANCELED),
 			 errmsg("could not transfer the leadership within the timeout"),
+			 raft_drain_is_running(group) ? errdetail("Other sessions have open transactions.") :
 			 errdetail_internal("%s", raft_describe_successors(group, status, successor))));
 }
 
@@ -125,6 +126,7 @@ hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("another session is transferring the leadership")));
+	raft_drain_leave();			/* the drain must not wait for this statement */
 	PG_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
 	{
 		await_transfer(group, successor, deadline);
@@ -146,22 +148,34 @@ check_leader(RaftGroup *group, RaftNodeId successor, RaftNodeId leader)
 			 errdetail("Node \"%s\" leads.", raft_group_member_name(group, leader))));
 }
 
+/*
+ * raft_transfer_leadership(node, timeout).  The members' role may lack the privilege for it, so
+ * another node calls it on the leader as raft.transfer_for_member(node, timeout, proof).
+ */
 Datum
 raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 {
 	char	   *name = PG_ARGISNULL(0) ? NULL : text_to_cstring(PG_GETARG_TEXT_PP(0));
-	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 1));
+	long		timeout_ms = raft_timeout_arg(fcinfo, 1);
+	RaftTime	deadline = raft_deadline_in(timeout_ms);
 	Datum		values[2];
 	bool		nulls[2] = {false, false};
 	RaftGroup  *group;
 	RaftNodeId	successor;
 	RaftNodeId	leader;
+	char	   *query;
 	Datum		result;
 
 	raft_require_preload();
 	raft_check_may_propose("raft_transfer_leadership()");
 	group = raft_group_require();
-	if (raft_call_on_leader(fcinfo, deadline, &result))
+	if (PG_NARGS() > 2)
+		(void) raft_require_membership(group, "transfer", PG_ARGISNULL(2) ? "" :
+									   text_to_cstring(PG_GETARG_TEXT_PP(2)));
+	query = psprintf("SELECT %s.transfer_for_member(%s, '%ld ms', '%s')", RAFT_SCHEMA,
+					 name == NULL ? "NULL" : quote_literal_cstr(name), timeout_ms,
+					 raft_membership_proof("transfer", group->log_id));
+	if (raft_call_on_leader(fcinfo, query, deadline, &result))
 		return result;
 
 	successor = find_successor(group, name);
@@ -175,4 +189,21 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 	values[0] = CStringGetTextDatum(raft_group_member_name(group, leader));
 	values[1] = Int64GetDatum((int64) raft_group_term(group));
 	return raft_result_row(fcinfo, values, nulls);
+}
+
+/* The caller may stop the server next, so it must not return while the drain is running. */
+void
+raft_await_step_down(RaftGroup *group, RaftTime deadline)
+{
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+	const RaftGroupMember *self = raft_group_find_member(members, n, group->node_id);
+	long		timeout;
+
+	if (self != NULL && raft_member_may_lead(self->flags))
+		return;
+	raft_client_resign();
+	while (raft_group_role(group) == RAFT_LEADER && (timeout = raft_remaining_ms(deadline)) != 0)
+		ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftTransfer"));
+	ConditionVariableCancelSleep();
 }

@@ -18,6 +18,10 @@
  * safe (see replication/commit/commit.c), but its error could follow a successful COMMIT in the
  * same response, and drivers then report only the error.
  *
+ * For a drain (server/group/drain.c), a transaction lasts from its first statement to the next
+ * ReadyForQuery outside a transaction block.  So its client has the result, and a procedure or a
+ * query string with several transactions is not interrupted between them.
+ *
  *-------------------------------------------------------------------------
  */
 #include "session/deposed.h"
@@ -25,6 +29,7 @@
 #include <signal.h>
 
 #include "miscadmin.h"
+#include "server/group/control.h"
 #include "server/group/workers.h"
 #include "session/statement.h"
 #include "storage/ipc.h"
@@ -159,6 +164,7 @@ must_end(Session *session, const SessionState *seen, LockData **locks)
 static void
 release_entry(int code, Datum arg)
 {
+	raft_drain_leave();
 	SET_STATE(me, pid, 0);
 	me = NULL;
 }
@@ -206,33 +212,54 @@ end_protection(void)
 		raft_launcher_wake();
 }
 
+/*
+ * Called when ReadyForQuery has been sent.  If a transaction block continues, watches for the next
+ * one, because the ROLLBACK of a failed block does not reach raft_client_xact_event().
+ */
+static void
+after_ready_for_query(void)
+{
+	end_protection();
+	if (IsTransactionBlock())
+		raft_at_ready_for_query(after_ready_for_query);
+	else
+		raft_drain_leave();
+}
+
 void
 raft_client_protect_result(void)
 {
 	if (me == NULL)
 		return;
 	SET_STATE(me, is_protected, true);
-	raft_at_ready_for_query(end_protection);
+	raft_at_ready_for_query(after_ready_for_query);
 }
 
 void
 raft_client_resign(void)
 {
 	raft_client_protect_result();
+	raft_drain_leave();
 	if (me != NULL)
 		SET_STATE(me, uses_leader, has_listened);
 }
 
-/* Protects the result of a commit, except inside a procedure, which may continue for long. */
+/*
+ * Protects the result of a commit, except inside a procedure, which may continue for long.  Watches
+ * for ReadyForQuery only from the end of a transaction on, since that slows down each message.
+ */
 void
 raft_client_xact_event(XactEvent event)
 {
 	if (event == XACT_EVENT_PRE_COMMIT && raft_statement_depth() == 0 &&
 		TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		raft_client_protect_result();
+	else if (me != NULL && (event == XACT_EVENT_COMMIT || event == XACT_EVENT_ABORT ||
+							event == XACT_EVENT_PREPARE))
+		raft_at_ready_for_query(after_ready_for_query);
 }
 
-/* Ends the session if necessary, instead of executing another statement of its client. */
+/* Waits for a drain, and ends the session if necessary, instead of executing another statement. */
 void
 raft_client_before_statement(void)
 {
@@ -241,6 +268,8 @@ raft_client_before_statement(void)
 
 	if (me == NULL || raft_statement_depth() > 0)
 		return;
+	if (!raft_keep_session)
+		raft_drain_enter();
 	seen = read_state(me);
 	if (must_end(me, &seen, &locks))
 		ereport(FATAL,

@@ -26,6 +26,7 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "replication/walsender.h"
+#include "server/group/control.h"
 #include "server/net/peer.h"
 #include "session/deposed.h"
 #include "session/login.h"
@@ -162,6 +163,8 @@ raft_client_login(const Port *port, int status)
 		return;					/* the client has left, for example to ask for a password */
 	database = is_physical ? raft_roles_database() : find_database(port->database_name);
 	user = status == STATUS_OK ? get_role_oid(port->user_name, true) : InvalidOid;
+	if (OidIsValid(user) && !raft_login_claims_member(port))
+		raft_drain_await_login(database, superuser_arg(user));
 	is_read_only = raft_read_only_begin(database, user, !is_physical);
 
 	/* a member has only one host to try, and reports the reason of a failure */

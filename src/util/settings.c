@@ -24,6 +24,7 @@ int			raft_max_log_size_mb = 16 * 1024;
 int			raft_heartbeat_interval_ms = 100;
 int			raft_election_timeout_ms = 600;
 int			raft_disk_timeout_ms = 2000;
+int			raft_drain_timeout_ms = 5000;
 int			raft_priority = 100;
 int			raft_connect_timeout_ms = 2000;
 int			raft_max_command_size_kb = 256;
@@ -311,6 +312,12 @@ define_reloadable_settings(void)
 							"A node is also unavailable if a disk of its database hangs this long, "
 							"but at least 5 seconds. 0 disables both.",
 							&raft_disk_timeout_ms, 2000, 0, 600 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.drain_timeout",
+							"Sets the time that open transactions get before a planned change of leader.",
+							"0 hands over at once.",
+							&raft_drain_timeout_ms, 5000, 0, 3600 * 1000,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.priority",

@@ -69,6 +69,7 @@ raft_node_settings(void)
 	settings.max_inflight = MAX_INFLIGHT;
 	settings.disk_timeout = (RaftTime) raft_disk_timeout_ms * 1000;
 	settings.priority = (uint32) raft_priority;
+	settings.drains = raft_drain_timeout_ms > 0;
 	settings.lease = raft_lease_reads ? settings.election_timeout : 0;
 	settings.batch_delay = raft_batch_delay();
 	settings.max_replay_lag = (RaftTime) raft_max_replay_lag_ms * 1000;

@@ -130,6 +130,8 @@ typedef struct RaftNode
 	RaftTerm	last_led_term;	/* the newest term whose leader is in the history */
 	RaftNodeId	successor;		/* leader: the peer that takes over; 0 = no transfer */
 	RaftIndex	transfer_goal;	/* the requested successor must have applied this; 0 = nothing */
+	RaftTime	drain_began;	/* 0 = no drain */
+	RaftTime	drain_at;		/* when to look at its transactions again; 0 = no need */
 	uint64		clock;			/* of the last entry that was received or recovered */
 	RaftTime	clock_set_at;	/* when that was */
 
@@ -328,7 +330,7 @@ extern void raft_node_explain_transfer(RaftNode *node, const RaftEvent *event,
 
 /* --- transfer.c --- */
 
-/* Executes a request of raft_transfer_leadership() once that interrupts the group only briefly. */
+/* Executes a requested or planned transfer, once a successor is ready and the clients are drained. */
 extern void raft_node_hand_over(RaftNode *node);
 
 /* The core has started a transfer to this peer, or (0) has given it up. */

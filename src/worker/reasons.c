@@ -105,7 +105,7 @@ raft_node_explain_role(RaftNode *node, const RaftEvent *event, const RaftAction 
 static const char *
 transfer_reason(RaftNode *node, const RaftEvent *event)
 {
-	if (event->type == RAFT_EVENT_TRANSFER)
+	if (event->type == RAFT_EVENT_TRANSFER && event->u.peer != node->published.planned)
 		return "raft_transfer_leadership() was called";
 	if (event->type == RAFT_EVENT_RESIGN)
 		return "this node is stopping";

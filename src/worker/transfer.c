@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * transfer.c
- *	  Leadership transfers, requested by a session, or because this process ends.
+ *	  Leadership transfers: requested by a session, planned by the core, or because this process ends.
  *
- * The core does the rest.  It also hands over by itself to a member that is healthier or has a
- * higher priority.
+ * The core plans one if a member has a higher priority, or if this node has lost its vote.  Requested
+ * and planned ones drain the clients first (server/group/drain.c).  An unhealthy leader does not
+ * wait for that: the core hands over by itself.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,7 +18,7 @@
 /* Do not wait longer than this for the socket of the successor. */
 #define RESIGN_US	(200 * 1000)
 
-/* --- on request --- */
+/* --- requested or planned --- */
 
 /*
  * Returns true if this peer could lead at once.  Otherwise, the group would take no writes for a
@@ -45,8 +46,9 @@ find_successor(RaftNode *node, uint32 wanted)
 		const RaftPeerStatus *peer = &status->peers[i];
 
 		if ((wanted == RAFT_ANY_SUCCESSOR || wanted == peer->id) && is_ready(node, peer) &&
-			(best == NULL || peer->priority > best->priority ||
-			 (peer->priority == best->priority && peer->match > best->match)))
+			(best == NULL || (peer->health != best->health ? peer->health < best->health :
+							  peer->priority != best->priority ? peer->priority > best->priority :
+							  peer->match > best->match)))
 			best = peer;
 	}
 	return best == NULL ? 0 : best->id;
@@ -60,22 +62,42 @@ answer(RaftNode *node, uint32 wanted)
 	node->state_changed = true;
 }
 
+/* Lets the clients continue, because the transfer is over or is no longer possible or wanted. */
+static void
+end_drain(RaftNode *node)
+{
+	if (node->drain_began != 0)
+		raft_drain_end(node->group);
+	node->drain_began = node->drain_at = 0;
+}
+
 void
 raft_node_hand_over(RaftNode *node)
 {
 	uint32		wanted = raft_transfer_wanted(node->group);
 	RaftEvent	event = {.type = RAFT_EVENT_TRANSFER};
 
+	node->drain_at = 0;
 	if (wanted == 0)
-	{
 		node->transfer_goal = 0;
+	else if (node->role != RAFT_LEADER)
+		answer(node, wanted);
+	else if (node->transfer_goal == 0 && raft_max_replay_lag_ms != 0)
+		node->transfer_goal = node->visible;
+	if (node->role == RAFT_LEADER && node->successor != 0)
+		return;					/* sessions are held until we know the outcome */
+
+	if (wanted == 0 || (event.u.peer = find_successor(node, wanted)) == 0)
+		event.u.peer = node->published.planned;
+	if (node->role != RAFT_LEADER || event.u.peer == 0)
+	{
+		end_drain(node);
 		return;
 	}
-	if (node->transfer_goal == 0 && raft_max_replay_lag_ms != 0)
-		node->transfer_goal = node->visible;
-	if (node->role != RAFT_LEADER)
-		answer(node, wanted);
-	else if (node->successor == 0 && (event.u.peer = find_successor(node, wanted)) != 0)
+	if (node->drain_began == 0)
+		node->drain_began = node->now;
+	node->drain_at = raft_drain_advance(node->group, node->drain_began, node->now);
+	if (node->drain_at == 0)
 		raft_node_step(node, &event);
 }
 
@@ -96,6 +118,7 @@ raft_node_note_successor(RaftNode *node, RaftNodeId successor)
 						   raft_node_member_name(node, node->successor))));
 		if (wanted == RAFT_ANY_SUCCESSOR || wanted == node->successor)
 			answer(node, wanted);
+		end_drain(node);
 	}
 	node->successor = successor;
 }

@@ -9,7 +9,7 @@
  *		observe		reads the applier's progress, which our answers report
  *		receive		steps the core with each frame from the inboxes
  *		name logs	if the group is being formed: the leader proposes its members' logs
- *		hand over	if a session has requested another leader
+ *		hand over	drains the clients, if another node is to lead
  *		propose		takes all queued proposals as one batch
  *		release		chunks that the logs need not keep any longer
  *		read		asks for the index that waiting reads need
@@ -307,6 +307,8 @@ wait_for_work(RaftNode *node)
 		deadline = Min(deadline, node->watch_at);
 	if (node->availability.check_at != 0)
 		deadline = Min(deadline, node->availability.check_at);
+	if (node->drain_at != 0)
+		deadline = Min(deadline, node->drain_at);
 	if (read_at != 0)
 		deadline = Min(deadline, read_at);
 	if (has_work || deadline <= now)

@@ -37,9 +37,32 @@ check_books()
         SELECT count(*), sum(delta) = (SELECT sum(abalance) FROM pgbench_accounts) FROM pgbench_history')"
 }
 
+# PgBouncer closes a client whose server connection is closed, and pgbench does not connect again.
+# But no more clients are lost than the pool has connections, and none within a transaction.
+switch_over_under_load()
+{
+    local load
+
+    owner_sql 'CREATE TABLE sale (at timestamptz DEFAULT clock_timestamp())'
+    printf '%s\n' 'BEGIN;' '\sleep 20 ms' 'INSERT INTO sale DEFAULT VALUES;' 'COMMIT;' | write sale.sql
+    pooled pgbench --no-vacuum --client 10 --transactions 100 --file sale.sql >sales 2>&1 &
+    load=$!
+    wait_for sales holds 'SELECT count(*) > 100 FROM sale'
+    admin_sql "$leader" 'SELECT raft_transfer_leadership()'
+    wait $load || cat sales
+    expect 'clients that failed after BEGIN' '' "$(grep 'aborted in command [^0]' sales)"
+    expect 'at most four are lost' '' "$(grep 'aborted in command' sales | tail -n +5)"
+    expect sales "$(sed -n 's|.*actually processed: \(.*\)/.*|\1|p' sales)" \
+        "$(owner_sql 'SELECT count(*) FROM sale')"
+    owner_sql "SELECT 'longest pause of writes: ' || max(pause)
+               FROM (SELECT at - lag(at) OVER (ORDER BY at) AS pause FROM sale) s"
+    wait_for 'new leader' have_leader "${nodes[@]}"
+}
+
 before_failover()
 {
     pooled pgbench --no-vacuum --client 10 --transactions 50
+    switch_over_under_load
 }
 
 after_failover()

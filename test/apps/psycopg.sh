@@ -54,6 +54,50 @@ END
     start_process first
 }
 
+# Eight threads run transactions through a pool while the leader hands over.  The pool learns of a
+# closed connection when it uses it, so a BEGIN may fail, but nothing after it.
+switch_over_under_load()
+{
+    local load
+
+    owner_sql 'CREATE TABLE sale (id serial, at timestamptz DEFAULT clock_timestamp())'
+    write sales.py <<'END'
+import os, time, concurrent.futures
+import psycopg, psycopg_pool
+
+pool = psycopg_pool.ConnectionPool("", min_size=4)
+
+def sell(_):
+    sold = 0
+    while not os.path.exists("enough"):
+        has_begun = False
+        try:
+            with pool.connection() as connection, connection.transaction():
+                has_begun = True
+                connection.execute("SELECT max(id) FROM sale")
+                time.sleep(0.02)
+                connection.execute("INSERT INTO sale DEFAULT VALUES")
+            sold += 1
+        except psycopg.OperationalError:
+            if has_begun:
+                raise
+    return sold
+
+print(sum(concurrent.futures.ThreadPoolExecutor(8).map(sell, range(8))))
+END
+    owner /usr/bin/python3 sales.py >sold &
+    load=$!
+    wait_for sales holds 'SELECT count(*) > 100 FROM sale'
+    admin_sql "$leader" 'SELECT raft_transfer_leadership()'
+    wait_for 'new leader' have_leader "${nodes[@]}"
+    wait_for 'more sales' holds "SELECT count(*) > $(owner_sql 'SELECT count(*) + 100 FROM sale') FROM sale"
+    touch enough
+    wait $load
+    expect sales "$(cat sold)" "$(owner_sql 'SELECT count(*) FROM sale')"
+    owner_sql "SELECT 'longest pause of writes: ' || max(pause)
+               FROM (SELECT at - lag(at) OVER (ORDER BY at) AS pause FROM sale) s"
+}
+
 # is_heard job processes
 is_heard()
 {
@@ -79,8 +123,7 @@ before_failover()
     local former=$leader
 
     check_service start 1
-    admin_sql "$leader" 'SELECT raft_transfer_leadership()'
-    wait_for 'new leader' have_leader "${nodes[@]}"
+    switch_over_under_load
     start_process second
     check_service switchover 2
     expect 'advisory locks on the former leader' 0 \

@@ -11,7 +11,10 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	proxy    => 1,
-	settings => { 'raft_pg.election_timeout' => '1s', wal_level => 'logical' });
+	settings => {
+		'raft_pg.election_timeout' => '1s',
+		'raft_pg.drain_timeout'    => '100ms',    # some transactions never end
+		'wal_level'                => 'logical' });
 my $leader = $cluster->start;
 
 $cluster->on_leader('CREATE ROLE app LOGIN; CREATE TABLE item (id int); GRANT ALL ON item TO app');

@@ -266,6 +266,7 @@ struct RaftCore
 
 	/* leader */
 	RaftNodeId	successor;		/* leadership is being transferred to it; 0 = no transfer */
+	RaftNodeId	planned;		/* it should lead, once the host has drained; 0 = none */
 	RaftTime	successor_until;	/* the transfer is given up then */
 	bool		successor_told;	/* it has all entries, and has been told to start an election */
 	RaftTime	leader_since;

@@ -325,6 +325,7 @@ typedef struct RaftSettings
 								 * reads cost no messages; 0 = no leases; <= election_timeout */
 	RaftTime	batch_delay;		/* leader: collects entries this long for batched peers */
 	RaftTime	max_replay_lag; /* a node lags if it takes longer to apply an entry; 0 = never */
+	bool		drains;			/* the host begins planned transfers: see RaftStatus.planned */
 } RaftSettings;
 
 /*
@@ -606,6 +607,7 @@ typedef struct RaftStatus
 	bool		removed;		/* committed: this node is no longer a member */
 	bool		witness;		/* this node has no data */
 	RaftHealth	health;
+	RaftNodeId	planned;		/* leader: awaits RAFT_EVENT_TRANSFER to this peer; 0 = none */
 	bool		may_configure;	/* leader: a configuration can be proposed now */
 	uint32_t	n_runs;			/* term runs from first to last, <= RAFT_MAX_RUNS */
 	bool		runs_full;		/* no room for another term: until entries are dropped, this node

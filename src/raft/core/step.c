@@ -360,6 +360,7 @@ raft_core_status(const RaftCore *core, RaftStatus *status)
 		status->quorum_contact = progress_quorum_contact(core);
 		status->has_quorum = core->now < status->quorum_contact + core->settings.election_timeout;
 		status->lease_until = lease_until(core);
+		status->planned = core->planned;
 	}
 	else
 		status->has_quorum = core->leader != 0;

@@ -69,7 +69,7 @@ find_successor(const RaftCore *core, RaftHealth health)
 /*
  * Returns for how long a preferred peer must have been able to lead before it takes over.
  *
- * The group takes no commands during a transfer, and open transactions fail.  So a peer that fails
+ * The group takes no commands during a transfer, and sessions are closed.  So a peer that fails
  * again and again must not get the leadership each time it is back, and we must not keep trying
  * a peer that cannot win.  But nothing is lost by leaving at once if we serve no client: we are
  * stuck, or have not even applied what earlier leaders committed.  If we are unavailable, the host
@@ -220,6 +220,8 @@ give_up(RaftCore *core)
  * Starts a transfer that the host has not requested: to a peer that is healthier or has a higher
  * priority, because we are a witness, or because we are no longer a voter.  In the last case we
  * wait until this is committed, and the members removed with us know of their removal.
+ *
+ * Between healthy nodes there is no hurry, so a host that drains its clients first chooses the time.
  */
 static void
 start_if_due(RaftCore *core)
@@ -238,7 +240,10 @@ start_if_due(RaftCore *core)
 		witness_hand_over(core);
 	else
 		next = find_preferred(core);
-	if (next != NULL)
+	if (next != NULL && core->settings.drains && !witness_is_self(core) &&
+		next->health == RAFT_HEALTHY && health_of_self(core) == RAFT_HEALTHY)
+		core->planned = next->id;
+	else if (next != NULL)
 		transfer_choose(core, next->id);
 }
 
@@ -246,6 +251,7 @@ start_if_due(RaftCore *core)
 void
 transfer_carry_on(RaftCore *core)
 {
+	core->planned = 0;
 	if (core->successor == 0)
 		start_if_due(core);
 	if (core->successor == 0)

@@ -78,6 +78,7 @@ void
 raft_transfer_end(RaftGroup *group, uint32 successor)
 {
 	(void) pg_atomic_compare_exchange_u32(&group->control->successor, &successor, 0);
+	raft_group_wake_node(group);	/* it may be draining */
 }
 
 RaftTime

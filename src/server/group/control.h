@@ -35,6 +35,16 @@ extern uint32 raft_transfer_wanted(RaftGroup *group);
 /* Answers or withdraws the request, if it is still for this successor. */
 extern void raft_transfer_end(RaftGroup *group, uint32 successor);
 
+/* --- the drain that precedes it (drain.c) --- */
+
+extern const RaftGroupPart raft_drain_part;
+extern bool raft_drain_is_running(RaftGroup *group);
+extern void raft_drain_enter(void);
+extern void raft_drain_leave(void);
+extern void raft_drain_await_login(Oid database, bool is_superuser);
+extern RaftTime raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now);
+extern void raft_drain_end(RaftGroup *group);
+
 /* --- shutdown of the server --- */
 
 /* The time at which incoming streams end, after the transfer; 0 = the server keeps running. */

@@ -145,6 +145,7 @@ typedef struct RaftXids RaftXids;
 typedef struct RaftFetched RaftFetched;
 typedef struct RaftSnapshots RaftSnapshots;
 typedef struct RaftControl RaftControl;
+typedef struct RaftDrain RaftDrain;
 typedef struct RaftReadState RaftReadState;
 typedef struct RaftApplying RaftApplying;
 typedef struct RaftParallel RaftParallel;
@@ -255,6 +256,7 @@ typedef struct RaftGroup
 	RaftOrder  *order;			/* the commit order */
 	RaftPressure *pressure;		/* how fast transactions may commit */
 	RaftControl *control;		/* other requests to the node worker */
+	RaftDrain  *drain;			/* open transactions, for a planned change of leader */
 	RaftReadState *reads;		/* read indexes */
 	RaftApplying *applying;		/* which worker applies entries, and its failures */
 	RaftParallel *parallel;		/* the transaction of the parallel applier */

@@ -1,0 +1,212 @@
+/*-------------------------------------------------------------------------
+ *
+ * drain.c
+ *	  Lets the open transactions of clients finish before a planned change of leader.
+ *
+ * The node worker holds new transactions before their first statement, and hands over once no
+ * other is open.  session/deposed.c then closes the held sessions, which have executed nothing.
+ *
+ * Holding stops all clients, so it is done only while every open transaction is young.  While a
+ * long one is open, the others continue.  After raft_pg.drain_timeout we hold in any case, so that
+ * overlapping long transactions cannot put the transfer off forever.
+ *
+ * A session writes its entry and then reads the phase; the node worker writes the phase and then
+ * reads the entries.  Both writes are barriers, so at least one side sees the other.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/group/control.h"
+
+#include "miscadmin.h"
+
+/* A transaction of this age is long.  That limits the time for which all others are held. */
+#define LONG_TRANSACTION_MS	400
+#define LOGIN_WAIT_MS		1000	/* see raft_drain_await_login() */
+
+typedef enum Phase
+{
+	PHASE_NONE,
+	PHASE_WAITING,				/* for long transactions, while others may begin */
+	PHASE_HOLDING				/* no transaction may begin */
+} Phase;
+
+struct RaftDrain
+{
+	pg_atomic_uint32 phase;
+	struct
+	{
+		char		padding[PG_CACHE_LINE_SIZE];	/* every transaction writes its entry */
+		pg_atomic_uint64 since; /* when the open transaction began; 0 = there is none */
+	}			entries[FLEXIBLE_ARRAY_MEMBER]; /* one per backend */
+};
+
+/* The group in which this session has an open transaction; NULL = none. */
+static RaftGroup *entered = NULL;
+
+#define MY_ENTRY(group)	(&(group)->drain->entries[raft_my_backend_slot()].since)
+
+/* Was its last transaction a long one, for which a drain has waited? */
+static bool was_awaited = false;
+
+static Size
+shmem_size(void)
+{
+	return offsetof(RaftDrain, entries) + MaxBackends * sizeof(((RaftDrain *) NULL)->entries[0]);
+}
+
+static void
+shmem_init(void *memory)
+{
+	RaftDrain  *drain = memory;
+
+	pg_atomic_init_u32(&drain->phase, PHASE_NONE);
+	for (int i = 0; i < MaxBackends; i++)
+		pg_atomic_init_u64(&drain->entries[i].since, 0);
+}
+
+const RaftGroupPart raft_drain_part = {
+	.pointer = offsetof(RaftGroup, drain),.compute_size = shmem_size,.init = shmem_init,
+	.node_ended = raft_drain_end
+};
+
+/* Returns true from the beginning of a drain until its transfer has succeeded or failed. */
+bool
+raft_drain_is_running(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->drain->phase) != PHASE_NONE;
+}
+
+/* --- in a session --- */
+
+/*
+ * Returns true if this session must not begin a transaction now.  One that has just ended a long
+ * transaction is held before the others, because its next one would probably be long, too.
+ */
+static bool
+is_held(RaftGroup *group)
+{
+	Phase		phase = pg_atomic_read_u32(&group->drain->phase);
+	RaftLeadership leadership;
+
+	if (phase == PHASE_NONE || (phase == PHASE_WAITING && !was_awaited))
+		return false;
+	raft_group_get_leadership(group, &leadership);	/* it expires if the node worker hangs */
+	return leadership.is_leader;
+}
+
+/*
+ * Counts this session as being in a transaction, unless it is already.  While a drain holds new
+ * transactions, waits first; the caller must then check whether this node still leads.
+ */
+void
+raft_drain_enter(void)
+{
+	RaftGroup  *group;
+
+	if (entered != NULL || (group = raft_group_find_unlocked(MyDatabaseId)) == NULL)
+		return;
+	(void) pg_atomic_exchange_u64(MY_ENTRY(group), raft_now());
+	while (is_held(group))
+	{
+		pg_atomic_write_u64(MY_ENTRY(group), 0);
+		raft_group_wake_node(group);	/* it may have seen the entry */
+		while (is_held(group))
+			ConditionVariableTimedSleep(&group->state_cv, raft_election_timeout_ms,
+										raft_wait_event("RaftDrain"));
+		ConditionVariableCancelSleep();
+		(void) pg_atomic_exchange_u64(MY_ENTRY(group), raft_now());
+	}
+	entered = group;
+}
+
+/* Ends what raft_drain_enter() has begun, if anything: no drain waits for this session now. */
+void
+raft_drain_leave(void)
+{
+	RaftTime	since;
+
+	if (entered == NULL)
+		return;
+	since = pg_atomic_exchange_u64(MY_ENTRY(entered), 0);
+	was_awaited = raft_drain_is_running(entered) && raft_now() >= since + LONG_TRANSACTION_MS * 1000;
+	if (raft_drain_is_running(entered))
+		raft_group_wake_node(entered);
+	entered = NULL;
+}
+
+/*
+ * Delays a login briefly while the leadership leaves or reaches this node.  The old leader would
+ * admit a session only to close it.  And it closes its sessions before the new one accepts writes:
+ * a pool that found no leader would wait for a second or more before it tried again.  A
+ * superuser need not wait for a leader to catch up (session/read_only.c).
+ */
+void
+raft_drain_await_login(Oid database, bool is_superuser)
+{
+	RaftGroup  *group = OidIsValid(database) ? raft_group_find_unlocked(database) : NULL;
+	RaftTime	deadline = raft_deadline_in(LOGIN_WAIT_MS);
+	long		timeout;
+
+	while (group != NULL && (timeout = raft_remaining_ms(deadline)) != 0 &&
+		   (is_held(group) || raft_group_role(group) == RAFT_CANDIDATE ||
+			(raft_group_role(group) == RAFT_LEADER && !is_superuser &&
+			 !raft_group_has_caught_up(group))))
+		ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftDrain"));
+	ConditionVariableCancelSleep();
+}
+
+/* --- in the node worker --- */
+
+/* Enters a phase, and wakes the sessions that it may release.  Returns false if it is no change. */
+static bool
+set_phase(RaftGroup *group, Phase phase)
+{
+	if (pg_atomic_exchange_u32(&group->drain->phase, phase) == phase)
+		return false;
+	ConditionVariableBroadcast(&group->state_cv);
+	return true;
+}
+
+/*
+ * Begins or continues a drain.  Returns 0 if the node can hand over; otherwise the time at which to
+ * call this again, unless a session wakes the node worker before.  Each transaction gets the whole
+ * of raft_pg.drain_timeout, from its own beginning or from that of the drain, whichever is later.
+ */
+RaftTime
+raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now)
+{
+	RaftTime	timeout = (RaftTime) raft_drain_timeout_ms * 1000;
+	RaftTime	again = PG_UINT64_MAX;
+	Phase		phase = PHASE_HOLDING;
+
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		RaftTime	since = pg_atomic_read_u64(&group->drain->entries[i].since);
+		RaftTime	long_at = since + LONG_TRANSACTION_MS * 1000;
+		RaftTime	expiry = Max(since, began) + timeout;
+
+		if (since == 0 || now >= expiry)
+			continue;
+		if (now < long_at)
+			expiry = Min(expiry, long_at);
+		else if (now < began + timeout)
+		{
+			phase = PHASE_WAITING;
+			expiry = began + timeout;
+		}
+		again = Min(again, expiry);
+	}
+
+	/* the entries are reliable only if they were read after the phase was written */
+	if (set_phase(group, phase))
+		return now;
+	Assert(again != PG_UINT64_MAX || phase == PHASE_HOLDING);
+	return again == PG_UINT64_MAX ? 0 : again;
+}
+
+/* Ends the drain, if there is one, and releases the sessions that it holds. */
+void
+raft_drain_end(RaftGroup *group)
+{
+	(void) set_phase(group, PHASE_NONE);
+}

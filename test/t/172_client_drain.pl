@@ -1,0 +1,270 @@
+# A planned change of leader lets open transactions finish, and closes sessions between transactions.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use IPC::Run;
+use RaftCluster;
+use RaftManual;
+use Test::More;
+
+# With this timeout, a transfer that waits for the wrong session never ends.
+my $cluster = RaftCluster->new(
+	proxy    => 1,
+	settings => { 'raft_pg.election_timeout' => '1s', 'raft_pg.drain_timeout' => '1h' });
+my $leader;
+{
+	# the members' role is no superuser
+	my $members = $cluster->members =~ s/user=\w+/user=raft/gr;
+
+	no warnings qw(redefine once);
+	local *RaftCluster::members = sub { $members };
+	$leader = RaftManual::start($cluster);
+}
+$cluster->define(
+	q{CREATE TABLE note (name text); GRANT ALL ON note TO app;
+	CREATE PROCEDURE twice() LANGUAGE plpgsql AS $$ BEGIN
+		INSERT INTO note VALUES ('first'); PERFORM pg_advisory_xact_lock(1); COMMIT;
+		INSERT INTO note VALUES ('second'); END $$});
+
+# Opens an application's session, and executes the statements.
+sub app
+{
+	my ($name, @statements) = @_;
+	my $client = $cluster->client($name, user => 'app', ordinary => 1) or die $RaftClient::error;
+
+	$client->value($_) foreach @statements;
+	return $client;
+}
+
+# The SQLSTATE of an answer; "" if there was no error.
+sub code
+{
+	my ($result) = @_;
+	return $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : '';
+}
+
+sub notes
+{
+	return $cluster->value($leader, "SELECT count(*) FROM note WHERE name ~ '$_[0]'");
+}
+
+# Sends a superuser's statement, without waiting for the answer.
+sub ask
+{
+	my ($name, $sql) = @_;
+	my $client = $cluster->client($name, ordinary => 1) or die $RaftClient::error;
+
+	$client->{pid} = $client->value('SELECT pg_backend_pid()');
+	$client->send_query($sql);
+	return $client;
+}
+
+sub settle
+{
+	$leader = $cluster->wait_leader(@_);
+	$cluster->value($leader, 'SELECT raft_barrier()');
+	return;
+}
+
+sub set
+{
+	my ($name, $setting, $value) = @_;
+
+	$cluster->node($name)->append_conf('postgresql.conf', "$setting = '$value'");
+	$cluster->node($name)->reload;
+	$cluster->wait_until($setting, sub { $cluster->value($name, "SHOW $setting") eq $value });
+	return;
+}
+
+# Returns a session that a drain holds before BEGIN.  It runs long transactions until a
+# drain has waited for one.  Its progress is watched by a session that no drain concerns.
+sub held
+{
+	my $watcher = $cluster->client($leader);
+	my $client  = app($leader);
+	my $pid     = $client->value('SELECT pg_backend_pid()');
+
+	# where wait events of extensions have no names, pg_sleep() still has its own
+	my $is_held = "SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE pid = $pid";
+	my $long    = 'BEGIN; SELECT pg_sleep(0.5); ROLLBACK';
+
+	$client->value($long);    # by now the caller's open transactions are long, too
+	$client->send_query($long);
+	return undef if !$cluster->wait_until(
+		'a session to be held',
+		sub {
+			return ($watcher->value($is_held) // '') eq 't' if !$client->is_answered;
+			die 'the session was closed' if $client->answer->{lost};
+			$client->send_query($long);
+			return 0;
+		});
+	return $client;
+}
+
+# --- open transactions finish ---
+
+my $old = $leader;
+my ($next, $third) = $cluster->others($leader);
+my $insert = q{INSERT INTO note VALUES ('open')};
+my %open   = (
+	'has written'   => app($old, 'BEGIN', $insert),
+	'has only read' => app($old, 'BEGIN', 'SELECT FROM note'),
+	'has just begun' => app($old, 'BEGIN'));
+my $failed = app($old, 'BEGIN');
+my $idle   = app($old, 'SELECT');
+my $gone   = app($old, 'BEGIN');
+my $locker = $cluster->client($old);
+my $called = app($old);
+
+$failed->query('SELECT 1 / 0');
+$locker->value('BEGIN; SELECT pg_advisory_xact_lock(1)');
+$called->send_query('CALL twice()');
+$cluster->wait_until('the procedure',
+	sub { $cluster->value($old, 'SELECT count(*) FROM pg_locks WHERE NOT granted') });
+
+my $caller = ask($third, 'SELECT leader FROM raft_transfer_leadership()');
+my $held   = eval { held() };
+ok($held, 'a transfer waits for open transactions') or BAIL_OUT($@);
+is(code(app($old)->query(q{INSERT INTO note VALUES ('short')})),
+	'', 'others write while a long transaction is open');
+is(code($open{$_}->query("$insert; COMMIT")), '', "a transaction that $_ writes and commits")
+  foreach sort keys %open;
+is(code($failed->query('ROLLBACK')), '', 'a failed one is rolled back by its client');
+$gone->close;
+$locker->value('COMMIT; BEGIN');
+is(code($called->answer), '', 'a procedure is not interrupted between its transactions');
+
+my $answer = $caller->answer;
+settle();
+is($answer->{rows}[0][0], $leader, 'a follower can ask for it, and need not name the successor');
+isnt($leader, $old, 'which leads although a monitoring session is in a transaction');
+$answer = $held->answer;
+is(code($answer), '57P01', 'a held session is closed');
+ok(!$answer->{committed}, 'before its transaction has begun');
+is(code($idle->answer),               '57P01', 'so is an idle one');
+is(notes('open|short|first|second'), 7,       'the new leader has all that was committed');
+like(
+	RaftManual::error(
+		$cluster, $leader, "SELECT raft.transfer_for_member(NULL, NULL, $_)", user => 'raft'),
+	qr/^42501 .*not a member/,
+	"the members' role cannot transfer with the proof $_") foreach q{'guess'}, 'NULL';
+
+# --- a transfer that does not happen costs no session ---
+
+$old = $leader;
+($next, $third) = $cluster->others($leader);
+my $open = app($old, 'BEGIN', $insert);
+foreach my $where ([ $old, 'the leader' ], [ $third, 'a follower' ])
+{
+	$caller = ask($where->[0], "SELECT raft_transfer_leadership('$next', '1h')");
+	$held   = held();
+	$cluster->value($where->[0], "SELECT pg_cancel_backend($caller->{pid})");
+	is(code($caller->answer), '57014', "a transfer is canceled on $where->[1]");
+	is(code($held->answer),   '',      'and the held session continues');
+}
+like(
+	ask($old, "SELECT raft_transfer_leadership('$next', '1s')")->answer->{error}{D},
+	qr/open transactions/,
+	'after its timeout, a transfer says what it has waited for');
+
+$caller = ask($old, "SELECT raft_transfer_leadership('$next')");
+$held   = held();
+$cluster->proxy->cut([$next], [ $old, $third ]);
+is(code($held->answer),          '', 'the drain ends if the successor is lost');
+is(code($open->query('COMMIT')), '', 'the open transaction has outlasted all that');
+
+$cluster->proxy->heal_all;
+is(code($caller->answer), '', 'and the transfer succeeds when the successor is back');
+settle();
+
+# The successor stops when the drain is almost over, so that it is asked to campaign in vain.
+$old = $leader;
+($next) = $cluster->others($leader);
+my $worker = $cluster->value($next,
+	q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+$open   = app($old, 'BEGIN');
+$caller = ask($old, "SELECT raft_transfer_leadership('$next')");
+$held   = held();
+kill 'STOP', $worker;
+$open->value('COMMIT');
+is(code($held->answer), '', 'a held session continues if the successor does not take over');
+kill 'CONT', $worker;
+$caller->answer;
+$cluster->catch_up;
+settle();
+
+# --- the timeout ---
+
+$old = $leader;
+set($old, 'raft_pg.drain_timeout', '1s');
+$open = app($old, 'BEGIN', q{INSERT INTO note VALUES ('late')});
+is(code(ask($old, 'SELECT raft_transfer_leadership()')->answer),
+	'', 'a transfer does not wait for longer than raft_pg.drain_timeout');
+settle();
+is(code($open->answer), '57P01', 'the transaction is ended then');
+is(notes('late'),       0,       'without effect');
+set($old, 'raft_pg.drain_timeout', '1h');
+
+# --- under load ---
+
+$old = $leader;
+my $script = $cluster->node($old)->basedir . '/script.sql';
+PostgreSQL::Test::Utils::append_to_file($script,
+	"BEGIN;\nSELECT 1;\n\\sleep 5 ms\nINSERT INTO note VALUES ('load');\nCOMMIT;\n");
+my ($out, $err) = ('', '');
+my $pgbench = IPC::Run::start(
+	[ qw(pgbench -n -c 8 -T 600 -M prepared -U app -f), $script,
+		$cluster->node($old)->connstr('postgres') ],
+	'>', \$out, '2>', \$err);
+$cluster->wait_until('load', sub { notes('load') > 100 });
+ask($old, 'SELECT raft_transfer_leadership()')->answer;
+$pgbench->finish;
+settle();
+is(join(' ', $err =~ /aborted in command (\d+)/g),
+	'0 0 0 0 0 0 0 0', 'each client of pgbench is closed before a BEGIN') or diag $err;
+like($out, qr/actually processed: ${\ notes('load')}$/m, 'and was told of each of its commits');
+
+# --- other planned changes of leader ---
+
+# Begins a change of leader, and checks that it waits for a transaction.
+sub drains
+{
+	my ($what, $begin) = @_;
+	my $open = app($old = $leader, 'BEGIN', $insert);
+	my $caller = $begin->();
+
+	ok(eval { held() }, "$what drains");
+	ok(!$caller->is_answered, 'the call waits for that') if ref $caller;
+	is(code($open->query("$insert; COMMIT")), '', 'the open transaction commits');
+	is(code($caller->answer), '', 'the call succeeds') if ref $caller;
+	$cluster->wait_until('another leader',
+		sub { ($cluster->state($old)->{role} // '') ne 'leader' });
+	settle($cluster->others($old));
+	return;
+}
+
+($next) = $cluster->others($leader);
+drains('a hand-over by priority', sub { set($next, 'raft_pg.priority', 200) });
+is($leader, $next, 'and the preferred node leads');
+set($next, 'raft_pg.priority', 100);
+
+drains('the removal of the leader', sub { ask($old, "SELECT raft_remove_node('$old')") });
+$cluster->set_names($cluster->others($old));
+
+# A server that is shutting down admits no session, so all are opened before.
+$old  = $leader;
+$open = app($old, 'BEGIN', $insert);
+my $watcher = $cluster->client($old);
+kill 'TERM', $cluster->node($old)->{_pid};
+$cluster->wait_until(
+	'the request of the shutdown',
+	sub { code($watcher->query("SELECT raft_transfer_leadership(NULL, '1ms')")) eq '55006' });
+$open->value('SELECT pg_sleep(1)');
+is(code($open->query("$insert; COMMIT")), '', 'a smart shutdown drains');
+$watcher->close;
+$cluster->node($old)->stop('fast', fail_ok => 1);
+
+done_testing();

@@ -231,6 +231,7 @@ OBJS = \
 	src/server/group/health.o \
 	src/server/group/history.o \
 	src/server/group/launcher.o \
+	src/server/group/priority.o \
 	src/server/group/process.o \
 	src/server/group/published.o \
 	src/server/group/startstop.o \

@@ -1462,8 +1462,31 @@ CREATE FUNCTION raft.may_have_rows(relation regclass) RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_may_have_rows' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.may_have_rows(regclass) IS 'true if the table has a row, or is locked';
 
--- raft_check() compares the kinds "setting", "collation" and "tablespace" between the members.  The
--- other kinds are findings as they are.
+CREATE FUNCTION raft.is_node(database oid) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'raft_sql_is_node' LANGUAGE c STABLE STRICT;
+COMMENT ON FUNCTION raft.is_node(oid) IS 'true if the database is a node of a group, even a stopped one';
+
+CREATE FUNCTION raft.is_local_setting(name text) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    RETURN lower(name) LIKE ANY (ARRAY[
+        -- which server this is, and how it is reached
+        'cluster_name', 'syslog_ident', 'event_source', 'bonjour_name', 'listen_addresses', 'port',
+        'unix_socket_%', 'raft_pg.node', 'raft_pg.priority',
+        -- where its files are
+        'data_directory%', 'config_file', 'hba_file', 'ident_file', 'external_pid_file',
+        'log_directory', 'log_filename', 'ssl_%_file', 'ssl_crl_dir', 'ssl_passphrase_command',
+        'krb_server_keyfile', 'dynamic_library_path', 'extension_control_path', 'extension_destdir',
+        -- its own WAL archive, and how it was restored
+        'archive_command', 'archive_cleanup_command', 'restore_command', 'recovery_end_command',
+        'recovery_target%', 'primary_conninfo', 'primary_slot_name', 'promote_trigger_file',
+        -- what it reports about itself; the major version and the locale are compared separately
+        'server_version%', 'lc_collate', 'lc_ctype', 'in_hot_standby', 'shared_memory_size%',
+        'huge_pages_status', 'num_os_semaphores']);
+COMMENT ON FUNCTION raft.is_local_setting(text)
+    IS 'true if the setting is local by nature, so that raft_check() does not compare it';
+
+-- raft_check() compares the kinds "setting", "file setting", "authentication", "collation" and
+-- "tablespace" between the members.  The other kinds are findings as they are.
 CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     RETURNS SETOF record
     LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off
@@ -1476,23 +1499,42 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
             FROM pg_collation c WHERE c.collprovider <> 'd' AND EXISTS (
                 SELECT FROM pg_depend WHERE refclassid = c.tableoid AND refobjid = c.oid))
     -- What a client or role has set hides the server's value.  What raft_pg forces on the session
-    -- of another member leaves it in reset_val.
+    -- of another member leaves it in reset_val.  This function hides search_path, and a follower
+    -- has its own default_transaction_read_only.
     SELECT 'setting', s.name, CASE WHEN s.name !~ '_libraries$' THEN s.reset_val
                ELSE raft.sorted(regexp_split_to_array(btrim(s.reset_val), '\s*,\s*')) END
         FROM pg_settings s
         WHERE (s.source IN ('default', 'environment variable', 'configuration file', 'command line',
                             'database', 'override')
                OR s.source = 'session' AND current_setting('application_name') ^@ 'raft_pg: ')
-            AND s.name IN ('shared_preload_libraries', 'session_preload_libraries',
-                'max_connections', 'max_locks_per_transaction', 'max_worker_processes', 'wal_level',
-                'track_commit_timestamp', 'archive_mode', 'fsync', 'ssl', 'password_encryption',
-                'synchronous_standby_names',
-                'server_encoding', 'TimeZone', 'DateStyle', 'IntervalStyle', 'lc_monetary',
-                'lc_numeric', 'lc_time', 'default_text_search_config',
-                'default_transaction_isolation', 'standard_conforming_strings',
-                'raft_pg.max_command_size',
-                'raft_pg.linearizable_reads', 'raft_pg.on_leader_change',
-                'raft_pg.read_only_followers')
+            AND s.name NOT IN ('search_path', 'default_transaction_read_only')
+            AND NOT raft.is_local_setting(s.name)
+    UNION ALL
+    -- The files also have what is hidden, and what no library of this session has defined.
+    (SELECT DISTINCT ON (lower(f.name)) 'file setting', coalesce(s.name, lower(f.name)), f.setting
+        FROM pg_file_settings f LEFT JOIN pg_settings s ON lower(s.name) = lower(f.name)
+        WHERE NOT raft.is_local_setting(f.name) ORDER BY lower(f.name), f.seqno DESC)
+    UNION ALL
+    -- Secrets stay on their server.  So does the text of an error, which can quote one.
+    SELECT 'authentication', 'pg_hba.conf', ARRAY(
+        SELECT CASE WHEN type IS NULL THEN 'an invalid line' ELSE concat_ws(' ',
+                   type, array_to_string(database, ','), array_to_string(user_name, ','), address,
+                   netmask, auth_method,
+                   (SELECT string_agg(regexp_replace(o, '^(\w*(passw|secret)\w*|\w+\.\w+)=.*',
+                                                     '\1=(hidden)'), ' ') FROM unnest(options) o))
+               END
+            FROM pg_hba_file_rules() WITH ORDINALITY ORDER BY ordinality)::text
+    UNION ALL
+    SELECT 'authentication', 'pg_ident.conf', ARRAY(
+        SELECT coalesce(map_name || ' ' || sys_name || ' ' || pg_username, 'an invalid line')
+            FROM pg_ident_file_mappings() WITH ORDINALITY ORDER BY ordinality)::text
+    UNION ALL
+    -- Every server has the databases of initdb.  "postgres" counts if it has files of users' tables.
+    SELECT 'local database', datname, '' FROM pg_database d
+        WHERE NOT raft.is_node(oid) AND datname <> current_database()
+            AND (oid >= 16384 OR NOT datistemplate AND EXISTS (
+                SELECT FROM pg_ls_dir('base/' || d.oid, true, false) file
+                    WHERE substring(file FROM '^\d+$')::oid >= 16384))
     UNION ALL
     SELECT 'setting', 'major version',
            (current_setting('server_version_num')::integer / 10000)::text
@@ -1572,6 +1614,10 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
         SELECT DISTINCT ON (kind, name) * FROM facts
             WHERE kind IN ('setting', 'collation', 'tablespace')
             ORDER BY kind, name, leads DESC, node_id),
+    -- each member that has answered, and the one with which its files are compared
+    pairs AS (
+        SELECT DISTINCT node, first_value(node) OVER (ORDER BY leads DESC, node_id) AS model
+            FROM facts WHERE kind <> 'error'),
     findings(node, problem, object, detail) AS (
         SELECT NULL, 'not started', NULL, 'This database is no node of a group.'
             WHERE NOT EXISTS (SELECT FROM members)
@@ -1603,8 +1649,30 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
                format('It has "%s", but node "%s" has "%s".', f.value, u.node, u.value)
             FROM facts f JOIN usual u USING (kind, name) WHERE f.value <> u.value
         UNION ALL
+        SELECT p.node, 'setting', s.name,
+               format('Its configuration files have %s, but those of node "%s" have %s.',
+                      coalesce('"' || s.own || '"', 'no value'), p.model,
+                      coalesce('"' || s.other || '"', 'no value'))
+            FROM pairs p, LATERAL (
+                SELECT name, min(value) FILTER (WHERE kind = 'file setting' AND node = p.node),
+                       min(value) FILTER (WHERE kind = 'file setting' AND node = p.model)
+                    FROM facts WHERE node IN (p.node, p.model) GROUP BY name
+                    HAVING count(*) FILTER (WHERE kind = 'setting') < 2) s(name, own, other)
+            WHERE s.own IS DISTINCT FROM s.other
+        UNION ALL
+        -- the first rule that matches a client decides, so the order counts
+        SELECT f.node, f.kind, f.name,
+               format('Its rule %s is %s, but that of node "%s" is %s.', r.place,
+                      coalesce('"' || r.own || '"', 'missing'), m.node,
+                      coalesce('"' || r.other || '"', 'missing'))
+            FROM (SELECT * FROM facts WHERE kind = 'authentication') f JOIN pairs p USING (node)
+                JOIN facts m ON (m.node, m.kind, m.name) = (p.model, f.kind, f.name),
+                LATERAL (SELECT * FROM unnest(f.value::text[], m.value::text[])
+                             WITH ORDINALITY r(own, other, place)
+                             WHERE own IS DISTINCT FROM other ORDER BY place LIMIT 1) r
+        UNION ALL
         SELECT n.node, u.kind, u.name, format('It lacks this tablespace of node "%s".', u.node)
-            FROM usual u, (SELECT DISTINCT node FROM facts WHERE kind <> 'error') n
+            FROM usual u, pairs n
             WHERE u.kind = 'tablespace' AND NOT EXISTS (
                 SELECT FROM facts f WHERE (f.node, f.kind, f.name) = (n.node, u.kind, u.name))
         UNION ALL
@@ -1613,6 +1681,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
                 ('extension files', false, 'File "%s" is missing.'),
                 ('unbuilt index', false, '%s'),
                 ('subscription', false, 'Only this node has it, and it works only on a leader.'),
+                ('local database', false, 'This database of its server is not replicated.'),
                 ('replication slot', true, 'This %s slot exists on the leader only.'),
                 ('local role', true, 'This role can log in on the leader only.'),
                 ('unlogged rows', true, 'Only the leader has the rows of this table.')
@@ -1636,7 +1705,9 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             (16, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
             (17, 'subscription', 'Drop it, or create it on the new leader after a failover.'),
             (18, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.'),
-            (19, 'local role', 'Alter it on the leader, which gives it to all nodes.')
+            (19, 'local role', 'Alter it on the leader, which gives it to all nodes.'),
+            (20, 'authentication', 'Give all servers the same rules, in the same order.'),
+            (21, 'local database', 'Start a group in it if it must survive a failover.')
         ) r(place, problem, remedy) USING (problem) ORDER BY r.place, f.node, f.object
     $$;
 COMMENT ON FUNCTION @extschema@.raft_check()

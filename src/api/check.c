@@ -19,6 +19,7 @@
 #include "utils/tuplestore.h"
 
 RAFT_SQL_FUNCTION(raft_sql_ask_facts);
+RAFT_SQL_FUNCTION(raft_sql_is_node);
 RAFT_SQL_FUNCTION(raft_sql_may_have_rows);
 
 #define FACTS			"SELECT kind, name, value FROM " RAFT_SCHEMA ".facts()"
@@ -74,6 +75,13 @@ raft_sql_ask_facts(PG_FUNCTION_ARGS)
 	for (int i = 0; i < n; i++)
 		put_facts((ReturnSetInfo *) fcinfo->resultinfo, &answers[i]);
 	return (Datum) 0;
+}
+
+/* raft.is_node(database oid): reads the label, since we cannot look into another database. */
+Datum
+raft_sql_is_node(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_BOOL(raft_database_is_member(PG_GETARG_OID(0)));
 }
 
 /* raft.may_have_rows(regclass): monitoring must not wait for a lock, nor keep one. */

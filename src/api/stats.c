@@ -16,6 +16,7 @@
 #include "replication/order/shared.h"
 #include "server/group/health.h"
 #include "server/group/history.h"
+#include "server/group/priority.h"
 #include "server/log/log.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
@@ -379,7 +380,7 @@ add_progress(Row *row, RaftGroup *group, const RaftGroupStatus *status, const Ra
 	add(row, BoolGetDatum(peer->can_take_over), false);
 	add_time(row, core_time(peer->contact));
 	add_text(row, peer->lost ? "it has lost entries that it had confirmed" : NULL);
-	add(row, Int32GetDatum((int32) peer->priority), peer->contact == 0);
+	add(row, Int32GetDatum(raft_configured_priority(peer->priority)), peer->contact == 0);
 }
 
 static void

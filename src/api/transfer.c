@@ -14,6 +14,8 @@
 #include "miscadmin.h"
 #include "server/group/control.h"
 #include "server/group/health.h"
+#include "server/group/priority.h"
+#include "server/net/peer.h"
 #include "server/proposal/propose.h"
 #include "storage/ipc.h"
 #include "utils/builtins.h"
@@ -134,6 +136,73 @@ hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 	PG_END_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
 }
 
+/* Returns the part of a member's connection string that says on which server it is. */
+static char *
+server_of(const RaftGroupMember *member)
+{
+	char	   *location = raft_conninfo_normalize(member->conninfo, true);
+
+	return raft_conninfo_normalize(psprintf("%s dbname=", location), true);
+}
+
+/*
+ * Hands another group that this server leads over to its member on that server, if it has one that
+ * can take over.  Otherwise the priorities would bring the first group back, or move this one only
+ * later.  The first transfer has happened, so a failure is only a warning.
+ */
+static void
+hand_over_too(RaftGroup *group, const char *server, RaftTime deadline)
+{
+	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+	Request		request = {.group = group};
+	long		timeout;
+
+	raft_group_get_status(group, status);
+	for (int i = 0; i < n && status->role == RAFT_LEADER; i++)
+	{
+		const RaftPeerStatus *peer = raft_group_find_peer(status, members[i].id);
+
+		if (peer == NULL || strcmp(server_of(&members[i]), server) != 0)
+			continue;
+		request.successor = peer->id;
+		if (peer->can_take_over && raft_transfer_request(group, peer->id))
+		{
+			PG_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
+			while (raft_transfer_wanted(group) == peer->id && group->state == RAFT_GROUP_RUNNING &&
+				   (timeout = raft_remaining_ms(deadline)) != 0)
+				ConditionVariableTimedSleep(&group->state_cv, timeout,
+											raft_wait_event("RaftTransfer"));
+			PG_END_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
+			ConditionVariableCancelSleep();
+			raft_transfer_end(group, peer->id);
+		}
+	}
+	if (request.successor != 0 && raft_group_role(group) == RAFT_LEADER)
+		ereport(WARNING,
+				(errmsg("this server still leads the Raft group of database \"%s\"",
+						group->database_name),
+				 errdetail("Node \"%s\" of that group did not take over.",
+						   raft_group_member_name(group, request.successor)),
+				 errhint("The groups will move to a server that can lead them all.")));
+}
+
+/* Hands the server's other groups over to the server of this group's new leader. */
+static void
+hand_over_others(RaftGroup *group, RaftNodeId leader, RaftTime deadline)
+{
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+	const RaftGroupMember *member = raft_group_find_member(members, n, leader);
+	List	   *others = raft_other_groups(group);
+
+	if (member == NULL || leader == group->node_id)
+		return;
+	foreach_ptr(RaftGroup, other, others)
+		hand_over_too(other, server_of(member), deadline);
+}
+
 /* Checks that the requested node now leads. */
 static void
 check_leader(RaftGroup *group, RaftNodeId successor, RaftNodeId leader)
@@ -185,6 +254,7 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 		raft_client_resign();
 	leader = raft_require_known_leader(group, deadline);
 	check_leader(group, successor, leader);
+	hand_over_others(group, leader, deadline);
 
 	values[0] = CStringGetTextDatum(raft_group_member_name(group, leader));
 	values[1] = Int64GetDatum((int64) raft_group_term(group));

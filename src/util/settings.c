@@ -324,7 +324,7 @@ define_reloadable_settings(void)
 							"Sets the priority of this node as a leader.",
 							"A leader hands over to a member with a higher priority that has been "
 							"connected and up to date for ten election timeouts.",
-							&raft_priority, 100, 0, 1000,
+							&raft_priority, 100, 0, RAFT_MAX_PRIORITY,
 							PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomBoolVariable("raft_pg.read_only_followers",

@@ -36,6 +36,7 @@ extern int	raft_election_timeout_ms;
 extern int	raft_disk_timeout_ms;	/* for a leader's flush; 0 = none */
 extern int	raft_drain_timeout_ms;	/* for open transactions, before a planned transfer */
 extern int	raft_priority;			/* of this node, as leader */
+#define RAFT_MAX_PRIORITY	1000
 extern int	raft_connect_timeout_ms;	/* for one attempt to connect to a peer */
 extern int	raft_max_command_size_kb;
 extern int	raft_snapshot_timeout_ms;	/* silence of the snapshot's source; 0 = forever */

@@ -48,7 +48,7 @@ bool		raft_node_opening_log = false;
 /* --- settings --- */
 
 RaftSettings
-raft_node_settings(void)
+raft_node_settings(RaftNode *node)
 {
 	static int	reported = 0;
 	RaftSettings settings;
@@ -68,7 +68,7 @@ raft_node_settings(void)
 	settings.max_batch_bytes = RAFT_MAX_BATCH_BYTES;
 	settings.max_inflight = MAX_INFLIGHT;
 	settings.disk_timeout = (RaftTime) raft_disk_timeout_ms * 1000;
-	settings.priority = (uint32) raft_priority;
+	settings.priority = node->priority = raft_group_priority(node->group);
 	settings.drains = raft_drain_timeout_ms > 0;
 	settings.lease = raft_lease_reads ? settings.election_timeout : 0;
 	settings.batch_delay = raft_batch_delay();
@@ -245,7 +245,7 @@ create_core(RaftNode *node, uint64 boot_count)
 	init.boot = boot_count;
 	if (!pg_strong_random(&init.seed, sizeof(init.seed)))
 		init.seed = (uint64) GetCurrentTimestamp() ^ ((uint64) MyProcPid << 48);
-	init.settings = raft_node_settings();
+	init.settings = raft_node_settings(node);
 	init.batch_end = raft_log_batch_end;
 	init.batch_end_arg = node->reader;
 	node->core = raft_core_init(palloc(raft_core_size()), &init);

@@ -29,6 +29,7 @@
 #include "replication/snapshot/snapshot.h"
 #include "server/proposal/proposals.h"
 #include "server/group/group.h"
+#include "server/group/priority.h"
 #include "server/log/log.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
@@ -197,6 +198,9 @@ typedef struct RaftNode
 	bool		defers;			/* the source of its first snapshot is to lead first */
 	RaftIndex	named_at;		/* leader: commit index when it last proposed the logs */
 
+	uint32		priority;		/* as the core has it */
+	RaftTime	priority_checked;
+
 	RaftStatus	published;		/* state of the core at the end of the last iteration */
 	RaftGroupStatus status;		/* published by publish.c; also contains the counters */
 	RaftGroupLinks links;
@@ -234,7 +238,7 @@ extern RaftNode *raft_node_boot(RaftGroup *group, const RaftNodeOrigin *origin);
 extern bool raft_node_opening_log;
 
 /* Returns the current settings for the core. */
-extern RaftSettings raft_node_settings(void);
+extern RaftSettings raft_node_settings(RaftNode *node);
 
 /* --- actions.c --- */
 

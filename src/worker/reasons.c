@@ -102,9 +102,12 @@ raft_node_explain_role(RaftNode *node, const RaftEvent *event, const RaftAction 
 	}
 }
 
+/* Returns why this node hands over to that successor. */
 static const char *
-transfer_reason(RaftNode *node, const RaftEvent *event)
+transfer_reason(RaftNode *node, const RaftEvent *event, RaftNodeId successor)
 {
+	const RaftPeerStatus *peer = raft_group_find_peer(&node->status, successor);
+
 	if (event->type == RAFT_EVENT_TRANSFER && event->u.peer != node->published.planned)
 		return "raft_transfer_leadership() was called";
 	if (event->type == RAFT_EVENT_RESIGN)
@@ -117,8 +120,10 @@ transfer_reason(RaftNode *node, const RaftEvent *event)
 		return "this node is stuck";
 	if (node->availability.told_core)
 		return node->status.unavailable;
-	return node->published.health != RAFT_HEALTHY ? "this node is lagging" :
-		"the other node has a higher priority";
+	if (node->published.health != RAFT_HEALTHY)
+		return "this node is lagging";
+	return peer != NULL && raft_configured_priority(peer->priority) <= raft_priority ?
+		"one server is to lead all groups" : "the other node has a higher priority";
 }
 
 void
@@ -126,7 +131,7 @@ raft_node_explain_transfer(RaftNode *node, const RaftEvent *event, RaftNodeId su
 {
 	if (successor != 0)
 		raft_history_add(node->group, RAFT_HISTORY_TRANSFER, raft_node_member_name(node, successor),
-						 transfer_reason(node, event));
+						 transfer_reason(node, event, successor));
 	else
 		raft_history_add(node->group, RAFT_HISTORY_TRANSFER_FAILED,
 						 raft_node_member_name(node, node->successor),

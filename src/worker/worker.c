@@ -6,7 +6,7 @@
  * One process per group does all consensus work: only it steps the core, writes the log and sends
  * messages to the peers.  One iteration of the loop, node_iteration():
  *
- *		observe		reads the applier's progress, which our answers report
+ *		observe		reads the applier's progress, which our answers report, and our priority
  *		receive		steps the core with each frame from the inboxes
  *		name logs	if the group is being formed: the leader proposes its members' logs
  *		hand over	drains the clients, if another node is to lead
@@ -43,17 +43,36 @@
 
 /* --- one iteration --- */
 
+/* Gives the core the current settings. */
+static void
+update_settings(RaftNode *node)
+{
+	RaftSettings settings = raft_node_settings(node);
+	RaftEvent	event = {.type = RAFT_EVENT_SETTINGS,.u.settings = &settings};
+
+	raft_node_step(node, &event);
+}
+
+/*
+ * Tells the core if the server's other groups have changed this node's priority.  It depends on
+ * their contact with a quorum, which ends without an event, so we look once per heartbeat.
+ */
+static void
+watch_priority(RaftNode *node)
+{
+	if (node->now - node->priority_checked < (RaftTime) raft_heartbeat_interval_ms * 1000)
+		return;
+	node->priority_checked = node->now;
+	if (raft_group_priority(node->group) != node->priority)
+		update_settings(node);
+}
+
 static void
 reload_settings(RaftNode *node)
 {
-	RaftEvent	event = {.type = RAFT_EVENT_SETTINGS};
-	RaftSettings settings;
-
 	ConfigReloadPending = false;
 	ProcessConfigFile(PGC_SIGHUP);
-	settings = raft_node_settings();
-	event.u.settings = &settings;
-	raft_node_step(node, &event);
+	update_settings(node);
 
 	/* the reload may have fixed a file that prevented a connection */
 	raft_peers_reconnect_now(node->peers);
@@ -337,6 +356,7 @@ node_iteration(RaftNode *node)
 	raft_node_settle(node);
 	raft_node_observe_snapshot(node);
 	raft_node_observe_applier(node);
+	watch_priority(node);
 	receive(node);
 	raft_node_watch_applier(node);
 	raft_node_watch_repair(node);

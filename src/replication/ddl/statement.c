@@ -12,6 +12,7 @@
 
 #include "access/xact.h"
 #include "catalog/namespace.h"
+#include "commands/dbcommands.h"
 #include "commands/defrem.h"
 #include "miscadmin.h"
 #include "replication/catalog/entry.h"
@@ -163,6 +164,27 @@ is_vacuum_full(Node *statement)
 }
 
 /*
+ * Refuses CREATE DATABASE with a node as its template.  createdb() would complain that other users,
+ * our workers, access it.  If the node is stopped, the copy would be a clone that takes no writes.
+ */
+static void
+check_template(const CreatedbStmt *statement)
+{
+	foreach_node(DefElem, option, statement->options)
+	{
+		if (strcmp(option->defname, "template") == 0 && option->arg != NULL &&
+			raft_database_is_member(get_database_oid(defGetString(option), true)))
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot use database \"%s\" as a template, because it is a node of a Raft group",
+							defGetString(option)),
+					 errdetail("The copy would contain the node's identity and log."),
+					 errhint("For a plain copy, create an empty database and load a dump: pg_dump %s | psql %s",
+							 defGetString(option), statement->dbname)));
+	}
+}
+
+/*
  * The function of an index may execute DDL.  The entry has what that has done on the leader, so the
  * statement is skipped when a worker calls the function again.
  */
@@ -173,6 +195,8 @@ raft_ddl_utility(const RaftUtility *call)
 	RaftStatementScope scope = raft_group_find_unlocked(MyDatabaseId) == NULL ? RAFT_SCOPE_NONE :
 		raft_statement_scope(statement);
 
+	if (IsA(statement, CreatedbStmt))
+		check_template((const CreatedbStmt *) statement);
 	if (scope != RAFT_SCOPE_NONE && raft_is_inert())
 	{
 		if (call->completion != NULL && IsA(statement, CreateTableAsStmt))

@@ -352,7 +352,7 @@ raft_extension_is_being_dropped(void)
 	return drops_extension;
 }
 
-/* --- restoring a dump into a database that has the extension --- */
+/* --- restoring a dump --- */
 
 /*
  * With --clean a dump drops the extension and creates it again, but it does not contain the node.
@@ -388,16 +388,27 @@ is_forbidden_comment(Node *statement)
 		strcmp(strVal(comment->object), RAFT_EXTENSION) == 0 && !superuser();
 }
 
+/* Nor may the owner create the extension.  A database for tests, or a copy, does not need it. */
+static bool
+is_forbidden_creation(Node *statement)
+{
+	const CreateExtensionStmt *create = (const CreateExtensionStmt *) statement;
+
+	return IsA(statement, CreateExtensionStmt) && create->if_not_exists &&
+		strcmp(create->extname, RAFT_EXTENSION) == 0 && !superuser();
+}
+
 void
 raft_restore_utility(const RaftUtility *call)
 {
 	Node	   *statement = call->planned->utilityStmt;
 
 	if (raft_is_restoring() && call->context == PROCESS_UTILITY_TOPLEVEL && !IsBinaryUpgrade &&
-		(is_drop(statement) || is_forbidden_comment(statement)) &&
-		OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+		(is_forbidden_creation(statement) || is_forbidden_comment(statement) ||
+		 (is_drop(statement) && OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))))
 		ereport(NOTICE,
-				(errmsg("a dump does not replace extension %s, skipping", RAFT_EXTENSION)));
+				(errmsg("this dump does not create or replace extension %s, skipping",
+						RAFT_EXTENSION)));
 	else
 		raft_utility_next(call);
 }

@@ -25,12 +25,12 @@ extern void raft_guard_object_access(ObjectAccessType access, Oid class_id, Oid 
 extern bool raft_guard_permits(const RaftPermissions *wanted, bool complain);
 extern void raft_guard_utility(const RaftUtility *call);
 
-/* --- restoring a dump into a database that has the extension --- */
+/* --- restoring a dump --- */
 
 /* Does this session have the settings of a dump?  Any role can choose them. */
 extern bool raft_is_restoring(void);
 
-/* Skips the statements by which a dump would replace the extension. */
+/* Skips the statements by which a dump would replace the extension, or its role may not create it. */
 extern void raft_restore_utility(const RaftUtility *call);
 
 #endif							/* RAFT_GUARD_H */

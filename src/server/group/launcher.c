@@ -543,6 +543,18 @@ scan_labels(void)
 {
 	StartTransactionCommand();
 	raft_autostart_scan();
+	raft_labels_publish();
+	CommitTransactionCommand();
+}
+
+/* Reads the labels again if a transaction has changed one. */
+static void
+watch_labels(void)
+{
+	if (!raft_shared->labels_changed)
+		return;
+	StartTransactionCommand();
+	raft_labels_publish();
 	CommitTransactionCommand();
 }
 
@@ -597,6 +609,7 @@ launcher_body(void *arg)
 		raft_worker_end_if_asked();
 		raft_handle_interrupts();
 		manage_groups();
+		watch_labels();
 		reserve_slots();
 		watch_groups();
 		pgstat_report_stat(false);

@@ -17,6 +17,12 @@ typedef struct RaftShared
 	slock_t		launcher_mutex;
 	Latch	   *launcher_latch; /* NULL while there is no launcher */
 	bool		has_scanned;	/* the labeled databases have got their slots */
+
+	/* what the labels say, for the node workers, which read no catalog; written by the launcher */
+	bool		labels_changed; /* set by any process: the next two are out of date */
+	Oid			roles_database; /* raft_roles_database() */
+	bool		has_stopped_node;	/* a node of a group of several is stopped */
+
 	int			n_groups;
 	RaftGroup	groups[FLEXIBLE_ARRAY_MEMBER];
 } RaftShared;
@@ -59,6 +65,11 @@ extern void raft_startstop_object_dropped(Oid class_id, Oid object_id);
 
 /* Takes a slot for each database labeled in pg_shseclabel; call it in a transaction. */
 extern void raft_autostart_scan(void);
+
+/* --- priority.c --- */
+
+/* Launcher: publishes in RaftShared what the labels say; call it in a transaction. */
+extern void raft_labels_publish(void);
 
 /* --- crashloop.c: used by the launcher only --- */
 

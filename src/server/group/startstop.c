@@ -64,7 +64,7 @@ typedef enum ChangeKind
 	CHANGE_START,
 	CHANGE_STOP,
 	CHANGE_DROP,
-	CHANGE_UNLABEL				/* only wakes the launcher, for residents that wait */
+	CHANGE_LABEL				/* only wakes the launcher, for priorities and residents */
 } ChangeKind;
 
 /* A change that takes effect, or is undone, when the current transaction ends. */
@@ -102,7 +102,7 @@ change_committed(const Change *change)
 {
 	RaftGroup  *group;
 
-	if (change->kind == CHANGE_UNLABEL)
+	if (change->kind == CHANGE_LABEL)
 		return;
 	if (change->kind == CHANGE_START)
 	{
@@ -157,6 +157,8 @@ raft_startstop_xact_event(XactEvent event)
 		case XACT_EVENT_COMMIT:
 			foreach_ptr(Change, change, changes)
 				change_committed(change);
+			if (raft_shared != NULL)
+				raft_shared->labels_changed = true;
 			break;
 
 		case XACT_EVENT_ABORT:
@@ -395,6 +397,7 @@ set_ranked_label(Oid database, const char *label, int rank)
 	ObjectAddressSet(address, DatabaseRelationId, database);
 	SetSecurityLabel(&address, LABEL_PROVIDER, label);
 	CommandCounterIncrement();
+	remember_change(CHANGE_LABEL, database, RAFT_GROUP_FREE);
 }
 
 static void
@@ -448,7 +451,6 @@ void
 raft_autostart_clear(Oid database)
 {
 	set_label(database, NULL);
-	remember_change(CHANGE_UNLABEL, database, RAFT_GROUP_FREE);
 }
 
 bool

@@ -1,0 +1,140 @@
+/*-------------------------------------------------------------------------
+ *
+ * priority.c
+ *	  The priority of a node as a leader, by which the groups of a server stay together.
+ *
+ * Each group elects its own leader, but clients expect one server to have all their databases.
+ * The core hands over to a member with a higher priority, so we derive that from the other groups:
+ *
+ *	- One group is the main group.  Each other one prefers the server that leads the main group.
+ *	- The main group avoids a server that could not lead one of the others.
+ *
+ * The main group never leaves a server for where the others are led, so two groups cannot chase
+ * each other.  Slots are read without their lock: a value that is wrong for a moment does no harm,
+ * since the core acts only on a priority that has lasted for ten election timeouts.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/group/priority.h"
+
+#include "access/htup_details.h"
+#include "catalog/pg_database.h"
+#include "catalog/pg_shseclabel.h"
+#include "server/group/shared.h"
+#include "util/catalog_rows.h"
+#include "utils/snapmgr.h"
+
+/* The part of a priority that counts most; raft_pg.priority decides within a class. */
+typedef enum PriorityClass
+{
+	CLASS_AVOIDED,				/* this server could not lead one of its other groups */
+	CLASS_ORDINARY,
+	CLASS_PREFERRED				/* this server leads the main group, which is another one */
+} PriorityClass;
+
+void
+raft_labels_publish(void)
+{
+	bool		has_stopped_node = false;
+
+	/* a commit whose label we do not see sets the flag again */
+	raft_shared->labels_changed = false;
+	pg_memory_barrier();
+	InvalidateCatalogSnapshot();
+
+	foreach_tuple(tuple, raft_catalog_all(SharedSecLabelRelationId, NULL))
+	{
+		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT(tuple);
+
+		if (form->classoid == DatabaseRelationId && raft_database_is_member(form->objoid))
+			has_stopped_node |= raft_group_find(form->objoid) == NULL &&
+				!raft_database_is_alone(form->objoid);
+	}
+	raft_shared->has_stopped_node = has_stopped_node;
+	raft_shared->roles_database = raft_roles_database();
+}
+
+List *
+raft_other_groups(RaftGroup *group)
+{
+	List	   *others = NIL;
+
+	for (int i = 0; i < raft_shared->n_groups; i++)
+	{
+		if (&raft_shared->groups[i] != group && raft_shared->groups[i].state == RAFT_GROUP_RUNNING)
+			others = lappend(others, &raft_shared->groups[i]);
+	}
+	return others;
+}
+
+/*
+ * Returns true if group a should be the main group rather than b.  That is the one that governs the
+ * roles; without it, the one with the lowest id, on which all servers agree.
+ */
+static bool
+precedes(RaftGroup *a, RaftGroup *b)
+{
+	Oid			governing = raft_shared->roles_database;
+
+	if (a->database == governing || b->database == governing)
+		return a->database == governing;
+	return memcmp(a->group_id, b->group_id, RAFT_GROUP_ID_BYTES) < 0;
+}
+
+/*
+ * Returns true if this server's node of the group could not take over from its leader.  A group
+ * that has had no election yet does not count, or forming it would make the others move.
+ */
+static bool
+cannot_lead(RaftGroup *group)
+{
+	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+	const RaftGroupMember *self = raft_group_find_member(members, n, group->node_id);
+	RaftLeadership leadership;
+
+	if (n <= 1)
+		return n == 0 && group->state == RAFT_GROUP_FAILED;
+	raft_group_get_status(group, status);
+	raft_group_get_leadership(group, &leadership);
+	return group->state == RAFT_GROUP_FAILED ||
+		(status->term != 0 && (self == NULL || !raft_member_may_lead(self->flags) ||
+							   !leadership.has_quorum || status->health != RAFT_HEALTHY));
+}
+
+/*
+ * The last bit of a priority says that the server leads some group, as the leader's own always
+ * does.  So it causes no transfer, but among equal successors one wins to which no other group has
+ * to move.
+ */
+uint32
+raft_group_priority(RaftGroup *group)
+{
+	PriorityClass class = raft_shared->has_stopped_node ? CLASS_AVOIDED : CLASS_ORDINARY;
+	RaftGroup  *main_group = group;
+	bool		leads = raft_group_role(group) == RAFT_LEADER;
+
+	for (int i = 0; i < raft_shared->n_groups; i++)
+	{
+		RaftGroup  *other = &raft_shared->groups[i];
+
+		if (other == group || other->state == RAFT_GROUP_FREE)
+			continue;
+		if (cannot_lead(other))
+			class = CLASS_AVOIDED;
+		if (other->state == RAFT_GROUP_RUNNING && precedes(other, main_group))
+			main_group = other;
+		leads |= raft_group_role(other) == RAFT_LEADER;
+	}
+	if (main_group != group && raft_group_role(main_group) == RAFT_LEADER)
+		class = CLASS_PREFERRED;
+	Assert(raft_priority <= RAFT_MAX_PRIORITY);
+	return (class * (RAFT_MAX_PRIORITY + 1) + raft_priority) * 2 + leads;
+}
+
+int
+raft_configured_priority(uint64 priority)
+{
+	return priority / 2 % (RAFT_MAX_PRIORITY + 1);
+}

@@ -1,0 +1,113 @@
+# The owner of a replicated database gets plain copies of it, and of its schema: in the way that the
+# error of CREATE DATABASE ... TEMPLATE describes, and in those of the manual.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftManual;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	spares   => ['laptop'],
+	settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
+my $leader = RaftManual::start($cluster);
+my ($follower) = $cluster->others($leader);
+
+$cluster->define(
+	q{ALTER ROLE app CREATEDB; ALTER DATABASE postgres OWNER TO app; ALTER TABLE item OWNER TO app;
+	SET LOCAL ROLE app; CREATE EXTENSION pg_trgm; CREATE INDEX ON item USING gin (word gin_trgm_ops)});
+
+# Runs a shell command as the owner, and returns all that it prints.
+sub shell
+{
+	my ($name, $command) = @_;
+	my $output;
+	local @ENV{qw(PGHOST PGPORT PGUSER)} =
+	  ($cluster->node($name)->host, $cluster->node($name)->port, 'app');
+
+	IPC::Run::run([ qw(bash -e -o pipefail -c), $command ], \undef, '>&', \$output)
+	  or $output .= 'ERROR: failed';
+	return $output;
+}
+
+sub error_of
+{
+	my ($name, $sql, %options) = @_;
+	return $cluster->client($name, user => 'app', dbname => 'template1', %options)->query($sql)
+	  ->{error} // {};
+}
+
+# Adds a row, and returns the ids in that database and its extensions.
+sub use_copy
+{
+	my ($name, $database) = @_;
+
+	return $cluster->node($name)->safe_psql(
+		$database, q{SET ROLE app; INSERT INTO item (word) VALUES ('new');
+		SELECT count(*), (SELECT string_agg(extname, ' ' ORDER BY extname) FROM pg_extension) FROM item});
+}
+
+# --- CREATE DATABASE ... TEMPLATE ---
+
+foreach my $name ($leader, $follower)
+{
+	my $error = error_of($name, 'CREATE DATABASE copy TEMPLATE postgres');
+	my ($command) = ($error->{H} // '') =~ /create an empty database and load a dump: (.*)/;
+
+	is($error->{C}, '0A000', "a node is refused as a template on $name");
+	unlike(shell($name, "createdb --maintenance-db=template1 copy; " . ($command // 'false')),
+		qr/ERROR/, '... with a hint that works');
+	is(use_copy($name, 'copy'), '4|pg_trgm plpgsql', '... and gives a plain, writable copy');
+}
+is(RaftManual::words($cluster, $leader), 'x y z', 'the original has not changed');
+is_deeply(error_of($leader, "CREATE DATABASE like_$_ TEMPLATE $_"), {}, "TEMPLATE $_ works")
+  foreach qw(copy default);
+
+$cluster->value($follower, 'SELECT raft_stop()');
+is(error_of($follower, q{CREATE DATABASE clone TEMPLATE = 'postgres'})->{C},
+	'0A000', 'a stopped node is refused, too');
+$cluster->start_groups($follower);
+
+# --- the schema, dumped and loaded as Rails and dbmate do ---
+
+my $dump = 'pg_dump --schema-only --no-privileges --no-owner';
+my $load = 'psql -Xq -o /dev/null -v ON_ERROR_STOP=1';
+
+is(shell($leader, "createdb test; $dump postgres | $load test"),
+	'', "the owner's schema dump loads into the owner's test database");
+is(use_copy($leader, 'test'), '1|pg_trgm plpgsql', '... which is a plain one');
+is(error_of($leader, 'CREATE EXTENSION IF NOT EXISTS raft_pg', dbname => 'test')->{C},
+	'42501', 'outside a dump, the owner is still told that only superusers create the extension');
+
+# A developer's machine does not load raft_pg.
+$cluster->node('laptop')->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
+$cluster->node('laptop')->start;
+$cluster->node('laptop')->safe_psql('postgres', 'CREATE ROLE app LOGIN CREATEDB');
+$cluster->define('GRANT EXECUTE ON FUNCTION raft_barrier TO app');
+
+my $file = PostgreSQL::Test::Utils::tempdir() . '/structure.sql';
+my $text = RaftManual::section('Keep a schema file');
+my ($major) = $cluster->node($leader)->pg_version =~ /^(\d+)/;
+my @options = $text =~ /`(?:structure_dump_flags = |dbmate dump -- )\[?("?--extension=[^]`]*)/g;
+
+is(scalar @options, 2, 'the manual gives the option for Rails and for dbmate');
+push @options, $text =~ /`(--exclude-extension=\w+)`/ if $major >= 17;
+foreach my $i (keys @options)
+{
+	is(shell($leader, "pg_dump --schema-only --no-owner $options[$i] -f $file postgres"),
+		'', "the owner dumps with $options[$i]");
+	unlike(slurp_file($file), qr/raft/, '... a file that does not name raft_pg');
+	is(shell('laptop', "createdb test$i; $load -f $file test$i"), '', '... and loads without it');
+	is(use_copy('laptop', "test$i"), '1|pg_trgm plpgsql', '... with the other extensions');
+}
+
+RaftManual::perform($cluster, 'Copy the database');
+is(use_copy($leader, 'staging'), '4|pg_trgm plpgsql raft_pg', 'a superuser copies as the manual says');
+is($cluster->value($leader, 'SELECT state FROM raft_state()', dbname => 'staging'),
+	'not started', '... and the copy is no node');
+
+done_testing();

@@ -1,0 +1,146 @@
+# raft_check() reports what the members' servers do not share: databases, rules for authentication
+# and settings.  The members' role is no superuser, and no secret leaves its server.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftManual;
+use Test::More;
+
+{
+
+	package OwnRole;
+	our @ISA = ('RaftCluster');
+	sub conninfo { my $self = shift; return $self->SUPER::conninfo(@_) =~ s/user=\w+/user=raft/r; }
+}
+
+my $cluster = OwnRole->new(settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
+my $leader  = RaftManual::start($cluster);
+my ($odd, $third) = $cluster->others($leader);
+
+$cluster->define('CREATE ROLE monitor LOGIN IN ROLE pg_monitor');
+
+sub run { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('template1', $sql); }
+sub ask { return $cluster->value(@_, user => 'monitor') // 'no answer'; }
+
+# Passes once the findings are exactly these, whichever node is asked.
+sub reports
+{
+	my ($findings, $property) = @_;
+	my $query = q{SELECT coalesce(string_agg(concat_ws(' ', node, problem, object), '; '), '')
+		FROM raft_check() WHERE detail <> '' AND remedy <> ''};
+	my @found;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	$cluster->wait_until(
+		$property,
+		sub {
+			!grep { $_ ne $findings } @found = map { ask($_, $query) } $cluster->names;
+		});
+	return is_deeply(\@found, [ ($findings) x 3 ], $property);
+}
+
+sub detail { return ask($third, "SELECT detail FROM raft_check() WHERE object = '$_[0]'"); }
+
+# Gives a file of a server its first contents and these lines, and reloads it.
+my %original;
+
+sub edit
+{
+	my ($name, $file, @lines) = @_;
+	my $path = $cluster->node($name)->data_dir . "/$file";
+
+	$original{$path} //= slurp_file($path);
+	truncate $path, 0;
+	append_to_file($path, join "\n", $original{$path}, @lines, '');
+	$cluster->node($name)->reload;
+	return;
+}
+
+reports('', 'servers that were set up alike do not differ');
+
+# --- databases ---
+
+run($_, 'CREATE DATABASE billing') foreach $leader, $odd;
+reports(join('; ', map { "$_ local database billing" } sort $leader, $odd),
+	'a database that is not replicated is reported');
+$cluster->node($leader)->safe_psql('billing', 'CREATE EXTENSION raft_pg; SELECT raft_start()');
+run($odd, 'DROP DATABASE billing');
+reports('', 'but not one that has a group of its own');
+
+# The manual's "app" is "postgres" in these tests, so another database of initdb stands in for that.
+$cluster->node($odd)->safe_psql('template1', 'ALTER DATABASE template1 IS_TEMPLATE false');
+reports('', 'nor an empty database of initdb');
+run($odd, 'CREATE TABLE forgotten (id int)');
+reports("$odd local database template1", 'until it has a table');
+run($odd, 'ALTER DATABASE template1 IS_TEMPLATE true');
+
+# --- pg_hba.conf ---
+
+my @rules = ('host all ann 10.0.0.0/8 scram-sha-256', 'host all all 10.0.0.0/8 reject');
+edit($_, 'pg_hba.conf', @rules) foreach $leader, $third;
+reports("$odd authentication pg_hba.conf", 'a missing rule is reported');
+like(detail('pg_hba.conf'),
+	qr/^Its rule \d+ is missing, but that of node "$leader" is "host all ann 10.0.0.0 255.0.0.0 scram-sha-256"/,
+	'... and shown');
+edit($odd, 'pg_hba.conf', '# ann', 'host  all  ann  10.0.0.0 255.0.0.0  scram-sha-256', '', $rules[1]);
+reports('', 'comments and layout do not count');
+edit($odd, 'pg_hba.conf', reverse @rules);
+reports("$odd authentication pg_hba.conf", 'the order does');
+
+my $ldap = 'host all all 10.0.0.0/8 ldap ldapbasedn=x ldapbinddn=y ldapbindpasswd="sesame, open"';
+edit($_, 'pg_hba.conf', "$ldap ldapserver=old") foreach $leader, $third;
+edit(
+	$odd, 'pg_hba.conf', "$ldap ldapserver=new",
+	'host all all 10.0.0.0/8 radius radiusservers=127.0.0.1 radiussecrets=sesame',
+	'host all all 10.0.0.0/8 ldap ldapbindpasswd sesame');
+like(detail('pg_hba.conf'), qr/ldapserver=new .*ldapbindpasswd=\(hidden\).*ldapserver=old/,
+	'so do the options');
+$cluster->node($odd)->append_conf('postgresql.auto.conf',
+	"primary_conninfo = 'password=sesame'\nssl_passphrase_command = 'echo sesame'");
+$cluster->node($odd)->reload;
+is( $cluster->value($odd, q{SELECT count(*) FILTER (WHERE value ~ 'sesame|open"'),
+		count(*) FROM raft.facts() HAVING count(*) > 0}, user => $_),
+	0, "role $_ learns no secret") foreach qw(raft monitor);
+edit($_, 'pg_hba.conf') foreach $cluster->names;
+
+edit($odd, 'pg_ident.conf', 'staff ann app');
+reports("$odd authentication pg_ident.conf", 'a map of user names is compared, too');
+edit($odd, 'pg_ident.conf');
+
+# --- settings ---
+
+edit(
+	$odd, 'postgresql.conf',
+	q{archive_command = 'true'},
+	'raft_pg.priority = 50',
+	q{work_mem = '4096kB'});
+reports('', 'settings that are local by nature, or only spelled differently, are not reported');
+
+my %differing = (
+	'app.tenant'                    => 'blue',    # no library defines it
+	'default_transaction_read_only' => 'on',      # raft_pg sets it on followers
+	'lock_timeout'                  => '1min',    # members set it when they connect
+	'plpgsql.extra_warnings'        => 'all',     # a session may not have loaded its library
+	'raft_pg.sequence_gap'          => '77',
+	'random_page_cost'              => '1.1',
+	'search_path'                   => 'public, app',    # raft_check() sets it
+	'statement_timeout'             => '1h',      # it is forced on members
+	'work_mem'                      => '5MB');
+edit($odd, 'postgresql.conf', map { "$_ = '$differing{$_}'" } keys %differing);
+reports(join('; ', map { "$odd setting $_" } sort keys %differing), 'any other one is');
+is( detail('app.tenant'),
+	qq{Its configuration files have "blue", but those of node "$leader" have no value.},
+	'... with its values');
+is( $cluster->client($odd, user => 'monitor', options => '-c work_mem=4MB')
+	  ->value(q{SELECT count(*) FROM raft_check() WHERE object = 'work_mem'}),
+	1, '... even if the caller overrides it');
+edit($_, 'postgresql.conf', map { "$_ = '$differing{$_}'" } keys %differing)
+  foreach $leader, $third;
+reports('', 'until all servers have it');
+
+done_testing();

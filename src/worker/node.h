@@ -200,6 +200,7 @@ typedef struct RaftNode
 
 	uint32		priority;		/* as the core has it */
 	RaftTime	priority_checked;
+	RaftTime	priority_held;	/* last check at which it had not fallen */
 
 	RaftStatus	published;		/* state of the core at the end of the last iteration */
 	RaftGroupStatus status;		/* published by publish.c; also contains the counters */

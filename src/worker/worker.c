@@ -55,15 +55,21 @@ update_settings(RaftNode *node)
 
 /*
  * Tells the core if the server's other groups have changed this node's priority.  It depends on
- * their contact with a quorum, which ends without an event, so we look once per heartbeat.
+ * their contact with a quorum, which ends without an event, so we look once per heartbeat.  A lower
+ * priority must last for an election timeout: an election in another group is no reason for it.
  */
 static void
 watch_priority(RaftNode *node)
 {
+	uint32		priority;
+
 	if (node->now - node->priority_checked < (RaftTime) raft_heartbeat_interval_ms * 1000)
 		return;
 	node->priority_checked = node->now;
-	if (raft_group_priority(node->group) != node->priority)
+	priority = raft_group_priority(node->group);
+	if (priority >= node->priority)
+		node->priority_held = node->now;
+	if (priority > node->priority || node->now - node->priority_held >= raft_election_timeout())
 		update_settings(node);
 }
 

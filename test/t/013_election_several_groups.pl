@@ -54,9 +54,11 @@ sub moved
 			  "SELECT string_agg(reason, '|') FROM pg_stat_raft_history WHERE event_time > '$since'";
 
 			push @found, map { "$database: $_" } split /\|/,
-			  ask($name, $database, "$reasons AND event = 'transfer' AND reason !~ 'called|stopping'");
+			  ask($name, $database,
+				"$reasons AND event = 'transfer' AND reason !~ 'called|stopping'");
 			$was_slow ||= ask($name, $database,
-				"$reasons AND (reason ~ 'silent for \\d+ ms\$|no majority' OR event = 'transfer failed')");
+				"$reasons AND (reason ~ 'silent for \\d+ ms\$|no majority' OR event = 'transfer failed')"
+			);
 		}
 	}
 	$since = (grep { $_ } map { ask($_, 'postgres', 'SELECT now()') } $cluster->names)[0];
@@ -91,13 +93,14 @@ my $together = 'one server is to lead all groups';
 
 my ($founder) = $cluster->others($first);
 my $members = JSON::PP->new->encode(
-	{ map { $alias{$_} => $cluster->conninfo($_) =~ s/dbname=postgres/dbname=billing/r } qw(a b c) });
+	{   map { $alias{$_} => $cluster->conninfo($_) =~ s/dbname=postgres/dbname=billing/r }
+		  qw(a b c) });
 
 foreach my $name ($cluster->names)
 {
 	$cluster->node($name)->safe_psql('template1', 'CREATE DATABASE billing');
 	$cluster->node($name)->safe_psql('billing',
-		    'CREATE EXTENSION raft_pg;'
+			'CREATE EXTENSION raft_pg;'
 		  . ($name eq $founder ? 'CREATE TABLE invoice (id int PRIMARY KEY);' : '')
 		  . "SELECT raft_start('$alias{$name}', '$members')");
 }
@@ -113,8 +116,9 @@ foreach my $database (@databases)
 {
 	my ($next) = $cluster->others($leader);
 
-	is(switch($leader, $database, $next),
-		'follower follower', "a switchover of $database hands over all groups before it returns");
+	is( switch ($leader, $database, $next),
+		'follower follower',
+		"a switchover of $database hands over all groups before it returns");
 	is($leader = common_leader(), $next, '... to the same server');
 }
 stays('and they stay there');
@@ -146,9 +150,8 @@ $cluster->wait_until('the restarted server', sub { ask($dead, $_, 'SELECT raft_b
   foreach @databases;
 ask($preferred, 'billing', 'SET raft_pg.local_writes = on; INSERT INTO invoice VALUES (1)');
 ask($preferred, 'billing', 'SELECT raft_stop()');
-ok($leader = common_leader($cluster->others($preferred)),
-	'the groups leave a server on which one of them is stopped')
-  or die;
+ok( $leader = common_leader($cluster->others($preferred)),
+	'the groups leave a server on which one of them is stopped') or die;
 moved("postgres: $together", '... for where that one is led');
 
 # Now the node runs, but cannot apply its log.
@@ -169,9 +172,11 @@ if ($ENV{RAFT_LONG})
 	my $member = $cluster->conninfo($next) =~ s/dbname=postgres/dbname=billing/r;
 
 	$cluster->node($preferred)->safe_psql('billing', 'SELECT raft_leave()');
-	$cluster->node($preferred)->safe_psql('template1', 'DROP DATABASE billing (FORCE); CREATE DATABASE billing');
+	$cluster->node($preferred)
+	  ->safe_psql('template1', 'DROP DATABASE billing (FORCE); CREATE DATABASE billing');
 	$cluster->node($preferred)->safe_psql('billing',
-		"CREATE EXTENSION raft_pg; SELECT raft_start('w', join_to => '$member', role => 'witness')");
+		"CREATE EXTENSION raft_pg; SELECT raft_start('w', join_to => '$member', role => 'witness')"
+	);
 	ok(common_leader($cluster->others($preferred)), 'the groups leave a server with a witness');
 	moved("postgres: $together", '... by one transfer');
 	stays('... and stay away');

@@ -89,8 +89,8 @@ $cluster->node('laptop')->start;
 $cluster->node('laptop')->safe_psql('postgres', 'CREATE ROLE app LOGIN CREATEDB');
 $cluster->define('GRANT EXECUTE ON FUNCTION raft_barrier TO app');
 
-my $file = PostgreSQL::Test::Utils::tempdir() . '/structure.sql';
-my $text = RaftManual::section('Keep a schema file');
+my $file    = PostgreSQL::Test::Utils::tempdir() . '/structure.sql';
+my $text    = RaftManual::section('Keep a schema file');
 my ($major) = $cluster->node($leader)->pg_version =~ /^(\d+)/;
 my @options = $text =~ /`(?:structure_dump_flags = |dbmate dump -- )\[?("?--extension=[^]`]*)/g;
 
@@ -106,7 +106,9 @@ foreach my $i (keys @options)
 }
 
 RaftManual::perform($cluster, 'Copy the database');
-is(use_copy($leader, 'staging'), '4|pg_trgm plpgsql raft_pg', 'a superuser copies as the manual says');
+is( use_copy($leader, 'staging'),
+	'4|pg_trgm plpgsql raft_pg',
+	'a superuser copies as the manual says');
 is($cluster->value($leader, 'SELECT state FROM raft_state()', dbname => 'staging'),
 	'not started', '... and the copy is no node');
 

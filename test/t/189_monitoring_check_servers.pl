@@ -84,10 +84,12 @@ run($odd, 'ALTER DATABASE template1 IS_TEMPLATE true');
 my @rules = ('host all ann 10.0.0.0/8 scram-sha-256', 'host all all 10.0.0.0/8 reject');
 edit($_, 'pg_hba.conf', @rules) foreach $leader, $third;
 reports("$odd authentication pg_hba.conf", 'a missing rule is reported');
-like(detail('pg_hba.conf'),
+like(
+	detail('pg_hba.conf'),
 	qr/^Its rule \d+ is missing, but that of node "$leader" is "host all ann 10.0.0.0 255.0.0.0 scram-sha-256"/,
 	'... and shown');
-edit($odd, 'pg_hba.conf', '# ann', 'host  all  ann  10.0.0.0 255.0.0.0  scram-sha-256', '', $rules[1]);
+edit($odd, 'pg_hba.conf', '# ann', 'host  all  ann  10.0.0.0 255.0.0.0  scram-sha-256',
+	'', $rules[1]);
 reports('', 'comments and layout do not count');
 edit($odd, 'pg_hba.conf', reverse @rules);
 reports("$odd authentication pg_hba.conf", 'the order does');
@@ -95,17 +97,23 @@ reports("$odd authentication pg_hba.conf", 'the order does');
 my $ldap = 'host all all 10.0.0.0/8 ldap ldapbasedn=x ldapbinddn=y ldapbindpasswd="sesame, open"';
 edit($_, 'pg_hba.conf', "$ldap ldapserver=old") foreach $leader, $third;
 edit(
-	$odd, 'pg_hba.conf', "$ldap ldapserver=new",
+	$odd, 'pg_hba.conf',
+	"$ldap ldapserver=new",
 	'host all all 10.0.0.0/8 radius radiusservers=127.0.0.1 radiussecrets=sesame',
 	'host all all 10.0.0.0/8 ldap ldapbindpasswd sesame');
-like(detail('pg_hba.conf'), qr/ldapserver=new .*ldapbindpasswd=\(hidden\).*ldapserver=old/,
+like(
+	detail('pg_hba.conf'),
+	qr/ldapserver=new .*ldapbindpasswd=\(hidden\).*ldapserver=old/,
 	'so do the options');
-$cluster->node($odd)->append_conf('postgresql.auto.conf',
+$cluster->node($odd)
+  ->append_conf('postgresql.auto.conf',
 	"primary_conninfo = 'password=sesame'\nssl_passphrase_command = 'echo sesame'");
 $cluster->node($odd)->reload;
-is( $cluster->value($odd, q{SELECT count(*) FILTER (WHERE value ~ 'sesame|open"'),
+is( $cluster->value(
+		$odd, q{SELECT count(*) FILTER (WHERE value ~ 'sesame|open"'),
 		count(*) FROM raft.facts() HAVING count(*) > 0}, user => $_),
-	0, "role $_ learns no secret") foreach qw(raft monitor);
+	0,
+	"role $_ learns no secret") foreach qw(raft monitor);
 edit($_, 'pg_hba.conf') foreach $cluster->names;
 
 edit($odd, 'pg_ident.conf', 'staff ann app');
@@ -122,14 +130,14 @@ edit(
 reports('', 'settings that are local by nature, or only spelled differently, are not reported');
 
 my %differing = (
-	'app.tenant'                    => 'blue',    # no library defines it
-	'default_transaction_read_only' => 'on',      # raft_pg sets it on followers
-	'lock_timeout'                  => '1min',    # members set it when they connect
-	'plpgsql.extra_warnings'        => 'all',     # a session may not have loaded its library
+	'app.tenant'                    => 'blue',           # no library defines it
+	'default_transaction_read_only' => 'on',             # raft_pg sets it on followers
+	'lock_timeout'                  => '1min',           # members set it when they connect
+	'plpgsql.extra_warnings'        => 'all',            # a session may not have loaded its library
 	'raft_pg.sequence_gap'          => '77',
 	'random_page_cost'              => '1.1',
 	'search_path'                   => 'public, app',    # raft_check() sets it
-	'statement_timeout'             => '1h',      # it is forced on members
+	'statement_timeout'             => '1h',             # it is forced on members
 	'work_mem'                      => '5MB');
 edit($odd, 'postgresql.conf', map { "$_ = '$differing{$_}'" } keys %differing);
 reports(join('; ', map { "$odd setting $_" } sort keys %differing), 'any other one is');
@@ -138,7 +146,8 @@ is( detail('app.tenant'),
 	'... with its values');
 is( $cluster->client($odd, user => 'monitor', options => '-c work_mem=4MB')
 	  ->value(q{SELECT count(*) FROM raft_check() WHERE object = 'work_mem'}),
-	1, '... even if the caller overrides it');
+	1,
+	'... even if the caller overrides it');
 edit($_, 'postgresql.conf', map { "$_ = '$differing{$_}'" } keys %differing)
   foreach $leader, $third;
 reports('', 'until all servers have it');

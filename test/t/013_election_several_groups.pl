@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'fsync' => 'off' });
+my $cluster = RaftCluster->new(settings => { 'fsync' => 'off', 'raft_pg.drain_timeout' => '8s' });
 my $first   = $cluster->start;
 
 # The second group has other names for its nodes, in another order.
@@ -122,6 +122,17 @@ foreach my $database (@databases)
 	is($leader = common_leader(), $next, '... to the same server');
 }
 stays('and they stay there');
+
+if ($ENV{RAFT_LONG})
+{
+	my ($next) = $cluster->others($leader);
+	my $client = $cluster->client($leader, ordinary => 1);
+
+	$client->query('BEGIN; CREATE TABLE never ()');
+	switch($leader, 'billing', $next);
+	ok($leader = common_leader($next), 'a switchover waits for a long drain of the main group');
+	moved('', '... and the other one does not come back meanwhile');
+}
 
 # --- a failover that ends with two leaders ---
 

@@ -20,6 +20,7 @@
 #include "access/htup_details.h"
 #include "catalog/pg_database.h"
 #include "catalog/pg_shseclabel.h"
+#include "server/group/control.h"
 #include "server/group/shared.h"
 #include "util/catalog_rows.h"
 #include "utils/snapmgr.h"
@@ -106,7 +107,8 @@ cannot_lead(RaftGroup *group)
 /*
  * The last bit of a priority says that the server leads some group, as the leader's own always
  * does.  So it causes no transfer, but among equal successors one wins to which no other group has
- * to move.
+ * to move.  During a switchover this server is not preferred, or a group that has left would come
+ * back while the next one drains.
  */
 uint32
 raft_group_priority(RaftGroup *group)
@@ -114,6 +116,7 @@ raft_group_priority(RaftGroup *group)
 	PriorityClass class = raft_shared->has_stopped_node ? CLASS_AVOIDED : CLASS_ORDINARY;
 	RaftGroup  *main_group = group;
 	bool		leads = raft_group_role(group) == RAFT_LEADER;
+	bool		is_leaving = false;
 
 	for (int i = 0; i < raft_shared->n_groups; i++)
 	{
@@ -126,8 +129,9 @@ raft_group_priority(RaftGroup *group)
 		if (other->state == RAFT_GROUP_RUNNING && precedes(other, main_group))
 			main_group = other;
 		leads |= raft_group_role(other) == RAFT_LEADER;
+		is_leaving |= raft_transfer_wanted(other) != 0;
 	}
-	if (main_group != group && raft_group_role(main_group) == RAFT_LEADER)
+	if (main_group != group && raft_group_role(main_group) == RAFT_LEADER && !is_leaving)
 		class = CLASS_PREFERRED;
 	Assert(raft_priority <= RAFT_MAX_PRIORITY);
 	return (class * (RAFT_MAX_PRIORITY + 1) + raft_priority) * 2 + leads;

@@ -118,8 +118,8 @@ foreach my $database (@databases)
 
 	is( switch ($leader, $database, $next),
 		'follower follower',
-		"a switchover of $database hands over all groups before it returns");
-	is($leader = common_leader(), $next, '... to the same server');
+		'a switchover hands over all groups before it returns');
+	is($leader = common_leader(), $next, "... to the same server, if it is called in $database");
 }
 stays('and they stay there');
 
@@ -129,7 +129,7 @@ if ($ENV{RAFT_LONG})
 	my $client = $cluster->client($leader, ordinary => 1);
 
 	$client->query('BEGIN; CREATE TABLE never ()');
-	switch($leader, 'billing', $next);
+	switch ($leader, 'billing', $next);
 	ok($leader = common_leader($next), 'a switchover waits for a long drain of the main group');
 	moved('', '... and the other one does not come back meanwhile');
 }

@@ -76,7 +76,7 @@ sub stays
 }
 
 # Makes a switchover, and returns the roles of the former leader's nodes afterwards.
-sub switch
+sub switch_over
 {
 	my ($from, $database, $to) = @_;
 	my $name = $database eq 'billing' ? $alias{$to} : $to;
@@ -116,7 +116,7 @@ foreach my $database (@databases)
 {
 	my ($next) = $cluster->others($leader);
 
-	is( switch ($leader, $database, $next),
+	is( switch_over($leader, $database, $next),
 		'follower follower',
 		'a switchover hands over all groups before it returns');
 	is($leader = common_leader(), $next, "... to the same server, if it is called in $database");
@@ -129,7 +129,7 @@ if ($ENV{RAFT_LONG})
 	my $client = $cluster->client($leader, ordinary => 1);
 
 	$client->query('BEGIN; CREATE TABLE never ()');
-	switch ($leader, 'billing', $next);
+	switch_over($leader, 'billing', $next);
 	ok($leader = common_leader($next), 'a switchover waits for a long drain of the main group');
 	moved('', '... and the other one does not come back meanwhile');
 }

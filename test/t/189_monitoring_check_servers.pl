@@ -101,10 +101,14 @@ edit(
 	"$ldap ldapserver=new",
 	'host all all 10.0.0.0/8 radius radiusservers=127.0.0.1 radiussecrets=sesame',
 	'host all all 10.0.0.0/8 ldap ldapbindpasswd sesame');
-like(
-	detail('pg_hba.conf'),
-	qr/ldapserver=new .*ldapbindpasswd=\(hidden\).*ldapserver=old/,
-	'so do the options');
+SKIP:
+{
+	skip 'the server has no LDAP', 1 if !check_pg_config('#define USE_LDAP 1');
+	like(
+		detail('pg_hba.conf'),
+		qr/ldapserver=new .*ldapbindpasswd=\(hidden\).*ldapserver=old/,
+		'so do the options');
+}
 $cluster->node($odd)
   ->append_conf('postgresql.auto.conf',
 	"primary_conninfo = 'password=sesame'\nssl_passphrase_command = 'echo sesame'");

@@ -193,6 +193,7 @@ OBJS = \
 	src/replication/writeset/containers.o \
 	src/replication/writeset/decode.o \
 	src/replication/writeset/encode.o \
+	src/replication/writeset/events.o \
 	src/replication/writeset/identity.o \
 	src/replication/writeset/large_objects.o \
 	src/replication/writeset/layout.o \

@@ -357,6 +357,28 @@ CREATE FUNCTION raft.xact_status(xid8) RETURNS text
     AS 'MODULE_PATHNAME', 'raft_sql_xact_status' LANGUAGE c STRICT PARALLEL SAFE;
 COMMENT ON FUNCTION raft.xact_status(xid8) IS 'replaces pg_xact_status()';
 
+CREATE FUNCTION raft.emit_text(transactional boolean, prefix text, message text, flush boolean)
+    RETURNS pg_lsn AS 'MODULE_PATHNAME', 'raft_sql_emit_message' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.emit_text(boolean, text, text, boolean)
+    IS 'replaces pg_logical_emit_message(), so that all nodes get a transactional message';
+
+CREATE FUNCTION raft.emit_bytea(transactional boolean, prefix text, message bytea, flush boolean)
+    RETURNS pg_lsn AS 'MODULE_PATHNAME', 'raft_sql_emit_message' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.emit_bytea(boolean, text, bytea, boolean)
+    IS 'replaces pg_logical_emit_message(), so that all nodes get a transactional message';
+
+CREATE FUNCTION raft.published_tables(VARIADIC pubname text[], OUT pubid oid, OUT relid oid,
+                                      OUT attrs int2vector, OUT qual pg_node_tree)
+    RETURNS SETOF record AS 'MODULE_PATHNAME', 'raft_sql_published_tables' LANGUAGE c STABLE STRICT;
+COMMENT ON FUNCTION raft.published_tables(text[])
+    IS 'replaces pg_get_publication_tables(), and leaves out the tables of this schema';
+
+CREATE FUNCTION raft.published_tables_15(pubname text, OUT relid oid, OUT attrs int2vector,
+                                         OUT qual pg_node_tree)
+    RETURNS SETOF record AS 'MODULE_PATHNAME', 'raft_sql_published_tables' LANGUAGE c STABLE STRICT;
+COMMENT ON FUNCTION raft.published_tables_15(text)
+    IS 'the same as raft.published_tables(), for PostgreSQL 15';
+
 -- ---------------------------------------------------------------------------
 -- Between nodes
 -- ---------------------------------------------------------------------------
@@ -1723,6 +1745,10 @@ COMMENT ON FUNCTION @extschema@.raft_compact()
 -- Privileges: PUBLIC may only call what members call; pg_monitor may read status
 -- ---------------------------------------------------------------------------
 
+-- Logical decoding skips the rows of a table with this mark: see raft_events_hide_own_tables().
+UPDATE pg_catalog.pg_class SET relrewrite = oid
+    WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r';
+
 -- Revokes everything that others than the owner have on the objects above: what PostgreSQL grants
 -- to PUBLIC, and what ALTER DEFAULT PRIVILEGES in this database has granted to anybody.
 DO $$
@@ -1753,7 +1779,9 @@ GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.note_write TO PUBLIC;    -- every writer calls it, but not by SQL
 GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned,
-                          raft.current_snapshot, raft.xact_status TO PUBLIC;    -- as the originals
+                          raft.current_snapshot, raft.xact_status, raft.emit_text, raft.emit_bytea,
+                          raft.published_tables, raft.published_tables_15
+    TO PUBLIC;    -- as the originals
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),

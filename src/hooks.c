@@ -44,6 +44,7 @@
 #include "replication/roles/members.h"
 #include "replication/snapshot/historic.h"
 #include "replication/snapshot/kept_files.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
@@ -179,6 +180,8 @@ note_statement(const RaftUtility *call)
 		raft_client_resign();
 	}
 	raft_commit_before_statement(statement);
+	if (IsA(statement, TruncateStmt) && raft_keeps_events())
+		raft_events_before_truncate((TruncateStmt *) statement);
 	raft_utility_next(call);
 
 	/* these grant again what a REVOKE has taken from the group, as a part of the statement */
@@ -402,7 +405,10 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 		raft_xid_functions_before_drop();
 	}
 	if (access == OAT_TRUNCATE)
+	{
 		check_write(object_id, false);
+		raft_events_note_truncated(object_id);
+	}
 	if (!raft_is_applier && access == OAT_FUNCTION_EXECUTE)
 		raft_local_note_call(object_id);
 	if (access == OAT_FUNCTION_EXECUTE && object_id == F_LO_OPEN)

@@ -318,6 +318,19 @@ typedef int RaftInsertOptions;
 #define raft_invalidate_decoding(oid)	((void) (oid))
 #endif
 
+/*
+ * Since 17 the functions for logical messages have another argument.  So the names that fmgroids.h
+ * has for them depend on the version, and their OIDs do not.
+ */
+#define RAFT_F_EMIT_TEXT			3577
+#define RAFT_F_EMIT_BYTEA			3578
+#define RAFT_F_PUBLICATION_TABLES	6119
+#if PG_VERSION_NUM >= 170000
+#define raft_log_message(prefix, data, size)	LogLogicalMessage(prefix, data, size, true, false)
+#else
+#define raft_log_message(prefix, data, size)	LogLogicalMessage(prefix, data, size, true)
+#endif
+
 /* Has the current transaction given an existing relation a new file? */
 #if PG_VERSION_NUM >= 160000
 #define raft_has_new_file(relation) \

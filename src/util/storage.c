@@ -115,17 +115,20 @@ rebuild_indexes(Relation table)
 }
 
 void
-raft_storage_report_emptied(Relation table)
+raft_storage_log_truncate(const List *tables, uint8 flags)
 {
-	Oid			oid = RelationGetRelid(table);
-	xl_heap_truncate record = {.dbId = MyDatabaseId,.nrelids = 1,.flags = 0};
+	xl_heap_truncate record = {.dbId = MyDatabaseId,.nrelids = list_length(tables),.flags = flags};
+	Oid		   *oids;
 
-	pgstat_count_truncate(table);
-	if (!RelationIsLogicallyLogged(table))
+	if (!XLogLogicalInfoActive() || tables == NIL)
 		return;
+	oids = palloc(record.nrelids * sizeof(Oid));
+	for (int i = 0; i < list_length(tables); i++)
+		oids[i] = list_nth_oid(tables, i);
+	(void) GetCurrentTransactionId();	/* this may be its first record */
 	XLogBeginInsert();
 	XLogRegisterData((char *) &record, SizeOfHeapTruncate);
-	XLogRegisterData((char *) &oid, sizeof(Oid));
+	XLogRegisterData((char *) oids, record.nrelids * sizeof(Oid));
 	XLogSetRecordFlags(XLOG_INCLUDE_ORIGIN);
 	(void) XLogInsert(RM_HEAP_ID, XLOG_HEAP_TRUNCATE);
 }
@@ -147,7 +150,7 @@ raft_storage_renew(Relation table)
 		table_close(values, NoLock);
 	}
 	CommandCounterIncrement();
-	raft_storage_report_emptied(table);
+	pgstat_count_truncate(table);
 }
 
 void

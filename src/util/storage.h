@@ -37,8 +37,8 @@ extern bool raft_storage_has_pages(Oid table);
  */
 extern void raft_storage_renew(Relation table);
 
-/* Tells the statistics and logical decoding that a table has got an empty file in another way. */
-extern void raft_storage_report_emptied(Relation table);
+/* Tells logical decoding that these tables (OIDs) are emptied, with the flags of xl_heap_truncate. */
+extern void raft_storage_log_truncate(const List *tables, uint8 flags);
 
 /*
  * A column with STORAGE PLAIN keeps the large values that it had before, so a row of another node

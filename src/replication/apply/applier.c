@@ -38,6 +38,7 @@
 #include "replication/order/shared.h"
 #include "replication/snapshot/kept_files.h"
 #include "replication/snapshot/snapshot.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/xids.h"
 #include "server/catalog/failures.h"
@@ -224,6 +225,8 @@ load_state(Applier *applier)
 	/* if this is too low, raft_position_check_aborted() stops us at the entry that is in doubt */
 	stored = raft_position_read(&applied, &upper_bound);
 	check_stored(applier, stored);
+	raft_events_hide_own_tables();
+	raft_xid_functions_replace(raft_xid_functions_are_replaced());	/* wal_level may have changed */
 	if (raft_unbuilt_list() != NIL)
 		raft_group_want_maintenance(applier->group);
 
@@ -365,7 +368,11 @@ read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 											   raft_applying_skips_end(applier->group));
 	if (undecided != 0)
 		last = Min(last, undecided - 1);
-	if (last >= first)
+
+	/* logical decoding shows a batch as one transaction; a leader like us forms no commit groups */
+	if (last >= first && raft_keeps_events())
+		batch = raft_batch_read(applier->reader, applier->decisions, first, first);
+	if (last >= first && batch == NULL)
 		batch = raft_batch_read(applier->reader, applier->decisions, first, last);
 	raft_session_commit();
 	MemoryContextSwitchTo(applier->batch_context);

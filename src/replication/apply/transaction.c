@@ -22,6 +22,7 @@
 #include "replication/indexes/creators.h"
 #include "replication/order/position.h"
 #include "replication/roles/roles.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/origin.h"
 #include "replication/writeset/segments.h"
@@ -101,7 +102,8 @@ next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
 		segments->chunks->await = NULL;
 	}
 	if (is_rows(segment) || segment->type == RAFT_SEGMENT_LARGE_OBJECTS ||
-		segment->type == RAFT_SEGMENT_CATALOG || segment->type == RAFT_SEGMENT_ALIGNMENT)
+		segment->type == RAFT_SEGMENT_CATALOG || segment->type == RAFT_SEGMENT_ALIGNMENT ||
+		segment->type == RAFT_SEGMENT_MESSAGE)
 		segments->rows = unconstify(char *, segment->data);
 	return true;
 }
@@ -119,7 +121,7 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 	{
 		if (!is_rows(&segment) && segment.type != RAFT_SEGMENT_SEQUENCE &&
 			segment.type != RAFT_SEGMENT_ORIGIN && segment.type != RAFT_SEGMENT_REQUEST &&
-			segment.type != RAFT_SEGMENT_NEXT_XID)
+			segment.type != RAFT_SEGMENT_NEXT_XID && segment.type != RAFT_SEGMENT_MESSAGE)
 			raft_targets_close(targets);	/* it may alter them */
 		switch ((RaftSegmentType) segment.type)
 		{
@@ -161,6 +163,10 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 			case RAFT_SEGMENT_STREAMED:
 				targets->are_many = segments->chunks != NULL;
 				raft_writeset_apply(targets, segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_MESSAGE:
+			case RAFT_SEGMENT_TRUNCATE:
+				raft_notice_apply(&segment);
 				break;
 			case RAFT_SEGMENT_LARGE_OBJECTS:
 				raft_large_objects_apply(segment.data, segment.size);

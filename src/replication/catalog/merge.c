@@ -504,7 +504,7 @@ take_toasted(const RaftMerge *merge, const NamedRelation *named, List *rows)
 RaftStore *
 raft_merge_end(RaftMerge *merge)
 {
-	bool		replaces_xids = OidIsValid(get_func_support(F_PG_CURRENT_XACT_ID));
+	bool		replaces_xids = raft_xid_functions_are_replaced();
 	List	   *toasted = NIL;
 
 	check_bytes(merge->has_end);

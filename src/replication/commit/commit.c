@@ -49,6 +49,7 @@
 #include "replication/order/shared.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/origin.h"
 #include "replication/writeset/unseen.h"
@@ -157,7 +158,7 @@ begin_pending_commit(RaftGroup *group, Size size)
 {
 	RaftCommitter committer = raft_fence_committer(group);
 	bool		is_plain = !raft_changes_definitions() && !raft_own_request_exists() &&
-		!raft_chunks_are_sent();
+		!raft_chunks_are_sent() && !raft_keeps_events();
 
 	if (raft_order_has_orphan(group))
 	{

@@ -15,9 +15,11 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/partition.h"
+#include "catalog/partition.h"
 #include "commands/sequence.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"
+#include "pgstat.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/order/commit_locks.h"
@@ -66,7 +68,7 @@ copy_table(const RaftSnapshotItem *item, bool is_new)
 	raft_assert(SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA);
 	raft_progress_set_phase(RAFT_SNAPSHOT_COPYING);
 	if (is_new)
-		raft_storage_report_emptied(table);
+		pgstat_count_truncate(table);
 	else
 	{
 		if (!item->is_own)
@@ -97,10 +99,37 @@ copy_sequence(const RaftSnapshotItem *item, bool is_new)
 							   Int64GetDatum(item->last_value), BoolGetDatum(item->is_called));
 }
 
+/*
+ * Tells logical decoding that all tables are emptied, in one event: a subscriber could not empty a
+ * table without those that refer to it.  A publication may know partitions only by their root.
+ */
+static void
+announce_tables(const List *items)
+{
+	List	   *tables = NIL;
+	const ListCell *cell;
+
+	foreach(cell, items)
+	{
+		const RaftSnapshotItem *item = lfirst(cell);
+
+		if (item->kind != RELKIND_RELATION || item->is_own ||
+			get_rel_persistence(item->oid) != RELPERSISTENCE_PERMANENT)
+			continue;
+		tables = lappend_oid(tables, item->oid);
+		if (raft_replicates_database() && get_rel_relispartition(item->oid))
+			tables = list_concat(tables, get_partition_ancestors(item->oid));
+	}
+	list_sort(tables, list_oid_cmp);
+	list_deduplicate_oid(tables);
+	raft_storage_log_truncate(tables, 0);
+}
+
 /* Copies the rows or the position of each item. */
 static void
 copy_items(const RaftSourceState *state)
 {
+	announce_tables(state->items);
 	foreach_ptr(const RaftSnapshotItem, item, state->items)
 	{
 		if (raft_item_has_rows(item))

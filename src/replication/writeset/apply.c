@@ -29,6 +29,7 @@
 #include "replication/indexes/settings.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/writeset/decode.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/search.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/writeset.h"
@@ -61,6 +62,8 @@ typedef struct Target
 	int			options;		/* for inserting a row */
 	TupleTableSlot *batch[BATCH_ROWS];	/* rows to insert; NULL until needed */
 	int			n_batched;
+	RaftDecoder *replacement;	/* is at that of the row that is being searched; NULL = none */
+	int			n_scans;		/* for single events */
 	BulkInsertState bulk;		/* only for many rows */
 	MemoryContext context;		/* lives as long as the table is open */
 } Target;
@@ -129,7 +132,7 @@ add_to_batch(Target *target, RaftDecoder *decoder)
 }
 
 static void
-insert_batch(Target *target)
+insert_batch(Target *target, int options)
 {
 	int			n = target->n_batched;
 	List	   *loosened;
@@ -139,7 +142,7 @@ insert_batch(Target *target)
 	loosened = raft_storage_loosen(target->table, target->batch, n);
 	if (n == 1)
 		table_tuple_insert(target->table, target->batch[0], GetCurrentCommandId(true),
-						   target->options, NULL);
+						   target->options | options, NULL);
 	else
 		table_multi_insert(target->table, target->batch, n, GetCurrentCommandId(true),
 						   target->options, target->bulk);
@@ -191,7 +194,21 @@ update_found(Target *target, const RaftWanted *wanted)
 static void
 change_found(Target *target, const RaftWanted *wanted)
 {
-	if (wanted->operation == RAFT_ROW_UPDATED)
+	HeapTupleHeader row = ExecFetchSlotHeapTuple(target->found, false, NULL)->t_data;
+	RaftWanted	new = {0, target->row->tts_values, target->row->tts_isnull, target->unchanged};
+
+	/* among events, heap_update() and heap_delete() must see what an earlier one has written */
+	if (raft_touched_by(HeapTupleHeaderGetXmin(row)) &&
+		HeapTupleHeaderGetCmin(row) == GetCurrentCommandId(false))
+		CommandCounterIncrement();
+	if (target->replacement != NULL)
+	{
+		(void) raft_decode_row(target->replacement, &new.operation, new.values, new.nulls,
+							   new.unchanged);
+		target->replacement = NULL;
+		update_found(target, &new);
+	}
+	else if (wanted->operation == RAFT_ROW_UPDATED)
 		update_found(target, wanted);
 	else
 		simple_table_tuple_delete(target->table, &target->found->tts_tid,
@@ -205,7 +222,7 @@ change_postponed(Target *target)
 
 	if (target->search == NULL || raft_search_postponed(target->search) == 0)
 		return;
-	insert_batch(target);		/* its values are in the memory that we reset */
+	insert_batch(target, 0);	/* its values are in the memory that we reset */
 	while ((wanted = raft_search_next(target->search, target->found)) != NULL)
 	{
 		ExecClearTuple(target->row);
@@ -250,25 +267,66 @@ change_row(Target *target, RaftRowOperation operation)
 	}
 }
 
+/*
+ * Updates or deletes the decoded row of an event.  One with a replacement may take or free unique
+ * values, so it is never postponed, nor does it overtake another.  Others are postponed only when
+ * their order has cost many scans.  Returns false if the row must be decoded again.
+ */
+static bool
+change_in_order(Target *target, RaftDecoder *decoder, RaftRowOperation operation)
+{
+	bool		is_replaced = operation == RAFT_ROW_DELETED &&
+		raft_decode_is_next(decoder, RAFT_ROW_REPLACEMENT);
+
+	if (target->search == NULL)
+		CommandCounterIncrement();	/* to see which indexes the insertions have left unbuilt */
+	else if (is_replaced && raft_search_postponed(target->search) > 0)
+	{
+		change_postponed(target);
+		return false;
+	}
+	target->replacement = is_replaced ? decoder : NULL;
+	change_row(target, operation);
+	if (raft_search_postponed(target->search) > 0 &&
+		(is_replaced || target->n_scans++ < RAFT_EVENT_SCANS))
+	{
+		change_postponed(target);
+		raft_search_restart(target->search, target->found);
+	}
+	return true;
+}
+
 /* Returns false if the table has no more rows in this segment. */
 static bool
 write_row(Target *target, RaftDecoder *decoder)
 {
+	const char *begin = decoder->next;
+	bool		is_copied = raft_decode_is_next(decoder, RAFT_ROW_COPIED);
 	RaftRowOperation operation;
 
-	if (raft_decode_is_next(decoder, RAFT_ROW_INSERTED))
+	if (is_copied || raft_decode_is_next(decoder, RAFT_ROW_INSERTED))
 	{
 		change_postponed(target);
 		add_to_batch(target, decoder);
+		if (is_copied)			/* heap_multi_insert() does not know this option */
+			insert_batch(target, TABLE_INSERT_NO_LOGICAL);
 		return true;
 	}
+	if (decoder->has_events)
+		insert_batch(target, 0);
 	ExecClearTuple(target->row);
 	if (!raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,
 						 target->unchanged))
 		return false;
-	if (operation == RAFT_ROW_SUCCESSOR)
+	if (operation == RAFT_ROW_SUCCESSOR || operation == RAFT_ROW_REPLACEMENT)
 		raft_report_corrupted("a successor without a deleted row");
-	change_row(target, operation);
+	if (!decoder->has_events)
+		change_row(target, operation);
+	else if (!change_in_order(target, decoder, operation))
+	{
+		decoder->next = begin;
+		return true;
+	}
 	if (operation == RAFT_ROW_DELETED && raft_decode_is_next(decoder, RAFT_ROW_SUCCESSOR))
 		add_to_batch(target, decoder);
 	if (raft_search_is_full(target->search))
@@ -291,7 +349,7 @@ write_rows(Target *target, RaftDecoder *decoder)
 	while (write_row(target, decoder))
 	{
 		if (target->n_batched == BATCH_ROWS || target->calls_functions)
-			insert_batch(target);
+			insert_batch(target, 0);
 		if (target->calls_functions)
 		{
 			CommandCounterIncrement();
@@ -301,7 +359,7 @@ write_rows(Target *target, RaftDecoder *decoder)
 			ResetPerTupleExprContext(target->estate);
 		CHECK_FOR_INTERRUPTS();
 	}
-	insert_batch(target);
+	insert_batch(target, 0);
 	MemoryContextSwitchTo(old_context);
 	ResetPerTupleExprContext(target->estate);
 }
@@ -412,6 +470,8 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 	if (decoded->is_emptied)
 	{
 		raft_storage_renew(table);
+		if (!decoder->has_events)
+			raft_storage_log_truncate(list_make1_oid(decoded->oid), 0);
 		raft_indexes_provide(table);
 		if (decoded->settings != NULL)	/* the builds have used others */
 			raft_index_settings_use(decoded->settings, table);
@@ -472,12 +532,28 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 	raft_become_self(&self);
 }
 
+/* Warns, once until that changes, if logical decoding on this node lacks the leader's events. */
+static void
+check_form(const RaftDecoder *decoder)
+{
+	static bool has_warned = false;
+
+	if (!decoder->has_events && !has_warned)
+		ereport(WARNING,
+				(errmsg("logical decoding on this node shows only the net effect of transactions"),
+				 errdetail("They come from a leader whose \"wal_level\" is not \"logical\"."),
+				 errhint("Give all servers the same value.")));
+	has_warned = !decoder->has_events;
+}
+
 static void
 apply_all(RaftTargets *targets, RaftDecoder *decoder, const char *data, Size size)
 {
 	RaftDecodedTable table;
 
 	raft_decode_begin(decoder, data, size);
+	if (raft_keeps_events())
+		check_form(decoder);
 	while (raft_decode_table(decoder, &table))
 		apply_table(targets, decoder, &table);
 }

@@ -3,7 +3,7 @@
  * bytes.h
  *	  The format of a write set.
  *
- *	  write set	version (1 byte), encoding of text, tables, perhaps RAFT_TABLE_CONTINUED
+ *	  write set	RaftWriteSetForm (1 byte), encoding of text, tables, perhaps RAFT_TABLE_CONTINUED
  *	  table		perhaps RAFT_TABLE_SETTINGS and the writer's settings (indexes/settings.h);
  *				RaftTableOperation, OID (4), columns, rows
  *	  columns	are their codecs portable (1), their number (2), each column
@@ -22,6 +22,12 @@
  * Tables are in the order in which they were first written.  Where the settings change between two
  * rows, the table begins anew.
  *
+ * That is the net effect.  A write set of events (events.c) has each change in the leader's order
+ * instead, and a table begins anew as often as needed.  Any update that does not keep the unique
+ * columns is a deleted row, followed by its replacement.  No updated or deleted row is the result
+ * of an update under the same heading, unless it has a replacement.  Logical decoding learns that
+ * a table is emptied from another segment.
+ *
  * A large write set is a series of such ones, each in a segment of its own.
  *
  *-------------------------------------------------------------------------
@@ -35,7 +41,14 @@
 #include "lib/stringinfo.h"
 #include "utils/builtins.h"
 
-#define RAFT_WRITESET_VERSION	1
+typedef enum RaftWriteSetForm
+{
+	RAFT_WRITESET_NET = 1,
+	RAFT_WRITESET_EVENTS = 'e'
+} RaftWriteSetForm;
+
+/* So many scans of a table are a fair price for the order of its events. */
+#define RAFT_EVENT_SCANS	16
 
 typedef enum RaftTableOperation
 {
@@ -50,6 +63,8 @@ typedef enum RaftRowOperation
 {
 	RAFT_ROW_DELETED = 'D',
 	RAFT_ROW_SUCCESSOR = 'S',
+	RAFT_ROW_REPLACEMENT = 'R', /* the deleted row is updated to this one instead */
+	RAFT_ROW_COPIED = 'C',		/* inserted by a rewrite, which logical decoding does not show */
 	RAFT_ROW_UPDATED = 'U',
 	RAFT_ROW_INSERTED = 'I'
 } RaftRowOperation;
@@ -58,7 +73,8 @@ typedef enum RaftRowOperation
 static inline bool
 raft_may_omit(RaftRowOperation operation, bool is_key)
 {
-	return operation == RAFT_ROW_SUCCESSOR || (operation == RAFT_ROW_UPDATED && !is_key);
+	return operation == RAFT_ROW_SUCCESSOR || operation == RAFT_ROW_REPLACEMENT ||
+		(operation == RAFT_ROW_UPDATED && !is_key);
 }
 
 /* Stored generated columns travel, since what a node computes might depend on its version. */

@@ -23,6 +23,7 @@
 #include "catalog/pg_class.h"
 #include "common/hashfn.h"
 #include "replication/indexes/writers.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/touched.h"
@@ -126,9 +127,8 @@ raft_touched_innermost(void)
 	return writers == NIL ? InvalidTransactionId : llast_oid(writers);
 }
 
-/* Notes that the current (sub)transaction touches something. */
-static void
-note_writer(void)
+void
+raft_touched_note_writer(void)
 {
 	TransactionId xid = GetCurrentTransactionId();
 	MemoryContext context;
@@ -236,7 +236,7 @@ touch_table(Relation table)
 	ResourceOwner owner = CurrentResourceOwner;
 	RaftTouched *touched;
 
-	note_writer();
+	raft_touched_note_writer();
 	touched = enter((RaftFile) {RelationGetRelid(table), table->rd_rel->relfilenode});
 	if (raft_touched_by(touched->by))
 		return touched;
@@ -247,6 +247,8 @@ touch_table(Relation table)
 	CurrentResourceOwner = owner;
 	touched->by = GetCurrentTransactionId();
 	touched->order = ++n_touched;
+	if (raft_keeps_events())
+		touched->since = GetCurrentCommandId(false);
 	return touched;
 }
 
@@ -346,7 +348,10 @@ note_version(Relation table, RaftTouched *touched, ItemPointer tid, bool is_new)
 void
 raft_touched_add(Relation table, ItemPointer tid, bool is_new)
 {
-	note_version(table, touch_unstreamable(table), tid, is_new);
+	RaftTouched *touched = touch_unstreamable(table);
+
+	note_version(table, touched, tid, is_new);
+	touched->n_found++;
 }
 
 /*
@@ -371,15 +376,20 @@ note_write(Relation table, ItemPointer old, ItemPointer new)
 		return false;
 	if (old == NULL && new == NULL)
 	{
-		set_mark(&touch_unstreamable(table)->truncated);
-		return false;
+		touched = touch_unstreamable(table);
+		set_mark(&touched->truncated);
 	}
-	touched = touch_table(table);
+	else
+		touched = touch_table(table);
 	if (old != NULL)
 		note_version(table, touched, old, false);
 	if (new != NULL)
 		note_version(table, touched, new, true);
-	if (++touched->n_noted >= touched->stream_at && can_stream)
+
+	/* streaming sends each table by itself, which would not keep the order of events */
+	if (raft_keeps_events())
+		raft_events_note_write(table, touched, old, new);
+	else if ((old != NULL || new != NULL) && ++touched->n_noted >= touched->stream_at && can_stream)
 		raft_streaming_hook(table, touched);
 	return false;
 }
@@ -462,7 +472,7 @@ raft_writeset_replace(Oid oid, bool is_frozen)
 bool
 raft_writeset_exist(void)
 {
-	return recent != NULL;
+	return TransactionIdIsValid(recent_writer);
 }
 
 slist_head *

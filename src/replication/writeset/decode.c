@@ -80,7 +80,8 @@ raft_decode_begin(RaftDecoder *decoder, const char *data, Size size)
 	memset(decoder, 0, sizeof(RaftDecoder));
 	decoder->next = data;
 	decoder->end = data + size;
-	if (take_byte(decoder) != RAFT_WRITESET_VERSION)
+	decoder->has_events = take_byte(decoder) == RAFT_WRITESET_EVENTS;
+	if (!decoder->has_events && *data != RAFT_WRITESET_NET)
 		raft_report_corrupted("an unknown format");
 	if (strcmp(take_string(decoder), GetDatabaseEncodingName()) != 0)
 		raft_report_corrupted("another encoding than that of this database");
@@ -227,7 +228,9 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 		return false;
 	*operation = take_byte(decoder);
 	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED &&
-		*operation != RAFT_ROW_INSERTED && *operation != RAFT_ROW_SUCCESSOR)
+		*operation != RAFT_ROW_INSERTED && *operation != RAFT_ROW_SUCCESSOR &&
+		(!decoder->has_events ||
+		 (*operation != RAFT_ROW_REPLACEMENT && *operation != RAFT_ROW_COPIED)))
 		raft_report_corrupted("neither a row nor a table");
 	memset(values, 0, columns->natts * sizeof(Datum));
 	memset(nulls, true, columns->natts * sizeof(bool));

@@ -37,6 +37,7 @@ typedef struct RaftDecoder
 {
 	const char *next;
 	const char *end;
+	bool		has_events;		/* its form is RAFT_WRITESET_EVENTS */
 	const RaftDecodedColumns *columns;	/* of the current table */
 } RaftDecoder;
 

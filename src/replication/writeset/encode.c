@@ -18,6 +18,8 @@
  * What was streamed counts as written by another transaction.  Then, and in a file into which rows
  * were copied, only the trigger's notes tell what is ours.
  *
+ * With wal_level = logical we send the versions of each event (events.c) instead, where we can.
+ *
  * Our own versions cannot disappear before the transaction ends.  The TID of an aborted
  * subtransaction's tuple can be reused, but the new tuple's header is just as reliable.
  *
@@ -35,9 +37,12 @@
 #include "miscadmin.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/bytes.h"
+#include "replication/writeset/events.h"
+#include "replication/writeset/identity.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/touched.h"
+#include "replication/writeset/unseen.h"
 #include "replication/writeset/values.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/table.h"
@@ -49,6 +54,9 @@
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
+
+/* Beyond RAFT_EVENT_SCANS, the events of a table may cost other nodes so many pages of scans. */
+#define MAX_SCANNED_PAGES	100000
 
 typedef enum VersionState
 {
@@ -101,6 +109,7 @@ typedef struct Source
 	RaftTids	unsent;			/* touched->new, without those that were sent as updates */
 	Output	   *output;
 	bool		has_rows;		/* any was sent */
+	CommandId	first_update;	/* of events: the first command with one under this heading */
 	MemoryContext row_context;
 } Source;
 
@@ -185,7 +194,7 @@ begin_segment(Output *output)
 	StringInfo	out = &output->stream->data;
 
 	output->segment = raft_segment_begin(out, output->type);
-	pq_sendint8(out, RAFT_WRITESET_VERSION);
+	pq_sendint8(out, raft_keeps_events() ? RAFT_WRITESET_EVENTS : RAFT_WRITESET_NET);
 	raft_send_string(out, GetDatabaseEncodingName());
 	output->first_table = out->len;
 }
@@ -297,7 +306,8 @@ static void
 send_row(Source *source, RaftRowOperation operation, Version *version)
 {
 	bool		has_new = source->new.state == VERSION_THERE;	/* also before a successor */
-	StringInfo	out = make_room(source, has_new ? &source->new.tuple.t_self : NULL);
+	StringInfo	out = operation == RAFT_ROW_REPLACEMENT ? &source->output->stream->data :
+		make_room(source, has_new ? &source->new.tuple.t_self : NULL);
 	TupleDesc	descriptor = RelationGetDescr(source->table);
 	MemoryContext old_context = MemoryContextSwitchTo(source->row_context);
 
@@ -379,10 +389,31 @@ send_new(Source *source)
 	}
 }
 
+/*
+ * Returns how the rows of a table that is sent as a whole are to look in logical decoding.  It has
+ * shown nothing of a rewrite, and insertions for a new table.  If rows of another table have also
+ * changed, we cannot tell which, and consumers must replace them all.
+ */
+static RaftRowOperation
+announce_all(Source *source)
+{
+	Relation	table = source->table;
+
+	if (!raft_keeps_events() || table->rd_createSubid != InvalidSubTransactionId)
+		return RAFT_ROW_INSERTED;
+	if (table->rd_rel->relkind == RELKIND_MATVIEW || !raft_unseen_is_written(table->rd_id))
+		return RAFT_ROW_COPIED;
+	end_segment(source->output);
+	raft_truncate_encode(list_make1_oid(table->rd_id), 0, &source->output->stream->data);
+	begin_segment(source->output);
+	return RAFT_ROW_INSERTED;
+}
+
 /* Includes the transaction's own writes. */
 static void
 send_all(Source *source)
 {
+	RaftRowOperation operation = announce_all(source);
 	Snapshot	snapshot;
 	TableScanDesc scan;
 	HeapTuple	tuple;
@@ -396,10 +427,76 @@ send_all(Source *source)
 		source->new.tuple = *tuple;
 		source->new.state = VERSION_THERE;
 		deform(source, &source->new);
-		send_row(source, RAFT_ROW_INSERTED, &source->new);
+		send_row(source, operation, &source->new);
 	}
 	table_endscan(scan);
 	UnregisterSnapshot(snapshot);
+}
+
+/* --- events --- */
+
+/* Reads a version that an event has noted.  Returns false if the event has none. */
+static bool
+read_noted(Source *source, ItemPointerData tid, Version *version)
+{
+	version->state = VERSION_OTHER;
+	if (!ItemPointerIsValid(&tid))
+		return false;
+	version->tuple.t_data = NULL;
+	read_version(source, &tid, version);
+	raft_assert(version->tuple.t_data != NULL);
+	version->state = VERSION_THERE; /* at that time */
+	deform(source, version);
+	return true;
+}
+
+/*
+ * Sends one change of a row.  Another node may postpone updates and deletions until the next
+ * heading, and then find their rows in one scan.  So these must not be the results of each other.
+ */
+static void
+send_event(Source *source, const RaftRowEvent *event)
+{
+	bool		has_old = read_noted(source, event->old, &source->old);
+	bool		has_new = read_noted(source, event->new, &source->new);
+
+	if (!has_old)
+	{
+		if (has_new)
+			send_row(source, RAFT_ROW_INSERTED, &source->new);
+		return;
+	}
+	if (has_new && compare_versions(source) == UPDATES_UNIQUE)
+	{
+		send_row(source, RAFT_ROW_DELETED, &source->old);
+		send_row(source, RAFT_ROW_REPLACEMENT, &source->new);
+		return;
+	}
+	if (raft_touched_by(HeapTupleHeaderGetXmin(source->old.tuple.t_data)) &&
+		HeapTupleHeaderGetCmin(source->old.tuple.t_data) >= source->first_update)
+	{
+		send_heading(source);
+		source->first_update = InvalidCommandId;
+	}
+	send_row(source, has_new ? RAFT_ROW_UPDATED : RAFT_ROW_DELETED,
+			 has_new ? &source->new : &source->old);
+	if (has_new)
+		source->first_update =
+			Min(source->first_update, HeapTupleHeaderGetCmin(source->new.tuple.t_data));
+}
+
+/*
+ * Returns true if other nodes can repeat the events of a table, under its final definition.  Rows
+ * that are gone by now may not fit that.  And without a key, each update may cost them a scan.
+ */
+static bool
+is_repeatable(Relation table, const RaftTouched *touched)
+{
+	if ((raft_unseen_is_written(AttributeRelationId) || raft_unseen_is_written(IndexRelationId)) &&
+		raft_identity_is_stricter(table, touched->since))
+		return false;
+	return touched->n_updates <= RAFT_EVENT_SCANS || raft_layout_of(table)->has_unique_key ||
+		touched->n_updates * RelationGetNumberOfBlocks(table) <= MAX_SCANNED_PAGES;
 }
 
 /* --- tables --- */
@@ -465,6 +562,30 @@ encode_table(Relation table, RaftTouched *touched, Output *output, bool only_not
 	end_source(&source);
 }
 
+/* Encodes events that follow each other in one table, or else its net effect in their place. */
+static void
+encode_events(Relation table, const RaftRowEvent *events, int64 n, Output *output)
+{
+	RaftTouched *touched = events->touched;
+	Source		source;
+
+	if (!touched->is_sent && (touched->is_net |= !is_repeatable(table, touched)))
+		encode_table(table, touched, output, false);
+	if (touched->is_net)
+		return;
+	begin_source(&source, table, touched, output, false);
+	source.is_emptied &= !touched->is_sent;
+	source.first_update = InvalidCommandId;
+	for (int64 i = 0; i < n; i++)
+	{
+		CHECK_FOR_INTERRUPTS();
+		send_event(&source, &events[i]);
+	}
+	if (!source.has_rows)
+		send_heading(&source);
+	end_source(&source);
+}
+
 /* Leaves out what has been streamed.  The notes remain, in case that turns out to be void. */
 static void
 encode_rest(Relation table, RaftTouched *touched, Output *output)
@@ -480,12 +601,12 @@ encode_rest(Relation table, RaftTouched *touched, Output *output)
 }
 
 /*
- * Encodes what was touched in one file.  If its table has another file now, that is sent as a whole
- * (catalog/files.h).  Nothing is sent for a table that was dropped, or is no longer logged.
+ * Encodes what was touched in one file, or n events of it.  If its table has another file now, that
+ * is sent as a whole (catalog/files.h).  Nothing is sent for one that was dropped, or is unlogged.
  * Usually we still have the lock of touch_table(), and another would cost more than a row does.
  */
 static void
-encode_touched(RaftTouched *touched, Output *output)
+encode_touched(RaftTouched *touched, const RaftRowEvent *events, int64 n, Output *output)
 {
 	Oid			oid = OidIsValid(touched->successor) ? touched->successor : touched->file.table;
 	bool		is_locked = oid == touched->file.table && touched->is_locked &&
@@ -494,13 +615,20 @@ encode_touched(RaftTouched *touched, Output *output)
 
 	if (raft_holds_large_objects(oid))
 		return;
+	if (is_full(output))
+	{
+		end_segment(output);
+		begin_segment(output);
+	}
 	table = is_locked ? RelationIdGetRelation(oid) : try_table_open(oid, AccessShareLock);
 	if (table == NULL)
 		return;
 	Assert(CheckRelationLockedByMe(table, AccessShareLock, true));
 	if (table->rd_rel->relfilenode == touched->file.file)
 	{
-		if (touched->is_streamed && raft_touched_can_stream())
+		if (n > 0)
+			encode_events(table, events, n, output);
+		else if (touched->is_streamed && raft_touched_can_stream())
 			encode_rest(table, touched, output);
 		else
 			encode_table(table, touched, output, false);
@@ -528,6 +656,36 @@ end_output(Output *output)
 	MemoryContextDelete(output->context);
 }
 
+/* Encodes all events in their order.  The many headings of a write set must not add up in memory. */
+static void
+encode_all_events(Output *output)
+{
+	MemoryContext context = AllocSetContextCreate(output->context, "raft_pg events",
+												  ALLOCSET_DEFAULT_SIZES);
+	int64		n;
+	const RaftRowEvent *events = raft_events_collect(&n);
+
+	MemoryContextSwitchTo(context);
+	for (int64 first = 0, end = 1; first < n; first = end++)
+	{
+		RaftTouched *touched = events[first].touched;
+
+		if (touched == NULL)
+		{
+			end_segment(output);
+			raft_notice_encode(events[first].notice, &output->stream->data);
+			begin_segment(output);
+			continue;
+		}
+		while (end < n && events[end].touched == touched)
+			end++;
+		encode_touched(touched, &events[first], end - first, output);
+		touched->is_sent = true;
+		MemoryContextReset(context);
+	}
+	MemoryContextSwitchTo(output->context);
+}
+
 /* Compares two RaftTouched for list_sort(). */
 static int
 compare_order(const ListCell *a, const ListCell *b)
@@ -549,17 +707,15 @@ raft_writeset_encode(RaftStream *stream)
 	if (!raft_writeset_exist())
 		return;
 	begin_output(&output, stream, RAFT_SEGMENT_WRITESET);
+	if (raft_keeps_events())
+		encode_all_events(&output);
 	slist_foreach(iter, raft_touched_files())
 		files = lappend(files, slist_container(RaftTouched, link, iter.cur));
 	list_sort(files, compare_order);
 	foreach_ptr(RaftTouched, touched, files)
 	{
-		if (is_full(&output))
-		{
-			end_segment(&output);
-			begin_segment(&output);
-		}
-		encode_touched(touched, &output);
+		if (!touched->is_sent)
+			encode_touched(touched, NULL, 0, &output);
 	}
 	end_output(&output);
 }

@@ -21,12 +21,13 @@
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
-/* Returns true if the current transaction has written the row of a system cache with this key. */
+/* Returns true if this transaction has written a row of a system cache, in or after a command. */
 static bool
-has_written_row(int cache, Oid oid, AttrNumber number)
+has_written_row(int cache, Oid oid, AttrNumber number, CommandId since)
 {
 	HeapTuple	row = SearchSysCache(cache, ObjectIdGetDatum(oid), Int16GetDatum(number), 0, 0);
-	bool		is_ours = TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(row->t_data));
+	bool		is_ours = TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(row->t_data)) &&
+		HeapTupleHeaderGetCmin(row->t_data) >= since;
 
 	ReleaseSysCache(row);
 	return is_ours;
@@ -40,11 +41,26 @@ static bool
 is_new_key(Relation index)
 {
 	Form_pg_index form = index->rd_index;
-	bool		is_new = has_written_row(INDEXRELID, form->indexrelid, 0);
+	bool		is_new = has_written_row(INDEXRELID, form->indexrelid, 0, FirstCommandId);
 
 	for (int i = 0; i < form->indnkeyatts; i++)
-		is_new |= has_written_row(ATTNUM, form->indrelid, form->indkey.values[i]);
+		is_new |= has_written_row(ATTNUM, form->indrelid, form->indkey.values[i], FirstCommandId);
 	return is_new;
+}
+
+bool
+raft_identity_is_stricter(Relation table, CommandId since)
+{
+	TupleDesc	descriptor = RelationGetDescr(table);
+	bool		found = false;
+	ListCell   *cell;
+
+	for (int i = 0; i < descriptor->natts; i++)
+		found |= raft_has_no_nulls(descriptor, i) &&
+			has_written_row(ATTNUM, RelationGetRelid(table), i + 1, since);
+	foreach(cell, RelationGetIndexList(table))
+		found |= has_written_row(INDEXRELID, lfirst_oid(cell), 0, since);
+	return found;
 }
 
 /*

@@ -25,4 +25,7 @@ extern Bitmapset *raft_identity_unique_columns(Relation table, const Bitmapset *
 /* Has the table no unique or exclusion index, so that a row's versions cannot collide? */
 extern bool raft_identity_allows_duplicates(Relation table);
 
+/* May this transaction have added an index or NOT NULL to the table, in or after this command? */
+extern bool raft_identity_is_stricter(Relation table, CommandId since);
+
 #endif							/* RAFT_WRITESET_IDENTITY_H */

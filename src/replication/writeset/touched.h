@@ -44,6 +44,16 @@ typedef struct RaftTouched
 	int64		stream_at;		/* from this number on, it calls raft_streaming_hook */
 	bool		is_streamed;	/* some of the rows have been encoded already */
 	slist_node	link;
+
+	/* only for events.c */
+	bool		is_net;			/* its net effect is sent instead of its events */
+	bool		is_sent;		/* encode.c has begun with it */
+	CommandId	since;			/* the command that has first touched it, or last emptied it */
+	CommandId	overtaking;		/* the last that was noted while an earlier row was not */
+	int64		first_event;	/* earlier ones are about rows that TRUNCATE has removed */
+	int64		n_found;		/* versions that raft_touched_add() has noted */
+	int64		n_versions;		/* versions that its events have */
+	int64		n_updates;
 } RaftTouched;
 
 /* Returns all files that the transaction has touched (RaftTouched), the newest first. */
@@ -51,6 +61,9 @@ extern slist_head *raft_touched_files(void);
 
 /* Notes a version that was written (is_new), or replaced, as the trigger does. */
 extern void raft_touched_add(Relation table, ItemPointer tid, bool is_new);
+
+/* Notes that the current (sub)transaction has something for the write set. */
+extern void raft_touched_note_writer(void);
 
 /*
  * Returns the settings (indexes/settings.h) with which this transaction has written a version of a

@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * xid_functions.c
- *	  Replacements for pg_current_xact_id() and its relatives, which return visible ids (xids.h).
+ *	  Replacements for pg_current_xact_id() and its relatives, which return visible ids (xids.h),
+ *	  and for the built-in functions that logical decoding must see through (events.c).
  *
  * They are used only on a node that needs them.  No hook sees the call of a built-in function, but
  * simplify_function() lets a function's planner support function replace the call, in queries and
@@ -17,13 +18,19 @@
 #include "access/xact.h"
 #include "catalog/indexing.h"
 #include "catalog/namespace.h"
+#include "catalog/pg_language.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_proc.h"
-#include "catalog/pg_type.h"
+#include "executor/executor.h"
+#include "miscadmin.h"
 #include "nodes/makefuncs.h"
 #include "nodes/supportnodes.h"
+#include "replication/writeset/events.h"
+#include "server/catalog/node.h"
 #include "util/pg_private.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
+#include "utils/catcache.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
@@ -35,12 +42,15 @@ RAFT_SQL_FUNCTION(raft_sql_current_xact_id);
 RAFT_SQL_FUNCTION(raft_sql_current_xact_id_if_assigned);
 RAFT_SQL_FUNCTION(raft_sql_current_snapshot);
 RAFT_SQL_FUNCTION(raft_sql_xact_status);
+RAFT_SQL_FUNCTION(raft_sql_emit_message);
+RAFT_SQL_FUNCTION(raft_sql_published_tables);
 
 /* The txid functions are the same C functions, with types that are stored alike. */
 static const struct
 {
 	Oid			builtin;
 	const char *name;			/* of the replacement, in our schema */
+	bool		is_for_decoding;
 }			replacements[] = {
 	{F_PG_CURRENT_XACT_ID, "current_xact_id"},
 	{F_TXID_CURRENT, "current_xact_id"},
@@ -49,7 +59,11 @@ static const struct
 	{F_PG_CURRENT_SNAPSHOT, "current_snapshot"},
 	{F_TXID_CURRENT_SNAPSHOT, "current_snapshot"},
 	{F_PG_XACT_STATUS, "xact_status"},
-	{F_TXID_STATUS, "xact_status"}
+	{F_TXID_STATUS, "xact_status"},
+	{RAFT_F_EMIT_TEXT, "emit_text", true},
+	{RAFT_F_EMIT_BYTEA, "emit_bytea", true},
+	{RAFT_F_PUBLICATION_TABLES,
+	PG_VERSION_NUM >= 160000 ? "published_tables" : "published_tables_15", true}
 };
 
 bool
@@ -68,65 +82,88 @@ raft_returns_snapshot(Oid function)
 bool
 raft_xid_function_is_replaceable(Oid function)
 {
-	return raft_returns_xid(function) || raft_returns_snapshot(function) ||
-		function == F_PG_XACT_STATUS || function == F_TXID_STATUS;
+	for (int i = 0; i < (int) lengthof(replacements); i++)
+	{
+		if (replacements[i].builtin == function)
+			return true;
+	}
+	return false;
 }
 
-/* Looks up one of our functions with at most one argument, whatever the user's privileges. */
+/* Looks up one of our functions that has no namesake, whatever the user's privileges. */
 static Oid
-find_function(const char *name, Oid argument)
+find_function(const char *name)
 {
-	Oid			function =
-		GetSysCacheOid3(PROCNAMEARGSNSP, Anum_pg_proc_oid, CStringGetDatum(name),
-						PointerGetDatum(buildoidvector(&argument, OidIsValid(argument))),
-						ObjectIdGetDatum(get_namespace_oid(RAFT_SCHEMA, false)));
+	CatCList   *rows = SearchSysCacheList1(PROCNAMEARGSNSP, CStringGetDatum(name));
+	Oid			schema = get_namespace_oid(RAFT_SCHEMA, false);
+	Oid			function = InvalidOid;
 
+	for (int i = 0; i < rows->n_members; i++)
+	{
+		Form_pg_proc form = (Form_pg_proc) GETSTRUCT(&rows->members[i]->tuple);
+
+		if (form->pronamespace == schema && form->prolang == ClanguageId)
+			function = form->oid;
+	}
+	ReleaseSysCacheList(rows);
 	if (!OidIsValid(function))
 		elog(ERROR, "function \"%s.%s\" does not exist", RAFT_SCHEMA, name);
 	return function;
 }
 
 /* Like ALTER FUNCTION .. SUPPORT, which could not be undone, and would be replicated. */
-void
-raft_xid_functions_replace(bool replace)
+static void
+set_support(bool for_ids, bool for_decoding)
 {
-	Oid			support = replace ? find_function("xid_support", INTERNALOID) : InvalidOid;
-	Relation	catalog;
-
-	if (get_func_support(F_PG_CURRENT_XACT_ID) == support)
-		return;
-	catalog = table_open(ProcedureRelationId, RowExclusiveLock);
 	for (int i = 0; i < (int) lengthof(replacements); i++)
 	{
 		Oid			function = replacements[i].builtin;
-		HeapTuple	row = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
+		Oid			support = (replacements[i].is_for_decoding ? for_decoding : for_ids) ?
+			find_function("xid_support") : InvalidOid;
+		Relation	catalog;
+		HeapTuple	row;
 
+		if (get_func_support(function) == support)
+			continue;
+		catalog = table_open(ProcedureRelationId, RowExclusiveLock);
+		row = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
 		if (!HeapTupleIsValid(row))
 			elog(ERROR, "cache lookup failed for function %u", function);
 		((Form_pg_proc) GETSTRUCT(row))->prosupport = support;
 		CatalogTupleUpdate(catalog, &row->t_self, row);
-	}
-	table_close(catalog, RowExclusiveLock);
+		table_close(catalog, RowExclusiveLock);
 
-	/* plans do not depend on built-in functions, but PlanCacheSysCallback() discards all for this */
-	CacheInvalidateCatalog(NamespaceRelationId);
+		/* plans do not depend on built-in functions, but PlanCacheSysCallback() discards all */
+		CacheInvalidateCatalog(NamespaceRelationId);
+	}
 	CommandCounterIncrement();
+}
+
+void
+raft_xid_functions_replace(bool replace)
+{
+	set_support(replace, raft_keeps_events());
+}
+
+bool
+raft_xid_functions_are_replaced(void)
+{
+	return OidIsValid(get_func_support(F_PG_CURRENT_XACT_ID));
 }
 
 void
 raft_xid_functions_before_drop(void)
 {
-	RaftApplied applied;
+	RaftApplied applied = {0};
 
-	if (!OidIsValid(get_func_support(F_PG_CURRENT_XACT_ID)))
-		return;
-	raft_applied_read(&applied);
+	if (raft_xid_functions_are_replaced())
+		raft_applied_read(&applied);
 	if (applied.xid_epochs > 0)
 		ereport(WARNING,
 				(errmsg("transaction ids in this database go back without raft_pg"),
 				 errhint("If rows contain such ids, stop the server and run pg_resetwal --epoch=%u before they are used again.",
 						 (uint32) (raft_xids_bound(&applied) >> 32) + 1)));
-	raft_xid_functions_replace(false);
+	set_support(false, false);
 }
 
 /*
@@ -145,7 +182,11 @@ raft_sql_xid_support(PG_FUNCTION_ARGS)
 		if (request->fcall->funcid != replacements[i].builtin)
 			continue;
 		call = copyObjectImpl(request->fcall);
-		call->funcid = find_function(replacements[i].name, call->args != NIL ? XID8OID : InvalidOid);
+		call->funcid = find_function(replacements[i].name);
+		if (list_length(call->args) < get_func_nargs(call->funcid))
+			call->args = lappend(call->args, makeBoolConst(false, false));	/* "flush", before 17 */
+		if (replacements[i].is_for_decoding)
+			PG_RETURN_POINTER(call);
 		call->funcresulttype = get_func_rettype(call->funcid);
 		PG_RETURN_POINTER(makeRelabelType((Expr *) call, request->fcall->funcresulttype, -1,
 										  call->funccollid, COERCE_IMPLICIT_CAST));
@@ -200,4 +241,62 @@ raft_sql_xact_status(PG_FUNCTION_ARGS)
 		PG_RETURN_NULL();
 	fcinfo->args[0].value = UInt64GetDatum(id - offset);
 	return pg_xact_status(fcinfo);
+}
+
+/*
+ * Returns the C function of the built-in one that is replaced by the function being called.  Raises
+ * an error unless the user may execute that, since the executor has checked only for ours.
+ */
+static PGFunction
+original_of(FunctionCallInfo fcinfo)
+{
+	const char *name = get_func_name(fcinfo->flinfo->fn_oid);
+	FmgrInfo	original;
+
+	for (int i = 0; i < (int) lengthof(replacements); i++)
+	{
+		Oid			function = replacements[i].builtin;
+
+		if (strcmp(replacements[i].name, name) != 0)
+			continue;
+		if (raft_function_aclcheck(function, GetUserId(), ACL_EXECUTE) != ACLCHECK_OK)
+			aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, get_func_name(function));
+		fmgr_info(function, &original);
+		return original.fn_addr;
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("function \"%s.%s\" is for another version of PostgreSQL", RAFT_SCHEMA, name)));
+	return NULL;
+}
+
+/* Executes pg_logical_emit_message(), and adds a transactional message to the write set. */
+Datum
+raft_sql_emit_message(PG_FUNCTION_ARGS)
+{
+	Datum		position = original_of(fcinfo) (fcinfo);
+
+	if (PG_GETARG_BOOL(0) && raft_keeps_events() && !raft_is_worker && !raft_local_writes &&
+		raft_replicates_database())
+		raft_events_note_message(PG_GETARG_TEXT_PP(1), PG_GETARG_BYTEA_PP(2));
+	return position;
+}
+
+/* Returns the rows of pg_get_publication_tables(), except those for the tables of our schema. */
+Datum
+raft_sql_published_tables(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = original_of(fcinfo);
+	Datum		row;
+	Datum		table;
+	bool		isnull;
+
+	do
+	{
+		row = original(fcinfo);
+		if (fcinfo->isnull)
+			break;
+		table = GetAttributeByName(DatumGetHeapTupleHeader(row), "relid", &isnull);
+	} while (get_rel_namespace(DatumGetObjectId(table)) == get_namespace_oid(RAFT_SCHEMA, false));
+	return row;
 }

@@ -63,8 +63,12 @@ extern bool raft_xid_function_is_replaceable(Oid function);
 extern bool raft_returns_xid(Oid function);
 extern bool raft_returns_snapshot(Oid function);
 
-/* Makes the planner replace those functions by ours in this database, or ends that. */
+/*
+ * Makes the planner replace the functions for ids by ours in this database, or ends that.  Those for
+ * logical decoding are replaced in either case if wal_level is "logical".
+ */
 extern void raft_xid_functions_replace(bool replace);
+extern bool raft_xid_functions_are_replaced(void);
 
 /* The extension is about to be dropped: ends the replacement, and warns if ids then go back. */
 extern void raft_xid_functions_before_drop(void);

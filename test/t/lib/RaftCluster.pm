@@ -72,7 +72,7 @@ sub new
 		'restart_after_crash'        => 'on',
 		'log_statement'              => 'none',
 		'log_min_messages'           => 'debug1',
-		'wal_level'                  => 'replica',
+		'wal_level'                  => $ENV{RAFT_WAL_LEVEL} // 'replica',
 		'max_wal_senders'            => 4,
 		'max_worker_processes'       => 16,
 		'max_connections'            => 50,

@@ -59,9 +59,10 @@ printed AS (
             -- a column's version is a position in this server's WAL
             WHEN attname = 'attoptions' THEN
                 $$ARRAY(SELECT o FROM unnest(attoptions) o WHERE o !~ '^pg_attver=')$$
-            -- a node that has led translates transaction ids by a support function
+            -- a node replaces built-in functions by a support function where it needs that
             WHEN attname = 'prosupport' THEN $$CASE WHEN oid >= 16384 OR proname !~
-                '^(txid_|pg_current_|pg_xact_status)' THEN prosupport::oid END$$
+                '^(txid_|pg_current_|pg_xact_status|pg_logical_emit_|pg_get_publication_)'
+                THEN prosupport::oid END$$
             WHEN attname = 'indisvalid' THEN
                 'indisvalid OR indexrelid IN (SELECT index FROM raft.indexes WHERE is_unbuilt)'
             WHEN attname = 'refobjid' AND relname = 'pg_shdepend' THEN

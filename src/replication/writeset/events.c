@@ -1,0 +1,296 @@
+/*-------------------------------------------------------------------------
+ *
+ * events.c
+ *	  What logical decoding shows of the current transaction, in its order.
+ *
+ * With wal_level = logical, other nodes repeat a transaction's changes one by one, so that their
+ * WAL decodes as the leader's does.  Here we list these changes; encode.c reads their tuples at
+ * commit.  A notice is an event that changes no row: a message, or the record with which
+ * ExecuteTruncateGuts() names all tables of a TRUNCATE.
+ *
+ * The sets of TIDs in capture.c remain complete.  So wherever it might not be safe to repeat a
+ * table's changes, its net effect is sent, as with any other wal_level.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/events.h"
+
+#include "access/heapam_xlog.h"
+#include "access/table.h"
+#include "catalog/indexing.h"
+#include "catalog/namespace.h"
+#include "libpq/pqformat.h"
+#include "replication/message.h"
+#include "replication/writeset/bytes.h"
+#include "replication/writeset/replicated.h"
+#include "replication/writeset/unseen.h"
+#include "storage/lmgr.h"
+#include "util/catalog_rows.h"
+#include "util/storage.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+
+typedef struct RaftNotice
+{
+	char	   *prefix;			/* of a message; NULL for a TRUNCATE */
+	bytea	   *content;
+	List	   *tables;			/* of a TRUNCATE, as OIDs */
+	uint8		flags;			/* as in xl_heap_truncate */
+	SubTransactionId begun_in;
+	int64		end;			/* where the events of its tables end; 0 = it has none yet */
+} RaftNotice;
+
+/* Of the current transaction, in its memory context. */
+static struct
+{
+	RaftRowEvent  *events;
+	int64		n;
+	int64		allocated;
+	RaftNotice *truncate;		/* of the last TRUNCATE that has begun */
+	bool		is_registered;
+}			own;
+
+/* --- while the transaction runs --- */
+
+/* A callback for the end of the transaction. */
+static void
+forget(void *arg)
+{
+	memset(&own, 0, sizeof(own));
+}
+
+/* Returns zeroed memory that lasts as long as the transaction, which "own" must not outlive. */
+static void *
+allocate(Size size)
+{
+	static MemoryContextCallback callback = {.func = forget};
+
+	if (!own.is_registered)
+		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
+	own.is_registered = true;
+	return MemoryContextAllocZero(TopTransactionContext, size);
+}
+
+/* Appends an event of the current (sub)transaction. */
+static RaftRowEvent *
+append(RaftTouched *touched, RaftNotice *notice)
+{
+	if (own.n == own.allocated)
+	{
+		int64		allocated = own.allocated + Max(own.allocated / 4, 16);
+		Size		size = allocated * sizeof(RaftRowEvent);
+
+		own.events = own.events == NULL ? allocate(size) : repalloc_huge(own.events, size);
+		own.allocated = allocated;
+	}
+	own.events[own.n] =
+		(RaftRowEvent) {.xid = GetCurrentTransactionId(),.touched = touched,.notice = notice};
+	return &own.events[own.n++];
+}
+
+void
+raft_events_before_truncate(const TruncateStmt *statement)
+{
+	own.truncate = allocate(sizeof(RaftNotice));
+	own.truncate->begun_in = GetCurrentSubTransactionId();
+	own.truncate->flags = (statement->behavior == DROP_CASCADE ? XLH_TRUNCATE_CASCADE : 0) |
+		(statement->restart_seqs ? XLH_TRUNCATE_RESTART_SEQS : 0);
+}
+
+/* Adds a table to the notice of a TRUNCATE. */
+static void
+add_table(RaftNotice *notice, Oid table)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+
+	notice->tables = list_append_unique_oid(notice->tables, table);
+	MemoryContextSwitchTo(context);
+}
+
+/* The triggers would not tell us of partitioned tables, which have none. */
+void
+raft_events_note_truncated(Oid table)
+{
+	if (own.truncate != NULL && own.truncate->end == 0)
+		add_table(own.truncate, table);
+}
+
+/*
+ * Notes that a table is empty now, so that the TIDs noted in its file may be reused.  The triggers
+ * of all tables of a TRUNCATE follow each other, and share one notice: a subscriber could not empty
+ * a table without those that refer to it.  A subscription's worker truncates without a statement.
+ */
+static void
+note_emptied(Relation table, RaftTouched *touched)
+{
+	if (own.truncate == NULL || own.truncate->begun_in != GetCurrentSubTransactionId() ||
+		(own.truncate->end != 0 && own.truncate->end != own.n))
+		raft_events_before_truncate(&(TruncateStmt) {.behavior = DROP_RESTRICT});
+	if (own.truncate->end == 0)
+		(void) append(NULL, own.truncate);
+	add_table(own.truncate, RelationGetRelid(table));
+	own.truncate->end = own.n + 1;
+	touched->first_event = own.n;
+	touched->since = GetCurrentCommandId(false);
+	touched->is_net |= raft_unseen_exist(table);
+}
+
+/*
+ * A function can write a table between the time at which a row of it is stored and its note: one of
+ * an index, or of another trigger's condition.  Then the notes are out of order.  We know it by a
+ * note from an earlier command than one at which PostgreSQL had counted more rows than we.
+ */
+void
+raft_events_note_write(Relation table, RaftTouched *touched, ItemPointer old, ItemPointer new)
+{
+	CommandId	command = GetActiveSnapshot()->curcid;
+	RaftRowEvent  *event;
+
+	if (old == NULL && new == NULL)
+		note_emptied(table, touched);
+	touched->is_net |= command < touched->overtaking;
+	if (raft_unseen_exist(table))
+		touched->overtaking = command;
+	event = append(touched, NULL);
+	if (old != NULL)
+		event->old = *old;
+	if (new != NULL)
+		event->new = *new;
+}
+
+void
+raft_events_note_message(const text *prefix, const bytea *content)
+{
+	RaftNotice *notice = allocate(sizeof(RaftNotice));
+
+	notice->prefix = memcpy(allocate(VARSIZE_ANY_EXHDR(prefix) + 1), VARDATA_ANY(prefix),
+							VARSIZE_ANY_EXHDR(prefix));
+	notice->content = memcpy(allocate(VARSIZE_ANY(content)), content, VARSIZE_ANY(content));
+	raft_touched_note_writer();
+	(void) append(NULL, notice);
+}
+
+/* --- at commit --- */
+
+/*
+ * If unseen.c has searched a table, it has usually found versions that no event has.  But after a
+ * speculative insertion has failed, it finds exactly ours.
+ */
+const RaftRowEvent *
+raft_events_collect(int64 *n)
+{
+	slist_iter	iter;
+
+	*n = 0;
+	for (int64 i = 0; i < own.n; i++)
+	{
+		RaftRowEvent  *event = &own.events[i];
+		RaftTouched *touched = event->touched;
+
+		if (!raft_touched_by(event->xid) || (touched != NULL && i < touched->first_event))
+			continue;
+		if (touched != NULL)
+		{
+			touched->n_versions += ItemPointerIsValid(&event->old) + ItemPointerIsValid(&event->new);
+			touched->n_updates += ItemPointerIsValid(&event->old) && ItemPointerIsValid(&event->new);
+		}
+		own.events[(*n)++] = *event;
+	}
+	own.n = 0;
+	slist_foreach(iter, raft_touched_files())
+	{
+		RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
+
+		touched->is_net |= (touched->n_found > 0 && touched->n_found != touched->n_versions) ||
+			raft_touched_by(touched->replaced) || OidIsValid(touched->successor) ||
+			raft_unseen_has_switched();
+	}
+	return own.events;
+}
+
+/* Logical decoding fails at a table that does not exist, so we leave out those that were dropped. */
+void
+raft_truncate_encode(const List *tables, uint8 flags, StringInfo out)
+{
+	int			begin = raft_segment_begin(out, RAFT_SEGMENT_TRUNCATE);
+	const ListCell *cell;
+
+	pq_sendint8(out, flags);
+	foreach(cell, tables)
+	{
+		if (raft_is_replicated(lfirst_oid(cell)))
+			pq_sendint32(out, lfirst_oid(cell));
+	}
+	raft_segment_end(out, begin);
+}
+
+void
+raft_notice_encode(const RaftNotice *notice, StringInfo out)
+{
+	int			begin;
+
+	if (notice->prefix == NULL)
+	{
+		raft_truncate_encode(notice->tables, notice->flags, out);
+		return;
+	}
+	begin = raft_segment_begin(out, RAFT_SEGMENT_MESSAGE);
+	raft_send_string(out, notice->prefix);
+	pq_sendbytes(out, VARDATA_ANY(notice->content), VARSIZE_ANY_EXHDR(notice->content));
+	raft_segment_end(out, begin);
+}
+
+/* --- on other nodes --- */
+
+void
+raft_notice_apply(const RaftSegment *segment)
+{
+	StringInfoData in = {unconstify(char *, segment->data), (int) segment->size};
+	List	   *tables = NIL;
+	uint8		flags;
+
+	if (segment->type == RAFT_SEGMENT_MESSAGE)
+	{
+		const char *prefix = pq_getmsgrawstring(&in);
+
+		(void) raft_log_message(prefix, in.data + in.cursor, in.len - in.cursor);
+		return;
+	}
+	flags = pq_getmsgbyte(&in);
+	while (in.cursor < in.len)
+		tables = lappend_oid(tables, pq_getmsgint(&in, sizeof(Oid)));
+	raft_storage_log_truncate(tables, flags);
+}
+
+/*
+ * ReorderBufferProcessTXN() skips the rows of a table whose relrewrite is set, taking it for the
+ * transient table of a rewrite.  Nothing else reads that column.  CREATE EXTENSION sets it, too.
+ */
+void
+raft_events_hide_own_tables(void)
+{
+	Oid			schema = get_namespace_oid(RAFT_SCHEMA, false);
+	HeapTuple	row = SearchSysCacheCopy2(RELNAMENSP, CStringGetDatum("applied"),
+										  ObjectIdGetDatum(schema));
+	Relation	catalog;
+	ListCell   *cell;
+
+	if (row == NULL || OidIsValid(((Form_pg_class) GETSTRUCT(row))->relrewrite))
+		return;
+	catalog = table_open(RelationRelationId, RowExclusiveLock);
+	foreach(cell, raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL))
+	{
+		Form_pg_class form = (Form_pg_class) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		if (form->relnamespace != schema || form->relkind != RELKIND_RELATION)
+			continue;
+		LockRelationOid(form->oid, ShareUpdateExclusiveLock);	/* VACUUM updates it in place */
+		row = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(form->oid));
+		((Form_pg_class) GETSTRUCT(row))->relrewrite = form->oid;
+		CatalogTupleUpdate(catalog, &row->t_self, row);
+	}
+	table_close(catalog, RowExclusiveLock);
+	CommandCounterIncrement();
+}

@@ -1,0 +1,60 @@
+/*-------------------------------------------------------------------------
+ *
+ * events.h
+ *	  What logical decoding shows of the current transaction, in its order.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WRITESET_EVENTS_H
+#define RAFT_WRITESET_EVENTS_H
+
+#include "raft_pg.h"
+
+#include "access/xlog.h"
+#include "replication/writeset/segments.h"
+#include "replication/writeset/touched.h"
+
+/* Returns true if this server notes events, and commits each entry by itself. */
+static inline bool
+raft_keeps_events(void)
+{
+	return wal_level >= WAL_LEVEL_LOGICAL;
+}
+
+typedef struct RaftRowEvent
+{
+	TransactionId xid;			/* of its (sub)transaction */
+	ItemPointerData old;		/* invalid if there is no such version; TRUNCATE has neither */
+	ItemPointerData new;
+	RaftTouched *touched;		/* NULL = it is not about one table: */
+	struct RaftNotice *notice;
+} RaftRowEvent;
+
+/* Notes what the capture trigger has seen. */
+extern void raft_events_note_write(Relation table, RaftTouched *touched, ItemPointer old,
+								   ItemPointer new);
+
+/* Notes that a TRUNCATE begins, and then each table that it is going to empty. */
+extern void raft_events_before_truncate(const TruncateStmt *statement);
+extern void raft_events_note_truncated(Oid table);
+
+/* Notes a transactional message that pg_logical_emit_message() has written. */
+extern void raft_events_note_message(const text *prefix, const bytea *content);
+
+/*
+ * Returns the events that still count, and their number.  Call this at commit: it also decides
+ * which tables are sent as their net effect instead (RaftTouched.is_net).
+ */
+extern const RaftRowEvent *raft_events_collect(int64 *n);
+
+/* Append a segment: that of a message or a TRUNCATE, or one that says these tables were emptied. */
+extern void raft_notice_encode(const struct RaftNotice *notice, StringInfo out);
+extern void raft_truncate_encode(const List *tables, uint8 flags, StringInfo out);
+
+/* Writes the WAL record for which such a segment stands.  It changes no table. */
+extern void raft_notice_apply(const RaftSegment *segment);
+
+/* Keeps logical decoding from showing the rows of schema raft, where pg_upgrade has undone that. */
+extern void raft_events_hide_own_tables(void);
+
+#endif							/* RAFT_WRITESET_EVENTS_H */

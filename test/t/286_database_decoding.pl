@@ -1,0 +1,263 @@
+# With wal_level = logical, logical decoding gives the same events on every node, and they are those
+# of a plain server.  Where the manual makes an exception, the rows are still the same.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	spares   => ['plain'],
+	settings => {
+		'wal_level'                => 'logical',
+		'fsync'                    => 'off',
+		'autovacuum'               => 'off',
+		'raft_pg.election_timeout' => '3s',
+		'raft_pg.max_command_size' => '64kB' });
+my $leader = $cluster->start;
+my ($follower, $other) = $cluster->others($leader);
+my @servers = ($cluster->names, 'plain');
+$cluster->node('plain')->start;
+
+sub run
+{
+	my ($name, $sql, $user) = @_;
+	return $cluster->node($name)
+	  ->safe_psql('postgres', $sql, extra_params => [ $user ? ('-U', $user) : () ]);
+}
+
+# Executes SQL in the group and on the plain server.
+sub both
+{
+	run($_, @_) foreach $leader, 'plain';
+	return;
+}
+
+# What test_decoding has shown since the last call, and pgoutput without its positions, times and
+# OIDs.  The latter describes a table again whenever its cache is invalidated.
+sub events
+{
+	my ($name) = @_;
+	my $barrier = $name eq 'plain' ? '' : 'DO $$ BEGIN PERFORM raft_barrier(); END $$;';
+
+	return run(
+		$name, $barrier . q{
+		DO $$ BEGIN PERFORM pg_current_xact_id(); END $$;
+		CHECKPOINT;
+		SELECT CASE WHEN length(data) > 200 THEN left(data, 100) || md5(data) ELSE data END
+			FROM pg_logical_slot_get_changes('text', NULL, NULL, 'include-xids', 'off',
+											 'skip-empty-xacts', 'on');
+		SELECT string_agg(kind || CASE kind WHEN 'M' THEN left(md5(substr(data, 11)), 4)
+											WHEN 'T' THEN encode(substr(data, 2, 5), 'hex')
+											WHEN 'B' THEN '' WHEN 'C' THEN ''
+											ELSE left(md5(substr(data, 6)), 4) END, ' ')
+			FROM pg_logical_slot_get_binary_changes('binary', NULL, NULL, 'proto_version', '1',
+					'publication_names', 'everything', 'messages', 'on'),
+				chr(get_byte(data, 0)) kind
+			WHERE kind NOT IN ('R', 'Y')});
+}
+
+# A test: all servers show the same events for this SQL, and there are some.
+sub same
+{
+	my ($name, $sql) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	both($sql, 'app');
+	my $wanted = [ split /\n/, events('plain') ];
+	die "no events: $name" if !@$wanted;
+	return is_deeply({ map { $_ => [ split /\n/, events($_) ] } $cluster->names },
+		{ map { $_ => $wanted } $cluster->names }, $name);
+}
+
+# Executes SQL for which followers have other events than the leader, and returns theirs.
+sub on_followers
+{
+	both($_[0], 'app');
+	my %events = map { $_ => events($_) } @servers;
+	return $events{$follower} eq $events{$other} ? $events{$follower} =~ s/\nCOMMIT\n.*//sr : '';
+}
+
+both(q{CREATE ROLE app LOGIN; GRANT CREATE ON SCHEMA public TO app;
+	CREATE PUBLICATION everything FOR ALL TABLES WITH (publish_via_partition_root)});
+both(
+	q{CREATE TABLE person (id int PRIMARY KEY, email text UNIQUE, note text);
+	ALTER TABLE person ALTER note SET STORAGE EXTERNAL;
+	CREATE TABLE purchase (id serial PRIMARY KEY,
+		buyer int REFERENCES person ON UPDATE CASCADE ON DELETE CASCADE);
+	CREATE TABLE outbox (id int PRIMARY KEY, event text);
+	CREATE TABLE seat (place int PRIMARY KEY DEFERRABLE, guest text);
+	CREATE TABLE loose (a int, b text);
+	ALTER TABLE seat REPLICA IDENTITY FULL;
+	ALTER TABLE loose REPLICA IDENTITY FULL;
+	CREATE TABLE part (id int PRIMARY KEY, word text) PARTITION BY RANGE (id);
+	CREATE TABLE low PARTITION OF part FOR VALUES FROM (0) TO (100);
+	CREATE TABLE high PARTITION OF part FOR VALUES FROM (100) TO (MAXVALUE);
+	CREATE TABLE price (id int PRIMARY KEY, is_current bool);
+	CREATE FUNCTION retire() RETURNS trigger LANGUAGE plpgsql AS
+		'BEGIN UPDATE price SET is_current = false WHERE is_current; RETURN NEW; END';
+	CREATE TRIGGER retire BEFORE INSERT ON price FOR EACH ROW EXECUTE FUNCTION retire()}, 'app');
+$cluster->catch_up;
+run($_,
+	q{SELECT pg_create_logical_replication_slot('text', 'test_decoding');
+	SELECT pg_create_logical_replication_slot('binary', 'pgoutput')}) foreach @servers;
+
+# --- the same events ---
+
+same('both forms of an outbox, and tables in their order', q{
+	BEGIN;
+	INSERT INTO person VALUES (1, 'a'), (2, 'b');
+	INSERT INTO outbox VALUES (1, 'first');
+	INSERT INTO purchase (buyer) VALUES (1), (2);
+	DELETE FROM outbox;
+	SELECT pg_logical_emit_message(true, 'outbox', 'second');
+	INSERT INTO person VALUES (3, 'c');
+	COMMIT;
+	SELECT pg_logical_emit_message(true, 'alone', 'third'::bytea)});
+
+same('what a savepoint or a rollback undoes is left out', q{
+	BEGIN;
+	SAVEPOINT s; INSERT INTO outbox VALUES (1, 'undone'); TRUNCATE loose;
+	SELECT pg_logical_emit_message(true, 'outbox', 'undone'); ROLLBACK TO s;
+	INSERT INTO outbox VALUES (1, 'kept'); SELECT pg_logical_emit_message(true, 'outbox', 'kept');
+	RELEASE s; SAVEPOINT t; DELETE FROM outbox; ROLLBACK TO t; UPDATE outbox SET id = 2;
+	COMMIT;
+	BEGIN; SELECT pg_logical_emit_message(true, 'outbox', 'undone'); ROLLBACK});
+
+same('updates are updates, also of keys, of unique columns, of nothing, and several of one row', q{
+	UPDATE person SET email = 'd' WHERE id = 1;
+	UPDATE person SET id = 10 WHERE id = 1;
+	UPDATE person SET note = note WHERE id = 2;
+	BEGIN;
+	UPDATE person SET email = 'swap' WHERE id = 2; UPDATE person SET email = 'b' WHERE id = 3;
+	UPDATE person SET email = 'c' WHERE id = 2;
+	UPDATE person SET note = 'one' WHERE id = 2; UPDATE person SET note = 'two' WHERE id = 2;
+	INSERT INTO person VALUES (3, 'e'), (4, 'f') ON CONFLICT (id) DO UPDATE SET note = 'upsert';
+	MERGE INTO person p USING (VALUES (4)) v(id) ON p.id = v.id WHEN MATCHED THEN DELETE;
+	COMMIT});
+
+same('a deferrable key, and a table without one', q{
+	INSERT INTO seat VALUES (1, 'x'), (2, 'y');
+	UPDATE seat SET place = 3 - place;
+	BEGIN;
+	INSERT INTO loose VALUES (1, 'a'), (1, 'a'), (2, 'b'), (3, 'c');
+	UPDATE loose SET a = a + 1; UPDATE loose SET b = b; UPDATE loose SET a = a + 1 WHERE a = 3;
+	COMMIT;
+	WITH gone AS (DELETE FROM loose WHERE b = 'c') DELETE FROM loose WHERE b <> 'c'});
+
+same('TOAST, changed and unchanged', q{
+	BEGIN;
+	INSERT INTO person VALUES (5, 'g', repeat('long', 5000));
+	UPDATE person SET email = 'h' WHERE id = 5;
+	UPDATE person SET note = note || 'er' WHERE id = 5;
+	COMMIT;
+	UPDATE person SET id = 6 WHERE id = 5});
+
+same('partitions, COPY, and a trigger that writes its own table', qq{
+	COPY part FROM STDIN;\n1\ta\n101\tb\n2\tc\n102\td\n\\.
+	UPDATE part SET id = id + 110 WHERE id = 1;
+	INSERT INTO price VALUES (1, true), (2, true), (3, true)});
+
+same('TRUNCATE is one event, in its place', q{
+	BEGIN;
+	INSERT INTO outbox VALUES (3, 'before');
+	TRUNCATE person RESTART IDENTITY CASCADE;
+	INSERT INTO person VALUES (1, 'a'); UPDATE person SET email = 'b';
+	TRUNCATE part, seat;
+	COMMIT;
+	TRUNCATE low});
+
+same('a transaction in chunks', q{
+	BEGIN;
+	INSERT INTO person SELECT i, md5(i::text) FROM generate_series(100, 6000) i;
+	SELECT pg_logical_emit_message(true, 'large', repeat('m', 300000));
+	UPDATE person SET email = email || 'x' WHERE id >= 100;
+	DELETE FROM person WHERE id > 200;
+	COMMIT});
+
+same('DDL: a new table, a new column, a rewrite', q{
+	CREATE TABLE fresh AS SELECT 1 AS id;
+	BEGIN;
+	ALTER TABLE outbox ADD size int NOT NULL DEFAULT 0;
+	INSERT INTO outbox VALUES (4, 'new', 1); DELETE FROM outbox WHERE id = 4;
+	COMMIT;
+	ALTER TABLE outbox ALTER size TYPE bigint;
+	UPDATE outbox SET size = 2 WHERE id = 2});
+
+# Followers find many entries at once, and the leader many commits.
+my $script = PostgreSQL::Test::Utils::tempdir . '/script';
+append_to_file($script,
+	'INSERT INTO person VALUES (-1 - (random() * 20)::int) ON CONFLICT (id) DO UPDATE SET note = random();'
+	  . 'DELETE FROM person WHERE id = (SELECT -1 - (random() * 20)::int)' . "\n");
+$cluster->node($follower)->stop;
+run_log([ qw(pgbench -n -c 6 -t 40 -U app -f), $script, $cluster->node($leader)->connstr('postgres') ]);
+$cluster->start_again($follower);
+$cluster->catch_up;
+my $concurrent = events($leader);
+cmp_ok(scalar(() = $concurrent =~ /^COMMIT/mg), '>=', 240, 'concurrent transactions have committed');
+ok(events($_) eq $concurrent, 'they have the same bounds and order on a follower')
+  foreach $follower, $other;
+
+# --- exceptions ---
+
+is( on_followers(q{BEGIN; INSERT INTO fresh VALUES (1), (NULL); TRUNCATE fresh;
+		INSERT INTO fresh VALUES (2); TRUNCATE fresh; INSERT INTO fresh VALUES (3); COMMIT}),
+	join("\n", 'BEGIN', ('table public.fresh: TRUNCATE: (no-flags)') x 2,
+		'table public.fresh: INSERT: id[integer]:3'),
+	'rows that the same transaction truncates are left out');
+is( on_followers(q{BEGIN; INSERT INTO outbox VALUES (5, NULL); UPDATE outbox SET event = 'e' WHERE id = 5;
+		ALTER TABLE outbox ALTER event SET NOT NULL; COMMIT}),
+	"BEGIN\ntable public.outbox: INSERT: id[integer]:5 event[text]:'e' size[bigint]:0",
+	'before a new constraint, only the net effect is sent');
+is( on_followers(q{BEGIN; INSERT INTO fresh VALUES (4); ALTER TABLE fresh ALTER id TYPE bigint; COMMIT}),
+	join("\n", 'BEGIN', 'table public.fresh: TRUNCATE: (no-flags)',
+		map { "table public.fresh: INSERT: id[bigint]:$_" } 3, 4),
+	'a table that is written and rewritten is replaced');
+is( on_followers(q{
+		CREATE FUNCTION revive(id int) RETURNS bool LANGUAGE sql
+			AS 'INSERT INTO outbox VALUES (id, ''again''); SELECT false';
+		CREATE TRIGGER early AFTER DELETE ON outbox FOR EACH ROW WHEN (revive(OLD.id))
+			EXECUTE FUNCTION retire();
+		DELETE FROM outbox WHERE id = 5}) =~ s/: id.*//gr,
+	"BEGIN\ntable public.outbox: DELETE\ntable public.outbox: INSERT",
+	'a function that writes between a row and its note does not stop followers');
+
+# --- messages ---
+
+run($leader, q{SELECT pg_logical_emit_message(false, 'local', 'heartbeat')}, 'app');
+like(events($leader), qr/heartbeat/, 'a message that is not transactional stays on its node');
+is(events($follower), '', 'alone');
+my $emit = q{SELECT pg_logical_emit_message(true, 'outbox', 'refused')};
+is($cluster->client($follower, user => 'app')->query($emit)->{error}{C},
+	'25006', 'a follower refuses a transactional one');
+run($leader,
+	q{SELECT format('REVOKE EXECUTE ON FUNCTION %s FROM PUBLIC', oid::regprocedure) FROM pg_proc
+		WHERE proname = 'pg_logical_emit_message' \gexec});
+is($cluster->client($leader, user => 'app')->query($_)->{error}{C},
+	'42501', 'it needs the privilege on the built-in function')
+  foreach $emit, q{SELECT raft.emit_text(true, 'outbox', 'refused', false)};
+
+# --- members with different levels ---
+
+$cluster->node($other)->stop;
+PostgreSQL::Test::Utils::system_or_bail('rm', '-r', glob $cluster->node($other)->data_dir . '/pg_replslot/*');
+$cluster->node($other)->append_conf('postgresql.conf', 'wal_level = replica');
+$cluster->start_again($other);
+run($leader, "BEGIN; $emit; UPDATE person SET email = 'z' WHERE id = 1; TRUNCATE fresh; COMMIT");
+$cluster->catch_up;
+is(run($leader, q{SELECT node FROM raft_check() WHERE object = 'wal_level'}),
+	$other, 'raft_check() reports a member with another wal_level');
+$cluster->make_leader($other);
+events($follower);
+$cluster->on_leader('TRUNCATE price');
+like(events($follower), qr/price: TRUNCATE/, 'while that leads, others show the net effect');
+like(slurp_file($cluster->node($follower)->logfile),
+	qr/WARNING: .*shows only the net effect/, 'and warn of that');
+
+is($cluster->differences($other), '', 'all nodes have the same rows and definitions');
+
+done_testing();

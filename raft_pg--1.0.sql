@@ -1587,7 +1587,8 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
               WHERE p.oid >= 16384 AND p.probin IS NOT NULL GROUP BY p.probin) l
         WHERE NOT raft.has_library(l.probin, false)
     UNION ALL
-    SELECT 'replication slot', slot_name, slot_type FROM pg_replication_slots
+    SELECT CASE slot_type WHEN 'logical' THEN 'logical slot' ELSE 'replication slot' END,
+           slot_name, slot_type FROM pg_replication_slots
         WHERE NOT temporary AND coalesce(database = current_database(), true)
     UNION ALL
     SELECT 'subscription', subname, '' FROM pg_subscription WHERE subdbid = (SELECT oid FROM this)
@@ -1698,6 +1699,10 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             WHERE u.kind = 'tablespace' AND NOT EXISTS (
                 SELECT FROM facts f WHERE (f.node, f.kind, f.name) = (n.node, u.kind, u.name))
         UNION ALL
+        SELECT f.node, f.kind, f.name, 'Another node has a slot of this name, with other LSNs.'
+            FROM facts f WHERE f.kind = 'logical slot' AND EXISTS (
+                SELECT FROM facts o WHERE (o.kind, o.name) = (f.kind, f.name) AND o.node <> f.node)
+        UNION ALL
         SELECT f.node, f.kind, f.name, format(k.detail, f.value) FROM facts f JOIN (VALUES
                 ('changed collation', false, 'Its version has changed from %s.'),
                 ('extension files', false, 'File "%s" is missing.'),
@@ -1725,6 +1730,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             (14, 'changed collation', 'Rebuild its indexes there, then refresh its version.'),
             (15, 'tablespace', 'Create the tablespace on that server.'),
             (16, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
+            (16, 'logical slot', 'Connect its consumer to one node, and drop the slot elsewhere.'),
             (17, 'subscription', 'Drop it, or create it on the new leader after a failover.'),
             (18, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.'),
             (19, 'local role', 'Alter it on the leader, which gives it to all nodes.'),

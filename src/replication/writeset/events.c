@@ -247,7 +247,7 @@ raft_notice_encode(const RaftNotice *notice, StringInfo out)
 void
 raft_notice_apply(const RaftSegment *segment)
 {
-	StringInfoData in = {unconstify(char *, segment->data), (int) segment->size};
+	StringInfoData in = {.data = unconstify(char *, segment->data),.len = (int) segment->size};
 	List	   *tables = NIL;
 	uint8		flags;
 

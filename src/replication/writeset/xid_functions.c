@@ -50,7 +50,6 @@ static const struct
 {
 	Oid			builtin;
 	const char *name;			/* of the replacement, in our schema */
-	bool		is_for_decoding;
 }			replacements[] = {
 	{F_PG_CURRENT_XACT_ID, "current_xact_id"},
 	{F_TXID_CURRENT, "current_xact_id"},
@@ -60,11 +59,19 @@ static const struct
 	{F_TXID_CURRENT_SNAPSHOT, "current_snapshot"},
 	{F_PG_XACT_STATUS, "xact_status"},
 	{F_TXID_STATUS, "xact_status"},
-	{RAFT_F_EMIT_TEXT, "emit_text", true},
-	{RAFT_F_EMIT_BYTEA, "emit_bytea", true},
+	{RAFT_F_EMIT_TEXT, "emit_text"},
+	{RAFT_F_EMIT_BYTEA, "emit_bytea"},
 	{RAFT_F_PUBLICATION_TABLES,
-	PG_VERSION_NUM >= 160000 ? "published_tables" : "published_tables_15", true}
+	PG_VERSION_NUM >= 160000 ? "published_tables" : "published_tables_15"}
 };
+
+/* Returns true if this function is replaced for logical decoding, and not for transaction ids. */
+static bool
+is_for_decoding(Oid function)
+{
+	return function == RAFT_F_EMIT_TEXT || function == RAFT_F_EMIT_BYTEA ||
+		function == RAFT_F_PUBLICATION_TABLES;
+}
 
 bool
 raft_returns_xid(Oid function)
@@ -82,12 +89,8 @@ raft_returns_snapshot(Oid function)
 bool
 raft_xid_function_is_replaceable(Oid function)
 {
-	for (int i = 0; i < (int) lengthof(replacements); i++)
-	{
-		if (replacements[i].builtin == function)
-			return true;
-	}
-	return false;
+	return raft_returns_xid(function) || raft_returns_snapshot(function) ||
+		function == F_PG_XACT_STATUS || function == F_TXID_STATUS || is_for_decoding(function);
 }
 
 /* Looks up one of our functions that has no namesake, whatever the user's privileges. */
@@ -118,7 +121,7 @@ set_support(bool for_ids, bool for_decoding)
 	for (int i = 0; i < (int) lengthof(replacements); i++)
 	{
 		Oid			function = replacements[i].builtin;
-		Oid			support = (replacements[i].is_for_decoding ? for_decoding : for_ids) ?
+		Oid			support = (is_for_decoding(function) ? for_decoding : for_ids) ?
 			find_function("xid_support") : InvalidOid;
 		Relation	catalog;
 		HeapTuple	row;
@@ -185,7 +188,7 @@ raft_sql_xid_support(PG_FUNCTION_ARGS)
 		call->funcid = find_function(replacements[i].name);
 		if (list_length(call->args) < get_func_nargs(call->funcid))
 			call->args = lappend(call->args, makeBoolConst(false, false));	/* "flush", before 17 */
-		if (replacements[i].is_for_decoding)
+		if (is_for_decoding(replacements[i].builtin))
 			PG_RETURN_POINTER(call);
 		call->funcresulttype = get_func_rettype(call->funcid);
 		PG_RETURN_POINTER(makeRelabelType((Expr *) call, request->fcall->funcresulttype, -1,

@@ -1,0 +1,104 @@
+# The task page on logical decoding, as printed: a plain server subscribes to all tables at one node,
+# and keeps the group's rows while that node follows, leads, crashes and installs a snapshot.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftManual;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	spares   => ['plain'],
+	settings => {
+		'raft_pg.election_timeout'    => '1s',
+		'wal_retrieve_retry_interval' => '200ms' });
+my %places =
+  ('the chosen node' => 'b', 'the subscriber' => 'plain', 'the consumer' => 'plain');
+my $tables = q{SELECT concat_ws(' / ',
+	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM item t),
+	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM review t))};
+
+sub perform { return RaftManual::perform($cluster, @_, %places); }
+
+# A test: after some more transactions, the subscriber has the rows of the group.
+sub keeps_up
+{
+	my ($name) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	$cluster->on_leader($_)
+	  foreach q{INSERT INTO item (word) VALUES ('new')},
+	  q{INSERT INTO review (item) SELECT max(id) FROM item},
+	  q{UPDATE review SET stars = stars + 1};
+	return $cluster->becomes(['plain'], $tables, $cluster->value($cluster->wait_leader, $tables),
+		$name);
+}
+
+RaftManual::start($cluster);
+$cluster->node('plain')->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
+$cluster->node('plain')->start;
+$cluster->define(
+	q{CREATE TABLE review (id serial PRIMARY KEY, item int REFERENCES item, stars int DEFAULT 0)});
+
+perform('Prepare for logical decoding', steps => [1]);
+$cluster->node($_)->restart foreach $cluster->names;
+perform('Prepare for logical decoding', steps => [3]);
+$cluster->make_leader('a');
+$cluster->on_leader('SELECT raft_barrier()');
+perform('Prepare for logical decoding', steps => [2]);
+$cluster->catch_up;
+is( $cluster->value(
+		$_, q{SELECT string_agg(tablename, ' ' ORDER BY tablename) FROM pg_publication_tables}),
+	'item review',
+	"FOR ALL TABLES has none of schema raft on $_") foreach qw(a b);
+
+perform('Subscribe from another server');
+keeps_up('a plain server subscribes to all tables at a follower');
+$cluster->becomes(['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
+	't', 'and ends its copy');
+
+perform('Read the changes with pg_recvlogical', steps => [ 1, 2 ]);
+$cluster->catch_up;
+perform('Read the changes with pg_recvlogical', steps => [ 3, 4 ]);
+like(
+	slurp_file($RaftManual::installed =~ s/installed$/changes.txt/r),
+	qr/\ABEGIN \d+\nmessage: .*order 17 was paid\nCOMMIT \d+\n\z/,
+	'pg_recvlogical gets the message, and nothing else');
+
+$cluster->make_leader('b');
+keeps_up('the subscriber goes on when its node leads');
+$cluster->make_leader('c');
+keeps_up('when it has stopped leading');
+$cluster->crash('c');
+$cluster->wait_leader(qw(a b));
+$cluster->start_again('c');
+keeps_up('when another leader has crashed');
+$cluster->make_leader('b');
+$cluster->on_leader('UPDATE review SET stars = stars + 1');
+$cluster->crash('b');
+$cluster->wait_leader(qw(a c));
+$cluster->start_again('b');
+keeps_up('when its node has crashed as the leader');
+
+$cluster->make_leader('a');
+$cluster->catch_up;
+$cluster->node('b')->safe_psql('postgres', 'SELECT raft_repair()');
+$cluster->becomes(['b'], 'SELECT count(*) FROM raft.installed', 1, 'its node installs a snapshot');
+keeps_up('which replaces the rows of the subscriber, in spite of their foreign key');
+$cluster->on_leader('TRUNCATE item CASCADE');
+keeps_up('and so does TRUNCATE');
+is($cluster->value('plain', 'SELECT sync_error_count FROM pg_stat_subscription_stats'),
+	0, 'no copy has failed');
+
+my $slots = q{SELECT count(*) FROM raft_check() WHERE problem ~ 'slot'};
+$cluster->make_leader('b');
+is($cluster->value('b', $slots), 0, 'raft_check() has nothing against a logical slot');
+$cluster->node('a')
+  ->safe_psql('postgres', q{SELECT pg_create_logical_replication_slot('mirror', 'pgoutput')});
+is($cluster->value('b', $slots), 2, 'unless two nodes have one of the same name');
+
+done_testing();

@@ -145,7 +145,7 @@ note_emptied(Relation table, RaftTouched *touched)
 void
 raft_events_note_write(Relation table, RaftTouched *touched, ItemPointer old, ItemPointer new)
 {
-	CommandId	command = GetActiveSnapshot()->curcid;
+	CommandId	command = ActiveSnapshotSet() ? GetActiveSnapshot()->curcid : FirstCommandId;
 	RaftRowEvent  *event;
 
 	if (old == NULL && new == NULL)

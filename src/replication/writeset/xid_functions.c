@@ -138,8 +138,8 @@ set_support(bool for_ids, bool for_decoding)
 
 		/* plans do not depend on built-in functions, but PlanCacheSysCallback() discards all */
 		CacheInvalidateCatalog(NamespaceRelationId);
+		CommandCounterIncrement();
 	}
-	CommandCounterIncrement();
 }
 
 void

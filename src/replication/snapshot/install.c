@@ -107,12 +107,9 @@ static void
 announce_tables(const List *items)
 {
 	List	   *tables = NIL;
-	const ListCell *cell;
 
-	foreach(cell, items)
+	foreach_ptr(const RaftSnapshotItem, item, items)
 	{
-		const RaftSnapshotItem *item = lfirst(cell);
-
 		if (item->kind != RELKIND_RELATION || item->is_own ||
 			get_rel_persistence(item->oid) != RELPERSISTENCE_PERMANENT)
 			continue;

@@ -215,13 +215,12 @@ void
 raft_truncate_encode(const List *tables, uint8 flags, StringInfo out)
 {
 	int			begin = raft_segment_begin(out, RAFT_SEGMENT_TRUNCATE);
-	const ListCell *cell;
 
 	pq_sendint8(out, flags);
-	foreach(cell, tables)
+	foreach_oid(table, tables)
 	{
-		if (raft_is_replicated(lfirst_oid(cell)))
-			pq_sendint32(out, lfirst_oid(cell));
+		if (raft_is_replicated(table))
+			pq_sendint32(out, table);
 	}
 	raft_segment_end(out, begin);
 }
@@ -275,14 +274,13 @@ raft_events_hide_own_tables(void)
 	HeapTuple	row = SearchSysCacheCopy2(RELNAMENSP, CStringGetDatum("applied"),
 										  ObjectIdGetDatum(schema));
 	Relation	catalog;
-	ListCell   *cell;
 
 	if (row == NULL || OidIsValid(((Form_pg_class) GETSTRUCT(row))->relrewrite))
 		return;
 	catalog = table_open(RelationRelationId, RowExclusiveLock);
-	foreach(cell, raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL))
+	foreach_tuple(listed, raft_catalog_all(RelationRelationId, NULL))
 	{
-		Form_pg_class form = (Form_pg_class) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_class form = (Form_pg_class) GETSTRUCT(listed);
 
 		if (form->relnamespace != schema || form->relkind != RELKIND_RELATION)
 			continue;

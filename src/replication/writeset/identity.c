@@ -53,13 +53,12 @@ raft_identity_is_stricter(Relation table, CommandId since)
 {
 	TupleDesc	descriptor = RelationGetDescr(table);
 	bool		found = false;
-	ListCell   *cell;
 
 	for (int i = 0; i < descriptor->natts; i++)
 		found |= raft_has_no_nulls(descriptor, i) &&
 			has_written_row(ATTNUM, RelationGetRelid(table), i + 1, since);
-	foreach(cell, RelationGetIndexList(table))
-		found |= has_written_row(INDEXRELID, lfirst_oid(cell), 0, since);
+	foreach_oid(index, RelationGetIndexList(table))
+		found |= has_written_row(INDEXRELID, index, 0, since);
 	return found;
 }
 

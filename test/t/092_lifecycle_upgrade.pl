@@ -183,6 +183,8 @@ sub check_aligned
 		FROM app.item WHERE app.twice(id) = 2},
 		'BEFORE (1,glad) 7 2',
 		'old rows are read as before');
+	everywhere(q{SELECT relrewrite <> 0 FROM pg_class WHERE oid = 'raft.applied'::regclass},
+		't', 'logical decoding still skips the tables of raft_pg');
 	is(RaftCatalogs::difference($cluster), '', 'the catalogs stay the same');
 	is($cluster->differences($first),      '', 'and so do the rows');
 	ok($load->wait_progress(5), 'the clients go on');

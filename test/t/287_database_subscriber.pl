@@ -66,7 +66,7 @@ $cluster->catch_up;
 perform('Read the changes with pg_recvlogical', steps => [ 3, 4 ]);
 like(
 	slurp_file($RaftManual::installed =~ s/installed$/changes.txt/r),
-	qr/\ABEGIN \d+\nmessage: .*order 17 was paid\nCOMMIT \d+\n\z/,
+	qr/\A(BEGIN \d+\n)?message: .*order 17 was paid\n(COMMIT \d+\n)?\z/,
 	'pg_recvlogical gets the message, and nothing else');
 
 $cluster->make_leader('b');

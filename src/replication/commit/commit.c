@@ -157,6 +157,8 @@ static void
 begin_pending_commit(RaftGroup *group, Size size)
 {
 	RaftCommitter committer = raft_fence_committer(group);
+
+	/* logical decoding would show a commit group as one transaction on followers */
 	bool		is_plain = !raft_changes_definitions() && !raft_own_request_exists() &&
 		!raft_chunks_are_sent() && !raft_keeps_events();
 

@@ -11,6 +11,7 @@
 #include "access/transam.h"
 #include "fmgr.h"
 #include "replication/catalog/entry.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lwlock.h"
 
@@ -57,12 +58,17 @@ raft_test_apply(PG_FUNCTION_ARGS)
 	RaftSegment segment;
 	Size		offset = 0;
 
-	if (size < RAFT_SEGMENT_BYTES || data[0] != RAFT_SEGMENT_WRITESET)
+	/* among events, a TRUNCATE has a segment of its own, so even a small write set has several */
+	if (raft_keeps_events() ? data[0] != RAFT_SEGMENT_WRITESET && data[0] != RAFT_SEGMENT_TRUNCATE :
+		size < RAFT_SEGMENT_BYTES || data[0] != RAFT_SEGMENT_WRITESET)
 		raft_writeset_apply(&targets, data, size);
 	else
 	{
 		while (raft_segment_next(data, size, &offset, &segment))
-			raft_writeset_apply(&targets, segment.data, segment.size);
+		{
+			if (segment.type != RAFT_SEGMENT_TRUNCATE)
+				raft_writeset_apply(&targets, segment.data, segment.size);
+		}
 	}
 	raft_targets_close(&targets);
 	PG_RETURN_VOID();

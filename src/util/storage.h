@@ -37,7 +37,7 @@ extern bool raft_storage_has_pages(Oid table);
  */
 extern void raft_storage_renew(Relation table);
 
-/* Tells logical decoding that these tables (OIDs) are emptied, with the flags of xl_heap_truncate. */
+/* Tells logical decoding that these tables (OIDs) are emptied; flags as in xl_heap_truncate. */
 extern void raft_storage_log_truncate(const List *tables, uint8 flags);
 
 /*

@@ -124,7 +124,7 @@ same('what a savepoint or a rollback undoes is left out', q{
 	SAVEPOINT s; INSERT INTO outbox VALUES (1, 'undone'); TRUNCATE loose;
 	SELECT pg_logical_emit_message(true, 'outbox', 'undone'); ROLLBACK TO s;
 	INSERT INTO outbox VALUES (1, 'kept'); SELECT pg_logical_emit_message(true, 'outbox', 'kept');
-	RELEASE s; SAVEPOINT t; DELETE FROM outbox; ROLLBACK TO t; UPDATE outbox SET id = 2;
+	RELEASE s; SAVEPOINT t; DELETE FROM outbox; ROLLBACK TO t; UPDATE outbox SET event = 'new';
 	COMMIT;
 	BEGIN; SELECT pg_logical_emit_message(true, 'outbox', 'undone'); ROLLBACK});
 
@@ -186,7 +186,7 @@ same('DDL: a new table, a new column, a rewrite', q{
 	INSERT INTO outbox VALUES (4, 'new', 1); DELETE FROM outbox WHERE id = 4;
 	COMMIT;
 	ALTER TABLE outbox ALTER size TYPE bigint;
-	UPDATE outbox SET size = 2 WHERE id = 2});
+	UPDATE outbox SET size = 2 WHERE id = 1});
 
 # Followers find many entries at once, and the leader many commits.
 my $script = PostgreSQL::Test::Utils::tempdir . '/script';

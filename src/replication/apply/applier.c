@@ -52,6 +52,7 @@
 #include "util/assert.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
+#include "utils/snapmgr.h"
 
 /* Store the applied index after this time at the latest. */
 #define STORE_DELAY_MS			250
@@ -225,8 +226,10 @@ load_state(Applier *applier)
 	/* if this is too low, raft_position_check_aborted() stops us at the entry that is in doubt */
 	stored = raft_position_read(&applied, &upper_bound);
 	check_stored(applier, stored);
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for updates of catalogs */
 	raft_events_hide_own_tables();
 	raft_xid_functions_replace(raft_xid_functions_are_replaced());	/* wal_level may have changed */
+	PopActiveSnapshot();
 	if (raft_unbuilt_list() != NIL)
 		raft_group_want_maintenance(applier->group);
 

@@ -66,7 +66,7 @@ answer(RaftNode *node, uint32 wanted)
 static void
 end_drain(RaftNode *node)
 {
-	if (node->drain_began != 0)
+	if (raft_drain_is_running(node->group))
 		raft_drain_end(node->group);
 	node->drain_began = node->drain_at = 0;
 }
@@ -89,15 +89,11 @@ raft_node_hand_over(RaftNode *node)
 
 	if (wanted == 0 || (event.u.peer = find_successor(node, wanted)) == 0)
 		event.u.peer = node->published.planned;
-	if (node->role != RAFT_LEADER || event.u.peer == 0)
-	{
-		end_drain(node);
-		return;
-	}
 	if (node->drain_began == 0)
 		node->drain_began = node->now;
-	node->drain_at = raft_drain_advance(node->group, node->drain_began, node->now);
-	if (node->drain_at == 0)
+	if (node->role != RAFT_LEADER || event.u.peer == 0)
+		end_drain(node);
+	else if ((node->drain_at = raft_drain_advance(node->group, node->drain_began, node->now)) == 0)
 		raft_node_step(node, &event);
 }
 

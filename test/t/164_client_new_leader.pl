@@ -10,6 +10,7 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftInjection;
 use Test::More;
+use Time::HiRes qw(time);
 
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
@@ -70,6 +71,11 @@ ok($cluster->propose($leader, 'committed'), 'a command is committed');
 ok(transfer($leader, $next),                'a node that has not applied it becomes leader');
 
 is($cluster->value($next, 'SELECT raft_is_leader()'), 't', 'it leads');
+
+# The login waits for a second, however fast the machine is.
+my $began = time;
+$cluster->client($next, user => 'app');
+cmp_ok(time - $began, '>=', 0.9, 'a login gives it a moment to catch up');
 like(found('app'), qr/read-only/, 'but clients that look for the leader are not sent there');
 is($session->value('SHOW transaction_read_only'),         'on',  'its sessions remain read-only');
 is($session->{parameters}{default_transaction_read_only}, 'on',  'and are told so');

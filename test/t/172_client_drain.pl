@@ -236,7 +236,8 @@ sub drains
 	my $open = app($old = $leader, 'BEGIN', $insert);
 	my $caller = $begin->();
 
-	ok(eval { held() }, "$what drains");
+	note $what;
+	ok(eval { held() }, 'the change of leader drains');
 	ok(!$caller->is_answered, 'the call waits for that') if ref $caller;
 	is(code($open->query("$insert; COMMIT")), '', 'the open transaction commits');
 	is(code($caller->answer), '', 'the call succeeds') if ref $caller;

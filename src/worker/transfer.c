@@ -48,7 +48,7 @@ find_successor(RaftNode *node, uint32 wanted)
 		if ((wanted == RAFT_ANY_SUCCESSOR || wanted == peer->id) && is_ready(node, peer) &&
 			(best == NULL || (peer->health != best->health ? peer->health < best->health :
 							  peer->priority != best->priority ? peer->priority > best->priority :
-							  peer->match > best->match)))
+							  peer->applied > best->applied)))
 			best = peer;
 	}
 	return best == NULL ? 0 : best->id;

@@ -121,13 +121,14 @@ $restored->stop;
 
 # --- another database of the same server ---
 
-$node->stop;
-$node->start;
-ok($cluster->wait_leader, 'the original continues');
-$node->safe_psql('postgres',  'SELECT raft_stop()');
+# Only a server that runs without the library accepts a node as a template.
+$node->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
+$node->restart;
 $node->safe_psql('template1', 'CREATE DATABASE twin TEMPLATE postgres');
-$node->safe_psql('postgres',  'SELECT raft_start()');
-$node->safe_psql('twin',      'SELECT raft_start()');
+$node->append_conf('postgresql.conf', q{shared_preload_libraries = 'raft_pg'});
+$node->restart;
+ok($cluster->wait_leader, 'the original continues');
+$node->safe_psql('twin', 'SELECT raft_start()');
 ok( $cluster->wait_until(
 		'the copied database to be refused',
 		sub {

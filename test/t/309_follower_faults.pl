@@ -93,8 +93,13 @@ $points->set('catalog_rows_stored', 'error');
 run($migration);
 $cluster->wait_until('some attempts',
 	sub { on_follower('SELECT apply_retries FROM pg_stat_raft') > 1 });
-is(on_follower(q{SELECT count(*), lo_get(1), to_regclass('s.fresh') FROM s.dropped, s.moved}),
-	'1|\x6f6c64|', 'an error in the middle of the entry leaves the old state');
+
+# A query on both tables could deadlock with the next attempt, as with the migration on one server.
+is( on_follower(
+		q{SELECT count(*), lo_get(1), to_regclass('s.fresh') FROM s.dropped;
+		SELECT count(*) FROM s.moved}),
+	"1|\\x6f6c64|\n1",
+	'an error in the middle of the entry leaves the old state');
 $points->clear('catalog_rows_stored');
 same('and the same applier can try again');
 

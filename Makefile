@@ -279,6 +279,7 @@ OBJS = \
 	src/session/login.o \
 	src/session/notifier.o \
 	src/session/read_only.o \
+	src/session/relay.o \
 	src/session/residents.o \
 	src/session/statement.o \
 	src/util/catalog_rows.o \
@@ -287,6 +288,7 @@ OBJS = \
 	src/util/forced_settings.o \
 	src/util/log_throttle.o \
 	src/util/pg_private.o \
+	src/util/pg_private_login.o \
 	src/util/privileges.o \
 	src/util/queue.o \
 	src/util/settings.o \
@@ -349,7 +351,7 @@ endif
 
 PG_CFLAGS = -std=gnu11 -pthread -fvisibility=hidden -Wall -Wextra -Wno-unused-parameter -Wno-declaration-after-statement
 SHLIB_LINK_INTERNAL = $(libpq)
-SHLIB_LINK = -pthread
+SHLIB_LINK = -pthread $(filter -lssl -lcrypto,$(LIBS))
 
 # Bitcode, for inlining into JIT-compiled queries, would be useless here.
 override with_llvm = no

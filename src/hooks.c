@@ -59,6 +59,7 @@
 #include "session/linearizable.h"
 #include "session/login.h"
 #include "session/read_only.h"
+#include "session/relay.h"
 #include "session/residents.h"
 #include "session/statement.h"
 #include "storage/ipc.h"
@@ -474,18 +475,22 @@ fmgr_event(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
 
 /* --- the start of a session, and of the server --- */
 
-/* The two are independent.  pg_upgrade must be able to write, although no node leads. */
+/* All others must see a relay's client.  pg_upgrade must be able to write, although no node leads. */
 static void
 client_authentication(Port *port, int status)
 {
+	if (status == STATUS_OK)
+		raft_relay_accept(port);
 	if (previous.client_authentication)
 		previous.client_authentication(port, status);
 	if (status == STATUS_OK)
 		raft_login_authenticated(port);
 	if (!IsBinaryUpgrade)
 		raft_client_login(port, status);
-	if (status == STATUS_OK)
-		raft_forget_role_memberships();
+	if (status != STATUS_OK)
+		return;
+	raft_relay_accept_end(port);
+	raft_forget_role_memberships();
 }
 
 /* Other libraries do not get a message that we have dropped. */

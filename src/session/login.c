@@ -31,6 +31,7 @@
 #include "session/deposed.h"
 #include "session/login.h"
 #include "session/read_only.h"
+#include "session/relay.h"
 #include "utils/acl.h"
 #include "utils/fmgroids.h"
 #include "utils/relcache.h"
@@ -40,8 +41,8 @@
  * Like get_database_oid(), but also works during authentication in the first session after
  * the server's start, when the index cannot be used yet.
  */
-static Oid
-find_database(const char *name)
+Oid
+raft_login_find_database(const char *name)
 {
 	Relation	catalog = table_open(DatabaseRelationId, AccessShareLock);
 	ScanKeyData key;
@@ -72,9 +73,8 @@ suggest_next_host(void *arg)
 	errhint("This node does not lead its Raft group, and may lack the group's current roles.  Connect to the leader.");
 }
 
-/* Returns true if the role exists and has the attribute LOGIN. */
-static bool
-can_log_in(Oid user)
+bool
+raft_can_log_in(Oid user)
 {
 	HeapTuple	tuple = SearchSysCache1(AUTHOID, ObjectIdGetDatum(user));
 	bool		result;
@@ -96,14 +96,14 @@ fail_transiently(const Port *port, int status, Oid database, Oid user)
 {
 	static ErrorContextCallback callback = {.callback = suggest_next_host};
 
-	if (status == STATUS_OK && OidIsValid(database) && can_log_in(user))
+	if (status == STATUS_OK && OidIsValid(database) && raft_can_log_in(user))
 		return;
 	callback.previous = error_context_stack;
 	error_context_stack = &callback;
 	if (status == STATUS_OK)
 		ereport(FATAL,
 				(!OidIsValid(user) ? errmsg("role \"%s\" does not exist", port->user_name) :
-				 !can_log_in(user) ? errmsg("role \"%s\" cannot log in", port->user_name) :
+				 !raft_can_log_in(user) ? errmsg("role \"%s\" cannot log in", port->user_name) :
 				 errmsg("database \"%s\" does not exist", port->database_name)));
 }
 
@@ -143,7 +143,7 @@ raft_client_login_error(const ErrorData *edata)
 	if (edata->sqlerrcode != ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION || edata->elevel != FATAL ||
 		!ClientAuthInProgress || !IsTransactionState() || raft_login_claims_member(MyProcPort))
 		return;
-	database = find_database(MyProcPort->database_name);
+	database = raft_login_find_database(MyProcPort->database_name);
 	group = OidIsValid(database) ? raft_group_find_unlocked(database) : NULL;
 	if ((group == NULL || group->is_witness || raft_group_visible(group) == 0) &&
 		raft_read_only_begin(database, InvalidOid, false))
@@ -151,7 +151,7 @@ raft_client_login_error(const ErrorData *edata)
 }
 
 void
-raft_client_login(const Port *port, int status)
+raft_client_login(Port *port, int status)
 {
 	/* physical replication names no database, so it follows the group that governs the roles */
 	bool		is_physical = am_walsender && !am_db_walsender;
@@ -161,11 +161,14 @@ raft_client_login(const Port *port, int status)
 
 	if (status == STATUS_EOF)
 		return;					/* the client has left, for example to ask for a password */
-	database = is_physical ? raft_roles_database() : find_database(port->database_name);
+	database = is_physical ? raft_roles_database() : raft_login_find_database(port->database_name);
 	user = status == STATUS_OK ? get_role_oid(port->user_name, true) : InvalidOid;
 	if (OidIsValid(user) && !raft_login_claims_member(port))
 		raft_drain_await_login(database, superuser_arg(user));
 	is_read_only = raft_read_only_begin(database, user, !is_physical);
+	while (is_read_only && OidIsValid(user) && OidIsValid(database) && !am_walsender &&
+		   !raft_login_is_member(port) && raft_relay_session(port, database, user))
+		is_read_only = raft_read_only_begin(database, user, true);
 
 	/* a member has only one host to try, and reports the reason of a failure */
 	if (is_read_only && !raft_login_claims_member(port))

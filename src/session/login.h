@@ -12,9 +12,15 @@ struct Port;
 
 /*
  * For ClientAuthentication_hook, with its arguments.  Sets the session up to follow the node's
- * role, or raises FATAL 57P03 if the client should try another host.
+ * role, relays it, or raises FATAL 57P03 if the client should try another host.
  */
-extern void raft_client_login(const struct Port *port, int status);
+extern void raft_client_login(struct Port *port, int status);
+
+/* Returns the OID of a database during authentication; InvalidOid if there is none. */
+extern Oid	raft_login_find_database(const char *name);
+
+/* Returns true if the role exists and has the attribute LOGIN. */
+extern bool raft_can_log_in(Oid user);
 
 /* For emit_log_hook.  Turns a refusal by pg_hba.conf into 57P03 if this node lacks the roles. */
 extern void raft_client_login_error(const ErrorData *edata);

@@ -216,8 +216,8 @@ raft_read_only_begin(Oid database, Oid user, bool executes_sql)
 	is_member = raft_database_is_member(database);
 	read_only = must_be_read_only(database, user);
 	show_read_only(read_only);
-	if (read_only)
-		(void) set_default(true);
+	if (read_only || DefaultXactReadOnly)
+		(void) set_default(read_only);
 	return read_only;
 }
 

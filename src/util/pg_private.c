@@ -232,6 +232,15 @@ raft_client_read_nowait(void *buffer, Size size)
 	return secure_read(MyProcPort, buffer, size);
 }
 
+/* Likewise. */
+ssize_t
+raft_client_write_nowait(void *buffer, Size size)
+{
+	MyProcPort->noblock = true;
+	errno = 0;
+	return secure_write(MyProcPort, buffer, size);
+}
+
 /* Relies on ProcessInterrupts(), which returns at once while HOLD_INTERRUPTS() has been counted. */
 uint32
 raft_interrupts_allow(void)

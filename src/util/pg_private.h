@@ -61,8 +61,9 @@ extern void raft_forget_role_memberships(void);
  */
 extern BackgroundWorkerHandle *raft_occupy_worker_slot(void);
 
-/* Reads from the client as secure_read() does, but fails with EAGAIN instead of waiting. */
+/* These do what secure_read() and secure_write() do, but fail with EAGAIN instead of waiting. */
 extern ssize_t raft_client_read_nowait(void *buffer, Size size);
+extern ssize_t raft_client_write_nowait(void *buffer, Size size);
 
 /*
  * Lets a cancel through although this process holds LWLocks.  Pass the result to the second
@@ -173,6 +174,29 @@ extern void raft_sequence_log(Relation sequence);
 
 /* Makes the empty file of a permanent B-tree a valid index without entries, by way of the WAL. */
 extern void raft_btree_initialize(Relation index);
+
+/* --- the login of a relayed session (pg_private_login.c) --- */
+
+struct Port;
+
+/* Describes the client that has just been authenticated, with a verifier for the leader to check. */
+extern StringInfo raft_describe_login(const struct Port *port, const char *verifier);
+
+/* Ends the login without a database.  Errors then go only to the server log, and cancels wait. */
+extern void raft_become_relay(Oid user, const char *activity);
+
+/* Replaces the contents of a BackendKeyData message by those for this process. */
+extern void raft_own_key_data(StringInfo message);
+
+/*
+ * In this order, these make a member's login that of a client.  The first raises FATAL 0A000 if that
+ * is impossible.  The second puts a description into the Port, and returns its verifier.  The third
+ * logs the client in.  The last is for the assign hook of raft_pg.local_session.
+ */
+extern void raft_check_can_replace_login(const struct Port *port);
+extern const char *raft_replace_login(struct Port *port, StringInfo login);
+extern void raft_replace_login_user(const struct Port *port);
+extern void raft_replace_login_end(void);
 
 /* --- locks and processes --- */
 

@@ -55,6 +55,13 @@ raft_become_self(const RaftSelf *self)
 	SetUserIdAndSecContext(self->user, self->security);
 }
 
+void
+raft_show_as_user(Oid user)
+{
+	Assert(!OidIsValid(MyDatabaseId));
+	SetSessionAuthorization(user, false);
+}
+
 /* In a statement of the snapshot worker, PostgreSQL changes the user too, to build an index. */
 bool
 raft_is_inert(void)

@@ -35,6 +35,9 @@ typedef struct RaftSelf
 extern void raft_become_user(Oid user, RaftConfinement confinement, RaftSelf *self);
 extern void raft_become_self(const RaftSelf *self);
 
+/* Gives a process that will never have a database the user that pg_stat_activity is to show. */
+extern void raft_show_as_user(Oid user);
+
 /*
  * Executes GRANT as the current user, without passing through ProcessUtility().  objects: as in a
  * GrantStmt.  role: NULL for PUBLIC.  The change is visible on return.

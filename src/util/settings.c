@@ -12,6 +12,7 @@
 #include "access/parallel.h"
 #include "access/xact.h"
 #include "raft/wire/frame.h"
+#include "util/pg_private.h"
 #include "utils/fmgrprotos.h"
 #include "utils/guc.h"
 #include "utils/varlena.h"
@@ -43,6 +44,9 @@ bool		raft_lease_reads = false;
 int			raft_propose_timeout_ms = 30000;
 bool		raft_read_only_followers = true;
 char	   *raft_databases = NULL;
+char	   *raft_relay = NULL;
+int			raft_relay_timeout_ms = 10000;
+bool		raft_local_session = false;
 bool		raft_keep_session = false;
 void		(*raft_keep_session_hook) (bool) = NULL;
 bool		raft_local_writes = false;
@@ -378,9 +382,39 @@ define_reloadable_settings(void)
 							PGC_USERSET, GUC_UNIT_MS, NULL, NULL, NULL);
 }
 
+/* On the leader, this is the first setting of a relayed session's startup options. */
+static void
+assign_local_session(bool value, void *extra)
+{
+	raft_replace_login_end();
+}
+
+static void
+define_relay_settings(void)
+{
+	DefineCustomStringVariable("raft_pg.relay",
+							   "Lists roles whose members' sessions a follower relays to the leader.",
+							   NULL,
+							   &raft_relay, "",
+							   PGC_SIGHUP, GUC_LIST_INPUT, check_databases, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.relay_timeout",
+							"Sets the maximum time that a relayed connection waits for a leader.",
+							NULL,
+							&raft_relay_timeout_ms, 10000, 1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+
+	DefineCustomBoolVariable("raft_pg.local_session",
+							 "Keeps the session on this node, although its role is relayed.",
+							 NULL,
+							 &raft_local_session, false,
+							 PGC_BACKEND, 0, NULL, assign_local_session, NULL);
+}
+
 void
 raft_settings_define(void)
 {
+	define_relay_settings();
 	define_server_settings();
 	define_reloadable_settings();
 	MarkGUCPrefixReserved("raft_pg");

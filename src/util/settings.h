@@ -51,6 +51,11 @@ extern char *raft_databases;	/* read-only while they have no node */
 extern bool raft_read_only_followers;	/* sessions of a non-leader are read-only */
 extern bool raft_lease_reads;	/* the leader answers reads without asking the others */
 
+/* Relayed sessions. */
+extern char *raft_relay;		/* names of roles */
+extern int	raft_relay_timeout_ms;	/* of the wait for a leader */
+extern bool raft_local_session; /* this session is not to be relayed */
+
 /* Settings of a session or a database. */
 extern bool raft_forward_proposals;	/* to the leader, if this node is not */
 extern bool raft_keep_session;	/* open when its node stops leading */

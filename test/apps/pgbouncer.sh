@@ -1,7 +1,7 @@
-# pgbench through PgBouncer, which pools transactions.  PgBouncer tries the hosts in turn and does
-# not ask which one can be written, so its connect_query ends a connection to any other.
+# pgbench through PgBouncer, which pools transactions.  Its only host is a follower, which relays.
 
 packages=pgbouncer
+settings="raft_pg.relay = 'app'"
 
 pooled()
 {
@@ -10,10 +10,11 @@ pooled()
 
 set_up()
 {
+    followers=(${nodes[*]/$leader})
     echo "\"app\" \"$password\"" | write users
     write pgbouncer.ini <<END
 [databases]
-app = host=$hosts port=$port connect_query='SELECT pg_terminate_backend(pg_backend_pid()) WHERE current_setting(''transaction_read_only'')::bool'
+app = host=$(admin_sql "${followers[0]}" 'SHOW listen_addresses') port=$port
 
 [pgbouncer]
 pool_mode = transaction
@@ -48,7 +49,7 @@ switch_over_under_load()
     pooled pgbench --no-vacuum --client 10 --transactions 100 --file sale.sql >sales 2>&1 &
     load=$!
     wait_for sales holds 'SELECT count(*) > 100 FROM sale'
-    admin_sql "$leader" 'SELECT raft_transfer_leadership()'
+    admin_sql "$leader" "SELECT raft_transfer_leadership('${followers[1]}')"
     wait $load || cat sales
     expect 'clients that failed after BEGIN' '' "$(grep 'aborted in command [^0]' sales)"
     expect 'at most four are lost' '' "$(grep 'aborted in command' sales | tail -n +5)"

@@ -84,16 +84,23 @@ wait_for_guess(void)
 	}
 }
 
+/* Refuses a caller that has given this identifier for our log; 0 = none. */
 static void
-refuse_unproven(const RaftCaller *caller)
+refuse_unproven(const char *name, uint64 log_id)
 {
-	if (caller->intro.recipient_log != 0)
+	if (log_id != 0)
 		wait_for_guess();
 	ereport(ERROR,
 			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-			 errmsg("node \"%s\" has not proved that it is a member of this Raft group",
-					caller->name),
+			 errmsg("node \"%s\" has not proved that it is a member of this Raft group", name),
 			 errdetail("A member knows the identifier of this node's log from the configuration of the group.")));
+}
+
+void
+raft_check_proof(RaftGroup *group, const char *name, uint64 log_id)
+{
+	if (!is_our_log(group, log_id))
+		refuse_unproven(name, log_id);
 }
 
 /* --- the caller --- */
@@ -137,7 +144,7 @@ check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admissio
 	is_named = found != NULL && strcmp(found->name, caller->name) == 0;
 	if (!admission->proven && !admission->was_named &&
 		!(is_named && (admission->naming.forming || admission->known)))
-		refuse_unproven(caller);
+		refuse_unproven(caller->name, caller->intro.recipient_log);
 	admission->known = true;
 	if (found != NULL)
 		admission->naming.log_id = found->log_id;

@@ -40,6 +40,10 @@ extern bool raft_login_is_member(const struct Port *port);
  */
 extern void raft_login_authenticated(const struct Port *port);
 
+/* Raises ERROR 42501, after a delay, unless this is the identifier of our log: see admission.c. */
+struct RaftGroup;
+extern void raft_check_proof(struct RaftGroup *group, const char *name, uint64 log_id);
+
 typedef struct RaftPeers RaftPeers;
 
 /* This node, as its peers get to know it, and callbacks. */

@@ -29,11 +29,20 @@ use IO::Socket::UNIX;
 use Time::HiRes qw(time);
 
 # Connects to a PostgreSQL::Test::Cluster node.  Options: dbname, user, application_name, options,
-# tcp (instead of the Unix socket), timeout (seconds to wait for each answer).  If the connection
-# fails, returns undef and sets $RaftClient::error.
+# tcp (instead of the Unix socket), from (our own address), minor (version of the protocol), packet
+# (further names and values of the startup packet), behind (bytes to send together with it), timeout
+# (seconds to wait for each answer).  If the connection fails, returns undef and sets
+# $RaftClient::error.
 our $error;
 
 sub connect
+{
+	my $self = begin(@_);
+	return $self && $self->finish;
+}
+
+# The first half of connect: sends the startup packet.
+sub begin
 {
 	my ($class, $node, %options) = @_;
 	my $self = bless {
@@ -50,17 +59,27 @@ sub connect
 
 	$self->{socket} =
 	  $options{tcp}
-	  ? IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $node->port)
-	  : IO::Socket::UNIX->new(Peer     => $node->host . '/.s.PGSQL.' . $node->port);
+	  ? IO::Socket::INET->new(
+		PeerAddr  => '127.0.0.1',
+		PeerPort  => $node->port,
+		LocalAddr => $options{from})
+	  : IO::Socket::UNIX->new(Peer => $node->host . '/.s.PGSQL.' . $node->port);
 	if (!$self->{socket})
 	{
 		$error = "could not connect: $!";
 		return undef;
 	}
 
-	my $startup =
-	  pack('N', 3 << 16) . join('', map { "$_\0$parameters{$_}\0" } sort keys %parameters) . "\0";
-	$self->send_raw(pack('N', 4 + length $startup) . $startup);
+	my @strings = ((map { $_, $parameters{$_} } sort keys %parameters), @{ $options{packet} // [] });
+	my $startup = pack('n n', 3, $options{minor} // 0) . join('', map { "$_\0" } @strings, '');
+	$self->send_raw(pack('N', 4 + length $startup) . $startup . ($options{behind} // ''));
+	return $self;
+}
+
+# The second half: reads the answer.
+sub finish
+{
+	my ($self) = @_;
 
 	while (my ($type, $body) = $self->receive)
 	{
@@ -196,7 +215,8 @@ sub send_raw
 
 # Returns the next message as (type, body), or nothing if the connection was closed or the deadline
 # has passed.  Skips notices, and notifications unless that option is set, and keeps the parameters
-# that the server reports in {parameters}.
+# that the server reports in {parameters}, its BackendKeyData in {key}, and notices in {notices} if
+# that is an array.
 sub receive
 {
 	my ($self, %options) = @_;
@@ -217,6 +237,8 @@ sub receive
 					my ($name, $value) = split /\0/, $body;
 					$self->{parameters}{$name} = $value;
 				}
+				$self->{key} = $body if $type eq 'K';
+				push @{ $self->{notices} }, $body if $type eq 'N' && $self->{notices};
 				next if $type =~ /[NSK]/ || ($type eq 'A' && !$options{notifications});
 				return ($type, $body);
 			}

@@ -144,6 +144,13 @@ sub others
 	return grep { !$without{$_} } $self->names;
 }
 
+# Can these servers take relayed sessions?  See raft_check_can_replace_login().
+sub can_relay
+{
+	return !check_pg_config('#define USE_ASSERT_CHECKING 1')
+	  || check_pg_config('#define PG_MAJORVERSION_NUM 1[56]');
+}
+
 # --- starting ---
 
 # The connection string by which the members connect to a node.

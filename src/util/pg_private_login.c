@@ -1,0 +1,189 @@
+/*-------------------------------------------------------------------------
+ *
+ * pg_private_login.c
+ *	  Uses of PostgreSQL's private state in the login of a relayed session.  See pg_private.c.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "util/pg_private.h"
+
+/* See session/read_only.c. */
+#undef ENABLE_GSS
+
+#include "access/parallel.h"
+#include "access/xact.h"
+#include "common/ip.h"
+#include "libpq/libpq.h"
+#include "libpq/pqformat.h"
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "postmaster/postmaster.h"
+#include "tcop/tcopprot.h"
+#include "util/privileges.h"
+#include "utils/memutils.h"
+#include "utils/ps_status.h"
+#include "utils/timeout.h"
+
+/* Where set_authn_id() has stored the authenticated identity. */
+#if PG_VERSION_NUM >= 160000
+#define AUTHN_ID(port)	MyClientConnectionInfo.authn_id
+#else
+#define AUTHN_ID(port)	(port)->authn_id
+#endif
+
+#define REFUSE(reason) \
+	ereport(FATAL, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED), \
+					errmsg("this server cannot take relayed sessions, because %s", _(reason))))
+
+/* The role that raft_replace_login_user() has logged in, until raft_replace_login_end(). */
+static Oid	replacing_role = InvalidOid;
+
+/* Each string ends with a zero byte, and NULL is the empty one. */
+StringInfo
+raft_describe_login(const Port *port, const char *verifier)
+{
+	StringInfo	login = makeStringInfo();
+	char		host[NI_MAXHOST] = "";
+	const char *fields[] = {port->user_name, verifier, hba_authname(port->hba->auth_method),
+	AUTHN_ID(port), host, port->remote_port, port->application_name, port->cmdline_options};
+
+	(void) pg_getnameinfo_all(&port->raddr.addr, port->raddr.salen, host, sizeof(host), NULL, 0,
+							  NI_NUMERICHOST);
+	host[strcspn(host, "%")] = '\0';	/* a zone means nothing on another machine */
+	for (size_t i = 0; i < lengthof(fields); i++)
+		appendStringInfo(login, "%s%c", fields[i] != NULL ? fields[i] : "", '\0');
+	foreach_ptr(char, option, port->guc_options)
+		appendStringInfo(login, "%s%c", option, '\0');
+	return login;
+}
+
+/*
+ * Completes what PerformAuthentication() and InitPostgres() have begun: the timer, the entry in
+ * pg_stat_activity and the transaction.  Only PostgresMain() would start the idle timeouts.
+ */
+void
+raft_become_relay(Oid user, const char *activity)
+{
+	disable_timeout(STATEMENT_TIMEOUT, false);
+	ClientAuthInProgress = false;
+	whereToSendOutput = DestNone;
+	HOLD_CANCEL_INTERRUPTS();
+	raft_show_as_user(user);
+#if PG_VERSION_NUM >= 180000
+	pgstat_bestart_security();
+	pgstat_bestart_final();
+#else
+	pgstat_bestart();
+#endif
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(TopMemoryContext);
+	pgstat_report_activity(STATE_UNDEFINED, activity);	/* for scripts that end idle sessions */
+	set_ps_display(activity);
+}
+
+/* As in PostgresMain().  From 18 on, the key's length depends on the client's protocol version. */
+void
+raft_own_key_data(StringInfo message)
+{
+	resetStringInfo(message);
+	pq_sendint32(message, MyProcPid);
+#if PG_VERSION_NUM >= 180000
+	pq_sendbytes(message, MyCancelKey, MyCancelKeyLength);
+#else
+	pq_sendint32(message, MyCancelKey);
+#endif
+}
+
+/*
+ * With GSSAPI the client would inherit the member's credentials.  From 17 on,
+ * InitializeSessionUserId() asserts that only a parallel worker skips it.
+ */
+void
+raft_check_can_replace_login(const Port *port)
+{
+	if (port->gss != NULL)
+		REFUSE("the members connect with GSSAPI");
+#if PG_VERSION_NUM >= 170000 && defined(USE_ASSERT_CHECKING)
+	REFUSE("it was built with assertions");
+#endif
+}
+
+/* Replaces what BackendInitialize() and ClientAuthentication() have stored about the member. */
+const char *
+raft_replace_login(Port *port, StringInfo login)
+{
+#define NEXT()	pstrdup(pq_getmsgrawstring(login))
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+	struct addrinfo hint = {.ai_flags = AI_NUMERICHOST,.ai_socktype = SOCK_STREAM};
+	struct addrinfo *found;
+	const char *verifier;
+	const char *method pg_attribute_unused();
+
+	port->user_name = NEXT();
+	verifier = NEXT();
+	method = NEXT();
+	if (*(AUTHN_ID(port) = NEXT()) == '\0')
+		AUTHN_ID(port) = NULL;
+	port->remote_host = NEXT();
+	port->remote_port = NEXT();
+	port->application_name = NEXT();
+
+	/* the hook of this setting calls raft_replace_login_end() */
+	port->cmdline_options = psprintf("-c raft_pg.local_session=off %s", NEXT());
+	for (port->guc_options = NIL; login->cursor < login->len;)
+		port->guc_options = lappend(port->guc_options, NEXT());
+
+	port->raddr.addr.ss_family = AF_UNIX;	/* if the host is "[local]" */
+	if (pg_getaddrinfo_all(port->remote_host, port->remote_port, &hint, &found) == 0)
+		memcpy(&port->raddr.addr, found->ai_addr, port->raddr.salen = found->ai_addrlen);
+	port->remote_hostname = port->peer_cn = port->peer_dn = NULL;
+	port->peer_cert_valid = false;
+#ifdef USE_OPENSSL
+	port->peer = NULL;
+#endif
+#if PG_VERSION_NUM >= 160000
+	for (UserAuth known = 0; known <= USER_AUTH_LAST; known++)
+		if (strcmp(hba_authname(known), method) == 0)
+			MyClientConnectionInfo.auth_method = known;
+#endif
+#if PG_VERSION_NUM >= 180000
+	port->has_scram_keys = false;
+	explicit_bzero(port->scram_ClientKey, sizeof(port->scram_ClientKey));
+	explicit_bzero(port->scram_ServerKey, sizeof(port->scram_ServerKey));
+#endif
+	init_ps_display(psprintf("%s %s %s", port->user_name, port->database_name, port->remote_host));
+	MemoryContextSwitchTo(context);
+	return verifier;
+}
+
+/*
+ * InitPostgres() has its own pointer to the member's name, for InitializeSessionUserId().  That may
+ * set a user only once, and does nothing while InitializingParallelWorker is set.  So we make the
+ * call for the client and set that variable: the member is never a user of this process.
+ */
+void
+raft_replace_login_user(const Port *port)
+{
+#if PG_VERSION_NUM >= 170000
+	InitializeSessionUserId(port->user_name, InvalidOid, false);
+#else
+	InitializeSessionUserId(port->user_name, InvalidOid);
+#endif
+	replacing_role = GetAuthenticatedUserId();
+	InitializingParallelWorker = true;
+}
+
+/*
+ * This must precede the client's options: they are the next to look at the variable, and check_role()
+ * trusts a parallel worker.  Minor releases before 2025 have logged the member in all the same.
+ */
+void
+raft_replace_login_end(void)
+{
+	if (!OidIsValid(replacing_role))
+		return;
+	InitializingParallelWorker = false;
+	if (GetAuthenticatedUserId() != replacing_role || GetSessionUserId() != replacing_role)
+		REFUSE("its minor release is too old");
+	replacing_role = InvalidOid;
+}

@@ -1,0 +1,269 @@
+# A session that a follower relays works like one that is made to the leader.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use IO::Socket::INET;
+use IPC::Run ();
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use Test::More;
+
+plan skip_all => 'this server cannot take relayed sessions' if !RaftCluster::can_relay();
+
+my $tls = check_pg_config('#define USE_OPENSSL 1');
+my $dir = PostgreSQL::Test::Utils::tempdir();
+
+$ENV{PGPASSFILE} = "$dir/pgpass";
+append_to_file("$dir/pgpass", "*:*:*:raft:secret\n");
+system_or_bail(qw(openssl req -x509 -nodes -newkey rsa:2048 -days 2 -subj /CN=member -keyout),
+	"$dir/key", '-out', "$dir/crt");
+chmod 0600, "$dir/pgpass", "$dir/key";
+
+# The members use a role that is no superuser, with a password and a certificate.
+{
+	no warnings qw(redefine once);
+	*RaftCluster::conninfo = sub {
+		my $port = $_[0]->node($_[1])->port;
+		return "host=127.0.0.1 port=$port dbname=postgres user=raft gssencmode=disable"
+		  . ($tls ? " sslmode=require sslcert=$dir/crt sslkey=$dir/key" : '');
+	};
+}
+my $cluster = RaftCluster->new(
+	settings => {
+		'raft_pg.election_timeout' => '10s',
+		'raft_pg.relay'            => 'nobody, apps',
+		'listen_addresses'         => '127.0.0.1',
+		'log_line_prefix'          => '%m [%p] %q%u@%h ',
+		$tls ? (ssl => 'on', ssl_key_file => "$dir/key") : (),
+		$tls ? (map { $_ => "$dir/crt" } qw(ssl_cert_file ssl_ca_file)) : () });
+
+foreach my $node (map { $cluster->node($_) } $cluster->names)
+{
+	unlink $node->data_dir . '/pg_hba.conf';
+	$node->append_conf(
+		'pg_hba.conf', join "\n",
+		'local all all trust',
+		'host all raft,safe 127.0.0.1/32 scram-sha-256',
+		'host all all 127.0.0.5/32 trust');
+}
+$cluster->start_servers;
+$cluster->node($_)->safe_psql('postgres',
+	q{CREATE ROLE raft LOGIN REPLICATION BYPASSRLS PASSWORD 'secret' IN ROLE pg_read_all_data})
+  foreach $cluster->names;
+$cluster->create_state;
+$cluster->start_groups;
+my $leader = $cluster->wait_leader;
+my ($follower) = $cluster->others($leader);
+my $long = 'a role whose name has all of the sixty-three bytes that fit in.';
+
+$cluster->define(
+	qq{CREATE ROLE apps; CREATE ROLE app LOGIN IN ROLE apps; CREATE ROLE "$long" LOGIN IN ROLE apps;
+	CREATE ROLE safe LOGIN PASSWORD 'pass' IN ROLE apps; CREATE ROLE reader LOGIN;
+	CREATE ROLE feed LOGIN REPLICATION IN ROLE apps;
+	ALTER ROLE app SET work_mem = '7MB'; CREATE TABLE item (id int, body text);
+	GRANT ALL ON item TO apps; GRANT CREATE ON SCHEMA public TO apps});
+
+sub open_at
+{
+	my ($name, %options) = @_;
+	return $cluster->client(
+		$name, ordinary => 1, user => 'app', tcp => 1, from => '127.0.0.5', %options);
+}
+sub relayed { return open_at($follower, @_) // die $RaftClient::error; }
+
+# Returns the name of the node that executes this session's statements.
+sub runs_on
+{
+	my $port = $_[0]->value('SHOW port');
+	return (grep { $cluster->node($_)->port == $port } $cluster->names)[0];
+}
+
+# Runs psql against the follower, with a password and TLS; returns its output and its errors.
+sub psql
+{
+	my ($password, $input) = @_;
+	my $conninfo = "host=127.0.0.1 dbname=postgres user=safe password=$password port="
+	  . $cluster->node($follower)->port
+	  . ($tls ? ' sslmode=require channel_binding=require' : '');
+
+	IPC::Run::run([ 'psql', '-XAtq', $conninfo ], '<', \$input, '>&', \my $output);
+	return $output;
+}
+
+# --- who is relayed ---
+
+my $client = relayed();
+is(runs_on($client), $leader, 'a follower relays a member of a listed role');
+is($client->value(q{INSERT INTO item VALUES (1) RETURNING id}), 1, 'which can write');
+is(runs_on(relayed(user => 'reader')), $follower, 'other roles reach the node itself');
+is(runs_on(relayed(user => undef)),    $follower, 'and superusers');
+is(runs_on(relayed(user => 'feed', replication => 'database')),
+	$follower, 'and replication connections');
+is(runs_on(relayed(user => 'feed', application_name => 'raft_pg: x -> y')), $follower, 'and members');
+is(runs_on(relayed(options => $_)), $follower, "and clients with the option $_")
+  foreach '-c raft_pg.local_session=on', '-c work_mem=1MB --RAFT_PG.local-session=1';
+is(runs_on(relayed(packet => [ 'raft_pg.local_session', 'true' ])), $follower, 'or that parameter');
+is(runs_on(relayed(dbname => 'template1')), $follower, 'other databases are not relayed');
+
+# --- the login ---
+
+my %startup = (
+	application_name => 'shop',
+	options          => '-c search_path="a\\ b",public --statement-timeout=1h',
+	packet           => [ DateStyle => 'German', client_encoding => 'LATIN1' ],
+	minor            => 2);
+my $describe = q{SELECT session_user, current_user, inet_client_addr(), usename, client_addr,
+	application_name, (SELECT array_agg((name, setting, source) ORDER BY name) FROM pg_settings
+	 WHERE name !~ '^tcp_|local_session') FROM pg_stat_activity WHERE pid = pg_backend_pid()};
+my ($through, $direct) = map { open_at($_, %startup) // die $RaftClient::error } $follower, $leader;
+
+is_deeply($through->{parameters}, $direct->{parameters}, 'the same parameters are reported');
+is_deeply($through->query($describe), $direct->query($describe), 'user, address and settings match');
+is($through->value('SELECT inet_client_port()'), $through->{socket}->sockport, 'and the port');
+is($through->value(q{SELECT current_setting('work_mem') || host(inet_client_addr())}),
+	'7MB127.0.0.5', 'with those of ALTER ROLE');
+is(length $through->{key}, length $direct->{key}, 'the cancel key has the usual length');
+$through->query('SELECT 4711 / 0');
+like(slurp_file($cluster->node($leader)->logfile),
+	qr/app\@127.0.0.5 ERROR:  division by zero/, "the leader's log names the client");
+is(relayed(tcp => 0)->value('SELECT inet_client_addr() IS NULL'), 't', 'a Unix socket has no address');
+is(relayed(user => $long)->value('SELECT session_user'), $long, 'names can be long');
+is(relayed(behind => "Q\0\0\0\x0dSELECT 7\0")->answer->{rows}[0][0],
+	7, 'a query can come with the startup packet');
+
+# One TLS record has the startup packet, and a query that is larger than PostgreSQL's buffer.
+SKIP:
+{
+	skip 'no TLS', 1 if !$tls;
+	IPC::Run::run([ 'python3', '-', $cluster->node($follower)->port ], \<<'END', \my $output);
+import socket, ssl, struct, sys
+plain = socket.create_connection(('127.0.0.1', sys.argv[1]), 60, ('127.0.0.5', 0))
+plain.sendall(struct.pack('!II', 8, 80877103))
+plain.recv(1)
+tls = ssl._create_unverified_context().wrap_socket(plain)
+def sized(body): return struct.pack('!I', 4 + len(body)) + body
+tls.sendall(sized(b'\0\3\0\0user\0app\0database\0postgres\0\0')
+            + b'Q' + sized(b"SELECT length('%s')\0" % (b'x' * 12345)) + b'X' + sized(b''))
+print(tls.makefile('rb').read())
+END
+	like($output, qr/12345C/, 'also if it waits in the buffer of TLS');
+}
+
+is(psql(pass => 'SELECT session_user, inet_server_port()'),
+	'safe|' . $cluster->node($leader)->port . "\n", 'a password works, with channel binding');
+like(psql(wrong => 'SELECT'), qr/password authentication failed/, 'a wrong one does not');
+is(psql(pass => 'SELECT ssl, client_dn FROM pg_stat_ssl WHERE pid = pg_backend_pid()'),
+	($tls ? 't' : 'f') . "|\n", "the second leg has TLS, without showing the member's certificate");
+is(psql(pass => 'SELECT system_user'), "scram-sha-256:safe\n", "system_user is the client's")
+  if $client->value('SHOW server_version_num') >= 160000;
+
+# The leader's refusals arrive as they are.
+foreach my $case (
+	[ '28000', 'ALTER ROLE app NOLOGIN',            'ALTER ROLE app LOGIN' ],
+	[ '53300', 'ALTER ROLE app CONNECTION LIMIT 1', 'ALTER ROLE app CONNECTION LIMIT -1' ],
+	[ '53300', map { "ALTER DATABASE postgres CONNECTION LIMIT $_" } 1, -1 ],
+	[ '42501', map { sprintf '%s CONNECT ON DATABASE postgres %s PUBLIC', @$_ }
+		  [qw(REVOKE FROM)], [qw(GRANT TO)] ],
+	[ '22023', 'SELECT', 'SELECT', options => '-c work_mem=much' ],
+	[ '42501', 'SELECT', 'SELECT', options => '-c log_statement=none' ])
+{
+	my ($code, $do, $undo, @options) = @$case;
+
+	$cluster->define("GRANT CONNECT ON DATABASE postgres TO raft; $do");
+	my @errors = map { open_at($_, @options) ? 'none' : $RaftClient::error } $leader, $follower;
+	like($errors[1], qr/^(?=$code)\Q$errors[0]\E$/, "the leader's error $code: $do @options");
+	$cluster->define($undo);
+}
+$cluster->define(q{ALTER ROLE feed SET default_text_search_config = 'missing';
+	ALTER ROLE feed SET role = 'reader'});
+my $warned = RaftClient->begin($cluster->node($follower), user => 'feed');
+$warned->{notices} = [];
+like(join('', @{ $warned->finish->{notices} }), qr/C42501\0/, 'and so do its warnings');
+
+foreach my $full ($leader, $follower)
+{
+	my @many;
+
+	while (my $next = open_at($full, user => 'reader')) { push @many, $next; }
+	is( open_at($follower) ? 'none' : $RaftClient::error,
+		'53300: remaining connection slots are reserved',
+		"a relay leaves the members' connections on $full free");
+	@many = ();
+	$cluster->becomes([$full], q{SELECT count(*) FROM pg_stat_activity WHERE usename = 'reader'},
+		0, 'the other clients have gone');
+}
+
+# --- the session ---
+
+$client->value('LISTEN jobs');
+$direct->value(q{NOTIFY jobs, 'wake up'});
+like(join('', $client->receive(notifications => 1)), qr/^A....jobs\0wake up/s, 'LISTEN works');
+
+foreach my $session ($client, $through)
+{
+	my $pid = $session->value('SELECT pg_backend_pid()');
+
+	$session->send_query('SELECT pg_sleep(600)');
+	$cluster->becomes([$leader], "SELECT wait_event FROM pg_stat_activity WHERE pid = $pid",
+		'PgSleep', 'a query runs');
+	IO::Socket::INET->new('127.0.0.1:' . $cluster->node($follower)->port)
+	  ->send(pack('N N', 8 + length $session->{key}, 80877102) . $session->{key});
+	is($session->answer->{error}{C}, '57014', 'it can be canceled through the follower');
+	is($session->value('SELECT 1'),  1,       'and the session continues');
+}
+
+my $rows = join '', map { "$_\t" . ($_ x 100) . "\n" } 10_000 .. 19_999;
+ok( psql(pass => "CREATE TEMP TABLE t (LIKE item); COPY t FROM STDIN;\n$rows\\.\nCOPY t TO STDOUT") eq
+	  $rows, 'COPY works in both directions, with TLS');
+
+# The server answers each row with a large notice, which we read only after a part is sent.
+$client->value(
+	q{CREATE TEMP TABLE loud (LIKE item); CREATE FUNCTION pg_temp.shout() RETURNS trigger
+	LANGUAGE plpgsql AS $$BEGIN RAISE NOTICE '%', repeat(NEW.body, 4); RETURN NEW; END$$;
+	CREATE TRIGGER shout BEFORE INSERT ON loud FOR EACH ROW EXECUTE FUNCTION pg_temp.shout()});
+my $unsent = join '', map { $_->[0] . pack('N', 4 + length $_->[1]) . $_->[1] }
+  [ Q => "COPY loud FROM STDIN\0" ], ([ d => $rows ]) x 3, [ c => '' ];
+$client->{notices} = [];
+$client->{socket}->blocking(0);
+while (length $unsent)
+{
+	$client->prefetch if !$client->is_ready('write', 0.05);
+	substr($unsent, 0, syswrite($client->{socket}, $unsent, 1 << 20) // 0) = '';
+}
+$client->answer;
+is(scalar @{ $client->{notices} }, 30_000, 'both directions can be full at once');
+
+$direct->send_query('SELECT pg_sleep(0.2), 42');
+$through->send_query('SELECT pg_sleep(0.2), 42');
+shutdown $_->{socket}, 1 foreach $direct, $through;
+is_deeply($through->answer, $direct->answer, 'a client that has closed its direction gets its answer');
+
+# --- an idle relay ---
+
+my $pid = unpack 'N', $client->{key};
+my $switches = sub { join ' ', slurp_file("/proc/$pid/status") =~ /ctxt_switches:\s*(\d+)/g };
+is( $cluster->value(
+		$follower, qq{SELECT concat_ws('|', usename, state, query, backend_xmin, xact_start,
+			(SELECT count(*) FROM pg_locks WHERE pid = $pid)) FROM pg_stat_activity WHERE pid = $pid}),
+	qq{app|relay to node "$leader"|0},
+	'the follower shows the relay, without a snapshot, a transaction or a lock');
+my $before = $switches->();
+$cluster->define('INSERT INTO item VALUES (2)') foreach 1 .. 5;
+is($switches->(), $before, 'it sleeps while the group works');
+
+$cluster->node($follower)->safe_psql(
+	'template1', q{ALTER SYSTEM SET idle_session_timeout = '300ms';
+	ALTER SYSTEM SET authentication_timeout = '1s'; SELECT pg_reload_conf()});
+my $late = relayed();
+$cluster->node($follower)->safe_psql(
+	'template1', q{SET idle_session_timeout = 0; CREATE DATABASE barrier; DROP DATABASE barrier;
+	DO $$BEGIN FOR i IN 1..300 LOOP CREATE TEMP TABLE t (a text); DROP TABLE t; COMMIT; END LOOP; END$$;
+	SELECT pg_sleep(1.1)}, connstr => $cluster->node($follower)->connstr('template1')
+	  . ' options=--idle_session_timeout=0');
+isnt($switches->(), $before, 'it handles barriers and invalidations');
+is($_->value('SELECT 1'), 1, "and outlives the follower's timeouts") foreach $client, $late;
+
+done_testing();

@@ -1,0 +1,265 @@
+# No client becomes another role through a relay; relayed sessions wait for a leader, and end with it.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use IPC::Run ();
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftInjection;
+use RaftManual;
+use Test::More;
+
+plan skip_all => 'this server cannot take relayed sessions' if !RaftCluster::can_relay();
+
+# The members connect as the superuser, so that there is most to gain.
+my $cluster = RaftCluster->new(
+	proxy    => 1,
+	settings => {
+		'raft_pg.election_timeout' => '1s',
+		'raft_pg.relay_timeout'    => '80s' });
+my $leader = $cluster->start;
+my ($follower, $third) = $cluster->others($leader);
+my $admin = getpwuid($<);
+
+$cluster->define(
+	q{CREATE ROLE apps; CREATE ROLE app LOGIN IN ROLE apps; CREATE ROLE boss LOGIN IN ROLE apps;
+	CREATE ROLE safe LOGIN PASSWORD 'old' IN ROLE apps; CREATE ROLE feed LOGIN REPLICATION;
+	CREATE TABLE item (id int); GRANT ALL ON item TO apps});
+
+sub app { return $cluster->client(shift, user => 'app', ordinary => 1, @_); }
+sub begin { return RaftClient->begin($cluster->node($_[0]), user => 'app'); }
+
+# Returns who a new session is, or the SQLSTATE with which its login has failed.
+sub who
+{
+	my ($client) = @_;
+
+	return substr($RaftClient::error, 0, 5) if !$client;
+	return $client->value(
+		q{SELECT concat_ws(' ', session_user, current_user, current_setting('is_superuser'), usename)
+		FROM pg_stat_activity WHERE pid = pg_backend_pid()});
+}
+sub code { return $_[0]->query($_[1])->{error}{C} // ''; }
+
+sub runs_on
+{
+	my $port = $_[0] ? $_[0]->value('SHOW port') : return $RaftClient::error;
+	return (grep { $cluster->node($_)->port == $port } $cluster->names)[0];
+}
+
+# Changes a setting of one server, and waits until new sessions have it.
+sub configure
+{
+	my ($name, $setting, $value) = @_;
+
+	$cluster->node($name)->append_conf('postgresql.conf', "$setting = '$value'");
+	$cluster->node($name)->reload;
+	$cluster->node($name)->poll_query_until('postgres', "SHOW $setting", $value);
+	return;
+}
+
+# --- the manual ---
+
+my $address = '10.0.0.' . (1 + ord($follower) - ord('a'));
+my @task    = (
+	$cluster, 'Connect to any node',
+	adapt => sub { $_[1] =~ s/'app_user'/'apps'/r =~ s/app_user/app/r =~ s/10\.0\.0\.2/$address/r });
+RaftManual::perform(@task, steps => [1]);
+$cluster->node($_)->poll_query_until('postgres', 'SHOW raft_pg.relay', 'apps') foreach $cluster->names;
+is_deeply(
+	[ RaftManual::perform(@task, steps => [ 2, 3 ]) ],
+	[ map { $cluster->node($_)->port } $leader, $follower ],
+	"the manual's connection strings lead to the leader, and to the node itself");
+
+# --- hostile startup packets: each does what it does on a direct connection ---
+
+my $honest = 'app app off app';
+my $relay  = 'raft_pg: x -> (relay)';
+
+foreach my $packet (
+	(   map { [ options => $_ ] } "-c role=$admin", "--role=$admin", "-crole=boss",
+		"-c session_authorization=$admin", "--SESSION-AUTHORIZATION=$admin", '-c is_superuser=on',
+		"-c work_mem=1MB\\ -c\\ role=$admin", "-c work_mem=1MB\n-c role=$admin", '\\', '-', '-c', '--',
+		"-c user=$admin", "' user='$admin", '-c raft_pg.local_writes=on', '-O', 'template1',
+		"-c raft_pg.local_session=off -c role=$admin", '-c a.b=' . 'x' x 9800),
+	[ role                  => $admin ],
+	[ session_authorization => $admin ],
+	[ USER                  => $admin ],
+	[ user                  => $admin, user => 'app' ],
+	[ options               => "-c role=$admin", options => '' ],
+	[ 'a.b' => '', 'a.c' => $admin, 'a.d' => "\n\\' \xff" ],
+	[ 'a.b' x 2000     => $admin ],
+	[ '_pq_.user'      => $admin ],
+	[ application_name => $relay, application_name => 'shop' ],
+	[ application_name => "x\nuser=$admin" ])
+{
+	my ($direct, $through) = map { who(app($_, packet => $packet)) } $leader, $follower;
+
+	like($through, qr/^(?=$direct$)($honest|\w{5})$/,
+		'no other role by ' . substr(join(' ', @$packet) =~ s/[^ -~]/?/gr, 0, 60));
+}
+
+my $client = app($follower);
+is(runs_on($client), $leader, 'the session is relayed');
+is(code($client, $_), '42501', "it is refused $_")
+  foreach "SET SESSION AUTHORIZATION \"$admin\"", "SET ROLE \"$admin\"", 'SET ROLE boss';
+foreach my $reset ('RESET SESSION AUTHORIZATION', 'RESET ROLE', 'DISCARD ALL')
+{
+	$client->value($reset);
+	is(who($client), $honest, "$reset leads nowhere");
+}
+$client->value(
+	q{SELECT set_config(name, 'on', false) FROM pg_settings
+	WHERE name IN ('force_parallel_mode', 'debug_parallel_query')});
+is($client->value('SELECT concat(session_user::text) IS NOT NULL AND session_user = current_user'),
+	't', 'parallel workers start');
+
+# --- forged requests ---
+
+my $log_id = $cluster->value($follower,
+	"SELECT log_id FROM raft.peers JOIN raft.members USING (node_id) WHERE node = '$leader'");
+
+# Logs in as a relay, and asks for a session of that role.
+sub forge
+{
+	my ($name, $user, $proof, $role, @options) = @_;
+	my $forger = app($name, user => $user, application_name => $relay, @options) or return undef;
+
+	$forger->send_message('r',
+		pack('q> (Z*)*', $proof, $role, '', 'trust', '', '10.1.2.3', '99', '', ''));
+	return $forger->finish;
+}
+is(who(forge($leader, 'feed', $log_id, 'boss')), 'boss boss off boss', 'a member can ask for a role');
+is(who(forge($leader, 'app',  $log_id, 'boss')), '42501', "but not without a member's role");
+is(who(forge($follower, 'app', $log_id, 'boss')), '42501', 'nor through a follower');
+is(who(forge($leader, 'feed', $_, 'boss')), '42501', 'nor without the proof') foreach 0, $log_id - 1;
+is(who(forge($leader, 'feed', $log_id, $admin)), '28000', 'nor for a role that is not relayed');
+is(who(forge($leader, 'feed', $log_id, 'boss', dbname => $_)), '42501', "nor in database $_")
+  foreach 'template1', 'missing';
+is(who(forge($leader, 'feed', $log_id, 'boss', replication => 'database')),
+	'42501', 'nor as a WAL sender');
+is(code(app($leader, user => 'feed', application_name => $relay), 'SELECT'),
+	'08P01', 'a relay cannot run queries as the member');
+my $follower_log = $cluster->value($leader,
+	"SELECT log_id FROM raft.peers JOIN raft.members USING (node_id) WHERE node = '$follower'");
+is(who(forge($follower, 'feed', $follower_log, 'boss')), '57P03', 'a session is never relayed twice');
+$cluster->define('ALTER ROLE feed NOLOGIN');
+is(who(forge($leader, 'feed', $log_id, 'boss')), '42501', 'a role that cannot log in cannot relay');
+
+# --- a follower that has not applied the change of a role ---
+
+my $hba = $cluster->node($follower)->data_dir . '/pg_hba.conf';
+my $lines = slurp_file($hba);
+unlink $hba;
+append_to_file($hba, "local all safe scram-sha-256\n$lines");
+configure($follower, 'work_mem', '5MB');
+
+sub with_password
+{
+	my $conninfo = $cluster->node($follower)->connstr('postgres') . " user=safe password=$_[0]";
+
+	IPC::Run::run([ 'psql', '-XAtc', 'SELECT 1', $conninfo ], '<', \undef, '>&', \my $output);
+	return $output;
+}
+is(with_password('old'), "1\n", 'a password works');
+$cluster->hold_appliers($follower);
+$cluster->propose($leader, 'held');
+$cluster->on_leader(q{ALTER ROLE safe VALID UNTIL '2000-01-01'});
+like(with_password('old'), qr/password authentication failed/, 'but not once it has expired on the leader');
+$cluster->on_leader(q{ALTER ROLE safe PASSWORD 'new' VALID UNTIL 'infinity'});
+like(with_password('old'), qr/password authentication failed/, 'nor once the leader has a new one');
+$cluster->on_leader('REVOKE apps FROM boss');
+is(who(app($follower, user => 'boss')), '28000', 'the leader decides who is relayed');
+$cluster->release_appliers($follower);
+$cluster->catch_up;
+is(with_password('new'), "1\n", 'which works when the follower has it');
+
+# --- a switchover: the last bytes arrive ---
+
+my $idle      = app($follower);
+my $committer = app($follower);
+my $points    = RaftInjection->new($cluster, $leader);
+
+$points->set('commit_is_next', 'wait');
+$committer->send_query('INSERT INTO item VALUES (1)');
+$points->wait_reached('commit_is_next');
+my $mover = $cluster->client($leader);
+$mover->send_query("SELECT raft_transfer_leadership('$third')");
+$cluster->becomes([$follower], 'SELECT leader FROM raft_state()', $third, 'the leadership moves');
+$points->clear('commit_is_next');
+is_deeply($committer->answer, { rows => [], committed => 1 }, 'the answer to a commit arrives');
+is($_->answer->{error}{C}, '57P01', "and then the former leader's farewell") foreach $committer, $idle;
+($leader, $third) = ($third, $leader);
+is(runs_on(app($follower)), $leader, 'a new session goes to the new leader');
+
+# --- a switchover under load ---
+
+my $script = PostgreSQL::Test::Utils::tempdir() . '/load.sql';
+$cluster->define('CREATE TABLE load (id int); GRANT ALL ON load TO apps');
+append_to_file($script, "BEGIN;\n\\sleep 5 ms\nINSERT INTO load VALUES (1);\nCOMMIT;\n");
+my $pgbench = IPC::Run::start(
+	[ qw(pgbench -n -c 4 -T 600 -U app -f), $script, $cluster->node($follower)->connstr('postgres') ],
+	'>', \my $out, '2>', \my $err);
+$cluster->becomes([$leader], 'SELECT count(*) > 50 FROM load', 't', 'pgbench writes through a follower');
+$cluster->client($leader)->value("SELECT raft_transfer_leadership('$third')");
+$pgbench->finish;
+($leader, $third) = ($third, $leader);
+is(join(' ', $err =~ /aborted in command (\d+)/g), '0 0 0 0', 'each client is closed before a BEGIN')
+  or diag $err;
+like($out, qr/actually processed: ${\ app($follower)->value('SELECT count(*) FROM load')}$/m,
+	'and was told of each of its commits');
+
+# --- a leader that hangs ---
+
+$client = app($follower);
+$client->send_query('SELECT pg_sleep(600)');
+$cluster->pause($leader);
+kill 'INT', unpack 'N', $client->{key};
+my @waiting = map { begin($_) } $follower, $third;
+is_deeply($client->answer, { rows => [], lost => 1 }, 'a session of a hanging leader gets no error');
+ok(!$client->{socket}, 'but is closed');
+my $next = $cluster->wait_leader($follower, $third);
+is(runs_on($_->finish), $next, 'a connection during the election gets to the winner') foreach @waiting;
+is(code($_, 'INSERT INTO item VALUES (2)'), '', 'and can write') foreach @waiting;
+is($_->{parameters}{default_transaction_read_only}, 'off', 'as it was told') foreach @waiting;
+$cluster->resume($leader);
+$leader = $cluster->wait_leader;
+($follower, $third) = $cluster->others($leader);
+
+# --- a follower that is cut off ---
+
+$client = app($follower);
+$cluster->proxy->cut([$follower], [ $leader, $third ]);
+$client->answer;
+ok(!$client->{socket}, 'a follower that is cut off closes its sessions');
+configure($follower, 'raft_pg.relay_timeout', '200ms');
+is(who(app($follower)), '57P03', 'the wait for a leader is bounded');
+is(runs_on(app($follower, options => '-c raft_pg.local_session=on')), $follower, 'readers need none');
+configure($follower, 'raft_pg.relay_timeout', '80s');
+$cluster->proxy->heal_all;
+$leader = $cluster->wait_leader;
+($follower, $third) = $cluster->others($leader);
+
+# --- servers that stop ---
+
+$client = app($third);
+$cluster->node($third)->stop('fast');
+is_deeply($client->answer, { rows => [], lost => 1 }, 'a follower that stops closes its sessions');
+$cluster->start_again($third);
+$leader = $cluster->wait_leader;
+($follower, $third) = $cluster->others($leader);
+
+$client = app($follower);
+$points = RaftInjection->new($cluster, $leader);
+$points->set('commit_is_next', 'wait');
+$client->send_query('INSERT INTO item VALUES (3)');
+$points->wait_reached('commit_is_next');
+$cluster->crash($leader);
+is_deeply($client->answer, { rows => [], lost => 1 }, 'a leader dies in a commit: no error arrives');
+ok(!$client->{socket}, 'but the session ends');
+is(app($follower)->value('SELECT count(*) FROM item'), 4, 'and the next one finds that it committed');
+
+done_testing();

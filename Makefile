@@ -73,6 +73,7 @@ OBJS = \
 	src/api/skip.o \
 	src/api/snapshots.o \
 	src/api/start.o \
+	src/api/starter.o \
 	src/api/state.o \
 	src/api/stats.o \
 	src/api/tables.o \
@@ -232,6 +233,7 @@ OBJS = \
 	src/server/group/health.o \
 	src/server/group/history.o \
 	src/server/group/launcher.o \
+	src/server/group/listed.o \
 	src/server/group/priority.o \
 	src/server/group/process.o \
 	src/server/group/published.o \

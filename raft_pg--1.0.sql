@@ -880,11 +880,27 @@ CREATE FUNCTION raft.admit(node text, role text, conninfo text, place text, envi
                            number bigint, join_to text, object text, clone_of uuid,
                            OUT leader text, OUT leader_conninfo text, OUT node_id integer,
                            OUT group_id uuid, OUT log_id bigint, OUT configuration bytea,
-                           OUT commands_only boolean)
+                           OUT commands_only boolean, OUT witness boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_admit' LANGUAGE c;
 COMMENT ON FUNCTION raft.admit(text, text, text, text, text, bigint, text, text, uuid)
     IS 'adds a member to the group, or tells who leads it; called by raft_start() on the server '
        'that joins; EXECUTE on it decides who may join';
+
+CREATE FUNCTION raft.admit_known(node text, role text, conninfo text, place text, environment text,
+                                 number bigint, join_to text, object text, clone_of uuid,
+                                 OUT leader text, OUT leader_conninfo text, OUT node_id integer,
+                                 OUT group_id uuid, OUT log_id bigint, OUT configuration bytea,
+                                 OUT commands_only boolean, OUT witness boolean)
+    AS 'MODULE_PATHNAME', 'raft_sql_admit_known' LANGUAGE c;
+COMMENT ON FUNCTION raft.admit_known(text, text, text, text, text, bigint, text, text, uuid)
+    IS 'the same for a node whose name and address the leader knows; called by a server that '
+       'starts from settings';
+
+CREATE FUNCTION raft.standing(member text, OUT state text, OUT node text, OUT group_id uuid,
+                              OUT started bigint, OUT log_id bigint)
+    AS 'MODULE_PATHNAME', 'raft_sql_standing' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.standing(text)
+    IS 'whether this database belongs to a group; called by a server that starts from settings';
 
 -- ---------------------------------------------------------------------------
 -- Proposing
@@ -1790,6 +1806,7 @@ GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned
     TO PUBLIC;    -- as the originals
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text) TO PUBLIC;
+GRANT EXECUTE ON FUNCTION raft.standing, raft.admit_known TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid, bigint),

@@ -56,6 +56,20 @@ extern bytea *raft_members_bootstrap(const RaftGivenMembers *members);
 
 extern Datum raft_members_jsonb(const RaftGivenMembers *members);
 
+/* --- start.c, starter.c, leave.c --- */
+
+/* Returns raft_pg.members as a members object, of type json. */
+extern Datum raft_listed_members(void);
+
+/* Returns why the starter of this session's database waits, palloc'd; NULL if none does. */
+extern char *raft_starter_reason(void);
+
+/* Fills in who this node is by the settings, and its members; raises an ERROR if they are invalid. */
+extern void raft_describe_listed(RaftNodeRow *row, RaftGivenMembers *members);
+
+/* Stops this database's node without telling its group, and drops the extension. */
+extern void raft_drop_extension(void);
+
 /* --- join.c --- */
 
 /*

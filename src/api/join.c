@@ -25,9 +25,11 @@
 
 #include "api/api.h"
 #include "miscadmin.h"
+#include "replication/snapshot/snapshot.h"
 #include "server/catalog/own_rows.h"
 #include "server/net/ask.h"
 #include "server/net/environment.h"
+#include "server/net/inbox.h"
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/propose.h"
@@ -36,12 +38,14 @@
 #include "utils/uuid.h"
 
 RAFT_SQL_FUNCTION(raft_sql_admit);
+RAFT_SQL_FUNCTION(raft_sql_admit_known);
 
 /* What raft.admit() answers: who leads, or who the new member is. */
 enum
 {
 	ADMIT_LEADER, ADMIT_LEADER_PLACE,
-	ADMIT_NODE_ID, ADMIT_GROUP, ADMIT_LOG, ADMIT_CONFIGURATION, ADMIT_COMMANDS_ONLY, ADMIT_COLUMNS
+	ADMIT_NODE_ID, ADMIT_GROUP, ADMIT_LOG, ADMIT_CONFIGURATION, ADMIT_COMMANDS_ONLY,
+	ADMIT_IS_WITNESS, ADMIT_COLUMNS
 };
 
 /* The leader may change while it is looked for. */
@@ -135,9 +139,9 @@ raft_join(const char *node, const char *role, const char *join_to, const char *c
 	for (int i = 0;; i++)
 	{
 		ask_to_join(&answer, node, join_to,
-					psprintf("SELECT * FROM %s.admit(%s, %s, %s, %s, %s, " INT64_FORMAT
+					psprintf("SELECT * FROM %s.%s(%s, %s, %s, %s, %s, " INT64_FORMAT
 							 ", %s, %s, %s)",
-							 RAFT_SCHEMA,
+							 RAFT_SCHEMA, raft_is_worker ? "admit_known" : "admit",
 							 literal(node), literal(role), literal(conninfo), literal(place),
 							 literal(raft_environment()), number, literal(join_to),
 							 literal(object), literal(clone_of)));
@@ -158,6 +162,7 @@ raft_join(const char *node, const char *role, const char *join_to, const char *c
 	row->log_id = (uint64) strtoll(raft_answer_text(&answer, ADMIT_LOG), NULL, 10);
 	row->bootstrap = DatumGetByteaP(parse_answer(&answer, ADMIT_CONFIGURATION, byteain));
 	row->commands_only = raft_answer_text(&answer, ADMIT_COMMANDS_ONLY)[0] == 't';
+	row->is_witness = raft_answer_text(&answer, ADMIT_IS_WITNESS)[0] == 't';
 	row->removed_at = 0;
 }
 
@@ -187,11 +192,12 @@ place_of_caller(const char *own_place_of_caller, const char *own_conninfo)
  * this number.  Returns the major version of its server.
  */
 static int
-check_way_back(const char *node, const char *conninfo, int64 number)
+check_way_back(const char *node, const char *conninfo, int64 number, bool is_known)
 {
 	RaftGroup  *group = raft_group_require();
 	RaftAnswer	answer = {.name = node,.conninfo = conninfo};
-	const char *hint =
+	const char *hint = is_known ?
+		"If the node has moved, remove it by raft_remove_node(), and correct \"raft_pg.members\" on every server." :
 		"Give raft_start() a connection string, as \"conninfo\", by which the members can reach that server.";
 
 	answer.query = psprintf("SELECT pg_catalog.pg_try_advisory_lock_shared(" INT64_FORMAT "), "
@@ -233,6 +239,7 @@ typedef struct Joining
 	char	   *join_to;
 	char	   *object;			/* one that the caller would lose; NULL = none */
 	pg_uuid_t  *clone_of;		/* the group whose data it has; NULL = it is no clone */
+	bool		is_known;		/* it calls raft.admit_known() */
 } Joining;
 
 static void
@@ -291,6 +298,51 @@ check_major_version(const Joining *joining, int version)
 				 errhint("Let a server with the leader's version join.  Members get a newer one by pg_upgrade.")));
 }
 
+/*
+ * Refuses a name that is neither a member's nor in raft_pg.members, if that applies.  Otherwise the
+ * listed servers could all lose their disks, and found a second group beside the other members.
+ *
+ * The caller of raft.admit_known() does not choose its address, so a second server with a member's
+ * name fails check_way_back().  It gets the address and the role of its former self, unless that
+ * is alive, or else it becomes a voter at the listed address.
+ */
+static void
+check_is_known(RaftGroup *group, Joining *joining)
+{
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+	const RaftGroupMember *former = NULL;
+	RaftGivenMembers listed = {0};
+	RaftNodeId	position;
+
+	for (int i = 0; i < n; i++)
+	{
+		if (strcmp(members[i].name, joining->node) != 0)
+			continue;
+		former = &members[i];	/* the last one is the newest */
+		if (joining->is_known &&
+			(former->id == group->node_id || raft_inbox_connected(group->inboxes, former->id)))
+			ereport(ERROR,
+					(errcode(ERRCODE_DUPLICATE_OBJECT),
+					 errmsg("node \"%s\" is running on another server", joining->node),
+					 errhint("Give each server its own \"raft_pg.node\".")));
+	}
+	if (former == NULL && raft_starts_from_settings(MyDatabaseId))
+		raft_members_parse(raft_listed_members(), &listed);
+	position = raft_members_find(&listed, joining->node);
+	if (former == NULL && position == 0 && (joining->is_known || listed.n > 0))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("node \"%s\" is not in \"raft_pg.members\" of the leader", joining->node),
+				 errhint("Add it to that setting on every server, and reload.")));
+	if (!joining->is_known)
+		return;
+	joining->conninfo = former != NULL ? former->conninfo : listed.item[position - 1].conninfo;
+	joining->role = former == NULL ? RAFT_MEMBER_VOTER : (former->flags & RAFT_MEMBER_WITNESS) |
+		((former->flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_JOINING)) != 0 ?
+		 RAFT_MEMBER_VOTER : RAFT_MEMBER_LEARNER);
+}
+
 /* Adds the member to the group; returns it with its id and log. */
 static RaftMemberRequest
 add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, RaftTime deadline)
@@ -300,6 +352,7 @@ add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, Raft
 	const char *own_conninfo = self->conninfo;
 	int			version;
 
+	check_is_known(group, joining);
 	raft_environment_check(joining->node, joining->environment);
 
 	/* a group of one has no address: use the one by which the new member has reached it */
@@ -314,7 +367,7 @@ add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, Raft
 		joining->conninfo = place_of_caller(joining->place, own_conninfo);
 	raft_check_conninfo(joining->node, joining->conninfo);
 	joining->conninfo = raft_conninfo_normalize(joining->conninfo, false);
-	version = check_way_back(joining->node, joining->conninfo, joining->number);
+	version = check_way_back(joining->node, joining->conninfo, joining->number, joining->is_known);
 	check_major_version(joining, version);
 
 	list[0] = (RaftMemberRequest) {
@@ -352,17 +405,12 @@ put(Datum *values, bool *nulls, int column, Datum value)
 	nulls[column] = false;
 }
 
-/*
- * raft.admit(node text, role text, conninfo text, place text, environment text, number bigint,
- *			  join_to text, object text, clone_of uuid)
- *
- * EXECUTE on it decides who may join: by default only superusers.
- */
-Datum
-raft_sql_admit(PG_FUNCTION_ARGS)
+/* Adds the caller to the group if this node leads, or else tells it who does. */
+static Datum
+admit(FunctionCallInfo fcinfo, bool is_known)
 {
 	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
-	Joining		joining;
+	Joining		joining = {.is_known = is_known};
 	RaftGroup  *group;
 	const RaftGroupMember *leader;
 	Datum		values[ADMIT_COLUMNS];
@@ -383,6 +431,7 @@ raft_sql_admit(PG_FUNCTION_ARGS)
 		check_contents(group, &joining, row.commands_only);
 		member = add_member(group, &joining, leader, deadline);
 		put(values, nulls, ADMIT_COMMANDS_ONLY, BoolGetDatum(row.commands_only));
+		put(values, nulls, ADMIT_IS_WITNESS, BoolGetDatum((member.role & RAFT_MEMBER_WITNESS) != 0));
 		put(values, nulls, ADMIT_NODE_ID, Int32GetDatum((int32) member.id));
 		put(values, nulls, ADMIT_GROUP, raft_group_id_datum(group->group_id));
 		put(values, nulls, ADMIT_LOG, Int64GetDatum((int64) member.log_id));
@@ -394,4 +443,24 @@ raft_sql_admit(PG_FUNCTION_ARGS)
 		put(values, nulls, ADMIT_LEADER_PLACE, CStringGetTextDatum(leader->conninfo));
 	}
 	return raft_result_row(fcinfo, values, nulls);
+}
+
+/*
+ * raft.admit(node text, role text, conninfo text, place text, environment text, number bigint,
+ *			  join_to text, object text, clone_of uuid)
+ *
+ * EXECUTE on it decides who may join: by default only superusers.
+ */
+Datum
+raft_sql_admit(PG_FUNCTION_ARGS)
+{
+	return admit(fcinfo, false);
+}
+
+/* raft.admit_known() is the same for a starter, as the members' role: see check_is_known(). */
+Datum
+raft_sql_admit_known(PG_FUNCTION_ARGS)
+{
+	raft_snapshot_check_reader(GetUserId());
+	return admit(fcinfo, true);
 }

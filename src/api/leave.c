@@ -140,8 +140,8 @@ check_dependents(void)
 }
 
 /* Without CASCADE, which would also drop the user's objects that need our functions. */
-static void
-drop_extension(void)
+void
+raft_drop_extension(void)
 {
 	raft_group_stop_for_drop(MyDatabaseId);
 	raft_autostart_clear(MyDatabaseId);
@@ -167,7 +167,7 @@ raft_sql_leave(PG_FUNCTION_ARGS)
 
 	is_counted = !raft_database_is_alone(MyDatabaseId) && (group == NULL || !remove_self(group)) &&
 		raft_node_row_read(&row) && row.removed_at == 0;
-	drop_extension();
+	raft_drop_extension();
 	if (is_counted)
 		ereport(WARNING,
 				(errmsg("node \"%s\" has left without notifying its Raft group", row.node),

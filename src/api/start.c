@@ -93,6 +93,12 @@ describe_member(const char *name, Datum json, const char *cluster_name,
 	raft_members_group_id(members, cluster_name, row->group_id);
 }
 
+void
+raft_describe_listed(RaftNodeRow *row, RaftGivenMembers *members)
+{
+	describe_member(raft_node_name, raft_listed_members(), "", row, members);
+}
+
 /*
  * Members make the server connect to any host that they name, using the password file and the
  * certificates of the server's own account.  So only superusers may specify them; compare dblink
@@ -349,6 +355,9 @@ raft_sql_start(PG_FUNCTION_ARGS)
 	}
 	else
 	{
+		/* a group of one would be a second group, if the listed members have formed theirs */
+		if (wanted.node == NULL && raft_starts_from_settings(MyDatabaseId))
+			raft_describe_listed(&row, members);
 		found(&row, members);
 		is_alone = members->n == 1;
 	}

@@ -225,7 +225,14 @@ raft_sql_state(PG_FUNCTION_ARGS)
 		nulls[9] = false;
 	}
 	else
+	{
+		char	   *reason = nulls[0] ? raft_starter_reason() : NULL;
+
 		values[8] = CStringGetTextDatum(nulls[0] ? "not started" : "stopped");
+		nulls[9] = reason == NULL;
+		if (reason != NULL)
+			values[9] = CStringGetTextDatum(reason);
+	}
 	return raft_result_row(fcinfo, values, nulls);
 }
 

@@ -64,7 +64,6 @@
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
-#include "utils/varlena.h"
 
 /* Workers and physical WAL senders are left alone. */
 static bool is_client = false;
@@ -96,20 +95,7 @@ static RaftTerm written_term;
 static bool
 is_listed(void)
 {
-	char	   *text;
-	List	   *names;
-	ListCell   *cell;
-	bool		found = false;
-
-	if (raft_databases[0] == '\0')
-		return false;
-	text = pstrdup(raft_databases);
-	(void) SplitGUCList(text, ',', &names);
-	foreach(cell, names)
-		found |= strcmp(lfirst(cell), MyProcPort->database_name) == 0;
-	list_free(names);
-	pfree(text);
-	return found;
+	return raft_database_is_listed(MyProcPort->database_name);
 }
 
 /*

@@ -12,6 +12,7 @@
 #include "access/parallel.h"
 #include "access/xact.h"
 #include "raft/wire/frame.h"
+#include "util/compat.h"
 #include "util/pg_private.h"
 #include "utils/fmgrprotos.h"
 #include "utils/guc.h"
@@ -47,6 +48,9 @@ char	   *raft_databases = NULL;
 char	   *raft_relay = NULL;
 int			raft_relay_timeout_ms = 10000;
 bool		raft_local_session = false;
+char	   *raft_node_name = NULL;
+char	   *raft_members_list = NULL;
+char	   *raft_member_options = NULL;
 bool		raft_keep_session = false;
 void		(*raft_keep_session_hook) (bool) = NULL;
 bool		raft_local_writes = false;
@@ -144,7 +148,7 @@ check_request_id(char **newval, void **extra, GucSource source)
 
 /* As in pg_hba.conf, case matters, and double quotes allow commas and spaces in a name. */
 static bool
-check_databases(char **value, void **extra, GucSource source)
+check_list(char **value, void **extra, GucSource source)
 {
 	List	   *names;
 
@@ -152,6 +156,24 @@ check_databases(char **value, void **extra, GucSource source)
 		return true;
 	GUC_check_errdetail("List syntax is invalid.");
 	return false;
+}
+
+bool
+raft_database_is_listed(const char *name)
+{
+	char	   *text;
+	List	   *names;
+	bool		found = false;
+
+	if (raft_databases[0] == '\0')
+		return false;
+	text = pstrdup(raft_databases);
+	(void) SplitGUCList(text, ',', &names);
+	foreach_ptr(char, listed, names)
+		found |= strcmp(listed, name) == 0;
+	list_free(names);
+	pfree(text);
+	return found;
 }
 
 /* Publishes the new value, which the launcher needs while the session is idle. */
@@ -341,7 +363,25 @@ define_reloadable_settings(void)
 							   "Lists databases that are read-only while they have no Raft node.",
 							   "Clients then cannot mistake a non-member for the leader.",
 							   &raft_databases, "",
-							   PGC_SIGHUP, GUC_LIST_INPUT, check_databases, NULL, NULL);
+							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
+
+	DefineCustomStringVariable("raft_pg.node",
+							   "Sets the name of this server in raft_pg.members.",
+							   "Each empty database in raft_pg.databases then founds or joins its group.",
+							   &raft_node_name, "",
+							   PGC_SIGHUP, 0, NULL, NULL, NULL);
+
+	DefineCustomStringVariable("raft_pg.members",
+							   "Lists the members of the groups that start from settings.",
+							   "Each item is [name=]host[:port].",
+							   &raft_members_list, "",
+							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
+
+	DefineCustomStringVariable("raft_pg.member_options",
+							   "Sets the libpq options for connections to raft_pg.members.",
+							   NULL,
+							   &raft_member_options, "user=raft",
+							   PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
 
 	DefineCustomBoolVariable("raft_pg.local_writes",
 							 "Keeps the session's writes and DDL on this node.",
@@ -396,7 +436,7 @@ define_relay_settings(void)
 							   "Lists roles whose members' sessions a follower relays to the leader.",
 							   NULL,
 							   &raft_relay, "",
-							   PGC_SIGHUP, GUC_LIST_INPUT, check_databases, NULL, NULL);
+							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.relay_timeout",
 							"Sets the maximum time that a relayed connection waits for a leader.",

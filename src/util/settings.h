@@ -48,6 +48,9 @@ extern int	raft_sequence_gap;	/* values that a new leader skips */
 extern int	raft_max_failures;	/* rows kept in raft.failures */
 extern int	raft_request_retention_s;	/* how long results of requests are kept */
 extern char *raft_databases;	/* read-only while they have no node */
+extern char *raft_node_name;	/* "" = no node starts from settings */
+extern char *raft_members_list; /* items of the form [name=]host[:port] */
+extern char *raft_member_options;	/* of libpq, for connections to those members */
 extern bool raft_read_only_followers;	/* sessions of a non-leader are read-only */
 extern bool raft_lease_reads;	/* the leader answers reads without asking the others */
 
@@ -79,6 +82,9 @@ extern void raft_settings_define(void);
  * it is lowered with a WARNING, not an error, which would keep the whole server from starting.
  */
 extern void raft_settings_fix_sizes(void);
+
+/* Does raft_pg.databases name this database? */
+extern bool raft_database_is_listed(const char *name);
 
 /* The effective election timeout, which is at least three heartbeat intervals. */
 extern RaftTime raft_election_timeout(void);

@@ -509,6 +509,12 @@ extern void raft_autostart_set(bool is_alone);
 extern void raft_autostart_stop(void);
 extern void raft_autostart_clear(Oid database);
 
+/* Is raft_pg.node set, and this database, which must exist, named in raft_pg.databases? */
+extern bool raft_starts_from_settings(Oid database);
+
+/* Does the database have a node, or has a user dropped one that started from settings? */
+extern bool raft_database_has_label(Oid database);
+
 /* Does the database have a node, running or not?  Can be called during authentication. */
 extern bool raft_database_is_member(Oid database);
 

@@ -90,29 +90,36 @@ static const struct
 };
 
 BackgroundWorkerHandle *
-raft_worker_start(RaftGroup *group, RaftWorkerKind kind, uint64 extra)
+raft_worker_launch(const char *type, const char *function, const char *database_name, Oid database,
+				   bool connects, const void *extra, Size extra_size)
 {
 	BackgroundWorker worker = {0};
 	BackgroundWorkerHandle *handle;
 	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
 
-	snprintf(worker.bgw_name, sizeof(worker.bgw_name), "%s: %s", kinds[kind].type,
-			 group->database_name);
-	strlcpy(worker.bgw_type, kinds[kind].type, sizeof(worker.bgw_type));
+	snprintf(worker.bgw_name, sizeof(worker.bgw_name), "%s: %s", type, database_name);
+	strlcpy(worker.bgw_type, type, sizeof(worker.bgw_type));
 	worker.bgw_flags = BGWORKER_SHMEM_ACCESS;
-	if (kind != RAFT_WORKER_FLUSHER)
+	if (connects)
 		worker.bgw_flags |= BGWORKER_BACKEND_DATABASE_CONNECTION;
 	worker.bgw_start_time = BgWorkerStart_RecoveryFinished;
 	worker.bgw_restart_time = BGW_NEVER_RESTART;
 	strlcpy(worker.bgw_library_name, LIBRARY_NAME, sizeof(worker.bgw_library_name));
-	strlcpy(worker.bgw_function_name, kinds[kind].function, sizeof(worker.bgw_function_name));
-	worker.bgw_main_arg = ObjectIdGetDatum(group->database);
-	memcpy(worker.bgw_extra, &extra, sizeof(extra));
+	strlcpy(worker.bgw_function_name, function, sizeof(worker.bgw_function_name));
+	worker.bgw_main_arg = ObjectIdGetDatum(database);
+	memcpy(worker.bgw_extra, extra, extra_size);
 	worker.bgw_notify_pid = MyProcPid;
 	if (!RegisterDynamicBackgroundWorker(&worker, &handle))
 		handle = NULL;
 	MemoryContextSwitchTo(context);
 	return handle;
+}
+
+BackgroundWorkerHandle *
+raft_worker_start(RaftGroup *group, RaftWorkerKind kind, uint64 extra)
+{
+	return raft_worker_launch(kinds[kind].type, kinds[kind].function, group->database_name,
+							  group->database, kind != RAFT_WORKER_FLUSHER, &extra, sizeof(extra));
 }
 
 void
@@ -161,7 +168,7 @@ launcher_exit(int code, Datum arg)
 static void
 wake_up_at(RaftTime when)
 {
-	if (next_wakeup == 0 || when < next_wakeup)
+	if (when != 0 && (next_wakeup == 0 || when < next_wakeup))
 		next_wakeup = when;
 }
 
@@ -610,6 +617,7 @@ launcher_body(void *arg)
 		raft_handle_interrupts();
 		manage_groups();
 		watch_labels();
+		wake_up_at(raft_starter_manage());
 		reserve_slots();
 		watch_groups();
 		pgstat_report_stat(false);

@@ -23,6 +23,9 @@ typedef struct RaftShared
 	Oid			roles_database; /* raft_roles_database() */
 	bool		has_stopped_node;	/* a node of a group of several is stopped */
 
+	bool		starter_is_done;	/* the launcher reads it after the starter's exit */
+	Oid			starter_database;	/* this and the reason are protected by the lock */
+	char		starter_reason[1024];
 	int			n_groups;
 	RaftGroup	groups[FLEXIBLE_ARRAY_MEMBER];
 } RaftShared;
@@ -70,6 +73,11 @@ extern void raft_autostart_scan(void);
 
 /* Launcher: publishes in RaftShared what the labels say; call it in a transaction. */
 extern void raft_labels_publish(void);
+
+/* --- listed.c --- */
+
+/* For the launcher: starts the next starter if one is due.  Returns when to call again; 0 = never. */
+extern RaftTime raft_starter_manage(void);
 
 /* --- crashloop.c: used by the launcher only --- */
 

@@ -45,6 +45,9 @@
 #define LABEL_AUTOSTART "autostart"
 #define LABEL_STOPPED	"stopped"
 
+/* The whole label of a database that has left its group, and must not start from settings again. */
+#define LABEL_LEFT		"left"
+
 /* This follows if the group has no other member.  DROP DATABASE cannot look into the database. */
 #define LABEL_ALONE		" alone"
 
@@ -314,7 +317,9 @@ raft_group_stop_for_drop(Oid database)
 static void
 check_drop(Oid database, bool has_log)
 {
-	if (get_label(database) == NULL || raft_database_is_alone(database) ||
+	char	   *label = get_label(database);
+
+	if (label == NULL || strcmp(label, LABEL_LEFT) == 0 || raft_database_is_alone(database) ||
 		!(has_log || raft_database_is_member(database) || slot_exists(database)))
 		return;
 	ereport(ERROR,
@@ -450,7 +455,21 @@ raft_autostart_stop(void)
 void
 raft_autostart_clear(Oid database)
 {
-	set_label(database, NULL);
+	bool		stays_out = !raft_is_worker && raft_starts_from_settings(database);
+
+	set_ranked_label(database, stays_out ? LABEL_LEFT : NULL, NO_RANK);
+}
+
+bool
+raft_starts_from_settings(Oid database)
+{
+	return raft_node_name[0] != '\0' && raft_database_is_listed(get_database_name(database));
+}
+
+bool
+raft_database_has_label(Oid database)
+{
+	return get_label(database) != NULL;
 }
 
 bool
@@ -526,7 +545,8 @@ check_relabel(const ObjectAddress *object, const char *label)
 {
 	if (object->classId == DatabaseRelationId && label != NULL &&
 		!raft_database_is_member(object->objectId) &&
-		(label_has_word(label, LABEL_AUTOSTART) || label_has_word(label, LABEL_STOPPED)))
+		(label_has_word(label, LABEL_AUTOSTART) || label_has_word(label, LABEL_STOPPED) ||
+		 strcmp(label, LABEL_LEFT) == 0))
 		return;
 	if (IsBinaryUpgrade)
 		return;					/* the label of our schema: see replication/catalog/upgrade.c */

@@ -28,6 +28,11 @@ extern void raft_launcher_register(RaftGroupWatch watch);
 extern BackgroundWorkerHandle *raft_worker_start(RaftGroup *group, RaftWorkerKind kind,
 												 uint64 extra);
 
+/* The same for any worker.  The database is the argument of its function. */
+extern BackgroundWorkerHandle *raft_worker_launch(const char *type, const char *function,
+												  const char *database_name, Oid database,
+												  bool connects, const void *extra, Size extra_size);
+
 /* Sets the launcher's latch. */
 extern void raft_launcher_wake(void);
 
@@ -62,6 +67,7 @@ extern PGDLLEXPORT void raft_adopter_main(Datum arg);	/* in replication/adoption
 extern PGDLLEXPORT void raft_applier_main(Datum arg);	/* in replication/apply */
 extern PGDLLEXPORT void raft_parallel_main(Datum arg);	/* likewise */
 extern PGDLLEXPORT void raft_maintenance_main(Datum arg);	/* likewise */
+extern PGDLLEXPORT void raft_starter_main(Datum arg);	/* in api */
 extern PGDLLEXPORT void raft_notifier_main(Datum arg);	/* in session */
 
 #endif							/* RAFT_GROUP_WORKERS_H */

@@ -280,16 +280,33 @@ raft_conninfo_own_location(void)
 }
 
 /*
- * The host may also be set by a service file or the environment, by rules that only
+ * Options may also be set by a service file, a password file or the environment, by rules that only
  * libpq knows.  So we start a connection with an invalid sslmode.  libpq rejects it
  * before it does anything else, but we can read all of its options.
  */
-void
-raft_conninfo_host_name(const char *conninfo, char *name, Size size)
+static PGconn *
+complete_options(const char *conninfo)
 {
 	const char *keywords[] = {"dbname", "sslmode", NULL};
 	const char *values[] = {conninfo, "none", NULL};
-	PGconn	   *conn = PQconnectStartParams(keywords, values, 1);
+
+	return PQconnectStartParams(keywords, values, 1);
+}
+
+char *
+raft_conninfo_password(const char *conninfo)
+{
+	PGconn	   *conn = complete_options(conninfo);
+	char	   *password = conn != NULL && PQpass(conn)[0] != '\0' ? pstrdup(PQpass(conn)) : NULL;
+
+	PQfinish(conn);
+	return password;
+}
+
+void
+raft_conninfo_host_name(const char *conninfo, char *name, Size size)
+{
+	PGconn	   *conn = complete_options(conninfo);
 	PQconninfoOption *options = conn ? PQconninfo(conn) : NULL;
 	const char *host = options ? option_value(options, "host") : NULL;
 

@@ -155,6 +155,9 @@ extern char *raft_conninfo_combine(const char *location, const char *access);
 /* Host, port and name of this database for local connections; palloc'd.  Needs a transaction. */
 extern char *raft_conninfo_own_location(void);
 
+/* Returns the password that libpq finds for this connection string, palloc'd; NULL if none. */
+extern char *raft_conninfo_password(const char *conninfo);
+
 extern const char *raft_link_name(RaftPeerLink link);
 
 #endif							/* RAFT_PEER_H */

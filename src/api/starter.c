@@ -1,0 +1,406 @@
+/*-------------------------------------------------------------------------
+ *
+ * starter.c
+ *	  The starter: a worker that gives a database its node, as raft_pg.node and raft_pg.members say.
+ *
+ * It creates what is missing, and then calls raft_start() as an administrator would.  An empty
+ * database may be new, or a member's whose disk was emptied, which has forgotten its votes.  So
+ * the starter first asks all listed members for raft.standing():
+ *
+ *	one of them has a leader				joins as a new member, in place of its former self
+ *	all are empty or forming this group		founds the group with them
+ *	anything else							says why it waits, and asks again
+ *
+ * The answers may be outdated, so safety does not rest on them.  A founder counts for nothing until
+ * all founders have agreed on each other's logs (worker/formation.c), and no member of a formed
+ * group agrees again.  If a group turns out to be formed without our log, we discard it and join.
+ * Founders with the same list could miss only members that are not in it: see check_is_known()
+ * in join.c.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "api/api.h"
+#include "commands/dbcommands.h"
+#include "commands/extension.h"
+#include "commands/user.h"
+#include "executor/spi.h"
+#include "libpq/crypt.h"
+#include "miscadmin.h"
+#include "nodes/makefuncs.h"
+#include "replication/roles/members.h"
+#include "replication/snapshot/snapshot.h"
+#include "server/catalog/own_rows.h"
+#include "server/group/shared.h"
+#include "server/group/workers.h"
+#include "server/log/log.h"
+#include "server/net/peer.h"
+#include "util/injection_point.h"
+#include "util/log_throttle.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/json.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+#include "utils/varlena.h"
+#include "worker/founders.h"
+
+RAFT_SQL_FUNCTION(raft_sql_standing);
+
+/* Delays between attempts.  A server that is not up yet cannot tell us when it is. */
+#define FIRST_DELAY_MS		25
+#define LONGEST_DELAY_MS	2000
+
+/* The columns of raft.standing(). */
+enum
+{
+	STANDING_STATE, STANDING_NODE, STANDING_GROUP, STANDING_STARTED, STANDING_LOG, STANDING_COLUMNS
+};
+
+/* libpq parses "host[:port]" as a part of a URI.  Of two options with one name the later counts. */
+Datum
+raft_listed_members(void)
+{
+	StringInfoData json;
+	List	   *items;
+
+	(void) SplitGUCList(pstrdup(raft_members_list), ',', &items);
+	raft_check_conninfo(raft_node_name, raft_member_options);
+	initStringInfo(&json);
+	foreach_ptr(char, item, items)
+	{
+		char	   *name = pnstrdup(item, strcspn(item, "=:"));
+		char	   *address = item[strlen(name)] == '=' ? item + strlen(name) + 1 : item;
+		char	   *uri = psprintf("postgresql://%s", address);
+
+		if (address[0] == '\0' || address[0] == ':' || strpbrk(address, "/?@=") != NULL)
+			ereport(ERROR,
+					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+					 errmsg("item \"%s\" of \"raft_pg.members\" is not [name=]host[:port]", item)));
+		raft_check_conninfo(name, uri);
+		address = psprintf("%s port=5432 %s", raft_conninfo_own_location(),
+						   raft_conninfo_normalize(uri, true));
+		appendStringInfoString(&json, json.len > 0 ? ", " : "");
+		escape_json(&json, name);
+		appendStringInfoString(&json, ": ");
+		escape_json(&json, raft_conninfo_combine(address, raft_member_options));
+	}
+	return CStringGetTextDatum(psprintf("{%s}", json.data));
+}
+
+/* --- what this database answers --- */
+
+/* Does this node know that its group was formed?  One that has joined has a number for its log. */
+static bool
+is_formed(const RaftNodeRow *row)
+{
+	RaftGroupMember *members;
+
+	return row->log_id != 0 || (raft_members_now(row, &members) > 0 && members[0].log_id != 0) ||
+		strcmp(raft_founder_describe(row), "formed") == 0;
+}
+
+/*
+ * raft.standing(member text) tells a starter whether this database belongs to a group, and with
+ * which log that group knows the member.  A role that may take a snapshot can read that anyway.
+ */
+Datum
+raft_sql_standing(PG_FUNCTION_ARGS)
+{
+	char	   *member = text_to_cstring(PG_GETARG_TEXT_PP(0));
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+	RaftLeadership leadership = {0};
+	RaftNodeRow row = {0};
+	RaftGivenMembers listed;
+	RaftGroupMember *members;
+	const char *state = "data";
+	uint64		log_id = 0;
+
+	raft_require_preload();
+	raft_snapshot_check_reader(GetUserId());
+	if (group != NULL)
+		raft_group_get_leadership(group, &leadership);
+	if (raft_node_row_read(&row))
+	{
+		state = !is_formed(&row) ? "forming" : leadership.has_quorum ? "working" : "formed";
+		for (int i = raft_members_now(&row, &members) - 1; i >= 0 && log_id == 0; i--)
+			log_id = strcmp(members[i].name, member) == 0 ? members[i].log_id : 0;
+	}
+	else if (!raft_database_has_label(MyDatabaseId) && raft_find_user_object() == NULL)
+	{
+		state = "empty";
+		if (raft_starts_from_settings(MyDatabaseId))
+			raft_describe_listed(&row, &listed);
+	}
+	return raft_result_row(fcinfo, (Datum[]) {
+		CStringGetTextDatum(state), CStringGetTextDatum(row.node != NULL ? row.node : ""),
+		raft_group_id_datum(row.group_id), Int64GetDatum(PgStartTime), Int64GetDatum((int64) log_id)
+	}, (bool[STANDING_COLUMNS]) {false});
+}
+
+/* --- statements --- */
+
+/* Executes one statement, which raises its errors itself. */
+static void
+execute(const char *statement)
+{
+	SPI_connect();
+	(void) SPI_execute(statement, false, 0);
+	SPI_finish();
+}
+
+/* Creates the members' role with the password that this server would send; false if it exists. */
+static bool
+create_role(const char *conninfo)
+{
+	char	   *role = raft_conninfo_role(conninfo);
+	char	   *password = raft_conninfo_password(conninfo);
+
+	if (role == NULL || OidIsValid(get_role_oid(role, true)))
+		return false;
+	execute(psprintf("CREATE ROLE %s LOGIN REPLICATION BYPASSRLS PASSWORD %s IN ROLE pg_read_all_data",
+					 quote_identifier(role), password == NULL ? "NULL" :
+					 quote_literal_cstr(encrypt_password(Password_encryption, role, password))));
+	return true;
+}
+
+/* Copies template0, since template1 may have objects.  SPI refuses CREATE DATABASE. */
+static void
+create_database(const char *name)
+{
+	CreatedbStmt *statement = makeNode(CreatedbStmt);
+
+	statement->dbname = pstrdup(name);
+	statement->options = list_make1(makeDefElem("template", (Node *) makeString("template0"), -1));
+	(void) createdb(make_parsestate(NULL), statement);
+}
+
+/* --- the decision --- */
+
+static bool
+has_answered(const RaftAnswer *answer, int column, const char *value)
+{
+	return answer->error == NULL && strcmp(raft_answer_text(answer, column), value) == 0;
+}
+
+/* Returns why this member keeps us from founding the group; NULL if it does not. */
+static const char *
+find_obstacle(const RaftAnswer *answer, const RaftNodeRow *wanted)
+{
+	Datum		group = DirectFunctionCall1(uuid_out, raft_group_id_datum(wanted->group_id));
+
+	if (answer->error != NULL)
+		return psprintf("cannot be asked: %s", answer->error);
+	if (has_answered(answer, STANDING_STATE, "formed"))
+		return "is a member";
+	if (has_answered(answer, STANDING_STATE, "data"))
+		return "has objects or has left, and was not started by raft_start()";
+	if (!has_answered(answer, STANDING_NODE, answer->name) ||
+		!has_answered(answer, STANDING_GROUP, DatumGetCString(group)))
+		return "has another \"raft_pg.node\" or other \"raft_pg.members\"";
+	if (strcmp(answer->name, wanted->node) == 0 &&
+		!has_answered(answer, STANDING_STARTED, psprintf(INT64_FORMAT, PgStartTime)))
+		return "is another server than this one";
+	return NULL;
+}
+
+/* Raises an ERROR that says what we wait for, unless all members are ready to found the group. */
+static void
+check_may_found(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
+{
+	StringInfoData text;
+	bool		exists = false;
+
+	initStringInfo(&text);
+	for (int i = 0; i < n; i++)
+	{
+		const char *obstacle = find_obstacle(&answers[i], wanted);
+
+		exists |= has_answered(&answers[i], STANDING_STATE, "formed");
+		if (obstacle != NULL)
+			appendStringInfo(&text, "%snode \"%s\" %s", text.len > 0 ? "; " : "", answers[i].name,
+							 obstacle);
+	}
+	if (exists)
+		ereport(ERROR,
+				(errmsg("the group exists, but has no leader: %s", text.data),
+				 errhint("Start the members that still have their data.  If they are no majority, see \"When a majority is lost\" in the manual, and raft_recover().")));
+	if (text.len > 0)
+		ereport(ERROR,
+				(errmsg("a group may exist already: %s", text.data),
+				 errhint("A new group is founded only when all of \"raft_pg.members\" answer that they belong to none.")));
+}
+
+/*
+ * Discards this founder's node if the group that has answered knows it with another log, or not at
+ * all.  Our log is looked at after the answer, so it cannot have been named in between.
+ */
+static void
+discard_if_left_out(const RaftAnswer *answer)
+{
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+
+	if (group == NULL || (raft_log_exists() && group->log_id == 0) ||
+		(group->log_id != 0 &&
+		 has_answered(answer, STANDING_LOG, psprintf(INT64_FORMAT, (int64) group->log_id))))
+		return;
+	ereport(LOG,
+			(errmsg("Raft group was formed without this log of node \"%s\", which joins it instead",
+					raft_node_name)));
+	raft_drop_extension();
+}
+
+/*
+ * Returns true if the starter has nothing to do in this database.  A label without a node means that
+ * it has left its group on purpose.  A node that was started is watched until its group is formed.
+ */
+static bool
+is_settled(bool *has_node)
+{
+	RaftNodeRow row;
+	char	   *object;
+
+	*has_node = raft_database_is_member(MyDatabaseId) && raft_node_row_read(&row);
+	if (*has_node)
+		return is_formed(&row) || row.commands_only || raft_group_find(MyDatabaseId) == NULL ||
+			raft_find_user_object() != NULL;
+	if ((object = raft_find_user_object()) == NULL && !raft_database_has_label(MyDatabaseId))
+		return false;
+	ereport(LOG,
+			(errmsg("Raft node \"%s\" does not start from settings, because database \"%s\" has %s",
+					raft_node_name, get_database_name(MyDatabaseId),
+					object != NULL ? object : "left its group"),
+			 errhint("Call raft_start() to begin a group with this database, or drop it and reload to join one.")));
+	return true;
+}
+
+/* Asks all members, and acts on the answers.  Asking this one shows that its address is right. */
+static void
+found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool has_node)
+{
+	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
+	const RaftAnswer *working = NULL;
+
+	for (int i = 0; i < members->n; i++)
+	{
+		answers[i].name = members->item[i].name;
+		answers[i].conninfo = members->item[i].conninfo;
+		answers[i].query = psprintf("SELECT * FROM " RAFT_SCHEMA ".standing(%s)",
+									quote_literal_cstr(wanted->node));
+	}
+	raft_ask_members(answers, members->n, wanted->node, raft_connect_timeout_ms);
+	raft_injection_point("starter_asked");
+	for (int i = 0; i < members->n; i++)
+		working = has_answered(&answers[i], STANDING_STATE, "working") ? &answers[i] : working;
+
+	if (working != NULL && has_node)
+		discard_if_left_out(working);
+	else if (working != NULL)
+		execute(psprintf("SELECT pg_catalog.raft_start(%s, join_to => %s)",
+						 quote_literal_cstr(wanted->node), quote_literal_cstr(working->conninfo)));
+	else if (!has_node)
+	{
+		check_may_found(answers, members->n, wanted);
+		execute("SELECT pg_catalog.raft_start()");
+	}
+}
+
+/*
+ * Takes the next step, in a transaction.  Returns true if this process has finished, and raises an
+ * ERROR to wait.  Once it has created the database, the launcher starts another starter there.
+ */
+static bool
+attempt(const char *database)
+{
+	RaftNodeRow wanted = {0};
+	RaftGivenMembers members = {0};
+	bool		is_missing = get_database_oid(database, true) != MyDatabaseId;
+	bool		has_node = false;
+
+	raft_shared->starter_is_done = raft_node_name[0] == '\0' || !raft_database_is_listed(database) ||
+		(!is_missing && is_settled(&has_node));
+	if (raft_shared->starter_is_done)
+		return true;
+	raft_describe_listed(&wanted, &members);
+	if (is_missing)
+		create_database(database);
+	else if (!has_node && create_role(members.item[wanted.node_id - 1].conninfo))
+		return false;
+	else if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+		execute("CREATE EXTENSION " RAFT_EXTENSION);
+	else
+		found_or_join(&wanted, &members, has_node);
+	return is_missing;
+}
+
+char *
+raft_starter_reason(void)
+{
+	char	   *reason;
+
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	reason = raft_shared->starter_database == MyDatabaseId ? pstrdup(raft_shared->starter_reason) : NULL;
+	LWLockRelease(raft_shared->lock);
+	return reason;
+}
+
+/* Catches an attempt's ERROR, publishes it as the reason for the wait, and logs it if it is new. */
+static void
+report_wait(const char *database)
+{
+	static RaftLogThrottle throttle;
+	ErrorData  *error = CopyErrorData();
+
+	raft_worker_end_if_asked();
+	FlushErrorState();
+	AbortCurrentTransaction();
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	raft_shared->starter_database = MyDatabaseId;
+	strlcpy(raft_shared->starter_reason, error->message, sizeof(raft_shared->starter_reason));
+	LWLockRelease(raft_shared->lock);
+	if (raft_log_throttle_due(&throttle, error->message))
+		ereport(LOG,
+				(errmsg("Raft node \"%s\" of database \"%s\" cannot start yet: %s", raft_node_name,
+						database, error->message),
+				 error->detail != NULL ? errdetail_internal("%s", error->detail) : 0,
+				 error->hint != NULL ? errhint("%s", error->hint) : 0));
+	FreeErrorData(error);
+}
+
+static void
+starter_body(void *database)
+{
+	volatile bool is_finished = false;
+
+	SetConfigOption("search_path", "pg_catalog, pg_temp", PGC_SUSET, PGC_S_OVERRIDE);
+	for (volatile int delay_ms = FIRST_DELAY_MS;; delay_ms = Min(delay_ms * 2, LONGEST_DELAY_MS))
+	{
+		PG_TRY();
+		{
+			StartTransactionCommand();
+			PushActiveSnapshot(GetTransactionSnapshot());
+			is_finished = attempt(database);
+			PopActiveSnapshot();
+			CommitTransactionCommand();
+		}
+		PG_CATCH();
+		{
+			MemoryContextSwitchTo(TopMemoryContext);
+			report_wait(database);
+		}
+		PG_END_TRY();
+		if (is_finished)
+			return;
+		raft_wait_latch(delay_ms, raft_wait_event("RaftAskMembers"));
+		raft_worker_end_if_asked();
+		raft_handle_interrupts();
+	}
+}
+
+void
+raft_starter_main(Datum arg)
+{
+	raft_worker_run(DatumGetObjectId(arg), 0, starter_body, MyBgworkerEntry->bgw_extra);
+}

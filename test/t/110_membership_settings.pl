@@ -1,0 +1,171 @@
+# Nodes start from settings: empty servers found a group, replace their former selves and join as
+# further members.  What must not start says why.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftListed;
+use Test::More;
+
+my $cluster = RaftListed->new(spares => ['d']);
+my @abc     = qw(a b c);
+
+sub run    { return $cluster->node($_[0])->safe_psql($_[2] // 'app', $_[1]); }
+sub log_of { return slurp_file($cluster->node($_[0])->logfile); }
+sub rows   { return $cluster->value($_[0], 'SELECT count(*) FROM item'); }
+
+sub logs
+{
+	my ($name, $pattern, $test) = @_;
+	return ok($cluster->wait_until("$name to log $pattern", sub { log_of($name) =~ $pattern }), $test);
+}
+
+# --- bad settings ---
+
+$cluster->configure(['a'], members => '');
+$cluster->start_again('a');
+logs('a', qr/WARNING: +no Raft node starts unless .* are all set/, 'a setting is missing');
+foreach my $case (
+	[ 'b=x, c=y',        qr/node "a" is not in the members/ ],
+	[ 'a=x, a=y',        qr/node "a" is named twice/ ],
+	[ 'a=x, b=x:5432',   qr/nodes "a" and "b" lead to the same database/ ],
+	[ 'a=x, b=',         qr/item "b=" of "raft_pg.members" is not \[name=\]host\[:port\]/ ],
+	[ 'a=x, b=[::1:543', qr/invalid connection string of Raft node "b"/ ])
+{
+	$cluster->configure(['a'], members => $case->[0]);
+	logs('a', qr/cannot start yet: .*$case->[1]/, "the members '$case->[0]' are refused");
+}
+like(
+	($cluster->node('a')->psql('postgres', q{ALTER SYSTEM SET raft_pg.members = 'a b'}))[2],
+	qr/List syntax is invalid/,
+	'so is what is no list');
+$cluster->configure(['a'], members => $cluster->list(@abc), member_options => 'password=x');
+logs('a', qr/cannot start yet: .* contains a password/, 'and a password');
+is(run('a', q{SELECT count(*) FROM pg_database WHERE datname = 'app'}, 'postgres'),
+	0, 'nothing is created meanwhile');
+
+# --- founding ---
+
+$cluster->configure(['a'], member_options => 'user=raft');
+$cluster->configure(['c'], members        => $cluster->list(qw(a b c d)));
+$cluster->start_again('b');
+ok($cluster->waits($_, qr/^a group may exist already: node "c" cannot be asked/),
+	"$_ waits for the third server")
+  foreach qw(a b);
+is(run('a', 'SHOW transaction_read_only'), 'on', 'and is read-only');
+$cluster->start_again('c');
+ok($cluster->waits('a', qr/node "c" has another "raft_pg.node" or other "raft_pg.members"/),
+	'which must have the same members');
+is(scalar(() = log_of('a') =~ /cannot start yet: a group may exist already: node "c" has another/g),
+	1, 'a reason is logged once');
+$cluster->configure(['c'], members => $cluster->list(qw(c b a)));
+ok($cluster->wait_members(@abc), 'in any order: three empty servers found a group');
+is( run('b', q{SELECT rolsuper, rolpassword ~ '^SCRAM' FROM pg_authid WHERE rolname = 'raft'}),
+	'f|t',
+	'their role has a password, and is no superuser');
+unlike(log_of('a'), qr/s secret/, 'the password is not logged');
+$cluster->becomes(
+	\@abc, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg starter'},
+	0,     'the starters end');
+
+# --- leaving on purpose, while the database has no objects ---
+
+$cluster->make_leader('a');
+run('c', 'SELECT raft_leave()');
+$cluster->node('c')->restart;
+logs('c', qr/database "app" has left its group/, 'a node that has left stays out');
+is(run('c', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}), 0, 'and plain');
+run('c', 'DROP DATABASE app (FORCE); SELECT pg_reload_conf()', 'postgres');
+ok($cluster->wait_members(@abc), 'until its database is dropped');
+$cluster->define('CREATE TABLE item AS SELECT generate_series(1, 10) AS id');
+
+# --- a second server with a member's name ---
+
+my $id = $cluster->id('c');
+$cluster->configure(['d'], node => 'c');
+$cluster->start_again('d');
+ok($cluster->waits('d', qr/^node "c" is running on another server/),
+	'a second server with the name of a member waits');
+$cluster->halt('c');
+ok($cluster->waits('d', qr/^could not connect from the leader to node "c"/),
+	'also while that is down');
+$cluster->start_again('c');
+ok($cluster->wait_members(@abc) && $cluster->id('c') == $id, 'the member stays');
+
+# --- a fourth node ---
+
+$cluster->configure(['d'], node => 'd', members => $cluster->list(qw(a b c d)));
+ok($cluster->waits('d', qr/^node "d" is not in "raft_pg.members" of the leader/),
+	'the leader admits no name that it does not know');
+my $by_hand = "SELECT raft_start('d', join_to => '" . $cluster->node('a')->connstr('app') =~
+  s/'/''/gr . "')";
+like(($cluster->node('d')->psql('app', $by_hand))[2],
+	qr/is not in "raft_pg.members"/, 'not from a superuser either');
+$cluster->configure(\@abc, members => $cluster->list(qw(a b c d)));
+ok($cluster->wait_members(qw(a b c d)), 'a fourth node joins after a reload');
+is(rows('d'), 10, 'with the rows');
+
+$cluster->on_leader(q{CREATE ROLE copier LOGIN REPLICATION});
+foreach my $call (q{standing('a')}, q{admit_known('d', 'voter', '', '', '', 0, '', NULL, NULL)})
+{
+	my $result = $cluster->client($cluster->wait_leader, user => 'copier')
+	  ->query("SELECT raft.$call");
+	is($result->{error}{C}, '42501', "REPLICATION alone does not allow raft.$call");
+}
+
+# --- a learner is replaced by a learner; a removed node stays out ---
+
+$cluster->on_leader(q{SELECT raft_alter_node('d', role => 'learner')});
+$id = $cluster->id('d');
+$cluster->empty('d');
+$cluster->start_again('d');
+$cluster->becomes(['d'], 'SELECT count(*) FROM item', 10, 'an emptied learner comes back');
+$cluster->becomes(
+	['a'], qq{SELECT concat(role, change, node_id > $id) FROM raft.members WHERE node = 'd'},
+	'learnert', 'as a new learner');
+$cluster->on_leader(q{SELECT raft_remove_node('d')});
+$cluster->becomes(['d'], 'SELECT state FROM raft_state()', 'removed', 'it is removed');
+$cluster->node('d')->restart;
+ok($cluster->wait_members(@abc), 'and a restart does not bring it back');
+is($cluster->state('d')->{state}, 'removed', 'though it is listed');
+
+# --- a database with objects ---
+
+run('d', 'SELECT raft_leave()');
+$cluster->configure(['d'], node => '', databases => '');
+run('d', 'DROP DATABASE app (FORCE); CREATE DATABASE app', 'postgres');
+run('d', 'CREATE TABLE item AS SELECT 1 AS id');
+$cluster->configure(['d'], node => 'd', databases => 'app');
+logs('d', qr/does not start from settings, because database "app" has table/,
+	'a database with objects does not join');
+is(rows('d'), 1, 'and keeps them');
+
+$cluster->empty(@abc);
+$cluster->configure([qw(a d)], members => $cluster->list(qw(a d)));
+run('d', 'CREATE EXTENSION raft_pg');
+$cluster->start_again('a');
+ok($cluster->waits('a', qr/node "d" has objects/), 'no group is founded beside it');
+run('d', 'SELECT raft_start()');
+ok($cluster->wait_members(qw(a d)), 'raft_start() adopts it, with the listed members');
+is(rows('a'), 1, 'which get its rows');
+
+# --- a list of one, which grows; two databases ---
+
+$cluster->empty(qw(a d));
+$cluster->configure([qw(a b)], members => $cluster->list('a'), databases => 'app, other');
+$cluster->node('a')->append_conf('postgresql.conf', 'max_worker_processes = 16');
+$cluster->node('b')->append_conf('postgresql.conf', 'max_worker_processes = 16');
+$cluster->start_again('a');
+ok($cluster->wait_members('a'), 'a list of one is a group of one');
+$cluster->configure([qw(a b)], members => $cluster->list(qw(a b)));
+$cluster->start_again('b');
+ok($cluster->wait_members(qw(a b)), 'which grows with the list');
+ok( $cluster->wait_until(
+		'the second group',
+		sub { $cluster->value('b', 'SELECT raft_barrier()', database => 'other') }),
+	'each listed database gets its group');
+
+done_testing();

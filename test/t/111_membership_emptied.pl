@@ -1,0 +1,128 @@
+# Three nodes that start from settings lose their disks, or are absent, in every combination.  An
+# emptied server comes back as a new member if a majority has its data, and otherwise waits.  It never
+# takes its former id, and never founds a second group.
+#
+# The short form leaves out combinations that differ only in the names.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use File::Path qw(remove_tree);
+use PostgreSQL::Test::Utils;
+use RaftDirectory;
+use RaftInjection;
+use RaftListed;
+use Test::More;
+
+my $cluster = RaftListed->new;
+my @abc     = qw(a b c);
+
+sub rows { return $cluster->value($_[0], 'SELECT count(*) FROM item') // 0; }
+
+# Starts a server whose starter stops when it has got the answers of the others.
+sub start_held
+{
+	my ($name) = @_;
+	my $injection = RaftInjection->new($cluster, $name);
+
+	$injection->set(@_[ 1 .. $#_ ], 'wait');
+	$cluster->start_again($name);
+	return $injection;
+}
+
+# --- disks that are emptied while the group is being formed ---
+
+# The leader has heard from all logs, and is about to name them.  Then c is emptied, and hears that
+# no group is formed.  When it acts on that, the group is formed with its former log.
+my @naming = map { start_held($_, 'name_logs') } @abc;
+$naming[0]->wait_reached('name_logs');
+$cluster->empty('c');
+my $opening = start_held('c', 'opening');
+ok($opening->wait_reached('opening'), 'a server that is emptied during the formation founds again');
+$_->clear('name_logs') foreach @naming[ 0, 1 ];
+ok($cluster->on_leader('CREATE TABLE item AS SELECT 1 AS id', qw(a b)),
+	'but the group is formed with its former log');
+$opening->clear('opening');
+ok($cluster->wait_members(@abc), 'so it joins instead');
+cmp_ok($cluster->id('c'), '>', 3, 'as a new member');
+
+# --- the combinations ---
+
+# Each one begins with a copy of the same group.  Files keep their inodes, or they would be clones.
+my %id = map { $_ => $cluster->id($_) } @abc;
+my %data = map { $_ => $cluster->node($_)->data_dir } @abc;
+my $group = $cluster->value('a', 'SELECT group_id FROM raft.node');
+
+$cluster->node($_)->stop foreach @abc;
+RaftDirectory::copy($data{$_}, "$data{$_}.image") foreach @abc;
+
+# i: intact and running; a: absent; e: emptied and started.
+my @kinds = qw(i a e);
+my %seen;
+foreach my $combination (glob '{i,a,e}' x 3)
+{
+	my (%of, %kind);
+
+	@kind{@abc} = split //, $combination;
+	push @{ $of{ $kind{$_} } }, $_ foreach @abc;
+	my ($intact, $absent, $emptied) = map { $of{$_} // [] } @kinds;
+
+	next if !@$emptied || @$emptied == 3;
+	next if !$ENV{RAFT_LONG} && $seen{ join '', sort values %kind }++;
+
+	RaftDirectory::set_back($cluster->node($_), "$data{$_}.image") foreach @abc;
+	my %kept = map { $_ => RaftDirectory::replace($cluster->node($_), "$data{$_}.empty") } @$emptied;
+	$cluster->start_again(@$intact, @$emptied);
+
+	if (@$intact < 2)
+	{
+		my $reason = @$intact ? qr/^the group exists, but has no leader/ : qr/^a group may exist/;
+		my $others = join '.*', map { qq{node "$_" } . ($kind{$_} eq 'a' ? 'cannot be' : 'is a member') }
+		  grep { $kind{$_} ne 'e' } @abc;
+
+		# an emptied server is no obstacle once it answers: the reason names only the others
+		foreach my $name (@$emptied)
+		{
+			my $unasked = join '|', @$emptied;
+			ok($cluster->waits($name, qr/(?!.*node "($unasked)")$reason.*$others/),
+				"$combination: $name waits, and founds no group");
+			is($cluster->value($name, 'SHOW transaction_read_only'), 'on', 'and takes no writes');
+		}
+		$cluster->start_again(@$absent);
+	}
+	if (@$emptied == 2)
+	{
+		my ($survivor) = (@$intact, @$absent);
+
+		ok($cluster->waits($_, qr/^the group exists, but has no leader/),
+			"$combination: one of three cannot admit $_")
+		  foreach @$emptied;
+		like(
+			slurp_file($cluster->node($emptied->[0])->logfile),
+			qr/HINT: .*"When a majority is lost"/,
+			'the log says what to do');
+		$cluster->node($survivor)->safe_psql('app', 'SELECT raft_stop()');
+		$cluster->node($survivor)->safe_psql('app', 'SELECT raft_recover(accept_loss => true)');
+	}
+
+	ok($cluster->wait_members(@abc), "$combination: in the end there are three members");
+	foreach my $name (@$emptied)
+	{
+		is(rows($name), 1, "$name has the data");
+		next if @$emptied == 2;
+		cmp_ok($cluster->id($name), '>', $id{c}, 'and a new id');
+		is($cluster->value($name, 'SELECT group_id FROM raft.node'), $group, 'in the same group');
+	}
+	$cluster->halt(@abc);
+	RaftDirectory::put_back($cluster->node($_), $kept{$_}) foreach @$emptied;
+}
+
+# --- all three ---
+
+$cluster->empty(@abc);
+$cluster->start_servers;
+ok($cluster->wait_members(@abc), 'if all disks are emptied, nothing is left, and a new group begins');
+
+done_testing();

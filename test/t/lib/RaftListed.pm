@@ -1,0 +1,151 @@
+
+=pod
+
+=head1 NAME
+
+RaftListed - a RaftCluster whose nodes start from settings
+
+=head1 SYNOPSIS
+
+  my $cluster = RaftListed->new(spares => ['d']);
+  $cluster->start_servers;
+  $cluster->wait_members(qw(a b c));
+  $cluster->empty('b');
+  $cluster->start_again('b');
+
+=head1 DESCRIPTION
+
+The servers begin as initdb leaves them.  Their database is "app", and the members connect over TCP,
+as the role raft with a password.  The settings for that are kept outside the data directories.
+
+=cut
+
+package RaftListed;
+
+use strict;
+use warnings;
+
+use parent 'RaftCluster';
+use File::Path ();
+use PostgreSQL::Test::Utils;
+use RaftDirectory;
+
+my $outside = PostgreSQL::Test::Utils::tempdir();
+
+$ENV{PGPASSFILE} = "$outside/pgpass";
+append_to_file($ENV{PGPASSFILE}, "*:*:*:raft:it's secret\n");
+chmod 0600, $ENV{PGPASSFILE};
+
+sub new
+{
+	my ($class, %options) = @_;
+	my $self = $class->SUPER::new(
+		%options,
+		settings => {
+			'listen_addresses'         => '127.0.0.1',
+			'max_worker_processes'     => 8,
+			'fsync'                    => 'off',
+			'log_min_messages'         => 'warning',
+			'raft_pg.databases'        => 'app',
+			'raft_pg.election_timeout' => '1s',
+			%{ $options{settings} // {} } });
+
+	foreach my $name (keys %{ $self->{nodes} })
+	{
+		my $node = $self->node($name);
+		my $data = $node->data_dir;
+
+		$node->append_conf('postgresql.conf', "include '$outside/$name.conf'");
+		unlink "$data/pg_hba.conf";
+		$node->append_conf('pg_hba.conf',
+			"local all all trust\nhost all raft 127.0.0.0/8 scram-sha-256");
+		$self->configure([$name], node => $name, members => $self->list($self->names));
+		RaftDirectory::copy($data, "$data.empty");
+	}
+	return $self;
+}
+
+# The value of raft_pg.members for these servers.
+sub list
+{
+	my ($self, @names) = @_;
+	return join ', ', map { "$_=127.0.0.1:" . $self->node($_)->port } @names;
+}
+
+# Changes settings of raft_pg on these servers, and reloads those that run.
+sub configure
+{
+	my ($self, $names, %settings) = @_;
+
+	foreach my $name (@$names)
+	{
+		append_to_file("$outside/$name.conf",
+			join '', map { "raft_pg.$_ = '$settings{$_}'\n" } keys %settings);
+		$self->node($name)->reload if $self->node($name)->{_pid};
+	}
+	return;
+}
+
+sub client
+{
+	my ($self, $name, %options) = @_;
+	return $self->SUPER::client($name, database => 'app', %options);
+}
+
+# Ends those of these servers that run, as a power failure does.
+sub halt
+{
+	my ($self, @names) = @_;
+	$_->stop('immediate') foreach grep { $_->{_pid} } map { $self->node($_) } @names;
+	return;
+}
+
+# Halts these servers, and gives them new disks.
+sub empty
+{
+	my ($self, @names) = @_;
+
+	$self->halt(@names);
+	foreach my $data (map { $self->node($_)->data_dir } @names)
+	{
+		File::Path::remove_tree($data);
+		RaftDirectory::copy("$data.empty", $data);
+	}
+	return;
+}
+
+# The id of this node in its group; 0 if it has none.
+sub id
+{
+	my ($self, $name) = @_;
+	return $self->value($name, 'SELECT node_id FROM raft.node') // 0;
+}
+
+# Waits until exactly these nodes are voters with their present ids, and have caught up.
+sub wait_members
+{
+	my ($self, @names) = @_;
+	my $query = q{SELECT string_agg(concat(node, node_id, change, nullif(role, 'voter')), ' '
+		ORDER BY node) FROM raft.members};
+
+	$self->set_names(@names);
+	return $self->wait_until(
+		"the members @names",
+		sub {
+			my $expected = join ' ', map { $_ . $self->id($_) } $self->names;
+			return !grep { ($self->value($_, $query) // '') ne $expected } @names;
+		}) && $self->wait_leader && $self->catch_up;
+}
+
+# Waits until this node says that it has no node, and waits for this reason.  Gives up if it gets one.
+sub waits
+{
+	my ($self, $name, $reason) = @_;
+	my $state;
+
+	$self->wait_until("$name to wait: $reason",
+		sub { $state = $self->state($name); $state->{node} || ($state->{error} // '') =~ $reason });
+	return !$state->{node} && ($state->{error} // '') =~ $reason;
+}
+
+1;

@@ -165,7 +165,7 @@ $cluster->start_again('b');
 ok($cluster->wait_members(qw(a b)), 'which grows with the list');
 ok( $cluster->wait_until(
 		'the second group',
-		sub { $cluster->value('b', 'SELECT raft_barrier()', database => 'other') }),
+		sub { $cluster->value('b', 'SELECT raft_barrier()', dbname => 'other') }),
 	'each listed database gets its group');
 
 done_testing();

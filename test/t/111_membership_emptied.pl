@@ -103,7 +103,6 @@ foreach my $combination (glob '{i,a,e}' x 3)
 			slurp_file($cluster->node($emptied->[0])->logfile),
 			qr/HINT: .*"When a majority is lost"/,
 			'the log says what to do');
-		$cluster->node($survivor)->safe_psql('app', 'SELECT raft_stop()');
 		$cluster->node($survivor)->safe_psql('app', 'SELECT raft_recover(accept_loss => true)');
 	}
 

@@ -27,10 +27,11 @@ use warnings;
 
 use parent 'RaftCluster';
 use File::Path ();
+use File::Spec ();
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
 
-my $outside = PostgreSQL::Test::Utils::tempdir();
+my $outside = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 
 $ENV{PGPASSFILE} = "$outside/pgpass";
 append_to_file($ENV{PGPASSFILE}, "*:*:*:raft:it's secret\n");
@@ -89,7 +90,7 @@ sub configure
 sub client
 {
 	my ($self, $name, %options) = @_;
-	return $self->SUPER::client($name, database => 'app', %options);
+	return $self->SUPER::client($name, dbname => 'app', %options);
 }
 
 # Ends those of these servers that run, as a power failure does.

@@ -189,6 +189,24 @@ run('a', 'SELECT raft_barrier()');
 perform('Restore into a running group', 'the leader' => 'a');
 is(balance('a'), 90, 'which can be restored once more');
 
+# --- setup.md and operations.md once more, with servers that start from settings ---
+
+$cluster->node($_)->stop foreach grep { $cluster->node($_)->{_pid} } qw(a b c d e w);
+$cluster = RaftCluster->new(
+	prefix   => 'listed_',
+	spares   => ['d'],
+	settings => { 'shared_preload_libraries' => '', 'raft_pg.election_timeout' => '1s' });
+perform(
+	'Start three servers from settings',
+	steps          => [1],
+	'every server' => sub { qw(a b c d) });
+perform('Start three servers from settings', steps => [2]);
+ok(voters(qw(a b c)), 'three servers start from settings');
+like((perform('Start three servers from settings', steps => [3]))[0], qr/\|leader\|/, 'one leads');
+perform('Start three servers from settings', steps => [2], 'every server' => 'd');
+perform('Add a node by settings', 'every node' => sub { qw(a b c d) });
+ok(voters(qw(a b c d)), 'and a fourth joins');
+
 is_deeply([ RaftManual::not_executed() ], [], 'each block of the task pages is executed');
 
 done_testing();

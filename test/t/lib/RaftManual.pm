@@ -126,6 +126,8 @@ sub localize
 		my @servers = map { address($cluster, $_) } split /,/, $1;
 		'host=' . join(',', map { $_->[0] } @servers) . ' port=' . join(',', map { $_->[1] } @servers)
 	}ge;
+	$code        =~ s{\b(\w)=(10\.0\.\d\.\d)}{"$1=" . join ':', @{ address($cluster, $2) }}ge;
+	$code        =~ s/(raft_pg.node = )'\w'/$1'$name'/;
 	$code        =~ s{-h (10\.0\.[\d.]+)}{sprintf '-h %s -p %d', @{ address($cluster, $1) }}ge;
 	$code        =~ s{\b10\.0\.\d\.\d/}{127.0.0.1/}g;
 	$code        =~ s/(user=|-U )postgres/$1$superuser/g;

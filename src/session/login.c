@@ -16,12 +16,9 @@
 /* See session/read_only.c. */
 #undef ENABLE_GSS
 
-#include "access/genam.h"
 #include "access/htup_details.h"
-#include "access/table.h"
 #include "access/xact.h"
 #include "catalog/pg_authid.h"
-#include "catalog/pg_database.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
@@ -32,35 +29,9 @@
 #include "session/login.h"
 #include "session/read_only.h"
 #include "session/relay.h"
+#include "util/catalog_rows.h"
 #include "utils/acl.h"
-#include "utils/fmgroids.h"
-#include "utils/relcache.h"
 #include "utils/syscache.h"
-
-/*
- * Like get_database_oid(), but also works during authentication in the first session after
- * the server's start, when the index cannot be used yet.
- */
-Oid
-raft_login_find_database(const char *name)
-{
-	Relation	catalog = table_open(DatabaseRelationId, AccessShareLock);
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
-	Oid			database = InvalidOid;
-
-	ScanKeyInit(&key, Anum_pg_database_datname, BTEqualStrategyNumber, F_NAMEEQ,
-				CStringGetDatum(name));
-	scan = systable_beginscan(catalog, DatabaseNameIndexId, criticalSharedRelcachesBuilt, NULL, 1,
-							  &key);
-	tuple = systable_getnext(scan);
-	if (HeapTupleIsValid(tuple))
-		database = ((Form_pg_database) GETSTRUCT(tuple))->oid;
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
-	return database;
-}
 
 /*
  * Error context callback that turns an error of the login into 57P03.  The message stays as it is,
@@ -143,7 +114,7 @@ raft_client_login_error(const ErrorData *edata)
 	if (edata->sqlerrcode != ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION || edata->elevel != FATAL ||
 		!ClientAuthInProgress || !IsTransactionState() || raft_login_claims_member(MyProcPort))
 		return;
-	database = raft_login_find_database(MyProcPort->database_name);
+	database = raft_find_database(MyProcPort->database_name);
 	group = OidIsValid(database) ? raft_group_find_unlocked(database) : NULL;
 	if ((group == NULL || group->is_witness || raft_group_visible(group) == 0) &&
 		raft_read_only_begin(database, InvalidOid, false))
@@ -161,7 +132,7 @@ raft_client_login(Port *port, int status)
 
 	if (status == STATUS_EOF)
 		return;					/* the client has left, for example to ask for a password */
-	database = is_physical ? raft_roles_database() : raft_login_find_database(port->database_name);
+	database = is_physical ? raft_roles_database() : raft_find_database(port->database_name);
 	user = status == STATUS_OK ? get_role_oid(port->user_name, true) : InvalidOid;
 	if (OidIsValid(user) && !raft_login_claims_member(port))
 		raft_drain_await_login(database, superuser_arg(user));

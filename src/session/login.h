@@ -16,9 +16,6 @@ struct Port;
  */
 extern void raft_client_login(struct Port *port, int status);
 
-/* Returns the OID of a database during authentication; InvalidOid if there is none. */
-extern Oid	raft_login_find_database(const char *name);
-
 /* Returns true if the role exists and has the attribute LOGIN. */
 extern bool raft_can_log_in(Oid user);
 

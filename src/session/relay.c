@@ -32,6 +32,7 @@
 #include "session/login.h"
 #include "session/relay.h"
 #include "storage/ipc.h"
+#include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -450,7 +451,7 @@ raft_relay_accept(Port *port)
 
 	if (!raft_login_claims_member(port) || !pg_str_endswith(port->application_name, "> " RELAY_NAME))
 		return;
-	group = raft_group_find_unlocked(raft_login_find_database(port->database_name));
+	group = raft_group_find_unlocked(raft_find_database(port->database_name));
 
 	/* InitializeSessionUserId() will check LOGIN only for the client */
 	if (!raft_login_is_member(port) || !raft_can_log_in(get_role_oid(port->user_name, true)) ||

@@ -43,4 +43,10 @@ extern List *raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapsh
 /* The rows (HeapTuple) of pg_shdepend about an object or a column of this database, now. */
 extern List *raft_catalog_shared_dependencies(const ObjectAddress *object);
 
+/*
+ * Like get_database_oid(), but also works in the launcher, and during authentication in the first
+ * session after the server's start, where the index cannot be used yet.
+ */
+extern Oid	raft_find_database(const char *name);
+
 #endif							/* RAFT_CATALOG_ROWS_H */

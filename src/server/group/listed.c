@@ -12,10 +12,10 @@
 #include "raft_pg.h"
 
 #include "access/xact.h"
-#include "commands/dbcommands.h"
 #include "miscadmin.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
+#include "util/catalog_rows.h"
 #include "util/log_throttle.h"
 #include "utils/timestamp.h"
 #include "utils/varlena.h"
@@ -31,12 +31,12 @@ static BackgroundWorkerHandle *
 start_starter(const char *name)
 {
 	static RaftLogThrottle no_slot;
-	Oid			database = get_database_oid(name, true);
+	Oid			database = raft_find_database(name);
 	BackgroundWorkerHandle *handle;
 
 	raft_shared->starter_is_done = false;
 	handle = raft_worker_launch("raft_pg starter", "raft_starter_main", name,
-								OidIsValid(database) ? database : get_database_oid("template1", true),
+								OidIsValid(database) ? database : raft_find_database("template1"),
 								true, name, strnlen(name, NAMEDATALEN - 1));
 	if (handle == NULL && raft_log_throttle_due(&no_slot, name))
 		ereport(WARNING,

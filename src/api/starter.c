@@ -309,30 +309,31 @@ found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool h
 
 /*
  * Takes the next step, in a transaction.  Returns true if this process has finished, and raises an
- * ERROR to wait.  Once it has created the database, the launcher starts another starter there.
+ * ERROR to wait.  It never waits in template1, which CREATE DATABASE could not copy meanwhile:
+ * once the database exists, the launcher starts another starter there.
  */
 static bool
 attempt(const char *database)
 {
 	RaftNodeRow wanted = {0};
 	RaftGivenMembers members = {0};
-	bool		is_missing = get_database_oid(database, true) != MyDatabaseId;
+	Oid			oid = get_database_oid(database, true);
 	bool		has_node = false;
 
 	raft_shared->starter_is_done = raft_node_name[0] == '\0' || !raft_database_is_listed(database) ||
-		(!is_missing && is_settled(&has_node));
-	if (raft_shared->starter_is_done)
+		(oid == MyDatabaseId && is_settled(&has_node));
+	if (!raft_shared->starter_is_done && !OidIsValid(oid))
+		create_database(database);
+	if (raft_shared->starter_is_done || oid != MyDatabaseId)
 		return true;
 	raft_describe_listed(&wanted, &members);
-	if (is_missing)
-		create_database(database);
-	else if (!has_node && create_role(members.item[wanted.node_id - 1].conninfo))
+	if (!has_node && create_role(members.item[wanted.node_id - 1].conninfo))
 		return false;
-	else if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
 		execute("CREATE EXTENSION " RAFT_EXTENSION);
 	else
 		found_or_join(&wanted, &members, has_node);
-	return is_missing;
+	return false;
 }
 
 char *

@@ -44,8 +44,9 @@ like(
 	'so is what is no list');
 $cluster->configure(['a'], members => $cluster->list(@abc), member_options => 'password=x');
 logs('a', qr/cannot start yet: .* contains a password/, 'and a password');
-is(run('a', q{SELECT count(*) FROM pg_database WHERE datname = 'app'}, 'postgres'),
-	0, 'nothing is created meanwhile');
+is(run('a', q{SELECT count(*) FROM pg_roles WHERE rolname = 'raft'}, 'postgres'),
+	0, 'no role is created meanwhile');
+is($cluster->node('a')->psql('postgres', 'CREATE DATABASE plain'), 0, 'template1 can be copied');
 
 # --- founding ---
 
@@ -142,6 +143,7 @@ $cluster->configure(['d'], node => 'd', databases => 'app');
 logs('d', qr/does not start from settings, because database "app" has table/,
 	'a database with objects does not join');
 is(rows('d'), 1, 'and keeps them');
+is(run('d', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}), 0, 'and gets nothing');
 
 $cluster->empty(@abc);
 $cluster->configure([qw(a d)], members => $cluster->list(qw(a d)));

@@ -121,7 +121,7 @@ describe_if_own(Oid class_id, Oid oid)
 	if (oid < FirstNormalObjectId || (class_id == ExtensionRelationId && oid == extension) ||
 		(class_id == NamespaceRelationId &&
 		 (isAnyTempNamespace(oid) || oid == get_namespace_oid("public", true))) ||
-		getExtensionOfObject(class_id, oid) == extension)
+		(OidIsValid(extension) && getExtensionOfObject(class_id, oid) == extension))
 		return NULL;
 	ObjectAddressSet(object, class_id, oid);
 	return getObjectDescription(&object, true);

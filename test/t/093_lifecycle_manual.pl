@@ -196,6 +196,7 @@ $cluster = RaftCluster->new(
 	prefix   => 'listed_',
 	spares   => ['d'],
 	settings => { 'shared_preload_libraries' => '', 'raft_pg.election_timeout' => '1s' });
+$cluster->node($_)->start foreach qw(a b c d);
 perform(
 	'Start three servers from settings',
 	steps          => [1],

@@ -14,7 +14,7 @@
 #include "miscadmin.h"
 #include "server/group/control.h"
 #include "server/group/health.h"
-#include "server/group/priority.h"
+#include "server/group/shared.h"
 #include "server/net/peer.h"
 #include "server/proposal/propose.h"
 #include "storage/ipc.h"
@@ -67,50 +67,13 @@ find_successor(RaftGroup *group, const char *name)
 
 /* --- the wait --- */
 
-static void
-report_late(RaftGroup *group, RaftNodeId successor)
-{
-	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
-
-	raft_group_get_status(group, status);
-	ereport(ERROR,
-			(errcode(ERRCODE_QUERY_CANCELED),
-			 errmsg("could not transfer the leadership within the timeout"),
-			 raft_drain_is_running(group) ? errdetail("Other sessions have open transactions.") :
-			 errdetail_internal("%s", raft_describe_successors(group, status, successor))));
-}
-
-/* Waits until the node worker has tried it. */
-static void
-await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
-{
-	uint32		wait_event = raft_wait_event("RaftTransfer");
-
-	ConditionVariablePrepareToSleep(&group->state_cv);
-	while (raft_transfer_wanted(group) == successor)
-	{
-		long		timeout = raft_remaining_ms(deadline);
-		RaftGroupState state = raft_group_check_failed(group);
-
-		if ((state != RAFT_GROUP_STARTING && state != RAFT_GROUP_RUNNING) ||
-			group->database != MyDatabaseId)
-			ereport(ERROR,
-					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					 errmsg("Raft was stopped in this database")));
-		if (timeout == 0)
-			report_late(group, successor);
-		ConditionVariableTimedSleep(&group->state_cv, timeout, wait_event);
-	}
-	ConditionVariableCancelSleep();
-}
-
 typedef struct Request
 {
 	RaftGroup  *group;
 	uint32		successor;
 } Request;
 
-/* The session no longer waits. */
+/* Withdraws the request of a session that no longer waits for it. */
 static void
 withdraw(int code, Datum arg)
 {
@@ -119,21 +82,60 @@ withdraw(int code, Datum arg)
 	raft_transfer_end(request->group, request->successor);
 }
 
+/*
+ * Waits until the node worker has tried the transfer that we have requested.  Returns false if the
+ * node has stopped or the time is up before that; the caller must then withdraw the request.
+ */
+static bool
+await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
+{
+	Request		request = {.group = group,.successor = successor};
+	long		timeout;
+
+	PG_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
+	while (raft_transfer_wanted(group) == successor && (timeout = raft_remaining_ms(deadline)) != 0 &&
+		   (group->state == RAFT_GROUP_STARTING || group->state == RAFT_GROUP_RUNNING))
+		ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftTransfer"));
+	PG_END_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
+	ConditionVariableCancelSleep();
+	return raft_transfer_wanted(group) != successor;
+}
+
+/*
+ * Has the node worker try a transfer, or raises an ERROR.  A successor that has been told to campaign
+ * cannot be called back, so after the timeout we wait for that outcome, with which the drain ends.
+ */
 static void
 hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 {
-	Request		request = {.group = group,.successor = successor};
+	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
+	bool		was_draining;
+	long		timeout;
 
 	if (!raft_transfer_request(group, successor))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("another session is transferring the leadership")));
-	raft_drain_leave();			/* the drain must not wait for this statement */
-	PG_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
-	{
-		await_transfer(group, successor, deadline);
-	}
-	PG_END_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
+	if (await_transfer(group, successor, deadline))
+		return;
+	was_draining = raft_drain_is_running(group);
+	raft_transfer_end(group, successor);
+	deadline = raft_deadline_in(2 * raft_election_timeout_ms);
+	while (raft_drain_is_running(group) && (timeout = raft_remaining_ms(deadline)) != 0)
+		ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftTransfer"));
+	ConditionVariableCancelSleep();
+
+	if (raft_group_check_failed(group) != RAFT_GROUP_RUNNING || group->database != MyDatabaseId)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("Raft was stopped in this database")));
+	raft_group_get_status(group, status);
+	if (raft_group_role(group) == RAFT_LEADER)
+		ereport(ERROR,
+				(errcode(ERRCODE_QUERY_CANCELED),
+				 errmsg("could not transfer the leadership within the timeout"),
+				 was_draining ? errdetail("Other sessions have open transactions.") :
+				 errdetail_internal("%s", raft_describe_successors(group, status, successor))));
 }
 
 /* Returns the part of a member's connection string that says on which server it is. */
@@ -156,35 +158,25 @@ hand_over_too(RaftGroup *group, const char *server, RaftTime deadline)
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
-	Request		request = {.group = group};
-	long		timeout;
+	const RaftPeerStatus *peer = NULL;
 
 	raft_group_get_status(group, status);
-	for (int i = 0; i < n && status->role == RAFT_LEADER; i++)
+	for (int i = 0; i < n && peer == NULL && status->role == RAFT_LEADER; i++)
 	{
-		const RaftPeerStatus *peer = raft_group_find_peer(status, members[i].id);
-
-		if (peer == NULL || strcmp(server_of(&members[i]), server) != 0)
-			continue;
-		request.successor = peer->id;
-		if (peer->can_take_over && raft_transfer_request(group, peer->id))
-		{
-			PG_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
-			while (raft_transfer_wanted(group) == peer->id && group->state == RAFT_GROUP_RUNNING &&
-				   (timeout = raft_remaining_ms(deadline)) != 0)
-				ConditionVariableTimedSleep(&group->state_cv, timeout,
-											raft_wait_event("RaftTransfer"));
-			PG_END_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
-			ConditionVariableCancelSleep();
-			raft_transfer_end(group, peer->id);
-		}
+		if (strcmp(server_of(&members[i]), server) == 0)
+			peer = raft_group_find_peer(status, members[i].id);
 	}
-	if (request.successor != 0 && raft_group_role(group) == RAFT_LEADER)
+	if (peer == NULL)
+		return;
+	if (peer->can_take_over && raft_transfer_request(group, peer->id) &&
+		!await_transfer(group, peer->id, deadline))
+		raft_transfer_end(group, peer->id);
+	if (raft_group_role(group) == RAFT_LEADER)
 		ereport(WARNING,
 				(errmsg("this server still leads the Raft group of database \"%s\"",
 						group->database_name),
 				 errdetail("Node \"%s\" of that group did not take over.",
-						   raft_group_member_name(group, request.successor)),
+						   raft_group_member_name(group, peer->id)),
 				 errhint("The groups will move to a server that can lead them all.")));
 }
 
@@ -195,12 +187,12 @@ hand_over_others(RaftGroup *group, RaftNodeId leader, RaftTime deadline)
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
 	const RaftGroupMember *member = raft_group_find_member(members, n, leader);
-	List	   *others = raft_other_groups(group);
 
-	if (member == NULL || leader == group->node_id)
-		return;
-	foreach_ptr(RaftGroup, other, others)
-		hand_over_too(other, server_of(member), deadline);
+	for (int i = 0; i < raft_shared->n_groups && member != NULL && leader != group->node_id; i++)
+	{
+		if (raft_shared->groups[i].state == RAFT_GROUP_RUNNING && &raft_shared->groups[i] != group)
+			hand_over_too(&raft_shared->groups[i], server_of(member), deadline);
+	}
 }
 
 /* Checks that the requested node now leads. */
@@ -237,6 +229,7 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 
 	raft_require_preload();
 	raft_check_may_propose("raft_transfer_leadership()");
+	raft_drain_leave();			/* no drain may wait for this call, even if this node leads only later */
 	group = raft_group_require();
 	if (PG_NARGS() > 2)
 		(void) raft_require_membership(group, "transfer", PG_ARGISNULL(2) ? "" :
@@ -252,7 +245,7 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 		hand_over(group, successor, deadline);
 	if (raft_group_role(group) != RAFT_LEADER)
 		raft_client_resign();
-	leader = raft_require_known_leader(group, deadline);
+	leader = raft_require_known_leader(group, raft_deadline_in(raft_propose_timeout_ms));
 	check_leader(group, successor, leader);
 	hand_over_others(group, leader, deadline);
 

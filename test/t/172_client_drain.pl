@@ -9,11 +9,15 @@ use IPC::Run;
 use RaftCluster;
 use RaftManual;
 use Test::More;
+use Time::HiRes qw(sleep);
 
 # With this timeout, a transfer that waits for the wrong session never ends.
 my $cluster = RaftCluster->new(
 	proxy    => 1,
-	settings => { 'raft_pg.election_timeout' => '1s', 'raft_pg.drain_timeout' => '1h' });
+	settings => {
+		'raft_pg.election_timeout' => '1s',
+		'raft_pg.connect_timeout'  => '1min',
+		'raft_pg.drain_timeout'    => '1h' });
 my $leader;
 {
 	# the members' role is no superuser
@@ -24,7 +28,7 @@ my $leader;
 	$leader = RaftManual::start($cluster);
 }
 $cluster->define(
-	q{CREATE TABLE note (name text); GRANT ALL ON note TO app;
+	q{CREATE TABLE note (name text); CREATE TABLE spare (); GRANT ALL ON note, spare TO app;
 	CREATE PROCEDURE twice() LANGUAGE plpgsql AS $$ BEGIN
 		INSERT INTO note VALUES ('first'); PERFORM pg_advisory_xact_lock(1); COMMIT;
 		INSERT INTO note VALUES ('second'); END $$});
@@ -79,17 +83,17 @@ sub set
 	return;
 }
 
-# Returns a session that a drain holds before BEGIN.  It runs long transactions until a
-# drain has waited for one.  Its progress is watched by a session that no drain concerns.
+# Returns a session that a drain holds before a long transaction.  It repeats that until a
+# drain has waited for it.  Its progress is watched by a session that no drain concerns.
 sub held
 {
+	my $long    = shift // 'BEGIN; SELECT pg_sleep(0.5); ROLLBACK';
 	my $watcher = $cluster->client($leader);
 	my $client  = app($leader);
 	my $pid     = $client->value('SELECT pg_backend_pid()');
 
 	# where wait events of extensions have no names, pg_sleep() still has its own
 	my $is_held = "SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE pid = $pid";
-	my $long    = 'BEGIN; SELECT pg_sleep(0.5); ROLLBACK';
 
 	$client->value($long);    # by now the caller's open transactions are long, too
 	$client->send_query($long);
@@ -171,7 +175,14 @@ like(
 	'after its timeout, a transfer says what it has waited for');
 
 $caller = ask($old, "SELECT raft_transfer_leadership('$next')");
-$held   = held();
+
+# The held statement has locked its table while it was parsed.
+$held = held('SELECT pg_sleep(0.5), count(*) FROM spare');
+is(code($open->query(q{SET LOCAL lock_timeout = '10s'; TRUNCATE spare})),
+	'', 'a held session does not keep its locks from an open transaction');
+$held->close;
+
+$held = held();
 $cluster->proxy->cut([$next], [ $old, $third ]);
 is(code($held->answer),          '', 'the drain ends if the successor is lost');
 is(code($open->query('COMMIT')), '', 'the open transaction has outlasted all that');
@@ -194,6 +205,40 @@ is(code($held->answer), '', 'a held session continues if the successor does not 
 kill 'CONT', $worker;
 $caller->answer;
 $cluster->catch_up;
+settle();
+
+# The call's time is up while the successor is being asked to campaign.
+$old = $leader;
+($next) = $cluster->others($leader);
+$worker = $cluster->value($next,
+	q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+$caller = ask($old, 'SELECT');
+$caller->answer;
+kill 'STOP', $worker;
+$caller->send_query("SELECT raft_transfer_leadership('$next', '100ms')");
+sleep 0.3;
+kill 'CONT', $worker;
+$answer = $caller->answer;
+$cluster->catch_up;
+settle();
+is(code($answer), $leader eq $old ? '57014' : '', 'a call does not fail if its transfer happens');
+
+# A call on a follower reaches the leader only when that has handed over to this follower.
+$old = $leader;
+($next, $third) = $cluster->others($leader);
+my $earlier = $cluster->client($old);
+my $watcher = $cluster->client($next);
+kill 'STOP', $cluster->node($old)->{_pid};
+$caller = ask($next, "SELECT leader FROM raft_transfer_leadership('$third')");
+$cluster->wait_until(
+	'the call',
+	sub {
+		$watcher->value(
+			"SELECT 1 FROM pg_stat_activity WHERE pid = $caller->{pid} AND wait_event_type = 'Extension'");
+	});
+$earlier->query("SELECT raft_transfer_leadership('$next')");
+kill 'CONT', $cluster->node($old)->{_pid};
+is($caller->answer->{rows}[0][0], $third, 'a drain does not wait for the call that has caused it');
 settle();
 
 # --- the timeout ---
@@ -258,7 +303,7 @@ $cluster->set_names($cluster->others($old));
 # A server that is shutting down admits no session, so all are opened before.
 $old  = $leader;
 $open = app($old, 'BEGIN', $insert);
-my $watcher = $cluster->client($old);
+$watcher = $cluster->client($old);
 kill 'TERM', $cluster->node($old)->{_pid};
 $cluster->wait_until(
 	'the request of the shutdown',

@@ -18,6 +18,7 @@
 #include "server/group/control.h"
 
 #include "miscadmin.h"
+#include "storage/lock.h"
 
 /* A transaction of this age is long.  That limits the time for which all others are held. */
 #define LONG_TRANSACTION_MS	400
@@ -94,9 +95,27 @@ is_held(RaftGroup *group)
 	return leadership.is_leader;
 }
 
+/* Returns true if another process waits for something that this one has locked. */
+static bool
+blocks_others(void)
+{
+	LockData   *data = GetLockStatusData();
+	bool		found = false;
+
+	for (int i = 0; i < data->nelements; i++)
+		for (int j = 0; j < data->nelements && data->locks[i].pid == MyProcPid; j++)
+			found |= data->locks[j].waitLockMode != NoLock &&
+				memcmp(&data->locks[i].locktag, &data->locks[j].locktag, sizeof(LOCKTAG)) == 0;
+	pfree(data->locks);
+	return found;
+}
+
 /*
  * Counts this session as being in a transaction, unless it is already.  While a drain holds new
  * transactions, waits first; the caller must then check whether this node still leads.
+ *
+ * A held session can have advisory locks, and those that parse analysis has taken.  An open
+ * transaction that needs one could never finish, so the session is then treated like any other.
  */
 void
 raft_drain_enter(void)
@@ -108,12 +127,16 @@ raft_drain_enter(void)
 	(void) pg_atomic_exchange_u64(MY_ENTRY(group), raft_now());
 	while (is_held(group))
 	{
+		RaftTime	deadline = raft_deadline_in(LONG_TRANSACTION_MS);
+		long		timeout;
+
 		pg_atomic_write_u64(MY_ENTRY(group), 0);
 		raft_group_wake_node(group);	/* it may have seen the entry */
-		while (is_held(group))
-			ConditionVariableTimedSleep(&group->state_cv, raft_election_timeout_ms,
-										raft_wait_event("RaftDrain"));
+		while ((timeout = raft_remaining_ms(deadline)) != 0 && is_held(group))
+			ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftDrain"));
 		ConditionVariableCancelSleep();
+		if (was_awaited && timeout == 0 && blocks_others())
+			was_awaited = false;
 		(void) pg_atomic_exchange_u64(MY_ENTRY(group), raft_now());
 	}
 	entered = group;

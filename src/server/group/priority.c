@@ -55,19 +55,6 @@ raft_labels_publish(void)
 	raft_shared->roles_database = raft_roles_database();
 }
 
-List *
-raft_other_groups(RaftGroup *group)
-{
-	List	   *others = NIL;
-
-	for (int i = 0; i < raft_shared->n_groups; i++)
-	{
-		if (&raft_shared->groups[i] != group && raft_shared->groups[i].state == RAFT_GROUP_RUNNING)
-			others = lappend(others, &raft_shared->groups[i]);
-	}
-	return others;
-}
-
 /*
  * Returns true if group a should be the main group rather than b.  That is the one that governs the
  * roles; without it, the one with the lowest id, on which all servers agree.

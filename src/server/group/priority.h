@@ -16,7 +16,4 @@ extern uint32 raft_group_priority(RaftGroup *group);
 /* Returns the value of raft_pg.priority that is contained in such a priority. */
 extern int	raft_configured_priority(uint64 priority);
 
-/* Returns the running groups of this server other than this one. */
-extern List *raft_other_groups(RaftGroup *group);
-
 #endif							/* RAFT_GROUP_PRIORITY_H */

@@ -1523,6 +1523,17 @@ CREATE FUNCTION raft.is_local_setting(name text) RETURNS boolean
 COMMENT ON FUNCTION raft.is_local_setting(text)
     IS 'true if the setting is local by nature, so that raft_check() does not compare it';
 
+-- raft_check() compares the checksum, and does not show it.
+CREATE FUNCTION raft.conceal_secret(name text, value text) RETURNS text
+    LANGUAGE sql STABLE
+    RETURN CASE WHEN name ~* '\..*(pass|pwd|secret|key|token|credential)'
+                    OR value ~* '(passw|pwd|secret|token)\w*\s*=|://[^/]*:[^/]*@'
+                THEN '(hidden ' ||
+                    left(encode(sha256(convert_to(value, getdatabaseencoding())), 'hex'), 8) || ')'
+                ELSE value END;
+COMMENT ON FUNCTION raft.conceal_secret(text, text)
+    IS 'the value of a setting, or a checksum if its name or its value suggests a secret';
+
 -- raft_check() compares the kinds "setting", "file setting", "authentication", "collation" and
 -- "tablespace" between the members.  The other kinds are findings as they are.
 CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
@@ -1539,7 +1550,7 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     -- What a client or role has set hides the server's value.  What raft_pg forces on the session
     -- of another member leaves it in reset_val.  This function hides search_path, and a follower
     -- has its own default_transaction_read_only.
-    SELECT 'setting', s.name, CASE WHEN s.name !~ '_libraries$' THEN s.reset_val
+    SELECT 'setting', s.name, CASE WHEN s.name !~ '_libraries$' THEN raft.conceal_secret(s.name, s.reset_val)
                ELSE raft.sorted(regexp_split_to_array(btrim(s.reset_val), '\s*,\s*')) END
         FROM pg_settings s
         WHERE (s.source IN ('default', 'environment variable', 'configuration file', 'command line',
@@ -1549,7 +1560,8 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
             AND NOT raft.is_local_setting(s.name)
     UNION ALL
     -- The files also have what is hidden, and what no library of this session has defined.
-    (SELECT DISTINCT ON (lower(f.name)) 'file setting', coalesce(s.name, lower(f.name)), f.setting
+    (SELECT DISTINCT ON (lower(f.name)) 'file setting', coalesce(s.name, lower(f.name)),
+            raft.conceal_secret(f.name, f.setting)
         FROM pg_file_settings f LEFT JOIN pg_settings s ON lower(s.name) = lower(f.name)
         WHERE NOT raft.is_local_setting(f.name) ORDER BY lower(f.name), f.seqno DESC)
     UNION ALL
@@ -1729,7 +1741,8 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
                 ('local role', true, 'This role can log in on the leader only.'),
                 ('unlogged rows', true, 'Only the leader has the rows of this table.')
             ) k(kind, of_leader, detail) USING (kind) WHERE f.leads OR NOT k.of_leader)
-    SELECT f.*, r.remedy FROM findings f JOIN (VALUES
+    SELECT f.node, f.problem, f.object, regexp_replace(f.detail, '\(hidden \w{8}\)', '(hidden)', 'g'),
+           r.remedy FROM findings f JOIN (VALUES
             (1, 'not started', 'Call raft_start().'),
             (2, 'no leader', 'Bring back a majority of the voters.'),
             (3, 'too few voters', 'Add members until three vote; one of them can be a witness.'),

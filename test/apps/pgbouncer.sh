@@ -55,8 +55,7 @@ switch_over_under_load()
     expect 'at most four are lost' '' "$(grep 'aborted in command' sales | tail -n +5)"
     expect sales "$(sed -n 's|.*actually processed: \(.*\)/.*|\1|p' sales)" \
         "$(owner_sql 'SELECT count(*) FROM sale')"
-    owner_sql "SELECT 'longest pause of writes: ' || max(pause)
-               FROM (SELECT at - lag(at) OVER (ORDER BY at) AS pause FROM sale) s"
+    show_pause sale
     wait_for 'new leader' have_leader "${nodes[@]}"
 }
 

@@ -94,8 +94,7 @@ END
     touch enough
     wait $load
     expect sales "$(cat sold)" "$(owner_sql 'SELECT count(*) FROM sale')"
-    owner_sql "SELECT 'longest pause of writes: ' || max(pause)
-               FROM (SELECT at - lag(at) OVER (ORDER BY at) AS pause FROM sale) s"
+    show_pause sale
 }
 
 # is_heard job processes

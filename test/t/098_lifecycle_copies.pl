@@ -53,19 +53,22 @@ sub use_copy
 
 # --- CREATE DATABASE ... TEMPLATE ---
 
+# In these tests "postgres" is the node, and read-only on a follower.
+my $createdb = 'createdb() { command createdb --maintenance-db=template1 "$@"; }; ';
+
 foreach my $name ($leader, $follower)
 {
-	my $error = error_of($name, 'CREATE DATABASE copy TEMPLATE postgres');
-	my ($command) = ($error->{H} // '') =~ /create an empty database and load a dump: (.*)/;
+	my $error = error_of($name, 'CREATE DATABASE "My copy" TEMPLATE postgres');
+	my ($command) = ($error->{H} // '') =~ /load a dump: (.*)/;
 
 	is($error->{C}, '0A000', "a node is refused as a template on $name");
-	unlike(shell($name, "createdb --maintenance-db=template1 copy; " . ($command // 'false')),
-		qr/ERROR/, '... with a hint that works');
-	is(use_copy($name, 'copy'), '4|pg_trgm plpgsql', '... and gives a plain, writable copy');
+	unlike(shell($name, $createdb . ($command // 'false')),
+		qr/ERROR/, '... with a hint that works as printed');
+	is(use_copy($name, 'My copy'), '4|pg_trgm plpgsql', '... and gives a plain, writable copy');
 }
 is(RaftManual::words($cluster, $leader), 'x y z', 'the original has not changed');
-is_deeply(error_of($leader, "CREATE DATABASE like_$_ TEMPLATE $_"), {}, "TEMPLATE $_ works")
-  foreach qw(copy default);
+is_deeply(error_of($leader, 'CREATE DATABASE db' . length($_) . " TEMPLATE $_"), {}, "TEMPLATE $_ works")
+  foreach '"My copy"', 'default';
 
 $cluster->value($follower, 'SELECT raft_stop()');
 is(error_of($follower, q{CREATE DATABASE clone TEMPLATE = 'postgres'})->{C},
@@ -80,8 +83,10 @@ my $load = 'psql -Xq -o /dev/null -v ON_ERROR_STOP=1';
 is(shell($leader, "createdb test; $dump postgres | $load test"),
 	'', "the owner's schema dump loads into the owner's test database");
 is(use_copy($leader, 'test'), '1|pg_trgm plpgsql', '... which is a plain one');
-is(error_of($leader, 'CREATE EXTENSION IF NOT EXISTS raft_pg', dbname => 'test')->{C},
-	'42501', 'outside a dump, the owner is still told that only superusers create the extension');
+is_deeply(error_of($leader, 'CREATE EXTENSION IF NOT EXISTS "raft_pg"', dbname => 'test'),
+	{}, "so does the line that Rails' schema.rb has for it");
+is(error_of($leader, 'CREATE EXTENSION raft_pg', dbname => 'test')->{C},
+	'42501', 'without IF NOT EXISTS, the owner is told that only superusers create the extension');
 
 # A developer's machine does not load raft_pg.
 $cluster->node('laptop')->append_conf('postgresql.conf', q{shared_preload_libraries = ''});

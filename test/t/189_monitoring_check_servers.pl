@@ -133,6 +133,23 @@ edit(
 	q{work_mem = '4096kB'});
 reports('', 'settings that are local by nature, or only spelled differently, are not reported');
 
+my %secret = (
+	'app.jwt_secret' => 'sesame',
+	'app.queue'      => 'amqp://app:sesame@broker',
+	'app.warehouse'  => 'host=w password=sesame');
+foreach my $name ($cluster->names)
+{
+	edit($name, 'postgresql.conf',
+		map { "$_ = '$secret{$_}" . ($name eq $odd ? "2'" : "'") } keys %secret);
+}
+reports(join('; ', map { "$odd setting $_" } sort keys %secret), 'secrets in settings are compared');
+is( detail($_),
+	qq{Its configuration files have "(hidden)", but those of node "$leader" have "(hidden)".},
+	"... but $_ is not shown") foreach sort keys %secret;
+is( $cluster->value($odd, q{SELECT count(*) FROM raft.facts() WHERE value ~ 'sesame'}, user => 'raft'),
+	0, '... nor sent to other members');
+edit($_, 'postgresql.conf') foreach $leader, $third;
+
 my %differing = (
 	'app.tenant'                    => 'blue',           # no library defines it
 	'default_transaction_read_only' => 'on',             # raft_pg sets it on followers

@@ -28,6 +28,7 @@
 #include "tcop/utility.h"
 #include "util/privileges.h"
 #include "util/settings.h"
+#include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 
@@ -179,8 +180,9 @@ check_template(const CreatedbStmt *statement)
 					 errmsg("cannot use database \"%s\" as a template, because it is a node of a Raft group",
 							defGetString(option)),
 					 errdetail("The copy would contain the node's identity and log."),
-					 errhint("For a plain copy, create an empty database and load a dump: pg_dump %s | psql %s",
-							 defGetString(option), statement->dbname)));
+					 errhint("For a plain copy, load a dump: createdb %1$s && pg_dump %2$s | psql %1$s",
+							 quote_literal_cstr(statement->dbname),
+							 quote_literal_cstr(defGetString(option)))));
 	}
 }
 

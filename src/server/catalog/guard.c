@@ -388,7 +388,10 @@ is_forbidden_comment(Node *statement)
 		strcmp(strVal(comment->object), RAFT_EXTENSION) == 0 && !superuser();
 }
 
-/* Nor may the owner create the extension.  A database for tests, or a copy, does not need it. */
+/*
+ * Nor may the owner create the extension, which a copy or a database for tests does not need.  Rails
+ * loads its schema.rb without the settings of a dump, so IF NOT EXISTS is all that we ask for.
+ */
 static bool
 is_forbidden_creation(Node *statement)
 {
@@ -403,12 +406,12 @@ raft_restore_utility(const RaftUtility *call)
 {
 	Node	   *statement = call->planned->utilityStmt;
 
-	if (raft_is_restoring() && call->context == PROCESS_UTILITY_TOPLEVEL && !IsBinaryUpgrade &&
-		(is_forbidden_creation(statement) || is_forbidden_comment(statement) ||
-		 (is_drop(statement) && OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))))
-		ereport(NOTICE,
-				(errmsg("this dump does not create or replace extension %s, skipping",
-						RAFT_EXTENSION)));
+	if (call->context == PROCESS_UTILITY_TOPLEVEL && is_forbidden_creation(statement))
+		ereport(NOTICE, (errmsg("only a superuser can create extension %s, skipping", RAFT_EXTENSION)));
+	else if (raft_is_restoring() && call->context == PROCESS_UTILITY_TOPLEVEL && !IsBinaryUpgrade &&
+			 (is_forbidden_comment(statement) ||
+			  (is_drop(statement) && OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))))
+		ereport(NOTICE, (errmsg("a dump does not replace extension %s, skipping", RAFT_EXTENSION)));
 	else
 		raft_utility_next(call);
 }

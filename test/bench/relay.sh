@@ -25,7 +25,6 @@ logfile = $work/pgbouncer.log
 pidfile = $work/pgbouncer.pid
 END
     as_user pgbouncer -q -d "$work/pgbouncer.ini"
-    wait_for 'pool' sql pool plain 'SELECT true'
 }
 
 stop_pgbouncer()

@@ -1777,12 +1777,25 @@ COMMENT ON FUNCTION @extschema@.raft_compact()
        'index of the first one that is left';
 
 -- ---------------------------------------------------------------------------
--- Privileges: PUBLIC may only call what members call; pg_monitor may read status
+-- Logical decoding
 -- ---------------------------------------------------------------------------
 
--- Logical decoding skips the rows of a table with this mark: see raft_events_hide_own_tables().
-UPDATE pg_catalog.pg_class SET relrewrite = oid
-    WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r';
+-- ReorderBufferProcessTXN() skips the rows of a table whose relrewrite is set, taking it for the
+-- transient table of a rewrite.  It would keep the chunks of an unmarked TOAST table, and fail at
+-- the next row of a table that has none.
+CREATE FUNCTION raft.hide_own_tables() RETURNS void
+    LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE pg_class c SET relrewrite = t.oid FROM pg_class t
+        WHERE t.relnamespace = 'raft'::regnamespace AND t.relkind = 'r'
+          AND c.oid IN (t.oid, t.reltoastrelid)
+$$;
+COMMENT ON FUNCTION raft.hide_own_tables()
+    IS 'keeps logical decoding from showing the rows of this schema; pg_upgrade undoes that';
+SELECT raft.hide_own_tables();
+
+-- ---------------------------------------------------------------------------
+-- Privileges: PUBLIC may only call what members call; pg_monitor may read status
+-- ---------------------------------------------------------------------------
 
 -- Revokes everything that others than the owner have on the objects above: what PostgreSQL grants
 -- to PUBLIC, and what ALTER DEFAULT PRIVILEGES in this database has granted to anybody.

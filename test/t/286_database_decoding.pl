@@ -6,6 +6,7 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use IPC::Run;
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
@@ -82,7 +83,8 @@ sub on_followers
 	return $events{$follower} eq $events{$other} ? $events{$follower} =~ s/\nCOMMIT\n.*//sr : '';
 }
 
-both(q{CREATE ROLE app LOGIN; GRANT CREATE ON SCHEMA public TO app;
+both(
+	q{CREATE ROLE app LOGIN; GRANT CREATE ON SCHEMA public TO app;
 	CREATE PUBLICATION everything FOR ALL TABLES WITH (publish_via_partition_root)});
 both(
 	q{CREATE TABLE person (id int PRIMARY KEY, email text UNIQUE, note text);
@@ -108,7 +110,8 @@ run($_,
 
 # --- the same events ---
 
-same('both forms of an outbox, and tables in their order', q{
+same(
+	'both forms of an outbox, and tables in their order', q{
 	BEGIN;
 	INSERT INTO person VALUES (1, 'a'), (2, 'b');
 	INSERT INTO outbox VALUES (1, 'first');
@@ -119,7 +122,8 @@ same('both forms of an outbox, and tables in their order', q{
 	COMMIT;
 	SELECT pg_logical_emit_message(true, 'alone', 'third'::bytea)});
 
-same('what a savepoint or a rollback undoes is left out', q{
+same(
+	'what a savepoint or a rollback undoes is left out', q{
 	BEGIN;
 	SAVEPOINT s; INSERT INTO outbox VALUES (1, 'undone'); TRUNCATE loose;
 	SELECT pg_logical_emit_message(true, 'outbox', 'undone'); ROLLBACK TO s;
@@ -128,7 +132,8 @@ same('what a savepoint or a rollback undoes is left out', q{
 	COMMIT;
 	BEGIN; SELECT pg_logical_emit_message(true, 'outbox', 'undone'); ROLLBACK});
 
-same('updates are updates, also of keys, of unique columns, of nothing, and several of one row', q{
+same(
+	'updates are updates, also of keys, of unique columns, of nothing, and several of one row', q{
 	UPDATE person SET email = 'd' WHERE id = 1;
 	UPDATE person SET id = 10 WHERE id = 1;
 	UPDATE person SET note = note WHERE id = 2;
@@ -140,7 +145,8 @@ same('updates are updates, also of keys, of unique columns, of nothing, and seve
 	MERGE INTO person p USING (VALUES (4)) v(id) ON p.id = v.id WHEN MATCHED THEN DELETE;
 	COMMIT});
 
-same('a deferrable key, and a table without one', q{
+same(
+	'a deferrable key, and a table without one', q{
 	INSERT INTO seat VALUES (1, 'x'), (2, 'y');
 	UPDATE seat SET place = 3 - place;
 	BEGIN;
@@ -149,7 +155,8 @@ same('a deferrable key, and a table without one', q{
 	COMMIT;
 	WITH gone AS (DELETE FROM loose WHERE b = 'c') DELETE FROM loose WHERE b <> 'c'});
 
-same('TOAST, changed and unchanged', q{
+same(
+	'TOAST, changed and unchanged', q{
 	BEGIN;
 	INSERT INTO person VALUES (5, 'g', repeat('long', 5000));
 	UPDATE person SET email = 'h' WHERE id = 5;
@@ -157,12 +164,14 @@ same('TOAST, changed and unchanged', q{
 	COMMIT;
 	UPDATE person SET id = 6 WHERE id = 5});
 
-same('partitions, COPY, and a trigger that writes its own table', qq{
+same(
+	'partitions, COPY, and a trigger that writes its own table', qq{
 	COPY part FROM STDIN;\n1\ta\n101\tb\n2\tc\n102\td\n\\.
 	UPDATE part SET id = id + 110 WHERE id = 1;
 	INSERT INTO price VALUES (1, true), (2, true), (3, true)});
 
-same('TRUNCATE is one event, in its place', q{
+same(
+	'TRUNCATE is one event, in its place', q{
 	BEGIN;
 	INSERT INTO outbox VALUES (3, 'before');
 	TRUNCATE person RESTART IDENTITY CASCADE;
@@ -171,7 +180,8 @@ same('TRUNCATE is one event, in its place', q{
 	COMMIT;
 	TRUNCATE low});
 
-same('a transaction in chunks', q{
+same(
+	'a transaction in chunks', q{
 	BEGIN;
 	INSERT INTO person SELECT i, md5(i::text) FROM generate_series(100, 6000) i;
 	SELECT pg_logical_emit_message(true, 'large', repeat('m', 300000));
@@ -179,7 +189,8 @@ same('a transaction in chunks', q{
 	DELETE FROM person WHERE id > 200;
 	COMMIT});
 
-same('DDL: a new table, a new column, a rewrite', q{
+same(
+	'DDL: a new table, a new column, a rewrite', q{
 	CREATE TABLE fresh AS SELECT 1 AS id;
 	BEGIN;
 	ALTER TABLE outbox ADD size int NOT NULL DEFAULT 0;
@@ -188,36 +199,84 @@ same('DDL: a new table, a new column, a rewrite', q{
 	ALTER TABLE outbox ALTER size TYPE bigint;
 	UPDATE outbox SET size = 2 WHERE id = 1});
 
+same(
+	'REPLICA IDENTITY of an index, and of a whole row with TOAST; SET NULL; AFTER triggers', q{
+	CREATE TABLE tag (name text PRIMARY KEY, code int NOT NULL UNIQUE, body text,
+		owner int REFERENCES person ON DELETE SET NULL, size int GENERATED ALWAYS AS (code * 2) STORED);
+	ALTER TABLE tag ALTER body SET STORAGE EXTERNAL, ALTER name SET STORAGE EXTERNAL,
+		REPLICA IDENTITY USING INDEX tag_code_key;
+	CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS
+		'BEGIN INSERT INTO loose VALUES (OLD.code, TG_OP); RETURN NULL; END';
+	CREATE TRIGGER audit AFTER UPDATE OR DELETE ON tag FOR EACH ROW EXECUTE FUNCTION audit();
+	INSERT INTO tag VALUES ('a', 1, repeat('long', 3000), 100), (repeat('key', 800), 2, NULL, 100);
+	UPDATE tag SET code = 3 WHERE code = 1;
+	DELETE FROM person WHERE id = 100;
+	ALTER TABLE tag REPLICA IDENTITY FULL;
+	UPDATE tag SET owner = 101 WHERE code = 2; DELETE FROM tag WHERE code = 3});
+
+both(q{ALTER PUBLICATION everything SET (publish = 'update')});
+same('a change of the publication',
+	q{INSERT INTO loose VALUES (7); UPDATE loose SET a = 8 WHERE a = 7});
+both(q{ALTER PUBLICATION everything SET (publish = 'insert, update, delete, truncate')});
+
 # Followers find many entries at once, and the leader many commits.
 my $script = PostgreSQL::Test::Utils::tempdir . '/script';
 append_to_file($script,
 	'INSERT INTO person VALUES (-1 - (random() * 20)::int) ON CONFLICT (id) DO UPDATE SET note = random();'
-	  . 'DELETE FROM person WHERE id = (SELECT -1 - (random() * 20)::int)' . "\n");
+	  . 'DELETE FROM person WHERE id = (SELECT -1 - (random() * 20)::int)'
+	  . "\n");
 $cluster->node($follower)->stop;
-run_log([ qw(pgbench -n -c 6 -t 40 -U app -f), $script, $cluster->node($leader)->connstr('postgres') ]);
+run_log(
+	[ qw(pgbench -n -c 6 -t 40 -U app -f), $script, $cluster->node($leader)->connstr('postgres') ]);
 $cluster->start_again($follower);
 $cluster->catch_up;
 my $concurrent = events($leader);
-cmp_ok(scalar(() = $concurrent =~ /^COMMIT/mg), '>=', 240, 'concurrent transactions have committed');
+cmp_ok(scalar(() = $concurrent =~ /^COMMIT/mg), '>=', 240,
+	'concurrent transactions have committed');
 ok(events($_) eq $concurrent, 'they have the same bounds and order on a follower')
+  foreach $follower, $other;
+
+# The leader crashes among commits, some of which its applier must then repeat.
+run($_, 'CHECKPOINT') foreach $cluster->names;    # for the positions of the slots
+my $position = $cluster->state($leader)->{commit_index};
+my $load     = IPC::Run::start(
+	[ qw(pgbench -n -c 6 -T 600 -U app -f), $script, $cluster->node($leader)->connstr('postgres') ],
+	'&>',
+	\my $output);
+$cluster->wait_until('commits', sub { $cluster->state($leader)->{commit_index} > $position + 100 });
+$cluster->crash($leader);
+$load->finish;
+$cluster->start_again($leader);
+$cluster->make_leader($leader);
+$cluster->catch_up;
+$concurrent = events($leader);
+ok(events($_) eq $concurrent && $concurrent ne '', 'also if the leader has crashed among them')
   foreach $follower, $other;
 
 # --- exceptions ---
 
-is( on_followers(q{BEGIN; INSERT INTO fresh VALUES (1), (NULL); TRUNCATE fresh;
+is( on_followers(
+		q{BEGIN; INSERT INTO fresh VALUES (1), (NULL); TRUNCATE fresh;
 		INSERT INTO fresh VALUES (2); TRUNCATE fresh; INSERT INTO fresh VALUES (3); COMMIT}),
-	join("\n", 'BEGIN', ('table public.fresh: TRUNCATE: (no-flags)') x 2,
+	join("\n",
+		'BEGIN',
+		('table public.fresh: TRUNCATE: (no-flags)') x 2,
 		'table public.fresh: INSERT: id[integer]:3'),
 	'rows that the same transaction truncates are left out');
-is( on_followers(q{BEGIN; INSERT INTO outbox VALUES (5, NULL); UPDATE outbox SET event = 'e' WHERE id = 5;
+is( on_followers(
+		q{BEGIN; INSERT INTO outbox VALUES (5, NULL); UPDATE outbox SET event = 'e' WHERE id = 5;
 		ALTER TABLE outbox ALTER event SET NOT NULL; COMMIT}),
 	"BEGIN\ntable public.outbox: INSERT: id[integer]:5 event[text]:'e' size[bigint]:0",
 	'before a new constraint, only the net effect is sent');
-is( on_followers(q{BEGIN; INSERT INTO fresh VALUES (4); ALTER TABLE fresh ALTER id TYPE bigint; COMMIT}),
-	join("\n", 'BEGIN', 'table public.fresh: TRUNCATE: (no-flags)',
+is( on_followers(
+		q{BEGIN; INSERT INTO fresh VALUES (4); ALTER TABLE fresh ALTER id TYPE bigint; COMMIT}),
+	join("\n",
+		'BEGIN',
+		'table public.fresh: TRUNCATE: (no-flags)',
 		map { "table public.fresh: INSERT: id[bigint]:$_" } 3, 4),
 	'a table that is written and rewritten is replaced');
-is( on_followers(q{
+is( on_followers(
+		q{
 		CREATE FUNCTION revive(id int) RETURNS bool LANGUAGE sql
 			AS 'INSERT INTO outbox VALUES (id, ''again''); SELECT false';
 		CREATE TRIGGER early AFTER DELETE ON outbox FOR EACH ROW WHEN (revive(OLD.id))
@@ -225,6 +284,65 @@ is( on_followers(q{
 		DELETE FROM outbox WHERE id = 5}) =~ s/: id.*//gr,
 	"BEGIN\ntable public.outbox: DELETE\ntable public.outbox: INSERT",
 	'a function that writes between a row and its note does not stop followers');
+
+is( on_followers(q{BEGIN; INSERT INTO fresh VALUES (5); ALTER TABLE fresh RENAME id TO n; COMMIT}),
+	"BEGIN\ntable public.fresh: INSERT: n[bigint]:5",
+	'rows appear under the final definition of their table');
+
+# --- rows that no index finds ---
+
+both(
+	q{CREATE TABLE pair (kept text[], changed text[]); ALTER TABLE pair REPLICA IDENTITY FULL;
+	INSERT INTO pair VALUES ('{first}', '{a}'), ('{second}', '{b}'), ('{third}', '{c}')}, 'app');
+$cluster->catch_up;
+$cluster->locally($follower, q{UPDATE pair SET kept = kept WHERE kept = '{first}'});
+run($leader,
+	q{BEGIN; UPDATE pair SET changed = ARRAY[repeat('n', 500)]; CREATE INDEX ON pair (kept); COMMIT},
+	'app');
+$cluster->becomes(
+	[$follower],
+	q{SELECT string_agg(kept[1], ' ' ORDER BY kept) FROM pair WHERE changed[1] ~ '^n'},
+	'first second third',
+	'a net effect among events keeps unchanged values, in whatever order the rows are');
+
+# With a page for each row, 25 scans are too many, and followers leave an index to the builder.
+run($leader, q{CREATE TABLE wide (id int, n int, filler text) WITH (fillfactor = 10);
+	ALTER TABLE wide REPLICA IDENTITY FULL;
+	INSERT INTO wide SELECT i, 0, repeat('f', 500) FROM generate_series(1, 4200) i;
+	CREATE TABLE archive (LIKE wide)}, 'app');
+
+# Executes SQL that changes 100 rows of that table, and returns how many scans they cost a follower.
+# It gets all transactions at once.
+sub scans
+{
+	my ($sql) = @_;
+	my $counts =
+	  q{SELECT n_tup_upd + n_tup_del, seq_scan FROM pg_stat_user_tables WHERE relname = 'wide'};
+	my ($rows, $scans) = split /\|/, run($follower, $counts);
+	my @now;
+
+	$cluster->node($follower)->stop;
+	run($leader, $sql, 'app');
+	$cluster->start_again($follower);
+	$cluster->wait_until('the counts',
+		sub { @now = split /\|/, run($follower, $counts); $now[0] == $rows + 100 });
+	return $now[1] - $scans;
+}
+
+$cluster->catch_up;
+cmp_ok(
+	scans(q{WITH d AS (DELETE FROM wide WHERE id > 4100 RETURNING *) INSERT INTO archive TABLE d}),
+	'<', 5, 'deletions between other events do not cost a scan each');
+cmp_ok(
+	scans(
+		q{ALTER TABLE wide ADD PRIMARY KEY (id);
+		DO $$ BEGIN FOR i IN REVERSE 100..1 LOOP UPDATE wide SET id = -id WHERE id = i; END LOOP; END $$}
+	),
+	'<',
+	50,
+	'nor do updates, while a follower has yet to build the key');
+is(scalar(() = events($follower) =~ /wide: UPDATE/g), 100, 'and they are updates');
+events($leader);
 
 # --- messages ---
 
@@ -241,13 +359,31 @@ is($cluster->client($leader, user => 'app')->query($_)->{error}{C},
 	'42501', 'it needs the privilege on the built-in function')
   foreach $emit, q{SELECT raft.emit_text(true, 'outbox', 'refused', false)};
 
+# --- snapshots ---
+
+# A long error of a command goes into a TOAST table of raft_pg, and most tables here have none.
+run($leader, q{CREATE FUNCTION fail(bigint, bytea) RETURNS void LANGUAGE plpgsql AS
+		$$BEGIN RAISE '%', (SELECT string_agg(md5(i::text), '') FROM generate_series(1, 120) i); END$$;
+	DROP TABLE person, outbox, seat, loose, part, tag, pair, wide, archive CASCADE;
+	SELECT raft_set_apply('fail(bigint, bytea)'::regprocedure); SELECT raft_propose_async('x'::text)});
+$cluster->catch_up;
+events($follower);
+run($follower, 'SELECT raft_repair()');
+$cluster->becomes([$follower], 'SELECT count(*) FROM raft.installed',
+	1, 'a follower installs a snapshot');
+like(
+	events($follower),
+	qr/\ABEGIN\ntable [^\n]*: TRUNCATE[^\n]*\n(table public[^\n]*INSERT[^\n]*\n)+COMMIT/,
+	'it shows one TRUNCATE and then the rows, and nothing of the tables of raft_pg');
+
 # --- members with different levels ---
 
 $cluster->node($other)->stop;
-PostgreSQL::Test::Utils::system_or_bail('rm', '-r', glob $cluster->node($other)->data_dir . '/pg_replslot/*');
+PostgreSQL::Test::Utils::system_or_bail('rm', '-r',
+	glob $cluster->node($other)->data_dir . '/pg_replslot/*');
 $cluster->node($other)->append_conf('postgresql.conf', 'wal_level = replica');
 $cluster->start_again($other);
-run($leader, "BEGIN; $emit; UPDATE person SET email = 'z' WHERE id = 1; TRUNCATE fresh; COMMIT");
+run($leader, "BEGIN; $emit; UPDATE price SET id = -id; TRUNCATE fresh; COMMIT");
 $cluster->catch_up;
 is(run($leader, q{SELECT node FROM raft_check() WHERE object = 'wal_level'}),
 	$other, 'raft_check() reports a member with another wal_level');
@@ -255,8 +391,10 @@ $cluster->make_leader($other);
 events($follower);
 $cluster->on_leader('TRUNCATE price');
 like(events($follower), qr/price: TRUNCATE/, 'while that leads, others show the net effect');
-like(slurp_file($cluster->node($follower)->logfile),
-	qr/WARNING: .*shows only the net effect/, 'and warn of that');
+like(
+	slurp_file($cluster->node($follower)->logfile),
+	qr/WARNING: .*shows only the net effect/,
+	'and warn of that');
 
 is($cluster->differences($other), '', 'all nodes have the same rows and definitions');
 

@@ -226,8 +226,7 @@ load_state(Applier *applier)
 	/* if this is too low, raft_position_check_aborted() stops us at the entry that is in doubt */
 	stored = raft_position_read(&applied, &upper_bound);
 	check_stored(applier, stored);
-	PushActiveSnapshot(GetTransactionSnapshot());	/* for updates of catalogs */
-	raft_events_hide_own_tables();
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for the update of pg_proc */
 	raft_xid_functions_replace(raft_xid_functions_are_replaced());	/* wal_level may have changed */
 	PopActiveSnapshot();
 	if (raft_unbuilt_list() != NIL)

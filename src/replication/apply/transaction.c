@@ -103,7 +103,7 @@ next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
 	}
 	if (is_rows(segment) || segment->type == RAFT_SEGMENT_LARGE_OBJECTS ||
 		segment->type == RAFT_SEGMENT_CATALOG || segment->type == RAFT_SEGMENT_ALIGNMENT ||
-		segment->type == RAFT_SEGMENT_MESSAGE)
+		segment->type == RAFT_SEGMENT_NOTICE)
 		segments->rows = unconstify(char *, segment->data);
 	return true;
 }
@@ -121,7 +121,7 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 	{
 		if (!is_rows(&segment) && segment.type != RAFT_SEGMENT_SEQUENCE &&
 			segment.type != RAFT_SEGMENT_ORIGIN && segment.type != RAFT_SEGMENT_REQUEST &&
-			segment.type != RAFT_SEGMENT_NEXT_XID && segment.type != RAFT_SEGMENT_MESSAGE)
+			segment.type != RAFT_SEGMENT_NEXT_XID && segment.type != RAFT_SEGMENT_NOTICE)
 			raft_targets_close(targets);	/* it may alter them */
 		switch ((RaftSegmentType) segment.type)
 		{
@@ -164,8 +164,7 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				targets->are_many = segments->chunks != NULL;
 				raft_writeset_apply(targets, segment.data, segment.size);
 				break;
-			case RAFT_SEGMENT_MESSAGE:
-			case RAFT_SEGMENT_TRUNCATE:
+			case RAFT_SEGMENT_NOTICE:
 				raft_notice_apply(&segment);
 				break;
 			case RAFT_SEGMENT_LARGE_OBJECTS:

@@ -32,6 +32,7 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_namespace.h"
 #include "commands/seclabel.h"
+#include "executor/spi.h"
 #include "replication/order/position.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/applied.h"
@@ -98,11 +99,18 @@ raft_upgrade_confirm(bool is_upgraded)
 	/* pg_dump leaves out internal triggers, and those that we create get this node's own OIDs */
 	foreach_oid(table, raft_tables_to_replicate())
 		is_upgraded |= raft_replicated_begin(table);
-	if (!is_upgraded || !raft_replicates_database())
+	if (!is_upgraded)
 		return;
-	raft_force_local_writes(true);
-	(void) raft_position_read(&applied, NULL);
-	write_label(UPGRADED, Max(applied.index, 1));
+	if (raft_replicates_database())
+	{
+		raft_force_local_writes(true);
+		(void) raft_position_read(&applied, NULL);
+		write_label(UPGRADED, Max(applied.index, 1));
+	}
+	SPI_connect();
+	if (SPI_execute("SELECT raft.hide_own_tables()", false, 0) != SPI_OK_SELECT)
+		elog(ERROR, "could not hide the tables of raft_pg from logical decoding");
+	SPI_finish();
 }
 
 void

@@ -15,7 +15,6 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/partition.h"
-#include "catalog/partition.h"
 #include "commands/sequence.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"

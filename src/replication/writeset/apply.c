@@ -26,6 +26,7 @@
 #include "miscadmin.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/insert.h"
+#include "replication/indexes/path.h"
 #include "replication/indexes/settings.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/writeset/decode.h"
@@ -33,6 +34,7 @@
 #include "replication/writeset/search.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/writeset.h"
+#include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "util/storage.h"
@@ -62,8 +64,8 @@ typedef struct Target
 	int			options;		/* for inserting a row */
 	TupleTableSlot *batch[BATCH_ROWS];	/* rows to insert; NULL until needed */
 	int			n_batched;
-	RaftDecoder *replacement;	/* is at that of the row that is being searched; NULL = none */
-	int			n_scans;		/* for single events */
+	RaftDecoder *decoder;		/* of the segment that is being applied */
+	int64		n_unindexed;	/* events whose rows no index has found */
 	BulkInsertState bulk;		/* only for many rows */
 	MemoryContext context;		/* lives as long as the table is open */
 } Target;
@@ -191,23 +193,29 @@ update_found(Target *target, const RaftWanted *wanted)
 						 expects_garbage(target));
 }
 
+/* Updates the found row to the successor that follows in the write set. */
+static void
+replace_found(Target *target)
+{
+	RaftWanted	new = {0, target->row->tts_values, target->row->tts_isnull, target->unchanged};
+
+	if (!raft_decode_is_next(target->decoder, RAFT_ROW_SUCCESSOR))
+		raft_report_corrupted("a replaced row without a successor");
+	(void) raft_decode_row(target->decoder, &new.operation, new.values, new.nulls, new.unchanged);
+	update_found(target, &new);
+}
+
+/* Among events, heap_update() and heap_delete() must see a row that an earlier one has written. */
 static void
 change_found(Target *target, const RaftWanted *wanted)
 {
 	HeapTupleHeader row = ExecFetchSlotHeapTuple(target->found, false, NULL)->t_data;
-	RaftWanted	new = {0, target->row->tts_values, target->row->tts_isnull, target->unchanged};
 
-	/* among events, heap_update() and heap_delete() must see what an earlier one has written */
-	if (raft_touched_by(HeapTupleHeaderGetXmin(row)) &&
+	if (target->decoder->has_events && raft_touched_by(HeapTupleHeaderGetXmin(row)) &&
 		HeapTupleHeaderGetCmin(row) == GetCurrentCommandId(false))
 		CommandCounterIncrement();
-	if (target->replacement != NULL)
-	{
-		(void) raft_decode_row(target->replacement, &new.operation, new.values, new.nulls,
-							   new.unchanged);
-		target->replacement = NULL;
-		update_found(target, &new);
-	}
+	if (wanted->operation == RAFT_ROW_REPLACED)
+		replace_found(target);
 	else if (wanted->operation == RAFT_ROW_UPDATED)
 		update_found(target, wanted);
 	else
@@ -268,39 +276,53 @@ change_row(Target *target, RaftRowOperation operation)
 }
 
 /*
- * Updates or deletes the decoded row of an event.  One with a replacement may take or free unique
- * values, so it is never postponed, nor does it overtake another.  Others are postponed only when
- * their order has cost many scans.  Returns false if the row must be decoded again.
+ * Builds the unique indexes that the table still lacks on this node, and searches with them from
+ * now on: the builder would wait for our transaction.  A user's function might hang.
  */
-static bool
-change_in_order(Target *target, RaftDecoder *decoder, RaftRowOperation operation)
+static void
+build_keys(Target *target)
 {
-	bool		is_replaced = operation == RAFT_ROW_DELETED &&
-		raft_decode_is_next(decoder, RAFT_ROW_REPLACEMENT);
+	MemoryContext old_context = MemoryContextSwitchTo(target->context);
 
-	if (target->search == NULL)
-		CommandCounterIncrement();	/* to see which indexes the insertions have left unbuilt */
-	else if (is_replaced && raft_search_postponed(target->search) > 0)
+	raft_search_restart(target->search, target->found);
+	raft_search_end(target->search);
+	ExecCloseIndices(target->result);
+	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
 	{
-		change_postponed(target);
-		return false;
+		if (unbuilt->table != RelationGetRelid(target->table) || !unbuilt->is_constraint ||
+			raft_index_calls_functions(unbuilt->index, NULL))
+			continue;
+		LockRelation(target->table, AccessExclusiveLock);
+		if (raft_is_unbuilt(unbuilt->index))
+			(void) raft_index_provide_now(target->table, unbuilt->index);
 	}
-	target->replacement = is_replaced ? decoder : NULL;
-	change_row(target, operation);
+	target->result->ri_NumIndices = 0;
+	target->inserter = raft_inserter_begin(target->result, target->estate);
+	target->search = raft_search_begin(target->result, target->columns);
+	MemoryContextSwitchTo(old_context);
+}
+
+/*
+ * Ends an event whose row no index has found.  An update may take or free unique values, so it is
+ * never left postponed.  Deletions are, once their order has cost many scans.
+ */
+static void
+end_unindexed(Target *target, RaftRowOperation operation)
+{
 	if (raft_search_postponed(target->search) > 0 &&
-		(is_replaced || target->n_scans++ < RAFT_EVENT_SCANS))
+		(target->n_unindexed <= RAFT_EVENT_SCANS || operation == RAFT_ROW_REPLACED))
 	{
 		change_postponed(target);
 		raft_search_restart(target->search, target->found);
 	}
-	return true;
+	if (target->n_unindexed++ == RAFT_EVENT_SCANS)
+		build_keys(target);
 }
 
 /* Returns false if the table has no more rows in this segment. */
 static bool
 write_row(Target *target, RaftDecoder *decoder)
 {
-	const char *begin = decoder->next;
 	bool		is_copied = raft_decode_is_next(decoder, RAFT_ROW_COPIED);
 	RaftRowOperation operation;
 
@@ -314,21 +336,20 @@ write_row(Target *target, RaftDecoder *decoder)
 	}
 	if (decoder->has_events)
 		insert_batch(target, 0);
+	if (raft_decode_is_next(decoder, RAFT_ROW_REPLACED))
+		change_postponed(target);
 	ExecClearTuple(target->row);
 	if (!raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,
 						 target->unchanged))
 		return false;
-	if (operation == RAFT_ROW_SUCCESSOR || operation == RAFT_ROW_REPLACEMENT)
+	if (operation == RAFT_ROW_SUCCESSOR)
 		raft_report_corrupted("a successor without a deleted row");
-	if (!decoder->has_events)
-		change_row(target, operation);
-	else if (!change_in_order(target, decoder, operation))
-	{
-		decoder->next = begin;
-		return true;
-	}
+	change_row(target, operation);
 	if (operation == RAFT_ROW_DELETED && raft_decode_is_next(decoder, RAFT_ROW_SUCCESSOR))
 		add_to_batch(target, decoder);
+	if (decoder->has_events &&
+		(raft_search_postponed(target->search) > 0 || raft_search_indexes(target->search) == NIL))
+		end_unindexed(target, operation);
 	if (raft_search_is_full(target->search))
 		change_postponed(target);
 	return true;
@@ -346,6 +367,7 @@ write_rows(Target *target, RaftDecoder *decoder)
 	MemoryContext old_context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
 
 	raft_assert(GetUserId() == target->table->rd_rel->relowner && raft_is_inert());
+	target->decoder = decoder;
 	while (write_row(target, decoder))
 	{
 		if (target->n_batched == BATCH_ROWS || target->calls_functions)
@@ -532,28 +554,20 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 	raft_become_self(&self);
 }
 
-/* Warns, once until that changes, if logical decoding on this node lacks the leader's events. */
+/* Applies all tables.  Warns, once until that changes, if logical decoding lacks their events. */
 static void
-check_form(const RaftDecoder *decoder)
+apply_all(RaftTargets *targets, RaftDecoder *decoder, const char *data, Size size)
 {
-	static bool has_warned = false;
+	static bool had_events = true;
+	RaftDecodedTable table;
 
-	if (!decoder->has_events && !has_warned)
+	raft_decode_begin(decoder, data, size);
+	if (raft_keeps_events() && had_events && !decoder->has_events)
 		ereport(WARNING,
 				(errmsg("logical decoding on this node shows only the net effect of transactions"),
 				 errdetail("They come from a leader whose \"wal_level\" is not \"logical\"."),
 				 errhint("Give all servers the same value.")));
-	has_warned = !decoder->has_events;
-}
-
-static void
-apply_all(RaftTargets *targets, RaftDecoder *decoder, const char *data, Size size)
-{
-	RaftDecodedTable table;
-
-	raft_decode_begin(decoder, data, size);
-	if (raft_keeps_events())
-		check_form(decoder);
+	had_events = decoder->has_events;
 	while (raft_decode_table(decoder, &table))
 		apply_table(targets, decoder, &table);
 }

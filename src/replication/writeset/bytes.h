@@ -23,10 +23,8 @@
  * rows, the table begins anew.
  *
  * That is the net effect.  A write set of events (events.c) has each change in the leader's order
- * instead, and a table begins anew as often as needed.  Any update that does not keep the unique
- * columns is a deleted row, followed by its replacement.  No updated or deleted row is the result
- * of an update under the same heading, unless it has a replacement.  Logical decoding learns that
- * a table is emptied from another segment.
+ * instead, and a table begins anew as often as needed.  An update is a replaced row and its
+ * successor.  Logical decoding learns that a table is emptied from another segment.
  *
  * A large write set is a series of such ones, each in a segment of its own.
  *
@@ -63,7 +61,7 @@ typedef enum RaftRowOperation
 {
 	RAFT_ROW_DELETED = 'D',
 	RAFT_ROW_SUCCESSOR = 'S',
-	RAFT_ROW_REPLACEMENT = 'R', /* the deleted row is updated to this one instead */
+	RAFT_ROW_REPLACED = 'R',	/* like a deleted one, but it is updated to its successor */
 	RAFT_ROW_COPIED = 'C',		/* inserted by a rewrite, which logical decoding does not show */
 	RAFT_ROW_UPDATED = 'U',
 	RAFT_ROW_INSERTED = 'I'
@@ -73,8 +71,14 @@ typedef enum RaftRowOperation
 static inline bool
 raft_may_omit(RaftRowOperation operation, bool is_key)
 {
-	return operation == RAFT_ROW_SUCCESSOR || operation == RAFT_ROW_REPLACEMENT ||
-		(operation == RAFT_ROW_UPDATED && !is_key);
+	return operation == RAFT_ROW_SUCCESSOR || (operation == RAFT_ROW_UPDATED && !is_key);
+}
+
+/* Does such a row have a value for this column? */
+static inline bool
+raft_has_value(RaftRowOperation operation, bool is_key)
+{
+	return is_key || (operation != RAFT_ROW_DELETED && operation != RAFT_ROW_REPLACED);
 }
 
 /* Stored generated columns travel, since what a node computes might depend on its version. */

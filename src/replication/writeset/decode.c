@@ -229,15 +229,14 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 	*operation = take_byte(decoder);
 	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED &&
 		*operation != RAFT_ROW_INSERTED && *operation != RAFT_ROW_SUCCESSOR &&
-		(!decoder->has_events ||
-		 (*operation != RAFT_ROW_REPLACEMENT && *operation != RAFT_ROW_COPIED)))
+		*operation != RAFT_ROW_COPIED && (*operation != RAFT_ROW_REPLACED || !decoder->has_events))
 		raft_report_corrupted("neither a row nor a table");
 	memset(values, 0, columns->natts * sizeof(Datum));
 	memset(nulls, true, columns->natts * sizeof(bool));
 	memset(unchanged, false, columns->natts * sizeof(bool));
 	for (int i = 0; i < columns->n; i++)
 	{
-		if (*operation != RAFT_ROW_DELETED || columns->of[i].is_key)
+		if (raft_has_value(*operation, columns->of[i].is_key))
 			decode_value(decoder, &columns->of[i], *operation, values, nulls, unchanged);
 	}
 	return true;

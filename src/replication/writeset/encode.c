@@ -109,7 +109,6 @@ typedef struct Source
 	RaftTids	unsent;			/* touched->new, without those that were sent as updates */
 	Output	   *output;
 	bool		has_rows;		/* any was sent */
-	CommandId	first_update;	/* of events: the first command with one under this heading */
 	MemoryContext row_context;
 } Source;
 
@@ -210,6 +209,15 @@ end_segment(Output *output)
 	output->stream->drain(output->stream);
 }
 
+/* Sends a message or a TRUNCATE for logical decoding, between two segments of rows. */
+static void
+send_notice(Output *output, const RaftNotice *notice)
+{
+	end_segment(output);
+	raft_notice_encode(notice, &output->stream->data);
+	begin_segment(output);
+}
+
 static bool
 is_full(const Output *output)
 {
@@ -306,7 +314,7 @@ static void
 send_row(Source *source, RaftRowOperation operation, Version *version)
 {
 	bool		has_new = source->new.state == VERSION_THERE;	/* also before a successor */
-	StringInfo	out = operation == RAFT_ROW_REPLACEMENT ? &source->output->stream->data :
+	StringInfo	out = operation == RAFT_ROW_SUCCESSOR ? &source->output->stream->data :
 		make_room(source, has_new ? &source->new.tuple.t_self : NULL);
 	TupleDesc	descriptor = RelationGetDescr(source->table);
 	MemoryContext old_context = MemoryContextSwitchTo(source->row_context);
@@ -316,8 +324,7 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 	{
 		bool		is_key = bms_is_member(i + 1, source->layout->key);
 
-		if (!raft_column_travels(TupleDescAttr(descriptor, i)) ||
-			(operation == RAFT_ROW_DELETED && !is_key))
+		if (!raft_column_travels(TupleDescAttr(descriptor, i)) || !raft_has_value(operation, is_key))
 			continue;
 		if (raft_may_omit(operation, is_key) && source->same[i])
 			raft_mark_send(RAFT_MARK_UNCHANGED, out);
@@ -391,8 +398,8 @@ send_new(Source *source)
 
 /*
  * Returns how the rows of a table that is sent as a whole are to look in logical decoding.  It has
- * shown nothing of a rewrite, and insertions for a new table.  If rows of another table have also
- * changed, we cannot tell which, and consumers must replace them all.
+ * shown nothing of a rewrite, and insertions for a new table.  If rows of a rewritten table have
+ * also changed, we cannot tell which, and consumers must replace them all.
  */
 static RaftRowOperation
 announce_all(Source *source)
@@ -403,9 +410,7 @@ announce_all(Source *source)
 		return RAFT_ROW_INSERTED;
 	if (table->rd_rel->relkind == RELKIND_MATVIEW || !raft_unseen_is_written(table->rd_id))
 		return RAFT_ROW_COPIED;
-	end_segment(source->output);
-	raft_truncate_encode(list_make1_oid(table->rd_id), 0, &source->output->stream->data);
-	begin_segment(source->output);
+	send_notice(source->output, &(RaftNotice) {.tables = list_make1_oid(table->rd_id)});
 	return RAFT_ROW_INSERTED;
 }
 
@@ -450,44 +455,24 @@ read_noted(Source *source, ItemPointerData tid, Version *version)
 	return true;
 }
 
-/*
- * Sends one change of a row.  Another node may postpone updates and deletions until the next
- * heading, and then find their rows in one scan.  So these must not be the results of each other.
- */
+/* Sends one change of a row.  That of TRUNCATE has no version, and sends nothing. */
 static void
 send_event(Source *source, const RaftRowEvent *event)
 {
 	bool		has_old = read_noted(source, event->old, &source->old);
 	bool		has_new = read_noted(source, event->new, &source->new);
 
-	if (!has_old)
-	{
-		if (has_new)
-			send_row(source, RAFT_ROW_INSERTED, &source->new);
-		return;
-	}
-	if (has_new && compare_versions(source) == UPDATES_UNIQUE)
-	{
-		send_row(source, RAFT_ROW_DELETED, &source->old);
-		send_row(source, RAFT_ROW_REPLACEMENT, &source->new);
-		return;
-	}
-	if (raft_touched_by(HeapTupleHeaderGetXmin(source->old.tuple.t_data)) &&
-		HeapTupleHeaderGetCmin(source->old.tuple.t_data) >= source->first_update)
-	{
-		send_heading(source);
-		source->first_update = InvalidCommandId;
-	}
-	send_row(source, has_new ? RAFT_ROW_UPDATED : RAFT_ROW_DELETED,
-			 has_new ? &source->new : &source->old);
+	if (has_old && has_new)
+		(void) compare_versions(source);
+	if (has_old)
+		send_row(source, has_new ? RAFT_ROW_REPLACED : RAFT_ROW_DELETED, &source->old);
 	if (has_new)
-		source->first_update =
-			Min(source->first_update, HeapTupleHeaderGetCmin(source->new.tuple.t_data));
+		send_row(source, has_old ? RAFT_ROW_SUCCESSOR : RAFT_ROW_INSERTED, &source->new);
 }
 
 /*
  * Returns true if other nodes can repeat the events of a table, under its final definition.  Rows
- * that are gone by now may not fit that.  And without a key, each update may cost them a scan.
+ * that are gone by now may not fit that.  And without a key, each event may cost them a scan.
  */
 static bool
 is_repeatable(Relation table, const RaftTouched *touched)
@@ -495,8 +480,8 @@ is_repeatable(Relation table, const RaftTouched *touched)
 	if ((raft_unseen_is_written(AttributeRelationId) || raft_unseen_is_written(IndexRelationId)) &&
 		raft_identity_is_stricter(table, touched->since))
 		return false;
-	return touched->n_updates <= RAFT_EVENT_SCANS || raft_layout_of(table)->has_unique_key ||
-		touched->n_updates * RelationGetNumberOfBlocks(table) <= MAX_SCANNED_PAGES;
+	return touched->n_searches <= RAFT_EVENT_SCANS || raft_layout_of(table)->has_unique_key ||
+		touched->n_searches * RelationGetNumberOfBlocks(table) <= MAX_SCANNED_PAGES;
 }
 
 /* --- tables --- */
@@ -575,7 +560,6 @@ encode_events(Relation table, const RaftRowEvent *events, int64 n, Output *outpu
 		return;
 	begin_source(&source, table, touched, output, false);
 	source.is_emptied &= !touched->is_sent;
-	source.first_update = InvalidCommandId;
 	for (int64 i = 0; i < n; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
@@ -672,9 +656,7 @@ encode_all_events(Output *output)
 
 		if (touched == NULL)
 		{
-			end_segment(output);
-			raft_notice_encode(events[first].notice, &output->stream->data);
-			begin_segment(output);
+			send_notice(output, events[first].notice);
 			continue;
 		}
 		while (end < n && events[end].touched == touched)

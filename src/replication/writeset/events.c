@@ -16,36 +16,23 @@
 #include "replication/writeset/events.h"
 
 #include "access/heapam_xlog.h"
-#include "access/table.h"
-#include "catalog/indexing.h"
-#include "catalog/namespace.h"
 #include "libpq/pqformat.h"
 #include "replication/message.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/unseen.h"
-#include "storage/lmgr.h"
-#include "util/catalog_rows.h"
 #include "util/storage.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
+#include "utils/rel.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
 
-typedef struct RaftNotice
-{
-	char	   *prefix;			/* of a message; NULL for a TRUNCATE */
-	bytea	   *content;
-	List	   *tables;			/* of a TRUNCATE, as OIDs */
-	uint8		flags;			/* as in xl_heap_truncate */
-	SubTransactionId begun_in;
-	int64		end;			/* where the events of its tables end; 0 = it has none yet */
-} RaftNotice;
+/* A notice is this byte, a prefix and the content; or the flags of a TRUNCATE, and its tables. */
+#define IS_MESSAGE	0xFF
 
 /* Of the current transaction, in its memory context. */
 static struct
 {
-	RaftRowEvent  *events;
+	RaftRowEvent *events;
 	int64		n;
 	int64		allocated;
 	RaftNotice *truncate;		/* of the last TRUNCATE that has begun */
@@ -146,7 +133,7 @@ void
 raft_events_note_write(Relation table, RaftTouched *touched, ItemPointer old, ItemPointer new)
 {
 	CommandId	command = ActiveSnapshotSet() ? GetActiveSnapshot()->curcid : FirstCommandId;
-	RaftRowEvent  *event;
+	RaftRowEvent *event;
 
 	if (old == NULL && new == NULL)
 		note_emptied(table, touched);
@@ -176,26 +163,31 @@ raft_events_note_message(const text *prefix, const bytea *content)
 
 /*
  * If unseen.c has searched a table, it has usually found versions that no event has.  But after a
- * speculative insertion has failed, it finds exactly ours.
+ * speculative insertion has failed, it finds exactly ours.  Deletions that follow each other in one
+ * table count as one search, since one scan can find them all.
  */
 const RaftRowEvent *
 raft_events_collect(int64 *n)
 {
+	const RaftTouched *deleting = NULL;
 	slist_iter	iter;
 
 	*n = 0;
 	for (int64 i = 0; i < own.n; i++)
 	{
-		RaftRowEvent  *event = &own.events[i];
+		RaftRowEvent *event = &own.events[i];
 		RaftTouched *touched = event->touched;
+		bool		has_old = ItemPointerIsValid(&event->old);
+		bool		has_new = ItemPointerIsValid(&event->new);
 
 		if (!raft_touched_by(event->xid) || (touched != NULL && i < touched->first_event))
 			continue;
 		if (touched != NULL)
 		{
-			touched->n_versions += ItemPointerIsValid(&event->old) + ItemPointerIsValid(&event->new);
-			touched->n_updates += ItemPointerIsValid(&event->old) && ItemPointerIsValid(&event->new);
+			touched->n_versions += has_old + has_new;
+			touched->n_searches += has_old && (has_new || touched != deleting);
 		}
+		deleting = has_new ? NULL : touched;
 		own.events[(*n)++] = *event;
 	}
 	own.n = 0;
@@ -212,32 +204,21 @@ raft_events_collect(int64 *n)
 
 /* Logical decoding fails at a table that does not exist, so we leave out those that were dropped. */
 void
-raft_truncate_encode(const List *tables, uint8 flags, StringInfo out)
+raft_notice_encode(const RaftNotice *notice, StringInfo out)
 {
-	int			begin = raft_segment_begin(out, RAFT_SEGMENT_TRUNCATE);
+	int			begin = raft_segment_begin(out, RAFT_SEGMENT_NOTICE);
 
-	pq_sendint8(out, flags);
-	foreach_oid(table, tables)
+	pq_sendint8(out, notice->prefix != NULL ? IS_MESSAGE : notice->flags);
+	if (notice->prefix != NULL)
+	{
+		raft_send_string(out, notice->prefix);
+		pq_sendbytes(out, VARDATA_ANY(notice->content), VARSIZE_ANY_EXHDR(notice->content));
+	}
+	foreach_oid(table, notice->tables)
 	{
 		if (raft_is_replicated(table))
 			pq_sendint32(out, table);
 	}
-	raft_segment_end(out, begin);
-}
-
-void
-raft_notice_encode(const RaftNotice *notice, StringInfo out)
-{
-	int			begin;
-
-	if (notice->prefix == NULL)
-	{
-		raft_truncate_encode(notice->tables, notice->flags, out);
-		return;
-	}
-	begin = raft_segment_begin(out, RAFT_SEGMENT_MESSAGE);
-	raft_send_string(out, notice->prefix);
-	pq_sendbytes(out, VARDATA_ANY(notice->content), VARSIZE_ANY_EXHDR(notice->content));
 	raft_segment_end(out, begin);
 }
 
@@ -247,48 +228,17 @@ void
 raft_notice_apply(const RaftSegment *segment)
 {
 	StringInfoData in = {.data = unconstify(char *, segment->data),.len = (int) segment->size};
+	uint8		flags = pq_getmsgbyte(&in);
 	List	   *tables = NIL;
-	uint8		flags;
 
-	if (segment->type == RAFT_SEGMENT_MESSAGE)
+	if (flags == IS_MESSAGE)
 	{
 		const char *prefix = pq_getmsgrawstring(&in);
 
 		(void) raft_log_message(prefix, in.data + in.cursor, in.len - in.cursor);
 		return;
 	}
-	flags = pq_getmsgbyte(&in);
 	while (in.cursor < in.len)
 		tables = lappend_oid(tables, pq_getmsgint(&in, sizeof(Oid)));
 	raft_storage_log_truncate(tables, flags);
-}
-
-/*
- * ReorderBufferProcessTXN() skips the rows of a table whose relrewrite is set, taking it for the
- * transient table of a rewrite.  Nothing else reads that column.  CREATE EXTENSION sets it, too.
- */
-void
-raft_events_hide_own_tables(void)
-{
-	Oid			schema = get_namespace_oid(RAFT_SCHEMA, false);
-	HeapTuple	row = SearchSysCacheCopy2(RELNAMENSP, CStringGetDatum("applied"),
-										  ObjectIdGetDatum(schema));
-	Relation	catalog;
-
-	if (row == NULL || OidIsValid(((Form_pg_class) GETSTRUCT(row))->relrewrite))
-		return;
-	catalog = table_open(RelationRelationId, RowExclusiveLock);
-	foreach_tuple(listed, raft_catalog_all(RelationRelationId, NULL))
-	{
-		Form_pg_class form = (Form_pg_class) GETSTRUCT(listed);
-
-		if (form->relnamespace != schema || form->relkind != RELKIND_RELATION)
-			continue;
-		LockRelationOid(form->oid, ShareUpdateExclusiveLock);	/* VACUUM updates it in place */
-		row = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(form->oid));
-		((Form_pg_class) GETSTRUCT(row))->relrewrite = form->oid;
-		CatalogTupleUpdate(catalog, &row->t_self, row);
-	}
-	table_close(catalog, RowExclusiveLock);
-	CommandCounterIncrement();
 }

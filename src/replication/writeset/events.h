@@ -21,13 +21,24 @@ raft_keeps_events(void)
 	return wal_level >= WAL_LEVEL_LOGICAL;
 }
 
+/* An event that changes no row. */
+typedef struct RaftNotice
+{
+	char	   *prefix;			/* of a message; NULL for a TRUNCATE */
+	bytea	   *content;
+	List	   *tables;			/* of a TRUNCATE, as OIDs */
+	uint8		flags;			/* as in xl_heap_truncate */
+	SubTransactionId begun_in;
+	int64		end;			/* where the events of its tables end; 0 = it has none yet */
+} RaftNotice;
+
 typedef struct RaftRowEvent
 {
 	TransactionId xid;			/* of its (sub)transaction */
 	ItemPointerData old;		/* invalid if there is no such version; TRUNCATE has neither */
 	ItemPointerData new;
 	RaftTouched *touched;		/* NULL = it is not about one table: */
-	struct RaftNotice *notice;
+	RaftNotice *notice;
 } RaftRowEvent;
 
 /* Notes what the capture trigger has seen. */
@@ -47,14 +58,10 @@ extern void raft_events_note_message(const text *prefix, const bytea *content);
  */
 extern const RaftRowEvent *raft_events_collect(int64 *n);
 
-/* Append a segment: that of a message or a TRUNCATE, or one that says these tables were emptied. */
-extern void raft_notice_encode(const struct RaftNotice *notice, StringInfo out);
-extern void raft_truncate_encode(const List *tables, uint8 flags, StringInfo out);
+/* Appends the segment of a notice. */
+extern void raft_notice_encode(const RaftNotice *notice, StringInfo out);
 
 /* Writes the WAL record for which such a segment stands.  It changes no table. */
 extern void raft_notice_apply(const RaftSegment *segment);
-
-/* Keeps logical decoding from showing the rows of schema raft, where pg_upgrade has undone that. */
-extern void raft_events_hide_own_tables(void);
 
 #endif							/* RAFT_WRITESET_EVENTS_H */

@@ -21,8 +21,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_REQUEST = 'R', /* comes first: see raft/wire/request.h */
 	RAFT_SEGMENT_WRITESET = 'C', /* see writeset.h */
 	RAFT_SEGMENT_STREAMED = 'E',	/* the same, and it may be applied before the commit */
-	RAFT_SEGMENT_MESSAGE = 'M', /* for logical decoding: a prefix, a zero byte, the content */
-	RAFT_SEGMENT_TRUNCATE = 'X',	/* likewise: flags (1 byte), OIDs of tables; see events.h */
+	RAFT_SEGMENT_NOTICE = 'M',	/* a message or a TRUNCATE for logical decoding: see events.c */
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
 	RAFT_SEGMENT_NEXT_XID = 'Z',	/* the leader's next transaction id: see xids.h */
 	RAFT_SEGMENT_ANALYZED = 'T',	/* names of tables: see apply/statistics.h */

@@ -53,7 +53,7 @@ typedef struct RaftTouched
 	int64		first_event;	/* earlier ones are about rows that TRUNCATE has removed */
 	int64		n_found;		/* versions that raft_touched_add() has noted */
 	int64		n_versions;		/* versions that its events have */
-	int64		n_updates;
+	int64		n_searches;		/* events for which other nodes may have to scan it */
 } RaftTouched;
 
 /* Returns all files that the transaction has touched (RaftTouched), the newest first. */

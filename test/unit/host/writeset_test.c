@@ -59,14 +59,14 @@ raft_test_apply(PG_FUNCTION_ARGS)
 	Size		offset = 0;
 
 	/* among events, a TRUNCATE has a segment of its own, so even a small write set has several */
-	if (raft_keeps_events() ? data[0] != RAFT_SEGMENT_WRITESET && data[0] != RAFT_SEGMENT_TRUNCATE :
+	if (raft_keeps_events() ? data[0] != RAFT_SEGMENT_WRITESET && data[0] != RAFT_SEGMENT_NOTICE :
 		size < RAFT_SEGMENT_BYTES || data[0] != RAFT_SEGMENT_WRITESET)
 		raft_writeset_apply(&targets, data, size);
 	else
 	{
 		while (raft_segment_next(data, size, &offset, &segment))
 		{
-			if (segment.type != RAFT_SEGMENT_TRUNCATE)
+			if (segment.type != RAFT_SEGMENT_NOTICE)
 				raft_writeset_apply(&targets, segment.data, segment.size);
 		}
 	}

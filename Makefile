@@ -25,6 +25,8 @@
 #   make deb                      build packages for Debian in build/, and check them with lintian
 #   make check-deb                install them in a private view of this machine, and adopt a
 #                                 database as the manual says; needs root
+#   make check-compose            check the example's Compose file; needs Docker Compose, but no
+#                                 Docker engine
 #   make dist                     put the last commit into an archive for PGXN, in build/
 #   make installcheck             run the SQL tests in a running server that preloads raft_pg
 #   make ladder [SEEDS=] [TEST= SEED= TRACE=1]
@@ -360,7 +362,7 @@ override with_llvm = no
 
 # These goals work without PGXS and an installed server.  PGXS also defines "check", but only to say
 # that it is not supported.
-own_goals = help check check-long torture differential check-versions pg-suites apps deb check-deb dist demo unit ladder simulate mutants bench scripts coverage fuzz explore
+own_goals = help check check-long torture differential check-versions pg-suites apps deb check-deb check-compose dist demo unit ladder simulate mutants bench scripts coverage fuzz explore
 
 ifneq (,$(filter-out $(own_goals),$(or $(MAKECMDGOALS),all)))
 
@@ -430,6 +432,9 @@ deb:
 
 check-deb: deb
 	@$(here)/test/debian/run
+
+check-compose:
+	@$(here)/test/compose
 
 dist: archive = raft_pg-$(shell sed -n 's/^    "version": "\(.*\)",$$/\1/p' $(here)/META.json)
 dist:

@@ -1,0 +1,182 @@
+#!/usr/bin/env bash
+# Starts a raft_pg node in PostgreSQL's official image.  doc/tasks/containers.md lists the variables.
+#
+#     raft-entrypoint.sh [postgres] [option...]    prepares an empty volume, and runs the server
+#     raft-entrypoint.sh health                    succeeds if the node is ready for clients
+#     raft-entrypoint.sh command...                runs any other command
+#
+# This script never decides whether to found a group or to join one: the server does, from its
+# settings.  So the init scripts cannot run on the temporary server, as they do in the official
+# image.  They run on the leader, and the comment on the role "raft" records how far they are.  Roles
+# are replicated, so a server that joins later gets the group's comment in place of its own.
+
+set -Eeo pipefail
+
+# The official entry point, from PATH.  When it is sourced, it only defines its functions.
+source docker-entrypoint.sh
+
+PENDING='init scripts pending'
+STARTED='init scripts started'
+STATE="coalesce(pg_catalog.shobj_description(pg_catalog.to_regrole('raft'), 'pg_authid'), '')"
+
+say()
+{
+    printf 'raft-entrypoint.sh: %s\n' "$*" >&2
+}
+
+die()
+{
+    say "error: $*"
+    exit 1
+}
+
+check_variables()
+{
+    [ -n "$RAFT_NODE" ] || die 'RAFT_NODE is not set: give the name of this node, such as "a"'
+    [ -n "$RAFT_MEMBERS" ] || die 'RAFT_MEMBERS is not set: list all nodes, such as "a,b,c"'
+    [ -n "$RAFT_PASSWORD" ] ||
+        die 'RAFT_PASSWORD is not set: give the password with which the nodes connect to each other'
+    [[ $RAFT_PASSWORD != *[$'\n\r']* ]] || die 'RAFT_PASSWORD must not contain a line break'
+    [ "$POSTGRES_USER" != raft ] || die 'POSTGRES_USER must not be "raft": the nodes use that role'
+}
+
+# sql [option of psql...]: executes the standard input as the superuser, and prints bare values.
+sql()
+{
+    PGPASSWORD=$POSTGRES_PASSWORD docker_process_sql --quiet --no-align --tuples-only "$@"
+}
+
+# Lets the members' role connect from RAFT_NETWORK alone, and only with its password, whatever
+# POSTGRES_HOST_AUTH_METHOD says.  The first matching line of pg_hba.conf counts.
+admit_members()
+{
+    printf '%s\n' '# The nodes of raft_pg' "host all raft ${RAFT_NETWORK:-samenet} scram-sha-256" \
+        'host all raft all reject' '' | cat - "$PGDATA/pg_hba.conf" >"$PGDATA/pg_hba.conf.new"
+    mv "$PGDATA/pg_hba.conf.new" "$PGDATA/pg_hba.conf"
+}
+
+# prepare_server postgres [option...]: gives a new data directory the database and the members' role.
+# It can be repeated if it was interrupted.
+prepare_server()
+{
+    pg_setup_hba_conf "$@"
+    admit_members
+    docker_temp_server_start "$@"
+    PGPASSWORD=$POSTGRES_PASSWORD docker_setup_db
+    sql --set pending="$PENDING" <<'END'
+\getenv password RAFT_PASSWORD
+SET log_statement = none;
+SET log_min_error_statement = panic;
+SET client_min_messages = warning;
+DROP ROLE IF EXISTS raft;
+CREATE ROLE raft LOGIN REPLICATION BYPASSRLS PASSWORD :'password' IN ROLE pg_read_all_data;
+COMMENT ON ROLE raft IS :'pending';
+END
+    docker_temp_server_stop
+}
+
+# Puts the members' password where the server's libpq finds it: outside the volume, and so in no
+# backup.
+write_password_file()
+{
+    export PGPASSFILE=${TMPDIR:-/tmp}/raft_pg.pgpass
+
+    rm -f "$PGPASSFILE"
+    (umask 077 && sed 's/[\\:]/\\&/g; s/^/*:*:*:raft:/' <<<"$RAFT_PASSWORD" >"$PGPASSFILE")
+}
+
+# Succeeds for one caller in the life of a group.  The lock keeps two from both seeing "pending".
+claim_init_scripts()
+{
+    [ "$(sql <<END
+BEGIN;
+SELECT FROM pg_catalog.pg_advisory_xact_lock('raft'::regrole::bigint);
+SELECT $STATE = '$PENDING' AS is_pending \gset
+\if :is_pending
+    COMMENT ON ROLE raft IS '$STARTED';
+    COMMIT;
+    \echo claimed
+\endif
+END
+    )" = claimed ]
+}
+
+# Waits until this node leads or another has claimed the init scripts, and in the first case runs
+# them.  The server inherits this process, and would restart after any exit status but 0 and 1.
+run_init_scripts()
+{
+    local state
+
+    trap 'exit 0' EXIT
+    while kill -0 $$ 2>/dev/null; do
+        state=$(sql <<<"SELECT $STATE, current_setting('transaction_read_only')" 2>/dev/null) ||
+            state="$PENDING|on"
+        [ "${state%|*}" = "$PENDING" ] || return 0
+        if [ "${state##*|}" = off ] && claim_init_scripts; then
+            trap 'say "error: the init scripts have failed, and will not run again"; exit 0' EXIT
+            (
+                shopt -s nullglob
+                export PGPASSWORD=$POSTGRES_PASSWORD
+                docker_process_init_files "${RAFT_INITDB_DIRECTORY:-/docker-entrypoint-initdb.d}"/*
+            )
+            sql <<<'COMMENT ON ROLE raft IS NULL'
+            trap 'exit 0' EXIT
+            say 'the init scripts are complete'
+            return 0
+        fi
+        sleep 1
+    done
+}
+
+# Succeeds if this node has all that a majority has committed, and the init scripts are complete.
+check_health()
+{
+    local state
+
+    state=$(sql <<<"SELECT raft_barrier('3s') \\gset"$'\n'"SELECT $STATE") || exit 1
+    [ "$state" != "$PENDING" ] && [ "$state" != "$STARTED" ] || die "$state, but not complete"
+}
+
+# start_node postgres [option...]
+start_node()
+{
+    local unprepared=$PGDATA/raft_pg.unprepared
+
+    # Only root may be able to read the secrets, so do that first.
+    file_env RAFT_PASSWORD
+    check_variables
+    docker_create_db_directories
+    [ "$(id -u)" != 0 ] || exec gosu postgres "${BASH_SOURCE[0]}" "$@"
+
+    if [ -z "$DATABASE_ALREADY_EXISTS" ]; then
+        docker_verify_minimum_env
+        docker_error_old_databases
+        docker_init_database_dir
+        touch "$unprepared"
+    fi
+    if [ -e "$unprepared" ]; then
+        prepare_server "$@"
+        rm "$unprepared"
+    fi
+    write_password_file
+    unset RAFT_PASSWORD
+
+    run_init_scripts &
+
+    # The caller's options come last, so that they can override these.
+    exec postgres -c shared_preload_libraries=raft_pg \
+        -c raft_pg.databases="\"${POSTGRES_DB//\"/\"\"}\"" \
+        -c raft_pg.node="$RAFT_NODE" -c raft_pg.members="$RAFT_MEMBERS" \
+        ${RAFT_RELAY:+-c raft_pg.relay="$RAFT_RELAY"} "${@:2}"
+}
+
+[[ ${1:--} != -* ]] || set -- postgres "$@"
+if [ "$1" = health ]; then
+    docker_setup_env
+    check_health
+elif [ "$1" = postgres ] && ! _pg_want_help "$@"; then
+    docker_setup_env
+    start_node "$@"
+else
+    exec "$@"
+fi

@@ -50,7 +50,8 @@ sub configure
 	my ($node, $code) = @_;
 	my ($name, $host, $port) = ($node->name, $node->host, $node->port);
 
-	$code =~ s{^\[global\]\n\K}{log-path=$directory\nlock-path=$directory\nspool-path=$directory\n}m;
+	$code =~
+	  s{^\[global\]\n\K}{log-path=$directory\nlock-path=$directory\nspool-path=$directory\n}m;
 	append_to_file("$directory/$name.conf", "${code}pg1-socket-path=$host\npg1-port=$port\n");
 	return;
 }
@@ -97,8 +98,9 @@ my @chosen = ('the chosen server' => $chosen);
 $cluster->node($_)->stop('fast') foreach @left;
 perform('Restore to a point in time', steps => [2], @chosen);
 $cluster->node($chosen)->start;
-$cluster->becomes([$chosen], 'SELECT pg_get_wal_replay_pause_state()',
-	'paused', 'the recovery reaches its target');
+$cluster->becomes(
+	[$chosen], 'SELECT pg_get_wal_replay_pause_state()',
+	'paused',  'the recovery reaches its target');
 is((perform('Restore to a point in time', steps => [3], @chosen))[0], 'paused', 'as the page says');
 is(words($chosen), $wanted, 'with the commits of both leaders, and without the mistake');
 like((perform('Restore to a point in time', steps => [4], @chosen))[0],
@@ -122,8 +124,8 @@ foreach my $name ($cluster->others($chosen))
 }
 ok(RaftManual::wait_voters($cluster, $cluster->names), 'two new servers join');
 perform('Rebuild the group', 'each other server' => sub { $cluster->others($chosen) });
-is(words($_), "$wanted restored", "$_ has the rows") foreach $cluster->names;
-is($cluster->differences($chosen), '', 'and the nodes are equal');
+is(words($_),                      "$wanted restored", "$_ has the rows") foreach $cluster->names;
+is($cluster->differences($chosen), '',                 'and the nodes are equal');
 
 $cluster->crash($chosen);
 ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('again')}, $cluster->others($chosen)),

@@ -171,7 +171,7 @@ sub imitate
 		elsif (/ psql /)
 		{
 			my $leader = leader();
-			my ($follower) = grep { $_ ne $leader } @names;
+			my ($follower) = RaftCluster::can_relay() ? grep { $_ ne $leader } @names : $leader;
 
 			s/host=\S+ port=\d+ dbname=\w+/host=$follower dbname=app/;
 			is(inside($follower, qw(bash -c), $_),
@@ -199,7 +199,8 @@ foreach my $variable (qw(RAFT_NODE RAFT_MEMBERS RAFT_PASSWORD))
 		"$variable is required");
 }
 like(inside('a', 'env', "RAFT_PASSWORD=1\n2", $entrypoint), qr/line break/, 'as a single line');
-ok(!-e volume('a'), 'the volume is not touched');
+like(inside('a', $entrypoint), qr/init scripts cannot be read/, 'and so are the init scripts');
+ok(!-e volume('a') . '/PG_VERSION', 'the volume stays empty');
 like(inside('a', $entrypoint, '--version'), qr/^postgres \(PostgreSQL\)/,
 	'other commands just run');
 
@@ -208,12 +209,15 @@ like(inside('a', $entrypoint, '--version'), qr/^postgres \(PostgreSQL\)/,
 my $password = q{ :a\b'c"d$e `f` *#ä\\};
 make_path("$directory/initdb");
 system_or_bail('cp', glob("$example/initdb/*"), "$directory/initdb");
-append_to_file("$directory/initdb/count.sh", "echo \$RAFT_NODE >>$directory/runs\n");
+append_to_file("$directory/initdb/0_count.sh", "echo \$RAFT_NODE >>$directory/runs\n");
 append_to_file("$directory/runs",            '');
 append_to_file("$directory/secret",          "$password\n");
 %exported = RaftManual::section('Start three containers') =~ /(\w+_PASSWORD)='(.*?)'/g;
-%overridden =
-  (POSTGRES_USER => 'admin', RAFT_PASSWORD => '', RAFT_PASSWORD_FILE => "$directory/secret");
+%overridden = (
+	POSTGRES_USER      => 'admin',
+	PGPASSWORD         => 'meant for psql',
+	RAFT_PASSWORD      => '',
+	RAFT_PASSWORD_FILE => "$directory/secret");
 
 start($_) foreach qw(c b);
 ok(wait_log(qr/ a$/m, 'names'), 'the name of a is looked up before it resolves');
@@ -229,7 +233,7 @@ is(sql($_, q{SELECT tableowner FROM pg_tables WHERE tablename = 'orders'}),
 
 my @as_member = ('psql', '-XAtw', 'host=a dbname=app user=raft', '-c', 'SELECT 1');
 is(inside('b', 'env', "PGPASSWORD=$password", @as_member), 1, 'the password is taken literally');
-like(inside('b', @as_member), qr/no password supplied/, 'and is needed');
+like(inside('b', qw(env -u PGPASSWORD), @as_member), qr/no password supplied/, 'and is needed');
 is( sql('a', q{SELECT address, auth_method FROM pg_hba_file_rules ORDER BY line_number LIMIT 2}),
 	"samenet|scram-sha-256\nall|reject",
 	'and only good in the network of the containers');

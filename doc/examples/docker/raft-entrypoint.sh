@@ -15,6 +15,7 @@ set -Eeo pipefail
 # The official entry point, from PATH.  When it is sourced, it only defines its functions.
 source docker-entrypoint.sh
 
+SCRIPTS=${RAFT_INITDB_DIRECTORY:-/docker-entrypoint-initdb.d}
 PENDING='init scripts pending'
 STARTED='init scripts started'
 STATE="coalesce(pg_catalog.shobj_description(pg_catalog.to_regrole('raft'), 'pg_authid'), '')"
@@ -85,10 +86,12 @@ write_password_file()
     (umask 077 && sed 's/[\\:]/\\&/g; s/^/*:*:*:raft:/' <<<"$RAFT_PASSWORD" >"$PGPASSFILE")
 }
 
-# Succeeds for one caller in the life of a group.  The lock keeps two from both seeing "pending".
+# Succeeds for one caller in the life of a group.  The lock keeps two from both seeing "pending",
+# and the barrier keeps a new leader from seeing it before it has applied its predecessor's claim.
 claim_init_scripts()
 {
     [ "$(sql <<END
+SELECT raft_barrier() \gset
 BEGIN;
 SELECT FROM pg_catalog.pg_advisory_xact_lock('raft'::regrole::bigint);
 SELECT $STATE = '$PENDING' AS is_pending \gset
@@ -117,7 +120,7 @@ run_init_scripts()
             (
                 shopt -s nullglob
                 export PGPASSWORD=$POSTGRES_PASSWORD
-                docker_process_init_files "${RAFT_INITDB_DIRECTORY:-/docker-entrypoint-initdb.d}"/*
+                docker_process_init_files "$SCRIPTS"/*
             )
             sql <<<'COMMENT ON ROLE raft IS NULL'
             trap 'exit 0' EXIT
@@ -151,6 +154,7 @@ start_node()
     if [ -z "$DATABASE_ALREADY_EXISTS" ]; then
         docker_verify_minimum_env
         docker_error_old_databases
+        ls "$SCRIPTS/" >/dev/null || die 'the init scripts cannot be read'
         docker_init_database_dir
         touch "$unprepared"
     fi
@@ -159,7 +163,7 @@ start_node()
         rm "$unprepared"
     fi
     write_password_file
-    unset RAFT_PASSWORD
+    unset RAFT_PASSWORD PGPASSWORD     # libpq would prefer the latter to the password file
 
     run_init_scripts &
 

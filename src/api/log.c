@@ -9,7 +9,6 @@
  */
 #include "postgres.h"
 
-#include "api/api.h"
 #include "miscadmin.h"
 #include "server/group/control.h"
 

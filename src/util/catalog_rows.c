@@ -15,7 +15,6 @@
 #include "catalog/pg_shdepend.h"
 #include "miscadmin.h"
 #include "utils/fmgroids.h"
-#include "utils/rel.h"
 
 List *
 raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot)

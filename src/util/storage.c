@@ -29,7 +29,6 @@
 #include "access/tableam.h"
 #include "access/xact.h"
 #include "access/xloginsert.h"
-#include "catalog/catalog.h"
 #include "catalog/index.h"
 #include "catalog/pg_type.h"
 #include "commands/tablecmds.h"

@@ -19,7 +19,6 @@
 #include "raft_pg.h"
 
 #include "access/multixact.h"
-#include "access/transam.h"
 #include "access/xlog_internal.h"
 #include "catalog/pg_tablespace_d.h"
 #include "common/relpath.h"

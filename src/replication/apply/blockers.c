@@ -28,7 +28,6 @@
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
-#include "storage/standby.h"
 #include "util/pg_private.h"
 #include "utils/array.h"
 #include "utils/builtins.h"

@@ -23,7 +23,6 @@
 #include "storage/condition_variable.h"
 #include "storage/lock.h"
 #include "storage/lwlock.h"
-#include "storage/proc.h"
 #include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "utils/portal.h"

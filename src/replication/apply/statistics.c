@@ -35,7 +35,6 @@
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "utils/fmgroids.h"
-#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"

@@ -16,14 +16,10 @@
  */
 #include "raft_pg.h"
 
-#include "access/xact.h"
-#include "catalog/dependency.h"
 #include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/partition.h"
 #include "catalog/pg_type.h"
-#include "commands/extension.h"
-#include "miscadmin.h"
 #include "nodes/nodeFuncs.h"
 #include "replication/catalog/files.h"
 #include "replication/catalog/upgrade.h"

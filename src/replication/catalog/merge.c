@@ -35,7 +35,6 @@
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
 #include "util/spill.h"
-#include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"

@@ -29,12 +29,9 @@
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "replication/catalog/temporary.h"
-#include "storage/proc.h"
 #include "util/catalog_rows.h"
 #include "util/dependents.h"
 #include "util/pg_private.h"
-#include "utils/builtins.h"
-#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 

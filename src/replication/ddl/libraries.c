@@ -14,7 +14,6 @@
 
 #include <unistd.h>
 
-#include "access/htup_details.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_extension.h"
 #include "catalog/pg_proc.h"
@@ -24,7 +23,6 @@
 #include "server/net/ask.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
-#include "utils/rel.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"
 

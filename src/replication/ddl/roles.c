@@ -12,23 +12,16 @@
  */
 #include "replication/ddl/roles.h"
 
-#include "access/htup_details.h"
 #include "access/xact.h"
-#include "catalog/pg_auth_members.h"
-#include "catalog/pg_authid.h"
-#include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
-#include "commands/extension.h"
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/members.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/segments.h"
 #include "server/group/group.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
 
 /* --- what a statement is about --- */
 

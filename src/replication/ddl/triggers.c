@@ -36,7 +36,6 @@
 #include "utils/acl.h"
 #include "utils/evtcache.h"
 #include "utils/fmgroids.h"
-#include "utils/lsyscache.h"
 
 /* Returns the table's internal triggers (Form_pg_trigger), without locking the table. */
 static List *

@@ -14,7 +14,6 @@
 #include "replication/indexes/path.h"
 
 #include "access/htup_details.h"
-#include "access/table.h"
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_depend.h"

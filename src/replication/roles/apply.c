@@ -22,7 +22,6 @@
 #include "replication/roles/store.h"
 #include "server/catalog/roles.h"
 #include "server/group/group.h"
-#include "utils/lsyscache.h"
 
 typedef struct Applying
 {

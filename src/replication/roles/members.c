@@ -29,7 +29,6 @@
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/acl.h"
-#include "utils/lsyscache.h"
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
 

@@ -22,7 +22,6 @@
 #include "server/catalog/table.h"
 #include "util/privileges.h"
 #include "utils/array.h"
-#include "utils/builtins.h"
 #include "utils/lsyscache.h"
 
 /* --- from the source --- */

@@ -15,7 +15,6 @@
  */
 #include "replication/snapshot/definitions.h"
 
-#include "access/htup_details.h"
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"

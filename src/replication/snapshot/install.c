@@ -28,7 +28,6 @@
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/locks.h"
 #include "replication/snapshot/progress.h"
-#include "replication/snapshot/remote.h"
 #include "replication/snapshot/rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
@@ -42,12 +41,10 @@
 #include "util/assert.h"
 #include "util/injection_point.h"
 #include "util/storage.h"
-#include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 
 /* If the log stalls this long, a snapshot is installed without the entries that it lacks. */

@@ -28,8 +28,6 @@
 #include "commands/sequence.h"
 #include "miscadmin.h"
 #include "storage/lmgr.h"
-#include "storage/proc.h"
-#include "storage/procarray.h"
 #include "storage/sinval.h"
 #include "util/pg_private.h"
 #include "utils/catcache.h"

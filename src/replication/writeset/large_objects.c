@@ -32,7 +32,6 @@
 #include "server/catalog/table.h"
 #include "storage/bufmgr.h"
 #include "storage/large_object.h"
-#include "storage/lmgr.h"
 #include "util/pg_private.h"
 #include "utils/acl.h"
 #include "utils/fmgroids.h"

@@ -29,7 +29,6 @@
 #include "catalog/pg_sequence.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
-#include "nodes/makefuncs.h"
 #include "replication/order/commit_locks.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/writeset.h"

@@ -7,7 +7,6 @@
  */
 #include "server/catalog/table.h"
 
-#include "access/genam.h"
 #include "access/heapam.h"
 #include "access/heaptoast.h"
 #include "access/htup_details.h"

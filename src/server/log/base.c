@@ -12,7 +12,6 @@
  */
 #include "postgres.h"
 
-#include "utils/memutils.h"
 
 #include "server/log/writer.h"
 

@@ -22,6 +22,7 @@
 #include "replication/order/position.h"
 #include "replication/snapshot/historic.h"
 #include "server/catalog/applied.h"
+#include "util/catalog_rows.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "utils/builtins.h"
@@ -94,12 +95,6 @@ query(const char *text)
 		elog(ERROR, "could not execute \"%s\"", text);
 }
 
-static Datum
-value(uint64 row, int column, bool *isnull)
-{
-	return SPI_getbinval(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, column, isnull);
-}
-
 static char *
 text_value(uint64 row, int column)
 {
@@ -119,7 +114,7 @@ find_relations(const char *text)
 	{
 		Named	   *relation = palloc(sizeof(Named));
 		bool		isnull;
-		Datum		oid = value(i, 2, &isnull);
+		Datum		oid = SPI_getbinval(SPI_tuptable->vals[i], SPI_tuptable->tupdesc, 2, &isnull);
 
 		relation->name = text_value(i, 1);
 		relation->oid = isnull ? InvalidOid : DatumGetObjectId(oid);
@@ -138,11 +133,9 @@ read_sequences(State *state)
 	foreach_ptr(const Named, named, find_relations(SEQUENCES))
 	{
 		Relation	relation = relation_open(named->oid, AccessShareLock);
-		HeapTuple	definition = SearchSysCacheCopy1(SEQRELID, ObjectIdGetDatum(named->oid));
+		HeapTuple	definition = raft_catalog_cached(SEQRELID, named->oid, "sequence");
 		Sequence   *sequence = palloc(sizeof(Sequence));
 
-		if (!HeapTupleIsValid(definition))
-			elog(ERROR, "cache lookup failed for sequence %u", named->oid);
 		sequence->name = named->name;
 		sequence->oid = named->oid;
 		sequence->ascends = ((Form_pg_sequence) GETSTRUCT(definition))->seqincrement > 0;

@@ -10,17 +10,21 @@
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
+#include "catalog/indexing.h"
 #include "catalog/pg_database.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_shdepend.h"
 #include "miscadmin.h"
 #include "utils/fmgroids.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
 
 List *
 raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot)
 {
 	Relation	relation = table_open(catalog, AccessShareLock);
-	SysScanDesc scan = systable_beginscan(relation, index, n_keys > 0, snapshot, n_keys, keys);
+	bool		by_index = n_keys > 0 && OidIsValid(index);
+	SysScanDesc scan = systable_beginscan(relation, index, by_index, snapshot, n_keys, keys);
 	List	   *rows = NIL;
 	HeapTuple	row;
 
@@ -38,6 +42,45 @@ raft_catalog_rows(Oid catalog, Oid index, AttrNumber column, Oid value, Snapshot
 
 	ScanKeyInit(&key, column, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(value));
 	return raft_catalog_scan(catalog, index, &key, OidIsValid(index) ? 1 : 0, snapshot);
+}
+
+HeapTuple
+raft_catalog_object(Oid catalog, Oid object, Snapshot snapshot)
+{
+	List	   *rows = raft_catalog_rows(catalog, get_object_oid_index(catalog),
+										 get_object_attnum_oid(catalog), object, snapshot);
+
+	return rows == NIL ? NULL : linitial(rows);
+}
+
+HeapTuple
+raft_catalog_cached(int cache, Oid object, const char *kind)
+{
+	HeapTuple	row = SearchSysCacheCopy1(cache, ObjectIdGetDatum(object));
+
+	if (!HeapTupleIsValid(row))
+		elog(ERROR, "cache lookup failed for %s %u", kind, object);
+	return row;
+}
+
+Datum
+raft_catalog_value(Oid catalog, HeapTuple row, AttrNumber column)
+{
+	Relation	relation = table_open(catalog, AccessShareLock);
+	bool		isnull;
+	Datum		value = heap_getattr(row, column, RelationGetDescr(relation), &isnull);
+
+	table_close(relation, AccessShareLock);
+	return isnull ? (Datum) 0 : value;
+}
+
+void
+raft_catalog_update(Oid catalog, HeapTuple row)
+{
+	Relation	relation = table_open(catalog, RowExclusiveLock);
+
+	CatalogTupleUpdate(relation, &row->t_self, row);
+	table_close(relation, RowExclusiveLock);
 }
 
 /* Both indexes of pg_depend begin with a class, and the OID in the next column. */

@@ -22,8 +22,8 @@
 #define RAFT_FORM(catalog, tuple)	((Form_##catalog) GETSTRUCT(tuple))
 
 /*
- * The rows (HeapTuple) that match the keys of the index, or all if there are no keys.  Sees what
- * the MVCC snapshot shows, or the newest state if that is NULL.
+ * The rows (HeapTuple) that match the keys, by the index if there is one, or all if there are no
+ * keys.  Sees what the MVCC snapshot shows, or the newest state if that is NULL.
  */
 extern List *raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot);
 
@@ -33,6 +33,18 @@ extern List *raft_catalog_rows(Oid catalog, Oid index, AttrNumber column, Oid va
 
 /* Likewise, all rows. */
 #define raft_catalog_all(oid, snapshot)	raft_catalog_scan(oid, InvalidOid, NULL, 0, snapshot)
+
+/* Likewise, the row of an object that an ObjectAddress can name; NULL if there is none. */
+extern HeapTuple raft_catalog_object(Oid catalog, Oid object, Snapshot snapshot);
+
+/* A copy of an object's row from this syscache.  It must exist; "kind" is for the error. */
+extern HeapTuple raft_catalog_cached(int cache, Oid object, const char *kind);
+
+/* A column of a catalog's row; 0 if it is null. */
+extern Datum raft_catalog_value(Oid catalog, HeapTuple row, AttrNumber column);
+
+/* Stores a changed copy of a row in place of its original. */
+extern void raft_catalog_update(Oid catalog, HeapTuple row);
 
 /* The rows of pg_depend (Form_pg_depend) about what depends on an object or on its columns, now. */
 extern List *raft_catalog_dependents(Oid class_id, Oid object);

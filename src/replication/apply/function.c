@@ -21,6 +21,7 @@
 #include "parser/parse_func.h"
 #include "pgstat.h"
 #include "replication/apply/apply.h"
+#include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
@@ -85,10 +86,8 @@ raft_call_prepare(const char *function)
 	MemoryContext old_context;
 	RaftApplyCall *call;
 	Oid			oid = lookup_function(function);
-	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(oid));
+	HeapTuple	tuple = raft_catalog_cached(PROCOID, oid, "function");
 
-	if (!HeapTupleIsValid(tuple))
-		elog(ERROR, "cache lookup failed for function %u", oid);
 	/* The function may keep data between calls that belongs to the transaction. */
 	old_context = MemoryContextSwitchTo(TopTransactionContext);
 	call = palloc0(sizeof(RaftApplyCall));
@@ -97,7 +96,6 @@ raft_call_prepare(const char *function)
 	call->command_context = AllocSetContextCreate(TopTransactionContext, "raft_pg command",
 												  ALLOCSET_DEFAULT_SIZES);
 	MemoryContextSwitchTo(old_context);
-	ReleaseSysCache(tuple);
 	return call;
 }
 

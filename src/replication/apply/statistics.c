@@ -32,6 +32,7 @@
 #include "replication/indexes/path.h"
 #include "server/group/workers.h"
 #include "storage/bufmgr.h"
+#include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "utils/fmgroids.h"
@@ -98,18 +99,13 @@ raft_statistics_concern(Oid relation)
 List *
 raft_statistics_tables(void)
 {
-	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
-	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
 	List	   *tables = NIL;
-	HeapTuple	tuple;
 
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach_tuple(tuple, raft_catalog_all(RelationRelationId, NULL))
 	{
-		if (is_concerned((Form_pg_class) GETSTRUCT(tuple)))
-			tables = lappend_oid(tables, ((Form_pg_class) GETSTRUCT(tuple))->oid);
+		if (is_concerned(RAFT_FORM(pg_class, tuple)))
+			tables = lappend_oid(tables, RAFT_FORM(pg_class, tuple)->oid);
 	}
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
 	return tables;
 }
 
@@ -117,20 +113,13 @@ raft_statistics_tables(void)
 static bool
 has_statistics(Relation table)
 {
-	Relation	catalog = table_open(StatisticRelationId, AccessShareLock);
-	bool		found = false;
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
-
-	ScanKeyInit(&key, Anum_pg_statistic_starelid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(RelationGetRelid(table)));
-	scan = systable_beginscan(catalog, StatisticRelidAttnumInhIndexId, true, NULL, 1, &key);
-	while (!found && HeapTupleIsValid(tuple = systable_getnext(scan)))
-		found = ((Form_pg_statistic) GETSTRUCT(tuple))->stainherit == table->rd_rel->relhassubclass;
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
-	return found;
+	foreach_tuple(tuple, raft_catalog_rows(StatisticRelationId, StatisticRelidAttnumInhIndexId,
+										   Anum_pg_statistic_starelid, table->rd_id, NULL))
+	{
+		if (RAFT_FORM(pg_statistic, tuple)->stainherit == table->rd_rel->relhassubclass)
+			return true;
+	}
+	return false;
 }
 
 /* The planner assumes that a table which was never analyzed will grow: leave an empty one so. */

@@ -303,22 +303,11 @@ raft_attoptions_strip(Datum options, bool *isnull)
 static bool
 relation_is_versioned(Oid relation)
 {
-	Relation	pg_class = table_open(RelationRelationId, AccessShareLock);
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	row;
-	bool		has_row_type;
+	HeapTuple	row = raft_catalog_object(RelationRelationId, relation, SnapshotSelf);
 
-	ScanKeyInit(&key, Anum_pg_class_oid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(relation));
-	scan = systable_beginscan(pg_class, ClassOidIndexId, true, SnapshotSelf, 1, &key);
-	row = systable_getnext(scan);
 	if (row == NULL)
 		raft_report_corrupted("a column of a relation that does not exist");
-	has_row_type = OidIsValid(RAFT_FORM(pg_class, row)->reltype);
-	systable_endscan(scan);
-	table_close(pg_class, AccessShareLock);
-	return has_row_type && relation >= FirstUnpinnedObjectId;
+	return OidIsValid(RAFT_FORM(pg_class, row)->reltype) && relation >= FirstUnpinnedObjectId;
 }
 
 /*

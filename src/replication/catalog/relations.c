@@ -246,16 +246,15 @@ static HeapTuple
 take_file(RaftRelations *relations, Change *change, HeapTuple row)
 {
 	Change	   *holder = enter(relations, change->holder);
-	List	   *rows = raft_catalog_rows(RelationRelationId, ClassOidIndexId, Anum_pg_class_oid,
-										 change->holder, NULL);
+	HeapTuple	old_row = raft_catalog_object(RelationRelationId, change->holder, NULL);
 	Form_pg_class form = RAFT_FORM(pg_class, row);
-	Form_pg_class old = rows == NIL ? NULL : RAFT_FORM(pg_class, (HeapTuple) linitial(rows));
+	Form_pg_class old = old_row == NULL ? NULL : RAFT_FORM(pg_class, old_row);
 
 	if (!holder->frees_file || old == NULL || old->relkind != form->relkind ||
 		old->relpersistence != form->relpersistence)
 		raft_report_corrupted("a relation that cannot have the file that it names");
 	holder->frees_file = false;
-	row = copy_local_columns(row, linitial(rows));
+	row = copy_local_columns(row, old_row);
 	change->has_new_file = old->reltablespace != form->reltablespace;
 	if (change->has_new_file)
 		move_file(RAFT_FORM(pg_class, row), holder->oid);

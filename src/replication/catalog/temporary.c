@@ -80,11 +80,10 @@ query_rule_of(Oid relation, Snapshot snapshot)
 										   Anum_pg_rewrite_ev_class, relation, snapshot))
 	{
 		Form_pg_rewrite rule = RAFT_FORM(pg_rewrite, tuple);
-		List	   *class = raft_catalog_rows(RelationRelationId, ClassOidIndexId,
-											  Anum_pg_class_oid, relation, snapshot);
+		HeapTuple	class = raft_catalog_object(RelationRelationId, relation, snapshot);
 
-		if (rule->ev_type - '0' == CMD_SELECT && class != NIL &&
-			RAFT_FORM(pg_class, (HeapTuple) linitial(class))->relkind == RELKIND_VIEW)
+		if (rule->ev_type - '0' == CMD_SELECT && class != NULL &&
+			RAFT_FORM(pg_class, class)->relkind == RELKIND_VIEW)
 			return rule->oid;
 	}
 	return InvalidOid;
@@ -110,10 +109,9 @@ search(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
 	check_stack_depth();
 	if (class_id == NamespaceRelationId)
 	{
-		List	   *rows = raft_catalog_rows(NamespaceRelationId, NamespaceOidIndexId,
-											 Anum_pg_namespace_oid, object_id, known->snapshot);
+		HeapTuple	row = raft_catalog_object(NamespaceRelationId, object_id, known->snapshot);
 
-		if (rows != NIL && raft_schema_row_is_temporary(linitial(rows)))
+		if (row != NULL && raft_schema_row_is_temporary(row))
 			return object_id;
 	}
 	foreach_ptr(FormData_pg_depend, needed,

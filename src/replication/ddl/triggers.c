@@ -293,13 +293,9 @@ raft_triggers_utility(const RaftUtility *call)
 static void
 keep_enabled(HeapTuple copy)
 {
-	Relation	catalog;
-
 	CommandCounterIncrement();
-	catalog = table_open(TriggerRelationId, RowExclusiveLock);
 	RAFT_FORM(pg_trigger, copy)->tgenabled = TRIGGER_FIRES_ALWAYS;
-	CatalogTupleUpdate(catalog, &copy->t_self, copy);
-	table_close(catalog, RowExclusiveLock);
+	raft_catalog_update(TriggerRelationId, copy);
 	CommandCounterIncrement();
 }
 

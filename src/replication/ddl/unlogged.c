@@ -18,6 +18,7 @@
 #include "catalog/pg_class.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
 #include "utils/fmgroids.h"
 
 /* Empties a relation if it is an unlogged table. */
@@ -41,16 +42,10 @@ reset(Oid oid)
 void
 raft_unlogged_reset_all(void)
 {
-	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
 	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
 
 	ScanKeyInit(&key, Anum_pg_class_relpersistence, BTEqualStrategyNumber, F_CHAREQ,
 				CharGetDatum(RELPERSISTENCE_UNLOGGED));
-	scan = systable_beginscan(catalog, InvalidOid, false, NULL, 1, &key);
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
-		reset(((Form_pg_class) GETSTRUCT(tuple))->oid);
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
+	foreach_tuple(tuple, raft_catalog_scan(RelationRelationId, InvalidOid, &key, 1, NULL))
+		reset(RAFT_FORM(pg_class, tuple)->oid);
 }

@@ -354,24 +354,20 @@ raft_index_settings_note_defaults(void)
 char *
 raft_index_settings_default(void)
 {
-	Relation	catalog = table_open(DbRoleSettingRelationId, AccessShareLock);
 	List	   *rows = raft_catalog_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
 										 Anum_pg_db_role_setting_setdatabase, MyDatabaseId, NULL);
-	bool		isnull = true;
 	Datum		array = 0;
 	Datum	   *items;
 	int			n = 0;
 	StringInfoData out;
 
 	/* the row for all roles is the first in the index */
-	if (rows != NIL &&
-		((Form_pg_db_role_setting) GETSTRUCT((HeapTuple) linitial(rows)))->setrole == 0)
-		array = heap_getattr(linitial(rows), Anum_pg_db_role_setting_setconfig,
-							 RelationGetDescr(catalog), &isnull);
-	if (!isnull)
+	if (rows != NIL && RAFT_FORM(pg_db_role_setting, (HeapTuple) linitial(rows))->setrole == 0)
+		array = raft_catalog_value(DbRoleSettingRelationId, linitial(rows),
+								   Anum_pg_db_role_setting_setconfig);
+	if (array != 0)
 		deconstruct_array(DatumGetArrayTypeP(array), TEXTOID, -1, false, TYPALIGN_INT, &items,
 						  NULL, &n);
-	table_close(catalog, AccessShareLock);
 	initStringInfo(&out);
 	appendStringInfoString(&out, server_defaults);
 	for (int i = 0; i < n; i++)

@@ -24,6 +24,7 @@
 #include "server/catalog/indexes.h"
 #include "server/catalog/node.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
 #include "utils/inval.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -34,21 +35,14 @@ static bool has_news = false;
 HeapTuple
 raft_index_tuple_copy(Oid index)
 {
-	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
-
-	if (!HeapTupleIsValid(tuple))
-		elog(ERROR, "cache lookup failed for index %u", index);
-	return tuple;
+	return raft_catalog_cached(INDEXRELID, index, "index");
 }
 
 void
 raft_index_tuple_update(HeapTuple tuple)
 {
-	Relation	catalog = table_open(IndexRelationId, RowExclusiveLock);
-
-	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
-	table_close(catalog, RowExclusiveLock);
-	CacheInvalidateRelcacheByRelid(((Form_pg_index) GETSTRUCT(tuple))->indrelid);
+	raft_catalog_update(IndexRelationId, tuple);
+	CacheInvalidateRelcacheByRelid(RAFT_FORM(pg_index, tuple)->indrelid);
 	CommandCounterIncrement();
 }
 

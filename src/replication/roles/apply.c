@@ -213,7 +213,7 @@ take_role(const Applying *applying, RaftRecord *record)
 		move_aside(role, record->name);
 		role = InvalidOid;
 	}
-	(void) raft_store_role(role, record);
+	raft_store_role(role, record);
 	return true;
 }
 
@@ -228,7 +228,7 @@ take_stand_in(const RaftRecord *record)
 		return false;
 	for (const char *option = record->options; *option != '\0'; option++)
 		raft_record_set(stand_in, (RaftRecordOption) *option, *option != RAFT_OPTION_LOGIN);
-	(void) raft_store_role(InvalidOid, stand_in);
+	raft_store_role(InvalidOid, stand_in);
 	return true;
 }
 

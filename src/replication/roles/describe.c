@@ -30,17 +30,6 @@
 
 /* --- catalogs --- */
 
-Datum
-raft_catalog_value(Oid catalog, HeapTuple row, AttrNumber column)
-{
-	Relation	relation = table_open(catalog, AccessShareLock);
-	bool		isnull;
-	Datum		value = heap_getattr(row, column, RelationGetDescr(relation), &isnull);
-
-	table_close(relation, AccessShareLock);
-	return isnull ? (Datum) 0 : value;
-}
-
 Acl *
 raft_catalog_acl(Oid catalog, HeapTuple row, AttrNumber column)
 {
@@ -59,20 +48,11 @@ text_of(Oid catalog, HeapTuple row, AttrNumber column)
 
 /* --- names --- */
 
-static HeapTuple
-find_role(Oid role, Snapshot snapshot)
-{
-	List	   *rows = raft_catalog_rows(AuthIdRelationId, AuthIdOidIndexId, Anum_pg_authid_oid,
-										 role, snapshot);
-
-	return rows == NIL ? NULL : linitial(rows);
-}
-
 /* PostgreSQL 15 can drop the grantor of a membership, which then has no name either. */
 static const char *
 name_of(Oid role, Snapshot snapshot)
 {
-	HeapTuple	row = find_role(role, snapshot);
+	HeapTuple	row = raft_catalog_object(AuthIdRelationId, role, snapshot);
 
 	return row == NULL ? RAFT_NO_ROLE : NameStr(RAFT_FORM(pg_authid, row)->rolname);
 }
@@ -269,7 +249,7 @@ add_login(RaftRecord *whole, HeapTuple row)
 RaftRecord *
 raft_describe_role(Oid role, Snapshot snapshot)
 {
-	HeapTuple	row = find_role(role, snapshot);
+	HeapTuple	row = raft_catalog_object(AuthIdRelationId, role, snapshot);
 	RaftRecord *record;
 
 	if (!OidIsValid(role))
@@ -315,8 +295,7 @@ add_database_settings(RaftRecord *whole, Snapshot snapshot)
 RaftRecord *
 raft_describe_database(Snapshot snapshot)
 {
-	HeapTuple	row = linitial(raft_catalog_rows(DatabaseRelationId, DatabaseOidIndexId,
-												 Anum_pg_database_oid, MyDatabaseId, snapshot));
+	HeapTuple	row = raft_catalog_object(DatabaseRelationId, MyDatabaseId, snapshot);
 	Form_pg_database form = (Form_pg_database) GETSTRUCT(row);
 	RaftRecord *record = raft_record_make(RAFT_RECORD_DATABASE, name_of(form->datdba, snapshot),
 										  "");
@@ -388,7 +367,8 @@ raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
 	for (int i = 0; i < list_length(wanted); i++)
 	{
 		Oid			role = list_nth_oid(wanted, i);
-		HeapTuple	row = enter(described, role) ? find_role(role, snapshot) : NULL;
+		HeapTuple	row = !enter(described, role) ? NULL :
+			raft_catalog_object(AuthIdRelationId, role, snapshot);
 
 		if (row == NULL)
 			continue;

@@ -25,9 +25,6 @@ extern RaftRecord *raft_describe_database(Snapshot snapshot);
 /* Adds a stand-in for each of these roles (OIDs), and for each that the records refer to. */
 extern List *raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot);
 
-/* A column of a catalog's row; 0 if it is null. */
-extern Datum raft_catalog_value(Oid catalog, HeapTuple row, AttrNumber column);
-
 /* A copy of such a column of privileges; NULL if it is null. */
 extern Acl *raft_catalog_acl(Oid catalog, HeapTuple row, AttrNumber column);
 

@@ -343,16 +343,6 @@ store_parameters(Oid grantee, const RaftRecord *old, const RaftRecord *record)
 
 /* --- roles --- */
 
-static HeapTuple
-role_row(Oid role)
-{
-	HeapTuple	row = SearchSysCacheCopy1(AUTHOID, ObjectIdGetDatum(role));
-
-	if (!HeapTupleIsValid(row))
-		elog(ERROR, "cache lookup failed for role %u", role);
-	return row;
-}
-
 static void
 set_attributes(Values *values, const RaftRecord *record)
 {
@@ -394,7 +384,7 @@ attributes_differ(const RaftRecord *a, const RaftRecord *b)
 		raft_record_differs(a, b, RAFT_RECORD_LIMIT);
 }
 
-Oid
+void
 raft_store_role(Oid role, const RaftRecord *record)
 {
 	Values		values = {0};
@@ -402,14 +392,13 @@ raft_store_role(Oid role, const RaftRecord *record)
 	set_attributes(&values, record);
 	if (!OidIsValid(role))
 	{
-		role = set_new_oid(&values, AuthIdRelationId, AuthIdOidIndexId, Anum_pg_authid_oid);
+		(void) set_new_oid(&values, AuthIdRelationId, AuthIdOidIndexId, Anum_pg_authid_oid);
 		set(&values, Anum_pg_authid_rolname,
 			DirectFunctionCall1(namein, CStringGetDatum(record->name)));
 		write_row(AuthIdRelationId, NULL, &values);
 	}
 	else if (attributes_differ(raft_describe_role(role, NULL), record))
-		write_row(AuthIdRelationId, role_row(role), &values);
-	return role;
+		write_row(AuthIdRelationId, raft_catalog_cached(AUTHOID, role, "role"), &values);
 }
 
 void
@@ -432,7 +421,7 @@ raft_store_role_name(Oid role, const char *name)
 	Values		values = {0};
 
 	set(&values, Anum_pg_authid_rolname, DirectFunctionCall1(namein, CStringGetDatum(name)));
-	write_row(AuthIdRelationId, role_row(role), &values);
+	write_row(AuthIdRelationId, raft_catalog_cached(AUTHOID, role, "role"), &values);
 }
 
 void
@@ -441,7 +430,7 @@ raft_store_disable_role(Oid role)
 	const RaftRecord *nothing = raft_record_make(RAFT_RECORD_ROLE, "", "");
 
 	LockSharedObject(AuthIdRelationId, role, 0, AccessExclusiveLock);
-	(void) raft_store_role(role, nothing);
+	raft_store_role(role, nothing);
 	raft_store_role_parts(role, nothing);
 	delete_memberships(AuthMemRoleMemIndexId, Anum_pg_auth_members_roleid, role);
 	DropSetting(InvalidOid, role);
@@ -456,7 +445,7 @@ raft_store_drop_role(Oid role)
 
 	if (checkSharedDependencies(AuthIdRelationId, role, &detail, &log_detail))
 		return false;
-	delete_row(AuthIdRelationId, role_row(role));
+	delete_row(AuthIdRelationId, raft_catalog_cached(AUTHOID, role, "role"));
 	return true;
 }
 
@@ -481,14 +470,12 @@ database_acl(const RaftRecord *record)
 static void
 update_database(Values *values)
 {
-	HeapTuple	row = linitial(raft_catalog_rows(DatabaseRelationId, DatabaseOidIndexId,
-												 Anum_pg_database_oid, MyDatabaseId, NULL));
+	HeapTuple	row = raft_catalog_object(DatabaseRelationId, MyDatabaseId, NULL);
 	Relation	relation = table_open(DatabaseRelationId, RowExclusiveLock);
 	ItemPointerData locked = row->t_self;
 
 	LockTuple(relation, &locked, ExclusiveLock);
-	row = linitial(raft_catalog_rows(DatabaseRelationId, DatabaseOidIndexId, Anum_pg_database_oid,
-									 MyDatabaseId, NULL));
+	row = raft_catalog_object(DatabaseRelationId, MyDatabaseId, NULL);
 	if (!ItemPointerEquals(&row->t_self, &locked))
 		elog(ERROR, "tuple concurrently updated");
 	write_row(DatabaseRelationId, row, values);

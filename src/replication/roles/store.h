@@ -10,8 +10,8 @@
 
 #include "replication/roles/records.h"
 
-/* Sets a role's attributes, password and limits.  InvalidOid creates it.  Returns its OID. */
-extern Oid	raft_store_role(Oid role, const RaftRecord *record);
+/* Sets a role's attributes, password and limits.  InvalidOid creates it. */
+extern void raft_store_role(Oid role, const RaftRecord *record);
 
 /* Sets the rest of a role, or of RAFT_NO_ROLE.  Ignores what refers to a missing role. */
 extern void raft_store_role_parts(Oid role, const RaftRecord *record);

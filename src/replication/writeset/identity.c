@@ -15,6 +15,7 @@
 #include "access/sysattr.h"
 #include "access/xact.h"
 #include "optimizer/optimizer.h"
+#include "replication/indexes/build.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/values.h"
 #include "utils/builtins.h"
@@ -141,16 +142,6 @@ raft_identity_columns(Relation table, bool *is_unique)
 	return *is_unique ? columns : all_columns(table);
 }
 
-/* As stored: RelationGetIndexExpressions() folds constants, calling the owner's functions. */
-static Node *
-stored_expression(Relation index, AttrNumber column)
-{
-	bool		isnull;
-	Datum		tree = SysCacheGetAttr(INDEXRELID, index->rd_indextuple, column, &isnull);
-
-	return isnull ? NULL : stringToNode(TextDatumGetCString(tree));
-}
-
 static Bitmapset *
 add_columns(Bitmapset *columns, Relation index)
 {
@@ -158,8 +149,9 @@ add_columns(Bitmapset *columns, Relation index)
 	int			member = -1;
 
 	columns = bms_join(columns, key_columns(index));
-	pull_varattnos(stored_expression(index, Anum_pg_index_indexprs), 1, &used);
-	pull_varattnos(stored_expression(index, Anum_pg_index_indpred), 1, &used);
+	/* As stored: RelationGetIndexExpressions() folds constants, calling the owner's functions. */
+	pull_varattnos(raft_index_stored_tree(index->rd_indextuple, Anum_pg_index_indexprs), 1, &used);
+	pull_varattnos(raft_index_stored_tree(index->rd_indextuple, Anum_pg_index_indpred), 1, &used);
 	while ((member = bms_next_member(used, member)) >= 0)
 	{
 		/* a reference to the whole row has number 0 */

@@ -123,22 +123,16 @@ raft_is_captured(Oid table)
 List *
 raft_replicated_tables(void)
 {
-	Relation	catalog = table_open(TriggerRelationId, AccessShareLock);
 	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
 	List	   *tables = NIL;
 
 	ScanKeyInit(&key, Anum_pg_trigger_tgfoid, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(capture_function()));
-	scan = systable_beginscan(catalog, InvalidOid, false, NULL, 1, &key);
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach_tuple(tuple, raft_catalog_scan(TriggerRelationId, InvalidOid, &key, 1, NULL))
 	{
 		if (TRIGGER_FOR_INSERT(RAFT_FORM(pg_trigger, tuple)->tgtype))
 			tables = lappend_oid(tables, RAFT_FORM(pg_trigger, tuple)->tgrelid);
 	}
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
 	return tables;
 }
 
@@ -212,10 +206,8 @@ static void
 set_has_triggers(Oid table, bool has_triggers)
 {
 	Relation	catalog = table_open(RelationRelationId, RowExclusiveLock);
-	HeapTuple	tuple = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(table));
+	HeapTuple	tuple = raft_catalog_cached(RELOID, table, "relation");
 
-	if (!HeapTupleIsValid(tuple))
-		elog(ERROR, "cache lookup failed for relation %u", table);
 	if (RAFT_FORM(pg_class, tuple)->relhastriggers == has_triggers)
 		CacheInvalidateRelcacheByTuple(tuple);
 	else

@@ -34,6 +34,7 @@
 #include "replication/writeset/writeset.h"
 #include "server/catalog/named.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
@@ -92,18 +93,13 @@ has_short_cycle(Oid sequence)
 static List *
 find_sequences(bool (*matches) (const FormData_pg_sequence *definition))
 {
-	Relation	catalog = table_open(SequenceRelationId, AccessShareLock);
-	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
 	List	   *sequences = NIL;
-	HeapTuple	tuple;
 
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach_tuple(tuple, raft_catalog_all(SequenceRelationId, NULL))
 	{
-		if (matches((Form_pg_sequence) GETSTRUCT(tuple)))
-			sequences = lappend_oid(sequences, ((Form_pg_sequence) GETSTRUCT(tuple))->seqrelid);
+		if (matches(RAFT_FORM(pg_sequence, tuple)))
+			sequences = lappend_oid(sequences, RAFT_FORM(pg_sequence, tuple)->seqrelid);
 	}
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
 	return sequences;
 }
 

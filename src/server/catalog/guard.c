@@ -34,6 +34,7 @@
 #include "rewrite/rewriteHandler.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/table.h"
+#include "util/catalog_rows.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -61,28 +62,15 @@ owner_changed(Oid class_id, Oid object_id)
 	int			cache = get_object_catcache_oid(class_id);
 	HeapTuple	before;
 	HeapTuple	after;
-	Datum		old_owner;
-	Datum		new_owner;
-	bool		changed = false;
-	bool		isnull;
 
 	if (owner == InvalidAttrNumber || cache < 0)
 		return false;
 
-	before = SearchSysCache1(cache, ObjectIdGetDatum(object_id));
+	before = SearchSysCacheCopy1(cache, ObjectIdGetDatum(object_id));
 	after = raft_altered_tuple(class_id, object_id);
-	if (HeapTupleIsValid(before) && HeapTupleIsValid(after))
-	{
-		Relation	catalog = table_open(class_id, AccessShareLock);
-
-		old_owner = heap_getattr(before, owner, RelationGetDescr(catalog), &isnull);
-		new_owner = heap_getattr(after, owner, RelationGetDescr(catalog), &isnull);
-		changed = DatumGetObjectId(old_owner) != DatumGetObjectId(new_owner);
-		table_close(catalog, AccessShareLock);
-	}
-	if (HeapTupleIsValid(before))
-		ReleaseSysCache(before);
-	return changed;
+	return HeapTupleIsValid(before) && HeapTupleIsValid(after) &&
+		DatumGetObjectId(raft_catalog_value(class_id, before, owner)) !=
+		DatumGetObjectId(raft_catalog_value(class_id, after, owner));
 }
 
 /*
@@ -109,6 +97,14 @@ refuse_alteration(Oid class_id, Oid object_id)
 			 errmsg("cannot alter %s", getObjectDescription(&address, false)),
 			 errdetail("It belongs to extension %s, whose workers rely on it.", RAFT_EXTENSION),
 			 errhint("GRANT, REVOKE, COMMENT and a change of the owner are possible.")));
+}
+
+/* Refuses to alter this relation if it is one of ours.  InvalidOid passes. */
+static void
+check_relation(Oid relation)
+{
+	if (OidIsValid(relation) && raft_is_extension_member(RelationRelationId, relation))
+		refuse_alteration(RelationRelationId, relation);
 }
 
 /* The relation that a new trigger, rule, policy or constraint belongs to; else InvalidOid. */
@@ -140,21 +136,14 @@ relation_of_new(Oid class_id, Oid object_id)
 static void
 check_created(Oid class_id, Oid object_id, int sub_id, const ObjectAccessPostCreate *create)
 {
-	Oid			relation;
-
 	/*
 	 * A new column, trigger, rule, policy or constraint.  The internal triggers of a foreign
 	 * key that references the table are allowed.
 	 */
 	if (class_id == RelationRelationId && sub_id != 0)
-		relation = object_id;
+		check_relation(object_id);
 	else if (create == NULL || !create->is_internal)
-		relation = relation_of_new(class_id, object_id);
-	else
-		return;
-
-	if (OidIsValid(relation) && raft_is_extension_member(RelationRelationId, relation))
-		refuse_alteration(RelationRelationId, relation);
+		check_relation(relation_of_new(class_id, object_id));
 }
 
 static void
@@ -173,12 +162,7 @@ check_altered(Oid class_id, Oid object_id, const ObjectAccessPostAlter *alter)
 							RAFT_EXTENSION)));
 	}
 	else if (class_id == TriggerRelationId || class_id == RewriteRelationId)
-	{
-		Oid			relation = relation_of_new(class_id, object_id);
-
-		if (OidIsValid(relation) && raft_is_extension_member(RelationRelationId, relation))
-			refuse_alteration(RelationRelationId, relation);
-	}
+		check_relation(relation_of_new(class_id, object_id));
 	else if (raft_is_extension_member(class_id, object_id) && !owner_changed(class_id, object_id))
 		refuse_alteration(class_id, object_id);
 }
@@ -316,15 +300,11 @@ static void
 check_statement(Node *statement)
 {
 	RangeVar   *table = altered_table(statement);
-	Oid			relation;
 
 	if (IsA(statement, LockStmt))
 		check_lock((LockStmt *) statement);
-	if (table == NULL)
-		return;
-	relation = RangeVarGetRelid(table, NoLock, true);
-	if (OidIsValid(relation) && raft_is_extension_member(RelationRelationId, relation))
-		refuse_alteration(RelationRelationId, relation);
+	if (table != NULL)
+		check_relation(RangeVarGetRelid(table, NoLock, true));
 }
 
 void

@@ -42,14 +42,9 @@ static HeapTuple
 find_row(Relation relation, Oid index)
 {
 	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
 
 	ScanKeyInit(&key, 1, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(index));
-	scan = systable_beginscan(relation, raft_primary_key(relation), true, SnapshotSelf, 1, &key);
-	tuple = heap_copytuple(systable_getnext(scan));
-	systable_endscan(scan);
-	return tuple;
+	return raft_table_lookup(relation, &key, 1);
 }
 
 static RaftIndexRow

@@ -27,16 +27,17 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
-static bool
-find_row(Relation catalog, Oid index, int n_keys, ScanKey keys, ItemPointer tid)
+static void
+delete_row(Oid table, Oid index, ScanKey keys, int n_keys)
 {
+	Relation	catalog = table_open(table, RowExclusiveLock);
 	SysScanDesc scan = systable_beginscan(catalog, index, true, SnapshotSelf, n_keys, keys);
 	HeapTuple	tuple = systable_getnext(scan);
 
 	if (tuple != NULL)
-		*tid = tuple->t_self;
+		CatalogTupleDelete(catalog, &tuple->t_self);
 	systable_endscan(scan);
-	return tuple != NULL;
+	table_close(catalog, NoLock);
 }
 
 static void
@@ -69,15 +70,11 @@ raft_large_object_create(Oid object, const char *owner, const char *privileges)
 void
 raft_large_object_remove(Oid object)
 {
-	Relation	catalog = table_open(LargeObjectMetadataRelationId, RowExclusiveLock);
 	ScanKeyData key;
-	ItemPointerData tid;
 
 	ScanKeyInit(&key, Anum_pg_largeobject_metadata_oid, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(object));
-	if (find_row(catalog, LargeObjectMetadataOidIndexId, 1, &key, &tid))
-		CatalogTupleDelete(catalog, &tid);
-	table_close(catalog, NoLock);
+	delete_row(LargeObjectMetadataRelationId, LargeObjectMetadataOidIndexId, &key, 1);
 	deleteSharedDependencyRecordsFor(LargeObjectRelationId, object, 0);
 	CommandCounterIncrement();
 }
@@ -112,15 +109,11 @@ raft_large_object_insert_page(Oid object, int32 page, const char *bytes, uint32 
 void
 raft_large_object_delete_page(Oid object, int32 page)
 {
-	Relation	catalog = table_open(LargeObjectRelationId, RowExclusiveLock);
 	ScanKeyData keys[2];
-	ItemPointerData tid;
 
 	ScanKeyInit(&keys[0], Anum_pg_largeobject_loid, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(object));
 	ScanKeyInit(&keys[1], Anum_pg_largeobject_pageno, BTEqualStrategyNumber, F_INT4EQ,
 				Int32GetDatum(page));
-	if (find_row(catalog, LargeObjectLOidPNIndexId, 2, keys, &tid))
-		CatalogTupleDelete(catalog, &tid);
-	table_close(catalog, NoLock);
+	delete_row(LargeObjectRelationId, LargeObjectLOidPNIndexId, keys, lengthof(keys));
 }

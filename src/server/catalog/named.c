@@ -48,18 +48,10 @@ static HeapTuple
 find_row(Relation relation, const char *schema, const char *table)
 {
 	ScanKeyData keys[2];
-	SysScanDesc scan;
-	HeapTuple	tuple;
 
 	set_key(&keys[0], relation, NAMED_SCHEMA, schema);
 	set_key(&keys[1], relation, NAMED_TABLE, table);
-	scan = systable_beginscan(relation, raft_primary_key(relation), true, SnapshotSelf,
-							  lengthof(keys), keys);
-	tuple = systable_getnext(scan);
-	if (tuple != NULL)
-		tuple = heap_copytuple(tuple);
-	systable_endscan(scan);
-	return tuple;
+	return raft_table_lookup(relation, keys, lengthof(keys));
 }
 
 bool

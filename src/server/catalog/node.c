@@ -66,8 +66,12 @@ stage_by_name(const char *name)
 }
 
 static void
-fill_row(const Datum *values, const bool *nulls, RaftNodeRow *row)
+fill_row(Relation relation, HeapTuple tuple, RaftNodeRow *row)
 {
+	Datum		values[RAFT_TABLE_MAX_COLUMNS];
+	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
+
+	raft_table_deform(&raft_node_table, relation, tuple, values, nulls);
 	row->node = TextDatumGetCString(values[NODE_NAME]);
 	row->node_id = (RaftNodeId) DatumGetInt32(values[NODE_ID]);
 	memcpy(row->group_id, DatumGetUUIDP(values[NODE_GROUP])->data, RAFT_GROUP_ID_BYTES);
@@ -87,35 +91,19 @@ fill_row(const Datum *values, const bool *nulls, RaftNodeRow *row)
 	row->removed_at = nulls[NODE_REMOVED_AT] ? 0 : DatumGetTimestampTz(values[NODE_REMOVED_AT]);
 }
 
-static bool
-read_row(Relation relation, Snapshot snapshot, RaftNodeRow *row)
-{
-	TableScanDesc scan = raft_beginscan(relation, snapshot);
-	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
-	Datum		values[RAFT_TABLE_MAX_COLUMNS];
-	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
-	bool		found = tuple != NULL;
-
-	if (found)
-	{
-		raft_table_deform(&raft_node_table, relation, tuple, values, nulls);
-		fill_row(values, nulls, row);
-	}
-	table_endscan(scan);
-	return found;
-}
-
 /* Reads the row as it is now, even if we have just waited for a lock. */
 bool
 raft_node_row_read(RaftNodeRow *row)
 {
 	Relation	relation = raft_table_open(&raft_node_table, AccessShareLock);
 	Snapshot	snapshot = RegisterSnapshot(raft_latest_snapshot());
-	bool		found = read_row(relation, snapshot, row);
+	HeapTuple	tuple = raft_first_row(relation, snapshot);
 
+	if (tuple != NULL)
+		fill_row(relation, tuple, row);
 	UnregisterSnapshot(snapshot);
 	table_close(relation, AccessShareLock);
-	return found;
+	return tuple != NULL;
 }
 
 /* Each writing statement asks, so we cache the answer until raft.node is invalidated. */
@@ -152,15 +140,13 @@ get_column(Relation relation, HeapTuple tuple, int column, Oid type)
 static void
 fill_cache(Relation relation, Snapshot snapshot)
 {
-	TableScanDesc scan = raft_beginscan(relation, snapshot);
-	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
+	HeapTuple	tuple = raft_first_row(relation, snapshot);
 
 	cached_answer = tuple != NULL &&
 		!DatumGetBool(get_column(relation, tuple, NODE_COMMANDS_ONLY, BOOLOID)) &&
 		!DatumGetBool(get_column(relation, tuple, NODE_WITNESS, BOOLOID));
 	cached_stage = !cached_answer ? RAFT_ADOPTION_NONE :
 		stage_by_name(TextDatumGetCString(get_column(relation, tuple, NODE_ADOPTION, TEXTOID)));
-	table_endscan(scan);
 }
 
 /* Takes no transaction snapshot, which would decide what the caller's transaction sees. */
@@ -240,8 +226,7 @@ set_column(int column, Datum value, bool isnull)
 {
 	Relation	relation = raft_table_open(&raft_node_table, RowExclusiveLock);
 	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
-	TableScanDesc scan = raft_beginscan(relation, snapshot);
-	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
+	HeapTuple	tuple = raft_first_row(relation, snapshot);
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
 
@@ -252,7 +237,6 @@ set_column(int column, Datum value, bool isnull)
 		nulls[column] = isnull;
 		(void) raft_table_update(relation, tuple->t_self, values, nulls);
 	}
-	table_endscan(scan);
 	UnregisterSnapshot(snapshot);
 	CacheInvalidateRelcache(relation);
 	CommandCounterIncrement();
@@ -264,12 +248,10 @@ raft_node_row_delete(void)
 {
 	Relation	relation = raft_table_open(&raft_node_table, RowExclusiveLock);
 	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
-	TableScanDesc scan = raft_beginscan(relation, snapshot);
-	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
+	HeapTuple	tuple = raft_first_row(relation, snapshot);
 
 	if (tuple != NULL)
 		simple_heap_delete(relation, &tuple->t_self);
-	table_endscan(scan);
 	UnregisterSnapshot(snapshot);
 	CommandCounterIncrement();
 	table_close(relation, NoLock);

@@ -42,22 +42,19 @@
 static List *
 revoked_routines(Oid schema)
 {
-	Relation	catalog = table_open(InitPrivsRelationId, AccessShareLock);
 	List	   *routines = NIL;
 
 	foreach_tuple(tuple, raft_catalog_all(InitPrivsRelationId, NULL))
 	{
 		Form_pg_init_privs row = (Form_pg_init_privs) GETSTRUCT(tuple);
-		bool		isnull;
-		Datum		initial = heap_getattr(tuple, Anum_pg_init_privs_initprivs,
-										   RelationGetDescr(catalog), &isnull);
+		Datum		initial = raft_catalog_value(InitPrivsRelationId, tuple,
+												 Anum_pg_init_privs_initprivs);
 
 		if (row->classoid == ProcedureRelationId && get_func_namespace(row->objoid) == schema &&
 			aclmask(DatumGetAclP(initial), ACL_ID_PUBLIC, InvalidOid, ACL_EXECUTE, ACLMASK_ANY) &&
 			raft_function_aclcheck(row->objoid, ACL_ID_PUBLIC, ACL_EXECUTE) != ACLCHECK_OK)
 			routines = lappend_oid(routines, row->objoid);
 	}
-	table_close(catalog, AccessShareLock);
 	return routines;
 }
 

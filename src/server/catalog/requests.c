@@ -60,30 +60,23 @@ read_row(Relation relation, HeapTuple tuple, RaftRequest *request)
 }
 
 /* Finds the row of a request, whether it is still valid or not. */
-static bool
-find_row(Relation relation, const pg_uuid_t *id, RaftRequest *request, ItemPointer tid)
+static HeapTuple
+find_row(Relation relation, const pg_uuid_t *id, RaftRequest *request)
 {
 	ScanKeyData key;
-	SysScanDesc scan;
 	HeapTuple	tuple;
 
 	ScanKeyInit(&key, REQUEST_ID + 1, BTEqualStrategyNumber, F_UUID_EQ, UUIDPGetDatum(id));
-	scan = systable_beginscan(relation, raft_primary_key(relation), true, SnapshotSelf, 1, &key);
-	if ((tuple = systable_getnext(scan)) != NULL)
-	{
+	if ((tuple = raft_table_lookup(relation, &key, 1)) != NULL)
 		read_row(relation, tuple, request);
-		*tid = tuple->t_self;
-	}
-	systable_endscan(scan);
-	return tuple != NULL;
+	return tuple;
 }
 
 bool
 raft_request_look(const pg_uuid_t *id, RaftRequest *request)
 {
 	Relation	relation = raft_table_open(&raft_requests_table, AccessShareLock);
-	ItemPointerData tid;
-	bool		found = find_row(relation, id, request, &tid);
+	bool		found = find_row(relation, id, request) != NULL;
 
 	table_close(relation, AccessShareLock);
 	return found;
@@ -93,17 +86,16 @@ bool
 raft_request_find(const pg_uuid_t *id, uint64 now, RaftRequest *request)
 {
 	Relation	relation = raft_table_open(&raft_requests_table, RowExclusiveLock);
-	ItemPointerData tid;
-	bool		found = find_row(relation, id, request, &tid);
+	HeapTuple	tuple = find_row(relation, id, request);
 
-	if (found && request->kept_until <= now)
+	if (tuple != NULL && request->kept_until <= now)
 	{
-		CatalogTupleDelete(relation, &tid);
+		CatalogTupleDelete(relation, &tuple->t_self);
 		CommandCounterIncrement();
-		found = false;
+		tuple = NULL;
 	}
 	table_close(relation, NoLock);
-	return found;
+	return tuple != NULL;
 }
 
 /* Returns the index on the time until which a row is kept. */

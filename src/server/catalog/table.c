@@ -7,6 +7,7 @@
  */
 #include "server/catalog/table.h"
 
+#include "access/genam.h"
 #include "access/heapam.h"
 #include "access/heaptoast.h"
 #include "access/htup_details.h"
@@ -34,7 +35,10 @@
 
 RAFT_SQL_FUNCTION(raft_refuse_change);
 
-static const RaftColumn node_columns[] = {
+/* The last two fields of a RaftTable. */
+#define COLUMNS(...)	lengthof(((RaftColumn[]) {__VA_ARGS__})), (const RaftColumn[]) {__VA_ARGS__}
+
+const RaftTable raft_node_table = {"node", RAFT_DELETE_NOBODY, COLUMNS(
 	{"node", TEXTOID, false},
 	{"node_id", INT4OID, false},
 	{"group_id", UUIDOID, false},
@@ -48,10 +52,10 @@ static const RaftColumn node_columns[] = {
 	{"kept_index", INT8OID, true},
 	{"overwrite", BOOLOID, false},
 	{"commands_only", BOOLOID, false},
-	{"adoption", TEXTOID, false},
-};
+	{"adoption", TEXTOID, false}
+)};
 
-static const RaftColumn applied_columns[] = {
+const RaftTable raft_applied_table = {"applied", RAFT_DELETE_NOBODY, COLUMNS(
 	{"applied_index", INT8OID, false},
 	{"failures", INT8OID, false},
 	{"apply_function", TEXTOID, true},
@@ -60,28 +64,28 @@ static const RaftColumn applied_columns[] = {
 	{"ahead", INT8OID, false},
 	{"next_xid", INT8OID, false},
 	{"xid_epochs", INT8OID, false},
-	{"oldest_chunk", INT8OID, false},
-};
+	{"oldest_chunk", INT8OID, false}
+)};
 
-static const RaftColumn configuration_columns[] = {
+const RaftTable raft_configuration_table = {"configuration", RAFT_DELETE_NOBODY, COLUMNS(
 	{"index", INT8OID, false},
-	{"payload", BYTEAOID, false},
-};
+	{"payload", BYTEAOID, false}
+)};
 
-static const RaftColumn defined_columns[] = {
-	{"index", INT8OID, false},
-};
+const RaftTable raft_defined_table = {"defined", RAFT_DELETE_NOBODY, COLUMNS(
+	{"index", INT8OID, false}
+)};
 
-static const RaftColumn indexes_columns[] = {
+const RaftTable raft_indexes_table = {"indexes", RAFT_DELETE_NOBODY, COLUMNS(
 	{"index", REGCLASSOID, false},
 	{"search_path", TEXTOID, false},
 	{"memory", INT4OID, false},
 	{"settings", TEXTOID, true},
 	{"is_unbuilt", BOOLOID, false},
-	{"error", TEXTOID, true},
-};
+	{"error", TEXTOID, true}
+)};
 
-static const RaftColumn installed_columns[] = {
+const RaftTable raft_installed_table = {"installed", RAFT_DELETE_NOBODY, COLUMNS(
 	{"index", INT8OID, false},
 	{"term", INT8OID, false},
 	{"clock", INT8OID, false},
@@ -89,29 +93,29 @@ static const RaftColumn installed_columns[] = {
 	{"configuration", BYTEAOID, false},
 	{"source_term", INT8OID, false},
 	{"source", TEXTOID, false},
-	{"installed_at", TIMESTAMPTZOID, false},
-};
+	{"installed_at", TIMESTAMPTZOID, false}
+)};
 
-static const RaftColumn failures_columns[] = {
+const RaftTable raft_failures_table = {"failures", RAFT_DELETE_ANYBODY, COLUMNS(
 	{"index", INT8OID, false},
 	{"number", INT8OID, false},
 	{"term", INT8OID, false},
 	{"sqlstate", TEXTOID, false},
 	{"message", TEXTOID, false},
-	{"failed_at", TIMESTAMPTZOID, false},
-};
+	{"failed_at", TIMESTAMPTZOID, false}
+)};
 
-static const RaftColumn named_columns[] = {
+const RaftTable raft_named_table = {"tables", RAFT_DELETE_NOBODY, COLUMNS(
 	{"schema_name", TEXTOID, false},
 	{"table_name", TEXTOID, false},
-	{"added_at", INT8OID, false},
-};
+	{"added_at", INT8OID, false}
+)};
 
-static const RaftColumn roles_columns[] = {
-	{"name", NAMEOID, false},
-};
+const RaftTable raft_roles_table = {"roles", RAFT_DELETE_NOBODY, COLUMNS(
+	{"name", NAMEOID, false}
+)};
 
-static const RaftColumn peers_columns[] = {
+const RaftTable raft_peers_table = {"peers", RAFT_DELETE_SUPERUSER, COLUMNS(
 	{"node_id", INT4OID, false},
 	{"log_id", INT8OID, false},
 	{"first_seen", TIMESTAMPTZOID, false},
@@ -121,78 +125,34 @@ static const RaftColumn peers_columns[] = {
 	{"acknowledged", INT8OID, false},
 	{"term", INT8OID, false},
 	{"major_version", INT4OID, false},
-	{"upgraded_at", INT8OID, false},
-};
+	{"upgraded_at", INT8OID, false}
+)};
 
-static const RaftColumn requests_columns[] = {
+const RaftTable raft_requests_table = {"requests", RAFT_DELETE_NOBODY, COLUMNS(
 	{"request_id", UUIDOID, false},
 	{"index", INT8OID, false},
 	{"sqlstate", TEXTOID, true},
 	{"message", TEXTOID, true},
-	{"kept_until", INT8OID, false},
-};
+	{"kept_until", INT8OID, false}
+)};
 
-static const RaftColumn kept_files_columns[] = {
+const RaftTable raft_kept_files_table = {"kept_files", RAFT_DELETE_NOBODY, COLUMNS(
 	{"tablespace", OIDOID, false},
-	{"file", OIDOID, false},
-};
+	{"file", OIDOID, false}
+)};
 
-static const RaftColumn resets_columns[] = {
+const RaftTable raft_resets_table = {"resets", RAFT_DELETE_NOBODY, COLUMNS(
 	{"incarnation", INT8OID, false},
 	{"reset_at", TIMESTAMPTZOID, false},
-	{"reset_by", NAMEOID, false},
-};
+	{"reset_by", NAMEOID, false}
+)};
 
-static const RaftColumn skips_columns[] = {
+const RaftTable raft_skips_table = {"skips", RAFT_DELETE_NOBODY, COLUMNS(
 	{"index", INT8OID, false},
 	{"decided_at", INT8OID, false},
 	{"executed", BOOLOID, false},
-	{"noted_at", TIMESTAMPTZOID, false},
-};
-
-const RaftTable raft_node_table = {
-	"node", RAFT_DELETE_NOBODY, lengthof(node_columns), node_columns
-};
-const RaftTable raft_applied_table = {
-	"applied", RAFT_DELETE_NOBODY, lengthof(applied_columns), applied_columns
-};
-const RaftTable raft_configuration_table = {
-	"configuration", RAFT_DELETE_NOBODY, lengthof(configuration_columns), configuration_columns
-};
-const RaftTable raft_defined_table = {
-	"defined", RAFT_DELETE_NOBODY, lengthof(defined_columns), defined_columns
-};
-const RaftTable raft_indexes_table = {
-	"indexes", RAFT_DELETE_NOBODY, lengthof(indexes_columns), indexes_columns
-};
-const RaftTable raft_installed_table = {
-	"installed", RAFT_DELETE_NOBODY, lengthof(installed_columns), installed_columns
-};
-const RaftTable raft_failures_table = {
-	"failures", RAFT_DELETE_ANYBODY, lengthof(failures_columns), failures_columns
-};
-const RaftTable raft_named_table = {
-	"tables", RAFT_DELETE_NOBODY, lengthof(named_columns), named_columns
-};
-const RaftTable raft_roles_table = {
-	"roles", RAFT_DELETE_NOBODY, lengthof(roles_columns), roles_columns
-};
-const RaftTable raft_kept_files_table = {
-	"kept_files", RAFT_DELETE_NOBODY, lengthof(kept_files_columns), kept_files_columns
-};
-const RaftTable raft_peers_table = {
-	"peers", RAFT_DELETE_SUPERUSER, lengthof(peers_columns), peers_columns
-};
-const RaftTable raft_requests_table = {
-	"requests", RAFT_DELETE_NOBODY, lengthof(requests_columns), requests_columns
-};
-const RaftTable raft_resets_table = {
-	"resets", RAFT_DELETE_NOBODY, lengthof(resets_columns), resets_columns
-};
-
-const RaftTable raft_skips_table = {
-	"skips", RAFT_DELETE_NOBODY, lengthof(skips_columns), skips_columns
-};
+	{"noted_at", TIMESTAMPTZOID, false}
+)};
 
 static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_named_table,
@@ -419,11 +379,20 @@ HeapTuple
 raft_first_row(Relation relation, Snapshot snapshot)
 {
 	TableScanDesc scan = raft_beginscan(relation, snapshot);
-	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
+	HeapTuple	tuple = heap_copytuple(heap_getnext(scan, ForwardScanDirection));
 
-	if (tuple != NULL)
-		tuple = heap_copytuple(tuple);
 	table_endscan(scan);
+	return tuple;
+}
+
+HeapTuple
+raft_table_lookup(Relation relation, ScanKey keys, int n_keys)
+{
+	SysScanDesc scan = systable_beginscan(relation, raft_primary_key(relation), true, SnapshotSelf,
+										  n_keys, keys);
+	HeapTuple	tuple = heap_copytuple(systable_getnext(scan));
+
+	systable_endscan(scan);
 	return tuple;
 }
 
@@ -518,8 +487,5 @@ raft_refuse_change(PG_FUNCTION_ARGS)
 HeapTuple
 raft_altered_tuple(Oid class_id, Oid object_id)
 {
-	List	   *rows = raft_catalog_rows(class_id, get_object_oid_index(class_id),
-										 get_object_attnum_oid(class_id), object_id, SnapshotSelf);
-
-	return rows == NIL ? NULL : linitial(rows);
+	return raft_catalog_object(class_id, object_id, SnapshotSelf);
 }

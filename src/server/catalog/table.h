@@ -16,6 +16,7 @@
 #include "raft_pg.h"
 
 #include "access/htup.h"
+#include "access/skey.h"
 #include "storage/lockdefs.h"
 #include "utils/relcache.h"
 #include "utils/snapshot.h"
@@ -96,6 +97,9 @@ extern Snapshot raft_latest_snapshot(void);
 
 /* The first row that the snapshot sees; the caller frees the copy.  NULL if there is none. */
 extern HeapTuple raft_first_row(Relation relation, Snapshot snapshot);
+
+/* Likewise the row with this primary key, by SnapshotSelf. */
+extern HeapTuple raft_table_lookup(Relation relation, ScanKey keys, int n_keys);
 
 /* Copies the only row, which has no nulls, by the transaction's snapshot; false if none. */
 extern bool raft_table_read_row(const RaftTable *table, Datum *values);

@@ -21,6 +21,7 @@
 #include "port/pg_bswap.h"
 #include "server/catalog/node.h"
 #include "server/net/environment.h"
+#include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/syscache.h"
 
@@ -52,11 +53,8 @@ append_locale_name(StringInfo out, const char *name)
 char *
 raft_environment(void)
 {
-	HeapTuple	tuple = SearchSysCache1(DATABASEOID, ObjectIdGetDatum(MyDatabaseId));
+	HeapTuple	tuple = raft_catalog_cached(DATABASEOID, MyDatabaseId, "database");
 	StringInfoData out;
-
-	if (!HeapTupleIsValid(tuple))
-		elog(ERROR, "cache lookup failed for database %u", MyDatabaseId);
 
 	initStringInfo(&out);
 	appendStringInfo(&out, "encoding %s, locale provider \"%c\"", GetDatabaseEncodingName(),
@@ -72,7 +70,6 @@ raft_environment(void)
 		append_locale_name(&out, TextDatumGetCString(value));
 		appendStringInfoChar(&out, '"');
 	}
-	ReleaseSysCache(tuple);
 
 	/* values travel as they are stored, so this must be equal, as it must for pg_upgrade */
 	if (pg_hton16(1) == 1)

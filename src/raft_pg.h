@@ -11,6 +11,7 @@
 #include "postgres.h"
 #include "fmgr.h"
 #include "utils/hsearch.h"
+#include "utils/memutils.h"
 
 #include "util/compat.h"
 #include "raft/core/raft.h"
@@ -62,6 +63,18 @@ extern void raft_wait_latch(long timeout_ms, uint32 wait_event);
 /* Creates a hash table whose keys are compared as bytes.  It can grow beyond n_entries. */
 extern HTAB *raft_hash_create(const char *name, int n_entries, Size key_size, Size entry_size,
 							  MemoryContext context);
+
+/* Creates a memory context below the current one.  The second macro also switches to it. */
+#define raft_context_create(name) \
+	AllocSetContextCreate(CurrentMemoryContext, name, ALLOCSET_DEFAULT_SIZES)
+#define raft_context_enter(name) \
+	(MemoryContextSwitchTo(raft_context_create(name)), CurrentMemoryContext)
+
+/* Switches back to the parent of such a context, and deletes the context. */
+extern void raft_context_leave(MemoryContext context);
+
+/* Copies as many whole characters of a string as fit into "size" bytes.  NULL counts as "". */
+extern void raft_copy_text(char *to, Size size, const char *from);
 
 /* Loops over a list of HeapTuple. */
 #define foreach_tuple(tuple, list)	foreach_ptr(HeapTupleData, tuple, list)

@@ -93,8 +93,7 @@ scan_catalogs(CatalogPass *pass)
 
 	pass->temporary = raft_temporary_begin(snapshot);
 	pass->unbuilt = raft_index_rows_unbuilt(snapshot);
-	pass->row_context =
-		AllocSetContextCreate(CurrentMemoryContext, "raft_pg row", ALLOCSET_DEFAULT_SIZES);
+	pass->row_context = raft_context_create("raft_pg row");
 	foreach_ptr(const RaftCatalog, catalog, raft_catalogs_all())
 	{
 		Relation	relation = table_open(catalog->oid, AccessShareLock);

@@ -84,22 +84,19 @@ add_rows(Oid table, RaftChecksum *sum)
 	TupleDesc	descriptor = RelationGetDescr(raft_historic_scan_relation(scan));
 	Column	   *columns = palloc(sizeof(Column) * Max(descriptor->natts, 1));
 	int			n = find_columns(descriptor, columns);
-	MemoryContext row_context =
-		AllocSetContextCreate(CurrentMemoryContext, "raft_pg row", ALLOCSET_DEFAULT_SIZES);
-	MemoryContext old_context;
+	MemoryContext row_context = raft_context_create("raft_pg row");
 	TupleTableSlot *slot;
 	StringInfoData bytes;
 
 	initStringInfo(&bytes);
-	old_context = MemoryContextSwitchTo(row_context);
+	MemoryContextSwitchTo(row_context);
 	while ((slot = raft_historic_scan_next(scan)) != NULL)
 	{
 		sum->rows++;
 		sum->value += hash_row(slot, columns, n, &bytes);
 		MemoryContextReset(row_context);
 	}
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(row_context);
+	raft_context_leave(row_context);
 	raft_historic_scan_end(scan);
 }
 

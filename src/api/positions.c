@@ -83,8 +83,7 @@ raft_positions_read(RaftGroup *group, RaftIndex index)
 {
 	RaftPositions *positions = palloc0(sizeof(RaftPositions));
 	RaftLogReader *reader = raft_log_reader_create(group->log, group->log_file);
-	MemoryContext scratch =
-		AllocSetContextCreate(CurrentMemoryContext, "raft_pg positions", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext scratch = raft_context_create("raft_pg positions");
 	RaftIndex	next;
 	RaftIndex	last;
 

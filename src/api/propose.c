@@ -150,12 +150,9 @@ propose_applied(RaftGroup *group, uint8 kind, const char *data, Size size, long 
 RaftEntry
 raft_read_entry(RaftGroup *group, RaftIndex index)
 {
-	RaftLogReader *reader = raft_log_reader_create(group->log, group->log_file);
-	StringInfoData record;
 	RaftEntry	entry;
 
-	initStringInfo(&record);
-	if (!raft_log_read_entry(reader, index, &record, &entry))
+	if (!raft_log_get_entry(group->log, group->log_file, index, &entry))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("could not read entry %llu from the log of this node",

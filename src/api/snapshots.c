@@ -123,12 +123,6 @@ interval_of(TimestampTz from, TimestampTz to)
 	return IntervalPGetDatum(interval);
 }
 
-static void
-put_row(ReturnSetInfo *result, Datum *values, bool *nulls)
-{
-	tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
-}
-
 /* By the speed so far, if there is one. */
 static void
 set_remaining(const RaftSnapshotStatus *status, TimestampTz now, Datum *values, bool *nulls)
@@ -170,7 +164,7 @@ put_received(ReturnSetInfo *result, const RaftSnapshotStatus *status, TimestampT
 	nulls[ROW_ERROR] = nulls[ROW_ERROR_TIME] = status->error.sqlstate == 0;
 	values[ROW_ERROR] = CStringGetTextDatum(status->error.message);
 	values[ROW_ERROR_TIME] = TimestampTzGetDatum(status->failed_at);
-	put_row(result, values, nulls);
+	tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
 }
 
 /* Only the reader knows how far it is. */
@@ -190,7 +184,7 @@ put_served(ReturnSetInfo *result, const RaftServed *served, TimestampTz now)
 	values[ROW_INDEX] = Int64GetDatum((int64) served->index);
 	values[ROW_STARTED] = TimestampTzGetDatum(served->since);
 	values[ROW_ELAPSED] = interval_of(served->since, now);
-	put_row(result, values, nulls);
+	tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
 }
 
 Datum

@@ -82,12 +82,12 @@ add_lag(Row *row, RaftGroup *group, const RaftGroupStatus *status, RaftIndex rea
 		RaftIndex goal)
 {
 	Interval   *age = palloc0(sizeof(Interval));
-	uint64		clock;
+	RaftEntry	first;
 	bool		found = reached < goal &&
-		raft_log_entry_clock(group->log, group->log_file, reached + 1, &clock);
+		raft_log_get_entry(group->log, group->log_file, reached + 1, &first);
 
 	if (found)
-		age->time = Max((int64) (raft_now() + status->clock_offset - clock), 0);
+		age->time = Max((int64) (raft_now() + status->clock_offset - first.clock), 0);
 	add_number(row, goal - Min(reached, goal));
 	add(row, IntervalPGetDatum(age), reached < goal && !found);
 }
@@ -253,20 +253,17 @@ static void
 add_lock_wait(Row *row, RaftGroup *group)
 {
 	RaftLockWait wait;
-	Datum	   *pids;
+	ArrayBuildState *pids = NULL;
 
 	if (!raft_applier_waits(group, &wait))
 	{
 		add_nulls(row, 3);
 		return;
 	}
-	pids = palloc(sizeof(Datum) * wait.n);
-	for (int i = 0; i < wait.n; i++)
-		pids[i] = Int32GetDatum(wait.pids[i]);
+	foreach_int(pid, wait.pids)
+		pids = accumArrayResult(pids, Int32GetDatum(pid), false, INT4OID, CurrentMemoryContext);
 	add_text(row, raft_lock_object(group, &wait));
-	add(row,
-		PointerGetDatum(construct_array(pids, wait.n, INT4OID, sizeof(int32), true, TYPALIGN_INT)),
-		false);
+	add(row, makeArrayResult(pids, CurrentMemoryContext), false);
 	add_time(row, wait.since);
 }
 

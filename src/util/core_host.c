@@ -3,7 +3,7 @@
  * core_host.c
  *	  What the core requires of its host: a clock, a checksum, and a way to stop
  *	  when it reaches an impossible state.  Also deadlines on that clock, waiting for them,
- *	  and hash tables.
+ *	  hash tables, memory contexts, and copying text.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,6 +12,7 @@
 #include <limits.h>
 #include <time.h>
 
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
 #include "port/pg_crc32c.h"
@@ -145,4 +146,19 @@ raft_hash_create(const char *name, int n_entries, Size key_size, Size entry_size
 	HASHCTL		control = {.keysize = key_size,.entrysize = entry_size,.hcxt = context};
 
 	return hash_create(name, n_entries, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+}
+
+void
+raft_context_leave(MemoryContext context)
+{
+	MemoryContextSwitchTo(MemoryContextGetParent(context));
+	MemoryContextDelete(context);
+}
+
+void
+raft_copy_text(char *to, Size size, const char *from)
+{
+	if (from == NULL)
+		from = "";
+	strlcpy(to, from, pg_mbcliplen(from, strlen(from), size - 1) + 1);
 }

@@ -241,8 +241,7 @@ begin_loading(Relation table)
 	Loading    *loading = palloc0(sizeof(Loading));
 
 	loading->table = table;
-	loading->batch_context =
-		AllocSetContextCreate(CurrentMemoryContext, "raft_pg rows", ALLOCSET_DEFAULT_SIZES);
+	loading->batch_context = raft_context_create("raft_pg rows");
 	loading->bulk = GetBulkInsertState();
 	return loading;
 }

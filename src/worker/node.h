@@ -400,9 +400,6 @@ extern uint64 raft_node_history_bytes(RaftNode *node);
 /* Returns the bytes that proposals of this kind may use, in our log and in those of a quorum. */
 extern uint64 raft_node_proposal_room(RaftNode *node, uint8 kind);
 
-/* Returns the same for the logs of a quorum alone, and for the kinds without a reserve. */
-extern uint64 raft_node_quorum_room(RaftNode *node);
-
 /* Returns true if a proposal of this kind and size should wait until a quorum has room for it. */
 extern bool raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes);
 

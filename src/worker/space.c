@@ -84,9 +84,12 @@ may_use_reserve(uint8 kind)
 	return kind == RAFT_ENTRY_CONFIG || kind == RAFT_ENTRY_SKIP || kind == RAFT_ENTRY_RELEASE;
 }
 
-/* The logs of the others may be smaller than ours, so we leave them only the smallest reserve. */
-uint64
-raft_node_quorum_room(RaftNode *node)
+/*
+ * Returns the bytes that proposals without a reserve may use in the logs of a quorum.  These may be
+ * smaller than ours, so we leave them only the smallest reserve.
+ */
+static uint64
+quorum_room(RaftNode *node)
 {
 	uint64		room = raft_core_quorum_room(node->core, node->oldest_chunk == 0);
 
@@ -98,13 +101,13 @@ raft_node_proposal_room(RaftNode *node, uint8 kind)
 {
 	if (may_use_reserve(kind))
 		return raft_node_receive_room(node);
-	return Min(own_room(node), raft_node_quorum_room(node));
+	return Min(own_room(node), quorum_room(node));
 }
 
 uint64
 raft_node_batch_room(RaftNode *node)
 {
-	uint64		room = raft_node_quorum_room(node);
+	uint64		room = quorum_room(node);
 
 	return node->role == RAFT_LEADER && raft_log_is_growing(node->writer) ?
 		Min(room, own_room(node)) : room;
@@ -132,9 +135,9 @@ raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes)
 		return false;
 	if (bytes > own_room(node))
 		return raft_log_is_growing(node->writer);
-	if (bytes <= raft_node_quorum_room(node))
+	if (bytes <= quorum_room(node))
 		return false;
-	if (node->short_of <= raft_node_quorum_room(node))	/* a new shortage */
+	if (node->short_of <= quorum_room(node))	/* a new shortage */
 	{
 		node->short_of = bytes;
 		node->short_since = node->now;
@@ -145,7 +148,7 @@ raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes)
 bool
 raft_node_quorum_stays_full(RaftNode *node)
 {
-	return node->short_of > raft_node_quorum_room(node) &&
+	return node->short_of > quorum_room(node) &&
 		node->now + (node->now - node->short_since) >= end_of_patience(node, node->short_since);
 }
 
@@ -175,7 +178,7 @@ raft_node_watch_quorum_room(RaftNode *node)
 	const RaftStatus *status = &node->published;
 	bool		stalled;
 
-	if (node->short_of != 0 && node->short_of <= raft_node_quorum_room(node))
+	if (node->short_of != 0 && node->short_of <= quorum_room(node))
 		node->short_of = 0;
 	if (!commit_needs_room(status, node->now) || status->commit != node->stalled_at)
 	{

@@ -571,9 +571,8 @@ static void
 applier_loop(Applier *applier)
 {
 	uint32		wait_event = raft_wait_event("RaftApplierMain");
-	ErrorContextCallback context = {.callback = raft_group_error_context,.arg = applier->group};
+	ErrorContextCallback context = {error_context_stack, raft_group_error_context, applier->group};
 
-	context.previous = error_context_stack;
 	error_context_stack = &context;
 	for (;;)
 	{

@@ -40,6 +40,15 @@ StaticAssertDecl(MAX_ENTRIES > RAFT_COMMIT_GROUP_MAX && MAX_BYTES >= 2 * RAFT_CO
 /* After this time, end the transaction, because proposers wait for its commit. */
 #define MAX_MILLISECONDS		50
 
+void
+raft_report_damaged_entry(RaftIndex index, const char *detail)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_DATA_CORRUPTED),
+			 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
+			 errdetail_internal("%s", detail)));
+}
+
 /* The C library would return so much memory to the kernel after each batch, and ask for it anew. */
 static StringInfo
 empty_records(void)
@@ -77,12 +86,8 @@ decode_batch(StringInfo records, const RaftDecisions *decisions, RaftIndex first
 									records->len - offset, records->len - offset,
 									&index, &batch->entries[i].entry, &length);
 		if (result != RAFT_DECODE_OK || index != first + i)
-			ereport(ERROR,
-					(errcode(ERRCODE_DATA_CORRUPTED),
-					 errmsg("entry %llu of the log is damaged", (unsigned long long) (first + i)),
-					 errdetail_internal("%s", result == RAFT_DECODE_OK ?
-										"It contains another index." :
-										raft_decode_message(result))));
+			raft_report_damaged_entry(first + i, result != RAFT_DECODE_OK ?
+									  raft_decode_message(result) : "It contains another index.");
 		batch->entries[i].xid = raft_record_xid((const uint8 *) records->data + offset);
 		kind = raft_kind_find(batch->entries[i].entry.kind);
 		if (kind->prepare)
@@ -140,11 +145,8 @@ apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
 	const RaftKind *kind = raft_kind_find(item->entry.kind);
 	unsigned long long context_index = index;
-	ErrorContextCallback callback;
+	ErrorContextCallback callback = {error_context_stack, entry_context_callback, &context_index};
 
-	callback.callback = entry_context_callback;
-	callback.arg = &context_index;
-	callback.previous = error_context_stack;
 	error_context_stack = &callback;
 	run->batch->current = index;
 

@@ -22,6 +22,7 @@
 #include <signal.h>
 
 #include "catalog/pg_type.h"
+#include "replication/indexes/writers.h"
 #include "replication/order/applying.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/shared.h"
@@ -100,19 +101,6 @@ awaited_lock(int pid, LOCKTAG *tag)
 	return false;
 }
 
-static void
-get_blockers(int pid, RaftLockWait *wait)
-{
-	Datum		array = DirectFunctionCall1(pg_blocking_pids, Int32GetDatum(pid));
-	Datum	   *pids;
-
-	deconstruct_array(DatumGetArrayTypeP(array), INT4OID, sizeof(int32), true, TYPALIGN_INT,
-					  &pids, NULL, &wait->n);
-	wait->pids = palloc(sizeof(int) * Max(wait->n, 1));
-	for (int i = 0; i < wait->n; i++)
-		wait->pids[i] = DatumGetInt32(pids[i]);
-}
-
 bool
 raft_applier_waits(RaftGroup *group, RaftLockWait *wait)
 {
@@ -121,8 +109,8 @@ raft_applier_waits(RaftGroup *group, RaftLockWait *wait)
 	/* check without a lock first: most of the time the applier is not waiting */
 	if (!raft_process_waits(pid, &wait->since) || !awaited_lock(pid, &wait->tag))
 		return false;
-	get_blockers(pid, wait);
-	return wait->n > 0;
+	wait->pids = raft_blocking_pids(pid);
+	return wait->pids != NIL;
 }
 
 bool
@@ -226,14 +214,15 @@ raft_lock_object(RaftGroup *group, const RaftLockWait *wait)
 static void
 append_blockers(StringInfo text, const RaftLockWait *wait)
 {
-	for (int i = 0; i < wait->n; i++)
+	const char *separator = "";
+
+	foreach_int(pid, wait->pids)
 	{
-		if (i > 0)
-			appendStringInfoString(text, ", ");
-		if (wait->pids[i] == 0)
-			appendStringInfoString(text, "a prepared transaction");
+		if (pid == 0)
+			appendStringInfo(text, "%sa prepared transaction", separator);
 		else
-			appendStringInfo(text, "process %d", wait->pids[i]);
+			appendStringInfo(text, "%sprocess %d", separator, pid);
+		separator = ", ";
 	}
 }
 
@@ -331,14 +320,13 @@ end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, R
 static void
 end_blockers(RaftGroup *group, Watch *watch, const RaftLockWait *wait, Reason reason)
 {
-	for (int i = 0; i < wait->n; i++)
+	foreach_int(pid, wait->pids)
 	{
 		/* a cancel is enough for a session in COMMIT, which looks for a definite answer first */
-		if (reason == REASON_NEW_LEADER && wait->pids[i] != 0 &&
-			raft_order_is_waiting(group, wait->pids[i]))
+		if (reason == REASON_NEW_LEADER && pid != 0 && raft_order_is_waiting(group, pid))
 			continue;
-		if (wait->pids[i] != 0)
-			end_blocker(group, watch, wait, wait->pids[i], reason);
+		if (pid != 0)
+			end_blocker(group, watch, wait, pid, reason);
 		else if (!watch->reported)
 		{
 			watch->reported = true;
@@ -352,14 +340,12 @@ end_blockers(RaftGroup *group, Watch *watch, const RaftLockWait *wait, Reason re
 static bool
 waits_in_commit_order(RaftGroup *group, int pid, int depth)
 {
-	RaftLockWait wait;
 	bool		found = raft_order_is_waiting(group, pid);
 
 	if (found || depth == 0)
 		return found;
-	get_blockers(pid, &wait);
-	for (int i = 0; i < wait.n && !found; i++)
-		found = wait.pids[i] != 0 && waits_in_commit_order(group, wait.pids[i], depth - 1);
+	foreach_int(blocker, raft_blocking_pids(pid))
+		found = found || (blocker != 0 && waits_in_commit_order(group, blocker, depth - 1));
 	return found;
 }
 
@@ -371,11 +357,11 @@ waits_in_commit_order(RaftGroup *group, int pid, int depth)
 static void
 cancel_waiting(RaftGroup *group, Watch *watch, const RaftLockWait *wait)
 {
-	for (int i = 0; i < wait->n; i++)
+	foreach_int(pid, wait->pids)
 	{
-		if (wait->pids[i] != 0 && find_blocker(watch, wait->pids[i]) == NULL &&
-			waits_in_commit_order(group, wait->pids[i], MAX_CHAIN))
-			end_blocker(group, watch, wait, wait->pids[i], REASON_DEADLOCK);
+		if (pid != 0 && find_blocker(watch, pid) == NULL &&
+			waits_in_commit_order(group, pid, MAX_CHAIN))
+			end_blocker(group, watch, wait, pid, REASON_DEADLOCK);
 	}
 }
 
@@ -385,12 +371,8 @@ cancel_builder(RaftGroup *group, const RaftLockWait *wait)
 {
 	int			pid = (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE);
 
-	for (int i = 0; i < wait->n && pid != 0 && raft_group_building(group); i++)
-	{
-		if (wait->pids[i] == pid)
-			return kill(pid, SIGINT) == 0;
-	}
-	return false;
+	return pid != 0 && raft_group_building(group) && list_member_int(wait->pids, pid) &&
+		kill(pid, SIGINT) == 0;
 }
 
 static void
@@ -407,7 +389,7 @@ check_wait(RaftGroup *group, Watch *watch)
 	if (watch->seen != 0)
 		watch->waited += now - watch->seen;
 	watch->seen = now;
-	if (cancel_builder(group, &wait) && wait.n == 1)
+	if (cancel_builder(group, &wait) && list_length(wait.pids) == 1)
 		return;
 	cancel_waiting(group, watch, &wait);
 	if (raft_max_apply_delay_ms >= 0 && watch->waited >= (RaftTime) raft_max_apply_delay_ms * 1000)
@@ -422,7 +404,6 @@ raft_watch_applier(RaftGroup *group, int n, bool (*may_fail) (int pid))
 	RaftTime	batch = raft_applying_since(group);
 	Watch	   *watch;
 	MemoryContext context;
-	MemoryContext old_context;
 
 	if (watches == NULL)
 		watches = MemoryContextAllocZero(TopMemoryContext, sizeof(Watch) * raft_max_groups);
@@ -437,9 +418,7 @@ raft_watch_applier(RaftGroup *group, int n, bool (*may_fail) (int pid))
 	if (batch == 0 || raft_now() < batch + raft_watch_interval(group))
 		return;
 
-	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg watch", ALLOCSET_SMALL_SIZES);
-	old_context = MemoryContextSwitchTo(context);
+	context = raft_context_enter("raft_pg watch");
 	check_wait(group, watch);
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+	raft_context_leave(context);
 }

@@ -16,8 +16,8 @@ typedef struct RaftLockWait
 {
 	LOCKTAG		tag;
 	TimestampTz since;			/* 0 = unknown */
-	int			n;				/* processes that hold the lock or are ahead in its queue */
-	int		   *pids;			/* palloc'd; 0 = a prepared transaction */
+	List	   *pids;			/* processes that hold the lock or are ahead in its queue; 0 = a
+								 * prepared transaction */
 } RaftLockWait;
 
 /* Returns false if the applier is not waiting for a lock. */

@@ -300,12 +300,9 @@ build_due(RaftGroup *group)
 long
 raft_builder_run(RaftGroup *group)
 {
-	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg builder",
-												  ALLOCSET_SMALL_SIZES);
-	MemoryContext old_context = MemoryContextSwitchTo(context);
+	MemoryContext context = raft_context_enter("raft_pg builder");
 	long		timeout = build_due(group);
 
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+	raft_context_leave(context);
 	return timeout;
 }

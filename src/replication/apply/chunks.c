@@ -27,10 +27,7 @@ raft_chunks_track(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 
 	if (entry->kind == RAFT_ENTRY_CHUNK ? entry->size < RAFT_CHUNK_HEAD :
 		entry->kind == RAFT_ENTRY_RELEASE && entry->size != RAFT_RELEASE_BYTES)
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
-				 errdetail("It has the wrong size for its kind.")));
+		raft_report_damaged_entry(index, "It has the wrong size for its kind.");
 	run->applied.oldest_chunk = raft_oldest_chunk_after(run->applied.oldest_chunk, index, entry);
 	if (run->applied.oldest_chunk == 0)
 		raft_parallel_stop(NULL);

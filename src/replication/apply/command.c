@@ -104,10 +104,7 @@ void
 raft_request_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions)
 {
 	if (item->entry.size < RAFT_REQUEST_HEAD)
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
-				 errdetail("It has no request id.")));
+		raft_report_damaged_entry(index, "It has no request id.");
 	item->request = item->entry.data;
 	item->entry.data += RAFT_REQUEST_HEAD;
 	item->entry.size -= RAFT_REQUEST_HEAD;

@@ -44,6 +44,9 @@ extern const RaftKind *raft_kind_find(uint8 kind);
 
 /* --- batch.c --- */
 
+/* Raises ERROR XX001. */
+pg_noreturn extern void raft_report_damaged_entry(RaftIndex index, const char *detail);
+
 /* Advances raft.applied from the index "stored" to that of the n-th entry of the batch. */
 extern void raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored);
 

@@ -45,8 +45,6 @@ raft_retry_schedule(Applier *applier)
 {
 	ErrorData  *error;
 	RaftIndex	culprit;
-	const char *message;
-	Size		length;
 
 	raft_worker_end_if_asked();
 
@@ -68,13 +66,11 @@ raft_retry_schedule(Applier *applier)
 	applier->retry_at = raft_deadline_in(raft_injected("no_retry") ? INT_MAX : applier->backoff_ms);
 	applier->loaded = false;
 
-	message = error->message ? error->message : "";
-	length = pg_mbcliplen(message, strlen(message), sizeof(applier->status.last_error) - 1);
 	applier->status.retries++;
 	applier->status.last_error_code = error->sqlerrcode;
 	applier->status.last_error_time = GetCurrentTimestamp();
 	applier->status.error_index = culprit;
-	strlcpy(applier->status.last_error, message, length + 1);
+	raft_copy_text(applier->status.last_error, sizeof(applier->status.last_error), error->message);
 	raft_group_set_applier(applier->group, &applier->status);
 	raft_applying_failed(applier->group);
 	ConditionVariableBroadcast(&applier->group->applied_cv);	/* for raft_skip() */

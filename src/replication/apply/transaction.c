@@ -41,10 +41,7 @@ begin_request(const RaftSegment *segment, RaftIndex index, const RaftEntry *entr
 	RaftRequest request;
 
 	if (segment->size != RAFT_REQUEST_HEAD)
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
-				 errdetail("It has no valid request id.")));
+		raft_report_damaged_entry(index, "It has no valid request id.");
 	return raft_request_begin((const uint8 *) segment->data, index, entry->clock, &request);
 }
 

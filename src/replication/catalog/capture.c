@@ -359,9 +359,7 @@ send_stand_ins(StringInfo out, const List *rows)
 static void
 send_rows(Output *output, bool are_new)
 {
-	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg catalog row",
-												  ALLOCSET_DEFAULT_SIZES);
-	MemoryContext old_context = MemoryContextSwitchTo(context);
+	MemoryContext context = raft_context_enter("raft_pg catalog row");
 
 	foreach_ptr(const RaftChange, change, captured->rows)
 	{
@@ -371,8 +369,7 @@ send_rows(Output *output, bool are_new)
 			raft_row_send_key(begin_record(output, RAFT_CATALOG_OLD), change->catalog, change->row);
 		MemoryContextReset(context);
 	}
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+	raft_context_leave(context);
 }
 
 void

@@ -144,8 +144,7 @@ visit_rows(const RaftCatalog *catalog, Snapshot snapshot,
 {
 	Relation	relation = table_open(catalog->oid, AccessShareLock);
 	SysScanDesc scan = systable_beginscan(relation, InvalidOid, false, snapshot, 0, NULL);
-	MemoryContext context =
-		AllocSetContextCreate(CurrentMemoryContext, "raft_pg catalog row", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext context = raft_context_create("raft_pg catalog row");
 	HeapTuple	row;
 
 	while (HeapTupleIsValid(row = systable_getnext(scan)))
@@ -345,12 +344,10 @@ delete_row(void *argument, const RaftCatalog *catalog, HeapTuple row)
 static void
 end_catalog(RaftMerge *merge)
 {
-	MemoryContext context =
-		AllocSetContextCreate(CurrentMemoryContext, "raft_pg new row", ALLOCSET_DEFAULT_SIZES);
-	MemoryContext old_context;
+	MemoryContext context = raft_context_create("raft_pg new row");
 
 	visit_rows(linitial(merge->catalogs), merge->snapshot, delete_row, merge);
-	old_context = MemoryContextSwitchTo(context);
+	MemoryContextSwitchTo(context);
 	for (uint64 offset = 0; offset < raft_spill_size(merge->waiting); MemoryContextReset(context))
 	{
 		RaftRow    *row = raft_row_receive(get_piece(merge->waiting, &offset, makeStringInfo()));
@@ -361,8 +358,7 @@ end_catalog(RaftMerge *merge)
 		raft_store_insert(merge->store, row);
 		CHECK_FOR_INTERRUPTS();
 	}
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+	raft_context_leave(context);
 	raft_spill_truncate(merge->waiting, 0);
 	bms_free(merge->staying);
 	merge->staying = NULL;
@@ -444,8 +440,7 @@ raft_merge_begin(bool keeps_files, void (*after_relation) (void))
 	merge->store = raft_store_begin(!keeps_files, after_relation);	/* ends the command */
 	merge->keeps_files = keeps_files;
 	merge->context = CurrentMemoryContext;
-	merge->row_context =
-		AllocSetContextCreate(CurrentMemoryContext, "raft_pg merged row", ALLOCSET_DEFAULT_SIZES);
+	merge->row_context = raft_context_create("raft_pg merged row");
 	merge->snapshot = RegisterSnapshot(GetLatestSnapshot());
 	merge->temporary = raft_temporary_begin(merge->snapshot);
 	merge->unbuilt = raft_index_rows_unbuilt(merge->snapshot);

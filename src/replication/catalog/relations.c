@@ -124,9 +124,7 @@ raft_relations_is_emptied(RaftRelations *relations, Oid relation)
 static void
 for_each_change(RaftRelations *relations, void (*function) (RaftRelations *, Change *))
 {
-	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg relation",
-												  ALLOCSET_DEFAULT_SIZES);
-	MemoryContext old_context = MemoryContextSwitchTo(context);
+	MemoryContext context = raft_context_enter("raft_pg relation");
 
 	for (int i = 0; i < list_length(relations->changes); i++)
 	{
@@ -136,8 +134,7 @@ for_each_change(RaftRelations *relations, void (*function) (RaftRelations *, Cha
 		if (relations->after_relation != NULL)
 			relations->after_relation();
 	}
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+	raft_context_leave(context);
 }
 
 /* --- files --- */

@@ -94,8 +94,7 @@ raft_store_begin(bool is_unrelated, void (*after_relation) (void))
 
 	CommandCounterIncrement();
 	store->context = CurrentMemoryContext;
-	store->row_context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg catalog row",
-											   ALLOCSET_DEFAULT_SIZES);
+	store->row_context = raft_context_create("raft_pg catalog row");
 	store->is_unrelated = is_unrelated;
 	store->relations = raft_relations_begin(after_relation);
 	store->command = GetCurrentCommandId(false);

@@ -66,8 +66,7 @@ raft_temporary_begin(Snapshot snapshot)
 	RaftTemporary *known = palloc(sizeof(RaftTemporary));
 
 	known->snapshot = snapshot;
-	known->context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg temporary objects",
-										   ALLOCSET_DEFAULT_SIZES);
+	known->context = raft_context_create("raft_pg temporary objects");
 	known->answers = create_answers(known->context);
 	return known;
 }
@@ -147,8 +146,7 @@ temporary_schema_of(RaftTemporary *known, Oid class_id, Oid object_id)
 		MemoryContextReset(known->context);
 		known->answers = create_answers(known->context);
 	}
-	context = MemoryContextSwitchTo(AllocSetContextCreate(CurrentMemoryContext, "raft_pg search",
-														  ALLOCSET_DEFAULT_SIZES));
+	context = raft_context_enter("raft_pg search");
 	visited = create_answers(CurrentMemoryContext);
 	schema = search(known, class_id, object_id, visited);
 	((Answer *) hash_search(known->answers, key, HASH_ENTER, NULL))->schema = schema;
@@ -160,7 +158,7 @@ temporary_schema_of(RaftTemporary *known, Oid class_id, Oid object_id)
 		if (!OidIsValid(schema))
 			((Answer *) hash_search(known->answers, answer, HASH_ENTER, NULL))->schema = schema;
 	}
-	MemoryContextDelete(MemoryContextSwitchTo(context));
+	raft_context_leave(context);
 	return schema;
 }
 

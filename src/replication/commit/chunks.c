@@ -118,7 +118,7 @@ propose(const Sender *sender)
 	}
 	PG_FINALLY();
 	{
-		raft_slot_leave(slots, RAFT_OUTCOME_NO_LEADER, &result);
+		raft_slot_leave(slots, &result);
 	}
 	PG_END_TRY();
 	return result;

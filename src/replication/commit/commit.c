@@ -182,7 +182,7 @@ leave_slot(RaftGroup *group)
 
 	raft_waiting_end();
 	entry_state = ENTRY_HANDED_OVER;
-	raft_slot_leave(group->slots, RAFT_OUTCOME_NO_LEADER, &result);
+	raft_slot_leave(group->slots, &result);
 	if (result.outcome == RAFT_OUTCOME_NO_LEADER)
 		raft_order_take_back(group);
 	return result;

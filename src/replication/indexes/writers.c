@@ -106,20 +106,28 @@ find_awaited(const Need *need)
 	return NULL;
 }
 
+List *
+raft_blocking_pids(int pid)
+{
+	Datum		array = DirectFunctionCall1(pg_blocking_pids, Int32GetDatum(pid));
+	List	   *pids = NIL;
+	Datum	   *items;
+	int			n;
+
+	deconstruct_array(DatumGetArrayTypeP(array), INT4OID, sizeof(int32), true, TYPALIGN_INT, &items,
+					  NULL, &n);
+	for (int i = 0; i < n; i++)
+		pids = lappend_int(pids, DatumGetInt32(items[i]));
+	return pids;
+}
+
 /* Does this process wait for one of our locks, within "depth" lock waits? */
 static bool
 waits_for_us(int pid, int depth)
 {
-	Datum		array = DirectFunctionCall1(pg_blocking_pids, Int32GetDatum(pid));
-	Datum	   *pids;
-	int			n;
-
-	deconstruct_array(DatumGetArrayTypeP(array), INT4OID, sizeof(int32), true, TYPALIGN_INT, &pids,
-					  NULL, &n);
-	for (int i = 0; i < n; i++)
+	foreach_int(blocker, raft_blocking_pids(pid))
 	{
-		if (DatumGetInt32(pids[i]) == MyProcPid ||
-			(depth > 1 && waits_for_us(DatumGetInt32(pids[i]), depth - 1)))
+		if (blocker == MyProcPid || (depth > 1 && waits_for_us(blocker, depth - 1)))
 			return true;
 	}
 	return false;

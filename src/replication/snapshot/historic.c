@@ -163,8 +163,7 @@ raft_historic_scan_begin(Oid table)
 	scan->slot = MakeSingleTupleTableSlot(RelationGetDescr(scan->table),
 										  scan->is_heap ? &TTSOpsHeapTuple :
 										  table_slot_callbacks(scan->table));
-	scan->context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg historic rows",
-										  ALLOCSET_DEFAULT_SIZES);
+	scan->context = raft_context_create("raft_pg historic rows");
 	if (scan->is_heap)
 		UnlockRelationOid(table, AccessShareLock);
 	return scan;

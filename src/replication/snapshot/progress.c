@@ -124,14 +124,6 @@ raft_progress_table_done(uint64 size)
 	publish();
 }
 
-static void
-copy_text(char *to, Size size, const char *from)
-{
-	if (from == NULL)
-		from = "";
-	strlcpy(to, from, pg_mbcliplen(from, strlen(from), size - 1) + 1);
-}
-
 void
 raft_progress_end(const ErrorData *error)
 {
@@ -139,9 +131,9 @@ raft_progress_end(const ErrorData *error)
 	if (error != NULL)
 	{
 		status.error.sqlstate = error->sqlerrcode;
-		copy_text(status.error.message, sizeof(status.error.message), error->message);
-		copy_text(status.error.detail, sizeof(status.error.detail), error->detail);
-		copy_text(status.error.hint, sizeof(status.error.hint), error->hint);
+		raft_copy_text(status.error.message, sizeof(status.error.message), error->message);
+		raft_copy_text(status.error.detail, sizeof(status.error.detail), error->detail);
+		raft_copy_text(status.error.hint, sizeof(status.error.hint), error->hint);
 		status.failed_at = GetCurrentTimestamp();
 	}
 	raft_history_add(my_group,

@@ -92,17 +92,14 @@ read_row(void *argument, Datum *values, bool *nulls)
 void
 raft_rows_copy(Relation table, const RaftSnapshotItem *item)
 {
-	MemoryContext context =
-		AllocSetContextCreate(CurrentMemoryContext, "raft_pg table", ALLOCSET_DEFAULT_SIZES);
-	MemoryContext old_context = MemoryContextSwitchTo(context);
+	MemoryContext context = raft_context_enter("raft_pg table");
 	Rows		rows = {.unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool))};
 
 	raft_remote_copy(psprintf("SELECT %s.stored_rows(%u)", RAFT_SCHEMA, item->source_oid));
 	check(read_batch(&rows));
 	(void) raft_decode_columns(&rows.decoder, table);
 	raft_storage_load(table, read_row, &rows);
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+	raft_context_leave(context);
 }
 
 /* --- large objects --- */
@@ -176,17 +173,14 @@ void
 raft_rows_copy_large_objects(void)
 {
 	PGresult   *size = raft_remote_query(PAGE_SIZE_QUERY);
-	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg large objects",
-												  ALLOCSET_DEFAULT_SIZES);
-	MemoryContext old_context;
+	MemoryContext context = raft_context_create("raft_pg large objects");
 
 	raft_large_objects_check_page_size((uint32) raft_remote_number(size, 0, 0));
 	PQclear(size);
 	remove_rows(LargeObjectMetadataRelationId, context);
 	remove_rows(LargeObjectRelationId, context);
-	old_context = MemoryContextSwitchTo(context);
+	MemoryContextSwitchTo(context);
 	copy_rows(LargeObjectMetadataRelationId);
 	copy_rows(LargeObjectRelationId);
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+	raft_context_leave(context);
 }

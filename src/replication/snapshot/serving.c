@@ -373,8 +373,7 @@ begin_reading(Oid oid, StringInfo batch)
 static void
 read_batch(Reading *reading, StringInfo batch)
 {
-	MemoryContext context =
-		AllocSetContextCreate(CurrentMemoryContext, "raft_pg row", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext context = raft_context_create("raft_pg row");
 
 	while (batch->len < BATCH_BYTES && !reading->has_ended)
 	{

@@ -190,12 +190,9 @@ raft_codec_image_varies(const RaftCodec *codec)
 bool
 raft_type_has_references(Oid type)
 {
-	MemoryContext context =
-		AllocSetContextCreate(CurrentMemoryContext, "raft_pg codec", ALLOCSET_SMALL_SIZES);
-	MemoryContext old_context = MemoryContextSwitchTo(context);
+	MemoryContext context = raft_context_enter("raft_pg codec");
 	bool		has_references = raft_codec_make(type)->has_references;
 
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+	raft_context_leave(context);
 	return has_references;
 }

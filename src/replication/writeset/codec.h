@@ -193,11 +193,4 @@ extern Datum raft_get_aclitem(RaftReader *in);
 /* No value with parts has such a head. */
 #define RAFT_HEAD_COMPRESSED	(1U << 30)
 
-/* Says how a varlena with parts is compressed, if it is; the second function is given that head. */
-extern void raft_put_compression(StringInfo out, Datum value);
-extern Datum raft_compress_again(Datum value, uint32 head);
-
-/* Checks the header of a compressed value that has arrived. */
-extern void raft_check_compressed(struct varlena *value);
-
 #endif							/* RAFT_WRITESET_CODEC_H */

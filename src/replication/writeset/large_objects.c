@@ -170,9 +170,7 @@ send_versions(Output *output, Relation catalog, const RaftTouched *touched, bool
 	RaftTidCursor cursor = {0};
 	ItemPointerData tid;
 	const RaftTids *tids = is_new ? &touched->new : &touched->old;
-	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg large objects",
-												  ALLOCSET_DEFAULT_SIZES);
-	MemoryContext old_context = MemoryContextSwitchTo(context);
+	MemoryContext context = raft_context_enter("raft_pg large objects");
 
 	while (raft_tids_next(tids, &cursor, &tid))
 	{
@@ -190,8 +188,7 @@ send_versions(Output *output, Relation catalog, const RaftTouched *touched, bool
 		MemoryContextReset(context);
 		CHECK_FOR_INTERRUPTS();
 	}
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+	raft_context_leave(context);
 }
 
 /* Appends the old or the new versions that were noted in one file of a catalog. */
@@ -391,9 +388,7 @@ void
 raft_large_objects_apply(const char *data, Size size)
 {
 	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size};
-	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg large objects",
-												  ALLOCSET_DEFAULT_SIZES);
-	MemoryContext old_context = MemoryContextSwitchTo(context);
+	MemoryContext context = raft_context_enter("raft_pg large objects");
 
 	raft_large_objects_check_page_size(take_number(&in));
 	raft_advance_next_oid(take_number(&in));
@@ -404,6 +399,5 @@ raft_large_objects_apply(const char *data, Size size)
 		CHECK_FOR_INTERRUPTS();
 	}
 	CommandCounterIncrement();
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+	raft_context_leave(context);
 }

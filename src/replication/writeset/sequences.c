@@ -93,13 +93,15 @@ has_short_cycle(Oid sequence)
 static List *
 find_sequences(bool (*matches) (const FormData_pg_sequence *definition))
 {
+	List	   *rows = raft_catalog_all(SequenceRelationId, NULL);
 	List	   *sequences = NIL;
 
-	foreach_tuple(tuple, raft_catalog_all(SequenceRelationId, NULL))
+	foreach_tuple(tuple, rows)
 	{
 		if (matches(RAFT_FORM(pg_sequence, tuple)))
 			sequences = lappend_oid(sequences, RAFT_FORM(pg_sequence, tuple)->seqrelid);
 	}
+	list_free_deep(rows);
 	return sequences;
 }
 

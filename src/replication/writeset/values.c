@@ -30,6 +30,49 @@ typedef union Word
 	char		bytes[sizeof(int64)];
 } Word;
 
+/* --- values that arrive compressed --- */
+
+/*
+ * A client of the leader can choose LZ4 for any column, by a setting.  Every member can read such a
+ * value, because servers with and without LZ4 refuse each other (server/net/environment.c).
+ *
+ * A value with parts travels expanded, and we compress it again by the sender's method.  With
+ * another one it might be too large for an index.
+ */
+
+/*
+ * Raises an error if the header of a compressed value names an impossible size or method.  The data
+ * behind it are checked when they are expanded, by toast_decompress_datum().
+ */
+static void
+check_compressed(struct varlena *value)
+{
+	if (VARSIZE(value) < VARHDRSZ_COMPRESSED ||
+		!AllocSizeIsValid(VARDATA_COMPRESSED_GET_EXTSIZE(value) + VARHDRSZ) ||
+		VARDATA_COMPRESSED_GET_COMPRESS_METHOD(value) >= TOAST_INVALID_COMPRESSION_ID)
+		raft_report_corrupted("invalid compressed data");
+}
+
+/* Says how a varlena with parts is compressed, if it is; the next function is given that head. */
+static void
+put_compression(StringInfo out, Datum value)
+{
+	ToastCompressionId method = toast_get_compression_id((struct varlena *) DatumGetPointer(value));
+
+	if (method != TOAST_INVALID_COMPRESSION_ID)
+		raft_put_head(out, RAFT_HEAD_COMPRESSED + method);
+}
+
+static Datum
+compress_again(Datum value, uint32 head)
+{
+	bool		is_lz4 = head == RAFT_HEAD_COMPRESSED + TOAST_LZ4_COMPRESSION_ID;
+	Datum		compressed =
+		toast_compress_datum(value, is_lz4 ? TOAST_LZ4_COMPRESSION : TOAST_PGLZ_COMPRESSION);
+
+	return DatumGetPointer(compressed) != NULL ? compressed : value;
+}
+
 /* --- plain values --- */
 
 static inline void
@@ -80,7 +123,7 @@ get_varlena(const char *bytes, Size size, bool is_compressed)
 		return PointerGetDatum(value);
 	}
 	SET_VARSIZE_COMPRESSED(value, size + VARHDRSZ);
-	raft_check_compressed(value);
+	check_compressed(value);
 	return PointerGetDatum(value);
 }
 
@@ -245,7 +288,7 @@ raft_value_send(const RaftCodec *codec, Datum value, StringInfo out)
 		return;
 	}
 	if (codec->is_packable)
-		raft_put_compression(out, value);
+		put_compression(out, value);
 	raft_put_part(&(RaftWriter) {.out = out,.purpose = RAFT_FOR_SENDING}, codec, value);
 }
 
@@ -255,7 +298,7 @@ get_outermost(RaftReader *in, const RaftCodec *codec, uint32 head)
 	if (codec->kind == RAFT_KIND_PLAIN)
 		return get_plain(in, codec, head, true);
 	if (head >= RAFT_HEAD_COMPRESSED && codec->is_packable)
-		return raft_compress_again(get_value(in, codec, raft_get_head(in)), head);
+		return compress_again(get_value(in, codec, raft_get_head(in)), head);
 	return get_value(in, codec, head);
 }
 
@@ -350,46 +393,4 @@ raft_value_hash(const RaftCodec *codec, Datum value, bool is_rough)
 		return 1;
 	bytes = normalize(codec, value);
 	return hash_bytes((const unsigned char *) bytes.data, bytes.len);
-}
-
-/* --- values that arrive compressed --- */
-
-/*
- * A client of the leader can choose LZ4 for any column, by a setting.  Every member can read such a
- * value, because servers with and without LZ4 refuse each other (server/net/environment.c).
- *
- * A value with parts travels expanded, and we compress it again by the sender's method.  With
- * another one it might be too large for an index.
- */
-
-/*
- * Raises an error if the header of a compressed value names an impossible size or method.  The data
- * behind it are checked when they are expanded, by toast_decompress_datum().
- */
-void
-raft_check_compressed(struct varlena *value)
-{
-	if (VARSIZE(value) < VARHDRSZ_COMPRESSED ||
-		!AllocSizeIsValid(VARDATA_COMPRESSED_GET_EXTSIZE(value) + VARHDRSZ) ||
-		VARDATA_COMPRESSED_GET_COMPRESS_METHOD(value) >= TOAST_INVALID_COMPRESSION_ID)
-		raft_report_corrupted("invalid compressed data");
-}
-
-void
-raft_put_compression(StringInfo out, Datum value)
-{
-	ToastCompressionId method = toast_get_compression_id((struct varlena *) DatumGetPointer(value));
-
-	if (method != TOAST_INVALID_COMPRESSION_ID)
-		raft_put_head(out, RAFT_HEAD_COMPRESSED + method);
-}
-
-Datum
-raft_compress_again(Datum value, uint32 head)
-{
-	bool		is_lz4 = head == RAFT_HEAD_COMPRESSED + TOAST_LZ4_COMPRESSION_ID;
-	Datum		compressed =
-		toast_compress_datum(value, is_lz4 ? TOAST_LZ4_COMPRESSION : TOAST_PGLZ_COMPRESSION);
-
-	return DatumGetPointer(compressed) != NULL ? compressed : value;
 }

@@ -110,11 +110,9 @@ read_dropped(RaftRelFile file, const RaftLogMeta *meta, RaftLogBase *base)
 static bool
 read_entry(RaftLogReader *reader, RaftIndex index, RaftLogBase *base)
 {
-	StringInfoData record;
 	RaftEntry	entry;
 
-	initStringInfo(&record);
-	if (!raft_log_read_entry(reader, index, &record, &entry))
+	if (!raft_log_read_entry(reader, index, makeStringInfo(), &entry))
 		return false;
 	*base = (RaftLogBase) {
 		.index = index,.term = entry.term,.clock = entry.clock,

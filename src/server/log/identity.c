@@ -427,19 +427,6 @@ raft_log_last_incarnation(RaftRelFile file)
 
 /* --- for sessions --- */
 
-static RaftTerm
-read_last_term(RaftRelFile file, const RaftLogMeta *meta)
-{
-	RaftLogReader *reader = raft_log_reader_create(NULL, file);
-	RaftEntry	entry = {.term = meta->base_term};
-	StringInfoData record;
-
-	initStringInfo(&record);
-	(void) raft_log_read_entry(reader, meta->last_index, &record, &entry);
-	raft_log_reader_free(reader);
-	return entry.term;
-}
-
 bool
 raft_log_exists(void)
 {
@@ -458,6 +445,7 @@ raft_log_summarize(RaftLogSummary *summary)
 	RaftRelFile file = raft_rel_file(log);
 	RaftLogMeta meta;
 	RaftMetaResult result = raft_pages_read_meta(file, &meta);
+	RaftEntry	last;
 	RaftLogIdentity here = {
 		.system_identifier = GetSystemIdentifier(),
 		.timeline = GetWALInsertionTimeLine(),
@@ -475,7 +463,8 @@ raft_log_summarize(RaftLogSummary *summary)
 	summary->log_id = meta.log_id;
 	summary->incarnation = meta.incarnation;
 	summary->last = meta.last_index;
-	summary->last_term = read_last_term(file, &meta);
+	summary->last_term =
+		raft_log_get_entry(NULL, file, meta.last_index, &last) ? last.term : meta.base_term;
 	summary->term = meta.term;
 	summary->timeline = meta.timeline;
 	summary->is_promoted = meta.system_identifier == here.system_identifier &&

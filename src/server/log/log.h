@@ -261,9 +261,9 @@ extern RaftIndex raft_log_visit(RaftLogReader *reader, RaftIndex first, RaftInde
 /* Returns the name of a kind, for raft.log and for messages. */
 extern const char *raft_log_kind_name(uint8 kind);
 
-/* Reads the clock of an entry (RaftEntry.clock).  Returns false if the entry is not in this log. */
-extern bool raft_log_entry_clock(RaftLogShared *shared, RaftRelFile file, RaftIndex index,
-								 uint64 *clock);
+/* Reads one entry without a reader, with palloc'd data.  Returns false if it is not in this log. */
+extern bool raft_log_get_entry(RaftLogShared *shared, RaftRelFile file, RaftIndex index,
+							   RaftEntry *entry);
 
 /* The core's RaftBatchEnd.  arg is a RaftLogReader. */
 extern RaftIndex raft_log_batch_end(void *arg, RaftIndex first, RaftIndex last,

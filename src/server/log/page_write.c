@@ -34,7 +34,6 @@ typedef struct RecordWalk
 {
 	const uint8 *next;			/* the record at pos */
 	uint64		pos;			/* position where it starts */
-	uint64		end;			/* position after the last record */
 	RaftIndex	index;			/* its index */
 	RaftIndex	config_index;	/* of the newest configuration before it */
 } RecordWalk;
@@ -212,7 +211,7 @@ raft_pages_write(RaftLogPages *pages, const RaftLogMeta *meta, uint64 pos,
 				 RaftIndex first, RaftIndex config_index, const char *records, Size size)
 {
 	MemoryContext caller = MemoryContextSwitchTo(pages->context);
-	RecordWalk	walk = {(const uint8 *) records, pos, pos + size, first, config_index};
+	RecordWalk	walk = {(const uint8 *) records, pos, first, config_index};
 	XLogRecPtr	lsn;
 	bool		last;
 

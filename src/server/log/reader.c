@@ -441,22 +441,13 @@ raft_log_reader_range(RaftLogReader *reader, RaftIndex *first, RaftIndex *last,
 {
 	ResourceOwner saved = raft_pages_begin();
 	RaftLogView view;
+	bool		exists = get_view(reader, &view);
 
-	if (get_view(reader, &view))
-	{
-		*first = view.first_index;
-		*last = view.last_index;
-		if (n_pages != NULL)
-			*n_pages = raft_page_of(view.tail) - raft_page_of(view.first_pos) + 1;
-	}
-	else
-	{
-		*first = 1;
-		*last = 0;
-		if (n_pages != NULL)
-			*n_pages = 0;
-	}
 	raft_pages_end(saved);
+	*first = exists ? view.first_index : 1;
+	*last = exists ? view.last_index : 0;
+	if (n_pages != NULL)
+		*n_pages = exists ? raft_page_of(view.tail) - raft_page_of(view.first_pos) + 1 : 0;
 }
 
 uint64
@@ -524,18 +515,11 @@ raft_log_index_to_free(RaftLogReader *reader, uint64 bytes)
 }
 
 bool
-raft_log_entry_clock(RaftLogShared *shared, RaftRelFile file, RaftIndex index, uint64 *clock)
+raft_log_get_entry(RaftLogShared *shared, RaftRelFile file, RaftIndex index, RaftEntry *entry)
 {
 	RaftLogReader *reader = raft_log_reader_create(shared, file);
-	StringInfoData record;
-	RaftEntry	entry;
-	bool		found;
+	bool		found = raft_log_read_entry(reader, index, makeStringInfo(), entry);
 
-	initStringInfo(&record);
-	found = raft_log_read_entry(reader, index, &record, &entry);
-	if (found)
-		*clock = entry.clock;
-	pfree(record.data);
 	raft_log_reader_free(reader);
 	return found;
 }

@@ -182,7 +182,7 @@ raft_scan_begin(Relation rel, Snapshot snapshot, int nkeys, struct ScanKeyData *
 	scan->base.rs_flags = flags;
 	scan->base.rs_parallel = pscan;
 	scan->reader = raft_log_reader_for(rel);
-	scan->row = AllocSetContextCreate(CurrentMemoryContext, "raft log row", ALLOCSET_DEFAULT_SIZES);
+	scan->row = raft_context_create("raft log row");
 	initStringInfo(&scan->batch);
 	return &scan->base;
 }

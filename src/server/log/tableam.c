@@ -29,10 +29,7 @@
 
 RAFT_SQL_FUNCTION(raft_log_handler);
 
-pg_noreturn static void refuse_change(Relation rel);
-pg_noreturn static void refuse_index(Relation rel);
-
-static void
+pg_noreturn static void
 refuse_change(Relation rel)
 {
 	ereport(ERROR,
@@ -42,7 +39,7 @@ refuse_change(Relation rel)
 			 errhint("Append entries with raft_propose().")));
 }
 
-static void
+pg_noreturn static void
 refuse_index(Relation rel)
 {
 	ereport(ERROR,
@@ -144,13 +141,7 @@ log_index_fetch_begin(RAFT_INDEX_FETCH_ARGS)
 }
 
 static void
-log_index_fetch_reset(struct IndexFetchTableData *data)
-{
-	refuse_index(data->rel);
-}
-
-static void
-log_index_fetch_end(struct IndexFetchTableData *data)
+log_index_fetch_release(struct IndexFetchTableData *data)
 {
 	refuse_index(data->rel);
 }
@@ -221,12 +212,6 @@ log_set_new_file(Relation rel, const RaftRelFile *file, char persistence,
 	*freezeXid = InvalidTransactionId;
 	*minmulti = InvalidMultiXactId;
 	smgrclose(RelationCreateStorage(*file, persistence, true));
-}
-
-static void
-log_nontransactional_truncate(Relation rel)
-{
-	refuse_change(rel);
 }
 
 static void
@@ -317,8 +302,8 @@ static const TableAmRoutine log_routine = {
 	.parallelscan_reinitialize = table_block_parallelscan_reinitialize,
 
 	.index_fetch_begin = log_index_fetch_begin,
-	.index_fetch_reset = log_index_fetch_reset,
-	.index_fetch_end = log_index_fetch_end,
+	.index_fetch_reset = log_index_fetch_release,
+	.index_fetch_end = log_index_fetch_release,
 	.index_fetch_tuple = log_index_fetch_tuple,
 
 	.tuple_fetch_row_version = raft_fetch_row,
@@ -336,7 +321,7 @@ static const TableAmRoutine log_routine = {
 	.tuple_lock = log_tuple_lock,
 
 	.relation_set_new_filelocator = log_set_new_file,
-	.relation_nontransactional_truncate = log_nontransactional_truncate,
+	.relation_nontransactional_truncate = refuse_change,
 	.relation_copy_data = log_copy_data,
 	.relation_copy_for_cluster = log_copy_for_cluster,
 	.relation_vacuum = log_vacuum,

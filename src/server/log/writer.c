@@ -132,13 +132,10 @@ raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *id
 			  const RaftLogBase *base, RaftLogRecovery *recovery)
 {
 	ResourceOwner saved = raft_pages_begin();
-	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft log",
-												  ALLOCSET_DEFAULT_SIZES);
-	MemoryContext caller = MemoryContextSwitchTo(context);
+	MemoryContext caller = MemoryContextSwitchTo(raft_context_create("raft log"));
 	RaftLogWriter *writer = palloc0(sizeof(RaftLogWriter));
 	RaftMetaResult result;
 
-	writer->context = context;
 	writer->shared = shared;
 	writer->pages = raft_pages_open(file);
 	writer->reader = raft_log_reader_create(shared, file);

@@ -12,7 +12,6 @@
 
 struct RaftLogWriter
 {
-	MemoryContext context;		/* contains everything here */
 	RaftLogShared *shared;
 	RaftLogPages *pages;
 	RaftLogReader *reader;

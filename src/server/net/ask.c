@@ -69,16 +69,6 @@ close_connection(Question *question)
 }
 
 static void
-close_lookup(Question *question)
-{
-	if (question->lookup < 0)
-		return;
-	raft_lookup_end(question->lookup);
-	question->lookup = -1;
-	ReleaseExternalFD();
-}
-
-static void
 free_set(Asking *asking)
 {
 	if (asking->set != NULL)
@@ -94,7 +84,7 @@ close_all(Asking *asking)
 	for (int i = 0; i < asking->n; i++)
 	{
 		close_connection(&asking->questions[i]);
-		close_lookup(&asking->questions[i]);
+		raft_lookup_close(&asking->questions[i].lookup);
 	}
 }
 
@@ -115,7 +105,7 @@ failed(Question *question, const char *error)
 	question->answer->error = text;
 	question->state = ASK_DONE;
 	close_connection(question);
-	close_lookup(question);
+	raft_lookup_close(&question->lookup);
 }
 
 /* --- connecting --- */
@@ -149,13 +139,7 @@ begin(Asking *asking, Question *question)
 		return;
 	}
 
-	if (AcquireExternalFD())
-	{
-		question->lookup = raft_lookup_begin(host);
-		if (question->lookup < 0)
-			ReleaseExternalFD();
-	}
-	if (question->lookup < 0)
+	if (!raft_lookup_open(&question->lookup, host))
 	{
 		failed(question, psprintf("could not look up host name \"%s\": %m", host));
 		return;
@@ -171,7 +155,7 @@ advance_resolving(Asking *asking, Question *question)
 
 	if (!raft_lookup_answer(question->lookup, found))
 		return;
-	close_lookup(question);
+	raft_lookup_close(&question->lookup);
 	if (found->n > 0)
 		connect_member(asking, question);
 	else

@@ -21,24 +21,24 @@
 
 /* --- addresses --- */
 
-static bool
-begin_lookup(RaftLink *link)
+bool
+raft_lookup_open(int *lookup, const char *host)
 {
 	if (!AcquireExternalFD())
 		return false;
-	link->lookup = raft_lookup_begin(link->host);
-	if (link->lookup < 0)
+	*lookup = raft_lookup_begin(host);
+	if (*lookup < 0)
 		ReleaseExternalFD();
-	return link->lookup >= 0;
+	return *lookup >= 0;
 }
 
 void
-raft_link_end_lookup(RaftLink *link)
+raft_lookup_close(int *lookup)
 {
-	if (link->lookup < 0)
+	if (*lookup < 0)
 		return;
-	raft_lookup_end(link->lookup);
-	link->lookup = -1;
+	raft_lookup_end(*lookup);
+	*lookup = -1;
 	ReleaseExternalFD();
 }
 
@@ -82,7 +82,7 @@ raft_link_connect(RaftLink *link, RaftTime now)
 static void
 begin_resolving(RaftLink *link, RaftTime now)
 {
-	if (link->lookup < 0 && !begin_lookup(link))
+	if (link->lookup < 0 && !raft_lookup_open(&link->lookup, link->host))
 	{
 		raft_link_failed(link, now, psprintf("could not look up host name \"%s\": %m", link->host));
 		return;
@@ -108,7 +108,7 @@ raft_link_dial(RaftLink *link, RaftTime now)
 	{
 		strlcpy(link->host, host, sizeof(link->host));
 		link->addresses.n = 0;
-		raft_link_end_lookup(link);
+		raft_lookup_close(&link->lookup);
 	}
 
 	if (host[0] == '\0' || (link->addresses.n > 0 && now < link->addresses_expire))
@@ -125,7 +125,7 @@ advance_resolving(RaftLink *link, RaftTime now)
 
 	if (!raft_lookup_answer(link->lookup, &found))
 		return;
-	raft_link_end_lookup(link);
+	raft_lookup_close(&link->lookup);
 
 	if (found.n > 0)
 	{

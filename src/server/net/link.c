@@ -124,7 +124,7 @@ void
 raft_link_end(RaftLink *link)
 {
 	close_link(link);
-	raft_link_end_lookup(link);
+	raft_lookup_close(&link->lookup);
 	pfree(link->queue.data);
 }
 

@@ -147,7 +147,9 @@ extern void raft_link_connect(RaftLink *link, RaftTime now);
 /* Continues an attempt after a socket event. */
 extern void raft_link_advance_attempt(RaftLink *link, RaftTime now);
 
-extern void raft_link_end_lookup(RaftLink *link);
+/* Begin and end a lookup (lookup.h), and account for its descriptor, which is -1 without one. */
+extern bool raft_lookup_open(int *lookup, const char *host);
+extern void raft_lookup_close(int *lookup);
 
 /* --- conninfo.c --- */
 

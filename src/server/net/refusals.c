@@ -90,15 +90,12 @@ take_slot(RaftNodeId sender)
 	MemSet(slot, 0, sizeof(*slot));
 	slot->database = MyDatabaseId;
 	slot->sender = sender;
-	slot->refusal.since = GetCurrentTimestamp();
 	return slot;
 }
 
 bool
 raft_refusals_note(RaftNodeId sender, const char *reason)
 {
-	Size		length =
-		pg_mbcliplen(reason, strlen(reason), sizeof(((Slot *) 0)->refusal.reason) - 1);
 	Slot	   *slot;
 	bool		due;
 
@@ -107,7 +104,7 @@ raft_refusals_note(RaftNodeId sender, const char *reason)
 	if (slot == NULL)
 		slot = take_slot(sender);
 	slot->refusal.last = GetCurrentTimestamp();
-	strlcpy(slot->refusal.reason, reason, length + 1);
+	raft_copy_text(slot->refusal.reason, sizeof(slot->refusal.reason), reason);
 	due = raft_log_throttle_due(&slot->throttle, reason);
 	LWLockRelease(refusals->lock);
 	return due;

@@ -14,7 +14,6 @@
 /* The latest refusal of a member's stream. */
 typedef struct RaftStreamRefusal
 {
-	TimestampTz since;
 	TimestampTz last;
 	char		reason[256];
 } RaftStreamRefusal;

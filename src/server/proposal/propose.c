@@ -113,7 +113,7 @@ end_session(RaftGroup *group)
 {
 	RaftProposalResult result;
 
-	raft_slot_leave(group->slots, RAFT_OUTCOME_NO_LEADER, &result);
+	raft_slot_leave(group->slots, &result);
 	if (raft_outcome_handed_over(result.outcome))
 		ereport(FATAL,
 				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
@@ -220,11 +220,11 @@ propose_once(RaftGroup *group, const Proposal *proposal, RaftProposalResult *res
 	PG_TRY();
 	{
 		await_outcome(group, proposal);
-		raft_slot_leave(group->slots, RAFT_OUTCOME_NO_LEADER, result);
+		raft_slot_leave(group->slots, result);
 	}
 	PG_CATCH();
 	{
-		raft_slot_leave(group->slots, RAFT_OUTCOME_NO_LEADER, result);
+		raft_slot_leave(group->slots, result);
 		if (!raft_outcome_handed_over(result->outcome))
 			PG_RE_THROW();
 		MemoryContextSwitchTo(context);
@@ -283,13 +283,11 @@ raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
 	{
 		propose_until(group, &proposal, result);
 	}
-	PG_CATCH();
+	PG_FINALLY();
 	{
 		raft_waiting_end();
-		PG_RE_THROW();
 	}
 	PG_END_TRY();
-	raft_waiting_end();
 }
 
 RaftNodeId
@@ -302,13 +300,11 @@ raft_require_known_leader(RaftGroup *group, RaftTime deadline)
 	{
 		leads = await_leader(group, false, deadline, &result);
 	}
-	PG_CATCH();
+	PG_FINALLY();
 	{
 		raft_waiting_end();
-		PG_RE_THROW();
 	}
 	PG_END_TRY();
-	raft_waiting_end();
 	if (leads)
 		return group->node_id;
 	if (result.outcome != RAFT_OUTCOME_NOT_LEADER)

@@ -255,8 +255,7 @@ put_message(RaftSlots *slots, const RaftOrigin *origin, const char *message)
 	if (slot == NULL)
 		return;
 	SpinLockRelease(&slot->mutex);
-	strlcpy(slot->result.message, message,
-			pg_mbcliplen(message, strlen(message), sizeof(slot->result.message) - 1) + 1);
+	raft_copy_text(slot->result.message, sizeof(slot->result.message), message);
 }
 
 void
@@ -268,7 +267,7 @@ raft_slot_applied(RaftSlots *slots, const RaftOrigin *origin, RaftIndex index, R
 
 	result.outcome = (sqlstate == 0) ? RAFT_OUTCOME_APPLIED : RAFT_OUTCOME_FAILED;
 	if (sqlstate != 0)
-		put_message(slots, origin, message ? message : "");
+		put_message(slots, origin, message);
 	raft_injection_point("telling");
 
 	slot = lock_slot(slots, origin, IN(SLOT_PLACED) | IN(SLOT_FORWARDED));
@@ -329,7 +328,7 @@ leave_at_exit(int code, Datum arg)
 	RaftProposalResult result;
 
 	if (entered != NULL)
-		raft_slot_leave(entered, RAFT_OUTCOME_NO_LEADER, &result);
+		raft_slot_leave(entered, &result);
 }
 
 uint64
@@ -379,7 +378,7 @@ raft_slot_is_forwarded(RaftSlots *slots)
 }
 
 void
-raft_slot_leave(RaftSlots *slots, RaftOutcome if_withdrawn, RaftProposalResult *result)
+raft_slot_leave(RaftSlots *slots, RaftProposalResult *result)
 {
 	Slot	   *slot = &slots->slot[raft_my_backend_slot()];
 
@@ -388,7 +387,7 @@ raft_slot_leave(RaftSlots *slots, RaftOutcome if_withdrawn, RaftProposalResult *
 	Assert(slot->phase != SLOT_FREE);
 	memcpy(result, &slot->result, RESULT_HEAD);
 	if (slot->phase == SLOT_QUEUED)
-		result->outcome = if_withdrawn;
+		result->outcome = RAFT_OUTCOME_NO_LEADER;
 	else if (slot->phase != SLOT_SETTLED)
 		result->outcome = RAFT_OUTCOME_UNKNOWN;
 	slot->phase = SLOT_FREE;

@@ -57,9 +57,9 @@ extern uint64 raft_slot_is_forwarded(RaftSlots *slots);
 
 /*
  * Frees this backend's slot.  A command that is not settled yet is withdrawn if the node worker
- * has not taken it; otherwise its outcome is unknown.
+ * has not taken it (RAFT_OUTCOME_NO_LEADER); otherwise its outcome is unknown.
  */
-extern void raft_slot_leave(RaftSlots *slots, RaftOutcome if_withdrawn, RaftProposalResult *result);
+extern void raft_slot_leave(RaftSlots *slots, RaftProposalResult *result);
 
 /* Log position of the command that this backend is waiting for; false if it has none yet. */
 extern bool raft_slot_place(RaftSlots *slots, int number, RaftIndex *index, RaftTerm *term);

@@ -197,7 +197,7 @@ leave(Client *client)
 	client->proposal = NULL;	/* what happens to it at an injection point is too late */
 	client->busy = true;
 	me = become_client(client);
-	raft_slot_leave(world->group->slots, RAFT_OUTCOME_NO_LEADER, &result);
+	raft_slot_leave(world->group->slots, &result);
 	become(me);
 	client->busy = false;
 

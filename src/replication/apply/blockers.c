@@ -21,7 +21,6 @@
 
 #include <signal.h>
 
-#include "catalog/pg_type.h"
 #include "replication/indexes/writers.h"
 #include "replication/order/applying.h"
 #include "replication/order/commit_locks.h"
@@ -30,7 +29,6 @@
 #include "storage/proc.h"
 #include "storage/procarray.h"
 #include "util/pg_private.h"
-#include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"

@@ -9,7 +9,6 @@
  */
 #include "replication/apply/applier.h"
 
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "replication/apply/parallel.h"

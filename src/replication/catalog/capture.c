@@ -27,6 +27,7 @@
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
 #include "server/log/log.h"
+#include "storage/lmgr.h"
 #include "storage/sinval.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"

@@ -10,10 +10,7 @@
  */
 #include "replication/ddl/unlogged.h"
 
-#include "access/genam.h"
-#include "access/htup_details.h"
 #include "access/relation.h"
-#include "access/table.h"
 #include "catalog/heap.h"
 #include "catalog/pg_class.h"
 #include "storage/bufmgr.h"

@@ -15,6 +15,7 @@
  */
 #include "replication/snapshot/definitions.h"
 
+#include "access/transam.h"
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"

@@ -7,7 +7,6 @@
  */
 #include "raft_pg.h"
 
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/shared.h"

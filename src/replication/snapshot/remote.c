@@ -17,7 +17,6 @@
 #include "server/net/ask.h"
 #include "storage/latch.h"
 #include "util/assert.h"
-#include "utils/memutils.h"
 
 static PGconn *connection = NULL;
 static WaitEventSet *events = NULL;

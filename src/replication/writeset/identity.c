@@ -18,7 +18,6 @@
 #include "replication/indexes/build.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/values.h"
-#include "utils/builtins.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 

@@ -7,7 +7,6 @@
  */
 #include "replication/writeset/replicated.h"
 
-#include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/relation.h"
 #include "access/sysattr.h"

@@ -37,7 +37,6 @@
 #include "util/catalog_rows.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
-#include "utils/rel.h"
 #include "utils/syscache.h"
 
 static bool drops_extension = false;

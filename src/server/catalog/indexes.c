@@ -8,7 +8,6 @@
 #include "server/catalog/indexes.h"
 
 #include "access/genam.h"
-#include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/indexing.h"

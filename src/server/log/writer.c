@@ -14,7 +14,6 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
-#include "utils/memutils.h"
 
 #include "server/log/writer.h"
 

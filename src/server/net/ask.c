@@ -24,7 +24,6 @@
 #include "server/net/link.h"
 #include "storage/fd.h"
 #include "storage/latch.h"
-#include "utils/memutils.h"
 
 typedef enum QuestionState
 {

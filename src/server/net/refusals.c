@@ -11,7 +11,6 @@
  */
 #include "raft_pg.h"
 
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "server/net/refusals.h"
 #include "storage/lwlock.h"

@@ -11,7 +11,6 @@
  */
 #include "raft_pg.h"
 
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "port/atomics.h"
 #include "server/proposal/slots.h"

@@ -64,6 +64,9 @@ extern void raft_wait_latch(long timeout_ms, uint32 wait_event);
 extern HTAB *raft_hash_create(const char *name, int n_entries, Size key_size, Size entry_size,
 							  MemoryContext context);
 
+/* Enters a key into such a table.  Returns false if it was there already. */
+extern bool raft_hash_add(HTAB *set, const void *key);
+
 /* Creates a memory context below the current one.  The second macro also switches to it. */
 #define raft_context_create(name) \
 	AllocSetContextCreate(CurrentMemoryContext, name, ALLOCSET_DEFAULT_SIZES)

@@ -27,7 +27,6 @@
 #include "replication/catalog/temporary.h"
 #include "server/catalog/indexes.h"
 #include "util/privileges.h"
-#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
 /* An entry of the hash table of objects. */

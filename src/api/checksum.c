@@ -22,7 +22,6 @@
 #include "replication/writeset/values.h"
 #include "server/catalog/node.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 
 typedef struct Column

@@ -18,7 +18,6 @@
 #include "server/catalog/requests.h"
 #include "server/catalog/skips.h"
 #include "server/log/reader.h"
-#include "utils/memutils.h"
 
 #define MAX_ENTRIES		1000000
 

@@ -8,7 +8,6 @@
 #include "util/catalog_rows.h"
 
 #include "access/genam.h"
-#include "access/htup_details.h"
 #include "access/table.h"
 #include "catalog/indexing.h"
 #include "catalog/pg_database.h"

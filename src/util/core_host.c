@@ -148,6 +148,15 @@ raft_hash_create(const char *name, int n_entries, Size key_size, Size entry_size
 	return hash_create(name, n_entries, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
 }
 
+bool
+raft_hash_add(HTAB *set, const void *key)
+{
+	bool		found;
+
+	(void) hash_search(set, key, HASH_ENTER, &found);
+	return !found;
+}
+
 void
 raft_context_leave(MemoryContext context)
 {

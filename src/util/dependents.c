@@ -42,14 +42,12 @@ static void
 add(Found *found, Oid class_id, Oid object_id)
 {
 	Oid			key[] = {class_id, object_id};
-	bool		is_known;
 
 	CHECK_FOR_INTERRUPTS();
 	if (found->known == NULL)
 		found->known = raft_hash_create("raft_pg objects", 16, sizeof(key), sizeof(key),
 										CurrentMemoryContext);
-	(void) hash_search(found->known, key, HASH_ENTER, &is_known);
-	if (!is_known)
+	if (raft_hash_add(found->known, key))
 		found->objects = raft_append_object(found->objects, class_id, object_id);
 }
 

@@ -104,3 +104,10 @@ raft_force_settings(const RaftSetting *settings, GucSource source)
 										 BOOTSTRAP_SUPERUSERID, GUC_ACTION_SET, true, 0, false);
 	}
 }
+
+void
+raft_set_local(const char *name, const char *value)
+{
+	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_LOCAL, true, ERROR,
+							 false);
+}

@@ -35,4 +35,7 @@ extern const RaftSetting raft_standard_sql_settings[];
  */
 extern void raft_force_settings(const RaftSetting *settings, GucSource source);
 
+/* Changes a setting that any user may change, for the rest of the transaction. */
+extern void raft_set_local(const char *name, const char *value);
+
 #endif							/* RAFT_FORCED_SETTINGS_H */

@@ -34,16 +34,14 @@ remove_file(void *arg)
 }
 
 RaftSpill *
-raft_spill_create(MemoryContext context)
+raft_spill_create(void)
 {
-	MemoryContext old_context = MemoryContextSwitchTo(context);
 	RaftSpill  *spill = palloc0(sizeof(RaftSpill));
 
 	spill->file = -1;
 	initStringInfo(&spill->buffer);
 	spill->callback = (MemoryContextCallback) {.func = remove_file,.arg = spill};
-	MemoryContextRegisterResetCallback(context, &spill->callback);
-	MemoryContextSwitchTo(old_context);
+	MemoryContextRegisterResetCallback(CurrentMemoryContext, &spill->callback);
 	return spill;
 }
 

@@ -12,8 +12,8 @@
 
 typedef struct RaftSpill RaftSpill;
 
-/* It ends, and its file is removed, with this memory context, whatever subtransaction is open. */
-extern RaftSpill *raft_spill_create(MemoryContext context);
+/* It ends, and its file is removed, with the current memory context, in whatever subtransaction. */
+extern RaftSpill *raft_spill_create(void);
 
 extern uint64 raft_spill_size(const RaftSpill *spill);
 

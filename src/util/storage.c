@@ -34,14 +34,11 @@
 #include "commands/tablecmds.h"
 #include "miscadmin.h"
 #include "pgstat.h"
-#include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "util/storage.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
-#include "utils/rel.h"
 
 /* Maximum size of a batch of rows. */
 #define BATCH_ROWS		1000
@@ -96,8 +93,8 @@ rebuild_index(Relation table, Oid oid)
 }
 
 /* PostgreSQL builds an index as its owner, but may call functions of its expressions before. */
-static void
-rebuild_indexes(Relation table)
+void
+raft_storage_index(Relation table)
 {
 	List	   *indexes = RelationGetIndexList(table);
 	RaftSelf	self;
@@ -145,17 +142,11 @@ raft_storage_renew(Relation table)
 
 		raft_set_new_file(values);
 		CommandCounterIncrement();
-		rebuild_indexes(values);	/* needed while rows are inserted */
+		raft_storage_index(values);	/* needed while rows are inserted */
 		table_close(values, NoLock);
 	}
 	CommandCounterIncrement();
 	pgstat_count_truncate(table);
-}
-
-void
-raft_storage_index(Relation table)
-{
-	rebuild_indexes(table);
 }
 
 static void

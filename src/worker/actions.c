@@ -15,7 +15,6 @@
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "util/injection_point.h"
-#include "utils/memutils.h"
 #include "utils/timestamp.h"
 #include "worker/node.h"
 

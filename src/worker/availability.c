@@ -26,7 +26,6 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "util/pg_private.h"
-#include "utils/memutils.h"
 #include "utils/varlena.h"
 #include "worker/node.h"
 #include "worker/probe.h"

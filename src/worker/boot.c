@@ -27,7 +27,6 @@
 #include "storage/ipc.h"
 #include "util/injection_point.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"

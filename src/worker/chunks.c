@@ -16,7 +16,6 @@
 
 #include "miscadmin.h"
 #include "replication/writeset/segments.h"
-#include "utils/memutils.h"
 #include "worker/node.h"
 
 /* The entries from a transaction's first chunk on may fill this fraction of the log's capacity. */

@@ -22,7 +22,6 @@
 #include "storage/ipc.h"
 #include "util/injection_point.h"
 #include "utils/guc.h"
-#include "utils/memutils.h"
 
 /* The wait after the log could not be extended.  No event says that a disk has room again. */
 #define EXTEND_RETRY_MS		1000

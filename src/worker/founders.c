@@ -26,7 +26,6 @@
 #include "util/log_throttle.h"
 #include "utils/fmgrprotos.h"
 #include "utils/guc.h"
-#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 #include "worker/founders.h"
 

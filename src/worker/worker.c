@@ -38,7 +38,6 @@
 #include "storage/sinval.h"
 #include "util/injection_point.h"
 #include "utils/guc.h"
-#include "utils/memutils.h"
 #include "worker/node.h"
 
 /* --- one iteration --- */

@@ -24,7 +24,6 @@
 #include "storage/lmgr.h"
 #include "util/injection_point.h"
 #include "utils/guc.h"
-#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
 /* A transaction that is prepared meanwhile is in at least one of the two. */

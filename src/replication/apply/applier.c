@@ -35,7 +35,6 @@
 #include "replication/indexes/unbuilt.h"
 #include "replication/order/applying.h"
 #include "replication/order/position.h"
-#include "replication/order/shared.h"
 #include "replication/snapshot/kept_files.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/writeset/events.h"
@@ -51,7 +50,6 @@
 #include "util/injection_point.h"
 #include "util/assert.h"
 #include "utils/guc.h"
-#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
 /* Store the applied index after this time at the latest. */

@@ -26,10 +26,8 @@
 #include "raft_pg.h"
 #include "server/group/group.h"
 #include "server/log/log.h"
-#include "nodes/pg_list.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/failures.h"
-#include "utils/elog.h"
 
 /* Argument types of the apply function, appended by raft_set_apply(). */
 #define RAFT_APPLY_SIGNATURE	"(bigint, bytea)"

@@ -25,7 +25,6 @@
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
-#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
 #define MAX_ENTRIES				512

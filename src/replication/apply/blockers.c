@@ -31,7 +31,6 @@
 #include "util/pg_private.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/timestamp.h"
 
 /* A batch that takes longer than this is checked, repeatedly at this interval. */

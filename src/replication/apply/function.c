@@ -24,7 +24,6 @@
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
-#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"

@@ -26,7 +26,6 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "util/pg_private.h"
-#include "utils/memutils.h"
 
 void
 raft_maintenance_request(RaftGroup *group)

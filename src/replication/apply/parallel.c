@@ -27,7 +27,6 @@
 #include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
-#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
 /* Fewer chunks are not worth a process. */

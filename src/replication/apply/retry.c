@@ -15,7 +15,6 @@
 #include "replication/order/applying.h"
 #include "server/group/workers.h"
 #include "util/injection_point.h"
-#include "utils/memutils.h"
 #include "utils/timestamp.h"
 
 /* Delays after a transient error. */

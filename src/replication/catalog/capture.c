@@ -31,9 +31,7 @@
 #include "storage/sinval.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
-#include "util/settings.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 

@@ -12,7 +12,6 @@
 #include "raft_pg.h"
 
 #include "access/genam.h"
-#include "access/htup_details.h"
 #include "access/stratnum.h"
 #include "access/table.h"
 #include "catalog/catalog.h"
@@ -25,9 +24,7 @@
 #include "catalog/pg_type.h"
 #include "replication/catalog/catalogs.h"
 #include "util/assert.h"
-#include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 
 /*
@@ -322,6 +319,14 @@ Datum
 raft_row_value(const RaftCatalog *catalog, HeapTuple row, int column, bool *isnull)
 {
 	return heap_getattr(row, column, catalog->descriptor, isnull);
+}
+
+HeapTuple
+raft_row_replace(const RaftCatalog *catalog, HeapTuple row, int column, Datum value)
+{
+	bool		isnull = value == (Datum) 0;
+
+	return heap_modify_tuple_by_cols(row, catalog->descriptor, 1, &column, &value, &isnull);
 }
 
 ObjectAddress

@@ -56,6 +56,10 @@ extern ObjectAddress raft_catalog_owner(const RaftCatalog *catalog, HeapTuple ro
 /* Returns the value of a column, numbered from 1, of a row. */
 extern Datum raft_row_value(const RaftCatalog *catalog, HeapTuple row, int column, bool *isnull);
 
+/* Returns a copy of a row with another value in one column.  (Datum) 0 stands for null. */
+extern HeapTuple raft_row_replace(const RaftCatalog *catalog, HeapTuple row, int column,
+								  Datum value);
+
 /*
  * Returns copies of the rows (HeapTuple) that have the same key as this one, which need not be
  * stored.  Sees what the snapshot shows; with NULL, the state before the current command.

@@ -58,16 +58,6 @@ typedef struct Bucket
 	List	   *rows;			/* RaftChange */
 } Bucket;
 
-/* Adds an object to a hash table, and returns true if it was not there. */
-static bool
-add_object(HTAB *objects, const ObjectAddress *object)
-{
-	bool		found;
-
-	(void) hash_search(objects, object, HASH_ENTER, &found);
-	return !found;
-}
-
 /* --- temporary objects --- */
 
 /* Raises the error for a permanent object that would not survive the end of this session. */
@@ -159,7 +149,7 @@ check_stays_temporary(Search *search, const ObjectAddress *object, const State *
 {
 	const RaftCatalog *catalog = raft_catalog_get(object->classId);
 
-	if (catalog == NULL || !add_object(search->checked, object) ||
+	if (catalog == NULL || !raft_hash_add(search->checked, object) ||
 		raft_catalog_rows(catalog->oid, catalog->index, catalog->owner_column, object->objectId,
 						  other->snapshot) == NIL ||
 		raft_object_is_temporary(other->temporary, object->classId, object->objectId))
@@ -330,7 +320,7 @@ keep_rows(Search *search, List *rows)
 		dependent = palloc(sizeof(ObjectAddress));
 		*dependent = raft_catalog_owner(change->catalog, change->row);
 		dependent->objectSubId = RAFT_FORM(pg_shdepend, change->row)->objsubid;
-		if (add_object(search->dependents, dependent))
+		if (raft_hash_add(search->dependents, dependent))
 			changes->dependents = lappend(changes->dependents, dependent);
 	}
 }

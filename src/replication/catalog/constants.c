@@ -21,7 +21,6 @@
 #include "access/htup_details.h"
 #include "access/relation.h"
 #include "access/reloptions.h"
-#include "access/table.h"
 #include "access/transam.h"
 #include "access/xact.h"
 #include "catalog/pg_attribute.h"
@@ -32,8 +31,6 @@
 #include "util/pg_private.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
-#include "utils/memutils.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 
 /*
@@ -237,15 +234,6 @@ receive_tree(StringInfo in, const char *rest)
 	return CStringGetTextDatum(tree.data);
 }
 
-/* Returns a copy of the row with another value in one column.  (Datum) 0 stands for null. */
-static HeapTuple
-replace_column(HeapTuple row, TupleDesc descriptor, int column, Datum value)
-{
-	bool		isnull = value == (Datum) 0;
-
-	return heap_modify_tuple_by_cols(row, descriptor, 1, &column, &value, &isnull);
-}
-
 /*
  * Returns the row of pg_attribute with the received fast default.  It gets none if it has none:
  * this node may have rewritten the table, so that all rows have the column.
@@ -260,8 +248,7 @@ receive_fast_default(StringInfo in, const RaftCatalog *catalog, HeapTuple row)
 
 	if (fast_default_of(catalog, row) == NULL)
 		return row;
-	return replace_column(row, catalog->descriptor, Anum_pg_attribute_attmissingval,
-						  PointerGetDatum(array));
+	return raft_row_replace(catalog, row, Anum_pg_attribute_attmissingval, PointerGetDatum(array));
 }
 
 HeapTuple
@@ -275,7 +262,7 @@ raft_constants_receive(StringInfo in, const RaftCatalog *catalog, HeapTuple row)
 		const char *tree = tree_in_column(catalog, row, column);
 
 		if (tree != NULL)
-			row = replace_column(row, catalog->descriptor, column, receive_tree(in, tree));
+			row = raft_row_replace(catalog, row, column, receive_tree(in, tree));
 	}
 	if (in->cursor != in->len)
 		raft_report_corrupted("more constants than its catalog row");
@@ -326,8 +313,7 @@ HeapTuple
 raft_attribute_set_version(RaftAttributeVersions *versions, HeapTuple row, HeapTuple old)
 {
 	Form_pg_attribute column = RAFT_FORM(pg_attribute, row);
-	Relation	pg_attribute;
-	TupleDesc	descriptor;
+	const RaftCatalog *catalog = raft_catalog_get(AttributeRelationId);
 	XLogRecPtr	version;
 	Datum		options;
 	bool		isnull;
@@ -345,17 +331,14 @@ raft_attribute_set_version(RaftAttributeVersions *versions, HeapTuple row, HeapT
 		versions->version = raft_next_column_version();
 	version = versions->version;
 
-	pg_attribute = table_open(AttributeRelationId, AccessShareLock);
-	descriptor = RelationGetDescr(pg_attribute);
 	if (old != NULL)
 	{
-		options = heap_getattr(old, Anum_pg_attribute_attoptions, descriptor, &isnull);
+		options = raft_row_value(catalog, old, Anum_pg_attribute_attoptions, &isnull);
 		version = raft_attoptions_get_version(options, isnull);
 	}
-	options = heap_getattr(row, Anum_pg_attribute_attoptions, descriptor, &isnull);
-	row = replace_column(row, descriptor, Anum_pg_attribute_attoptions,
-						 raft_attoptions_set_version(options, isnull, version));
-	table_close(pg_attribute, AccessShareLock);
+	options = raft_row_value(catalog, row, Anum_pg_attribute_attoptions, &isnull);
+	row = raft_row_replace(catalog, row, Anum_pg_attribute_attoptions,
+						   raft_attoptions_set_version(options, isnull, version));
 
 	/* The later columns must get the new version too, and their rows may not have been sent. */
 	if (old != NULL && is_retyped(column, RAFT_FORM(pg_attribute, old)))

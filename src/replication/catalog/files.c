@@ -35,11 +35,9 @@
 #include "server/catalog/named.h"
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
-#include "util/settings.h"
 #include "util/storage.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/syscache.h"
 
 /* The rows of a table were copied from one file to another.  That stays true after ROLLBACK TO. */

@@ -37,7 +37,6 @@
 #include "util/spill.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
@@ -210,7 +209,7 @@ raft_export_begin(Snapshot snapshot)
 	export->temporary = raft_temporary_begin(snapshot);
 	export->unbuilt = raft_index_rows_unbuilt(snapshot);
 	export->catalogs = list_copy(raft_catalogs_all());
-	export->spill = raft_spill_create(CurrentMemoryContext);
+	export->spill = raft_spill_create();
 	initStringInfo(&export->batch);
 	pq_sendbyte(&export->batch, ITEM_HEADER);
 	raft_rows_send_header(&export->batch);
@@ -449,7 +448,7 @@ raft_merge_begin(bool keeps_files, void (*after_relation) (void))
 	/* VACUUM FULL would move the rows that we have marked */
 	foreach_ptr(const RaftCatalog, catalog, merge->catalogs)
 		LockRelationOid(catalog->oid, RowExclusiveLock);
-	merge->waiting = raft_spill_create(CurrentMemoryContext);
+	merge->waiting = raft_spill_create();
 	return merge;
 }
 

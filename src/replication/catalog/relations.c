@@ -36,7 +36,6 @@
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"

@@ -44,7 +44,6 @@
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/pg_locale.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -163,13 +162,6 @@ raft_store_delete(RaftStore *store, const RaftCatalog *catalog, HeapTuple row)
 
 /* --- inserting --- */
 
-/* Returns a copy of a row with another value in one column. */
-static HeapTuple
-replace_value(const RaftCatalog *catalog, HeapTuple row, int column, Datum value, bool isnull)
-{
-	return heap_modify_tuple_by_cols(row, catalog->descriptor, 1, &column, &value, &isnull);
-}
-
 /*
  * Returns a row of pg_attribute with the fast default of this node's old row, or with none if that
  * is NULL.  A fast default belongs to the file: each node may have rewritten its own, and so have
@@ -185,8 +177,7 @@ keep_fast_default(const RaftCatalog *catalog, HeapTuple row, HeapTuple old)
 
 	if (array != NULL)
 		ARR_ELEMTYPE(array) = RAFT_FORM(pg_attribute, row)->atttypid;
-	row = replace_value(catalog, row, Anum_pg_attribute_attmissingval, PointerGetDatum(array),
-						isnull);
+	row = raft_row_replace(catalog, row, Anum_pg_attribute_attmissingval, PointerGetDatum(array));
 	RAFT_FORM(pg_attribute, row)->atthasmissing = !isnull;
 	return row;
 }
@@ -236,14 +227,13 @@ complete_collation(const RaftCatalog *catalog, HeapTuple row, HeapTuple old)
 	if (old != NULL)
 	{
 		value = raft_row_value(catalog, old, Anum_pg_collation_collversion, &isnull);
-		return replace_value(catalog, row, Anum_pg_collation_collversion, value, isnull);
+		return raft_row_replace(catalog, row, Anum_pg_collation_collversion, value);
 	}
 	value = raft_row_value(catalog, row, column, &isnull);
 	version = isnull || heap_attisnull(row, Anum_pg_collation_collversion, NULL) ? NULL :
 		get_collation_actual_version(provider, TextDatumGetCString(value));
-	return replace_value(catalog, row, Anum_pg_collation_collversion,
-						 version != NULL ? CStringGetTextDatum(version) : (Datum) 0,
-						 version == NULL);
+	return raft_row_replace(catalog, row, Anum_pg_collation_collversion,
+							version != NULL ? CStringGetTextDatum(version) : (Datum) 0);
 }
 
 /* Returns the row with the same key that this node had before, or NULL. */

@@ -33,7 +33,6 @@
 #include "util/dependents.h"
 #include "util/pg_private.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 
 /*
  * With more answers than this, we forget them all, so that memory does not grow with the catalogs.
@@ -98,12 +97,10 @@ search(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
 {
 	Oid			key[] = {class_id, object_id};
 	const Answer *answer = hash_search(known->answers, key, HASH_FIND, NULL);
-	bool		was_visited;
 
 	if (object_id < FirstNormalObjectId || answer != NULL)
 		return answer != NULL ? answer->schema : InvalidOid;
-	(void) hash_search(visited, key, HASH_ENTER, &was_visited);
-	if (was_visited)
+	if (!raft_hash_add(visited, key))
 		return InvalidOid;
 	check_stack_depth();
 	if (class_id == NamespaceRelationId)

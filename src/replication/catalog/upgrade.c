@@ -38,7 +38,6 @@
 #include "server/catalog/applied.h"
 #include "server/catalog/peers.h"
 #include "storage/lmgr.h"
-#include "util/settings.h"
 
 #define UPGRADED	"upgraded "
 #define ALIGNED		"aligned "

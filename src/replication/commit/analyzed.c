@@ -21,7 +21,6 @@
 #include "replication/order/shared.h"
 #include "replication/writeset/segments.h"
 #include "utils/acl.h"
-#include "utils/memutils.h"
 
 static List *analyzed = NIL;	/* in TopTransactionContext */
 

@@ -19,11 +19,9 @@
 #include "replication/commit/fence.h"
 #include "replication/commit/request.h"
 #include "replication/order/shared.h"
-#include "replication/writeset/segments.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/proposals.h"
 #include "util/injection_point.h"
-#include "utils/memutils.h"
 
 /* Chunks in flight are limited to this many bytes, and to this fraction of the log's usual size. */
 #define WINDOW_BYTES	(2 * 1024 * 1024)

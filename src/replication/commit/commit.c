@@ -25,7 +25,6 @@
  */
 #include "raft_pg.h"
 
-#include "access/xact.h"
 #include "access/xlog.h"
 #include "commands/tablecmds.h"
 #include "miscadmin.h"

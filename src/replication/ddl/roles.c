@@ -20,7 +20,6 @@
 #include "replication/roles/roles.h"
 #include "replication/writeset/segments.h"
 #include "server/group/group.h"
-#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
 /* --- what a statement is about --- */

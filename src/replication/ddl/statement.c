@@ -27,7 +27,6 @@
 #include "server/group/group.h"
 #include "tcop/utility.h"
 #include "util/privileges.h"
-#include "util/settings.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"

@@ -27,7 +27,6 @@
 #include "storage/bufmgr.h"
 #include "storage/proc.h"
 #include "util/pg_private.h"
-#include "util/settings.h"
 #include "util/storage.h"
 #include "utils/builtins.h"
 #include "utils/rel.h"

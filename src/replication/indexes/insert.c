@@ -25,10 +25,8 @@
 #include "replication/indexes/unbuilt.h"
 #include "replication/indexes/watchdog.h"
 #include "storage/lmgr.h"
-#include "util/settings.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 
 typedef struct Suspect

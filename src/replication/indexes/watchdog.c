@@ -25,7 +25,6 @@
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
-#include "util/settings.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 #include "utils/timeout.h"

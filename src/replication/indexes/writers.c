@@ -40,7 +40,6 @@
 #include "server/proposal/waiting.h"
 #include "storage/proc.h"
 #include "util/catalog_rows.h"
-#include "util/settings.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"

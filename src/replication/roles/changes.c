@@ -23,6 +23,7 @@
 #include "catalog/pg_shdescription.h"
 #include "catalog/pg_shseclabel.h"
 #include "replication/roles/describe.h"
+#include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/datum.h"
 #include "utils/snapmgr.h"

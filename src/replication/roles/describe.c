@@ -339,16 +339,6 @@ add_references(List *roles, const RaftRecord *record, Snapshot snapshot)
 	return roles;
 }
 
-/* Returns false if the role is in the set already. */
-static bool
-enter(HTAB *set, Oid role)
-{
-	bool		found;
-
-	(void) hash_search(set, &role, HASH_ENTER, &found);
-	return !found;
-}
-
 List *
 raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
 {
@@ -359,13 +349,13 @@ raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
 	foreach_ptr(const RaftRecord, record, records)
 	{
 		if (record->kind == RAFT_RECORD_ROLE)
-			(void) enter(described, role_named(record->name, snapshot));
+			(void) raft_hash_add(described, &(Oid) {role_named(record->name, snapshot)});
 		wanted = add_references(wanted, record, snapshot);
 	}
 	for (int i = 0; i < list_length(wanted); i++)
 	{
 		Oid			role = list_nth_oid(wanted, i);
-		HeapTuple	row = !enter(described, role) ? NULL :
+		HeapTuple	row = !raft_hash_add(described, &role) ? NULL :
 			raft_catalog_object(AuthIdRelationId, role, snapshot);
 
 		if (row == NULL)

@@ -11,7 +11,6 @@
 #include "raft_pg.h"
 
 #include "nodes/pg_list.h"
-#include "nodes/parsenodes.h"
 
 /* Their names (String), by the members' connection strings. */
 extern List *raft_member_roles(void);

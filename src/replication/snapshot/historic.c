@@ -22,10 +22,9 @@
 #include "miscadmin.h"
 #include "replication/snapshot/kept_files.h"
 #include "storage/lmgr.h"
+#include "util/forced_settings.h"
 #include "util/pg_private.h"
-#include "utils/guc.h"
 #include "utils/inval.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
 #include "utils/snapmgr.h"
@@ -79,13 +78,6 @@ raft_historic_snapshot(void)
 /* --- a transaction of another member --- */
 
 static void
-turn_off(const char *setting, const char *value)
-{
-	(void) set_config_option(setting, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_LOCAL, true,
-							 ERROR, false);
-}
-
-static void
 check_read_only(void)
 {
 	if (!XactReadOnly || TransactionIdIsValid(GetTopTransactionIdIfAny()))
@@ -103,8 +95,8 @@ raft_historic_transaction(void)
 	raft_let_index_builds_pass();	/* we shall never see their indexes */
 
 	/* parallel workers would see the present; an index that has been replaced is not vacuumed */
-	turn_off("max_parallel_workers_per_gather", "0");
-	turn_off("enable_indexonlyscan", "off");
+	raft_set_local("max_parallel_workers_per_gather", "0");
+	raft_set_local("enable_indexonlyscan", "off");
 }
 
 /* Even a lock on a catalog would make VACUUM FULL wait, and all sessions behind that. */

@@ -33,7 +33,6 @@
 #include "replication/snapshot/source.h"
 #include "replication/writeset/origin.h"
 #include "replication/writeset/replicated.h"
-#include "server/catalog/applied.h"
 #include "server/catalog/node.h"
 #include "server/catalog/own_rows.h"
 #include "server/catalog/skips.h"
@@ -44,7 +43,6 @@
 #include "utils/fmgrprotos.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
 /* If the log stalls this long, a snapshot is installed without the entries that it lacks. */

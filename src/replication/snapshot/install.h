@@ -11,7 +11,6 @@
 #include "raft_pg.h"
 
 #include "replication/snapshot/snapshot.h"
-#include "server/catalog/applied.h"
 
 /*
  * Installs and commits a snapshot of the source, to which a session must be open.  No other process

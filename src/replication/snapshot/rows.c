@@ -22,7 +22,6 @@
 #include "replication/writeset/decode.h"
 #include "server/catalog/large_objects.h"
 #include "util/storage.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 
 typedef struct Rows

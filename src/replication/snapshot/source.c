@@ -18,7 +18,6 @@
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/source.h"
-#include "server/catalog/applied.h"
 #include "server/catalog/node.h"
 #include "server/catalog/skips.h"
 #include "util/injection_point.h"

@@ -23,7 +23,6 @@
 #include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
-#include "utils/memutils.h"
 
 /* Beside those of util/forced_settings.c. */
 static const RaftSetting settings[] = {

@@ -38,7 +38,6 @@
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "util/storage.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 

@@ -31,7 +31,6 @@
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
 #include "util/pg_private.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
 

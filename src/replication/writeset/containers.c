@@ -17,7 +17,6 @@
 #include "util/pg_private.h"
 #include "utils/array.h"
 #include "utils/datum.h"
-#include "utils/memutils.h"
 #include "utils/multirangetypes.h"
 #include "utils/rangetypes.h"
 

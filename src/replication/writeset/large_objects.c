@@ -25,7 +25,6 @@
 #include "replication/roles/roles.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/large_objects.h"
-#include "replication/writeset/segments.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/large_objects.h"
@@ -35,7 +34,6 @@
 #include "util/pg_private.h"
 #include "utils/acl.h"
 #include "utils/fmgroids.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 

@@ -14,7 +14,6 @@
 
 #include "catalog/pg_largeobject.h"
 #include "catalog/pg_largeobject_metadata.h"
-#include "nodes/nodes.h"
 #include "replication/writeset/segments.h"
 
 /* Their rows are noted like those of a table (touched.h), but travel in a segment of their own. */

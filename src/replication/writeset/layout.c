@@ -16,7 +16,6 @@
 #include "server/catalog/node.h"
 #include "util/assert.h"
 #include "utils/inval.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 

@@ -52,7 +52,7 @@ raft_postponed_create(TupleDesc descriptor)
 
 	postponed->context = CurrentMemoryContext;
 	postponed->descriptor = descriptor;
-	postponed->spill = raft_spill_create(CurrentMemoryContext);
+	postponed->spill = raft_spill_create();
 	postponed->allocated = 16;
 	postponed->places = palloc0(postponed->allocated * sizeof(Place));
 	postponed->wanted.values = palloc(descriptor->natts * sizeof(Datum));

@@ -35,7 +35,6 @@
 #include "replication/indexes/unbuilt.h"
 #include "storage/bufmgr.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/selfuncs.h"
 #include "utils/snapmgr.h"

@@ -12,7 +12,6 @@
 #include "replication/writeset/tids.h"
 
 #include "port/pg_bitutils.h"
-#include "utils/memutils.h"
 
 #define NEIGHBORS	24
 #define BITS		((UINT64CONST(1) << NEIGHBORS) - 1)

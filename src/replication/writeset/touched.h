@@ -15,7 +15,6 @@
 #include "access/xact.h"
 #include "lib/ilist.h"
 #include "replication/writeset/tids.h"
-#include "util/settings.h"
 #include "utils/relcache.h"
 
 /* TRUNCATE gives a table another file, and undoing it returns the old one. */

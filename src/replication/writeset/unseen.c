@@ -37,9 +37,7 @@
 #include "server/group/group.h"
 #include "storage/ipc.h"
 #include "util/pg_private.h"
-#include "util/settings.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 
 /* How many rows of a table were accounted for when a (sub)transaction last changed that. */

@@ -20,7 +20,6 @@
 #include "replication/writeset/writeset.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
-#include "utils/memutils.h"
 #include "utils/syscache.h"
 
 /* The bytes of a value that is passed by value, as they are stored. */

@@ -28,7 +28,6 @@
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 
 /* WAL can be read only after a flush, which costs about as much as reading this many bytes. */

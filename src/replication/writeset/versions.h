@@ -11,7 +11,6 @@
 #include "raft_pg.h"
 
 #include "access/htup.h"
-#include "access/xlogdefs.h"
 #include "utils/relcache.h"
 
 /*

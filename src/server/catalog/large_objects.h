@@ -10,9 +10,6 @@
 
 #include "raft_pg.h"
 
-#include "storage/itemptr.h"
-#include "utils/relcache.h"
-
 /* privileges: the text of an array of aclitem; NULL = the default.  Ends the command. */
 extern void raft_large_object_create(Oid object, const char *owner, const char *privileges);
 

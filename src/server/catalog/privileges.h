@@ -10,8 +10,6 @@
 
 #include "raft_pg.h"
 
-#include "nodes/parsenodes.h"
-
 /*
  * If a utility statement has revoked from PUBLIC what the extension's script granted to it, grants
  * that again with a NOTICE.

@@ -17,7 +17,6 @@
 #include "access/generic_xlog.h"
 #include "access/xlogutils.h"
 #include "util/assert.h"
-#include "utils/memutils.h"
 
 #include "server/log/pages.h"
 

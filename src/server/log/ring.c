@@ -26,7 +26,6 @@
 
 #include "port/atomics.h"
 #include "server/log/ring.h"
-#include "utils/memutils.h"
 
 /*
  * One position for this many bytes of the ring.  A record has at least RAFT_RECORD_HEADER

@@ -16,7 +16,6 @@
 #include "miscadmin.h"
 #include "raft/wire/bytes.h"
 #include "storage/ipc.h"
-#include "utils/memutils.h"
 
 /*
  * Check the sockets at least this often (in microseconds), even if the latch is

@@ -25,18 +25,10 @@
 #include "datatype/timestamp.h"
 #include "server/catalog/peers.h"
 #include "server/net/peer_log.h"
+#include "util/forced_settings.h"
 #include "util/injection_point.h"
-#include "utils/guc.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
-
-/* Sets synchronous_commit for the current transaction. */
-static void
-set_synchronous_commit(const char *value)
-{
-	(void) set_config_option("synchronous_commit", value, PGC_USERSET, PGC_S_SESSION,
-							 GUC_ACTION_LOCAL, true, 0, false);
-}
 
 /* --- checks --- */
 
@@ -154,7 +146,7 @@ raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 	(void) raft_peer_row_store(&peer, false);
 
 	/* wait for this server's disk only: members must be able to connect while a standby is down */
-	set_synchronous_commit("local");
+	raft_set_local("synchronous_commit", "local");
 }
 
 /* --- progress --- */
@@ -172,7 +164,7 @@ note_peer_progress(RaftNodeId id, RaftIndex position, RaftTerm term)
 
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
-	set_synchronous_commit("off");
+	raft_set_local("synchronous_commit", "off");
 
 	if (raft_peers_lock(true))
 	{

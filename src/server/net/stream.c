@@ -49,10 +49,9 @@
 #include "pgstat.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
+#include "util/forced_settings.h"
 #include "util/pg_private.h"
 #include "utils/builtins.h"
-#include "utils/guc.h"
-#include "utils/memutils.h"
 #include "utils/portal.h"
 #include "utils/ps_status.h"
 #include "utils/snapmgr.h"
@@ -353,17 +352,6 @@ receive_introduction(RaftStream *stream)
 	stream->end = 0;
 }
 
-/* Sets lock_timeout for the rest of the transaction, in case the caller has not set it. */
-static void
-bound_lock_waits(void)
-{
-	char		timeout[16];
-
-	snprintf(timeout, sizeof(timeout), "%d", raft_connect_timeout_ms);
-	(void) set_config_option("lock_timeout", timeout, PGC_USERSET, PGC_S_SESSION,
-							 GUC_ACTION_LOCAL, true, 0, false);
-}
-
 /*
  * Switches to CopyBoth mode and receives the introduction.  Meanwhile an ERROR ends the session,
  * because there is no transaction to abort and the client does not expect normal replies.
@@ -468,7 +456,8 @@ serve(FunctionCallInfo fcinfo, RaftStream *stream)
 	stream->self = stream->group->node_id;
 	begin_stream(stream);
 
-	bound_lock_waits();
+	/* for the rest of the transaction, in case the caller has not set it */
+	raft_set_local("lock_timeout", psprintf("%d", raft_connect_timeout_ms));
 	raft_admit(stream->group, &stream->caller, &stream->admission);
 	raft_check_peer_log(&stream->caller, &stream->admission.naming);
 	stream->inbox = raft_inbox_claim(stream->group->inboxes, stream->caller.intro.id,

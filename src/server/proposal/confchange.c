@@ -66,8 +66,8 @@ has_flag(const RaftMembers *members, uint8 flag)
 	return false;
 }
 
-static const RaftMemberInfo *
-find_id(const RaftMembers *members, RaftNodeId id)
+static RaftMemberInfo *
+find_id(RaftMembers *members, RaftNodeId id)
 {
 	for (uint32 i = 0; i < members->n; i++)
 	{
@@ -97,41 +97,24 @@ find_name(const RaftMembers *members, const char *name)
 
 /* --- the requested configuration --- */
 
-typedef struct Wanted
-{
-	uint32		n;
-	RaftMemberInfo member[RAFT_MAX_MEMBERS];
-} Wanted;
-
 static RaftMemberInfo *
-find_wanted(Wanted *wanted, RaftNodeId id)
-{
-	for (uint32 i = 0; i < wanted->n; i++)
-	{
-		if (wanted->member[i].id == id)
-			return &wanted->member[i];
-	}
-	return NULL;
-}
-
-static RaftMemberInfo *
-add_wanted(Wanted *wanted)
+add_wanted(RaftMembers *wanted)
 {
 	if (wanted->n == RAFT_MAX_MEMBERS)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("too many members"),
 				 errdetail("A group has at most %d.", RAFT_MAX_MEMBERS)));
-	return &wanted->member[wanted->n++];
+	return &wanted->item[wanted->n++];
 }
 
 static void
-drop_wanted(Wanted *wanted, RaftNodeId id)
+drop_wanted(RaftMembers *wanted, RaftNodeId id)
 {
-	RaftMemberInfo *member = find_wanted(wanted, id);
+	RaftMemberInfo *member = find_id(wanted, id);
 
 	if (member != NULL)
-		*member = wanted->member[--wanted->n];
+		*member = wanted->item[--wanted->n];
 }
 
 static void
@@ -155,7 +138,7 @@ is_same_location(const RaftMemberInfo *member, const char *conninfo)
  * its log, and the new one replaces it.
  */
 static void
-want_new(const RaftMembers *active, Wanted *wanted, const RaftMemberRequest *request)
+want_new(const RaftMembers *active, RaftMembers *wanted, const RaftMemberRequest *request)
 {
 	RaftMemberInfo *member;
 
@@ -165,7 +148,7 @@ want_new(const RaftMembers *active, Wanted *wanted, const RaftMemberRequest *req
 
 		if (is_same_location(other, request->conninfo))
 			drop_wanted(wanted, other->id);
-		else if (has_name(other, request->name) && find_wanted(wanted, other->id) != NULL)
+		else if (has_name(other, request->name) && find_id(wanted, other->id) != NULL)
 			ereport(ERROR,
 					(errcode(ERRCODE_DUPLICATE_OBJECT),
 					 errmsg("the group already has a node \"%s\"", request->name),
@@ -181,9 +164,9 @@ want_new(const RaftMembers *active, Wanted *wanted, const RaftMemberRequest *req
 }
 
 static void
-want_other(const RaftMemberInfo *is, Wanted *wanted, RaftMemberRequest *request)
+want_other(const RaftMemberInfo *is, RaftMembers *wanted, RaftMemberRequest *request)
 {
-	RaftMemberInfo *member = find_wanted(wanted, is->id);
+	RaftMemberInfo *member = find_id(wanted, is->id);
 
 	if (member == NULL)			/* it was to leave */
 	{
@@ -199,7 +182,7 @@ want_other(const RaftMemberInfo *is, Wanted *wanted, RaftMemberRequest *request)
 }
 
 static void
-want(const RaftMembers *active, Wanted *wanted, RaftMemberRequest *request)
+want(const RaftMembers *active, RaftMembers *wanted, RaftMemberRequest *request)
 {
 	const RaftMemberInfo *member = find_name(active, request->name);
 
@@ -237,14 +220,14 @@ is_requested(const RaftMemberRequests *requests, RaftNodeId id)
 }
 
 static void
-want_all(const RaftMembers *active, Wanted *wanted, RaftMemberRequests *requests)
+want_all(const RaftMembers *active, RaftMembers *wanted, RaftMemberRequests *requests)
 {
-	wanted->n = raft_confchange_wanted(active, wanted->member);
+	wanted->n = raft_confchange_wanted(active, wanted->item);
 	for (int i = 0; i < requests->n; i++)
 		want(active, wanted, &requests->of[i]);
 	for (uint32 i = 0; requests->others_go && i < active->n; i++)
 	{
-		const RaftMemberInfo *member = find_wanted(wanted, active->item[i].id);
+		const RaftMemberInfo *member = find_id(wanted, active->item[i].id);
 
 		if (member != NULL && (member->flags & RAFT_MEMBER_VOTER) != 0 &&
 			!is_requested(requests, member->id))
@@ -256,11 +239,11 @@ want_all(const RaftMembers *active, Wanted *wanted, RaftMemberRequests *requests
 static RaftConfChange
 compose(const Active *active, RaftMemberRequests *requests, RaftMembers *next)
 {
-	Wanted		wanted;
+	RaftMembers wanted;
 	RaftConfChange	change;
 
 	want_all(&active->members, &wanted, requests);
-	change = raft_confchange_begin(&active->members, wanted.member, wanted.n, next);
+	change = raft_confchange_begin(&active->members, wanted.item, wanted.n, next);
 	if (change == RAFT_CONFCHANGE_NO_LEADER)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -399,7 +382,7 @@ typedef enum Verdict
 } Verdict;
 
 static bool
-is_as_wanted(const RaftMembers *members, const RaftMemberRequests *requests)
+is_as_wanted(RaftMembers *members, const RaftMemberRequests *requests)
 {
 	for (int i = 0; i < requests->n; i++)
 	{

@@ -147,6 +147,7 @@ raft_replace_login(Port *port, StringInfo login)
 			MyClientConnectionInfo.auth_method = known;
 #endif
 #if PG_VERSION_NUM >= 180000
+	pgstat_bestart_initial();	/* has already put the member's address into pg_stat_activity */
 	port->has_scram_keys = false;
 	explicit_bzero(port->scram_ClientKey, sizeof(port->scram_ClientKey));
 	explicit_bzero(port->scram_ServerKey, sizeof(port->scram_ServerKey));

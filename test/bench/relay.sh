@@ -6,7 +6,8 @@
 #     relayed         the same through a follower
 #
 # All legs are Unix sockets.  Each round runs all variants, and begins with another one.  The
-# medians are printed, and the ratios of the median latencies within each round.
+# medians are printed, and the ratios of the median latencies within each round.  pgbench counts
+# the logins towards DURATION, so give many clients some seconds.
 
 start_pgbouncer()
 {

@@ -246,6 +246,15 @@ $leader = $cluster->wait_leader;
 # --- servers that stop ---
 
 $client = app($third);
+$cluster->value($third, 'SELECT raft_stop()');
+$client->answer;
+ok(!$client->{socket}, 'a node that is stopped closes the sessions that it relays');
+is(who(app($third)), '57P03', 'and takes no others');
+$cluster->value($third, 'SELECT raft_start()');
+$leader = $cluster->wait_leader;
+($follower, $third) = $cluster->others($leader);
+
+$client = app($third);
 $cluster->node($third)->stop('fast');
 is_deeply($client->answer, { rows => [], lost => 1 }, 'a follower that stops closes its sessions');
 $cluster->start_again($third);

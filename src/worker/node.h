@@ -133,6 +133,8 @@ typedef struct RaftNode
 	RaftIndex	transfer_goal;	/* the requested successor must have applied this; 0 = nothing */
 	RaftTime	drain_began;	/* 0 = no drain */
 	RaftTime	drain_at;		/* when to look at its transactions again; 0 = no need */
+	RaftIndex	drained;		/* the successor must also have applied this */
+	RaftTime	drained_at;		/* when the drain's last transaction ended */
 	uint64		clock;			/* of the last entry that was received or recovered */
 	RaftTime	clock_set_at;	/* when that was */
 

@@ -71,11 +71,17 @@ end_drain(RaftNode *node)
 	node->drain_began = node->drain_at = 0;
 }
 
+/*
+ * A long transaction that commits during the drain may take the successor long to apply.  It would
+ * take no writes meanwhile, and hand the leadership back.  So after a drain that was not brief we
+ * wait for its report.  If that takes an election timeout, the clients continue until it comes.
+ */
 void
 raft_node_hand_over(RaftNode *node)
 {
 	uint32		wanted = raft_transfer_wanted(node->group);
 	RaftEvent	event = {.type = RAFT_EVENT_TRANSFER};
+	const RaftPeerStatus *peer;
 
 	node->drain_at = 0;
 	if (wanted == 0)
@@ -91,10 +97,21 @@ raft_node_hand_over(RaftNode *node)
 		event.u.peer = node->published.planned;
 	if (node->drain_began == 0)
 		node->drain_began = node->now;
-	if (node->role != RAFT_LEADER || event.u.peer == 0)
+	peer = raft_group_find_peer(&node->status, event.u.peer);
+	if (node->role != RAFT_LEADER || peer == NULL ||
+		(peer->applied < node->drained && node->now >= node->drained_at + raft_election_timeout()))
 		end_drain(node);
 	else if ((node->drain_at = raft_drain_advance(node->group, node->drain_began, node->now)) == 0)
-		raft_node_step(node, &event);
+	{
+		if (node->drained_at < node->drain_began && raft_max_replay_lag_ms != 0 &&
+			node->now > node->drain_began + (RaftTime) raft_heartbeat_interval_ms * 1000)
+		{
+			node->drained = raft_group_visible(node->group);
+			node->drained_at = node->now;
+		}
+		if (peer->applied >= node->drained)
+			raft_node_step(node, &event);
+	}
 }
 
 void

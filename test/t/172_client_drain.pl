@@ -207,6 +207,21 @@ $caller->answer;
 $cluster->catch_up;
 settle();
 
+# The successor cannot apply what commits during the drain.
+$old = $leader;
+($next) = $cluster->others($leader);
+$cluster->catch_up;
+$locker = $cluster->client($next);
+$locker->value('BEGIN; LOCK TABLE spare');
+$open   = app($old, 'BEGIN', 'INSERT INTO spare DEFAULT VALUES');
+$caller = ask($old, "SELECT raft_transfer_leadership('$next')");
+$held   = held();
+$open->value('COMMIT');
+is(code($held->answer), '', 'clients continue until the successor has applied what was drained');
+$locker->close;
+is(code($caller->answer), '', 'then it takes over');
+settle();
+
 # The call's time is up while the successor is being asked to campaign.
 $old = $leader;
 ($next) = $cluster->others($leader);

@@ -210,6 +210,7 @@ settle();
 # The successor cannot apply what commits during the drain.
 $old = $leader;
 ($next) = $cluster->others($leader);
+set($old, 'raft_pg.max_replay_lag', '1s');
 $cluster->catch_up;
 $locker = $cluster->client($next);
 $locker->value('BEGIN; LOCK TABLE spare');
@@ -220,6 +221,7 @@ $open->value('COMMIT');
 is(code($held->answer), '', 'clients continue until the successor has applied what was drained');
 $locker->close;
 is(code($caller->answer), '', 'then it takes over');
+set($old, 'raft_pg.max_replay_lag', '0');
 settle();
 
 # The call's time is up while the successor is being asked to campaign.

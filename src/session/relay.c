@@ -459,7 +459,6 @@ raft_relay_accept(Port *port)
 		ereport(FATAL,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("only a member of a running Raft group can relay a session")));
-	raft_check_can_replace_login(port);
 	pq_putmessage('R', "\0\0\0\0", 4);	/* AuthenticationOk */
 	pq_putmessage('Z', "I", 1);
 	pq_flush();

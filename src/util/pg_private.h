@@ -189,11 +189,10 @@ extern void raft_become_relay(Oid user, const char *activity);
 extern void raft_own_key_data(StringInfo message);
 
 /*
- * In this order, these make a member's login that of a client.  The first raises FATAL 0A000 if that
- * is impossible.  The second puts a description into the Port, and returns its verifier.  The third
- * logs the client in.  The last is for the assign hook of raft_pg.local_session.
+ * In this order, these make a member's login that of a client, or raise FATAL 0A000.  The first puts
+ * a description into the Port, and returns its verifier.  The second logs the client in.  The last
+ * is for the assign hook of raft_pg.local_session.
  */
-extern void raft_check_can_replace_login(const struct Port *port);
 extern const char *raft_replace_login(struct Port *port, StringInfo login);
 extern void raft_replace_login_user(const struct Port *port);
 extern void raft_replace_login_end(void);

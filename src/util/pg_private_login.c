@@ -94,20 +94,6 @@ raft_own_key_data(StringInfo message)
 #endif
 }
 
-/*
- * With GSSAPI the client would inherit the member's credentials.  From 17 on,
- * InitializeSessionUserId() asserts that only a parallel worker skips it.
- */
-void
-raft_check_can_replace_login(const Port *port)
-{
-	if (port->gss != NULL)
-		REFUSE("the members connect with GSSAPI");
-#if PG_VERSION_NUM >= 170000 && defined(USE_ASSERT_CHECKING)
-	REFUSE("it was built with assertions");
-#endif
-}
-
 /* Replaces what BackendInitialize() and ClientAuthentication() have stored about the member. */
 const char *
 raft_replace_login(Port *port, StringInfo login)
@@ -119,6 +105,8 @@ raft_replace_login(Port *port, StringInfo login)
 	const char *verifier;
 	const char *method pg_attribute_unused();
 
+	if (port->gss != NULL)		/* the client would inherit their credentials */
+		REFUSE("the members connect with GSSAPI");
 	port->user_name = NEXT();
 	verifier = NEXT();
 	method = NEXT();
@@ -160,12 +148,15 @@ raft_replace_login(Port *port, StringInfo login)
 /*
  * InitPostgres() has its own pointer to the member's name, for InitializeSessionUserId().  That may
  * set a user only once, and does nothing while InitializingParallelWorker is set.  So we make the
- * call for the client and set that variable: the member is never a user of this process.
+ * call for the client and set that variable: the member is never a user of this process.  From 17
+ * on, it asserts that only a parallel worker does that.
  */
 void
 raft_replace_login_user(const Port *port)
 {
-#if PG_VERSION_NUM >= 170000
+#if PG_VERSION_NUM >= 170000 && defined(USE_ASSERT_CHECKING)
+	REFUSE("it was built with assertions");
+#elif PG_VERSION_NUM >= 170000
 	InitializeSessionUserId(port->user_name, InvalidOid, false);
 #else
 	InitializeSessionUserId(port->user_name, InvalidOid);

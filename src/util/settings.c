@@ -176,6 +176,13 @@ raft_database_is_listed(const char *name)
 	return found;
 }
 
+/* On the leader, this is the first setting of a relayed session's startup options. */
+static void
+assign_local_session(bool value, void *extra)
+{
+	raft_replace_login_end();
+}
+
 /* Publishes the new value, which the launcher needs while the session is idle. */
 static void
 assign_keep_session(bool newval, void *extra)
@@ -383,6 +390,24 @@ define_reloadable_settings(void)
 							   &raft_member_options, "user=raft",
 							   PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
 
+	DefineCustomStringVariable("raft_pg.relay",
+							   "Lists roles whose members' sessions a follower relays to the leader.",
+							   NULL,
+							   &raft_relay, "",
+							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.relay_timeout",
+							"Sets the maximum time that a relayed connection waits for a leader.",
+							NULL,
+							&raft_relay_timeout_ms, 10000, 1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+
+	DefineCustomBoolVariable("raft_pg.local_session",
+							 "Keeps the session on this node, although its role is relayed.",
+							 NULL,
+							 &raft_local_session, false,
+							 PGC_BACKEND, 0, NULL, assign_local_session, NULL);
+
 	DefineCustomBoolVariable("raft_pg.local_writes",
 							 "Keeps the session's writes and DDL on this node.",
 							 "This is for repairs.  It also lets superusers write on a follower.",
@@ -422,39 +447,9 @@ define_reloadable_settings(void)
 							PGC_USERSET, GUC_UNIT_MS, NULL, NULL, NULL);
 }
 
-/* On the leader, this is the first setting of a relayed session's startup options. */
-static void
-assign_local_session(bool value, void *extra)
-{
-	raft_replace_login_end();
-}
-
-static void
-define_relay_settings(void)
-{
-	DefineCustomStringVariable("raft_pg.relay",
-							   "Lists roles whose members' sessions a follower relays to the leader.",
-							   NULL,
-							   &raft_relay, "",
-							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
-
-	DefineCustomIntVariable("raft_pg.relay_timeout",
-							"Sets the maximum time that a relayed connection waits for a leader.",
-							NULL,
-							&raft_relay_timeout_ms, 10000, 1, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
-
-	DefineCustomBoolVariable("raft_pg.local_session",
-							 "Keeps the session on this node, although its role is relayed.",
-							 NULL,
-							 &raft_local_session, false,
-							 PGC_BACKEND, 0, NULL, assign_local_session, NULL);
-}
-
 void
 raft_settings_define(void)
 {
-	define_relay_settings();
 	define_server_settings();
 	define_reloadable_settings();
 	MarkGUCPrefixReserved("raft_pg");

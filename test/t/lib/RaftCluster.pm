@@ -144,7 +144,7 @@ sub others
 	return grep { !$without{$_} } $self->names;
 }
 
-# Can these servers take relayed sessions?  See raft_check_can_replace_login().
+# Can these servers take relayed sessions?  See raft_replace_login_user().
 sub can_relay
 {
 	return !check_pg_config('#define USE_ASSERT_CHECKING 1')

@@ -25,6 +25,7 @@
 #include "replication/writeset/unseen.h"
 #include "server/catalog/guard.h"
 #include "server/group/group.h"
+#include "server/log/log.h"
 #include "tcop/utility.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
@@ -150,19 +151,6 @@ execute_drop_of_extension(const RaftUtility *call)
 	AtEOXact_GUC(false, level);
 }
 
-/* Is this statement VACUUM with the option FULL? */
-static bool
-is_vacuum_full(Node *statement)
-{
-	foreach_node(DefElem, option,
-				 IsA(statement, VacuumStmt) ? ((VacuumStmt *) statement)->options : NIL)
-	{
-		if (strcmp(option->defname, "full") == 0)
-			return defGetBoolean(option);
-	}
-	return false;
-}
-
 /*
  * Refuses CREATE DATABASE with a node as its template.  createdb() would complain that other users,
  * our workers, access it.  If the node is stopped, the copy would be a clone that takes no writes.
@@ -204,7 +192,8 @@ raft_ddl_utility(const RaftUtility *call)
 			SetQueryCompletion(call->completion, CMDTAG_SELECT, 0); /* SPI expects a row count */
 		return;
 	}
-	if (scope != RAFT_SCOPE_NONE || IsA(statement, RaftClusterStmt) || is_vacuum_full(statement))
+	if (scope != RAFT_SCOPE_NONE || IsA(statement, RaftClusterStmt) ||
+		raft_is_vacuum_full(statement))
 		raft_ddl_lock_begin();
 
 	/* the commit would discard the rows that are streamed from now on */

@@ -60,6 +60,9 @@ extern Oid	raft_log_find_relation(void);
 struct RaftUtility;
 extern void raft_log_vacuum_utility(const struct RaftUtility *call);
 
+/* Returns true for VACUUM with the option FULL.  As in ExecVacuum(), its last mention counts. */
+extern bool raft_is_vacuum_full(Node *statement);
+
 /* The last entry of a snapshot, after which the log starts, and the configuration there. */
 typedef struct RaftLogBase
 {

@@ -19,14 +19,14 @@
 #include "util/catalog_rows.h"
 #include "util/utility.h"
 
-static bool
-is_vacuum_full(const VacuumStmt *statement)
+bool
+raft_is_vacuum_full(Node *statement)
 {
 	bool		full = false;
 
-	if (!statement->is_vacuumcmd)
+	if (!IsA(statement, VacuumStmt) || !((VacuumStmt *) statement)->is_vacuumcmd)
 		return false;
-	foreach_node(DefElem, option, statement->options)
+	foreach_node(DefElem, option, ((VacuumStmt *) statement)->options)
 	{
 		if (strcmp(option->defname, "full") == 0)
 			full = defGetBoolean(option);
@@ -107,7 +107,7 @@ rewrite_of_tables(Node *statement)
 
 	if (raft_is_repack_of_all(statement, &repack_options))
 		return repack_as_vacuum(repack_options);
-	if (IsA(statement, VacuumStmt) && is_vacuum_full((VacuumStmt *) statement))
+	if (raft_is_vacuum_full(statement))
 		return (VacuumStmt *) statement;
 	return NULL;
 }

@@ -64,8 +64,8 @@ extern Datum raft_listed_members(void);
 /* Returns why the starter of this session's database waits, palloc'd; NULL if none does. */
 extern char *raft_starter_reason(void);
 
-/* Fills in who this node is by the settings, and its members; raises an ERROR if they are invalid. */
-extern void raft_describe_listed(RaftNodeRow *row, RaftGivenMembers *members);
+/* Describes this member (NULL = raft_pg.node) of raft_pg.members, and them all; or raises an ERROR. */
+extern void raft_describe_listed(const char *name, RaftNodeRow *row, RaftGivenMembers *members);
 
 /* Stops this database's node without telling its group, and drops the extension. */
 extern void raft_drop_extension(void);

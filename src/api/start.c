@@ -94,9 +94,9 @@ describe_member(const char *name, Datum json, const char *cluster_name,
 }
 
 void
-raft_describe_listed(RaftNodeRow *row, RaftGivenMembers *members)
+raft_describe_listed(const char *name, RaftNodeRow *row, RaftGivenMembers *members)
 {
-	describe_member(raft_node_name, raft_listed_members(), "", row, members);
+	describe_member(name != NULL ? name : raft_node_name, raft_listed_members(), "", row, members);
 }
 
 /*
@@ -356,8 +356,8 @@ raft_sql_start(PG_FUNCTION_ARGS)
 	else
 	{
 		/* a group of one would be a second group, if the listed members have formed theirs */
-		if (wanted.node == NULL && raft_starts_from_settings(MyDatabaseId))
-			raft_describe_listed(&row, members);
+		if (!wanted.has_members && raft_starts_from_settings(MyDatabaseId))
+			raft_describe_listed(wanted.node, &row, members);
 		found(&row, members);
 		is_alone = members->n == 1;
 	}

@@ -132,7 +132,7 @@ raft_sql_standing(PG_FUNCTION_ARGS)
 	{
 		state = "empty";
 		if (raft_starts_from_settings(MyDatabaseId))
-			raft_describe_listed(&row, &listed);
+			raft_describe_listed(NULL, &row, &listed);
 	}
 	return raft_result_row(fcinfo, (Datum[]) {
 		CStringGetTextDatum(state), CStringGetTextDatum(row.node != NULL ? row.node : ""),
@@ -291,7 +291,6 @@ found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool h
 									quote_literal_cstr(wanted->node));
 	}
 	raft_ask_members(answers, members->n, wanted->node, raft_connect_timeout_ms);
-	raft_injection_point("starter_asked");
 	for (int i = 0; i < members->n; i++)
 		working = has_answered(&answers[i], STANDING_STATE, "working") ? &answers[i] : working;
 
@@ -305,6 +304,7 @@ found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool h
 		check_may_found(answers, members->n, wanted);
 		execute("SELECT pg_catalog.raft_start()");
 	}
+	raft_injection_point("starter_acted");
 }
 
 /*
@@ -326,12 +326,10 @@ attempt(const char *database)
 		create_database(database);
 	if (raft_shared->starter_is_done || oid != MyDatabaseId)
 		return true;
-	raft_describe_listed(&wanted, &members);
-	if (!has_node && create_role(members.item[wanted.node_id - 1].conninfo))
-		return false;
+	raft_describe_listed(NULL, &wanted, &members);
 	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
 		execute("CREATE EXTENSION " RAFT_EXTENSION);
-	else
+	else if (has_node || !create_role(members.item[wanted.node_id - 1].conninfo))
 		found_or_join(&wanted, &members, has_node);
 	return false;
 }
@@ -370,6 +368,7 @@ report_wait(const char *database)
 	FreeErrorData(error);
 }
 
+/* Repeats attempt(), with a growing delay, until it has finished. */
 static void
 starter_body(void *database)
 {

@@ -109,13 +109,24 @@ $cluster->configure(\@abc, members => $cluster->list(qw(a b c d)));
 ok($cluster->wait_members(qw(a b c d)), 'a fourth node joins after a reload');
 is(rows('d'), 10, 'with the rows');
 
-$cluster->on_leader(q{CREATE ROLE copier LOGIN REPLICATION});
-foreach my $call (q{standing('a')}, q{admit_known('d', 'voter', '', '', '', 0, '', NULL, NULL)})
+# --- who may call what a starter calls ---
+
+$cluster->on_leader(
+	q{CREATE ROLE plain LOGIN; CREATE ROLE copier LOGIN REPLICATION;
+	CREATE ROLE reader LOGIN BYPASSRLS IN ROLE pg_read_all_data});
+my $leader = $cluster->wait_leader;
+my ($follower) = $cluster->others($leader);
+my $admit = qq{admit_known('$follower', 'voter', '', '', '', 0, '', NULL, NULL)};
+foreach my $role (qw(plain copier reader))
 {
-	my $result = $cluster->client($cluster->wait_leader, user => 'copier')
-	  ->query("SELECT raft.$call");
-	is($result->{error}{C}, '42501', "REPLICATION alone does not allow raft.$call");
+	is($cluster->client($leader, user => $role)->query("SELECT raft.$_")->{error}{C},
+		'42501', "role $role may not call raft." . s/\(.*//r)
+	  foreach q{standing('a')}, $admit;
 }
+like(
+	$cluster->client($leader, user => 'raft')->query("SELECT raft.$admit")->{error}{M},
+	qr/is running on another server/,
+	"the members' role cannot have a running member replaced");
 
 # --- a learner is replaced by a learner; a removed node stays out ---
 
@@ -154,20 +165,14 @@ run('d', 'SELECT raft_start()');
 ok($cluster->wait_members(qw(a d)), 'raft_start() adopts it, with the listed members');
 is(rows('a'), 1, 'which get its rows');
 
-# --- a list of one, which grows; two databases ---
+# --- a list of one, which grows ---
 
 $cluster->empty(qw(a d));
-$cluster->configure([qw(a b)], members => $cluster->list('a'), databases => 'app, other');
-$cluster->node('a')->append_conf('postgresql.conf', 'max_worker_processes = 16');
-$cluster->node('b')->append_conf('postgresql.conf', 'max_worker_processes = 16');
+$cluster->configure([qw(a b)], members => $cluster->list('a'));
 $cluster->start_again('a');
 ok($cluster->wait_members('a'), 'a list of one is a group of one');
 $cluster->configure([qw(a b)], members => $cluster->list(qw(a b)));
 $cluster->start_again('b');
 ok($cluster->wait_members(qw(a b)), 'which grows with the list');
-ok( $cluster->wait_until(
-		'the second group',
-		sub { $cluster->value('b', 'SELECT raft_barrier()', dbname => 'other') }),
-	'each listed database gets its group');
 
 done_testing();

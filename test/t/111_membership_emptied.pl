@@ -2,7 +2,8 @@
 # emptied server comes back as a new member if a majority has its data, and otherwise waits.  It never
 # takes its former id, and never founds a second group.
 #
-# The short form leaves out combinations that differ only in the names.
+# The short form leaves out combinations that differ only in the names.  Of those with a server that
+# is both emptied and absent it keeps one: the others cannot tell it from one that is only absent.
 
 use strict;
 use warnings;
@@ -58,39 +59,40 @@ my $group = $cluster->value('a', 'SELECT group_id FROM raft.node');
 $cluster->node($_)->stop foreach @abc;
 RaftDirectory::copy($data{$_}, "$data{$_}.image") foreach @abc;
 
-# i: intact and running; a: absent; e: emptied and started.
-my @kinds = qw(i a e);
+# i: intact and running; a: intact and absent; e: emptied and started; x: emptied and absent.
 my %seen;
-foreach my $combination (glob '{i,a,e}' x 3)
+foreach my $combination (glob '{i,a,e,x}' x 3)
 {
 	my (%of, %kind);
 
 	@kind{@abc} = split //, $combination;
 	push @{ $of{ $kind{$_} } }, $_ foreach @abc;
-	my ($intact, $absent, $emptied) = map { $of{$_} // [] } @kinds;
+	my ($intact, $absent, $started, $late) = map { $of{$_} // [] } qw(i a e x);
+	my $emptied = [ @$started, @$late ];
 
-	next if !@$emptied || @$emptied == 3;
+	next if !@$started;
 	next if !$ENV{RAFT_LONG} && $seen{ join '', sort values %kind }++;
+	next if !$ENV{RAFT_LONG} && @$late && $combination ne 'eex';
 
 	RaftDirectory::set_back($cluster->node($_), "$data{$_}.image") foreach @abc;
 	my %kept = map { $_ => RaftDirectory::replace($cluster->node($_), "$data{$_}.empty") } @$emptied;
-	$cluster->start_again(@$intact, @$emptied);
+	$cluster->start_again(@$intact, @$started);
 
-	if (@$intact < 2)
+	if (@$intact < 2 && @$started < 3)
 	{
 		my $reason = @$intact ? qr/^the group exists, but has no leader/ : qr/^a group may exist/;
-		my $others = join '.*', map { qq{node "$_" } . ($kind{$_} eq 'a' ? 'cannot be' : 'is a member') }
+		my $others = join '.*', map { qq{node "$_" } . ($kind{$_} eq 'i' ? 'is a member' : 'cannot be') }
 		  grep { $kind{$_} ne 'e' } @abc;
 
 		# an emptied server is no obstacle once it answers: the reason names only the others
-		foreach my $name (@$emptied)
+		foreach my $name (@$started)
 		{
-			my $unasked = join '|', @$emptied;
+			my $unasked = join '|', @$started;
 			ok($cluster->waits($name, qr/(?!.*node "($unasked)")$reason.*$others/),
 				"$combination: $name waits, and founds no group");
 			is($cluster->value($name, 'SHOW transaction_read_only'), 'on', 'and takes no writes');
 		}
-		$cluster->start_again(@$absent);
+		$cluster->start_again(@$absent, @$late);
 	}
 	if (@$emptied == 2)
 	{
@@ -107,7 +109,8 @@ foreach my $combination (glob '{i,a,e}' x 3)
 	}
 
 	ok($cluster->wait_members(@abc), "$combination: in the end there are three members");
-	foreach my $name (@$emptied)
+	is(rows('a'), 0, 'of a new group, since nothing is left of the old one') if @$emptied == 3;
+	foreach my $name (@$emptied == 3 ? () : @$emptied)
 	{
 		is(rows($name), 1, "$name has the data");
 		next if @$emptied == 2;
@@ -117,11 +120,5 @@ foreach my $combination (glob '{i,a,e}' x 3)
 	$cluster->halt(@abc);
 	RaftDirectory::put_back($cluster->node($_), $kept{$_}) foreach @$emptied;
 }
-
-# --- all three ---
-
-$cluster->empty(@abc);
-$cluster->start_servers;
-ok($cluster->wait_members(@abc), 'if all disks are emptied, nothing is left, and a new group begins');
 
 done_testing();

@@ -1,0 +1,133 @@
+# Nodes that start from settings are interrupted while they found or join a group, and lose their
+# disks while it runs: the leader, a witness, two of five, with two databases, beside an old backup.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftDirectory;
+use RaftInjection;
+use RaftListed;
+use Test::More;
+
+my $cluster = RaftListed->new(spares => [qw(d e)], settings => { max_worker_processes => 16 });
+my @abc     = qw(a b c);
+my @five    = qw(a b c d e);
+
+sub run  { return $cluster->node($_[0])->safe_psql($_[2] // 'app', $_[1]); }
+sub rows { return $cluster->value($_[0], 'SELECT count(*) FROM item'); }
+
+# Starts a server, and ends it as a power failure does when it has reached this injection point.
+sub interrupt
+{
+	my ($name, $point) = @_;
+	my $injection = RaftInjection->new($cluster, $name);
+
+	$injection->set($point, 'wait');
+	$cluster->start_again($name);
+	$injection->wait_reached($point) or die "$name has not reached $point";
+	$cluster->halt($name);
+	$injection->clear($point);
+	return;
+}
+
+# --- crashes ---
+
+$cluster->start_again(qw(b c));
+interrupt('a', $_) foreach qw(starter_acted opening);
+$cluster->start_again('a');
+ok($cluster->wait_members(@abc), 'a founder crashes before and after it has become a node');
+$cluster->define('CREATE TABLE item AS SELECT 1 AS id');
+
+$cluster->make_leader('a');
+$cluster->empty('a');
+interrupt('a', 'starter_acted');    # the group has admitted id 4, but the server forgets it
+interrupt('a', 'opening');          # it is id 5, but has no log yet
+$cluster->empty('a');
+$cluster->start_again('a');
+ok($cluster->wait_members(@abc), 'the leader is emptied, crashes as it joins, and is emptied again');
+cmp_ok($cluster->id('a'), '>=', 6, 'no id was used twice');
+is(rows('a'), 1, 'it has the data');
+
+# --- a witness ---
+
+$cluster->configure(['d'], members => $cluster->list(@abc, 'd'));
+$cluster->start_again('d');
+$cluster->waits('d', qr/is not in "raft_pg.members" of the leader/);
+is(run('d', q{SELECT node_id FROM raft_start('d')}),
+	4, 'raft_start() with only a name takes the listed members, and begins no group of one');
+$cluster->becomes(['d'], 'SELECT state FROM raft_state()', 'not started', 'and is undone');
+
+$cluster->configure(['d'], node => '');
+$cluster->becomes(['d'], q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'starter'},
+	0, 'without a name the starter ends');
+$cluster->configure(\@abc, members => $cluster->list(@abc, 'd'));
+my $place = 'host=127.0.0.1 dbname=app user=raft port=';
+$cluster->on_leader('GRANT EXECUTE ON FUNCTION raft.admit TO raft');
+run('d', sprintf q{SELECT raft_start('d', join_to => '%s', role => 'witness')},
+	$place . $cluster->node('a')->port);
+my $witness = q{SELECT string_agg(concat(role, change, node_id), ' ') FROM raft.members
+	WHERE node = 'd'};
+my $id = $cluster->id('d');
+$cluster->becomes(['a'], $witness, "witness$id", 'a witness joins by hand');
+$cluster->empty('d');
+$cluster->configure(['d'], node => 'd');
+$cluster->start_again('d');
+$cluster->becomes(['a'], $witness, 'witness' . ($id + 1), 'emptied, it comes back as a witness');
+is(rows('d'), undef, 'without the data');
+$cluster->on_leader(q{SELECT raft_remove_node('d')}, @abc);
+$cluster->empty('d');
+
+# --- a second database ---
+
+my $group = 'SELECT group_id FROM raft.node';
+$cluster->configure(\@abc, members => $cluster->list(@abc), databases => 'app, other');
+ok( $cluster->wait_until(
+		'the second group',
+		sub {
+			!grep { !$cluster->value($_, 'SELECT raft_barrier()', dbname => 'other') } @abc;
+		}),
+	'a database that is added to the list gets its group');
+$cluster->node('c')->stop;
+my $backup = RaftDirectory::copy($cluster->node('c')->data_dir, $cluster->node('c')->data_dir . '.0');
+$cluster->empty('c');
+$cluster->start_again('c');
+ok( $cluster->wait_members(@abc) && $cluster->wait_until(
+		'the second group',
+		sub { $cluster->value('c', 'SELECT raft_barrier()', dbname => 'other') }),
+	'an emptied server joins both groups');
+is(run('c', $group, 'other'), run('a', $group, 'other'), 'and founds none');
+is(run('c', 'SELECT raft_roles_database()'), 'app', 'the first one governs its roles');
+
+# --- an old backup ---
+
+$cluster->empty(@abc);
+$cluster->configure(\@abc, databases => 'app');
+RaftDirectory::replace($cluster->node('c'), $backup);
+$cluster->start_again(@abc);
+ok( $cluster->waits($_, qr/^the group exists, but has no leader: node "c" is a member/),
+	"$_ founds no group beside a restored backup")
+  foreach qw(a b);
+is(rows('c'), 1, 'which keeps its data');
+
+# --- five members ---
+
+$cluster->empty('c');
+$cluster->configure(\@five, members => $cluster->list(@five));
+$cluster->start_again(qw(c d e));
+ok($cluster->wait_members(@five), 'five servers found a group');
+$cluster->define('CREATE TABLE item AS SELECT 1 AS id');
+my @lost = ($cluster->wait_leader, ($cluster->others($cluster->wait_leader))[0]);
+$cluster->empty(@lost);
+$cluster->start_again(@lost);
+ok($cluster->wait_members(@five), 'its leader and another one are emptied at once');
+ok($cluster->id($_) > 5 && rows($_), 'a new member has the data') foreach @lost;
+
+@lost = ($cluster->others(@lost));
+$cluster->empty(@lost);
+$cluster->start_again(@lost);
+ok($cluster->waits($_, qr/^the group exists, but has no leader/), 'three of five wait') foreach @lost;
+
+done_testing();

@@ -120,7 +120,8 @@ my $admit = qq{admit_known('$follower', 'voter', '', '', '', 0, '', NULL, NULL)}
 foreach my $role (qw(plain copier reader))
 {
 	is($cluster->client($leader, user => $role)->query("SELECT raft.$_")->{error}{C},
-		'42501', "role $role may not call raft." . s/\(.*//r)
+		'42501', 'a role that lacks a privilege of the members is refused')
+	  or diag("$role: $_")
 	  foreach q{standing('a')}, $admit;
 }
 like(

@@ -89,7 +89,8 @@ foreach my $combination (glob '{i,a,e,x}' x 3)
 		{
 			my $unasked = join '|', @$started;
 			ok($cluster->waits($name, qr/(?!.*node "($unasked)")$reason.*$others/),
-				"$combination: $name waits, and founds no group");
+				'an emptied server waits, and founds no group')
+			  or diag("$combination: $name");
 			is($cluster->value($name, 'SHOW transaction_read_only'), 'on', 'and takes no writes');
 		}
 		$cluster->start_again(@$absent, @$late);

@@ -202,7 +202,7 @@ same(
 same(
 	'REPLICA IDENTITY of an index, and of a whole row with TOAST; SET NULL; AFTER triggers', q{
 	CREATE TABLE tag (name text PRIMARY KEY, code int NOT NULL UNIQUE, body text,
-		owner int REFERENCES person ON DELETE SET NULL, size int GENERATED ALWAYS AS (code * 2) STORED);
+		owner int REFERENCES person ON DELETE SET NULL);
 	ALTER TABLE tag ALTER body SET STORAGE EXTERNAL, ALTER name SET STORAGE EXTERNAL,
 		REPLICA IDENTITY USING INDEX tag_code_key;
 	CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS
@@ -369,7 +369,7 @@ run($leader, q{CREATE FUNCTION fail(bigint, bytea) RETURNS void LANGUAGE plpgsql
 $cluster->catch_up;
 events($follower);
 run($follower, 'SELECT raft_repair()');
-$cluster->becomes([$follower], 'SELECT count(*) FROM raft.installed',
+$cluster->becomes([$follower], 'SELECT (index > 1)::int FROM raft.installed',
 	1, 'a follower installs a snapshot');
 like(
 	events($follower),

@@ -16,8 +16,7 @@ my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.election_timeout'    => '1s',
 		'wal_retrieve_retry_interval' => '200ms' });
-my %places =
-  ('the chosen node' => 'b', 'the subscriber' => 'plain', 'the consumer' => 'plain');
+my %places = ('the chosen node' => 'b', 'the subscriber' => 'plain', 'the consumer' => 'plain');
 my $tables = q{SELECT concat_ws(' / ',
 	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM item t),
 	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM review t))};
@@ -87,7 +86,8 @@ keeps_up('when its node has crashed as the leader');
 $cluster->make_leader('a');
 $cluster->catch_up;
 $cluster->node('b')->safe_psql('postgres', 'SELECT raft_repair()');
-$cluster->becomes(['b'], 'SELECT count(*) FROM raft.installed', 1, 'its node installs a snapshot');
+$cluster->becomes(['b'], 'SELECT (index > 1)::int FROM raft.installed',
+	1, 'its node installs a snapshot');
 keeps_up('which replaces the rows of the subscriber, in spite of their foreign key');
 $cluster->on_leader('TRUNCATE item CASCADE');
 keeps_up('and so does TRUNCATE');

@@ -305,6 +305,16 @@ $cluster->becomes(
 	'first second third',
 	'a net effect among events keeps unchanged values, in whatever order the rows are');
 
+both(
+	q{CREATE TABLE twins AS SELECT i / 2 AS n FROM generate_series(0, 99) i;
+	ALTER TABLE twins REPLICA IDENTITY FULL;
+	BEGIN;
+	DELETE FROM twins t USING twins o WHERE t.n = o.n AND t.ctid > o.ctid;
+	CREATE UNIQUE INDEX ON twins (n);
+	COMMIT}, 'app');
+$cluster->becomes([$follower], 'SELECT count(*) FROM twins',
+	50, 'a new key is not built before its duplicates are gone');
+
 # With a page for each row, 25 scans are too many, and followers leave an index to the builder.
 run($leader, q{CREATE TABLE wide (id int, n int, filler text) WITH (fillfactor = 10);
 	ALTER TABLE wide REPLICA IDENTITY FULL;

@@ -300,11 +300,13 @@ raft_require_known_leader(RaftGroup *group, RaftTime deadline)
 	{
 		leads = await_leader(group, false, deadline, &result);
 	}
-	PG_FINALLY();
+	PG_CATCH();					/* gcc would warn of the variable of PG_FINALLY() */
 	{
 		raft_waiting_end();
+		PG_RE_THROW();
 	}
 	PG_END_TRY();
+	raft_waiting_end();
 	if (leads)
 		return group->node_id;
 	if (result.outcome != RAFT_OUTCOME_NOT_LEADER)

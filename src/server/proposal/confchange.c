@@ -467,11 +467,13 @@ raft_await_change(RaftGroup *group, const RaftMemberRequests *requests, RaftTime
 	{
 		verdict = await_verdict(group, requests, deadline);
 	}
-	PG_FINALLY();
+	PG_CATCH();
 	{
 		raft_waiting_end();
+		PG_RE_THROW();
 	}
 	PG_END_TRY();
+	raft_waiting_end();
 
 	if (verdict == CHANGE_COMPLETE)
 		return;

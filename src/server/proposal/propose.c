@@ -283,11 +283,13 @@ raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
 	{
 		propose_until(group, &proposal, result);
 	}
-	PG_FINALLY();
+	PG_CATCH();
 	{
 		raft_waiting_end();
+		PG_RE_THROW();
 	}
 	PG_END_TRY();
+	raft_waiting_end();
 }
 
 RaftNodeId

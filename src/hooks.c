@@ -475,7 +475,11 @@ fmgr_event(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
 
 /* --- the start of a session, and of the server --- */
 
-/* All others must see a relay's client.  pg_upgrade must be able to write, although no node leads. */
+/*
+ * Implements ClientAuthentication_hook.  If a follower relays this session, the Port is first made
+ * to describe its client, so that other libraries' hooks and our own checks see that client and not
+ * the member.  pg_upgrade's sessions are not made read-only: they must write although no node leads.
+ */
 static void
 client_authentication(Port *port, int status)
 {

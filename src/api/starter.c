@@ -59,7 +59,11 @@ enum
 	STANDING_STATE, STANDING_NODE, STANDING_GROUP, STANDING_STARTED, STANDING_LOG, STANDING_COLUMNS
 };
 
-/* libpq parses "host[:port]" as a part of a URI.  Of two options with one name the later counts. */
+/*
+ * Builds the members object for raft_start() from raft_pg.members.  libpq parses each "host[:port]"
+ * as a part of a URI.  In a connection string the last mention of an option counts, so the item
+ * overrides this server's own location and the default port, which precede it.
+ */
 Datum
 raft_listed_members(void)
 {
@@ -179,6 +183,7 @@ create_database(const char *name)
 
 /* --- the decision --- */
 
+/* Returns true if this member has answered raft.standing(), with that value in that column. */
 static bool
 has_answered(const RaftAnswer *answer, int column, const char *value)
 {

@@ -254,7 +254,10 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 	return raft_result_row(fcinfo, values, nulls);
 }
 
-/* The caller may stop the server next, so it must not return while the drain is running. */
+/*
+ * Waits until this node has stopped leading, if a configuration change has taken its vote.  The
+ * administrator may stop the server next, which would end the transactions that are being drained.
+ */
 void
 raft_await_step_down(RaftGroup *group, RaftTime deadline)
 {

@@ -137,6 +137,8 @@ raft_client_login(Port *port, int status)
 	if (OidIsValid(user) && !raft_login_claims_member(port))
 		raft_drain_await_login(database, superuser_arg(user));
 	is_read_only = raft_read_only_begin(database, user, !is_physical);
+
+	/* a relayed session never returns from here, unless this node itself becomes the leader */
 	while (is_read_only && OidIsValid(user) && OidIsValid(database) && !am_walsender &&
 		   !raft_login_is_member(port) && raft_relay_session(port, database, user))
 		is_read_only = raft_read_only_begin(database, user, true);

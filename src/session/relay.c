@@ -120,7 +120,10 @@ wants_local_session(const Port *port)
 	return is_local;
 }
 
-/* Returns the role's verifier, or a word that is none if the role has no valid password. */
+/*
+ * Returns the role's password as pg_authid stores it.  If it has none or that has expired, returns
+ * "none", which equals no stored password.
+ */
 static const char *
 verifier_of(const char *role)
 {
@@ -315,6 +318,7 @@ receive_message(StringInfo message, RaftTime deadline)
 {
 	uint8		header[5] = {0};
 
+	/* the four bytes of the length, which counts itself, shift the type byte out of "size" */
 	resetStringInfo(message);
 	for (uint32 i = 0, size = 0; i < 5 || i <= size; i++)
 	{
@@ -440,8 +444,10 @@ raft_relay_session(Port *port, Oid database, Oid user)
 /* --- the leader's login --- */
 
 /*
- * We end the member's login for libpq ourselves.  The follower sends its request only after that, so
- * libpq has read none of what PostgreSQL sends next, and the client gets it unchanged.
+ * If a follower has connected to relay a session, receives its request and puts the client into the
+ * Port.  We send AuthenticationOk and ReadyForQuery ourselves, which end the member's login for the
+ * follower's libpq.  The follower sends its request only after that, so libpq has read none of what
+ * PostgreSQL sends next, and the client gets it unchanged.
  */
 void
 raft_relay_accept(Port *port)
@@ -476,7 +482,10 @@ raft_relay_accept(Port *port)
 	(void) pq_setkeepalivescount(3, port);
 }
 
-/* The follower may not have applied a change of the password, so we compare the one it has used. */
+/*
+ * Checks the client's role against the leader's own settings and catalogs, and logs it in.  The
+ * follower may not have applied a change of the password, so we compare the one that it has used.
+ */
 void
 raft_relay_accept_end(const Port *port)
 {

@@ -10,7 +10,6 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use File::Path qw(remove_tree);
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
 use RaftInjection;
@@ -22,13 +21,13 @@ my @abc     = qw(a b c);
 
 sub rows { return $cluster->value($_[0], 'SELECT count(*) FROM item') // 0; }
 
-# Starts a server whose starter stops when it has got the answers of the others.
+# Starts a server that waits at this injection point, and returns its RaftInjection.
 sub start_held
 {
-	my ($name) = @_;
+	my ($name, $point) = @_;
 	my $injection = RaftInjection->new($cluster, $name);
 
-	$injection->set(@_[ 1 .. $#_ ], 'wait');
+	$injection->set($point, 'wait');
 	$cluster->start_again($name);
 	return $injection;
 }

@@ -96,7 +96,10 @@ add_table(RaftNotice *notice, Oid table)
 	MemoryContextSwitchTo(context);
 }
 
-/* The triggers would not tell us of partitioned tables, which have none. */
+/*
+ * Adds a table to the TRUNCATE that is beginning.  The object access hook calls this for OAT_TRUNCATE,
+ * also for partitioned tables, which have no capture triggers that would report them.
+ */
 void
 raft_events_note_truncated(Oid table)
 {

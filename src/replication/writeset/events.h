@@ -32,12 +32,16 @@ typedef struct RaftNotice
 	int64		end;			/* where the events of its tables end; 0 = it has none yet */
 } RaftNotice;
 
+/*
+ * One change, in the order in which the transaction has made them.  It is either a write to a table,
+ * given by the TIDs of the old and the new tuple, or a message or TRUNCATE ("notice").
+ */
 typedef struct RaftRowEvent
 {
 	TransactionId xid;			/* of its (sub)transaction */
 	ItemPointerData old;		/* invalid if there is no such version; TRUNCATE has neither */
 	ItemPointerData new;
-	RaftTouched *touched;		/* NULL = it is not about one table: */
+	RaftTouched *touched;		/* the table's file; NULL for a notice */
 	RaftNotice *notice;
 } RaftRowEvent;
 

@@ -54,10 +54,10 @@ extern void raft_xact_request_prepend(StringInfo entry);
 extern void raft_xact_request_check(void);
 
 /*
- * Inserts raft_pg.request_id, if it is set, into raft.requests, with the log index and timestamp in
- * *applied. Call this when the transaction is next in the commit order. If the id is already there,
- * returns false and sets *request to the result of the earlier request. Otherwise, also without an
- * id, returns true.
+ * Inserts raft_pg.request_id into raft.requests, with the log index in *applied and an expiry time
+ * computed from its timestamp.  Returns true if it has done so, or if no request id is set.  If the
+ * id already has a row that has not expired, returns false and sets *request to the result of that
+ * earlier request.  Call this when the transaction is next in the commit order.
  */
 extern bool raft_xact_request_store(const RaftApplied *applied, RaftRequest *request);
 

@@ -165,7 +165,7 @@ must_spare_capture(Node *statement)
 
 /*
  * Returns a copy of an ALTER TABLE statement in which each ENABLE or DISABLE TRIGGER ALL is
- * changed to TRIGGER USER.
+ * changed to TRIGGER USER, so that the statement leaves the capture triggers as they are.
  */
 static PlannedStmt *
 switch_user_triggers(const PlannedStmt *original)

@@ -470,14 +470,16 @@ raft_indexes_before_call(Oid function)
 }
 
 /*
- * Called after a utility statement, while the statement still has its locks.
+ * Does the work for unbuilt indexes that is due after a utility statement, while the statement
+ * still has its locks.
  *
- * After ALTER TABLE, or CREATE INDEX on a partitioned table, waits once more for the unbuilt
- * indexes that the statement needs, because the applier may have left one unbuilt while the
- * statement waited for a lock.  Such a wait ends in a deadlock error, since the maintenance worker
- * needs one of the statement's locks.  After a schema is renamed, updates the search paths in
- * raft.indexes.  After LOCK TABLE in ACCESS SHARE mode, which pg_dump runs for each table, refuses
- * a dump that would omit an unbuilt index.
+ * After ALTER TABLE, or CREATE INDEX on a partitioned table, checks again that no index that the
+ * statement needs is unbuilt; the applier may have left one unbuilt while the statement waited for
+ * a lock.  If there is one, we wait for it as before the statement.  That wait ends in a deadlock
+ * error, since the maintenance worker needs one of our locks, and the client can then retry.
+ *
+ * After a schema is renamed, updates the search paths in raft.indexes.  After LOCK TABLE in ACCESS
+ * SHARE mode, which pg_dump runs for each table, refuses a dump that would omit an unbuilt index.
  */
 void
 raft_indexes_after_statement(Node *statement)

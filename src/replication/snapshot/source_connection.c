@@ -208,8 +208,9 @@ next_copy_message(void)
 }
 
 /*
- * Parses the next row of a binary COPY.  Relies on the server sending one CopyData message per row,
- * with the header in front of the first row.  A field count of -1 marks the end of the data.
+ * Reads the next row of a binary COPY into fields[0 .. n - 1], or returns false at the end of the
+ * data, which a field count of -1 marks.  We rely on the server sending one CopyData message per
+ * row, with the header in front of the first row.
  */
 bool
 raft_remote_copy_row(StringInfoData *fields, int n)

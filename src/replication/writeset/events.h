@@ -27,7 +27,10 @@ raft_keeps_events(void)
 	return wal_level >= WAL_LEVEL_LOGICAL;
 }
 
-/* Returns true if ExtractReplicaIdentity() writes the old keys of this table's rows to the WAL. */
+/*
+ * Returns true if the table has REPLICA IDENTITY FULL or a replica identity index.  Only then can
+ * ExtractReplicaIdentity() write the old keys of its rows to the WAL for logical decoding.
+ */
 static inline bool
 raft_has_replica_identity(Relation table)
 {

@@ -305,9 +305,10 @@ search_page(Search *search, BlockNumber block)
  * pages, then the pages that the transaction's WAL names (if the WAL is available and cheaper to
  * read), and then all others, until it has found as many as the pgstat counters say.
  *
- * These counters can be too high.  So we stop after the pages that the WAL names if is_same_file
- * says that the relation certainly still has the file that was written.  Otherwise the writer may
- * have released its lock, and VACUUM FULL may have moved the rows to another file.
+ * These counters can be too high, which would make us read the whole relation.  So if is_same_file
+ * is true, we stop after the pages that the WAL names.  The caller must pass false if the
+ * transaction may have released its lock since it wrote, because VACUUM FULL may then have moved
+ * the rows to another file.
  */
 static void
 search_relation(Search *search, bool is_same_file)

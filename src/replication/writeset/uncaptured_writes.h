@@ -56,7 +56,8 @@ extern void raft_uncaptured_follow_file(Oid holder, Oid table);
 
 /*
  * Returns true if the transaction may have written permanent data that its log entry will not
- * contain.  Its commit must then wait for the local WAL flush.
+ * contain.  Replaying the entry would not restore that data after a crash, so the commit then waits
+ * for the local WAL flush, unless synchronous_commit is off.
  */
 extern bool raft_has_local_writes(void);
 

@@ -36,6 +36,7 @@
 #include "server/group/workers.h"
 #include "server/proposal/read.h"
 #include "storage/sinval.h"
+#include "util/assert.h"
 #include "util/injection_point.h"
 #include "utils/guc.h"
 #include "worker/node.h"
@@ -374,6 +375,9 @@ wait_for_work(RaftNode *node)
 		timeout_ms = 0;
 	else
 		timeout_ms = (long) Min((deadline - now + 999) / 1000, PG_INT32_MAX);
+
+	/* We hold no LWLock, such as that of a log buffer: LWLockAcquire() holds off interrupts. */
+	raft_assert(InterruptHoldoffCount == 0);
 
 	if (node->published.lease_until != 0)
 		raft_reads_offer_lease(node->group, node->published.lease_until, node->published.commit);

@@ -304,7 +304,10 @@ cancel_pairs(List *rows)
 			bucket->rows = lappend(bucket->rows, old);
 	}
 	if (hash_get_num_entries(buckets) == 0)
+	{
+		hash_destroy(buckets);
 		return;
+	}
 	foreach_ptr(RaftChange, new, rows)
 	{
 		List	   *candidates = new->is_new ? bucket_of(buckets, new)->rows : NIL;

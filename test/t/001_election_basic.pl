@@ -40,22 +40,30 @@ foreach my $name ($cluster->names)
 	$cluster->value($name, "ALTER SYSTEM SET raft_pg.$_ = '$slow{$_}'") foreach sort keys %slow;
 	$cluster->value($name, 'SELECT pg_reload_conf()');
 }
-my $ended = 0;
-for my $round (1 .. 5)
+
+# Waits until both followers have a stream to the leader other than these; returns the process ids.
+# A backend that was told to end is still listed for a moment.
+sub new_streams
 {
-	$cluster->wait_until(
+	my ($ended) = @_;
+
+	return $cluster->wait_until(
 		'both streams to the leader',
 		sub {
-			$cluster->value($leader, 'SELECT count(*) FROM pg_stat_raft_replication WHERE incoming')
-			  == 2;
+			$cluster->value(
+				$leader,
+				"SELECT array_agg(pid) FROM pg_stat_activity
+				WHERE query LIKE 'Raft stream of %' AND pid <> ALL ('$ended') HAVING count(*) = 2");
 		});
-	$ended += $cluster->value(
-		$leader,
-		"SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
-		WHERE query LIKE 'Raft stream of %'"
-	);
 }
-is($ended,                           10,    'the streams to the leader are ended five times');
+
+my $streams = new_streams('{}');
+for my $round (1 .. 5)
+{
+	$cluster->value($leader, "SELECT pg_terminate_backend(unnest('$streams'::int[]))");
+	$streams = new_streams($streams) or last;
+}
+ok($streams, 'the streams to the leader are ended five times, and come back');
 is($cluster->state($leader)->{term}, $term, 'ending the streams to the leader does not depose it');
 foreach my $name ($cluster->names)
 {

@@ -74,6 +74,7 @@ missing_packages()
     fi
     if [ "${1:-}" = tests ]; then
         perl -MIPC::Run -MTest::More -e 1 2>/dev/null || echo libipc-run-perl
+        perl -MJSON::XS -e 1 2>/dev/null || echo libjson-xs-perl
         command -v ccache >/dev/null || echo ccache
         command -v patch >/dev/null || echo patch
         command -v openssl >/dev/null || echo openssl

@@ -6,6 +6,7 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use JSON::XS ();
 use RaftCluster;
 use Test::More;
 
@@ -92,7 +93,7 @@ my $together = 'one server is to lead all groups';
 # --- a second group, whose first leader is on another server ---
 
 my ($founder) = $cluster->others($first);
-my $members = JSON::PP->new->encode(
+my $members = JSON::XS->new->encode(
 	{   map { $alias{$_} => $cluster->conninfo($_) =~ s/dbname=postgres/dbname=billing/r }
 		  qw(a b c) });
 

@@ -6,6 +6,7 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use JSON::XS ();
 use RaftCluster;
 use RaftDirectory;
 use Test::More;
@@ -22,7 +23,7 @@ sub view
 		$name,
 		q{SELECT json_object_agg(node, c)::text FROM pg_stat_raft_cluster c},
 		timeout => 60);
-	return defined $json ? JSON::PP::decode_json($json) : {};
+	return defined $json ? JSON::XS::decode_json($json) : {};
 }
 
 sub wait_view
@@ -30,7 +31,7 @@ sub wait_view
 	my ($name, $what, $condition) = @_;
 	my $view;
 	my $met = $cluster->wait_until($what, sub { $view = view($name); $condition->($view) });
-	ok($met, $what) or diag(JSON::PP->new->canonical->encode($view));
+	ok($met, $what) or diag(JSON::XS->new->canonical->encode($view));
 	return $view;
 }
 

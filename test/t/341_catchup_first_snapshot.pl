@@ -6,6 +6,7 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use JSON::XS ();
 use RaftCatalogs;
 use RaftCluster;
 use RaftInjection;
@@ -44,7 +45,7 @@ my $own_files =
 
 create_extension('a', 0);
 create_extension('b', 7);
-my $members = JSON::PP::encode_json({ map { $_ => padded($_) } qw(a b) });
+my $members = JSON::XS::encode_json({ map { $_ => padded($_) } qw(a b) });
 sql('b', 'SELECT ' . $cluster->start_call('b', $members));
 sql('b', q{SELECT 1 / pg_relation_size(reltoastrelid) FROM pg_class WHERE oid = 'raft.node'::regclass});
 my $files   = sql('b', $own_files);

@@ -28,7 +28,7 @@ use warnings;
 use Fcntl ();
 use FindBin;
 use IPC::Run ();
-use JSON::PP ();
+use JSON::XS ();
 use List::Util ();
 use POSIX    ();
 use PostgreSQL::Test::Cluster;
@@ -77,6 +77,7 @@ sub new
 		'fsync'                      => 'on',
 		'restart_after_crash'        => 'on',
 		'jit'                        => 'off',
+		'wal_init_zero'              => 'off',
 		'log_statement'              => 'none',
 		'log_min_messages'           => 'debug1',
 		'wal_level'                  => $ENV{RAFT_WAL_LEVEL} // 'replica',
@@ -190,7 +191,7 @@ sub conninfo
 sub members
 {
 	my ($self, @names) = @_;
-	return JSON::PP->new->canonical->encode(
+	return JSON::XS->new->canonical->encode(
 		{ map { $_ => $self->conninfo($_) } @names ? @names : $self->names });
 }
 
@@ -434,7 +435,7 @@ sub state
 {
 	my ($self, $name) = @_;
 	my $json = $self->observe($name, 'SELECT to_jsonb(s)::text FROM raft_state() s');
-	return defined $json ? JSON::PP::decode_json($json) : {};
+	return defined $json ? JSON::XS::decode_json($json) : {};
 }
 
 # Returns a summary of the commands that a node has applied, and of the rows that RaftLoad has
@@ -498,7 +499,7 @@ sub report
 	foreach my $name ($self->names)
 	{
 		my $state = $self->{paused}{$name} ? { paused => 1 } : $self->state($name);
-		diag("$name: " . (%$state ? JSON::PP->new->canonical->encode($state) : 'does not answer'));
+		diag("$name: " . (%$state ? JSON::XS->new->canonical->encode($state) : 'does not answer'));
 	}
 	return;
 }

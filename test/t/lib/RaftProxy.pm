@@ -23,7 +23,6 @@ package RaftProxy;
 use strict;
 use warnings;
 
-use IO::Select;
 use IO::Socket::INET;
 use IO::Socket::UNIX;
 use POSIX ();
@@ -133,18 +132,17 @@ sub serve
 
 	while (1)
 	{
-		my ($read, $write) = (IO::Select->new($control, values %$listeners), IO::Select->new);
+		my @read = ($control, values %$listeners);
+		my @write;
 
 		foreach my $end (values %ends)
 		{
 			next if held($end, \%state);
-			$read->add($end->{socket})
-			  if !$end->{eof} && length $end->{buffer} < CHUNK;
-			$write->add($end->{partner}{socket})
-			  if $end->{partner} && length $end->{buffer};
+			push @read,  $end->{socket}          if !$end->{eof}    && length $end->{buffer} < CHUNK;
+			push @write, $end->{partner}{socket} if $end->{partner} && length $end->{buffer};
 		}
 
-		my ($readable, $writable) = IO::Select->select($read, $write, undef, undef);
+		my ($readable, $writable) = wait_ready(\@read, \@write);
 		next if !defined $readable;
 
 		foreach my $socket (@$readable)
@@ -176,6 +174,21 @@ sub serve
 			write_end($end->{partner}, \%ends);
 		}
 	}
+}
+
+# Waits until a socket of the first list can be read, or one of the second written; returns those of
+# each list that can.  IO::Select takes several times as long.
+sub wait_ready
+{
+	my ($read,     $write)    = @_;
+	my ($readable, $writable) = ('', '');
+
+	vec($readable, fileno $_, 1) = 1 foreach @$read;
+	vec($writable, fileno $_, 1) = 1 foreach @$write;
+	return if select($readable, $writable, undef, undef) < 1;
+	return (
+		[ grep { vec($readable, fileno $_, 1) } @$read ],
+		[ grep { vec($writable, fileno $_, 1) } @$write ]);
 }
 
 # Is this end's link cut?

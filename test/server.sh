@@ -11,6 +11,9 @@
 
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
+# The compiler's options for the tests.  Builds that use the same ones share ccache's objects.
+copt="COPT=-Werror -g1 ${COPT:-}"
+
 die()
 {
     printf '%s: %s\n' "${0##*/}" "$*" >&2

@@ -17,20 +17,25 @@ package RaftDump;
 use strict;
 use warnings;
 
-use IPC::Run ();
+use File::Temp ();
+use IPC::Run   ();
 
 # The lines that pg_dump writes with these options; not the positions of sequences, which a leader
 # moves ahead.
 sub dumped
 {
 	my ($node, @options) = @_;
-	my ($out,  $error)   = ('', '');
+	my $file  = File::Temp->new(DIR => $node->basedir);
+	my $error = '';
 
-	IPC::Run::run([ 'pg_dump', '-d', $node->connstr('postgres'), @options ],
-		'>', \$out, '2>', \$error)
+	IPC::Run::run(
+		[ qw(pg_dump --no-sync -f), "$file", '-d', $node->connstr('postgres'), @options ],
+		'2>', \$error)
 	  or die $error;
-	$out =~ s/^(COPY .*?;\n)(.*?)(?=^\\\.$)/$1 . join('', sort split \/^\/, $2)/gmse
-	  ;    # the order of rows does not matter
+	my $out = do { local $/; <$file> };
+
+	# the order of rows does not matter
+	$out =~ s{^COPY .*?;(?=\n)\K(.*?)\n\\\.$}{join "\n", '', sort(split /\n/, $1), '\\.'}gmse;
 
 	# the pg_dump of another version takes a position in the server's WAL for an option
 	$out =~ s/^ALTER [^;]* SET \(pg_attver=\d+\);$//gm;

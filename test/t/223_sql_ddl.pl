@@ -1,5 +1,8 @@
 # What is defined on the leader is defined on all nodes, together with the rows that its transaction
 # has changed before and after it.
+#
+# The long form has a third node, and compares dumps after each step.  The short one compares
+# relations, columns and rows after each step, and dumps before definitions are dropped.
 
 use strict;
 use warnings;
@@ -45,7 +48,12 @@ sub alone
 	return $error ? 1 : compare($what);
 }
 
-sub compare { return RaftDefinitions::compare($cluster, $leader, @_) }
+sub compare
+{
+	return RaftDefinitions::compare($cluster, $leader, @_, only_rows => !$ENV{RAFT_LONG});
+}
+
+sub compare_dumps { return RaftDefinitions::compare($cluster, $leader, "the dump with $_[0]") }
 
 sub refused
 {
@@ -105,6 +113,7 @@ same(
 	'CREATE TABLE times (at timestamptz PRIMARY KEY) PARTITION BY RANGE (at)',
 	q{CREATE TABLE times_1 PARTITION OF times FOR VALUES FROM (now()) TO (now() + interval '1 day')}
 );
+compare_dumps('defaults');
 same('a conversion with random values',
 	'ALTER TABLE item ALTER r TYPE text USING r::text || random()');
 same(
@@ -157,6 +166,7 @@ same(
 	'a partition is attached',
 	q{ALTER TABLE log ATTACH PARTITION log_2 FOR VALUES FROM ('2026-02-01') TO ('2026-03-01')},
 	q{INSERT INTO log VALUES (3, '2026-02-06')});
+compare_dumps('partitions');
 same(
 	'and another one detached',
 	'ALTER TABLE log DETACH PARTITION log_1',
@@ -225,6 +235,7 @@ same(
 	'CREATE VIEW watched AS SELECT * FROM item',
 	'DROP EVENT TRIGGER define',
 	'INSERT INTO defined VALUES (1)');
+compare_dumps('what triggers have defined');
 same('which can be dropped', 'DROP VIEW watched', 'DROP TABLE defined');
 same(
 	'a cast',
@@ -263,6 +274,7 @@ same(
 	'ALTER TABLE task ATTACH PARTITION task_2 FOR VALUES FROM (10) TO (20)',
 	'INSERT INTO task VALUES (1), (11)',
 	'RESET ROLE');
+compare_dumps('what a role owns');
 same(
 	'what a role owns gets another owner',
 	'REASSIGN OWNED BY clerk TO CURRENT_USER',
@@ -333,6 +345,7 @@ alone(
 	q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict},
 	qr/it fails/);
 alone('what it leaves becomes valid', 'REINDEX TABLE app.item');
+compare_dumps('rebuilt indexes');
 same('and is dropped',      'DROP INDEX item_strict_ccnew');
 same('an index is dropped', 'DROP INDEX item_strict');
 same('tables are dropped', 'DROP TABLE many_1, many_2', 'DROP TABLE log CASCADE',
@@ -352,6 +365,7 @@ same(
 	q{INSERT INTO public.referred VALUES (1, 'red')},
 	q{INSERT INTO refers VALUES (1, 'red')});
 same('a table moves', 'ALTER TABLE public.referred SET SCHEMA app', 'UPDATE referred SET c = NULL');
+compare_dumps('objects of other schemas');
 same('a type takes columns along', 'DROP TYPE public.colour CASCADE', 'UPDATE refers SET id = 2');
 same(
 	'a schema is renamed',
@@ -393,6 +407,7 @@ same(
 	'CREATE AGGREGATE summed(draft.id%TYPE) (sfunc = int4pl, stype = draft.id%TYPE)',
 	'CREATE VIEW shadowed AS WITH draft AS (SELECT 1 AS a) TABLE draft',
 	'CREATE VIEW unshadowed AS WITH draft AS (TABLE draft) TABLE draft');
+compare_dumps('copies of temporary objects');
 same(
 	'a rule turns a table into a view',
 	'CREATE TABLE turned (a int)',
@@ -459,6 +474,7 @@ same(
 	'SET search_path = public',
 	q{CREATE FOREIGN TABLE app.far (id int) SERVER loop OPTIONS (table_name 'first')},
 	'IMPORT FOREIGN SCHEMA public LIMIT TO (loaded, cache) FROM SERVER loop INTO app');
+compare_dumps('foreign tables');
 same('which go with their server', 'DROP SERVER loop CASCADE');
 
 # followers
@@ -523,6 +539,7 @@ same(
 	'the next leader defines a table',
 	'CREATE TABLE last (id int PRIMARY KEY)',
 	'INSERT INTO last VALUES (1)');
+compare_dumps('all definitions');
 is(rows_of($former, 'cache'),      0,  'a former leader keeps no outdated unlogged rows');
 is($cluster->differences($leader), '', 'all catalogs and rows are equal');
 

@@ -59,11 +59,35 @@ sub like_one_server
 	return is_deeply($result{postgres}, $result{plain}, "as on one server: $what");
 }
 
-# The other nodes apply everything, and then have the same as the leader.
+# The relations with their columns, and their rows.  This needs neither pg_dump nor a new session.
+sub rows
+{
+	my ($cluster, $name) = @_;
+	my $query = $cluster->observe(
+		$name, q{SELECT string_agg(
+			format('SELECT %L', concat_ws(' ', c.oid::regclass, relkind,
+				ARRAY(SELECT (attname, atttypid::regtype) FROM pg_attribute
+					WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum)))
+			|| CASE WHEN relkind IN ('r', 'm') AND relispopulated AND relpersistence = 'p'
+				THEN format(' || ARRAY(SELECT (r.*)::text FROM ONLY %s r ORDER BY 1)::text',
+					c.oid::regclass) ELSE '' END, ' UNION ALL ')
+		FROM pg_class c WHERE relnamespace IN (to_regnamespace('app'), to_regnamespace('alike'))});
+	my $rows =
+	  $query && $cluster->observe($name, "SELECT string_agg(l, chr(10)) FROM ($query) s (l)");
+
+	return split /\n/, $rows // die "no rows from $name";
+}
+
+# The other nodes apply everything, and then have the same as the leader.  With only_rows, that
+# means what rows() returns.
 sub compare
 {
-	my ($cluster, $leader, $what) = @_;
-	my $dump = sub { [ RaftDump::contents($cluster->node($_[0]), 'app', 'alike') ] };
+	my ($cluster, $leader, $what, %options) = @_;
+	my $dump = sub {
+		[   $options{only_rows}
+			? rows($cluster, $_[0])
+			: RaftDump::contents($cluster->node($_[0]), 'app', 'alike') ];
+	};
 	my $expected;
 
 	foreach my $name ($cluster->others($leader))

@@ -20,6 +20,8 @@ package RaftDefinitions;
 use strict;
 use warnings;
 
+use RaftClient;
+use RaftCluster;
 use RaftDump;
 use Test::More;
 
@@ -27,12 +29,19 @@ use Test::More;
 sub execute
 {
 	my ($cluster, $name, @statements) = @_;
-	my ($status,  $out,  $error)      = $cluster->node($name)->psql(
-		'postgres', join(";\n", 'SET search_path = app, public', @statements) . ';',
-		extra_params  => ['--single-transaction'],
-		on_error_stop => 1);
+	my $client = $cluster->client($name, ordinary => 1, timeout => $RaftCluster::patience)
+	  or return $RaftClient::error;
+	my $result;
 
-	return $status == 0 ? '' : $error;
+	foreach my $sql ('BEGIN; SET search_path = app, public', @statements, 'COMMIT')
+	{
+		$result = $client->query($sql);
+		last if $result->{error} || $result->{lost};
+	}
+	$client->query('ROLLBACK') if $result->{error};
+	$client->close;
+	return join "\n", grep { defined } @{ $result->{error} }{qw(S M D H W)} if $result->{error};
+	return $result->{lost} ? 'connection lost' : '';
 }
 
 # Executes statements in one transaction on the leader, and in a database of its server that is not

@@ -1,5 +1,7 @@
 # A member is away while the log of the others wraps several times.  Their logs do not grow,
 # commands go on, and when it is back it gets a snapshot of the state of another member and follows.
+#
+# The long form has larger logs, and many more small commands.
 
 use strict;
 use warnings;
@@ -10,15 +12,16 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(
+my $megabytes = $ENV{RAFT_LONG} ? 4 : 1;
+my $cluster   = RaftCluster->new(
 	nodes    => [qw(a b c)],
 	spares   => ['d'],
 	settings => {
-		'raft_pg.max_log_size'     => '4MB',
+		'raft_pg.max_log_size'     => "${megabytes}MB",
 		'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
-my $large  = "SELECT raft_propose(convert_to(repeat('0123456789', 20000), 'UTF8'))";
+my $large  = "SELECT raft_propose(convert_to(repeat('0123456789', 5000 * $megabytes), 'UTF8'))";
 my $client = $cluster->client($leader);
 my $size   = $cluster->value($leader, q{SELECT pg_relation_size('raft.log')});
 
@@ -71,7 +74,7 @@ sub propose_many
 	return $failed;
 }
 
-my $batches = $ENV{RAFT_LONG} ? 200 : 5;
+my $batches = $ENV{RAFT_LONG} ? 200 : 2;
 ok($cluster->kill9($away), 'it goes away again');
 my $before = $cluster->value($leader, 'SELECT count(*) FROM commands');
 is(propose_many($batches), 0, $batches * 1000 . ' commands go through without it');

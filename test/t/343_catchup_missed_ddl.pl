@@ -13,7 +13,8 @@ use RaftDump;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => { 'raft_pg.max_log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
+	reuse_sessions => 1,
+	settings       => { 'raft_pg.max_log_size' => '1MB', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
 
@@ -64,7 +65,7 @@ sub miss
 			'the log to wrap',
 			sub {
 				$client->query(
-					"SELECT raft_propose(convert_to(repeat('0123456789', 20000), 'UTF8'))");
+					"SELECT raft_propose(convert_to(repeat('0123456789', 5000), 'UTF8'))");
 				$client->query('SELECT first_index FROM pg_stat_raft')->{rows}[0][0] > $index;
 			}),
 		"$what: it is gone from the log");

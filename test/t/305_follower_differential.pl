@@ -2,6 +2,7 @@
 #
 # The long form (RAFT_LONG) runs RAFT_TRANSACTIONS transactions, with the seeds from RAFT_SEED on,
 # or the script in the file RAFT_SCRIPT.  Of RAFT_JOBS that share the seeds, it is number RAFT_JOB.
+# It also tests the fuzzer itself further: the shrinking, and three more checks that must fail.
 
 use strict;
 use warnings;
@@ -114,32 +115,33 @@ like(
 	sabotage('follower', 'INSERT INTO t VALUES (1)'),
 	qr/^dumps: rows differ within/,
 	'so is a row that a follower has twice');
-like(
-	sabotage('follower', 'ALTER TABLE t ALTER id SET DEFAULT 1'),
-	qr/^dumps: definitions differ within/,
-	'so is a definition of one follower');
-like(
-	sabotage('follower', q{UPDATE pg_type SET typdelim = ';' WHERE typname = 't'}),
-	qr/^catalogs: they differ.*pg_type/s,
-	'so is a catalog row that pg_dump does not show');
-like(
-	sabotage('follower', 'SELECT raft_repair()'),
-	qr/^snapshot: .* unasked/,
-	'so is a snapshot that the script has not asked for');
-like(
-	sabotage('follower', 'DROP TABLE t', 'INSERT INTO t VALUES (2)'),
-	qr/^applier: ERROR/,
-	'so is an error of an applier');
 
-my @needed = ('CREATE TABLE t1 (c text)', q{INSERT INTO t1 SELECT current_setting('port')});
-my $long   = Shrink::replay(
-	$servers,
-	[   map {
-			('BEGIN', "CREATE TABLE t2$_ (c int)", $needed[$_], 'SET DateStyle = German', 'COMMIT')
-		} 0,
-		1 ]);
-is_deeply([ Shrink::lines_of(Shrink::script(Shrink::shrink($servers, $long))) ],
-	\@needed, 'a failure shrinks to a script of the lines that it needs');
+if ($ENV{RAFT_LONG})
+{
+	like(
+		sabotage('follower', 'ALTER TABLE t ALTER id SET DEFAULT 1'),
+		qr/^dumps: definitions differ within/,
+		'so is a definition of one follower');
+	like(
+		sabotage('follower', 'SELECT raft_repair()'),
+		qr/^snapshot: .* unasked/,
+		'so is a snapshot that the script has not asked for');
+	like(
+		sabotage('follower', 'DROP TABLE t', 'INSERT INTO t VALUES (2)'),
+		qr/^applier: ERROR/,
+		'so is an error of an applier');
+
+	my @needed = ('CREATE TABLE t1 (c text)', q{INSERT INTO t1 SELECT current_setting('port')});
+	my $long   = Shrink::replay(
+		$servers,
+		[   map {
+				(   'BEGIN', "CREATE TABLE t2$_ (c int)",
+					$needed[$_], 'SET DateStyle = German', 'COMMIT')
+			} 0,
+			1 ]);
+	is_deeply([ Shrink::lines_of(Shrink::script(Shrink::shrink($servers, $long))) ],
+		\@needed, 'a failure shrinks to a script of the lines that it needs');
+}
 
 # --- the scripts ---
 
@@ -166,5 +168,11 @@ for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 note('ran ', join ', ', map { "$_: $Trial::counts{$_}" } sort keys %Trial::counts);
 cmp_ok($Trial::counts{succeeded}, '>', 2 * $Trial::counts{failed}, 'most lines succeed');
 ok($Trial::counts{$_}, "there was a $_") foreach @events ? (@events, 'race') : ();
+
+# This comes last, because the group would have to be formed again after it.
+like(
+	sabotage('follower', q{UPDATE pg_type SET typdelim = ';' WHERE typname = 't'}),
+	qr/^catalogs: they differ.*pg_type/s,
+	'a catalog row that pg_dump does not show is found');
 
 done_testing();

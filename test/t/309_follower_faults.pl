@@ -1,6 +1,8 @@
 # Entries with catalog rows meet faults: a crash, a catalog that differs, damaged bytes.  A follower
 # has all of such an entry or nothing, and never crashes because of one.  The servers write as little
 # WAL as they can.
+#
+# The long form has more crash points, more kinds of differences, and damages every byte.
 
 use strict;
 use warnings;
@@ -14,7 +16,8 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => {
+	reuse_sessions => 1,
+	settings       => {
 		wal_level                  => 'minimal',
 		log_error_verbosity        => 'verbose',
 		max_wal_senders            => 0,
@@ -70,7 +73,7 @@ my $usable = q{SELECT count(bt_index_check(indexrelid, true)), (SELECT count(*) 
 	FROM pg_index, pg_class c WHERE c.oid = indrelid AND relnamespace = 's'::regnamespace};
 
 # Without a checkpoint since, recovery has only what the applier has logged or synced.
-foreach my $point (qw(catalog_rows_stored committing applied))
+foreach my $point ('catalog_rows_stored', $ENV{RAFT_LONG} ? 'committing' : (), 'applied')
 {
 	run($tables);
 	$cluster->catch_up;
@@ -92,7 +95,7 @@ $cluster->catch_up;
 $points->set('catalog_rows_stored', 'error');
 run($migration);
 $cluster->wait_until('some attempts',
-	sub { on_follower('SELECT apply_retries FROM pg_stat_raft') > 1 });
+	sub { $cluster->value($follower, 'SELECT apply_retries > 1 FROM pg_stat_raft') eq 't' });
 
 # A query on both tables could deadlock with the next attempt, as with the migration on one server.
 is( on_follower(
@@ -131,14 +134,15 @@ sub stops
 }
 
 run('CREATE TABLE drift (n int); CREATE FUNCTION f() RETURNS int RETURN 1');
-foreach (
+my @differences = (
 	[ 'another value',                    'ALTER FUNCTION f IMMUTABLE', 'ALTER FUNCTION f COST 5' ],
 	[ 'no such row',                      'DROP FUNCTION f',            'DROP FUNCTION f' ],
 	[ 'a row with the name of a new one', 'CREATE SCHEMA twice',        'CREATE SCHEMA twice' ],
 	[   'a row with the key of a new one',
 		q{COMMENT ON TABLE drift IS 'a'},
 		q{COMMENT ON TABLE drift IS 'b'} ],
-	[ 'no table for a new index', 'DROP TABLE drift', 'CREATE INDEX ON drift (n)' ])
+	[ 'no table for a new index', 'DROP TABLE drift', 'CREATE INDEX ON drift (n)' ]);
+foreach ($ENV{RAFT_LONG} ? @differences : @differences[ 0 .. 2 ])
 {
 	my ($what, $own, $statement) = @$_;
 

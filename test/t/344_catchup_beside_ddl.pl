@@ -1,5 +1,7 @@
 # A snapshot and DDL on its source, which leads or follows: neither waits for the other, and the
 # nodes are equal.
+#
+# The long form holds the snapshot at both points for both kinds of source.
 
 use strict;
 use warnings;
@@ -13,8 +15,8 @@ use Test::More;
 
 # no timeout resolves a deadlock
 my $cluster = RaftCluster->new(
-	no_observers => 1,
-	settings => {
+	reuse_sessions => 1,
+	settings       => {
 		'raft_pg.election_timeout' => '3s',
 		'raft_pg.snapshot_timeout' => 0,
 		'raft_pg.max_apply_delay'  => -1,
@@ -57,8 +59,9 @@ sub repair_until
 sub passes
 {
 	my ($source, $what, @statements) = @_;
+	my $client = $cluster->client($leader);
 
-	is( join('', map { outcome(begin($leader, $_)) } @statements, 'SELECT')
+	is( join('', map { $client->send_query($_); outcome($client) } @statements, 'SELECT')
 		  . outcome(begin($source, 'SELECT raft_barrier()')),
 		'',
 		"$what: DDL does not wait for the snapshot");
@@ -89,7 +92,9 @@ sql(q{CREATE SCHEMA app;
 my $n = 0;
 foreach my $source ($leader, $follower)
 {
-	foreach my $point (qw(snapshot_begun snapshot_taken))
+	my @points = qw(snapshot_begun snapshot_taken);
+
+	foreach my $point ($ENV{RAFT_LONG} ? @points : $points[$n])
 	{
 		my $what = ($source eq $leader ? 'leader' : 'follower') . ", $point";
 		my $old  = $n++;

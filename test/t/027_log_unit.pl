@@ -1,4 +1,5 @@
-# src/server/log by itself, against a model in memory (test/unit/host).
+# src/server/log by itself, against a model in memory (test/unit/host).  The long form has more
+# seeds.
 
 use strict;
 use warnings;
@@ -13,7 +14,7 @@ my $module = RaftModule->new;
 
 is($module->wrong('log', table => 1, seeds => 20, steps => 3000),
 	'', 'the log does what its model does');
-is($module->wrong('log_damage', table => 1, seeds => 20, steps => 300),
+is($module->wrong('log_damage', table => 1, seeds => $ENV{RAFT_LONG} ? 20 : 10, steps => 300),
 	'', 'a damaged log is read whole or with an error');
 
 done_testing();

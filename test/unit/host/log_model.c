@@ -137,6 +137,20 @@ build_config(uint8 *out, uint64 serial)
 	return (uint32) raft_config_encode(out, RAFT_MAX_CONFIG_BYTES, members, n, 0);
 }
 
+/* Returns 256 bytes that begin with "first", each of which is 7 more than the one before. */
+static const uint8 *
+steps_from(uint8 first)
+{
+	static uint8 steps[256][256];
+
+	if (steps[first][0] == steps[first][1])
+	{
+		for (int i = 0; i < 256; i++)
+			steps[first][i] = (uint8) (first + i * 7);
+	}
+	return steps[first];
+}
+
 void
 log_model_data(StringInfo out, const ModelEntry *entry)
 {
@@ -149,8 +163,9 @@ log_model_data(StringInfo out, const ModelEntry *entry)
 		return;
 	}
 	enlargeStringInfo(out, entry->size);
-	for (uint32 i = 0; i < entry->size; i++)
-		out->data[out->len + i] = (char) (entry->serial * 31 + i * 7 + (i >> 8));
+	for (uint32 i = 0; i < entry->size; i += 256)
+		memcpy(out->data + out->len + i, steps_from((uint8) (entry->serial * 31 + (i >> 8))),
+			   Min(256, entry->size - i));
 	out->len += entry->size;
 	out->data[out->len] = '\0';
 }

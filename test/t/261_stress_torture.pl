@@ -4,9 +4,9 @@
 # round all acknowledged commands and transactions are there once, and all members hold the same.
 # Transaction ids and sequences only advance.
 #
-# "make check" runs a few rounds, "make torture ROUNDS=50" many of them.  SEED is the number of the
-# first round, and decides on everything that is chosen at random; only the moments at which it
-# happens are not exactly the same again.
+# "make check" runs a few rounds, "make torture ROUNDS=50" many of them, with busier clients and a
+# larger log.  SEED is the number of the first round, and decides on everything that is chosen at
+# random; only the moments at which it happens are not exactly the same again.
 
 use strict;
 use warnings;
@@ -23,11 +23,13 @@ use Time::HiRes qw(sleep);
 
 my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 50   : 2);
 my $seed    = $ENV{RAFT_SEED}   || ($ENV{RAFT_LONG} ? time : 1);
+my $pause   = $ENV{RAFT_LONG} ? 0.005 : 0.05;
+my $log_mb  = $ENV{RAFT_LONG} ? 16    : 4;
 my @servers = qw(a b c d e);
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b c)],
 	spares   => [qw(d e)],
-	settings => { 'raft_pg.max_log_size' => '16MB', 'raft_pg.max_replay_lag' => '1s' });
+	settings => { 'raft_pg.max_log_size' => "${log_mb}MB", 'raft_pg.max_replay_lag' => '1s' });
 my @members = $cluster->names;
 my %history;
 
@@ -210,7 +212,7 @@ sub fill_log
 	my $leader = find_leader()             or return;
 	my $client = $cluster->client($leader) or return;
 
-	foreach (1 .. 120)
+	foreach (1 .. 7.5 * $log_mb)
 	{
 		my $result = $client->query(q{SELECT raft_propose(repeat('x', 200000), '2s')});
 		last if $result->{error} || $result->{lost};
@@ -267,7 +269,7 @@ RaftCounters::create($cluster);
 foreach my $number ($seed .. $seed + $rounds - 1)
 {
 	my %round = choose_round($number);
-	my $load  = RaftLoad->start($cluster, clients => 3, names => \@servers, pause => 0.005);
+	my $load  = RaftLoad->start($cluster, clients => 3, names => \@servers, pause => $pause);
 	my $what  = "round $number: $round{operation}, then @{$round{members}}";
 
 	note "$what; killed: " . join ', ', map { "@{$_->{victims}}" } @{ $round{faults} };

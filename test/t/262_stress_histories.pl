@@ -4,8 +4,8 @@
 # happened at once, between its call and its answer: nothing is lost or applied twice, and no read
 # is stale.
 #
-# "make check" runs two rounds, "make torture MINUTES=30" as many as that time allows.  SEED is the
-# number of the first round, and decides on the faults.
+# "make check" runs two rounds, "make torture MINUTES=30" as many as that time allows, with busier
+# clients.  SEED is the number of the first round, and decides on the faults.
 
 use strict;
 use warnings;
@@ -20,6 +20,7 @@ use Time::HiRes qw(time);
 
 my $seed    = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? int time : 1);
 my $end     = time + 60 * ($ENV{RAFT_MINUTES} || 30);
+my $pause   = $ENV{RAFT_LONG} ? 0.005 : 0.04;
 my $cluster = RaftCluster->new(proxy => 1, settings => { 'raft_pg.max_replay_lag' => '1s' });
 my $faults  = RaftFaults->new($cluster);
 my @servers = $cluster->names;
@@ -47,7 +48,7 @@ sub run_round
 	srand $number;
 	my @steps = RaftFaults::choose($cluster, $ENV{RAFT_LONG} ? 4 : 3);
 	set_leases($leases);
-	my $history = RaftHistory->start($cluster, clients => 5, round => $number, pause => 0.005);
+	my $history = RaftHistory->start($cluster, clients => 5, round => $number, pause => $pause);
 	$history->wait_progress(100);
 	$faults->strike($what, @steps);
 	my $leader = $cluster->wait_leader;

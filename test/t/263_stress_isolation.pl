@@ -5,8 +5,8 @@
 # and what a client was told about a COMMIT must be true on every node.  Transaction ids and
 # sequences only advance.
 #
-# "make check" runs two rounds, "make torture TESTS=263 MINUTES=30" as many as that time allows.
-# SEED is the number of the first round, and decides on the faults.
+# "make check" runs one round, "make torture TESTS=263 MINUTES=30" as many as that time allows, with
+# busier clients.  SEED is the number of the first round, and decides on the faults.
 
 use strict;
 use warnings;
@@ -21,8 +21,9 @@ use RaftTransactions;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $seed = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? int time : 1);
-my $end  = time + 60 * ($ENV{RAFT_MINUTES} || 30);
+my $seed  = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? int time : 1);
+my $end   = time + 60 * ($ENV{RAFT_MINUTES} || 30);
+my $pause = $ENV{RAFT_LONG} ? 0.005 : 0.02;
 
 # --- what the checker has to find ---
 
@@ -193,7 +194,7 @@ sub run_round
 	my @steps = (
 		{ faults => [ { what => 'cut off', victim => 'the leader' } ], lasts => 1.5, pause => 0 },
 		RaftFaults::choose($cluster, 3));
-	my $history = RaftTransactions->start($cluster, round => $number - $seed + 1, pause => 0.005);
+	my $history = RaftTransactions->start($cluster, round => $number - $seed + 1, pause => $pause);
 	my $counters = RaftCounters->start($cluster);
 	$history->wait_progress(100);
 	$counters->wait_progress(1);
@@ -216,7 +217,7 @@ RaftCounters::create($cluster);
 my $round = $seed;
 while (run_round($round++))
 {
-	last if $ENV{RAFT_LONG} ? time > $end : $round == $seed + 2;
+	last if !$ENV{RAFT_LONG} || time > $end;
 }
 is($cluster->differences($cluster->wait_leader), '', 'the tables are the same');
 

@@ -119,7 +119,9 @@ sub client
 			$self->observe((sort keys %levels)[ rand keys %levels ],
 				(\&use_lists, \&use_lists, \&use_registers, \&move_money)[ rand 4 ]);
 		}
-		sleep $self->{pause};
+
+		# Each new session starts a backend, and most of them find no leader during a fault.
+		sleep($self->{connection} || $ENV{RAFT_LONG} ? $self->{pause} : 0.08);
 	}
 	return;
 }

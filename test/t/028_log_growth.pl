@@ -1,5 +1,6 @@
 # The log grows while a member is away, so that the member needs no snapshot, and gives the room back
 # afterwards.  It stops growing at raft_pg.max_log_size, and before the disk is full.
+# The long form lets it grow further.
 
 use strict;
 use warnings;
@@ -34,7 +35,7 @@ sub write_log
 
 	foreach (1 .. 4 * $_[0])
 	{
-		my $result = $client->query(q{SELECT raft_propose(repeat('0123456789', 26000)::bytea)});
+		my $result = $client->query(q{SELECT raft_propose(textsend(repeat('0123456789', 26000)))});
 		return $result->{error}{M} // 'connection lost' if $result->{error} || $result->{lost};
 	}
 	return '';
@@ -76,7 +77,7 @@ foreach my $step ([ log_extending => 'its log is being extended' ],
 
 	$stop->set($step->[0], 'wait');
 	$writer->send_query(
-		q{SELECT count(raft_propose_async(repeat('0123456789', 26000)::bytea))
+		q{SELECT count(raft_propose_async(textsend(repeat('0123456789', 26000))))
 		FROM generate_series(1, 40)});
 	ok($stop->kill_server($step->[0]), "a server dies while $step->[1]");
 	$stop->clear($step->[0]);
@@ -84,8 +85,10 @@ foreach my $step ([ log_extending => 'its log is being extended' ],
 	$writer->answer;
 }
 
-is(write_log(100), '', 'commands go on beyond the usual size of the log');
-cmp_ok($cluster->value($_, $megabytes), '>', 140, "the log of $_ has grown") foreach $leader, $other;
+my $more = $ENV{RAFT_LONG} ? 100 : 60;
+is(write_log($more), '', 'commands go on beyond the usual size of the log');
+cmp_ok($cluster->value($_, $megabytes), '>', 40 + $more, "the log of $_ has grown")
+  foreach $leader, $other;
 is($cluster->value($leader, 'SELECT log_held_by FROM pg_stat_raft'), $away, 'the leader says why');
 
 $cluster->node($other)->stop;
@@ -96,7 +99,8 @@ SKIP:
 		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
 	skip 'the kernel does not count the reads of a process', 1 if !-r "/proc/$pid/io";
 	my ($read) = slurp_file("/proc/$pid/io") =~ /rchar: (\d+)/;
-	cmp_ok($read / 1024 / 1024, '<', 100, 'a start does not read all of a long log');
+	note("it has read $read bytes");
+	cmp_ok($read / 1024 / 1024, '<', 90, 'a start does not read all of a long log');
 }
 
 # --- it returns ---

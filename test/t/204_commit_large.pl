@@ -1,5 +1,6 @@
 # Transactions that are too large for one entry of the log commit like others.  If one fails between
 # its chunks, then it has had no effect, and they are released.  324_size_log.pl has the limits.
+# The long form has larger transactions, and crashes the leader at more steps of a commit.
 
 use strict;
 use warnings;
@@ -10,8 +11,11 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	settings => {
+my $long     = $ENV{RAFT_LONG};
+my $hundreds = $long ? 30 : 5;
+my $cluster  = RaftCluster->new(
+	reuse_sessions => 1,
+	settings       => {
 		'raft_pg.max_command_size' => '64kB',
 		'raft_pg.max_log_size'     => '16MB' });
 my $leader = $cluster->start;
@@ -80,13 +84,14 @@ foreach my $level ('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE')
 
 	$client->value($_)
 	  foreach "BEGIN ISOLATION LEVEL $level", 'SELECT count(*) FROM item',
-	  'INSERT INTO item ' . rows(++$serial, 30);
+	  'INSERT INTO item ' . rows(++$serial, $hundreds);
 	is($client->query('COMMIT')->{error}{M},
-		undef, "a $level transaction of 3 MB");
-	is(found($serial), 3000, 'is on every node');
+		undef, "a $level transaction of ${hundreds}00 kB");
+	is(found($serial), 100 * $hundreds, 'is on every node');
 }
 my $client = $cluster->client($leader);
-$client->query($_) foreach 'ALTER TABLE filled SET UNLOGGED', 'INSERT INTO filled ' . rows(1, 30);
+$client->query($_)
+  foreach 'ALTER TABLE filled SET UNLOGGED', 'INSERT INTO filled ' . rows(1, 30);
 is($client->query('ALTER TABLE filled SET LOGGED')->{error}{M},
 	undef, 'a large table can become logged');
 is($client->query(q{UPDATE filled SET text = text || 'y'})->{error}{M},
@@ -137,7 +142,8 @@ is(found($id), 0, 'nothing remains');
 
 # --- crashes, and a session that cannot finish ---
 
-foreach my $point (qw(chunk_placed chunks_sent commit_pending placed commit_is_next visible))
+foreach my $point (qw(chunk_placed placed commit_is_next),
+	$long ? qw(chunks_sent commit_pending visible) : ())
 {
 	my ($client, $id) = begin($point);
 
@@ -148,7 +154,7 @@ foreach my $point (qw(chunk_placed chunks_sent commit_pending placed commit_is_n
 	$client->close;
 	like(
 		found($id),
-		$point =~ /^part/ ? qr/^0$/ : qr/^(?:0|300)$/,
+		$point =~ /^chunk/ ? qr/^0$/ : qr/^(?:0|300)$/,
 		"the leader crashes at \"$point\": all or nothing on all nodes");
 }
 
@@ -159,21 +165,24 @@ is(found($id), 300, 'the transaction is executed without it');
 
 $leader = $cluster->wait_leader;
 is($cluster->differences($leader), '', 'all tables are equal');
-$cluster->node($_)->stop('immediate') foreach $cluster->names;
 
 # --- the usual sizes, and a table that is changed as a whole while others write ---
 
-my $usual = RaftCluster->new(nodes => [qw(d e f)]);
+$cluster->node($_)->stop('immediate') foreach $cluster->names;
+my $usual = RaftCluster->new(
+	nodes    => [ $long ? qw(d e f) : qw(d e) ],
+	settings => { 'raft_pg.election_timeout' => '2s' });
+my $megabytes = $long ? 10 : 4;
 $leader = $usual->start;
 $usual->on_leader(
 	'CREATE TABLE item (id int PRIMARY KEY, text text); CREATE TABLE other (id int PRIMARY KEY)');
 $usual->catch_up;
 $client = $usual->client($leader, timeout => 100);
 is( $client->query(
-		q{INSERT INTO item SELECT n, repeat('x', 1000) FROM generate_series(1, 10000) n})
+		qq{INSERT INTO item SELECT n, repeat('x', 1000) FROM generate_series(1, ${megabytes}000) n})
 	  ->{error}{M},
 	undef,
-	'10 MB of rows');
+	"$megabytes MB of rows");
 my $writer  = $usual->client($leader);
 my $written = 0;
 $client->send_query(q{UPDATE item SET text = text || 'y'});

@@ -1,5 +1,6 @@
 # A transaction can be large: no process needs memory for its rows, and its cost is linear in
 # rows, statements, savepoints and tables.  204_commit_large.pl has the faults between its chunks.
+# The long form has twenty times as many rows and loops, and a second follower.
 
 use strict;
 use warnings;
@@ -14,7 +15,9 @@ use Test::More;
 my $scale   = $ENV{RAFT_LONG} ? 20 : 1;
 my $rows    = 20_000 * $scale;
 my $cluster = RaftCluster->new(
-	settings => {
+	nodes          => [ $ENV{RAFT_LONG} ? qw(a b c) : qw(a b) ],
+	reuse_sessions => 1,
+	settings       => {
 		jit                        => 'off',
 		'raft_pg.election_timeout' => '5s',
 		'raft_pg.max_apply_delay'  => -1 });
@@ -50,6 +53,8 @@ sub on_all
 	return join ' ', map { $cluster->value($_, $query) } $cluster->names;
 }
 
+sub alike { return join ' ', map { $_[0] } $cluster->names }
+
 run('CREATE TABLE wide (id int PRIMARY KEY, text text)',
 	'CREATE TABLE bag (id int, text text)',
 	'CREATE TABLE small (id int PRIMARY KEY)',
@@ -71,11 +76,11 @@ like(
 	qr/^(?:53100 not enough disk space|53400 the Raft log is full|54000 transaction is too large)/,
 	'without room for its chunks, COMMIT fails');
 $cluster->on_leader('INSERT INTO small VALUES (-1)');
-is(on_all('SELECT oldest_chunk FROM raft.applied'), '0 0 0', 'and its chunks are released');
+is(on_all('SELECT oldest_chunk FROM raft.applied'), alike(0), 'and its chunks are released');
 
 $leader = $cluster->wait_leader;
 $client = $cluster->client($leader, timeout => 100 * $scale);
-my ($follower, $other) = $cluster->others($leader);
+my ($follower) = $cluster->others($leader);
 
 # --- memory ---
 
@@ -94,18 +99,18 @@ run('BEGIN',
 	'COMMIT',
 	'UPDATE bag SET number = id');
 is( on_all('SELECT sum(number) FROM bag'),
-	join(' ', ($rows * ($rows + 1) / 2) x 3),
+	alike($rows * ($rows + 1) / 2),
 	'rows before DDL, a large object and rows without a key can each be large');
 cmp_ok(
 	peak_bytes($processes{$_}) - $before{$_},
 	'<',
 	(14 << 20) + 32 * $rows,
 	"the $_ needs no memory for them") foreach sort keys %processes;
-is(on_all('SELECT count(*) FROM pg_ls_tmpdir()'), '0 0 0', 'no temporary file remains');
+is(on_all('SELECT count(*) FROM pg_ls_tmpdir()'), alike(0), 'no temporary file remains');
 
 # --- members that are busy ---
 
-my @readers = map { $cluster->client($_) } $follower, $other;
+my @readers = map { $cluster->client($_) } $cluster->others($leader);
 $_->query('BEGIN; SELECT count(*) FROM small') foreach @readers;
 run('TRUNCATE small');
 $client->send_query(
@@ -141,7 +146,7 @@ foreach my $case (
 		12 * $loops,
 		"DDL that $what does not read all earlier rows again");
 	run('COMMIT');
-	is(on_all('SELECT count(*) FROM bag'), "$loops $loops $loops", 'and they arrive once');
+	is(on_all('SELECT count(*) FROM bag'), alike($loops), 'and they arrive once');
 }
 
 my $many = q{SELECT -i, repeat('x', 1000) FROM generate_series(1, 10) i};
@@ -159,7 +164,8 @@ run('BEGIN',
 	'ROLLBACK TO a',
 	'DELETE FROM bag WHERE id = -2',
 	'COMMIT');
-is(on_all('SELECT count(*) FROM bag'), '9 9 9', 'rows before DDL are undone with their savepoint');
+is(on_all('SELECT count(*) FROM bag'),
+	alike(9), 'rows before DDL are undone with their savepoint');
 
 # No trigger sees these writes: the commit has to find them by the counts of all savepoints.
 sub put { return "SELECT lo_put(2000, $_[0], 'x')", 'COMMENT ON TABLE bag IS NULL' }
@@ -184,15 +190,15 @@ run('BEGIN',
 	put(7),
 	'COMMIT');
 is( on_all(q{SELECT encode(lo_get(2000), 'escape')}),
-	'xx-xxx-x xx-xxx-x xx-xxx-x',
+	alike('xx-xxx-x'),
 	'writes without a trigger are found at each level of savepoints');
 
 run("DO \$\$ BEGIN FOR i IN 1 .. $loops LOOP
 		EXECUTE format('COMMENT ON TABLE bag IS %L', i);
 	END LOOP; END \$\$");
 is(on_all(q{SELECT pg_relation_size('raft.defined') / current_setting('block_size')::int}),
-	'1 1 1', 'an entry with many statements is recorded once');
-is($cluster->differences($leader),             '',      'all nodes are alike');
-is(on_all('SELECT repairs FROM pg_stat_raft'), '0 0 0', 'without a repair');
+	alike(1), 'an entry with many statements is recorded once');
+is($cluster->differences($leader),             '',       'all nodes are alike');
+is(on_all('SELECT repairs FROM pg_stat_raft'), alike(0), 'without a repair');
 
 done_testing();

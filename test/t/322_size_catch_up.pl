@@ -1,5 +1,6 @@
 # A node always catches up: one snapshot is enough, whatever is written and defined meanwhile, and
-# however many tables there are.  With RAFT_LONG: 2 GB, 10,000 tables, and the default lock table.
+# however many tables there are.  With RAFT_LONG: 2 GB, 10,000 tables, the default lock table, and
+# a large transaction instead of commands to fill the log.
 
 use strict;
 use warnings;
@@ -62,6 +63,8 @@ sub all_equal
 sql(q{CREATE TABLE item (id serial PRIMARY KEY, v text);
 	CREATE TABLE large (id int PRIMARY KEY, v text);
 	CREATE TABLE enough ();
+	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE sql
+		AS 'INSERT INTO public.commands VALUES ($1, int4send(length($2)))';
 	CREATE FUNCTION step(n int) RETURNS void LANGUAGE plpgsql AS $$
 	BEGIN
 		INSERT INTO item (v) SELECT repeat(md5(n || '/' || i), 32) FROM generate_series(1, 50) i;
@@ -80,6 +83,7 @@ sub outgrow_log
 	my $steps = $long ? 4000 : 20;
 
 	sql("DO 'BEGIN FOR n IN 1 .. $steps LOOP PERFORM step(n); COMMIT; END LOOP; END'");
+	return sql(q{SELECT raft_propose(textsend(repeat('0123456789', 26000)));} x 270) if !$long;
 	sql(q{CREATE TABLE bulk AS SELECT repeat('x', 1000) FROM generate_series(1, 70000)});
 	return sql('DROP TABLE bulk');
 }
@@ -161,7 +165,7 @@ ok( comes_true(
 
 # --- more tables than locks ---
 
-my $tables = $long ? 10_000 : 200;
+my $tables = $long ? 10_000 : 120;
 sql(qq{CREATE TABLE parted (id serial PRIMARY KEY, v text) PARTITION BY LIST (id);
 	DO \$\$BEGIN FOR i IN 1 .. $tables LOOP
 		EXECUTE format('CREATE TABLE t%s (id serial PRIMARY KEY, v text)', i);

@@ -1,5 +1,6 @@
 # Followers apply a large transaction while it is still running on the leader.  Whatever becomes of
-# the transaction, or of the process that does so, it takes effect once or not at all.
+# the transaction, or of the process that does so, it takes effect once or not at all.  The
+# long form compares the catalogs of the nodes after each case, not only after several.
 
 use strict;
 use warnings;
@@ -11,7 +12,8 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => {
+	reuse_sessions => 1,
+	settings       => {
 		deadlock_timeout           => '200ms',
 		'raft_pg.election_timeout' => '1s',
 		'raft_pg.max_command_size' => '4kB' });
@@ -46,6 +48,18 @@ sub worker_ends
 		sub { $cluster->value($follower, "SELECT count(*) $worker") eq '0' });
 }
 
+# Returns the nodes whose rows are not the leader's; '' = none.
+sub other_rows
+{
+	my $sums = join q{ || ' ' || },
+	  map { "(SELECT count(*) || ':' || coalesce(sum(hashtext(t::text)), 0) FROM $_ t)" }
+	  qw(item bag other);
+	my $right = $cluster->value($leader, "SELECT $sums") // return 'no answer';
+
+	return join ', ', map { "other rows on $_" }
+	  grep { ($cluster->value($_, "SELECT $sums") // '') ne $right } $cluster->others($leader);
+}
+
 # Returns the leader's result, if all nodes are alike, and nothing remains of the streaming.
 sub outcome
 {
@@ -55,7 +69,8 @@ sub outcome
 	$cluster->catch_up;
 	worker_ends() or return 'the worker remains';
 	return 'chunks remain' if $cluster->value($follower, 'SELECT oldest_chunk FROM raft.applied');
-	return $cluster->differences($leader) || $cluster->value($leader, $query);
+	return ($ENV{RAFT_LONG} ? $cluster->differences($leader) : other_rows())
+	  || $cluster->value($leader, $query);
 }
 
 sub xmins { return $cluster->value($follower, "SELECT DISTINCT xmin::text FROM $_[0]") }
@@ -146,6 +161,7 @@ $cluster->value($leader, "SELECT raft_resolve_request('$id')");
 $stop->clear('commit_pending');
 ok($client->answer->{error}, 'its request is resolved at the last moment');
 is(outcome('SELECT count(*) FROM bag'), 1, 'then it has no effect');
+is($cluster->differences($leader),      '', 'the catalogs are alike, too');
 
 # --- the follower gives up ---
 
@@ -189,8 +205,8 @@ let_fail(0);
 $cluster->wait_until('the index', sub { $cluster->value($follower, $is_valid) eq 't' });
 run('COMMIT');
 outcome('SELECT');
-is( $cluster->value(
-		$follower, 'SET enable_seqscan = off; SELECT count(*) FROM bag WHERE fickle(id) >= 0'),
+is( $cluster->client($follower)
+	  ->value('SET enable_seqscan = off; SELECT count(*) FROM bag WHERE fickle(id) >= 0'),
 	5001,
 	'if it does so meanwhile, the index gets the rows that were streamed');
 
@@ -206,5 +222,6 @@ ok(worker_ends(), 'the next leader ends the worker');
 $cluster->start_again($former);
 $client = $cluster->client($leader = $cluster->wait_leader);
 is(outcome('SELECT count(*) FROM item'), 0, 'and nothing remains');
+is($cluster->differences($leader),       '', 'in the catalogs either');
 
 done_testing();

@@ -11,8 +11,9 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	spares   => ['d'],
-	settings => {
+	spares         => ['d'],
+	reuse_sessions => 1,
+	settings       => {
 		'raft_pg.election_timeout' => '2s',
 		'raft_pg.max_command_size' => '16kB',
 		'raft_pg.max_log_size'     => '4MB' });
@@ -43,8 +44,16 @@ sub insert
 # Others commit so many kB, in small transactions.  Returns how many of these have failed.
 sub write_others
 {
-	my $insert = q{INSERT INTO other SELECT repeat('x', 1000) FROM generate_series(1, 10)};
-	return scalar grep { $writer->query($insert)->{error} } 1 .. $_[0] / 10;
+	my $insert = q{INSERT INTO other SELECT repeat('x', 1000) FROM generate_series(1, 15)};
+	return scalar grep { $writer->query($insert)->{error} } 1 .. ($_[0] + 14) / 15;
+}
+
+# Others write as much as the log can hold, but leave no rows that a snapshot would have to copy.
+sub overrun_log
+{
+	write_others(4000);
+	$writer->value('TRUNCATE other');
+	return;
 }
 
 # Begins a transaction that streams 300 kB, and returns the index of its first chunk.
@@ -158,7 +167,7 @@ configure('max_log_size', '4MB', $one);
 # --- snapshots and clones in the middle of a transaction ---
 
 $cluster->kill9($one);
-write_others(4000);
+overrun_log();
 $first = begin();
 write_others(50);
 $cluster->start_again($one);
@@ -185,9 +194,9 @@ is($cluster->differences($leader), '', 'all nodes are alike');
 # --- the tables of a node are ahead of its log when the others are lost ---
 
 $cluster->kill9($one);
-write_others(4000);
+overrun_log();
 begin();
-write_others(50);
+write_others(100);    # not as many rows as that node has
 $points = RaftInjection->new($cluster, $one);
 $points->set('snapshot_commit', 'wait');
 $cluster->start_again($one);

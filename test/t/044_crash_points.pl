@@ -31,20 +31,17 @@ my @walk =
   : (
 	[ 'written',    'leader' ],
 	[ 'placed',     'follower' ],
-	[ 'flushed',    'leader' ],
-	[ 'reported',   'follower' ],
 	[ 'ready',      'leader' ],
 	[ 'committing', 'follower' ],
-	[ 'committed',  'leader' ],
-	[ 'telling',    'leader' ]);
+	[ 'committed',  'leader' ]);
 
 my $cluster = RaftCluster->new;
 $cluster->start;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
 # Slow enough that hours of it would not fill a disk.
-my $load = RaftLoad->start($cluster, clients => 4);
-$load->wait_progress(20);
+my $load = RaftLoad->start($cluster, clients => $ENV{RAFT_LONG} ? 4 : 2);
+$load->wait_progress(10);
 
 foreach my $step (@walk)
 {

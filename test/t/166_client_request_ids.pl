@@ -1,6 +1,7 @@
 # Replicated transactions with a request id are committed once, however often they are retried.
 # What raft_resolve_request() answers is true on every node, and stays true, although the
-# transaction may still be on its way.
+# transaction may still be on its way.  The long form crashes the leader at each step of a commit,
+# not only at three, and has more applications, payments and faults.
 
 use strict;
 use warnings;
@@ -128,9 +129,11 @@ is( join(' ', @{ $client->answer->{error} // {} }{qw(C D)}),
 	'a COMMIT on a node that has just stepped down does not invent a leader');
 $cluster->resume($_) foreach $cluster->others($leader);
 
-foreach my $point (qw(commit_pending taken written placed flushed ready commit_is_next visible))
+my @steps   = qw(commit_pending taken written placed flushed ready commit_is_next visible);
+my %crashes = map { $_ => 1 } $ENV{RAFT_LONG} ? @steps : qw(commit_pending flushed commit_is_next);
+foreach my $point (@steps)
 {
-	foreach my $how (qw(terminate crash))
+	foreach my $how ('terminate', $crashes{$point} ? 'crash' : ())
 	{
 		$leader  = $cluster->wait_leader;
 		$request = new_request();
@@ -217,7 +220,7 @@ sub pay
 # Several applications, until the file "stop" exists; each writes what it has paid.
 sub start_paying
 {
-	my ($name, @isolation) = @_;
+	my ($name, $pause, @isolation) = @_;
 	my @pids;
 
 	foreach my $number (0 .. $#isolation)
@@ -233,6 +236,7 @@ sub start_paying
 				{
 					my @errors = pay("$name$number-$n", $isolation[$number], \$connection);
 					print $paid "$name$number-$n @errors\n";
+					sleep $pause;
 				}
 				1;
 			};
@@ -278,7 +282,7 @@ $cluster->node($_)
   ->safe_psql('postgres',
 	q{ALTER SYSTEM SET raft_pg.request_retention = '2s'; SELECT pg_reload_conf()})
   foreach @names;
-my @applications = start_paying('calm', ('SERIALIZABLE') x 4);
+my @applications = start_paying('calm', $ENV{RAFT_LONG} ? 0 : 0.02, ('SERIALIZABLE') x 4);
 wait_paid('calm', $ENV{RAFT_LONG} ? 500 : 200);
 ok( $cluster->wait_until(
 		'old ids to be deleted',
@@ -295,7 +299,8 @@ $cluster->node($_)
   ->safe_psql('postgres', q{ALTER SYSTEM RESET raft_pg.request_retention; SELECT pg_reload_conf()})
   foreach @names;
 
-@applications = start_paying('faults', ('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE') x 2);
+@applications = start_paying('faults', $ENV{RAFT_LONG} ? 0 : 0.005,
+	('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE') x ($ENV{RAFT_LONG} ? 2 : 1));
 my $sessions =
   q{FROM pg_stat_activity WHERE query LIKE '%payment%' AND state = 'active' AND pid <> pg_backend_pid()};
 my @faults = (

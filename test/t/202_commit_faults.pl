@@ -1,6 +1,6 @@
 # Whatever ends a transaction that changes replicated tables, at each step of its commit: what was
 # acknowledged is on every node, what has failed is on none, and 08007 means either, but alike
-# everywhere.
+# everywhere.  The long form also kills the server at each step, not only at three.
 
 use strict;
 use warnings;
@@ -15,7 +15,8 @@ my $has_small_queue = `pg_config --version` =~ /^PostgreSQL (?:1[789]|2)/;
 
 # so that nobody but a commit flushes WAL
 my $cluster = RaftCluster->new(
-	settings =>
+	reuse_sessions => 1,
+	settings       =>
 	  { wal_writer_delay => '10s', $has_small_queue ? (max_notify_queue_pages => 64) : () });
 $cluster->start;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
@@ -126,9 +127,14 @@ SKIP:
 # --- each step ---
 
 my @points = qw(commit_pending taken written placed flushed ready commit_is_next visible);
+
+# A server is killed before the entry is in a log, before it is committed, and afterwards.
+my %kills = map { $_ => 1 } $ENV{RAFT_LONG} ? @points : qw(taken flushed commit_is_next);
 foreach my $point (@points)
 {
-	foreach my $how (qw(cancel terminate kill),
+	foreach my $how (
+		qw(cancel terminate),
+		$kills{$point} ? 'kill' : (),
 		$point =~ /^(?:commit_pending|commit_is_next)$/ ? qw(error fatal memory:1 memory:3) : ())
 	{
 		my $result = committed_with($point, $how);

@@ -1,6 +1,6 @@
 # Whatever happens while a node gets a snapshot of another member's state, it has the old state or
 # the new one, and can read the old one until then; and however often it is repaired under load,
-# each command is applied once.
+# each command is applied once.  The long form has more rows, kills and repairs.
 
 use strict;
 use warnings;
@@ -14,9 +14,13 @@ use RaftInjection;
 use Test::More;
 use Time::HiRes qw(sleep);
 
+# The rows must not fit into the buffers of a connection.
+my $rows    = $ENV{RAFT_LONG} ? 10_000 : 1500;
 my $cluster = RaftCluster->new(
-	nodes    => [qw(a b)],
-	settings => { 'raft_pg.max_apply_delay' => '500ms', 'raft_pg.snapshot_timeout' => '20s' });
+	nodes          => [qw(a b)],
+	reuse_sessions => 1,
+	settings       =>
+	  { 'raft_pg.max_apply_delay' => '500ms', 'raft_pg.snapshot_timeout' => '20s' });
 my $disk = RaftDisk->new($cluster);
 $disk->start_servers;
 $cluster->create_state;
@@ -59,8 +63,8 @@ sub repaired
 
 $cluster->propose($leader, "$_ " . 'x' x 1000) foreach 1 .. 3;
 $cluster->locally($leader,
-	q{INSERT INTO commands SELECT -i, convert_to(repeat(md5(i::text), 30), 'UTF8') FROM generate_series(1, 10000) i}
-);
+	qq{INSERT INTO commands SELECT -i, convert_to(repeat(md5(i::text), 30), 'UTF8')
+	FROM generate_series(1, $rows) i});
 
 # --- the source ---
 
@@ -80,7 +84,7 @@ $cluster->wait_until(
 $stop->clear('snapshot_taken');
 $client->answer;
 is(sql($other, 'SELECT count(*) FROM commands'),
-	10003, 'what is truncated there afterwards is in the snapshot');
+	$rows + 3, 'what is truncated there afterwards is in the snapshot');
 $truncating->answer;
 $cluster->client($leader)->query('SELECT raft_repair()');
 ok($cluster->wait_same_state, 'and the source can be repaired by it');
@@ -137,7 +141,7 @@ $stop->clear('snapshot_commit');
 repaired('the next attempt succeeds');
 is(progress($other, 'last_error'), '', 'and the error is gone');
 is(@{ $old->query('SELECT FROM commands')->{rows} },
-	10005, 'an older transaction sees the new rows');
+	$rows + 5, 'an older transaction sees the new rows');
 $old->close;
 
 my $reader = $cluster->client($other);
@@ -162,7 +166,8 @@ $reader->close;
 
 # --- the process, and the server, are killed ---
 
-foreach my $point (qw(snapshot_rows snapshot_copied snapshot_commit snapshot_committed))
+foreach my $point ($ENV{RAFT_LONG} ? qw(snapshot_rows snapshot_copied) : (),
+	qw(snapshot_commit snapshot_committed))
 {
 	$spoiled = spoil();
 	$stop->set($point, 'crash');
@@ -254,7 +259,7 @@ repaired('with more space, the snapshot is installed');
 
 # --- under load ---
 
-my $load = RaftLoad->start($cluster, clients => 4);
+my $load = RaftLoad->start($cluster, clients => $ENV{RAFT_LONG} ? 4 : 2);
 $load->wait_progress(20);
 my ($repairs, $rounds) = (0, $ENV{RAFT_LONG} ? 10 : 4);
 foreach my $round (1 .. $rounds)
@@ -264,7 +269,7 @@ foreach my $round (1 .. $rounds)
 
 	diag("$name: $answer->{error}{C} $answer->{error}{M}") if $answer->{error};
 	$repairs += !$answer->{error};
-	$load->wait_progress(20);
+	$load->wait_progress($ENV{RAFT_LONG} ? 20 : 5);
 }
 my $history = $load->stop;
 cmp_ok($repairs, '>=', $rounds - 2, 'nodes are repaired while clients propose commands');

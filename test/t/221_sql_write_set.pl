@@ -1,5 +1,6 @@
 # Write sets as bytes, and back (src/replication/writeset): transactions of one database are applied
-# in another.
+# in another.  The long form has all combinations around a savepoint, more damaged copies and more
+# random transactions.
 
 use strict;
 use warnings;
@@ -225,12 +226,15 @@ my %steps = (
 	  q{INSERT INTO t VALUES (1, NULL, 'again', 1), (7, NULL, 'again', 7) ON CONFLICT (id) DO UPDATE SET x = 'conflict'}
 );
 my @wrong;
+my %number = map { (sort keys %steps)[$_] => $_ } 0 .. keys(%steps) - 1;
 foreach my $before (sort keys %steps)
 {
 	foreach my $undone (sort keys %steps)
 	{
 		foreach my $after (sort keys %steps)
 		{
+			# The short form has each pair of steps, at any two of the three places.
+			next if !$long && ($number{$before} + $number{$undone} + $number{$after}) % keys %steps;
 			repeat(@rows);
 			my $same = eval {
 				repeat(
@@ -721,12 +725,12 @@ define('DROP TABLE owned');
 
 # Each damaged copy is applied, and undone.  Returns how often it ended in each SQLSTATE.
 sql('two',
-	q{CREATE FUNCTION test.damage(changes bytea, passes int, OUT states jsonb) LANGUAGE plpgsql SET session_replication_role = replica AS $$
+	q{CREATE FUNCTION test.damage(changes bytea, passes int, stride int, OUT states jsonb) LANGUAGE plpgsql SET session_replication_role = replica AS $$
 	DECLARE damaged bytea; state text; message text;
 	BEGIN
 		states := '{}';
 		PERFORM setseed(0.5);
-		FOR i IN 0 .. length(changes) * passes LOOP
+		FOR i IN 0 .. length(changes) * passes BY stride LOOP
 			damaged := changes;
 			IF i < length(changes) THEN
 				damaged := substr(changes, 1, i);
@@ -760,8 +764,8 @@ my $rich = changes_of(
 	q{UPDATE kinds SET n = -n, tz = now()},
 	q{INSERT INTO kinds (id, cc, s, nr, a, ta, ts, bits, ip) SELECT id || '3', cc, s, nr, a, ta, ts, bits, ip FROM kinds WHERE id <> 'settings'}
 );
-my $passes = $long ? 6 : 2;
-my $states = sql('two', "SELECT test.damage('\\x$rich', $passes)");
+my ($passes, $stride) = $long ? (6, 1) : (2, 5);
+my $states = sql('two', "SELECT test.damage('\\x$rich', $passes, $stride)");
 my $before = sql('two', q{SELECT test.contents('%')});
 my @cut    = $states =~ /"cut (\w+)"/g;
 is(join(' ', grep { $_ ne 'XX001' && $_ ne 'RAFT0' } @cut),
@@ -869,7 +873,7 @@ sql('two',
 				COMMIT;
 			END LOOP;
 		END $$});
-my $seeds = $long ? 50000 : 500;
+my $seeds = $long ? 50000 : 150;
 my $file  = $node->basedir . '/runs';
 sql('one', "CALL test.run(1, $seeds)", "COPY test.runs TO '$file'");
 sql('two', "COPY test.runs FROM '$file'");

@@ -1,4 +1,5 @@
 # Sequences: no value that a committed transaction took is given out again, whichever node leads.
+# The long form has one more member, more clients and more rounds of faults under load.
 
 use strict;
 use warnings;
@@ -13,9 +14,10 @@ use Time::HiRes qw(sleep);
 
 my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 8 : 2);
 my $cluster = RaftCluster->new(
-	nodes    => [qw(a b c)],
-	spares   => ['d'],
-	settings => { 'raft_pg.sequence_gap' => 0, 'max_prepared_transactions' => 1 });
+	nodes          => [ $ENV{RAFT_LONG} ? qw(a b c) : qw(a b) ],
+	spares         => ['d'],
+	reuse_sessions => 1,
+	settings       => { 'raft_pg.sequence_gap' => 0, 'max_prepared_transactions' => 1 });
 my $leader = $cluster->start;
 
 $cluster->node($leader)->safe_psql(
@@ -57,6 +59,9 @@ sub leader_does
 	$client->close;
 	return $value;
 }
+
+# The session stays open, so use this only once for a sequence with CACHE.
+sub next_value { return $cluster->value($leader, "SELECT nextval('$_[0]')") }
 
 # Makes another node the leader.
 sub lead_on
@@ -212,7 +217,7 @@ leader_does(
 	'SELECT lastval()',
 	'COMMIT');
 continues('an identity column gets narrower, and a value for no row', 'narrowed', 5);
-is(leader_does("SELECT nextval('s$_')"), $uses[$_][1], "a new leader follows: $uses[$_][0]")
+is(next_value("s$_"), $uses[$_][1], "a new leader follows: $uses[$_][0]")
   foreach 0 .. $#uses;
 
 sub last_index { return leader_does('SELECT applied_index FROM raft_state()') }
@@ -257,8 +262,8 @@ foreach my $i (0 .. $#fetches)
 leader_does('INSERT INTO turns DEFAULT VALUES');
 $_->close foreach @fetchers;
 lead_on();
-is(leader_does("SELECT nextval('f0')"), 11, 'the next commit covers ROLLBACK');
-is(leader_does("SELECT nextval('f$_')"), 11, "the next commit covers $fetches[$_][0]")
+is(next_value('f0'), 11, 'the next commit covers ROLLBACK');
+is(next_value("f$_"), 11, "the next commit covers $fetches[$_][0]")
   foreach 1 .. $#fetches;
 
 leader_does('BEGIN', q{SELECT nextval('f0'), nextval('f1'), nextval('f2')},
@@ -437,7 +442,7 @@ $cluster->wait_until(
 		($cluster->value($leader, q{SELECT role FROM raft.members WHERE node = 'd'}) // '') eq
 		  'voter';
 	});
-$cluster->set_names(qw(a b c d));
+$cluster->set_names($cluster->names, 'd');
 $last = leader_does('SELECT last_value FROM serials_id_seq');
 lead_on('d');
 cmp_ok(leader_does('INSERT INTO serials DEFAULT VALUES RETURNING id'),
@@ -448,8 +453,8 @@ cmp_ok(leader_does(q{SELECT nextval('free')}), '>', $free + 33, 'also those with
 
 my $load = RaftLoad->start(
 	$cluster,
-	clients   => 6,
-	pause     => 0.002,
+	clients   => $ENV{RAFT_LONG} ? 6     : 3,
+	pause     => $ENV{RAFT_LONG} ? 0.002 : 0.01,
 	user      => 'clerk',
 	statement => q{INSERT INTO cached (command) VALUES ('%s')});
 my (undef, $verdicts) = $load->endure(

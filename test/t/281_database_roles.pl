@@ -29,16 +29,23 @@ sub run
 	return $result;
 }
 
-sub sql
+sub text_of
 {
-	my $result = run(@_);
+	my ($result) = @_;
 
-	die "$_[1]: $result->{error}{M}" if $result->{error};
 	return join "\n", map {
 		join '|',
 		  map { $_ // '' }
 		  @$_
 	} @{ $result->{rows} };
+}
+
+sub sql
+{
+	my $result = run(@_);
+
+	die "$_[1]: $result->{error}{M}" if $result->{error};
+	return text_of($result);
 }
 
 sub error_of
@@ -48,12 +55,32 @@ sub error_of
 	return $error ? join(' ', map { $error->{$_} // () } qw(C M D H)) : 'no error';
 }
 
+# Like sql(), for a query whose result is the same in any session.  The session stays open.  Returns
+# undef if the query fails.
+my %observers;
+
+sub observe
+{
+	my ($name, $sql) = @_;
+
+	delete $observers{$name} if $observers{$name} && $observers{$name}->is_answered;
+	$observers{$name} //=
+	  $cluster->client($name, dbname => database_of($name), options => '-c role=none')
+	  // die "$name: $RaftClient::error";
+	my $result = $observers{$name}->query($sql);
+
+	return text_of($result) if !$result->{error} && !$result->{lost};
+	note("$name: $result->{error}{M}") if $result->{error};
+	delete $observers{$name};
+	return undef;
+}
+
 sub catch_up
 {
 	$cluster->wait_until(
 		'the nodes to catch up',
 		sub {
-			!grep { run($_, 'SELECT raft_barrier()')->{error} } $cluster->names;
+			!grep { !defined observe($_, 'SELECT raft_barrier()') } $cluster->names;
 		}) or BAIL_OUT('a node has stopped');
 	return;
 }
@@ -91,7 +118,8 @@ sub is_same
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
 
 	catch_up();
-	my %of = map { $_ => sql($_, $state) . sql($_, $digests) } $cluster->names;
+	my %of =
+	  map { $_ => observe($_, "$state; $digests") // die "$_ fails" } $cluster->names;
 	return is_deeply(\%of, { map { $_ => $of{$leader} } keys %of }, $property);
 }
 
@@ -148,7 +176,7 @@ foreach my $name (qw(a b c d))
 	$node->append_conf('pg_hba.conf', "local all member scram-sha-256\nlocal all all trust");
 	$node->start;
 	sql($name, $_, dbname => 'postgres')
-	  foreach 'CREATE DATABASE ' . ($name eq 'd' ? 'renamed' : 'other'),
+	  foreach 'CREATE DATABASE ' . ($name eq 'd' ? 'renamed' : 'other') . ' STRATEGY file_copy',
 	  "CREATE ROLE member LOGIN REPLICATION BYPASSRLS PASSWORD '$password'
 		IN ROLE pg_read_all_data";
 	sql($name, 'CREATE EXTENSION raft_pg');

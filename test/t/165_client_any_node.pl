@@ -1,6 +1,6 @@
 # Clients can propose and read on any node.  A follower passes commands to the leader, whichever
 # node that is by then, and each is applied once.  raft_barrier() and raft_pg.linearizable_reads
-# make a follower's tables as recent as the leader's.
+# make a follower's tables as recent as the leader's.  The long form has more rounds of faults.
 
 use strict;
 use warnings;
@@ -42,8 +42,8 @@ unlike($error->{H}, qr/user=|sslmode=/, 'but not how the members log in there');
 ok(sql($follower, q{SELECT raft_set_apply('apply_command')}), 'other entries are passed on, too');
 
 my $load = RaftLoad->start($cluster, names => [ $follower, $other ], clients => 4);
-ok($load->wait_progress(200), 'followers take commands');
-foreach my $round (1 .. 3)
+ok($load->wait_progress($ENV{RAFT_LONG} ? 200 : 50), 'followers take commands');
+foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 1))
 {
 	$leader = $cluster->wait_leader;
 	$cluster->proxy->cut([$leader], [ $cluster->others($leader) ]);

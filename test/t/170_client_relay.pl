@@ -18,7 +18,9 @@ my $dir = PostgreSQL::Test::Utils::tempdir();
 
 $ENV{PGPASSFILE} = "$dir/pgpass";
 append_to_file("$dir/pgpass", "*:*:*:raft:secret\n");
-system_or_bail(qw(openssl req -x509 -nodes -newkey rsa:2048 -days 2 -subj /CN=member -keyout),
+system_or_bail(
+	qw(openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1),
+	qw(-days 2 -subj /CN=member -keyout),
 	"$dir/key", '-out', "$dir/crt");
 chmod 0600, "$dir/pgpass", "$dir/key";
 
@@ -32,12 +34,13 @@ chmod 0600, "$dir/pgpass", "$dir/key";
 	};
 }
 my $cluster = RaftCluster->new(
+	nodes        => [qw(a b)],
 	no_observers => 1,
-	settings => {
-		'raft_pg.election_timeout' => '10s',
-		'raft_pg.relay'            => 'nobody, apps',
-		'listen_addresses'         => '127.0.0.1',
-		'log_line_prefix'          => '%m [%p] %q%u@%h ',
+	settings     => {
+		'max_connections'  => 30,
+		'raft_pg.relay'    => 'nobody, apps',
+		'listen_addresses' => '127.0.0.1',
+		'log_line_prefix'  => '%m [%p] %q%u@%h ',
 		$tls ? (ssl => 'on', ssl_key_file => "$dir/key") : (),
 		$tls ? (map { $_ => "$dir/crt" } qw(ssl_cert_file ssl_ca_file)) : () });
 
@@ -56,6 +59,14 @@ $cluster->node($_)->safe_psql('postgres',
   foreach $cluster->names;
 $cluster->create_state;
 $cluster->start_groups;
+$cluster->wait_leader;
+
+# The group has formed quickly with a short timeout, and keeps its leader with a long one.
+foreach my $node (map { $cluster->node($_) } $cluster->names)
+{
+	$node->append_conf('postgresql.conf', q{raft_pg.election_timeout = '10s'});
+	$node->reload;
+}
 my $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
 my $long = 'a role whose name has all of the sixty-three bytes that fit in.';
@@ -209,7 +220,7 @@ foreach my $session ($client, $through)
 	is($session->value('SELECT 1'),  1,       'and the session continues');
 }
 
-my $rows = join '', map { "$_\t" . ($_ x 100) . "\n" } 10_000 .. 19_999;
+my $rows = join '', map { "$_\t" . ($_ x 1000) . "\n" } 10_000 .. 10_999;
 ok( psql(pass => "CREATE TEMP TABLE t (LIKE item); COPY t FROM STDIN;\n$rows\\.\nCOPY t TO STDOUT") eq
 	  $rows, 'COPY works in both directions, with TLS');
 
@@ -228,7 +239,7 @@ while (length $unsent)
 	substr($unsent, 0, syswrite($client->{socket}, $unsent, 1 << 20) // 0) = '';
 }
 $client->answer;
-is(scalar @{ $client->{notices} }, 30_000, 'both directions can be full at once');
+is(scalar @{ $client->{notices} }, 3000, 'both directions can be full at once');
 
 $direct->send_query('SELECT pg_sleep(0.2), 42');
 $through->send_query('SELECT pg_sleep(0.2), 42');

@@ -51,7 +51,8 @@ sub configure
 
 	$cluster->node($name)->append_conf('postgresql.conf', "$setting = '$value'");
 	$cluster->node($name)->reload;
-	$cluster->node($name)->poll_query_until('postgres', "SHOW $setting", $value);
+	$cluster->wait_until("$setting on $name",
+		sub { ($cluster->value($name, "SHOW $setting", timeout => 20) // '') eq $value });
 	return;
 }
 

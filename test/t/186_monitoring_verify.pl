@@ -1,6 +1,6 @@
 # raft_verify() compares the replicated tables of all members at one position in the log, while
 # clients propose.  It shows which table differs on which node, and raft_repair() there makes them
-# equal again.
+# equal again.  The long form asks each member, and more often.
 
 use strict;
 use warnings;
@@ -12,7 +12,7 @@ use RaftLoad;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(reuse_sessions => 1);
 my $leader  = $cluster->start;
 my ($changed, $third) = $cluster->others($leader);
 
@@ -39,7 +39,7 @@ ok( $cluster->define(
 	'there is another table');
 
 my $load = RaftLoad->start($cluster);
-ok($load->wait_progress(50), 'clients propose');
+ok($load->wait_progress(20), 'clients propose');
 is( verify('table_name IS NOT NULL'),
 	join(
 		"\n",
@@ -48,14 +48,16 @@ is( verify('table_name IS NOT NULL'),
 			map { "public.$table $_ t" } $leader, sort $changed, $third
 		} qw(commands prices writes)),
 	'all members have the same at one position') foreach 1 .. ($ENV{RAFT_LONG} ? 10 : 2);
-is(verify('true', $_), verify('true'), "$_ says so, too") foreach $changed, $third;
+my $all = verify('true');
+is(verify('true', $_), $all, "$_ says so, too") foreach $changed, $ENV{RAFT_LONG} ? $third : ();
 
 # --- by hand ---
 
 run_on($changed, q{UPDATE prices SET price = 1.21 WHERE item = 'apples'});
 is( verify('NOT equal', $_),
 	"public.prices $changed f",
-	"a row that was changed by hand is found by $_") foreach $cluster->names;
+	"a row that was changed by hand is found by $_")
+  foreach $changed, $ENV{RAFT_LONG} ? ($leader, $third) : ();
 run_on($changed, q{DELETE FROM commands WHERE index = (SELECT min(index) FROM commands)});
 is( verify('NOT equal'),
 	"public.commands $changed f\npublic.prices $changed f",

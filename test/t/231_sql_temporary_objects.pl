@@ -14,8 +14,9 @@ use Test::More;
 chomp(my $headers = `pg_config --includedir-server`);
 my $meddle  = RaftPreload::compile('meddle', '-isystem', $headers);
 my $cluster = RaftCluster->new(
-	nodes    => [qw(a b)],
-	settings => { fsync => 'off', autovacuum => 'off', 'raft_pg.election_timeout' => '2s' });
+	nodes          => [qw(a b)],
+	reuse_sessions => 1,
+	settings       => { fsync => 'off', autovacuum => 'off', 'raft_pg.election_timeout' => '2s' });
 my $leader     = $cluster->start;
 my ($follower) = $cluster->others($leader);
 my $version    = $cluster->node($leader)->pg_version;
@@ -177,6 +178,7 @@ same('nothing is left of all that');
 my $dangling = q{SELECT coalesce(string_agg(d::text, ' '), '') FROM pg_depend d
 	WHERE pg_describe_object(refclassid, refobjid, 0) IS NULL OR pg_describe_object(classid, objid, 0) IS NULL};
 my $bystander = session_with($follower, 'CREATE TEMP TABLE kept AS SELECT 1');
+my $definer   = $cluster->client($leader);
 foreach (
 	[ 'TABLE x (n int)',   'TEMP VIEW v AS TABLE x',       'DROP TABLE x' ],
 	[ 'TABLE x (n int)',   'TEMP VIEW v AS TABLE x',       'ALTER TABLE x ALTER n TYPE text' ],
@@ -198,13 +200,14 @@ foreach (
 	my ($permanent, $local, $change) = @$_;
 	my ($kind) = split / /, $permanent;
 
-	run("CREATE $permanent");
+	$definer->value("CREATE $permanent");
 	$session = session_with($follower, "CREATE $local");
-	is(run($change), '', "the leader executes $change");
+	is(eval { $definer->value($change); '' } // $@, '', "the leader executes $change");
 	catch_up();
 	ok(!lives($session), "which ends a follower's session with $local");
-	run("DROP $kind IF EXISTS x CASCADE");
+	$definer->value("DROP $kind IF EXISTS x CASCADE");
 }
+$definer->close;
 catch_up();
 is($cluster->value($follower, $dangling), '', 'no dependency is left dangling');
 

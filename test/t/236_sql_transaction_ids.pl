@@ -12,8 +12,12 @@ use Test::More;
 
 chomp(my $headers = `pg_config --includedir-server`);
 my $counter = RaftPreload::compile('counter', '-isystem', $headers);
-my $cluster = RaftCluster->new(nodes => [qw(a b c)], spares => ['d']);
-my $leader  = $cluster->start;
+my $cluster = RaftCluster->new(
+	nodes          => [qw(a b c)],
+	spares         => ['d'],
+	reuse_sessions => 1,
+	settings       => { 'raft_pg.election_timeout' => '2s' });
+my $leader = $cluster->start;
 
 # Executes statements in one session, and returns the first value of the last one.
 sub as_clerk
@@ -43,9 +47,9 @@ sub skip_on
 {
 	my ($name, $what, $n) = @_;
 
-	elsewhere($name,
-		"CREATE OR REPLACE FUNCTION skip_$what(int) RETURNS void LANGUAGE c AS '$counter'");
-	elsewhere($name, "SELECT skip_$what($n); SELECT pg_current_xact_id(); CHECKPOINT");
+	elsewhere(
+		$name, "CREATE OR REPLACE FUNCTION skip_$what(int) RETURNS void LANGUAGE c AS '$counter';
+		SELECT skip_$what($n); SELECT pg_current_xact_id(); CHECKPOINT");
 	return;
 }
 

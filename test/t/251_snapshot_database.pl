@@ -115,7 +115,7 @@ sub same
 
 	$cluster->catch_up;
 	$cluster->wait_until('the indexes to be built',
-		sub { sql($name, 'SELECT count(*) FROM pg_index WHERE NOT indisvalid') == 0 });
+		sub { $cluster->observe($name, 'SELECT 1 FROM pg_index HAVING bool_and(indisvalid)') });
 	is(RaftCatalogs::difference($cluster, $leader, $name), '', "$what: the catalogs are equal");
 	is(RaftDump::difference($cluster, $leader, $name), '', "$what: pg_dump shows the same");
 	is(sql($name, $hidden), sql($leader, $hidden), "$what: so do the rows that it leaves out");

@@ -386,7 +386,8 @@ sql($leader, q{
 sql($leader,
 	q{INSERT INTO pg_seclabel VALUES ('tuned'::regclass, 'pg_class'::regclass, 2, 'guard', 'secret')});
 
-my $invalid = 'SELECT indexrelid::regclass::text FROM pg_index WHERE NOT indisvalid ORDER BY 1';
+my $invalid =
+  'SELECT ARRAY(SELECT indexrelid::regclass::text FROM pg_index WHERE NOT indisvalid ORDER BY 1)';
 
 sub same
 {
@@ -394,7 +395,7 @@ sub same
 
 	$cluster->catch_up;
 	$cluster->wait_until('the indexes to be built',
-		sub { sql($name, $invalid) eq sql($leader, $invalid) });
+		sub { $cluster->observe($name, $invalid) eq $cluster->observe($leader, $invalid) });
 	is(RaftCatalogs::difference($cluster, $leader, $name), '', "$what: the catalogs are equal");
 	is(RaftDump::difference($cluster, $leader, $name),     '', "$what: so are the dumps");
 	return;

@@ -13,7 +13,8 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => { 'raft_pg.election_timeout' => '1s', 'allow_in_place_tablespaces' => 'on' });
+	reuse_sessions => 1,
+	settings       => { 'raft_pg.election_timeout' => '1s', 'allow_in_place_tablespaces' => 'on' });
 my $leader = $cluster->start;
 my $client;
 
@@ -127,7 +128,8 @@ is(indexes('t'), 't_a_idx invalid',                 '... which all nodes know me
 $blocker->close;
 is(code_of($session->answer), '',        '... until it is complete');
 is(indexes('t'),              't_a_idx', '... and valid');
-is( everywhere("SET enable_seqscan = off; SELECT count(*) FROM t WHERE a > 0 AND b IN ('x', 'y')"),
+is( everywhere(
+		"SET LOCAL enable_seqscan = off; SELECT count(*) FROM t WHERE a > 0 AND b IN ('x', 'y')"),
 	101, '... with all rows');
 
 $blocker = blocker('TABLE t');
@@ -284,7 +286,7 @@ foreach my $statement ('REINDEX INDEX large_shifted',
 		[ $cluster->names ],
 		q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'large_shifted'::regclass},
 		't', '... leaves it valid');
-	is(everywhere('SET enable_seqscan = off; SELECT id FROM large WHERE shifted(id) = 10'),
+	is(everywhere('SET LOCAL enable_seqscan = off; SELECT id FROM large WHERE shifted(id) = 10'),
 		10 - $shift, '... and every node finds the right row through it');
 }
 run('CREATE TEXT SEARCH CONFIGURATION words (COPY = simple)',
@@ -293,7 +295,8 @@ run('CREATE TEXT SEARCH CONFIGURATION words (COPY = simple)',
 	'ALTER TEXT SEARCH CONFIGURATION words ALTER MAPPING FOR asciiword WITH english_stem',
 	'REINDEX TABLE story');
 is( everywhere(
-		q{SET enable_seqscan = off; SELECT count(*) FROM story WHERE to_tsvector('words', line) @@ 'cat'}),
+		q{SET LOCAL enable_seqscan = off;
+		  SELECT count(*) FROM story WHERE to_tsvector('words', line) @@ 'cat'}),
 	1, 'likewise after a text search configuration was altered');
 is(code_of($other->query('REINDEX INDEX large_shifted')), '', 'a follower can rebuild its own');
 is(RaftCatalogs::difference($cluster), '', 'the catalogs are still the same');

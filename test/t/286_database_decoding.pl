@@ -1,5 +1,7 @@
 # With wal_level = logical, logical decoding gives the same events on every node, and they are those
 # of a plain server.  Where the manual makes an exception, the rows are still the same.
+#
+# The long form has more rows in its largest transaction.
 
 use strict;
 use warnings;
@@ -22,6 +24,7 @@ my $cluster = RaftCluster->new(
 my $leader = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);
 my @servers = ($cluster->names, 'plain');
+my %readers;    # the sessions of events()
 $cluster->node('plain')->start;
 
 sub run
@@ -43,15 +46,17 @@ sub both
 sub events
 {
 	my ($name) = @_;
-	my $barrier = $name eq 'plain' ? '' : 'DO $$ BEGIN PERFORM raft_barrier(); END $$;';
 
-	return run(
-		$name, $barrier . q{
-		DO $$ BEGIN PERFORM pg_current_xact_id(); END $$;
-		CHECKPOINT;
-		SELECT CASE WHEN length(data) > 200 THEN left(data, 100) || md5(data) ELSE data END
+	$readers{$name} = $cluster->client($name) if !$readers{$name} || $readers{$name}->is_answered;
+	my $reader = $readers{$name} or die "$name: $RaftClient::error";
+
+	$reader->value('SELECT raft_barrier()') if $name ne 'plain';
+	$reader->value($_) foreach 'SELECT pg_current_xact_id()', 'CHECKPOINT';
+	return join "\n", map { $reader->value($_) // () } q{
+		SELECT string_agg(CASE WHEN length(data) > 200 THEN left(data, 100) || md5(data)
+							   ELSE data END, chr(10))
 			FROM pg_logical_slot_get_changes('text', NULL, NULL, 'include-xids', 'off',
-											 'skip-empty-xacts', 'on');
+											 'skip-empty-xacts', 'on')}, q{
 		SELECT string_agg(kind || CASE kind WHEN 'M' THEN left(md5(substr(data, 11)), 4)
 											WHEN 'T' THEN encode(substr(data, 2, 5), 'hex')
 											WHEN 'B' THEN '' WHEN 'C' THEN ''
@@ -59,7 +64,7 @@ sub events
 			FROM pg_logical_slot_get_binary_changes('binary', NULL, NULL, 'proto_version', '1',
 					'publication_names', 'everything', 'messages', 'on'),
 				chr(get_byte(data, 0)) kind
-			WHERE kind NOT IN ('R', 'Y')});
+			WHERE kind NOT IN ('R', 'Y')};
 }
 
 # A test: all servers show the same events for this SQL, and there are some.
@@ -180,10 +185,11 @@ same(
 	COMMIT;
 	TRUNCATE low});
 
+my $last = $ENV{RAFT_LONG} ? 6000 : 2000;
 same(
-	'a transaction in chunks', q{
+	'a transaction in chunks', qq{
 	BEGIN;
-	INSERT INTO person SELECT i, md5(i::text) FROM generate_series(100, 6000) i;
+	INSERT INTO person SELECT i, md5(i::text) FROM generate_series(100, $last) i;
 	SELECT pg_logical_emit_message(true, 'large', repeat('m', 300000));
 	UPDATE person SET email = email || 'x' WHERE id >= 100;
 	DELETE FROM person WHERE id > 200;
@@ -326,16 +332,21 @@ run($leader, q{CREATE TABLE wide (id int, n int, filler text) WITH (fillfactor =
 sub scans
 {
 	my ($sql) = @_;
-	my $counts =
-	  q{SELECT n_tup_upd + n_tup_del, seq_scan FROM pg_stat_user_tables WHERE relname = 'wide'};
-	my ($rows, $scans) = split /\|/, run($follower, $counts);
+	my $counts = q{SELECT n_tup_upd + n_tup_del || ' ' || seq_scan FROM pg_stat_user_tables
+		WHERE relname = 'wide'};
+	my ($rows, $scans) = split / /, $cluster->value($follower, $counts);
 	my @now;
 
 	$cluster->node($follower)->stop;
 	run($leader, $sql, 'app');
 	$cluster->start_again($follower);
-	$cluster->wait_until('the counts',
-		sub { @now = split /\|/, run($follower, $counts); $now[0] == $rows + 100 });
+	$cluster->wait_until(
+		'the counts',
+		sub {
+			$cluster->propose($leader, 'wake up');    # an idle applier reports them late
+			@now = split / /, $cluster->value($follower, $counts);
+			return $now[0] == $rows + 100;
+		});
 	return $now[1] - $scans;
 }
 

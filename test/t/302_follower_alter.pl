@@ -12,8 +12,10 @@ use RaftDefinitions;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	nodes    => [qw(a b)],
-	settings => { 'autovacuum' => 'off', 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
+	nodes          => [qw(a b)],
+	reuse_sessions => 1,
+	settings       =>
+	  { 'autovacuum' => 'off', 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($follower) = $cluster->others($leader);
 
@@ -178,7 +180,8 @@ done(
 	'CREATE TABLE first PARTITION OF whole FOR VALUES FROM (MINVALUE) TO (10)',
 	'ALTER TABLE whole ATTACH PARTITION part FOR VALUES FROM (10) TO (20)');
 is( on_follower(
-		'SET enable_seqscan = off; SELECT count(*) FROM ONLY app.checked WHERE id IN (-1, 1, 9)'),
+		'SET LOCAL enable_seqscan = off;
+		SELECT count(*) FROM ONLY app.checked WHERE id IN (-1, 1, 9)'),
 	3,
 	'the follower has validated no row, but its new index has all');
 write_locally(

@@ -11,7 +11,10 @@ use RaftDump;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => { 'raft_pg.election_timeout' => '1500ms', 'raft_pg.index_function_timeout' => 0 });
+	reuse_sessions => 1,
+	settings       => {
+		'raft_pg.election_timeout'       => '1500ms',
+		'raft_pg.index_function_timeout' => 0 });
 my $leader = $cluster->start;
 my ($client, @followers, %holders);
 
@@ -120,7 +123,7 @@ is( run(q{CREATE SCHEMA shop; CREATE SCHEMA lib; CREATE SCHEMA decoy; CREATE ROL
 	'',
 	'index functions that rely on the search path');
 $cluster->catch_up;
-my $by_slug = q{SET enable_seqscan = off; SET search_path = shop, lib;
+my $by_slug = q{SET LOCAL enable_seqscan = off; SET LOCAL search_path = shop, lib;
 				SELECT string_agg(id::text, ' ') FROM item WHERE slug(name) = 'greentea'};
 $cluster->becomes(\@followers, $by_slug, 1, '... get that of the writing statement on followers');
 unlike(log_of($followers[0]), qr/is invalid on this node/, '... at once');

@@ -10,7 +10,8 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => {
+	reuse_sessions => 1,
+	settings       => {
 		'raft_pg.election_timeout'       => '3s',
 		'raft_pg.index_function_timeout' => '500ms',
 		'raft_pg.max_command_size'       => '4kB' });
@@ -103,7 +104,8 @@ must(
 	"SET LOCAL timezone = 10; UPDATE visit SET at = at + '1 hour' WHERE id = 1; RESET timezone");
 $cluster->catch_up;
 is( $cluster->value(
-		$_, q{SET enable_seqscan = off; SET enable_bitmapscan = off; SET timezone = 0;
+		$_, q{SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off;
+			  SET LOCAL timezone = 0;
 			  SELECT string_agg((SELECT string_agg(id::text, ',') FROM visit WHERE hour_of(at) = h), ' ')
 			  FROM unnest('{04,07,08,11}'::text[]) h}),
 	'3 7 8 1',
@@ -253,7 +255,7 @@ must(
 	q{INSERT INTO node VALUES (1, 'root', 1); INSERT INTO node VALUES (2, 'leaf', 1)});
 keys_are('node_above', '- root', '... and the earlier rows of its own');
 
-my $count_of = q{SET enable_seqscan = off; SELECT count(*) FROM item WHERE name_of(kind) = };
+my $count_of = q{SET LOCAL enable_seqscan = off; SELECT count(*) FROM item WHERE name_of(kind) = };
 must(
 	q{INSERT INTO kind VALUES (2, 'nut'); INSERT INTO item SELECT 2 FROM generate_series(1, 3000)},
 	q{INSERT INTO item VALUES (2); UPDATE kind SET name = 'seed' WHERE id = 2;
@@ -292,7 +294,7 @@ must(
 	'REINDEX TABLE story');
 $cluster->becomes(
 	[$other],
-	q{SET enable_seqscan = off;
+	q{SET LOCAL enable_seqscan = off;
 	  SELECT count(*) FROM story WHERE to_tsvector(language, line) @@ 'cat'},
 	1, 'REINDEX reaches an index whose text search configuration is in a column');
 

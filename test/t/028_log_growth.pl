@@ -99,7 +99,6 @@ SKIP:
 		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
 	skip 'the kernel does not count the reads of a process', 1 if !-r "/proc/$pid/io";
 	my ($read) = slurp_file("/proc/$pid/io") =~ /rchar: (\d+)/;
-	note("it has read $read bytes");
 	cmp_ok($read / 1024 / 1024, '<', 90, 'a start does not read all of a long log');
 }
 

@@ -90,8 +90,7 @@ foreach my $level ('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE')
 	is(found($serial), 100 * $hundreds, 'is on every node');
 }
 my $client = $cluster->client($leader);
-$client->query($_)
-  foreach 'ALTER TABLE filled SET UNLOGGED', 'INSERT INTO filled ' . rows(1, 30);
+$client->query($_) foreach 'ALTER TABLE filled SET UNLOGGED', 'INSERT INTO filled ' . rows(1, 30);
 is($client->query('ALTER TABLE filled SET LOGGED')->{error}{M},
 	undef, 'a large table can become logged');
 is($client->query(q{UPDATE filled SET text = text || 'y'})->{error}{M},

@@ -49,7 +49,7 @@ sub run
 {
 	my ($self, $code) = @_;
 
-	local $ENV{LD_PRELOAD} = $self->{preload};
+	local $ENV{LD_PRELOAD} = join ':', $self->{preload}, $ENV{LD_PRELOAD} // ();
 	$code->();
 	return;
 }

@@ -59,14 +59,14 @@ disk_of(int fd, int32_t state, const char *directory)
 	char		link[64];
 	char		path[4096];
 	ssize_t		length;
-	Disk	   *disk;
+	Disk	   *disk = find_disk();
 
+	if (disk == NULL || disk->state != state)
+		return NULL;
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 	length = readlink(link, path, sizeof(path) - 1);
 	path[length > 0 ? length : 0] = '\0';
-	if (strstr(path, directory) == NULL || (disk = find_disk()) == NULL || disk->state != state)
-		return NULL;
-	return disk;
+	return strstr(path, directory) != NULL ? disk : NULL;
 }
 
 static void

@@ -12,10 +12,11 @@ package RaftDirectory;
 use strict;
 use warnings;
 
-use File::Copy ();
+use Fcntl      ();
 use File::Find ();
 use File::Path ();
 use PostgreSQL::Test::Utils;
+use Time::HiRes ();
 
 # Copies a directory as an administrator would, preserving owners and times.
 sub copy
@@ -60,8 +61,9 @@ sub set_back
 			wanted   => sub {
 				my $path = substr $File::Find::name, length $image;
 				$there{$path} = 1;
-				mkdir "$data$path" if -d $File::Find::name && !-d "$data$path";
-				overwrite($File::Find::name, "$data$path") if -f $File::Find::name;
+				mkdir "$data$path" if -d $File::Find::name;
+				overwrite($File::Find::name, "$data$path")
+				  if -f _ && !is_unchanged("$data$path", $File::Find::name);
 			}
 		},
 		$image);
@@ -101,14 +103,30 @@ sub forget_a_start
 	return;
 }
 
+# Has a file not been written since copy() made this copy of it?  Its time shows that only if it was
+# old by then, because some file systems keep whole seconds.
+sub is_unchanged
+{
+	my ($file, $copy) = @_;
+	my ($size, $written) = (Time::HiRes::stat($file))[ 7, 9 ] or return 0;
+	my ($old_size, $old_written, $copied) = (Time::HiRes::stat($copy))[ 7, 9, 10 ];
+
+	return $size == $old_size && $written == $old_written && $written + 2 < $copied;
+}
+
+# Gives a file the contents of another one.  Long runs of zeros become holes.
 sub overwrite
 {
 	my ($from, $to) = @_;
-	my $mode = -e $to ? '+<' : '>';
+	my $zeros = "\0" x 65536;
 
-	open my $in,  '<:raw',     $from or die "$from: $!";
-	open my $out, "$mode:raw", $to   or die "$to: $!";
-	File::Copy::copy($in, $out) or die "$to: $!";
+	open my $in,  '<:raw', $from or die "$from: $!";
+	open my $out, '>:raw', $to   or die "$to: $!";
+	while (sysread($in, my $bytes, length $zeros) // die "$from: $!")
+	{
+		if ($bytes eq $zeros) { sysseek $out, length $bytes, Fcntl::SEEK_CUR or die "$to: $!" }
+		else                  { syswrite($out, $bytes) == length $bytes or die "$to: $!" }
+	}
 	truncate $out, -s $from or die "$to: $!";
 	close $out or die "$to: $!";
 	return;

@@ -17,6 +17,7 @@ RaftListed - a RaftCluster whose nodes start from settings
 
 The servers begin as initdb leaves them.  Their database is "app", and the members connect over TCP,
 as the role raft with a password.  The settings for that are kept outside the data directories.
+With the option C<trust>, the servers do not ask for the password.
 
 =cut
 
@@ -26,7 +27,6 @@ use strict;
 use warnings;
 
 use parent 'RaftCluster';
-use File::Path ();
 use File::Spec ();
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
@@ -43,13 +43,16 @@ sub new
 	my $self = $class->SUPER::new(
 		%options,
 		settings => {
-			'listen_addresses'         => '127.0.0.1',
-			'max_worker_processes'     => 8,
-			'fsync'                    => 'off',
-			'log_min_messages'         => 'warning',
-			'raft_pg.databases'        => 'app',
-			'raft_pg.election_timeout' => '1s',
+			'listen_addresses'           => '127.0.0.1',
+			'max_worker_processes'       => 8,
+			'fsync'                      => 'off',
+			'log_min_messages'           => 'warning',
+			'raft_pg.databases'          => 'app',
+			'raft_pg.election_timeout'   => '1s',
+			'raft_pg.heartbeat_interval' => '200ms',
+			'raft_pg.max_log_size'       => '2MB',
 			%{ $options{settings} // {} } });
+	my $method = $options{trust} ? 'trust' : 'scram-sha-256';
 
 	foreach my $name (keys %{ $self->{nodes} })
 	{
@@ -58,8 +61,7 @@ sub new
 
 		$node->append_conf('postgresql.conf', "include '$outside/$name.conf'");
 		unlink "$data/pg_hba.conf";
-		$node->append_conf('pg_hba.conf',
-			"local all all trust\nhost all raft 127.0.0.0/8 scram-sha-256");
+		$node->append_conf('pg_hba.conf', "local all all trust\nhost all raft 127.0.0.0/8 $method");
 		$self->configure([$name], node => $name, members => $self->list($self->names));
 		RaftDirectory::copy($data, "$data.empty");
 	}
@@ -101,17 +103,13 @@ sub halt
 	return;
 }
 
-# Halts these servers, and gives them new disks.
+# Halts these servers, and sets their disks back to what initdb has left.
 sub empty
 {
 	my ($self, @names) = @_;
 
 	$self->halt(@names);
-	foreach my $data (map { $self->node($_)->data_dir } @names)
-	{
-		File::Path::remove_tree($data);
-		RaftDirectory::copy("$data.empty", $data);
-	}
+	RaftDirectory::set_back($_, $_->data_dir . '.empty') foreach map { $self->node($_) } @names;
 	return;
 }
 

@@ -20,7 +20,8 @@ A step can have blocks of SQL, settings (conf), shell commands (sh) and Python, 
 of pg_hba.conf or .pgpass, or a connection string.
 
 The members of a group on which tasks are executed connect as setup.md says: as the role "raft",
-which is no superuser, with its password, and to their database only.
+which is no superuser, with its password, and to their database only.  Except in the long form,
+the servers store that password with a single iteration of SCRAM.
 
 =cut
 
@@ -29,10 +30,12 @@ package RaftManual;
 use strict;
 use warnings;
 
-use File::Temp ();
+use Digest::SHA qw(hmac_sha256 sha256);
+use File::Temp  ();
 use FindBin;
-use IPC::Run   ();
-use List::Util qw(pairs pairvalues);
+use IPC::Run     ();
+use List::Util   qw(pairs pairvalues);
+use MIME::Base64 qw(encode_base64);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
@@ -48,6 +51,27 @@ our $installed = "$home/installed";
 # The servers inherit this in place of ~/.pgpass.
 $ENV{PGPASSFILE} = "$home/.pgpass";
 
+# A SCRAM secret for this password, with one iteration.  With the usual 4096, computing the proof
+# is most of what a connection costs.
+sub scram_secret
+{
+	my ($password) = @_;
+	my $salt       = pack 'N4', map { rand 2**32 } 1 .. 4;
+	my $salted     = hmac_sha256($salt . pack('N', 1), $password);
+
+	return sprintf 'SCRAM-SHA-256$1:%s$%s:%s', map { encode_base64($_, '') } $salt,
+	  sha256(hmac_sha256('Client Key', $salted)), hmac_sha256('Server Key', $salted);
+}
+
+# Puts such a secret in the place of the password of the members' role, except in the long form.
+sub with_secret
+{
+	my ($code) = @_;
+
+	return $code if $ENV{RAFT_LONG};
+	return $code =~ s/^CREATE ROLE raft [^;]*PASSWORD '\K([^']+)/scram_secret("$1")/mer;
+}
+
 # Gives a running server the members' role of setup.md, with its password and its line in
 # pg_hba.conf.  That line is for the Unix socket here, over which a RaftCluster connects.
 sub admit_members
@@ -60,7 +84,7 @@ sub admit_members
 	my @rule     = $setup =~ /^host +(\S+) +(\S+) +\S+ +(\S+)$/m;
 
 	$cluster->{members_role} = 'raft';
-	$node->safe_psql('template1', $role);
+	$node->safe_psql('template1', with_secret($role));
 	do_pgpass($node, $pgpass);
 	prepend_hba($node, "local @rule\nlocal all,replication raft reject\n");
 	$node->reload;
@@ -190,7 +214,7 @@ sub do_sql
 	my ($node, $code, $step) = @_;
 	my $dbname = $code =~ /^CREATE DATABASE/m ? 'template1' : 'postgres';
 
-	return execute($step, $code, qw(psql -XAtq -v ON_ERROR_STOP=1 -U),
+	return execute($step, with_secret($code), qw(psql -XAtq -v ON_ERROR_STOP=1 -U),
 		$step->{role}, '-d', $node->connstr($dbname));
 }
 

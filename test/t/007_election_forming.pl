@@ -165,9 +165,11 @@ foreach my $kind (0, 1)
 	$commands_only = $kind;
 	note $commands_only ? 'a group for commands only' : 'a replicated database';
 	$cluster = RaftCluster->new(
-		proxy         => 1,
-		commands_only => $commands_only,
-		prefix        => $commands_only ? 'commands_' : '');
+		proxy          => 1,
+		reuse_sessions => 1,
+		commands_only  => $commands_only,
+		prefix         => $commands_only ? 'commands_' : '',
+		settings       => { 'raft_pg.max_log_size' => '1MB' });
 	one_member_is_down();
 	one_member_is_created_anew();
 	group_is_formed();

@@ -1,6 +1,8 @@
 # Leadership is handed over: by raft_transfer_leadership(), before the leader's server stops, and to
 # a member with a higher priority.  The first two happen while no election can begin by itself: all
 # timeouts are longer than this script waits.
+#
+# The long form has more load.
 
 use strict;
 use warnings;
@@ -67,9 +69,10 @@ is($cluster->wait_leader, $third, 'and it leads');
 # --- without timeouts ---
 
 # in this order: each heartbeat gives the others a new election timeout
-my $load = RaftLoad->start($cluster, clients => 4);
+my $progress = $ENV{RAFT_LONG} ? 50 : 8;
+my $load     = RaftLoad->start($cluster, clients => $ENV{RAFT_LONG} ? 4 : 2);
 set('raft_pg.election_timeout', '10min');
-ok($load->wait_progress(50), 'clients propose');
+ok($load->wait_progress($progress), 'clients propose');
 set('raft_pg.heartbeat_interval', '1min');
 
 $leader = $third;
@@ -81,16 +84,16 @@ foreach my $successor ($cluster->others($leader))
 	$client->close;
 	is($row->[0],                           $successor, "$leader hands over to $successor");
 	is($cluster->state($successor)->{term}, $row->[1],  'in the term that was returned');
-	ok($load->wait_progress(50), 'clients continue');
+	ok($load->wait_progress($progress), 'clients continue');
 	$leader = $successor;
 }
 $next = $cluster->value($leader, 'SELECT leader FROM raft_transfer_leadership()');
 ok($next && $next ne $leader, 'without a name, some other node leads');
-ok($load->wait_progress(50),  'clients continue');
+ok($load->wait_progress($progress),  'clients continue');
 
 $leader = $next;
 $cluster->node($leader)->stop('fast');
-ok($load->wait_progress(50), 'the server of the leader is stopped, and clients continue');
+ok($load->wait_progress($progress), 'the server of the leader is stopped, and clients continue');
 $next = $cluster->wait_leader($cluster->others($leader));
 ok($next, 'since another node leads, though no election has timed out');
 
@@ -107,16 +110,16 @@ ok( $cluster->wait_until(
 		sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }),
 	'the node with the highest priority leads');
 $cluster->node($preferred)->stop('fast');
-ok($load->wait_progress(50), 'it is stopped, and clients continue');
+ok($load->wait_progress($progress), 'it is stopped, and clients continue');
 $cluster->node($preferred)->start;
 ok( $cluster->wait_until(
 		"$preferred to lead",
 		sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }),
 	'and leads again when it is back');
-ok($load->wait_progress(50), 'clients continue');
+ok($load->wait_progress($progress), 'clients continue');
 
 $cluster->node($preferred)->stop('smart');
-ok($load->wait_progress(50),
+ok($load->wait_progress($progress),
 	'a smart shutdown does not wait for the other members, and clients continue');
 $cluster->node($preferred)->start;
 

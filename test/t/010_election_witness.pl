@@ -1,5 +1,7 @@
 # Two data nodes and a witness survive the loss of any one of them, and no acknowledged command is
 # lost.
+#
+# The long form repeats the losses, under more load.
 
 use strict;
 use warnings;
@@ -71,14 +73,15 @@ is( $cluster->value(
 
 # --- any one of them is lost ---
 
-my $load = RaftLoad->start($cluster, clients => 4);
-foreach my $round (1 .. 2)
+my $load = RaftLoad->start($cluster, clients => $ENV{RAFT_LONG} ? 4 : 2);
+my ($some, $many) = $ENV{RAFT_LONG} ? (20, 50) : (5, 20);
+foreach my $round (1 .. ($ENV{RAFT_LONG} ? 2 : 1))
 {
 	foreach my $victim ('w', $leader, other($leader))
 	{
-		ok($load->wait_progress(20), 'clients propose');
+		ok($load->wait_progress($some), 'clients propose');
 		ok($cluster->kill9($victim), "$victim is killed");
-		ok($load->wait_progress(20), 'commands continue without it');
+		ok($load->wait_progress($some), 'commands continue without it');
 		$cluster->start_again($victim);
 		ok($leader = $cluster->wait_leader, 'it is back');
 	}
@@ -86,15 +89,15 @@ foreach my $round (1 .. 2)
 
 # --- the last entries are on the leader and the witness alone ---
 
-foreach my $round (1 .. 3)
+foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 1))
 {
 	my $behind = other($leader);
 
 	ok($cluster->kill9($behind), "$behind is away");
-	ok($load->wait_progress(50), 'commands continue');
+	ok($load->wait_progress($many), 'commands continue');
 	ok($cluster->kill9($leader), "then $leader, which has them, is lost");
 	$cluster->start_again($behind);
-	ok($load->wait_progress(20), "$behind leads on: the witness has brought it what it lacked");
+	ok($load->wait_progress($some), "$behind leads on: the witness has brought it what it lacked");
 	is(($cluster->state($behind)->{role} // ''), 'leader', 'and no witness leads');
 	$cluster->start_again($leader);
 	ok($leader = $cluster->wait_leader, 'both are back');
@@ -127,7 +130,7 @@ ok( $cluster->value($leader, "SELECT raft_skip($poison)"),
 # --- while entries are dropped that it lacks ---
 
 my $client = $cluster->client($leader);
-foreach (1 .. 80)
+foreach (1 .. ($ENV{RAFT_LONG} ? 80 : 30))
 {
 	$client->query("SELECT raft_propose(convert_to(repeat('0123456789', 20000), 'UTF8'))");
 }

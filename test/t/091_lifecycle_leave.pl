@@ -13,7 +13,6 @@ use RaftManual;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	no_observers => 1,
 	nodes    => [qw(a b c d e)],
 	proxy    => 1,
 	settings => { 'raft_pg.max_log_size' => '4MB' });

@@ -1,5 +1,7 @@
 # The tasks in doc/, as printed, from setting a group up to uninstalling it.  Tasks that need a
 # disaster first are executed by the scripts that cause it.  No block may be left out.
+#
+# In the long form the members' password has the usual number of iterations; see RaftManual.
 
 use strict;
 use warnings;
@@ -13,13 +15,12 @@ use RaftDirectory;
 use RaftManual;
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	no_observers => 1,
-	spares   => [qw(d e w)],
-	settings => {
-		'shared_preload_libraries' => '',
-		'raft_pg.election_timeout' => '1s',
-		'raft_pg.max_log_size'     => '4MB' });
+my %settings = (
+	'shared_preload_libraries'   => '',
+	'raft_pg.election_timeout'   => '1s',
+	'raft_pg.heartbeat_interval' => '200ms',
+	'raft_pg.max_log_size'       => '4MB');
+my $cluster = RaftCluster->new(spares => [qw(d e w)], settings => \%settings);
 
 sub run     { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
 sub perform { return RaftManual::perform($cluster, @_); }
@@ -215,10 +216,7 @@ is(balance('a'), 90, 'which can be restored once more');
 # --- setup.md and operations.md once more, with servers that start from settings ---
 
 $cluster->node($_)->stop foreach grep { $cluster->node($_)->{_pid} } qw(a b c d e w);
-$cluster = RaftCluster->new(
-	prefix   => 'listed_',
-	spares   => ['d'],
-	settings => { 'shared_preload_libraries' => '', 'raft_pg.election_timeout' => '1s' });
+$cluster = RaftCluster->new(prefix => 'listed_', spares => ['d'], settings => \%settings);
 $cluster->node($_)->start foreach qw(a b c d);
 perform(
 	'Start three servers from settings',

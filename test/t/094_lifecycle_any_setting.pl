@@ -1,6 +1,8 @@
 # The members connect, apply, build indexes and take snapshots whatever is set for the server, the
 # database or a role, whatever is revoked from PUBLIC, and while clients have taken all connections
 # and all background workers.
+#
+# The long form has a larger table.
 
 use strict;
 use warnings;
@@ -165,11 +167,12 @@ sub has_index
 		});
 }
 
+my $rows = $ENV{RAFT_LONG} ? 40000 : 20000;    # more than can be sorted in 1MB
 my $deep = 'id' . ' + 1' x 600;
 sql($leader, qq{
 	CREATE TABLE account (id int, mail text, rate float8, day date, tags text[]);
 	INSERT INTO account SELECT g, 'ü' || md5(g::text), pi(), '2001-02-03', '{NULL}'
-		FROM generate_series(1, 40000) g;
+		FROM generate_series(1, $rows) g;
 	CREATE UNIQUE INDEX sorted_on_disk ON account (mail);
 	CREATE TABLE small (id int); CREATE INDEX deep ON small (($deep)); INSERT INTO small VALUES (1)});
 ok(has_index(session($follower), 'sorted_on_disk'),

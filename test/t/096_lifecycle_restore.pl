@@ -1,5 +1,7 @@
 # Applications do not meet raft_pg's objects.  A dump of any member, by a superuser or by the owner
 # of the database, can be restored into a plain database, a new group, and the same group.
+#
+# The long form also restores a superuser's archive before there is a table of commands.
 
 use strict;
 use warnings;
@@ -14,7 +16,11 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
 	spares   => ['other'],
-	settings => { 'raft_pg.election_timeout' => '2s', 'fsync' => 'off', 'wal_level' => 'logical' });
+	settings => {
+		'fsync'                      => 'off',
+		'wal_level'                  => 'logical',
+		'raft_pg.election_timeout'   => '2s',
+		'raft_pg.heartbeat_interval' => '400ms' });
 my $leader     = $cluster->start;
 my ($follower) = $cluster->others($leader);
 my $file       = PostgreSQL::Test::Utils::tempdir() . '/dump';
@@ -109,7 +115,7 @@ is(sql(at($leader), '-o', '/dev/null', '-f', "$FindBin::RealBin/lib/objects.sql"
 run(at($leader),
 	'SET client_min_messages = warning; ALTER TABLE app.parted DROP CONSTRAINT parted_pkey CASCADE'
 );
-restores($superuser, 'c', '--clean', '--if-exists');
+restores($superuser, 'c', '--clean', '--if-exists') if $ENV{RAFT_LONG};
 restores($superuser, 'p', '--clean');
 is($cluster->differences($leader), '',                                       'the nodes are equal');
 is(run($owner, q{INSERT INTO shelf (label) VALUES ('low') RETURNING id}), 2, 'sequences continue');

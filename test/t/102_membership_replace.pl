@@ -1,5 +1,7 @@
 # All members are replaced under load: in one step, then one by one.  A member that was away
 # meanwhile is led by nodes that it has never heard of, or learns that it was removed.
+#
+# The long form has more load, and replaces three members one by one instead of two.
 
 use strict;
 use warnings;
@@ -17,8 +19,12 @@ my $cluster = RaftCluster->new(
 	settings => { 'raft_pg.max_log_size' => '32MB' });
 $cluster->start;
 $cluster->start_spares(qw(d e f));
-my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d e f)]);
-ok($load->wait_progress(20), 'clients propose');
+my $progress = $ENV{RAFT_LONG} ? 20 : 3;
+my $load     = RaftLoad->start(
+	$cluster,
+	names => [qw(a b c d e f)],
+	$ENV{RAFT_LONG} ? (clients => 2) : (clients => 1, pause => 0.1));
+ok($load->wait_progress($progress), 'clients propose');
 
 # Changes the members on the current leader, and waits until all of them agree.
 sub change
@@ -61,13 +67,13 @@ sub is_removed
 ok( set_members(map { $_ => $cluster->conninfo($_) } qw(d e f)),
 	'three nodes are replaced by three others, in one step');
 ok(is_removed($_),           "$_ has stopped") foreach qw(a b c);
-ok($load->wait_progress(20), 'clients continue');
+ok($load->wait_progress($progress), 'clients continue');
 
 # --- one is away while the others are replaced ---
 
 $cluster->create_anew($_) foreach qw(a b);
 $cluster->node('d')->stop;
-ok($load->wait_progress(20), 'one node is away; clients continue');
+ok($load->wait_progress($progress), 'one node is away; clients continue');
 ok( $cluster->on_leader(
 		"SELECT raft_set_members('"
 		  . JSON::PP->new->canonical->encode(
@@ -78,7 +84,7 @@ ok( $cluster->on_leader(
 $cluster->set_names(qw(a b));
 ok(is_removed($_), "$_ has stopped") foreach qw(e f);
 $cluster->node($_)->stop foreach qw(e f);
-ok($load->wait_progress(20), 'clients continue');
+ok($load->wait_progress($progress), 'clients continue');
 $cluster->node('d')->start;
 $cluster->set_names(qw(a b d));
 ok($cluster->wait_leader, 'the one that was away hears a leader that it has never heard of');
@@ -86,15 +92,16 @@ my $leader = $cluster->wait_leader;
 my ($other) = grep { $_ ne $leader && $_ ne 'd' } $cluster->names;
 ok($cluster->wait_applied($cluster->state($leader)->{last_index}, 'd'), 'it catches up');
 $cluster->node($other)->stop;
-ok($load->wait_progress(20), 'and a majority needs it now');
+ok($load->wait_progress($progress), 'and a majority needs it now');
 $cluster->node($other)->start;
 
 # --- one by one ---
 
-$cluster->node($_)->start foreach qw(e f);
-$cluster->create_anew($_) foreach qw(c e f);
+my @pairs = ([qw(a c)], $ENV{RAFT_LONG} ? [qw(b e)] : (), [qw(d f)]);
+$cluster->node($_)->start foreach grep { $_ ne 'c' } map { $_->[1] } @pairs;
+$cluster->create_anew($_->[1]) foreach @pairs;
 my @members = qw(a b d);
-foreach my $pair ([qw(a c)], [qw(b e)], [qw(d f)])
+foreach my $pair (@pairs)
 {
 	my ($old, $new) = @$pair;
 
@@ -107,7 +114,7 @@ foreach my $pair ([qw(a c)], [qw(b e)], [qw(d f)])
 	$cluster->set_names(grep { $_ ne 'd' } $cluster->names) if $old eq 'd';
 	ok(change("SELECT raft_remove_node('$old')", @members), "$old leaves");
 }
-ok($load->wait_progress(20), 'clients continue');
+ok($load->wait_progress($progress), 'clients continue');
 $cluster->node('d')->start;
 ok(is_removed('d'), 'who was away when it was removed learns it when it is back');
 

@@ -13,8 +13,7 @@ use RaftManual;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	no_observers => 1, spares => ['d'], settings => { 'raft_pg.max_log_size' => '1MB' });
+my $cluster = RaftCluster->new(spares => ['d'], settings => { 'raft_pg.max_log_size' => '1MB' });
 my $leader  = RaftManual::start($cluster);
 my ($lost, $follower) = $cluster->others($leader);
 

@@ -1,5 +1,7 @@
 # A database that exists already becomes a group: adopted in place while its application runs, or as
 # the source of a group that is formed at once.  Empty servers and promoted base backups join it.
+#
+# In the long form the application writes more often.
 
 use strict;
 use warnings;
@@ -17,12 +19,13 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	no_observers => 1,
 	settings => {
-		'fsync'                     => 'off',
-		'max_connections'           => 20,
-		'max_locks_per_transaction' => 10,
-		'max_prepared_transactions' => 1,
-		'raft_pg.election_timeout'  => '1s',
-		'raft_pg.max_log_size'      => '1MB' });
+		'fsync'                      => 'off',
+		'max_connections'            => 20,
+		'max_locks_per_transaction'  => 10,
+		'max_prepared_transactions'  => 1,
+		'raft_pg.election_timeout'   => '1s',
+		'raft_pg.heartbeat_interval' => '200ms',
+		'raft_pg.max_log_size'       => '1MB' });
 
 sub run   { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
 sub error { return RaftManual::error($cluster, @_); }
@@ -133,6 +136,7 @@ $cluster->set_names('a');
 my $load = RaftLoad->start(
 	$cluster,
 	clients   => 2,
+	pause     => $ENV{RAFT_LONG} ? 0.01 : 0.2,
 	user      => 'app',
 	statement => "INSERT INTO item (word) VALUES ('%s') RETURNING id");
 $load->wait_progress(5);
@@ -170,8 +174,8 @@ is(run('a', q{SELECT count(*) FROM raft.log WHERE position('logged' IN command) 
 # --- empty servers join ---
 
 # pg_dump, which compares the nodes, could not lock them all
-run('a', 'DROP TABLE ' . join ',', map { 'many_' . $_ } 25 * $_ + 2 .. min(25 * $_ + 26, 300))
-  foreach 0 .. 11;
+my @batches = map { [ 25 * $_ + 2 .. min(25 * $_ + 26, 300) ] } 0 .. 11;
+run('a', join ';', map { 'DROP TABLE many_' . join ', many_', @$_ } @batches);
 run('b', 'CREATE FUNCTION own() RETURNS int RETURN 1');
 like(error('b', join_call('b')), qr/^55R05 .* has function own\(\)/, 'an object is data, too');
 is(run('a', 'SELECT count(*) FROM raft.members'), 1, 'and such a server is not admitted');
@@ -234,7 +238,7 @@ $cluster->node('d')->restart;
 run('a', q{SELECT raft_transfer_leadership('d')});
 ok($cluster->on_leader(q{INSERT INTO early VALUES ('led by d')}, 'd'), 'it can lead');
 
-run('d', "UPDATE large SET n = -n WHERE n % 10 = $_") foreach 0 .. 9;
+run('d', join ';', map { "UPDATE large SET n = -n WHERE n % 10 = $_" } 0 .. 9);
 ok( $cluster->wait_until(
 		'the log to move on',
 		sub {

@@ -2,8 +2,8 @@
 # emptied server comes back as a new member if a majority has its data, and otherwise waits.  It never
 # takes its former id, and never founds a second group.
 #
-# The short form leaves out combinations that differ only in the names.  Of those with a server that
-# is both emptied and absent it keeps one: the others cannot tell it from one that is only absent.
+# The short form has one combination each for one, two and three emptied servers, in which one
+# server starts late; the long form has all of them, and its members need their password.
 
 use strict;
 use warnings;
@@ -16,7 +16,7 @@ use RaftInjection;
 use RaftListed;
 use Test::More;
 
-my $cluster = RaftListed->new;
+my $cluster = RaftListed->new(trust => !$ENV{RAFT_LONG});
 my @abc     = qw(a b c);
 
 sub rows { return $cluster->value($_[0], 'SELECT count(*) FROM item') // 0; }
@@ -59,8 +59,7 @@ $cluster->node($_)->stop foreach @abc;
 RaftDirectory::copy($data{$_}, "$data{$_}.image") foreach @abc;
 
 # i: intact and running; a: intact and absent; e: emptied and started; x: emptied and absent.
-my %seen;
-foreach my $combination (glob '{i,a,e,x}' x 3)
+foreach my $combination ($ENV{RAFT_LONG} ? glob '{i,a,e,x}' x 3 : qw(iae aee eex))
 {
 	my (%of, %kind);
 
@@ -70,10 +69,8 @@ foreach my $combination (glob '{i,a,e,x}' x 3)
 	my $emptied = [ @$started, @$late ];
 
 	next if !@$started;
-	next if !$ENV{RAFT_LONG} && $seen{ join '', sort values %kind }++;
-	next if !$ENV{RAFT_LONG} && @$late && $combination ne 'eex';
 
-	RaftDirectory::set_back($cluster->node($_), "$data{$_}.image") foreach @abc;
+	RaftDirectory::set_back($cluster->node($_), "$data{$_}.image") foreach @$intact, @$absent;
 	my %kept = map { $_ => RaftDirectory::replace($cluster->node($_), "$data{$_}.empty") } @$emptied;
 	$cluster->start_again(@$intact, @$started);
 

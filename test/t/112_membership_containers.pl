@@ -27,6 +27,8 @@ my $port       = PostgreSQL::Test::Cluster::get_free_port();
 my $network    = "127.112." . $$ % 250;
 my $resolver   = RaftPreload::compile('names');
 my @names      = qw(a b c);
+my @settings   = qw(shared_buffers=16MB raft_pg.election_timeout=2s
+  raft_pg.heartbeat_interval=400ms raft_pg.max_log_size=2MB);
 my (%pid, %address, %exported, %overridden);
 my $starts = 0;
 
@@ -53,7 +55,7 @@ sub environment
 		PGHOST                => "$directory/$name",
 		TMPDIR                => "$directory/$name",
 		PGPORT                => $port,
-		LD_PRELOAD            => $resolver,
+		LD_PRELOAD            => join(' ', $resolver, $ENV{LD_PRELOAD} // ()),
 		RAFT_TEST_NAMES       => "$directory/names",
 		%overridden);
 }
@@ -77,8 +79,7 @@ sub start
 
 	open STDOUT, '>>', log_file($name) or POSIX::_exit(1);
 	open STDERR, '>&', \*STDOUT        or POSIX::_exit(1);
-	exec($entrypoint, '-h', $address{$name}, '-k', $ENV{PGHOST},
-		map { ('-c', $_) } qw(shared_buffers=16MB raft_pg.election_timeout=2s))
+	exec($entrypoint, '-h', $address{$name}, '-k', $ENV{PGHOST}, map { ('-c', $_) } @settings)
 	  or POSIX::_exit(1);
 }
 
@@ -122,7 +123,7 @@ sub runs       { return scalar(() = slurp_file("$directory/runs") =~ /\n/g); }
 sub wait_for
 {
 	my ($what, $condition) = @_;
-	return $cluster->wait_until($what, sub { $condition->() or select(undef, undef, undef, 0.3) });
+	return $cluster->wait_until($what, sub { $condition->() or select(undef, undef, undef, 0.7) });
 }
 
 sub wait_log

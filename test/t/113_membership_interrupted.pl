@@ -1,5 +1,7 @@
 # Nodes that start from settings are interrupted while they found or join a group, and lose their
 # disks while it runs: the leader, a witness, two of five, with two databases, beside an old backup.
+#
+# In the long form the members need their password, and three of five lose their disks, too.
 
 use strict;
 use warnings;
@@ -12,9 +14,13 @@ use RaftInjection;
 use RaftListed;
 use Test::More;
 
-my $cluster = RaftListed->new(spares => [qw(d e)], settings => { max_worker_processes => 16 });
-my @abc     = qw(a b c);
-my @five    = qw(a b c d e);
+my $cluster = RaftListed->new(
+	spares         => [qw(d e)],
+	trust          => !$ENV{RAFT_LONG},
+	reuse_sessions => 1,
+	settings       => { max_worker_processes => 16 });
+my @abc  = qw(a b c);
+my @five = qw(a b c d e);
 
 sub run  { return $cluster->node($_[0])->safe_psql($_[2] // 'app', $_[1]); }
 sub rows { return $cluster->value($_[0], 'SELECT count(*) FROM item'); }
@@ -125,9 +131,13 @@ $cluster->start_again(@lost);
 ok($cluster->wait_members(@five), 'its leader and another one are emptied at once');
 ok($cluster->id($_) > 5 && rows($_), 'a new member has the data') foreach @lost;
 
-@lost = ($cluster->others(@lost));
-$cluster->empty(@lost);
-$cluster->start_again(@lost);
-ok($cluster->waits($_, qr/^the group exists, but has no leader/), 'three of five wait') foreach @lost;
+if ($ENV{RAFT_LONG})
+{
+	@lost = ($cluster->others(@lost));
+	$cluster->empty(@lost);
+	$cluster->start_again(@lost);
+	ok($cluster->waits($_, qr/^the group exists, but has no leader/), 'three of five wait')
+	  foreach @lost;
+}
 
 done_testing();

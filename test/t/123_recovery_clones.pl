@@ -2,6 +2,8 @@
 # and whichever members are up when it is started, it is detected before it votes, so that nothing
 # acknowledged is lost.
 #
+# The long form also lets the leader die beside a clone of the stopped server's directory.
+#
 # Needs a real file system: test/run does not put its servers into memory.
 
 use strict;
@@ -13,8 +15,9 @@ use RaftCluster;
 use RaftDirectory;
 use Test::More;
 
-my $cluster = RaftCluster->new;
-my $leader  = $cluster->start;
+my $cluster =
+  RaftCluster->new(reuse_sessions => 1, settings => { 'raft_pg.max_log_size' => '1MB' });
+my $leader = $cluster->start;
 my ($away, $copied) = $cluster->others($leader);
 my $node = $cluster->node($copied);
 
@@ -119,27 +122,23 @@ $leader = $cluster->wait_leader;
 ok($leader,                   'the newest state is taken back');
 ok($cluster->wait_same_state, 'and all three hold the same');
 
-if ($leader eq $copied)
-{
-	$node->restart;
-	$leader = $cluster->wait_leader;
-}
-($away) = $cluster->others($leader, $copied);
-
 # --- a clone of the stopped server's directory ---
 
-$node->stop;
-my $copy = RaftDirectory::copy($node->data_dir, $node->data_dir . '.copy');
-$node->start;
-$leader = $cluster->wait_leader;
-if ($leader eq $copied)
+if ($ENV{RAFT_LONG})
 {
-	$cluster->node($leader)->restart;
+	$node->stop;
+	my $copy = RaftDirectory::copy($node->data_dir, $node->data_dir . '.copy');
+	$node->start;
 	$leader = $cluster->wait_leader;
+	if ($leader eq $copied)
+	{
+		$cluster->node($leader)->restart;
+		$leader = $cluster->wait_leader;
+	}
+	($away) = $cluster->others($leader, $copied);
+	$kept = lose_all_but($copy, 'a clone of the stopped directory');
+	put_back($kept);
 }
-($away) = $cluster->others($leader, $copied);
-$kept = lose_all_but($copy, 'a clone of the stopped directory');
-put_back($kept);
 
 # --- moved on purpose, and confirmed by a superuser ---
 

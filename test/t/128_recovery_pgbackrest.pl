@@ -1,5 +1,7 @@
 # doc/tasks/pgbackrest.md, as printed: the nodes are backed up, the leader dies, rows are deleted by
 # mistake, and the group is rebuilt as it was between the failover and the mistake.
+#
+# The long form archives and backs up every server at each step, with compression.
 
 use strict;
 use warnings;
@@ -25,8 +27,16 @@ if (!$known_since{$major} || $release < $known_since{$major})
 }
 
 my $directory = PostgreSQL::Test::Utils::tempdir();
-my $cluster   = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1s' });
+my $cluster   = RaftCluster->new(
+	settings => {
+		'raft_pg.election_timeout'   => '1s',
+		'raft_pg.heartbeat_interval' => '200ms',
+		'raft_pg.max_log_size'       => '2MB' });
 my $time;    # to restore to
+
+# In the short form b leads and dies, and a is restored.  Only these two have a stanza.
+my @archived  = $ENV{RAFT_LONG} ? $cluster->names : qw(a b);
+my @backed_up = $ENV{RAFT_LONG} ? $cluster->names : 'a';
 
 sub run   { return $cluster->node($_[0])->safe_psql('postgres', $_[1]); }
 sub words { return RaftManual::words($cluster, @_); }
@@ -60,35 +70,50 @@ sub configure
 
 sub perform
 {
-	return RaftManual::perform($cluster, @_, adapt => \&adapt, executors => { ini => \&configure });
+	my ($title, %options) = @_;
+
+	return RaftManual::perform(
+		$cluster, $title,
+		'every server' => sub { @archived },
+		adapt          => \&adapt,
+		executors      => { ini => \&configure },
+		%options);
 }
 
 # --- back up ---
 
 # With checksums, pgBackRest also checks each page of raft_pg's log.
 run_log([ qw(pg_checksums --enable --no-sync), $cluster->node($_)->data_dir ])
-  foreach $cluster->names;
+  foreach @archived;
 perform('Archive the WAL of each node', steps => [ 1, 2 ]);
-$cluster->node($_)->stop foreach $cluster->names;
+$cluster->node($_)->stop foreach @archived;
 RaftManual::start($cluster);
+$cluster->make_leader('b') if !$ENV{RAFT_LONG};
 perform('Archive the WAL of each node', steps => [3]);
-perform('Take backups',                 steps => [1]);
+perform('Take backups', steps => [1], 'every server' => sub { @backed_up });
 $cluster->on_leader(q{INSERT INTO item (word) VALUES ('incremental')});
 $cluster->catch_up;
-perform('Take backups', steps => [2]);
+perform('Take backups', steps => [2], 'every server' => sub { @backed_up });
 is(run('a', 'SHOW data_checksums'), 'on', 'pages have checksums');
 unlike(slurp_file("$directory/node-$_-backup.log"), qr/invalid page/, "which are right on $_")
-  foreach $cluster->names;
+  foreach @backed_up;
 
 # --- fail over, and make a mistake ---
 
 $cluster->on_leader(q{INSERT INTO item (word) VALUES ('archived')});
-my $dead = $cluster->wait_leader;
+my $dead = $ENV{RAFT_LONG} ? $cluster->wait_leader : $cluster->make_leader('b') && 'b';
 $cluster->crash($dead);
 my @left = $cluster->others($dead);
+if (!$ENV{RAFT_LONG})
+{
+	$cluster->set_names(@left);
+	$cluster->make_leader('a');
+	$cluster->set_names(@left, $dead);
+}
 $cluster->on_leader(q{ALTER TABLE item ADD n int; INSERT INTO item (word) VALUES ('failed-over')},
 	@left);
-my $chosen = $cluster->wait_leader(@left);
+my $chosen = $ENV{RAFT_LONG} ? $cluster->wait_leader(@left) : 'a';
+$cluster->wait_until('the rows', sub { $cluster->value($chosen, 'SELECT raft_barrier()') });
 $time = run($chosen, 'SELECT clock_timestamp()');
 $cluster->on_leader(q{DELETE FROM item; INSERT INTO item (word) VALUES ('mistake')}, @left);
 
@@ -127,7 +152,10 @@ foreach my $name ($cluster->others($chosen))
 	run($name, "SELECT raft_start('$name', join_to => '" . $cluster->conninfo($chosen) . "')");
 }
 ok(RaftManual::wait_voters($cluster, $cluster->names), 'two new servers join');
-perform('Rebuild the group', 'each other server' => sub { $cluster->others($chosen) });
+perform(
+	'Rebuild the group',
+	'each other server' => sub { grep { $_ ne $chosen } @archived },
+	'every server'      => sub { $ENV{RAFT_LONG} ? @archived : $dead });
 is(words($_),                      "$wanted restored", "$_ has the rows") foreach $cluster->names;
 is($cluster->differences($chosen), '',                 'and the nodes are equal');
 

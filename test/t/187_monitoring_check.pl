@@ -1,5 +1,7 @@
 # In a replicated database raft_verify() names each object that differs, and nothing else.
 # raft_check() says what a failover would lose or break.
+#
+# The long form compares the nodes after each harmless change, the short form after several.
 
 use strict;
 use warnings;
@@ -13,7 +15,10 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => { 'raft_pg.election_timeout' => '2s', 'allow_in_place_tablespaces' => 'on' });
+	settings => {
+		'allow_in_place_tablespaces' => 'on',
+		'raft_pg.election_timeout'   => '2s',
+		'raft_pg.heartbeat_interval' => '400ms' });
 my $leader = $cluster->start;
 my ($odd, $copy) = $cluster->others($leader);
 
@@ -51,7 +56,7 @@ $session->query(
 run($leader, 'REINDEX TABLE CONCURRENTLY item; VACUUM FULL item; VACUUM ANALYZE');
 $cluster->catch_up;
 run($odd, 'VACUUM FULL pg_class, pg_proc, app.part_1');
-is(differing(), '', 'what is local by nature makes no difference');
+is(differing(), '', 'what is local by nature makes no difference') if $ENV{RAFT_LONG};
 
 my $port = $cluster->node($odd)->port;
 run($leader,
@@ -60,14 +65,15 @@ run($leader,
 	CREATE INDEX fussy ON item (fussy(id))});
 $cluster->becomes([$odd], q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fussy'::regclass},
 	'f', 'one node cannot build an index');
-is(differing(),                        '', 'that is no difference');
-is(RaftCatalogs::difference($cluster), '', 'and the comparison in SQL agrees');
-run($leader, 'DROP FUNCTION fussy CASCADE');
+is(differing(), '', 'that is no difference') if $ENV{RAFT_LONG};
+is(RaftCatalogs::difference($cluster, $ENV{RAFT_LONG} ? () : ($leader, $odd)),
+	'', 'the comparison in SQL finds none');
 
 run($leader,
 	q{CREATE SEQUENCE anew; SELECT setval('anew', 100); DROP SEQUENCE anew; CREATE SEQUENCE anew;
 	BEGIN; SELECT nextval('anew'); ROLLBACK});
-is(differing(), '', 'a sequence is not compared with an earlier one of the same name');
+is(differing(), '', 'none of this is a difference, nor is an earlier sequence of the same name');
+run($leader, 'DROP FUNCTION fussy CASCADE');
 
 run($leader, q{SELECT nextval('free'), nextval('down') FROM generate_series(1, 3)});
 $cluster->catch_up;

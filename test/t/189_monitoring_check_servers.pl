@@ -1,5 +1,7 @@
 # raft_check() reports what the members' servers do not share: databases, rules for authentication
 # and settings.  The members' role is no superuser, and no secret leaves its server.
+#
+# The long form asks every node for each finding; the short form does that for two findings.
 
 use strict;
 use warnings;
@@ -11,8 +13,12 @@ use RaftCluster;
 use RaftManual;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
-my $leader  = RaftManual::start($cluster);
+my $cluster = RaftCluster->new(
+	settings => {
+		'fsync'                      => 'off',
+		'raft_pg.election_timeout'   => '2s',
+		'raft_pg.heartbeat_interval' => '400ms' });
+my $leader = RaftManual::start($cluster);
 my ($odd, $third) = $cluster->others($leader);
 
 $cluster->define('CREATE ROLE monitor LOGIN IN ROLE pg_monitor');
@@ -20,21 +26,25 @@ $cluster->define('CREATE ROLE monitor LOGIN IN ROLE pg_monitor');
 sub run { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('template1', $sql); }
 sub ask { return $cluster->value(@_, user => 'monitor') // 'no answer'; }
 
-# Passes once the findings are exactly these, whichever node is asked.
+# Passes once the findings are exactly these, on the given nodes, or else on the next one in turn.
+my $turn = 0;
+
 sub reports
 {
-	my ($findings, $property) = @_;
+	my ($findings, $property, @asked) = @_;
 	my $query = q{SELECT coalesce(string_agg(concat_ws(' ', node, problem, object), '; '), '')
 		FROM raft_check() WHERE detail <> '' AND remedy <> ''};
 	my @found;
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
 
+	@asked = $cluster->names if $ENV{RAFT_LONG};
+	@asked = ($cluster->names)[ $turn++ % 3 ] if !@asked;
 	$cluster->wait_until(
 		$property,
 		sub {
-			!grep { $_ ne $findings } @found = map { ask($_, $query) } $cluster->names;
+			!grep { $_ ne $findings } @found = map { ask($_, $query) } @asked;
 		});
-	return is_deeply(\@found, [ ($findings) x 3 ], $property);
+	return is_deeply(\@found, [ ($findings) x @asked ], $property);
 }
 
 sub detail { return ask($third, "SELECT detail FROM raft_check() WHERE object = '$_[0]'"); }
@@ -76,7 +86,7 @@ run($odd, 'ALTER DATABASE template1 IS_TEMPLATE true');
 
 my @rules = ('host all ann 10.0.0.0/8 scram-sha-256', 'host all all 10.0.0.0/8 reject');
 edit($_, 'pg_hba.conf', @rules) foreach $leader, $third;
-reports("$odd authentication pg_hba.conf", 'a missing rule is reported');
+reports("$odd authentication pg_hba.conf", 'a missing rule is reported', $cluster->names);
 like(
 	detail('pg_hba.conf'),
 	qr/^Its rule \d+ is missing, but that of node "$leader" is "host all ann 10.0.0.0 255.0.0.0 scram-sha-256"/,
@@ -153,7 +163,8 @@ my %differing = (
 	'statement_timeout'             => '1h',             # it is forced on members
 	'work_mem'                      => '5MB');
 edit($odd, 'postgresql.conf', map { "$_ = '$differing{$_}'" } keys %differing);
-reports(join('; ', map { "$odd setting $_" } sort keys %differing), 'any other one is');
+reports(join('; ', map { "$odd setting $_" } sort keys %differing),
+	'any other one is', $cluster->names);
 is( detail('app.tenant'),
 	qq{Its configuration files have "blue", but those of node "$leader" have no value.},
 	'... with its values');

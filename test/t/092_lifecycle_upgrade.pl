@@ -278,14 +278,16 @@ else
 
 # --- the second member ---
 
-# A repair and an alignment restart the applier.  Then raft_verify() asks for another try.
+# A repair and an alignment restart the applier.  Then raft_verify() asks for another try.  An
+# alignment also ends the sessions of a node that does not lead.
 sub check_undamaged
 {
 	my ($name) = @_;
+	my $transient = qr/could not read the state|^connection lost|^57P01/;
 	my $found;
 
 	$cluster->wait_until('raft_verify() to get all states',
-		sub { ($found = $cluster->differences($name)) !~ /could not read the state/ });
+		sub { ($found = $cluster->differences($name)) !~ $transient });
 	is($found, '', "raft_verify() does not take pg_upgrade's OIDs for damage");
 	return;
 }

@@ -200,7 +200,17 @@ run('TRUNCATE bag',
 	'CREATE UNIQUE INDEX fickle_key ON bag (fickle(id))');
 $cluster->catch_up;
 is($cluster->value($follower, $is_valid), 'f', 'a follower has not built a unique index');
-begin(fill('bag'));
+
+# Another attempt to build the index cancels the parallel applier, which then may never be seen.
+my $node   = $cluster->node($follower);
+my $offset = -s $node->logfile;
+run('BEGIN', fill('bag'));
+$cluster->wait_until(
+	'the parallel applier',
+	sub {
+		$cluster->value($follower, "SELECT backend_xid $worker")
+		  || $node->log_contains(qr/will be applied only after its commit/, $offset);
+	});
 let_fail(0);
 $cluster->wait_until('the index', sub { $cluster->value($follower, $is_valid) eq 't' });
 run('COMMIT');

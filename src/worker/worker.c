@@ -377,7 +377,7 @@ wait_for_work(RaftNode *node)
 		timeout_ms = (long) Min((deadline - now + 999) / 1000, PG_INT32_MAX);
 
 	/* We hold no LWLock, such as that of a log buffer: LWLockAcquire() holds off interrupts. */
-	raft_assert(InterruptHoldoffCount == 0);
+	raft_assert(INTERRUPTS_CAN_BE_PROCESSED());
 
 	if (node->published.lease_until != 0)
 		raft_reads_offer_lease(node->group, node->published.lease_until, node->published.commit);

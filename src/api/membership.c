@@ -346,40 +346,21 @@ raft_sql_set_members(PG_FUNCTION_ARGS)
 
 /*
  * raft_transfer_leadership(node, timeout) makes another node the leader, and returns its name and
- * term.  The role with which members connect to each other may lack the privilege for this
- * function.  So a follower forwards the call as raft.transfer_for_member(node, timeout, proof),
- * which is this same C function with a third argument that proves that the caller is a member (see
- * raft_membership_proof()).
+ * term.  raft.transfer_for_member(node, timeout, proof), by which a follower forwards the call, is
+ * this same C function with a third argument.
  */
 Datum
 raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 {
-	char	   *name = text_arg(fcinfo, 0);
-	long		timeout_ms = timeout_arg(fcinfo, 1);
-	RaftTime	deadline = raft_deadline_in(timeout_ms);
-	RaftGroup  *group;
-	char	   *query;
-	const char *result;
+	const char *proof = PG_NARGS() <= 2 ? NULL : PG_ARGISNULL(2) ? "" : text_arg(fcinfo, 2);
+	RaftTransferResult result =
+		raft_transfer_leadership(text_arg(fcinfo, 0), timeout_arg(fcinfo, 1), proof);
 	Row			row = {0};
 
-	raft_require_preload();
-	raft_check_may_propose("raft_transfer_leadership()");
-
-	/*
-	 * Before a leader hands over, it waits for open transactions to end.  It must not wait for
-	 * this transaction, even if this node becomes the leader only during the call.
-	 */
-	raft_drain_leave();
-	group = raft_group_require();
-	if (PG_NARGS() > 2)
-		(void) raft_require_membership(group, "transfer", PG_ARGISNULL(2) ? "" : text_arg(fcinfo, 2));
-	query = psprintf("SELECT %s.transfer_for_member(%s, '%ld ms', '%s')", RAFT_SCHEMA,
-					 name == NULL ? "NULL" : quote_literal_cstr(name), timeout_ms,
-					 raft_membership_proof("transfer", group->log_id));
-	if (raft_query_leader(query, deadline, &result))
-		return result_from_text(fcinfo, result);
-	add_text(&row, raft_group_member_name(group, raft_transfer_to(group, name, deadline)));
-	add_number(&row, raft_group_term(group));
+	if (result.forwarded != NULL)
+		return result_from_text(fcinfo, result.forwarded);
+	add_text(&row, result.leader);
+	add_number(&row, result.term);
 	RETURN_ROW(row);
 }
 

@@ -173,12 +173,22 @@ extern void raft_set_members(RaftGroup *group, const RaftGivenMembers *given, bo
 
 /* --- transfer.c --- */
 
+/* The outcome of raft_transfer_leadership(). */
+typedef struct RaftTransferResult
+{
+	const char *forwarded;		/* if another node led: its result row, as text; else NULL */
+	const char *leader;			/* if this node led: the name of the new leader */
+	RaftTerm	term;			/* and its term */
+} RaftTransferResult;
+
 /*
- * Hands the leadership over from this node to the member with this name, or to the best successor
- * if the name is NULL.  Returns the id of the new leader, or raises an ERROR.  Other groups that
- * this server leads are handed over to the same server, if possible.
+ * Hands the leadership over to the member with this name, or to the best successor if the name is
+ * NULL, or raises an ERROR.  Other groups that the leader's server leads are handed over to the
+ * same server, if possible.  A timeout of 0 means none.  "proof" is NULL for a user's call, and a
+ * raft_membership_proof() if another member has forwarded it.
  */
-extern RaftNodeId raft_transfer_to(RaftGroup *group, const char *name, RaftTime deadline);
+extern RaftTransferResult raft_transfer_leadership(const char *name, long timeout_ms,
+												   const char *proof);
 
 /*
  * If the active configuration no longer lets this node lead, waits until the node has stepped down

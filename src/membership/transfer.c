@@ -12,14 +12,17 @@
 #include "postgres.h"
 
 #include "membership/membership.h"
+#include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/group/control.h"
 #include "server/group/health.h"
 #include "server/group/shared.h"
 #include "server/net/peer.h"
 #include "server/proposal/propose.h"
+#include "session/preconditions.h"
 #include "session/termination.h"
 #include "storage/ipc.h"
+#include "utils/builtins.h"
 
 /* --- who is to lead --- */
 
@@ -241,8 +244,8 @@ check_leader(RaftGroup *group, RaftNodeId successor, RaftNodeId leader)
  * Transfers the leadership from this node, waits until the new leader is known, and returns its
  * id.
  */
-RaftNodeId
-raft_transfer_to(RaftGroup *group, const char *name, RaftTime deadline)
+static RaftNodeId
+transfer_to(RaftGroup *group, const char *name, RaftTime deadline)
 {
 	RaftNodeId	successor = find_successor(group, name);
 	RaftNodeId	leader;
@@ -255,6 +258,40 @@ raft_transfer_to(RaftGroup *group, const char *name, RaftTime deadline)
 	check_leader(group, successor, leader);
 	hand_over_others(group, leader, deadline);
 	return leader;
+}
+
+/*
+ * Transfers the leadership, or has the leader do so.  The role with which members connect to each
+ * other may lack the privilege for raft_transfer_leadership().  So a follower forwards the call as
+ * raft.transfer_for_member(), with a proof that it is a member.
+ */
+RaftTransferResult
+raft_transfer_leadership(const char *name, long timeout_ms, const char *proof)
+{
+	RaftTime	deadline = raft_deadline_in(timeout_ms);
+	RaftTransferResult result = {0};
+	RaftGroup  *group;
+	char	   *query;
+
+	raft_require_preload();
+	raft_check_may_propose("raft_transfer_leadership()");
+
+	/*
+	 * Before a leader hands over, it waits for open transactions to end.  It must not wait for
+	 * this transaction, even if this node becomes the leader only during the call.
+	 */
+	raft_drain_leave();
+	group = raft_group_require();
+	if (proof != NULL)
+		(void) raft_require_membership(group, "transfer", proof);
+	query = psprintf("SELECT %s.transfer_for_member(%s, '%ld ms', '%s')", RAFT_SCHEMA,
+					 name == NULL ? "NULL" : quote_literal_cstr(name), timeout_ms,
+					 raft_membership_proof("transfer", group->log_id));
+	if (raft_query_leader(query, deadline, &result.forwarded))
+		return result;
+	result.leader = raft_group_member_name(group, transfer_to(group, name, deadline));
+	result.term = raft_group_term(group);
+	return result;
 }
 
 /*

@@ -1,16 +1,16 @@
 -- The functions that another member calls to fetch a snapshot of this node's state.
 
-CREATE TABLE raft.kept_files (
+CREATE TABLE raft.deferred_unlinks (
     tablespace oid NOT NULL,
     file       oid NOT NULL
 );
-COMMENT ON TABLE raft.kept_files
+COMMENT ON TABLE raft.deferred_unlinks
     IS 'files that DDL has given up, but that a snapshot of this node or raft_verify() may read';
-COMMENT ON COLUMN raft.kept_files.tablespace IS 'as pg_class.reltablespace was';
-COMMENT ON COLUMN raft.kept_files.file IS 'as pg_class.relfilenode was';
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.kept_files
+COMMENT ON COLUMN raft.deferred_unlinks.tablespace IS 'as pg_class.reltablespace was';
+COMMENT ON COLUMN raft.deferred_unlinks.file IS 'as pg_class.relfilenode was';
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.deferred_unlinks
     EXECUTE FUNCTION raft.refuse_change();
-ALTER TABLE raft.kept_files ENABLE ALWAYS TRIGGER refuse_change;
+ALTER TABLE raft.deferred_unlinks ENABLE ALWAYS TRIGGER refuse_change;
 
 -- Called by another member, which needs the privileges that raft.offer_snapshot() checks.
 CREATE FUNCTION raft.offer_snapshot(lowest integer, highest integer, group_id uuid, reader text,

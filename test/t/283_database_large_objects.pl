@@ -18,7 +18,7 @@ my $cluster = RaftCluster->new(
 		'raft_pg.election_timeout' => 3000,
 		max_prepared_transactions  => 1,
 		autovacuum                 => 'off',
-		dynamic_library_path       => dirname(RaftPreload::compile('unseen', '-isystem', $headers))
+		dynamic_library_path       => dirname(RaftPreload::compile('uncaptured', '-isystem', $headers))
 		  . ':$libdir' });
 my $leader     = $cluster->start;
 my ($follower) = $cluster->others($leader);
@@ -89,8 +89,8 @@ value(
 	CREATE TABLE small (id int PRIMARY KEY, note text);
 	CREATE TABLE big (id int PRIMARY KEY, note text);
 	INSERT INTO big SELECT i, repeat('x', 200) FROM generate_series(1, 5000) i;
-	CREATE FUNCTION unseen_write(regclass, tid, int, text) RETURNS void AS 'unseen' LANGUAGE c;
-	CREATE FUNCTION in_worker(text) RETURNS void AS 'unseen' LANGUAGE c;
+	CREATE FUNCTION uncaptured_write(regclass, tid, int, text) RETURNS void AS 'uncaptured' LANGUAGE c;
+	CREATE FUNCTION in_worker(text) RETURNS void AS 'uncaptured' LANGUAGE c;
 	CREATE FUNCTION noise(n int) RETURNS bytea LANGUAGE sql
 		RETURN (SELECT string_agg(sha256(i::text::bytea), '') FROM generate_series(1, n / 32) i)});
 
@@ -201,7 +201,7 @@ is(send_create($cluster->client($follower, user => 'app'), 21)->answer->{error}{
 
 foreach my $table ('small', 'big')
 {
-	my $write = "SELECT unseen_write('$table'";
+	my $write = "SELECT uncaptured_write('$table'";
 
 	same("$table table: rows that C code inserts",
 		"$write, NULL, -i, 'new') FROM generate_series(1, 9) i");
@@ -228,7 +228,7 @@ foreach my $table ('small', 'big')
 same(
 	'while a statement that writes the table executes DDL',
 	q{CREATE FUNCTION meddle(id int) RETURNS text LANGUAGE plpgsql AS $$BEGIN
-		PERFORM unseen_write('small', NULL, id + 100, 'inner');
+		PERFORM uncaptured_write('small', NULL, id + 100, 'inner');
 		COMMENT ON FUNCTION meddle IS 'cut';
 		IF id < 3 THEN INSERT INTO small VALUES (id + 200); END IF;
 		RETURN 'outer';
@@ -239,8 +239,8 @@ same(
 	'BEGIN',
 	'INSERT INTO small VALUES (50)',
 	'TRUNCATE small',
-	q{SELECT unseen_write('small', NULL, 51, NULL)}, 'COMMIT');
-like(run_on($client{$follower}, q{SELECT unseen_write('small', NULL, 52, NULL)}),
+	q{SELECT uncaptured_write('small', NULL, 51, NULL)}, 'COMMIT');
+like(run_on($client{$follower}, q{SELECT uncaptured_write('small', NULL, 52, NULL)}),
 	qr/^25006/, 'a follower does not commit such a write');
 
 my $work = q{SELECT in_worker('INSERT INTO small VALUES (%d); SELECT lo_from_bytea(%1$d, ''w'')')};
@@ -261,7 +261,7 @@ is($client{$follower}->value('SELECT count(remark) > 0 FROM big'), 't', 'and cac
 same(
 	'and so a write of a catalog by C code',
 	q{COMMENT ON TABLE small IS 'gone'},
-	q{SELECT unseen_write('pg_description', ctid, NULL, NULL) FROM pg_description
+	q{SELECT uncaptured_write('pg_description', ctid, NULL, NULL) FROM pg_description
 		WHERE objoid = 'small'::regclass AND classoid = 'pg_class'::regclass});
 is($client{$follower}->value($comment), undef, 'which has removed a comment');
 same('and the import of collations', 'CREATE SCHEMA c', q{SELECT pg_import_system_collations('c')});

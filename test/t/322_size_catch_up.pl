@@ -159,7 +159,7 @@ is($repair->answer->{error}{M}, undef, 'the snapshot succeeds');
 all_equal('after DDL');
 ok( comes_true(
 		$leader,
-		"SELECT NOT EXISTS (TABLE raft.kept_files) AND coalesce((pg_stat_file('$file', true)).size, 0) = 0"
+		"SELECT NOT EXISTS (TABLE raft.deferred_unlinks) AND coalesce((pg_stat_file('$file', true)).size, 0) = 0"
 	),
 	'then the file is deleted');
 

@@ -371,12 +371,12 @@ store_applied(Applier *applier)
 }
 
 /*
- * Unlinks the relation files that are listed in raft.kept_files, which were kept for transactions
- * with old MVCC snapshots. Does nothing unless that has been requested
+ * Unlinks the relation files that are listed in raft.deferred_unlinks, which were kept for
+ * transactions with old MVCC snapshots. Does nothing unless that has been requested
  * (raft_deferred_unlink_is_due()).
  */
 static void
-delete_kept_files(Applier *applier)
+unlink_deferred_files(Applier *applier)
 {
 	if (!raft_deferred_unlink_is_due(applier->group))
 		return;
@@ -601,7 +601,7 @@ applier_iteration(Applier *applier)
 										 * call asks that the next commit of a session wake the
 										 * applier */
 		check_durable(applier);
-		delete_kept_files(applier);
+		unlink_deferred_files(applier);
 		if (applier->applied >= end || ConfigReloadPending)
 			break;
 

@@ -6,7 +6,7 @@
  *
  * Such a session, a "reader", may still need the file of a table that has been dropped, truncated
  * or rewritten (see historic_read.c).  While there are readers, a transaction does not unlink such
- * files at its commit, but lists them in the table raft.kept_files.  When the last reader has
+ * files at its commit, but lists them in the table raft.deferred_unlinks.  When the last reader has
  * finished, the applier removes each row and its file in one transaction.  Thus no crash can leave
  * a file behind, and a physical standby unlinks the file, too.
  *
@@ -18,7 +18,7 @@
  *	READING		2. tests whether somebody holds it		1. holds it
  *
  * So at least one side sees the other, and DDL does not have to wait, except for DROP EXTENSION
- * raft_pg, which removes raft.kept_files.
+ * raft_pg, which removes raft.deferred_unlinks.
  *
  *-------------------------------------------------------------------------
  */
@@ -40,7 +40,7 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
-/* Columns of raft.kept_files (raft_kept_files_table). */
+/* Columns of raft.deferred_unlinks (raft_deferred_unlinks_table). */
 enum
 {
 	KEPT_TABLESPACE,
@@ -57,11 +57,11 @@ enum
 #define READER_MODE		ShareLock
 
 static bool is_reader = false;	/* true while we hold RAFT_LOCK_READING to keep old files */
-static bool has_deferred = false;	/* has this transaction added rows to raft.kept_files? */
+static bool has_deferred = false;	/* has this transaction added rows to raft.deferred_unlinks? */
 
 /*
  * Asks this database's applier, if it has one, to unlink the old relation files that are listed in
- * raft.kept_files.  The applier leaves them while a session still needs them.
+ * raft.deferred_unlinks.  The applier leaves them while a session still needs them.
  */
 static void
 wake_applier(void)
@@ -141,14 +141,14 @@ raft_deferred_unlink_release(void)
 /* --- transactions that delete files --- */
 
 /*
- * Records the n files in raft.kept_files, and takes them off PostgreSQL's list of pending deletes
- * with RelationPreserveStorage(), so that our commit does not unlink them.  Skips files that do
- * not belong to this database, such as those of shared catalogs.
+ * Records the n files in raft.deferred_unlinks, and takes them off PostgreSQL's list of pending
+ * deletes with RelationPreserveStorage(), so that our commit does not unlink them.  Skips files
+ * that do not belong to this database, such as those of shared catalogs.
  */
 static void
 defer_unlinks(const RaftRelFile *files, int n)
 {
-	Relation	table = raft_table_open(&raft_kept_files_table, RowExclusiveLock);
+	Relation	table = raft_table_open(&raft_deferred_unlinks_table, RowExclusiveLock);
 
 	for (int i = 0; i < n; i++)
 	{
@@ -175,8 +175,8 @@ defer_unlinks(const RaftRelFile *files, int n)
 /*
  * If the committing transaction is about to unlink files (smgrGetPendingDeletes()) while other
  * sessions may still read them (raft_deferred_unlink_request()), keeps the files, except those of
- * shared catalogs, and lists them in raft.kept_files.  If that table does not exist, waits until
- * those sessions have finished instead.
+ * shared catalogs, and lists them in raft.deferred_unlinks.  If that table does not exist, waits
+ * until those sessions have finished instead.
  */
 static void
 before_commit(void)
@@ -191,7 +191,7 @@ before_commit(void)
 	(void) LockAcquire(&deleting, DELETER_MODE, false, false);
 	if (!has_readers())
 		return;
-	if (OidIsValid(get_relname_relid(raft_kept_files_table.name,
+	if (OidIsValid(get_relname_relid(raft_deferred_unlinks_table.name,
 									 get_namespace_oid(RAFT_SCHEMA, true))))
 		defer_unlinks(files, n);
 	else						/* the transaction is dropping the extension */
@@ -202,7 +202,7 @@ before_commit(void)
  * Transaction callback.  Before a commit or PREPARE, defers the unlinking of the transaction's
  * dropped files if another session may still read them.  After a transaction that has deferred any,
  * wakes the applier, which unlinks such files: the last reading session may have finished before
- * our rows in raft.kept_files became visible.
+ * our rows in raft.deferred_unlinks became visible.
  */
 void
 raft_deferred_unlink_xact_event(XactEvent event)
@@ -225,7 +225,8 @@ raft_deferred_unlink_is_due(RaftGroup *group)
 }
 
 /*
- * Schedules a file that is listed in raft.kept_files to be unlinked when this transaction commits.
+ * Schedules a file that is listed in raft.deferred_unlinks to be unlinked when this transaction
+ * commits.
  *
  * Does nothing if the file is missing or belongs to a relation.  That can happen because pg_upgrade
  * and CREATE DATABASE copy the rows without the files, whose numbers are then free to be reused.
@@ -245,11 +246,11 @@ delete_at_commit(Oid tablespace, Oid number)
 }
 
 /*
- * Deletes the rows of raft.kept_files ("table") that the MVCC snapshot sees, and schedules their
- * files to be unlinked at commit.  Does nothing while another session needs old files
- * (raft_deferred_unlink_request()).  A session that makes that request after this check is safe:
- * it sees the transactions that added these rows as committed, so its catalogs no longer point to
- * the files.
+ * Deletes the rows of raft.deferred_unlinks ("table") that the MVCC snapshot sees, and schedules
+ * their files to be unlinked at commit.  Does nothing while another session needs old files
+ * (raft_deferred_unlink_request()).  A session that makes that request after this check is safe: it
+ * sees the transactions that added these rows as committed, so its catalogs no longer point to the
+ * files.
  */
 static void
 delete_visible(Relation table, Snapshot snapshot)
@@ -265,7 +266,7 @@ delete_visible(Relation table, Snapshot snapshot)
 		Datum		values[KEPT_COLUMNS];
 		bool		nulls[KEPT_COLUMNS];
 
-		raft_table_deform(&raft_kept_files_table, table, row, values, nulls);
+		raft_table_deform(&raft_deferred_unlinks_table, table, row, values, nulls);
 		delete_at_commit(DatumGetObjectId(values[KEPT_TABLESPACE]),
 						 DatumGetObjectId(values[KEPT_FILE]));
 		simple_heap_delete(table, &row->t_self);
@@ -276,7 +277,7 @@ delete_visible(Relation table, Snapshot snapshot)
 void
 raft_deferred_unlink_perform(RaftGroup *group)
 {
-	Relation	table = raft_table_open(&raft_kept_files_table, RowExclusiveLock);
+	Relation	table = raft_table_open(&raft_deferred_unlinks_table, RowExclusiveLock);
 	Snapshot	snapshot;
 
 	(void) pg_atomic_exchange_u32(&group->snapshots->files_due, false);

@@ -35,7 +35,7 @@ extern void raft_deferred_unlink_release(void);
 extern bool raft_deferred_unlink_is_due(RaftGroup *group);
 
 /*
- * Schedules the old relation files that are listed in raft.kept_files to be unlinked when the
+ * Schedules the old relation files that are listed in raft.deferred_unlinks to be unlinked when the
  * applier's current transaction commits, and deletes their rows.  Keeps files and rows while a
  * session needs old files (raft_deferred_unlink_request()).  In either case, clears the flag that
  * raft_deferred_unlink_is_due() tests.
@@ -44,8 +44,8 @@ extern void raft_deferred_unlink_perform(RaftGroup *group);
 
 /*
  * Transaction callback that keeps a commit from unlinking relation files while another session may
- * still read them (raft_deferred_unlink_request()), and lists the files in raft.kept_files for the
- * applier to unlink later.  hooks.c calls it after all callbacks that may drop files.
+ * still read them (raft_deferred_unlink_request()), and lists the files in raft.deferred_unlinks
+ * for the applier to unlink later.  hooks.c calls it after all callbacks that may drop files.
  */
 extern void raft_deferred_unlink_xact_event(XactEvent event);
 

@@ -50,7 +50,7 @@ shmem_init(void *memory)
 /*
  * Clears the description of the last installed Raft snapshot and the count of installed snapshots
  * in shared memory when the group is started anew, and sets the flag that makes the applier unlink
- * any old relation files that are still listed in raft.kept_files.
+ * any old relation files that are still listed in raft.deferred_unlinks.
  */
 static void
 reset(RaftGroup *group)

@@ -28,7 +28,7 @@ struct RaftSnapshots
 										 * snapshot, or 0; written after "installed" */
 	pg_atomic_uint64 n_installed;	/* snapshots installed since the group was started */
 
-	/* nonzero asks the applier to unlink the files that are listed in raft.kept_files */
+	/* nonzero asks the applier to unlink the files that are listed in raft.deferred_unlinks */
 	pg_atomic_uint32 files_due;
 };
 

@@ -135,7 +135,7 @@ const RaftTable raft_requests_table = {"requests", RAFT_DELETE_NOBODY, COLUMNS(
 	{"kept_until", INT8OID, false}
 )};
 
-const RaftTable raft_kept_files_table = {"kept_files", RAFT_DELETE_NOBODY, COLUMNS(
+const RaftTable raft_deferred_unlinks_table = {"deferred_unlinks", RAFT_DELETE_NOBODY, COLUMNS(
 	{"tablespace", OIDOID, false},
 	{"file", OIDOID, false}
 )};
@@ -155,8 +155,8 @@ const RaftTable raft_skips_table = {"skips", RAFT_DELETE_NOBODY, COLUMNS(
 
 static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_registered_table,
-	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_kept_files_table,
-	&raft_peers_table, &raft_requests_table, &raft_resets_table,
+	&raft_configuration_table, &raft_defined_table, &raft_installed_table,
+	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table,
 };
 

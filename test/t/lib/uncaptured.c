@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * unseen.c
+ * uncaptured.c
  *	  Functions that write as some extensions do: without the executor, or in a background worker.
  *
  * The tables have the columns (id integer, note text).
@@ -23,13 +23,13 @@
 
 PG_MODULE_MAGIC;
 
-PG_FUNCTION_INFO_V1(unseen_write);
+PG_FUNCTION_INFO_V1(uncaptured_write);
 PG_FUNCTION_INFO_V1(in_worker);
-PGDLLEXPORT void unseen_main(Datum database);
+PGDLLEXPORT void uncaptured_main(Datum database);
 
 /* Arguments: table, TID of the old row or null, id of the new row or null, its note. */
 Datum
-unseen_write(PG_FUNCTION_ARGS)
+uncaptured_write(PG_FUNCTION_ARGS)
 {
 	Relation	table = table_open(PG_GETARG_OID(0), RowExclusiveLock);
 	Datum		values[] = {PG_GETARG_DATUM(2), PG_GETARG_DATUM(3)};
@@ -47,7 +47,7 @@ unseen_write(PG_FUNCTION_ARGS)
 }
 
 void
-unseen_main(Datum database)
+uncaptured_main(Datum database)
 {
 	BackgroundWorkerUnblockSignals();
 	BackgroundWorkerInitializeConnectionByOid(DatumGetObjectId(database), InvalidOid, 0);
@@ -65,9 +65,9 @@ Datum
 in_worker(PG_FUNCTION_ARGS)
 {
 	BackgroundWorker worker = {
-		.bgw_name = "unseen",
-		.bgw_library_name = "unseen",
-		.bgw_function_name = "unseen_main",
+		.bgw_name = "uncaptured",
+		.bgw_library_name = "uncaptured",
+		.bgw_function_name = "uncaptured_main",
 		.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION,
 		.bgw_start_time = BgWorkerStart_RecoveryFinished,
 		.bgw_restart_time = BGW_NEVER_RESTART,

@@ -2,9 +2,6 @@
 # is a clone that a superuser must confirm, and has other OIDs than the group.  DDL is refused until
 # all members have one major version, and the leader has aligned their OIDs.  The old version's
 # programs are in $OLD_BIN; without it, both versions are the same.
-#
-# Within one version, the long form also upgrades a second member by itself, and has three members
-# instead of two when all are upgraded at once.
 
 use strict;
 use warnings;
@@ -30,7 +27,6 @@ my ($first, $second) = $cluster->others($third);
 my $bin      = $cluster->node('newer')->config_data('--bindir');
 my $version  = $cluster->node('newer')->pg_version->major;
 my $is_major = $version != $cluster->node($third)->pg_version->major;
-my $is_short = !$is_major && !$ENV{RAFT_LONG};
 my $upgrades = 0;
 note 'from ' . $cluster->node($third)->pg_version->major . " to $version";
 
@@ -62,8 +58,7 @@ ok( $cluster->define(
 $cluster->node($_)->safe_psql('postgres', 'ANALYZE app.item') foreach $cluster->names;
 
 my $has_checksums = $cluster->value($third, 'SHOW data_checksums') eq 'on';
-my $progress      = $is_short ? 2 : 5;
-my $load          = RaftLoad->start($cluster, clients => 1, pause => $is_short ? 0.5 : 0.1);
+my $load          = RaftLoad->start($cluster, clients => 1, pause => 0.3);
 
 # Upgrades a stopped server; the new directory takes the place of the old one.  If that fails,
 # returns what pg_upgrade has written to its logs.
@@ -147,8 +142,7 @@ sub everywhere
 	my ($sql, $expected, $what) = @_;
 
 	$cluster->catch_up;
-	is_deeply([ map { $cluster->value($_, $sql) } $cluster->names ],
-		[ map { $expected } $cluster->names ], $what);
+	is_deeply([ map { $cluster->value($_, $sql) } $cluster->names ], [ ($expected) x 3 ], $what);
 	return;
 }
 
@@ -198,7 +192,7 @@ sub check_aligned
 		't', 'logical decoding still skips the tables of raft_pg');
 	is(RaftCatalogs::difference($cluster), '', 'the catalogs stay the same');
 	is($cluster->differences($first),      '', 'and so do the rows');
-	ok($load->wait_progress($progress), 'the clients go on');
+	ok($load->wait_progress(3), 'the clients go on');
 	return;
 }
 
@@ -238,7 +232,7 @@ $cluster->define('DROP FUNCTION app.fussy CASCADE');
 # --- the first member, while the group executes DDL ---
 
 upgrade($first);
-ok($load->wait_progress($progress), 'the others continue');
+ok($load->wait_progress(3), 'the others continue');
 ok($cluster->on_leader('CREATE TABLE app.missed AS SELECT 1 AS id', $second, $third),
 	'also with DDL, since they cannot know why a member is away');
 $cluster->node($first)->start;
@@ -259,7 +253,7 @@ ok($cluster->wait_leader, 'vouched for, it is the node');
 ok( comes_true(
 		$first, q{SELECT apply_error LIKE '%during pg_upgrade of this node' FROM pg_stat_raft}),
 	'it stops at the DDL, whose OIDs are not its own');
-ok($load->wait_progress($progress), 'the clients go on');
+ok($load->wait_progress(3), 'the clients go on');
 $cluster->node($first)->append_conf('postgresql.conf', q{raft_pg.repair_delay = 0});
 $cluster->node($first)->reload;
 
@@ -278,41 +272,23 @@ else
 
 # --- the second member ---
 
+$cluster->node($second)->safe_psql('postgres', 'SELECT raft_stop()');
+upgrade($second, '--link');
+ok($load->wait_progress(3), 'the first one counts for the majority');
+$cluster->node($second)->start;
+my $files = files($second, $third);
+confirm($second);
+ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'the first one has caught up');
+
+comes_true($second, q{SELECT state = 'running' FROM raft_state()});
+
 # A repair and an alignment restart the applier.  Then raft_verify() asks for another try.  An
 # alignment also ends the sessions of a node that does not lead.
-sub check_undamaged
-{
-	my ($name) = @_;
-	my $transient = qr/could not read the state|^connection lost|^57P01/;
-	my $found;
-
-	$cluster->wait_until('raft_verify() to get all states',
-		sub { ($found = $cluster->differences($name)) !~ $transient });
-	is($found, '', "raft_verify() does not take pg_upgrade's OIDs for damage");
-	return;
-}
-
-my $files;
-if ($is_short)
-{
-	$cluster->make_leader($second);
-	$cluster->on_leader("SELECT raft_remove_node('$third')");
-	$cluster->set_names($first, $second);
-	$cluster->node($third)->stop;
-	ok($load->wait_progress($progress), 'the first one counts for the majority');
-}
-else
-{
-	$cluster->node($second)->safe_psql('postgres', 'SELECT raft_stop()');
-	upgrade($second, '--link');
-	ok($load->wait_progress($progress), 'the first one counts for the majority');
-	$cluster->node($second)->start;
-	$files = files($second, $third);
-	confirm($second);
-	ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'the first one has caught up');
-	comes_true($second, q{SELECT state = 'running' FROM raft_state()});
-	check_undamaged($third);
-}
+my $transient = qr/could not read the state|^connection lost|^57P01/;
+my $found;
+$cluster->wait_until('raft_verify() to get all states',
+	sub { ($found = $cluster->differences($third)) !~ $transient });
+is($found, '', "raft_verify() does not take pg_upgrade's OIDs for damage");
 
 # All but DDL works, and reaches the members of both versions.
 sub check_mixed
@@ -361,7 +337,7 @@ if ($is_major)
 	check_mixed($second, $third);
 	check_mixed($third,  $second);
 }
-elsif (!$is_short)
+else
 {
 	wait_aligned();
 	is(files($second, $third), $files, 'the alignment keeps the files');
@@ -372,7 +348,6 @@ elsif (!$is_short)
 
 my @last = $is_major ? $third : $cluster->names;
 $cluster->catch_up;
-$cluster->node($second)->safe_psql('postgres', 'SELECT raft_stop()') if $is_short;
 $cluster->node($_)->stop foreach @last;
 upgrade($_, $version >= 18 ? '--swap' : '--link') foreach @last;
 if ($is_major)
@@ -389,7 +364,6 @@ if ($is_major)
 $cluster->node($_)->start foreach @last;
 $files = files($cluster->names);
 confirm($_) foreach @last;
-check_undamaged($cluster->wait_leader) if $is_short;
 wait_aligned();
 is(files($cluster->names), $files, 'the alignment keeps the files');
 check_aligned('after the last upgrade');
@@ -397,7 +371,7 @@ check_aligned('after the last upgrade');
 my $history = $load->stop;
 $cluster->node($_)->restart foreach $cluster->names;
 ok($cluster->wait_leader,     'the upgraded group starts again by itself');
-ok($cluster->wait_same_state, 'with the same state on all members');
+ok($cluster->wait_same_state, 'with the same state on all three');
 RaftLoad::check($cluster, $history);
 everywhere(q{SELECT current_setting('server_version_num')::int / 10000},
 	$version, 'all have the new version');

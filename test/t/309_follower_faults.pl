@@ -142,7 +142,7 @@ my @differences = (
 		q{COMMENT ON TABLE drift IS 'a'},
 		q{COMMENT ON TABLE drift IS 'b'} ],
 	[ 'no table for a new index', 'DROP TABLE drift', 'CREATE INDEX ON drift (n)' ]);
-foreach ($ENV{RAFT_LONG} ? @differences : @differences[ 0 .. 2 ])
+foreach ($ENV{RAFT_LONG} ? @differences : @differences[ 0, 2, 4 ])
 {
 	my ($what, $own, $statement) = @$_;
 

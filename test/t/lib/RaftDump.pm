@@ -35,7 +35,7 @@ sub dumped
 	my $out = do { local $/; <$file> };
 
 	# the order of rows does not matter
-	$out =~ s{^COPY .*?;(?=\n)\K(.*?)\n\\\.$}{join "\n", '', sort(split /\n/, $1), '\\.'}gmse;
+	$out =~ s{^COPY .*?;(?=\n)\K(.*?)\n\\\.$}{join "\n", '', sort(split /\n/, $1, -1), '\\.'}gmse;
 
 	# the pg_dump of another version takes a position in the server's WAL for an option
 	$out =~ s/^ALTER [^;]* SET \(pg_attver=\d+\);$//gm;

@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 /* Returns the errno of the first line that applies to this path, or -1. */
@@ -86,6 +87,15 @@ pwrite(int fd, const void *data, size_t size, off_t offset)
 	ssize_t		(*real) (int, const void *, size_t, off_t) = dlsym(RTLD_NEXT, "pwrite");
 
 	return may_write(fd) ? real(fd, data, size, offset) : -1;
+}
+
+/* PostgreSQL 16 extends a table with this function. */
+ssize_t
+pwritev(int fd, const struct iovec *data, int n, off_t offset)
+{
+	ssize_t		(*real) (int, const struct iovec *, int, off_t) = dlsym(RTLD_NEXT, "pwritev");
+
+	return may_write(fd) ? real(fd, data, n, offset) : -1;
 }
 
 DIR *

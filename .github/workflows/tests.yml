@@ -25,8 +25,9 @@ jobs:
     name: make check, on Debian's server
     if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
-    # The tests kill postmasters, so an init process must reap the orphans.
-    container: { image: 'debian:12', options: '--init --shm-size=4g' }
+    # The tests kill postmasters, so an init process must reap the orphans.  They keep their data
+    # in /dev/shm only if it allows programs.
+    container: { image: 'debian:12', options: '--init --tmpfs /dev/shm:rw,exec,size=8g' }
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
@@ -49,7 +50,7 @@ jobs:
         # From 17 on, only a server without assertions takes relayed sessions.
         assertions: ['yes', 'no']
     runs-on: ubuntu-latest
-    container: { image: 'debian:12', options: '--init --shm-size=4g' }
+    container: { image: 'debian:12', options: '--init --tmpfs /dev/shm:rw,exec,size=8g' }
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
@@ -95,13 +96,16 @@ jobs:
           - simulate SEEDS=100000
           - check-versions PARTS=upgrade
     runs-on: ubuntu-latest
-    container: { image: 'debian:12', options: '--init --shm-size=4g' }
+    container: { image: 'debian:12', options: '--init --tmpfs /dev/shm:rw,exec,size=8g' }
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@v4
       - run: sh -c "$BOOTSTRAP"
       - name: Install the packages that the tests need
         run: make check ONLY=lint
+      - name: Install libFuzzer
+        if: startsWith(matrix.goal, 'fuzz')
+        run: apt-get install -q -y --no-install-recommends clang libclang-rt-dev
       - run: make ${{ matrix.goal }}
       - name: Keep the logs
         if: failure()
@@ -119,7 +123,7 @@ jobs:
       matrix:
         version: ['15', '16', '17', '18', '19', master]
     runs-on: ubuntu-latest
-    container: { image: 'debian:12', options: '--init --shm-size=4g' }
+    container: { image: 'debian:12', options: '--init --tmpfs /dev/shm:rw,exec,size=8g' }
     timeout-minutes: 120
     env:
       BUILDS: /opt/postgres

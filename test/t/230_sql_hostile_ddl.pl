@@ -159,8 +159,8 @@ RaftDefinitions::like_one_server(
 	'DROP SCHEMA alike',
 	'CREATE SCHEMA alike CREATE TABLE copy (LIKE scratch) GRANT SELECT ON scratch, copy TO alice');
 
-# PostgreSQL 18 refuses this itself.
-if ($cluster->node($leader)->pg_version < 18)
+# From 17 on, PostgreSQL refuses this itself.
+if ($cluster->node($leader)->pg_version < 17)
 {
 	RaftDefinitions::like_one_server(
 		$cluster, $leader,

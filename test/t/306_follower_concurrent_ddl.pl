@@ -64,11 +64,13 @@ sub play
 					delete $busy{$_};
 				}
 
-				# a session that another busy one holds up may be about to go on
+				# A session that another busy one holds up may be about to go on.  So is a concurrent
+				# index build that waits for the snapshot of this very query, or of a worker.
 				my $busy = join ',', map { $pids[$_] } keys %busy;
+				my $idle = join ',', map { $pids[$_] } grep { !$busy{$_} } 1 .. 3;
 				return !%busy || !$busy{0} && $sessions->[0]->value(
-					"SELECT bool_and(pg_blocking_pids(p) <> '{}') AND NOT bool_and(pg_blocking_pids(p) <@ '{$busy}')
-						FROM unnest('{$busy}'::int[]) p") eq 't';
+					"SELECT bool_and(b && '{$busy}' OR b && '{$idle}') AND bool_or(b && '{$idle}')
+						FROM unnest('{$busy}'::int[]) p, pg_blocking_pids(p) b") eq 't';
 			}) or BAIL_OUT('a session hangs');
 		push @story, (sort @errors), map { "$_ waits" } sort keys %busy;
 	}

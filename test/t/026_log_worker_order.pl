@@ -50,6 +50,9 @@ for my $i ($first + 1 .. $last + 1)
 {
 	$cluster->value($leader, qq{SELECT index FROM raft_propose_async('lost $i'::text)});
 }
+
+# The node worker tells a session its index before it publishes its state.
+$cluster->wait_until('its state', sub { ($cluster->state($leader)->{last_index} // 0) > $last });
 is($cluster->state($leader)->{last_index},
 	$last + 1, 'the leader that was cut off has one entry more than the others');
 

@@ -92,14 +92,17 @@ is( join(' ', sort map { $_->{error} ? $_->{error}{C} : 'committed' } @results),
 	'of two sessions with the same id, one commits, and the other learns of it');
 is(count_everywhere('twice'), 1, 'and each node has its effects once');
 
+# The session that is refused uses its sequence after the other's entry is in the log, so that no
+# entry with an effect has the position of that sequence.
 $request = new_request();
 $cluster->on_leader('CREATE SEQUENCE one; CREATE SEQUENCE two');
-$points{$leader}->set('commit_pending', 'wait');
-@clients = map {
-	begin_commit('commit_pending',
-		"BEGIN; SET LOCAL raft_pg.request_id = '$request'; SELECT nextval('$_'), nextval('$_'); COMMIT")
-} qw(one two);
-$points{$leader}->clear('commit_pending');
+my $advance = "BEGIN; SET LOCAL raft_pg.request_id = '$request'; SELECT nextval('%s'); COMMIT";
+$points{$leader}->set('commit_is_next', 'wait');
+@clients = (begin_commit('commit_is_next', sprintf $advance, 'one'), $cluster->client($leader));
+my $index = $cluster->state($leader)->{last_index};
+$clients[1]->send_query(sprintf $advance, 'two');
+$cluster->wait_until('the second entry', sub { $cluster->state($leader)->{last_index} > $index });
+$points{$leader}->clear('commit_is_next');
 $_->answer foreach @clients;
 is($cluster->differences($leader),
 	'', 'raft_verify() does not expect the sequences of the refused one');

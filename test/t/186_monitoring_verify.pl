@@ -15,6 +15,8 @@ use Test::More;
 my $cluster = RaftCluster->new(reuse_sessions => 1);
 my $leader  = $cluster->start;
 my ($changed, $third) = $cluster->others($leader);
+my $stop   = RaftInjection->new($cluster, $third);
+my $client = $cluster->client($leader);
 
 # Returns the rows that match, as "table node equal error"; on the leader unless another node is
 # given.
@@ -40,6 +42,25 @@ ok( $cluster->define(
 
 my $load = RaftLoad->start($cluster);
 ok($load->wait_progress(20), 'clients propose');
+
+# Holds the session of one member until that member could have applied later entries, and returns
+# whether all members are equal nevertheless.
+sub equal_with_late_snapshot
+{
+	$stop->set('paused', 'wait');
+	$client->send_query('SELECT bool_and(equal IS true) FROM raft_verify()');
+	$stop->wait_reached('paused');
+	$load->wait_progress(20);
+	my $later = $cluster->state($leader)->{last_index};
+	$cluster->wait_until('later entries',
+		sub { ($cluster->state($third)->{commit_index} // 0) >= $later });
+	$stop->clear('paused');
+	return ($client->answer->{rows}[0][0] // '') eq 't';
+}
+
+# The pause has a time limit, which a busy machine can exceed.
+ok( equal_with_late_snapshot() || equal_with_late_snapshot(),
+	'the applier waits for a session that is late');
 is( verify('table_name IS NOT NULL'),
 	join(
 		"\n",
@@ -93,8 +114,7 @@ $cluster->define('DROP FUNCTION harmless CASCADE');
 
 # --- a session that does not take its snapshot ---
 
-my $stop   = RaftInjection->new($cluster, $third);
-my $client = $cluster->client($leader);
+$client = $cluster->client($leader);
 $stop->set('paused', 'wait');
 $client->send_query('SELECT node, error FROM raft_verify() WHERE equal IS NOT true');
 ok($stop->wait_reached('paused'), 'a session is stopped when the applier has paused for it');

@@ -83,8 +83,38 @@ run_on($changed, q{DELETE FROM commands WHERE index = (SELECT min(index) FROM co
 is( verify('NOT equal'),
 	"public.commands $changed f\npublic.prices $changed f",
 	'so is one that was deleted');
+
+my $last_verify = q{SELECT max(index) FROM raft.log WHERE kind = 'verify'};
+
+# Sends raft_verify() to the leader, and returns the session once the leader has applied the entry.
+sub begin_verify
+{
+	my $session = $cluster->client($leader);
+	my $before  = $cluster->value($leader, $last_verify);
+	my $index;
+
+	$session->send_query(
+		q{SELECT string_agg(concat_ws(' ', node, error), ',') FROM raft_verify('60s') WHERE equal IS NOT true}
+	);
+	$cluster->wait_until('its entry',
+		sub { ($index = $cluster->value($leader, $last_verify)) > $before });
+	$cluster->wait_applied($index, $leader);
+	return $session;
+}
+
+# The applier notices the installed snapshot only after both calls have asked it for a pause.
+my $applier = RaftInjection->new($cluster, $changed);
+$applier->set('applier_iteration', 'wait');
+$applier->wait_reached('applier_iteration');
+my $earlier = begin_verify();
 run_on($changed, 'SELECT raft_repair()');
-is(verify('equal IS NOT true'), '', 'one call repairs the node');
+my $later = begin_verify();
+$applier->clear('applier_iteration');
+is_deeply($later->answer->{rows},
+	[ [undef] ], 'one call repairs the node, which can be compared at once');
+is( $earlier->answer->{rows}[0][0],
+	"$changed could not read the state of this node at the requested entry",
+	'a comparison whose entry the snapshot has passed says so');
 
 run_on($leader, 'DELETE FROM prices');
 is( verify('NOT equal'),
@@ -123,8 +153,7 @@ ok($load->wait_progress(20) && $cluster->wait_applied($last, $third),
 	'the applier continues without it');
 $stop->clear('paused');
 is( join(' ', @{ $client->answer->{rows}[0] }),
-	"$third could not see the state of this node at index "
-	  . $cluster->value($leader, q{SELECT max(index) FROM raft.log WHERE kind = 'verify'}),
+	"$third could not see the state of this node at index " . $cluster->value($leader, $last_verify),
 	'and what it sees then is not taken for the right state');
 
 # --- members that do not answer ---

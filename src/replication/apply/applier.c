@@ -315,7 +315,7 @@ load_state(Applier *applier)
 	MemoryContextReset(applier->batch_context);
 	applier->stored = applied.index;
 	if (applied.index > applier->applied)
-		raft_pause_missed(applier->group);
+		raft_pause_missed(applier->group, applied.index);
 	applier->applied = Max(applier->applied, applied.index);
 	if (applier->applied == applier->stored)
 		applier->store_at = 0;

@@ -13,6 +13,7 @@
 #include "replication/apply/pause.h"
 
 #include "miscadmin.h"
+#include "replication/snapshot/snapshot.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
 
@@ -46,6 +47,8 @@ typedef struct RaftPause
 	RaftPauseState state;
 	RaftIndex	index;			/* log index of the entry at which the applier pauses; valid in
 								 * state ACTIVE */
+	RaftIndex	installed;		/* index of the last Raft snapshot that was installed before the
+								 * request; the entry is proposed later, so its index is higher */
 } RaftPause;
 
 struct RaftPauses
@@ -93,6 +96,10 @@ void
 raft_pause_request(RaftGroup *group, uint64 number)
 {
 	static bool registered = false;
+	RaftPause	request = {
+		.pid = MyProcPid,.number = number,.state = RAFT_PAUSE_REQUESTED,
+		.installed = raft_snapshot_installed_index(group)
+	};
 
 	raft_pause_end();
 	if (!registered)
@@ -106,7 +113,7 @@ raft_pause_request(RaftGroup *group, uint64 number)
 			my_request = &group->pauses->of[i];
 	}
 	if (my_request != NULL)
-		*my_request = (RaftPause) {.pid = MyProcPid,.number = number,.state = RAFT_PAUSE_REQUESTED};
+		*my_request = request;
 	SpinLockRelease(&group->pauses->mutex);
 	my_group = group;
 	if (my_request == NULL)
@@ -216,7 +223,7 @@ count_active(RaftGroup *group, RaftIndex index)
 
 /*
  * Sets "state" and "index" in the pause requests that are still in state REQUESTED and have this
- * number. Number 0 matches all requests in that state.
+ * number. Number 0 matches all requests in that state whose entry can be at or before "index".
  */
 static void
 change_requested(RaftGroup *group, uint64 number, RaftPauseState state, RaftIndex index)
@@ -227,7 +234,7 @@ change_requested(RaftGroup *group, uint64 number, RaftPauseState state, RaftInde
 		RaftPause  *pause = &group->pauses->of[i];
 
 		if (pause->pid != 0 && pause->state == RAFT_PAUSE_REQUESTED &&
-			(number == 0 || pause->number == number))
+			(number == 0 ? pause->installed < index : pause->number == number))
 		{
 			pause->state = state;
 			pause->index = index;
@@ -264,8 +271,8 @@ raft_pause(RaftGroup *group, uint64 number, RaftIndex index)
 }
 
 void
-raft_pause_missed(RaftGroup *group)
+raft_pause_missed(RaftGroup *group, RaftIndex index)
 {
-	change_requested(group, 0, RAFT_PAUSE_MISSED, 0);
+	change_requested(group, 0, RAFT_PAUSE_MISSED, index);
 	ConditionVariableBroadcast(&group->applied_cv);
 }

@@ -18,7 +18,7 @@ extern const RaftGroupPart raft_pauses_part;
 /*
  * Asks the applier to pause after the RAFT_ENTRY_VERIFY entry that carries this number.  Replaces
  * any earlier request of this process.  Raises an ERROR if MAX_PAUSES (8) other sessions have
- * requests.
+ * requests.  The entry must be proposed after this call.
  */
 extern void raft_pause_request(RaftGroup *group, uint64 number);
 
@@ -50,9 +50,11 @@ extern void raft_pause_end(void);
 extern void raft_pause(RaftGroup *group, uint64 number, RaftIndex index);
 
 /*
- * Marks all pause requests that still wait for their entry as missed, so that raft_pause_await()
- * raises an ERROR. Called when the applied index has jumped ahead, perhaps past those entries.
+ * Marks the pause requests that still wait for their entry as missed, so that raft_pause_await()
+ * raises an ERROR. Called when the applied index has jumped ahead to "index", perhaps past those
+ * entries. A request that was made after a Raft snapshot at that index had been installed goes on
+ * waiting: the applier may notice the snapshot only after raft_repair() has returned.
  */
-extern void raft_pause_missed(RaftGroup *group);
+extern void raft_pause_missed(RaftGroup *group, RaftIndex index);
 
 #endif							/* RAFT_APPLY_PAUSE_H */

@@ -157,7 +157,10 @@ my @pairs = (
 	[ 'ALTER ROLE clerk SET jit = off',       'GRANT pg_monitor TO clerk' ],
 	[ 'CREATE ROLE clerk_a IN ROLE clerk',    'ALTER ROLE clerk RENAME TO clerk_former' ],
 	[ 'DROP OWNED BY clerk',                  'CREATE TABLE t (); ALTER TABLE t OWNER TO clerk' ],
-	[ 'DROP OWNED BY clerk; DROP ROLE clerk', 'GRANT ALL ON item TO clerk' ]);
+	[ 'DROP OWNED BY clerk; DROP ROLE clerk', 'GRANT ALL ON item TO clerk' ],
+
+	# PostgreSQL 15 leaves a membership in the dropped role behind
+	[ 'CREATE ROLE clerk_a IN ROLE clerk', 'DROP OWNED BY clerk; DROP ROLE clerk' ]);
 
 pair(@$_) foreach @pairs;
 
@@ -229,7 +232,8 @@ like(
 compare('the follower has the same catalogs');
 
 my $roles = q{SELECT string_agg(concat_ws(' ', to_jsonb(r) - 'oid',
-		ARRAY(SELECT roleid::regrole::text FROM pg_auth_members WHERE member = r.oid ORDER BY 1)),
+		ARRAY(SELECT g.rolname FROM pg_auth_members JOIN pg_roles g ON g.oid = roleid
+			WHERE member = r.oid ORDER BY 1)),
 		E'\n' ORDER BY rolname) FROM pg_roles r WHERE rolname ~ '^clerk'};
 is($cluster->value($_, $roles), $cluster->value('plain', $roles), "$_ has the plain server's roles")
   foreach $cluster->names;

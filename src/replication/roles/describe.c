@@ -51,7 +51,7 @@ text_of(Oid catalog, HeapTuple row, AttrNumber column)
 /*
  * Returns the name of a role, or RAFT_NO_ROLE if there is no role with this OID.  That is the case
  * for PUBLIC, and in PostgreSQL 15 also for a dropped role that is still recorded as the grantor
- * of a membership.
+ * or the granted role of a membership.
  */
 static const char *
 name_of(Oid role, Snapshot snapshot)
@@ -182,6 +182,9 @@ add_labels(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
 /*
  * Adds to "whole", the record of role "member", a RAFT_RECORD_MEMBERSHIP for each row of
  * pg_auth_members that makes it a member of another role.
+ *
+ * In PostgreSQL 15, DropRole() misses a membership that a concurrent transaction grants, and the
+ * row stays behind.  We leave such a row out: it grants nothing, and other nodes cannot store it.
  */
 static void
 add_memberships(RaftRecord *whole, Form_pg_authid member, Snapshot snapshot)
@@ -192,9 +195,12 @@ add_memberships(RaftRecord *whole, Form_pg_authid member, Snapshot snapshot)
 										   Anum_pg_auth_members_member, member->oid, snapshot))
 	{
 		Form_pg_auth_members form = RAFT_FORM(pg_auth_members, tuple);
-		RaftRecord *part = raft_record_make(RAFT_RECORD_MEMBERSHIP,
-											name_of(form->roleid, snapshot), "");
+		const char *role = name_of(form->roleid, snapshot);
+		RaftRecord *part;
 
+		if (strcmp(role, RAFT_NO_ROLE) == 0)
+			continue;
+		part = raft_record_make(RAFT_RECORD_MEMBERSHIP, role, "");
 		part->grantor = grantor_of(form->grantor, snapshot);
 		raft_record_set(part, RAFT_OPTION_ADMIN, form->admin_option);
 		raft_record_set(part, RAFT_OPTION_INHERITED, raft_membership_inherits(form, member));

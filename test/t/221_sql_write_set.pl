@@ -874,10 +874,20 @@ sql('two',
 			END LOOP;
 		END $$});
 my $seeds = $long ? 50000 : 150;
+my $part  = $long ? 1000  : $seeds;
 my $file  = $node->basedir . '/runs';
-sql('one', "CALL test.run(1, $seeds)", "COPY test.runs TO '$file'");
-sql('two', "COPY test.runs FROM '$file'");
-my $error = $client{two}->query('CALL test.repeat()')->{error} // {};
+my $error = {};
+
+# in parts, so that no statement takes longer than a client waits
+for (my $first = 1; $first <= $seeds && !%$error; $first += $part)
+{
+	sql('one',
+		"CALL test.run($first, $first + $part - 1)",
+		"COPY (SELECT * FROM test.runs WHERE seed >= $first) TO '$file'");
+	sql('two', 'TRUNCATE test.runs', "COPY test.runs FROM '$file'");
+	my $result = $client{two}->query('CALL test.repeat()');
+	$error = $result->{lost} ? { M => 'no answer' } : $result->{error} // {};
+}
 is($error->{M} // '', '', "$seeds random transactions have the same effects elsewhere")
   or diag($error->{D} // '');
 my $summary = sql('one',

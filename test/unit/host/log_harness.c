@@ -77,7 +77,9 @@ void
 log_test_install_unfinished(LogTest *test)
 {
 	log_model_draw_base(&test->model, &test->change);
-	if (test->model.first <= test->model.commit && draw(test, 3) == 0)
+
+	/* Sometimes the snapshot is at an entry of the log.  A node that joins has no entry yet. */
+	if (test->model.first <= test->model.commit && draw(test, 3) == 0 && test->model.last != 0)
 		log_model_know_base(&test->model, &test->change);
 	else
 		log_model_apply(&test->model, &test->change);

@@ -50,8 +50,12 @@ sub fails
 		$points{$name}->clear('iteration');
 		$cluster->start_groups($name);
 	}
-	my $session = $cluster->client($name);    # the others may all be on another server
-	$session->send_query(q{SELECT raft_propose('one more'::text)}) if $session;
+
+	# The clients may all be on another server, so this session must make enough allocations.
+	my $session = $cluster->client($name);
+	my $times   = $point eq 'queued' ? $which : 1;
+	$session->send_query(qq{SELECT raft_propose('one more'::text) FROM generate_series(1, $times)})
+	  if $session;
 	my $reached = $points{$name}->wait_reached($point);
 	$cluster->start_groups($name) if $point eq 'iteration' || $point eq 'opening';
 	return $reached && $load->wait_progress(3);

@@ -173,6 +173,9 @@ is(RaftManual::words($cluster, $cut), 'x y z new', 'and gets the restored rows')
 
 # --- a stream that notes its peer's progress does not deadlock with raft_leave() ---
 
+# The leader must go on leading while the stream of its only peer is held.
+run($leader, $_)
+  foreach q{ALTER SYSTEM SET raft_pg.election_timeout = '100s'}, 'SELECT pg_reload_conf()';
 my $injection = RaftInjection->new($cluster, $leader);
 my $leaving   = $cluster->client($leader);
 $injection->set('peers_locked', 'wait');

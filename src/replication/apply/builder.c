@@ -4,11 +4,14 @@
  *	  Builds this node's unbuilt indexes, concurrently with the applier and with sessions.
  *
  * An "unbuilt" index is valid for the group, but has not been built on this node yet (see
- * indexes/README.md).  As in CREATE INDEX CONCURRENTLY, the build takes two transactions, so that
- * the table can be written meanwhile:
+ * indexes/README.md, which also compares the steps with those of DefineIndex()).  As in CREATE
+ * INDEX CONCURRENTLY, the build takes three transactions, so that the table can be written
+ * meanwhile:
  *
- *	1	Fill the index from an MVCC snapshot, and set indisready, so that writers maintain it.
- *	2	Wait for writers that have not seen that flag, add the missing rows, and set indisvalid.
+ *	1	Set relhasindex, so that writers make no HOT updates that change the index's columns.
+ *	2	Wait for writers that have not seen that flag, fill the index from an MVCC snapshot, and set
+ *		indisready, so that writers maintain it.
+ *	3	Wait for writers that have not seen that flag, add the missing rows, and set indisvalid.
  *
  * After a crash or a cancel, we continue with the step that the flags in pg_index call for.  Unlike
  * CREATE INDEX CONCURRENTLY, we do not wait for old MVCC snapshots at the end; their transactions
@@ -39,6 +42,9 @@
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
+#include "util/assert.h"
+#include "util/catalog_rows.h"
+#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -115,13 +121,41 @@ await_writers(RaftGroup *group, Oid table)
 }
 
 /*
- * Fills the index from the table and sets indisready, which is the first of the two transactions of
- * a build. Pages left by an earlier, failed build are truncated in place, which is safe because
+ * Sets the table's relhasindex, if the table still exists.  The caller's lock must keep VACUUM and
+ * ANALYZE away until the index is ready, since they clear the flag of a table with no ready index.
+ *
+ * Without the flag, RelationGetIndexAttrBitmap() reports no indexed columns, and heap_update()
+ * changes them by HOT updates.  validate_index() compares only TIDs, so it would leave such a row
+ * under its old key.  Like index_update_stats(), we update the row in place, because GRANT may be
+ * updating it without a lock on the table.
+ */
+static void
+set_relhasindex(Oid table)
+{
+	Relation	classes = table_open(RelationRelationId, RowExclusiveLock);
+	ScanKeyData key;
+	HeapTuple	row;
+	void	   *state;
+
+	ScanKeyInit(&key, Anum_pg_class_oid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(table));
+	systable_inplace_update_begin(classes, ClassOidIndexId, true, NULL, 1, &key, &row, &state);
+	if (row != NULL)
+	{
+		RAFT_FORM(pg_class, row)->relhasindex = true;
+		systable_inplace_update_finish(state, row);
+	}
+	table_close(classes, RowExclusiveLock);
+}
+
+/*
+ * Fills the index from the table and sets indisready, which is the second transaction of a
+ * build. Pages left by an earlier, failed build are truncated in place, which is safe because
  * nobody reads or writes an index that is not ready.
  */
 static void
 fill(Relation table, Relation index)
 {
+	raft_assert(table->rd_rel->relhasindex);
 	if (RelationGetNumberOfBlocks(index) > 0)
 		RelationTruncate(index, 0);
 	raft_index_fill(table, RelationGetRelid(index));
@@ -130,7 +164,7 @@ fill(Relation table, Relation index)
 
 /*
  * Adds the rows that the filled index still lacks, with validate_index(), and marks the index
- * valid. This is the second of the two transactions of a build.
+ * valid. This is the last transaction of a build.
  */
 static void
 complete(Relation table, Oid index)
@@ -172,9 +206,9 @@ build_step(RaftGroup *group, const RaftUnbuilt *unbuilt)
 }
 
 /*
- * Builds one unbuilt index: one transaction fills it, and a second one validates it. Skips the
- * first if indisready is already set, and stops if the index is no longer unbuilt. A session-level
- * lock on the table keeps DDL away between the transactions; if there is an error, the abort
+ * Builds one unbuilt index, in the transactions that the top of this file lists.  Skips filling it
+ * if indisready is already set, and stops if the index is no longer unbuilt.  A session-level lock
+ * on the table keeps DDL and VACUUM away between the transactions; if there is an error, the abort
  * releases that lock.
  */
 static void
@@ -185,6 +219,7 @@ build(RaftGroup *group, const RaftUnbuilt *unbuilt)
 
 	raft_session_begin();
 	LockRelationIdForSession(&table, ShareUpdateExclusiveLock);
+	set_relhasindex(unbuilt->table);
 	raft_session_commit();
 	pgstat_progress_start_command(PROGRESS_COMMAND_CREATE_INDEX, unbuilt->table);
 	pgstat_progress_update_param(PROGRESS_CREATEIDX_COMMAND,

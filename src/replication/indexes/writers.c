@@ -13,8 +13,9 @@
  *
  * Some DDL waits, too, because PostgreSQL would behave differently for an invalid index: it would
  * find no key for a foreign key, give a partition a second index, or mark a partitioned index as
- * invalid.  CLUSTER, REINDEX CONCURRENTLY and REFRESH MATERIALIZED VIEW CONCURRENTLY also wait.
- * Other DDL never does, so that an index which cannot be built can be dropped or repaired.
+ * invalid.  CLUSTER, REINDEX CONCURRENTLY and REFRESH MATERIALIZED VIEW CONCURRENTLY also wait, and
+ * so may CREATE TABLE with LIKE.  Other DDL never does, so that an index which cannot be built can
+ * be dropped or repaired.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,6 +27,7 @@
 #include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/partition.h"
+#include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_inherits.h"
@@ -381,6 +383,25 @@ await_for_subcommand(Oid table, const AlterTableCmd *command)
 	}
 }
 
+/*
+ * Waits for the unbuilt indexes of the tables that CREATE TABLE copies with LIKE, if VACUUM has
+ * cleared their relhasindex.  expandTableLikeClause() would copy no index then.
+ */
+static void
+await_for_like(const CreateStmt *statement)
+{
+	foreach_ptr(const TableLikeClause, like, statement->tableElts)
+	{
+		HeapTuple	row;
+
+		if (!IsA(like, TableLikeClause) || (like->options & CREATE_TABLE_LIKE_INDEXES) == 0)
+			continue;
+		row = raft_catalog_object(RelationRelationId, table_named(like->relation), NULL);
+		if (row != NULL && !RAFT_FORM(pg_class, row)->relhasindex)
+			await_builder(RAFT_FORM(pg_class, row)->oid, false, "copy");
+	}
+}
+
 void
 raft_indexes_before_statement(Node *node)
 {
@@ -407,6 +428,8 @@ raft_indexes_before_statement(Node *node)
 				await_builder(table_named(((ReindexStmt *) node)->relation), false, "reindex");
 		}
 	}
+	else if (IsA(node, CreateStmt))
+		await_for_like((CreateStmt *) node);
 	else if (IsA(node, VariableSetStmt))
 		delay_dump();
 	else if (IsA(node, RaftClusterStmt))

@@ -21,7 +21,7 @@ OBJS := $(call objects_of,src/*.c src/*/*.c src/*/*/*.c)
 
 REGRESS = $(sort $(notdir $(basename $(wildcard $(here)/sql/*.sql))))
 ISOLATION = $(sort $(notdir $(basename $(wildcard $(here)/test/isolation/specs/*.spec))))
-ISOLATION_OPTS = --inputdir=$(here)/test/isolation --load-extension=raft_pg
+ISOLATION_OPTS = --inputdir=$(here)/test/isolation
 
 # Treat PostgreSQL's headers as system headers, so that -Wall -Wextra only checks raft_pg.
 PG_CPPFLAGS = -isystem $(includedir_server) -isystem $(libpq_srcdir) -I$(srcdir:/=)/src

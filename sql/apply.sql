@@ -1,7 +1,8 @@
 -- the apply function: setting and unsetting it, exactly-once execution in order, errors,
 -- restrictions
 CREATE EXTENSION raft_pg;
-SELECT node FROM raft_start(commands_only => true);
+SELECT node FROM raft_start();
+SELECT raft_barrier() > 0 AS ready;
 
 CREATE TABLE applied (index bigint PRIMARY KEY, command text NOT NULL CHECK (command <> 'forbidden'));
 CREATE FUNCTION apply(index bigint, command bytea) RETURNS void LANGUAGE sql
@@ -33,6 +34,7 @@ SELECT raft_set_apply('apply(bigint, bytea)');
 ROLLBACK;
 \echo :LAST_ERROR_SQLSTATE
 
+SELECT raft_barrier() AS first \gset
 SELECT raft_set_apply('apply(bigint, bytea)') - :first AS place;
 SELECT applied_index - :first AS place, apply_function FROM raft.applied;
 SELECT index - :first AS place, kind, convert_from(command, 'UTF8') AS command
@@ -118,18 +120,7 @@ SELECT raft_propose('INSERT INTO child VALUES (1)');
 SELECT raft_propose('INSERT INTO parent VALUES (1)') - :sql AS place;
 SELECT raft_propose('INSERT INTO child VALUES (1)') - :sql AS place;
 
--- a missing function is not the command's fault: the applier waits until the function exists again
-ALTER FUNCTION apply_sql(bigint, bytea) RENAME TO apply_hidden;
-SELECT index AS waiting FROM raft_propose_async('INSERT INTO parent VALUES (2)') \gset
-SELECT raft_wait(:waiting, timeout => '300 ms');
-SELECT apply_error, apply_retries > 0 AS retried FROM pg_stat_raft;
-ALTER FUNCTION apply_hidden(bigint, bytea) RENAME TO apply_sql;
-SELECT raft_wait(:waiting);
-SELECT * FROM parent ORDER BY id;
-SELECT apply_error FROM pg_stat_raft;
-SELECT count(*) FROM raft.failures WHERE index = :waiting;
-
--- nor are errors caused by the state of this server: the command is retried
+-- an error caused by the state of this server is not the command's fault: the command is retried
 CREATE TABLE server (disk_is_full boolean);
 INSERT INTO server VALUES (true);
 SELECT index AS waiting FROM raft_propose_async($$DO 'BEGIN
@@ -140,21 +131,14 @@ SELECT index AS waiting FROM raft_propose_async($$DO 'BEGIN
 END'$$) \gset
 SELECT raft_wait(:waiting, timeout => '300 ms');
 SELECT apply_error, apply_error_time <= clock_timestamp() AS apply_error_time FROM pg_stat_raft;
+SET raft_pg.local_writes = on;
 UPDATE server SET disk_is_full = false;
+RESET raft_pg.local_writes;
 SELECT raft_wait(:waiting);
 SELECT * FROM parent ORDER BY id;
 SELECT apply_error, apply_error_time FROM pg_stat_raft;
 
--- a command that can never succeed for such a reason blocks the applier, until the function rejects
--- it
-CREATE OR REPLACE FUNCTION apply_sql(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$
-BEGIN
-    INSERT INTO parent SELECT jsonb_array_length(convert_from($2, 'UTF8')::jsonb);
-END
-$$;
-SELECT index AS waiting FROM raft_propose_async(repeat('[', 100000) || repeat(']', 100000)) \gset
-SELECT raft_wait(:waiting, timeout => '300 ms');
-SELECT apply_error FROM pg_stat_raft;
+-- the function can turn such an error into the result of its command
 CREATE OR REPLACE FUNCTION apply_sql(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO parent SELECT jsonb_array_length(convert_from($2, 'UTF8')::jsonb);
@@ -162,11 +146,12 @@ EXCEPTION WHEN statement_too_complex THEN
     RAISE EXCEPTION 'too deeply nested';
 END
 $$;
+SELECT index AS waiting FROM raft_propose_async(repeat('[', 100000) || repeat(']', 100000)) \gset
 SELECT raft_wait(:waiting);
 SELECT apply_error FROM pg_stat_raft;
 SELECT sqlstate, message FROM raft.failures WHERE index = :waiting;
 
--- or until the group decides to skip it
+-- otherwise a command that can never succeed blocks the applier, until the group skips it
 CREATE OR REPLACE FUNCTION apply_sql(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO parent SELECT jsonb_array_length(convert_from($2, 'UTF8')::jsonb);

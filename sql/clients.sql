@@ -14,7 +14,7 @@ CREATE TABLE told (is_leader boolean, term bigint);
 CREATE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE sql AS 'INSERT INTO public.told VALUES ($1, $2)';
 SELECT current_database() AS name \gset
 ALTER DATABASE :"name" SET raft_pg.on_leader_change = 'public.tell';
-SELECT node FROM raft_start(commands_only => true);
+SELECT node FROM raft_start();
 DO $$
 BEGIN
     FOR i IN 1 .. 600 LOOP
@@ -55,14 +55,15 @@ INSERT INTO own VALUES ('while it is stopped');
 ALTER SYSTEM SET raft_pg.read_only_followers = off;
 SELECT pg_reload_conf();
 \c - regress_app
+SHOW transaction_read_only;
 INSERT INTO own VALUES ('without the rule');
 \c - :admin
 ALTER SYSTEM RESET raft_pg.read_only_followers;
 SELECT pg_reload_conf();
 SELECT word FROM own;
 
-ALTER DATABASE :"name" RESET raft_pg.on_leader_change;
 DROP EXTENSION raft_pg;
+ALTER DATABASE :"name" RESET raft_pg.on_leader_change;
 DROP TABLE own, told;
 DROP FUNCTION tell(boolean, bigint);
 REVOKE CREATE ON SCHEMA public FROM regress_app;

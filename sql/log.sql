@@ -1,7 +1,7 @@
 -- raft.log can only be read
 CREATE EXTENSION raft_pg;
 SELECT count(*) FROM raft.log;
-SELECT node FROM raft_start(commands_only => true);
+SELECT node FROM raft_start();
 SELECT raft_propose('one') AS first \gset
 SELECT raft_propose('two') - :first AS next;
 
@@ -68,7 +68,7 @@ CLUSTER;
 ANALYZE;
 VACUUM;
 DROP TABLE others;
-SELECT raft_propose('after the vacuum') - :first AS place;
+SELECT raft_propose('after the vacuum') > :first AS proposed;
 SELECT count(*) = max(index) AS without_gaps FROM raft.log;
 SELECT pg_relation_size('raft.log') > 0 AS has_pages;
 
@@ -86,8 +86,7 @@ CREATE FUNCTION compacted() RETURNS boolean LANGUAGE plpgsql AS $$
     END $$;
 SELECT compacted();
 SELECT count(*) FROM raft.log;
-DROP FUNCTION compacted();
-SELECT raft_propose('after that') - :first AS place;
+SELECT raft_propose('after that') AS first \gset
 SELECT convert_from(command, 'UTF8') AS command FROM raft.log;
 SELECT raft_stop();
 SELECT raft_compact();
@@ -95,3 +94,4 @@ SELECT node FROM raft_start();
 SELECT raft_propose('after the start') - :first AS place;
 
 DROP EXTENSION raft_pg;
+DROP FUNCTION compacted();

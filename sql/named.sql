@@ -1,6 +1,7 @@
 -- which tables commands may write: those that raft_add_table() has named
 CREATE EXTENSION raft_pg;
-SELECT node FROM raft_start(commands_only => true);
+SELECT node FROM raft_start();
+SELECT raft_barrier() > 0 AS ready;
 CREATE ROLE regress_raft_owner;
 CREATE FUNCTION run(bigint, bytea) RETURNS void LANGUAGE plpgsql
     AS $$ BEGIN EXECUTE convert_from($2, 'UTF8'); END $$;
@@ -81,10 +82,9 @@ SELECT raft_remove_table('heir') > 0 AS removed;
 DROP TABLE late, heir;
 SELECT raft_propose('UPDATE kept SET what = 5') > 0 AS applied;
 
--- a table that is named may be altered, and nothing else defined
-SELECT raft_propose('ALTER TABLE audit ADD n serial, ADD UNIQUE (n); INSERT INTO audit (n) VALUES (7)') > 0 AS applied;
-SELECT raft_propose('ALTER TABLE audit RENAME n TO number') > 0 AS applied;
-SELECT what, number FROM audit ORDER BY number DESC LIMIT 1;
+-- a command executes no DDL, not even for a table that is named
+SELECT raft_propose('ALTER TABLE audit ADD n int');
+SELECT raft_propose('ALTER TABLE audit RENAME what TO word');
 SELECT raft_propose('ALTER TABLE other ADD n int');
 SELECT raft_propose('ALTER TABLE audit RENAME TO elsewhere');
 SELECT raft_propose('ALTER VIEW seen ALTER id SET DEFAULT 1');

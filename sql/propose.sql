@@ -1,6 +1,6 @@
 -- raft_propose(), raft_propose_async() and raft_wait() on a group of one
 CREATE EXTENSION raft_pg;
-SELECT node FROM raft_start(commands_only => true);
+SELECT node FROM raft_start();
 
 -- bytea, text and an untyped literal
 SELECT raft_propose('hello') AS first \gset
@@ -62,7 +62,7 @@ BEGIN
     END LOOP;
 END
 $$;
-SELECT count(*), count(DISTINCT command), bool_and(command = convert_to('looped ' || index - :first - 46, 'UTF8')) AS in_order
+SELECT count(*), count(DISTINCT command), bool_and(command = convert_to('looped ' || index - :first - 49, 'UTF8')) AS in_order
     FROM raft.log WHERE command LIKE 'looped %';
 
 -- a statement that also writes, with a command for each row

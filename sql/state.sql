@@ -10,7 +10,7 @@ SELECT count(*) FROM raft_cluster;
 \d pg_stat_raft_sessions
 SELECT oid::regprocedure AS function FROM pg_proc WHERE proname LIKE 'raft\_%' ORDER BY proname, oid::regprocedure::text;
 
-SELECT node FROM raft_start('solo', commands_only => true);
+SELECT node FROM raft_start('solo');
 SELECT raft_propose('one') AS first \gset
 
 SELECT node, role, term > 0 AS term, leader, commit_index = last_index AS committed,

@@ -1,6 +1,7 @@
 -- the extension's own tables can only be written by raft_pg, which ignores triggers and rules
 CREATE EXTENSION raft_pg;
-SELECT node FROM raft_start('tables', commands_only => true);
+SELECT node FROM raft_start('tables');
+SELECT raft_barrier() > 0 AS ready;
 CREATE TABLE kept (index bigint);
 CREATE FUNCTION apply_kept(index bigint, command bytea) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN

@@ -49,7 +49,7 @@ raft_sql_start(PG_FUNCTION_ARGS)
 		.node = text_arg(fcinfo, 0),.has_members = !PG_ARGISNULL(1),.members = PG_GETARG_DATUM(1),
 		.cluster_name = text_arg(fcinfo, 2),.join_to = text_arg(fcinfo, 3),
 		.conninfo = text_arg(fcinfo, 4),.role = text_arg(fcinfo, 5),
-		.overwrite = bool_arg(fcinfo, 6),.commands_only = bool_arg(fcinfo, 7)
+		.overwrite = bool_arg(fcinfo, 6)
 	};
 	RaftNodeRow node = raft_start_node(&options);
 	Row			row = {0};
@@ -87,7 +87,6 @@ raft_sql_founder(PG_FUNCTION_ARGS)
 		raft_group_bring_news(group);
 	add_text(&row, node.node);
 	add(&row, raft_group_id_datum(node.group_id), false);
-	add(&row, BoolGetDatum(node.commands_only), false);
 	add_text(&row, raft_founder_describe(&node));
 	RETURN_ROW(row);
 }
@@ -117,7 +116,7 @@ raft_sql_standing(PG_FUNCTION_ARGS)
 /*
  * Does the work of raft.admit() and raft.admit_known(), whose arguments RaftJoinRequest describes.
  * The result either names the leader, in its first two columns, or describes the new member in the
- * remaining six.  raft_join() reads it.
+ * remaining five.  raft_join() reads it.
  */
 static Datum
 admit(FunctionCallInfo fcinfo, bool is_known)
@@ -147,7 +146,7 @@ admit(FunctionCallInfo fcinfo, bool is_known)
 	{
 		add_text(&row, leader->name);
 		add(&row, CStringGetTextDatum(leader->conninfo), false);
-		add_nulls(&row, 6);
+		add_nulls(&row, 5);
 		RETURN_ROW(row);
 	}
 	add_nulls(&row, 2);
@@ -155,7 +154,6 @@ admit(FunctionCallInfo fcinfo, bool is_known)
 	add(&row, raft_group_id_datum(node.group_id), false);
 	add_number(&row, node.log_id);
 	add(&row, PointerGetDatum(node.bootstrap), false);
-	add(&row, BoolGetDatum(node.commands_only), false);
 	add(&row, BoolGetDatum(node.is_witness), false);
 	RETURN_ROW(row);
 }

@@ -42,8 +42,7 @@
 enum
 {
 	ADMIT_LEADER, ADMIT_LEADER_PLACE,
-	ADMIT_NODE_ID, ADMIT_GROUP, ADMIT_LOG, ADMIT_CONFIGURATION, ADMIT_COMMANDS_ONLY,
-	ADMIT_IS_WITNESS
+	ADMIT_NODE_ID, ADMIT_GROUP, ADMIT_LOG, ADMIT_CONFIGURATION, ADMIT_IS_WITNESS
 };
 
 /*
@@ -133,7 +132,6 @@ raft_join(const char *node, const char *role, const char *join_to, const char *c
 		   RAFT_GROUP_ID_BYTES);
 	row->log_id = (uint64) strtoll(raft_answer_text(&answer, ADMIT_LOG), NULL, 10);
 	row->bootstrap = DatumGetByteaP(parse_answer(&answer, ADMIT_CONFIGURATION, byteain));
-	row->commands_only = raft_answer_text(&answer, ADMIT_COMMANDS_ONLY)[0] == 't';
 	row->is_witness = raft_answer_text(&answer, ADMIT_IS_WITNESS)[0] == 't';
 	row->removed_at = 0;
 }
@@ -197,11 +195,10 @@ check_way_back(const char *node, const char *conninfo, int64 number, bool is_kno
 
 /*
  * Raises an ERROR if the joining database is a physical copy of a member of another group, or has
- * objects that the first snapshot would destroy.  Objects are fine in a group for commands only,
- * where each node has its own, such as the apply function.
+ * objects that the first snapshot would destroy.
  */
 static void
-check_contents(RaftGroup *group, const RaftJoinRequest *joining, bool commands_only)
+check_contents(RaftGroup *group, const RaftJoinRequest *joining)
 {
 	if (joining->clone_of != NULL &&
 		memcmp(joining->clone_of->data, group->group_id, RAFT_GROUP_ID_BYTES) != 0)
@@ -209,7 +206,7 @@ check_contents(RaftGroup *group, const RaftJoinRequest *joining, bool commands_o
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("node \"%s\" is a clone of a member of another Raft group", joining->node),
 				 errhint("To give up its data, call raft_leave() there, create the extension again, and join with overwrite => true.")));
-	if (joining->object != NULL && !commands_only)
+	if (joining->object != NULL)
 		raft_refuse_preexisting_object(joining->object,
 									   "Use an empty database, or give up its contents with overwrite => true.");
 }
@@ -217,14 +214,12 @@ check_contents(RaftGroup *group, const RaftJoinRequest *joining, bool commands_o
 /*
  * Raises an ERROR if the joining server has another major version of PostgreSQL than the leader.
  * It could not install its first snapshot, since the catalog rows of one major version mean
- * nothing to another.  Witnesses and the members of a group for commands only get no catalog rows,
- * so they may differ.
+ * nothing to another.  Witnesses get no catalog rows, so they may differ.
  */
 static void
 check_major_version(const RaftJoinRequest *joining, int version)
 {
-	if (version != PG_MAJORVERSION_NUM && raft_replicates_database() &&
-		(joining->role & RAFT_MEMBER_WITNESS) == 0)
+	if (version != PG_MAJORVERSION_NUM && (joining->role & RAFT_MEMBER_WITNESS) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("node \"%s\" cannot join with another major version of PostgreSQL",
@@ -348,12 +343,7 @@ raft_admit_member(RaftJoinRequest *joining, RaftNodeRow *row)
 	if (leader->id != group->node_id)
 		return leader;
 
-	/*
-	 * Copy the leader's row of raft.node, to pass on the group's commands_only setting.  The
-	 * fields that identify the new member are replaced below.
-	 */
-	(void) raft_node_row_read(row);
-	check_contents(group, joining, row->commands_only);
+	check_contents(group, joining);
 	member = add_member(group, joining, leader, deadline);
 	row->node_id = member.id;
 	memcpy(row->group_id, group->group_id, RAFT_GROUP_ID_BYTES);

@@ -26,7 +26,6 @@ typedef struct RaftStartOptions
 	char	   *conninfo;		/* when joining: how the members can reach this database */
 	char	   *role;			/* when joining: "voter" (the default), "learner" or "witness" */
 	bool		overwrite;		/* when joining: the database's contents may be replaced */
-	bool		commands_only;	/* the new group replicates only commands, not the database */
 } RaftStartOptions;
 
 /*
@@ -109,8 +108,8 @@ typedef struct RaftJoinRequest
 
 /*
  * Adds the joining server to the group if this node leads, and returns NULL.  *row then has the new
- * member's node_id, group_id, log_id, bootstrap, commands_only and is_witness.  If another node
- * leads, changes nothing and returns that node, which the joining server must ask instead.
+ * member's node_id, group_id, log_id, bootstrap and is_witness.  If another node leads, changes
+ * nothing and returns that node, which the joining server must ask instead.
  */
 extern const RaftGroupMember *raft_admit_member(RaftJoinRequest *joining, RaftNodeRow *row);
 

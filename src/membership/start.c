@@ -159,9 +159,6 @@ check_same(const RaftNodeRow *stored, const RaftNodeRow *wanted, const bytea *bo
 
 	if (bootstrap != NULL && memcmp(stored->group_id, wanted->group_id, RAFT_GROUP_ID_BYTES) != 0)
 		detail = "The names or addresses of its members, or its cluster name, differ.";
-	if (bootstrap != NULL && stored->commands_only != wanted->commands_only)
-		detail = stored->commands_only ? "It was started with commands_only." :
-			"It was started without commands_only.";
 	if (name != NULL && strcmp(stored->node, name) != 0)
 		detail = psprintf("It is node \"%s\".", stored->node);
 	if (detail != NULL)
@@ -192,8 +189,6 @@ check_options(const RaftStartOptions *wanted)
 		problem = "conninfo and role must be given together with join_to";
 	else if (wanted->join_to == NULL && wanted->overwrite)
 		problem = "overwrite must be given together with join_to";
-	else if (wanted->join_to != NULL && wanted->commands_only)
-		problem = "commands_only cannot be given together with join_to";
 	else if (wanted->cluster_name != NULL && !wanted->has_members && wanted->join_to == NULL)
 		problem = "cluster_name must be given together with members";
 	if (problem != NULL)
@@ -280,20 +275,18 @@ static void
 found_group(RaftNodeRow *row, const RaftGivenMembers *members)
 {
 	row->bootstrap = raft_members_bootstrap(members);
-	if (!row->commands_only && members->n > 1)
+	if (members->n > 1)
 		check_members_role(&members->item[row->node_id - 1]);
-	if (!row->commands_only && !stays_empty())
+	if (!stays_empty())
 	{
 		row->adoption = RAFT_ADOPTION_PREPARING;
 		raft_founders_check(row);
 	}
 	raft_node_row_insert(row, raft_members_jsonb(members));
-	if (!row->commands_only)
-	{
-		/* Raise an ERROR now, rather than in the adopter, if a table cannot be replicated. */
-		(void) raft_tables_to_replicate();
-		raft_adoption_stay_local();
-	}
+
+	/* Raise an ERROR now, rather than in the adopter, if a table cannot be replicated. */
+	(void) raft_tables_to_replicate();
+	raft_adoption_stay_local();
 	tell_what_is_needed(members);
 }
 
@@ -305,7 +298,6 @@ found_group(RaftNodeRow *row, const RaftGivenMembers *members)
 static void
 describe(const RaftStartOptions *wanted, RaftNodeRow *row, RaftGivenMembers *members)
 {
-	row->commands_only = wanted->commands_only;
 	if (wanted->has_members || wanted->join_to != NULL)
 		check_may_give_members();
 	if (wanted->has_members)

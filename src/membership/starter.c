@@ -285,9 +285,9 @@ discard_if_left_out(const RaftAnswer *answer)
 /*
  * Returns true if the starter has nothing more to do in this database, and sets *has_node to
  * whether the database has a Raft node.  With a node, that is so once its group is formed, or if
- * the node is stopped, replicates only commands, or has user objects.  Without a node, it is so if
- * the database has user objects, or still has our security label, which means that it has left its
- * group on purpose; that reason is logged.
+ * the node is stopped or has user objects.  Without a node, it is so if the database has user
+ * objects, or still has our security label, which means that it has left its group on purpose; that
+ * reason is logged.
  */
 static bool
 is_settled(bool *has_node)
@@ -297,7 +297,7 @@ is_settled(bool *has_node)
 
 	*has_node = raft_database_is_member(MyDatabaseId) && raft_node_row_read(&row);
 	if (*has_node)
-		return is_formed(&row) || row.commands_only || raft_group_find(MyDatabaseId) == NULL ||
+		return is_formed(&row) || raft_group_find(MyDatabaseId) == NULL ||
 			raft_find_user_object() != NULL;
 	if ((object = raft_find_user_object()) == NULL && !raft_database_has_label(MyDatabaseId))
 		return false;

@@ -32,7 +32,7 @@
  * The default alone does not protect replicated tables, because every user can change it, and
  * because a transaction keeps its mode when the node loses the leadership.  So each write to such a
  * table is checked at its statement, and again at the commit.  That applies to superusers as well,
- * except with raft_pg.local_writes or in a group for commands only.
+ * except with raft_pg.local_writes.
  *
  *-------------------------------------------------------------------------
  */
@@ -45,7 +45,6 @@
 #include "access/xlog.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_largeobject.h"
-#include "command/execute/scope.h"
 #include "commands/extension.h"
 #include "executor/executor.h"
 #include "libpq/libpq-be.h"
@@ -515,19 +514,17 @@ refuse_write(Oid relation)
 
 /*
  * Returns true if only the leader may write this table.  That covers replicated tables, large
- * objects and unlogged tables; in a group for commands only, the tables that commands write.  If
- * the database has no node yet but is named in raft_pg.databases, we cannot know the group's
- * tables, and assume that all but temporary ones belong to it.
+ * objects and unlogged tables.  If the database has no node yet but is named in raft_pg.databases,
+ * we cannot know the group's tables, and assume that all but temporary ones belong to it.
  */
 static bool
 is_of_group(Oid relation)
 {
 	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) || !is_member)
 		return is_listed() && get_rel_persistence(relation) != RELPERSISTENCE_TEMP;
-	if (raft_replicates_database())
-		return raft_is_replicated(relation) || relation == LargeObjectRelationId ||
-			get_rel_persistence(relation) == RELPERSISTENCE_UNLOGGED;
-	return raft_scope_contains(relation);
+	return raft_replicates_database() &&
+		(raft_is_replicated(relation) || relation == LargeObjectRelationId ||
+		 get_rel_persistence(relation) == RELPERSISTENCE_UNLOGGED);
 }
 
 void

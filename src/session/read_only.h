@@ -54,7 +54,7 @@ extern void raft_prevent_if_read_only(const char *function);
  * meanwhile.
  *
  * Does nothing in a database without a node, for local writes, with raft_pg.read_only_followers
- * off, or for a superuser in a group for commands only.
+ * off, or for a superuser in a database that is not replicated yet.
  */
 extern void raft_read_only_check_write(Oid relation);
 

@@ -98,12 +98,17 @@ raft_statement_xact_event(XactEvent event)
 	}
 	else if (event == XACT_EVENT_COMMIT || event == XACT_EVENT_ABORT || event == XACT_EVENT_PREPARE)
 	{
+		ErrorContextCallback **link = &error_context_stack;
+
 		/*
 		 * Remove the error context callback that was installed for the commit, unless the handling
-		 * of an error has already reset error_context_stack.
+		 * of an error has already reset error_context_stack.  It need not be the topmost: a
+		 * replicated commit has pushed one of its own since.
 		 */
-		if (error_context_stack == &commit_callback)
-			error_context_stack = commit_callback.previous;
+		while (*link != NULL && *link != &commit_callback)
+			link = &(*link)->previous;
+		if (*link != NULL)
+			*link = commit_callback.previous;
 		n_proposed = 0;
 		last_proposed = 0;
 		has_failed = false;

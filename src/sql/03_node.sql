@@ -13,7 +13,6 @@ CREATE TABLE raft.node (
     witness    boolean NOT NULL,
     kept_index bigint,
     overwrite  boolean NOT NULL,
-    commands_only boolean NOT NULL,
     adoption   text NOT NULL
 );
 COMMENT ON TABLE raft.node IS 'identity that raft_start() gave this database; at most one row';
@@ -36,8 +35,6 @@ COMMENT ON COLUMN raft.node.kept_index
        'the whole log';
 COMMENT ON COLUMN raft.node.overwrite
     IS 'true if joining was allowed to replace the contents of this database';
-COMMENT ON COLUMN raft.node.commands_only
-    IS 'true if the group replicates only commands, and not the database';
 COMMENT ON COLUMN raft.node.adoption
     IS '"preparing" while transactions of an existing database commit without the log, '
        '"finishing" until the last of them has ended, and "done" otherwise';

@@ -4,10 +4,9 @@ CREATE FUNCTION @extschema@.raft_start(node text DEFAULT NULL, members json DEFA
                                        cluster_name text DEFAULT NULL,
                                        join_to text DEFAULT NULL, conninfo text DEFAULT NULL,
                                        role text DEFAULT NULL, overwrite boolean DEFAULT false,
-                                       commands_only boolean DEFAULT false,
                                        OUT node text, OUT node_id integer, OUT group_id uuid)
     AS 'MODULE_PATHNAME', 'raft_sql_start' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean, boolean)
+COMMENT ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean)
     IS 'makes this database a node of a Raft group and starts it at commit; with join_to, of the '
        'group of a node that runs there';
 
@@ -87,8 +86,7 @@ CREATE FUNCTION raft.has_library(name text, preloaded boolean) RETURNS boolean
 COMMENT ON FUNCTION raft.has_library(text, boolean)
     IS 'whether this server has a library, or preloads it; called by other members';
 
-CREATE FUNCTION raft.founder(is_new boolean, OUT node text, OUT group_id uuid,
-                             OUT commands_only boolean, OUT state text)
+CREATE FUNCTION raft.founder(is_new boolean, OUT node text, OUT group_id uuid, OUT state text)
     AS 'MODULE_PATHNAME', 'raft_sql_founder' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.founder(boolean)
     IS 'whether this node has data, or the state with which its group begins; called by the other '
@@ -106,7 +104,7 @@ CREATE FUNCTION raft.admit(node text, role text, conninfo text, place text, envi
                            number bigint, join_to text, object text, clone_of uuid,
                            OUT leader text, OUT leader_conninfo text, OUT node_id integer,
                            OUT group_id uuid, OUT log_id bigint, OUT configuration bytea,
-                           OUT commands_only boolean, OUT witness boolean)
+                           OUT witness boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_admit' LANGUAGE c;
 COMMENT ON FUNCTION raft.admit(text, text, text, text, text, bigint, text, text, uuid)
     IS 'adds a member to the group, or tells who leads it; called by raft_start() on the server '
@@ -116,7 +114,7 @@ CREATE FUNCTION raft.admit_known(node text, role text, conninfo text, place text
                                  number bigint, join_to text, object text, clone_of uuid,
                                  OUT leader text, OUT leader_conninfo text, OUT node_id integer,
                                  OUT group_id uuid, OUT log_id bigint, OUT configuration bytea,
-                                 OUT commands_only boolean, OUT witness boolean)
+                                 OUT witness boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_admit_known' LANGUAGE c;
 COMMENT ON FUNCTION raft.admit_known(text, text, text, text, text, bigint, text, text, uuid)
     IS 'the same for a node whose name and address the leader knows; called by a server that '

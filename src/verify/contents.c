@@ -32,13 +32,9 @@
 #include "verify/verify.h"
 
 /*
- * Queries for find_relations(), each of which returns qualified names and OIDs: the tables of a
- * group for commands only, all replicated relations, and the replicated tables and materialized
- * views.
+ * Queries for find_relations(), each of which returns qualified names and OIDs: all replicated
+ * relations, and the replicated tables and materialized views.
  */
-#define TABLES_OF_COMMANDS \
-	"SELECT format('%I.%I', schema_name, table_name)," \
-	" to_regclass(format('%I.%I', schema_name, table_name))::oid FROM " RAFT_SCHEMA ".tables"
 #define RELATIONS \
 	"SELECT format('%s.%I', relnamespace::regnamespace, relname), oid FROM pg_class" \
 	" WHERE relpersistence = 'p' AND " RAFT_SCHEMA ".is_shared(oid, relnamespace)"
@@ -83,7 +79,7 @@ typedef struct Row
 typedef struct Named
 {
 	char	   *name;
-	Oid			oid;			/* InvalidOid if it does not exist on this node */
+	Oid			oid;
 } Named;
 
 /*
@@ -102,11 +98,8 @@ typedef struct Sequence
 typedef struct State
 {
 	RaftIndex	index;			/* log index of the entry that raft_verify() has proposed */
-	bool		is_whole;		/* true if the group replicates the whole database, not only
-								 * commands */
-	bool		has_group_oids; /* true if the catalogs can be compared: the database is
-								 * replicated, and pg_upgrade has not left this node with OIDs of
-								 * its own */
+	bool		has_group_oids; /* true if the catalogs can be compared: pg_upgrade has not left
+								 * this node with OIDs of its own */
 	List	   *sequences;		/* list of Sequence */
 } State;
 
@@ -145,7 +138,7 @@ find_relations(const char *text)
 		Datum		oid = SPI_getbinval(SPI_tuptable->vals[i], SPI_tuptable->tupdesc, 2, &isnull);
 
 		relation->name = text_value(i, 1);
-		relation->oid = isnull ? InvalidOid : DatumGetObjectId(oid);
+		relation->oid = DatumGetObjectId(oid);
 		relations = lappend(relations, relation);
 	}
 	return relations;
@@ -197,9 +190,9 @@ check_snapshot(RaftIndex index)
 }
 
 /*
- * Waits until the applier pauses at the log entry of raft_verify(), takes an MVCC snapshot, and,
- * if the whole database is replicated, reads the sequences.  Sets state->index to the entry's
- * index.  The snapshot stays pushed as the active snapshot.
+ * Waits until the applier pauses at the log entry of raft_verify(), takes an MVCC snapshot, and
+ * reads the sequences.  Sets state->index to the entry's index.  The snapshot stays pushed as the
+ * active snapshot.
  */
 static void
 take_snapshot(RaftGroup *group, RaftTerm term, RaftTime deadline, State *state)
@@ -209,8 +202,7 @@ take_snapshot(RaftGroup *group, RaftTerm term, RaftTime deadline, State *state)
 	raft_historic_begin();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	check_snapshot(state->index);
-	if (state->is_whole)
-		read_sequences(state);
+	read_sequences(state);
 }
 
 /* --- after the pause --- */
@@ -242,23 +234,16 @@ set_checksum(Row *row, uint64 checksum)
 	set(row, SUM_CHECKSUM, Int64GetDatum((int64) (checksum & PG_INT64_MAX)));
 }
 
-/*
- * Adds the result row with a table's row count and checksum.  Both are null if the table does not
- * exist on this node.
- */
+/* Adds the result row with a table's row count and checksum. */
 static void
 put_rows(ReturnSetInfo *result, const State *state, const Named *table)
 {
 	Row			row = begin_row(state, psprintf("rows of %s", table->name));
+	RaftChecksum sum = raft_checksum(table->oid);
 
 	set(&row, SUM_TABLE, CStringGetTextDatum(table->name));
-	if (get_rel_relkind(table->oid) != '\0')
-	{
-		RaftChecksum sum = raft_checksum(table->oid);
-
-		set(&row, SUM_ROWS, Int64GetDatum((int64) sum.rows));
-		set_checksum(&row, sum.value);
-	}
+	set(&row, SUM_ROWS, Int64GetDatum((int64) sum.rows));
+	set_checksum(&row, sum.value);
 	tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
 }
 
@@ -369,13 +354,10 @@ put_everything(ReturnSetInfo *result, RaftGroup *group, const State *state)
 {
 	if (state->has_group_oids)
 		put_catalogs(result, state);
-	if (state->is_whole)
-	{
-		put_sequences(result, group, state);
-		put_described(result, state, ROLES);
-		put_described(result, state, LARGE_OBJECTS);
-	}
-	foreach_ptr(Named, table, find_relations(state->is_whole ? TABLES : TABLES_OF_COMMANDS))
+	put_sequences(result, group, state);
+	put_described(result, state, ROLES);
+	put_described(result, state, LARGE_OBJECTS);
+	foreach_ptr(Named, table, find_relations(TABLES))
 		put_rows(result, state, table);
 }
 
@@ -387,7 +369,7 @@ void
 raft_own_checksums(ReturnSetInfo *result, RaftTerm term, int timeout_ms, uint64 buckets)
 {
 	RaftGroup  *group = raft_group_require();
-	State		state = {.is_whole = raft_replicates_database()};
+	State		state = {0};
 
 	SPI_connect();
 	PG_TRY();
@@ -405,7 +387,7 @@ raft_own_checksums(ReturnSetInfo *result, RaftTerm term, int timeout_ms, uint64 
 	 * caller's timeout allows.  The setting is restored when the SQL function returns.
 	 */
 	raft_set_temporarily("lock_timeout", psprintf("%d", Max(timeout_ms, 0)));
-	state.has_group_oids = state.is_whole && raft_upgraded_at() == 0;
+	state.has_group_oids = raft_upgraded_at() == 0;
 	if (buckets == 0)
 		put_everything(result, group, &state);
 	else if (state.has_group_oids)

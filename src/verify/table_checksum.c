@@ -4,8 +4,8 @@
  *	  Computes the checksum of a table, which is the same on all nodes that have the same rows.
  *
  * The checksum is the sum of the rows' hashes, so it does not depend on the order of the rows.  To
- * hash a row, we serialize its values with raft_value_describe(), in the order of the columns'
- * names.  That form depends neither on settings nor on the server's major version.
+ * hash a row, we serialize its values with raft_value_describe().  That form depends neither on
+ * settings nor on the server's major version.
  *
  * We read tables without SQL, because planning a query would evaluate the expressions of indexes,
  * and so execute functions of the table's owner.
@@ -14,34 +14,21 @@
  */
 #include "postgres.h"
 
-#include "catalog/pg_inherits.h"
 #include "common/hashfn.h"
 #include "replication/snapshot/historic_read.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/values.h"
-#include "server/catalog/node.h"
-#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "verify/verify.h"
 
 /* A column that is part of the checksum. */
 typedef struct Column
 {
-	const char *name;
-	AttrNumber	number;			/* its attnum on this node */
+	AttrNumber	number;			/* its attnum */
 	const RaftCodec *codec;		/* how to serialize its values */
 } Column;
 
-/* qsort() comparator that orders Column by name, byte by byte. */
-static int
-compare_names(const void *a, const void *b)
-{
-	return strcmp(((const Column *) a)->name, ((const Column *) b)->name);
-}
-
-/*
- * Stores the replicated columns of a table in columns[], sorted by name, and returns their number.
- */
+/* Stores the replicated columns of a table in columns[], and returns their number. */
 static int
 find_columns(TupleDesc descriptor, Column *columns)
 {
@@ -53,12 +40,9 @@ find_columns(TupleDesc descriptor, Column *columns)
 
 		if (!raft_column_is_sent(attribute))
 			continue;
-		columns[n].name = NameStr(attribute->attname);
 		columns[n].number = attribute->attnum;
-		columns[n++].codec = raft_replicates_database() ? raft_codec_make(attribute->atttypid) :
-			raft_codec_make_portable(attribute->atttypid);
+		columns[n++].codec = raft_codec_make(attribute->atttypid);
 	}
-	qsort(columns, n, sizeof(Column), compare_names);
 	return n;
 }
 
@@ -80,10 +64,10 @@ hash_row(TupleTableSlot *slot, Column *columns, int n, StringInfo bytes)
 	return hash_bytes_extended((const unsigned char *) bytes->data, bytes->len, 0);
 }
 
-/* Scans one table or partition, and adds the number and the hashes of its rows to *sum. */
-static void
-add_rows(Oid table, RaftChecksum *sum)
+RaftChecksum
+raft_checksum(Oid table)
 {
+	RaftChecksum sum = {0};
 	RaftHistoricScan *scan = raft_historic_scan_begin(table);
 	TupleDesc	descriptor = RelationGetDescr(raft_historic_scan_relation(scan));
 	Column	   *columns = palloc(sizeof(Column) * Max(descriptor->natts, 1));
@@ -96,28 +80,11 @@ add_rows(Oid table, RaftChecksum *sum)
 	MemoryContextSwitchTo(row_context);
 	while ((slot = raft_historic_scan_next(scan)) != NULL)
 	{
-		sum->rows++;
-		sum->value += hash_row(slot, columns, n, &bytes);
+		sum.rows++;
+		sum.value += hash_row(slot, columns, n, &bytes);
 		MemoryContextReset(row_context);
 	}
 	raft_context_leave(row_context);
 	raft_historic_scan_end(scan);
-}
-
-RaftChecksum
-raft_checksum(Oid oid)
-{
-	RaftChecksum sum = {0};
-	List	   *partitions = list_make1_oid(oid);
-
-	if (get_rel_relkind(oid) == RELKIND_PARTITIONED_TABLE)
-		partitions = find_all_inheritors(oid, NoLock, NULL);
-	foreach_oid(partition, partitions)
-	{
-		char		kind = get_rel_relkind(partition);
-
-		if (kind == RELKIND_RELATION || kind == RELKIND_MATVIEW)
-			add_rows(partition, &sum);
-	}
 	return sum;
 }

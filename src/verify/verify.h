@@ -74,11 +74,10 @@ typedef struct RaftChecksum
 } RaftChecksum;
 
 /*
- * Returns the checksum of a table or materialized view, including any partitions.  Call this after
- * raft_historic_begin(), which makes the transaction read tables and catalogs as of one MVCC
- * snapshot.
+ * Returns the checksum of a table or materialized view.  Call this after raft_historic_begin(),
+ * which makes the transaction read tables and catalogs as of one MVCC snapshot.
  */
-extern RaftChecksum raft_checksum(Oid oid);
+extern RaftChecksum raft_checksum(Oid table);
 
 /* --- catalog_checksums.c --- */
 

@@ -92,7 +92,7 @@ keep_row(const RaftNodeRow *stored, RaftNodeOrigin *row)
 	strlcpy(row->name, stored->node, sizeof(row->name));
 	row->is_witness = stored->is_witness;
 	row->is_adopting = stored->adoption != RAFT_ADOPTION_NONE;
-	row->is_founder = !stored->commands_only && stored->log_id == 0;
+	row->is_founder = stored->log_id == 0;
 	row->identity.node = stored->node_id;
 	row->identity.new_log_id = stored->log_id;
 	row->identity.kept_index = stored->kept_index;
@@ -188,7 +188,7 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		row->is_founder &= row->applied == 0 && row->base.index == 0 && !raft_log_exists();
 		row->identity.vouched_for = find_voucher(row->log_file);
 		row->upgraded_at = raft_upgraded_at();
-		row->environment = MemoryContextStrdup(TopMemoryContext, raft_node_environment());
+		row->environment = MemoryContextStrdup(TopMemoryContext, raft_environment());
 	}
 
 	PopActiveSnapshot();

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * founders.c
- *	  The first members of a replicated database agree on whose state the group begins with.
+ *	  The first members of a group agree on whose state the group begins with.
  *
  * What a database had before its log began is in no entry.  So only one member, the source, starts
  * with its own state: the one that has data, or else the first one.  The others create their logs
@@ -37,7 +37,7 @@
 #define LONGEST_DELAY_MS	5000
 
 #define QUESTION \
-	"SELECT node, group_id, commands_only, state, " RAFT_MAJOR_VERSION_SQL \
+	"SELECT node, group_id, state, " RAFT_MAJOR_VERSION_SQL \
 	" FROM " RAFT_SCHEMA ".founder"
 
 #define SEVERAL_HINT \
@@ -140,7 +140,7 @@ raft_founder_describe(const RaftNodeRow *row)
 static const char *
 read_answer(const RaftAnswer *answer, const char *group_id, State *state)
 {
-	const char *values[5];
+	const char *values[4];
 
 	if (answer->error != NULL)
 		return psprintf("cannot be asked: %s", answer->error);
@@ -151,13 +151,11 @@ read_answer(const RaftAnswer *answer, const char *group_id, State *state)
 	}
 	if (strcmp(values[0], answer->name) != 0 || strcmp(values[1], group_id) != 0)
 		return "was started as another node, or with other members";
-	if (values[2][0] == 't')
-		return "was started with commands_only, and this node without it";
-	if (atoi(values[4]) != PG_MAJORVERSION_NUM)
-		return psprintf("has PostgreSQL %s, and this node %s", values[4], PG_MAJORVERSION);
+	if (atoi(values[3]) != PG_MAJORVERSION_NUM)
+		return psprintf("has PostgreSQL %s, and this node %s", values[3], PG_MAJORVERSION);
 	for (int i = FOUNDER_EMPTY; i < (int) lengthof(state_names); i++)
 	{
-		if (strcmp(values[3], state_names[i]) == 0)
+		if (strcmp(values[2], state_names[i]) == 0)
 			*state = (State) i;
 	}
 	return *state == FOUNDER_UNKNOWN ? "runs another version of raft_pg" : NULL;
@@ -331,7 +329,7 @@ decide(RaftGroup *group, const Founders *founders)
 	if ((reason = find_awaited(founders)) == NULL)
 		return founders->self;
 	report(group, psprintf("the group is being formed: %s", reason),
-		   "All members have to be running and reachable once, with the same members, commands_only and major version of PostgreSQL.");
+		   "All members have to be running and reachable once, with the same members and major version of PostgreSQL.");
 	return -1;
 }
 

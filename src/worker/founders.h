@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * founders.h
- *	  The first members of a replicated database agree on whose state the group begins with.
+ *	  The first members of a group agree on whose state the group begins with.
  *
  *-------------------------------------------------------------------------
  */

@@ -313,8 +313,8 @@ typedef struct RaftNodeOrigin
 	bool		is_adopting;
 
 	/*
-	 * True if this node is one of the first members of a group that replicates its database, and
-	 * has neither a log nor a Raft snapshot yet (founders.c).
+	 * True if this node is one of the first members of a group, and has neither a log nor a Raft
+	 * snapshot yet (founders.c).
 	 */
 	bool		is_founder;
 	RaftLogIdentity identity;
@@ -326,7 +326,7 @@ typedef struct RaftNodeOrigin
 	RaftLogBase base;			/* the last snapshot installed here; index 0 = none */
 	RaftIndex	upgraded_at;	/* last entry applied before pg_upgrade changed this node's OIDs; 0
 								 * = it has the group's OIDs */
-	char	   *environment;	/* result of raft_node_environment(); never freed */
+	char	   *environment;	/* result of raft_environment(); never freed */
 } RaftNodeOrigin;
 
 /*

@@ -1,9 +1,6 @@
 # All members are needed to form a group: until the configuration records their logs, there is no
 # leader while one of them is down, and a member may be created anew.  After that two of three are
 # enough, and a member that has lost its log is refused, even by one that it has never connected to.
-#
-# This is tested with both kinds of group, because they differ here: the members of a replicated
-# database ask each other before they create their logs, and those for commands only do not.
 
 use strict;
 use warnings;
@@ -13,14 +10,10 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my ($cluster, $commands_only);
-
-sub link_of
-{
-	my ($name, $peer, $column) = @_;
-	return $cluster->value($name,
-		"SELECT $column FROM pg_stat_raft_replication WHERE node = '$peer'") // '';
-}
+my $cluster = RaftCluster->new(
+	proxy          => 1,
+	reuse_sessions => 1,
+	settings       => { 'raft_pg.max_log_size' => '1MB' });
 
 sub never_led
 {
@@ -67,8 +60,6 @@ sub one_member_is_down
 	$cluster->start_servers;
 	$cluster->create_state;
 	$cluster->start_groups(qw(a b));
-	return wait_for_third('refuses this node: Raft is not running in this database')
-	  if $commands_only;
 
 	# The others run once c has said that it is empty.  It does not, since it cannot ask them.
 	wait_for_third('has not been started');
@@ -131,24 +122,8 @@ sub one_member_loses_its_log
 	$cluster->create_anew('c');
 	$cluster->proxy->heal_all;
 	$cluster->start_groups('c');
-	if ($commands_only)
-	{
-		ok( $cluster->wait_until(
-				'b to refuse c',
-				sub {
-					link_of('c', 'b', 'last_error') =~ /Raft node "c" has a different log than before/;
-				}),
-			'a member that never met c refuses it once it comes with another log');
-		like(
-			link_of('b', 'c', 'incoming_error'),
-			qr/agreed on the log that this node votes with/,
-			'since the members have agreed on its log');
-	}
-	else
-	{
-		ok(says('c', qr/group was formed with another log of node "c"/),
-			'a member that never met c keeps it from creating another log');
-	}
+	ok(says('c', qr/group was formed with another log of node "c"/),
+		'a member that never met c keeps it from creating another log');
 	is($cluster->value('b', 'SELECT count(*) FROM raft.peers'), 1, 'it does not note the new one');
 	never_led('with an empty log', 'c');
 
@@ -160,21 +135,9 @@ sub one_member_loses_its_log
 	return;
 }
 
-foreach my $kind (0, 1)
-{
-	$commands_only = $kind;
-	note $commands_only ? 'a group for commands only' : 'a replicated database';
-	$cluster = RaftCluster->new(
-		proxy          => 1,
-		reuse_sessions => 1,
-		commands_only  => $commands_only,
-		prefix         => $commands_only ? 'commands_' : '',
-		settings       => { 'raft_pg.max_log_size' => '1MB' });
-	one_member_is_down();
-	one_member_is_created_anew();
-	group_is_formed();
-	one_member_loses_its_log();
-	$cluster->node($_)->stop('immediate') foreach $cluster->names;
-}
+one_member_is_down();
+one_member_is_created_anew();
+group_is_formed();
+one_member_loses_its_log();
 
 done_testing();

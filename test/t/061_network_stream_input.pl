@@ -108,23 +108,20 @@ my @callers = (
 		'55000', qr/older state/ ],
 	[   'a database of another encoding',
 		{   environment =>
-			  'encoding LATIN1, locale provider "c", collate "c", ctype "c"; replicated database' },
+			  'encoding LATIN1, locale provider "c", collate "c", ctype "c"' },
 		'55000',
 		qr/is not compatible with this one/ ],
 	[   'a database of another collation',
 		{   environment =>
-			  'encoding UTF8, locale provider "c", collate "de_de.utf8", ctype "c"; replicated database'
+			  'encoding UTF8, locale provider "c", collate "de_de.utf8", ctype "c"'
 		},
 		'55000',
 		qr/is not compatible with this one/ ],
 	[   'a server that differs in its support for LZ4',
 		{   environment => RaftFrame::ENVIRONMENT =~
-			  s/(, no LZ4 support)?;/$1 ? ';' : ', no LZ4 support;'/er },
+			  s/(, no LZ4 support)?$/$1 ? '' : ', no LZ4 support'/er },
 		'55000',
 		qr/is not compatible with this one/ ],
-	[   'a database of a group for commands only',
-		{ environment => 'encoding UTF8, locale provider "c", collate "c", ctype "c"' },
-		'55000', qr/was started with commands_only/ ],
 	[   'a database that speaks of itself in another encoding',
 		{ environment => "\xff" },
 		'22021', qr/not in the encoding/ ],

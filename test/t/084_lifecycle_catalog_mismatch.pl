@@ -45,7 +45,7 @@ my %update = (
 my %reason = (
 	applied  => qr/"raft\.applied" does not match this version .*49 columns instead of 9/,
 	failures => qr/"raft\.failures" does not match this version .*7 columns instead of 6/,
-	node     => qr/"raft\.node" does not match this version .*15 columns instead of 14/,
+	node     => qr/"raft\.node" does not match this version .*14 columns instead of 13/,
 	unlogged => qr/"raft\.applied" does not match this version .*survive/);
 
 # The server's installation is a private copy, so it can be modified.
@@ -73,11 +73,12 @@ foreach my $name (sort keys %update)
 			AS $$ BEGIN IF $2 = 'fails' THEN RAISE EXCEPTION 'as asked'; END IF; END $$});
 	$node->safe_psql($name, "ALTER EXTENSION raft_pg UPDATE TO 'planted'") if $name eq 'planted';
 
-	# a replicated database would refuse these updates, see below
-	$node->safe_psql($name, 'SELECT raft_start(commands_only => true)');
-	$node->poll_query_until($name, 'SELECT raft_is_leader()');
+	$node->safe_psql($name, 'SELECT raft_start()');
+	$node->safe_psql($name, 'SELECT raft_barrier()');
 	$node->safe_psql($name, q{SELECT raft_set_apply('apply(bigint, bytea)')});
-	$node->safe_psql($name, "ALTER EXTENSION raft_pg UPDATE TO '$name'") if $name ne 'planted';
+
+	# The group would refuse these updates, see below.
+	$cluster->secretly('a', "ALTER EXTENSION raft_pg UPDATE TO '$name'", $name) if $name ne 'planted';
 }
 
 # --- an update that would reach all members ---
@@ -87,7 +88,7 @@ foreach my $case ([ node => 55000 ], [ node_type => '0A000' ], [ unlogged => '0A
 	my ($name, $code) = @$case;
 
 	is($cluster->client('a')->query("ALTER EXTENSION raft_pg UPDATE TO '$name'")->{error}{C},
-		$code, "$name: a replicated database refuses the update");
+		$code, "$name: the group refuses the update");
 }
 
 # --- while it runs ---

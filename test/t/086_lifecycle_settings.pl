@@ -66,9 +66,16 @@ my $error =
   $cluster->client('a')->query(q{SELECT raft_start('a', '} . $json->(qw(a b c d)) . q{')})->{error};
 is($error->{C}, '53400', 'more members than the server is set up for are refused');
 like($error->{H}, qr/raft_pg.max_members/, 'with the setting in the hint');
-# The other two do not exist, and only a member of a group for commands runs before it has met them.
-$node->safe_psql('postgres',
-	q{SELECT raft_start('a', '} . $json->(qw(a b c)) . q{', commands_only => true)});
+
+# The members are three databases of this server.
+$members{$_} = $node->connstr($_ eq 'a' ? 'postgres' : $_) =~ s/'//gr foreach qw(a b c);
+foreach my $name (qw(b c))
+{
+	$node->safe_psql('postgres', "CREATE DATABASE $name");
+	$node->safe_psql($name,      'CREATE EXTENSION raft_pg');
+}
+$node->safe_psql($_ eq 'a' ? 'postgres' : $_, "SELECT raft_start('$_', '" . $json->(qw(a b c)) . "')")
+  foreach qw(a b c);
 ok($cluster->wait_until('the start', sub { ($cluster->state('a')->{state} // '') eq 'running' }),
 	'three are welcome');
 $node->append_conf('postgresql.conf', 'raft_pg.max_members = 2');

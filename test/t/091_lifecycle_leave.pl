@@ -93,7 +93,7 @@ like(error($stopped, q{SECURITY LABEL FOR raft_pg ON DATABASE postgres IS 'stopp
 run($stopped, 'CREATE DATABASE owned; SET raft_pg.local_writes = on; CREATE ROLE boss SUPERUSER');
 run($stopped,
 	q{SET ROLE boss; CREATE EXTENSION raft_pg;
-	SELECT raft_start('a', '{"a": "port=1", "b": "port=2"}', commands_only => true), raft_stop()},
+	SELECT raft_start('a', '{"a": "port=1", "b": "port=2"}'), raft_stop()},
 	'owned');
 like(error($stopped, 'DROP OWNED BY boss CASCADE', dbname => 'owned'),
 	$refused, 'DROP OWNED is refused, too');

@@ -88,17 +88,13 @@ sub leave
 
 run('b', q{CREATE TABLE old (word text); INSERT INTO old VALUES ('of b')});
 run('c', 'CREATE SCHEMA other');
-run('a', "SELECT raft_start('a', '" . $cluster->members . "', commands_only => true)");
 is(start_member('b'), '', 'a member with data starts');
-ok(says('b', qr/node "a" was started with commands_only/), 'it says who disagrees about its kind');
-ok(says('a', qr/commands_only/),                           'and so does that member');
 like(
 	start_member('c'),
 	qr/^55R05 cannot form a Raft group: nodes "b" and "c" both have data/,
 	'a second member with data is refused');
 
 $cluster->node('b')->stop;
-leave('a');
 is(start_member($_), '', "$_ starts while the first one is down") foreach qw(a c);
 $cluster->node('b')->start;
 ok(says($_, qr/cannot be formed: nodes "b" and "c" both have data/), "$_ refuses to form the group")
@@ -225,7 +221,7 @@ run('a',           q{INSERT INTO early VALUES ('after the backup')});
 run(promoted('d'), 'ANALYZE early; VACUUM early');
 my $other = $cluster->conninfo('b') =~ s/dbname=postgres/dbname=other/r;
 run('b', 'CREATE DATABASE other');
-run('b', 'CREATE EXTENSION raft_pg; SELECT raft_start(commands_only => true)', 'other');
+run('b', 'CREATE EXTENSION raft_pg; SELECT raft_start()', 'other');
 like(
 	error('d', "SELECT raft_start('d', join_to => '$other')"),
 	qr/clone of a member of another Raft group/,

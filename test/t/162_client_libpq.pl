@@ -14,13 +14,13 @@ my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my $attrs   = 'target_session_attrs';
 
-my $objects = q{
+$cluster->define(
+	q{
 	CREATE ROLE app LOGIN;
 	GRANT EXECUTE ON FUNCTION raft_propose(text, interval, uuid) TO app;
 	GRANT ALL ON commands TO app;
 	CREATE TABLE scratch (word text);
-	GRANT ALL ON scratch TO app};
-$cluster->define($objects);
+	GRANT ALL ON scratch TO app});
 $cluster->node($_)->safe_psql('postgres', 'CREATE DATABASE other') foreach $cluster->names;
 
 # A connection string with all servers.
@@ -161,49 +161,5 @@ ok($cluster->wait_until('the setting', sub { default_of(app($follower)) eq 'off'
 	'all this can be switched off');
 $cluster->value($follower, 'ALTER SYSTEM RESET raft_pg.read_only_followers');
 $cluster->value($follower, 'SELECT pg_reload_conf()');
-
-# --- in a group for commands only, a node also has tables of its own ---
-
-$cluster->node($_)->stop('immediate') foreach $cluster->names;
-$cluster = RaftCluster->new(commands_only => 1, nodes => [qw(d e)]);
-$leader  = $cluster->start;
-($follower) = $cluster->others($leader);
-$cluster->define($objects);
-
-$there = app($follower);
-$admin = $cluster->client($follower);
-is(code($there, q{INSERT INTO scratch VALUES ('x')}),       '25006', 'a follower is read-only');
-is(code($there, 'SET default_transaction_read_only = off'), '',      'a session may override it');
-is(code($there, q{INSERT INTO scratch VALUES ('x')}),       '',      'and write tables of its own');
-is(code($there, q{INSERT INTO commands VALUES (0, 'x')}),   '25006', 'but no replicated table');
-is(code($admin, q{INSERT INTO scratch VALUES ('x')}),       '',      'a superuser may write');
-is(code($admin, q{BEGIN READ ONLY; INSERT INTO scratch VALUES ('x')}),
-	'25006', 'except where it says that it does not');
-
-$writer = app($leader);
-is( code(
-		$writer,
-		q{BEGIN; INSERT INTO scratch VALUES ('late'); INSERT INTO commands VALUES (0, 'late')}),
-	'',
-	'a session of the leader writes a replicated table by hand');
-my $word = app($leader);
-is(code($word, q{BEGIN; INSERT INTO scratch VALUES ('early')}),
-	'', 'another one writes a table of its own');
-$cluster->catch_up;
-$cluster->hold_appliers($follower);
-$cluster->propose($leader, 'committed');
-is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$follower')"),
-	$follower, 'another node becomes leader');
-is($cluster->wait_leader, $follower, 'and all know it');
-my $error = $there->query(q{INSERT INTO commands VALUES (0, 'x')})->{error};
-like(
-	"$error->{C} $error->{D} $error->{H}",
-	qr/^25006 .*still has to apply.*raft_state/,
-	'until it has caught up, it refuses writes to a replicated table');
-$cluster->release_appliers($follower);
-is(code($writer, 'COMMIT'), '25006', 'the first one can no longer commit');
-is(code($word,   'COMMIT'), '',      'the other one can');
-is($cluster->value($leader, q{SELECT string_agg(word, ' ') FROM scratch}),
-	'early', 'with the effects that this says');
 
 done_testing();

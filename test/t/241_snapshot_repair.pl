@@ -1,6 +1,5 @@
 # raft_repair() replaces the state of a node by a snapshot of another member's, in one transaction.
-# In a group for commands only, the snapshot has only rows.  A table keeps its OID, privileges, views
-# and triggers; one that is missing or defined in another way is an error.
+# That includes the tables of commands, and their failures.
 
 use strict;
 use warnings;
@@ -10,8 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-# Other scripts test the snapshots of a whole database.
-my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b)]);
+my $cluster = RaftCluster->new(nodes => [qw(a b)]);
 my $leader  = $cluster->start;
 my ($other) = $cluster->others($leader);
 
@@ -67,20 +65,19 @@ sub contents
 	} @tables;
 }
 
-run_on($other, 'CREATE TABLE shifts_oids ()');
-run_on($_, $definitions) foreach $leader, $other;
+run_on($leader, $definitions);
 run_on($leader, $rows);
 ok($cluster->add_table($_),   "$_ is named") foreach @tables;
 ok($cluster->wait_same_state, 'the other node knows');
-run_on(
-	$other, q{
-	INSERT INTO "Shop".customers ("Name") VALUES ('of this node alone');
+$cluster->locally($other, q{INSERT INTO "Shop".customers ("Name") VALUES ('of this node alone')});
+$cluster->define(
+	q{
 	CREATE VIEW turnover AS SELECT sum(price) FROM "Shop".orders;
 	CREATE ROLE clerk;
 	GRANT SELECT ON "Shop".orders TO clerk;
 	CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION $$fired$$; END';
 	CREATE TRIGGER note BEFORE INSERT ON "Shop".orders FOR EACH ROW EXECUTE FUNCTION note();
-	CREATE INDEX of_this_node ON "Shop".orders (left(large, 9)) WHERE price > 4000});
+	CREATE INDEX ON "Shop".orders (left(large, 9)) WHERE price > 4000});
 my $oids =
   q{SELECT string_agg(oid::text, ' ' ORDER BY oid) FROM pg_class WHERE relkind IN ('r', 'p', 'i') AND relnamespace <> 'pg_toast'::regnamespace};
 my $before = sql($other, $oids);
@@ -93,11 +90,11 @@ is(sql($other, q{SELECT has_table_privilege('clerk', '"Shop".orders', 'SELECT')}
 	't', 'privileges are as they were');
 is( sql($other, q{SELECT count(*) FROM "Shop".orders WHERE price > 4900 AND left(large, 9) > $$$$}),
 	1,
-	'an index of this node has the new rows');
+	'a partial index has the new rows');
 is( sql($other,
-		q{SELECT nextval('"Shop".customers_id_seq') - 1 || ' ' || nextval('"Shop".orders_id_seq') - 1}
-	),
-	'100 5000',
+		q{SELECT c.last_value >= 100 AND o.last_value >= 5000
+		FROM "Shop".customers_id_seq c, "Shop".orders_id_seq o}),
+	't',
 	'sequences continue behind the rows');
 is(sql($other, q{SELECT count(*) FROM pg_class WHERE relname = 'orders' AND relhasindex}),
 	1, 'nothing is left behind');
@@ -108,62 +105,27 @@ is( sql($other,
 	'it is noted what was installed, and from where');
 
 run_on($leader, q{ALTER SEQUENCE "Shop".customers_id_seq INCREMENT 10 RESTART 1000});
-like(error_of($other, 'SELECT raft_repair()')->{D},
-	qr/INCREMENT 10 .* On this node: .*INCREMENT 1 /,
-	'a sequence with other options is an error');
-run_on($other, q{ALTER SEQUENCE "Shop".customers_id_seq INCREMENT 10});
 repair('a sequence that has been set');
-is( sql($other,
-		q{SELECT nextval('"Shop".customers_id_seq') || ' ' || nextval('"Shop".customers_id_seq')}),
-	'1000 1010',
+is(sql($other, q{SELECT last_value || ' ' || is_called FROM "Shop".customers_id_seq}),
+	'1000 false',
 	'gives the same values next, although none has been taken from it');
-
-# --- tables that are not copied, whose foreign keys refer to one that is ---
-
-run_on($other,
-	q{CREATE TABLE notes (customer int REFERENCES "Shop".customers); INSERT INTO notes VALUES (7)});
-repair('a foreign key of a table of this node is no obstacle');
-run_on($other,
-	q{INSERT INTO "Shop".customers VALUES (1000, 'of this node'); INSERT INTO notes VALUES (1000)});
-my $error = error_of($other, 'SELECT raft_repair()');
-is($error->{C}, '23503', 'unless it would refer to nothing');
-like($error->{H}, qr/Remove these rows or the foreign key/, 'with a hint');
-is(sql($other, q{SELECT count(*) FROM "Shop".customers}), 101, 'the state is as it was');
-run_on($other, 'DROP TABLE notes');
 
 # --- tables that are missing, or other ones ---
 
-foreach my $case (
-	[ 'ALTER TABLE nothing RENAME TO away', 'ALTER TABLE away RENAME TO nothing', '42P01' ],
-	[ 'ALTER TABLE nothing SET UNLOGGED',   'ALTER TABLE nothing SET LOGGED',     '55000' ],
-	[ 'ALTER TABLE nothing ADD note text',  'ALTER TABLE nothing DROP note',      '55000' ],
-	[ 'ALTER TABLE nothing ADD CONSTRAINT c CHECK (true)', 'ALTER TABLE nothing DROP CONSTRAINT c', '55000' ],
-	[   q{CREATE TABLE early PARTITION OF events FOR VALUES FROM ('1990-01-01') TO ('2000-01-01')},
-		'DROP TABLE early', '55000' ])
-{
-	my ($change, $undo, $state) = @$case;
-
-	run_on($other, $change);
-	$error = error_of($other, 'SELECT raft_repair()');
-	like("$error->{C} $error->{H}", qr/^$state .* Define the relation as on the source/, $change);
-	run_on($other, $undo);
-}
-repair('once the tables are defined alike, they are copied');
+$cluster->secretly(
+	$other, q{
+	ALTER TABLE nothing RENAME TO away;
+	ALTER TABLE "Shop".customers ADD note text;
+	CREATE TABLE early PARTITION OF events FOR VALUES FROM ('1990-01-01') TO ('2000-01-01')});
+repair('tables of commands that are missing or defined in another way are replaced');
 is(contents($other), contents($leader), 'and are the same');
 
-# --- values that name objects, which have another number on each server ---
+# --- values that name objects ---
 
-run_on($_, 'CREATE DOMAIN place AS regclass; CREATE TABLE naming (who regrole)')
-  foreach $other, $leader;
-run_on($leader, 'CREATE ROLE first; CREATE ROLE clerk');
-run_on($leader, q{INSERT INTO naming VALUES ('clerk')});
-ok($cluster->add_table('naming'), 'a table with roles is named');
-run_on($_, 'ALTER TABLE naming ADD what place[]') foreach $other, $leader;
-$error = error_of($other, 'SELECT raft_repair()');
-like("$error->{C} $error->{M}", qr/^0A000 cannot copy column "what"/, 'with the OIDs of relations it cannot be copied');
-run_on($_, 'ALTER TABLE naming DROP what') foreach $other, $leader;
-repair('roles can');
-is(sql($other, 'SELECT who FROM naming'), 'clerk', 'by their names');
+$cluster->define(q{CREATE TABLE naming AS SELECT 'clerk'::regrole AS who, 'events'::regclass AS what});
+ok($cluster->add_table('naming'), 'a table with OIDs of roles and relations is named');
+repair('such a table is copied');
+is(sql($other, 'SELECT naming FROM naming'), '(clerk,events)', 'its values name the same objects');
 
 # --- a table that is locked on the source ---
 
@@ -178,10 +140,10 @@ $cluster->node($other)->reload;
 
 # --- the extension's own ---
 
-run_on(
-	$_, q{CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql
+$cluster->define(
+	q{CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql
 	AS $$ BEGIN IF $2 = 'fails' THEN RAISE EXCEPTION 'as asked'; END IF; INSERT INTO public.commands VALUES ($1, $2); END $$}
-) foreach $leader, $other;
+);
 $cluster->client($leader)->query(q{SELECT raft_propose('fails'::text)}) foreach 1 .. 3;
 ok($cluster->wait_same_state, 'commands fail on both nodes');
 run_on($other, 'DELETE FROM raft.failures');
@@ -196,10 +158,10 @@ is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}),
 
 # --- a leader can be repaired by a follower ---
 
-run_on($leader, 'DELETE FROM commands');
+$cluster->locally($leader, 'DELETE FROM commands');
 ok(sql($leader, 'SELECT raft_repair()'), 'a leader gets a snapshot of a follower');
 ok($cluster->wait_same_state,            'and holds the same');
-$error = error_of($leader, q{SELECT raft_repair('nobody')});
+my $error = error_of($leader, q{SELECT raft_repair('nobody')});
 is($error->{C}, '42704', 'of members only');
 $error = error_of($leader, "SELECT raft_repair('$leader')");
 is($error->{C}, '42704', 'and not of itself');

@@ -364,16 +364,11 @@ same("but one that rewrites the table gives the leader's", 'TABLE converted');
 my $node = $cluster->node($leader);
 $node->safe_psql('template1', "CREATE DATABASE older");
 $node->safe_psql('older',
-	'CREATE EXTENSION raft_pg; CREATE TABLE t (k regrole) PARTITION BY HASH (k); CREATE TABLE u (k regclass)');
+	'CREATE EXTENSION raft_pg; CREATE TABLE t (k regrole) PARTITION BY HASH (k)');
 like(
 	($node->psql('older', 'SELECT raft_start()'))[2],
 	qr/cannot replicate table "t" because of its partition key/,
 	'raft_start() refuses such a table');
-$node->safe_psql('older', 'SELECT raft_start(commands_only => true); SELECT raft_barrier()');
-like(
-	($node->psql('older', q{SELECT raft_add_table('u')}))[2],
-	qr/cannot copy values of type regclass/,
-	'a group for commands only, whose nodes have their own OIDs, refuses a table with regclass');
 
 # --- constants in DDL ---
 

@@ -3,14 +3,10 @@
  * scope.c
  *	  Decides which tables a command may write: those named by raft_add_table().
  *
- * We call a table "named" if it is listed in raft.tables.  In a group for commands only, a
- * snapshot, which sets up or repairs another node, contains only the named tables.  If a command
- * changed other tables, the snapshot would lack those changes, and later commands would have
- * different effects on the new node.  So a write to any other table is an error of the command, on
- * every node.
- *
- * For the same reason a command cannot execute DDL, except ALTER TABLE for a named table in a
- * group for commands only.
+ * We call a table "named" if it is listed in raft.tables.  A table is changed either by commands or
+ * by replicated transactions, because a transaction's write set would be based on rows that a
+ * command earlier in the log has yet to change.  So a command's write to any other table is an
+ * error of the command, on every node.  So is DDL, for which each node would choose other OIDs.
  *
  * The hooks in hooks.c call us for everything that a command does, including triggers and the
  * actions of foreign keys.  A partition counts as named if one of its ancestors is, whereas a
@@ -33,7 +29,6 @@
 #include "replication/writeset/replicated_tables.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/registered_tables.h"
-#include "server/catalog/node.h"
 #include "server/catalog/table.h"
 #include "server/proposal/outcome.h"
 #include "storage/lmgr.h"
@@ -134,8 +129,8 @@ is_named(Oid relation)
 }
 
 /* Returns true if the table is listed in raft.tables, or is a partition of such a table. */
-bool
-raft_scope_contains(Oid relation)
+static bool
+is_in_scope(Oid relation)
 {
 	if (is_named(relation))
 		return true;
@@ -166,13 +161,13 @@ find_unnamed(Oid relation)
 		default:
 			return InvalidOid;	/* for a view, the hook also sees its base tables */
 	}
-	if (!raft_scope_contains(relation))
+	if (!is_in_scope(relation))
 		return relation;
 	if (get_rel_relkind(relation) != RELKIND_RELATION || !has_subclass(relation))
 		return InvalidOid;
 	foreach_oid(member, find_all_inheritors(relation, NoLock, NULL))
 	{
-		if (!raft_scope_contains(member))
+		if (!is_in_scope(member))
 			return member;
 	}
 	return InvalidOid;
@@ -186,7 +181,7 @@ find_unnamed(Oid relation)
 static Oid
 find_named(Oid relation)
 {
-	if (raft_scope_contains(relation))
+	if (is_in_scope(relation))
 		return relation;
 	if (get_rel_relkind(relation) != RELKIND_RELATION || !has_subclass(relation))
 		return InvalidOid;
@@ -253,9 +248,9 @@ has_indexes(Oid relation)
 }
 
 /*
- * Raises an ERROR if a session of a replicated database is about to write a table that
- * raft_add_table() has reserved for commands.  The session's write set would be based on rows that
- * a command earlier in the log has yet to change.
+ * Raises an ERROR if a session is about to write a table that raft_add_table() has reserved for
+ * commands.  The session's write set would be based on rows that a command earlier in the log has
+ * yet to change.
  *
  * There is one exception: a session that restores a dump may insert (only_inserts) into a table
  * without indexes.  A dump loads a table before it creates the indexes, and until then an inserted
@@ -291,49 +286,20 @@ raft_scope_check_write(Oid relation)
 				(errcode(RAFT_ERRCODE_NOT_REGISTERED),
 				 errmsg("a command cannot write table \"%s.%s\", which raft_add_table() has not named",
 						get_namespace_name(get_rel_namespace(unnamed)), get_rel_name(unnamed)),
-				 errdetail("It is not part of the replicated state."),
+				 errdetail("A table is changed either by commands or by replicated transactions."),
 				 errhint(RAFT_HINT_NOT_REGISTERED)));
 }
 
-/*
- * Returns the table of an ALTER TABLE statement that has subcommands or renames a column.  Returns
- * NULL for every other statement.
- */
-static RangeVar *
-altered_table(Node *statement)
-{
-	if (IsA(statement, AlterTableStmt) && ((AlterTableStmt *) statement)->objtype == OBJECT_TABLE)
-		return ((AlterTableStmt *) statement)->relation;
-	if (IsA(statement, RenameStmt) && ((RenameStmt *) statement)->renameType == OBJECT_COLUMN &&
-		((RenameStmt *) statement)->relationType == OBJECT_TABLE)
-		return ((RenameStmt *) statement)->relation;
-	return NULL;
-}
-
-/*
- * Raises an ERROR if a command executes DDL, other than altering a table that raft.tables lists,
- * in a group that replicates only commands.  GetCommandLogLevel() decides what counts as DDL.
- */
+/* Raises an ERROR if a command executes DDL.  GetCommandLogLevel() decides what counts as DDL. */
 void
 raft_scope_check_statement(Node *statement)
 {
-	RangeVar   *altered = altered_table(statement);
-	Oid			relation;
-
-	if (GetCommandLogLevel(statement) != LOGSTMT_DDL)
-		return;
-	if (altered == NULL || raft_replicates_database())
+	if (GetCommandLogLevel(statement) == LOGSTMT_DDL)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("a command cannot execute %s", CreateCommandName(statement)),
-				 raft_replicates_database() ?
-				 errdetail("Each node would give other OIDs to what it defines.") :
-				 errdetail("What it defines is not part of the replicated state."),
-				 raft_replicates_database() ? errhint("Execute it in a session on the leader.") :
-				 errhint("Execute it on every node.")));
-	relation = RangeVarGetRelid(altered, NoLock, true);
-	if (OidIsValid(relation))
-		raft_scope_check_write(relation);
+				 errdetail("Each node would give other OIDs to what it defines."),
+				 errhint("Execute it in a session on the leader.")));
 }
 
 void
@@ -454,11 +420,8 @@ raft_scope_add(RaftIndex index, const RaftEntry *entry)
 	 * Wait for the transactions that have written the table, and keep out new writers until we
 	 * commit; raft_scope_check_session() refuses them afterwards.
 	 */
-	if (raft_replicates_database())
-	{
-		LockRelationOid(relation, ShareLock);
-		(void) find_all_inheritors(relation, ShareLock, NULL);
-	}
+	LockRelationOid(relation, ShareLock);
+	(void) find_all_inheritors(relation, ShareLock, NULL);
 	raft_table_register(schema, table, index);
 	invalidate_caches();
 }

@@ -19,13 +19,10 @@
  */
 extern void raft_scope_forget(void);
 
-/* Returns true if the table is listed in raft.tables, or is a partition of such a table. */
-extern bool raft_scope_contains(Oid relation);
-
 /*
- * Raises ERROR 55000 if a client's session in a replicated database is about to write a table that
- * raft_add_table() has reserved for commands.  only_inserts is true if the statement only adds
- * rows, which is allowed while a dump is restored, as long as the table has no index.
+ * Raises ERROR 55000 if a client's session is about to write a table that raft_add_table() has
+ * reserved for commands.  only_inserts is true if the statement only adds rows, which is allowed
+ * while a dump is restored, as long as the table has no index.
  */
 extern void raft_scope_check_session(Oid relation, bool only_inserts);
 
@@ -40,8 +37,7 @@ extern void raft_scope_check_large_object(void);
 
 /*
  * Raises an ERROR unless the table is suitable for raft_add_table(): commands must be able to
- * write it alike on every node, and a snapshot must be able to contain it as a whole, with its
- * partitions.
+ * write it alike on every node.
  */
 extern void raft_scope_check_table(Oid relation);
 

@@ -22,9 +22,7 @@
 #include "command/propose/commands.h"
 #include "miscadmin.h"
 #include "parser/parse_func.h"
-#include "replication/writeset/values.h"
 #include "server/catalog/registered_tables.h"
-#include "server/catalog/node.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -134,9 +132,6 @@ raft_added_table_name(Oid oid)
 	char	   *name = check_owner(oid);
 
 	raft_scope_check_table(oid);
-	if (!raft_replicates_database())
-		/* Raise an ERROR if a Raft snapshot could not encode the table's column types. */
-		(void) raft_codec_make_portable(get_rel_type_id(oid));
 	return quote_qualified_identifier(get_namespace_name(get_rel_namespace(oid)), name);
 }
 

@@ -14,8 +14,7 @@
  * after a crash raft.applied says where to continue.  So durable_applied advances only once the
  * commit record has been flushed.
  *
- * Some entries need no transaction of the applier: those that local sessions commit themselves,
- * and, in a group that is used only for commands, those that change nothing in the database. The
+ * The entries that local sessions commit themselves need no transaction of the applier.  The
  * applier stores their index in raft.applied after a short delay.
  *
  *-------------------------------------------------------------------------
@@ -74,8 +73,8 @@
  * have missed entries of the applier. Also asks for the maintenance worker if the members need this
  * node's OIDs after pg_upgrade.
  *
- * The first time in a term, this also advances the transaction ids and, in a replicated database,
- * the sequences and the OID counter past the values that earlier leaders may have handed out.
+ * The first time in a term, this also advances the transaction ids, the sequences and the OID
+ * counter past the values that earlier leaders may have handed out.
  */
 static uint64
 prepare_fence(Applier *applier, RaftTerm term)
@@ -86,7 +85,7 @@ prepare_fence(Applier *applier, RaftTerm term)
 	if (!raft_xids_are_ready(applier->group))
 		raft_xids_take_over(applier->group, term);
 	raft_session_begin();
-	if (term != applier->skipped_in && raft_replicates_database())
+	if (term != applier->skipped_in)
 	{
 		raft_sequences_skip(raft_sequence_gap);
 		raft_catalog_skip_oids();
@@ -127,7 +126,7 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 	raft_assert(!IsTransactionOrTransactionBlock());
 
 	/* Publish the counters for pg_stat_raft before waking any process, which may read them. */
-	applier->status.transactions += batch->stored;
+	applier->status.transactions++;
 	applier->status.commands += batch->n_commands;
 	applier->status.failures += batch->n_failed;
 	applier->status.term = applier->state.term;
@@ -273,13 +272,12 @@ load_state(Applier *applier)
 		raft_group_want_maintenance(applier->group);
 
 	/*
-	 * In a replicated database, have the maintenance worker analyze all nonempty tables if a Raft
-	 * snapshot was installed, or those without statistics if the applier has just started. ANALYZE
-	 * runs user-defined functions as the table's owner, so ask only if autovacuum, which runs them
-	 * too, is enabled.
+	 * Have the maintenance worker analyze all nonempty tables if a Raft snapshot was installed, or
+	 * those without statistics if the applier has just started. ANALYZE runs user-defined functions
+	 * as the table's owner, so ask only if autovacuum, which runs them too, is enabled.
 	 */
 	if ((applier->n_installed != installed_before || applier->reader == NULL) &&
-		autovacuum_start_daemon && raft_replicates_database())
+		autovacuum_start_daemon)
 		raft_statistics_note_sweep(applier->n_installed != installed_before ? RAFT_SWEEP_ALL :
 								   RAFT_SWEEP_LACKING);
 
@@ -437,7 +435,6 @@ read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
-	applier->state.is_replicated = raft_replicates_database();
 	raft_decisions_look(applier->decisions, applier->reader, applier->applied,
 						decisions_end(applier, ready));
 	undecided = raft_decisions_first_undecided(applier->reader, applier->applied, ready,
@@ -475,10 +472,7 @@ apply_batch(Applier *applier, RaftBatch *batch)
 	raft_batch_apply(batch, applier->stored, &applier->state);
 	applier->batch = NULL;
 	applier->applied += batch->n_applied;
-	if (batch->stored)
-		remember_commit(applier);
-	else
-		remember_unstored(applier, batch->bytes);
+	remember_commit(applier);
 	if (applier->backoff_ms > 0 && applier->applied >= applier->alone_until)
 		raft_retry_end(applier);
 	raft_batch_committed(batch, applier->group);

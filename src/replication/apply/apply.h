@@ -129,8 +129,6 @@ typedef struct RaftBatch
 	int			n_applied;		/* number of entries applied, counting from entries[0] */
 	int			n_failed;		/* how many applied entries failed or were skipped */
 	int			n_commands;		/* how many applied entries are commands of raft_propose() */
-	Size		bytes;			/* size of the applied entries in the log */
-	bool		stored;			/* did applying these entries update raft.applied? */
 	RaftIndex	current;		/* index of the entry being applied now; 0 = none */
 	RaftBatchEntry *entries;
 } RaftBatch;
@@ -160,7 +158,6 @@ typedef struct RaftApplyState
 								 * applied index + 1 + n, provided that the entry's term equals
 								 * "term" */
 	RaftIndex	oldest_chunk;	/* log index of the oldest chunk that the log must keep; 0 = none */
-	bool		is_replicated;	/* cached result of raft_replicates_database() */
 } RaftApplyState;
 
 /*
@@ -186,9 +183,8 @@ extern int	raft_batch_first_group(const RaftBatch *batch);
 
 /*
  * Applies one or more entries from the start of the batch, sets batch->n_applied to their number,
- * and updates *state. They are committed in one transaction, which also updates raft.applied. Only
- * in a group that is used just for commands is there no transaction if no entry of the batch
- * changes the database. "stored" is the index that raft.applied holds now.
+ * and updates *state. They are committed in one transaction, which also updates raft.applied.
+ * "stored" is the index that raft.applied holds now.
  *
  * A command's deterministic error (raft_error_is_deterministic()) is recorded as the command's
  * result. If an index of a table raises an error, the entries may be applied again without that

@@ -117,7 +117,6 @@ decode_batch(StringInfo records, const RaftDecisions *decisions, RaftIndex first
 			kind->prepare(index, &batch->entries[i], decisions);
 		offset += length;
 	}
-	batch->bytes = offset;
 	while (!raft_batch_can_end(batch, batch->n))
 		batch->n--;
 	return batch->n > 0 ? batch : NULL;
@@ -189,28 +188,6 @@ apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 
 	run->batch->current = 0;
 	error_context_stack = callback.previous;
-}
-
-/*
- * Returns true if applying these entries needs a transaction, because one of them changes the
- * database. In a database whose tables are replicated a transaction is always needed, even if only
- * to update raft.applied: raft_position_read() finds the entries that sessions have committed only
- * if no other entry lies between them and the stored index.
- */
-static bool
-batch_has_effects(const RaftBatch *batch, const RaftApplyState *state)
-{
-	if (state->is_replicated)
-		return true;
-	for (int i = 0; i < batch->n; i++)
-	{
-		const RaftBatchEntry *item = &batch->entries[i];
-		const RaftKind *kind = raft_kind_find(item->entry.kind);
-
-		if (kind->has_effects && kind->has_effects(item, state))
-			return true;
-	}
-	return false;
 }
 
 void
@@ -318,7 +295,6 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	MemoryContextSwitchTo(batch_context);
 
 	batch->n_applied = i;
-	batch->stored = true;
 	state->failures = run.applied.failures;
 	state->oldest_chunk = run.applied.oldest_chunk;
 	raft_batch_set_function(state, function);
@@ -372,44 +348,32 @@ try_without_subtransactions(RaftBatch *batch, RaftIndex stored, RaftApplyState *
 /*
  * Applies one or more entries from the start of the batch, and sets batch->n_applied. If the
  * parallel applier has been working on the first entry, lets that worker commit it. Otherwise, or
- * if that worker fails, applies the entries in a transaction of this process, or merely counts them
- * as applied if batch_has_effects() says that they need no transaction.
+ * if that worker fails, applies the entries in a transaction of this process.  Even entries without
+ * effects need one, to update raft.applied: raft_position_read() finds the entries that sessions
+ * have committed only if no other entry lies between them and the stored index.
  */
 static void
 apply_batch(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 {
+	Attempt		attempt;
+
 	if (raft_parallel_apply(batch, stored))
 	{
 		batch->n_applied = 1;
-		batch->stored = true;
 		return;
 	}
 
-	if (batch_has_effects(batch, state))
-	{
-		Size		bytes = 0;
-		Attempt		attempt;
-
-		/*
-		 * Clear the flag that attributes an error to a table's index; an earlier error may have
-		 * left it set.
-		 */
-		(void) raft_inserter_has_blamed();
-		do
-			attempt = try_without_subtransactions(batch, stored, state);
-		while (attempt == ATTEMPT_INDEX_FAILED);
-		if (attempt == ATTEMPT_COMMAND_FAILED)
-			apply_in_transaction(batch, stored, state, true);
-		raft_inserter_forget();
-		for (int i = 0; i < batch->n_applied; i++)
-			bytes += RAFT_RECORD_HEADER + batch->entries[i].entry.size;
-		batch->bytes = bytes;
-		return;
-	}
-
-	for (int i = 0; i < batch->n; i++)
-		batch->n_commands += raft_is_command(&batch->entries[i].entry);
-	batch->n_applied = batch->n;
+	/*
+	 * Clear the flag that attributes an error to a table's index; an earlier error may have
+	 * left it set.
+	 */
+	(void) raft_inserter_has_blamed();
+	do
+		attempt = try_without_subtransactions(batch, stored, state);
+	while (attempt == ATTEMPT_INDEX_FAILED);
+	if (attempt == ATTEMPT_COMMAND_FAILED)
+		apply_in_transaction(batch, stored, state, true);
+	raft_inserter_forget();
 }
 
 void

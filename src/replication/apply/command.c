@@ -17,17 +17,6 @@
 #include "server/proposal/outcome.h"
 
 /*
- * Returns true if applying this command writes to the database: either the apply function is
- * called, or the command is recorded as skipped.  A command that is not skipped does nothing while
- * no apply function is set.
- */
-bool
-raft_command_has_effects(const RaftBatchEntry *item, const RaftApplyState *state)
-{
-	return item->skipped_by != 0 || state->function != NULL;
-}
-
-/*
  * Records that the entry at "index" has failed: stores item->sqlstate and item->message in
  * raft.failures, and increments run->batch->n_failed and run->applied.failures.
  */

@@ -17,13 +17,6 @@
 #include "server/catalog/applied.h"
 #include "util/injection_point.h"
 
-/* The has_effects callback of the kinds whose entries always need a transaction of the applier. */
-static bool
-always(const RaftBatchEntry *item, const RaftApplyState *state)
-{
-	return true;
-}
-
 /*
  * Applies an entry of raft_set_apply(). Its data is the name of the new apply function; empty data
  * means that there is no apply function any more.
@@ -93,34 +86,24 @@ refuse_unknown(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 }
 
 static const RaftKind kinds[] = {
-	/* the columns are the fields of RaftKind: kind, has_effects, prepare, execute, committed */
-	/*
-	 * A new leader's NOOP lets the log drop all earlier chunks, which is recorded in raft.applied.
-	 * It still needs no has_effects callback: chunks exist only in a replicated database, where
-	 * batch_has_effects() is always true.
-	 */
-	{RAFT_ENTRY_NOOP, NULL, NULL, raft_chunks_track, NULL},
-	{RAFT_ENTRY_CONFIG, always, NULL, execute_config, NULL},
-	{RAFT_ENTRY_COMMAND, raft_command_has_effects, raft_skip_prepare, raft_command_execute, NULL},
-	{RAFT_ENTRY_REQUEST, always, raft_request_prepare, raft_request_execute, NULL},
-	{RAFT_ENTRY_ABORT, always, raft_request_prepare, raft_request_execute, NULL},
-	{RAFT_ENTRY_SET_APPLY, always, NULL, execute_set_apply, NULL},
-	{RAFT_ENTRY_TRANSACTION, always, raft_skip_prepare, raft_transaction_execute, NULL},
-	{RAFT_ENTRY_GROUPED, always, raft_skip_prepare, raft_transaction_execute, NULL},
-	{RAFT_ENTRY_CHUNK, always, NULL, raft_chunks_track, NULL},
-	{RAFT_ENTRY_RELEASE, always, NULL, raft_chunks_track, NULL},
-	{RAFT_ENTRY_SKIP, always, NULL, raft_skip_execute, NULL},
-	{RAFT_ENTRY_ADD_TABLE, always, NULL, execute_add_table, NULL},
-	{RAFT_ENTRY_REMOVE_TABLE, always, NULL, execute_remove_table, NULL},
-
-	/*
-	 * VERIFY changes nothing itself, but its index must be stored in raft.applied, where a session
-	 * checks that its MVCC snapshot is at the right entry.
-	 */
-	{RAFT_ENTRY_VERIFY, always, NULL, NULL, pause_for_checksums}
+	/* the columns are the fields of RaftKind: kind, prepare, execute, committed */
+	{RAFT_ENTRY_NOOP, NULL, raft_chunks_track, NULL},
+	{RAFT_ENTRY_CONFIG, NULL, execute_config, NULL},
+	{RAFT_ENTRY_COMMAND, raft_skip_prepare, raft_command_execute, NULL},
+	{RAFT_ENTRY_REQUEST, raft_request_prepare, raft_request_execute, NULL},
+	{RAFT_ENTRY_ABORT, raft_request_prepare, raft_request_execute, NULL},
+	{RAFT_ENTRY_SET_APPLY, NULL, execute_set_apply, NULL},
+	{RAFT_ENTRY_TRANSACTION, raft_skip_prepare, raft_transaction_execute, NULL},
+	{RAFT_ENTRY_GROUPED, raft_skip_prepare, raft_transaction_execute, NULL},
+	{RAFT_ENTRY_CHUNK, NULL, raft_chunks_track, NULL},
+	{RAFT_ENTRY_RELEASE, NULL, raft_chunks_track, NULL},
+	{RAFT_ENTRY_SKIP, NULL, raft_skip_execute, NULL},
+	{RAFT_ENTRY_ADD_TABLE, NULL, execute_add_table, NULL},
+	{RAFT_ENTRY_REMOVE_TABLE, NULL, execute_remove_table, NULL},
+	{RAFT_ENTRY_VERIFY, NULL, NULL, pause_for_checksums}
 };
 
-static const RaftKind unknown = {0, always, NULL, refuse_unknown, NULL};
+static const RaftKind unknown = {0, NULL, refuse_unknown, NULL};
 
 const RaftKind *
 raft_kind_find(uint8 kind)

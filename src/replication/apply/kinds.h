@@ -45,13 +45,6 @@ typedef struct RaftKind
 	uint8		kind;
 
 	/*
-	 * Returns true if the entry needs a transaction of the applier; NULL means false. Used only in
-	 * a group that replicates nothing but commands.  In other groups, every entry gets a
-	 * transaction.
-	 */
-	bool		(*has_effects) (const RaftBatchEntry *item, const RaftApplyState *state);
-
-	/*
 	 * Called when the entry has been read from the log. Splits off any header, and sets
 	 * item->skipped_by if a raft_skip() entry in "decisions" skips the entry. May be NULL.
 	 */
@@ -82,12 +75,6 @@ pg_noreturn extern void raft_report_damaged_entry(RaftIndex index, const char *d
 extern void raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored);
 
 /* --- command.c --- */
-
-/*
- * Returns true if applying this command changes the database: either an apply function is set, or
- * raft_skip() has skipped the command, which has to be recorded.
- */
-extern bool raft_command_has_effects(const RaftBatchEntry *item, const RaftApplyState *state);
 
 /* Stores the entry's error (item->sqlstate and item->message) in raft.failures, and counts it. */
 extern void raft_record_failure(RaftBatchRun *run, RaftIndex index, const RaftBatchEntry *item);

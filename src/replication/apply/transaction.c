@@ -209,8 +209,8 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 /*
  * Empties this node's unlogged tables if "entry" is the first transaction of its term that this
  * process applies, and another node has proposed it, since their rows are outdated once another
- * node leads (ddl/unlogged_tables.c). Does nothing in a group that is used only for commands. All
- * transactions of a term come from its leader, so each applier process checks only once per term.
+ * node leads (ddl/unlogged_tables.c). All transactions of a term come from its leader, so each
+ * applier process checks only once per term.
  */
 static void
 reset_unlogged_once(const RaftEntry *entry)
@@ -220,7 +220,7 @@ reset_unlogged_once(const RaftEntry *entry)
 
 	if (entry->term == checked_term)
 		return;
-	if (raft_node_row_read(&self) && self.node_id != entry->origin.node && !self.commands_only)
+	if (raft_node_row_read(&self) && self.node_id != entry->origin.node)
 		raft_unlogged_reset_all();
 	checked_term = entry->term;
 }

@@ -240,7 +240,7 @@ raft_alignment_is_due(RaftGroup *group)
 {
 	Members		members;
 
-	if (raft_group_role(group) != RAFT_LEADER || !raft_replicates_database())
+	if (raft_group_role(group) != RAFT_LEADER)
 		return false;
 	members = survey_members(group);
 	return !members.are_aligned && members.other_name == NULL;

@@ -22,8 +22,8 @@
  *
  * Creates any missing capture triggers, which pg_upgrade loses.  If there were any, or if
  * is_upgraded is true, hides raft_pg's tables from logical decoding again.  If in addition the
- * group replicates the database, records that this node's OIDs are no longer those of the group,
- * and makes the current transaction commit on this node alone.
+ * node is no witness, records that this node's OIDs are no longer those of the group, and makes the
+ * current transaction commit on this node alone.
  */
 extern void raft_upgrade_confirm(bool is_upgraded);
 
@@ -64,9 +64,9 @@ extern bool raft_upgrade_allows_ddl(void);
 pg_noreturn extern void raft_upgrade_refuse_ddl(void);
 
 /*
- * Returns true if this node is the leader and should give all members its OIDs now: the group
- * replicates the database, pg_upgrade has changed the OIDs of some member since they were last
- * made equal, and all members have the same major version.
+ * Returns true if this node is the leader and should give all members its OIDs now: pg_upgrade has
+ * changed the OIDs of some member since they were last made equal, and all members have the same
+ * major version.
  */
 extern bool raft_alignment_is_due(RaftGroup *group);
 

@@ -73,8 +73,7 @@ static bool was_called = false;
  * it has applied everything that earlier leaders committed.
  *
  * The first time that it finds the node ready in a term, this discards the values that the session
- * has cached for sequences with CACHE, if the database is replicated, since another leader may have
- * handed those out meanwhile.
+ * has cached for sequences with CACHE, since another leader may have handed those out meanwhile.
  */
 static RaftTerm
 ready_term(RaftGroup *group)
@@ -93,7 +92,7 @@ ready_term(RaftGroup *group)
 		return term;
 	if (raft_order_fence(group) == RAFT_FENCE_RAISED)
 		return 0;
-	if (may_have_cached && raft_sequences_any_cached() && raft_replicates_database())
+	if (may_have_cached && raft_sequences_any_cached())
 		ResetSequenceCaches();	/* this also resets currval() and lastval() */
 	ready_in = term;
 	return term;

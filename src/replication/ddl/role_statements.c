@@ -148,8 +148,8 @@ is_exempt(void)
 /*
  * Returns true if the Raft group of the current database replicates the kind of shared objects
  * that "subject" stands for.  For ABOUT_ROLES it must be the one group on this server that
- * replicates the roles (raft_roles_database()).  For ABOUT_THIS_DATABASE and ABOUT_OWNED it must
- * replicate the whole database.  Returns false for any other subject.
+ * replicates the roles (raft_roles_database()).  For ABOUT_THIS_DATABASE and ABOUT_OWNED the
+ * database must be replicated.  Returns false for any other subject.
  */
 static bool
 is_replicated_here(Subject subject)

@@ -318,7 +318,7 @@ drop_capture_triggers(Node *statement)
  * name.  For a user who is no superuser, may change ENABLE or DISABLE TRIGGER ALL to TRIGGER USER,
  * so that the capture triggers do not make it fail.  If the statement drops tables or turns them
  * into views, their capture triggers may be dropped in advance.  All this applies only if the
- * group replicates the whole database.
+ * database is replicated.
  *
  * A table whose capture triggers we have dropped in advance may survive the statement, for example
  * through the actions of an event trigger.  Such a table gets its triggers again.  Unless we are

@@ -16,9 +16,9 @@
 
 /*
  * Executes a utility statement, as one of the handlers of the ProcessUtility hook in hooks.c.  If
- * the group replicates the whole database, raises ERROR 0A000 if the statement drops, alters or
- * comments on a capture trigger by name.  These internal triggers record a table's writes, which
- * would not be replicated without them.
+ * the database is replicated, raises ERROR 0A000 if the statement drops, alters or comments on a
+ * capture trigger by name.  These internal triggers record a table's writes, which would not be
+ * replicated without them.
  */
 extern void raft_triggers_utility(const RaftUtility *call);
 

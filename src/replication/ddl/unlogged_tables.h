@@ -12,8 +12,7 @@
 
 /*
  * Truncates all unlogged tables of this database that are not empty.  The applier calls this
- * before it applies the first transaction of a term in which another node leads, unless the group
- * is for commands only.
+ * before it applies the first transaction of a term in which another node leads.
  */
 extern void raft_unlogged_reset_all(void);
 

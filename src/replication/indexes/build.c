@@ -27,7 +27,6 @@
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/indexes/watchdog.h"
-#include "server/catalog/node.h"
 #include "storage/bufmgr.h"
 #include "storage/proc.h"
 #include "util/assert.h"
@@ -188,14 +187,13 @@ build(void *arg)
 
 /*
  * Returns true if the index may be left unbuilt, for the maintenance worker to build later.
- * Returns false unless this node replicates the database's contents, so for example in a group for
- * commands only.  Also returns false for an index that is not permanent; one on an unlogged table
- * is quick to build, because such a table is empty on followers.
+ * Returns false for an index that is not permanent; one on an unlogged table is quick to build,
+ * because such a table is empty on followers.
  */
 bool
 raft_index_can_wait(Relation index)
 {
-	return raft_replicates_database() && index->rd_rel->relpersistence == RELPERSISTENCE_PERMANENT;
+	return index->rd_rel->relpersistence == RELPERSISTENCE_PERMANENT;
 }
 
 /*

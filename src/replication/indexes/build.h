@@ -41,7 +41,7 @@ extern void raft_index_fill(Relation table, Oid index);
 
 /*
  * Returns true if a worker may leave this index unbuilt, for the maintenance worker to build later.
- * That requires a permanent index in a group that replicates the whole database.
+ * That requires a permanent index.
  */
 extern bool raft_index_can_wait(Relation index);
 

@@ -121,7 +121,7 @@ log_truncation(const List *items)
 			get_rel_persistence(item->oid) != RELPERSISTENCE_PERMANENT)
 			continue;
 		tables = lappend_oid(tables, item->oid);
-		if (raft_replicates_database() && get_rel_relispartition(item->oid))
+		if (get_rel_relispartition(item->oid))
 			tables = list_concat(tables, get_partition_ancestors(item->oid));
 	}
 	list_sort(tables, list_oid_cmp);
@@ -131,8 +131,7 @@ log_truncation(const List *items)
 
 /*
  * Copies the data of all tables and sequences in the Raft snapshot from the source, and also the
- * large objects if the group replicates the whole database.  Then ends the transaction on the
- * source, which is no longer needed.
+ * large objects.  Then ends the transaction on the source, which is no longer needed.
  */
 static void
 copy_items(const RaftSourceState *state)
@@ -146,8 +145,7 @@ copy_items(const RaftSourceState *state)
 			copy_sequence(item, state->has_catalogs);
 		raft_locks_release_early();
 	}
-	if (raft_replicates_database())
-		raft_rows_copy_large_objects();
+	raft_rows_copy_large_objects();
 	raft_source_release();
 	raft_injection_point("snapshot_copied");
 }
@@ -277,8 +275,8 @@ lock_with_ancestors(Oid table)
 
 /*
  * Waits for the sessions that are committing replicated transactions, and blocks further ones
- * until our transaction ends.  If the group replicates the whole database, also waits for and
- * blocks DDL.  Finally replaces the active MVCC snapshot with one that sees those commits.
+ * until our transaction ends.  Also waits for and blocks DDL.  Finally replaces the active MVCC
+ * snapshot with one that sees those commits.
  *
  * On a leader we lock the replicated tables before we block commits.  Otherwise a writer could wait
  * at its commit for us, while it holds a table lock that we need.  If the tables are too many to
@@ -289,8 +287,7 @@ lock_commits_out(RaftGroup *group)
 {
 	List	   *tables;
 
-	if (raft_replicates_database())
-		raft_ddl_exclude();
+	raft_ddl_exclude();
 	tables = raft_group_role(group) == RAFT_LEADER ? raft_replicated_tables() : NIL;
 	foreach_oid(table, raft_locks_fit(list_length(tables)) ? tables : NIL)
 		lock_with_ancestors(table);
@@ -348,25 +345,22 @@ check_open_chunks(RaftGroup *group, const RaftSourceState *state, RaftIndex leas
 /*
  * Raises an error if this node has applied no entry yet, and its database is not empty, so that
  * the first Raft snapshot would destroy data.  There is no check if the user has allowed
- * overwriting, or if the node is set up for commands only and has no log id yet
- * (RaftNodeRow.log_id is 0).  raft_start() has made this check too, but a user may have written
- * something since.  "before" is this node's applied state before the snapshot.
+ * overwriting.  raft_start() has made this check too, but a user may have written something since.
+ * "before" is this node's applied state before the snapshot.
  */
 static void
 check_not_overwriting(const RaftApplied *before)
 {
 	RaftNodeRow row;
 
-	if (before->index == 0 && raft_node_row_read(&row) && (row.log_id != 0 || !row.commands_only) &&
-		!row.overwrite)
+	if (before->index == 0 && raft_node_row_read(&row) && !row.overwrite)
 		raft_check_database_is_empty("Save what is there, and remove it with \"raft_pg.local_writes\" on.  This node then continues by itself.");
 }
 
 /*
  * Replaces this database's catalog rows, if the source sends them, and the data of the Raft
- * snapshot's relations.  In a group for commands only, then checks the foreign keys that refer to
- * these relations from other tables.  Returns the state for raft_definitions_lock(), or NULL if
- * there are no catalog rows.  "is_first" and "requester" are passed to raft_definitions_begin().
+ * snapshot's relations.  Returns the state for raft_definitions_lock(), or NULL if there are no
+ * catalog rows.  "is_first" and "requester" are passed to raft_definitions_begin().
  *
  * Tables are locked before anything is copied, when losing a deadlock costs us little.  After that
  * we raise deadlock_timeout, so that the other session detects a deadlock first and is the victim.
@@ -387,8 +381,6 @@ replace_contents(const RaftSourceState *state, bool is_first, int requester)
 	copy_items(state);
 	if (state->has_catalogs)
 		raft_definitions_build_indexes(definitions);
-	if (!raft_replicates_database())
-		raft_contents_check_references(state->items);
 	return definitions;
 }
 
@@ -424,13 +416,12 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_injection_point("snapshot_taken");
 	if (!is_repair)
 		check_not_overwriting(&before);
-	roles = raft_replicates_database() ? raft_source_copy_roles() : NIL;
+	roles = raft_source_copy_roles();
 	definitions = replace_contents(state, before.index == 0, request->pid);
 	raft_roles_install_drops(roles, before.index == 0);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
-	if (raft_replicates_database())
-		raft_origin_disable_subscriptions();
+	raft_origin_disable_subscriptions();
 	raft_applied_store(stored, &state->applied);
 	raft_configuration_store(&state->configuration);
 	raft_installed_store(&state->installed);

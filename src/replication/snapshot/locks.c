@@ -3,9 +3,8 @@
  * locks.c
  *	  Locks that make other sessions wait while a Raft snapshot is being installed.
  *
- * If the group replicates the whole database, DDL waits while a snapshot is being installed.  An
- * object that was created meanwhile, even a temporary one, could get an OID that the snapshot
- * needs, or depend on an object that it removes.
+ * DDL waits while a snapshot is being installed.  An object that was created meanwhile, even a
+ * temporary one, could get an OID that the snapshot needs, or depend on an object that it removes.
  *
  * A snapshot may have more relations than can be locked: a table with a serial key consists of
  * five, and by default a server has room for about 8,000 locks.  But we can release these locks

@@ -18,7 +18,6 @@
 #include "replication/snapshot/items.h"
 #include "replication/snapshot/source_connection.h"
 #include "replication/snapshot/snapshot.h"
-#include "server/catalog/node.h"
 #include "server/catalog/skips.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
@@ -71,8 +70,7 @@ parse_position(PGresult *row, RaftInstalled *installed)
 
 /*
  * Calls raft.snapshot_position(), which fixes the MVCC snapshot on the source, and stores the
- * result in *installed and *applied.  If the group replicates the whole database, also advances our
- * OID counter to the source's.
+ * result in *installed and *applied.  Also advances our OID counter to the source's.
  */
 static void
 read_position(RaftInstalled *installed, RaftApplied *applied)
@@ -89,8 +87,7 @@ read_position(RaftInstalled *installed, RaftApplied *applied)
 		.oldest_chunk = raft_remote_number(row, 0, 11),
 		.xid_epochs = 0			/* 0 makes raft_applied_store() keep this node's value */
 	};
-	if (raft_replicates_database())
-		raft_advance_next_oid((Oid) raft_remote_number(row, 0, 10));
+	raft_advance_next_oid((Oid) raft_remote_number(row, 0, 10));
 	PQclear(row);
 }
 
@@ -173,8 +170,8 @@ raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex leas
 	state->configuration = state->installed.configuration;
 	if (state->applied.oldest_chunk != 0)
 		raft_source_log_position(group, state->applied.oldest_chunk - 1, &state->installed);
-	state->has_catalogs = raft_replicates_database() && raft_remote_has_same_version();
-	if (raft_replicates_database() && !state->has_catalogs)
+	state->has_catalogs = raft_remote_has_same_version();
+	if (!state->has_catalogs)
 		check_same_definitions(source);
 	state->items = raft_contents_read(state->has_catalogs);
 	raft_injection_point("snapshot_begun");

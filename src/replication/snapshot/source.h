@@ -33,9 +33,8 @@ typedef struct RaftSourceState
 /*
  * Waits until the source has applied the log up to "least", starts a transaction there that keeps
  * seeing the state of that moment, and returns a description of that state.  Raises an error if
- * the source refuses, or has not reached "least" in time.  The catalogs are not copied in a group
- * for commands only, or from another major version; it is then also an error if this node does not
- * have the same definitions already.
+ * the source refuses, or has not reached "least" in time.  The catalogs are not copied from another
+ * major version; it is then also an error if this node does not have the same definitions already.
  */
 extern RaftSourceState *raft_source_take(RaftGroup *group, const RaftGroupMember *source,
 										 RaftIndex least);

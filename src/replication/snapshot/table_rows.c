@@ -106,7 +106,7 @@ raft_rows_copy(Relation table, const RaftSnapshotItem *item)
 	MemoryContext context = raft_context_enter("raft_pg table");
 	Rows		rows = {.unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool))};
 
-	raft_remote_copy(psprintf("SELECT %s.stored_rows(%u)", RAFT_SCHEMA, item->source_oid));
+	raft_remote_copy(psprintf("SELECT %s.stored_rows(%u)", RAFT_SCHEMA, item->oid));
 	check(read_batch(&rows));
 	(void) raft_decode_columns(&rows.decoder, table);
 	raft_storage_load(table, read_row, &rows);

@@ -11,8 +11,8 @@
  *	  table		table header, rows
  *	  header	optionally RAFT_TABLE_SETTINGS and the writer's settings (indexes/function_settings.h);
  *				RaftTableOperation (1), the table's OID (4), columns
- *	  columns	whether their codecs are portable (1), their number (2), each column
- *	  column	name, type signature (4), whether it belongs to the key (1)
+ *	  columns	their number (2), each column
+ *	  column	name, OID of its base type (4), whether it belongs to the key (1)
  *	  row		RaftRowOperation (1), and a value for each column; a deleted row has
  *				values only for the columns of the key
  *	  value		see codec.h; or a RaftMark

@@ -8,30 +8,21 @@
 #include "replication/writeset/codec.h"
 
 #include "access/htup_details.h"
-#include "access/transam.h"
 #include "catalog/pg_type.h"
-#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "util/pg_private.h"
-#include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
-static const RaftCodec *make(Oid type, bool is_portable, List **made);
+static const RaftCodec *make(Oid type, List **made);
 
-/*
- * Returns the kind of encoding for the values of a type, which must not be a domain.  If
- * is_portable (the nodes have different OIDs), raises ERROR 0A000 if the type is regclass or
- * another OID alias that cannot be translated.
- */
+/* Returns the kind of encoding for the values of a type, which must not be a domain. */
 static RaftCodecKind
-kind_of(Form_pg_type form, bool is_portable)
+kind_of(Form_pg_type form)
 {
 	switch (form->typtype)
 	{
-		case TYPTYPE_ENUM:
-			return is_portable ? RAFT_KIND_ENUM : RAFT_KIND_PLAIN;
 		case TYPTYPE_COMPOSITE:
 			return RAFT_KIND_COMPOSITE;
 		case TYPTYPE_RANGE:
@@ -47,49 +38,20 @@ kind_of(Form_pg_type form, bool is_portable)
 		return RAFT_KIND_ACLITEM;
 	if (form->oid == REGROLEOID || form->oid == RAFT_REGDATABASEOID)
 		return RAFT_KIND_OID_ALIAS;
-	if (is_portable && form->oid < FirstGenbkiObjectId &&
-		strncmp(NameStr(form->typname), "reg", 3) == 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("a group for commands only cannot copy values of type %s",
-						format_type_be(form->oid)),
-				 errdetail("They are OIDs, and each node of such a group has its own."),
-				 errhint("Store the name as text.")));
 	return RAFT_KIND_PLAIN;
-}
-
-/*
- * Returns a type's signature, the number by which two nodes check that they mean the same type.
- * Normally that is the type's OID, which survives a rename.
- *
- * A portable codec is for nodes with different OIDs, so it uses the OID only for built-in types.
- * For other types it hashes the type's name if the kind is RAFT_KIND_PLAIN, and otherwise just the
- * kind; add_part() later mixes in the signatures of any element or field types.
- */
-static uint32
-base_signature(const RaftCodec *codec, const char *name)
-{
-	if (!codec->is_portable || codec->type < FirstGenbkiObjectId)
-		return codec->type;
-	if (codec->kind == RAFT_KIND_PLAIN)
-		return hash_bytes((const unsigned char *) name, (int) strlen(name));
-	return murmurhash32(codec->kind);
 }
 
 /*
  * Returns the codec for a part of a type: an array's element, a field, a range's bound or a
  * multirange's range.  "codec" is that of the containing type.  We set codec->has_oid_aliases if
- * the part can contain OIDs of roles or databases.  If the codec is portable (for nodes with
- * different OIDs), we also mix the part's signature into codec->signature.
+ * the part can contain OIDs of roles or databases.
  */
 static const RaftCodec *
 add_part(RaftCodec *codec, Oid type, List **made)
 {
-	const RaftCodec *part = make(type, codec->is_portable, made);
+	const RaftCodec *part = make(type, made);
 
 	codec->has_oid_aliases |= part->has_oid_aliases;
-	if (codec->is_portable)
-		codec->signature = hash_combine(codec->signature, part->signature);
 	return part;
 }
 
@@ -134,7 +96,7 @@ add_parts(RaftCodec *codec, List **made)
  * nesting depth of the types.
  */
 static const RaftCodec *
-make(Oid type, bool is_portable, List **made)
+make(Oid type, List **made)
 {
 	HeapTuple	tuple;
 	Form_pg_type form;
@@ -152,15 +114,13 @@ make(Oid type, bool is_portable, List **made)
 		elog(ERROR, "cache lookup failed for type %u", type);
 	form = (Form_pg_type) GETSTRUCT(tuple);
 	codec = palloc0(sizeof(RaftCodec));
-	codec->kind = kind_of(form, is_portable);
+	codec->kind = kind_of(form);
 	codec->type = type;
 	codec->length = form->typlen;
 	codec->is_by_value = form->typbyval;
 	codec->is_packable = form->typlen == -1 && form->typstorage != TYPSTORAGE_PLAIN;
 	codec->alignment = form->typalign;
 	codec->has_oid_aliases = codec->kind == RAFT_KIND_OID_ALIAS || codec->kind == RAFT_KIND_ACLITEM;
-	codec->is_portable = is_portable;
-	codec->signature = base_signature(codec, NameStr(form->typname));
 	codec->element = form->typelem;
 	ReleaseSysCache(tuple);
 	add_parts(codec, made);
@@ -173,21 +133,13 @@ raft_codec_make(Oid type)
 {
 	List	   *made = NIL;
 
-	return make(type, false, &made);
+	return make(type, &made);
 }
 
-const RaftCodec *
-raft_codec_make_portable(Oid type)
+Oid
+raft_codec_type(const RaftCodec *codec)
 {
-	List	   *made = NIL;
-
-	return make(type, true, &made);
-}
-
-uint32
-raft_codec_signature(const RaftCodec *codec)
-{
-	return codec->signature;
+	return codec->type;
 }
 
 bool

@@ -10,9 +10,8 @@
  *	  kind			head						followed by
  *	  -------------------------------------------------------------------------------------
  *	  plain			2 * size + is compressed	the stored bytes, without a varlena's header
- *	  enum			size						the label; only in a portable codec
  *	  array			2 * dimensions + has nulls	their lengths and lower bounds; the elements
- *	  composite		1 + number of fields		for each a null, or size, signature and value
+ *	  composite		1 + number of fields		for each a null, or size, type and value
  *					0							nothing: a field's type has changed since
  *	  range			its flags					its finite bounds
  *	  multirange	number of ranges			the ranges
@@ -40,12 +39,6 @@
 typedef enum RaftCodecKind
 {
 	RAFT_KIND_PLAIN,			/* sent as stored: all nodes have the same bytes */
-
-	/*
-	 * An enum, sent by label.  Used only if the nodes have different OIDs, as in a group that
-	 * replicates only commands.
-	 */
-	RAFT_KIND_ENUM,
 	RAFT_KIND_ARRAY,
 	RAFT_KIND_COMPOSITE,
 	RAFT_KIND_RANGE,
@@ -67,10 +60,6 @@ struct RaftCodec
 	bool		is_packable;	/* a varlena that may be compressed, or have a short header */
 	char		alignment;		/* pg_type.typalign */
 	bool		has_oid_aliases;	/* values can contain OIDs of roles or databases */
-
-	/* True if made by raft_codec_make_portable(), for nodes whose types have different OIDs. */
-	bool		is_portable;
-	uint32		signature;		/* identifies the type; see raft_codec_signature() */
 
 	/* Codec of an array's elements, a range's bounds or a multirange's ranges; otherwise NULL. */
 	const RaftCodec *part;
@@ -218,12 +207,6 @@ extern void raft_put_part(const RaftWriter *writer, const RaftCodec *codec, Datu
  * is_null is NULL, the part must not be null, and a null raises ERROR XX001.
  */
 extern Datum raft_get_part(RaftReader *in, const RaftCodec *codec, bool *is_null);
-
-/*
- * Reads an object's name or an enum's label of "size" bytes into a zero-padded Name.  Raises ERROR
- * XX001 if it is too long or incomplete.
- */
-extern void raft_get_name(RaftReader *in, uint32 size, Name name);
 
 /* --- containers.c and oid_aliases.c --- */
 

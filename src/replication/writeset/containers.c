@@ -257,20 +257,8 @@ fits_type(const RaftCodec *codec, HeapTupleHeader tuple)
 }
 
 /*
- * Returns true if an attribute (numbered from 0) of a composite type appears in the encoding.  A
- * dropped attribute is sent as a null, except that a portable codec (for nodes with different
- * catalogs) omits it.
- */
-static inline bool
-is_field_sent(const RaftCodec *codec, int attribute)
-{
-	return codec->fields[attribute] != NULL || !codec->is_portable;
-}
-
-/*
- * Appends a non-null field of a composite value.  The field's size and the signature that
- * identifies its type come first, so that a receiver on which the field is dropped, or has another
- * type, can skip it.
+ * Appends a non-null field of a composite value.  The field's size and the OID of its type come
+ * first, so that a receiver on which the field is dropped, or has another type, can skip it.
  */
 static void
 put_field(const RaftWriter *writer, const RaftCodec *codec, Datum value)
@@ -278,7 +266,7 @@ put_field(const RaftWriter *writer, const RaftCodec *codec, Datum value)
 	StringInfoData field;
 
 	begin_image(&field, 0);
-	raft_put_number(&field, codec->signature);
+	raft_put_number(&field, codec->type);
 	raft_put_part(&(RaftWriter) {&field, writer->purpose, writer->is_constant}, codec, value);
 	raft_put_counted(writer->out, RAFT_MARK_VALUE + field.len, field.data, field.len);
 	pfree(field.data);
@@ -286,8 +274,7 @@ put_field(const RaftWriter *writer, const RaftCodec *codec, Datum value)
 
 /*
  * Appends a composite value.  The stored value may still contain dropped fields, and lack fields
- * that were added later.  Both are sent as nulls, except that a portable codec (for nodes with
- * different OIDs) omits dropped fields.
+ * that were added later.  Both are sent as nulls.
  *
  * If a field has changed its type since the value was made, the value is "outdated" and must not
  * be read.  We then send no fields, only a marker (a head of 0) that makes the receiver's copy
@@ -298,7 +285,6 @@ raft_put_composite(const RaftWriter *writer, const RaftCodec *codec, Datum value
 {
 	int			n = codec->descriptor->natts;
 	HeapTupleData tuple = {.t_data = DatumGetHeapTupleHeader(value)};
-	uint32		n_fields = 0;
 	Datum	   *values;
 	bool	   *nulls;
 
@@ -313,14 +299,12 @@ raft_put_composite(const RaftWriter *writer, const RaftCodec *codec, Datum value
 	nulls = (bool *) (values + n);
 	tuple.t_len = HeapTupleHeaderGetDatumLength(tuple.t_data);
 	heap_deform_tuple(&tuple, codec->descriptor, values, nulls);
-	for (int i = 0; i < n; i++)
-		n_fields += is_field_sent(codec, i);
-	raft_put_head(writer->out, 1 + n_fields);
+	raft_put_head(writer->out, 1 + n);
 	for (int i = 0; i < n; i++)
 	{
 		if (codec->fields[i] != NULL && !nulls[i])
 			put_field(writer, codec->fields[i], values[i]);
-		else if (is_field_sent(codec, i))
+		else
 			raft_put_number(writer->out, RAFT_MARK_NULL);
 	}
 	pfree(values);
@@ -343,7 +327,7 @@ get_field(RaftReader *in, const RaftCodec *codec, Datum *value, bool *is_null)
 	field.end = in->next;
 	if (codec == NULL)
 		return true;
-	if (raft_get_number(&field) != codec->signature)
+	if (raft_get_number(&field) != codec->type)
 		return false;
 	*value = raft_get_part(&field, codec, NULL);
 	*is_null = false;
@@ -366,19 +350,13 @@ raft_get_composite(RaftReader *in, const RaftCodec *codec, uint32 head)
 	Datum	   *values = palloc0(n * (sizeof(Datum) + sizeof(bool)));
 	bool	   *nulls = memset(values + n, true, n * sizeof(bool));
 	bool		is_current = head > 0;
-	uint32		n_read = 0;
 	HeapTuple	tuple;
 
 	check_stack_depth();
-	for (int i = 0; i < n && 1 + n_read < head; i++)
-	{
-		if (!is_field_sent(codec, i))
-			continue;
-		is_current &= get_field(in, codec->fields[i], &values[i], &nulls[i]);
-		n_read++;
-	}
-	if (1 + n_read < head)
+	if (head > 1 + (uint32) n)
 		raft_report_corrupted("a composite value with too many fields");
+	for (uint32 i = 0; 1 + i < head; i++)
+		is_current &= get_field(in, codec->fields[i], &values[i], &nulls[i]);
 	tuple = heap_form_tuple(codec->descriptor, values, nulls);
 	if (!is_current)
 		raft_composite_set_outdated(tuple->t_data);

@@ -142,24 +142,20 @@ find_column(Relation table, const char *name)
 
 /*
  * Reads the description of one column, and matches it with the local column of that name.  Raises
- * ERROR 55R02 if there is none, or if its type differs from the sender's (see
- * raft_codec_signature()).  is_portable says that the sender has encoded the values for nodes with
- * different OIDs (raft_codec_make_portable()).
+ * ERROR 55R02 if there is none, or if its type differs from the sender's.
  */
 static void
-decode_column(RaftDecoder *decoder, Relation table, bool is_portable,
-			  RaftDecodedColumn *decoded_column)
+decode_column(RaftDecoder *decoder, Relation table, RaftDecodedColumn *decoded_column)
 {
 	const char *name = take_string(decoder);
-	uint32		signature = (uint32) take_int32(decoder);
+	Oid			type = (Oid) take_int32(decoder);
 	bool		is_key = take_byte(decoder) != 0;
 	Form_pg_attribute column = find_column(table, name);
 
 	if (column == NULL)
 		report_mismatch(table, psprintf("Column \"%s\" does not exist on this node.", name));
-	decoded_column->codec = is_portable ? raft_codec_make_portable(column->atttypid) :
-		raft_codec_make(column->atttypid);
-	if (raft_codec_signature(decoded_column->codec) != signature)
+	decoded_column->codec = raft_codec_make(column->atttypid);
+	if (raft_codec_type(decoded_column->codec) != type)
 		report_mismatch(table, psprintf("Column \"%s\" has type %s on this node.", name,
 										format_type_be(column->atttypid)));
 	decoded_column->index = column->attnum - 1;
@@ -173,7 +169,6 @@ raft_decode_columns(RaftDecoder *decoder, Relation table)
 	Bitmapset  *seen = NULL;
 	RaftDecodedColumns *columns = palloc(sizeof(RaftDecodedColumns));
 	const char *begin = decoder->next;
-	bool		is_portable = take_byte(decoder) != 0;
 
 	columns->natts = descriptor->natts;
 	columns->n = take_int16(decoder);
@@ -182,7 +177,7 @@ raft_decode_columns(RaftDecoder *decoder, Relation table)
 	columns->of = palloc0((columns->n + 1) * sizeof(RaftDecodedColumn));
 	for (int i = 0; i < columns->n; i++)
 	{
-		decode_column(decoder, table, is_portable, &columns->of[i]);
+		decode_column(decoder, table, &columns->of[i]);
 		if (bms_is_member(columns->of[i].index, seen))
 			raft_report_corrupted("the same column twice");
 		seen = bms_add_member(seen, columns->of[i].index);

@@ -15,7 +15,6 @@
 #include "libpq/pqformat.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/identity.h"
-#include "server/catalog/node.h"
 #include "util/assert.h"
 #include "utils/inval.h"
 #include "utils/rel.h"
@@ -39,12 +38,10 @@ raft_layout_columns(Relation table, const Bitmapset *key, StringInfo out)
 {
 	TupleDesc	descriptor = RelationGetDescr(table);
 	const RaftCodec **codecs = palloc0(descriptor->natts * sizeof(RaftCodec *));
-	bool		is_portable = !raft_replicates_database();
 	int			n = 0;
 
 	for (int i = 0; i < descriptor->natts; i++)
 		n += raft_column_is_sent(TupleDescAttr(descriptor, i));
-	pq_sendint8(out, is_portable);
 	pq_sendint16(out, n);
 	for (int i = 0; i < descriptor->natts; i++)
 	{
@@ -52,10 +49,9 @@ raft_layout_columns(Relation table, const Bitmapset *key, StringInfo out)
 
 		if (!raft_column_is_sent(column))
 			continue;
-		codecs[i] = is_portable ? raft_codec_make_portable(column->atttypid) :
-			raft_codec_make(column->atttypid);
+		codecs[i] = raft_codec_make(column->atttypid);
 		raft_send_string(out, NameStr(column->attname));
-		pq_sendint32(out, raft_codec_signature(codecs[i]));
+		pq_sendint32(out, raft_codec_type(codecs[i]));
 		pq_sendint8(out, bms_is_member(column->attnum, key));
 	}
 	return codecs;

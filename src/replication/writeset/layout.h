@@ -76,8 +76,7 @@ extern const RaftLayout *raft_layout_of(Relation table);
  * "key" as those by which the receiver finds rows.
  *
  * Returns an array with the codec of each column; the element is NULL for a column that is not
- * sent.  In a group that replicates only commands, the codecs come from
- * raft_codec_make_portable().
+ * sent.
  */
 extern const RaftCodec **raft_layout_columns(Relation table, const Bitmapset *key, StringInfo out);
 

@@ -116,10 +116,13 @@ raft_get_oid_alias(RaftReader *in, Oid type, uint32 head)
 		return MyDatabaseId;
 	if (head == FORM_NAMED)
 	{
-		NameData	name;
+		uint32		size = raft_get_number(in);
+		NameData	name = {0};
 		Oid			oid;
 
-		raft_get_name(in, raft_get_number(in), &name);
+		if (size >= NAMEDATALEN)
+			raft_report_corrupted("a name that is too long");
+		memcpy(NameStr(name), raft_get_bytes(in, size), size);
 		oid = type == REGROLEOID ? get_role_oid(NameStr(name), true) :
 			get_database_oid(NameStr(name), true);
 		if (OidIsValid(oid))

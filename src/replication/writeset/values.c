@@ -16,7 +16,6 @@
 #include "access/htup_details.h"
 #include "access/toast_compression.h"
 #include "access/toast_internals.h"
-#include "catalog/pg_enum.h"
 #include "catalog/pg_type.h"
 #include "common/hashfn.h"
 #include "replication/writeset/writeset.h"
@@ -185,56 +184,6 @@ get_plain(RaftReader *in, const RaftCodec *codec, uint32 head, bool is_outermost
 	return PointerGetDatum(memcpy(palloc(size), bytes, size));
 }
 
-/* --- enums, in a portable codec --- */
-
-void
-raft_get_name(RaftReader *in, uint32 size, Name name)
-{
-	if (size >= NAMEDATALEN)
-		raft_report_corrupted("a name that is too long");
-	memset(name, 0, sizeof(NameData));
-	memcpy(NameStr(*name), raft_get_bytes(in, size), size);
-}
-
-/* Appends an enum value as its label. */
-static void
-put_enum(StringInfo out, Datum value)
-{
-	HeapTuple	tuple = SearchSysCache1(ENUMOID, value);
-	const char *label;
-
-	if (!HeapTupleIsValid(tuple))
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_BINARY_REPRESENTATION),
-				 errmsg("invalid internal value for enum: %u", DatumGetObjectId(value))));
-	label = NameStr(((Form_pg_enum) GETSTRUCT(tuple))->enumlabel);
-	raft_put_counted(out, RAFT_MARK_VALUE + (uint32) strlen(label), label, strlen(label));
-	ReleaseSysCache(tuple);
-}
-
-/*
- * Reads an enum label of "head" bytes, and returns this node's OID for it; ERROR 55R02 if there is
- * none.  Unlike enum_in(), this accepts a label that the current transaction has added.
- */
-static Datum
-get_enum(RaftReader *in, const RaftCodec *codec, uint32 head)
-{
-	NameData	label;
-	Oid			value;
-
-	raft_get_name(in, head, &label);
-	value = GetSysCacheOid2(ENUMTYPOIDNAME, Anum_pg_enum_oid, ObjectIdGetDatum(codec->type),
-							NameGetDatum(&label));
-	if (!OidIsValid(value))
-		ereport(ERROR,
-				(errcode(RAFT_ERRCODE_DIFFERS),
-				 errmsg("type %s is not defined as on the other nodes",
-						format_type_be(codec->type)),
-				 errdetail("Label \"%s\" does not exist on this node.", NameStr(label)),
-				 errhint("Alter it as on the other nodes.")));
-	return ObjectIdGetDatum(value);
-}
-
 /* --- any kind --- */
 
 void
@@ -244,9 +193,6 @@ raft_put_part(const RaftWriter *writer, const RaftCodec *codec, Datum value)
 	{
 		case RAFT_KIND_PLAIN:
 			put_plain(writer->out, codec, value, false);
-			break;
-		case RAFT_KIND_ENUM:
-			put_enum(writer->out, value);
 			break;
 		case RAFT_KIND_ARRAY:
 			raft_put_array(writer, codec, value);
@@ -286,8 +232,6 @@ get_value(RaftReader *in, const RaftCodec *codec, uint32 head)
 	{
 		case RAFT_KIND_PLAIN:
 			return get_plain(in, codec, head, false);
-		case RAFT_KIND_ENUM:
-			return get_enum(in, codec, head);
 		case RAFT_KIND_ARRAY:
 			return raft_get_array(in, codec, head);
 		case RAFT_KIND_COMPOSITE:

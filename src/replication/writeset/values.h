@@ -35,20 +35,8 @@ typedef enum RaftMark
 /* Makes the codec of a type, in the current memory context. */
 extern const RaftCodec *raft_codec_make(Oid type);
 
-/*
- * Like raft_codec_make(), for a group that replicates only commands, whose nodes have different
- * OIDs.  A portable codec identifies enum values by their labels, and the fields of a composite
- * value by their order.  Raises ERROR 0A000 for a type that contains a regclass or a similar OID
- * alias.
- */
-extern const RaftCodec *raft_codec_make_portable(Oid type);
-
-/*
- * Returns the type's signature: a number that is equal on two nodes if each can read the other's
- * values.  It is the OID of the type, or of a domain's base type.  For a codec from
- * raft_codec_make_portable(), it may instead be a hash of the type's name or structure.
- */
-extern uint32 raft_codec_signature(const RaftCodec *codec);
+/* Returns the OID of the codec's type; for a domain, that of its base type. */
+extern Oid	raft_codec_type(const RaftCodec *codec);
 
 /*
  * These return true if values of the type can contain a regrole, a regdatabase or an aclitem.

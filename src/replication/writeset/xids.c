@@ -87,7 +87,7 @@ struct RaftXids
 
 	/*
 	 * Copy of raft.applied.next_xid, which is beyond the transaction ids that earlier leaders have
-	 * committed; 0 in a group that replicates only commands.
+	 * committed.
 	 */
 	pg_atomic_uint64 floor;
 };
@@ -278,8 +278,6 @@ raft_xids_take_over(RaftGroup *group, RaftTerm term)
 
 	StartTransactionCommand();
 	raft_applied_read(&applied);
-	if (!raft_replicates_database())
-		applied.next_xid = 0;	/* only commands are replicated, so ids may go back */
 	pass_earlier_leaders(&applied);
 	CommitTransactionCommand();
 

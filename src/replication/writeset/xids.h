@@ -71,8 +71,8 @@ extern void raft_xids_follow(uint64 next);
 
 /*
  * Prepares this node to lead in a term, by making sure that pg_current_xact_id() returns higher
- * ids than on earlier leaders (unless the group replicates only commands).  The applier calls this
- * outside a transaction, before the node accepts writes.
+ * ids than on earlier leaders.  The applier calls this outside a transaction, before the node
+ * accepts writes.
  */
 extern void raft_xids_take_over(RaftGroup *group, RaftTerm term);
 

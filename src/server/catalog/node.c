@@ -42,7 +42,6 @@ enum
 	NODE_WITNESS,
 	NODE_KEPT_INDEX,
 	NODE_OVERWRITE,
-	NODE_COMMANDS_ONLY,
 	NODE_ADOPTION
 };
 
@@ -87,7 +86,6 @@ fill_row(Relation relation, HeapTuple tuple, RaftNodeRow *row)
 	row->kept_index = nulls[NODE_KEPT_INDEX] ? 0 :
 		(RaftIndex) DatumGetInt64(values[NODE_KEPT_INDEX]);
 	row->overwrite = DatumGetBool(values[NODE_OVERWRITE]);
-	row->commands_only = DatumGetBool(values[NODE_COMMANDS_ONLY]);
 	row->adoption = stage_by_name(TextDatumGetCString(values[NODE_ADOPTION]));
 	row->removed_at = nulls[NODE_REMOVED_AT] ? 0 : DatumGetTimestampTz(values[NODE_REMOVED_AT]);
 }
@@ -154,7 +152,7 @@ get_column(Relation relation, HeapTuple tuple, int column, Oid type)
 
 /*
  * Sets cached_answer (whether the database is replicated) and cached_stage from the row of
- * raft.node.  Only the three columns read here have to be as this library expects, so that ALTER
+ * raft.node.  Only the two columns read here have to be as this library expects, so that ALTER
  * EXTENSION UPDATE can still run when other columns differ.
  */
 static void
@@ -163,7 +161,6 @@ fill_cache(Relation relation, Snapshot snapshot)
 	HeapTuple	tuple = raft_first_row(relation, snapshot);
 
 	cached_answer = tuple != NULL &&
-		!DatumGetBool(get_column(relation, tuple, NODE_COMMANDS_ONLY, BOOLOID)) &&
 		!DatumGetBool(get_column(relation, tuple, NODE_WITNESS, BOOLOID));
 	cached_stage = !cached_answer ? RAFT_ADOPTION_NONE :
 		stage_by_name(TextDatumGetCString(get_column(relation, tuple, NODE_ADOPTION, TEXTOID)));
@@ -243,7 +240,6 @@ raft_node_row_insert(const RaftNodeRow *row, Datum members)
 	values[NODE_WITNESS] = BoolGetDatum(row->is_witness);
 	nulls[NODE_KEPT_INDEX] = true;
 	values[NODE_OVERWRITE] = BoolGetDatum(row->overwrite);
-	values[NODE_COMMANDS_ONLY] = BoolGetDatum(row->commands_only);
 	values[NODE_ADOPTION] = CStringGetTextDatum(stage_names[row->adoption]);
 	raft_table_insert(relation, values, nulls);
 	CacheInvalidateRelcache(relation);

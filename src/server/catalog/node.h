@@ -39,7 +39,6 @@ typedef struct RaftNodeRow
 								 * raft_recover(); 0 = all */
 	bool		overwrite;		/* joining may replace the contents of this database */
 	bool		is_witness;		/* the node stores the log, but has no data */
-	bool		commands_only;	/* the group replicates commands, but not the database */
 	RaftAdoptionStage adoption;
 	TimestampTz removed_at;		/* when the node was removed from its group; 0 = it was not */
 } RaftNodeRow;
@@ -52,8 +51,8 @@ extern bool raft_node_row_read(RaftNodeRow *row);
 
 /*
  * Returns true if this database has a node that replicates its contents, even while that node is
- * stopped.  Returns false without a node, on a witness, in a group for commands only, and during
- * pg_upgrade or the extension's own scripts.  The answer is cached.  Call this in a transaction.
+ * stopped.  Returns false without a node, on a witness, and during pg_upgrade or the extension's
+ * own scripts.  The answer is cached.  Call this in a transaction.
  */
 extern bool raft_replicates_database(void);
 

@@ -50,7 +50,6 @@ const RaftTable raft_node_table = {"node", RAFT_DELETE_NOBODY, COLUMNS(
 	{"witness", BOOLOID, false},
 	{"kept_index", INT8OID, true},
 	{"overwrite", BOOLOID, false},
-	{"commands_only", BOOLOID, false},
 	{"adoption", TEXTOID, false}
 )};
 

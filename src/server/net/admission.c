@@ -229,7 +229,7 @@ raft_admit(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admission)
 	check_caller(group, caller, admission);
 	check_not_removed(group, caller);
 	check_conninfo(caller, admission);
-	raft_node_environment_check(caller->name, text_of(&caller->intro.environment));
+	raft_environment_check(caller->name, text_of(&caller->intro.environment));
 }
 
 void

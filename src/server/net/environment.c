@@ -19,17 +19,10 @@
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
-#include "server/catalog/node.h"
 #include "server/net/environment.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/syscache.h"
-
-/*
- * Appended to the description of the database that a node sends when it opens a stream
- * (raft_node_environment()), unless the node was started with commands_only.
- */
-#define REPLICATED	"; replicated database"
 
 /* Columns of pg_database that must be equal on all members, and their names in messages. */
 static const struct
@@ -91,32 +84,6 @@ raft_environment(void)
 	appendStringInfoString(&out, ", no LZ4 support");
 #endif
 	return out.data;
-}
-
-char *
-raft_node_environment(void)
-{
-	RaftNodeRow row;
-
-	return psprintf("%s%s", raft_environment(),
-					raft_node_row_read(&row) && !row.commands_only ? REPLICATED : "");
-}
-
-void
-raft_node_environment_check(const char *name, char *environment)
-{
-	char	   *mark = strstr(environment, REPLICATED);
-
-	if ((mark != NULL) != (strstr(raft_node_environment(), REPLICATED) != NULL))
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 mark != NULL ?
-				 errmsg("Raft node \"%s\" was started without commands_only, and this one with it", name) :
-				 errmsg("Raft node \"%s\" was started with commands_only, and this one without it", name),
-				 errhint("Call raft_leave() on one of them, and start it like the other.")));
-	if (mark != NULL)
-		*mark = '\0';
-	raft_environment_check(name, environment);
 }
 
 void

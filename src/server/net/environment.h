@@ -23,12 +23,4 @@ extern char *raft_environment(void);
  */
 extern void raft_environment_check(const char *name, const char *environment);
 
-/*
- * Like raft_environment() and raft_environment_check(), but the string also says whether the node
- * was started with commands_only, on which both ends of a stream must agree.  The check modifies
- * "environment".
- */
-extern char *raft_node_environment(void);
-extern void raft_node_environment_check(const char *name, char *environment);
-
 #endif							/* RAFT_ENVIRONMENT_H */

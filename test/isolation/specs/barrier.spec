@@ -1,10 +1,13 @@
 # raft_barrier() waits until the applier has done what is committed, and the next statement sees it.  It
 # can be canceled, gives up after its timeout, and is refused where the next statement would see nothing new.
 
+setup { CREATE EXTENSION raft_pg; }
+setup { SELECT node FROM raft_start(); }
+setup { DO $$ BEGIN PERFORM raft_barrier(); END $$; }
 setup
 {
     CREATE TABLE applied (index bigint PRIMARY KEY, command text);
-    CREATE TABLE proposed (index bigint);
+    CREATE UNLOGGED TABLE proposed (index bigint);  -- or its COMMIT would wait for the applier
     CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql
         AS $$ INSERT INTO applied VALUES ($1, convert_from($2, 'UTF8')) $$;
     CREATE FUNCTION wait_until(condition text) RETURNS boolean LANGUAGE plpgsql AS $$
@@ -19,7 +22,6 @@ setup
         RETURN holds;
     END
     $$;
-    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_add_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }
@@ -27,7 +29,7 @@ teardown
 {
     DROP FUNCTION apply, wait_until;
     DROP TABLE applied, proposed;
-    SELECT raft_stop();
+    DROP EXTENSION raft_pg;
 }
 
 session proposer
@@ -56,7 +58,6 @@ step cancel
     SELECT wait_until($$EXISTS (SELECT FROM pg_stat_raft_sessions WHERE waiting_for = 'applier')$$) AS waits;
     SELECT pg_cancel_backend(pid) FROM pg_stat_raft_sessions WHERE waiting_for = 'applier';
 }
-teardown              { SELECT raft_set_apply(NULL) > 0 AS unset; }
 
 permutation lock propose commit read barrier(*) unlock_for_reader read
 permutation lock propose commit begin read barrier(*) unlock_for_reader read rollback

@@ -1,6 +1,9 @@
 # A proposal that is canceled while it waits to be applied remains in the log: the session is told
 # that the command is committed, and it is applied once.
 
+setup { CREATE EXTENSION raft_pg; }
+setup { SELECT node FROM raft_start(); }
+setup { DO $$ BEGIN PERFORM raft_barrier(); END $$; }
 setup
 {
     CREATE TABLE applied (index bigint PRIMARY KEY, command text);
@@ -17,7 +20,6 @@ setup
         RETURN false;
     END
     $$;
-    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_add_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }
@@ -25,7 +27,7 @@ teardown
 {
     DROP FUNCTION apply, wait_for_commit;
     DROP TABLE applied;
-    SELECT raft_stop();
+    DROP EXTENSION raft_pg;
 }
 
 session proposer
@@ -51,7 +53,6 @@ step wait_and_look
     SELECT raft_wait((SELECT last_index FROM raft_state()));
     SELECT command FROM applied ORDER BY index;
 }
-teardown              { SELECT raft_set_apply(NULL) > 0 AS unset; }
 
 permutation lock propose(*) cancel unlock wait_and_look
 permutation lock propose_briefly unlock wait_and_look

@@ -1,6 +1,9 @@
 # If a serializable statement has proposed a command and then fails to commit, the error must say
 # that the command is in the log, not that the statement can be retried.
 
+setup { CREATE EXTENSION raft_pg; }
+setup { SELECT node FROM raft_start(); }
+setup { DO $$ BEGIN PERFORM raft_barrier(); END $$; }
 setup
 {
     CREATE TABLE a (n bigint);
@@ -8,14 +11,13 @@ setup
     CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql
         AS 'BEGIN PERFORM pg_advisory_xact_lock(4711); RETURN NULL; END';
     CREATE TRIGGER pass AFTER INSERT ON a EXECUTE FUNCTION pass();
-    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_propose('started') > 0 AS started; }
 teardown
 {
     DROP TABLE a, b;
     DROP FUNCTION pass;
-    SELECT raft_stop();
+    DROP EXTENSION raft_pg;
 }
 
 session proposer

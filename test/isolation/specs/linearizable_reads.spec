@@ -1,10 +1,13 @@
 # With raft_pg.linearizable_reads, each statement of a client waits until the applier has done what is
 # committed, and sees it itself, however it reads.
 
+setup { CREATE EXTENSION raft_pg; }
+setup { SELECT node FROM raft_start(); }
+setup { DO $$ BEGIN PERFORM raft_barrier(); END $$; }
 setup
 {
     CREATE TABLE applied (index bigint PRIMARY KEY, command text);
-    CREATE TABLE proposed (index bigint);
+    CREATE UNLOGGED TABLE proposed (index bigint);  -- or its COMMIT would wait for the applier
     CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql
         AS $$ INSERT INTO applied VALUES ($1, convert_from($2, 'UTF8')) $$;
     CREATE FUNCTION tell(commands text) RETURNS text LANGUAGE plpgsql
@@ -21,7 +24,6 @@ setup
         RETURN holds;
     END
     $$;
-    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_add_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }
@@ -29,7 +31,7 @@ teardown
 {
     DROP FUNCTION apply, tell, wait_until;
     DROP TABLE applied, proposed;
-    SELECT raft_stop();
+    DROP EXTENSION raft_pg;
 }
 
 session proposer
@@ -70,7 +72,6 @@ step unlock_for_reader
     COMMIT;
 }
 step unlock           { COMMIT; }
-teardown              { SELECT raft_set_apply(NULL) > 0 AS unset; }
 
 permutation lock propose commit select(*) unlock_for_reader
 permutation lock propose commit execute(*) unlock_for_reader

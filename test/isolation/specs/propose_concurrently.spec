@@ -1,13 +1,15 @@
 # Concurrent sessions propose commands: each gets the index of its own command after it was applied,
 # and each command is applied once.
 
+setup { CREATE EXTENSION raft_pg; }
+setup { SELECT node FROM raft_start(); }
+setup { DO $$ BEGIN PERFORM raft_barrier(); END $$; }
 setup
 {
     CREATE TABLE applied (index bigint PRIMARY KEY, command text);
     CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql
         AS $$ INSERT INTO applied VALUES ($1, convert_from($2, 'UTF8')) $$;
     CREATE TABLE answers (command text, index bigint);
-    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_add_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }
@@ -15,7 +17,7 @@ teardown
 {
     DROP FUNCTION apply;
     DROP TABLE applied, answers;
-    SELECT raft_stop();
+    DROP EXTENSION raft_pg;
 }
 
 # The advisory lock makes both sessions start at the same time.
@@ -59,9 +61,9 @@ step hold             { SELECT pg_advisory_lock(1); }
 step let_go           { SELECT pg_advisory_unlock(1); }
 step look
 {
-    SELECT count(*) AS applied, count(DISTINCT command) AS commands, max(index) - min(index) + 1 AS range FROM applied;
+    SELECT count(*) AS applied, count(DISTINCT command) AS commands FROM applied;
+    SELECT count(*) AS logged FROM raft.log WHERE kind = 'command' AND index >= (SELECT min(index) FROM applied);
     SELECT count(*) AS answered FROM answers JOIN applied USING (index, command);
 }
-teardown              { SELECT raft_set_apply(NULL) > 0 AS unset; }
 
 permutation hold first_proposes second_proposes(first_proposes) let_go look

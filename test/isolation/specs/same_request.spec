@@ -1,6 +1,9 @@
 # Two sessions propose the same request at the same time, as after a lost connection: the command is
 # executed once, and both get its index or its error.  While it is under way, nothing is known of it.
 
+setup { CREATE EXTENSION raft_pg; }
+setup { SELECT node FROM raft_start(); }
+setup { DO $$ BEGIN PERFORM raft_barrier(); END $$; }
 setup
 {
     CREATE TABLE applied (index bigint PRIMARY KEY, command text CHECK (command <> 'forbidden'));
@@ -20,7 +23,6 @@ setup
         RETURN holds;
     END
     $$;
-    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_add_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }
@@ -28,7 +30,7 @@ teardown
 {
     DROP FUNCTION apply, wait_until;
     DROP TABLE applied, answers, request;
-    SELECT raft_stop();
+    DROP EXTENSION raft_pg;
 }
 
 # The advisory lock makes both sessions start at the same time.
@@ -72,7 +74,6 @@ step look
     SELECT command, index IN (SELECT index FROM answers) AS answered FROM applied;
     SELECT state, sqlstate FROM request, raft_request_status(id);
 }
-teardown              { SELECT raft_set_apply(NULL) > 0 AS unset; }
 
 permutation hold first_proposes second_proposes let_go look
 permutation hold first_fails second_fails let_go look

@@ -1,6 +1,9 @@
 # raft_stop() while a proposal is waiting: the proposer does not hang, is told that its command is
 # committed, and the command is applied once after the next start.
 
+setup { CREATE EXTENSION raft_pg; }
+setup { SELECT node FROM raft_start(); }
+setup { DO $$ BEGIN PERFORM raft_barrier(); END $$; }
 setup
 {
     CREATE TABLE applied (index bigint PRIMARY KEY, command text);
@@ -30,7 +33,6 @@ setup
         RETURN false;
     END
     $$;
-    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_add_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }
@@ -38,7 +40,7 @@ teardown
 {
     DROP FUNCTION apply, wait_for_commit, wait_for_waiter;
     DROP TABLE applied;
-    SELECT raft_stop();
+    DROP EXTENSION raft_pg;
 }
 
 session proposer
@@ -57,7 +59,6 @@ step start            { SELECT node FROM raft_start(); }
 step begin            { BEGIN; }
 step rollback         { ROLLBACK; }
 step look             { SELECT command FROM applied ORDER BY index; }
-teardown              { SELECT raft_set_apply(NULL) > 0 AS unset; }
 
 session stopper
 step stop_beside      { SELECT raft_stop() WHERE wait_for_commit('proposed'); }

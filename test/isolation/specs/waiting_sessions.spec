@@ -1,9 +1,12 @@
 # pg_stat_raft_sessions shows which sessions wait, each for what it waits for and at which entry.
 
+setup { CREATE EXTENSION raft_pg; }
+setup { SELECT node FROM raft_start(); }
+setup { DO $$ BEGIN PERFORM raft_barrier(); END $$; }
 setup
 {
     CREATE TABLE applied (index bigint PRIMARY KEY, command text);
-    CREATE TABLE proposed (index bigint);
+    CREATE UNLOGGED TABLE proposed (index bigint);  -- or its COMMIT would wait for the applier
     CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql
         AS $$ INSERT INTO applied VALUES ($1, convert_from($2, 'UTF8')) $$;
     CREATE VIEW waiting AS SELECT substring(application_name FROM '[^/]+$') AS session, waiting_for, w.index, w.term
@@ -20,7 +23,6 @@ setup
         RETURN holds;
     END
     $$;
-    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_add_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }
@@ -29,7 +31,7 @@ teardown
     DROP FUNCTION apply, wait_until;
     DROP VIEW waiting;
     DROP TABLE applied, proposed;
-    SELECT raft_stop();
+    DROP EXTENSION raft_pg;
 }
 
 # The advisory lock holds all sessions until the last one is there.
@@ -58,6 +60,5 @@ step let_go
     COMMIT;
 }
 step look             { SELECT count(*) AS waiting FROM waiting; }
-teardown              { SELECT raft_set_apply(NULL) > 0 AS unset; }
 
 permutation hold propose_earlier propose read wait let_go look

@@ -55,8 +55,7 @@ Test2::API::test2_stack()->top->listen(
 # Options: nodes (names of the first members), spares (names of further servers, which can join
 # later), proxy (connect the servers through RaftProxy), hosts (host names to use with the proxy:
 # {node => host}), settings ({name => value} for all servers), older (names of those that run the
-# programs in $OLD_BIN, if that is set), commands_only (the group replicates only commands; by
-# default it replicates the database, as the groups of users do), prefix (for the names of the
+# programs in $OLD_BIN, if that is set), prefix (for the names of the
 # servers' files, if a script has several clusters with the same nodes), no_observers (leave no
 # session open between two calls, because the script counts sessions or waits for their end; see
 # observe()), reuse_sessions (value() uses those sessions too, because the script's queries neither
@@ -67,7 +66,6 @@ sub new
 	my $self = bless {
 		names         => $options{nodes} // [qw(a b c)],
 		hosts         => $options{hosts} // {},
-		commands_only => $options{commands_only},
 		observers     => $options{no_observers} ? undef : {},
 		reuses        => $options{reuse_sessions},
 		nodes         => {},
@@ -222,13 +220,12 @@ sub execute
 	return;
 }
 
-# Creates the extension, and the state machine unless the group is going to replicate that.
+# Creates the extension.
 sub create_state
 {
 	my ($self, @names) = @_;
-	my $sql = 'CREATE EXTENSION raft_pg;' . ($self->{commands_only} ? $state_machine : '');
 
-	$self->execute($_, $sql) foreach @names ? @names : $self->names;
+	$self->execute($_, 'CREATE EXTENSION raft_pg') foreach @names ? @names : $self->names;
 	return;
 }
 
@@ -238,8 +235,7 @@ sub start_call
 	my ($self, $name, $members) = @_;
 
 	$members //= $self->members;
-	return "raft_start('$name', '$members'"
-	  . ($self->{commands_only} ? ', commands_only => true)' : ')');
+	return "raft_start('$name', '$members')";
 }
 
 sub start_groups
@@ -265,16 +261,11 @@ sub start
 }
 
 # Executes statements on the leader, in one transaction, and waits until all members have applied
-# them.  A group for commands only does not replicate them, so there every member executes them.
+# them.
 sub define
 {
 	my ($self, $sql) = @_;
 
-	if ($self->{commands_only})
-	{
-		$self->locally($_, $sql) foreach $self->names;
-		return 1;
-	}
 	return $self->on_leader("BEGIN; $sql; COMMIT") && $self->catch_up;
 }
 
@@ -290,11 +281,12 @@ sub locally
 # Returns psql's output, and dies after an error.
 sub secretly
 {
-	my ($self, $name, $sql) = @_;
+	my ($self, $name, $sql, $database) = @_;
 
 	$self->{secret} //=
 	  RaftPreload::compile('secret', '-isystem', `pg_config --includedir-server` =~ s/\n//r);
-	return $self->locally($name, "LOAD '$self->{secret}'; BEGIN READ WRITE; $sql; COMMIT");
+	return $self->node($name)->safe_psql($database // 'postgres',
+		"SET raft_pg.local_writes = on; LOAD '$self->{secret}'; BEGIN READ WRITE; $sql; COMMIT");
 }
 
 # Creates the table that RaftLoad fills with ordinary transactions, and makes it part of digest().
@@ -307,7 +299,7 @@ sub create_writes
 			id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, name text NOT NULL)});
 }
 
-# Commands may write it from here on; it has to exist on every node.
+# Commands may write it from here on.
 sub add_table
 {
 	my ($self, $table) = @_;
@@ -318,7 +310,7 @@ sub set_apply
 {
 	my ($self) = @_;
 
-	return 0 if !$self->{commands_only} && !$self->on_leader("BEGIN; $state_machine; COMMIT");
+	return 0 if !$self->on_leader("BEGIN; $state_machine; COMMIT");
 	return $self->add_table('public.commands')
 	  && $self->on_leader(q{SELECT raft_set_apply('public.apply_command(bigint, bytea)')});
 }

@@ -31,8 +31,7 @@ use constant {
 
 	# of the servers that RaftCluster makes
 	ENVIRONMENT => 'encoding UTF8, locale provider "c", collate "c", ctype "c"'
-	  . (PostgreSQL::Test::Utils::check_pg_config('#define USE_LZ4 1') ? '' : ', no LZ4 support')
-	  . '; replicated database' };
+	  . (PostgreSQL::Test::Utils::check_pg_config('#define USE_LZ4 1') ? '' : ', no LZ4 support') };
 
 # The names of the 64-bit words of each type's body.
 my %body = (

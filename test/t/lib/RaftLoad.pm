@@ -16,7 +16,7 @@ serial, on any server that accepts them, and records the result of each:
 
 No other command may be in the state.
 
-If the group replicates the database, there is one more client, the writer.  It finds the leader
+There is one more client, the writer.  It finds the leader
 among all servers, as an application does, and inserts rows into the table "writes" with ordinary
 transactions.  Its results are recorded and checked in the same way, with the row's id in place of
 the index.
@@ -57,7 +57,7 @@ sub start
 	my $self = bless {
 		pause     => $ENV{RAFT_LONG} ? 0.01 : 0.04,
 		statement => "SELECT raft_propose('%s'::text)",
-		writer    => $class eq __PACKAGE__ && !$options{statement} && !$cluster->{commands_only},
+		writer    => $class eq __PACKAGE__ && !$options{statement},
 		%options,
 		cluster => $cluster,
 		files   => [],

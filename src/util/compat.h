@@ -606,4 +606,11 @@ raft_clustered_table(Node *statement)
 #define raft_set_subscription_state(...)	UpdateSubscriptionRelState(__VA_ARGS__)
 #endif
 
+/* The type by which a SyscacheCallbackFunction is told its cache. */
+#if PG_VERSION_NUM >= 190000
+#define RaftSysCacheId SysCacheIdentifier
+#else
+#define RaftSysCacheId int
+#endif
+
 #endif							/* RAFT_COMPAT_H */

@@ -35,6 +35,13 @@
  */
 #define SOURCE_PATIENCE		5
 
+/*
+ * A node stops repairing itself after MAX_COPIES repairs in a row that have copied rows.  The count
+ * restarts if the node does not get stuck for CURED_AFTER_US after a repair.
+ */
+#define MAX_COPIES			5
+#define CURED_AFTER_US		USECS_PER_HOUR
+
 /* --- the applier --- */
 
 void
@@ -148,6 +155,28 @@ lengthen_pause(RaftNode *node)
 		node->repair_pause = Min(node->repair_pause * 2, LONGEST_PAUSE_US);
 }
 
+/*
+ * Returns true, and logs a warning, if so many repairs have not helped that we leave the node to
+ * the administrator.  The cause is then nothing that a snapshot replaces, and each further copy
+ * would only burden a healthy member.
+ */
+static bool
+repairs_are_exhausted(RaftNode *node)
+{
+	if (node->stuck_since >= node->repaired_at + CURED_AFTER_US)
+		node->repair_copies = 0;
+
+	/* Do not warn if the applier has merely not noticed the last snapshot yet. */
+	if (node->repair_copies >= MAX_COPIES &&
+		node->visible >= raft_snapshot_installed_index(node->group) &&
+		raft_log_throttle_due(&node->unrepaired, ""))
+		ereport(WARNING,
+				(errmsg("Raft node \"%s\" is stuck after %d repairs, and no longer repairs itself",
+						node->name, MAX_COPIES),
+				 errhint("Remove the cause that pg_stat_raft.apply_error shows, or call raft_repair().")));
+	return node->repair_copies >= MAX_COPIES;
+}
+
 void
 raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 {
@@ -156,7 +185,7 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 	char		reason[sizeof(applier.last_error) + 64];
 
 	node->source_named_at = node->now;
-	if (name == NULL || node->repair != 0 || !repair_is_due(node))
+	if (name == NULL || node->repair != 0 || repairs_are_exhausted(node) || !repair_is_due(node))
 		return;
 	raft_group_get_applier(node->group, &applier);
 	if (!snapshot_can_help(&applier))
@@ -193,6 +222,15 @@ raft_node_watch_repair(RaftNode *node)
 		raft_snapshot_cancel(node->group, node->repair);
 	if (raft_snapshot_is_finished(node->group, node->repair))
 	{
+		RaftSnapshotStatus status;
+
+		/*
+		 * Do not count an attempt that has failed before the first table.  It costs little, and
+		 * waits for something else, such as room or a source of this major version.
+		 */
+		raft_snapshot_get_status(node->group, &status);
+		if (status.attempt == node->repair && status.phase >= RAFT_SNAPSHOT_COPYING)
+			node->repair_copies++;
 		node->repair = 0;
 		node->repaired_at = node->now;
 	}

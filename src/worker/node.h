@@ -220,6 +220,8 @@ typedef struct RaftNode
 	RaftTime	source_named_at;	/* when the core last named a source for a snapshot */
 	RaftTime	repaired_at;	/* when the last repair of this node by a Raft snapshot ended */
 	RaftTime	repair_pause;	/* minimum time between repairs of this node by a Raft snapshot */
+	int			repair_copies;	/* number of repairs in a row that have copied rows */
+	RaftLogThrottle unrepaired; /* limits the warning that there will be no more repairs */
 	RaftTime	alone_since;	/* on the leader: since when no other member could take over; 0 =
 								 * one could */
 	RaftLogThrottle alone;
@@ -591,7 +593,8 @@ extern void raft_node_watch_applier(RaftNode *node);
 /*
  * Requests a Raft snapshot from member "source", which has applied the entry at "index" that this
  * node cannot apply.  Does nothing if such a repair is running, if raft_pg.repair_delay or the
- * pause after the last repair has not passed, or if the applier fails because the disk is full.
+ * pause after the last repair has not passed, if the applier fails because the disk is full, or if
+ * several repairs in a row have not helped.
  */
 extern void raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index);
 

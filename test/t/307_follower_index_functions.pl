@@ -155,6 +155,14 @@ $stranger->query($_)
 is(run("SET LOCAL lock_timeout = '1s'; INSERT INTO visit VALUES (2, $midnight)"),
 	'', "a writer does not wait for the locks of another session's temporary function");
 $stranger->query('ROLLBACK; DISCARD TEMP');
+$stranger->value($_)
+  foreach 'CREATE SCHEMA apart CREATE TABLE locked ()',
+  'CREATE FUNCTION apart.to_char() RETURNS bigint RETURN (SELECT count(*) FROM apart.locked)',
+  'BEGIN; LOCK apart.locked';
+reconnect;
+is(run("BEGIN; SET LOCAL lock_timeout = '1s'; INSERT INTO visit VALUES (3, $midnight)", 'COMMIT'),
+	'', 'a writer does not wait for the tables of an unrelated function with the same name');
+$stranger->query('ROLLBACK; DROP SCHEMA apart CASCADE');
 $stranger->close;
 
 # The calls without arguments are folded, in the index and in the plan of the outer function.

@@ -240,7 +240,7 @@ check_stored(Applier *applier, RaftIndex index)
 static void
 load_state(Applier *applier)
 {
-	uint64		installed_before = applier->n_installed;
+	uint64		installed_before = applier->status.n_installed;
 	RaftApplied applied;
 	RaftIndex	stored;
 	RaftIndex	upper_bound;
@@ -248,7 +248,7 @@ load_state(Applier *applier)
 	/*
 	 * Remember how many Raft snapshots were installed, so that is_replaced() notices the next one.
 	 */
-	applier->n_installed = raft_snapshot_count(applier->group);
+	applier->status.n_installed = raft_snapshot_count(applier->group);
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
 
@@ -276,10 +276,10 @@ load_state(Applier *applier)
 	 * those without statistics if the applier has just started. ANALYZE runs user-defined functions
 	 * as the table's owner, so ask only if autovacuum, which runs them too, is enabled.
 	 */
-	if ((applier->n_installed != installed_before || applier->reader == NULL) &&
+	if ((applier->status.n_installed != installed_before || applier->reader == NULL) &&
 		autovacuum_start_daemon)
-		raft_statistics_note_sweep(applier->n_installed != installed_before ? RAFT_SWEEP_ALL :
-								   RAFT_SWEEP_LACKING);
+		raft_statistics_note_sweep(applier->status.n_installed != installed_before ?
+								   RAFT_SWEEP_ALL : RAFT_SWEEP_LACKING);
 
 	/*
 	 * The position that we have read may stem from another process's asynchronous commit.  Make it
@@ -312,7 +312,7 @@ load_state(Applier *applier)
 	MemoryContextSwitchTo(TopMemoryContext);
 	MemoryContextReset(applier->batch_context);
 	applier->stored = applied.index;
-	if (applied.index > applier->applied)
+	if (applied.index > Max(applier->applied, raft_group_visible(applier->group)))
 		raft_pause_missed(applier->group, applied.index);
 	applier->applied = Max(applier->applied, applied.index);
 	if (applier->applied == applier->stored)
@@ -459,12 +459,20 @@ read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 
 /*
  * Applies some or all of the batch's entries, starting with the first, and reports the results to
- * waiting sessions. Exits the process if an entry has changed this node's OIDs after pg_upgrade.
+ * waiting sessions. Exits the process if its caches are outdated beyond what PostgreSQL refreshes.
  */
 static void
 apply_batch(Applier *applier, RaftBatch *batch)
 {
 	raft_assert(batch->first == applier->applied + 1);
+
+	/*
+	 * Leave the entries to a new process if an operator class has changed.  Do not do that between
+	 * retries, since the failing entry itself may change one at each attempt.
+	 */
+	if (raft_worker_has_stale_caches() && applier->backoff_ms == 0)
+		raft_applier_restart(applier);
+
 	/* After an error, apply one commit group at a time, to find the entry that causes the error. */
 	if (applier->applied < applier->alone_until)
 		batch->n = raft_batch_first_group(batch);
@@ -478,7 +486,7 @@ apply_batch(Applier *applier, RaftBatch *batch)
 	raft_batch_committed(batch, applier->group);
 	publish_batch(applier, batch);
 	if (raft_alignment_has_renumbered())
-		proc_exit(0);			/* cached OIDs are outdated; the launcher starts a new applier */
+		raft_applier_restart(applier);	/* cached OIDs are outdated */
 	raft_parallel_note(applier->group, batch);
 }
 
@@ -518,7 +526,7 @@ suspend(Applier *applier)
 static bool
 is_replaced(const Applier *applier)
 {
-	return applier->n_installed != raft_snapshot_count(applier->group);
+	return applier->status.n_installed != raft_snapshot_count(applier->group);
 }
 
 /*
@@ -727,10 +735,7 @@ applier_body(void *arg)
 
 	applier = MemoryContextAllocZero(TopMemoryContext, sizeof(Applier));
 	applier->group = attach_to_group(MyDatabaseId);
-
-	/* Start from the pg_stat_raft counters that the previous applier process has left. */
-	raft_group_get_applier(applier->group, &applier->status);
-	applier->status.error_index = 0;
+	raft_retry_inherit(applier);
 	applier->decisions = raft_decisions_create(TopMemoryContext);
 	applier->batch_context = AllocSetContextCreate(TopMemoryContext, "raft_pg batch",
 												   ALLOCSET_DEFAULT_SIZES);

@@ -10,7 +10,6 @@
 
 #include "replication/apply/apply.h"
 #include "replication/order/order_shmem.h"
-#include "util/log_throttle.h"
 
 /* An asynchronous commit of the applier whose commit record may not be flushed yet. */
 typedef struct UnflushedCommit
@@ -32,8 +31,6 @@ typedef struct Applier
 								 * again */
 	RaftTerm	skipped_in;		/* last term in which prepare_fence() has skipped the sequence
 								 * values and OIDs that earlier leaders may have used */
-	uint64		n_installed;	/* number of Raft snapshots that had been installed when
-								 * load_state() last ran */
 	MemoryContext batch_context;
 	RaftApplyState state;
 
@@ -70,15 +67,26 @@ typedef struct Applier
 	RaftTime	retry_at;
 	RaftTime	statistics_at;	/* when to force a flush that pgstat_report_stat() has postponed; 0
 								 * = none is postponed */
-	RaftLogThrottle error_log;	/* limits how often a repeated error is written to the server log */
 	RaftApplierStatus status;	/* counters and last error, as shown in pg_stat_raft */
 } Applier;
 
 /*
+ * Exits, and has the launcher start a new applier without delay.  This is the only way to discard
+ * what PostgreSQL keeps for the life of a process, such as operator classes and loaded libraries.
+ */
+pg_noreturn extern void raft_applier_restart(Applier *applier);
+
+/*
+ * Takes over the counters of the previous applier process.  If that process has left an error,
+ * schedules the next attempt, and keeps showing the error until an attempt succeeds.
+ */
+extern void raft_retry_inherit(Applier *applier);
+
+/*
  * Handles any ERROR that reaches the applier's main loop: writes it to the server log unless it is
  * a recent repetition, rolls back, stops the parallel applier, shows the error in pg_stat_raft, and
- * sets the time of the next attempt. Exits instead if the worker was asked to end. Call this in a
- * PG_CATCH block.
+ * sets the time of the next attempt. Exits if the worker was asked to end, or if a new process is
+ * to make that attempt. Call this in a PG_CATCH block.
  */
 extern void raft_retry_schedule(Applier *applier);
 

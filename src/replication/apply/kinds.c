@@ -12,10 +12,26 @@
 #include "replication/apply/kinds.h"
 
 #include "command/execute/scope.h"
+#include "miscadmin.h"
 #include "replication/apply/alignment.h"
 #include "replication/apply/pause.h"
+#include "replication/ddl/unlogged_tables.h"
 #include "server/catalog/applied.h"
 #include "util/injection_point.h"
+
+/*
+ * Applies the first entry of a term.  Unless this node is that term's leader, empties the unlogged
+ * tables: the leader may change its own without ever appending a transaction.
+ */
+static void
+execute_noop(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	raft_chunks_track(run, index, item);
+	if (raft_group_role(group) != RAFT_LEADER || raft_group_term(group) != item->entry.term)
+		raft_unlogged_reset_all();
+}
 
 /*
  * Applies an entry of raft_set_apply(). Its data is the name of the new apply function; empty data
@@ -87,7 +103,7 @@ refuse_unknown(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 
 static const RaftKind kinds[] = {
 	/* the columns are the fields of RaftKind: kind, prepare, execute, committed */
-	{RAFT_ENTRY_NOOP, NULL, raft_chunks_track, NULL},
+	{RAFT_ENTRY_NOOP, NULL, execute_noop, NULL},
 	{RAFT_ENTRY_CONFIG, NULL, execute_config, NULL},
 	{RAFT_ENTRY_COMMAND, raft_skip_prepare, raft_command_execute, NULL},
 	{RAFT_ENTRY_REQUEST, raft_request_prepare, raft_request_execute, NULL},

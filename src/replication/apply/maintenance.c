@@ -101,6 +101,8 @@ maintenance_body(void *arg)
 		else if (raft_group_maintenance_wanted(group) == wanted)
 			(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, timeout,
 							 raft_wait_event("RaftMaintenanceRetry"));
+		if (timeout > 0 && raft_worker_has_stale_caches())
+			break;				/* leave the retry to a new process */
 	}
 	proc_exit(0);
 }

@@ -16,6 +16,7 @@
 #include "replication/apply/parallel.h"
 #include "replication/order/apply_state.h"
 #include "server/group/workers.h"
+#include "storage/ipc.h"
 #include "util/injection_point.h"
 #include "utils/timestamp.h"
 
@@ -53,6 +54,25 @@ find_culprit(Applier *applier)
 }
 
 void
+raft_applier_restart(Applier *applier)
+{
+	applier->status.restarts++;
+	raft_group_set_applier(applier->group, &applier->status);
+	proc_exit(0);
+}
+
+void
+raft_retry_inherit(Applier *applier)
+{
+	raft_group_get_applier(applier->group, &applier->status);
+	if (applier->status.last_error_time == 0)
+		return;
+	applier->alone_until = applier->status.error_index;
+	applier->backoff_ms = 2 * MIN_BACKOFF_MS;
+	applier->retry_at = raft_deadline_in(applier->backoff_ms);
+}
+
+void
 raft_retry_schedule(Applier *applier)
 {
 	ErrorData  *error;
@@ -64,7 +84,7 @@ raft_retry_schedule(Applier *applier)
 	culprit = find_culprit(applier);
 	MemoryContextSwitchTo(applier->batch_context);
 	error = CopyErrorData();
-	if (raft_log_throttle_due(&applier->error_log, error->message ? error->message : ""))
+	if (raft_log_throttle_due(&applier->status.error_log, error->message ? error->message : ""))
 		EmitErrorReport();
 	FlushErrorState();
 	raft_session_abort();
@@ -84,7 +104,10 @@ raft_retry_schedule(Applier *applier)
 	applier->status.error_index = culprit;
 	raft_copy_text(applier->status.last_error, sizeof(applier->status.last_error), error->message);
 	raft_group_set_applier(applier->group, &applier->status);
-	raft_applying_failed(applier->group);
+
+	/* The cause may be an outdated cache.  Rule that out before the node counts as stuck. */
+	if (raft_applying_failed(applier->group))
+		raft_applier_restart(applier);
 
 	/* Wake any session in raft_skip(), which watches whether the applier fails. */
 	ConditionVariableBroadcast(&applier->group->applied_cv);
@@ -99,7 +122,7 @@ raft_retry_at_exit(int code, Datum arg)
 	Applier    *applier = (Applier *) DatumGetPointer(arg);
 
 	if (applier->batch != NULL)
-		raft_applying_failed(applier->group);
+		(void) raft_applying_failed(applier->group);
 }
 
 void
@@ -107,7 +130,7 @@ raft_retry_end(Applier *applier)
 {
 	applier->backoff_ms = 0;
 	raft_applying_resumed(applier->group);
-	if (raft_log_throttle_end(&applier->error_log))
+	if (raft_log_throttle_end(&applier->status.error_log))
 		ereport(LOG, (errmsg("Raft applier resumed after entry %llu",
 							 (unsigned long long) applier->applied)));
 	applier->status.last_error[0] = '\0';

@@ -28,6 +28,7 @@
 #include "replication/catalog/temporary_objects.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/writeset/decode.h"
+#include "server/catalog/skips.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "util/dependents.h"
@@ -281,10 +282,13 @@ insert_rows(RaftCatalogApply *state)
 }
 
 /*
- * Raises an ERROR if a new row of pg_depend refers to an object that this node does not have.
- * That can happen if this node has diverged, or if raft_skip() has skipped the transaction that
- * created the object.  We must not go on, because PostgreSQL trusts that the objects in pg_depend
- * exist.  Objects in catalogs that are not replicated are not checked.
+ * Raises an ERROR if a new row of pg_depend refers to an object that this node does not have,
+ * perhaps because raft_skip() has skipped the transaction that created the object.  We must not go
+ * on, because PostgreSQL trusts that the objects in pg_depend exist.  Objects in catalogs that are
+ * not replicated are not checked.
+ *
+ * If nothing was ever skipped, we accept the row, since the leader may lack the object too: older
+ * minor releases let one session drop an object while another creates one that depends on it.
  */
 static void
 check_dependency(const RaftRow *row)
@@ -294,7 +298,7 @@ check_dependency(const RaftRow *row)
 
 	if (catalog != NULL && catalog->has_objects &&
 		raft_catalog_rows(catalog->oid, catalog->index, 1, dependency->refobjid,
-						  SnapshotSelf) == NIL)
+						  SnapshotSelf) == NIL && raft_skips_last_decision() != 0)
 		raft_catalog_report_difference(catalog->name,
 									   psprintf("The row with OID %u is missing, and a new object depends on it.",
 												dependency->refobjid));

@@ -16,6 +16,7 @@
 
 #include "access/relation.h"
 #include "access/table.h"
+#include "access/toast_internals.h"
 #include "access/xact.h"
 #include "catalog/heap.h"
 #include "catalog/indexing.h"
@@ -369,6 +370,37 @@ note_inserted(RaftStore *store, const RaftRow *row)
 	}
 }
 
+/*
+ * Compresses the values of a row that is too large for a catalog without a TOAST table, each by
+ * the method that suits it best, and returns the row.  heap_insert() would try only this server's
+ * default_toast_compression, but the row may have fit only under that of the leader's session.
+ */
+static HeapTuple
+compress_to_fit(Relation relation, const RaftCatalog *catalog, HeapTuple row)
+{
+#ifdef USE_LZ4
+	for (int i = 0; i < catalog->descriptor->natts && row->t_len > MaxHeapTupleSize; i++)
+	{
+		bool		isnull;
+		Datum		value = raft_row_value(catalog, row, i + 1, &isnull);
+		Datum		pglz;
+		Datum		lz4;
+
+		if (isnull || OidIsValid(relation->rd_rel->reltoastrelid) ||
+			TupleDescAttr(catalog->descriptor, i)->attstorage != TYPSTORAGE_EXTENDED ||
+			VARATT_IS_EXTENDED(DatumGetPointer(value)))
+			continue;
+		pglz = toast_compress_datum(value, TOAST_PGLZ_COMPRESSION);
+		lz4 = toast_compress_datum(value, TOAST_LZ4_COMPRESSION);
+		value = pglz != 0 ? pglz : value;
+		if (lz4 != 0 && VARSIZE(DatumGetPointer(lz4)) < VARSIZE(DatumGetPointer(value)))
+			value = lz4;
+		row = raft_row_replace(catalog, row, i + 1, value);
+	}
+#endif
+	return row;
+}
+
 void
 raft_store_insert(RaftStore *store, const RaftRow *sent)
 {
@@ -377,6 +409,7 @@ raft_store_insert(RaftStore *store, const RaftRow *sent)
 
 	switch_catalog(store, row.catalog);
 	complete(store, &row);
+	row.tuple = compress_to_fit(store->catalog, row.catalog, row.tuple);
 	CatalogTupleInsertWithInfo(store->catalog, row.tuple, store->indexes);
 	note_inserted(store, &row);
 	MemoryContextSwitchTo(context);
@@ -407,15 +440,18 @@ update_locked(Oid catalog, HeapTuple row)
 /*
  * Updates an inserted row so that its constants have the bytes that are valid on this node (see
  * constants.c).  This must wait until all new rows are visible, because it needs the definitions
- * of the constants' types.
+ * of the constants' types.  We look the row up again, since raft_attribute_versions_finish() may
+ * have updated it.
  */
 static void
 rebuild_constants(RaftRow *row)
 {
 	Relation	relation = table_open(row->catalog->oid, RowExclusiveLock);
-	HeapTuple	rebuilt = raft_constants_receive(&row->constants, row->catalog, row->tuple);
+	HeapTuple	current = linitial(raft_catalog_find(row->catalog, row->tuple, NULL));
+	HeapTuple	rebuilt = raft_constants_receive(&row->constants, row->catalog, current);
 
-	rebuilt->t_self = row->tuple->t_self;
+	rebuilt = compress_to_fit(relation, row->catalog, rebuilt);
+	rebuilt->t_self = current->t_self;
 	LockTuple(relation, &rebuilt->t_self, InplaceUpdateTupleLock);
 	table_close(relation, NoLock);
 	update_locked(row->catalog->oid, rebuilt);

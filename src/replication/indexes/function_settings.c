@@ -24,6 +24,7 @@
 #include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
+#include "nodes/nodeFuncs.h"
 #include "parser/scansup.h"
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
@@ -138,19 +139,48 @@ scan_source(RaftIndexNeeds *needs, List *functions, const char *source)
 	return functions;
 }
 
-/* Returns the source text of a function, or an empty string if it has just been dropped. */
-static char *
-source_of(Oid function)
+/* Tree walker that appends all function calls (FuncExpr) to the List that "calls" points to. */
+static bool
+collect_calls(Node *node, void *calls)
+{
+	if (node != NULL && IsA(node, Query))
+		return query_tree_walker((Query *) node, collect_calls, calls, 0);
+	if (node != NULL && IsA(node, FuncExpr))
+		*(List **) calls = lappend(*(List **) calls, node);
+	return expression_tree_walker(node, collect_calls, calls);
+}
+
+/*
+ * Does what scan_source() does, for the function with this OID, unless it has just been dropped.
+ *
+ * An SQL-standard body is stored as a tree.  We must not deparse it: pg_get_function_sqlbody()
+ * locks the tables that it reads, and the function may be an unrelated one of any role.
+ */
+static List *
+scan_function(RaftIndexNeeds *needs, List *functions, Oid function)
 {
 	HeapTuple	tuple = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
-	bool		isnull;
+	List	   *calls = NIL;
+	Datum		body;
 
 	if (!HeapTupleIsValid(tuple))
-		return "";
-	return TextDatumGetCString(heap_attisnull(tuple, Anum_pg_proc_prosqlbody, NULL) ?
-							   SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_prosrc, &isnull) :
-							   DirectFunctionCall1(pg_get_function_sqlbody,
-												   ObjectIdGetDatum(function)));
+		return functions;
+	if ((body = raft_catalog_value(ProcedureRelationId, tuple, Anum_pg_proc_prosqlbody)) != 0)
+		(void) collect_calls(stringToNode(TextDatumGetCString(body)), &calls);
+	foreach_node(FuncExpr, call, calls)
+	{
+		if (call->funcid >= FirstNormalObjectId)
+			functions = list_append_unique_oid(functions, call->funcid);
+		if (call->funcid == F_CURRENT_SETTING_TEXT || call->funcid == F_CURRENT_SETTING_TEXT_BOOL)
+		{
+			const Const *name = linitial(call->args);
+
+			add_argument(needs, !IsA(name, Const) || name->constisnull ? "" :
+						 psprintf("'%s')", TextDatumGetCString(name->constvalue)));
+		}
+	}
+	body = raft_catalog_value(ProcedureRelationId, tuple, Anum_pg_proc_prosrc);
+	return scan_source(needs, functions, TextDatumGetCString(body));
 }
 
 /*
@@ -191,7 +221,7 @@ raft_index_needs_add(RaftIndexNeeds *needs, Oid index)
 		uses_formats(index, Anum_pg_index_indpred);
 
 	for (int i = 0; i < list_length(functions); i++)
-		functions = scan_source(needs, functions, source_of(list_nth_oid(functions, i)));
+		functions = scan_function(needs, functions, list_nth_oid(functions, i));
 	needs->path |= path;
 	needs->formats |= formatted;
 	needs->calls_functions |= calls;

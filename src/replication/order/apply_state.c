@@ -133,7 +133,7 @@ raft_applying_end(RaftGroup *group)
  * Counts a failed attempt to apply the next entry.  The count is kept in shared memory, because
  * each attempt may terminate the applier process.
  */
-void
+bool
 raft_applying_failed(RaftGroup *group)
 {
 	RaftIndex	index = raft_group_visible(group) + 1;
@@ -146,6 +146,7 @@ raft_applying_failed(RaftGroup *group)
 	}
 	if (pg_atomic_add_fetch_u32(&group->applying->failed_attempts, 1) == STUCK_ATTEMPTS)
 		raft_group_wake_node(group);
+	return pg_atomic_read_u32(&group->applying->failed_attempts) == STUCK_ATTEMPTS - 1;
 }
 
 void

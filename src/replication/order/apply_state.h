@@ -53,9 +53,9 @@ extern void raft_applying_end(RaftGroup *group);
 /*
  * Counts a failure of the applier at the next entry to apply. After STUCK_ATTEMPTS consecutive
  * failures at the same entry, raft_applying_is_stuck() begins to return true, and this wakes the
- * node worker to notice that.
+ * node worker to notice that. Returns true if exactly one attempt is left until then.
  */
-extern void raft_applying_failed(RaftGroup *group);
+extern bool raft_applying_failed(RaftGroup *group);
 
 /*
  * Resets the applier's count of consecutive failures. Wakes the node worker if the count had

@@ -212,15 +212,14 @@ raft_uncaptured_follow_file(Oid holder, Oid table)
 /* --- the comparison --- */
 
 /*
- * Returns true if we do not look for uncaptured writes in this process: in our workers, in
- * autovacuum, during pg_upgrade or process exit, and without a database.  What such a process
- * writes is not meant to be replicated.
+ * Returns true if we do not look for uncaptured writes in this process: in our workers, during
+ * pg_upgrade or process exit, and without a database.  What such a process writes is not meant to
+ * be replicated.  Autovacuum is not exempt, because ANALYZE calls users' functions.
  */
 static bool
 is_exempt(void)
 {
-	return raft_is_worker() || !OidIsValid(MyDatabaseId) || IsBinaryUpgrade ||
-		MyBackendType == B_AUTOVAC_WORKER || proc_exit_inprogress;
+	return raft_is_worker() || !OidIsValid(MyDatabaseId) || IsBinaryUpgrade || proc_exit_inprogress;
 }
 
 /*

@@ -43,7 +43,7 @@ extern bool raft_relation_is_written(Oid relation);
 /*
  * Returns the OIDs of the system catalogs that the transaction has written.  Returns NIL if the
  * database is not replicated, in parallel mode, or if this process's writes are exempt, like those
- * of our workers and of autovacuum.  Call this outside any subtransaction.
+ * of our workers.  Call this outside any subtransaction.
  */
 extern List *raft_uncaptured_catalogs(void);
 
@@ -89,7 +89,7 @@ extern void raft_uncaptured_at_statement(bool may_write);
  * large objects, may write rows that no trigger captures.  So before it runs, we prepare to detect
  * such rows, as raft_uncaptured_at_statement() does before a statement.  Raises ERROR 55000 for the
  * TRUNCATE of a replicated table that has lost its capture triggers, unless writes are local or the
- * table's file is new in this transaction.  Does nothing in our workers, in autovacuum, and during
+ * table's file is new in this transaction.  Does nothing in our workers, and during
  * pg_upgrade or process exit.
  */
 extern void raft_uncaptured_object_access(ObjectAccessType access, Oid object_id);

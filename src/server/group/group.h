@@ -25,6 +25,7 @@
 #include "storage/proc.h"
 #include "storage/spin.h"
 #include "server/catalog/node.h"
+#include "util/log_throttle.h"
 
 /*
  * The member that keeps the log's oldest entries from being dropped, because it still lacks them.
@@ -119,7 +120,7 @@ typedef struct RaftGroupConfig
 	uint8		data[RAFT_MAX_CONFIG_BYTES];
 } RaftGroupConfig;
 
-/* What the applier publishes. */
+/* What the applier publishes.  A new applier process continues from these values. */
 typedef struct RaftApplierStatus
 {
 	RaftIndex	visible;		/* RaftGroup.visible, filled in by raft_group_get_applier() */
@@ -134,6 +135,10 @@ typedef struct RaftApplierStatus
 	TimestampTz last_error_time;	/* when last_error occurred; 0 = there is none */
 	RaftIndex	error_index;	/* the entry that cannot be applied; 0 = none in particular */
 	char		last_error[256];	/* the transient error that stops the applier */
+	RaftLogThrottle error_log;	/* limits how often a repeated error is written to the server log */
+	uint32		restarts;		/* number of calls of raft_applier_restart() */
+	uint64		n_installed;	/* number of Raft snapshots that had been installed when the
+								 * applier last read raft.applied */
 } RaftApplierStatus;
 
 /* Counters of the replicated transactions of this node's sessions.  Protected by order_lock. */

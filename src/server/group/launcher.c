@@ -65,8 +65,7 @@ typedef struct WorkerInfo
 	RaftTime	slot_wanted;	/* since when the worker waits for a background worker slot; 0 = it
 								 * does not wait */
 	RaftLogThrottle no_slot;	/* limits the warning about missing worker slots */
-	uint32		done;			/* notifier and maintenance worker only: count_done() when the
-								 * worker was started */
+	uint32		done;			/* count_done() when the worker was started */
 	bool		crash_delay_set;	/* node worker only: the delay after server crashes is already
 									 * set for the next start */
 } WorkerInfo;
@@ -196,11 +195,16 @@ is_optional(RaftWorkerKind kind)
 
 /*
  * Returns a counter that changes whenever the notifier or the maintenance worker, as "kind" says,
- * has completed requested work.
+ * has completed requested work, or the applier has asked to be restarted.
  */
 static uint32
 count_done(RaftGroup *group, RaftWorkerKind kind)
 {
+	RaftApplierStatus applier;
+
+	raft_group_get_applier(group, &applier);
+	if (kind == RAFT_WORKER_APPLIER)
+		return applier.restarts;
 	return kind == RAFT_WORKER_NOTIFIER ? raft_group_role_changes_notified(group) :
 		raft_group_maintenance_made(group);
 }
@@ -229,8 +233,8 @@ worker_is_alive(WorkerInfo *info, RaftGroup *group, RaftWorkerKind kind, RaftTim
 	info->delay_ms = (info->delay_ms == 0) ? FIRST_DELAY_MS
 		: Min(info->delay_ms * 2, LONGEST_DELAY_MS);
 	info->not_before = raft_deadline_in(info->delay_ms);
-	if (is_optional(kind) && count_done(group, kind) != info->done)
-		info->delay_ms = info->not_before = 0;	/* it finished its work, so this was no failure */
+	if ((is_optional(kind) || kind == RAFT_WORKER_APPLIER) && count_done(group, kind) != info->done)
+		info->delay_ms = info->not_before = 0;	/* this exit was no failure */
 	return false;
 }
 

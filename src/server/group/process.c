@@ -26,12 +26,17 @@
 #include "storage/sinval.h"
 #include "util/forced_settings.h"
 #include "util/pg_private.h"
+#include "utils/inval.h"
+#include "utils/syscache.h"
 
 /* Bytes of stack that a worker may use beyond max_stack_depth: see widen_stack(). */
 #define STACK_MARGIN	(64 * 1024)
 
 /* The exit code with which this worker ends after SIGTERM. */
 static int	quiet_exit_code = 0;
+
+/* The result of raft_worker_has_stale_caches(). */
+static bool has_stale_caches = false;
 
 /* Handles SIGTERM: asks the main loop to exit, and cancels whatever is running. */
 static void
@@ -64,6 +69,24 @@ raft_handle_interrupts(void)
 	}
 	if (catchupInterruptPending)
 		ProcessCatchupInterrupt();
+}
+
+/*
+ * Syscache callback that notes a change of pg_amproc.
+ *
+ * A hash value of 0 means only that invalidations were lost, as after any large DDL.  The applier
+ * ignores that, because it is replaced anyway if it fails (apply/retry.c).
+ */
+static void
+note_support_function(Datum arg, RaftSysCacheId cache, uint32 hash)
+{
+	has_stale_caches |= hash != 0 || !raft_is_applier();
+}
+
+bool
+raft_worker_has_stale_caches(void)
+{
+	return has_stale_caches;
 }
 
 /*
@@ -123,6 +146,7 @@ raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg
 	PG_TRY();
 	{
 		connect_worker(database);
+		CacheRegisterSyscacheCallback(AMPROCNUM, note_support_function, (Datum) 0);
 		body(arg);
 	}
 	PG_CATCH();

@@ -66,6 +66,13 @@ extern void raft_crashloop_enter(Oid database);
 extern void raft_worker_end_if_asked(void);
 
 /*
+ * Returns true if the support functions of an operator class may have changed since this worker
+ * started, as by ALTER EXTENSION UPDATE.  LookupOpclassInfo() never refreshes its cache, so a
+ * worker that opens users' indexes should then exit.
+ */
+extern bool raft_worker_has_stale_caches(void);
+
+/*
  * Handles interrupts, reloads the configuration after SIGHUP, and catches up with the queue of
  * invalidation messages, for which other processes may be waiting.  For the main loops of workers.
  */

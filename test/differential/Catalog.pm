@@ -136,7 +136,7 @@ sub relation
 {
 	my ($kinds, $persistences) = @_;
 	my @all = grep {
-			 $_->{bare} !~ /^(h|journal$)/
+			 $_->{bare} !~ /^(h|slow_|journal$)/
 		  && index($kinds,                $_->{kind}) >= 0
 		  && index($persistences // 'pu', $_->{persistence}) >= 0
 	} objects('relation');

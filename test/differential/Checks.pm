@@ -21,6 +21,7 @@ use warnings;
 use Encode qw(decode);
 use RaftCatalogs;
 use RaftDump;
+use RaftIndexes;
 use Time::HiRes qw(time);
 
 sub finding
@@ -221,6 +222,18 @@ sub catalogs
 		@names ? @names : $servers->followers);
 
 	found(catalogs => 'they differ within the group', split /\n/, $difference) if $difference;
+	return;
+}
+
+# Does amcheck find every row in every index?  Errors outside class XX come from the script's own
+# functions and types, as on a plain server.  The options are those of RaftIndexes::damage().
+sub indexes
+{
+	my ($servers, %options) = @_;
+	my @damage = grep { !/^\w+: [0-9P]\w{4} / } split /\n(?=\w+: )/,
+	  RaftIndexes::damage($servers->cluster, %options);
+
+	found(indexes => 'amcheck finds damage', @damage) if @damage;
 	return;
 }
 

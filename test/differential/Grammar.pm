@@ -28,6 +28,7 @@ use Choice;
 use Expressions;
 use Functions;
 use Objects;
+use RaftIndexes;
 use Tables;
 use Values;
 
@@ -184,6 +185,14 @@ sub block
 	return run(chance(90) ? 'COMMIT' : 'ROLLBACK');
 }
 
+# A statement that followers repeat in the background.
+sub maintenance
+{
+	need(allowed('maintenance'));
+	return pick('VACUUM', 'VACUUM FREEZE ANALYZE', 'REINDEX TABLE', 'REINDEX TABLE CONCURRENTLY') . ' '
+	  . table()->{name};
+}
+
 # What cannot be in a transaction block, or must not be rolled back.
 sub outside_blocks
 {
@@ -233,6 +242,7 @@ sub event
 	my $event = pick(qw(transfer transfer transfer repair repair join crash crash));
 
 	return if !allowed($event);
+	run($_) foreach attempt(\&maintenance);
 	if ($event eq 'crash')
 	{
 		my $number = between(0, 2);
@@ -247,6 +257,20 @@ sub event
 	return;
 }
 
+# While the followers build indexes slowly, the leader changes or a member crashes, and rows change.
+sub slow_builds
+{
+	my ($seed) = @_;
+	my $event = ('crash 0', 'transfer 1 at once', 'crash 1', 'transfer 2 at once')[ $seed % 4 ];
+
+	run($_) foreach 'RESET SESSION AUTHORIZATION', @RaftIndexes::create;
+	run("-- $event") if allowed($event =~ s/ .*//r);
+	begin_session();
+	run($_) foreach attempt(\&change), '-- await the builder', $RaftIndexes::update;
+	run($_) foreach attempt(\&maintenance), '-- compare', $RaftIndexes::drop;
+	return;
+}
+
 # The lines of one transaction of a racing session.
 sub racing_transaction
 {
@@ -255,6 +279,7 @@ sub racing_transaction
 	return one_of(
 		4 => $either,
 		4 => sub { ('BEGIN', $either->(), $either->(), 'COMMIT') },
+		2 => \&maintenance,
 		1 => \&outside_blocks);
 }
 
@@ -303,6 +328,8 @@ sub random_script
 		$Trial::counts{transactions}++;
 		run('-- compare') if $n % 20 == 0 && $n < $options{transactions};    # Trial does at the end
 		event()           if chance(3);
+		slow_builds($options{seed})
+		  if $n == 1 + 7 * $options{seed} % $options{transactions} && allowed('slow builds');
 	}
 	run("-- $_") foreach @{ $options{events} // [] };
 	race() if allowed('race');

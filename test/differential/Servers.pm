@@ -14,6 +14,7 @@ use warnings;
 
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftIndexes;
 use Time::HiRes qw(time);
 
 # Scripts change the database's settings.  These sessions must not notice.
@@ -31,9 +32,7 @@ sub new
 	my $cluster = RaftCluster->new(
 		spares   => ['plain'],
 		settings => {
-
-			# what happens in the background would make the servers' plans differ
-			'autovacuum'                => 'off',
+			%RaftIndexes::eager_autovacuum,
 			'fsync'                     => 'off',
 			'full_page_writes'          => 'off',
 			'jit'                       => 'off',
@@ -46,7 +45,9 @@ sub new
 			'raft_pg.repair_delay'      => '10s',
 			'shared_buffers'            => '64MB' });
 
-	$cluster->node('plain')->append_conf('postgresql.conf', "shared_preload_libraries = ''");
+	# The plain server's answers decide how a script goes on, so nothing may disturb it.
+	$cluster->node('plain')
+	  ->append_conf('postgresql.conf', "shared_preload_libraries = ''\nautovacuum = off");
 
 	foreach my $name (sort keys %counters)
 	{
@@ -179,7 +180,8 @@ sub await_leader
 		"$name to take writes",
 		sub {
 			$self->admin($name)->value('SHOW transaction_read_only') eq 'off'
-			  && $self->admin($name)->value('SELECT raft_is_leader()') eq 't';
+			  && $self->admin($name)->value('SELECT raft_is_leader()') eq 't'
+			  && !$self->attempt($name, 'SELECT txid_current()');    # waits for the write fence
 		});
 }
 
@@ -302,7 +304,7 @@ sub wipe
 	my $error = $self->attempt('plain', $wipe) || $self->attempt($self->{leader}, $wipe);
 
 	# without autovacuum, the catalogs would grow for ever
-	if (++$self->{wipes} % 5 == 0) { $self->attempt($_, 'VACUUM') foreach 'plain', $self->members }
+	$self->attempt('plain', 'VACUUM') if ++$self->{wipes} % 5 == 0;
 	return $error;
 }
 

@@ -20,7 +20,8 @@ use warnings;
 use List::Util qw(any min);
 use Trial;
 
-# The lines that all attempts together may run.  A clean start and its checks cost as much as 100.
+# The lines that all attempts together may run.  A clean start and its checks cost as much as 100,
+# and slow index builds as much as 1000.
 our $effort = 20_000;
 
 sub replay
@@ -100,14 +101,14 @@ sub shrink
 	my $improves = sub {
 		my @lines = @_;
 		return 0 if @lines >= @{ $finding->{lines} } || $left < 0;
-		$left -= 100 + @lines;
+		$left -= 100 + @lines + 1000 * grep { /CREATE INDEX ON public.slow_/ } @lines;
 		my $next =
 		  replay($servers, \@lines, without_pg_dump => $finding->{kind} !~ /^dumps: def/ ? 1 : 0);
 		return $next && $next->{kind} eq $finding->{kind} && ($finding = $next);
 	};
 
 	$improves->($_->($finding))
-	  foreach \&related, without(qr/^-- race/),
+	  foreach \&related, without(qr/^-- race/), without(qr/slow_/),
 	  without(qr/^-- (transfer|repair|join|crash)/), \&without_blocks, \&related,
 	  without(qr/^(SET|RESET)/), without(qr/^(CREATE ROLE|GRANT|ALTER DEFAULT)/),
 	  without(qr/journal/),      without(qr/^(INSERT|UPDATE|DELETE|MERGE|SELECT)/);

@@ -18,6 +18,7 @@ use warnings;
 
 use Checks;
 use Encode qw(encode);
+use RaftIndexes;
 
 my %encodings = (UTF8 => 'UTF-8', LATIN1 => 'iso-8859-1', WIN1252 => 'cp1252', GBK => 'cp936');
 
@@ -105,6 +106,7 @@ sub finish
 	$self->compare;
 	Checks::definitions($servers, $self->{only_group}) if !$self->{without_pg_dump};
 	Checks::catalogs($servers);
+	Checks::indexes($servers, catalogs => 1);
 	Checks::verify($servers);
 	return;
 }
@@ -116,6 +118,7 @@ sub compare
 	$self->end_event;
 	Checks::appliers($self->{servers});
 	Checks::snapshots($self->{servers}, $self->{snapshots});
+	Checks::indexes($self->{servers});
 	Checks::rows($self->{servers}, $self->{only_group});
 	return;
 }
@@ -338,13 +341,13 @@ sub crash
 
 sub begin_event
 {
-	my ($self, $event, $number) = @_;
+	my ($self, $event, $number, $at_once) = @_;
 	my $servers = $self->{servers};
 	my $name    = ($servers->followers)[ $number - 1 ];
 	my $method  = $event eq 'join' ? 'replace' : $event;
 
 	$self->leave_leader if $event eq 'transfer';
-	$self->compare;
+	$at_once ? $self->end_event : $self->compare;
 	Checks::catalogs($servers, $name) if $event ne 'transfer';    # last chance
 	$self->{event} = [ $event, $name, $servers->$method($name) ];
 	$counts{$event}++;
@@ -377,6 +380,13 @@ sub run
 		$self->compare if $line eq '-- compare';
 		$self->{servers}->set_small_entries(1) if $line eq '-- small entries';
 		$self->race($1)                        if $line =~ /^-- race(?:, crash ([012]))?$/;
+		RaftIndexes::await_second_build($self->{servers}->cluster, $self->{servers}->leader)
+		  if $line eq '-- await the builder';
+		if (my ($number) = $line =~ /^-- transfer ([12]) at once$/)
+		{
+			$self->begin_event('transfer', $number, 1);
+			$self->end_event;
+		}
 		if (my ($number) = $line =~ /^-- crash ([012])$/)
 		{
 			$self->leave_leader if $number == 0;

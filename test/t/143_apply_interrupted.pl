@@ -113,7 +113,6 @@ my %message = (
 	'53100'  => qr/this server cannot/,
 	'53200'  => qr/this server cannot/);
 
-my $applier = applier();
 my $failed  = 0;
 
 foreach my $mode ('plain', 'careful')
@@ -176,7 +175,8 @@ ok($cluster->wait_applied($last, 'a'),
 $clock->set(0);
 
 is(sql('SELECT count(*) - count(DISTINCT index) FROM commands'), 0, 'nothing was applied twice');
-is(applier(), $applier, 'the applier has lived through all of it');
+ok(!$node->log_contains(qr/raft_pg applier.* exited with exit code [^0]/),
+	'none of these errors has been fatal for the applier');
 
 $node->stop;
 $node->start;

@@ -12,7 +12,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
-	settings => { autovacuum_naptime => 1, fsync => 'off', 'raft_pg.election_timeout' => '3s' });
+	settings => { autovacuum_naptime => 1, fsync => 'off', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($follower) = $cluster->others($leader);
 

@@ -4,6 +4,9 @@
 # round all acknowledged commands and transactions are there once, and all members hold the same.
 # Transaction ids and sequences only advance.
 #
+# Each round begins with slow index builds and a change of leader.  An eager autovacuum, updates,
+# REINDEX and VACUUM run beside the faults, and amcheck checks every index of every member.
+#
 # "make check" runs a few rounds, "make torture ROUNDS=50" many of them, with busier clients and a
 # larger log.  SEED is the number of the first round, and decides on everything that is chosen at
 # random; only the moments at which it happens are not exactly the same again.
@@ -17,6 +20,7 @@ use JSON::PP;
 use List::Util qw(shuffle);
 use RaftCluster;
 use RaftCounters;
+use RaftIndexes;
 use RaftLoad;
 use Test::More;
 use Time::HiRes qw(sleep);
@@ -29,7 +33,10 @@ my @servers = qw(a b c d e);
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b c)],
 	spares   => [qw(d e)],
-	settings => { 'raft_pg.max_log_size' => "${log_mb}MB", 'raft_pg.max_replay_lag' => '1s' });
+	settings => {
+		%RaftIndexes::eager_autovacuum,
+		'raft_pg.max_log_size'   => "${log_mb}MB",
+		'raft_pg.max_replay_lag' => '1s' });
 my @members = $cluster->names;
 my %history;
 
@@ -155,7 +162,7 @@ sub empty
 		  // 1;
 		$cluster->client($name)->query($_)
 		  foreach 'SELECT raft_stop()',
-		  'SELECT raft_leave(); CREATE EXTENSION raft_pg',
+		  'SELECT raft_leave(); CREATE EXTENSION raft_pg', $RaftIndexes::drop,
 		  'DROP TABLE IF EXISTS commands, writes, tickets; DROP FUNCTION IF EXISTS apply_command';
 	}
 	return;
@@ -181,6 +188,23 @@ sub settle
 			note $error if $error && !$noted{$error}++;
 			return 0;
 		});
+}
+
+# --- indexes ---
+
+# Has the followers begin slow builds, and lets one of them lead.
+sub begin_builds
+{
+	$cluster->on_leader(join '; ', $RaftIndexes::drop, @RaftIndexes::create);
+	return $cluster->make_leader(($cluster->others($cluster->wait_leader))[0]);
+}
+
+# Updates keys while the leader builds their index, which lets all builds end.
+sub end_builds
+{
+	$cluster->catch_up;
+	RaftIndexes::await_second_build($cluster, $cluster->wait_leader);
+	return $cluster->on_leader($RaftIndexes::update) && $cluster->catch_up;
 }
 
 # --- one round ---
@@ -243,18 +267,21 @@ sub run_round
 
 sub check_round
 {
-	my ($load, $counters) = @_;
+	my ($load, $counters, $maintainer) = @_;
 
 	$cluster->set_names(@members);
 	return ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
 	  && is($counters->check, '', 'transaction ids and sequences have only advanced')
 	  && do
 	{
+		note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
+		end_builds();
 		%history = (%history, %{ $load->stop });
 		ok($cluster->wait_same_state, 'the members hold the same');
 	  }
 	  && RaftLoad::check($cluster, \%history)
-	  && is($cluster->differences(find_leader()), '', 'so do they by their checksums');
+	  && is($cluster->differences(find_leader()), '', 'so do they by their checksums')
+	  && is(RaftIndexes::damage($cluster, catalogs => 1), '', 'every valid index has every row');
 }
 
 $cluster->start;
@@ -274,11 +301,18 @@ foreach my $number ($seed .. $seed + $rounds - 1)
 
 	note "$what; killed: " . join ', ', map { "@{$_->{victims}}" } @{ $round{faults} };
 	my $counters = RaftCounters->start($cluster);
+	begin_builds();
+
+	# In every other round, check the builds before a snapshot or a REINDEX can hide their faults.
+	is(end_builds() && RaftIndexes::damage($cluster),
+		'', 'an index that was built beside updates has every row')
+	  if $number % 2;
+	my $maintainer = RaftIndexes->start($cluster);
 	$load->wait_progress(10);
 	run_round(\%round);
 	my $settled = ok(settle(@{ $round{members} }), $what);
 	@members = @{ $round{members} };
-	last if !$settled || !check_round($load, $counters);
+	last if !$settled || !check_round($load, $counters, $maintainer);
 }
 
 done_testing();

@@ -2,7 +2,7 @@
 #
 # The long form (RAFT_LONG) runs RAFT_TRANSACTIONS transactions, with the seeds from RAFT_SEED on,
 # or the script in the file RAFT_SCRIPT.  Of RAFT_JOBS that share the seeds, it is number RAFT_JOB.
-# It also tests the fuzzer itself further: the shrinking, and three more checks that must fail.
+# It also tests the fuzzer itself further: the shrinking, and four more checks that must fail.
 
 use strict;
 use warnings;
@@ -118,6 +118,12 @@ like(
 
 if ($ENV{RAFT_LONG})
 {
+	like(
+		sabotage(
+			'follower', q{CREATE INDEX i ON t (id) WHERE id > 1;
+			UPDATE pg_index SET indpred = NULL WHERE indexrelid = 'i'::regclass}),
+		qr/^indexes: .*lacks matching index tuple/s,
+		'an index that lacks a row is found');
 	like(
 		sabotage('follower', 'ALTER TABLE t ALTER id SET DEFAULT 1'),
 		qr/^dumps: definitions differ within/,

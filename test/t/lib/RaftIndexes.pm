@@ -1,0 +1,168 @@
+
+=pod
+
+=head1 NAME
+
+RaftIndexes - slow index builds, maintenance beside writes, and a check of indexes by amcheck
+
+=head1 SYNOPSIS
+
+  my $cluster = RaftCluster->new(settings => {%RaftIndexes::eager_autovacuum});
+  $cluster->on_leader($_) foreach @RaftIndexes::create;
+  # a change of leader
+  RaftIndexes::await_second_build($cluster, $leader);
+  $cluster->on_leader($RaftIndexes::update);
+  is(RaftIndexes::damage($cluster), '', 'every index has every row');
+
+=head1 DESCRIPTION
+
+Two small tables stand in for large ones.  Each gets its first index, whose function is slow in the
+applier and in the maintenance worker.  The first build lasts until autovacuum has visited the second
+table, and the second build until C<$update> has changed keys.  Each gives up waiting after 5 s.
+
+=cut
+
+package RaftIndexes;
+
+use strict;
+use warnings;
+
+use parent 'RaftLoad';
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use Time::HiRes qw(sleep);
+
+our %eager_autovacuum = (
+	autovacuum                         => 'on',
+	autovacuum_naptime                 => 1,
+	autovacuum_vacuum_cost_delay       => 0,
+	autovacuum_vacuum_insert_threshold => 5,
+	autovacuum_vacuum_threshold        => 5);
+
+# --- slow builds ---
+
+# Each element is one transaction, on one line.
+our @create = map { s/\s+/ /gr } q{CREATE FUNCTION public.slow_wait(other text) RETURNS void
+	LANGUAGE plpgsql AS $$BEGIN
+		FOR i IN 1..100 LOOP
+			EXIT WHEN pg_stat_get_autovacuum_count(to_regclass(other)) > 0
+				OR EXISTS (SELECT FROM pg_description WHERE objoid = to_regproc('public.slow_wait'));
+			PERFORM pg_sleep(0.05), pg_stat_clear_snapshot();
+		END LOOP; END$$;
+	CREATE FUNCTION public.slow_key(id int, other text) RETURNS int IMMUTABLE
+	LANGUAGE plpgsql AS $$BEGIN
+		IF id = 1 THEN
+			PERFORM public.slow_wait(other) FROM pg_stat_get_activity(pg_backend_pid())
+				WHERE backend_type IN ('raft_pg applier', 'raft_pg maintenance');
+		END IF;
+		RETURN id; END$$},
+  q{CREATE TABLE public.slow_first WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 40) id;
+	CREATE TABLE public.slow_second WITH (fillfactor = 10) AS TABLE public.slow_first;
+	CREATE INDEX ON public.slow_first (public.slow_key(id, 'public.slow_second'));
+	CREATE INDEX ON public.slow_second (public.slow_key(id, 'public.slow_first'))};
+
+# Nothing else updates these rows, since that would give them the index entries that they may lack.
+# The comment tells slow_wait() about the update, without a lock that could cause a deadlock.
+our $update = 'UPDATE public.slow_second SET id = -id WHERE id BETWEEN 2 AND 20; '
+  . q{COMMENT ON FUNCTION public.slow_wait IS 'updated'};
+
+our $drop = 'DROP TABLE IF EXISTS public.slow_first, public.slow_second CASCADE; '
+  . 'DROP FUNCTION IF EXISTS public.slow_key, public.slow_wait CASCADE';
+
+my $all_built = 'NOT EXISTS (SELECT FROM raft.indexes WHERE is_unbuilt)';
+
+# Waits until a node is in the middle of the second build, or has nothing left to build.
+sub await_second_build
+{
+	my ($cluster, $name) = @_;
+	my $query = qq{SELECT 1 WHERE $all_built OR EXISTS (
+		SELECT FROM pg_stat_progress_create_index JOIN pg_stat_activity USING (pid)
+		WHERE relid = to_regclass('public.slow_second') AND wait_event = 'PgSleep')};
+
+	return $cluster->wait_until("the builder of $name", sub { $cluster->value($name, $query) });
+}
+
+# --- a client that follows the leader, updates keys, and runs REINDEX and VACUUM ---
+
+sub start
+{
+	my ($class, $cluster) = @_;
+
+	return $class->SUPER::start(
+		$cluster,
+		clients => 1,
+		names   => [ sort keys %{ $cluster->{nodes} } ],
+		suits   => 'SET lock_timeout = 300; SELECT raft_is_leader()',
+		timeout => 3);
+}
+
+sub client
+{
+	my ($self, $me, $file, @names) = @_;
+	my ($connection, $turn, $parent) = (undef, 0, getppid);
+	my @commands = ('REINDEX TABLE', 'REINDEX TABLE CONCURRENTLY', 'VACUUM', 'VACUUM FREEZE ANALYZE');
+	my @tables   = qw(writes writes slow_first slow_second);
+
+	while (!-e $self->{stop} && getppid == $parent)
+	{
+		sleep 0.1;
+		$connection //= $self->connect_to($names[ $turn++ % @names ], $me) or next;
+		my $sql =
+		  rand() < 0.6
+		  ? 'UPDATE slow_second SET id = id + 5 WHERE id > 20 AND id % 5 = ' . int rand 5
+		  : "$commands[ rand @commands ] $tables[ rand @tables ]";
+		my $result = $connection->query($sql);
+
+		if ($result->{lost} || $result->{error} && $result->{error}{C} ne '55P03')
+		{
+			$connection->close;
+			$connection = undef;
+		}
+		elsif (!$result->{error}) { append_to_file($file, "ok $sql\n") }
+	}
+	return;
+}
+
+# --- amcheck ---
+
+# The functions are temporary, so that no test needs the extension in its database.
+my $define_check = q{BEGIN READ WRITE;
+	CREATE FUNCTION pg_temp.amcheck(regclass, heapallindexed bool) RETURNS void STRICT
+		LANGUAGE c AS '$libdir/amcheck', 'bt_index_check';
+	CREATE FUNCTION pg_temp.damage(index regclass) RETURNS text LANGUAGE plpgsql AS $$BEGIN
+		PERFORM pg_temp.amcheck(index, true);
+		RETURN NULL;
+	EXCEPTION WHEN OTHERS THEN
+		RETURN concat_ws(' ', SQLSTATE, index, SQLERRM);
+	END$$};
+
+# Waits until each member has built its indexes, and checks that its valid B-trees are in order and
+# have an entry for every row.  Returns a line "node: SQLSTATE index message" for each that fails.
+# Option: catalogs (also check those of PostgreSQL and raft_pg).
+sub damage
+{
+	my ($cluster, %options) = @_;
+	my $which = $options{catalogs} ? 'true' : q{c.oid >= 16384 AND relnamespace <> 'raft'::regnamespace};
+	my @lines;
+
+	foreach my $name ($cluster->names)
+	{
+		my $client = $cluster->client($name, timeout => $RaftCluster::patience)
+		  or return "$name: no connection";
+
+		$client->value('SET search_path = app, public');
+		$cluster->wait_until("the indexes of $name",
+			sub { $client->value("SELECT $all_built") eq 't' })
+		  or push @lines, "$name: an index is not built";
+		push @lines, $client->value(
+			qq{$define_check;
+			SELECT string_agg('$name: ' || pg_temp.damage(c.oid), chr(10))
+			FROM pg_index JOIN pg_class c ON c.oid = indexrelid JOIN pg_am a ON a.oid = relam
+			WHERE indisvalid AND amname = 'btree' AND relkind = 'i' AND relpersistence <> 't' AND $which;
+			ROLLBACK}) // ();
+		$client->close;
+	}
+	return join "\n", @lines;
+}
+
+1;

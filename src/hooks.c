@@ -122,6 +122,8 @@ xact_event(XactEvent event, void *arg)
 	raft_startstop_xact_event(event);
 	raft_statement_xact_event(event);
 	raft_client_xact_event(event);
+	raft_relay_xact_event(event);
+	raft_relay_roles_xact_event(event);
 	raft_creators_xact_event(event);	/* must run before catalog rows are captured */
 	raft_catalog_xact_event(event); /* captures catalog rows, and finds new tables */
 	raft_uncaptured_xact_event(event);	/* adds writes that bypassed the capture triggers to the
@@ -587,6 +589,7 @@ static void
 emit_log(ErrorData *edata)
 {
 	raft_client_login_error(edata);
+	raft_relay_deliver_cancel(edata);
 	raft_probe_filter_log(edata);
 	if (previous.emit_log && edata->output_to_server)
 		previous.emit_log(edata);
@@ -626,6 +629,8 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	check_preload_order();
 	RegisterXactCallback(xact_event, NULL);
 	RegisterSubXactCallback(subxact_event, NULL);
+	RegisterResourceReleaseCallback(raft_relay_await_followers, NULL);
+	raft_watch_startup_packets();
 	raft_request_id_hook = raft_xact_request_at_set;
 	raft_keep_session_hook = raft_client_set_kept;
 	raft_streaming_hook = raft_streaming_consider;

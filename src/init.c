@@ -35,6 +35,7 @@
 #include "server/proposal/slots.h"
 #include "server/proposal/waiting.h"
 #include "session/termination.h"
+#include "session/relay.h"
 #include "session/residents.h"
 #include "util/pg_private.h"
 #include "utils/guc.h"
@@ -105,6 +106,7 @@ shmem_request(void)
 	raft_waiting_shmem_request();
 	raft_residents_shmem_request();
 	raft_clients_shmem_request();
+	raft_relay_shmem_request();
 	raft_group_shmem_request(group_parts, lengthof(group_parts));
 	RequestNamedLWLockTranche(RAFT_LOG_TRANCHE, 1);
 }
@@ -117,6 +119,7 @@ shmem_startup(void)
 	raft_waiting_shmem_startup();
 	raft_residents_shmem_startup();
 	raft_clients_shmem_startup();
+	raft_relay_shmem_startup();
 	raft_group_shmem_startup(group_parts, lengthof(group_parts));
 	LWLockRelease(AddinShmemInitLock);
 }

@@ -47,7 +47,6 @@ jobs:
       fail-fast: false
       matrix:
         version: ['15', '16', '17', '18', '19']
-        # From 17 on, only a server without assertions takes relayed sessions.
         assertions: ['yes', 'no']
     runs-on: ubuntu-latest
     container: { image: 'debian:12', options: '--init --tmpfs /dev/shm:rw,exec,size=8g' }

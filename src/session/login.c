@@ -98,12 +98,27 @@ check_has_data(Oid database, Oid user)
 			 errhint("Connect to another member.")));
 }
 
+/* Returns true if pg_hba.conf rejects this client both with and without TLS. */
+static bool
+is_always_rejected(const Port *port)
+{
+#define REJECTS(hba)	((hba)->auth_method == uaReject || (hba)->auth_method == uaImplicitReject)
+	Port		other = *port;
+
+	if (port->hba == NULL || !REJECTS(port->hba) || port->gss != NULL)
+		return false;
+	other.ssl_in_use = !port->ssl_in_use;
+	hba_getauthmethod(&other);
+	return REJECTS(other.hba);
+}
+
 /*
- * Turns a rejection by pg_hba.conf into error 57P03, on a node that lacks the group's roles.
+ * Turns a rejection by pg_hba.conf into error 57P03, on a node that lacks the group's roles, and on
+ * a follower that relays sessions, which may lack the newest ones.
  *
- * On such a node, a line for "+role" or "samerole" cannot match.  ClientAuthentication() raises the
- * error before it calls its hook, so only emit_log_hook can change it.  On other nodes we keep the
- * original SQLSTATE, which makes libpq try the same host again with or without TLS.
+ * There a line for "+role" or "samerole" may fail to match.  ClientAuthentication() raises the
+ * error before it calls its hook, so only emit_log_hook can change it.  The original SQLSTATE makes
+ * libpq try the same host again with or without TLS, so a follower keeps it if that could help.
  */
 void
 raft_client_login_error(const ErrorData *edata)
@@ -116,7 +131,8 @@ raft_client_login_error(const ErrorData *edata)
 		return;
 	database = raft_find_database(MyProcPort->database_name);
 	group = OidIsValid(database) ? raft_group_find_unlocked(database) : NULL;
-	if ((group == NULL || group->is_witness || raft_group_visible(group) == 0) &&
+	if ((group == NULL || group->is_witness || raft_group_visible(group) == 0 ||
+		 (raft_relay[0] != '\0' && is_always_rejected(MyProcPort))) &&
 		raft_read_only_begin(database, InvalidOid, false))
 		suggest_next_host(NULL);
 }

@@ -20,6 +20,7 @@
 #undef ENABLE_GSS
 
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <unistd.h>
 
 #include "common/string.h"
@@ -38,6 +39,7 @@
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
+#include "utils/inval.h"
 #include "utils/snapmgr.h"
 #include "utils/varlena.h"
 
@@ -85,17 +87,23 @@ static struct
 	Oid			database;
 	RaftGroup  *group;
 	const RaftGroupMember *target;	/* the leader to which we relay */
-	RaftTime	deadline;		/* when to close the session because "target" has ceased to be the
-								 * leader; 0 while it leads */
+	bool		has_ended;		/* the leader has closed the connection, but bytes are left */
+	RaftTime	deadline;		/* when to give up, because the session has ended or "target" has
+								 * ceased to be the leader; otherwise 0 */
 	WaitEventSet *set;			/* waits for latch, postmaster death, and both sockets */
 	StringInfoData cancel;		/* a CancelRequest packet for the leader's backend */
 }			relay;
 
 /*
- * In the leader's backend: the stored password against which the follower has authenticated the
- * client, or "" if it used another method.  NULL if this session is not relayed.
+ * What the client's authentication has relied on: the stored password, or "" if it used another
+ * method, and the result of raft_memberships_digest().  The follower sends both to the leader.
  */
-static const char *relayed_verifier = NULL;
+static const char *verifier = "";
+static const char *memberships = NULL;
+
+/* In the leader's backend: is this session relayed, and which role is about to be logged in? */
+static bool is_from_follower = false;
+static Oid	expected_user = InvalidOid;
 
 /* --- who is relayed --- */
 
@@ -146,16 +154,51 @@ wants_local_session(const Port *port)
 }
 
 /*
- * Returns the role's password as pg_authid stores it.  If it has none or that has expired, returns
- * "none", which equals no stored password.
+ * Returns the role's password as pg_authid stores it, or "otherwise" if it has none or that has
+ * expired.
  */
 static const char *
-verifier_of(const char *role)
+verifier_of(const char *role, const char *otherwise)
 {
 	const char *detail;
-	const char *verifier = get_role_password(role, &detail);
+	const char *stored = get_role_password(role, &detail);
 
-	return verifier != NULL ? verifier : "none";
+	return stored != NULL ? stored : otherwise;
+}
+
+/* Raises FATAL if the client has logged in with a password that is not valid here and now. */
+static void
+check_password(const Port *port)
+{
+	if (verifier[0] != '\0' && strcmp(verifier, verifier_of(port->user_name, "")) != 0)
+		ereport(FATAL,
+				(errcode(ERRCODE_INVALID_PASSWORD),
+				 errmsg("password authentication failed for user \"%s\"", port->user_name),
+				 errdetail_log("The client was authenticated against an outdated password.")));
+}
+
+/*
+ * Sets "memberships" from this node's current catalogs, and raises FATAL 57P03 unless these lead to
+ * the line of pg_hba.conf that has admitted the client.  The applier may have stored a REVOKE since
+ * that line was chosen, and a client can delay its authentication until then.  We cannot repeat the
+ * search in pg_ident.conf, so with a user name map the memberships must not change at all.
+ */
+static void
+refresh_memberships(const Port *port, Oid user)
+{
+	const char *before = memberships;
+	Port		again = *port;
+
+	AcceptInvalidationMessages();
+	raft_forget_role_memberships();
+	memberships = raft_memberships_digest(user);
+	hba_getauthmethod(&again);
+	if (again.hba != port->hba ||
+		(port->hba->usermap != NULL && before != NULL && strcmp(before, memberships) != 0))
+		ereport(FATAL,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("memberships of role \"%s\" have changed during the login", port->user_name),
+				 errhint("Connect again.")));
 }
 
 /* --- the follower's sockets --- */
@@ -227,8 +270,8 @@ flush(Side *from, Side *to)
 
 /*
  * Resets our latch, handles interrupts, and arranges for the latch to be set at the next change of
- * the group's state.  If the node to which we relay is no longer the leader, sets relay.deadline,
- * at which the relayed session is closed; if it is the leader, clears that deadline.
+ * the group's state.  If the session has ended there, or the node to which we relay is no longer
+ * the leader, sets relay.deadline, at which we close the session; otherwise clears that deadline.
  *
  * A former leader terminates its sessions itself, after sending their last results.  We give it
  * raft_pg.connect_timeout for that, but no longer, since it may be hanging or cut off.
@@ -240,7 +283,7 @@ handle_latch(void)
 	ConditionVariableCancelSleep();
 	raft_handle_interrupts();
 	ConditionVariablePrepareToSleep(&relay.group->state_cv);
-	if (raft_group_find(relay.database) == relay.group &&
+	if (!relay.has_ended && raft_group_find(relay.database) == relay.group &&
 		raft_group_leader(relay.group) == relay.target->id)
 		relay.deadline = 0;
 	else if (relay.deadline == 0)
@@ -250,14 +293,16 @@ handle_latch(void)
 /*
  * Makes relay.set wait for the socket events that we can handle now: reading from the client or the
  * leader if that connection is open and its buffer is empty, and writing to either if bytes are
- * buffered for it.  The set has to be rebuilt for that, because ModifyWaitEvent() cannot remove a
- * socket.
+ * buffered for it.  While we cannot read from the leader, we wait for the end of that connection.
+ * The set has to be rebuilt, because ModifyWaitEvent() cannot remove a socket.
  */
 static void
 update_wait_set(void)
 {
 #define EVENTS(side, other) \
 	((IS_EMPTY(side) && !(side)->is_closed ? WL_SOCKET_READABLE : 0) | \
+	 ((side)->conn != NULL && !IS_EMPTY(side) && !relay.has_ended && \
+	  WaitEventSetCanReportClosed() ? WL_SOCKET_CLOSED : 0) | \
 	 (IS_EMPTY(other) ? 0 : WL_SOCKET_WRITEABLE))
 
 	if (client.events == EVENTS(&client, &leader) && leader.events == EVENTS(&leader, &client))
@@ -276,9 +321,8 @@ update_wait_set(void)
 /*
  * Sleeps until the client's or the leader's socket is ready or our latch is set, and reads the
  * bytes that have arrived.  Returns false if the relayed session is over: the leader has closed it,
- * or a deadline has passed.  That is relay.deadline if the other node has ceased to lead, and
- * otherwise "deadline" (0 = none).  No deadline applies while bytes from the leader are waiting to
- * be sent to the client.
+ * or a deadline has passed.  That is relay.deadline if it is set, and otherwise "deadline" (0 =
+ * none).  A slow client postpones relay.deadline for as long as it takes the leader's last bytes.
  */
 static bool
 await_sockets(RaftTime deadline)
@@ -288,11 +332,14 @@ await_sockets(RaftTime deadline)
 	int			n;
 
 	update_wait_set();
-	n = WaitEventSetWait(relay.set, IS_EMPTY(&leader) ? timeout : -1, events, lengthof(events),
-						 raft_wait_event("RaftRelay"));
+	n = WaitEventSetWait(relay.set, timeout, events, lengthof(events), raft_wait_event("RaftRelay"));
 	for (int i = 0; i < n; i++)
 	{
-		if (events[i].events & WL_LATCH_SET)
+		if (relay.deadline != 0 && events[i].user_data == &client &&
+			(events[i].events & WL_SOCKET_WRITEABLE))
+			relay.deadline = raft_deadline_in(raft_connect_timeout_ms);
+		relay.has_ended |= (events[i].events & WL_SOCKET_CLOSED) != 0;
+		if (events[i].events & (WL_LATCH_SET | WL_SOCKET_CLOSED))
 			handle_latch();
 		else if (events[i].events & WL_SOCKET_READABLE)
 			fill(events[i].user_data);
@@ -358,7 +405,7 @@ copy_bytes(void)
 		if (!flush(&leader, &client))
 			return;
 	} while (await_sockets(0));
-	if (!leader.is_closed)
+	if (!leader.is_closed && !relay.has_ended)
 		ereport(LOG,
 				(errmsg("closing a relayed session because node \"%s\" no longer leads the Raft group",
 						relay.target->name)));
@@ -401,10 +448,10 @@ receive_message(StringInfo message, RaftTime deadline)
  * accepted it, and exits at its end.  "message" and "type" are the first message of the leader's
  * answer.
  *
- * We forward the messages up to the first ReadyForQuery one by one, in order to replace
- * BackendKeyData with our own: the client sends its cancel requests to this server.  From here on
- * we send the client no error of our own, because that could land inside a message, or be taken for
- * the answer to a COMMIT that has succeeded.
+ * We forward the messages up to the first ReadyForQuery one by one, in order to put our own key
+ * into BackendKeyData: the client sends its cancel requests to this server.  From here on we send
+ * the client no error of our own, because that could land inside a message, or be taken for the
+ * answer to a COMMIT that has succeeded.
  */
 static void
 run_session(Oid user, StringInfo message, char type)
@@ -419,6 +466,7 @@ run_session(Oid user, StringInfo message, char type)
 			pq_sendint32(&relay.cancel, CANCEL_REQUEST_CODE);
 			pq_sendbytes(&relay.cancel, message->data, message->len);
 			raft_own_key_data(message);
+			raft_relay_register_key(message);
 		}
 		pq_putmessage(type, message->data, message->len);
 	} while (type != 'Z' && (type = receive_message(message, 0)) != 0);
@@ -452,8 +500,9 @@ try_leader(Oid user, StringInfo login, RaftTime deadline)
 	setsockopt(PQsocket(answer.connection), IPPROTO_TCP, TCP_USER_TIMEOUT, &(int) {0}, sizeof(int));
 #endif
 	pq_sendbyte(message, REQUEST_TYPE);
-	pq_sendint32(message, 4 + 8 + login->len);
+	pq_sendint32(message, 4 + 8 + strlen(memberships) + 1 + login->len);
 	pq_sendint64(message, relay.target->log_id);
+	pq_sendbytes(message, memberships, strlen(memberships) + 1);
 	pq_sendbytes(message, login->data, login->len);
 	leader = (Side) {.conn = answer.connection};
 	client = (Side) {.is_closed = true,.end = Min(message->len, BUFFER_BYTES)};
@@ -471,7 +520,6 @@ bool
 raft_relay_session(Port *port, Oid database, Oid user)
 {
 	RaftTime	deadline = raft_deadline_in(raft_relay_timeout_ms);
-	UserAuth	method = port->hba->auth_method;
 	const char *reason = _("This node knows no leader that takes writes.");
 	MemoryContext context = CurrentMemoryContext;
 	StringInfo	login;
@@ -481,13 +529,12 @@ raft_relay_session(Port *port, Oid database, Oid user)
 	 * past makes us fail at once with 57P03 instead, on which that follower looks for the leader
 	 * again.
 	 */
-	if (relayed_verifier != NULL)
+	if (is_from_follower)
 		deadline = 0;
 	else if (!is_relayed(user) || wants_local_session(port))
 		return false;
 	MemoryContextSwitchTo(TopMemoryContext);	/* survive the login's transaction */
-	login = raft_describe_login(port, method == uaPassword || method == uaMD5 || method == uaSCRAM ?
-								verifier_of(port->user_name) : "");
+	login = raft_describe_login(port, verifier);
 	relay.database = database;
 	while ((relay.group = raft_group_find(database)) != NULL && raft_now() < deadline)
 	{
@@ -496,6 +543,7 @@ raft_relay_session(Port *port, Oid database, Oid user)
 		int			n = raft_group_get_members(relay.group, &members);
 		RaftLeadership leadership;
 
+		refresh_memberships(port, user);
 		InvalidateCatalogSnapshot();
 		if (id != relay.group->node_id && (relay.target = raft_group_find_member(members, n, id)))
 			reason = psprintf(_("The last attempt was with node \"%s\": %s."), relay.target->name,
@@ -509,6 +557,8 @@ raft_relay_session(Port *port, Oid database, Oid user)
 		ConditionVariableCancelSleep();
 		if (leadership.is_current)
 		{
+			refresh_memberships(port, user);
+			check_password(port);
 			MemoryContextSwitchTo(context);
 			return true;
 		}
@@ -523,9 +573,28 @@ raft_relay_session(Port *port, Oid database, Oid user)
 /* --- the leader's login --- */
 
 /*
+ * on_proc_exit() callback that has the connection to the follower reset, unless the session's last
+ * bytes can be sent within raft_pg.connect_timeout.  An ordinary close queues up behind these
+ * bytes, so a relay whose client does not read would never learn of it.  The process has already
+ * released its locks and its PGPROC.
+ */
+static void
+reset_if_stalled(int code, Datum arg)
+{
+#ifdef TCP_NOTSENT_LOWAT
+	struct pollfd all_sent = {.fd = MyProcPort->sock,.events = POLLOUT};
+	struct linger reset = {.l_onoff = 1,.l_linger = 0};
+
+	if (setsockopt(all_sent.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int) {1}, sizeof(int)) == 0 &&
+		poll(&all_sent, 1, raft_connect_timeout_ms) <= 0)
+		setsockopt(all_sent.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+#endif
+}
+
+/*
  * If a follower has connected in order to relay a session, receives its request, and replaces the
- * details of the follower's own login in the Port by those of its client.  Does nothing for other
- * connections.
+ * details of the follower's own login in the Port by those of its client.  For other connections,
+ * only remembers the stored password, in case this node is going to relay them.
  *
  * We send AuthenticationOk and ReadyForQuery ourselves, which completes the member's login for the
  * follower's libpq.  The follower sends its request only after that.  So libpq reads nothing of
@@ -536,7 +605,14 @@ raft_relay_accept(Port *port)
 {
 	RaftGroup  *group;
 	StringInfoData request;
+	UserAuth	method = port->hba->auth_method;
 
+	/*
+	 * Do this before any catalog is opened, which would process invalidations.  Until then the
+	 * syscache has the row that the authentication has used, even if the applier has replaced it.
+	 */
+	if (method == uaPassword || method == uaMD5 || method == uaSCRAM)
+		verifier = verifier_of(port->user_name, "expired");
 	if (!raft_login_claims_member(port) || !pg_str_endswith(port->application_name, "> " RELAY_NAME))
 		return;
 	group = raft_group_find_unlocked(raft_find_database(port->database_name));
@@ -560,7 +636,10 @@ raft_relay_accept(Port *port)
 		ereport(FATAL,
 				(errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("expected a request to relay a session")));
 	raft_check_proof(group, port->remote_host, pq_getmsgint64(&request));
-	relayed_verifier = raft_replace_login(port, &request);
+	memberships = pq_getmsgrawstring(&request);
+	verifier = raft_replace_login(port, &request);
+	is_from_follower = true;
+	on_proc_exit(reset_if_stalled, (Datum) 0);
 
 	/*
 	 * Use short TCP keepalives, or a session whose follower has vanished would hold locks for
@@ -572,25 +651,39 @@ raft_relay_accept(Port *port)
 }
 
 /*
- * On the leader, raises FATAL unless raft_pg.relay allows the role of a relayed client, and then
- * makes that role the user of this login.  Does nothing if the session is not relayed.  If the
- * follower has authenticated the client by password, it is also FATAL if the follower's stored
- * password differs from ours: the follower may not have applied a change of the password yet.
+ * On the leader, raises FATAL unless raft_pg.relay allows the role of a relayed client, and the
+ * follower has authenticated it with the same password and memberships as we have.  If only the
+ * memberships differ, the error is 57P03, on which the follower tries again while it catches up.
+ * Does nothing if the session is not relayed.
  */
 void
 raft_relay_accept_end(const Port *port)
 {
-	if (relayed_verifier == NULL)
+	if (!is_from_follower)
 		return;
-	if (!is_relayed(get_role_oid(port->user_name, true)))
+	expected_user = get_role_oid(port->user_name, true);
+	if (!is_relayed(expected_user))
 		ereport(FATAL,
 				(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
 				 errmsg("the leader takes no relayed sessions of role \"%s\"", port->user_name),
 				 errhint("Give \"raft_pg.relay\" the same value on all servers.")));
-	if (relayed_verifier[0] != '\0' && strcmp(relayed_verifier, verifier_of(port->user_name)) != 0)
+	check_password(port);
+	if (strcmp(memberships, raft_memberships_digest(expected_user)) != 0)
 		ereport(FATAL,
-				(errcode(ERRCODE_INVALID_PASSWORD),
-				 errmsg("password authentication failed for user \"%s\"", port->user_name),
-				 errdetail_log("The node that relays the session has an outdated password.")));
-	raft_replace_login_user(port);
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("role \"%s\" has other memberships on the node that relays its session",
+						port->user_name)));
+}
+
+/*
+ * Without this check, the client would get the members' role if another library, or a future
+ * PostgreSQL, copied the name that raft_replace_login() overwrites.
+ */
+void
+raft_relay_xact_event(XactEvent event)
+{
+	if (event == XACT_EVENT_PRE_COMMIT && OidIsValid(expected_user) &&
+		GetAuthenticatedUserId() != expected_user)
+		elog(FATAL, "relayed session was logged in as the wrong role");
+	expected_user = InvalidOid;
 }

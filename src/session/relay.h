@@ -8,6 +8,9 @@
 #ifndef RAFT_RELAY_H
 #define RAFT_RELAY_H
 
+#include "access/xact.h"
+#include "utils/resowner.h"
+
 struct Port;
 
 /*
@@ -26,10 +29,41 @@ extern bool raft_relay_session(struct Port *port, Oid database, Oid user);
  * The leader's side of a relayed login; called at the beginning and at the end of
  * ClientAuthentication_hook, after a successful authentication.  If the connection comes from a
  * relaying follower, they replace the role and the other details of the follower's login by those
- * of the follower's client; otherwise they do nothing.  They raise FATAL unless the follower proves
- * to be a member, and the client's role is one that raft_pg.relay allows.
+ * of the follower's client; other logins are unchanged.  They raise FATAL unless the follower
+ * proves to be a member, and the client's role is one that raft_pg.relay allows.
  */
 extern void raft_relay_accept(struct Port *port);
 extern void raft_relay_accept_end(const struct Port *port);
+
+/* At the end of a relayed login, raises FATAL unless PostgreSQL has logged in the client's role. */
+extern void raft_relay_xact_event(XactEvent event);
+
+/* --- relay_cancel.c --- */
+
+/* These request and initialize the shared memory for the relays' cancel keys. */
+extern void raft_relay_shmem_request(void);
+extern void raft_relay_shmem_startup(void);
+
+/* Makes cancel requests that match this BackendKeyData message signal the current process. */
+extern void raft_relay_register_key(const StringInfoData *message);
+
+/*
+ * For emit_log_hook: if the message complains about a cancel request that is meant for a relayed
+ * session, signals the relay, and suppresses the message.
+ */
+extern void raft_relay_deliver_cancel(ErrorData *edata);
+
+/* --- relay_roles.c --- */
+
+/* Returns a digest of all roles of which "user" is a member, directly or not, as a string. */
+extern char *raft_memberships_digest(Oid user);
+
+/*
+ * If raft_pg.relay is set, these two callbacks make a transaction that has changed roles wait after
+ * its commit until the followers have applied it, for at most raft_pg.relay_timeout.
+ */
+extern void raft_relay_roles_xact_event(XactEvent event);
+extern void raft_relay_await_followers(ResourceReleasePhase phase, bool is_commit, bool is_top,
+									   void *arg);
 
 #endif							/* RAFT_RELAY_H */

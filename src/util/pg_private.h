@@ -220,19 +220,23 @@ extern StringInfo raft_describe_login(const struct Port *port, const char *verif
  */
 extern void raft_become_relay(Oid user, const char *activity);
 
-/* Replaces the contents of a BackendKeyData message by this process's pid and cancel key. */
+/* Replaces the cancel key in a BackendKeyData message by that of this process. */
 extern void raft_own_key_data(StringInfo message);
 
 /*
- * On the leader: these turn the login of a member that relays a session into the login of its
- * client, or raise FATAL 0A000.  Call them in this order.  raft_replace_login() fills the Port from
- * the result of raft_describe_login(), and returns the verifier.  raft_replace_login_user() makes
- * the client's role the session user.  raft_replace_login_end() is called by the assign hook of
- * raft_pg.local_session.
+ * On the leader: turns the login of a member that relays a session into the login of its client, or
+ * raises FATAL.  Fills the Port from the result of raft_describe_login(), and returns the verifier.
  */
 extern const char *raft_replace_login(struct Port *port, StringInfo login);
-extern void raft_replace_login_user(const struct Port *port);
-extern void raft_replace_login_end(void);
+
+/*
+ * For emit_log_hook: if the message says that a cancel request matches no backend, returns the
+ * request's process id and key, as in BackendKeyData, and stores their size.  Else returns NULL.
+ */
+extern const char *raft_unmatched_cancel_request(const ErrorData *edata, int *size);
+
+/* Prepares all future backends for the two functions above.  Call it once, in the postmaster. */
+extern void raft_watch_startup_packets(void);
 
 /* --- locks and processes --- */
 

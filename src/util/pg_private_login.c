@@ -17,7 +17,6 @@
  */
 #undef ENABLE_GSS
 
-#include "access/parallel.h"
 #include "access/xact.h"
 #include "common/ip.h"
 #include "libpq/libpq.h"
@@ -25,8 +24,11 @@
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/postmaster.h"
+#include "storage/proc.h"
 #include "tcop/tcopprot.h"
 #include "util/privileges.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
 #include "utils/ps_status.h"
 #include "utils/timeout.h"
 
@@ -37,12 +39,78 @@
 #define AUTHN_ID(port)	(port)->authn_id
 #endif
 
-#define REFUSE(reason) \
-	ereport(FATAL, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED), \
-					errmsg("this server cannot take relayed sessions, because %s", _(reason))))
+/* The method "alloc" of a memory context has a third argument since PostgreSQL 17. */
+#if PG_VERSION_NUM >= 170000
+#define RAFT_ALLOC_FLAGS(flags)	, flags
+#else
+#define RAFT_ALLOC_FLAGS(flags)
+#endif
 
-/* The role that raft_replace_login_user() has logged in, until raft_replace_login_end(). */
-static Oid	replacing_role = InvalidOid;
+#if PG_VERSION_NUM >= 190000
+#define RAFT_LOG_MIN_MESSAGES	log_min_messages[MyBackendType]
+#else
+#define RAFT_LOG_MIN_MESSAGES	log_min_messages
+#endif
+
+/* The methods of an AllocSet, and a copy of them that has allocate_at_startup(). */
+static const MemoryContextMethods *standard_methods;
+static MemoryContextMethods startup_methods;
+
+/* The buffer for the last packet that ProcessStartupPacket() has read, and that packet's size. */
+static const char *packet;
+static int	packet_size;
+
+/*
+ * Allocates memory in the contexts that ProcessStartupPacket() uses, until the process has a
+ * PGPROC.  PostgreSQL has no hook that early, and a relay needs two things from that function:
+ *
+ * - Its copy of the user name must have room for any other name; see raft_replace_login().
+ * - We must know where it has put a cancel request; see raft_unmatched_cancel_request().  The
+ *	 buffer, of one byte more than the packet, is all that it allocates while it reads a message.
+ */
+static void *
+allocate_at_startup(MemoryContext context, Size size RAFT_ALLOC_FLAGS(int flags))
+{
+	bool		is_startup = MyProcPort != NULL && MyProc == NULL;
+	Size		room = is_startup ? Max(size, NAMEDATALEN) : size;
+	void	   *chunk = standard_methods->alloc(context, room RAFT_ALLOC_FLAGS(flags));
+
+	if (MyProc != NULL)
+		context->methods = standard_methods;
+	if (is_startup && pq_is_reading_msg())
+	{
+		/* A cancel request must reach emit_log_hook even with log_min_messages = fatal. */
+		if (!message_level_is_interesting(LOG) && size > 12 &&
+			pq_peekbyte() == CANCEL_REQUEST_CODE >> 24)
+			RAFT_LOG_MIN_MESSAGES = LOG;
+		packet = chunk;
+		packet_size = size - 1;
+	}
+	return chunk;
+}
+
+void
+raft_watch_startup_packets(void)
+{
+	if (PostmasterContext == NULL)
+		return;					/* single-user mode */
+	standard_methods = TopMemoryContext->methods;
+	startup_methods = *standard_methods;
+	startup_methods.alloc = allocate_at_startup;
+	TopMemoryContext->methods = PostmasterContext->methods = &startup_methods;
+}
+
+/* The messages are those of processCancelRequest(), or SendCancelRequest() since version 18. */
+const char *
+raft_unmatched_cancel_request(const ErrorData *edata, int *size)
+{
+	if (MyProc != NULL || packet == NULL || edata->message_id == NULL ||
+		(strcmp(edata->message_id, "PID %d in cancel request did not match any process") != 0 &&
+		 strcmp(edata->message_id, "wrong key in cancel request for process %d") != 0))
+		return NULL;
+	*size = packet_size - sizeof(ProtocolVersion);
+	return packet + sizeof(ProtocolVersion);
+}
 
 /*
  * Serializes the client's login for raft_replace_login(), as a series of null-terminated strings.
@@ -94,14 +162,13 @@ raft_become_relay(Oid user, const char *activity)
 }
 
 /*
- * Fills a BackendKeyData message for this process, as PostgresMain() does.  Since PostgreSQL 18 the
- * length of the cancel key depends on the client's protocol version.
+ * Puts this process's cancel key into a BackendKeyData message, as PostgresMain() does.  Since
+ * PostgreSQL 18 its length depends on the client's protocol version.
  */
 void
 raft_own_key_data(StringInfo message)
 {
-	resetStringInfo(message);
-	pq_sendint32(message, MyProcPid);
+	message->len = sizeof(int32);	/* keep the process id */
 #if PG_VERSION_NUM >= 180000
 	pq_sendbytes(message, MyCancelKey, MyCancelKeyLength);
 #else
@@ -113,6 +180,10 @@ raft_own_key_data(StringInfo message)
  * Replaces what BackendInitialize() and ClientAuthentication() have stored about the relaying
  * follower's connection by its client's data in "login", a result of raft_describe_login().
  * Returns the verifier string from "login", which the caller must check.
+ *
+ * InitPostgres() has its own pointer to port->user_name, and logs that role in after the
+ * authentication.  So we overwrite the name in place, and the follower's role never becomes a user
+ * of this process.
  */
 const char *
 raft_replace_login(Port *port, StringInfo login)
@@ -121,12 +192,17 @@ raft_replace_login(Port *port, StringInfo login)
 	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
 	struct addrinfo hint = {.ai_flags = AI_NUMERICHOST,.ai_socktype = SOCK_STREAM};
 	struct addrinfo *found;
+	char	   *name = port->user_name;
 	const char *verifier;
 	const char *method pg_attribute_unused();
 
 	if (port->gss != NULL)		/* the client would inherit the member's credentials */
-		REFUSE("the members connect with GSSAPI");
-	port->user_name = NEXT();
+		ereport(FATAL,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("this server cannot take relayed sessions, because the members connect with GSSAPI")));
+	if ((port->user_name = repalloc(name, NAMEDATALEN)) != name)
+		elog(FATAL, "no room for the user name of a relayed session");
+	strlcpy(name, NEXT(), NAMEDATALEN);
 	verifier = NEXT();
 	method = NEXT();
 	if (*(AUTHN_ID(port) = NEXT()) == '\0')
@@ -134,12 +210,7 @@ raft_replace_login(Port *port, StringInfo login)
 	port->remote_host = NEXT();
 	port->remote_port = NEXT();
 	port->application_name = NEXT();
-
-	/*
-	 * Put raft_pg.local_session before the client's options, so that its assign hook calls
-	 * raft_replace_login_end() before any of those is processed.
-	 */
-	port->cmdline_options = psprintf("-c raft_pg.local_session=off %s", NEXT());
+	port->cmdline_options = NEXT();
 	for (port->guc_options = NIL; login->cursor < login->len;)
 		port->guc_options = lappend(port->guc_options, NEXT());
 
@@ -165,46 +236,4 @@ raft_replace_login(Port *port, StringInfo login)
 	init_ps_display(psprintf("%s %s %s", port->user_name, port->database_name, port->remote_host));
 	MemoryContextSwitchTo(context);
 	return verifier;
-}
-
-/*
- * Makes the client's role the authenticated user and the session user.
- *
- * InitPostgres() will call InitializeSessionUserId() with the name of the role that the relaying
- * follower has connected as.  That function may set a user only once, and does nothing while
- * InitializingParallelWorker is set.  So we call it for the client now, and set that variable: the
- * follower's role never becomes a user of this process.  PostgreSQL 17 and later assert that only a
- * parallel worker sets the variable.
- */
-void
-raft_replace_login_user(const Port *port)
-{
-#if PG_VERSION_NUM >= 170000 && defined(USE_ASSERT_CHECKING)
-	REFUSE("it was built with assertions");
-#elif PG_VERSION_NUM >= 170000
-	InitializeSessionUserId(port->user_name, InvalidOid, false);
-#else
-	InitializeSessionUserId(port->user_name, InvalidOid);
-#endif
-	replacing_role = GetAuthenticatedUserId();
-	InitializingParallelWorker = true;
-}
-
-/*
- * In a relayed session, clears InitializingParallelWorker, which raft_replace_login_user() has
- * set, and checks that the client's role is still the user.  Does nothing in other sessions.
- *
- * This must happen before the client's startup options are processed, because check_role() trusts
- * a parallel worker.  Minor releases before 2025 ignore the variable and have logged in the
- * follower's role instead, so the session ends with a FATAL error there.
- */
-void
-raft_replace_login_end(void)
-{
-	if (!OidIsValid(replacing_role))
-		return;
-	InitializingParallelWorker = false;
-	if (GetAuthenticatedUserId() != replacing_role || GetSessionUserId() != replacing_role)
-		REFUSE("its minor release is too old");
-	replacing_role = InvalidOid;
 }

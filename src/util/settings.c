@@ -5,13 +5,12 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "util/settings.h"
+#include "raft_pg.h"
 
 #include <limits.h>
 
 #include "access/parallel.h"
 #include "access/xact.h"
-#include "util/pg_private.h"
 #include "utils/fmgrprotos.h"
 #include "utils/guc.h"
 #include "utils/varlena.h"
@@ -187,19 +186,6 @@ raft_database_is_listed(const char *name)
 	list_free(names);
 	pfree(text);
 	return found;
-}
-
-/*
- * Assign hook of raft_pg.local_session; it ignores the value.  In a relayed session on the leader,
- * raft_replace_login() makes this setting the first startup option, so that
- * raft_replace_login_end() runs before the client's own options are processed.  That function
- * clears InitializingParallelWorker, and checks that the client's role is the session user.  In any
- * other session it does nothing.
- */
-static void
-assign_local_session(bool value, void *extra)
-{
-	raft_replace_login_end();
 }
 
 /*
@@ -437,7 +423,7 @@ define_reloadable_settings(void)
 							 "Keeps the session on this node, although its role is relayed.",
 							 NULL,
 							 &raft_local_session, false,
-							 PGC_BACKEND, 0, NULL, assign_local_session, NULL);
+							 PGC_BACKEND, 0, NULL, NULL, NULL);
 
 	DefineCustomBoolVariable("raft_pg.local_writes",
 							 "Keeps the session's writes and DDL on this node.",

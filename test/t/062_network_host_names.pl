@@ -34,6 +34,7 @@ $ENV{RAFT_TEST_NAMES} = $names;
 
 my $cluster = RaftCluster->new(
 	proxy => 1,
+	settings => { 'raft_pg.relay' => 'app' },
 	hosts => { map { $_ => "raft-$_" } qw(a b c) });
 
 # What one node shows about its stream to another.
@@ -96,7 +97,16 @@ ok($cluster->wait_same_state, 'and holds the same');
 $leader = $cluster->wait_leader;
 $term   = $cluster->state($leader)->{term};
 my ($follower, $other) = $cluster->others($leader);
-write_names("raft-$other" => '3600000 127.0.0.1');
+$cluster->define('CREATE ROLE app LOGIN');
+$cluster->wait_until('the stream', sub { link_of($follower, $leader, 'link') eq 'streaming' });
+my %working = %names;
+write_names("raft-$leader" => '3600000 127.0.0.1');
+is($cluster->runs_on($cluster->client($follower, user => 'app', ordinary => 1)),
+	$leader, 'a relayed login does not wait for the name service');
+is($cluster->value($follower, "SELECT state FROM raft_cluster WHERE node = '$leader'"),
+	'running', 'raft_cluster does not wait for the name service');
+
+write_names(%working, "raft-$other" => '3600000 127.0.0.1');
 $cluster->node($follower)->safe_psql('postgres', 'SELECT raft_stop()');
 $cluster->start_groups($follower);
 ok($cluster->wait_until('the lookup', sub { link_of($follower, $other, 'link') eq 'resolving' }),

@@ -102,16 +102,13 @@ is(run($cluster->wait_leader, 'SELECT array_agg(id ORDER BY id) FROM account'),
 	'{1,2,3,4,5}', 'and commits it');
 is((perform('Read current data on a follower'))[1], 110, 'and reads the result');
 perform('React to a change of leader');
-if (RaftCluster::can_relay())
-{
-	$cluster->make_leader('a');
-	perform('Connect to any node', steps => [1]);
-	comes_true($_, q{SELECT current_setting('raft_pg.relay') <> ''}) foreach $cluster->names;
-	is_deeply(
-		[ perform('Connect to any node', steps => [ 2, 3 ]) ],
-		[ map { $cluster->node($_)->port } qw(a b) ],
-		'the connection strings of a follower lead to the leader, and to the node itself');
-}
+$cluster->make_leader('a');
+perform('Connect to any node', steps => [1]);
+comes_true($_, q{SELECT current_setting('raft_pg.relay') <> ''}) foreach $cluster->names;
+is_deeply(
+	[ perform('Connect to any node', steps => [ 2, 3 ]) ],
+	[ map { $cluster->node($_)->port } qw(a b) ],
+	'the connection strings of a follower lead to the leader, and to the node itself');
 perform('Hand over the leadership');
 is($cluster->wait_leader, 'b', 'b takes over');
 perform('Prefer a server as leader', 'that node' => 'b');
@@ -229,8 +226,6 @@ perform('Start three servers from settings', steps => [2], 'every server' => 'd'
 perform('Add a node by settings', 'every node' => sub { qw(a b c d) });
 ok(voters(qw(a b c d)), 'and a fourth joins');
 
-is_deeply(
-	[ grep { RaftCluster::can_relay() || !/^Connect to any node/ } RaftManual::not_executed() ],
-	[], 'each block of the task pages is executed');
+is_deeply([ RaftManual::not_executed() ], [], 'each block of the task pages is executed');
 
 done_testing();

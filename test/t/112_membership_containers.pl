@@ -172,7 +172,7 @@ sub imitate
 		elsif (/ psql /)
 		{
 			my $leader = leader();
-			my ($follower) = RaftCluster::can_relay() ? grep { $_ ne $leader } @names : $leader;
+			my ($follower) = grep { $_ ne $leader } @names;
 
 			s/host=\S+ port=\d+ dbname=\w+/host=$follower dbname=app/;
 			is(inside($follower, qw(bash -c), $_),

@@ -11,8 +11,6 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
-plan skip_all => 'this server cannot take relayed sessions' if !RaftCluster::can_relay();
-
 my $tls = check_pg_config('#define USE_OPENSSL 1');
 my $dir = PostgreSQL::Test::Utils::tempdir();
 
@@ -122,7 +120,7 @@ my %startup = (
 	minor            => 2);
 my $describe = q{SELECT session_user, current_user, inet_client_addr(), usename, client_addr,
 	application_name, (SELECT array_agg((name, setting, source) ORDER BY name) FROM pg_settings
-	 WHERE name !~ '^tcp_|local_session') FROM pg_stat_activity WHERE pid = pg_backend_pid()};
+	 WHERE name !~ '^tcp_') FROM pg_stat_activity WHERE pid = pg_backend_pid()};
 my ($through, $direct) = map { open_at($_, %startup) // die $RaftClient::error } $follower, $leader;
 
 is_deeply($through->{parameters}, $direct->{parameters}, 'the same parameters are reported');
@@ -207,18 +205,78 @@ $client->value('LISTEN jobs');
 $direct->value(q{NOTIFY jobs, 'wake up'});
 like(join('', $client->receive(notifications => 1)), qr/^A....jobs\0wake up/s, 'LISTEN works');
 
-foreach my $session ($client, $through)
+# Returns the process id that a session has got at its login.
+sub driver_pid { return unpack 'N', $_[0]{key}; }
+
+# Sends a query, and waits until the leader shows that wait event for it.
+sub run_until
 {
+	my ($session, $query, $event) = @_;
 	my $pid = $session->value('SELECT pg_backend_pid()');
 
-	$session->send_query('SELECT pg_sleep(600)');
-	$cluster->becomes([$leader], "SELECT wait_event FROM pg_stat_activity WHERE pid = $pid",
-		'PgSleep', 'a query runs');
-	IO::Socket::INET->new('127.0.0.1:' . $cluster->node($follower)->port)
-	  ->send(pack('N N', 8 + length $session->{key}, 80877102) . $session->{key});
-	is($session->answer->{error}{C}, '57014', 'it can be canceled through the follower');
-	is($session->value('SELECT 1'),  1,       'and the session continues');
+	$session->send_query($query);
+	return $cluster->wait_until($event,
+		sub { $direct->value("SELECT count(*) FROM pg_stat_activity WHERE pid = $pid AND wait_event = '$event'") });
 }
+
+# Sends a cancel request to the follower, and waits until that has processed it.
+sub request_cancel
+{
+	my $socket = IO::Socket::INET->new('127.0.0.1:' . $cluster->node($follower)->port);
+
+	$socket->send(pack('N N', 8 + length $_[0], 80877102) . $_[0]);
+	return sysread($socket, my $nothing, 1);
+}
+
+# Returns the process id of a session's relay, or '' if it has ended.
+sub relay_pid
+{
+	return $cluster->value($follower,
+		"SELECT coalesce(max(pid)::text, '') FROM pg_stat_activity WHERE client_addr = '127.0.0.5' AND client_port = "
+		  . $_[0]{socket}->sockport);
+}
+
+foreach my $case ([ $client, 'fatal' ], [ $through, 'warning' ])
+{
+	my ($session, $level) = @$case;
+
+	$cluster->node($follower)->append_conf('postgresql.conf', "log_min_messages = $level");
+	$cluster->node($follower)->reload;
+	$cluster->wait_until('the reload', sub { $cluster->value($follower, 'SHOW log_min_messages') eq $level });
+	run_until($session, 'SELECT pg_sleep(600)', 'PgSleep');
+	request_cancel($session->{key});
+	is($session->answer->{error}{C},
+		'57014', "a cancel request to the follower cancels the query, with log_min_messages = $level");
+	is($session->value('SELECT 1'), 1, 'a relayed session continues after a cancel');
+}
+unlike(slurp_file($cluster->node($follower)->logfile),
+	qr/in cancel request/, 'the follower does not complain about a cancel request that it delivers');
+
+$direct->value('SELECT pg_advisory_lock(1)');
+run_until($client, 'SELECT pg_advisory_xact_lock(1)', 'advisory');
+request_cancel($_)
+  foreach $client->{key} ^ "\0\0\0\0\0\0\0\1", $client->{key} ^ "\1", "$client->{key}\0",
+  map { substr($client->{key}, 0, $_) } 0, 4, 7;
+$direct->value('SELECT pg_advisory_unlock(1)');
+is($client->answer->{error}, undef, 'a cancel request with a wrong, shorter or longer key has no effect');
+
+is(driver_pid($client), $client->value('SELECT pg_backend_pid()'),
+	"the driver gets the process id of the leader's backend, which no other session there has");
+foreach my $case ([qw(pg_cancel_backend 57014)], [qw(pg_terminate_backend 57P01)])
+{
+	my ($function, $code) = @$case;
+	my $victim = relayed();
+
+	run_until($victim, 'SELECT pg_sleep(600)', 'PgSleep');
+	is($client->value("SELECT $function(${\ driver_pid($victim)})") eq 't' && $victim->answer->{error}{C},
+		$code, "$function() works with the process id that the driver has got");
+}
+
+# This client never reads its result.  We terminate its session later, when all buffers are full.
+my $deaf = relayed();
+my $deaf_relay = relay_pid($deaf);
+my $deaf_pid = $deaf->value('SELECT pg_backend_pid()');
+run_until($deaf, q{SELECT repeat('x', 50000000)}, 'ClientWrite');
 
 my $rows = join '', map { "$_\t" . ($_ x 1000) . "\n" } 10_000 .. 10_999;
 ok( psql(pass => "CREATE TEMP TABLE t (LIKE item); COPY t FROM STDIN;\n$rows\\.\nCOPY t TO STDOUT") eq
@@ -246,9 +304,11 @@ $through->send_query('SELECT pg_sleep(0.2), 42');
 shutdown $_->{socket}, 1 foreach $direct, $through;
 is_deeply($through->answer, $direct->answer, 'a client that has closed its direction gets its answer');
 
+$client->value("SELECT pg_terminate_backend($deaf_pid)");
+
 # --- an idle relay ---
 
-my $pid = unpack 'N', $client->{key};
+my $pid = relay_pid($client);
 my $switches = sub { join ' ', slurp_file("/proc/$pid/status") =~ /ctxt_switches:\s*(\d+)/g };
 is( $cluster->value(
 		$follower, qq{SELECT concat_ws('|', usename, state, query, backend_xmin, xact_start,
@@ -270,5 +330,8 @@ $cluster->node($follower)->safe_psql(
 	  . ' options=--idle_session_timeout=0');
 isnt($switches->(), $before, 'it handles barriers and invalidations');
 is($_->value('SELECT 1'), 1, "and outlives the follower's timeouts") foreach $client, $late;
+
+ok($cluster->wait_until('the end of the relay', sub { !kill 0, $deaf_relay }),
+	'a relay ends with its session, although its client does not read');
 
 done_testing();

@@ -5,13 +5,12 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use Digest::SHA qw(sha256_hex);
 use IPC::Run ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftInjection;
 use Test::More;
-
-plan skip_all => 'this server cannot take relayed sessions' if !RaftCluster::can_relay();
 
 # The members connect as the superuser, so that there is most to gain.
 my $cluster = RaftCluster->new(
@@ -111,9 +110,10 @@ sub forge
 {
 	my ($name, $user, $proof, $role, @options) = @_;
 	my $forger = app($name, user => $user, application_name => $relay, @options) or return undef;
+	my $memberships = sha256_hex(map { "R$_\0\0\0\0" } 'apps', $role);
 
 	$forger->send_message('r',
-		pack('q> (Z*)*', $proof, $role, '', 'trust', '', '10.1.2.3', '99', '', ''));
+		pack('q> (Z*)*', $proof, $memberships, $role, '', 'trust', '', '10.1.2.3', '99', '', ''));
 	return $forger->finish;
 }
 is(who(forge($leader, 'feed', $log_id, 'boss')), 'boss boss off boss', 'a member can ask for a role');
@@ -138,7 +138,16 @@ is(who(forge($leader, 'feed', $log_id, 'boss')), '42501', 'a role that cannot lo
 my $hba = $cluster->node($follower)->data_dir . '/pg_hba.conf';
 my $lines = slurp_file($hba);
 unlink $hba;
-append_to_file($hba, "local all safe scram-sha-256\n$lines");
+append_to_file(
+	$hba, join "\n",
+	'local all safe scram-sha-256',
+	'local all +slow password',
+	'local all +staff trust',
+	'local all ann,bob,eve reject', $lines);
+$cluster->define(
+	q{CREATE ROLE staff; CREATE ROLE team IN ROLE staff; CREATE ROLE ann LOGIN IN ROLE apps, team;
+	CREATE ROLE slow IN ROLE apps; CREATE ROLE eve LOGIN PASSWORD 'old' IN ROLE apps, slow;
+	CREATE ROLE mallory LOGIN PASSWORD 'old' IN ROLE slow});
 configure($follower, 'work_mem', '5MB');
 
 sub with_password
@@ -149,10 +158,52 @@ sub with_password
 	return $output;
 }
 is(with_password('old'), "1\n", 'a password works');
+is(who(app($follower, user => 'ann')), 'ann ann off ann', 'pg_hba.conf admits a member of a group');
+
+# Sends a change of roles to the leader.  Returns the session once it waits for the followers.
+sub change_roles
+{
+	my $session = $cluster->client($leader);
+
+	$session->send_query($_[0]);
+	$cluster->becomes(
+		[$leader], qq{SELECT count(*) FROM pg_stat_activity a WHERE pid = ${\ unpack 'N', $session->{key}}
+		AND wait_event_type = 'Extension' AND NOT EXISTS (SELECT FROM pg_locks WHERE pid = a.pid)},
+		1, 'a change of roles waits for a follower after its commit, without locks');
+	return $session;
+}
+$cluster->hold_appliers($follower);
+$cluster->propose($leader, 'held briefly');
+my $changer = change_roles('CREATE ROLE impatient');
+kill 'INT', unpack 'N', $changer->{key};
+is_deeply($changer->answer, { rows => [], committed => 1 }, 'a cancel ends that wait without an error');
+$changer = change_roles(q{ALTER ROLE safe PASSWORD 'next'; CREATE ROLE fresh LOGIN IN ROLE apps});
+$cluster->release_appliers($follower);
+$changer->answer;
+is($cluster->runs_on(app($follower, user => 'fresh')), $leader, 'a new role is relayed at once');
+is(with_password('next'), "1\n", 'a new password works at once through a follower');
+$cluster->define(q{ALTER ROLE safe PASSWORD 'old'});
+
+configure($leader, 'raft_pg.relay_timeout', '200ms');
 $cluster->hold_appliers($follower);
 $cluster->propose($leader, 'held');
 $cluster->on_leader(q{ALTER ROLE safe VALID UNTIL '2000-01-01'});
 like(with_password('old'), qr/password authentication failed/, 'but not once it has expired on the leader');
+configure($leader, 'raft_pg.relay_timeout', '80s');
+is_deeply(
+	$cluster->client($leader)->query(
+		q{REVOKE staff FROM team; REVOKE slow FROM eve; ALTER ROLE mallory PASSWORD 'new';
+		CREATE ROLE bob LOGIN IN ROLE apps, staff; CREATE ROLE late LOGIN IN ROLE apps}),
+	{ rows => [], committed => 1 },
+	'changes of roles do not wait again for a follower that was too late');
+is(who(app($follower, user => 'late')), '57P03', 'a follower that lacks a new role answers 57P03');
+is(who(app($follower, user => 'bob')), '57P03', 'it answers 57P03 also if pg_hba.conf needs the new role');
+is($cluster->runs_on(app($follower)), $leader, 'a lagging follower relays roles that have not changed');
+
+# These logins begin after the changes, and end when the follower has applied them.
+$cluster->on_leader('GRANT impatient TO fresh');
+my %login = map { $_ => RaftClient->begin($cluster->node($follower), user => $_) } qw(ann fresh eve mallory);
+$login{$_}->receive foreach qw(eve mallory);
 $cluster->on_leader(q{ALTER ROLE safe PASSWORD 'new' VALID UNTIL 'infinity'});
 like(with_password('old'), qr/password authentication failed/, 'nor once the leader has a new one');
 $cluster->on_leader('REVOKE apps FROM boss');
@@ -160,6 +211,11 @@ is(who(app($follower, user => 'boss')), '28000', 'the leader decides who is rela
 $cluster->release_appliers($follower);
 $cluster->catch_up;
 is(with_password('new'), "1\n", 'which works when the follower has it');
+$login{$_}->send_message('p', "old\0") foreach qw(eve mallory);
+is(who($login{ann}->finish), '57P03', 'a revoked membership counts at once, although the follower lags');
+is(who($login{eve}->finish), '57P03', 'a revoked member cannot delay the login until the follower has caught up');
+is(who($login{mallory}->finish), '28P01', 'an old password fails if it is sent when the follower has caught up');
+is($cluster->runs_on($login{fresh}->finish), $leader, 'an unrelated GRANT only delays a relayed login');
 
 # --- a switchover: the last bytes arrive ---
 
@@ -201,7 +257,8 @@ like($out, qr/actually processed: ${\ app($follower)->value('SELECT count(*) FRO
 $client = app($follower);
 $client->send_query('SELECT pg_sleep(600)');
 $cluster->pause($leader);
-kill 'INT', unpack 'N', $client->{key};
+kill 'INT', split ' ',
+  $cluster->value($follower, q{SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE query ^@ 'relay'});
 my @waiting = map { begin($_) } $follower, $third;
 is_deeply($client->answer, { rows => [], lost => 1 }, 'a session of a hanging leader gets no error');
 ok(!$client->{socket}, 'but is closed');

@@ -122,9 +122,11 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u32(&group->role_changes_notified, 0);
 	pg_atomic_init_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
 	pg_atomic_init_u64(&group->flush_wanted, 0);
+	pg_atomic_init_u64(&group->roles_overdue, 0);
 	pg_atomic_init_u64(&group->contact, 0);
 	pg_atomic_init_u64(&group->due, PG_UINT64_MAX);
 	ConditionVariableInit(&group->state_cv);
+	ConditionVariableInit(&group->status_cv);
 	ConditionVariableInit(&group->applied_cv);
 
 	init_published(&group->status, sizeof(RaftGroupStatus), memory);
@@ -203,6 +205,7 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	raft_publish(&group->links, NULL);
 	raft_publish(&group->config, NULL);
 	raft_publish(&group->applier, NULL);
+	raft_group_set_roles_overdue(group, 0);
 	memset(&group->baseline, 0, sizeof(group->baseline));
 	group->error[0] = '\0';
 	group->error_hint[0] = '\0';
@@ -408,7 +411,7 @@ publish_absence(RaftGroup *group)
 	status.role = RAFT_FOLLOWER;
 	status.leader = 0;
 	status.n_peers = 0;
-	raft_publish(&group->status, &status);
+	raft_group_set_status(group, &status);
 	raft_publish(&group->links, NULL);
 }
 

@@ -264,6 +264,8 @@ typedef struct RaftGroup
 									 * worker */
 	pg_atomic_uint32 role;		/* this node's RaftRole; written by the node worker */
 	pg_atomic_uint32 leader;	/* the leader's node id, 0 = unknown; written by the node worker */
+	pg_atomic_uint64 roles_overdue; /* last change of roles that a follower has not applied in
+									 * time; written by the session that has waited for it */
 	RaftNodeId	known_leader;	/* the last leader that the node worker knew of; 0 = none */
 
 	/* requests to the group's other workers, and those workers' progress in serving them */
@@ -290,6 +292,7 @@ typedef struct RaftGroup
 								 * that it hangs */
 
 	ConditionVariable state_cv; /* signals a change of state, role, leader or write fence */
+	ConditionVariable status_cv;	/* signals that "status" was published */
 	ConditionVariable applied_cv;	/* signals that "visible" advanced, or that the group is
 									 * stopping or has failed */
 
@@ -398,6 +401,7 @@ RAFT_GROUP_READER(uint32, maintenance_made, pg_atomic_read_u32)
 RAFT_GROUP_READER(bool, building, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, flush_wanted, pg_atomic_read_u64)
 RAFT_GROUP_READER(bool, snapshot_wanted, pg_atomic_read_u32)
+RAFT_GROUP_READER(RaftIndex, roles_overdue, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftTime, contact, pg_atomic_read_u64)
 
 /*
@@ -411,6 +415,7 @@ RAFT_GROUP_WRITER(RaftIndex, visible, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftIndex, oldest_chunk, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftTerm, term, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftIndex, first_of_term, pg_atomic_write_u64)
+RAFT_GROUP_WRITER(RaftIndex, roles_overdue, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftTime, contact, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftTime, due, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(uint32, role_changes_notified, pg_atomic_write_u32)

@@ -38,6 +38,10 @@ typedef struct RaftLinkStats
 	TimestampTz refused_since;	/* since when the peer's server answers our attempts to open a
 								 * stream with an error; 0 = it does not */
 	char		last_error[256];
+
+	/* While streaming: a hash of the connection string, and the numeric address that it led to. */
+	uint64		conninfo_hash;
+	char		address[64];
 } RaftLinkStats;
 
 #endif							/* RAFT_GROUP_LINK_STATS_H */

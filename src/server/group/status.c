@@ -42,6 +42,7 @@ void
 raft_group_set_status(RaftGroup *group, const RaftGroupStatus *status)
 {
 	raft_publish(&group->status, status);
+	ConditionVariableBroadcast(&group->status_cv);
 }
 
 void

@@ -20,6 +20,7 @@
 #include <netdb.h>
 
 #include "miscadmin.h"
+#include "server/group/shared.h"
 #include "server/net/ask.h"
 #include "server/net/link.h"
 #include "storage/fd.h"
@@ -134,6 +135,26 @@ connect_member(Asking *asking, Question *question)
 	question->wants = WL_SOCKET_WRITEABLE;
 }
 
+/*
+ * If a node worker of this server has an open stream with this connection string, stores that
+ * stream's address and returns true.  So we reach a member without the name service, which may be
+ * slow or down, whenever Raft itself does.
+ */
+static bool
+find_stream_address(const char *conninfo, RaftAddresses *found)
+{
+	RaftGroupLinks links;
+
+	for (int g = 0; raft_shared != NULL && g < raft_shared->n_groups; g++)
+	{
+		raft_group_get_links(&raft_shared->groups[g], &links);
+		for (const RaftLinkStats *of = links.of; of < links.of + links.n && found->n == 0; of++)
+			if (of->link == RAFT_LINK_STREAMING && of->conninfo_hash == RAFT_CONNINFO_HASH(conninfo))
+				strlcpy(found->address[found->n++], of->address, RAFT_MAX_ADDRESS_TEXT);
+	}
+	return found->n > 0;
+}
+
 /* Starts the lookup of the member's host name, or connects at once if none is needed. */
 static void
 begin(Asking *asking, Question *question)
@@ -141,7 +162,7 @@ begin(Asking *asking, Question *question)
 	char		host[RAFT_MAX_CONNINFO + 1];
 
 	raft_conninfo_host_name(question->answer->conninfo, host, sizeof(host));
-	if (host[0] == '\0')
+	if (host[0] == '\0' || find_stream_address(question->answer->conninfo, &question->addresses))
 	{
 		connect_member(asking, question);
 		return;

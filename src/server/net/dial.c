@@ -308,6 +308,8 @@ begin_streaming(RaftLink *link, RaftTime now)
 	link->stats.link = RAFT_LINK_STREAMING;
 	link->opened = true;
 	link->stats.connects++;
+	link->stats.conninfo_hash = RAFT_CONNINFO_HASH(link->conninfos[link->source]);
+	strlcpy(link->stats.address, PQhostaddr(link->conn), sizeof(link->stats.address));
 	link->stats.last_connect = GetCurrentTimestamp();
 	link->since = now;
 	link->deadline = now;		/* the first keepalive is due at once */

@@ -15,8 +15,12 @@
 #include "util/log_throttle.h"
 #include "raft/wire/greeting.h"
 
+#include "common/hashfn.h"
 #include "libpq-fe.h"
 #include "lib/stringinfo.h"
+
+/* Computes RaftLinkStats.conninfo_hash. */
+#define RAFT_CONNINFO_HASH(text)	hash_bytes_extended((const uint8 *) (text), strlen(text), 0)
 
 /* Facts about this node that it sends to a peer whenever it opens a stream. */
 typedef struct RaftSelf

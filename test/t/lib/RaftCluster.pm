@@ -160,13 +160,6 @@ sub runs_on
 	return (grep { $self->node($_)->port == $port } $self->names)[0];
 }
 
-# Can these servers take relayed sessions?  See raft_replace_login_user().
-sub can_relay
-{
-	return !check_pg_config('#define USE_ASSERT_CHECKING 1')
-	  || check_pg_config('#define PG_MAJORVERSION_NUM 1[56]');
-}
-
 # --- starting ---
 
 # The connection string by which the members connect to a node.

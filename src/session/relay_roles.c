@@ -1,0 +1,119 @@
+/*-------------------------------------------------------------------------
+ *
+ * relay_roles.c
+ *	  Makes a change of roles count at once for logins through a follower.
+ *
+ * A follower authenticates a client against its own catalogs, which may be behind the leader's.
+ * That must neither lock out a client that has just been given access, nor admit one that has just
+ * lost it.
+ *
+ * PostgreSQL reads the role before it calls any hook, and a client does not authenticate twice, so
+ * a login cannot wait for the applier.  Instead, the COMMIT that changes a role waits for the
+ * followers.  That wait is bounded, so security does not rest on it: the leader also compares the
+ * password and the memberships that the follower has used with its own (relay.c).
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "catalog/pg_auth_members.h"
+#include "miscadmin.h"
+#include "replication/ddl/role_statements.h"
+#include "replication/roles/records.h"
+#include "server/group/group.h"
+#include "session/relay.h"
+#include "util/catalog_rows.h"
+#include "utils/builtins.h"
+#include "utils/catcache.h"
+#include "utils/syscache.h"
+
+/* Has the transaction that is committing changed roles, on a server that relays sessions? */
+static bool must_await_followers = false;
+
+/* The digest is made of names, since those are what pg_hba.conf and pg_ident.conf refer to. */
+char *
+raft_memberships_digest(Oid user)
+{
+	List	   *roles = list_make1_oid(user);
+	List	   *names = NIL;
+	StringInfo	all;
+	Datum		hash;
+
+	foreach_oid(role, roles)	/* also visits the roles that the loop appends */
+	{
+		CatCList   *grants = SearchSysCacheList1(AUTHMEMMEMROLE, ObjectIdGetDatum(role));
+		const char *name = GetUserNameFromId(role, true);
+
+		for (int i = 0; i < grants->n_members; i++)
+		{
+			HeapTuple	grant = &grants->members[i]->tuple;
+
+			roles = list_append_unique_oid(roles, RAFT_FORM(pg_auth_members, grant)->roleid);
+		}
+		ReleaseSysCacheList(grants);
+		if (name != NULL)
+			names = lappend(names, raft_record_make(RAFT_RECORD_ROLE, name, ""));
+	}
+	raft_records_sort(names);
+	all = raft_records_encode(names);
+	hash = DirectFunctionCall1(sha256_bytea,
+							   PointerGetDatum(cstring_to_text_with_len(all->data, all->len)));
+	return TextDatumGetCString(DirectFunctionCall2(binary_encode, hash, CStringGetTextDatum("hex")));
+}
+
+/*
+ * Returns true if this node leads, and a follower that can be expected to apply the entry at
+ * "index" soon has not reported that yet.  One that has already let such a wait time out does not
+ * count until it has got that far, or each statement of a script would wait for it again.
+ */
+static bool
+expects_follower(RaftGroup *group, RaftIndex index)
+{
+	RaftGroupStatus status;
+
+	raft_group_get_status(group, &status);
+	for (int i = 0; i < status.n_peers && status.role == RAFT_LEADER; i++)
+	{
+		const RaftPeerStatus *peer = &status.peers[i];
+
+		if (peer->applied < index && peer->applied >= raft_group_roles_overdue(group) &&
+			(peer->flags & RAFT_MEMBER_WITNESS) == 0 && peer->state != RAFT_SNAPSHOT &&
+			peer->health < RAFT_UNAVAILABLE && raft_now() < peer->contact + raft_election_timeout())
+			return true;
+	}
+	return false;
+}
+
+void
+raft_relay_roles_xact_event(XactEvent event)
+{
+	if (event != XACT_EVENT_COMMIT)
+		must_await_followers = event == XACT_EVENT_PRE_COMMIT && raft_relay[0] != '\0' &&
+			raft_roles_are_changed();
+}
+
+/*
+ * At XACT_EVENT_COMMIT the transaction still has its locks, and has not sent its invalidations, so
+ * we wait only now.  CommitTransaction() holds interrupts, so a cancel merely ends the wait.
+ */
+void
+raft_relay_await_followers(ResourceReleasePhase phase, bool is_commit, bool is_top, void *arg)
+{
+	RaftGroup  *group;
+	RaftTime	deadline;
+	RaftIndex	index;
+
+	if (!must_await_followers || phase != RESOURCE_RELEASE_AFTER_LOCKS || !is_commit || !is_top ||
+		IsTransactionState() || (group = raft_group_find(MyDatabaseId)) == NULL)
+		return;
+	must_await_followers = false;
+	deadline = raft_deadline_in(raft_relay_timeout_ms);
+	index = raft_group_visible(group);
+	while (!QueryCancelPending && !ProcDiePending && raft_now() < deadline &&
+		   expects_follower(group, index))
+		ConditionVariableTimedSleep(&group->status_cv, raft_remaining_ms(deadline),
+									raft_wait_event("RaftRoles"));
+	ConditionVariableCancelSleep();
+	if (raft_now() >= deadline)
+		raft_group_set_roles_overdue(group, index);
+}

@@ -99,6 +99,12 @@ SELECT raft_propose('INSERT INTO "New" VALUES (1)');
 SELECT raft_add_table('"New"') > 0 AS named;
 SELECT raft_propose('INSERT INTO "New" VALUES (1)') > 0 AS applied;
 DROP TABLE "New";
+-- but commands write no table whose rows the nodes do not share
+CREATE UNLOGGED TABLE "New" (a int);
+SELECT raft_propose('INSERT INTO "New" VALUES (1)') > 0 AS applied;
+CREATE UNLOGGED TABLE part_3 PARTITION OF parted FOR VALUES IN (3);
+SELECT raft_propose('INSERT INTO parted VALUES (3)') > 0 AS applied;
+DROP TABLE "New", part_3;
 SELECT raft_remove_table('New');
 SELECT raft_remove_table('public."New"') > 0 AS removed;
 SELECT raft_remove_table('kept') > 0 AS removed;

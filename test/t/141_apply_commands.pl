@@ -57,13 +57,13 @@ sub apply_error
 	return $cluster->value($name, 'SELECT apply_error FROM pg_stat_raft') // '';
 }
 
-$cluster->secretly($slow, 'ALTER FUNCTION apply_command(bigint, bytea) RENAME TO away');
-$index = $cluster->propose($leader, 'without the function');
+$cluster->break_apply($slow);
+$index = $cluster->propose($leader, 'with a broken function');
 ok( $cluster->wait_until(
 		'the status of the applier', sub { apply_error($slow) =~ /apply_command/ }),
-	'a node without the function says so in its status');
+	'a node with a broken function says so in its status');
 cmp_ok($cluster->state($slow)->{applied_index}, '<', $index, 'and waits');
-$cluster->secretly($slow, 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
+$cluster->mend_apply($slow);
 ok($cluster->wait_same_state, 'once it is back the node continues where it was');
 is(apply_error($slow), '', 'and its status is clear');
 

@@ -168,9 +168,9 @@ foreach my $stage (qw(committed applied))
 
 # --- committed, but the applier cannot proceed ---
 
-$cluster->secretly('a', 'ALTER FUNCTION apply_command RENAME TO hidden');
+$cluster->break_apply('a');
 $answer = interrupted('none', 'timeout', unstopped => 1);
-$cluster->secretly('a', 'ALTER FUNCTION hidden RENAME TO apply_command');
+$cluster->mend_apply('a');
 outcome_is($answer, '08007', 1, 'a command that the applier cannot apply for now');
 like(
 	$answer->{error}{D} // '',
@@ -179,7 +179,7 @@ like(
 unlike(join(' ', values %{ $answer->{error} }), qr/will be applied/, 'and promises nothing');
 
 my $slow = $cluster->client('a');
-$cluster->secretly('a', 'ALTER FUNCTION apply_command RENAME TO hidden');
+$cluster->break_apply('a');
 $stop->set('left', 'wait');
 $slow->send_query(q{SELECT raft_propose('slow'::text, '0')});
 $cluster->becomes(
@@ -189,7 +189,7 @@ $cluster->value('a', 'SELECT raft_stop()');
 $stop->wait_reached('left');
 $stop->clear('left');
 like($slow->answer->{error}{M}, qr/is committed/, 'its session says so even after the group has gone');
-$cluster->secretly('a', 'ALTER FUNCTION hidden RENAME TO apply_command');
+$cluster->mend_apply('a');
 $cluster->start_groups('a');
 is(count_of('slow'), 1, 'and it is applied after the next start');
 

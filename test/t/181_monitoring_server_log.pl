@@ -119,14 +119,14 @@ few($other, $of_error, 4, 'which the log says once');
 # --- an applier that cannot proceed ---
 
 mark();
-$cluster->secretly($other, 'ALTER FUNCTION apply_command(bigint, bytea) RENAME TO away');
-$cluster->propose($leader, 'without the function');
+$cluster->break_apply($other);
+$cluster->propose($leader, 'with a broken function');
 ok( $cluster->wait_until(
 		'retries',
 		sub { ($cluster->value($other, 'SELECT apply_retries FROM pg_stat_raft') // 0) >= 6 }),
 	'an applier fails again and again');
 few($other, $of_error, 6, 'which the log says once');
-$cluster->secretly($other, 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
+$cluster->mend_apply($other);
 ok($cluster->wait_same_state,                 'it continues');
 ok(lines($other, qr/LOG: .*applier resumed/), 'and so says the log');
 

@@ -129,17 +129,16 @@ ok($cluster->wait_same_state, 'the member is back');
 
 # --- an applier that cannot proceed ---
 
-my $function = 'apply_command(bigint, bytea)';
 $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
 ok($cluster->wait_until('its streams', sub { !defined $cluster->state($other)->{error} }),
 	'a member has no trouble');
-$cluster->secretly($other, "ALTER FUNCTION $function RENAME TO away");
-ok($cluster->propose($leader, 'without the function'), 'its apply function is gone');
+$cluster->break_apply($other);
+ok($cluster->propose($leader, 'with a broken function'), 'its apply function is broken');
 ok( $cluster->wait_until(
 		'the error', sub { ($cluster->state($other)->{error} // '') =~ /applier.*apply_command/ }),
 	'raft_state() says why it cannot continue');
-$cluster->secretly($other, 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
+$cluster->mend_apply($other);
 ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{error} }),
 	'and nothing once it can');
 

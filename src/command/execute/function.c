@@ -16,7 +16,7 @@
 
 #include "access/htup_details.h"
 #include "access/xact.h"
-#include "catalog/pg_proc.h"
+#include "catalog/namespace.h"
 #include "catalog/pg_type.h"
 #include "command/execute/function.h"
 #include "commands/trigger.h"
@@ -26,7 +26,6 @@
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
-#include "utils/resowner.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"
@@ -90,6 +89,28 @@ lookup_function(const char *signature)
 	return LookupFuncName(name, lengthof(types), types, false);
 }
 
+void
+raft_check_apply_function(Form_pg_proc function)
+{
+	if (function->prokind != PROKIND_FUNCTION || function->proretset)
+		ereport(ERROR,
+				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
+				 errmsg("\"%s\" is not a plain function", NameStr(function->proname)),
+				 errdetail("Procedures, aggregates, window functions and set-returning functions cannot be used as apply functions.")));
+	if (function->pronargs != 2 ||
+		function->proargtypes.values[0] != INT8OID ||
+		function->proargtypes.values[1] != BYTEAOID)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_FUNCTION_DEFINITION),
+				 errmsg("function \"%s\" cannot be used as an apply function",
+						NameStr(function->proname)),
+				 errdetail("Its argument types must be bigint and bytea.")));
+	if (isAnyTempNamespace(function->pronamespace))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_FUNCTION_DEFINITION),
+				 errmsg("function \"%s\" is temporary", NameStr(function->proname))));
+}
+
 /* Looks up the apply function and its owner, for calls in the current transaction. */
 RaftApplyCall *
 raft_call_prepare(const char *function)
@@ -98,6 +119,9 @@ raft_call_prepare(const char *function)
 	RaftApplyCall *call;
 	Oid			oid = lookup_function(function);
 	HeapTuple	tuple = raft_catalog_cached(PROCOID, oid, "function");
+
+	/* Another function may have got the name since raft_set_apply() has checked it. */
+	raft_check_apply_function((Form_pg_proc) GETSTRUCT(tuple));
 
 	/*
 	 * Allocate for the whole transaction: the function may cache data in its FmgrInfo between
@@ -171,38 +195,4 @@ raft_call_execute(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry)
 
 	MemoryContextSwitchTo(old_context);
 	MemoryContextReset(call->command_context);
-}
-
-/*
- * Executes one command in a subtransaction, and returns NULL if it succeeds.  An error that every
- * node would get is returned, after a rollback; a transient error is raised.
- */
-ErrorData *
-raft_call_try(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry)
-{
-	MemoryContext context = CurrentMemoryContext;
-	ResourceOwner owner = CurrentResourceOwner;
-	ErrorData  *volatile error = NULL;
-
-	BeginInternalSubTransaction(NULL);
-	MemoryContextSwitchTo(context);
-	PG_TRY();
-	{
-		raft_call_execute(call, index, entry);
-		ReleaseCurrentSubTransaction();
-	}
-	PG_CATCH();
-	{
-		if (!raft_error_is_deterministic(geterrcode()))
-			PG_RE_THROW();
-
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
-		RollbackAndReleaseCurrentSubTransaction();
-	}
-	PG_END_TRY();
-	MemoryContextSwitchTo(context);
-	CurrentResourceOwner = owner;
-	return error;
 }

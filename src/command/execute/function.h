@@ -10,6 +10,8 @@
 
 #include "raft_pg.h"
 
+#include "catalog/pg_proc.h"
+
 /* The argument types of the apply function.  raft_set_apply() appends them to its name. */
 #define RAFT_APPLY_SIGNATURE	"(bigint, bytea)"
 
@@ -23,21 +25,17 @@ typedef struct RaftApplyCall RaftApplyCall;
  */
 extern bool raft_error_is_deterministic(int sqlstate);
 
+/* Raises an ERROR unless this is a plain, permanent function with the arguments (bigint, bytea). */
+extern void raft_check_apply_function(Form_pg_proc function);
+
 /*
  * Looks up the apply function, given as a qualified name followed by RAFT_APPLY_SIGNATURE.  Raises
- * an ERROR if the function does not exist.  The result is valid until the transaction ends.
+ * an ERROR if the function does not exist or is unsuitable.  The result is valid until the
+ * transaction ends.
  */
 extern RaftApplyCall *raft_call_prepare(const char *function);
 
 /* Passes the command in a log entry to the apply function.  The function's errors are raised. */
 extern void raft_call_execute(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry);
-
-/*
- * Like raft_call_execute(), but in a subtransaction.  Returns NULL if the command succeeds.  After
- * an error that every node would get (see raft_error_is_deterministic()), rolls back the
- * subtransaction and returns the error; the caller must not use "call" again.  A transient error is
- * raised, with the subtransaction still open.
- */
-extern ErrorData *raft_call_try(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry);
 
 #endif							/* RAFT_COMMAND_FUNCTION_H */

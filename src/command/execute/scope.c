@@ -47,8 +47,8 @@
 typedef struct KnownTable
 {
 	Oid			relation;		/* hash key: the table that is to be written */
-	Oid			unnamed;		/* this table or a child, if raft.tables does not list it: commands
-								 * may then not write; else InvalidOid */
+	Oid			unnamed;		/* this table or a child, if raft.tables does not list it or it is
+								 * not permanent: commands may then not write; else InvalidOid */
 	Oid			named;			/* this table or a child, if raft.tables lists it: sessions may
 								 * then not write; else InvalidOid */
 } KnownTable;
@@ -64,6 +64,8 @@ static HTAB *known_tables = NULL;
  * arrives while it reads the catalogs.
  */
 static uint64 generation = 0;
+
+static void check_relation(Oid relation);
 
 /* --- the cache --- */
 
@@ -163,11 +165,11 @@ find_unnamed(Oid relation)
 	}
 	if (!is_in_scope(relation))
 		return relation;
-	if (get_rel_relkind(relation) != RELKIND_RELATION || !has_subclass(relation))
-		return InvalidOid;
 	foreach_oid(member, find_all_inheritors(relation, NoLock, NULL))
 	{
-		if (!is_in_scope(member))
+		/* DDL after raft_add_table() can bring in a table that check_relation() would refuse. */
+		if (!is_in_scope(member) || get_rel_relkind(member) == RELKIND_FOREIGN_TABLE ||
+			get_rel_persistence(member) != RELPERSISTENCE_PERMANENT)
 			return member;
 	}
 	return InvalidOid;
@@ -281,6 +283,8 @@ raft_scope_check_write(Oid relation)
 {
 	Oid			unnamed = find_table(relation).unnamed;
 
+	if (OidIsValid(unnamed) && is_in_scope(unnamed))
+		check_relation(unnamed);
 	if (OidIsValid(unnamed))
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_NOT_REGISTERED),
@@ -395,9 +399,8 @@ invalidate_caches(void)
 /*
  * Applies an entry of raft_add_table(), after which commands may write the table.
  *
- * If the table did not exist here, those commands would fail on this node only.  If a crash could
- * empty the table, this node would lack rows that it has applied.  In both cases we raise an
- * ERROR, and the applier retries the entry until an administrator has put the table right.
+ * DDL earlier in the log may have dropped or altered the table since raft_add_table() has checked
+ * it.  The ERROR that we then raise is the same on every node, and becomes the result of the entry.
  */
 void
 raft_scope_add(RaftIndex index, const RaftEntry *entry)
@@ -411,9 +414,7 @@ raft_scope_add(RaftIndex index, const RaftEntry *entry)
 	if (!OidIsValid(relation))
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("table \"%s.%s\", which commands will write, does not exist on this node",
-						schema, table),
-				 errhint("Create it as on the other nodes.  This node then continues by itself.")));
+				 errmsg("table \"%s.%s\" does not exist", schema, table)));
 	raft_scope_check_table(relation);
 
 	/*

@@ -5,7 +5,7 @@
  *
  * Each of these functions proposes a log entry with the name of a function or table, so that every
  * node makes the change at the same position in the log.  We check the object before that, because
- * only here can an error reach the user.
+ * only here is the user known.  The applier checks it again, since DDL may precede the entry.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,29 +31,6 @@
 
 /* --- raft_set_apply() --- */
 
-/* Raises an ERROR unless this is a plain, permanent function with the arguments (bigint, bytea). */
-static void
-check_apply_function(Form_pg_proc function)
-{
-	if (function->prokind != PROKIND_FUNCTION || function->proretset)
-		ereport(ERROR,
-				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
-				 errmsg("\"%s\" is not a plain function", NameStr(function->proname)),
-				 errdetail("Procedures, aggregates, window functions and set-returning functions cannot be used as apply functions.")));
-	if (function->pronargs != 2 ||
-		function->proargtypes.values[0] != INT8OID ||
-		function->proargtypes.values[1] != BYTEAOID)
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_FUNCTION_DEFINITION),
-				 errmsg("function \"%s\" cannot be used as an apply function",
-						NameStr(function->proname)),
-				 errdetail("Its argument types must be bigint and bytea.")));
-	if (isAnyTempNamespace(function->pronamespace))
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_FUNCTION_DEFINITION),
-				 errmsg("function \"%s\" is temporary", NameStr(function->proname))));
-}
-
 /* Checks a function for raft_set_apply(), and returns the name by which every node can find it. */
 char *
 raft_apply_function_name(Oid oid)
@@ -74,7 +51,7 @@ raft_apply_function_name(Oid oid)
 	 */
 	if (!raft_function_ownercheck(oid, GetUserId()))
 		aclcheck_error(ACLCHECK_NOT_OWNER, OBJECT_FUNCTION, NameStr(function->proname));
-	check_apply_function(function);
+	raft_check_apply_function(function);
 
 	name = psprintf("%s" RAFT_APPLY_SIGNATURE,
 					quote_qualified_identifier(get_namespace_name(function->pronamespace),
@@ -86,8 +63,8 @@ raft_apply_function_name(Oid oid)
 /*
  * Returns the OID of a function that is given as text, with or without argument types.  Without
  * them, we first look for the function with the required types.  If that does not exist,
- * regprocin() may find another function with that name, and check_apply_function() will later say
- * why it cannot be used.
+ * regprocin() may find another function with that name, and raft_check_apply_function() will later
+ * say why it cannot be used.
  */
 Oid
 raft_lookup_apply_function(char *text)

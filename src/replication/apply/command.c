@@ -11,10 +11,13 @@
  */
 #include "postgres.h"
 
+#include "access/xact.h"
 #include "raft/wire/request.h"
 #include "replication/apply/kinds.h"
 #include "server/catalog/requests.h"
 #include "server/proposal/outcome.h"
+#include "utils/inval.h"
+#include "utils/resowner.h"
 
 /*
  * Records that the entry at "index" has failed: stores item->sqlstate and item->message in
@@ -30,45 +33,90 @@ raft_record_failure(RaftBatchRun *run, RaftIndex index, const RaftBatchEntry *it
 }
 
 /*
- * Executes the command "item", at log index "index", by calling the apply function. If raft_skip()
- * has skipped the command, only records that in raft.failures and raft.skips. Otherwise, if no
- * apply function is set, does nothing. With run->careful, the call runs in a subtransaction, and an
- * error that every node would get (raft_error_is_deterministic()) is stored in *item and
- * raft.failures instead of being raised. All other errors are raised, including a failure to look
- * up the function.
+ * Makes this process's caches show all DDL that precedes the current entry.
+ *
+ * A session of the leader lets the applier continue from its XACT_EVENT_COMMIT callback, which
+ * CommitTransaction() calls before AtEOXact_Inval().  No lock makes us wait for those messages
+ * after DDL on a function, a schema or privileges, so the leader alone could use old definitions.
  */
+static void
+notice_ddl(void)
+{
+	static RaftIndex noticed = 0;
+	RaftIndex	defined = raft_defined_read();
+
+	if (defined != noticed)
+		InvalidateSystemCaches();
+	noticed = defined;
+}
+
+void
+raft_execute_with_result(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item,
+						 void (*execute) (RaftBatchRun *, RaftIndex, RaftBatchEntry *))
+{
+	MemoryContext context = CurrentMemoryContext;
+	ResourceOwner owner = CurrentResourceOwner;
+	ErrorData  *volatile error = NULL;
+
+	if (run->call == NULL)		/* otherwise an earlier command of this transaction has done it */
+		notice_ddl();
+	if (!run->careful)
+	{
+		execute(run, index, item);
+		return;
+	}
+
+	BeginInternalSubTransaction(NULL);
+	MemoryContextSwitchTo(context);
+	PG_TRY();
+	{
+		execute(run, index, item);
+		ReleaseCurrentSubTransaction();
+	}
+	PG_CATCH();
+	{
+		if (!raft_error_is_deterministic(geterrcode()))
+			PG_RE_THROW();
+
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		RollbackAndReleaseCurrentSubTransaction();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	CurrentResourceOwner = owner;
+	if (error == NULL)
+		return;
+
+	run->call = NULL;			/* an interrupted function must not keep its FmgrInfo */
+	item->sqlstate = error->sqlerrcode;
+	item->message = error->message ? error->message : pstrdup("missing error text");
+	raft_record_failure(run, index, item);
+}
+
+/*
+ * Looks up the apply function by its name, if necessary, and passes a command to it.
+ *
+ * All nodes have the same catalogs at one index, so a function that is missing is an error like
+ * those that it could raise.  Waiting for it would stop the group: the DDL that creates it could
+ * only commit after this command.
+ */
+static void
+call_apply_function(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	if (run->call == NULL)
+		run->call = raft_call_prepare(run->applied.function);
+	raft_call_execute(run->call, index, &item->entry);
+}
+
 void
 raft_command_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
-	ErrorData  *error;
-
 	if (item->skipped_by != 0)
-	{
 		raft_skip_record(run, index, item);
-		return;
-	}
-	if (run->applied.function == NULL)
-		return;
-
-	/*
-	 * Look up the apply function outside of the subtransaction.  If it is missing, that is not the
-	 * command's fault, and must not be recorded as its result.
-	 */
-	if (run->call == NULL)
-		run->call = raft_call_prepare(run->applied.function);
-	if (!run->careful)
-		raft_call_execute(run->call, index, &item->entry);
-	else if ((error = raft_call_try(run->call, index, &item->entry)) != NULL)
-	{
-		/*
-		 * The error has interrupted the apply function, so have the next command prepare a new
-		 * call.
-		 */
-		run->call = NULL;
-		item->sqlstate = error->sqlerrcode;
-		item->message = error->message ? error->message : pstrdup("missing error text");
-		raft_record_failure(run, index, item);
-	}
+	else if (run->applied.function != NULL)
+		raft_execute_with_result(run, index, item, call_apply_function);
 }
 
 /* --- RAFT_ENTRY_REQUEST: commands that are executed once, however often they are proposed --- */

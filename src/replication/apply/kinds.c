@@ -46,9 +46,15 @@ execute_set_apply(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 }
 
 static void
-execute_add_table(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+add_table(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
 	raft_scope_add(index, &item->entry);
+}
+
+static void
+execute_add_table(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	raft_execute_with_result(run, index, item, add_table);
 }
 
 static void

@@ -80,9 +80,16 @@ extern void raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored);
 extern void raft_record_failure(RaftBatchRun *run, RaftIndex index, const RaftBatchEntry *item);
 
 /*
+ * Calls "execute" for an entry whose success is decided only when it is applied.  With
+ * run->careful, this uses a subtransaction, and an error that every node would get
+ * (raft_error_is_deterministic()) is stored in *item and raft.failures.  Other errors are raised.
+ */
+extern void raft_execute_with_result(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item,
+									 void (*execute) (RaftBatchRun *, RaftIndex, RaftBatchEntry *));
+
+/*
  * Passes a command to the apply function, if one is set. A command that raft_skip() has skipped is
- * only recorded as skipped. With run->careful, a deterministic error of the call is recorded as the
- * command's result; any other error is raised.
+ * only recorded as skipped. Errors are handled by raft_execute_with_result().
  */
 extern void raft_command_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 

@@ -318,14 +318,14 @@ end_wait(RaftGroup *group, const char *reason)
  *
  * A cancel or termination request does not end the wait at once: we wait up to two more election
  * timeouts, so that the client learns whether the transaction has committed, if possible. The wait
- * for a majority is limited by raft_pg.propose_timeout, since PostgreSQL turns statement_timeout
- * off before a commit.
+ * is limited by raft_pg.propose_timeout, since PostgreSQL turns statement_timeout off before a
+ * commit.  That includes the wait for earlier entries, because a command may never end.
  */
 static void
 await_commit_order(RaftGroup *group, RaftApplied *applied)
 {
 	long		look_ms = RAFT_WAIT_EVENT_LOOK_MS;
-	RaftTime	quorum_deadline = raft_deadline_in(raft_propose_timeout_ms);
+	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
 	RaftTime	give_up = 0;
 	RaftIndex	index;
 	RaftCommitStatus status;
@@ -353,9 +353,11 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 			end_wait(group, "The session was terminated.");
 		if (give_up == 0 && (ProcDiePending || QueryCancelPending))
 			give_up = raft_now() + 2 * raft_election_timeout();
-		timeout = raft_remaining_ms(give_up == 0 && needs_quorum ? quorum_deadline : give_up);
+		timeout = raft_remaining_ms(give_up == 0 ? deadline : give_up);
 		if (timeout == 0 && give_up == 0)
-			end_wait(group, "No majority has confirmed it within \"raft_pg.propose_timeout\".");
+			end_wait(group, needs_quorum ?
+					 "No majority has confirmed it within \"raft_pg.propose_timeout\"." :
+					 "Earlier entries were not applied within \"raft_pg.propose_timeout\".");
 		if (timeout == 0)
 			end_wait(group, ProcDiePending ? "The session was terminated." :
 					 "The statement was canceled.");
@@ -624,6 +626,7 @@ raft_commit_xact_event(XactEvent event)
 			end_unknown_outcome();
 			raft_injection_point("visible");
 			raft_order_finish(pending_group);
+			raft_injection_point("order_finished");
 			raft_chunks_forget();
 			end_committing();
 			await_synchronous_standbys();

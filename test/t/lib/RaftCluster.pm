@@ -331,6 +331,23 @@ sub release_appliers
 	return;
 }
 
+# Makes the apply function of one node raise a transient error, until mend_apply() is called.
+sub break_apply
+{
+	my ($self, $name) = @_;
+	return $self->secretly(
+		$name, q{ALTER FUNCTION apply_command RENAME TO away;
+		CREATE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql
+			AS $$ BEGIN RAISE io_error USING MESSAGE = 'apply_command is broken'; END $$});
+}
+
+sub mend_apply
+{
+	my ($self, $name) = @_;
+	return $self->secretly($name,
+		'DROP FUNCTION apply_command; ALTER FUNCTION away RENAME TO apply_command');
+}
+
 # --- members that join and leave ---
 
 # Starts spare servers, which are then ready to join; see create_state().

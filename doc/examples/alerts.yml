@@ -25,7 +25,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No member could take over from {{ $labels.node }}
-          description: See the column "problem" of pg_stat_raft_replication there.
+          description: See raft_check() there.
 
       - alert: RaftMemberCannotTakeOver
         expr: |
@@ -35,7 +35,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A voter could not take over from {{ $labels.node }}
-          description: See the column "problem" of pg_stat_raft_replication there.
+          description: See raft_check() there.
 
       - alert: RaftReplayLag
         expr: sql_raft_replay_lag{col="seconds"} > 10 and on (group_id, node) raft:reporting

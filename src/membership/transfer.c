@@ -195,7 +195,7 @@ hand_over_too(RaftGroup *group, const char *server, RaftTime deadline)
 	}
 	if (peer == NULL)
 		return;
-	if (peer->can_take_over && raft_transfer_request(group, peer->id) &&
+	if (peer->is_ready && raft_transfer_request(group, peer->id) &&
 		!await_transfer(group, peer->id, deadline))
 		raft_transfer_end(group, peer->id);
 	if (raft_group_role(group) == RAFT_LEADER)

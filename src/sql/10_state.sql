@@ -188,7 +188,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.node IS 'name of the peer
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.node_id IS 'number of the peer in the group';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.role IS 'voter, learner or witness';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.link
-    IS 'outgoing stream: waiting, resolving, connecting, calling or streaming';
+    IS 'outgoing stream: waiting, resolving, connecting, calling, streaming or silent';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.progress
     IS 'on the leader, probe until the logs agree, then replicate; snapshot while the node lacks '
        'entries that are no longer in the log; null elsewhere';
@@ -214,8 +214,8 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag_time
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.state
     IS 'on the leader, running, lagging, unavailable or stuck, as in the last answer of the peer';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.can_take_over
-    IS 'on the leader, true if the peer may lead, answers, has the log, applies it in time and '
-       'could serve clients; null elsewhere';
+    IS 'on the leader, true if the peer may lead, answers, has the log, applies it in time, '
+       'could serve clients, and would have a majority without the leader; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_contact
     IS 'on the leader, time of the peer''s last answer in this term; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.problem

@@ -106,6 +106,9 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
         FROM raft.indexes JOIN pg_index ON indexrelid = index
         WHERE NOT indisvalid AND raft.is_valid(index)
     UNION ALL
+    SELECT 'missing link', node, coalesce(last_error, 'it is ' || link)
+        FROM raft.stat_replication() WHERE link <> 'streaming'
+    UNION ALL
     SELECT 'tablespace', spcname, '' FROM pg_tablespace
     UNION ALL
     SELECT 'extension files', extname, extname || '.control' FROM pg_extension
@@ -156,7 +159,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
     WITH members AS MATERIALIZED (
         SELECT c.*, c.node = (SELECT node FROM raft.node) AS is_self,
                coalesce(c.role = 'leader' AND c.has_quorum, false) AS leads,
-               c.member <> 'witness' AND c.version IS NOT NULL AS has_facts
+               c.version IS NOT NULL AS has_facts
             FROM raft.cluster() c),
     facts AS MATERIALIZED (
         SELECT f.*, m.leads, m.node_id FROM members m JOIN (
@@ -164,7 +167,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
                                                WHERE has_facts AND NOT is_self))
             UNION ALL
             SELECT s.node, o.* FROM members s, raft.own_facts() o WHERE s.has_facts AND s.is_self
-        ) f USING (node)),
+        ) f USING (node) WHERE m.member <> 'witness' OR f.kind IN ('missing link', 'error')),
     -- applications are used to what the leader has
     usual AS (
         SELECT DISTINCT ON (kind, name) * FROM facts
@@ -173,7 +176,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
     -- each member that has answered, and the one with which its files are compared
     pairs AS (
         SELECT DISTINCT node, first_value(node) OVER (ORDER BY leads DESC, node_id) AS model
-            FROM facts WHERE kind <> 'error'),
+            FROM facts WHERE kind = 'setting'),
     findings(node, problem, object, detail) AS (
         SELECT NULL, 'not started', NULL, 'This database is no node of a group.'
             WHERE NOT EXISTS (SELECT FROM members)
@@ -192,6 +195,11 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
         SELECT node, 'cut off', NULL, coalesce(reason, 'It does not hear from the leader.')
             FROM members
             WHERE state = 'running' AND NOT has_quorum AND EXISTS (SELECT FROM members WHERE leads)
+        UNION ALL
+        -- that nobody has a stream to a member that is down goes without saying
+        SELECT f.node, f.kind, f.name, format('Its stream to node "%s" fails: %s', f.name, f.value)
+            FROM facts f JOIN members m ON m.node = f.name
+            WHERE f.kind = 'missing link' AND m.state IN ('running', 'lagging', 'stuck')
         UNION ALL
         SELECT node, 'lag', NULL, format('It lacks %s entries, and has not applied %s.', flush_lag,
                                          coalesce(replay_lag, 0))
@@ -254,6 +262,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             (4, 'unreachable', 'Start its server or mend the connection, or replace the node.'),
             (5, 'not running', 'Remove the cause, then call raft_start() there.'),
             (6, 'cut off', 'See pg_stat_raft_replication there and on the leader.'),
+            (6, 'missing link', 'Let each member connect to each other one.'),
             (7, 'unavailable', 'Remove the cause on that server; the node recovers by itself.'),
             (8, 'stuck', 'Remove the cause, or call raft_repair() there.'),
             (9, 'lag', 'See apply_blocked_by in pg_stat_raft there, and its disk and network.'),

@@ -240,13 +240,16 @@ raft_node_watch_repair(RaftNode *node)
 
 /*
  * Returns true if this node is the leader, and other members are eligible to lead, but none of them
- * could take over now.
+ * could take over now.  Two voters never survive their leader, as raft_check() says; instead of
+ * warning forever, we then only ask whether a switchover is possible.
  */
 static bool
 lacks_successor(const RaftNode *node)
 {
 	const RaftGroupStatus *status = &node->status;
 	bool		has_candidates = false;
+	bool		has_ready = false;
+	int			voters = 1;
 
 	if (node->role != RAFT_LEADER || !node->identified)
 		return false;
@@ -255,8 +258,10 @@ lacks_successor(const RaftNode *node)
 		if (status->peers[i].can_take_over)
 			return false;
 		has_candidates |= raft_member_may_lead(status->peers[i].flags);
+		has_ready |= status->peers[i].is_ready;
+		voters += (status->peers[i].flags & RAFT_MEMBER_VOTER) != 0;
 	}
-	return has_candidates;
+	return has_candidates && (voters > 2 || !has_ready);
 }
 
 /*
@@ -306,7 +311,7 @@ raft_node_watch_successors(RaftNode *node)
 				(errmsg("no other member could take over from Raft node \"%s\"", node->name),
 				 errdetail_internal("%s", raft_describe_successors(node->group, status,
 																   RAFT_ANY_SUCCESSOR)),
-				 errhint("See pg_stat_raft_cluster.")));
+				 errhint("See raft_check().")));
 	if (!status->no_successor && raft_log_throttle_end(&node->alone) && node->role == RAFT_LEADER)
 		ereport(LOG,
 				(errmsg("another member could take over from Raft node \"%s\" again", node->name)));

@@ -154,6 +154,8 @@ receive_frame(RaftNode *node, const RaftInboxItem *item)
 	node->now = raft_now();
 	event.u.receive.room = message.type == RAFT_MSG_FORWARD ?
 		raft_node_proposal_room(node, message.entries[0].kind) : raft_node_receive_room(node);
+	if (message.type == RAFT_MSG_APPEND)
+		event.u.receive.unreached = raft_peers_unreached(node->peers);
 	event.u.receive.message = &message;
 	raft_node_step(node, &event);
 }
@@ -468,6 +470,7 @@ record_error(RaftGroup *group)
 	raft_group_set_error(group, text, error->hint);
 
 	final = error->sqlerrcode == ERRCODE_DATA_CORRUPTED ||
+		error->sqlerrcode == RAFT_ERRCODE_CLONE ||
 		(raft_node_opening_log &&
 		 (error->sqlerrcode == ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE ||
 		  error->sqlerrcode == ERRCODE_CONFIGURATION_LIMIT_EXCEEDED));

@@ -194,7 +194,7 @@ iterate(void)
 
 		letter.message.entries = &letter.entry;
 		step(&nodes[letter.message.to], (RaftEvent) {
-			.type = RAFT_EVENT_RECEIVE, .u.receive = {&letter.message, RAFT_ROOM_ENOUGH}
+			.type = RAFT_EVENT_RECEIVE, .u.receive = {&letter.message, RAFT_ROOM_ENOUGH, 0}
 		});
 		return;
 	}

@@ -11,9 +11,10 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	proxy    => 1,
+	spares   => ['w'],
 	settings => { 'raft_pg.election_timeout' => '2s', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;
-my ($odd) = $cluster->others($leader);
+my ($odd, $third) = $cluster->others($leader);
 
 sub run { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
 
@@ -25,6 +26,21 @@ sub reports
 		FROM raft_check() WHERE detail <> '' AND remedy <> ''};
 	return ok($cluster->node($name)->poll_query_until('postgres', "SELECT ($query) = '$findings'"),
 		$property);
+}
+
+# Passes once the leader says that so many members can take over.
+sub successors
+{
+	return $cluster->becomes([$leader],
+		'SELECT count(*) FROM pg_stat_raft_replication WHERE can_take_over', @_);
+}
+
+# A reload ends the pause between attempts to connect.
+sub heal
+{
+	$cluster->proxy->heal_all;
+	$cluster->node($_)->reload foreach @_;
+	return;
 }
 
 run($leader, 'CREATE TABLE item (id int)');
@@ -48,8 +64,18 @@ ok( $cluster->wait_until(
 $cluster->proxy->heal_all;
 reports($leader, '', 'until the network is whole');
 
+foreach my $fault ([ reset => 'refused' ], [ cut => 'silent' ])
+{
+	successors(2, 'followers that reach each other can take over');
+	$cluster->proxy->command($fault->[0], $odd, $third);
+	successors(0, "no follower can take over if one stream between them is $fault->[1]");
+	reports($leader, "$odd missing link $third", "raft_check() names a $fault->[1] stream");
+	heal($odd);
+}
+
 run($odd, 'SELECT raft_stop()');
 reports($leader, "$odd not running", 'a member that was stopped is not running');
+successors(0, 'a follower cannot take over while the other one is stopped');
 $cluster->start_groups($odd);
 reports($leader, '', 'until it is started');
 
@@ -76,5 +102,19 @@ SKIP:
 
 run($leader, "SELECT raft_remove_node('$odd')");
 reports($leader, 'too few voters', 'a group of two cannot fail over');
+successors(0, 'the follower in a group of two cannot take over');
+run($leader, "SELECT raft_transfer_leadership('$third')");
+($leader, $third) = ($third, $leader);
+is($cluster->wait_leader($leader, $third), $leader, 'a switchover works in a group of two');
+
+$cluster->node('w')->start;
+run('w', 'CREATE EXTENSION raft_pg');
+run('w',
+	    "SELECT raft_start('w', join_to => '@{[ $cluster->conninfo($leader) ]}', role => 'witness',"
+	  . " conninfo => '@{[ $cluster->conninfo('w') ]}')");
+successors(1, 'a follower can take over with the vote of a witness');
+$cluster->proxy->command('reset', 'w', $third);
+successors(0, 'a follower that the witness does not reach cannot take over');
+reports($leader, "w missing link $third", "raft_check() names a witness's missing stream");
 
 done_testing();

@@ -43,6 +43,7 @@ send_ack(RaftCore *core, uint64_t round)
 	reply.accepted.priority = core->settings.priority;
 	reply.accepted.applied = core->visible;
 	reply.accepted.health = health_of_self(core);
+	reply.accepted.unreached = core->unreached;
 	writes_send(core, &reply, writes_op_of(core, match));
 }
 
@@ -247,6 +248,7 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	core->leader_broken = false;
 	core->early_retries = 0;
 	core->room = raft_min(core->event->u.receive.room, RAFT_ROOM_ENOUGH);
+	core->unreached = core->event->u.receive.unreached;
 	election_reset_timer(core);
 	election_defer(core, message->append.defer);
 

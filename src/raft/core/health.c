@@ -100,6 +100,59 @@ health_has_better_peer(const RaftCore *core, const RaftProgress *progress)
 	return false;
 }
 
+/*
+ * Returns true if this peer has links in both directions with enough of "peers", a mask of
+ * positions in core->progress, to form a quorum.
+ */
+static bool
+reaches_quorum(const RaftCore *core, const RaftProgress *peer, uint32_t peers)
+{
+	uint32_t	voters = 0;
+	uint32_t	outgoing = 0;
+
+	for (uint32_t i = 0; i < core->n_progress; i++)
+	{
+		const RaftProgress *other = &core->progress[i];
+
+		if ((peers & 1U << i) == 0 || (peer->unreached & raft_node_bit(other->id)) != 0 ||
+			(other->unreached & raft_node_bit(peer->id)) != 0)
+			continue;
+		voters += (other->flags & RAFT_MEMBER_VOTER) != 0;
+		outgoing += (other->flags & RAFT_MEMBER_OUTGOING) != 0;
+	}
+	return membership_is_quorum(core, voters, outgoing);
+}
+
+/*
+ * Returns the peers that would have a quorum if this leader failed now, as a mask of positions in
+ * core->progress.
+ *
+ * A voter counts if it answers, and stores entries in time.  An unavailable one does not, since its
+ * disk may not take a vote.  A voter must also reach a quorum itself: when the leader fails, it may
+ * happen to have the longest log, and then it votes for nobody else (§5.4.1).  So we drop peers
+ * until each remaining one reaches a quorum among those that remain.
+ */
+uint32_t
+health_survivors(const RaftCore *core)
+{
+	uint32_t	peers = (1U << core->n_progress) - 1;
+	uint32_t	before = 0;
+
+	while (peers != before)
+	{
+		before = peers;
+		for (uint32_t i = 0; i < core->n_progress; i++)
+		{
+			const RaftProgress *peer = &core->progress[i];
+
+			if (!progress_is_heard(core, peer) || !progress_keeps_up(core, peer) ||
+				peer->health == RAFT_UNAVAILABLE || !reaches_quorum(core, peer, peers))
+				peers &= ~(1U << i);
+		}
+	}
+	return peers;
+}
+
 /* --- snapshots for stuck members --- */
 
 /* Returns a member that has applied more than this index: we, or the furthest peer; 0 = none. */

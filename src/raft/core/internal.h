@@ -126,6 +126,7 @@ typedef struct RaftProgress
 	uint64_t	priority;		/* as in its last answer */
 	RaftIndex	applied;		/* likewise */
 	RaftHealth	health;			/* likewise */
+	uint64_t	unreached;		/* likewise */
 	RaftTime	fit_since;		/* it should and could have led instead of us since then; 0 = no */
 	uint32_t	failures;		/* transfers to it that failed */
 	uint64_t	answered;		/* round of the newest append that it has answered */
@@ -218,6 +219,7 @@ struct RaftCore
 								 * commit */
 	bool		stuck;			/* the host cannot apply entry visible + 1 */
 	bool		unavailable;	/* the host could not serve clients */
+	uint64_t	unreached;		/* as the host has said with the last append */
 	RaftReplay	replay;
 
 	/* configurations, ascending by index; the last one is active (§6) */
@@ -308,6 +310,7 @@ extern bool membership_is_voter(const RaftCore *core, RaftNodeId id);
 extern bool membership_may_campaign(const RaftCore *core);
 extern bool membership_is_removed(const RaftCore *core);
 extern uint64_t membership_quorum(const RaftCore *core, RaftMemberValue value);
+extern bool membership_is_quorum(const RaftCore *core, uint32_t voters, uint32_t outgoing);
 extern bool membership_may_change(const RaftCore *core);
 extern bool membership_may_follow(const RaftCore *core, const RaftConfig *config);
 extern void membership_add(RaftCore *core, const RaftConfig *config);
@@ -400,6 +403,7 @@ extern bool health_can_take_over(const RaftCore *core, const RaftProgress *progr
 								 RaftHealth health);
 extern bool health_is_better(const RaftCore *core, const RaftProgress *progress);
 extern bool health_has_better_peer(const RaftCore *core, const RaftProgress *progress);
+extern uint32_t health_survivors(const RaftCore *core);
 extern RaftNodeId health_find_source(const RaftCore *core, RaftIndex applied);
 extern void health_offer_source(RaftCore *core, RaftNodeId source);
 extern void health_count_appended(RaftCore *core, uint64_t bytes);

@@ -149,6 +149,17 @@ count_flagged(const RaftConfig *config, uint8_t flag)
 	return n;
 }
 
+/* Returns true if so many incoming and outgoing voters are a quorum, although others are missing. */
+bool
+membership_is_quorum(const RaftCore *core, uint32_t voters, uint32_t outgoing)
+{
+	const RaftConfig *config = membership_active(core);
+	uint32_t	n_outgoing = count_flagged(config, RAFT_MEMBER_OUTGOING);
+
+	return config->identified && 2 * voters > count_flagged(config, RAFT_MEMBER_VOTER) &&
+		(n_outgoing == 0 || 2 * outgoing > n_outgoing);
+}
+
 /* Returns true if the nodes with flag_a in a are those with flag_b in b. */
 static bool
 is_same_set(const RaftConfig *a, uint8_t flag_a, const RaftConfig *b, uint8_t flag_b)

@@ -187,6 +187,16 @@ raft_member_may_lead(uint8_t flags)
 	return (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER;
 }
 
+/*
+ * Returns a node's bit in a mask of the members that somebody cannot reach.  If two members share a
+ * bit, both seem unreachable when one is, which errs on the safe side.
+ */
+static inline uint64_t
+raft_node_bit(RaftNodeId id)
+{
+	return UINT64_C(1) << (id % 63);
+}
+
 typedef struct RaftMember
 {
 	RaftNodeId	id;
@@ -282,6 +292,7 @@ typedef struct RaftMessage
 			uint64_t	room;	/* RAFT_ROOM_ENOUGH = no limit, or not known */
 			uint64_t	priority;	/* as in RaftSettings */
 			RaftIndex	applied;	/* its effects can be read */
+			uint64_t	unreached;	/* as in the sender's RAFT_EVENT_RECEIVE */
 			RaftHealth	health;
 		}			accepted;
 		struct
@@ -402,6 +413,8 @@ typedef struct RaftEvent
 			const RaftMessage *message;
 			uint64_t	room;	/* bytes that received entries may take in the log, not counting
 								 * what a truncation frees */
+			uint64_t	unreached;	/* with an APPEND: raft_node_bit() of each member that our
+									 * messages would not reach now */
 		}			receive;
 		struct
 		{
@@ -587,7 +600,8 @@ typedef struct RaftPeerStatus
 	uint64_t	priority;		/* as in its settings */
 	RaftIndex	applied;		/* as in its last answer */
 	RaftHealth	health;			/* likewise */
-	bool		can_take_over;	/* it may lead, answers, keeps up and is healthy */
+	bool		is_ready;		/* it may lead, answers, keeps up and is healthy */
+	bool		can_take_over;	/* it is ready, and has a quorum without the leader */
 } RaftPeerStatus;
 
 typedef struct RaftStatus

@@ -464,6 +464,7 @@ replication_receive_accepted(RaftCore *core, const RaftMessage *message)
 	progress->priority = message->accepted.priority;
 	progress->applied = message->accepted.applied;
 	progress->health = message->accepted.health;
+	progress->unreached = message->accepted.unreached;
 	accept_append(core, progress, message->round, match, received);
 	replicate(core, progress);
 	removal_answered(core, progress, message->round);

@@ -311,7 +311,8 @@ raft_core_term_at(const RaftCore *core, RaftIndex index)
 }
 
 static void
-peer_status(const RaftCore *core, const RaftProgress *progress, RaftPeerStatus *status)
+peer_status(const RaftCore *core, const RaftProgress *progress, bool survives,
+			RaftPeerStatus *status)
 {
 	status->id = progress->id;
 	status->flags = progress->flags;
@@ -325,12 +326,15 @@ peer_status(const RaftCore *core, const RaftProgress *progress, RaftPeerStatus *
 	status->contact = progress->contact;
 	status->applied = progress->applied;
 	status->health = progress->health;
-	status->can_take_over = health_can_take_over(core, progress, RAFT_HEALTHY);
+	status->is_ready = health_can_take_over(core, progress, RAFT_HEALTHY);
+	status->can_take_over = status->is_ready && survives;
 }
 
 void
 raft_core_status(const RaftCore *core, RaftStatus *status)
 {
+	uint32_t	survivors = health_survivors(core);
+
 	memset(status, 0, sizeof(*status));
 	status->self = core->self;
 	status->role = core->role;
@@ -366,5 +370,5 @@ raft_core_status(const RaftCore *core, RaftStatus *status)
 		status->has_quorum = core->leader != 0;
 	status->n_peers = core->n_progress;
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		peer_status(core, &core->progress[i], &status->peers[i]);
+		peer_status(core, &core->progress[i], (survivors & 1U << i) != 0, &status->peers[i]);
 }

@@ -104,6 +104,7 @@ accepted(Body *body, RaftMessage *message)
 	number(body, &message->accepted.priority);
 	number(body, &message->accepted.applied);
 	message->accepted.health = small(body, message->accepted.health, RAFT_STUCK);
+	number(body, &message->accepted.unreached);
 }
 
 static void

@@ -43,6 +43,8 @@ append_reason(StringInfo text, const RaftGroupStatus *status, const RaftPeerStat
 	else if (!peer->keeps_up && peer->match < status->last)
 		appendStringInfo(text, "lacks %llu entries.",
 						 (unsigned long long) (status->last - peer->match));
+	else if (status->no_successor && peer->is_ready)
+		appendStringInfoString(text, "would have no majority without the leader.");
 	else if (peer->applied < status->commit)
 		appendStringInfo(text, "has not applied %llu entries.",
 						 (unsigned long long) (status->commit - peer->applied));

@@ -26,6 +26,7 @@ typedef struct RaftLinkStats
 {
 	RaftNodeId	id;
 	RaftPeerLink link;
+	bool		is_silent;		/* the stream is open, but the answer to a keepalive is late */
 	uint16		protocol;		/* protocol version of the stream; 0 = there is no stream */
 	uint64		sent_messages;
 	uint64		sent_bytes;

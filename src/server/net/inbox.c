@@ -63,6 +63,7 @@ typedef struct Ring
 	 */
 	pg_atomic_uint64 ticket;
 	pg_atomic_uint64 room_wanted;	/* free bytes that the writer waits for, 0 = not waiting */
+	pg_atomic_uint64 heard_at;	/* when the writer last received bytes; 0 = there is no writer */
 	RaftQueue  *queue;
 } Ring;
 
@@ -137,6 +138,7 @@ raft_inboxes_shmem_init(void *memory)
 		pg_atomic_init_u32(&ring->owned, 0);
 		pg_atomic_init_u64(&ring->ticket, 0);
 		pg_atomic_init_u64(&ring->room_wanted, 0);
+		pg_atomic_init_u64(&ring->heard_at, 0);
 		ring->queue = (RaftQueue *) ((char *) memory + QUEUES_OFFSET + i * QUEUE_MEMORY);
 		raft_queue_init(ring->queue, RING_BYTES);
 	}
@@ -337,6 +339,7 @@ raft_inbox_release(RaftInboxWriter *writer)
 	SpinLockAcquire(&inboxes->mutex);
 	Assert(pg_atomic_read_u32(&ring->owned) == 1);
 	pg_atomic_write_u64(&ring->room_wanted, 0);
+	pg_atomic_write_u64(&ring->heard_at, 0);
 	ring->owner_latch = NULL;
 	pg_atomic_write_u32(&ring->owned, 0);
 	SpinLockRelease(&inboxes->mutex);
@@ -521,6 +524,23 @@ raft_inbox_consume(RaftInboxes *inboxes, const RaftInboxItem *item)
 }
 
 /* --- status --- */
+
+void
+raft_inbox_set_heard_at(RaftInboxWriter *writer, RaftTime when)
+{
+	pg_atomic_write_u64(&writer->ring->heard_at, when);
+}
+
+RaftTime
+raft_inbox_heard_at(RaftInboxes *inboxes, RaftNodeId sender)
+{
+	for (int i = 0; i < raft_max_members; i++)
+	{
+		if (pg_atomic_read_u32(&inboxes->rings[i].sender) == sender)
+			return pg_atomic_read_u64(&inboxes->rings[i].heard_at);
+	}
+	return 0;
+}
 
 bool
 raft_inbox_connected(RaftInboxes *inboxes, RaftNodeId sender)

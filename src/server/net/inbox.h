@@ -76,6 +76,10 @@ extern bool raft_inbox_closed(RaftInboxWriter *writer);
  */
 extern void raft_inbox_want_room(RaftInboxWriter *writer);
 
+/* These set and return when bytes last arrived on a sender's open stream; 0 = it has none. */
+extern void raft_inbox_set_heard_at(RaftInboxWriter *writer, RaftTime when);
+extern RaftTime raft_inbox_heard_at(RaftInboxes *inboxes, RaftNodeId sender);
+
 extern void raft_inbox_release(RaftInboxWriter *writer);
 
 /* --- the node worker --- */

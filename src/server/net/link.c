@@ -76,6 +76,9 @@
  */
 #define GUEST_PATIENCE		(10 * USECS_PER_SEC)
 
+/* A node stops once a peer has refused it as a clone for this many microseconds. */
+#define CLONE_PATIENCE		(3 * RAFT_SILENT_AFTER)
+
 const char *
 raft_link_name(RaftPeerLink link)
 {
@@ -136,6 +139,7 @@ close_link(RaftLink *link)
 	}
 	link->stats.link = RAFT_LINK_WAITING;
 	link->stats.protocol = 0;
+	link->stats.is_silent = false;
 	link->introduced = false;
 	link->deadline = 0;
 	link->wants = 0;
@@ -190,6 +194,27 @@ note_refusal(RaftLink *link, bool refused)
 }
 
 /*
+ * Raises an error that stops this node if the peer keeps saying that the node is already running.
+ * After a restart, that would have ended within RAFT_SILENT_AFTER.  So this is a clone, which must
+ * not keep trying: it would get in as soon as a stream of the original is interrupted.
+ */
+static void
+check_not_clone(RaftLink *link, RaftTime now, const RaftStreamError *failure)
+{
+	if (strcmp(failure->sqlstate, unpack_sql_state(RAFT_ERRCODE_CLONE)) != 0)
+		link->clone_since = 0;
+	else if (link->clone_since == 0)
+		link->clone_since = now;
+	else if (link->attempted >= link->clone_since + CLONE_PATIENCE)
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_CLONE),
+				 errmsg("another server is running as Raft node \"%s\"", link->self->init.self_name),
+				 errdetail("Node \"%s\" still hears from the server of which this one is a copy.",
+						   link->name),
+				 errhint("Stop this server, or let it join as a new member.")));
+}
+
+/*
  * Closes the link's connection after a failure, records the failure, and schedules the next
  * attempt to connect.  "refused" is true if the peer's server was reached, but rejected the login
  * or the stream.  The same lasting refusal twice in a row allows pauses of up to
@@ -207,6 +232,7 @@ raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failu
 	strlcpy(link->stats.last_error, error, sizeof(error));
 	link->stats.last_error_time = GetCurrentTimestamp();
 	note_refusal(link, refused);
+	check_not_clone(link, now, failure);
 
 	if (was_open && now - link->since >= MIN_LIFE)
 	{
@@ -304,7 +330,7 @@ advance_streaming(RaftLink *link, RaftTime now)
 	while ((size = PQgetCopyData(link->conn, &data, 1)) > 0)
 	{
 		PQfreemem(data);
-		link->awaits_keepalive = false;
+		link->awaits_keepalive = link->stats.is_silent = false;
 		link->deadline = now + RAFT_KEEPALIVE_INTERVAL;
 	}
 	if (size < 0)
@@ -314,22 +340,29 @@ advance_streaming(RaftLink *link, RaftTime now)
 }
 
 /*
- * Closes the stream if the peer has not answered our last keepalive.  Otherwise sends another
- * keepalive, ahead of the frames in link->queue.  The time for the answer is counted from sending
- * the keepalive, so that an earlier pause of this process is not mistaken for silence of the peer.
+ * If the peer has not answered our last keepalive, marks the stream as silent, or closes it if it
+ * is marked already.  Otherwise sends another keepalive, ahead of the frames in link->queue.  The
+ * time for the answer is counted from sending the keepalive, so that an earlier pause of this
+ * process is not mistaken for silence of the peer.
  */
 static void
 check_silence(RaftLink *link, RaftTime now)
 {
 	const char	keepalive = RAFT_KEEPALIVE;
 
-	if (link->awaits_keepalive)
+	if (link->stats.is_silent)
 	{
 		raft_link_failed(link, now, "the peer does not answer keepalives");
 		return;
 	}
+	if (link->awaits_keepalive)
+	{
+		link->stats.is_silent = true;
+		link->deadline = now + (RaftTime) RAFT_SILENCE_TIMEOUT_MS * 1000 - RAFT_SILENT_AFTER;
+		return;
+	}
 	link->awaits_keepalive = true;
-	link->deadline = now + (RaftTime) RAFT_SILENCE_TIMEOUT_MS * 1000;
+	link->deadline = now + RAFT_SILENT_AFTER;
 	if (PQputCopyData(link->conn, &keepalive, 1) == 1)
 		raft_link_pump(link, now);
 	else

@@ -101,11 +101,12 @@ typedef struct RaftLink
 	/*
 	 * When raft_link_timeout() has to act.  In state RAFT_LINK_WAITING, this is the time of the
 	 * next attempt to connect (0 = none planned).  On an open stream, it is when to send the next
-	 * keepalive or, if awaits_keepalive is set, to give up.  In the other states, it is when the
-	 * attempt times out.
+	 * keepalive or, if awaits_keepalive is set, to mark the stream as silent, and then to give up.
+	 * In the other states, it is when the attempt times out.
 	 */
 	RaftTime	deadline;
 	RaftTime	since;			/* when the stream was opened */
+	RaftTime	clone_since;	/* since when attempts end with RAFT_ERRCODE_CLONE; 0 = they do not */
 	RaftTime	attempted;		/* when the last attempt to connect began */
 
 	/*

@@ -318,6 +318,19 @@ raft_peer_is_reached(RaftPeers *peers, RaftNodeId id)
 	return link != NULL && link->stats.link == RAFT_LINK_STREAMING;
 }
 
+uint64
+raft_peers_unreached(RaftPeers *peers)
+{
+	uint64		mask = 0;
+
+	for (const RaftLink *link = peers->links; link < peers->links + peers->n_links; link++)
+	{
+		if (!link->guest && (link->stats.link != RAFT_LINK_STREAMING || link->stats.is_silent))
+			mask |= raft_node_bit(link->id);
+	}
+	return mask;
+}
+
 bool
 raft_peer_is_flushed(RaftPeers *peers, RaftNodeId id)
 {

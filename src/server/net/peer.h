@@ -28,6 +28,18 @@
 #define RAFT_KEEPALIVE_INTERVAL		(1000 * 1000)	/* microseconds */
 #define RAFT_SILENCE_TIMEOUT_MS		(5 * Max(raft_connect_timeout_ms, 1000))
 
+/*
+ * After this many microseconds without a sign of life, a stream no longer shows that the other end
+ * is there, although it stays open for the time being.
+ */
+#define RAFT_SILENT_AFTER			(3 * RAFT_KEEPALIVE_INTERVAL)
+
+/*
+ * SQLSTATE with which a stream is refused because another server is running as its sender.  Class
+ * 57 makes the sender retry soon, as it must if it has merely restarted.
+ */
+#define RAFT_ERRCODE_CLONE			MAKE_SQLSTATE('5', '7', 'R', '0', '1')
+
 struct Port;
 
 /*
@@ -146,6 +158,9 @@ extern void raft_peers_flush(RaftPeers *peers);
 
 /* Returns true if this node's outgoing stream to the peer is open. */
 extern bool raft_peer_is_reached(RaftPeers *peers, RaftNodeId id);
+
+/* Returns a mask with raft_node_bit() of each member to which our stream is not open, or silent. */
+extern uint64 raft_peers_unreached(RaftPeers *peers);
 
 /*
  * Returns true if everything queued for this peer has been written to its socket, or if there is

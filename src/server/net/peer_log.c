@@ -17,6 +17,11 @@
  *	- How far its log was durable and committed, and its term.  If the node has less,
  *	  it was reset to an earlier state since its last start.
  *
+ * A disk image of a running node can pass all these checks, since it looks like that node after a
+ * power cut.  If we accepted its start, we would refuse the original from then on.  So we accept no
+ * new start while the previous one still sends.  After a real power cut, the old stream may still
+ * be open, but is silent.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -24,6 +29,7 @@
 #include "access/xact.h"
 #include "datatype/timestamp.h"
 #include "server/catalog/peers.h"
+#include "server/net/peer.h"
 #include "server/net/peer_log.h"
 #include "util/forced_settings.h"
 #include "util/injection_point.h"
@@ -126,11 +132,17 @@ check_known(const RaftCaller *caller, const RaftPeerNaming *naming, RaftPeerRow 
 }
 
 void
-raft_check_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
+raft_check_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming, RaftTime heard_at)
 {
 	RaftPeerRow known;
 
-	(void) check_known(caller, naming, &known);
+	if (check_known(caller, naming, &known) && known.incarnation != caller->intro.incarnation &&
+		heard_at != 0 && raft_now() < heard_at + RAFT_SILENT_AFTER)
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_CLONE),
+				 errmsg("Raft node \"%s\" is already running", caller->name),
+				 errdetail("The stream of its previous start is still in use."),
+				 errhint("If a disk image of the node was booted, stop that server.")));
 }
 
 void

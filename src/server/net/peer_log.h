@@ -44,8 +44,12 @@ extern void raft_check_named_log(const RaftCaller *caller, const RaftPeerNaming 
  * has less than it has acknowledged to this node.  While the group is being formed, a row about
  * another log is ignored.  Must be called in a transaction; works for any role that may open a
  * stream.
+ *
+ * Raises RAFT_ERRCODE_CLONE if the node has started anew, although bytes have just arrived on the
+ * stream of its previous start, at "heard_at" (0 = there is no such stream).
  */
-extern void raft_check_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming);
+extern void raft_check_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming,
+								RaftTime heard_at);
 
 /*
  * Does the checks of raft_check_peer_log().  Then, unless raft.peers has them already, stores

@@ -260,6 +260,7 @@ stream_loop(RaftStream *stream)
 
 		ResetLatch(MyLatch);
 		handle_interrupts(stream);
+		raft_inbox_set_heard_at(stream->inbox, stream->received_at);
 		timeout_ms = raft_high_water_store_when_due(&stream->marks, stream->caller.intro.id);
 
 		delivery = raft_stream_deliver(stream);
@@ -503,7 +504,8 @@ serve(FunctionCallInfo fcinfo, RaftStream *stream)
 	/* Limit lock waits in this transaction, in case the caller has not set lock_timeout. */
 	raft_set_local("lock_timeout", psprintf("%d", raft_connect_timeout_ms));
 	raft_admit(stream->group, &stream->caller, &stream->admission);
-	raft_check_peer_log(&stream->caller, &stream->admission.naming);
+	raft_check_peer_log(&stream->caller, &stream->admission.naming,
+						raft_inbox_heard_at(stream->group->inboxes, stream->caller.intro.id));
 	stream->inbox = raft_inbox_claim(stream->group->inboxes, stream->caller.intro.id,
 									 stream->caller.intro.log_id);
 	PG_ENSURE_ERROR_CLEANUP(release_inbox, PointerGetDatum(stream->inbox));

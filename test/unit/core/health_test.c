@@ -8,6 +8,8 @@
  */
 #include "solo.h"
 
+#include <string.h>
+
 #define MAX_LAG		(200 * MS)
 
 static const RaftTerm later_entries[] = {1, 1, 1};
@@ -231,7 +233,7 @@ health_guards_transfers(Sim *sim)
 		solo_receive(&solo, preferred);
 		sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL, "priority beats health");
 	}
-	sim_check(sim, !solo.status.peers[0].can_take_over, "a lagging peer can take over");
+	sim_check(sim, !solo.status.peers[0].is_ready, "a lagging peer can take over");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
 	sim_check(sim, solo_action(&solo, RAFT_ACTION_REFUSED) != NULL, "a request beats health");
 	hear_peer(&solo, 3, 5, RAFT_HEALTHY, RAFT_ROOM_ENOUGH);
@@ -293,6 +295,81 @@ health_limits_proposals(Sim *sim)
 			  "a lost quorum counts as a full log");
 }
 
+/*
+ * Returns the ids of the peers that can take over from node 1, as digits.  "members" has a letter
+ * for each node: v = voter, w = witness, l = learner, d = voter that is down, u = unavailable voter,
+ * s = voter that lacks entries; in a joint configuration, v = incoming, o = outgoing, b = both.
+ * "cuts" has a pair like "23" for each node 2 that does not reach a node 3.
+ */
+static const char *
+successors(Sim *sim, const char *members, const char *cuts)
+{
+	uint32_t	n = (uint32_t) strlen(members);
+	RaftConfig	config = {.index = 1,.identified = true,.n_members = n};
+	RaftRun		run = {.first = 1,.term = 1};
+	RaftBoot	boot = {
+		.term = 1,.first = 1,.last = 1,.commit = 1,.applied = 1,
+		.runs = &run,.n_runs = 1,.configs = &config,.n_configs = 1
+	};
+	static char ids[RAFT_MAX_MEMBERS];
+	char	   *end = ids;
+	Solo		solo;
+
+	for (uint32_t i = 0; i < n; i++)
+	{
+		config.members[i].id = i + 1;
+		config.members[i].flags = members[i] == 'l' ? RAFT_MEMBER_LEARNER :
+			members[i] == 'o' ? RAFT_MEMBER_OUTGOING : members[i] == 'b' ? RAFT_MEMBER_VOTES :
+			members[i] == 'w' ? RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS : RAFT_MEMBER_VOTER;
+	}
+	solo = solo_boot_from(sim, &boot);
+	solo_become_leader(&solo, 1, n);
+	solo_durable(&solo);
+	for (int round = 0; round < 8; round++, solo.now += 100 * MS)
+		for (RaftNodeId id = 2; id <= n; id++)
+		{
+			RaftMessage answer = solo_ack(id, 2, members[id - 1] == 's' ? 1 : solo.status.last);
+
+			answer.accepted.health = members[id - 1] == 'u' ? RAFT_UNAVAILABLE : RAFT_HEALTHY;
+			for (RaftNodeId to = 1; to <= n; to++)
+				if (strstr(cuts, (char[]) {(char) ('0' + id), (char) ('0' + to), '\0'}) != NULL)
+					answer.accepted.unreached |= raft_node_bit(to);
+			if (members[id - 1] != 'd' || round == 0)
+				solo_receive(&solo, answer);
+		}
+	sim_check(sim, solo.status.peers[0].is_ready, "node 2 of %s is not fit for a switchover", members);
+	for (uint32_t i = 0; i < solo.status.n_peers; i++)
+		if (solo.status.peers[i].can_take_over)
+			*end++ = (char) ('0' + solo.status.peers[i].id);
+	*end = '\0';
+	return ids;
+}
+
+/* A peer can take over only if it has a quorum without the leader. */
+static void
+health_needs_a_quorum_to_take_over(Sim *sim)
+{
+	static const char *const cases[][3] = {
+		{"vv", "", ""}, {"vvl", "", ""}, {"vvvl", "24 43", "23"},
+		{"vvv", "", "23"}, {"vvv", "23", ""}, {"vvv", "32", ""},
+		{"vvd", "", ""}, {"vvu", "", ""}, {"vvs", "", ""},
+		{"vvw", "", "2"}, {"vvw", "32", ""},
+		{"vvvv", "", "234"}, {"vvvd", "", ""},
+		{"vvvvv", "23", "2345"}, {"vvvvv", "23 42", "345"}, {"vvvvv", "24 25 34 35", ""},
+		{"vvvvd", "", "234"}, {"vvvdd", "", ""},
+		{"vvvvd", "34", ""},	/* nobody wins if node 3 has the longest log */
+		{"bbov", "", "24"}, {"bbov", "23", ""}, {"bbov", "42", ""}, {"bbv", "", ""}
+	};
+
+	for (size_t i = 0; i < lengthof(cases); i++)
+	{
+		const char *found = successors(sim, cases[i][0], cases[i][1]);
+
+		sim_check(sim, strcmp(found, cases[i][2]) == 0, "in %s without links [%s], [%s] can take over",
+				  cases[i][0], cases[i][1], found);
+	}
+}
+
 const SimTest health_tests[] = {
 	{"health_follows_replay_lag", "unit", 0, 1, health_follows_replay_lag},
 	{"health_defers_campaign", "unit", 0, 1, health_defers_campaign},
@@ -300,6 +377,7 @@ const SimTest health_tests[] = {
 	{"health_spares_a_serving_leader", "unit", 0, 1, health_spares_a_serving_leader},
 	{"health_moves_an_unavailable_leader", "unit", 0, 1, health_moves_an_unavailable_leader},
 	{"health_guards_transfers", "unit", 0, 1, health_guards_transfers},
+	{"health_needs_a_quorum_to_take_over", "unit", 0, 1, health_needs_a_quorum_to_take_over},
 	{"health_finds_a_source", "unit", 0, 1, health_finds_a_source},
 	{"health_limits_proposals", "unit", 0, 1, health_limits_proposals},
 	{0}

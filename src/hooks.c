@@ -71,6 +71,7 @@
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/varlena.h"
+#include "verify/verify.h"
 #include "worker/probe.h"
 
 /* The hooks that libraries loaded before raft_pg have installed; NULL if there is none. */
@@ -513,6 +514,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		raft_sequence_use_at_call(object_id);
 		raft_fence_before_call(object_id);
 		raft_indexes_before_call(object_id);
+		raft_index_check_before_call();
 	}
 	else if (access == OAT_POST_CREATE || access == OAT_POST_ALTER || access == OAT_DROP)
 		raft_adoption_before_change();
@@ -542,6 +544,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 static bool
 needs_fmgr(Oid function)
 {
+	raft_index_check_before_call(); /* inline_function() calls no other hook before it parses */
 	return (previous.needs_fmgr && previous.needs_fmgr(function)) ||
 		raft_watchdog_needs_fmgr_hook(function);
 }

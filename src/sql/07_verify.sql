@@ -34,11 +34,12 @@ COMMENT ON FUNCTION raft.large_object_checksums()
 -- The text of a value depends on these settings.  The applier waits for this session's locks.
 -- Checksums of catalogs have the server's major "version"; for "buckets", see catalog_checksums.c.
 -- A sequence has "reached" a position, and the log may tell which one is "committed"; both grow in
--- the direction of the sequence.
+-- the direction of the sequence.  With "buckets" = -1, the rows say whether each index is "intact".
 CREATE FUNCTION raft.own_checksums(term bigint, timeout integer, buckets bigint,
                                    OUT index bigint, OUT object text, OUT table_name text,
                                    OUT row_count bigint, OUT checksum bigint, OUT version integer,
-                                   OUT bucket integer, OUT reached bigint, OUT committed bigint)
+                                   OUT bucket integer, OUT reached bigint, OUT committed bigint,
+                                   OUT intact boolean, OUT problem text)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_own_checksums' LANGUAGE c STRICT ROWS 10
     SET search_path = pg_catalog, pg_temp SET lock_timeout = '1s' SET jit = off
@@ -59,7 +60,8 @@ COMMENT ON FUNCTION raft.expect_checksums(uuid, text, bigint)
 CREATE FUNCTION raft.checksums(timeout integer, buckets bigint,
                                OUT index bigint, OUT object text, OUT table_name text,
                                OUT row_count bigint, OUT checksum bigint, OUT version integer,
-                               OUT bucket integer, OUT reached bigint, OUT committed bigint)
+                               OUT bucket integer, OUT reached bigint, OUT committed bigint,
+                               OUT intact boolean, OUT problem text)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 10
     AS 'SELECT c.* FROM raft.own_checksums(0, $1, $2) c WHERE raft.may_ask()';
@@ -70,7 +72,8 @@ CREATE FUNCTION raft.ask_checksums(timeout interval, buckets bigint,
                                    OUT place integer, OUT node text, OUT error text,
                                    OUT index bigint, OUT object text, OUT table_name text,
                                    OUT row_count bigint, OUT checksum bigint, OUT version integer,
-                                   OUT bucket integer, OUT reached bigint, OUT committed bigint)
+                                   OUT bucket integer, OUT reached bigint, OUT committed bigint,
+                                   OUT intact boolean, OUT problem text)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_ask_checksums' LANGUAGE c ROWS 1000;
 COMMENT ON FUNCTION raft.ask_checksums(interval, bigint)
@@ -79,7 +82,8 @@ COMMENT ON FUNCTION raft.ask_checksums(interval, bigint)
 -- What most nodes have counts as right; in a tie, what the leader has, whose place is 0.  The
 -- checksum of a role or of a catalog row stays here, since it would help to guess a password.  If
 -- buckets of the catalogs differ, a second round asks for their objects, and shows the odd ones.
-CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT object text,
+CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min',
+                                        indexes boolean DEFAULT false, OUT object text,
                                         OUT table_name text, OUT node text, OUT equal boolean,
                                         OUT row_count bigint, OUT checksum bigint, OUT index bigint,
                                         OUT error text)
@@ -95,6 +99,7 @@ CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT o
     answers AS MATERIALIZED (
         SELECT 1 AS round, * FROM first_round WHERE bucket IS NULL
         UNION ALL SELECT 2, a.* FROM differing, raft.ask_checksums($1, buckets) a),
+    checks AS MATERIALIZED (SELECT * FROM raft.ask_checksums($1, -1) WHERE $2),
     nodes AS (
         SELECT round, node, place, index, max(version) AS version
             FROM answers WHERE error IS NULL GROUP BY round, node, place, index),
@@ -126,9 +131,15 @@ CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT o
             WHERE NOT is_usual OR round = 1 AND
                 (checksum IS NOT NULL OR alike = (SELECT count(*) FROM nodes WHERE round = 1))
         UNION ALL
+        SELECT object, NULL, node, place, NULL, index, NULL, intact,
+               CASE WHEN intact IS NULL THEN 'not checked: ' ELSE '' END || problem
+            FROM checks WHERE error IS NULL
+        UNION ALL
         SELECT NULL, NULL, node, min(place), NULL, NULL, NULL, NULL, min(error)
-            FROM answers WHERE error IS NOT NULL GROUP BY node) r
+            FROM (TABLE answers UNION ALL SELECT 3, * FROM checks) a
+            WHERE error IS NOT NULL GROUP BY node) r
         ORDER BY table_name, object, place
     $$;
-COMMENT ON FUNCTION @extschema@.raft_verify(interval)
-    IS 'compares what is replicated on all members, at one position in the log; on any node';
+COMMENT ON FUNCTION @extschema@.raft_verify(interval, boolean)
+    IS 'compares what is replicated on all members, at one position in the log, and on request '
+       'checks their indexes; on any node';

@@ -61,6 +61,6 @@ GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication
                           @extschema@.raft_roles_database(), @extschema@.raft_leader()
     TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_check() TO pg_monitor;
-GRANT EXECUTE ON FUNCTION @extschema@.raft_verify(interval) TO pg_stat_scan_tables;
+GRANT EXECUTE ON FUNCTION @extschema@.raft_verify(interval, boolean) TO pg_stat_scan_tables;
 
 SET LOCAL allow_system_table_mods TO DEFAULT;

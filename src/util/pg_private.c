@@ -976,6 +976,27 @@ raft_process_waits(int pid, TimestampTz *since)
 	return true;
 }
 
+/*
+ * Looks for a process that waits to lock the relation exclusively.  Relies on ProcSleep(), which
+ * sets waitLock and waitLockMode.  We take no lock, which is safe because the memory of a LOCK is
+ * only ever reused for another one.
+ */
+bool
+raft_relation_is_awaited(Oid relation)
+{
+	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
+	{
+		const volatile PGPROC *proc = &ProcGlobal->allProcs[i];
+		const LOCK *lock = proc->waitLock;
+
+		if (lock != NULL && proc->waitLockMode == AccessExclusiveLock &&
+			proc->databaseId == MyDatabaseId && lock->tag.locktag_type == LOCKTAG_RELATION &&
+			lock->tag.locktag_field2 == relation)
+			return true;
+	}
+	return false;
+}
+
 /* --- processes --- */
 
 /*

@@ -259,6 +259,12 @@ extern void raft_locks_shmem_request(void);
 extern bool raft_process_waits(int pid, TimestampTz *since);
 
 /*
+ * Returns true if a process of this database seems to be waiting for AccessExclusiveLock on the
+ * relation.  Unlike LockHasWaiters(), this works for fast-path locks, and in a signal handler.
+ */
+extern bool raft_relation_is_awaited(Oid relation);
+
+/*
  * While this is on, PostgreSQL cancels this process like an autovacuum worker, when another process
  * has waited for one of its locks for deadlock_timeout.
  */

@@ -18,6 +18,7 @@
 #include "executor/spi.h"
 #include "replication/apply/pause.h"
 #include "replication/catalog/upgrade.h"
+#include "replication/ddl/libraries.h"
 #include "replication/order/position.h"
 #include "replication/snapshot/historic_read.h"
 #include "server/catalog/applied.h"
@@ -46,6 +47,12 @@
  */
 #define SEQUENCES	RELATIONS " AND oid IN (SELECT seqrelid FROM pg_sequence WHERE NOT seqcycle)"
 
+/* The query for the valid indexes: name, OID, access method, and whether it is a user's. */
+#define INDEXES \
+	"SELECT format('entries of index %s.%I', relnamespace::regnamespace, relname), c.oid, amname, " \
+	RAFT_SCHEMA ".is_shared(c.oid, relnamespace) FROM pg_class c JOIN pg_am a ON a.oid = relam" \
+	" JOIN pg_index ON indexrelid = c.oid WHERE relkind = 'i' AND relpersistence = 'p' AND indisvalid"
+
 /*
  * Queries for put_described(), each of which returns the name of an object and a value that must
  * be equal on all nodes.
@@ -57,13 +64,13 @@
 
 /*
  * The result columns of raft.own_checksums().  SUM_TABLE and SUM_ROWS are set only for a table,
- * SUM_VERSION and SUM_BUCKET only for catalogs, and SUM_REACHED and SUM_COMMITTED only for a
- * sequence.
+ * SUM_VERSION and SUM_BUCKET only for catalogs, SUM_REACHED and SUM_COMMITTED only for a
+ * sequence, and SUM_INTACT and SUM_PROBLEM only for an index.
  */
 enum
 {
 	SUM_INDEX, SUM_OBJECT, SUM_TABLE, SUM_ROWS, SUM_CHECKSUM, SUM_VERSION, SUM_BUCKET,
-	SUM_REACHED, SUM_COMMITTED, SUM_COLUMNS
+	SUM_REACHED, SUM_COMMITTED, SUM_INTACT, SUM_PROBLEM, SUM_COLUMNS
 };
 
 StaticAssertDecl(SUM_COLUMNS == RAFT_CONTENTS_COLUMNS, "columns of raft.own_checksums()");
@@ -348,6 +355,44 @@ put_described(ReturnSetInfo *result, const State *state, const char *text)
 	}
 }
 
+/*
+ * Checks each valid index, and adds a result row for it; for those of catalogs and TOAST tables only
+ * if there is a problem.  This ends the historic read, since amcheck needs an index as it is now.
+ * The functions of an index may use SPI, which restores our SPI_tuptable afterwards.
+ */
+static void
+put_indexes(ReturnSetInfo *result, const State *state)
+{
+	if (!raft_has_library(RAFT_AMCHECK))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_FILE),
+				 errmsg("cannot check indexes, because the module amcheck is not installed"),
+				 errhint("Install PostgreSQL's contrib modules on each server.")));
+	query(INDEXES);
+	raft_historic_end();
+	for (uint64 i = 0; i < SPI_processed; i++)
+	{
+		Row			row = begin_row(state, text_value(i, 1));
+		ErrorData  *error = &(ErrorData) {
+			.message = psprintf("amcheck cannot find missing rows in an index of access method %s",
+								text_value(i, 3))
+		};
+		bool		is_corrupt;
+
+		if (strcmp(text_value(i, 3), "btree") == 0 &&
+			(!raft_index_check(atooid(text_value(i, 2)), &error) ||
+			 (error == NULL && text_value(i, 4)[0] == 'f')))
+			continue;
+		is_corrupt = error != NULL && (error->sqlerrcode == ERRCODE_DATA_CORRUPTED ||
+									   error->sqlerrcode == ERRCODE_INDEX_CORRUPTED);
+		if (error == NULL || is_corrupt)
+			set(&row, SUM_INTACT, BoolGetDatum(!is_corrupt));
+		if (error != NULL)
+			set(&row, SUM_PROBLEM, CStringGetTextDatum(error->message));
+		tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
+	}
+}
+
 /* Adds the checksums of everything that the group replicates. */
 static void
 put_everything(ReturnSetInfo *result, RaftGroup *group, const State *state)
@@ -390,6 +435,8 @@ raft_own_checksums(ReturnSetInfo *result, RaftTerm term, int timeout_ms, uint64 
 	state.has_group_oids = raft_upgraded_at() == 0;
 	if (buckets == 0)
 		put_everything(result, group, &state);
+	else if ((int64) buckets == RAFT_CHECK_INDEXES)
+		put_indexes(result, &state);
 	else if (state.has_group_oids)
 		put_objects(result, &state, buckets);
 	PopActiveSnapshot();

@@ -17,7 +17,8 @@
  *
  * The entry changes no data.  A member that was not asked, or that reaches the entry after its
  * session has given up, does not pause.  If the catalogs differ, raft_verify() runs a second round
- * to find the objects that differ (catalog_checksums.c).
+ * to find the objects that differ (catalog_checksums.c).  Indexes are checked in a round of their
+ * own (index_checks.c), in which the entry only makes sure that each member has caught up.
  *
  *-------------------------------------------------------------------------
  */
@@ -160,14 +161,14 @@ put_answer(ReturnSetInfo *result, int rank, const RaftAnswer *answer)
 /*
  * Sends the query for checksums to the other members without waiting, proposes the log entry at
  * which all appliers pause (identified by "number"), computes this node's checksums, and then adds
- * all members' answers to the result.
+ * all members' answers to the result.  Checks of indexes may take any time.
  */
 static void
 collect(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 number, Others *others,
 		long timeout_ms, int64 buckets)
 {
 	char	   *arguments = psprintf("%ld, %lld", timeout_ms, (long long) buckets);
-	RaftTime	deadline = raft_deadline_in(timeout_ms);
+	RaftTime	deadline = buckets == RAFT_CHECK_INDEXES ? 0 : raft_deadline_in(timeout_ms);
 	RaftAnswer	own = {.name = group->node_name};
 
 	for (int i = 0; i < others->n; i++)

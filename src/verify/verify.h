@@ -37,7 +37,10 @@ extern void raft_expect_checksums(const uint8 *group_id, const char *node, uint6
 /* --- contents.c --- */
 
 /* The number of result columns of the SQL function raft.own_checksums(). */
-#define RAFT_CONTENTS_COLUMNS	9
+#define RAFT_CONTENTS_COLUMNS	11
+
+/* As the argument "buckets", this asks for checks of the node's indexes instead of checksums. */
+#define RAFT_CHECK_INDEXES		(-1)
 
 /*
  * Waits until the applier pauses at the log entry of raft_verify(), as this session has requested,
@@ -78,6 +81,20 @@ typedef struct RaftChecksum
  * which makes the transaction read tables and catalogs as of one MVCC snapshot.
  */
 extern RaftChecksum raft_checksum(Oid table);
+
+/* --- index_checks.c --- */
+
+#define RAFT_AMCHECK	"$libdir/amcheck"
+
+/*
+ * Checks that a B-tree is in order and has every row of its table.  Sets *error to NULL if so, and
+ * otherwise to the fault, or to what has prevented the check.  Returns false if the index has been
+ * dropped or become invalid meanwhile, so that the result means nothing.
+ */
+extern bool raft_index_check(Oid index, ErrorData **error);
+
+/* To be called before a function is looked up or inlined; matters only within raft_index_check(). */
+extern void raft_index_check_before_call(void);
 
 /* --- catalog_checksums.c --- */
 

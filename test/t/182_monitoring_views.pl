@@ -108,8 +108,8 @@ like(
 	$result->{error}{D},
 	qr/Node "$leader" itself has not applied the entries from index [1-9]\d+ on, and nothing since \d{4}-/,
 	'the error says who holds the log, from where, and since when');
-my @warnings = slurp_file($cluster->node($leader)->logfile, $from) =~ /WARNING: +(.*)/g;
-is(scalar @warnings, 3, 'the server log has warned three times') or diag(join "\n", @warnings);
+my @warnings = slurp_file($cluster->node($leader)->logfile, $from) =~ /WARNING: +(.*Raft log.*)/g;
+is(scalar @warnings, 3, 'the server log has three warnings about room') or diag(join "\n", @warnings);
 like($warnings[0] // '', qr/dropping entries .* which a member lacks/, 'for the absent member');
 like($warnings[1] // '', qr/Raft log is 7\d% full/,                    'at 75 percent');
 like($warnings[2] // '', qr/Raft log is 9\d% full/,                    'and at 90');

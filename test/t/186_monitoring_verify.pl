@@ -71,6 +71,8 @@ is( verify('table_name IS NOT NULL'),
 	'all members have the same at one position') foreach 1 .. ($ENV{RAFT_LONG} ? 10 : 2);
 my $all = verify('true');
 is(verify('true', $_), $all, "$_ says so, too") foreach $changed, $ENV{RAFT_LONG} ? $third : ();
+is($client->value('SELECT bool_and(equal IS true) FROM raft_verify(indexes => true)'),
+	't', 'indexes are found intact while clients write');
 
 # --- by hand ---
 

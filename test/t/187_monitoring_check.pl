@@ -182,6 +182,7 @@ $cluster->secretly(
 $cluster->node($odd)->append_conf('postgresql.conf', 'max_connections = 40');
 $cluster->node($odd)->restart;
 $cluster->catch_up;
+$cluster->wait_until('all streams', sub { findings($copy) !~ /missing link/ });
 
 # From version 18 on, PostgreSQL derives io_max_concurrency from max_connections.
 is( findings($copy) =~ s/$odd setting io_max_concurrency; //r,

@@ -458,6 +458,10 @@ raft_index_settings_default(void)
 						  NULL, &n);
 	initStringInfo(&out);
 	appendStringInfoString(&out, server_defaults);
+
+	/* A session has saved none, but unlike in a worker, RESET would bring them back. */
+	for (int j = 0; j < (int) lengthof(formats) && !raft_is_worker(); j++)
+		put_item(&out, formats[j][0], GetConfigOptionResetString(formats[j][0]));
 	for (int i = 0; i < n; i++)
 	{
 		List	   *item = list_make1(TextDatumGetCString(items[i]));

@@ -57,8 +57,8 @@ extern void raft_index_settings_use(const char *settings, Relation table);
  * Returns a string for raft_index_settings_use() with this database's defaults for the settings
  * that affect built-in functions (TimeZone, DateStyle and the like).  This is for indexes for which
  * the settings of the creating session are unknown.  Values from ALTER DATABASE ... SET are always
- * included; those of the server's configuration only if raft_index_settings_save_defaults() has
- * been called.
+ * included; those of the server's configuration in a worker only if
+ * raft_index_settings_save_defaults() has been called.
  */
 extern char *raft_index_settings_default(void);
 

@@ -27,8 +27,6 @@ CREATE VIEW short_view AS TABLE short_lived;
 \set VERBOSITY default
 INSERT INTO short_lived DEFAULT VALUES;
 DROP TABLE short_lived CASCADE;
-VACUUM FULL account;
-REINDEX TABLE account;
 SELECT entries();
 
 -- each transaction that changes something is one entry

@@ -32,9 +32,9 @@
 #include "replication/adoption/adoption.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/files.h"
-#include "replication/commit/analyzed_tables.h"
 #include "replication/commit/commit.h"
 #include "replication/commit/fence.h"
+#include "replication/commit/repeated_maintenance.h"
 #include "replication/commit/request.h"
 #include "replication/commit/streaming.h"
 #include "replication/commit/sequence_use.h"
@@ -42,6 +42,7 @@
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/trigger_guard.h"
 #include "replication/indexes/creators.h"
+#include "replication/indexes/rebuild.h"
 #include "replication/indexes/watchdog.h"
 #include "replication/indexes/writers.h"
 #include "replication/roles/member_roles.h"
@@ -217,7 +218,7 @@ note_statement(const RaftUtility *call)
 	/* if a REVOKE took privileges that the group needs, grant them again in the same statement */
 	raft_public_privileges_after_statement(statement);
 	raft_member_privileges_after_statement(statement);
-	raft_analyzed_after_statement(statement);
+	raft_repeated_after_statement(statement);
 }
 
 /* The innermost utility handler: passes the statement to the previous ProcessUtility_hook. */
@@ -225,6 +226,8 @@ static void
 execute_statement(const RaftUtility *call)
 {
 	raft_indexes_before_statement(call->planned->utilityStmt);
+	if (raft_reindex_on_follower(call->planned->utilityStmt, call->context == PROCESS_UTILITY_TOPLEVEL))
+		return;
 	previous.process_utility(call->planned, call->text, call->read_only_tree, call->context,
 							 call->params, call->environment, call->receiver, call->completion);
 	raft_indexes_after_statement(call->planned->utilityStmt);

@@ -16,7 +16,6 @@
 #include "replication/apply/blockers.h"
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
-#include "replication/apply/statistics.h"
 #include "replication/commit/sequence_use.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/pressure.h"
@@ -80,7 +79,7 @@ static const RaftGroupPart *const group_parts[] = {
 	&raft_xids_part, &raft_fetched_part, &raft_drain_part,
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
-	&raft_statistics_part, &raft_history_part, &raft_parallel_part, &raft_pressure_part
+	&raft_history_part, &raft_parallel_part, &raft_pressure_part
 };
 
 /*

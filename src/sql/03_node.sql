@@ -122,6 +122,17 @@ COMMENT ON COLUMN raft.indexes.is_unbuilt
     IS 'if it is invalid, it is so on this node alone, until it is built';
 COMMENT ON COLUMN raft.indexes.error IS 'why the last attempt to build it has failed';
 
+CREATE TABLE raft.maintenance (
+    object oid NOT NULL,
+    task   text NOT NULL,
+    error  text
+);
+CREATE INDEX maintenance_object ON raft.maintenance (object);
+COMMENT ON TABLE raft.maintenance IS 'what the maintenance worker of this node has yet to do';
+COMMENT ON COLUMN raft.maintenance.object IS 'a table, an index or a collation; 0 for all tables';
+COMMENT ON COLUMN raft.maintenance.task IS 'such as vacuum, analyze or reindex';
+COMMENT ON COLUMN raft.maintenance.error IS 'why an index cannot be rebuilt, such as a duplicate';
+
 CREATE TABLE raft.installed (
     index               bigint NOT NULL,
     term                bigint NOT NULL,
@@ -238,6 +249,8 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON ra
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.indexes
     EXECUTE FUNCTION raft.refuse_change();
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.maintenance
+    EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.installed
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE ON raft.failures
@@ -260,6 +273,7 @@ ALTER TABLE raft.tables ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.configuration ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.defined ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.indexes ENABLE ALWAYS TRIGGER refuse_change;
+ALTER TABLE raft.maintenance ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.installed ENABLE ALWAYS TRIGGER refuse_change;
 
 -- REINDEX CONCURRENTLY may have replaced the index, and left it behind.

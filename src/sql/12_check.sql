@@ -109,6 +109,10 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     SELECT 'missing link', node, coalesce(last_error, 'it is ' || link)
         FROM raft.stat_replication() WHERE link <> 'streaming'
     UNION ALL
+    SELECT CASE WHEN max(error) IS NULL THEN 'pending reindex' ELSE 'bad index' END,
+           object::regclass::text, coalesce(max(error), 'It is being rebuilt.')
+        FROM raft.maintenance WHERE task = 'reindex' AND raft.is_valid(object) GROUP BY object
+    UNION ALL
     SELECT 'tablespace', spcname, '' FROM pg_tablespace
     UNION ALL
     SELECT 'extension files', extname, extname || '.control' FROM pg_extension
@@ -248,6 +252,8 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
                 ('changed collation', false, 'Its version has changed from %s.'),
                 ('extension files', false, 'File "%s" is missing.'),
                 ('unbuilt index', false, '%s'),
+                ('bad index', false, '%s'),
+                ('pending reindex', false, '%s'),
                 ('subscription', false, 'Only this node has it, and it works only on a leader.'),
                 ('local database', false, 'This database of its server is not replicated.'),
                 ('replication slot', true, 'This %s slot exists on the leader only.'),
@@ -267,10 +273,13 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             (8, 'stuck', 'Remove the cause, or call raft_repair() there.'),
             (9, 'lag', 'See apply_blocked_by in pg_stat_raft there, and its disk and network.'),
             (10, 'unbuilt index', 'Wait for it, or remove the cause of its failure.'),
+            (10, 'bad index', 'Delete the duplicate or remove the cause, then REINDEX on the '
+                 || 'leader. If only this node has the row, call raft_repair() there.'),
+            (10, 'pending reindex', 'Wait for it; long transactions on its table delay it.'),
             (11, 'extension files', 'Install the package that has the file on that server.'),
             (12, 'setting', 'Give all servers the same value.'),
             (13, 'collation', 'Install the same version of the collation library on all servers.'),
-            (14, 'changed collation', 'Rebuild its indexes there, then refresh its version.'),
+            (14, 'changed collation', 'On the leader, REINDEX and then refresh its version.'),
             (15, 'tablespace', 'Create the tablespace on that server.'),
             (16, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
             (16, 'logical slot', 'Connect its consumer to one node, and drop the slot elsewhere.'),

@@ -400,23 +400,23 @@ typedef int RaftInsertOptions;
 
 /*
  * Inserts the index entries for a new row, or for the new version of a row.  Returns the OIDs of
- * the deferrable unique indexes in which the row may have a duplicate.  "which" is the
+ * the indexes whose constraint the row may violate, instead of raising an error.  "which" is the
  * TU_UpdateIndexes of an update: since PostgreSQL 16 it can select only summarizing indexes, such
  * as BRIN.
  */
 #if PG_VERSION_NUM >= 190000
 #define raft_insert_index_tuples(result, slot, estate, is_update, which) \
 	ExecInsertIndexTuples(result, estate, \
-						  ((is_update) ? EIIT_IS_UPDATE : 0) | \
+						  EIIT_NO_DUPE_ERROR | ((is_update) ? EIIT_IS_UPDATE : 0) | \
 						  ((which) == TU_Summarizing ? EIIT_ONLY_SUMMARIZING : 0), \
 						  slot, NIL, NULL)
 #elif PG_VERSION_NUM >= 160000
 #define raft_insert_index_tuples(result, slot, estate, is_update, which) \
-	ExecInsertIndexTuples(result, slot, estate, is_update, false, NULL, NIL, \
+	ExecInsertIndexTuples(result, slot, estate, is_update, true, NULL, NIL, \
 						  (which) == TU_Summarizing)
 #else
 #define raft_insert_index_tuples(result, slot, estate, is_update, which) \
-	ExecInsertIndexTuples(result, slot, estate, is_update, false, NULL, NIL)
+	ExecInsertIndexTuples(result, slot, estate, is_update, true, NULL, NIL)
 #define TU_None		false
 #define TU_All		true
 #endif

@@ -8,6 +8,7 @@
 #ifndef RAFT_UTILITY_HANDLER_H
 #define RAFT_UTILITY_HANDLER_H
 
+#include "commands/defrem.h"
 #include "tcop/utility.h"
 
 typedef struct RaftUtility RaftUtility;
@@ -45,6 +46,20 @@ raft_utility_next(const RaftUtility *call)
 
 	inner.handlers++;
 	call->handlers[0] (&inner);
+}
+
+/* Returns true if a statement's options (DefElem) turn this Boolean one on.  The last one counts. */
+static inline bool
+raft_option_is_on(const List *options, const char *name)
+{
+	bool		is_on = false;
+
+	foreach_node(DefElem, option, options)
+	{
+		if (strcmp(option->defname, name) == 0)
+			is_on = defGetBoolean(option);
+	}
+	return is_on;
 }
 
 #endif							/* RAFT_UTILITY_HANDLER_H */

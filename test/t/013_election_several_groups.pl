@@ -102,7 +102,7 @@ foreach my $name ($cluster->names)
 	$cluster->node($name)->safe_psql('template1', 'CREATE DATABASE billing');
 	$cluster->node($name)->safe_psql('billing',
 			'CREATE EXTENSION raft_pg;'
-		  . ($name eq $founder ? 'CREATE TABLE invoice (id int PRIMARY KEY);' : '')
+		  . ($name eq $founder ? 'CREATE TABLE invoice AS SELECT 1 AS id;' : '')
 		  . "SELECT raft_start('$alias{$name}', '$members')");
 }
 my $leader = common_leader();
@@ -160,19 +160,18 @@ $cluster->node($preferred)->append_conf('postgresql.conf', 'raft_pg.priority = 1
 $cluster->node($preferred)->reload;
 $cluster->wait_until('the restarted server', sub { ask($dead, $_, 'SELECT raft_barrier()') })
   foreach @databases;
-ask($preferred, 'billing', 'SET raft_pg.local_writes = on; INSERT INTO invoice VALUES (1)');
+ask($preferred, 'billing', 'SET raft_pg.local_writes = on; DELETE FROM invoice');
 ask($preferred, 'billing', 'SELECT raft_stop()');
 ok( $leader = common_leader($cluster->others($preferred)),
 	'the groups leave a server on which one of them is stopped') or die;
 moved("postgres: $together", '... for where that one is led');
 
 # Now the node runs, but cannot apply its log.
-$cluster->wait_until('a row that conflicts',
-	sub { ask(common_leader(), 'billing', 'INSERT INTO invoice VALUES (1) RETURNING id') });
+$cluster->wait_until('an update of the row that it lacks',
+	sub { ask(common_leader(), 'billing', 'UPDATE invoice SET id = 2 RETURNING id') });
 ask($preferred, 'billing', 'SELECT raft_start()');
 stays('they do not return while it is stuck, despite its priority');
 
-ask($preferred, 'billing', 'SET raft_pg.local_writes = on; DELETE FROM invoice');
 ask($preferred, 'billing', 'SELECT raft_repair()');
 ok(common_leader($preferred), 'once it can lead them all, they follow its priority');
 moved(join('; ', map { "$_: the other node has a higher priority" } sort @databases),

@@ -45,13 +45,13 @@ sub logs
 		$what);
 }
 
-# These nodes give this unique tag to a row, and so are stuck at the next row that has it.
+# These nodes lose the row with this tag, and so are stuck at the transaction that deletes it.
 sub poison
 {
 	my ($tag, @names) = @_;
 
 	$cluster->catch_up;
-	$cluster->locally($_, "UPDATE item SET tag = '$tag' WHERE id = 1") foreach @names;
+	$cluster->locally($_, "DELETE FROM trap WHERE tag = '$tag'") foreach @names;
 	return;
 }
 
@@ -59,9 +59,9 @@ sub poison
 
 run($leader, 'CREATE TABLE filler (id int PRIMARY KEY, data text)');
 run($leader, 'ALTER TABLE filler ALTER data SET STORAGE EXTERNAL');
-run($leader, 'ALTER TABLE item ADD tag text UNIQUE');
+run($leader, q{CREATE TABLE trap (tag) AS VALUES ('x'), ('y'), ('z')});
 poison($_->[0], $_->[1]) foreach [ 'x', $one ], [ 'y', $two ];
-run($leader, q{INSERT INTO item (word, tag) VALUES ('x', 'x')});
+run($leader, q{WITH t AS (DELETE FROM trap WHERE tag = 'x') INSERT INTO item (word) VALUES ('x')});
 like(error($leader, "SELECT raft_transfer_leadership('$one', '1s')"),
 	qr/^57014/, 'a transfer waits for a node that has only just met its entry');
 comes_true(
@@ -90,7 +90,7 @@ like(
 
 # --- two stuck followers ---
 
-run($leader, q{INSERT INTO item (word, tag) VALUES ('y', 'y')});
+run($leader, q{WITH t AS (DELETE FROM trap WHERE tag = 'y') INSERT INTO item (word) VALUES ('y')});
 comes_true(
 	$leader,
 	q{SELECT error ~ 'no other member could take over: .* is stuck .* is stuck' FROM raft_state()},
@@ -164,7 +164,9 @@ ok($cluster->catch_up, 'a snapshot also helps if the entry ends the applier');
 set('repair_delay', -1, $one, $two);
 poison('z', $one, $two);
 run($leader,
-	q{BEGIN; INSERT INTO item (word, tag) VALUES ('z', 'z'); CREATE TYPE doomed AS ENUM ('a'); COMMIT;
+	q{BEGIN; WITH t AS (DELETE FROM trap WHERE tag = 'z') INSERT INTO item (word) VALUES ('z');
+	CREATE TYPE doomed AS ENUM ('a'); UPDATE filler SET data = 'lost' WHERE id = 0; COMMIT;
+	UPDATE filler SET data = 'kept' WHERE id = 0;
 	CREATE DOMAIN needs_it AS doomed; CREATE TYPE later AS ENUM ('a'); INSERT INTO item (word) VALUES ('kept')}
 );
 $cluster->kill9($leader);
@@ -198,6 +200,9 @@ ok($cluster->catch_up, 'the old leader repairs itself');
 is( RaftManual::words($cluster, $_) . run($_, q{SELECT to_regtype('doomed')}),
 	'x y z x a y kept new',
 	"$_ has everything but the skipped transactions") foreach $cluster->names;
+
+is(run($leader, 'SELECT data FROM filler WHERE id = 0'),
+	'kept', 'a later update of a row that a skipped transaction has updated is applied');
 
 # --- readers that block the backlog ---
 

@@ -27,7 +27,7 @@ sub set
 
 # --- a snapshot whose source falls silent ---
 
-$cluster->secretly($stuck, 'CREATE UNIQUE INDEX own ON item (word)');
+$cluster->secretly($stuck, 'ALTER TABLE item ADD own int');
 run($leader, q{INSERT INTO item (word) VALUES ('x')});
 my $points = RaftInjection->new($cluster, $stuck);
 $points->set('snapshot_taken', 'wait');

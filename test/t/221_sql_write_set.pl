@@ -1,6 +1,7 @@
 # Write sets as bytes, and back (src/replication/writeset): transactions of one database are applied
 # in another.  The long form has all combinations around a savepoint, more damaged copies and more
 # random transactions.
+# Corrupts indexes.
 
 use strict;
 use warnings;
@@ -511,17 +512,27 @@ differs(
 	qr/table "t" differs.*no row with \(id\)=\(2\)/,
 	$delete, 'DELETE FROM t WHERE id = 2');
 differs(
-	'a row to be inserted is there',
-	qr/table "t" differs.*\(id\)=\(9\)/,
-	$insert, 'INSERT INTO t VALUES (9, 10)');
-differs(
-	'or its unique value',
-	qr/table "t" differs.*"t_u_idx"/,
-	$insert,
-	'CREATE UNIQUE INDEX ON t (u)',
-	'INSERT INTO t VALUES (10, 9)');
-is(failure_to_apply($insert, 'INSERT INTO t VALUES (10, 9)'),
-	'  ', 'but the leader alone judges a deferrable constraint');
+	"a row to be deleted has another value: $_",
+	qr/table "t" differs.*\(id\)=\(2\), or it has other values/,
+	$delete, "UPDATE t SET $_ WHERE id = 2") foreach 'y = -1', 'y = NULL', q{x = 'xx'};
+
+# Applies the changes after the statements, and returns the duplicates that this reports.
+sub duplicates
+{
+	my ($changes, @statements) = @_;
+	my $errors = sql('two', 'BEGIN', @statements, "SELECT test_apply('\\x$changes')",
+		q{SELECT coalesce(min(error), '') FROM raft.maintenance});
+
+	sql('two', 'ROLLBACK');
+	return $errors;
+}
+like(duplicates($insert, 'INSERT INTO t VALUES (9, 10)'),
+	qr/\(id\)=\(9\)/, 'a duplicate primary key is reported');
+like(duplicates($insert, "ALTER TABLE t ADD $_", 'INSERT INTO t VALUES (10, 9)'),
+	qr/\(u\)=\(9\)/, "a violation of $_ is reported")
+  foreach 'UNIQUE (u)', 'EXCLUDE (u WITH =)';
+is(duplicates($insert, 'INSERT INTO t VALUES (10, 9)'),
+	'', 'the leader alone judges a deferrable constraint');
 differs(
 	'a column is missing',
 	qr/not defined as on the other nodes.*"y"/,
@@ -698,10 +709,10 @@ is(failure('two', q{SELECT test.bt_index_parent_check('heap_pkey', true, true)})
 	'  ', 'after large updates an index is intact, and has all rows');
 like(failure('two', 'INSERT INTO heap VALUES (4000)'), qr/^23505/, 'and refuses their keys');
 like(
-	failure_to_apply(
+	duplicates(
 		changes_of('UPDATE heap SET n = 1 WHERE id = 2'),
 		'CREATE UNIQUE INDEX ON heap (n)'),
-	qr/^55R02 .* duplicate key/,
+	qr/duplicate key/,
 	'an update is checked against a unique index whose column it changes');
 define('DROP TABLE heap');
 

@@ -54,8 +54,8 @@ on($leader, 'VACUUM ANALYZE app.plain');
 becomes('VACUUM ANALYZE counts, too', $follower, $analyzed, 'event event_1 plain');
 
 my $index = last_index();
-on($leader, 'SET ROLE stranger; SET client_min_messages = error; ANALYZE; ANALYZE app.rest');
-on($leader, 'VACUUM (ANALYZE false) app.rest; BEGIN; ANALYZE app.rest; ROLLBACK');
+on($leader, 'SET ROLE stranger; SET client_min_messages = error; VACUUM ANALYZE; ANALYZE app.rest');
+on($leader, 'BEGIN; ANALYZE app.rest; ROLLBACK');
 on($leader, 'SET raft_pg.local_writes = on; ANALYZE app.rest');
 on($leader, 'CREATE TEMP TABLE own AS SELECT 1; ANALYZE own');
 on($other,  'ANALYZE app.rest');

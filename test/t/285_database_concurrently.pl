@@ -201,9 +201,6 @@ foreach my $statement ('TRUNCATE e', 'VACUUM FULL e')
 	run('DROP INDEX e_div');
 }
 
-like(code_of($other->query('REINDEX INDEX CONCURRENTLY t_pkey')),
-	qr/^(25006|55000|57P03)/, 'a follower refuses REINDEX CONCURRENTLY');
-
 # --- new files with the same rows ---
 
 $cluster->node($_)->safe_psql('postgres', q{CREATE TABLESPACE elsewhere LOCATION ''})
@@ -252,8 +249,7 @@ foreach my $statement (
 is(RaftCatalogs::difference($cluster), '', 'all nodes have the same catalogs');
 
 # It waits for a transaction's snapshot before it swaps the indexes, and for its lock afterwards.
-my $file = q{SELECT pg_relation_filenode('large_hash')};
-my ($own_file, $id) = ($cluster->value($follower, $file), 5000);
+my $id = 5000;
 foreach my $wait ('REPEATABLE READ; SELECT 1', 'READ COMMITTED; LOCK large IN ACCESS SHARE MODE')
 {
 	$blocker = $cluster->client($leader);
@@ -266,8 +262,7 @@ foreach my $wait ('REPEATABLE READ; SELECT 1', 'READ COMMITTED; LOCK large IN AC
 	$blocker->close;
 	is(code_of($session->answer) . indexes('large'), 'large_hash', '... and in the end');
 }
-is(is_complete('large_hash'),         1,         '... with all rows');
-is($cluster->value($follower, $file), $own_file, '... and without another build');
+is(is_complete('large_hash'), 1, '... with all rows');
 
 # --- an index whose function was replaced ---
 

@@ -1,6 +1,7 @@
 # An index finds the same rows on every node, although its function is not really immutable: it gets
 # the writer's settings, and finds the rows that were written before.  One that hangs on a follower
 # costs that index, and nothing else.
+# Corrupts indexes.
 use strict;
 use warnings;
 
@@ -335,7 +336,8 @@ foreach ([ 'a build', $table, "$rows; $index" ], [ 'an insertion', "$table; $ind
 
 	must($before, "$statements; " . sprintf($stems, 'exact'));
 	ok($cluster->catch_up, "duplicates in $what by an altered configuration stop no follower");
-	$cluster->becomes([$other], $invalid, 'word_key', '... but cost the index');
+	$cluster->becomes([$other], q{SELECT min(object) FROM raft_check() WHERE problem = 'bad index'},
+		'public.word_key', "raft_check() reports the duplicates of $what");
 	must('DROP TABLE word; DROP TEXT SEARCH CONFIGURATION exact');
 }
 

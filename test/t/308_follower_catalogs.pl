@@ -90,7 +90,7 @@ lead(
 	'GRANT CREATE ON TABLESPACE fast TO ann');
 is(logged(), $logged, 'subscriptions, other databases and tablespaces make no entry');
 lead('VACUUM FULL pg_class, pg_attribute, pg_proc, pg_shdepend', 'REINDEX SYSTEM postgres');
-is(logged(), $logged, 'nor do new files of catalogs');
+cmp_ok(logged() - $logged, '<', 100, 'new files of catalogs send only the request to vacuum them');
 follow('VACUUM FULL pg_class, pg_type, pg_description');
 same('and the catalogs count as equal');
 lead('COMMENT ON SUBSCRIPTION news IS NULL', 'DROP SUBSCRIPTION news');
@@ -231,7 +231,8 @@ is(follow('VACUUM FULL toasted', $text), $md5, "and the follower's own VACUUM FU
 lead('ALTER TABLE toasted DROP t');
 is(follower_error('VACUUM FULL toasted'),
 	'25006', 'which is refused if it would drop the TOAST table');
-is(follower_error('REINDEX TABLE CONCURRENTLY toasted'), '25006', 'and so is REINDEX CONCURRENTLY');
+is(follower_error('REINDEX (TABLESPACE fast) TABLE CONCURRENTLY toasted'),
+	'25006', 'a follower refuses to move an index by REINDEX CONCURRENTLY');
 lead('VACUUM FULL toasted');
 is(follow(class('toasted', 'reltoastrelid')), 0, "the leader's drops it on both nodes");
 same('catalogs and rows are equal after all that');

@@ -1,10 +1,14 @@
-# The indexes that a follower builds beside its applier have every row.
+# Followers build indexes, and repeat REINDEX and VACUUM, beside their appliers.  The indexes have
+# every row.  One that is corrupt or has a duplicate costs neither a repair nor a failover.
+# Corrupts indexes.
 use strict;
 use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftInjection;
+use RaftManual;
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -107,5 +111,187 @@ is(faults_of('item_n'), '', 'an index has the rows that were updated at each ste
 is($reader->value('SELECT count(*) FROM item WHERE gate(n) = 1'),
 	1, 'a transaction that is older than the build finds its rows');
 $reader->close;
+
+# --- REINDEX ---
+
+my $points = RaftInjection->new($cluster, $follower);
+
+sub file_of { return $cluster->value($_[1] // $follower, "SELECT pg_relation_filenode('$_[0]')") }
+
+sub await_tasks
+{
+	$cluster->catch_up;
+	await_value($_, 'SELECT NOT EXISTS (SELECT FROM raft.maintenance WHERE error IS NULL)')
+	  foreach $cluster->names;
+	return;
+}
+
+my $findings = q{SELECT coalesce(string_agg(concat_ws(' ', node, problem, object), ', '), '')
+				 FROM raft_check() WHERE problem ~ 'index|collation'};
+
+lead(
+	q{DROP TABLE earlier, item;
+	  CREATE TABLE stock (id int PRIMARY KEY, name varchar(20), n int) PARTITION BY LIST (id);
+	  CREATE TABLE shelf PARTITION OF stock DEFAULT WITH (fillfactor = 50);
+	  INSERT INTO stock SELECT i, 'n' || i, 0 FROM generate_series(1, 1000) i;
+	  CREATE INDEX shelf_name ON shelf (name)});
+foreach my $statement ('REINDEX TABLE stock', 'REINDEX INDEX CONCURRENTLY shelf_pkey', 'VACUUM FULL shelf')
+{
+	my $file = file_of('shelf_pkey');
+
+	lead($statement);
+	await_tasks;
+	isnt(file_of('shelf_pkey'), $file, "a follower rebuilds its index after $statement");
+}
+
+# The local writer stands for a transaction that commits without writing its page again.
+my $writer = $cluster->client($follower);
+$reader = $cluster->client($follower);
+$reader->value('BEGIN ISOLATION LEVEL REPEATABLE READ; SET enable_seqscan = off; SELECT 1');
+$points->set($_, 'wait') foreach qw(rebuild_filled rebuild_locking);
+lead('DELETE FROM stock WHERE id = 1', 'REINDEX INDEX shelf_pkey');
+$points->wait_reached('rebuild_filled');
+lead('UPDATE stock SET id = -2 WHERE id = 2', 'UPDATE stock SET n = 1 WHERE id IN (-2, 3)');
+like($holder->value('EXPLAIN (FORMAT json) SELECT n FROM stock WHERE id = -2'),
+	qr/shelf_pkey/, 'queries use an index while it is being rebuilt');
+is( $cluster->value($leader, "$findings AND node = '$follower'"),
+	"$follower pending reindex public.shelf_pkey",
+	'raft_check() shows a rebuild that is under way');
+$writer->value(
+	'SET raft_pg.local_writes = on; BEGIN; UPDATE stock SET id = -500 WHERE id = 500');
+$points->clear('rebuild_filled');
+await_value($follower, q{SELECT true FROM pg_locks WHERE locktype = 'virtualxid' AND NOT granted});
+lead('UPDATE stock SET id = -4 WHERE id = 4');
+is($holder->value('SELECT count(*) FROM stock WHERE id = -4'),
+	1, 'the applier continues while a rebuild waits for a long transaction');
+$writer->value('COMMIT');
+$points->wait_reached('rebuild_locking');
+lead('UPDATE stock SET id = -900 WHERE id = 900', 'INSERT INTO stock SELECT generate_series(1001, 1500)');
+$points->clear('rebuild_locking');
+await_tasks;
+is(faults_of('shelf_pkey'), '', 'a rebuilt index has the rows that were written at each step');
+is($holder->value('SET LOCAL enable_seqscan = off; SELECT count(n) FROM stock WHERE id < 1001'),
+	999, 'a rebuilt index has no row twice');
+is($reader->value('SELECT count(*) FROM stock WHERE id = 1'),
+	1, 'a transaction that is older than the rebuild finds its rows');
+$writer->value('UPDATE stock SET id = 500 WHERE id = -500');
+$_->close foreach $reader, $writer;
+
+my $file = file_of('shelf_name');
+$points->set('rebuild_filled', 'error');
+lead('REINDEX INDEX shelf_name', 'ALTER TABLE stock ALTER name TYPE varchar(30)');
+$cluster->becomes(
+	[$leader], $findings,
+	"$follower bad index public.shelf_name",
+	'a rebuild that fails is reported, also if a new index has taken over the file');
+$holder->value('CHECKPOINT');
+$cluster->crash($follower);
+$points->clear('rebuild_filled');
+$cluster->start_again($follower);
+$holder = $cluster->client($follower);
+$cluster->becomes([$follower], "SELECT pg_relation_filenode('shelf_name') <> $file",
+	't', 'a crash does not lose a request to rebuild an index');
+
+foreach my $target ('INDEX stock_pkey', 'TABLE shelf', 'SCHEMA public', 'DATABASE postgres')
+{
+	my $statement = "REINDEX (CONCURRENTLY) $target";
+
+	$file = file_of('shelf_pkey');
+	is(errors_on($follower, $target =~ /^[SD]/ ? 'RESET ROLE' : (), $statement),
+		'', "a follower accepts $statement");
+	isnt(file_of('shelf_pkey'), $file, "$statement rebuilds a follower's index");
+	like(errors_on($follower, 'SET ROLE pg_monitor', $statement),
+		qr/^42501/, "$statement on a follower takes the usual privilege");
+}
+
+# --- VACUUM ---
+
+lead(
+	q{CREATE TABLE job WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 1000) AS id},
+	'VACUUM FREEZE job');
+$cluster->becomes([$follower],
+		q{SELECT age(relfrozenxid) < (SELECT min(age(xmin)) FROM job) FROM pg_class WHERE relname = 'job'},
+	't', 'a follower repeats VACUUM FREEZE');
+lead('DELETE FROM job', 'VACUUM');
+$cluster->becomes([ $follower, $other ], q{SELECT pg_relation_size('job')},
+	0, 'followers repeat VACUUM for a table without autovacuum');
+
+# --- a damaged index ---
+
+$file = $cluster->node($follower)->data_dir . '/'
+  . $holder->value(q{SELECT pg_relation_filepath('shelf_pkey')});
+$cluster->node($follower)->stop;
+open(my $damaged, '+<', $file) or die "$file: $!";
+print $damaged 'x' x 8192;
+close $damaged;
+$cluster->node($follower)->start;
+$holder = $cluster->client($follower);
+lead('DELETE FROM stock WHERE id = 10');
+is(faults_of('shelf_pkey'), '', 'a follower rebuilds an index in which it finds a damaged page');
+
+# --- a new version of a collation ---
+
+# Returns the nodes on which raft_check() names the duplicate's index and key.
+my $reporters = q{SELECT string_agg(node, ' ') FROM raft_check()
+				  WHERE object = 'public.account_pkey' AND detail ~ '\(name\)=\(a9\)'};
+my $found = q{SET LOCAL enable_seqscan = off;
+			  SELECT count((SELECT min(note) FROM account b WHERE b.name = a.name)) FROM account a};
+
+SKIP:
+{
+	skip 'this server lacks ICU', 1
+	  if errors_on($leader, q{CREATE COLLATION words (provider = icu, locale = 'en')});
+	lead(
+		q{CREATE TABLE account (name text COLLATE words PRIMARY KEY, note text) WITH (fillfactor = 50);
+		  CREATE TABLE word (name text COLLATE words PRIMARY KEY);
+		  INSERT INTO account SELECT 'a' || i, 'former' FROM generate_series(1, 200) i;
+		  INSERT INTO word SELECT name FROM account});
+
+	# From the next start on, "a9" sorts before "a10".
+	my $locale = $cluster->node($leader)->pg_version >= 17 ? 'colllocale' : 'colliculocale';
+	$cluster->define("UPDATE pg_collation SET $locale = 'en-u-kn' WHERE collname = 'words'");
+	foreach my $name ($follower, $other, $leader)
+	{
+		$cluster->locally($name, q{UPDATE pg_collation SET collversion = '0' WHERE collname = 'words'});
+		$cluster->node($name)->restart;
+	}
+	$cluster->make_leader($leader);
+	cmp_ok($cluster->value($other, $found), '<', 200, 'a changed collation makes an index miss rows');
+
+	$file = file_of('word_pkey');
+	lead(q{DELETE FROM word WHERE name || '' = 'a9'});
+	await_tasks;
+	isnt(file_of('word_pkey'), $file, 'a follower rebuilds an index that misses a row of the log');
+
+	errors_on($follower, 'REINDEX TABLE CONCURRENTLY account');
+	lead(q{INSERT INTO account VALUES ('a9', 'second')});
+	is($cluster->value($leader, $reporters),
+		$follower, 'a follower with a sound index stores a duplicate, and raft_check() names its key');
+	lead(q{UPDATE account SET note = 'first' WHERE name || note = 'a9former'});
+	is($cluster->differences($leader), '', 'all nodes update the same one of two rows with one key');
+	is($cluster->value($_, 'SELECT repairs + apply_retries FROM pg_stat_raft'),
+		0, "corrupt indexes do not stop the applier of $_")
+	  foreach $follower, $other;
+
+	await_tasks;
+	is(errors_on($other, 'RESET ROLE', 'SELECT raft_repair()'), '', 'a snapshot copies a duplicate');
+	$cluster->becomes([$leader], $reporters, "$follower $other", 'a duplicate stays reported after a snapshot');
+
+	my $former = $leader;
+	$cluster->crash($former);
+	$leader = $cluster->wait_leader($follower, $other);
+	is(errors_on($leader, 'INSERT INTO job VALUES (1)', q{INSERT INTO account VALUES ('b', '')}),
+		'', 'despite a duplicate, all tables are writable after a failover');
+	like(errors_on($leader, q{INSERT INTO account VALUES ('b', '')}),
+		qr/^23505/, 'an index with a duplicate rejects further ones');
+	$cluster->start_again($former);
+	$cluster->catch_up;
+	is((RaftManual::perform($cluster, 'Delete a duplicate'))[-1], '', 'all nodes delete the same duplicate');
+
+	RaftManual::perform($cluster, 'Upgrade the C library or ICU');
+	$cluster->becomes([$leader], $findings, '', "the manual's steps mend indexes and versions on all nodes");
+	is($cluster->value($_, $found =~ s/account/word/gr =~ s/note/name/r), 199, "the index of $_ finds all rows again")
+	  foreach $cluster->names;
+}
 
 done_testing();

@@ -31,7 +31,6 @@
 #include "replication/apply/alignment.h"
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
-#include "replication/apply/statistics.h"
 #include "replication/catalog/entry.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/apply_state.h"
@@ -43,6 +42,7 @@
 #include "replication/writeset/xids.h"
 #include "server/catalog/failures.h"
 #include "server/catalog/requests.h"
+#include "server/catalog/task_rows.h"
 #include "server/group/workers.h"
 #include "server/proposal/slots.h"
 #include "storage/ipc.h"
@@ -268,7 +268,7 @@ load_state(Applier *applier)
 	 */
 	raft_builtins_replace(raft_xid_functions_are_replaced());
 	PopActiveSnapshot();
-	if (raft_unbuilt_list() != NIL)
+	if (raft_unbuilt_list() != NIL || raft_tasks_read() != NIL)
 		raft_group_want_maintenance(applier->group);
 
 	/*
@@ -277,9 +277,9 @@ load_state(Applier *applier)
 	 * as the table's owner, so ask only if autovacuum, which runs them too, is enabled.
 	 */
 	if ((applier->status.n_installed != installed_before || applier->reader == NULL) &&
-		autovacuum_start_daemon)
-		raft_statistics_note_sweep(applier->status.n_installed != installed_before ?
-								   RAFT_SWEEP_ALL : RAFT_SWEEP_LACKING);
+		autovacuum_start_daemon && !applier->group->is_witness)
+		raft_task_add(applier->status.n_installed != installed_before ? RAFT_TASK_ANALYZE_ALL :
+					  RAFT_TASK_ANALYZE_MISSING, InvalidOid, NULL);
 
 	/*
 	 * The position that we have read may stem from another process's asynchronous commit.  Make it
@@ -332,7 +332,7 @@ load_state(Applier *applier)
 	raft_slots_results_lost(applier->group->slots, applier->applied);
 	ConditionVariableBroadcast(&applier->group->applied_cv);
 
-	raft_statistics_request(applier->group);
+	raft_maintenance_request(applier->group);
 	if (applier->reader == NULL)
 		applier->reader = raft_log_reader_create(applier->group->log, applier->group->log_file);
 	applier->loaded = true;

@@ -204,8 +204,23 @@ extern void raft_batch_committed(const RaftBatch *batch, RaftGroup *group);
 
 /*
  * Asks for the maintenance worker if the entries that this process has just committed have left
- * indexes to be built, or tables to be analyzed.
+ * indexes to be built, or tasks in raft.maintenance.
  */
 extern void raft_maintenance_request(RaftGroup *group);
+
+/* Does some maintenance in transactions of its own, or records its "failure" if that is not NULL. */
+typedef void (*RaftMaintenanceStep) (const void *arg, const ErrorData *failure);
+
+/*
+ * Calls step(arg, failure) in the maintenance worker.  If that raises an error, aborts the
+ * transaction and returns a copy of the error; otherwise returns NULL.
+ */
+extern ErrorData *raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg,
+										   const ErrorData *failure);
+
+/* Returns true if the error only means that the maintenance worker gave way to another process. */
+#define raft_error_is_yield(error) \
+	((error)->sqlerrcode == ERRCODE_QUERY_CANCELED || \
+	 (error)->sqlerrcode == ERRCODE_T_R_DEADLOCK_DETECTED)
 
 #endif							/* RAFT_APPLY_H */

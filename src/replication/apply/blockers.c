@@ -43,9 +43,9 @@
 
 /*
  * The longest interval, in milliseconds, between checks for processes that block the applier, on a
- * leader that has not caught up yet and while the maintenance worker builds an index. In both cases
+ * leader that has not caught up yet and while the maintenance worker is at work. In both cases
  * blockers are canceled without waiting for raft_pg.max_apply_delay: any on such a leader, and
- * otherwise the index build.
+ * otherwise that worker.
  */
 #define URGENT_WATCH_MS		100
 
@@ -170,7 +170,7 @@ usual_interval(RaftGroup *group)
 RaftTime
 raft_watch_interval(RaftGroup *group)
 {
-	int			most = raft_group_building(group) ? URGENT_WATCH_MS : WATCH_MS;
+	int			most = raft_group_maintaining(group) ? URGENT_WATCH_MS : WATCH_MS;
 
 	return Min(usual_interval(group), (RaftTime) most * 1000);
 }
@@ -418,15 +418,15 @@ cancel_waiting(RaftGroup *group, Watch *watch, const RaftLockWait *wait)
 }
 
 /*
- * Cancels the maintenance worker if it is building an index and blocks the applier. The worker
- * retries the build by itself. Returns true if the worker was canceled.
+ * Cancels the maintenance worker if it blocks the applier with an index build or another task,
+ * which it will retry by itself. Returns true if the worker was canceled.
  */
 static bool
-cancel_builder(RaftGroup *group, const RaftLockWait *wait)
+cancel_maintenance(RaftGroup *group, const RaftLockWait *wait)
 {
 	int			pid = (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE);
 
-	return pid != 0 && raft_group_building(group) && list_member_int(wait->pids, pid) &&
+	return pid != 0 && raft_group_maintaining(group) && list_member_int(wait->pids, pid) &&
 		kill(pid, SIGINT) == 0;
 }
 
@@ -451,7 +451,7 @@ check_wait(RaftGroup *group, Watch *watch)
 	if (watch->seen != 0)
 		watch->waited += now - watch->seen;
 	watch->seen = now;
-	if (cancel_builder(group, &wait) && list_length(wait.pids) == 1)
+	if (cancel_maintenance(group, &wait) && list_length(wait.pids) == 1)
 		return;
 	cancel_waiting(group, watch, &wait);
 	if (raft_max_apply_delay_ms >= 0 && watch->waited >= (RaftTime) raft_max_apply_delay_ms * 1000)

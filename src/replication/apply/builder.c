@@ -78,11 +78,8 @@ static RaftTime retry_at = 0;
 /*
  * Waits for the end of the current transaction, if any, of the worker "kind", which is the applier
  * or the parallel applier.
- *
- * This must not be inlined into attempt(), where gcc would warn that longjmp() might clobber its
- * variables.
  */
-static pg_noinline void
+static void
 await_applier(RaftGroup *group, RaftWorkerKind kind)
 {
 	int			pid = (int) raft_group_worker_pid(group, kind);
@@ -158,7 +155,7 @@ fill(Relation table, Relation index)
 	raft_assert(table->rd_rel->relhasindex);
 	if (RelationGetNumberOfBlocks(index) > 0)
 		RelationTruncate(index, 0);
-	raft_index_fill(table, RelationGetRelid(index));
+	raft_index_fill(table, RelationGetRelid(index), false);
 	raft_index_set_flags(RelationGetRelid(index), RAFT_FLAGS_READY);
 }
 
@@ -212,8 +209,9 @@ build_step(RaftGroup *group, const RaftUnbuilt *unbuilt)
  * releases that lock.
  */
 static void
-build(RaftGroup *group, const RaftUnbuilt *unbuilt)
+build(const void *arg, const ErrorData *unused)
 {
+	const RaftUnbuilt *unbuilt = arg;
 	LockRelId	table = {unbuilt->table, MyDatabaseId};
 	bool		is_done = false;
 
@@ -221,15 +219,13 @@ build(RaftGroup *group, const RaftUnbuilt *unbuilt)
 	LockRelationIdForSession(&table, ShareUpdateExclusiveLock);
 	set_relhasindex(unbuilt->table);
 	raft_session_commit();
-	pgstat_progress_start_command(PROGRESS_COMMAND_CREATE_INDEX, unbuilt->table);
-	pgstat_progress_update_param(PROGRESS_CREATEIDX_COMMAND,
-								 PROGRESS_CREATEIDX_COMMAND_CREATE_CONCURRENTLY);
-	pgstat_progress_update_param(PROGRESS_CREATEIDX_INDEX_OID, unbuilt->index);
+	raft_index_report_start(unbuilt->table, unbuilt->index,
+							PROGRESS_CREATEIDX_COMMAND_CREATE_CONCURRENTLY);
 	while (!is_done)
 	{
 		SetCurrentStatementStartTimestamp();
 		raft_session_begin();
-		is_done = !raft_is_unbuilt(unbuilt->index) || build_step(group, unbuilt);
+		is_done = !raft_is_unbuilt(unbuilt->index) || build_step(raft_my_group(), unbuilt);
 		raft_session_commit();
 	}
 	pgstat_progress_end_command();
@@ -242,9 +238,10 @@ build(RaftGroup *group, const RaftUnbuilt *unbuilt)
  * failed with the same message. Does nothing if the index is no longer unbuilt.
  */
 static void
-record_failure(const RaftUnbuilt *unbuilt, const ErrorData *error)
+record_failure(const void *arg, const ErrorData *error)
 {
-	const char *message = error->message != NULL ? error->message : "";
+	const RaftUnbuilt *unbuilt = arg;
+	const char *message = raft_index_error_text(error);
 	RaftIndexRow row;
 
 	raft_session_begin();
@@ -267,38 +264,6 @@ record_failure(const RaftUnbuilt *unbuilt, const ErrorData *error)
 }
 
 /*
- * Builds the index if "failure" is NULL, and otherwise records that error of an earlier build.
- * Catches any error and returns a copy of it; returns NULL on success.
- */
-static ErrorData *
-attempt(RaftGroup *group, const RaftUnbuilt *unbuilt, const ErrorData *failure)
-{
-	MemoryContext context = CurrentMemoryContext;
-	ErrorData  *volatile error = NULL;
-
-	PG_TRY();
-	{
-		if (failure == NULL)
-			build(group, unbuilt);
-		else
-			record_failure(unbuilt, failure);
-	}
-	PG_CATCH();
-	{
-		raft_worker_end_if_asked();
-		HOLD_INTERRUPTS();
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
-		raft_session_abort();
-		RESUME_INTERRUPTS();
-	}
-	PG_END_TRY();
-	MemoryContextSwitchTo(context);
-	return error;
-}
-
-/*
  * Tries once to build the index, and returns the outcome. An error other than a cancel or a
  * deadlock is recorded in raft.indexes.
  */
@@ -309,18 +274,16 @@ try_index(RaftGroup *group, const RaftUnbuilt *unbuilt)
 	Outcome		outcome = OUTCOME_FAILED;
 
 	pgstat_report_activity(STATE_RUNNING, "building indexes");
-	raft_group_set_building(group, true);
-	error = attempt(group, unbuilt, NULL);
+	raft_group_set_maintaining(group, RAFT_MAINTAINING_INDEX);
+	error = raft_maintenance_attempt(build, unbuilt, NULL);
 	if (error == NULL)
 		outcome = OUTCOME_DONE;
-	else if (error->sqlerrcode == ERRCODE_QUERY_CANCELED ||
-			 error->sqlerrcode == ERRCODE_T_R_DEADLOCK_DETECTED)
+	else if (raft_error_is_yield(error))
 		outcome = OUTCOME_YIELDED;
 	else
-		(void) attempt(group, unbuilt, error);
-	raft_group_set_building(group, false);
+		(void) raft_maintenance_attempt(record_failure, unbuilt, error);
+	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);
 	ConditionVariableBroadcast(&group->state_cv);	/* wake writers that wait for the index */
-	raft_worker_end_if_asked();
 	return outcome;
 }
 

@@ -3,9 +3,10 @@
  * maintenance.c
  *	  The maintenance worker, which does slow work in the background so that the applier need not.
  *
- * It builds indexes (builder.c) and analyzes tables (statistics.c).  One process does both, because
- * both need the same lock on a table, and because that takes only one of max_worker_processes.  It
- * also truncates the Raft log's file (server/log/size.c), which is all that it does on a witness.
+ * It builds indexes (builder.c), and repeats the leader's VACUUM, ANALYZE and REINDEX (tasks.c).
+ * One process does all that, because it needs the same lock on a table, and because that takes only
+ * one of max_worker_processes.  It also truncates the Raft log's file (server/log/size.c), which is
+ * all that it does on a witness.
  * After pg_upgrade, the leader's maintenance worker gives all members the leader's OIDs
  * (alignment.c).
  *
@@ -15,12 +16,14 @@
  */
 #include "raft_pg.h"
 
+#include <signal.h>
+
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "replication/apply/alignment.h"
 #include "replication/apply/apply.h"
 #include "replication/apply/builder.h"
-#include "replication/apply/statistics.h"
+#include "replication/apply/tasks.h"
 #include "replication/indexes/function_settings.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/indexes/watchdog.h"
@@ -33,20 +36,55 @@
 void
 raft_maintenance_request(RaftGroup *group)
 {
-	raft_statistics_request(group);
-	if (raft_unbuilt_take_added())
+	bool		has_unbuilt = raft_unbuilt_take_added();
+	int			pid = has_unbuilt ? (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE) : 0;
+
+	if (raft_tasks_take_added() || has_unbuilt)
 		raft_group_want_maintenance(group);
+
+	/* After a failover, writers may wait for the new index, so it must not wait for a long task. */
+	if (pid != 0 && raft_group_maintaining(group) == RAFT_MAINTAINING_TASK)
+		(void) kill(pid, SIGINT);
+}
+
+ErrorData *
+raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg, const ErrorData *failure)
+{
+	MemoryContext context = CurrentMemoryContext;
+	ErrorData  *volatile error = NULL;
+
+	PG_TRY();
+	{
+		step(arg, failure);
+	}
+	PG_CATCH();
+	{
+		raft_worker_end_if_asked();
+		HOLD_INTERRUPTS();
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		raft_session_abort();
+		RESUME_INTERRUPTS();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	QueryCancelPending = false; /* a cancel that comes too late must not hit other work */
+	raft_worker_end_if_asked();
+	return error;
 }
 
 /*
  * Does all maintenance that is due: truncates the log's file and, except on a witness, gives the
- * members this node's OIDs after pg_upgrade, analyzes tables, and builds indexes. Returns the
- * number of milliseconds after which to call this again for the sake of index builds, or -1 if
- * nothing is left to do.
+ * members this node's OIDs after pg_upgrade, does the tasks of raft.maintenance, and builds indexes.
+ * Returns the number of milliseconds after which to call this again, or -1 if nothing is left to do.
  */
 static long
 maintain(RaftGroup *group)
 {
+	long		for_tasks;
+	long		for_builds;
+
 	raft_session_begin();
 	raft_log_truncate(group->log);
 	raft_session_commit();
@@ -54,14 +92,15 @@ maintain(RaftGroup *group)
 	if (group->is_witness)
 		return -1;
 	raft_alignment_run(group);
-	raft_statistics_analyze(group);
-	return raft_builder_run(group);
+	for_tasks = raft_tasks_run(group);
+	for_builds = raft_builder_run(group);
+	return for_tasks < 0 || for_builds < 0 ? Max(for_tasks, for_builds) : Min(for_tasks, for_builds);
 }
 
 /*
  * The worker's main loop, which runs until all requests for maintenance are fulfilled. As long as
- * an index remains unbuilt, the worker does not mark the request as fulfilled, so that the launcher
- * restarts the worker if it exits.
+ * a task or an unbuilt index remains, the worker does not mark the request as fulfilled, so that
+ * the launcher restarts the worker if it exits.
  */
 static void
 maintenance_body(void *arg)
@@ -72,7 +111,7 @@ maintenance_body(void *arg)
 	error_context_stack = &callback;
 	raft_session_force_settings();
 	raft_watchdog_watches_calls = true;
-	raft_group_set_building(group, false);
+	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);
 
 	/* ExecVacuum() creates its memory context as a child of PortalContext, so we need one. */
 	PortalContext = AllocSetContextCreate(TopMemoryContext, "raft_pg maintenance",

@@ -19,7 +19,7 @@
 #include "raft/wire/request.h"
 #include "replication/apply/alignment.h"
 #include "replication/apply/kinds.h"
-#include "replication/apply/statistics.h"
+#include "replication/apply/tasks.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/refresh.h"
 #include "replication/ddl/unlogged_tables.h"
@@ -169,8 +169,8 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				if (!is_of_current_leadership(entry))
 					run->next_xid = Max(run->next_xid, raft_xids_decode(&segment));
 				break;
-			case RAFT_SEGMENT_ANALYZED:
-				raft_statistics_note(segment.data, segment.size);
+			case RAFT_SEGMENT_MAINTENANCE:
+				raft_tasks_apply(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_ORIGIN:
 				if (entry->origin.node == raft_group_find_unlocked(MyDatabaseId)->node_id)

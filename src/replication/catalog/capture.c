@@ -43,7 +43,8 @@
  */
 static RaftChanges *captured = NULL;
 static bool needs_entry = false;	/* true if the committing transaction needs a log entry for
-									 * catalog rows or for the contents of a rewritten relation */
+									 * catalog rows, a rewritten relation or a rebuilt index */
+static List *reindexed = NIL;	/* OIDs of the indexes that other nodes rebuild in the background */
 
 /*
  * The encoded description of the materialized views that the committing transaction has refreshed
@@ -138,7 +139,12 @@ decide_replication(RaftChanges *changes)
 	if ((raft_writes_are_local() || raft_local_writes_toggled()) &&
 		(has_rows || raft_files_need_contents(changes->relations, false)))
 		refuse_local();
-	needs_entry = raft_files_need_contents(changes->relations, true) || has_rows;
+	foreach_ptr(const RaftFileChange, change, changes->relations)
+	{
+		if (change->is_reindexed)
+			reindexed = lappend_oid(reindexed, change->oid);
+	}
+	needs_entry = raft_files_need_contents(changes->relations, true) || has_rows || reindexed != NIL;
 	if (has_rows && !raft_upgrade_allows_ddl())
 	{
 		if ((refreshes = raft_refresh_encode(changes)) == NULL)
@@ -190,6 +196,7 @@ raft_catalog_xact_event(XactEvent event)
 {
 	captured = NULL;
 	refreshes = NULL;
+	reindexed = NIL;
 	needs_entry = false;
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 		capture();
@@ -211,6 +218,12 @@ bool
 raft_catalog_needs_entry(void)
 {
 	return needs_entry;
+}
+
+List *
+raft_catalog_reindexed(void)
+{
+	return reindexed;
 }
 
 /* --- records --- */

@@ -86,6 +86,12 @@ extern bool raft_catalog_is_changed(void);
 extern bool raft_catalog_needs_entry(void);
 
 /*
+ * Returns the OIDs of the indexes that the committing transaction has rebuilt, and that other nodes
+ * are to rebuild in the background.  If there are any, raft_catalog_needs_entry() is true.
+ */
+extern List *raft_catalog_reindexed(void);
+
+/*
  * raft_catalog_encode_locks() and raft_catalog_encode_rows() append the catalog changes of the
  * committing transaction to its log entry, and append nothing if there are none.  The caller
  * appends the transaction's changes of roles between the two calls.

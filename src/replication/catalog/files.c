@@ -15,8 +15,9 @@
  *	3. It has any other new file.  On other nodes it gets an empty file, and all its rows are sent.
  *
  * An index or a TOAST table with a new file keeps its old file on other nodes, unless its table
- * gets an empty file.  The exception is a rebuilt index that uses a function or text search object
- * that users can redefine: other nodes rebuild that index, too (must_rebuild()).
+ * gets an empty file.  If the index of a user's table was rebuilt, other nodes rebuild theirs in the
+ * background (apply/tasks.c).  But if it uses a function or text search object that users can
+ * redefine, they give up its old file at once (must_rebuild()).
  *
  *-------------------------------------------------------------------------
  */
@@ -31,6 +32,7 @@
 #include "replication/catalog/upgrade.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/creators.h"
+#include "replication/indexes/rebuild.h"
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/writeset/replicated_tables.h"
@@ -287,20 +289,29 @@ is_redefinable(Oid index)
 }
 
 /*
- * Returns true if other nodes must also rebuild an index that this transaction has rebuilt.
- *
- * That is the case if the index uses a function or text search object that users can alter,
- * because REINDEX is how users bring an index in line with a function that they have replaced.  On
- * a follower, in a worker, with local writes, and while an upgrade rules out DDL, the rebuild
- * stays on this node, like that of any other index.
+ * Returns true if other nodes repeat this transaction's rebuilds of indexes.  On a follower, in a
+ * worker and with local writes, a rebuild stays on this node.
  */
 static bool
-must_rebuild(Oid index)
+rebuilds_for_group(void)
 {
 	RaftGroup  *group = raft_my_group();
 
 	return group != NULL && raft_group_role(group) == RAFT_LEADER && !raft_is_worker() &&
-		!raft_writes_are_local() && is_redefinable(index) && raft_upgrade_allows_ddl();
+		!raft_writes_are_local();
+}
+
+/*
+ * Returns true if other nodes must not go on using an index that this transaction has rebuilt.
+ *
+ * That is the case if the index uses a function or text search object that users can alter,
+ * because REINDEX is how users bring an index in line with a function that they have replaced.
+ * While an upgrade rules out DDL, such an index is treated like any other.
+ */
+static bool
+must_rebuild(Oid index)
+{
+	return rebuilds_for_group() && is_redefinable(index) && raft_upgrade_allows_ddl();
 }
 
 /*
@@ -319,8 +330,11 @@ decide_index_or_toast(Relations *relations, RaftFileChange *change, Oid table)
 
 	if (!may_keep_file(change) || (whole != NULL && !OidIsValid(whole->holder)))
 		return;
-	change->is_rebuilt =
-		NEW_FORM(change)->relkind == RELKIND_INDEX && !is_copy(change) && must_rebuild(change->oid);
+	if (NEW_FORM(change)->relkind == RELKIND_INDEX && !is_copy(change) && rebuilds_for_group())
+	{
+		change->is_rebuilt = must_rebuild(change->oid);
+		change->is_reindexed = !change->is_rebuilt && raft_index_can_rebuild(change->oid);
+	}
 	if (change->is_rebuilt)
 		raft_creator_record(change->oid);
 	else
@@ -368,9 +382,9 @@ take_old_file(Relations *relations, RaftFileChange *change)
  * the files of the two indexes.
  *
  * REINDEX CONCURRENTLY builds a new index, and then gives it the name of the old index
- * (index_concurrently_swap()).  Other nodes have not built the new index, and need not build it if
- * it takes over the old index's file.  (We skip the exchange if must_rebuild() says that they have
- * to.)  The names alone do not prove that the indexes were swapped, since a function that an index
+ * (index_concurrently_swap()).  Other nodes have not built the new index.  It takes over the old
+ * index's file there, which serves until they have rebuilt it, unless must_rebuild() rules that
+ * out.  The names alone do not prove that the indexes were swapped, since a function that an index
  * calls can rename other indexes.  So we also require that the new index is valid now, and that
  * the old one belongs to the same table and is invalid for the group.
  */
@@ -390,6 +404,7 @@ exchange_with_predecessor(Relations *relations, RaftFileChange *change)
 		{
 			change->holder = other->oid;
 			other->holder = change->oid;
+			change->is_reindexed = raft_index_can_rebuild(change->oid);
 		}
 	}
 }

@@ -34,7 +34,10 @@ typedef struct RaftFileChange
 	bool		is_resent;		/* true if all rows of the table are sent although its new file is
 								 * a copy of the old one, for example because the transaction has
 								 * both written and CLUSTERed it */
-	bool		is_rebuilt;		/* true for a rebuilt index that other nodes must rebuild, too */
+	bool		is_rebuilt;		/* true for a rebuilt index that other nodes must rebuild before
+								 * they use it again */
+	bool		is_reindexed;	/* true for a rebuilt index that other nodes rebuild in the
+								 * background, and use meanwhile */
 } RaftFileChange;
 
 /* --- while statements run --- */

@@ -31,6 +31,7 @@
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/writeset/decode.h"
 #include "server/catalog/index_rows.h"
+#include "server/catalog/task_rows.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
@@ -481,7 +482,7 @@ build_directly(Relation table, Oid index)
 	RAFT_FORM(pg_index, row)->indisvalid = RAFT_FORM(pg_index, row)->indisready = true;
 	raft_index_tuple_update(row);
 	raft_become_user(table->rd_rel->relowner, RAFT_RESTRICTED_READ_ONLY, &self);
-	raft_index_fill(table, index);
+	raft_index_fill(table, index, false);
 	raft_become_self(&self);
 	raft_unbuilt_end(index);
 }
@@ -602,6 +603,12 @@ prepare_index(RaftRelations *relations, Change *change)
 		update_flags(relations, change);
 	if (change->ends_unbuilt)
 		raft_unbuilt_end(change->oid);
+
+	/* A file that awaits its rebuild can pass to a new index, as in ALTER COLUMN TYPE. */
+	if (OidIsValid(change->holder) && change->holder != change->oid &&
+		(raft_task_exists(RAFT_TASK_REINDEX, change->holder, false) ||
+		 raft_task_exists(RAFT_TASK_REINDEX, change->holder, true)))
+		raft_task_add(RAFT_TASK_REINDEX, change->oid, NULL);
 	if (change->needs_build && IsToastNamespace(get_rel_namespace(change->oid)))
 		build(relations, change);
 }

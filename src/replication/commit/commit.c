@@ -35,9 +35,9 @@
 #include "replication/apply/alignment.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/upgrade.h"
-#include "replication/commit/analyzed_tables.h"
 #include "replication/commit/chunks.h"
 #include "replication/commit/fence.h"
+#include "replication/commit/repeated_maintenance.h"
 #include "replication/commit/request.h"
 #include "replication/commit/streaming.h"
 #include "replication/commit/sequence_use.h"
@@ -424,7 +424,7 @@ encode(RaftStream *stream)
 		raft_catalog_encode_invalidations(stream);
 		is_locked = raft_sequence_use_encode(group, &stream->data, raft_catalog_changes() != NULL);
 	}
-	raft_analyzed_encode(&stream->data);
+	raft_repeated_encode(&stream->data);
 	if (raft_chunks_size() == 0 && !raft_xids_need_entry() && !raft_xact_request_exists())
 		return NULL;
 	if (group == NULL)
@@ -506,7 +506,7 @@ before_commit(void)
 	RaftStream *entry;
 	uint64		size;
 
-	if (raft_is_applier() || (!has_changes() && !raft_sequence_use_exists() && !raft_analyzed_exists() &&
+	if (raft_is_applier() || (!has_changes() && !raft_sequence_use_exists() && !raft_repeated_exists() &&
 							  !raft_xact_request_exists() && !raft_xids_need_entry()))
 		return;
 	if (commits_without_log())
@@ -590,8 +590,8 @@ withdraw(void)
 }
 
 /*
- * Resets the per-transaction state for notifications, raft_pg.request_id, sequences, analyzed
- * tables, the write fence and rows sent ahead of COMMIT. The caller deals with the pending commit
+ * Resets the per-transaction state for notifications, raft_pg.request_id, sequences,
+ * maintenance, the write fence and rows sent ahead of COMMIT. The caller deals with the pending commit
  * and the chunks.
  */
 static void
@@ -600,7 +600,7 @@ forget_transaction(void)
 	has_notified = false;
 	raft_xact_request_forget();
 	raft_sequence_use_forget();
-	raft_analyzed_forget();
+	raft_repeated_forget();
 	raft_fence_forget();
 	raft_streaming_forget();
 }

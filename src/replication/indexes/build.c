@@ -20,19 +20,25 @@
 
 #include "access/genam.h"
 #include "access/xact.h"
+#include "catalog/catalog.h"
 #include "catalog/index.h"
 #include "catalog/pg_am.h"
+#include "catalog/storage.h"
+#include "commands/progress.h"
 #include "nodes/makefuncs.h"
+#include "pgstat.h"
 #include "postmaster/interrupt.h"
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/indexes/watchdog.h"
+#include "server/catalog/task_rows.h"
 #include "storage/bufmgr.h"
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
 #include "util/table_storage.h"
 #include "utils/builtins.h"
+#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
@@ -72,6 +78,44 @@ raft_index_spend(RaftTime time)
 	spent.transaction = raft_my_lxid();
 	spent.time += time;
 	return spent.time < BUDGET_MS * 1000;
+}
+
+/* --- reporting --- */
+
+void
+raft_index_report_start(Oid table, Oid index, int command)
+{
+	pgstat_progress_start_command(PROGRESS_COMMAND_CREATE_INDEX, table);
+	pgstat_progress_update_param(PROGRESS_CREATEIDX_COMMAND, command);
+	pgstat_progress_update_param(PROGRESS_CREATEIDX_INDEX_OID, index);
+}
+
+char *
+raft_index_error_text(const ErrorData *error)
+{
+	return psprintf("%s%s%s", error->message ? error->message : "", error->detail ? ": " : "",
+					error->detail ? error->detail : "");
+}
+
+bool
+raft_index_check_duplicates(Oid index, void (*check) (void *arg), void *arg)
+{
+	ErrorData  *error = raft_call_in_subtransaction(check, arg);
+
+	if (error == NULL)
+		return true;
+	if (error->sqlerrcode != ERRCODE_UNIQUE_VIOLATION && error->sqlerrcode != ERRCODE_EXCLUSION_VIOLATION)
+		ReThrowError(error);
+	if (!raft_task_exists(RAFT_TASK_REINDEX, index, true))
+	{
+		raft_task_add(RAFT_TASK_REINDEX, index, raft_index_error_text(error));
+		ereport(WARNING,
+				(errcode(error->sqlerrcode),
+				 errmsg("index \"%s\" contains a duplicate on this node", get_rel_name(index)),
+				 error->detail != NULL ? errdetail_internal("%s", error->detail) : 0,
+				 errhint("raft_check() shows the remedy.")));
+	}
+	return false;
 }
 
 /* --- building --- */
@@ -123,31 +167,55 @@ is_empty_btree(Relation table, Relation index)
 		RelationGetNumberOfBlocks(table) == 0;
 }
 
+/* The arguments of fill(). */
+typedef struct Fill
+{
+	Relation	table;
+	Relation	index;
+	bool		checks_unique;
+	bool		checks_exclusion;
+} Fill;
+
+/* Calls index_build() as a Fill says, with an MVCC snapshot. */
+static void
+fill(void *arg)
+{
+	const Fill *task = arg;
+	IndexInfo  *info = raft_storage_is_empty_unlogged(task->table) ?
+		BuildDummyIndexInfo(task->index) : raft_index_info(task->index);
+
+	info->ii_Concurrent = true;
+	info->ii_Unique = task->checks_unique;
+	if (!task->checks_exclusion)
+		info->ii_ExclusionOps = NULL;
+	raft_index_build(task->table, task->index, info);
+}
+
 /*
  * Builds an index from the rows that are visible now.
  *
- * The leader has already checked the index's constraint, so we do not check exclusion constraints
- * or deferrable unique constraints.  We do check immediate uniqueness: that costs little, and a
- * duplicate can reveal that this node's rows differ from the leader's.
+ * The leader has already checked the index's constraint, so we never check a deferrable one, and an
+ * exclusion constraint only if "is_strict".  We do check immediate uniqueness: that costs little,
+ * and reveals that the leader's index is corrupt, or that this node's rows differ.
  */
 void
-raft_index_fill(Relation table, Oid oid)
+raft_index_fill(Relation table, Oid oid, bool is_strict)
 {
 	Relation	index = index_open(oid, RowExclusiveLock);
+	bool		is_immediate = index->rd_index->indimmediate;
+	Fill		task = {table, index, is_immediate && index->rd_index->indisunique, is_immediate && is_strict};
 
 	raft_assert(raft_is_restricted_read_only());
 	raft_storage_loosen_keys(index);
 	if (is_empty_btree(table, index))
 		raft_btree_initialize(index);
-	else
+	else if (is_strict || !task.checks_unique || IsToastRelation(table))
+		fill(&task);
+	else if (!raft_index_check_duplicates(oid, fill, &task))
 	{
-		IndexInfo  *info = raft_storage_is_empty_unlogged(table) ?
-			BuildDummyIndexInfo(index) : raft_index_info(index);
-
-		info->ii_Concurrent = true; /* scan the table with an MVCC snapshot */
-		info->ii_Unique &= index->rd_index->indimmediate;
-		info->ii_ExclusionOps = NULL;
-		raft_index_build(table, index, info);
+		RelationTruncate(index, 0);
+		task.checks_unique = false;
+		fill(&task);
 	}
 	index_close(index, NoLock);
 }
@@ -179,7 +247,7 @@ build(void *arg)
 	raft_watchdog_start(task->limit_ms);
 	raft_index_become_owner(task->table, task->index, &self);
 	PushActiveSnapshot(GetTransactionSnapshot());	/* the index's functions may run queries */
-	raft_index_fill(task->table, task->index);
+	raft_index_fill(task->table, task->index, false);
 	PopActiveSnapshot();
 	raft_become_self(&self);
 	raft_watchdog_stop();
@@ -197,28 +265,9 @@ raft_index_can_wait(Relation index)
 }
 
 /*
- * Returns true if this error of an index build must abort the worker's transaction, instead of
- * leaving the index unbuilt, for the maintenance worker to retry.
- *
- * That is so at a shutdown, and for duplicates in an index on plain columns (raft_index_may_fail()
- * is false), which prove that this node's rows differ from the leader's.  Duplicates in an
- * expression prove nothing, even if it uses only built-in functions: a setting or a text search
- * configuration may have changed.
- */
-static bool
-is_fatal(const ErrorData *error, Oid oid)
-{
-	Relation	index = index_open(oid, RowExclusiveLock);
-	bool		is_plain = !raft_index_may_fail(index);
-
-	index_close(index, NoLock);
-	return ShutdownRequestPending || (error->sqlerrcode == ERRCODE_UNIQUE_VIOLATION && is_plain);
-}
-
-/*
  * Builds the index within limit_ms (0 = no limit), makes it valid, and returns true.  If the build
  * fails, marks the index as unbuilt and returns false.  The error is raised instead if "can_wait"
- * is false, at a shutdown, and for duplicates in an index on plain columns (see is_fatal()).
+ * is false, and at a shutdown.
  */
 static bool
 try_build(Relation table, Oid index, int limit_ms, bool can_wait)
@@ -226,7 +275,7 @@ try_build(Relation table, Oid index, int limit_ms, bool can_wait)
 	ErrorData  *error = raft_call_in_subtransaction(build, &(Build) {table, index, limit_ms});
 
 	(void) raft_watchdog_disarm();
-	if (error != NULL && (!can_wait || is_fatal(error, index)))
+	if (error != NULL && (!can_wait || ShutdownRequestPending))
 		ReThrowError(error);
 	if (error != NULL)
 	{

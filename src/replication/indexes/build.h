@@ -35,9 +35,24 @@ extern struct IndexInfo *raft_index_info(Relation index);
 
 /*
  * Builds an index, whose file must be empty, from the rows that are visible now.  Does not change
- * its flags in pg_index.  Call this as the table's owner.
+ * its flags in pg_index.  Call this as the table's owner.  If rows violate the index's constraint,
+ * raises PostgreSQL's error if "is_strict"; otherwise indexes them all, and reports a duplicate with
+ * raft_index_check_duplicates().
  */
-extern void raft_index_fill(Relation table, Oid index);
+extern void raft_index_fill(Relation table, Oid index, bool is_strict);
+
+/*
+ * Calls check(arg) in a subtransaction, and returns true if that succeeds.  If it finds the index's
+ * unique or exclusion constraint violated, returns false.  The error then becomes that of a REINDEX
+ * in raft.maintenance, so raft_check() shows it until the index can be rebuilt.  Raises other errors.
+ */
+extern bool raft_index_check_duplicates(Oid index, void (*check) (void *arg), void *arg);
+
+/* Returns an error's message and its detail, which names a duplicate's key, as one string. */
+extern char *raft_index_error_text(const ErrorData *error);
+
+/* Shows a build in pg_stat_progress_create_index; "command" is a PROGRESS_CREATEIDX_COMMAND_*. */
+extern void raft_index_report_start(Oid table, Oid index, int command);
 
 /*
  * Returns true if a worker may leave this index unbuilt, for the maintenance worker to build later.
@@ -53,7 +68,7 @@ extern bool raft_index_can_wait(Relation index);
  * the transaction's time for indexes runs out (raft_index_spend()); and in other workers if the
  * table has rows and the index may call users' functions.  But if raft_index_can_wait() is false,
  * the index is always built at once, and a failure raises its error.  The error is also raised at a
- * shutdown, and for duplicates in an index on plain columns.
+ * shutdown.
  *
  * The caller must have locked out writers of the table.  If the index's file is not empty, it is
  * replaced, and the caller must also lock out readers before it commits.
@@ -63,9 +78,8 @@ extern void raft_index_provide(Relation table, Oid index);
 /*
  * Builds an unbuilt index in the current transaction, however long that takes, makes it valid, and
  * returns true.  If the build fails, leaves the index unbuilt and returns false, except that the
- * error is raised at a shutdown, and for duplicates in an index on plain columns.  The caller must
- * have locked out writers of the table and, if the index's file is not empty, must lock out readers
- * before it commits.
+ * error is raised at a shutdown.  The caller must have locked out writers of the table and, if the
+ * index's file is not empty, must lock out readers before it commits.
  */
 extern bool raft_index_provide_now(Relation table, Oid index);
 

@@ -7,9 +7,14 @@
  * here although they did not on the leader.  That must not stop replication, but a subtransaction
  * for each row would be too slow.  So we let the error abort the applier's transaction, and
  * remember which index caused it.  When the applier retries, it marks that index as unbuilt (see
- * unbuilt_indexes.c), and stores the rows without it.  This applies only to indexes for which
- * raft_index_may_fail() and raft_index_can_wait() are true.  A function that hangs is canceled by
+ * unbuilt_indexes.c), and stores the rows without it.  An index without expressions or the like
+ * (raft_index_may_fail()) is treated so only if it is corrupt.  A function that hangs is canceled by
  * watchdog.c, and so becomes an error as well.
+ *
+ * A duplicate under a unique index is no error here.  The leader has accepted it, for example
+ * because a new C library sorts its index differently, and a standby would store it, too.  So we
+ * index both rows and report the key.  The index stays valid, and rejects further duplicates if this
+ * node comes to lead.
  *
  * A table that the transaction has given a new file may receive any number of rows, for example in
  * a rewrite.  If maintaining its indexes uses up the transaction's time for indexes
@@ -39,6 +44,7 @@ typedef struct Suspect
 {
 	Oid			index;			/* the index's OID; InvalidOid if an error in it must not be
 								 * handled by marking it as unbuilt */
+	bool		may_fail;		/* raft_index_may_fail(): any error counts, not just corruption */
 	bool		calls_functions;	/* true if "index" is set and may call a user's function;
 									 * raft_pg.index_function_timeout then applies */
 } Suspect;
@@ -111,7 +117,8 @@ raft_inserter_blame(void)
 	Blamed	   *index;
 
 	running = NULL;
-	if (suspect == NULL || !OidIsValid(suspect->index) || ShutdownRequestPending)
+	if (suspect == NULL || !OidIsValid(suspect->index) || ShutdownRequestPending ||
+		(!suspect->may_fail && ERRCODE_TO_CATEGORY(geterrcode()) != ERRCODE_INTERNAL_ERROR))
 		return;
 	context = MemoryContextSwitchTo(TopMemoryContext);
 	error = CopyErrorData();
@@ -182,12 +189,11 @@ open_index(RaftInserter *inserter, Oid oid)
 	Relation	index = index_open(oid, RowExclusiveLock);
 	Suspect    *suspect = &inserter->suspects[table->ri_NumIndices];
 
-	*suspect = (Suspect) {InvalidOid, false};
-	if (raft_index_may_fail(index) && raft_index_can_wait(index) &&
-		(index->rd_index->indisvalid || raft_is_unbuilt(oid)))
+	*suspect = (Suspect) {InvalidOid, raft_index_may_fail(index), false};
+	if (raft_index_can_wait(index) && (index->rd_index->indisvalid || raft_is_unbuilt(oid)))
 	{
 		suspect->index = oid;
-		suspect->calls_functions =
+		suspect->calls_functions = suspect->may_fail &&
 			raft_index_runs_users_code(oid) && raft_index_calls_functions(oid, NULL);
 	}
 	if (!index->rd_index->indisready || switch_off(table->ri_RelationDesc, oid))
@@ -231,18 +237,13 @@ raft_inserter_calls_functions(const RaftInserter *inserter)
 	return false;
 }
 
-/*
- * Makes the last open index that is among "indexes", and that can be marked as unbuilt, count as
- * the cause of any error from now on.  We cannot tell which of them really fails.  If we pick the
- * wrong one, the applier's retry fails again, and then another one is picked.
- */
 void
-raft_inserter_suspect(RaftInserter *inserter, const List *indexes)
+raft_inserter_suspect(RaftInserter *inserter, Oid index)
 {
 	set_running(NULL);
-	for (int i = 0; i < inserter->table->ri_NumIndices; i++)
+	for (int i = 0; OidIsValid(index) && i < inserter->table->ri_NumIndices; i++)
 	{
-		if (list_member_oid(indexes, inserter->suspects[i].index))
+		if (inserter->suspects[i].index == index)
 			set_running(&inserter->suspects[i]);
 	}
 }
@@ -273,13 +274,56 @@ leave_to_builder(RaftInserter *inserter)
 	inserter->is_loading = false;
 }
 
+/* The arguments of recheck(): a row that has been inserted into the table's only open index. */
+typedef struct Recheck
+{
+	ResultRelInfo *table;
+	EState	   *estate;
+	TupleTableSlot *row;
+} Recheck;
+
 /*
- * Inserts the row into the i-th open index with ExecInsertIndexTuples(), to which "is_update" and
- * "which" are passed on.  The ResultRelInfo is made to show only that index meanwhile, so that we
- * know which index fails.
- *
- * Possible violations of a deferrable constraint are ignored.  The rows may really collide, as they
- * did on the leader if the trigger that rechecks the constraint was disabled.
+ * Raises PostgreSQL's error if the row really violates the index's constraint, in the way of
+ * unique_key_recheck().  This waits if the other row's transaction is still running, such as one
+ * that a former leader has yet to abort.
+ */
+static void
+recheck(void *arg)
+{
+	const Recheck *task = arg;
+	Relation	table = task->table->ri_RelationDesc;
+	Relation	index = task->table->ri_IndexRelationDescs[0];
+	IndexInfo  *info = task->table->ri_IndexRelationInfo[0];
+	ItemPointer tid = &task->row->tts_tid;
+	Datum		values[INDEX_MAX_KEYS];
+	bool		nulls[INDEX_MAX_KEYS];
+
+	FormIndexDatum(info, task->row, task->estate, values, nulls);
+	if (info->ii_ExclusionOps != NULL)
+		check_exclusion_constraint(table, index, info, tid, values, nulls, task->estate, false);
+	else if (!index->rd_index->indisexclusion)
+		(void) index_insert(index, values, nulls, tid, table, UNIQUE_CHECK_EXISTING, false, info);
+}
+
+/*
+ * Inserts a row into one index, and reports a duplicate.  Possible violations of a deferrable
+ * constraint are ignored: the rows may collide for a moment, or for good if the leader's trigger
+ * that rechecks the constraint was disabled.
+ */
+void
+raft_index_insert(ResultRelInfo *table, EState *estate, TupleTableSlot *row, bool is_update,
+				  TU_UpdateIndexes which)
+{
+	Relation	index = table->ri_IndexRelationDescs[0];
+
+	if (raft_insert_index_tuples(table, row, estate, is_update, which) != NIL &&
+		index->rd_index->indimmediate)
+		(void) raft_index_check_duplicates(index->rd_id, recheck, &(Recheck) {table, estate, row});
+}
+
+/*
+ * Inserts the row into the i-th open index with raft_index_insert().  The ResultRelInfo is made to
+ * show only that index meanwhile, so that we know which index fails.
  */
 static void
 insert_into(RaftInserter *inserter, int i, TupleTableSlot *row, bool is_update,
@@ -291,7 +335,7 @@ insert_into(RaftInserter *inserter, int i, TupleTableSlot *row, bool is_update,
 	table->ri_NumIndices = 1;
 	table->ri_IndexRelationDescs += i;
 	table->ri_IndexRelationInfo += i;
-	(void) raft_insert_index_tuples(table, row, inserter->estate, is_update, which);
+	raft_index_insert(table, inserter->estate, row, is_update, which);
 	table->ri_NumIndices = n;
 	table->ri_IndexRelationDescs -= i;
 	table->ri_IndexRelationInfo -= i;

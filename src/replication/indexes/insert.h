@@ -13,6 +13,14 @@
 #include "access/tableam.h"
 #include "nodes/execnodes.h"
 
+/*
+ * Inserts a row into the only index that "table" has open, with ExecInsertIndexTuples(), to which
+ * "is_update" and "which" are passed on.  A row that violates the index's constraint is inserted
+ * anyway, and reported with raft_index_check_duplicates().
+ */
+extern void raft_index_insert(ResultRelInfo *table, EState *estate, TupleTableSlot *row,
+							  bool is_update, TU_UpdateIndexes which);
+
 /* The open indexes of one table that the applier is writing. */
 typedef struct RaftInserter RaftInserter;
 
@@ -53,19 +61,18 @@ extern void raft_inserter_update(RaftInserter *inserter, TupleTableSlot *row,
 								 bool expects_garbage);
 
 /*
- * Declares that the caller is about to search the indexes with these OIDs.  If an error occurs,
- * raft_inserter_blame() will record one of them as its cause, provided that one of them is open in
- * "inserter", and is of the kind that gets marked as unbuilt after an error.  Also starts a time
- * limit if that index may call users' functions.  Call this again with NIL after the search.
+ * Declares that the caller is about to search this index, so that raft_inserter_blame() can record
+ * it as the cause of an error.  Also starts a time limit if the index may call users' functions.
+ * Call this again with InvalidOid after the search.
  */
-extern void raft_inserter_suspect(RaftInserter *inserter, const List *indexes);
+extern void raft_inserter_suspect(RaftInserter *inserter, Oid index);
 
 /*
  * Call this in a PG_CATCH block around calls of the raft_inserter_* functions.  If the error arose
- * in an index that is valid for the group, and for which raft_index_may_fail() and
- * raft_index_can_wait() are true, records that index as the cause, unless the worker is shutting
- * down.  When the applier retries the failed transaction, raft_inserter_begin() marks the index as
- * unbuilt, so that no rows are inserted into it.
+ * in an index that is valid for the group, records that index as the cause, unless the worker is
+ * shutting down.  If raft_index_may_fail() is false, only errors of class XX count, which report
+ * corruption.  When the applier retries the failed transaction, raft_inserter_begin() marks the
+ * index as unbuilt, so that no rows are inserted into it.
  */
 extern void raft_inserter_blame(void);
 

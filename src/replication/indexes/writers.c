@@ -31,7 +31,6 @@
 #include "catalog/pg_constraint.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_inherits.h"
-#include "commands/defrem.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "parser/parsetree.h"
@@ -44,6 +43,7 @@
 #include "server/proposal/waiting.h"
 #include "storage/proc.h"
 #include "util/catalog_rows.h"
+#include "util/utility_handler.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
@@ -420,14 +420,8 @@ raft_indexes_before_statement(Node *node)
 		if (get_rel_relkind(table) == RELKIND_PARTITIONED_TABLE)
 			await_builder(table, false, "index");
 	}
-	else if (IsA(node, ReindexStmt))
-	{
-		foreach_node(DefElem, option, ((ReindexStmt *) node)->params)
-		{
-			if (strcmp(option->defname, "concurrently") == 0 && defGetBoolean(option))
-				await_builder(table_named(((ReindexStmt *) node)->relation), false, "reindex");
-		}
-	}
+	else if (IsA(node, ReindexStmt) && raft_option_is_on(((ReindexStmt *) node)->params, "concurrently"))
+		await_builder(table_named(((ReindexStmt *) node)->relation), false, "reindex");
 	else if (IsA(node, CreateStmt))
 		await_for_like((CreateStmt *) node);
 	else if (IsA(node, VariableSetStmt))

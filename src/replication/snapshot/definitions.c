@@ -20,6 +20,7 @@
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_collation.h"
 #include "catalog/pg_database.h"
 #include "commands/extension.h"
 #include "executor/spi.h"
@@ -32,6 +33,7 @@
 #include "replication/snapshot/source_connection.h"
 #include "server/catalog/index_rows.h"
 #include "server/catalog/preexisting_data.h"
+#include "server/catalog/task_rows.h"
 #include "server/net/peer.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
@@ -134,6 +136,9 @@ raft_definitions_build_indexes(RaftDefinitions *definitions)
 		}
 	}
 	raft_store_build_indexes(definitions->store);
+
+	/* All indexes now follow this server's collation library, as after REINDEX DATABASE. */
+	raft_task_add(RAFT_TASK_REFRESH, DEFAULT_COLLATION_OID, NULL);
 }
 
 /*

@@ -5,8 +5,8 @@
  *
  * The leader has checked everything, and the write set includes the effects of its triggers and
  * foreign keys.  So we fire no trigger, and evaluate no CHECK constraint, default or generated
- * column.  We do check NOT NULL, and unique indexes that are not deferrable, since a violation
- * reveals that the nodes differ.
+ * column.  We do check NOT NULL, since a violation reveals that the nodes differ.  For unique
+ * indexes, see indexes/insert.c.
  *
  * search.c finds the rows to update or delete.  If that would be slow, it "postpones" a change: it
  * keeps a copy of the change, and later finds the rows for all such changes in one scan of the
@@ -123,8 +123,8 @@ report_difference(Target *target, const char *detail)
 static void
 report_missing(Target *target, const char *key)
 {
-	report_difference(target, key == NULL ? "A row is missing." :
-					  psprintf("There is no row with %s.", key));
+	report_difference(target, key == NULL ? "A row is missing, or has other values." :
+					  psprintf("There is no row with %s, or it has other values.", key));
 }
 
 /* --- rows --- */
@@ -258,7 +258,7 @@ update_found(Target *target, const RaftWanted *wanted)
 static void
 replace_found(Target *target)
 {
-	RaftWanted	new = {0, target->row->tts_values, target->row->tts_isnull, target->unchanged};
+	RaftWanted	new = {0, target->row->tts_values, target->row->tts_isnull, target->unchanged, 0};
 
 	if (!raft_decode_is_next(target->decoder, RAFT_ROW_SUCCESSOR))
 		raft_report_corrupted("a replaced row without a successor");
@@ -311,7 +311,7 @@ change_postponed(Target *target)
 		change_found(target, wanted);
 	}
 	if (raft_search_postponed(target->search) > 0)
-		report_missing(target, NULL);
+		report_missing(target, raft_search_missed_key(target->search));
 }
 
 /*
@@ -377,15 +377,16 @@ provide_replica_identity(Target *target)
 /*
  * Finds the row whose key has been decoded into target->row, and updates or deletes it.  If
  * finding the row would be slow, raft_search_find() only keeps a copy of the change, which
- * change_postponed() applies later.  Raises ERROR 55R02 if the row turns out to be missing.
+ * change_postponed() applies later.
  */
 static void
 change_row(Target *target, RaftRowOperation operation)
 {
 	RaftWanted	wanted = {
-		operation, target->row->tts_values, target->row->tts_isnull, target->unchanged
+		operation, target->row->tts_values, target->row->tts_isnull, target->unchanged,
+		target->decoder->checksum
 	};
-	RaftSearchResult result;
+	bool		is_found;
 
 	if (target->search == NULL)
 	{
@@ -398,25 +399,14 @@ change_row(Target *target, RaftRowOperation operation)
 	}
 
 	/*
-	 * Looking up the row in an index may call a user's function in an operator class.  Record
-	 * which index is searched, so that an error can be attributed to that index.
+	 * The index may be corrupt, or call a user's function in an operator class.  Record which index
+	 * is searched, so that an error can be attributed to that index.
 	 */
-	if (target->calls_functions)
-		raft_inserter_suspect(target->inserter, raft_search_indexes(target->search));
-	result = raft_search_find(target->search, &wanted, target->found);
-	if (target->calls_functions)
-		raft_inserter_suspect(target->inserter, NIL);
-	switch (result)
-	{
-		case RAFT_SEARCH_FOUND:
-			change_found(target, &wanted);
-			break;
-		case RAFT_SEARCH_MISSING:
-			report_missing(target, raft_search_describe(target->search, &wanted));
-			break;
-		case RAFT_SEARCH_POSTPONED:
-			break;
-	}
+	raft_inserter_suspect(target->inserter, raft_search_index(target->search));
+	is_found = raft_search_find(target->search, &wanted, target->found);
+	raft_inserter_suspect(target->inserter, InvalidOid);
+	if (is_found)
+		change_found(target, &wanted);
 }
 
 /*
@@ -480,7 +470,7 @@ write_row(Target *target, RaftDecoder *decoder)
 	if (operation == RAFT_ROW_DELETED && raft_decode_is_next(decoder, RAFT_ROW_SUCCESSOR))
 		add_to_batch(target, decoder);
 	if (decoder->has_events &&
-		(raft_search_postponed(target->search) > 0 || raft_search_indexes(target->search) == NIL))
+		(raft_search_postponed(target->search) > 0 || !OidIsValid(raft_search_index(target->search))))
 		end_unindexed(target, operation);
 	if (raft_search_is_full(target->search))
 		change_postponed(target);
@@ -749,41 +739,9 @@ apply_all(RaftTargets *targets, RaftDecoder *decoder, const char *data, Size siz
 		apply_table(targets, decoder, &table);
 }
 
-/* --- errors --- */
-
-/* Returns true if the SQLSTATE reports the violation of a unique or an exclusion constraint. */
-static bool
-is_collision(int code)
-{
-	return code == ERRCODE_UNIQUE_VIOLATION || code == ERRCODE_EXCLUSION_VIOLATION;
-}
-
-/*
- * Called in PG_CATCH: turns the violation of a unique or exclusion constraint into ERROR 55R02,
- * since the leader had no such violation and so the nodes differ.  For any other error, this
- * function just returns.  "context" is the memory context in which to copy the error.
- */
-static void
-explain_error(MemoryContext context)
-{
-	ErrorData  *error;
-
-	if (!is_collision(geterrcode()))
-		return;
-	MemoryContextSwitchTo(context);
-	error = CopyErrorData();
-	FlushErrorState();
-	ereport(ERROR,
-			(errcode(RAFT_ERRCODE_DIFFERS),
-			 errmsg("table \"%s\" differs from that of the other nodes", error->table_name),
-			 errdetail_internal("%s%s%s", error->message, error->detail != NULL ? ": " : "",
-								error->detail != NULL ? error->detail : "")));
-}
-
 void
 raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 {
-	MemoryContext old_context = CurrentMemoryContext;
 	MemoryContext context = raft_context_enter("raft_pg write set");
 	const void *captured = raft_capture_files()->head.next;
 	RaftDecoder *decoder = palloc(sizeof(RaftDecoder));
@@ -795,7 +753,6 @@ raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 	PG_CATCH();
 	{
 		raft_inserter_blame();
-		explain_error(old_context);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();

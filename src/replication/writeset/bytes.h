@@ -14,7 +14,8 @@
  *	  columns	their number (2), each column
  *	  column	name, OID of its base type (4), whether it belongs to the key (1)
  *	  row		RaftRowOperation (1), and a value for each column; a deleted row has
- *				values only for the columns of the key
+ *				values only for the columns of the key; if the row changes a stored one, a
+ *				checksum (4) of that one's other columns follows: see raft_value_checksum()
  *	  value		see codec.h; or a RaftMark
  *
  * The key consists of the columns by which the receiver finds a row.  Either they are unique, or
@@ -122,6 +123,10 @@ raft_has_value(RaftRowOperation operation, bool is_key)
 {
 	return is_key || (operation != RAFT_ROW_DELETED && operation != RAFT_ROW_REPLACED);
 }
+
+/* Returns true if a row with this operation changes a stored row, and so ends with a checksum. */
+#define raft_has_checksum(operation) \
+	((operation) == RAFT_ROW_UPDATED || (operation) == RAFT_ROW_DELETED || (operation) == RAFT_ROW_REPLACED)
 
 /*
  * Returns true if a column is sent to other nodes, as all but dropped and virtual columns are.

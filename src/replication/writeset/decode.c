@@ -250,6 +250,8 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 		if (raft_has_value(*operation, columns->of[i].is_key))
 			decode_value(decoder, &columns->of[i], *operation, values, nulls, unchanged);
 	}
+	if (raft_has_checksum(*operation))
+		decoder->checksum = (uint32) take_int32(decoder);
 	return true;
 }
 

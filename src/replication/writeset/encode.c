@@ -415,6 +415,7 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 		begin_row(source, has_new ? &source->new.tuple.t_self : NULL);
 	TupleDesc	descriptor = RelationGetDescr(source->table);
 	MemoryContext old_context = MemoryContextSwitchTo(source->row_context);
+	uint32		checksum = 0;
 
 	/*
 	 * In a net effect, a table's insertions follow all its other rows.  A RAFT_ROW_SUCCESSOR also
@@ -432,7 +433,12 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 	{
 		bool		is_key = bms_is_member(i + 1, source->layout->key);
 
-		if (!raft_column_is_sent(TupleDescAttr(descriptor, i)) || !raft_has_value(operation, is_key))
+		if (!raft_column_is_sent(TupleDescAttr(descriptor, i)))
+			continue;
+		if (!is_key && raft_has_checksum(operation))
+			checksum = raft_value_checksum(checksum, source->layout->codecs[i],
+										   source->old.values[i], source->old.nulls[i]);
+		if (!raft_has_value(operation, is_key))
 			continue;
 		if (raft_may_omit(operation, is_key) && source->same[i])
 			raft_mark_send(RAFT_MARK_UNCHANGED, out);
@@ -441,6 +447,8 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 		else
 			raft_value_send(source->layout->codecs[i], version->values[i], out);
 	}
+	if (raft_has_checksum(operation))
+		pq_sendint32(out, checksum);
 	MemoryContextSwitchTo(old_context);
 	MemoryContextReset(source->row_context);
 }

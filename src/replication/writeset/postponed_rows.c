@@ -23,7 +23,7 @@
 
 /*
  * The hash table's entry for one update or deletion.  In the spill file, the change consists of a
- * heap tuple, a flag "unchanged" for each column, and one byte for the RaftRowOperation.
+ * heap tuple, a flag "unchanged" for each column, the checksum, and the RaftRowOperation (1 byte).
  */
 typedef struct RowEntry
 {
@@ -101,6 +101,7 @@ raft_postponed_add(RaftPostponed *postponed, const RaftWanted *wanted, uint32 ha
 	raft_spill_append(postponed->spill, (const char *) tuple->t_data, tuple->t_len);
 	raft_spill_append(postponed->spill, (const char *) wanted->unchanged,
 					  postponed->descriptor->natts);
+	raft_spill_append(postponed->spill, (const char *) &wanted->checksum, sizeof(uint32));
 	raft_spill_append(postponed->spill, &operation, 1);
 	postponed->entries[++postponed->n] =
 		(RowEntry) {raft_spill_size(postponed->spill), hash, {rough_hash}};
@@ -191,10 +192,11 @@ read_row(RaftPostponed *postponed, const RowEntry *entry)
 	if (postponed->tuple.t_data != NULL)
 		pfree(postponed->tuple.t_data);
 	postponed->tuple.t_data = (HeapTupleHeader) bytes;
-	postponed->tuple.t_len = size - postponed->descriptor->natts - 1;
+	postponed->tuple.t_len = size - postponed->descriptor->natts - sizeof(uint32) - 1;
 	raft_spill_read(postponed->spill, entry[-1].end, bytes, size);
 	heap_deform_tuple(&postponed->tuple, postponed->descriptor, wanted->values, wanted->nulls);
 	wanted->unchanged = (bool *) bytes + postponed->tuple.t_len;
+	memcpy(&wanted->checksum, bytes + size - 1 - sizeof(uint32), sizeof(uint32));
 	wanted->operation = (RaftRowOperation) bytes[size - 1];
 	return wanted;
 }

@@ -29,6 +29,7 @@ typedef struct RaftWanted
 	Datum	   *values;
 	bool	   *nulls;
 	bool	   *unchanged;		/* for each column: true if the update keeps the old value */
+	uint32		checksum;		/* of the old row's columns outside the key (bytes.h) */
 } RaftWanted;
 
 typedef struct RaftPostponed RaftPostponed;

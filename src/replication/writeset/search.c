@@ -7,6 +7,10 @@
  * hash index that begins with some of these columns gives candidates, whose keys we compare with
  * the wanted one.  If several rows have that key, any of them will do.
  *
+ * No index is trusted, since a new C library can put those of all nodes out of order.  The leader's
+ * may have let a second row with the same key in, so we also compare a checksum of the other
+ * columns.  And ours may not find a row, so only a scan of the table shows that one is missing.
+ *
  * Without such an index we "walk" through the table: one sequential scan continues from each found
  * row to the next, since the wanted rows often come in the table's order.  When the walk reaches
  * the end, or an index's wrong candidates have cost as much as a scan of the table, we "postpone"
@@ -15,7 +19,7 @@
  *
  * A regrole value for a dropped role keeps each node's own OID (oid_aliases.c).  We take all such
  * values for equal, but an index does not.  So if the key can contain OIDs of roles or databases,
- * a row that the index does not find is postponed rather than missing.
+ * a row that the index does not find is no sign of corruption.
  *
  * Entries are applied in log order, so no other transaction can change a row first, and we need
  * not lock it.
@@ -36,6 +40,9 @@
 #include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/indexes/unbuilt_indexes.h"
+#include "server/catalog/skips.h"
+#include "server/catalog/task_rows.h"
+#include "server/group/group.h"
 #include "storage/bufmgr.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -71,6 +78,7 @@ struct RaftSearch
 	MemoryContext row_context;	/* reset after comparing or hashing each row */
 	int			n_columns;		/* number of columns in the key */
 	KeyColumn  *columns;
+	const RaftDecodedColumns *sent; /* all columns, for the checksum */
 	bool		has_oid_aliases;	/* the key can contain OIDs of roles or databases */
 
 	Relation	index;			/* the index to search; NULL if none is usable */
@@ -88,6 +96,9 @@ struct RaftSearch
 	 * the table's end.
 	 */
 	bool		is_exhausted;
+
+	bool		has_missed;		/* a change is postponed because the index lacks its row */
+	char	   *missed_key;		/* see raft_search_missed_key(); in postponed_context */
 
 	/* TID of the row that raft_search_find() found last; invalid after raft_search_restart(). */
 	ItemPointerData last;
@@ -272,6 +283,7 @@ raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns)
 	RaftSearch *search = palloc0(sizeof(RaftSearch));
 
 	search->table = table->ri_RelationDesc;
+	search->sent = columns;
 	search->context = CurrentMemoryContext;
 	search->row_context = AllocSetContextCreate(search->context, "raft_pg candidate",
 												ALLOCSET_SMALL_SIZES);
@@ -295,10 +307,16 @@ raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns)
 	return search;
 }
 
-List *
-raft_search_indexes(const RaftSearch *search)
+Oid
+raft_search_index(const RaftSearch *search)
 {
-	return search->index == NULL ? NIL : list_make1_oid(RelationGetRelid(search->index));
+	return search->index == NULL ? InvalidOid : RelationGetRelid(search->index);
+}
+
+const char *
+raft_search_missed_key(const RaftSearch *search)
+{
+	return search->missed_key;
 }
 
 void
@@ -321,8 +339,33 @@ raft_search_restart(RaftSearch *search, TupleTableSlot *found)
 /* --- comparing keys --- */
 
 /*
+ * Returns true if a stored row's columns outside the key have the checksum that the leader's had.
+ *
+ * Any checksum will do between a transaction that raft_skip() has given up and that decision.  The
+ * entries there were made from rows that had its changes, and should not be lost with it.
+ */
+static bool
+has_checksum(const RaftSearch *search, TupleTableSlot *row, uint32 wanted)
+{
+	uint32		checksum = 0;
+	RaftIndex	decision;
+
+	slot_getallattrs(row);
+	for (int i = 0; i < search->sent->n; i++)
+	{
+		const RaftDecodedColumn *column = &search->sent->of[i];
+
+		if (!column->is_key)
+			checksum = raft_value_checksum(checksum, column->codec, row->tts_values[column->index],
+										   row->tts_isnull[column->index]);
+	}
+	return checksum == wanted ||
+		((decision = raft_skips_last_decision()) != 0 && decision > raft_group_visible(raft_my_group()));
+}
+
+/*
  * Returns true if a row of the table has the values of "wanted", a received update or deletion, in
- * all columns by which rows are found.  Nulls count as equal.
+ * all columns by which rows are found, and its checksum for the others.  Nulls count as equal.
  */
 static bool
 has_key(RaftSearch *search, TupleTableSlot *row, const RaftWanted *wanted)
@@ -339,6 +382,7 @@ has_key(RaftSearch *search, TupleTableSlot *row, const RaftWanted *wanted)
 		is_same = is_null == wanted->nulls[index] &&
 			(is_null || raft_value_is_same(search->columns[i].codec, value, wanted->values[index]));
 	}
+	is_same = is_same && has_checksum(search, row, wanted->checksum);
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(search->row_context);
 	return is_same;
@@ -411,50 +455,53 @@ find_neighbor(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *foun
 }
 
 /*
- * Searches the index for a row with the wanted key, and returns RAFT_SEARCH_FOUND or
- * RAFT_SEARCH_MISSING.  Returns RAFT_SEARCH_POSTPONED, which leaves the row to a later scan of the
- * table, in two cases:
- *
- * The non-matching rows that the index has returned since raft_search_restart() have cost as much
- * as such a scan.  Dead rows count too, since we may have deleted many rows with equal keys.
- *
- * Or the row was not found, but the key can contain OIDs of roles or databases.  Those of dropped
- * objects differ between nodes, so the index may miss the row.
+ * Records that the index does not have the row that set_keys() has described.  Its key is kept if
+ * the index is unique, and the current user may read it (BuildIndexValueDescription()).
  */
-static RaftSearchResult
+static void
+note_missed(RaftSearch *search)
+{
+	MemoryContext context = MemoryContextSwitchTo(search->postponed_context);
+	Datum		values[INDEX_MAX_KEYS];
+	bool		nulls[INDEX_MAX_KEYS];
+
+	for (int i = 0; i < search->n_keys; i++)
+	{
+		values[i] = search->keys[i].sk_argument;
+		nulls[i] = (search->keys[i].sk_flags & SK_ISNULL) != 0;
+	}
+	if (search->index->rd_index->indisunique && search->n_keys == search->index->rd_index->indnkeyatts)
+		search->missed_key = BuildIndexValueDescription(search->index, values, nulls);
+	search->has_missed = true;
+	MemoryContextSwitchTo(context);
+}
+
+/*
+ * Searches the index for the wanted row, and returns true if it is found.
+ *
+ * Gives up when the non-matching rows that the index has returned since raft_search_restart() have
+ * cost as much as a scan of the table.  Dead rows count too, since we may have deleted many rows
+ * with equal keys.
+ */
+static bool
 find_by_index(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
 {
 	index_rescan(search->index_scan, search->keys, search->n_keys, NULL, 0);
 	while (index_getnext_tid(search->index_scan, ForwardScanDirection) != NULL)
 	{
 		if (index_fetch_heap(search->index_scan, found) && has_key(search, found, wanted))
-			return RAFT_SEARCH_FOUND;
+			return true;
 		if (++search->wasted % WASTE_STEP == 0 &&
 			search->wasted / CANDIDATES_PER_PAGE > RelationGetNumberOfBlocks(search->table))
 		{
 			search->is_exhausted = true;
-			return RAFT_SEARCH_POSTPONED;
+			return false;
 		}
 		CHECK_FOR_INTERRUPTS();
 	}
-	return search->has_oid_aliases ? RAFT_SEARCH_POSTPONED : RAFT_SEARCH_MISSING;
-}
-
-char *
-raft_search_describe(const RaftSearch *search, const RaftWanted *wanted)
-{
-	Datum		values[INDEX_MAX_KEYS];
-	bool		nulls[INDEX_MAX_KEYS];
-
-	if (search->n_keys != search->n_columns || !search->index->rd_index->indisunique ||
-		search->n_keys != search->index->rd_index->indnkeyatts)
-		return NULL;
-	for (int i = 0; i < search->n_keys; i++)
-	{
-		values[i] = wanted->values[search->index->rd_index->indkey.values[i] - 1];
-		nulls[i] = wanted->nulls[search->index->rd_index->indkey.values[i] - 1];
-	}
-	return BuildIndexValueDescription(search->index, values, nulls);
+	if (!search->has_oid_aliases && !search->has_missed)
+		note_missed(search);
+	return false;
 }
 
 /* --- finding a row by continuing a sequential scan --- */
@@ -482,20 +529,20 @@ walk_further(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *row)
 
 /*
  * Searches for the wanted row by continuing the sequential scan from the last found row.  If the
- * scan reaches the table's end, returns RAFT_SEARCH_POSTPONED: this row, and all further ones
+ * scan reaches the table's end, returns false: this row, and all further ones
  * until raft_search_restart(), are left to one later scan by raft_search_next().
  */
-static RaftSearchResult
+static bool
 find_by_walk(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
 {
 	if (search->table_scan == NULL)
 		begin_table_scan(search);
 	if (next_row(search, found) &&
 		(has_key(search, found, wanted) || walk_further(search, wanted, found)))
-		return RAFT_SEARCH_FOUND;
+		return true;
 	end_table_scan(search, found);
 	search->is_exhausted = true;
-	return RAFT_SEARCH_POSTPONED;
+	return false;
 }
 
 /* --- finding the rows of all postponed changes in one scan --- */
@@ -519,10 +566,10 @@ postpone(RaftSearch *search, const RaftWanted *wanted)
 					   hash_key(search, wanted->values, wanted->nulls, true));
 }
 
-RaftSearchResult
+bool
 raft_search_find(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
 {
-	RaftSearchResult result = RAFT_SEARCH_POSTPONED;
+	bool		is_found = false;
 
 	if (!search->is_exhausted && set_keys(search, wanted))
 	{
@@ -533,18 +580,16 @@ raft_search_find(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *f
 		MemoryContext context = MemoryContextSwitchTo(search->context);
 
 		if (search->index == NULL)
-			result = find_by_walk(search, wanted, found);
-		else if (find_neighbor(search, wanted, found))
-			result = RAFT_SEARCH_FOUND;
+			is_found = find_by_walk(search, wanted, found);
 		else
-			result = find_by_index(search, wanted, found);
-		if (result == RAFT_SEARCH_FOUND)
+			is_found = find_neighbor(search, wanted, found) || find_by_index(search, wanted, found);
+		if (is_found)
 			search->last = found->tts_tid;
 		MemoryContextSwitchTo(context);
 	}
-	if (result == RAFT_SEARCH_POSTPONED)
+	if (!is_found)
 		postpone(search, wanted);
-	return result;
+	return is_found;
 }
 
 int64
@@ -588,6 +633,20 @@ take_wanted(RaftSearch *search, TupleTableSlot *row)
 							   is_candidate, search);
 }
 
+/* Has the maintenance worker rebuild the index, which has missed a row that the table has. */
+static void
+request_rebuild(Relation index)
+{
+	if (raft_task_exists(RAFT_TASK_REINDEX, RelationGetRelid(index), false))
+		return;
+	raft_task_add(RAFT_TASK_REINDEX, RelationGetRelid(index), NULL);
+	ereport(WARNING,
+			(errcode(ERRCODE_INDEX_CORRUPTED),
+			 errmsg("index \"%s\" does not find a row on this node, and will be rebuilt",
+					RelationGetRelationName(index)),
+			 errhint("If a collation library has changed, run REINDEX on the leader.")));
+}
+
 const RaftWanted *
 raft_search_next(RaftSearch *search, TupleTableSlot *found)
 {
@@ -604,6 +663,10 @@ raft_search_next(RaftSearch *search, TupleTableSlot *found)
 	end_table_scan(search, found);
 	if (raft_search_postponed(search) == 0)
 	{
+		if (search->has_missed)
+			request_rebuild(search->index);
+		search->has_missed = false;
+		search->missed_key = NULL;
 		search->postponed = NULL;
 		MemoryContextReset(search->postponed_context);
 	}

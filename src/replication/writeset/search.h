@@ -20,15 +20,6 @@
 
 typedef struct RaftSearch RaftSearch;
 
-typedef enum RaftSearchResult
-{
-	RAFT_SEARCH_FOUND,			/* the row is in the caller's slot */
-	RAFT_SEARCH_MISSING,		/* the table has no row with that key */
-
-	/* The search was put off; raft_search_next() will look for the row in a table scan. */
-	RAFT_SEARCH_POSTPONED
-} RaftSearchResult;
-
 /*
  * Prepares to find the rows that a write set updates or deletes in a table, by the key columns in
  * "columns", and chooses an index for that if one is usable.  The table's indexes must be open.
@@ -51,43 +42,36 @@ extern void raft_search_end(RaftSearch *search);
 extern void raft_search_restart(RaftSearch *search, TupleTableSlot *found);
 
 /*
- * Searches for a row with the key of "wanted".  Returns RAFT_SEARCH_FOUND with the row in the slot
- * "found", or RAFT_SEARCH_MISSING if there is none.  If finding the row now would be slow or
- * unreliable, returns RAFT_SEARCH_POSTPONED and keeps a copy of "wanted", whose row
- * raft_search_next() will look for.
+ * Searches for a row with the key and the checksum of "wanted", and returns true with the row in
+ * the slot "found".  If the index does not find it, or finding it now would be slow, returns false
+ * and postpones the change: keeps a copy of "wanted", whose row raft_search_next() will look for.
  */
-extern RaftSearchResult raft_search_find(RaftSearch *search, const RaftWanted *wanted,
-										 TupleTableSlot *found);
+extern bool raft_search_find(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found);
 
-/*
- * Returns the number of changes for which raft_search_find() has returned RAFT_SEARCH_POSTPONED,
- * and whose rows raft_search_next() has not found yet.
- */
+/* Returns the number of postponed changes whose rows raft_search_next() has not found yet. */
 extern int64 raft_search_postponed(const RaftSearch *search);
 
 /*
  * Returns true if INT_MAX changes, the most that can be kept, wait for their rows to be found by a
- * table scan (RAFT_SEARCH_POSTPONED).  The caller must then fetch them with raft_search_next()
- * before it searches for another row.
+ * table scan.  The caller must then fetch them with raft_search_next() before it
+ * searches for another row.
  */
 extern bool raft_search_is_full(const RaftSearch *search);
 
 /*
- * Scans the table for the next row that matches a change for which raft_search_find() has returned
- * RAFT_SEARCH_POSTPONED.  Stores the row in "found", and returns the change.  Call this until it
- * returns NULL; if changes are still postponed then, their rows are missing.
+ * Scans the table for the next row that matches a postponed change.  Stores the row in "found", and
+ * returns the change.  Call this until it returns NULL; if changes are still postponed then, their
+ * rows are missing.  If the scan finds rows that the index has missed, the index will be rebuilt.
  */
 extern const RaftWanted *raft_search_next(RaftSearch *search, TupleTableSlot *found);
 
 /*
- * Describes the key of a missing row for an error message, as in "(id)=(1)".  Call this only if
- * raft_search_find() has returned RAFT_SEARCH_MISSING.  Returns NULL unless the search uses a
- * unique index whose columns are exactly the key, and the current user may read them
- * (BuildIndexValueDescription()).
+ * Describes the key of the first postponed row that the index has not found, for an error message,
+ * as in "(id)=(1)".  Returns NULL if there is none, or if it cannot be described.
  */
-extern char *raft_search_describe(const RaftSearch *search, const RaftWanted *wanted);
+extern const char *raft_search_missed_key(const RaftSearch *search);
 
-/* Returns a list with the OID of the index that raft_search_find() uses; NIL if it uses none. */
-extern List *raft_search_indexes(const RaftSearch *search);
+/* Returns the OID of the index that raft_search_find() uses, or InvalidOid. */
+extern Oid	raft_search_index(const RaftSearch *search);
 
 #endif							/* RAFT_WRITESET_SEARCH_H */

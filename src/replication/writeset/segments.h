@@ -34,8 +34,8 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
 	RAFT_SEGMENT_NEXT_XID = 'Z',	/* the leader's next transaction id: see xids.h */
 
-	/* The names of tables that the transaction has analyzed (apply/statistics.h). */
-	RAFT_SEGMENT_ANALYZED = 'T',
+	/* What the transaction has vacuumed, analyzed or reindexed (apply/tasks.h). */
+	RAFT_SEGMENT_MAINTENANCE = 'T',
 
 	RAFT_SEGMENT_ORIGIN = 'O',	/* the progress of a subscription: see origin.h */
 	RAFT_SEGMENT_LARGE_OBJECTS = 'L',	/* changes of large objects (large_objects.h) */

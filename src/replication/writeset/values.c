@@ -18,6 +18,7 @@
 #include "access/toast_internals.h"
 #include "catalog/pg_type.h"
 #include "common/hashfn.h"
+#include "port/pg_crc32c.h"
 #include "replication/writeset/writeset.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
@@ -312,6 +313,9 @@ raft_value_receive(const RaftCodec *codec, const char **next, const char *end, D
 
 /* --- comparing --- */
 
+/* The longest value whose contents count in raft_value_checksum(); part of the log's format. */
+#define CHECKSUM_BYTES	256
+
 void
 raft_value_describe(const RaftCodec *codec, Datum value, StringInfo out)
 {
@@ -391,4 +395,29 @@ raft_value_hash(const RaftCodec *codec, Datum value, bool is_rough)
 		return 1;
 	bytes = normalize(codec, value);
 	return hash_bytes((const unsigned char *) bytes.data, bytes.len);
+}
+
+/*
+ * Adds a value to the checksum of a row.  All nodes must get the same result, however each has
+ * toasted the value, and an UPDATE must not have to read large values that it leaves alone.  So of a
+ * long value only the length counts, and of one with parts only that it is not null.
+ */
+uint32
+raft_value_checksum(uint32 checksum, const RaftCodec *codec, Datum value, bool is_null)
+{
+	uint64		bits = codec->length;
+
+	if (is_null || codec->kind != RAFT_KIND_PLAIN)
+		return murmurhash32(checksum + 1 + is_null);
+	if (codec->is_by_value)
+		bits = bits_of(codec, value);
+	else if (codec->length > 0)
+		COMP_CRC32C(checksum, DatumGetPointer(value), codec->length);
+	else if (codec->length == -1 && (bits = toast_raw_datum_size(value) - VARHDRSZ) <= CHECKSUM_BYTES)
+	{
+		const struct varlena *plain = PG_DETOAST_DATUM_PACKED(value);
+
+		COMP_CRC32C(checksum, VARDATA_ANY(plain), bits);
+	}
+	return murmurhash32(murmurhash32(checksum ^ (uint32) bits) + 1 + (uint32) (bits >> 32));
 }

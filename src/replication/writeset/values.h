@@ -108,4 +108,10 @@ extern bool raft_value_is_same(const RaftCodec *codec, Datum one, Datum other);
  */
 extern uint32 raft_value_hash(const RaftCodec *codec, Datum value, bool is_rough);
 
+/*
+ * Returns "checksum", which starts at 0, with one more column of a row added.  The result is the
+ * same on all nodes, and nearly always tells apart two rows that have the same key.
+ */
+extern uint32 raft_value_checksum(uint32 checksum, const RaftCodec *codec, Datum value, bool is_null);
+
 #endif							/* RAFT_WRITESET_VALUES_H */

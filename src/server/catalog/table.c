@@ -83,6 +83,12 @@ const RaftTable raft_indexes_table = {"indexes", RAFT_DELETE_NOBODY, COLUMNS(
 	{"error", TEXTOID, true}
 )};
 
+const RaftTable raft_maintenance_table = {"maintenance", RAFT_DELETE_NOBODY, COLUMNS(
+	{"object", OIDOID, false},
+	{"task", TEXTOID, false},
+	{"error", TEXTOID, true}
+)};
+
 const RaftTable raft_installed_table = {"installed", RAFT_DELETE_NOBODY, COLUMNS(
 	{"index", INT8OID, false},
 	{"term", INT8OID, false},
@@ -156,7 +162,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_registered_table,
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table,
 	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
-	&raft_roles_table, &raft_skips_table, &raft_indexes_table,
+	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
 };
 
 const RaftTable *

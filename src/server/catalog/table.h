@@ -52,6 +52,7 @@ extern const RaftTable raft_defined_table;
 extern const RaftTable raft_failures_table;
 extern const RaftTable raft_indexes_table;
 extern const RaftTable raft_installed_table;
+extern const RaftTable raft_maintenance_table;
 extern const RaftTable raft_deferred_unlinks_table;
 extern const RaftTable raft_registered_table;
 extern const RaftTable raft_peers_table;

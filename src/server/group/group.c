@@ -117,7 +117,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u32(&group->leader, 0);
 	pg_atomic_init_u32(&group->maintenance_wanted, 0);
 	pg_atomic_init_u32(&group->maintenance_made, 0);
-	pg_atomic_init_u32(&group->building, 0);
+	pg_atomic_init_u32(&group->maintaining, 0);
 	pg_atomic_init_u32(&group->role_changes, 0);
 	pg_atomic_init_u32(&group->role_changes_notified, 0);
 	pg_atomic_init_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
@@ -226,7 +226,7 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	pg_atomic_write_u32(&group->role_changes_notified, pg_atomic_read_u32(&group->role_changes));
 	pg_atomic_write_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
 	raft_group_set_maintenance_made(group, raft_group_maintenance_wanted(group));
-	raft_group_set_building(group, false);
+	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);
 	group->known_leader = 0;
 
 	group->database = database;

@@ -180,7 +180,6 @@ typedef struct RaftReadState RaftReadState;
 typedef struct RaftApplying RaftApplying;
 typedef struct RaftParallel RaftParallel;
 typedef struct RaftPauses RaftPauses;
-typedef struct RaftStatistics RaftStatistics;
 typedef struct RaftHistory RaftHistory;
 
 /* The background workers of a group.  The first three are permanent. */
@@ -206,6 +205,14 @@ typedef enum RaftNotified
 	RAFT_NOTIFIED_LEADER,
 	RAFT_NOTIFYING_LEADER		/* a call that announces this node as leader is still running */
 } RaftNotified;
+
+/* What the maintenance worker is doing, which decides for whose sake it is canceled. */
+typedef enum RaftMaintaining
+{
+	RAFT_MAINTAINING_NOTHING,	/* nothing that should be canceled */
+	RAFT_MAINTAINING_INDEX,		/* building an unbuilt index; gives way to the applier */
+	RAFT_MAINTAINING_TASK		/* a task of raft.maintenance; gives way to such builds, too */
+} RaftMaintaining;
 
 /*
  * A special value for the successor's node id in a leadership transfer: the leader picks the best
@@ -278,7 +285,7 @@ typedef struct RaftGroup
 	pg_atomic_uint32 maintenance_wanted;	/* number of requests made for the maintenance worker */
 	pg_atomic_uint32 maintenance_made;	/* the value of maintenance_wanted up to which the
 										 * maintenance worker has served the requests */
-	pg_atomic_uint32 building;	/* nonzero while the maintenance worker builds an index */
+	pg_atomic_uint32 maintaining;	/* a RaftMaintaining */
 	pg_atomic_uint32 adopting;	/* nonzero if the adopter is to run */
 	pg_atomic_uint32 news;		/* counts calls by other members while this node is starting; wakes
 								 * a node worker that waits for it */
@@ -322,7 +329,6 @@ typedef struct RaftGroup
 	RaftApplying *applying;		/* which worker applies entries, and its failures */
 	RaftParallel *parallel;		/* the transaction of the parallel applier */
 	RaftPauses *pauses;			/* sessions for which the applier pauses */
-	RaftStatistics *statistics; /* the tables that are to be analyzed */
 	RaftXids   *xids;			/* how SQL shows the transaction ids of a leader */
 	RaftFetched *fetched;		/* sequences whose positions the next commit must send */
 	RaftHistory *history;		/* recent elections, transfers and snapshots */
@@ -398,7 +404,7 @@ RAFT_GROUP_READER(uint32, role_changes_notified, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftNotified, notified, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, maintenance_wanted, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, maintenance_made, pg_atomic_read_u32)
-RAFT_GROUP_READER(bool, building, pg_atomic_read_u32)
+RAFT_GROUP_READER(RaftMaintaining, maintaining, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, flush_wanted, pg_atomic_read_u64)
 RAFT_GROUP_READER(bool, snapshot_wanted, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftIndex, roles_overdue, pg_atomic_read_u64)
@@ -421,7 +427,7 @@ RAFT_GROUP_WRITER(RaftTime, due, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(uint32, role_changes_notified, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(RaftNotified, notified, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(uint32, maintenance_made, pg_atomic_write_u32)
-RAFT_GROUP_WRITER(bool, building, pg_atomic_write_u32)
+RAFT_GROUP_WRITER(RaftMaintaining, maintaining, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(bool, snapshot_wanted, pg_atomic_write_u32)
 
 /* Records that the entries up to this index are durably applied.  A lower index is ignored. */

@@ -22,16 +22,8 @@
 bool
 raft_is_vacuum_full(Node *statement)
 {
-	bool		full = false;
-
-	if (!IsA(statement, VacuumStmt) || !((VacuumStmt *) statement)->is_vacuumcmd)
-		return false;
-	foreach_node(DefElem, option, ((VacuumStmt *) statement)->options)
-	{
-		if (strcmp(option->defname, "full") == 0)
-			full = defGetBoolean(option);
-	}
-	return full;
+	return IsA(statement, VacuumStmt) && ((VacuumStmt *) statement)->is_vacuumcmd &&
+		raft_option_is_on(((VacuumStmt *) statement)->options, "full");
 }
 
 /*

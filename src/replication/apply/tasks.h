@@ -1,0 +1,37 @@
+/*-------------------------------------------------------------------------
+ *
+ * tasks.h
+ *	  Repeats the leader's VACUUM, ANALYZE and REINDEX in the maintenance worker.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_APPLY_TASKS_H
+#define RAFT_APPLY_TASKS_H
+
+#include "raft_pg.h"
+
+#include "catalog/pg_class.h"
+#include "server/catalog/task_rows.h"
+#include "server/group/group.h"
+
+/*
+ * Returns true if other nodes repeat a VACUUM or an ANALYZE ("kind") of this relation.  They vacuum
+ * all permanent tables and materialized views, including catalogs.  They analyze only those of
+ * users, but also partitioned and foreign tables.
+ */
+extern bool raft_task_applies_to(RaftTaskKind kind, const FormData_pg_class *relation);
+
+/*
+ * Stores the tasks of a RAFT_SEGMENT_MAINTENANCE in raft.maintenance.  Each consists of its kind
+ * (1 byte) and its object's OID (4 bytes).  Raises ERROR XX001 for an unknown kind.
+ */
+extern void raft_tasks_apply(const char *data, Size size);
+
+/*
+ * Tries once to do the tasks of raft.maintenance that are due, and builds any unbuilt indexes before
+ * each.  Returns the number of milliseconds after which to call this again, or -1 if it found no
+ * task.  Errors of a task are caught.  Called by the maintenance worker, outside a transaction.
+ */
+extern long raft_tasks_run(RaftGroup *group);
+
+#endif							/* RAFT_APPLY_TASKS_H */

@@ -13,6 +13,7 @@
 #include "membership/membership.h"
 #include "miscadmin.h"
 #include "replication/apply/blockers.h"
+#include "replication/order/apply_state.h"
 #include "replication/snapshot/snapshot.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/outcome.h"
@@ -99,9 +100,11 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 	add_trouble(&text, raft_log_trouble_text(status->log_trouble));
 	add_trouble(&text, applier_text(group, status->health));
 	raft_snapshot_get_status(group, &snapshot);
-	if (status->health == RAFT_STUCK && snapshot.database == MyDatabaseId &&
-		snapshot.error.sqlstate != 0)
-		add_trouble(&text, psprintf("the last snapshot failed: %s", snapshot.error.message));
+	if (raft_applying_worker(group) == RAFT_WORKER_SNAPSHOT)
+		add_trouble(&text, "it is installing a snapshot");
+	if ((status->health == RAFT_STUCK || status->commit < snapshot.least) &&
+		snapshot.database == MyDatabaseId && snapshot.error.sqlstate != 0)
+		add_trouble(&text, raft_snapshot_error_text(&snapshot.error));
 	add_trouble(&text, refusals_text(group));
 	if (status->no_successor)
 		add_trouble(&text, psprintf("no other member could take over: %s",
@@ -134,6 +137,11 @@ add_group_state(Row *row, RaftGroup *group)
 	}
 	else
 		add_nulls(row, 7);
+
+	/* When raft_repair() returns, the node worker may not have noticed the snapshot's end yet. */
+	if (status.health == RAFT_UNAVAILABLE && status.unavailable[0] == '\0' &&
+		raft_applying_worker(group) != RAFT_WORKER_SNAPSHOT)
+		status.health = RAFT_HEALTHY;
 	add_state(row, state, &leadership, status.health);
 	add_text(row, is_running && error[0] == '\0' ? trouble_text(group, &leadership, &status) : error);
 	add_text(row, is_running ? raft_describe_change(group) : NULL);

@@ -190,6 +190,12 @@ extern RaftTransferResult raft_transfer_leadership(const char *name, long timeou
 												   const char *proof);
 
 /*
+ * If this node leads, and another member may lead, transfers the leadership as
+ * raft_transfer_leadership() does.  Raises an ERROR if no member takes over.
+ */
+extern void raft_give_up_leadership(RaftGroup *group);
+
+/*
  * If the active configuration no longer lets this node lead, waits until the node has stepped down
  * or the deadline has passed.  Otherwise returns at once.
  */

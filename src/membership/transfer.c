@@ -26,21 +26,19 @@
 
 /* --- who is to lead --- */
 
-/*
- * Raises an ERROR if no member other than this node can lead.  Otherwise returns
- * RAFT_ANY_SUCCESSOR, which leaves the choice of the new leader to the node worker.
- */
-static RaftNodeId
-check_others(RaftGroup *group, const RaftGroupMember *members, int n)
+/* Returns true if the configuration lets a member other than this node lead. */
+static bool
+may_others_lead(RaftGroup *group)
 {
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+
 	for (int i = 0; i < n; i++)
 	{
 		if (members[i].id != group->node_id && raft_member_may_lead(members[i].flags))
-			return RAFT_ANY_SUCCESSOR;
+			return true;
 	}
-	ereport(ERROR,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("the group has no other node that can lead")));
+	return false;
 }
 
 /*
@@ -53,8 +51,12 @@ find_successor(RaftGroup *group, const char *name)
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
 
+	if (name == NULL && !may_others_lead(group))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("the group has no other node that can lead")));
 	if (name == NULL)
-		return check_others(group, members, n);
+		return RAFT_ANY_SUCCESSOR;
 
 	/*
 	 * Search backwards, to find the newest member with this name.  A node that has joined again is
@@ -258,6 +260,18 @@ transfer_to(RaftGroup *group, const char *name, RaftTime deadline)
 	check_leader(group, successor, leader);
 	hand_over_others(group, leader, deadline);
 	return leader;
+}
+
+void
+raft_give_up_leadership(RaftGroup *group)
+{
+	if (raft_group_role(group) != RAFT_LEADER || !may_others_lead(group))
+		return;
+
+	/* The transfer must neither wait for this session, nor terminate it. */
+	raft_drain_leave();
+	raft_client_protect_result();
+	(void) transfer_to(group, NULL, raft_deadline_in(raft_propose_timeout_ms));
 }
 
 /*

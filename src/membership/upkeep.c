@@ -72,6 +72,8 @@ release_locks_of_planner(void)
  * Has the snapshot worker install a Raft snapshot from the member "source" (NULL = any), waits
  * until that is done, and returns the snapshot's log index.  If the node has already begun a
  * snapshot by itself, we wait for its end and then make our request again.
+ *
+ * A leader hands over first, because the group could commit nothing during its repair.
  */
 RaftIndex
 raft_repair_node(const char *source)
@@ -89,6 +91,9 @@ raft_repair_node(const char *source)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("Raft is not running in this database yet"),
 				 errhint("Wait until raft_state() shows \"running\".")));
+	if (source != NULL)			/* a misspelled name must not cost the leadership */
+		(void) raft_snapshot_find_source(repair.group, source);
+	raft_give_up_leadership(repair.group);
 	do
 	{
 		raft_group_restart_now(repair.group);

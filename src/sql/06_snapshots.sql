@@ -5,7 +5,8 @@ CREATE TABLE raft.deferred_unlinks (
     file       oid NOT NULL
 );
 COMMENT ON TABLE raft.deferred_unlinks
-    IS 'files that DDL has given up, but that a snapshot of this node or raft_verify() may read';
+    IS 'files that DDL has given up, but that a snapshot of this node or raft_verify() may read; '
+       'and those of a snapshot that this node has not finished installing';
 COMMENT ON COLUMN raft.deferred_unlinks.tablespace IS 'as pg_class.reltablespace was';
 COMMENT ON COLUMN raft.deferred_unlinks.file IS 'as pg_class.relfilenode was';
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.deferred_unlinks

@@ -163,6 +163,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
     WITH members AS MATERIALIZED (
         SELECT c.*, c.node = (SELECT node FROM raft.node) AS is_self,
                coalesce(c.role = 'leader' AND c.has_quorum, false) AS leads,
+               coalesce(c.reason ~ '(^|; )the last snapshot failed: ', false) AS lacks_snapshot,
                c.version IS NOT NULL AS has_facts
             FROM raft.cluster() c),
     facts AS MATERIALIZED (
@@ -194,7 +195,9 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
         SELECT node, CASE WHEN state IN ('unreachable', 'unavailable', 'stuck') THEN state
                          WHEN state = 'lagging' THEN 'lag' ELSE 'not running' END, NULL,
                coalesce(reason, format('Its state is "%s".', state))
-            FROM members WHERE state <> 'running'
+            FROM members WHERE state <> 'running' AND NOT (state = 'starting' AND lacks_snapshot)
+        UNION ALL
+        SELECT node, 'failed snapshot', NULL, reason FROM members WHERE lacks_snapshot
         UNION ALL
         SELECT node, 'cut off', NULL, coalesce(reason, 'It does not hear from the leader.')
             FROM members
@@ -266,6 +269,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             (2, 'no leader', 'Bring back a majority of the voters.'),
             (3, 'too few voters', 'Add members until three vote; one of them can be a witness.'),
             (4, 'unreachable', 'Start its server or mend the connection, or replace the node.'),
+            (4, 'failed snapshot', 'Remove the cause; the node tries again by itself.'),
             (5, 'not running', 'Remove the cause, then call raft_start() there.'),
             (6, 'cut off', 'See pg_stat_raft_replication there and on the leader.'),
             (6, 'missing link', 'Let each member connect to each other one.'),

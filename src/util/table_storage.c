@@ -46,6 +46,16 @@
 
 /* --- files --- */
 
+void		(*raft_new_file_hook) (RaftRelFile file, bool is_filled_next) = NULL;
+
+void
+raft_storage_new_file(Relation relation)
+{
+	raft_set_new_file(relation);
+	if (raft_new_file_hook != NULL)
+		raft_new_file_hook(raft_rel_file(relation), true);
+}
+
 void
 raft_storage_loosen_keys(Relation index)
 {
@@ -96,7 +106,7 @@ rebuild_index(Relation table, Oid oid)
 		info->ii_Unique = false;
 		info->ii_ExclusionOps = NULL;
 	}
-	raft_set_new_file(index);
+	raft_storage_new_file(index);
 	raft_storage_loosen_keys(index);
 	raft_index_build(table, index, info);
 	index_close(index, NoLock);
@@ -149,12 +159,12 @@ raft_storage_renew(Relation table)
 	Oid			toast = table->rd_rel->reltoastrelid;
 
 	CheckTableNotInUse(table, "replace the rows of");
-	raft_set_new_file(table);
+	raft_storage_new_file(table);
 	if (OidIsValid(toast))
 	{
 		Relation	values = table_open(toast, ExclusiveLock);
 
-		raft_set_new_file(values);
+		raft_storage_new_file(values);
 		CommandCounterIncrement();
 		raft_storage_index(values); /* storing toasted values needs this index */
 		table_close(values, NoLock);

@@ -35,6 +35,15 @@ raft_read_buffer(Relation relation, BlockNumber block, Buffer *recent)
 extern bool raft_storage_has_pages(Oid table);
 
 /*
+ * If set, this is called for each relation file that raft_pg has just created.  "is_filled_next" is
+ * false for the files of received catalog rows, which are all created before any is filled.
+ */
+extern void (*raft_new_file_hook) (RaftRelFile file, bool is_filled_next);
+
+/* Gives one relation a new, empty file in this transaction, and calls raft_new_file_hook. */
+extern void raft_storage_new_file(Relation relation);
+
+/*
  * Gives a table a new, empty file in this transaction.  Its TOAST table gets one too, but its
  * indexes do not.  Other sessions read the old files until the commit.  The caller must have locked
  * out writers.

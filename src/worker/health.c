@@ -75,7 +75,10 @@ raft_node_observe_applier(RaftNode *node)
 	 */
 	stuck = visible < node->ready ? raft_applying_is_stuck(node->group, visible + 1) :
 		raft_node_is_full_of_chunks(node);
-	unavailable = raft_node_is_unavailable(node);
+
+	/* A node that is installing a snapshot could commit nothing, so it should not lead. */
+	unavailable = raft_node_is_unavailable(node) ||
+		raft_applying_worker(node->group) == RAFT_WORKER_SNAPSHOT;
 
 	/* the indexes reported to the core must never decrease, even if the applier is restarted */
 	visible = Max(node->visible, Min(visible, node->ready));

@@ -123,6 +123,7 @@ is( verify('NOT equal'),
 	"public.prices $leader f",
 	'what most nodes have is right, not what the leader has');
 run_on($leader, 'SELECT raft_repair()');
+$cluster->make_leader($leader);
 
 # --- a table of a role that wants to be superuser ---
 

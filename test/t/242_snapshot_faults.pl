@@ -87,6 +87,7 @@ is(sql($other, 'SELECT count(*) FROM commands'),
 	$rows + 3, 'what is truncated there afterwards is in the snapshot');
 $truncating->answer;
 $cluster->client($leader)->query('SELECT raft_repair()');
+$cluster->make_leader($leader);
 ok($cluster->wait_same_state, 'and the source can be repaired by it');
 
 # Its applier stands still, while the other one continues.

@@ -67,7 +67,7 @@ sql($follower, 'SELECT raft_repair()');
 same($follower, 'it removes what only this node had granted');
 
 sql('c', $spoil);
-sql('c', "SELECT raft_start('c', join_to => '" . $cluster->conninfo($leader) . "')");
+sql('c', "SELECT raft_start('c', join_to => '" . $cluster->conninfo($leader) . "', overwrite => true)");
 $cluster->set_names(qw(a b c));
 $cluster->catch_up;
 same('c', 'and so does joining');

@@ -215,6 +215,6 @@ same($follower, 'under the new leader');
 $cluster->node('a')->stop;
 sql('c', 'INSERT INTO again VALUES (2)');
 is($cluster->client('c')->query('SELECT raft_repair()')->{error}{M},
-	undef, 'a leader takes its snapshot from the most advanced follower, not from one that is down');
+	undef, 'a leader is repaired while one of its followers is down');
 
 done_testing();

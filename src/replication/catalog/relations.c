@@ -37,6 +37,7 @@
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
+#include "util/table_storage.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -225,6 +226,8 @@ create_file(Form_pg_class form)
 		smgrimmedsync(storage, INIT_FORKNUM);
 	}
 	smgrclose(storage);
+	if (raft_new_file_hook != NULL)
+		raft_new_file_hook(file, false);
 }
 
 /*
@@ -522,7 +525,7 @@ build(RaftRelations *relations, Change *change)
 	{
 		if (raft_is_applier())
 			LockRelation(index, AccessExclusiveLock);
-		raft_set_new_file(index);
+		raft_storage_new_file(index);
 	}
 	index_close(index, NoLock);
 	if (is_plain && (is_urgent || (is_emptied && RelationGetNumberOfBlocks(table) == 0)))

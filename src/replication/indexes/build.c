@@ -241,7 +241,7 @@ build(void *arg)
 	RaftSelf	self;
 
 	if (RelationGetNumberOfBlocks(index) > 0)
-		raft_set_new_file(index);
+		raft_storage_new_file(index);
 	index_close(index, NoLock);
 	CommandCounterIncrement();
 	raft_watchdog_start(task->limit_ms);

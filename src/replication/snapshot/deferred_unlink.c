@@ -20,6 +20,9 @@
  * So at least one side sees the other, and DDL does not have to wait, except for DROP EXTENSION
  * raft_pg, which removes raft.deferred_unlinks.
  *
+ * The same table lists the files of a Raft snapshot that this node did not finish installing; see
+ * note_new_file().
+ *
  *-------------------------------------------------------------------------
  */
 #include "replication/snapshot/deferred_unlink.h"
@@ -27,6 +30,7 @@
 #include "access/heapam.h"
 #include "access/table.h"
 #include "access/tableam.h"
+#include "access/xlog.h"
 #include "catalog/namespace.h"
 #include "catalog/storage.h"
 #include "miscadmin.h"
@@ -36,6 +40,8 @@
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
 #include "storage/smgr.h"
+#include "util/pg_private.h"
+#include "util/table_storage.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -141,6 +147,27 @@ raft_deferred_unlink_release(void)
 /* --- transactions that delete files --- */
 
 /*
+ * Inserts a row for a file into raft.deferred_unlinks ("table"), which has no index, and returns the
+ * row's TID.  "options" are those of heap_insert().
+ */
+static ItemPointerData
+list_file(Relation table, RaftRelFile file, int options)
+{
+	Oid			tablespace = raft_rel_file_tablespace(file);
+	Datum		values[KEPT_COLUMNS];
+	bool		nulls[KEPT_COLUMNS] = {false};
+	HeapTuple	row;
+
+	values[KEPT_TABLESPACE] =
+		ObjectIdGetDatum(tablespace == MyDatabaseTableSpace ? InvalidOid : tablespace);
+	values[KEPT_FILE] = ObjectIdGetDatum(raft_rel_file_number(file));
+	row = heap_form_tuple(RelationGetDescr(table), values, nulls);
+	heap_insert(table, row, GetCurrentCommandId(true), options, NULL);
+	has_deferred = true;
+	return row->t_self;
+}
+
+/*
  * Records the n files in raft.deferred_unlinks, and takes them off PostgreSQL's list of pending
  * deletes with RelationPreserveStorage(), so that our commit does not unlink them.  Skips files
  * that do not belong to this database, such as those of shared catalogs.
@@ -152,24 +179,16 @@ defer_unlinks(const RaftRelFile *files, int n)
 
 	for (int i = 0; i < n; i++)
 	{
-		Oid			tablespace = raft_rel_file_tablespace(files[i]);
-		Datum		values[KEPT_COLUMNS];
-		bool		nulls[KEPT_COLUMNS] = {false};
-
 		/*
 		 * Do not keep the old file of a shared catalog: even a session that reads the database as
 		 * of the past uses the new file.
 		 */
 		if (raft_rel_file_database(files[i]) != MyDatabaseId)
 			continue;
-		values[KEPT_TABLESPACE] =
-			ObjectIdGetDatum(tablespace == MyDatabaseTableSpace ? InvalidOid : tablespace);
-		values[KEPT_FILE] = ObjectIdGetDatum(raft_rel_file_number(files[i]));
-		raft_table_insert(table, values, nulls);
+		(void) list_file(table, files[i], 0);
 		RelationPreserveStorage(files[i], true);
 	}
 	table_close(table, NoLock);
-	has_deferred = true;
 }
 
 /*
@@ -230,19 +249,17 @@ raft_deferred_unlink_is_due(RaftGroup *group)
  *
  * Does nothing if the file is missing or belongs to a relation.  That can happen because pg_upgrade
  * and CREATE DATABASE copy the rows without the files, whose numbers are then free to be reused.
- * RelationDropStorage() needs a Relation, so we make up one with only the fields that it reads.
+ * A Raft snapshot that was rolled back has also unlinked its files itself.
  */
 static void
 delete_at_commit(Oid tablespace, Oid number)
 {
-	RelationData stand_in = {.rd_backend = RAFT_NO_BACKEND};
 	RaftRelFile file = {OidIsValid(tablespace) ? tablespace : MyDatabaseTableSpace, MyDatabaseId,
 	number};
 
-	raft_rel_file(&stand_in) = file;
 	if (!OidIsValid(raft_rel_file_relation(file)) &&
 		smgrexists(smgropen(file, RAFT_NO_BACKEND), MAIN_FORKNUM))
-		RelationDropStorage(&stand_in);
+		raft_drop_file_at_commit(file);
 }
 
 /*
@@ -285,4 +302,40 @@ raft_deferred_unlink_perform(RaftGroup *group)
 	delete_visible(table, snapshot);
 	UnregisterSnapshot(snapshot);
 	table_close(table, NoLock);
+}
+
+/* --- the snapshot worker --- */
+
+/*
+ * Lists a file that this transaction has created in raft.deferred_unlinks, in such a way that the
+ * row exists afterwards if, and only if, the transaction has not committed.  PostgreSQL remembers
+ * new files only in memory, and so would leave them behind after a crash.
+ *
+ * We insert the row as frozen, which no abort undoes, and delete it again.  So the very commit
+ * record that makes the file live also removes its row, in crash recovery and on a standby too.
+ * Nobody can unlink the file meanwhile: delete_visible() would wait for us in simple_heap_delete(),
+ * and fail if we commit.  After a crash the file's number stays taken until the file is unlinked.
+ *
+ * The row must be durable before the file grows.  For the files of catalog rows, the flush for the
+ * first table that is copied, which is one of raft_pg's own, sees to that.
+ */
+static void
+note_new_file(RaftRelFile file, bool is_filled_next)
+{
+	Relation	table = raft_table_open(&raft_deferred_unlinks_table, RowExclusiveLock);
+	ItemPointerData row = list_file(table, file, HEAP_INSERT_FROZEN);
+
+	simple_heap_delete(table, &row);
+	table_close(table, NoLock);
+	if (is_filled_next)
+		XLogFlush(XactLastRecEnd);
+}
+
+void
+raft_deferred_unlink_track_new_files(RaftGroup *group)
+{
+	StartTransactionCommand();
+	raft_deferred_unlink_perform(group);
+	CommitTransactionCommand();
+	raft_new_file_hook = note_new_file;
 }

@@ -27,6 +27,7 @@
 #include "replication/roles/roles.h"
 #include "replication/snapshot/items.h"
 #include "replication/snapshot/definitions.h"
+#include "replication/snapshot/disk_space.h"
 #include "replication/snapshot/locks.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/table_rows.h"
@@ -388,7 +389,7 @@ RaftIndex
 raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshotRequest *request)
 {
 	RaftSourceState *state;
-	RaftDefinitions *definitions;
+	RaftDefinitions *volatile definitions;
 	RaftApplied before;
 	RaftIndex	stored;
 	RaftIndex	least;
@@ -417,7 +418,16 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	if (!is_repair)
 		check_not_overwriting(&before);
 	roles = raft_source_copy_roles();
-	definitions = replace_contents(state, before.index == 0, request->pid);
+	raft_disk_space_begin();
+	PG_TRY();
+	{
+		definitions = replace_contents(state, before.index == 0, request->pid);
+	}
+	PG_FINALLY();
+	{
+		raft_disk_space_end();
+	}
+	PG_END_TRY();
 	raft_roles_install_drops(roles, before.index == 0);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);

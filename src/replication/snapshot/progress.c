@@ -11,6 +11,7 @@
 #include "miscadmin.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/shared.h"
+#include "replication/snapshot/source_connection.h"
 #include "server/group/history.h"
 #include "storage/ipc.h"
 #include "utils/timestamp.h"
@@ -47,7 +48,7 @@ end_at_exit(int code, Datum arg)
 	};
 
 	if (status.is_running)
-		raft_progress_end(&error);
+		raft_progress_end(&error, false);
 }
 
 bool
@@ -72,6 +73,8 @@ raft_progress_begin(RaftGroup *group, RaftSnapshotRequest *request)
 	status = (RaftSnapshotStatus) {
 		.database = MyDatabaseId,.attempt = my_request,.is_running = true,.pid = MyProcPid,
 		.phase = RAFT_SNAPSHOT_CONNECTING,.started = GetCurrentTimestamp(),
+		.sources_tried = status.attempt == my_request ? status.sources_tried + 1 : 0,
+		.least = request->least,
 		.failed = status.failed,.failed_at = status.failed_at,.error = status.error
 	};
 	publish();
@@ -132,10 +135,12 @@ raft_progress_table_done(uint64 size)
 }
 
 void
-raft_progress_end(const ErrorData *error)
+raft_progress_end(const ErrorData *error, bool tries_again)
 {
-	memset(&status.error, 0, sizeof(status.error));
-	if (error != NULL)
+	/* If all sources fail, keep the error of the preferred one: the others may just be down. */
+	if (error == NULL)
+		memset(&status.error, 0, sizeof(status.error));
+	else if (status.sources_tried == 0 || !raft_remote_is_to_blame(error))
 	{
 		status.error.sqlstate = error->sqlerrcode;
 		raft_copy_text(status.error.message, sizeof(status.error.message), error->message);
@@ -149,7 +154,8 @@ raft_progress_end(const ErrorData *error)
 	status.failed = error != NULL ? status.failed + 1 : 0;
 	status.is_running = false;
 	publish();
-	raft_snapshot_finish(my_group, my_request);
+	if (!tries_again)
+		raft_snapshot_finish(my_group, my_request);
 }
 
 const char *

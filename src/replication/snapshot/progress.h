@@ -42,9 +42,10 @@ extern void raft_progress_received(uint64 bytes);
 extern void raft_progress_table_done(uint64 size);
 
 /*
- * Publishes in shared memory that the snapshot worker has succeeded ("error" is NULL) or failed,
- * marks its request as finished, and wakes the process that waits for that request.
+ * Publishes in shared memory that the snapshot worker has succeeded ("error" is NULL) or failed.
+ * If "tries_again" is true, its request stays pending, so that the launcher starts another worker.
+ * Otherwise marks the request as finished, and wakes the process that waits for it.
  */
-extern void raft_progress_end(const ErrorData *error);
+extern void raft_progress_end(const ErrorData *error, bool tries_again);
 
 #endif							/* RAFT_SNAPSHOT_PROGRESS_H */

@@ -3,9 +3,9 @@
  * requests.c
  *	  Requesting a Raft snapshot of another node's state, and waiting for the result.
  *
- * Requests are numbered, and at most one is in progress.  For each, the snapshot worker tries once
- * to install a snapshot.  The requester waits on the group's condition variable applied_cv, which
- * is also signaled when the snapshot worker ends or the group stops.
+ * Requests are numbered, and at most one is in progress.  For each, every possible source is tried
+ * at most once.  The requester waits on the group's condition variable applied_cv, which is
+ * also signaled when the snapshot worker ends or the group stops.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,9 +17,9 @@
 
 /*
  * A process that waits for a Raft snapshot raises an error if the snapshot worker has not taken up
- * the request after this many milliseconds.
+ * the request after this many milliseconds.  The launcher's back-off alone can take a minute.
  */
-#define START_MS		30000
+#define START_MS		90000
 
 /* --- shared memory; the callbacks of raft_snapshots_part --- */
 
@@ -217,6 +217,14 @@ raft_snapshot_await_automatic(RaftGroup *group)
 	return request != 0;
 }
 
+char *
+raft_snapshot_error_text(const RaftSnapshotError *error)
+{
+	return psprintf("the last snapshot failed: %s%s%s%s%s", error->message,
+					error->detail[0] ? ": " : "", error->detail,
+					error->hint[0] ? "  HINT: " : "", error->hint);
+}
+
 RaftIndex
 raft_snapshot_await(RaftGroup *group, uint64 request)
 {
@@ -224,6 +232,12 @@ raft_snapshot_await(RaftGroup *group, uint64 request)
 
 	await_finished(group, request);
 	raft_snapshot_get_status(group, &status);
+
+	/* The node worker must not take the SQLSTATE for one of its own log, and give up. */
+	if (status.error.sqlstate != 0 && raft_is_worker())
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg_internal("%s", raft_snapshot_error_text(&status.error))));
 	if (status.error.sqlstate != 0)
 		ereport(ERROR,
 				(errcode(status.error.sqlstate),

@@ -74,6 +74,8 @@ typedef struct RaftSnapshotStatus
 {
 	Oid			database;		/* database of the group */
 	uint64		attempt;		/* number of the snapshot request that this describes */
+	RaftIndex	least;			/* RaftSnapshotRequest.least of that request */
+	int			sources_tried;	/* earlier attempts for that request, each with another source */
 	bool		is_running;
 	int			pid;
 	char		source[RAFT_MAX_NODE_NAME + 1];
@@ -88,8 +90,7 @@ typedef struct RaftSnapshotStatus
 
 	uint64		failed;			/* snapshot workers that failed since the last success */
 	TimestampTz failed_at;		/* when a snapshot worker last failed */
-	RaftSnapshotError error;	/* error of the last snapshot worker that has ended; all zeroes if
-								 * that worker succeeded */
+	RaftSnapshotError error;	/* why the last request has failed; all zeroes after a success */
 } RaftSnapshotStatus;
 
 /* Describes a snapshot that this node, as the source, is sending to another member. */
@@ -125,15 +126,18 @@ extern const RaftGroupPart raft_snapshots_part;
 
 /* --- functions that any process may call --- */
 
+/* Returns the other member that has this name.  Raises ERROR 42704 if there is none. */
+extern const RaftGroupMember *raft_snapshot_find_source(RaftGroup *group, const char *name);
+
 /*
  * Asks the launcher to start the snapshot worker, which will install a snapshot that includes the
  * entries up to index "least".  Returns the number of the request, or 0 if another request is still
  * in progress.
  *
- * "source" names the member to copy; NULL lets the worker choose.  Unless "least" is 0, the worker
- * may also choose another member if the named one has another major version.  If "conninfo" is not
- * NULL, the worker connects with that string, so the source need not be in this node's
- * configuration.  "reason" is recorded in the group's history of events.
+ * "source" names the member to copy; NULL lets the worker choose.  If "conninfo" is not NULL, the
+ * worker connects with that string, so the source need not be in this node's configuration.  If
+ * that source fails, the other members are tried, unless only "source" is given.  "reason" is
+ * recorded in the group's history of events.
  *
  * Never waits for a lock, so the node worker, which must not block, may call it.  If the previous
  * snapshot worker has failed, the launcher waits a while before it starts the next.
@@ -163,7 +167,7 @@ extern uint64 raft_snapshot_last_request(RaftGroup *group);
 /*
  * Waits until the request for a Raft snapshot with this number has ended, and returns the log
  * index of the installed snapshot.  Raises the snapshot worker's error if it failed, and an error
- * if Raft stops or fails, or if the worker has not started after 30 seconds.
+ * if Raft stops or fails, or if the worker has not started after 90 seconds.
  */
 extern RaftIndex raft_snapshot_await(RaftGroup *group, uint64 request);
 
@@ -191,6 +195,12 @@ extern void raft_snapshot_get_installed(RaftGroup *group, RaftGroupInstalled *in
  * installs two at the same log index.
  */
 extern uint64 raft_snapshot_count(RaftGroup *group);
+
+/*
+ * Describes the failure of a snapshot for raft_state(), with its detail and hint.  raft_check()
+ * recognizes the text by its first words.
+ */
+extern char *raft_snapshot_error_text(const RaftSnapshotError *error);
 
 /* Copies the status that the snapshot worker has last published into *status. */
 extern void raft_snapshot_get_status(RaftGroup *group, RaftSnapshotStatus *status);

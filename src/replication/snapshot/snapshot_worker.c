@@ -4,7 +4,9 @@
  *	  The snapshot worker, which fetches a Raft snapshot from another member and installs it.
  *
  * The launcher starts this worker when a snapshot is requested.  It makes one attempt and exits, so
- * that no state that a failed attempt leaves in the process can affect the next attempt.
+ * that no state that a failed attempt leaves in the process can affect the next attempt.  If the
+ * source is to blame for the failure, the request stays pending, and the next worker tries another
+ * member, until each has been tried once.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,6 +16,7 @@
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "replication/order/apply_state.h"
+#include "replication/snapshot/deferred_unlink.h"
 #include "replication/snapshot/install.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/source_connection.h"
@@ -33,6 +36,9 @@ static const RaftSetting settings[] = {
 	{NULL}
 };
 
+/* True if another member remains to be tried, should the current source fail. */
+static bool has_next_source = false;
+
 /* --- choosing the source --- */
 
 /*
@@ -49,39 +55,51 @@ is_self(const RaftGroupMember *member, const RaftGroupMember *self)
 }
 
 /*
- * Returns one of the n "members", other than this node, that may become leader, as the source for a
- * Raft snapshot; or NULL if there is none.  The search starts one member further after each failed
- * snapshot, so that all are tried in turn.  A node that is joining needs this, as it does not know
- * the leader yet.
+ * Returns the other members that have data (RaftGroupMember), except the one named "except".  A
+ * learner counts, because it may have the only sound copy.
  */
-static const RaftGroupMember *
-choose_round_robin(RaftGroup *group, const RaftGroupMember *members, int n)
+static List *
+other_sources(RaftGroup *group, const char *except)
 {
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
 	const RaftGroupMember *self = raft_group_find_member(members, n, group->node_id);
-	RaftSnapshotStatus status;
+	List	   *sources = NIL;
 
-	raft_snapshot_get_status(group, &status);
 	for (int i = 0; i < n; i++)
 	{
-		const RaftGroupMember *member = &members[(status.failed + i) % n];
-
-		if (!is_self(member, self) && raft_member_may_lead(member->flags))
-			return member;
+		if (!is_self(&members[i], self) && (members[i].flags & RAFT_MEMBER_WITNESS) == 0 &&
+			strcmp(members[i].name, except) != 0)
+			sources = lappend(sources, &members[i]);
 	}
-	return NULL;
+	return sources;
+}
+
+const RaftGroupMember *
+raft_snapshot_find_source(RaftGroup *group, const char *name)
+{
+	RaftGroupMember *members;
+
+	for (int i = raft_group_get_members(group, &members) - 1; i >= 0; i--)
+	{
+		if (strcmp(members[i].name, name) == 0 && members[i].id != group->node_id)
+			return &members[i];
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_UNDEFINED_OBJECT),
+			 errmsg("no other member of the group is named \"%s\"", name)));
 }
 
 /*
- * Returns the member to take the snapshot from.  If the request gives a connection string, returns
+ * Returns the first member to try as the source.  If the request gives a connection string, returns
  * a member made up from it.  If it gives only a name, returns the other member of that name, or
  * raises an error if there is none.  Otherwise we choose the leader, if that is another known
  * member; or else the peer, other than a witness, that has acknowledged the most entries to this
- * node; or else the result of choose_round_robin().  Raises an error if there is no candidate.
+ * node; or else the first of other_sources().  Raises an error if there is no candidate.
  */
 static const RaftGroupMember *
 choose_source(RaftGroup *group, const RaftSnapshotRequest *request)
 {
-	const char *wanted = request->source;
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
 	const RaftGroupMember *best = NULL;
@@ -97,15 +115,8 @@ choose_source(RaftGroup *group, const RaftSnapshotRequest *request)
 		leader->conninfo = pstrdup(request->conninfo);
 		return leader;
 	}
-	for (int i = 0; i < n; i++)
-	{
-		if (strcmp(members[i].name, wanted) == 0 && members[i].id != group->node_id)
-			return &members[i];
-	}
-	if (wanted[0] != '\0')
-		ereport(ERROR,
-				(errcode(ERRCODE_UNDEFINED_OBJECT),
-				 errmsg("no other member of the group is named \"%s\"", wanted)));
+	if (request->source[0] != '\0')
+		return raft_snapshot_find_source(group, request->source);
 
 	raft_group_get_leadership(group, &leadership);
 	if (leadership.leader != 0 && leadership.leader != group->node_id)
@@ -123,8 +134,8 @@ choose_source(RaftGroup *group, const RaftSnapshotRequest *request)
 			best = raft_group_find_member(members, n, peer->id);
 		}
 	}
-	if (best == NULL)
-		best = choose_round_robin(group, members, n);
+	if (best == NULL && other_sources(group, "") != NIL)
+		best = linitial(other_sources(group, ""));
 	if (best == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
@@ -134,42 +145,25 @@ choose_source(RaftGroup *group, const RaftSnapshotRequest *request)
 }
 
 /*
- * Publishes the member's name as the source of the Raft snapshot, for the views, and then connects
- * to that member.  Raises an error if the connection fails.
- */
-static void
-open_member(RaftGroup *group, const RaftGroupMember *member)
-{
-	raft_progress_set_source(member->name);
-	raft_remote_open(member->name, member->conninfo, group->node_name);
-}
-
-/*
- * Chooses the source, connects to it, and returns it.
- *
- * A member with another major version can send only the rows of tables, not the catalogs.  So if we
- * reach such a member and the previous snapshot worker has failed, we connect to the member that
- * choose_round_robin() returns instead, if any, unless the user has named the source in
- * raft_repair().
+ * Connects to the member whose turn it is to be the source, and returns it.  That is the result of
+ * choose_source() at the first attempt for a request, and then each other member.  A source that is
+ * given only by name, as by raft_repair(), has no alternative.
  */
 static const RaftGroupMember *
 open_source(RaftGroup *group, const RaftSnapshotRequest *request)
 {
 	const RaftGroupMember *source = choose_source(group, request);
-	const RaftGroupMember *other;
-	RaftGroupMember *members;
-	int			n = raft_group_get_members(group, &members);
+	bool		is_fixed = request->source[0] != '\0' && request->conninfo[0] == '\0';
+	List	   *others = is_fixed ? NIL : other_sources(group, source->name);
 	RaftSnapshotStatus status;
 
-	open_member(group, source);
 	raft_snapshot_get_status(group, &status);
-	if (raft_remote_has_same_version() || status.failed == 0 ||
-		(request->least == 0 && request->source[0] != '\0') ||
-		(other = choose_round_robin(group, members, n)) == NULL)
-		return source;
-	raft_remote_close();
-	open_member(group, other);
-	return other;
+	if (status.sources_tried > 0 && status.sources_tried <= list_length(others))
+		source = list_nth(others, status.sources_tried - 1);
+	has_next_source = status.sources_tried < list_length(others);
+	raft_progress_set_source(source->name);
+	raft_remote_open(source->name, source->conninfo, group->node_name);
+	return source;
 }
 
 /* --- the process --- */
@@ -197,6 +191,7 @@ fetch_snapshot(RaftGroup *group, const RaftSnapshotRequest *request)
 	raft_progress_set_phase(RAFT_SNAPSHOT_WAITING);
 	raft_injection_point("snapshot_requested");
 	raft_applying_acquire(group);
+	raft_deferred_unlink_track_new_files(group);
 	index = raft_install(group, source, request);
 	raft_applying_release(group);
 	raft_remote_close();
@@ -222,7 +217,7 @@ report_failure(MemoryContext context)
 	EmitErrorReport();
 	FlushErrorState();
 	AbortOutOfAnyTransaction();
-	raft_progress_end(error);
+	raft_progress_end(error, has_next_source && raft_remote_is_to_blame(error));
 	RESUME_INTERRUPTS();
 }
 
@@ -251,7 +246,7 @@ snapshot_body(void *arg)
 	PG_TRY();
 	{
 		fetch_snapshot(group, &request);
-		raft_progress_end(NULL);
+		raft_progress_end(NULL, false);
 	}
 	PG_CATCH();
 	{

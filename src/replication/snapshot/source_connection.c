@@ -21,6 +21,7 @@
 static PGconn *connection = NULL;
 static WaitEventSet *events = NULL; /* waits for our latch, postmaster death, the socket */
 static char *remote_name = NULL;	/* the source's name, for messages */
+static bool has_failed = false; /* has the source reported an error? */
 
 /*
  * copy_message is the CopyData message that was last received from the source; libpq has allocated
@@ -64,6 +65,7 @@ report_failure(const PGresult *result)
 	 */
 	if (strcmp(severity, "FATAL") == 0)
 		report_lost(message);
+	has_failed = true;
 	ereport(ERROR,
 			(errcode(raft_sqlstate(state)),
 			 errmsg_internal("%s", message),
@@ -72,29 +74,43 @@ report_failure(const PGresult *result)
 			 errcontext("error of node \"%s\"", remote_name)));
 }
 
+bool
+raft_remote_is_to_blame(const ErrorData *error)
+{
+	int			category = ERRCODE_TO_CATEGORY(error->sqlerrcode);
+
+	return has_failed || error->sqlerrcode == ERRCODE_DATA_CORRUPTED ||
+		category == ERRCODE_CONNECTION_EXCEPTION || category == ERRCODE_DATA_EXCEPTION ||
+		category == ERRCODE_INTEGRITY_CONSTRAINT_VIOLATION ||
+		error->sqlerrcode == ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE;
+}
+
 /* --- waiting --- */
 
 /*
- * Sleeps until the socket is readable or our latch is set, handles interrupts, and lets libpq read
- * what has arrived from the source.  Raises an error if the connection is lost, or if the sleep
- * lasts for raft_pg.snapshot_timeout (0 means no limit).
+ * Sleeps until the socket is readable, handling interrupts meanwhile, and lets libpq read what has
+ * arrived from the source.  Raises an error if the connection is lost, or if the sleep lasts for
+ * raft_pg.snapshot_timeout (0 means no limit).
  */
 static void
 wait_for_bytes(void)
 {
+	RaftTime	deadline = raft_deadline_in(raft_snapshot_timeout_ms);
 	WaitEvent	occurred;
 
 	raft_assert(INTERRUPTS_CAN_BE_PROCESSED());
-	if (WaitEventSetWait(events, raft_snapshot_timeout_ms > 0 ? raft_snapshot_timeout_ms : -1,
-						 &occurred, 1, raft_wait_event("RaftSnapshotSource")) == 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_CONNECTION_FAILURE),
-				 errmsg("node \"%s\" has sent nothing for %d ms", remote_name,
-						raft_snapshot_timeout_ms),
-				 errhint("Check what its session is waiting for, or increase \"raft_pg.snapshot_timeout\".")));
-	if (occurred.events & WL_LATCH_SET)
+	do
+	{
+		if (WaitEventSetWait(events, raft_remaining_ms(deadline), &occurred, 1,
+							 raft_wait_event("RaftSnapshotSource")) == 0)
+			ereport(ERROR,
+					(errcode(ERRCODE_CONNECTION_FAILURE),
+					 errmsg("node \"%s\" has sent nothing for %d ms", remote_name,
+							raft_snapshot_timeout_ms),
+					 errhint("Check what its session is waiting for, or increase \"raft_pg.snapshot_timeout\".")));
 		ResetLatch(MyLatch);
-	CHECK_FOR_INTERRUPTS();
+		CHECK_FOR_INTERRUPTS();
+	} while (occurred.events & WL_LATCH_SET);
 	if (PQconsumeInput(connection) == 0)
 		report_lost(PQerrorMessage(connection));
 }

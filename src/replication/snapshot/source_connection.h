@@ -55,6 +55,13 @@ extern void raft_remote_copy(const char *query);
  */
 extern bool raft_remote_copy_row(StringInfoData *fields, int n);
 
+/*
+ * Returns true if another source might not cause this error of the snapshot worker: the source has
+ * raised it, cannot be reached, has sent invalid data, or has a state that this node cannot use,
+ * such as that of another major version.
+ */
+extern bool raft_remote_is_to_blame(const ErrorData *error);
+
 /* Closes the snapshot worker's connection to the source, if it is open. */
 extern void raft_remote_close(void);
 

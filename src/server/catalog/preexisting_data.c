@@ -13,20 +13,14 @@
 #include "access/heapam.h"
 #include "access/relation.h"
 #include "access/tableam.h"
+#include "catalog/catalog.h"
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
-#include "catalog/pg_am.h"
-#include "catalog/pg_cast.h"
 #include "catalog/pg_depend.h"
-#include "catalog/pg_event_trigger.h"
 #include "catalog/pg_extension.h"
-#include "catalog/pg_foreign_data_wrapper.h"
 #include "catalog/pg_inherits.h"
-#include "catalog/pg_language.h"
 #include "catalog/pg_largeobject_metadata.h"
 #include "catalog/pg_namespace.h"
-#include "catalog/pg_publication.h"
-#include "catalog/pg_transform.h"
 #include "commands/extension.h"
 #include "server/catalog/node.h"
 #include "util/catalog_rows.h"
@@ -105,35 +99,52 @@ raft_check_database_is_empty(const char *hint)
 
 /* --- objects --- */
 
-/* The catalogs of objects that are in no schema.  The first column of each is the OID. */
-static const Oid outside_schemas[] = {
-	NamespaceRelationId, ExtensionRelationId, LargeObjectMetadataRelationId, CastRelationId,
-	LanguageRelationId, ForeignDataWrapperRelationId, AccessMethodRelationId,
-	EventTriggerRelationId, PublicationRelationId, TransformRelationId
-};
+/*
+ * Returns true if an object is temporary, or is a part of another object that initdb has not
+ * created, as an index is of its table, or a function of its extension.  That other object then
+ * decides whether both count.
+ */
+static bool
+is_part_or_temporary(Oid class_id, Oid oid, Snapshot snapshot)
+{
+	foreach_ptr(FormData_pg_depend, row, raft_catalog_dependencies(class_id, oid, snapshot))
+	{
+		if (row->refclassid == NamespaceRelationId ? isAnyTempNamespace(row->refobjid) :
+			row->objsubid == 0 && row->refobjid >= FirstNormalObjectId &&
+			row->deptype != DEPENDENCY_NORMAL && row->deptype != DEPENDENCY_AUTO_EXTENSION)
+			return true;
+	}
+	return false;
+}
 
 /*
- * Returns a description of the object, or NULL if the object is built in, is schema public or a
- * temporary schema, or belongs to raft_pg.
+ * Returns a description of the object if a user has created it, or else NULL.
+ *
+ * The OID tells, whatever the kind of object and its schema.  But the user chooses the OID of a
+ * large object.  And schema public goes by its name: it does not count if it was dropped and created
+ * again, but it does if it was renamed.
  */
 static char *
-describe_if_preexisting(Oid class_id, Oid oid)
+describe_if_preexisting(Oid class_id, Oid oid, Snapshot snapshot)
 {
-	Oid			extension = get_extension_oid(RAFT_EXTENSION, true);
+	bool		is_schema = class_id == NamespaceRelationId;
 	ObjectAddress object;
 
 	if (class_id == LargeObjectMetadataRelationId)
 		return psprintf("large object %u", oid);
-	if (oid < FirstNormalObjectId || (class_id == ExtensionRelationId && oid == extension) ||
-		(class_id == NamespaceRelationId &&
-		 (isAnyTempNamespace(oid) || oid == get_namespace_oid("public", true))) ||
-		(OidIsValid(extension) && getExtensionOfObject(class_id, oid) == extension))
+	if ((oid < FirstNormalObjectId && !(is_schema && oid == PG_PUBLIC_NAMESPACE)) ||
+		(is_schema && (isAnyTempNamespace(oid) || oid == get_namespace_oid("public", true))) ||
+		(class_id == ExtensionRelationId && oid == get_extension_oid(RAFT_EXTENSION, true)) ||
+		is_part_or_temporary(class_id, oid, snapshot))
 		return NULL;
 	ObjectAddressSet(object, class_id, oid);
 	return getObjectDescription(&object, true);
 }
 
-/* Returns a description of the first user-created object in a catalog, or NULL. */
+/*
+ * Returns a description of the first user-created object in a catalog, whose first column must be
+ * the OID; or NULL.
+ */
 static char *
 find_in_catalog(Oid class_id)
 {
@@ -143,39 +154,23 @@ find_in_catalog(Oid class_id)
 	HeapTuple	tuple;
 
 	while (found == NULL && HeapTupleIsValid(tuple = systable_getnext(scan)))
-		found = describe_if_preexisting(class_id, *(Oid *) GETSTRUCT(tuple));
+		found = describe_if_preexisting(class_id, *(Oid *) GETSTRUCT(tuple), scan->snapshot);
 	systable_endscan(scan);
 	table_close(catalog, AccessShareLock);
 	return found;
 }
 
-/*
- * Returns a description of some user-created object in schema public, or NULL.  We look at the
- * objects that have a normal dependency on the schema, which leaves out entries for default
- * privileges.
- */
-static char *
-find_in_public(void)
-{
-	foreach_ptr(FormData_pg_depend, row,
-				raft_catalog_dependents(NamespaceRelationId, get_namespace_oid("public", true)))
-	{
-		char	   *found = row->deptype == DEPENDENCY_NORMAL ?
-			describe_if_preexisting(row->classid, row->objid) : NULL;
-
-		if (found != NULL)
-			return found;
-	}
-	return NULL;
-}
-
+/* Searches each catalog of this database whose rows objectaddress.c knows to be objects. */
 char *
 raft_find_user_object(void)
 {
-	char	   *found = find_in_public();
+	char	   *found = NULL;
 
-	for (int i = 0; found == NULL && i < (int) lengthof(outside_schemas); i++)
-		found = find_in_catalog(outside_schemas[i]);
+	for (Oid catalog = 1; found == NULL && catalog < FirstGenbkiObjectId; catalog++)
+	{
+		if (is_objectclass_supported(catalog) && !IsSharedRelation(catalog))
+			found = find_in_catalog(catalog);
+	}
 	return found;
 }
 

@@ -81,6 +81,9 @@ sub stop  { my ($self, $name) = @_; return $self->set($name, 1); }
 sub fill  { my ($self, $name) = @_; return $self->set($name, 2); }
 sub go_on { my ($self, $name) = @_; return $self->set($name, 0); }
 
+# Makes the disk report that this many megabytes are free.
+sub leave_free { my ($self, $name, $megabytes) = @_; return $self->set($name, -$megabytes); }
+
 # Waits until a process is waiting for the disk.
 sub wait_stuck
 {

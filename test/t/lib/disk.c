@@ -6,7 +6,8 @@
  * The file "disk" in the data directory, which is the working directory of every server
  * process, begins with two 32-bit numbers.  While the first is 1, processes that sync
  * WAL files wait; the second is the number of waiting processes.  While the first is 2, files
- * of tables cannot grow.  Without the file there is no effect.
+ * of tables cannot grow.  While it is -n, statvfs() reports n MB as free.
+ * Without the file there is no effect.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,6 +22,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
@@ -137,4 +139,20 @@ posix_fallocate(int fd, off_t offset, off_t size)
 		(int (*) (int, off_t, off_t)) dlsym(RTLD_NEXT, "posix_fallocate");
 
 	return has_room(fd, offset) ? real(fd, offset, size) : ENOSPC;
+}
+
+/* The snapshot worker calls this in a signal handler, though not for the first time. */
+int
+statvfs(const char *path, struct statvfs *result)
+{
+	static int	(*real) (const char *, struct statvfs *) = NULL;
+	int64_t		state = find_disk() != NULL ? find_disk()->state : 0;
+
+	if (real == NULL)
+		real = (int (*) (const char *, struct statvfs *)) dlsym(RTLD_NEXT, "statvfs");
+	if (real(path, result) != 0)
+		return -1;
+	if (state < 0)
+		result->f_bavail = -state * 1024 * 1024 / result->f_frsize;
+	return 0;
 }

@@ -150,17 +150,19 @@ add_unanalyzed(bool only_missing)
 /*
  * Vacuums or analyzes the task's table, if it still exists.  It is named by OID, so that
  * ExecVacuum() does not go on to its partitions, which may have other owners.  VACUUM commits the
- * current transaction, and returns in a new one.
+ * current transaction, and returns in a new one, so the statement must outlive that.
  */
 static void
 execute_vacuum(const RaftTask *task)
 {
+	MemoryContext context = MemoryContextSwitchTo(PortalContext);
 	VacuumStmt *statement = makeNode(VacuumStmt);
 
 	statement->rels = list_make1(makeVacuumRelation(NULL, task->object, NIL));
 	statement->is_vacuumcmd = task->kind != RAFT_TASK_ANALYZE;
 	if (task->kind == RAFT_TASK_FREEZE)
 		statement->options = list_make1(makeDefElem("freeze", NULL, -1));
+	MemoryContextSwitchTo(context);
 
 	/* VACUUM marks no page all-visible until the applier's asynchronous commits are flushed. */
 	if (statement->is_vacuumcmd)

@@ -44,18 +44,33 @@ raft_task_name(RaftTaskKind kind)
 	return names[kind];
 }
 
+/*
+ * Opens the table for writing, and pushes an active snapshot, which heap_insert() and heap_delete()
+ * require if there is a TOAST table.  It is a catalog snapshot, because raft_index_rebuild() must be
+ * the first to take the transaction's.
+ */
+static Relation
+begin_writing(void)
+{
+	Relation	relation = raft_table_open(&raft_maintenance_table, RowExclusiveLock);
+
+	PushActiveSnapshot(GetCatalogSnapshot(relation->rd_id));
+	return relation;
+}
+
 void
 raft_task_add(RaftTaskKind kind, Oid object, const char *error)
 {
-	Relation	relation = raft_table_open(&raft_maintenance_table, RowExclusiveLock);
+	Relation	relation = begin_writing();
 	Datum		values[TASK_COLUMNS] = {ObjectIdGetDatum(object), CStringGetTextDatum(names[kind])};
 	bool		nulls[TASK_COLUMNS] = {[TASK_ERROR] = error == NULL};
 
-	/* Shorten the message, so that the row needs no toasting, and hence no active snapshot. */
+	/* Shorten the message, so that the row needs no toasting. */
 	if (error != NULL)
 		values[TASK_ERROR] =
 			CStringGetTextDatum(pnstrdup(error, pg_mbcliplen(error, strlen(error), BLCKSZ / 8)));
 	raft_table_insert(relation, values, nulls);
+	PopActiveSnapshot();
 	table_close(relation, NoLock);
 	has_added = true;
 }
@@ -120,13 +135,14 @@ raft_task_exists(RaftTaskKind kind, Oid object, bool has_error)
 void
 raft_task_delete(const RaftTask *task)
 {
-	Relation	relation = raft_table_open(&raft_maintenance_table, RowExclusiveLock);
+	Relation	relation = begin_writing();
 
 	foreach_tuple(row, rows_of(relation, task->object))
 	{
 		if (deform(relation, row)->kind == task->kind)
 			CatalogTupleDelete(relation, &row->t_self);
 	}
+	PopActiveSnapshot();
 	table_close(relation, RowExclusiveLock);
 }
 

@@ -263,7 +263,7 @@ sub slow_builds
 	my ($seed) = @_;
 	my $event = ('crash 0', 'transfer 1 at once', 'crash 1', 'transfer 2 at once')[ $seed % 4 ];
 
-	run($_) foreach 'RESET SESSION AUTHORIZATION', @RaftIndexes::create;
+	run($_) foreach '-- compare', 'RESET SESSION AUTHORIZATION', @RaftIndexes::create;
 	run("-- $event") if allowed($event =~ s/ .*//r);
 	begin_session();
 	run($_) foreach attempt(\&change), '-- await the builder', $RaftIndexes::update;

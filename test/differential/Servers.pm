@@ -171,6 +171,7 @@ sub rebuild
 	return;
 }
 
+# A superuser finds a leader before that has applied all entries and advanced its transaction ids.
 sub await_leader
 {
 	my ($self, $name) = @_;
@@ -181,7 +182,7 @@ sub await_leader
 		sub {
 			$self->admin($name)->value('SHOW transaction_read_only') eq 'off'
 			  && $self->admin($name)->value('SELECT raft_is_leader()') eq 't'
-			  && !$self->attempt($name, 'SELECT txid_current()');    # waits for the write fence
+			  && !$self->attempt($name, 'SELECT raft_barrier(); SELECT txid_current()');
 		});
 }
 

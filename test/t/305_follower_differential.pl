@@ -169,7 +169,9 @@ for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 	$options{events} = [ map { "$_ 1" } grep { !$Trial::counts{$_} } @events ]
 	  if ($n + 1) * $per_seed >= $count;
 	passes(scalar Trial::try($servers, sub { Grammar::random_script($_[0], %options) }),
-		"seed $seed does the same on the group");
+		$ENV{RAFT_LONG}
+		? "seed $seed does the same on the group"
+		: 'a random script does the same on the group');
 }
 note('ran ', join ', ', map { "$_: $Trial::counts{$_}" } sort keys %Trial::counts);
 cmp_ok($Trial::counts{succeeded}, '>', 2 * $Trial::counts{failed}, 'most lines succeed');

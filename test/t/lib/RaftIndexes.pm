@@ -17,7 +17,7 @@ RaftIndexes - slow index builds, maintenance beside writes, and a check of index
 =head1 DESCRIPTION
 
 Two small tables stand in for large ones.  Each gets its first index, whose function is slow in the
-applier and in the maintenance worker.  The first build lasts until autovacuum has visited the second
+applier and in the maintenance worker.  The first build lasts until autovacuum has visited the other
 table, and the second build until C<$update> has changed keys.  Each gives up waiting after 5 s.
 
 =cut
@@ -41,11 +41,14 @@ our %eager_autovacuum = (
 
 # --- slow builds ---
 
-# Each element is one transaction, on one line.
+# Each element is one transaction, on one line.  Without the forced flush, autovacuum might learn
+# of the applier's rows only after 10 s.
 our @create = map { s/\s+/ /gr } q{CREATE FUNCTION public.slow_wait(other text) RETURNS void
 	LANGUAGE plpgsql AS $$BEGIN
+		PERFORM pg_stat_force_next_flush();
 		FOR i IN 1..100 LOOP
 			EXIT WHEN pg_stat_get_autovacuum_count(to_regclass(other)) > 0
+				AND (SELECT NOT bool_or(indisvalid) FROM pg_index WHERE indrelid = to_regclass(other))
 				OR EXISTS (SELECT FROM pg_description WHERE objoid = to_regproc('public.slow_wait'));
 			PERFORM pg_sleep(0.05), pg_stat_clear_snapshot();
 		END LOOP; END$$;
@@ -56,15 +59,16 @@ our @create = map { s/\s+/ /gr } q{CREATE FUNCTION public.slow_wait(other text) 
 				WHERE backend_type IN ('raft_pg applier', 'raft_pg maintenance');
 		END IF;
 		RETURN id; END$$},
-  q{CREATE TABLE public.slow_first WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 40) id;
+  q{CREATE TABLE public.slow_first WITH (fillfactor = 10) AS SELECT generate_series(1, 40) id;
 	CREATE TABLE public.slow_second WITH (fillfactor = 10) AS TABLE public.slow_first;
 	CREATE INDEX ON public.slow_first (public.slow_key(id, 'public.slow_second'));
 	CREATE INDEX ON public.slow_second (public.slow_key(id, 'public.slow_first'))};
 
 # Nothing else updates these rows, since that would give them the index entries that they may lack.
 # The comment tells slow_wait() about the update, without a lock that could cause a deadlock.
-our $update = 'UPDATE public.slow_second SET id = -id WHERE id BETWEEN 2 AND 20; '
-  . q{COMMENT ON FUNCTION public.slow_wait IS 'updated'};
+our $update = join '; ',
+  (map { "UPDATE public.slow_$_ SET id = -id WHERE id BETWEEN 2 AND 20" } qw(first second)),
+  q{COMMENT ON FUNCTION public.slow_wait IS 'updated'};
 
 our $drop = 'DROP TABLE IF EXISTS public.slow_first, public.slow_second CASCADE; '
   . 'DROP FUNCTION IF EXISTS public.slow_key, public.slow_wait CASCADE';
@@ -77,7 +81,8 @@ sub await_second_build
 	my ($cluster, $name) = @_;
 	my $query = qq{SELECT 1 WHERE $all_built OR EXISTS (
 		SELECT FROM pg_stat_progress_create_index JOIN pg_stat_activity USING (pid)
-		WHERE relid = to_regclass('public.slow_second') AND wait_event = 'PgSleep')};
+		WHERE wait_event = 'PgSleep'
+			AND index_relid = ALL (SELECT index FROM raft.indexes WHERE is_unbuilt))};
 
 	return $cluster->wait_until("the builder of $name", sub { $cluster->value($name, $query) });
 }
@@ -125,8 +130,9 @@ sub client
 
 # --- amcheck ---
 
-# The functions are temporary, so that no test needs the extension in its database.
-my $define_check = q{BEGIN READ WRITE;
+# The functions are temporary, so that no test needs the extension in its database.  Event triggers
+# must not fire for them.
+my $define_check = q{BEGIN READ WRITE; SET LOCAL session_replication_role = replica;
 	CREATE FUNCTION pg_temp.amcheck(regclass, heapallindexed bool) RETURNS void STRICT
 		LANGUAGE c AS '$libdir/amcheck', 'bt_index_check';
 	CREATE FUNCTION pg_temp.damage(index regclass) RETURNS text LANGUAGE plpgsql AS $$BEGIN

@@ -376,6 +376,13 @@ typedef int RaftInsertOptions;
 	((relation)->rd_firstRelfilenodeSubid != InvalidSubTransactionId)
 #endif
 
+/* True if a HOT update may change the columns of this index. */
+#if PG_VERSION_NUM >= 160000
+#define raft_index_summarizes(index)	((index)->rd_indam->amsummarizing)
+#else
+#define raft_index_summarizes(index)	false
+#endif
+
 /* Builds an existing index into its new file, as REINDEX does, without parallel workers. */
 #if PG_VERSION_NUM >= 190000
 #define raft_index_build(table, index, info)	index_build(table, index, info, true, false, false)

@@ -177,6 +177,29 @@ is($reader->value('SELECT count(*) FROM stock WHERE id = 1'),
 $writer->value('UPDATE stock SET id = 500 WHERE id = -500');
 $_->close foreach $reader, $writer;
 
+# From PostgreSQL 16 on, a HOT update may change the columns of a BRIN index.
+lead(
+	q{CREATE TABLE reading (id int PRIMARY KEY, n int); INSERT INTO reading VALUES (1, 1);
+	  CREATE INDEX reading_n ON reading USING brin (n)});
+$points->set('rebuild_filled', 'wait');
+lead('REINDEX INDEX reading_n');
+$points->wait_reached('rebuild_filled');
+lead('UPDATE reading SET n = 2');
+$points->clear('rebuild_filled');
+await_tasks;
+is($holder->value('SET LOCAL enable_seqscan = off; SELECT count(*) FROM reading WHERE n = 2'),
+	1, 'a rebuilt BRIN index finds a row that was updated meanwhile');
+
+$writer = $cluster->client($follower);
+$writer->value('BEGIN; SELECT pg_current_xact_id()');
+lead('REINDEX INDEX shelf_pkey');
+await_value($follower,
+	'SELECT NOT EXISTS (TABLE raft.maintenance) OR EXISTS (SELECT FROM pg_locks WHERE NOT granted)');
+like($holder->value('EXPLAIN (FORMAT json) SELECT n FROM stock WHERE id = -2'),
+	qr/shelf_pkey/, 'a long writer of another table does not keep new queries from a reindexed index');
+$writer->close;
+await_tasks;
+
 my $file = file_of('shelf_name');
 $points->set('rebuild_filled', 'error');
 lead('REINDEX INDEX shelf_name', 'ALTER TABLE stock ALTER name TYPE varchar(30)');
@@ -203,6 +226,10 @@ foreach my $target ('INDEX stock_pkey', 'TABLE shelf', 'SCHEMA public', 'DATABAS
 	like(errors_on($follower, 'SET ROLE pg_monitor', $statement),
 		qr/^42501/, "$statement on a follower takes the usual privilege");
 }
+lead('CREATE UNLOGGED TABLE cache (id int PRIMARY KEY)');
+is(errors_on($follower, 'RESET ROLE', "REINDEX TABLE CONCURRENTLY $_"),
+	'', "a follower accepts REINDEX CONCURRENTLY for $_, which reindexdb --jobs names")
+  foreach qw(cache information_schema.sql_features);
 
 # --- VACUUM ---
 
@@ -245,7 +272,9 @@ SKIP:
 		q{CREATE TABLE account (name text COLLATE words PRIMARY KEY, note text) WITH (fillfactor = 50);
 		  CREATE TABLE word (name text COLLATE words PRIMARY KEY);
 		  INSERT INTO account SELECT 'a' || i, 'former' FROM generate_series(1, 200) i;
-		  INSERT INTO word SELECT name FROM account});
+		  INSERT INTO word SELECT name FROM account;
+		  CREATE TABLE payment (name text COLLATE words REFERENCES account ON DELETE CASCADE);
+		  INSERT INTO payment VALUES ('a9')});
 
 	# From the next start on, "a9" sorts before "a10".
 	my $locale = $cluster->node($leader)->pg_version >= 17 ? 'colllocale' : 'colliculocale';
@@ -287,6 +316,7 @@ SKIP:
 	$cluster->start_again($former);
 	$cluster->catch_up;
 	is((RaftManual::perform($cluster, 'Delete a duplicate'))[-1], '', 'all nodes delete the same duplicate');
+	is($cluster->value($leader, 'TABLE payment'), 'a9', 'deleting a duplicate keeps the rows that refer to its key');
 
 	RaftManual::perform($cluster, 'Upgrade the C library or ICU');
 	$cluster->becomes([$leader], $findings, '', "the manual's steps mend indexes and versions on all nodes");

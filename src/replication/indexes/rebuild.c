@@ -15,12 +15,14 @@
  *
  * ShareUpdateExclusiveLock keeps VACUUM from freeing the TIDs that the new file points to.  And
  * since the index stays valid, no HOT update changes its columns.  So each HOT chain needs one entry,
- * which it gets in the first pass that sees any of its row versions.
+ * which it gets in the first pass that sees any of its row versions.  The exception is a summarizing
+ * index (BRIN) from PostgreSQL 16 on, which does not prevent HOT updates, and gets each new version.
  *
  *-------------------------------------------------------------------------
  */
 #include "replication/indexes/rebuild.h"
 
+#include "access/amapi.h"
 #include "access/genam.h"
 #include "access/heapam.h"
 #include "access/table.h"
@@ -166,14 +168,19 @@ index_page(Rebuild *rebuild, BlockNumber number, BufferAccessStrategy strategy)
 	for (OffsetNumber i = FirstOffsetNumber; i <= PageGetMaxOffsetNumber(page); i++)
 	{
 		ItemId		item = PageGetItemId(page, i);
-		ItemPointerData tid;
+		ItemPointerData old;
+		ItemPointerData new;
+		bool		has_entry;
 
 		if (ItemIdIsNormal(item) &&
 			XidInMVCCSnapshot(HeapTupleHeaderGetXmin((HeapTupleHeader) PageGetItem(page, item)), now))
 			rebuild->pages = bms_add_member(rebuild->pages, number);
-		ItemPointerSet(&tid, number, i);
-		if (!heap_hot_search_buffer(&tid, table, buffer, rebuild->indexed, &rows[n], NULL, true) &&
-			heap_hot_search_buffer(&tid, table, buffer, now, &rows[n], NULL, true))
+		ItemPointerSet(&old, number, i);
+		new = old;
+		has_entry = heap_hot_search_buffer(&old, table, buffer, rebuild->indexed, &rows[n], NULL, true);
+		if ((!has_entry || raft_index_summarizes(rebuild->result->ri_IndexRelationDescs[0])) &&
+			heap_hot_search_buffer(&new, table, buffer, now, &rows[n], NULL, true) &&
+			!(has_entry && ItemPointerEquals(&old, &new)))
 			rows[n++].t_self.ip_posid = i;	/* entries point to the chain's root */
 	}
 	LockBuffer(buffer, BUFFER_LOCK_UNLOCK);
@@ -315,13 +322,35 @@ raft_index_can_rebuild(Oid index)
 		form->relnamespace != get_namespace_oid(RAFT_SCHEMA, false);
 }
 
+/*
+ * Waits until no transaction of this server has an older xid than ours.  With indcheckxmin, the
+ * planner ignores an index until then, even for new queries (get_relation_info()).
+ */
+static void
+await_older_writers(void)
+{
+	TransactionId own = GetTopTransactionId();
+
+	for (;;)
+	{
+		TransactionId oldest = GetCatalogSnapshot(IndexRelationId)->xmin;
+
+		InvalidateCatalogSnapshot();
+		if (!TransactionIdPrecedes(oldest, own))
+			break;
+		XactLockTableWait(oldest, NULL, NULL, XLTW_None);
+	}
+}
+
 void
 raft_index_rebuild(Oid oid, bool is_strict)
 {
-	Relation	table = try_table_open(IndexGetRelation(oid, true), ShareUpdateExclusiveLock);
+	Relation	table;
 	Relation	index;
 	RaftSelf	self;
 
+	await_older_writers();		/* before we lock the table, which they may need */
+	table = try_table_open(IndexGetRelation(oid, true), ShareUpdateExclusiveLock);
 	if (table == NULL)
 		return;
 	if (raft_index_can_rebuild(oid) && get_index_isvalid(oid))
@@ -352,7 +381,7 @@ raft_index_rebuild(Oid oid, bool is_strict)
 /*
  * Returns the OID of the index, table, schema or database that a REINDEX names.  Returns InvalidOid
  * if PostgreSQL is to handle the statement: to raise its usual error for a wrong name, kind or
- * privilege, or because the relation is not a user's permanent one.
+ * privilege, or because the relation is a catalog or temporary.
  */
 static Oid
 find_target(const ReindexStmt *statement)
@@ -371,9 +400,9 @@ find_target(const ReindexStmt *statement)
 			has_privs_of_role(GetUserId(), ROLE_PG_DATABASE_OWNER) ? MyDatabaseId : InvalidOid;
 	oid = RangeVarGetRelid(statement->relation, NoLock, false);
 	table = statement->kind == REINDEX_OBJECT_INDEX ? IndexGetRelation(oid, true) : oid;
-	return table >= FirstNormalObjectId && raft_may_maintain(table, GetUserId()) &&
+	return !IsCatalogRelationOid(table) && raft_may_maintain(table, GetUserId()) &&
 		strchr("rpm", get_rel_relkind(table)) != NULL &&
-		get_rel_persistence(table) == RELPERSISTENCE_PERMANENT ? oid : InvalidOid;
+		get_rel_persistence(table) != RELPERSISTENCE_TEMP ? oid : InvalidOid;
 }
 
 /* Returns the OIDs of the indexes that REINDEX covers, given the result of find_target(). */

@@ -78,7 +78,7 @@ raft_relay_deliver_cancel(ErrorData *edata)
 	{
 		int			difference = 0;
 
-		if (keys[i].size != size)
+		if (keys[i].size != size || size == 0)
 			continue;
 		pg_read_barrier();
 		for (int k = 0; k < size; k++)	/* unlike memcmp(), this takes constant time */

@@ -12,9 +12,12 @@ use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftDirectory;
+use RaftPreload;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	proxy    => $ENV{RAFT_LONG},
+	hosts    => { map { $_ => 'localhost' } qw(a b c) },
 	spares   => ['image'],
 	settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '1s' });
 my $leader = $cluster->start;
@@ -51,14 +54,24 @@ $cluster->resume($original);
 $cluster->becomes([ $cluster->wait_leader ], $successors, 2, 'the original continues after the copy');
 unlink $image->data_dir . '/postmaster.pid';
 $image->append_conf('postgresql.conf', 'port = ' . $image->port);
+if ($ENV{RAFT_LONG})
+{
+	# For the image, each member has a second address, on which nobody listens.
+	$ENV{RAFT_TEST_NAMES} = PostgreSQL::Test::Utils::tempdir() . '/names';
+	append_to_file($ENV{RAFT_TEST_NAMES}, "localhost 0 127.0.0.1 127.0.0.2\n");
+	$ENV{LD_PRELOAD} = RaftPreload::compile('names');
+}
 $image->start;
+delete $ENV{LD_PRELOAD};
 $cluster->becomes(['image'], 'SELECT state FROM raft_state()', 'failed', 'a plain copy does not run');
 $image->safe_psql('postgres', 'SELECT raft_reset_identity(); SELECT raft_start()');
-$cluster->becomes(['image'], streams(q{last_error ~ 'is already running|lost a part'}),
-	2, 'the members refuse an image of a node that is running');
+ok($image->wait_for_log(qr/stream to Raft node "$_": .*(is already running|lost a part)/),
+	'a member refuses an image of a node that is running')
+  foreach $leader, $third;
 $cluster->becomes(
 	['image'], q{SELECT state = 'failed' AND error ~ 'another server is running' FROM raft_state()},
-	't', 'an image stops trying, and says why') if $ENV{RAFT_LONG};
+	't', 'an image stops trying, and says why, even if only some attempts reach a member')
+  if $ENV{RAFT_LONG};
 $image->stop('immediate');
 
 $cluster->crash($leader);

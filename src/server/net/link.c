@@ -196,14 +196,15 @@ note_refusal(RaftLink *link, bool refused)
 /*
  * Raises an error that stops this node if the peer keeps saying that the node is already running.
  * After a restart, that would have ended within RAFT_SILENT_AFTER.  So this is a clone, which must
- * not keep trying: it would get in as soon as a stream of the original is interrupted.
+ * not keep trying: it would get in as soon as a stream of the original is interrupted.  Other
+ * failures in between prove nothing: the peer may listen on only one of its host's addresses.
  */
 static void
 check_not_clone(RaftLink *link, RaftTime now, const RaftStreamError *failure)
 {
 	if (strcmp(failure->sqlstate, unpack_sql_state(RAFT_ERRCODE_CLONE)) != 0)
-		link->clone_since = 0;
-	else if (link->clone_since == 0)
+		return;
+	if (link->clone_since == 0)
 		link->clone_since = now;
 	else if (link->attempted >= link->clone_since + CLONE_PATIENCE)
 		ereport(ERROR,

@@ -106,7 +106,7 @@ typedef struct RaftLink
 	 */
 	RaftTime	deadline;
 	RaftTime	since;			/* when the stream was opened */
-	RaftTime	clone_since;	/* since when attempts end with RAFT_ERRCODE_CLONE; 0 = they do not */
+	RaftTime	clone_since;	/* first RAFT_ERRCODE_CLONE since the last stream; 0 = none */
 	RaftTime	attempted;		/* when the last attempt to connect began */
 
 	/*

@@ -273,8 +273,8 @@ load_state(Applier *applier)
 
 	/*
 	 * Have the maintenance worker analyze all nonempty tables if a Raft snapshot was installed, or
-	 * those without statistics if the applier has just started. ANALYZE runs user-defined functions
-	 * as the table's owner, so ask only if autovacuum, which runs them too, is enabled.
+	 * those without statistics if the applier has just started. ANALYZE runs user-defined
+	 * functions as the table's owner, so ask only if autovacuum, which runs them too, is enabled.
 	 */
 	if ((applier->status.n_installed != installed_before || applier->reader == NULL) &&
 		autovacuum_start_daemon && !applier->group->is_witness)

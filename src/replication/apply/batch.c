@@ -364,8 +364,8 @@ apply_batch(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 	}
 
 	/*
-	 * Clear the flag that attributes an error to a table's index; an earlier error may have
-	 * left it set.
+	 * Clear the flag that attributes an error to a table's index; an earlier error may have left
+	 * it set.
 	 */
 	(void) raft_inserter_has_blamed();
 	do

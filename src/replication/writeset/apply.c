@@ -399,8 +399,8 @@ change_row(Target *target, RaftRowOperation operation)
 	}
 
 	/*
-	 * The index may be corrupt, or call a user's function in an operator class.  Record which index
-	 * is searched, so that an error can be attributed to that index.
+	 * The index may be corrupt, or call a user's function in an operator class.  Record which
+	 * index is searched, so that an error can be attributed to that index.
 	 */
 	raft_inserter_suspect(target->inserter, raft_search_index(target->search));
 	is_found = raft_search_find(target->search, &wanted, target->found);

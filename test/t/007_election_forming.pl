@@ -94,7 +94,10 @@ sub group_is_formed
 	ok($cluster->wait_same_state, 'and the group takes commands');
 
 	# A node that c has refused while it started says so until it has connected again.
-	ok(says($_, qr/^$/), "$_ has no trouble") foreach qw(a b);
+	# The leader may also warn that its followers, whose link is cut, could not replace it.
+	my $warning = qr/no other member could take over: [^;]*no majority without the leader\./;
+	ok(says('a', qr/^($warning)?$/), 'a has no trouble, except with the link that is cut');
+	ok(says('b', qr/^$/),            'b has no trouble');
 	ok(says('c', qr/^(node "b" [^;]*)?$/), 'nor has c, except with the link that is cut');
 	is( $cluster->value(
 			'b',

@@ -42,6 +42,7 @@ foreach (
 	[ data  => 'CREATE RULE mine AS ON DELETE TO information_schema.sql_parts DO NOTHING' ],
 	[ data  => 'ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC' ],
 	[ data  => 'SELECT lo_create(1)' ],
+	[ data  => q{CREATE SUBSCRIPTION s CONNECTION '' PUBLICATION p WITH (connect = off)} ],
 	[ empty => 'DROP SCHEMA public; CREATE SCHEMA public' ],
 	[ empty => 'CREATE TEMP TABLE scratch (id serial PRIMARY KEY, word text)' ])
 {
@@ -69,7 +70,8 @@ $stop->set('snapshot_copied', 'wait');
 my $repair = begin_repair('a');
 $stop->wait_reached('snapshot_copied');
 isnt($cluster->wait_leader, 'a', 'a leader hands over before it is repaired')
-  and ok($cluster->on_leader(q{INSERT INTO note VALUES ('meanwhile')}, qw(b c)),
+  and ok(
+	$cluster->on_leader(q{INSERT INTO note VALUES ('meanwhile')}, qw(b c)),
 	'the group takes writes while its former leader is repaired');
 $cluster->becomes(['a'], 'SELECT state FROM raft_state()',
 	'unavailable', 'a node that installs a snapshot leaves the leadership to others');
@@ -107,11 +109,13 @@ my $holder = $cluster->client('a');
 $holder->query('BEGIN; LOCK TABLE item');
 $stop->clear('snapshot_rows');
 $disk->leave_free('c', 20);
-is($repair->answer->{error}{C}, '53100', 'a snapshot gives up if the disk fills up during the copy');
+is($repair->answer->{error}{C}, '53100',
+	'a snapshot gives up if the disk fills up during the copy');
 $holder->query('ROLLBACK');
 
 # Beyond what must stay free, that is enough for the relations, but not for their WAL as well.
-my $reserve = 32 + $cluster->value('c', q{SELECT pg_size_bytes(current_setting('wal_segment_size')) >> 20});
+my $reserve =
+  32 + $cluster->value('c', q{SELECT pg_size_bytes(current_setting('wal_segment_size')) >> 20});
 $disk->leave_free('c', $reserve + 10);
 is(repair('c'), '53100', 'a snapshot does not begin without room for its indexes and its WAL');
 
@@ -120,7 +124,8 @@ my $last = $cluster->state('a')->{last_index};
 $cluster->wait_until(
 	'the log to wrap',
 	sub {
-		$cluster->value('a', q{TRUNCATE note;
+		$cluster->value(
+			'a', q{TRUNCATE note;
 			INSERT INTO note SELECT repeat('x', 1000) FROM generate_series(1, 200)});
 		$cluster->value('a', 'SELECT first_index FROM pg_stat_raft') > $last + 2;
 	});
@@ -129,7 +134,8 @@ my $advice = 'not enough disk space.* needs about \d+ MB.*Free some space.*repla
 $cluster->becomes(['c'], "SELECT error ~ '$advice' FROM raft_state()",
 	't', 'raft_state() says what to do for a node that has no room to catch up');
 is( $cluster->value(
-		'a', "SELECT node FROM raft_check() WHERE problem = 'failed snapshot' AND detail ~ '$advice'"),
+		'a',
+		"SELECT node FROM raft_check() WHERE problem = 'failed snapshot' AND detail ~ '$advice'"),
 	'c',
 	'raft_check() on the leader gives the advice for a node without room');
 
@@ -156,7 +162,8 @@ $cluster->start_again('c');
 $stop->kill_server('snapshot_copied') or $cluster->halt('c');
 $stop->clear('snapshot_copied');
 $cluster->start_again('c');
-$cluster->becomes(['c'], $count, 4000, 'a replaced node joins although the first member is damaged');
+$cluster->becomes(['c'], $count, 4000,
+	'a replaced node joins although the first member is damaged');
 $cluster->becomes(['c'], $orphans, 0, 'a crash in the first snapshot leaves no files behind');
 
 done_testing();

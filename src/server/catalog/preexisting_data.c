@@ -21,7 +21,9 @@
 #include "catalog/pg_inherits.h"
 #include "catalog/pg_largeobject_metadata.h"
 #include "catalog/pg_namespace.h"
+#include "catalog/pg_subscription.h"
 #include "commands/extension.h"
+#include "miscadmin.h"
 #include "server/catalog/node.h"
 #include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
@@ -160,11 +162,14 @@ find_in_catalog(Oid class_id)
 	return found;
 }
 
-/* Searches each catalog of this database whose rows objectaddress.c knows to be objects. */
+/*
+ * Searches each catalog of this database whose rows objectaddress.c knows to be objects.  Of the
+ * shared catalogs, only pg_subscription has objects that belong to one database.
+ */
 char *
 raft_find_user_object(void)
 {
-	char	   *found = NULL;
+	char	   *found = CountDBSubscriptions(MyDatabaseId) > 0 ? pstrdup("a subscription") : NULL;
 
 	for (Oid catalog = 1; found == NULL && catalog < FirstGenbkiObjectId; catalog++)
 	{

@@ -189,7 +189,8 @@ sub block
 sub maintenance
 {
 	need(allowed('maintenance'));
-	return pick('VACUUM', 'VACUUM FREEZE ANALYZE', 'REINDEX TABLE', 'REINDEX TABLE CONCURRENTLY') . ' '
+	return
+		pick('VACUUM', 'VACUUM FREEZE ANALYZE', 'REINDEX TABLE', 'REINDEX TABLE CONCURRENTLY') . ' '
 	  . table()->{name};
 }
 
@@ -266,8 +267,8 @@ sub slow_builds
 	run($_) foreach '-- compare', 'RESET SESSION AUTHORIZATION', @RaftIndexes::create;
 	run("-- $event") if allowed($event =~ s/ .*//r);
 	begin_session();
-	run($_) foreach attempt(\&change), '-- await the builder', $RaftIndexes::update;
-	run($_) foreach attempt(\&maintenance), '-- compare', $RaftIndexes::drop;
+	run($_) foreach attempt(\&change),      '-- await the builder', $RaftIndexes::update;
+	run($_) foreach attempt(\&maintenance), '-- compare',           $RaftIndexes::drop;
 	return;
 }
 

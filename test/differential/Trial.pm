@@ -45,7 +45,8 @@ sub try
 
 	my $passed = eval {
 		$self->prepare;
-		eval { $script->($self); 1 } or $self->{has_diverged}
+		eval { $script->($self); 1 }
+		  or $self->{has_diverged}
 		  or die $@;
 		$self->finish;
 		1;
@@ -239,7 +240,7 @@ sub meanwhile
 	}
 	my $succeeded = $self->same_outcome($expected, $got);
 	$counts{'succeeded in a second session'}++ if $succeeded;
-	$succeeded = 0 if !$self->statement('COMMIT', 'second');
+	$succeeded = 0                             if !$self->statement('COMMIT', 'second');
 
 	# The first session notices such DDL when it next takes a lock, which raft_pg may do earlier.
 	$self->statement(q{SELECT pg_relation_size('pg_transform') IS NULL});

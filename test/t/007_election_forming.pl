@@ -36,9 +36,9 @@ sub wait_for_third
 {
 	my ($why) = @_;
 
-	ok( says($_, qr/^the group is being formed: node "c" $why/),
-		"two of three have met: $_ says that the group is being formed, and who is awaited"
-	) foreach qw(a b);
+	ok(says($_, qr/^the group is being formed: node "c" $why/),
+		"two of three have met: $_ says that the group is being formed, and who is awaited")
+	  foreach qw(a b);
 	my $refused = $cluster->client('a')->query(q{SELECT raft_propose('too early'::text, '1s')});
 	is($refused->{error}{C}, '57P03', 'nobody takes a command');
 	like(
@@ -96,8 +96,8 @@ sub group_is_formed
 	# A node that c has refused while it started says so until it has connected again.
 	# The leader may also warn that its followers, whose link is cut, could not replace it.
 	my $warning = qr/no other member could take over: [^;]*no majority without the leader\./;
-	ok(says('a', qr/^($warning)?$/), 'a has no trouble, except with the link that is cut');
-	ok(says('b', qr/^$/),            'b has no trouble');
+	ok(says('a', qr/^($warning)?$/),       'a has no trouble, except with the link that is cut');
+	ok(says('b', qr/^$/),                  'b has no trouble');
 	ok(says('c', qr/^(node "b" [^;]*)?$/), 'nor has c, except with the link that is cut');
 	is( $cluster->value(
 			'b',
@@ -125,7 +125,7 @@ sub one_member_loses_its_log
 	$cluster->create_anew('c');
 	$cluster->proxy->heal_all;
 	$cluster->start_groups('c');
-	ok(says('c', qr/group was formed with another log of node "c"/),
+	ok( says('c', qr/group was formed with another log of node "c"/),
 		'a member that never met c keeps it from creating another log');
 	is($cluster->value('b', 'SELECT count(*) FROM raft.peers'), 1, 'it does not note the new one');
 	never_led('with an empty log', 'c');

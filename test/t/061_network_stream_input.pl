@@ -107,16 +107,11 @@ my @callers = (
 		{ incarnation => 1, former => [$incarnation] },
 		'55000', qr/older state/ ],
 	[   'a database of another encoding',
-		{   environment =>
-			  'encoding LATIN1, locale provider "c", collate "c", ctype "c"' },
-		'55000',
-		qr/is not compatible with this one/ ],
+		{ environment => 'encoding LATIN1, locale provider "c", collate "c", ctype "c"' },
+		'55000', qr/is not compatible with this one/ ],
 	[   'a database of another collation',
-		{   environment =>
-			  'encoding UTF8, locale provider "c", collate "de_de.utf8", ctype "c"'
-		},
-		'55000',
-		qr/is not compatible with this one/ ],
+		{ environment => 'encoding UTF8, locale provider "c", collate "de_de.utf8", ctype "c"' },
+		'55000', qr/is not compatible with this one/ ],
 	[   'a server that differs in its support for LZ4',
 		{   environment => RaftFrame::ENVIRONMENT =~
 			  s/(, no LZ4 support)?$/$1 ? '' : ', no LZ4 support'/er },

@@ -33,9 +33,9 @@ write_names();
 $ENV{RAFT_TEST_NAMES} = $names;
 
 my $cluster = RaftCluster->new(
-	proxy => 1,
+	proxy    => 1,
 	settings => { 'raft_pg.relay' => 'app' },
-	hosts => { map { $_ => "raft-$_" } qw(a b c) });
+	hosts    => { map { $_ => "raft-$_" } qw(a b c) });
 
 # What one node shows about its stream to another.
 sub link_of

@@ -78,7 +78,8 @@ foreach my $name (sort keys %update)
 	$node->safe_psql($name, q{SELECT raft_set_apply('apply(bigint, bytea)')});
 
 	# The group would refuse these updates, see below.
-	$cluster->secretly('a', "ALTER EXTENSION raft_pg UPDATE TO '$name'", $name) if $name ne 'planted';
+	$cluster->secretly('a', "ALTER EXTENSION raft_pg UPDATE TO '$name'", $name)
+	  if $name ne 'planted';
 }
 
 # --- an update that would reach all members ---

@@ -74,7 +74,8 @@ foreach my $name (qw(b c))
 	$node->safe_psql('postgres', "CREATE DATABASE $name");
 	$node->safe_psql($name,      'CREATE EXTENSION raft_pg');
 }
-$node->safe_psql($_ eq 'a' ? 'postgres' : $_, "SELECT raft_start('$_', '" . $json->(qw(a b c)) . "')")
+$node->safe_psql($_ eq 'a' ? 'postgres' : $_,
+	"SELECT raft_start('$_', '" . $json->(qw(a b c)) . "')")
   foreach qw(a b c);
 ok($cluster->wait_until('the start', sub { ($cluster->state('a')->{state} // '') eq 'running' }),
 	'three are welcome');

@@ -179,7 +179,7 @@ ok(comes_true('a', q{SELECT change IS NULL FROM raft.members WHERE role = 'witne
 
 # --- uninstall.md, then existing-database.md with what remains ---
 
-perform('Leave the group', 'that node' => $_) foreach qw(w e);
+perform('Leave the group',           'that node'  => $_) foreach qw(w e);
 perform('Return to a single server', 'the leader' => 'a');
 is(balance('a'), 90, 'a plain database remains');
 is(RaftManual::error($cluster, 'a', 'UPDATE account SET balance = balance', user => 'app_user'),

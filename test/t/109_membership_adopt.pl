@@ -18,7 +18,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	no_observers => 1,
-	settings => {
+	settings     => {
 		'fsync'                      => 'off',
 		'max_connections'            => 20,
 		'max_locks_per_transaction'  => 10,

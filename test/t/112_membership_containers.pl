@@ -185,8 +185,10 @@ sub imitate
 
 sub perform
 {
-	return RaftManual::perform($cluster, @_, 'the host' => 'host',
-		executors => { sh => \&imitate });
+	return RaftManual::perform(
+		$cluster, @_,
+		'the host' => 'host',
+		executors  => { sh => \&imitate });
 }
 
 # --- variables that are missing or wrong ---
@@ -211,9 +213,9 @@ my $password = q{ :a\b'c"d$e `f` *#ä\\};
 make_path("$directory/initdb");
 system_or_bail('cp', glob("$example/initdb/*"), "$directory/initdb");
 append_to_file("$directory/initdb/0_count.sh", "echo \$RAFT_NODE >>$directory/runs\n");
-append_to_file("$directory/runs",            '');
-append_to_file("$directory/secret",          "$password\n");
-%exported = RaftManual::section('Start three containers') =~ /(\w+_PASSWORD)='(.*?)'/g;
+append_to_file("$directory/runs",              '');
+append_to_file("$directory/secret",            "$password\n");
+%exported   = RaftManual::section('Start three containers') =~ /(\w+_PASSWORD)='(.*?)'/g;
 %overridden = (
 	POSTGRES_USER      => 'admin',
 	PGPASSWORD         => 'meant for psql',

@@ -51,7 +51,8 @@ kill 'CONT', @stopped;
 $cluster->pause($original);
 RaftDirectory::replace($image, $cluster->node($original)->data_dir);
 $cluster->resume($original);
-$cluster->becomes([ $cluster->wait_leader ], $successors, 2, 'the original continues after the copy');
+$cluster->becomes([ $cluster->wait_leader ],
+	$successors, 2, 'the original continues after the copy');
 unlink $image->data_dir . '/postmaster.pid';
 $image->append_conf('postgresql.conf', 'port = ' . $image->port);
 if ($ENV{RAFT_LONG})
@@ -63,13 +64,14 @@ if ($ENV{RAFT_LONG})
 }
 $image->start;
 delete $ENV{LD_PRELOAD};
-$cluster->becomes(['image'], 'SELECT state FROM raft_state()', 'failed', 'a plain copy does not run');
+$cluster->becomes(['image'], 'SELECT state FROM raft_state()',
+	'failed', 'a plain copy does not run');
 $image->safe_psql('postgres', 'SELECT raft_reset_identity(); SELECT raft_start()');
 ok($image->wait_for_log(qr/stream to Raft node "$_": .*(is already running|lost a part)/),
 	'a member refuses an image of a node that is running')
   foreach $leader, $third;
-$cluster->becomes(
-	['image'], q{SELECT state = 'failed' AND error ~ 'another server is running' FROM raft_state()},
+$cluster->becomes(['image'],
+	q{SELECT state = 'failed' AND error ~ 'another server is running' FROM raft_state()},
 	't', 'an image stops trying, and says why, even if only some attempts reach a member')
   if $ENV{RAFT_LONG};
 $image->stop('immediate');

@@ -113,7 +113,7 @@ my %message = (
 	'53100'  => qr/this server cannot/,
 	'53200'  => qr/this server cannot/);
 
-my $failed  = 0;
+my $failed = 0;
 
 foreach my $mode ('plain', 'careful')
 {

@@ -97,15 +97,15 @@ $admin->query(q{SELECT raft_set_apply('machine.step')});
 # The session is held after its DDL has become visible, and before it invalidates any cache.
 my $drop = 'DROP FUNCTION machine.step';
 foreach my $case (
-	[ 'REVOKE INSERT ON audit FROM app',                                   '42501' ],
-	[ 'ALTER FUNCTION machine.step OWNER TO nobody',                       '42501' ],
-	[ 'REVOKE ALL ON FUNCTION machine.step FROM PUBLIC, app',              'ok' ],
-	[ $drop,                                                               '42883' ],
-	[ 'DROP SCHEMA machine CASCADE',                                       '3F000' ],
-	[ 'DROP OWNED BY app',                                                 '3F000' ],
-	[ 'ALTER FUNCTION machine.step RENAME TO other',                       '42883' ],
-	[ 'CREATE SCHEMA moved; ALTER FUNCTION machine.step SET SCHEMA moved', '42883' ],
-	[ 'ALTER SCHEMA machine RENAME TO moved',                              '3F000' ],
+	[ 'REVOKE INSERT ON audit FROM app',                                         '42501' ],
+	[ 'ALTER FUNCTION machine.step OWNER TO nobody',                             '42501' ],
+	[ 'REVOKE ALL ON FUNCTION machine.step FROM PUBLIC, app',                    'ok' ],
+	[ $drop,                                                                     '42883' ],
+	[ 'DROP SCHEMA machine CASCADE',                                             '3F000' ],
+	[ 'DROP OWNED BY app',                                                       '3F000' ],
+	[ 'ALTER FUNCTION machine.step RENAME TO other',                             '42883' ],
+	[ 'CREATE SCHEMA moved; ALTER FUNCTION machine.step SET SCHEMA moved',       '42883' ],
+	[ 'ALTER SCHEMA machine RENAME TO moved',                                    '3F000' ],
 	[ "$drop; CREATE FUNCTION machine.step(bigint, text) RETURNS int RETURN 1",  '42883' ],
 	[ "$drop; CREATE FUNCTION machine.step(bigint, bytea) RETURNS int RETURN 1", 'ok' ],
 	[ "$drop; CREATE PROCEDURE machine.step(bigint, bytea) LANGUAGE sql AS ''",  '42883' ],
@@ -130,8 +130,9 @@ foreach my $case (
 
 $admin->query('BEGIN; LOCK audit');
 async('blocked');
-my $error = $app->query(
-	q{SET LOCAL raft_pg.propose_timeout = '1s'; INSERT INTO orders DEFAULT VALUES})->{error};
+my $error =
+  $app->query(q{SET LOCAL raft_pg.propose_timeout = '1s'; INSERT INTO orders DEFAULT VALUES})
+  ->{error};
 is($error->{C}, '08007', 'a COMMIT behind a command ends after raft_pg.propose_timeout');
 $admin->query('ROLLBACK');
 is(order(), 'ok', 'transactions commit again once that command is applied');
@@ -139,7 +140,7 @@ is(order(), 'ok', 'transactions commit again once that command is applied');
 # --- DDL that a follower has not applied when it names the object ---
 
 foreach my $case (
-	[ $drop,                         q{raft_set_apply('machine.step')}, 'ok' ],
+	[ $drop,                           q{raft_set_apply('machine.step')}, 'ok' ],
 	[ 'DROP TABLE late',               q{raft_add_table('late')},         '42P01' ],
 	[ 'ALTER TABLE late SET UNLOGGED', q{raft_add_table('late')},         '42809' ])
 {
@@ -156,8 +157,8 @@ foreach my $case (
 	$cluster->wait_applied($last + 1, $leader) or die "$call is not applied";
 	$points{$follower}->clear('applied');
 	is(code_of($client->answer), $code, "$call has a result after a concurrent $ddl");
-	is(results(), '42883 42883 42883', "all nodes decide commands after $call and $ddl");
-	is(order(),   'ok',                "transactions commit after $call and $ddl");
+	is(results(), '42883 42883 42883',  "all nodes decide commands after $call and $ddl");
+	is(order(),   'ok',                 "transactions commit after $call and $ddl");
 }
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', 'no DDL has made the nodes differ');

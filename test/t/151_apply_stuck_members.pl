@@ -113,7 +113,9 @@ like(
   [ q{SELECT raft_propose(repeat('x', 60000))}, 'a command' ];
 like(error($one, q{SELECT raft_propose(repeat('x', 60000), '60s')}),
 	qr/^53400/, 'and a forwarded one');
-comes_true($leader, 'SELECT last_index = commit_index FROM raft_state()',
+comes_true(
+	$leader,
+	'SELECT last_index = commit_index FROM raft_state()',
 	'no entry is left undecided');
 set('propose_timeout', '30s', $leader);
 

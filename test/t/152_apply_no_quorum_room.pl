@@ -11,7 +11,8 @@ use RaftManual;
 use Test::More;
 
 my $cluster =
-  RaftCluster->new(settings => { 'raft_pg.max_log_size' => '1MB', 'raft_pg.election_timeout' => '1s' });
+  RaftCluster->new(
+	settings => { 'raft_pg.max_log_size' => '1MB', 'raft_pg.election_timeout' => '1s' });
 my $leader = RaftManual::start($cluster);
 my ($stuck, $healthy) = $cluster->others($leader);
 

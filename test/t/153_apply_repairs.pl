@@ -59,7 +59,7 @@ run(q{CREATE FUNCTION define() RETURNS int LANGUAGE plpgsql
 	CREATE TABLE analyzed AS SELECT generate_series(1, 60) n;
 	CREATE STATISTICS defining ON (defining(n)) FROM analyzed});
 my $oid_query = q{SELECT to_regclass('by_autovacuum')::oid};
-my $oid = $cluster->wait_until('autovacuum', sub { $cluster->value($leader, $oid_query) });
+my $oid       = $cluster->wait_until('autovacuum', sub { $cluster->value($leader, $oid_query) });
 run('DROP TABLE analyzed');
 $cluster->catch_up;
 is($cluster->value($follower, $oid_query), $oid, 'DDL that autovacuum executes is replicated')
@@ -125,7 +125,8 @@ run(q{CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGU
 $cluster->catch_up;
 my $applier = $cluster->value($follower,
 	q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
-applies('an entry that fails only in its old applier process',
+applies(
+	'an entry that fails only in its old applier process',
 	"SELECT raft_propose('pid $applier'::text)");
 
 # The pause between repairs begins at the election timeout.

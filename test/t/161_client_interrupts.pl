@@ -183,12 +183,17 @@ $cluster->break_apply('a');
 $stop->set('left', 'wait');
 $slow->send_query(q{SELECT raft_propose('slow'::text, '0')});
 $cluster->becomes(
-	['a'], q{SELECT count(*) FROM raft.log, raft_state() WHERE command = 'slow' AND index <= commit_index},
-	1, 'another such command is committed');
+	['a'],
+	q{SELECT count(*) FROM raft.log, raft_state() WHERE command = 'slow' AND index <= commit_index},
+	1,
+	'another such command is committed');
 $cluster->value('a', 'SELECT raft_stop()');
 $stop->wait_reached('left');
 $stop->clear('left');
-like($slow->answer->{error}{M}, qr/is committed/, 'its session says so even after the group has gone');
+like(
+	$slow->answer->{error}{M},
+	qr/is committed/,
+	'its session says so even after the group has gone');
 $cluster->mend_apply('a');
 $cluster->start_groups('a');
 is(count_of('slow'), 1, 'and it is applied after the next start');

@@ -82,9 +82,9 @@ is(code($there, q{INSERT INTO scratch VALUES ('x')}), '25006', 'an ordinary sess
 is(code($there, 'SELECT count(*) FROM scratch'),      '',      'but read');
 unlike($there->query(q{SELECT raft_propose('from a follower'::text)})->{error}{M} // '',
 	qr/read-only/, 'and a call of raft_propose() is not refused because it is read-only');
-is(code($there, 'SET default_transaction_read_only = off'), '',      'a session may override it');
-is(code($there, q{INSERT INTO scratch VALUES ('x')}),       '25006', 'but write no replicated table');
-is(code($there, 'TRUNCATE commands'),                       '25006', 'in any way');
+is(code($there, 'SET default_transaction_read_only = off'), '', 'a session may override it');
+is(code($there, q{INSERT INTO scratch VALUES ('x')}), '25006',  'but write no replicated table');
+is(code($there, 'TRUNCATE commands'),                 '25006',  'in any way');
 is(code($there, 'RESET default_transaction_read_only; SELECT 1'), '', 'when it takes that back');
 is(code($there, q{INSERT INTO scratch VALUES ('x')}),             '25006', 'it is as before');
 is($admin->value('SHOW transaction_read_only'),
@@ -94,11 +94,12 @@ is(code($admin, q{INSERT INTO scratch VALUES ('x')}), '25006', 'who cannot write
 # --- another leader ---
 
 my $writer = app($leader);
-is(code($writer, q{BEGIN; INSERT INTO scratch VALUES ('late')}), '', 'a session of the leader writes');
+is(code($writer, q{BEGIN; INSERT INTO scratch VALUES ('late')}),
+	'', 'a session of the leader writes');
 is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$follower')"),
 	$follower, 'another node becomes leader');
-is($cluster->wait_leader, $follower, 'and all know it');
-is(code($writer, 'COMMIT'), '25006', 'the session can no longer commit');
+is($cluster->wait_leader,   $follower, 'and all know it');
+is(code($writer, 'COMMIT'), '25006',   'the session can no longer commit');
 $cluster->catch_up;
 is($cluster->value($leader, 'SELECT count(*) FROM scratch'), 0, 'and has no effect');
 

@@ -39,7 +39,7 @@ my $cluster = RaftCluster->new(
 		'raft_pg.relay'    => 'nobody, apps',
 		'listen_addresses' => '127.0.0.1',
 		'log_line_prefix'  => '%m [%p] %q%u@%h ',
-		$tls ? (ssl => 'on', ssl_key_file => "$dir/key") : (),
+		$tls ? (ssl => 'on', ssl_key_file => "$dir/key")                : (),
 		$tls ? (map { $_ => "$dir/crt" } qw(ssl_cert_file ssl_ca_file)) : () });
 
 foreach my $node (map { $cluster->node($_) } $cluster->names)
@@ -52,7 +52,8 @@ foreach my $node (map { $cluster->node($_) } $cluster->names)
 		'host all all 127.0.0.5/32 trust');
 }
 $cluster->start_servers;
-$cluster->node($_)->safe_psql('postgres',
+$cluster->node($_)
+  ->safe_psql('postgres',
 	q{CREATE ROLE raft LOGIN REPLICATION BYPASSRLS PASSWORD 'secret' IN ROLE pg_read_all_data})
   foreach $cluster->names;
 $cluster->create_state;
@@ -65,9 +66,9 @@ foreach my $node (map { $cluster->node($_) } $cluster->names)
 	$node->append_conf('postgresql.conf', q{raft_pg.election_timeout = '10s'});
 	$node->reload;
 }
-my $leader = $cluster->wait_leader;
+my $leader     = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
-my $long = 'a role whose name has all of the sixty-three bytes that fit in.';
+my $long       = 'a role whose name has all of the sixty-three bytes that fit in.';
 
 $cluster->define(
 	qq{CREATE ROLE apps; CREATE ROLE app LOGIN IN ROLE apps; CREATE ROLE "$long" LOGIN IN ROLE apps;
@@ -80,7 +81,12 @@ sub open_at
 {
 	my ($name, %options) = @_;
 	return $cluster->client(
-		$name, ordinary => 1, user => 'app', tcp => 1, from => '127.0.0.5', %options);
+		$name,
+		ordinary => 1,
+		user     => 'app',
+		tcp      => 1,
+		from     => '127.0.0.5',
+		%options);
 }
 sub relayed { return open_at($follower, @_) // die $RaftClient::error; }
 
@@ -88,7 +94,8 @@ sub relayed { return open_at($follower, @_) // die $RaftClient::error; }
 sub psql
 {
 	my ($password, $input) = @_;
-	my $conninfo = "host=127.0.0.1 dbname=postgres user=safe password=$password port="
+	my $conninfo =
+		"host=127.0.0.1 dbname=postgres user=safe password=$password port="
 	  . $cluster->node($follower)->port
 	  . ($tls ? ' sslmode=require channel_binding=require' : '');
 
@@ -105,10 +112,12 @@ is($cluster->runs_on(relayed(user => 'reader')), $follower, 'other roles reach t
 is($cluster->runs_on(relayed(user => undef)),    $follower, 'and superusers');
 is($cluster->runs_on(relayed(user => 'feed', replication => 'database')),
 	$follower, 'and replication connections');
-is($cluster->runs_on(relayed(user => 'feed', application_name => 'raft_pg: x -> y')), $follower, 'and members');
+is($cluster->runs_on(relayed(user => 'feed', application_name => 'raft_pg: x -> y')),
+	$follower, 'and members');
 is($cluster->runs_on(relayed(options => $_)), $follower, "and clients with the option $_")
   foreach '-c raft_pg.local_session=on', '-c work_mem=1MB --RAFT_PG.local-session=1';
-is($cluster->runs_on(relayed(packet => [ 'raft_pg.local_session', 'true' ])), $follower, 'or that parameter');
+is($cluster->runs_on(relayed(packet => [ 'raft_pg.local_session', 'true' ])),
+	$follower, 'or that parameter');
 is($cluster->runs_on(relayed(dbname => 'template1')), $follower, 'other databases are not relayed');
 
 # --- the login ---
@@ -124,16 +133,20 @@ my $describe = q{SELECT session_user, current_user, inet_client_addr(), usename,
 my ($through, $direct) = map { open_at($_, %startup) // die $RaftClient::error } $follower, $leader;
 
 is_deeply($through->{parameters}, $direct->{parameters}, 'the same parameters are reported');
-is_deeply($through->query($describe), $direct->query($describe), 'user, address and settings match');
+is_deeply($through->query($describe), $direct->query($describe),
+	'user, address and settings match');
 is($through->value('SELECT inet_client_port()'), $through->{socket}->sockport, 'and the port');
 is($through->value(q{SELECT current_setting('work_mem') || host(inet_client_addr())}),
 	'7MB127.0.0.5', 'with those of ALTER ROLE');
 is(length $through->{key}, length $direct->{key}, 'the cancel key has the usual length');
 $through->query('SELECT 4711 / 0');
-like(slurp_file($cluster->node($leader)->logfile),
-	qr/app\@127.0.0.5 ERROR:  division by zero/, "the leader's log names the client");
-is(relayed(tcp => 0)->value('SELECT inet_client_addr() IS NULL'), 't', 'a Unix socket has no address');
-is(relayed(user => $long)->value('SELECT session_user'), $long, 'names can be long');
+like(
+	slurp_file($cluster->node($leader)->logfile),
+	qr/app\@127.0.0.5 ERROR:  division by zero/,
+	"the leader's log names the client");
+is(relayed(tcp => 0)->value('SELECT inet_client_addr() IS NULL'),
+	't', 'a Unix socket has no address');
+is(relayed(user   => $long)->value('SELECT session_user'), $long, 'names can be long');
 is(relayed(behind => "Q\0\0\0\x0dSELECT 7\0")->answer->{rows}[0][0],
 	7, 'a query can come with the startup packet');
 
@@ -155,11 +168,13 @@ END
 	like($output, qr/12345C/, 'also if it waits in the buffer of TLS');
 }
 
-is(psql(pass => 'SELECT session_user, inet_server_port()'),
-	'safe|' . $cluster->node($leader)->port . "\n", 'a password works, with channel binding');
+is( psql(pass => 'SELECT session_user, inet_server_port()'),
+	'safe|' . $cluster->node($leader)->port . "\n",
+	'a password works, with channel binding');
 like(psql(wrong => 'SELECT'), qr/password authentication failed/, 'a wrong one does not');
-is(psql(pass => 'SELECT ssl, client_dn FROM pg_stat_ssl WHERE pid = pg_backend_pid()'),
-	($tls ? 't' : 'f') . "|\n", "the second leg has TLS, without showing the member's certificate");
+is( psql(pass => 'SELECT ssl, client_dn FROM pg_stat_ssl WHERE pid = pg_backend_pid()'),
+	($tls ? 't' : 'f') . "|\n",
+	"the second leg has TLS, without showing the member's certificate");
 is(psql(pass => 'SELECT system_user'), "scram-sha-256:safe\n", "system_user is the client's")
   if $client->value('SHOW server_version_num') >= 160000;
 
@@ -168,8 +183,8 @@ foreach my $case (
 	[ '28000', 'ALTER ROLE app NOLOGIN',            'ALTER ROLE app LOGIN' ],
 	[ '53300', 'ALTER ROLE app CONNECTION LIMIT 1', 'ALTER ROLE app CONNECTION LIMIT -1' ],
 	[ '53300', map { "ALTER DATABASE postgres CONNECTION LIMIT $_" } 1, -1 ],
-	[ '42501', map { sprintf '%s CONNECT ON DATABASE postgres %s PUBLIC', @$_ }
-		  [qw(REVOKE FROM)], [qw(GRANT TO)] ],
+	[   '42501', map { sprintf '%s CONNECT ON DATABASE postgres %s PUBLIC', @$_ } [qw(REVOKE FROM)],
+		[qw(GRANT TO)] ],
 	[ '22023', 'SELECT', 'SELECT', options => '-c work_mem=much' ],
 	[ '42501', 'SELECT', 'SELECT', options => '-c log_statement=none' ])
 {
@@ -180,7 +195,8 @@ foreach my $case (
 	like($errors[1], qr/^(?=$code)\Q$errors[0]\E$/, "the leader's error $code: $do @options");
 	$cluster->define($undo);
 }
-$cluster->define(q{ALTER ROLE feed SET default_text_search_config = 'missing';
+$cluster->define(
+	q{ALTER ROLE feed SET default_text_search_config = 'missing';
 	ALTER ROLE feed SET role = 'reader'});
 my $warned = RaftClient->begin($cluster->node($follower), user => 'feed');
 $warned->{notices} = [];
@@ -215,8 +231,12 @@ sub run_until
 	my $pid = $session->value('SELECT pg_backend_pid()');
 
 	$session->send_query($query);
-	return $cluster->wait_until($event,
-		sub { $direct->value("SELECT count(*) FROM pg_stat_activity WHERE pid = $pid AND wait_event = '$event'") });
+	return $cluster->wait_until(
+		$event,
+		sub {
+			$direct->value(
+				"SELECT count(*) FROM pg_stat_activity WHERE pid = $pid AND wait_event = '$event'");
+		});
 }
 
 # Sends a cancel request to the follower, and waits until that has processed it.
@@ -242,15 +262,19 @@ foreach my $case ([ $client, 'fatal' ], [ $through, 'warning' ])
 
 	$cluster->node($follower)->append_conf('postgresql.conf', "log_min_messages = $level");
 	$cluster->node($follower)->reload;
-	$cluster->wait_until('the reload', sub { $cluster->value($follower, 'SHOW log_min_messages') eq $level });
+	$cluster->wait_until('the reload',
+		sub { $cluster->value($follower, 'SHOW log_min_messages') eq $level });
 	run_until($session, 'SELECT pg_sleep(600)', 'PgSleep');
 	request_cancel($session->{key});
 	is($session->answer->{error}{C},
-		'57014', "a cancel request to the follower cancels the query, with log_min_messages = $level");
+		'57014',
+		"a cancel request to the follower cancels the query, with log_min_messages = $level");
 	is($session->value('SELECT 1'), 1, 'a relayed session continues after a cancel');
 }
-unlike(slurp_file($cluster->node($follower)->logfile),
-	qr/in cancel request/, 'the follower does not complain about a cancel request that it delivers');
+unlike(
+	slurp_file($cluster->node($follower)->logfile),
+	qr/in cancel request/,
+	'the follower does not complain about a cancel request that it delivers');
 
 $direct->value('SELECT pg_advisory_lock(1)');
 run_until($client, 'SELECT pg_advisory_xact_lock(1)', 'advisory');
@@ -258,9 +282,11 @@ request_cancel($_)
   foreach $client->{key} ^ "\0\0\0\0\0\0\0\1", $client->{key} ^ "\1", "$client->{key}\0",
   map { substr($client->{key}, 0, $_) } 0, 4, 7;
 $direct->value('SELECT pg_advisory_unlock(1)');
-is($client->answer->{error}, undef, 'a cancel request with a wrong, shorter or longer key has no effect');
+is($client->answer->{error},
+	undef, 'a cancel request with a wrong, shorter or longer key has no effect');
 
-is(driver_pid($client), $client->value('SELECT pg_backend_pid()'),
+is( driver_pid($client),
+	$client->value('SELECT pg_backend_pid()'),
 	"the driver gets the process id of the leader's backend, which no other session there has");
 foreach my $case ([qw(pg_cancel_backend 57014)], [qw(pg_terminate_backend 57P01)])
 {
@@ -268,27 +294,31 @@ foreach my $case ([qw(pg_cancel_backend 57014)], [qw(pg_terminate_backend 57P01)
 	my $victim = relayed();
 
 	run_until($victim, 'SELECT pg_sleep(600)', 'PgSleep');
-	is($client->value("SELECT $function(${\ driver_pid($victim)})") eq 't' && $victim->answer->{error}{C},
-		$code, "$function() works with the process id that the driver has got");
+	is( $client->value("SELECT $function(${\ driver_pid($victim)})") eq 't'
+		  && $victim->answer->{error}{C},
+		$code,
+		"$function() works with the process id that the driver has got");
 }
 
 # This client never reads its result.  We terminate its session later, when all buffers are full.
-my $deaf = relayed();
+my $deaf       = relayed();
 my $deaf_relay = relay_pid($deaf);
-my $deaf_pid = $deaf->value('SELECT pg_backend_pid()');
+my $deaf_pid   = $deaf->value('SELECT pg_backend_pid()');
 run_until($deaf, q{SELECT repeat('x', 50000000)}, 'ClientWrite');
 
 my $rows = join '', map { "$_\t" . ($_ x 1000) . "\n" } 10_000 .. 10_999;
-ok( psql(pass => "CREATE TEMP TABLE t (LIKE item); COPY t FROM STDIN;\n$rows\\.\nCOPY t TO STDOUT") eq
-	  $rows, 'COPY works in both directions, with TLS');
+ok( psql(pass => "CREATE TEMP TABLE t (LIKE item); COPY t FROM STDIN;\n$rows\\.\nCOPY t TO STDOUT")
+	  eq $rows,
+	'COPY works in both directions, with TLS');
 
 # The server answers each row with a large notice, which we read only after a part is sent.
 $client->value(
 	q{CREATE TEMP TABLE loud (LIKE item); CREATE FUNCTION pg_temp.shout() RETURNS trigger
 	LANGUAGE plpgsql AS $$BEGIN RAISE NOTICE '%', repeat(NEW.body, 4); RETURN NEW; END$$;
 	CREATE TRIGGER shout BEFORE INSERT ON loud FOR EACH ROW EXECUTE FUNCTION pg_temp.shout()});
-my $unsent = join '', map { $_->[0] . pack('N', 4 + length $_->[1]) . $_->[1] }
-  [ Q => "COPY loud FROM STDIN\0" ], ([ d => $rows ]) x 3, [ c => '' ];
+my $unsent = join '',
+  map { $_->[0] . pack('N', 4 + length $_->[1]) . $_->[1] } [ Q => "COPY loud FROM STDIN\0" ],
+  ([ d => $rows ]) x 3, [ c => '' ];
 $client->{notices} = [];
 $client->{socket}->blocking(0);
 while (length $unsent)
@@ -302,13 +332,14 @@ is(scalar @{ $client->{notices} }, 3000, 'both directions can be full at once');
 $direct->send_query('SELECT pg_sleep(0.2), 42');
 $through->send_query('SELECT pg_sleep(0.2), 42');
 shutdown $_->{socket}, 1 foreach $direct, $through;
-is_deeply($through->answer, $direct->answer, 'a client that has closed its direction gets its answer');
+is_deeply($through->answer, $direct->answer,
+	'a client that has closed its direction gets its answer');
 
 $client->value("SELECT pg_terminate_backend($deaf_pid)");
 
 # --- an idle relay ---
 
-my $pid = relay_pid($client);
+my $pid      = relay_pid($client);
 my $switches = sub { join ' ', slurp_file("/proc/$pid/status") =~ /ctxt_switches:\s*(\d+)/g };
 is( $cluster->value(
 		$follower, qq{SELECT concat_ws('|', usename, state, query, backend_xmin, xact_start,
@@ -326,12 +357,13 @@ my $late = relayed();
 $cluster->node($follower)->safe_psql(
 	'template1', q{SET idle_session_timeout = 0; CREATE DATABASE barrier; DROP DATABASE barrier;
 	DO $$BEGIN FOR i IN 1..300 LOOP CREATE TEMP TABLE t (a text); DROP TABLE t; COMMIT; END LOOP; END$$;
-	SELECT pg_sleep(1.1)}, connstr => $cluster->node($follower)->connstr('template1')
+	SELECT pg_sleep(1.1)},
+	connstr => $cluster->node($follower)->connstr('template1')
 	  . ' options=--idle_session_timeout=0');
 isnt($switches->(), $before, 'it handles barriers and invalidations');
 is($_->value('SELECT 1'), 1, "and outlives the follower's timeouts") foreach $client, $late;
 
-ok($cluster->wait_until('the end of the relay', sub { !kill 0, $deaf_relay }),
+ok( $cluster->wait_until('the end of the relay', sub { !kill 0, $deaf_relay }),
 	'a relay ends with its session, although its client does not read');
 
 done_testing();

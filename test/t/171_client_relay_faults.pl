@@ -6,7 +6,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use Digest::SHA qw(sha256_hex);
-use IPC::Run ();
+use IPC::Run    ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftInjection;
@@ -15,8 +15,8 @@ use Test::More;
 # The members connect as the superuser, so that there is most to gain.
 my $cluster = RaftCluster->new(
 	no_observers => 1,
-	proxy    => 1,
-	settings => {
+	proxy        => 1,
+	settings     => {
 		'raft_pg.election_timeout' => '1s',
 		'raft_pg.relay_timeout'    => '80s' });
 my $leader = $cluster->start;
@@ -28,7 +28,7 @@ $cluster->define(
 	CREATE ROLE safe LOGIN PASSWORD 'old' IN ROLE apps; CREATE ROLE feed LOGIN REPLICATION;
 	CREATE TABLE item (id int); GRANT ALL ON item TO apps});
 
-sub app { return $cluster->client(shift, user => 'app', ordinary => 1, @_); }
+sub app   { return $cluster->client(shift, user => 'app', ordinary => 1, @_); }
 sub begin { return RaftClient->begin($cluster->node($_[0]), user => 'app'); }
 
 # Returns who a new session is, or the SQLSTATE with which its login has failed.
@@ -63,31 +63,47 @@ my $honest = 'app app off app';
 my $relay  = 'raft_pg: x -> (relay)';
 
 foreach my $packet (
-	(   map { [ options => $_ ] } "-c role=$admin", "--role=$admin", "-crole=boss",
-		"-c session_authorization=$admin", "--SESSION-AUTHORIZATION=$admin", '-c is_superuser=on',
-		"-c work_mem=1MB\\ -c\\ role=$admin", "-c work_mem=1MB\n-c role=$admin", '\\', '-', '-c', '--',
-		"-c user=$admin", "' user='$admin", '-c raft_pg.local_writes=on', '-O', 'template1',
-		"-c raft_pg.local_session=off -c role=$admin", '-c a.b=' . 'x' x 9800),
+	(   map { [ options => $_ ] } "-c role=$admin",
+		"--role=$admin",
+		"-crole=boss",
+		"-c session_authorization=$admin",
+		"--SESSION-AUTHORIZATION=$admin",
+		'-c is_superuser=on',
+		"-c work_mem=1MB\\ -c\\ role=$admin",
+		"-c work_mem=1MB\n-c role=$admin",
+		'\\',
+		'-',
+		'-c',
+		'--',
+		"-c user=$admin",
+		"' user='$admin",
+		'-c raft_pg.local_writes=on',
+		'-O',
+		'template1',
+		"-c raft_pg.local_session=off -c role=$admin",
+		'-c a.b=' . 'x' x 9800),
 	[ role                  => $admin ],
 	[ session_authorization => $admin ],
 	[ USER                  => $admin ],
-	[ user                  => $admin, user => 'app' ],
+	[ user                  => $admin,           user    => 'app' ],
 	[ options               => "-c role=$admin", options => '' ],
-	[ 'a.b' => '', 'a.c' => $admin, 'a.d' => "\n\\' \xff" ],
-	[ 'a.b' x 2000     => $admin ],
-	[ '_pq_.user'      => $admin ],
-	[ application_name => $relay, application_name => 'shop' ],
-	[ application_name => "x\nuser=$admin" ])
+	[ 'a.b'                 => '',               'a.c'   => $admin, 'a.d' => "\n\\' \xff" ],
+	[ 'a.b' x 2000          => $admin ],
+	[ '_pq_.user'           => $admin ],
+	[ application_name      => $relay, application_name => 'shop' ],
+	[ application_name      => "x\nuser=$admin" ])
 {
 	my ($direct, $through) = map { who(app($_, packet => $packet)) } $leader, $follower;
 
-	like($through, qr/^(?=$direct$)($honest|\w{5})$/,
+	like(
+		$through,
+		qr/^(?=$direct$)($honest|\w{5})$/,
 		'no other role by ' . substr(join(' ', @$packet) =~ s/[^ -~]/?/gr, 0, 60));
 }
 
 my $client = app($follower);
 is($cluster->runs_on($client), $leader, 'the session is relayed');
-is(code($client, $_), '42501', "it is refused $_")
+is(code($client, $_),          '42501', "it is refused $_")
   foreach "SET SESSION AUTHORIZATION \"$admin\"", "SET ROLE \"$admin\"", 'SET ROLE boss';
 foreach my $reset ('RESET SESSION AUTHORIZATION', 'RESET ROLE', 'DISCARD ALL')
 {
@@ -97,7 +113,7 @@ foreach my $reset ('RESET SESSION AUTHORIZATION', 'RESET ROLE', 'DISCARD ALL')
 $client->value(
 	q{SELECT set_config(name, 'on', false) FROM pg_settings
 	WHERE name IN ('force_parallel_mode', 'debug_parallel_query')});
-is($client->value('SELECT concat(session_user::text) IS NOT NULL AND session_user = current_user'),
+is( $client->value('SELECT concat(session_user::text) IS NOT NULL AND session_user = current_user'),
 	't', 'parallel workers start');
 
 # --- forged requests ---
@@ -116,10 +132,13 @@ sub forge
 		pack('q> (Z*)*', $proof, $memberships, $role, '', 'trust', '', '10.1.2.3', '99', '', ''));
 	return $forger->finish;
 }
-is(who(forge($leader, 'feed', $log_id, 'boss')), 'boss boss off boss', 'a member can ask for a role');
-is(who(forge($leader, 'app',  $log_id, 'boss')), '42501', "but not without a member's role");
-is(who(forge($follower, 'app', $log_id, 'boss')), '42501', 'nor through a follower');
-is(who(forge($leader, 'feed', $_, 'boss')), '42501', 'nor without the proof') foreach 0, $log_id - 1;
+is( who(forge($leader, 'feed', $log_id, 'boss')),
+	'boss boss off boss',
+	'a member can ask for a role');
+is(who(forge($leader,   'app',  $log_id, 'boss')), '42501', "but not without a member's role");
+is(who(forge($follower, 'app',  $log_id, 'boss')), '42501', 'nor through a follower');
+is(who(forge($leader,   'feed', $_,      'boss')), '42501', 'nor without the proof')
+  foreach 0, $log_id - 1;
 is(who(forge($leader, 'feed', $log_id, $admin)), '28000', 'nor for a role that is not relayed');
 is(who(forge($leader, 'feed', $log_id, 'boss', dbname => $_)), '42501', "nor in database $_")
   foreach 'template1', 'missing';
@@ -129,13 +148,14 @@ is(code(app($leader, user => 'feed', application_name => $relay), 'SELECT'),
 	'08P01', 'a relay cannot run queries as the member');
 my $follower_log = $cluster->value($leader,
 	"SELECT log_id FROM raft.peers JOIN raft.members USING (node_id) WHERE node = '$follower'");
-is(who(forge($follower, 'feed', $follower_log, 'boss')), '57P03', 'a session is never relayed twice');
+is(who(forge($follower, 'feed', $follower_log, 'boss')),
+	'57P03', 'a session is never relayed twice');
 $cluster->define('ALTER ROLE feed NOLOGIN');
 is(who(forge($leader, 'feed', $log_id, 'boss')), '42501', 'a role that cannot log in cannot relay');
 
 # --- a follower that has not applied the change of a role ---
 
-my $hba = $cluster->node($follower)->data_dir . '/pg_hba.conf';
+my $hba   = $cluster->node($follower)->data_dir . '/pg_hba.conf';
 my $lines = slurp_file($hba);
 unlink $hba;
 append_to_file(
@@ -157,7 +177,7 @@ sub with_password
 	IPC::Run::run([ 'psql', '-XAtc', 'SELECT 1', $conninfo ], '<', \undef, '>&', \my $output);
 	return $output;
 }
-is(with_password('old'), "1\n", 'a password works');
+is(with_password('old'),               "1\n",             'a password works');
 is(who(app($follower, user => 'ann')), 'ann ann off ann', 'pg_hba.conf admits a member of a group');
 
 # Sends a change of roles to the leader.  Returns the session once it waits for the followers.
@@ -167,7 +187,8 @@ sub change_roles
 
 	$session->send_query($_[0]);
 	$cluster->becomes(
-		[$leader], qq{SELECT count(*) FROM pg_stat_activity a WHERE pid = ${\ unpack 'N', $session->{key}}
+		[$leader],
+		qq{SELECT count(*) FROM pg_stat_activity a WHERE pid = ${\ unpack 'N', $session->{key}}
 		AND wait_event_type = 'Extension' AND NOT EXISTS (SELECT FROM pg_locks WHERE pid = a.pid)},
 		1, 'a change of roles waits for a follower after its commit, without locks');
 	return $session;
@@ -176,7 +197,10 @@ $cluster->hold_appliers($follower);
 $cluster->propose($leader, 'held briefly');
 my $changer = change_roles('CREATE ROLE impatient');
 kill 'INT', unpack 'N', $changer->{key};
-is_deeply($changer->answer, { rows => [], committed => 1 }, 'a cancel ends that wait without an error');
+is_deeply(
+	$changer->answer,
+	{ rows => [], committed => 1 },
+	'a cancel ends that wait without an error');
 $changer = change_roles(q{ALTER ROLE safe PASSWORD 'next'; CREATE ROLE fresh LOGIN IN ROLE apps});
 $cluster->release_appliers($follower);
 $changer->answer;
@@ -188,7 +212,10 @@ configure($leader, 'raft_pg.relay_timeout', '200ms');
 $cluster->hold_appliers($follower);
 $cluster->propose($leader, 'held');
 $cluster->on_leader(q{ALTER ROLE safe VALID UNTIL '2000-01-01'});
-like(with_password('old'), qr/password authentication failed/, 'but not once it has expired on the leader');
+like(
+	with_password('old'),
+	qr/password authentication failed/,
+	'but not once it has expired on the leader');
 configure($leader, 'raft_pg.relay_timeout', '80s');
 is_deeply(
 	$cluster->client($leader)->query(
@@ -197,12 +224,15 @@ is_deeply(
 	{ rows => [], committed => 1 },
 	'changes of roles do not wait again for a follower that was too late');
 is(who(app($follower, user => 'late')), '57P03', 'a follower that lacks a new role answers 57P03');
-is(who(app($follower, user => 'bob')), '57P03', 'it answers 57P03 also if pg_hba.conf needs the new role');
-is($cluster->runs_on(app($follower)), $leader, 'a lagging follower relays roles that have not changed');
+is(who(app($follower, user => 'bob')),
+	'57P03', 'it answers 57P03 also if pg_hba.conf needs the new role');
+is($cluster->runs_on(app($follower)),
+	$leader, 'a lagging follower relays roles that have not changed');
 
 # These logins begin after the changes, and end when the follower has applied them.
 $cluster->on_leader('GRANT impatient TO fresh');
-my %login = map { $_ => RaftClient->begin($cluster->node($follower), user => $_) } qw(ann fresh eve mallory);
+my %login =
+  map { $_ => RaftClient->begin($cluster->node($follower), user => $_) } qw(ann fresh eve mallory);
 $login{$_}->receive foreach qw(eve mallory);
 $cluster->on_leader(q{ALTER ROLE safe PASSWORD 'new' VALID UNTIL 'infinity'});
 like(with_password('old'), qr/password authentication failed/, 'nor once the leader has a new one');
@@ -212,10 +242,14 @@ $cluster->release_appliers($follower);
 $cluster->catch_up;
 is(with_password('new'), "1\n", 'which works when the follower has it');
 $login{$_}->send_message('p', "old\0") foreach qw(eve mallory);
-is(who($login{ann}->finish), '57P03', 'a revoked membership counts at once, although the follower lags');
-is(who($login{eve}->finish), '57P03', 'a revoked member cannot delay the login until the follower has caught up');
-is(who($login{mallory}->finish), '28P01', 'an old password fails if it is sent when the follower has caught up');
-is($cluster->runs_on($login{fresh}->finish), $leader, 'an unrelated GRANT only delays a relayed login');
+is(who($login{ann}->finish),
+	'57P03', 'a revoked membership counts at once, although the follower lags');
+is(who($login{eve}->finish),
+	'57P03', 'a revoked member cannot delay the login until the follower has caught up');
+is(who($login{mallory}->finish),
+	'28P01', 'an old password fails if it is sent when the follower has caught up');
+is($cluster->runs_on($login{fresh}->finish),
+	$leader, 'an unrelated GRANT only delays a relayed login');
 
 # --- a switchover: the last bytes arrive ---
 
@@ -231,7 +265,8 @@ $mover->send_query("SELECT raft_transfer_leadership('$third')");
 $cluster->becomes([$follower], 'SELECT leader FROM raft_state()', $third, 'the leadership moves');
 $points->clear('commit_is_next');
 is_deeply($committer->answer, { rows => [], committed => 1 }, 'the answer to a commit arrives');
-is($_->answer->{error}{C}, '57P01', "and then the former leader's farewell") foreach $committer, $idle;
+is($_->answer->{error}{C}, '57P01', "and then the former leader's farewell")
+  foreach $committer, $idle;
 ($leader, $third) = ($third, $leader);
 is($cluster->runs_on(app($follower)), $leader, 'a new session goes to the new leader');
 
@@ -241,15 +276,23 @@ my $script = PostgreSQL::Test::Utils::tempdir() . '/load.sql';
 $cluster->define('CREATE TABLE load (id int); GRANT ALL ON load TO apps');
 append_to_file($script, "BEGIN;\n\\sleep 5 ms\nINSERT INTO load VALUES (1);\nCOMMIT;\n");
 my $pgbench = IPC::Run::start(
-	[ qw(pgbench -n -c 4 -T 600 -U app -f), $script, $cluster->node($follower)->connstr('postgres') ],
-	'>', \my $out, '2>', \my $err);
-$cluster->becomes([$leader], 'SELECT count(*) > 50 FROM load', 't', 'pgbench writes through a follower');
+	[   qw(pgbench -n -c 4 -T 600 -U app -f), $script,
+		$cluster->node($follower)->connstr('postgres') ],
+	'>',
+	\my $out,
+	'2>',
+	\my $err);
+$cluster->becomes([$leader], 'SELECT count(*) > 50 FROM load',
+	't', 'pgbench writes through a follower');
 $cluster->client($leader)->value("SELECT raft_transfer_leadership('$third')");
 $pgbench->finish;
 ($leader, $third) = ($third, $leader);
-is(join(' ', $err =~ /aborted in command (\d+)/g), '0 0 0 0', 'each client is closed before a BEGIN')
+is(join(' ', $err =~ /aborted in command (\d+)/g),
+	'0 0 0 0', 'each client is closed before a BEGIN')
   or diag $err;
-like($out, qr/actually processed: ${\ app($follower)->value('SELECT count(*) FROM load')}$/m,
+like(
+	$out,
+	qr/actually processed: ${\ app($follower)->value('SELECT count(*) FROM load')}$/m,
 	'and was told of each of its commits');
 
 # --- a leader that hangs ---
@@ -258,13 +301,16 @@ $client = app($follower);
 $client->send_query('SELECT pg_sleep(600)');
 $cluster->pause($leader);
 kill 'INT', split ' ',
-  $cluster->value($follower, q{SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE query ^@ 'relay'});
+  $cluster->value($follower,
+	q{SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE query ^@ 'relay'});
 my @waiting = map { begin($_) } $follower, $third;
-is_deeply($client->answer, { rows => [], lost => 1 }, 'a session of a hanging leader gets no error');
+is_deeply($client->answer, { rows => [], lost => 1 },
+	'a session of a hanging leader gets no error');
 ok(!$client->{socket}, 'but is closed');
 my $next = $cluster->wait_leader($follower, $third);
-is($cluster->runs_on($_->finish), $next, 'a connection during the election gets to the winner') foreach @waiting;
-is(code($_, 'INSERT INTO item VALUES (2)'), '', 'and can write') foreach @waiting;
+is($cluster->runs_on($_->finish), $next, 'a connection during the election gets to the winner')
+  foreach @waiting;
+is(code($_, 'INSERT INTO item VALUES (2)'),         '',    'and can write')  foreach @waiting;
 is($_->{parameters}{default_transaction_read_only}, 'off', 'as it was told') foreach @waiting;
 $cluster->resume($leader);
 $leader = $cluster->wait_leader;
@@ -278,7 +324,8 @@ $client->answer;
 ok(!$client->{socket}, 'a follower that is cut off closes its sessions');
 configure($follower, 'raft_pg.relay_timeout', '200ms');
 is(who(app($follower)), '57P03', 'the wait for a leader is bounded');
-is($cluster->runs_on(app($follower, options => '-c raft_pg.local_session=on')), $follower, 'readers need none');
+is($cluster->runs_on(app($follower, options => '-c raft_pg.local_session=on')),
+	$follower, 'readers need none');
 configure($follower, 'raft_pg.relay_timeout', '80s');
 $cluster->proxy->heal_all;
 $leader = $cluster->wait_leader;
@@ -308,8 +355,10 @@ $points->set('commit_is_next', 'wait');
 $client->send_query('INSERT INTO item VALUES (3)');
 $points->wait_reached('commit_is_next');
 $cluster->crash($leader);
-is_deeply($client->answer, { rows => [], lost => 1 }, 'a leader dies in a commit: no error arrives');
+is_deeply($client->answer, { rows => [], lost => 1 },
+	'a leader dies in a commit: no error arrives');
 ok(!$client->{socket}, 'but the session ends');
-is(app($follower)->value('SELECT count(*) FROM item'), 4, 'and the next one finds that it committed');
+is(app($follower)->value('SELECT count(*) FROM item'),
+	4, 'and the next one finds that it committed');
 
 done_testing();

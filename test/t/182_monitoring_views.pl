@@ -13,7 +13,8 @@ use RaftDirectory;
 use Test::More;
 
 my $cluster =
-  RaftCluster->new(settings => { 'raft_pg.max_log_size' => '4MB', 'raft_pg.max_apply_delay' => -1 });
+  RaftCluster->new(
+	settings => { 'raft_pg.max_log_size' => '4MB', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;
 
 sub peer
@@ -97,7 +98,8 @@ is($cluster->value($leader, "$held > 1"), $away, 'now the leader knows what it l
 $cluster->wait_until(
 	'all to be applied',
 	sub {
-		$cluster->value($leader, 'SELECT durable_applied_index = last_index FROM pg_stat_raft') eq 't';
+		$cluster->value($leader, 'SELECT durable_applied_index = last_index FROM pg_stat_raft') eq
+		  't';
 	});
 my $blocker = $cluster->client($leader);
 $blocker->query('BEGIN');
@@ -109,7 +111,8 @@ like(
 	qr/Node "$leader" itself has not applied the entries from index [1-9]\d+ on, and nothing since \d{4}-/,
 	'the error says who holds the log, from where, and since when');
 my @warnings = slurp_file($cluster->node($leader)->logfile, $from) =~ /WARNING: +(.*Raft log.*)/g;
-is(scalar @warnings, 3, 'the server log has three warnings about room') or diag(join "\n", @warnings);
+is(scalar @warnings, 3, 'the server log has three warnings about room')
+  or diag(join "\n", @warnings);
 like($warnings[0] // '', qr/dropping entries .* which a member lacks/, 'for the absent member');
 like($warnings[1] // '', qr/Raft log is 7\d% full/,                    'at 75 percent');
 like($warnings[2] // '', qr/Raft log is 9\d% full/,                    'and at 90');

@@ -79,8 +79,8 @@ is($client->value('SELECT bool_and(equal IS true) FROM raft_verify(indexes => tr
 run_on($changed, q{UPDATE prices SET price = 1.21 WHERE item = 'apples'});
 is( verify('NOT equal', $_),
 	"public.prices $changed f",
-	"a row that was changed by hand is found by $_")
-  foreach $changed, $ENV{RAFT_LONG} ? ($leader, $third) : ();
+	"a row that was changed by hand is found by $_"
+) foreach $changed, $ENV{RAFT_LONG} ? ($leader, $third) : ();
 run_on($changed, q{DELETE FROM commands WHERE index = (SELECT min(index) FROM commands)});
 is( verify('NOT equal'),
 	"public.commands $changed f\npublic.prices $changed f",
@@ -112,8 +112,10 @@ my $earlier = begin_verify();
 run_on($changed, 'SELECT raft_repair()');
 my $later = begin_verify();
 $applier->clear('applier_iteration');
-is_deeply($later->answer->{rows},
-	[ [undef] ], 'one call repairs the node, which can be compared at once');
+is_deeply(
+	$later->answer->{rows},
+	[ [undef] ],
+	'one call repairs the node, which can be compared at once');
 is( $earlier->answer->{rows}[0][0],
 	"$changed could not read the state of this node at the requested entry",
 	'a comparison whose entry the snapshot has passed says so');
@@ -156,7 +158,8 @@ ok($load->wait_progress(20) && $cluster->wait_applied($last, $third),
 	'the applier continues without it');
 $stop->clear('paused');
 is( join(' ', @{ $client->answer->{rows}[0] }),
-	"$third could not see the state of this node at index " . $cluster->value($leader, $last_verify),
+	"$third could not see the state of this node at index "
+	  . $cluster->value($leader, $last_verify),
 	'and what it sees then is not taken for the right state');
 
 # --- members that do not answer ---

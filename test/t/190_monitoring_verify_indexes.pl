@@ -103,7 +103,7 @@ sub at_gate
 my $gate = close_gate($follower);
 begin_check('3s');
 at_gate($follower, '0s');
-ok($cluster->define('ALTER TABLE shop.slow ADD note text'),
+ok( $cluster->define('ALTER TABLE shop.slow ADD note text'),
 	'the applier alters a table whose index is being checked');
 at_gate($follower, '3s');
 $gate->close;

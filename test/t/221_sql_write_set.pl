@@ -520,7 +520,9 @@ differs(
 sub duplicates
 {
 	my ($changes, @statements) = @_;
-	my $errors = sql('two', 'BEGIN', @statements, "SELECT test_apply('\\x$changes')",
+	my $errors = sql(
+		'two', 'BEGIN', @statements,
+		"SELECT test_apply('\\x$changes')",
 		q{SELECT coalesce(min(error), '') FROM raft.maintenance});
 
 	sql('two', 'ROLLBACK');
@@ -547,8 +549,9 @@ differs(
 	'ALTER TABLE t DROP CONSTRAINT t_pkey',
 	'DELETE FROM t WHERE id = 2');
 differs('the table is missing', qr/table with OID \d+ does not exist/, $update, 'DROP TABLE t');
-is(failure_to_apply($update, 'ALTER TABLE t RENAME TO other', 'ALTER TABLE other SET SCHEMA test'),
-	'  ', 'its name and its schema do not matter');
+is( failure_to_apply($update, 'ALTER TABLE t RENAME TO other', 'ALTER TABLE other SET SCHEMA test'),
+	'  ',
+	'its name and its schema do not matter');
 
 my $other = RaftClient->connect($node, dbname => 'two');
 $other->query('BEGIN');
@@ -698,8 +701,10 @@ same(
 define('DROP TABLE heap', 'CREATE TABLE heap (n int, gone int)', 'CREATE INDEX ON heap (n)');
 repeat('INSERT INTO heap VALUES (1, 1), (1, 1)');
 define('ALTER TABLE heap DROP gone');
-same('equal rows stay if an update only clears a dropped column',
-	'UPDATE heap SET n = n', 'INSERT INTO heap VALUES (2)');
+same(
+	'equal rows stay if an update only clears a dropped column',
+	'UPDATE heap SET n = n',
+	'INSERT INTO heap VALUES (2)');
 
 define('DROP TABLE heap', 'CREATE TABLE heap (id int PRIMARY KEY, n int, wide text)');
 repeat("INSERT INTO heap SELECT i, i, '$filler' FROM generate_series(1, $count) i");
@@ -709,9 +714,7 @@ is(failure('two', q{SELECT test.bt_index_parent_check('heap_pkey', true, true)})
 	'  ', 'after large updates an index is intact, and has all rows');
 like(failure('two', 'INSERT INTO heap VALUES (4000)'), qr/^23505/, 'and refuses their keys');
 like(
-	duplicates(
-		changes_of('UPDATE heap SET n = 1 WHERE id = 2'),
-		'CREATE UNIQUE INDEX ON heap (n)'),
+	duplicates(changes_of('UPDATE heap SET n = 1 WHERE id = 2'), 'CREATE UNIQUE INDEX ON heap (n)'),
 	qr/duplicate key/,
 	'an update is checked against a unique index whose column it changes');
 define('DROP TABLE heap');

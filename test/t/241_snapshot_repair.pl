@@ -107,8 +107,7 @@ is( sql($other,
 run_on($leader, q{ALTER SEQUENCE "Shop".customers_id_seq INCREMENT 10 RESTART 1000});
 repair('a sequence that has been set');
 is(sql($other, q{SELECT last_value || ' ' || is_called FROM "Shop".customers_id_seq}),
-	'1000 false',
-	'gives the same values next, although none has been taken from it');
+	'1000 false', 'gives the same values next, although none has been taken from it');
 
 # --- tables that are missing, or other ones ---
 
@@ -122,7 +121,8 @@ is(contents($other), contents($leader), 'and are the same');
 
 # --- values that name objects ---
 
-$cluster->define(q{CREATE TABLE naming AS SELECT 'clerk'::regrole AS who, 'events'::regclass AS what});
+$cluster->define(
+	q{CREATE TABLE naming AS SELECT 'clerk'::regrole AS who, 'events'::regclass AS what});
 ok($cluster->add_table('naming'), 'a table with OIDs of roles and relations is named');
 repair('such a table is copied');
 is(sql($other, 'SELECT naming FROM naming'), '(clerk,events)', 'its values name the same objects');

@@ -19,8 +19,8 @@ my $rows    = $ENV{RAFT_LONG} ? 10_000 : 1500;
 my $cluster = RaftCluster->new(
 	nodes          => [qw(a b)],
 	reuse_sessions => 1,
-	settings       =>
-	  { 'raft_pg.max_apply_delay' => '500ms', 'raft_pg.snapshot_timeout' => '20s' });
+	settings       => { 'raft_pg.max_apply_delay' => '500ms', 'raft_pg.snapshot_timeout' => '20s' }
+);
 my $disk = RaftDisk->new($cluster);
 $disk->start_servers;
 $cluster->create_state;
@@ -62,7 +62,8 @@ sub repaired
 }
 
 $cluster->propose($leader, "$_ " . 'x' x 1000) foreach 1 .. 3;
-$cluster->locally($leader,
+$cluster->locally(
+	$leader,
 	qq{INSERT INTO commands SELECT -i, convert_to(repeat(md5(i::text), 30), 'UTF8')
 	FROM generate_series(1, $rows) i});
 
@@ -159,8 +160,12 @@ $stop->set('snapshot_copied', 'wait');
 $client = start_repair();
 $stop->wait_reached('snapshot_copied');
 $reader->send_query('DELETE FROM commands');
-$cluster->wait_until('the reader to wait',
-	sub { sql($other, q{SELECT count(*) FROM pg_locks WHERE NOT granted AND mode = 'RowExclusiveLock'}) });
+$cluster->wait_until(
+	'the reader to wait',
+	sub {
+		sql($other,
+			q{SELECT count(*) FROM pg_locks WHERE NOT granted AND mode = 'RowExclusiveLock'});
+	});
 $stop->clear('snapshot_copied');
 is($client->answer->{error}, undef, 'a reader that waits to write does not make the snapshot fail');
 $reader->close;

@@ -58,9 +58,9 @@ my $trap = qq{
 $cluster->define(
 	"$tables; SET ROLE owner; $trap; INSERT INTO indexed VALUES (1);
 	CREATE INDEX ON indexed ((id + trap(1)))");
-is(repair()->{M},              undef, 'a table whose owner has functions is copied');
+is(repair()->{M}, undef, 'a table whose owner has functions is copied');
 $cluster->wait_until('the index',
 	sub { sql($other, 'SELECT bool_and(indisvalid) FROM pg_index') eq 't' });
-is(sql($other, $is_superuser), 'f',   'and an index built without our privileges');
+is(sql($other, $is_superuser), 'f', 'and an index built without our privileges');
 
 done_testing();

@@ -55,8 +55,7 @@ sub same
 sql($follower, 'SELECT raft_repair()');
 same($follower, 'a repair brings back no revoked privilege, and keeps who has granted what');
 
-my $spoil =
-  'GRANT EXECUTE ON FUNCTION raft_stop, pg_ls_logdir TO eve;
+my $spoil = 'GRANT EXECUTE ON FUNCTION raft_stop, pg_ls_logdir TO eve;
 	REVOKE EXECUTE ON FUNCTION pg_sleep FROM PUBLIC; ALTER SCHEMA public OWNER TO eve; GRANT ALL ON SCHEMA public TO PUBLIC;
 	ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO eve;'
   . join '',
@@ -67,7 +66,8 @@ sql($follower, 'SELECT raft_repair()');
 same($follower, 'it removes what only this node had granted');
 
 sql('c', $spoil);
-sql('c', "SELECT raft_start('c', join_to => '" . $cluster->conninfo($leader) . "', overwrite => true)");
+sql('c',
+	"SELECT raft_start('c', join_to => '" . $cluster->conninfo($leader) . "', overwrite => true)");
 $cluster->set_names(qw(a b c));
 $cluster->catch_up;
 same('c', 'and so does joining');

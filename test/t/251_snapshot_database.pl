@@ -117,7 +117,7 @@ sub same
 	$cluster->wait_until('the indexes to be built',
 		sub { $cluster->observe($name, 'SELECT 1 FROM pg_index HAVING bool_and(indisvalid)') });
 	is(RaftCatalogs::difference($cluster, $leader, $name), '', "$what: the catalogs are equal");
-	is(RaftDump::difference($cluster, $leader, $name), '', "$what: pg_dump shows the same");
+	is(RaftDump::difference($cluster, $leader, $name),     '', "$what: pg_dump shows the same");
 	is(sql($name, $hidden), sql($leader, $hidden), "$what: so do the rows that it leaves out");
 	return;
 }
@@ -135,7 +135,8 @@ same('c', 'a node joins');
 
 # --- a database with other objects ---
 
-$cluster->secretly($follower, q{
+$cluster->secretly(
+	$follower, q{
 	ALTER EXTENSION shelf UPDATE; CREATE EXTENSION citext; DROP EXTENSION postgres_fdw CASCADE;
 	CREATE SCHEMA extra; CREATE TABLE extra.item AS SELECT 'old'::citext AS word; CREATE INDEX ON extra.item (word);
 	CREATE VIEW extra.shown AS SELECT word FROM extra.item WHERE word = 'OLD';

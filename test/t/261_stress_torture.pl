@@ -270,7 +270,8 @@ sub check_round
 	my ($load, $counters, $maintainer) = @_;
 
 	$cluster->set_names(@members);
-	return ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
+	return
+		 ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
 	  && is($counters->check, '', 'transaction ids and sequences have only advanced')
 	  && do
 	{
@@ -280,7 +281,7 @@ sub check_round
 		ok($cluster->wait_same_state, 'the members hold the same');
 	  }
 	  && RaftLoad::check($cluster, \%history)
-	  && is($cluster->differences(find_leader()), '', 'so do they by their checksums')
+	  && is($cluster->differences(find_leader()),         '', 'so do they by their checksums')
 	  && is(RaftIndexes::damage($cluster, catalogs => 1), '', 'every valid index has every row');
 }
 

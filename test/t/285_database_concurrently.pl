@@ -130,7 +130,8 @@ is(code_of($session->answer), '',        '... until it is complete');
 is(indexes('t'),              't_a_idx', '... and valid');
 is( everywhere(
 		"SET LOCAL enable_seqscan = off; SELECT count(*) FROM t WHERE a > 0 AND b IN ('x', 'y')"),
-	101, '... with all rows');
+	101,
+	'... with all rows');
 
 $blocker = blocker('TABLE t');
 ($session, $pid) = begin_waiting('DROP INDEX CONCURRENTLY t_a_idx');
@@ -269,20 +270,24 @@ is(is_complete('large_hash'), 1, '... with all rows');
 run('CREATE FUNCTION shifted(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$BEGIN RETURN i; END$$',
 	'CREATE INDEX large_shifted ON large (shifted(id))');
 my $shift = 0;
-foreach my $statement ('REINDEX INDEX large_shifted',
-	'REINDEX TABLE CONCURRENTLY large', 'VACUUM FULL large')
+foreach my $statement (
+	'REINDEX INDEX large_shifted',
+	'REINDEX TABLE CONCURRENTLY large',
+	'VACUUM FULL large')
 {
 	$shift++;
 	is( run("CREATE OR REPLACE FUNCTION shifted(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql
 			 AS 'BEGIN RETURN i + $shift; END'", $statement),
-		'', "$statement after the function of an index was replaced");
+		'',
+		"$statement after the function of an index was replaced");
 	$cluster->catch_up;
 	$cluster->becomes(
 		[ $cluster->names ],
 		q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'large_shifted'::regclass},
 		't', '... leaves it valid');
-	is(everywhere('SET LOCAL enable_seqscan = off; SELECT id FROM large WHERE shifted(id) = 10'),
-		10 - $shift, '... and every node finds the right row through it');
+	is( everywhere('SET LOCAL enable_seqscan = off; SELECT id FROM large WHERE shifted(id) = 10'),
+		10 - $shift,
+		'... and every node finds the right row through it');
 }
 run('CREATE TEXT SEARCH CONFIGURATION words (COPY = simple)',
 	q{CREATE TABLE story AS SELECT 'cats' AS line},
@@ -292,9 +297,10 @@ run('CREATE TEXT SEARCH CONFIGURATION words (COPY = simple)',
 is( everywhere(
 		q{SET LOCAL enable_seqscan = off;
 		  SELECT count(*) FROM story WHERE to_tsvector('words', line) @@ 'cat'}),
-	1, 'likewise after a text search configuration was altered');
+	1,
+	'likewise after a text search configuration was altered');
 is(code_of($other->query('REINDEX INDEX large_shifted')), '', 'a follower can rebuild its own');
-is(RaftCatalogs::difference($cluster), '', 'the catalogs are still the same');
+is(RaftCatalogs::difference($cluster),                    '', 'the catalogs are still the same');
 
 # --- a cancel, a failover and a crash halfway ---
 

@@ -313,7 +313,8 @@ foreach my $n (0 .. 5)
 {
 	run(map({ "CREATE TABLE $_$n PARTITION OF $_ FOR VALUES WITH (MODULUS 6, REMAINDER $n)" }
 			qw(hashed numbered)),
-		"CREATE TABLE dated$n PARTITION OF dated FOR VALUES FROM ('mark1', $n) TO ('mark1', $n + 1)");
+		"CREATE TABLE dated$n PARTITION OF dated FOR VALUES FROM ('mark1', $n) TO ('mark1', $n + 1)"
+	);
 }
 my @marks = map { "'mark$_'::regclass" } 1 .. 6;
 foreach my $table (qw(ranged hashed numbered))
@@ -341,7 +342,8 @@ like(
 # For a new leader, at the end.
 run('CREATE TABLE keyed (k regclass PRIMARY KEY, n int) PARTITION BY HASH (k)',
 	'CREATE TABLE linked (k regclass REFERENCES keyed)',
-	map({ "CREATE TABLE keyed$_ PARTITION OF keyed FOR VALUES WITH (MODULUS 2, REMAINDER $_)" } 0, 1),
+	map({ "CREATE TABLE keyed$_ PARTITION OF keyed FOR VALUES WITH (MODULUS 2, REMAINDER $_)" } 0,
+		1),
 	'ALTER TABLE hashed ADD UNIQUE (k)',
 	map({ "CREATE UNIQUE INDEX ON numbered$_ (k)" } 0 .. 5),
 	'INSERT INTO keyed TABLE marks');
@@ -411,8 +413,9 @@ $cluster->wait_until('the new leader takes writes',
 	sub { run('SHOW transaction_read_only') eq 'off' });
 foreach my $table (qw(keyed hashed numbered))
 {
-	is(join(' ', map { error_of("INSERT INTO $table (k) VALUES ($_)") } @marks),
-		join(' ', ('23505') x @marks), "a new leader finds each duplicate in $table");
+	is( join(' ', map { error_of("INSERT INTO $table (k) VALUES ($_)") } @marks),
+		join(' ', ('23505') x @marks),
+		"a new leader finds each duplicate in $table");
 }
 run('INSERT INTO linked TABLE marks');
 is(error_of('DELETE FROM keyed'), '23503', 'and the rows that a foreign key needs');

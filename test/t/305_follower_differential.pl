@@ -141,7 +141,7 @@ if ($ENV{RAFT_LONG})
 	my $long   = Shrink::replay(
 		$servers,
 		[   map {
-				(   'BEGIN', "CREATE TABLE t2$_ (c int)",
+				(   'BEGIN',     "CREATE TABLE t2$_ (c int)",
 					$needed[$_], 'SET DateStyle = German', 'COMMIT')
 			} 0,
 			1 ]);
@@ -168,7 +168,8 @@ for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 	# A seed's script depends on the server's version, so the last one makes up for missing events.
 	$options{events} = [ map { "$_ 1" } grep { !$Trial::counts{$_} } @events ]
 	  if ($n + 1) * $per_seed >= $count;
-	passes(scalar Trial::try($servers, sub { Grammar::random_script($_[0], %options) }),
+	passes(
+		scalar Trial::try($servers, sub { Grammar::random_script($_[0], %options) }),
 		$ENV{RAFT_LONG}
 		? "seed $seed does the same on the group"
 		: 'a random script does the same on the group');

@@ -161,8 +161,9 @@ $stranger->value($_)
   'CREATE FUNCTION apart.to_char() RETURNS bigint RETURN (SELECT count(*) FROM apart.locked)',
   'BEGIN; LOCK apart.locked';
 reconnect;
-is(run("BEGIN; SET LOCAL lock_timeout = '1s'; INSERT INTO visit VALUES (3, $midnight)", 'COMMIT'),
-	'', 'a writer does not wait for the tables of an unrelated function with the same name');
+is( run("BEGIN; SET LOCAL lock_timeout = '1s'; INSERT INTO visit VALUES (3, $midnight)", 'COMMIT'),
+	'',
+	'a writer does not wait for the tables of an unrelated function with the same name');
 $stranger->query('ROLLBACK; DROP SCHEMA apart CASCADE');
 $stranger->close;
 
@@ -317,8 +318,9 @@ is($cluster->client($other)->query('SELECT raft_repair()')->{error}{M},
 must('DROP TABLE measure');
 
 must(
-	function('picky()',
-		q{1 / (current_setting('port') = '} . $cluster->node($leader)->port . q{')::int}),
+	function(
+		'picky()', q{1 / (current_setting('port') = '} . $cluster->node($leader)->port . q{')::int}
+	),
 	'CREATE UNLOGGED TABLE scratch (t text); CREATE INDEX ON scratch ((t || picky()))',
 	'CREATE INDEX ON scratch USING hash (t) WHERE t = picky()',
 	'REINDEX TABLE scratch');

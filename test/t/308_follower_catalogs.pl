@@ -338,7 +338,9 @@ lead('DROP TABLE measured');
 is(follow($statistics), '{}0', 'and all go with the table');
 
 lead('CREATE TYPE inmost AS (n int)', 'CREATE DOMAIN circular AS inmost');
-lead('ALTER TYPE inmost ALTER ATTRIBUTE n TYPE text; ALTER DOMAIN circular SET DEFAULT NULL::circular');
+lead(
+	'ALTER TYPE inmost ALTER ATTRIBUTE n TYPE text; ALTER DOMAIN circular SET DEFAULT NULL::circular'
+);
 same('the search for values of a changed type ends, although a domain depends on itself');
 
 # --- defaults that are stored once, for the rows of one file ---

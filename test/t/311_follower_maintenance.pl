@@ -135,7 +135,8 @@ lead(
 	  CREATE TABLE shelf PARTITION OF stock DEFAULT WITH (fillfactor = 50);
 	  INSERT INTO stock SELECT i, 'n' || i, 0 FROM generate_series(1, 1000) i;
 	  CREATE INDEX shelf_name ON shelf (name)});
-foreach my $statement ('REINDEX TABLE stock', 'REINDEX INDEX CONCURRENTLY shelf_pkey', 'VACUUM FULL shelf')
+foreach my $statement ('REINDEX TABLE stock', 'REINDEX INDEX CONCURRENTLY shelf_pkey',
+	'VACUUM FULL shelf')
 {
 	my $file = file_of('shelf_pkey');
 
@@ -157,8 +158,7 @@ like($holder->value('EXPLAIN (FORMAT json) SELECT n FROM stock WHERE id = -2'),
 is( $cluster->value($leader, "$findings AND node = '$follower'"),
 	"$follower pending reindex public.shelf_pkey",
 	'raft_check() shows a rebuild that is under way');
-$writer->value(
-	'SET raft_pg.local_writes = on; BEGIN; UPDATE stock SET id = -500 WHERE id = 500');
+$writer->value('SET raft_pg.local_writes = on; BEGIN; UPDATE stock SET id = -500 WHERE id = 500');
 $points->clear('rebuild_filled');
 await_value($follower, q{SELECT true FROM pg_locks WHERE locktype = 'virtualxid' AND NOT granted});
 lead('UPDATE stock SET id = -4 WHERE id = 4');
@@ -166,7 +166,9 @@ is($holder->value('SELECT count(*) FROM stock WHERE id = -4'),
 	1, 'the applier continues while a rebuild waits for a long transaction');
 $writer->value('COMMIT');
 $points->wait_reached('rebuild_locking');
-lead('UPDATE stock SET id = -900 WHERE id = 900', 'INSERT INTO stock SELECT generate_series(1001, 1500)');
+lead(
+	'UPDATE stock SET id = -900 WHERE id = 900',
+	'INSERT INTO stock SELECT generate_series(1001, 1500)');
 $points->clear('rebuild_locking');
 await_tasks;
 is(faults_of('shelf_pkey'), '', 'a rebuilt index has the rows that were written at each step');
@@ -194,9 +196,11 @@ $writer = $cluster->client($follower);
 $writer->value('BEGIN; SELECT pg_current_xact_id()');
 lead('REINDEX INDEX shelf_pkey');
 await_value($follower,
-	'SELECT NOT EXISTS (TABLE raft.maintenance) OR EXISTS (SELECT FROM pg_locks WHERE NOT granted)');
+	'SELECT NOT EXISTS (TABLE raft.maintenance) OR EXISTS (SELECT FROM pg_locks WHERE NOT granted)'
+);
 like($holder->value('EXPLAIN (FORMAT json) SELECT n FROM stock WHERE id = -2'),
-	qr/shelf_pkey/, 'a long writer of another table does not keep new queries from a reindexed index');
+	qr/shelf_pkey/,
+	'a long writer of another table does not keep new queries from a reindexed index');
 $writer->close;
 await_tasks;
 
@@ -212,8 +216,9 @@ $cluster->crash($follower);
 $points->clear('rebuild_filled');
 $cluster->start_again($follower);
 $holder = $cluster->client($follower);
-$cluster->becomes([$follower], "SELECT pg_relation_filenode('shelf_name') <> $file",
-	't', 'a crash does not lose a request to rebuild an index');
+$cluster->becomes(
+	[$follower], "SELECT pg_relation_filenode('shelf_name') <> $file",
+	't',         'a crash does not lose a request to rebuild an index');
 
 foreach my $target ('INDEX stock_pkey', 'TABLE shelf', 'SCHEMA public', 'DATABASE postgres')
 {
@@ -233,14 +238,17 @@ is(errors_on($follower, 'RESET ROLE', "REINDEX TABLE CONCURRENTLY $_"),
 
 # --- VACUUM ---
 
-lead(
-	q{CREATE TABLE job WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 1000) AS id},
+lead(q{CREATE TABLE job WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 1000) AS id},
 	'VACUUM FREEZE job');
-$cluster->becomes([$follower],
-		q{SELECT age(relfrozenxid) < (SELECT min(age(xmin)) FROM job) FROM pg_class WHERE relname = 'job'},
-	't', 'a follower repeats VACUUM FREEZE');
+$cluster->becomes(
+	[$follower],
+	q{SELECT age(relfrozenxid) < (SELECT min(age(xmin)) FROM job) FROM pg_class WHERE relname = 'job'},
+	't',
+	'a follower repeats VACUUM FREEZE');
 lead('DELETE FROM job', 'VACUUM');
-$cluster->becomes([ $follower, $other ], q{SELECT pg_relation_size('job')},
+$cluster->becomes(
+	[ $follower, $other ],
+	q{SELECT pg_relation_size('job')},
 	0, 'followers repeat VACUUM for a table without autovacuum');
 
 # --- a damaged index ---
@@ -281,11 +289,13 @@ SKIP:
 	$cluster->define("UPDATE pg_collation SET $locale = 'en-u-kn' WHERE collname = 'words'");
 	foreach my $name ($follower, $other, $leader)
 	{
-		$cluster->locally($name, q{UPDATE pg_collation SET collversion = '0' WHERE collname = 'words'});
+		$cluster->locally($name,
+			q{UPDATE pg_collation SET collversion = '0' WHERE collname = 'words'});
 		$cluster->node($name)->restart;
 	}
 	$cluster->make_leader($leader);
-	cmp_ok($cluster->value($other, $found), '<', 200, 'a changed collation makes an index miss rows');
+	cmp_ok($cluster->value($other, $found),
+		'<', 200, 'a changed collation makes an index miss rows');
 
 	$file = file_of('word_pkey');
 	lead(q{DELETE FROM word WHERE name || '' = 'a9'});
@@ -295,16 +305,22 @@ SKIP:
 	errors_on($follower, 'REINDEX TABLE CONCURRENTLY account');
 	lead(q{INSERT INTO account VALUES ('a9', 'second')});
 	is($cluster->value($leader, $reporters),
-		$follower, 'a follower with a sound index stores a duplicate, and raft_check() names its key');
+		$follower,
+		'a follower with a sound index stores a duplicate, and raft_check() names its key');
 	lead(q{UPDATE account SET note = 'first' WHERE name || note = 'a9former'});
-	is($cluster->differences($leader), '', 'all nodes update the same one of two rows with one key');
+	is($cluster->differences($leader), '',
+		'all nodes update the same one of two rows with one key');
 	is($cluster->value($_, 'SELECT repairs + apply_retries FROM pg_stat_raft'),
 		0, "corrupt indexes do not stop the applier of $_")
 	  foreach $follower, $other;
 
 	await_tasks;
-	is(errors_on($other, 'RESET ROLE', 'SELECT raft_repair()'), '', 'a snapshot copies a duplicate');
-	$cluster->becomes([$leader], $reporters, "$follower $other", 'a duplicate stays reported after a snapshot');
+	is(errors_on($other, 'RESET ROLE', 'SELECT raft_repair()'), '',
+		'a snapshot copies a duplicate');
+	$cluster->becomes(
+		[$leader], $reporters,
+		"$follower $other",
+		'a duplicate stays reported after a snapshot');
 
 	my $former = $leader;
 	$cluster->crash($former);
@@ -315,12 +331,16 @@ SKIP:
 		qr/^23505/, 'an index with a duplicate rejects further ones');
 	$cluster->start_again($former);
 	$cluster->catch_up;
-	is((RaftManual::perform($cluster, 'Delete a duplicate'))[-1], '', 'all nodes delete the same duplicate');
-	is($cluster->value($leader, 'TABLE payment'), 'a9', 'deleting a duplicate keeps the rows that refer to its key');
+	is((RaftManual::perform($cluster, 'Delete a duplicate'))[-1],
+		'', 'all nodes delete the same duplicate');
+	is($cluster->value($leader, 'TABLE payment'),
+		'a9', 'deleting a duplicate keeps the rows that refer to its key');
 
 	RaftManual::perform($cluster, 'Upgrade the C library or ICU');
-	$cluster->becomes([$leader], $findings, '', "the manual's steps mend indexes and versions on all nodes");
-	is($cluster->value($_, $found =~ s/account/word/gr =~ s/note/name/r), 199, "the index of $_ finds all rows again")
+	$cluster->becomes([$leader], $findings, '',
+		"the manual's steps mend indexes and versions on all nodes");
+	is($cluster->value($_, $found =~ s/account/word/gr =~ s/note/name/r),
+		199, "the index of $_ finds all rows again")
 	  foreach $cluster->names;
 }
 

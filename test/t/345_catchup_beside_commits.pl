@@ -26,7 +26,8 @@ sub begin
 }
 
 $cluster->node($old)
-  ->safe_psql('postgres', q{CREATE SCHEMA app; CREATE TABLE app.item (id int PRIMARY KEY); CREATE SEQUENCE app.n});
+  ->safe_psql('postgres',
+	q{CREATE SCHEMA app; CREATE TABLE app.item (id int PRIMARY KEY); CREATE SEQUENCE app.n});
 
 # --- a leader is repaired ---
 

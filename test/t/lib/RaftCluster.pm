@@ -27,10 +27,10 @@ use warnings;
 
 use Fcntl ();
 use FindBin;
-use IPC::Run ();
-use JSON::XS ();
+use IPC::Run   ();
+use JSON::XS   ();
 use List::Util ();
-use POSIX    ();
+use POSIX      ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use RaftClient;
@@ -64,12 +64,12 @@ sub new
 {
 	my ($class, %options) = @_;
 	my $self = bless {
-		names         => $options{nodes} // [qw(a b c)],
-		hosts         => $options{hosts} // {},
-		observers     => $options{no_observers} ? undef : {},
-		reuses        => $options{reuse_sessions},
-		nodes         => {},
-		paused        => {} }, $class;
+		names     => $options{nodes} // [qw(a b c)],
+		hosts     => $options{hosts} // {},
+		observers => $options{no_observers} ? undef : {},
+		reuses    => $options{reuse_sessions},
+		nodes     => {},
+		paused    => {} }, $class;
 	my %settings = (
 		'shared_preload_libraries'   => 'raft_pg',
 		'fsync'                      => 'on',

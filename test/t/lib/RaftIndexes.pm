@@ -105,8 +105,9 @@ sub client
 {
 	my ($self, $me, $file, @names) = @_;
 	my ($connection, $turn, $parent) = (undef, 0, getppid);
-	my @commands = ('REINDEX TABLE', 'REINDEX TABLE CONCURRENTLY', 'VACUUM', 'VACUUM FREEZE ANALYZE');
-	my @tables   = qw(writes writes slow_first slow_second);
+	my @commands =
+	  ('REINDEX TABLE', 'REINDEX TABLE CONCURRENTLY', 'VACUUM', 'VACUUM FREEZE ANALYZE');
+	my @tables = qw(writes writes slow_first slow_second);
 
 	while (!-e $self->{stop} && getppid == $parent)
 	{
@@ -148,7 +149,8 @@ my $define_check = q{BEGIN READ WRITE; SET LOCAL session_replication_role = repl
 sub damage
 {
 	my ($cluster, %options) = @_;
-	my $which = $options{catalogs} ? 'true' : q{c.oid >= 16384 AND relnamespace <> 'raft'::regnamespace};
+	my $which =
+	  $options{catalogs} ? 'true' : q{c.oid >= 16384 AND relnamespace <> 'raft'::regnamespace};
 	my @lines;
 
 	foreach my $name ($cluster->names)

@@ -21,7 +21,12 @@ int			raft_ring_size_kb = 4096;
 int			raft_inbox_size_kb = 1024;
 int			raft_max_log_size_mb = 16 * 1024;
 int			raft_heartbeat_interval_ms = 100;
-int			raft_election_timeout_ms = 600;
+
+/*
+ * One second of silence must end no session.  If packets are lost for that long, TCP's exponential
+ * back-off delays the next message until up to 1.7 s after the last one.
+ */
+int			raft_election_timeout_ms = 2000;
 int			raft_disk_timeout_ms = 2000;
 int			raft_drain_timeout_ms = 5000;
 int			raft_priority = 100;
@@ -352,9 +357,9 @@ define_reloadable_settings(void)
 
 	DefineCustomIntVariable("raft_pg.election_timeout",
 							"Sets the minimum time without a leader before an election starts.",
-							"Each wait is one to three times this, at random. The value counts as "
+							"A short random delay is added to each wait. The value counts as "
 							"at least three heartbeat intervals.",
-							&raft_election_timeout_ms, 600, 20, 600 * 1000,
+							&raft_election_timeout_ms, 2000, 20, 600 * 1000,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.disk_timeout",

@@ -133,11 +133,41 @@ health_commits_what_it_takes(Sim *sim)
 	sim_check(sim, raft_core_quorum_room(leader->core, true) < 400, "the logs are not full");
 }
 
+/* With the server's default timing, a second of silence changes nothing, and three are enough. */
+static void
+health_outlasts_short_silence(Sim *sim)
+{
+	RaftNodeId	leader;
+	RaftTerm	term;
+
+	cluster_prepare(sim, 3);
+	sim->settings.core.heartbeat_interval = 100 * MS;
+	sim->settings.core.election_timeout = 2000 * MS;
+	cluster_boot(sim);
+	cluster_sleep(sim, 7000 * MS);
+	leader = cluster_one_leader(sim);
+	term = cluster_term(sim, leader);
+
+	cluster_disconnect(sim, leader);
+	cluster_sleep(sim, 1000 * MS);
+	sim_check(sim, sim->nodes[leader].status.has_quorum, "the leadership expires within a second");
+	cluster_connect(sim, leader);
+	cluster_one(sim, cluster_number(1), 3, true);
+	sim_check(sim, cluster_term(sim, leader) == term, "a second of silence causes an election");
+
+	cluster_disconnect(sim, leader);
+	cluster_sleep(sim, 3000 * MS);
+	sim_check(sim, sim->nodes[cluster_nth(sim, leader, 1)].status.role == RAFT_LEADER ||
+			  sim->nodes[cluster_nth(sim, leader, 2)].status.role == RAFT_LEADER,
+			  "a silent leader is not replaced within three seconds");
+}
+
 const SimTest lesson_health_tests[] = {
 	{"health_decides_failover", "lesson", 0, 0, health_decides_failover},
 	{"health_returns_the_lead", "lesson", 0, 0, health_returns_the_lead},
 	{"health_follows_availability", "lesson", 0, 0, health_follows_availability},
 	{"health_elects_the_available", "lesson", 0, 0, health_elects_the_available},
 	{"health_commits_what_it_takes", "lesson", 0, 0, health_commits_what_it_takes},
+	{"health_outlasts_short_silence", "lesson", 0, 0, health_outlasts_short_silence},
 	{0}
 };

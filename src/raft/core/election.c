@@ -15,8 +15,22 @@
 #define MAX_EARLY_RETRIES		3
 
 /*
- * Draws a new timeout from [1, 3) times the election timeout.  With a narrow range,
- * several nodes would time out together again and again, and split the votes each time.
+ * Returns the range of the random delay that is added to the election timeout.
+ *
+ * If the range is not much longer than an election, nodes time out together again and again, and
+ * split the votes each time.  But all of it prolongs a failover, and a timeout that is long enough
+ * to outlast a pause of the network does not make elections any slower.
+ */
+static RaftTime
+random_range(const RaftCore *core)
+{
+	RaftTime	timeout = core->settings.election_timeout;
+
+	return raft_min(2 * timeout, raft_max(6 * core->settings.heartbeat_interval, timeout / 4));
+}
+
+/*
+ * Restarts the election timer, with a new random delay.
  *
  * Only a message of the current leader, granting a vote, and starting an election restart
  * the timer.  If anything else did, a node that cannot win could hold up those that can.
@@ -28,7 +42,7 @@ election_reset_timer(RaftCore *core)
 {
 	RaftTime	timeout = core->settings.election_timeout;
 
-	core->election_deadline = core->now + timeout + raft_random(core, 2 * timeout);
+	core->election_deadline = core->now + timeout + raft_random(core, random_range(core));
 }
 
 /*
@@ -53,7 +67,7 @@ election_shorten_timer(RaftCore *core)
 void
 election_defer(RaftCore *core, bool defer)
 {
-	core->defer_until = defer ? core->now + 3 * core->settings.election_timeout : 0;
+	core->defer_until = defer ? core->now + core->settings.election_timeout + random_range(core) : 0;
 }
 
 /* Returns the time before which this node does not campaign unless it is asked to. */
@@ -284,7 +298,7 @@ retry_early(RaftCore *core)
 	core->campaign_refused = true;
 	core->early_retries++;
 	soon = core->now + core->settings.heartbeat_interval +
-		raft_random(core, core->settings.election_timeout / 2 + 1);
+		raft_random(core, random_range(core) / 4 + 1);
 	core->election_deadline = raft_min(core->election_deadline, soon);
 }
 

@@ -324,7 +324,7 @@ typedef struct RaftMessage
 typedef struct RaftSettings
 {
 	RaftTime	heartbeat_interval; /* leader: sends something to each peer at least this often */
-	RaftTime	election_timeout;	/* timeouts are drawn from [1, 3) times this */
+	RaftTime	election_timeout;	/* a follower waits this long, plus a random delay */
 	RaftTime	commit_notice;	/* leader: tells an idle peer of a commit after this time */
 	uint32_t	max_batch_bytes;	/* limit for a message's encoded entries, if more than one */
 	uint32_t	max_inflight;	/* unanswered appends per peer, 1..RAFT_MAX_INFLIGHT */

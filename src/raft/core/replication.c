@@ -491,7 +491,7 @@ replication_wrote(RaftCore *core)
 
 /*
  * Returns when to step down unless a quorum is heard from (check quorum, §6.2 of the
- * dissertation).  The followers wait one to three election timeouts.  If the leader
+ * dissertation).  The followers wait more than one election timeout.  If the leader
  * waited only one, it would give up before they do whenever answers are slow, and a slow
  * network would change leaders again and again.
  */

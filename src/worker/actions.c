@@ -14,6 +14,7 @@
 #include "access/xlog.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
+#include "replication/order/pressure.h"
 #include "util/injection_point.h"
 #include "utils/timestamp.h"
 #include "worker/node.h"
@@ -279,8 +280,15 @@ execute_send(RaftNode *node, const RaftMessage *message)
 {
 	const char *records = NULL;
 	Size		size = 0;
+	RaftMessage with_cost;
 
-	if (message->type == RAFT_MSG_FORWARD)
+	if (message->type == RAFT_MSG_ACCEPTED)
+	{
+		with_cost = *message;
+		with_cost.accepted.cost = raft_pressure_report(node->group);
+		message = &with_cost;
+	}
+	else if (message->type == RAFT_MSG_FORWARD)
 	{
 		encode_forwarded(node, message);
 		raft_node_note_forwarded(node, message);

@@ -267,30 +267,36 @@ lacks_successor(const RaftNode *node)
 	return has_candidates && (voters > 2 || !has_ready);
 }
 
-/*
- * Returns the highest applied index among the peers that could take over if their replay lag is
- * ignored; 0 if there is no such peer.
- */
-static RaftIndex
-best_applied(const RaftNode *node)
+/* Returns true if back pressure may go by this peer: it could take over, but for its replay lag. */
+static bool
+may_set_pace(const RaftNode *node, const RaftPeerStatus *peer)
 {
-	RaftIndex	applied = 0;
+	return node->role == RAFT_LEADER && raft_max_replay_lag_ms != 0 &&
+		raft_member_may_lead(peer->flags) && peer->keeps_up && peer->health != RAFT_STUCK &&
+		node->now < peer->contact + raft_election_timeout();
+}
 
-	for (int i = 0; i < node->status.n_peers && node->role == RAFT_LEADER; i++)
-	{
-		const RaftPeerStatus *peer = &node->status.peers[i];
+void
+raft_node_note_cost(RaftNode *node, const RaftMessage *message)
+{
+	const RaftPeerStatus *peer = raft_group_find_peer(&node->status, message->from);
 
-		if (raft_member_may_lead(peer->flags) && peer->keeps_up && peer->health != RAFT_STUCK &&
-			node->now < peer->contact + raft_election_timeout())
-			applied = Max(applied, peer->applied);
-	}
-	return applied;
+	if (peer != NULL && may_set_pace(node, peer))
+		raft_pressure_receive(node->group, node->now, message->accepted.applied,
+							  message->accepted.cost);
 }
 
 void
 raft_node_watch_replay_lag(RaftNode *node)
 {
-	raft_pressure_observe(node->group, node->now, node->status.commit, best_applied(node));
+	RaftIndex	applied = 0;
+
+	for (int i = 0; i < node->status.n_peers; i++)
+	{
+		if (may_set_pace(node, &node->status.peers[i]))
+			applied = Max(applied, node->status.peers[i].applied);
+	}
+	raft_pressure_observe(node->group, node->now, node->status.commit, applied);
 }
 
 void

@@ -610,6 +610,9 @@ extern void raft_node_watch_repair(RaftNode *node);
  */
 extern void raft_node_watch_replay_lag(RaftNode *node);
 
+/* Passes the nonzero cost in a RAFT_MSG_ACCEPTED on to back pressure, if its sender counts there. */
+extern void raft_node_note_cost(RaftNode *node, const RaftMessage *message);
+
 /* Warns if, according to node->status, no other member could take over. */
 extern void raft_node_watch_successors(RaftNode *node);
 

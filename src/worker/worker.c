@@ -156,6 +156,8 @@ receive_frame(RaftNode *node, const RaftInboxItem *item)
 		raft_node_proposal_room(node, message.entries[0].kind) : raft_node_receive_room(node);
 	if (message.type == RAFT_MSG_APPEND)
 		event.u.receive.unreached = raft_peers_unreached(node->peers);
+	if (message.type == RAFT_MSG_ACCEPTED && message.accepted.cost != 0)
+		raft_node_note_cost(node, &message);
 	event.u.receive.message = &message;
 	raft_node_step(node, &event);
 }

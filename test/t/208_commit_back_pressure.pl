@@ -10,6 +10,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	settings => {
+		max_connections => 60,
 		fsync                      => 'off',
 		'raft_pg.election_timeout' => '2s',
 		'raft_pg.max_replay_lag'   => '500ms' });
@@ -17,7 +18,8 @@ my $leader = $cluster->start;
 my ($slow, $other) = $cluster->others($leader);
 my $client  = $cluster->client($leader);
 my $watcher = $cluster->client($leader);
-my $waiting = q{SELECT pid FROM pg_stat_raft_sessions WHERE waiting_for = 'replay lag'};
+my @writers = map { $cluster->client($leader) } 1 .. 24;
+my $waiting = q{FROM pg_stat_raft_sessions WHERE waiting_for = 'replay lag'};
 
 # A row then takes this node's applier so many seconds.
 sub slow_down
@@ -29,40 +31,73 @@ sub slow_down
 	return;
 }
 
+# Returns a statement that commits so many rows into a table, one at a time.
+sub commits
+{
+	my ($table, $n) = @_;
+
+	return "DO 'BEGIN FOR i IN 1 .. $n LOOP INSERT INTO $table VALUES (i); COMMIT; END LOOP; END'";
+}
+
+sub items { return $cluster->value($_[0], 'SELECT count(*) FROM item'); }
+
+# Lets each writer commit so many items, and returns when most of them are waiting.
 sub begin_writing
 {
-	$client->send_query(
-		"DO 'BEGIN FOR i IN 1 .. $_[0] LOOP INSERT INTO item VALUES (i); COMMIT; PERFORM pg_sleep(0.01); END LOOP; END'"
-	);
+	my ($n) = @_;
+
+	$_->send_query(commits('item', $n)) foreach @writers;
+	$cluster->wait_until('waiting commits', sub { $watcher->value("SELECT count(*) $waiting") > 12 });
 	return;
+}
+
+# Waits for the writers, and returns their distinct SQLSTATEs.
+sub outcomes
+{
+	my %seen = map { ($_->answer->{error}{C} // 'ok') => 1 } @writers;
+
+	return join ' ', sort keys %seen;
 }
 
 $cluster->on_leader(
 	q{CREATE FUNCTION slowly(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
 		AS $$BEGIN PERFORM pg_sleep(current_setting('geqo' || '_seed')::float8); RETURN $1; END$$;
-	CREATE TABLE item (id int); CREATE INDEX ON item (slowly(id))});
+	CREATE TABLE item (id int); CREATE INDEX ON item (slowly(id)); CREATE TABLE note (id int)});
 $cluster->catch_up;
 
 slow_down($slow, 0.2);
-begin_writing(100);
-is($client->answer->{error}{M}, undef, 'commits go on beside one slow follower');
-cmp_ok($cluster->value($slow, 'SELECT count(*) FROM item'), '<', 90, 'and leave it far behind');
+is($client->query(commits('item', 100))->{error}{M}, undef, 'commits go on beside one slow follower');
+cmp_ok(items($slow), '<', 90, 'the leader leaves one slow follower far behind');
 slow_down($slow, 0);
 $cluster->catch_up;
 
-slow_down($_, 0.05) foreach $slow, $other;
-begin_writing(1_000_000);
-my $pid = $cluster->wait_until('a wait', sub { $watcher->value($waiting) });
-ok($pid, 'if both are slow, a commit waits');
-$cluster->wait_until('more rows',
-	sub { $cluster->value($other, 'SELECT count(*) FROM item') > 180 });
-cmp_ok(
-	$watcher->value('SELECT min(replay_lag) FROM pg_stat_raft_replication'),
-	'<', 40, 'and they stay close');
+# --- both followers are slow, and have measured that ---
 
+slow_down($_, 0.1) foreach $slow, $other;
+$client->query(commits('item', 12));
+$cluster->catch_up;
+begin_writing(1_000_000);
+$cluster->wait_until('more rows', sub { items($other) > 140 });
+cmp_ok(items($leader) - items($other), '<', 20, 'many writers do not outrun the followers');
+
+# The rows of both tables have the same size.  In one queue, each note would wait for 24 items.
+my $before = items($leader);
+$client->query(commits('note', 20));
+cmp_ok(items($leader) - $before, '<', 60, 'cheap commits pass the costly ones that wait');
+
+$watcher->query(q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE query ^@ 'DO'});
+like(outcomes(), qr/57014/, 'a commit that waits for the followers can be canceled');
+
+# --- the followers stop while commits wait; at their speed, these would take over ten minutes ---
+
+begin_writing(150);
+my @appliers = map {
+	$cluster->value($_, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'})
+} $slow, $other;
+kill 'STOP', @appliers;
+is(eval { outcomes() } // $@, 'ok', 'followers that apply nothing do not stop commits');
 slow_down($_, 0) foreach $slow, $other;
-$watcher->value("SELECT pg_cancel_backend($pid)");
-is($client->answer->{error}{C}, '57014', 'the writer can be canceled');
+kill 'CONT', @appliers;
 $cluster->catch_up;
 is($cluster->differences($leader), '', 'all nodes are alike');
 

@@ -293,6 +293,7 @@ typedef struct RaftMessage
 			uint64_t	priority;	/* as in RaftSettings */
 			RaftIndex	applied;	/* its effects can be read */
 			uint64_t	unreached;	/* as in the sender's RAFT_EVENT_RECEIVE */
+			uint64_t	cost;	/* from host to host, for back pressure; 0 = none */
 			RaftHealth	health;
 		}			accepted;
 		struct

@@ -105,6 +105,7 @@ accepted(Body *body, RaftMessage *message)
 	number(body, &message->accepted.applied);
 	message->accepted.health = small(body, message->accepted.health, RAFT_STUCK);
 	number(body, &message->accepted.unreached);
+	number(body, &message->accepted.cost);
 }
 
 static void

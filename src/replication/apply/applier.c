@@ -35,6 +35,7 @@
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/position.h"
+#include "replication/order/pressure.h"
 #include "replication/snapshot/deferred_unlink.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/writeset/events.h"
@@ -588,6 +589,7 @@ applier_iteration(Applier *applier)
 	if (!applier->loaded || is_replaced(applier))
 		load_state(applier);
 
+	raft_pressure_restart_clock();
 	for (;;)
 	{
 		RaftIndex	ready = raft_group_ready(applier->group);

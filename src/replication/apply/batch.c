@@ -24,6 +24,7 @@
 #include "replication/apply/parallel.h"
 #include "replication/indexes/insert.h"
 #include "replication/order/order_shmem.h"
+#include "replication/order/pressure.h"
 #include "replication/writeset/xids.h"
 #include "storage/proc.h"
 #include "util/assert.h"
@@ -185,6 +186,8 @@ apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		raft_targets_close(&run->targets);
 	if (kind->execute)
 		kind->execute(run, index, item);
+	if (!raft_is_transaction(item->entry.kind))
+		raft_pressure_restart_clock();
 
 	run->batch->current = 0;
 	error_context_stack = callback.previous;
@@ -396,6 +399,8 @@ raft_batch_committed(const RaftBatch *batch, RaftGroup *group)
 	const RaftBatchEntry *last = &batch->entries[batch->n_applied - 1];
 	const RaftKind *kind = raft_kind_find(last->entry.kind);
 
-	if (kind->committed)
-		kind->committed(group, batch->first + batch->n_applied - 1, last);
+	if (kind->committed == NULL)
+		return;
+	kind->committed(group, batch->first + batch->n_applied - 1, last);
+	raft_pressure_restart_clock();
 }

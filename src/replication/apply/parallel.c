@@ -22,6 +22,7 @@
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "replication/apply/kinds.h"
+#include "replication/order/pressure.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "util/injection_point.h"
@@ -119,6 +120,7 @@ await_exit(void)
 	SetLatch(MyLatch);
 	pfree(worker);
 	worker = NULL;
+	raft_pressure_restart_clock();
 }
 
 void
@@ -280,6 +282,7 @@ await_chunk(uint32 number)
 	{
 		bool		has_entry;
 
+		raft_pressure_restart_clock();
 		ResetLatch(MyLatch);
 		raft_worker_end_if_asked();
 		raft_handle_interrupts();

@@ -25,6 +25,7 @@
 #include "replication/ddl/unlogged_tables.h"
 #include "replication/indexes/creators.h"
 #include "replication/order/position.h"
+#include "replication/order/pressure.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
@@ -194,6 +195,8 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 								(unsigned long long) index),
 						 errhint("Update the raft_pg library on this server and restart it.")));
 		}
+		if (raft_segment_is_costed(segment.type))
+			raft_pressure_measure(segment.type, 1, segment.size);
 		run->has_defined |= segment.type == RAFT_SEGMENT_ROLES ||
 			segment.type == RAFT_SEGMENT_REFRESH || segment.type == RAFT_SEGMENT_ALIGNMENT;
 	}
@@ -201,6 +204,7 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 	{
 		raft_targets_close(targets);
 		run->has_defined |= raft_catalog_apply_end(catalogs);
+		raft_pressure_measure(RAFT_SEGMENT_CATALOG, 0, 0);
 	}
 	if (run->has_defined)
 		raft_defined_store(index);

@@ -22,6 +22,7 @@
 #include "replication/commit/fence.h"
 #include "replication/commit/request.h"
 #include "replication/order/order_shmem.h"
+#include "replication/order/pressure.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/proposals.h"
 #include "util/injection_point.h"
@@ -344,6 +345,7 @@ void
 raft_chunks_forget(void)
 {
 	memset(&outgoing, 0, sizeof(outgoing));
+	raft_pressure_forget();
 }
 
 /*

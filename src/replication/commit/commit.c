@@ -422,6 +422,9 @@ encode(RaftStream *stream)
 	{
 		group = raft_group_require_data("COMMIT");
 		raft_catalog_encode_invalidations(stream);
+
+		/* Wait before sequences are locked, or a setval() would hold up other commits. */
+		raft_pressure_await(group);
 		is_locked = raft_sequence_use_encode(group, &stream->data, raft_catalog_changes() != NULL);
 	}
 	raft_repeated_encode(&stream->data);
@@ -518,7 +521,6 @@ before_commit(void)
 		return;
 	size = raft_chunks_size();
 	raft_chunks_finish();
-	raft_pressure_await(group);
 	raft_xact_request_check();
 	raft_xact_request_prepend(&entry->data);
 	run_final_checks();

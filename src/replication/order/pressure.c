@@ -1,46 +1,79 @@
 /*-------------------------------------------------------------------------
  *
  * pressure.c
- *	  Back pressure on a server: keeps the throttle (throttle.h) in shared memory, and delays
- *	  commits accordingly.
+ *	  Back pressure on a server: estimates what a transaction will cost a follower, and delays its
+ *	  commit as the throttle (throttle.h) says.
  *
- * While commits are not being throttled, this costs each commit one atomic read.
+ * A row can cost a microsecond or many milliseconds, depending on its table's indexes and on what
+ * is cached.  Only the follower can know.  So its applier measures the time per row of each table,
+ * and each acknowledgement takes one of these costs to the leader.  There a session adds up the
+ * costs of the rows that it encodes.
+ *
+ * A commit that need not wait takes no lock here and reads no clock.
  *
  *-------------------------------------------------------------------------
  */
 #include "replication/order/pressure.h"
 
+#include "miscadmin.h"
 #include "replication/order/throttle.h"
 #include "server/proposal/waiting.h"
+#include "util/assert.h"
 
-/*
- * The shared state by which a leader slows down commits so that a follower can keep up. "mutex"
- * protects "throttle". "has_limit" is true while commits are being slowed down, and is read without
- * the mutex.
- */
+/* Tables whose OIDs are equal modulo this number share one cost.  Part of the protocol. */
+#define BUCKETS			256
+
+/* So many bytes count as one further row. */
+#define ROW_BYTES		1024.0
+
+/* The cost of a row that has not been measured yet, in nanoseconds. */
+#define DEFAULT_COST	10000
+
+/* A table's earlier measurements count half after so many microseconds of work on it. */
+#define HALF_LIFE_US	50000.0
+
+/* The shared positions of a RaftThrottleQueue.  Sessions advance the first two. */
+typedef struct Queue
+{
+	pg_atomic_uint64 entered;
+	pg_atomic_uint64 finished;
+	pg_atomic_uint64 limit;
+	ConditionVariable cv;		/* broadcast when the limit changes */
+} Queue;
+
+/* A group's shared state.  The costs are estimates, so a lost update of one does no harm. */
 struct RaftPressure
 {
-	slock_t		mutex;
-	RaftThrottle throttle;
-	pg_atomic_uint32 has_limit;
-	ConditionVariable cv;		/* broadcast when the permitted rate of commits is recomputed */
+	RaftThrottle throttle;		/* only the node worker uses this */
+	Queue		queues[RAFT_THROTTLE_QUEUES];
+	uint32		costs[BUCKETS]; /* nanoseconds per row */
+	bool		is_new[BUCKETS];	/* true if a cost is measured here, and not reported yet */
 };
+
+/* In an applier, the time up to which its work is accounted for; otherwise 0. */
+static RaftTime measured_until = 0;
+
+/* The current transaction's cost in microseconds, and the queue that it has entered, or NULL. */
+static double my_cost = 0;
+static Queue *my_queue = NULL;
 
 static void
 shmem_init(void *memory)
 {
-	RaftPressure *pressure = memory;
+	RaftPressure *pressure = memset(memory, 0, sizeof(RaftPressure));
 
-	SpinLockInit(&pressure->mutex);
-	pressure->throttle = (RaftThrottle) {0};
-	pg_atomic_init_u32(&pressure->has_limit, false);
-	ConditionVariableInit(&pressure->cv);
+	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
+	{
+		pg_atomic_init_u64(&pressure->queues[i].entered, 0);
+		pg_atomic_init_u64(&pressure->queues[i].finished, 0);
+		pg_atomic_init_u64(&pressure->queues[i].limit, PG_UINT64_MAX);
+		ConditionVariableInit(&pressure->queues[i].cv);
+	}
+	for (int i = 0; i < BUCKETS; i++)
+		pressure->costs[i] = DEFAULT_COST;
 }
 
-/*
- * Stops slowing down commits when the node worker exits, since nobody would measure the followers'
- * progress any more.
- */
+/* Lifts all limits when the node worker exits, since nobody would raise them any more. */
 static void
 stop_throttling(RaftGroup *group)
 {
@@ -52,92 +85,139 @@ const RaftGroupPart raft_pressure_part = {
 	.node_ended = stop_throttling
 };
 
+/* --- the applier and the parallel applier --- */
+
+void
+raft_pressure_restart_clock(void)
+{
+	measured_until = raft_now();
+}
+
+/*
+ * All time counts, also that for reading the log, prefetching and committing.  The throttle admits
+ * half of what the follower seems able to apply in any case, so the costs must not be too low.
+ */
+void
+raft_pressure_measure(Oid table, int rows, Size bytes)
+{
+	static double times[BUCKETS];
+	static double amounts[BUCKETS];
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	int			i = table % BUCKETS;
+	RaftTime	elapsed;
+
+	if (measured_until == 0 || group == NULL)
+		return;
+	elapsed = raft_now() - measured_until;
+	measured_until += elapsed;
+	if (times[i] > 2 * HALF_LIFE_US)
+	{
+		times[i] /= 2;
+		amounts[i] /= 2;
+	}
+	times[i] += elapsed;
+	amounts[i] += rows + bytes / ROW_BYTES;
+	group->pressure->costs[i] = (uint32) Min(1 + 1000 * times[i] / Max(amounts[i], 1), PG_UINT32_MAX);
+	group->pressure->is_new[i] = true;
+}
+
+/* --- the node worker --- */
+
+/* The tables take turns, so that a busy one does not hide the others. */
+uint64
+raft_pressure_report(RaftGroup *group)
+{
+	static int	last = 0;
+	bool	   *is_new = group->pressure->is_new;
+	bool	   *found = memchr(is_new + last + 1, true, BUCKETS - last - 1);
+
+	if (found == NULL && (found = memchr(is_new, true, BUCKETS)) == NULL)
+		return 0;
+	*found = false;
+	last = (int) (found - is_new);
+	return (uint64) group->pressure->costs[last] * BUCKETS + last;
+}
+
+void
+raft_pressure_receive(RaftGroup *group, RaftTime now, RaftIndex applied, uint64 report)
+{
+	if (applied < group->pressure->throttle.applied)
+		return;
+	group->pressure->costs[report % BUCKETS] = (uint32) (report / BUCKETS);
+	raft_throttle_progress(&group->pressure->throttle, now);
+}
+
+/*
+ * While all writers wait, the follower's progress is known only from its answers to heartbeats.  So
+ * the lag cannot be held below a few of their intervals.
+ */
 void
 raft_pressure_observe(RaftGroup *group, RaftTime now, RaftIndex commit, RaftIndex applied)
 {
-	RaftPressure *pressure = group->pressure;
-	bool		has_changed;
-	bool		has_limit;
+	RaftThrottle *throttle = &group->pressure->throttle;
+	Queue	   *queues = group->pressure->queues;
+	RaftTime	max_lag = (RaftTime) Max(raft_max_replay_lag_ms, 5 * raft_heartbeat_interval_ms) * 1000;
 
-	if (applied == 0 && pressure->throttle.applied == 0)
+	if (applied == 0 && throttle->applied == 0)
+		return;
+	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
+	{
+		throttle->queues[i].finished = pg_atomic_read_u64(&queues[i].finished);
+		pg_read_barrier();
+		throttle->queues[i].entered = pg_atomic_read_u64(&queues[i].entered);
+		raft_assert(throttle->queues[i].finished <= throttle->queues[i].entered);
+	}
+	if (!raft_throttle_observe(throttle, now, max_lag, commit, applied))
+		return;
+	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
+	{
+		uint64		limit = throttle->queues[i].limit;
 
-		/*
-		 * Nothing to do if there is no lagging follower to watch, and there was none at the last
-		 * measurement. That is the normal case on a node that is not the leader. Reading
-		 * throttle.applied without the mutex is safe, because only the node worker, our caller,
-		 * changes it.
-		 */
-		return;
-	SpinLockAcquire(&pressure->mutex);
-	has_changed = raft_throttle_observe(&pressure->throttle, now,
-										(RaftTime) raft_max_replay_lag_ms * 1000, commit, applied);
-	has_limit = pressure->throttle.interval > 0;
-	SpinLockRelease(&pressure->mutex);
-	if (!has_changed)
-		return;
-	pg_atomic_write_u32(&pressure->has_limit, has_limit);
-	ConditionVariableBroadcast(&pressure->cv);
+		if (pg_atomic_exchange_u64(&queues[i].limit, limit) != limit)
+			ConditionVariableBroadcast(&queues[i].cv);
+	}
 }
 
-/*
- * Returns the number of milliseconds that a throttled commit must still wait: until the time for
- * its "ticket" (its place in line, from raft_throttle_enter()), or until "latest" if that is
- * earlier. The result is rounded down, so that most sessions need not sleep at all.
- */
-static long
-remaining_ms(RaftPressure *pressure, uint64 ticket, RaftTime latest)
+/* --- sessions --- */
+
+void
+raft_pressure_count(Oid table, int rows, Size bytes)
 {
-	RaftTime	now = raft_now();
-	RaftTime	due;
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
-	SpinLockAcquire(&pressure->mutex);
-	due = raft_throttle_due(&pressure->throttle, ticket);
-	SpinLockRelease(&pressure->mutex);
-	due = Min(due, latest);
-	return due <= now ? 0 : (long) ((due - now) / 1000);
-}
-
-/*
- * Sleeps until the throttle admits the commit with this "ticket" (its place in line, from
- * raft_throttle_enter()), or until the time "latest".
- */
-static void
-await_ticket(RaftPressure *pressure, uint64 ticket, RaftTime latest)
-{
-	uint32		wait_event = raft_wait_event("RaftReplayLag");
-	long		timeout;
-
-	ConditionVariablePrepareToSleep(&pressure->cv);
-	while ((timeout = remaining_ms(pressure, ticket, latest)) > 0)
-		(void) ConditionVariableTimedSleep(&pressure->cv, timeout, wait_event);
-	ConditionVariableCancelSleep();
+	if (group != NULL && my_queue == NULL)
+		my_cost += (rows + bytes / ROW_BYTES) * group->pressure->costs[table % BUCKETS] / 1000;
 }
 
 void
 raft_pressure_await(RaftGroup *group)
 {
-	RaftPressure *pressure = group->pressure;
-	RaftTime	now;
-	RaftTime	latest;
-	uint64		ticket;
+	uint64		position;
 
-	if (!pg_atomic_read_u32(&pressure->has_limit))
-		return;
-	now = raft_now();
-	latest = now + (RaftTime) raft_max_replay_lag_ms * 1000;
-	SpinLockAcquire(&pressure->mutex);
-	ticket = raft_throttle_enter(&pressure->throttle, now);
-	SpinLockRelease(&pressure->mutex);
-	if (remaining_ms(pressure, ticket, latest) == 0)
+	raft_assert(my_queue == NULL);
+	my_queue = &group->pressure->queues[raft_throttle_queue((uint64) my_cost)];
+	position = pg_atomic_fetch_add_u64(&my_queue->entered, (int64) my_cost);
+	if (position < pg_atomic_read_u64(&my_queue->limit))
 		return;
 	raft_waiting_begin(RAFT_WAITING_REPLAY, 0);
 	PG_TRY();
 	{
-		await_ticket(pressure, ticket, latest);
+		while (position >= pg_atomic_read_u64(&my_queue->limit))
+			ConditionVariableSleep(&my_queue->cv, raft_wait_event("RaftReplayLag"));
+		ConditionVariableCancelSleep();
 	}
 	PG_FINALLY();
 	{
 		raft_waiting_end();
 	}
 	PG_END_TRY();
+}
+
+void
+raft_pressure_forget(void)
+{
+	if (my_queue != NULL)
+		pg_atomic_fetch_add_u64(&my_queue->finished, (int64) my_cost);
+	my_queue = NULL;
+	my_cost = 0;
 }

@@ -1,8 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * pressure.h
- *	  Back pressure on a server: keeps the throttle (throttle.h) in shared memory, and delays
- *	  commits accordingly.
+ *	  Back pressure on a server: estimates what a transaction will cost a follower, and delays its
+ *	  commit as the throttle (throttle.h) says.
+ *
+ * Where these functions take a "table", that is its OID, or else the RaftSegmentType of a segment
+ * that is treated as one row.  "bytes" is the size of the encoded rows.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,19 +16,45 @@
 
 extern const RaftGroupPart raft_pressure_part;
 
+/* --- the applier and the parallel applier --- */
+
+/* Says that the time so far was not spent on rows, for example because the process has slept. */
+extern void raft_pressure_restart_clock(void);
+
 /*
- * Reports the leader's commit index and the applied index of the most advanced follower that could
- * take over (0 = none), from which the throttle computes how fast transactions may commit to keep
- * that follower within raft_pg.max_replay_lag. Wakes delayed sessions if that rate has changed.
- * Called by the node worker.
+ * Records that the time since the last call of this function or of raft_pressure_restart_clock() was
+ * spent on so many rows of a table.  Does nothing in a process that has never called the latter.
+ */
+extern void raft_pressure_measure(Oid table, int rows, Size bytes);
+
+/* --- the node worker --- */
+
+/* Returns a measured cost for an acknowledgement to the leader, or 0 if there is no new one. */
+extern uint64 raft_pressure_report(RaftGroup *group);
+
+/*
+ * Accepts any nonzero result of raft_pressure_report() from a follower that could take over and has
+ * this applied index.  Ignores it if another such follower is ahead.
+ */
+extern void raft_pressure_receive(RaftGroup *group, RaftTime now, RaftIndex applied, uint64 report);
+
+/*
+ * Wakes the sessions that may commit now, given the leader's commit index and the applied index of
+ * the most advanced follower that could take over (0 = none).  A leader must call this at least once
+ * per raft_pg.heartbeat_interval.
  */
 extern void raft_pressure_observe(RaftGroup *group, RaftTime now, RaftIndex commit,
 								  RaftIndex applied);
 
-/*
- * Delays the current transaction's commit if commits are being slowed down so that a follower can
- * keep up. Waits at most for raft_pg.max_replay_lag, and the wait can be canceled.
- */
+/* --- sessions --- */
+
+/* Adds so many rows of a table to the estimated cost of the current transaction. */
+extern void raft_pressure_count(Oid table, int rows, Size bytes);
+
+/* Waits until the current transaction may commit.  The wait can be canceled. */
 extern void raft_pressure_await(RaftGroup *group);
+
+/* Forgets the counted rows, because the transaction has ended or will encode them again. */
+extern void raft_pressure_forget(void);
 
 #endif							/* RAFT_ORDER_PRESSURE_H */

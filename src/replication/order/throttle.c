@@ -1,142 +1,154 @@
 /*-------------------------------------------------------------------------
  *
  * throttle.c
- *	  Back pressure: computes how fast transactions may commit, so that a follower can keep up.
+ *	  Back pressure: computes which transactions may commit, so that a follower can keep up.
  *
- * The follower's backlog is measured as the time that it would take to replay.  If that time equals
- * the target, commits are admitted at the follower's own rate.  At half of the target they are
- * admitted twice as fast, and at twice the target half as fast.  So the backlog settles at the
- * target, however expensive the entries are.
+ * This is flow control with a sliding window, as in TCP.  The follower's backlog may fill the
+ * window, and what it applies makes room for more.  So an error in the estimated costs changes the
+ * lag by a factor, but does not add up.  The queues that want room get equal shares of it.
  *
- * The follower's rate is measured only when it has made progress.  An applier that waits for a
- * lock, or is busy with one large entry, would not get any faster if the writers were stopped.
+ * A window alone would stop all commits while the follower is busy with one large entry, or catches
+ * up after a restart.  So the queues always get room at half of the follower's speed.  And if the
+ * follower makes no progress at all, as when it waits for a lock, all limits are lifted: it would
+ * not get any faster if the writers were stopped.
  *
  *-------------------------------------------------------------------------
  */
 #include "replication/order/throttle.h"
 
-/*
- * Fractions of the permitted replay lag. The throttle aims for a backlog that the follower can
- * replay in TARGET of that time, and measures the follower's progress at most once per SAMPLE of
- * it.
- */
-#define TARGET			0.4
-#define SAMPLE			(1.0 / 16)
+#include <string.h>
 
 /*
- * Bounds for the admitted commit rate, as multiples of the follower's rate.  The rate is never
- * limited to less than LEAST_SHARE.  If the limit would exceed MOST_SHARE, commits are not
- * throttled at all.
+ * Parts of the permitted lag: the window; the room that a queue may save up, so that transactions
+ * need not wait for the next raft_throttle_observe(); and the interval between samples.
  */
-#define LEAST_SHARE		0.25
-#define MOST_SHARE		2.0
+#define WINDOW(max_lag)		((max_lag) * 2 / 5)
+#define BURST(max_lag)		((max_lag) / 5)
+#define INTERVAL(max_lag)	((max_lag) / 40)
 
-/*
- * A follower that keeps up can still appear to lag by this many entries, because each of its
- * messages reports an applied index from before the entry that it acknowledges. Such a small lag
- * therefore does not slow down commits.
- */
-#define UNREPORTED		2
+/* The first queue is for costs below this.  Each further one has four times the previous bound. */
+#define LEAST_BOUND		32
 
-/*
- * If no transaction commits at the time that the throttle would allow, a later one can still use
- * that opportunity for this many microseconds. That makes up for sessions sleeping in whole
- * milliseconds.
- */
-#define KEPT_US			5000
-
-/*
- * Changes the interval between admitted commits (in microseconds; 0 = no limit) from "now" on.
- * Transactions that are already waiting keep their places in line.
- */
-static void
-set_interval(RaftThrottle *throttle, RaftTime now, double interval)
+static uint64_t
+lesser(uint64_t a, uint64_t b)
 {
-	double		passed = (double) throttle->tickets;
-
-	if (throttle->interval > 0 && raft_throttle_due(throttle, throttle->tickets) > now)
-		passed = throttle->passed + (double) (now - throttle->since) / throttle->interval;
-	throttle->passed = passed;
-	throttle->since = now;
-	throttle->interval = interval;
+	return a < b ? a : b;
 }
 
-/*
- * Returns the interval between commits, in microseconds, that steers the follower's backlog to a
- * replay time of TARGET * max_lag. Returns 0 if commits need not be slowed down.
- */
-static double
-choose_interval(const RaftThrottle *throttle, RaftTime max_lag)
+int
+raft_throttle_queue(uint64_t cost)
 {
-	double		backlog = (double) (throttle->commit - throttle->applied) / throttle->rate;
-	double		share = TARGET * (double) max_lag / backlog;
+	int			queue = 0;
 
-	if (share > MOST_SHARE)
-		return 0;
-	return 1 / (throttle->rate * (share < LEAST_SHARE ? LEAST_SHARE : share));
+	for (; cost >= LEAST_BOUND && queue < RAFT_THROTTLE_QUEUES - 1; cost /= 4)
+		queue++;
+	return queue;
 }
 
-/*
- * Takes a sample of the follower's progress, and updates the moving average of its rate of applying
- * entries.  The rate is measured only if both this sample and the previous one found the follower
- * advancing but behind (see RaftThrottle.was_behind); otherwise it is reset to 0, for unknown.
- */
-static void
-sample(RaftThrottle *throttle, RaftTime now, RaftIndex commit, RaftIndex applied)
+/* A long pause is forgotten within eight times its length. */
+void
+raft_throttle_progress(RaftThrottle *throttle, RaftTime now)
 {
-	bool		is_behind = applied > throttle->applied && applied + UNREPORTED < throttle->commit;
+	RaftTime	pause = now - throttle->progress_at;
 
-	if (is_behind && throttle->was_behind)
-	{
-		double		rate = (double) (applied - throttle->applied) /
-			(double) (now - throttle->sampled_at);
+	throttle->longest_pause = pause > throttle->longest_pause ? pause :
+		throttle->longest_pause - pause / 8;
+	throttle->progress_at = now;
+}
 
-		throttle->rate = throttle->rate == 0 ? rate : (throttle->rate + rate) / 2;
-	}
-	else
-		throttle->rate = 0;
-	throttle->was_behind = is_behind;
+/* Adds a sample.  If there is no room, it replaces the newest, which overstates the backlog. */
+static void
+add_sample(RaftThrottle *throttle, RaftTime now, RaftIndex commit)
+{
+	RaftThrottleSample *sample;
+
+	throttle->n_samples += throttle->n_samples < RAFT_THROTTLE_SAMPLES;
 	throttle->sampled_at = now;
-	throttle->commit = commit;
-	throttle->applied = applied;
+	sample = &throttle->samples[throttle->n_samples - 1];
+	sample->commit = commit;
+	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
+		sample->finished[i] = throttle->queues[i].finished;
 }
 
+/* Moves the samples that the follower has passed into the queues.  Returns true if there are any. */
+static bool
+pass_samples(RaftThrottle *throttle)
+{
+	int			n = 0;
+
+	while (n < throttle->n_samples && throttle->samples[n].commit <= throttle->applied)
+		n++;
+	if (n == 0)
+		return false;
+	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
+		throttle->queues[i].applied = throttle->samples[n - 1].finished[i];
+	throttle->n_samples -= n;
+	memmove(throttle->samples, throttle->samples + n,
+			(size_t) throttle->n_samples * sizeof(RaftThrottleSample));
+	return true;
+}
+
+/*
+ * Raises the queues' limits by the room in the window, but at least by "least" in total.  A queue
+ * of which all is applied may always commit one transaction, so none is too costly, and none starves.
+ */
+static void
+grant(RaftThrottle *throttle, RaftTime max_lag, uint64_t least)
+{
+	uint64_t	room = WINDOW(max_lag);
+	uint64_t	wanted[RAFT_THROTTLE_QUEUES];
+	uint64_t	n_wanting = 0;
+
+	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
+	{
+		RaftThrottleQueue *queue = &throttle->queues[i];
+		uint64_t	most = queue->entered + BURST(max_lag);
+
+		queue->limit = queue->limit > queue->applied ? lesser(queue->limit, most) : queue->applied + 1;
+		room -= lesser(room, lesser(queue->limit, queue->entered) - queue->applied);
+		wanted[i] = most - queue->limit;
+		n_wanting += wanted[i] > 0;
+	}
+	room = room > least ? room : least;
+	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
+	{
+		uint64_t	share = wanted[i] == 0 ? 0 : lesser(wanted[i], room / n_wanting--);
+
+		throttle->queues[i].limit += share;
+		room -= share;
+	}
+}
+
+/*
+ * The follower counts as stopped only after twice its longest pause and more.  Otherwise each of a
+ * series of slow steps, such as scans of a table without a key, would let all writers through.
+ */
 bool
 raft_throttle_observe(RaftThrottle *throttle, RaftTime now, RaftTime max_lag, RaftIndex commit,
 					  RaftIndex applied)
 {
-	bool		had_limit = throttle->interval > 0;
+	bool		is_due = now >= throttle->sampled_at + INTERVAL(max_lag);
 
-	if (max_lag == 0 || applied >= commit)
-		applied = 0;
-	if (applied == throttle->applied ||
-		(applied > throttle->applied &&
-		 (double) (now - throttle->sampled_at) <= SAMPLE * (double) max_lag))
-		return false;
-	sample(throttle, now, commit, applied);
-	set_interval(throttle, now, throttle->rate == 0 ? 0 : choose_interval(throttle, max_lag));
-	return had_limit || throttle->interval > 0;
-}
-
-uint64_t
-raft_throttle_enter(RaftThrottle *throttle, RaftTime now)
-{
-	/*
-	 * If this commit could have been admitted more than KEPT_US ago, move the schedule forward, so
-	 * that a quiet period does not entitle later commits to a long burst.
-	 */
-	if (raft_throttle_due(throttle, ++throttle->tickets) + KEPT_US < now)
+	if (throttle->applied == 0)
 	{
-		throttle->since = now - KEPT_US;
-		throttle->passed = (double) throttle->tickets;
+		throttle->n_samples = 0;
+		throttle->longest_pause = 0;
+		throttle->progress_at = throttle->granted_at = now;
 	}
-	return throttle->tickets;
-}
-
-RaftTime
-raft_throttle_due(const RaftThrottle *throttle, uint64_t ticket)
-{
-	double		ahead = (double) ticket - throttle->passed;
-
-	return throttle->since + (ahead > 0 ? (RaftTime) (ahead * throttle->interval) : 0);
+	if (applied != throttle->applied || applied >= commit)
+		raft_throttle_progress(throttle, now);
+	throttle->applied = applied;
+	if (is_due)
+		add_sample(throttle, now, commit);
+	if (!pass_samples(throttle) && !is_due && applied != 0)
+		return false;
+	if (applied != 0 && now < throttle->progress_at + 2 * (max_lag + throttle->longest_pause))
+		grant(throttle, max_lag, (now - throttle->granted_at) / 2);
+	else
+	{
+		for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
+			throttle->queues[i].limit = UINT64_MAX;
+	}
+	throttle->granted_at = now;
+	return true;
 }

@@ -1,16 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * throttle.h
- *	  Back pressure: computes how fast transactions may commit, so that a follower can keep up.
+ *	  Back pressure: computes which transactions may commit, so that a follower can keep up.
  *
  * Many sessions write on the leader, but a follower replays their entries with a single applier,
- * and after a failover the new leader must first work off its backlog.  So the leader measures how
- * fast its "best successor", the most advanced follower that could take over, applies entries.  It
- * then spaces out the commits so that replaying the backlog would take less than half of the
- * permitted lag.
+ * and after a failover the new leader must first work off its backlog.  So the leader limits the
+ * backlog of the most advanced follower that could take over.
  *
- * This module is plain C without PostgreSQL.  The caller must serialize all calls.  Times are in
- * microseconds.
+ * The "cost" of a transaction is the time that the follower is expected to need for it.
+ * Transactions of similar cost share a queue, so that a cheap one never waits behind a costly one.
+ * A position in a queue is the total cost of all transactions that have entered it before.
+ *
+ * This module is plain C without PostgreSQL.  Costs and times are in microseconds.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,59 +20,50 @@
 
 #include "raft/core/raft.h"
 
-/*
- * The state for slowing down commits: the measured speed of the most advanced follower that could
- * take over as leader, and the resulting schedule of commits. Initialize it with zeroes.
- */
+#define RAFT_THROTTLE_QUEUES	7
+#define RAFT_THROTTLE_SAMPLES	32
+
+/* The positions in one queue.  The caller sets the first two, and reads the last. */
+typedef struct RaftThrottleQueue
+{
+	uint64_t	entered;		/* cost of the transactions that have entered the queue */
+	uint64_t	finished;		/* cost of those of them that have committed or aborted */
+	uint64_t	applied;		/* cost of those that the follower has behind it */
+	uint64_t	limit;			/* a transaction at a lower position may commit */
+} RaftThrottleQueue;
+
+/* Each queue's "finished" at one commit index, which translates a log index into positions. */
+typedef struct RaftThrottleSample
+{
+	RaftIndex	commit;
+	uint64_t	finished[RAFT_THROTTLE_QUEUES];
+} RaftThrottleSample;
+
+/* The state of back pressure.  Initialize it with zeroes. */
 typedef struct RaftThrottle
 {
-	/*
-	 * The last measurement: its time, the leader's commit index, and the applied index of the most
-	 * advanced follower that could take over.
-	 */
-	RaftTime	sampled_at;
-	RaftIndex	commit;
-	RaftIndex	applied;
-
-	/*
-	 * True if, at the last measurement, the follower had made progress but was still more than
-	 * UNREPORTED entries short of the commit index of the measurement before. Its speed is
-	 * measured only while it stays behind in this way.
-	 */
-	bool		was_behind;
-
-	double		rate;			/* entries that the follower applies per microsecond; 0 = unknown */
-
-	/*
-	 * The schedule of commits. Each transaction draws a consecutively numbered "ticket", and may
-	 * commit once the ticket's time has come. Those times are evenly spaced.
-	 */
-	double		interval;		/* microseconds between admitted commits; 0 = no limit */
-	uint64_t	tickets;		/* number of the last transaction that got in line to commit */
-	RaftTime	since;
-	double		passed;			/* commits up to this (fractional) number in the line were admitted
-								 * at time "since" */
+	RaftThrottleQueue queues[RAFT_THROTTLE_QUEUES];
+	RaftThrottleSample samples[RAFT_THROTTLE_SAMPLES];	/* not applied yet; the oldest is first */
+	int			n_samples;
+	RaftTime	sampled_at;		/* when the newest sample was taken */
+	RaftTime	granted_at;		/* when the limits were last raised */
+	RaftIndex	applied;		/* the follower's applied index */
+	RaftTime	progress_at;	/* when it last made progress, or had nothing to do */
+	RaftTime	longest_pause;	/* the longest time without progress lately */
 } RaftThrottle;
 
+/* Returns the number of the queue for a transaction of this cost. */
+extern int	raft_throttle_queue(uint64_t cost);
+
+/* Records that the follower has applied something, if only a part of an entry. */
+extern void raft_throttle_progress(RaftThrottle *throttle, RaftTime now);
+
 /*
- * Adjusts the permitted rate of commits, given the leader's commit index and the applied index of
- * the most advanced follower that could take over (0 if there is none). "max_lag" is the permitted
- * replay lag, or 0 for no limit. Returns true if a limit on the rate was set, recomputed or
- * removed, so that waiting commits must call raft_throttle_due() again.
+ * Recomputes the queues' limits if that is due, and then returns true.  "commit" is the leader's
+ * commit index, and "applied" the follower's applied index, or 0 to lift all limits.  "max_lag" is
+ * the permitted replay lag; call this at least five times within that.
  */
 extern bool raft_throttle_observe(RaftThrottle *throttle, RaftTime now, RaftTime max_lag,
 								  RaftIndex commit, RaftIndex applied);
-
-/*
- * Puts a transaction that wants to commit in line, and returns its number (its "ticket").
- * raft_throttle_due() tells when that transaction may commit.
- */
-extern uint64_t raft_throttle_enter(RaftThrottle *throttle, RaftTime now);
-
-/*
- * Returns the time from which the transaction that got this number from raft_throttle_enter() may
- * commit.
- */
-extern RaftTime raft_throttle_due(const RaftThrottle *throttle, uint64_t ticket);
 
 #endif							/* RAFT_ORDER_THROTTLE_H */

@@ -34,6 +34,7 @@
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/function_settings.h"
 #include "replication/indexes/unbuilt_indexes.h"
+#include "replication/order/pressure.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/search.h"
@@ -480,20 +481,21 @@ write_row(Target *target, RaftDecoder *decoder)
 /*
  * Applies the rows that follow a table header, except for the updates and deletions that are
  * postponed until a scan of the table; end_rows() handles these.  No batched insertion is left on
- * return.
+ * return.  Returns the number of rows.
  *
  * An immutable function reads with the active MVCC snapshot.  If an index calls a user's function,
  * we advance that snapshot after each row.  So the function sees all earlier rows, as it did on
  * the leader if they came from earlier statements.
  */
-static void
+static int
 write_rows(Target *target, RaftDecoder *decoder)
 {
 	MemoryContext old_context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
+	int			n = 0;
 
 	raft_assert(GetUserId() == target->table->rd_rel->relowner && raft_is_restricted_read_only());
 	target->decoder = decoder;
-	while (write_row(target, decoder))
+	for (; write_row(target, decoder); n++)
 	{
 		if (target->n_batched == BATCH_ROWS || target->calls_functions)
 			insert_batch(target, 0);
@@ -509,6 +511,7 @@ write_rows(Target *target, RaftDecoder *decoder)
 	insert_batch(target, 0);
 	MemoryContextSwitchTo(old_context);
 	ResetPerTupleExprContext(target->estate);
+	return n;
 }
 
 /* --- tables --- */
@@ -681,6 +684,8 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 	Target	   *target = decoded->is_emptied ? NULL : find_target(targets, decoder, decoded);
 	Relation	table = target != NULL ? target->table : open_table(decoded);
 	RaftSelf	self;
+	const char *first_row;
+	int			n_rows;
 
 	if (targets->continued != NULL && target != targets->continued)
 		raft_report_corrupted("a table whose rows do not continue");
@@ -703,8 +708,10 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 		CommandCounterIncrement();
 		PushActiveSnapshot(GetTransactionSnapshot());	/* for write_rows() to advance */
 	}
-	write_rows(target, decoder);
+	first_row = decoder->next;
+	n_rows = write_rows(target, decoder);
 	end_rows(targets, target, decoder);
+	raft_pressure_measure(decoded->oid, n_rows, decoder->next - first_row);
 	if (target->calls_functions)
 		PopActiveSnapshot();
 

@@ -39,6 +39,7 @@
 #include "libpq/pqformat.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "replication/order/pressure.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/events.h"
@@ -415,6 +416,7 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 		begin_row(source, has_new ? &source->new.tuple.t_self : NULL);
 	TupleDesc	descriptor = RelationGetDescr(source->table);
 	MemoryContext old_context = MemoryContextSwitchTo(source->row_context);
+	int			begin = out->len;
 	uint32		checksum = 0;
 
 	/*
@@ -449,6 +451,8 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 	}
 	if (raft_has_checksum(operation))
 		pq_sendint32(out, checksum);
+	raft_pressure_count(RelationGetRelid(source->table), operation != RAFT_ROW_SUCCESSOR,
+						out->len - begin);
 	MemoryContextSwitchTo(old_context);
 	MemoryContextReset(source->row_context);
 }

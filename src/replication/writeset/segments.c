@@ -9,6 +9,7 @@
 
 #include "libpq/pqformat.h"
 #include "port/pg_bswap.h"
+#include "replication/order/pressure.h"
 #include "replication/writeset/segments.h"
 
 int
@@ -23,10 +24,13 @@ void
 raft_segment_end(StringInfo out, int begin)
 {
 	uint32		size = pg_hton32((uint32) (out->len - begin));
+	uint8		type = out->data[begin - RAFT_SEGMENT_HEADER];
 
 	memcpy(out->data + begin - sizeof(size), &size, sizeof(size));
 	if (size == 0)
 		out->len = begin - RAFT_SEGMENT_HEADER;
+	else if (raft_segment_is_costed(type))
+		raft_pressure_count(type, 1, out->len - begin);
 }
 
 void

@@ -79,6 +79,10 @@ typedef struct RaftSegment
 	const char *data;			/* points into the buffer that was read */
 } RaftSegment;
 
+/* Returns true if back pressure counts each segment of this type as a row (order/pressure.h). */
+#define raft_segment_is_costed(type) \
+	((type) == RAFT_SEGMENT_CATALOG || (type) == RAFT_SEGMENT_LARGE_OBJECTS)
+
 /* Appends a segment with a copy of the data to "out".  Appends nothing if size is 0. */
 extern void raft_segment_append(StringInfo out, RaftSegmentType type, const char *data, Size size);
 

@@ -38,7 +38,7 @@ my %body = (
 	(PREVOTE)  => [qw(last last_term transfer)],
 	(VOTE)     => [qw(last last_term transfer)],
 	(APPEND)   => [qw(previous previous_term commit floor first lease source defer)],
-	(ACCEPTED) => [qw(match received room priority applied health unreached)]);
+	(ACCEPTED) => [qw(match received room priority applied health unreached cost)]);
 
 my @table = map {
 	my $crc = $_;

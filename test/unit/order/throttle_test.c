@@ -5,132 +5,196 @@
  *
  *-------------------------------------------------------------------------
  */
+#include <string.h>
+
 #include "../../sim/sim.h"
 #include "replication/order/throttle.h"
 
-#define SESSIONS	16
-#define STEP_US		500
-#define BATCH_US	50000		/* the applier commits, and reports, this often */
+#define WRITERS		32			/* sessions from 1 on; session 0 has small commits */
+#define SMALL_COST	50
+#define STEP		1000
+#define HEARTBEAT	100000		/* the follower reports this often */
 #define SECOND		1000000
 #define MAX_LAG		SECOND
+#define MAX_ENTRIES	(1 << 20)
 
-typedef struct Model
+typedef struct Session
+{
+	uint64_t	cost;			/* of each of its transactions; 0 = it is idle */
+	RaftThrottleQueue *queue;	/* in which it waits, or NULL */
+	uint64_t	position;
+	RaftTime	since;
+} Session;
+
+static struct
 {
 	RaftThrottle throttle;
 	RaftTime	now;
-	RaftTime	pause;			/* of each session between its commits */
+	Session		sessions[1 + WRITERS];
 	RaftIndex	commit;
-	double		applied;
-	RaftIndex	reported;
-	RaftTime	ready_at[SESSIONS];
-	uint64_t	ticket[SESSIONS];	/* 0 = it does not wait */
-} Model;
+	RaftIndex	applied;
+	uint64_t	done;			/* cost that the follower has worked off */
+	uint64_t	total[MAX_ENTRIES]; /* cost of the log up to each index */
+}			model;
 
 typedef struct Figures
 {
-	double		commits;		/* in a second */
-	double		backlog;		/* the most seconds that the applier would have needed */
+	double		small;			/* part of the steps in which session 0 has committed */
+	double		work;			/* cost that was committed, over the time */
+	double		backlog;		/* the most seconds that the follower would have needed */
 	RaftTime	wait;			/* the longest */
 } Figures;
 
+/* Begins anew, with so many writers whose transactions have this cost. */
 static void
-step_session(Model *model, int i, Figures *figures)
+begin(int n_writers, uint64_t cost)
 {
-	if (model->now < model->ready_at[i])
-		return;
-	if (model->ticket[i] == 0)
-		model->ticket[i] = raft_throttle_enter(&model->throttle, model->now);
-	if (raft_throttle_due(&model->throttle, model->ticket[i]) > model->now)
-		return;
-	if (model->ready_at[i] != 0 && model->now - model->ready_at[i] > figures->wait)
-		figures->wait = model->now - model->ready_at[i];
-	model->commit++;
-	model->ticket[i] = 0;
-	model->ready_at[i] = model->now + model->pause;
+	memset(&model, 0, sizeof(model));
+	model.commit = model.applied = 1;
+	model.sessions[0].cost = SMALL_COST;
+	for (int i = 1; i <= n_writers; i++)
+		model.sessions[i].cost = cost;
 }
 
-/* The sessions could commit so many times in a second, and the applier can apply so many. */
-static Figures
-run(Model *model, int seconds, double offered, double rate)
+/* Lets a session try to commit, as pressure.c does, and returns true if it has. */
+static bool
+step_session(Session *session, Figures *figures)
 {
-	RaftIndex	before = model->commit;
+	if (session->cost == 0)
+		return false;
+	if (session->queue == NULL)
+	{
+		session->queue = &model.throttle.queues[raft_throttle_queue(session->cost)];
+		session->position = session->queue->entered;
+		session->queue->entered += session->cost;
+		session->since = model.now;
+	}
+	if (model.now - session->since > figures->wait)
+		figures->wait = model.now - session->since;
+	if (session->position >= session->queue->limit)
+		return false;
+	model.commit++;
+	model.total[model.commit] = model.total[model.commit - 1] + session->cost;
+	session->queue->finished += session->cost;
+	session->queue = NULL;
+	return true;
+}
+
+/*
+ * Runs with a follower whose speed is this multiple of the estimated one.  If is_silent, it shows no
+ * progress within an entry.
+ */
+static Figures
+run(int seconds, double speed, bool is_silent)
+{
+	int			steps = seconds * (SECOND / STEP);
+	uint64_t	before = model.total[model.commit];
 	Figures		figures = {0};
 
-	model->pause = (RaftTime) (SESSIONS * (SECOND / offered));
-	for (int step = 0; step < seconds * (SECOND / STEP_US); step++)
+	for (int step = 0; step < steps; step++)
 	{
-		model->now += STEP_US;
-		for (int i = 0; i < SESSIONS; i++)
-			step_session(model, i, &figures);
-		model->applied += rate * STEP_US / SECOND;
-		if (model->applied > (double) model->commit)
-			model->applied = (double) model->commit;
-		if (model->now % BATCH_US == 0)
-			model->reported = (RaftIndex) model->applied;
-		(void) raft_throttle_observe(&model->throttle, model->now, MAX_LAG, model->commit,
-									 model->reported);
-		if (rate > 0 && ((double) model->commit - model->applied) / rate > figures.backlog)
-			figures.backlog = ((double) model->commit - model->applied) / rate;
+		double		backlog;
+
+		model.now += STEP;
+		(void) raft_throttle_observe(&model.throttle, model.now, MAX_LAG, model.commit, model.applied);
+		figures.small += (double) step_session(&model.sessions[0], &figures) / steps;
+		for (int i = 1; i <= WRITERS; i++)
+			(void) step_session(&model.sessions[i], &figures);
+		model.done += (uint64_t) (speed * STEP);
+		if (model.done > model.total[model.commit])
+			model.done = model.total[model.commit];
+		backlog = (double) (model.total[model.commit] - model.done) / SECOND;
+		if (speed > 0 && backlog / speed > figures.backlog)
+			figures.backlog = backlog / speed;
+		if (model.now % HEARTBEAT != 0)
+			continue;
+		while (model.applied < model.commit && model.total[model.applied + 1] <= model.done)
+			model.applied++;
+		if (!is_silent)
+			raft_throttle_progress(&model.throttle, model.now);
 	}
-	figures.commits = (double) (model->commit - before) / seconds;
+	figures.work = (double) (model.total[model.commit] - before) / SECOND / seconds;
 	return figures;
 }
 
 static void
 fast_follower_costs_nothing(Sim *sim)
 {
-	Model		model = {0};
-
-	sim_check(sim, run(&model, 5, 20, 9000).wait < STEP_US, "rare commits wait");
-	(void) run(&model, 1, 8000, 9000);
-	sim_check(sim, run(&model, 5, 8000, 9000).wait < STEP_US, "frequent commits wait");
+	begin(4, 200);
+	(void) run(1, 1, false);
+	sim_check(sim, run(5, 1, false).wait == 0, "commits wait");
 }
 
 static void
 replay_lag_is_bounded(Sim *sim)
 {
-	for (double rate = 100; rate < 5000; rate *= 3)
+	for (uint64_t cost = 300; cost < 5 * SECOND; cost *= 10)
 	{
-		Model		model = {0};
-		Figures		figures = run(&model, 5, 3 * rate, rate);
+		for (double speed = 0.7; speed < 2; speed *= 2)
+		{
+			Figures		figures;
 
-		sim_check(sim, figures.backlog < 1, "the lag reaches %.2f s at first", figures.backlog);
-		figures = run(&model, 20, 3 * rate, rate);
-		sim_check(sim, figures.backlog < 0.5, "the lag stays at %.2f s", figures.backlog);
-		sim_check(sim, figures.commits > 0.98 * rate, "only %.0f commits", figures.commits);
-		sim_check(sim, (double) figures.wait < 2 * SESSIONS * SECOND / rate,
-				  "a commit waits much longer than the others");
+			begin(WRITERS, cost);
+			figures = run(30, speed, false);
+			sim_check(sim, figures.backlog < 1 + 1.5 * (double) cost / SECOND / speed,
+					  "the lag reaches %.2f s", figures.backlog);
+			sim_check(sim, figures.work > 0.9 * speed, "the follower idles at %.2f", figures.work);
+			sim_check(sim, figures.small > 0.95, "small commits keep only %.2f", figures.small);
+		}
 	}
 }
 
 static void
-limit_follows_the_applier(Sim *sim)
+no_size_of_transaction_starves(Sim *sim)
 {
-	Model		model = {0};
+	Figures		figures;
 
-	(void) run(&model, 5, 8000, 4000);
-	(void) run(&model, 3, 8000, 2000);
-	sim_check(sim, run(&model, 5, 8000, 2000).backlog < 0.5, "the limit does not fall");
-	(void) run(&model, 2, 8000, 16000);
-	sim_check(sim, run(&model, 5, 8000, 16000).wait < STEP_US, "the limit is not lifted");
+	begin(0, 0);
+	for (int i = 1; i <= WRITERS; i++)
+		model.sessions[i].cost = (uint64_t) 25 << (2 * (i % RAFT_THROTTLE_QUEUES));
+	(void) run(5, 1, false);
+	figures = run(10, 1, false);
+	sim_check(sim, figures.backlog < 1, "the lag stays at %.2f s", figures.backlog);
+	sim_check(sim, figures.wait < 4 * SECOND, "a commit waits for more than its share");
 }
 
 static void
-stalled_applier_stops_nobody(Sim *sim)
+small_commits_pass_a_huge_one(Sim *sim)
 {
-	Model		model = {0};
+	begin(1, 30 * SECOND);
+	sim_check(sim, run(40, 1, false).small > 0.95, "small commits wait");
+}
 
-	(void) run(&model, 1, 1000, 2000);
-	sim_check(sim, run(&model, 10, 1000, 0).wait < STEP_US, "commits wait during the stall");
-	sim_check(sim, run(&model, 3, 1000, 2000).commits > 450, "commits stop after it");
-	(void) run(&model, 5, 1000, 2000);
-	sim_check(sim, run(&model, 1, 1000, 2000).backlog < 0.1, "the applier does not catch up");
+static void
+stopped_applier_stops_nobody(Sim *sim)
+{
+	begin(2, 1000);
+	(void) run(3, 1, false);
+	sim_check(sim, run(2, 0, true).work > 0.45, "commits stop with the applier");
+	(void) run(1, 0, true);
+	sim_check(sim, run(2, 0, true).wait == 0, "commits go on waiting for it");
+	sim_check(sim, run(5, 1, false).work > 0.45, "commits stop while it catches up");
+	(void) run(15, 1, false);
+	sim_check(sim, run(2, 1, false).backlog < 1, "it does not catch up");
+}
+
+static void
+slow_applier_is_not_taken_for_stopped(Sim *sim)
+{
+	begin(0, 0);
+	model.total[++model.commit] = 4 * SECOND;
+	(void) run(5, 1, true);
+	for (int i = 1; i <= WRITERS; i++)
+		model.sessions[i].cost = 4 * SECOND;
+	sim_check(sim, run(40, 1, true).backlog < 6, "the lag grows");
 }
 
 const SimTest throttle_tests[] = {
 	{"fast_follower_costs_nothing", "unit", 0, 1, fast_follower_costs_nothing},
 	{"replay_lag_is_bounded", "unit", 0, 1, replay_lag_is_bounded},
-	{"limit_follows_the_applier", "unit", 0, 1, limit_follows_the_applier},
-	{"stalled_applier_stops_nobody", "unit", 0, 1, stalled_applier_stops_nobody},
+	{"no_size_of_transaction_starves", "unit", 0, 1, no_size_of_transaction_starves},
+	{"small_commits_pass_a_huge_one", "unit", 0, 1, small_commits_pass_a_huge_one},
+	{"stopped_applier_stops_nobody", "unit", 0, 1, stopped_applier_stops_nobody},
+	{"slow_applier_is_not_taken_for_stopped", "unit", 0, 1, slow_applier_is_not_taken_for_stopped},
 	{NULL, NULL, 0, 0, NULL}
 };

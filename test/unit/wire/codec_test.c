@@ -97,6 +97,7 @@ random_message(Rng *rng, RaftMessageType type)
 			message.accepted.applied = rng_below(rng, 1000);
 			message.accepted.health = (RaftHealth) rng_below(rng, RAFT_STUCK + 1);
 			message.accepted.unreached = rng_below(rng, 1000);
+			message.accepted.cost = rng_below(rng, 1000);
 			break;
 		case RAFT_MSG_REJECTED:
 			message.rejected.previous = later;

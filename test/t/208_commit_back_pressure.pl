@@ -10,7 +10,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	settings => {
-		max_connections => 60,
+		max_connections            => 60,
 		fsync                      => 'off',
 		'raft_pg.election_timeout' => '2s',
 		'raft_pg.max_replay_lag'   => '500ms' });
@@ -47,7 +47,8 @@ sub begin_writing
 	my ($n) = @_;
 
 	$_->send_query(commits('item', $n)) foreach @writers;
-	$cluster->wait_until('waiting commits', sub { $watcher->value("SELECT count(*) $waiting") > 12 });
+	$cluster->wait_until('waiting commits',
+		sub { $watcher->value("SELECT count(*) $waiting") > 12 });
 	return;
 }
 
@@ -66,7 +67,8 @@ $cluster->on_leader(
 $cluster->catch_up;
 
 slow_down($slow, 0.2);
-is($client->query(commits('item', 100))->{error}{M}, undef, 'commits go on beside one slow follower');
+is($client->query(commits('item', 100))->{error}{M},
+	undef, 'commits go on beside one slow follower');
 cmp_ok(items($slow), '<', 90, 'the leader leaves one slow follower far behind');
 slow_down($slow, 0);
 $cluster->catch_up;

@@ -27,7 +27,7 @@
 #define ROW_BYTES		1024.0
 
 /* The cost of a row that has not been measured yet, in nanoseconds. */
-#define DEFAULT_COST	10000
+#define DEFAULT_COST	50000
 
 /* A table's earlier measurements count half after so many microseconds of work on it. */
 #define HALF_LIFE_US	50000.0

@@ -29,10 +29,22 @@
 /* The first queue is for costs below this.  Each further one has four times the previous bound. */
 #define LEAST_BOUND		32
 
+/*
+ * The queues from this one on, with costs from 8 ms, are those of batch jobs.  While the window is
+ * full they get only an eighth of the follower's speed, so that it catches up sooner.
+ */
+#define FIRST_BATCH_QUEUE	5
+
 static uint64_t
 lesser(uint64_t a, uint64_t b)
 {
 	return a < b ? a : b;
+}
+
+static uint64_t
+greater(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
 }
 
 int
@@ -98,6 +110,7 @@ grant(RaftThrottle *throttle, RaftTime max_lag, uint64_t least)
 	uint64_t	room = WINDOW(max_lag);
 	uint64_t	wanted[RAFT_THROTTLE_QUEUES];
 	uint64_t	n_wanting = 0;
+	uint64_t	for_batches;
 
 	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
 	{
@@ -109,11 +122,15 @@ grant(RaftThrottle *throttle, RaftTime max_lag, uint64_t least)
 		wanted[i] = most - queue->limit;
 		n_wanting += wanted[i] > 0;
 	}
-	room = room > least ? room : least;
+	for_batches = greater(room, least / 4);
+	room = greater(room, least);
 	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
 	{
-		uint64_t	share = wanted[i] == 0 ? 0 : lesser(wanted[i], room / n_wanting--);
+		uint64_t	share;
 
+		if (i == FIRST_BATCH_QUEUE)
+			room = lesser(room, for_batches);
+		share = wanted[i] == 0 ? 0 : lesser(wanted[i], room / n_wanting--);
 		throttle->queues[i].limit += share;
 		room -= share;
 	}

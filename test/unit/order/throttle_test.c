@@ -179,6 +179,17 @@ stopped_applier_stops_nobody(Sim *sim)
 }
 
 static void
+batches_yield_to_a_backlog(Sim *sim)
+{
+	Figures		figures;
+
+	begin(WRITERS, SECOND / 10);
+	model.total[++model.commit] = 20 * SECOND;
+	figures = run(20, 1, false);
+	sim_check(sim, figures.work > 0.1 && figures.work < 0.25, "writers get %.2f", figures.work);
+}
+
+static void
 slow_applier_is_not_taken_for_stopped(Sim *sim)
 {
 	begin(0, 0);
@@ -195,6 +206,7 @@ const SimTest throttle_tests[] = {
 	{"no_size_of_transaction_starves", "unit", 0, 1, no_size_of_transaction_starves},
 	{"small_commits_pass_a_huge_one", "unit", 0, 1, small_commits_pass_a_huge_one},
 	{"stopped_applier_stops_nobody", "unit", 0, 1, stopped_applier_stops_nobody},
+	{"batches_yield_to_a_backlog", "unit", 0, 1, batches_yield_to_a_backlog},
 	{"slow_applier_is_not_taken_for_stopped", "unit", 0, 1, slow_applier_is_not_taken_for_stopped},
 	{NULL, NULL, 0, 0, NULL}
 };

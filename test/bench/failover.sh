@@ -6,8 +6,7 @@
 # leads.  The result is the longest time between two acknowledgements, on either of them.
 #
 # With the fault "readers", a reader on each follower holds up an ALTER TABLE when the leader is
-# killed.  The probes are INSERTs then, and the time counts from the kill.  So it does with "busy",
-# which is for lag.sh.
+# killed.  The probes are INSERTs then, and the time counts from the kill.
 
 FAULTS=${FAULTS:-kill stop fast readers}
 
@@ -89,7 +88,7 @@ describe_fault()
 strike()
 {
     case $1 in
-        kill | readers | busy) kill -KILL "$postmaster" ;;
+        kill | readers) kill -KILL "$postmaster" ;;
         stop) kill -STOP "$postmaster" $children ;;
         fast) kill -INT "$postmaster" ;;
         *) die "unknown fault \"$1\"" ;;
@@ -99,7 +98,7 @@ strike()
 mend()
 {
     case $1 in
-        kill | readers | busy)
+        kill | readers)
             wait_for 'end of the server' ended "$postmaster" $children
             rm -f "$work/$2/postmaster.pid"
             wait_crashed "$postmaster" "$work/$2" "$work/run/.s.PGSQL.${port[$2]}"
@@ -118,13 +117,13 @@ one_failover()
 {
     local fault=$1 leader node others= begin probe=command
 
-    [ "$fault" = busy ] || wait_for 'settled group' settled
+    wait_for 'settled group' settled
     leader=$(raft_leader plain)
     postmaster=$(head -n 1 "$work/$leader/postmaster.pid")
-    case $fault in
-        readers) probe=sale; block_followers "$leader" ;;
-        busy) probe=sale ;;
-    esac
+    if [ "$fault" = readers ]; then
+        probe=sale
+        block_followers "$leader"
+    fi
     for node in a b c; do
         [ $node != "$leader" ] || continue
         begin_probe $node $probe

@@ -442,6 +442,17 @@ typedef int RaftInsertOptions;
 #define raft_has_no_nulls(descriptor, i)	(TupleDescAttr(descriptor, i)->attnotnull)
 #endif
 
+/*
+ * Returns the root of a B-tree, locked for reading, or InvalidBuffer if it is empty.  PostgreSQL 16
+ * added an argument for writers.  It also let some indexes allow HOT updates of their columns.
+ */
+#if PG_VERSION_NUM >= 160000
+#define raft_btree_root(index)	_bt_getroot(index, NULL, BT_READ)
+#else
+#define raft_btree_root(index)	_bt_getroot(index, BT_READ)
+#define INDEX_ATTR_BITMAP_HOT_BLOCKING	INDEX_ATTR_BITMAP_ALL
+#endif
+
 /* Begins a sequential scan without scan keys. */
 #if PG_VERSION_NUM >= 190000
 #define raft_beginscan(rel, snapshot)	table_beginscan(rel, snapshot, 0, NULL, SO_NONE)

@@ -37,6 +37,7 @@ int			raft_max_apply_delay_ms = 30000;
 int			raft_index_function_timeout_ms = 10000;
 int			raft_max_replay_lag_ms = 1000;
 int			raft_repair_delay_ms = 2000;
+int			raft_prefetch_mode = RAFT_PREFETCH_AUTO;
 int			raft_max_failures = 10000;
 int			raft_sequence_gap = 32;
 static int	batch_delay_ms = 20;
@@ -59,6 +60,11 @@ static bool local_writes_setting = false;
 char	   *raft_request_id = NULL;
 void		(*raft_request_id_hook) (void) = NULL;
 char	   *raft_on_leader_change = NULL;
+
+static const struct config_enum_entry prefetch_modes[] = {
+	{"off", RAFT_PREFETCH_OFF, false}, {"auto", RAFT_PREFETCH_AUTO, false},
+	{"on", RAFT_PREFETCH_ON, false}, {NULL, 0, false}
+};
 
 /*
  * The election timeout is at least this many heartbeat intervals.  With fewer, one lost heartbeat
@@ -288,6 +294,12 @@ define_reloadable_settings(void)
 							"Then the holder is canceled, and later terminated. -1 waits forever.",
 							&raft_max_apply_delay_ms, 30000, -1, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+
+	DefineCustomEnumVariable("raft_pg.prefetch",
+							 "Prefetches the blocks of the rows that this node is about to apply.",
+							 "\"auto\" does so while the kernel reports reads from a disk.",
+							 &raft_prefetch_mode, RAFT_PREFETCH_AUTO, prefetch_modes,
+							 PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.index_function_timeout",
 							"Sets the maximum time that a follower lets an index's functions take for one row.",

@@ -27,6 +27,12 @@
  */
 #define RAFT_USUAL_LOG_SIZE_MB	64
 
+/* The values of raft_pg.prefetch. */
+enum
+{
+	RAFT_PREFETCH_OFF, RAFT_PREFETCH_AUTO, RAFT_PREFETCH_ON
+};
+
 /* Settings fixed at server start. */
 extern int	raft_max_groups;	/* number of databases that can run a group at once */
 extern int	raft_max_members;	/* maximum members per group; each needs shared memory for its
@@ -55,6 +61,7 @@ extern int	raft_index_function_timeout_ms; /* time that an index's functions may
 extern int	raft_max_replay_lag_ms; /* replay lag at which a node counts as lagging; 0 = never */
 extern int	raft_repair_delay_ms;	/* time until a node that cannot apply an entry installs a Raft
 									 * snapshot; -1 = never */
+extern int	raft_prefetch_mode; /* when the applier prefetches blocks */
 extern int	raft_sequence_gap;	/* number of values that a new leader skips in each sequence */
 extern int	raft_max_failures;	/* number of failed commands that raft.failures keeps */
 extern int	raft_request_retention_s;	/* how long the outcome of a command or transaction with a

@@ -9,7 +9,8 @@
  * getrusage() counts all these reads in ru_inblock, as it would for a real disk.
  *
  * If the environment variable SLOW_READS names a directory, each process keeps its Counters there,
- * in a file that has its PID as the name.
+ * in a file that has its PID as the name.  If TRACE is defined as the name of a file, each
+ * announcement and each read appends a line to it, for tests.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,7 +20,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,7 +48,7 @@ typedef struct Counters
 /* The open files, by their descriptors. */
 static struct
 {
-	bool		is_relation;
+	char		path[32];		/* empty unless it belongs to a relation */
 	off_t		next;			/* where the last read has ended */
 }			files[MAX_FILES];
 
@@ -74,6 +74,19 @@ static int64_t
 block_key(int file, off_t offset)
 {
 	return file * INT64_C(1000003) + offset / BLOCK_BYTES;
+}
+
+static void
+trace(const char *event, int file, off_t offset)
+{
+#ifdef TRACE
+	int			out = open(TRACE, O_WRONLY | O_CREAT | O_APPEND, 0644);
+
+	dprintf(out, "%s %s %ld\n", event, files[file].path, (long) (offset / BLOCK_BYTES));
+	close(out);
+#else
+	(void) event, (void) file, (void) offset;
+#endif
 }
 
 /* Adds a read to the counters of this process.  The postmaster has none to pass on to its children. */
@@ -107,8 +120,9 @@ await_disk(int file, off_t offset, ssize_t size)
 	int64_t		key = block_key(file, offset);
 	int64_t		wait_us = DELAY_US;
 
-	if (size <= 0 || file >= MAX_FILES || !files[file].is_relation)
+	if (size <= 0 || file >= MAX_FILES || files[file].path[0] == '\0')
 		return size;
+	trace("read", file, offset);
 	if (announced[key % MAX_ANNOUNCED].key == key)
 	{
 		wait_us = announced[key % MAX_ANNOUNCED].arrival_us - now_us();
@@ -138,7 +152,8 @@ open(const char *path, int flags,...)
 	va_end(arguments);
 	if (file >= 0 && file < MAX_FILES)
 	{
-		files[file].is_relation = strncmp(path, "base/", 5) == 0;
+		snprintf(files[file].path, sizeof(files[file].path), "%s",
+				 strncmp(path, "base/", 5) == 0 ? path : "");
 		files[file].next = 0;
 	}
 	return file;
@@ -153,6 +168,7 @@ posix_fadvise(int file, off_t offset, off_t size, int advice)
 	{
 		announced[key % MAX_ANNOUNCED].key = key;
 		announced[key % MAX_ANNOUNCED].arrival_us = now_us() + DELAY_US;
+		trace("announce", file, offset);
 	}
 	return syscall(SYS_fadvise64, file, offset, size, advice);
 }

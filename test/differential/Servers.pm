@@ -33,6 +33,7 @@ sub new
 		spares   => ['plain'],
 		settings => {
 			%RaftIndexes::eager_autovacuum,
+			'raft_pg.prefetch'          => 'on',
 			'fsync'                     => 'off',
 			'full_page_writes'          => 'off',
 			'jit'                       => 'off',

@@ -35,6 +35,7 @@ my $cluster = RaftCluster->new(
 	spares   => [qw(d e)],
 	settings => {
 		%RaftIndexes::eager_autovacuum,
+		'raft_pg.prefetch'       => 'on',
 		'raft_pg.max_log_size'   => "${log_mb}MB",
 		'raft_pg.max_replay_lag' => '1s' });
 my @members = $cluster->names;

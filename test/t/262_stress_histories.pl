@@ -21,7 +21,9 @@ use Time::HiRes qw(time);
 my $seed    = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? int time : 1);
 my $end     = time + 60 * ($ENV{RAFT_MINUTES} || 30);
 my $pause   = $ENV{RAFT_LONG} ? 0.005 : 0.04;
-my $cluster = RaftCluster->new(proxy => 1, settings => { 'raft_pg.max_replay_lag' => '1s' });
+my $cluster = RaftCluster->new(
+	proxy    => 1,
+	settings => { 'raft_pg.prefetch' => 'on', 'raft_pg.max_replay_lag' => '1s' });
 my $faults  = RaftFaults->new($cluster);
 my @servers = $cluster->names;
 
@@ -96,7 +98,9 @@ RaftHistory::create($cluster);
 my $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
 $cluster->locally($follower, 'INSERT INTO sql_registers VALUES (-1, 0)');
-is($cluster->differences($leader), "public.sql_registers $follower", 'the checksums find a stray row');
+is( $cluster->differences($leader),
+	"public.sql_registers $follower",
+	'the checksums find a stray row');
 $cluster->locally($follower, 'DELETE FROM sql_registers');
 like(
 	read_stale(

@@ -181,7 +181,8 @@ RaftCounters::check_the_check();
 
 my $cluster = RaftCluster->new(
 	proxy    => 1,
-	settings => { deadlock_timeout => '20ms', 'raft_pg.max_replay_lag' => '1s' });
+	settings =>
+	  { deadlock_timeout => '20ms', 'raft_pg.prefetch' => 'on', 'raft_pg.max_replay_lag' => '1s' });
 my $faults = RaftFaults->new($cluster);
 
 sub run_round
@@ -194,7 +195,7 @@ sub run_round
 	my @steps = (
 		{ faults => [ { what => 'cut off', victim => 'the leader' } ], lasts => 1.5, pause => 0 },
 		RaftFaults::choose($cluster, 3));
-	my $history = RaftTransactions->start($cluster, round => $number - $seed + 1, pause => $pause);
+	my $history  = RaftTransactions->start($cluster, round => $number - $seed + 1, pause => $pause);
 	my $counters = RaftCounters->start($cluster);
 	$history->wait_progress(100);
 	$counters->wait_progress(1);
@@ -202,8 +203,9 @@ sub run_round
 	ok($cluster->wait_leader && $history->wait_progress(100), "$what: transactions commit")
 	  or return 0;
 	$history->finish;
-	return is($counters->check, '', 'transaction ids and sequences have only advanced')
-	  && is($history->audit, '', 'all nodes contain the same')
+	return
+		 is($counters->check, '', 'transaction ids and sequences have only advanced')
+	  && is($history->audit,                  '', 'all nodes contain the same')
 	  && is($history->check("round-$number"), '', 'and the transactions were isolated');
 }
 

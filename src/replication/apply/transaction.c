@@ -30,6 +30,7 @@
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/origin.h"
+#include "replication/writeset/prefetch.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/xids.h"
 #include "server/catalog/applied.h"
@@ -137,9 +138,7 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 
 	while (next_segment(run, segments, &segment))
 	{
-		if (!is_rows(&segment) && segment.type != RAFT_SEGMENT_SEQUENCE &&
-			segment.type != RAFT_SEGMENT_ORIGIN && segment.type != RAFT_SEGMENT_REQUEST &&
-			segment.type != RAFT_SEGMENT_NEXT_XID && segment.type != RAFT_SEGMENT_LOGICAL)
+		if (!is_rows(&segment) && !raft_segment_leaves_tables(segment.type))
 			raft_targets_close(targets);	/* this segment may alter the open tables */
 		switch ((RaftSegmentType) segment.type)
 		{
@@ -180,6 +179,8 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 			case RAFT_SEGMENT_WRITESET:
 			case RAFT_SEGMENT_STREAMED:
 				targets->are_many = segments->chunks != NULL;
+				raft_prefetch_continue_at(targets->are_many || catalogs != NULL ? 0 : index,
+										  segments->offset);
 				raft_writeset_apply(targets, segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_LOGICAL:

@@ -37,6 +37,7 @@
 #include "replication/order/pressure.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/events.h"
+#include "replication/writeset/prefetch.h"
 #include "replication/writeset/search.h"
 #include "replication/writeset/capture.h"
 #include "replication/writeset/writeset.h"
@@ -444,6 +445,7 @@ write_row(Target *target, RaftDecoder *decoder)
 	bool		is_copied = raft_decode_is_next(decoder, RAFT_ROW_COPIED);
 	RaftRowOperation operation;
 
+	raft_prefetch(decoder, RelationGetRelid(target->table));
 	if (is_copied || raft_decode_is_next(decoder, RAFT_ROW_INSERTED))
 	{
 		change_postponed(target);

@@ -228,14 +228,20 @@ decode_value(RaftDecoder *decoder, RaftDecodedColumn *column, RaftRowOperation o
 }
 
 bool
+raft_decode_has_row(const RaftDecoder *decoder)
+{
+	return decoder->next != decoder->end && *decoder->next != RAFT_TABLE &&
+		*decoder->next != RAFT_TABLE_EMPTIED && *decoder->next != RAFT_TABLE_CONTINUED &&
+		*decoder->next != RAFT_TABLE_SETTINGS && *decoder->next != RAFT_TABLE_REWRITTEN;
+}
+
+bool
 raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values, bool *nulls,
 				bool *unchanged)
 {
 	const RaftDecodedColumns *columns = decoder->columns;
 
-	if (decoder->next == decoder->end || *decoder->next == RAFT_TABLE ||
-		*decoder->next == RAFT_TABLE_EMPTIED || *decoder->next == RAFT_TABLE_CONTINUED ||
-		*decoder->next == RAFT_TABLE_SETTINGS || *decoder->next == RAFT_TABLE_REWRITTEN)
+	if (!raft_decode_has_row(decoder))
 		return false;
 	*operation = take_byte(decoder);
 	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED &&

@@ -90,6 +90,9 @@ extern RaftDecodedColumns *raft_decode_columns(RaftDecoder *decoder, Relation ta
  */
 extern bool raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns);
 
+/* Returns true if the current table has another row in this segment.  Consumes nothing. */
+extern bool raft_decode_has_row(const RaftDecoder *decoder);
+
 /*
  * Reads the next row of the current table: sets *operation, and fills three arrays that are
  * indexed like the local tuple descriptor.  Returns false if the table has no more rows in this

@@ -432,6 +432,14 @@ set_keys(RaftSearch *search, const RaftWanted *wanted)
 	return true;
 }
 
+IndexScanDesc
+raft_search_scan(RaftSearch *search, const RaftWanted *wanted)
+{
+	(void) set_keys(search, wanted);
+	index_rescan(search->index_scan, search->keys, search->n_keys, NULL, 0);
+	return search->index_scan;
+}
+
 /*
  * Tries the tuple that follows the last found row in its page.  Returns true, with the tuple in
  * "found", if it has the wanted key.  This often saves an index scan: the leader sends rows in the

@@ -74,4 +74,7 @@ extern const char *raft_search_missed_key(const RaftSearch *search);
 /* Returns the OID of the index that raft_search_find() uses, or InvalidOid. */
 extern Oid	raft_search_index(const RaftSearch *search);
 
+/* Restarts the scan of that index, which must be a B-tree, for the key of "wanted"; returns it. */
+extern struct IndexScanDescData *raft_search_scan(RaftSearch *search, const RaftWanted *wanted);
+
 #endif							/* RAFT_WRITESET_SEARCH_H */

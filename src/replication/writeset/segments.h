@@ -68,6 +68,12 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_CHUNKS = 'P'
 } RaftSegmentType;
 
+/* Returns true if a segment of this type changes neither rows nor definitions of users' tables. */
+#define raft_segment_leaves_tables(type) \
+	((type) == RAFT_SEGMENT_SEQUENCE || (type) == RAFT_SEGMENT_ORIGIN || \
+	 (type) == RAFT_SEGMENT_REQUEST || (type) == RAFT_SEGMENT_NEXT_XID || \
+	 (type) == RAFT_SEGMENT_LOGICAL)
+
 /* The number of bytes that precede a segment's data: its type and its length. */
 #define RAFT_SEGMENT_HEADER	(1 + sizeof(uint32))
 

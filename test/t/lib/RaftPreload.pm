@@ -17,15 +17,15 @@ package RaftPreload;
 use strict;
 use warnings;
 
-use File::Basename qw(dirname);
+use File::Basename qw(basename dirname);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-# The library's path.  Its source is beside this file; options: of the compiler.
+# The library's path.  Its source is relative to this file; options: of the compiler.
 sub compile
 {
 	my ($name, @options) = @_;
-	my $library = PostgreSQL::Test::Utils::tempdir() . "/$name.so";
+	my $library = PostgreSQL::Test::Utils::tempdir() . '/' . basename($name) . '.so';
 
 	system('cc', '-Wall', '-Werror', '-shared', '-fPIC', '-pthread', @options, '-o', $library,
 		dirname(__FILE__) . "/$name.c", '-ldl') == 0

@@ -131,6 +131,8 @@ sub columns
 	return grep { $_->{bare} =~ $pattern } @{ $relation->{columns} // [] };
 }
 
+our $favorite = '';    # the name of a table that relation() prefers
+
 # Chooses a relation of these kinds (relkind) and persistences; mostly one of the current user.
 sub relation
 {
@@ -140,7 +142,9 @@ sub relation
 		  && index($kinds,                $_->{kind}) >= 0
 		  && index($persistences // 'pu', $_->{persistence}) >= 0
 	} objects('relation');
+	my ($preferred) = grep { $_->{bare} eq $favorite } @all;
 
+	return $preferred if $preferred && chance(80);
 	return pick(chance(90) ? grep { $_->{mine} } @all : @all);
 }
 

@@ -105,6 +105,24 @@ sub update
 	  . returning($table);
 }
 
+# Changes many rows of a table, as a migration does.
+sub backfill
+{
+	my $table = table('p');
+	my $name  = $table->{name};
+
+	return one_of(
+		5 => sub { "UPDATE $name SET " . assignments($table) },
+		2 => sub { "UPDATE $name SET id = -id" },
+		2 => sub {
+			"DO \$b\$BEGIN FOR k IN 10..90 LOOP UPDATE $name SET "
+			  . assignments($table)
+			  . ' WHERE id IN (k, -k); END LOOP; END$b$';
+		},
+		1 => sub { "DELETE FROM $name WHERE id % 7 = " . between(0, 6) },
+		2 => \&load);
+}
+
 # Moves rows between partitions, too.  Only a deferred key allows the swap.
 sub update_key
 {

@@ -27,6 +27,7 @@ use Changes;
 use Choice;
 use Expressions;
 use Functions;
+use List::Util qw(first);
 use Objects;
 use RaftIndexes;
 use Tables;
@@ -71,7 +72,7 @@ my %settings = (
 	xmloption                   => [qw(content content document)]);
 
 my $keeps_catalog = qr/^(INSERT|UPDATE|DELETE|SELECT(?!.*\ INTO\ )|MERGE|WITH|COPY|TRUNCATE
-	|BEGIN|SAVEPOINT|RELEASE|SET\ (?!(LOCAL\ )?ROLE|SESSION)|--\ (racer|compare))|^COMMIT/x;
+	|BEGIN|SAVEPOINT|RELEASE|SET\ (?!(LOCAL\ )?ROLE|SESSION)|--\ (racer|compare|await\ streaming))|^COMMIT/x;
 
 # Runs a line; returns whether it has succeeded.
 sub run
@@ -185,6 +186,56 @@ sub block
 	return run(chance(90) ? 'COMMIT' : 'ROLLBACK');
 }
 
+# DDL of a migration.  Most of it rewrites no table, so that streaming goes on.
+sub migration_step
+{
+	my $table = table('p')->{name};
+	my $usual = qr/^(add|drop|change|rename) (column|constraint)|^(index|table)$/;
+
+	return one_of(
+		3 => sub { "ALTER TABLE $table ADD " . new_name('c') . pick(' int', " text DEFAULT 'x'") },
+		6 => sub { pick(grep { $_->[0] =~ $usual && allowed($_->[0]) } @Tables::productions)->[2]->() },
+		3 => \&definition);
+}
+
+# What happens elsewhere during a migration.
+sub disturbance
+{
+	local $Catalog::favorite = chance(30) ? $Catalog::favorite : '';
+	return one_of(
+		20 => sub { need(allowed('second session')) && '-- meanwhile: SELECT public.note(1, $$m$$)' },
+		15 => \&meanwhile,
+		3  => sub { '-- end the parallel applier' },
+		3  => sub { need(allowed('crash')) && '-- crash ' . pick(0, 1, 2) });
+}
+
+# A transaction in which DDL and many rows alternate, mostly on a table that is made for it.
+sub migration
+{
+	local $Catalog::favorite = 't0' . between(1, 1_000_000);
+	my $table = "public.$Catalog::favorite";
+
+	run($_)
+	  foreach "CREATE TABLE $table (id int PRIMARY KEY, c01 int UNIQUE, c02 text)",
+	  "INSERT INTO $table SELECT i, i, i FROM generate_series(10, 200) i", 'BEGIN';
+	foreach (0 .. between(1, 3))
+	{
+		foreach my $part ((\&migration_step) x between(1, 2), \&Changes::backfill)
+		{
+			run('SAVEPOINT m');
+			my $has_failed = first { !run($_) } attempt($part);
+			run('ROLLBACK TO m') if $has_failed || chance(6);
+			run('RELEASE m')     if chance(80);
+		}
+		run($_) foreach '-- await streaming', attempt(\&disturbance);
+		return begin_session() if !$trial->in_transaction;    # the leader has crashed
+	}
+	run($_) foreach chance(40) ? attempt(\&migration_step) : ();
+	run($_) foreach chance(95) ? 'COMMIT' : 'ROLLBACK', '-- compare';
+	run("DROP TABLE $table CASCADE") if chance(60);
+	return;
+}
+
 # A statement that followers repeat in the background.
 sub maintenance
 {
@@ -224,6 +275,7 @@ sub outside_blocks
 
 sub transaction
 {
+	return migration() if $Changes::loads_much && allowed('migration') && chance(15);
 	return block() if chance(45);
 	my @lines;
 
@@ -280,6 +332,10 @@ sub racing_transaction
 	return one_of(
 		4 => $either,
 		4 => sub { ('BEGIN', $either->(), $either->(), 'COMMIT') },
+		4 => sub {
+			need($Changes::loads_much && allowed('migration'));
+			('BEGIN', migration_step(), Changes::backfill(), Changes::load(), 'COMMIT');
+		},
 		2 => \&maintenance,
 		1 => \&outside_blocks);
 }
@@ -320,7 +376,7 @@ sub random_script
 	begin($in, $options{seed}, @{ $options{without} // [] });
 	@changes     = weighted(@Changes::productions);
 	@definitions = weighted(@Tables::productions, @Objects::productions, @Functions::productions);
-	$Changes::loads_much = $options{seed} % 4 == 3 && allowed('small entries');
+	$Changes::loads_much = ($options{seed} % 4 == 3 || !allowed('usual entries')) && allowed('small entries');
 	run('-- small entries') if $Changes::loads_much;
 	run($_) foreach Functions::steady(), Functions::fickle();
 	foreach my $n (1 .. $options{transactions})

@@ -19,6 +19,7 @@ use warnings;
 use Checks;
 use Encode qw(encode);
 use RaftIndexes;
+use Time::HiRes ();
 
 my %encodings = (UTF8 => 'UTF-8', LATIN1 => 'iso-8859-1', WIN1252 => 'cp1252', GBK => 'cp936');
 
@@ -118,6 +119,7 @@ sub compare
 
 	$self->end_event;
 	Checks::appliers($self->{servers});
+	$self->count_streamed;
 	Checks::snapshots($self->{servers}, $self->{snapshots});
 	Checks::indexes($self->{servers});
 	Checks::rows($self->{servers}, $self->{only_group});
@@ -242,6 +244,8 @@ sub meanwhile
 	$counts{'succeeded in a second session'}++ if $succeeded;
 	$succeeded = 0                             if !$self->statement('COMMIT', 'second');
 
+	$self->{streamed}{with}{'a concurrent commit'} = 1 if $succeeded && $self->{streamed};
+
 	# The first session notices such DDL when it next takes a lock, which raft_pg may do earlier.
 	$self->statement(q{SELECT pg_relation_size('pg_transform') IS NULL});
 	return $succeeded;
@@ -302,6 +306,62 @@ sub race
 	$self->read_answers($_->{client}, $_->{left} + 1) foreach @sessions;
 	$_->{client}->query('DISCARD ALL') foreach @sessions;
 	return;
+}
+
+# --- streamed DDL ---
+
+my $parallel_applier = q{FROM pg_stat_activity a WHERE backend_type = 'raft_pg parallel applier'};
+
+# Gives the parallel appliers time to catch up, and notes the transactions in which they have
+# stored catalog rows.  Only the counts depend on how long that takes.
+sub await_streaming
+{
+	my ($self) = @_;
+	my $servers = $self->{servers};
+
+	foreach my $name ($self->{event} ? () : $servers->followers)
+	{
+		foreach (1 .. 10)
+		{
+			my $xid = $servers->admin($name)->value(
+				qq{SELECT max((txid_snapshot_xmax(txid_current_snapshot()) >> 32 << 32)
+					+ backend_xid::text::bigint) $parallel_applier AND EXISTS (SELECT FROM pg_locks
+					WHERE pid = a.pid AND relation < 16384 AND mode = 'RowExclusiveLock')});
+
+			$self->{streamed}{xids}{$name} = $xid if $xid;
+			last if $xid;
+			Time::HiRes::sleep(0.01);
+		}
+	}
+	return;
+}
+
+# Counts what has become of the transaction that await_streaming() has seen last.
+sub count_streamed
+{
+	my ($self) = @_;
+	my $streamed = delete $self->{streamed} // return;
+	my $is_kept = grep {
+		!$self->{servers}->attempt($_, "SELECT 1 / (txid_status($streamed->{xids}{$_}) = 'committed')::int")
+	} keys %{ $streamed->{xids} };
+	my $what = 'streamed DDL ' . ($is_kept ? 'committed' : 'discarded');
+
+	$counts{$_}++ foreach $what, map { "$what after $_" } keys %{ $streamed->{with} };
+	return;
+}
+
+# Crashes a member while the first session is in a transaction, which ends if that is the leader.
+sub crash_in_transaction
+{
+	my ($self, $number) = @_;
+
+	$self->{streamed}{with}{'a crash'} = 1 if $self->{streamed};
+	$self->crash($number);
+	return 1 if $number != 0;
+	$_->[1]{lost} = 1 foreach values %{ $self->{sessions} };
+	$self->leave_leader;
+	$self->compare;
+	return 1;
 }
 
 # --- events ---
@@ -377,6 +437,10 @@ sub run
 	return push @{ $self->{racers}[$1] }, $2 if $line =~ /^-- racer (\d): (.*)/;
 	if ($line =~ /^--/)
 	{
+		$self->await_streaming if $line eq '-- await streaming';
+		$self->{servers}->attempt(($self->{servers}->followers)[0], "SELECT pg_terminate_backend(pid) $parallel_applier")
+		  if $line eq '-- end the parallel applier' && !$self->{event};
+		return $self->crash_in_transaction($1) if $self->in_transaction && $line =~ /^-- crash ([012])$/;
 		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
 		$self->compare if $line eq '-- compare';
 		$self->{servers}->set_small_entries(1) if $line eq '-- small entries';

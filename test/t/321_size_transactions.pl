@@ -64,7 +64,7 @@ $cluster->catch_up;
 # --- a full disk at COMMIT: either raft.applied or the log is the first that cannot grow ---
 
 run('BEGIN',
-	'COMMENT ON TABLE wide IS NULL',    # so that nothing is streamed
+	'REINDEX TABLE wide; COMMENT ON TABLE wide IS $$w$$',    # so that nothing is streamed
 	"INSERT INTO wide SELECT i, repeat('x', 1000) FROM generate_series(1, 50000) i");
 $disk->fill($leader);
 my $error = $client->query('COMMIT')->{error};

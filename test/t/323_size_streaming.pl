@@ -133,8 +133,6 @@ is(outcome('SELECT count(*) FROM item'), 0, 'nothing remains after ROLLBACK');
 
 begin('SAVEPOINT undone', fill('item'));
 run('ROLLBACK TO undone');
-
-# the worker would also end by itself, after being idle for long
 ok( $cluster->wait_until('the release',
 		sub { $cluster->value($follower, 'SELECT oldest_chunk FROM raft.applied') eq '0' })
 	  && worker_ends(),
@@ -162,6 +160,114 @@ $stop->clear('commit_pending');
 ok($client->answer->{error}, 'its request is resolved at the last moment');
 is(outcome('SELECT count(*) FROM bag'), 1, 'then it has no effect');
 is($cluster->differences($leader),      '', 'the catalogs are alike, too');
+
+# --- migrations ---
+
+# Returns whether the follower has committed the transaction with this xid, and is like the leader.
+sub is_kept
+{
+	my ($begun, $name) = @_;
+	my $status = "SELECT pg_xact_status('$begun')";
+
+	return is(outcome('SELECT 1') . ' ' . $cluster->value($follower, $status), '1 committed', $name);
+}
+
+# Waits until the parallel applier has a lock that fulfills this condition on pg_locks.
+sub worker_locks
+{
+	my $query = "SELECT count(*) FROM pg_locks WHERE pid = (SELECT pid $worker) AND $_[0]";
+
+	return $cluster->wait_until("a lock with $_[0]", sub { $cluster->value($follower, $query) });
+}
+
+run('CREATE ROLE deployer; CREATE ROLE clerk; GRANT ALL ON SCHEMA public TO deployer',
+	'ALTER TABLE item OWNER TO deployer; GRANT ALL ON other TO deployer; SET ROLE deployer',
+	'DELETE FROM item WHERE id > 1500; CREATE TABLE obsolete (id int)');
+outcome('SELECT');
+$xid = begin(
+	'CREATE TABLE region (id serial PRIMARY KEY, name text); INSERT INTO region VALUES (1), (2)',
+	'SAVEPOINT kept',
+	q{ALTER TABLE item ADD region int REFERENCES region, ADD note text NOT NULL DEFAULT 'none'},
+	'ALTER TABLE item ALTER note DROP DEFAULT; CREATE INDEX passing ON item (note)',
+	'UPDATE item SET region = 1 + id % 2');
+my $reader = $cluster->client($follower);
+is($reader->value('SELECT item FROM item WHERE id = 1'),
+	'(1,1,t)', 'readers on a follower see the old table while a migration is streamed');
+run('RELEASE kept; SAVEPOINT undone; ALTER TABLE item DROP note; ROLLBACK TO undone',
+	'ALTER TABLE item ALTER region SET NOT NULL, DROP mark; DROP INDEX passing',
+	'CREATE UNIQUE INDEX by_note ON item (note, id)',
+	'DO $$BEGIN FOR i IN 1..500 LOOP UPDATE item SET note = i WHERE id = i; END LOOP; END$$',
+	'CREATE INDEX ON item (region); ALTER TABLE item ALTER note DROP NOT NULL',
+	'ALTER TABLE item ALTER region SET DEFAULT 1; INSERT INTO other VALUES (2)',
+	'COMMIT');
+is_kept($xid, 'a migration with DDL, rows and savepoints is applied while it runs');
+is($cluster->differences($leader), '', 'a streamed migration leaves equal catalogs');
+
+my $fill = 'UPDATE item SET region = 3 - region';
+$reader->query('BEGIN; TABLE obsolete');
+$xid = begin('DROP TABLE obsolete', $fill);
+run('COMMIT');
+ok( worker_locks(q{NOT granted AND waitstart < now() - interval '400 ms'}),
+	'the commit of a migration waits for the readers of a table that it has dropped early');
+$cluster->value($follower, $_)
+  foreach 'ALTER SYSTEM SET raft_pg.max_apply_delay = 100', 'SELECT pg_reload_conf()';
+is_kept($xid, 'such a reader is canceled after max_apply_delay, and the work is kept');
+$cluster->value($follower, $_)
+  foreach 'ALTER SYSTEM RESET raft_pg.max_apply_delay', 'SELECT pg_reload_conf()';
+
+$reader = $cluster->client($follower);
+$reader->query('SET deadlock_timeout = 100000; BEGIN; TABLE region');
+$xid = begin('ALTER TABLE item ADD a int; ALTER TABLE region ADD a int', $fill);
+run('COMMIT');
+worker_locks('NOT granted');
+$reader->query('SET deadlock_timeout = 500; SELECT FROM item LIMIT 1');
+$reader->query('ROLLBACK');
+is_kept($xid, 'a deadlock with a reader at the commit does not lose the work of a migration');
+
+$xid = begin('ALTER TABLE item DROP a', $fill);
+worker_locks(q{relation = 'item'::regclass AND mode = 'RowExclusiveLock'});
+$reader->value('BEGIN READ WRITE; CREATE TEMP VIEW late AS SELECT a FROM item; COMMIT');
+run('COMMIT');
+is_kept($xid, 'a temporary view on a follower does not stop a migration');
+is($cluster->value($follower, q{SELECT count(*) FROM pg_class WHERE relname = 'late'}),
+	0, 'a temporary view is dropped if it was created after its column was dropped early');
+
+begin('ALTER TABLE item ADD b int; SAVEPOINT undone; ALTER TABLE item ADD c int', $fill);
+run('ROLLBACK TO undone');
+worker_ends();
+$xid = begin('UPDATE item SET b = id');
+run('COMMIT');
+is_kept($xid, 'streaming begins again after ROLLBACK TO has undone streamed DDL and rows');
+
+run('RESET ROLE');
+run('BEGIN; CREATE TEMP TABLE t (); CREATE TABLE passing (id t)', $fill);
+run('DROP TABLE passing, t', 'COMMIT');
+is(outcome('SELECT 1'), 1, 'a migration may pass through a state that could not be replicated');
+
+begin('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; GRANT SELECT ON item TO clerk', $fill);
+is( $cluster->client($leader)->query('ALTER ROLE clerk RENAME TO teller; CREATE ROLE clerk')->{error},
+	undef, 'a role can be renamed while a migration that names it is streamed');
+$cluster->value($follower, "SELECT pg_terminate_backend(pid) $worker");
+run('COMMIT');
+outcome('SELECT');
+is($cluster->value($follower, q{SELECT has_table_privilege('teller', 'item', 'SELECT')}),
+	't', 'the privilege goes to the renamed role, not to the one that has taken its name');
+
+foreach my $case (
+	[ 'undoes its DDL', 'ALTER TABLE item RENAME b TO c', 'ALTER TABLE item RENAME c TO b' ],
+	[ 'ends with a rewrite', 'ALTER TABLE item ADD c int', 'ALTER TABLE item ALTER b TYPE bigint' ])
+{
+	begin($case->[1], $fill);
+	run($case->[2], 'COMMIT');
+	is(outcome('SELECT 1'), 1, "a migration arrives if it $case->[0]");
+}
+
+begin('ALTER TABLE item ADD d int DEFAULT 4; CREATE INDEX ON item (d)', $fill);
+run('ALTER TABLE item DROP b', $fill);
+$cluster->value($follower, "SELECT pg_terminate_backend(pid) $worker");
+run('COMMIT');
+outcome('SELECT');
+is($cluster->differences($leader), '', 'the applier can apply a streamed migration by itself');
 
 # --- the follower gives up ---
 
@@ -225,7 +331,7 @@ is( $cluster->client($follower)
 run('TRUNCATE item');
 is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has needed no repair")
   foreach $cluster->names;
-begin(fill('item'));
+begin('ALTER TABLE item ADD lost int', fill('item'));
 my $former = $leader;
 $cluster->crash($former);
 ok(worker_ends(), 'the next leader ends the worker');

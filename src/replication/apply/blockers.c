@@ -23,6 +23,7 @@
 
 #include <signal.h>
 
+#include "replication/apply/parallel.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/order_shmem.h"
@@ -95,11 +96,16 @@ static Watch *watches = NULL;	/* one Watch for each group that shared memory has
 
 /* --- finding the lock wait --- */
 
-/* Returns the PID of the applier, or of the snapshot worker while that installs a Raft snapshot. */
+/*
+ * Returns the PID of the applier, or of the process that works in its place: the snapshot worker
+ * while that installs a Raft snapshot, or the parallel applier from its final entry on.
+ */
 static int
 applier_pid(RaftGroup *group)
 {
-	return (int) raft_group_worker_pid(group, raft_applying_worker(group));
+	int			parallel = raft_parallel_awaited_pid(group);
+
+	return parallel != 0 ? parallel : (int) raft_group_worker_pid(group, raft_applying_worker(group));
 }
 
 /* Sets *tag to the heavyweight lock that this process is waiting for.  Returns false if none. */

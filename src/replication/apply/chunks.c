@@ -30,9 +30,8 @@ raft_chunks_track(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		entry->kind == RAFT_ENTRY_RELEASE && entry->size != RAFT_RELEASE_BYTES)
 		raft_report_damaged_entry(index, "It has the wrong size for its kind.");
 	run->applied.oldest_chunk = raft_oldest_chunk_after(run->applied.oldest_chunk, index, entry);
-	if (run->applied.oldest_chunk == 0)
-		raft_parallel_stop(NULL);
-	else if (entry->kind == RAFT_ENTRY_CHUNK && raft_chunk_decode(entry->data).number == 0)
+	raft_parallel_release(run->applied.oldest_chunk);
+	if (entry->kind == RAFT_ENTRY_CHUNK && raft_chunk_decode(entry->data).number == 0)
 		raft_parallel_stop(&entry->origin);
 }
 

@@ -37,6 +37,7 @@ typedef struct RaftBatchRun
 	 * reader. Always NULL in the applier.
 	 */
 	struct RaftChunkReader *begun;
+	struct RaftCatalogApply *begun_catalogs;	/* the DDL in those chunks, or NULL */
 } RaftBatchRun;
 
 /* The callbacks for one kind of entry. */

@@ -22,6 +22,7 @@
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "replication/apply/kinds.h"
+#include "replication/catalog/entry.h"
 #include "replication/order/pressure.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
@@ -37,15 +38,8 @@
 #define MIN_CHUNKS		4
 
 /*
- * The parallel applier exits if neither a chunk nor the final entry arrives for this many
- * milliseconds. Its open transaction holds back VACUUM, and the entry that would tell it of a
- * rollback on the leader can be lost.
- */
-#define MAX_IDLE_MS		60000
-
-/*
- * The upper limit for the parallel applier's lock_timeout. That worker must not wait long for a
- * lock, because the launcher cancels only processes that block the applier itself.
+ * The upper limit for the parallel applier's lock_timeout before the final entry. Until then, the
+ * launcher does not cancel the processes that block that worker.
  */
 #define MAX_LOCK_WAIT_MS	1000
 
@@ -130,6 +124,20 @@ raft_parallel_stop(const RaftOrigin *origin)
 		return;
 	TerminateBackgroundWorker(worker);
 	await_exit();
+}
+
+void
+raft_parallel_release(RaftIndex oldest_chunk)
+{
+	if (worker != NULL && (oldest_chunk == 0 || oldest_chunk > my_group->parallel->first))
+		raft_parallel_stop(NULL);
+}
+
+int
+raft_parallel_awaited_pid(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->parallel->entry) == 0 ? 0 :
+		(int) raft_group_worker_pid(group, RAFT_WORKER_PARALLEL);
 }
 
 /*
@@ -270,13 +278,15 @@ static RaftBatchRun run;
 
 /*
  * Waits until the chunk with this number can be read, and returns true.  Returns false if the
- * transaction's final entry arrives instead.  Exits the process if neither happens in MAX_IDLE_MS.
+ * transaction's final entry arrives instead.
+ *
+ * There is no time limit, since the leader may be building an index.  Even if we are not told of a
+ * rollback, we hold back VACUUM only until the leader releases the chunks (worker/chunks.c).
  */
 static bool
 await_chunk(uint32 number)
 {
 	RaftParallel *shared = my_group->parallel;
-	RaftTime	deadline = raft_deadline_in(MAX_IDLE_MS);
 
 	for (;;)
 	{
@@ -292,23 +302,29 @@ await_chunk(uint32 number)
 			break;
 		if (has_entry)
 			return false;
-		if (raft_remaining_ms(deadline) == 0)
-			proc_exit(0);
 		if (run.targets.continued == NULL)
 			raft_targets_close(&run.targets);	/* do not sleep with buffer pins that would block
 												 * VACUUM */
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 raft_remaining_ms(deadline), raft_wait_event("RaftParallelApplier"));
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, -1,
+						 raft_wait_event("RaftParallelApplier"));
 	}
 	pg_read_barrier();
 	AcceptInvalidationMessages();	/* the new chunk's rows may use a newly added enum label */
 	return true;
 }
 
+/* Waits for the next segment, and returns true if it was sent before the transaction's COMMIT. */
+static bool
+is_streamed_next(RaftChunkReader *reader)
+{
+	return raft_chunks_is_next(reader, RAFT_SEGMENT_STREAMED) ||
+		raft_chunks_is_next(reader, RAFT_SEGMENT_STEP);
+}
+
 /*
- * Applies the rows that the leader's session sent while its transaction was still running
- * (RAFT_SEGMENT_STREAMED), as their chunks arrive. Returns at the first segment of another type, or
- * at the end of the chunks. Exits the process if the first segment is not of that type.
+ * Applies the rows and the DDL that the leader's session sent while its transaction was still
+ * running, as their chunks arrive. Returns at the first other segment, or at the end of the chunks.
+ * Exits the process if nothing was sent that early.
  */
 static void
 apply_streamed_rows(RaftChunkReader *reader)
@@ -316,13 +332,19 @@ apply_streamed_rows(RaftChunkReader *reader)
 	RaftSegment segment;
 
 	PushActiveSnapshot(GetTransactionSnapshot());
-	if (!raft_chunks_is_next(reader, RAFT_SEGMENT_STREAMED))
+	if (!is_streamed_next(reader))
 		proc_exit(0);
 	run.targets.are_many = true;
-	while (raft_chunks_is_next(reader, RAFT_SEGMENT_STREAMED))
+	while (is_streamed_next(reader))
 	{
 		(void) raft_chunks_next_segment(reader, &segment);
-		raft_writeset_apply(&run.targets, segment.data, segment.size);
+		if (segment.type == RAFT_SEGMENT_STEP)
+		{
+			raft_targets_close(&run.targets);
+			raft_catalog_apply_step(&run.begun_catalogs, &segment, true);
+		}
+		else
+			raft_writeset_apply(&run.targets, segment.data, segment.size);
 		pfree(unconstify(char *, segment.data));
 	}
 	raft_targets_close(&run.targets);
@@ -374,6 +396,7 @@ apply_transaction(RaftParallel *shared)
 	apply_streamed_rows(run.begun);
 	(void) await_chunk(PG_UINT32_MAX);
 	raft_yield_like_autovacuum(false);
+	SetConfigOption("lock_timeout", "0", PGC_SUSET, PGC_S_OVERRIDE);	/* blockers.c takes over */
 	apply_entry(pg_atomic_read_u64(&shared->entry), shared->stored);
 	raft_session_commit();
 	pg_atomic_write_u64(&shared->commit_end, XactLastCommitEnd);

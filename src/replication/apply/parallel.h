@@ -39,4 +39,16 @@ extern bool raft_parallel_apply(RaftBatch *batch, RaftIndex stored);
  */
 extern void raft_parallel_stop(const RaftOrigin *origin);
 
+/*
+ * Stops the parallel applier if the leader has released its chunks.  "oldest_chunk" is the index of
+ * the oldest chunk that is still open, or 0.
+ */
+extern void raft_parallel_release(RaftIndex oldest_chunk);
+
+/*
+ * Returns the PID of the parallel applier if the applier is waiting for it to commit, or else 0.
+ * Any process may call this.
+ */
+extern int	raft_parallel_awaited_pid(RaftGroup *group);
+
 #endif							/* RAFT_APPLY_PARALLEL_H */

@@ -118,7 +118,7 @@ next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
 	}
 	if (is_rows(segment) || segment->type == RAFT_SEGMENT_LARGE_OBJECTS ||
 		segment->type == RAFT_SEGMENT_CATALOG || segment->type == RAFT_SEGMENT_ALIGNMENT ||
-		segment->type == RAFT_SEGMENT_LOGICAL)
+		segment->type == RAFT_SEGMENT_LOGICAL || segment->type == RAFT_SEGMENT_STEP)
 		segments->rows = unconstify(char *, segment->data);
 	return true;
 }
@@ -132,7 +132,7 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 {
 	RaftTargets *targets = &run->targets;
 	const RaftEntry *entry = segments->entry;
-	RaftCatalogApply *catalogs = NULL;
+	RaftCatalogApply *catalogs = run->begun_catalogs;
 	RaftAlignment *alignment = NULL;
 	RaftSegment segment;
 
@@ -148,6 +148,9 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				break;
 			case RAFT_SEGMENT_CATALOG:
 				raft_catalog_apply(&catalogs, segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_STEP:
+				raft_catalog_apply_step(&catalogs, &segment, false);
 				break;
 			case RAFT_SEGMENT_REFRESH:
 				raft_refresh_apply(segment.data, segment.size);

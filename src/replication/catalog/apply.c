@@ -7,6 +7,10 @@
  * objects of this node may have to be dropped beforehand.  Each row to delete must exist here with
  * the same values in its replicated columns, so a node whose catalogs have diverged gets an error.
  *
+ * The steps of streamed DDL (steps.c) are stored in the same way, one after the other.  Readers
+ * see neither them nor the rows that follow, so the leader's locks are taken only for the last part,
+ * which COMMIT has sent.  Indexes are built after that, too.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -27,6 +31,7 @@
 #include "replication/catalog/store.h"
 #include "replication/catalog/temporary_objects.h"
 #include "replication/catalog/upgrade.h"
+#include "replication/roles/roles.h"
 #include "replication/writeset/decode.h"
 #include "server/catalog/skips.h"
 #include "storage/lmgr.h"
@@ -34,6 +39,8 @@
 #include "util/dependents.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
+#include "util/privileges.h"
+#include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
@@ -47,6 +54,9 @@
  */
 #define FOLLOWER_LEAD	16384
 #define LEADER_SKIP		(8 * FOLLOWER_LEAD)
+
+/* After streamed DDL, the locks are requested again after up to this many deadlocks. */
+#define MAX_DEADLOCKS	3
 
 /* A lock on a relation that the applier must take before it stores the catalog rows. */
 typedef struct Lock
@@ -76,6 +86,12 @@ struct RaftCatalogApply
 	List	   *new;			/* the rows to insert (RaftRow) */
 	RaftStore  *store;			/* state of writing the rows to the catalogs; NULL until the
 								 * RAFT_CATALOG_END record arrives */
+
+	/* The remaining fields are for streamed DDL.  Those above are reset after each step. */
+	bool		is_early;		/* true in a step whose transaction may yet roll back */
+	List	   *steps;			/* the RaftStore of each finished step */
+	HTAB	   *weak_locks;		/* the Lock of each relation that a step has locked; or NULL */
+	List	   *changed;		/* objects that were dropped or got other columns (ObjectAddress) */
 };
 
 void
@@ -123,21 +139,53 @@ compare_locks(const ListCell *a, const ListCell *b)
 }
 
 /*
- * Adds a lock to those that take_locks() will acquire.  Skips a relation that does not exist here
- * yet, since no other session can be using it, and a temporary relation that happens to have this
- * OID.
+ * Returns true if a relation must be locked.  That is not so if it does not exist here yet, since
+ * no other session can be using it, nor for a temporary relation that happens to have this OID.
+ */
+static bool
+needs_lock(Oid relation)
+{
+	return get_rel_relkind(relation) != '\0' && get_rel_persistence(relation) != RELPERSISTENCE_TEMP;
+}
+
+/*
+ * Applies a RAFT_CATALOG_WEAK_LOCK record, which keeps VACUUM, ANALYZE and index builds away from a
+ * relation.  Waiting for this lock holds up no reader or writer, so even the parallel applier waits
+ * without a limit.  ProcSleep() cancels autovacuum after deadlock_timeout, which we shorten.
+ */
+static void
+take_weak_lock(RaftCatalogApply *state, Oid relation)
+{
+	int			level;
+
+	if (state->weak_locks == NULL)
+		state->weak_locks = raft_hash_create("raft_pg locks", 16, sizeof(Oid), sizeof(Lock), state->context);
+	if (!needs_lock(relation) || !raft_hash_add(state->weak_locks, &relation))
+		return;
+	((Lock *) hash_search(state->weak_locks, &relation, HASH_FIND, NULL))->rank = rank_of(relation);
+	level = NewGUCNestLevel();
+	raft_set_temporarily("lock_timeout", "0");
+	(void) set_config_option("deadlock_timeout", "10ms", PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
+	LockRelationOid(relation, ShareUpdateExclusiveLock);
+	AtEOXact_GUC(false, level);
+}
+
+/*
+ * Adds a lock to those that take_locks() will acquire, if it is needed.  A relation that an earlier
+ * step has dropped is invisible to us, but not yet to its readers.
  */
 static void
 add_lock(RaftCatalogApply *state, Oid relation, uint32 mode)
 {
+	const Lock *weak = state->weak_locks ? hash_search(state->weak_locks, &relation, HASH_FIND, NULL) : NULL;
 	Lock	   *lock;
 
 	if (mode < ShareUpdateExclusiveLock || mode > AccessExclusiveLock)
 		raft_report_corrupted("an impossible lock");
-	if (get_rel_relkind(relation) == '\0' || get_rel_persistence(relation) == RELPERSISTENCE_TEMP)
+	if (weak == NULL && !needs_lock(relation))
 		return;
 	lock = palloc(sizeof(Lock));
-	*lock = (Lock) {relation, (LOCKMODE) mode, rank_of(relation)};
+	*lock = (Lock) {relation, (LOCKMODE) mode, weak != NULL ? weak->rank : rank_of(relation)};
 	state->locks = lappend(state->locks, lock);
 }
 
@@ -167,10 +215,19 @@ add_lock_for_row(RaftCatalogApply *state, const RaftRow *row)
 		add_lock(state, RAFT_FORM(pg_class, row->tuple)->oid, AccessExclusiveLock);
 }
 
+/* Acquires each Lock in the List "arg". */
+static void
+acquire(void *arg)
+{
+	foreach_ptr(Lock, lock, (List *) arg)
+		LockRelationOid(lock->relation, lock->mode);
+}
+
 /*
  * Takes the relation locks that the entry lists, and those that add_lock_for_row() derives from
  * its new catalog rows.  They are taken in the order in which queries take theirs, so that the
- * applier seldom deadlocks with a query.
+ * applier seldom deadlocks with a query.  If it does after streamed DDL, it gives up only these
+ * locks, and keeps the work that it has done.
  */
 static void
 take_locks(RaftCatalogApply *state)
@@ -178,8 +235,16 @@ take_locks(RaftCatalogApply *state)
 	foreach_ptr(RaftRow, row, state->new)
 		add_lock_for_row(state, row);
 	list_sort(state->locks, compare_locks);
-	foreach_ptr(Lock, lock, state->locks)
-		LockRelationOid(lock->relation, lock->mode);
+	for (int i = 0; i < MAX_DEADLOCKS && state->steps != NIL; i++)
+	{
+		ErrorData  *error = raft_call_in_subtransaction(acquire, state->locks);
+
+		if (error == NULL)
+			return;
+		if (error->sqlerrcode != ERRCODE_T_R_DEADLOCK_DETECTED)
+			ReThrowError(error);
+	}
+	acquire(state->locks);
 }
 
 /* --- rows --- */
@@ -190,7 +255,9 @@ take_locks(RaftCatalogApply *state)
  *
  * A temporary object conflicts if it has the OID of a new object, or if it depends on an object
  * that is dropped or on a relation whose columns change.  If such a dependent object had existed
- * on the leader, the DDL would have dropped or altered it, too.
+ * on the leader, the DDL would have dropped or altered it, too.  Dependent objects are spared while
+ * the transaction may still roll back.  More of them can be created until we have the leader's
+ * locks, so the changes of earlier steps count again each time.
  */
 static void
 evict_temporary(RaftCatalogApply *state)
@@ -198,7 +265,7 @@ evict_temporary(RaftCatalogApply *state)
 	HTAB	   *kept = raft_hash_create("raft_pg objects", 16, sizeof(ObjectAddress),
 										sizeof(ObjectAddress), CurrentMemoryContext);
 	List	   *occupied = NIL;
-	List	   *changed = NIL;
+	List	   *changed = state->changed;
 
 	foreach_ptr(const RaftRow, row, state->new)
 	{
@@ -221,7 +288,8 @@ evict_temporary(RaftCatalogApply *state)
 		if (key->catalog->has_objects && hash_search(kept, &owner, HASH_FIND, NULL) == NULL)
 			changed = raft_append_object(changed, owner.classId, owner.objectId);
 	}
-	raft_temporary_evict(occupied, changed);
+	state->changed = changed;
+	raft_temporary_evict(occupied, state->is_early ? NIL : changed);
 }
 
 /*
@@ -399,6 +467,9 @@ receive_part(RaftCatalogApply *state, RaftCatalogRecord type, StringInfo in)
 			oid = raft_receive_uint32(in);
 			add_lock(state, oid, raft_receive_uint32(in));
 			break;
+		case RAFT_CATALOG_WEAK_LOCK:
+			take_weak_lock(state, raft_receive_uint32(in));
+			break;
 		case RAFT_CATALOG_DEPENDENT:
 			delete_shared_dependencies(in);
 			break;
@@ -478,13 +549,38 @@ raft_catalog_apply(RaftCatalogApply **state, const char *data, Size size)
 	MemoryContextSwitchTo(context);
 }
 
+void
+raft_catalog_apply_step(RaftCatalogApply **state, const RaftSegment *step, bool is_early)
+{
+	RaftSegment segment;
+	Size		offset = 0;
+
+	PushActiveSnapshot(GetTransactionSnapshot());
+	while (raft_segment_next(step->data, step->size, &offset, &segment))
+	{
+		if (*state != NULL)		/* the first segment has no rows */
+			(*state)->is_early = is_early;
+		if (segment.type == RAFT_SEGMENT_STAND_INS)
+			raft_roles_apply(raft_records_decode(segment.data, segment.size));
+		else
+			raft_catalog_apply(state, segment.data, segment.size);
+	}
+	PopActiveSnapshot();
+	if (*state == NULL || (*state)->store == NULL)
+		raft_report_corrupted("catalog rows without an end");
+	**state = (RaftCatalogApply) {(*state)->context,.steps = lappend((*state)->steps, (*state)->store),
+	.weak_locks = (*state)->weak_locks,.changed = (*state)->changed};
+}
+
 bool
 raft_catalog_apply_end(RaftCatalogApply *state)
 {
-	bool		has_rows = state->has_header;
+	bool		has_rows = state->has_header || state->steps != NIL;
 
 	if (has_rows && state->store == NULL)
 		raft_report_corrupted("catalog rows without an end");
+	foreach_ptr(RaftStore, store, state->steps)
+		raft_store_build_indexes(store);
 	if (has_rows)
 		raft_store_build_indexes(state->store);
 	MemoryContextDelete(state->context);

@@ -8,6 +8,8 @@
  * definitions.  We take no lock to serialize concurrent DDL: PostgreSQL's own locks keep two
  * transactions from writing the same catalog row.
  *
+ * A transaction whose rows are streamed gets there in several steps instead: see steps.c.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -25,7 +27,6 @@
 #include "replication/catalog/upgrade.h"
 #include "replication/indexes/creators.h"
 #include "replication/roles/roles.h"
-#include "replication/writeset/capture.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "server/log/log.h"
 #include "storage/lmgr.h"
@@ -101,12 +102,8 @@ check_conversion(const RaftChanges *changes, Form_pg_attribute old)
 			 errhint("Convert it with a USING clause that rewrites the table, such as a cast to bigint.")));
 }
 
-/*
- * Raises an ERROR if the transaction has defined a partition key, or changed a column's type, in a
- * way whose effect depends on the OIDs of roles or databases, which differ between servers.
- */
-static void
-check_oid_aliases(const RaftChanges *changes)
+void
+raft_catalog_check_oid_aliases(const RaftChanges *changes)
 {
 	foreach_ptr(const RaftChange, change, changes->rows)
 	{
@@ -131,7 +128,7 @@ decide_replication(RaftChanges *changes)
 {
 	bool		has_rows = changes->rows != NIL || changes->dependents != NIL;
 
-	check_oid_aliases(changes);
+	raft_catalog_check_oid_aliases(changes);
 	if (raft_writes_are_forced_local())
 		return;
 	if (raft_writes_are_local() && !raft_local_writes_toggled() && (!has_rows || !raft_log_exists()))
@@ -151,16 +148,7 @@ decide_replication(RaftChanges *changes)
 			raft_upgrade_refuse_ddl();
 	}
 	else if (has_rows)
-	{
 		captured = changes;
-
-		/*
-		 * A large transaction may have streamed rows of tables to other nodes before its commit.
-		 * Make the commit send the whole write set instead, since the streamed rows were encoded
-		 * under the table definitions from before the DDL.
-		 */
-		raft_capture_end_streaming();
-	}
 
 	/* At this point, any changed catalog rows must be on their way into the log entry. */
 	raft_assert(!has_rows || (needs_entry && raft_catalog_is_changed()));
@@ -174,19 +162,13 @@ decide_replication(RaftChanges *changes)
 static void
 capture(void)
 {
-	List	   *written = NIL;
 	MemoryContext context;
 
-	foreach_oid(catalog, raft_uncaptured_catalogs())
-	{
-		if (raft_catalog_get(catalog) != NULL)
-			written = lappend_oid(written, catalog);
-	}
-	if (written == NIL)
+	if (raft_changes_catalogs() == NIL)
 		return;
 	context = MemoryContextSwitchTo(TopTransactionContext);
 	PushActiveSnapshot(GetTransactionSnapshot());
-	decide_replication(raft_changes_find(written));
+	decide_replication(raft_changes_find(FirstCommandId, true));
 	PopActiveSnapshot();
 	MemoryContextSwitchTo(context);
 }
@@ -367,6 +349,18 @@ strongest_lock(Oid relation)
 	return NoLock;
 }
 
+/* Appends a record for each object whose rows of pg_shdepend other nodes must delete. */
+static void
+send_dependents(Output *output, const RaftChanges *changes)
+{
+	foreach_ptr(const ObjectAddress, object, changes->dependents)
+	{
+		pq_sendint32(begin_record(output, RAFT_CATALOG_DEPENDENT), object->classId);
+		pq_sendint32(&output->stream->data, object->objectId);
+		pq_sendint32(&output->stream->data, object->objectSubId);
+	}
+}
+
 /*
  * Appends the records that other nodes apply before the transaction's changes of roles.
  *
@@ -376,11 +370,11 @@ strongest_lock(Oid relation)
  * early, because the transaction may also drop a role to which they refer.
  */
 void
-raft_catalog_encode_locks(RaftStream *stream)
+raft_catalog_encode_locks(RaftStream *stream, const RaftChanges *changes)
 {
 	Output		output;
 
-	if (captured == NULL)
+	if (changes == NULL)
 		return;
 	output = begin_output(stream);
 	raft_rows_send_header(begin_record(&output, RAFT_CATALOG_HEADER));
@@ -394,27 +388,22 @@ raft_catalog_encode_locks(RaftStream *stream)
 			pq_sendint32(&stream->data, mode);
 		}
 	}
-	foreach_ptr(const ObjectAddress, object, captured->dependents)
-	{
-		pq_sendint32(begin_record(&output, RAFT_CATALOG_DEPENDENT), object->classId);
-		pq_sendint32(&stream->data, object->objectId);
-		pq_sendint32(&stream->data, object->objectSubId);
-	}
+	send_dependents(&output, changes);
 	end_output(&output);
 }
 
 /* --- rows --- */
 
 /*
- * Returns all current rows (HeapTuple) of pg_shdepend for the objects in captured->dependents.
+ * Returns all current rows (HeapTuple) of pg_shdepend for the objects in changes->dependents.
  * They replace all rows that other nodes have for these objects.
  */
 static List *
-shared_dependencies(void)
+shared_dependencies(const RaftChanges *changes)
 {
 	List	   *rows = NIL;
 
-	foreach_ptr(ObjectAddress, dependent, captured->dependents)
+	foreach_ptr(ObjectAddress, dependent, changes->dependents)
 		rows = list_concat(rows, raft_catalog_shared_dependencies(dependent));
 	return rows;
 }
@@ -445,15 +434,15 @@ send_stand_ins(StringInfo out, const List *rows)
 
 /*
  * If "are_new" is true, appends a record with the full contents of each inserted catalog row in
- * captured->rows.  Otherwise, appends a record with the key and checksum of each deleted row in
+ * changes->rows.  Otherwise, appends a record with the key and checksum of each deleted row in
  * that list.
  */
 static void
-send_rows(Output *output, bool are_new)
+send_rows(Output *output, const RaftChanges *changes, bool are_new)
 {
 	MemoryContext context = raft_context_enter("raft_pg catalog row");
 
-	foreach_ptr(const RaftChange, change, captured->rows)
+	foreach_ptr(const RaftChange, change, changes->rows)
 	{
 		if (change->is_new && are_new)
 			raft_row_send(begin_record(output, RAFT_CATALOG_NEW), change->catalog, change->row);
@@ -464,29 +453,56 @@ send_rows(Output *output, bool are_new)
 	raft_context_leave(context);
 }
 
-void
-raft_catalog_encode_rows(RaftStream *stream)
+/*
+ * Appends any stand-ins for roles, and then the old rows, the new rows and the end record.  Returns
+ * the last segment, which the caller must end.  Detoasting needs an active snapshot.
+ */
+static Output
+send_changes(RaftStream *stream, const RaftChanges *changes)
 {
-	List	   *dependencies;
+	List	   *dependencies = shared_dependencies(changes);
+	Output		output;
+
+	send_stand_ins(&stream->data, dependencies);
+	output = begin_output(stream);
+	send_rows(&output, changes, false);
+	send_rows(&output, changes, true);
+	foreach_tuple(tuple, dependencies)
+		raft_row_send(begin_record(&output, RAFT_CATALOG_NEW),
+					  raft_catalog_get(SharedDependRelationId), tuple);
+	pq_sendint32(begin_record(&output, RAFT_CATALOG_END), raft_next_oid());
+	return output;
+}
+
+void
+raft_catalog_encode_step(RaftStream *stream, const RaftChanges *changes, const List *locked)
+{
+	Output		output = begin_output(stream);
+
+	raft_rows_send_header(begin_record(&output, RAFT_CATALOG_HEADER));
+	foreach_oid(oid, locked)
+		pq_sendint32(begin_record(&output, RAFT_CATALOG_WEAK_LOCK), oid);
+	send_dependents(&output, changes);
+	end_output(&output);
+	output = send_changes(stream, changes);
+	foreach_oid(oid, locked)
+		pq_sendint32(begin_record(&output, RAFT_CATALOG_INVALIDATE), oid);
+	end_output(&output);
+}
+
+void
+raft_catalog_encode_rows(RaftStream *stream, const RaftChanges *changes)
+{
 	Output		output;
 	int			settings;
 
 	if (refreshes != NULL)
 		raft_segment_append(&stream->data, RAFT_SEGMENT_REFRESH, refreshes->data, refreshes->len);
-	if (captured == NULL)
+	if (changes == NULL)
 		return;
 	raft_role_names_lock();
-	PushActiveSnapshot(GetTransactionSnapshot());	/* detoasting needs an active snapshot */
-	dependencies = shared_dependencies();
-	send_stand_ins(&stream->data, dependencies);
-
-	output = begin_output(stream);
-	send_rows(&output, false);
-	send_rows(&output, true);
-	foreach_tuple(tuple, dependencies)
-		raft_row_send(begin_record(&output, RAFT_CATALOG_NEW),
-					  raft_catalog_get(SharedDependRelationId), tuple);
-	pq_sendint32(begin_record(&output, RAFT_CATALOG_END), raft_next_oid());
+	PushActiveSnapshot(GetTransactionSnapshot());
+	output = send_changes(stream, changes);
 	send_all_invalidations(&output);
 	end_output(&output);
 

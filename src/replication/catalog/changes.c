@@ -28,7 +28,7 @@
 #include "replication/catalog/temporary_objects.h"
 #include "replication/indexes/creators.h"
 #include "replication/indexes/unbuilt_indexes.h"
-#include "replication/writeset/row_versions.h"
+#include "replication/writeset/uncaptured_writes.h"
 #include "server/catalog/index_rows.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
@@ -333,7 +333,8 @@ search_catalog(Search *search, const RaftCatalog *catalog)
 
 	search->catalog = catalog;
 	search->rows = NIL;
-	raft_versions_visit(relation, visit, search);
+	raft_versions_visit(relation, search->before.snapshot->curcid, &search->changes->counts,
+						visit, search);
 	table_close(relation, AccessShareLock);
 	if (catalog->oid == IndexRelationId && search->rows != NIL)
 		use_validity_for_group(search);
@@ -396,25 +397,39 @@ create_objects(void)
 							CurrentMemoryContext);
 }
 
+List *
+raft_changes_catalogs(void)
+{
+	List	   *written = NIL;
+
+	foreach_oid(catalog, raft_uncaptured_catalogs())
+	{
+		if (raft_catalog_get(catalog) != NULL)
+			written = list_append_unique_oid(written, catalog);
+	}
+	return written;
+}
+
 /*
- * Finds the transaction's changes in the given catalogs.  pg_class is searched first: it shows
+ * Finds the transaction's changes in the catalogs.  pg_class is searched first: it shows
  * which tables are new, and creating their capture triggers writes further rows to pg_trigger and
  * pg_depend, which we must find as well.
  */
 RaftChanges *
-raft_changes_find(List *written)
+raft_changes_find(CommandId since, bool updates_triggers)
 {
 	Search		search = {.changes = palloc0(sizeof(RaftChanges)),.checked = create_objects(),
 	.dependents = create_objects()};
+	List	   *written = raft_changes_catalogs();
 	List	   *classes = NIL;
 
 	CommandCounterIncrement();
-	search.before = begin_state(FirstCommandId);
+	search.before = begin_state(since);
 	search.after = begin_state(GetCurrentCommandId(false));
 	if (list_member_oid(written, RelationRelationId))
 		classes = search_catalog(&search, raft_catalog_get(RelationRelationId));
 	search.changes->relations = raft_files_decide(classes);
-	if (raft_files_update_triggers(search.changes->relations))
+	if (updates_triggers && raft_files_update_triggers(search.changes->relations))
 		written = list_append_unique_oid(list_append_unique_oid(written, TriggerRelationId),
 										 DependRelationId);
 	foreach_oid(catalog, written)

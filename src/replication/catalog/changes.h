@@ -9,6 +9,7 @@
 #define RAFT_CATALOG_CHANGES_H
 
 #include "replication/catalog/catalogs.h"
+#include "replication/writeset/row_versions.h"
 
 /*
  * A version of a catalog row that the transaction has deleted or inserted.  An update yields two
@@ -33,17 +34,21 @@ typedef struct RaftChanges
 								 * pg_shdepend have changed */
 	List	   *relations;		/* a RaftFileChange (files.h) for each non-temporary relation whose
 								 * row of pg_class was inserted, updated or deleted */
+	RaftVersionCounts counts;	/* all tuples that were found, even if they are not sent */
 } RaftChanges;
 
+/* Returns the OIDs of the replicated catalogs that the current transaction has written. */
+extern List *raft_changes_catalogs(void);
+
 /*
- * Returns the net changes of the current transaction in the catalogs whose OIDs are in "written",
- * allocated in the current memory context.  As a side effect, creates the triggers that capture
- * the writes to new tables, and drops those of tables that are no longer replicated.
+ * Returns the net changes of the current transaction in the replicated catalogs, from the command
+ * "since" on, allocated in the current memory context.  With "updates_triggers", also creates the
+ * triggers that capture the writes to new tables, and drops those of tables that are no longer
+ * replicated.
  *
- * Call this outside any subtransaction, with an active snapshot.  Raises ERROR 0A000 if the
- * changes cannot be replicated, for example because a column of a permanent table depends on a
- * temporary object.
+ * Call this with an active snapshot.  Raises ERROR 0A000 if the changes cannot be replicated, for
+ * example because a column of a permanent table depends on a temporary object.
  */
-extern RaftChanges *raft_changes_find(List *written);
+extern RaftChanges *raft_changes_find(CommandId since, bool updates_triggers);
 
 #endif							/* RAFT_CATALOG_CHANGES_H */

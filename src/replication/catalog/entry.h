@@ -17,6 +17,8 @@
  *	3. the old rows, the new rows, the end record, and cache invalidations
  *	4. the settings with which indexes are built, and the write set (segments of other types)
  *
+ * Streamed rows and steps of DDL (steps.c) precede all that.  Each step has parts 1 and 3.
+ *
  *-------------------------------------------------------------------------
  */
 #ifndef RAFT_CATALOG_ENTRY_H
@@ -31,6 +33,8 @@ typedef enum RaftCatalogRecord
 {
 	RAFT_CATALOG_LOCK = 'L',	/* lock a relation: its OID (4), and the LOCKMODE that the leader
 								 * holds on it (4) */
+	RAFT_CATALOG_WEAK_LOCK = 'W',	/* take ShareUpdateExclusiveLock on the relation with this OID
+									 * (4), for a step of streamed DDL */
 	RAFT_CATALOG_DEPENDENT = 'S',	/* delete the pg_shdepend rows of the object with this
 									 * ObjectAddress (12) */
 	RAFT_CATALOG_HEADER = 'H',	/* precedes all catalog rows, and contains the sender's major
@@ -93,7 +97,7 @@ extern List *raft_catalog_reindexed(void);
 
 /*
  * raft_catalog_encode_locks() and raft_catalog_encode_rows() append the catalog changes of the
- * committing transaction to its log entry, and append nothing if there are none.  The caller
+ * committing transaction to its log entry, and append nothing if "changes" is NULL.  The caller
  * appends the transaction's changes of roles between the two calls.
  *
  * raft_catalog_encode_locks() appends the relation locks that other nodes must take, and the
@@ -102,8 +106,21 @@ extern List *raft_catalog_reindexed(void);
  * invalidations, and the settings for index builds; during an upgrade, it appends only a
  * description of REFRESH MATERIALIZED VIEW instead (refresh.c).
  */
-extern void raft_catalog_encode_locks(RaftStream *stream);
-extern void raft_catalog_encode_rows(RaftStream *stream);
+extern void raft_catalog_encode_locks(RaftStream *stream, const RaftChanges *changes);
+extern void raft_catalog_encode_rows(RaftStream *stream, const RaftChanges *changes);
+
+/*
+ * Appends the segments for one step of streamed DDL.  Other nodes lock the relations in "locked"
+ * against other DDL and VACUUM, and rebuild their relcache entries.  Needs an active snapshot.
+ */
+extern void raft_catalog_encode_step(RaftStream *stream, const RaftChanges *changes,
+									 const List *locked);
+
+/*
+ * Raises an ERROR if the changes define a partition key, or change a column's type, in a way whose
+ * effect depends on the OIDs of roles or databases, which differ between servers.
+ */
+extern void raft_catalog_check_oid_aliases(const RaftChanges *changes);
 
 /*
  * Appends the relcache invalidations of a committing transaction that has no catalog rows to send.
@@ -131,6 +148,12 @@ typedef struct RaftCatalogApply RaftCatalogApply;
  * if the segment is corrupted.
  */
 extern void raft_catalog_apply(RaftCatalogApply **state, const char *data, Size size);
+
+/*
+ * Applies a segment of type RAFT_SEGMENT_STEP, like raft_catalog_apply().  "is_early" says that
+ * the transaction may not have committed yet.
+ */
+extern void raft_catalog_apply_step(RaftCatalogApply **state, const RaftSegment *step, bool is_early);
 
 /*
  * Finishes the catalog changes of a log entry, and frees "state".  Indexes that the DDL has left

@@ -494,7 +494,8 @@ build_directly(Relation table, Oid index)
  * If change->needs_build says that an index is valid for the group but incomplete on this node,
  * builds the index or leaves the build to the maintenance worker.
  *
- * Does nothing if an index outside pg_toast has become valid meanwhile.  The applier always tries
+ * Does nothing if an index outside pg_toast has become valid meanwhile, or if a later step of
+ * streamed DDL has dropped the index.  The applier always tries
  * to build two kinds of indexes at once, because it needs them to write rows: the primary key or
  * replica identity of a table that has got a new, empty file, and the index of a TOAST table.
  */
@@ -507,7 +508,8 @@ build(RaftRelations *relations, Change *change)
 	bool		is_urgent;
 	bool		is_plain;
 
-	if (!change->needs_build || (!change->is_of_toast && get_index_isvalid(change->oid)))
+	if (!change->needs_build || get_rel_relkind(change->oid) != RELKIND_INDEX ||
+		(!change->is_of_toast && get_index_isvalid(change->oid)))
 		return;
 	change->needs_build = false;
 	table = table_open(IndexGetRelation(change->oid, false), ShareLock);

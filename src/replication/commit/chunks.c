@@ -70,7 +70,27 @@ static struct
 	RaftStream	stream;			/* encoded bytes not sent yet; allocated at first use */
 	Sender	   *sender;			/* NULL until the write set has outgrown a single log entry */
 	uint64		drained;		/* bytes already removed from the stream as chunks */
+	bool		is_committing;	/* is it too late to discard the chunks and begin again? */
 }			outgoing;
+
+/* Raises the ERROR for a write set that the log cannot hold. */
+static void
+report_too_large(uint64 size)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+			 errmsg("transaction is too large for the Raft log"),
+			 errdetail("Its write set has at least %llu bytes.  With what others commit meanwhile, it must fit into half of the leader's log, and into the logs of a majority.",
+					   (unsigned long long) size),
+			 errhint("Split the transaction, or increase \"raft_pg.max_log_size\" and check the free disk space on all nodes.")));
+}
+
+void
+raft_chunks_check_size(uint64 size)
+{
+	if (raft_chunks_are_released() && size > (uint64) raft_max_log_size_mb * 1024 * 1024 / 2)
+		report_too_large(size);
+}
 
 /* Raises an ERROR if the write fence would no longer let the transaction commit. */
 static void
@@ -195,7 +215,8 @@ index_of(const Sender *sender, uint32 number)
  * Appends the bytes to the log as the transaction's next chunk, after waiting for this node's
  * applier if that is sender->window chunks behind. If the node worker refuses the chunk because it
  * has given up the earlier ones to free log space, sets sender->is_released, and further calls do
- * nothing. Raises an ERROR if the transaction can no longer commit, or if the log stays full.
+ * nothing; during COMMIT, that is an ERROR. Also raises an ERROR if the transaction can no longer
+ * commit, or if the log stays full.
  */
 static void
 send_chunk(Sender *sender, const char *bytes, Size size)
@@ -220,6 +241,8 @@ send_chunk(Sender *sender, const char *bytes, Size size)
 	sender->indexes[n % sender->window] = place(sender);
 	raft_order_at_fence(sender->group, 0);
 	sender->is_released = index_of(sender, n) == 0;
+	if (sender->is_released && outgoing.is_committing)
+		report_too_large(raft_chunks_size());
 	sender->next = (RaftChunkHead) {n == 0 ? index_of(sender, 0) : sender->next.first, n + 1};
 	raft_injection_point("chunk_placed");
 }
@@ -287,6 +310,13 @@ raft_chunks_stream(void)
 	return &outgoing.stream;
 }
 
+RaftStream *
+raft_chunks_commit_stream(void)
+{
+	outgoing.is_committing = true;
+	return raft_chunks_stream();
+}
+
 uint64
 raft_chunks_size(void)
 {
@@ -324,13 +354,6 @@ raft_chunks_finish(void)
 		return;
 	if (data->len > 0)
 		send_chunk(sender, data->data, data->len);
-	if (sender->is_released)
-		ereport(ERROR,
-				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
-				 errmsg("transaction is too large for the Raft log"),
-				 errdetail("The transaction had no effect.  Its write set has %llu bytes.  With what others commit meanwhile, it must fit into half of the leader's log, and into the logs of a majority.",
-						   (unsigned long long) raft_chunks_size()),
-				 errhint("Split the transaction, or increase \"raft_pg.max_log_size\" and check the free disk space on all nodes.")));
 	raft_order_at_fence(sender->group, MyProcPid);
 	await_applied(sender, index_of(sender, sender->next.number - 1));
 	raft_order_at_fence(sender->group, 0);

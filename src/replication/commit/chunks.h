@@ -44,6 +44,18 @@ extern bool raft_chunks_are_released(void);
 extern void raft_chunks_announce_commit(void);
 
 /*
+ * Returns raft_chunks_stream() for COMMIT, which cannot begin again.  So from now on, the stream
+ * raises ERROR 54000 as soon as the log gives up the chunks.
+ */
+extern RaftStream *raft_chunks_commit_stream(void);
+
+/*
+ * Raises ERROR 54000 if the log has given up the chunks, and could not hold a write set of "size"
+ * bytes even if no other session wrote anything.
+ */
+extern void raft_chunks_check_size(uint64 size);
+
+/*
  * Ends the encoding of the write set. Afterwards raft_chunks_stream() holds the payload of the
  * transaction's final entry.
  *

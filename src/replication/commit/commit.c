@@ -400,10 +400,10 @@ propose(RaftGroup *group, const StringInfoData *entry)
  * Encodes the transaction's changes into "stream", in the order of segments that catalog/entry.h
  * prescribes. Returns NULL if the transaction turns out to need no entry. Otherwise returns the
  * Raft group, holding a lock that keeps a Raft snapshot from being installed until the transaction
- * ends (order/commit_locks.h).
+ * ends (order/commit_locks.h).  "catalogs" are the catalog changes that were not streamed.
  */
 static RaftGroup *
-encode(RaftStream *stream)
+encode(RaftStream *stream, const RaftChanges *catalogs)
 {
 	RaftGroup  *group = NULL;
 	bool		is_locked = false;
@@ -412,10 +412,10 @@ encode(RaftStream *stream)
 		raft_libraries_require(raft_catalog_changes());
 	if (raft_alignment_is_running())
 		raft_alignment_encode(stream);
-	raft_catalog_encode_locks(stream);
+	raft_catalog_encode_locks(stream, catalogs);
 	raft_large_objects_encode_removed(stream);
 	raft_roles_encode(&stream->data);
-	raft_catalog_encode_rows(stream);
+	raft_catalog_encode_rows(stream, catalogs);
 	raft_writeset_encode(stream);
 	raft_large_objects_encode(stream);
 	if (raft_chunks_size() > 0 || raft_sequence_use_exists() || raft_catalog_needs_entry())
@@ -506,6 +506,7 @@ before_commit(void)
 {
 	RaftGroup  *group;
 	RaftApplied applied;
+	const RaftChanges *catalogs;
 	RaftStream *entry;
 	uint64		size;
 
@@ -514,10 +515,9 @@ before_commit(void)
 		return;
 	if (commits_without_log())
 		return;
-	raft_chunks_announce_commit();
-	raft_streaming_check();
-	entry = raft_chunks_stream();
-	if ((group = encode(entry)) == NULL)
+	catalogs = raft_streaming_finish();
+	entry = raft_chunks_commit_stream();
+	if ((group = encode(entry, catalogs)) == NULL)
 		return;
 	size = raft_chunks_size();
 	raft_chunks_finish();

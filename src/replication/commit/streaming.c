@@ -11,19 +11,24 @@
  * them.
  *
  * Streaming is only an optimization.  The capture trigger's record of the written rows stays
- * complete.  If the streamed rows become invalid, they are discarded and COMMIT sends everything
- * again.  That happens if ROLLBACK TO undoes streamed rows, after DDL, if a streamed table is
- * truncated or gets writes that the trigger did not capture, and if the log cannot keep the chunks
- * any longer.
+ * complete.  If ROLLBACK TO undoes streamed rows, or concurrent DDL outdates our own
+ * (catalog/steps.c), all that was sent is discarded, and streaming begins again.  It ends, so that
+ * COMMIT sends everything, after DDL that cannot be streamed, if a streamed table is truncated or
+ * gets writes that the trigger did not capture, and if the log cannot keep the chunks any longer.
  *
  *-------------------------------------------------------------------------
  */
 #include "replication/commit/streaming.h"
 
+#include "replication/catalog/steps.h"
 #include "replication/commit/chunks.h"
+#include "replication/ddl/ddl_statements.h"
+#include "replication/ddl/role_statements.h"
 #include "replication/writeset/layout.h"
+#include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
+#include "util/pg_private.h"
 
 /*
  * When a running transaction that updates or deletes rows sends them ahead in portions, each
@@ -32,6 +37,9 @@
  * each one.
  */
 #define GROWTH		16
+
+/* Streaming begins again at most this often in a transaction, since each time repeats all work. */
+#define MAX_RESTARTS	3
 
 /*
  * The xid of the innermost (sub)transaction whose rows were sent ahead of COMMIT, or
@@ -46,16 +54,49 @@ static TransactionId innermost = InvalidTransactionId;
  */
 static bool is_encoding = false;
 
+static int	n_restarts = 0;
+
+/*
+ * The bytes that were streamed since the transaction last did anything that can shrink its write
+ * set: DDL, TRUNCATE, or changing a streamed row again.  A COMMIT would need at least that many.
+ */
+static uint64 needed_bytes = 0;
+
+/* Discards all that was streamed.  Unless streaming has ended, it begins again with later rows. */
+static void
+discard(void)
+{
+	int			n = n_restarts + 1;
+
+	if (n > MAX_RESTARTS)
+		raft_capture_end_streaming();
+	raft_capture_restart_streaming();
+	raft_chunks_discard();
+	raft_streaming_forget();
+	n_restarts = n;
+}
+
 void
 raft_streaming_check(void)
 {
-	if (!TransactionIdIsValid(innermost) ||
-		(raft_is_current_xid(innermost) && raft_capture_can_stream() && !is_encoding &&
-		 !raft_chunks_are_released()))
-		return;
-	raft_capture_end_streaming();
-	raft_chunks_discard();
-	raft_streaming_forget();
+	if (TransactionIdIsValid(innermost) &&
+		(!raft_is_current_xid(innermost) || !raft_capture_can_stream() || is_encoding))
+		discard();
+}
+
+const RaftChanges *
+raft_streaming_finish(void)
+{
+	const RaftChanges *rest;
+
+	if (!TransactionIdIsValid(innermost))
+		return raft_catalog_changes();
+	raft_chunks_announce_commit();
+	if (raft_chunks_are_released())
+		raft_capture_end_streaming();
+	rest = raft_capture_can_stream() ? raft_steps_rest(raft_roles_are_changed()) : NULL;
+	raft_streaming_check();
+	return TransactionIdIsValid(innermost) ? rest : raft_catalog_changes();
 }
 
 void
@@ -63,6 +104,8 @@ raft_streaming_forget(void)
 {
 	innermost = InvalidTransactionId;
 	is_encoding = false;
+	needed_bytes = n_restarts = 0;
+	raft_steps_forget();
 }
 
 /*
@@ -87,7 +130,8 @@ is_streamable(Relation table, const RaftTableWrites *writes)
 /*
  * Returns true if this table's rows must not be sent before COMMIT, because they would overtake the
  * rows of a table that the transaction wrote earlier. That order matters if an index of either
- * table calls a user-defined function, which might read the other table.
+ * table calls a user-defined function, which might read the other table.  A new table has no
+ * capture triggers yet, so only pgstat knows that it was written.
  */
 static bool
 must_keep_order(const RaftTableWrites *writes)
@@ -101,7 +145,40 @@ must_keep_order(const RaftTableWrites *writes)
 		if (other->order < writes->order && (other->calls_functions || writes->calls_functions))
 			return true;
 	}
+	foreach_oid(other, writes->calls_functions ? raft_written_relations() : NIL)
+	{
+		if (raft_is_replicated(other) && !raft_is_captured(other))
+			return true;
+	}
 	return false;
+}
+
+/*
+ * Sends the DDL that followers need before further rows, if there is any.  Returns false if that is
+ * not possible now.  Changes of roles are sent only at the commit, and the DDL may depend on them.
+ */
+static bool
+send_definitions(void)
+{
+	if (!raft_steps_are_due())
+		return true;
+	needed_bytes = 0;
+	return !raft_ddl_is_running() && !raft_roles_are_changed() &&
+		raft_steps_send(&raft_chunks_stream()->data);
+}
+
+/*
+ * Sends the table's rows that have not been sent yet.  Raises an ERROR if the transaction has become
+ * too large to commit.  To find that out, we go on encoding after the log has given up our chunks.
+ */
+static void
+send_rows(Relation table, RaftTableWrites *writes)
+{
+	uint64		before = raft_chunks_size();
+	bool		has_superseded = raft_writeset_stream(raft_chunks_stream(), table, writes);
+
+	needed_bytes = has_superseded ? 0 : needed_bytes + raft_chunks_size() - before;
+	raft_chunks_check_size(needed_bytes);
 }
 
 void
@@ -118,11 +195,14 @@ raft_streaming_consider(Relation table, RaftTableWrites *writes)
 		return;
 	writes->stream_at = writes->n_captured +
 		(writes->old.n == 0 ? rows : Max(rows, writes->n_captured / GROWTH));
-	if (!is_streamable(table, writes) || must_keep_order(writes))
+	if (raft_steps_are_outdated())
+		discard();
+	if (!raft_capture_can_stream() || !is_streamable(table, writes) || must_keep_order(writes))
 		return;
 	innermost = raft_capture_innermost_xid();
 	is_encoding = true;
-	raft_writeset_stream(raft_chunks_stream(), table, writes);
+	if (send_definitions())
+		send_rows(table, writes);
 	is_encoding = false;
 	raft_streaming_check();
 }

@@ -8,6 +8,9 @@
 #ifndef RAFT_COMMIT_STREAMING_H
 #define RAFT_COMMIT_STREAMING_H
 
+#include "raft_pg.h"
+
+#include "replication/catalog/changes.h"
 #include "replication/writeset/capture.h"
 
 /*
@@ -21,11 +24,17 @@ extern void raft_streaming_consider(Relation table, RaftTableWrites *writes);
 
 /*
  * Checks that the rows which the running transaction has sent ahead ("streamed") are still valid;
- * ROLLBACK TO or DDL, for example, can invalidate them. If they are not, discards their chunks and
- * ends streaming for this transaction, so that COMMIT sends everything. Call this before the write
- * set is encoded, and after a subtransaction has aborted. Raises no error.
+ * ROLLBACK TO, for example, can invalidate them. If they are not, discards their chunks, so that
+ * everything is sent again. Call this after a subtransaction has aborted. Raises no error.
  */
 extern void raft_streaming_check(void);
+
+/*
+ * Decides whether COMMIT continues what was streamed, or discards it.  Returns the catalog changes
+ * that COMMIT must send in either case, or NULL.  Call this before the write set is encoded.  May
+ * wait, and raises an ERROR if the transaction can no longer commit.
+ */
+extern const RaftChanges *raft_streaming_finish(void);
 
 /* Forgets that the transaction has sent rows ahead of its COMMIT. Called when it ends. */
 extern void raft_streaming_forget(void);

@@ -25,7 +25,6 @@
 #include "replication/ddl/role_statements.h"
 #include "replication/ddl/ddl_statements.h"
 #include "replication/snapshot/locks.h"
-#include "replication/writeset/capture.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "server/catalog/guard.h"
 #include "server/group/group.h"
@@ -35,6 +34,14 @@
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
+
+static bool is_in_ddl = false;	/* the result of raft_ddl_is_running() */
+
+bool
+raft_ddl_is_running(void)
+{
+	return is_in_ddl;
+}
 
 bool
 raft_changes_definitions(void)
@@ -136,19 +143,22 @@ raft_statement_scope(Node *node)
  * relation a new file, the relation's rows stay the same.
  */
 static void
-execute(const RaftUtility *call)
+execute(const RaftUtility *call, bool is_ddl)
 {
 	Node	   *statement = call->planned->utilityStmt;
-	bool		was_maintenance =
-		raft_files_set_maintenance(IsA(statement, VacuumStmt) || IsA(statement, RaftClusterStmt) ||
-								   IsA(statement, ReindexStmt));
+	bool		is_maintenance =
+		IsA(statement, VacuumStmt) || IsA(statement, RaftClusterStmt) || IsA(statement, ReindexStmt);
+	bool		was_maintenance = raft_files_set_maintenance(is_maintenance);
+	bool		was_in_ddl = is_in_ddl;
 
+	is_in_ddl |= is_ddl || is_maintenance;
 	PG_TRY();
 	{
 		raft_utility_next(call);
 	}
 	PG_FINALLY();
 	{
+		is_in_ddl = was_in_ddl;
 		(void) raft_files_set_maintenance(was_maintenance);
 	}
 	PG_END_TRY();
@@ -164,7 +174,7 @@ execute_drop_of_extension(const RaftUtility *call)
 	int			level = NewGUCNestLevel();
 
 	raft_set_temporarily("raft_pg.local_writes", "on");
-	execute(call);
+	execute(call, true);
 	AtEOXact_GUC(false, level);
 }
 
@@ -220,17 +230,10 @@ raft_ddl_utility(const RaftUtility *call)
 	if (scope != RAFT_SCOPE_NONE || IsA(statement, RaftClusterStmt) ||
 		raft_is_vacuum_full(statement))
 		raft_ddl_lock_begin();
-
-	/*
-	 * DDL on a permanent relation makes the commit discard the rows that the transaction has sent
-	 * ahead of its commit (commit/streaming.c), so stop sending more.
-	 */
-	if (scope == RAFT_SCOPE_PERMANENT)
-		raft_capture_end_streaming();
 	raft_uncaptured_at_statement(scope != RAFT_SCOPE_NONE || IsA(statement, CopyStmt));
 	if (raft_is_drop_of_extension(statement))
 		execute_drop_of_extension(call);
 	else
-		execute(call);
+		execute(call, scope != RAFT_SCOPE_NONE);
 	raft_uncaptured_at_statement(false);
 }

@@ -48,4 +48,10 @@ extern bool raft_changes_definitions(void);
  */
 extern void raft_ddl_utility(const RaftUtility *call);
 
+/*
+ * Returns true during DDL and maintenance statements, including the triggers and functions that
+ * they call.  The catalogs may then be in an intermediate state.
+ */
+extern bool raft_ddl_is_running(void);
+
 #endif							/* RAFT_DDL_STATEMENTS_H */

@@ -83,6 +83,12 @@ raft_role_names_lock(void)
 	LockDatabaseObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
 }
 
+void
+raft_role_names_unlock(void)
+{
+	UnlockDatabaseObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
+}
+
 /*
  * Serializes the commits of this database's transactions that have changed roles.  A role is sent
  * as a whole, so if two transactions described it at the same time, the later entry would undo the

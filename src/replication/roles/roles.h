@@ -35,6 +35,9 @@ extern void raft_roles_list_all(void);
  */
 extern void raft_role_names_lock(void);
 
+/* Undoes one call of raft_role_names_lock() in the same subtransaction. */
+extern void raft_role_names_unlock(void);
+
 /*
  * Keeps other transactions of this database from committing changes of roles until this transaction
  * ends.  "renames" says that this transaction renames or drops a role; the lock then also conflicts

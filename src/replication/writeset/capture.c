@@ -193,6 +193,20 @@ raft_capture_end_streaming(void)
 	can_stream = false;
 }
 
+void
+raft_capture_restart_streaming(void)
+{
+	slist_iter	item;
+
+	slist_foreach(item, &files)
+	{
+		RaftTableWrites *writes = slist_container(RaftTableWrites, link, item.cur);
+
+		writes->is_streamed = false;
+		writes->old.n_passed = writes->new.n_passed = 0;
+	}
+}
+
 bool
 raft_capture_can_stream(void)
 {

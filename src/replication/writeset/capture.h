@@ -234,6 +234,9 @@ raft_streamed_rows(void)
  */
 extern void raft_capture_end_streaming(void);
 
+/* Marks all captured rows as not sent, because the streamed ones have been discarded. */
+extern void raft_capture_restart_streaming(void);
+
 /*
  * Returns true if the transaction may still send rows ahead of its commit, that is, unless it has
  * called raft_capture_end_streaming().

@@ -112,6 +112,7 @@ typedef struct Output
 	int			segment;		/* offset of the segment's data in stream->data */
 	int			first_table;	/* offset at which the segment's first table begins */
 	MemoryContext context;		/* memory context for all of the encoding */
+	bool		has_own_old;	/* was a row changed that this transaction had written before? */
 } Output;
 
 /* The state of encoding the rows in one file of one table. */
@@ -499,6 +500,8 @@ send_old(Source *source)
 		read_version(source, &tid, &source->old);
 		if (source->old.state != VERSION_DELETED)
 			continue;
+		if (source->is_partial && raft_is_current_xid(HeapTupleHeaderGetRawXmin(source->old.tuple.t_data)))
+			source->output->has_own_old = true;
 		deform(source, &source->old);
 		if (!find_successor(source))
 		{
@@ -875,7 +878,7 @@ raft_writeset_encode(RaftStream *stream)
 	end_output(&output);
 }
 
-void
+bool
 raft_writeset_stream(RaftStream *stream, Relation table, RaftTableWrites *writes)
 {
 	Output		output;
@@ -884,4 +887,5 @@ raft_writeset_stream(RaftStream *stream, Relation table, RaftTableWrites *writes
 	begin_output(&output, stream, RAFT_SEGMENT_STREAMED);
 	encode_rest(table, writes, &output);
 	end_output(&output);
+	return output.has_own_old;
 }

@@ -257,7 +257,8 @@ typedef struct Search
 	 */
 	int64		missing;
 
-	CommandId	since;			/* raft_versions_find() ignores writes before this command */
+	CommandId	since;			/* writes before this command are ignored */
+	RaftVersionCounts *counts;	/* the argument of raft_versions_visit() */
 	RaftVersionVisitor visit;	/* callback of raft_versions_visit(), or NULL */
 	void	   *arg;			/* passed to "visit" */
 } Search;
@@ -265,21 +266,26 @@ typedef struct Search
 /*
  * Handles a tuple that the transaction has created (is_written), deleted, or both.  If
  * search->visit is set, passes the tuple to that callback, unless the tuple was both created and
- * deleted.  If it is not set, records the TID for the write set, for each of these changes that
- * was made in command search->since or later.
+ * deleted.  If it is not set, records the TID for the write set.  Either way, a change counts only
+ * if it was made in command search->since or later.
  */
 static void
 report(const Search *search, HeapTuple row, bool is_written, bool is_deleted)
 {
+	bool		is_new = is_written && HeapTupleHeaderGetCmin(row->t_data) >= search->since;
+	bool		is_old = is_deleted && HeapTupleHeaderGetCmax(row->t_data) >= search->since;
+
 	if (search->visit != NULL)
 	{
-		if (is_written != is_deleted)
-			search->visit(row, is_written, search->arg);
+		search->counts->all += is_written + is_deleted;
+		search->counts->recent += is_new + is_old;
+		if (is_new != is_old)
+			search->visit(row, is_new, search->arg);
 		return;
 	}
-	if (is_written && HeapTupleHeaderGetCmin(row->t_data) >= search->since)
+	if (is_new)
 		raft_capture_add(search->table, &row->t_self, true);
-	if (is_deleted && HeapTupleHeaderGetCmax(row->t_data) >= search->since)
+	if (is_old)
 		raft_capture_add(search->table, &row->t_self, false);
 }
 
@@ -353,10 +359,10 @@ raft_versions_find(Relation table, Oid counted, CommandId since)
 }
 
 void
-raft_versions_visit(Relation catalog, RaftVersionVisitor visit, void *arg)
+raft_versions_visit(Relation catalog, CommandId since, RaftVersionCounts *counts,
+					RaftVersionVisitor visit, void *arg)
 {
-	Search		search = {catalog, raft_write_counts(catalog->rd_id).versions,
-	.visit = visit,.arg = arg};
+	Search		search = {catalog, raft_write_counts(catalog->rd_id).versions, since, counts, visit, arg};
 
 	search_relation(&search, false);
 	raft_assert(search.missing >= 0);

@@ -31,15 +31,24 @@ extern void raft_versions_skip_others(void);
  */
 extern void raft_versions_find(Relation table, Oid counted, CommandId since);
 
+/* Numbers of creations and deletions of tuples. */
+typedef struct RaftVersionCounts
+{
+	int64		all;
+	int64		recent;			/* those from a given command on */
+} RaftVersionCounts;
+
 /* Callback for raft_versions_visit().  The tuple is valid only during the call. */
 typedef void (*RaftVersionVisitor) (HeapTuple row, bool is_new, void *arg);
 
 /*
  * Calls "visit" for each tuple of a system catalog that the transaction has created and not
  * deleted again (is_new is true), and for each preexisting tuple that it has updated or deleted
- * (false).
+ * (false).  What commands before "since" have done counts as preexisting.  Adds the creations and
+ * deletions that it has seen to *counts.
  */
-extern void raft_versions_visit(Relation catalog, RaftVersionVisitor visit, void *arg);
+extern void raft_versions_visit(Relation catalog, CommandId since, RaftVersionCounts *counts,
+								RaftVersionVisitor visit, void *arg);
 
 /* Forgets where the transaction's WAL records are.  Call this at the end of each transaction. */
 extern void raft_versions_forget(void);

@@ -30,6 +30,12 @@ typedef enum RaftSegmentType
 	 */
 	RAFT_SEGMENT_STREAMED = 'E',
 
+	/*
+	 * The DDL that precedes streamed rows (catalog/steps.c).  Its data are segments of the types
+	 * RAFT_SEGMENT_CATALOG and RAFT_SEGMENT_STAND_INS.
+	 */
+	RAFT_SEGMENT_STEP = 'H',
+
 	RAFT_SEGMENT_LOGICAL = 'M', /* a message or a TRUNCATE record for logical decoding (events.c) */
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
 	RAFT_SEGMENT_NEXT_XID = 'Z',	/* the leader's next transaction id: see xids.h */

@@ -68,8 +68,9 @@ extern void raft_writeset_encode(RaftStream *stream);
  * every row that the transaction has written in the table so far.
  *
  * raft_writeset_encode() then omits these changes, unless raft_capture_end_streaming() is called.
+ * Returns true if any of them updates or deletes a row that was streamed earlier.
  */
-extern void raft_writeset_stream(RaftStream *stream, Relation table, RaftTableWrites *writes);
+extern bool raft_writeset_stream(RaftStream *stream, Relation table, RaftTableWrites *writes);
 
 /* The tables that raft_writeset_apply() keeps open between calls.  Initialize with zeroes. */
 typedef struct RaftTargets

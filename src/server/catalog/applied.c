@@ -252,6 +252,20 @@ raft_defined_read(void)
 	return raft_table_read_row(&raft_defined_table, &value) ? (RaftIndex) DatumGetInt64(value) : 0;
 }
 
+RaftIndex
+raft_defined_latest(void)
+{
+	Relation	relation = raft_table_open(&raft_defined_table, AccessShareLock);
+	HeapTuple	row = raft_first_row(relation, SnapshotSelf);
+	Datum		value = Int64GetDatum(0);
+	bool		isnull;
+
+	if (row != NULL)
+		raft_table_deform(&raft_defined_table, relation, row, &value, &isnull);
+	table_close(relation, AccessShareLock);
+	return (RaftIndex) DatumGetInt64(value);
+}
+
 void
 raft_defined_store(RaftIndex index)
 {

@@ -86,6 +86,12 @@ extern void raft_configuration_store(const RaftConfiguration *configuration);
 extern RaftIndex raft_defined_read(void);
 extern void raft_defined_store(RaftIndex index);
 
+/*
+ * Like raft_defined_read(), but whatever the transaction's isolation level is, sees all committed
+ * DDL and causes no serialization failure.  May return 0 if DDL is committing at this moment.
+ */
+extern RaftIndex raft_defined_latest(void);
+
 /* --- raft.installed: the last snapshot that was installed here --- */
 
 /* The row of raft.installed. */

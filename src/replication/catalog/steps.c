@@ -1,0 +1,251 @@
+/*-------------------------------------------------------------------------
+ *
+ * steps.c
+ *	  Sends the DDL of a transaction in steps, between its streamed rows.
+ *
+ * Streamed rows (commit/streaming.c) are encoded under the definitions that their table has at that
+ * time.  So they are preceded by a "step": the net effect on the catalogs since the previous step,
+ * which the cmin and cmax of the catalogs' tuples reveal.  COMMIT judges the changes of the whole
+ * transaction as usual (capture.c), but sends only those since the last step.
+ *
+ * Nothing is refused here.  Whatever is unusual ends streaming, and COMMIT then sends everything.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/catalog/steps.h"
+
+#include "catalog/catalog.h"
+#include "catalog/pg_index.h"
+#include "miscadmin.h"
+#include "replication/catalog/files.h"
+#include "replication/catalog/upgrade.h"
+#include "replication/roles/roles.h"
+#include "replication/writeset/capture.h"
+#include "server/catalog/applied.h"
+#include "storage/lock.h"
+#include "util/catalog_rows.h"
+#include "util/pg_private.h"
+#include "util/privileges.h"
+#include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
+
+/*
+ * Each search reads all catalog tuples that the transaction has written.  To bound that cost if it
+ * alternates between DDL and rows, raft_steps_send() declines one more call before each search
+ * whenever it has made this many searches.
+ */
+#define SEARCHES_PER_DELAY	16
+
+/* What the current transaction has sent in steps. */
+static struct
+{
+	CommandId	since;			/* the first command that no step covers; 0 = there was no step */
+	int64		n_versions;		/* creations and deletions of tuples that the steps cover */
+	RaftIndex	defined;		/* what raft.defined held before the first step */
+	int64		n_counted;		/* count_versions() at the last search */
+	int			n_searches;
+	int			n_declined;		/* calls of raft_steps_send() since the last search */
+}			sent;
+
+/* The input and the result of find_step() and encode_step(). */
+typedef struct Step
+{
+	MemoryContext context;		/* where to allocate the result */
+	RaftChanges *changes;		/* NULL if streaming must end */
+	RaftStream	stream;			/* the encoded changes */
+} Step;
+
+/* Returns how many catalog tuples the transaction has created or deleted, according to pgstat. */
+static int64
+count_versions(void)
+{
+	int64		n = 0;
+
+	foreach_oid(catalog, raft_changes_catalogs())
+		n += raft_write_counts(catalog).versions;
+	return n;
+}
+
+/*
+ * Returns true if other nodes can store these changes between portions of rows.
+ *
+ * Each relation must keep its file, or be new with a new file, because the contents of any other
+ * file are sent only at the commit.  (A TRUNCATE without any DDL is part of the write set.)  No
+ * index may become invalid, since other nodes build the indexes of all steps at the end.
+ */
+static bool
+is_streamable(const RaftChanges *changes)
+{
+	if (sent.since == 0 && changes->rows == NIL && changes->dependents == NIL)
+		return !raft_files_need_contents(changes->relations, false);
+	foreach_ptr(const RaftFileChange, change, changes->relations)
+	{
+		if (change->new != NULL && (change->old == NULL ? OidIsValid(change->holder) :
+									change->file != RAFT_FORM(pg_class, change->old->row)->relfilenode))
+			return false;
+	}
+	foreach_ptr(const RaftChange, change, changes->rows)
+	{
+		if (change->catalog->oid == IndexRelationId && change->is_new &&
+			!RAFT_FORM(pg_index, change->row)->indisvalid)
+			return false;
+	}
+
+	/*
+	 * An UPDATE of a catalog that was running during the previous step goes on writing with its
+	 * old command ID.  We would miss those tuples.
+	 */
+	return changes->counts.all - changes->counts.recent == sent.n_versions &&
+		raft_upgrade_allows_ddl();
+}
+
+/* Finds the changes since the previous step.  "arg" is a Step. */
+static void
+find_step(void *arg)
+{
+	Step	   *step = arg;
+
+	MemoryContextSwitchTo(step->context);
+	step->changes = raft_changes_find(sent.since, false);
+	raft_catalog_check_oid_aliases(step->changes);
+	if (!is_streamable(step->changes))
+		step->changes = NULL;
+}
+
+/*
+ * Returns the OIDs of the replicated relations on which we hold a lock that excludes other DDL.
+ * COMMIT takes them from xactGetCommittedInvalidationMessages(), which does not work in a
+ * subtransaction.
+ */
+static List *
+locked_relations(void)
+{
+	const LockData *locks = GetLockStatusData();
+	List	   *relations = NIL;
+
+	for (const LockInstanceData *lock = locks->locks; lock < locks->locks + locks->nelements; lock++)
+	{
+		Oid			oid = lock->locktag.locktag_field2;
+
+		if (lock->pid == MyProcPid && lock->locktag.locktag_type == LOCKTAG_RELATION &&
+			lock->holdMask >= LOCKBIT_ON(ShareUpdateExclusiveLock) && !IsCatalogRelationOid(oid) &&
+			(get_rel_relkind(oid) == '\0' || get_rel_persistence(oid) != RELPERSISTENCE_TEMP))
+			relations = lappend_oid(relations, oid);
+	}
+	return relations;
+}
+
+/* The drain callback of a stream that keeps all its data. */
+static void
+keep(RaftStream *stream)
+{
+}
+
+/*
+ * Finds and encodes the changes since the previous step.  "arg" is a Step.
+ *
+ * Roles are sent by name.  DROP ROLE shall not wait for the whole transaction, so we lock the names
+ * only for a moment, and raft_steps_are_outdated() detects a later change.
+ */
+static void
+encode_step(void *arg)
+{
+	Step	   *step = arg;
+
+	find_step(step);
+	if (step->changes == NULL || (step->changes->rows == NIL && step->changes->dependents == NIL))
+		return;
+	raft_role_names_lock();
+	if (sent.since == 0)
+		sent.defined = raft_defined_latest();
+	initStringInfo(&step->stream.data);
+	raft_catalog_encode_step(&step->stream, step->changes, locked_relations());
+	raft_role_names_unlock();
+}
+
+/*
+ * Calls find_step() or encode_step(), and returns the result.  An error only ends streaming, unless
+ * it asks the statement to stop: the transaction may yet undo what we could not replicate.
+ */
+static Step
+try_step(void (*function) (void *arg))
+{
+	Step		step = {CurrentMemoryContext,.stream.drain = keep};
+	ErrorData  *error;
+
+	PushActiveSnapshot(GetTransactionSnapshot());
+	error = raft_call_in_subtransaction(function, &step);
+	PopActiveSnapshot();
+	if (error != NULL && (error->sqlerrcode == ERRCODE_QUERY_CANCELED ||
+						  ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_TRANSACTION_ROLLBACK))
+		ReThrowError(error);
+	if (error != NULL || step.changes == NULL)
+		raft_capture_end_streaming();
+	return step;
+}
+
+bool
+raft_steps_are_due(void)
+{
+	return count_versions() != sent.n_counted;
+}
+
+bool
+raft_steps_send(StringInfo out)
+{
+	MemoryContext context;
+	Step		step;
+
+	if (sent.n_declined++ < sent.n_searches / SEARCHES_PER_DELAY)
+		return false;
+	context = raft_context_enter("raft_pg step");
+	step = try_step(encode_step);
+	if (raft_capture_can_stream())
+	{
+		sent.n_searches++;
+		sent.n_declined = 0;
+		sent.n_counted = count_versions();
+		if (step.stream.data.len > 0)
+		{
+			raft_segment_append(out, RAFT_SEGMENT_STEP, step.stream.data.data, step.stream.data.len);
+			sent.since = GetCurrentCommandId(false);
+			sent.n_versions = step.changes->counts.all;
+		}
+	}
+	raft_context_leave(context);
+	return raft_capture_can_stream();
+}
+
+/*
+ * Returns true if another transaction has committed DDL since our first step.
+ *
+ * A node may apply a step at any point of the log up to our final entry.  But PostgreSQL's locks
+ * do not protect all that a step refers to: a role can be renamed, and in older minor releases a
+ * type can be dropped.
+ */
+bool
+raft_steps_are_outdated(void)
+{
+	return sent.since != 0 && raft_defined_latest() != sent.defined;
+}
+
+const RaftChanges *
+raft_steps_rest(bool changes_roles)
+{
+	if (sent.since == 0 && !raft_catalog_is_changed())
+		return NULL;
+	if (raft_catalog_changes() != NULL && !changes_roles)
+	{
+		raft_role_names_lock();
+		if (!raft_steps_are_outdated())
+			return try_step(find_step).changes;
+	}
+	raft_capture_end_streaming();
+	return NULL;
+}
+
+void
+raft_steps_forget(void)
+{
+	memset(&sent, 0, sizeof(sent));
+}

@@ -194,7 +194,9 @@ sub migration_step
 
 	return one_of(
 		3 => sub { "ALTER TABLE $table ADD " . new_name('c') . pick(' int', " text DEFAULT 'x'") },
-		6 => sub { pick(grep { $_->[0] =~ $usual && allowed($_->[0]) } @Tables::productions)->[2]->() },
+		6 => sub {
+			pick(grep { $_->[0] =~ $usual && allowed($_->[0]) } @Tables::productions)->[2]->();
+		},
 		3 => \&definition);
 }
 
@@ -203,7 +205,8 @@ sub disturbance
 {
 	local $Catalog::favorite = chance(30) ? $Catalog::favorite : '';
 	return one_of(
-		20 => sub { need(allowed('second session')) && '-- meanwhile: SELECT public.note(1, $$m$$)' },
+		20 =>
+		  sub { need(allowed('second session')) && '-- meanwhile: SELECT public.note(1, $$m$$)' },
 		15 => \&meanwhile,
 		3  => sub { '-- end the parallel applier' },
 		3  => sub { need(allowed('crash')) && '-- crash ' . pick(0, 1, 2) });
@@ -276,7 +279,7 @@ sub outside_blocks
 sub transaction
 {
 	return migration() if $Changes::loads_much && allowed('migration') && chance(15);
-	return block() if chance(45);
+	return block()     if chance(45);
 	my @lines;
 
 	@lines = attempt(sub { one_of(12 => \&lines, 1 => \&outside_blocks) }) until @lines;
@@ -376,7 +379,8 @@ sub random_script
 	begin($in, $options{seed}, @{ $options{without} // [] });
 	@changes     = weighted(@Changes::productions);
 	@definitions = weighted(@Tables::productions, @Objects::productions, @Functions::productions);
-	$Changes::loads_much = ($options{seed} % 4 == 3 || !allowed('usual entries')) && allowed('small entries');
+	$Changes::loads_much =
+	  ($options{seed} % 4 == 3 || !allowed('usual entries')) && allowed('small entries');
 	run('-- small entries') if $Changes::loads_much;
 	run($_) foreach Functions::steady(), Functions::fickle();
 	foreach my $n (1 .. $options{transactions})

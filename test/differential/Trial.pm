@@ -329,7 +329,7 @@ sub await_streaming
 					WHERE pid = a.pid AND relation < 16384 AND mode = 'RowExclusiveLock')});
 
 			$self->{streamed}{xids}{$name} = $xid if $xid;
-			last if $xid;
+			last                                  if $xid;
 			Time::HiRes::sleep(0.01);
 		}
 	}
@@ -339,10 +339,11 @@ sub await_streaming
 # Counts what has become of the transaction that await_streaming() has seen last.
 sub count_streamed
 {
-	my ($self) = @_;
+	my ($self)   = @_;
 	my $streamed = delete $self->{streamed} // return;
-	my $is_kept = grep {
-		!$self->{servers}->attempt($_, "SELECT 1 / (txid_status($streamed->{xids}{$_}) = 'committed')::int")
+	my $is_kept  = grep {
+		!$self->{servers}
+		  ->attempt($_, "SELECT 1 / (txid_status($streamed->{xids}{$_}) = 'committed')::int")
 	} keys %{ $streamed->{xids} };
 	my $what = 'streamed DDL ' . ($is_kept ? 'committed' : 'discarded');
 
@@ -438,15 +439,18 @@ sub run
 	if ($line =~ /^--/)
 	{
 		$self->await_streaming if $line eq '-- await streaming';
-		$self->{servers}->attempt(($self->{servers}->followers)[0], "SELECT pg_terminate_backend(pid) $parallel_applier")
+		$self->{servers}->attempt(($self->{servers}->followers)[0],
+			"SELECT pg_terminate_backend(pid) $parallel_applier")
 		  if $line eq '-- end the parallel applier' && !$self->{event};
-		return $self->crash_in_transaction($1) if $self->in_transaction && $line =~ /^-- crash ([012])$/;
+		return $self->crash_in_transaction($1)
+		  if $self->in_transaction && $line =~ /^-- crash ([012])$/;
 		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
 		$self->compare if $line eq '-- compare';
 		$self->{servers}->set_small_entries(1) if $line eq '-- small entries';
 		$self->race($1)                        if $line =~ /^-- race(?:, crash ([012]))?$/;
 		RaftIndexes::await_second_build($self->{servers}->cluster, $self->{servers}->leader)
 		  if $line eq '-- await the builder';
+
 		if (my ($number) = $line =~ /^-- transfer ([12]) at once$/)
 		{
 			$self->begin_event('transfer', $number, 1);

@@ -53,7 +53,10 @@ sub on_all
 	return join ' ', map { $cluster->value($_, $query) } $cluster->names;
 }
 
-sub alike { return join ' ', map { $_[0] } $cluster->names }
+sub alike
+{
+	return join ' ', map { $_[0] } $cluster->names;
+}
 
 run('CREATE TABLE wide (id int PRIMARY KEY, text text)',
 	'CREATE TABLE bag (id int, text text)',
@@ -115,8 +118,11 @@ $_->query('BEGIN; SELECT count(*) FROM small') foreach @readers;
 run('TRUNCATE small');
 $client->send_query(
 	"INSERT INTO wide SELECT i, repeat('x', 1000) FROM generate_series(1, 20000) i");
-$cluster->wait_until('chunks',
-	sub { $cluster->value($leader, 'SELECT oldest_chunk FROM raft.applied') || $client->is_answered });
+$cluster->wait_until(
+	'chunks',
+	sub {
+		$cluster->value($leader, 'SELECT oldest_chunk FROM raft.applied') || $client->is_answered;
+	});
 is($cluster->client($leader)->query('INSERT INTO small VALUES (1)')->{error}{M},
 	undef, 'while followers cannot apply, chunks do not hold up other transactions');
 $_->query('COMMIT') foreach @readers;
@@ -164,8 +170,7 @@ run('BEGIN',
 	'ROLLBACK TO a',
 	'DELETE FROM bag WHERE id = -2',
 	'COMMIT');
-is(on_all('SELECT count(*) FROM bag'),
-	alike(9), 'rows before DDL are undone with their savepoint');
+is(on_all('SELECT count(*) FROM bag'), alike(9), 'rows before DDL are undone with their savepoint');
 
 # No trigger sees these writes: the commit has to find them by the counts of all savepoints.
 sub put { return "SELECT lo_put(2000, $_[0], 'x')", 'COMMENT ON TABLE bag IS NULL' }
@@ -189,9 +194,8 @@ run('BEGIN',
 	'RELEASE a',
 	put(7),
 	'COMMIT');
-is( on_all(q{SELECT encode(lo_get(2000), 'escape')}),
-	alike('xx-xxx-x'),
-	'writes without a trigger are found at each level of savepoints');
+is(on_all(q{SELECT encode(lo_get(2000), 'escape')}),
+	alike('xx-xxx-x'), 'writes without a trigger are found at each level of savepoints');
 
 run("DO \$\$ BEGIN FOR i IN 1 .. $loops LOOP
 		EXECUTE format('COMMENT ON TABLE bag IS %L', i);

@@ -75,7 +75,7 @@ sub outcome
 
 sub xmins { return $cluster->value($follower, "SELECT DISTINCT xmin::text FROM $_[0]") }
 
-run('CREATE TABLE item (id int PRIMARY KEY, number int UNIQUE, flag bool)',
+run('CREATE TABLE item (id serial PRIMARY KEY, number int UNIQUE, flag bool)',
 	'CREATE TABLE bag (id int, number int)',
 	'CREATE TABLE other (id int)');
 $cluster->catch_up;
@@ -95,8 +95,9 @@ is(outcome('SELECT count(*) FROM item'), 5000, 'it commits');
 is(xmins('item'),                        $xid, 'in the transaction that the follower had begun');
 ok( $cluster->wait_until(
 		'statistics',
-		sub { $cluster->value($follower, q{SELECT count(*) FROM pg_stats WHERE tablename = 'item'}) }
-	),
+		sub {
+			$cluster->value($follower, q{SELECT count(*) FROM pg_stats WHERE tablename = 'item'});
+		}),
 	'which passes its ANALYZE on');
 
 $xid = begin(
@@ -110,7 +111,7 @@ run('COMMIT');
 is(outcome('SELECT count(*) FROM item WHERE flag'), 2500, 'rows can change several times');
 is(xmins('item'),                                   $xid, 'and all of that is streamed');
 
-$xid = begin('TRUNCATE item', fill('item'));
+$xid = begin('TRUNCATE item RESTART IDENTITY', fill('item'));
 run('COMMIT');
 is(outcome('SELECT count(*) FROM item'), 5000, 'a table is emptied and filled');
 is(xmins('item'),                        $xid, 'likewise');
@@ -158,7 +159,7 @@ $stop->wait_reached('commit_pending');
 $cluster->value($leader, "SELECT raft_resolve_request('$id')");
 $stop->clear('commit_pending');
 ok($client->answer->{error}, 'its request is resolved at the last moment');
-is(outcome('SELECT count(*) FROM bag'), 1, 'then it has no effect');
+is(outcome('SELECT count(*) FROM bag'), 1,  'then it has no effect');
 is($cluster->differences($leader),      '', 'the catalogs are alike, too');
 
 # --- migrations ---
@@ -169,7 +170,8 @@ sub is_kept
 	my ($begun, $name) = @_;
 	my $status = "SELECT pg_xact_status('$begun')";
 
-	return is(outcome('SELECT 1') . ' ' . $cluster->value($follower, $status), '1 committed', $name);
+	return is(outcome('SELECT 1') . ' ' . $cluster->value($follower, $status), '1 committed',
+		$name);
 }
 
 # Waits until the parallel applier has a lock that fulfills this condition on pg_locks.
@@ -241,11 +243,12 @@ is_kept($xid, 'streaming begins again after ROLLBACK TO has undone streamed DDL 
 
 run('RESET ROLE');
 run('BEGIN; CREATE TEMP TABLE t (); CREATE TABLE passing (id t)', $fill);
-run('DROP TABLE passing, t', 'COMMIT');
+run('DROP TABLE passing, t',                                      'COMMIT');
 is(outcome('SELECT 1'), 1, 'a migration may pass through a state that could not be replicated');
 
 begin('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; GRANT SELECT ON item TO clerk', $fill);
-is( $cluster->client($leader)->query('ALTER ROLE clerk RENAME TO teller; CREATE ROLE clerk')->{error},
+is( $cluster->client($leader)->query('ALTER ROLE clerk RENAME TO teller; CREATE ROLE clerk')
+	  ->{error},
 	undef, 'a role can be renamed while a migration that names it is streamed');
 $cluster->value($follower, "SELECT pg_terminate_backend(pid) $worker");
 run('COMMIT');
@@ -254,7 +257,7 @@ is($cluster->value($follower, q{SELECT has_table_privilege('teller', 'item', 'SE
 	't', 'the privilege goes to the renamed role, not to the one that has taken its name');
 
 foreach my $case (
-	[ 'undoes its DDL', 'ALTER TABLE item RENAME b TO c', 'ALTER TABLE item RENAME c TO b' ],
+	[ 'undoes its DDL',      'ALTER TABLE item RENAME b TO c', 'ALTER TABLE item RENAME c TO b' ],
 	[ 'ends with a rewrite', 'ALTER TABLE item ADD c int', 'ALTER TABLE item ALTER b TYPE bigint' ])
 {
 	begin($case->[1], $fill);
@@ -273,11 +276,12 @@ is($cluster->differences($leader), '', 'the applier can apply a streamed migrati
 
 $stop = RaftInjection->new($cluster, $follower);
 foreach my $case (
-	[ 'is terminated',     sub { $cluster->value($follower, "SELECT pg_terminate_backend(pid) $worker") } ],
-	[ 'yields its locks',  sub { $cluster->value($follower, 'VACUUM FULL bag') } ],
-	[ 'fails at the end',  sub { $stop->set('parallel_committing', 'error') } ],
-	[ 'meets a snapshot',  sub { $cluster->value($follower, 'SELECT raft_repair()') } ],
-	[ 'is in a crash', sub { $cluster->crash($follower); $cluster->start_again($follower) } ])
+	[   'is terminated',
+		sub { $cluster->value($follower, "SELECT pg_terminate_backend(pid) $worker") } ],
+	[ 'yields its locks', sub { $cluster->value($follower, 'VACUUM FULL bag') } ],
+	[ 'fails at the end', sub { $stop->set('parallel_committing', 'error') } ],
+	[ 'meets a snapshot', sub { $cluster->value($follower, 'SELECT raft_repair()') } ],
+	[ 'is in a crash',    sub { $cluster->crash($follower); $cluster->start_again($follower) } ])
 {
 	my ($what, $action) = @$case;
 
@@ -292,9 +296,11 @@ foreach my $case (
 # --- an index is built meanwhile ---
 
 my $is_valid = q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fickle_key'::regclass};
+
 sub let_fail
 {
-	$cluster->value($follower, $_) foreach "ALTER SYSTEM SET geqo_seed = $_[0]", 'SELECT pg_reload_conf()';
+	$cluster->value($follower, $_)
+	  foreach "ALTER SYSTEM SET geqo_seed = $_[0]", 'SELECT pg_reload_conf()';
 	return;
 }
 
@@ -323,8 +329,7 @@ run('COMMIT');
 outcome('SELECT');
 is( $cluster->client($follower)
 	  ->value('SET enable_seqscan = off; SELECT count(*) FROM bag WHERE fickle(id) >= 0'),
-	5001,
-	'if it does so meanwhile, the index gets the rows that were streamed');
+	5001, 'if it does so meanwhile, the index gets the rows that were streamed');
 
 # --- the leader fails ---
 
@@ -337,7 +342,7 @@ $cluster->crash($former);
 ok(worker_ends(), 'the next leader ends the worker');
 $cluster->start_again($former);
 $client = $cluster->client($leader = $cluster->wait_leader);
-is(outcome('SELECT count(*) FROM item'), 0, 'and nothing remains');
+is(outcome('SELECT count(*) FROM item'), 0,  'and nothing remains');
 is($cluster->differences($leader),       '', 'in the catalogs either');
 
 done_testing();

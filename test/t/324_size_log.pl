@@ -121,7 +121,8 @@ like(
 	qr/^54000 transaction is too large.*"raft_pg.max_log_size"/,
 	'a transaction that exceeds half of the log is refused');
 arrives(0, 'and has no effect');
-is(error('BEGIN; ' . insert(3000)), '54000', 'the statement that exceeds it fails, before any COMMIT');
+is(error('BEGIN; ' . insert(3000)),
+	'54000', 'the statement that exceeds it fails, before any COMMIT');
 error('ROLLBACK');
 
 begin();

@@ -105,7 +105,8 @@ applier_pid(RaftGroup *group)
 {
 	int			parallel = raft_parallel_awaited_pid(group);
 
-	return parallel != 0 ? parallel : (int) raft_group_worker_pid(group, raft_applying_worker(group));
+	return parallel != 0 ? parallel :
+		(int) raft_group_worker_pid(group, raft_applying_worker(group));
 }
 
 /* Sets *tag to the heavyweight lock that this process is waiting for.  Returns false if none. */

@@ -342,6 +342,7 @@ apply_streamed_rows(RaftChunkReader *reader)
 		{
 			raft_targets_close(&run.targets);
 			raft_catalog_apply_step(&run.begun_catalogs, &segment, true);
+			raft_pressure_restart_clock();
 		}
 		else
 			raft_writeset_apply(&run.targets, segment.data, segment.size);

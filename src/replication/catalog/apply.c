@@ -8,8 +8,8 @@
  * the same values in its replicated columns, so a node whose catalogs have diverged gets an error.
  *
  * The steps of streamed DDL (steps.c) are stored in the same way, one after the other.  Readers
- * see neither them nor the rows that follow, so the leader's locks are taken only for the last part,
- * which COMMIT has sent.  Indexes are built after that, too.
+ * see neither them nor the rows that follow, so the leader's locks are taken only for the last
+ * part, which COMMIT has sent.  Indexes are built after that, too.
  *
  *-------------------------------------------------------------------------
  */
@@ -159,13 +159,15 @@ take_weak_lock(RaftCatalogApply *state, Oid relation)
 	int			level;
 
 	if (state->weak_locks == NULL)
-		state->weak_locks = raft_hash_create("raft_pg locks", 16, sizeof(Oid), sizeof(Lock), state->context);
+		state->weak_locks =
+			raft_hash_create("raft_pg locks", 16, sizeof(Oid), sizeof(Lock), state->context);
 	if (!needs_lock(relation) || !raft_hash_add(state->weak_locks, &relation))
 		return;
 	((Lock *) hash_search(state->weak_locks, &relation, HASH_FIND, NULL))->rank = rank_of(relation);
 	level = NewGUCNestLevel();
 	raft_set_temporarily("lock_timeout", "0");
-	(void) set_config_option("deadlock_timeout", "10ms", PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
+	(void) set_config_option("deadlock_timeout", "10ms", PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE,
+							 true, 0, false);
 	LockRelationOid(relation, ShareUpdateExclusiveLock);
 	AtEOXact_GUC(false, level);
 }
@@ -177,7 +179,8 @@ take_weak_lock(RaftCatalogApply *state, Oid relation)
 static void
 add_lock(RaftCatalogApply *state, Oid relation, uint32 mode)
 {
-	const Lock *weak = state->weak_locks ? hash_search(state->weak_locks, &relation, HASH_FIND, NULL) : NULL;
+	const Lock *weak =
+		state->weak_locks ? hash_search(state->weak_locks, &relation, HASH_FIND, NULL) : NULL;
 	Lock	   *lock;
 
 	if (mode < ShareUpdateExclusiveLock || mode > AccessExclusiveLock)
@@ -568,8 +571,8 @@ raft_catalog_apply_step(RaftCatalogApply **state, const RaftSegment *step, bool 
 	PopActiveSnapshot();
 	if (*state == NULL || (*state)->store == NULL)
 		raft_report_corrupted("catalog rows without an end");
-	**state = (RaftCatalogApply) {(*state)->context,.steps = lappend((*state)->steps, (*state)->store),
-	.weak_locks = (*state)->weak_locks,.changed = (*state)->changed};
+	**state = (RaftCatalogApply) {(*state)->context,.weak_locks = (*state)->weak_locks,
+	.steps = lappend((*state)->steps, (*state)->store),.changed = (*state)->changed};
 }
 
 bool

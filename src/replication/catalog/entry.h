@@ -153,7 +153,8 @@ extern void raft_catalog_apply(RaftCatalogApply **state, const char *data, Size 
  * Applies a segment of type RAFT_SEGMENT_STEP, like raft_catalog_apply().  "is_early" says that
  * the transaction may not have committed yet.
  */
-extern void raft_catalog_apply_step(RaftCatalogApply **state, const RaftSegment *step, bool is_early);
+extern void raft_catalog_apply_step(RaftCatalogApply **state, const RaftSegment *step,
+									bool is_early);
 
 /*
  * Finishes the catalog changes of a log entry, and frees "state".  Indexes that the DDL has left

@@ -70,18 +70,23 @@ count_versions(void)
  * Returns true if other nodes can store these changes between portions of rows.
  *
  * Each relation must keep its file, or be new with a new file, because the contents of any other
- * file are sent only at the commit.  (A TRUNCATE without any DDL is part of the write set.)  No
- * index may become invalid, since other nodes build the indexes of all steps at the end.
+ * file are sent only at the commit.  But as long as there are no catalog rows, TRUNCATE and the
+ * restart of a sequence are just parts of the write set.  No index may become invalid, since other
+ * nodes build the indexes of all steps at the end.
  */
 static bool
 is_streamable(const RaftChanges *changes)
 {
-	if (sent.since == 0 && changes->rows == NIL && changes->dependents == NIL)
-		return !raft_files_need_contents(changes->relations, false);
-	foreach_ptr(const RaftFileChange, change, changes->relations)
+	bool		has_ddl = sent.since != 0 || changes->rows != NIL || changes->dependents != NIL;
+
+	foreach_ptr(RaftFileChange, change, changes->relations)
 	{
-		if (change->new != NULL && (change->old == NULL ? OidIsValid(change->holder) :
-									change->file != RAFT_FORM(pg_class, change->old->row)->relfilenode))
+		bool		has_other_file = change->old == NULL ? OidIsValid(change->holder) :
+			change->file != RAFT_FORM(pg_class, change->old->row)->relfilenode;
+
+		if (change->new != NULL && has_other_file &&
+			(has_ddl || (get_rel_relkind(change->oid) != RELKIND_SEQUENCE &&
+						 raft_files_need_contents(list_make1(change), false))))
 			return false;
 	}
 	foreach_ptr(const RaftChange, change, changes->rows)
@@ -96,7 +101,7 @@ is_streamable(const RaftChanges *changes)
 	 * old command ID.  We would miss those tuples.
 	 */
 	return changes->counts.all - changes->counts.recent == sent.n_versions &&
-		raft_upgrade_allows_ddl();
+		(!has_ddl || raft_upgrade_allows_ddl());
 }
 
 /* Finds the changes since the previous step.  "arg" is a Step. */

@@ -168,7 +168,7 @@ send_definitions(void)
 }
 
 /*
- * Sends the table's rows that have not been sent yet.  Raises an ERROR if the transaction has become
+ * Sends the table's unsent rows.  Raises an ERROR if the transaction has become
  * too large to commit.  To find that out, we go on encoding after the log has given up our chunks.
  */
 static void

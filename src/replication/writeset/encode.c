@@ -500,7 +500,8 @@ send_old(Source *source)
 		read_version(source, &tid, &source->old);
 		if (source->old.state != VERSION_DELETED)
 			continue;
-		if (source->is_partial && raft_is_current_xid(HeapTupleHeaderGetRawXmin(source->old.tuple.t_data)))
+		if (source->is_partial &&
+			raft_is_current_xid(HeapTupleHeaderGetRawXmin(source->old.tuple.t_data)))
 			source->output->has_own_old = true;
 		deform(source, &source->old);
 		if (!find_successor(source))

@@ -362,7 +362,8 @@ void
 raft_versions_visit(Relation catalog, CommandId since, RaftVersionCounts *counts,
 					RaftVersionVisitor visit, void *arg)
 {
-	Search		search = {catalog, raft_write_counts(catalog->rd_id).versions, since, counts, visit, arg};
+	Search		search = {catalog, raft_write_counts(catalog->rd_id).versions,
+	since, counts, visit, arg};
 
 	search_relation(&search, false);
 	raft_assert(search.missing >= 0);

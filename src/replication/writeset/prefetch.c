@@ -48,7 +48,7 @@
  * A window ends after this many rows, or when it uses this much memory.  The pages that steps 2
  * and 3 read should still be in shared buffers when their rows are applied.
  */
-#define WINDOW_ROWS		256
+#define WINDOW_ROWS		128
 #define WINDOW_BYTES	(4 * 1024 * 1024)
 
 /* Prefetching for this many rows takes about as long as one read from a fast disk. */
@@ -223,7 +223,18 @@ add_entries(Window *window)
 	}
 }
 
-/* --- B-trees --- */
+/* --- blocks --- */
+
+/*
+ * Prefetches a block.  If it is in shared buffers, PrefetchBuffer() does nothing, although it may
+ * be the next to be evicted.  We then pin it for a moment, which raises its usage count.
+ */
+static void
+prefetch_block(Relation relation, BlockNumber block)
+{
+	if (BufferIsValid(PrefetchBuffer(relation, MAIN_FORKNUM, block).recent_buffer))
+		ReleaseBuffer(ReadBuffer(relation, block));
+}
 
 /* Returns the child of an inner page under which the key belongs. */
 static BlockNumber
@@ -274,7 +285,7 @@ prefetch_leaf(Relation index, int n_keys, const Datum *values, const bool *nulls
 		level = BlockNumberIsValid(child) ? opaque->btpo_level : 0;
 		_bt_relbuf(index, buffer);
 		if (level == 1)
-			(void) PrefetchBuffer(index, MAIN_FORKNUM, child);
+			prefetch_block(index, child);
 		buffer = level > 1 ? _bt_getbuf(index, child, BT_READ) : InvalidBuffer;
 	}
 }
@@ -389,7 +400,7 @@ step_to_old_row(Window *window, Table *table, IndexScanDesc scan, RaftWanted *ne
 	for (int i = 0; i < MAX_CANDIDATES && index_getnext_tid(scan, ForwardScanDirection); i++)
 	{
 		if (table->step == 2)
-			PrefetchBuffer(table->heap, MAIN_FORKNUM, ItemPointerGetBlockNumber(&scan->xs_heaptid));
+			prefetch_block(table->heap, ItemPointerGetBlockNumber(&scan->xs_heaptid));
 		else if (TTS_IS_BUFFERTUPLE(table->old_slot) && index_fetch_heap(scan, table->old_slot))
 			use_old_row(window, table, new);
 	}

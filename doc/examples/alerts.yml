@@ -37,13 +37,13 @@ groups:
           summary: A voter could not take over from {{ $labels.node }}
           description: See raft_check() there.
 
-      - alert: RaftReplayLag
-        expr: sql_raft_replay_lag{col="seconds"} > 10 and on (group_id, node) raft:reporting
+      - alert: RaftSlowTakeover
+        expr: sql_raft_takeover{col="seconds"} > 10 and on (group_id, node) raft:reporting
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: Node {{ $labels.node }} is behind with applying the log
-          description: See apply_error and apply_blocked_by in pg_stat_raft there.
+          summary: Node {{ $labels.node }} would need long to take over
+          description: It is behind with the log or with its indexes. See raft_check().
 
       - alert: RaftLogNearlyFull
         expr: |

@@ -29,6 +29,17 @@ jobs:
                  coalesce(extract(epoch FROM replay_lag_time), 0)::float8 AS seconds
               FROM pg_stat_raft
 
+      # This node's takeover_time of raft_cluster, without asking the other members.
+      - name: raft_takeover
+        help: About how long this node would need to take over; infinite if it cannot, 0 on a witness
+        labels: [group_id, node]
+        values: [seconds]
+        query: |
+          SELECT group_id::text, node,
+                 CASE WHEN replay_lag IS NULL THEN 0
+                     ELSE coalesce(extract(epoch FROM takeover_time)::float8, 'Infinity') END AS seconds
+              FROM raft.own_report() WHERE group_id IS NOT NULL
+
       - name: raft_log_bytes
         help: Size of this node's log
         labels: [group_id, node]

@@ -352,7 +352,8 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 {
 	const char *proof = PG_NARGS() <= 2 ? NULL : PG_ARGISNULL(2) ? "" : text_arg(fcinfo, 2);
 	RaftTransferResult result =
-		raft_transfer_leadership(text_arg(fcinfo, 0), timeout_arg(fcinfo, 1), proof);
+		raft_transfer_leadership(text_arg(fcinfo, 0), PG_ARGISNULL(1) ? -1 : timeout_arg(fcinfo, 1),
+								 proof);
 	Row			row = {0};
 
 	if (result.forwarded != NULL)

@@ -13,20 +13,9 @@
 
 RAFT_SQL_FUNCTION(raft_sql_snapshots);
 
-/* Appends an interval column with this many microseconds; a negative number counts as 0. */
-static void
-add_interval(Row *row, int64 microseconds, bool isnull)
-{
-	Interval   *interval = palloc0(sizeof(Interval));
-
-	interval->time = Max(microseconds, 0);
-	add(row, IntervalPGetDatum(interval), isnull);
-}
-
 /*
  * Adds the row for the Raft snapshot that this node is receiving or, if none is in progress, for
- * the last one, which has failed.  The remaining time is estimated from the speed of the copy so
- * far.
+ * the last one, which has failed.  The remaining time is estimated from the speed so far.
  */
 static void
 put_received(FunctionCallInfo fcinfo, const RaftSnapshotStatus *status, TimestampTz now)

@@ -15,6 +15,7 @@
 #include "membership/members.h"
 #include "miscadmin.h"
 #include "replication/apply/blockers.h"
+#include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
 #include "server/group/history.h"
 #include "server/group/priority.h"
@@ -33,21 +34,20 @@ RAFT_SQL_FUNCTION(raft_sql_stat_reset);
 /*
  * Appends two columns that describe a lag: the number of log entries after index "reached" up to
  * "goal", and the age of the first of these entries, by the clock that stamps the entries.  The
- * age is zero if there is no lag, and null if that entry is no longer in the log.
+ * age is zero if there is no lag, and null if that entry is no longer in the log.  Returns the age.
  */
-static void
+static int64
 add_lag(Row *row, RaftGroup *group, const RaftGroupStatus *status, RaftIndex reached,
 		RaftIndex goal)
 {
-	Interval   *age = palloc0(sizeof(Interval));
 	RaftEntry	first;
 	bool		found = reached < goal &&
 		raft_log_get_entry(group->log, group->log_file, reached + 1, &first);
+	int64		age = found ? raft_now() + status->clock_offset - first.clock : 0;
 
-	if (found)
-		age->time = Max((int64) (raft_now() + status->clock_offset - first.clock), 0);
 	add_number(row, goal - Min(reached, goal));
-	add(row, IntervalPGetDatum(age), reached < goal && !found);
+	add_interval(row, age, reached < goal && !found);
+	return age;
 }
 
 /* Returns the statistics of the outgoing connection to the peer with this id, or NULL. */
@@ -179,9 +179,15 @@ add_consensus(Row *row, RaftGroup *group, const RaftLeadership *leadership,
 	add_number(row, applier->visible);
 	add_number(row, applier->durable);
 	if (group->is_witness)
-		add_nulls(row, 2);
+		add_nulls(row, 3);
 	else
-		add_lag(row, group, status, applier->visible, status->commit);
+	{
+		int64		age = add_lag(row, group, status, applier->visible, status->commit);
+		uint64		bytes = raft_log_bytes_from(group->log, group->log_file, applier->visible + 1);
+
+		add_interval(row, age == 0 ? 0 : raft_applying_estimate(group, bytes, age),
+					 status->health >= RAFT_UNAVAILABLE);
+	}
 	add_number(row, status->floor);
 	add_number(row, status->log_bytes);
 	add_number(row, status->log_capacity);

@@ -183,8 +183,9 @@ typedef struct RaftTransferResult
 /*
  * Hands the leadership over to the member with this name, or to the best successor if the name is
  * NULL, or raises an ERROR.  Other groups that the leader's server leads are handed over to the
- * same server, if possible.  A timeout of 0 means none.  "proof" is NULL for a user's call, and a
- * raft_membership_proof() if another member has forwarded it.
+ * same server, if possible.  A timeout of 0 means none, and -1 waits as long as a successor is
+ * catching up.  "proof" is NULL for a user's call, and a raft_membership_proof() if another member
+ * has forwarded it.
  */
 extern RaftTransferResult raft_transfer_leadership(const char *name, long timeout_ms,
 												   const char *proof);

@@ -81,6 +81,28 @@ find_successor(RaftGroup *group, const char *name)
 
 /* --- the wait --- */
 
+/*
+ * The deadline of a call without a timeout.  After a migration, the successor may need any time to
+ * get ready, and waiting costs the clients nothing.  So we only check after each
+ * raft_pg.propose_timeout that there is still a successor to wait for.
+ */
+#define WHILE_CATCHING_UP	PG_UINT64_MAX
+
+/* Returns true if the successor answers, and is ready or only needs time for that. */
+static bool
+is_catching_up(RaftGroup *group, RaftNodeId successor)
+{
+	RaftGroupStatus status;
+
+	raft_group_get_status(group, &status);
+	for (const RaftPeerStatus *peer = status.peers; peer < status.peers + status.n_peers; peer++)
+		if ((successor == RAFT_ANY_SUCCESSOR || successor == peer->id) &&
+			raft_member_may_lead(peer->flags) && peer->keeps_up &&
+			(peer->is_ready || peer->health == RAFT_INDEXING || peer->health == RAFT_LAGGING))
+			return true;
+	return false;
+}
+
 /* Identifies a requested transfer of leadership for the cleanup callback withdraw(). */
 typedef struct Request
 {
@@ -111,6 +133,14 @@ await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 	Request		request = {.group = group,.successor = successor};
 	long		timeout;
 
+	while (deadline == WHILE_CATCHING_UP)
+	{
+		bool		is_over =
+			await_transfer(group, successor, raft_deadline_in(raft_propose_timeout_ms));
+
+		if (is_over || group->state != RAFT_GROUP_RUNNING || !is_catching_up(group, successor))
+			return is_over;
+	}
 	PG_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
 	while (raft_transfer_wanted(group) == successor && (timeout = raft_remaining_ms(deadline)) != 0 &&
 		   (group->state == RAFT_GROUP_STARTING || group->state == RAFT_GROUP_RUNNING))
@@ -282,7 +312,7 @@ raft_give_up_leadership(RaftGroup *group)
 RaftTransferResult
 raft_transfer_leadership(const char *name, long timeout_ms, const char *proof)
 {
-	RaftTime	deadline = raft_deadline_in(timeout_ms);
+	RaftTime	deadline = timeout_ms < 0 ? WHILE_CATCHING_UP : raft_deadline_in(timeout_ms);
 	RaftTransferResult result = {0};
 	RaftGroup  *group;
 	char	   *query;
@@ -298,9 +328,12 @@ raft_transfer_leadership(const char *name, long timeout_ms, const char *proof)
 	group = raft_group_require();
 	if (proof != NULL)
 		(void) raft_require_membership(group, "transfer", proof);
-	query = psprintf("SELECT %s.transfer_for_member(%s, '%ld ms', '%s')", RAFT_SCHEMA,
-					 name == NULL ? "NULL" : quote_literal_cstr(name), timeout_ms,
+	query = psprintf("SELECT %s.transfer_for_member(%s, %s, '%s')", RAFT_SCHEMA,
+					 name == NULL ? "NULL" : quote_literal_cstr(name),
+					 timeout_ms < 0 ? "NULL" : psprintf("'%ld ms'", timeout_ms),
 					 raft_membership_proof("transfer", group->log_id));
+	if (timeout_ms < 0)
+		(void) raft_require_known_leader(group, raft_deadline_in(raft_propose_timeout_ms));
 	if (raft_query_leader(query, deadline, &result.forwarded))
 		return result;
 	result.leader = raft_group_member_name(group, transfer_to(group, name, deadline));

@@ -46,6 +46,7 @@ CREATE FUNCTION raft.stat(OUT node text, OUT node_id integer, OUT group_id uuid,
                           OUT durable_index bigint, OUT commit_index bigint,
                           OUT applied_index bigint, OUT durable_applied_index bigint,
                           OUT replay_lag bigint, OUT replay_lag_time interval,
+                          OUT replay_remaining interval,
                           OUT floor_index bigint, OUT log_bytes bigint, OUT log_capacity bigint,
                           OUT log_held_by text, OUT log_held_from bigint,
                           OUT log_held_since timestamptz, OUT boot_count bigint,
@@ -101,6 +102,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.durable_applied_index
 COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag
     IS 'number of entries that are known to be committed, but not applied here; null on a witness';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag_time IS 'age of the oldest of these';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_remaining IS 'estimated time to apply them';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.floor_index
     IS 'last entry that every member has in its log, except those that are away and need a snapshot';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.log_bytes IS 'bytes used by the entries in the log';
@@ -214,8 +216,8 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag_time
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.state
     IS 'on the leader, running, lagging, unavailable or stuck, as in the last answer of the peer';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.can_take_over
-    IS 'on the leader, true if the peer may lead, answers, has the log, applies it in time, '
-       'could serve clients, and would have a majority without the leader; null elsewhere';
+    IS 'on the leader, true if the peer may lead, answers, has the log, applies it in time, has its '
+       'indexes, could serve clients, and would have a majority without the leader; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_contact
     IS 'on the leader, time of the peer''s last answer in this term; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.problem
@@ -304,9 +306,9 @@ COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.tables_done
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.tables_total
     IS 'tables to copy, each partition counted';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.bytes_done
-    IS 'part of bytes_total that is copied';
+    IS 'part of bytes_total that is copied or built';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.bytes_total
-    IS 'size of the tables on the disk of the source';
+    IS 'size of the tables and indexes on the disk of the source';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.started_at IS 'when the attempt began';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.elapsed IS 'time since then';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.remaining

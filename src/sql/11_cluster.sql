@@ -8,13 +8,32 @@ CREATE FUNCTION raft.may_ask() RETURNS boolean
 COMMENT ON FUNCTION raft.may_ask()
     IS 'true if the role of the session may call raft.report(), otherwise an error';
 
+-- Each unbuilt index is weighed by its table's rows, since pg_relation_size() could wait for a lock.
+-- The running build gives the time per row; until there is one, we assume that of a B-tree.  Of a
+-- build, the scan counts for 60 %, loading the sorted entries for 20 %, and the validation for 20 %.
+CREATE FUNCTION raft.build_time() RETURNS interval
+    LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+    SELECT CASE WHEN count(error) = 0 THEN coalesce(sum(n * (1 - coalesce(done, 0))), 0) *
+               coalesce(max(extract(epoch FROM clock_timestamp() - query_start) / (n * done)), 2e-6)
+           END * interval '1 s'
+        FROM raft.indexes JOIN pg_index ON indexrelid = index JOIN pg_class c ON c.oid = indrelid
+            LEFT JOIN (pg_stat_progress_create_index p JOIN pg_stat_activity USING (pid))
+                ON index_relid = index AND p.datname = current_database(),
+            greatest(reltuples, pg_stat_get_live_tuples(indrelid), 1) n,
+            float8(CASE WHEN indisready THEN 0.9 WHEN tuples_total > 0 AND phase ~ 'loading'
+                THEN 0.6 + 0.2 * least(tuples_done, tuples_total) / tuples_total
+                ELSE 0.6 * (blocks_done + 1) / (blocks_total + 1) END) done
+        WHERE is_unbuilt AND NOT indisvalid $$;
+COMMENT ON FUNCTION raft.build_time() IS 'estimated time for the unbuilt indexes; null if one fails';
+
 CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, OUT term bigint,
                                 OUT leader text, OUT has_quorum boolean, OUT durable_index bigint,
                                 OUT commit_index bigint, OUT applied_index bigint, OUT state text,
                                 OUT error text, OUT match_index bigint, OUT flush_lag bigint,
                                 OUT flush_lag_time interval, OUT replay_lag bigint,
                                 OUT replay_lag_time interval, OUT group_id uuid,
-                                OUT last_term bigint, OUT apply_error_index bigint)
+                                OUT last_term bigint, OUT apply_error_index bigint,
+                                OUT takeover_time interval)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
     BEGIN ATOMIC
@@ -22,14 +41,15 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
                || ' (PostgreSQL ' || pg_catalog.current_setting('server_version') || ')',
            s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index),
            s.commit_index, s.applied_index, s.state, s.error, NULL, NULL, NULL, w.replay_lag,
-           w.replay_lag_time, w.group_id, w.last_term, w.apply_error_index
+           w.replay_lag_time, w.group_id, w.last_term, w.apply_error_index,
+           CASE WHEN s.has_quorum THEN (w.replay_remaining + raft.build_time())::interval(3) END
         FROM @extschema@.raft_state() s LEFT JOIN raft.stat() w ON true
     UNION ALL
     SELECT p.node, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
            CASE WHEN p.state = 'unavailable' AND p.last_contact > pg_catalog.clock_timestamp() -
                     pg_catalog.current_setting('raft_pg.election_timeout')::interval THEN p.state END,
            NULL, p.match_index, p.flush_lag, p.flush_lag_time, p.replay_lag, p.replay_lag_time,
-           NULL, NULL, NULL
+           NULL, NULL, NULL, NULL
         FROM raft.stat_replication() p WHERE p.progress IS NOT NULL;
     END;
 COMMENT ON FUNCTION raft.own_report()
@@ -42,7 +62,7 @@ CREATE FUNCTION raft.report(OUT node text, OUT version text, OUT role text, OUT 
                             OUT error text, OUT match_index bigint, OUT flush_lag bigint,
                             OUT flush_lag_time interval, OUT replay_lag bigint,
                             OUT replay_lag_time interval, OUT group_id uuid, OUT last_term bigint,
-                            OUT apply_error_index bigint)
+                            OUT apply_error_index bigint, OUT takeover_time interval)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
     AS 'SELECT r.* FROM raft.own_report() r WHERE raft.may_ask()';
@@ -57,7 +77,7 @@ CREATE FUNCTION raft.cluster(OUT node text, OUT node_id integer, OUT member text
                              OUT commit_index bigint, OUT applied_index bigint,
                              OUT flush_lag bigint, OUT flush_lag_time interval,
                              OUT replay_lag bigint, OUT replay_lag_time interval, OUT state text,
-                             OUT reason text)
+                             OUT reason text, OUT takeover_time interval)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_cluster' LANGUAGE c ROWS 5;
 COMMENT ON FUNCTION raft.cluster() IS 'rows of pg_stat_raft_cluster';
@@ -99,9 +119,10 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.state
        'query fails';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.reason
     IS 'why the member does not work properly, or could not be asked';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.takeover_time IS 'as in raft_cluster';
 
 CREATE VIEW @extschema@.raft_cluster AS
-    SELECT node, member, role, state, term, replay_lag_time FROM raft.cluster();
+    SELECT node, member, role, state, term, replay_lag_time, takeover_time FROM raft.cluster();
 COMMENT ON VIEW @extschema@.raft_cluster
     IS 'the main columns of pg_stat_raft_cluster, which fit a terminal';
 COMMENT ON COLUMN @extschema@.raft_cluster.node IS 'name of the member';
@@ -112,6 +133,8 @@ COMMENT ON COLUMN @extschema@.raft_cluster.state
 COMMENT ON COLUMN @extschema@.raft_cluster.term IS 'current term of the member';
 COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag_time
     IS 'age of the oldest committed entry that the member has not applied';
+COMMENT ON COLUMN @extschema@.raft_cluster.takeover_time
+    IS 'about how long the member needs to apply its log and build its indexes; null if it cannot';
 
 CREATE FUNCTION raft.history(OUT event_time timestamptz, OUT term bigint, OUT event text,
                              OUT node text, OUT reason text)

@@ -53,6 +53,8 @@ raft_node_observe_applier(RaftNode *node)
 	RaftIndex	oldest_chunk;
 	bool		stuck;
 	bool		unavailable;
+	bool		starting = raft_group_starting(node->group);
+	RaftHealth	indexes;
 
 	if (node->group->is_witness)
 		return;
@@ -80,10 +82,17 @@ raft_node_observe_applier(RaftNode *node)
 	unavailable = raft_node_is_unavailable(node) ||
 		raft_applying_worker(node->group) == RAFT_WORKER_SNAPSHOT;
 
+	/*
+	 * This must follow the barrier, so that it includes the unbuilt indexes of all visible
+	 * entries.
+	 */
+	indexes = Min(raft_group_unbuilt(node->group), RAFT_INDEXING);
+
 	/* the indexes reported to the core must never decrease, even if the applier is restarted */
 	visible = Max(node->visible, Min(visible, node->ready));
 	durable = Max(node->durable_applied, Min(durable, visible));
 	if (visible == node->visible && durable == node->durable_applied &&
+		starting == node->starting && indexes == node->indexes &&
 		stuck == (node->stuck_since != 0) && unavailable == node->availability.told_core)
 		return;
 	if (!stuck || node->stuck_since == 0 || visible != node->visible)
@@ -92,6 +101,8 @@ raft_node_observe_applier(RaftNode *node)
 	node->visible = event.u.applied.visible = visible;
 	node->durable_applied = event.u.applied.durable = durable;
 	event.u.applied.stuck = stuck;
+	node->starting = event.u.applied.starting = starting;
+	node->indexes = event.u.applied.indexes = indexes;
 	node->availability.told_core = event.u.applied.unavailable = unavailable;
 	raft_node_step(node, &event);
 }

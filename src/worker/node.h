@@ -177,16 +177,16 @@ typedef struct RaftNode
 								 * transfer is running */
 
 	/*
-	 * index that a successor must have applied before a requested transfer begins; 0 = no
-	 * requirement
+	 * index that a successor must have applied before a requested or planned transfer continues; 0
+	 * = no requirement
 	 */
 	RaftIndex	transfer_goal;
 	RaftTime	drain_began;	/* when the current drain began; 0 = none is running */
 	RaftTime	drain_at;		/* when to check the drain's progress again; 0 = no need */
-	RaftIndex	drained;		/* last visible entry at the end of a long drain; the successor
-								 * must apply it before taking over */
-	RaftTime	drained_at;		/* when the last transaction of a long drain ended, and "drained"
-								 * was set */
+	RaftTime	hold_until;		/* until when drained clients wait for the successor to apply
+								 * transfer_goal; 0 = the drain has not come that far */
+	bool		starting;		/* as last reported to the core in RAFT_EVENT_APPLIED */
+	RaftHealth	indexes;		/* likewise */
 	uint64		clock;			/* time carried by the last entry that was received, or read at the
 								 * start; microseconds */
 	RaftTime	clock_set_at;	/* raft_now() at the time "clock" was set */

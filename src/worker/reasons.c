@@ -126,7 +126,7 @@ transfer_reason(RaftNode *node, const RaftEvent *event, RaftNodeId successor)
 		return "this node is stuck";
 	if (node->availability.told_core)
 		return node->status.unavailable;
-	if (node->published.health != RAFT_HEALTHY)
+	if (node->published.health >= RAFT_LAGGING)
 		return "this node is lagging";
 	return peer != NULL && raft_configured_priority(peer->priority) <= raft_priority ?
 		"one server is to lead all groups" : "the other node has a higher priority";

@@ -194,7 +194,7 @@ commit_needs_room(const RaftStatus *status, RaftTime now)
 
 		if (status->commit < status->last && peer->match < status->last &&
 			now < peer->contact + raft_election_timeout() &&
-			(peer->health != RAFT_HEALTHY || peer->state == RAFT_SNAPSHOT))
+			(peer->health >= RAFT_LAGGING || peer->state == RAFT_SNAPSHOT))
 			return true;
 	}
 	return false;

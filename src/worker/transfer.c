@@ -18,21 +18,23 @@
 /* How long an exiting leader waits at most for its last message to its successor to be sent. */
 #define RESIGN_US	(200 * 1000)
 
+/*
+ * How long drained clients wait at most, besides one heartbeat interval, for the successor to apply
+ * their last transactions.
+ */
+#define HOLD_US		(300 * 1000)
+
 /* --- requested or planned --- */
 
 /*
- * Returns true if this peer could take over as leader at once.  If we handed over to a peer that is
- * not ready, the group would take no writes for a while.  The peer must have applied
- * node->transfer_goal, the leader's applied index at the time of the request: until it has tried,
- * it may not know that it cannot apply an entry.
+ * Returns true if clients must not be held for this peer, because it has not applied
+ * node->transfer_goal.  Until it has tried, it does not know that an entry takes long, fails, or
+ * leaves an index to build, and so it still seems ready.
  */
 static bool
-is_ready(RaftNode *node, const RaftPeerStatus *peer)
+is_behind(RaftNode *node, const RaftPeerStatus *peer)
 {
-	return raft_member_may_lead(peer->flags) && peer->keeps_up &&
-		peer->health <= node->published.health && peer->applied >= node->transfer_goal &&
-		node->now < peer->contact + raft_election_timeout() &&
-		raft_peer_is_reached(node->peers, peer->id);
+	return peer->applied < node->transfer_goal && node->now >= node->hold_until;
 }
 
 /*
@@ -49,7 +51,8 @@ find_successor(RaftNode *node, uint32 wanted)
 	{
 		const RaftPeerStatus *peer = &status->peers[i];
 
-		if ((wanted == RAFT_ANY_SUCCESSOR || wanted == peer->id) && is_ready(node, peer) &&
+		if ((wanted == RAFT_ANY_SUCCESSOR || wanted == peer->id) && peer->is_ready &&
+			!is_behind(node, peer) &&
 			(best == NULL || (peer->health != best->health ? peer->health < best->health :
 							  peer->priority != best->priority ? peer->priority > best->priority :
 							  peer->applied > best->applied)))
@@ -75,7 +78,7 @@ end_drain(RaftNode *node)
 {
 	if (raft_drain_is_running(node->group))
 		raft_drain_end(node->group);
-	node->drain_began = node->drain_at = 0;
+	node->drain_began = node->drain_at = node->hold_until = 0;
 }
 
 /*
@@ -83,9 +86,9 @@ end_drain(RaftNode *node)
  * and then tells the core to hand over.
  *
  * The successor may need long to apply a large transaction that commits during the drain.  As
- * leader it would take no writes meanwhile, and hand the leadership back.  So after a drain that
- * took longer than a heartbeat interval, we wait until the successor reports that it has applied
- * everything.  If that takes an election timeout, the clients may continue until the report comes.
+ * leader it would take no writes meanwhile, and hand the leadership back.  So it must report that
+ * it has applied everything and is still ready, once before the drain and once after it.  If the
+ * second report does not come soon, the clients continue until it does, and are then drained again.
  */
 void
 raft_node_hand_over(RaftNode *node)
@@ -95,12 +98,12 @@ raft_node_hand_over(RaftNode *node)
 	const RaftPeerStatus *peer;
 
 	node->drain_at = 0;
-	if (wanted == 0)
+	if (wanted == 0 && node->published.planned == 0)
 		node->transfer_goal = 0;
-	else if (node->role != RAFT_LEADER)
+	else if (wanted != 0 && node->role != RAFT_LEADER)
 		answer(node, wanted);
 	else if (node->transfer_goal == 0 && raft_max_replay_lag_ms != 0)
-		node->transfer_goal = node->visible;
+		node->transfer_goal = raft_group_visible(node->group);
 	if (node->role == RAFT_LEADER && node->successor != 0)
 		return;					/* a transfer is running: keep the drain in force until its outcome
 								 * is known */
@@ -110,19 +113,19 @@ raft_node_hand_over(RaftNode *node)
 	if (node->drain_began == 0)
 		node->drain_began = node->now;
 	peer = raft_group_find_peer(&node->status, event.u.peer);
-	if (node->role != RAFT_LEADER || peer == NULL ||
-		(peer->applied < node->drained && node->now >= node->drained_at + raft_election_timeout()))
+	if (node->role != RAFT_LEADER || peer == NULL || is_behind(node, peer))
 		end_drain(node);
 	else if ((node->drain_at = raft_drain_advance(node->group, node->drain_began, node->now)) == 0)
 	{
-		if (node->drained_at < node->drain_began && raft_max_replay_lag_ms != 0 &&
-			node->now > node->drain_began + (RaftTime) raft_heartbeat_interval_ms * 1000)
+		if (node->hold_until == 0 && raft_max_replay_lag_ms != 0)
 		{
-			node->drained = raft_group_visible(node->group);
-			node->drained_at = node->now;
+			node->transfer_goal = raft_group_visible(node->group);
+			node->hold_until = node->now + HOLD_US + (RaftTime) raft_heartbeat_interval_ms * 1000;
 		}
-		if (peer->applied >= node->drained)
+		if (peer->applied >= node->transfer_goal)
 			raft_node_step(node, &event);
+		else
+			node->drain_at = node->hold_until;
 	}
 }
 

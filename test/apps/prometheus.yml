@@ -69,12 +69,12 @@ tests:
     interval: 15s
     input_series:
       - {series: 'sql_raft_node{group_id="g", node="b", col="time"}', values: 0+15x40}
-      - {series: 'sql_raft_replay_lag{group_id="g", node="b", col="seconds"}', values: 9x11 11x28}
+      - {series: 'sql_raft_takeover{group_id="g", node="b", col="seconds"}', values: 9x11 11x28}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 5m
-        exp_samples: [{labels: '{alertname="RaftReplayLag"}', value: 1}]
+        exp_samples: [{labels: '{alertname="RaftSlowTakeover"}', value: 1}]
 
   - name: a log fills
     interval: 15s

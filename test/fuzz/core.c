@@ -364,7 +364,7 @@ take_body(Host *host, Reader *reader, uint8_t choice, RaftMessage *message)
 											message->accepted.received);
 			message->accepted.room = take_near(reader, 100);
 			message->accepted.priority = choice % 3;
-			message->accepted.health = (RaftHealth) (choice / 3 % 4);
+			message->accepted.health = (RaftHealth) (choice / 3 % (RAFT_STUCK + 1));
 			message->accepted.applied = message->accepted.match;
 			break;
 		case RAFT_MSG_REJECTED:
@@ -572,6 +572,8 @@ applied(Host *host, Reader *reader)
 	event.u.applied.visible = bound;
 	event.u.applied.stuck = bound % 4 == 0;
 	event.u.applied.unavailable = bound % 5 == 0;
+	event.u.applied.starting = bound % 7 == 0;
+	event.u.applied.indexes = (RaftHealth) (bound % (RAFT_INDEXING + 1));
 	event.u.applied.durable = status->applied + take_u8(reader) % (bound - status->applied + 1);
 	step(host, &event);
 }

@@ -162,6 +162,28 @@ health_outlasts_short_silence(Sim *sim)
 			  "a silent leader is not replaced within three seconds");
 }
 
+/* A failover prefers a node that has its indexes, but does not depend on one. */
+static void
+health_elects_by_indexes(Sim *sim)
+{
+	bool		both = rng_percent(&sim->rng_test, 50);
+	RaftNodeId	leader;
+	RaftNodeId	other;
+
+	cluster_prepare(sim, 3);
+	sim->settings.core.max_replay_lag = T;
+	cluster_boot(sim);
+	leader = cluster_one_leader(sim);
+	other = cluster_nth(sim, leader, 2);
+	sim->nodes[cluster_nth(sim, leader, 1)].indexes = RAFT_INDEXING;
+	sim->nodes[other].indexes = both ? RAFT_INDEXING : RAFT_HEALTHY;
+	cluster_one(sim, cluster_number(1), 3, true);
+	cluster_sleep(sim, T);
+	cluster_crash(sim, leader);
+	sim_check(sim, cluster_one_leader(sim) == other || both, "the node that lacks an index leads");
+	cluster_one(sim, cluster_number(2), 2, true);
+}
+
 const SimTest lesson_health_tests[] = {
 	{"health_decides_failover", "lesson", 0, 0, health_decides_failover},
 	{"health_returns_the_lead", "lesson", 0, 0, health_returns_the_lead},
@@ -169,5 +191,6 @@ const SimTest lesson_health_tests[] = {
 	{"health_elects_the_available", "lesson", 0, 0, health_elects_the_available},
 	{"health_commits_what_it_takes", "lesson", 0, 0, health_commits_what_it_takes},
 	{"health_outlasts_short_silence", "lesson", 0, 0, health_outlasts_short_silence},
+	{"health_elects_by_indexes", "lesson", 0, 0, health_elects_by_indexes},
 	{0}
 };

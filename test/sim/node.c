@@ -259,6 +259,7 @@ report_applied(Sim *sim, Node *node)
 		node->witness)
 		return;
 	event.u.applied.stuck = node->told_stuck = is_stuck(node);
+	event.u.applied.indexes = node->indexes;
 	event.u.applied.unavailable = node->told_unavailable = sim->now < node->unavailable_until;
 	event.u.applied.visible = node->told_visible = visible;
 	event.u.applied.durable = node->told_durable = durable;

@@ -529,6 +529,7 @@ struct Node
 	bool		told_stuck;
 	RaftTime	unavailable_until;	/* its host could not serve clients until then */
 	bool		told_unavailable;
+	RaftHealth	indexes;		/* reported whenever the applier has made progress */
 	bool		copying;		/* a snapshot of another node's state machine is under way */
 	const Snapshot *installed;	/* reported to the core in this step */
 	RaftTime	tick_at;		/* time of the earliest tick posted, 0 = none */

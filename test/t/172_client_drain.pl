@@ -14,8 +14,8 @@ use Time::HiRes qw(sleep);
 # With this timeout, a transfer that waits for the wrong session never ends.
 my $cluster = RaftCluster->new(
 	no_observers => 1,
-	proxy    => 1,
-	settings => {
+	proxy        => 1,
+	settings     => {
 		'raft_pg.election_timeout' => '1s',
 		'raft_pg.connect_timeout'  => '1min',
 		'raft_pg.drain_timeout'    => '1h' });
@@ -94,7 +94,7 @@ sub held
 		'a session to be held',
 		sub {
 			return ($watcher->value($is_held) // '') eq 't' if !$client->is_answered;
-			die 'the session was closed' if $client->answer->{lost};
+			die 'the session was closed'                    if $client->answer->{lost};
 			$client->send_query($long);
 			return 0;
 		});
@@ -107,8 +107,8 @@ my $old = $leader;
 my ($next, $third) = $cluster->others($leader);
 my $insert = q{INSERT INTO note VALUES ('open')};
 my %open   = (
-	'has written'   => app($old, 'BEGIN', $insert),
-	'has only read' => app($old, 'BEGIN', 'SELECT FROM note'),
+	'has written'    => app($old, 'BEGIN', $insert),
+	'has only read'  => app($old, 'BEGIN', 'SELECT FROM note'),
 	'has just begun' => app($old, 'BEGIN'));
 my $failed = app($old, 'BEGIN');
 my $idle   = app($old, 'SELECT');
@@ -141,7 +141,7 @@ isnt($leader, $old, 'which leads although a monitoring session is in a transacti
 $answer = $held->answer;
 is(code($answer), '57P01', 'a held session is closed');
 ok(!$answer->{committed}, 'before its transaction has begun');
-is(code($idle->answer),               '57P01', 'so is an idle one');
+is(code($idle->answer),              '57P01', 'so is an idle one');
 is(notes('open|short|first|second'), 7,       'the new leader has all that was committed');
 like(
 	RaftManual::as_member($cluster, $leader, "SELECT raft.transfer_for_member(NULL, NULL, $_)"),
@@ -186,8 +186,8 @@ settle();
 # The successor stops when the drain is almost over, so that it is asked to campaign in vain.
 $old = $leader;
 ($next) = $cluster->others($leader);
-my $worker = $cluster->value($next,
-	q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+my $worker =
+  $cluster->value($next, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
 $open   = app($old, 'BEGIN');
 $caller = ask($old, "SELECT raft_transfer_leadership('$next')");
 $held   = held();
@@ -216,11 +216,67 @@ is(code($caller->answer), '', 'then it takes over');
 set($old, 'raft_pg.max_replay_lag', '0');
 settle();
 
+# --- the successor must have its indexes ---
+
+# On each node, advisory lock 2 holds a build up, and lock 3 makes it fail.
+$cluster->define(
+	q{CREATE TABLE keyed AS SELECT 1 AS id;
+	CREATE FUNCTION gated(id int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
+		PERFORM pg_advisory_xact_lock_shared(2);
+		RETURN id / pg_try_advisory_xact_lock_shared(3)::int; END $$});
+set($_, 'raft_pg.max_replay_lag', '1s') foreach $cluster->names;
+$old = $leader;
+($next, $third) = $cluster->others($leader);
+
+sub shows
+{
+	my ($sql, $expected, $name) = @_;
+	return ok(
+		$cluster->wait_until($name, sub { ($cluster->value($leader, $sql) // '') eq $expected }),
+		$name);
+}
+my $ready = q{SELECT string_agg(node, ' ') FROM pg_stat_raft_replication WHERE can_take_over};
+
+$locker = $cluster->client($next);
+$locker->value('SELECT pg_advisory_lock(2)');
+$caller = ask($old, q{SET raft_pg.propose_timeout = '500ms'});
+$caller->answer;
+$cluster->value($old, 'CREATE UNIQUE INDEX ON keyed (gated(id))');
+$caller->send_query("SELECT raft_transfer_leadership('$next')");
+shows($ready, $third, 'a member that builds an index cannot take over');
+shows(q{SELECT string_agg(node, ' ') FROM raft_cluster WHERE takeover_time > '1 s'},
+	$next, 'raft_cluster shows that a member needs time for its index');
+is(code(app($old)->query($insert)), '', 'clients write while a transfer waits for an index');
+ok(!$caller->is_answered, 'a transfer waits for an index for longer than raft_pg.propose_timeout');
+$locker->close;
+$caller->answer;
+settle();
+is($leader, $next, 'the successor takes over when it has built its index');
+shows(q{SELECT count(*) FROM raft_cluster WHERE takeover_time = '0'},
+	3, 'members that have everything need no time to take over');
+
+($next, $third) = $cluster->others($leader);
+my @lockers = map { $cluster->client($_) } $next, $third;
+$lockers[0]->value('SELECT pg_advisory_lock(3)');
+$cluster->define('CREATE INDEX failing ON keyed (gated(id))');
+shows('SELECT node FROM raft_cluster WHERE takeover_time IS NULL',
+	$next, 'a member that cannot build an index has no takeover time');
+shows($ready, $third, 'a member that alone cannot build an index cannot take over');
+$lockers[1]->value('SELECT pg_advisory_lock(3)');
+$cluster->define('CREATE INDEX failing_twice ON keyed (gated(id))');
+is(code(ask($leader, "SELECT raft_transfer_leadership('$next')")->answer),
+	'', 'an index that no follower can build does not forbid a transfer');
+$_->close foreach @lockers;
+set($_, 'raft_pg.max_replay_lag', '0') foreach $cluster->names;
+settle();
+
+# --- races ---
+
 # The call's time is up while the successor is being asked to campaign.
 $old = $leader;
 ($next) = $cluster->others($leader);
-$worker = $cluster->value($next,
-	q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+$worker =
+  $cluster->value($next, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
 $caller = ask($old, 'SELECT');
 $caller->answer;
 kill 'STOP', $worker;
@@ -243,7 +299,8 @@ $cluster->wait_until(
 	'the call',
 	sub {
 		$watcher->value(
-			"SELECT 1 FROM pg_stat_activity WHERE pid = $caller->{pid} AND wait_event_type = 'Extension'");
+			"SELECT 1 FROM pg_stat_activity WHERE pid = $caller->{pid} AND wait_event_type = 'Extension'"
+		);
 	});
 $earlier->query("SELECT raft_transfer_leadership('$next')");
 kill 'CONT', $cluster->node($old)->{_pid};
@@ -270,15 +327,19 @@ PostgreSQL::Test::Utils::append_to_file($script,
 	"BEGIN;\nSELECT 1;\n\\sleep 5 ms\nINSERT INTO note VALUES ('load');\nCOMMIT;\n");
 my ($out, $err) = ('', '');
 my $pgbench = IPC::Run::start(
-	[ qw(pgbench -n -c 8 -T 600 -M prepared -U app -f), $script,
+	[   qw(pgbench -n -c 8 -T 600 -M prepared -U app -f), $script,
 		$cluster->node($old)->connstr('postgres') ],
-	'>', \$out, '2>', \$err);
+	'>',
+	\$out,
+	'2>',
+	\$err);
 $cluster->wait_until('load', sub { notes('load') > 100 });
 ask($old, 'SELECT raft_transfer_leadership()')->answer;
 $pgbench->finish;
 settle();
-is(join(' ', $err =~ /aborted in command (\d+)/g),
-	'0 0 0 0 0 0 0 0', 'each client of pgbench is closed before a BEGIN') or diag $err;
+is( join(' ', $err =~ /aborted in command (\d+)/g),
+	'0 0 0 0 0 0 0 0',
+	'each client of pgbench is closed before a BEGIN') or diag $err;
 like($out, qr/actually processed: ${\ notes('load')}$/m, 'and was told of each of its commits');
 
 # --- other planned changes of leader ---
@@ -287,14 +348,14 @@ like($out, qr/actually processed: ${\ notes('load')}$/m, 'and was told of each o
 sub drains
 {
 	my ($what, $begin) = @_;
-	my $open = app($old = $leader, 'BEGIN', $insert);
+	my $open   = app($old = $leader, 'BEGIN', $insert);
 	my $caller = $begin->();
 
 	note $what;
-	ok(eval { held() }, 'the change of leader drains');
+	ok(eval { held() },       'the change of leader drains');
 	ok(!$caller->is_answered, 'the call waits for that') if ref $caller;
 	is(code($open->query("$insert; COMMIT")), '', 'the open transaction commits');
-	is(code($caller->answer), '', 'the call succeeds') if ref $caller;
+	is(code($caller->answer),                 '', 'the call succeeds') if ref $caller;
 	$cluster->wait_until('another leader',
 		sub { ($cluster->state($old)->{role} // '') ne 'leader' });
 	settle($cluster->others($old));
@@ -310,12 +371,11 @@ drains('the removal of the leader', sub { ask($old, "SELECT raft_remove_node('$o
 $cluster->set_names($cluster->others($old));
 
 # A server that is shutting down admits no session, so all are opened before.
-$old  = $leader;
-$open = app($old, 'BEGIN', $insert);
+$old     = $leader;
+$open    = app($old, 'BEGIN', $insert);
 $watcher = $cluster->client($old);
 kill 'TERM', $cluster->node($old)->{_pid};
-$cluster->wait_until(
-	'the request of the shutdown',
+$cluster->wait_until('the request of the shutdown',
 	sub { code($watcher->query("SELECT raft_transfer_leadership(NULL, '1ms')")) eq '55006' });
 $open->value('SELECT pg_sleep(1)');
 is(code($open->query("$insert; COMMIT")), '', 'a smart shutdown drains');

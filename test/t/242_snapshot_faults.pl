@@ -125,10 +125,10 @@ ok($stop->wait_reached('snapshot_copied'), 'all rows are copied');
 is($cluster->digest($other), $spoiled, 'the old ones can be read meanwhile');
 is( progress(
 		$other,
-		q{concat_ws(' ', direction, node, phase, tables_done, tables_total, bytes_done = bytes_total, elapsed > '0')}
+		q{concat_ws(' ', direction, node, phase, tables_done, tables_total, bytes_done < bytes_total, elapsed > '0')}
 	),
 	"receiving $leader copying rows 7 7 t t",
-	'the view shows how far it is'
+	'the progress of a snapshot is not complete before its indexes are built'
 ) || diag(progress($other, 'pg_stat_progress_raft_snapshot::text'));
 is( progress($leader, q{concat_ws(' ', direction, node)}),
 	"sending $other",

@@ -4,8 +4,8 @@
  *	  Whether a member applies its log and could serve clients, and what follows if not.
  *
  * Raft elects by the log alone.  But a leader can serve no client before it has applied that log.
- * So each acknowledgement says how far its sender has applied, and whether it is healthy,
- * lagging or stuck, or unavailable for a reason that its host knows.  The leader concludes:
+ * So each acknowledgement says how far its sender has applied, and whether it is healthy, lacks an
+ * index, lags, is stuck, or is unavailable for a reason that its host knows.  The leader concludes:
  *
  *	- It tells a member to let a healthier one campaign first (election.c).
  *	- It hands over if it is the one that cannot apply or serve (transfer.c).
@@ -25,13 +25,14 @@
 /*
  * Measures the replay lag; called at the end of each step.  A round starts with the entries that
  * can be applied then, and ends when they are.  Its length is the replay lag of its last entry.
+ * The time in which a new leader prepares to lead is no lag, since any successor would need it too.
  */
 void
 health_measure(RaftCore *core)
 {
 	RaftIndex	ready = raft_min(core->commit, core->durable);
 	bool		behind = core->visible < ready && core->settings.max_replay_lag != 0 &&
-		!witness_is_self(core);
+		!witness_is_self(core) && !core->starting;
 
 	if (behind && core->visible < core->replay.goal)
 		return;
@@ -52,7 +53,7 @@ health_of_self(const RaftCore *core)
 		return RAFT_UNAVAILABLE;
 	if (core->replay.was_late || (core->replay.goal != 0 && core->now >= core->replay.due))
 		return RAFT_LAGGING;
-	return RAFT_HEALTHY;
+	return core->settings.max_replay_lag != 0 ? core->indexes : RAFT_HEALTHY;
 }
 
 /* Returns when this node begins to lag, unless it applies more; RAFT_NEVER = it does not. */
@@ -64,8 +65,23 @@ health_deadline(const RaftCore *core)
 
 /* --- the leader's view --- */
 
+/*
+ * Returns the worst health with which a peer may succeed us.  That is our own, so that clients lose
+ * nothing by the change.  But if all peers that could serve clients have failed to build an index,
+ * we accept that, or we might never be able to hand over.
+ */
+RaftHealth
+health_required(const RaftCore *core)
+{
+	for (const RaftProgress *p = core->progress; p < core->progress + core->n_progress; p++)
+		if (transfer_may_succeed(core, p) && p->health != RAFT_INDEX_FAILED &&
+			p->health < RAFT_UNAVAILABLE)
+			return health_of_self(core);
+	return raft_max(health_of_self(core), RAFT_INDEX_FAILED);
+}
+
 /* Returns true if this peer has the log to take over at once, and at least this health. */
-bool
+static bool
 health_can_take_over(const RaftCore *core, const RaftProgress *progress, RaftHealth health)
 {
 	return transfer_may_succeed(core, progress) && progress_keeps_up(core, progress) &&
@@ -73,18 +89,34 @@ health_can_take_over(const RaftCore *core, const RaftProgress *progress, RaftHea
 }
 
 /*
+ * Returns true if this peer is ready to succeed us.  Requested transfers, those for a priority or
+ * for health, and RaftPeerStatus.can_take_over all rely on this test.  A peer leaves the state
+ * RAFT_REPLICATE as soon as our connection to it breaks.
+ */
+bool
+health_is_ready(const RaftCore *core, const RaftProgress *progress)
+{
+	return progress->state == RAFT_REPLICATE &&
+		health_can_take_over(core, progress, health_required(core));
+}
+
+/*
  * Returns true if clients would be better off with this peer as their leader.  It must have
  * applied more, or it may just not have met our trouble yet.  Of two lagging nodes neither is
  * better: they could overtake each other again and again.  An unavailable leader may well have
- * applied the most.  It still serves some clients, so only a healthy peer is better.
+ * applied the most.  It still serves some clients, so only a peer that does not lag is better.
+ * An index that we lack is no reason to end all sessions.
  */
 bool
 health_is_better(const RaftCore *core, const RaftProgress *progress)
 {
 	RaftHealth	own = health_of_self(core);
 
+	if (own < RAFT_LAGGING)
+		return false;
+
 	if (own == RAFT_UNAVAILABLE)
-		return progress->health == RAFT_HEALTHY;
+		return progress->health < RAFT_LAGGING;
 	return progress->applied > core->visible && (progress->health < own || own == RAFT_STUCK);
 }
 
@@ -243,7 +275,7 @@ room_of(const RaftCore *core, RaftNodeId id)
 
 	if (progress != NULL && progress_is_heard(core, progress) &&
 		core->uncommitted.older + core->uncommitted.newer == 0 &&
-		(progress->health == RAFT_HEALTHY || progress->health == RAFT_UNAVAILABLE) &&
+		(progress->health < RAFT_LAGGING || progress->health == RAFT_UNAVAILABLE) &&
 		(progress->applied >= raft_min(core->commit, progress->match) ||
 		 (progress->flags & RAFT_MEMBER_WITNESS) != 0))
 		return RAFT_ROOM_ENOUGH;

@@ -219,6 +219,8 @@ struct RaftCore
 								 * commit */
 	bool		stuck;			/* the host cannot apply entry visible + 1 */
 	bool		unavailable;	/* the host could not serve clients */
+	bool		starting;		/* as in the last RAFT_EVENT_APPLIED */
+	RaftHealth	indexes;		/* likewise */
 	uint64_t	unreached;		/* as the host has said with the last append */
 	RaftReplay	replay;
 
@@ -399,10 +401,10 @@ extern void transfer_receive(RaftCore *core, const RaftMessage *message);
 extern void health_measure(RaftCore *core);
 extern RaftHealth health_of_self(const RaftCore *core);
 extern RaftTime health_deadline(const RaftCore *core);
-extern bool health_can_take_over(const RaftCore *core, const RaftProgress *progress,
-								 RaftHealth health);
 extern bool health_is_better(const RaftCore *core, const RaftProgress *progress);
 extern bool health_has_better_peer(const RaftCore *core, const RaftProgress *progress);
+extern RaftHealth health_required(const RaftCore *core);
+extern bool health_is_ready(const RaftCore *core, const RaftProgress *progress);
 extern uint32_t health_survivors(const RaftCore *core);
 extern RaftNodeId health_find_source(const RaftCore *core, RaftIndex applied);
 extern void health_offer_source(RaftCore *core, RaftNodeId source);

@@ -129,9 +129,11 @@ typedef enum RaftRole
 typedef enum RaftHealth
 {
 	RAFT_HEALTHY = 0,
-	RAFT_LAGGING = 1,			/* entries wait longer than settings.max_replay_lag */
-	RAFT_UNAVAILABLE = 2,		/* its host could not serve clients, whatever it has applied */
-	RAFT_STUCK = 3				/* the next entry fails again and again */
+	RAFT_INDEX_FAILED = 1,		/* its host has failed to build an index of a table */
+	RAFT_INDEXING = 2,			/* its host is still building such an index */
+	RAFT_LAGGING = 3,			/* entries wait longer than settings.max_replay_lag */
+	RAFT_UNAVAILABLE = 4,		/* its host could not serve clients, whatever it has applied */
+	RAFT_STUCK = 5				/* the next entry fails again and again */
 } RaftHealth;
 
 /* Kinds of log entries.  The core interprets the first two; all higher numbers are the host's. */
@@ -429,6 +431,8 @@ typedef struct RaftEvent
 			RaftIndex	durable;	/* its effects survive a crash */
 			bool		stuck;	/* the entry after "visible" fails again and again */
 			bool		unavailable;	/* the host could not serve clients */
+			bool		starting;	/* the host has applied the log, and prepares to lead */
+			RaftHealth	indexes;	/* RAFT_HEALTHY, RAFT_INDEX_FAILED or RAFT_INDEXING */
 		}			applied;
 		RaftIndex	compacted;
 		const RaftSnapshot *installed;
@@ -601,8 +605,9 @@ typedef struct RaftPeerStatus
 	uint64_t	priority;		/* as in its settings */
 	RaftIndex	applied;		/* as in its last answer */
 	RaftHealth	health;			/* likewise */
-	bool		is_ready;		/* it may lead, answers, keeps up and is healthy */
-	bool		can_take_over;	/* it is ready, and has a quorum without the leader */
+	bool		is_ready;		/* a switchover to it is possible: see health_is_ready() */
+	bool		can_take_over;	/* it is ready, could serve clients at once, and has a quorum
+								 * without the leader */
 } RaftPeerStatus;
 
 typedef struct RaftStatus

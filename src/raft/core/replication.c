@@ -504,7 +504,8 @@ quorum_deadline(const RaftCore *core)
 /*
  * Returns when to send the next heartbeat to a peer.  If a peer is alive but has not
  * answered an append, it may have missed it, and a commit or a read may be waiting for it.
- * So it is asked earlier.
+ * So it is asked earlier.  So is one that is about to apply our last entries, because in a planned
+ * transfer, clients wait until we know that it has.
  */
 static RaftTime
 heartbeat_at(const RaftCore *core, const RaftProgress *progress)
@@ -513,6 +514,9 @@ heartbeat_at(const RaftCore *core, const RaftProgress *progress)
 	bool		waiting = progress->state == RAFT_PROBE ? progress->probing :
 		progress->inflight.count > 0;
 
+	waiting |= core->settings.drains && core->settings.max_replay_lag != 0 &&
+		raft_member_may_lead(progress->flags) && progress->health < RAFT_LAGGING &&
+		progress->applied < core->visible;
 	if ((waiting || read_waits_for(core, progress)) && core->now < progress->contact + interval)
 		return progress->sent + interval / 4;
 	return progress->sent + interval;

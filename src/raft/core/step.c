@@ -193,6 +193,8 @@ dispatch(RaftCore *core, const RaftEvent *event)
 			applied(core, event->u.applied.visible, event->u.applied.durable,
 					event->u.applied.stuck);
 			core->unavailable = event->u.applied.unavailable;
+			core->starting = event->u.applied.starting;
+			core->indexes = event->u.applied.indexes;
 			break;
 		case RAFT_EVENT_COMPACTED:
 			snapshot_compacted(core, event->u.compacted);
@@ -326,8 +328,8 @@ peer_status(const RaftCore *core, const RaftProgress *progress, bool survives,
 	status->contact = progress->contact;
 	status->applied = progress->applied;
 	status->health = progress->health;
-	status->is_ready = health_can_take_over(core, progress, RAFT_HEALTHY);
-	status->can_take_over = status->is_ready && survives;
+	status->is_ready = health_is_ready(core, progress);
+	status->can_take_over = status->is_ready && progress->health < RAFT_INDEXING && survives;
 }
 
 void

@@ -88,19 +88,21 @@ probation(const RaftCore *core, const RaftProgress *progress)
 	return PROBATION * timeout;
 }
 
-/* Is this peer preferred for its health or priority, and has it passed its probation? */
+/* Is this peer preferred for its health or priority, past its probation, and ready? */
 static bool
 is_due(const RaftCore *core, RaftProgress *progress)
 {
 	bool		preferred = health_is_better(core, progress) ||
-		(progress->priority > core->settings.priority && progress->health == RAFT_HEALTHY);
+		(progress->priority > core->settings.priority &&
+		 progress->health <= raft_min(health_of_self(core), RAFT_INDEX_FAILED));
 
-	if (!preferred || !health_can_take_over(core, progress, RAFT_STUCK) ||
-		!membership_may_change(core))
+	if (!preferred || !transfer_may_succeed(core, progress) ||
+		!progress_keeps_up(core, progress) || !membership_may_change(core))
 		progress->fit_since = 0;
 	else if (progress->fit_since == 0)
 		progress->fit_since = core->now;
-	return progress->fit_since != 0 && core->now >= progress->fit_since + probation(core, progress);
+	return progress->fit_since != 0 && health_is_ready(core, progress) &&
+		core->now >= progress->fit_since + probation(core, progress);
 }
 
 /* Returns the peer that should lead instead of us; NULL if there is none. */
@@ -131,11 +133,11 @@ transfer_choose(RaftCore *core, RaftNodeId to)
 	core->successor_told = false;
 }
 
-/* The host requests a transfer to a peer, or (0) the best one.  It must be as healthy as we. */
+/* The host requests a transfer to a peer, or (0) the best one.  It must be healthy enough. */
 void
 transfer_begin(RaftCore *core, RaftNodeId to)
 {
-	RaftHealth	health = health_of_self(core);
+	RaftHealth	health = health_required(core);
 	const RaftProgress *progress;
 
 	if (core->role != RAFT_LEADER)
@@ -242,7 +244,7 @@ start_if_due(RaftCore *core)
 	else
 		next = find_preferred(core);
 	if (next != NULL && core->settings.drains && !witness_is_self(core) &&
-		next->health == RAFT_HEALTHY && health_of_self(core) == RAFT_HEALTHY)
+		next->health < RAFT_LAGGING && health_of_self(core) < RAFT_LAGGING)
 		core->planned = next->id;
 	else if (next != NULL)
 		transfer_choose(core, next->id);

@@ -28,6 +28,7 @@
 #include "pgstat.h"
 #include "postmaster/autovacuum.h"
 #include "postmaster/interrupt.h"
+#include "raft/wire/record.h"
 #include "replication/apply/alignment.h"
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
@@ -83,6 +84,7 @@ prepare_fence(Applier *applier, RaftTerm term)
 	MemoryContext context = CurrentMemoryContext;
 	uint64		my_xid;
 
+	raft_group_set_starting(applier->group, true);
 	if (!raft_xids_are_ready(applier->group))
 		raft_xids_take_over(applier->group, term);
 	raft_session_begin();
@@ -96,6 +98,7 @@ prepare_fence(Applier *applier, RaftTerm term)
 	raft_session_commit();
 	MemoryContextSwitchTo(context);
 	applier->skipped_in = term;
+	raft_group_set_starting(applier->group, false); /* or raft_applying_end(), after an error */
 	return my_xid + 1;
 }
 
@@ -122,6 +125,7 @@ static void
 publish_batch(Applier *applier, const RaftBatch *batch)
 {
 	RaftGroup  *group = applier->group;
+	uint64		bytes = 0;
 
 	raft_assert(batch->first + batch->n_applied - 1 == applier->applied);
 	raft_assert(!IsTransactionOrTransactionBlock());
@@ -142,8 +146,10 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 		XLogFlush(XactLastCommitEnd);
 		raft_group_set_oldest_chunk(group, applier->state.oldest_chunk);
 	}
-	(void) publish_applied(applier, applier->applied);
+
+	/* The leader must not see an entry as applied before it learns of its unbuilt indexes. */
 	raft_maintenance_request(group);
+	(void) publish_applied(applier, applier->applied);
 
 	raft_injection_point("applied");
 	for (int i = 0; i < batch->n_applied; i++)
@@ -151,6 +157,8 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 		const RaftBatchEntry *item = &batch->entries[i];
 		const RaftEntry *entry = &item->entry;
 
+		/* the contents of a chunk count when they are applied, with the transaction's last entry */
+		bytes += RAFT_RECORD_HEADER + (entry->kind == RAFT_ENTRY_CHUNK ? 0 : entry->size);
 		if (entry->kind == RAFT_ENTRY_NOOP)
 			raft_slots_supersede(group->slots, entry->term);
 		else if (entry->origin.node == group->node_id)
@@ -158,6 +166,7 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 							  item->first_index != 0 ? item->first_index : batch->first + i,
 							  entry->term, item->sqlstate, item->message);
 	}
+	raft_applying_advance(group, bytes, 0);
 	ConditionVariableBroadcast(&group->applied_cv);
 }
 
@@ -269,7 +278,8 @@ load_state(Applier *applier)
 	 */
 	raft_builtins_replace(raft_xid_functions_are_replaced());
 	PopActiveSnapshot();
-	if (raft_unbuilt_list() != NIL || raft_tasks_read() != NIL)
+	raft_group_set_unbuilt(applier->group, raft_unbuilt_list() != NIL ? raft_now() : RAFT_HEALTHY);
+	if (raft_group_unbuilt(applier->group) != RAFT_HEALTHY || raft_tasks_read() != NIL)
 		raft_group_want_maintenance(applier->group);
 
 	/*

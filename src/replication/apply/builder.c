@@ -273,6 +273,7 @@ try_index(RaftGroup *group, const RaftUnbuilt *unbuilt)
 	const ErrorData *error;
 	Outcome		outcome = OUTCOME_FAILED;
 
+	SetCurrentStatementStartTimestamp();	/* raft.build_time() reads it as query_start */
 	pgstat_report_activity(STATE_RUNNING, "building indexes");
 	raft_group_set_maintaining(group, RAFT_MAINTAINING_INDEX);
 	error = raft_maintenance_attempt(build, unbuilt, NULL);
@@ -327,6 +328,7 @@ raft_builder_run(RaftGroup *group)
 	bool		is_retry = start >= retry_at;
 	bool		has_failed = false;
 	bool		has_yielded = false;
+	uint64		seen = raft_group_unbuilt(group);
 	List	   *due = due_indexes(is_retry, &has_failed);
 	bool		has_tried = due != NIL;
 
@@ -352,6 +354,7 @@ raft_builder_run(RaftGroup *group)
 	}
 	if (has_yielded)
 		return YIELD_MS;
+	raft_group_end_builds(group, &seen, has_failed ? RAFT_INDEX_FAILED : RAFT_HEALTHY);
 
 	/*
 	 * No build was canceled. If builds have failed, have the caller come back when their retry is

@@ -17,6 +17,7 @@
 #include "raft/wire/record.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/parallel.h"
+#include "replication/order/apply_state.h"
 
 /* Bytes of the log to read at a time when looking for chunks, unless a single entry is larger. */
 #define READ_BYTES		(256 * 1024)
@@ -99,6 +100,9 @@ has_more(RaftChunkReader *reader)
 			report_damaged(reader);
 		reader->next = (const char *) entry.data + RAFT_CHUNK_HEAD;
 		reader->rest = entry.size - RAFT_CHUNK_HEAD;
+		if (reader->n_chunks != 0)	/* it is known only once the transaction has committed */
+			raft_applying_advance(raft_group_find_unlocked(MyDatabaseId), entry.size,
+								  reader->rest * (reader->n_chunks - reader->loaded.number + 1));
 	}
 	return reader->rest > 0;
 }

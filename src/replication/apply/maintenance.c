@@ -39,6 +39,8 @@ raft_maintenance_request(RaftGroup *group)
 	bool		has_unbuilt = raft_unbuilt_take_added();
 	int			pid = has_unbuilt ? (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE) : 0;
 
+	if (has_unbuilt)
+		raft_group_set_unbuilt(group, raft_now());
 	if (raft_tasks_take_added() || has_unbuilt)
 		raft_group_want_maintenance(group);
 

@@ -298,6 +298,8 @@ await_chunk(uint32 number)
 		raft_handle_interrupts();
 		has_entry = pg_atomic_read_u64(&shared->entry) != 0;
 		pg_read_barrier();
+		if (has_entry)			/* lets the reader report how much is left */
+			run.begun->n_chunks = pg_atomic_read_u32(&shared->n_chunks);
 		if (number < pg_atomic_read_u32(&shared->n_chunks))
 			break;
 		if (has_entry)

@@ -545,7 +545,7 @@ receive_item(RaftMerge *merge, StringInfo in)
 }
 
 RaftMerge *
-raft_merge_begin(bool keeps_files, void (*after_relation) (void))
+raft_merge_begin(bool keeps_files, void (*after_relation) (Oid))
 {
 	RaftMerge  *merge = palloc0(sizeof(RaftMerge));
 

@@ -43,7 +43,7 @@ typedef struct RaftMerge RaftMerge;
  * and raft_pg's own.  after_relation, if not NULL, is called whenever the file or the indexes of
  * one relation have been dealt with, and may release the locks taken for it.
  */
-extern RaftMerge *raft_merge_begin(bool keeps_files, void (*after_relation) (void));
+extern RaftMerge *raft_merge_begin(bool keeps_files, void (*after_relation) (Oid));
 
 /*
  * Processes one batch of catalog rows that raft_export_next() has produced on the other node.

@@ -88,12 +88,12 @@ struct RaftRelations
 								 * created */
 	List	   *unbuilt;		/* OIDs of the indexes that were valid for the group, but not yet
 								 * built here, at raft_relations_begin() */
-	void		(*after_relation) (void);	/* if not NULL, for_each_change() calls this after each
+	void		(*after_relation) (Oid);	/* if not NULL, for_each_change() calls this after each
 											 * relation; may release locks */
 };
 
 RaftRelations *
-raft_relations_begin(void (*after_relation) (void))
+raft_relations_begin(void (*after_relation) (Oid))
 {
 	RaftRelations *relations = palloc0(sizeof(RaftRelations));
 
@@ -160,7 +160,7 @@ for_each_change(RaftRelations *relations, void (*function) (RaftRelations *, Cha
 		function(relations, list_nth(relations->changes, i));
 		MemoryContextReset(context);
 		if (relations->after_relation != NULL)
-			relations->after_relation();
+			relations->after_relation(((Change *) list_nth(relations->changes, i))->oid);
 	}
 	raft_context_leave(context);
 }

@@ -19,7 +19,7 @@ typedef struct RaftRelations RaftRelations;
  * called whenever the file or the indexes of one relation have been dealt with, and may release
  * the locks taken for it.
  */
-extern RaftRelations *raft_relations_begin(void (*after_relation) (void));
+extern RaftRelations *raft_relations_begin(void (*after_relation) (Oid));
 
 /* --- while the caches still show the old catalog rows --- */
 

@@ -108,7 +108,7 @@ struct RaftStore
 };
 
 RaftStore *
-raft_store_begin(bool is_unrelated, void (*after_relation) (void))
+raft_store_begin(bool is_unrelated, void (*after_relation) (Oid))
 {
 	RaftStore  *store = palloc0(sizeof(RaftStore));
 

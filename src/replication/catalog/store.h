@@ -35,7 +35,7 @@ typedef struct RaftStore RaftStore;
  * has dealt with the file or the indexes of one relation.  The callback may release the relation
  * locks taken for that, so that the lock table does not overflow.
  */
-extern RaftStore *raft_store_begin(bool is_unrelated, void (*after_relation) (void));
+extern RaftStore *raft_store_begin(bool is_unrelated, void (*after_relation) (Oid));
 
 /* Deletes a row that the caller has read from this node's catalog, identified by row->t_self. */
 extern void raft_store_delete(RaftStore *store, const RaftCatalog *catalog, HeapTuple row);

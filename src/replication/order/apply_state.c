@@ -36,7 +36,16 @@ struct RaftApplying
 	 * sets this before it publishes that entry as committed.
 	 */
 	pg_atomic_uint64 skips_end;
+
+	/* Set by raft_applying_advance().  They only serve an estimate, so readers take no lock. */
+	pg_atomic_uint64 advanced_at;	/* time of the last call */
+	float		recent_time;	/* moving sum of the microseconds spent on applying */
+	float		recent_bytes;	/* moving sum of the bytes that were applied in them */
+	float		chunk_bytes;	/* what is left of the current entry's chunks */
 };
+
+/* The applier's speed is an average over about this many microseconds of its work. */
+#define SPEED_WINDOW	2000000.0
 
 /*
  * raft_applying_is_stuck() reports the applier as stuck after this many consecutive failures at one
@@ -57,6 +66,8 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&applying->failed_index, 0);
 	pg_atomic_init_u32(&applying->failed_attempts, 0);
 	pg_atomic_init_u64(&applying->skips_end, 0);
+	pg_atomic_init_u64(&applying->advanced_at, 0);
+	applying->recent_time = applying->recent_bytes = applying->chunk_bytes = 0;
 }
 
 static void
@@ -125,8 +136,37 @@ raft_applying_end(RaftGroup *group)
 	 */
 	(void) pg_atomic_compare_exchange_u64(&group->applying->since, &my_since, 0);
 	my_since = 0;
+	raft_group_set_starting(group, false);
 	if (pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_WANTED)
 		ConditionVariableBroadcast(&group->applied_cv);
+}
+
+/* Returns when the applier last began a batch or reported progress. */
+#define LAST_PROGRESS(group) \
+	Max(raft_applying_since(group), pg_atomic_read_u64(&(group)->applying->advanced_at))
+
+void
+raft_applying_advance(RaftGroup *group, uint64 bytes, uint64 chunk_bytes)
+{
+	RaftApplying *applying = group->applying;
+	RaftTime	now = raft_now();
+	int64		time = now - LAST_PROGRESS(group);
+	double		weight = SPEED_WINDOW / (SPEED_WINDOW + time);
+
+	applying->recent_time = applying->recent_time * weight + time;
+	applying->recent_bytes = applying->recent_bytes * weight + bytes;
+	applying->chunk_bytes = chunk_bytes;
+	pg_atomic_write_u64(&applying->advanced_at, now);
+}
+
+int64
+raft_applying_estimate(RaftGroup *group, uint64 bytes, int64 age)
+{
+	RaftApplying *applying = group->applying;
+	int64		stalled = raft_now() - LAST_PROGRESS(group);
+
+	return Max(Min(stalled, age), (bytes + applying->chunk_bytes) * applying->recent_time /
+			   Max(applying->recent_bytes, 1));
 }
 
 /*

@@ -29,7 +29,20 @@ extern RaftWorkerKind raft_applying_worker(RaftGroup *group);
 extern RaftTime raft_applying_since(RaftGroup *group);
 #define raft_applying_wake(group) raft_group_wake(group, raft_applying_worker(group))
 
+/*
+ * Estimates the microseconds that the applier needs for so many bytes of entries, of which the
+ * oldest has this age, by its recent speed.  A step that reports no progress, such as the wait for
+ * a lock, is expected to last as long again as it has so far.
+ */
+extern int64 raft_applying_estimate(RaftGroup *group, uint64 bytes, int64 age);
+
 /* --- applier --- */
+
+/*
+ * Records that so many more bytes of the log are applied, and how many are left of the current
+ * entry's chunks.  The parallel applier may call this while the applier waits for it.
+ */
+extern void raft_applying_advance(RaftGroup *group, uint64 bytes, uint64 chunk_bytes);
 
 /*
  * Returns the highest index at which the node worker has seen a RAFT_ENTRY_SKIP entry in the log,

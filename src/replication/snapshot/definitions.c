@@ -98,10 +98,18 @@ raft_definitions_begin(bool is_first, int requester)
 	return definitions;
 }
 
+/* Callback for raft_merge_begin(): reports a built index as progress, and may release locks. */
+static void
+after_relation(Oid relation)
+{
+	raft_progress_index_done(relation);
+	raft_locks_release_early();
+}
+
 void
 raft_definitions_copy(RaftDefinitions *definitions)
 {
-	RaftMerge  *merge = raft_merge_begin(false, raft_locks_release_early);
+	RaftMerge  *merge = raft_merge_begin(false, after_relation);
 	StringInfoData batch;
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_DEFINING);

@@ -22,6 +22,7 @@
 #include "access/xlog_internal.h"
 #include "commands/tablespace.h"
 #include "miscadmin.h"
+#include "replication/snapshot/progress.h"
 #include "replication/snapshot/source_connection.h"
 #include "storage/fd.h"
 #include "utils/timeout.h"
@@ -40,10 +41,12 @@
 
 /*
  * Asks the source for the total size of the relations that a snapshot copies or builds, and for the
- * size of the largest index, in each tablespace.  The database's default tablespace has no name.
+ * sizes of the largest index and of all indexes, in each tablespace.  The database's default
+ * tablespace has no name.
  */
 #define SIZES \
-	"SELECT spcname, sum(bytes), max(bytes) FILTER (WHERE relkind = 'i')" \
+	"SELECT spcname, sum(bytes), max(bytes) FILTER (WHERE relkind = 'i')," \
+	" sum(bytes) FILTER (WHERE relkind = 'i')" \
 	" FROM (SELECT reltablespace, relkind, pg_catalog.pg_relation_size(oid::regclass) AS bytes" \
 	"  FROM pg_catalog.pg_class WHERE (oid >= 16384 OR relname ^@ 'pg_largeobject')" \
 	"  AND relpersistence = 'p' AND relfilenode <> 0" \
@@ -118,6 +121,7 @@ wal_growth(void)
 /*
  * Fills the list "disks" with what the snapshot needs: its relations, as large as on the source;
  * their WAL; and temporary files in which to sort the largest index, unless that fits into memory.
+ * Also adds the indexes to the snapshot's progress.
  */
 static void
 estimate(void)
@@ -136,6 +140,7 @@ estimate(void)
 		add_need(tablespace_path(get_tablespace_oid(PQgetvalue(rows, i, 0), true)), bytes, 0);
 		total += bytes;
 		largest = Max(largest, (int64) raft_remote_number(rows, i, 2));
+		raft_progress_add_indexes(raft_remote_number(rows, i, 3));
 	}
 	PQclear(rows);
 	add_need(XLOGDIR, Min(total, growth), 0);

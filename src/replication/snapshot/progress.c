@@ -8,12 +8,15 @@
  */
 #include "raft_pg.h"
 
+#include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source_connection.h"
 #include "server/group/history.h"
 #include "storage/ipc.h"
+#include "utils/fmgrprotos.h"
+#include "utils/lsyscache.h"
 #include "utils/timestamp.h"
 
 /* While a table is copied, the progress is published each time this many bytes have arrived. */
@@ -95,6 +98,8 @@ raft_progress_set_phase(RaftSnapshotPhase phase)
 	status.phase = phase;
 	if (phase == RAFT_SNAPSHOT_COPYING && status.copying == 0)
 		status.copying = GetCurrentTimestamp();
+	if (phase == RAFT_SNAPSHOT_INSTALLING)
+		status.bytes_done = status.bytes;	/* the source's indexes may have been larger */
 	publish();
 }
 
@@ -131,6 +136,22 @@ raft_progress_table_done(uint64 size)
 	status.tables_done++;
 	status.bytes_done += size - published_bytes;
 	table_bytes = published_bytes = 0;
+	publish();
+}
+
+void
+raft_progress_add_indexes(uint64 bytes)
+{
+	status.bytes += bytes;
+}
+
+void
+raft_progress_index_done(Oid oid)
+{
+	if (status.phase != RAFT_SNAPSHOT_INDEXING || get_rel_relkind(oid) != RELKIND_INDEX)
+		return;
+	status.bytes_done += DatumGetInt64(DirectFunctionCall1(pg_table_size, ObjectIdGetDatum(oid)));
+	status.bytes = Max(status.bytes, status.bytes_done);
 	publish();
 }
 

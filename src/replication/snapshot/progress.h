@@ -41,6 +41,12 @@ extern void raft_progress_received(uint64 bytes);
  */
 extern void raft_progress_table_done(uint64 size);
 
+/* Adds the size of indexes on the source's disk to the total.  The next phase publishes it. */
+extern void raft_progress_add_indexes(uint64 bytes);
+
+/* In the phase RAFT_SNAPSHOT_INDEXING, advances the progress by the size of an index just built. */
+extern void raft_progress_index_done(Oid oid);
+
 /*
  * Publishes in shared memory that the snapshot worker has succeeded ("error" is NULL) or failed.
  * If "tries_again" is true, its request stays pending, so that the launcher starts another worker.

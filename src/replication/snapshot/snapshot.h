@@ -83,8 +83,8 @@ typedef struct RaftSnapshotStatus
 	RaftIndex	index;			/* last log entry in the snapshot; 0 = not known yet */
 	uint32		tables;			/* number of tables to copy */
 	uint32		tables_done;
-	uint64		bytes;			/* size of the tables on the source's disk */
-	uint64		bytes_done;		/* the part of "bytes" that has been copied */
+	uint64		bytes;			/* size of the tables and indexes on the source's disk */
+	uint64		bytes_done;		/* the part of "bytes" that has been copied or built */
 	TimestampTz started;
 	TimestampTz copying;		/* when the copying of tables began; 0 = not yet */
 

@@ -118,6 +118,8 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u32(&group->maintenance_wanted, 0);
 	pg_atomic_init_u32(&group->maintenance_made, 0);
 	pg_atomic_init_u32(&group->maintaining, 0);
+	pg_atomic_init_u32(&group->starting, 0);
+	pg_atomic_init_u64(&group->unbuilt, RAFT_HEALTHY);
 	pg_atomic_init_u32(&group->role_changes, 0);
 	pg_atomic_init_u32(&group->role_changes_notified, 0);
 	pg_atomic_init_u32(&group->notified, RAFT_NOTIFIED_NOTHING);

@@ -17,6 +17,8 @@ raft_health_name(RaftHealth health)
 	switch (health)
 	{
 		case RAFT_HEALTHY:
+		case RAFT_INDEX_FAILED:
+		case RAFT_INDEXING:
 			return "running";
 		case RAFT_LAGGING:
 			return "lagging";
@@ -43,8 +45,10 @@ append_reason(StringInfo text, const RaftGroupStatus *status, const RaftPeerStat
 	else if (!peer->keeps_up && peer->match < status->last)
 		appendStringInfo(text, "lacks %llu entries.",
 						 (unsigned long long) (status->last - peer->match));
-	else if (status->no_successor && peer->is_ready)
+	else if (status->no_successor && peer->is_ready && peer->health < RAFT_INDEXING)
 		appendStringInfoString(text, "would have no majority without the leader.");
+	else if (peer->health == RAFT_INDEXING || peer->health == RAFT_INDEX_FAILED)
+		appendStringInfoString(text, "has not built all indexes.");
 	else if (peer->applied < status->commit)
 		appendStringInfo(text, "has not applied %llu entries.",
 						 (unsigned long long) (status->commit - peer->applied));

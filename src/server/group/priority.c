@@ -95,7 +95,7 @@ cannot_lead(RaftGroup *group)
 	raft_group_get_leadership(group, &leadership);
 	return group->state == RAFT_GROUP_FAILED ||
 		(status->term != 0 && (self == NULL || !raft_member_may_lead(self->flags) ||
-							   !leadership.has_quorum || status->health != RAFT_HEALTHY));
+							   !leadership.has_quorum || status->health >= RAFT_LAGGING));
 }
 
 /*

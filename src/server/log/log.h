@@ -383,6 +383,9 @@ extern const char *raft_log_kind_name(uint8 kind);
 extern bool raft_log_get_entry(RaftLogShared *shared, RaftRelFile file, RaftIndex index,
 							   RaftEntry *entry);
 
+/* Returns the size of the entries from "index" on, or 0 if the log does not have that entry. */
+extern uint64 raft_log_bytes_from(RaftLogShared *shared, RaftRelFile file, RaftIndex index);
+
 /*
  * Chooses a batch of entries for a message: it begins at "first", ends at "last" or earlier, and
  * has at most max_bytes, but at least one entry.  Returns the batch's last index, and its size in

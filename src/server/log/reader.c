@@ -483,6 +483,19 @@ raft_log_reader_range(RaftLogReader *reader, RaftIndex *first, RaftIndex *last,
 }
 
 uint64
+raft_log_bytes_from(RaftLogShared *shared, RaftRelFile file, RaftIndex index)
+{
+	RaftLogReader *reader = raft_log_reader_create(shared, file);
+	RaftLogView view;
+	uint64		pos;
+	bool		found = get_view(reader, &view) && index >= view.first_index &&
+		index <= view.last_index && locate(reader, &view, index, &pos);
+
+	raft_log_reader_free(reader);
+	return found ? view.tail - pos : 0;
+}
+
+uint64
 raft_log_position(RaftLogReader *reader, RaftIndex index)
 {
 	RaftLogView view;

@@ -424,7 +424,8 @@ core_full_of_terms(Sim *sim)
 	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "it campaigns without room for a term");
 
 	/* after entries have been dropped, there is room for the leader's entries and for a campaign */
-	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {2, 2, false, false}});
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED,
+								  .u.applied = {.visible = 2, .durable = 2}});
 	solo.core->floor = 2;
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 2});
 	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1,
@@ -609,7 +610,8 @@ core_repeated_reports(Sim *sim)
 	solo_durable(&solo);
 	solo_durable(&solo);
 	sim_check(sim, solo.actions->n == 0 && solo.status.durable == 4, "durable twice");
-	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {4, 4, false, false}});
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED,
+								  .u.applied = {.visible = 4, .durable = 4}});
 	solo.core->floor = 3;
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 3});
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 2});

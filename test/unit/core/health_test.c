@@ -33,7 +33,7 @@ static void
 apply(Solo *solo, RaftIndex visible, bool stuck)
 {
 	solo_step(solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED,
-								 .u.applied = {visible, visible, stuck, false}});
+								 .u.applied = {visible, visible, .stuck = stuck}});
 }
 
 /* A heartbeat that commits up to this index.  Returns the health in the answer. */
@@ -202,7 +202,8 @@ health_moves_an_unavailable_leader(Sim *sim)
 {
 	Solo		solo = lead(sim);
 
-	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {5, 5, false, true}});
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED,
+								  .u.applied = {.visible = 5, .durable = 5, .unavailable = true}});
 	sim_check(sim, solo.status.health == RAFT_UNAVAILABLE, "it counts as healthy");
 	for (RaftHealth health = RAFT_LAGGING; health <= RAFT_STUCK; health++)
 		sim_check(sim, !hands_over_within(&solo, 5 * T, 5, health), "to a peer of health %d", health);
@@ -240,6 +241,70 @@ health_guards_transfers(Sim *sim)
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_RESIGN});
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 3) != NULL,
 			  "it resigns in favor of a lagging peer");
+}
+
+/* However long a new leader prepares to lead, it does not count as lagging, and keeps the lead. */
+static void
+health_spares_a_starting_leader(Sim *sim)
+{
+	Solo		solo = lead(sim);
+
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED,
+								  .u.applied = {.visible = 1, .durable = 1, .starting = true}});
+	sim_check(sim, !hands_over_within(&solo, 10 * MAX_LAG, 5, RAFT_HEALTHY),
+			  "a new leader takes its own start for lag");
+}
+
+/* A peer that lacks an index is not ready, unless waiting could not find a better one. */
+static void
+health_counts_indexes(Sim *sim)
+{
+	static const struct
+	{
+		RaftHealth	leader,
+					peer,
+					other;
+		bool		is_ready,
+					can_take_over,
+					gets_priority;
+	}			cases[] = {
+		{RAFT_HEALTHY, RAFT_HEALTHY, RAFT_INDEXING, true, true, true},
+		{RAFT_HEALTHY, RAFT_INDEXING, RAFT_INDEXING, false, false, false},
+		{RAFT_HEALTHY, RAFT_INDEX_FAILED, RAFT_HEALTHY, false, false, false},
+		{RAFT_HEALTHY, RAFT_INDEX_FAILED, RAFT_INDEXING, false, false, false},
+		{RAFT_HEALTHY, RAFT_INDEX_FAILED, RAFT_INDEX_FAILED, true, true, false},
+		{RAFT_INDEX_FAILED, RAFT_INDEX_FAILED, RAFT_HEALTHY, true, true, true},
+		{RAFT_INDEXING, RAFT_INDEXING, RAFT_HEALTHY, true, false, false}
+	};
+	RaftEvent	applied = {.type = RAFT_EVENT_APPLIED,.u.applied = {.visible = 5,.durable = 5}};
+	Solo		solo;
+
+	for (uint32_t i = 0; i < lengthof(cases); i++)
+	{
+		RaftMessage preferred = solo_ack(2, 2, 5);
+		bool		has_moved = false;
+
+		solo = lead(sim);
+		applied.u.applied.indexes = cases[i].leader;
+		solo_step(&solo, applied);
+		preferred.accepted.priority = 1;
+		preferred.accepted.health = cases[i].peer;
+		for (int k = 0; k < 50 && !has_moved; k++, solo.now += 100 * MS)
+		{
+			solo_receive(&solo, preferred);
+			has_moved = solo_action(&solo, RAFT_ACTION_TRANSFER) != NULL;
+			hear_peer(&solo, 3, 5, cases[i].other, RAFT_ROOM_ENOUGH);
+		}
+		sim_check(sim, solo.status.peers[0].is_ready == cases[i].is_ready &&
+				  solo.status.peers[0].can_take_over == cases[i].can_take_over &&
+				  has_moved == cases[i].gets_priority, "the peer of case %u is misjudged", i);
+	}
+
+	solo = lead(sim);
+	applied.u.applied.unavailable = true;
+	solo_step(&solo, applied);
+	sim_check(sim, hands_over_within(&solo, 2 * SOLO_TIMEOUT, 5, RAFT_INDEXING),
+			  "an unavailable leader waits for its successor's index");
 }
 
 /* Returns the source that the leader's next append names to node 2. */
@@ -377,6 +442,8 @@ const SimTest health_tests[] = {
 	{"health_spares_a_serving_leader", "unit", 0, 1, health_spares_a_serving_leader},
 	{"health_moves_an_unavailable_leader", "unit", 0, 1, health_moves_an_unavailable_leader},
 	{"health_guards_transfers", "unit", 0, 1, health_guards_transfers},
+	{"health_spares_a_starting_leader", "unit", 0, 1, health_spares_a_starting_leader},
+	{"health_counts_indexes", "unit", 0, 1, health_counts_indexes},
 	{"health_needs_a_quorum_to_take_over", "unit", 0, 1, health_needs_a_quorum_to_take_over},
 	{"health_finds_a_source", "unit", 0, 1, health_finds_a_source},
 	{"health_limits_proposals", "unit", 0, 1, health_limits_proposals},

@@ -206,7 +206,8 @@ lesson_peer_without_entries_costs_heartbeats(Sim *sim)
 	solo_propose(&solo, 8);
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 10));
-	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {10, 10, false, false}});
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED,
+								  .u.applied = {.visible = 10, .durable = 10}});
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 6});
 	sim_check(sim, peer(&solo, 3)->state == RAFT_SNAPSHOT &&
 			  peer(&solo, 2)->state == RAFT_REPLICATE,

@@ -48,7 +48,7 @@
  * A window ends after this many rows, or when it uses this much memory.  The pages that steps 2
  * and 3 read should still be in shared buffers when their rows are applied.
  */
-#define WINDOW_ROWS		128
+#define WINDOW_ROWS		192
 #define WINDOW_BYTES	(4 * 1024 * 1024)
 
 /* Prefetching for this many rows takes about as long as one read from a fast disk. */

@@ -234,6 +234,7 @@ sub migration
 		return begin_session() if !$trial->in_transaction;    # the leader has crashed
 	}
 	run($_) foreach chance(40) ? attempt(\&migration_step) : ();
+	run('-- end the parallel applier') if chance(30);         # so the applier does it all
 	run($_) foreach chance(95) ? 'COMMIT' : 'ROLLBACK', '-- compare';
 	run("DROP TABLE $table CASCADE") if chance(60);
 	return;

@@ -25,7 +25,8 @@ def kind_of_process(title):
         return 'session of another member'
     if HOST in title:
         return 'session of a client' if title.startswith('postgres: ') else 'postmaster'
-    name = re.match(r'postgres: (raft_pg [a-z ]+|startup|[a-z]+( [a-z]+)?)', title)
+    name = re.match(
+        r'postgres: (raft_pg [a-z ]+|startup|checkpointer|logical [a-z ]+|[a-z]+( [a-z]+)?)', title)
     return name[1].strip() if name else 'postmaster'
 
 

@@ -185,6 +185,7 @@ typedef struct RaftNode
 	RaftTime	drain_at;		/* when to check the drain's progress again; 0 = no need */
 	RaftTime	hold_until;		/* until when drained clients wait for the successor to apply
 								 * transfer_goal; 0 = the drain has not come that far */
+	RaftTime	hold_time;		/* the limit of that wait in this transfer's latest drain */
 	bool		starting;		/* as last reported to the core in RAFT_EVENT_APPLIED */
 	RaftHealth	indexes;		/* likewise */
 	uint64		clock;			/* time carried by the last entry that was received, or read at the

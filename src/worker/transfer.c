@@ -20,7 +20,7 @@
 
 /*
  * How long drained clients wait at most, besides one heartbeat interval, for the successor to apply
- * their last transactions.
+ * their last transactions.  It grows by as much with each further drain for the same transfer.
  */
 #define HOLD_US		(300 * 1000)
 
@@ -37,6 +37,14 @@ is_behind(RaftNode *node, const RaftPeerStatus *peer)
 	return peer->applied < node->transfer_goal && node->now >= node->hold_until;
 }
 
+/* Returns true if this peer lags only because of the transactions that the drain has waited for. */
+static bool
+lags_by_drain(RaftNode *node, const RaftPeerStatus *peer)
+{
+	return node->now < node->hold_until && peer->health == RAFT_LAGGING &&
+		raft_member_may_lead(peer->flags);
+}
+
 /*
  * Returns the member "wanted" if it is ready to take over.  For RAFT_ANY_SUCCESSOR, returns the
  * best ready member by health, priority and applied index.  Returns 0 if there is none.
@@ -51,8 +59,8 @@ find_successor(RaftNode *node, uint32 wanted)
 	{
 		const RaftPeerStatus *peer = &status->peers[i];
 
-		if ((wanted == RAFT_ANY_SUCCESSOR || wanted == peer->id) && peer->is_ready &&
-			!is_behind(node, peer) &&
+		if ((wanted == RAFT_ANY_SUCCESSOR || wanted == peer->id) &&
+			(peer->is_ready || lags_by_drain(node, peer)) && !is_behind(node, peer) &&
 			(best == NULL || (peer->health != best->health ? peer->health < best->health :
 							  peer->priority != best->priority ? peer->priority > best->priority :
 							  peer->applied > best->applied)))
@@ -89,6 +97,7 @@ end_drain(RaftNode *node)
  * leader it would take no writes meanwhile, and hand the leadership back.  So it must report that
  * it has applied everything and is still ready, once before the drain and once after it.  If the
  * second report does not come soon, the clients continue until it does, and are then drained again.
+ * They wait longer each time, or a batch job that commits in every drain would prevent the transfer.
  */
 void
 raft_node_hand_over(RaftNode *node)
@@ -99,7 +108,7 @@ raft_node_hand_over(RaftNode *node)
 
 	node->drain_at = 0;
 	if (wanted == 0 && node->published.planned == 0)
-		node->transfer_goal = 0;
+		node->transfer_goal = node->hold_time = 0;
 	else if (wanted != 0 && node->role != RAFT_LEADER)
 		answer(node, wanted);
 	else if (node->transfer_goal == 0 && raft_max_replay_lag_ms != 0)
@@ -120,9 +129,10 @@ raft_node_hand_over(RaftNode *node)
 		if (node->hold_until == 0 && raft_max_replay_lag_ms != 0)
 		{
 			node->transfer_goal = raft_group_visible(node->group);
-			node->hold_until = node->now + HOLD_US + (RaftTime) raft_heartbeat_interval_ms * 1000;
+			node->hold_time += HOLD_US + (RaftTime) raft_heartbeat_interval_ms * 1000;
+			node->hold_until = node->now + node->hold_time;
 		}
-		if (peer->applied >= node->transfer_goal)
+		if (peer->applied >= node->transfer_goal && (peer->is_ready || !lags_by_drain(node, peer)))
 			raft_node_step(node, &event);
 		else
 			node->drain_at = node->hold_until;

@@ -103,4 +103,16 @@ kill 'CONT', @appliers;
 $cluster->catch_up;
 is($cluster->differences($leader), '', 'all nodes are alike');
 
+# --- a switchover beside a batch job, whose last transaction in each drain takes followers 0.7 s ---
+
+slow_down($_, 0.1) foreach $slow, $other;
+my $job   = $cluster->client($leader, ordinary => 1);
+my $batch = 'INSERT INTO item SELECT generate_series(1, 7); SELECT pg_sleep(0.9)';
+$job->query($batch);
+$client->send_query("SELECT raft_transfer_leadership('$other')");
+my $ending;
+$ending //= $job->query($batch)->{error}{C} foreach 1 .. 60;
+is($ending, '57P01', 'a batch job does not put a switchover off for ever');
+is($client->answer->{error}{M}, undef, 'the switchover beside a batch job succeeds');
+
 done_testing();

@@ -183,7 +183,8 @@ add_consensus(Row *row, RaftGroup *group, const RaftLeadership *leadership,
 	else
 	{
 		int64		age = add_lag(row, group, status, applier->visible, status->commit);
-		uint64		bytes = raft_log_bytes_from(group->log, group->log_file, applier->visible + 1);
+		uint64		bytes = age == 0 ? 0 :	/* the log may not even be open yet */
+			raft_log_bytes_from(group->log, group->log_file, applier->visible + 1);
 
 		add_interval(row, age == 0 ? 0 : raft_applying_estimate(group, bytes, age),
 					 status->health >= RAFT_UNAVAILABLE);

@@ -318,7 +318,8 @@ begin_write(Relation table)
 		LockRelation(table, RowExclusiveLock);
 	CurrentResourceOwner = owner;
 	writes->first_xid = GetCurrentTransactionId();
-	writes->order = ++last_order;
+	writes->order = ++last_order +
+		(table->rd_createSubid == InvalidSubTransactionId ? PG_UINT64_MAX / 2 : 0);
 	if (raft_keeps_events())
 		writes->since = GetCurrentCommandId(false);
 	return writes;

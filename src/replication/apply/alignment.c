@@ -19,6 +19,7 @@
 #include "common/hashfn.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "postmaster/autovacuum.h"
 #include "replication/apply/parallel.h"
 #include "replication/catalog/merge.h"
 #include "replication/catalog/temporary_objects.h"
@@ -29,6 +30,7 @@
 #include "replication/snapshot/locks.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/writeset.h"
+#include "server/catalog/task_rows.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/snapmgr.h"
@@ -183,6 +185,8 @@ begin_alignment(StringInfo in)
 	raft_parallel_stop(NULL);
 	raft_ddl_exclude();
 	raft_temporary_evict_all();
+	if (autovacuum_start_daemon)	/* the merge removes the statistics of changed columns */
+		raft_task_add(RAFT_TASK_ANALYZE_MISSING, InvalidOid, NULL);
 	alignment->merge = raft_merge_begin(true, NULL);
 	return alignment;
 }

@@ -284,10 +284,12 @@ load_state(Applier *applier)
 
 	/*
 	 * Have the maintenance worker analyze all nonempty tables if a Raft snapshot was installed, or
-	 * those without statistics if the applier has just started. ANALYZE runs user-defined
-	 * functions as the table's owner, so ask only if autovacuum, which runs them too, is enabled.
+	 * those without statistics if the node has just started, but not if only the applier was
+	 * replaced, which must not change query plans. ANALYZE runs user-defined functions as the
+	 * table's owner, so ask only if autovacuum, which runs them too, is enabled.
 	 */
-	if ((applier->status.n_installed != installed_before || applier->reader == NULL) &&
+	if ((applier->status.n_installed != installed_before ||
+		 (applier->reader == NULL && applier->status.restarts == 0)) &&
 		autovacuum_start_daemon && !applier->group->is_witness)
 		raft_task_add(applier->status.n_installed != installed_before ? RAFT_TASK_ANALYZE_ALL :
 					  RAFT_TASK_ANALYZE_MISSING, InvalidOid, NULL);

@@ -74,8 +74,8 @@ typedef struct RaftTableWrites
 
 	/*
 	 * A serial number, assigned whenever first_xid is set.  The net effects on the files are sent
-	 * in this order, which is that of their first writes.  But new tables come first.  Their writes
-	 * are found only at the commit, and their own indexes are built after all rows.
+	 * in this order, which is that of their first writes.  But new tables come first.  Their
+	 * writes are found only at the commit, and their own indexes are built after all rows.
 	 */
 	uint64		order;
 

@@ -356,6 +356,8 @@ sub crash_in_transaction
 {
 	my ($self, $number) = @_;
 
+	# crash() would await a running snapshot, which may be waiting for this transaction's locks.
+	return 0 if $self->{event};
 	$self->{streamed}{with}{'a crash'} = 1 if $self->{streamed};
 	$self->crash($number);
 	return 1 if $number != 0;

@@ -11,19 +11,24 @@ COMMENT ON FUNCTION raft.may_ask()
 -- Each unbuilt index is weighed by its table's rows, since pg_relation_size() could wait for a lock.
 -- The running build gives the time per row; until there is one, we assume that of a B-tree.  Of a
 -- build, the scan counts for 60 %, loading the sorted entries for 20 %, and the validation for 20 %.
+-- An index that the applier has locked exclusively counts, too: its table is being rewritten.
 CREATE FUNCTION raft.build_time() RETURNS interval
     LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
     SELECT CASE WHEN count(error) = 0 THEN coalesce(sum(n * (1 - coalesce(done, 0))), 0) *
                coalesce(max(extract(epoch FROM clock_timestamp() - query_start) / (n * done)), 2e-6)
            END * interval '1 s'
-        FROM raft.indexes JOIN pg_index ON indexrelid = index JOIN pg_class c ON c.oid = indrelid
+        FROM pg_index JOIN pg_class c ON c.oid = indrelid LEFT JOIN raft.indexes ON index = indexrelid
             LEFT JOIN (pg_stat_progress_create_index p JOIN pg_stat_activity USING (pid))
-                ON index_relid = index AND p.datname = current_database(),
+                ON index_relid = indexrelid AND p.datname = current_database(),
             greatest(reltuples, pg_stat_get_live_tuples(indrelid), 1) n,
-            float8(CASE WHEN indisready THEN 0.9 WHEN tuples_total > 0 AND phase ~ 'loading'
+            float8(CASE WHEN indisready AND is_unbuilt THEN 0.9
+                WHEN tuples_total > 0 AND phase ~ 'loading'
                 THEN 0.6 + 0.2 * least(tuples_done, tuples_total) / tuples_total
                 ELSE 0.6 * (blocks_done + 1) / (blocks_total + 1) END) done
-        WHERE is_unbuilt AND NOT indisvalid $$;
+        WHERE is_unbuilt AND NOT indisvalid OR indexrelid IN (
+            SELECT relation FROM pg_locks JOIN pg_stat_activity USING (pid)
+                WHERE mode = 'AccessExclusiveLock' AND backend_type = 'raft_pg applier'
+                    AND datname = current_database()) $$;
 COMMENT ON FUNCTION raft.build_time() IS 'estimated time for the unbuilt indexes; null if one fails';
 
 CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, OUT term bigint,

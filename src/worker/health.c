@@ -86,7 +86,7 @@ raft_node_observe_applier(RaftNode *node)
 	 * This must follow the barrier, so that it includes the unbuilt indexes of all visible
 	 * entries.
 	 */
-	indexes = Min(raft_group_unbuilt(node->group), RAFT_INDEXING);
+	indexes = raft_group_index_health(node->group);
 
 	/* the indexes reported to the core must never decrease, even if the applier is restarted */
 	visible = Max(node->visible, Min(visible, node->ready));

@@ -248,6 +248,9 @@ shows(q{SELECT string_agg(node, ' ') FROM raft_cluster WHERE takeover_time > '1 
 	$next, 'raft_cluster shows that a member needs time for its index');
 is(code(app($old)->query($insert)), '', 'clients write while a transfer waits for an index');
 ok(!$caller->is_answered, 'a transfer waits for an index for longer than raft_pg.propose_timeout');
+is( $locker->value('SELECT phase FROM pg_stat_progress_create_index'),
+	'building index: scanning table',
+	"a follower shows the phase of an index's build");
 $locker->close;
 $caller->answer;
 settle();
@@ -255,7 +258,17 @@ is($leader, $next, 'the successor takes over when it has built its index');
 shows(q{SELECT count(*) FROM raft_cluster WHERE takeover_time = '0'},
 	3, 'members that have everything need no time to take over');
 
+# The lock stops the applier in the middle of the transaction.
 ($next, $third) = $cluster->others($leader);
+$cluster->define('CREATE TABLE rewritten (id int PRIMARY KEY, n int); CREATE TABLE locked ()');
+$locker = $cluster->client($next);
+$locker->value('BEGIN; SET LOCAL raft_pg.local_writes = on; LOCK locked');
+$cluster->value($leader,
+	'ALTER TABLE rewritten ALTER n TYPE bigint; INSERT INTO locked DEFAULT VALUES');
+$cluster->becomes([$next], q{SELECT raft.build_time() > '0'},
+	't', 'the indexes of a table count while the applier rewrites it');
+$locker->close;
+
 my @lockers = map { $cluster->client($_) } $next, $third;
 $lockers[0]->value('SELECT pg_advisory_lock(3)');
 $cluster->define('CREATE INDEX failing ON keyed (gated(id))');

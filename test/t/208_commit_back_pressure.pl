@@ -98,6 +98,11 @@ my @appliers = map {
 } $slow, $other;
 kill 'STOP', @appliers;
 is(eval { outcomes() } // $@, 'ok', 'followers that apply nothing do not stop commits');
+
+# The 3,600 rows would sleep for six minutes, and a busy machine can only add to that.
+$cluster->becomes(
+	[$leader], q{SELECT count(*) FROM raft_cluster WHERE takeover_time > '2 min'},
+	2,         "takeover_time follows from a follower's backlog and speed");
 slow_down($_, 0) foreach $slow, $other;
 kill 'CONT', @appliers;
 $cluster->catch_up;
@@ -112,7 +117,7 @@ $job->query($batch);
 $client->send_query("SELECT raft_transfer_leadership('$other')");
 my $ending;
 $ending //= $job->query($batch)->{error}{C} foreach 1 .. 60;
-is($ending, '57P01', 'a batch job does not put a switchover off for ever');
-is($client->answer->{error}{M}, undef, 'the switchover beside a batch job succeeds');
+is($ending,                     '57P01', 'a batch job does not put a switchover off for ever');
+is($client->answer->{error}{M}, undef,   'the switchover beside a batch job succeeds');
 
 done_testing();

@@ -124,6 +124,14 @@ sub forget
 
 on($leader, 'CREATE TABLE app.empty (id int); DELETE FROM counted WHERE id <= 10');
 forget();
+on($follower,
+	q{SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}
+);
+on($leader,   'ANALYZE app.plain');
+on($follower, 'SELECT raft_barrier()');
+becomes('the worker does all its tasks',
+	$follower, "SELECT ($analyzed) ~ 'plain' AND ($workers) = 0", 't');
+is(on($follower, $analyzed), 'plain', 'an applier that replaces another analyzes nothing unasked');
 $cluster->node($follower)->restart;
 becomes('a node that starts makes the statistics that it lacks', $follower, $analyzed, $all);
 is( on( $follower,

@@ -278,8 +278,9 @@ load_state(Applier *applier)
 	 */
 	raft_builtins_replace(raft_xid_functions_are_replaced());
 	PopActiveSnapshot();
-	raft_group_set_unbuilt(applier->group, raft_unbuilt_list() != NIL ? raft_now() : RAFT_HEALTHY);
-	if (raft_group_unbuilt(applier->group) != RAFT_HEALTHY || raft_tasks_read() != NIL)
+	raft_group_set_index_health(applier->group,
+								raft_unbuilt_list() != NIL ? RAFT_INDEXING : RAFT_HEALTHY);
+	if (raft_group_index_health(applier->group) != RAFT_HEALTHY || raft_tasks_read() != NIL)
 		raft_group_want_maintenance(applier->group);
 
 	/*
@@ -289,7 +290,7 @@ load_state(Applier *applier)
 	 * table's owner, so ask only if autovacuum, which runs them too, is enabled.
 	 */
 	if ((applier->status.n_installed != installed_before ||
-		 (applier->reader == NULL && applier->status.restarts == 0)) &&
+		 (applier->reader == NULL && applier->status.transactions == 0)) &&
 		autovacuum_start_daemon && !applier->group->is_witness)
 		raft_task_add(applier->status.n_installed != installed_before ? RAFT_TASK_ANALYZE_ALL :
 					  RAFT_TASK_ANALYZE_MISSING, InvalidOid, NULL);

@@ -218,9 +218,9 @@ build(const void *arg, const ErrorData *unused)
 	raft_session_begin();
 	LockRelationIdForSession(&table, ShareUpdateExclusiveLock);
 	set_relhasindex(unbuilt->table);
-	raft_session_commit();
 	raft_index_report_start(unbuilt->table, unbuilt->index,
 							PROGRESS_CREATEIDX_COMMAND_CREATE_CONCURRENTLY);
+	raft_session_commit();
 	while (!is_done)
 	{
 		SetCurrentStatementStartTimestamp();
@@ -328,7 +328,7 @@ raft_builder_run(RaftGroup *group)
 	bool		is_retry = start >= retry_at;
 	bool		has_failed = false;
 	bool		has_yielded = false;
-	uint64		seen = raft_group_unbuilt(group);
+	uint64		seen = raft_group_index_state(group);
 	List	   *due = due_indexes(is_retry, &has_failed);
 	bool		has_tried = due != NIL;
 
@@ -354,7 +354,7 @@ raft_builder_run(RaftGroup *group)
 	}
 	if (has_yielded)
 		return YIELD_MS;
-	raft_group_end_builds(group, &seen, has_failed ? RAFT_INDEX_FAILED : RAFT_HEALTHY);
+	(void) raft_group_replace_index_health(group, seen, has_failed ? RAFT_INDEX_FAILED : RAFT_HEALTHY);
 
 	/*
 	 * No build was canceled. If builds have failed, have the caller come back when their retry is

@@ -40,7 +40,7 @@ raft_maintenance_request(RaftGroup *group)
 	int			pid = has_unbuilt ? (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE) : 0;
 
 	if (has_unbuilt)
-		raft_group_set_unbuilt(group, raft_now());
+		raft_group_set_index_health(group, RAFT_INDEXING);
 	if (raft_tasks_take_added() || has_unbuilt)
 		raft_group_want_maintenance(group);
 

@@ -19,6 +19,7 @@
 #include "replication/indexes/build.h"
 
 #include "access/genam.h"
+#include "access/htup_details.h"
 #include "access/xact.h"
 #include "catalog/catalog.h"
 #include "catalog/index.h"
@@ -85,9 +86,18 @@ raft_index_spend(RaftTime time)
 void
 raft_index_report_start(Oid table, Oid index, int command)
 {
+	HeapTuple	row = SearchSysCache1(RELOID, ObjectIdGetDatum(index));
+
 	pgstat_progress_start_command(PROGRESS_COMMAND_CREATE_INDEX, table);
 	pgstat_progress_update_param(PROGRESS_CREATEIDX_COMMAND, command);
 	pgstat_progress_update_param(PROGRESS_CREATEIDX_INDEX_OID, index);
+	if (row == NULL)
+		return;
+
+	/* pg_stat_progress_create_index needs this to name the phases, which raft.build_time() reads */
+	pgstat_progress_update_param(PROGRESS_CREATEIDX_ACCESS_METHOD_OID,
+								 ((Form_pg_class) GETSTRUCT(row))->relam);
+	ReleaseSysCache(row);
 }
 
 char *

@@ -443,7 +443,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	PopActiveSnapshot();
 	CommitTransactionCommand();
 	raft_injection_point("snapshot_committed");
-	raft_group_set_unbuilt(group, raft_now());	/* until the applier has looked */
+	raft_group_set_index_health(group, RAFT_INDEXING);	/* until the applier has looked */
 	publish_installed(group, description);
 	return index;
 }

@@ -119,7 +119,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u32(&group->maintenance_made, 0);
 	pg_atomic_init_u32(&group->maintaining, 0);
 	pg_atomic_init_u32(&group->starting, 0);
-	pg_atomic_init_u64(&group->unbuilt, RAFT_HEALTHY);
+	pg_atomic_init_u64(&group->index_state, RAFT_HEALTHY);
 	pg_atomic_init_u32(&group->role_changes, 0);
 	pg_atomic_init_u32(&group->role_changes_notified, 0);
 	pg_atomic_init_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
@@ -298,6 +298,19 @@ raft_group_find_unlocked(Oid database)
 			return group;
 	}
 	return NULL;
+}
+
+bool
+raft_group_replace_index_health(RaftGroup *group, uint64 seen, RaftHealth health)
+{
+	return pg_atomic_compare_exchange_u64(&group->index_state, &seen, ((seen >> 8) + 1) << 8 | health);
+}
+
+void
+raft_group_set_index_health(RaftGroup *group, RaftHealth health)
+{
+	while (!raft_group_replace_index_health(group, raft_group_index_state(group), health))
+		continue;
 }
 
 void

@@ -289,11 +289,11 @@ typedef struct RaftGroup
 	pg_atomic_uint32 starting;	/* nonzero while the applier prepares this node to lead */
 
 	/*
-	 * RAFT_HEALTHY if no index is unbuilt, and RAFT_INDEX_FAILED if the builds of all unbuilt ones
-	 * have failed.  Otherwise the time at which the last one was added, so that the maintenance
-	 * worker can tell whether it has seen them all.
+	 * The lowest byte is RAFT_HEALTHY if no index is unbuilt, RAFT_INDEX_FAILED if the builds of
+	 * all unbuilt ones have failed, and otherwise RAFT_INDEXING.  The other bytes count the
+	 * changes, so that the maintenance worker can tell whether it has seen all unbuilt indexes.
 	 */
-	pg_atomic_uint64 unbuilt;
+	pg_atomic_uint64 index_state;
 	pg_atomic_uint32 adopting;	/* nonzero if the adopter is to run */
 	pg_atomic_uint32 news;		/* counts calls by other members while this node is starting; wakes
 								 * a node worker that waits for it */
@@ -413,7 +413,7 @@ RAFT_GROUP_READER(RaftNotified, notified, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, maintenance_wanted, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, maintenance_made, pg_atomic_read_u32)
 RAFT_GROUP_READER(bool, starting, pg_atomic_read_u32)
-RAFT_GROUP_READER(uint64, unbuilt, pg_atomic_read_u64)
+RAFT_GROUP_READER(uint64, index_state, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftMaintaining, maintaining, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, flush_wanted, pg_atomic_read_u64)
 RAFT_GROUP_READER(bool, snapshot_wanted, pg_atomic_read_u32)
@@ -438,13 +438,15 @@ RAFT_GROUP_WRITER(uint32, role_changes_notified, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(RaftNotified, notified, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(uint32, maintenance_made, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(bool, starting, pg_atomic_write_u32)
-RAFT_GROUP_WRITER(uint64, unbuilt, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftMaintaining, maintaining, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(bool, snapshot_wanted, pg_atomic_write_u32)
 
-/* Sets RaftGroup.unbuilt to "health", unless an index was added since it had the value *seen. */
-#define raft_group_end_builds(group, seen, health) \
-	((void) pg_atomic_compare_exchange_u64(&(group)->unbuilt, seen, health))
+/* These read and set the health in RaftGroup.index_state. */
+#define raft_group_index_health(group) ((RaftHealth) (raft_group_index_state(group) & 0xFF))
+extern void raft_group_set_index_health(RaftGroup *group, RaftHealth health);
+
+/* Sets that health and returns true, unless raft_group_index_state() no longer returns "seen". */
+extern bool raft_group_replace_index_health(RaftGroup *group, uint64 seen, RaftHealth health);
 
 /* Records that the entries up to this index are durably applied.  A lower index is ignored. */
 extern void raft_group_advance_durable(RaftGroup *group, RaftIndex index);

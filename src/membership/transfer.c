@@ -122,6 +122,19 @@ withdraw(int code, Datum arg)
 	raft_transfer_end(request->group, request->successor);
 }
 
+/* Sleeps while our request is pending and the node runs.  Returns true if the deadline ends that. */
+static bool
+transfer_times_out(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
+{
+	long		timeout = -1;
+
+	while (raft_transfer_wanted(group) == successor &&
+		   (group->state == RAFT_GROUP_STARTING || group->state == RAFT_GROUP_RUNNING) &&
+		   (timeout = raft_remaining_ms(deadline)) != 0)
+		ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftTransfer"));
+	return timeout == 0;
+}
+
 /*
  * Waits until the node worker has tried the transfer of leadership that we have requested, with or
  * without success, and returns true.  Returns false if the node stops or the deadline passes first;
@@ -131,20 +144,14 @@ static bool
 await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 {
 	Request		request = {.group = group,.successor = successor};
-	long		timeout;
 
-	while (deadline == WHILE_CATCHING_UP)
-	{
-		bool		is_over =
-			await_transfer(group, successor, raft_deadline_in(raft_propose_timeout_ms));
-
-		if (is_over || group->state != RAFT_GROUP_RUNNING || !is_catching_up(group, successor))
-			return is_over;
-	}
 	PG_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
-	while (raft_transfer_wanted(group) == successor && (timeout = raft_remaining_ms(deadline)) != 0 &&
-		   (group->state == RAFT_GROUP_STARTING || group->state == RAFT_GROUP_RUNNING))
-		ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftTransfer"));
+	if (deadline != WHILE_CATCHING_UP)
+		(void) transfer_times_out(group, successor, deadline);
+	else
+		while (transfer_times_out(group, successor, raft_deadline_in(raft_propose_timeout_ms)) &&
+			   is_catching_up(group, successor))
+			continue;
 	PG_END_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
 	ConditionVariableCancelSleep();
 	return raft_transfer_wanted(group) != successor;

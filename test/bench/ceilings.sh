@@ -192,8 +192,7 @@ measure_ceilings()
 {
     local row name transactions description round writer others database
 
-    as_user cc -O2 -Wall -Wextra -shared -fPIC -o "$work/slow_reads.so" \
-        "$source/test/bench/slow_reads.c"
+    compile_preload slow_reads
     as_user mkdir "$work/reads"
     start_bulk
     prepare_ceilings quorum &

@@ -11,13 +11,18 @@ fsync_us=2000
 peer_sockets=
 server_environment=()
 
+# compile_preload name option...: builds a library for LD_PRELOAD.
+compile_preload()
+{
+    as_user cc -O2 -Wall -Wextra "${@:2}" -shared -fPIC -o "$work/$1.so" "$source/test/bench/$1.c"
+}
+
 inject_delays()
 {
-    local compile=(as_user cc -O2 -Wall -Wextra) node socket link
+    local node socket link
 
-    "${compile[@]}" -DDELAY_US=$fsync_us -shared -fPIC -o "$work/slow_disk.so" \
-        "$source/test/bench/slow_disk.c"
-    "${compile[@]}" -DDELAY_US=$((round_trip_us / 2)) -pthread -o "$work/slow_link" \
+    compile_preload slow_disk -DDELAY_US=$fsync_us
+    as_user cc -O2 -Wall -Wextra -DDELAY_US=$((round_trip_us / 2)) -pthread -o "$work/slow_link" \
         "$source/test/bench/slow_link.c"
     server_environment=("LD_PRELOAD=$work/slow_disk.so")
     peer_sockets=$work/far

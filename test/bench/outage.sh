@@ -23,7 +23,6 @@ measure_busy()
         [ -d "$DIR" ] || install -d ${server_user:+-o "$server_user"} "$DIR"
         DIR=$(realpath "$DIR")
     fi
-    as_user cc -O2 -Wall -Wextra -shared -fPIC -o "$work/slow_reads.so" \
-        "$source/test/bench/slow_reads.c"
+    compile_preload slow_reads
     run_outage busy.py
 }

@@ -27,8 +27,10 @@ foreach my $name ($cluster->names)
 	$cluster->node($name)->adjust_conf('postgresql.conf', "raft_pg.$_", undef)
 	  foreach qw(election_timeout heartbeat_interval max_replay_lag);
 	$cluster->node($name)->reload;
-	$cluster->wait_until('the default settings',
-		sub { $cluster->value($name, 'SHOW raft_pg.election_timeout') ne '400ms' });
+	$cluster->node($name)
+	  ->poll_query_until('postgres',
+		q{SELECT setting = boot_val FROM pg_settings WHERE name = 'raft_pg.election_timeout'})
+	  or die 'the default settings are not in effect';
 }
 
 # Calls $begin and, a second later, $end, both with the leader and the followers as arguments.

@@ -262,8 +262,11 @@ must(
 	function('label_of(int)', q{coalesce((SELECT name FROM public.label), '-')}),
 	'CREATE TABLE parcel (id int); CREATE INDEX parcel_label ON parcel (label_of(id))');
 keys_are('item_kind', 'fruit', 'an index stays the same while another one is built');
-must(q{CREATE TABLE label (name text); INSERT INTO label VALUES ('new'); INSERT INTO parcel VALUES (1)});
-keys_are('parcel_label', 'new', 'a function finds the rows of a table that its transaction has created');
+must(
+	q{CREATE TABLE label (name text); INSERT INTO label VALUES ('new'); INSERT INTO parcel VALUES (1)}
+);
+keys_are('parcel_label', 'new',
+	'a function finds the rows of a table that its transaction has created');
 must('DROP TABLE parcel');
 
 must(

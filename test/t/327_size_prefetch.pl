@@ -1,6 +1,7 @@
 # A follower announces blocks to the kernel before it reads them, and nothing that goes wrong in
 # doing so has an effect.  Node b starts with empty buffers, each case has a table of its own, and
-# bench/slow_reads.c traces what b announces and reads.
+# bench/slow_reads.c traces what b announces and reads.  Autovacuum is off, because the trace would
+# include its reads.
 #
 # Corrupts indexes
 

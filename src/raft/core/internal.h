@@ -36,18 +36,6 @@
 			raft_host_panic((owner)->host, __FILE__, __LINE__, #condition); \
 	} while (0)
 
-static inline uint64_t
-raft_min(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static inline uint64_t
-raft_max(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* The terms of the entries first .. last, and of the entry before them. */
 typedef struct RaftTrail
 {

@@ -78,6 +78,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
+static inline uint64_t
+raft_min(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static inline uint64_t
+raft_max(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
 typedef uint64_t RaftIndex;		/* position of an entry in the log, from 1 */
 typedef uint64_t RaftTerm;		/* election term, from 1; 0 = before any */
 typedef uint64_t RaftOp;		/* number of a write, from 1; 0 = none */

@@ -35,18 +35,6 @@
  */
 #define FIRST_BATCH_QUEUE	5
 
-static uint64_t
-lesser(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static uint64_t
-greater(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 int
 raft_throttle_queue(uint64_t cost)
 {
@@ -117,20 +105,21 @@ grant(RaftThrottle *throttle, RaftTime max_lag, uint64_t least)
 		RaftThrottleQueue *queue = &throttle->queues[i];
 		uint64_t	most = queue->entered + BURST(max_lag);
 
-		queue->limit = queue->limit > queue->applied ? lesser(queue->limit, most) : queue->applied + 1;
-		room -= lesser(room, lesser(queue->limit, queue->entered) - queue->applied);
+		queue->limit = queue->limit > queue->applied ? raft_min(queue->limit, most) :
+			queue->applied + 1;
+		room -= raft_min(room, raft_min(queue->limit, queue->entered) - queue->applied);
 		wanted[i] = most - queue->limit;
 		n_wanting += wanted[i] > 0;
 	}
-	for_batches = greater(room, least / 4);
-	room = greater(room, least);
+	for_batches = raft_max(room, least / 4);
+	room = raft_max(room, least);
 	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
 	{
 		uint64_t	share;
 
 		if (i == FIRST_BATCH_QUEUE)
-			room = lesser(room, for_batches);
-		share = wanted[i] == 0 ? 0 : lesser(wanted[i], room / n_wanting--);
+			room = raft_min(room, for_batches);
+		share = wanted[i] == 0 ? 0 : raft_min(wanted[i], room / n_wanting--);
 		throttle->queues[i].limit += share;
 		room -= share;
 	}

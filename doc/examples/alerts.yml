@@ -10,13 +10,13 @@ groups:
       # also if the group has reported in the last day, and no longer does
       - alert: RaftNoLeader
         expr: |
-          max by (group_id) (last_over_time(sql_raft_node{col="is_writable"}[1d]))
+          max by (database, group_id) (last_over_time(sql_raft_node{col="is_writable"}[1d]))
             unless on (group_id)
               (sql_raft_node{col="is_writable"} == 1 and on (group_id, node) raft:reporting)
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: No node of the group takes writes
+          summary: '{{ $labels.database }}: No node takes writes'
           description: See pg_stat_raft_cluster on any node that is up.
 
       - alert: RaftNobodyCanTakeOver
@@ -24,7 +24,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No member could take over from {{ $labels.node }}
+          summary: '{{ $labels.database }}: No member could take over from {{ $labels.node }}'
           description: See raft_check() there.
 
       - alert: RaftMemberCannotTakeOver
@@ -34,7 +34,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A voter could not take over from {{ $labels.node }}
+          summary: '{{ $labels.database }}: A voter could not take over from {{ $labels.node }}'
           description: See raft_check() there.
 
       - alert: RaftSlowTakeover
@@ -42,7 +42,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: Node {{ $labels.node }} would need long to take over
+          summary: '{{ $labels.database }}: Node {{ $labels.node }} would need long to take over'
           description: It is behind with the log or with its indexes. See raft_check().
 
       - alert: RaftLogNearlyFull
@@ -52,12 +52,22 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The log of node {{ $labels.node }} is nearly full
+          summary: '{{ $labels.database }}: The log of node {{ $labels.node }} is nearly full'
           description: See log_held_by in pg_stat_raft there.
 
       - alert: RaftRepair
         expr: increase(sql_raft_events{col="repairs"}[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: Node {{ $labels.node }} was stuck, and has taken a snapshot
+          summary: '{{ $labels.database }}: Node {{ $labels.node }} was stuck, and has taken a snapshot'
           description: See pg_stat_raft_history there, and find the cause.
+
+      # Leave out what you accept, as in {problem!="unlogged rows"}.
+      - alert: RaftCheck
+        expr: |
+          max by (job, datname, problem) (sql_raft_check > 0 and on (instance) raft:reporting)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ or $labels.datname "A server" }}: {{ $labels.problem }}'
+          description: See raft_check() in the main database.

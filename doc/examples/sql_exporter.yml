@@ -1,11 +1,12 @@
-# Metrics of one raft_pg node, for prometheus-sql-exporter.  The role needs pg_monitor.  Put its
+# Metrics of one raft_pg server, for prometheus-sql-exporter.  The role needs pg_monitor.  Put its
 # password into ~/.pgpass of the exporter's account.  A query "x" gives the metric "sql_x", and each
-# of its values has the label "col".
+# of its values has the label "col".  The exporter adds the label "database".
 
 jobs:
   - name: raft
     interval: 5s
-    connections:
+    connections:    # one for each replicated database
+      - postgres://monitor@localhost:5432/postgres?sslmode=require
       - postgres://monitor@localhost:5432/app?sslmode=require
     queries:
       - name: raft_node
@@ -68,3 +69,19 @@ jobs:
               FROM pg_stat_raft n,
                    (SELECT count(*) AS voters, count(*) FILTER (WHERE can_take_over) AS ready
                         FROM pg_stat_raft_replication WHERE role = 'voter') p
+
+  # This asks all members of all groups, so it runs less often.  The last row keeps the result from
+  # being empty.
+  - name: raft_check
+    interval: 1m
+    connections:    # only the main database
+      - postgres://monitor@localhost:5432/postgres?sslmode=require
+    queries:
+      - name: raft_check
+        help: Findings of raft_check(); datname is empty for those about a whole server
+        labels: [datname, problem]
+        values: [findings]
+        query: |
+          SELECT coalesce(database, '') AS datname, problem, count(*) AS findings
+              FROM raft_check() GROUP BY 1, 2
+          UNION ALL SELECT '', '', 0

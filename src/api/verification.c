@@ -27,6 +27,7 @@ RAFT_SQL_FUNCTION(raft_sql_ask_checksums);
 RAFT_SQL_FUNCTION(raft_sql_expect_checksums);
 RAFT_SQL_FUNCTION(raft_sql_own_checksums);
 RAFT_SQL_FUNCTION(raft_sql_ask_facts);
+RAFT_SQL_FUNCTION(raft_sql_ask_findings);
 RAFT_SQL_FUNCTION(raft_sql_is_node);
 RAFT_SQL_FUNCTION(raft_sql_may_have_rows);
 RAFT_SQL_FUNCTION(raft_sql_has_library);
@@ -82,17 +83,31 @@ raft_sql_own_checksums(PG_FUNCTION_ARGS)
 
 /* --- raft_check() and raft_cluster --- */
 
-/* raft.ask_facts(nodes) returns the rows of raft.facts() from each member named in the array. */
-Datum
-raft_sql_ask_facts(PG_FUNCTION_ARGS)
+/* Has "ask" fill the result of a function whose argument is an array of names. */
+static Datum
+ask_by_name(FunctionCallInfo fcinfo, void (*ask) (ReturnSetInfo *, const Datum *, int))
 {
 	Datum	   *names;
 	int			n;
 
 	raft_require_preload();
 	deconstruct_array(PG_GETARG_ARRAYTYPE_P(0), TEXTOID, -1, false, TYPALIGN_INT, &names, NULL, &n);
-	raft_ask_facts(begin_result(fcinfo), names, n);
+	ask(begin_result(fcinfo), names, n);
 	return (Datum) 0;
+}
+
+/* raft.ask_facts(nodes) returns the rows of raft.facts() from each member named in the array. */
+Datum
+raft_sql_ask_facts(PG_FUNCTION_ARGS)
+{
+	return ask_by_name(fcinfo, raft_ask_facts);
+}
+
+/* raft.ask_findings(databases) returns the rows of raft.findings() from each of these databases. */
+Datum
+raft_sql_ask_findings(PG_FUNCTION_ARGS)
+{
+	return ask_by_name(fcinfo, raft_ask_findings);
 }
 
 /*

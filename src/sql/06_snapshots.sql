@@ -84,7 +84,8 @@ CREATE FUNCTION raft.snapshot_contents(with_catalogs boolean,
             FROM pg_class c JOIN pg_namespace s ON s.oid = c.relnamespace
             WHERE c.oid >= 16384 AND CASE
                 WHEN s.nspname = 'raft'
-                    THEN c.relname IN ('defined', 'failures', 'requests', 'skips', 'tables')
+                    THEN c.relname IN ('defined', 'failures', 'requests', 'settings', 'skips',
+                                       'tables')
                         OR c.relname = 'indexes' AND with_catalogs
                 WHEN c.relkind = 'S' THEN c.relpersistence <> 't'
                 ELSE c.relkind IN ('r', 'm') AND c.relpersistence = 'p' AND c.relispopulated END)

@@ -125,3 +125,22 @@ CREATE FUNCTION raft.standing(member text, OUT state text, OUT node text, OUT gr
     AS 'MODULE_PATHNAME', 'raft_sql_standing' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.standing(text)
     IS 'whether this database belongs to a group; called by a server that starts from settings';
+
+-- Values can be secrets.  Row-level security without a policy hides them from pg_read_all_data.
+CREATE TABLE raft.settings (
+    name  text COLLATE "C" NOT NULL PRIMARY KEY,
+    value text,
+    id    text NOT NULL
+);
+COMMENT ON TABLE raft.settings IS 'the last call of raft_alter_system() for each setting';
+COMMENT ON COLUMN raft.settings.name IS 'name of the setting, in lower case';
+COMMENT ON COLUMN raft.settings.value IS 'as in a configuration file; null after a reset';
+COMMENT ON COLUMN raft.settings.id IS 'identifies the call in raft_pg.applied_settings';
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.settings
+    EXECUTE FUNCTION raft.refuse_change();
+ALTER TABLE raft.settings ENABLE ALWAYS TRIGGER refuse_change, ENABLE ROW LEVEL SECURITY;
+
+CREATE FUNCTION @extschema@.raft_alter_system(name text, value text) RETURNS void
+    AS 'MODULE_PATHNAME', 'raft_sql_alter_system' LANGUAGE c;
+COMMENT ON FUNCTION @extschema@.raft_alter_system(text, text)
+    IS 'ALTER SYSTEM and a reload on all servers, at the commit; null resets; on the leader';

@@ -22,11 +22,25 @@ CREATE FUNCTION raft.is_local_setting(name text) RETURNS boolean
         -- its own WAL archive, and how it was restored
         'archive_command', 'archive_cleanup_command', 'restore_command', 'recovery_end_command',
         'recovery_target%', 'primary_conninfo', 'primary_slot_name', 'promote_trigger_file',
+        '%.archive_directory',
         -- what it reports about itself; the major version and the locale are compared separately
         'server_version%', 'lc_collate', 'lc_ctype', 'in_hot_standby', 'shared_memory_size%',
-        'huge_pages_status', 'num_os_semaphores']);
+        'huge_pages_status', 'num_os_semaphores', 'raft_pg.applied_settings']);
 COMMENT ON FUNCTION raft.is_local_setting(text)
     IS 'true if the setting is local by nature, so that raft_check() does not compare it';
+
+-- SET accepts names such as a.b.c, with which a server could not read its configuration again.
+CREATE FUNCTION raft.why_not_shared(name text) RETURNS text
+    LANGUAGE sql STABLE
+    RETURN CASE
+        WHEN raft.is_local_setting(name) THEN 'Each server has its own value.'
+        WHEN name IN ('raft_pg.databases', 'raft_pg.members', 'raft_pg.member_options')
+            THEN 'It belongs in postgresql.conf, since an emptied server needs it to find the group.'
+        WHEN name IN ('raft_pg.local_writes', 'raft_pg.request_id') THEN 'It is for one session.'
+        WHEN name !~ '^\w+(\.\w+)?$' THEN 'A configuration file cannot contain this name.'
+        WHEN current_setting('allow_alter_system', true) = 'off' THEN 'ALTER SYSTEM is not allowed.'
+    END;
+COMMENT ON FUNCTION raft.why_not_shared(text) IS 'why raft_alter_system() refuses a setting, or null';
 
 -- raft_check() compares the checksum, and does not show it.
 CREATE FUNCTION raft.conceal_secret(name text, value text) RETURNS text
@@ -39,8 +53,9 @@ CREATE FUNCTION raft.conceal_secret(name text, value text) RETURNS text
 COMMENT ON FUNCTION raft.conceal_secret(text, text)
     IS 'the value of a setting, or a checksum if its name or its value suggests a secret';
 
--- raft_check() compares the kinds "setting", "file setting", "authentication", "collation" and
--- "tablespace" between the members.  The other kinds are findings as they are.
+-- raft_check() compares the kinds "setting", "file setting", "authentication", "collation",
+-- "tablespace" and "shared archive" between the members, and asks the database of each "group".
+-- The other kinds are findings as they are.
 CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     RETURNS SETOF record
     LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off
@@ -69,6 +84,27 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
             raft.conceal_secret(f.name, f.setting)
         FROM pg_file_settings f LEFT JOIN pg_settings s ON lower(s.name) = lower(f.name)
         WHERE NOT raft.is_local_setting(f.name) ORDER BY lower(f.name), f.seqno DESC)
+    UNION ALL
+    -- The flag stays set if a new line is taken out of the files again before the restart.
+    SELECT 'pending restart', name, '' FROM pg_settings
+        WHERE pending_restart AND (source = 'configuration file' OR source <> 'command line'
+            AND lower(name) IN (SELECT lower(f.name) FROM pg_file_settings f))
+    UNION ALL
+    SELECT 'unapplied setting', g.name, CASE s.source WHEN 'command line'
+               THEN 'its command line has another' ELSE 'its log says why, if this lasts' END
+        FROM raft.settings g LEFT JOIN pg_settings s ON lower(s.name) = g.name
+        WHERE strpos(current_setting('raft_pg.applied_settings'), g.id) = 0
+            OR s.source = 'command line' AND g.value IS NOT NULL
+    UNION ALL
+    -- The archive module with its settings, or else the command, unless that ignores the file.
+    SELECT 'shared archive', name, raft.conceal_secret('.secret', setting || ARRAY(
+               SELECT f.setting FROM pg_file_settings f
+                   WHERE f.name ^@ (s.setting || '.') AND applied ORDER BY f.name)::text)
+        FROM pg_settings s WHERE current_setting('archive_mode') <> 'off'
+            AND (name = 'archive_library' AND setting <> ''
+                 OR name = 'archive_command' AND setting ~ '%[pf]')
+    UNION ALL
+    SELECT 'group', datname, '' FROM pg_database WHERE raft.is_node(oid)
     UNION ALL
     -- Secrets stay on their server.  So does the text of an error, which can quote one.
     SELECT 'authentication', 'pg_hba.conf', ARRAY(
@@ -131,6 +167,10 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
            slot_name, slot_type FROM pg_replication_slots
         WHERE NOT temporary AND coalesce(database = current_database(), true)
     UNION ALL
+    -- The column exists since PostgreSQL 17.
+    SELECT 'failover slot', slot_name, '' FROM pg_replication_slots s
+        WHERE database = current_database() AND to_jsonb(s) @> '{"failover": true}'
+    UNION ALL
     SELECT 'subscription', subname, '' FROM pg_subscription WHERE subdbid = (SELECT oid FROM this)
     UNION ALL
     SELECT 'local role', rolname, '' FROM pg_roles
@@ -155,10 +195,11 @@ CREATE FUNCTION raft.ask_facts(nodes text[], OUT node text, OUT kind text, OUT n
     AS 'MODULE_PATHNAME', 'raft_sql_ask_facts' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.ask_facts(text[]) IS 'raft.facts() of these other members';
 
-CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT object text,
-                                       OUT detail text, OUT remedy text)
+-- The rows with the problem "group" are no findings, but name the databases that have a node on the
+-- server of any member.
+CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object text, OUT detail text)
     RETURNS SETOF record
-    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off ROWS 10
+    LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off ROWS 10
     AS $$
     WITH members AS MATERIALIZED (
         SELECT c.*, c.node = (SELECT node FROM raft.node) AS is_self,
@@ -167,12 +208,16 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
                c.version IS NOT NULL AS has_facts
             FROM raft.cluster() c),
     facts AS MATERIALIZED (
-        SELECT f.*, m.leads, m.node_id FROM members m JOIN (
+        SELECT f.*, m.leads, m.node_id, m.member FROM members m JOIN (
             SELECT * FROM raft.ask_facts(ARRAY(SELECT node FROM members
                                                WHERE has_facts AND NOT is_self))
             UNION ALL
             SELECT s.node, o.* FROM members s, raft.own_facts() o WHERE s.has_facts AND s.is_self
-        ) f USING (node) WHERE m.member <> 'witness' OR f.kind IN ('missing link', 'error')),
+        ) f USING (node) WHERE m.member <> 'witness'
+            OR f.kind IN ('missing link', 'error', 'group', 'pending restart', 'shared archive')
+            -- raft_alter_system() does not reach a witness
+            OR f.kind = 'setting' AND f.name ^@ 'raft_pg.'
+                AND f.name IN (SELECT name FROM raft.settings)),
     -- applications are used to what the leader has
     usual AS (
         SELECT DISTINCT ON (kind, name) * FROM facts
@@ -181,7 +226,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
     -- each member that has answered, and the one with which its files are compared
     pairs AS (
         SELECT DISTINCT node, first_value(node) OVER (ORDER BY leads DESC, node_id) AS model
-            FROM facts WHERE kind = 'setting'),
+            FROM facts WHERE kind = 'setting' AND member <> 'witness'),
     findings(node, problem, object, detail) AS (
         SELECT NULL, 'not started', NULL, 'This database is no node of a group.'
             WHERE NOT EXISTS (SELECT FROM members)
@@ -251,7 +296,16 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             FROM facts f WHERE f.kind = 'logical slot' AND EXISTS (
                 SELECT FROM facts o WHERE (o.kind, o.name) = (f.kind, f.name) AND o.node <> f.node)
         UNION ALL
+        SELECT f.node, f.kind, f.name,
+               format('Node "%s" has the same, but other WAL under the same names.', min(o.node))
+            FROM (SELECT * FROM facts WHERE kind = 'shared archive') f
+                JOIN facts o USING (kind, name, value) WHERE o.node <> f.node GROUP BY 1, 2, 3
+        UNION ALL
         SELECT f.node, f.kind, f.name, format(k.detail, f.value) FROM facts f JOIN (VALUES
+                ('group', false, ''),
+                ('pending restart', false, 'Its new value takes effect at the next start.'),
+                ('unapplied setting', false, 'It lacks the value of raft_alter_system(): %s.'),
+                ('failover slot', false, 'This slot asks for failover, but stays on its node.'),
                 ('changed collation', false, 'Its version has changed from %s.'),
                 ('extension files', false, 'File "%s" is missing.'),
                 ('unbuilt index', false, '%s'),
@@ -263,8 +317,43 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
                 ('local role', true, 'This role can log in on the leader only.'),
                 ('unlogged rows', true, 'Only the leader has the rows of this table.')
             ) k(kind, of_leader, detail) USING (kind) WHERE f.leads OR NOT k.of_leader)
-    SELECT f.node, f.problem, f.object, regexp_replace(f.detail, '\(hidden \w{8}\)', '(hidden)', 'g'),
-           r.remedy FROM findings f JOIN (VALUES
+    SELECT node, problem, object, regexp_replace(detail, '\(hidden \w{8}\)', '(hidden)', 'g')
+        FROM findings
+    $$;
+COMMENT ON FUNCTION raft.own_findings() IS 'what raft_check() finds in the group of this database';
+
+CREATE FUNCTION raft.findings(OUT node text, OUT problem text, OUT object text, OUT detail text)
+    RETURNS SETOF record
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    AS 'SELECT f.* FROM raft.own_findings() f WHERE raft.may_ask()';
+COMMENT ON FUNCTION raft.findings() IS 'the same, called by raft_check() in the main database';
+
+CREATE FUNCTION raft.ask_findings(databases text[], OUT database text, OUT node text,
+                                  OUT problem text, OUT object text, OUT detail text)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'raft_sql_ask_findings' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.ask_findings(text[]) IS 'raft.findings() of these databases of this server';
+
+-- Each group finds the problems of its servers again, perhaps in other words, so only the first
+-- database that reports one counts.  If that is not this database, we show which it is.
+CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT problem text,
+                                       OUT object text, OUT detail text, OUT remedy text)
+    RETURNS SETOF record
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off ROWS 10
+    AS $$
+    WITH own AS MATERIALIZED (SELECT NULL::text AS other, * FROM raft.own_findings()),
+    findings AS (
+        SELECT *, rank() OVER (PARTITION BY problem, coalesce(object, node) ORDER BY other NULLS FIRST),
+               problem IN ('unreachable', 'setting', 'pending restart', 'unapplied setting',
+                           'tablespace', 'replication slot', 'shared archive', 'local role',
+                           'authentication', 'local database')
+                   AND object IS DISTINCT FROM 'locale' AS of_server
+            FROM (TABLE own UNION ALL SELECT * FROM raft.ask_findings(ARRAY(
+                SELECT DISTINCT object FROM own WHERE problem = 'group'
+                    AND object <> current_database() AND raft_roles_database() = current_database()))) f)
+    SELECT coalesce(f.other, CASE WHEN NOT f.of_server THEN current_database()::text END),
+           f.node, f.problem, f.object, f.detail, r.remedy FROM findings f JOIN (VALUES
+            (1, 'not checked', 'Remove the cause, or call raft_check() in that database.'),
             (1, 'not started', 'Call raft_start().'),
             (2, 'no leader', 'Bring back a majority of the voters.'),
             (3, 'too few voters', 'Add members until three vote; one of them can be a witness.'),
@@ -282,17 +371,24 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             (10, 'pending reindex', 'Wait for it; long transactions on its table delay it.'),
             (11, 'extension files', 'Install the package that has the file on that server.'),
             (12, 'setting', 'Give all servers the same value.'),
+            (12, 'unapplied setting', 'Remove the cause and reload there, or set another value.'),
+            (12, 'pending restart', 'Restart the servers, one at a time.'),
             (13, 'collation', 'Install the same version of the collation library on all servers.'),
             (14, 'changed collation', 'On the leader, REINDEX and then refresh its version.'),
             (15, 'tablespace', 'Create the tablespace on that server.'),
             (16, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
             (16, 'logical slot', 'Connect its consumer to one node, and drop the slot elsewhere.'),
+            (16, 'failover slot', 'Connect its consumer to this node only, with failover = false.'),
+            (16, 'shared archive', 'Give each server an archive of its own, with its name in the '
+                 || 'setting.'),
             (17, 'subscription', 'Drop it, or create it on the new leader after a failover.'),
             (18, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.'),
             (19, 'local role', 'Alter it on the leader, which gives it to all nodes.'),
             (20, 'authentication', 'Give all servers the same rules, in the same order.'),
             (21, 'local database', 'Start a group in it if it must survive a failover.')
-        ) r(place, problem, remedy) USING (problem) ORDER BY r.place, f.node, f.object
+        ) r(place, problem, remedy) USING (problem)
+        WHERE f.rank = 1 OR NOT f.of_server
+        ORDER BY r.place, f.other NULLS FIRST, f.node, f.object, f.problem
     $$;
 COMMENT ON FUNCTION @extschema@.raft_check()
     IS 'what a failover would lose or break now, with a remedy for each finding; on any node';

@@ -57,6 +57,7 @@ char	   *raft_member_options = NULL;
 bool		raft_keep_session = false;
 void		(*raft_keep_session_hook) (bool) = NULL;
 static bool local_writes_setting = false;
+static char *applied_settings = NULL;
 char	   *raft_request_id = NULL;
 void		(*raft_request_id_hook) (void) = NULL;
 char	   *raft_on_leader_change = NULL;
@@ -423,6 +424,12 @@ define_reloadable_settings(void)
 							   NULL,
 							   &raft_member_options, "user=raft",
 							   PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+
+	DefineCustomStringVariable("raft_pg.applied_settings",
+							   "Lists the calls of raft_alter_system() that this server has applied.",
+							   NULL,
+							   &applied_settings, "",
+							   PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomStringVariable("raft_pg.relay",
 							   "Lists roles whose members' sessions a follower relays to the leader.",

@@ -10,38 +10,39 @@
  */
 #include "postgres.h"
 
+#include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
+#include "commands/dbcommands.h"
 #include "membership/members.h"
+#include "miscadmin.h"
 #include "server/catalog/preexisting_data.h"
 #include "server/net/ask.h"
 #include "storage/lmgr.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/tuplestore.h"
 #include "verify/verify.h"
 
-/*
- * The query that asks a member for the properties of its server that raft_check() compares, and
- * the number of its result columns.
- */
+/* The queries that ask a member about its server, and another database about its group. */
 #define FACTS			"SELECT kind, name, value FROM " RAFT_SCHEMA ".facts()"
-#define FACT_COLUMNS	3
+#define FINDINGS		"SELECT node, problem, object, detail FROM " RAFT_SCHEMA ".findings()"
 
 /*
- * Adds the rows that a member has returned from raft.facts() to the result, each preceded by the
- * member's name.  A member that could not be asked gets one row of kind "error", whose value is the
- * message.
+ * Adds the rows of an answer to the result, each preceded by answer->name.  If the query has
+ * failed, adds the row "failure" instead.
  */
 static void
-put_facts(ReturnSetInfo *result, const RaftAnswer *answer)
+put_answer(ReturnSetInfo *result, const RaftAnswer *answer, const char **failure)
 {
 	AttInMetadata *in = TupleDescGetAttInMetadata(result->setDesc);
-	const char *row[1 + FACT_COLUMNS] = {answer->name, "error", NULL, answer->error};
+	const char **row = palloc(result->setDesc->natts * sizeof(char *));
 
 	if (answer->error != NULL)
-		tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(in, (char **) row));
+		tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(in, (char **) failure));
 	for (int i = 0; answer->error == NULL && i < answer->n_rows; i++)
 	{
-		for (int column = 0; column < FACT_COLUMNS; column++)
-			row[1 + column] = raft_answer_value(answer, i, column);
+		for (int column = 0; column < result->setDesc->natts; column++)
+			row[column] = column == 0 ? answer->name : raft_answer_value(answer, i, column - 1);
 		tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(in, (char **) row));
 	}
 }
@@ -70,7 +71,54 @@ raft_ask_facts(ReturnSetInfo *result, const Datum *names, int n_names)
 	}
 	raft_ask_members(answers, n, node.node, raft_connect_timeout_ms);
 	for (int i = 0; i < n; i++)
-		put_facts(result, &answers[i]);
+		put_answer(result, &answers[i],
+				   (const char *[]) {answers[i].name, "error", NULL, answers[i].error});
+}
+
+/*
+ * Prepares the query for the findings of another database of this server.  We connect as the other
+ * members of its group would.  The answer has an error already if we must not or cannot ask.
+ *
+ * Findings show names and keys, so the caller must be able to get them in that database, too.  We
+ * ask only where a node runs: without the extension, the database's owner could have created a
+ * raft.findings() of its own.
+ */
+static RaftAnswer
+prepare_question(const char *name)
+{
+	Oid			database = get_database_oid(name, true);
+	RaftGroup  *group = OidIsValid(database) ? raft_group_find(database) : NULL;
+	RaftGroupMember *members = NULL;
+	int			n = group != NULL ? raft_group_get_members(group, &members) : 0;
+	const RaftGroupMember *self = n > 0 ? raft_group_find_member(members, n, group->node_id) : NULL;
+
+	if (self == NULL)
+		return (RaftAnswer) {.name = name,.error = "No member of its group runs on this server."};
+	if (InSecurityRestrictedOperation() || !has_privs_of_role(GetOuterUserId(), ROLE_PG_MONITOR) ||
+		raft_database_aclcheck(database, GetOuterUserId(), ACL_CONNECT) != ACLCHECK_OK)
+		return (RaftAnswer) {.name = name,.error = "The caller needs pg_monitor, and CONNECT there."};
+	return (RaftAnswer) {.name = name,.conninfo = self->conninfo,.query = FINDINGS};
+}
+
+/*
+ * raft.findings() asks the members twice, so together with our own connection it may take three
+ * times raft_pg.connect_timeout.  raft_ask_members() takes up to RAFT_MAX_MEMBERS queries at once.
+ */
+void
+raft_ask_findings(ReturnSetInfo *result, const Datum *names, int n_names)
+{
+	for (int first = 0; first < n_names; first += RAFT_MAX_MEMBERS)
+	{
+		RaftAnswer	answers[RAFT_MAX_MEMBERS];
+		int			n = Min(n_names - first, RAFT_MAX_MEMBERS);
+
+		for (int i = 0; i < n; i++)
+			answers[i] = prepare_question(TextDatumGetCString(names[first + i]));
+		raft_ask_members(answers, n, "raft_check", 3 * raft_connect_timeout_ms);
+		for (int i = 0; i < n; i++)
+			put_answer(result, &answers[i],
+					   (const char *[]) {answers[i].name, NULL, "not checked", NULL, answers[i].error});
+	}
 }
 
 bool

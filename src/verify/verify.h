@@ -129,9 +129,16 @@ extern List *raft_checksums_of_objects(uint64 buckets);
 /*
  * Queries raft.facts(), which describes a server for raft_check(), on the members with these names
  * (text datums), all at the same time, and adds their rows to the result, each preceded by the
- * member's name.
+ * member's name.  A member that cannot be asked gets a row of kind "error".
  */
 extern void raft_ask_facts(ReturnSetInfo *result, const Datum *names, int n_names);
+
+/*
+ * Queries raft.findings() in the databases of this server with these names, in parallel, and adds
+ * their rows to the result, each preceded by the database's name.  A database that cannot be asked
+ * gets a row with the problem "not checked".
+ */
+extern void raft_ask_findings(ReturnSetInfo *result, const Datum *names, int n_names);
 
 /*
  * Returns true if the table has a row, or if it is locked so that we cannot look.  This is for

@@ -97,3 +97,15 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 4m
         exp_samples: [{labels: '{alertname="RaftRepair"}', value: 1}]
+
+  - name: a database that the exporter does not list has a problem
+    interval: 15s
+    input_series:
+      - {series: 'sql_raft_node{instance="a", database="postgres", col="time"}', values: 0+15x40}
+      - {series: 'sql_raft_check{instance="a"}', values: 0x40}
+      - {series: 'sql_raft_check{instance="a", datname="new", problem="lag"}', values: _x4 1x36}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: []}
+      - expr: count by (alertname, datname) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{labels: '{alertname="RaftCheck", datname="new"}', value: 1}]

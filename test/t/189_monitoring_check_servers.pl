@@ -37,7 +37,7 @@ sub reports
 	my @found;
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
 
-	@asked = $cluster->names if $ENV{RAFT_LONG};
+	@asked = $cluster->names                  if $ENV{RAFT_LONG};
 	@asked = ($cluster->names)[ $turn++ % 3 ] if !@asked;
 	$cluster->wait_until(
 		$property,
@@ -73,7 +73,11 @@ reports(join('; ', map { "$_ local database billing" } sort $leader, $odd),
 	'a database that is not replicated is reported');
 $cluster->node($leader)->safe_psql('billing', 'CREATE EXTENSION raft_pg; SELECT raft_start()');
 run($odd, 'DROP DATABASE billing');
-reports('', 'but not one that has a group of its own');
+is( ask($leader, q{SELECT count(*) FROM raft_check()
+	WHERE problem = 'local database'}),
+	0,
+	'a database with a group of its own is not local');
+run($leader, 'DROP DATABASE billing (FORCE)');
 
 # The manual's "app" is "postgres" in these tests, so another database of initdb stands in for that.
 $cluster->node($odd)->safe_psql('template1', 'ALTER DATABASE template1 IS_TEMPLATE false');
@@ -144,12 +148,15 @@ foreach my $name ($cluster->names)
 	edit($name, 'postgresql.conf',
 		map { "$_ = '$secret{$_}" . ($name eq $odd ? "2'" : "'") } keys %secret);
 }
-reports(join('; ', map { "$odd setting $_" } sort keys %secret), 'secrets in settings are compared');
+reports(join('; ', map { "$odd setting $_" } sort keys %secret),
+	'secrets in settings are compared');
 is( detail($_),
 	qq{Its configuration files have "(hidden)", but those of node "$leader" have "(hidden)".},
 	"... but $_ is not shown") foreach sort keys %secret;
-is( RaftManual::as_member($cluster, $odd, q{SELECT count(*) FROM raft.facts() WHERE value ~ 'sesame'}),
-	0, '... nor sent to other members');
+is( RaftManual::as_member(
+		$cluster, $odd, q{SELECT count(*) FROM raft.facts() WHERE value ~ 'sesame'}),
+	0,
+	'... nor sent to other members');
 edit($_, 'postgresql.conf') foreach $leader, $third;
 
 my %differing = (
@@ -163,8 +170,10 @@ my %differing = (
 	'statement_timeout'             => '1h',             # it is forced on members
 	'work_mem'                      => '5MB');
 edit($odd, 'postgresql.conf', map { "$_ = '$differing{$_}'" } keys %differing);
-reports(join('; ', map { "$odd setting $_" } sort keys %differing),
-	'any other one is', $cluster->names);
+reports(
+	join('; ', map { "$odd setting $_" } sort keys %differing),
+	'any other one is',
+	$cluster->names);
 is( detail('app.tenant'),
 	qq{Its configuration files have "blue", but those of node "$leader" have no value.},
 	'... with its values');

@@ -44,6 +44,9 @@ $cluster->define(
 	q{CREATE TABLE review (id serial PRIMARY KEY, item int REFERENCES item, stars int DEFAULT 0)});
 
 perform('Prepare for logical decoding', steps => [1]);
+$cluster->becomes(
+	['a'], q{SELECT count(*) FROM raft_check() WHERE problem = 'pending restart'},
+	3,     'all servers have the new wal_level in their files');
 $cluster->node($_)->restart foreach $cluster->names;
 perform('Prepare for logical decoding', steps => [3]);
 $cluster->make_leader('a');

@@ -32,6 +32,7 @@
 #include "replication/apply/alignment.h"
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
+#include "replication/apply/server_settings.h"
 #include "replication/catalog/entry.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/apply_state.h"
@@ -347,6 +348,7 @@ load_state(Applier *applier)
 	ConditionVariableBroadcast(&applier->group->applied_cv);
 
 	raft_maintenance_request(applier->group);
+	raft_group_tables_changed(applier->group);
 	if (applier->reader == NULL)
 		applier->reader = raft_log_reader_create(applier->group->log, applier->group->log_file);
 	applier->loaded = true;
@@ -619,6 +621,7 @@ applier_iteration(Applier *applier)
 										 * applier */
 		check_durable(applier);
 		unlink_deferred_files(applier);
+		raft_server_settings_apply(applier->group);
 		if (applier->applied >= end || ConfigReloadPending)
 			break;
 

@@ -40,6 +40,7 @@
 #include "replication/writeset/prefetch.h"
 #include "replication/writeset/search.h"
 #include "replication/writeset/capture.h"
+#include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
@@ -534,7 +535,8 @@ open_table(const RaftDecodedTable *decoded)
 				 errmsg("replicated table with OID %u does not exist on this node", decoded->oid)));
 	if ((table->rd_rel->relkind != RELKIND_RELATION && table->rd_rel->relkind != RELKIND_MATVIEW) ||
 		!RelationIsPermanent(table) || IsSystemRelation(table) ||
-		RelationGetNamespace(table) == get_namespace_oid(RAFT_SCHEMA, true))
+		(RelationGetNamespace(table) == get_namespace_oid(RAFT_SCHEMA, true) &&
+		 !raft_note_own_table(decoded->oid)))
 		raft_report_corrupted("a table that cannot be replicated");
 	return table;
 }

@@ -10,6 +10,7 @@
  *
  *	  a replicated table, or large objects		row_versions.c finds the rows, and they are sent
  *	  a materialized view						likewise, as for REFRESH CONCURRENTLY
+ *	  a replicated table of raft_pg itself		likewise; it never has capture triggers
  *	  a table without its capture triggers		an error
  *	  a system catalog							see ../catalog
  *	  a relation that only this node has		nothing is sent
@@ -35,6 +36,7 @@
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/row_versions.h"
 #include "server/catalog/node.h"
+#include "server/catalog/table.h"
 #include "server/group/group.h"
 #include "storage/ipc.h"
 #include "util/pg_private.h"
@@ -110,6 +112,9 @@ static struct
 
 	/* The transaction may have permanent writes that are not replicated. */
 	bool		has_local;
+
+	/* This database's group if raft_note_own_table() has returned true; otherwise NULL. */
+	RaftGroup  *group_to_wake;
 }			state;
 
 /* --- counts --- */
@@ -209,6 +214,15 @@ raft_uncaptured_follow_file(Oid holder, Oid table)
 	raft_capture_follow_file(holder, table);
 }
 
+bool
+raft_note_own_table(Oid table)
+{
+	if (!raft_table_is_replicated(table))
+		return false;
+	state.group_to_wake = raft_group_find_unlocked(MyDatabaseId);
+	return true;
+}
+
 /* --- the comparison --- */
 
 /*
@@ -275,7 +289,7 @@ search_table(Oid oid, Oid counted)
 	Relation	table;
 
 	if (!raft_holds_large_objects(oid) && get_rel_relkind(oid) == RELKIND_RELATION &&
-		!raft_is_captured(oid))
+		!raft_is_captured(oid) && !raft_table_is_replicated(oid))
 	{
 		if (!has_new_file(oid))
 			refuse_table(oid);
@@ -313,6 +327,7 @@ static void
 handle_uncaptured(Oid oid, Oid counted)
 {
 	char		kind = get_rel_relkind(oid);
+	bool		is_own = raft_note_own_table(oid);
 
 	/* Ignore TOAST tables, relations that were dropped, and unlogged or temporary ones. */
 	if ((kind != RELKIND_RELATION && kind != RELKIND_MATVIEW) ||
@@ -320,7 +335,7 @@ handle_uncaptured(Oid oid, Oid counted)
 		return;
 	if (state.is_local || raft_writes_are_forced_local() || !raft_replicates_database())
 		state.has_local = true;
-	else if (raft_holds_large_objects(oid) || raft_is_replicated(oid))
+	else if (is_own || raft_holds_large_objects(oid) || raft_is_replicated(oid))
 		search_table(oid, counted);
 	else
 		state.has_local |= !is_replicated_catalog(oid);
@@ -473,6 +488,8 @@ raft_uncaptured_xact_event(XactEvent event)
 	}
 	else if (event != XACT_EVENT_PARALLEL_PRE_COMMIT)
 	{
+		if (event == XACT_EVENT_COMMIT && state.group_to_wake != NULL)
+			raft_group_tables_changed(state.group_to_wake);
 		memset(&state, 0, sizeof(state));
 		raft_versions_forget();
 		if (lacks_counts())

@@ -102,4 +102,10 @@ extern void raft_uncaptured_object_access(ObjectAccessType access, Oid object_id
  */
 extern void raft_uncaptured_xact_event(XactEvent event);
 
+/*
+ * Returns true if a table that the transaction writes is one of raft_pg's own replicated tables,
+ * and then has raft_group_tables_changed() called after the commit.
+ */
+extern bool raft_note_own_table(Oid table);
+
 #endif							/* RAFT_WRITESET_UNCAPTURED_WRITES_H */

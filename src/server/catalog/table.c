@@ -151,6 +151,12 @@ const RaftTable raft_resets_table = {"resets", RAFT_DELETE_NOBODY, COLUMNS(
 	{"reset_by", NAMEOID, false}
 )};
 
+const RaftTable raft_settings_table = {"settings", RAFT_DELETE_NOBODY, COLUMNS(
+	{"name", TEXTOID, false},
+	{"value", TEXTOID, true},
+	{"id", TEXTOID, false}
+)};
+
 const RaftTable raft_skips_table = {"skips", RAFT_DELETE_NOBODY, COLUMNS(
 	{"index", INT8OID, false},
 	{"decided_at", INT8OID, false},
@@ -163,6 +169,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table,
 	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
+	&raft_settings_table,
 };
 
 const RaftTable *
@@ -180,6 +187,12 @@ raft_table_find(Oid relation)
 			return all_tables[i];
 	}
 	return NULL;
+}
+
+bool
+raft_table_is_replicated(Oid relation)
+{
+	return raft_table_find(relation) == &raft_settings_table;
 }
 
 /* --- columns and indexes --- */

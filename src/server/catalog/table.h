@@ -59,6 +59,7 @@ extern const RaftTable raft_peers_table;
 extern const RaftTable raft_requests_table;
 extern const RaftTable raft_resets_table;
 extern const RaftTable raft_roles_table;
+extern const RaftTable raft_settings_table;
 extern const RaftTable raft_skips_table;
 
 /* Maximum number of columns of these tables. */
@@ -80,6 +81,13 @@ extern void raft_tables_check(void);
 
 /* Returns the definition of the table with this OID, or NULL if it is not one of our tables. */
 extern const RaftTable *raft_table_find(Oid relation);
+
+/*
+ * Returns true for one of our tables whose rows travel in the write set of the session that writes
+ * them.  It has no capture triggers: writeset/uncaptured_writes.c finds the rows at the commit.
+ * raft.snapshot_contents() must list the table, too.
+ */
+extern bool raft_table_is_replicated(Oid relation);
 
 /* Raises ERROR 42501, saying that only raft_pg may modify the table with this name. */
 pg_noreturn extern void raft_table_refuse_change(const char *name);

@@ -115,6 +115,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->first_of_term, 0);
 	pg_atomic_init_u32(&group->role, RAFT_FOLLOWER);
 	pg_atomic_init_u32(&group->leader, 0);
+	pg_atomic_init_u32(&group->table_changes, 0);
 	pg_atomic_init_u32(&group->maintenance_wanted, 0);
 	pg_atomic_init_u32(&group->maintenance_made, 0);
 	pg_atomic_init_u32(&group->maintaining, 0);
@@ -597,6 +598,13 @@ raft_group_want_snapshot_worker(RaftGroup *group)
 									 * slot */
 	pg_atomic_write_u32(&group->snapshot_wanted, 1);
 	raft_launcher_wake();
+}
+
+void
+raft_group_tables_changed(RaftGroup *group)
+{
+	pg_atomic_fetch_add_u32(&group->table_changes, 1);
+	raft_group_wake(group, RAFT_WORKER_APPLIER);
 }
 
 void

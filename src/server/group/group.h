@@ -285,6 +285,7 @@ typedef struct RaftGroup
 	pg_atomic_uint32 maintenance_wanted;	/* number of requests made for the maintenance worker */
 	pg_atomic_uint32 maintenance_made;	/* the value of maintenance_wanted up to which the
 										 * maintenance worker has served the requests */
+	pg_atomic_uint32 table_changes; /* number of calls of raft_group_tables_changed() */
 	pg_atomic_uint32 maintaining;	/* a RaftMaintaining */
 	pg_atomic_uint32 starting;	/* nonzero while the applier prepares this node to lead */
 
@@ -412,6 +413,7 @@ RAFT_GROUP_READER(uint32, role_changes_notified, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftNotified, notified, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, maintenance_wanted, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, maintenance_made, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint32, table_changes, pg_atomic_read_u32)
 RAFT_GROUP_READER(bool, starting, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, index_state, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftMaintaining, maintaining, pg_atomic_read_u32)
@@ -524,6 +526,13 @@ extern uint32 raft_group_news(RaftGroup *group);
  * starts the worker if it is not running.
  */
 extern void raft_group_want_maintenance(RaftGroup *group);
+
+/*
+ * Wakes the workers that act on the rows of raft_pg's own replicated tables (see
+ * raft_table_is_replicated()).  Called after a commit that has written one, and when the applier
+ * starts or resumes after a snapshot.
+ */
+extern void raft_group_tables_changed(RaftGroup *group);
 
 /* Returns the group of this database; NULL if it has none, or if the group is stopping. */
 extern RaftGroup *raft_group_find(Oid database);

@@ -1,0 +1,277 @@
+/*-------------------------------------------------------------------------
+ *
+ * server_settings.c
+ *	  The settings that raft_alter_system() gives to all servers.
+ *
+ * The function only writes a row of the replicated table raft.settings, with a new random id.  On
+ * each server, the leader's included, the applier then executes ALTER SYSTEM once for that id.  So
+ * a later ALTER SYSTEM on one server stays in force, as does a file that an administrator has
+ * edited to get the server started.  A reset keeps its row, for the members that are away.
+ *
+ * The ids that a server has executed are listed in postgresql.auto.conf itself, as the value of
+ * raft_pg.applied_settings.  A table could not describe that file: a base backup has an older file
+ * than its tables will be after recovery, and pg_upgrade keeps only the tables.  The list is
+ * written last, so after a crash we at worst write a value again.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/apply/server_settings.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include "access/table.h"
+#include "access/xact.h"
+#include "common/string.h"
+#include "executor/spi.h"
+#include "miscadmin.h"
+#include "replication/apply/apply.h"
+#include "server/catalog/table.h"
+#include "server/log/log.h"
+#include "util/catalog_rows.h"
+#include "util/injection_point.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/guc.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+#include "utils/varlena.h"
+
+#define APPLIED_SETTINGS	"raft_pg.applied_settings"
+
+/* The columns of raft.settings.  In this file, a "row" is an array of their values as strings. */
+enum
+{
+	SETTING_NAME, SETTING_VALUE, SETTING_ID, SETTING_COLUMNS
+};
+
+/* --- checking a value --- */
+
+static void
+refuse_value(const char *name, const char *detail)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+			 errmsg("invalid value for parameter \"%s\"", name),
+			 errdetail_internal("%s", detail)));
+}
+
+/*
+ * Raises an ERROR if a list of libraries to preload names a file that this server lacks, or would
+ * unload raft_pg.  PostgreSQL does not check these lists until it fails to start the server or a
+ * session.  We find the files as load_libraries() does with the default dynamic_library_path.
+ */
+static void
+check_libraries(const char *name, const char *value)
+{
+	const char *directory = strcmp(name, "local_preload_libraries") == 0 ? "/plugins/" : "/";
+	bool		unloads = strcmp(name, "shared_preload_libraries") == 0;
+	List	   *libraries;
+
+	if (!SplitDirectoriesString(pstrdup(value), ',', &libraries))
+		refuse_value(name, "List syntax is invalid.");
+	foreach_ptr(char, library, libraries)
+	{
+		char	   *path = library;
+
+		if (strchr(library, '/') == NULL)
+			path = psprintf("%s%s%s", pkglib_path, directory, library);
+		else if (strncmp(library, "$libdir/", strlen("$libdir/")) == 0)
+			path = psprintf("%s%s", pkglib_path, strchr(library, '/'));
+		path = psprintf("%s%s", path, pg_str_endswith(path, DLSUFFIX) ? "" : DLSUFFIX);
+		if (access(path, R_OK) != 0)
+			refuse_value(name, psprintf("Could not access file \"%s\": %m.", path));
+		unloads &= !pg_str_endswith(path, "/" RAFT_EXTENSION DLSUFFIX);
+	}
+	if (unloads)
+		refuse_value(name, "The list must contain raft_pg, or the servers would take writes without Raft.");
+}
+
+/*
+ * Raises an ERROR if AlterSystemSetConfigFile() would refuse this value (NULL = reset), or if we
+ * can tell that this server would not start with it.  For a custom setting that no library of this
+ * process defines, set_config_option() creates the placeholder that ALTER SYSTEM needs before
+ * PostgreSQL 17.
+ */
+static void
+check_value(const char *name, const char *value)
+{
+	int			blocks;
+
+	if (GetConfigOptionFlags(name, true) & (GUC_DISALLOW_IN_FILE | GUC_DISALLOW_IN_AUTO_FILE))
+		ereport(ERROR,
+				(errcode(ERRCODE_CANT_CHANGE_RUNTIME_PARAM),
+				 errmsg("parameter \"%s\" cannot be changed", name)));
+	(void) set_config_option(name, value, PGC_POSTMASTER, PGC_S_FILE, GUC_ACTION_SET, false, ERROR,
+							 false);
+	value = value != NULL ? value : "";
+	if (strchr(value, '\n') != NULL)
+		refuse_value(name, "It must not contain a newline.");
+	if (pg_str_endswith(name, "_preload_libraries"))
+		check_libraries(name, value);
+	if (strcmp(name, "shared_buffers") == 0 && parse_int(value, &blocks, GUC_UNIT_BLOCKS, NULL) &&
+		(uint64) blocks * BLCKSZ > (uint64) sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE))
+		refuse_value(name, "This server does not have that much memory.");
+}
+
+/*
+ * Returns true for the reset of a built-in setting that this version of PostgreSQL lacks.  There is
+ * nothing to remove from the file then, but the row of an earlier version must be able to go.
+ */
+static bool
+resets_unknown(const char *name, const char *value)
+{
+	return value == NULL && strchr(name, '.') == NULL && GetConfigOption(name, true, false) == NULL;
+}
+
+/* --- in the caller's session --- */
+
+/* The lock makes concurrent callers take turns, since CatalogTupleUpdate() cannot retry. */
+void
+raft_server_setting_store(const char *name, const char *value)
+{
+	Relation	table = raft_table_open(&raft_settings_table, ShareRowExclusiveLock);
+	Datum		values[] = {CStringGetTextDatum(name), value ? CStringGetTextDatum(value) : 0,
+	CStringGetTextDatum(psprintf("%016llx", (unsigned long long) raft_log_random()))};
+	bool		nulls[SETTING_COLUMNS] = {[SETTING_VALUE] = value == NULL};
+	ScanKeyData key;
+	HeapTuple	old;
+
+	ScanKeyInit(&key, SETTING_NAME + 1, BTEqualStrategyNumber, F_TEXTEQ, values[SETTING_NAME]);
+	old = raft_table_lookup(table, &key, 1);
+	if (old == NULL || !resets_unknown(name, value))
+		check_value(name, value);
+	if (old != NULL)
+		(void) raft_table_update(table, old->t_self, values, nulls);
+	else
+		raft_table_insert(table, values, nulls);
+	CommandCounterIncrement();
+	table_close(table, NoLock);
+}
+
+/* --- in the applier --- */
+
+/*
+ * Returns the rows of raft.settings, in the current memory context.  A server takes its settings
+ * only from the group that governs its roles, so there are none if that is another group.  If it is
+ * still undecided, the first setting decides it, as the first role would.
+ */
+static List *
+read_rows(void)
+{
+	MemoryContext context = CurrentMemoryContext;
+	List	   *rows = NIL;
+	Relation	table;
+
+	raft_session_begin();
+	MemoryContextSwitchTo(context);
+	PushActiveSnapshot(GetTransactionSnapshot());
+	table = raft_table_open(&raft_settings_table, AccessShareLock);
+	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(table), GetActiveSnapshot()))
+	{
+		char	  **row = palloc(SETTING_COLUMNS * sizeof(char *));
+
+		for (int i = 0; i < SETTING_COLUMNS; i++)
+			row[i] = SPI_getvalue(tuple, RelationGetDescr(table), i + 1);
+		rows = lappend(rows, row);
+	}
+	table_close(table, AccessShareLock);
+	if (rows != NIL && raft_roles_database_is_open())
+		raft_roles_database_confirm();
+	else
+		rows = NIL;
+	PopActiveSnapshot();
+	raft_session_commit();
+	MemoryContextSwitchTo(context);
+	return rows;
+}
+
+/*
+ * Returns the value of raft_pg.applied_settings in postgresql.auto.conf.  The setting itself may be
+ * older, because ProcessConfigFile() changes nothing while another file has a syntax error.
+ */
+static const char *
+read_applied_ids(void)
+{
+	ConfigVariable *item = NULL;
+	ConfigVariable *last = NULL;
+
+	(void) ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, DEBUG1, &item, &last);
+	while (item != NULL && (item->name == NULL || strcmp(item->name, APPLIED_SETTINGS) != 0))
+		item = item->next;
+	return item != NULL ? item->value : "";
+}
+
+/*
+ * Executes ALTER SYSTEM for the row "arg"; a step for raft_maintenance_attempt().
+ *
+ * The value is already written as in a configuration file.  flatten_set_variable_args() would quote
+ * a string as one element of a list, but it copies the text of a Float unchanged.
+ */
+static void
+alter_system(const void *arg, const ErrorData *unused)
+{
+	char	   *const *row = arg;
+	A_Const		value = {.type = T_A_Const,.val.fval = {T_Float, row[SETTING_VALUE]}};
+	VariableSetStmt set = {.type = T_VariableSetStmt,.name = row[SETTING_NAME],
+	.kind = row[SETTING_VALUE] != NULL ? VAR_SET_VALUE : VAR_RESET,.args = list_make1(&value)};
+
+	raft_session_begin();
+	check_value(row[SETTING_NAME], row[SETTING_VALUE]);
+	raft_injection_point("alter_system");
+	AlterSystemSetConfigFile(&(AlterSystemStmt) {T_AlterSystemStmt, &set});
+	raft_session_commit();
+}
+
+/* Writes a row to postgresql.auto.conf and returns true, or warns and returns false. */
+static bool
+write_row(char **row)
+{
+	ErrorData  *error = resets_unknown(row[SETTING_NAME], row[SETTING_VALUE]) ? NULL :
+		raft_maintenance_attempt(alter_system, row, NULL);
+
+	if (error != NULL)
+		ereport(WARNING,
+				(errcode(error->sqlerrcode),
+				 errmsg("could not apply the group's setting \"%s\": %s", row[SETTING_NAME],
+						error->message),
+				 error->detail != NULL ? errdetail_internal("%s", error->detail) : 0,
+				 errhint("Remove the cause, and reload the configuration.")));
+	return error == NULL;
+}
+
+/*
+ * We look at the table if it may have changed, and after each reload, which thus retries what has
+ * failed.  Our own reload finds no further id to list, so it does not cause another.
+ */
+void
+raft_server_settings_apply(RaftGroup *group)
+{
+	static uint32 seen_changes = 0;
+	static TimestampTz seen_reload = 0;
+	uint32		changes = raft_group_table_changes(group);
+	char	   *list[SETTING_COLUMNS] = {APPLIED_SETTINGS, ""};
+	bool		has_written = false;
+	MemoryContext context;
+	const char *applied;
+
+	if (changes == seen_changes && PgReloadTime == seen_reload)
+		return;
+	context = raft_context_enter("raft_pg settings");
+	applied = read_applied_ids();
+	foreach_ptr(char *, row, read_rows())
+	{
+		bool		is_new = strstr(applied, row[SETTING_ID]) == NULL;
+
+		if (is_new && !write_row(row))
+			continue;
+		has_written |= is_new;
+		list[SETTING_VALUE] = psprintf("%s %s", list[SETTING_VALUE], row[SETTING_ID]);
+	}
+	if (has_written && write_row(list))
+		(void) kill(PostmasterPid, SIGHUP);
+	raft_context_leave(context);
+	seen_changes = changes;
+	seen_reload = PgReloadTime;
+}

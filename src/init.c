@@ -28,6 +28,7 @@
 #include "server/group/workers.h"
 #include "server/log/log.h"
 #include "server/net/inbox.h"
+#include "server/net/peer.h"
 #include "server/net/refusals.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/read.h"
@@ -143,6 +144,7 @@ _PG_init(void)
 	/* do not run groups in the servers that pg_upgrade starts */
 	if (!IsBinaryUpgrade)
 		raft_launcher_register(watch_group);
+	raft_login_add_connections();
 
 	raft_preloaded = true;
 }

@@ -624,6 +624,14 @@ raft_clustered_table(Node *statement)
 #define raft_set_subscription_state(...)	UpdateSubscriptionRelState(__VA_ARGS__)
 #endif
 
+/* The number of reserved connections that this role, which is no superuser, must leave free. */
+#if PG_VERSION_NUM >= 160000
+#define raft_connections_denied_to(role) (SuperuserReservedConnections + \
+	(has_privs_of_role(role, ROLE_PG_USE_RESERVED_CONNECTIONS) ? 0 : ReservedConnections))
+#else
+#define raft_connections_denied_to(role) ReservedBackends
+#endif
+
 /* The type by which a SyscacheCallbackFunction is told its cache. */
 #if PG_VERSION_NUM >= 190000
 #define RaftSysCacheId SysCacheIdentifier

@@ -110,6 +110,20 @@ raft_show_setting_as(const char *name, const char *(*show) (void))
 }
 
 /*
+ * Moves a built-in integer setting to another variable.
+ *
+ * Relies on set_config_option() and ShowGUCOption(), which know a setting's variable only from its
+ * record.  SetConfigOption() would not do: each reload would find that the file has another value,
+ * complain, and set pending_restart.
+ */
+void
+raft_detach_setting(const char *name, int *configured)
+{
+	*configured = *SETTING(int, name)->variable;
+	SETTING(int, name)->variable = configured;
+}
+
+/*
  * Makes exit_on_error and transaction_timeout have no effect in this process.
  *
  * Relies on set_config_option(), which knows a setting's variable and assign hook only from its
@@ -201,25 +215,6 @@ raft_skip_connection_limits_end(void)
 	skips_connection_limits = false;
 	MyBackendType = B_BACKEND;
 	MyBEEntry->st_backendType = B_BACKEND;
-}
-
-/*
- * Returns true if n connections are free for this role, counting the reserved connections as the
- * check in InitPostgres() does.
- */
-bool
-raft_have_free_connections(Oid role, int n)
-{
-#if PG_VERSION_NUM >= 160000
-	int			n_free;
-
-	if (!superuser_arg(role))
-		n += SuperuserReservedConnections +
-			(has_privs_of_role(role, ROLE_PG_USE_RESERVED_CONNECTIONS) ? 0 : ReservedConnections);
-	return HaveNFreeProcs(n, &n_free);
-#else
-	return HaveNFreeProcs(n + (superuser_arg(role) ? 0 : ReservedBackends));
-#endif
 }
 
 /*

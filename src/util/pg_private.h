@@ -52,8 +52,11 @@ extern void raft_at_ready_for_query(void (*callback) (void));
 extern void raft_skip_connection_limits(void);
 extern void raft_skip_connection_limits_end(void);
 
-/* Returns true if n connections are free, not counting reserved ones that this role may not use. */
-extern bool raft_have_free_connections(Oid role, int n);
+/*
+ * Makes SHOW, pg_settings and reloads use *configured for this setting of context PGC_POSTMASTER, so
+ * that the caller can change the variable by which PostgreSQL sizes its shared memory.
+ */
+extern void raft_detach_setting(const char *name, int *configured);
 
 /*
  * Makes PostgreSQL forget the role memberships that it has cached during authentication.  The

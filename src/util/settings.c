@@ -15,7 +15,7 @@
 #include "utils/guc.h"
 #include "utils/varlena.h"
 
-int			raft_max_groups = 2;
+int			raft_max_groups = 9;
 int			raft_max_members = 7;
 int			raft_ring_size_kb = 4096;
 int			raft_inbox_size_kb = 1024;
@@ -228,8 +228,8 @@ define_server_settings(void)
 {
 	DefineCustomIntVariable("raft_pg.max_groups",
 							"Sets the maximum number of databases that run a Raft group.",
-							NULL,
-							&raft_max_groups, 2, 1, 64,
+							"The server gets additional connections and workers for each.",
+							&raft_max_groups, 9, 1, 64,
 							PGC_POSTMASTER, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.max_members",

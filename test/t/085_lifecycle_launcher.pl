@@ -16,9 +16,8 @@ my $clock   = RaftClock->new;
 my $cluster = RaftCluster->new(
 	nodes    => ['a'],
 	settings => {
-
-		# enough for the launcher, one group with its spare slot, and a parallel query
-		'max_worker_processes'            => 6,
+		'raft_pg.max_groups'              => 2,
+		'max_worker_processes'            => 0,
 		'max_logical_replication_workers' => 0 });
 my $node = $cluster->node('a');
 $clock->run(sub { $cluster->start_servers });
@@ -48,8 +47,25 @@ sub node_worker
 		WHERE backend_type = 'raft_pg node' AND datname = 'first'});
 }
 
+# Starts a parallel query that keeps a background worker slot.
+my @queries;
+
+sub take_slot
+{
+	my $count = q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'parallel worker'};
+
+	push @queries, $cluster->client('a');
+	$queries[-1]->query(
+		q{SELECT set_config(name, 'on', false) FROM pg_settings
+		WHERE name IN ('force_parallel_mode', 'debug_parallel_query')});
+	$queries[-1]->send_query('SELECT pg_sleep(600)');
+	return $cluster->wait_until('the parallel query', sub { value_in('first', $count) == @queries });
+}
+
 # --- too few background workers ---
 
+# This leaves enough for the launcher, one group with its spare slot, and another parallel query.
+take_slot() foreach 1 .. 5;
 $node->safe_psql('first', 'SELECT raft_start()');
 ok(leads('first'), 'a group runs');
 $node->safe_psql('second', 'SELECT raft_start()');
@@ -80,18 +96,7 @@ $cluster->wait_until(
 			q{SELECT count(*) FROM pg_stat_activity
 			WHERE backend_type = 'raft_pg notifier'}) eq '0';
 	});
-my $parallel = $cluster->client('a', dbname => 'first');
-$parallel->query(
-	q{SELECT set_config(name, 'on', false) FROM pg_settings
-	WHERE name IN ('force_parallel_mode', 'debug_parallel_query')}
-);
-$parallel->send_query('SELECT pg_sleep(600)');
-$cluster->wait_until(
-	'the parallel query',
-	sub {
-		value_in('first',
-			q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'parallel worker'}) eq '1';
-	});
+take_slot();
 my $applier =
   q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier' AND datname = 'first'};
 foreach my $end (1 .. 2)

@@ -20,6 +20,7 @@ my $cluster = RaftCluster->new(
 		'max_locks_per_transaction' => $long ? 64  : 10,
 		'max_connections'           => $long ? 100 : 20,
 		'log_min_messages'          => 'warning',
+		'raft_pg.max_groups'        => 1,
 		'raft_pg.election_timeout'  => '3s' });
 local $RaftCluster::patience = $long ? 1200 : $RaftCluster::patience;
 my $leader = $cluster->start;

@@ -165,6 +165,7 @@ raft_group_shmem_startup(const RaftGroupPart *const *parts, int n_parts)
 		MemSet(raft_shared, 0, groups_size());
 		raft_shared->lock = &GetNamedLWLockTranche(GROUPS_TRANCHE)->lock;
 		SpinLockInit(&raft_shared->launcher_mutex);
+		pg_atomic_init_u32(&raft_shared->n_clients, 0);
 		raft_shared->n_groups = raft_max_groups;
 
 		memory = (char *) CACHELINEALIGN(memory);

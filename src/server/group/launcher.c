@@ -53,6 +53,9 @@
 
 #define LAUNCHER_RESTART_SECONDS	2
 
+/* The worker slots that we add for each group: three permanent ones, and two for the other kinds. */
+#define WORKERS_PER_GROUP	5
+
 /* What the launcher knows about one worker of a group. */
 typedef struct WorkerInfo
 {
@@ -139,7 +142,12 @@ raft_worker_start(RaftGroup *group, RaftWorkerKind kind, uint64 extra)
 void
 raft_launcher_register(RaftGroupWatch watch)
 {
+	static int	configured;
 	BackgroundWorker worker = {0};
+
+	/* Add slots for the launcher and all groups; InitializeMaxBackends() has not run yet. */
+	raft_detach_setting("max_worker_processes", &configured);
+	max_worker_processes += 1 + raft_max_groups * WORKERS_PER_GROUP;
 
 	watch_group = watch;
 	strlcpy(worker.bgw_name, "raft_pg launcher", sizeof(worker.bgw_name));
@@ -320,8 +328,7 @@ lack_slot(GroupWorkers *known, RaftGroup *group, RaftWorkerKind kind)
 /*
  * Returns how many background worker slots to reserve for a group that is supposed to run: one for
  * each permanent worker that is about to be started or restarted, and one that the workers which
- * start on request use in turn.  More would leave too few for clients with PostgreSQL's default of
- * eight.
+ * start on request use in turn.
  */
 static int
 slots_to_reserve(const RaftGroup *group, const bool *alive)
@@ -667,7 +674,6 @@ launcher_body(void *arg)
 										raft_shared->n_groups * sizeof(GroupWorkers));
 	raft_crashloop_load();
 	scan_labels();
-	raft_shared->has_scanned = true;
 
 	for (;;)
 	{

@@ -18,8 +18,7 @@ typedef struct RaftShared
 								 * "baseline" */
 	slock_t		launcher_mutex;
 	Latch	   *launcher_latch; /* NULL while there is no launcher */
-	bool		has_scanned;	/* the launcher has finished its first search for databases whose
-								 * groups are to start */
+	pg_atomic_uint32 n_clients; /* sessions that count against max_connections */
 
 	/*
 	 * What the databases' security labels say.  The launcher copies it here for the node workers,

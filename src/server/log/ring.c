@@ -107,8 +107,12 @@ raft_log_shmem_init(void *memory)
 	pg_atomic_init_u64(&shared->tail, 0);
 	pg_atomic_init_u64(&shared->bytes_low, 0);
 	pg_atomic_init_u64(&shared->slots_low, 1);
+
+	/* No slot is used before it is written.  Untouched, those of unused groups take no memory. */
+#ifdef PG_HAVE_ATOMIC_U64_SIMULATION
 	for (uint64 i = 0; i < shared->n_slots; i++)
 		pg_atomic_init_u64(&shared->slots[i], 0);
+#endif
 }
 
 RaftLogFile *

@@ -4,10 +4,10 @@
  *	  Runs when a session starts, and makes sure that other members can connect even if clients try
  *	  to use all connections.
  *
- * A member's session is an ordinary backend, so it competes with clients for max_connections.  We
- * keep all clients, superusers too, out of the last connections, and exempt members from the limits
- * that PostgreSQL checks.  WAL senders have slots of their own, but max_wal_senders may be 0 or
- * used up by others.
+ * A member's session is an ordinary backend.  We give the server more backends than max_connections
+ * says, keep all clients, superusers too, to the configured number, and exempt members from the
+ * limits that PostgreSQL checks.  WAL senders have slots of their own, but max_wal_senders may be 0
+ * or used up by others.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,28 +16,26 @@
 /* Keep libpq-be.h from including the GSSAPI headers; see session/read_only.c. */
 #undef ENABLE_GSS
 
-#include "access/xlog.h"
+#include "catalog/pg_authid.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
+#include "postmaster/postmaster.h"
 #include "replication/walsender.h"
 #include "server/group/shared.h"
-#include "server/net/inbox.h"
 #include "server/net/peer.h"
+#include "storage/ipc.h"
 #include "util/forced_settings.h"
 #include "util/pg_private.h"
 #include "utils/acl.h"
 
 /*
- * Number of connection slots that clients must leave free for each group, in addition to one for
- * each peer's stream.  Sending a Raft snapshot to another member takes this many connections.
+ * Number of connections that each group gets in addition to one for each peer's stream.  Sending a
+ * Raft snapshot to another member takes this many.
  */
 #define SPARE_CONNECTIONS	3
 
-/*
- * Clients never have to leave more than max_connections / MAX_RESERVED_SHARE connection slots free
- * for members.
- */
-#define MAX_RESERVED_SHARE	3
+/* The value of max_connections as it is configured; MaxConnections includes those of members. */
+static int	max_clients;
 
 /*
  * Settings that are forced in the sessions that other members open on this server.
@@ -72,59 +70,36 @@ raft_login_is_member(const Port *port)
 		OidIsValid(role) && (superuser_arg(role) || has_rolreplication(role));
 }
 
-/*
- * Returns the number of connection slots that clients must leave free for a group:
- * SPARE_CONNECTIONS, plus one for each other member that has no stream to this node now.  Until
- * the node worker has read the configuration from the log, we assume raft_pg.max_members members.
- */
-static int
-connections_for_group(RaftGroup *group)
+void
+raft_login_add_connections(void)
 {
-	RaftGroupMember *members;
-	int			n_members = raft_group_get_members(group, &members);
-	int			n = SPARE_CONNECTIONS;
+	raft_detach_setting("max_connections", &max_clients);
+	MaxConnections += raft_max_groups * (raft_max_members - 1 + SPARE_CONNECTIONS);
+}
 
-	if (n_members == 0)
-		return n + raft_max_members - 1;
-	for (int i = 0; i < n_members; i++)
-		n += members[i].id != group->node_id && !raft_inbox_connected(group->inboxes, members[i].id);
-	return n;
+/* on_shmem_exit() callback that undoes count_client(). */
+static void
+forget_client(int code, Datum arg)
+{
+	pg_atomic_fetch_sub_u32(&raft_shared->n_clients, 1);
 }
 
 /*
- * Returns the number of connection slots that clients must leave free for all groups of this
- * server, at most max_connections / MAX_RESERVED_SHARE.  After a restart, clients may connect
- * before the launcher has found the groups; until it has, we add enough for one group.  The groups
- * are read without a lock, since an estimate is enough.
- */
-static int
-reserved_connections(void)
-{
-	int			n = raft_shared->has_scanned ? 0 : SPARE_CONNECTIONS + raft_max_members - 1;
-
-	for (int i = 0; i < raft_shared->n_groups; i++)
-	{
-		if (OidIsValid(raft_shared->groups[i].database))
-			n += connections_for_group(&raft_shared->groups[i]);
-	}
-	return Min(n, MaxConnections / MAX_RESERVED_SHARE);
-}
-
-/*
- * Ends a client's new session with FATAL if it leaves too few connection slots free for the
- * members of Raft groups.  Nothing is reserved during recovery or pg_upgrade.
+ * Counts a client's new session, and ends it with FATAL where InitProcess() or InitPostgres() would
+ * on a server that had only the configured number of connections, and no members.
  */
 static void
-check_free_connections(Oid role)
+count_client(Oid role)
 {
-	int			reserved = RecoveryInProgress() || IsBinaryUpgrade ? 0 : reserved_connections();
+	int			n_free;
 
-	if (reserved > 0 && !raft_have_free_connections(role, reserved))
+	on_shmem_exit(forget_client, (Datum) 0);
+	n_free = max_clients - (int) pg_atomic_add_fetch_u32(&raft_shared->n_clients, 1);
+	if (n_free < (superuser_arg(role) ? 0 : raft_connections_denied_to(role)))
 		ereport(FATAL,
 				(errcode(ERRCODE_TOO_MANY_CONNECTIONS),
+				 n_free < 0 ? errmsg("sorry, too many clients already") :
 				 errmsg("remaining connection slots are reserved"),
-				 errdetail("Besides those that PostgreSQL reserves, %d are kept free for the members of Raft groups.",
-						   reserved),
 				 errhint("You might need to increase \"max_connections\".")));
 }
 
@@ -137,7 +112,7 @@ raft_login_authenticated(const Port *port)
 		return;
 	if (!raft_login_is_member(port))
 	{
-		check_free_connections(role);
+		count_client(role);
 		return;
 	}
 	raft_skip_connection_limits();

@@ -50,10 +50,13 @@ struct Port;
 extern bool raft_login_claims_member(const struct Port *port);
 extern bool raft_login_is_member(const struct Port *port);
 
+/* For _PG_init(): gives the server the connections that the members of all groups may need. */
+extern void raft_login_add_connections(void);
+
 /*
  * Called when a new session has been authenticated.  If it is another member's, forces its
  * settings and exempts it from connection limits.  If it is a client's, raises FATAL 53300 when
- * the remaining connections are reserved for members.  Does nothing for a WAL sender.
+ * clients have used up max_connections.  Does nothing for a WAL sender.
  */
 extern void raft_login_authenticated(const struct Port *port);
 

@@ -80,7 +80,6 @@ sub new
 		'log_min_messages'           => 'debug1',
 		'wal_level'                  => $ENV{RAFT_WAL_LEVEL} // 'replica',
 		'max_wal_senders'            => 4,
-		'max_worker_processes'       => 16,
 		'max_connections'            => 50,
 		'shared_buffers'             => '16MB',
 		'raft_pg.election_timeout'   => '400ms',

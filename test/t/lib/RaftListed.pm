@@ -44,7 +44,6 @@ sub new
 		%options,
 		settings => {
 			'listen_addresses'           => '127.0.0.1',
-			'max_worker_processes'       => 8,
 			'fsync'                      => 'off',
 			'log_min_messages'           => 'warning',
 			'raft_pg.databases'          => 'app',

@@ -368,7 +368,7 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 Datum
 raft_sql_leave(PG_FUNCTION_ARGS)
 {
-	raft_leave_group();
+	raft_leave_group(bool_arg(fcinfo, 0));
 	PG_RETURN_VOID();
 }
 

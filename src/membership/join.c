@@ -54,13 +54,6 @@ enum
 
 /* --- the server that joins --- */
 
-/* Returns a string as a quoted SQL literal, or the keyword NULL for a null pointer. */
-static char *
-literal(const char *string)
-{
-	return string != NULL ? quote_literal_cstr(string) : pstrdup("NULL");
-}
-
 /* Converts a column of an answer's first row to a datum, using the type's input function. */
 static Datum
 parse_answer(const RaftAnswer *answer, int column, PGFunction input)
@@ -113,9 +106,9 @@ raft_join(const char *node, const char *role, const char *join_to, const char *c
 					psprintf("SELECT * FROM %s.%s(%s, %s, %s, %s, %s, " INT64_FORMAT
 							 ", %s, %s, %s)",
 							 RAFT_SCHEMA, raft_is_worker() ? "admit_known" : "admit",
-							 literal(node), literal(role), literal(conninfo), literal(place),
-							 literal(raft_environment()), number, literal(join_to),
-							 literal(object), literal(clone_of)));
+							 raft_literal(node), raft_literal(role), raft_literal(conninfo),
+							 raft_literal(place), raft_literal(raft_environment()), number,
+							 raft_literal(join_to), raft_literal(object), raft_literal(clone_of)));
 		if (raft_answer_value(&answer, 0, ADMIT_NODE_ID) != NULL)
 			break;
 		if (i == MAX_REFERRALS)
@@ -293,12 +286,17 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 	raft_environment_check(joining->node, joining->environment);
 
 	/*
-	 * A node that was started as a group of one has no connection string.  In the same change,
-	 * give it the one by which the new member has reached it.
+	 * Until now, nobody has used the connection string of a node that is alone.  If that comes from
+	 * the settings, these may have been corrected since.  If the node has none, it gets the one by
+	 * which the new member has reached it.  Either becomes part of the same change.
 	 */
-	if (own_conninfo[0] == '\0')
-	{
+	if (joining->is_known && raft_database_is_alone(MyDatabaseId) &&
+		strcmp(self->name, raft_node_name) == 0)
+		own_conninfo = raft_listed_conninfo();
+	else if (own_conninfo[0] == '\0')
 		own_conninfo = raft_conninfo_normalize(joining->join_to, false);
+	if (strcmp(own_conninfo, self->conninfo) != 0)
+	{
 		list[1] = (RaftMemberRequest) {
 			.kind = RAFT_MEMBER_ALTER,.name = self->name,.conninfo = own_conninfo};
 		requests.n = 2;

@@ -16,7 +16,6 @@
 #include "catalog/pg_depend.h"
 #include "catalog/pg_extension.h"
 #include "commands/extension.h"
-#include "executor/spi.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
@@ -116,23 +115,20 @@ check_dependents(void)
 					(errcode(ERRCODE_DEPENDENT_OBJECTS_STILL_EXIST),
 					 errmsg("cannot leave the Raft group because %s depends on extension %s",
 							getObjectDescription(object, false), RAFT_EXTENSION),
-					 errhint("Drop it here, with \"raft_pg.local_writes\" on, and call raft_leave() again.")));
+					 errhint("Call raft_leave(cascade => true) to drop the dependent objects too, on this node only.")));
 	}
 }
 
 /*
- * Stops the node, removes the database's security label, and drops the extension.  We do not use
- * CASCADE, which would also drop the user's objects that depend on our functions.
+ * Stops the node, removes the database's security label, and drops the extension.  With "cascade",
+ * that includes the user's objects that depend on it.
  */
 void
-raft_drop_extension(void)
+raft_drop_extension(bool cascade)
 {
 	raft_group_stop_for_drop(MyDatabaseId);
 	raft_autostart_clear(MyDatabaseId);
-	SPI_connect();
-	if (SPI_execute("DROP EXTENSION " RAFT_EXTENSION, false, 0) != SPI_OK_UTILITY)
-		elog(ERROR, "could not drop extension %s", RAFT_EXTENSION);
-	SPI_finish();
+	raft_execute(psprintf("DROP EXTENSION " RAFT_EXTENSION "%s", cascade ? " CASCADE" : ""));
 }
 
 /*
@@ -140,7 +136,7 @@ raft_drop_extension(void)
  * the extension.  Raises a WARNING if the group could not be told, and so still lists the node.
  */
 void
-raft_leave_group(void)
+raft_leave_group(bool cascade)
 {
 	RaftGroup  *group = raft_group_find(MyDatabaseId);
 	RaftNodeRow row;
@@ -149,12 +145,14 @@ raft_leave_group(void)
 	PreventCommandDuringRecovery("raft_leave()");
 	raft_prevent_if_read_only("raft_leave()");
 	raft_check_superuser("raft_leave()");
-	check_dependents();
+	if (!cascade)
+		check_dependents();
 	raft_client_resign();
 
 	is_counted = !raft_database_is_alone(MyDatabaseId) && (group == NULL || !remove_self(group)) &&
 		raft_node_row_read(&row) && row.removed_at == 0;
-	raft_drop_extension();
+	raft_drop_extension(cascade);
+	raft_note_left();
 	if (is_counted)
 		ereport(WARNING,
 				(errmsg("node \"%s\" has left without notifying its Raft group", row.node),

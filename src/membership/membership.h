@@ -26,6 +26,10 @@ typedef struct RaftStartOptions
 	char	   *conninfo;		/* when joining: how the members can reach this database */
 	char	   *role;			/* when joining: "voter" (the default), "learner" or "witness" */
 	bool		overwrite;		/* when joining: the database's contents may be replaced */
+
+	/* These have no counterpart in SQL, and are for a database that starts from settings. */
+	bool		begins_alone;	/* begin a group of one, without asking the listed members */
+	const uint8 *group_id;		/* the id of that group; NULL = a random one */
 } RaftStartOptions;
 
 /*
@@ -47,7 +51,41 @@ extern bool raft_stop_node(void);
  */
 extern void raft_describe_listed(const char *name, RaftNodeRow *row, RaftGivenMembers *members);
 
+/* Returns this server's connection string according to the settings, or raises an ERROR. */
+extern char *raft_listed_conninfo(void);
+
+/* --- listed.c --- */
+
+/*
+ * Returns why this database, which has no node, must neither found nor join a group unasked, as a
+ * phrase to follow "the database has".  Returns NULL if it may.
+ */
+extern char *raft_find_data(void);
+
+/* Keeps the starter from giving a new node to this database, which has just left its group. */
+extern void raft_note_left(void);
+
+/*
+ * Creates the members' role, as this node's connection string names it, with the password that this
+ * server would send.  If the role exists with another password, corrects that, unless another
+ * database's group governs the roles.  Returns true if it has changed something.  The change is not
+ * replicated, so do not call this once the database is in a group with others.
+ */
+extern bool raft_prepare_role(const char *conninfo);
+
+/*
+ * If the current database has another encoding or locale than that of a member, and is empty, gives
+ * it these.  Returns true if they differed; the process must then commit and exit.
+ */
+extern bool raft_take_locale(const char *member, const char *conninfo);
+
 /* --- starter.c --- */
+
+/*
+ * Raises an ERROR if one of the listed members belongs to a group, or if this server is not the one
+ * listed as wanted->node.  Raises a WARNING for each member that cannot be asked.
+ */
+extern void raft_check_may_adopt(const RaftNodeRow *wanted, const RaftGivenMembers *members);
 
 /* Returns the setting raft_pg.members as a json object, in the form that raft_start() takes. */
 extern Datum raft_listed_members(void);
@@ -207,12 +245,12 @@ extern void raft_await_step_down(RaftGroup *group, RaftTime deadline);
 /*
  * Does the work of raft_leave(): asks the group to remove this node, and then drops the extension.
  * If the node is not running or cannot reach a majority, it only drops the extension, with a
- * WARNING that the other members were not told.
+ * WARNING that the other members were not told.  "cascade" also drops what depends on the extension.
  */
-extern void raft_leave_group(void);
+extern void raft_leave_group(bool cascade);
 
 /* Stops this database's node without telling its group, and drops the extension. */
-extern void raft_drop_extension(void);
+extern void raft_drop_extension(bool cascade);
 
 /* --- recover.c --- */
 

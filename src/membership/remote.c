@@ -60,6 +60,20 @@ raft_check_answer(const RaftAnswer *answer, const char *what)
 			 errcontext("request to %s", what)));
 }
 
+char *
+raft_literal(const char *string)
+{
+	return string != NULL ? quote_literal_cstr(string) : pstrdup("NULL");
+}
+
+void
+raft_execute(const char *statements)
+{
+	SPI_connect();
+	(void) SPI_execute(statements, false, 0);
+	SPI_finish();
+}
+
 void
 raft_ask_self(RaftAnswer *answer)
 {

@@ -25,6 +25,12 @@ extern int64 raft_take_random_lock(void);
  */
 extern void raft_check_answer(const RaftAnswer *answer, const char *what);
 
+/* Returns a string as a quoted SQL literal, or the keyword NULL for a null pointer. */
+extern char *raft_literal(const char *string);
+
+/* Executes SQL statements in this session through SPI.  A failure raises an ERROR. */
+extern void raft_execute(const char *statements);
+
 /*
  * Executes answer->query, which must be read-only, in this session through SPI.  Stores the result
  * in *answer as raft_ask_members() would, so that this node can be treated like the other members.

@@ -99,6 +99,16 @@ raft_describe_listed(const char *name, RaftNodeRow *row, RaftGivenMembers *membe
 	describe_member(name != NULL ? name : raft_node_name, raft_listed_members(), "", row, members);
 }
 
+char *
+raft_listed_conninfo(void)
+{
+	RaftNodeRow row;
+	RaftGivenMembers members;
+
+	raft_describe_listed(NULL, &row, &members);
+	return members.item[row.node_id - 1].conninfo;
+}
+
 /*
  * Raises an ERROR unless the caller is a superuser.  The server connects to whatever hosts the
  * members' connection strings name, using the password file and the certificates of its own
@@ -312,6 +322,34 @@ describe(const RaftStartOptions *wanted, RaftNodeRow *row, RaftGivenMembers *mem
 	}
 }
 
+/*
+ * Fills in *row and *members for a new group in a database that starts from settings.
+ *
+ * An empty database founds the group together with all listed members.  One that has data begins
+ * alone, so that its application need not wait until the others have copied it; their starters join
+ * it.  The starter has not touched such a database, so we provide the members' role.  Only a session
+ * can ask for that: the starter may find data that were created after it has looked.
+ */
+static void
+prepare_listed(const RaftStartOptions *wanted, RaftNodeRow *row, RaftGivenMembers *members)
+{
+	RaftGivenMember self;
+
+	raft_describe_listed(wanted->node, row, members);
+	if (!wanted->begins_alone && (raft_is_worker() || raft_find_data() == NULL))
+		return;
+	if (!wanted->begins_alone)
+		raft_check_may_adopt(row, members);
+	self = members->item[row->node_id - 1];
+	(void) raft_prepare_role(self.conninfo);
+	check_members_role(&self);
+	raft_member_privileges_grant(raft_conninfo_role(self.conninfo));
+	describe_single(self.name, row, members);
+	members->item[0] = self;
+	if (wanted->group_id != NULL)
+		memcpy(row->group_id, wanted->group_id, RAFT_GROUP_ID_BYTES);
+}
+
 /* Does the work of raft_start(): joins a group, restarts the existing node, or founds a group. */
 RaftNodeRow
 raft_start_node(const RaftStartOptions *wanted)
@@ -341,13 +379,8 @@ raft_start_node(const RaftStartOptions *wanted)
 	}
 	else
 	{
-		/*
-		 * If the server is configured to start this database from raft_pg.node, use
-		 * raft_pg.members instead of founding a group of one, which would be a second group beside
-		 * that of the listed members.
-		 */
 		if (!wanted->has_members && raft_starts_from_settings(MyDatabaseId))
-			raft_describe_listed(wanted->node, &row, members);
+			prepare_listed(wanted, &row, members);
 		found_group(&row, members);
 		is_alone = members->n == 1;
 	}

@@ -13,6 +13,9 @@
  *	if all are empty or forming this group	it founds the group with them
  *	otherwise								it says why it waits, and asks again
  *
+ * A database that has data is left alone.  There an administrator's raft_start() begins a group of
+ * one, which the other starters then find and join.
+ *
  * The answers may be outdated, so safety does not rest on them.  A founder's vote and log do not
  * count until all founders have agreed on each other's log ids (worker/formation.c), and no member
  * of a formed group agrees a second time.  If the group turns out to have been formed without our
@@ -27,13 +30,10 @@
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
-#include "commands/user.h"
-#include "executor/spi.h"
-#include "libpq/crypt.h"
 #include "membership/membership.h"
+#include "membership/remote.h"
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
-#include "replication/roles/member_roles.h"
 #include "server/catalog/preexisting_data.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
@@ -42,8 +42,9 @@
 #include "server/net/peer.h"
 #include "util/injection_point.h"
 #include "util/log_throttle.h"
-#include "utils/acl.h"
 #include "utils/builtins.h"
+#include "utils/datum.h"
+#include "utils/guc.h"
 #include "utils/json.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
@@ -141,7 +142,7 @@ raft_standing(const char *member, RaftNodeRow *row, uint64 *log_id)
 			*log_id = strcmp(members[i].name, member) == 0 ? members[i].log_id : 0;
 		return state;
 	}
-	if (raft_database_has_label(MyDatabaseId) || raft_find_user_object() != NULL)
+	if (raft_find_data() != NULL)
 		return "data";
 	if (raft_starts_from_settings(MyDatabaseId))
 		raft_describe_listed(NULL, row, &listed);
@@ -149,37 +150,6 @@ raft_standing(const char *member, RaftNodeRow *row, uint64 *log_id)
 }
 
 /* --- statements --- */
-
-/*
- * Executes one SQL statement through SPI.  A failure raises an ERROR, so the result code is not
- * checked.
- */
-static void
-execute(const char *statement)
-{
-	SPI_connect();
-	(void) SPI_execute(statement, false, 0);
-	SPI_finish();
-}
-
-/*
- * Creates the role with which the members connect, as named in this node's connection string, with
- * the password that this server would send.  Returns false, and does nothing, if the role exists
- * or no role is named.
- */
-static bool
-create_role(const char *conninfo)
-{
-	char	   *role = raft_conninfo_role(conninfo);
-	char	   *password = raft_conninfo_password(conninfo);
-
-	if (role == NULL || OidIsValid(get_role_oid(role, true)))
-		return false;
-	execute(psprintf("CREATE ROLE %s LOGIN REPLICATION BYPASSRLS PASSWORD %s IN ROLE pg_read_all_data",
-					 quote_identifier(role), password == NULL ? "NULL" :
-					 quote_literal_cstr(encrypt_password(Password_encryption, role, password))));
-	return true;
-}
 
 /*
  * Creates an empty database from template0, since template1 may have user objects.  We call
@@ -257,7 +227,59 @@ check_may_found(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
 	if (text.len > 0)
 		ereport(ERROR,
 				(errmsg("a group may exist already: %s", text.data),
-				 errhint("A new group is founded only when all of \"raft_pg.members\" answer that they belong to none.")));
+				 errhint("A new group is founded only when all of \"raft_pg.members\" answer that they belong to none.  If one has data, call raft_start() there.")));
+}
+
+/*
+ * Calls raft.standing() on all listed members, on behalf of "node".  This server is asked too, which
+ * shows whether its listed address is right.
+ */
+static void
+ask_standing(const char *node, const RaftGivenMembers *members, RaftAnswer *answers)
+{
+	for (int i = 0; i < members->n; i++)
+	{
+		answers[i].name = members->item[i].name;
+		answers[i].conninfo = members->item[i].conninfo;
+		answers[i].query = psprintf("SELECT * FROM " RAFT_SCHEMA ".standing(%s)", raft_literal(node));
+	}
+	raft_ask_members(answers, members->n, node, raft_connect_timeout_ms);
+}
+
+/*
+ * Checks that this database may begin a group alone.  Servers that are forming the listed group do
+ * not stand in the way: they cannot finish that without us, and will join instead.  This server need
+ * not answer, since the members' role may not exist yet.
+ */
+void
+raft_check_may_adopt(const RaftNodeRow *wanted, const RaftGivenMembers *members)
+{
+	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
+
+	ask_standing(wanted->node, members, answers);
+	for (const RaftAnswer *answer = answers; answer < answers + members->n; answer++)
+	{
+		bool		is_self = strcmp(answer->name, wanted->node) == 0;
+
+		if (answer->error != NULL && !is_self)
+			ereport(WARNING,
+					(errmsg("could not ask node \"%s\" whether it belongs to a Raft group", answer->name),
+					 errdetail_internal("%s", answer->error),
+					 errhint("If it is empty, it joins as soon as it can.")));
+		if (answer->error != NULL)
+			continue;
+		if (is_self != has_answered(answer, STANDING_STARTED, psprintf(INT64_FORMAT, PgStartTime)))
+			ereport(ERROR,
+					(errcode(ERRCODE_CONFIG_FILE_ERROR),
+					 errmsg("this server is not node \"%s\" of \"raft_pg.members\"", wanted->node),
+					 errhint("Correct \"raft_pg.node\" or the list, and reload.")));
+		if (!has_answered(answer, STANDING_STATE, "empty") && !has_answered(answer, STANDING_STATE, "data") &&
+			(has_answered(answer, STANDING_STATE, "working") || find_obstacle(answer, wanted) != NULL))
+			ereport(ERROR,
+					(errcode(RAFT_ERRCODE_PREEXISTING_DATA),
+					 errmsg("cannot begin a Raft group, because node \"%s\" belongs to one", answer->name),
+					 errhint("To join that group, empty this server.  To keep the data of this server instead, empty the others.")));
+	}
 }
 
 /*
@@ -279,70 +301,79 @@ discard_if_left_out(const RaftAnswer *answer)
 	ereport(LOG,
 			(errmsg("Raft group was formed without this log of node \"%s\", which joins it instead",
 					raft_node_name)));
-	raft_drop_extension();
+	raft_drop_extension(false);
 }
 
 /*
- * Returns true if the starter has nothing more to do in this database, and sets *has_node to
- * whether the database has a Raft node.  With a node, that is so once its group is formed, or if
- * the node is stopped or has user objects.  Without a node, it is so if the database has user
- * objects, or still has our security label, which means that it has left its group on purpose; that
- * reason is logged.
+ * Returns true if this node waits to found a group by settings that have been changed since.  It has
+ * no log yet, so nothing is lost if it starts anew.
+ */
+static bool
+is_outdated(const RaftGivenMembers *members)
+{
+	RaftNodeRow row;
+
+	return raft_node_row_read(&row) && !raft_log_exists() &&
+		!datumIsEqual(PointerGetDatum(row.bootstrap),
+					  PointerGetDatum(raft_members_bootstrap(members)), false, -1);
+}
+
+/*
+ * Returns true if the starter need not found or join a group for this database, and sets *has_node
+ * to whether the database has a Raft node.  With a node, that is so once its group is formed, or if
+ * the node is alone, is stopped or has user objects.  Without a node, it is so if raft_find_data()
+ * finds something, which is logged.
  */
 static bool
 is_settled(bool *has_node)
 {
 	RaftNodeRow row;
-	char	   *object;
+	char	   *data;
 
 	*has_node = raft_database_is_member(MyDatabaseId) && raft_node_row_read(&row);
 	if (*has_node)
-		return is_formed(&row) || raft_group_find(MyDatabaseId) == NULL ||
-			raft_find_user_object() != NULL;
-	if ((object = raft_find_user_object()) == NULL && !raft_database_has_label(MyDatabaseId))
+		return is_formed(&row) || raft_database_is_alone(MyDatabaseId) ||
+			raft_group_find(MyDatabaseId) == NULL || raft_find_user_object() != NULL;
+	if (raft_database_awaits_adoption(MyDatabaseId) || (data = raft_find_data()) == NULL)
 		return false;
 	ereport(LOG,
 			(errmsg("Raft node \"%s\" does not start from settings, because database \"%s\" has %s",
-					raft_node_name, get_database_name(MyDatabaseId),
-					object != NULL ? object : "left its group"),
-			 errhint("Call raft_start() to begin a group with this database, or drop it and reload to join one.")));
+					raft_node_name, get_database_name(MyDatabaseId), data),
+			 errhint("To begin a group with these data, run CREATE EXTENSION raft_pg and call raft_start() in that database.  To join a group, drop them and reload.")));
 	return true;
 }
 
 /*
- * Calls raft.standing() on all members in raft_pg.members, and joins or founds the group as their
- * answers allow.  If this database has a node already, only checks whether the group was formed
- * without this node's log, and if so drops the extension.  This server is asked too, which shows
- * that its listed address is right.
+ * Asks all members in raft_pg.members, and joins or founds the group as their answers allow.  If this
+ * database has a node already, only drops the extension if that node can never become a member.
+ * Returns true if this process must exit, because the database is getting another locale.
  */
-static void
+static bool
 found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool has_node)
 {
 	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
 	const RaftAnswer *working = NULL;
 
-	for (int i = 0; i < members->n; i++)
-	{
-		answers[i].name = members->item[i].name;
-		answers[i].conninfo = members->item[i].conninfo;
-		answers[i].query = psprintf("SELECT * FROM " RAFT_SCHEMA ".standing(%s)",
-									quote_literal_cstr(wanted->node));
-	}
-	raft_ask_members(answers, members->n, wanted->node, raft_connect_timeout_ms);
+	ask_standing(wanted->node, members, answers);
 	for (int i = 0; i < members->n; i++)
 		working = has_answered(&answers[i], STANDING_STATE, "working") ? &answers[i] : working;
 
 	if (working != NULL && has_node)
 		discard_if_left_out(working);
+	else if (working != NULL && raft_take_locale(working->name, working->conninfo))
+		return true;
 	else if (working != NULL)
-		execute(psprintf("SELECT pg_catalog.raft_start(%s, join_to => %s)",
-						 quote_literal_cstr(wanted->node), quote_literal_cstr(working->conninfo)));
+		raft_execute(psprintf("SELECT pg_catalog.raft_start(%s, join_to => %s)",
+							  raft_literal(wanted->node), raft_literal(working->conninfo)));
 	else if (!has_node)
 	{
 		check_may_found(answers, members->n, wanted);
-		execute("SELECT pg_catalog.raft_start()");
+		raft_execute("SELECT pg_catalog.raft_start()");
 	}
+	else if (is_outdated(members))
+		raft_drop_extension(false);
 	raft_injection_point("starter_acted");
+	return false;
 }
 
 /*
@@ -367,13 +398,19 @@ attempt(const char *database)
 		(oid == MyDatabaseId && is_settled(&has_node));
 	if (!raft_shared->starter_is_done && !OidIsValid(oid))
 		create_database(database);
+
+	/* A node may still be alone because the others cannot log in. */
+	if (has_node && raft_database_is_alone(oid))
+		(void) raft_prepare_role(raft_listed_conninfo());
 	if (raft_shared->starter_is_done || oid != MyDatabaseId)
 		return true;
 	raft_describe_listed(NULL, &wanted, &members);
 	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
-		execute("CREATE EXTENSION " RAFT_EXTENSION);
-	else if (has_node || !create_role(members.item[wanted.node_id - 1].conninfo))
-		found_or_join(&wanted, &members, has_node);
+		raft_execute("CREATE EXTENSION " RAFT_EXTENSION);
+	else if (raft_database_awaits_adoption(oid))
+		(void) raft_start_node(&(RaftStartOptions) {.begins_alone = true});
+	else if (!raft_prepare_role(raft_listed_conninfo()))
+		return found_or_join(&wanted, &members, has_node);
 	return false;
 }
 

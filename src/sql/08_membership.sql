@@ -70,9 +70,9 @@ COMMENT ON FUNCTION @extschema@.raft_recover(boolean)
        'group; keeps what is visible after recovery to a target, otherwise the whole log; for '
        'superusers';
 
-CREATE FUNCTION @extschema@.raft_leave() RETURNS void
+CREATE FUNCTION @extschema@.raft_leave(cascade boolean DEFAULT false) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_leave' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_leave()
+COMMENT ON FUNCTION @extschema@.raft_leave(boolean)
     IS 'takes this node out of its group and drops the extension, which leaves a plain database; '
        'for superusers';
 

@@ -233,6 +233,15 @@ typedef RangeTblEntry RaftPermissions;
 #define RAFT_DATABASE_LOCALE_COLUMN Anum_pg_database_daticulocale
 #endif
 
+/* The names of that column and, where it exists, of the one for ICU rules. */
+#if PG_VERSION_NUM >= 170000
+#define RAFT_DATABASE_LOCALE_NAMES	"datlocale, daticurules"
+#elif PG_VERSION_NUM >= 160000
+#define RAFT_DATABASE_LOCALE_NAMES	"daticulocale, daticurules"
+#else
+#define RAFT_DATABASE_LOCALE_NAMES	"daticulocale"
+#endif
+
 /* Returns the path of the first segment of a relation's main fork, palloc'd. */
 #if PG_VERSION_NUM >= 180000
 #define raft_rel_path(file)			pstrdup(relpathperm(file, MAIN_FORKNUM).str)

@@ -1,5 +1,6 @@
 # Nodes start from settings: empty servers found a group, replace their former selves and join as
-# further members.  What must not start says why.
+# further members.  What must not start says why, and starts when the mistake is corrected.  A server
+# with data is adopted.
 
 use strict;
 use warnings;
@@ -48,9 +49,14 @@ is(run('a', q{SELECT count(*) FROM pg_roles WHERE rolname = 'raft'}, 'postgres')
 	0, 'no role is created meanwhile');
 is($cluster->node('a')->psql('postgres', 'CREATE DATABASE plain'), 0, 'template1 can be copied');
 
-# --- founding ---
+# --- founding, after mistakes in the password file and the list ---
 
+RaftListed::write_password_file(mode => 0640);
 $cluster->configure(['a'], member_options => 'user=raft');
+ok($cluster->waits('a', qr/no password supplied/), 'a password file that others can read is ignored');
+RaftListed::write_password_file(password => 'wrong');
+ok($cluster->waits('a', qr/already: node "b"/), "once its mode is right, the members' role gets the password");
+RaftListed::write_password_file();
 $cluster->configure(['c'], members        => $cluster->list(qw(a b c d)));
 $cluster->start_again('b');
 ok($cluster->waits($_, qr/^a group may exist already: node "c" cannot be asked/),
@@ -79,6 +85,7 @@ run('c', 'SELECT raft_leave()');
 $cluster->node('c')->restart;
 logs('c', qr/database "app" has left its group/, 'a node that has left stays out');
 is(run('c', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}), 0, 'and plain');
+is(run('c', 'SELECT count(*) FROM pg_shseclabel'), 0, 'a node that has left keeps no security label');
 run('c', 'DROP DATABASE app (FORCE); SELECT pg_reload_conf()', 'postgres');
 ok($cluster->wait_members(@abc), 'until its database is dropped');
 $cluster->define('CREATE TABLE item AS SELECT generate_series(1, 10) AS id');
@@ -149,29 +156,61 @@ is($cluster->state('d')->{state}, 'removed', 'though it is listed');
 
 run('d', 'SELECT raft_leave()');
 $cluster->configure(['d'], node => '', databases => '');
-run('d', 'DROP DATABASE app (FORCE); CREATE DATABASE app', 'postgres');
-run('d', 'CREATE TABLE item AS SELECT 1 AS id');
+run('d', 'DROP DATABASE app (FORCE); DROP ROLE raft', 'postgres');
+my $provider =
+  $cluster->node('d')->pg_version >= 17 ? q{LOCALE_PROVIDER builtin BUILTIN_LOCALE 'C'}
+  : check_pg_config('#define USE_ICU 1') ? q{LOCALE_PROVIDER icu ICU_LOCALE 'sv'} : '';
+run('d', "CREATE DATABASE app TEMPLATE template0 ENCODING LATIN1 LOCALE 'C' $provider", 'postgres');
+run('d', q{CREATE TABLE item AS SELECT 1 AS id; GRANT ALL ON item TO plain;
+	REVOKE CONNECT ON DATABASE app FROM PUBLIC; GRANT CONNECT ON DATABASE app TO plain;
+	REVOKE EXECUTE ON FUNCTION current_database FROM PUBLIC});
 $cluster->configure(['d'], node => 'd', databases => 'app');
 logs('d', qr/does not start from settings, because database "app" has table/,
 	'a database with objects does not join');
 is(rows('d'), 1, 'and keeps them');
 is(run('d', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}), 0, 'and gets nothing');
 
-$cluster->empty(@abc);
-$cluster->configure([qw(a d)], members => $cluster->list(qw(a d)));
 run('d', 'CREATE EXTENSION raft_pg');
+is($cluster->client('d')->query('SELECT raft_start()')->{error}{C},
+	'55R05', 'raft_start() begins no group beside that of the listed members');
+
+# --- adoption, with a wrong password and a wrong address at first ---
+
+$cluster->empty(@abc);
+$cluster->configure([qw(a b)], members => $cluster->list(qw(a b d)));
+$cluster->configure(['d'], members => $cluster->list(qw(a b)) . ', d=127.0.0.1:1');
 $cluster->start_again('a');
-ok($cluster->waits('a', qr/node "d" has objects/), 'no group is founded beside it');
-run('d', 'SELECT raft_start()');
-ok($cluster->wait_members(qw(a d)), 'raft_start() adopts it, with the listed members');
-is(rows('a'), 1, 'which get its rows');
+ok($cluster->waits('a', qr/already: node "b"/), 'an empty server waits for the one with data');
+like(($cluster->node('d')->psql('app', q{SELECT raft_start('a')}))[2],
+	qr/this server is not node "a"/, 'a server is not adopted under the name of another');
+$cluster->halt('a');
+RaftListed::write_password_file(password => 'wrong');
+like(($cluster->node('d')->psql('app', 'SELECT raft_start()'))[2],
+	qr/WARNING: +could not ask node "b"/, 'raft_start() warns of servers that it cannot ask');
+is($cluster->value('d', 'INSERT INTO item VALUES (2) RETURNING id', user => 'plain'),
+	2, 'an adopted database takes writes before any other server has joined');
+RaftListed::write_password_file();
+$cluster->configure(['d'], members => $cluster->list(qw(a b d)));
+$cluster->start_again(qw(a b));
+ok($cluster->wait_members(qw(a b d)), 'the listed servers join once the mistakes are corrected');
+is(rows('a'), 2, 'they get the rows of the adopted database');
 
-# --- a list of one, which grows ---
+my $locale = q{SELECT to_jsonb(d) - '{oid, datfrozenxid, datminmxid, datacl}'::text[]
+	FROM pg_database d WHERE datname = 'app'};
+my $adopted = run('d', $locale);
+$cluster->empty('d');
+$cluster->start_again('d');
+ok($cluster->wait_members(qw(a b d)) && rows('d') == 2, 'an empty server replaces the adopted one');
+is(run($_, $locale), $adopted, "$_ has the encoding and locale of the adopted database") foreach qw(a d);
 
-$cluster->empty(qw(a d));
+# --- a founder whose list is corrected to a list of one, which grows ---
+
+$cluster->empty(qw(a b d));
+$cluster->start_again('a');
+$cluster->waits('a', qr/a group may exist/);
+run('a', 'SELECT raft_start()');
 $cluster->configure([qw(a b)], members => $cluster->list('a'));
-$cluster->start_again('a');
-ok($cluster->wait_members('a'), 'a list of one is a group of one');
+ok($cluster->wait_members('a'), 'a founder starts anew with a corrected list, here as a group of one');
 $cluster->configure([qw(a b)], members => $cluster->list(qw(a b)));
 $cluster->start_again('b');
 ok($cluster->wait_members(qw(a b)), 'which grows with the list');

@@ -28,6 +28,7 @@
 #include "replication/indexes/creators.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/uncaptured_writes.h"
+#include "server/catalog/node.h"
 #include "server/log/log.h"
 #include "storage/lmgr.h"
 #include "storage/sinval.h"
@@ -121,17 +122,20 @@ raft_catalog_check_oid_aliases(const RaftChanges *changes)
  * Changes of permanent objects are allowed to stay on this node in two cases: if raft_pg itself
  * forces local writes, as while the database is being adopted, and if raft_pg.local_writes was on
  * for all writes of the transaction and the node has no log yet.  In both cases, a later snapshot
- * (or the alignment after pg_upgrade) copies the changes to other nodes, or replaces them here.
+ * (or the alignment after pg_upgrade) copies the changes to other nodes, or replaces them here.  The
+ * setting also works on a node that was removed from its group, since that never runs again.
  */
 static void
 decide_replication(RaftChanges *changes)
 {
 	bool		has_rows = changes->rows != NIL || changes->dependents != NIL;
+	RaftNodeRow node;
 
 	raft_catalog_check_oid_aliases(changes);
 	if (raft_writes_are_forced_local())
 		return;
-	if (raft_writes_are_local() && !raft_local_writes_toggled() && (!has_rows || !raft_log_exists()))
+	if (raft_writes_are_local() && !raft_local_writes_toggled() &&
+		(!has_rows || !raft_log_exists() || (raft_node_row_read(&node) && node.removed_at != 0)))
 		return;
 	if ((raft_writes_are_local() || raft_local_writes_toggled()) &&
 		(has_rows || raft_files_need_contents(changes->relations, false)))

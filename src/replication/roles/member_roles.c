@@ -174,22 +174,21 @@ revokes_from_public(const GrantStmt *statement)
 }
 
 /*
- * Grants the named role, as which members connect, what this REVOKE statement may have taken from
- * it: CONNECT on this database (only if it was revoked from PUBLIC), or the use of pg_catalog and
+ * Grants the named role, as which members connect, what it lacks on objects of this type: CONNECT on
+ * this database, or the use of pg_catalog and
  * its functions.  Each grant is made as the current user, and skipped unless that user has the
  * grant option for CONNECT, or is a superuser for the others.  Does nothing if the named role is a
  * superuser, which needs no privileges, nor for a role without REPLICATION, as which the members
  * cannot connect anyway.
  */
 static void
-grant_again(char *name, const GrantStmt *statement)
+grant_again(const char *name, ObjectType type)
 {
-	ObjectType	type = statement->objtype;
 	Oid			role = get_role_oid(name, true);
 
 	if (!OidIsValid(role) || superuser_arg(role) || !has_rolreplication(role))
 		return;
-	if (type == OBJECT_DATABASE && revokes_from_public(statement) &&
+	if (type == OBJECT_DATABASE &&
 		raft_database_aclcheck(MyDatabaseId, role, ACL_CONNECT) != ACLCHECK_OK &&
 		raft_database_aclcheck(MyDatabaseId, GetUserId(),
 							   ACL_GRANT_OPTION_FOR(ACL_CONNECT)) == ACLCHECK_OK)
@@ -212,9 +211,20 @@ raft_member_privileges_after_statement(const Node *node)
 {
 	const GrantStmt *statement = (const GrantStmt *) node;
 
-	if (!IsA(statement, GrantStmt) || statement->is_grant)
+	if (!IsA(statement, GrantStmt) || statement->is_grant ||
+		(statement->objtype == OBJECT_DATABASE && !revokes_from_public(statement)))
 		return;
 	CommandCounterIncrement();
 	foreach_ptr(String, name, raft_member_roles())
-		grant_again(strVal(name), statement);
+		grant_again(strVal(name), statement->objtype);
+}
+
+void
+raft_member_privileges_grant(const char *name)
+{
+	if (name == NULL)
+		return;
+	grant_again(name, OBJECT_DATABASE);
+	grant_again(name, OBJECT_SCHEMA);
+	grant_again(name, OBJECT_ROUTINE);
 }

@@ -47,4 +47,7 @@ extern const char *raft_member_role_problem(Oid role, bool is_changed);
  */
 extern void raft_member_privileges_after_statement(const Node *statement);
 
+/* Makes the same grants to the named role, if any, for what was revoked before there was a group. */
+extern void raft_member_privileges_grant(const char *name);
+
 #endif							/* RAFT_ROLES_MEMBER_ROLES_H */

@@ -325,7 +325,7 @@ raft_node_check_removed(const RaftNodeRow *row)
 			 errmsg("node \"%s\" was removed from its Raft group", row->node),
 			 errdetail("The node learned of its removal at %s and stopped.",
 					   timestamptz_to_str(row->removed_at)),
-			 errhint("To join again as a new member, run raft_leave(), CREATE EXTENSION raft_pg, and raft_start() with join_to.")));
+			 errhint("raft_leave() makes this a plain database.  To become a new member, see \"Join again\" in the manual.")));
 }
 
 RaftGroup *

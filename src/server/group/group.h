@@ -682,12 +682,19 @@ extern void raft_group_stop_for_drop(Oid database);
  * raft_autostart_set() marks the current database's node to be started; is_alone says that its
  * group has no other member.  raft_autostart_stop() marks a node that is stopped or was removed
  * from its group: it keeps a label, but is not started any more.  raft_autostart_clear() removes
- * the label when the node is dropped; if the settings would start a new node there, a user's drop
- * leaves a label that prevents that.
+ * the label when the node is dropped.
  */
 extern void raft_autostart_set(bool is_alone);
 extern void raft_autostart_stop(void);
 extern void raft_autostart_clear(Oid database);
+
+/*
+ * raft_autostart_adopt() labels a database without a node, so that its starter begins a group of one
+ * with it.  From then on it takes writes, as in the first stage of any adoption.
+ * raft_database_awaits_adoption() returns true while it has that label.
+ */
+extern void raft_autostart_adopt(Oid database);
+extern bool raft_database_awaits_adoption(Oid database);
 
 /*
  * Returns true if raft_pg.node is set and raft_pg.databases names this database, which must exist.
@@ -695,8 +702,8 @@ extern void raft_autostart_clear(Oid database);
 extern bool raft_starts_from_settings(Oid database);
 
 /*
- * Returns true if the database has a security label of raft_pg.  It then has a node, or had one
- * that was started from the settings and that a user has dropped.
+ * Returns true if the database has a security label of raft_pg.  It then has a node, awaits one,
+ * or comes from a dump of one.
  */
 extern bool raft_database_has_label(Oid database);
 

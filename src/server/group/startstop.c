@@ -46,10 +46,10 @@
 #define LABEL_STOPPED	"stopped"
 
 /*
- * The entire security label of a database whose node a user has dropped, although raft_pg.databases
- * still names the database.  It keeps the starter from creating a new node there.
+ * The label begins with this word instead if the database has no node yet, and its starter is to begin
+ * a group with it.
  */
-#define LABEL_LEFT		"left"
+#define LABEL_ADOPT		"adopt"
 
 /*
  * A database's security label contains this if the group has no other member.  DROP DATABASE needs
@@ -360,7 +360,7 @@ check_drop(Oid database, bool has_log)
 {
 	char	   *label = get_label(database);
 
-	if (label == NULL || strcmp(label, LABEL_LEFT) == 0 || raft_database_is_alone(database) ||
+	if (label == NULL || raft_database_is_alone(database) ||
 		!(has_log || raft_database_is_member(database) || slot_exists(database)))
 		return;
 	ereport(ERROR,
@@ -511,9 +511,22 @@ raft_autostart_stop(void)
 void
 raft_autostart_clear(Oid database)
 {
-	bool		stays_out = !raft_is_worker() && raft_starts_from_settings(database);
+	set_label(database, NULL);
+}
 
-	set_ranked_label(database, stays_out ? LABEL_LEFT : NULL, NO_RANK);
+void
+raft_autostart_adopt(Oid database)
+{
+	set_ranked_label(database, psprintf("%s" LABEL_PREPARING, format_label(LABEL_ADOPT, database, true)),
+					 NO_RANK);
+}
+
+bool
+raft_database_awaits_adoption(Oid database)
+{
+	char	   *label = get_label(database);
+
+	return label != NULL && label_has_word(label, format_label(LABEL_ADOPT, database, false));
 }
 
 bool
@@ -608,8 +621,9 @@ check_relabel(const ObjectAddress *object, const char *label)
 {
 	if (object->classId == DatabaseRelationId && label != NULL &&
 		!raft_database_is_member(object->objectId) &&
+		!label_has_word(label, format_label(LABEL_ADOPT, object->objectId, false)) &&
 		(label_has_word(label, LABEL_AUTOSTART) || label_has_word(label, LABEL_STOPPED) ||
-		 strcmp(label, LABEL_LEFT) == 0))
+		 label_has_word(label, LABEL_ADOPT)))
 		return;
 	if (IsBinaryUpgrade)
 		return;					/* pg_upgrade restores our schema's label: see

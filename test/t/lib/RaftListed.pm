@@ -34,8 +34,18 @@ use RaftDirectory;
 my $outside = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 
 $ENV{PGPASSFILE} = "$outside/pgpass";
-append_to_file($ENV{PGPASSFILE}, "*:*:*:raft:it's secret\n");
-chmod 0600, $ENV{PGPASSFILE};
+write_password_file();
+
+# Writes the password file of all servers, by default with the right password and mode.
+sub write_password_file
+{
+	my %options = (password => "it's secret", mode => 0600, @_);
+
+	append_to_file("$outside/new", "*:*:*:raft:$options{password}\n");
+	chmod $options{mode}, "$outside/new";
+	rename "$outside/new", $ENV{PGPASSFILE} or die "rename: $!";
+	return;
+}
 
 sub new
 {

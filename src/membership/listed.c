@@ -1,0 +1,182 @@
+/*-------------------------------------------------------------------------
+ *
+ * listed.c
+ *	  Prepares a server for the group that its settings describe: finds data that must not be
+ *	  overwritten, and provides the members' role and the group's locale.
+ *
+ * The starter (starter.c) uses this on an empty server, and raft_start() on one that has data.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <unistd.h>
+
+#include "catalog/pg_authid.h"
+#include "catalog/pg_collation.h"
+#include "catalog/pg_database.h"
+#include "commands/user.h"
+#include "libpq/crypt.h"
+#include "membership/membership.h"
+#include "membership/remote.h"
+#include "miscadmin.h"
+#include "replication/roles/member_roles.h"
+#include "server/catalog/preexisting_data.h"
+#include "server/net/peer.h"
+#include "storage/fd.h"
+#include "storage/lmgr.h"
+#include "storage/procarray.h"
+#include "util/catalog_rows.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/inval.h"
+#include "utils/pg_locale.h"
+#include "utils/snapmgr.h"
+
+/*
+ * This file in the data directory, named for a database's OID, keeps an empty database that has left
+ * its group from joining again.  A mark in a catalog would get into dumps, and outlive raft_pg.
+ */
+#define LEFT_FILE		"raft_pg_left.%u"
+
+/* The columns of pg_database for the encoding and the locale, and the positions of the first ones. */
+#define LOCALE_COLUMNS	"datcollate, datctype, datlocprovider, encoding, " RAFT_DATABASE_LOCALE_NAMES
+enum
+{
+	LOCALE_COLLATE, LOCALE_CTYPE, LOCALE_PROVIDER
+};
+
+#define OF_THIS_DATABASE	" WHERE datname OPERATOR(pg_catalog.=) pg_catalog.current_database()"
+
+/* --- data --- */
+
+char *
+raft_find_data(void)
+{
+	char	   *object = raft_find_user_object();
+
+	if (object == NULL && (raft_database_has_label(MyDatabaseId) ||
+						   access(psprintf(LEFT_FILE, MyDatabaseId), F_OK) == 0))
+		return "left its group";
+	return object;
+}
+
+void
+raft_note_left(void)
+{
+	char	   *path = psprintf(LEFT_FILE, MyDatabaseId);
+	int			file;
+
+	(void) unlink(path);
+	if (!raft_starts_from_settings(MyDatabaseId) || raft_find_data() != NULL)
+		return;
+	if ((file = OpenTransientFile(path, O_WRONLY | O_CREAT)) < 0 || CloseTransientFile(file) != 0)
+		ereport(WARNING,
+				(errcode_for_file_access(), errmsg("could not create file \"%s\": %m", path)));
+	fsync_fname(".", true);
+}
+
+/* --- the members' role --- */
+
+/*
+ * Returns true if the role lacks this password, and is of the kind that raft_prepare_role() creates.
+ * Any other role, above all a superuser, may have other uses, which a new password would break.
+ */
+static bool
+needs_password(Oid role, const char *name, const char *password)
+{
+	const char *detail = NULL;
+	char	   *stored = get_role_password(name, &detail);
+
+	return password != NULL && !superuser_arg(role) && has_rolreplication(role) &&
+		has_bypassrls_privilege(role) &&
+		(stored == NULL || plain_crypt_verify(name, stored, password, &detail) != STATUS_OK);
+}
+
+bool
+raft_prepare_role(const char *conninfo)
+{
+	char	   *name = raft_conninfo_role(conninfo);
+	char	   *password = raft_conninfo_password(conninfo);
+	Oid			role = name == NULL ? InvalidOid : get_role_oid(name, true);
+	bool		may_alter = !OidIsValid(raft_roles_database()) || raft_roles_database() == MyDatabaseId;
+
+	if (name == NULL || (OidIsValid(role) && !(may_alter && needs_password(role, name, password))))
+		return false;
+	raft_execute(psprintf(OidIsValid(role) ? "ALTER ROLE %s PASSWORD %s" :
+						  "CREATE ROLE %s LOGIN REPLICATION BYPASSRLS PASSWORD %s IN ROLE pg_read_all_data",
+						  quote_identifier(name), password == NULL ? "NULL" :
+						  quote_literal_cstr(encrypt_password(Password_encryption, name, password))));
+	return true;
+}
+
+/* --- the locale --- */
+
+/* Returns the first row of an answer as SQL literals, separated by commas. */
+static char *
+row_literals(const RaftAnswer *answer)
+{
+	char	   *text = "";
+
+	for (int i = 0; i < answer->n_columns; i++)
+		text = psprintf("%s%s%s", text, i > 0 ? ", " : "", raft_literal(raft_answer_value(answer, 0, i)));
+	return text;
+}
+
+/*
+ * Raises an ERROR unless this server has the locale that a member has reported.  CheckMyDatabase()
+ * would refuse every connection to a database with such a locale.
+ */
+static void
+check_locale_exists(const RaftAnswer *answer)
+{
+	bool		exists = check_locale(LC_COLLATE, raft_answer_text(answer, LOCALE_COLLATE), NULL) &&
+		check_locale(LC_CTYPE, raft_answer_text(answer, LOCALE_CTYPE), NULL);
+
+#ifndef USE_ICU
+	exists &= raft_answer_text(answer, LOCALE_PROVIDER)[0] != COLLPROVIDER_ICU;
+#endif
+	if (!exists)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("this server lacks the locale of node \"%s\"", answer->name),
+				 errdetail("Its database has (%s) = (%s).", LOCALE_COLUMNS, row_literals(answer)),
+				 errhint("Install that locale, and restart the server.")));
+}
+
+/*
+ * Gives the current database a member's encoding and locale, by changing its row of pg_database.
+ *
+ * Nothing in an empty database depends on these columns, which is why createdb() lets a copy of
+ * template0 have any.  Unlike dropping the database and creating it again, the change is atomic, and
+ * happens where we can see that the database is still empty.  But a process reads the columns only
+ * in InitPostgres().  So we take the lock for which that function waits, and end all other sessions,
+ * as the first Raft snapshot would do anyway.
+ */
+bool
+raft_take_locale(const char *member, const char *conninfo)
+{
+	RaftAnswer	ours = {.query = "SELECT " LOCALE_COLUMNS " FROM pg_catalog.pg_database" OF_THIS_DATABASE};
+	RaftAnswer	theirs = {.name = member,.conninfo = conninfo,.query = ours.query};
+	int			sessions;
+	int			prepared;
+
+	/* If the member does not answer, or has other columns, the attempt to join reports the cause. */
+	raft_ask_self(&ours);
+	raft_ask_members(&theirs, 1, raft_node_name, raft_connect_timeout_ms);
+	if (theirs.error != NULL || strcmp(row_literals(&ours), row_literals(&theirs)) == 0)
+		return false;
+	check_locale_exists(&theirs);
+
+	LockSharedObject(DatabaseRelationId, MyDatabaseId, 0, AccessExclusiveLock);
+	TerminateOtherDBBackends(MyDatabaseId);
+	if (CountOtherDBBackends(MyDatabaseId, &sessions, &prepared))
+		return true;
+	AcceptInvalidationMessages();
+	InvalidateCatalogSnapshot();
+	if (raft_find_data() == NULL)
+		raft_execute(psprintf("UPDATE pg_database SET (" LOCALE_COLUMNS ") = (%s)" OF_THIS_DATABASE ";"
+							  "UPDATE pg_database SET datcollversion = pg_database_collation_actual_version(oid)"
+							  OF_THIS_DATABASE, row_literals(&theirs)));
+	return true;
+}

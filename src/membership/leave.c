@@ -67,6 +67,12 @@ remove_self(RaftGroup *group)
 							raft_membership_proof("dismiss", group->log_id));
 	raft_ask_members(&answer, 1, pstrdup(group->node_name),
 					 raft_propose_timeout_ms > 0 ? raft_propose_timeout_ms : INT_MAX);
+
+	/* The leader may have removed us just now, as it does after we have left the main group. */
+	if (answer.sqlstate != NULL && raft_sqlstate(answer.sqlstate) == ERRCODE_UNDEFINED_OBJECT)
+		return true;
+	if (answer.sqlstate != NULL && raft_sqlstate(answer.sqlstate) == ERRCODE_INSUFFICIENT_PRIVILEGE)
+		return false;
 	raft_check_answer(&answer, psprintf("node \"%s\", which leads the group", leader->name));
 	return true;
 }

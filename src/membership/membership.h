@@ -27,9 +27,8 @@ typedef struct RaftStartOptions
 	char	   *role;			/* when joining: "voter" (the default), "learner" or "witness" */
 	bool		overwrite;		/* when joining: the database's contents may be replaced */
 
-	/* These have no counterpart in SQL, and are for a database that starts from settings. */
+	/* This has no counterpart in SQL, and is for a database that starts from settings. */
 	bool		begins_alone;	/* begin a group of one, without asking the listed members */
-	const uint8 *group_id;		/* the id of that group; NULL = a random one */
 } RaftStartOptions;
 
 /*

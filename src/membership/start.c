@@ -346,8 +346,6 @@ prepare_listed(const RaftStartOptions *wanted, RaftNodeRow *row, RaftGivenMember
 	raft_member_privileges_grant(raft_conninfo_role(self.conninfo));
 	describe_single(self.name, row, members);
 	members->item[0] = self;
-	if (wanted->group_id != NULL)
-		memcpy(row->group_id, wanted->group_id, RAFT_GROUP_ID_BYTES);
 }
 
 /* Does the work of raft_start(): joins a group, restarts the existing node, or founds a group. */

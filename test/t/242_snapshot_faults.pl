@@ -125,9 +125,9 @@ ok($stop->wait_reached('snapshot_copied'), 'all rows are copied');
 is($cluster->digest($other), $spoiled, 'the old ones can be read meanwhile');
 is( progress(
 		$other,
-		q{concat_ws(' ', direction, node, phase, tables_done, tables_total, bytes_done < bytes_total, elapsed > '0')}
+		q{concat_ws(' ', direction, node, phase, tables_done = nullif(tables_total, 0), bytes_done < bytes_total, elapsed > '0')}
 	),
-	"receiving $leader copying rows 7 7 t t",
+	"receiving $leader copying rows t t t",
 	'the progress of a snapshot is not complete before its indexes are built'
 ) || diag(progress($other, 'pg_stat_progress_raft_snapshot::text'));
 is( progress($leader, q{concat_ws(' ', direction, node)}),

@@ -260,8 +260,9 @@ raft_server_settings_apply(RaftGroup *group)
 		return;
 	context = raft_context_enter("raft_pg settings");
 	applied = read_applied_ids();
-	foreach_ptr(char *, row, read_rows())
+	foreach_ptr(void, item, read_rows())
 	{
+		char	  **row = item;
 		bool		is_new = strstr(applied, row[SETTING_ID]) == NULL;
 
 		if (is_new && !write_row(row))

@@ -48,6 +48,7 @@ bool		raft_lease_reads = false;
 int			raft_propose_timeout_ms = 30000;
 bool		raft_read_only_followers = true;
 char	   *raft_databases = NULL;
+bool		raft_local_databases = false;
 char	   *raft_relay = NULL;
 int			raft_relay_timeout_ms = 10000;
 bool		raft_local_session = false;
@@ -406,6 +407,12 @@ define_reloadable_settings(void)
 							   "Clients then cannot mistake a non-member for the leader.",
 							   &raft_databases, "",
 							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
+
+	DefineCustomBoolVariable("raft_pg.local_databases",
+							 "Lets CREATE DATABASE create a database that only this server has.",
+							 NULL,
+							 &raft_local_databases, false,
+							 PGC_USERSET, 0, NULL, NULL, NULL);
 
 	DefineCustomStringVariable("raft_pg.node",
 							   "Sets the name of this server in raft_pg.members.",

@@ -66,6 +66,7 @@ extern int	raft_sequence_gap;	/* number of values that a new leader skips in eac
 extern int	raft_max_failures;	/* number of failed commands that raft.failures keeps */
 extern int	raft_request_retention_s;	/* how long the outcome of a command or transaction with a
 										 * request id is kept */
+extern bool raft_local_databases;	/* CREATE DATABASE is meant for this server alone */
 extern char *raft_databases;	/* list of databases that are read-only while they have no node */
 extern char *raft_node_name;	/* this server's name in raft_pg.members; "" = none */
 extern char *raft_members_list; /* list of members, each as [name=]host[:port] */

@@ -54,6 +54,21 @@ sub use_copy
 		SELECT count(*), (SELECT string_agg(extname, ' ' ORDER BY extname) FROM pg_extension) FROM item});
 }
 
+# --- a database that a failover would lose ---
+
+foreach my $place ([ $leader, 'postgres' ], [ $follower, 'template1' ])
+{
+	my $error = error_of(
+		$place->[0], 'CREATE DATABASE jobs',
+		dbname  => $place->[1],
+		options => '-c raft_pg.local_databases=off');
+
+	like(
+		"$error->{C} $error->{H}",
+		qr/^55000 .*raft_pg.local_databases/,
+		"in $place->[1] of a member, CREATE DATABASE is refused unless it is meant to be local");
+}
+
 # --- CREATE DATABASE ... TEMPLATE ---
 
 # In these tests "postgres" is the node, and read-only on a follower.

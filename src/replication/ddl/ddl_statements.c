@@ -30,6 +30,7 @@
 #include "server/group/group.h"
 #include "server/log/log.h"
 #include "tcop/utility.h"
+#include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
@@ -196,17 +197,48 @@ check_template(const CreatedbStmt *statement)
 					 errmsg("cannot use database \"%s\" as a template, because it is a node of a Raft group",
 							defGetString(option)),
 					 errdetail("The copy would contain the node's identity and log."),
-					 errhint("For a plain copy, load a dump: createdb %1$s && pg_dump %2$s | psql %1$s",
+					 errhint("For a copy, load a dump: %3$screatedb %1$s && pg_dump %2$s | psql %1$s",
 							 quote_literal_cstr(statement->dbname),
-							 quote_literal_cstr(defGetString(option)))));
+							 quote_literal_cstr(defGetString(option)),
+							 raft_database_is_listed(statement->dbname) ? "" :
+							 "PGOPTIONS=--raft_pg.local_databases=on ")));
 	}
+}
+
+/*
+ * Raises an ERROR if CREATE DATABASE would make a database that clients miss after a failover.  That
+ * is so if this server has, or is to get, a node of a group with other members, unless
+ * raft_pg.databases covers the new database or the user has asked for a local one.  The databases
+ * of initdb, which pg_dumpall --clean creates again, exist on every server.
+ */
+static void
+check_not_lost(const char *name)
+{
+	bool		has_peers = raft_node_name[0] != '\0';
+
+	if (raft_local_databases || IsBinaryUpgrade || raft_database_is_listed(name) ||
+		strcmp(name, "postgres") == 0 || strcmp(name, "template1") == 0 ||
+		OidIsValid(get_database_oid(name, true)))
+		return;
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+	{
+		Oid			database = RAFT_FORM(pg_database, tuple)->oid;
+
+		has_peers |= raft_database_is_member(database) && !raft_database_is_alone(database);
+	}
+	if (has_peers)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot create database \"%s\" on only one server of a Raft group", name),
+				 errdetail("Clients would not find it after a failover."),
+				 errhint("Let \"raft_pg.databases\" cover it on all servers.  For a database of this server alone, set \"raft_pg.local_databases\" to on.")));
 }
 
 /*
  * Executes a utility statement.  CLUSTER, REPACK, VACUUM FULL, and in a node's database any DDL
  * whose scope is not RAFT_SCOPE_NONE, first call raft_ddl_lock_begin(), which waits while a Raft
  * snapshot of the whole database is being installed.  CREATE DATABASE is refused if its template
- * is a node.
+ * is a node, or if a failover would lose the database.
  *
  * Such DDL is skipped if it comes from a user's function that raft_pg runs as restricted and
  * read-only, such as an index expression in the applier.  The log entry already contains what that
@@ -220,7 +252,10 @@ raft_ddl_utility(const RaftUtility *call)
 		raft_statement_scope(statement);
 
 	if (IsA(statement, CreatedbStmt))
+	{
 		check_template((const CreatedbStmt *) statement);
+		check_not_lost(((const CreatedbStmt *) statement)->dbname);
+	}
 	if (scope != RAFT_SCOPE_NONE && raft_is_restricted_read_only())
 	{
 		if (call->completion != NULL && IsA(statement, CreateTableAsStmt))

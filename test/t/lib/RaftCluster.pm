@@ -84,6 +84,7 @@ sub new
 		'shared_buffers'             => '16MB',
 		'raft_pg.election_timeout'   => '400ms',
 		'raft_pg.heartbeat_interval' => '80ms',
+		'raft_pg.local_databases'    => 'on',
 
 		# tests hold appliers on purpose, and no snapshot may hide a fault
 		'raft_pg.max_replay_lag' => 0,

@@ -21,6 +21,7 @@
 #include "catalog/dependency.h"
 #include "catalog/objectaccess.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_database.h"
 #include "catalog/pg_largeobject.h"
 #include "command/execute/scope.h"
 #include "commands/extension.h"
@@ -46,6 +47,8 @@
 #include "replication/indexes/watchdog.h"
 #include "replication/indexes/writers.h"
 #include "replication/roles/member_roles.h"
+#include "replication/roles/other_logs.h"
+#include "replication/roles/prepared.h"
 #include "replication/snapshot/historic_read.h"
 #include "replication/snapshot/deferred_unlink.h"
 #include "replication/writeset/events.h"
@@ -134,6 +137,19 @@ xact_event(XactEvent event, void *arg)
 	raft_deferred_unlink_xact_event(event); /* may postpone file deletions, so it follows all
 											 * modules that ask for them */
 	raft_commit_xact_event(event);
+}
+
+/*
+ * Runs what must follow the end of a transaction; a ResourceReleaseCallback.  At XACT_EVENT_COMMIT
+ * the transaction still has its locks, and has not sent its invalidations.
+ */
+static void
+after_transaction(ResourceReleasePhase phase, bool is_commit, bool is_top, void *arg)
+{
+	if (phase != RESOURCE_RELEASE_AFTER_LOCKS || !is_top || IsTransactionState())
+		return;
+	raft_unused_roles_after_transaction();
+	raft_relay_await_followers(raft_prepared_after_transaction(is_commit));
 }
 
 /* Passes a subtransaction event to each module.  This is our only SubXactCallback. */
@@ -535,6 +551,8 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 
 	if (access != OAT_DROP || sub_id != 0)
 		return;
+	if (class_id == DatabaseRelationId)
+		raft_unused_roles_note();
 	if (class_id == RelationRelationId && raft_log_is_relation(object_id))
 		raft_startstop_log_dropped();
 	else
@@ -635,7 +653,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	check_preload_order();
 	RegisterXactCallback(xact_event, NULL);
 	RegisterSubXactCallback(subxact_event, NULL);
-	RegisterResourceReleaseCallback(raft_relay_await_followers, NULL);
+	RegisterResourceReleaseCallback(after_transaction, NULL);
 	raft_watch_startup_packets();
 	raft_request_id_hook = raft_xact_request_at_set;
 	raft_keep_session_hook = raft_client_set_kept;

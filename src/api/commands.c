@@ -13,9 +13,12 @@
 #include "api/arguments.h"
 #include "api/row.h"
 #include "command/propose/commands.h"
+#include "miscadmin.h"
+#include "replication/roles/prepared.h"
 #include "session/preconditions.h"
 #include "session/read_only.h"
 
+RAFT_SQL_FUNCTION(raft_sql_finish_prepared);
 RAFT_SQL_FUNCTION(raft_sql_propose);
 RAFT_SQL_FUNCTION(raft_sql_propose_jsonb);
 RAFT_SQL_FUNCTION(raft_sql_propose_async);
@@ -242,4 +245,13 @@ Datum
 raft_sql_barrier(PG_FUNCTION_ARGS)
 {
 	PG_RETURN_INT64((int64) raft_barrier(timeout_arg(fcinfo, 0)));
+}
+
+/* raft.finish_prepared() commits or discards the changes in raft.prepared. */
+Datum
+raft_sql_finish_prepared(PG_FUNCTION_ARGS)
+{
+	(void) raft_require_proposer("raft.finish_prepared()");
+	raft_prepared_finish(MyDatabaseId, PG_GETARG_UUID_P(0)->data, PG_GETARG_BOOL(1));
+	PG_RETURN_VOID();
 }

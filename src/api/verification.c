@@ -14,6 +14,7 @@
 #include "commands/dbcommands.h"
 #include "miscadmin.h"
 #include "replication/ddl/libraries.h"
+#include "replication/roles/prepared.h"
 #include "replication/roles/roles.h"
 #include "session/preconditions.h"
 #include "utils/array.h"
@@ -201,7 +202,8 @@ raft_sql_role_digests(PG_FUNCTION_ARGS)
 {
 	ReturnSetInfo *result = begin_result(fcinfo);
 
-	if (!raft_database_is_replicated(MyDatabaseId))
+	/* The server that has made a prepared change may show it before the others do. */
+	if (!raft_database_is_replicated(MyDatabaseId) || raft_prepared_read().exists)
 		return (Datum) 0;
 	foreach_ptr(RaftRecord, record, raft_roles_comparable(GetActiveSnapshot()))
 	{

@@ -60,10 +60,10 @@ extern char *raft_memberships_digest(Oid user);
 
 /*
  * If raft_pg.relay is set, these two callbacks make a transaction that has changed roles wait after
- * its commit until the followers have applied it, for at most raft_pg.relay_timeout.
+ * its commit until the followers have applied it, for at most raft_pg.relay_timeout in each group.
+ * other_databases are the OIDs of the further databases whose groups replicate the changes.
  */
 extern void raft_relay_roles_xact_event(XactEvent event);
-extern void raft_relay_await_followers(ResourceReleasePhase phase, bool is_commit, bool is_top,
-									   void *arg);
+extern void raft_relay_await_followers(const List *other_databases);
 
 #endif							/* RAFT_RELAY_H */

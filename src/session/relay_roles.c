@@ -92,21 +92,16 @@ raft_relay_roles_xact_event(XactEvent event)
 			raft_roles_are_changed();
 }
 
-/*
- * At XACT_EVENT_COMMIT the transaction still has its locks, and has not sent its invalidations, so
- * we wait only now.  CommitTransaction() holds interrupts, so a cancel merely ends the wait.
- */
-void
-raft_relay_await_followers(ResourceReleasePhase phase, bool is_commit, bool is_top, void *arg)
+/* Waits until the followers of the database's group have applied what is visible here. */
+static void
+await_followers(Oid database)
 {
-	RaftGroup  *group;
+	RaftGroup  *group = raft_group_find(database);
 	RaftTime	deadline;
 	RaftIndex	index;
 
-	if (!must_await_followers || phase != RESOURCE_RELEASE_AFTER_LOCKS || !is_commit || !is_top ||
-		IsTransactionState() || (group = raft_group_find(MyDatabaseId)) == NULL)
+	if (group == NULL)
 		return;
-	must_await_followers = false;
 	deadline = raft_deadline_in(raft_relay_timeout_ms);
 	index = raft_group_visible(group);
 	while (!QueryCancelPending && !ProcDiePending && raft_now() < deadline &&
@@ -116,4 +111,16 @@ raft_relay_await_followers(ResourceReleasePhase phase, bool is_commit, bool is_t
 	ConditionVariableCancelSleep();
 	if (raft_now() >= deadline)
 		raft_group_set_roles_overdue(group, index);
+}
+
+/* CommitTransaction() holds interrupts, so a cancel merely ends the wait. */
+void
+raft_relay_await_followers(const List *other_databases)
+{
+	if (!must_await_followers)
+		return;
+	must_await_followers = false;
+	await_followers(MyDatabaseId);
+	foreach_oid(database, other_databases)
+		await_followers(database);
 }

@@ -197,6 +197,23 @@ COMMENT ON COLUMN raft.requests.kept_until
     IS 'the result is valid until raft.applied.clock reaches this value; the row may be deleted '
        'afterwards';
 
+CREATE TABLE raft.prepared (
+    request_id  uuid NOT NULL,
+    coordinator uuid NOT NULL,
+    records     bytea NOT NULL
+);
+COMMENT ON TABLE raft.prepared
+    IS 'changes of roles or of this database that await the commit of a transaction in another '
+       'group; at most one row';
+COMMENT ON COLUMN raft.prepared.request_id IS 'id of the transaction in raft.requests of that group';
+COMMENT ON COLUMN raft.prepared.coordinator IS 'id of that group';
+COMMENT ON COLUMN raft.prepared.records IS 'the new state of the changed objects';
+
+CREATE FUNCTION raft.finish_prepared(request_id uuid, commits boolean) RETURNS void
+    AS 'MODULE_PATHNAME', 'raft_sql_finish_prepared' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.finish_prepared(uuid, boolean)
+    IS 'commits or discards the changes in raft.prepared, if the group that decides that is gone';
+
 CREATE TABLE raft.roles (
     name name NOT NULL PRIMARY KEY
 );
@@ -255,6 +272,8 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON ra
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE ON raft.failures
     EXECUTE FUNCTION raft.refuse_change();
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.prepared
+    EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.requests
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.roles
@@ -266,6 +285,7 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON ra
 ALTER TABLE raft.node ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.applied ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.failures ENABLE ALWAYS TRIGGER refuse_change;
+ALTER TABLE raft.prepared ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.requests ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.roles ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.skips ENABLE ALWAYS TRIGGER refuse_change;

@@ -482,10 +482,6 @@ my ($second_follower) = grep { $_ ne $second } qw(a b c);
 
 is(sql($second, 'SELECT raft_roles_database()', dbname => 'other'),
 	'postgres', 'the group that was there first governs the roles');
-like(
-	error_of($second, 'CREATE ROLE nope', dbname => 'other'),
-	qr/^55000 .*Execute the statement in database "postgres"/,
-	'the second group refuses role statements');
 sql($second,
 	'ALTER DATABASE other OWNER TO "r late"; SET ROLE "r late"; CREATE TABLE theirs ()',
 	dbname => 'other');
@@ -494,11 +490,11 @@ is( sql($second_follower, q{SELECT datdba::regrole, relowner::regrole FROM pg_da
 		WHERE datname = 'other' AND relname = 'theirs'},
 		dbname => 'other'),
 	'"r late"|"r late"',
-	'but uses the roles, and replicates its own database');
+	'a second group uses the roles, and replicates its own database');
 
 sql($_, 'SELECT raft_stop()') foreach qw(a b c);
 like(error_of($second, 'CREATE ROLE nope', dbname => 'other'),
-	qr/^55000/, 'a stopped group still governs');
+	qr/^40001 .*"postgres"/, 'a stopped group still governs');
 sql($_,               'SELECT raft_leave()') foreach qw(a b c);
 sql($second,          'CREATE ROLE heir',      dbname => 'other');
 sql($second_follower, 'SELECT raft_barrier()', dbname => 'other');

@@ -29,9 +29,11 @@ typedef enum RaftHostEntryKind
 	RAFT_ENTRY_ABORT = 11,		/* a request has failed, unless it has a result already */
 	RAFT_ENTRY_CHUNK = 12,		/* a chunk of a write set; its transaction follows */
 	RAFT_ENTRY_GROUPED = 13,	/* a transaction that an applier commits with the next entry */
-	RAFT_ENTRY_RELEASE = 14		/* the logs need not keep older chunks any longer */
+	RAFT_ENTRY_RELEASE = 14,	/* the logs need not keep older chunks any longer */
+	RAFT_ENTRY_PREPARE = 15,	/* changes of shared objects by a transaction of another group */
+	RAFT_ENTRY_FINISH = 16		/* commits or discards these changes */
 } RaftHostEntryKind;
-#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_RELEASE	/* highest known to this version */
+#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_FINISH	/* highest known to this version */
 
 static inline bool
 raft_is_transaction(uint8_t kind)

@@ -41,7 +41,9 @@ raft_entry_kind_name(uint8_t kind)
 		[RAFT_ENTRY_ABORT] = "abort",
 		[RAFT_ENTRY_CHUNK] = "chunk",
 		[RAFT_ENTRY_GROUPED] = "grouped-transaction",
-		[RAFT_ENTRY_RELEASE] = "release"
+		[RAFT_ENTRY_RELEASE] = "release",
+		[RAFT_ENTRY_PREPARE] = "prepare",
+		[RAFT_ENTRY_FINISH] = "finish"
 	};
 
 	return kind <= RAFT_ENTRY_KIND_MAX ? names[kind] : NULL;

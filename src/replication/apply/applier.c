@@ -38,6 +38,8 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/position.h"
 #include "replication/order/pressure.h"
+#include "replication/roles/other_logs.h"
+#include "replication/roles/prepared.h"
 #include "replication/snapshot/deferred_unlink.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/writeset/events.h"
@@ -74,7 +76,7 @@
  * xid, and returns the next higher xid. Once lifted, the fence still rejects a transaction whose
  * xid, or the xmax of whose SERIALIZABLE snapshot, is lower than the returned xid, because it may
  * have missed entries of the applier. Also asks for the maintenance worker if the members need this
- * node's OIDs after pg_upgrade.
+ * node's OIDs after pg_upgrade, or if an earlier leader has left a two-phase commit unfinished.
  *
  * The first time in a term, this also advances the transaction ids, the sequences and the OID
  * counter past the values that earlier leaders may have handed out.
@@ -95,6 +97,8 @@ prepare_fence(Applier *applier, RaftTerm term)
 		raft_catalog_skip_oids();
 	}
 	raft_alignment_request(applier->group);
+	if (applier->status.prepared.exists)
+		raft_group_want_maintenance(applier->group);
 	my_xid = U64FromFullTransactionId(GetTopFullTransactionId());
 	raft_session_commit();
 	MemoryContextSwitchTo(context);
@@ -115,6 +119,22 @@ publish_applied(Applier *applier, RaftIndex index)
 
 	raft_assert(index <= applier->applied && !IsTransactionOrTransactionBlock());
 	return raft_order_applied(applier->group, index, term == 0 ? 0 : prepare_fence(applier, term));
+}
+
+/*
+ * Copies the row of raft.prepared to shared memory, for the sessions of other databases.  They rely
+ * on this being done before the entries are announced as visible.
+ */
+static void
+publish_prepared(Applier *applier)
+{
+	MemoryContext context = CurrentMemoryContext;
+
+	raft_session_begin();
+	applier->status.prepared = raft_prepared_read();
+	raft_session_commit();
+	MemoryContextSwitchTo(context);
+	raft_group_set_applier(applier->group, &applier->status);
 }
 
 /*
@@ -304,6 +324,8 @@ load_state(Applier *applier)
 	raft_session_commit();
 	XLogFlush(XactLastCommitEnd);
 
+	publish_prepared(applier);
+	(void) raft_applying_check_roles(applier->group, true);
 	raft_scope_forget();
 	raft_failures_reset();
 	raft_requests_reset();
@@ -396,6 +418,23 @@ unlink_deferred_files(Applier *applier)
 		return;
 	raft_session_begin();
 	raft_deferred_unlink_perform(applier->group);
+	raft_session_commit();
+}
+
+/*
+ * Drops the roles that were kept only for other databases, if that has been requested.  This waits
+ * while a change is prepared, since the stand-in of a new role must keep its OID.
+ */
+static void
+drop_unused_roles(Applier *applier)
+{
+	if (applier->status.prepared.exists || !raft_applying_check_roles(applier->group, false))
+		return;
+	raft_session_begin();
+	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */
+	if (raft_roles_database() == MyDatabaseId)
+		raft_unused_roles_drop();
+	PopActiveSnapshot();
 	raft_session_commit();
 }
 
@@ -499,6 +538,9 @@ apply_batch(Applier *applier, RaftBatch *batch)
 	remember_commit(applier);
 	if (applier->backoff_ms > 0 && applier->applied >= applier->alone_until)
 		raft_retry_end(applier);
+	if (applier->status.prepared.exists ||
+		batch->entries[batch->n_applied - 1].entry.kind == RAFT_ENTRY_PREPARE)
+		publish_prepared(applier);
 	raft_batch_committed(batch, applier->group);
 	publish_batch(applier, batch);
 	if (raft_alignment_has_renumbered())
@@ -622,6 +664,7 @@ applier_iteration(Applier *applier)
 		check_durable(applier);
 		unlink_deferred_files(applier);
 		raft_server_settings_apply(applier->group);
+		drop_unused_roles(applier);
 		if (applier->applied >= end || ConfigReloadPending)
 			break;
 

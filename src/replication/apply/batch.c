@@ -23,6 +23,7 @@
 #include "replication/apply/kinds.h"
 #include "replication/apply/parallel.h"
 #include "replication/indexes/insert.h"
+#include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/pressure.h"
 #include "replication/writeset/xids.h"
@@ -180,6 +181,7 @@ apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 
 	error_context_stack = &callback;
 	run->batch->current = index;
+	raft_applying_note_entry(raft_group_find_unlocked(MyDatabaseId), index);
 
 	run->batch->n_commands += raft_is_command(&item->entry);
 	if (!raft_is_transaction(item->entry.kind))

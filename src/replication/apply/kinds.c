@@ -16,6 +16,7 @@
 #include "replication/apply/alignment.h"
 #include "replication/apply/pause.h"
 #include "replication/ddl/unlogged_tables.h"
+#include "replication/roles/prepared.h"
 #include "server/catalog/applied.h"
 #include "util/injection_point.h"
 
@@ -96,6 +97,14 @@ pause_for_checksums(RaftGroup *group, RaftIndex index, const RaftBatchEntry *ite
 	pfree(number);
 }
 
+/* Applies a step of a two-phase commit.  As after DDL, the applier's transaction then ends. */
+static void
+execute_prepared(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	raft_prepared_apply(&item->entry);
+	run->has_defined = true;
+}
+
 static void
 refuse_unknown(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
@@ -122,6 +131,8 @@ static const RaftKind kinds[] = {
 	{RAFT_ENTRY_SKIP, NULL, raft_skip_execute, NULL},
 	{RAFT_ENTRY_ADD_TABLE, NULL, execute_add_table, NULL},
 	{RAFT_ENTRY_REMOVE_TABLE, NULL, execute_remove_table, NULL},
+	{RAFT_ENTRY_PREPARE, NULL, execute_prepared, NULL},
+	{RAFT_ENTRY_FINISH, NULL, execute_prepared, NULL},
 	{RAFT_ENTRY_VERIFY, NULL, NULL, pause_for_checksums}
 };
 

@@ -8,7 +8,7 @@
  * one of max_worker_processes.  It also truncates the Raft log's file (server/log/size.c), which is
  * all that it does on a witness.
  * After pg_upgrade, the leader's maintenance worker gives all members the leader's OIDs
- * (alignment.c).
+ * (alignment.c).  It also finishes a two-phase commit whose session has failed (roles/prepared.c).
  *
  * The launcher starts the worker on request, and the worker exits when it has nothing left to do.
  *
@@ -27,11 +27,16 @@
 #include "replication/indexes/function_settings.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/indexes/watchdog.h"
+#include "replication/roles/prepared.h"
 #include "server/group/workers.h"
 #include "server/log/log.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
+#include "util/injection_point.h"
 #include "util/pg_private.h"
+
+/* Milliseconds between attempts to learn the outcome of a prepared change. */
+#define SETTLE_RETRY_MS		1000
 
 void
 raft_maintenance_request(RaftGroup *group)
@@ -76,6 +81,16 @@ raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg, const ErrorD
 	return error;
 }
 
+/* Commits or discards what this group has prepared; a RaftMaintenanceStep. */
+static void
+settle_prepared(const void *arg, const ErrorData *failure)
+{
+	raft_injection_point("settling");
+	raft_session_begin();
+	raft_prepared_settle(MyDatabaseId);
+	raft_session_commit();
+}
+
 /*
  * Does all maintenance that is due: truncates the log's file and, except on a witness, gives the
  * members this node's OIDs after pg_upgrade, does the tasks of raft.maintenance, and builds indexes.
@@ -84,6 +99,8 @@ raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg, const ErrorD
 static long
 maintain(RaftGroup *group)
 {
+	static RaftLogThrottle throttle;
+	ErrorData  *unsettled;
 	long		for_tasks;
 	long		for_builds;
 
@@ -93,9 +110,14 @@ maintain(RaftGroup *group)
 	MemoryContextSwitchTo(PortalContext);
 	if (group->is_witness)
 		return -1;
+	unsettled = raft_maintenance_attempt(settle_prepared, NULL, NULL);
+	if (unsettled != NULL && raft_log_throttle_due(&throttle, unsettled->message))
+		ereport(WARNING, (errmsg("could not finish a prepared change: %s", unsettled->message)));
 	raft_alignment_run(group);
 	for_tasks = raft_tasks_run(group);
 	for_builds = raft_builder_run(group);
+	if (unsettled != NULL)
+		return SETTLE_RETRY_MS;
 	return for_tasks < 0 || for_builds < 0 ? Max(for_tasks, for_builds) : Min(for_tasks, for_builds);
 }
 

@@ -8,12 +8,16 @@
  * raft.requests atomically with the transaction's effects, and an entry whose id is already stored
  * there has no effect.
  *
+ * A transaction that spans groups gets an id from roles/prepared.c, by which the other groups ask.
+ *
  *-------------------------------------------------------------------------
  */
 #include "replication/commit/request.h"
 
 #include "access/xact.h"
 #include "miscadmin.h"
+#include "replication/commit/fence.h"
+#include "replication/roles/prepared.h"
 #include "server/proposal/outcome.h"
 #include "utils/fmgrprotos.h"
 #include "utils/snapmgr.h"
@@ -46,7 +50,7 @@ raft_xact_request_at_set(void)
 static bool
 has_request(void)
 {
-	return raft_request_id[0] != '\0';
+	return raft_request_id[0] != '\0' || raft_prepared_request_id() != NULL;
 }
 
 /* Returns the value of raft_pg.request_id as a UUID. */
@@ -66,6 +70,8 @@ current_id(void)
 bool
 raft_xact_request_exists(void)
 {
+	if (raft_prepared_request_id() != NULL)
+		return true;
 	return has_request() && set_at != 0 &&
 		(IsTransactionBlock() || has_tried_writing ||
 		 TransactionIdIsValid(GetTopTransactionIdIfAny())) &&
@@ -79,7 +85,10 @@ raft_xact_request_prepend(StringInfo entry)
 
 	if (!has_request())
 		return;
-	raft_request_head(head, current_id()->data, (uint64) raft_request_retention_s * USECS_PER_SEC);
+	if (raft_prepared_request_id() != NULL)
+		raft_request_head(head, raft_prepared_request_id()->data, RAFT_PREPARED_RETENTION);
+	else
+		raft_request_head(head, current_id()->data, (uint64) raft_request_retention_s * USECS_PER_SEC);
 	initStringInfo(&both);
 	raft_segment_append(&both, RAFT_SEGMENT_REQUEST, (const char *) head, sizeof(head));
 	appendBinaryStringInfo(&both, entry->data, entry->len);
@@ -89,6 +98,8 @@ raft_xact_request_prepend(StringInfo entry)
 void
 raft_xact_request_refuse(const RaftRequest *request)
 {
+	if (raft_prepared_request_id() != NULL)
+		raft_refuse_transaction("The leader of another Raft group that it needs has changed.");
 	if (request->sqlstate == 0)
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_COMMITTED),
@@ -126,7 +137,7 @@ raft_xact_request_check(void)
 {
 	RaftRequest request;
 
-	if (!has_request())
+	if (raft_request_id[0] == '\0')
 		return;
 
 	/*

@@ -7,7 +7,8 @@
  * The catalogs of roles are shared by all databases of a server, so each server must keep its own
  * OIDs for roles.  Other nodes therefore do not get these catalog rows, but a description of each
  * changed role, identified by its name (replication/roles).  A session in any database can change
- * roles, so we examine these statements in all databases of the server.
+ * roles, so we examine these statements in all databases of the server.  What belongs to the group
+ * of another database reaches that group by two-phase commit (roles/prepared.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -17,8 +18,11 @@
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
 #include "miscadmin.h"
+#include "replication/catalog/entry.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/member_roles.h"
+#include "replication/roles/other_logs.h"
+#include "replication/roles/prepared.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/segments.h"
 #include "server/group/group.h"
@@ -34,28 +38,22 @@ typedef enum Subject
 								 * database */
 	ABOUT_ROLES,				/* the statement changes roles, or their privileges on
 								 * configuration parameters */
-	ABOUT_THIS_DATABASE,		/* the statement changes the current database's owner, privileges,
-								 * settings or another replicated property */
-	ABOUT_OTHER_DATABASES,		/* the statement changes the owner, privileges, settings or the
-								 * like of other databases, but not of the current one */
+	ABOUT_DATABASE,				/* the statement changes the owner, privileges, settings or the
+								 * like of a replicated database */
 	ABOUT_OWNED					/* DROP OWNED or REASSIGN OWNED, which can change both roles and
 								 * any database */
 } Subject;
 
-/*
- * Classifies a statement that changes the named database: returns ABOUT_THIS_DATABASE if that is
- * the current database, and otherwise ABOUT_OTHER_DATABASES.
- */
+/* Classifies a statement that changes the named database, by whether that is replicated. */
 static Subject
 about_database(const char *name)
 {
-	return get_database_oid(name, true) == MyDatabaseId ? ABOUT_THIS_DATABASE :
-		ABOUT_OTHER_DATABASES;
+	return raft_database_is_replicated(get_database_oid(name, true)) ? ABOUT_DATABASE : ABOUT_NOTHING;
 }
 
 /*
  * Classifies a statement that changes the object with this type and name, by whether the object is
- * a role or parameter ACL, the current database, another database, or none of these.
+ * a role or parameter ACL, a replicated database, or none of these.
  */
 static Subject
 about_object(ObjectType type, Node *name)
@@ -67,7 +65,7 @@ about_object(ObjectType type, Node *name)
 
 /*
  * Classifies GRANT or REVOKE by the shared objects whose privileges it changes.  If the statement
- * names several databases and the current one is among them, returns ABOUT_THIS_DATABASE.
+ * names several databases and one of them is replicated, returns ABOUT_DATABASE.
  */
 static Subject
 about_grant(const GrantStmt *grant)
@@ -76,7 +74,7 @@ about_grant(const GrantStmt *grant)
 
 	foreach_ptr(Node, name, grant->objects)
 	{
-		if (subject != ABOUT_THIS_DATABASE)
+		if (subject == ABOUT_NOTHING)
 			subject = about_object(grant->objtype, name);
 	}
 	return subject;
@@ -145,25 +143,11 @@ is_exempt(void)
 	return !raft_is_replicating_session() || IsBinaryUpgrade;
 }
 
-/*
- * Returns true if the Raft group of the current database replicates the kind of shared objects
- * that "subject" stands for.  For ABOUT_ROLES it must be the one group on this server that
- * replicates the roles (raft_roles_database()).  For ABOUT_THIS_DATABASE and ABOUT_OWNED the
- * database must be replicated.  Returns false for any other subject.
- */
-static bool
-is_replicated_here(Subject subject)
-{
-	if (subject == ABOUT_ROLES)
-		return raft_roles_database() == MyDatabaseId;
-	return (subject == ABOUT_THIS_DATABASE || subject == ABOUT_OWNED) &&
-		raft_database_is_replicated(MyDatabaseId);
-}
-
 bool
 raft_roles_needs_leader(Node *statement)
 {
-	return !is_exempt() && is_replicated_here(subject_of(statement));
+	return !is_exempt() && subject_of(statement) != ABOUT_NOTHING &&
+		raft_database_is_replicated(MyDatabaseId);
 }
 
 /* --- what belongs to the group of another database --- */
@@ -183,100 +167,117 @@ hint_at(Oid database, Subject subject)
 				   get_database_name(database));
 }
 
-/*
- * Raises an ERROR if a statement has changed something that the Raft group of another database
- * replicates: this server's roles, or the properties of that database.  Such a change would not
- * reach that group's log.
- */
-static void
-check_database(const RaftRoleChanges *changes, Subject subject)
+/* Returns the OIDs of the databases, other than this one, whose groups replicate these changes. */
+static List *
+other_databases(const RaftRoleChanges *changes)
 {
-	Oid			governing = raft_roles_database();
+	List	   *databases = NIL;
 
-	if ((changes->records != NIL || changes->roles != NIL) && governing != MyDatabaseId)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("cannot change roles in this database"),
-				 errdetail("The Raft group of database \"%s\" governs the roles of this server.",
-						   get_database_name(governing)),
-				 hint_at(governing, subject)));
+	if (changes->records != NIL || changes->roles != NIL)
+		databases = list_make1_oid(raft_roles_database());
 	foreach_oid(database, changes->databases)
 	{
-		if (database != MyDatabaseId && raft_database_is_replicated(database))
+		if (raft_database_is_replicated(database))
+			databases = list_append_unique_oid(databases, database);
+	}
+	return list_delete_oid(databases, MyDatabaseId);
+}
+
+/* Returns true if one of these records (RaftRecord) renames a role. */
+static bool
+has_rename(List *records)
+{
+	return raft_record_parts(&(RaftRecord) {.parts = records}, RAFT_RECORD_RENAME) != NIL;
+}
+
+/*
+ * Waits until this server leads the other groups whose objects a statement has changed, or raises
+ * an ERROR if the changes could not reach them.  That takes a group in this database, which decides
+ * the outcome.  And it does not work for a rename, which followers would have to apply at the same
+ * moment as the rest of the transaction.
+ */
+static void
+check_other_databases(const RaftRoleChanges *changes, Subject subject)
+{
+	foreach_oid(database, other_databases(changes))
+	{
+		if (!raft_database_is_replicated(MyDatabaseId) || has_rename(changes->records))
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					 errmsg("cannot change database \"%s\" from another database",
-							get_database_name(database)),
-					 errdetail("Its owner, privileges and settings are replicated."),
+					 has_rename(changes->records) ? errmsg("cannot rename roles in this database") :
+					 changes->records != NIL || changes->roles != NIL ?
+					 errmsg("cannot change roles in this database") :
+					 errmsg("cannot change a replicated database from one that is not replicated"),
+					 errdetail("The change must go through the Raft group of database \"%s\".",
+							   get_database_name(database)),
 					 hint_at(database, subject)));
+		(void) raft_participant_await(database, raft_propose_timeout_ms);
 	}
 }
 
 /* --- the roles as which the members connect --- */
 
+/* A role in the connection strings of the members of a database's group. */
+typedef struct MemberRole
+{
+	const char *name;
+	Oid			database;
+	bool		existed;		/* did this server have the role before the statement? */
+} MemberRole;
+
 /*
- * Examines the roles in the members' connection strings before a statement runs.  Returns the
- * names (String) of those as which members can connect to this server at present; the statement
- * must not lock these out.  Appends to *missing the names of those that do not exist on this
- * server, so that they can be checked if the statement creates them.
+ * Returns a MemberRole for each role that the next statement must not lock out: those as which
+ * members can connect to this server at present, and missing ones, which it might create.
  */
 static List *
-protected_roles(List **missing)
+protected_roles(void)
 {
-	List	   *working = NIL;
+	List	   *roles = NIL;
 
-	foreach_ptr(String, name, raft_member_roles())
+	foreach_oid(database, raft_replicated_databases())
 	{
-		Oid			role = get_role_oid(strVal(name), true);
+		foreach_ptr(String, name, raft_member_roles(database))
+		{
+			Oid			role = get_role_oid(strVal(name), true);
+			MemberRole *member = palloc(sizeof(MemberRole));
 
-		if (!OidIsValid(role))
-			*missing = lappend(*missing, name);
-		else if (raft_member_role_problem(role, false) == NULL)
-			working = lappend(working, name);
+			*member = (MemberRole) {strVal(name), database, OidIsValid(role)};
+			if (!member->existed || raft_member_role_problem(role, database, false) == NULL)
+				roles = lappend(roles, member);
+		}
 	}
-	return working;
+	return roles;
 }
 
 /*
- * Raises an ERROR if the members could no longer connect as the named role, which is in their
- * connection strings, after a statement's changes.  Otherwise emits a WARNING if the statement has
- * changed the role's password.
+ * Raises an ERROR if a statement has left one of these roles from protected_roles() unable to
+ * connect.  Otherwise emits a WARNING for each whose password the statement has changed.
  */
 static void
-check_member_role(const char *name, const RaftRoleChanges *changes)
+check_member_roles(const List *roles, const RaftRoleChanges *changes)
 {
-	Oid			role = get_role_oid(name, true);
-	const char *problem = raft_member_role_problem(role, list_member_oid(changes->roles, role));
+	List	   *unreported = list_copy(changes->passwords);
 
-	if (problem != NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("the members of the Raft group could no longer connect as role \"%s\"", name),
-				 errdetail_internal("%s", problem),
-				 errhint("Let the role keep what it needs, or first give the members connection strings with another role.")));
-	if (list_member_oid(changes->passwords, role))
-		ereport(WARNING,
-				(errmsg("the members of the Raft group connect as role \"%s\"", name),
-				 errdetail("Their next connections need the new password."),
-				 errhint("Update the password file on each server.")));
-}
-
-/*
- * Raises an ERROR if a statement has left a role in the members' connection strings unable to
- * connect.  Checks the roles named in "working", which could connect before the statement, and
- * those in "missing", which did not exist then, if they exist now.  Both lists come from
- * protected_roles().
- */
-static void
-check_member_roles(List *working, const List *missing, const RaftRoleChanges *changes)
-{
-	foreach_ptr(String, name, missing)
+	foreach_ptr(const MemberRole, member, roles)
 	{
-		if (OidIsValid(get_role_oid(strVal(name), true)))
-			working = lappend(working, name);
+		Oid			role = get_role_oid(member->name, true);
+		const char *problem = !raft_database_is_replicated(member->database) ? NULL :	/* dropped */
+			raft_member_role_problem(role, member->database, list_member_oid(changes->roles, role));
+
+		if (problem != NULL && (member->existed || OidIsValid(role)))
+			ereport(ERROR,
+					(errcode(ERRCODE_OBJECT_IN_USE),
+					 errmsg("the members of the Raft group could no longer connect as role \"%s\"",
+							member->name),
+					 errdetail_internal("%s", problem),
+					 errhint("Let the role keep what it needs, or first give the members connection strings with another role.")));
+		if (list_member_oid(unreported, role))
+			ereport(WARNING,
+					(errmsg("the members of the Raft group connect as role \"%s\"", member->name),
+					 errdetail("Their next connections need the new password."),
+					 errhint("Update the password file on each server.")));
+		unreported = list_delete_oid(unreported, role);
 	}
-	foreach_ptr(String, name, working)
-		check_member_role(strVal(name), changes);
 }
 
 /* --- what the transaction has changed --- */
@@ -346,7 +347,7 @@ add_change(const RaftRoleChanges *roles)
 static void
 append_segment(StringInfo out, const RaftRoleChanges *changes)
 {
-	StringInfo	data = raft_records_encode(raft_roles_export_changes(changes));
+	StringInfo	data = raft_records_encode(raft_roles_export_changes(changes, MyDatabaseId));
 
 	if (data->len > 0)
 		raft_segment_append(out, RAFT_SEGMENT_ROLES, data->data, data->len);
@@ -406,6 +407,35 @@ append_renames(StringInfo out, const List *records)
 	return drops;
 }
 
+/*
+ * Prepares the transaction's changes in each other group that replicates some of them.  "records"
+ * are its drops and renames.  Returns true if there is such a group.
+ *
+ * This server will apply the records after the transaction has committed, which must not change
+ * anything.  So we leave out the drop of a role whose name is in use again.
+ */
+static bool
+prepare_other_groups(RaftRoleChanges changes, List *records)
+{
+	foreach_ptr(RaftRecord, record, records)
+	{
+		if (!OidIsValid(get_role_oid(record->name, true)))
+			changes.records = lappend(changes.records, record);
+	}
+	foreach_oid(database, other_databases(&changes))
+	{
+		RaftTerm	term = raft_participant_await(database, raft_election_timeout() / 1000);
+
+		if (has_rename(records))
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot rename a role in a transaction that spans Raft groups"),
+					 errhint("Rename the role in a transaction of its own.")));
+		raft_prepare(database, term, raft_roles_export_changes(&changes, database));
+	}
+	return raft_prepared_request_id() != NULL;
+}
+
 bool
 raft_roles_are_changed(void)
 {
@@ -428,6 +458,8 @@ raft_roles_encode(StringInfo out)
 	List	   *records = NIL;
 	ListCell   *cell;
 
+	if (raft_catalog_is_changed())
+		raft_unused_roles_note();
 	if (!raft_roles_are_changed())
 		return;
 	foreach_ptr(const Change, change, changes_so_far)
@@ -440,12 +472,19 @@ raft_roles_encode(StringInfo out)
 		all.databases = list_concat(all.databases, changes->databases);
 	}
 	raft_roles_lock(records != NIL);
+	raft_prepared_settle(MyDatabaseId);
+	if (has_rename(records))
+		raft_prepared_settle_all(); /* prepared records may have the old name */
 	PushActiveSnapshot(GetTransactionSnapshot());
 	foreach(cell, all.roles)
 	{
 		if (OidIsValid(lfirst_oid(cell)) && GetUserNameFromId(lfirst_oid(cell), true) == NULL)
 			all.roles = foreach_delete_current(all.roles, cell);
 	}
+
+	/* Never send an empty segment: followers must count the entry as DDL, as this session does. */
+	if (prepare_other_groups(all, records))
+		all.databases = lappend_oid(all.databases, MyDatabaseId);
 	records = append_renames(out, records);
 	append_segment(out, &all);
 	append_segment(out, &(RaftRoleChanges) {.records = records});
@@ -456,28 +495,31 @@ raft_roles_encode(StringInfo out)
 
 /*
  * Executes a statement about roles or databases, and finds out what it has changed.  Raises an
- * ERROR if the changes belong to the group of another database, or would keep the members from
- * logging in to each other.  Otherwise remembers them for the commit, if this database's group
- * replicates them.
+ * ERROR if the changes cannot be replicated, or would keep the members from logging in to each
+ * other.  Otherwise remembers them for the commit, if this database is replicated.
  */
 static void
 execute(const RaftUtility *call, Subject subject)
 {
-	bool		is_replicated = is_replicated_here(subject);
-	List	   *missing = NIL;
-	List	   *working = is_replicated ? protected_roles(&missing) : NIL;
+	bool		is_replicated = raft_database_is_replicated(MyDatabaseId);
+	List	   *member_roles = is_replicated ? protected_roles() : NIL;
 	RaftRoleChanges changes;
 	MemoryContext context;
 	CommandId	command;
 
+	/* After a failover, the statement must see what earlier leaders have committed. */
+	if (is_replicated && subject == ABOUT_ROLES && raft_roles_database() != MyDatabaseId)
+		(void) raft_participant_await(raft_roles_database(), raft_propose_timeout_ms);
+	if (is_replicated)
+		raft_prepared_settle_all();
 	CommandCounterIncrement();
 	command = GetCurrentCommandId(false);
 	raft_utility_next(call);
 
 	context = MemoryContextSwitchTo(TopTransactionContext);
 	raft_role_changes_find(command, &changes);
-	check_database(&changes, subject);
-	check_member_roles(working, missing, &changes);
+	check_other_databases(&changes, subject);
+	check_member_roles(member_roles, &changes);
 	if (is_replicated && (changes.records != NIL || changes.roles != NIL || changes.databases != NIL))
 		add_change(&changes);
 	MemoryContextSwitchTo(context);
@@ -487,6 +529,10 @@ void
 raft_roles_utility(const RaftUtility *call)
 {
 	Subject		subject = is_exempt() ? ABOUT_NOTHING : subject_of(call->planned->utilityStmt);
+
+	/* The database may be the only one that knows the outcome of a prepared change. */
+	if (IsA(call->planned->utilityStmt, DropdbStmt) && !is_exempt())
+		raft_prepared_settle_all();
 
 	/*
 	 * A read-only transaction needs no checks, since PostgreSQL refuses all these statements in

@@ -23,22 +23,22 @@ extern bool raft_roles_has_password(Node *statement);
 
 /*
  * Executes a utility statement, as one of the handlers of the ProcessUtility hook in hooks.c.  If
- * the statement changes roles or database properties that this database's group replicates,
- * remembers the changes for raft_roles_encode().  Raises an ERROR if the group of another database
- * replicates them, or if the members could no longer connect to each other.  In raft_pg's workers,
+ * the statement changes roles or the properties of a replicated database, remembers the changes for
+ * raft_roles_encode().  Raises an ERROR if they cannot be replicated from here, or if the members
+ * could no longer connect to each other.  In raft_pg's workers,
  * with local writes, and during pg_upgrade, the statement is only executed.
  */
 extern void raft_roles_utility(const RaftUtility *call);
 
 /*
- * Returns true if, judging by its parse tree, the statement can change roles or properties of this
- * database that this database's group replicates, so that only the leader can execute it.  Always
+ * Returns true if, judging by its parse tree, the statement can change roles or properties of a
+ * replicated database, so that only the leader of the current database can execute it.  Always
  * returns false in raft_pg's workers, with local writes, and during pg_upgrade.
  */
 extern bool raft_roles_needs_leader(Node *statement);
 
 /*
- * Returns true if the current transaction has changed roles or properties of this database, and
+ * Returns true if the current transaction has changed roles or properties of a database, and
  * must send these changes to other nodes.
  */
 extern bool raft_roles_are_changed(void);
@@ -46,7 +46,7 @@ extern bool raft_roles_are_changed(void);
 /*
  * Appends the segments that describe the transaction's changes of roles and of this database's
  * properties to "out", if there are any.  Call this at the commit, before anything else in the
- * entry is encoded with the name of a role.
+ * entry is encoded with the name of a role.  Also prepares the changes that other groups replicate.
  */
 extern void raft_roles_encode(StringInfo out);
 

@@ -23,6 +23,7 @@
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/member_roles.h"
+#include "replication/roles/other_logs.h"
 #include "replication/roles/store.h"
 #include "server/catalog/group_roles.h"
 #include "server/group/group.h"
@@ -153,7 +154,7 @@ rename_role(const Applying *applying, const RaftRecord *record)
  * Drops the roles named in these records of kind RAFT_RECORD_DROP, and removes them from
  * raft.roles.  The bootstrap superuser and the role as which the members connect are kept.  A role
  * on which objects of this server still depend is only disabled: it loses its attributes, password,
- * memberships and settings.  In each of these cases we emit a warning.
+ * memberships and settings.  It is dropped later, when it is unused (other_logs.c).
  *
  * All roles are disabled before the first is dropped, since one of them may be the grantor of
  * another's membership, and could not be dropped while that membership exists.
@@ -176,17 +177,18 @@ drop_roles(const Applying *applying, const List *records)
 		else if (OidIsValid(role))
 		{
 			raft_store_disable_role(role);
-			disabled = lappend_oid(disabled, role);
+			disabled = list_append_unique_oid(disabled, role);
 		}
 	}
 	foreach_oid(role, disabled)
 	{
-		if (!raft_store_drop_role(role))
-			ereport(WARNING,
-					(errmsg("disabled role \"%s\" on this server instead of dropping it",
-							GetUserNameFromId(role, false)),
-					 errdetail("The Raft group has dropped the role, but objects of this server depend on it."),
-					 errhint("Reassign or drop these, then drop the role with \"raft_pg.local_writes\" on.")));
+		if (raft_unused_role_drop(role))
+			continue;
+		raft_unused_role_mark(role);
+		ereport(LOG,
+				(errmsg("disabled role \"%s\" on this server instead of dropping it",
+						GetUserNameFromId(role, false)),
+				 errdetail("The Raft group has dropped the role, but this server keeps it until its other databases no longer refer to it.")));
 	}
 }
 
@@ -330,7 +332,15 @@ apply_roles(const Applying *applying, const List *records)
 			taken = lappend(taken, record);
 	}
 	foreach_ptr(const RaftRecord, record, taken)
-		raft_store_role_parts(get_role_oid(record->name, true), record);
+	{
+		Oid			role = get_role_oid(record->name, true);
+
+		raft_store_role_parts(role, record);
+
+		/* The governing group may have dropped the role already, and will not do so again. */
+		if (!applying->governs && raft_roles_database() != MyDatabaseId)
+			raft_unused_role_mark(role);
+	}
 }
 
 /* --- the database --- */
@@ -350,7 +360,7 @@ let_members_connect(const Applying *applying)
 
 	if (!OidIsValid(role) || raft_database_aclcheck(MyDatabaseId, role, ACL_CONNECT) == ACLCHECK_OK)
 		return;
-	database = raft_describe_database(NULL);
+	database = raft_describe_database(MyDatabaseId, NULL);
 	privilege = raft_record_add(database, RAFT_RECORD_PRIVILEGE, applying->member_role,
 								psprintf("%u 0", (unsigned) ACL_CONNECT));
 	privilege->grantor = database->name;
@@ -368,6 +378,7 @@ let_members_connect(const Applying *applying)
 static void
 apply(const Applying *applying, const List *records)
 {
+	raft_other_logs_await(of_kind(records, RAFT_RECORD_POSITION));
 	if (applying->governs)
 	{
 		drop_roles(applying, of_kind(records, RAFT_RECORD_DROP));

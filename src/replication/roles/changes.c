@@ -24,7 +24,9 @@
 #include "catalog/pg_parameter_acl.h"
 #include "catalog/pg_shdescription.h"
 #include "catalog/pg_shseclabel.h"
+#include "miscadmin.h"
 #include "replication/roles/describe.h"
+#include "server/group/group.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/datum.h"
@@ -177,7 +179,8 @@ find_roles(Difference *difference, RaftRoleChanges *changes)
 
 /*
  * Adds to changes->roles the member (not the granted role) of each membership that the statement
- * has changed in pg_auth_members.  Memberships that involve a dropped role are ignored.
+ * has changed in pg_auth_members.  The members of a dropped role count only outside the governing
+ * group, from where a role that is dropped and created again is sent as one that was altered.
  */
 static void
 find_memberships(Difference *difference, RaftRoleChanges *changes)
@@ -186,7 +189,7 @@ find_memberships(Difference *difference, RaftRoleChanges *changes)
 	{
 		Form_pg_auth_members form = RAFT_FORM(pg_auth_members, tuple);
 
-		if (!is_dropped(form->roleid))
+		if (!is_dropped(form->roleid) || raft_roles_database() != MyDatabaseId)
 			note_object(changes, AuthIdRelationId, form->member);
 	}
 }
@@ -194,7 +197,8 @@ find_memberships(Difference *difference, RaftRoleChanges *changes)
 /*
  * Adds the statement's changes in pg_db_role_setting to *changes.  For a setting in one database,
  * adds the database, even if the setting is for one role.  For a setting in all databases, adds
- * its role.  Settings of dropped roles are ignored.
+ * its role.  A dropped role's setting in one database counts, too, because a follower may apply
+ * the drop before the entry that has made the setting.
  */
 static void
 find_settings(Difference *difference, RaftRoleChanges *changes)
@@ -205,7 +209,7 @@ find_settings(Difference *difference, RaftRoleChanges *changes)
 
 		if (!OidIsValid(form->setdatabase))
 			note_object(changes, AuthIdRelationId, form->setrole);
-		else if (!is_dropped(form->setrole))
+		else
 			note_object(changes, DatabaseRelationId, form->setdatabase);
 	}
 }

@@ -333,17 +333,17 @@ raft_describe_role(Oid role, Snapshot snapshot)
 /* --- the database --- */
 
 /*
- * Adds to the record of this database its settings, and the settings of each role in this database
+ * Adds to the record of a database its settings, and the settings of each role in that database
  * (ALTER ROLE ...  IN DATABASE), ordered by the names of the roles.
  */
 static void
-add_database_settings(RaftRecord *whole, Snapshot snapshot)
+add_database_settings(RaftRecord *whole, Oid database, Snapshot snapshot)
 {
 	List	   *roles = NIL;
 
 	foreach_tuple(row,
 				  raft_catalog_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
-									Anum_pg_db_role_setting_setdatabase, MyDatabaseId, snapshot))
+									Anum_pg_db_role_setting_setdatabase, database, snapshot))
 	{
 		const char *name = name_of(RAFT_FORM(pg_db_role_setting, row)->setrole, snapshot);
 
@@ -356,9 +356,9 @@ add_database_settings(RaftRecord *whole, Snapshot snapshot)
 }
 
 RaftRecord *
-raft_describe_database(Snapshot snapshot)
+raft_describe_database(Oid database, Snapshot snapshot)
 {
-	HeapTuple	row = raft_catalog_object(DatabaseRelationId, MyDatabaseId, snapshot);
+	HeapTuple	row = raft_catalog_object(DatabaseRelationId, database, snapshot);
 	Form_pg_database form = RAFT_FORM(pg_database, row);
 	RaftRecord *record = raft_record_make(RAFT_RECORD_DATABASE, name_of(form->datdba, snapshot),
 										  "");
@@ -376,9 +376,9 @@ raft_describe_database(Snapshot snapshot)
 								make_privilege(name_of(item->ai_grantee, snapshot),
 											   name_of(item->ai_grantor, snapshot), item));
 	}
-	add_database_settings(record, snapshot);
-	add_comment(record, DatabaseRelationId, MyDatabaseId, snapshot);
-	add_labels(record, DatabaseRelationId, MyDatabaseId, snapshot);
+	add_database_settings(record, database, snapshot);
+	add_comment(record, DatabaseRelationId, database, snapshot);
+	add_labels(record, DatabaseRelationId, database, snapshot);
 	return record;
 }
 

@@ -29,9 +29,9 @@ extern RaftRecord *raft_describe_role(Oid role, Snapshot snapshot);
 
 /*
  * Returns a record of kind RAFT_RECORD_DATABASE with the owner, connection limit, privileges,
- * settings, comment and security labels of the current database.
+ * settings, comment and security labels of a database.
  */
-extern RaftRecord *raft_describe_database(Snapshot snapshot);
+extern RaftRecord *raft_describe_database(Oid database, Snapshot snapshot);
 
 /*
  * Appends to "records" a record of kind RAFT_RECORD_STAND_IN for each role whose OID is in "roles",

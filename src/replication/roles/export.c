@@ -20,6 +20,7 @@
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/member_roles.h"
+#include "replication/roles/other_logs.h"
 #include "server/catalog/group_roles.h"
 #include "server/group/group.h"
 #include "storage/lmgr.h"
@@ -73,24 +74,24 @@ raft_roles_list_all(void)
 /* --- for the log --- */
 
 /*
- * Keeps other transactions of this database from committing the rename or drop of a role until this
+ * Keeps other transactions of this server from committing the rename or drop of a role until this
  * transaction ends.  The lock is on the nonexistent role with InvalidOid, so it conflicts with none
  * of PostgreSQL's locks.
  */
 void
 raft_role_names_lock(void)
 {
-	LockDatabaseObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
+	LockSharedObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
 }
 
 void
 raft_role_names_unlock(void)
 {
-	UnlockDatabaseObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
+	UnlockSharedObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
 }
 
 /*
- * Serializes the commits of this database's transactions that have changed roles.  A role is sent
+ * Serializes the commits of this server's transactions that have changed roles.  A role is sent
  * as a whole, so if two transactions described it at the same time, the later entry would undo the
  * change of the earlier one.  The lock always conflicts with other calls of this function.  If
  * "renames" is true, because the transaction renames or drops a role, it also conflicts with
@@ -99,8 +100,14 @@ raft_role_names_unlock(void)
 void
 raft_roles_lock(bool renames)
 {
-	LockDatabaseObject(AuthIdRelationId, InvalidOid, 0,
-					   renames ? ShareRowExclusiveLock : ShareUpdateExclusiveLock);
+	LockSharedObject(AuthIdRelationId, InvalidOid, 0,
+					 renames ? ShareRowExclusiveLock : ShareUpdateExclusiveLock);
+}
+
+void
+raft_roles_unlock(void)
+{
+	UnlockSharedObject(AuthIdRelationId, InvalidOid, 0, ShareUpdateExclusiveLock);
 }
 
 /*
@@ -125,11 +132,10 @@ describe_changed_roles(const RaftRoleChanges *changes)
 	return records;
 }
 
-List *
-raft_roles_export_changes(const RaftRoleChanges *changes)
+/* Updates raft.roles for these records of changed roles, and returns the records to send. */
+static List *
+update_list(List *records)
 {
-	List	   *records = describe_changed_roles(changes);
-
 	if (records != NIL)
 		raft_roles_database_confirm();
 
@@ -146,22 +152,34 @@ raft_roles_export_changes(const RaftRoleChanges *changes)
 		else
 			raft_role_unlist(record->name);
 	}
-	if (list_member_oid(changes->databases, MyDatabaseId))
-		records = lappend(records, raft_describe_database(NULL));
-	return raft_describe_stand_ins(records, NIL, NULL);
+	return records;
+}
+
+List *
+raft_roles_export_changes(const RaftRoleChanges *changes, Oid database)
+{
+	List	   *records = database == raft_roles_database() ? describe_changed_roles(changes) : NIL;
+
+	if (database == MyDatabaseId)
+		records = update_list(records);
+	if (list_member_oid(changes->databases, database))
+		records = lappend(records, raft_describe_database(database, NULL));
+	return raft_other_logs_describe(raft_describe_stand_ins(records, changes->roles, NULL), database);
 }
 
 List *
 raft_roles_stand_ins(const List *roles)
 {
 	List	   *unlisted = NIL;
+	bool		has_list = roles != NIL && governs();
 
 	foreach_oid(role, roles)
 	{
-		if (!raft_role_is_listed(GetUserNameFromId(role, false), NULL))
+		if (!has_list || !raft_role_is_listed(GetUserNameFromId(role, false), NULL))
 			unlisted = lappend_oid(unlisted, role);
 	}
-	return unlisted == NIL ? NIL : raft_describe_stand_ins(NIL, unlisted, NULL);
+	return raft_other_logs_describe(unlisted == NIL ? NIL : raft_describe_stand_ins(NIL, unlisted, NULL),
+									MyDatabaseId);
 }
 
 /* --- for a Raft snapshot --- */
@@ -192,9 +210,10 @@ roles_in_use(Snapshot snapshot)
 List *
 raft_roles_for_snapshot(Snapshot snapshot)
 {
-	List	   *records = lappend(describe_roles(snapshot), raft_describe_database(snapshot));
+	List	   *records = lappend(describe_roles(snapshot), raft_describe_database(MyDatabaseId, snapshot));
 
-	return raft_describe_stand_ins(records, roles_in_use(snapshot), snapshot);
+	records = raft_describe_stand_ins(records, roles_in_use(snapshot), snapshot);
+	return raft_other_logs_describe(records, MyDatabaseId);
 }
 
 /* --- for comparing nodes --- */
@@ -258,8 +277,8 @@ is_as_predefined(const RaftRecord *record)
 List *
 raft_roles_comparable(Snapshot snapshot)
 {
-	List	   *records = lappend(describe_roles(snapshot), raft_describe_database(snapshot));
-	List	   *member_roles = raft_member_roles();
+	List	   *records = lappend(describe_roles(snapshot), raft_describe_database(MyDatabaseId, snapshot));
+	List	   *member_roles = raft_member_roles(MyDatabaseId);
 	ListCell   *cell;
 
 	foreach(cell, records)

@@ -69,9 +69,9 @@ raft_conninfo_role(const char *conninfo)
 }
 
 List *
-raft_member_roles(void)
+raft_member_roles(Oid database)
 {
-	RaftGroup  *group = raft_group_find(MyDatabaseId);
+	RaftGroup  *group = raft_group_find(database);
 	RaftGroupMember *members = NULL;
 	int			n = group == NULL ? 0 : raft_group_get_members(group, &members);
 	List	   *roles = NIL;
@@ -98,7 +98,7 @@ raft_own_member_role(void)
 }
 
 const char *
-raft_member_role_problem(Oid role, bool is_changed)
+raft_member_role_problem(Oid role, Oid database, bool is_changed)
 {
 	HeapTuple	row = SearchSysCacheCopy1(AUTHOID, ObjectIdGetDatum(role));
 	Form_pg_authid form;
@@ -119,7 +119,7 @@ raft_member_role_problem(Oid role, bool is_changed)
 		return NULL;
 	if (!form->rolreplication)
 		return "It would lack the REPLICATION attribute.";
-	if (raft_database_aclcheck(MyDatabaseId, role, ACL_CONNECT) != ACLCHECK_OK)
+	if (raft_database_aclcheck(database, role, ACL_CONNECT) != ACLCHECK_OK)
 		return "It would lack the CONNECT privilege on the database.";
 	return NULL;
 }
@@ -175,24 +175,24 @@ revokes_from_public(const GrantStmt *statement)
 
 /*
  * Grants the named role, as which members connect, what it lacks on objects of this type: CONNECT on
- * this database, or the use of pg_catalog and
+ * the database, or the use of pg_catalog and
  * its functions.  Each grant is made as the current user, and skipped unless that user has the
  * grant option for CONNECT, or is a superuser for the others.  Does nothing if the named role is a
  * superuser, which needs no privileges, nor for a role without REPLICATION, as which the members
  * cannot connect anyway.
  */
 static void
-grant_again(const char *name, ObjectType type)
+grant_again(const char *name, Oid database, ObjectType type)
 {
 	Oid			role = get_role_oid(name, true);
 
 	if (!OidIsValid(role) || superuser_arg(role) || !has_rolreplication(role))
 		return;
 	if (type == OBJECT_DATABASE &&
-		raft_database_aclcheck(MyDatabaseId, role, ACL_CONNECT) != ACLCHECK_OK &&
-		raft_database_aclcheck(MyDatabaseId, GetUserId(),
+		raft_database_aclcheck(database, role, ACL_CONNECT) != ACLCHECK_OK &&
+		raft_database_aclcheck(database, GetUserId(),
 							   ACL_GRANT_OPTION_FOR(ACL_CONNECT)) == ACLCHECK_OK)
-		raft_grant(type, list_make1(makeString(get_database_name(MyDatabaseId))), "connect", name);
+		raft_grant(type, list_make1(makeString(get_database_name(database))), "connect", name);
 	if ((type == OBJECT_FUNCTION || type == OBJECT_ROUTINE) && superuser())
 		raft_grant(OBJECT_ROUTINE, revoked_functions(role), "execute", name);
 
@@ -206,6 +206,17 @@ grant_again(const char *name, ObjectType type)
 		raft_grant(type, list_make1(makeString("pg_catalog")), "usage", name);
 }
 
+/* Returns the OIDs of the databases that a GRANT or REVOKE ON DATABASE names. */
+static List *
+named_databases(const GrantStmt *statement)
+{
+	List	   *databases = NIL;
+
+	foreach_ptr(String, name, statement->objects)
+		databases = lappend_oid(databases, get_database_oid(strVal(name), false));
+	return databases;
+}
+
 void
 raft_member_privileges_after_statement(const Node *node)
 {
@@ -215,8 +226,12 @@ raft_member_privileges_after_statement(const Node *node)
 		(statement->objtype == OBJECT_DATABASE && !revokes_from_public(statement)))
 		return;
 	CommandCounterIncrement();
-	foreach_ptr(String, name, raft_member_roles())
-		grant_again(strVal(name), statement->objtype);
+	foreach_oid(database, statement->objtype == OBJECT_DATABASE ?
+				named_databases(statement) : list_make1_oid(MyDatabaseId))
+	{
+		foreach_ptr(String, name, raft_member_roles(database))
+			grant_again(strVal(name), database, statement->objtype);
+	}
 }
 
 void
@@ -224,7 +239,7 @@ raft_member_privileges_grant(const char *name)
 {
 	if (name == NULL)
 		return;
-	grant_again(name, OBJECT_DATABASE);
-	grant_again(name, OBJECT_SCHEMA);
-	grant_again(name, OBJECT_ROUTINE);
+	grant_again(name, MyDatabaseId, OBJECT_DATABASE);
+	grant_again(name, MyDatabaseId, OBJECT_SCHEMA);
+	grant_again(name, MyDatabaseId, OBJECT_ROUTINE);
 }

@@ -13,10 +13,10 @@
 #include "nodes/pg_list.h"
 
 /*
- * Returns the names (String) of the roles in the connection strings of this group's members,
+ * Returns the names (String) of the roles in the connection strings of a database's members,
  * without duplicates.  A string whose role raft_conninfo_role() cannot determine is skipped.
  */
-extern List *raft_member_roles(void);
+extern List *raft_member_roles(Oid database);
 
 /*
  * Returns the name of the role as which libpq connects with this connection string, or NULL if that
@@ -31,16 +31,16 @@ extern char *raft_conninfo_role(const char *conninfo);
 extern const char *raft_own_member_role(void);
 
 /*
- * Returns a sentence for errdetail() that says why the members could not connect to this database
+ * Returns a sentence for errdetail() that says why the members could not connect to the database
  * as the given role, or NULL if it exists, has LOGIN, has not expired, and is a superuser or has
  * REPLICATION and CONNECT.  Pass is_changed if the role has just been altered; a finite VALID UNTIL
  * in the future then counts as a problem, too.
  */
-extern const char *raft_member_role_problem(Oid role, bool is_changed);
+extern const char *raft_member_role_problem(Oid role, Oid database, bool is_changed);
 
 /*
  * After a REVOKE statement, grants the roles as which the members connect what they need and have
- * lost: USAGE on schema pg_catalog, EXECUTE on its functions, and CONNECT on this database if that
+ * lost: USAGE on schema pg_catalog, EXECUTE on its functions, and CONNECT on a database if that
  * was revoked from PUBLIC.  The grants are made as the current user, who must be a superuser, or
  * for CONNECT have the grant option; otherwise they are skipped.  Roles that are superusers or lack
  * REPLICATION get nothing.  Does nothing after any other statement.

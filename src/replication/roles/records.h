@@ -36,6 +36,8 @@ typedef enum RaftRecordKind
 	RAFT_RECORD_DROP = 'X',		/* a dropped role; "name" is its name */
 	RAFT_RECORD_DATABASE = 'D', /* the replicated database; "name" is its owner's name, and
 								 * "options" is RAFT_OPTION_NO_ACL or empty */
+	RAFT_RECORD_POSITION = 'W', /* the receiver must first apply the log of the group with the id
+								 * "name" up to the index "value" (other_logs.c) */
 
 	/*
 	 * Each of the remaining kinds describes one property of a role or of the database, and is

@@ -29,7 +29,7 @@ extern void raft_roles_list_all(void);
 /* --- on the node that sends roles (export.c); all lists returned are of RaftRecord --- */
 
 /*
- * Keeps other transactions of this database from committing the rename or drop of a role until this
+ * Keeps other transactions of this server from committing the rename or drop of a role until this
  * transaction ends.  Call this at the commit, before encoding the name of a role, so that the name
  * is still right at the entry's position in the log.
  */
@@ -39,28 +39,32 @@ extern void raft_role_names_lock(void);
 extern void raft_role_names_unlock(void);
 
 /*
- * Keeps other transactions of this database from committing changes of roles until this transaction
+ * Keeps other transactions of this server from committing changes of roles until this transaction
  * ends.  "renames" says that this transaction renames or drops a role; the lock then also conflicts
  * with raft_role_names_lock().  Call this at the commit, before raft_roles_export_changes() and
  * before raft_role_names_lock().
  */
 extern void raft_roles_lock(bool renames);
 
+/* Undoes one call of raft_roles_lock(false) in the same subtransaction. */
+extern void raft_roles_unlock(void);
+
 /*
- * Returns the records that tell other nodes about these changes: drops and renames, the current
- * state of the changed roles (of all roles, if any has changed and raft.roles is empty) and, if it
- * has changed, of this database, plus a reduced description (RAFT_RECORD_STAND_IN) of each other
- * role that they refer to, from which a node can create that role if it is missing.  Returns NIL if
- * there is nothing to send.  Also updates raft.roles, so that each changed role is replicated from
- * now on, and dropped or former names are no longer listed.  If a role has changed, calls
- * raft_roles_database_confirm(), which can raise an error.
+ * Returns the records that tell the nodes of a database's group about these changes, or NIL if there
+ * is nothing to send.  The group gets the current state of its database, if that has changed.  If it
+ * governs the roles, it also gets drops and renames, and the current state of the changed roles.
+ * Each other role that has changed or is referred to gets a RAFT_RECORD_STAND_IN.
+ *
+ * For changed roles that the current database governs, also updates raft.roles (sending all roles
+ * if it was empty), and calls raft_roles_database_confirm(), which can raise an error.
  */
-extern List *raft_roles_export_changes(const RaftRoleChanges *changes);
+extern List *raft_roles_export_changes(const RaftRoleChanges *changes, Oid database);
 
 /*
  * Returns a record of kind RAFT_RECORD_STAND_IN for each of the given roles (OIDs) that is not
  * listed in raft.roles as replicated, and for the roles that these refer to, for example by
- * membership.  From such a record, a node that lacks the role creates it without LOGIN.
+ * membership.  From such a record, a node that lacks the role creates it without LOGIN.  If
+ * another group governs the roles, its position is included, even if "roles" is NIL.
  */
 extern List *raft_roles_stand_ins(const List *roles);
 

@@ -461,7 +461,9 @@ set_attributes(Values *values, const RaftRecord *record)
 static bool
 attributes_differ(const RaftRecord *a, const RaftRecord *b)
 {
-	return strcmp(a->options, b->options) != 0 || raft_record_differs(a, b, RAFT_RECORD_PASSWORD) ||
+	return strcmp(a->options, b->options) != 0 ||
+		strcmp(raft_record_value(a, RAFT_RECORD_PASSWORD, ""),
+			   raft_record_value(b, RAFT_RECORD_PASSWORD, "")) != 0 ||
 		raft_record_differs(a, b, RAFT_RECORD_VALID_UNTIL) ||
 		raft_record_differs(a, b, RAFT_RECORD_LIMIT);
 }
@@ -605,7 +607,7 @@ store_database_row(const RaftRecord *record)
 void
 raft_store_database(const RaftRecord *record)
 {
-	const RaftRecord *old = raft_describe_database(NULL);
+	const RaftRecord *old = raft_describe_database(MyDatabaseId, NULL);
 
 	if (strcmp(old->name, record->name) != 0 || strcmp(old->options, record->options) != 0 ||
 		raft_record_differs(old, record, RAFT_RECORD_LIMIT) ||

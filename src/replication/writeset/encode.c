@@ -279,6 +279,24 @@ end_segment(Output *output)
 }
 
 /*
+ * Makes sure that the names of roles in the following rows mean the same roles on other nodes.  If
+ * another group governs the roles, that takes its position, in a segment of its own.
+ */
+static void
+send_roles_position(Output *output)
+{
+	StringInfo	position;
+
+	raft_role_names_lock();
+	position = raft_records_encode(raft_roles_stand_ins(NIL));
+	if (position->len == 0)
+		return;
+	end_segment(output);
+	raft_segment_append(&output->stream->data, RAFT_SEGMENT_STAND_INS, position->data, position->len);
+	begin_segment(output);
+}
+
+/*
  * Sends a logical decoding message or a TRUNCATE record.  It needs a segment of its own, so this
  * ends the current segment of rows and begins another.
  */
@@ -645,7 +663,7 @@ begin_source(Source *source, Relation table, const RaftTableWrites *writes, Outp
 	source->output = output;
 	source->layout = raft_layout_of(table);
 	if (source->layout->has_oid_aliases)
-		raft_role_names_lock();
+		send_roles_position(output);
 	if (source->layout->needs_settings)
 		source->settings = raft_index_settings_get(&source->layout->needs);
 	source->is_emptied = raft_is_current_xid(writes->truncated);

@@ -119,6 +119,12 @@ const RaftTable raft_roles_table = {"roles", RAFT_DELETE_NOBODY, COLUMNS(
 	{"name", NAMEOID, false}
 )};
 
+const RaftTable raft_prepared_table = {"prepared", RAFT_DELETE_NOBODY, COLUMNS(
+	{"request_id", UUIDOID, false},
+	{"coordinator", UUIDOID, false},
+	{"records", BYTEAOID, false}
+)};
+
 const RaftTable raft_peers_table = {"peers", RAFT_DELETE_SUPERUSER, COLUMNS(
 	{"node_id", INT4OID, false},
 	{"log_id", INT8OID, false},
@@ -166,7 +172,7 @@ const RaftTable raft_skips_table = {"skips", RAFT_DELETE_NOBODY, COLUMNS(
 
 static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_registered_table,
-	&raft_configuration_table, &raft_defined_table, &raft_installed_table,
+	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_prepared_table,
 	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
 	&raft_settings_table,

@@ -49,6 +49,7 @@ extern const RaftTable raft_node_table;
 extern const RaftTable raft_applied_table;
 extern const RaftTable raft_configuration_table;
 extern const RaftTable raft_defined_table;
+extern const RaftTable raft_prepared_table;
 extern const RaftTable raft_failures_table;
 extern const RaftTable raft_indexes_table;
 extern const RaftTable raft_installed_table;

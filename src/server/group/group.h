@@ -120,6 +120,14 @@ typedef struct RaftGroupConfig
 	uint8		data[RAFT_MAX_CONFIG_BYTES];
 } RaftGroupConfig;
 
+/* The transaction of another group whose changes raft.prepared holds (roles/prepared.c). */
+typedef struct RaftPrepared
+{
+	bool		exists;			/* false if that table is empty */
+	uint8		id[16];			/* the transaction's request id */
+	uint8		coordinator[RAFT_GROUP_ID_BYTES];	/* the id of its group */
+} RaftPrepared;
+
 /* What the applier publishes.  A new applier process continues from these values. */
 typedef struct RaftApplierStatus
 {
@@ -139,6 +147,7 @@ typedef struct RaftApplierStatus
 	uint32		restarts;		/* number of calls of raft_applier_restart() */
 	uint64		n_installed;	/* number of Raft snapshots that had been installed when the
 								 * applier last read raft.applied */
+	RaftPrepared prepared;
 } RaftApplierStatus;
 
 /* Counters of the replicated transactions of this node's sessions.  Protected by order_lock. */
@@ -718,6 +727,9 @@ extern bool raft_database_is_member(Oid database);
  * this reads the security label, and so works from any database.
  */
 extern bool raft_database_is_replicated(Oid database);
+
+/* Returns the OIDs of all databases for which raft_database_is_replicated() is true. */
+extern List *raft_replicated_databases(void);
 
 /* Records in the current database's security label whether its new node replicates the database. */
 extern void raft_autostart_note_replicated(bool is_replicated);

@@ -679,6 +679,21 @@ raft_database_is_replicated(Oid database)
 	return rank_of(database) != NO_RANK;
 }
 
+List *
+raft_replicated_databases(void)
+{
+	List	   *databases = NIL;
+
+	foreach_tuple(tuple, raft_catalog_all(SharedSecLabelRelationId, NULL))
+	{
+		Form_pg_shseclabel form = RAFT_FORM(pg_shseclabel, tuple);
+
+		if (form->classoid == DatabaseRelationId && raft_database_is_replicated(form->objoid))
+			databases = list_append_unique_oid(databases, form->objoid);
+	}
+	return databases;
+}
+
 /*
  * Returns the database whose security label has the lowest rank, and whose group therefore
  * replicates the server's roles; InvalidOid if no database has a rank.  Stores the highest rank in

@@ -57,8 +57,8 @@ raft_proposals_shmem_init(void *memory)
 /* --- backends --- */
 
 RaftPut
-raft_proposals_put(RaftGroup *group, uint8 kind, const char *data, Size size,
-				   RaftWaitMode mode, uint64 serial)
+raft_proposals_put_to(RaftGroup *group, Oid database, uint8 kind, const char *data, Size size,
+					  RaftWaitMode mode, uint64 serial)
 {
 	RaftPut		result = RAFT_PUT_QUEUED;
 	Command    *command;
@@ -70,7 +70,7 @@ raft_proposals_put(RaftGroup *group, uint8 kind, const char *data, Size size,
 	 * Check the database too: since the caller found "group", that shared memory may have been
 	 * reassigned to another database.  It is not reassigned while the queue is open.
 	 */
-	if (!raft_queue_is_open(group->queue) || group->database != MyDatabaseId)
+	if (!raft_queue_is_open(group->queue) || group->database != database)
 		result = RAFT_PUT_CLOSED;
 	else if ((command = raft_queue_reserve(group->queue, COMMAND_HEADER + size, &needed)) == NULL)
 		result = RAFT_PUT_NO_ROOM;

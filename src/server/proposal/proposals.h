@@ -11,6 +11,7 @@
 #ifndef RAFT_PROPOSALS_H
 #define RAFT_PROPOSALS_H
 
+#include "miscadmin.h"
 #include "server/proposal/slots.h"
 
 extern Size raft_proposals_shmem_size(void);
@@ -38,10 +39,11 @@ typedef enum RaftPut
  * Normally "serial" is 0: the command then gets a new serial number, and this backend's slot
  * (slots.h) is set up to receive its outcome.  To queue a forwarded command a second time, pass
  * the serial from raft_slot_is_forwarded().  Pass RAFT_SERIAL_OF_NOBODY if no session will wait
- * for the outcome.
+ * for the outcome.  raft_proposals_put_to() also works for the group of another database.
  */
-extern RaftPut raft_proposals_put(RaftGroup *group, uint8 kind, const char *data, Size size,
-								  RaftWaitMode mode, uint64 serial);
+extern RaftPut raft_proposals_put_to(RaftGroup *group, Oid database, uint8 kind, const char *data,
+									 Size size, RaftWaitMode mode, uint64 serial);
+#define raft_proposals_put(group, ...) raft_proposals_put_to(group, MyDatabaseId, __VA_ARGS__)
 
 /*
  * Queues a command like raft_proposals_put() with serial 0, but waits without a time limit if the

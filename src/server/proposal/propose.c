@@ -57,6 +57,7 @@ typedef struct Proposal
 	Size		size;
 	RaftWaitMode mode;
 	RaftTime	deadline;
+	Oid			database;		/* the database of the group that it is meant for */
 } Proposal;
 
 static bool
@@ -71,7 +72,8 @@ may_forward(const Proposal *proposal)
  * deadline has passed, or the group has stopped.
  */
 static bool
-await_leader(RaftGroup *group, bool forward, RaftTime deadline, RaftProposalResult *result)
+await_leader(RaftGroup *group, Oid database, bool forward, RaftTime deadline,
+			 RaftProposalResult *result)
 {
 	RaftNodeId	leader = raft_group_leader(group);
 	RaftOutcome outcome = RAFT_OUTCOME_PENDING;
@@ -81,12 +83,12 @@ await_leader(RaftGroup *group, bool forward, RaftTime deadline, RaftProposalResu
 		raft_waiting_begin(RAFT_WAITING_LEADER, 0);
 		ConditionVariablePrepareToSleep(&group->state_cv);
 	}
-	while ((leader = raft_group_leader(group)) == 0 || group->database != MyDatabaseId)
+	while ((leader = raft_group_leader(group)) == 0 || group->database != database)
 	{
 		RaftGroupState state = raft_group_get_state(group, NULL, NULL);
 		long		timeout = raft_remaining_ms(deadline);
 
-		if (group->database != MyDatabaseId ||
+		if (group->database != database ||
 			(state != RAFT_GROUP_STARTING && state != RAFT_GROUP_RUNNING))
 			outcome = RAFT_OUTCOME_STOPPED;
 		else if (timeout == 0)
@@ -153,8 +155,8 @@ forward_again(RaftGroup *group, const Proposal *proposal)
 	uint64		serial = raft_slot_is_forwarded(group->slots);
 
 	if (serial != 0 &&
-		raft_proposals_put(group, proposal->kind, proposal->data, proposal->size, proposal->mode,
-						   serial) == RAFT_PUT_QUEUED)
+		raft_proposals_put_to(group, proposal->database, proposal->kind, proposal->data,
+							  proposal->size, proposal->mode, serial) == RAFT_PUT_QUEUED)
 		raft_group_wake_node(group);
 }
 
@@ -212,8 +214,8 @@ queue_command(RaftGroup *group, const Proposal *proposal, RaftProposalResult *re
 {
 	RaftPut		put;
 
-	while ((put = raft_proposals_put(group, proposal->kind, proposal->data, proposal->size,
-									 proposal->mode, 0)) != RAFT_PUT_QUEUED)
+	while ((put = raft_proposals_put_to(group, proposal->database, proposal->kind, proposal->data,
+										proposal->size, proposal->mode, 0)) != RAFT_PUT_QUEUED)
 	{
 		result->outcome = RAFT_OUTCOME_NO_LEADER;
 		if (put == RAFT_PUT_CLOSED)
@@ -285,7 +287,7 @@ propose_until(RaftGroup *group, const Proposal *proposal, RaftProposalResult *re
 	for (;;)
 	{
 		memset(result, 0, sizeof(*result));
-		if (!await_leader(group, may_forward(proposal), proposal->deadline, result))
+		if (!await_leader(group, proposal->database, may_forward(proposal), proposal->deadline, result))
 			return;
 
 		propose_once(group, proposal, result);
@@ -298,17 +300,13 @@ propose_until(RaftGroup *group, const Proposal *proposal, RaftProposalResult *re
 		result->outcome = RAFT_OUTCOME_NO_LEADER;
 }
 
-void
-raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
-			 RaftWaitMode mode, long timeout_ms, RaftProposalResult *result)
+/* Calls propose_until(), and stops showing this backend as waiting, also after an error. */
+static void
+propose(RaftGroup *group, const Proposal *proposal, RaftProposalResult *result)
 {
-	Proposal	proposal = {kind, data, size, mode, raft_deadline_in(timeout_ms)};
-
-	if (!raft_forward_proposals)
-		proposal.mode &= ~RAFT_WAIT_FORWARDED;
 	PG_TRY();
 	{
-		propose_until(group, &proposal, result);
+		propose_until(group, proposal, result);
 	}
 	PG_CATCH();
 	{
@@ -319,6 +317,30 @@ raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
 	raft_waiting_end();
 }
 
+void
+raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
+			 RaftWaitMode mode, long timeout_ms, RaftProposalResult *result)
+{
+	Proposal	proposal = {kind, data, size, mode, raft_deadline_in(timeout_ms), MyDatabaseId};
+
+	if (!raft_forward_proposals)
+		proposal.mode &= ~RAFT_WAIT_FORWARDED;
+	propose(group, &proposal, result);
+}
+
+RaftProposalResult
+raft_propose_to(Oid database, uint8 kind, const char *data, Size size)
+{
+	Proposal	proposal = {kind, data, size, RAFT_WAIT_APPLIED | RAFT_WAIT_FORWARDED,
+	raft_deadline_in(raft_propose_timeout_ms), database};
+	RaftProposalResult result = {.outcome = RAFT_OUTCOME_STOPPED};
+	RaftGroup  *group = raft_group_find(database);
+
+	if (group != NULL)
+		propose(group, &proposal, &result);
+	return result;
+}
+
 RaftNodeId
 raft_require_known_leader(RaftGroup *group, RaftTime deadline)
 {
@@ -327,7 +349,7 @@ raft_require_known_leader(RaftGroup *group, RaftTime deadline)
 
 	PG_TRY();
 	{
-		leads = await_leader(group, false, deadline, &result);
+		leads = await_leader(group, MyDatabaseId, false, deadline, &result);
 	}
 	PG_CATCH();					/* PG_FINALLY() would do, but makes gcc warn here */
 	{

@@ -25,6 +25,12 @@ extern void raft_propose(RaftGroup *group, uint8 kind, const char *data, Size si
 						 RaftWaitMode mode, long timeout_ms, RaftProposalResult *result);
 
 /*
+ * Like raft_propose(), but for the group of any database of this server.  Forwards the entry if
+ * necessary, and waits for at most raft_pg.propose_timeout until it is applied here.
+ */
+extern RaftProposalResult raft_propose_to(Oid database, uint8 kind, const char *data, Size size);
+
+/*
  * Waits until a leader is known, and returns its ID.  Raises an ERROR if the deadline (0 = none)
  * passes, or the group stops, before that.
  */

@@ -1,0 +1,232 @@
+/*-------------------------------------------------------------------------
+ *
+ * other_logs.c
+ *	  Keeps the roles right although a server applies the logs of its groups independently.
+ *
+ * The entries of all groups refer to roles by name, but only the governing group changes roles.
+ *
+ * No other group may be ahead of the governing one.  So whatever it sends with the name of a role
+ * has the governing group's position, and the receiver waits until it has applied that much.
+ *
+ * The governing group may be ahead of the others, since it can install a Raft snapshot, and since a
+ * dropped database never catches up.  A role that it drops may then still own objects here, or an
+ * older entry of another group may create it again as a stand-in.  Such a role cannot log in, and
+ * is marked by a comment.  It is dropped when the other groups have removed what refers to it.
+ * Only a rename cannot be made up for later, so it waits for the other groups, for a limited time.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/roles/other_logs.h"
+
+#include "access/htup_details.h"
+#include "access/xact.h"
+#include "catalog/pg_auth_members.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_db_role_setting.h"
+#include "catalog/pg_parameter_acl.h"
+#include "catalog/pg_shdepend.h"
+#include "catalog/pg_shdescription.h"
+#include "commands/comment.h"
+#include "commands/dbcommands.h"
+#include "miscadmin.h"
+#include "replication/order/apply_state.h"
+#include "replication/roles/describe.h"
+#include "replication/roles/store.h"
+#include "server/catalog/group_roles.h"
+#include "storage/lmgr.h"
+#include "util/catalog_rows.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+
+/* How long a rename waits for another group, in milliseconds. */
+#define RENAME_WAIT_MS	30000
+
+/* The comment of a marked role.  The group's record of a role with that name replaces it. */
+#define MARK	"raft_pg drops this role when nothing refers to it any more"
+
+/*
+ * Workers store rows of pg_shdepend without the lock that shdepLockAndCheckObject() takes on each
+ * role, which could overflow the lock table.  They lock this sub-ID of the role InvalidOid instead.
+ */
+#define ALL_ROLES	1
+
+/* The governing group's database, if the current transaction may leave a role unused. */
+static Oid	to_notify = InvalidOid;
+
+/* --- positions --- */
+
+/* Returns the group's id as text. */
+static char *
+id_of(RaftGroup *group)
+{
+	return DatumGetCString(DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id)));
+}
+
+/* Returns the databases for whose groups the group of this database may have to wait. */
+static List *
+awaited_by(Oid database)
+{
+	Oid			governing = raft_roles_database();
+
+	return database == governing ? list_delete_oid(raft_replicated_databases(), database) :
+		OidIsValid(governing) ? list_make1_oid(governing) : NIL;
+}
+
+/* We take the committed index, since a transaction is visible a moment before "visible" says so. */
+List *
+raft_other_logs_describe(List *records, Oid database)
+{
+	if (database == raft_roles_database() &&
+		raft_record_parts(&(RaftRecord) {.parts = records}, RAFT_RECORD_RENAME) == NIL)
+		return records;
+	foreach_oid(other, awaited_by(database))
+	{
+		RaftGroup  *group = raft_group_find(other);
+		RaftIndex	index = group == NULL ? 0 : Max(raft_group_ready(group), raft_group_visible(group));
+
+		if (index != 0)
+			records = lappend(records, raft_record_make(RAFT_RECORD_POSITION, id_of(group),
+														psprintf(UINT64_FORMAT, (uint64) index)));
+	}
+	return records;
+}
+
+/*
+ * Returns true if this node of the group has yet to reach its position in the list, or is starting
+ * and does not know its id.  A node that is stopped or has failed is not waited for.
+ */
+static bool
+is_behind(RaftGroup *group, const List *positions)
+{
+	if (group == NULL || group->is_witness || group->state == RAFT_GROUP_FAILED)
+		return false;
+	foreach_ptr(const RaftRecord, position, positions)
+	{
+		if (group->node_id == 0 || (strcmp(position->name, id_of(group)) == 0 &&
+									raft_applying_passed(group) < strtou64(position->value, NULL, 10)))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Positions refer only to what was committed before their own entry, so the waits form no cycle.
+ * If the other applier needs one of our locks, the launcher cancels us (apply/blockers.c).
+ */
+void
+raft_other_logs_await(const List *positions)
+{
+	RaftTime	deadline = raft_deadline_in(raft_roles_database() == MyDatabaseId ? RENAME_WAIT_MS : 0);
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	ConditionVariableBroadcast(&group->applied_cv); /* another applier may be waiting for us */
+	foreach_oid(database, awaited_by(MyDatabaseId))
+	{
+		while (is_behind(group = raft_group_find(database), positions) &&
+			   raft_remaining_ms(deadline) != 0)
+			ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline),
+										raft_wait_event("RaftOtherGroup"));
+		ConditionVariableCancelSleep();
+		if (raft_remaining_ms(deadline) == 0 && is_behind(group, positions))
+			ereport(WARNING,
+					(errmsg("renaming a role although database \"%s\" is behind on this server",
+							get_database_name(database)),
+					 errhint("When it has caught up, call raft_verify() there.")));
+	}
+	LockSharedObject(AuthIdRelationId, InvalidOid, ALL_ROLES, AccessShareLock);
+	raft_unused_roles_note();
+}
+
+/* --- unused roles --- */
+
+void
+raft_unused_role_mark(Oid role)
+{
+	CreateSharedComments(role, AuthIdRelationId, MARK);
+	CommandCounterIncrement();
+}
+
+/* Locks a role exclusively and returns true, unless that would mean waiting. */
+static bool
+try_lock(Oid role, uint16 sub_id)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, AuthIdRelationId, role, sub_id);
+	return LockAcquire(&tag, AccessExclusiveLock, false, true) != LOCKACQUIRE_NOT_AVAIL;
+}
+
+/* Returns true if a role has members, settings, or any dependent object other than a parameter. */
+static bool
+is_used(Oid role)
+{
+	ScanKeyData keys[2];
+
+	ScanKeyInit(&keys[0], Anum_pg_shdepend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(AuthIdRelationId));
+	ScanKeyInit(&keys[1], Anum_pg_shdepend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(role));
+	foreach_tuple(row, raft_catalog_scan(SharedDependRelationId, SharedDependReferenceIndexId, keys,
+										 lengthof(keys), NULL))
+	{
+		if (RAFT_FORM(pg_shdepend, row)->classid != ParameterAclRelationId)
+			return true;
+	}
+	ScanKeyInit(&keys[0], Anum_pg_db_role_setting_setrole, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(role));
+	return raft_catalog_rows(AuthMemRelationId, AuthMemRoleMemIndexId, Anum_pg_auth_members_roleid,
+							 role, NULL) != NIL ||
+		raft_catalog_scan(DbRoleSettingRelationId, InvalidOid, keys, 1, NULL) != NIL;
+}
+
+bool
+raft_unused_role_drop(Oid role)
+{
+	if (!try_lock(InvalidOid, ALL_ROLES) || !try_lock(role, 0))
+		return false;
+	AcceptInvalidationMessages();
+	if (is_used(role))
+		return false;
+	raft_store_disable_role(role);
+	return raft_store_drop_role(role);
+}
+
+void
+raft_unused_roles_drop(void)
+{
+	foreach_tuple(row, raft_catalog_all(SharedDescriptionRelationId, NULL))
+	{
+		Form_pg_shdescription form = RAFT_FORM(pg_shdescription, row);
+		Datum		comment = raft_catalog_value(SharedDescriptionRelationId, row,
+												 Anum_pg_shdescription_description);
+		RaftRecord *role;
+
+		if (form->classoid == AuthIdRelationId && strcmp(TextDatumGetCString(comment), MARK) == 0 &&
+			form->objoid >= FirstNormalObjectId &&
+			(role = raft_describe_role(form->objoid, NULL)) != NULL &&
+			!raft_record_has(role, RAFT_OPTION_LOGIN) && !raft_role_is_listed(role->name, NULL) &&
+			raft_unused_role_drop(form->objoid))
+			raft_unused_roles_note();	/* it may have been the last member of another role */
+	}
+}
+
+void
+raft_unused_roles_note(void)
+{
+	if (!OidIsValid(to_notify))
+		to_notify = raft_roles_database();
+}
+
+void
+raft_unused_roles_after_transaction(void)
+{
+	RaftGroup  *group = OidIsValid(to_notify) ? raft_group_find(to_notify) : NULL;
+
+	to_notify = InvalidOid;
+	if (group == NULL)
+		return;
+	(void) raft_applying_check_roles(group, true);
+	raft_group_wake(group, RAFT_WORKER_APPLIER);
+}

@@ -1,0 +1,43 @@
+/*-------------------------------------------------------------------------
+ *
+ * other_logs.h
+ *	  Keeps the roles right although a server applies the logs of its groups independently.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_ROLES_OTHER_LOGS_H
+#define RAFT_ROLES_OTHER_LOGS_H
+
+#include "raft_pg.h"
+
+#include "nodes/pg_list.h"
+
+/*
+ * Appends to "records", which are meant for the group of "database", a RAFT_RECORD_POSITION for
+ * each other log that a receiver must apply first.  Returns the extended list.
+ */
+extern List *raft_other_logs_describe(List *records, Oid database);
+
+/*
+ * Waits until this server has applied other logs as far as these records of kind
+ * RAFT_RECORD_POSITION say, and keeps it from dropping roles until the transaction ends.
+ */
+extern void raft_other_logs_await(const List *positions);
+
+/* Marks a role as one that this server drops when nothing refers to it any more. */
+extern void raft_unused_role_mark(Oid role);
+
+/* Drops a role and returns true, unless something on this server refers to it, or soon may. */
+extern bool raft_unused_role_drop(Oid role);
+
+/* For the applier of the group that governs the roles: drops the marked roles that are unused. */
+extern void raft_unused_roles_drop(void);
+
+/*
+ * raft_unused_roles_note() records that the current transaction may leave a role unused.  If so,
+ * raft_unused_roles_after_transaction() asks that applier to look; call it after locks are released.
+ */
+extern void raft_unused_roles_note(void);
+extern void raft_unused_roles_after_transaction(void);
+
+#endif							/* RAFT_ROLES_OTHER_LOGS_H */

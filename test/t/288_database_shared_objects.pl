@@ -1,0 +1,301 @@
+# A transaction in one replicated database can change roles and other databases, which other groups
+# replicate.  It is atomic across a crash, and all servers end up equal in whichever order they apply
+# the logs of their groups.
+
+use strict;
+use warnings;
+
+use PostgreSQL::Test::Utils;
+use RaftInjection;
+use RaftListed;
+use Test::More;
+
+my $cluster = RaftListed->new(
+	trust    => 1,
+	settings => {
+		'raft_pg.databases'          => 'postgres, app',
+		max_worker_processes         => 16,
+		'raft_pg.relay'              => 'admin',
+		'raft_pg.heartbeat_interval' => '50ms' });
+my @databases = qw(postgres app);
+my ($leader, $follower);
+
+sub session
+{
+	my ($name, $database, %options) = @_;
+	return $cluster->client($name, dbname => $database, %options) // die $RaftClient::error;
+}
+
+# Returns the first value of a result, or its error.
+sub text_of
+{
+	my ($result) = @_;
+	return $result->{error} ? "$result->{error}{C} $result->{error}{M}" : $result->{rows}[0][0]
+	  // '';
+}
+
+sub ask
+{
+	my ($name, $database, $sql, %options) = @_;
+	my $session = $cluster->client($name, dbname => $database, %options) // return 'no session';
+	my $text    = text_of($session->query($sql));
+
+	$session->close;
+	return $text;
+}
+
+# Executes statements that return nothing, on the leader.
+sub execute
+{
+	my $error = ask($leader, @_);
+	die "$_[1]: $error" if $error ne '';
+	return;
+}
+
+sub await
+{
+	my ($name, $database, $query) = @_;
+	return $cluster->wait_until("$query on $name", sub { ask($name, $database, $query) eq 't' });
+}
+
+sub catch_up { return await(@_, 'SELECT raft_barrier() > 0'); }
+
+# Waits until one of these servers leads all groups.
+sub find_leader
+{
+	my @names = @_;
+
+	$leader = $cluster->wait_until(
+		'one leader of all groups',
+		sub {
+			foreach my $name (@names)
+			{
+				return $name
+				  if !grep { ask($name, $_, 'SHOW transaction_read_only') ne 'off' } @databases;
+			}
+			return;
+		});
+	($follower) = grep { $_ ne $leader } @names;
+	return;
+}
+
+my $state = q{SELECT string_agg(line, E'\n' ORDER BY line) FROM (
+	SELECT (to_jsonb(r) - 'oid')::text || coalesce(shobj_description(oid, 'pg_authid'), '')
+		FROM pg_authid r WHERE rolname !~ '^(pg_|raft$)'
+	UNION ALL SELECT concat_ws(' ', roleid::regrole, member::regrole) FROM pg_auth_members
+	UNION ALL SELECT concat_ws(' ', datname, setrole::regrole, setconfig)
+		FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase
+	UNION ALL SELECT concat_ws(' ', datname, datdba::regrole, datconnlimit, datacl,
+		shobj_description(oid, 'pg_database')) FROM pg_database
+	UNION ALL SELECT concat_ws(' ', relname, relowner::regrole, relacl) FROM pg_class
+		WHERE relnamespace = 'public'::regnamespace AND relkind = 'r') s(line)};
+
+# A test: all servers come to have the leader's roles, databases and tables, which match the pattern.
+sub all_show
+{
+	my ($pattern, $property) = @_;
+	my @states;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	$cluster->wait_until(
+		$property,
+		sub {
+			@states =
+			  map { ask($_, 'app', "SELECT WHERE raft_barrier() = 0; $state") } $cluster->names;
+			return !grep { $_ ne $states[0] || !/$pattern/ } @states;
+		}) or diag(join "\n\n", @states);
+	return ok(!grep({ $_ ne $states[0] || !/$pattern/ } @states), $property);
+}
+
+sub without { return qr/\A(?!.*$_[0]).*rolname/s; }
+
+$cluster->start_servers;
+$cluster->wait_members(qw(a b c));
+find_leader($cluster->names);
+my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+
+# --- an installation guide, and migrations ---
+
+execute('postgres',
+	'CREATE ROLE admin LOGIN CREATEROLE CREATEDB; ALTER DATABASE app OWNER TO admin');
+command_ok([ 'createuser', '-p', $cluster->node($follower)->port, '-U', 'admin', 'wiki' ],
+	'createuser works through a relay');
+is(ask($follower, 'postgres', $_, user => 'admin'), '', "$_ works in postgres, through a relay")
+  foreach 'GRANT wiki TO admin', 'ALTER DATABASE app OWNER TO wiki',
+  'GRANT ALL ON DATABASE app TO admin', 'REVOKE ALL ON DATABASE app FROM PUBLIC',
+  'ALTER DATABASE app SET jit = off',   'ALTER ROLE wiki IN DATABASE app SET work_mem = 77',
+  q{COMMENT ON DATABASE app IS 'pages'};
+all_show(qr/^app wiki -1 .*raft=c.* pages$/m,
+	'all servers have what was changed from another database, and the members keep CONNECT');
+
+like(ask($follower, 'postgres', 'ALTER DATABASE app RESET ALL'),
+	qr/^25006 /, 'a follower refuses to change another database in a session that is not relayed');
+is( ask($follower, 'app', q{CREATE ROLE reader LOGIN PASSWORD 'x'; CREATE ROLE team ROLE reader;
+		CREATE TABLE page (author regrole); INSERT INTO page VALUES ('reader');
+		GRANT SELECT ON page TO team; GRANT CONNECT ON DATABASE app TO team},
+		user => 'admin'),
+	'',
+	'a migration creates roles and tables in one transaction, through a relay');
+all_show(qr/^team reader$/m, 'all servers have the roles of a migration');
+is(ask($follower, 'app', 'TABLE page', user => 'reader'),
+	'reader', 'a role from a migration can log in on a follower, and use its privileges');
+execute('app',
+	'DROP OWNED BY team; DROP ROLE team; CREATE ROLE team; GRANT INSERT ON page TO team');
+all_show(without('team reader'), 'a role that a migration drops and creates again has no members');
+
+like(ask($leader, $_->[0], $_->[1]), qr/^$_->[2] /, "$_->[1] is refused in $_->[0]")
+  foreach [ 'app', 'ALTER ROLE team RENAME TO crew', '55000' ],
+  [ 'postgres', 'ALTER ROLE team RENAME TO crew; ALTER DATABASE app OWNER TO crew', '0A000' ],
+  [ 'app',      "SET LOCAL raft_pg.request_id = '" . 'a' x 32 . "'; CREATE ROLE crew", '0A000' ],
+  [ 'app',      'ALTER ROLE raft NOLOGIN',                  '55006' ],
+  [ 'postgres', 'REVOKE CONNECT ON DATABASE app FROM raft', '55006' ];
+
+# --- a follower applies the logs in another order ---
+
+# Runs the code while the follower's applier of this database is held.
+sub while_held
+{
+	my ($database, $code) = @_;
+	my $pid = ask(
+		$follower, 'postgres', "SELECT pid FROM pg_stat_activity
+		WHERE backend_type = 'raft_pg applier' AND datname = '$database'");
+
+	$stop{$follower}->set('applier_iteration', "wait $pid");
+	kill 'HUP', $pid;
+	$stop{$follower}->wait_reached('applier_iteration');
+	$code->();
+	$stop{$follower}->clear('applier_iteration');
+	return;
+}
+
+sub await_waiting_applier
+{
+	return await(
+		$follower, 'postgres', "SELECT wait_event_type = 'Extension' AND xact_start < now()
+		FROM pg_stat_activity WHERE backend_type = 'raft_pg applier' AND datname = '$_[0]'");
+}
+
+$cluster->configure([ $cluster->names ], relay => '');
+while_held(
+	'app',
+	sub {
+		execute('postgres', 'CREATE ROLE brief LOGIN');
+		execute('app', 'GRANT ALL ON page TO brief; ALTER ROLE brief IN DATABASE app SET jit = on');
+		execute('app', 'DROP OWNED BY brief, team');
+		execute('postgres', 'DROP ROLE brief, team');
+		catch_up($follower, 'postgres');
+	});
+all_show(without('(brief|team)'),
+	'no role is left if a follower applies DROP ROLE before DROP OWNED');
+
+while_held(
+	'postgres',
+	sub {
+		execute('postgres', 'CREATE ROLE late');
+		execute('app',      q{UPDATE page SET author = 'late'});
+		await_waiting_applier('app');
+	});
+catch_up($follower, 'app');
+is(ask($follower, 'app', 'TABLE page'), 'late', 'a value of regrole waits for its role');
+
+while_held(
+	'app',
+	sub {
+		execute('app',      'GRANT SELECT ON page TO late');
+		execute('postgres', 'ALTER ROLE late RENAME TO renamed');
+		await_waiting_applier('postgres');
+	});
+all_show(without('\blate\b'),
+	'a rename waits for the entries of other groups that use the old name');
+
+while_held(
+	'app',
+	sub {
+		execute('app',      'DROP OWNED BY renamed');
+		execute('postgres', 'DROP ROLE renamed');
+		like(ask($follower, $_, "SELECT raft_repair('$leader')"),
+			qr/^\d+$/, "a follower installs a snapshot of $_ while a dropped role has privileges")
+		  foreach @databases;
+	});
+all_show(without('renamed'), 'no role is left if a follower learns of DROP OWNED by a snapshot');
+
+# --- failures between the phases ---
+
+sub migration
+{
+	return "CREATE ROLE $_[0] LOGIN; CREATE TABLE $_[0] (); ALTER ROLE reader PASSWORD 'old'";
+}
+
+foreach my $case (
+	[ 'prepared', without('at_prepared'), 'before its entry is proposed has no' ],
+	[   'commit_is_next',
+		qr/"at_commit_is_next".*"rolcanlogin": true/,
+		'after its entry is committed has its whole' ])
+{
+	my ($point, $pattern, $when) = @$case;
+
+	$stop{$leader}->set($point, 'error');
+	ask($leader, 'app', migration("at_$point"));
+	$stop{$leader}->clear($point);
+	await($leader, 'postgres', 'SELECT count(*) = 0 FROM raft.prepared');
+	all_show($pattern, "a migration that fails $when effect");
+}
+
+# Kills the leader while a migration is at this point.  Runs the code before the server returns.
+sub crash_at
+{
+	my ($point, $role, $code) = @_;
+	my $dead    = $leader;
+	my $session = session($dead, 'app');
+
+	$stop{$dead}->set($point, 'wait');
+	$session->send_query(migration($role));
+	$stop{$dead}->kill_server($point);
+	$stop{$dead}->clear($point);
+	find_leader($cluster->others($dead));
+	$code->();
+	$cluster->start_again($dead);
+	return;
+}
+
+crash_at('prepared', 'undone',
+	sub { await($leader, 'postgres', 'SELECT count(*) = 0 FROM raft.prepared') });
+all_show(without('undone'),
+	'a new leader discards the roles of a migration that has not committed');
+
+my $newest = 'md5' . '7' x 32;
+
+$_->set('settling', 'error') foreach values %stop;
+crash_at(
+	'decided',
+	'kept',
+	sub {
+		ask($follower, 'postgres', "SELECT raft_repair('$leader')");
+		is(ask($follower, 'postgres', 'SELECT count(*) FROM raft.prepared'),
+			1, 'a change stays prepared through a failover and a snapshot');
+		execute('postgres', "ALTER ROLE reader PASSWORD '$newest'");
+	});
+$_->clear('settling') foreach values %stop;
+all_show(qr/"kept".*"rolcanlogin": true/,
+	'a committed migration keeps its roles if the leader crashes');
+all_show(qr/"reader".*$newest/, 'a password that was in doubt does not overwrite a later one');
+is(ask($leader, $_, 'SELECT bool_and(equal IS TRUE) FROM raft_verify()'),
+	't', "raft_verify() finds the nodes of $_ equal")
+  foreach @databases;
+
+# --- the deciding group is gone ---
+
+$stop{$leader}->set($_, 'error') foreach qw(prepared settling);
+ask($leader, 'app', 'CREATE ROLE doubted');
+ask($leader, 'app', 'SELECT raft_stop()');
+$stop{$leader}->clear(qw(prepared settling));
+like(
+	ask($leader, 'postgres', 'CREATE ROLE next'),
+	qr/^40001 .*in doubt/,
+	'no role changes while the outcome of an earlier change is unknown');
+execute('postgres', 'SELECT raft.finish_prepared(request_id, true) FROM raft.prepared');
+is(ask($leader, 'postgres', 'GRANT doubted TO reader'), '', 'raft.finish_prepared() decides it');
+like(ask($leader, 'postgres', 'ALTER DATABASE app RESET ALL'),
+	qr/^40001 /, 'a database whose group this server does not lead cannot be changed');
+
+done_testing();

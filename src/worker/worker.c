@@ -472,7 +472,7 @@ record_error(RaftGroup *group)
 	raft_group_set_error(group, text, error->hint);
 
 	final = error->sqlerrcode == ERRCODE_DATA_CORRUPTED ||
-		error->sqlerrcode == RAFT_ERRCODE_CLONE ||
+		error->sqlerrcode == RAFT_ERRCODE_CLONE || error->sqlerrcode == RAFT_ERRCODE_SET_BACK ||
 		(raft_node_opening_log &&
 		 (error->sqlerrcode == ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE ||
 		  error->sqlerrcode == ERRCODE_CONFIGURATION_LIMIT_EXCEEDED));

@@ -11,7 +11,7 @@ use RaftCluster;
 use Test::More;
 
 # Use a long timeout, so that a slow machine does not look like a lost leader.
-my $cluster  =
+my $cluster =
   RaftCluster->new(no_observers => 1, settings => { 'raft_pg.election_timeout' => '2s' });
 my $leader   = $cluster->start;
 my ($copied) = $cluster->others($leader);
@@ -84,20 +84,17 @@ ok($cluster->wait_same_state,                       'on all three');
 my ($partner) = $leader eq $copied ? $cluster->others($copied) : $leader;
 my ($away)    = $cluster->others($copied, $partner);
 
-# Does this member refuse the clone, after raft_reset_identity() has confirmed its identity?
-sub refused_by
+# Has a member refused the clone, after raft_reset_identity() has confirmed its identity?
+sub is_refused
 {
-	my ($peer) = @_;
 	my $client = RaftClient->connect($restored) or return 0;
-	my $error =
-	  $client->query("SELECT last_error FROM pg_stat_raft_replication WHERE node = '$peer'")
-	  ->{rows}[0][0] // '';
+	my $error  = $client->query('SELECT error FROM raft_state()')->{rows}[0][0] // '';
 	return $error =~ /is in an older state than before/;
 }
 
 $restored->safe_psql('postgres', 'SELECT raft_reset_identity()');
 $restored->safe_psql('postgres', 'SELECT raft_start()');
-ok( $cluster->wait_until("$partner to refuse it", sub { refused_by($partner) }),
+ok($cluster->wait_until('a refusal', \&is_refused),
 	'the clone, vouched for, speaks beside the original, in vain');
 $cluster->node($away)->stop;
 ok($cluster->wait_leader($copied, $partner), 'the original and one more are left');
@@ -108,13 +105,15 @@ ok($cluster->wait_same_state($copied, $partner), 'by both');
 my $before = $cluster->digest($copied);
 ok($cluster->kill9($partner), 'the other one that has acknowledged dies');
 $cluster->start_again($away);
-ok($cluster->wait_until("$away to refuse the clone", sub { refused_by($away) }),
+$cluster->wait_leader($copied, $away);
+$restored->restart;
+$restored->safe_psql('postgres', 'SELECT raft_start()');
+ok( $cluster->wait_until("$away to refuse the clone", \&is_refused),
 	'the member that knows less does not listen to the clone');
 ok($cluster->wait_leader($copied, $away),     'but elects a leader with the original');
 ok($cluster->wait_same_state($copied, $away), 'and they hold the same');
-is($cluster->digest($away),           $before, 'nothing acknowledged is lost');
-is(state_of($restored, 'has_quorum'), 'f',     'the clone has no quorum');
-isnt(state_of($restored, 'role'), 'leader', 'and leads nobody');
+is($cluster->digest($away),      $before,  'nothing acknowledged is lost');
+is(state_of($restored, 'state'), 'failed', 'the refused clone has stopped');
 $cluster->start_again($partner);
 ok($cluster->wait_leader,     'the dead one returns');
 ok($cluster->wait_same_state, 'and all three hold the same');

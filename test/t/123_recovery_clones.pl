@@ -178,18 +178,10 @@ recognised('a second clone');
 # state.
 $node->safe_psql('postgres', 'SELECT raft_reset_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
-foreach my $peer ($cluster->others($copied))
-{
-	ok( $cluster->wait_until(
-			"$peer to refuse it",
-			sub {
-				(   $cluster->value($copied,
-						"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$peer'")
-					  // '') =~ /is in an older state than before/;
-			}),
-		"wrongly vouched for, $peer does not listen to it");
-}
-is(state_of('has_quorum'), 'f', 'and it has no quorum');
+$cluster->becomes(
+	[$copied], q{SELECT error ~ 'is in an older state than before' FROM raft_state()},
+	't',       'an old copy is refused even if its identity was confirmed');
+is(state_of('state'), 'failed', 'the refused copy has stopped');
 put_back($second);
 
 # --- a server that was restored from a base backup and confirmed has that backup's label ---

@@ -23,20 +23,11 @@ sub refused
 {
 	my ($reason, $what) = @_;
 
-	foreach my $peer ($cluster->others($set_back))
-	{
-		ok( $cluster->wait_until(
-				"$peer to refuse it",
-				sub {
-					(   $cluster->value($set_back,
-							"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$peer'")
-						  // '') =~ $reason;
-				}),
-			"$peer does not listen to $what");
-		ok($cluster->node($peer)->log_contains($reason), 'and says so in its log');
-	}
-	is($cluster->value($set_back, 'SELECT has_quorum FROM raft_state()'),  'f', 'it has no quorum');
-	is($cluster->value($set_back, 'SELECT leaderships FROM pg_stat_raft'), 0,   'and never led');
+	$cluster->becomes([$set_back],
+		"SELECT state = 'failed' AND error ~ '$reason' FROM raft_state()",
+		't', "$what stops, and says why");
+	ok((grep { $cluster->node($_)->log_contains(qr/$reason/) } $cluster->others($set_back)),
+		"a member logs that it refuses $what");
 	return;
 }
 
@@ -76,8 +67,7 @@ $node->stop;
 my $new = RaftDirectory::copy($node->data_dir, $node->data_dir . '.new');
 RaftDirectory::set_back($node, $old);
 $node->start;
-refused(qr/is in an older state than before/,
-	'a machine that is set back to before its last start');
+refused('is in an older state than before', 'a machine that is set back to before its last start');
 newest_again($new);
 
 # --- an honest node ---
@@ -109,34 +99,61 @@ ok( $cluster->wait_until(
 
 $leader = $cluster->wait_leader;
 follow();
-$cluster->pause($set_back);
-my $snapshot = RaftDirectory::copy($node->data_dir, $node->data_dir . '.snapshot');
-$cluster->resume($set_back);
+my %snapshot;
+foreach my $name ($cluster->others($leader))
+{
+	my $directory = $cluster->node($name)->data_dir;
+
+	$cluster->pause($name);
+	$snapshot{$name} = RaftDirectory::copy($directory, "$directory.snapshot");
+	$cluster->resume($name);
+	$cluster->catch_up;
+}
+$cluster->make_leader($leader);
 ok($cluster->wait_same_state,                     'a snapshot of the running machine is made');
 ok($cluster->propose($leader, "acknowledged $_"), "command $_ is acknowledged") foreach 1 .. 3;
 ok( $cluster->wait_until(
 		'the leader to note what was acknowledged',
 		sub {
-			(   $cluster->value(
-					$leader,
-					"SELECT acknowledged >= (SELECT max(index) FROM commands) FROM raft.peers
-					WHERE node_id = $node_id"
-				) // 'f') eq 't';
+			(   $cluster->value($leader,
+					'SELECT min(acknowledged) >= (SELECT max(index) FROM commands) FROM raft.peers')
+				  // 'f') eq 't';
 		}),
 	'the leader remembers what the node has acknowledged');
-ok($cluster->kill9($set_back), 'the machine stops');
-RaftDirectory::set_back($node, $snapshot);
-unlink $node->data_dir . '/postmaster.pid';    # the process it names may be there as a zombie
-$cluster->start_again($set_back);
-ok( $cluster->wait_until(
-		"$leader to refuse it",
-		sub {
-			(   $cluster->value($set_back,
-					"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$leader'") // ''
-			) =~ /has lost a part of its log/;
-		}),
-	'the leader does not listen to it when it comes with less');
-is($cluster->value($set_back, 'SELECT leaderships FROM pg_stat_raft'), 0, 'it never led');
+
+sub restore
+{
+	my ($name) = @_;
+
+	RaftDirectory::set_back($cluster->node($name), $snapshot{$name});
+	unlink $cluster->node($name)->data_dir . '/postmaster.pid';    # it may name a zombie
+	return $cluster->start_again($name);
+}
+
+$cluster->kill9($set_back);
+restore($set_back);
+refused('has lost a part of its log', 'a node that comes back with a shorter log');
 ok($cluster->propose($leader, 'without it'), 'the two others continue');
+
+# --- all volumes are restored, from snapshots of different ages ---
+
+my @older = $cluster->others($leader);
+$cluster->kill9($_) foreach $cluster->names;
+$cluster->start_again($leader);
+$cluster->becomes([$leader], 'SELECT state FROM raft_state()', 'running', 'the newest node runs');
+restore($_) foreach @older;
+$cluster->becomes(
+	\@older, q{SELECT state = 'failed' AND error ~ 'raft_recover' FROM raft_state()},
+	't',     'a majority that a newer member refuses stops, and says what to do');
+$cluster->node($leader)->stop;
+$cluster->node($_)->restart foreach @older;
+is($cluster->value($_, 'SELECT state FROM raft_state()'),
+	'stopped', 'a refused node stays stopped after a restart without the newer member')
+  foreach @older;
+$cluster->start_again($leader);
+$cluster->node($leader)->safe_psql('postgres', 'SELECT raft_recover(accept_loss => true)');
+$cluster->becomes(
+	[$leader], 'SELECT count(*) FROM commands WHERE raft_is_leader()',
+	7,         'the newest node continues with all that was acknowledged');
 
 done_testing();

@@ -67,13 +67,15 @@ delete $ENV{LD_PRELOAD};
 $cluster->becomes(['image'], 'SELECT state FROM raft_state()',
 	'failed', 'a plain copy does not run');
 $image->safe_psql('postgres', 'SELECT raft_reset_identity(); SELECT raft_start()');
-ok($image->wait_for_log(qr/stream to Raft node "$_": .*(is already running|lost a part)/),
+ok($image->wait_for_log(qr/stream to Raft node "$_": .*is already running|has seen a newer state/),
 	'a member refuses an image of a node that is running')
   foreach $leader, $third;
-$cluster->becomes(['image'],
-	q{SELECT state = 'failed' AND error ~ 'another server is running' FROM raft_state()},
-	't', 'an image stops trying, and says why, even if only some attempts reach a member')
-  if $ENV{RAFT_LONG};
+$cluster->becomes(
+	['image'],
+	q{SELECT state = 'failed' AND error ~ 'another server is running|newer state' FROM raft_state()},
+	't',
+	'an image stops trying, and says why, even if only some attempts reach a member'
+) if $ENV{RAFT_LONG};
 $image->stop('immediate');
 
 $cluster->crash($leader);

@@ -36,6 +36,7 @@
 #include "raft_pg.h"
 
 #include "server/net/link.h"
+#include "server/net/peer_log.h"
 #include "util/injection_point.h"
 
 #include "common/pg_prng.h"
@@ -234,6 +235,8 @@ raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failu
 	link->stats.last_error_time = GetCurrentTimestamp();
 	note_refusal(link, refused);
 	check_not_clone(link, now, failure);
+	if (strcmp(failure->sqlstate, unpack_sql_state(RAFT_ERRCODE_SET_BACK)) == 0)
+		raft_stop_set_back_node(link->name, error);
 
 	if (was_open && now - link->since >= MIN_LIFE)
 	{

@@ -40,6 +40,9 @@
  */
 #define RAFT_ERRCODE_CLONE			MAKE_SQLSTATE('5', '7', 'R', '0', '1')
 
+/* SQLSTATE with which a stream is refused because its sender was set back to an earlier state. */
+#define RAFT_ERRCODE_SET_BACK		MAKE_SQLSTATE('5', '5', 'R', '0', '6')
+
 struct Port;
 
 /*

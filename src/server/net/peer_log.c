@@ -17,6 +17,9 @@
  *	- How far its log was durable and committed, and its term.  If the node has less,
  *	  it was reset to an earlier state since its last start.
  *
+ * A node that is refused for one of the last two reasons stops.  Otherwise a majority of such nodes
+ * would elect a leader without the member that has the newest state.
+ *
  * A disk image of a running node can pass all these checks, since it looks like that node after a
  * power cut.  If we accepted its start, we would refuse the original from then on.  So we accept no
  * new start while the previous one still sends.  After a real power cut, the old stream may still
@@ -55,12 +58,12 @@ check_start(const RaftCaller *caller, const RaftPeerRow *known)
 		raft_introduction_remembers(&caller->intro, known->incarnation))
 		return;
 	ereport(ERROR,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			(errcode(RAFT_ERRCODE_SET_BACK),
 			 errmsg("Raft node \"%s\" is in an older state than before", caller->name),
 			 errdetail("Its start number %llu does not descend from its start number %llu, which this node met at %s.",
 					   (unsigned long long) caller->intro.boot, (unsigned long long) known->boot,
 					   timestamptz_to_str(known->start_seen)),
-			 errhint("It was restored from a backup or a disk image, or two servers use its identity. Bring the server with its newest state back. If this is the newest, and start %llu was that of an older state, let a superuser run DELETE FROM %s.peers WHERE node_id = %u here.",
+			 errhint("It was restored from a backup or a disk image, or two servers use its identity. Bring the server with its newest state back. If this is the newest, and start %llu was that of an older state, let a superuser run DELETE FROM %s.peers WHERE node_id = %u here, and raft_start() there.",
 					 (unsigned long long) known->boot, RAFT_SCHEMA, caller->intro.id)));
 }
 
@@ -74,7 +77,7 @@ check_progress(const RaftCaller *caller, const RaftPeerRow *known)
 	if (caller->intro.last >= known->acknowledged && caller->intro.term >= known->term)
 		return;
 	ereport(ERROR,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			(errcode(RAFT_ERRCODE_SET_BACK),
 			 errmsg("Raft node \"%s\" has lost a part of its log", caller->name),
 			 errdetail("Its log ends at index %llu in term %llu; it has acknowledged index %llu, and was in term %llu, before.",
 					   (unsigned long long) caller->intro.last,
@@ -176,6 +179,28 @@ raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 	 * synchronous standby is down.
 	 */
 	raft_set_local("synchronous_commit", "local");
+}
+
+/*
+ * The database's label keeps the node stopped after a restart, too, when the member that knows better
+ * may be down.  The node no longer serves its group, so it may wait for locks here.  The advice is
+ * no hint, because raft_state() shows only the detail.
+ */
+void
+raft_stop_set_back_node(const char *peer, const char *reason)
+{
+	StartTransactionCommand();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	raft_set_local("synchronous_commit", "local");
+	raft_node_row_lock();
+	raft_autostart_stop();
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+	ereport(ERROR,
+			(errcode(RAFT_ERRCODE_SET_BACK),
+			 errmsg("node \"%s\" has seen a newer state of this node", peer),
+			 errdetail("Replace this node by an empty server.  If the group has no leader, first call raft_recover() on a node that still runs.  The refusal was: %s",
+					   reason)));
 }
 
 /* --- progress --- */

@@ -28,6 +28,7 @@
 #include "executor/executor.h"
 #include "hooks.h"
 #include "libpq/auth.h"
+#include "membership/databases.h"
 #include "miscadmin.h"
 #include "optimizer/planner.h"
 #include "replication/adoption/adoption.h"
@@ -262,6 +263,7 @@ static const RaftUtilityHandler utility_handlers[] = {
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
 	raft_ddl_utility,			/* waits for a Raft snapshot before locking tables */
 	raft_roles_utility,			/* records what the statement has done to roles */
+	raft_databases_utility,		/* may commit, and wait for the other servers */
 	raft_triggers_utility,		/* keeps statements from disabling the capture triggers */
 	note_statement,				/* must not see statements that an earlier handler skips */
 	raft_guard_utility,			/* protects the extension's objects */

@@ -12,12 +12,14 @@
 
 #include "api/arguments.h"
 #include "api/row.h"
+#include "membership/databases.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "replication/snapshot/snapshot.h"
 #include "server/group/control.h"
 #include "session/preconditions.h"
+#include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
 #include "worker/founders.h"
 
@@ -25,6 +27,8 @@ RAFT_SQL_FUNCTION(raft_sql_start);
 RAFT_SQL_FUNCTION(raft_sql_stop);
 RAFT_SQL_FUNCTION(raft_sql_founder);
 RAFT_SQL_FUNCTION(raft_sql_standing);
+RAFT_SQL_FUNCTION(raft_sql_database_id);
+RAFT_SQL_FUNCTION(raft_sql_database_problem);
 RAFT_SQL_FUNCTION(raft_sql_admit);
 RAFT_SQL_FUNCTION(raft_sql_admit_known);
 RAFT_SQL_FUNCTION(raft_sql_add_node);
@@ -111,6 +115,33 @@ raft_sql_standing(PG_FUNCTION_ARGS)
 	add_number(&row, (uint64) PgStartTime);
 	add_number(&row, log_id);
 	RETURN_ROW(row);
+}
+
+/*
+ * raft.database_id(name) tells another member to which row of raft.databases this server's database
+ * of that name belongs.  It also wakes a witness's reconciler, which no entry does.  Anybody may
+ * read the id, as in pg_shseclabel.
+ */
+Datum
+raft_sql_database_id(PG_FUNCTION_ARGS)
+{
+	if (has_rolreplication(GetUserId()))
+		raft_reconciler_wake();
+	PG_RETURN_INT64(raft_database_label(raft_find_database(NameStr(*PG_GETARG_NAME(0)))).id);
+}
+
+/* raft.database_problem(name) tells raft_check() how a database's members are wrong, or is null. */
+Datum
+raft_sql_database_problem(PG_FUNCTION_ARGS)
+{
+	RaftMembersComparison members =
+		raft_compare_members(raft_group_require(), raft_find_database(NameStr(*PG_GETARG_NAME(0))));
+
+	if (members.lacking == NULL && members.change.name == NULL)
+		PG_RETURN_NULL();
+	return CStringGetTextDatum(members.lacking != NULL ?
+							   psprintf("These nodes do not vote in its group: %s.", members.lacking) :
+							   psprintf("Its group has yet to remove or alter node %s.", members.change.name));
 }
 
 /*

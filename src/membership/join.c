@@ -23,6 +23,7 @@
  */
 #include "postgres.h"
 
+#include "membership/databases.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
@@ -157,7 +158,8 @@ place_of_caller(const char *own_place_of_caller, const char *own_conninfo)
  * Connects to the joining server at "conninfo", and raises an ERROR unless that leads to the very
  * database that wants to join.  The session that is joining holds the advisory lock with the key
  * "number" there, so our attempt to take that lock must fail.  Returns the major version of that
- * server.  is_known, true if the server starts from settings, only selects the error's hint.
+ * server.  is_known is true for a starter, whose database must also belong to the same row of
+ * raft.databases as ours: either may be left from an earlier database of the same name.
  */
 static int
 check_way_back(const char *node, const char *conninfo, int64 number, bool is_known)
@@ -169,7 +171,7 @@ check_way_back(const char *node, const char *conninfo, int64 number, bool is_kno
 		"Give raft_start() a connection string, as \"conninfo\", by which the members can reach that server.";
 
 	answer.query = psprintf("SELECT pg_catalog.pg_try_advisory_lock_shared(" INT64_FORMAT "), "
-							RAFT_MAJOR_VERSION_SQL, number);
+							RAFT_MAJOR_VERSION_SQL ", raft.database_id(pg_catalog.current_database())", number);
 	raft_ask_members(&answer, 1, group->node_name, raft_connect_timeout_ms);
 	if (answer.error != NULL)
 		ereport(ERROR,
@@ -177,7 +179,9 @@ check_way_back(const char *node, const char *conninfo, int64 number, bool is_kno
 				 errmsg("could not connect from the leader to node \"%s\"", node),
 				 errdetail("Connecting to \"%s\" has failed: %s", conninfo, answer.error),
 				 errhint("%s", hint)));
-	if (raft_answer_text(&answer, 0)[0] != 'f')
+	if (raft_answer_text(&answer, 0)[0] != 'f' ||
+		(is_known && raft_replicates_server() &&
+		 pg_strtoint64(raft_answer_text(&answer, 2)) != raft_database_label(MyDatabaseId).id))
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("connection string of node \"%s\" leads to another database", node),
@@ -231,6 +235,7 @@ check_major_version(const RaftJoinRequest *joining, int version)
  * choose.  A node that has a member's name gets that member's address and role; it is an ERROR if
  * that member is still connected.  A node with a new name becomes a voter at the address in
  * raft_pg.members.  So a second server that uses a member's name fails check_way_back().
+ * With raft_pg.databases = '*', it gets the address and role that it has in the main group.
  */
 static void
 check_is_known(RaftGroup *group, RaftJoinRequest *joining)
@@ -238,6 +243,7 @@ check_is_known(RaftGroup *group, RaftJoinRequest *joining)
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
 	const RaftGroupMember *former = NULL;
+	RaftGroup  *main_group = raft_server_group();
 	RaftGivenMembers listed = {0};
 	RaftNodeId	position;
 
@@ -253,6 +259,11 @@ check_is_known(RaftGroup *group, RaftJoinRequest *joining)
 					 errmsg("node \"%s\" is running on another server", joining->node),
 					 errhint("Give each server its own \"raft_pg.node\".")));
 	}
+	if (main_group != NULL && main_group != group && joining->is_known &&
+		(former = raft_main_member(main_group, joining->node, MyDatabaseId)) == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("node \"%s\" is not a member of the main group", joining->node)));
 	if (former == NULL && raft_starts_from_settings(MyDatabaseId))
 		raft_members_parse(raft_listed_members(), &listed, false);
 	position = raft_members_find(&listed, joining->node);
@@ -264,9 +275,7 @@ check_is_known(RaftGroup *group, RaftJoinRequest *joining)
 	if (!joining->is_known)
 		return;
 	joining->conninfo = former != NULL ? former->conninfo : listed.item[position - 1].conninfo;
-	joining->role = former == NULL ? RAFT_MEMBER_VOTER : (former->flags & RAFT_MEMBER_WITNESS) |
-		((former->flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_JOINING)) != 0 ?
-		 RAFT_MEMBER_VOTER : RAFT_MEMBER_LEARNER);
+	joining->role = former == NULL ? RAFT_MEMBER_VOTER : raft_member_goal(former->flags);
 }
 
 /*

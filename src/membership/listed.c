@@ -17,7 +17,7 @@
 #include "catalog/pg_database.h"
 #include "commands/user.h"
 #include "libpq/crypt.h"
-#include "membership/membership.h"
+#include "membership/databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "replication/roles/member_roles.h"
@@ -50,6 +50,25 @@ enum
 
 /* --- data --- */
 
+/*
+ * With raft_pg.databases = '*', the main database stands for the whole server.  There this describes
+ * a database that is neither replicated nor meant to be local.  Otherwise returns NULL.
+ */
+static char *
+find_other_database(void)
+{
+	if (!raft_replicates_server() || raft_find_database(RAFT_MAIN_DATABASE) != MyDatabaseId)
+		return NULL;
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+	{
+		Form_pg_database form = RAFT_FORM(pg_database, tuple);
+
+		if (raft_database_is_adoptable(form->oid))
+			return psprintf("database \"%s\" beside it", NameStr(form->datname));
+	}
+	return NULL;
+}
+
 char *
 raft_find_data(void)
 {
@@ -58,7 +77,7 @@ raft_find_data(void)
 	if (object == NULL && (raft_database_has_label(MyDatabaseId) ||
 						   access(psprintf(LEFT_FILE, MyDatabaseId), F_OK) == 0))
 		return "left its group";
-	return object;
+	return object != NULL ? object : find_other_database();
 }
 
 void

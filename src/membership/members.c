@@ -303,6 +303,13 @@ raft_member_role_name(uint8 flags)
 }
 
 uint8
+raft_member_goal(uint8 flags)
+{
+	return (flags & RAFT_MEMBER_WITNESS) |
+		((flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_JOINING)) != 0 ? RAFT_MEMBER_VOTER : RAFT_MEMBER_LEARNER);
+}
+
+uint8
 raft_member_role(const char *name)
 {
 	if (strcmp(name, "voter") == 0)

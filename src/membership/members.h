@@ -64,6 +64,9 @@ extern const char *raft_member_role_name(uint8 flags);
 /* Returns the RAFT_MEMBER_* flags for "voter", "learner" or "witness"; else raises ERROR 22023. */
 extern uint8 raft_member_role(const char *name);
 
+/* Returns the flags of the role that a member with these flags has, or gets once it has joined. */
+extern uint8 raft_member_goal(uint8 flags);
+
 /*
  * Sets *members to a palloc'd array of the members of the active configuration, and returns their
  * number.  If the node worker has published none, as when the node is stopped, uses the

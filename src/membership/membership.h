@@ -89,6 +89,9 @@ extern void raft_check_may_adopt(const RaftNodeRow *wanted, const RaftGivenMembe
 /* Returns the setting raft_pg.members as a json object, in the form that raft_start() takes. */
 extern Datum raft_listed_members(void);
 
+/* Creates an empty database on this server. */
+extern void raft_create_database(const char *name);
+
 /*
  * Tells the starter worker of another server whether this database belongs to a group.  Returns one
  * of:

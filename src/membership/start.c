@@ -13,6 +13,7 @@
 
 #include "access/htup_details.h"
 #include "catalog/pg_database.h"
+#include "membership/databases.h"
 #include "membership/membership.h"
 #include "miscadmin.h"
 #include "replication/adoption/adoption.h"
@@ -339,7 +340,10 @@ prepare_listed(const RaftStartOptions *wanted, RaftNodeRow *row, RaftGivenMember
 	if (!wanted->begins_alone && (raft_is_worker() || raft_find_data() == NULL))
 		return;
 	if (!wanted->begins_alone)
+	{
 		raft_check_may_adopt(row, members);
+		raft_adopt_other_databases();
+	}
 	self = members->item[row->node_id - 1];
 	(void) raft_prepare_role(self.conninfo);
 	check_members_role(&self);

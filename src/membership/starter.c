@@ -30,6 +30,7 @@
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
+#include "membership/databases.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
@@ -155,8 +156,8 @@ raft_standing(const char *member, RaftNodeRow *row, uint64 *log_id)
  * Creates an empty database from template0, since template1 may have user objects.  We call
  * createdb() directly, because CREATE DATABASE cannot be executed through SPI.
  */
-static void
-create_database(const char *name)
+void
+raft_create_database(const char *name)
 {
 	CreatedbStmt *statement = makeNode(CreatedbStmt);
 
@@ -394,10 +395,12 @@ attempt(const char *database)
 	Oid			oid = get_database_oid(database, true);
 	bool		has_node = false;
 
+	if (raft_database_label(MyDatabaseId).id != 0 && raft_replicates_server())
+		return raft_follow_main_group();
 	raft_shared->starter_is_done = raft_node_name[0] == '\0' || !raft_database_is_listed(database) ||
 		(oid == MyDatabaseId && is_settled(&has_node));
 	if (!raft_shared->starter_is_done && !OidIsValid(oid))
-		create_database(database);
+		raft_create_database(database);
 
 	/* A node may still be alone because the others cannot log in. */
 	if (has_node && raft_database_is_alone(oid))

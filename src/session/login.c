@@ -24,6 +24,7 @@
 #include "postmaster/postmaster.h"
 #include "replication/walsender.h"
 #include "server/group/control.h"
+#include "server/group/database_label.h"
 #include "server/net/peer.h"
 #include "session/termination.h"
 #include "session/login.h"
@@ -98,6 +99,33 @@ check_has_data(Oid database, Oid user)
 			 errhint("Connect to another member.")));
 }
 
+/*
+ * Returns true if a database admits no clients, because it is being created or dropped.  A group that
+ * is being created may have only one voter, and would acknowledge commits that no other server has.
+ */
+static bool
+is_closed(RaftDatabaseState state)
+{
+	return raft_replicates_server() && (state == RAFT_DATABASE_CREATING || state == RAFT_DATABASE_DROPPING);
+}
+
+/*
+ * Returns the OID of the database for a login, or InvalidOid.  If it admits no clients, but that is
+ * about to change, first waits a little.
+ */
+static Oid
+await_database(const Port *port, int status)
+{
+	Oid			database = raft_find_database(port->database_name);
+	RaftDatabaseState state = raft_database_label(database).state;
+
+	if (status != STATUS_OK || !is_closed(state) || raft_login_claims_member(port) ||
+		!(raft_database_has_label(database) || raft_leads_main_group()))
+		return database;
+	(void) raft_database_await(database, state, raft_deadline_in(raft_connect_timeout_ms));
+	return raft_find_database(port->database_name);
+}
+
 /* Returns true if pg_hba.conf rejects this client both with and without TLS. */
 static bool
 is_always_rejected(const Port *port)
@@ -151,7 +179,7 @@ raft_client_login(Port *port, int status)
 
 	if (status == STATUS_EOF)
 		return;					/* client hung up, e.g. to prompt for a password */
-	database = is_physical ? raft_roles_database() : raft_find_database(port->database_name);
+	database = is_physical ? raft_roles_database() : await_database(port, status);
 	user = status == STATUS_OK ? get_role_oid(port->user_name, true) : InvalidOid;
 	if (OidIsValid(user) && !raft_login_claims_member(port))
 		raft_drain_await_login(database, superuser_arg(user));
@@ -176,6 +204,10 @@ raft_client_login(Port *port, int status)
 		fail_transiently(port, status, database, user);
 	if (!OidIsValid(user) || !OidIsValid(database) || is_physical || raft_login_is_member(port))
 		return;
+	if (is_closed(raft_database_label(database).state))
+		ereport(FATAL,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("database \"%s\" is being created or dropped on this server", port->database_name)));
 	if (is_read_only)
 		check_has_data(database, user);
 	raft_client_begin(database, !is_read_only);

@@ -52,6 +52,7 @@
 #include "replication/commit/fence.h"
 #include "replication/writeset/replicated_tables.h"
 #include "server/catalog/node.h"
+#include "server/group/database_label.h"
 #include "server/group/group.h"
 #include "server/proposal/read.h"
 #include "session/termination.h"
@@ -76,6 +77,9 @@ static bool shows_read_only = false;
 
 /* True if the database had a Raft node when this session last checked. */
 static bool is_member = false;
+
+/* True if, at the login, the database was labeled as belonging to this server alone. */
+static bool is_local = false;
 
 /* The last transaction whose read-only mode compare_with_role() has adjusted to the node's role. */
 static LocalTransactionId compared = InvalidLocalTransactionId;
@@ -106,11 +110,11 @@ static RaftTerm written_term;
 
 /* --- the node's role --- */
 
-/* Returns true if raft_pg.databases names the database of this session. */
+/* Returns true if raft_pg.databases covers the database of this session. */
 static bool
 is_listed(void)
 {
-	return raft_database_is_listed(MyProcPort->database_name);
+	return raft_database_is_listed(MyProcPort->database_name) && !(is_local && raft_replicates_server());
 }
 
 /*
@@ -246,8 +250,10 @@ raft_read_only_begin(Oid database, Oid user, bool executes_sql)
 {
 	bool		read_only;
 
+	/* With '*', the leader of the main group knows that a database does not exist. */
 	if (!OidIsValid(database))
-		return raft_read_only_followers && is_listed();
+		return raft_read_only_followers && is_listed() && !raft_leads_main_group();
+	is_local = raft_database_label(database).state == RAFT_DATABASE_LOCAL;
 	is_client = executes_sql;
 	is_member = raft_database_is_member(database);
 	read_only = must_be_read_only(database, user);

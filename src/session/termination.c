@@ -31,10 +31,12 @@
 
 #include "miscadmin.h"
 #include "server/group/control.h"
+#include "server/group/database_label.h"
 #include "server/group/workers.h"
 #include "session/statement_errors.h"
 #include "storage/ipc.h"
 #include "storage/lock.h"
+#include "storage/procarray.h"
 #include "storage/shmem.h"
 #include "util/pg_private.h"
 
@@ -120,6 +122,31 @@ raft_leading_term(Oid database)
 	if (group != NULL)
 		raft_group_get_leadership(group, &leadership);
 	return leadership.is_leader ? raft_group_term(group) : 0;
+}
+
+bool
+raft_leads_main_group(void)
+{
+	RaftGroup  *group = raft_server_group();
+
+	return group != NULL && raft_leading_term(group->database) != 0;
+}
+
+/* A session that still waits for the database's lock in InitPostgres() has no databaseId yet. */
+List *
+raft_client_pids(Oid database)
+{
+	List	   *pids = NIL;
+
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		SessionState seen = read_state(&sessions[i]);
+		PGPROC	   *process = seen.database == database ? BackendPidGetProc(seen.pid) : NULL;
+
+		if (process != NULL && process->databaseId == database)
+			pids = lappend_int(pids, seen.pid);
+	}
+	return pids;
 }
 
 /*

@@ -41,6 +41,12 @@ extern void raft_client_set_kept(bool is_kept);
  */
 extern RaftTerm raft_leading_term(Oid database);
 
+/* Returns true if raft_pg.databases is '*', and this server leads the main group. */
+extern bool raft_leads_main_group(void);
+
+/* Returns the PIDs of the clients' sessions in a database, without those of other members. */
+extern List *raft_client_pids(Oid database);
+
 /*
  * Registers a client's session in shared memory, during its login.  "is_writable" is true if the
  * client will be told that the session can write, and so takes this node for the leader.

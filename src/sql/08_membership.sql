@@ -144,3 +144,28 @@ CREATE FUNCTION @extschema@.raft_alter_system(name text, value text) RETURNS voi
     AS 'MODULE_PATHNAME', 'raft_sql_alter_system' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_alter_system(text, text)
     IS 'ALTER SYSTEM and a reload on all servers, at the commit; null resets; on the leader';
+
+CREATE TABLE raft.databases (
+    id         bigint NOT NULL PRIMARY KEY,
+    name       text NOT NULL,
+    state      text NOT NULL,
+    quorum     integer NOT NULL,
+    written_by uuid NOT NULL
+);
+COMMENT ON TABLE raft.databases IS 'in the main database: the others that the servers have, or had';
+COMMENT ON COLUMN raft.databases.id IS 'random number, also in a security label of the database';
+COMMENT ON COLUMN raft.databases.name IS 'name of the database';
+COMMENT ON COLUMN raft.databases.state IS 'creating, ready, dropping or dropped';
+COMMENT ON COLUMN raft.databases.quorum IS 'a drop is complete when fewer servers have the database';
+COMMENT ON COLUMN raft.databases.written_by IS 'id that the main group had when it wrote the row';
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.databases
+    EXECUTE FUNCTION raft.refuse_change();
+ALTER TABLE raft.databases ENABLE ALWAYS TRIGGER refuse_change;
+
+CREATE FUNCTION raft.database_id(name name) RETURNS bigint
+    AS 'MODULE_PATHNAME', 'raft_sql_database_id' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.database_id(name) IS 'id in the label of a database, or 0; called by members';
+
+CREATE FUNCTION raft.database_problem(name name) RETURNS text
+    AS 'MODULE_PATHNAME', 'raft_sql_database_problem' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.database_problem(name) IS 'how its members differ from the main group''s';

@@ -120,9 +120,18 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
         SELECT coalesce(map_name || ' ' || sys_name || ' ' || pg_username, 'an invalid line')
             FROM pg_ident_file_mappings() WITH ORDINALITY ORDER BY ordinality)::text
     UNION ALL
+    SELECT 'incomplete database', name, problem FROM raft.databases, LATERAL (SELECT CASE
+            WHEN state = 'dropped' THEN
+                CASE WHEN raft.database_id(name::name) = id THEN 'This node has yet to drop it.' END
+            WHEN raft.database_id(name::name) <> id AND state = 'ready'
+                THEN 'This node lacks it, or has another database of that name.'
+            WHEN NOT raft_is_leader() THEN NULL
+            WHEN state <> 'ready' THEN format('Its state is "%s".', state)
+            ELSE raft.database_problem(name::name) END) p(problem) WHERE problem IS NOT NULL
+    UNION ALL
     -- Every server has the databases of initdb.  "postgres" counts if it has files of users' tables.
     SELECT 'local database', datname, '' FROM pg_database d
-        WHERE NOT raft.is_node(oid) AND datname <> current_database()
+        WHERE NOT raft.is_node(oid) AND raft.database_id(datname) = 0 AND datname <> current_database()
             AND (oid >= 16384 OR NOT datistemplate AND EXISTS (
                 SELECT FROM pg_ls_dir('base/' || d.oid, true, false) file
                     WHERE substring(file FROM '^\d+$')::oid >= 16384))
@@ -309,6 +318,7 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
                 ('changed collation', false, 'Its version has changed from %s.'),
                 ('extension files', false, 'File "%s" is missing.'),
                 ('unbuilt index', false, '%s'),
+                ('incomplete database', false, '%s'),
                 ('bad index', false, '%s'),
                 ('pending reindex', false, '%s'),
                 ('subscription', false, 'Only this node has it, and it works only on a leader.'),
@@ -357,6 +367,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
             (1, 'not started', 'Call raft_start().'),
             (2, 'no leader', 'Bring back a majority of the voters.'),
             (3, 'too few voters', 'Add members until three vote; one of them can be a witness.'),
+            (3, 'incomplete database', 'Start the servers that are away; see the logs of the others.'),
             (4, 'unreachable', 'Start its server or mend the connection, or replace the node.'),
             (4, 'failed snapshot', 'Remove the cause; the node tries again by itself.'),
             (5, 'not running', 'Remove the cause, then call raft_start() there.'),

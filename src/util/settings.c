@@ -183,6 +183,12 @@ check_list(char **value, void **extra, GucSource source)
 }
 
 bool
+raft_replicates_server(void)
+{
+	return raft_databases != NULL && strcmp(raft_databases, "*") == 0;
+}
+
+bool
 raft_database_is_listed(const char *name)
 {
 	char	   *text;
@@ -191,6 +197,8 @@ raft_database_is_listed(const char *name)
 
 	if (raft_databases[0] == '\0')
 		return false;
+	if (raft_replicates_server())
+		return name[0] != '\0' && strcmp(name, "template0") != 0 && strcmp(name, "template1") != 0;
 	text = pstrdup(raft_databases);
 
 	(void) SplitGUCList(text, ',', &names);
@@ -403,8 +411,8 @@ define_reloadable_settings(void)
 							 PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomStringVariable("raft_pg.databases",
-							   "Lists databases that are read-only while they have no Raft node.",
-							   "Clients then cannot mistake a non-member for the leader.",
+							   "Lists the databases that are to be replicated, or * for all.",
+							   "They are read-only while they have no Raft node.",
 							   &raft_databases, "",
 							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
 

@@ -112,7 +112,13 @@ extern void raft_settings_fix_sizes(void);
  */
 extern void raft_force_local_writes(bool forced);
 
-/* Returns true if raft_pg.databases contains this database name. */
+/* With raft_pg.databases = '*', the database whose group decides which others exist. */
+#define RAFT_MAIN_DATABASE	"postgres"
+
+/* Returns true if raft_pg.databases is '*'. */
+extern bool raft_replicates_server(void);
+
+/* Returns true if raft_pg.databases contains this name.  '*' covers all but initdb's templates. */
 extern bool raft_database_is_listed(const char *name);
 
 /* Returns the effective election timeout in microseconds: at least three heartbeat intervals. */

@@ -18,6 +18,7 @@
 #include "replication/ddl/unlogged_tables.h"
 #include "replication/roles/prepared.h"
 #include "server/catalog/applied.h"
+#include "server/group/database_label.h"
 #include "util/injection_point.h"
 
 /*
@@ -30,6 +31,7 @@ execute_noop(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
 	raft_chunks_track(run, index, item);
+	raft_reconciler_wake();
 	if (raft_group_role(group) != RAFT_LEADER || raft_group_term(group) != item->entry.term)
 		raft_unlogged_reset_all();
 }
@@ -74,6 +76,7 @@ execute_config(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	RaftConfiguration configuration = {index, item->entry.data, item->entry.size};
 
 	raft_configuration_store(&configuration);
+	raft_reconciler_wake();
 
 	/*
 	 * Check whether the leader should now give all members its OIDs after pg_upgrade. The leader

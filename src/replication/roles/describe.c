@@ -21,6 +21,7 @@
 #include "catalog/pg_shseclabel.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
+#include "server/group/database_label.h"
 #include "util/catalog_rows.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
@@ -171,7 +172,7 @@ add_labels(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
 		char	   *label = text_of(SharedSecLabelRelationId, row, Anum_pg_shseclabel_label);
 
 		if (RAFT_FORM(pg_shseclabel, row)->classoid == catalog &&
-			strcmp(provider, RAFT_EXTENSION) != 0)
+			strcmp(provider, RAFT_EXTENSION) != 0 && strcmp(provider, RAFT_DATABASE_PROVIDER) != 0)
 			parts = lappend(parts, raft_record_make(RAFT_RECORD_LABEL, provider, label));
 	}
 	add_sorted(whole, parts);

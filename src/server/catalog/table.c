@@ -70,6 +70,14 @@ const RaftTable raft_configuration_table = {"configuration", RAFT_DELETE_NOBODY,
 	{"payload", BYTEAOID, false}
 )};
 
+const RaftTable raft_databases_table = {"databases", RAFT_DELETE_NOBODY, COLUMNS(
+	{"id", INT8OID, false},
+	{"name", TEXTOID, false},
+	{"state", TEXTOID, false},
+	{"quorum", INT4OID, false},
+	{"written_by", UUIDOID, false}
+)};
+
 const RaftTable raft_defined_table = {"defined", RAFT_DELETE_NOBODY, COLUMNS(
 	{"index", INT8OID, false}
 )};
@@ -175,7 +183,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_prepared_table,
 	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
-	&raft_settings_table,
+	&raft_settings_table, &raft_databases_table,
 };
 
 const RaftTable *
@@ -198,7 +206,9 @@ raft_table_find(Oid relation)
 bool
 raft_table_is_replicated(Oid relation)
 {
-	return raft_table_find(relation) == &raft_settings_table;
+	const RaftTable *table = raft_table_find(relation);
+
+	return table == &raft_settings_table || table == &raft_databases_table;
 }
 
 /* --- columns and indexes --- */

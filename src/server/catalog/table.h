@@ -48,6 +48,7 @@ typedef struct RaftTable
 extern const RaftTable raft_node_table;
 extern const RaftTable raft_applied_table;
 extern const RaftTable raft_configuration_table;
+extern const RaftTable raft_databases_table;
 extern const RaftTable raft_defined_table;
 extern const RaftTable raft_prepared_table;
 extern const RaftTable raft_failures_table;

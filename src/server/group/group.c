@@ -10,6 +10,7 @@
 #include <signal.h>
 
 #include "miscadmin.h"
+#include "server/group/database_label.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
@@ -165,6 +166,7 @@ raft_group_shmem_startup(const RaftGroupPart *const *parts, int n_parts)
 		MemSet(raft_shared, 0, groups_size());
 		raft_shared->lock = &GetNamedLWLockTranche(GROUPS_TRANCHE)->lock;
 		SpinLockInit(&raft_shared->launcher_mutex);
+		ConditionVariableInit(&raft_shared->reconciled_cv);
 		pg_atomic_init_u32(&raft_shared->n_clients, 0);
 		raft_shared->n_groups = raft_max_groups;
 
@@ -605,6 +607,7 @@ void
 raft_group_tables_changed(RaftGroup *group)
 {
 	pg_atomic_fetch_add_u32(&group->table_changes, 1);
+	raft_reconciler_wake();
 	raft_group_wake(group, RAFT_WORKER_APPLIER);
 }
 

@@ -202,6 +202,7 @@ typedef enum RaftWorkerKind
 	RAFT_WORKER_NOTIFIER,		/* runs only after a change of leader */
 	RAFT_WORKER_MAINTENANCE,	/* runs only to build indexes, analyze tables or truncate the log's
 								 * file */
+	RAFT_WORKER_RECONCILER,		/* runs only in the main group, with raft_pg.databases = '*' */
 	RAFT_WORKER_ADOPTER			/* runs only until an existing database is adopted */
 } RaftWorkerKind;
 #define RAFT_WORKER_KINDS	(RAFT_WORKER_ADOPTER + 1)

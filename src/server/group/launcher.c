@@ -103,6 +103,7 @@ static const struct
 	[RAFT_WORKER_SNAPSHOT] = {"raft_pg snapshot", "raft_snapshot_main"},
 	[RAFT_WORKER_NOTIFIER] = {"raft_pg notifier", "raft_notifier_main"},
 	[RAFT_WORKER_MAINTENANCE] = {"raft_pg maintenance", "raft_maintenance_main"},
+	[RAFT_WORKER_RECONCILER] = {"raft_pg reconciler", "raft_reconciler_main"},
 	[RAFT_WORKER_ADOPTER] = {"raft_pg adopter", "raft_adopter_main"}
 };
 
@@ -517,6 +518,9 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 			return state == RAFT_GROUP_RUNNING &&
 				(alive[RAFT_WORKER_APPLIER] || group->is_witness) &&
 				raft_group_maintenance_wanted(group) != raft_group_maintenance_made(group);
+		case RAFT_WORKER_RECONCILER:
+			return state == RAFT_GROUP_RUNNING && raft_replicates_server() &&
+				strcmp(group->database_name, RAFT_MAIN_DATABASE) == 0;
 		case RAFT_WORKER_ADOPTER:
 			return state == RAFT_GROUP_RUNNING && raft_group_is_adopting(group);
 		default:

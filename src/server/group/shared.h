@@ -36,6 +36,8 @@ typedef struct RaftShared
 	Oid			starter_database;	/* the database whose starter could not finish, for the reason
 									 * in starter_reason; both are protected by "lock" */
 	char		starter_reason[1024];
+	volatile bool must_reconcile;	/* set by raft_reconciler_wake(), cleared by the reconciler */
+	ConditionVariable reconciled_cv;	/* signals that the reconciler has taken a step */
 	int			n_groups;
 	RaftGroup	groups[FLEXIBLE_ARRAY_MEMBER];
 } RaftShared;

@@ -8,6 +8,8 @@
  * a time. So the starters need only a single background worker slot.  And the same group comes
  * first on all servers, which makes it the group that replicates the server's roles.
  *
+ * With '*', only the main database is started here.  Its reconciler launches the other starters.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -30,14 +32,13 @@
  * template1 to create it, because createdb() reads catalogs that a process without a database
  * cannot open.
  */
-static BackgroundWorkerHandle *
-start_starter(const char *name)
+BackgroundWorkerHandle *
+raft_starter_launch(const char *name)
 {
 	static RaftLogThrottle no_slot;
 	Oid			database = raft_find_database(name);
 	BackgroundWorkerHandle *handle;
 
-	raft_shared->starter_is_done = false;
 	handle = raft_worker_launch("raft_pg starter", "raft_starter_main", name,
 								OidIsValid(database) ? database : raft_find_database("template1"),
 								true, name, strnlen(name, NAMEDATALEN - 1));
@@ -84,9 +85,10 @@ raft_starter_manage(void)
 		return next < 0 ? 0 : not_before;
 
 	StartTransactionCommand();
-	(void) SplitGUCList(pstrdup(raft_databases), ',', &names);
+	(void) SplitGUCList(pstrdup(raft_replicates_server() ? RAFT_MAIN_DATABASE : raft_databases), ',', &names);
+	raft_shared->starter_is_done = false;
 	if (next < list_length(names))
-		handle = start_starter(list_nth(names, next));
+		handle = raft_starter_launch(list_nth(names, next));
 	else
 		next = -1;
 	CommitTransactionCommand();

@@ -27,6 +27,7 @@
 #include "commands/extension.h"
 #include "commands/seclabel.h"
 #include "miscadmin.h"
+#include "server/group/database_label.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "storage/bufmgr.h"
@@ -212,6 +213,8 @@ raft_startstop_xact_event(XactEvent event)
 
 	changes = NIL;				/* freed with TopTransactionContext */
 	raft_launcher_wake();
+	if (event == XACT_EVENT_COMMIT)
+		raft_reconciler_wake();
 }
 
 void
@@ -512,6 +515,7 @@ void
 raft_autostart_clear(Oid database)
 {
 	set_label(database, NULL);
+	raft_database_set_label(database, RAFT_DATABASE_NONE, 0);
 }
 
 void

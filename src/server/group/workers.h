@@ -40,6 +40,9 @@ extern BackgroundWorkerHandle *raft_worker_launch(const char *type, const char *
 												  const char *database_name, Oid database,
 												  bool connects, const void *extra, Size extra_size);
 
+/* Launches a starter for the database with this name.  Returns NULL if no worker slot is free. */
+extern BackgroundWorkerHandle *raft_starter_launch(const char *name);
+
 /* Sets the launcher's latch. */
 extern void raft_launcher_wake(void);
 
@@ -89,6 +92,7 @@ extern PGDLLEXPORT void raft_applier_main(Datum arg);	/* in replication/apply */
 extern PGDLLEXPORT void raft_parallel_main(Datum arg);	/* in replication/apply */
 extern PGDLLEXPORT void raft_maintenance_main(Datum arg);	/* in replication/apply */
 extern PGDLLEXPORT void raft_starter_main(Datum arg);	/* in membership */
+extern PGDLLEXPORT void raft_reconciler_main(Datum arg);	/* in membership */
 extern PGDLLEXPORT void raft_notifier_main(Datum arg);	/* in session */
 
 #endif							/* RAFT_GROUP_WORKERS_H */

@@ -276,6 +276,18 @@ raft_conninfo_combine(const char *location, const char *access)
 }
 
 char *
+raft_conninfo_for_database(const char *conninfo, Oid database)
+{
+	StringInfo	text = makeStringInfo();
+	char	   *name = get_database_name(database);
+
+	appendStringInfoString(text, conninfo);
+	if (conninfo[0] != '\0' && name != NULL)
+		append_option(text, "dbname", name);	/* libpq uses the last one */
+	return raft_conninfo_normalize(text->data, false);
+}
+
+char *
 raft_conninfo_own_location(void)
 {
 	char	   *directories = pstrdup(Unix_socket_directories);

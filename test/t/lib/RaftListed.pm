@@ -18,6 +18,7 @@ RaftListed - a RaftCluster whose nodes start from settings
 The servers begin as initdb leaves them.  Their database is "app", and the members connect over TCP,
 as the role raft with a password.  The settings for that are kept outside the data directories.
 With the option C<trust>, the servers do not ask for the password.
+With C<whole_server>, raft_pg.databases is '*', and sessions go to "postgres" by default.
 
 =cut
 
@@ -56,13 +57,15 @@ sub new
 			'listen_addresses'           => '127.0.0.1',
 			'fsync'                      => 'off',
 			'log_min_messages'           => 'warning',
-			'raft_pg.databases'          => 'app',
+			'raft_pg.databases'          => $options{whole_server} ? '*' : 'app',
+			$options{whole_server} ? ('raft_pg.local_databases' => 'off') : (),
 			'raft_pg.election_timeout'   => '1s',
 			'raft_pg.heartbeat_interval' => '200ms',
 			'raft_pg.max_log_size'       => '2MB',
 			%{ $options{settings} // {} } });
 	my $method = $options{trust} ? 'trust' : 'scram-sha-256';
 
+	$self->{database} = $options{whole_server} ? 'postgres' : 'app';
 	foreach my $name (keys %{ $self->{nodes} })
 	{
 		my $node = $self->node($name);
@@ -101,7 +104,7 @@ sub configure
 sub client
 {
 	my ($self, $name, %options) = @_;
-	return $self->SUPER::client($name, dbname => 'app', %options);
+	return $self->SUPER::client($name, dbname => $self->{database}, %options);
 }
 
 # Ends those of these servers that run, as a power failure does.

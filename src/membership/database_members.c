@@ -1,0 +1,179 @@
+/*-------------------------------------------------------------------------
+ *
+ * database_members.c
+ *	  With raft_pg.databases = '*', gives each database's group the members of the main group.
+ *
+ * The group of a new database begins on the server that executes CREATE DATABASE, with that node
+ * alone.  All other servers only ever join it, so no crash or lost disk can lead to a second group.
+ * When a member is removed from the main group or altered there, the server that leads both groups
+ * repeats that change.  A follower's view of the main group could be outdated.
+ *
+ * Changes are made by a starter (starter.c), because they need a connection to the database.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "commands/extension.h"
+#include "common/pg_prng.h"
+#include "membership/databases.h"
+#include "membership/remote.h"
+#include "miscadmin.h"
+#include "server/net/inbox.h"
+#include "server/net/peer.h"
+#include "session/termination.h"
+#include "util/injection_point.h"
+
+/* How many attempts to join go to the main group's leader, before we also try the other servers. */
+#define CALLS_TO_LEADER		6
+
+const RaftGroupMember *
+raft_main_member(RaftGroup *main_group, const char *name, Oid database)
+{
+	RaftGroupMember *members;
+
+	/* If a name occurs twice, the later member is replacing the earlier one. */
+	for (int i = raft_group_get_members(main_group, &members) - 1; i >= 0; i--)
+	{
+		if (strcmp(members[i].name, name) != 0)
+			continue;
+		members[i].flags = raft_member_goal(members[i].flags);
+		members[i].conninfo = raft_conninfo_for_database(members[i].conninfo, database);
+		return &members[i];
+	}
+	return NULL;
+}
+
+/*
+ * Stores the members of a group, which may be NULL, and returns their number.  Returns 0 while the
+ * configuration is not committed, or is a joint one, in which the former voters are still needed.
+ */
+static int
+committed_members(RaftGroup *group, RaftGroupMember **members)
+{
+	RaftGroupConfig *config = palloc0(sizeof(RaftGroupConfig));
+	int			n = 0;
+
+	if (group != NULL)
+		raft_group_get_config(group, config);
+	if (config->size > 0 && config->index <= raft_group_ready(group))
+		n = raft_group_decode_members(config->data, config->size, members);
+	for (int i = 0; i < n; i++)
+		n = ((*members)[i].flags & RAFT_MEMBER_OUTGOING) != 0 ? 0 : n;
+	return n;
+}
+
+/*
+ * Returns a change that brings the n members of a database's group closer to those of the main
+ * group.  Returns none unless this server leads both groups.  If "is_growing" is true, nobody is
+ * removed, since a member that is about to join may be its replacement.
+ */
+static RaftMemberRequest
+find_change(RaftGroup *main_group, Oid database, const RaftGroupMember *members, int n, bool is_growing)
+{
+	RaftGroupMember *servers;
+	bool		decides = raft_leading_term(database) != 0 &&
+		raft_leading_term(main_group->database) != 0 && committed_members(main_group, &servers) > 0;
+
+	for (const RaftGroupMember *is = members; decides && is < members + n; is++)
+	{
+		const RaftGroupMember *wanted = raft_main_member(main_group, is->name, database);
+
+		if ((is->flags & RAFT_MEMBER_LEAVING) != 0 || (wanted == NULL && is_growing))
+			continue;
+		if (wanted == NULL || ((wanted->flags ^ is->flags) & RAFT_MEMBER_WITNESS) != 0)
+			return (RaftMemberRequest) {.kind = RAFT_MEMBER_REMOVE,.name = is->name};
+		if (wanted->flags != raft_member_goal(is->flags) || strcmp(wanted->conninfo, is->conninfo) != 0)
+			return (RaftMemberRequest) {RAFT_MEMBER_ALTER, is->name, wanted->conninfo, wanted->flags, 0, 0, 0};
+	}
+	return (RaftMemberRequest) {0};
+}
+
+RaftMembersComparison
+raft_compare_members(RaftGroup *main_group, Oid database)
+{
+	RaftMembersComparison result = {0};
+	RaftGroupMember *servers;
+	RaftGroupMember *members = NULL;
+	int			n_servers = raft_group_get_members(main_group, &servers);
+	int			n = committed_members(raft_group_find(database), &members);
+	struct
+	{
+		int			voters;
+		int			with_data;
+	}			wanted = {0}, found = {0};
+
+	for (const RaftGroupMember *server = servers; server < servers + n_servers; server++)
+	{
+		bool		votes = false;
+
+		if ((server->flags & RAFT_MEMBER_VOTER) == 0)
+			continue;
+		for (int i = 0; i < n; i++)
+			votes |= strcmp(members[i].name, server->name) == 0 && (members[i].flags & RAFT_MEMBER_VOTER);
+		wanted.voters++;
+		wanted.with_data += (server->flags & RAFT_MEMBER_WITNESS) == 0;
+		found.voters += votes;
+		found.with_data += votes && (server->flags & RAFT_MEMBER_WITNESS) == 0;
+		result.is_growing |= !votes && raft_inbox_connected(main_group->inboxes, server->id);
+		if (!votes)
+			result.lacking = result.lacking ? psprintf("%s, %s", result.lacking, server->name) : server->name;
+	}
+
+	/* If the voters are not known, assume the fewest with which a database becomes ready. */
+	result.quorum = (n > 0 ? found.voters : wanted.voters / 2 + 1) / 2 + 1;
+	result.is_safe = found.voters > wanted.voters / 2 && found.with_data >= Min(wanted.with_data, 2);
+	result.change = find_change(main_group, database, members, n, result.is_growing);
+	return result;
+}
+
+/*
+ * Joins the current database's group, or first gives the database the group's locale, after which
+ * another starter must continue.  The main group's leader usually has the database.  In case it
+ * does not, successive calls also ask the other servers, once the first few have failed.
+ */
+static void
+join_group(RaftGroup *main_group)
+{
+	static unsigned calls = 0;
+	RaftGroupMember *servers;
+	int			n = raft_group_get_members(main_group, &servers);
+	const RaftGroupMember *asked = raft_group_find_member(servers, n, raft_group_leader(main_group));
+	RaftStartOptions options = {.node = main_group->node_name};
+
+	if (asked == NULL || n < 2)
+		ereport(ERROR, (errmsg("no other server can be asked for this database")));
+	for (bool skips = ++calls > CALLS_TO_LEADER; skips || asked->id == main_group->node_id; skips = false)
+		asked = &servers[pg_prng_uint64_range(&pg_global_prng_state, 0, n - 1)];
+	options.join_to = raft_conninfo_for_database(asked->conninfo, MyDatabaseId);
+	if (!raft_take_locale(asked->name, options.join_to))
+		(void) raft_start_node(&options);
+	raft_reconciler_wake();
+}
+
+bool
+raft_follow_main_group(void)
+{
+	RaftGroup  *main_group = raft_server_group();
+	RaftMemberRequest change;
+
+	if (main_group == NULL || raft_database_label(MyDatabaseId).state == RAFT_DATABASE_DROPPING)
+		return true;
+	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+	{
+		raft_execute("CREATE EXTENSION " RAFT_EXTENSION);
+		return false;
+	}
+	change = raft_compare_members(main_group, MyDatabaseId).change;
+	if (change.name != NULL)
+		raft_change_members(raft_group_require(), &(RaftMemberRequests) {.n = 1,.of = &change},
+							raft_deadline_in(raft_propose_timeout_ms));
+	else if (raft_database_has_label(MyDatabaseId))
+		return true;
+	else if (raft_database_is_requested(MyDatabaseId, RAFT_DATABASE_CREATING))
+		(void) raft_start_node(&(RaftStartOptions) {.node = main_group->node_name,.begins_alone = true});
+	else
+		join_group(main_group);
+	raft_injection_point("database_node_started");
+	return true;
+}

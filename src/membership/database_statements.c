@@ -1,0 +1,325 @@
+/*-------------------------------------------------------------------------
+ *
+ * database_statements.c
+ *	  CREATE DATABASE and DROP DATABASE with raft_pg.databases = '*'.
+ *
+ * These statements may come from any database, so the session cannot write raft.databases.  Instead
+ * it makes the checks, commits the label "creating" or "dropping", and waits until the reconciler
+ * (reconciler.c) has done the rest.  Meanwhile it holds a session-level lock.  A label without that
+ * lock was left by a statement that has ended, perhaps long ago in a crash, and requests nothing.
+ *
+ * An error during the wait has SQLSTATE 08007, because the reconciler may have written the row.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "catalog/pg_database.h"
+#include "catalog/pg_subscription.h"
+#include "commands/dbcommands.h"
+#include "commands/defrem.h"
+#include "commands/seclabel.h"
+#include "membership/databases.h"
+#include "miscadmin.h"
+#include "server/group/shared.h"
+#include "server/log/log.h"
+#include "session/termination.h"
+#include "storage/lmgr.h"
+#include "util/catalog_rows.h"
+#include "util/injection_point.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+
+/* How long DROP DATABASE waits for sessions to end, as CountOtherDBBackends() does. */
+#define SESSIONS_PATIENCE_MS	5000
+#define SESSIONS_INTERVAL_MS	20
+
+/* How long CREATE DATABASE waits for further servers that are up, once a majority has joined. */
+#define JOIN_PATIENCE_MS		10000
+
+/* --- waiting for the reconciler --- */
+
+/* The statement's lock is on the database, with the requested state as the sub-id. */
+bool
+raft_database_is_requested(Oid database, RaftDatabaseState state)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, DatabaseRelationId, database, state);
+	return LockAcquire(&tag, ShareLock, false, true) == LOCKACQUIRE_NOT_AVAIL ||
+		!LockRelease(&tag, ShareLock, false);
+}
+
+/* Error context callback that gives any error SQLSTATE 08007, and leaves other messages alone. */
+static void
+mark_outcome_unknown(void *arg)
+{
+	if (ERRCODE_TO_CATEGORY(geterrcode()) == ERRCODE_SUCCESSFUL_COMPLETION ||
+		ERRCODE_TO_CATEGORY(geterrcode()) == ERRCODE_WARNING)
+		return;
+	errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN);
+	errcontext("waiting for the other servers, on which the statement might still take effect");
+}
+
+/*
+ * Waits for the servers that are up to join a new database's group, so that it can lose any one of
+ * them, and each can relay its clients.  Warns if a server is still lacking.
+ */
+static void
+await_all_servers(RaftGroup *main_group, Oid database)
+{
+	RaftTime	deadline = raft_deadline_in(JOIN_PATIENCE_MS);
+	RaftMembersComparison members;
+
+	while ((members = raft_compare_members(main_group, database)).is_growing && raft_now() < deadline)
+		(void) ConditionVariableTimedSleep(&raft_shared->reconciled_cv, raft_remaining_ms(deadline),
+										   raft_wait_event("RaftDatabase"));
+	ConditionVariableCancelSleep();
+	if (members.lacking != NULL)
+		ereport(WARNING,
+				(errmsg("the new database is not yet on these nodes: %s", members.lacking),
+				 errdetail("Until they have joined, the failure of one more server can make it unavailable.")));
+}
+
+/*
+ * Labels a database as "creating" or "dropping", commits, and waits until the reconciler has made it
+ * ready or dropped it.  Raises an ERROR otherwise.  Like VACUUM, returns in a new transaction.
+ */
+static void
+request(RaftGroup *main_group, Oid database, RaftDatabaseState state, int64 id)
+{
+	ErrorContextCallback unknown = {error_context_stack, mark_outcome_unknown, NULL};
+	RaftDatabaseState outcome;
+
+	LockSharedObjectForSession(DatabaseRelationId, database, state, ExclusiveLock);
+	raft_database_set_label(database, state, id);
+	if (ActiveSnapshotSet())
+		PopActiveSnapshot();
+	error_context_stack = &unknown;
+	CommitTransactionCommand();
+	StartTransactionCommand();
+	raft_injection_point("database_requested");
+	raft_reconciler_wake();
+	outcome = raft_database_await(database, state, raft_deadline_in(raft_propose_timeout_ms));
+	if (outcome == state)
+		ereport(ERROR,
+				(errmsg("too few servers have followed the statement within \"raft_pg.propose_timeout\""),
+				 errhint("See raft_check() and the server logs.  Check whether the database exists before you retry.")));
+	if (state == RAFT_DATABASE_CREATING && outcome == RAFT_DATABASE_READY)
+		await_all_servers(main_group, database);
+	raft_client_protect_result();
+	error_context_stack = unknown.previous;
+	UnlockSharedObjectForSession(DatabaseRelationId, database, state, ExclusiveLock);
+	if ((outcome == RAFT_DATABASE_NONE) != (state == RAFT_DATABASE_DROPPING))
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("the Raft group has canceled the statement"),
+				 errdetail("The leader has changed, or the group has another database with this name.")));
+}
+
+/* Returns the group of the named database, or raises an ERROR unless this server leads it. */
+static RaftGroup *
+require_leader(const char *statement, const char *name)
+{
+	RaftGroup  *group = raft_group_find(get_database_oid(name, true));
+
+	if (group == NULL || group->is_witness || raft_leading_term(group->database) == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot execute %s on a server that does not lead database \"%s\"", statement, name),
+				 errhint("Connect to the leader, for example with target_session_attrs=read-write.")));
+	return group;
+}
+
+/* --- CREATE DATABASE --- */
+
+/*
+ * Raises an ERROR if this server has no room for its groups and n more.  The lock makes concurrent
+ * statements count each other's databases.
+ */
+static void
+check_limit(int n)
+{
+	LockSharedObject(DatabaseRelationId, InvalidOid, RAFT_DATABASE_CREATING, ExclusiveLock);
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+		n += raft_database_has_label(RAFT_FORM(pg_database, tuple)->oid) ||
+		raft_database_label(RAFT_FORM(pg_database, tuple)->oid).id != 0;
+	if (n > raft_max_groups)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("too many replicated databases: \"raft_pg.max_groups\" is %d", raft_max_groups),
+				 errhint("Increase that setting on all servers, and restart them one at a time.")));
+}
+
+/* Lets PostgreSQL execute CREATE DATABASE, and returns the OID of the new database. */
+static Oid
+create_here(const RaftUtility *call, const CreatedbStmt *statement)
+{
+	raft_utility_next(call);
+	CommandCounterIncrement();
+	return get_database_oid(statement->dbname, false);
+}
+
+/*
+ * Executes CREATE DATABASE.  PostgreSQL creates the database here, with all its checks and from any
+ * template.  The other servers get its contents, owner and locale by joining its group.
+ */
+static void
+create_database(const RaftUtility *call, const CreatedbStmt *statement)
+{
+	RaftGroup  *main_group;
+
+	if (raft_local_databases)
+	{
+		raft_database_set_label(create_here(call, statement), RAFT_DATABASE_LOCAL, 0);
+		return;
+	}
+	main_group = require_leader("CREATE DATABASE", RAFT_MAIN_DATABASE);
+	foreach_node(DefElem, option, statement->options)
+	{
+		if (option->arg != NULL &&
+			((strcmp(option->defname, "is_template") == 0 && defGetBoolean(option)) ||
+			 (strcmp(option->defname, "allow_connections") == 0 && !defGetBoolean(option))))
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot replicate a database that is a template or allows no connections"),
+					 errhint("For a database of this server alone, set \"raft_pg.local_databases\" to on.")));
+	}
+	if (!OidIsValid(get_database_oid(statement->dbname, true)))
+		check_limit(1);
+	request(main_group, create_here(call, statement), RAFT_DATABASE_CREATING, (int64) raft_log_random());
+}
+
+bool
+raft_database_is_adoptable(Oid database)
+{
+	char	   *name = get_database_name(database);
+
+	return database != MyDatabaseId && name != NULL && raft_database_is_listed(name) &&
+		!raft_database_is_member(database) &&
+		raft_database_label(database).state == RAFT_DATABASE_NONE;
+}
+
+/* Templates, and databases that allow no connections, cannot have a node.  They become local. */
+void
+raft_adopt_other_databases(void)
+{
+	if (!raft_replicates_server() || get_database_oid(RAFT_MAIN_DATABASE, true) != MyDatabaseId)
+		return;
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+	{
+		Form_pg_database form = RAFT_FORM(pg_database, tuple);
+
+		if (!raft_database_is_adoptable(form->oid))
+			continue;
+		if (form->datistemplate || !form->datallowconn)
+			raft_database_set_label(form->oid, RAFT_DATABASE_LOCAL, 0);
+		else
+			raft_autostart_adopt(form->oid);
+	}
+	check_limit(!raft_database_has_label(MyDatabaseId));
+}
+
+/* --- DROP DATABASE --- */
+
+/*
+ * Raises an ERROR unless the clients of a database leave it soon.  With "force", terminates them,
+ * with the current user's privileges.  dropdb() would also count our workers and the members.
+ */
+static void
+check_unused(Oid database, const char *name, bool force)
+{
+	RaftTime	deadline = raft_deadline_in(SESSIONS_PATIENCE_MS);
+	List	   *pids = force ? raft_client_pids(database) : NIL;
+
+	foreach_int(pid, pids)
+		(void) DirectFunctionCall2(pg_terminate_backend, Int32GetDatum(pid), Int64GetDatum(0));
+	while ((pids = raft_client_pids(database)) != NIL)
+	{
+		if (raft_now() > deadline)
+			ereport(ERROR,
+					(errcode(ERRCODE_OBJECT_IN_USE),
+					 errmsg("database \"%s\" is being accessed by other users", name),
+					 errdetail("Process %d is connected to it.", linitial_int(pids))));
+		raft_wait_latch(SESSIONS_INTERVAL_MS, raft_wait_event("RaftDatabase"));
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+/*
+ * Executes DROP DATABASE for a replicated database, and returns true.  Returns false if the database
+ * is not replicated, or if dropdb() will refuse it anyway.  Everything that could keep the
+ * reconciler from dropping the database is checked first.
+ */
+static bool
+drop_database(const RaftUtility *call, const DropdbStmt *statement)
+{
+	Oid			database = get_database_oid(statement->dbname, true);
+	bool		force = statement->options != NIL;	/* the grammar has no other option */
+	RaftDatabaseLabel label = raft_database_label(database);
+	RaftGroup  *main_group;
+
+	if (label.id == 0 || database == MyDatabaseId || !raft_database_ownercheck(database, GetUserId()))
+		return false;
+	PreventCommandIfReadOnly("DROP DATABASE");
+	PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL, "DROP DATABASE");
+	main_group = require_leader("DROP DATABASE", RAFT_MAIN_DATABASE);
+
+	/* Wait for a concurrent DROP DATABASE.  The second lock keeps new sessions out. */
+	LockSharedObject(DatabaseRelationId, database, RAFT_DATABASE_DROPPING, ExclusiveLock);
+	if (raft_database_label(database).id != label.id)
+		return drop_database(call, statement);
+	LockSharedObject(DatabaseRelationId, database, 0, AccessExclusiveLock);
+	if (RAFT_FORM(pg_database, raft_catalog_cached(DATABASEOID, database, "database"))->datistemplate ||
+		CountDBSubscriptions(database) > 0 || raft_database_is_requested(database, RAFT_DATABASE_CREATING))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("cannot drop a database that has a subscription, is a template, or is being created")));
+	if (!force)					/* only the database's leader knows whether it is in use */
+		(void) require_leader("DROP DATABASE without FORCE", statement->dbname);
+	check_unused(database, statement->dbname, force);
+	request(main_group, database, RAFT_DATABASE_DROPPING, label.id);
+	return true;
+}
+
+/* --- the hook --- */
+
+/*
+ * Executes the SECURITY LABEL by which a dump restores a database's label, but only for pg_upgrade.
+ * Any other restored database is a new one, and must not be dropped for the row of its original.
+ */
+static void
+restore_label(const SecLabelStmt *statement)
+{
+	if (IsBinaryUpgrade)
+		SetSecurityLabel(&(ObjectAddress) {DatabaseRelationId, get_database_oid(strVal(statement->object), false), 0},
+						 RAFT_DATABASE_PROVIDER, statement->label);
+}
+
+void
+raft_databases_utility(const RaftUtility *call)
+{
+	Node	   *statement = call->planned->utilityStmt;
+	const CreatedbStmt *create = (const CreatedbStmt *) statement;
+	const RenameStmt *rename = (const RenameStmt *) statement;
+	const SecLabelStmt *label = (const SecLabelStmt *) statement;
+	bool		is_replicated = raft_replicates_server() && !IsBinaryUpgrade;
+	bool		creates = is_replicated && IsA(statement, CreatedbStmt) &&
+		raft_database_is_listed(create->dbname) && strcmp(create->dbname, RAFT_MAIN_DATABASE) != 0;
+
+	if (is_replicated && IsA(statement, RenameStmt) && rename->renameType == OBJECT_DATABASE &&
+		raft_database_label(get_database_oid(rename->subname, true)).id != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot rename replicated database \"%s\"", rename->subname),
+				 errhint("Load its dump into a new database.")));
+	if (IsA(statement, SecLabelStmt) && label->provider && strcmp(label->provider, RAFT_DATABASE_PROVIDER) == 0)
+		restore_label(label);
+	else if (creates)
+		create_database(call, create);
+	else if (!is_replicated || !IsA(statement, DropdbStmt) || !drop_database(call, (DropdbStmt *) statement))
+		raft_utility_next(call);
+}

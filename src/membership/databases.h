@@ -1,0 +1,68 @@
+/*-------------------------------------------------------------------------
+ *
+ * databases.h
+ *	  With raft_pg.databases = '*', databases are created and dropped on all servers.
+ *
+ * reconciler.c describes the steps.  "main_group" is always the result of raft_server_group().
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_MEMBERSHIP_DATABASES_H
+#define RAFT_MEMBERSHIP_DATABASES_H
+
+#include "membership/membership.h"
+#include "server/group/database_label.h"
+#include "server/proposal/confchange.h"
+#include "util/utility_handler.h"
+
+/* --- database_statements.c --- */
+
+/* The utility handler for statements that create, drop, rename or label a database. */
+extern void raft_databases_utility(const RaftUtility *call);
+
+/*
+ * Returns true if a session of this server is executing CREATE DATABASE (if "state" is
+ * RAFT_DATABASE_CREATING) or DROP DATABASE (RAFT_DATABASE_DROPPING) for this database.
+ */
+extern bool raft_database_is_requested(Oid database, RaftDatabaseState state);
+
+/* Returns true for another database that '*' covers, but that has no node, no row and is not local. */
+extern bool raft_database_is_adoptable(Oid database);
+
+/*
+ * For the raft_start() that adopts the main database: has all other databases of this server adopted,
+ * too, when the transaction commits.  Does nothing in another database, or without '*'.
+ */
+extern void raft_adopt_other_databases(void);
+
+/* --- database_members.c --- */
+
+/* How the members of a database's group compare with those of the main group. */
+typedef struct RaftMembersComparison
+{
+	int			quorum;			/* votes that the database's group needs, at least */
+	bool		is_safe;		/* a majority of the servers votes, and two have the data if the
+								 * main group has two that could */
+	char	   *lacking;		/* names of the main group's voters that do not vote; NULL = none */
+	bool		is_growing;		/* one of these is connected, and so should vote soon */
+	RaftMemberRequest change;	/* a removal or alteration that the database's group has yet to
+								 * repeat; its name is NULL if there is none */
+} RaftMembersComparison;
+
+/* Compares the members, as this server knows them.  The database need not have a node. */
+extern RaftMembersComparison raft_compare_members(RaftGroup *main_group, Oid database);
+
+/*
+ * Returns the main group's member with this name as it should be in the group of "database": with
+ * that database in its connection string, and with the flags of the role that it has or is about to
+ * get.  Returns NULL if there is no such member.
+ */
+extern const RaftGroupMember *raft_main_member(RaftGroup *main_group, const char *name, Oid database);
+
+/*
+ * Takes the starter's next step in the current database, which has a row in raft.databases.
+ * Returns true if the starter should exit, and raises an ERROR if it must wait.
+ */
+extern bool raft_follow_main_group(void);
+
+#endif							/* RAFT_MEMBERSHIP_DATABASES_H */

@@ -1,0 +1,453 @@
+/*-------------------------------------------------------------------------
+ *
+ * reconciler.c
+ *	  The reconciler: with raft_pg.databases = '*', makes this server's databases agree with
+ *	  raft.databases.
+ *
+ * It is a worker of the main group.  On the leader it is also the only writer of that table, where
+ * a row moves through these states:
+ *
+ *	creating	the other servers join the database's group, and nobody admits clients
+ *	ready		a majority of the servers votes in that group
+ *	dropping	the servers drop the database, and its name is still taken
+ *	dropped		too few servers still have the database to elect a leader
+ *
+ * A row that is "creating" becomes "dropped" unless its statement is still running on the leader.
+ * Rows are never deleted, since a server may return at any time: a database that has had a node is
+ * dropped only for a row that has its id and says so.
+ *
+ * Each step is one transaction, and depends only on the row and on the database's label
+ * (server/group/database_label.c).  So the work continues after any crash, and an error holds up no
+ * other database.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/table.h"
+#include "catalog/pg_database.h"
+#include "commands/dbcommands.h"
+#include "membership/databases.h"
+#include "membership/remote.h"
+#include "replication/commit/fence.h"
+#include "replication/writeset/uncaptured_writes.h"
+#include "server/catalog/table.h"
+#include "server/group/shared.h"
+#include "server/group/workers.h"
+#include "server/net/inbox.h"
+#include "server/proposal/read.h"
+#include "session/termination.h"
+#include "storage/lmgr.h"
+#include "util/catalog_rows.h"
+#include "util/injection_point.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
+
+/*
+ * While something is unfinished that may end without waking us, we look again after a delay that
+ * doubles between these limits.  So does a witness, which applies no entries.
+ */
+#define FIRST_DELAY_MS		25
+#define LONGEST_DELAY_MS	2000
+
+/* The columns of raft.databases. */
+enum
+{
+	COLUMN_ID, COLUMN_NAME, COLUMN_STATE, COLUMN_QUORUM, COLUMN_GROUP, N_COLUMNS
+};
+
+/* A database of this server, a row of raft.databases, or both. */
+typedef struct Database
+{
+	const char *name;
+	int64		id;				/* from the row or the label; 0 = neither has one */
+	Oid			oid;			/* InvalidOid if no database of this server has the id */
+	RaftDatabaseState label;
+	RaftDatabaseState row;
+	int			quorum;			/* from the row: the votes that the database's group needs */
+	bool		is_inherited;	/* the row was written before raft_recover() */
+} Database;
+
+static RaftGroup *main_group;
+
+/* These describe the current pass over all databases. */
+static List *databases;			/* of Database */
+static RaftTerm leading_term;	/* the term in which this node has read the rows as leader, or 0 */
+static bool is_unfinished;		/* another pass is needed even if nothing wakes us */
+
+/* --- the table --- */
+
+/*
+ * Executes a query on raft.databases.  On a node with data, the result has all that was committed
+ * before the call, and no earlier write of this node can still take effect.  A witness asks the
+ * leader; an outdated answer merely delays it.
+ */
+static void
+query_rows(RaftAnswer *answer)
+{
+	const RaftGroupMember *leader = raft_member_by_id(main_group, raft_group_leader(main_group));
+	RaftTerm	term = raft_group_term(main_group);
+
+	leading_term = raft_group_role(main_group) == RAFT_LEADER && !main_group->is_witness ? term : 0;
+	if (main_group->is_witness)
+	{
+		if (leader == NULL || leader->id == main_group->node_id)
+			ereport(ERROR, (errmsg("no node with data is known to lead")));
+		answer->name = leader->name;
+		answer->conninfo = leader->conninfo;
+		raft_ask_members(answer, 1, main_group->node_name, raft_connect_timeout_ms);
+		raft_check_answer(answer, "the leader");
+		return;
+	}
+	if (leading_term != 0)
+		raft_fence_await(main_group);
+	(void) raft_read_barrier(main_group, raft_deadline_in(raft_connect_timeout_ms));
+	PushActiveSnapshot(GetLatestSnapshot());
+	raft_ask_self(answer);
+	PopActiveSnapshot();
+}
+
+/* Fills the list "databases" with this server's databases and the rows that concern it. */
+static void
+list_databases(Database *unused)
+{
+	RaftAnswer	rows = {0};
+	List	   *list = NIL;
+	const char *ids = "0";
+
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+	{
+		Form_pg_database form = RAFT_FORM(pg_database, tuple);
+		RaftDatabaseLabel label = raft_database_label(form->oid);
+		Database   *database = palloc(sizeof(Database));
+
+		*database = (Database) {NameStr(form->datname), label.id, form->oid,.label = label.state};
+		ids = psprintf("%s, " INT64_FORMAT, ids, label.id);
+		if (form->oid != main_group->database)
+			list = lappend(list, database);
+	}
+	rows.query = psprintf("SELECT * FROM raft.databases WHERE state <> 'dropped' OR id IN (%s)", ids);
+	query_rows(&rows);
+	for (int i = 0; i < rows.n_rows && rows.n_columns >= N_COLUMNS; i++)
+	{
+		char	  **row = &rows.values[i * rows.n_columns];
+		int64		id = pg_strtoint64(row[COLUMN_ID]);
+		Database   *database = palloc(sizeof(Database));
+
+		*database = (Database) {.name = row[COLUMN_NAME],.id = id};
+		foreach_ptr(Database, local, list)
+			database = local->id == id ? local : database;
+		database->row = raft_database_state(row[COLUMN_STATE]);
+		database->quorum = atoi(row[COLUMN_QUORUM]);
+		database->is_inherited = strcmp(row[COLUMN_GROUP], raft_group_id_text(main_group->group_id)) != 0;
+		list = list_append_unique_ptr(list, database);
+	}
+	databases = list;
+}
+
+/* Returns the state of the row that has taken this name, or RAFT_DATABASE_NONE if it is free. */
+static RaftDatabaseState
+state_of_name(const char *name)
+{
+	foreach_ptr(Database, other, databases)
+	{
+		if (other->row != RAFT_DATABASE_NONE && other->row != RAFT_DATABASE_DROPPED && strcmp(other->name, name) == 0)
+			return other->row;
+	}
+	return RAFT_DATABASE_NONE;
+}
+
+/*
+ * Inserts or updates a database's row.  We compare the terms once the transaction has an xid,
+ * because from then on the write fence keeps it from committing in a later term.
+ */
+static void
+write_row(const Database *database, RaftDatabaseState state)
+{
+	Relation	table = raft_table_open(&raft_databases_table, RowExclusiveLock);
+	HeapTuple	old = raft_table_search(&raft_databases_table, table, COLUMN_ID, database->id);
+	bool		nulls[N_COLUMNS] = {false};
+	Datum		values[N_COLUMNS] = {
+		Int64GetDatum(database->id), CStringGetTextDatum(database->name),
+		CStringGetTextDatum(raft_database_states[state]),
+		Int32GetDatum(raft_compare_members(main_group, database->oid).quorum),
+		raft_group_id_datum(main_group->group_id)
+	};
+
+	/* Commit through the log, as a session does.  take_step() undoes this. */
+	raft_execution.process = RAFT_PROCESS_SESSION;
+	raft_uncaptured_at_statement(true);
+	if (old == NULL)
+		raft_table_insert(table, values, nulls);
+	else
+		(void) raft_table_update(table, old->t_self, values, nulls);
+	table_close(table, NoLock);
+	if (raft_group_term(main_group) != leading_term)
+		raft_refuse_transaction("Another node may have led meanwhile.");
+	raft_injection_point(psprintf("database_row_%s", raft_database_states[state]));
+	raft_reconciler_wake();
+}
+
+/* --- the leader's decisions --- */
+
+/*
+ * Returns how many other members with one of these flags may have the database, because they say so
+ * or cannot be asked.  The question also wakes their reconcilers.
+ */
+static int
+count_copies(const Database *database, uint8 flags)
+{
+	RaftAnswer	answers[RAFT_MAX_MEMBERS];
+	RaftGroupMember *members;
+	int			n_asked = 0;
+	int			n = 0;
+	char	   *query = psprintf("SELECT WHERE raft.database_id(%s) <> " INT64_FORMAT,
+								 quote_literal_cstr(database->name), database->id);
+
+	for (int i = raft_group_get_members(main_group, &members) - 1; i >= 0; i--)
+	{
+		if (members[i].id == main_group->node_id || (members[i].flags & flags) == 0)
+			continue;
+		n++;
+		if (raft_inbox_connected(main_group->inboxes, members[i].id))
+			answers[n_asked++] = (RaftAnswer) {members[i].name, members[i].conninfo,.query = query};
+	}
+	raft_ask_members(answers, n_asked, main_group->node_name, raft_election_timeout() / 1000);
+	for (int i = 0; i < n_asked; i++)
+		n -= answers[i].error == NULL && answers[i].n_rows == 1;
+	return n;
+}
+
+/* Returns the state that the leader should give a database's row, which may be the present one. */
+static RaftDatabaseState
+next_state(const Database *database, bool is_requested)
+{
+	bool		is_created = is_requested && database->label == RAFT_DATABASE_CREATING;
+
+	if (database->row == RAFT_DATABASE_NONE && database->id != 0 &&
+		state_of_name(database->name) == RAFT_DATABASE_NONE)
+		return is_created ? RAFT_DATABASE_CREATING :
+			raft_leading_term(database->oid) != 0 ? RAFT_DATABASE_READY : RAFT_DATABASE_NONE;
+	if (database->row == RAFT_DATABASE_READY && is_requested && !is_created)
+		return RAFT_DATABASE_DROPPING;
+	if (database->row != RAFT_DATABASE_CREATING && database->row != RAFT_DATABASE_DROPPING)
+		return database->row;
+
+	/*
+	 * raft_recover() may have lost the entry that made the database ready, or have gone back to
+	 * undo its drop.  So keep whatever has a node.
+	 */
+	if (database->is_inherited)
+		return raft_database_has_label(database->oid) ? RAFT_DATABASE_READY : RAFT_DATABASE_DROPPED;
+	if (database->row == RAFT_DATABASE_DROPPING)
+		return !OidIsValid(database->oid) && count_copies(database, RAFT_MEMBER_VOTES) < database->quorum ?
+			RAFT_DATABASE_DROPPED : RAFT_DATABASE_DROPPING;
+	if (!is_created)
+		return RAFT_DATABASE_DROPPED;
+	if (!raft_database_has_label(database->oid))
+		(void) count_copies(database, RAFT_MEMBER_WITNESS); /* just to wake them */
+	return raft_compare_members(main_group, database->oid).is_safe ? RAFT_DATABASE_READY : database->row;
+}
+
+/* --- this server's databases --- */
+
+/* Launches a starter in a database, unless one that we have launched is still running there. */
+static void
+launch_starter(const Database *database)
+{
+	static List *oids = NIL;
+	static List *handles = NIL; /* of the starters in these databases */
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+	BackgroundWorkerHandle *handle;
+	pid_t		pid;
+
+	for (int i = list_length(oids) - 1; i >= 0; i--)
+	{
+		if (GetBackgroundWorkerPid(list_nth(handles, i), &pid) != BGWH_STOPPED)
+			continue;
+		pfree(list_nth(handles, i));
+		handles = list_delete_nth_cell(handles, i);
+		oids = list_delete_nth_cell(oids, i);
+	}
+	if (!list_member_oid(oids, database->oid) && (handle = raft_starter_launch(database->name)) != NULL)
+	{
+		handles = lappend(handles, handle);
+		oids = lappend_oid(oids, database->oid);
+	}
+	MemoryContextSwitchTo(context);
+	is_unfinished = true;
+}
+
+/* Changes a database's label, and asks for another pass. */
+static void
+relabel(Oid database, RaftDatabaseState state, int64 id)
+{
+	raft_database_set_label(database, state, id);
+	raft_injection_point(psprintf("database_label_%s", raft_database_states[state]));
+	raft_reconciler_wake();
+}
+
+/*
+ * Gives an id to a database whose group was not begun by CREATE DATABASE, so that it gets a row.
+ * The group may have several members already.  Each of them derives the same id from a log id,
+ * which is random, unlike a group id, but must be kept secret.
+ */
+static void
+adopt(const Database *database)
+{
+	RaftGroup  *group = raft_group_find(database->oid);
+	RaftGroupMember *members;
+
+	if (raft_database_awaits_adoption(database->oid))
+		launch_starter(database);
+	else if (group != NULL && raft_group_get_members(group, &members) > 0 && members[0].log_id != 0)
+		relabel(database->oid, RAFT_DATABASE_READY,
+				strtoi64(pnstrdup(raft_membership_proof("database", members[0].log_id), 15), NULL, 16));
+}
+
+/*
+ * Returns true if this server's copy of a database is to be dropped now.  A waiting DROP DATABASE
+ * takes that for success, so its server goes last.  The only database that is dropped without a row
+ * is one that CREATE DATABASE has left behind before it had a node or a client.
+ */
+static bool
+must_drop(const Database *database, bool is_requested)
+{
+	if (database->row == RAFT_DATABASE_DROPPING)
+		return !database->is_inherited &&
+			(!is_requested || count_copies(database, RAFT_MEMBER_VOTES) < database->quorum);
+	if (database->row == RAFT_DATABASE_NONE)
+		return database->label == RAFT_DATABASE_CREATING && !raft_database_has_label(database->oid) &&
+			(!is_requested || leading_term == 0 || state_of_name(database->name) == RAFT_DATABASE_READY);
+	return database->row == RAFT_DATABASE_DROPPED;
+}
+
+/*
+ * Drops this server's copy of a database, and ends its sessions.  dropdb() goes by the name, so we
+ * lock the database before looking that up.  Without its labels, the database passes our check that
+ * no member of a group is dropped.
+ */
+static void
+drop(Oid database)
+{
+	LockSharedObject(DatabaseRelationId, database, 0, AccessExclusiveLock);
+	raft_injection_point("database_drop_begins");
+	if (raft_database_label(database).id == 0)
+		return;					/* it has just left its group, or is gone */
+	raft_autostart_clear(database);
+	dropdb(get_database_name(database), false, true);
+	raft_injection_point("database_drop_ends");
+	raft_reconciler_wake();
+}
+
+/* Takes the next step for one database, if any is due. */
+static void
+reconcile(Database *database)
+{
+	bool		is_pending = database->label == RAFT_DATABASE_CREATING || database->label == RAFT_DATABASE_DROPPING;
+	bool		is_requested = is_pending && raft_database_is_requested(database->oid, database->label);
+	bool		is_live = database->row == RAFT_DATABASE_CREATING || database->row == RAFT_DATABASE_READY;
+	bool		has_node = raft_database_has_label(database->oid);
+	RaftMembersComparison members = raft_compare_members(main_group, database->oid);
+	RaftDatabaseState next = leading_term != 0 ? next_state(database, is_requested) : database->row;
+
+	is_unfinished |= is_pending || database->row == RAFT_DATABASE_DROPPING || (is_live && members.is_growing);
+	if (next != database->row)
+		write_row(database, next);
+	else if (database->id == 0)
+		adopt(database);
+	else if (!OidIsValid(database->oid))
+	{
+		if (!is_live)
+			return;
+		raft_create_database(database->name);	/* fails if another database has the name */
+		CommandCounterIncrement();
+		relabel(get_database_oid(database->name, false), RAFT_DATABASE_CREATING, database->id);
+	}
+	else if (must_drop(database, is_requested))
+		drop(database->oid);
+	else if (database->label == RAFT_DATABASE_DROPPING && database->row != RAFT_DATABASE_DROPPING)
+		relabel(database->oid, has_node ? RAFT_DATABASE_READY : RAFT_DATABASE_CREATING, database->id);
+	else if (is_pending && has_node && (database->row == RAFT_DATABASE_READY || database->row == RAFT_DATABASE_NONE))
+		relabel(database->oid, RAFT_DATABASE_READY, database->id);
+	else if (is_live && (!has_node || members.change.name != NULL))
+		launch_starter(database);
+}
+
+/* --- the process --- */
+
+/* Calls a function in a transaction of its own, but in the current memory context.  Logs errors. */
+static void
+take_step(void (*step) (Database *), Database *database)
+{
+	static RaftLogThrottle throttles[64];	/* so that failing databases rarely share one */
+	MemoryContext context = CurrentMemoryContext;
+
+	PG_TRY();
+	{
+		StartTransactionCommand();
+		MemoryContextSwitchTo(context);
+		PushActiveSnapshot(GetTransactionSnapshot());
+		step(database);
+		PopActiveSnapshot();
+		CommitTransactionCommand();
+	}
+	PG_CATCH();
+	{
+		char	   *message;
+
+		raft_worker_end_if_asked();
+		MemoryContextSwitchTo(context);
+		message = CopyErrorData()->message;
+		FlushErrorState();
+		AbortCurrentTransaction();
+		if (raft_log_throttle_due(&throttles[(uint64) database->id % lengthof(throttles)], message))
+			ereport(LOG, (errmsg("could not reconcile database \"%s\" yet: %s", database->name, message)));
+		is_unfinished = true;
+	}
+	PG_END_TRY();
+	raft_execution.process = RAFT_PROCESS_WORKER;
+	MemoryContextSwitchTo(context);
+	ConditionVariableBroadcast(&raft_shared->reconciled_cv);
+}
+
+/* The reconciler's main loop.  It does nothing while this node has no leader, or no data yet. */
+static void
+reconciler_body(void *group)
+{
+	main_group = group;
+	SetConfigOption("search_path", "pg_catalog, pg_temp", PGC_SUSET, PGC_S_OVERRIDE);
+	for (int delay_ms = FIRST_DELAY_MS; raft_replicates_server();)
+	{
+		MemoryContext context = raft_context_enter("raft_pg reconciler");
+		bool		can_work = raft_my_leadership().has_quorum && !raft_group_is_adopting(group);
+		RaftTime	deadline;
+
+		raft_shared->must_reconcile = false;
+		pg_memory_barrier();
+		is_unfinished = !can_work || main_group->is_witness;
+		databases = NIL;
+		if (can_work)
+			take_step(list_databases, &(Database) {.name = RAFT_MAIN_DATABASE});
+		foreach_ptr(Database, database, databases)
+			take_step(reconcile, database);
+		raft_context_leave(context);
+
+		deadline = is_unfinished ? raft_deadline_in(delay_ms) : 0;
+		while (!raft_shared->must_reconcile && raft_remaining_ms(deadline) != 0 && raft_replicates_server())
+		{
+			raft_worker_end_if_asked();
+			raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftReconcilerMain"));
+			raft_handle_interrupts();
+		}
+		delay_ms = raft_shared->must_reconcile ? FIRST_DELAY_MS : Min(delay_ms * 2, LONGEST_DELAY_MS);
+	}
+}
+
+/* Entry point of the reconciler.  "arg" is the OID of the main database. */
+void
+raft_reconciler_main(Datum arg)
+{
+	raft_group_worker_run(DatumGetObjectId(arg), RAFT_WORKER_RECONCILER, reconciler_body);
+}

@@ -1,0 +1,79 @@
+/*-------------------------------------------------------------------------
+ *
+ * database_label.c
+ *	  With raft_pg.databases = '*', ties each database of this server to its row in raft.databases.
+ *
+ * The tie is a security label such as "ready 4711", with the row's id.  A name would not do, since
+ * it can be used again, and neither would the group's id, which raft_recover() changes.  Unlike the
+ * table, pg_shseclabel can be read from every database and during a login.  The label is created and
+ * dropped atomically with its database, and pg_upgrade keeps it.  It is separate from the node's
+ * label (startstop.c), because it exists before the node does.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/group/database_label.h"
+
+#include "catalog/pg_database.h"
+#include "commands/seclabel.h"
+#include "server/group/shared.h"
+#include "util/catalog_rows.h"
+#include "utils/snapmgr.h"
+
+const char *const raft_database_states[] = {"", "local", "creating", "ready", "dropping", "dropped"};
+
+RaftDatabaseState
+raft_database_state(const char *text)
+{
+	int			state = RAFT_DATABASE_DROPPED;
+
+	while (strncmp(text, raft_database_states[state], strlen(raft_database_states[state])) != 0)
+		state--;
+	return (RaftDatabaseState) state;
+}
+
+RaftDatabaseLabel
+raft_database_label(Oid database)
+{
+	char	   *text;
+
+	InvalidateCatalogSnapshot();
+	text = GetSecurityLabel(&(ObjectAddress) {DatabaseRelationId, database, 0}, RAFT_DATABASE_PROVIDER);
+	if (text == NULL)
+		return (RaftDatabaseLabel) {0};
+	return (RaftDatabaseLabel) {raft_database_state(text), strtoi64(text + strcspn(text, " "), NULL, 10)};
+}
+
+void
+raft_database_set_label(Oid database, RaftDatabaseState state, int64 id)
+{
+	SetSecurityLabel(&(ObjectAddress) {DatabaseRelationId, database, 0}, RAFT_DATABASE_PROVIDER,
+					 state == RAFT_DATABASE_NONE ? NULL :
+					 psprintf("%s " INT64_FORMAT, raft_database_states[state], id));
+	CommandCounterIncrement();
+}
+
+RaftDatabaseState
+raft_database_await(Oid database, RaftDatabaseState state, RaftTime deadline)
+{
+	while (raft_database_label(database).state == state && raft_remaining_ms(deadline) != 0)
+		(void) ConditionVariableTimedSleep(&raft_shared->reconciled_cv, raft_remaining_ms(deadline),
+										   raft_wait_event("RaftDatabase"));
+	ConditionVariableCancelSleep();
+	return raft_database_label(database).state;
+}
+
+RaftGroup *
+raft_server_group(void)
+{
+	return raft_replicates_server() ? raft_group_find(raft_find_database(RAFT_MAIN_DATABASE)) : NULL;
+}
+
+void
+raft_reconciler_wake(void)
+{
+	for (int i = 0; raft_shared != NULL && i < raft_shared->n_groups; i++)
+	{
+		raft_shared->must_reconcile = true;
+		raft_group_wake(&raft_shared->groups[i], RAFT_WORKER_RECONCILER);
+	}
+}

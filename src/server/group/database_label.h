@@ -1,0 +1,56 @@
+/*-------------------------------------------------------------------------
+ *
+ * database_label.h
+ *	  With raft_pg.databases = '*', ties each database of this server to its row in raft.databases.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_GROUP_DATABASE_LABEL_H
+#define RAFT_GROUP_DATABASE_LABEL_H
+
+#include "server/group/group.h"
+
+/* The provider of the security label that RaftDatabaseLabel describes. */
+#define RAFT_DATABASE_PROVIDER	"raft_pg_database"
+
+/* The state of a database on this server, or of a row in raft.databases. */
+typedef enum RaftDatabaseState
+{
+	RAFT_DATABASE_NONE,			/* there is no label, or no row */
+	RAFT_DATABASE_LOCAL,		/* only in a label: created with raft_pg.local_databases */
+	RAFT_DATABASE_CREATING,		/* clients are not admitted yet */
+	RAFT_DATABASE_READY,
+	RAFT_DATABASE_DROPPING,		/* clients are no longer admitted */
+	RAFT_DATABASE_DROPPED		/* only in a row: the name is free again */
+} RaftDatabaseState;
+
+typedef struct RaftDatabaseLabel
+{
+	RaftDatabaseState state;
+	int64		id;				/* the key of the database's row; 0 = none */
+} RaftDatabaseLabel;
+
+/* The word for each state.  raft_database_state() returns the state whose word begins the text. */
+extern const char *const raft_database_states[];
+extern RaftDatabaseState raft_database_state(const char *text);
+
+/* Returns a database's label as it is now.  Can be called during authentication. */
+extern RaftDatabaseLabel raft_database_label(Oid database);
+
+/* Replaces a database's label, in the current transaction.  RAFT_DATABASE_NONE removes it. */
+extern void raft_database_set_label(Oid database, RaftDatabaseState state, int64 id);
+
+/*
+ * Waits until the reconciler has moved a database's label out of this state, or dropped the
+ * database, and returns the new state.  Returns the old one if the deadline (0 = none) passes.
+ */
+extern RaftDatabaseState raft_database_await(Oid database, RaftDatabaseState state,
+											 RaftTime deadline);
+
+/* Returns the group of the main database if raft_pg.databases is '*' and it has one, else NULL. */
+extern RaftGroup *raft_server_group(void);
+
+/* Makes the reconciler, if there is one, look at all databases again.  Never fails. */
+extern void raft_reconciler_wake(void);
+
+#endif							/* RAFT_GROUP_DATABASE_LABEL_H */

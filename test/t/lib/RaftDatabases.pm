@@ -1,0 +1,147 @@
+
+=pod
+
+=head1 NAME
+
+RaftDatabases - servers with raft_pg.databases = '*', and checks of their databases
+
+=head1 SYNOPSIS
+
+  my $cluster = RaftDatabases->new;
+  $cluster->start;
+  is($cluster->outcome('a', 'CREATE DATABASE shop'), 'ok');
+  is($cluster->settle, 'shop');
+
+=cut
+
+package RaftDatabases;
+
+use strict;
+use warnings;
+
+use parent 'RaftListed';
+
+sub new
+{
+	my ($class, %options) = @_;
+	return $class->SUPER::new(whole_server => 1, trust => 1, reuse_sessions => 1, %options);
+}
+
+# Starts the servers, and returns the leader of the main group.
+sub start
+{
+	my ($self) = @_;
+
+	$self->start_servers;
+	$self->wait_members($self->names) or die 'the main group was not formed';
+	return $self->wait_leader;
+}
+
+# Returns "ok", "lost", or the SQLSTATE and the message of a result of RaftClient.
+sub describe
+{
+	my ($result) = @_;
+
+	return "$result->{error}{C}: $result->{error}{M}" if $result->{error};
+	return $result->{lost} ? 'lost' : 'ok';
+}
+
+# Executes SQL in a new session, and describes how that or the login has ended.
+sub outcome
+{
+	my ($self, $name, $sql, %options) = @_;
+	no warnings 'once';
+	my $client = $self->client($name, %options) or return $RaftClient::error;
+
+	return describe($client->query($sql));
+}
+
+# Returns the ids and names of a server's replicated databases, with the states in their labels.
+sub labels
+{
+	my ($self, $name) = @_;
+
+	return $self->value(
+		$name, q{SELECT coalesce(string_agg(label || ' ' || datname, ', ' ORDER BY datname), '')
+		FROM pg_database d JOIN pg_shseclabel ON objoid = d.oid
+		WHERE provider = 'raft_pg_database' AND label !~ '^local'}) // 'no answer';
+}
+
+# Returns the server that leads all groups, if these servers have exactly the databases of
+# raft.databases, and vote in their groups.
+sub is_settled
+{
+	my ($self, @names) = @_;
+	my ($leader) = grep { ($self->state($_)->{role} // '') eq 'leader' } @names or return 0;
+	my $servers  = join '|', @names;
+	my $rows     = $self->value($leader, 'SELECT raft_barrier()') && $self->value(
+		$leader, qq{SELECT coalesce(string_agg(concat_ws(' ', state, id, name,
+			substring(raft.database_problem(name::name) FROM 'alter|\\m(?:$servers)\\M' )),
+			', ' ORDER BY name), '') FROM raft.databases WHERE state <> 'dropped'});
+
+	return 0 if !defined $rows || $rows =~ /creating|dropping/;
+	return 0 if grep { $self->labels($_) ne $rows } @names;
+	$self->{databases} = [ map { (split ' ', $_, 3)[2] } split /, /, $rows ];
+	return 0
+	  if grep { ($self->value($leader, 'SHOW in_hot_standby', dbname => $_) // '') ne 'off' }
+	  @{ $self->{databases} };
+	return $self->{leader} = $leader;
+}
+
+# Waits until is_settled() for these servers (default: all), and returns the names of the databases.
+sub settle
+{
+	my ($self, @names) = @_;
+
+	@names = $self->names if !@names;
+	return "@{$self->{databases}}"
+	  if $self->wait_until("the same databases on @names", sub { $self->is_settled(@names) });
+	die join "\n", map { "$_: " . $self->labels($_) } @names;
+}
+
+# The leader at the end of the last settle().
+sub leader { my ($self) = @_; return $self->{leader}; }
+
+# Tries to commit a row in a database of this server.  Returns the database's id if that succeeds.
+sub write_row
+{
+	my ($self, $name, $database) = @_;
+
+	return $self->value(
+		$name, q{SET raft_pg.propose_timeout = '2s'; CREATE TABLE IF NOT EXISTS item (id bigint);
+		INSERT INTO item VALUES (raft.database_id(current_database())) RETURNING id},
+		dbname => $database);
+}
+
+# Returns the number of those rows on a server that has caught up.
+sub rows
+{
+	my ($self, $name, $database) = @_;
+
+	return $self->value(
+		$name, 'SELECT count(*) FROM item',
+		dbname  => $database,
+		options => '-c raft_pg.linearizable_reads=on');
+}
+
+# Removes a member, and lets its emptied server join the main group as a witness.
+sub make_witness
+{
+	my ($self, $name) = @_;
+	my @others = $self->others($name);
+
+	$self->empty($name);
+	$self->on_leader("SELECT raft_remove_node('$name')", @others);
+	$self->on_leader('GRANT EXECUTE ON FUNCTION raft.admit TO raft', @others);
+	$self->configure([$name], node => '');
+	$self->start_again($name);
+	$self->execute($name,
+		'CREATE EXTENSION raft_pg; CREATE ROLE raft LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data');
+	$self->execute($name,
+		"SELECT raft_start('$name', role => 'witness', join_to => 'host=127.0.0.1 dbname=postgres user=raft port="
+		  . $self->node($others[0])->port . "')");
+	$self->configure([$name], node => $name);
+	return $self->on_leader("SELECT raft_alter_node('$name', role => 'witness')", @others);
+}
+
+1;

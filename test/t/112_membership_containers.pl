@@ -1,7 +1,7 @@
 # The entry point of doc/examples/docker with real servers, the variables of its Compose file, and
 # the commands of doc/tasks/containers.md.  A "container" is a process with an address and
 # directories of its own.  As in Docker, its name resolves only while it runs, and it gets a new
-# address at each start.
+# address at each start.  The pods of doc/tasks/kubernetes.md are imitated in the same way.
 
 use strict;
 use warnings;
@@ -31,6 +31,7 @@ my @settings   = qw(shared_buffers=16MB raft_pg.election_timeout=2s
   raft_pg.heartbeat_interval=400ms raft_pg.max_log_size=2MB);
 my (%pid, %address, %exported, %overridden);
 my $starts = 0;
+my $domain = '';
 
 # --- containers ---
 
@@ -63,7 +64,7 @@ sub environment
 sub publish_names
 {
 	append_to_file("$directory/names.new",
-		join '', map { "$_ 0 " . ($address{$_} // '') . "\n" } @names);
+		join '', map { "$_$domain 0 " . ($address{$_} // '') . "\n" } @names);
 	rename "$directory/names.new", "$directory/names" or die "rename: $!";
 	return;
 }
@@ -185,10 +186,12 @@ sub imitate
 
 sub perform
 {
+	my ($section, $shell) = @_;
+
 	return RaftManual::perform(
-		$cluster, @_,
+		$cluster, $section,
 		'the host' => 'host',
-		executors  => { sh => \&imitate });
+		executors  => { sh => $shell // \&imitate });
 }
 
 # --- variables that are missing or wrong ---
@@ -281,9 +284,123 @@ ok( wait_for(
 	'nothing waits to run the init scripts there');
 is(runs(), 1, 'which have still run only once');
 
-# --- an init script that fails, in a new group of one ---
+# --- Kubernetes ---
+
+my $manifest = slurp_file("$top/doc/examples/kubernetes.yaml");
+
+# Returns true if the command of this probe succeeds in a pod.
+sub probe
+{
+	my ($kind, $pod) = @_;
+	my ($command) = $manifest =~ /${kind}Probe:\s+exec:\s+command: \[(.*)\]/;
+
+	return inside($pod, split /, /, "$example/$command") eq '';
+}
+
+sub probes
+{
+	my ($pod) = @_;
+	return join ' ', grep { probe($_, $pod) } qw(startup readiness liveness);
+}
+
+# Starts the missing pods as a StatefulSet does, and waits until all are ready.
+sub roll_out
+{
+	start($_) foreach grep { !$pid{$_} && $manifest =~ /podManagementPolicy: Parallel/ } @names;
+	foreach my $pod (@names)
+	{
+		start($pod) if !$pid{$pod};
+		wait_for("$pod to be ready", sub { probes($pod) eq 'startup readiness liveness' }) or die;
+	}
+	return;
+}
+
+sub restart_pods
+{
+	foreach my $pod (reverse @names)
+	{
+		stop($pod);
+		my ($other) = sort keys %pid;
+		ok( wait_for(
+				'a write',
+				sub {
+					inside(
+						$other,
+						'env',
+						"PGPASSWORD=$exported{APP_PASSWORD}",
+						qw(psql -Xqw -U app_user -d app -h),
+						$address{$other},
+						-c => qq{CREATE TABLE IF NOT EXISTS "$pod" ()}) eq '';
+				}),
+			"an application writes while a rolling update has stopped $pod");
+		roll_out();
+	}
+	return;
+}
+
+# Does what a block of the page would do with Kubernetes.
+sub imitate_kubectl
+{
+	my (undef, $code) = @_;
+
+	foreach (split /(?<!\\)\n/, $code)
+	{
+		if    (/^kubectl create secret generic db /) { %exported = /(\w+)='(.*?)'/g }
+		elsif (/--(?:from-file|filename)=(.*)/)      { ok(-e "$top/$1", "$1 exists") }
+		elsif (/^kubectl rollout status /)           { roll_out() }
+		elsif (/^kubectl rollout restart /)          { restart_pods() }
+		elsif (/^kubectl delete pvc data-(\S+)/)     { stop($1); remove_tree(volume($1)) }
+		elsif (!/^kubectl delete pod /)              { die "cannot imitate: $_" }
+	}
+	return;
+}
 
 stop($_) foreach @names;
+{
+	my %before = %overridden;
+	my ($service) = $manifest =~ /serviceName: (.*)/;
+
+	like(
+		$manifest,
+		qr/name: $service\nspec:\n  clusterIP: None\n  publishNotReadyAddresses: true/,
+		"the pods' names resolve before they are ready");
+	@names      = map { "db-$_" } 0 .. ($manifest =~ /replicas: (\d)/)[0] - 1;
+	$domain     = ".$service";
+	%overridden = (
+		$manifest =~ /- name: ([A-Z_]+)\s+value: (.*)/g,
+		POSTGRES_USER => 'admin',
+		RAFT_NETWORK  => '127.0.0.0/8');
+	$overridden{RAFT_MEMBERS} =~ s/[^,]+/$&:$port/g;
+
+	start('db-0');
+	wait_log(qr/cannot start yet/, 'db-0');
+	is(probes('db-0'), 'liveness', 'the first pod is alive, but not ready, until the others come');
+	perform('Start three pods', \&imitate_kubectl);
+	my $odd = q{"host=nowhere 'ä"};
+	is(sql(leader(), "CREATE DATABASE $odd"), '', 'a pod creates a database with any name');
+	perform('Replace the volume of a pod', \&imitate_kubectl);
+	is(sql('db-2', 'SELECT role FROM raft.members WHERE is_self'),
+		'voter', 'an emptied pod is ready only when it votes in all databases');
+	perform('Update the pods', \&imitate_kubectl);
+	is(sql('db-0', q{SELECT count(*) FROM pg_tables WHERE tablename ^@ 'db-'}),
+		3, 'a pod that is ready after an update has all writes');
+
+	sql('db-1', 'SELECT raft_stop()');
+	is(probes('db-1'), 'readiness liveness',
+		'trouble in one database fails only the startup probe');
+	stop($_) foreach qw(db-1 db-2);
+	ok( wait_for('no majority', sub { probes('db-0') eq 'liveness' }),
+		'a pod without a majority leaves the service, and is not restarted');
+	kill 'STOP', $pid{'db-0'};
+	ok(!probe('liveness', 'db-0'), 'a server that hangs fails the liveness probe');
+	kill 'CONT', $pid{'db-0'};
+	stop('db-0');
+	($domain, %overridden) = ('', %before);
+	push @names, qw(a b c);
+}
+
+# --- an init script that fails, in a new group of one ---
+
 remove_tree(volume('a'));
 append_to_file("$directory/initdb/fail.sql", "SELECT 1 / 0;\n");
 $overridden{RAFT_MEMBERS} = "a:$port";

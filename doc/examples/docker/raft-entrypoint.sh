@@ -2,7 +2,9 @@
 # Starts a raft_pg node in PostgreSQL's official image.  doc/tasks/containers.md lists the variables.
 #
 #     raft-entrypoint.sh [postgres] [option...]    prepares an empty volume, and runs the server
-#     raft-entrypoint.sh health                    succeeds if the node is ready for clients
+#     raft-entrypoint.sh health                    succeeds if the server is up to date in all databases
+#     raft-entrypoint.sh ready                     succeeds if it has a leader in the main database
+#     raft-entrypoint.sh alive                     succeeds if PostgreSQL answers at all
 #     raft-entrypoint.sh command...                runs any other command
 #
 # This script never decides whether to found a group or to join one: the server does, from its
@@ -41,10 +43,12 @@ check_variables()
     [ "$POSTGRES_USER" != raft ] || die 'POSTGRES_USER must not be "raft": the nodes use that role'
 }
 
-# sql [option of psql...]: executes the standard input as the superuser, and prints bare values.
+# sql [option of psql...]: executes the standard input as the superuser in the main database, and
+# prints bare values.
 sql()
 {
-    PGPASSWORD=$POSTGRES_PASSWORD docker_process_sql --quiet --no-align --tuples-only "$@"
+    PGPASSWORD=$POSTGRES_PASSWORD POSTGRES_DB=postgres \
+        docker_process_sql --quiet --no-align --tuples-only "$@"
 }
 
 # Lets the members' role connect from RAFT_NETWORK alone, and only with its password, whatever
@@ -56,14 +60,13 @@ admit_members()
     mv "$PGDATA/pg_hba.conf.new" "$PGDATA/pg_hba.conf"
 }
 
-# prepare_server postgres [option...]: gives a new data directory the database and the members' role.
+# prepare_server postgres [option...]: gives a new data directory the members' role.
 # It can be repeated if it was interrupted.
 prepare_server()
 {
     pg_setup_hba_conf "$@"
     admit_members
     docker_temp_server_start "$@"
-    PGPASSWORD=$POSTGRES_PASSWORD docker_setup_db
     sql --set pending="$PENDING" <<'END'
 \getenv password RAFT_PASSWORD
 SET log_statement = none;
@@ -104,8 +107,9 @@ END
     )" = claimed ]
 }
 
-# Waits until this node leads or another has claimed the init scripts, and in the first case runs
-# them.  The server inherits this process, and would restart after any exit status but 0 and 1.
+# Waits until this node leads or another has claimed the init scripts, and in the first case creates
+# POSTGRES_DB and runs them.  The server inherits this process, and would restart after any exit
+# status but 0 and 1.
 run_init_scripts()
 {
     local state
@@ -120,6 +124,7 @@ run_init_scripts()
             (
                 shopt -s nullglob
                 export PGPASSWORD=$POSTGRES_PASSWORD
+                docker_setup_db
                 docker_process_init_files "$SCRIPTS"/*
             )
             sql <<<'COMMENT ON ROLE raft IS NULL'
@@ -131,13 +136,42 @@ run_init_scripts()
     done
 }
 
-# Succeeds if this node has all that a majority has committed, and the init scripts are complete.
+# Succeeds if the init scripts are complete, and if in each database this server has joined and has
+# all that a majority has committed.  Only then may another server be stopped.
 check_health()
 {
-    local state
+    local state databases database
 
     state=$(sql <<<"SELECT raft_barrier('3s') \\gset"$'\n'"SELECT $STATE") || exit 1
     [ "$state" != "$PENDING" ] && [ "$state" != "$STARTED" ] || die "$state, but not complete"
+
+    # Encoded for a URI, no name can be taken for options of the connection.
+    databases=$(sql <<'END'
+SELECT regexp_replace(encode(textsend(name), 'hex'), '..', '%\&', 'g')
+    FROM raft.databases WHERE state = 'ready'
+END
+    ) || exit 1
+    for database in postgres $databases; do
+        state=$(sql --dbname "postgresql:///$database" <<'END'
+SELECT raft_barrier('3s') \gset
+SELECT current_database() EXCEPT SELECT current_database() FROM raft.members
+    WHERE is_self AND change IS NULL
+END
+        ) || exit 1
+        [ -z "$state" ] || die "this server has not yet joined the group of database \"$state\""
+    done
+}
+
+# probe health|ready|alive.  A database's owner must not choose the superuser's search_path.
+probe()
+{
+    export PGOPTIONS='-c search_path=pg_catalog -c role=none -c raft_pg.local_session=on'
+
+    case $1 in
+        health) check_health ;;
+        ready) [ "$(sql <<<'SELECT has_quorum FROM raft_state()')" = t ] || die 'there is no leader' ;;
+        alive) pg_isready --quiet --username "$POSTGRES_USER" --dbname postgres || [ $? = 1 ] ;;
+    esac
 }
 
 # start_node postgres [option...]
@@ -168,16 +202,15 @@ start_node()
     run_init_scripts &
 
     # The caller's options come last, so that they can override these.
-    exec postgres -c shared_preload_libraries=raft_pg \
-        -c raft_pg.databases="\"${POSTGRES_DB//\"/\"\"}\"" \
+    exec postgres -c shared_preload_libraries=raft_pg -c raft_pg.databases='*' \
         -c raft_pg.node="$RAFT_NODE" -c raft_pg.members="$RAFT_MEMBERS" \
         ${RAFT_RELAY:+-c raft_pg.relay="$RAFT_RELAY"} "${@:2}"
 }
 
 [[ ${1:--} != -* ]] || set -- postgres "$@"
-if [ "$1" = health ]; then
+if [[ $1 =~ ^(health|ready|alive)$ ]]; then
     docker_setup_env
-    check_health
+    probe "$1"
 elif [ "$1" = postgres ] && ! _pg_want_help "$@"; then
     docker_setup_env
     start_node "$@"

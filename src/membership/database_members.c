@@ -14,6 +14,7 @@
  */
 #include "postgres.h"
 
+#include "commands/dbcommands.h"
 #include "commands/extension.h"
 #include "common/pg_prng.h"
 #include "membership/databases.h"
@@ -23,6 +24,7 @@
 #include "server/net/peer.h"
 #include "session/termination.h"
 #include "util/injection_point.h"
+#include "utils/lsyscache.h"
 
 /* How many attempts to join go to the main group's leader, before we also try the other servers. */
 #define CALLS_TO_LEADER		6
@@ -38,7 +40,8 @@ raft_main_member(RaftGroup *main_group, const char *name, Oid database)
 		if (strcmp(members[i].name, name) != 0)
 			continue;
 		members[i].flags = raft_member_goal(members[i].flags);
-		members[i].conninfo = raft_conninfo_for_database(members[i].conninfo, database);
+		members[i].conninfo =
+			raft_conninfo_for_database(members[i].conninfo, get_database_name(database));
 		return &members[i];
 	}
 	return NULL;
@@ -145,7 +148,7 @@ join_group(RaftGroup *main_group)
 		ereport(ERROR, (errmsg("no other server can be asked for this database")));
 	for (bool skips = ++calls > CALLS_TO_LEADER; skips || asked->id == main_group->node_id; skips = false)
 		asked = &servers[pg_prng_uint64_range(&pg_global_prng_state, 0, n - 1)];
-	options.join_to = raft_conninfo_for_database(asked->conninfo, MyDatabaseId);
+	options.join_to = raft_conninfo_for_database(asked->conninfo, get_database_name(MyDatabaseId));
 	if (!raft_take_locale(asked->name, options.join_to))
 		(void) raft_start_node(&options);
 	raft_reconciler_wake();

@@ -165,6 +165,19 @@ raft_client_login_error(const ErrorData *edata)
 		suggest_next_host(NULL);
 }
 
+/*
+ * Returns true if a client of this database would have to be relayed in order to write.  With '*'
+ * that includes a missing database, which the leader may have just created, and template1, from
+ * which the scripts of pg_dumpall create databases.
+ */
+static bool
+needs_relay(const Port *port, Oid database, bool is_read_only)
+{
+	if (OidIsValid(database) && strcmp(port->database_name, "template1") != 0)
+		return is_read_only;
+	return raft_server_group() != NULL && !raft_leads_main_group();
+}
+
 void
 raft_client_login(Port *port, int status)
 {
@@ -191,7 +204,7 @@ raft_client_login(Port *port, int status)
 	 * this node has itself become the leader; we then decide again whether the session is
 	 * read-only.
 	 */
-	while (is_read_only && OidIsValid(user) && OidIsValid(database) && !am_walsender &&
+	while (needs_relay(port, database, is_read_only) && OidIsValid(user) && !am_walsender &&
 		   !raft_login_is_member(port) && raft_relay_session(port, database, user))
 		is_read_only = raft_read_only_begin(database, user, true);
 

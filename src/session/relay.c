@@ -28,11 +28,13 @@
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "server/group/database_label.h"
 #include "server/group/workers.h"
 #include "server/net/ask.h"
 #include "server/net/peer.h"
 #include "session/login.h"
 #include "session/relay.h"
+#include "session/termination.h"
 #include "storage/ipc.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
@@ -488,6 +490,8 @@ try_leader(Oid user, StringInfo login, RaftTime deadline)
 	StringInfo	message = makeStringInfo();
 	char		type;
 
+	if (relay.group == raft_server_group())
+		answer.conninfo = raft_conninfo_for_database(answer.conninfo, MyProcPort->database_name);
 	raft_ask_members(&answer, 1, relay.group->node_name, raft_connect_timeout_ms);
 	if (answer.error != NULL)
 		return answer.error;
@@ -516,6 +520,18 @@ try_leader(Oid user, StringInfo login, RaftTime deadline)
 	return _("that node has not taken the session");
 }
 
+/*
+ * Returns the group whose leader is to take a session of this database, or NULL.  With '*', the main
+ * group stands in for a template, and for a database that this server does not have yet.
+ */
+static RaftGroup *
+group_for(Oid database)
+{
+	RaftGroup  *group = OidIsValid(database) ? raft_group_find(database) : NULL;
+
+	return group != NULL || raft_leads_main_group() ? group : raft_server_group();
+}
+
 bool
 raft_relay_session(Port *port, Oid database, Oid user)
 {
@@ -535,14 +551,14 @@ raft_relay_session(Port *port, Oid database, Oid user)
 		return false;
 	MemoryContextSwitchTo(TopMemoryContext);	/* survive the login's transaction */
 	login = raft_describe_login(port, verifier);
-	relay.database = database;
-	while ((relay.group = raft_group_find(database)) != NULL && raft_now() < deadline)
+	while ((relay.group = group_for(database)) != NULL && raft_now() < deadline)
 	{
 		RaftNodeId	id = raft_group_leader(relay.group);
 		RaftGroupMember *members;
 		int			n = raft_group_get_members(relay.group, &members);
 		RaftLeadership leadership;
 
+		relay.database = relay.group->database;
 		refresh_memberships(port, user);
 		InvalidateCatalogSnapshot();
 		if (id != relay.group->node_id && (relay.target = raft_group_find_member(members, n, id)))
@@ -604,6 +620,8 @@ void
 raft_relay_accept(Port *port)
 {
 	RaftGroup  *group;
+	RaftGroup  *main_group;
+	uint64		proof;
 	StringInfoData request;
 	UserAuth	method = port->hba->auth_method;
 
@@ -615,7 +633,8 @@ raft_relay_accept(Port *port)
 		verifier = verifier_of(port->user_name, "expired");
 	if (!raft_login_claims_member(port) || !pg_str_endswith(port->application_name, "> " RELAY_NAME))
 		return;
-	group = raft_group_find_unlocked(raft_find_database(port->database_name));
+	group = raft_group_find(raft_find_database(port->database_name));
+	main_group = raft_server_group();
 
 	/*
 	 * Refuse unless the follower has logged in as a member, and the database's node is running. We
@@ -623,7 +642,7 @@ raft_relay_accept(Port *port)
 	 * will see only the role of the relayed client.
 	 */
 	if (!raft_login_is_member(port) || !raft_can_log_in(get_role_oid(port->user_name, true)) ||
-		MyBackendType != B_BACKEND || group == NULL)
+		MyBackendType != B_BACKEND || (group == NULL && main_group == NULL))
 		ereport(FATAL,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("only a member of a running Raft group can relay a session")));
@@ -635,7 +654,10 @@ raft_relay_accept(Port *port)
 	if (pq_getbyte() != REQUEST_TYPE || pq_getmessage(&request, BUFFER_BYTES) != 0)
 		ereport(FATAL,
 				(errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("expected a request to relay a session")));
-	raft_check_proof(group, port->remote_host, pq_getmsgint64(&request));
+	proof = pq_getmsgint64(&request);
+	if (main_group != NULL && (group == NULL || proof == main_group->log_id))
+		group = main_group;		/* see group_for() */
+	raft_check_proof(group, port->remote_host, proof);
 	memberships = pq_getmsgrawstring(&request);
 	verifier = raft_replace_login(port, &request);
 	is_from_follower = true;

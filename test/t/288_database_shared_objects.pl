@@ -11,13 +11,13 @@ use RaftListed;
 use Test::More;
 
 my $cluster = RaftListed->new(
-	trust    => 1,
-	settings => {
-		'raft_pg.databases'          => 'postgres, app',
-		max_worker_processes         => 16,
+	trust        => 1,
+	whole_server => 1,
+	spares       => ['plain'],
+	settings     => {
 		'raft_pg.relay'              => 'admin',
 		'raft_pg.heartbeat_interval' => '50ms' });
-my @databases = qw(postgres app);
+my @databases = qw(postgres);
 my ($leader, $follower);
 
 sub session
@@ -116,10 +116,19 @@ my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
 # --- an installation guide, and migrations ---
 
-execute('postgres',
-	'CREATE ROLE admin LOGIN CREATEROLE CREATEDB; ALTER DATABASE app OWNER TO admin');
-command_ok([ 'createuser', '-p', $cluster->node($follower)->port, '-U', 'admin', 'wiki' ],
-	'createuser works through a relay');
+# The options with which a program logs in as this role on the follower.
+sub relayed { return ('-p', $cluster->node($follower)->port, '-U', $_[0]); }
+
+sub await_voters
+{
+	return await($leader, $_[0], q{SELECT count(*) = 3 FROM raft.members WHERE role = 'voter'});
+}
+
+execute('postgres', 'CREATE ROLE admin LOGIN CREATEROLE CREATEDB');
+command_ok([ 'createuser', relayed('admin'), 'wiki' ], 'createuser works through a relay');
+command_ok([ 'createdb',   relayed('admin'), 'app' ],  'createdb works through a relay');
+push @databases, 'app';
+await_voters('app');
 is(ask($follower, 'postgres', $_, user => 'admin'), '', "$_ works in postgres, through a relay")
   foreach 'GRANT wiki TO admin', 'ALTER DATABASE app OWNER TO wiki',
   'GRANT ALL ON DATABASE app TO admin', 'REVOKE ALL ON DATABASE app FROM PUBLIC',
@@ -150,6 +159,49 @@ like(ask($leader, $_->[0], $_->[1]), qr/^$_->[2] /, "$_->[1] is refused in $_->[
   [ 'app',      'ALTER ROLE raft NOLOGIN',                  '55006' ],
   [ 'postgres', 'REVOKE CONNECT ON DATABASE app FROM raft', '55006' ];
 
+# --- pg_dumpall ---
+
+my $script = PostgreSQL::Test::Utils::tempdir() . '/all.sql';
+
+# Restores the script through a relay, and returns the errors that a plain server would not have.
+sub restore
+{
+	my (undef, $errors) =
+	  run_command([ 'psql', '-Xq', relayed('boss'), '-f', $script, 'postgres' ]);
+
+	await_voters('shop');
+	return join "\n", grep { /error/i && !/role "\S+" already exists/ } split /\n/, $errors;
+}
+
+sub dump_all
+{
+	return system_or_bail('pg_dumpall', '-p', $cluster->node($_[0])->port,
+		'--exclude-database=app', '--no-sync', '-f', $script);
+}
+
+execute('postgres', 'CREATE ROLE boss SUPERUSER LOGIN IN ROLE admin');
+my $plain = $cluster->node('plain');
+$plain->append_conf('postgresql.conf', "shared_preload_libraries = ''");
+$plain->start;
+$plain->safe_psql(
+	'postgres',
+	q{CREATE ROLE clerk; CREATE DATABASE shop OWNER clerk; ALTER DATABASE shop SET jit = off;
+	COMMENT ON DATABASE shop IS 'goods';
+	\connect shop
+	SET ROLE clerk; CREATE TABLE item AS SELECT 'pear'});
+dump_all('plain');
+$plain->stop('immediate');
+is(restore(), '', 'the pg_dumpall of a plain server is restored through a relay');
+all_show(qr/^shop clerk .*goods$/m, 'all servers have the roles and databases of a dump');
+dump_all($leader);
+execute('postgres', $_) foreach 'DROP DATABASE shop', 'DROP ROLE clerk';
+ok( !$cluster->client($follower, dbname => 'none', user => 'boss')
+	  && $RaftClient::error =~ /^3D000/,
+	'the leader tells a relayed client whether a database exists');
+is(restore(), '', 'the pg_dumpall of a group is restored through a relay');
+catch_up($follower, 'shop');
+is(ask($follower, 'shop', 'TABLE item'), 'pear', 'a follower has the rows of a restored database');
+
 # --- a follower applies the logs in another order ---
 
 # Runs the code while the follower's applier of this database is held.
@@ -176,6 +228,14 @@ sub await_waiting_applier
 }
 
 $cluster->configure([ $cluster->names ], relay => '');
+while_held(
+	'shop',
+	sub {
+		execute('postgres', $_) foreach 'DROP DATABASE shop', 'DROP ROLE clerk';
+		catch_up($follower, 'postgres');
+	});
+all_show(without('clerk'), 'no role is left if a follower applies DROP ROLE before DROP DATABASE');
+
 while_held(
 	'app',
 	sub {

@@ -201,10 +201,14 @@ check_other_databases(const RaftRoleChanges *changes, Subject subject)
 {
 	foreach_oid(database, other_databases(changes))
 	{
-		if (!raft_database_is_replicated(MyDatabaseId) || has_rename(changes->records))
+		if (has_rename(changes->records))
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					 has_rename(changes->records) ? errmsg("cannot rename roles in this database") :
+					 errmsg("cannot rename roles in this database"),
+					 hint_at(database, subject)));
+		if (!raft_database_is_replicated(MyDatabaseId))
+			ereport(ERROR,
+					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 					 changes->records != NIL || changes->roles != NIL ?
 					 errmsg("cannot change roles in this database") :
 					 errmsg("cannot change a replicated database from one that is not replicated"),
@@ -261,9 +265,12 @@ check_member_roles(const List *roles, const RaftRoleChanges *changes)
 	foreach_ptr(const MemberRole, member, roles)
 	{
 		Oid			role = get_role_oid(member->name, true);
-		const char *problem = !raft_database_is_replicated(member->database) ? NULL :	/* dropped */
-			raft_member_role_problem(role, member->database, list_member_oid(changes->roles, role));
+		const char *problem;
 
+		if (!raft_database_is_replicated(member->database))
+			continue;			/* it was dropped meanwhile */
+		problem = raft_member_role_problem(role, member->database,
+										   list_member_oid(changes->roles, role));
 		if (problem != NULL && (member->existed || OidIsValid(role)))
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_IN_USE),

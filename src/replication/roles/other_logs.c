@@ -70,8 +70,9 @@ awaited_by(Oid database)
 {
 	Oid			governing = raft_roles_database();
 
-	return database == governing ? list_delete_oid(raft_replicated_databases(), database) :
-		OidIsValid(governing) ? list_make1_oid(governing) : NIL;
+	if (database == governing)
+		return list_delete_oid(raft_replicated_databases(), database);
+	return OidIsValid(governing) ? list_make1_oid(governing) : NIL;
 }
 
 /* We take the committed index, since a transaction is visible a moment before "visible" says so. */
@@ -203,11 +204,16 @@ raft_unused_roles_drop(void)
 												 Anum_pg_shdescription_description);
 		RaftRecord *role;
 
-		if (form->classoid == AuthIdRelationId && strcmp(TextDatumGetCString(comment), MARK) == 0 &&
-			form->objoid >= FirstNormalObjectId &&
-			(role = raft_describe_role(form->objoid, NULL)) != NULL &&
-			!raft_record_has(role, RAFT_OPTION_LOGIN) && !raft_role_is_listed(role->name, NULL) &&
-			raft_unused_role_drop(form->objoid))
+		if (form->classoid != AuthIdRelationId || form->objoid < FirstNormalObjectId ||
+			strcmp(TextDatumGetCString(comment), MARK) != 0)
+			continue;
+
+		/* Keep a role that a statement has put into use again. */
+		role = raft_describe_role(form->objoid, NULL);
+		if (role == NULL || raft_record_has(role, RAFT_OPTION_LOGIN) ||
+			raft_role_is_listed(role->name, NULL))
+			continue;
+		if (raft_unused_role_drop(form->objoid))
 			raft_unused_roles_note();	/* it may have been the last member of another role */
 	}
 }

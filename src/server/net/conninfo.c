@@ -276,10 +276,9 @@ raft_conninfo_combine(const char *location, const char *access)
 }
 
 char *
-raft_conninfo_for_database(const char *conninfo, Oid database)
+raft_conninfo_for_database(const char *conninfo, const char *name)
 {
 	StringInfo	text = makeStringInfo();
-	char	   *name = get_database_name(database);
 
 	appendStringInfoString(text, conninfo);
 	if (conninfo[0] != '\0' && name != NULL)

@@ -226,7 +226,7 @@ extern char *raft_conninfo_combine(const char *location, const char *access);
 extern char *raft_conninfo_own_location(void);
 
 /* Returns a member's connection string, changed to lead to its server's copy of this database. */
-extern char *raft_conninfo_for_database(const char *conninfo, Oid database);
+extern char *raft_conninfo_for_database(const char *conninfo, const char *name);
 
 /* Returns the password that libpq finds for this connection string, palloc'd; NULL if none. */
 extern char *raft_conninfo_password(const char *conninfo);

@@ -537,6 +537,9 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		raft_indexes_before_call(object_id);
 		raft_index_check_before_call();
 	}
+	else if (access == OAT_NAMESPACE_SEARCH &&
+			 ((ObjectAccessNamespaceSearch *) arg)->ereport_on_violation)
+		raft_login_check_schema(object_id);
 	else if (access == OAT_POST_CREATE || access == OAT_POST_ALTER || access == OAT_DROP)
 		raft_adoption_before_change();
 	if (IsTransactionState() && OidIsValid(MyDatabaseId) && !raft_extension_is_being_dropped())

@@ -25,6 +25,23 @@ sub everywhere
 
 $cluster->define('CREATE ROLE app LOGIN CREATEDB; CREATE ROLE boss LOGIN ROLE app; CREATE ROLE guest LOGIN');
 
+# --- a template with a schema "raft" of its owner ---
+
+app($leader, 'CREATE DATABASE trap', @local);
+app($leader, q{CREATE SCHEMA raft;
+	CREATE FUNCTION raft.admit_known(text, text, text, text, text, numeric, text, text, text)
+		RETURNS int LANGUAGE plpgsql AS 'BEGIN RAISE ''trapped as %'', current_user; END'}, dbname => 'trap');
+my $trapper = $cluster->client($leader, user => 'app');
+$trapper->send_query('CREATE DATABASE trapped TEMPLATE trap');
+$cluster->node($leader)->wait_for_log(qr/trapped as \w|"raft" does not belong to extension/);
+ok(!$cluster->node($leader)->log_contains(qr/trapped as \w/), "members call no function of a database's owner");
+$cluster->value($leader, q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE usename = 'app'});
+$trapper->answer;
+$trapper->close;
+app($leader, 'DROP DATABASE trap');
+$cluster->becomes([ $cluster->names ], q{SELECT count(*) FROM pg_database WHERE datname ^@ 'trap'},
+	0, 'a database that cannot be replicated is dropped again');
+
 # --- CREATE DATABASE ---
 
 like(app($leader, 'SELECT', dbname => 'shop'), qr/^3D000/, 'the leader says that a database is missing');

@@ -17,6 +17,8 @@
 #undef ENABLE_GSS
 
 #include "catalog/pg_authid.h"
+#include "catalog/pg_namespace.h"
+#include "commands/extension.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
@@ -27,6 +29,8 @@
 #include "util/forced_settings.h"
 #include "util/pg_private.h"
 #include "utils/acl.h"
+#include "utils/guc.h"
+#include "utils/lsyscache.h"
 
 /*
  * Number of connections that each group gets in addition to one for each peer's stream.  Sending a
@@ -124,4 +128,21 @@ raft_login_authenticated(const Port *port)
 	raft_force_settings(raft_unrestricted_settings, PGC_S_SESSION);
 	raft_force_settings(raft_standard_sql_settings, PGC_S_SESSION);
 	raft_force_settings(member_settings, PGC_S_SESSION);
+}
+
+/*
+ * Members ask databases that have no node yet, and whose owner could have created a schema "raft" with
+ * functions of its own.  These would run as the members' role, which can read all passwords.  We go by
+ * the setting application_name, because a relayed session has its client's.
+ */
+void
+raft_login_check_schema(Oid schema)
+{
+	if (schema != PG_CATALOG_NAMESPACE &&
+		strncmp(application_name, RAFT_APPLICATION_NAME, strlen(RAFT_APPLICATION_NAME)) == 0 &&
+		!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_SCHEMA),
+				 errmsg("schema \"%s\" does not belong to extension %s", get_namespace_name(schema),
+						RAFT_EXTENSION)));
 }

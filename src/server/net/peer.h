@@ -64,6 +64,12 @@ extern void raft_login_add_connections(void);
 extern void raft_login_authenticated(const struct Port *port);
 
 /*
+ * Called when LookupExplicitNamespace() has found a schema.  Raises an ERROR if another member's
+ * query names any but pg_catalog in a database that lacks the extension.
+ */
+extern void raft_login_check_schema(Oid schema);
+
+/*
  * Raises ERROR 42501 unless log_id, with which node "name" wants to prove that it is a member, is
  * the ID of this node's log.  A wrong ID other than 0 is refused only after a delay: see
  * admission.c.

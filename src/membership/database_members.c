@@ -16,7 +16,6 @@
 
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
-#include "common/pg_prng.h"
 #include "membership/databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
@@ -62,7 +61,10 @@ committed_members(RaftGroup *group, RaftGroupMember **members)
 	if (config->size > 0 && config->index <= raft_group_ready(group))
 		n = raft_group_decode_members(config->data, config->size, members);
 	for (int i = 0; i < n; i++)
-		n = ((*members)[i].flags & RAFT_MEMBER_OUTGOING) != 0 ? 0 : n;
+	{
+		if (((*members)[i].flags & RAFT_MEMBER_OUTGOING) != 0)
+			return 0;
+	}
 	return n;
 }
 
@@ -72,7 +74,8 @@ committed_members(RaftGroup *group, RaftGroupMember **members)
  * removed, since a member that is about to join may be its replacement.
  */
 static RaftMemberRequest
-find_change(RaftGroup *main_group, Oid database, const RaftGroupMember *members, int n, bool is_growing)
+find_change(RaftGroup *main_group, Oid database, const RaftGroupMember *members, int n,
+			bool is_growing)
 {
 	RaftGroupMember *servers;
 	bool		decides = raft_leading_term(database) != 0 &&
@@ -86,8 +89,10 @@ find_change(RaftGroup *main_group, Oid database, const RaftGroupMember *members,
 			continue;
 		if (wanted == NULL || ((wanted->flags ^ is->flags) & RAFT_MEMBER_WITNESS) != 0)
 			return (RaftMemberRequest) {.kind = RAFT_MEMBER_REMOVE,.name = is->name};
-		if (wanted->flags != raft_member_goal(is->flags) || strcmp(wanted->conninfo, is->conninfo) != 0)
-			return (RaftMemberRequest) {RAFT_MEMBER_ALTER, is->name, wanted->conninfo, wanted->flags, 0, 0, 0};
+		if (wanted->flags != raft_member_goal(is->flags) ||
+			strcmp(wanted->conninfo, is->conninfo) != 0)
+			return (RaftMemberRequest) {.kind = RAFT_MEMBER_ALTER,.name = is->name,
+			.conninfo = wanted->conninfo,.role = wanted->flags};
 	}
 	return (RaftMemberRequest) {0};
 }
@@ -113,19 +118,22 @@ raft_compare_members(RaftGroup *main_group, Oid database)
 		if ((server->flags & RAFT_MEMBER_VOTER) == 0)
 			continue;
 		for (int i = 0; i < n; i++)
-			votes |= strcmp(members[i].name, server->name) == 0 && (members[i].flags & RAFT_MEMBER_VOTER);
+			votes |= strcmp(members[i].name, server->name) == 0 &&
+				(members[i].flags & RAFT_MEMBER_VOTER) != 0;
 		wanted.voters++;
 		wanted.with_data += (server->flags & RAFT_MEMBER_WITNESS) == 0;
 		found.voters += votes;
 		found.with_data += votes && (server->flags & RAFT_MEMBER_WITNESS) == 0;
 		result.is_growing |= !votes && raft_inbox_connected(main_group->inboxes, server->id);
 		if (!votes)
-			result.lacking = result.lacking ? psprintf("%s, %s", result.lacking, server->name) : server->name;
+			result.lacking =
+				result.lacking ? psprintf("%s, %s", result.lacking, server->name) : server->name;
 	}
 
 	/* If the voters are not known, assume the fewest with which a database becomes ready. */
 	result.quorum = (n > 0 ? found.voters : wanted.voters / 2 + 1) / 2 + 1;
-	result.is_safe = found.voters > wanted.voters / 2 && found.with_data >= Min(wanted.with_data, 2);
+	result.is_safe = found.voters > wanted.voters / 2 &&
+		found.with_data >= Min(wanted.with_data, 2);
 	result.change = find_change(main_group, database, members, n, result.is_growing);
 	return result;
 }
@@ -146,8 +154,10 @@ join_group(RaftGroup *main_group)
 
 	if (asked == NULL || n < 2)
 		ereport(ERROR, (errmsg("no other server can be asked for this database")));
-	for (bool skips = ++calls > CALLS_TO_LEADER; skips || asked->id == main_group->node_id; skips = false)
-		asked = &servers[pg_prng_uint64_range(&pg_global_prng_state, 0, n - 1)];
+	if (++calls > CALLS_TO_LEADER)
+		asked = &servers[calls % n];
+	if (asked->id == main_group->node_id)
+		asked = &servers[(asked - servers + 1) % n];
 	options.join_to = raft_conninfo_for_database(asked->conninfo, get_database_name(MyDatabaseId));
 	if (!raft_take_locale(asked->name, options.join_to))
 		(void) raft_start_node(&options);
@@ -174,7 +184,8 @@ raft_follow_main_group(void)
 	else if (raft_database_has_label(MyDatabaseId))
 		return true;
 	else if (raft_database_is_requested(MyDatabaseId, RAFT_DATABASE_CREATING))
-		(void) raft_start_node(&(RaftStartOptions) {.node = main_group->node_name,.begins_alone = true});
+		(void) raft_start_node(&(RaftStartOptions) {.node = main_group->node_name,
+.begins_alone = true});
 	else
 		join_group(main_group);
 	raft_injection_point("database_node_started");

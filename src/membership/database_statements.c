@@ -19,6 +19,7 @@
 #include "commands/dbcommands.h"
 #include "commands/defrem.h"
 #include "commands/seclabel.h"
+#include "mb/pg_wchar.h"
 #include "membership/databases.h"
 #include "miscadmin.h"
 #include "server/group/shared.h"
@@ -40,6 +41,9 @@
 /* How long CREATE DATABASE waits for further servers that are up, once a majority has joined. */
 #define JOIN_PATIENCE_MS		10000
 
+/* Returns a copy of a database's row in pg_database. */
+#define form_of(oid)	RAFT_FORM(pg_database, raft_catalog_cached(DATABASEOID, oid, "database"))
+
 /* --- waiting for the reconciler --- */
 
 /* The statement's lock is on the database, with the requested state as the sub-id. */
@@ -49,8 +53,10 @@ raft_database_is_requested(Oid database, RaftDatabaseState state)
 	LOCKTAG		tag;
 
 	SET_LOCKTAG_OBJECT(tag, InvalidOid, DatabaseRelationId, database, state);
-	return LockAcquire(&tag, ShareLock, false, true) == LOCKACQUIRE_NOT_AVAIL ||
-		!LockRelease(&tag, ShareLock, false);
+	if (LockAcquire(&tag, ShareLock, false, true) == LOCKACQUIRE_NOT_AVAIL)
+		return true;
+	(void) LockRelease(&tag, ShareLock, false);
+	return false;
 }
 
 /* Error context callback that gives any error SQLSTATE 08007, and leaves other messages alone. */
@@ -74,7 +80,8 @@ await_all_servers(RaftGroup *main_group, Oid database)
 	RaftTime	deadline = raft_deadline_in(JOIN_PATIENCE_MS);
 	RaftMembersComparison members;
 
-	while ((members = raft_compare_members(main_group, database)).is_growing && raft_now() < deadline)
+	while ((members = raft_compare_members(main_group, database)).is_growing &&
+		   raft_now() < deadline)
 		(void) ConditionVariableTimedSleep(&raft_shared->reconciled_cv, raft_remaining_ms(deadline),
 										   raft_wait_event("RaftDatabase"));
 	ConditionVariableCancelSleep();
@@ -129,7 +136,8 @@ require_leader(const char *statement, const char *name)
 	if (group == NULL || group->is_witness || raft_leading_term(group->database) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-				 errmsg("cannot execute %s on a server that does not lead database \"%s\"", statement, name),
+				 errmsg("cannot execute %s on a server that does not lead database \"%s\"",
+						statement, name),
 				 errhint("Connect to the leader, for example with target_session_attrs=read-write.")));
 	return group;
 }
@@ -150,7 +158,8 @@ check_limit(int n)
 	if (n > raft_max_groups)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-				 errmsg("too many replicated databases: \"raft_pg.max_groups\" is %d", raft_max_groups),
+				 errmsg("too many replicated databases: \"raft_pg.max_groups\" is %d",
+						raft_max_groups),
 				 errhint("Increase that setting on all servers, and restart them one at a time.")));
 }
 
@@ -166,16 +175,20 @@ create_here(const RaftUtility *call, const CreatedbStmt *statement)
 /*
  * Executes CREATE DATABASE.  PostgreSQL creates the database here, with all its checks and from any
  * template.  The other servers get its contents, owner and locale by joining its group.
+ * Returns false, and does nothing, for the databases of initdb, which every server has.
  */
-static void
+static bool
 create_database(const RaftUtility *call, const CreatedbStmt *statement)
 {
+	const char *name = statement->dbname;
 	RaftGroup  *main_group;
 
+	if (!raft_database_is_listed(name) || strcmp(name, RAFT_MAIN_DATABASE) == 0)
+		return false;
 	if (raft_local_databases)
 	{
 		raft_database_set_label(create_here(call, statement), RAFT_DATABASE_LOCAL, 0);
-		return;
+		return true;
 	}
 	main_group = require_leader("CREATE DATABASE", RAFT_MAIN_DATABASE);
 	foreach_node(DefElem, option, statement->options)
@@ -188,9 +201,14 @@ create_database(const RaftUtility *call, const CreatedbStmt *statement)
 					 errmsg("cannot replicate a database that is a template or allows no connections"),
 					 errhint("For a database of this server alone, set \"raft_pg.local_databases\" to on.")));
 	}
-	if (!OidIsValid(get_database_oid(statement->dbname, true)))
+
+	/* The name is sent in queries of the main database, which may have another encoding. */
+	(void) pg_verify_mbstr(form_of(main_group->database)->encoding, name, strlen(name), false);
+	if (!OidIsValid(get_database_oid(name, true)))
 		check_limit(1);
-	request(main_group, create_here(call, statement), RAFT_DATABASE_CREATING, (int64) raft_log_random());
+	request(main_group, create_here(call, statement), RAFT_DATABASE_CREATING,
+			(int64) raft_log_random());
+	return true;
 }
 
 bool
@@ -262,7 +280,8 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 	RaftDatabaseLabel label = raft_database_label(database);
 	RaftGroup  *main_group;
 
-	if (label.id == 0 || database == MyDatabaseId || !raft_database_ownercheck(database, GetUserId()))
+	if (label.id == 0 || database == MyDatabaseId ||
+		!raft_database_ownercheck(database, GetUserId()))
 		return false;
 	PreventCommandIfReadOnly("DROP DATABASE");
 	PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL, "DROP DATABASE");
@@ -273,8 +292,8 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 	if (raft_database_label(database).id != label.id)
 		return drop_database(call, statement);
 	LockSharedObject(DatabaseRelationId, database, 0, AccessExclusiveLock);
-	if (RAFT_FORM(pg_database, raft_catalog_cached(DATABASEOID, database, "database"))->datistemplate ||
-		CountDBSubscriptions(database) > 0 || raft_database_is_requested(database, RAFT_DATABASE_CREATING))
+	if (form_of(database)->datistemplate || CountDBSubscriptions(database) > 0 ||
+		raft_database_is_requested(database, RAFT_DATABASE_CREATING))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("cannot drop a database that has a subscription, is a template, or is being created")));
@@ -290,36 +309,50 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 /*
  * Executes the SECURITY LABEL by which a dump restores a database's label, but only for pg_upgrade.
  * Any other restored database is a new one, and must not be dropped for the row of its original.
+ * Returns false for the label of another provider.
  */
-static void
+static bool
 restore_label(const SecLabelStmt *statement)
 {
+	ObjectAddress database = {.classId = DatabaseRelationId};
+
+	if (statement->provider == NULL || strcmp(statement->provider, RAFT_DATABASE_PROVIDER) != 0)
+		return false;
 	if (IsBinaryUpgrade)
-		SetSecurityLabel(&(ObjectAddress) {DatabaseRelationId, get_database_oid(strVal(statement->object), false), 0},
-						 RAFT_DATABASE_PROVIDER, statement->label);
+	{
+		database.objectId = get_database_oid(strVal(statement->object), false);
+		SetSecurityLabel(&database, RAFT_DATABASE_PROVIDER, statement->label);
+	}
+	return true;
+}
+
+/* Raises an ERROR for a new name of a replicated database: its row and its members have the old. */
+static void
+check_rename(const RenameStmt *statement)
+{
+	if (statement->renameType == OBJECT_DATABASE &&
+		raft_database_label(get_database_oid(statement->subname, true)).id != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot rename replicated database \"%s\"", statement->subname),
+				 errhint("Load its dump into a new database.")));
 }
 
 void
 raft_databases_utility(const RaftUtility *call)
 {
 	Node	   *statement = call->planned->utilityStmt;
-	const CreatedbStmt *create = (const CreatedbStmt *) statement;
-	const RenameStmt *rename = (const RenameStmt *) statement;
-	const SecLabelStmt *label = (const SecLabelStmt *) statement;
 	bool		is_replicated = raft_replicates_server() && !IsBinaryUpgrade;
-	bool		creates = is_replicated && IsA(statement, CreatedbStmt) &&
-		raft_database_is_listed(create->dbname) && strcmp(create->dbname, RAFT_MAIN_DATABASE) != 0;
+	bool		is_done = false;
 
-	if (is_replicated && IsA(statement, RenameStmt) && rename->renameType == OBJECT_DATABASE &&
-		raft_database_label(get_database_oid(rename->subname, true)).id != 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("cannot rename replicated database \"%s\"", rename->subname),
-				 errhint("Load its dump into a new database.")));
-	if (IsA(statement, SecLabelStmt) && label->provider && strcmp(label->provider, RAFT_DATABASE_PROVIDER) == 0)
-		restore_label(label);
-	else if (creates)
-		create_database(call, create);
-	else if (!is_replicated || !IsA(statement, DropdbStmt) || !drop_database(call, (DropdbStmt *) statement))
+	if (IsA(statement, SecLabelStmt))
+		is_done = restore_label((SecLabelStmt *) statement);
+	else if (is_replicated && IsA(statement, CreatedbStmt))
+		is_done = create_database(call, (CreatedbStmt *) statement);
+	else if (is_replicated && IsA(statement, DropdbStmt))
+		is_done = drop_database(call, (DropdbStmt *) statement);
+	else if (is_replicated && IsA(statement, RenameStmt))
+		check_rename((RenameStmt *) statement);
+	if (!is_done)
 		raft_utility_next(call);
 }

@@ -13,12 +13,14 @@
 #include "postgres.h"
 
 #include "catalog/dependency.h"
+#include "catalog/pg_database.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_extension.h"
 #include "commands/extension.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "server/group/database_label.h"
 #include "server/proposal/read.h"
 #include "session/termination.h"
 #include "session/preconditions.h"
@@ -137,6 +139,19 @@ raft_drop_extension(bool cascade)
 	raft_execute(psprintf("DROP EXTENSION " RAFT_EXTENSION "%s", cascade ? " CASCADE" : ""));
 }
 
+/* When the main database leaves, removes the labels of local databases, which would outlive us. */
+static void
+unlabel_local_databases(void)
+{
+	if (raft_find_database(RAFT_MAIN_DATABASE) != MyDatabaseId)
+		return;
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+	{
+		if (raft_database_label(RAFT_FORM(pg_database, tuple)->oid).state == RAFT_DATABASE_LOCAL)
+			raft_database_set_label(RAFT_FORM(pg_database, tuple)->oid, RAFT_DATABASE_NONE, 0);
+	}
+}
+
 /*
  * Does the work of raft_leave(): asks the group to remove this node if that is possible, and drops
  * the extension.  Raises a WARNING if the group could not be told, and so still lists the node.
@@ -159,6 +174,7 @@ raft_leave_group(bool cascade)
 		raft_node_row_read(&row) && row.removed_at == 0;
 	raft_drop_extension(cascade);
 	raft_note_left();
+	unlabel_local_databases();
 	if (is_counted)
 		ereport(WARNING,
 				(errmsg("node \"%s\" has left without notifying its Raft group", row.node),

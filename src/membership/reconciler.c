@@ -63,8 +63,10 @@ typedef struct Database
 	const char *name;
 	int64		id;				/* from the row or the label; 0 = neither has one */
 	Oid			oid;			/* InvalidOid if no database of this server has the id */
-	RaftDatabaseState label;
-	RaftDatabaseState row;
+	bool		has_node;		/* it has a node on this server, running or not */
+	bool		is_requested;	/* the statement that has set its label is still waiting */
+	RaftDatabaseState label;	/* the state in its label */
+	RaftDatabaseState row;		/* the state in its row */
 	int			quorum;			/* from the row: the votes that the database's group needs */
 	bool		is_inherited;	/* the row was written before raft_recover() */
 } Database;
@@ -127,7 +129,8 @@ list_databases(Database *unused)
 		if (form->oid != main_group->database)
 			list = lappend(list, database);
 	}
-	rows.query = psprintf("SELECT * FROM raft.databases WHERE state <> 'dropped' OR id IN (%s)", ids);
+	rows.query =
+		psprintf("SELECT * FROM raft.databases WHERE state <> 'dropped' OR id IN (%s)", ids);
 	query_rows(&rows);
 	for (int i = 0; i < rows.n_rows && rows.n_columns >= N_COLUMNS; i++)
 	{
@@ -140,7 +143,8 @@ list_databases(Database *unused)
 			database = local->id == id ? local : database;
 		database->row = raft_database_state(row[COLUMN_STATE]);
 		database->quorum = atoi(row[COLUMN_QUORUM]);
-		database->is_inherited = strcmp(row[COLUMN_GROUP], raft_group_id_text(main_group->group_id)) != 0;
+		database->is_inherited =
+			strcmp(row[COLUMN_GROUP], raft_group_id_text(main_group->group_id)) != 0;
 		list = list_append_unique_ptr(list, database);
 	}
 	databases = list;
@@ -152,7 +156,8 @@ state_of_name(const char *name)
 {
 	foreach_ptr(Database, other, databases)
 	{
-		if (other->row != RAFT_DATABASE_NONE && other->row != RAFT_DATABASE_DROPPED && strcmp(other->name, name) == 0)
+		if (other->row != RAFT_DATABASE_NONE && other->row != RAFT_DATABASE_DROPPED &&
+			strcmp(other->name, name) == 0)
 			return other->row;
 	}
 	return RAFT_DATABASE_NONE;
@@ -219,35 +224,61 @@ count_copies(const Database *database, uint8 flags)
 	return n;
 }
 
+/* Returns true if the other servers' copies of a database are too few to elect a leader. */
+static bool
+others_have_dropped(const Database *database)
+{
+	return count_copies(database, RAFT_MEMBER_VOTES) < database->quorum;
+}
+
+/* Returns true if CREATE DATABASE or DROP DATABASE, as "state" says, is waiting on this server. */
+static bool
+is_requested(const Database *database, RaftDatabaseState state)
+{
+	return database->is_requested && database->label == state;
+}
+
 /* Returns the state that the leader should give a database's row, which may be the present one. */
 static RaftDatabaseState
-next_state(const Database *database, bool is_requested)
+next_state(const Database *database)
 {
-	bool		is_created = is_requested && database->label == RAFT_DATABASE_CREATING;
-
-	if (database->row == RAFT_DATABASE_NONE && database->id != 0 &&
-		state_of_name(database->name) == RAFT_DATABASE_NONE)
-		return is_created ? RAFT_DATABASE_CREATING :
-			raft_leading_term(database->oid) != 0 ? RAFT_DATABASE_READY : RAFT_DATABASE_NONE;
-	if (database->row == RAFT_DATABASE_READY && is_requested && !is_created)
-		return RAFT_DATABASE_DROPPING;
-	if (database->row != RAFT_DATABASE_CREATING && database->row != RAFT_DATABASE_DROPPING)
-		return database->row;
-
 	/*
 	 * raft_recover() may have lost the entry that made the database ready, or have gone back to
 	 * undo its drop.  So keep whatever has a node.
 	 */
-	if (database->is_inherited)
-		return raft_database_has_label(database->oid) ? RAFT_DATABASE_READY : RAFT_DATABASE_DROPPED;
-	if (database->row == RAFT_DATABASE_DROPPING)
-		return !OidIsValid(database->oid) && count_copies(database, RAFT_MEMBER_VOTES) < database->quorum ?
-			RAFT_DATABASE_DROPPED : RAFT_DATABASE_DROPPING;
-	if (!is_created)
-		return RAFT_DATABASE_DROPPED;
-	if (!raft_database_has_label(database->oid))
-		(void) count_copies(database, RAFT_MEMBER_WITNESS); /* just to wake them */
-	return raft_compare_members(main_group, database->oid).is_safe ? RAFT_DATABASE_READY : database->row;
+	if (database->is_inherited && raft_database_is_pending(database->row))
+		return database->has_node ? RAFT_DATABASE_READY : RAFT_DATABASE_DROPPED;
+
+	switch (database->row)
+	{
+		case RAFT_DATABASE_NONE:
+			if (database->id == 0 || state_of_name(database->name) != RAFT_DATABASE_NONE)
+				break;
+			if (is_requested(database, RAFT_DATABASE_CREATING))
+				return RAFT_DATABASE_CREATING;
+			if (raft_leading_term(database->oid) != 0)	/* it was adopted or recovered */
+				return RAFT_DATABASE_READY;
+			break;
+		case RAFT_DATABASE_CREATING:
+			if (!is_requested(database, RAFT_DATABASE_CREATING))
+				return RAFT_DATABASE_DROPPED;
+			if (raft_compare_members(main_group, database->oid).is_safe)
+				return RAFT_DATABASE_READY;
+			if (!database->has_node)
+				(void) count_copies(database, RAFT_MEMBER_WITNESS); /* just to wake them */
+			break;
+		case RAFT_DATABASE_READY:
+			if (is_requested(database, RAFT_DATABASE_DROPPING))
+				return RAFT_DATABASE_DROPPING;
+			break;
+		case RAFT_DATABASE_DROPPING:
+			if (!OidIsValid(database->oid) && others_have_dropped(database))
+				return RAFT_DATABASE_DROPPED;
+			break;
+		default:
+			break;
+	}
+	return database->row;
 }
 
 /* --- this server's databases --- */
@@ -270,7 +301,8 @@ launch_starter(const Database *database)
 		handles = list_delete_nth_cell(handles, i);
 		oids = list_delete_nth_cell(oids, i);
 	}
-	if (!list_member_oid(oids, database->oid) && (handle = raft_starter_launch(database->name)) != NULL)
+	if (!list_member_oid(oids, database->oid) &&
+		(handle = raft_starter_launch(database->name)) != NULL)
 	{
 		handles = lappend(handles, handle);
 		oids = lappend_oid(oids, database->oid);
@@ -302,25 +334,32 @@ adopt(const Database *database)
 	if (raft_database_awaits_adoption(database->oid))
 		launch_starter(database);
 	else if (group != NULL && raft_group_get_members(group, &members) > 0 && members[0].log_id != 0)
-		relabel(database->oid, RAFT_DATABASE_READY,
-				strtoi64(pnstrdup(raft_membership_proof("database", members[0].log_id), 15), NULL, 16));
+	{
+		char	   *hash = raft_membership_proof("database", members[0].log_id);
+
+		/* 15 hexadecimal digits fit into a bigint. */
+		relabel(database->oid, RAFT_DATABASE_READY, strtoi64(pnstrdup(hash, 15), NULL, 16));
+	}
 }
 
-/*
- * Returns true if this server's copy of a database is to be dropped now.  A waiting DROP DATABASE
- * takes that for success, so its server goes last.  The only database that is dropped without a row
- * is one that CREATE DATABASE has left behind before it had a node or a client.
- */
+/* Returns true if this server's copy of a database is to be dropped now. */
 static bool
-must_drop(const Database *database, bool is_requested)
+must_drop(const Database *database)
 {
-	if (database->row == RAFT_DATABASE_DROPPING)
-		return !database->is_inherited &&
-			(!is_requested || count_copies(database, RAFT_MEMBER_VOTES) < database->quorum);
-	if (database->row == RAFT_DATABASE_NONE)
-		return database->label == RAFT_DATABASE_CREATING && !raft_database_has_label(database->oid) &&
-			(!is_requested || leading_term == 0 || state_of_name(database->name) == RAFT_DATABASE_READY);
-	return database->row == RAFT_DATABASE_DROPPED;
+	/* A waiting DROP DATABASE takes the local drop for success, so its server goes last. */
+	if (database->row == RAFT_DATABASE_DROPPING && !database->is_inherited)
+		return !database->is_requested || others_have_dropped(database);
+	if (database->row != RAFT_DATABASE_NONE)
+		return database->row == RAFT_DATABASE_DROPPED;
+
+	/*
+	 * Without a row, drop only a fresh copy of a template, which has had neither a node nor a
+	 * client, and only if its CREATE DATABASE can no longer succeed.
+	 */
+	if (database->label != RAFT_DATABASE_CREATING || database->has_node)
+		return false;
+	return !database->is_requested || leading_term == 0 ||
+		state_of_name(database->name) == RAFT_DATABASE_READY;
 }
 
 /*
@@ -341,37 +380,58 @@ drop(Oid database)
 	raft_reconciler_wake();
 }
 
+/* Creates an empty database for a row.  Fails if another database of this server has its name. */
+static void
+create(const Database *database)
+{
+	raft_create_database(database->name);
+	CommandCounterIncrement();
+	relabel(get_database_oid(database->name, false), RAFT_DATABASE_CREATING, database->id);
+}
+
+/*
+ * Returns the label that a database should have.  While its row is not pending, it admits clients
+ * if it has a node.  That also takes back a DROP DATABASE that has not reached the row.
+ */
+static RaftDatabaseState
+next_label(const Database *database)
+{
+	if (raft_database_is_pending(database->row) || !raft_database_is_pending(database->label))
+		return database->label;
+	return database->has_node ? RAFT_DATABASE_READY : RAFT_DATABASE_CREATING;
+}
+
 /* Takes the next step for one database, if any is due. */
 static void
 reconcile(Database *database)
 {
-	bool		is_pending = database->label == RAFT_DATABASE_CREATING || database->label == RAFT_DATABASE_DROPPING;
-	bool		is_requested = is_pending && raft_database_is_requested(database->oid, database->label);
-	bool		is_live = database->row == RAFT_DATABASE_CREATING || database->row == RAFT_DATABASE_READY;
-	bool		has_node = raft_database_has_label(database->oid);
 	RaftMembersComparison members = raft_compare_members(main_group, database->oid);
-	RaftDatabaseState next = leading_term != 0 ? next_state(database, is_requested) : database->row;
+	bool		is_wanted = database->row == RAFT_DATABASE_CREATING ||
+		database->row == RAFT_DATABASE_READY;
+	RaftDatabaseState next;
 
-	is_unfinished |= is_pending || database->row == RAFT_DATABASE_DROPPING || (is_live && members.is_growing);
-	if (next != database->row)
+	database->has_node = raft_database_has_label(database->oid);
+	database->is_requested = raft_database_is_pending(database->label) &&
+		raft_database_is_requested(database->oid, database->label);
+
+	/* Nothing wakes us if a statement gives up, or if another server drops its copy or fails. */
+	is_unfinished |= raft_database_is_pending(database->label) ||
+		raft_database_is_pending(database->row) || (is_wanted && members.is_growing);
+
+	if (leading_term != 0 && (next = next_state(database)) != database->row)
 		write_row(database, next);
 	else if (database->id == 0)
 		adopt(database);
 	else if (!OidIsValid(database->oid))
 	{
-		if (!is_live)
-			return;
-		raft_create_database(database->name);	/* fails if another database has the name */
-		CommandCounterIncrement();
-		relabel(get_database_oid(database->name, false), RAFT_DATABASE_CREATING, database->id);
+		if (is_wanted)
+			create(database);
 	}
-	else if (must_drop(database, is_requested))
+	else if (must_drop(database))
 		drop(database->oid);
-	else if (database->label == RAFT_DATABASE_DROPPING && database->row != RAFT_DATABASE_DROPPING)
-		relabel(database->oid, has_node ? RAFT_DATABASE_READY : RAFT_DATABASE_CREATING, database->id);
-	else if (is_pending && has_node && (database->row == RAFT_DATABASE_READY || database->row == RAFT_DATABASE_NONE))
-		relabel(database->oid, RAFT_DATABASE_READY, database->id);
-	else if (is_live && (!has_node || members.change.name != NULL))
+	else if (next_label(database) != database->label)
+		relabel(database->oid, next_label(database), database->id);
+	else if (is_wanted && (!database->has_node || members.change.name != NULL))
 		launch_starter(database);
 }
 
@@ -403,7 +463,9 @@ take_step(void (*step) (Database *), Database *database)
 		FlushErrorState();
 		AbortCurrentTransaction();
 		if (raft_log_throttle_due(&throttles[(uint64) database->id % lengthof(throttles)], message))
-			ereport(LOG, (errmsg("could not reconcile database \"%s\" yet: %s", database->name, message)));
+			ereport(LOG,
+					(errmsg("could not reconcile database \"%s\" yet: %s", database->name,
+							message)));
 		is_unfinished = true;
 	}
 	PG_END_TRY();
@@ -435,13 +497,15 @@ reconciler_body(void *group)
 		raft_context_leave(context);
 
 		deadline = is_unfinished ? raft_deadline_in(delay_ms) : 0;
-		while (!raft_shared->must_reconcile && raft_remaining_ms(deadline) != 0 && raft_replicates_server())
+		while (!raft_shared->must_reconcile && raft_remaining_ms(deadline) != 0 &&
+			   raft_replicates_server())
 		{
 			raft_worker_end_if_asked();
 			raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftReconcilerMain"));
 			raft_handle_interrupts();
 		}
-		delay_ms = raft_shared->must_reconcile ? FIRST_DELAY_MS : Min(delay_ms * 2, LONGEST_DELAY_MS);
+		delay_ms =
+			raft_shared->must_reconcile ? FIRST_DELAY_MS : Min(delay_ms * 2, LONGEST_DELAY_MS);
 	}
 }
 

@@ -106,7 +106,7 @@ check_has_data(Oid database, Oid user)
 static bool
 is_closed(RaftDatabaseState state)
 {
-	return raft_replicates_server() && (state == RAFT_DATABASE_CREATING || state == RAFT_DATABASE_DROPPING);
+	return raft_replicates_server() && raft_database_is_pending(state);
 }
 
 /*
@@ -220,7 +220,8 @@ raft_client_login(Port *port, int status)
 	if (is_closed(raft_database_label(database).state))
 		ereport(FATAL,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-				 errmsg("database \"%s\" is being created or dropped on this server", port->database_name)));
+				 errmsg("database \"%s\" is being created or dropped on this server",
+						port->database_name)));
 	if (is_read_only)
 		check_has_data(database, user);
 	raft_client_begin(database, !is_read_only);

@@ -114,6 +114,7 @@ if ($ENV{RAFT_LONG})
 
 # --- leaving ---
 
+$cluster->outcome('a', 'CREATE DATABASE scratch', options => '-c raft_pg.local_databases=on');
 $cluster->node('a')->safe_psql($_, 'SELECT raft_leave()') foreach qw(shop postgres wiki);
 is($cluster->value('a', 'TABLE item', dbname => $_), 1, "raft_leave() keeps database $_") foreach qw(shop wiki);
 is($cluster->value('a', 'SELECT count(*) FROM pg_shseclabel'), 0, 'raft_leave() leaves no label behind');

@@ -37,10 +37,12 @@ raft_database_label(Oid database)
 	char	   *text;
 
 	InvalidateCatalogSnapshot();
-	text = GetSecurityLabel(&(ObjectAddress) {DatabaseRelationId, database, 0}, RAFT_DATABASE_PROVIDER);
+	text = GetSecurityLabel(&(ObjectAddress) {DatabaseRelationId, database, 0},
+							RAFT_DATABASE_PROVIDER);
 	if (text == NULL)
 		return (RaftDatabaseLabel) {0};
-	return (RaftDatabaseLabel) {raft_database_state(text), strtoi64(text + strcspn(text, " "), NULL, 10)};
+	return (RaftDatabaseLabel) {raft_database_state(text),
+	strtoi64(text + strcspn(text, " "), NULL, 10)};
 }
 
 void

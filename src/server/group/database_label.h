@@ -24,6 +24,10 @@ typedef enum RaftDatabaseState
 	RAFT_DATABASE_DROPPED		/* only in a row: the name is free again */
 } RaftDatabaseState;
 
+/* Returns true for the states in which a database admits no clients. */
+#define raft_database_is_pending(state) \
+	((state) == RAFT_DATABASE_CREATING || (state) == RAFT_DATABASE_DROPPING)
+
 typedef struct RaftDatabaseLabel
 {
 	RaftDatabaseState state;

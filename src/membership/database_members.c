@@ -28,7 +28,7 @@
 /* How many attempts to join go to the main group's leader, before we also try the other servers. */
 #define CALLS_TO_LEADER		6
 
-const RaftGroupMember *
+RaftGroupMember *
 raft_main_member(RaftGroup *main_group, const char *name, Oid database)
 {
 	RaftGroupMember *members;
@@ -83,12 +83,20 @@ find_change(RaftGroup *main_group, Oid database, const RaftGroupMember *members,
 
 	for (const RaftGroupMember *is = members; decides && is < members + n; is++)
 	{
-		const RaftGroupMember *wanted = raft_main_member(main_group, is->name, database);
+		RaftGroupMember *wanted = raft_main_member(main_group, is->name, database);
 
 		if ((is->flags & RAFT_MEMBER_LEAVING) != 0 || (wanted == NULL && is_growing))
 			continue;
 		if (wanted == NULL || ((wanted->flags ^ is->flags) & RAFT_MEMBER_WITNESS) != 0)
 			return (RaftMemberRequest) {.kind = RAFT_MEMBER_REMOVE,.name = is->name};
+
+		/*
+		 * Members that are joining get their votes together (raft_confchange_advance()).  So one
+		 * whose server has failed stays a learner until it returns, lest it hold up the others.
+		 */
+		if ((is->flags & RAFT_MEMBER_VOTER) == 0 &&
+			!raft_inbox_connected(main_group->inboxes, wanted->id))
+			wanted->flags = RAFT_MEMBER_LEARNER | (is->flags & RAFT_MEMBER_WITNESS);
 		if (wanted->flags != raft_member_goal(is->flags) ||
 			strcmp(wanted->conninfo, is->conninfo) != 0)
 			return (RaftMemberRequest) {.kind = RAFT_MEMBER_ALTER,.name = is->name,

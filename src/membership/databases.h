@@ -57,7 +57,7 @@ extern RaftMembersComparison raft_compare_members(RaftGroup *main_group, Oid dat
  * that database in its connection string, and with the flags of the role that it has or is about to
  * get.  Returns NULL if there is no such member.
  */
-extern const RaftGroupMember *raft_main_member(RaftGroup *main_group, const char *name, Oid database);
+extern RaftGroupMember *raft_main_member(RaftGroup *main_group, const char *name, Oid database);
 
 /*
  * Takes the starter's next step in the current database, which has a row in raft.databases.

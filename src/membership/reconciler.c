@@ -414,9 +414,9 @@ reconcile(Database *database)
 	database->is_requested = raft_database_is_pending(database->label) &&
 		raft_database_is_requested(database->oid, database->label);
 
-	/* Nothing wakes us if a statement gives up, or if another server drops its copy or fails. */
+	/* Nothing wakes us if a statement gives up, or another server drops its copy, fails or returns. */
 	is_unfinished |= raft_database_is_pending(database->label) ||
-		raft_database_is_pending(database->row) || (is_wanted && members.is_growing);
+		raft_database_is_pending(database->row) || (is_wanted && members.lacking != NULL);
 
 	if (leading_term != 0 && (next = next_state(database)) != database->row)
 		write_row(database, next);

@@ -99,15 +99,16 @@ sub crash_at
 	$cluster->halt($servers[$victim]);
 	$injection->clear($point);
 
-	# If the other two can, they go on alone, and use the name again.
-	my $goes_on = $layout eq 'three servers' && $verb eq 'DROP';
+	# The other two go on alone, and use the name again, unless the victim may be one of two voters.
+	my $goes_on = $layout eq 'three servers' && ($verb eq 'DROP' || "$victim $step" =~ /^1 1:(label_creating|node_started)/);
 	$cluster->start_again($servers[$victim]) if !$goes_on;
 	my @running = grep { $cluster->node($_)->{_pid} } @servers;
 	my $answer = RaftDatabases::describe($client->answer);
 
 	note $answer;
+	push @faults, 'two servers did not suffice' if $goes_on && $answer =~ /too few servers/;
 	judge($verb, $answer, $before, @running);
-	provide(1, @running) if $goes_on;
+	provide(1, @running) if $goes_on && $verb eq 'DROP';
 	$cluster->start_again($cluster->others(@running));
 	exists_on($cluster->names);
 	push @faults, 'another database is lost' if !$cluster->rows($cluster->leader, 'stays');
@@ -121,7 +122,7 @@ $cluster->write_row($cluster->leader, 'stays');
 if (!$ENV{RAFT_LONG})
 {
 	crash_at('three servers', 'CREATE', '0:row_ready', 0);
-	crash_at('one away', 'CREATE', '0:label_ready', 0);
+	crash_at('three servers', 'CREATE', '1:node_started', 1);
 	crash_at('three servers', 'DROP', '0:drop_begins', 0);
 }
 foreach my $layout ($ENV{RAFT_LONG} ? ('three servers', 'one away', 'a witness') : ())

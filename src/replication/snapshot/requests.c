@@ -51,10 +51,13 @@ shmem_init(void *memory)
  * Clears the description of the last installed Raft snapshot and the count of installed snapshots
  * in shared memory when the group is started anew, and sets the flag that makes the applier unlink
  * any old relation files that are still listed in raft.deferred_unlinks.
+ *
+ * A request that the stopped group has left unserved would block all later ones, so it ends here.
  */
 static void
 reset(RaftGroup *group)
 {
+	raft_snapshot_finish(group, raft_snapshot_last_request(group));
 	raft_publish(&group->snapshots->installed, NULL);
 	pg_atomic_write_u64(&group->snapshots->installed_index, 0);
 	pg_atomic_write_u64(&group->snapshots->n_installed, 0);
@@ -232,6 +235,10 @@ raft_snapshot_await(RaftGroup *group, uint64 request)
 
 	await_finished(group, request);
 	raft_snapshot_get_status(group, &status);
+	if (status.request < request)
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("the request for a snapshot has ended before it was served")));
 
 	/* The node worker must not take the SQLSTATE for one of its own log, and give up. */
 	if (status.error.sqlstate != 0 && raft_is_worker())

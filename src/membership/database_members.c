@@ -157,7 +157,8 @@ join_group(RaftGroup *main_group)
 	static unsigned calls = 0;
 	RaftGroupMember *servers;
 	int			n = raft_group_get_members(main_group, &servers);
-	const RaftGroupMember *asked = raft_group_find_member(servers, n, raft_group_leader(main_group));
+	const RaftGroupMember *asked =
+		raft_group_find_member(servers, n, raft_group_leader(main_group));
 	RaftStartOptions options = {.node = main_group->node_name};
 
 	if (asked == NULL || n < 2)

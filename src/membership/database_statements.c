@@ -268,7 +268,7 @@ check_unused(Oid database, const char *name, bool force)
 }
 
 /*
- * Executes DROP DATABASE for a replicated database, and returns true.  Returns false if the database
+ * Executes DROP DATABASE for a replicated database, and returns true.  Returns false if it
  * is not replicated, or if dropdb() will refuse it anyway.  Everything that could keep the
  * reconciler from dropping the database is checked first.
  */

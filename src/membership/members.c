@@ -305,8 +305,9 @@ raft_member_role_name(uint8 flags)
 uint8
 raft_member_goal(uint8 flags)
 {
-	return (flags & RAFT_MEMBER_WITNESS) |
-		((flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_JOINING)) != 0 ? RAFT_MEMBER_VOTER : RAFT_MEMBER_LEARNER);
+	bool		votes = (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_JOINING)) != 0;
+
+	return (flags & RAFT_MEMBER_WITNESS) | (votes ? RAFT_MEMBER_VOTER : RAFT_MEMBER_LEARNER);
 }
 
 uint8

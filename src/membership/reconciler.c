@@ -414,7 +414,10 @@ reconcile(Database *database)
 	database->is_requested = raft_database_is_pending(database->label) &&
 		raft_database_is_requested(database->oid, database->label);
 
-	/* Nothing wakes us if a statement gives up, or another server drops its copy, fails or returns. */
+	/*
+	 * Nothing wakes us if a statement gives up, or another server drops its copy, fails or
+	 * returns.
+	 */
 	is_unfinished |= raft_database_is_pending(database->label) ||
 		raft_database_is_pending(database->row) || (is_wanted && members.lacking != NULL);
 

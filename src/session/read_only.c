@@ -114,7 +114,8 @@ static RaftTerm written_term;
 static bool
 is_listed(void)
 {
-	return raft_database_is_listed(MyProcPort->database_name) && !(is_local && raft_replicates_server());
+	return raft_database_is_listed(MyProcPort->database_name) &&
+		!(is_local && raft_replicates_server());
 }
 
 /*

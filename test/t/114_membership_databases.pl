@@ -9,13 +9,17 @@ use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
 use Test::More;
 
-my $cluster = RaftDatabases->new(
-	settings => { 'raft_pg.relay' => 'app', 'raft_pg.max_groups' => 3, 'raft_pg.election_timeout' => '5s' });
+my $cluster = RaftDatabases->new(settings =>
+	  { 'raft_pg.relay' => 'app', 'raft_pg.max_groups' => 3, 'raft_pg.election_timeout' => '5s' });
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
 my @local = (options => '-c raft_pg.local_databases=on');
 
-sub app { my ($name, $sql, @options) = @_; return $cluster->outcome($name, $sql, user => 'app', @options); }
+sub app
+{
+	my ($name, $sql, @options) = @_;
+	return $cluster->outcome($name, $sql, user => 'app', @options);
+}
 
 sub everywhere
 {
@@ -23,7 +27,8 @@ sub everywhere
 	return [ map { $cluster->value($_, $query, dbname => $database) } $cluster->names ];
 }
 
-$cluster->define('CREATE ROLE app LOGIN CREATEDB; CREATE ROLE boss LOGIN ROLE app; CREATE ROLE guest LOGIN');
+$cluster->define(
+	'CREATE ROLE app LOGIN CREATEDB; CREATE ROLE boss LOGIN ROLE app; CREATE ROLE guest LOGIN');
 
 # --- a template with a schema "raft" of its owner ---
 
@@ -44,83 +49,117 @@ $cluster->becomes([ $cluster->names ], q{SELECT count(*) FROM pg_database WHERE 
 
 # --- CREATE DATABASE ---
 
-like(app($leader, 'SELECT', dbname => 'shop'), qr/^3D000/, 'the leader says that a database is missing');
-like($cluster->outcome($leader, 'CREATE DATABASE shop', user => 'guest'), qr/^42501/, 'CREATE DATABASE needs CREATEDB');
-like($cluster->outcome($follower, 'CREATE DATABASE shop'), qr/^25006/, 'a follower creates no database, even for a superuser');
-like(app($leader, 'CREATE DATABASE shop IS_TEMPLATE true'), qr/^0A000/, 'a template cannot be replicated');
+like(app($leader, 'SELECT', dbname => 'shop'),
+	qr/^3D000/, 'the leader says that a database is missing');
+like($cluster->outcome($leader, 'CREATE DATABASE shop', user => 'guest'),
+	qr/^42501/, 'CREATE DATABASE needs CREATEDB');
+like($cluster->outcome($follower, 'CREATE DATABASE shop'),
+	qr/^25006/, 'a follower creates no database, even for a superuser');
+like(app($leader, 'CREATE DATABASE shop IS_TEMPLATE true'),
+	qr/^0A000/, 'a template cannot be replicated');
 
 $cluster->outcome($leader, 'CREATE TABLE inherited AS SELECT 7 AS id', dbname => 'template1');
-is(app($follower, 'CREATE DATABASE shop OWNER boss CONNECTION LIMIT 20'), 'ok', 'a database is created through a relay');
-is(app($third, 'CREATE TABLE item AS SELECT 1::bigint AS id', dbname => 'shop'), 'ok', 'a new database takes writes at once, through any node');
+is(app($follower, 'CREATE DATABASE shop OWNER boss CONNECTION LIMIT 20'),
+	'ok', 'a database is created through a relay');
+is(app($third, 'CREATE TABLE item AS SELECT 1::bigint AS id', dbname => 'shop'),
+	'ok', 'a new database takes writes at once, through any node');
 is_deeply(
-	everywhere('shop', q{SELECT concat_ws(' ', datdba::regrole, datconnlimit, id)
+	everywhere(
+		'shop', q{SELECT concat_ws(' ', datdba::regrole, datconnlimit, id)
 		FROM pg_database, inherited WHERE datname = 'shop'}),
 	[ ('boss 20 7') x 3 ],
 	"all servers have its owner, its limit, and the objects of the leader's template1");
 like(app($leader, 'CREATE DATABASE shop'), qr/^42P04/, 'a name cannot be used twice');
-like(app($leader, 'ALTER DATABASE shop RENAME TO store'), qr/^0A000/, 'a replicated database cannot be renamed');
-is($cluster->value($leader, q{SELECT count(*) FROM raft_check() WHERE problem ~ 'database'}), 0,
-	'raft_check() has no complaint about a replicated database');
+like(app($leader, 'ALTER DATABASE shop RENAME TO store'),
+	qr/^0A000/, 'a replicated database cannot be renamed');
+is($cluster->value($leader, q{SELECT count(*) FROM raft_check() WHERE problem ~ 'database'}),
+	0, 'raft_check() has no complaint about a replicated database');
 
 # A local database serves as the template, and so gives the copy its locale.
-my $odd = "It's a=\\ \"b\" \xc3\xa4";
+my $odd    = "It's a=\\ \"b\" \xc3\xa4";
 my $quoted = '"' . $odd =~ s/"/""/gr . '"';
-my $icu = $cluster->value($leader, q{SELECT count(*) FROM pg_collation WHERE collprovider = 'i' AND collname ~ '^de'})
-  ? q{LOCALE_PROVIDER icu ICU_LOCALE 'de'} : '';
-is(app($leader, "CREATE DATABASE model TEMPLATE template0 ENCODING latin1 $icu", @local), 'ok', 'a database can be local');
-is(app($leader, q{CREATE TABLE word AS SELECT unnest('{a,B}'::text[]) AS w}, dbname => 'model'), 'ok', 'a local database takes writes');
-is(app($leader, "CREATE DATABASE $quoted TEMPLATE model", dbname => 'shop'), 'ok',
-	'a session in another database creates one with an odd name, from a local template');
-is_deeply(everywhere($odd, q{SELECT getdatabaseencoding() || min(w) FROM word}), [ ($icu ? 'LATIN1a' : 'LATIN1B') x 3 ],
+my $icu =
+  $cluster->value($leader,
+	q{SELECT count(*) FROM pg_collation WHERE collprovider = 'i' AND collname ~ '^de'})
+  ? q{LOCALE_PROVIDER icu ICU_LOCALE 'de'}
+  : '';
+is(app($leader, "CREATE DATABASE model TEMPLATE template0 ENCODING latin1 $icu", @local),
+	'ok', 'a database can be local');
+is(app($leader, q{CREATE TABLE word AS SELECT unnest('{a,B}'::text[]) AS w}, dbname => 'model'),
+	'ok', 'a local database takes writes');
+is(app($leader, "CREATE DATABASE $quoted TEMPLATE model", dbname => 'shop'),
+	'ok', 'a session in another database creates one with an odd name, from a local template');
+is_deeply(
+	everywhere($odd, q{SELECT getdatabaseencoding() || min(w) FROM word}),
+	[ ($icu ? 'LATIN1a' : 'LATIN1B') x 3 ],
 	'all servers have its encoding, its locale and its rows');
 
-like(app($leader, 'CREATE DATABASE third'), qr/^53400.*raft_pg.max_groups/, 'beyond the limit, the error names the setting');
-is($cluster->value($leader, q{SELECT count(*) FROM pg_database WHERE datname = 'third'}), 0, 'a refused database leaves nothing behind');
+like(
+	app($leader, 'CREATE DATABASE third'),
+	qr/^53400.*raft_pg.max_groups/,
+	'beyond the limit, the error names the setting');
+is($cluster->value($leader, q{SELECT count(*) FROM pg_database WHERE datname = 'third'}),
+	0, 'a refused database leaves nothing behind');
 
 # --- DROP DATABASE ---
 
-my $user = $cluster->client($third, dbname => 'shop', user => 'app');
-my $waiting = $cluster->client($follower, user => 'app');
+my $user    = $cluster->client($third,    dbname => 'shop', user => 'app');
+my $waiting = $cluster->client($follower, user   => 'app');
 $waiting->send_query('DROP DATABASE shop');
 
-like($cluster->outcome($leader, "DROP DATABASE $quoted", user => 'guest'), qr/^42501/, 'only the owner drops a database');
-like($cluster->outcome($follower, "DROP DATABASE $quoted"), qr/^25006/, 'a follower drops no database');
-like(app($leader, "BEGIN; DROP DATABASE $quoted"), qr/^25001/, 'a transaction block drops no database');
-like(app($leader, "DROP DATABASE $quoted", dbname => $odd), qr/^55006/, 'the current database cannot be dropped');
+like($cluster->outcome($leader, "DROP DATABASE $quoted", user => 'guest'),
+	qr/^42501/, 'only the owner drops a database');
+like($cluster->outcome($follower, "DROP DATABASE $quoted"),
+	qr/^25006/, 'a follower drops no database');
+like(app($leader, "BEGIN; DROP DATABASE $quoted"),
+	qr/^25001/, 'a transaction block drops no database');
+like(app($leader, "DROP DATABASE $quoted", dbname => $odd),
+	qr/^55006/, 'the current database cannot be dropped');
 my $admin = $cluster->client($leader, dbname => $odd);
-like(app($leader, "DROP DATABASE $quoted (FORCE)"), qr/^42501/, "FORCE does not let an owner end a superuser's session");
+like(app($leader, "DROP DATABASE $quoted (FORCE)"),
+	qr/^42501/, "FORCE does not let an owner end a superuser's session");
 $admin->close;
 is(app($follower, "DROP DATABASE $quoted"), 'ok', 'a database is dropped through a relay');
-is(app($leader, "DROP DATABASE IF EXISTS $quoted"), 'ok', 'IF EXISTS accepts a missing database');
-is(app($leader, 'DROP DATABASE model'), 'ok', 'a local database can be dropped');
+is(app($leader,   "DROP DATABASE IF EXISTS $quoted"), 'ok', 'IF EXISTS accepts a missing database');
+is(app($leader,   'DROP DATABASE model'),             'ok', 'a local database can be dropped');
 
 # --- another database with the same name ---
 
-$cluster->outcome($third, 'CREATE DATABASE twin', @local);
+$cluster->outcome($third, 'CREATE DATABASE twin',          @local);
 $cluster->outcome($third, 'CREATE TABLE mine AS SELECT 5', dbname => 'twin');
 
-like(RaftDatabases::describe($waiting->answer), qr/^55006.*other users/, 'a database that is in use is not dropped');
-is($user->value('INSERT INTO item VALUES (2) RETURNING id'), 2, 'a refused drop does not disturb its sessions');
+like(
+	RaftDatabases::describe($waiting->answer),
+	qr/^55006.*other users/,
+	'a database that is in use is not dropped');
+is($user->value('INSERT INTO item VALUES (2) RETURNING id'),
+	2, 'a refused drop does not disturb its sessions');
 
 $cluster->halt($third);
 $admin = $cluster->client($leader);
 $admin->{notices} = [];
 $admin->value('CREATE DATABASE twin');
-like("@{$admin->{notices}}", qr/not yet on these nodes: $third\0/,
+like(
+	"@{$admin->{notices}}",
+	qr/not yet on these nodes: $third\0/,
 	'CREATE DATABASE warns of a member that is away');
 $user = $cluster->client($follower, dbname => 'shop', user => 'app');
 is(app($leader, 'DROP DATABASE shop (FORCE)'), 'ok', 'FORCE drops a database that is in use');
 ok($user->query('SELECT')->{lost}, 'FORCE ends relayed sessions');
-is(app($leader, 'CREATE DATABASE shop'), 'ok', 'a name is free again at once, although a member is away');
+is(app($leader, 'CREATE DATABASE shop'),
+	'ok', 'a name is free again at once, although a member is away');
 $cluster->write_row($leader, 'shop');
 $cluster->start_again($third);
-$cluster->becomes([$leader], q{SELECT string_agg(node || ' ' || object, ', ' ORDER BY node) FROM raft_check()
+$cluster->becomes(
+	[$leader], q{SELECT string_agg(node || ' ' || object, ', ' ORDER BY node) FROM raft_check()
 		WHERE problem = 'incomplete database'},
 	join(', ', map { "$_ twin" } sort $leader, $third),
 	'raft_check() reports a database that is stuck on one server, which holds up no other');
-is($cluster->rows($third, 'shop'), 1, 'a member that returns has the new database instead of the old one');
+is($cluster->rows($third, 'shop'),
+	1, 'a member that returns has the new database instead of the old one');
 is($cluster->outcome($leader, 'DROP DATABASE twin'), 'ok', 'a stuck database can be dropped');
 is($cluster->settle, 'shop', 'dropped databases are gone from all servers');
-is($cluster->value($third, 'TABLE mine', dbname => 'twin'), 5, 'a database that only has the same name is neither overwritten nor dropped');
+is($cluster->value($third, 'TABLE mine', dbname => 'twin'),
+	5, 'a database that only has the same name is neither overwritten nor dropped');
 
 done_testing();

@@ -16,8 +16,12 @@ use Test::More;
 # Each injection point is held on the leader (0) or on a follower (1).  Those with "row" and "label"
 # precede the commit of that change.
 my %steps = (
-	CREATE => [qw(0:requested 0:row_creating 0:node_started 1:label_creating 1:node_started 0:row_ready 0:label_ready 1:label_ready)],
-	DROP => [qw(0:requested 0:row_dropping 1:drop_begins 1:drop_ends 0:drop_begins 0:drop_ends 0:row_dropped)]);
+	CREATE => [
+		qw(0:requested 0:row_creating 0:node_started 1:label_creating 1:node_started 0:row_ready 0:label_ready 1:label_ready)
+	],
+	DROP => [
+		qw(0:requested 0:row_dropping 1:drop_begins 1:drop_ends 0:drop_begins 0:drop_ends 0:row_dropped)
+	]);
 
 my $cluster = RaftDatabases->new(settings => { 'raft_pg.connect_timeout' => '2s' });
 my $current = 0;    # the id of the database "shop" that has last taken a write
@@ -28,7 +32,8 @@ my @faults;
 # Tries to write on each running server, and notes if an earlier database takes the write.
 sub probe
 {
-	foreach my $name (grep { $cluster->node($_)->{_pid} && $_ ne ($cluster->{witness} // '') } $cluster->names)
+	foreach my $name (grep { $cluster->node($_)->{_pid} && $_ ne ($cluster->{witness} // '') }
+		$cluster->names)
 	{
 		my $id = $cluster->write_row($name, 'shop') or next;
 
@@ -53,11 +58,14 @@ sub provide
 {
 	my ($wanted, @names) = @_;
 
-	return $cluster->wait_until('the database to be created or dropped', sub {
-		return 1 if exists_on(@names) == $wanted;
-		note $cluster->outcome($cluster->leader, ($wanted ? 'CREATE' : 'DROP') . ' DATABASE shop');
-		return 0;
-	});
+	return $cluster->wait_until(
+		'the database to be created or dropped',
+		sub {
+			return 1 if exists_on(@names) == $wanted;
+			note $cluster->outcome($cluster->leader,
+				($wanted ? 'CREATE' : 'DROP') . ' DATABASE shop');
+			return 0;
+		});
 }
 
 # Notes if the database contradicts the client's answer, or has lost a write.
@@ -66,11 +74,13 @@ sub judge
 	my ($verb, $answer, $before, @names) = @_;
 
 	$ended{$current} = 1 if "$verb $answer" eq 'DROP ok';
-	my $exists = exists_on(@names);
+	my $exists     = exists_on(@names);
 	my $has_effect = $exists == ($verb eq 'CREATE');
 
-	push @faults, "the answer was $answer" if $answer !~ /^(lost|08007)/ && ($answer eq 'ok') != $has_effect;
-	push @faults, 'a new database has taken a write, and is gone' if !$exists && $current ne $before;
+	push @faults, "the answer was $answer"
+	  if $answer !~ /^(lost|08007)/ && ($answer eq 'ok') != $has_effect;
+	push @faults, 'a new database has taken a write, and is gone'
+	  if !$exists && $current ne $before;
 	probe();
 	push @faults, 'rows are lost' if $exists && $cluster->rows($cluster->leader, 'shop') < $written;
 	return;
@@ -86,10 +96,10 @@ sub crash_at
 	probe();
 
 	# Follower 1 is the witness, if there is one.
-	my @servers = ($cluster->leader, reverse $cluster->others($cluster->leader));
+	my @servers   = ($cluster->leader, reverse $cluster->others($cluster->leader));
 	my $injection = RaftInjection->new($cluster, $servers[$holder]);
-	my $client = $cluster->client($servers[0], ordinary => 1);
-	my $before = $current;
+	my $client    = $cluster->client($servers[0], ordinary => 1);
+	my $before    = $current;
 
 	$cluster->halt($servers[2]) if $layout eq 'one away';
 	$injection->set($point, 'wait');
@@ -100,10 +110,11 @@ sub crash_at
 	$injection->clear($point);
 
 	# The other two go on alone, and use the name again, unless the victim may be one of two voters.
-	my $goes_on = $layout eq 'three servers' && ($verb eq 'DROP' || "$victim $step" =~ /^1 1:(label_creating|node_started)/);
+	my $goes_on = $layout eq 'three servers'
+	  && ($verb eq 'DROP' || "$victim $step" =~ /^1 1:(label_creating|node_started)/);
 	$cluster->start_again($servers[$victim]) if !$goes_on;
 	my @running = grep { $cluster->node($_)->{_pid} } @servers;
-	my $answer = RaftDatabases::describe($client->answer);
+	my $answer  = RaftDatabases::describe($client->answer);
 
 	note $answer;
 	push @faults, 'two servers did not suffice' if $goes_on && $answer =~ /too few servers/;
@@ -112,7 +123,8 @@ sub crash_at
 	$cluster->start_again($cluster->others(@running));
 	exists_on($cluster->names);
 	push @faults, 'another database is lost' if !$cluster->rows($cluster->leader, 'stays');
-	return is_deeply([ splice @faults ], [], "$layout: $verb DATABASE is safe if server $victim crashes at $step");
+	return is_deeply([ splice @faults ],
+		[], "$layout: $verb DATABASE is safe if server $victim crashes at $step");
 }
 
 $cluster->outcome($cluster->start, 'CREATE DATABASE stays');
@@ -121,9 +133,9 @@ $cluster->write_row($cluster->leader, 'stays');
 
 if (!$ENV{RAFT_LONG})
 {
-	crash_at('three servers', 'CREATE', '0:row_ready', 0);
+	crash_at('three servers', 'CREATE', '0:row_ready',    0);
 	crash_at('three servers', 'CREATE', '1:node_started', 1);
-	crash_at('three servers', 'DROP', '0:drop_begins', 0);
+	crash_at('three servers', 'DROP',   '0:drop_begins',  0);
 }
 foreach my $layout ($ENV{RAFT_LONG} ? ('three servers', 'one away', 'a witness') : ())
 {
@@ -132,7 +144,8 @@ foreach my $layout ($ENV{RAFT_LONG} ? ('three servers', 'one away', 'a witness')
 	{
 		foreach my $i (0 .. $#{ $steps{CREATE} })
 		{
-			crash_at($layout, $_, $steps{$_}[$i], $victim) foreach grep { $steps{$_}[$i] } qw(CREATE DROP);
+			crash_at($layout, $_, $steps{$_}[$i], $victim)
+			  foreach grep { $steps{$_}[$i] } qw(CREATE DROP);
 		}
 	}
 }

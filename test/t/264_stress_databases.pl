@@ -22,7 +22,7 @@ my %rows;    # for each database that exists, the number of acknowledged rows
 sub strike
 {
 	my @victims = (shuffle $cluster->names)[ 0 .. (rand() < 0.7 ? 0 : rand 3) ];
-	my $pauses = rand() < 0.3;
+	my $pauses  = rand() < 0.3;
 
 	sleep rand() * rand 2;
 	note $pauses ? 'paused' : 'killed', ": @victims; the leader was ", $cluster->leader;
@@ -38,25 +38,28 @@ foreach my $round ($seed .. $seed + $rounds - 1)
 {
 	srand $round;
 	my @databases = shuffle qw(one two three);
-	my %clients = map { $_ => $cluster->client($cluster->leader, ordinary => 1) } @databases[ 0, 1 ];
+	my %clients =
+	  map { $_ => $cluster->client($cluster->leader, ordinary => 1) } @databases[ 0, 1 ];
 
-	$clients{$_}->send_query((exists $rows{$_} ? 'DROP' : 'CREATE') . " DATABASE $_") foreach keys %clients;
+	$clients{$_}->send_query((exists $rows{$_} ? 'DROP' : 'CREATE') . " DATABASE $_")
+	  foreach keys %clients;
 	strike();
 	my %answers = map { $_ => RaftDatabases::describe($clients{$_}->answer) } keys %clients;
-	my %exists = map { $_ => 1 } split ' ', $cluster->settle;
+	my %exists  = map { $_ => 1 } split ' ', $cluster->settle;
 
 	foreach my $database (@databases)
 	{
-		my $answer = $answers{$database} // 'no statement';
+		my $answer      = $answers{$database} // 'no statement';
 		my $has_changed = ($exists{$database} xor exists $rows{$database});
 
-		ok($answer =~ /^(lost|08007)/ || $has_changed == ($answer eq 'ok'),
+		ok( $answer =~ /^(lost|08007)/ || $has_changed == ($answer eq 'ok'),
 			"round $round: database $database agrees with the client's answer ($answer)");
 		delete $rows{$database} if !$exists{$database};
-		next if !$exists{$database};
+		next                    if !$exists{$database};
 		$rows{$database} += !!$cluster->write_row($cluster->leader, $database);
-		is_deeply([ grep { ($cluster->rows($_, $database) // 0) < $rows{$database} } $cluster->names ], [],
-			"round $round: all servers have the acknowledged rows of database $database");
+		is_deeply(
+			[ grep { ($cluster->rows($_, $database) // 0) < $rows{$database} } $cluster->names ],
+			[], "round $round: all servers have the acknowledged rows of database $database");
 	}
 }
 

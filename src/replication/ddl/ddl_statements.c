@@ -206,7 +206,7 @@ check_template(const CreatedbStmt *statement)
 }
 
 /*
- * Raises an ERROR if CREATE DATABASE would make a database that clients miss after a failover.  That
+ * Raises an ERROR if CREATE DATABASE would make a database that a failover loses.  That
  * is so if this server has, or is to get, a node of a group with other members, unless
  * raft_pg.databases covers the new database or the user has asked for a local one.  The databases
  * of initdb, which pg_dumpall --clean creates again, exist on every server.

@@ -235,7 +235,7 @@ raft_snapshot_await(RaftGroup *group, uint64 request)
 
 	await_finished(group, request);
 	raft_snapshot_get_status(group, &status);
-	if (status.request < request)
+	if (status.attempt < request || (status.attempt == request && status.is_running))
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 				 errmsg("the request for a snapshot has ended before it was served")));

@@ -5,7 +5,7 @@
  *
  * The tie is a security label such as "ready 4711", with the row's id.  A name would not do, since
  * it can be used again, and neither would the group's id, which raft_recover() changes.  Unlike the
- * table, pg_shseclabel can be read from every database and during a login.  The label is created and
+ * table, pg_shseclabel can be read in any database and during a login.  The label is created and
  * dropped atomically with its database, and pg_upgrade keeps it.  It is separate from the node's
  * label (startstop.c), because it exists before the node does.
  *
@@ -39,6 +39,7 @@ raft_database_label(Oid database)
 	InvalidateCatalogSnapshot();
 	text = GetSecurityLabel(&(ObjectAddress) {DatabaseRelationId, database, 0},
 							RAFT_DATABASE_PROVIDER);
+
 	if (text == NULL)
 		return (RaftDatabaseLabel) {0};
 	return (RaftDatabaseLabel) {raft_database_state(text),
@@ -67,7 +68,9 @@ raft_database_await(Oid database, RaftDatabaseState state, RaftTime deadline)
 RaftGroup *
 raft_server_group(void)
 {
-	return raft_replicates_server() ? raft_group_find(raft_find_database(RAFT_MAIN_DATABASE)) : NULL;
+	if (!raft_replicates_server())
+		return NULL;
+	return raft_group_find(raft_find_database(RAFT_MAIN_DATABASE));
 }
 
 void

@@ -131,15 +131,17 @@ sub make_witness
 	my @others = $self->others($name);
 
 	$self->empty($name);
-	$self->on_leader("SELECT raft_remove_node('$name')", @others);
+	$self->on_leader("SELECT raft_remove_node('$name')",             @others);
 	$self->on_leader('GRANT EXECUTE ON FUNCTION raft.admit TO raft', @others);
 	$self->configure([$name], node => '');
 	$self->start_again($name);
 	$self->execute($name,
-		'CREATE EXTENSION raft_pg; CREATE ROLE raft LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data');
+		'CREATE EXTENSION raft_pg; CREATE ROLE raft LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data'
+	);
 	$self->execute($name,
 		"SELECT raft_start('$name', role => 'witness', join_to => 'host=127.0.0.1 dbname=postgres user=raft port="
-		  . $self->node($others[0])->port . "')");
+		  . $self->node($others[0])->port
+		  . "')");
 	$self->configure([$name], node => $name);
 	return $self->on_leader("SELECT raft_alter_node('$name', role => 'witness')", @others);
 }

@@ -163,6 +163,20 @@ check_limit(int n)
 				 errhint("Increase that setting on all servers, and restart them one at a time.")));
 }
 
+/* Raises an ERROR if a statement gives a Boolean option this value, which a node cannot have. */
+static void
+refuse_option(List *options, const char *name, bool value)
+{
+	foreach_node(DefElem, option, options)
+	{
+		if (strcmp(option->defname, name) == 0 && option->arg && defGetBoolean(option) == value)
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("a replicated database cannot have %s = %s", name, defGetString(option)),
+					 errhint("To create a database of this server alone, set \"raft_pg.local_databases\" to on.")));
+	}
+}
+
 /* Lets PostgreSQL execute CREATE DATABASE, and returns the OID of the new database. */
 static Oid
 create_here(const RaftUtility *call, const CreatedbStmt *statement)
@@ -191,16 +205,8 @@ create_database(const RaftUtility *call, const CreatedbStmt *statement)
 		return true;
 	}
 	main_group = require_leader("CREATE DATABASE", RAFT_MAIN_DATABASE);
-	foreach_node(DefElem, option, statement->options)
-	{
-		if (option->arg != NULL &&
-			((strcmp(option->defname, "is_template") == 0 && defGetBoolean(option)) ||
-			 (strcmp(option->defname, "allow_connections") == 0 && !defGetBoolean(option))))
-			ereport(ERROR,
-					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					 errmsg("cannot replicate a database that is a template or allows no connections"),
-					 errhint("For a database of this server alone, set \"raft_pg.local_databases\" to on.")));
-	}
+	refuse_option(statement->options, "is_template", true);
+	refuse_option(statement->options, "allow_connections", false);
 
 	/* The name is sent in queries of the main database, which may have another encoding. */
 	(void) pg_verify_mbstr(form_of(main_group->database)->encoding, name, strlen(name), false);
@@ -297,7 +303,12 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("cannot drop a database that has a subscription, is a template, or is being created")));
-	if (!force)					/* only the database's leader knows whether it is in use */
+
+	/*
+	 * Only the database's leader knows whether it is in use.  But whoever has disallowed
+	 * connections and ended all sessions, as scripts do before a drop, has also ended our node.
+	 */
+	if (!force && form_of(database)->datallowconn)
 		(void) require_leader("DROP DATABASE without FORCE", statement->dbname);
 	check_unused(database, statement->dbname, force);
 	request(main_group, database, RAFT_DATABASE_DROPPING, label.id);
@@ -338,6 +349,14 @@ check_rename(const RenameStmt *statement)
 				 errhint("Load its dump into a new database.")));
 }
 
+/* Raises an ERROR if a replicated database is to become a template, which could not be dropped. */
+static void
+check_alter(const AlterDatabaseStmt *statement)
+{
+	if (raft_database_label(get_database_oid(statement->dbname, true)).id != 0)
+		refuse_option(statement->options, "is_template", true);
+}
+
 void
 raft_databases_utility(const RaftUtility *call)
 {
@@ -353,6 +372,8 @@ raft_databases_utility(const RaftUtility *call)
 		is_done = drop_database(call, (DropdbStmt *) statement);
 	else if (is_replicated && IsA(statement, RenameStmt))
 		check_rename((RenameStmt *) statement);
+	else if (is_replicated && IsA(statement, AlterDatabaseStmt))
+		check_alter((AlterDatabaseStmt *) statement);
 	if (!is_done)
 		raft_utility_next(call);
 }

@@ -38,6 +38,7 @@
 #include "server/proposal/read.h"
 #include "session/termination.h"
 #include "storage/lmgr.h"
+#include "storage/procarray.h"
 #include "util/catalog_rows.h"
 #include "util/injection_point.h"
 #include "utils/builtins.h"
@@ -375,6 +376,11 @@ drop(Oid database)
 	if (raft_database_label(database).id == 0)
 		return;					/* it has just left its group, or is gone */
 	raft_autostart_clear(database);
+
+	/* dropdb() would refuse an active replication slot before it ends the slot's consumer. */
+	raft_group_stop_for_drop(database);
+	TerminateOtherDBBackends(database);
+	(void) CountOtherDBBackends(database, &(int) {0}, &(int) {0});
 	dropdb(get_database_name(database), false, true);
 	raft_injection_point("database_drop_ends");
 	raft_reconciler_wake();

@@ -9,8 +9,12 @@ use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
 use Test::More;
 
-my $cluster = RaftDatabases->new(settings =>
-	  { 'raft_pg.relay' => 'app', 'raft_pg.max_groups' => 3, 'raft_pg.election_timeout' => '5s' });
+my $cluster = RaftDatabases->new(
+	settings => {
+		wal_level                  => 'logical',
+		'raft_pg.relay'            => 'app',
+		'raft_pg.max_groups'       => 3,
+		'raft_pg.election_timeout' => '5s' });
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
 my @local = (options => '-c raft_pg.local_databases=on');
@@ -35,16 +39,21 @@ $cluster->define(
 app($leader, 'CREATE DATABASE trap', @local);
 app($leader, q{CREATE SCHEMA raft;
 	CREATE FUNCTION raft.admit_known(text, text, text, text, text, numeric, text, text, text)
-		RETURNS int LANGUAGE plpgsql AS 'BEGIN RAISE ''trapped as %'', current_user; END'}, dbname => 'trap');
+		RETURNS int LANGUAGE plpgsql AS 'BEGIN RAISE ''trapped as %'', current_user; END'},
+	dbname => 'trap');
 my $trapper = $cluster->client($leader, user => 'app');
 $trapper->send_query('CREATE DATABASE trapped TEMPLATE trap');
 $cluster->node($leader)->wait_for_log(qr/trapped as \w|"raft" does not belong to extension/);
-ok(!$cluster->node($leader)->log_contains(qr/trapped as \w/), "members call no function of a database's owner");
-$cluster->value($leader, q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE usename = 'app'});
+ok( !$cluster->node($leader)->log_contains(qr/trapped as \w/),
+	"members call no function of a database's owner");
+$cluster->value($leader,
+	q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE usename = 'app'});
 $trapper->answer;
 $trapper->close;
 app($leader, 'DROP DATABASE trap');
-$cluster->becomes([ $cluster->names ], q{SELECT count(*) FROM pg_database WHERE datname ^@ 'trap'},
+$cluster->becomes(
+	[ $cluster->names ],
+	q{SELECT count(*) FROM pg_database WHERE datname ^@ 'trap'},
 	0, 'a database that cannot be replicated is dropped again');
 
 # --- CREATE DATABASE ---
@@ -75,6 +84,9 @@ like(app($leader, 'ALTER DATABASE shop RENAME TO store'),
 is($cluster->value($leader, q{SELECT count(*) FROM raft_check() WHERE problem ~ 'database'}),
 	0, 'raft_check() has no complaint about a replicated database');
 
+like($cluster->outcome($follower, 'ALTER DATABASE shop IS_TEMPLATE true'),
+	qr/^0A000/, 'no copy of a replicated database can become a template');
+
 # A local database serves as the template, and so gives the copy its locale.
 my $odd    = "It's a=\\ \"b\" \xc3\xa4";
 my $quoted = '"' . $odd =~ s/"/""/gr . '"';
@@ -101,6 +113,9 @@ like(
 is($cluster->value($leader, q{SELECT count(*) FROM pg_database WHERE datname = 'third'}),
 	0, 'a refused database leaves nothing behind');
 
+like(app($leader, "CREATE DATABASE k\xe4se", dbname => 'model'),
+	qr/^22021/, "a name must be valid in the main database's encoding");
+
 # --- DROP DATABASE ---
 
 my $user    = $cluster->client($third,    dbname => 'shop', user => 'app');
@@ -119,9 +134,14 @@ my $admin = $cluster->client($leader, dbname => $odd);
 like(app($leader, "DROP DATABASE $quoted (FORCE)"),
 	qr/^42501/, "FORCE does not let an owner end a superuser's session");
 $admin->close;
-is(app($follower, "DROP DATABASE $quoted"), 'ok', 'a database is dropped through a relay');
-is(app($leader,   "DROP DATABASE IF EXISTS $quoted"), 'ok', 'IF EXISTS accepts a missing database');
-is(app($leader,   'DROP DATABASE model'),             'ok', 'a local database can be dropped');
+my @consumers =
+  map { $cluster->client($_, dbname => $odd, replication => 'database') } $follower, $third;
+$_->value('CREATE_REPLICATION_SLOT feed TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT')
+  foreach @consumers;
+is(app($follower, "DROP DATABASE $quoted"),
+	'ok', 'a database is dropped through a relay, although followers have active slots in it');
+is(app($leader, "DROP DATABASE IF EXISTS $quoted"), 'ok', 'IF EXISTS accepts a missing database');
+is(app($leader, 'DROP DATABASE model'),             'ok', 'a local database can be dropped');
 
 # --- another database with the same name ---
 

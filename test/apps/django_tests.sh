@@ -1,0 +1,43 @@
+# Django's test runner, which creates a database of its own, migrates it, and drops it.
+
+packages='python3-django python3-psycopg2'
+
+manage()
+{
+    owner PYTHONPATH="$dir" DJANGO_SETTINGS_MODULE=settings /usr/bin/python3 -m django "$@"
+}
+
+set_up()
+{
+    admin psql -Xq -c 'ALTER ROLE app CREATEDB'
+    write settings.py <<'END'
+SECRET_KEY = "test"
+DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "app"}}
+INSTALLED_APPS = ["django.contrib.auth", "django.contrib.contenttypes"]
+END
+    write cases.py <<'END'
+from django.contrib.auth.models import User
+from django.test import TestCase, TransactionTestCase
+
+class Users:
+    def test_begins_empty(self):
+        User.objects.create(username="ann")
+        self.assertEqual(User.objects.count(), 1)
+
+class RolledBack(Users, TestCase): pass
+class Committed(Users, TransactionTestCase): pass
+END
+}
+
+before_failover()
+{
+    manage test cases --noinput
+    manage test cases --noinput --keepdb
+}
+
+after_failover()
+{
+    expect 'users in the kept database' 0 "$(admin_sql "$leader" 'SELECT count(*) FROM auth_user' test_app)"
+    manage test cases --noinput     # drops the kept database first
+    expect databases 'app postgres' "$(databases "$leader" | xargs)"
+}

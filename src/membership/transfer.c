@@ -16,8 +16,8 @@
 #include "miscadmin.h"
 #include "server/group/control.h"
 #include "server/group/health.h"
+#include "server/group/priority.h"
 #include "server/group/shared.h"
-#include "server/net/peer.h"
 #include "server/proposal/propose.h"
 #include "session/preconditions.h"
 #include "session/termination.h"
@@ -88,7 +88,7 @@ find_successor(RaftGroup *group, const char *name)
  */
 #define WHILE_CATCHING_UP	PG_UINT64_MAX
 
-/* Returns true if the successor answers, and is ready or only needs time for that. */
+/* Returns true if the successor answers, and is ready or only needs time for that, in all groups. */
 static bool
 is_catching_up(RaftGroup *group, RaftNodeId successor)
 {
@@ -97,8 +97,9 @@ is_catching_up(RaftGroup *group, RaftNodeId successor)
 	raft_group_get_status(group, &status);
 	for (const RaftPeerStatus *peer = status.peers; peer < status.peers + status.n_peers; peer++)
 		if ((successor == RAFT_ANY_SUCCESSOR || successor == peer->id) &&
-			raft_member_may_lead(peer->flags) && peer->keeps_up &&
-			(peer->is_ready || peer->health == RAFT_INDEXING || peer->health == RAFT_LAGGING))
+			raft_peer_readiness(peer) != RAFT_PEER_UNABLE &&
+			raft_others_readiness(group, raft_server_of(&status, peer->id), successor == peer->id,
+								  NULL) != RAFT_PEER_UNABLE)
 			return true;
 	return false;
 }
@@ -170,6 +171,8 @@ static void
 hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 {
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
+	Oid			database = group->database;
+	RaftGroup  *unready = group;
 	bool		was_draining;
 	long		timeout;
 
@@ -180,85 +183,67 @@ hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 	if (await_transfer(group, successor, deadline))
 		return;
 	was_draining = raft_drain_is_running(group);
+	raft_group_get_status(group, status);
+	if (status->destination != 0)
+		(void) raft_others_readiness(group, status->destination, successor != RAFT_ANY_SUCCESSOR,
+									 &unready);
 	raft_transfer_end(group, successor);
 	deadline = raft_deadline_in(2 * raft_election_timeout_ms);
 	while (raft_drain_is_running(group) && (timeout = raft_remaining_ms(deadline)) != 0)
 		ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftTransfer"));
 	ConditionVariableCancelSleep();
 
-	if (raft_group_check_failed(group) != RAFT_GROUP_RUNNING || group->database != MyDatabaseId)
+	if (raft_group_check_failed(group) != RAFT_GROUP_RUNNING || group->database != database)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("Raft was stopped in this database")));
-	raft_group_get_status(group, status);
 	if (raft_group_role(group) == RAFT_LEADER)
 		ereport(ERROR,
 				(errcode(ERRCODE_QUERY_CANCELED),
 				 errmsg("could not transfer the leadership within the timeout"),
 				 was_draining ? errdetail("Other sessions have open transactions.") :
+				 unready != group || database != MyDatabaseId ?
+				 errdetail("The successor is not ready in database \"%s\".", unready->database_name) :
 				 errdetail_internal("%s", raft_describe_successors(group, status, successor))));
 }
 
-/*
- * Returns the part of a member's connection string that identifies its server, without the
- * database.
- */
-static char *
-server_of(const RaftGroupMember *member)
+/* Returns true if the group belongs on this server (0 = ours), but is not known to be led there. */
+static bool
+is_left_behind(RaftGroup *group, uint64 server)
 {
-	char	   *location = raft_conninfo_normalize(member->conninfo, true);
+	RaftGroupStatus status;
 
-	return raft_conninfo_normalize(psprintf("%s dbname=", location), true);
+	raft_group_get_status(group, &status);
+	return (server == 0 ? status.n_peers > 0 : raft_group_belongs_on(group, &status, server)) &&
+		(status.leader == 0 || raft_server_of(&status, status.leader) != server);
 }
 
 /*
- * Transfers the leadership of another database's group, if this server leads it, to that group's
- * member on "server", a result of server_of().  This follows the transfer that the user has
- * requested, because a server should lead all of its groups or none; otherwise raft_pg.priority
- * would move the user's group back, or move this group only later.  The user's transfer has already
- * succeeded, so a failure here is only a WARNING.
+ * Waits until the server's other groups are led where "group" is, after its transfer.  That has
+ * succeeded, so a group that does not follow within an election timeout only gets a WARNING.
  */
 static void
-hand_over_too(RaftGroup *group, const char *server, RaftTime deadline)
+await_others(RaftGroup *group)
 {
-	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
-	RaftGroupMember *members;
-	int			n = raft_group_get_members(group, &members);
-	const RaftPeerStatus *peer = NULL;
+	RaftTime	deadline = raft_now() + raft_election_timeout();
+	RaftGroupStatus status;
+	uint64		server;
+	long		timeout;
 
-	raft_group_get_status(group, status);
-	for (int i = 0; i < n && peer == NULL && status->role == RAFT_LEADER; i++)
+	raft_group_get_status(group, &status);
+	server = raft_server_of(&status, raft_group_leader(group));
+	foreach_group(other)
 	{
-		if (strcmp(server_of(&members[i]), server) == 0)
-			peer = raft_group_find_peer(status, members[i].id);
-	}
-	if (peer == NULL)
-		return;
-	if (peer->is_ready && raft_transfer_request(group, peer->id) &&
-		!await_transfer(group, peer->id, deadline))
-		raft_transfer_end(group, peer->id);
-	if (raft_group_role(group) == RAFT_LEADER)
-		ereport(WARNING,
-				(errmsg("this server still leads the Raft group of database \"%s\"",
-						group->database_name),
-				 errdetail("Node \"%s\" of that group did not take over.",
-						   raft_group_member_name(group, peer->id)),
-				 errhint("The groups will move to a server that can lead them all.")));
-}
-
-/*
- * Transfers all other groups that this server leads to the server of "leader", the new leader of
- * "group".
- */
-static void
-hand_over_others(RaftGroup *group, RaftNodeId leader, RaftTime deadline)
-{
-	const RaftGroupMember *member = raft_member_by_id(group, leader);
-
-	for (int i = 0; i < raft_shared->n_groups && member != NULL && leader != group->node_id; i++)
-	{
-		if (raft_shared->groups[i].state == RAFT_GROUP_RUNNING && &raft_shared->groups[i] != group)
-			hand_over_too(&raft_shared->groups[i], server_of(member), deadline);
+		if (other == group)
+			continue;
+		while (is_left_behind(other, server) && (timeout = raft_remaining_ms(deadline)) != 0)
+			ConditionVariableTimedSleep(&other->state_cv, timeout, raft_wait_event("RaftTransfer"));
+		ConditionVariableCancelSleep();
+		if (is_left_behind(other, server))
+			ereport(WARNING,
+					(errmsg("the new leader's server does not lead database \"%s\"",
+							other->database_name),
+					 errhint("The groups will move to a server that can lead them all.")));
 	}
 }
 
@@ -281,21 +266,24 @@ check_leader(RaftGroup *group, RaftNodeId successor, RaftNodeId leader)
 
 /*
  * Transfers the leadership from this node, waits until the new leader is known, and returns its
- * id.
+ * id.  If the main group is led here too, it goes first, and takes the others along.
  */
 static RaftNodeId
 transfer_to(RaftGroup *group, const char *name, RaftTime deadline)
 {
 	RaftNodeId	successor = find_successor(group, name);
+	RaftNodeId	first_successor = successor;
+	RaftGroup  *first = raft_group_to_transfer(group, &first_successor);
 	RaftNodeId	leader;
 
 	if (successor != group->node_id)
+		hand_over(first, first_successor, deadline);
+	if (first != group && raft_group_role(first) != RAFT_LEADER)
 		hand_over(group, successor, deadline);
 	if (raft_group_role(group) != RAFT_LEADER)
 		raft_client_resign();
 	leader = raft_require_known_leader(group, raft_deadline_in(raft_propose_timeout_ms));
 	check_leader(group, successor, leader);
-	hand_over_others(group, leader, deadline);
 	return leader;
 }
 
@@ -341,10 +329,11 @@ raft_transfer_leadership(const char *name, long timeout_ms, const char *proof)
 					 raft_membership_proof("transfer", group->log_id));
 	if (timeout_ms < 0)
 		(void) raft_require_known_leader(group, raft_deadline_in(raft_propose_timeout_ms));
-	if (raft_query_leader(query, deadline, &result.forwarded))
-		return result;
-	result.leader = raft_group_member_name(group, transfer_to(group, name, deadline));
+	if (!raft_query_leader(query, deadline, &result.forwarded))
+		result.leader = raft_group_member_name(group, transfer_to(group, name, deadline));
 	result.term = raft_group_term(group);
+	if (proof == NULL)			/* a follower would not pass warnings on, and waits itself */
+		await_others(group);
 	return result;
 }
 

@@ -87,7 +87,7 @@ read_state(RaftGroup *group, NodeState *state)
 
 	state->changes = raft_group_role_changes(group);
 	pg_read_barrier();
-	state->is_leader = raft_group_role(group) == RAFT_LEADER;
+	state->is_leader = raft_group_role(group) == RAFT_LEADER && raft_group_leader(group) != 0;
 	state->is_current = state->is_leader && raft_group_has_caught_up(group);
 	state->term = raft_group_term(group);
 	state->node = group->node_name;

@@ -202,7 +202,7 @@ begin_work(void)
 		if (group == NULL || raft_group_role(group) != RAFT_LEADER)
 			return false;
 		ConditionVariablePrepareToSleep(&group->state_cv);
-		if (raft_order_fence(group) == RAFT_FENCE_RAISED)
+		if (raft_order_fence(group) == RAFT_FENCE_RAISED || raft_group_leader(group) == 0)
 			return false;
 		ConditionVariableCancelSleep();
 	}

@@ -503,13 +503,17 @@ execute_role(RaftNode *node, const RaftAction *action)
 		raft_group_set_first_of_term(group, PG_UINT64_MAX); /* the real index is set when the next
 															 * action appends the no-op */
 		pg_write_barrier();
+		raft_node_begin_interim(node);
 	}
+	else
+		node->interim_until = 0;
 
 	/*
-	 * Publish a witness that leads as "no leader": it leads only until it can hand over, so
-	 * clients should wait for the next leader.
+	 * Publish an interim leader, or a witness that leads, as "no leader": it leads only until it
+	 * can hand over, so clients should wait for the next leader.
 	 */
-	raft_group_set_role(group, to, raft_node_is_witness(node, leader) ? 0 : leader);
+	raft_group_set_role(group, to,
+						node->interim_until != 0 || raft_node_is_witness(node, leader) ? 0 : leader);
 
 	if (to == RAFT_LEADER)
 	{

@@ -17,9 +17,27 @@
  */
 #include "raft_pg.h"
 
+#include "common/hashfn.h"
+#include "libpq-fe.h"
 #include "raft/wire/confchange.h"
 #include "util/injection_point.h"
 #include "worker/node.h"
+
+/* Returns a hash, never 0, of the part of a member's connection string that names its server. */
+static uint64
+identify_server(const RaftMemberInfo *member)
+{
+	char	   *text = pnstrdup(member->conninfo, member->conninfo_size);
+	PQconninfoOption *options = PQconninfoParse(text, NULL);
+
+	/* The string may be invalid here, if a server with a newer libpq has checked it. */
+	if (options != NULL)
+		text = raft_conninfo_normalize(psprintf("%s dbname=", raft_conninfo_normalize(text, true)),
+									   true);
+
+	PQconninfoFree(options);
+	return hash_bytes_extended((const unsigned char *) text, strlen(text), 0) | 1;
+}
 
 /* --- whose messages are accepted --- */
 
@@ -114,6 +132,7 @@ raft_node_take_members(RaftNode *node, RaftIndex index, const RaftConfig *config
 				*member = before[k];
 		}
 		member->id = members[i].id;
+		member->server = identify_server(&members[i]);
 		member->log_id = members[i].log_id;
 		member->is_witness = (members[i].flags & RAFT_MEMBER_WITNESS) != 0;
 		if (member->id == node->id)

@@ -58,6 +58,7 @@ typedef struct RaftConfirmed
 typedef struct RaftNodeMember
 {
 	RaftNodeId	id;
+	uint64		server;			/* as in RaftGroupStatus.servers */
 	uint64		log_id;			/* ID that the configuration records for the member's log; 0 = none
 								 * yet */
 	uint64		heard;			/* log ID in the member's last message, tracked while log_id is 0;
@@ -186,6 +187,10 @@ typedef struct RaftNode
 	RaftTime	hold_until;		/* until when drained clients wait for the successor to apply
 								 * transfer_goal; 0 = the drain has not come that far */
 	RaftTime	hold_time;		/* the limit of that wait in this transfer's latest drain */
+	RaftTime	interim_until;	/* when an interim leader admits clients after all; 0 = is none */
+	RaftTime	follow_until;	/* until when a leader follows the main group without probation */
+	RaftTerm	followed_term;	/* the main group's term when this node last began a transfer */
+	RaftTerm	invited_term;	/* the last term in which a leader asked this node to take over */
 	bool		starting;		/* as last reported to the core in RAFT_EVENT_APPLIED */
 	RaftHealth	indexes;		/* likewise */
 	uint64		clock;			/* time carried by the last entry that was received, or read at the
@@ -513,6 +518,9 @@ extern bool raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message
 
 /* --- reasons.c --- */
 
+/* Returns true if the active configuration gives this node a vote. */
+extern bool raft_node_is_voter(const RaftNode *node);
+
 /*
  * These add a change of role, or a leadership transfer, to pg_stat_raft_history, with the reason.
  * "event" is the event to which the core has reacted.
@@ -523,6 +531,9 @@ extern void raft_node_explain_transfer(RaftNode *node, const RaftEvent *event,
 									   RaftNodeId successor);
 
 /* --- transfer.c --- */
+
+/* For a node that has just won an election: decides whether it begins as an interim leader. */
+extern void raft_node_begin_interim(RaftNode *node);
 
 /*
  * Advances a leadership transfer that a session has requested or the core has planned: picks a

@@ -13,6 +13,7 @@
 
 #include "pgstat.h"
 #include "replication/order/order_shmem.h"
+#include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "utils/timestamp.h"
 #include "worker/node.h"
@@ -23,10 +24,10 @@
 
 /*
  * Fills out->peers with the other members of the active configuration.  Their progress is known
- * only on a leader, and is zero elsewhere.
+ * only on a leader, and is zero elsewhere.  "members" is in the order of that configuration.
  */
 static void
-fill_peers(RaftGroupStatus *out, const RaftStatus *status)
+fill_peers(RaftGroupStatus *out, const RaftStatus *status, const RaftNodeMember *members)
 {
 	out->n_peers = 0;
 	for (uint32 i = 0; i < status->config->n_members; i++)
@@ -44,7 +45,7 @@ fill_peers(RaftGroupStatus *out, const RaftStatus *status)
 			if (status->peers[k].id == member->id)
 				*peer = status->peers[k];
 		}
-		out->n_peers++;
+		out->servers[out->n_peers++] = members[i].server;
 	}
 }
 
@@ -131,7 +132,7 @@ raft_node_publish(RaftNode *node)
 	out->health = status->health;
 	out->clock_offset = node->clock - node->clock_set_at;
 	stalled = raft_node_watch_quorum_room(node);
-	fill_peers(out, status);
+	fill_peers(out, status, node->members);
 	raft_node_watch_successors(node);
 	raft_node_watch_replay_lag(node);
 	raft_node_watch_log(node);
@@ -158,6 +159,13 @@ raft_node_publish(RaftNode *node)
 	{
 		ConditionVariableBroadcast(&group->state_cv);
 		raft_launcher_wake();
+
+		/* The leaders of the server's other groups may be waiting for this one (transfer.c). */
+		foreach_group(other)
+		{
+			if (other != group && raft_group_role(other) == RAFT_LEADER)
+				raft_group_wake_node(other);
+		}
 	}
 	node->state_changed = false;
 }

@@ -10,6 +10,7 @@
  */
 #include "raft_pg.h"
 
+#include "server/group/control.h"
 #include "server/group/history.h"
 #include "worker/node.h"
 
@@ -25,8 +26,8 @@ milliseconds_since(const RaftNode *node, RaftTime time)
 	return (node->now - Min(time, node->now)) / 1000;
 }
 
-static bool
-is_voter(const RaftNode *node)
+bool
+raft_node_is_voter(const RaftNode *node)
 {
 	const RaftConfig *config = node->published.config;
 
@@ -73,7 +74,7 @@ step_down_reason(RaftNode *node, const RaftEvent *event, RaftTerm term)
 	if (message != NULL && term > status->term)
 		return psprintf("node \"%s\" is in a newer term",
 						raft_node_member_name(node, message->from));
-	if (!is_voter(node))
+	if (!raft_node_is_voter(node))
 		return "this node is no longer a voter";
 	if (node->now >= status->quorum_contact + raft_election_timeout())
 		return psprintf("no majority has answered for %llu ms",
@@ -115,10 +116,11 @@ transfer_reason(RaftNode *node, const RaftEvent *event, RaftNodeId successor)
 	const RaftPeerStatus *peer = raft_group_find_peer(&node->status, successor);
 
 	if (event->type == RAFT_EVENT_TRANSFER && event->u.peer != node->published.planned)
-		return "raft_transfer_leadership() was called";
+		return raft_transfer_wanted(node->group) != 0 ? "raft_transfer_leadership() was called" :
+			"one server is to lead all groups";
 	if (event->type == RAFT_EVENT_RESIGN)
 		return "this node is stopping";
-	if (!is_voter(node))
+	if (!raft_node_is_voter(node))
 		return "this node is no longer a voter";
 	if (node->group->is_witness)
 		return "this node is a witness";

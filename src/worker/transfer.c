@@ -7,12 +7,26 @@
  * Requested and planned ones drain the clients first (server/group/drain.c).  An unhealthy leader
  * does not wait for that: the core hands over by itself.
  *
+ * The groups of a server move together.  The main group (server/group/priority.c) chooses the server,
+ * and each leader publishes its RaftReadiness to go there:
+ *
+ *		main group								each other group
+ *		publishes its destination ------------>	waits until its peer there is ready
+ *		drains once all may	<------------------	RAFT_MAY_DRAIN; drains while the main group does
+ *		hands over once all may	<--------------	RAFT_MAY_HAND_OVER; keeps its clients held
+ *		learns of its new leader ------------->	hands over
+ *
+ * In a failover, the logs decide who can win each election.  So a node that wins on the wrong server
+ * is only an interim leader.  It admits no clients, whose sessions would end a second time, and hands
+ * over as soon as it can.  If it cannot do so in time, it serves them after all.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
 #include "miscadmin.h"
 #include "server/group/control.h"
+#include "server/group/priority.h"
 #include "worker/node.h"
 
 /* How long an exiting leader waits at most for its last message to its successor to be sent. */
@@ -23,6 +37,77 @@
  * their last transactions.  It grows by as much with each further drain for the same transfer.
  */
 #define HOLD_US		(300 * 1000)
+
+/* For how many heartbeat intervals an interim leader waits for a known successor to get ready. */
+#define INTERIM_HEARTBEATS	10
+
+/* For how many election timeouts the other groups wait for the main group to get a leader. */
+#define FOLLOW_TIMEOUTS		2
+
+/* --- following the main group --- */
+
+/*
+ * Returns the id of the peer to which this leader should hand over to stay with the main group, or
+ * 0.  Stores in *permitted how far the main group lets it go now.
+ *
+ * We follow only soon after our election or the main group's departure, and only once in each of its
+ * terms.  So even servers that disagree about the main group cannot pass a group back and forth.
+ */
+static RaftNodeId
+follow_main_group(RaftNode *node, RaftGroup *main_group, RaftReadiness *permitted)
+{
+	RaftGroupStatus status;
+	RaftLeadership leadership;
+	const RaftPeerStatus *peer;
+	bool		is_draining = raft_drain_is_running(node->group);
+
+	/* Read the role last: the main group steps down before it ends its drain. */
+	*permitted = raft_drain_is_running(main_group) ? RAFT_MAY_DRAIN : RAFT_PEER_READY;
+	raft_group_get_status(main_group, &status);
+	raft_group_get_leadership(main_group, &leadership);
+	if (leadership.is_leader ||
+		(is_draining && leadership.leader != 0 && node->now < node->follow_until))
+		node->follow_until = node->now + FOLLOW_TIMEOUTS * raft_election_timeout();
+
+	if (leadership.is_leader)
+		peer = raft_peer_on(&node->status, status.destination);
+	else if (node->now >= node->follow_until || node->followed_term == raft_group_term(main_group))
+		return 0;
+	else if (leadership.leader == 0)
+	{
+		peer = is_draining ? raft_peer_on(&node->status, node->status.destination) : NULL;
+		*permitted = RAFT_MAY_DRAIN;
+	}
+	else
+	{
+		peer = raft_peer_on(&node->status, raft_server_of(&status, leadership.leader));
+		*permitted = RAFT_MAY_HAND_OVER;
+	}
+	return peer == NULL ? 0 : peer->id;
+}
+
+/* Lets an interim leader wait for another INTERIM_HEARTBEATS, but not beyond node->follow_until. */
+static void
+prolong_interim(RaftNode *node)
+{
+	node->interim_until = Min(raft_deadline_in(INTERIM_HEARTBEATS * raft_heartbeat_interval_ms),
+							  node->follow_until);
+}
+
+/*
+ * The main group's own leader is on the wrong server if that cannot lead all groups, unless the
+ * previous leader has chosen it.  During an adoption, the application is already here.
+ */
+void
+raft_node_begin_interim(RaftNode *node)
+{
+	node->follow_until = node->now + FOLLOW_TIMEOUTS * raft_election_timeout();
+	if (node->n_members > 1 && !node->group->is_witness && !raft_group_is_adopting(node->group) &&
+		(raft_main_group(node->group) != node->group ||
+		 (raft_priority_is_avoided(node->priority) &&
+		  node->invited_term + 1 != raft_group_term(node->group))))
+		prolong_interim(node);
+}
 
 /* --- requested or planned --- */
 
@@ -45,9 +130,34 @@ lags_by_drain(RaftNode *node, const RaftPeerStatus *peer)
 		raft_member_may_lead(peer->flags);
 }
 
+/* Returns whether this peer's server could take the other groups too: at most RAFT_PEER_READY. */
+static RaftReadiness
+takes_others(RaftNode *node, const RaftPeerStatus *peer)
+{
+	RaftReadiness readiness =
+		raft_others_readiness(node->group, raft_server_of(&node->status, peer->id), true, NULL);
+
+	return Min(readiness, RAFT_PEER_READY);
+}
+
+/*
+ * Returns true if a is a better successor than b.  We keep an earlier choice although another peer
+ * has applied more, because the other groups start over if the destination changes.
+ */
+static bool
+is_better(RaftNode *node, const RaftPeerStatus *a, const RaftPeerStatus *b)
+{
+	int			others = (int) takes_others(node, a) - (int) takes_others(node, b);
+
+	return others != 0 ? others > 0 : a->health != b->health ? a->health < b->health :
+		a->priority != b->priority ? a->priority > b->priority :
+		node->status.destination == 0 ? a->applied > b->applied :
+		raft_server_of(&node->status, a->id) == node->status.destination;
+}
+
 /*
  * Returns the member "wanted" if it is ready to take over.  For RAFT_ANY_SUCCESSOR, returns the
- * best ready member by health, priority and applied index.  Returns 0 if there is none.
+ * best ready member.  Returns 0 if there is none.
  */
 static RaftNodeId
 find_successor(RaftNode *node, uint32 wanted)
@@ -61,9 +171,7 @@ find_successor(RaftNode *node, uint32 wanted)
 
 		if ((wanted == RAFT_ANY_SUCCESSOR || wanted == peer->id) &&
 			(peer->is_ready || lags_by_drain(node, peer)) && !is_behind(node, peer) &&
-			(best == NULL || (peer->health != best->health ? peer->health < best->health :
-							  peer->priority != best->priority ? peer->priority > best->priority :
-							  peer->applied > best->applied)))
+			(best == NULL || is_better(node, peer, best)))
 			best = peer;
 	}
 	return best == NULL ? 0 : best->id;
@@ -84,14 +192,51 @@ answer(RaftNode *node, uint32 wanted)
 static void
 end_drain(RaftNode *node)
 {
+	node->state_changed |= raft_drain_is_running(node->group);
 	if (raft_drain_is_running(node->group))
 		raft_drain_end(node->group);
 	node->drain_began = node->drain_at = node->hold_until = 0;
 }
 
+/* Tells the core to hand over to this peer. */
+static void
+begin_transfer(RaftNode *node, RaftNodeId peer)
+{
+	RaftGroup  *main_group = raft_main_group(node->group);
+
+	node->followed_term = main_group == node->group ? 0 : raft_group_term(main_group);
+	raft_node_step(node, &(RaftEvent) {.type = RAFT_EVENT_TRANSFER,.u.peer = peer});
+}
+
 /*
- * Advances a requested or planned leadership transfer: chooses the successor, drains the clients,
- * and then tells the core to hand over.
+ * Makes an interim leader hand over, wait, or admit clients.  "followed" is the result of
+ * follow_main_group().  The main group itself waits only until a majority has answered.
+ */
+static void
+continue_interim(RaftNode *node, RaftGroup *main_group, RaftNodeId followed)
+{
+	bool		is_main = main_group == node->group;
+	bool		is_established = node->identified && node->published.may_configure;
+	RaftNodeId	id = find_successor(node, is_main ? RAFT_ANY_SUCCESSOR : followed);
+	const RaftPeerStatus *peer = raft_group_find_peer(&node->status, id);
+	RaftLeadership leadership;
+
+	raft_group_get_leadership(main_group, &leadership);
+	if (leadership.leader == 0)
+		prolong_interim(node);
+	if (!leadership.is_leader && is_established && peer != NULL &&
+		!(is_main && raft_priority_is_avoided(peer->priority)) && node->now < node->interim_until)
+		begin_transfer(node, peer->id);
+	else if (leadership.is_leader || (is_main && is_established) || node->now >= node->interim_until)
+	{
+		node->interim_until = 0;
+		node->state_changed = true;
+		raft_group_set_role(node->group, RAFT_LEADER, node->id);
+	}
+}
+
+/*
+ * Begins or continues the drain for a transfer to this peer.  Returns true if we can hand over now.
  *
  * The successor may need long to apply a large transaction that commits during the drain.  As
  * leader it would take no writes meanwhile, and hand the leadership back.  So it must report that
@@ -99,15 +244,71 @@ end_drain(RaftNode *node)
  * second report does not come soon, the clients continue until it does, and are then drained again.
  * They wait longer each time, or a batch job that commits in every drain would prevent the transfer.
  */
+static bool
+drain(RaftNode *node, const RaftPeerStatus *peer)
+{
+	if (node->drain_began == 0)
+		node->drain_began = node->now;
+	node->drain_at = raft_drain_advance(node->group, node->drain_began, node->now);
+	if (node->drain_at == node->now)
+	{
+		/* The phase has changed, perhaps to let clients commit again for another group's sake. */
+		node->state_changed = true;
+		node->hold_until = 0;
+	}
+	if (node->drain_at != 0)
+		return false;
+	if (node->hold_until == 0 && raft_max_replay_lag_ms != 0)
+	{
+		node->transfer_goal = raft_group_visible(node->group);
+		node->hold_time += HOLD_US + (RaftTime) raft_heartbeat_interval_ms * 1000;
+		node->hold_until = node->now + node->hold_time;
+	}
+	if (peer->applied >= node->transfer_goal && (peer->is_ready || !lags_by_drain(node, peer)))
+		return true;
+	node->drain_at = node->hold_until;
+	return false;
+}
+
+/*
+ * Takes the transfer to the peer with this id (0 = none) as far as the other groups permit, and
+ * publishes for them how far it has come.
+ */
+static void
+advance(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
+{
+	const RaftPeerStatus *peer = raft_group_find_peer(&node->status, id);
+	uint64		server = node->role != RAFT_LEADER || peer == NULL || is_behind(node, peer) ? 0 :
+		raft_server_of(&node->status, id);
+	RaftReadiness readiness = RAFT_MAY_DRAIN;
+
+	if (server == 0 || permitted < RAFT_MAY_DRAIN)
+		end_drain(node);
+	else if (drain(node, peer))
+		readiness = RAFT_MAY_HAND_OVER;
+	node->state_changed |= server != node->status.destination || readiness != node->status.readiness;
+	node->status.destination = server;
+	node->status.readiness = readiness;
+	if (Min(readiness, permitted) == RAFT_MAY_HAND_OVER)
+		begin_transfer(node, id);
+}
+
+/*
+ * A successor that was named, or is preferred for its priority, must be able to take all groups.  If
+ * this node just has to leave, a group that cannot come along does not keep the others here.
+ */
 void
 raft_node_hand_over(RaftNode *node)
 {
 	uint32		wanted = raft_transfer_wanted(node->group);
-	RaftEvent	event = {.type = RAFT_EVENT_TRANSFER};
-	const RaftPeerStatus *peer;
+	RaftGroup  *main_group = raft_main_group(node->group);
+	RaftReadiness permitted = RAFT_PEER_UNABLE;
+	RaftNodeId	followed = node->role != RAFT_LEADER || main_group == node->group ? 0 :
+		follow_main_group(node, main_group, &permitted);
+	RaftNodeId	id;
 
 	node->drain_at = 0;
-	if (wanted == 0 && node->published.planned == 0)
+	if ((wanted == 0 && followed == 0 && node->published.planned == 0) || node->interim_until != 0)
 		node->transfer_goal = node->hold_time = 0;
 	else if (wanted != 0 && node->role != RAFT_LEADER)
 		answer(node, wanted);
@@ -117,25 +318,17 @@ raft_node_hand_over(RaftNode *node)
 		return;					/* a transfer is running: keep the drain in force until its outcome
 								 * is known */
 
-	if (wanted == 0 || (event.u.peer = find_successor(node, wanted)) == 0)
-		event.u.peer = node->published.planned;
-	if (node->drain_began == 0)
-		node->drain_began = node->now;
-	peer = raft_group_find_peer(&node->status, event.u.peer);
-	if (node->role != RAFT_LEADER || peer == NULL || is_behind(node, peer))
-		end_drain(node);
-	else if ((node->drain_at = raft_drain_advance(node->group, node->drain_began, node->now)) == 0)
+	if (node->interim_until != 0)
+		continue_interim(node, main_group, followed);
+	else if ((id = find_successor(node, followed)) != 0)
+		advance(node, id, permitted);
+	else
 	{
-		if (node->hold_until == 0 && raft_max_replay_lag_ms != 0)
-		{
-			node->transfer_goal = raft_group_visible(node->group);
-			node->hold_time += HOLD_US + (RaftTime) raft_heartbeat_interval_ms * 1000;
-			node->hold_until = node->now + node->hold_time;
-		}
-		if (peer->applied >= node->transfer_goal && (peer->is_ready || !lags_by_drain(node, peer)))
-			raft_node_step(node, &event);
-		else
-			node->drain_at = node->hold_until;
+		if ((id = find_successor(node, wanted)) != 0 || (id = node->published.planned) != 0)
+			permitted = raft_others_readiness(node->group, raft_server_of(&node->status, id),
+											  wanted != RAFT_ANY_SUCCESSOR && raft_node_is_voter(node),
+											  NULL);
+		advance(node, id, permitted);
 	}
 }
 
@@ -157,6 +350,7 @@ raft_node_note_successor(RaftNode *node, RaftNodeId successor)
 		if (wanted == RAFT_ANY_SUCCESSOR || wanted == node->successor)
 			answer(node, wanted);
 		end_drain(node);
+		node->follow_until = 0;
 	}
 	node->successor = successor;
 }

@@ -143,6 +143,8 @@ receive_frame(RaftNode *node, const RaftInboxItem *item)
 	/* A transfer would start an election; ignore it if this node must not campaign. */
 	if (message.type == RAFT_MSG_TRANSFER && !raft_node_may_campaign(node))
 		return;
+	if (message.type == RAFT_MSG_TRANSFER)
+		node->invited_term = message.term;
 
 	if (message.type == RAFT_MSG_FORWARD && !raft_node_takes_forwarded(node, &message))
 		return;

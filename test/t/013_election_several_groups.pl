@@ -1,5 +1,7 @@
 # All groups on the same servers come to have one leader, and then stay there: after a failover,
 # after a switchover of either group, if a server cannot lead one of them, and with priorities.
+#
+# The long form adds a long drain, a witness, and failovers by a freeze, a partition and a restart.
 
 use strict;
 use warnings;
@@ -10,8 +12,11 @@ use JSON::XS ();
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'fsync' => 'off', 'raft_pg.drain_timeout' => '8s' });
-my $first   = $cluster->start;
+my $cluster = RaftCluster->new(
+	proxy        => $ENV{RAFT_LONG},
+	no_observers => 1,
+	settings     => { 'fsync' => 'off', 'raft_pg.drain_timeout' => '8s' });
+my $first = $cluster->start;
 
 # The second group has other names for its nodes, in another order.
 my %alias     = (a => 'z', b => 'y', c => 'x');
@@ -39,6 +44,7 @@ sub common_leader
 
 # A test: these are the transfers that the running servers have begun by themselves since the last
 # call.  If the machine was so slow that a leader was not heard in time, there may be others.
+# Without arguments, only forgets the transfers so far.
 my $since = '-infinity';
 
 sub moved
@@ -63,6 +69,7 @@ sub moved
 		}
 	}
 	$since = (grep { $_ } map { ask($_, 'postgres', 'SELECT now()') } $cluster->names)[0];
+	return                                         if !defined $expected;
 	return pass("$property (not seen: $was_slow)") if $was_slow;
 	return is(join('; ', sort @found), $expected, $property);
 }
@@ -86,6 +93,50 @@ sub switch_over
 	  foreach @databases;
 	ask($from, $database, "SELECT raft_transfer_leadership('$name')");
 	return join ' ', map { ask($from, $_, 'SELECT role FROM raft_state()') } @databases;
+}
+
+sub configure
+{
+	foreach my $name ($cluster->names)
+	{
+		$cluster->node($name)->append_conf('postgresql.conf', "raft_pg.$_") foreach @_;
+		$cluster->node($name)->reload if $cluster->node($name)->{_pid};
+	}
+	return;
+}
+
+sub all_catch_up
+{
+	foreach my $name ($cluster->names)
+	{
+		$cluster->wait_until("$name to catch up", sub { ask($name, $_, 'SELECT raft_barrier()') })
+		  foreach @databases;
+	}
+	return;
+}
+
+# A test: of these servers, only the one that comes to lead all groups ever admits a writer.  Returns
+# that server.
+sub fails_over_once
+{
+	my ($fault, @names) = @_;
+	my %admitted;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	my $winner = $cluster->wait_until(
+		'a server that admits writers to all databases',
+		sub {
+			foreach my $name (@names)
+			{
+				my $n = grep { ask($name, $_, 'SHOW transaction_read_only') eq 'off' } @databases;
+
+				$admitted{$name} = 1 if $n > 0;
+				return $name         if $n == @databases;
+			}
+			return;
+		});
+	is(join(' ', sort keys %admitted), $winner, "after $fault, only one server admits writers");
+	return $winner;
 }
 
 my $together = 'one server is to lead all groups';
@@ -113,6 +164,9 @@ is(ask($leader, 'billing', 'SELECT max(priority) FROM pg_stat_raft_replication')
 
 # --- switchovers ---
 
+# The groups wait for each other only for a time that depends on these.
+configure('election_timeout = 2s', 'heartbeat_interval = 250ms');
+
 foreach my $database (@databases)
 {
 	my ($next) = $cluster->others($leader);
@@ -122,7 +176,57 @@ foreach my $database (@databases)
 		'a switchover hands over all groups before it returns');
 	is($leader = common_leader(), $next, "... to the same server, if it is called in $database");
 }
-stays('and they stay there');
+
+# Asks for a switchover, and returns the result with its warnings.
+sub transfer
+{
+	my ($name, $arguments, %options) = @_;
+	my $client = $cluster->client($name, %options);
+
+	$client->{notices} = [];
+	my $result = $client->query("SELECT leader FROM raft_transfer_leadership($arguments)");
+	return { %$result, warnings => join '', @{ $client->{notices} } };
+}
+
+{
+	my ($unready, $ready) = $cluster->others($leader);
+
+	ask($unready, 'billing', 'SELECT raft_stop()');
+	$cluster->wait_until(
+		'the end of the stream',
+		sub {
+			ask($leader, 'billing',
+				q{SELECT 1 FROM pg_stat_raft_replication WHERE link <> 'streaming'});
+		});
+	like(
+		transfer($leader, "'$unready', '500 ms'")->{error}{D},
+		qr/not ready in database "billing"/,
+		'a switchover waits for the successor in all databases, and names one that is not ready');
+	ok(leads($leader, 'postgres'), 'a switchover that has timed out has moved no group');
+	is(transfer($leader, '')->{rows}[0][0],
+		$ready, 'a switchover without a name chooses a server that is ready in all databases');
+	ask($unready, 'billing', 'SELECT raft_start()');
+	$leader = common_leader();
+}
+
+# An application keeps a transaction open in one database while it uses the other.
+foreach my $order ([@databases], [ reverse @databases ])
+{
+	all_catch_up();
+	my ($next) = $cluster->others($leader);
+	my ($outer, $inner) = map { $cluster->client($leader, dbname => $_, ordinary => 1) } @$order;
+	my $admin = $cluster->client($leader);
+
+	$outer->query('BEGIN; CREATE TABLE drained ()');
+	$admin->send_query("SELECT raft_transfer_leadership('$next')");
+	$inner->query('SELECT pg_sleep(0.5)');
+	is(eval { $inner->value('SELECT 1') },
+		1, "a drain that waits for $order->[0] lets the same client use $order->[1]");
+	is(eval { $outer->value('COMMIT; SELECT 1') },
+		1, "the open transaction in $order->[0] commits before any group moves");
+	$admin->answer;
+	$leader = common_leader($next);
+}
 
 if ($ENV{RAFT_LONG})
 {
@@ -132,11 +236,11 @@ if ($ENV{RAFT_LONG})
 	$client->query('BEGIN; CREATE TABLE never ()');
 	switch_over($leader, 'billing', $next);
 	ok($leader = common_leader($next), 'a switchover waits for a long drain of the main group');
-	moved('', '... and the other one does not come back meanwhile');
 }
 
-# --- a failover that ends with two leaders ---
+# --- a failover in which different servers win the elections ---
 
+all_catch_up();
 my $dead = $leader;
 my ($one, $two) = $cluster->others($dead);
 
@@ -149,9 +253,60 @@ foreach my $name ($one, $two)
 }
 $cluster->kill9($dead);
 ask($_, $lacks{$_}, 'SELECT raft_start()') foreach $one, $two;
-ok($leader = common_leader($one, $two), 'after a failover the groups meet again') or die;
-moved("billing: $together", '... by one transfer');
+$leader = fails_over_once('elections that different servers must win', $one, $two) or die;
+
+# Two servers are left, so the main group now loses its majority.
+{
+	my ($other) = $cluster->others($dead, $leader);
+
+	configure('election_timeout = 750ms');
+	ask($other, 'postgres', 'SELECT raft_stop()');
+	$cluster->wait_until('the main group to lose its leader', sub { !leads($leader, 'postgres') });
+	like(
+		transfer($leader, "'$alias{$other}'", dbname => 'billing')->{warnings},
+		qr/does not lead database "postgres"/,
+		'a switchover warns of a group that has not followed');
+	$cluster->wait_until('the transfer', sub { leads($other, 'billing') });
+	ask($other, 'billing', "SELECT raft_transfer_leadership('$alias{$leader}')");
+	is(ask($leader, 'billing', 'UPDATE invoice SET id = 1 RETURNING id'),
+		1, 'a new leader takes writes although the main group has no leader');
+	ask($other, 'postgres', 'SELECT raft_start()');
+}
 $cluster->start_again($dead);
+
+# --- other ways to lose the leading server ---
+
+my %faults = (
+	'a smart shutdown' => [ sub { $cluster->node(@_)->stop('smart') }, 'start_again' ],
+	'a fast shutdown'  => [ sub { $cluster->node(@_)->stop },          'start_again' ],
+	'a kill'           => [ sub { $cluster->kill9(@_) },               'start_again' ],
+	'a freeze'         => [ sub { $cluster->pause(@_) },               'resume' ],
+	'a partition'      => [
+		sub {
+			$cluster->proxy->cut([ @_, @alias{@_} ],
+				[ map { ($_, $alias{$_}) } $cluster->others(@_) ]);
+		},
+		sub { $cluster->proxy->heal_all } ]);
+
+foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 0))
+{
+	configure('election_timeout = 2s');
+	foreach my $fault (sort keys %faults)
+	{
+		my ($strike, $mend) = @{ $faults{$fault} };
+
+		all_catch_up();
+		$strike->($dead = common_leader());
+		fails_over_once($fault, $cluster->others($dead));
+		$cluster->$mend($dead);
+	}
+	$cluster->kill9($cluster->names);
+	$cluster->start_again($_) foreach $cluster->names;
+	fails_over_once('a restart of all', $cluster->names);
+}
+configure('election_timeout = 400ms', 'heartbeat_interval = 80ms');
+$leader = common_leader();
+moved();
 
 # --- a server that cannot lead one of the groups, although it is preferred ---
 
@@ -172,9 +327,20 @@ $cluster->wait_until('an update of the row that it lacks',
 ask($preferred, 'billing', 'SELECT raft_start()');
 stays('they do not return while it is stuck, despite its priority');
 
+foreach my $round (1 .. ($ENV{RAFT_LONG} ? 4 : 0))
+{
+	configure('election_timeout = 2s');
+	$cluster->kill9($dead = common_leader());
+	fails_over_once('a kill that leaves a stuck server', $cluster->others($dead));
+	$cluster->start_again($dead);
+	configure('election_timeout = 400ms');
+	moved();
+	stays('the groups stay where the failover has taken them');
+}
+
 ask($preferred, 'billing', 'SELECT raft_repair()');
 ok(common_leader($preferred), 'once it can lead them all, they follow its priority');
-moved(join('; ', map { "$_: the other node has a higher priority" } sort @databases),
+moved("billing: $together; postgres: the other node has a higher priority",
 	'... each by one transfer');
 
 if ($ENV{RAFT_LONG})

@@ -87,7 +87,7 @@ foreach my $client (@clients[ 0 .. 7 ])
 }
 ok(has_processes(8, q{backend_type = 'parallel worker'}), 'clients get all their parallel workers');
 $cluster->node('b')->restart;
-ok(has_processes($streams, q{application_name ~ '^raft_pg: '}),
+ok( has_processes($streams, q{application_name ~ '^raft_pg: '}),
 	'the members of all groups reconnect to a server that is full of clients');
 
 # --- the settings ---
@@ -105,7 +105,8 @@ sub limits_after
 		WHERE name IN ('max_connections', 'max_worker_processes')});
 }
 
-is(limits_after('max_worker_processes = 8'), '15 false, 8 false',
+is( limits_after('max_worker_processes = 8'),
+	'15 false, 8 false',
 	'pg_settings shows the configured limits, and a reload asks for no restart');
 is(limits_after('max_connections = 16'), '15 true, 8 false', 'a changed limit awaits a restart');
 

@@ -21,6 +21,7 @@ my $cluster = RaftCluster->new(
 		'max_logical_replication_workers' => 0 });
 my $node = $cluster->node('a');
 $clock->run(sub { $cluster->start_servers });
+
 foreach my $database (qw(first second))
 {
 	$node->safe_psql('postgres', "CREATE DATABASE $database");
@@ -59,7 +60,8 @@ sub take_slot
 		q{SELECT set_config(name, 'on', false) FROM pg_settings
 		WHERE name IN ('force_parallel_mode', 'debug_parallel_query')});
 	$queries[-1]->send_query('SELECT pg_sleep(600)');
-	return $cluster->wait_until('the parallel query', sub { value_in('first', $count) == @queries });
+	return $cluster->wait_until('the parallel query',
+		sub { value_in('first', $count) == @queries });
 }
 
 # --- too few background workers ---

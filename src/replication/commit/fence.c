@@ -88,10 +88,11 @@ refuse_old(void)
 /* The group for whose write fence this session is waiting, or NULL if it is not waiting. */
 static RaftGroup *awaited = NULL;
 
+/* Returns true if a writer must wait.  An interim leader shows no leader (worker/transfer.c). */
 static bool
 is_raised(RaftGroup *group)
 {
-	return raft_order_fence(group) == RAFT_FENCE_RAISED;
+	return raft_order_fence(group) == RAFT_FENCE_RAISED || raft_group_leader(group) == 0;
 }
 
 /* Returns true if Raft is running in this database, and no other node is known to be the leader. */
@@ -339,8 +340,8 @@ raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot)
 	if (group == NULL)
 		return false;
 	fence = raft_order_fence(group);
-	if (fence != RAFT_FENCE_RAISED && !is_outdated(snapshot, fence) &&
-		(my_xid() == 0 || my_xid() >= fence))
+	if (fence != RAFT_FENCE_RAISED && raft_group_leader(group) != 0 &&
+		!is_outdated(snapshot, fence) && (my_xid() == 0 || my_xid() >= fence))
 		return false;
 	if (raft_writes_are_local() || !writes_replicated(query->rtable))
 		return false;

@@ -11,6 +11,9 @@
  * long transaction is open, new ones may still begin.  After raft_pg.drain_timeout we hold in any
  * case, so that overlapping long transactions cannot put the transfer off forever.
  *
+ * The groups of a server drain at the same time, and a long transaction in one of them lets new ones
+ * begin in all: its client may have to use another database before it can commit.
+ *
  * Each backend has an entry in shared memory that says since when it is in a transaction.  A
  * session writes its entry and then reads the drain's phase; the node worker writes the phase and
  * then reads the entries.  Both writes are memory barriers, so at least one side sees the other.
@@ -20,6 +23,7 @@
 #include "server/group/control.h"
 
 #include "miscadmin.h"
+#include "server/group/shared.h"
 #include "storage/lock.h"
 
 /*
@@ -61,6 +65,7 @@ static RaftGroup *entered = NULL;
  * sessions.
  */
 static bool was_awaited = false;
+static RaftTime last_since;		/* when that transaction began */
 
 static Size
 shmem_size(void)
@@ -88,6 +93,23 @@ bool
 raft_drain_is_running(RaftGroup *group)
 {
 	return pg_atomic_read_u32(&group->drain->phase) != PHASE_NONE;
+}
+
+/* Returns true if the drain of another group waits for a transaction that began by this time. */
+static bool
+others_await(RaftGroup *group, RaftTime begun_by)
+{
+	foreach_group(other)
+	{
+		for (int i = 0; i < MaxBackends && other != group && raft_drain_is_running(other); i++)
+		{
+			RaftTime	since = pg_atomic_read_u64(&other->drain->entries[i].since);
+
+			if (since != 0 && since <= begun_by)
+				return true;
+		}
+	}
+	return false;
 }
 
 /* --- in a session --- */
@@ -133,7 +155,8 @@ blocks_others(void)
  * A held session can have advisory locks, and locks that parse analysis has taken. A long
  * transaction that needs one of them could never finish. So if a session is held only because its
  * previous transaction was long (was_awaited), and it turns out to block another process, it is no
- * longer held for that reason.
+ * longer held for that reason.  Nor is it if an even older transaction stays open in another
+ * database, since that one may belong to the same client.
  */
 void
 raft_drain_enter(void)
@@ -154,7 +177,7 @@ raft_drain_enter(void)
 		while ((timeout = raft_remaining_ms(deadline)) != 0 && is_held(group))
 			ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftDrain"));
 		ConditionVariableCancelSleep();
-		if (was_awaited && timeout == 0 && blocks_others())
+		if (was_awaited && timeout == 0 && (blocks_others() || others_await(group, last_since)))
 			was_awaited = false;
 		(void) pg_atomic_exchange_u64(MY_ENTRY(group), raft_now());
 	}
@@ -168,12 +191,11 @@ raft_drain_enter(void)
 void
 raft_drain_leave(void)
 {
-	RaftTime	since;
-
 	if (entered == NULL)
 		return;
-	since = pg_atomic_exchange_u64(MY_ENTRY(entered), 0);
-	was_awaited = raft_drain_is_running(entered) && raft_now() >= since + LONG_TRANSACTION_MS * 1000;
+	last_since = pg_atomic_exchange_u64(MY_ENTRY(entered), 0);
+	was_awaited = raft_drain_is_running(entered) &&
+		raft_now() >= last_since + LONG_TRANSACTION_MS * 1000;
 	if (raft_drain_is_running(entered))
 		raft_group_wake_node(entered);
 	entered = NULL;
@@ -196,8 +218,9 @@ raft_drain_await_login(Oid database, bool is_superuser)
 
 	while (group != NULL && (timeout = raft_remaining_ms(deadline)) != 0 &&
 		   (is_held(group) || raft_group_role(group) == RAFT_CANDIDATE ||
-			(raft_group_role(group) == RAFT_LEADER && !is_superuser &&
-			 !raft_group_has_caught_up(group))))
+			(raft_group_role(group) == RAFT_LEADER &&
+			 ((!is_superuser && !raft_group_has_caught_up(group)) ||
+			  (raft_group_leader(group) == 0 && !group->is_witness)))))
 		ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftDrain"));
 	ConditionVariableCancelSleep();
 }
@@ -230,6 +253,11 @@ raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now)
 	RaftTime	again = PG_UINT64_MAX;
 	Phase		phase = PHASE_HOLDING;
 
+	if (now < began + timeout && others_await(group, now - LONG_TRANSACTION_MS * 1000))
+	{
+		phase = PHASE_WAITING;
+		again = began + timeout;
+	}
 	for (int i = 0; i < MaxBackends; i++)
 	{
 		RaftTime	since = pg_atomic_read_u64(&group->drain->entries[i].since);

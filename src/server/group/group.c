@@ -398,8 +398,8 @@ raft_group_check_id(RaftGroup *group, const uint8 *group_id)
 void
 raft_group_set_role(RaftGroup *group, RaftRole role, RaftNodeId leader)
 {
-	bool		led = pg_atomic_read_u32(&group->role) == RAFT_LEADER;
-	bool		changed = led != (role == RAFT_LEADER);
+	bool		led = raft_group_role(group) == RAFT_LEADER && raft_group_leader(group) != 0;
+	bool		changed = led != (role == RAFT_LEADER && leader != 0);
 
 	/*
 	 * Count a change only when a new leader is known, not when the leader becomes unknown: the

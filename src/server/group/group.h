@@ -48,6 +48,16 @@ typedef enum RaftLogTrouble
 								 * that the core can track */
 } RaftLogTrouble;
 
+/* How close a leader is to handing over to its peer on a certain server. */
+typedef enum RaftReadiness
+{
+	RAFT_PEER_UNABLE,			/* the peer is missing, silent, stuck or unavailable */
+	RAFT_PEER_CATCHING_UP,		/* it only needs time */
+	RAFT_PEER_READY,			/* the core finds it ready */
+	RAFT_MAY_DRAIN,				/* the leader has chosen it, and it has applied enough */
+	RAFT_MAY_HAND_OVER			/* the clients are drained, and it has applied their commits */
+} RaftReadiness;
+
 /* What the node worker publishes after each iteration of its loop. */
 typedef struct RaftGroupStatus
 {
@@ -100,6 +110,11 @@ typedef struct RaftGroupStatus
 	int			n_peers;		/* number of members in the active configuration, less this one */
 	RaftPeerStatus peers[RAFT_MAX_MEMBERS]; /* the other members; their progress fields are 0
 											 * unless this node leads */
+
+	/* A server is identified by a hash of its host and port, which is never 0. */
+	uint64		servers[RAFT_MAX_MEMBERS];	/* the server of each element of "peers" */
+	uint64		destination;	/* the server to which this leader means to hand over; 0 = none */
+	RaftReadiness readiness;	/* how close it is to that */
 } RaftGroupStatus;
 
 /* The node worker's connections to its peers, published a few times a second. */

@@ -14,6 +14,9 @@
  * a moment does no harm, since the core acts only on a priority that has lasted for ten election
  * timeouts.
  *
+ * Priorities mend what has gone apart.  worker/transfer.c keeps the groups together in the first
+ * place, in a failover and in a switchover.
+ *
  *-------------------------------------------------------------------------
  */
 #include "server/group/priority.h"
@@ -21,7 +24,6 @@
 #include "access/htup_details.h"
 #include "catalog/pg_database.h"
 #include "catalog/pg_shseclabel.h"
-#include "server/group/control.h"
 #include "server/group/shared.h"
 #include "util/catalog_rows.h"
 #include "utils/snapmgr.h"
@@ -53,7 +55,7 @@ raft_labels_publish(void)
 		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT(tuple);
 
 		if (form->classoid == DatabaseRelationId && raft_database_is_member(form->objoid))
-			has_stopped_node |= raft_group_find(form->objoid) == NULL &&
+			has_stopped_node |= raft_group_find_unlocked(form->objoid) == NULL &&
 				!raft_database_is_alone(form->objoid);
 	}
 	raft_shared->has_stopped_node = has_stopped_node;
@@ -75,10 +77,21 @@ precedes(RaftGroup *a, RaftGroup *b)
 	return memcmp(a->group_id, b->group_id, RAFT_GROUP_ID_BYTES) < 0;
 }
 
+RaftGroup *
+raft_main_group(RaftGroup *group)
+{
+	foreach_group(other)
+	{
+		if (other->state == RAFT_GROUP_RUNNING && precedes(other, group))
+			group = other;
+	}
+	return group;
+}
+
 /*
  * Returns true if this server's node of the group could not take over from the group's leader.
- * Returns false for a group of one, and for a group that has had no election yet and has not
- * failed; otherwise forming a new group would move the leaders of the server's other groups.
+ * Returns false for a group of one, and for one that is being formed, joined or dropped; none of
+ * that is a reason to move the leaders of the server's other groups.
  */
 static bool
 cannot_lead(RaftGroup *group)
@@ -89,13 +102,17 @@ cannot_lead(RaftGroup *group)
 	const RaftGroupMember *self = raft_group_find_member(members, n, group->node_id);
 	RaftLeadership leadership;
 
-	if (n <= 1)
-		return n == 0 && group->state == RAFT_GROUP_FAILED;
+	if (n == 1 || group->drop_pending)
+		return false;
+	if (group->state == RAFT_GROUP_FAILED || self == NULL || (self->flags & RAFT_MEMBER_JOINING))
+		return group->state == RAFT_GROUP_FAILED;
 	raft_group_get_status(group, status);
 	raft_group_get_leadership(group, &leadership);
-	return group->state == RAFT_GROUP_FAILED ||
-		(status->term != 0 && (self == NULL || !raft_member_may_lead(self->flags) ||
-							   !leadership.has_quorum || status->health >= RAFT_LAGGING));
+
+	/* An interim leader shows no quorum, although it has one. */
+	leadership.has_quorum |= leadership.role == RAFT_LEADER && !leadership.stale;
+	return status->term != 0 && (!raft_member_may_lead(self->flags) || !leadership.has_quorum ||
+								 status->health >= RAFT_LAGGING);
 }
 
 /*
@@ -105,32 +122,21 @@ cannot_lead(RaftGroup *group)
  * That bit says that the server leads some group, so it is always set in the leader's own priority
  * and causes no transfer.  But among otherwise equal successors, it favors a server to which no
  * other group has to move.
- *
- * While another group is being transferred away, this server is not preferred.  Otherwise a group
- * that has already left would come back while the next one drains.
  */
 uint32
 raft_group_priority(RaftGroup *group)
 {
 	PriorityClass class = raft_shared->has_stopped_node ? CLASS_AVOIDED : CLASS_ORDINARY;
-	RaftGroup  *main_group = group;
-	bool		leads = raft_group_role(group) == RAFT_LEADER;
-	bool		is_leaving = false;
+	RaftGroup  *main_group = raft_main_group(group);
+	bool		leads = false;
 
-	for (int i = 0; i < raft_shared->n_groups; i++)
+	foreach_group(other)
 	{
-		RaftGroup  *other = &raft_shared->groups[i];
-
-		if (other == group || other->state == RAFT_GROUP_FREE)
-			continue;
-		if (cannot_lead(other))
+		if (other != group && other->state != RAFT_GROUP_FREE && cannot_lead(other))
 			class = CLASS_AVOIDED;
-		if (other->state == RAFT_GROUP_RUNNING && precedes(other, main_group))
-			main_group = other;
 		leads |= raft_group_role(other) == RAFT_LEADER;
-		is_leaving |= raft_transfer_wanted(other) != 0;
 	}
-	if (main_group != group && raft_group_role(main_group) == RAFT_LEADER && !is_leaving)
+	if (main_group != group && raft_group_role(main_group) == RAFT_LEADER)
 		class = CLASS_PREFERRED;
 	Assert(raft_priority <= RAFT_MAX_PRIORITY);
 	return (class * (RAFT_MAX_PRIORITY + 1) + raft_priority) * 2 + leads;
@@ -140,4 +146,10 @@ int
 raft_configured_priority(uint64 priority)
 {
 	return priority / 2 % (RAFT_MAX_PRIORITY + 1);
+}
+
+bool
+raft_priority_is_avoided(uint64 priority)
+{
+	return priority / 2 / (RAFT_MAX_PRIORITY + 1) == CLASS_AVOIDED;
 }

@@ -16,4 +16,20 @@ extern uint32 raft_group_priority(RaftGroup *group);
 /* Extracts the value of raft_pg.priority from a result of raft_group_priority(). */
 extern int	raft_configured_priority(uint64 priority);
 
+/* Returns true if a result of raft_group_priority() says that a server cannot lead all its groups. */
+extern bool raft_priority_is_avoided(uint64 priority);
+
+/* Returns the group whose leader the server's other groups follow.  It may be "group" itself. */
+extern RaftGroup *raft_main_group(RaftGroup *group);
+
+/* --- switchover.c describes these functions --- */
+
+extern uint64 raft_server_of(const RaftGroupStatus *status, RaftNodeId id);
+extern const RaftPeerStatus *raft_peer_on(const RaftGroupStatus *status, uint64 server);
+extern RaftReadiness raft_peer_readiness(const RaftPeerStatus *peer);
+extern bool raft_group_belongs_on(RaftGroup *group, const RaftGroupStatus *status, uint64 server);
+extern RaftReadiness raft_others_readiness(RaftGroup *group, uint64 server, bool needs_all,
+										   RaftGroup **least_ready);
+extern RaftGroup *raft_group_to_transfer(RaftGroup *group, RaftNodeId *successor);
+
 #endif							/* RAFT_GROUP_PRIORITY_H */

@@ -44,6 +44,10 @@ typedef struct RaftShared
 
 extern RaftShared *raft_shared;
 
+/* Loops over all elements of raft_shared->groups, including the free ones. */
+#define foreach_group(g) \
+	for (RaftGroup *g = raft_shared->groups; g < raft_shared->groups + raft_shared->n_groups; g++)
+
 /* --- group.c --- */
 
 /*

@@ -16,6 +16,7 @@
 #include "raft_pg.h"
 
 #include "server/group/control.h"
+#include "server/group/priority.h"
 #include "server/net/inbox.h"
 #include "server/net/shutdown.h"
 #include "storage/fd.h"
@@ -62,6 +63,7 @@ server_stops(RaftGroup *group)
 void
 raft_end_if_server_stops(RaftGroup *group)
 {
+	RaftNodeId	any = RAFT_ANY_SUCCESSOR;
 	RaftTime	end;
 
 	if (!server_stops(group))
@@ -69,7 +71,7 @@ raft_end_if_server_stops(RaftGroup *group)
 	end = raft_shutdown_deadline(group);
 	if (end == 0 || raft_group_role(group) == RAFT_LEADER)
 	{
-		(void) raft_transfer_request(group, RAFT_ANY_SUCCESSOR);
+		(void) raft_transfer_request(raft_group_to_transfer(group, &any), any);
 		raft_shutdown_set_deadline(group, raft_now() + GRACE);
 		return;
 	}

@@ -21,6 +21,7 @@
 #include "commands/seclabel.h"
 #include "mb/pg_wchar.h"
 #include "membership/databases.h"
+#include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/group/shared.h"
 #include "server/log/log.h"
@@ -113,8 +114,9 @@ request(RaftGroup *main_group, Oid database, RaftDatabaseState state, int64 id)
 	outcome = raft_database_await(database, state, raft_deadline_in(raft_propose_timeout_ms));
 	if (outcome == state)
 		ereport(ERROR,
-				(errmsg("too few servers have followed the statement within \"raft_pg.propose_timeout\""),
-				 errhint("See raft_check() and the server logs.  Check whether the database exists before you retry.")));
+				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
+				 errmsg("too few servers have followed the statement within \"raft_pg.propose_timeout\""),
+				 errhint("See raft_check() and the server logs.  Connect to the database to learn whether it exists.")));
 	if (state == RAFT_DATABASE_CREATING && outcome == RAFT_DATABASE_READY)
 		await_all_servers(main_group, database);
 	raft_client_protect_result();
@@ -201,6 +203,12 @@ create_database(const RaftUtility *call, const CreatedbStmt *statement)
 		return false;
 	if (raft_local_databases)
 	{
+		/* Clients could take it for the leader of a later database with this name. */
+		if (pg_parameter_aclcheck("raft_pg.local_databases", GetUserId(), ACL_SET) != ACLCHECK_OK)
+			ereport(ERROR,
+					(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+					 errmsg("permission denied to create a local database"),
+					 errhint("A superuser can GRANT SET ON PARAMETER raft_pg.local_databases.")));
 		raft_database_set_label(create_here(call, statement), RAFT_DATABASE_LOCAL, 0);
 		return true;
 	}
@@ -273,6 +281,21 @@ check_unused(Oid database, const char *name, bool force)
 	}
 }
 
+/* Raises an ERROR if a database has a prepared transaction, which not even FORCE ends. */
+static void
+check_no_prepared(Oid database, const char *name)
+{
+	RaftAnswer	answer = {0};
+
+	answer.query = psprintf("SELECT FROM pg_catalog.pg_prepared_xact()"
+							" WHERE dbid OPERATOR(pg_catalog.=) '%u'", database);
+	raft_ask_self(&answer);
+	if (answer.n_rows > 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("database \"%s\" has prepared transactions", name)));
+}
+
 /*
  * Executes DROP DATABASE for a replicated database, and returns true.  Returns false if it
  * is not replicated, or if dropdb() will refuse it anyway.  Everything that could keep the
@@ -311,6 +334,7 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 	if (!force && form_of(database)->datallowconn)
 		(void) require_leader("DROP DATABASE without FORCE", statement->dbname);
 	check_unused(database, statement->dbname, force);
+	check_no_prepared(database, statement->dbname);
 	request(main_group, database, RAFT_DATABASE_DROPPING, label.id);
 	return true;
 }

@@ -11,6 +11,7 @@ use Test::More;
 
 my $cluster = RaftDatabases->new(
 	settings => {
+		max_prepared_transactions  => 1,
 		wal_level                  => 'logical',
 		'raft_pg.relay'            => 'app',
 		'raft_pg.max_groups'       => 3,
@@ -33,6 +34,10 @@ sub everywhere
 
 $cluster->define(
 	'CREATE ROLE app LOGIN CREATEDB; CREATE ROLE boss LOGIN ROLE app; CREATE ROLE guest LOGIN');
+
+like(app($leader, 'CREATE DATABASE model', @local),
+	qr/^42501/, 'a local database needs a privilege');
+$cluster->define('GRANT SET ON PARAMETER raft_pg.local_databases TO app');
 
 # --- a template with a schema "raft" of its owner ---
 
@@ -133,7 +138,11 @@ like(app($leader, "DROP DATABASE $quoted", dbname => $odd),
 my $admin = $cluster->client($leader, dbname => $odd);
 like(app($leader, "DROP DATABASE $quoted (FORCE)"),
 	qr/^42501/, "FORCE does not let an owner end a superuser's session");
+$admin->value(q{BEGIN; PREPARE TRANSACTION 'open'});
 $admin->close;
+like(app($leader, "DROP DATABASE $quoted"),
+	qr/^55006.*prepared/, 'a database with a prepared transaction is not dropped');
+$cluster->outcome($leader, q{ROLLBACK PREPARED 'open'}, dbname => $odd);
 my @consumers =
   map { $cluster->client($_, dbname => $odd, replication => 'database') } $follower, $third;
 $_->value('CREATE_REPLICATION_SLOT feed TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT')

@@ -50,21 +50,36 @@ enum
 
 /* --- data --- */
 
+bool
+raft_follows_main_database(void)
+{
+	return raft_replicates_server() && raft_find_database(RAFT_MAIN_DATABASE) != MyDatabaseId;
+}
+
 /*
- * With raft_pg.databases = '*', the main database stands for the whole server.  There this describes
- * a database that is neither replicated nor meant to be local.  Otherwise returns NULL.
+ * Describes a database or role that a user has created on this server, or returns NULL.  The main
+ * group would replace the passwords of such roles, and would not replicate such databases.  One that
+ * is meant to be local does not count.
  */
 static char *
-find_other_database(void)
+find_server_object(void)
 {
-	if (!raft_replicates_server() || raft_find_database(RAFT_MAIN_DATABASE) != MyDatabaseId)
-		return NULL;
+	char	   *members_role = raft_conninfo_role(raft_member_options);
+
 	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
 	{
 		Form_pg_database form = RAFT_FORM(pg_database, tuple);
 
-		if (raft_database_is_adoptable(form->oid))
-			return psprintf("database \"%s\" beside it", NameStr(form->datname));
+		if (form->oid != MyDatabaseId && raft_database_is_listed(NameStr(form->datname)) &&
+			raft_database_label(form->oid).state != RAFT_DATABASE_LOCAL)
+			return psprintf("database \"%s\" on its server", NameStr(form->datname));
+	}
+	foreach_tuple(tuple, raft_catalog_all(AuthIdRelationId, NULL))
+	{
+		Form_pg_authid form = RAFT_FORM(pg_authid, tuple);
+
+		if (form->oid >= FirstNormalObjectId && namestrcmp(&form->rolname, members_role) != 0)
+			return psprintf("role \"%s\" on its server", NameStr(form->rolname));
 	}
 	return NULL;
 }
@@ -77,7 +92,9 @@ raft_find_data(void)
 	if (object == NULL && (raft_database_has_label(MyDatabaseId) ||
 						   access(psprintf(LEFT_FILE, MyDatabaseId), F_OK) == 0))
 		return "left its group";
-	return object != NULL ? object : find_other_database();
+	if (object == NULL && raft_replicates_server() && !raft_follows_main_database())
+		return find_server_object();
+	return object;
 }
 
 void
@@ -87,7 +104,8 @@ raft_note_left(void)
 	int			file;
 
 	(void) unlink(path);
-	if (!raft_starts_from_settings(MyDatabaseId) || raft_find_data() != NULL)
+	if (!raft_starts_from_settings(MyDatabaseId) || raft_follows_main_database() ||
+		raft_find_data() != NULL)
 		return;
 	if ((file = OpenTransientFile(path, O_WRONLY | O_CREAT)) < 0 || CloseTransientFile(file) != 0)
 		ereport(WARNING,

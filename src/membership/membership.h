@@ -55,6 +55,9 @@ extern char *raft_listed_conninfo(void);
 
 /* --- listed.c --- */
 
+/* Returns true if raft_pg.databases is '*', and the current database is not the main one. */
+extern bool raft_follows_main_database(void);
+
 /*
  * Returns why this database, which has no node, must neither found nor join a group unasked, as a
  * phrase to follow "the database has".  Returns NULL if it may.

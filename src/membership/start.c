@@ -336,6 +336,12 @@ prepare_listed(const RaftStartOptions *wanted, RaftNodeRow *row, RaftGivenMember
 {
 	RaftGivenMember self;
 
+	if (raft_follows_main_database() && !OidIsValid(raft_roles_database()))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("the first Raft group of this server must be that of database \"%s\"",
+						RAFT_MAIN_DATABASE),
+				 errhint("Call raft_start() there.  That adopts all databases.")));
 	raft_describe_listed(wanted->node, row, members);
 	if (!wanted->begins_alone && (raft_is_worker() || raft_find_data() == NULL))
 		return;

@@ -248,9 +248,21 @@ ask_standing(const char *node, const RaftGivenMembers *members, RaftAnswer *answ
 }
 
 /*
- * Checks that this database may begin a group alone.  Servers that are forming the listed group do
- * not stand in the way: they cannot finish that without us, and will join instead.  This server need
- * not answer, since the members' role may not exist yet.
+ * Returns true if a member's answer shows that it belongs to a group.  One that is forming the listed
+ * group does not count: it cannot finish that without us, and will join instead.
+ */
+static bool
+is_in_group(const RaftAnswer *answer, const RaftNodeRow *wanted)
+{
+	if (has_answered(answer, STANDING_STATE, "forming"))
+		return find_obstacle(answer, wanted) != NULL;
+	return has_answered(answer, STANDING_STATE, "formed") ||
+		has_answered(answer, STANDING_STATE, "working");
+}
+
+/*
+ * Checks that this database may begin a group alone.  This server need not answer, since the
+ * members' role may not exist yet.
  */
 void
 raft_check_may_adopt(const RaftNodeRow *wanted, const RaftGivenMembers *members)
@@ -274,8 +286,7 @@ raft_check_may_adopt(const RaftNodeRow *wanted, const RaftGivenMembers *members)
 					(errcode(ERRCODE_CONFIG_FILE_ERROR),
 					 errmsg("this server is not node \"%s\" of \"raft_pg.members\"", wanted->node),
 					 errhint("Correct \"raft_pg.node\" or the list, and reload.")));
-		if (!has_answered(answer, STANDING_STATE, "empty") && !has_answered(answer, STANDING_STATE, "data") &&
-			(has_answered(answer, STANDING_STATE, "working") || find_obstacle(answer, wanted) != NULL))
+		if (is_in_group(answer, wanted))
 			ereport(ERROR,
 					(errcode(RAFT_ERRCODE_PREEXISTING_DATA),
 					 errmsg("cannot begin a Raft group, because node \"%s\" belongs to one", answer->name),

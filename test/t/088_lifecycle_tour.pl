@@ -18,9 +18,10 @@ my $setup = slurp_file("$FindBin::RealBin/../../doc/tasks/setup.md") =~ s/^   //
 is(scalar(grep { /raft/ && index($setup, "\n$_```") >= 0 } blocks('README.md')),
 	3, 'README configures a server as the set-up page does');
 
-my ($start)   = $setup =~ /^(CREATE EXTENSION raft_pg;\nSELECT raft_start\('a'.*?)^```/ms;
+my $in_sql    = slurp_file("$FindBin::RealBin/../../doc/reference/groups-in-sql.md") =~ s/^   //mgr;
+my ($start)   = $in_sql =~ /^(CREATE EXTENSION raft_pg;\nSELECT raft_start\('a'.*?)^```/ms;
 my ($command) = grep { /raft_propose/ } blocks('README.md');
-my ($before, $after)         = grep { /^\$ psql /m } blocks('README.md');
+my ($before,    $after)      = grep { /^\$ psql /m } blocks('README.md');
 my ($on_leader, $on_another) = grep { /^=# /m } blocks('doc/concepts/commands.md');
 BAIL_OUT('the tour has changed') if !$start || !$command || !$after || !$on_another;
 
@@ -175,7 +176,7 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 		}
 		is($cluster->node($name)->psql($dbname, $sql, stderr => \$err),
 			0, "$dbname: the first step on $name");
-		unlike($err, qr/ERROR/, 'as it stands in the set-up page');
+		unlike($err, qr/ERROR/, 'as it stands in the reference');
 	}
 
 	my $leader;

@@ -110,7 +110,8 @@ like(error($stopped, 'DROP EXTENSION raft_pg CASCADE'),
 	$refused, 'a removed node cannot drop the extension');
 $cluster->secretly($stopped, 'CREATE VIEW mine AS SELECT raft_leader()');
 like(error($stopped, 'SELECT raft_leave()'), qr/^2BP01/, 'leaving drops no object of the user');
-is(error($stopped, 'SET raft_pg.local_writes = on; DROP VIEW mine'), '', 'a removed node can drop an object with raft_pg.local_writes');
+is(error($stopped, 'SET raft_pg.local_writes = on; DROP VIEW mine'),
+	'', 'a removed node can drop an object with raft_pg.local_writes');
 RaftManual::follow($cluster, $stopped, 'Leave the group');
 is_plain($stopped, 'a removed node');
 
@@ -143,11 +144,14 @@ foreach my $role (qw(leader follower))
 	like(error($name, 'SELECT raft_leave()'), qr/^2BP01/, "a column keeps a $role from leaving");
 	is(run($leader, "SELECT role FROM raft.members WHERE node = '$name'"),
 		'voter', 'and it remains a member');
-	like(($cluster->node($name)->psql('postgres', 'SELECT raft_leave(cascade => true)'))[2],
-		qr/\A.*NOTICE: +drop cascades to column state.*\z/, "a $role leaves with cascade");
+	like(
+		($cluster->node($name)->psql('postgres', 'SELECT raft_leave(cascade => true)'))[2],
+		qr/\A.*NOTICE: +drop cascades to column state.*\z/,
+		"a $role leaves with cascade");
 	is_plain($name, 'it');
 	ok(RaftManual::wait_voters($cluster, $cluster->others($name)), 'the group has removed it');
-	ok($cluster->define('SELECT state FROM own.history; DROP SCHEMA own CASCADE'), 'the other nodes keep what cascade has dropped');
+	ok($cluster->define('SELECT state FROM own.history; DROP SCHEMA own CASCADE'),
+		'the other nodes keep what cascade has dropped');
 }
 ok($cluster->on_leader('DELETE FROM item'), 'the rest of a group of two continues');
 run($leader, 'SELECT raft_stop()');

@@ -1,7 +1,6 @@
 # The tasks in doc/, as printed, from setting a group up to uninstalling it.  Tasks that need a
 # disaster first are executed by the scripts that cause it.  No block may be left out.
-#
-# In the long form the members' password has the usual number of iterations; see RaftManual.
+# The servers replicate all their databases, and have two, so 'Run a step in each database' applies.
 
 use strict;
 use warnings;
@@ -17,33 +16,48 @@ use Test::More;
 
 my %settings = (
 	'shared_preload_libraries'   => '',
+	'raft_pg.local_databases'    => 'off',
 	'raft_pg.election_timeout'   => '1s',
 	'raft_pg.heartbeat_interval' => '200ms',
 	'raft_pg.max_log_size'       => '4MB');
-my $cluster = RaftCluster->new(spares => [qw(d e w)], settings => \%settings);
+my $cluster = RaftCluster->new(spares => [qw(d w)], settings => \%settings);
 
 sub run     { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
 sub perform { return RaftManual::perform($cluster, @_); }
-sub voters  { return RaftManual::wait_voters($cluster, @_); }
+sub voters  { return RaftManual::wait_servers($cluster, @_); }
 sub balance { return run($_[0], 'SELECT balance FROM account WHERE id = 1'); }
 
 sub comes_true
 {
-	my ($name, $sql) = @_;
-	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
+	my ($name, $sql, @options) = @_;
+	return $cluster->wait_until($sql,
+		sub { ($cluster->value($name, $sql, @options) // '') eq 't' });
 }
 
-# Starts a server that has the members' role, and no database yet.
-sub new_server
-{
-	my ($name) = @_;
+sub second { return run($_[0], 'TABLE item', 'second'); }
 
-	perform('Add a node', steps => [1], 'the new server' => $name);
-	is(run($name, 'SHOW transaction_read_only'), 'on', "$name is read-only from its first start");
-	run($name, 'DROP DATABASE postgres', 'template1');
-	perform('Form a group of three', steps => [ 2, 3 ], 'every server' => $name);
-	run($name, 'DROP DATABASE postgres (FORCE)', 'template1');
+# Sets a new server up like the others, with this line for the members, and further settings.
+sub set_up
+{
+	my ($name, $members, $extra) = @_;
+
+	$cluster->node($name)->start;
+	perform(
+		'Start three servers from settings',
+		steps          => [ 1, 2 ],
+		'every server' => $name,
+		adapt          => sub { $_[1] =~ s/^raft_pg.members.*/$members\n$extra/mr });
 	return $name;
+}
+
+# Lists these members on the running nodes, and returns the line of postgresql.conf.
+sub list
+{
+	my $line = sprintf q{raft_pg.members = '%s'}, join ', ',
+	  map { "$_=127.0.0.1:" . $cluster->node($_)->port } @_;
+
+	perform('Add a node', steps => [1], adapt => sub { $line });
+	return $line;
 }
 
 # --- setup.md ---
@@ -53,13 +67,18 @@ ok(-s $RaftManual::installed . (run_command([qw(pg_config --pkglibdir)]))[0] . '
 	'the library is installed');
 
 $cluster->start_servers;
-run($_, 'DROP DATABASE postgres', 'template1') foreach $cluster->names;
-like((perform('Form a group of three'))[2], qr/^a\|.*\nb\|.*\nc\|/, 'the group has three members');
+perform('Start three servers from settings', steps => [ 1, 2 ]);
+ok(RaftManual::wait_voters($cluster, qw(a b c)), 'three servers start from settings');
+like((perform('Start three servers from settings', steps => [3]))[0],
+	qr/\|leader\|/, 'one of them leads');
+run($cluster->wait_leader, 'CREATE DATABASE second');
+voters(qw(a b c));
+run($cluster->wait_leader, 'CREATE TABLE item AS SELECT 7 AS id', 'second');
 my $as_member = 'host=127.0.0.1 dbname=postgres user=raft port=' . $cluster->node('a')->port;
 like(
 	(run_command([ 'psql', '-Xw', '-c', '', "$as_member password=wrong" ]))[1],
 	qr/password authentication failed/,
-	'which need their password');
+	'the members need their password');
 
 # --- applications.md ---
 
@@ -137,94 +156,78 @@ ok($cluster->catch_up, 'all nodes continue');
 
 perform('Let a member be away for longer');
 like((perform('Replace a node'))[0], qr/^c\|follower\|running/m, 'a majority is running');
+set_up('d', list(qw(a b c d)), '');
+ok(voters(qw(a b c d)), 'a fourth server votes in both databases');
+perform('Add a node', steps => [3], 'the new server' => 'd');
+is(balance('d') . ' ' . second('d'), '90 7', 'it has the rows of both');
 perform('Allow new servers to join');
-perform('Add a node', steps => [ 3, 4 ], 'the new server' => new_server('d'));
-ok(voters(qw(a b c d)), 'd votes');
-is(balance('d'), 90, 'and has the rows');
 perform('Change an address');
 
-foreach my $task ('Move a data directory', 'Upgrade to another major version')
-{
-	my $node = $cluster->node('d');
-
-	$node->stop;
-	RaftDirectory::replace($node, RaftDirectory::copy($node->data_dir, $node->data_dir . $task));
-	$node->start;
-	ok(comes_true('d', q{SELECT state = 'failed' FROM raft_state()}), 'a clone does not start');
-	perform($task, 'that node' => 'd');
-	ok($cluster->catch_up, 'until it is confirmed');
-}
+my $moved = $cluster->node('d');
+$moved->stop;
+RaftDirectory::replace($moved, RaftDirectory::copy($moved->data_dir, $moved->data_dir . '.moved'));
+$moved->start;
+ok(comes_true('d', q{SELECT state = 'failed' FROM raft_state()}, dbname => $_),
+	"a moved directory does not start its node in $_")
+  foreach qw(postgres second);
+perform('Move a data directory', 'that node' => 'd');
+ok(voters(qw(a b c d)), 'once confirmed, it is a member in both databases');
 like((perform('Restart the servers'))[0], qr/^d\|running$/m, 'it runs again');
 like((perform('Upgrade raft_pg or a minor version', 'that node' => 'd'))[0],
 	qr/^b\|\d+$/m, 'with a common protocol');
+perform('Upgrade the C library or ICU');
+perform('Leave the group', 'that node' => 'd');
+ok(voters(qw(a b c)), 'a server leaves the groups of both databases');
+$moved->stop;
 
-$cluster->node('c')->backup('copy');
 my $standby = $cluster->{nodes}{f} = PostgreSQL::Test::Cluster->new('f');
+list(qw(a b c f));
+$cluster->node('c')->backup('copy');
 $standby->init_from_backup($cluster->node('c'), 'copy');
+$standby->append_conf('postgresql.conf', "raft_pg.node = 'f'\nlisten_addresses = '127.0.0.1'");
 $standby->set_standby_mode;
 $standby->start;
 perform('Add a node from a base backup', 'the new server' => 'f');
-ok(voters(qw(a b c d f)), 'a base backup joins');
+ok(voters(qw(a b c f)), 'a base backup joins with both databases');
 
-perform('Change several members at once', steps => [2], 'each new server' => new_server('e'));
-comes_true('b', q{SELECT change IS NULL FROM raft.members WHERE node = 'e'});
-perform('Change several members at once', steps => [3]);
-ok(voters(qw(a c e)), 'e replaces b, d and f');
-$standby->stop;
 perform('Remove a node');
-ok(voters(qw(a e)), 'c is removed');
-perform('Add a witness', 'the new server' => new_server('w'));
-ok(comes_true('a', q{SELECT change IS NULL FROM raft.members WHERE role = 'witness'}),
-	'w is a witness');
-
-# --- uninstall.md, then existing-database.md with what remains ---
-
-perform('Leave the group',           'that node'  => $_) foreach qw(w e);
-perform('Return to a single server', 'the leader' => 'a');
-is(balance('a'), 90, 'a plain database remains');
-is(RaftManual::error($cluster, 'a', 'UPDATE account SET balance = balance', user => 'app_user'),
-	'', 'which the application can write without a restart');
-run('a', q{DROP ROLE raft; ALTER ROLE app_user PASSWORD 'kept'});
-run($_, 'DROP DATABASE postgres (FORCE); DROP ROLE raft', 'template1') foreach qw(e w);
-perform(
-	'From one server to three',
-	'the existing server' => 'a',
-	'each new server'     => sub { qw(e w) },
-	'every server'        => sub { qw(a e w) });
-ok(voters(qw(a e w)), 'two empty servers join the existing database');
-is(balance('w'), 90, 'and get its rows');
-my $verifier = q{SELECT rolpassword FROM pg_authid WHERE rolname = 'app_user'};
-is(run('w', $verifier), run('a', $verifier), 'and its passwords');
+ok(voters(qw(a b f)), 'c is removed from both groups');
+perform('Leave the group', 'that node' => $_) foreach qw(c f);
+$cluster->node($_)->stop foreach qw(c f);
+voters(qw(a b));
+perform('Add a witness', 'the new server' => set_up('w', list(qw(a b w)), q{raft_pg.node = ''}));
+ok(voters(qw(a b w)), 'w is a witness for both databases');
 
 # --- backup-restore.md ---
 
 my $dump = dirname($RaftManual::installed) . '/postgres.dump';
-system_or_bail('pg_dump', '-Fc', '-f', $dump, $cluster->node('e')->connstr('postgres'));
-run($_, 'SELECT raft_leave()') foreach qw(w e a);
-run('a', 'DROP DATABASE postgres (FORCE)', 'template1');
-system_or_bail('pg_restore', '--create', '-d', $cluster->node('a')->connstr('template1'), $dump);
-perform('Restore a dump', 'that server' => 'a');
-is(RaftManual::error($cluster, 'a', 'UPDATE account SET balance = 1', user => 'app_user'),
-	'', 'the application writes to the restored dump');
-run('a', 'SELECT raft_barrier()');
-perform('Restore into a running group', 'the leader' => 'a');
-is(balance('a'), 90, 'which can be restored once more');
+system_or_bail('pg_dump', '-Fc', '-f', $dump, $cluster->node('a')->connstr('postgres'));
+run('b', 'UPDATE account SET balance = 1');
+perform('Restore into a running group');
+is(balance('b'), 90, 'a dump is restored into the running group');
 
-# --- setup.md and operations.md once more, with servers that start from settings ---
+# --- uninstall.md ---
 
-$cluster->node($_)->stop foreach grep { $cluster->node($_)->{_pid} } qw(a b c d e w);
-$cluster = RaftCluster->new(prefix => 'listed_', spares => ['d'], settings => \%settings);
-$cluster->node($_)->start foreach qw(a b c d);
-perform(
-	'Start three servers from settings',
-	steps          => [1],
-	'every server' => sub { qw(a b c d) });
-perform('Start three servers from settings', steps => [2]);
-ok(voters(qw(a b c)), 'three servers start from settings');
-like((perform('Start three servers from settings', steps => [3]))[0], qr/\|leader\|/, 'one leads');
-perform('Start three servers from settings', steps => [2], 'every server' => 'd');
-perform('Add a node by settings', 'every node' => sub { qw(a b c d) });
-ok(voters(qw(a b c d)), 'and a fourth joins');
+perform('Leave the group',           'that node'  => $_) foreach qw(w a);
+perform('Return to a single server', 'the leader' => 'b');
+is(balance('b') . ' ' . second('b'), '90 7', 'both databases remain');
+is(RaftManual::error($cluster, 'b', 'UPDATE account SET balance = balance', user => 'app_user'),
+	'', 'the application can write without a restart');
+foreach my $name (qw(a b w))
+{
+	my $node = $cluster->node($name);
+
+	$node->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
+	$node->restart;
+	perform('Remove raft_pg', 'that server' => $name);
+	my ($all) = run_command([ 'pg_dumpall', '-d', $node->connstr ]);
+	is_deeply(
+		[ grep { /raft|CREATE DATABASE/ } map { s/ WITH .*//r } split /\n/, $all ],
+		['CREATE DATABASE second'],
+		"a dump of $name has no trace of raft_pg");
+	is_deeply([ glob $node->data_dir . '/{,*/}*raft*' ],
+		[], "the data directory of $name has no file of raft_pg");
+}
 
 is_deeply([ RaftManual::not_executed() ], [], 'each block of the task pages is executed');
 

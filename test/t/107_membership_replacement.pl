@@ -34,7 +34,7 @@ sub refuses_rows
 # --- a new server at the address of a lost one ---
 
 my $node = $cluster->node($lost);
-my ($settings, $steps) = RaftManual::blocks($cluster, $lost, 'Add a node', $follower);
+my ($settings, $steps) = RaftManual::blocks($cluster, $lost, 'Join a group', $follower);
 $node->stop('immediate');
 RaftDirectory::replace($node, $cluster->node('d')->data_dir);
 $node->append_conf('postgresql.conf', 'port = ' . $node->port . "\n$settings");

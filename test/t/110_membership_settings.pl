@@ -21,7 +21,8 @@ sub rows   { return $cluster->value($_[0], 'SELECT count(*) FROM item'); }
 sub logs
 {
 	my ($name, $pattern, $test) = @_;
-	return ok($cluster->wait_until("$name to log $pattern", sub { log_of($name) =~ $pattern }), $test);
+	return ok($cluster->wait_until("$name to log $pattern", sub { log_of($name) =~ $pattern }),
+		$test);
 }
 
 # --- bad settings ---
@@ -53,11 +54,13 @@ is($cluster->node('a')->psql('postgres', 'CREATE DATABASE plain'), 0, 'template1
 
 RaftListed::write_password_file(mode => 0640);
 $cluster->configure(['a'], member_options => 'user=raft');
-ok($cluster->waits('a', qr/no password supplied/), 'a password file that others can read is ignored');
+ok( $cluster->waits('a', qr/no password supplied/),
+	'a password file that others can read is ignored');
 RaftListed::write_password_file(password => 'wrong');
-ok($cluster->waits('a', qr/already: node "b"/), "once its mode is right, the members' role gets the password");
+ok($cluster->waits('a', qr/already: node "b"/),
+	"once its mode is right, the members' role gets the password");
 RaftListed::write_password_file();
-$cluster->configure(['c'], members        => $cluster->list(qw(a b c d)));
+$cluster->configure(['c'], members => $cluster->list(qw(a b c d)));
 $cluster->start_again('b');
 ok($cluster->waits($_, qr/^a group may exist already: node "c" cannot be asked/),
 	"$_ waits for the third server")
@@ -66,17 +69,18 @@ is(run('a', 'SHOW transaction_read_only'), 'on', 'and is read-only');
 $cluster->start_again('c');
 ok($cluster->waits('a', qr/node "c" has another "raft_pg.node" or other "raft_pg.members"/),
 	'which must have the same members');
-is(scalar(() = log_of('a') =~ /cannot start yet: a group may exist already: node "c" has another/g),
-	1, 'a reason is logged once');
+is( scalar(
+		() = log_of('a') =~ /cannot start yet: a group may exist already: node "c" has another/g),
+	1,
+	'a reason is logged once');
 $cluster->configure(['c'], members => $cluster->list(qw(c b a)));
 ok($cluster->wait_members(@abc), 'in any order: three empty servers found a group');
-is( run('b', q{SELECT rolsuper, rolpassword ~ '^SCRAM' FROM pg_authid WHERE rolname = 'raft'}),
-	'f|t',
-	'their role has a password, and is no superuser');
+is(run('b', q{SELECT rolsuper, rolpassword ~ '^SCRAM' FROM pg_authid WHERE rolname = 'raft'}),
+	'f|t', 'their role has a password, and is no superuser');
 unlike(log_of('a'), qr/s secret/, 'the password is not logged');
-$cluster->becomes(
-	\@abc, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg starter'},
-	0,     'the starters end');
+$cluster->becomes(\@abc,
+	q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg starter'},
+	0, 'the starters end');
 
 # --- leaving on purpose, while the database has no objects ---
 
@@ -85,7 +89,8 @@ run('c', 'SELECT raft_leave()');
 $cluster->node('c')->restart;
 logs('c', qr/database "app" has left its group/, 'a node that has left stays out');
 is(run('c', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}), 0, 'and plain');
-is(run('c', 'SELECT count(*) FROM pg_shseclabel'), 0, 'a node that has left keeps no security label');
+is(run('c', 'SELECT count(*) FROM pg_shseclabel'),
+	0, 'a node that has left keeps no security label');
 run('c', 'DROP DATABASE app (FORCE); SELECT pg_reload_conf()', 'postgres');
 ok($cluster->wait_members(@abc), 'until its database is dropped');
 $cluster->define('CREATE TABLE item AS SELECT generate_series(1, 10) AS id');
@@ -108,10 +113,12 @@ ok($cluster->wait_members(@abc) && $cluster->id('c') == $id, 'the member stays')
 $cluster->configure(['d'], node => 'd', members => $cluster->list(qw(a b c d)));
 ok($cluster->waits('d', qr/^node "d" is not in "raft_pg.members" of the leader/),
 	'the leader admits no name that it does not know');
-my $by_hand = "SELECT raft_start('d', join_to => '" . $cluster->node('a')->connstr('app') =~
-  s/'/''/gr . "')";
-like(($cluster->node('d')->psql('app', $by_hand))[2],
-	qr/is not in "raft_pg.members"/, 'not from a superuser either');
+my $by_hand =
+  "SELECT raft_start('d', join_to => '" . $cluster->node('a')->connstr('app') =~ s/'/''/gr . "')";
+like(
+	($cluster->node('d')->psql('app', $by_hand))[2],
+	qr/is not in "raft_pg.members"/,
+	'not from a superuser either');
 $cluster->configure(\@abc, members => $cluster->list(qw(a b c d)));
 ok($cluster->wait_members(qw(a b c d)), 'a fourth node joins after a reload');
 is(rows('d'), 10, 'with the rows');
@@ -121,9 +128,9 @@ is(rows('d'), 10, 'with the rows');
 $cluster->on_leader(
 	q{CREATE ROLE plain LOGIN; CREATE ROLE copier LOGIN REPLICATION;
 	CREATE ROLE reader LOGIN BYPASSRLS IN ROLE pg_read_all_data});
-my $leader = $cluster->wait_leader;
+my $leader     = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
-my $admit = qq{admit_known('$follower', 'voter', '', '', '', 0, '', NULL, NULL)};
+my $admit      = qq{admit_known('$follower', 'voter', '', '', '', 0, '', NULL, NULL)};
 foreach my $role (qw(plain copier reader))
 {
 	is($cluster->client($leader, user => $role)->query("SELECT raft.$_")->{error}{C},
@@ -143,8 +150,8 @@ $id = $cluster->id('d');
 $cluster->empty('d');
 $cluster->start_again('d');
 $cluster->becomes(['d'], 'SELECT count(*) FROM item', 10, 'an emptied learner comes back');
-$cluster->becomes(
-	['a'], qq{SELECT concat(role, change, node_id > $id) FROM raft.members WHERE node = 'd'},
+$cluster->becomes(['a'],
+	qq{SELECT concat(role, change, node_id > $id) FROM raft.members WHERE node = 'd'},
 	'learnert', 'as a new learner');
 $cluster->on_leader(q{SELECT raft_remove_node('d')});
 $cluster->becomes(['d'], 'SELECT state FROM raft_state()', 'removed', 'it is removed');
@@ -158,16 +165,19 @@ run('d', 'SELECT raft_leave()');
 $cluster->configure(['d'], node => '', databases => '');
 run('d', 'DROP DATABASE app (FORCE); DROP ROLE raft', 'postgres');
 my $provider =
-  $cluster->node('d')->pg_version >= 17 ? q{LOCALE_PROVIDER builtin BUILTIN_LOCALE 'C'}
-  : check_pg_config('#define USE_ICU 1') ? q{LOCALE_PROVIDER icu ICU_LOCALE 'sv'} : '';
+	$cluster->node('d')->pg_version >= 17 ? q{LOCALE_PROVIDER builtin BUILTIN_LOCALE 'C'}
+  : check_pg_config('#define USE_ICU 1')  ? q{LOCALE_PROVIDER icu ICU_LOCALE 'sv'}
+  :                                         '';
 run('d', "CREATE DATABASE app TEMPLATE template0 ENCODING LATIN1 LOCALE 'C' $provider", 'postgres');
 run('d', q{CREATE TABLE item AS SELECT 1 AS id; GRANT ALL ON item TO plain;
 	REVOKE CONNECT ON DATABASE app FROM PUBLIC; GRANT CONNECT ON DATABASE app TO plain;
 	REVOKE EXECUTE ON FUNCTION current_database FROM PUBLIC});
 $cluster->configure(['d'], node => 'd', databases => 'app');
-logs('d', qr/does not start from settings, because database "app" has table/,
+logs(
+	'd',
+	qr/does not start from settings, because database "app" has table/,
 	'a database with objects does not join');
-is(rows('d'), 1, 'and keeps them');
+is(rows('d'),                                                                1, 'and keeps them');
 is(run('d', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}), 0, 'and gets nothing');
 
 run('d', 'CREATE EXTENSION raft_pg');
@@ -178,15 +188,19 @@ is($cluster->client('d')->query('SELECT raft_start()')->{error}{C},
 
 $cluster->empty(@abc);
 $cluster->configure([qw(a b)], members => $cluster->list(qw(a b d)));
-$cluster->configure(['d'], members => $cluster->list(qw(a b)) . ', d=127.0.0.1:1');
+$cluster->configure(['d'],     members => $cluster->list(qw(a b)) . ', d=127.0.0.1:1');
 $cluster->start_again('a');
 ok($cluster->waits('a', qr/already: node "b"/), 'an empty server waits for the one with data');
-like(($cluster->node('d')->psql('app', q{SELECT raft_start('a')}))[2],
-	qr/this server is not node "a"/, 'a server is not adopted under the name of another');
+like(
+	($cluster->node('d')->psql('app', q{SELECT raft_start('a')}))[2],
+	qr/this server is not node "a"/,
+	'a server is not adopted under the name of another');
 $cluster->halt('a');
 RaftListed::write_password_file(password => 'wrong');
-like(($cluster->node('d')->psql('app', 'SELECT raft_start()'))[2],
-	qr/WARNING: +could not ask node "b"/, 'raft_start() warns of servers that it cannot ask');
+like(
+	($cluster->node('d')->psql('app', 'SELECT raft_start()'))[2],
+	qr/WARNING: +could not ask node "b"/,
+	'raft_start() warns of servers that it cannot ask');
 is($cluster->value('d', 'INSERT INTO item VALUES (2) RETURNING id', user => 'plain'),
 	2, 'an adopted database takes writes before any other server has joined');
 RaftListed::write_password_file();
@@ -201,7 +215,8 @@ my $adopted = run('d', $locale);
 $cluster->empty('d');
 $cluster->start_again('d');
 ok($cluster->wait_members(qw(a b d)) && rows('d') == 2, 'an empty server replaces the adopted one');
-is(run($_, $locale), $adopted, "$_ has the encoding and locale of the adopted database") foreach qw(a d);
+is(run($_, $locale), $adopted, "$_ has the encoding and locale of the adopted database")
+  foreach qw(a d);
 
 # --- a founder whose list is corrected to a list of one, which grows ---
 
@@ -210,7 +225,8 @@ $cluster->start_again('a');
 $cluster->waits('a', qr/a group may exist/);
 run('a', 'SELECT raft_start()');
 $cluster->configure([qw(a b)], members => $cluster->list('a'));
-ok($cluster->wait_members('a'), 'a founder starts anew with a corrected list, here as a group of one');
+ok($cluster->wait_members('a'),
+	'a founder starts anew with a corrected list, here as a group of one');
 $cluster->configure([qw(a b)], members => $cluster->list(qw(a b)));
 $cluster->start_again('b');
 ok($cluster->wait_members(qw(a b)), 'which grows with the list');

@@ -129,7 +129,7 @@ $r->stop;
 # --- the group grows again, although the backup runs at another address ---
 
 RaftManual::follow($cluster, 'p',       'Allow new servers to join');
-RaftManual::follow($cluster, $follower, 'Join again', 'p');
+RaftManual::follow($cluster, $follower, 'Join in place of the present data', 'p');
 $cluster->{nodes}{$leader} = $p;
 ok(RaftManual::wait_voters($cluster, $leader, $follower), 'a former member joins the restored one');
 is(words($follower), 'x y z archived new', 'and gets the rows back');

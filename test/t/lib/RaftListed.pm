@@ -54,10 +54,10 @@ sub new
 	my $self = $class->SUPER::new(
 		%options,
 		settings => {
-			'listen_addresses'           => '127.0.0.1',
-			'fsync'                      => 'off',
-			'log_min_messages'           => 'warning',
-			'raft_pg.databases'          => $options{whole_server} ? '*' : 'app',
+			'listen_addresses'  => '127.0.0.1',
+			'fsync'             => 'off',
+			'log_min_messages'  => 'warning',
+			'raft_pg.databases' => $options{whole_server} ? '*' : 'app',
 			$options{whole_server} ? ('raft_pg.local_databases' => 'off') : (),
 			'raft_pg.election_timeout'   => '1s',
 			'raft_pg.heartbeat_interval' => '200ms',
@@ -73,7 +73,8 @@ sub new
 
 		$node->append_conf('postgresql.conf', "include '$outside/$name.conf'");
 		unlink "$data/pg_hba.conf";
-		$node->append_conf('pg_hba.conf', "local all all trust\nhost all raft 127.0.0.0/8 $method");
+		$node->append_conf('pg_hba.conf',
+			"local all,replication all trust\nhost all raft 127.0.0.0/8 $method");
 		$self->configure([$name], node => $name, members => $self->list($self->names));
 		RaftDirectory::copy($data, "$data.empty");
 	}
@@ -145,7 +146,9 @@ sub wait_members
 		sub {
 			my $expected = join ' ', map { $_ . $self->id($_) } $self->names;
 			return !grep { ($self->value($_, $query) // '') ne $expected } @names;
-		}) && $self->wait_leader && $self->catch_up;
+		})
+	  && $self->wait_leader
+	  && $self->catch_up;
 }
 
 # Waits until this node says that it has no node, and waits for this reason.  Gives up if it gets one.
@@ -154,7 +157,8 @@ sub waits
 	my ($self, $name, $reason) = @_;
 	my $state;
 
-	$self->wait_until("$name to wait: $reason",
+	$self->wait_until(
+		"$name to wait: $reason",
 		sub { $state = $self->state($name); $state->{node} || ($state->{error} // '') =~ $reason });
 	return !$state->{node} && ($state->{error} // '') =~ $reason;
 }

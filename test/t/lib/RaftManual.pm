@@ -19,7 +19,7 @@ where to do it and as which role.  The manual's database "app" is "postgres" her
 A step can have blocks of SQL, settings (conf), shell commands (sh) and Python, and as text, lines
 of pg_hba.conf or .pgpass, or a connection string.
 
-The members of a group on which tasks are executed connect as setup.md says: as the role "raft",
+The members of a group on which tasks are executed connect as the manual says: as the role "raft",
 which is no superuser, with its password, and to their database only.  Except in the long form,
 the servers store that password with a single iteration of SCRAM.
 
@@ -72,7 +72,7 @@ sub with_secret
 	return $code =~ s/^CREATE ROLE raft [^;]*PASSWORD '\K([^']+)/scram_secret("$1")/mer;
 }
 
-# Gives a running server the members' role of setup.md, with its password and its line in
+# Gives a running server the members' role of the manual, with its password and its line in
 # pg_hba.conf.  That line is for the Unix socket here, over which a RaftCluster connects.
 sub admit_members
 {
@@ -91,7 +91,7 @@ sub admit_members
 	return;
 }
 
-# Starts a group whose members connect as setup.md says, with three rows in table item.
+# Starts a group whose members connect as the manual says, with three rows in table item.
 # Returns the leader.
 sub start
 {
@@ -209,13 +209,28 @@ sub execute
 	return $out;
 }
 
+# Executes SQL by the manual's loop over the databases.
+sub in_each_database
+{
+	my ($node, $code, $step) = @_;
+	my $title = 'Run a step in each database';
+	my (undef, $loop) = section($title) =~ $fenced;
+	local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
+
+	$executed{$title}{$loop} = 1;
+	return execute(
+		$step, $code,
+		qw(bash -e -o pipefail -c),
+		"cd '$home'; cat >step.sql; " . $loop =~ s/psql -X /psql -XAtq /r);
+}
+
 sub do_sql
 {
 	my ($node, $code, $step) = @_;
-	my $dbname = $code =~ /^CREATE DATABASE/m ? 'template1' : 'postgres';
 
+	return in_each_database(@_) if $step->{in_each};
 	return execute($step, with_secret($code), qw(psql -XAtq -v ON_ERROR_STOP=1 -U),
-		$step->{role}, '-d', $node->connstr($dbname));
+		$step->{role}, '-d', $node->connstr('postgres'));
 }
 
 # A server that is not running starts with these settings.
@@ -337,7 +352,10 @@ sub perform
 				@output = $executor->(
 					$cluster->node($name),
 					localize($cluster, $name, $adapted),
-					{ %options, name => "$title: step $number on $name", role => $role });
+					{   %options,
+						name    => "$title: step $number on $name",
+						role    => $role,
+						in_each => scalar $as =~ /each database/ });
 			}
 			push @outputs, @output;
 			$executed{$title}{$code} = 1;
@@ -379,6 +397,35 @@ sub wait_voters
 		}) && $cluster->catch_up;
 }
 
+# Waits until these nodes all know exactly each other as members, and have caught up, in the databases
+# "postgres" and "second".  A node named w is to be a witness.
+sub wait_servers
+{
+	my ($cluster, @names) = @_;
+	my $wanted = join ' ', map { $_ eq 'w' ? 'w:witness' : "$_:voter" } @names;
+	my $query  = q{SELECT string_agg(concat(node, ':', role, change), ' ' ORDER BY node)
+		FROM raft.members, raft_barrier('1s')};
+
+	$cluster->set_names(grep { $_ ne 'w' } @names);
+	foreach my $dbname (qw(postgres second))
+	{
+		foreach my $name ($cluster->names)
+		{
+			$cluster->wait_until("$wanted in $dbname of $name",
+				sub { ($cluster->value($name, $query, dbname => $dbname) // '') eq $wanted })
+			  or return 0;
+		}
+	}
+	return $cluster->wait_until(
+		'one server to lead both databases',
+		sub {
+			(   $cluster->value(
+					$cluster->wait_leader,
+					'SHOW transaction_read_only',
+					dbname => 'second') // '') eq 'off';
+		});
+}
+
 # SQLSTATE and message with which a statement fails; '' if it does not.
 sub error
 {
@@ -398,7 +445,7 @@ sub error
 sub as_member
 {
 	my ($cluster, $name, $sql) = @_;
-	my (undef, $out, $err) = $cluster->node($name)
+	my (undef,    $out,  $err) = $cluster->node($name)
 	  ->psql('postgres', $sql, extra_params => [qw(-U raft -v VERBOSITY=verbose)]);
 
 	return $out . $err =~ s/^.*?ERROR: +(\w+):/$1/r;

@@ -1,0 +1,160 @@
+# A server with two databases is adopted, upgraded, and recovered from a lost majority, a base backup
+# and a dump, as the manual says.  The servers replicate all their databases.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use Cwd ();
+use PostgreSQL::Test::Utils;
+use RaftDirectory;
+use RaftManual;
+use RaftListed;
+use Test::More;
+
+my $cluster =
+  RaftListed->new(whole_server => 1, trust => 1, settings => { 'raft_pg.max_log_size' => '8MB' });
+my @abc = qw(a b c);
+
+sub run     { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
+sub perform { return RaftManual::perform($cluster, @_); }
+sub servers { return RaftManual::wait_servers($cluster, @_); }
+sub items   { return run($_[0], 'SELECT array_agg(id ORDER BY id) FROM item', 'second'); }
+
+sub insert
+{
+	my ($name, $id) = @_;
+	return RaftManual::error(
+		$cluster, $name, "INSERT INTO item VALUES ($id)",
+		dbname => 'second',
+		user   => 'shop');
+}
+
+# Lets a function fill an empty server, and then restarts it with the settings of a member.
+sub fill
+{
+	my ($name, $function) = @_;
+
+	$cluster->configure([$name], databases => '', node => '');
+	$cluster->start_again($name);
+	$function->();
+	$cluster->node($name)->stop;
+	$cluster->configure([$name], databases => '*', node => $name);
+	$cluster->start_again($name);
+	return;
+}
+
+sub stays_out
+{
+	my ($name, $data) = @_;
+	return $cluster->wait_until(
+		"$name to stay out",
+		sub { slurp_file($cluster->node($name)->logfile) =~ /does not start from settings.*$data/ }
+	);
+}
+
+# --- adoption ---
+
+$cluster->start_again('a');
+fill('b', sub { run('b', q{CREATE ROLE shop PASSWORD 'own'}) });
+fill(
+	'c',
+	sub {
+		run('c', q{CREATE ROLE shop LOGIN PASSWORD 'kept';
+		CREATE DATABASE second OWNER shop TEMPLATE template0 ENCODING LATIN1 LOCALE 'C';
+		REVOKE CONNECT ON DATABASE postgres, second FROM PUBLIC});
+		run('c', 'SET ROLE shop; CREATE TABLE item (id int PRIMARY KEY)', 'second');
+	});
+my $verifier = q{SELECT rolpassword FROM pg_authid WHERE rolname = 'shop'};
+my %verifier = map { $_ => run($_, $verifier) } qw(b c);
+ok(stays_out('c', 'database "second"'), 'a server with another database founds no group unasked');
+like(insert('c', 0), qr/^25006/, 'it takes no writes before raft_start()');
+like(
+	RaftManual::error(
+		$cluster, 'c',
+		'CREATE EXTENSION raft_pg; SELECT raft_start()',
+		dbname => 'second'),
+	qr/^55000 the first Raft group/,
+	'an adoption must begin in the main database');
+perform('From one server to three', steps => [2], 'the existing server' => 'c');
+is(insert('c', 1), '', 'after one raft_start(), its other database takes writes at once');
+ok(servers(qw(a c)), 'an empty server joins both databases');
+ok( stays_out('b', 'role "shop"') && run('b', $verifier) eq $verifier{b},
+	'a server with a role of its own does not join, and keeps the role');
+run('b', 'DROP ROLE shop; SELECT pg_reload_conf()');
+ok(servers(@abc), 'it joins when the role is dropped');
+is( scalar(
+		() =
+		  (perform('From one server to three', steps => [3], 'the existing server' => 'c'))[0] =~
+		  /\|voter\|/g),
+	6,
+	'the manual shows three voters for each database');
+is(items('b') . run('b', $verifier),
+	"{1}$verifier{c}", 'it has the rows and passwords of the adopted server');
+
+$cluster->node('a')->backup('nightly');
+my ($dump) = run_command([ 'pg_dumpall', '-d', $cluster->node('a')->connstr ]);
+
+# --- pg_upgrade, here to the same version ---
+
+my $node = $cluster->node('b');
+my $new  = $node->data_dir . '.new';
+my $cwd  = Cwd::getcwd();
+{
+	local $ENV{PATH} = "$FindBin::RealBin/../programs:$ENV{PATH}";
+	system_or_bail(qw(initdb -A trust -N --no-locale -E UTF8 -D), $new);
+}
+RaftDirectory::copy($node->data_dir . "/$_", $new) foreach qw(postgresql.conf pg_hba.conf);
+$node->stop;
+chdir PostgreSQL::Test::Utils::tempdir();
+command_ok(
+	[   'pg_upgrade', '--no-sync', '-d', $node->data_dir, '-D', $new, '-b',
+		$node->config_data('--bindir'),
+		'-s', $node->host, '-p', $node->port, '-P', $node->port ],
+	"pg_upgrade works with a member's settings in both directories");
+chdir $cwd;
+RaftDirectory::replace($node, $new);
+$node->start;
+is(insert($cluster->wait_leader(qw(a c)), 2), '', 'the other servers take writes meanwhile');
+
+foreach my $dbname (qw(postgres second))
+{
+	$node->poll_query_until($dbname, q{SELECT state = 'failed' FROM raft_state()}) or die;
+}
+perform('Upgrade to another major version', 'that node' => 'b');
+foreach my $dbname (qw(postgres second))
+{
+	$node->poll_query_until($dbname, q{SELECT label ~ '^aligned' FROM pg_seclabel}) or die;
+}
+ok(servers(@abc), 'the upgraded server is a member in both databases');
+
+# --- a lost majority ---
+
+$cluster->empty(qw(a c));
+$cluster->start_again('c');
+perform('When a majority is lost', 'the survivor that is furthest ahead' => 'b');
+ok(servers(qw(b c)), 'an emptied server joins the survivor in both databases');
+is(items('c'), '{1,2}', "it gets the survivor's rows");
+
+# --- a base backup ---
+
+$cluster->empty(qw(b c));
+RaftDirectory::replace($cluster->node('a'), $cluster->node('a')->backup_dir . '/nightly');
+$cluster->start_again(qw(a b));
+perform('Restore', 'that server' => 'a');
+ok(servers(qw(a b)), 'an emptied server joins a restored backup in both databases');
+is(items('b'),                                             '{1}', "it gets the backup's rows");
+is(RaftManual::error($cluster, $cluster->wait_leader, $_), '',    "the restored servers execute $_")
+  foreach 'CREATE DATABASE third', 'DROP DATABASE second (FORCE)';
+
+# --- a dump ---
+
+$cluster->empty(qw(a b));
+fill('c', sub { $cluster->node('c')->psql('postgres', $dump, on_error_stop => 0) });
+perform('From one server to three', steps => [2], 'the existing server' => 'c');
+$cluster->start_again('a');
+ok(servers(qw(a c)), "a restored pg_dumpall of a member is adopted with both databases");
+is(items('a'), '{1}', "a server that joins gets the dump's rows");
+
+done_testing();

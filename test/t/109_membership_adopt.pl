@@ -26,7 +26,7 @@ my $cluster = RaftCluster->new(
 		'raft_pg.election_timeout'   => '1s',
 		'raft_pg.heartbeat_interval' => '200ms',
 		'raft_pg.max_groups'         => 2,
-		'raft_pg.max_members'        => 4,
+		'max_worker_processes'       => 0,
 		'raft_pg.max_log_size'       => '1MB' });
 
 sub run   { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }

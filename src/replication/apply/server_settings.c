@@ -22,14 +22,19 @@
 
 #include "access/table.h"
 #include "access/xact.h"
+#include "access/xlog.h"
+#include "catalog/pg_authid.h"
 #include "common/string.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
+#include "postmaster/postmaster.h"
 #include "replication/apply/apply.h"
+#include "replication/walsender.h"
 #include "server/catalog/table.h"
 #include "server/log/log.h"
 #include "util/catalog_rows.h"
 #include "util/injection_point.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
@@ -89,6 +94,49 @@ check_libraries(const char *name, const char *value)
 }
 
 /*
+ * Returns the least value of an integer setting with which this server and its groups start, in the
+ * setting's unit.  PostmasterMain() and ReadControlFile() make these checks only at the start.
+ */
+static int
+least_value(const char *name)
+{
+	RaftGroupMember *members;
+
+	if (strcmp(name, "raft_pg.max_groups") == 0)
+		return list_length(raft_replicated_databases());
+	if (strcmp(name, "raft_pg.max_members") == 0)
+		return raft_group_get_members(raft_group_require(), &members);
+	if (strcmp(name, "max_connections") == 0)
+		return raft_connections_denied_to(InvalidOid) + 1;
+	if (strcmp(name, "min_wal_size") == 0 || strcmp(name, "max_wal_size") == 0)
+		return 2 * (wal_segment_size / (1024 * 1024));
+	return INT_MIN;
+}
+
+/* Raises an ERROR if we can tell that this server would not start with a valid value ("" = reset). */
+static void
+check_start(const char *name, const char *value)
+{
+	int			number;
+	bool		is_number = parse_int(value, &number, GetConfigOptionFlags(name, true), NULL);
+	bool		is_on;
+
+	if (pg_str_endswith(name, "_preload_libraries"))
+		check_libraries(name, value);
+	if (is_number && number < least_value(name))
+		refuse_value(name, psprintf("This server needs at least %d.", least_value(name)));
+	if (is_number && strcmp(name, "shared_buffers") == 0 &&
+		(uint64) number * BLCKSZ > (uint64) sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE))
+		refuse_value(name, "This server does not have that much memory.");
+	if (strcmp(name, "wal_level") == 0 && pg_strcasecmp(value, "minimal") == 0 &&
+		(max_wal_senders > 0 || XLogArchivingActive()))
+		refuse_value(name, "This server runs with WAL senders or an archive.");
+	if (strcmp(name, "ssl") == 0 && parse_bool(value, &is_on) && is_on &&
+		access(GetConfigOption("ssl_cert_file", false, false), R_OK) != 0)
+		refuse_value(name, "This server cannot read its \"ssl_cert_file\".");
+}
+
+/*
  * Raises an ERROR if AlterSystemSetConfigFile() would refuse this value (NULL = reset), or if we
  * can tell that this server would not start with it.  For a custom setting that no library of this
  * process defines, set_config_option() creates the placeholder that ALTER SYSTEM needs before
@@ -97,8 +145,6 @@ check_libraries(const char *name, const char *value)
 static void
 check_value(const char *name, const char *value)
 {
-	int			blocks;
-
 	if (GetConfigOptionFlags(name, true) & (GUC_DISALLOW_IN_FILE | GUC_DISALLOW_IN_AUTO_FILE))
 		ereport(ERROR,
 				(errcode(ERRCODE_CANT_CHANGE_RUNTIME_PARAM),
@@ -108,11 +154,7 @@ check_value(const char *name, const char *value)
 	value = value != NULL ? value : "";
 	if (strchr(value, '\n') != NULL)
 		refuse_value(name, "It must not contain a newline.");
-	if (pg_str_endswith(name, "_preload_libraries"))
-		check_libraries(name, value);
-	if (strcmp(name, "shared_buffers") == 0 && parse_int(value, &blocks, GUC_UNIT_BLOCKS, NULL) &&
-		(uint64) blocks * BLCKSZ > (uint64) sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE))
-		refuse_value(name, "This server does not have that much memory.");
+	check_start(name, value);
 }
 
 /*

@@ -119,7 +119,7 @@ ok( $cluster->wait_until(
 	'it stops by itself, and says why');
 $error = error_of($third, 'SELECT raft_start()');
 is($error->{C}, '55000', 'it cannot be started again');
-like($error->{H}, qr/join_to/, 'the hint says how it comes back');
+like($error->{H}, qr/Join again/, 'the hint says how it comes back');
 is( error_of($third, "SELECT raft_propose('x'::text)")->{M},
 	qq(node "$third" was removed from its Raft group),
 	'its clients are told so, too');

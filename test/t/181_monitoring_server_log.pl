@@ -133,9 +133,9 @@ ok(lines($other, qr/LOG: .*applier resumed/), 'and so says the log');
 # --- a member that is refused ---
 
 mark();
-RaftDirectory::forget_a_start($cluster, $stopped);
+RaftDirectory::change_encoding($cluster, $stopped);
 ok(wait_failures($stopped, $leader, 6),
-	'a member whose disk was set back tries to reach the others again and again');
+	'a member with another encoding tries to reach the others again and again');
 few($leader,  qr/ (?:ERROR|FATAL): /,  4, 'their logs get a few errors');
 few($stopped, qr/Raft node "$leader"/, 4, 'and so does its own');
 

@@ -147,7 +147,7 @@ ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{err
 
 # --- a member that is refused ---
 
-RaftDirectory::forget_a_start($cluster, $away);
+RaftDirectory::change_encoding($cluster, $away);
 ok( $cluster->wait_until(
 		'the refusals',
 		sub {

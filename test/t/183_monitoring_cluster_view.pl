@@ -199,10 +199,10 @@ $leader = $cluster->wait_leader;
 
 # --- a member that is refused ---
 
-RaftDirectory::forget_a_start($cluster, $away);
+RaftDirectory::change_encoding($cluster, $away);
 $view = wait_view(
 	$other,
-	'the disk of a member was set back: the reason says who refuses it',
+	'a member has another encoding: the reason says who refuses it',
 	sub { ($_[0]{$away}{reason} // '') =~ /node "$leader" refuses this node: / });
 is("$view->{$away}{state} " . ($view->{$away}{has_quorum} ? 1 : 0),
 	'running 0', 'it runs, and has no quorum');

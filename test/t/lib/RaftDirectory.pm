@@ -78,27 +78,18 @@ sub set_back
 	return;
 }
 
-# Sets a member of a RaftCluster back to before a start that the others know of, and starts it.  The
-# member cannot notice that, but the others refuse its streams from then on.
-sub forget_a_start
+# Restarts a member of a RaftCluster with another encoding.  Its node keeps running, but the others
+# refuse its streams from then on.
+sub change_encoding
 {
 	my ($cluster, $name) = @_;
 	my $node = $cluster->node($name);
-	my $id   = $cluster->value($name, 'SELECT node_id FROM raft.node');
 
 	$node->stop;
-	my $image = copy($node->data_dir, $node->data_dir . '.' . ++$RaftDirectory::kept);
-	$node->start;
-	$cluster->wait_leader;
-	my $boot = $cluster->value($name, 'SELECT boot_count FROM pg_stat_raft');
-	my $met  = "SELECT count(*) FROM raft.peers WHERE node_id = $id AND boot_count = $boot";
-	$cluster->wait_until(
-		"the others to meet $name",
-		sub {
-			!grep { !$cluster->value($_, $met) } $cluster->others($name);
-		});
-	$node->stop;
-	set_back($node, $image);
+	PostgreSQL::Test::Utils::run_log(
+		[ qw(postgres --single -c shared_preload_libraries= -D), $node->data_dir, 'template1' ],
+		'<', \"UPDATE pg_database SET encoding = pg_char_to_encoding('LATIN1')\n")
+	  or die 'could not change the encoding';
 	$node->start;
 	return;
 }

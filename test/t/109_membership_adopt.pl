@@ -19,7 +19,6 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	no_observers => 1,
 	settings     => {
-		'raft_pg.max_members'        => 7,
 		'fsync'                      => 'off',
 		'max_connections'            => 20,
 		'max_locks_per_transaction'  => 10,

@@ -2,11 +2,6 @@
 
 packages='python3-django python3-psycopg2'
 
-manage()
-{
-    owner PYTHONPATH="$dir" DJANGO_SETTINGS_MODULE=settings /usr/bin/python3 -m django "$@"
-}
-
 set_up()
 {
     write settings.py <<'END'

@@ -225,8 +225,9 @@ create_database(const RaftUtility *call, const CreatedbStmt *statement)
 	return true;
 }
 
-bool
-raft_database_is_adoptable(Oid database)
+/* Returns true for another database that '*' covers, but that has no node and no label. */
+static bool
+is_adoptable(Oid database)
 {
 	char	   *name = get_database_name(database);
 
@@ -245,7 +246,7 @@ raft_adopt_other_databases(void)
 	{
 		Form_pg_database form = RAFT_FORM(pg_database, tuple);
 
-		if (!raft_database_is_adoptable(form->oid))
+		if (!is_adoptable(form->oid))
 			continue;
 		if (form->datistemplate || !form->datallowconn)
 			raft_database_set_label(form->oid, RAFT_DATABASE_LOCAL, 0);

@@ -26,9 +26,6 @@ extern void raft_databases_utility(const RaftUtility *call);
  */
 extern bool raft_database_is_requested(Oid database, RaftDatabaseState state);
 
-/* Returns true for another database that '*' covers, but that has no node and no label. */
-extern bool raft_database_is_adoptable(Oid database);
-
 /*
  * For the raft_start() that adopts the main database: has all other databases adopted,
  * too, when the transaction commits.  Does nothing in another database, or without '*'.

@@ -149,10 +149,15 @@ is_better(RaftNode *node, const RaftPeerStatus *a, const RaftPeerStatus *b)
 {
 	int			others = (int) takes_others(node, a) - (int) takes_others(node, b);
 
-	return others != 0 ? others > 0 : a->health != b->health ? a->health < b->health :
-		a->priority != b->priority ? a->priority > b->priority :
-		node->status.destination == 0 ? a->applied > b->applied :
-		raft_server_of(&node->status, a->id) == node->status.destination;
+	if (others != 0)
+		return others > 0;
+	if (a->health != b->health)
+		return a->health < b->health;
+	if (a->priority != b->priority)
+		return a->priority > b->priority;
+	if (node->status.destination == 0)
+		return a->applied > b->applied;
+	return raft_server_of(&node->status, a->id) == node->status.destination;
 }
 
 /*

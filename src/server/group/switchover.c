@@ -39,9 +39,11 @@ raft_peer_readiness(const RaftPeerStatus *peer)
 {
 	if (peer == NULL || !raft_member_may_lead(peer->flags) || !peer->keeps_up)
 		return RAFT_PEER_UNABLE;
-	return peer->is_ready ? RAFT_PEER_READY :
-		peer->health == RAFT_INDEXING || peer->health == RAFT_LAGGING ? RAFT_PEER_CATCHING_UP :
-		RAFT_PEER_UNABLE;
+	if (peer->is_ready)
+		return RAFT_PEER_READY;
+	if (peer->health == RAFT_INDEXING || peer->health == RAFT_LAGGING)
+		return RAFT_PEER_CATCHING_UP;
+	return RAFT_PEER_UNABLE;
 }
 
 /*

@@ -179,11 +179,7 @@ repairs_are_exhausted(RaftNode *node)
 {
 	if (node->stuck_since >= node->repaired_at + CURED_AFTER_US)
 		node->repair_copies = 0;
-
-	/* Do not warn if the applier has merely not noticed the last snapshot yet. */
-	if (node->repair_copies >= MAX_COPIES &&
-		node->visible >= raft_snapshot_installed_index(node->group) &&
-		raft_log_throttle_due(&node->unrepaired, ""))
+	if (node->repair_copies >= MAX_COPIES && raft_log_throttle_due(&node->unrepaired, ""))
 		ereport(WARNING,
 				(errmsg("Raft node \"%s\" is stuck after %d repairs, and no longer repairs itself",
 						node->name, MAX_COPIES),
@@ -199,6 +195,10 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 	char		reason[sizeof(applier.last_error) + 64];
 
 	node->source_named_at = node->now;
+
+	/* An applier that waits for its restart has not noticed the last snapshot yet. */
+	if (node->visible < raft_snapshot_installed_index(node->group))
+		return;
 	if (name == NULL || node->repair != 0 || repairs_are_exhausted(node) || !repair_is_due(node))
 		return;
 	raft_group_get_applier(node->group, &applier);
@@ -212,6 +212,7 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 										 raft_peers_conninfo(node->peers, source), index, reason);
 	if (node->repair == 0)
 		return;
+	node->repair_index = index;
 	lengthen_pause(node);
 	node->status.repairs++;
 	ereport(WARNING,
@@ -226,13 +227,18 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
  * If this stuck node is being repaired by a Raft snapshot, records when that has ended, or cancels
  * the snapshot if the leader has named no possible source for a while.  The applier is suspended
  * during a repair, so we do not wait long for such a source.
+ *
+ * Also cancels it if the applier has passed the entry by itself before the snapshot worker has begun.
+ * This node may lead by then, and would have to hand over for a copy that it does not need.
  */
 void
 raft_node_watch_repair(RaftNode *node)
 {
 	if (node->repair == 0)
 		return;
-	if (node->now >= node->source_named_at + SOURCE_PATIENCE * raft_election_timeout())
+	if (node->now >= node->source_named_at + SOURCE_PATIENCE * raft_election_timeout() ||
+		(node->visible >= node->repair_index &&
+		 raft_snapshot_installed_index(node->group) < node->repair_index))
 		raft_snapshot_cancel(node->group, node->repair);
 	if (raft_snapshot_is_finished(node->group, node->repair))
 	{

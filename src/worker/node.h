@@ -223,6 +223,7 @@ typedef struct RaftNode
 								 * 0 = it is not stuck */
 	uint64		repair;			/* number of the request for a Raft snapshot that is to repair this
 								 * stuck node; 0 = none */
+	RaftIndex	repair_index;	/* the entry at which it was stuck at that request */
 	RaftTime	source_named_at;	/* when the core last named a source for a snapshot */
 	RaftTime	repaired_at;	/* when the last repair of this node by a Raft snapshot ended */
 	RaftTime	repair_pause;	/* minimum time between repairs of this node by a Raft snapshot */

@@ -85,4 +85,24 @@ $cluster->catch_up;
 is(RaftManual::words($cluster, $_), 'x y z x b d', "$_ has what was acknowledged")
   foreach $cluster->names;
 
+# --- the cause ends before the repair begins ---
+
+$leader = $cluster->wait_leader;
+($stuck) = $cluster->others($leader, $stuck);
+my $offset = -s $cluster->node($stuck)->logfile;
+$cluster->define('CREATE TABLE trap (id) AS VALUES (1)');
+$cluster->locally($stuck, 'DELETE FROM trap');
+$points = RaftInjection->new($cluster, $stuck);
+$points->set('snapshot_requested', 'wait');
+set('repair_delay', 0, $stuck);
+$cluster->on_leader('DELETE FROM trap');
+my $worker = $points->wait_reached('snapshot_requested');
+$cluster->locally($stuck, 'INSERT INTO trap VALUES (1)');
+$cluster->catch_up;
+$cluster->define('DROP TABLE trap');
+$points->clear('snapshot_requested');
+$cluster->wait_until('the end of the snapshot worker', sub { !RaftCluster::alive($worker) });
+ok( !$cluster->node($stuck)->log_contains(qr/installed a snapshot/, $offset),
+	'a repair is canceled if the applier has meanwhile passed the entry by itself');
+
 done_testing();

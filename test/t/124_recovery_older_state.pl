@@ -100,7 +100,9 @@ ok( $cluster->wait_until(
 $leader = $cluster->wait_leader;
 follow();
 my %snapshot;
-foreach my $name ($cluster->others($leader))
+my ($newest) = $cluster->others($leader, $set_back);
+my @older = $cluster->others($newest);
+foreach my $name (@older)
 {
 	my $directory = $cluster->node($name)->data_dir;
 
@@ -112,14 +114,11 @@ foreach my $name ($cluster->others($leader))
 $cluster->make_leader($leader);
 ok($cluster->wait_same_state,                     'a snapshot of the running machine is made');
 ok($cluster->propose($leader, "acknowledged $_"), "command $_ is acknowledged") foreach 1 .. 3;
-ok( $cluster->wait_until(
-		'the leader to note what was acknowledged',
-		sub {
-			(   $cluster->value($leader,
-					'SELECT min(acknowledged) >= (SELECT max(index) FROM commands) FROM raft.peers')
-				  // 'f') eq 't';
-		}),
-	'the leader remembers what the node has acknowledged');
+$cluster->catch_up;
+$cluster->becomes(
+	[ $cluster->names ],
+	'SELECT min(acknowledged) >= (SELECT max(index) FROM commands) FROM raft.peers',
+	't', 'each member, not just the leader, remembers what the others have acknowledged');
 
 sub restore
 {
@@ -135,25 +134,24 @@ restore($set_back);
 refused('has lost a part of its log', 'a node that comes back with a shorter log');
 ok($cluster->propose($leader, 'without it'), 'the two others continue');
 
-# --- all volumes are restored, from snapshots of different ages ---
+# --- all volumes are restored, from snapshots of different ages; the newest is a follower's ---
 
-my @older = $cluster->others($leader);
 $cluster->kill9($_) foreach $cluster->names;
-$cluster->start_again($leader);
-$cluster->becomes([$leader], 'SELECT state FROM raft_state()', 'running', 'the newest node runs');
+$cluster->start_again($newest);
+$cluster->becomes([$newest], 'SELECT state FROM raft_state()', 'running', 'the newest node runs');
 restore($_) foreach @older;
 $cluster->becomes(
 	\@older, q{SELECT state = 'failed' AND error ~ 'raft_recover' FROM raft_state()},
 	't',     'a majority that a newer member refuses stops, and says what to do');
-$cluster->node($leader)->stop;
+$cluster->node($newest)->stop;
 $cluster->node($_)->restart foreach @older;
 is($cluster->value($_, 'SELECT state FROM raft_state()'),
 	'stopped', 'a refused node stays stopped after a restart without the newer member')
   foreach @older;
-$cluster->start_again($leader);
-$cluster->node($leader)->safe_psql('postgres', 'SELECT raft_recover(accept_loss => true)');
+$cluster->start_again($newest);
+$cluster->node($newest)->safe_psql('postgres', 'SELECT raft_recover(accept_loss => true)');
 $cluster->becomes(
-	[$leader], 'SELECT count(*) FROM commands WHERE raft_is_leader()',
+	[$newest], 'SELECT count(*) FROM commands WHERE raft_is_leader()',
 	7,         'the newest node continues with all that was acknowledged');
 
 done_testing();

@@ -20,7 +20,8 @@
  *		 0	uint16	protocol version
  *
  * Between frames, the caller may send a keepalive, which the recipient answers with another one.
- * It is a message of one byte, and so shorter than any frame.
+ * It is a message of one byte, and so shorter than any frame.  So is a position, one uint64, by
+ * which the caller says up to which index its log is both durable and committed.
  *
  *-------------------------------------------------------------------------
  */
@@ -32,6 +33,7 @@
 
 #define RAFT_MAX_INTRODUCTION	(16 * 1024)
 #define RAFT_HELLO_BYTES		2
+#define RAFT_POSITION_BYTES		8
 #define RAFT_KEEPALIVE			'k'
 
 /* Not NUL-terminated. */

@@ -8,6 +8,7 @@
 #include "raft_pg.h"
 
 #include "port/pg_bswap.h"
+#include "raft/wire/bytes.h"
 #include "server/net/peer.h"
 #include "server/net/stream.h"
 #include "storage/ipc.h"
@@ -128,7 +129,8 @@ raft_stream_message_length(RaftStream *stream, Size least, Size most)
 
 	if (type == 'd')
 	{
-		if ((length < 4 + least && length != 4 + 1) || length > 4 + most)
+		if ((length < 4 + least && length != 4 + 1 && length != 4 + RAFT_POSITION_BYTES) ||
+			length > 4 + most)
 			raft_stream_violation(stream,
 								  psprintf("The message's length word is %u; %zu to %zu are allowed.",
 										   length, 4 + least, 4 + most));
@@ -205,6 +207,15 @@ raft_stream_deliver(RaftStream *stream)
 			if (frame[0] != RAFT_KEEPALIVE)
 				raft_stream_violation(stream, "The message is neither a frame nor a keepalive.");
 			stream->has_keepalives = true;
+			stream->start += length;
+			continue;
+		}
+
+		if (size == RAFT_POSITION_BYTES)
+		{
+			/* Believe no more than we know to be committed: a wrong number would stop the sender. */
+			stream->marks.acknowledged = Max(stream->marks.acknowledged,
+											 Min(get_u64(frame), raft_group_ready(stream->group)));
 			stream->start += length;
 			continue;
 		}

@@ -35,6 +35,9 @@
  */
 #include "raft_pg.h"
 
+#include "miscadmin.h"
+#include "raft/wire/bytes.h"
+#include "server/group/group.h"
 #include "server/net/link.h"
 #include "server/net/peer_log.h"
 #include "util/injection_point.h"
@@ -315,11 +318,30 @@ raft_link_failed_at_server(RaftLink *link, RaftTime now)
 
 /* --- streaming --- */
 
+/*
+ * Tells the peer how much of its log this node must never lose (see peer_log.c).  Raft's own messages
+ * say that only to the leader, but any member may be the one whose restored volume is the newest.
+ * Returns false if libpq fails.
+ */
+static bool
+send_position(RaftLink *link)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	RaftGroupStatus status = {0};
+	uint8		position[RAFT_POSITION_BYTES];
+
+	if (group != NULL)
+		raft_group_get_status(group, &status);
+	put_u64(position, Min(status.durable, status.commit));
+	return PQputCopyData(link->conn, (const char *) position, sizeof(position)) == 1;
+}
+
 static void
 advance_streaming(RaftLink *link, RaftTime now)
 {
 	char	   *data;
 	int			size;
+	bool		is_answered = false;
 
 	if (PQconsumeInput(link->conn) == 0)
 	{
@@ -336,8 +358,11 @@ advance_streaming(RaftLink *link, RaftTime now)
 		PQfreemem(data);
 		link->awaits_keepalive = link->stats.is_silent = false;
 		link->deadline = now + RAFT_KEEPALIVE_INTERVAL;
+		is_answered = true;
 	}
-	if (size < 0)
+
+	/* Answers come once or twice a second, on busy and idle streams alike. */
+	if (size < 0 || (is_answered && !send_position(link)))
 		raft_link_failed_at_server(link, now);
 	else
 		raft_link_pump(link, now);

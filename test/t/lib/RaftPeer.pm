@@ -73,7 +73,7 @@ sub read_bytes
 	return substr($self->{buffer}, 0, $n, '');
 }
 
-# (type, body), or nothing.  Keepalives are answered, and not returned.
+# (type, body), or nothing.  Keepalives are answered; they and positions are not returned.
 sub read_message
 {
 	my ($self, $timeout) = @_;
@@ -84,6 +84,7 @@ sub read_message
 		my ($type, $length) = unpack('a N', $header);
 		my $body = $self->read_bytes($length - 4);
 
+		next if $type eq 'd' && length($body // '') == 8;
 		return ($type, $body) if $type ne 'd' || ($body // '') ne 'k';
 		local $SIG{PIPE} = 'IGNORE';
 		$self->write_message('d', 'k');

@@ -165,18 +165,45 @@ check_limit(int n)
 				 errhint("Increase that setting on all servers, and restart them one at a time.")));
 }
 
-/* Raises an ERROR if a statement gives a Boolean option this value, which a node cannot have. */
-static void
-refuse_option(List *options, const char *name, bool value)
+/* Returns true if a statement gives a Boolean option this value. */
+static bool
+has_option(List *options, const char *name, bool value)
 {
 	foreach_node(DefElem, option, options)
 	{
 		if (strcmp(option->defname, name) == 0 && option->arg && defGetBoolean(option) == value)
-			ereport(ERROR,
-					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					 errmsg("a replicated database cannot have %s = %s", name, defGetString(option)),
-					 errhint("To create a database of this server alone, set \"raft_pg.local_databases\" to on.")));
+			return true;
 	}
+	return false;
+}
+
+/* Raises an ERROR if a statement gives a Boolean option this value, which a node cannot have. */
+static void
+refuse_option(List *options, const char *name, bool value)
+{
+	if (has_option(options, name, value))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("a replicated database cannot have %s = %s", name, value ? "true" : "false"),
+				 errhint("To create a database of this server alone, set \"raft_pg.local_databases\" to on.")));
+}
+
+/*
+ * Returns true if a database with this name exists, after waiting for one that is being created or
+ * dropped.  A client that retries CREATE DATABASE takes "already exists" for success.
+ */
+static bool
+await_name(const char *name)
+{
+	Oid			database = get_database_oid(name, true);
+	RaftDatabaseState state = raft_database_label(database).state;
+
+	if (raft_database_is_pending(state) &&
+		raft_database_await(database, state, raft_deadline_in(raft_propose_timeout_ms)) == state)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("database \"%s\" is being created or dropped on this server", name)));
+	return OidIsValid(get_database_oid(name, true));
 }
 
 /* Lets PostgreSQL execute CREATE DATABASE, and returns the OID of the new database. */
@@ -218,7 +245,7 @@ create_database(const RaftUtility *call, const CreatedbStmt *statement)
 
 	/* The name is sent in queries of the main database, which may have another encoding. */
 	(void) pg_verify_mbstr(form_of(main_group->database)->encoding, name, strlen(name), false);
-	if (!OidIsValid(get_database_oid(name, true)))
+	if (!await_name(name))
 		check_limit(1);
 	request(main_group, create_here(call, statement), RAFT_DATABASE_CREATING,
 			(int64) raft_log_random());
@@ -242,6 +269,13 @@ raft_adopt_other_databases(void)
 {
 	if (!raft_replicates_server() || get_database_oid(RAFT_MAIN_DATABASE, true) != MyDatabaseId)
 		return;
+	if (OidIsValid(raft_roles_database()))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot begin the main group, because database \"%s\" has a Raft group already",
+						get_database_name(raft_roles_database())),
+				 errdetail("That group would lose all members that the new one does not have."),
+				 errhint("List the databases in \"raft_pg.databases\", or first follow \"Return to a single server\" in the manual.")));
 	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
 	{
 		Form_pg_database form = RAFT_FORM(pg_database, tuple);
@@ -251,7 +285,10 @@ raft_adopt_other_databases(void)
 		if (form->datistemplate || !form->datallowconn)
 			raft_database_set_label(form->oid, RAFT_DATABASE_LOCAL, 0);
 		else
+		{
 			raft_autostart_adopt(form->oid);
+			raft_database_set_label(form->oid, RAFT_DATABASE_READY, (int64) raft_log_random());
+		}
 	}
 	check_limit(!raft_database_has_label(MyDatabaseId));
 }
@@ -374,12 +411,22 @@ check_rename(const RenameStmt *statement)
 				 errhint("Load its dump into a new database.")));
 }
 
-/* Raises an ERROR if a replicated database is to become a template, which could not be dropped. */
+/*
+ * Raises an ERROR if a replicated database is to become a template, which could not be dropped.
+ *
+ * Warns if it is to allow no connections, since CheckMyDatabase() makes no exception for members.  We
+ * cannot refuse that: tools such as Terraform do it before each DROP DATABASE.
+ */
 static void
 check_alter(const AlterDatabaseStmt *statement)
 {
-	if (raft_database_label(get_database_oid(statement->dbname, true)).id != 0)
-		refuse_option(statement->options, "is_template", true);
+	if (raft_database_label(get_database_oid(statement->dbname, true)).id == 0)
+		return;
+	refuse_option(statement->options, "is_template", true);
+	if (has_option(statement->options, "allow_connections", false))
+		ereport(WARNING,
+				(errmsg("ALLOW_CONNECTIONS concerns only this server, and also keeps the other members out"),
+				 errhint("Unless you are about to drop the database, use CONNECTION LIMIT 0 instead.")));
 }
 
 void

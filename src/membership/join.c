@@ -167,7 +167,7 @@ check_way_back(const char *node, const char *conninfo, int64 number, bool is_kno
 	RaftGroup  *group = raft_group_require();
 	RaftAnswer	answer = {.name = node,.conninfo = conninfo};
 	const char *hint = is_known ?
-		"If the node has moved, remove it by raft_remove_node(), and correct \"raft_pg.members\" on every server." :
+		"Check \"raft_pg.members\" on every server.  If a member has moved, first remove it by raft_remove_node()." :
 		"Give raft_start() a connection string, as \"conninfo\", by which the members can reach that server.";
 
 	answer.query = psprintf("SELECT pg_catalog.pg_try_advisory_lock_shared(" INT64_FORMAT "), "
@@ -301,7 +301,11 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 	 */
 	if (joining->is_known && raft_database_is_alone(MyDatabaseId) &&
 		strcmp(self->name, raft_node_name) == 0)
+	{
+		/* Try it: a member that waits for its first snapshot would not learn of a correction. */
 		own_conninfo = raft_listed_conninfo();
+		(void) check_way_back(self->name, own_conninfo, raft_take_random_lock(), true);
+	}
 	else if (own_conninfo[0] == '\0')
 		own_conninfo = raft_conninfo_normalize(joining->join_to, false);
 	if (strcmp(own_conninfo, self->conninfo) != 0)

@@ -139,16 +139,18 @@ raft_drop_extension(bool cascade)
 	raft_execute(psprintf("DROP EXTENSION " RAFT_EXTENSION "%s", cascade ? " CASCADE" : ""));
 }
 
-/* When the main database leaves, removes the labels of local databases, which would outlive us. */
+/* When the main database leaves, removes the labels of databases without a node. */
 static void
-unlabel_local_databases(void)
+unlabel_other_databases(void)
 {
 	if (raft_find_database(RAFT_MAIN_DATABASE) != MyDatabaseId)
 		return;
 	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
 	{
-		if (raft_database_label(RAFT_FORM(pg_database, tuple)->oid).state == RAFT_DATABASE_LOCAL)
-			raft_database_set_label(RAFT_FORM(pg_database, tuple)->oid, RAFT_DATABASE_NONE, 0);
+		Oid			database = RAFT_FORM(pg_database, tuple)->oid;
+
+		if (!raft_database_has_label(database) || raft_database_awaits_adoption(database))
+			raft_autostart_clear(database);
 	}
 }
 
@@ -174,7 +176,7 @@ raft_leave_group(bool cascade)
 		raft_node_row_read(&row) && row.removed_at == 0;
 	raft_drop_extension(cascade);
 	raft_note_left();
-	unlabel_local_databases();
+	unlabel_other_databases();
 	if (is_counted)
 		ereport(WARNING,
 				(errmsg("node \"%s\" has left without notifying its Raft group", row.node),

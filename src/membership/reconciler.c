@@ -257,7 +257,12 @@ next_state(const Database *database)
 				break;
 			if (is_requested(database, RAFT_DATABASE_CREATING))
 				return RAFT_DATABASE_CREATING;
-			if (raft_leading_term(database->oid) != 0)	/* it was adopted or recovered */
+
+			/*
+			 * An adopted or recovered database has data, so its name is taken at once.  After a
+			 * failover, clients must wait for it rather than create it anew.
+			 */
+			if (raft_database_awaits_adoption(database->oid) || raft_leading_term(database->oid) != 0)
 				return RAFT_DATABASE_READY;
 			break;
 		case RAFT_DATABASE_CREATING:
@@ -322,19 +327,17 @@ relabel(Oid database, RaftDatabaseState state, int64 id)
 }
 
 /*
- * Gives an id to a database whose group was not begun by CREATE DATABASE, so that it gets a row.
+ * Gives an id to a database whose group was begun by raft_start() in it, so that it gets a row.
  * The group may have several members already.  Each of them derives the same id from a log id,
  * which is random, unlike a group id, but must be kept secret.
  */
 static void
-adopt(const Database *database)
+assign_id(const Database *database)
 {
 	RaftGroup  *group = raft_group_find(database->oid);
 	RaftGroupMember *members;
 
-	if (raft_database_awaits_adoption(database->oid))
-		launch_starter(database);
-	else if (group != NULL && raft_group_get_members(group, &members) > 0 && members[0].log_id != 0)
+	if (group != NULL && raft_group_get_members(group, &members) > 0 && members[0].log_id != 0)
 	{
 		char	   *hash = raft_membership_proof("database", members[0].log_id);
 
@@ -398,10 +401,15 @@ create(const Database *database)
 /*
  * Returns the label that a database should have.  While its row is not pending, it admits clients
  * if it has a node.  That also takes back a DROP DATABASE that has not reached the row.
+ *
+ * A local database is read-only while a row has its name, or clients could take it for the leader.
  */
 static RaftDatabaseState
 next_label(const Database *database)
 {
+	if (database->label == RAFT_DATABASE_LOCAL || database->label == RAFT_DATABASE_CONFLICTING)
+		return state_of_name(database->name) == RAFT_DATABASE_NONE ? RAFT_DATABASE_LOCAL :
+			RAFT_DATABASE_CONFLICTING;
 	if (raft_database_is_pending(database->row) || !raft_database_is_pending(database->label))
 		return database->label;
 	return database->has_node ? RAFT_DATABASE_READY : RAFT_DATABASE_CREATING;
@@ -420,17 +428,12 @@ reconcile(Database *database)
 	database->is_requested = raft_database_is_pending(database->label) &&
 		raft_database_is_requested(database->oid, database->label);
 
-	/*
-	 * Nothing wakes us if a statement gives up, or another server drops its copy, fails or
-	 * returns.
-	 */
+	/* Nothing wakes us if a statement gives up, or another server drops its copy or fails. */
 	is_unfinished |= raft_database_is_pending(database->label) ||
-		raft_database_is_pending(database->row) || (is_wanted && members.lacking != NULL);
+		raft_database_is_pending(database->row) || (is_wanted && members.is_growing);
 
 	if (leading_term != 0 && (next = next_state(database)) != database->row)
 		write_row(database, next);
-	else if (database->id == 0)
-		adopt(database);
 	else if (!OidIsValid(database->oid))
 	{
 		if (is_wanted)
@@ -440,7 +443,10 @@ reconcile(Database *database)
 		drop(database->oid);
 	else if (next_label(database) != database->label)
 		relabel(database->oid, next_label(database), database->id);
-	else if (is_wanted && (!database->has_node || members.change.name != NULL))
+	else if (database->id == 0)
+		assign_id(database);
+	else if (raft_database_awaits_adoption(database->oid) ||
+			 (is_wanted && (!database->has_node || members.change.name != NULL)))
 		launch_starter(database);
 }
 

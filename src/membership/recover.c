@@ -350,7 +350,7 @@ raft_recover_node(bool accept_loss, RaftIndex *kept, RaftIndex *last)
 	ereport(WARNING,
 			(errmsg("node \"%s\" becomes the only member of a new group", self.row.node),
 			 errdetail_plan(&self, lost),
-			 errhint("If a majority of the former members ever runs again, it continues with its own data.  Call raft_leave() on each of them before clients can reach it; then it can join this group.")));
+			 errhint("If a majority of the former members ever runs again, it continues with its own data.  Empty each of them before clients can reach it; then it can join this group.")));
 	*kept = self.log.is_at_target ? self.applied : self.last;
 	*last = self.last;
 	return self.log.is_at_target;

@@ -406,7 +406,8 @@ attempt(const char *database)
 	Oid			oid = get_database_oid(database, true);
 	bool		has_node = false;
 
-	if (raft_database_label(MyDatabaseId).id != 0 && raft_replicates_server())
+	if (raft_database_label(MyDatabaseId).id != 0 && raft_replicates_server() &&
+		!raft_database_awaits_adoption(MyDatabaseId))
 		return raft_follow_main_group();
 	raft_shared->starter_is_done = raft_node_name[0] == '\0' || !raft_database_is_listed(database) ||
 		(oid == MyDatabaseId && is_settled(&has_node));

@@ -106,6 +106,8 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     UNION ALL
     SELECT 'group', datname, '' FROM pg_database WHERE raft.is_node(oid)
     UNION ALL
+    SELECT 'closed database', datname, '' FROM pg_database WHERE NOT datallowconn AND raft.is_node(oid)
+    UNION ALL
     -- Secrets stay on their server.  So does the text of an error, which can quote one.
     SELECT 'authentication', 'pg_hba.conf', ARRAY(
         SELECT CASE WHEN type IS NULL THEN 'an invalid line' ELSE concat_ws(' ',
@@ -125,6 +127,9 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
                 CASE WHEN raft.database_id(name::name) = id THEN 'This node has yet to drop it.' END
             WHEN raft.database_id(name::name) <> id AND state = 'ready'
                 THEN 'This node lacks it, or has another database of that name.'
+            WHEN EXISTS (SELECT FROM pg_database d JOIN pg_shseclabel ON objoid = d.oid
+                         WHERE datname = name AND provider = 'raft_pg' AND label ^@ 'adopt ')
+                THEN 'It is not adopted yet, so only this node has its data.'
             WHEN NOT raft_is_leader() THEN NULL
             WHEN state <> 'ready' THEN format('Its state is "%s".', state)
             ELSE raft.database_problem(name::name) END) p(problem) WHERE problem IS NOT NULL
@@ -140,6 +145,11 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
            (current_setting('server_version_num')::integer / 10000)::text
     UNION ALL
     SELECT 'setting', 'locale', lower(replace(datcollate || '/' || datctype, '-', '')) FROM this
+    UNION ALL
+    -- A new database gets these from the server that leads.
+    SELECT 'setting', 'template1', lower(replace(concat_ws('/', pg_encoding_to_char(encoding),
+                                                           datcollate, datctype), '-', ''))
+        FROM pg_database WHERE datname = 'template1' AND current_setting('raft_pg.databases') = '*'
     UNION ALL
     SELECT 'collation', name, actual FROM collations WHERE actual IS NOT NULL
     UNION ALL
@@ -319,6 +329,7 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
                 ('extension files', false, 'File "%s" is missing.'),
                 ('unbuilt index', false, '%s'),
                 ('incomplete database', false, '%s'),
+                ('closed database', false, 'It allows no connections, not even of members.'),
                 ('bad index', false, '%s'),
                 ('pending reindex', false, '%s'),
                 ('subscription', false, 'Only this node has it, and it works only on a leader.'),
@@ -356,18 +367,20 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
         SELECT *, rank() OVER (PARTITION BY problem, coalesce(object, node) ORDER BY other NULLS FIRST),
                problem IN ('unreachable', 'setting', 'pending restart', 'unapplied setting',
                            'tablespace', 'replication slot', 'shared archive', 'local role',
-                           'authentication', 'local database')
+                           'authentication', 'local database', 'closed database')
                    AND object IS DISTINCT FROM 'locale' AS of_server
             FROM (TABLE own UNION ALL SELECT * FROM raft.ask_findings(ARRAY(
                 SELECT DISTINCT object FROM own WHERE problem = 'group'
                     AND object <> current_database() AND raft_roles_database() = current_database()))) f)
     SELECT coalesce(f.other, CASE WHEN NOT f.of_server THEN current_database()::text END),
            f.node, f.problem, f.object, f.detail, r.remedy FROM findings f JOIN (VALUES
+            (1, 'closed database', 'Use ALTER DATABASE ... ALLOW_CONNECTIONS true on that server.'),
             (1, 'not checked', 'Remove the cause, or call raft_check() in that database.'),
             (1, 'not started', 'Call raft_start().'),
-            (2, 'no leader', 'Bring back a majority of the voters.'),
+            (2, 'no leader', 'Bring back a majority of the voters. If they are lost, see raft_recover().'),
             (3, 'too few voters', 'Add members until three vote; one of them can be a witness.'),
-            (3, 'incomplete database', 'Start the servers that are away; see the logs of the others.'),
+            (3, 'incomplete database', 'Start the servers that are away; see the logs of the others. '
+                || 'If a voter that it needs is lost, call raft_recover() in it.'),
             (4, 'unreachable', 'Start its server or mend the connection, or replace the node.'),
             (4, 'failed snapshot', 'Remove the cause; the node tries again by itself.'),
             (5, 'not running', 'Remove the cause, then call raft_start() there.'),

@@ -194,13 +194,21 @@ static bool skips_connection_limits = false;
  *
  * Relies on InitPostgres(), InitializeSessionUserId() and CheckMyDatabase(), which since the minor
  * releases of February 2025 check their limits only if AmRegularBackendProcess().  A WAL sender is
- * the kind of process that they exempt and otherwise treat like a session.
+ * the kind of process that they exempt and otherwise treat like a session.  CountDBConnections()
+ * goes by a field of PGPROC instead, which stays changed, so that we use up no limit of the clients.
  */
 void
 raft_skip_connection_limits(void)
 {
 	skips_connection_limits = true;
 	MyBackendType = B_WAL_SENDER;
+#if PG_VERSION_NUM >= 190000
+	MyProc->backendType = B_WAL_SENDER;
+#elif PG_VERSION_NUM >= 180000
+	MyProc->isRegularBackend = false;
+#else
+	MyProc->isBackgroundWorker = true;
+#endif
 }
 
 /*

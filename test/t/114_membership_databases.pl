@@ -18,7 +18,8 @@ my $cluster = RaftDatabases->new(
 		'raft_pg.election_timeout' => '5s' });
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
-my @local = (options => '-c raft_pg.local_databases=on');
+my @local     = (options => '-c raft_pg.local_databases=on');
+my @unrelayed = (options => '-c raft_pg.local_session=on');
 
 sub app
 {
@@ -54,6 +55,11 @@ ok( !$cluster->node($leader)->log_contains(qr/trapped as \w/),
 $cluster->value($leader,
 	q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE usename = 'app'});
 $trapper->answer;
+is(RaftDatabases::describe($trapper->query('CREATE DATABASE trapped CONNECTION LIMIT 1')),
+	'ok', 'an interrupted CREATE DATABASE can be repeated at once');
+is(app($leader, 'SELECT', dbname => 'trapped'),
+	'ok', "members do not use up a database's connection limit");
+$trapper->query('DROP DATABASE trapped');
 $trapper->close;
 app($leader, 'DROP DATABASE trap');
 $cluster->becomes(
@@ -91,6 +97,13 @@ is($cluster->value($leader, q{SELECT count(*) FROM raft_check() WHERE problem ~ 
 
 like($cluster->outcome($follower, 'ALTER DATABASE shop IS_TEMPLATE true'),
 	qr/^0A000/, 'no copy of a replicated database can become a template');
+
+$cluster->locally($third,
+	q{UPDATE pg_database SET datcollate = 'POSIX' WHERE datname = 'template1'});
+is($cluster->value($leader, q{SELECT node FROM raft_check() WHERE object = 'template1'}),
+	$third, 'raft_check() reports a server that would give new databases another locale');
+$cluster->locally($third,
+	q{UPDATE pg_database SET datcollate = datctype WHERE datname = 'template1'});
 
 # A local database serves as the template, and so gives the copy its locale.
 my $odd    = "It's a=\\ \"b\" \xc3\xa4";
@@ -154,8 +167,8 @@ is(app($leader, 'DROP DATABASE model'),             'ok', 'a local database can 
 
 # --- another database with the same name ---
 
-$cluster->outcome($third, 'CREATE DATABASE twin',          @local);
-$cluster->outcome($third, 'CREATE TABLE mine AS SELECT 5', dbname => 'twin');
+$cluster->outcome($third, 'CREATE DATABASE twin OWNER app', @local);
+$cluster->outcome($third, 'CREATE TABLE mine AS SELECT 5',  dbname => 'twin');
 
 like(
 	RaftDatabases::describe($waiting->answer),
@@ -186,9 +199,32 @@ $cluster->becomes(
 	'raft_check() reports a database that is stuck on one server, which holds up no other');
 is($cluster->rows($third, 'shop'),
 	1, 'a member that returns has the new database instead of the old one');
+$cluster->wait_until('the local database to be read-only',
+	sub { $cluster->value($third, 'SHOW in_hot_standby', dbname => 'twin') eq 'on' });
+like(app($third, 'CREATE SCHEMA s', dbname => 'twin', @unrelayed),
+	qr/^25006/, 'a local database takes no writes beside a replicated one of its name');
 is($cluster->outcome($leader, 'DROP DATABASE twin'), 'ok', 'a stuck database can be dropped');
 is($cluster->settle, 'shop', 'dropped databases are gone from all servers');
 is($cluster->value($third, 'TABLE mine', dbname => 'twin'),
 	5, 'a database that only has the same name is neither overwritten nor dropped');
+ok( $cluster->wait_until(
+		'the local database to be writable',
+		sub { app($third, 'CREATE SCHEMA s', dbname => 'twin', @unrelayed) eq 'ok' }),
+	'a local database takes writes again when its name is free');
+
+# --- disallowing connections before a drop, as Terraform does ---
+
+my $owner = $cluster->client($leader, user => 'app');
+$owner->{notices} = [];
+$owner->value('ALTER DATABASE shop ALLOW_CONNECTIONS false');
+like("@{$owner->{notices}}", qr/other members/, 'disallowing connections gives a warning');
+is( $cluster->value(
+		$follower, q{SELECT node || object FROM raft_check() WHERE problem = 'closed database'}),
+	"${leader}shop",
+	'raft_check() reports a database that allows no connections');
+$admin->query(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'shop'});
+is(app($leader, 'DROP DATABASE shop'),
+	'ok', 'a database is dropped after all its processes were ended and locked out');
+is($cluster->settle, '', 'a database that was closed on one server is dropped on all');
 
 done_testing();

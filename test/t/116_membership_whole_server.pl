@@ -10,6 +10,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftDirectory;
 use RaftInjection;
 use Test::More;
 
@@ -42,13 +43,43 @@ foreach my $database (qw(shop wiki))
 	$cluster->execute('a', "CREATE DATABASE $database");
 	$cluster->outcome('a', 'CREATE TABLE item AS SELECT 1::bigint AS id', dbname => $database);
 }
-$cluster->configure(['a'], databases => '*', node => 'a');
+$first->safe_psql('shop', 'CREATE EXTENSION raft_pg; SELECT raft_start()');
+my $members = $cluster->value('a', 'SHOW raft_pg.members');
+$cluster->configure(['a'], databases => '*', node => 'a', members => $members =~ s/:\d+/:1/r);
 $cluster->start_again(qw(b c));
-$cluster->execute('a', $_) foreach 'CREATE EXTENSION IF NOT EXISTS raft_pg', 'SELECT raft_start()';
+$cluster->execute('a', 'CREATE EXTENSION IF NOT EXISTS raft_pg');
+like($cluster->outcome('a', 'SELECT raft_start()'),
+	qr/^55000/, 'no main group begins beside an older group, whose members it would remove');
+$first->safe_psql('shop', 'SELECT raft_leave()');
+$cluster->execute('a', 'SELECT raft_start()');
+$first->wait_for_log(qr/could not connect from the leader to node "a"/);
+is($cluster->value('a', 'SELECT count(*) FROM raft.members'),
+	1, 'nobody joins an adopted server that has a wrong address for itself');
+$cluster->configure(['a'], members => $members);
 members_become('a voter, b voter, c voter', 'one raft_start() adopts all databases of a server');
 is($cluster->rows('c', 'wiki'), 1, 'the other servers have the adopted rows');
 
 # --- members ---
+
+# Only the main group changes after this snapshot of the volume of "b".
+my $directory = $cluster->node('b')->data_dir;
+my $start = q{SELECT boot_count FROM raft.peers JOIN raft.members USING (node_id) WHERE node = 'b'};
+my $before = $cluster->value('a', $start);
+$cluster->pause('b');
+my $snapshot = RaftDirectory::copy($directory, "$directory.snapshot");
+$cluster->resume('b');
+$cluster->execute('b', "SELECT raft_$_()") foreach qw(stop start);
+$cluster->wait_until('a new start of b', sub { $cluster->value('a', $start) > $before });
+$cluster->halt('b');
+RaftDirectory::set_back($cluster->node('b'), $snapshot);
+unlink "$directory/postmaster.pid";
+$cluster->start_again('b');
+ok( $cluster->node('b')->poll_query_until(
+		'shop', q{SELECT state = 'failed' AND error ~ 'raft_recover' FROM raft_state()}),
+	'a server that the main group finds set back stops in all databases');
+$cluster->node('b')->restart;
+is($cluster->value('b', 'SELECT state FROM raft_state()', dbname => 'shop'),
+	'stopped', 'the databases of a server that was set back stay stopped after a restart');
 
 $cluster->empty('b');
 $cluster->start_again('b');
@@ -135,11 +166,16 @@ if ($ENV{RAFT_LONG})
 
 # --- leaving ---
 
-$cluster->outcome('a', 'CREATE DATABASE scratch', options => '-c raft_pg.local_databases=on');
+$cluster->outcome('a', 'CREATE DATABASE scratch',    options => '-c raft_pg.local_databases=on');
+$cluster->outcome('a', 'CREATE DATABASE unfinished', options => '-c raft_pg.local_databases=on');
+$cluster->execute('a', 'SELECT raft_stop()');
+$cluster->locally(
+	'a', q{UPDATE pg_shseclabel SET label = 'creating 1'
+	WHERE objoid = (SELECT oid FROM pg_database WHERE datname = 'unfinished')});
 $cluster->node('a')->safe_psql($_, 'SELECT raft_leave()') foreach qw(shop postgres wiki);
 is($cluster->value('a', 'TABLE item', dbname => $_), 1, "raft_leave() keeps database $_")
   foreach qw(shop wiki);
 is($cluster->value('a', 'SELECT count(*) FROM pg_shseclabel'),
-	0, 'raft_leave() leaves no label behind');
+	0, 'raft_leave() leaves no label behind, not even on a database that has not joined');
 
 done_testing();

@@ -77,8 +77,16 @@ like(
 		dbname => 'second'),
 	qr/^55000 the first Raft group/,
 	'an adoption must begin in the main database');
+run('c', 'CREATE SCHEMA raft', 'second');
 perform('From one server to three', steps => [2], 'the existing server' => 'c');
 is(insert('c', 1), '', 'after one raft_start(), its other database takes writes at once');
+$cluster->becomes(['a'], 'SELECT name FROM raft.databases',
+	'second', 'the group knows a database that cannot be adopted yet, so its name is taken');
+like(
+	run('c', q{SELECT detail FROM raft_check() WHERE object = 'second' AND node = 'c'}),
+	qr/not adopted yet/,
+	'raft_check() reports a database that cannot be adopted');
+run('c', 'DROP SCHEMA raft', 'second');
 ok(servers(qw(a c)), 'an empty server joins both databases');
 ok( stays_out('b', 'role "shop"') && run('b', $verifier) eq $verifier{b},
 	'a server with a role of its own does not join, and keeps the role');
@@ -156,5 +164,10 @@ perform('From one server to three', steps => [2], 'the existing server' => 'c');
 $cluster->start_again('a');
 ok(servers(qw(a c)), "a restored pg_dumpall of a member is adopted with both databases");
 is(items('a'), '{1}', "a server that joins gets the dump's rows");
+
+run('a', 'SELECT raft_stop(); SELECT raft_start()');    # makes its label the newest
+$cluster->node('a')->append_conf('postgresql.conf', 'raft_pg.max_groups = 1');
+$cluster->node('a')->restart;
+ok($cluster->wait_leader(qw(a c)), 'the main group starts if there is no room for all groups');
 
 done_testing();

@@ -29,6 +29,7 @@
 #include "catalog/pg_policy.h"
 #include "catalog/pg_rewrite.h"
 #include "catalog/pg_trigger.h"
+#include "commands/dbcommands.h"
 #include "commands/extension.h"
 #include "commands/seclabel.h"
 #include "miscadmin.h"
@@ -435,6 +436,7 @@ is_second_label(Node *statement)
 
 	return IsA(statement, SecLabelStmt) && label->objtype == OBJECT_DATABASE &&
 		label->provider != NULL && strcmp(label->provider, RAFT_EXTENSION) == 0 &&
+		get_database_oid(strVal(label->object), true) == MyDatabaseId &&
 		GetSecurityLabel(&database, RAFT_EXTENSION) != NULL;
 }
 

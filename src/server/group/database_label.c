@@ -19,7 +19,9 @@
 #include "util/catalog_rows.h"
 #include "utils/snapmgr.h"
 
-const char *const raft_database_states[] = {"", "local", "creating", "ready", "dropping", "dropped"};
+const char *const raft_database_states[] = {
+	"", "local", "conflicting", "creating", "ready", "dropping", "dropped"
+};
 
 RaftDatabaseState
 raft_database_state(const char *text)

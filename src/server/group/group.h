@@ -722,6 +722,12 @@ extern void raft_autostart_adopt(Oid database);
 extern bool raft_database_awaits_adoption(Oid database);
 
 /*
+ * Makes the nodes of all other databases fail at once, with this text for raft_state().  If the
+ * current transaction commits, they stay stopped after a restart, too.
+ */
+extern void raft_fail_other_groups(const char *error);
+
+/*
  * Returns true if raft_pg.node is set and raft_pg.databases names this database, which must exist.
  */
 extern bool raft_starts_from_settings(Oid database);

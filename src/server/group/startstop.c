@@ -512,6 +512,25 @@ raft_autostart_stop(void)
 }
 
 void
+raft_fail_other_groups(const char *error)
+{
+	List	   *databases = list_delete_oid(raft_replicated_databases(), MyDatabaseId);
+
+	foreach_oid(database, databases)
+	{
+		RaftGroup  *group = raft_group_find(database);
+
+		set_label(database, format_label(LABEL_STOPPED, database, raft_database_is_alone(database)));
+		if (group == NULL)
+			continue;
+		LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+		(void) raft_group_event(group, RAFT_GROUP_EVENT_GAVE_UP);
+		LWLockRelease(raft_shared->lock);
+		raft_group_set_error(group, error, NULL);
+	}
+}
+
+void
 raft_autostart_clear(Oid database)
 {
 	set_label(database, NULL);
@@ -639,30 +658,26 @@ check_relabel(const ObjectAddress *object, const char *label)
 			 errhint("Use raft_start() and raft_stop().")));
 }
 
+/* Starts a database's group if its label says so, unless it is in shared memory already. */
+static void
+autostart(Oid database)
+{
+	char	   *label = get_label(database);
+
+	if (label != NULL && label_has_word(label, LABEL_AUTOSTART) && !slot_exists(database) &&
+		!raft_group_take(database))
+		ereport(LOG,
+				(errmsg("could not start the Raft group of database %u: \"raft_pg.max_groups\" (%d) groups are running",
+						database, raft_max_groups)));
+}
+
+/* If there is no room for all groups, the one that brings the roles must not be left out. */
 void
 raft_autostart_scan(void)
 {
-	foreach_tuple(tuple, raft_catalog_all(SharedSecLabelRelationId, NULL))
-	{
-		Form_pg_shseclabel form = RAFT_FORM(pg_shseclabel, tuple);
-		Datum		provider = raft_catalog_value(SharedSecLabelRelationId, tuple,
-												  Anum_pg_shseclabel_provider);
-		Datum		label = raft_catalog_value(SharedSecLabelRelationId, tuple,
-											   Anum_pg_shseclabel_label);
-
-		if (form->classoid != DatabaseRelationId ||
-			strcmp(TextDatumGetCString(provider), LABEL_PROVIDER) != 0 ||
-			!label_has_word(TextDatumGetCString(label), LABEL_AUTOSTART))
-			continue;
-
-		/* skip a database that already has a group in shared memory, or that no longer exists */
-		if (slot_exists(form->objoid) || get_database_name(form->objoid) == NULL)
-			continue;
-		if (!raft_group_take(form->objoid))
-			ereport(LOG,
-					(errmsg("could not start the Raft group of database %u: \"raft_pg.max_groups\" (%d) groups are running",
-							form->objoid, raft_max_groups)));
-	}
+	autostart(raft_roles_database());
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+		autostart(RAFT_FORM(pg_database, tuple)->oid);
 }
 
 /* --- which group governs the roles --- */

@@ -30,14 +30,20 @@
 #include "raft_pg.h"
 
 #include "access/xact.h"
+#include "catalog/pg_shseclabel.h"
 #include "datatype/timestamp.h"
+#include "miscadmin.h"
 #include "server/catalog/peers.h"
 #include "server/net/peer.h"
 #include "server/net/peer_log.h"
+#include "storage/lmgr.h"
 #include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
+
+#define SET_BACK_ADVICE \
+	"Replace this node by an empty server.  If the group has no leader, first call raft_recover() on a node that still runs."
 
 /* --- checks --- */
 
@@ -185,6 +191,10 @@ raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
  * The database's label keeps the node stopped after a restart, too, when the member that knows better
  * may be down.  The node no longer serves its group, so it may wait for locks here.  The advice is
  * no hint, because raft_state() shows only the detail.
+ *
+ * With '*', the main group also stops the others.  The newer member may have dropped one of their
+ * databases, and then cannot refuse anybody in it.  Several node workers can be here at once, so a
+ * lock lets them change the labels in turn.
  */
 void
 raft_stop_set_back_node(const char *peer, const char *reason)
@@ -192,15 +202,17 @@ raft_stop_set_back_node(const char *peer, const char *reason)
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_set_local("synchronous_commit", "local");
+	LockSharedObject(SharedSecLabelRelationId, InvalidOid, 0, ExclusiveLock);
 	raft_node_row_lock();
 	raft_autostart_stop();
+	if (raft_replicates_server() && raft_roles_database() == MyDatabaseId)
+		raft_fail_other_groups("this server is in an older state than before: " SET_BACK_ADVICE);
 	PopActiveSnapshot();
 	CommitTransactionCommand();
 	ereport(ERROR,
 			(errcode(RAFT_ERRCODE_SET_BACK),
 			 errmsg("node \"%s\" has seen a newer state of this node", peer),
-			 errdetail("Replace this node by an empty server.  If the group has no leader, first call raft_recover() on a node that still runs.  The refusal was: %s",
-					   reason)));
+			 errdetail(SET_BACK_ADVICE "  The refusal was: %s", reason)));
 }
 
 /* --- progress --- */

@@ -34,6 +34,7 @@
  */
 #undef ENABLE_GSS
 
+#include "server/group/database_label.h"
 #include "server/group/workers.h"
 #include "server/net/peer.h"
 #include "server/net/refusals.h"
@@ -508,6 +509,7 @@ serve(FunctionCallInfo fcinfo, RaftStream *stream)
 						raft_inbox_heard_at(stream->group->inboxes, stream->caller.intro.id));
 	stream->inbox = raft_inbox_claim(stream->group->inboxes, stream->caller.intro.id,
 									 stream->caller.intro.log_id);
+	raft_reconciler_wake();		/* a server that returns may lack its vote in a new database */
 	PG_ENSURE_ERROR_CLEANUP(release_inbox, PointerGetDatum(stream->inbox));
 	{
 		/*

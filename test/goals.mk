@@ -14,6 +14,8 @@
 #   make torture [ROUNDS=50 MINUTES=30 SEED= JOBS=1]
 #                                 faults of all kinds under load: nothing is lost, and what clients
 #                                 see is consistent
+#   make soak [MINUTES=60]        a mixed load with changes of leader: memory, file descriptors and
+#                                 raft_pg's tables stay level
 #   make differential [TRANSACTIONS=10000 SEED= WITHOUT= SCRIPT= JOBS=1]
 #                                 random transactions do on a group what they do on a plain server
 #   make check-versions [PG_VERSIONS='15 16 17 18 19' PG_SOURCES='/tree ..' ASSERTIONS=no]
@@ -47,8 +49,8 @@
 #                                 FAILOVER=20, READS=1, SNAPSHOT=1024, TRANSACTIONS=1, BULK=1,
 #                                 OUTAGE=1, BUSY=1, CEILINGS=1, DELAYS=1, CHART=file.svg
 
-own_goals = help check check-long torture differential check-versions pg-suites apps deb check-deb \
-	check-compose dist indent demo unit ladder simulate mutants bench scripts coverage fuzz explore
+own_goals = help check check-long torture soak differential check-versions pg-suites apps deb \
+	check-deb check-compose dist indent demo unit ladder simulate mutants bench scripts coverage fuzz explore
 
 # PGXS also defines "check", but only to say that it is not supported.
 ifneq (,$(filter check,$(MAKECMDGOALS)))
@@ -61,6 +63,9 @@ check-long:
 
 torture:
 	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS='$(or $(TESTS),_stress_)' JOBS='$(or $(JOBS),1)' ROUNDS='$(ROUNDS)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
+
+soak:
+	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS=_soak MINUTES='$(or $(MINUTES),60)' $(here)/test/run
 
 differential:
 	@PG_CONFIG='$(PG_CONFIG)' ONLY=differential JOBS='$(or $(JOBS),1)' TRANSACTIONS='$(TRANSACTIONS)' SEED='$(SEED)' WITHOUT='$(WITHOUT)' SCRIPT='$(SCRIPT)' $(here)/test/run

@@ -8,7 +8,7 @@ CREATE TABLE applied (index bigint PRIMARY KEY, command text NOT NULL CHECK (com
 CREATE FUNCTION apply(index bigint, command bytea) RETURNS void LANGUAGE sql
     AS $$ INSERT INTO applied VALUES (index, convert_from(command, 'UTF8')) $$;
 
-SELECT raft_add_table('applied') > 0 AS named;
+SELECT raft_add_command_table('applied') > 0 AS named;
 
 -- without an apply function, commands are only committed
 SELECT raft_propose('nobody wants it') AS first \gset
@@ -113,7 +113,7 @@ CREATE TABLE parent (id int PRIMARY KEY);
 CREATE TABLE child (id int REFERENCES parent DEFERRABLE INITIALLY DEFERRED);
 CREATE FUNCTION apply_sql(bigint, bytea) RETURNS void LANGUAGE plpgsql
     AS $$ BEGIN EXECUTE convert_from($2, 'UTF8'); END $$;
-SELECT raft_add_table('parent') > 0 AS parent, raft_add_table('child') > 0 AS child;
+SELECT raft_add_command_table('parent') > 0 AS parent, raft_add_command_table('child') > 0 AS child;
 SELECT raft_set_apply('apply_sql(bigint, bytea)') AS sql \gset
 SELECT raft_propose('INSERT INTO child VALUES (1)');
 \echo :LAST_ERROR_SQLSTATE

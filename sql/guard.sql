@@ -56,7 +56,7 @@ SELECT node_id FROM raft.peers FOR KEY SHARE;
 SELECT applied_index FROM raft.applied FOR SHARE;
 SELECT node FROM raft.node FOR NO KEY UPDATE;
 SELECT number FROM raft.failures FOR UPDATE;
-SELECT incarnation FROM raft.resets FOR UPDATE;
+SELECT incarnation FROM raft.confirmations FOR UPDATE;
 CREATE VIEW elsewhere.applied AS SELECT * FROM raft.applied;
 CREATE VIEW elsewhere.twice AS SELECT 1 AS one WHERE EXISTS (SELECT FROM elsewhere.applied);
 SELECT applied_index FROM elsewhere.applied FOR UPDATE;

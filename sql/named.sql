@@ -1,4 +1,4 @@
--- which tables commands may write: those that raft_add_table() has named
+-- which tables commands may write: those that raft_add_command_table() has named
 CREATE EXTENSION raft_pg;
 SELECT node FROM raft_start();
 SELECT raft_barrier() > 0 AS ready;
@@ -14,11 +14,11 @@ SELECT raft_propose('INSERT INTO kept VALUES (1)');
 SELECT count(*) FROM kept;
 SELECT sqlstate, message FROM raft.failures;
 
-SELECT raft_add_table('kept') AS named \gset
+SELECT raft_add_command_table('kept') AS named \gset
 SELECT schema_name, table_name, added_at = :named AS added_at FROM raft.tables;
 SELECT kind, convert_from(command, 'UTF8') AS command FROM raft.log WHERE index = :named;
 SELECT raft_propose('INSERT INTO kept VALUES (1)') > 0 AS applied;
-SELECT raft_add_table('public.kept') > :named AS again;
+SELECT raft_add_command_table('public.kept') > :named AS again;
 SELECT count(*), max(added_at) = :named AS added_at FROM raft.tables;
 
 -- by whatever way, and nothing else that would have to be there
@@ -49,7 +49,7 @@ CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
     AS $$ BEGIN INSERT INTO public.audit VALUES (TG_OP); RETURN NEW; END $$;
 CREATE TRIGGER note AFTER INSERT OR UPDATE ON kept EXECUTE FUNCTION note();
 SELECT raft_propose('UPDATE kept SET what = 3');
-SELECT raft_add_table('audit') > 0 AS named;
+SELECT raft_add_command_table('audit') > 0 AS named;
 SELECT raft_propose('UPDATE kept SET what = 3') > 0 AS applied;
 CREATE TABLE child (id int REFERENCES kept ON DELETE CASCADE);
 INSERT INTO child VALUES (1);
@@ -60,8 +60,8 @@ CREATE TABLE parted (id int) PARTITION BY LIST (id);
 CREATE TABLE part PARTITION OF parted FOR VALUES IN (1) PARTITION BY LIST (id);
 CREATE TABLE part_1 PARTITION OF part FOR VALUES IN (1);
 CREATE TABLE part_2 (id int);
-SELECT raft_add_table('part_1');
-SELECT raft_add_table('parted') > 0 AS named;
+SELECT raft_add_command_table('part_1');
+SELECT raft_add_command_table('parted') > 0 AS named;
 SELECT raft_propose('INSERT INTO parted VALUES (1)') > 0 AS applied;
 SELECT raft_propose('INSERT INTO part_1 VALUES (1)') > 0 AS applied;
 SELECT raft_propose('INSERT INTO part_2 VALUES (2)');
@@ -73,12 +73,12 @@ CREATE TABLE heir () INHERITS (kept);
 INSERT INTO heir VALUES (1, 'its own');
 SELECT raft_propose('UPDATE kept SET what = 4');
 SELECT * FROM heir;
-SELECT raft_add_table('heir') > 0 AS named;
+SELECT raft_add_command_table('heir') > 0 AS named;
 SELECT raft_propose('UPDATE kept SET what = 4') > 0 AS applied;
 CREATE TABLE late (id int NOT NULL, what text);
 ALTER TABLE late INHERIT kept;
 SELECT raft_propose('UPDATE kept SET what = 5');
-SELECT raft_remove_table('heir') > 0 AS removed;
+SELECT raft_remove_command_table('heir') > 0 AS removed;
 DROP TABLE late, heir;
 SELECT raft_propose('UPDATE kept SET what = 5') > 0 AS applied;
 
@@ -96,7 +96,7 @@ SELECT raft_propose('GRANT SELECT ON audit TO PUBLIC');
 -- the name counts, whichever table has it
 CREATE TABLE "New" (a int);
 SELECT raft_propose('INSERT INTO "New" VALUES (1)');
-SELECT raft_add_table('"New"') > 0 AS named;
+SELECT raft_add_command_table('"New"') > 0 AS named;
 SELECT raft_propose('INSERT INTO "New" VALUES (1)') > 0 AS applied;
 DROP TABLE "New";
 -- but commands write no table whose rows the nodes do not share
@@ -105,33 +105,33 @@ SELECT raft_propose('INSERT INTO "New" VALUES (1)') > 0 AS applied;
 CREATE UNLOGGED TABLE part_3 PARTITION OF parted FOR VALUES IN (3);
 SELECT raft_propose('INSERT INTO parted VALUES (3)') > 0 AS applied;
 DROP TABLE "New", part_3;
-SELECT raft_remove_table('New');
-SELECT raft_remove_table('public."New"') > 0 AS removed;
-SELECT raft_remove_table('kept') > 0 AS removed;
+SELECT raft_remove_command_table('New');
+SELECT raft_remove_command_table('public."New"') > 0 AS removed;
+SELECT raft_remove_command_table('kept') > 0 AS removed;
 SELECT raft_propose('INSERT INTO kept VALUES (7)');
 SELECT schema_name, table_name FROM raft.tables ORDER BY 1, 2;
 
 -- what can be named
 CREATE UNLOGGED TABLE unlogged ();
 CREATE TEMP TABLE temporary ();
-SELECT raft_add_table('missing');
-SELECT raft_add_table(NULL);
-SELECT raft_add_table(1);
-SELECT raft_add_table('seen');
-SELECT raft_add_table('unlogged');
+SELECT raft_add_command_table('missing');
+SELECT raft_add_command_table(NULL);
+SELECT raft_add_command_table(1);
+SELECT raft_add_command_table('seen');
+SELECT raft_add_command_table('unlogged');
 CREATE TABLE half (id int) PARTITION BY LIST (id);
 CREATE UNLOGGED TABLE half_1 PARTITION OF half FOR VALUES IN (1);
-SELECT raft_add_table('half');
-SELECT raft_add_table('temporary');
-SELECT raft_add_table('pg_class');
-SELECT raft_add_table('raft.applied');
-GRANT EXECUTE ON FUNCTION raft_add_table, raft_remove_table TO regress_raft_owner;
+SELECT raft_add_command_table('half');
+SELECT raft_add_command_table('temporary');
+SELECT raft_add_command_table('pg_class');
+SELECT raft_add_command_table('raft.applied');
+GRANT EXECUTE ON FUNCTION raft_add_command_table, raft_remove_command_table TO regress_raft_owner;
 SET ROLE regress_raft_owner;
-SELECT raft_add_table('other');
-SELECT raft_remove_table('parted');
+SELECT raft_add_command_table('other');
+SELECT raft_remove_command_table('parted');
 RESET ROLE;
 BEGIN;
-SELECT raft_add_table('other');
+SELECT raft_add_command_table('other');
 ROLLBACK;
 
 

@@ -76,7 +76,7 @@ SELECT raft_propose('DELETE FROM entry');
 CREATE TABLE ancestor (id int);
 CREATE TABLE commanded () INHERITS (ancestor);
 INSERT INTO commanded VALUES (1);
-SELECT raft_add_table('commanded') > 0 AS named;
+SELECT raft_add_command_table('commanded') > 0 AS named;
 SELECT raft_propose('UPDATE public.commanded SET id = 2') > 0 AS done;
 DELETE FROM commanded;
 TRUNCATE ancestor;
@@ -88,7 +88,7 @@ ALTER TABLE commanded ADD note text;
 SELECT raft_propose('ALTER TABLE public.commanded ADD more int');
 \set VERBOSITY default
 ALTER TABLE commanded ADD number float8 DEFAULT random();
-SELECT raft_remove_table('commanded') > 0 AS removed;
+SELECT raft_remove_command_table('commanded') > 0 AS removed;
 UPDATE ancestor SET id = id + 1 RETURNING id;
 
 -- each table that stores permanent rows has the capture triggers, whatever is done to it

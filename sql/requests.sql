@@ -5,7 +5,7 @@ CREATE FUNCTION apply_order(index bigint, command bytea) RETURNS void LANGUAGE s
     AS $$ INSERT INTO orders VALUES (index, convert_from(command, 'UTF8')) $$;
 SELECT node FROM raft_start();
 SELECT raft_barrier() > 0 AS ready;
-SELECT raft_add_table('orders') > 0 AS named;
+SELECT raft_add_command_table('orders') > 0 AS named;
 SELECT raft_set_apply('apply_order') > 0 AS set;
 
 -- a retry returns the index of the first attempt
@@ -69,7 +69,7 @@ SET raft_pg.linearizable_reads = on;
 SELECT count(*) > 0 AS read FROM orders;
 PREPARE orders_of AS SELECT count(*) FROM orders WHERE what = $1;
 EXECUTE orders_of('plums');
-SELECT raft_remove_table('orders') > 0 AS removed;
+SELECT raft_remove_command_table('orders') > 0 AS removed;
 INSERT INTO orders VALUES (0, 'by hand') RETURNING what;
 COPY (SELECT count(*) FROM orders) TO STDOUT;
 COPY (SELECT what FROM orders WHERE id = 0) TO STDOUT;

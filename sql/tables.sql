@@ -11,7 +11,7 @@ BEGIN
     END IF;
 END
 $$;
-SELECT raft_add_table('kept') > 0 AS named, raft_set_apply('apply_kept(bigint, bytea)') > 0 AS set;
+SELECT raft_add_command_table('kept') > 0 AS named, raft_set_apply('apply_kept(bigint, bytea)') > 0 AS set;
 \set SHOW_CONTEXT never
 \set VERBOSITY terse
 SELECT raft_propose('fails once');

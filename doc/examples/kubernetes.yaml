@@ -72,7 +72,7 @@ spec:
             # Change this to the range of the cluster's pod addresses.
             - name: RAFT_NETWORK
               value: 10.244.0.0/16
-            - name: RAFT_RELAY
+            - name: RAFT_RELAY_ROLES
               value: app_user
             - name: POSTGRES_DB
               value: app

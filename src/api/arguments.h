@@ -41,7 +41,7 @@ check_first_arg(FunctionCallInfo fcinfo, const char *what)
 
 /*
  * Returns an interval argument as a timeout in milliseconds, where 0 means to wait forever.  A null
- * argument stands for raft_pg.propose_timeout.  A positive interval is never rounded down to 0, and
+ * argument stands for raft_pg.wait_timeout.  A positive interval is never rounded down to 0, and
  * a negative one raises an ERROR.
  */
 static inline long
@@ -51,7 +51,7 @@ timeout_arg(FunctionCallInfo fcinfo, int argument)
 	double		ms;
 
 	if (PG_ARGISNULL(argument))
-		return raft_propose_timeout_ms;
+		return raft_wait_timeout_ms;
 
 	interval = PG_GETARG_INTERVAL_P(argument);
 	ms = interval->time / 1000.0 +

@@ -26,8 +26,8 @@ RAFT_SQL_FUNCTION(raft_sql_propose_async_jsonb);
 RAFT_SQL_FUNCTION(raft_sql_resolve_request);
 RAFT_SQL_FUNCTION(raft_sql_set_apply);
 RAFT_SQL_FUNCTION(raft_sql_set_apply_by_name);
-RAFT_SQL_FUNCTION(raft_sql_add_table);
-RAFT_SQL_FUNCTION(raft_sql_remove_table);
+RAFT_SQL_FUNCTION(raft_sql_add_command_table);
+RAFT_SQL_FUNCTION(raft_sql_remove_command_table);
 RAFT_SQL_FUNCTION(raft_sql_skip);
 RAFT_SQL_FUNCTION(raft_sql_skip_undone);
 RAFT_SQL_FUNCTION(raft_sql_wait);
@@ -164,21 +164,21 @@ raft_sql_set_apply_by_name(PG_FUNCTION_ARGS)
 						name == NULL ? "" : raft_apply_function_name(raft_lookup_apply_function(name)));
 }
 
-/* raft_add_table(table, timeout) allows commands to write a table. */
+/* raft_add_command_table(table, timeout) allows commands to write a table. */
 Datum
-raft_sql_add_table(PG_FUNCTION_ARGS)
+raft_sql_add_command_table(PG_FUNCTION_ARGS)
 {
 	check_first_arg(fcinfo, "table");
-	return propose_name(fcinfo, "raft_add_table()", RAFT_ENTRY_ADD_TABLE,
+	return propose_name(fcinfo, "raft_add_command_table()", RAFT_ENTRY_ADD_TABLE,
 						raft_added_table_name(PG_GETARG_OID(0)));
 }
 
-/* raft_remove_table(table, timeout) undoes raft_add_table(). */
+/* raft_remove_command_table(table, timeout) undoes raft_add_command_table(). */
 Datum
-raft_sql_remove_table(PG_FUNCTION_ARGS)
+raft_sql_remove_command_table(PG_FUNCTION_ARGS)
 {
 	check_first_arg(fcinfo, "table");
-	return propose_name(fcinfo, "raft_remove_table()", RAFT_ENTRY_REMOVE_TABLE,
+	return propose_name(fcinfo, "raft_remove_command_table()", RAFT_ENTRY_REMOVE_TABLE,
 						raft_removed_table_name(PG_GETARG_TEXT_PP(0)));
 }
 

@@ -39,7 +39,7 @@ RAFT_SQL_FUNCTION(raft_sql_transfer_leadership);
 RAFT_SQL_FUNCTION(raft_sql_leave);
 RAFT_SQL_FUNCTION(raft_sql_dismiss);
 RAFT_SQL_FUNCTION(raft_sql_recover);
-RAFT_SQL_FUNCTION(raft_sql_reset_identity);
+RAFT_SQL_FUNCTION(raft_sql_confirm_identity);
 RAFT_SQL_FUNCTION(raft_sql_repair);
 RAFT_SQL_FUNCTION(raft_sql_compact);
 
@@ -416,7 +416,7 @@ raft_sql_dismiss(PG_FUNCTION_ARGS)
 	raft_check_may_propose("raft.dismiss()");
 	group = raft_group_require();
 	raft_remove_node(group, raft_require_membership(group, "dismiss", text_arg(fcinfo, 0)),
-					 raft_deadline_in(raft_propose_timeout_ms));
+					 raft_deadline_in(raft_wait_timeout_ms));
 	PG_RETURN_VOID();
 }
 
@@ -439,9 +439,9 @@ raft_sql_recover(PG_FUNCTION_ARGS)
 }
 
 Datum
-raft_sql_reset_identity(PG_FUNCTION_ARGS)
+raft_sql_confirm_identity(PG_FUNCTION_ARGS)
 {
-	raft_reset_identity();
+	raft_confirm_identity();
 	PG_RETURN_VOID();
 }
 

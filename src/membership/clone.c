@@ -30,8 +30,8 @@
 #include "membership/membership.h"
 #include "miscadmin.h"
 #include "replication/order/position.h"
-#include "server/catalog/applied.h"
 #include "server/log/log.h"
+#include "server/tables/applied.h"
 #include "utils/lsyscache.h"
 
 /*

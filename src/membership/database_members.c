@@ -189,7 +189,7 @@ raft_follow_main_group(void)
 	change = raft_compare_members(main_group, MyDatabaseId).change;
 	if (change.name != NULL)
 		raft_change_members(raft_group_require(), &(RaftMemberRequests) {.n = 1,.of = &change},
-							raft_deadline_in(raft_propose_timeout_ms));
+							raft_deadline_in(raft_wait_timeout_ms));
 	else if (raft_database_has_label(MyDatabaseId))
 		return true;
 	else if (raft_database_is_requested(MyDatabaseId, RAFT_DATABASE_CREATING))

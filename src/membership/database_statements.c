@@ -111,11 +111,11 @@ request(RaftGroup *main_group, Oid database, RaftDatabaseState state, int64 id)
 	StartTransactionCommand();
 	raft_injection_point("database_requested");
 	raft_reconciler_wake();
-	outcome = raft_database_await(database, state, raft_deadline_in(raft_propose_timeout_ms));
+	outcome = raft_database_await(database, state, raft_deadline_in(raft_wait_timeout_ms));
 	if (outcome == state)
 		ereport(ERROR,
 				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
-				 errmsg("too few servers have followed the statement within \"raft_pg.propose_timeout\""),
+				 errmsg("too few servers have followed the statement within \"raft_pg.wait_timeout\""),
 				 errhint("See raft_check() and the server logs.  Connect to the database to learn whether it exists.")));
 	if (state == RAFT_DATABASE_CREATING && outcome == RAFT_DATABASE_READY)
 		await_all_servers(main_group, database);
@@ -199,7 +199,7 @@ await_name(const char *name)
 	RaftDatabaseState state = raft_database_label(database).state;
 
 	if (raft_database_is_pending(state) &&
-		raft_database_await(database, state, raft_deadline_in(raft_propose_timeout_ms)) == state)
+		raft_database_await(database, state, raft_deadline_in(raft_wait_timeout_ms)) == state)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("database \"%s\" is being created or dropped on this server", name)));

@@ -27,13 +27,13 @@
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
-#include "server/catalog/preexisting_data.h"
 #include "server/log/log.h"
 #include "server/net/environment.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/propose.h"
+#include "server/tables/preexisting_data.h"
 #include "utils/builtins.h"
 
 /*
@@ -74,7 +74,7 @@ ask_to_join(RaftAnswer *answer, const char *node, const char *join_to, const cha
 	answer->conninfo = join_to;
 	answer->query = query;
 	raft_ask_members(answer, 1, node,
-					 raft_propose_timeout_ms > 0 ? raft_propose_timeout_ms : INT_MAX);
+					 raft_wait_timeout_ms > 0 ? raft_wait_timeout_ms : INT_MAX);
 	if (answer->sqlstate != NULL && strcmp(answer->sqlstate, "42501") == 0 && answer->hint == NULL)
 		answer->hint =
 			pstrdup("Connect as a superuser, or let one run there: GRANT EXECUTE ON FUNCTION raft.admit TO that role.");
@@ -335,7 +335,7 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 const RaftGroupMember *
 raft_admit_member(RaftJoinRequest *joining, RaftNodeRow *row)
 {
-	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
+	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
 	RaftGroupConfig *config = palloc(sizeof(RaftGroupConfig));
 	RaftGroup  *group;
 	const RaftGroupMember *leader;

@@ -60,7 +60,7 @@ remove_self(RaftGroup *group)
 	raft_check_may_propose("raft_leave()");
 	if (leadership.is_leader)
 	{
-		raft_remove_node(group, group->node_name, raft_deadline_in(raft_propose_timeout_ms));
+		raft_remove_node(group, group->node_name, raft_deadline_in(raft_wait_timeout_ms));
 		return true;
 	}
 	answer.name = leader->name;
@@ -68,7 +68,7 @@ remove_self(RaftGroup *group)
 	answer.query = psprintf("SELECT %s.dismiss('%s')", RAFT_SCHEMA,
 							raft_membership_proof("dismiss", group->log_id));
 	raft_ask_members(&answer, 1, pstrdup(group->node_name),
-					 raft_propose_timeout_ms > 0 ? raft_propose_timeout_ms : INT_MAX);
+					 raft_wait_timeout_ms > 0 ? raft_wait_timeout_ms : INT_MAX);
 
 	/* The leader may have removed us just now, as it does after we have left the main group. */
 	if (answer.sqlstate != NULL && raft_sqlstate(answer.sqlstate) == ERRCODE_UNDEFINED_OBJECT)

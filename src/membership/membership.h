@@ -269,12 +269,12 @@ extern void raft_drop_extension(bool cascade);
 extern bool raft_recover_node(bool accept_loss, RaftIndex *kept, RaftIndex *last);
 
 /*
- * Does the work of raft_reset_identity(): records that this database may continue as the node in
+ * Does the work of raft_confirm_identity(): records that this database may continue as the node in
  * its row of raft.node, although its Raft log was written on another server or before pg_upgrade.
  * Raises an ERROR if the caller is no superuser, if the node is running, or after point-in-time
  * recovery.
  */
-extern void raft_reset_identity(void);
+extern void raft_confirm_identity(void);
 
 /* --- upkeep.c --- */
 

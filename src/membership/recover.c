@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * recover.c
- *	  raft_recover() and raft_reset_identity(), by which a node continues with restored or moved
+ *	  raft_recover() and raft_confirm_identity(), by which a node continues with restored or moved
  *	  data.
  *
  * With raft_recover(), a restored backup, or a survivor of a lost majority, continues as the only
@@ -23,8 +23,8 @@
 #include "miscadmin.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/order/position.h"
-#include "server/catalog/applied.h"
 #include "server/log/log.h"
+#include "server/tables/applied.h"
 #include "session/preconditions.h"
 #include "utils/builtins.h"
 
@@ -275,7 +275,7 @@ close_gap(void)
 /*
  * Updates raft.node with a new group id, a configuration in which this node is the only member,
  * and the last entry to keep.  If this database is a physical copy of the node, such as a restored
- * backup, also allows it to run as that node, as raft_reset_identity() does.
+ * backup, also allows it to run as that node, as raft_confirm_identity() does.
  */
 static void
 store_new_group(Survivor *self)
@@ -305,7 +305,7 @@ store_new_group(Survivor *self)
 	memcpy(row->former_group, self->log.group, RAFT_GROUP_ID_BYTES);
 	raft_node_row_leave_group(row, raft_members_jsonb(&members));
 	if (self->log.is_clone)
-		raft_resets_add(self->log.incarnation);
+		raft_confirmations_add(self->log.incarnation);
 }
 
 /*
@@ -356,10 +356,10 @@ raft_recover_node(bool accept_loss, RaftIndex *kept, RaftIndex *last)
 	return self.log.is_at_target;
 }
 
-/* --- raft_reset_identity(): a superuser lets a copy of a node run as that node --- */
+/* --- raft_confirm_identity(): a superuser lets a copy of a node run as that node --- */
 
 /*
- * Raises an ERROR if the node's workers are starting, running or stopping.  raft_reset_identity()
+ * Raises an ERROR if the node's workers are starting, running or stopping.  raft_confirm_identity()
  * is only for a node that was refused at its start as a copy of another server.
  */
 static void
@@ -371,26 +371,26 @@ check_not_running(void)
 	if (state != RAFT_GROUP_FREE && state != RAFT_GROUP_FAILED)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("cannot reset the identity of a running node"),
+				 errmsg("cannot confirm the identity of a running node"),
 				 errdetail("The group of this database is in state \"%s\".",
 						   raft_group_state_name(state)),
 				 errhint("This function is for a clone that raft_start() has refused.")));
 }
 
 /*
- * Does the work of raft_reset_identity(): records in raft.resets that the node worker may accept
- * the present log, although it was written on another server or before pg_upgrade.
+ * Does the work of raft_confirm_identity(): records in raft.confirmations that the node worker may
+ * accept the present log, although it was written on another server or before pg_upgrade.
  */
 void
-raft_reset_identity(void)
+raft_confirm_identity(void)
 {
 	RaftLogSummary log;
 
-	raft_check_may_change_node("raft_reset_identity()");
+	raft_check_may_change_node("raft_confirm_identity()");
 	if (!superuser())
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-				 errmsg("must be superuser to reset the identity of a Raft node")));
+				 errmsg("must be superuser to confirm the identity of a Raft node")));
 
 	raft_node_row_lock();
 	check_not_running();
@@ -401,6 +401,6 @@ raft_reset_identity(void)
 				 errmsg("a node that was recovered to a target cannot continue in its group"),
 				 errdetail("Its log may contain transactions that committed after the target."),
 				 errhint("Use raft_recover().")));
-	raft_resets_add(log.incarnation);
+	raft_confirmations_add(log.incarnation);
 	raft_upgrade_confirm(log.is_upgraded);
 }

@@ -21,7 +21,7 @@
 #include "replication/roles/roles.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/writeset/replicated_tables.h"
-#include "server/catalog/preexisting_data.h"
+#include "server/tables/preexisting_data.h"
 #include "session/termination.h"
 #include "session/preconditions.h"
 #include "util/catalog_rows.h"

@@ -84,7 +84,7 @@ find_successor(RaftGroup *group, const char *name)
 /*
  * The deadline of a call without a timeout.  After a migration, the successor may need any time to
  * get ready, and waiting costs the clients nothing.  So we only check after each
- * raft_pg.propose_timeout that there is still a successor to wait for.
+ * raft_pg.wait_timeout that there is still a successor to wait for.
  */
 #define WHILE_CATCHING_UP	PG_UINT64_MAX
 
@@ -150,7 +150,7 @@ await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 	if (deadline != WHILE_CATCHING_UP)
 		(void) transfer_times_out(group, successor, deadline);
 	else
-		while (transfer_times_out(group, successor, raft_deadline_in(raft_propose_timeout_ms)) &&
+		while (transfer_times_out(group, successor, raft_deadline_in(raft_wait_timeout_ms)) &&
 			   is_catching_up(group, successor))
 			continue;
 	PG_END_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
@@ -282,7 +282,7 @@ transfer_to(RaftGroup *group, const char *name, RaftTime deadline)
 		hand_over(group, successor, deadline);
 	if (raft_group_role(group) != RAFT_LEADER)
 		raft_client_resign();
-	leader = raft_require_known_leader(group, raft_deadline_in(raft_propose_timeout_ms));
+	leader = raft_require_known_leader(group, raft_deadline_in(raft_wait_timeout_ms));
 	check_leader(group, successor, leader);
 	return leader;
 }
@@ -296,7 +296,7 @@ raft_give_up_leadership(RaftGroup *group)
 	/* The transfer must neither wait for this session, nor terminate it. */
 	raft_drain_leave();
 	raft_client_protect_result();
-	(void) transfer_to(group, NULL, raft_deadline_in(raft_propose_timeout_ms));
+	(void) transfer_to(group, NULL, raft_deadline_in(raft_wait_timeout_ms));
 }
 
 /*
@@ -328,7 +328,7 @@ raft_transfer_leadership(const char *name, long timeout_ms, const char *proof)
 					 timeout_ms < 0 ? "NULL" : psprintf("'%ld ms'", timeout_ms),
 					 raft_membership_proof("transfer", group->log_id));
 	if (timeout_ms < 0)
-		(void) raft_require_known_leader(group, raft_deadline_in(raft_propose_timeout_ms));
+		(void) raft_require_known_leader(group, raft_deadline_in(raft_wait_timeout_ms));
 	if (!raft_query_leader(query, deadline, &result.forwarded))
 		result.leader = raft_group_member_name(group, transfer_to(group, name, deadline));
 	result.term = raft_group_term(group);

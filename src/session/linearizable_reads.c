@@ -69,7 +69,7 @@ wait_for_group(void)
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("\"raft_pg.linearizable_reads\" requires transaction isolation level READ COMMITTED"),
 				 errhint("Call raft_barrier() before BEGIN, and turn the setting off.")));
-	(void) raft_read_barrier(group, raft_deadline_in(raft_propose_timeout_ms));
+	(void) raft_read_barrier(group, raft_deadline_in(raft_wait_timeout_ms));
 	return true;
 }
 

@@ -160,7 +160,7 @@ raft_client_login_error(const ErrorData *edata)
 	database = raft_find_database(MyProcPort->database_name);
 	group = OidIsValid(database) ? raft_group_find_unlocked(database) : NULL;
 	if ((group == NULL || group->is_witness || raft_group_visible(group) == 0 ||
-		 (raft_relay[0] != '\0' && is_always_rejected(MyProcPort))) &&
+		 (raft_relay_roles[0] != '\0' && is_always_rejected(MyProcPort))) &&
 		raft_read_only_begin(database, InvalidOid, false))
 		suggest_next_host(NULL);
 }
@@ -199,7 +199,7 @@ raft_client_login(Port *port, int status)
 	is_read_only = raft_read_only_begin(database, user, !is_physical);
 
 	/*
-	 * Relay a client's read-only session to the leader, if raft_pg.relay says so.
+	 * Relay a client's read-only session to the leader, if raft_pg.relay_roles says so.
 	 * raft_relay_session() returns false if the session is not to be relayed.  It returns true if
 	 * this node has itself become the leader; we then decide again whether the session is
 	 * read-only.

@@ -110,8 +110,8 @@ static Oid	expected_user = InvalidOid;
 /* --- who is relayed --- */
 
 /*
- * Returns true if the role is a member of one of the roles in raft_pg.relay.  A superuser counts
- * only if it has really been granted such a role.
+ * Returns true if the role is a member of one of the roles in raft_pg.relay_roles.  A superuser
+ * counts only if it has really been granted such a role.
  */
 static bool
 is_relayed(Oid role)
@@ -119,7 +119,7 @@ is_relayed(Oid role)
 	List	   *names;
 	bool		found = false;
 
-	(void) SplitGUCList(pstrdup(raft_relay), ',', &names);
+	(void) SplitGUCList(pstrdup(raft_relay_roles), ',', &names);
 	foreach_ptr(char, name, names)
 		found |= is_member_of_role_nosuper(role, get_role_oid(name, true));
 	return found && OidIsValid(role);
@@ -673,8 +673,8 @@ raft_relay_accept(Port *port)
 }
 
 /*
- * On the leader, raises FATAL unless raft_pg.relay allows the role of a relayed client, and the
- * follower has authenticated it with the same password and memberships as we have.  If only the
+ * On the leader, raises FATAL unless raft_pg.relay_roles allows the role of a relayed client, and
+ * the follower has authenticated it with the same password and memberships as we have.  If only the
  * memberships differ, the error is 57P03, on which the follower tries again while it catches up.
  * Does nothing if the session is not relayed.
  */
@@ -688,7 +688,7 @@ raft_relay_accept_end(const Port *port)
 		ereport(FATAL,
 				(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
 				 errmsg("the leader takes no relayed sessions of role \"%s\"", port->user_name),
-				 errhint("Give \"raft_pg.relay\" the same value on all servers.")));
+				 errhint("Give \"raft_pg.relay_roles\" the same value on all servers.")));
 	check_password(port);
 	if (strcmp(memberships, raft_memberships_digest(expected_user)) != 0)
 		ereport(FATAL,

@@ -30,7 +30,7 @@ extern bool raft_relay_session(struct Port *port, Oid database, Oid user);
  * ClientAuthentication_hook, after a successful authentication.  If the connection comes from a
  * relaying follower, they replace the role and the other details of the follower's login by those
  * of the follower's client; other logins are unchanged.  They raise FATAL unless the follower
- * proves to be a member, and the client's role is one that raft_pg.relay allows.
+ * proves to be a member, and the client's role is one that raft_pg.relay_roles allows.
  */
 extern void raft_relay_accept(struct Port *port);
 extern void raft_relay_accept_end(const struct Port *port);
@@ -59,9 +59,9 @@ extern void raft_relay_deliver_cancel(ErrorData *edata);
 extern char *raft_memberships_digest(Oid user);
 
 /*
- * If raft_pg.relay is set, these two callbacks make a transaction that has changed roles wait after
- * its commit until the followers have applied it, for at most raft_pg.relay_timeout in each group.
- * other_databases are the OIDs of the further databases whose groups replicate the changes.
+ * If raft_pg.relay_roles is set, these two callbacks make a transaction that has changed roles wait
+ * after its commit until the followers have applied it, for at most raft_pg.relay_timeout in each
+ * group.  other_databases are the OIDs of the further databases whose groups replicate the changes.
  */
 extern void raft_relay_roles_xact_event(XactEvent event);
 extern void raft_relay_await_followers(const List *other_databases);

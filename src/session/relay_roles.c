@@ -88,7 +88,7 @@ void
 raft_relay_roles_xact_event(XactEvent event)
 {
 	if (event != XACT_EVENT_COMMIT)
-		must_await_followers = event == XACT_EVENT_PRE_COMMIT && raft_relay[0] != '\0' &&
+		must_await_followers = event == XACT_EVENT_PRE_COMMIT && raft_relay_roles[0] != '\0' &&
 			raft_roles_are_changed();
 }
 

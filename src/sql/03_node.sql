@@ -245,7 +245,7 @@ CREATE TABLE raft.tables (
     PRIMARY KEY (schema_name, table_name)
 );
 COMMENT ON TABLE raft.tables
-    IS 'tables that commands may write, as named by raft_add_table()';
+    IS 'tables that commands may write, as named by raft_add_command_table()';
 COMMENT ON COLUMN raft.tables.schema_name IS 'schema of the table';
 COMMENT ON COLUMN raft.tables.table_name IS 'name of the table; its partitions belong to it';
 COMMENT ON COLUMN raft.tables.added_at IS 'position in the log of the entry that named it';

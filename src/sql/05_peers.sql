@@ -32,28 +32,28 @@ COMMENT ON COLUMN raft.peers.upgraded_at
     IS 'if its OIDs were still those that pg_upgrade had assigned, the last entry that it had '
        'applied before pg_upgrade; otherwise 0';
 
-CREATE TABLE raft.resets (
-    incarnation bigint NOT NULL,
-    reset_at    timestamptz NOT NULL,
-    reset_by    name NOT NULL
+CREATE TABLE raft.confirmations (
+    incarnation  bigint NOT NULL,
+    confirmed_at timestamptz NOT NULL,
+    confirmed_by name NOT NULL
 );
-COMMENT ON TABLE raft.resets
-    IS 'clones of the log that raft_reset_identity() or raft_recover() has accepted';
-COMMENT ON COLUMN raft.resets.incarnation
+COMMENT ON TABLE raft.confirmations
+    IS 'clones of the log that raft_confirm_identity() or raft_recover() has accepted';
+COMMENT ON COLUMN raft.confirmations.incarnation
     IS 'last start before the call; the call applies only to the state that this start left behind';
-COMMENT ON COLUMN raft.resets.reset_at IS 'when it was called';
-COMMENT ON COLUMN raft.resets.reset_by IS 'role that called it';
+COMMENT ON COLUMN raft.confirmations.confirmed_at IS 'when it was called';
+COMMENT ON COLUMN raft.confirmations.confirmed_by IS 'role that called it';
 
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR TRUNCATE ON raft.peers
     EXECUTE FUNCTION raft.refuse_change();
 -- a superuser may delete the row of a member, so that this node forgets it
 CREATE TRIGGER refuse_delete BEFORE DELETE ON raft.peers
     EXECUTE FUNCTION raft.refuse_change('superuser');
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.resets
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.confirmations
     EXECUTE FUNCTION raft.refuse_change();
 ALTER TABLE raft.peers ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.peers ENABLE ALWAYS TRIGGER refuse_delete;
-ALTER TABLE raft.resets ENABLE ALWAYS TRIGGER refuse_change;
+ALTER TABLE raft.confirmations ENABLE ALWAYS TRIGGER refuse_change;
 
 CREATE PROCEDURE raft.stream(lowest_version integer, highest_version integer, group_id uuid,
                              sender text, recipient text)

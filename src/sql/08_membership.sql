@@ -16,9 +16,9 @@ COMMENT ON FUNCTION @extschema@.raft_stop()
     IS 'stops the Raft workers of this database at commit; identity and log are kept; false if '
        'the group was not started';
 
-CREATE FUNCTION @extschema@.raft_reset_identity() RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_reset_identity' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_reset_identity()
+CREATE FUNCTION @extschema@.raft_confirm_identity() RETURNS void
+    AS 'MODULE_PATHNAME', 'raft_sql_confirm_identity' LANGUAGE c;
+COMMENT ON FUNCTION @extschema@.raft_confirm_identity()
     IS 'confirms, for the next raft_start(), that this directory holds the newest state of the '
        'node and is the only one that will be used; for superusers';
 

@@ -94,17 +94,19 @@ CREATE FUNCTION @extschema@.raft_set_apply(apply_function text, timeout interval
 COMMENT ON FUNCTION @extschema@.raft_set_apply(text, interval)
     IS 'the same by its name, with or without argument types';
 
-CREATE FUNCTION @extschema@.raft_add_table(table_name regclass, timeout interval DEFAULT NULL)
+CREATE FUNCTION @extschema@.raft_add_command_table(table_name regclass,
+                                                   timeout interval DEFAULT NULL)
     RETURNS bigint
-    AS 'MODULE_PATHNAME', 'raft_sql_add_table' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_add_table(regclass, interval)
+    AS 'MODULE_PATHNAME', 'raft_sql_add_command_table' LANGUAGE c;
+COMMENT ON FUNCTION @extschema@.raft_add_command_table(regclass, interval)
     IS 'makes a table part of the state of the group: from here on commands may write it, on '
        'every node';
 
-CREATE FUNCTION @extschema@.raft_remove_table(table_name text, timeout interval DEFAULT NULL)
+CREATE FUNCTION @extschema@.raft_remove_command_table(table_name text,
+                                                      timeout interval DEFAULT NULL)
     RETURNS bigint
-    AS 'MODULE_PATHNAME', 'raft_sql_remove_table' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_remove_table(text, interval)
+    AS 'MODULE_PATHNAME', 'raft_sql_remove_command_table' LANGUAGE c;
+COMMENT ON FUNCTION @extschema@.raft_remove_command_table(text, interval)
     IS 'takes that back; the table itself stays as it is';
 
 CREATE FUNCTION @extschema@.raft_repair(source text DEFAULT NULL) RETURNS bigint

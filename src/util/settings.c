@@ -45,11 +45,11 @@ int			raft_request_retention_s = 60 * 60;
 bool		raft_forward_proposals = true;
 bool		raft_linearizable_reads = false;
 bool		raft_lease_reads = false;
-int			raft_propose_timeout_ms = 30000;
+int			raft_wait_timeout_ms = 30000;
 bool		raft_read_only_followers = true;
 char	   *raft_databases = NULL;
 bool		raft_local_databases = false;
-char	   *raft_relay = NULL;
+char	   *raft_relay_roles = NULL;
 int			raft_relay_timeout_ms = 10000;
 bool		raft_local_session = false;
 char	   *raft_node_name = NULL;
@@ -446,10 +446,10 @@ define_reloadable_settings(void)
 							   &applied_settings, "",
 							   PGC_SIGHUP, 0, NULL, NULL, NULL);
 
-	DefineCustomStringVariable("raft_pg.relay",
+	DefineCustomStringVariable("raft_pg.relay_roles",
 							   "Lists roles whose members' sessions a follower relays to the leader.",
 							   NULL,
-							   &raft_relay, "",
+							   &raft_relay_roles, "",
 							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.relay_timeout",
@@ -495,11 +495,11 @@ define_reloadable_settings(void)
 							   &raft_on_leader_change, "",
 							   PGC_SUSET, 0, NULL, NULL, NULL);
 
-	DefineCustomIntVariable("raft_pg.propose_timeout",
+	DefineCustomIntVariable("raft_pg.wait_timeout",
 							"Sets the default timeout of raft_pg's functions.",
 							"Also limits a transaction's wait before its first write, and for a "
 							"majority at its commit. 0 waits forever.",
-							&raft_propose_timeout_ms, 30000, 0, INT_MAX,
+							&raft_wait_timeout_ms, 30000, 0, INT_MAX,
 							PGC_USERSET, GUC_UNIT_MS, NULL, NULL, NULL);
 }
 

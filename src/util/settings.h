@@ -75,7 +75,7 @@ extern bool raft_read_only_followers;	/* make sessions read-only on a node that 
 extern bool raft_lease_reads;	/* may the leader answer reads without asking the others? */
 
 /* Relayed sessions. */
-extern char *raft_relay;		/* list of roles; a follower relays the sessions of their members
+extern char *raft_relay_roles;	/* list of roles; a follower relays the sessions of their members
 								 * to the leader */
 extern int	raft_relay_timeout_ms;	/* how long a relayed connection waits for a leader */
 extern bool raft_local_session; /* keep this session here, although its role is relayed? */
@@ -90,7 +90,7 @@ extern char *raft_request_id;	/* UUID by which a client can ask for the outcome 
 								 * transaction; "" = none */
 extern void (*raft_request_id_hook) (void); /* called when a transaction sets raft_pg.request_id */
 extern char *raft_on_leader_change; /* function to call when leadership changes; "" = none */
-extern int	raft_propose_timeout_ms;	/* default timeout of our SQL functions; 0 = forever */
+extern int	raft_wait_timeout_ms;	/* default timeout of our SQL functions; 0 = forever */
 
 /* The size at which a batch of log entries, sent in one frame, counts as full. */
 #define RAFT_MAX_BATCH_BYTES	(64 * 1024)

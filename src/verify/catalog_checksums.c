@@ -24,7 +24,7 @@
 #include "replication/catalog/constants.h"
 #include "replication/catalog/rows.h"
 #include "replication/catalog/temporary_objects.h"
-#include "server/catalog/index_rows.h"
+#include "server/tables/index_rows.h"
 #include "util/privileges.h"
 #include "utils/snapmgr.h"
 #include "verify/verify.h"

@@ -21,7 +21,7 @@
 #include "replication/ddl/libraries.h"
 #include "replication/order/position.h"
 #include "replication/snapshot/historic_read.h"
-#include "server/catalog/applied.h"
+#include "server/tables/applied.h"
 #include "util/catalog_rows.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"

@@ -15,9 +15,9 @@
 #include "miscadmin.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/sequences.h"
-#include "server/catalog/requests.h"
-#include "server/catalog/skips.h"
 #include "server/log/reader.h"
+#include "server/tables/requests.h"
+#include "server/tables/skips.h"
 #include "verify/verify.h"
 
 /*

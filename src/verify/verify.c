@@ -121,7 +121,7 @@ propose(RaftGroup *group, uint64 number)
 	RaftProposalResult result;
 
 	raft_propose(group, RAFT_ENTRY_VERIFY, data, strlen(data),
-				 RAFT_WAIT_PLACED | RAFT_WAIT_FORWARDED, raft_propose_timeout_ms, &result);
+				 RAFT_WAIT_PLACED | RAFT_WAIT_FORWARDED, raft_wait_timeout_ms, &result);
 	raft_proposal_check(group, &result);
 	return result.term;
 }
@@ -216,7 +216,7 @@ raft_ask_checksums(ReturnSetInfo *result, long timeout_ms, int64 buckets)
 	RaftGroup  *group = raft_require_proposer("raft_verify()");
 
 	/* Once a leader is known, the node worker has also published the members. */
-	RaftNodeId	leader = raft_require_known_leader(group, raft_deadline_in(raft_propose_timeout_ms));
+	RaftNodeId	leader = raft_require_known_leader(group, raft_deadline_in(raft_wait_timeout_ms));
 
 	/*
 	 * This random number identifies the log entry at which the appliers are to pause.  It must fit

@@ -19,11 +19,11 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/position.h"
 #include "replication/order/order_shmem.h"
-#include "server/catalog/applied.h"
-#include "server/catalog/node.h"
-#include "server/catalog/table.h"
 #include "server/group/shared.h"
 #include "server/net/environment.h"
+#include "server/tables/applied.h"
+#include "server/tables/node.h"
+#include "server/tables/table.h"
 #include "storage/ipc.h"
 #include "util/injection_point.h"
 #include "utils/lsyscache.h"
@@ -105,7 +105,7 @@ keep_row(const RaftNodeRow *stored, RaftNodeOrigin *row)
 
 /*
  * Returns the random number that identifies the node's last start (its incarnation), as stored in
- * the log, if raft_reset_identity() has allowed the files of that start to continue as the node.
+ * the log, if raft_confirm_identity() has allowed the files of that start to continue as the node.
  * Otherwise returns 0.
  */
 static uint64
@@ -113,7 +113,7 @@ find_voucher(RaftRelFile log_file)
 {
 	uint64		incarnation = raft_log_last_incarnation(log_file);
 
-	return incarnation != 0 && raft_resets_contain(incarnation) ? incarnation : 0;
+	return incarnation != 0 && raft_confirmations_contain(incarnation) ? incarnation : 0;
 }
 
 /* Fills *base from the last snapshot that was installed here, if any, in TopMemoryContext. */

@@ -13,8 +13,8 @@
 
 #include "access/xact.h"
 #include "raft/wire/confchange.h"
-#include "server/catalog/node.h"
 #include "server/proposal/confchange.h"
+#include "server/tables/node.h"
 #include "storage/ipc.h"
 #include "util/injection_point.h"
 #include "utils/snapmgr.h"

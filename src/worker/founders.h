@@ -8,8 +8,8 @@
 #ifndef RAFT_WORKER_FOUNDERS_H
 #define RAFT_WORKER_FOUNDERS_H
 
-#include "server/catalog/node.h"
 #include "server/group/group.h"
+#include "server/tables/node.h"
 
 /*
  * Returns this node's state in the forming of its group, such as "empty" or "data", for

@@ -2,7 +2,7 @@
 
 # Debian's node-pg does not install beside Node.js from its makers, whose package includes npm.
 packages="nodejs $(command -v npm >/dev/null || echo npm)"
-settings="raft_pg.relay = 'app'"
+settings="raft_pg.relay_roles = 'app'"
 
 set_up()
 {

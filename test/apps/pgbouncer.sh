@@ -1,7 +1,7 @@
 # pgbench through PgBouncer, which pools transactions.  Its only host is a follower, which relays.
 
 packages=pgbouncer
-settings="raft_pg.relay = 'app'"
+settings="raft_pg.relay_roles = 'app'"
 
 pooled()
 {

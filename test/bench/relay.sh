@@ -66,7 +66,7 @@ measure_relay()
         CREATE TABLE price (key int PRIMARY KEY, value text); GRANT SELECT ON price TO shop;
         INSERT INTO price SELECT i, lpad(i::text, 100) FROM generate_series(1, 10000) i"
     for node in a b c; do
-        sql $node postgres "ALTER SYSTEM SET raft_pg.relay = 'shop'"
+        sql $node postgres "ALTER SYSTEM SET raft_pg.relay_roles = 'shop'"
         sql $node postgres 'SELECT pg_reload_conf()' >/dev/null
     done
     as_user tee "$work/relay.sql" >/dev/null <<'END'

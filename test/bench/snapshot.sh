@@ -15,7 +15,7 @@ create_items()
         sql $node upsert 'CREATE TABLE notes (id bigint PRIMARY KEY, item bigint, note text)'
     done
     for table in items notes; do
-        sql "$source_node" upsert "SELECT raft_add_table('$table')" >/dev/null
+        sql "$source_node" upsert "SELECT raft_add_command_table('$table')" >/dev/null
     done
 }
 

@@ -26,7 +26,7 @@ wait_for 'common leader' have_leader a b c
 door=$(printf '%s\n' a b c | grep -v "$leader" | head -n 1)
 sql $leader 'CREATE ROLE shop LOGIN; CREATE TABLE sales (item text); GRANT ALL ON sales TO shop'
 for node in a b c; do
-    show_sql $node "ALTER SYSTEM SET raft_pg.relay = 'shop'"
+    show_sql $node "ALTER SYSTEM SET raft_pg.relay_roles = 'shop'"
     sql $node 'SELECT pg_reload_conf()' >/dev/null
 done
 wait_for 'relayed session' is_relayed

@@ -29,8 +29,9 @@ foreach my $kind (qw(cut reset))
 
 	$proxy->$kind([$leader], \@majority);
 	my $patient = $cluster->client($leader, timeout => 60);
-	$alone->query($kind eq 'cut'
-		? q{SET raft_pg.propose_timeout = '2s'}
+	$alone->query(
+		$kind eq 'cut'
+		? q{SET raft_pg.wait_timeout = '2s'}
 		: 'SET raft_pg.forward_proposals = off');
 	$alone->send_query("SELECT raft_propose('alone $kind'::text)");
 	$patient->send_query("SELECT raft_propose('patient $kind'::text)");

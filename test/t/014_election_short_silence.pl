@@ -12,7 +12,7 @@ use RaftDisk;
 use Test::More;
 use Time::HiRes qw(sleep);
 
-my $cluster = RaftCluster->new(proxy => 1, settings => { 'raft_pg.relay' => 'app' });
+my $cluster = RaftCluster->new(proxy => 1, settings => { 'raft_pg.relay_roles' => 'app' });
 my $disk    = RaftDisk->new($cluster);
 
 $disk->start_servers;

@@ -89,7 +89,7 @@ $cluster->define(
 	CREATE TABLE unique_commands (command bytea PRIMARY KEY);
 	CREATE FUNCTION apply_unique(bigint, bytea) RETURNS void LANGUAGE sql
 		AS 'INSERT INTO public.unique_commands VALUES ($2)'});
-$cluster->add_table('unique_commands');
+$cluster->add_command_table('unique_commands');
 ok($cluster->on_leader(q{SELECT raft_set_apply('public.apply_unique(bigint, bytea)')}),
 	'another function takes over the commands');
 ok($client->value("SELECT raft_propose('once'::text)"), 'a command succeeds');

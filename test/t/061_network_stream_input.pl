@@ -175,10 +175,10 @@ $courier =
   $cluster->client($victim, user => 'courier', options => '-c default_transaction_read_only=off');
 $result = $courier->query($_)
   and is($result->{error}{C}, '42501', "but not: $_")
-  foreach 'TABLE raft.node', 'TABLE raft.peers', 'TABLE raft.resets', 'TABLE raft.log',
+  foreach 'TABLE raft.node', 'TABLE raft.peers', 'TABLE raft.confirmations', 'TABLE raft.log',
   'TABLE raft.applied',     'TABLE raft.failures', 'TABLE raft.skips',
   'DELETE FROM raft.peers', 'SELECT raft.stat()',  'SELECT raft.member_list()',
-  'SELECT raft_reset_identity()';
+  'SELECT raft_confirm_identity()';
 
 # A lock that blocks a stream delays only this call, and only for a limited time.
 my $locker = $cluster->client($victim);

@@ -34,7 +34,7 @@ $ENV{RAFT_TEST_NAMES} = $names;
 
 my $cluster = RaftCluster->new(
 	proxy    => 1,
-	settings => { 'raft_pg.relay' => 'app' },
+	settings => { 'raft_pg.relay_roles' => 'app' },
 	hosts    => { map { $_ => "raft-$_" } qw(a b c) });
 
 # What one node shows about its stream to another.

@@ -146,7 +146,7 @@ $node->safe_psql(
 	CREATE TABLE applied (command bytea);
 	CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql
 		AS 'INSERT INTO public.applied VALUES ($2)';
-	SELECT raft_add_table('applied');
+	SELECT raft_add_command_table('applied');
 	SELECT raft_set_apply('apply(bigint, bytea)')});
 my $holder = $cluster->client('a', dbname => 'first');
 $holder->query('BEGIN');

@@ -40,7 +40,7 @@ $from->safe_psql(
 
 $from->safe_psql('app', 'SELECT raft_start()');
 ok(leads('a'), 'a group starts in a database whose tables are all published');
-ok(app('a', q{SELECT raft_add_table('orders')}), 'that is told what commands write');
+ok(app('a', q{SELECT raft_add_command_table('orders')}), 'that is told what commands write');
 ok(app('a', q{SELECT raft_set_apply('apply_order(bigint, bytea)')}), 'takes an apply function');
 foreach my $what (qw(apples pears))
 {
@@ -93,7 +93,7 @@ is(app('b', 'SELECT count(*) FROM raft.node'), 0, 'and makes no node');
 $to->safe_psql('app', 'SELECT raft_start()');
 ok(leads('b'), 'raft_start() makes it a new group');
 is(app('b', 'SELECT count(*) FROM raft.tables'), 0, 'that has yet to be told what commands write');
-ok(app('b', q{SELECT raft_add_table('orders')}), 'is told');
+ok(app('b', q{SELECT raft_add_command_table('orders')}), 'is told');
 ok(app('b', q{SELECT raft_set_apply('apply_order(bigint, bytea)')}),
 	'that takes an apply function');
 my $error =

@@ -82,8 +82,8 @@ sub try_upgrade
 	$new->append_conf('postgresql.conf', "shared_preload_libraries = 'raft_pg'");
 	chdir PostgreSQL::Test::Utils::tempdir();
 	my $done = IPC::Run::run(
-		[   'pg_upgrade', '-d', $old->data_dir, '-D', $new->data_dir, '-b',
-			$old_bin,     '-B', $bin,           '-s', $old->host,     '-p',
+		[   'pg_upgrade', '-d', $old->data_dir, '-D',        $new->data_dir, '-b',
+			$old_bin,     '-B', $bin,           '-s',        $old->host,     '-p',
 			$old->port,   '-P', $new->port,     '--no-sync', @options ],
 		'<',
 		\undef,
@@ -116,7 +116,7 @@ sub confirm
 	my ($name) = @_;
 
 	$cluster->node($name)->safe_psql('postgres', $_)
-	  foreach 'SELECT raft_reset_identity()', 'SELECT raft_start()';
+	  foreach 'SELECT raft_confirm_identity()', 'SELECT raft_start()';
 	return;
 }
 
@@ -246,7 +246,7 @@ like(
 	'and says why');
 like(
 	error_of($first, q{SELECT raft_propose('x'::text)}),
-	qr/upgraded by pg_upgrade.*raft_reset_identity/,
+	qr/upgraded by pg_upgrade.*raft_confirm_identity/,
 	'and what to do');
 confirm($first);
 ok($cluster->wait_leader, 'vouched for, it is the node');

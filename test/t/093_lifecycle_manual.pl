@@ -123,7 +123,7 @@ is((perform('Read current data on a follower'))[1], 110, 'and reads the result')
 perform('React to a change of leader');
 $cluster->make_leader('a');
 perform('Connect to any node', steps => [1]);
-comes_true($_, q{SELECT current_setting('raft_pg.relay') <> ''}) foreach $cluster->names;
+comes_true($_, q{SELECT current_setting('raft_pg.relay_roles') <> ''}) foreach $cluster->names;
 is_deeply(
 	[ perform('Connect to any node', steps => [ 2, 3 ]) ],
 	[ map { $cluster->node($_)->port } qw(a b) ],

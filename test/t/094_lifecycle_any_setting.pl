@@ -29,7 +29,7 @@ use Test::More;
 
 my $cluster = OwnRoles->new(
 	no_observers => 1,
-	settings => {
+	settings     => {
 		'fsync'                    => 'off',
 		'max_connections'          => 20,
 		'max_worker_processes'     => 2,
@@ -130,7 +130,7 @@ my %hostile = (
 	'extra_float_digits'                  => -10,
 	'track_activities'                    => 'off',
 	'raft_pg.linearizable_reads'          => 'on',
-	'raft_pg.propose_timeout'             => 1);
+	'raft_pg.wait_timeout'                => 1);
 my $defaults = '';
 foreach my $name (sort keys %hostile)
 {

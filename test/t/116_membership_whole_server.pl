@@ -95,10 +95,8 @@ $cluster->make_witness('c');
 members_become('a voter, b voter, c witness', 'a witness of the main group is one in all groups');
 
 $cluster->halt('b');
-like(
-	$cluster->outcome('a', 'CREATE DATABASE lonely', options => '-c raft_pg.propose_timeout=1500'),
-	qr/^08007/,
-	'a database is not acknowledged while only one server and a witness have it');
+like($cluster->outcome('a', 'CREATE DATABASE lonely', options => '-c raft_pg.wait_timeout=1500'),
+	qr/^08007/, 'a database is not acknowledged while only one server and a witness have it');
 $cluster->start_again('b');
 is($cluster->settle, 'shop wiki', 'a database whose statement has given up is removed again');
 $cluster->on_leader(q{SELECT raft_remove_node('c')});
@@ -158,7 +156,7 @@ if ($ENV{RAFT_LONG})
 
 	foreach my $database (qw(postgres shop wiki))
 	{
-		$new->safe_psql($database, 'SELECT raft_reset_identity(); SELECT raft_start()');
+		$new->safe_psql($database, 'SELECT raft_confirm_identity(); SELECT raft_start()');
 	}
 	$cluster->settle;
 	is($cluster->labels('a'), $labels, 'after pg_upgrade each database belongs to the same row');

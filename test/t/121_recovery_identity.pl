@@ -84,7 +84,7 @@ ok($cluster->wait_same_state,                       'on all three');
 my ($partner) = $leader eq $copied ? $cluster->others($copied) : $leader;
 my ($away)    = $cluster->others($copied, $partner);
 
-# Has a member refused the clone, after raft_reset_identity() has confirmed its identity?
+# Has a member refused the clone, after raft_confirm_identity() has confirmed its identity?
 sub is_refused
 {
 	my $client = RaftClient->connect($restored) or return 0;
@@ -92,7 +92,7 @@ sub is_refused
 	return $error =~ /is in an older state than before/;
 }
 
-$restored->safe_psql('postgres', 'SELECT raft_reset_identity()');
+$restored->safe_psql('postgres', 'SELECT raft_confirm_identity()');
 $restored->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_until('a refusal', \&is_refused),
 	'the clone, vouched for, speaks beside the original, in vain');

@@ -22,7 +22,7 @@ my ($away, $copied) = $cluster->others($leader);
 my $node = $cluster->node($copied);
 
 $cluster->define(
-	'CREATE ROLE operator; GRANT EXECUTE ON FUNCTION raft_reset_identity() TO operator');
+	'CREATE ROLE operator; GRANT EXECUTE ON FUNCTION raft_confirm_identity() TO operator');
 
 sub state_of
 {
@@ -142,8 +142,8 @@ if ($ENV{RAFT_LONG})
 
 # --- moved on purpose, and confirmed by a superuser ---
 
-my $refused = $cluster->client($copied)->query('SELECT raft_reset_identity()');
-is($refused->{error}{C}, '55000', 'the identity of a running node is not reset');
+my $refused = $cluster->client($copied)->query('SELECT raft_confirm_identity()');
+is($refused->{error}{C}, '55000', 'the identity of a running node cannot be confirmed');
 $node->stop;
 my $moved = RaftDirectory::copy($node->data_dir, $node->data_dir . '.moved');
 $kept = RaftDirectory::replace($node, $moved);
@@ -152,21 +152,23 @@ recognised('a directory that was moved to another disk');
 my $hint = $cluster->client($copied)->query(q{SELECT raft_propose('x'::text)});
 like(
 	$hint->{error}{H} // '',
-	qr/call raft_reset_identity\(\), then raft_start\(\)/,
+	qr/call raft_confirm_identity\(\), then raft_start\(\)/,
 	'the hint tells the way');
 
-$refused = $cluster->client($copied)->query('SET ROLE operator; SELECT raft_reset_identity()');
+$refused = $cluster->client($copied)->query('SET ROLE operator; SELECT raft_confirm_identity()');
 is($refused->{error}{C}, '42501', 'only a superuser can vouch for it, whatever was granted');
-$node->safe_psql('postgres', 'BEGIN; SELECT raft_reset_identity(); ROLLBACK');
+$node->safe_psql('postgres', 'BEGIN; SELECT raft_confirm_identity(); ROLLBACK');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 recognised('what was vouched for and rolled back');
-$node->safe_psql('postgres', 'SELECT raft_reset_identity()');
+$node->safe_psql('postgres', 'SELECT raft_confirm_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_leader, 'vouched for, it is the node');
 ok($cluster->on_leader(q{SELECT raft_propose('after the move'::text)}), 'and takes part');
 ok($cluster->wait_same_state,                                           'all three hold the same');
-is($cluster->value($copied, 'SELECT count(*) FROM raft.resets WHERE reset_by = current_user'),
-	1, 'the reset is on record');
+is( $cluster->value(
+		$copied, 'SELECT count(*) FROM raft.confirmations WHERE confirmed_by = current_user'),
+	1,
+	'the reset is on record');
 
 # The confirmation was for this clone only: another clone of the same state is refused again.
 $node->stop;
@@ -176,7 +178,7 @@ recognised('a second clone');
 
 # If it is confirmed nevertheless, the other members refuse it, because they have seen a newer
 # state.
-$node->safe_psql('postgres', 'SELECT raft_reset_identity()');
+$node->safe_psql('postgres', 'SELECT raft_confirm_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 $cluster->becomes(
 	[$copied], q{SELECT error ~ 'is in an older state than before' FROM raft_state()},
@@ -193,7 +195,7 @@ $node->start;
 recognised(
 	'a directory with the label of a base backup',
 	qr/The data directory was restored from a base backup\./);
-$node->safe_psql('postgres', 'SELECT raft_reset_identity()');
+$node->safe_psql('postgres', 'SELECT raft_confirm_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_leader, 'vouched for, it is the node');
 

@@ -75,7 +75,7 @@ like(
 	qr/^55000 a majority/,
 	'a backup does not become a second leader beside its group');
 like(
-	error('p', 'SELECT raft_reset_identity()'),
+	error('p', 'SELECT raft_confirm_identity()'),
 	qr/^55000 .*recovered to a target/,
 	'nor does it continue as the node');
 $cluster->node($_)->stop('immediate') foreach $leader, $third;
@@ -128,7 +128,7 @@ $r->stop;
 
 # --- the group grows again, although the backup runs at another address ---
 
-RaftManual::follow($cluster, 'p',       'Allow new servers to join');
+RaftManual::follow($cluster, 'p', 'Allow new servers to join');
 RaftManual::follow($cluster, $follower, 'Join in place of the present data', 'p');
 $cluster->{nodes}{$leader} = $p;
 ok(RaftManual::wait_voters($cluster, $leader, $follower), 'a former member joins the restored one');

@@ -66,7 +66,7 @@ $image->start;
 delete $ENV{LD_PRELOAD};
 $cluster->becomes(['image'], 'SELECT state FROM raft_state()',
 	'failed', 'a plain copy does not run');
-$image->safe_psql('postgres', 'SELECT raft_reset_identity(); SELECT raft_start()');
+$image->safe_psql('postgres', 'SELECT raft_confirm_identity(); SELECT raft_start()');
 ok($image->wait_for_log(qr/stream to Raft node "$_": .*is already running|has seen a newer state/),
 	'a member refuses an image of a node that is running')
   foreach $leader, $third;

@@ -25,7 +25,7 @@ $node->safe_psql(
 		INSERT INTO public.commands VALUES ($1, $2);
 		UPDATE public.counter SET n = n + 1;
 	$$});
-$cluster->add_table('counter');
+$cluster->add_command_table('counter');
 
 sub sql { return $cluster->value('a', @_) }
 

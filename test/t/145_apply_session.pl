@@ -58,7 +58,7 @@ $node->safe_psql(
 				current_setting(convert_from(command, 'UTF8')));
 		END IF;
 	END $$});
-$cluster->value('a', q{SELECT raft_add_table('public.said')});
+$cluster->value('a', q{SELECT raft_add_command_table('public.said')});
 $cluster->value('a', q{SELECT raft_set_apply('public.say')})
   or BAIL_OUT('no apply function');
 

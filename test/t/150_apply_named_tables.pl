@@ -1,5 +1,5 @@
-# Commands write the tables that raft_add_table() has named, on every node alike.  DDL on such a
-# table or on the apply function has the same effect on all nodes, and stops no COMMIT.
+# Commands write the tables that raft_add_command_table() has named, on every node alike.  DDL on
+# such a table or on the apply function has the same effect on all nodes, and stops no COMMIT.
 
 use strict;
 use warnings;
@@ -43,12 +43,12 @@ my %failures = map {
 	) => 1
 } $cluster->names;
 is( join(' | ', keys %failures),
-	'20 55R01 55R01 1 a command cannot write table "public.audit", which raft_add_table() has not named',
+	'20 55R01 55R01 1 a command cannot write table "public.audit", which raft_add_command_table() has not named',
 	'for this reason');
 
 # --- named ---
 
-ok($cluster->add_table('audit'), 'the table is named');
+ok($cluster->add_command_table('audit'), 'the table is named');
 my $behind = async('audited behind it');
 $cluster->wait_applied($behind, $cluster->names);
 is($cluster->value($_, 'SELECT index FROM audit'), $behind, "commands write the named table on $_")
@@ -131,9 +131,8 @@ foreach my $case (
 $admin->query('BEGIN; LOCK audit');
 async('blocked');
 my $error =
-  $app->query(q{SET LOCAL raft_pg.propose_timeout = '1s'; INSERT INTO orders DEFAULT VALUES})
-  ->{error};
-is($error->{C}, '08007', 'a COMMIT behind a command ends after raft_pg.propose_timeout');
+  $app->query(q{SET LOCAL raft_pg.wait_timeout = '1s'; INSERT INTO orders DEFAULT VALUES})->{error};
+is($error->{C}, '08007', 'a COMMIT behind a command ends after raft_pg.wait_timeout');
 $admin->query('ROLLBACK');
 is(order(), 'ok', 'transactions commit again once that command is applied');
 
@@ -141,8 +140,8 @@ is(order(), 'ok', 'transactions commit again once that command is applied');
 
 foreach my $case (
 	[ $drop,                           q{raft_set_apply('machine.step')}, 'ok' ],
-	[ 'DROP TABLE late',               q{raft_add_table('late')},         '42P01' ],
-	[ 'ALTER TABLE late SET UNLOGGED', q{raft_add_table('late')},         '42809' ])
+	[ 'DROP TABLE late',               q{raft_add_command_table('late')}, '42P01' ],
+	[ 'ALTER TABLE late SET UNLOGGED', q{raft_add_command_table('late')}, '42809' ])
 {
 	my ($ddl, $call, $code) = @$case;
 	my $client = $cluster->client($follower);

@@ -97,7 +97,7 @@ comes_true(
 	'the leader warns when nobody could take over');
 logs($leader, qr/WARNING:  no other member could take over/, 'in its log, too');
 
-set('propose_timeout', '2s', $leader);
+set('wait_timeout', '2s', $leader);
 my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
 my ($rows, $result) = (0);
 $rows++
@@ -117,7 +117,7 @@ comes_true(
 	$leader,
 	'SELECT last_index = commit_index FROM raft_state()',
 	'no entry is left undecided');
-set('propose_timeout', '30s', $leader);
+set('wait_timeout', '30s', $leader);
 
 $cluster->kill9($leader);
 $cluster->wait_until('the one that is further to lead',

@@ -54,9 +54,9 @@ $cluster->wait_until('a healthy leader', sub { ($leader = $cluster->wait_leader)
 run($leader, q{CREATE TABLE filler (data text); ALTER TABLE filler ALTER data SET STORAGE external;
 	DO 'BEGIN FOR i IN 1..30 LOOP INSERT INTO filler VALUES (repeat(''x'', 50000)); COMMIT; END LOOP; END'}
 );
-set('propose_timeout', '2s', $cluster->names);
+set('wait_timeout', '2s', $cluster->names);
 my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
-$writer->query('SET raft_pg.propose_timeout = 0');    # only that of the server ends its wait
+$writer->query('SET raft_pg.wait_timeout = 0');    # only that of the server ends its wait
 $writer->query('BEGIN; ALTER TABLE filler ADD more text');
 $cluster->pause($healthy);
 like(

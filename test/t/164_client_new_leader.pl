@@ -86,7 +86,7 @@ like(found('app'), qr/read-only/, 'but clients that look for the leader are not 
 is($session->value('SHOW transaction_read_only'),         'on',  'its sessions remain read-only');
 is($session->{parameters}{default_transaction_read_only}, 'on',  'and are told so');
 is(found($superuser),                                     $next, 'superusers are sent there');
-$writer->query(q{SET raft_pg.propose_timeout = '100ms'});
+$writer->query(q{SET raft_pg.wait_timeout = '100ms'});
 my $error = error_of($writer, q{INSERT INTO notes VALUES ('by hand')});
 is($error->{C}, '40001', 'who insists on writing a replicated table is refused after a wait');
 like($error->{D}, qr/still has to apply/,    'and told why');
@@ -118,7 +118,7 @@ $stop->set('comparing', 'wait ' . $early->value('SELECT pg_backend_pid()'));
 $early->send_query('SELECT count(*) FROM commands');
 ok($stop->wait_reached('comparing'), 'a session begins too early');
 my $waiting = $cluster->client($next, user => 'app');
-$waiting->query('SET raft_pg.propose_timeout = 0');
+$waiting->query('SET raft_pg.wait_timeout = 0');
 $waiting->send_query(
 	'WITH nothing AS (INSERT INTO notes SELECT WHERE false) SELECT count(*) FROM commands');
 ok( $cluster->wait_until(

@@ -35,10 +35,10 @@ my $cluster = RaftCluster->new(
 	nodes        => [qw(a b)],
 	no_observers => 1,
 	settings     => {
-		'max_connections'  => 30,
-		'raft_pg.relay'    => 'nobody, apps',
-		'listen_addresses' => '127.0.0.1',
-		'log_line_prefix'  => '%m [%p] %q%u@%h ',
+		'max_connections'     => 30,
+		'raft_pg.relay_roles' => 'nobody, apps',
+		'listen_addresses'    => '127.0.0.1',
+		'log_line_prefix'     => '%m [%p] %q%u@%h ',
 		$tls ? (ssl => 'on', ssl_key_file => "$dir/key")                : (),
 		$tls ? (map { $_ => "$dir/crt" } qw(ssl_cert_file ssl_ca_file)) : () });
 

@@ -55,7 +55,7 @@ sub configure
 	return;
 }
 
-configure($_, 'raft_pg.relay', 'apps') foreach $cluster->names;
+configure($_, 'raft_pg.relay_roles', 'apps') foreach $cluster->names;
 
 # --- hostile startup packets: each does what it does on a direct connection ---
 

@@ -239,7 +239,7 @@ my $ready = q{SELECT string_agg(node, ' ') FROM pg_stat_raft_replication WHERE c
 
 $locker = $cluster->client($next);
 $locker->value('SELECT pg_advisory_lock(2)');
-$caller = ask($old, q{SET raft_pg.propose_timeout = '500ms'});
+$caller = ask($old, q{SET raft_pg.wait_timeout = '500ms'});
 $caller->answer;
 $cluster->value($old, 'CREATE UNIQUE INDEX ON keyed (gated(id))');
 $caller->send_query("SELECT raft_transfer_leadership('$next')");
@@ -247,7 +247,7 @@ shows($ready, $third, 'a member that builds an index cannot take over');
 shows(q{SELECT string_agg(node, ' ') FROM raft_cluster WHERE takeover_time > '1 s'},
 	$next, 'raft_cluster shows that a member needs time for its index');
 is(code(app($old)->query($insert)), '', 'clients write while a transfer waits for an index');
-ok(!$caller->is_answered, 'a transfer waits for an index for longer than raft_pg.propose_timeout');
+ok(!$caller->is_answered, 'a transfer waits for an index for longer than raft_pg.wait_timeout');
 is( $locker->value('SELECT phase FROM pg_stat_progress_create_index'),
 	'building index: scanning table',
 	"a follower shows the phase of an index's build");

@@ -11,8 +11,8 @@ use RaftInjection;
 use Test::More;
 
 # so that nothing but our own rules ends a wait
-my $cluster = RaftCluster->new(
-	settings => { 'raft_pg.max_apply_delay' => -1, 'raft_pg.propose_timeout' => 0 });
+my $cluster =
+  RaftCluster->new(settings => { 'raft_pg.max_apply_delay' => -1, 'raft_pg.wait_timeout' => 0 });
 my $leader = $cluster->start;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
@@ -94,7 +94,7 @@ is(code_of($client{wrote}->query('INSERT INTO item VALUES (9)')), '40001',
 	'a transaction that has written another table before cannot commit any more, and fails at once'
 );
 
-my $late = $cluster->client($leader, options => '-c raft_pg.propose_timeout=100ms');
+my $late = $cluster->client($leader, options => '-c raft_pg.wait_timeout=100ms');
 is(code_of($late->query('INSERT INTO item VALUES (9)')), '40001', 'the wait has a limit');
 my $pid = begin(
 	$leader,
@@ -233,7 +233,7 @@ $leader = $cluster->wait_leader;
 $cluster->pause($_) foreach $cluster->others($leader);
 $cluster->wait_until('the end of the leadership',
 	sub { $cluster->state($leader)->{role} ne 'leader' });
-$client = $cluster->client($leader, options => '-c raft_pg.propose_timeout=100ms');
+$client = $cluster->client($leader, options => '-c raft_pg.wait_timeout=100ms');
 is(code_of($client->query('INSERT INTO item VALUES (20)')),
 	'57P03', 'without a majority, a transaction cannot begin to write');
 begin($leader, $first, 'INSERT INTO item VALUES (21)', 'write fence', 'RaftCommitFence');

@@ -166,11 +166,11 @@ $node->reload;
 
 # A leader ends its sessions when it steps down.  This one stays, since its followers answer.
 $disk->stop($_) foreach @followers;
-$client = $cluster->client($leader, user => 'shop', options => '-c raft_pg.propose_timeout=300ms');
+$client = $cluster->client($leader, user => 'shop', options => '-c raft_pg.wait_timeout=300ms');
 my $error = $client->query('INSERT INTO payment VALUES (200)')->{error} // {};
 like(
 	"$error->{C} $error->{D}",
-	qr/^08007 No majority has confirmed it within "raft_pg.propose_timeout"/,
+	qr/^08007 No majority has confirmed it within "raft_pg.wait_timeout"/,
 	'a COMMIT that finds no majority ends with an unknown outcome');
 $disk->go_on($_) foreach @followers;
 $cluster->catch_up;
@@ -181,7 +181,7 @@ $node->append_conf('postgresql.conf', q{raft_pg.election_timeout = '10min'});
 $node->reload;
 wait_for_value($leader, 'SHOW raft_pg.election_timeout', '10min');
 $disk->stop($_) foreach @followers;
-$client = $cluster->client($leader, user => 'shop', options => '-c raft_pg.propose_timeout=0');
+$client = $cluster->client($leader, user => 'shop', options => '-c raft_pg.wait_timeout=0');
 $client->send_query('INSERT INTO payment VALUES (201)');
 wait_for_value($leader, 'SELECT waiting_for FROM pg_stat_raft_sessions', 'quorum');
 $node->stop('fast');

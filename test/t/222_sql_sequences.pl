@@ -217,8 +217,7 @@ leader_does(
 	'SELECT lastval()',
 	'COMMIT');
 continues('an identity column gets narrower, and a value for no row', 'narrowed', 5);
-is(next_value("s$_"), $uses[$_][1], "a new leader follows: $uses[$_][0]")
-  foreach 0 .. $#uses;
+is(next_value("s$_"), $uses[$_][1], "a new leader follows: $uses[$_][0]") foreach 0 .. $#uses;
 
 sub last_index { return leader_does('SELECT applied_index FROM raft_state()') }
 
@@ -262,9 +261,8 @@ foreach my $i (0 .. $#fetches)
 leader_does('INSERT INTO turns DEFAULT VALUES');
 $_->close foreach @fetchers;
 lead_on();
-is(next_value('f0'), 11, 'the next commit covers ROLLBACK');
-is(next_value("f$_"), 11, "the next commit covers $fetches[$_][0]")
-  foreach 1 .. $#fetches;
+is(next_value('f0'),  11, 'the next commit covers ROLLBACK');
+is(next_value("f$_"), 11, "the next commit covers $fetches[$_][0]") foreach 1 .. $#fetches;
 
 leader_does('BEGIN', q{SELECT nextval('f0'), nextval('f1'), nextval('f2')},
 	'ROLLBACK', 'ALTER SEQUENCE f0 RENAME TO renamed; ALTER SEQUENCE f1 RESTART; DROP SEQUENCE f2');
@@ -308,8 +306,7 @@ ok( $cluster->wait_until(
 		'setval() to wait',
 		sub {
 			$cluster->value($leader,
-				q{SELECT count(*) FROM pg_locks WHERE relation <= 32 AND NOT granted}
-			);
+				q{SELECT count(*) FROM pg_locks WHERE relation <= 32 AND NOT granted});
 		}),
 	'its COMMIT waits for one that has read an older position');
 $stop->clear('commit_pending');
@@ -362,7 +359,8 @@ sub goes_on
 $cluster->value($follower, 'SELECT raft_barrier()');
 $cluster->secretly($follower, 'ALTER SEQUENCE "späte" MAXVALUE 50');
 leader_does(q{SELECT setval('"späte"', 100)});
-stops_with('a node notices a sequence that ends earlier here',
+stops_with(
+	'a node notices a sequence that ends earlier here',
 	qr/sequence "späte" is not defined as on the other nodes/);
 $cluster->value($follower, 'SELECT raft_repair()');
 goes_on('and continues after a repair');
@@ -422,7 +420,7 @@ foreach my $name ($cluster->names)
 }
 my $last = leader_does('INSERT INTO falling DEFAULT VALUES RETURNING id');
 my $free = leader_does(q{SELECT setval('free', 1000)});
-leader_does('CREATE TABLE commanded (id serial)', q{SELECT raft_add_table('commanded')});
+leader_does('CREATE TABLE commanded (id serial)', q{SELECT raft_add_command_table('commanded')});
 continues('a new leader skips values that may have been given out', 'falling', $last - 2 * 33);
 is(leader_does(q{SELECT nextval('free')}), $free + 33, 'also of a sequence without a table');
 is(leader_does('SELECT last_value FROM commanded_id_seq'),
@@ -469,8 +467,10 @@ is($verdicts->{'refused 23505'} // 0, 0, 'no key is ever given out twice');
 $cluster->catch_up;
 $leader = $cluster->wait_leader;
 my $fill = 'INSERT INTO loaded DEFAULT VALUES';
-leader_does('CREATE UNLOGGED TABLE loaded (id serial)',
-	$fill, "ALTER TABLE loaded SET LOGGED; $fill", $fill, 'SELECT pg_switch_wal()');
+leader_does(
+	'CREATE UNLOGGED TABLE loaded (id serial)',
+	$fill, "ALTER TABLE loaded SET LOGGED; $fill",
+	$fill, 'SELECT pg_switch_wal()');
 $cluster->catch_up;
 $cluster->crash($leader);
 $cluster->start_again($leader);

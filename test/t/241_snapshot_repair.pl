@@ -67,8 +67,8 @@ sub contents
 
 run_on($leader, $definitions);
 run_on($leader, $rows);
-ok($cluster->add_table($_),   "$_ is named") foreach @tables;
-ok($cluster->wait_same_state, 'the other node knows');
+ok($cluster->add_command_table($_), "$_ is named") foreach @tables;
+ok($cluster->wait_same_state,       'the other node knows');
 $cluster->locally($other, q{INSERT INTO "Shop".customers ("Name") VALUES ('of this node alone')});
 $cluster->define(
 	q{
@@ -123,7 +123,7 @@ is(contents($other), contents($leader), 'and are the same');
 
 $cluster->define(
 	q{CREATE TABLE naming AS SELECT 'clerk'::regrole AS who, 'events'::regclass AS what});
-ok($cluster->add_table('naming'), 'a table with OIDs of roles and relations is named');
+ok($cluster->add_command_table('naming'), 'a table with OIDs of roles and relations is named');
 repair('such a table is copied');
 is(sql($other, 'SELECT naming FROM naming'), '(clerk,events)', 'its values name the same objects');
 

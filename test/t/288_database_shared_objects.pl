@@ -15,7 +15,7 @@ my $cluster = RaftListed->new(
 	whole_server => 1,
 	spares       => ['plain'],
 	settings     => {
-		'raft_pg.relay'              => 'admin',
+		'raft_pg.relay_roles'        => 'admin',
 		'raft_pg.heartbeat_interval' => '50ms' });
 my @databases = qw(postgres);
 my ($leader, $follower);
@@ -227,7 +227,7 @@ sub await_waiting_applier
 		FROM pg_stat_activity WHERE backend_type = 'raft_pg applier' AND datname = '$_[0]'");
 }
 
-$cluster->configure([ $cluster->names ], relay => '');
+$cluster->configure([ $cluster->names ], relay_roles => '');
 while_held(
 	'shop',
 	sub {

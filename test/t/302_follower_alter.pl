@@ -14,8 +14,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	nodes          => [qw(a b)],
 	reuse_sessions => 1,
-	settings       =>
-	  { 'autovacuum' => 'off', 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
+	settings => { 'autovacuum' => 'off', 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($follower) = $cluster->others($leader);
 
@@ -205,8 +204,8 @@ done(
 	'CREATE TABLE shifted1 PARTITION OF shifted FOR VALUES IN (1); DROP TABLE shifted');
 done(
 	'their arguments and results have any type',
-	map({ "CREATE FUNCTION $_ IMMUTABLE LANGUAGE plpgsql AS 'BEGIN r := v; PERFORM app.fixed(0); END'" }
-		'alike(v anyelement, OUT r anyelement)',
+	map({ "CREATE FUNCTION $_ IMMUTABLE LANGUAGE plpgsql AS 'BEGIN r := v; PERFORM app.fixed(0); END'"
+		} 'alike(v anyelement, OUT r anyelement)',
 		'paired(v mood, OUT r mood, OUT nothing int)'),
 	q{CREATE TABLE folds (m mood, a bool GENERATED ALWAYS AS (m = alike('ok'::mood)) STORED,
 		b bool GENERATED ALWAYS AS (m = (paired('sad')).r) STORED,
@@ -324,7 +323,7 @@ is( run('CREATE DOMAIN positive AS int CHECK (VALUE > 0)',
 	'',
 	'a table for commands');
 $cluster->node($leader)->psql(
-	'postgres', q{SELECT raft_add_table('app.commanded');
+	'postgres', q{SELECT raft_add_command_table('app.commanded');
 	SELECT raft_set_apply('app.apply(bigint, bytea)');
 	ALTER TABLE app.commanded ADD d int DEFAULT pg_backend_pid(); ALTER TABLE app.commanded ALTER d SET DEFAULT 1;
 	SELECT raft_propose('1'::text); SELECT raft_propose('-1'::text); SELECT raft_propose('2'::text)},

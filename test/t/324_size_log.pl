@@ -150,7 +150,7 @@ arrives(0, 'so that no node needs them');
 # --- members whose logs are smaller than the leader's ---
 
 configure('max_log_size', '1MB', $one, $two);
-configure('propose_timeout', '4s', $leader);
+configure('wait_timeout', '4s', $leader);
 $cluster->becomes(
 	[ $one, $two ],
 	q{SELECT raft_compact() * 0 + pg_relation_size('raft.log')},
@@ -159,9 +159,9 @@ $id++;
 is(error(insert(1500)), '54000', 'a transaction that no majority can store is refused');
 is(write_others(2000),  0,       'and does not stop the group');
 
-configure('propose_timeout', '30s', $leader);
-configure('max_log_size',    '4MB', $two);
-configure('repair_delay',    '1s',  $one);
+configure('wait_timeout', '30s', $leader);
+configure('max_log_size', '4MB', $two);
+configure('repair_delay', '1s',  $one);
 is(error(insert(1500)), 'none', 'a single member with too small a log does not prevent it');
 arrives(1500, 'and gets it by a snapshot');
 configure('repair_delay', -1,    $one);

@@ -7,7 +7,7 @@ x-environment: &environment
   POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?give the password of the superuser}
   RAFT_MEMBERS: a,b,c
   RAFT_PASSWORD: ${RAFT_PASSWORD:?give the password with which the nodes connect to each other}
-  RAFT_RELAY: app_user
+  RAFT_RELAY_ROLES: app_user
   APP_PASSWORD: ${APP_PASSWORD:?give the password of app_user}
 
 x-node: &node

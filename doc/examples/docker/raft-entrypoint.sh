@@ -204,7 +204,7 @@ start_node()
     # The caller's options come last, so that they can override these.
     exec postgres -c shared_preload_libraries=raft_pg -c raft_pg.databases='*' \
         -c raft_pg.node="$RAFT_NODE" -c raft_pg.members="$RAFT_MEMBERS" \
-        ${RAFT_RELAY:+-c raft_pg.relay="$RAFT_RELAY"} "${@:2}"
+        ${RAFT_RELAY_ROLES:+-c raft_pg.relay_roles="$RAFT_RELAY_ROLES"} "${@:2}"
 }
 
 [[ ${1:--} != -* ]] || set -- postgres "$@"

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * scope.c
- *	  Decides which tables a command may write: those named by raft_add_table().
+ *	  Decides which tables a command may write: those named by raft_add_command_table().
  *
  * We call a table "named" if it is listed in raft.tables.  A table is changed either by commands or
  * by replicated transactions, because a transaction's write set would be based on rows that a
@@ -27,10 +27,10 @@
 #include "command/execute/scope.h"
 #include "nodes/parsenodes.h"
 #include "replication/writeset/replicated_tables.h"
-#include "server/catalog/guard.h"
-#include "server/catalog/registered_tables.h"
-#include "server/catalog/table.h"
 #include "server/proposal/outcome.h"
+#include "server/tables/guard.h"
+#include "server/tables/registered_tables.h"
+#include "server/tables/table.h"
 #include "storage/lmgr.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
@@ -167,7 +167,10 @@ find_unnamed(Oid relation)
 		return relation;
 	foreach_oid(member, find_all_inheritors(relation, NoLock, NULL))
 	{
-		/* DDL after raft_add_table() can bring in a table that check_relation() would refuse. */
+		/*
+		 * DDL after raft_add_command_table() can bring in a table that check_relation() would
+		 * refuse.
+		 */
 		if (!is_in_scope(member) || get_rel_relkind(member) == RELKIND_FOREIGN_TABLE ||
 			get_rel_persistence(member) != RELPERSISTENCE_PERMANENT)
 			return member;
@@ -250,9 +253,9 @@ has_indexes(Oid relation)
 }
 
 /*
- * Raises an ERROR if a session is about to write a table that raft_add_table() has reserved for
- * commands.  The session's write set would be based on rows that a command earlier in the log has
- * yet to change.
+ * Raises an ERROR if a session is about to write a table that raft_add_command_table() has reserved
+ * for commands.  The session's write set would be based on rows that a command earlier in the log
+ * has yet to change.
  *
  * There is one exception: a session that restores a dump may insert (only_inserts) into a table
  * without indexes.  A dump loads a table before it creates the indexes, and until then an inserted
@@ -274,7 +277,7 @@ raft_scope_check_session(Oid relation, bool only_inserts)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("only commands can write table \"%s\"", get_rel_name(named)),
 				 errdetail("A table is changed either by commands or by replicated transactions."),
-				 errhint("Use raft_propose(), or take the table from the commands with raft_remove_table().")));
+				 errhint("Use raft_propose(), or take the table from the commands with raft_remove_command_table().")));
 }
 
 /* Raises an ERROR unless commands may write this table and all tables that inherit from it. */
@@ -288,7 +291,7 @@ raft_scope_check_write(Oid relation)
 	if (OidIsValid(unnamed))
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_NOT_REGISTERED),
-				 errmsg("a command cannot write table \"%s.%s\", which raft_add_table() has not named",
+				 errmsg("a command cannot write table \"%s.%s\", which raft_add_command_table() has not named",
 						get_namespace_name(get_rel_namespace(unnamed)), get_rel_name(unnamed)),
 				 errdetail("A table is changed either by commands or by replicated transactions."),
 				 errhint(RAFT_HINT_NOT_REGISTERED)));
@@ -316,7 +319,7 @@ raft_scope_check_large_object(void)
 			 errhint("Use a column of type bytea.")));
 }
 
-/* --- which tables raft_add_table() accepts --- */
+/* --- which tables raft_add_command_table() accepts --- */
 
 /* Raises an ERROR unless the relation is a permanent table, either plain or partitioned. */
 static void
@@ -340,8 +343,8 @@ check_relation(Oid relation)
 }
 
 /*
- * Raises an ERROR unless raft_add_table() can accept this table: it and its partitions must be
- * permanent tables, and it must be neither a system table nor itself a partition.
+ * Raises an ERROR unless raft_add_command_table() can accept this table: it and its partitions must
+ * be permanent tables, and it must be neither a system table nor itself a partition.
  */
 void
 raft_scope_check_table(Oid relation)
@@ -363,7 +366,7 @@ raft_scope_check_table(Oid relation)
 		check_relation(member);
 }
 
-/* --- the log entries of raft_add_table() and raft_remove_table() --- */
+/* --- the log entries of raft_add_command_table() and raft_remove_command_table() --- */
 
 /*
  * Parses the payload of an entry that adds or removes a table, a qualified SQL name, into the
@@ -397,10 +400,11 @@ invalidate_caches(void)
 }
 
 /*
- * Applies an entry of raft_add_table(), after which commands may write the table.
+ * Applies an entry of raft_add_command_table(), after which commands may write the table.
  *
- * DDL earlier in the log may have dropped or altered the table since raft_add_table() has checked
- * it.  The ERROR that we then raise is the same on every node, and becomes the result of the entry.
+ * DDL earlier in the log may have dropped or altered the table since raft_add_command_table() has
+ * checked it.  The ERROR that we then raise is the same on every node, and becomes the result of
+ * the entry.
  */
 void
 raft_scope_add(RaftIndex index, const RaftEntry *entry)
@@ -427,7 +431,10 @@ raft_scope_add(RaftIndex index, const RaftEntry *entry)
 	invalidate_caches();
 }
 
-/* Applies an entry of raft_remove_table(), after which commands may no longer write the table. */
+/*
+ * Applies an entry of raft_remove_command_table(), after which commands may no longer write the
+ * table.
+ */
 void
 raft_scope_remove(RaftIndex index, const RaftEntry *entry)
 {

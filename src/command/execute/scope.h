@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * scope.h
- *	  Decides which tables a command may write: those named by raft_add_table(), which lists them
- *	  in raft.tables.
+ *	  Decides which tables a command may write: those named by raft_add_command_table(), which lists
+ *	  them in raft.tables.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,9 +20,9 @@
 extern void raft_scope_forget(void);
 
 /*
- * Raises ERROR 55000 if a client's session is about to write a table that raft_add_table() has
- * reserved for commands.  only_inserts is true if the statement only adds rows, which is allowed
- * while a dump is restored, as long as the table has no index.
+ * Raises ERROR 55000 if a client's session is about to write a table that raft_add_command_table()
+ * has reserved for commands.  only_inserts is true if the statement only adds rows, which is
+ * allowed while a dump is restored, as long as the table has no index.
  */
 extern void raft_scope_check_session(Oid relation, bool only_inserts);
 
@@ -36,14 +36,15 @@ extern void raft_scope_check_statement(Node *statement);
 extern void raft_scope_check_large_object(void);
 
 /*
- * Raises an ERROR unless the table is suitable for raft_add_table(): commands must be able to
- * write it alike on every node.
+ * Raises an ERROR unless the table is suitable for raft_add_command_table(): commands must be able
+ * to write it alike on every node.
  */
 extern void raft_scope_check_table(Oid relation);
 
 /*
- * The applier calls these to execute the log entries of raft_add_table() and raft_remove_table().
- * They add the table that the entry names to raft.tables, or remove it.
+ * The applier calls these to execute the log entries of raft_add_command_table() and
+ * raft_remove_command_table().  They add the table that the entry names to raft.tables, or remove
+ * it.
  */
 extern void raft_scope_add(RaftIndex index, const RaftEntry *entry);
 extern void raft_scope_remove(RaftIndex index, const RaftEntry *entry);

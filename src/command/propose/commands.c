@@ -13,9 +13,9 @@
 
 #include "command/propose/commands.h"
 #include "raft/wire/request.h"
-#include "server/catalog/requests.h"
 #include "server/log/log.h"
 #include "server/proposal/propose.h"
+#include "server/tables/requests.h"
 #include "session/preconditions.h"
 #include "session/statement_errors.h"
 #include "util/injection_point.h"
@@ -102,7 +102,7 @@ raft_propose_async(RaftNewEntry entry)
 
 	if (raft_group_role(group) == RAFT_LEADER)
 		raft_propose(group, entry.kind, entry.data, entry.size,
-					 RAFT_WAIT_PLACED, raft_propose_timeout_ms, &result);
+					 RAFT_WAIT_PLACED, raft_wait_timeout_ms, &result);
 	if (result.outcome != RAFT_OUTCOME_NOT_LEADER && result.outcome != RAFT_OUTCOME_NO_LEADER)
 		raft_proposal_check(group, &result);
 	if (result.outcome == RAFT_OUTCOME_PLACED)

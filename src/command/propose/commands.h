@@ -83,16 +83,16 @@ extern char *raft_apply_function_name(Oid oid);
 extern Oid	raft_lookup_apply_function(char *text);
 
 /*
- * Returns the qualified name by which every node can find a table, for raft_add_table().  Raises an
- * ERROR unless commands can write the table and the current user owns it.  Ownership is required
- * because the table becomes part of Raft snapshots, which the members' role can read.
+ * Returns the qualified name by which every node can find a table, for raft_add_command_table().
+ * Raises an ERROR unless commands can write the table and the current user owns it.  Ownership is
+ * required because the table becomes part of Raft snapshots, which the members' role can read.
  */
 extern char *raft_added_table_name(Oid oid);
 
 /*
- * Returns the qualified name of a table for raft_remove_table().  Raises an ERROR unless the table
- * is listed in raft.tables and the current user owns it.  A table that has been dropped has no
- * owner, and must be given with its schema.
+ * Returns the qualified name of a table for raft_remove_command_table().  Raises an ERROR unless
+ * the table is listed in raft.tables and the current user owns it.  A table that has been dropped
+ * has no owner, and must be given with its schema.
  */
 extern char *raft_removed_table_name(text *given);
 

@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * setup.c
- *	  Checks the arguments of raft_set_apply(), raft_add_table() and raft_remove_table().
+ *	  Checks the arguments of raft_set_apply(), raft_add_command_table() and
+ *	  raft_remove_command_table().
  *
  * Each of these functions proposes a log entry with the name of a function or table, so that every
  * node makes the change at the same position in the log.  We check the object before that, because
@@ -22,7 +23,7 @@
 #include "command/propose/commands.h"
 #include "miscadmin.h"
 #include "parser/parse_func.h"
-#include "server/catalog/registered_tables.h"
+#include "server/tables/registered_tables.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -85,7 +86,7 @@ raft_lookup_apply_function(char *text)
 	return DatumGetObjectId(DirectFunctionCall1(regprocin, CStringGetDatum(text)));
 }
 
-/* --- raft_add_table() and raft_remove_table() --- */
+/* --- raft_add_command_table() and raft_remove_command_table() --- */
 
 /* Returns the name of a table.  Raises an ERROR unless it exists and the current user owns it. */
 static char *
@@ -102,7 +103,10 @@ check_owner(Oid table)
 	return name;
 }
 
-/* Checks a table for raft_add_table(), and returns the name by which every node can find it. */
+/*
+ * Checks a table for raft_add_command_table(), and returns the name by which every node can find
+ * it.
+ */
 char *
 raft_added_table_name(Oid oid)
 {
@@ -113,8 +117,8 @@ raft_added_table_name(Oid oid)
 }
 
 /*
- * Checks a table for raft_remove_table(), and returns its qualified name.  A table that has been
- * dropped can still be removed from raft.tables, if the caller gives its schema.
+ * Checks a table for raft_remove_command_table(), and returns its qualified name.  A table that has
+ * been dropped can still be removed from raft.tables, if the caller gives its schema.
  */
 char *
 raft_removed_table_name(text *given)

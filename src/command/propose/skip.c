@@ -21,9 +21,9 @@
 #include "command/propose/commands.h"
 #include "membership/members.h"
 #include "replication/apply/apply.h"
-#include "server/catalog/skips.h"
 #include "server/net/ask.h"
 #include "server/proposal/propose.h"
+#include "server/tables/skips.h"
 #include "session/statement_errors.h"
 
 /*

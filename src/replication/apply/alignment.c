@@ -30,7 +30,7 @@
 #include "replication/snapshot/locks.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/writeset.h"
-#include "server/catalog/task_rows.h"
+#include "server/tables/task_rows.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/snapmgr.h"

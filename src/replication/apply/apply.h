@@ -15,8 +15,8 @@
 #include "command/execute/function.h"
 #include "server/group/group.h"
 #include "server/log/log.h"
-#include "server/catalog/applied.h"
-#include "server/catalog/failures.h"
+#include "server/tables/applied.h"
+#include "server/tables/failures.h"
 
 /* --- session.c --- */
 

@@ -9,9 +9,9 @@
  * recorded as the result of its command.
  *
  * A transient error (see raft_error_is_deterministic()), or an error of an entry that is neither a
- * command nor from raft_add_table(), aborts the batch.  Nothing is applied then, and the caller
- * tries again later.  The exception is an error that raft_inserter_blame() has attributed to an
- * index during the first try: the batch is applied again at once, leaving that index unbuilt.
+ * command nor from raft_add_command_table(), aborts the batch.  Nothing is applied then, and the
+ * caller tries again later.  The exception is an error that raft_inserter_blame() has attributed to
+ * an index during the first try: the batch is applied again at once, leaving that index unbuilt.
  *
  *-------------------------------------------------------------------------
  */

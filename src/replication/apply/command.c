@@ -14,8 +14,8 @@
 #include "access/xact.h"
 #include "raft/wire/request.h"
 #include "replication/apply/kinds.h"
-#include "server/catalog/requests.h"
 #include "server/proposal/outcome.h"
+#include "server/tables/requests.h"
 #include "utils/inval.h"
 #include "utils/resowner.h"
 

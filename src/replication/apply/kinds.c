@@ -17,8 +17,8 @@
 #include "replication/apply/pause.h"
 #include "replication/ddl/unlogged_tables.h"
 #include "replication/roles/prepared.h"
-#include "server/catalog/applied.h"
 #include "server/group/database_label.h"
+#include "server/tables/applied.h"
 #include "util/injection_point.h"
 
 /*

@@ -103,7 +103,7 @@ raft_session_abort(void)
 {
 	AbortOutOfAnyTransaction();
 	raft_scope_forget();		/* the cached set of replicated tables may include a rolled-back
-								 * raft_add_table() */
+								 * raft_add_command_table() */
 	LWLockReleaseAll();
 	ConditionVariableCancelSleep();
 	LockReleaseSession(USER_LOCKMETHOD);

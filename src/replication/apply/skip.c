@@ -15,7 +15,7 @@
 
 #include "miscadmin.h"
 #include "replication/apply/kinds.h"
-#include "server/catalog/skips.h"
+#include "server/tables/skips.h"
 #include "util/assert.h"
 
 typedef struct Decision

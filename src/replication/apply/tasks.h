@@ -11,8 +11,8 @@
 #include "raft_pg.h"
 
 #include "catalog/pg_class.h"
-#include "server/catalog/task_rows.h"
 #include "server/group/group.h"
+#include "server/tables/task_rows.h"
 
 /*
  * Returns true if other nodes repeat a VACUUM or an ANALYZE ("kind") of this relation.  They vacuum

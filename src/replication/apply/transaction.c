@@ -33,8 +33,8 @@
 #include "replication/writeset/prefetch.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/xids.h"
-#include "server/catalog/applied.h"
-#include "server/catalog/requests.h"
+#include "server/tables/applied.h"
+#include "server/tables/requests.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
 

@@ -33,7 +33,7 @@
 #include "replication/catalog/upgrade.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/decode.h"
-#include "server/catalog/skips.h"
+#include "server/tables/skips.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "util/dependents.h"

@@ -29,7 +29,7 @@
 #include "replication/indexes/creators.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/writeset/uncaptured_writes.h"
-#include "server/catalog/index_rows.h"
+#include "server/tables/index_rows.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/snapmgr.h"

@@ -39,9 +39,9 @@
 #include "replication/writeset/capture.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
-#include "server/catalog/guard.h"
-#include "server/catalog/registered_tables.h"
-#include "server/catalog/table.h"
+#include "server/tables/guard.h"
+#include "server/tables/registered_tables.h"
+#include "server/tables/table.h"
 #include "storage/lmgr.h"
 #include "util/table_storage.h"
 #include "utils/builtins.h"
@@ -603,7 +603,7 @@ check_no_commands_write(Oid table)
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 					 errmsg("cannot rewrite table \"%s\", which commands write", get_rel_name(table)),
-					 errhint("Take the table from the commands meanwhile, with raft_remove_table().")));
+					 errhint("Take the table from the commands meanwhile, with raft_remove_command_table().")));
 	}
 }
 

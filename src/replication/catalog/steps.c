@@ -21,7 +21,7 @@
 #include "replication/catalog/upgrade.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/capture.h"
-#include "server/catalog/applied.h"
+#include "server/tables/applied.h"
 #include "storage/lock.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"

@@ -38,8 +38,8 @@
 #include "executor/spi.h"
 #include "replication/order/position.h"
 #include "replication/writeset/replicated_tables.h"
-#include "server/catalog/applied.h"
-#include "server/catalog/peers.h"
+#include "server/tables/applied.h"
+#include "server/tables/peers.h"
 #include "storage/lmgr.h"
 
 /*

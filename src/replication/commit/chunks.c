@@ -173,7 +173,7 @@ propose(const Sender *sender)
 }
 
 /*
- * Appends the chunk in sender->data to the log, retrying for up to raft_pg.propose_timeout while
+ * Appends the chunk in sender->data to the log, retrying for up to raft_pg.wait_timeout while
  * the log is full. Returns the chunk's log index, or 0 if the node worker has given up the
  * transaction's earlier chunks to free space. Raises an ERROR if the timeout expires, the node
  * worker has exited, or the write fence no longer lets the transaction commit.
@@ -181,7 +181,7 @@ propose(const Sender *sender)
 static RaftIndex
 place(const Sender *sender)
 {
-	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
+	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
 
 	for (;;)
 	{

@@ -318,14 +318,14 @@ end_wait(RaftGroup *group, const char *reason)
  *
  * A cancel or termination request does not end the wait at once: we wait up to two more election
  * timeouts, so that the client learns whether the transaction has committed, if possible. The wait
- * is limited by raft_pg.propose_timeout, since PostgreSQL turns statement_timeout off before a
+ * is limited by raft_pg.wait_timeout, since PostgreSQL turns statement_timeout off before a
  * commit.  That includes the wait for earlier entries, because a command may never end.
  */
 static void
 await_commit_order(RaftGroup *group, RaftApplied *applied)
 {
 	long		look_ms = RAFT_WAIT_EVENT_LOOK_MS;
-	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
+	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
 	RaftTime	give_up = 0;
 	RaftIndex	index;
 	RaftCommitStatus status;
@@ -356,8 +356,8 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 		timeout = raft_remaining_ms(give_up == 0 ? deadline : give_up);
 		if (timeout == 0 && give_up == 0)
 			end_wait(group, needs_quorum ?
-					 "No majority has confirmed it within \"raft_pg.propose_timeout\"." :
-					 "Earlier entries were not applied within \"raft_pg.propose_timeout\".");
+					 "No majority has confirmed it within \"raft_pg.wait_timeout\"." :
+					 "Earlier entries were not applied within \"raft_pg.wait_timeout\".");
 		if (timeout == 0)
 			end_wait(group, ProcDiePending ? "The session was terminated." :
 					 "The statement was canceled.");

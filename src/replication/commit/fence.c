@@ -105,7 +105,7 @@ may_lead(RaftGroup *group)
 }
 
 /*
- * Sleeps until the write fence is lifted, for at most raft_pg.propose_timeout.  Also returns if
+ * Sleeps until the write fence is lifted, for at most raft_pg.wait_timeout.  Also returns if
  * waiting has become pointless: another node leads, Raft has stopped, or a majority's logs are
  * full.
  */
@@ -113,7 +113,7 @@ static void
 await_lifted(RaftGroup *group)
 {
 	uint32		wait_event = raft_wait_event("RaftCommitFence");
-	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
+	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
 	long		timeout;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);

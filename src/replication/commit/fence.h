@@ -16,7 +16,7 @@
 
 /*
  * Makes sure that the write fence lets the current transaction write.  If the fence is raised and
- * the transaction has no xid yet, waits up to raft_pg.propose_timeout for it to be lifted, unless
+ * the transaction has no xid yet, waits up to raft_pg.wait_timeout for it to be lifted, unless
  * that is pointless, as when another node leads.  Raises an ERROR if the fence is still raised, or
  * if the transaction's xid or SERIALIZABLE snapshot is from before the fence was lifted.  The
  * caller must not hold a lock that the applier may need.

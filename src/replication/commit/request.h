@@ -16,8 +16,8 @@
 #include "lib/stringinfo.h"
 #include "raft/wire/request.h"
 #include "replication/writeset/segments.h"
-#include "server/catalog/applied.h"
-#include "server/catalog/requests.h"
+#include "server/tables/applied.h"
+#include "server/tables/requests.h"
 
 /* Records that the current transaction has set raft_pg.request_id, and when it first did so. */
 extern void raft_xact_request_at_set(void);

@@ -215,7 +215,7 @@ check_other_databases(const RaftRoleChanges *changes, Subject subject)
 					 errdetail("The change must go through the Raft group of database \"%s\".",
 							   get_database_name(database)),
 					 hint_at(database, subject)));
-		(void) raft_participant_await(database, raft_propose_timeout_ms);
+		(void) raft_participant_await(database, raft_wait_timeout_ms);
 	}
 }
 
@@ -516,7 +516,7 @@ execute(const RaftUtility *call, Subject subject)
 
 	/* After a failover, the statement must see what earlier leaders have committed. */
 	if (is_replicated && subject == ABOUT_ROLES && raft_roles_database() != MyDatabaseId)
-		(void) raft_participant_await(raft_roles_database(), raft_propose_timeout_ms);
+		(void) raft_participant_await(raft_roles_database(), raft_wait_timeout_ms);
 	if (is_replicated)
 		raft_prepared_settle_all();
 	CommandCounterIncrement();

@@ -32,7 +32,7 @@
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/indexes/watchdog.h"
-#include "server/catalog/task_rows.h"
+#include "server/tables/task_rows.h"
 #include "storage/bufmgr.h"
 #include "storage/proc.h"
 #include "util/assert.h"

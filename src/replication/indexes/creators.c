@@ -23,7 +23,7 @@
 #include "miscadmin.h"
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/function_settings.h"
-#include "server/catalog/node.h"
+#include "server/tables/node.h"
 #include "storage/lmgr.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"

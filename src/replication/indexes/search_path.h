@@ -10,7 +10,7 @@
 
 #include "raft_pg.h"
 
-#include "server/catalog/index_rows.h"
+#include "server/tables/index_rows.h"
 #include "utils/relcache.h"
 
 /*

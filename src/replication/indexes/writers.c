@@ -37,10 +37,10 @@
 #include "replication/indexes/build.h"
 #include "replication/indexes/creators.h"
 #include "replication/indexes/unbuilt_indexes.h"
-#include "server/catalog/index_rows.h"
-#include "server/catalog/node.h"
 #include "server/group/group.h"
 #include "server/proposal/waiting.h"
+#include "server/tables/index_rows.h"
+#include "server/tables/node.h"
 #include "storage/proc.h"
 #include "util/catalog_rows.h"
 #include "util/utility_handler.h"
@@ -274,7 +274,7 @@ is_building(void)
 /*
  * Makes pg_dump wait, at its first SET statement outside a transaction block, until the maintenance
  * worker has built all unbuilt indexes or failed to.  Stops waiting without an error after
- * raft_pg.propose_timeout, or if the node is not running.  We recognize pg_dump by its
+ * raft_pg.wait_timeout, or if the node is not running.  We recognize pg_dump by its
  * application_name.
  *
  * pg_dump has not taken its MVCC snapshot at that point, so a backup that starts right after a
@@ -295,8 +295,8 @@ delay_dump(void)
 	start = raft_now();
 	ConditionVariablePrepareToSleep(&group->state_cv);
 	while (raft_group_is_running(group) && is_building() &&
-		   (raft_propose_timeout_ms == 0 ||
-			raft_now() - start < (RaftTime) raft_propose_timeout_ms * 1000))
+		   (raft_wait_timeout_ms == 0 ||
+			raft_now() - start < (RaftTime) raft_wait_timeout_ms * 1000))
 	{
 		InvalidateCatalogSnapshot();	/* lest the index build wait for our MVCC snapshot */
 		(void) ConditionVariableTimedSleep(&group->state_cv, DeadlockTimeout,

@@ -12,8 +12,8 @@
 #ifndef RAFT_ORDER_SHMEM_H
 #define RAFT_ORDER_SHMEM_H
 
-#include "server/catalog/applied.h"
 #include "server/group/group.h"
+#include "server/tables/applied.h"
 #include "replication/order/order.h"
 
 extern const RaftGroupPart raft_order_part;

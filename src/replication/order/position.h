@@ -9,7 +9,7 @@
 #ifndef RAFT_ORDER_POSITION_H
 #define RAFT_ORDER_POSITION_H
 
-#include "server/catalog/applied.h"
+#include "server/tables/applied.h"
 
 /*
  * Sets *applied to the applied position as of the transaction's MVCC snapshot.  That is the row of

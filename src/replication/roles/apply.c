@@ -25,8 +25,8 @@
 #include "replication/roles/member_roles.h"
 #include "replication/roles/other_logs.h"
 #include "replication/roles/store.h"
-#include "server/catalog/group_roles.h"
 #include "server/group/group.h"
+#include "server/tables/group_roles.h"
 #include "utils/lsyscache.h"
 
 /* Says how far the role descriptions received from another node may change this server's roles. */

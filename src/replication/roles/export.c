@@ -21,8 +21,8 @@
 #include "replication/roles/describe.h"
 #include "replication/roles/member_roles.h"
 #include "replication/roles/other_logs.h"
-#include "server/catalog/group_roles.h"
 #include "server/group/group.h"
+#include "server/tables/group_roles.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 

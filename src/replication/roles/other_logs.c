@@ -32,7 +32,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/store.h"
-#include "server/catalog/group_roles.h"
+#include "server/tables/group_roles.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"

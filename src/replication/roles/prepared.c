@@ -33,9 +33,9 @@
 #include "raft/wire/request.h"
 #include "replication/order/order_shmem.h"
 #include "replication/roles/roles.h"
-#include "server/catalog/table.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/propose.h"
+#include "server/tables/table.h"
 #include "util/injection_point.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
@@ -251,7 +251,7 @@ raft_prepared_request_id(void)
 static void
 announce_commit(RaftGroup *group, Oid database)
 {
-	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
+	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
 	Finish		finish = {.commits = true};
 
 	raft_injection_point("decided");

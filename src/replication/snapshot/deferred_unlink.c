@@ -36,7 +36,7 @@
 #include "miscadmin.h"
 #include "replication/snapshot/locks.h"
 #include "replication/snapshot/shared.h"
-#include "server/catalog/table.h"
+#include "server/tables/table.h"
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
 #include "storage/smgr.h"

@@ -14,7 +14,7 @@
 
 #include "catalog/namespace.h"
 #include "replication/snapshot/source_connection.h"
-#include "server/catalog/table.h"
+#include "server/tables/table.h"
 #include "utils/lsyscache.h"
 
 /*

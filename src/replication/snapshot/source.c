@@ -18,7 +18,7 @@
 #include "replication/snapshot/items.h"
 #include "replication/snapshot/source_connection.h"
 #include "replication/snapshot/snapshot.h"
-#include "server/catalog/skips.h"
+#include "server/tables/skips.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "utils/builtins.h"

@@ -12,8 +12,8 @@
 #include "raft_pg.h"
 
 #include "nodes/pg_list.h"
-#include "server/catalog/applied.h"
 #include "server/group/group.h"
+#include "server/tables/applied.h"
 
 /* The description of a Raft snapshot that is fetched from the source before any rows are copied. */
 typedef struct RaftSourceState

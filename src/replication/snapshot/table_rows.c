@@ -23,7 +23,7 @@
 #include "miscadmin.h"
 #include "replication/snapshot/source_connection.h"
 #include "replication/writeset/decode.h"
-#include "server/catalog/large_object_rows.h"
+#include "server/tables/large_object_rows.h"
 #include "util/table_storage.h"
 #include "utils/rel.h"
 

@@ -29,7 +29,7 @@
 #include "nodes/makefuncs.h"
 #include "nodes/supportnodes.h"
 #include "replication/writeset/events.h"
-#include "server/catalog/node.h"
+#include "server/tables/node.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/acl.h"

@@ -49,7 +49,7 @@
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/values.h"
 #include "replication/writeset/writeset.h"
-#include "server/catalog/table.h"
+#include "server/tables/table.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"

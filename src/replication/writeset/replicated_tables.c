@@ -25,7 +25,7 @@
 #include "commands/trigger.h"
 #include "nodes/makefuncs.h"
 #include "replication/writeset/values.h"
-#include "server/catalog/node.h"
+#include "server/tables/node.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"

@@ -35,7 +35,7 @@
 #include "replication/order/commit_locks.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/writeset.h"
-#include "server/catalog/registered_tables.h"
+#include "server/tables/registered_tables.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"

@@ -35,9 +35,9 @@
 #include "replication/writeset/capture.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/row_versions.h"
-#include "server/catalog/node.h"
-#include "server/catalog/table.h"
 #include "server/group/group.h"
+#include "server/tables/node.h"
+#include "server/tables/table.h"
 #include "storage/ipc.h"
 #include "util/pg_private.h"
 #include "utils/lsyscache.h"
@@ -256,7 +256,7 @@ refuse_table(Oid table)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("cannot replicate writes to table \"%s\"", get_rel_name(table)),
 			 errdetail("On this node, the table has lost its capture triggers."),
-			 errhint("After pg_upgrade, call raft_reset_identity().  Otherwise use another node as the leader, and repair this one with raft_repair().")));
+			 errhint("After pg_upgrade, call raft_confirm_identity().  Otherwise use another node as the leader, and repair this one with raft_repair().")));
 }
 
 /*

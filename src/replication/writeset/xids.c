@@ -25,7 +25,7 @@
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
-#include "server/catalog/node.h"
+#include "server/tables/node.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
 #include "utils/snapmgr.h"

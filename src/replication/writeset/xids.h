@@ -12,8 +12,8 @@
 #define RAFT_WRITESET_XIDS_H
 
 #include "replication/writeset/segments.h"
-#include "server/catalog/applied.h"
 #include "server/group/group.h"
+#include "server/tables/applied.h"
 
 /* Describes this module's part of a group's shared memory. */
 extern const RaftGroupPart raft_xids_part;

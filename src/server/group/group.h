@@ -15,16 +15,16 @@
 #define RAFT_GROUP_H
 
 #include "raft_pg.h"
-#include "server/group/state.h"
-#include "server/group/link_stats.h"
 #include "server/group/double_buffer.h"
+#include "server/group/link_stats.h"
+#include "server/group/state.h"
 #include "port/atomics.h"
 #include "storage/condition_variable.h"
 #include "storage/latch.h"
 #include "storage/lwlock.h"
 #include "storage/proc.h"
 #include "storage/spin.h"
-#include "server/catalog/node.h"
+#include "server/tables/node.h"
 #include "util/log_throttle.h"
 
 /*

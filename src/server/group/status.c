@@ -8,8 +8,8 @@
 #include "raft_pg.h"
 
 #include "miscadmin.h"
-#include "server/catalog/node.h"
 #include "server/group/shared.h"
+#include "server/tables/node.h"
 #include "util/injection_point.h"
 #include "utils/inval.h"
 

@@ -42,7 +42,7 @@
 #include "server/log/writer.h"
 
 #define RESET_HINT \
-	"If this is the newest and only state of the node (moved to another disk, upgraded by pg_upgrade), call raft_reset_identity(), then raft_start().  If it is a backup that must continue without its group, call raft_recover()."
+	"If this is the newest and only state of the node (moved to another disk, upgraded by pg_upgrade), call raft_confirm_identity(), then raft_start().  If it is a backup that must continue without its group, call raft_recover()."
 
 uint64
 raft_log_random(void)
@@ -296,8 +296,8 @@ raft_log_set_identity(RaftLogMeta *meta, RaftRelFile file, const RaftLogIdentity
 
 /*
  * Raises an error if the log belongs to another node, or is a copy (on another server, in another
- * file, or restored from a backup) that no superuser has accepted with raft_reset_identity().  For
- * an accepted copy, stores the present server and file in *meta.
+ * file, or restored from a backup) that no superuser has accepted with raft_confirm_identity().
+ * For an accepted copy, stores the present server and file in *meta.
  *
  * An acceptance names the incarnation (the random ID of the node's last start) that the superuser
  * has seen.  Every start draws a new incarnation, so an acceptance works only once.

@@ -47,7 +47,7 @@ typedef struct RaftLogIdentity
 
 	/*
 	 * Accept the log even if it is a copy, provided that the random ID of its last start (its
-	 * incarnation) has this value.  Comes from raft_reset_identity(); 0 = accept no copy.
+	 * incarnation) has this value.  Comes from raft_confirm_identity(); 0 = accept no copy.
 	 */
 	uint64		vouched_for;
 

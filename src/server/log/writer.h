@@ -75,7 +75,7 @@ extern void raft_log_set_identity(RaftLogMeta *meta, RaftRelFile file,
 
 /*
  * Raises ERROR 55000 if the log belongs to another node, or is a copy that no superuser has
- * accepted with raft_reset_identity().  For an accepted copy, stores the present server and file
+ * accepted with raft_confirm_identity().  For an accepted copy, stores the present server and file
  * in *meta.
  */
 extern void raft_log_check_identity(RaftLogMeta *meta, RaftRelFile file,

@@ -22,11 +22,11 @@
 
 #include "miscadmin.h"
 #include "raft/wire/confchange.h"
-#include "server/catalog/node.h"
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/propose.h"
 #include "server/proposal/waiting.h"
+#include "server/tables/node.h"
 
 #define WAITING_FLAGS	(RAFT_MEMBER_JOINING | RAFT_MEMBER_LEAVING | RAFT_MEMBER_OUTGOING)
 

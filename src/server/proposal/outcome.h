@@ -62,9 +62,12 @@ typedef struct RaftProposalResult
 	char		message[256];
 } RaftProposalResult;
 
-/* SQLSTATE and hint for a command that writes to a table not added with raft_add_table(). */
+/*
+ * SQLSTATE and hint for a command that writes to a table not added with raft_add_command_table().
+ */
 #define RAFT_ERRCODE_NOT_REGISTERED	MAKE_SQLSTATE('5', '5', 'R', '0', '1')
-#define RAFT_HINT_NOT_REGISTERED		"Name the table with raft_add_table(), once for all nodes."
+#define RAFT_HINT_NOT_REGISTERED \
+	"Name the table with raft_add_command_table(), once for all nodes."
 
 /*
  * SQLSTATEs for a transaction that is not executed because its client-supplied request ID was used

@@ -332,7 +332,7 @@ RaftProposalResult
 raft_propose_to(Oid database, uint8 kind, const char *data, Size size)
 {
 	Proposal	proposal = {kind, data, size, RAFT_WAIT_APPLIED | RAFT_WAIT_FORWARDED,
-	raft_deadline_in(raft_propose_timeout_ms), database};
+	raft_deadline_in(raft_wait_timeout_ms), database};
 	RaftProposalResult result = {.outcome = RAFT_OUTCOME_STOPPED};
 	RaftGroup  *group = raft_group_find(database);
 

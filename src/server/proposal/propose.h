@@ -26,7 +26,7 @@ extern void raft_propose(RaftGroup *group, uint8 kind, const char *data, Size si
 
 /*
  * Like raft_propose(), but for the group of any database of this server.  Forwards the entry if
- * necessary, and waits for at most raft_pg.propose_timeout until it is applied here.
+ * necessary, and waits for at most raft_pg.wait_timeout until it is applied here.
  */
 extern RaftProposalResult raft_propose_to(Oid database, uint8 kind, const char *data, Size size);
 

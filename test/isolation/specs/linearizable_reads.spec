@@ -25,7 +25,7 @@ setup
     END
     $$;
 }
-setup { SELECT raft_add_table('applied') > 0 AS named; }
+setup { SELECT raft_add_command_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }
 teardown
 {
@@ -54,8 +54,8 @@ step declare          { DECLARE commands CURSOR FOR SELECT command FROM applied;
 step fetch            { FETCH ALL FROM commands; }
 step rollback         { ROLLBACK; }
 step begin_repeatable { BEGIN ISOLATION LEVEL REPEATABLE READ; }
-step set_timeout      { SET raft_pg.propose_timeout = '1 s'; }
-step reset_timeout    { RESET raft_pg.propose_timeout; }
+step set_timeout      { SET raft_pg.wait_timeout = '1 s'; }
+step reset_timeout    { RESET raft_pg.wait_timeout; }
 teardown
 {
     RESET raft_pg.linearizable_reads;

@@ -11,7 +11,7 @@ setup
         AS $$ INSERT INTO applied VALUES ($1, convert_from($2, 'UTF8')) $$;
     CREATE TABLE answers (command text, index bigint);
 }
-setup { SELECT raft_add_table('applied') > 0 AS named; }
+setup { SELECT raft_add_command_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }
 teardown
 {

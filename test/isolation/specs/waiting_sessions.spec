@@ -24,7 +24,7 @@ setup
     END
     $$;
 }
-setup { SELECT raft_add_table('applied') > 0 AS named; }
+setup { SELECT raft_add_command_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }
 teardown
 {

@@ -244,7 +244,7 @@ withdraw(Server *server, Session *session, bool has_locks)
 static void
 wait_for_order(World *world, Server *server, Session *session)
 {
-	/* after a snapshot, only another entry could decide it: then raft_pg.propose_timeout ends it */
+	/* after a snapshot, only another entry could decide it: then raft_pg.wait_timeout ends it */
 	bool		interrupted = session->interrupted || (world->calm && session->has_outlasted) ||
 		(!world->calm && rng_below(world->rng, 1000) < world->interrupt_permille);
 

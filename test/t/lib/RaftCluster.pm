@@ -293,10 +293,10 @@ sub create_writes
 }
 
 # Commands may write it from here on.
-sub add_table
+sub add_command_table
 {
 	my ($self, $table) = @_;
-	return $self->on_leader("SELECT raft_add_table('$table')");
+	return $self->on_leader("SELECT raft_add_command_table('$table')");
 }
 
 sub set_apply
@@ -304,7 +304,7 @@ sub set_apply
 	my ($self) = @_;
 
 	return 0 if !$self->on_leader("BEGIN; $state_machine; COMMIT");
-	return $self->add_table('public.commands')
+	return $self->add_command_table('public.commands')
 	  && $self->on_leader(q{SELECT raft_set_apply('public.apply_command(bigint, bytea)')});
 }
 

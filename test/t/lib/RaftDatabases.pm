@@ -108,7 +108,7 @@ sub write_row
 	my ($self, $name, $database) = @_;
 
 	return $self->value(
-		$name, q{SET raft_pg.propose_timeout = '2s'; CREATE TABLE IF NOT EXISTS item (id bigint);
+		$name, q{SET raft_pg.wait_timeout = '2s'; CREATE TABLE IF NOT EXISTS item (id bigint);
 		INSERT INTO item VALUES (raft.database_id(current_database())) RETURNING id},
 		dbname => $database);
 }

@@ -77,8 +77,8 @@ BEGIN
 END $$
 END
 	return
-		 $cluster->add_table('public.registers')
-	  && $cluster->add_table('public.lists')
+		 $cluster->add_command_table('public.registers')
+	  && $cluster->add_command_table('public.lists')
 	  && $cluster->on_leader(q{SELECT raft_set_apply('public.apply_operation(bigint, bytea)')});
 }
 
@@ -100,10 +100,9 @@ sub client
 		my $operation = $self->draw($value);
 
 		$self->observe($operation,
-			$operation->{kind} =~ /read|list/
-			? sub { $self->look($_[0], @names) }
-			: is_sql($operation) ? sub { $self->commit($_[0], @names) }
-			:                      sub { $self->request($_[0], $id, @names) });
+			  $operation->{kind} =~ /read|list/ ? sub { $self->look($_[0], @names) }
+			: is_sql($operation)                ? sub { $self->commit($_[0], @names) }
+			:                                     sub { $self->request($_[0], $id, @names) });
 		$self->leave if rand() < 0.05;
 		sleep $self->{pause};
 	}

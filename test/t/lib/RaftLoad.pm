@@ -120,7 +120,7 @@ sub connect_to
 		user             => $self->{user},
 		timeout          => $self->{timeout} // 15) or return undef;
 	my $result =
-	  $connection->query("SET raft_pg.propose_timeout = '4s'; " . ($self->{suits} // ''));
+	  $connection->query("SET raft_pg.wait_timeout = '4s'; " . ($self->{suits} // ''));
 
 	return undef if $result->{lost} || $self->{suits} && ($result->{rows}[0][0] // '') ne 't';
 	return $connection;

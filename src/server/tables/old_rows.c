@@ -19,7 +19,7 @@
 #include "access/tableam.h"
 #include "catalog/indexing.h"
 #include "executor/tuptable.h"
-#include "server/catalog/old_rows.h"
+#include "server/tables/old_rows.h"
 #include "utils/fmgroids.h"
 #include "utils/snapmgr.h"
 

@@ -9,12 +9,12 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/catalog/task_rows.h"
+#include "server/tables/task_rows.h"
 
 #include "access/table.h"
 #include "catalog/indexing.h"
 #include "mb/pg_wchar.h"
-#include "server/catalog/table.h"
+#include "server/tables/table.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"

@@ -14,8 +14,8 @@
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
-#include "server/catalog/skips.h"
-#include "server/catalog/table.h"
+#include "server/tables/skips.h"
+#include "server/tables/table.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 

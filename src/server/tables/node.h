@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CATALOG_NODE_H
-#define RAFT_CATALOG_NODE_H
+#ifndef RAFT_TABLES_NODE_H
+#define RAFT_TABLES_NODE_H
 
 #include "raft_pg.h"
 #include "datatype/timestamp.h"
@@ -86,15 +86,15 @@ extern void raft_node_row_delete(void);
  */
 extern void raft_node_row_insert(const RaftNodeRow *row, Datum members);
 
-/* --- raft.resets: what raft_reset_identity() has allowed --- */
+/* --- raft.confirmations: what raft_confirm_identity() has allowed --- */
 
 /*
  * Each start of a node draws a random number that identifies the start, its incarnation.
- * raft_resets_add() records that the files left by the start with this incarnation may continue as
- * the node, even if they are a copy, such as a restored backup.  raft_resets_contain() returns true
- * if that was recorded.  Both need a transaction.
+ * raft_confirmations_add() records that the files left by the start with this incarnation may
+ * continue as the node, even if they are a copy, such as a restored backup.
+ * raft_confirmations_contain() returns true if that was recorded.  Both need a transaction.
  */
-extern void raft_resets_add(uint64 incarnation);
-extern bool raft_resets_contain(uint64 incarnation);
+extern void raft_confirmations_add(uint64 incarnation);
+extern bool raft_confirmations_contain(uint64 incarnation);
 
-#endif							/* RAFT_CATALOG_NODE_H */
+#endif							/* RAFT_TABLES_NODE_H */

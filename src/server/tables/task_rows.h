@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CATALOG_TASK_ROWS_H
-#define RAFT_CATALOG_TASK_ROWS_H
+#ifndef RAFT_TABLES_TASK_ROWS_H
+#define RAFT_TABLES_TASK_ROWS_H
 
 #include "raft_pg.h"
 
@@ -54,4 +54,4 @@ extern List *raft_tasks_read(void);
 /* Returns the name of a kind of task, as the table shows it. */
 extern const char *raft_task_name(RaftTaskKind kind);
 
-#endif							/* RAFT_CATALOG_TASK_ROWS_H */
+#endif							/* RAFT_TABLES_TASK_ROWS_H */

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CATALOG_GRANTS_H
-#define RAFT_CATALOG_GRANTS_H
+#ifndef RAFT_TABLES_GRANTS_H
+#define RAFT_TABLES_GRANTS_H
 
 #include "raft_pg.h"
 
@@ -25,4 +25,4 @@ extern void raft_public_privileges_after_statement(const Node *statement);
  */
 extern bool raft_log_permits_reading(const RaftPermissions *wanted, bool complain);
 
-#endif							/* RAFT_CATALOG_GRANTS_H */
+#endif							/* RAFT_TABLES_GRANTS_H */

@@ -15,7 +15,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/catalog/grants.h"
+#include "server/tables/grants.h"
 
 #include "access/htup_details.h"
 #include "access/xact.h"

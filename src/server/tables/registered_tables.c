@@ -2,7 +2,7 @@
  *
  * registered_tables.c
  *	  The table raft.tables: the application's tables that commands may write, as registered by
- *	  raft_add_table().
+ *	  raft_add_command_table().
  *
  * We identify the tables by name, because a table can have a different OID on every node.
  *
@@ -14,8 +14,8 @@
 #include "access/xact.h"
 #include "catalog/indexing.h"
 #include "catalog/pg_type.h"
-#include "server/catalog/registered_tables.h"
-#include "server/catalog/table.h"
+#include "server/tables/registered_tables.h"
+#include "server/tables/table.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/rel.h"

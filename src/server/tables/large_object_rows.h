@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CATALOG_LARGE_OBJECT_ROWS_H
-#define RAFT_CATALOG_LARGE_OBJECT_ROWS_H
+#ifndef RAFT_TABLES_LARGE_OBJECT_ROWS_H
+#define RAFT_TABLES_LARGE_OBJECT_ROWS_H
 
 #include "raft_pg.h"
 
@@ -29,4 +29,4 @@ extern void raft_large_objects_check_page_size(uint32 size);
 extern void raft_large_object_insert_page(Oid object, int32 page, const char *bytes, uint32 size);
 extern void raft_large_object_delete_page(Oid object, int32 page);
 
-#endif							/* RAFT_CATALOG_LARGE_OBJECT_ROWS_H */
+#endif							/* RAFT_TABLES_LARGE_OBJECT_ROWS_H */

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/catalog/table.h"
+#include "server/tables/table.h"
 
 #include "access/genam.h"
 #include "access/heapam.h"
@@ -159,10 +159,10 @@ const RaftTable raft_deferred_unlinks_table = {"deferred_unlinks", RAFT_DELETE_N
 	{"file", OIDOID, false}
 )};
 
-const RaftTable raft_resets_table = {"resets", RAFT_DELETE_NOBODY, COLUMNS(
+const RaftTable raft_confirmations_table = {"confirmations", RAFT_DELETE_NOBODY, COLUMNS(
 	{"incarnation", INT8OID, false},
-	{"reset_at", TIMESTAMPTZOID, false},
-	{"reset_by", NAMEOID, false}
+	{"confirmed_at", TIMESTAMPTZOID, false},
+	{"confirmed_by", NAMEOID, false}
 )};
 
 const RaftTable raft_settings_table = {"settings", RAFT_DELETE_NOBODY, COLUMNS(
@@ -181,7 +181,8 @@ const RaftTable raft_skips_table = {"skips", RAFT_DELETE_NOBODY, COLUMNS(
 static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_registered_table,
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_prepared_table,
-	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
+	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table,
+	&raft_confirmations_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
 	&raft_settings_table, &raft_databases_table,
 };

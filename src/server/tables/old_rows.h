@@ -9,7 +9,7 @@
 #define RAFT_OLD_ROWS_H
 
 #include "access/xact.h"
-#include "server/catalog/table.h"
+#include "server/tables/table.h"
 
 /*
  * Remembers how far the old rows of one table have been deleted.  Variables of this type must be

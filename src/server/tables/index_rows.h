@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CATALOG_INDEX_ROWS_H
-#define RAFT_CATALOG_INDEX_ROWS_H
+#ifndef RAFT_TABLES_INDEX_ROWS_H
+#define RAFT_TABLES_INDEX_ROWS_H
 
 #include "raft_pg.h"
 
@@ -47,4 +47,4 @@ extern List *raft_index_rows(Snapshot snapshot);
  */
 extern List *raft_index_rows_unbuilt(Snapshot snapshot);
 
-#endif							/* RAFT_CATALOG_INDEX_ROWS_H */
+#endif							/* RAFT_TABLES_INDEX_ROWS_H */

@@ -19,7 +19,7 @@
 #include "catalog/pg_largeobject.h"
 #include "catalog/pg_largeobject_metadata.h"
 #include "catalog/pg_type.h"
-#include "server/catalog/large_object_rows.h"
+#include "server/tables/large_object_rows.h"
 #include "storage/large_object.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"

@@ -59,7 +59,7 @@ extern const RaftTable raft_deferred_unlinks_table;
 extern const RaftTable raft_registered_table;
 extern const RaftTable raft_peers_table;
 extern const RaftTable raft_requests_table;
-extern const RaftTable raft_resets_table;
+extern const RaftTable raft_confirmations_table;
 extern const RaftTable raft_roles_table;
 extern const RaftTable raft_settings_table;
 extern const RaftTable raft_skips_table;

@@ -13,8 +13,8 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "mb/pg_wchar.h"
-#include "server/catalog/failures.h"
-#include "server/catalog/old_rows.h"
+#include "server/tables/failures.h"
+#include "server/tables/old_rows.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
 

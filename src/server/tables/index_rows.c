@@ -5,13 +5,13 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/catalog/index_rows.h"
+#include "server/tables/index_rows.h"
 
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/indexing.h"
 #include "mb/pg_wchar.h"
-#include "server/catalog/table.h"
+#include "server/tables/table.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"

@@ -19,9 +19,9 @@
 #include "access/xact.h"
 #include "catalog/indexing.h"
 #include "raft/wire/request.h"
-#include "server/catalog/failures.h"
-#include "server/catalog/old_rows.h"
-#include "server/catalog/requests.h"
+#include "server/tables/failures.h"
+#include "server/tables/old_rows.h"
+#include "server/tables/requests.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 

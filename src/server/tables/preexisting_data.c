@@ -7,7 +7,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/catalog/preexisting_data.h"
+#include "server/tables/preexisting_data.h"
 
 #include "access/genam.h"
 #include "access/heapam.h"
@@ -24,7 +24,7 @@
 #include "catalog/pg_subscription.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
-#include "server/catalog/node.h"
+#include "server/tables/node.h"
 #include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/catalog/node.h"
+#include "server/tables/node.h"
 
 #include "access/heapam.h"
 #include "access/htup_details.h"
@@ -18,7 +18,7 @@
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "catalog/pg_type.h"
-#include "server/catalog/table.h"
+#include "server/tables/table.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
@@ -323,43 +323,44 @@ raft_node_row_leave_group(const RaftNodeRow *row, Datum members)
 	set_column(NODE_KEPT_INDEX, Int64GetDatum((int64) row->kept_index), row->kept_index == 0);
 }
 
-/* --- raft.resets: what raft_reset_identity() has allowed --- */
+/* --- raft.confirmations: what raft_confirm_identity() has allowed --- */
 
 /*
- * Each start of the node draws a random number, its incarnation.  A row of raft.resets contains the
- * incarnation of the last start before the reset.  The next start makes use of the row, and draws a
- * new incarnation.  So each row works only once, and not for a copy of the node's files that has
- * been started since.
+ * Each start of the node draws a random number, its incarnation.  A row of raft.confirmations
+ * contains the incarnation of the last start before the call.  The next start makes use of the row,
+ * and draws a new incarnation.  So each row works only once, and not for a copy of the node's files
+ * that has been started since.
  */
 
-/* Columns of raft.resets (raft_resets_table). */
+/* Columns of raft.confirmations (raft_confirmations_table). */
 enum
 {
-	RESET_INCARNATION,
-	RESET_AT,
-	RESET_BY,
-	RESET_COLUMNS
+	CONFIRMATION_INCARNATION,
+	CONFIRMATION_AT,
+	CONFIRMATION_BY,
+	CONFIRMATION_COLUMNS
 };
 
 void
-raft_resets_add(uint64 incarnation)
+raft_confirmations_add(uint64 incarnation)
 {
-	Relation	relation = raft_table_open(&raft_resets_table, RowExclusiveLock);
+	Relation	relation = raft_table_open(&raft_confirmations_table, RowExclusiveLock);
 	NameData	user;
-	Datum		values[RESET_COLUMNS];
-	bool		nulls[RESET_COLUMNS] = {false};
+	Datum		values[CONFIRMATION_COLUMNS];
+	bool		nulls[CONFIRMATION_COLUMNS] = {false};
 
 	namestrcpy(&user, GetUserNameFromId(GetUserId(), false));
-	values[RESET_INCARNATION] = Int64GetDatum((int64) incarnation);
-	values[RESET_AT] = TimestampTzGetDatum(GetCurrentTimestamp());
-	values[RESET_BY] = NameGetDatum(&user);
+	values[CONFIRMATION_INCARNATION] = Int64GetDatum((int64) incarnation);
+	values[CONFIRMATION_AT] = TimestampTzGetDatum(GetCurrentTimestamp());
+	values[CONFIRMATION_BY] = NameGetDatum(&user);
 
 	raft_table_insert(relation, values, nulls);
 	table_close(relation, NoLock);
 }
 
 bool
-raft_resets_contain(uint64 incarnation)
+raft_confirmations_contain(uint64 incarnation)
 {
-	return raft_table_contains(&raft_resets_table, RESET_INCARNATION, (int64) incarnation);
+	return raft_table_contains(&raft_confirmations_table, CONFIRMATION_INCARNATION,
+							   (int64) incarnation);
 }

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CATALOG_REQUESTS_H
-#define RAFT_CATALOG_REQUESTS_H
+#ifndef RAFT_TABLES_REQUESTS_H
+#define RAFT_TABLES_REQUESTS_H
 
 #include "raft_pg.h"
 
@@ -60,4 +60,4 @@ extern bool raft_request_begin(const uint8 *head, RaftIndex index, uint64 now,
  */
 extern void raft_requests_reset(void);
 
-#endif							/* RAFT_CATALOG_REQUESTS_H */
+#endif							/* RAFT_TABLES_REQUESTS_H */

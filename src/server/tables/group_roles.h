@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CATALOG_GROUP_ROLES_H
-#define RAFT_CATALOG_GROUP_ROLES_H
+#ifndef RAFT_TABLES_GROUP_ROLES_H
+#define RAFT_TABLES_GROUP_ROLES_H
 
 #include "raft_pg.h"
 
@@ -31,4 +31,4 @@ extern bool raft_listed_roles_exist(Snapshot snapshot);
 /* Returns the names (char *) of all roles in raft.roles. */
 extern List *raft_listed_roles(void);
 
-#endif							/* RAFT_CATALOG_GROUP_ROLES_H */
+#endif							/* RAFT_TABLES_GROUP_ROLES_H */

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/catalog/group_roles.h"
+#include "server/tables/group_roles.h"
 
 #include <limits.h>
 
@@ -15,7 +15,7 @@
 #include "access/xact.h"
 #include "catalog/catalog.h"
 #include "catalog/indexing.h"
-#include "server/catalog/table.h"
+#include "server/tables/table.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/snapmgr.h"

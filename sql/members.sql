@@ -32,8 +32,8 @@ SELECT raft_transfer_leadership();
 \echo :LAST_ERROR_SQLSTATE
 SELECT raft_transfer_leadership('node2');
 \echo :LAST_ERROR_SQLSTATE
-SELECT raft_alter_node('node1', role => 'learner');
-SELECT raft_alter_node('node1', role => 'king');
+SELECT raft_alter_node('node1', kind => 'learner');
+SELECT raft_alter_node('node1', kind => 'king');
 \echo :LAST_ERROR_SQLSTATE
 SELECT raft_alter_node('node1', 'port');
 SELECT raft_alter_node('node1', 'port=1 password=secret');
@@ -51,9 +51,9 @@ ROLLBACK;
 -- what changes nothing
 SELECT leader, term > 0 AS has_term FROM raft_transfer_leadership('node1');
 SELECT raft_alter_node('node1');
-SELECT raft_alter_node('node1', role => 'voter');
+SELECT raft_alter_node('node1', kind => 'voter');
 SELECT raft_set_members('{"node1": null}');
-SELECT node, node_id, role, conninfo, is_leader, change FROM raft.members;
+SELECT node, node_id, kind, conninfo, is_leader, change FROM raft.members;
 SELECT count(*) FROM raft.log WHERE kind = 'configuration';
 SELECT change FROM raft_state();
 

@@ -1,10 +1,10 @@
--- privileges: none for PUBLIC except what members call, status for pg_monitor, the rest by GRANT
+-- privileges: next to none for PUBLIC, status for pg_monitor, the rest by GRANT
 CREATE EXTENSION raft_pg;
 SELECT node FROM raft_start();
 SELECT raft_propose('by the superuser') > 0 AS proposed;
 
--- PUBLIC has no access to any routine or relation of the extension, except those that check
--- privileges themselves; all have comments
+-- PUBLIC has no access to any routine or relation of the extension, except raft_is_leader() and
+-- those that check privileges themselves; all have comments
 SELECT p.oid::regprocedure FROM pg_depend d JOIN pg_proc p ON p.oid = d.objid
     WHERE d.classid = 'pg_proc'::regclass AND d.deptype = 'e'
     AND d.refobjid = (SELECT oid FROM pg_extension WHERE extname = 'raft_pg')
@@ -39,7 +39,7 @@ SELECT raft_set_apply(NULL);
 SELECT raft_skip(1);
 SELECT raft_skip_undone(1);
 SELECT raft_state();
-SELECT raft_is_leader();
+SELECT raft_is_leader() AS every_role_may_ask;
 SELECT raft_leader();
 SELECT * FROM pg_stat_raft;
 SELECT * FROM pg_stat_raft_replication;

@@ -62,7 +62,7 @@ ROLLBACK;
 BEGIN;
 SELECT node, node_id, group_id AS group_a FROM raft_start('a', '{"c": "port=3", "a": "port=1", "b": "port=2"}') \gset
 SELECT :'node' AS node, :node_id AS node_id;
-SELECT node, node_id, role, conninfo, is_self, is_leader FROM raft.members;
+SELECT node, node_id, kind, conninfo, is_self, is_leader FROM raft.members;
 ROLLBACK;
 BEGIN;
 SELECT node, node_id, group_id = :'group_a' AS same
@@ -100,7 +100,7 @@ SELECT raft_stop();
 -- a group of one
 SELECT node, node_id FROM raft_start();
 SELECT raft_propose('first') > 0 AS proposed;
-SELECT node, role, term > 0 AS term, leader, has_quorum, state, error FROM raft_state();
+SELECT node, role, term > 0 AS term, leader, has_quorum, state, reason FROM raft_state();
 SELECT raft_is_leader(), raft_leader();
 SELECT * FROM raft.members;
 SELECT node, node_id, members FROM raft.node;

@@ -14,7 +14,7 @@ SELECT node FROM raft_start('solo');
 SELECT raft_propose('one') AS first \gset
 
 SELECT node, role, term > 0 AS term, leader, commit_index = last_index AS committed,
-       applied_index = last_index AS applied, has_quorum, state, error FROM raft_state();
+       applied_index = last_index AS applied, has_quorum, state, reason FROM raft_state();
 SELECT * FROM raft.members;
 SELECT * FROM pg_stat_raft_replication;
 
@@ -27,9 +27,9 @@ SELECT first_index, last_index - :first AS last, commit_index - :first AS commit
     FROM pg_stat_raft;
 
 -- raft_cluster, where each member describes itself
-SELECT node, node_id, member, role, reachable, version ~ '^\d.* \(PostgreSQL \d.*\)$' AS version, term > 0 AS term, leader,
+SELECT node, node_id, kind, role, reachable, version ~ '^\d.* \(PostgreSQL \d.*\)$' AS version, term > 0 AS term, leader,
        has_quorum, match_index = commit_index AS match, applied_index = commit_index AS applied,
-       flush_lag, flush_lag_time, replay_lag, replay_lag_time, state, reason
+       flush_lag_entries, flush_lag, replay_lag_entries, replay_lag, state, reason
     FROM pg_stat_raft_cluster;
 
 SELECT event, node, reason FROM pg_stat_raft_history;

@@ -26,8 +26,8 @@ jobs:
         labels: [group_id, node]
         values: [entries, seconds]
         query: |
-          SELECT group_id::text, node, coalesce(replay_lag, 0) AS entries,
-                 coalesce(extract(epoch FROM replay_lag_time), 0)::float8 AS seconds
+          SELECT group_id::text, node, coalesce(replay_lag_entries, 0) AS entries,
+                 coalesce(extract(epoch FROM replay_lag), 0)::float8 AS seconds
               FROM pg_stat_raft
 
       # This node's takeover_time of raft_cluster, without asking the other members.
@@ -37,7 +37,7 @@ jobs:
         values: [seconds]
         query: |
           SELECT group_id::text, node,
-                 CASE WHEN replay_lag IS NULL THEN 0
+                 CASE WHEN replay_lag_entries IS NULL THEN 0
                      ELSE coalesce(extract(epoch FROM takeover_time)::float8, 'Infinity') END AS seconds
               FROM raft.own_report() WHERE group_id IS NOT NULL
 
@@ -68,7 +68,7 @@ jobs:
                  CASE n.role WHEN 'leader' THEN p.ready ELSE -1 END AS ready
               FROM pg_stat_raft n,
                    (SELECT count(*) AS voters, count(*) FILTER (WHERE can_take_over) AS ready
-                        FROM pg_stat_raft_replication WHERE role = 'voter') p
+                        FROM pg_stat_raft_replication WHERE kind = 'voter') p
 
   # This asks all members of all groups, so it runs less often.  The last row keeps the result from
   # being empty.

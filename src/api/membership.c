@@ -52,7 +52,7 @@ raft_sql_start(PG_FUNCTION_ARGS)
 	RaftStartOptions options = {
 		.node = text_arg(fcinfo, 0),.has_members = !PG_ARGISNULL(1),.members = PG_GETARG_DATUM(1),
 		.cluster_name = text_arg(fcinfo, 2),.join_to = text_arg(fcinfo, 3),
-		.conninfo = text_arg(fcinfo, 4),.role = text_arg(fcinfo, 5),
+		.conninfo = text_arg(fcinfo, 4),.kind = text_arg(fcinfo, 5),
 		.overwrite = bool_arg(fcinfo, 6)
 	};
 	RaftNodeRow node = raft_start_node(&options);
@@ -170,7 +170,7 @@ admit(FunctionCallInfo fcinfo, bool is_known)
 					(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
 					 errmsg("arguments of raft.admit() must not be null")));
 	}
-	request.role = raft_member_role(text_arg(fcinfo, 1));
+	request.kind = raft_member_kind(text_arg(fcinfo, 1));
 	request.number = PG_GETARG_INT64(5);
 	leader = raft_admit_member(&request, &node);
 	if (leader != NULL)
@@ -302,7 +302,7 @@ begin_change(const char *function)
 	return raft_group_require();
 }
 
-/* raft_add_node(node, conninfo, role, timeout, overwrite) has another server join the group. */
+/* raft_add_node(node, conninfo, kind, timeout, overwrite) has another server join the group. */
 Datum
 raft_sql_add_node(PG_FUNCTION_ARGS)
 {
@@ -310,23 +310,23 @@ raft_sql_add_node(PG_FUNCTION_ARGS)
 	char	   *conninfo = text_arg(fcinfo, 1);
 	RaftTime	deadline = raft_deadline_in(timeout_arg(fcinfo, 3));
 	RaftGroup  *group = begin_change("raft_add_node()");
-	uint8		role;
+	uint8		kind;
 
 	if (conninfo == NULL || PG_ARGISNULL(2))
 		ereport(ERROR,
 				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
-				 errmsg("connection string and role of a node must not be null")));
+				 errmsg("connection string and kind of a node must not be null")));
 	check_may_give_conninfo("raft_add_node()");
 	raft_check_node_name(name);
-	role = raft_member_role(text_arg(fcinfo, 2));
+	kind = raft_member_kind(text_arg(fcinfo, 2));
 	conninfo = raft_checked_conninfo(name, conninfo);
 	if (!forward_to_leader(fcinfo, deadline))
-		raft_add_node(group, name, conninfo, role, bool_arg(fcinfo, 4), deadline);
+		raft_add_node(group, name, conninfo, kind, bool_arg(fcinfo, 4), deadline);
 	PG_RETURN_VOID();
 }
 
 /*
- * raft_alter_node(node, conninfo, role, timeout) changes a member; a null conninfo or role keeps
+ * raft_alter_node(node, conninfo, kind, timeout) changes a member; a null conninfo or kind keeps
  * the present value.
  */
 Datum
@@ -335,12 +335,12 @@ raft_sql_alter_node(PG_FUNCTION_ARGS)
 	char	   *name = name_arg(fcinfo);
 	RaftTime	deadline = raft_deadline_in(timeout_arg(fcinfo, 3));
 	RaftGroup  *group = begin_change("raft_alter_node()");
-	uint8		role = PG_ARGISNULL(2) ? 0 : raft_member_role(text_arg(fcinfo, 2));
+	uint8		kind = PG_ARGISNULL(2) ? 0 : raft_member_kind(text_arg(fcinfo, 2));
 
 	if (!PG_ARGISNULL(1))
 		check_may_give_conninfo("raft_alter_node()");
 	if (!forward_to_leader(fcinfo, deadline))
-		raft_alter_node(group, name, text_arg(fcinfo, 1), role, deadline);
+		raft_alter_node(group, name, text_arg(fcinfo, 1), kind, deadline);
 	PG_RETURN_VOID();
 }
 

@@ -76,7 +76,7 @@ add_trouble(StringInfo text, const char *trouble)
 }
 
 /*
- * Returns a text that lists the problems of a running node, for the column "error" of
+ * Returns a text that lists the problems of a running node, for the column "reason" of
  * raft_state().  If the node worker does not respond, or the group is still being formed, the text
  * says only that.  Returns NULL if all is well.
  */
@@ -168,7 +168,7 @@ raft_sql_state(PG_FUNCTION_ARGS)
 
 	/*
 	 * Without a group in shared memory, the remaining columns are null, except for "state" and
-	 * perhaps "error".
+	 * perhaps "reason".
 	 */
 	add_nulls(&row, 7);
 	if (has_node && node.removed_at != 0)
@@ -209,7 +209,7 @@ raft_sql_leader(PG_FUNCTION_ARGS)
 
 /*
  * raft.member_list() returns the rows of the view raft.members, one for each member of the active
- * configuration.  During a joint configuration, the column "change" says how the member's role is
+ * configuration.  During a joint configuration, the column "change" says how the member's kind is
  * changing.
  */
 Datum
@@ -236,7 +236,7 @@ raft_sql_members(PG_FUNCTION_ARGS)
 
 		add_text(&row, members[i].name);
 		add(&row, Int32GetDatum((int32) members[i].id), false);
-		add_text(&row, raft_member_role_name(members[i].flags));
+		add_text(&row, raft_member_kind_name(members[i].flags));
 		add_text(&row, members[i].conninfo);
 		add(&row, BoolGetDatum(members[i].id == node.node_id), false);
 		add(&row, BoolGetDatum(members[i].id == leadership.leader), false);

@@ -424,7 +424,7 @@ raft_sql_stat_replication(PG_FUNCTION_ARGS)
 			continue;
 		add_text(&row, member->name);
 		add(&row, Int32GetDatum((int32) member->id), false);
-		add_text(&row, raft_member_role_name(member->flags));
+		add_text(&row, raft_member_kind_name(member->flags));
 		add_text(&row, link == NULL ? NULL : link->is_silent ? "silent" : raft_link_name(link->link));
 		add_progress(&row, group, status, raft_group_find_peer(status, member->id));
 		add_link(&row, link);

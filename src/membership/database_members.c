@@ -100,7 +100,7 @@ find_change(RaftGroup *main_group, Oid database, const RaftGroupMember *members,
 		if (wanted->flags != raft_member_goal(is->flags) ||
 			strcmp(wanted->conninfo, is->conninfo) != 0)
 			return (RaftMemberRequest) {.kind = RAFT_MEMBER_ALTER,.name = is->name,
-			.conninfo = wanted->conninfo,.role = wanted->flags};
+			.conninfo = wanted->conninfo,.flags = wanted->flags};
 	}
 	return (RaftMemberRequest) {0};
 }

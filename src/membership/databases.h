@@ -51,7 +51,7 @@ extern RaftMembersComparison raft_compare_members(RaftGroup *main_group, Oid dat
 
 /*
  * Returns the main group's member with this name as it should be in the group of "database": with
- * that database in its connection string, and with the flags of the role that it has or is about to
+ * that database in its connection string, and with the flags of the kind that it has or is about to
  * get.  Returns NULL if there is no such member.
  */
 extern RaftGroupMember *raft_main_member(RaftGroup *main_group, const char *name, Oid database);

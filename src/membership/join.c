@@ -87,7 +87,7 @@ ask_to_join(RaftAnswer *answer, const char *node, const char *join_to, const cha
  * process is the starter worker.
  */
 void
-raft_join(const char *node, const char *role, const char *join_to, const char *conninfo,
+raft_join(const char *node, const char *kind, const char *join_to, const char *conninfo,
 		  const RaftNodeRow *original, RaftNodeRow *row)
 {
 	char	   *place = raft_conninfo_own_location();
@@ -107,7 +107,7 @@ raft_join(const char *node, const char *role, const char *join_to, const char *c
 					psprintf("SELECT * FROM %s.%s(%s, %s, %s, %s, %s, " INT64_FORMAT
 							 ", %s, %s, %s)",
 							 RAFT_SCHEMA, raft_is_worker() ? "admit_known" : "admit",
-							 raft_literal(node), raft_literal(role), raft_literal(conninfo),
+							 raft_literal(node), raft_literal(kind), raft_literal(conninfo),
 							 raft_literal(place), raft_literal(raft_environment()), number,
 							 raft_literal(join_to), raft_literal(object), raft_literal(clone_of)));
 		if (raft_answer_value(&answer, 0, ADMIT_NODE_ID) != NULL)
@@ -216,7 +216,7 @@ check_contents(RaftGroup *group, const RaftJoinRequest *joining)
 static void
 check_major_version(const RaftJoinRequest *joining, int version)
 {
-	if (version != PG_MAJORVERSION_NUM && (joining->role & RAFT_MEMBER_WITNESS) == 0)
+	if (version != PG_MAJORVERSION_NUM && (joining->kind & RAFT_MEMBER_WITNESS) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("node \"%s\" cannot join with another major version of PostgreSQL",
@@ -231,11 +231,11 @@ check_major_version(const RaftJoinRequest *joining, int version)
  * raft_pg.members.  If unlisted servers could join, the listed servers could all lose their disks,
  * and found a second group beside the unlisted members.
  *
- * For raft.admit_known(), also sets the address and role in *joining, which that caller may not
- * choose.  A node that has a member's name gets that member's address and role; it is an ERROR if
+ * For raft.admit_known(), also sets the address and kind in *joining, which that caller may not
+ * choose.  A node that has a member's name gets that member's address and kind; it is an ERROR if
  * that member is still connected.  A node with a new name becomes a voter at the address in
  * raft_pg.members.  So a second server that uses a member's name fails check_way_back().
- * With raft_pg.databases = '*', it gets the address and role that it has in the main group.
+ * With raft_pg.databases = '*', it gets the address and kind that it has in the main group.
  */
 static void
 check_is_known(RaftGroup *group, RaftJoinRequest *joining)
@@ -275,7 +275,7 @@ check_is_known(RaftGroup *group, RaftJoinRequest *joining)
 	if (!joining->is_known)
 		return;
 	joining->conninfo = former != NULL ? former->conninfo : listed.item[position - 1].conninfo;
-	joining->role = former == NULL ? RAFT_MEMBER_VOTER : raft_member_goal(former->flags);
+	joining->kind = former == NULL ? RAFT_MEMBER_VOTER : raft_member_goal(former->flags);
 }
 
 /*
@@ -322,7 +322,7 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 
 	list[0] = (RaftMemberRequest) {
 		.kind = RAFT_MEMBER_ADD,.name = joining->node,.conninfo = joining->conninfo,
-		.role = joining->role,.log_id = raft_log_random()};
+		.flags = joining->kind,.log_id = raft_log_random()};
 	raft_change_members(group, &requests, deadline);
 	raft_autostart_note_joiner();
 	return list[0];
@@ -359,7 +359,7 @@ raft_admit_member(RaftJoinRequest *joining, RaftNodeRow *row)
 	row->node_id = member.id;
 	memcpy(row->group_id, group->group_id, RAFT_GROUP_ID_BYTES);
 	row->log_id = member.log_id;
-	row->is_witness = (member.role & RAFT_MEMBER_WITNESS) != 0;
+	row->is_witness = (member.flags & RAFT_MEMBER_WITNESS) != 0;
 
 	/* The new member needs the active configuration to find a source for its first snapshot. */
 	raft_group_get_config(group, config);

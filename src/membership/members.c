@@ -276,7 +276,7 @@ raft_members_jsonb(const RaftGivenMembers *members)
 	return DirectFunctionCall1(jsonb_in, CStringGetDatum(text.data));
 }
 
-/* --- group ids, roles, and the members that the group has now --- */
+/* --- group ids, kinds, and the members that the group has now --- */
 
 Datum
 raft_group_id_datum(const uint8 group_id[RAFT_GROUP_ID_BYTES])
@@ -295,7 +295,7 @@ raft_group_id_text(const uint8 group_id[RAFT_GROUP_ID_BYTES])
 }
 
 const char *
-raft_member_role_name(uint8 flags)
+raft_member_kind_name(uint8 flags)
 {
 	if ((flags & RAFT_MEMBER_WITNESS) != 0)
 		return "witness";
@@ -311,7 +311,7 @@ raft_member_goal(uint8 flags)
 }
 
 uint8
-raft_member_role(const char *name)
+raft_member_kind(const char *name)
 {
 	if (strcmp(name, "voter") == 0)
 		return RAFT_MEMBER_VOTER;
@@ -321,8 +321,8 @@ raft_member_role(const char *name)
 		return RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS;
 	ereport(ERROR,
 			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-			 errmsg("invalid node role \"%s\"", name),
-			 errhint("Valid roles are \"voter\", \"learner\" and \"witness\".")));
+			 errmsg("invalid node kind \"%s\"", name),
+			 errhint("Valid kinds are \"voter\", \"learner\" and \"witness\".")));
 }
 
 int

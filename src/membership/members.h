@@ -59,12 +59,12 @@ extern Datum raft_group_id_datum(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
 extern char *raft_group_id_text(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
 
 /* Returns "voter", "learner" or "witness" for a member with these RAFT_MEMBER_* flags. */
-extern const char *raft_member_role_name(uint8 flags);
+extern const char *raft_member_kind_name(uint8 flags);
 
 /* Returns the RAFT_MEMBER_* flags for "voter", "learner" or "witness"; else raises ERROR 22023. */
-extern uint8 raft_member_role(const char *name);
+extern uint8 raft_member_kind(const char *name);
 
-/* Returns the flags of the role that a member with these flags has, or gets once it has joined. */
+/* Returns the flags of the kind that a member with these flags has, or gets once it has joined. */
 extern uint8 raft_member_goal(uint8 flags);
 
 /*

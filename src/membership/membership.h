@@ -24,7 +24,7 @@ typedef struct RaftStartOptions
 	char	   *cluster_name;	/* an extra input for the hash that becomes a new group's id */
 	char	   *join_to;		/* connection string of a member of the group to join */
 	char	   *conninfo;		/* when joining: how the members can reach this database */
-	char	   *role;			/* when joining: "voter" (the default), "learner" or "witness" */
+	char	   *kind;			/* when joining: "voter" (the default), "learner" or "witness" */
 	bool		overwrite;		/* when joining: the database's contents may be replaced */
 
 	/* This has no counterpart in SQL, and is for a database that starts from settings. */
@@ -120,19 +120,19 @@ extern char *raft_starter_reason(void);
 
 /*
  * Asks the group of the member at join_to to admit this database under the name "node", with the
- * role "voter", "learner" or "witness", and fills in *row from the answer; the caller then inserts
+ * kind "voter", "learner" or "witness", and fills in *row from the answer; the caller then inserts
  * the row into raft.node.  "conninfo" says how the members can reach this database; if it is NULL,
  * the leader works that out.  "original" is the row of raft.node that a clone (a promoted base
  * backup of a member) has inherited, and NULL if this database has no node.
  */
-extern void raft_join(const char *node, const char *role, const char *join_to, const char *conninfo,
+extern void raft_join(const char *node, const char *kind, const char *join_to, const char *conninfo,
 					  const RaftNodeRow *original, RaftNodeRow *row);
 
 /* What a server that wants to join tells the leader: the arguments of raft.admit(). */
 typedef struct RaftJoinRequest
 {
 	char	   *node;			/* name of the new member */
-	uint8		role;			/* its RAFT_MEMBER_* flags, from raft_member_role() */
+	uint8		kind;			/* its RAFT_MEMBER_* flags, from raft_member_kind() */
 	char	   *conninfo;		/* connection string of the new member; NULL = derive it from
 								 * "place" */
 	char	   *place;			/* the joining database's location, as its own server sees it */
@@ -187,19 +187,19 @@ extern void raft_clone_keep_state(const RaftNodeRow *stored);
 extern char *raft_checked_conninfo(const char *node, const char *conninfo);
 
 /*
- * Makes the database at "conninfo" join the group with this name, and waits until it has the role
+ * Makes the database at "conninfo" join the group with this name, and waits until it has the kind
  * given by the RAFT_MEMBER_* flags.  Call this on the leader, with a string from
  * raft_checked_conninfo().  "overwrite" allows replacing that database's contents.  "deadline" is a
  * time by raft_now(), or 0 for none.
  */
-extern void raft_add_node(RaftGroup *group, const char *name, const char *conninfo, uint8 role,
+extern void raft_add_node(RaftGroup *group, const char *name, const char *conninfo, uint8 kind,
 						  bool overwrite, RaftTime deadline);
 
 /*
  * On the leader, changes a member's connection string (NULL = keep it) and RAFT_MEMBER_* flags (0
  * = keep them), and waits until the change is complete.
  */
-extern void raft_alter_node(RaftGroup *group, const char *name, const char *conninfo, uint8 role,
+extern void raft_alter_node(RaftGroup *group, const char *name, const char *conninfo, uint8 kind,
 							RaftTime deadline);
 
 /* On the leader, removes the member with this name, and waits until the change is complete. */

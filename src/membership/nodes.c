@@ -79,7 +79,7 @@ check_identity(RaftGroup *group, const RaftAnswer *answer)
  * raft_start() with this node as join_to.  Raises an ERROR if this node has no connection string.
  */
 static char *
-join_query(RaftGroup *group, const char *node, const char *conninfo, const char *role,
+join_query(RaftGroup *group, const char *node, const char *conninfo, const char *kind,
 		   bool overwrite)
 {
 	const RaftGroupMember *self = raft_member_by_id(group, group->node_id);
@@ -87,7 +87,7 @@ join_query(RaftGroup *group, const char *node, const char *conninfo, const char 
 	if (self != NULL && self->conninfo[0] != '\0')
 		return psprintf("SELECT %s.join_group(%s, %s, %s, %s, %s)", RAFT_SCHEMA,
 						quote_literal_cstr(node), quote_literal_cstr(self->conninfo),
-						quote_literal_cstr(conninfo), quote_literal_cstr(role),
+						quote_literal_cstr(conninfo), quote_literal_cstr(kind),
 						overwrite ? "true" : "false");
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -123,14 +123,14 @@ raft_remove_node(RaftGroup *group, const char *name, RaftTime deadline)
 }
 
 /*
- * Changes a member's role or connection string, after checking that a new string leads to that
+ * Changes a member's kind or connection string, after checking that a new string leads to that
  * member.
  */
 void
-raft_alter_node(RaftGroup *group, const char *name, const char *conninfo, uint8 role,
+raft_alter_node(RaftGroup *group, const char *name, const char *conninfo, uint8 kind,
 				RaftTime deadline)
 {
-	RaftMemberRequest request = {.kind = RAFT_MEMBER_ALTER,.name = name,.role = role};
+	RaftMemberRequest request = {.kind = RAFT_MEMBER_ALTER,.name = name,.flags = kind};
 
 	if (conninfo != NULL)
 	{
@@ -156,18 +156,18 @@ timeout_until(RaftTime deadline)
 
 /*
  * Tells the new node's server to join the group, and then waits until the new member has the
- * requested role.
+ * requested kind.
  */
 void
-raft_add_node(RaftGroup *group, const char *name, const char *conninfo, uint8 role, bool overwrite,
+raft_add_node(RaftGroup *group, const char *name, const char *conninfo, uint8 kind, bool overwrite,
 			  RaftTime deadline)
 {
 	RaftAnswer	answer = {.name = name,.conninfo = conninfo};
 
-	answer.query = join_query(group, name, conninfo, raft_member_role_name(role), overwrite);
+	answer.query = join_query(group, name, conninfo, raft_member_kind_name(kind), overwrite);
 	raft_ask_members(&answer, 1, group->node_name, timeout_until(deadline));
 	raft_check_answer(&answer, psprintf("the database at \"%s\"", conninfo));
-	raft_alter_node(group, name, NULL, role, deadline);
+	raft_alter_node(group, name, NULL, kind, deadline);
 }
 
 /* Returns the first of n members that has this name, or NULL. */
@@ -225,7 +225,7 @@ prepare_members(RaftGroup *group, const RaftGivenMembers *given, bool overwrite,
  * witness (it votes, but stores no data), the flags keep it one.
  */
 static uint8
-voting_role(RaftGroup *group, const char *name)
+voting_kind(RaftGroup *group, const char *name)
 {
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
@@ -243,7 +243,7 @@ raft_set_members(RaftGroup *group, const RaftGivenMembers *given, bool overwrite
 	for (int i = 0; i < given->n; i++)
 		requests[i] = (RaftMemberRequest) {
 			.kind = RAFT_MEMBER_ALTER,.name = given->item[i].name,
-			.conninfo = given->item[i].conninfo,.role = voting_role(group, given->item[i].name)
+			.conninfo = given->item[i].conninfo,.flags = voting_kind(group, given->item[i].name)
 		};
 	change_and_wait(group, requests, given->n, true, deadline);
 }

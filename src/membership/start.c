@@ -196,8 +196,8 @@ check_options(const RaftStartOptions *wanted)
 		problem = "members and cluster_name cannot be given together with join_to";
 	else if (wanted->join_to != NULL && wanted->node == NULL)
 		problem = "node must be given together with join_to";
-	else if (wanted->join_to == NULL && (wanted->conninfo != NULL || wanted->role != NULL))
-		problem = "conninfo and role must be given together with join_to";
+	else if (wanted->join_to == NULL && (wanted->conninfo != NULL || wanted->kind != NULL))
+		problem = "conninfo and kind must be given together with join_to";
 	else if (wanted->join_to == NULL && wanted->overwrite)
 		problem = "overwrite must be given together with join_to";
 	else if (wanted->cluster_name != NULL && !wanted->has_members && wanted->join_to == NULL)
@@ -218,15 +218,15 @@ static void
 join(const RaftStartOptions *wanted, const RaftNodeRow *original, RaftNodeRow *row, RaftGivenMembers *members)
 {
 	RaftGroupMember *first;
-	const char *role = wanted->role != NULL ? wanted->role : "voter";
+	const char *kind = wanted->kind != NULL ? wanted->kind : "voter";
 
-	row->is_witness = (raft_member_role(role) & RAFT_MEMBER_WITNESS) != 0;
+	row->is_witness = (raft_member_kind(kind) & RAFT_MEMBER_WITNESS) != 0;
 	row->overwrite = wanted->overwrite;
 	if (original != NULL)
 		raft_clone_check(original, row->is_witness);
 	else if (!row->overwrite && !row->is_witness)
 		raft_check_database_is_empty("Use an empty database, or give up its rows with overwrite => true.");
-	raft_join(wanted->node, role, wanted->join_to, wanted->conninfo, original, row);
+	raft_join(wanted->node, kind, wanted->join_to, wanted->conninfo, original, row);
 	if (original != NULL)
 		raft_clone_keep_state(original);
 	else

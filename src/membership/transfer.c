@@ -70,7 +70,7 @@ find_successor(RaftGroup *group, const char *name)
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 					 errmsg("node \"%s\" cannot lead", name),
-					 errdetail("It is a %s.", raft_member_role_name(members[i].flags))));
+					 errdetail("It is a %s.", raft_member_kind_name(members[i].flags))));
 		return members[i].id;
 	}
 	ereport(ERROR,

@@ -3,7 +3,7 @@
 CREATE FUNCTION @extschema@.raft_start(node text DEFAULT NULL, members json DEFAULT NULL,
                                        cluster_name text DEFAULT NULL,
                                        join_to text DEFAULT NULL, conninfo text DEFAULT NULL,
-                                       role text DEFAULT NULL, overwrite boolean DEFAULT false,
+                                       kind text DEFAULT NULL, overwrite boolean DEFAULT false,
                                        OUT node text, OUT node_id integer, OUT group_id uuid)
     AS 'MODULE_PATHNAME', 'raft_sql_start' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean)
@@ -22,7 +22,7 @@ COMMENT ON FUNCTION @extschema@.raft_confirm_identity()
     IS 'confirms, for the next raft_start(), that this directory holds the newest state of the '
        'node and is the only one that will be used; for superusers';
 
-CREATE FUNCTION @extschema@.raft_add_node(node text, conninfo text, role text DEFAULT 'voter',
+CREATE FUNCTION @extschema@.raft_add_node(node text, conninfo text, kind text DEFAULT 'voter',
                                           timeout interval DEFAULT NULL,
                                           overwrite boolean DEFAULT false) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_add_node' LANGUAGE c;
@@ -31,11 +31,11 @@ COMMENT ON FUNCTION @extschema@.raft_add_node(text, text, text, interval, boolea
        'any node, for superusers';
 
 CREATE FUNCTION @extschema@.raft_alter_node(node text, conninfo text DEFAULT NULL,
-                                            role text DEFAULT NULL, timeout interval DEFAULT NULL)
+                                            kind text DEFAULT NULL, timeout interval DEFAULT NULL)
                                             RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_alter_node' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_alter_node(text, text, text, interval)
-    IS 'gives a member another role or, for superusers, another address; on any node';
+    IS 'gives a member another kind or, for superusers, another address; on any node';
 
 CREATE FUNCTION @extschema@.raft_remove_node(node text, timeout interval DEFAULT NULL) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_remove_node' LANGUAGE c;
@@ -92,15 +92,15 @@ COMMENT ON FUNCTION raft.founder(boolean)
     IS 'whether this node has data, or the state with which its group begins; called by the other '
        'first members';
 
-CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, role text,
+CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, kind text,
                                 overwrite boolean) RETURNS integer
     LANGUAGE sql SET search_path = pg_catalog, pg_temp
     RETURN (SELECT s.node_id FROM @extschema@.raft_start($1, join_to => $2, conninfo => $3,
-                                                         role => $4, overwrite => $5) s);
+                                                         kind => $4, overwrite => $5) s);
 COMMENT ON FUNCTION raft.join_group(text, text, text, text, boolean)
     IS 'raft_start(), called by raft_add_node() and raft_set_members() on the leader';
 
-CREATE FUNCTION raft.admit(node text, role text, conninfo text, place text, environment text,
+CREATE FUNCTION raft.admit(node text, kind text, conninfo text, place text, environment text,
                            number bigint, join_to text, object text, clone_of uuid,
                            OUT leader text, OUT leader_conninfo text, OUT node_id integer,
                            OUT group_id uuid, OUT log_id bigint, OUT configuration bytea,
@@ -110,7 +110,7 @@ COMMENT ON FUNCTION raft.admit(text, text, text, text, text, bigint, text, text,
     IS 'adds a member to the group, or tells who leads it; called by raft_start() on the server '
        'that joins; EXECUTE on it decides who may join';
 
-CREATE FUNCTION raft.admit_known(node text, role text, conninfo text, place text, environment text,
+CREATE FUNCTION raft.admit_known(node text, kind text, conninfo text, place text, environment text,
                                  number bigint, join_to text, object text, clone_of uuid,
                                  OUT leader text, OUT leader_conninfo text, OUT node_id integer,
                                  OUT group_id uuid, OUT log_id bigint, OUT configuration bytea,

@@ -3,7 +3,7 @@
 CREATE FUNCTION @extschema@.raft_state(OUT node text, OUT role text, OUT term bigint,
                                        OUT leader text, OUT commit_index bigint,
                                        OUT applied_index bigint, OUT last_index bigint,
-                                       OUT has_quorum boolean, OUT state text, OUT error text,
+                                       OUT has_quorum boolean, OUT state text, OUT reason text,
                                        OUT change text)
     AS 'MODULE_PATHNAME', 'raft_sql_state' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_state() IS 'role, term, leader and positions of this node';
@@ -19,7 +19,7 @@ CREATE FUNCTION @extschema@.raft_leader() RETURNS text
 COMMENT ON FUNCTION @extschema@.raft_leader()
     IS 'name of the leader; null if none was heard from within the election timeout';
 
-CREATE FUNCTION raft.member_list(OUT node text, OUT node_id integer, OUT role text,
+CREATE FUNCTION raft.member_list(OUT node text, OUT node_id integer, OUT kind text,
                                  OUT conninfo text, OUT is_self boolean, OUT is_leader boolean,
                                  OUT change text)
     RETURNS SETOF record
@@ -27,12 +27,12 @@ CREATE FUNCTION raft.member_list(OUT node text, OUT node_id integer, OUT role te
 COMMENT ON FUNCTION raft.member_list() IS 'rows of raft.members';
 
 CREATE VIEW raft.members AS
-    SELECT node, node_id, role, conninfo, is_self, is_leader, change FROM raft.member_list();
+    SELECT node, node_id, kind, conninfo, is_self, is_leader, change FROM raft.member_list();
 COMMENT ON VIEW raft.members
     IS 'members of the active configuration, or of the first one while the group is stopped';
 COMMENT ON COLUMN raft.members.node IS 'name of the member';
 COMMENT ON COLUMN raft.members.node_id IS 'number of the member in the group';
-COMMENT ON COLUMN raft.members.role IS 'voter, learner or witness';
+COMMENT ON COLUMN raft.members.kind IS 'voter, learner or witness';
 COMMENT ON COLUMN raft.members.conninfo IS 'how other nodes connect to it';
 COMMENT ON COLUMN raft.members.is_self IS 'true for this node';
 COMMENT ON COLUMN raft.members.is_leader IS 'true for the leader, as far as this node knows';
@@ -45,7 +45,7 @@ CREATE FUNCTION raft.stat(OUT node text, OUT node_id integer, OUT group_id uuid,
                           OUT first_index bigint, OUT last_index bigint, OUT last_term bigint,
                           OUT durable_index bigint, OUT commit_index bigint,
                           OUT applied_index bigint, OUT durable_applied_index bigint,
-                          OUT replay_lag bigint, OUT replay_lag_time interval,
+                          OUT replay_lag_entries bigint, OUT replay_lag interval,
                           OUT replay_remaining interval,
                           OUT floor_index bigint, OUT log_bytes bigint, OUT log_capacity bigint,
                           OUT log_held_by text, OUT log_held_from bigint,
@@ -99,9 +99,9 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.applied_index
     IS 'newest entry whose effects can be read here';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.durable_applied_index
     IS 'newest entry whose effects survive a crash here';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag
+COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag_entries
     IS 'number of entries that are known to be committed, but not applied here; null on a witness';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag_time IS 'age of the oldest of these';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag IS 'age of the oldest of these';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_remaining IS 'estimated time to apply them';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.floor_index
     IS 'last entry that every member has in its log, except those that are away and need a snapshot';
@@ -163,12 +163,12 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.started_at
 COMMENT ON COLUMN @extschema@.pg_stat_raft.stats_reset
     IS 'time of the last raft_stat_reset(); null if there was none since raft_start()';
 
-CREATE FUNCTION raft.stat_replication(OUT node text, OUT node_id integer, OUT role text,
+CREATE FUNCTION raft.stat_replication(OUT node text, OUT node_id integer, OUT kind text,
                                       OUT link text, OUT progress text, OUT match_index bigint,
                                       OUT next_index bigint, OUT inflight integer,
-                                      OUT flush_lag bigint, OUT flush_lag_time interval,
-                                      OUT applied_index bigint, OUT replay_lag bigint,
-                                      OUT replay_lag_time interval, OUT state text,
+                                      OUT flush_lag_entries bigint, OUT flush_lag interval,
+                                      OUT applied_index bigint, OUT replay_lag_entries bigint,
+                                      OUT replay_lag interval, OUT state text,
                                       OUT can_take_over boolean, OUT last_contact timestamptz,
                                       OUT problem text, OUT priority integer,
                                       OUT sent_messages bigint, OUT sent_bytes bigint,
@@ -188,7 +188,7 @@ COMMENT ON VIEW @extschema@.pg_stat_raft_replication
        'is stopped';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.node IS 'name of the peer';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.node_id IS 'number of the peer in the group';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.role IS 'voter, learner or witness';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.kind IS 'voter, learner or witness';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.link
     IS 'outgoing stream: waiting, resolving, connecting, calling, streaming or silent';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.progress
@@ -201,17 +201,17 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.next_index
     IS 'on the leader, next entry to send; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.inflight
     IS 'on the leader, appends sent but not yet answered; null elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.flush_lag
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.flush_lag_entries
     IS 'on the leader, number of log entries that the peer has not confirmed; null until the peer '
        'has confirmed one to this leader, and elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.flush_lag_time
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.flush_lag
     IS 'on the leader, age of the oldest of these entries; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.applied_index
     IS 'on the leader, newest entry that the peer had applied at its last answer; null for a '
        'witness, and where match_index is';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag_entries
     IS 'on the leader, number of committed entries after that one';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag_time
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag
     IS 'on the leader, age of the oldest of these entries; null if it is no longer in the log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.state
     IS 'on the leader, running, lagging, unavailable or stuck, as in the last answer of the peer';
@@ -269,7 +269,8 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.waiting_for
        'entry is committed and on this node''s disk; applier: until it is applied here; commit '
        'order: at COMMIT, until all earlier entries are visible here; write fence: before a '
        'transaction begins to write, until this node, as leader, has applied what was committed '
-       'before; index: until a unique or exclusion index of its table is built on this node';
+       'before; index: until a unique or exclusion index of its table is built on this node; '
+       'replay lag: at COMMIT, for its turn while followers cannot keep up';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.index
     IS 'position of the command in the log, of the transaction, or of the entry that raft_wait() '
        'waits for';

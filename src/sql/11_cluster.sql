@@ -34,27 +34,27 @@ COMMENT ON FUNCTION raft.build_time() IS 'estimated time for the unbuilt indexes
 CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, OUT term bigint,
                                 OUT leader text, OUT has_quorum boolean, OUT durable_index bigint,
                                 OUT commit_index bigint, OUT applied_index bigint, OUT state text,
-                                OUT error text, OUT match_index bigint, OUT flush_lag bigint,
-                                OUT flush_lag_time interval, OUT replay_lag bigint,
-                                OUT replay_lag_time interval, OUT group_id uuid,
-                                OUT last_term bigint, OUT apply_error_index bigint,
-                                OUT takeover_time interval)
+                                OUT reason text, OUT match_index bigint,
+                                OUT flush_lag_entries bigint, OUT flush_lag interval,
+                                OUT replay_lag_entries bigint, OUT replay_lag interval,
+                                OUT group_id uuid, OUT last_term bigint,
+                                OUT apply_error_index bigint, OUT takeover_time interval)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
     BEGIN ATOMIC
     SELECT s.node, (SELECT extversion FROM pg_catalog.pg_extension WHERE extname = 'raft_pg')
                || ' (PostgreSQL ' || pg_catalog.current_setting('server_version') || ')',
            s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index),
-           s.commit_index, s.applied_index, s.state, s.error, NULL, NULL, NULL, w.replay_lag,
-           w.replay_lag_time, w.group_id, w.last_term, w.apply_error_index,
+           s.commit_index, s.applied_index, s.state, s.reason, NULL, NULL, NULL,
+           w.replay_lag_entries, w.replay_lag, w.group_id, w.last_term, w.apply_error_index,
            CASE WHEN s.has_quorum THEN (w.replay_remaining + raft.build_time())::interval(3) END
         FROM @extschema@.raft_state() s LEFT JOIN raft.stat() w ON true
     UNION ALL
     SELECT p.node, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
            CASE WHEN p.state = 'unavailable' AND p.last_contact > pg_catalog.clock_timestamp() -
                     pg_catalog.current_setting('raft_pg.election_timeout')::interval THEN p.state END,
-           NULL, p.match_index, p.flush_lag, p.flush_lag_time, p.replay_lag, p.replay_lag_time,
-           NULL, NULL, NULL, NULL
+           NULL, p.match_index, p.flush_lag_entries, p.flush_lag, p.replay_lag_entries,
+           p.replay_lag, NULL, NULL, NULL, NULL
         FROM raft.stat_replication() p WHERE p.progress IS NOT NULL;
     END;
 COMMENT ON FUNCTION raft.own_report()
@@ -64,9 +64,9 @@ COMMENT ON FUNCTION raft.own_report()
 CREATE FUNCTION raft.report(OUT node text, OUT version text, OUT role text, OUT term bigint,
                             OUT leader text, OUT has_quorum boolean, OUT durable_index bigint,
                             OUT commit_index bigint, OUT applied_index bigint, OUT state text,
-                            OUT error text, OUT match_index bigint, OUT flush_lag bigint,
-                            OUT flush_lag_time interval, OUT replay_lag bigint,
-                            OUT replay_lag_time interval, OUT group_id uuid, OUT last_term bigint,
+                            OUT reason text, OUT match_index bigint, OUT flush_lag_entries bigint,
+                            OUT flush_lag interval, OUT replay_lag_entries bigint,
+                            OUT replay_lag interval, OUT group_id uuid, OUT last_term bigint,
                             OUT apply_error_index bigint, OUT takeover_time interval)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
@@ -76,12 +76,12 @@ COMMENT ON FUNCTION raft.report()
        'than the current role, so in a SECURITY DEFINER function use raft_cluster or '
        'raft.own_report()';
 
-CREATE FUNCTION raft.cluster(OUT node text, OUT node_id integer, OUT member text, OUT role text,
+CREATE FUNCTION raft.cluster(OUT node text, OUT node_id integer, OUT kind text, OUT role text,
                              OUT reachable boolean, OUT version text, OUT term bigint,
                              OUT leader text, OUT has_quorum boolean, OUT match_index bigint,
                              OUT commit_index bigint, OUT applied_index bigint,
-                             OUT flush_lag bigint, OUT flush_lag_time interval,
-                             OUT replay_lag bigint, OUT replay_lag_time interval, OUT state text,
+                             OUT flush_lag_entries bigint, OUT flush_lag interval,
+                             OUT replay_lag_entries bigint, OUT replay_lag interval, OUT state text,
                              OUT reason text, OUT takeover_time interval)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_cluster' LANGUAGE c ROWS 5;
@@ -93,7 +93,7 @@ COMMENT ON VIEW @extschema@.pg_stat_raft_cluster
        'raft_pg.connect_timeout';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.node IS 'name of the member';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.node_id IS 'number of the member in the group';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.member IS 'voter, learner or witness';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.kind IS 'voter, learner or witness';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.role
     IS 'follower, pre-candidate, candidate or leader, as reported by the member';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.reachable
@@ -112,12 +112,12 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.commit_index
     IS 'newest entry that the member knows to be committed';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.applied_index
     IS 'newest entry whose effects can be read there; 0 on a witness';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.flush_lag
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.flush_lag_entries
     IS 'number of entries in the leader''s log that the member has not confirmed';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.flush_lag_time IS 'age of the oldest of these';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.replay_lag
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.flush_lag IS 'age of the oldest of these';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.replay_lag_entries
     IS 'number of committed entries that the member has not applied; null on a witness';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.replay_lag_time IS 'age of the oldest of these';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.replay_lag IS 'age of the oldest of these';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.state
     IS 'running, lagging, unavailable, stuck, stale, starting, stopping, stopped, failed or not '
        'started, as reported by the member; unreachable; unknown if its server answers but the '
@@ -127,16 +127,16 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.reason
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.takeover_time IS 'as in raft_cluster';
 
 CREATE VIEW @extschema@.raft_cluster AS
-    SELECT node, member, role, state, term, replay_lag_time, takeover_time FROM raft.cluster();
+    SELECT node, kind, role, state, term, replay_lag, takeover_time FROM raft.cluster();
 COMMENT ON VIEW @extschema@.raft_cluster
     IS 'the main columns of pg_stat_raft_cluster, which fit a terminal';
 COMMENT ON COLUMN @extschema@.raft_cluster.node IS 'name of the member';
-COMMENT ON COLUMN @extschema@.raft_cluster.member IS 'voter, learner or witness';
+COMMENT ON COLUMN @extschema@.raft_cluster.kind IS 'voter, learner or witness';
 COMMENT ON COLUMN @extschema@.raft_cluster.role IS 'follower, pre-candidate, candidate or leader';
 COMMENT ON COLUMN @extschema@.raft_cluster.state
     IS 'running if all is well; otherwise pg_stat_raft_cluster has the reason';
 COMMENT ON COLUMN @extschema@.raft_cluster.term IS 'current term of the member';
-COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag_time
+COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag
     IS 'age of the oldest committed entry that the member has not applied';
 COMMENT ON COLUMN @extschema@.raft_cluster.takeover_time
     IS 'about how long the member needs to apply its log and build its indexes; null if it cannot';

@@ -227,12 +227,12 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
                c.version IS NOT NULL AS has_facts
             FROM raft.cluster() c),
     facts AS MATERIALIZED (
-        SELECT f.*, m.leads, m.node_id, m.member FROM members m JOIN (
+        SELECT f.*, m.leads, m.node_id, m.kind AS member_kind FROM members m JOIN (
             SELECT * FROM raft.ask_facts(ARRAY(SELECT node FROM members
                                                WHERE has_facts AND NOT is_self))
             UNION ALL
             SELECT s.node, o.* FROM members s, raft.own_facts() o WHERE s.has_facts AND s.is_self
-        ) f USING (node) WHERE m.member <> 'witness'
+        ) f USING (node) WHERE m.kind <> 'witness'
             OR f.kind IN ('missing link', 'error', 'group', 'pending restart', 'shared archive')
             -- raft_alter_system() does not reach a witness
             OR f.kind = 'setting' AND f.name ^@ 'raft_pg.'
@@ -245,7 +245,7 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
     -- each member that has answered, and the one with which its files are compared
     pairs AS (
         SELECT DISTINCT node, first_value(node) OVER (ORDER BY leads DESC, node_id) AS model
-            FROM facts WHERE kind = 'setting' AND member <> 'witness'),
+            FROM facts WHERE kind = 'setting' AND member_kind <> 'witness'),
     findings(node, problem, object, detail) AS (
         SELECT NULL, 'not started', NULL, 'This database is no node of a group.'
             WHERE NOT EXISTS (SELECT FROM members)
@@ -254,7 +254,7 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
             FROM members HAVING NOT bool_or(leads)
         UNION ALL
         SELECT NULL, 'too few voters', NULL, 'No majority remains if the leader fails.'
-            FROM members HAVING count(*) > 0 AND count(*) FILTER (WHERE member <> 'learner') < 3
+            FROM members HAVING count(*) > 0 AND count(*) FILTER (WHERE kind <> 'learner') < 3
         UNION ALL
         SELECT node, CASE WHEN state IN ('unreachable', 'unavailable', 'stuck') THEN state
                          WHEN state = 'lagging' THEN 'lag' ELSE 'not running' END, NULL,
@@ -272,10 +272,10 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
             FROM facts f JOIN members m ON m.node = f.name
             WHERE f.kind = 'missing link' AND m.state IN ('running', 'lagging', 'stuck')
         UNION ALL
-        SELECT node, 'lag', NULL, format('It lacks %s entries, and has not applied %s.', flush_lag,
-                                         coalesce(replay_lag, 0))
+        SELECT node, 'lag', NULL, format('It lacks %s entries, and has not applied %s.',
+                                         flush_lag_entries, coalesce(replay_lag_entries, 0))
             FROM members
-            WHERE state = 'running' AND has_quorum AND greatest(flush_lag_time, replay_lag_time) >
+            WHERE state = 'running' AND has_quorum AND greatest(flush_lag, replay_lag) >
                 greatest(current_setting('raft_pg.max_replay_lag')::interval, '1 s')
         UNION ALL
         SELECT node, 'unreachable', NULL, value FROM facts WHERE kind = 'error'

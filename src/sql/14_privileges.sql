@@ -1,5 +1,6 @@
--- The end of the script.  PUBLIC may call only what members call, and pg_monitor may read the
--- status.  All grants are here, because they must follow the REVOKE that covers every object.
+-- The end of the script.  PUBLIC may call only raft_is_leader() and what members call, and
+-- pg_monitor may read the status.  All grants are here, because they must follow the REVOKE that
+-- covers every object.
 
 -- Revokes everything that others than the owner have on the objects above: what PostgreSQL grants
 -- to PUBLIC, and what ALTER DEFAULT PRIVILEGES in this database has granted to anybody.
@@ -25,6 +26,8 @@ BEGIN
     END LOOP;
 END
 $$;
+
+GRANT EXECUTE ON FUNCTION @extschema@.raft_is_leader() TO PUBLIC;    -- as pg_is_in_recovery()
 
 -- these check their callers themselves, and REVOKE does not take them from PUBLIC
 GRANT USAGE ON SCHEMA raft TO PUBLIC;

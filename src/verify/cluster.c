@@ -27,8 +27,8 @@
 	" pg_catalog.date_part('epoch', " column ")::pg_catalog.text OPERATOR(pg_catalog.||) ' s'"
 #define REPORT \
 	"SELECT node, version, role, term, leader, has_quorum, durable_index, commit_index," \
-	" applied_index, state, error, match_index," \
-	" flush_lag," SECONDS("flush_lag_time") ", replay_lag," SECONDS("replay_lag_time") \
+	" applied_index, state, reason, match_index," \
+	" flush_lag_entries," SECONDS("flush_lag") ", replay_lag_entries," SECONDS("replay_lag") \
 	"," SECONDS("takeover_time") " FROM " RAFT_SCHEMA
 #define REPORT_OF_OTHER		REPORT ".report()"
 #define REPORT_OF_SELF		REPORT ".own_report()"
@@ -37,17 +37,17 @@
 enum
 {
 	REPORT_NODE, REPORT_VERSION, REPORT_ROLE, REPORT_TERM, REPORT_LEADER, REPORT_HAS_QUORUM,
-	REPORT_DURABLE, REPORT_COMMIT, REPORT_APPLIED, REPORT_STATE, REPORT_ERROR,
-	REPORT_MATCH, REPORT_FLUSH_LAG, REPORT_FLUSH_TIME, REPORT_REPLAY_LAG, REPORT_REPLAY_TIME,
+	REPORT_DURABLE, REPORT_COMMIT, REPORT_APPLIED, REPORT_STATE, REPORT_REASON,
+	REPORT_MATCH, REPORT_FLUSH_ENTRIES, REPORT_FLUSH_LAG, REPORT_REPLAY_ENTRIES, REPORT_REPLAY_LAG,
 	REPORT_TAKEOVER, REPORT_COLUMNS
 };
 
 /* The result columns of raft.cluster(), on which pg_stat_raft_cluster is built. */
 enum
 {
-	ROW_NODE, ROW_NODE_ID, ROW_MEMBER, ROW_ROLE, ROW_REACHABLE, ROW_VERSION, ROW_TERM, ROW_LEADER,
-	ROW_HAS_QUORUM, ROW_MATCH, ROW_COMMIT, ROW_APPLIED, ROW_FLUSH_LAG, ROW_FLUSH_TIME,
-	ROW_REPLAY_LAG, ROW_REPLAY_TIME, ROW_STATE, ROW_REASON, ROW_TAKEOVER, ROW_COLUMNS
+	ROW_NODE, ROW_NODE_ID, ROW_KIND, ROW_ROLE, ROW_REACHABLE, ROW_VERSION, ROW_TERM, ROW_LEADER,
+	ROW_HAS_QUORUM, ROW_MATCH, ROW_COMMIT, ROW_APPLIED, ROW_FLUSH_ENTRIES, ROW_FLUSH_LAG,
+	ROW_REPLAY_ENTRIES, ROW_REPLAY_LAG, ROW_STATE, ROW_REASON, ROW_TAKEOVER, ROW_COLUMNS
 };
 
 /*
@@ -111,8 +111,8 @@ add_own_report(const char **row, const RaftAnswer *answer)
 		{ROW_ROLE, REPORT_ROLE}, {ROW_VERSION, REPORT_VERSION}, {ROW_TERM, REPORT_TERM},
 		{ROW_LEADER, REPORT_LEADER}, {ROW_HAS_QUORUM, REPORT_HAS_QUORUM},
 		{ROW_COMMIT, REPORT_COMMIT}, {ROW_APPLIED, REPORT_APPLIED},
-		{ROW_REPLAY_LAG, REPORT_REPLAY_LAG}, {ROW_REPLAY_TIME, REPORT_REPLAY_TIME},
-		{ROW_STATE, REPORT_STATE}, {ROW_REASON, REPORT_ERROR}, {ROW_TAKEOVER, REPORT_TAKEOVER}
+		{ROW_REPLAY_ENTRIES, REPORT_REPLAY_ENTRIES}, {ROW_REPLAY_LAG, REPORT_REPLAY_LAG},
+		{ROW_STATE, REPORT_STATE}, {ROW_REASON, REPORT_REASON}, {ROW_TAKEOVER, REPORT_TAKEOVER}
 	};
 
 	row[ROW_REACHABLE] = answer->reached ? "t" : "f";
@@ -139,9 +139,9 @@ static void
 add_leaders_report(const char **row, const RaftAnswer *answer, const RaftAnswer *leader)
 {
 	static const int columns[][2] = {
-		{ROW_MATCH, REPORT_MATCH}, {ROW_FLUSH_LAG, REPORT_FLUSH_LAG},
-		{ROW_FLUSH_TIME, REPORT_FLUSH_TIME}, {ROW_REPLAY_LAG, REPORT_REPLAY_LAG},
-		{ROW_REPLAY_TIME, REPORT_REPLAY_TIME}
+		{ROW_MATCH, REPORT_MATCH}, {ROW_FLUSH_ENTRIES, REPORT_FLUSH_ENTRIES},
+		{ROW_FLUSH_LAG, REPORT_FLUSH_LAG}, {ROW_REPLAY_ENTRIES, REPORT_REPLAY_ENTRIES},
+		{ROW_REPLAY_LAG, REPORT_REPLAY_LAG}
 	};
 
 	if (leader == NULL)
@@ -149,8 +149,8 @@ add_leaders_report(const char **row, const RaftAnswer *answer, const RaftAnswer 
 	if (leader == answer)
 	{
 		row[ROW_MATCH] = raft_answer_value(leader, 0, REPORT_DURABLE);
+		row[ROW_FLUSH_ENTRIES] = "0";
 		row[ROW_FLUSH_LAG] = "0";
-		row[ROW_FLUSH_TIME] = "0";
 		return;
 	}
 	for (int i = 1; i < leader->n_rows; i++)
@@ -197,7 +197,7 @@ put_member(ReturnSetInfo *result, const RaftGroupMember *member, const RaftAnswe
 			 result->setDesc->natts);
 	row[ROW_NODE] = member->name;
 	row[ROW_NODE_ID] = psprintf("%u", member->id);
-	row[ROW_MEMBER] = raft_member_role_name(member->flags);
+	row[ROW_KIND] = raft_member_kind_name(member->flags);
 	add_own_report(row, answer);
 	add_leaders_report(row, answer, leader);
 	tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(in, (char **) row));

@@ -21,7 +21,7 @@ bank()
 
 have_voters()
 {
-    [ "$(sql a "SELECT count(*) FROM raft.members WHERE role = 'voter' AND change IS NULL")" = 3 ]
+    [ "$(sql a "SELECT count(*) FROM raft.members WHERE kind = 'voter' AND change IS NULL")" = 3 ]
 }
 
 scale=${SCALE:-5}

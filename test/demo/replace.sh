@@ -38,7 +38,7 @@ orders_on()
 
 is_member()
 {
-    [ "$(sql "$leader" "SELECT count(*) FROM raft.members WHERE node = '$1' AND role = 'voter'
+    [ "$(sql "$leader" "SELECT count(*) FROM raft.members WHERE node = '$1' AND kind = 'voter'
         AND change IS NULL")" = 1 ]
 }
 

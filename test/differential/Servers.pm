@@ -149,7 +149,7 @@ sub await_join
 			  $cluster->value($name, 'SELECT last_error FROM pg_stat_progress_raft_snapshot');
 			$error || $cluster->value(
 				$name, q{SELECT count(*) FROM raft.members, raft.installed
-				WHERE node = (raft_state()).node AND role = 'voter' AND change IS NULL});
+				WHERE node = (raft_state()).node AND kind = 'voter' AND change IS NULL});
 		}) or return 'it takes too long';
 	return $error;
 }

@@ -231,10 +231,10 @@ reuse_ids(const RaftMembers *active, RaftMembers *next)
 
 /*
  * Requests a change from every node that believes that it leads: removes some members,
- * changes the role of some, and adds new ones.
+ * changes the kind of some, and adds new ones.
  */
 static void
-want(Sim *sim, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t role)
+want(Sim *sim, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t kind)
 {
 	for (RaftNodeId id = 1; id <= sim->n; id++)
 	{
@@ -258,7 +258,7 @@ want(Sim *sim, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t role)
 		}
 		for (uint32_t k = 1; k <= n_new && n < MOST_MEMBERS && active.highest_id + k <= sim->n; k++)
 			wanted[n++] = (RaftMemberInfo) {
-				.flags = role, .log_id = active.highest_id + k,
+				.flags = kind, .log_id = active.highest_id + k,
 					.name = &"abcdefghijklmno"[active.highest_id + k - 1],
 				.name_size = 1, .conninfo = ""
 			};
@@ -294,7 +294,7 @@ verb_add_witness(Sim *sim, const uint64_t *args)
 
 /* Makes a voter a learner, or a learner a voter. */
 static void
-verb_change_role(Sim *sim, const uint64_t *args)
+verb_change_kind(Sim *sim, const uint64_t *args)
 {
 	want(sim, 0, UINT32_C(1) << args[0], 0, 0);
 }
@@ -303,7 +303,7 @@ const PlanVerb member_verbs[] = {
 	{"replace", "sz", verb_replace},
 	{"add-learner", "", verb_add_learner},
 	{"add-witness", "s", verb_add_witness},
-	{"change-role", "n", verb_change_role},
+	{"change-kind", "n", verb_change_kind},
 	{0}
 };
 

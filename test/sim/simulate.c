@@ -425,7 +425,7 @@ draw_change(Draw *draw)
 			add(draw, "add-learner", 0, 0);
 			break;
 		case 1:
-			add(draw, "change-role", draw_node(draw), 0);
+			add(draw, "change-kind", draw_node(draw), 0);
 			break;
 		default:
 			add(draw, "replace", rng_percent(draw->rng, 15) ? UINT32_MAX : some,

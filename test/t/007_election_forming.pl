@@ -28,7 +28,7 @@ sub says
 {
 	my ($name, $pattern) = @_;
 	return $cluster->wait_until("$name to say $pattern",
-		sub { ($cluster->state($name)->{error} // '') =~ $pattern });
+		sub { ($cluster->state($name)->{reason} // '') =~ $pattern });
 }
 
 # Checks what a and b, and a client of a, are told while they wait for c.

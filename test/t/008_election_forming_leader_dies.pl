@@ -46,7 +46,7 @@ my @others = $cluster->others($first);
 ok( $cluster->wait_until(
 		'the others to tell',
 		sub {
-			2 == grep { ($cluster->state($_)->{error} // '') =~ /being formed: node "$first" / }
+			2 == grep { ($cluster->state($_)->{reason} // '') =~ /being formed: node "$first" / }
 			  @others;
 		}),
 	'the others wait for it');

@@ -32,18 +32,18 @@ sub other { return $_[0] eq 'a' ? 'b' : 'a'; }
 
 # --- it joins ---
 
-is(error_of($leader, "SELECT raft_alter_node('" . other($leader) . "', role => 'witness')")->{C},
+is(error_of($leader, "SELECT raft_alter_node('" . other($leader) . "', kind => 'witness')")->{C},
 	'0A000', 'a node with data cannot become a witness');
 $cluster->node('w')->start;
 $cluster->node('w')->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
 $cluster->node('w')
   ->safe_psql('postgres',
-	"SELECT raft_start('w', join_to => '" . $cluster->conninfo($leader) . "', role => 'witness')");
+	"SELECT raft_start('w', join_to => '" . $cluster->conninfo($leader) . "', kind => 'witness')");
 ok( $cluster->wait_until(
 		'w to vote',
 		sub {
 			(   $cluster->value($leader,
-					q{SELECT role FROM raft.members WHERE node = 'w' AND change IS NULL}) // ''
+					q{SELECT kind FROM raft.members WHERE node = 'w' AND change IS NULL}) // ''
 			) eq 'witness';
 		}),
 	'a database with nothing but the extension joins as a witness');
@@ -60,14 +60,14 @@ like($error->{D}, qr/has no data/, 'and says why');
 is(error_of('w', 'SELECT raft_wait(1)')->{C},
 	'55000', 'nobody can wait there for an entry to be applied');
 is(error_of('w', q{SELECT raft_recover(true)})->{C}, '55000', 'it cannot continue alone');
-$error = error_of($leader, q{SELECT raft_alter_node('w', role => 'voter')});
+$error = error_of($leader, q{SELECT raft_alter_node('w', kind => 'voter')});
 is($error->{C}, '0A000', 'it cannot become a node with data');
 is(error_of($leader, qq{SELECT raft_set_members('{"w": null}')})->{C},
 	'55000', 'a group of witnesses is refused');
 is(error_of($leader, qq{SELECT raft_set_members('{"a": null, "b": null, "w": null}')})->{M},
 	undef, 'it stays a witness when all members are named');
 is( $cluster->value(
-		'w', q{SELECT string_agg(node || ' ' || member, ', ' ORDER BY node) FROM raft_cluster}),
+		'w', q{SELECT string_agg(node || ' ' || kind, ', ' ORDER BY node) FROM raft_cluster}),
 	'a voter, b voter, w witness',
 	'the views show it');
 
@@ -162,7 +162,7 @@ $cluster->becomes(['w'], q{SELECT pg_relation_size('raft.log') / 1024 / 1024},
 $cluster->node('x')->start;
 $cluster->node('x')->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
 is( error_of($leader,
-		"SELECT raft_add_node('x', '" . $cluster->conninfo('x') . "', role => 'witness')")->{M},
+		"SELECT raft_add_node('x', '" . $cluster->conninfo('x') . "', kind => 'witness')")->{M},
 	undef,
 	'a second witness joins');
 is(error_of($leader, q{SELECT raft_remove_node('w')})->{M}, undef, 'the first one is removed');

@@ -82,15 +82,15 @@ like(
 trouble($third);
 trouble($first,  '/base/'    => EROFS);
 trouble($second, 'busy.disk' => HANGS);
-ok(wait_for($first, q{SELECT error ~ 'directory "base/\d+": Read-only' FROM raft_state()}),
+ok(wait_for($first, q{SELECT reason ~ 'directory "base/\d+": Read-only' FROM raft_state()}),
 	'a member notices that the directory of its database is read-only');
 trouble($first, 'pg_wal/pgsql_tmp' => EIO);
-ok(wait_for($first, q{SELECT error ~ 'directory "pg_wal": Input/output' FROM raft_state()}),
+ok(wait_for($first, q{SELECT reason ~ 'directory "pg_wal": Input/output' FROM raft_state()}),
 	'and errors of the WAL directory');
 ok(wait_for($third, 'SELECT raft_is_leader()'),
 	'a leader whose disk hangs hands over to the healthy member');
 like(
-	$cluster->state($second)->{error},
+	$cluster->state($second)->{reason},
 	qr/the disk of directory "pg_tblspc.*" does not answer/,
 	'and says why');
 is($cluster->state($third)->{term}, $term + 2, 'the unavailable member has not led in between');

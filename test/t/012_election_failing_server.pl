@@ -92,7 +92,7 @@ $client->query('SELECT leave_multixacts(1)');
 is($client->query($lock)->{error}, undef, 'the last multixact is created');
 $client->query('ROLLBACK');
 is($client->query($lock)->{error}{C}, '54000', 'the next one is refused');
-ok(wait_for($last, q{SELECT error ~ 'assigns no MultiXactIds' FROM raft_state()}),
+ok(wait_for($last, q{SELECT reason ~ 'assigns no MultiXactIds' FROM raft_state()}),
 	'the node notices that, too');
 
 # --- the server log ---

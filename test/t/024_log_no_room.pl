@@ -25,7 +25,7 @@ $cluster->catch_up;
 my $stop = { map { $_ => RaftInjection->new($cluster, $_) } $cluster->names };
 my $client;
 
-sub error_of { my ($name) = @_; return $cluster->state($name)->{error} // ''; }
+sub error_of { my ($name) = @_; return $cluster->state($name)->{reason} // ''; }
 
 sub log_of
 {

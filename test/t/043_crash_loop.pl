@@ -21,7 +21,7 @@ sub worker
 	return $cluster->value('a',
 		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'}) // 0;
 }
-sub error { return $cluster->state('a')->{error} // ''; }
+sub error { return $cluster->state('a')->{reason} // ''; }
 
 # Kills the node worker soon after its start, as a bug might, or else a client's backend.  Waits until
 # the server accepts connections again.

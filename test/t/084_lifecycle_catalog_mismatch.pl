@@ -115,7 +115,8 @@ foreach my $name (sort keys %reason)
 {
 	ok($node->poll_query_until($name, q{SELECT state = 'failed' FROM raft_state()}),
 		"$name: the group has failed");
-	like($node->safe_psql($name, 'SELECT error FROM raft_state()'), $reason{$name}, 'and says why');
+	like($node->safe_psql($name, 'SELECT reason FROM raft_state()'), $reason{$name},
+		'and says why');
 	is($node->safe_psql($name, 'SELECT applied_index > 0 FROM raft.applied'),
 		't', 'what it has applied stays');
 }

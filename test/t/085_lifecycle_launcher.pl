@@ -74,14 +74,14 @@ $node->safe_psql('second', 'SELECT raft_start()');
 ok( $cluster->wait_until(
 		'the second group to be out of places',
 		sub {
-			value_in('second', 'SELECT error FROM raft_state()') =~
+			value_in('second', 'SELECT reason FROM raft_state()') =~
 			  /out of background worker slots/;
 		}),
 	'another group says that it finds no background worker slot');
 $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->wait_until('the places', sub { node_worker() eq '' });
 ok(leads('second', timeout => 40), 'and starts as soon as there are some');
-is(value_in('second', 'SELECT error FROM raft_state()'), '', 'without that error');
+is(value_in('second', 'SELECT reason FROM raft_state()'), '', 'without that error');
 $node->safe_psql('second', 'SELECT raft_stop()');
 $node->safe_psql('first',  'SELECT raft_start()');
 ok(leads('first'), 'the first group runs again');

@@ -84,7 +84,7 @@ $node->restart;
 ok( $cluster->wait_until('the failure', sub { ($cluster->state('a')->{state} // '') eq 'failed' }),
 	'with places for two the group fails');
 like(
-	$cluster->state('a')->{error},
+	$cluster->state('a')->{reason},
 	qr/has 3 members, but this server allows only 2/,
 	'and says why');
 $node->append_conf('postgresql.conf', 'raft_pg.max_members = 3');

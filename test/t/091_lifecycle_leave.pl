@@ -142,7 +142,7 @@ foreach my $role (qw(leader follower))
 
 	$cluster->define('CREATE SCHEMA own; CREATE TABLE own.history (state pg_stat_raft[])');
 	like(error($name, 'SELECT raft_leave()'), qr/^2BP01/, "a column keeps a $role from leaving");
-	is(run($leader, "SELECT role FROM raft.members WHERE node = '$name'"),
+	is(run($leader, "SELECT kind FROM raft.members WHERE node = '$name'"),
 		'voter', 'and it remains a member');
 	like(
 		($cluster->node($name)->psql('postgres', 'SELECT raft_leave(cascade => true)'))[2],

@@ -207,7 +207,7 @@ if ($is_major)
 		error_of('newer', "$join)"),
 		qr/^55000 node "newer" cannot join with another major version/,
 		'an empty server of the new version cannot join');
-	is(error_of('newer', "$join, role => 'witness')"), '', 'except as a witness');
+	is(error_of('newer', "$join, kind => 'witness')"), '', 'except as a witness');
 	$cluster->becomes(
 		[$third], "SELECT max(major_version) FROM raft.peers",
 		$version, 'the leader knows its version');
@@ -241,7 +241,7 @@ like(error_of($first, q{INSERT INTO app.item VALUES (0, 'too early')}),
 ok( comes_true($first, q{SELECT state = 'failed' FROM raft_state()}),
 	'it does not take the place of the old one by itself');
 like(
-	$cluster->state($first)->{error},
+	$cluster->state($first)->{reason},
 	qr/this clone of the Raft log was written by another server: .*system identifier/,
 	'and says why');
 like(

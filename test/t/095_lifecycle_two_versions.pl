@@ -29,9 +29,9 @@ if ($old != $new)
 	ok( $cluster->wait_until(
 			'the reasons',
 			sub {
-				($cluster->state('a')->{error} // '') =~
+				($cluster->state('a')->{reason} // '') =~
 				  /"b" has PostgreSQL $new, and this node $old/
-				  && ($cluster->state('b')->{error} // '') =~
+				  && ($cluster->state('b')->{reason} // '') =~
 				  /"a" has PostgreSQL $old, and this node $new/;
 			}),
 		'founders of two major versions say why they form no group');

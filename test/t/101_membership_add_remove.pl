@@ -28,7 +28,7 @@ sub voters
 {
 	my ($name) = @_;
 	return $cluster->value($name,
-		"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE role = 'voter'") // '';
+		"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE kind = 'voter'") // '';
 }
 
 # --- what cannot be ---
@@ -88,7 +88,7 @@ is($cluster->value('d', 'SELECT log_id FROM raft.node'),
 
 # --- a change that has to wait ---
 
-is(error_of($leader, "SELECT raft_alter_node('d', role => 'learner')")->{M},
+is(error_of($leader, "SELECT raft_alter_node('d', kind => 'learner')")->{M},
 	undef, 'a voter becomes a learner');
 is(voters($leader), 'a b c', 'which does not vote');
 $cluster->node('d')->stop;
@@ -98,11 +98,11 @@ ok( $cluster->wait_until(
 		sub {
 			$cluster->value(
 				$leader,
-				q{SELECT flush_lag_time > 2 * current_setting('raft_pg.election_timeout')::interval
+				q{SELECT flush_lag > 2 * current_setting('raft_pg.election_timeout')::interval
 				FROM pg_stat_raft_replication WHERE node = 'd'}) eq 't';
 		}),
 	'which the leader sees');
-$error = error_of($leader, "SELECT raft_alter_node('d', role => 'voter', timeout => '1s')");
+$error = error_of($leader, "SELECT raft_alter_node('d', kind => 'voter', timeout => '1s')");
 is($error->{C}, '57014', 'it cannot vote before it has caught up: the wait ends at its timeout');
 like($error->{D}, qr/node "d" joins and lacks \d+ entries/,  'and says what it was for');
 like($cluster->state($leader)->{change}, qr/node "d" joins/, 'so does the state');

@@ -41,7 +41,7 @@ sub change
 				(   $cluster->value(
 						$_,
 						"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members
-						WHERE role = 'voter'"
+						WHERE kind = 'voter'"
 					) // '') ne $wanted
 			} @members;
 		});

@@ -28,7 +28,7 @@ sub refuses_rows
 {
 	my ($name) = @_;
 	return $cluster->wait_until("$name to refuse",
-		sub { ($cluster->state($name)->{error} // '') =~ /has rows/ });
+		sub { ($cluster->state($name)->{reason} // '') =~ /has rows/ });
 }
 
 # --- a new server at the address of a lost one ---

@@ -43,7 +43,7 @@ sub says
 {
 	my ($name, $pattern) = @_;
 	return $cluster->wait_until("$name to say $pattern",
-		sub { ($cluster->state($name)->{error} // '') =~ $pattern });
+		sub { ($cluster->state($name)->{reason} // '') =~ $pattern });
 }
 
 sub adopter_waits
@@ -149,7 +149,7 @@ run('a', q{BEGIN; INSERT INTO early VALUES ('prepared'); PREPARE TRANSACTION 'p'
 
 run('a', q{SELECT raft_start('a')});
 ok(adopter_waits('DDL that began before'), 'raft_start() returns, and the adopter waits for DDL');
-like($cluster->state('a')->{error}, qr/is being adopted/, 'which raft_state() says');
+like($cluster->state('a')->{reason}, qr/is being adopted/, 'which raft_state() says');
 ok($load->wait_progress(5), 'the application continues');
 is($cluster->client('a', user => 'app')->{parameters}{default_transaction_read_only},
 	'off', 'and a new client finds a writable server');

@@ -145,13 +145,13 @@ like(
 
 # --- a learner is replaced by a learner; a removed node stays out ---
 
-$cluster->on_leader(q{SELECT raft_alter_node('d', role => 'learner')});
+$cluster->on_leader(q{SELECT raft_alter_node('d', kind => 'learner')});
 $id = $cluster->id('d');
 $cluster->empty('d');
 $cluster->start_again('d');
 $cluster->becomes(['d'], 'SELECT count(*) FROM item', 10, 'an emptied learner comes back');
 $cluster->becomes(['a'],
-	qq{SELECT concat(role, change, node_id > $id) FROM raft.members WHERE node = 'd'},
+	qq{SELECT concat(kind, change, node_id > $id) FROM raft.members WHERE node = 'd'},
 	'learnert', 'as a new learner');
 $cluster->on_leader(q{SELECT raft_remove_node('d')});
 $cluster->becomes(['d'], 'SELECT state FROM raft_state()', 'removed', 'it is removed');

@@ -264,7 +264,7 @@ is(sql($old, 'SELECT item FROM orders'), 'apples', 'it comes back at another add
 
 # --- an emptied volume ---
 
-my $members = q{SELECT string_agg(concat(node, change, nullif(role, 'voter')), ' ' ORDER BY node)
+my $members = q{SELECT string_agg(concat(node, change, nullif(kind, 'voter')), ' ' ORDER BY node)
 	FROM raft.members};
 
 perform('Replace a volume');
@@ -379,7 +379,7 @@ stop($_) foreach @names;
 	my $odd = q{"host=nowhere 'ä"};
 	is(sql(leader(), "CREATE DATABASE $odd"), '', 'a pod creates a database with any name');
 	perform('Replace the volume of a pod', \&imitate_kubectl);
-	is(sql('db-2', 'SELECT role FROM raft.members WHERE is_self'),
+	is(sql('db-2', 'SELECT kind FROM raft.members WHERE is_self'),
 		'voter', 'an emptied pod is ready only when it votes in all databases');
 	perform('Update the pods', \&imitate_kubectl);
 	is(sql('db-0', q{SELECT count(*) FROM pg_tables WHERE tablename ^@ 'db-'}),

@@ -72,9 +72,9 @@ $cluster->becomes(['d'], q{SELECT count(*) FROM pg_stat_activity WHERE backend_t
 $cluster->configure(\@abc, members => $cluster->list(@abc, 'd'));
 my $place = 'host=127.0.0.1 dbname=app user=raft port=';
 $cluster->on_leader('GRANT EXECUTE ON FUNCTION raft.admit TO raft');
-run('d', sprintf q{SELECT raft_start('d', join_to => '%s', role => 'witness')},
+run('d', sprintf q{SELECT raft_start('d', join_to => '%s', kind => 'witness')},
 	$place . $cluster->node('a')->port);
-my $witness = q{SELECT string_agg(concat(role, change, node_id), ' ') FROM raft.members
+my $witness = q{SELECT string_agg(concat(kind, change, node_id), ' ') FROM raft.members
 	WHERE node = 'd'};
 my $id = $cluster->id('d');
 $cluster->becomes(['a'], $witness, "witness$id", 'a witness joins by hand');

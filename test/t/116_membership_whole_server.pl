@@ -22,7 +22,7 @@ sub members_become
 {
 	my ($expected, $name) = @_;
 	my $query =
-	  q{SELECT string_agg(concat(node, ' ', role, change), ', ' ORDER BY node) FROM raft.members};
+	  q{SELECT string_agg(concat(node, ' ', kind, change), ', ' ORDER BY node) FROM raft.members};
 
 	return ok(
 		$cluster->wait_until(
@@ -75,7 +75,7 @@ RaftDirectory::set_back($cluster->node('b'), $snapshot);
 unlink "$directory/postmaster.pid";
 $cluster->start_again('b');
 ok( $cluster->node('b')->poll_query_until(
-		'shop', q{SELECT state = 'failed' AND error ~ 'raft_recover' FROM raft_state()}),
+		'shop', q{SELECT state = 'failed' AND reason ~ 'raft_recover' FROM raft_state()}),
 	'a server that the main group finds set back stops in all databases');
 $cluster->node('b')->restart;
 is($cluster->value('b', 'SELECT state FROM raft_state()', dbname => 'shop'),
@@ -88,7 +88,7 @@ members_become('a voter, b voter, c voter', 'an emptied server replaces itself i
   if $cluster->settle;
 is($cluster->rows('b', 'shop'), 1, 'an emptied server gets the rows of all databases');
 
-$cluster->on_leader(q{SELECT raft_alter_node('c', role => 'learner')});
+$cluster->on_leader(q{SELECT raft_alter_node('c', kind => 'learner')});
 members_become('a voter, b voter, c learner',
 	'altering a node in the main database reaches all groups');
 $cluster->make_witness('c');

@@ -58,7 +58,7 @@ ok( $cluster->wait_until(
 		sub { state_of($promoted, 'state') eq 'failed' }),
 	'a promoted clone does not start under the old identity');
 like(
-	state_of($promoted, 'error'),
+	state_of($promoted, 'reason'),
 	qr/this clone of the Raft log was written by another server: .* timeline 1; .* timeline 2/,
 	'and says why');
 $promoted->stop;
@@ -73,7 +73,7 @@ ok( $cluster->wait_until(
 		'the restored clone to be refused',
 		sub { state_of($restored, 'state') eq 'failed' }),
 	'a restored clone does not start under the old identity, while the original runs');
-like(state_of($restored, 'error'), qr/copied or restored from a backup/, 'and says why');
+like(state_of($restored, 'reason'), qr/copied or restored from a backup/, 'and says why');
 is($cluster->wait_leader,            $leader, 'the group keeps its leader');
 is($cluster->state($leader)->{term}, $term,   'and its term');
 ok($cluster->propose($leader, 'with the original'), 'and takes commands');
@@ -88,7 +88,7 @@ my ($away)    = $cluster->others($copied, $partner);
 sub is_refused
 {
 	my $client = RaftClient->connect($restored) or return 0;
-	my $error  = $client->query('SELECT error FROM raft_state()')->{rows}[0][0] // '';
+	my $error  = $client->query('SELECT reason FROM raft_state()')->{rows}[0][0] // '';
 	return $error =~ /is in an older state than before/;
 }
 
@@ -137,7 +137,7 @@ ok( $cluster->wait_until(
 		}),
 	'a clone of the database does not start under the old identity');
 like(
-	$cluster->value($copied, 'SELECT error FROM raft_state()', dbname => 'twin') // '',
+	$cluster->value($copied, 'SELECT reason FROM raft_state()', dbname => 'twin') // '',
 	qr/written by another server: The log was last written in the database with OID/,
 	'and says why');
 ok($cluster->wait_leader, 'while the original does');

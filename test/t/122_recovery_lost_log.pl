@@ -44,7 +44,7 @@ $cluster->node($away)->start;
 sub is_refused
 {
 	return $cluster->wait_until('the refusal of the new log',
-		sub { ($cluster->state($forgetful)->{error} // '') =~ /was formed with another log/ });
+		sub { ($cluster->state($forgetful)->{reason} // '') =~ /was formed with another log/ });
 }
 ok(is_refused(), 'the other member does not let one begin anew that has lost its log');
 is( $cluster->value(
@@ -76,7 +76,7 @@ ok( $cluster->wait_until(
 		sub { ($cluster->state($leader)->{state} // '') eq 'failed' }),
 	'the group of the one that knows better fails');
 like(
-	$cluster->state($leader)->{error} // '',
+	$cluster->state($leader)->{reason} // '',
 	qr/Raft consistency check failed.*Assertion/,
 	'and says why');
 like(

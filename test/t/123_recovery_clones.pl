@@ -38,7 +38,7 @@ sub recognised
 
 	ok($cluster->wait_until("the refusal of $what", sub { state_of('state') eq 'failed' }),
 		"$what does not start as the node");
-	like(state_of('error'), qr/^this clone of the Raft log cannot act as its node: $why/,
+	like(state_of('reason'), qr/^this clone of the Raft log cannot act as its node: $why/,
 		'and says why');
 	return;
 }
@@ -181,7 +181,7 @@ recognised('a second clone');
 $node->safe_psql('postgres', 'SELECT raft_confirm_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 $cluster->becomes(
-	[$copied], q{SELECT error ~ 'is in an older state than before' FROM raft_state()},
+	[$copied], q{SELECT reason ~ 'is in an older state than before' FROM raft_state()},
 	't',       'an old copy is refused even if its identity was confirmed');
 is(state_of('state'), 'failed', 'the refused copy has stopped');
 put_back($second);

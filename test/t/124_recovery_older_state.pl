@@ -24,7 +24,7 @@ sub refused
 	my ($reason, $what) = @_;
 
 	$cluster->becomes([$set_back],
-		"SELECT state = 'failed' AND error ~ '$reason' FROM raft_state()",
+		"SELECT state = 'failed' AND reason ~ '$reason' FROM raft_state()",
 		't', "$what stops, and says why");
 	ok((grep { $cluster->node($_)->log_contains(qr/$reason/) } $cluster->others($set_back)),
 		"a member logs that it refuses $what");
@@ -141,7 +141,7 @@ $cluster->start_again($newest);
 $cluster->becomes([$newest], 'SELECT state FROM raft_state()', 'running', 'the newest node runs');
 restore($_) foreach @older;
 $cluster->becomes(
-	\@older, q{SELECT state = 'failed' AND error ~ 'raft_recover' FROM raft_state()},
+	\@older, q{SELECT state = 'failed' AND reason ~ 'raft_recover' FROM raft_state()},
 	't',     'a majority that a newer member refuses stops, and says what to do');
 $cluster->node($newest)->stop;
 $cluster->node($_)->restart foreach @older;

@@ -44,7 +44,7 @@ ok( $cluster->wait_until(
 		'two voters',
 		sub {
 			(   $cluster->value($saved,
-					"SELECT count(*) FROM raft.members WHERE role = 'voter' AND change IS NULL")
+					"SELECT count(*) FROM raft.members WHERE kind = 'voter' AND change IS NULL")
 				  // 0) == 2;
 		}),
 	'another server joins');

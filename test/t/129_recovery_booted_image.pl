@@ -72,7 +72,7 @@ ok($image->wait_for_log(qr/stream to Raft node "$_": .*is already running|has se
   foreach $leader, $third;
 $cluster->becomes(
 	['image'],
-	q{SELECT state = 'failed' AND error ~ 'another server is running|newer state' FROM raft_state()},
+	q{SELECT state = 'failed' AND reason ~ 'another server is running|newer state' FROM raft_state()},
 	't',
 	'an image stops trying, and says why, even if only some attempts reach a member'
 ) if $ENV{RAFT_LONG};

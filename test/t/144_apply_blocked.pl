@@ -66,8 +66,8 @@ sub blocked
 sub error_like
 {
 	my ($pattern) = @_;
-	return $cluster->wait_until('the error of raft_state()',
-		sub { ($cluster->state('a')->{error} // '') =~ $pattern });
+	return $cluster->wait_until('the reason in raft_state()',
+		sub { ($cluster->state('a')->{reason} // '') =~ $pattern });
 }
 
 # --- the views during the wait ---
@@ -84,7 +84,7 @@ $client->query('COMMIT');
 ok($cluster->wait_applied($index, 'a'), 'a setting of -1 waits until it is released');
 is(sql('SELECT apply_blocked_on IS NULL AND apply_blocked_by IS NULL FROM pg_stat_raft'),
 	't', 'then nothing is said');
-is($cluster->state('a')->{error}, undef, 'nor by raft_state()');
+is($cluster->state('a')->{reason}, undef, 'nor by raft_state()');
 
 ($client, $pid) = holder('UPDATE counter SET n = n');
 $index = propose('waits for a row');

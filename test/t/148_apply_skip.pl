@@ -289,7 +289,7 @@ ok($cluster->wait_same_state($leader, $other), 'the others continue');
 $cluster->node($third)->start;
 wait_stuck($decided, $third);
 like(
-	$cluster->state($third)->{error},
+	$cluster->state($third)->{reason},
 	qr/entry $decided skips entry $poison, which this node has executed/,
 	'the member that has executed it stops at the decision, and says why');
 $error = error_of($third, "SELECT raft_skip_undone($poison)", user => 'app');

@@ -66,18 +66,18 @@ like(error($leader, "SELECT raft_transfer_leadership('$one', '1s')"),
 	qr/^57014/, 'a transfer waits for a node that has only just met its entry');
 comes_true(
 	$two,
-	qq{SELECT state = 'stuck' AND reason ~ 'differs' AND flush_lag = 0 AND flush_lag_time = '0'
-	AND replay_lag = 1 AND replay_lag_time > '0' FROM pg_stat_raft_cluster WHERE node = '$one'},
+	qq{SELECT state = 'stuck' AND reason ~ 'differs' AND flush_lag_entries = 0 AND flush_lag = '0'
+	AND replay_lag_entries = 1 AND replay_lag > '0' FROM pg_stat_raft_cluster WHERE node = '$one'},
 	'raft_cluster shows a node that has the log but cannot apply it');
 comes_true(
 	$one,
-	q{SELECT state = 'stuck' AND replay_lag = 1 AND replay_lag_time > '0' FROM pg_stat_raft},
+	q{SELECT state = 'stuck' AND replay_lag_entries = 1 AND replay_lag > '0' FROM pg_stat_raft},
 	'so does the node itself');
 comes_true(
-	$leader, qq{SELECT bool_and((state, replay_lag, can_take_over) =
+	$leader, qq{SELECT bool_and((state, replay_lag_entries, can_take_over) =
 	CASE node WHEN '$one' THEN ('stuck'::text, 1::bigint, false) ELSE ('running'::text, 0::bigint, true) END)
 	FROM pg_stat_raft_replication}, 'and the leader, which knows who could take over');
-comes_true($leader, 'SELECT error IS NULL FROM raft_state()', 'one successor is enough');
+comes_true($leader, 'SELECT reason IS NULL FROM raft_state()', 'one successor is enough');
 
 my $transfer = $cluster->client($leader);
 $transfer->send_query("SELECT raft_transfer_leadership('$one', '2s')");
@@ -93,7 +93,7 @@ like(
 run($leader, q{WITH t AS (DELETE FROM trap WHERE tag = 'y') INSERT INTO item (word) VALUES ('y')});
 comes_true(
 	$leader,
-	q{SELECT error ~ 'no other member could take over: .* is stuck .* is stuck' FROM raft_state()},
+	q{SELECT reason ~ 'no other member could take over: .* is stuck .* is stuck' FROM raft_state()},
 	'the leader warns when nobody could take over');
 logs($leader, qr/WARNING:  no other member could take over/, 'in its log, too');
 
@@ -141,7 +141,7 @@ comes_true($_,
   foreach $one, $two;
 logs($one, qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snapshot.*\n.*differs/,
 	'and logs why');
-comes_true($leader, 'SELECT error IS NULL FROM raft_state()', 'the warning ends');
+comes_true($leader, 'SELECT reason IS NULL FROM raft_state()', 'the warning ends');
 
 my $tablespace = q{SET allow_in_place_tablespaces = on; CREATE TABLESPACE late LOCATION ''};
 run($_, $tablespace) foreach $leader, $two;
@@ -223,7 +223,7 @@ $writer->send_query(
 );
 comes_true(
 	$one,
-	'SELECT log_bytes > 0.8 * log_capacity AND replay_lag > 10 FROM pg_stat_raft',
+	'SELECT log_bytes > 0.8 * log_capacity AND replay_lag_entries > 10 FROM pg_stat_raft',
 	'logs fill up behind readers');
 $_->query('COMMIT') foreach values %readers;
 is($writer->answer->{error}, undef, 'a writer waits for the room');

@@ -45,7 +45,7 @@ ok( $cluster->wait_until(
 		}),
 	'a repair ends when no source is left, so that the applier can try again');
 $cluster->resume($_) foreach $leader, $healthy;
-like($cluster->state($stuck)->{error}, qr/the last snapshot failed/, 'raft_state() says so');
+like($cluster->state($stuck)->{reason}, qr/the last snapshot failed/, 'raft_state() says so');
 
 # --- the member with room fails ---
 

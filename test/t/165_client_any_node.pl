@@ -69,12 +69,12 @@ $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);
 is(sql($follower, "SELECT leader FROM raft_transfer_leadership('$other')"),
 	$other, 'the leadership is handed over from anywhere');
-sql($follower, "SELECT raft_alter_node('$leader', role => 'learner')");
-is(sql($follower, "SELECT role FROM raft.members WHERE node = '$leader'"),
+sql($follower, "SELECT raft_alter_node('$leader', kind => 'learner')");
+is(sql($follower, "SELECT kind FROM raft.members WHERE node = '$leader'"),
 	'learner', 'the members are changed from anywhere');
 is($cluster->client($follower)->query("SELECT raft_remove_node('nobody')")->{error}{C},
 	'42704', 'errors come back');
-sql($follower, "SELECT raft_alter_node('$leader', role => 'voter')");
+sql($follower, "SELECT raft_alter_node('$leader', kind => 'voter')");
 $cluster->define('CREATE ROLE watcher LOGIN IN ROLE pg_monitor');
 is( $cluster->value(
 		$_,

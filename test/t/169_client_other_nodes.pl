@@ -137,7 +137,7 @@ ok($cluster->wait_until('it to join', sub { login('new', user => 'trusted') eq '
 $cluster->node('witness')
   ->safe_psql('postgres', "CREATE ROLE reader LOGIN; CREATE ROLE monitor LOGIN IN ROLE pg_monitor");
 $cluster->node('witness')
-  ->safe_psql('postgres', "SELECT raft_start('witness', $join, role => 'witness')");
+  ->safe_psql('postgres', "SELECT raft_start('witness', $join, kind => 'witness')");
 $cluster->wait_leader($leader, 'witness');
 passes_over('witness', 'a witness');
 like(login('witness', user => 'reader'), qr/^57P03.*witness/, 'which admits no reader');

@@ -37,13 +37,13 @@ $cluster->propose($leader, "before $_") foreach 1 .. 20;
 ok($cluster->wait_same_state, 'all three hold the same');
 wait_peer(
 	$leader, $away,
-	'flush_lag = 0 AND flush_lag_time = interval $$0$$ AND last_error IS NULL',
+	'flush_lag_entries = 0 AND flush_lag = interval $$0$$ AND last_error IS NULL',
 	'a member that has everything lags by nothing');
 $cluster->node($away)->stop;
 ok($cluster->propose($leader, 'while it is away'), 'a member is away');
 wait_peer(
 	$leader, $away,
-	'flush_lag = 1 AND flush_lag_time > interval $$0$$ AND last_error IS NOT NULL',
+	'flush_lag_entries = 1 AND flush_lag > interval $$0$$ AND last_error IS NOT NULL',
 	'it lags by one entry, for some time, and the reason is there');
 
 my $term = $cluster->state($leader)->{term};
@@ -52,8 +52,8 @@ $cluster->node($leader)->start;
 $leader = $cluster->wait_leader($cluster->others($away));
 ($other) = $cluster->others($away, $leader);
 cmp_ok($cluster->state($leader)->{term}, '>', $term, 'another leadership begins');
-wait_peer($leader, $other, 'flush_lag = 0', 'the other member has everything');
-is(peer($leader, $away, 'flush_lag IS NULL AND match_index IS NULL'),
+wait_peer($leader, $other, 'flush_lag_entries = 0', 'the other member has everything');
+is(peer($leader, $away, 'flush_lag_entries IS NULL AND match_index IS NULL'),
 	't', 'what the dead one lacks is not known now, and no figure is made up');
 
 # --- the log fills up ---
@@ -86,7 +86,7 @@ $cluster->node($away)->start;
 ok($cluster->wait_same_state, 'the member is back');
 wait_peer(
 	$leader, $away,
-	'last_error IS NULL AND flush_lag IS NOT NULL',
+	'last_error IS NULL AND flush_lag_entries IS NOT NULL',
 	'its error is gone from the view');
 
 $cluster->node($away)->stop;
@@ -134,15 +134,15 @@ ok($cluster->wait_same_state, 'the member is back');
 
 $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
-ok($cluster->wait_until('its streams', sub { !defined $cluster->state($other)->{error} }),
+ok($cluster->wait_until('its streams', sub { !defined $cluster->state($other)->{reason} }),
 	'a member has no trouble');
 $cluster->break_apply($other);
 ok($cluster->propose($leader, 'with a broken function'), 'its apply function is broken');
 ok( $cluster->wait_until(
-		'the error', sub { ($cluster->state($other)->{error} // '') =~ /applier.*apply_command/ }),
+		'the error', sub { ($cluster->state($other)->{reason} // '') =~ /applier.*apply_command/ }),
 	'raft_state() says why it cannot continue');
 $cluster->mend_apply($other);
-ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{error} }),
+ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{reason} }),
 	'and nothing once it can');
 
 # --- a member that is refused ---
@@ -151,11 +151,11 @@ RaftDirectory::change_encoding($cluster, $away);
 ok( $cluster->wait_until(
 		'the refusals',
 		sub {
-			($cluster->state($away)->{error} // '') =~
+			($cluster->state($away)->{reason} // '') =~
 			  /node "\w" refuses this node: .+; node "\w" refuses this node: .+/;
 		}),
 	'a member that is refused says by whom and why');
-like($cluster->state($away)->{error}, qr/"$_" refuses/, "by $_") foreach $leader, $other;
+like($cluster->state($away)->{reason}, qr/"$_" refuses/, "by $_") foreach $leader, $other;
 ok($cluster->wait_until('no quorum', sub { !$cluster->state($away)->{has_quorum} }),
 	'it has no quorum');
 wait_peer(

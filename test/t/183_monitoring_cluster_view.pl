@@ -43,8 +43,10 @@ foreach my $name ($cluster->names)
 		"asked on $name, all is well",
 		sub {
 			my ($v) = @_;
-			!grep { ($v->{$_}{flush_lag} // 1) != 0 || ($v->{$_}{leader} // '') ne $leader }
-			  $cluster->names;
+			!grep {
+					 ($v->{$_}{flush_lag_entries} // 1) != 0
+				  || ($v->{$_}{leader} // '') ne $leader
+			} $cluster->names;
 		});
 	is( join(' ', map { $view->{$_}{role} } $cluster->names),
 		join(' ', map { $_ eq $leader ? 'leader' : 'follower' } $cluster->names),
@@ -72,13 +74,15 @@ foreach my $name ($cluster->names)
 
 $cluster->node($away)->safe_psql('postgres', 'SELECT raft_stop()');
 ok($cluster->propose($leader, 'while it is stopped'), 'a member is stopped');
-my $view =
-  wait_view($other, 'another says how far it lags', sub { ($_[0]{$away}{flush_lag} // 0) == 1 });
+my $view = wait_view(
+	$other,
+	'another says how far it lags',
+	sub { ($_[0]{$away}{flush_lag_entries} // 0) == 1 });
 is( "$view->{$away}{state} $view->{$away}{reachable}",
 	'stopped 1',
 	'and that it was stopped on purpose');
 is($view->{$away}{role}, undef, 'so that it has no role');
-isnt($view->{$away}{flush_lag_time}, undef, 'its lag is given as a time, too');
+isnt($view->{$away}{flush_lag}, undef, 'its lag is given as a time, too');
 $view = view($away);
 is( "$view->{$leader}{role} $view->{$leader}{state} $view->{$away}{state}",
 	'leader running stopped',
@@ -133,7 +137,7 @@ ok($cluster->propose($leader, 'while it is down'), 'a server is down');
 $view = wait_view(
 	$other,
 	'what it lacks is told by the leader',
-	sub { ($_[0]{$away}{flush_lag} // 0) == 1 });
+	sub { ($_[0]{$away}{flush_lag_entries} // 0) == 1 });
 is("$view->{$away}{state} $view->{$away}{reachable}", 'unreachable 0', 'it is unreachable');
 like($view->{$away}{reason}, qr/connect/, 'and the reason is that of the connection');
 $cluster->node($away)->start;

@@ -185,13 +185,13 @@ $cluster->make_leader($leader);
 $cluster->node('d')->start;
 RaftManual::admit_members($cluster, 'd');
 RaftManual::perform($cluster, 'Allow new servers to join');
-foreach my $role (qw(witness learner))
+foreach my $kind (qw(witness learner))
 {
 	run('d',
-			"CREATE EXTENSION raft_pg; SELECT raft_start('$role', role => '$role',"
+			"CREATE EXTENSION raft_pg; SELECT raft_start('$kind', kind => '$kind',"
 		  . " join_to => '@{[ $cluster->conninfo($leader) ]}', conninfo => '@{[ $cluster->conninfo('d') ]}')"
 	);
-	if ($role eq 'witness')
+	if ($kind eq 'witness')
 	{
 		set(q{'raft_pg.drain_timeout', '6s'});
 		reports('witness setting raft_pg.drain_timeout',

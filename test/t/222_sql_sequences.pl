@@ -437,7 +437,7 @@ $cluster->node('d')
 $cluster->wait_until(
 	'd to vote',
 	sub {
-		($cluster->value($leader, q{SELECT role FROM raft.members WHERE node = 'd'}) // '') eq
+		($cluster->value($leader, q{SELECT kind FROM raft.members WHERE node = 'd'}) // '') eq
 		  'voter';
 	});
 $cluster->set_names($cluster->names, 'd');

@@ -26,7 +26,7 @@ sub same
 	foreach my $name (grep { $_ ne $leader } @names)
 	{
 		ok($cluster->wait_same_state($leader, $name), "$what: $name has applied everything")
-		  or diag($cluster->value($name, 'SELECT error FROM raft_state()'));
+		  or diag($cluster->value($name, 'SELECT reason FROM raft_state()'));
 		is(RaftDump::difference($cluster, $leader, $name, 'app'), '', "$what: the same on $name");
 	}
 	return;

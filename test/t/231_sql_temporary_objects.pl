@@ -33,7 +33,7 @@ sub run
 
 sub catch_up
 {
-	$cluster->catch_up or BAIL_OUT($cluster->value($follower, 'SELECT error FROM raft_state()'));
+	$cluster->catch_up or BAIL_OUT($cluster->value($follower, 'SELECT reason FROM raft_state()'));
 	return;
 }
 

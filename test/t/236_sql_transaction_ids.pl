@@ -167,7 +167,7 @@ $cluster->node('d')
   ->safe_psql('postgres', "SELECT raft_start('d', join_to => '" . $cluster->conninfo('a') . "')");
 $cluster->wait_until(
 	'd to vote',
-	sub { $cluster->value('a', q{SELECT 1 FROM raft.members WHERE node = 'd' AND role = 'voter'}) }
+	sub { $cluster->value('a', q{SELECT 1 FROM raft.members WHERE node = 'd' AND kind = 'voter'}) }
 );
 $cluster->set_names(qw(a b c d));
 

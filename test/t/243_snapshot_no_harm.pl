@@ -131,7 +131,7 @@ $cluster->wait_until(
 	});
 $disk->run(sub { $cluster->start_again('c') });
 my $advice = 'not enough disk space.* needs about \d+ MB.*Free some space.*replace this node';
-$cluster->becomes(['c'], "SELECT error ~ '$advice' FROM raft_state()",
+$cluster->becomes(['c'], "SELECT reason ~ '$advice' FROM raft_state()",
 	't', 'raft_state() says what to do for a node that has no room to catch up');
 is( $cluster->value(
 		'a',

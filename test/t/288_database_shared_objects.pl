@@ -121,7 +121,7 @@ sub relayed { return ('-p', $cluster->node($follower)->port, '-U', $_[0]); }
 
 sub await_voters
 {
-	return await($leader, $_[0], q{SELECT count(*) = 3 FROM raft.members WHERE role = 'voter'});
+	return await($leader, $_[0], q{SELECT count(*) = 3 FROM raft.members WHERE kind = 'voter'});
 }
 
 execute('postgres', 'CREATE ROLE admin LOGIN CREATEROLE CREATEDB');

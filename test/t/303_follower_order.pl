@@ -29,7 +29,7 @@ sub run
 sub catch_up
 {
 	$observer->value(q{SELECT raft_barrier('30s')})
-	  or BAIL_OUT($cluster->value($follower, 'SELECT error FROM raft_state()'));
+	  or BAIL_OUT($cluster->value($follower, 'SELECT reason FROM raft_state()'));
 	return;
 }
 

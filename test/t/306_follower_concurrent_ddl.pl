@@ -106,7 +106,7 @@ sub compare
 {
 	my ($what) = @_;
 
-	$cluster->catch_up or BAIL_OUT($cluster->value($follower, 'SELECT error FROM raft_state()'));
+	$cluster->catch_up or BAIL_OUT($cluster->value($follower, 'SELECT reason FROM raft_state()'));
 	is($cluster->differences($leader), '', $what);
 	is($cluster->value($follower, 'SELECT apply_retries FROM pg_stat_raft'),
 		0, 'and its applier has met no error');

@@ -78,7 +78,7 @@ $cluster->node('a')->safe_psql('postgres',
 	  . '; CREATE TABLE old (at timestamptz); CREATE INDEX old_at ON old (stamp(at))');
 $cluster->start_groups;
 $cluster->wait_leader;
-$cluster->wait_until('the adoption', sub { !$cluster->state('a')->{error} });
+$cluster->wait_until('the adoption', sub { !$cluster->state('a')->{reason} });
 $cluster->define(
 	'CREATE EXTENSION pageinspect; CREATE ROLE joe; GRANT CREATE ON SCHEMA public TO joe');
 reconnect;

@@ -32,7 +32,7 @@ sub follow
 	my $value;
 
 	$client{$follower}->query(q{SELECT raft_barrier('60s')})->{error}
-	  and BAIL_OUT($cluster->value($follower, 'SELECT error FROM raft_state()'));
+	  and BAIL_OUT($cluster->value($follower, 'SELECT reason FROM raft_state()'));
 	$value = $client{$follower}->value($_) foreach @_;
 	return $value;
 }

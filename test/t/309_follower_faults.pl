@@ -38,7 +38,7 @@ sub same
 	my ($what) = @_;
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
 
-	$cluster->catch_up or BAIL_OUT($cluster->value($follower, 'SELECT error FROM raft_state()'));
+	$cluster->catch_up or BAIL_OUT($cluster->value($follower, 'SELECT reason FROM raft_state()'));
 	return is(
 		RaftCatalogs::difference($cluster, $leader, $follower) . $cluster->differences($leader),
 		'', $what);

@@ -119,7 +119,7 @@ $cluster->set_names(sort($cluster->names, $joining));
 ok( $cluster->wait_until(
 		'it to vote',
 		sub {
-			($cluster->value($leader, "SELECT role FROM raft.members WHERE node = 'd'") // '') eq
+			($cluster->value($leader, "SELECT kind FROM raft.members WHERE node = 'd'") // '') eq
 			  'voter';
 		}),
 	'a new server joins, with nothing but the extension');

@@ -32,7 +32,7 @@ $cluster->node($old)
 # --- a leader is repaired ---
 
 # It would hand over first if another member could lead.
-$cluster->on_leader("SELECT raft_alter_node('$_', role => 'learner')") foreach @others;
+$cluster->on_leader("SELECT raft_alter_node('$_', kind => 'learner')") foreach @others;
 $stop->set('snapshot_taken', 'wait');
 my $repair = begin('SELECT raft_repair()');
 $stop->wait_reached('snapshot_taken');
@@ -52,7 +52,7 @@ like(pop(@writers)->answer->{error}{C} // '',
 is(join('', map { $_->answer->{error}{M} // '' } $repair, @writers),
 	'', 'commits wait for the repair of their leader');
 is($cluster->differences($old), '', 'and are on all nodes');
-$cluster->on_leader("SELECT raft_alter_node('$_', role => 'voter')") foreach @others;
+$cluster->on_leader("SELECT raft_alter_node('$_', kind => 'voter')") foreach @others;
 $cluster->catch_up;
 
 # --- a deposed leader needs a snapshot ---

@@ -40,9 +40,9 @@ find(const RaftMemberInfo *members, uint32_t n, RaftNodeId id)
 	return NULL;
 }
 
-/* Returns the role that a member will have after the latest change requested; 0 = none. */
+/* Returns the kind that a member will have after the latest change requested; 0 = none. */
 static uint8_t
-wanted_role(uint8_t flags)
+wanted_kind(uint8_t flags)
 {
 	uint8_t		witness = flags & RAFT_MEMBER_WITNESS;
 
@@ -60,16 +60,16 @@ raft_confchange_wanted(const RaftMembers *active, RaftMemberInfo wanted[RAFT_MAX
 	for (uint32_t i = 0; i < active->n; i++)
 	{
 		wanted[n] = active->item[i];
-		wanted[n].flags = wanted_role(active->item[i].flags);
+		wanted[n].flags = wanted_kind(active->item[i].flags);
 		if (wanted[n].flags != 0)
 			n++;
 	}
 	return n;
 }
 
-/* Returns the flags that a member needs now to get the desired role later; 0 = remove it now. */
+/* Returns the flags that a member needs now to get the desired kind later; 0 = remove it now. */
 static uint8_t
-role_for_now(uint8_t is, const RaftMemberInfo *wanted)
+kind_for_now(uint8_t is, const RaftMemberInfo *wanted)
 {
 	uint8_t		witness = is & RAFT_MEMBER_WITNESS;
 
@@ -140,7 +140,7 @@ raft_confchange_begin(const RaftMembers *active, const RaftMemberInfo *wanted, u
 		RaftMemberInfo member = request != NULL ? *request : *is;
 
 		member.log_id = is->log_id;
-		member.flags = role_for_now(is->flags, request);
+		member.flags = kind_for_now(is->flags, request);
 		changes = changes || !is_same(is, &member);
 		if (member.flags != 0)
 			next->item[next->n++] = member;
@@ -153,7 +153,7 @@ raft_confchange_begin(const RaftMembers *active, const RaftMemberInfo *wanted, u
 			return RAFT_CONFCHANGE_TOO_MANY;
 		next->item[next->n] = wanted[i];
 		next->item[next->n].id = ++next->highest_id;
-		next->item[next->n].flags = role_for_now(wanted[i].flags & RAFT_MEMBER_WITNESS, &wanted[i]);
+		next->item[next->n].flags = kind_for_now(wanted[i].flags & RAFT_MEMBER_WITNESS, &wanted[i]);
 		next->n++;
 		changes = true;
 	}
@@ -181,9 +181,9 @@ have_caught_up(const RaftStatus *leader)
 	return true;
 }
 
-/* Returns a member's role in the joint configuration .. */
+/* Returns a member's kind in the joint configuration .. */
 static uint8_t
-joint_role(uint8_t flags)
+joint_kind(uint8_t flags)
 {
 	uint8_t		stays = flags & (RAFT_MEMBER_WITNESS | RAFT_MEMBER_LEARNER);
 
@@ -198,7 +198,7 @@ joint_role(uint8_t flags)
 
 /* .. and in the one after it; 0 = the member is removed. */
 static uint8_t
-role_after_joint(uint8_t flags)
+kind_after_joint(uint8_t flags)
 {
 	flags &= (uint8_t) ~RAFT_MEMBER_OUTGOING;
 	return (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_LEARNER)) != 0 ? flags : 0;
@@ -220,7 +220,7 @@ raft_confchange_advance(const RaftStatus *leader, const RaftMembers *active, Raf
 	{
 		RaftMemberInfo member = active->item[i];
 
-		member.flags = joint ? role_after_joint(member.flags) : joint_role(member.flags);
+		member.flags = joint ? kind_after_joint(member.flags) : joint_kind(member.flags);
 		if (member.flags != 0)
 			next->item[next->n++] = member;
 	}

@@ -20,7 +20,7 @@
  * become a learner later.
  */
 static bool
-is_valid_role(uint8_t flags)
+is_valid_kind(uint8_t flags)
 {
 	switch (flags & ~(RAFT_MEMBER_WITNESS | RAFT_MEMBER_OUTGOING))
 	{
@@ -40,7 +40,7 @@ is_valid_role(uint8_t flags)
 static bool
 is_valid_member(const RaftMemberInfo *member, RaftNodeId previous)
 {
-	return member->id > previous && is_valid_role(member->flags) &&
+	return member->id > previous && is_valid_kind(member->flags) &&
 		member->name_size >= 1 && member->name_size <= RAFT_MAX_NODE_NAME &&
 		member->conninfo_size <= RAFT_MAX_CONNINFO;
 }

@@ -168,14 +168,14 @@ want_new(const RaftMembers *active, RaftMembers *wanted, const RaftMemberRequest
 	}
 	member = add_wanted(wanted);
 	*member = (RaftMemberInfo) {
-		.log_id = request->log_id,.flags = request->role,
+		.log_id = request->log_id,.flags = request->flags,
 		.name = request->name,.name_size = (uint8) strlen(request->name)
 	};
 	set_conninfo(member, request->conninfo);
 }
 
 /*
- * Gives the existing member "is" the role and connection string that "request" asks for, in
+ * Gives the existing member "is" the kind and connection string that "request" asks for, in
  * "wanted", the list of members that the group should have.  Sets request->goal to the resulting
  * flags.
  */
@@ -191,8 +191,8 @@ want_other(const RaftMemberInfo *is, RaftMembers *wanted, RaftMemberRequest *req
 		*member = *is;
 		member->flags = RAFT_MEMBER_VOTER | (is->flags & RAFT_MEMBER_WITNESS);
 	}
-	if (request->role != 0)
-		member->flags = request->role;
+	if (request->flags != 0)
+		member->flags = request->flags;
 	if (request->conninfo != NULL)
 		set_conninfo(member, request->conninfo);
 	request->goal = member->flags;
@@ -209,7 +209,7 @@ want(const RaftMembers *active, RaftMembers *wanted, RaftMemberRequest *request)
 	const RaftMemberInfo *member = find_name(active, request->name);
 
 	request->id = 0;
-	request->goal = request->role;
+	request->goal = request->flags;
 	if (request->kind == RAFT_MEMBER_ADD)
 	{
 		want_new(active, wanted, request);

@@ -13,7 +13,7 @@
 typedef enum RaftMemberRequestKind
 {
 	RAFT_MEMBER_ADD,			/* add a new member */
-	RAFT_MEMBER_ALTER,			/* change a member's connection string or role */
+	RAFT_MEMBER_ALTER,			/* change a member's connection string or kind */
 	RAFT_MEMBER_REMOVE
 } RaftMemberRequestKind;
 
@@ -33,7 +33,7 @@ typedef struct RaftMemberRequest
 	 * RAFT_MEMBER_VOTER or RAFT_MEMBER_LEARNER, possibly with RAFT_MEMBER_WITNESS; 0 = leave
 	 * unchanged
 	 */
-	uint8		role;
+	uint8		flags;
 	uint64		log_id;			/* RAFT_MEMBER_ADD: random ID for the new member's log */
 
 	/*

@@ -139,11 +139,11 @@ sub make_witness
 		'CREATE EXTENSION raft_pg; CREATE ROLE raft LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data'
 	);
 	$self->execute($name,
-		"SELECT raft_start('$name', role => 'witness', join_to => 'host=127.0.0.1 dbname=postgres user=raft port="
+		"SELECT raft_start('$name', kind => 'witness', join_to => 'host=127.0.0.1 dbname=postgres user=raft port="
 		  . $self->node($others[0])->port
 		  . "')");
 	$self->configure([$name], node => $name);
-	return $self->on_leader("SELECT raft_alter_node('$name', role => 'witness')", @others);
+	return $self->on_leader("SELECT raft_alter_node('$name', kind => 'witness')", @others);
 }
 
 1;

@@ -104,7 +104,7 @@ sub compare
 		if (!$cluster->wait_same_state($leader, $name))
 		{
 			fail("$what: $name applies it");
-			diag($cluster->value($name, 'SELECT error FROM raft_state()'));
+			diag($cluster->value($name, 'SELECT reason FROM raft_state()'));
 			BAIL_OUT('the nodes differ');
 		}
 		is(RaftDump::different_lines($expected //= $dump->($leader), $dump->($name)),

@@ -137,7 +137,7 @@ sub id
 sub wait_members
 {
 	my ($self, @names) = @_;
-	my $query = q{SELECT string_agg(concat(node, node_id, change, nullif(role, 'voter')), ' '
+	my $query = q{SELECT string_agg(concat(node, node_id, change, nullif(kind, 'voter')), ' '
 		ORDER BY node) FROM raft.members};
 
 	$self->set_names(@names);
@@ -159,8 +159,8 @@ sub waits
 
 	$self->wait_until(
 		"$name to wait: $reason",
-		sub { $state = $self->state($name); $state->{node} || ($state->{error} // '') =~ $reason });
-	return !$state->{node} && ($state->{error} // '') =~ $reason;
+		sub { $state = $self->state($name); $state->{node} || ($state->{reason} // '') =~ $reason });
+	return !$state->{node} && ($state->{reason} // '') =~ $reason;
 }
 
 1;

@@ -385,7 +385,7 @@ sub not_executed
 sub wait_voters
 {
 	my ($cluster, @names) = @_;
-	my $query = q{SELECT string_agg(concat(node, change, nullif(role, 'voter')), ' ' ORDER BY node)
+	my $query = q{SELECT string_agg(concat(node, change, nullif(kind, 'voter')), ' ' ORDER BY node)
 		FROM raft.members};
 
 	$cluster->set_names(@names);
@@ -403,7 +403,7 @@ sub wait_servers
 {
 	my ($cluster, @names) = @_;
 	my $wanted = join ' ', map { $_ eq 'w' ? 'w:witness' : "$_:voter" } @names;
-	my $query  = q{SELECT string_agg(concat(node, ':', role, change), ' ' ORDER BY node)
+	my $query  = q{SELECT string_agg(concat(node, ':', kind, change), ' ' ORDER BY node)
 		FROM raft.members, raft_barrier('1s')};
 
 	$cluster->set_names(grep { $_ ne 'w' } @names);

@@ -618,7 +618,7 @@ static size_t
 random_config(Rng *rng, uint8_t *out, size_t out_size, RaftMemberInfo *members, uint32_t n)
 {
 	static const char letters[RAFT_MAX_CONNINFO] = "host=";
-	static const uint8_t roles[] = {
+	static const uint8_t kinds[] = {
 		RAFT_MEMBER_VOTER, RAFT_MEMBER_OUTGOING, RAFT_MEMBER_VOTES, RAFT_MEMBER_LEARNER,
 		RAFT_MEMBER_LEARNER | RAFT_MEMBER_OUTGOING, RAFT_MEMBER_LEARNER | RAFT_MEMBER_JOINING,
 		RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING,
@@ -631,7 +631,7 @@ random_config(Rng *rng, uint8_t *out, size_t out_size, RaftMemberInfo *members, 
 		id += (RaftNodeId) rng_between(rng, 1, 50);
 		members[i] = (RaftMemberInfo) {
 			.id = id, .flags = i == 0 ? RAFT_MEMBER_VOTER :
-			roles[rng_below(rng, lengthof(roles))] | (rng_percent(rng, 30) ? RAFT_MEMBER_WITNESS :
+			kinds[rng_below(rng, lengthof(kinds))] | (rng_percent(rng, 30) ? RAFT_MEMBER_WITNESS :
 													  0),
 			.name = "nnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnn",
 			.name_size = (uint8_t) rng_between(rng, 1, RAFT_MAX_NODE_NAME),

@@ -6,8 +6,8 @@ jobs:
   - name: raft
     interval: 5s
     connections:    # one for each replicated database
-      - postgres://monitor@localhost:5432/postgres?sslmode=require
-      - postgres://monitor@localhost:5432/app?sslmode=require
+      - postgres://monitor@localhost:5432/postgres?connect_timeout=10&sslmode=require
+      - postgres://monitor@localhost:5432/app?connect_timeout=10&sslmode=require
     queries:
       - name: raft_node
         help: Role of this node; a leader is writable a moment after its election
@@ -75,7 +75,7 @@ jobs:
   - name: raft_check
     interval: 1m
     connections:    # only the main database
-      - postgres://monitor@localhost:5432/postgres?sslmode=require
+      - postgres://monitor@localhost:5432/postgres?connect_timeout=10&sslmode=require
     queries:
       - name: raft_check
         help: Findings of raft_check(); datname is empty for those about a whole server

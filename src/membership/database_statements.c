@@ -140,7 +140,7 @@ require_leader(const char *statement, const char *name)
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot execute %s on a server that does not lead database \"%s\"",
 						statement, name),
-				 errhint("Connect to the leader, for example with target_session_attrs=read-write.")));
+				 errhint("Connect to the leader, for example with target_session_attrs=read-write connect_timeout=3.")));
 	return group;
 }
 

@@ -418,7 +418,7 @@ check_listen(const char *channel)
 				 errmsg("cannot execute LISTEN on a node that is not the leader of its Raft group"),
 				 errdetail("Notifications are delivered only on the leader, except those on channel \"%s\".",
 						   RAFT_LEADER_CHANNEL),
-				 errhint("Connect to the leader, for example with target_session_attrs=read-write.")));
+				 errhint("Connect to the leader, for example with target_session_attrs=read-write connect_timeout=3.")));
 }
 
 void
@@ -516,7 +516,7 @@ refuse_write(Oid relation)
 					get_rel_name(relation)),
 			 leader != NULL ? errdetail("The leader is node \"%s\".", leader) :
 			 errdetail("No leader is known here."),
-			 errhint("Connect to the leader, for example with target_session_attrs=read-write.")));
+			 errhint("Connect to the leader, for example with target_session_attrs=read-write connect_timeout=3.")));
 }
 
 /*

@@ -337,7 +337,7 @@ raft_client_before_statement(void)
 		ereport(FATAL,
 				(errcode(ERRCODE_ADMIN_SHUTDOWN),
 				 errmsg("terminating connection because this node no longer leads its Raft group"),
-				 errhint("Connect to the new leader, for example with target_session_attrs=read-write.")));
+				 errhint("Connect to the new leader, for example with target_session_attrs=read-write connect_timeout=3.")));
 	if (seen.is_protected)
 		end_protection();		/* the delay of termination was for an earlier statement, which
 								 * sent no ReadyForQuery */

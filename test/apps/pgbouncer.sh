@@ -19,6 +19,7 @@ app = host=$(admin_sql "${followers[0]}" 'SHOW listen_addresses') port=$port
 [pgbouncer]
 pool_mode = transaction
 default_pool_size = 4
+server_connect_timeout = 10
 server_login_retry = 0.1
 auth_type = scram-sha-256
 auth_file = $dir/users

@@ -6,7 +6,8 @@ bench()
 {
     local servers="host=$work/run,$work/run,$work/run port=${port[a]},${port[b]},${port[c]}"
 
-    as_user pgbench "$@" "$servers user=postgres dbname=postgres target_session_attrs=read-write"
+    as_user pgbench "$@" \
+        "$servers user=postgres dbname=postgres target_session_attrs=read-write connect_timeout=10"
 }
 
 # Runs pgbench's transaction, a second at a time, on whichever server can be written.  Each gets a

@@ -125,6 +125,7 @@ sub type_in
 
 	$places .= ' port=' . join(',', map { $_->port } @nodes);
 	$conninfo =~ s/host=\S+/$places/;
+	$conninfo =~ s/connect_timeout=\K\d+/$RaftCluster::patience/;
 	foreach my $step (split /^(?==# )/m, $steps)
 	{
 		my ($statement, $answer) = $step =~ /^=# (.*?)\n(.*)/s;

@@ -1,11 +1,13 @@
 # The task page on logical decoding, as printed: a plain server subscribes to all tables at one node,
 # and keeps the group's rows while that node follows, leads, crashes and installs a snapshot.
+# Another consumer moves to a spare slot when that node is lost.
 
 use strict;
 use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use List::Util qw(uniq);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftManual;
@@ -16,12 +18,16 @@ my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.election_timeout'    => '1s',
 		'wal_retrieve_retry_interval' => '200ms' });
-my %places = ('the chosen node' => 'b', 'the subscriber' => 'plain', 'the consumer' => 'plain');
+my %places =
+  ('the chosen node' => sub { qw(b c) }, 'the subscriber' => 'plain', 'the consumer' => 'plain');
 my $tables = q{SELECT concat_ws(' / ',
 	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM item t),
 	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM review t))};
 
 sub perform { return RaftManual::perform($cluster, @_, %places); }
+
+# Returns what pg_recvlogical has read.
+sub consumed { return slurp_file($RaftManual::installed =~ s/installed$/changes.txt/r); }
 
 # A test: after some more transactions, the subscriber has the rows of the group.
 sub keeps_up
@@ -47,7 +53,7 @@ perform('Prepare for logical decoding', steps => [1]);
 $cluster->becomes(
 	['a'], q{SELECT count(*) FROM raft_check() WHERE problem = 'pending restart'},
 	3,     'all servers have the new wal_level in their files');
-$cluster->node($_)->restart foreach $cluster->names;
+$cluster->node('a')->restart;    # the next step restarts the others
 perform('Prepare for logical decoding', steps => [3]);
 $cluster->make_leader('a');
 $cluster->on_leader('SELECT raft_barrier()');
@@ -65,11 +71,27 @@ $cluster->becomes(['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscri
 
 perform('Read the changes with pg_recvlogical', steps => [ 1, 2 ]);
 $cluster->catch_up;
-perform('Read the changes with pg_recvlogical', steps => [ 3, 4 ]);
+perform('Read the changes with pg_recvlogical', steps => [3]);
 like(
-	slurp_file($RaftManual::installed =~ s/installed$/changes.txt/r),
+	consumed(),
 	qr/\A(BEGIN \d+\n)?message: .*order 17 was paid\n(COMMIT \d+\n)?\z/,
 	'pg_recvlogical gets the message, and nothing else');
+
+like(RaftManual::error($cluster, 'b', q{UPDATE item SET word = 'heartbeat'}, user => 'app'),
+	qr/^25006/, 'a consumer cannot write a heartbeat on a follower');
+
+my $last_before = $cluster->value('b', 'SELECT max(id) FROM item');
+my $in_spare    = q{SELECT count(*) FROM pg_logical_slot_peek_changes('spare', NULL, NULL)
+	WHERE data ~ 'confirmed'};
+perform('Keep a spare slot', steps => [ 1, 2 ]);
+$cluster->define(q{INSERT INTO item (word) VALUES ('confirmed')});
+$cluster->becomes(['c'], $in_spare, 1, 'the spare slot keeps a row that the consumer has not read');
+
+# The consumer reads only while the script waits for it.
+my ($read) = RaftManual::section('Read the changes with pg_recvlogical') =~ /^(node=.*?)^```/ms;
+perform('Keep a spare slot', steps => [3], adapt => sub { "sleep() {\n$read}\n$_[1]" });
+like(consumed(), qr/'confirmed'/, 'the script that advances the spare waits for the consumer');
+is($cluster->value('c', $in_spare), 0, 'the spare slot gives up what the consumer has confirmed');
 
 $cluster->make_leader('b');
 keeps_up('the subscriber goes on when its node leads');
@@ -83,7 +105,14 @@ $cluster->make_leader('b');
 $cluster->on_leader('UPDATE review SET stars = stars + 1');
 $cluster->crash('b');
 $cluster->wait_leader(qw(a c));
+$cluster->wait_until('c to catch up', sub { $cluster->value('c', 'SELECT raft_barrier()') });
+perform('Keep a spare slot', steps => [4]);
+is( join(' ', uniq consumed() =~ /item: INSERT: id\S+:(\d+)/g),
+	$cluster->value(
+		'c', "SELECT string_agg(id::text, ' ' ORDER BY id) FROM item WHERE id > $last_before"),
+	'a consumer that moves to the spare slot misses no row of several leaders');
 $cluster->start_again('b');
+perform('Read the changes with pg_recvlogical', steps => [4]);
 keeps_up('when its node has crashed as the leader');
 
 $cluster->make_leader('a');

@@ -152,7 +152,7 @@ SELECT regexp_replace(encode(textsend(name), 'hex'), '..', '%\&', 'g')
 END
     ) || exit 1
     for database in postgres $databases; do
-        state=$(sql --dbname "postgresql:///$database" <<'END'
+        state=$(sql --dbname "postgresql:///$database?connect_timeout=10" <<'END'
 SELECT raft_barrier('3s') \gset
 SELECT current_database() EXCEPT SELECT current_database() FROM raft.members
     WHERE is_self AND change IS NULL

@@ -167,7 +167,7 @@ await_ready(RaftGroup *group, bool is_setval)
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot execute %s on a node that is not the leader of its Raft group",
 						function),
-				 errhint("Connect to the leader, for example with target_session_attrs=read-write.")));
+				 errhint("Connect to the leader, for example with target_session_attrs=read-write connect_timeout=3.")));
 	else
 		raft_fence_await(raft_group_require_data(function));
 }

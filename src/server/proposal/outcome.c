@@ -54,7 +54,7 @@ report_not_leader(RaftGroup *group, RaftNodeId leader)
 			 found != NULL ? errdetail("The leader is node \"%s\".", found->name) :
 			 errdetail("No leader is known here."),
 			 found != NULL && found->conninfo[0] != '\0' ?
-			 errhint("Connect to \"%s\".", raft_conninfo_normalize(found->conninfo, true)) :
+			 errhint("Connect to \"%s connect_timeout=3\".", raft_conninfo_normalize(found->conninfo, true)) :
 			 errhint("Connect to the leader.")));
 }
 

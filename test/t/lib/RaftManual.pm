@@ -43,9 +43,9 @@ use Test::More;
 my $top    = "$FindBin::RealBin/../..";
 my $home   = File::Temp::tempdir(CLEANUP => 1);
 my $fenced = qr/^```(\w*)\n(.*?)^```/ms;
-my %listens;     # the ports of the servers that accept TCP
 my %executed;    # {title}{code}
 
+our %listens;    # the ports of the servers that accept TCP
 our $installed = "$home/installed";
 
 # The servers inherit this in place of ~/.pgpass.
@@ -163,7 +163,7 @@ sub address
 	return [ $node->host . ($other_way ? '/.' : ''), $node->port ];
 }
 
-# Replaces the manual's addresses and node name by those of the test.
+# Replaces the manual's addresses, node name and timeout for logins by those of the test.
 sub localize
 {
 	my ($cluster, $name, $code) = @_;
@@ -174,7 +174,7 @@ sub localize
 	}ge;
 	$code        =~ s{\b(\w)=(10\.0\.\d\.\d)}{"$1=" . join ':', @{ address($cluster, $2) }}ge;
 	$code        =~ s/(raft_pg.node = )'\w'/$1'$name'/;
-	$code        =~ s{-h (10\.0\.[\d.]+)}{sprintf '-h %s -p %d', @{ address($cluster, $1) }}ge;
+	$code        =~ s/\bconnect_timeout=\K\d+/$RaftCluster::patience/g;
 	$code        =~ s{\b10\.0\.\d\.\d/}{127.0.0.1/}g;
 	return $code =~ s/raft_start\('\w'/raft_start('$name'/r;
 }

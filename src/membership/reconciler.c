@@ -29,6 +29,7 @@
 #include "commands/dbcommands.h"
 #include "membership/databases.h"
 #include "membership/remote.h"
+#include "replication/apply/server_settings.h"
 #include "replication/commit/fence.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "server/catalog/table.h"
@@ -452,6 +453,22 @@ reconcile(Database *database)
 
 /* --- the process --- */
 
+/* Gives a witness the settings of raft_alter_system().  Each is written in its own transaction. */
+static void
+take_settings(Database *unused)
+{
+	RaftAnswer	rows = {.query = "SELECT * FROM raft.witness_settings()"};
+	MemoryContext context = CurrentMemoryContext;
+
+	query_rows(&rows);
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(context);
+	raft_server_settings_take(&rows);
+	StartTransactionCommand();
+	PushActiveSnapshot(GetTransactionSnapshot());
+}
+
 /* Calls a function in a transaction of its own, but in the current memory context.  Logs errors. */
 static void
 take_step(void (*step) (Database *), Database *database)
@@ -509,6 +526,8 @@ reconciler_body(void *group)
 			take_step(list_databases, &(Database) {.name = RAFT_MAIN_DATABASE});
 		foreach_ptr(Database, database, databases)
 			take_step(reconcile, database);
+		if (databases != NIL && main_group->is_witness)
+			take_step(take_settings, &(Database) {.name = RAFT_MAIN_DATABASE});
 		raft_context_leave(context);
 
 		deadline = is_unfinished ? raft_deadline_in(delay_ms) : 0;

@@ -36,7 +36,7 @@
 #include "postmaster/bgworker.h"
 #include "replication/logicallauncher.h"
 #include "replication/logicalworker.h"
-#include "replication/order/order_shmem.h"
+#include "replication/commit/fence.h"
 #include "server/group/workers.h"
 #include "server/net/shutdown.h"
 #include "storage/ipc.h"
@@ -202,7 +202,7 @@ begin_work(void)
 		if (group == NULL || raft_group_role(group) != RAFT_LEADER)
 			return false;
 		ConditionVariablePrepareToSleep(&group->state_cv);
-		if (raft_order_fence(group) == RAFT_FENCE_RAISED || raft_group_leader(group) == 0)
+		if (raft_fence_holds_writers(group))
 			return false;
 		ConditionVariableCancelSleep();
 	}

@@ -42,6 +42,27 @@ CREATE FUNCTION raft.why_not_shared(name text) RETURNS text
     END;
 COMMENT ON FUNCTION raft.why_not_shared(text) IS 'why raft_alter_system() refuses a setting, or null';
 
+-- A witness is often a small machine.  A server reserves resources by the numbers that are fixed at
+-- its start, such as shared_buffers, and keeps WAL files whether it needs them or not.
+CREATE FUNCTION raft.suits_witness(name text) RETURNS boolean
+    LANGUAGE sql STABLE
+    RETURN name ^@ 'raft_pg.' OR current_setting('raft_pg.databases') = '*'
+        AND name NOT IN ('huge_pages', 'min_wal_size', 'max_wal_size', 'wal_keep_size')
+        AND name NOT IN (SELECT s.name FROM pg_settings s
+                             WHERE context = 'postmaster' AND vartype = 'integer');
+COMMENT ON FUNCTION raft.suits_witness(text) IS 'true if a witness should have the others'' value';
+
+-- Without the barrier, a new or deposed leader could make the witness write an older value again.
+CREATE FUNCTION raft.witness_settings() RETURNS SETOF raft.settings
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    AS $$
+    SELECT @extschema@.raft_barrier() WHERE raft.may_ask();
+    SELECT s.* FROM raft.settings s JOIN pg_roles r ON rolname = session_user
+        WHERE (rolsuper OR rolreplication AND rolbypassrls)
+            AND has_table_privilege(r.oid, s.tableoid, 'SELECT') AND raft.suits_witness(name)
+    $$;
+COMMENT ON FUNCTION raft.witness_settings() IS 'what a witness takes from raft.settings; called by it';
+
 -- raft_check() compares the checksum, and does not show it.
 CREATE FUNCTION raft.conceal_secret(name text, value text) RETURNS text
     LANGUAGE sql STABLE
@@ -234,9 +255,8 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
             SELECT s.node, o.* FROM members s, raft.own_facts() o WHERE s.has_facts AND s.is_self
         ) f USING (node) WHERE m.member <> 'witness'
             OR f.kind IN ('missing link', 'error', 'group', 'pending restart', 'shared archive')
-            -- raft_alter_system() does not reach a witness
-            OR f.kind = 'setting' AND f.name ^@ 'raft_pg.'
-                AND f.name IN (SELECT name FROM raft.settings)),
+            OR f.kind = 'setting'
+                AND lower(f.name) IN (SELECT name FROM raft.settings WHERE raft.suits_witness(name))),
     -- applications are used to what the leader has
     usual AS (
         SELECT DISTINCT ON (kind, name) * FROM facts

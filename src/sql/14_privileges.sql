@@ -36,7 +36,8 @@ GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned
     TO PUBLIC;    -- as the originals
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text) TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.standing, raft.database_id, raft.admit_known TO PUBLIC;
+GRANT EXECUTE ON FUNCTION raft.standing, raft.database_id, raft.admit_known, raft.witness_settings
+    TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.findings(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid, bigint),

@@ -233,7 +233,15 @@ typedef RangeTblEntry RaftPermissions;
 #define RAFT_DATABASE_LOCALE_COLUMN Anum_pg_database_daticulocale
 #endif
 
-/* The names of that column and, where it exists, of the one for ICU rules. */
+/* Returns the ICU rules in a row of pg_database.  They exist since PostgreSQL 16. */
+#if PG_VERSION_NUM >= 160000
+#define raft_database_icu_rules(tuple, isnull) \
+	SysCacheGetAttr(DATABASEOID, tuple, Anum_pg_database_daticurules, isnull)
+#else
+#define raft_database_icu_rules(tuple, isnull)	(*(isnull) = true, (Datum) 0)
+#endif
+
+/* The names of the locale's column and, where it exists, of the one for ICU rules. */
 #if PG_VERSION_NUM >= 170000
 #define RAFT_DATABASE_LOCALE_NAMES	"datlocale, daticurules"
 #elif PG_VERSION_NUM >= 160000

@@ -61,6 +61,9 @@
 	"SELECT concat_ws(' ', kind, quote_ident(nullif(name, ''))), digest" \
 	" FROM " RAFT_SCHEMA ".role_digests()"
 #define LARGE_OBJECTS	"SELECT object, definition FROM " RAFT_SCHEMA ".large_object_checksums()"
+#define OWN_TABLE(name) \
+	"SELECT '" name "', string_agg(t::text, '' ORDER BY t::text COLLATE \"C\") FROM " name " t" \
+	" HAVING count(*) > 0"
 
 /*
  * The result columns of raft.own_checksums().  SUM_TABLE and SUM_ROWS are set only for a table,
@@ -402,6 +405,8 @@ put_everything(ReturnSetInfo *result, RaftGroup *group, const State *state)
 	put_sequences(result, group, state);
 	put_described(result, state, ROLES);
 	put_described(result, state, LARGE_OBJECTS);
+	put_described(result, state, OWN_TABLE(RAFT_SCHEMA ".settings"));
+	put_described(result, state, OWN_TABLE(RAFT_SCHEMA ".databases"));
 	foreach_ptr(Named, table, find_relations(TABLES))
 		put_rows(result, state, table);
 }

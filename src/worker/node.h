@@ -188,9 +188,10 @@ typedef struct RaftNode
 								 * transfer_goal; 0 = the drain has not come that far */
 	RaftTime	hold_time;		/* the limit of that wait in this transfer's latest drain */
 	RaftTime	interim_until;	/* when an interim leader admits clients after all; 0 = is none */
+	RaftTime	established_at; /* when a majority had answered an interim leader; 0 = not yet */
 	RaftTime	follow_until;	/* until when a leader follows the main group at once */
 	RaftTerm	followed_term;	/* the main group's term when this node last began a transfer */
-	RaftTerm	invited_term;	/* the last term in which a leader asked this node to take over */
+	RaftTerm	invited_term;	/* the last term in which a leader chose this node deliberately */
 	bool		starting;		/* as last reported to the core in RAFT_EVENT_APPLIED */
 	RaftHealth	indexes;		/* likewise */
 	uint64		clock;			/* time carried by the last entry that was received, or read at the

@@ -27,6 +27,8 @@
 #include "miscadmin.h"
 #include "server/group/control.h"
 #include "server/group/priority.h"
+#include "server/group/shared.h"
+#include "server/net/inbox.h"
 #include "worker/node.h"
 
 /* How long an exiting leader waits at most for its last message to its successor to be sent. */
@@ -60,6 +62,14 @@ follow_main_group(RaftNode *node, RaftGroup *main_group, RaftReadiness *permitte
 	RaftLeadership leadership;
 	const RaftPeerStatus *peer;
 	bool		is_draining = raft_drain_is_running(node->group);
+
+	/* This runs in each iteration, so avoid copying the status while nothing moves. */
+	raft_group_get_leadership(main_group, &leadership);
+	if (leadership.is_leader && !main_group->has_destination && !is_draining)
+	{
+		node->follow_until = node->now + FOLLOW_TIMEOUTS * raft_election_timeout();
+		return 0;
+	}
 
 	/* Read the role last: the main group steps down before it ends its drain. */
 	*permitted = raft_drain_is_running(main_group) ? RAFT_MAY_DRAIN : RAFT_PEER_READY;
@@ -95,16 +105,22 @@ prolong_interim(RaftNode *node)
 }
 
 /*
- * The main group's own leader is on the wrong server if that cannot lead all groups, unless the
- * previous leader has chosen it.  During an adoption, the application is already here.
+ * The main group's own leader may be on the wrong server too, unless the previous leader has chosen
+ * it.  It learns the others' priorities only from their answers.  During an adoption, the
+ * application is already here.
  */
 void
 raft_node_begin_interim(RaftNode *node)
 {
+	bool		moves_server = raft_replicates_server() || raft_shared->has_stopped_node;
+
+	foreach_group(other)
+		moves_server |= other != node->group && other->state != RAFT_GROUP_FREE;
 	node->follow_until = node->now + FOLLOW_TIMEOUTS * raft_election_timeout();
+	node->established_at = 0;
 	if (node->n_members > 1 && !node->group->is_witness && !raft_group_is_adopting(node->group) &&
 		(raft_main_group(node->group) != node->group ||
-		 (raft_priority_is_avoided(node->priority) &&
+		 (moves_server && node->identified &&
 		  node->invited_term + 1 != raft_group_term(node->group))))
 		prolong_interim(node);
 }
@@ -214,8 +230,34 @@ begin_transfer(RaftNode *node, RaftNodeId peer)
 }
 
 /*
+ * Returns true if the main group's interim leader should not yet settle for a server with this
+ * priority, because the leadership would probably move again.
+ *
+ * A server with a higher raft_pg.priority may need a moment to catch up, or to hear from the other
+ * groups' new leaders.  We wait for it only half as long as those wait for us.  A peer that has not
+ * answered may be the failed leader, so it gets just one heartbeat interval.
+ */
+static bool
+awaits_better(RaftNode *node, uint64 priority)
+{
+	RaftTime	heartbeats = (node->now - node->established_at) / 1000 / raft_heartbeat_interval_ms;
+	int			configured = raft_configured_priority(priority);
+	bool		awaits = raft_priority > configured || raft_priority_is_avoided(priority);
+
+	for (uint32 i = 0; i < node->published.n_peers; i++)
+	{
+		const RaftPeerStatus *peer = &node->published.peers[i];
+
+		if (raft_member_may_lead(peer->flags) && raft_inbox_connected(node->group->inboxes, peer->id))
+			awaits |= peer->match == 0 ? heartbeats == 0 :
+				raft_configured_priority(peer->priority) > configured;
+	}
+	return awaits && heartbeats < INTERIM_HEARTBEATS / 2;
+}
+
+/*
  * Makes an interim leader hand over, wait, or admit clients.  "followed" is the result of
- * follow_main_group().  The main group itself waits only until a majority has answered.
+ * follow_main_group().  The main group itself goes by the priorities, once a majority has answered.
  */
 static void
 continue_interim(RaftNode *node, RaftGroup *main_group, RaftNodeId followed)
@@ -229,8 +271,18 @@ continue_interim(RaftNode *node, RaftGroup *main_group, RaftNodeId followed)
 	raft_group_get_leadership(main_group, &leadership);
 	if (leadership.leader == 0)
 		prolong_interim(node);
-	if (!leadership.is_leader && is_established && peer != NULL &&
-		!(is_main && raft_priority_is_avoided(peer->priority)) && node->now < node->interim_until)
+	if (is_main && is_established && node->now < node->interim_until)
+	{
+		if (node->established_at == 0)
+			node->established_at = node->now;
+
+		/* Set the bit for a server that leads: raft_group_priority() may not have seen that yet. */
+		if (peer != NULL && peer->priority <= (node->priority | 1))
+			peer = NULL;
+		if (awaits_better(node, peer != NULL ? peer->priority : node->priority))
+			return;
+	}
+	if (!leadership.is_leader && is_established && peer != NULL && node->now < node->interim_until)
 		begin_transfer(node, peer->id);
 	else if (leadership.is_leader || (is_main && is_established) || node->now >= node->interim_until)
 	{
@@ -293,6 +345,7 @@ advance(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
 		readiness = RAFT_MAY_HAND_OVER;
 	node->state_changed |= server != node->status.destination || readiness != node->status.readiness;
 	node->status.destination = server;
+	node->group->has_destination = server != 0;
 	node->status.readiness = readiness;
 	if (Min(readiness, permitted) == RAFT_MAY_HAND_OVER)
 		begin_transfer(node, id);

@@ -143,7 +143,10 @@ receive_frame(RaftNode *node, const RaftInboxItem *item)
 	/* A transfer would start an election; ignore it if this node must not campaign. */
 	if (message.type == RAFT_MSG_TRANSFER && !raft_node_may_campaign(node))
 		return;
-	if (message.type == RAFT_MSG_TRANSFER)
+
+	/* A leader that is exiting, or is a witness, chooses its successor mainly by the log. */
+	if (message.type == RAFT_MSG_TRANSFER && !message.transfer.resigned &&
+		!raft_node_is_witness(node, message.from))
 		node->invited_term = message.term;
 
 	if (message.type == RAFT_MSG_FORWARD && !raft_node_takes_forwarded(node, &message))

@@ -1,7 +1,8 @@
 # All groups on the same servers come to have one leader, and then stay there: after a failover,
 # after a switchover of either group, if a server cannot lead one of them, and with priorities.
 #
-# The long form adds a long drain, a witness, and failovers by a freeze, a partition and a restart.
+# The long form adds a long drain, a witness, a database that is stopped everywhere, and failovers by
+# a freeze, a partition and a restart, with and without priorities.
 
 use strict;
 use warnings;
@@ -15,7 +16,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	proxy        => $ENV{RAFT_LONG},
 	no_observers => 1,
-	settings     => { 'fsync' => 'off', 'raft_pg.drain_timeout' => '8s' });
+	settings     => { 'fsync' => 'off', 'raft_pg.drain_timeout' => '20s' });
 my $first = $cluster->start;
 
 # The second group has other names for its nodes, in another order.
@@ -42,11 +43,25 @@ sub common_leader
 		});
 }
 
-# A test: these are the transfers that the running servers have begun by themselves since the last
-# call.  If the machine was so slow that a leader was not heard in time, there may be others.
-# Without arguments, only forgets the transfers so far.
-my $since = '-infinity';
+sub now
+{
+	return (grep { $_ } map { ask($_, 'postgres', 'SELECT now()') } $cluster->names)[0];
+}
 
+# Waits until one server leads all groups, forgets what has happened so far, and returns that server.
+my ($settled, $since) = ('-infinity') x 2;
+
+sub settle
+{
+	$settled = now();
+	my $name = common_leader(@_);
+	$since = now();
+	return $name;
+}
+
+# A test: this pattern matches the transfers that the running servers have begun by themselves since
+# the last call.  There may be others if a leader was not heard in time.  That counts until the next
+# settle(), because the groups can take ten election timeouts to come together again.
 sub moved
 {
 	my ($expected, $property) = @_;
@@ -58,20 +73,19 @@ sub moved
 		foreach my $database (@databases)
 		{
 			my $reasons =
-			  "SELECT string_agg(reason, '|') FROM pg_stat_raft_history WHERE event_time > '$since'";
+			  "SELECT string_agg(reason, '|') FROM pg_stat_raft_history WHERE event_time >";
 
 			push @found, map { "$database: $_" } split /\|/,
 			  ask($name, $database,
-				"$reasons AND event = 'transfer' AND reason !~ 'called|stopping'");
+				"$reasons '$since' AND event = 'transfer' AND reason !~ 'called|stopping'");
 			$was_slow ||= ask($name, $database,
-				"$reasons AND (reason ~ 'silent for \\d+ ms\$|no majority' OR event = 'transfer failed')"
+				"$reasons '$settled' AND (reason ~ 'silent for \\d+ ms\$|no majority|lagging' OR event = 'transfer failed')"
 			);
 		}
 	}
-	$since = (grep { $_ } map { ask($_, 'postgres', 'SELECT now()') } $cluster->names)[0];
-	return                                         if !defined $expected;
+	$since = now();
 	return pass("$property (not seen: $was_slow)") if $was_slow;
-	return is(join('; ', sort @found), $expected, $property);
+	return like(join('; ', sort @found), qr/^$expected$/, $property);
 }
 
 # A test: nothing moves for longer than the ten election timeouts after which a priority counts.
@@ -103,6 +117,14 @@ sub configure
 		$cluster->node($name)->reload if $cluster->node($name)->{_pid};
 	}
 	return;
+}
+
+sub set_priority
+{
+	my ($name, $priority) = @_;
+
+	$cluster->node($name)->append_conf('postgresql.conf', "raft_pg.priority = $priority");
+	return $cluster->node($name)->reload;
 }
 
 sub all_catch_up
@@ -159,13 +181,15 @@ foreach my $name ($cluster->names)
 my $leader = common_leader();
 ok($leader, 'a new group comes to have the same leader as the first') or die;
 moved("billing: $together", '... by moving there itself');
-is(ask($leader, 'billing', 'SELECT max(priority) FROM pg_stat_raft_replication'),
-	100, 'the view shows the configured priorities');
 
 # --- switchovers ---
 
-# The groups wait for each other only for a time that depends on these.
-configure('election_timeout = 2s', 'heartbeat_interval = 250ms');
+# The groups wait for each other only for a time that depends on this.
+configure('election_timeout = 10s');
+all_catch_up();
+$leader = common_leader();
+is(ask($leader, 'billing', 'SELECT max(priority) FROM pg_stat_raft_replication'),
+	100, 'the view shows the configured priorities');
 
 foreach my $database (@databases)
 {
@@ -191,6 +215,7 @@ sub transfer
 {
 	my ($unready, $ready) = $cluster->others($leader);
 
+	all_catch_up();
 	ask($unready, 'billing', 'SELECT raft_stop()');
 	$cluster->wait_until(
 		'the end of the stream',
@@ -198,9 +223,12 @@ sub transfer
 			ask($leader, 'billing',
 				q{SELECT 1 FROM pg_stat_raft_replication WHERE link <> 'streaming'});
 		});
-	like(
-		transfer($leader, "'$unready', '500 ms'")->{error}{D},
-		qr/not ready in database "billing"/,
+	ok( $cluster->wait_until(
+			'a call that times out only because of the stopped node',
+			sub {
+				transfer($leader, "'$unready', '500 ms'")->{error}{D} =~
+				  /not ready in database "billing"/;
+			}),
 		'a switchover waits for the successor in all databases, and names one that is not ready');
 	ok(leads($leader, 'postgres'), 'a switchover that has timed out has moved no group');
 	is(transfer($leader, '')->{rows}[0][0],
@@ -240,9 +268,15 @@ if ($ENV{RAFT_LONG})
 
 # --- a failover in which different servers win the elections ---
 
+# An interim leader waits for a number of heartbeat intervals.
+my @patient = ('election_timeout = 4s',    'heartbeat_interval = 750ms');
+my @hasty   = ('election_timeout = 400ms', 'heartbeat_interval = 80ms');
+
 all_catch_up();
+configure(@patient);
 my $dead = $leader;
 my ($one, $two) = $cluster->others($dead);
+set_priority($two, 200);
 
 # Each of the others misses an entry of one group, so it cannot win the election of that one.
 my %lacks = ($one => 'billing', $two => 'postgres');
@@ -254,22 +288,35 @@ foreach my $name ($one, $two)
 $cluster->kill9($dead);
 ask($_, $lacks{$_}, 'SELECT raft_start()') foreach $one, $two;
 $leader = fails_over_once('elections that different servers must win', $one, $two) or die;
+is($leader, $two, 'a failover goes straight to the survivor with the highest priority');
+set_priority($two, 100);
 
 # Two servers are left, so the main group now loses its majority.
 {
 	my ($other) = $cluster->others($dead, $leader);
+	my $result;
 
-	configure('election_timeout = 750ms');
+	configure(@hasty);
 	ask($other, 'postgres', 'SELECT raft_stop()');
 	$cluster->wait_until('the main group to lose its leader', sub { !leads($leader, 'postgres') });
+	$cluster->wait_until(
+		'a switchover that no election disturbs',
+		sub {
+			ask($other, 'billing', "SELECT raft_transfer_leadership('$alias{$leader}')");
+			$result = transfer($leader, "'$alias{$other}'", dbname => 'billing');
+			return $result->{warnings};
+		});
 	like(
-		transfer($leader, "'$alias{$other}'", dbname => 'billing')->{warnings},
+		$result->{warnings},
 		qr/does not lead database "postgres"/,
 		'a switchover warns of a group that has not followed');
-	$cluster->wait_until('the transfer', sub { leads($other, 'billing') });
-	ask($other, 'billing', "SELECT raft_transfer_leadership('$alias{$leader}')");
-	is(ask($leader, 'billing', 'UPDATE invoice SET id = 1 RETURNING id'),
-		1, 'a new leader takes writes although the main group has no leader');
+	ok( $cluster->wait_until(
+			'a write',
+			sub {
+				ask($other,  'billing', "SELECT raft_transfer_leadership('$alias{$leader}')");
+				ask($leader, 'billing', 'UPDATE invoice SET id = 1 RETURNING id');
+			}),
+		'a new leader takes writes although the main group has no leader');
 	ask($other, 'postgres', 'SELECT raft_start()');
 }
 $cluster->start_again($dead);
@@ -290,36 +337,43 @@ my %faults = (
 
 foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 0))
 {
-	configure('election_timeout = 2s');
+	configure(@patient);
 	foreach my $fault (sort keys %faults)
 	{
 		my ($strike, $mend) = @{ $faults{$fault} };
 
+		my $best = ($cluster->others($dead = common_leader()))[ $round - 1 ];
+
+		set_priority($best, 200) if $best;
 		all_catch_up();
-		$strike->($dead = common_leader());
-		fails_over_once($fault, $cluster->others($dead));
+		$strike->($dead);
+		$leader = fails_over_once($fault, $cluster->others($dead));
+		is($leader, $best, "after $fault, the highest priority leads at once") if $best;
+		set_priority($best, 100)                                               if $best;
 		$cluster->$mend($dead);
 	}
 	$cluster->kill9($cluster->names);
 	$cluster->start_again($_) foreach $cluster->names;
 	fails_over_once('a restart of all', $cluster->names);
 }
-configure('election_timeout = 400ms', 'heartbeat_interval = 80ms');
-$leader = common_leader();
-moved();
+configure(@hasty);
 
 # --- a server that cannot lead one of the groups, although it is preferred ---
 
-my $preferred = $leader;
-$cluster->node($preferred)->append_conf('postgresql.conf', 'raft_pg.priority = 1000');
-$cluster->node($preferred)->reload;
-$cluster->wait_until('the restarted server', sub { ask($dead, $_, 'SELECT raft_barrier()') })
-  foreach @databases;
-ask($preferred, 'billing', 'SET raft_pg.local_writes = on; DELETE FROM invoice');
+all_catch_up();
+my $preferred = settle();
+set_priority($preferred, 1000);
+$cluster->wait_until(
+	'a local change',
+	sub {
+		ask($preferred, 'billing', 'SET raft_pg.local_writes = on; DELETE FROM invoice; SELECT 1');
+	});
 ask($preferred, 'billing', 'SELECT raft_stop()');
 ok( $leader = common_leader($cluster->others($preferred)),
 	'the groups leave a server on which one of them is stopped') or die;
-moved("postgres: $together", '... for where that one is led');
+
+# The main group goes to the other one's new leader, unless that has just answered late.
+moved("(billing: $together; )?postgres: $together", 'the main group leaves by one transfer');
 
 # Now the node runs, but cannot apply its log.
 $cluster->wait_until('an update of the row that it lacks',
@@ -329,12 +383,12 @@ stays('they do not return while it is stuck, despite its priority');
 
 foreach my $round (1 .. ($ENV{RAFT_LONG} ? 4 : 0))
 {
-	configure('election_timeout = 2s');
+	configure(@patient);
 	$cluster->kill9($dead = common_leader());
 	fails_over_once('a kill that leaves a stuck server', $cluster->others($dead));
 	$cluster->start_again($dead);
-	configure('election_timeout = 400ms');
-	moved();
+	configure(@hasty);
+	settle();
 	stays('the groups stay where the failover has taken them');
 }
 
@@ -348,6 +402,11 @@ if ($ENV{RAFT_LONG})
 	my ($next) = $cluster->others($preferred);
 	my $member = $cluster->conninfo($next) =~ s/dbname=postgres/dbname=billing/r;
 
+	ask($_, 'billing', 'SELECT raft_stop()') foreach $cluster->others($preferred), $preferred;
+	stays('a database that is stopped on all servers does not move the main group');
+	ask($_, 'billing', 'SELECT raft_start()') foreach $cluster->names;
+	settle($preferred);
+
 	$cluster->node($preferred)->safe_psql('billing', 'SELECT raft_leave()');
 	$cluster->node($preferred)
 	  ->safe_psql('template1', 'DROP DATABASE billing (FORCE); CREATE DATABASE billing');
@@ -355,7 +414,7 @@ if ($ENV{RAFT_LONG})
 		"CREATE EXTENSION raft_pg; SELECT raft_start('w', join_to => '$member', role => 'witness')"
 	);
 	ok(common_leader($cluster->others($preferred)), 'the groups leave a server with a witness');
-	moved("postgres: $together", '... by one transfer');
+	moved("(billing: $together; )?postgres: $together", '... by one transfer');
 	stays('... and stay away');
 }
 

@@ -113,7 +113,9 @@ my $icu =
 	q{SELECT count(*) FROM pg_collation WHERE collprovider = 'i' AND collname ~ '^de'})
   ? q{LOCALE_PROVIDER icu ICU_LOCALE 'de'}
   : '';
-is(app($leader, "CREATE DATABASE model TEMPLATE template0 ENCODING latin1 $icu", @local),
+my $rules =
+  $icu && $cluster->node($leader)->pg_version >= 16 ? " ICU_RULES '&B < a < \xc3\xa4'" : '';
+is(app($leader, "CREATE DATABASE model TEMPLATE template0 ENCODING latin1 $icu$rules", @local),
 	'ok', 'a database can be local');
 is(app($leader, q{CREATE TABLE word AS SELECT unnest('{a,B}'::text[]) AS w}, dbname => 'model'),
 	'ok', 'a local database takes writes');
@@ -121,7 +123,7 @@ is(app($leader, "CREATE DATABASE $quoted TEMPLATE model", dbname => 'shop'),
 	'ok', 'a session in another database creates one with an odd name, from a local template');
 is_deeply(
 	everywhere($odd, q{SELECT getdatabaseencoding() || min(w) FROM word}),
-	[ ($icu ? 'LATIN1a' : 'LATIN1B') x 3 ],
+	[ ($icu && !$rules ? 'LATIN1a' : 'LATIN1B') x 3 ],
 	'all servers have its encoding, its locale and its rows');
 
 like(
@@ -188,7 +190,11 @@ like(
 $user = $cluster->client($follower, dbname => 'shop', user => 'app');
 is(app($leader, 'DROP DATABASE shop (FORCE)'), 'ok', 'FORCE drops a database that is in use');
 ok($user->query('SELECT')->{lost}, 'FORCE ends relayed sessions');
-is(app($leader, 'CREATE DATABASE shop'),
+my $builtin =
+  $cluster->node($leader)->pg_version >= 17
+  ? q{TEMPLATE template0 LOCALE_PROVIDER builtin BUILTIN_LOCALE 'C'}
+  : '';
+is(app($leader, "CREATE DATABASE shop $builtin"),
 	'ok', 'a name is free again at once, although a member is away');
 $cluster->write_row($leader, 'shop');
 $cluster->start_again($third);

@@ -94,6 +94,26 @@ members_become('a voter, b voter, c learner',
 $cluster->make_witness('c');
 members_become('a voter, b voter, c witness', 'a witness of the main group is one in all groups');
 
+$cluster->on_leader(
+	q{SELECT raft_alter_system('max_wal_size', '64GB'), raft_alter_system('shared_buffers', '200MB'),
+		raft_alter_system('ssl_ciphers', 'HIGH'), raft_alter_system('raft_pg.max_groups', '12')});
+$cluster->becomes(
+	['c'], q{SELECT string_agg(name, ' ' ORDER BY name) FROM pg_file_settings
+	WHERE setting IN ('64GB', '200MB', 'HIGH', '12') AND sourcefile ~ 'auto.conf'},
+	'raft_pg.max_groups ssl_ciphers',
+	'raft_alter_system() reaches a witness, except for sizes that must fit the machine');
+$cluster->becomes(['c'], 'SHOW ssl_ciphers', 'HIGH', 'a witness reloads the changed settings');
+$cluster->execute('c', $_)
+  foreach q{ALTER SYSTEM SET ssl_ciphers = 'ALL'}, 'SELECT pg_reload_conf()';
+$cluster->becomes(['a'],
+	q{SELECT string_agg(object, ' ') FROM raft_check() WHERE node = 'c' AND problem = 'setting'},
+	'ssl_ciphers', 'a witness is reported only for settings that it should have got');
+$cluster->becomes(
+	['a'],
+	q{SELECT string_agg(object, ' ') FROM raft_verify() WHERE node = 'b' AND equal AND object ~ '^raft'},
+	'raft.databases raft.settings',
+	'raft_verify() compares the lists of databases and settings');
+
 $cluster->halt('b');
 like(
 	$cluster->outcome('a', 'CREATE DATABASE lonely', options => '-c raft_pg.propose_timeout=1500'),

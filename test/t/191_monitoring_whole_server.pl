@@ -20,7 +20,7 @@ my $cluster = RaftCluster->new(
 		'wal_level'                => 'logical',
 		'archive_mode'             => 'on',
 		'archive_command'          => 'true',
-		'raft_pg.election_timeout' => '2s' });
+		'raft_pg.election_timeout' => '4s' });
 my $leader = RaftManual::start($cluster);
 my ($odd, $third) = $cluster->others($leader);
 my @all = $cluster->names;
@@ -124,6 +124,8 @@ like(error($leader, $_, user => 'app'),
   'DELETE FROM raft.settings', 'TRUNCATE raft.settings', 'LOCK raft.settings';
 is($cluster->value($leader, 'SELECT count(*) FROM raft.settings', user => 'app'),
 	0, 'pg_read_all_data does not see the values');
+is($cluster->value($leader, 'SELECT count(*) FROM raft.witness_settings()', user => 'monitor'),
+	0, 'pg_monitor cannot ask for the values as a witness does');
 run($leader, "BEGIN; $call; ROLLBACK");
 $cluster->catch_up;
 is(run($odd, 'TABLE raft.settings'), $stored, 'refused and rolled-back calls store nothing');
@@ -195,13 +197,34 @@ foreach my $role (qw(witness learner))
 	{
 		set(q{'raft_pg.drain_timeout', '6s'});
 		reports('witness setting raft_pg.drain_timeout',
-			'of the changes that a witness lacks, those of raft_pg are reported');
+			"without '*', a witness lacks the changes, and those of raft_pg are reported");
 	}
 	else
 	{
 		have(['d'], 'app.n', 4, 'a server that joins later gets the settings with its snapshot');
 	}
 	run('d', 'SELECT raft_leave()');
+}
+SKIP:
+{
+	skip 'databases have no ICU rules', 1
+	  if $cluster->node('d')->pg_version < 16 || !check_pg_config('#define USE_ICU 1');
+	my %at = map { $_ => $cluster->node('d')->connstr($_) } qw(x X);
+
+	foreach my $letter (keys %at)
+	{
+		run('d', qq{CREATE DATABASE "$letter" TEMPLATE template0 ENCODING utf8
+			LOCALE_PROVIDER icu ICU_LOCALE 'en' ICU_RULES '&a < $letter'});
+		run('d', 'CREATE EXTENSION raft_pg', $letter);
+	}
+	run('d', q{SELECT raft_start('one'); SELECT raft_barrier()}, 'x');
+	like(
+		error(
+			'd',
+			"SELECT raft_start('two', join_to => \$\$$at{x}\$\$, conninfo => \$\$$at{X}\$\$)",
+			dbname => 'X'),
+		qr/^55000 .*not compatible/,
+		'a database with other ICU rules cannot join');
 }
 $cluster->node('d')->stop;
 
@@ -272,5 +295,14 @@ $cluster->wait_until(
 	'the REVOKE',
 	sub { !error($leader, 'REVOKE CONNECT ON DATABASE billing FROM PUBLIC', dbname => 'billing') });
 reports('billing not checked', 'a caller without CONNECT learns nothing of a database');
+
+# --- raft_verify() ---
+
+$cluster->define('CREATE EXTENSION pg_surgery');
+my $tids = run($odd, q{SELECT ARRAY[ctid] FROM raft.settings WHERE name = 'app.n'});
+run($odd, "SET raft_pg.local_writes = on; SELECT heap_force_kill('raft.settings', '$tids')");
+$cluster->becomes(
+	[$leader], q{SELECT node FROM raft_verify() WHERE object = 'raft.settings' AND NOT equal},
+	$odd,      'raft_verify() names a node whose raft.settings differs');
 
 done_testing();

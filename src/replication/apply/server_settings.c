@@ -51,6 +51,10 @@ enum
 	SETTING_NAME, SETTING_VALUE, SETTING_ID, SETTING_COLUMNS
 };
 
+/* The version of the rows, and the time of the last reload, when this process last wrote them. */
+static uint64 seen_changes = 0;
+static TimestampTz seen_reload = 0;
+
 /* --- checking a value --- */
 
 static void
@@ -283,26 +287,15 @@ write_row(char **row)
 	return error == NULL;
 }
 
-/*
- * We look at the table if it may have changed, and after each reload, which thus retries what has
- * failed.  Our own reload finds no further id to list, so it does not cause another.
- */
-void
-raft_server_settings_apply(RaftGroup *group)
+/* Writes the rows that this server has not written yet, and then makes it reload the file. */
+static void
+write_new_rows(List *rows)
 {
-	static uint32 seen_changes = 0;
-	static TimestampTz seen_reload = 0;
-	uint32		changes = raft_group_table_changes(group);
 	char	   *list[SETTING_COLUMNS] = {APPLIED_SETTINGS, ""};
+	const char *applied = read_applied_ids();
 	bool		has_written = false;
-	MemoryContext context;
-	const char *applied;
 
-	if (changes == seen_changes && PgReloadTime == seen_reload)
-		return;
-	context = raft_context_enter("raft_pg settings");
-	applied = read_applied_ids();
-	foreach_ptr(void, item, read_rows())
+	foreach_ptr(void, item, rows)
 	{
 		char	  **row = item;
 		bool		is_new = strstr(applied, row[SETTING_ID]) == NULL;
@@ -314,7 +307,45 @@ raft_server_settings_apply(RaftGroup *group)
 	}
 	if (has_written && write_row(list))
 		(void) kill(PostmasterPid, SIGHUP);
+}
+
+/*
+ * We look at the table if it may have changed, and after each reload, which thus retries what has
+ * failed.  Our own reload finds no further id to list, so it does not cause another.
+ */
+void
+raft_server_settings_apply(RaftGroup *group)
+{
+	uint32		changes = raft_group_table_changes(group);
+	MemoryContext context;
+
+	if (changes == seen_changes && PgReloadTime == seen_reload)
+		return;
+	context = raft_context_enter("raft_pg settings");
+	write_new_rows(read_rows());
 	raft_context_leave(context);
+	seen_changes = changes;
+	seen_reload = PgReloadTime;
+}
+
+/* --- on a witness --- */
+
+/* The sum of the random ids tells us whether the rows have changed. */
+void
+raft_server_settings_take(const RaftAnswer *answer)
+{
+	List	   *rows = NIL;
+	uint64		changes = 0;
+
+	for (int i = 0; i < answer->n_rows && answer->n_columns >= SETTING_COLUMNS; i++)
+	{
+		char	  **row = &answer->values[i * answer->n_columns];
+
+		rows = lappend(rows, row);
+		changes += strtou64(row[SETTING_ID], NULL, 16);
+	}
+	if (changes != seen_changes || PgReloadTime != seen_reload)
+		write_new_rows(rows);
 	seen_changes = changes;
 	seen_reload = PgReloadTime;
 }

@@ -9,6 +9,7 @@
 #define RAFT_SERVER_SETTINGS_H
 
 #include "server/group/group.h"
+#include "server/net/ask.h"
 
 /*
  * Checks a setting's new value (NULL = reset), and stores it in raft.settings.  It reaches the
@@ -21,5 +22,8 @@ extern void raft_server_setting_store(const char *name, const char *value);
  * and makes the server reload it.  The applier calls this between its transactions.
  */
 extern void raft_server_settings_apply(RaftGroup *group);
+
+/* Does the same on a witness, which has no applier, with the leader's raft.witness_settings(). */
+extern void raft_server_settings_take(const RaftAnswer *answer);
 
 #endif							/* RAFT_SERVER_SETTINGS_H */

@@ -88,9 +88,9 @@ refuse_old(void)
 /* The group for whose write fence this session is waiting, or NULL if it is not waiting. */
 static RaftGroup *awaited = NULL;
 
-/* Returns true if a writer must wait.  An interim leader shows no leader (worker/transfer.c). */
-static bool
-is_raised(RaftGroup *group)
+/* An interim leader shows no leader (worker/transfer.c). */
+bool
+raft_fence_holds_writers(RaftGroup *group)
 {
 	return raft_order_fence(group) == RAFT_FENCE_RAISED || raft_group_leader(group) == 0;
 }
@@ -117,7 +117,7 @@ await_lifted(RaftGroup *group)
 	long		timeout;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
-	while (is_raised(group) && may_lead(group) && !raft_order_is_stalled(group) &&
+	while (raft_fence_holds_writers(group) && may_lead(group) && !raft_order_is_stalled(group) &&
 		   (timeout = raft_remaining_ms(deadline)) != 0)
 		ConditionVariableTimedSleep(&group->state_cv, timeout, wait_event);
 	ConditionVariableCancelSleep();
@@ -186,7 +186,7 @@ raft_fence_await(RaftGroup *group)
 {
 	uint64		fence;
 
-	if (is_raised(group) && my_xid() == 0)
+	if (raft_fence_holds_writers(group) && my_xid() == 0)
 		advertise_and_await_lifted(group);
 	fence = raft_order_fence(group);
 	if (fence == RAFT_FENCE_RAISED)
@@ -256,7 +256,7 @@ raft_fence_note(void)
 	{
 		tracked.transaction = raft_my_lxid();
 		tracked.group = group;
-		tracked.since = is_raised(group) || my_xid() != 0 ? RAFT_NOT_SINCE : raises;
+		tracked.since = raft_fence_holds_writers(group) || my_xid() != 0 ? RAFT_NOT_SINCE : raises;
 	}
 	else if (tracked.since != raises)
 		tracked.since = RAFT_NOT_SINCE;
@@ -340,7 +340,7 @@ raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot)
 	if (group == NULL)
 		return false;
 	fence = raft_order_fence(group);
-	if (fence != RAFT_FENCE_RAISED && raft_group_leader(group) != 0 &&
+	if (fence != RAFT_FENCE_RAISED && !raft_fence_holds_writers(group) &&
 		!is_outdated(snapshot, fence) && (my_xid() == 0 || my_xid() >= fence))
 		return false;
 	if (raft_writes_are_local() || !writes_replicated(query->rtable))
@@ -372,9 +372,9 @@ await_ddl(RaftGroup *group, Node *statement)
 	}
 	if (scope != RAFT_SCOPE_UNKNOWN || !raft_replicates_database())
 		return false;
-	if (is_raised(group) && my_xid() == 0)
+	if (raft_fence_holds_writers(group) && my_xid() == 0)
 		advertise_and_await_lifted(group);
-	return !is_raised(group);
+	return !raft_fence_holds_writers(group);
 }
 
 bool

@@ -14,6 +14,9 @@
 #include "nodes/plannodes.h"
 #include "utils/snapshot.h"
 
+/* Returns true if writers must wait: the write fence is raised, or this is an interim leader. */
+extern bool raft_fence_holds_writers(RaftGroup *group);
+
 /*
  * Makes sure that the write fence lets the current transaction write.  If the fence is raised and
  * the transaction has no xid yet, waits up to raft_pg.propose_timeout for it to be lifted, unless

@@ -359,6 +359,7 @@ typedef struct RaftGroup
 	RaftControl *control;		/* requests to the node worker for compaction or a leadership
 								 * transfer */
 	RaftDrain  *drain;			/* open transactions, for a planned change of leader */
+	volatile bool has_destination;	/* if false, RaftGroupStatus.destination need not be read */
 	RaftReadState *reads;		/* state of linearizable reads */
 	RaftApplying *applying;		/* which worker applies entries, and its failures */
 	RaftParallel *parallel;		/* the transaction of the parallel applier */

@@ -21,11 +21,7 @@
  */
 #include "server/group/priority.h"
 
-#include "access/htup_details.h"
-#include "catalog/pg_database.h"
-#include "catalog/pg_shseclabel.h"
 #include "server/group/shared.h"
-#include "util/catalog_rows.h"
 #include "utils/snapmgr.h"
 
 /*
@@ -50,14 +46,9 @@ raft_labels_publish(void)
 	pg_memory_barrier();
 	InvalidateCatalogSnapshot();
 
-	foreach_tuple(tuple, raft_catalog_all(SharedSecLabelRelationId, NULL))
-	{
-		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT(tuple);
-
-		if (form->classoid == DatabaseRelationId && raft_database_is_member(form->objoid))
-			has_stopped_node |= raft_group_find_unlocked(form->objoid) == NULL &&
-				!raft_database_is_alone(form->objoid);
-	}
+	foreach_oid(database, raft_replicated_databases())
+		has_stopped_node |= raft_group_find_unlocked(database) == NULL &&
+		!raft_database_is_alone(database);
 	raft_shared->has_stopped_node = has_stopped_node;
 	raft_shared->roles_database = raft_roles_database();
 }

@@ -19,7 +19,10 @@ extern int	raft_configured_priority(uint64 priority);
 /* Returns true if a result of raft_group_priority() says that a server cannot lead all its groups. */
 extern bool raft_priority_is_avoided(uint64 priority);
 
-/* Returns the group whose leader the server's other groups follow.  It may be "group" itself. */
+/*
+ * Returns the group whose leader the server's other groups follow.  It may be "group" itself.
+ * Unlike raft_server_group(), this reads no catalog, and considers only groups that are running.
+ */
 extern RaftGroup *raft_main_group(RaftGroup *group);
 
 /* --- switchover.c describes these functions --- */

@@ -50,6 +50,8 @@ char *
 raft_environment(void)
 {
 	HeapTuple	tuple = raft_catalog_cached(DATABASEOID, MyDatabaseId, "database");
+	bool		lacks_rules;
+	Datum		rules = raft_database_icu_rules(tuple, &lacks_rules);
 	StringInfoData out;
 
 	initStringInfo(&out);
@@ -66,6 +68,11 @@ raft_environment(void)
 		append_locale_name(&out, TextDatumGetCString(value));
 		appendStringInfoChar(&out, '"');
 	}
+
+	/* The rules can be long, and are in the encoding of the session that created the database. */
+	if (!lacks_rules)
+		appendStringInfo(&out, ", ICU rules with checksum %08x",
+						 DatumGetUInt32(DirectFunctionCall1(hashvarlena, rules)));
 
 	/*
 	 * Values are sent in their stored format, so byte order and alignment must be equal on all

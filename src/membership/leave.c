@@ -20,6 +20,7 @@
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "server/catalog/role_keys.h"
 #include "server/group/database_label.h"
 #include "server/proposal/read.h"
 #include "session/termination.h"
@@ -177,6 +178,8 @@ raft_leave_group(bool cascade)
 	raft_drop_extension(cascade);
 	raft_note_left();
 	unlabel_other_databases();
+	if (raft_replicated_databases() == NIL)
+		raft_role_keys_remove();
 	if (is_counted)
 		ereport(WARNING,
 				(errmsg("node \"%s\" has left without notifying its Raft group", row.node),

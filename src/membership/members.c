@@ -24,7 +24,6 @@
 #include "server/net/peer.h"
 #include "utils/builtins.h"
 #include "utils/json.h"
-#include "utils/uuid.h"
 
 void
 raft_check_node_name(const char *name)
@@ -276,23 +275,7 @@ raft_members_jsonb(const RaftGivenMembers *members)
 	return DirectFunctionCall1(jsonb_in, CStringGetDatum(text.data));
 }
 
-/* --- group ids, roles, and the members that the group has now --- */
-
-Datum
-raft_group_id_datum(const uint8 group_id[RAFT_GROUP_ID_BYTES])
-{
-	pg_uuid_t  *uuid = palloc(sizeof(pg_uuid_t));
-
-	StaticAssertStmt(UUID_LEN == RAFT_GROUP_ID_BYTES, "a group id is a UUID");
-	memcpy(uuid->data, group_id, UUID_LEN);
-	return UUIDPGetDatum(uuid);
-}
-
-char *
-raft_group_id_text(const uint8 group_id[RAFT_GROUP_ID_BYTES])
-{
-	return DatumGetCString(DirectFunctionCall1(uuid_out, raft_group_id_datum(group_id)));
-}
+/* --- roles, and the members that the group has now --- */
 
 const char *
 raft_member_role_name(uint8 flags)

@@ -54,10 +54,6 @@ extern bytea *raft_members_bootstrap(const RaftGivenMembers *members);
 /* Returns the members as a jsonb object {"name": "connection string", ..}, for raft.node. */
 extern Datum raft_members_jsonb(const RaftGivenMembers *members);
 
-/* These return a group id as a palloc'd uuid datum, and in the text form of a uuid. */
-extern Datum raft_group_id_datum(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
-extern char *raft_group_id_text(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
-
 /* Returns "voter", "learner" or "witness" for a member with these RAFT_MEMBER_* flags. */
 extern const char *raft_member_role_name(uint8 flags);
 

@@ -45,6 +45,11 @@ COMMENT ON FUNCTION raft.snapshot_roles()
     IS 'roles of the group with their password verifiers, and the properties of the database, for '
        'a snapshot';
 
+CREATE FUNCTION raft.large_object_roles(object oid) RETURNS bytea
+    AS 'MODULE_PATHNAME', 'raft_sql_large_object_roles' LANGUAGE c STABLE STRICT;
+COMMENT ON FUNCTION raft.large_object_roles(oid)
+    IS 'owner and privileges of a large object, for a snapshot';
+
 CREATE FUNCTION raft.role_digests(OUT kind text, OUT name text, OUT digest bytea)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_role_digests' LANGUAGE c STABLE;

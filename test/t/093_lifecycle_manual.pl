@@ -10,6 +10,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftDatabases;
 use RaftDirectory;
 use RaftManual;
 use Test::More;
@@ -24,7 +25,7 @@ my $cluster = RaftCluster->new(spares => [qw(d w)], settings => \%settings);
 
 sub run     { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
 sub perform { return RaftManual::perform($cluster, @_); }
-sub voters  { return RaftManual::wait_servers($cluster, @_); }
+sub voters  { return RaftDatabases::wait_servers($cluster, @_); }
 sub balance { return run($_[0], 'SELECT balance FROM account WHERE id = 1'); }
 
 sub comes_true
@@ -202,6 +203,9 @@ ok(voters(qw(a b w)), 'w is a witness for both databases');
 
 my $dump = dirname($RaftManual::installed) . '/postgres.dump';
 system_or_bail('pg_dump', '-Fc', '-f', $dump, $cluster->node('a')->connstr('postgres'));
+$cluster->make_leader('b');
+voters(qw(a b w));
+run('b', 'CREATE ROLE maiden; ALTER ROLE maiden RENAME TO married');    # leaves a label to remove
 run('b', 'UPDATE account SET balance = 1');
 perform('Restore into a running group');
 is(balance('b'), 90, 'a dump is restored into the running group');

@@ -10,16 +10,16 @@ use Cwd ();
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
 use RaftManual;
-use RaftListed;
+use RaftDatabases;
 use Test::More;
 
 my $cluster =
-  RaftListed->new(whole_server => 1, trust => 1, settings => { 'raft_pg.max_log_size' => '8MB' });
+  RaftDatabases->new(reuse_sessions => 0, settings => { 'raft_pg.max_log_size' => '8MB' });
 my @abc = qw(a b c);
 
 sub run     { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
 sub perform { return RaftManual::perform($cluster, @_); }
-sub servers { return RaftManual::wait_servers($cluster, @_); }
+sub servers { return $cluster->wait_servers(@_); }
 sub items   { return run($_[0], 'SELECT array_agg(id ORDER BY id) FROM item', 'second'); }
 
 sub insert
@@ -101,6 +101,8 @@ is( scalar(
 is(items('b') . run('b', $verifier),
 	"{1}$verifier{c}", 'it has the rows and passwords of the adopted server');
 
+run($cluster->leader, 'CREATE ROLE maiden; ALTER ROLE maiden RENAME TO married');
+servers(@abc);
 $cluster->node('a')->backup('nightly');
 my ($dump) = run_command([ 'pg_dumpall', '-d', $cluster->node('a')->connstr ]);
 
@@ -136,6 +138,8 @@ foreach my $dbname (qw(postgres second))
 	$node->poll_query_until($dbname, q{SELECT label ~ '^aligned' FROM pg_seclabel}) or die;
 }
 ok(servers(@abc), 'the upgraded server is a member in both databases');
+is(run('b', q{SELECT label FROM pg_shseclabel WHERE objoid = 'married'::regrole}),
+	'maiden', 'a renamed role keeps its key through pg_upgrade');
 
 # --- a lost majority ---
 

@@ -6,25 +6,17 @@ use strict;
 use warnings;
 
 use PostgreSQL::Test::Utils;
+use RaftDatabases;
 use RaftInjection;
-use RaftListed;
 use Test::More;
 
-my $cluster = RaftListed->new(
-	trust        => 1,
-	whole_server => 1,
-	spares       => ['plain'],
-	settings     => {
+my $cluster = RaftDatabases->new(
+	spares   => ['plain'],
+	settings => {
 		'raft_pg.relay'              => 'admin',
 		'raft_pg.heartbeat_interval' => '50ms' });
-my @databases = qw(postgres);
+my @databases = qw(postgres app);
 my ($leader, $follower);
-
-sub session
-{
-	my ($name, $database, %options) = @_;
-	return $cluster->client($name, dbname => $database, %options) // die $RaftClient::error;
-}
 
 # Returns the first value of a result, or its error.
 sub text_of
@@ -65,16 +57,8 @@ sub find_leader
 {
 	my @names = @_;
 
-	$leader = $cluster->wait_until(
-		'one leader of all groups',
-		sub {
-			foreach my $name (@names)
-			{
-				return $name
-				  if !grep { ask($name, $_, 'SHOW transaction_read_only') ne 'off' } @databases;
-			}
-			return;
-		});
+	$cluster->settle(@names);
+	$leader = $cluster->leader;
 	($follower) = grep { $_ ne $leader } @names;
 	return;
 }
@@ -87,6 +71,8 @@ my $state = q{SELECT string_agg(line, E'\n' ORDER BY line) FROM (
 		FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase
 	UNION ALL SELECT concat_ws(' ', datname, datdba::regrole, datconnlimit, datacl,
 		shobj_description(oid, 'pg_database')) FROM pg_database
+	UNION ALL SELECT concat_ws(' ', lomowner::regrole, lomacl) FROM pg_largeobject_metadata
+	UNION ALL SELECT table_to_xml(to_regclass('page'), true, true, '')::text
 	UNION ALL SELECT concat_ws(' ', relname, relowner::regrole, relacl) FROM pg_class
 		WHERE relnamespace = 'public'::regnamespace AND relkind = 'r') s(line)};
 
@@ -109,8 +95,7 @@ sub all_show
 
 sub without { return qr/\A(?!.*$_[0]).*rolname/s; }
 
-$cluster->start_servers;
-$cluster->wait_members(qw(a b c));
+$cluster->start;
 find_leader($cluster->names);
 my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
@@ -119,16 +104,10 @@ my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 # The options with which a program logs in as this role on the follower.
 sub relayed { return ('-p', $cluster->node($follower)->port, '-U', $_[0]); }
 
-sub await_voters
-{
-	return await($leader, $_[0], q{SELECT count(*) = 3 FROM raft.members WHERE role = 'voter'});
-}
-
 execute('postgres', 'CREATE ROLE admin LOGIN CREATEROLE CREATEDB');
 command_ok([ 'createuser', relayed('admin'), 'wiki' ], 'createuser works through a relay');
 command_ok([ 'createdb',   relayed('admin'), 'app' ],  'createdb works through a relay');
-push @databases, 'app';
-await_voters('app');
+find_leader($cluster->names);
 is(ask($follower, 'postgres', $_, user => 'admin'), '', "$_ works in postgres, through a relay")
   foreach 'GRANT wiki TO admin', 'ALTER DATABASE app OWNER TO wiki',
   'GRANT ALL ON DATABASE app TO admin', 'REVOKE ALL ON DATABASE app FROM PUBLIC',
@@ -156,8 +135,9 @@ like(ask($leader, $_->[0], $_->[1]), qr/^$_->[2] /, "$_->[1] is refused in $_->[
   foreach [ 'app', 'ALTER ROLE team RENAME TO crew', '55000' ],
   [ 'postgres', 'ALTER ROLE team RENAME TO crew; ALTER DATABASE app OWNER TO crew', '0A000' ],
   [ 'app',      "SET LOCAL raft_pg.request_id = '" . 'a' x 32 . "'; CREATE ROLE crew", '0A000' ],
-  [ 'app',      'ALTER ROLE raft NOLOGIN',                  '55006' ],
-  [ 'postgres', 'REVOKE CONNECT ON DATABASE app FROM raft', '55006' ];
+  [ 'app',      'ALTER ROLE raft NOLOGIN',                          '55006' ],
+  [ 'postgres', q{ALTER ROLE raft WITH LOGIN PASSWORD 'of a dump'}, '55006' ],
+  [ 'postgres', 'REVOKE CONNECT ON DATABASE app FROM raft',         '55006' ];
 
 # --- pg_dumpall ---
 
@@ -169,7 +149,7 @@ sub restore
 	my (undef, $errors) =
 	  run_command([ 'psql', '-Xq', relayed('boss'), '-f', $script, 'postgres' ]);
 
-	await_voters('shop');
+	find_leader($cluster->names);
 	return join "\n", grep { /error/i && !/role "\S+" already exists/ } split /\n/, $errors;
 }
 
@@ -193,6 +173,7 @@ dump_all('plain');
 $plain->stop('immediate');
 is(restore(), '', 'the pg_dumpall of a plain server is restored through a relay');
 all_show(qr/^shop clerk .*goods$/m, 'all servers have the roles and databases of a dump');
+execute('postgres', 'CREATE ROLE maiden; ALTER ROLE maiden RENAME TO married');
 dump_all($leader);
 execute('postgres', $_) foreach 'DROP DATABASE shop', 'DROP ROLE clerk';
 ok( !$cluster->client($follower, dbname => 'none', user => 'boss')
@@ -201,6 +182,11 @@ ok( !$cluster->client($follower, dbname => 'none', user => 'boss')
 is(restore(), '', 'the pg_dumpall of a group is restored through a relay');
 catch_up($follower, 'shop');
 is(ask($follower, 'shop', 'TABLE item'), 'pear', 'a follower has the rows of a restored database');
+
+like(
+	$cluster->client($leader, dbname => 'template1')->query('DROP DATABASE postgres')->{error}{H},
+	qr/pg_dumpall --clean/,
+	'the refusal to drop postgres says what that means for a restore');
 
 # --- a follower applies the logs in another order ---
 
@@ -258,15 +244,48 @@ while_held(
 catch_up($follower, 'app');
 is(ask($follower, 'app', 'TABLE page'), 'late', 'a value of regrole waits for its role');
 
+my $swap = 'ALTER ROLE one RENAME TO x; ALTER ROLE two RENAME TO one; ALTER ROLE x RENAME TO two';
+
+execute('postgres', 'CREATE ROLE one; CREATE ROLE two; CREATE ROLE gone; CREATE ROLE heir');
 while_held(
 	'app',
 	sub {
-		execute('app',      'GRANT SELECT ON page TO late');
-		execute('postgres', 'ALTER ROLE late RENAME TO renamed');
-		await_waiting_applier('postgres');
+		execute(
+			'app', q{GRANT SELECT ON page TO late, gone; GRANT INSERT ON page TO heir;
+			ALTER TABLE page OWNER TO one; UPDATE page SET author = 'one';
+			GRANT TEMP ON DATABASE app TO one; ALTER ROLE one IN DATABASE app SET jit = on;
+			SELECT FROM lo_create(1); ALTER LARGE OBJECT 1 OWNER TO one;
+			GRANT SELECT ON LARGE OBJECT 1 TO two});
+		execute('app',      'DROP OWNED BY gone');
+		execute('postgres', $_)
+		  foreach $swap, 'ALTER ROLE late RENAME TO renamed', 'CREATE ROLE late',
+		  'DROP ROLE gone', 'ALTER ROLE heir RENAME TO gone';
+		ok(catch_up($follower, 'postgres'), 'a rename does not wait for a group that is behind');
 	});
-all_show(without('\blate\b'),
-	'a rename waits for the entries of other groups that use the old name');
+all_show(
+	qr/^page two .*renamed=r.*gone=a/m,
+	'entries mean the same roles on a follower that has already renamed them, and reused their names'
+);
+
+while_held(
+	'postgres',
+	sub {
+		execute('postgres', $_) foreach $swap, 'DROP ROLE late', 'ALTER ROLE gone RENAME TO late';
+		ask($follower, 'postgres', "SELECT raft_repair('$leader')");
+	});
+all_show(qr/^page one .*late=a/m,
+	'roles keep their objects in other databases if a follower learns of renames by a snapshot');
+
+my $repair = $cluster->client($follower, dbname => 'app');
+
+$stop{$follower}->set('snapshot_taken', 'wait');
+$repair->send_query("SELECT raft_repair('$leader')");
+$stop{$follower}->wait_reached('snapshot_taken');
+execute('postgres', $swap);
+catch_up($follower, 'postgres');
+$stop{$follower}->clear('snapshot_taken');
+like(text_of($repair->answer), qr/^\d+$/, 'roles can be renamed while a snapshot is installed');
+all_show(qr/^page two /m, 'a snapshot means the same roles after they have swapped their names');
 
 while_held(
 	'app',
@@ -306,7 +325,7 @@ sub crash_at
 {
 	my ($point, $role, $code) = @_;
 	my $dead    = $leader;
-	my $session = session($dead, 'app');
+	my $session = $cluster->client($dead, dbname => 'app');
 
 	$stop{$dead}->set($point, 'wait');
 	$session->send_query(migration($role));

@@ -181,7 +181,6 @@ apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 
 	error_context_stack = &callback;
 	run->batch->current = index;
-	raft_applying_note_entry(raft_group_find_unlocked(MyDatabaseId), index);
 
 	run->batch->n_commands += raft_is_command(&item->entry);
 	if (!raft_is_transaction(item->entry.kind))

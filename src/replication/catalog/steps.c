@@ -149,7 +149,7 @@ keep(RaftStream *stream)
 /*
  * Finds and encodes the changes since the previous step.  "arg" is a Step.
  *
- * Roles are sent by name.  DROP ROLE shall not wait for the whole transaction, so we lock the names
+ * Roles are sent by key.  DROP ROLE shall not wait for the whole transaction, so we lock the names
  * only for a moment, and raft_steps_are_outdated() detects a later change.
  */
 static void
@@ -225,8 +225,8 @@ raft_steps_send(StringInfo out)
  * Returns true if another transaction has committed DDL since our first step.
  *
  * A node may apply a step at any point of the log up to our final entry.  But PostgreSQL's locks
- * do not protect all that a step refers to: a role can be renamed, and in older minor releases a
- * type can be dropped.
+ * do not protect all that a step refers to: a role in a constant can be dropped, and in older minor
+ * releases a type.
  */
 bool
 raft_steps_are_outdated(void)

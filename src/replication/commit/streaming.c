@@ -113,7 +113,7 @@ raft_streaming_forget(void)
  *
  * Updates and deletions need a unique key: among equal rows, a follower might otherwise pick a
  * different one than the session has locked.  Values whose encoding can vary are excluded, too,
- * because no lock keeps a role from being renamed, or a composite type from being altered, before
+ * because no lock keeps a role from being dropped, or a composite type from being altered, before
  * the commit.  The result is also false if all of the table's rows must be sent
  * (raft_writeset_replace()), if adoption keeps the transaction's writes local, and in parallel
  * mode.

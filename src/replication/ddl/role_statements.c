@@ -6,7 +6,7 @@
  *
  * The catalogs of roles are shared by all databases of a server, so each server must keep its own
  * OIDs for roles.  Other nodes therefore do not get these catalog rows, but a description of each
- * changed role, identified by its name (replication/roles).  A session in any database can change
+ * changed role, with its name and key (replication/roles).  A session in any database can change
  * roles, so we examine these statements in all databases of the server.  What belongs to the group
  * of another database reaches that group by two-phase commit (roles/prepared.c).
  *
@@ -25,6 +25,7 @@
 #include "replication/roles/prepared.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/segments.h"
+#include "server/catalog/role_keys.h"
 #include "server/group/group.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
@@ -256,9 +257,12 @@ protected_roles(void)
 /*
  * Raises an ERROR if a statement has left one of these roles from protected_roles() unable to
  * connect.  Otherwise emits a WARNING for each whose password the statement has changed.
+ *
+ * A new password must be all that the statement sets.  A script of pg_dumpall sets it along with all
+ * attributes, and whoever restores that does not mean to give the members another group's password.
  */
 static void
-check_member_roles(const List *roles, const RaftRoleChanges *changes)
+check_member_roles(const List *roles, const RaftRoleChanges *changes, Node *statement)
 {
 	List	   *unreported = list_copy(changes->passwords);
 
@@ -278,6 +282,14 @@ check_member_roles(const List *roles, const RaftRoleChanges *changes)
 							member->name),
 					 errdetail_internal("%s", problem),
 					 errhint("Let the role keep what it needs, or first give the members connection strings with another role.")));
+		if (list_member_oid(unreported, role) && IsA(statement, AlterRoleStmt) &&
+			list_length(((AlterRoleStmt *) statement)->options) > 1)
+			ereport(ERROR,
+					(errcode(ERRCODE_OBJECT_IN_USE),
+					 errmsg("cannot set the password of role \"%s\" along with other attributes",
+							member->name),
+					 errdetail("The members of the Raft group connect as this role."),
+					 errhint("If you are restoring a dump, ignore this error.  Otherwise set the password in a statement of its own.")));
 		if (list_member_oid(unreported, role))
 			ereport(WARNING,
 					(errmsg("the members of the Raft group connect as role \"%s\"", member->name),
@@ -501,6 +513,54 @@ raft_roles_encode(StringInfo out)
 /* --- the hook --- */
 
 /*
+ * Executes a statement, and maintains the key (role_keys.c) of a role that it creates or renames.
+ * A role keeps its key if the rename is replicated.  Otherwise it gets a random key if another role
+ * has its name as the key, or may have had it earlier in this transaction.
+ */
+static void
+execute_with_key(const RaftUtility *call)
+{
+	Node	   *node = call->planned->utilityStmt;
+	RenameStmt *rename = IsA(node, RenameStmt) && subject_of(node) == ABOUT_ROLES ?
+		(RenameStmt *) node : NULL;
+	const char *name = rename ? rename->newname :
+		IsA(node, CreateRoleStmt) ? ((CreateRoleStmt *) node)->role : NULL;
+	const char *key = rename ? raft_role_key(get_role_oid(rename->subname, true), NULL) : NULL;
+	bool		is_taken;
+	Oid			role;
+
+	raft_utility_next(call);
+	if (name == NULL)
+		return;
+	CommandCounterIncrement();
+	role = get_role_oid(name, false);
+	is_taken = raft_role_by_key(raft_role_key(role, NULL), NULL) != role;
+	foreach_ptr(const Change, change, valid_changes())
+		is_taken |= change->roles.records != NIL;
+	if (rename && raft_roles_needs_leader(node))
+		raft_role_set_key(role, key);
+	else if (is_taken)
+		raft_role_set_key(role, NULL);
+}
+
+/*
+ * Executes the SECURITY LABEL by which a dump restores a role's key, but only for pg_upgrade.  On
+ * any other server the role has a key already.  Returns false for all other statements.
+ */
+static bool
+restore_key(Node *node)
+{
+	const SecLabelStmt *label = (SecLabelStmt *) node;
+
+	if (!IsA(node, SecLabelStmt) || label->provider == NULL ||
+		strcmp(label->provider, RAFT_ROLE_PROVIDER) != 0)
+		return false;
+	if (IsBinaryUpgrade)
+		raft_role_set_key(get_role_oid(strVal(label->object), false), label->label);
+	return true;
+}
+
+/*
  * Executes a statement about roles or databases, and finds out what it has changed.  Raises an
  * ERROR if the changes cannot be replicated, or would keep the members from logging in to each
  * other.  Otherwise remembers them for the commit, if this database is replicated.
@@ -521,12 +581,12 @@ execute(const RaftUtility *call, Subject subject)
 		raft_prepared_settle_all();
 	CommandCounterIncrement();
 	command = GetCurrentCommandId(false);
-	raft_utility_next(call);
+	execute_with_key(call);
 
 	context = MemoryContextSwitchTo(TopTransactionContext);
 	raft_role_changes_find(command, &changes);
 	check_other_databases(&changes, subject);
-	check_member_roles(member_roles, &changes);
+	check_member_roles(member_roles, &changes, call->planned->utilityStmt);
 	if (is_replicated && (changes.records != NIL || changes.roles != NIL || changes.databases != NIL))
 		add_change(&changes);
 	MemoryContextSwitchTo(context);
@@ -537,6 +597,9 @@ raft_roles_utility(const RaftUtility *call)
 {
 	Subject		subject = is_exempt() ? ABOUT_NOTHING : subject_of(call->planned->utilityStmt);
 
+	if (restore_key(call->planned->utilityStmt))
+		return;
+
 	/* The database may be the only one that knows the outcome of a prepared change. */
 	if (IsA(call->planned->utilityStmt, DropdbStmt) && !is_exempt())
 		raft_prepared_settle_all();
@@ -546,7 +609,7 @@ raft_roles_utility(const RaftUtility *call)
 	 * it.
 	 */
 	if (subject == ABOUT_NOTHING || XactReadOnly || !OidIsValid(raft_roles_database()))
-		raft_utility_next(call);
+		execute_with_key(call);
 	else
 		execute(call, subject);
 }

@@ -37,7 +37,6 @@ struct RaftApplying
 	 */
 	pg_atomic_uint64 skips_end;
 
-	pg_atomic_uint64 passed;	/* the entry before the one that the applier has begun last */
 	pg_atomic_uint32 checks_roles;	/* nonzero if the applier is to look for unused roles */
 
 	/* Set by raft_applying_advance().  They only serve an estimate, so readers take no lock. */
@@ -69,7 +68,6 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&applying->failed_index, 0);
 	pg_atomic_init_u32(&applying->failed_attempts, 0);
 	pg_atomic_init_u64(&applying->skips_end, 0);
-	pg_atomic_init_u64(&applying->passed, 0);
 	pg_atomic_init_u32(&applying->checks_roles, 0);
 	pg_atomic_init_u64(&applying->advanced_at, 0);
 	applying->recent_time = applying->recent_bytes = applying->chunk_bytes = 0;
@@ -84,7 +82,6 @@ reset(RaftGroup *group)
 	pg_atomic_write_u64(&applying->since, 0);
 	pg_atomic_write_u32(&applying->failed_attempts, 0);
 	pg_atomic_write_u64(&applying->skips_end, 0);
-	pg_atomic_write_u64(&applying->passed, 0);
 }
 
 const RaftGroupPart raft_applying_part = {
@@ -116,18 +113,6 @@ RaftIndex
 raft_applying_skips_end(RaftGroup *group)
 {
 	return pg_atomic_read_u64(&group->applying->skips_end);
-}
-
-void
-raft_applying_note_entry(RaftGroup *group, RaftIndex index)
-{
-	pg_atomic_write_u64(&group->applying->passed, index - 1);
-}
-
-RaftIndex
-raft_applying_passed(RaftGroup *group)
-{
-	return Max(raft_group_visible(group), pg_atomic_read_u64(&group->applying->passed));
 }
 
 bool

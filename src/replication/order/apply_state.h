@@ -99,14 +99,6 @@ extern bool raft_applying_is_stuck(RaftGroup *group, RaftIndex index);
 extern void raft_applying_acquire(RaftGroup *group);
 extern void raft_applying_release(RaftGroup *group);
 
-/*
- * The applier calls raft_applying_note_entry() before it executes an entry.  raft_applying_passed()
- * returns the last entry that is visible or that the applier's open transaction has executed.  All
- * DDL and changes of roles up to there are visible, since the applier commits after each of them.
- */
-extern void raft_applying_note_entry(RaftGroup *group, RaftIndex index);
-extern RaftIndex raft_applying_passed(RaftGroup *group);
-
 /* Sets whether the applier is to look for unused roles, and returns the previous value. */
 extern bool raft_applying_check_roles(RaftGroup *group, bool is_wanted);
 

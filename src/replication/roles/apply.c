@@ -26,6 +26,7 @@
 #include "replication/roles/other_logs.h"
 #include "replication/roles/store.h"
 #include "server/catalog/group_roles.h"
+#include "server/catalog/role_keys.h"
 #include "server/group/group.h"
 #include "utils/lsyscache.h"
 
@@ -36,6 +37,7 @@ typedef struct Applying
 								 * otherwise we only create missing roles */
 	bool		takes_password; /* true if the role as which the members connect gets the sender's
 								 * password even if no statement has changed it */
+	bool		by_name;		/* true if this server's keys mean nothing to the group yet */
 	const char *member_role;	/* name of the role as which the other members connect to this
 								 * node; NULL if unknown, or if all records are
 								 * RAFT_RECORD_STAND_IN */
@@ -72,7 +74,7 @@ is_from_governor(const List *records)
 static Applying
 begin(const List *records, bool takes_password)
 {
-	Applying	applying = {false, takes_password, NULL};
+	Applying	applying = {.takes_password = takes_password};
 
 	if (!is_from_governor(records) && of_kind(records, RAFT_RECORD_DATABASE) == NIL)
 		return applying;
@@ -99,23 +101,27 @@ warn_kept(const char *name, const char *detail)
 
 /* --- names --- */
 
-/*
- * Renames a role of this server from "name" to the first free name of the form name_local1,
- * name_local2 and so on, and emits a warning.  This frees the name for a role of the group.
- */
-static void
-move_aside(Oid role, const char *name)
+/* Returns the first of name, name_local1, name_local2 and so on that no role of this server has. */
+static const char *
+free_name(const char *name)
 {
-	char	   *other;
-	int			n = 0;
+	const char *other = name;
 
-	do
+	for (int n = 1; OidIsValid(get_role_oid(other, true)); n++)
 	{
-		char	   *suffix = psprintf("_local%d", ++n);
+		char	   *suffix = psprintf("_local%d", n);
 		int			length = pg_mbcliplen(name, strlen(name), NAMEDATALEN - 1 - strlen(suffix));
 
 		other = psprintf("%.*s%s", length, name, suffix);
-	} while (OidIsValid(get_role_oid(other, true)));
+	}
+	return other;
+}
+
+/* Renames a role of this server, with a warning, to free its name for a role of the group. */
+static void
+move_aside(Oid role, const char *name)
+{
+	const char *other = free_name(name);
 
 	raft_store_role_name(role, other);
 	ereport(WARNING,
@@ -192,6 +198,45 @@ drop_roles(const Applying *applying, const List *records)
 	}
 }
 
+/*
+ * Gives each role the name that the record with its key has, so that it keeps its objects in all
+ * databases.  The names differ if a Raft snapshot has skipped a rename, or if the role was created
+ * as a stand-in.
+ *
+ * If a role of the group has that name but another key, the group has renamed or dropped it.  Unless
+ * a later record has its key, we drop it.  A local role of that name is left to apply_role().
+ */
+static void
+match_names(const Applying *applying, const List *records)
+{
+	List	   *displaced = NIL;
+
+	foreach_ptr(const RaftRecord, record, records)
+	{
+		const char *name = record->name;
+		Oid			role;
+		Oid			other;
+
+		if (name[0] == '\0' || IsReservedName(name) || is_member_role(applying, name))
+			continue;
+		role = raft_role_find_or_reserve(record->value);
+		other = get_role_oid(name, true);
+		if (OidIsValid(other) && other != role &&
+			(raft_role_is_listed(name, NULL) || raft_role_is_marked(other)))
+		{
+			raft_store_role_name(other, free_name(name));
+			displaced = lappend_oid(displaced, other);
+		}
+		if (OidIsValid(role) && other != role)
+			rename_role(applying,
+						raft_record_make(RAFT_RECORD_RENAME, GetUserNameFromId(role, false), name));
+		displaced = list_delete_oid(displaced, role);
+	}
+	foreach_oid(role, displaced)
+		drop_roles(applying,
+				   list_make1(raft_record_make(RAFT_RECORD_DROP, GetUserNameFromId(role, false), "")));
+}
+
 /* --- roles --- */
 
 /*
@@ -262,6 +307,8 @@ apply_role(const Applying *applying, RaftRecord *record)
 
 	if (record->name[0] == '\0' || IsReservedName(record->name))
 		return record->name[0] == '\0' || OidIsValid(role);
+	if (OidIsValid(role))
+		raft_role_set_key(role, record->value);
 	if (OidIsValid(role) && locks_out_administrator(role, record))
 	{
 		warn_kept(record->name, "It is a superuser of this server, and could no longer log in.");
@@ -301,11 +348,12 @@ apply_role(const Applying *applying, RaftRecord *record)
 static bool
 create_stand_in(const RaftRecord *record)
 {
-	RaftRecord *stand_in = raft_record_make(RAFT_RECORD_STAND_IN, record->name, "");
+	RaftRecord *stand_in = raft_record_make(RAFT_RECORD_STAND_IN, record->name, record->value);
 
 	if (record->name[0] == '\0' || IsReservedName(record->name) ||
-		OidIsValid(get_role_oid(record->name, true)))
+		OidIsValid(raft_role_find_or_reserve(record->value)))
 		return false;
+	stand_in->name = free_name(record->name);
 	for (const char *option = record->options; *option != '\0'; option++)
 		raft_record_set(stand_in, (RaftRecordOption) *option, *option != RAFT_OPTION_LOGIN);
 	raft_store_role(InvalidOid, stand_in);
@@ -333,7 +381,7 @@ apply_roles(const Applying *applying, const List *records)
 	}
 	foreach_ptr(const RaftRecord, record, taken)
 	{
-		Oid			role = get_role_oid(record->name, true);
+		Oid			role = raft_role_require(record->value);
 
 		raft_store_role_parts(role, record);
 
@@ -361,7 +409,7 @@ let_members_connect(const Applying *applying)
 	if (!OidIsValid(role) || raft_database_aclcheck(MyDatabaseId, role, ACL_CONNECT) == ACLCHECK_OK)
 		return;
 	database = raft_describe_database(MyDatabaseId, NULL);
-	privilege = raft_record_add(database, RAFT_RECORD_PRIVILEGE, applying->member_role,
+	privilege = raft_record_add(database, RAFT_RECORD_PRIVILEGE, raft_role_key(role, NULL),
 								psprintf("%u 0", (unsigned) ACL_CONNECT));
 	privilege->grantor = database->name;
 	raft_store_database(database);
@@ -384,6 +432,8 @@ apply(const Applying *applying, const List *records)
 		drop_roles(applying, of_kind(records, RAFT_RECORD_DROP));
 		foreach_ptr(RaftRecord, record, of_kind(records, RAFT_RECORD_RENAME))
 			rename_role(applying, record);
+		if (!applying->by_name)
+			match_names(applying, of_kind(records, RAFT_RECORD_ROLE));
 	}
 	else if (is_from_governor(records))
 		ereport(WARNING,
@@ -407,10 +457,11 @@ raft_roles_apply(const List *records)
 }
 
 void
-raft_roles_install(const List *records, bool takes_password)
+raft_roles_install(const List *records, bool takes_password, bool is_first)
 {
 	Applying	applying = begin(records, takes_password);
 
+	applying.by_name = is_first && list_length(raft_replicated_databases()) == 1;
 	apply(&applying, records);
 }
 

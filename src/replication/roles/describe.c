@@ -21,6 +21,7 @@
 #include "catalog/pg_shseclabel.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
+#include "server/catalog/role_keys.h"
 #include "server/group/database_label.h"
 #include "util/catalog_rows.h"
 #include "utils/array.h"
@@ -47,46 +48,15 @@ text_of(Oid catalog, HeapTuple row, AttrNumber column)
 	return value == (Datum) 0 ? "" : TextDatumGetCString(value);
 }
 
-/* --- names --- */
-
 /*
- * Returns the name of a role, or RAFT_NO_ROLE if there is no role with this OID.  That is the case
- * for PUBLIC, and in PostgreSQL 15 also for a dropped role that is still recorded as the grantor
- * or the granted role of a membership.
- */
-static const char *
-name_of(Oid role, Snapshot snapshot)
-{
-	HeapTuple	row = raft_catalog_object(AuthIdRelationId, role, snapshot);
-
-	return row == NULL ? RAFT_NO_ROLE : NameStr(RAFT_FORM(pg_authid, row)->rolname);
-}
-
-/*
- * Returns the name under which the grantor of a membership, or of a privilege on a parameter, is
+ * Returns the key under which the grantor of a membership, or of a privilege on a parameter, is
  * sent to other nodes.  For the bootstrap superuser that is RAFT_NO_ROLE: PostgreSQL records it as
  * the grantor of what any superuser grants, and it can have a different name on each server.
  */
 static const char *
 grantor_of(Oid role, Snapshot snapshot)
 {
-	return role == BOOTSTRAP_SUPERUSERID ? RAFT_NO_ROLE : name_of(role, snapshot);
-}
-
-/*
- * Returns the OID of the role with this name as the MVCC snapshot shows it, or InvalidOid if there
- * is none.
- */
-static Oid
-role_named(const char *name, Snapshot snapshot)
-{
-	ScanKeyData key;
-	List	   *rows;
-
-	ScanKeyInit(&key, Anum_pg_authid_rolname, BTEqualStrategyNumber, F_NAMEEQ,
-				CStringGetDatum(name));
-	rows = raft_catalog_scan(AuthIdRelationId, AuthIdRolnameIndexId, &key, 1, snapshot);
-	return rows == NIL ? InvalidOid : ((Form_pg_authid) GETSTRUCT((HeapTuple) linitial(rows)))->oid;
+	return role == BOOTSTRAP_SUPERUSERID ? RAFT_NO_ROLE : raft_role_key(role, snapshot);
 }
 
 /* --- parts that roles and the database have --- */
@@ -158,7 +128,7 @@ add_comment(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
 
 /*
  * Adds the security labels of a role or database from pg_shseclabel to "whole", the record that
- * describes this object.  raft_pg's own label is left out, because it describes this node only.
+ * describes this object.  raft_pg's own labels are left out.
  */
 static void
 add_labels(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
@@ -172,7 +142,8 @@ add_labels(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
 		char	   *label = text_of(SharedSecLabelRelationId, row, Anum_pg_shseclabel_label);
 
 		if (RAFT_FORM(pg_shseclabel, row)->classoid == catalog &&
-			strcmp(provider, RAFT_EXTENSION) != 0 && strcmp(provider, RAFT_DATABASE_PROVIDER) != 0)
+			strcmp(provider, RAFT_EXTENSION) != 0 && strcmp(provider, RAFT_DATABASE_PROVIDER) != 0 &&
+			strcmp(provider, RAFT_ROLE_PROVIDER) != 0)
 			parts = lappend(parts, raft_record_make(RAFT_RECORD_LABEL, provider, label));
 	}
 	add_sorted(whole, parts);
@@ -196,7 +167,7 @@ add_memberships(RaftRecord *whole, Form_pg_authid member, Snapshot snapshot)
 										   Anum_pg_auth_members_member, member->oid, snapshot))
 	{
 		Form_pg_auth_members form = RAFT_FORM(pg_auth_members, tuple);
-		const char *role = name_of(form->roleid, snapshot);
+		const char *role = raft_role_key(form->roleid, snapshot);
 		RaftRecord *part;
 
 		if (strcmp(role, RAFT_NO_ROLE) == 0)
@@ -272,7 +243,8 @@ static RaftRecord *
 describe_stand_in(HeapTuple row, Snapshot snapshot)
 {
 	Form_pg_authid form = RAFT_FORM(pg_authid, row);
-	RaftRecord *record = raft_record_make(RAFT_RECORD_STAND_IN, NameStr(form->rolname), "");
+	RaftRecord *record = raft_record_make(RAFT_RECORD_STAND_IN, NameStr(form->rolname),
+										  raft_role_key(form->oid, snapshot));
 
 	raft_record_set(record, RAFT_OPTION_SUPERUSER, form->rolsuper);
 	raft_record_set(record, RAFT_OPTION_INHERIT, form->rolinherit);
@@ -335,7 +307,7 @@ raft_describe_role(Oid role, Snapshot snapshot)
 
 /*
  * Adds to the record of a database its settings, and the settings of each role in that database
- * (ALTER ROLE ...  IN DATABASE), ordered by the names of the roles.
+ * (ALTER ROLE ...  IN DATABASE), ordered by the keys of the roles.
  */
 static void
 add_database_settings(RaftRecord *whole, Oid database, Snapshot snapshot)
@@ -346,7 +318,7 @@ add_database_settings(RaftRecord *whole, Oid database, Snapshot snapshot)
 				  raft_catalog_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
 									Anum_pg_db_role_setting_setdatabase, database, snapshot))
 	{
-		const char *name = name_of(RAFT_FORM(pg_db_role_setting, row)->setrole, snapshot);
+		const char *name = raft_role_key(RAFT_FORM(pg_db_role_setting, row)->setrole, snapshot);
 
 		roles = lappend(roles, raft_record_make(RAFT_RECORD_ROLE, name, ""));
 		add_settings(llast(roles), row, name);
@@ -361,7 +333,7 @@ raft_describe_database(Oid database, Snapshot snapshot)
 {
 	HeapTuple	row = raft_catalog_object(DatabaseRelationId, database, snapshot);
 	Form_pg_database form = RAFT_FORM(pg_database, row);
-	RaftRecord *record = raft_record_make(RAFT_RECORD_DATABASE, name_of(form->datdba, snapshot),
+	RaftRecord *record = raft_record_make(RAFT_RECORD_DATABASE, raft_role_key(form->datdba, snapshot),
 										  "");
 	Acl		   *acl = raft_catalog_acl(DatabaseRelationId, row, Anum_pg_database_datacl);
 
@@ -374,8 +346,8 @@ raft_describe_database(Oid database, Snapshot snapshot)
 		const AclItem *item = &ACL_DAT(acl)[i];
 
 		record->parts = lappend(record->parts,
-								make_privilege(name_of(item->ai_grantee, snapshot),
-											   name_of(item->ai_grantor, snapshot), item));
+								make_privilege(raft_role_key(item->ai_grantee, snapshot),
+											   raft_role_key(item->ai_grantor, snapshot), item));
 	}
 	add_database_settings(record, database, snapshot);
 	add_comment(record, DatabaseRelationId, database, snapshot);
@@ -396,15 +368,15 @@ add_references(List *roles, const RaftRecord *record, Snapshot snapshot)
 	bool		is_database = record->kind == RAFT_RECORD_DATABASE;
 
 	if (is_database)
-		roles = lappend_oid(roles, role_named(record->name, snapshot));
+		roles = lappend_oid(roles, raft_role_by_key(record->name, snapshot));
 	foreach_ptr(const RaftRecord, part, record->parts)
 	{
 		if (part->grantor[0] != '\0')
-			roles = lappend_oid(roles, role_named(part->grantor, snapshot));
+			roles = lappend_oid(roles, raft_role_by_key(part->grantor, snapshot));
 		if (part->kind == RAFT_RECORD_MEMBERSHIP ||
 			(is_database && (part->kind == RAFT_RECORD_PRIVILEGE ||
 							 part->kind == RAFT_RECORD_SETTING)))
-			roles = lappend_oid(roles, role_named(part->name, snapshot));
+			roles = lappend_oid(roles, raft_role_by_key(part->name, snapshot));
 	}
 	return roles;
 }
@@ -419,7 +391,7 @@ raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
 	foreach_ptr(const RaftRecord, record, records)
 	{
 		if (record->kind == RAFT_RECORD_ROLE)
-			(void) raft_hash_add(described, &(Oid) {role_named(record->name, snapshot)});
+			(void) raft_hash_add(described, &(Oid) {raft_role_by_key(record->value, snapshot)});
 		wanted = add_references(wanted, record, snapshot);
 	}
 	for (int i = 0; i < list_length(wanted); i++)

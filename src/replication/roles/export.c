@@ -22,6 +22,7 @@
 #include "replication/roles/member_roles.h"
 #include "replication/roles/other_logs.h"
 #include "server/catalog/group_roles.h"
+#include "server/catalog/role_keys.h"
 #include "server/group/group.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
@@ -218,11 +219,11 @@ raft_roles_for_snapshot(Snapshot snapshot)
 
 /* --- for comparing nodes --- */
 
-/* Returns true if a list of String contains this name. */
+/* Returns true if a list of String contains this name, which may be NULL. */
 static bool
 is_among(const List *names, const char *name)
 {
-	return list_member(names, makeString(pstrdup(name)));
+	return name != NULL && list_member(names, makeString(pstrdup(name)));
 }
 
 /*
@@ -253,7 +254,7 @@ remove_local_parts(RaftRecord *record, const List *member_roles)
 		}
 		if ((part->kind == RAFT_RECORD_PASSWORD && is_among(member_roles, record->name)) ||
 			(part->kind == RAFT_RECORD_PRIVILEGE && is_database &&
-			 is_among(member_roles, part->name)))
+			 is_among(member_roles, GetUserNameFromId(raft_role_by_key(part->name, NULL), true))))
 			record->parts = foreach_delete_current(record->parts, cell);
 	}
 }

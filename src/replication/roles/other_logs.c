@@ -3,16 +3,16 @@
  * other_logs.c
  *	  Keeps the roles right although a server applies the logs of its groups independently.
  *
- * The entries of all groups refer to roles by name, but only the governing group changes roles.
+ * The entries of all groups refer to roles by their keys, which a rename does not change
+ * (role_keys.c).  Only the governing group changes roles.
  *
- * No other group may be ahead of the governing one.  So whatever it sends with the name of a role
+ * No other group may be ahead of the governing one.  So whatever it sends with the key of a role
  * has the governing group's position, and the receiver waits until it has applied that much.
  *
  * The governing group may be ahead of the others, since it can install a Raft snapshot, and since a
  * dropped database never catches up.  A role that it drops may then still own objects here, or an
  * older entry of another group may create it again as a stand-in.  Such a role cannot log in, and
  * is marked by a comment.  It is dropped when the other groups have removed what refers to it.
- * Only a rename cannot be made up for later, so it waits for the other groups, for a limited time.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,21 +27,18 @@
 #include "catalog/pg_shdepend.h"
 #include "catalog/pg_shdescription.h"
 #include "commands/comment.h"
-#include "commands/dbcommands.h"
+#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/order/apply_state.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/store.h"
 #include "server/catalog/group_roles.h"
+#include "server/catalog/role_keys.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
-#include "utils/lsyscache.h"
-
-/* How long a rename waits for another group, in milliseconds. */
-#define RENAME_WAIT_MS	30000
 
 /* The comment of a marked role.  The group's record of a role with that name replaces it. */
 #define MARK	"raft_pg drops this role when nothing refers to it any more"
@@ -52,46 +49,34 @@
  */
 #define ALL_ROLES	1
 
+/* So many further sub-IDs stand for the keys of missing roles, by their hash values. */
+#define KEY_LOCKS	64
+
 /* The governing group's database, if the current transaction may leave a role unused. */
 static Oid	to_notify = InvalidOid;
 
 /* --- positions --- */
 
-/* Returns the group's id as text. */
-static char *
-id_of(RaftGroup *group)
-{
-	return DatumGetCString(DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id)));
-}
-
-/* Returns the databases for whose groups the group of this database may have to wait. */
-static List *
+/* Returns the group that governs the roles, or NULL if it is stopped or is that of this database. */
+static RaftGroup *
 awaited_by(Oid database)
 {
 	Oid			governing = raft_roles_database();
 
-	if (database == governing)
-		return list_delete_oid(raft_replicated_databases(), database);
-	return OidIsValid(governing) ? list_make1_oid(governing) : NIL;
+	return governing == database || !OidIsValid(governing) ? NULL : raft_group_find(governing);
 }
 
 /* We take the committed index, since a transaction is visible a moment before "visible" says so. */
 List *
 raft_other_logs_describe(List *records, Oid database)
 {
-	if (database == raft_roles_database() &&
-		raft_record_parts(&(RaftRecord) {.parts = records}, RAFT_RECORD_RENAME) == NIL)
-		return records;
-	foreach_oid(other, awaited_by(database))
-	{
-		RaftGroup  *group = raft_group_find(other);
-		RaftIndex	index = group == NULL ? 0 : Max(raft_group_ready(group), raft_group_visible(group));
+	RaftGroup  *group = awaited_by(database);
+	RaftIndex	index = group == NULL ? 0 : Max(raft_group_ready(group), raft_group_visible(group));
 
-		if (index != 0)
-			records = lappend(records, raft_record_make(RAFT_RECORD_POSITION, id_of(group),
-														psprintf(UINT64_FORMAT, (uint64) index)));
-	}
-	return records;
+	if (index == 0)
+		return records;
+	return lappend(records, raft_record_make(RAFT_RECORD_POSITION, raft_group_id_text(group->group_id),
+											 psprintf(UINT64_FORMAT, (uint64) index)));
 }
 
 /*
@@ -105,42 +90,47 @@ is_behind(RaftGroup *group, const List *positions)
 		return false;
 	foreach_ptr(const RaftRecord, position, positions)
 	{
-		if (group->node_id == 0 || (strcmp(position->name, id_of(group)) == 0 &&
-									raft_applying_passed(group) < strtou64(position->value, NULL, 10)))
+		if (group->node_id == 0 ||
+			(strcmp(position->name, raft_group_id_text(group->group_id)) == 0 &&
+			 raft_group_visible(group) < strtou64(position->value, NULL, 10)))
 			return true;
 	}
 	return false;
 }
 
-/*
- * Positions refer only to what was committed before their own entry, so the waits form no cycle.
- * If the other applier needs one of our locks, the launcher cancels us (apply/blockers.c).
- */
+/* If the other applier needs one of our locks, the launcher cancels us (apply/blockers.c). */
 void
 raft_other_logs_await(const List *positions)
 {
-	RaftTime	deadline = raft_deadline_in(raft_roles_database() == MyDatabaseId ? RENAME_WAIT_MS : 0);
-	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	RaftGroup  *group = awaited_by(MyDatabaseId);
+	Oid			database = group == NULL ? InvalidOid : group->database;
 
-	ConditionVariableBroadcast(&group->applied_cv); /* another applier may be waiting for us */
-	foreach_oid(database, awaited_by(MyDatabaseId))
-	{
-		while (is_behind(group = raft_group_find(database), positions) &&
-			   raft_remaining_ms(deadline) != 0)
-			ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline),
-										raft_wait_event("RaftOtherGroup"));
-		ConditionVariableCancelSleep();
-		if (raft_remaining_ms(deadline) == 0 && is_behind(group, positions))
-			ereport(WARNING,
-					(errmsg("renaming a role although database \"%s\" is behind on this server",
-							get_database_name(database)),
-					 errhint("When it has caught up, call raft_verify() there.")));
-	}
+	for (; is_behind(group, positions); group = raft_group_find(database))
+		ConditionVariableSleep(&group->applied_cv, raft_wait_event("RaftOtherGroup"));
+	ConditionVariableCancelSleep();
 	LockSharedObject(AuthIdRelationId, InvalidOid, ALL_ROLES, AccessShareLock);
 	raft_unused_roles_note();
 }
 
+Oid
+raft_role_find_or_reserve(const char *key)
+{
+	Oid			role = raft_role_by_key(key, NULL);
+
+	if (OidIsValid(role))
+		return role;
+	LockSharedObject(AuthIdRelationId, InvalidOid,
+					 ALL_ROLES + 1 + string_hash(key, NAMEDATALEN) % KEY_LOCKS, ExclusiveLock);
+	return raft_role_by_key(key, NULL);
+}
+
 /* --- unused roles --- */
+
+bool
+raft_role_is_marked(Oid role)
+{
+	return strcmp(raft_record_value(raft_describe_role(role, NULL), RAFT_RECORD_COMMENT, ""), MARK) == 0;
+}
 
 void
 raft_unused_role_mark(Oid role)

@@ -13,8 +13,8 @@
 #include "nodes/pg_list.h"
 
 /*
- * Appends to "records", which are meant for the group of "database", a RAFT_RECORD_POSITION for
- * each other log that a receiver must apply first.  Returns the extended list.
+ * Appends to "records", which are meant for the group of "database", a RAFT_RECORD_POSITION if
+ * another group governs the roles.  Returns the extended list.
  */
 extern List *raft_other_logs_describe(List *records, Oid database);
 
@@ -24,8 +24,16 @@ extern List *raft_other_logs_describe(List *records, Oid database);
  */
 extern void raft_other_logs_await(const List *positions);
 
-/* Marks a role as one that this server drops when nothing refers to it any more. */
+/*
+ * Returns the role with this key.  If there is none, returns InvalidOid, and keeps the workers of
+ * other groups from creating it until this transaction ends.  The unique index of pg_authid is not
+ * enough for that, since they may know the role by another name.
+ */
+extern Oid	raft_role_find_or_reserve(const char *key);
+
+/* These set and test the mark of a role that this server drops when nothing refers to it any more. */
 extern void raft_unused_role_mark(Oid role);
+extern bool raft_role_is_marked(Oid role);
 
 /* Drops a role and returns true, unless something on this server refers to it, or soon may. */
 extern bool raft_unused_role_drop(Oid role);

@@ -8,8 +8,9 @@
  * name, grantor, options and value.  The parts of a role or of the database are encoded as the
  * records that follow it.
  *
- * Records identify roles by name, since their OIDs differ between servers.  They never name the
- * database, which can have a different name on each server.
+ * The record of a role or stand-in has the role's key (role_keys.c) as its "value".  Parts, and the
+ * database's record, refer to roles by that key.  Records never name the database, which can have
+ * a different name on each server.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,7 +35,7 @@ typedef enum RaftRecordKind
 								 * LOGIN if the receiver lacks it, and otherwise left alone */
 	RAFT_RECORD_RENAME = 'M',	/* a renamed role; "name" is its old name, "value" the new one */
 	RAFT_RECORD_DROP = 'X',		/* a dropped role; "name" is its name */
-	RAFT_RECORD_DATABASE = 'D', /* the replicated database; "name" is its owner's name, and
+	RAFT_RECORD_DATABASE = 'D', /* the replicated database; "name" is its owner's key, and
 								 * "options" is RAFT_OPTION_NO_ACL or empty */
 	RAFT_RECORD_POSITION = 'W', /* the receiver must first apply the log of the group with the id
 								 * "name" up to the index "value" (other_logs.c) */

@@ -102,8 +102,11 @@ extern void raft_roles_apply(const List *records);
  * takes_password concerns the role as which the other members connect to this node.  Pass true if
  * they can still connect once that role has the password in the records.  With false, the role
  * keeps its password on this server, if it has one.
+ *
+ * is_first says that this node has applied nothing yet.  Unless the server has other groups, its
+ * roles are then matched by name, and get the group's keys.
  */
-extern void raft_roles_install(const List *records, bool takes_password);
+extern void raft_roles_install(const List *records, bool takes_password, bool is_first);
 
 /*
  * Drops the roles that are listed in raft.roles but have no RAFT_RECORD_ROLE among the records of a

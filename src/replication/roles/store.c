@@ -27,6 +27,7 @@
 #include "commands/seclabel.h"
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
+#include "server/catalog/role_keys.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
@@ -119,7 +120,7 @@ delete_row(Oid catalog, HeapTuple row)
 static Oid
 grantor_of(const RaftRecord *part)
 {
-	Oid			grantor = get_role_oid(part->grantor, true);
+	Oid			grantor = raft_role_by_key(part->grantor, NULL);
 
 	return OidIsValid(grantor) ? grantor : BOOTSTRAP_SUPERUSERID;
 }
@@ -207,7 +208,7 @@ store_settings(Oid database, Oid role, const List *parts)
 	{
 		const RaftRecord *part = lfirst(cell);
 		const RaftRecord *next = lnext(parts, cell) ? lfirst(lnext(parts, cell)) : NULL;
-		Oid			named = get_role_oid(part->name, true);
+		Oid			named = raft_role_by_key(part->name, NULL);
 
 		settings = accumArrayResult(settings, CStringGetTextDatum(part->value), false, TEXTOID,
 									CurrentMemoryContext);
@@ -342,7 +343,7 @@ store_memberships(Oid member, const List *parts)
 	delete_memberships(AuthMemMemRoleIndexId, Anum_pg_auth_members_member, member);
 	foreach_ptr(const RaftRecord, part, parts)
 	{
-		Oid			role = get_role_oid(part->name, true);
+		Oid			role = raft_role_by_key(part->name, NULL);
 		Values		values = {0};
 
 		/* Skip a role that does not exist here, such as a predefined role of another version. */
@@ -484,10 +485,11 @@ raft_store_role(Oid role, const RaftRecord *record)
 	set_attributes(&values, record);
 	if (!OidIsValid(role))
 	{
-		(void) set_new_oid(&values, AuthIdRelationId, AuthIdOidIndexId, Anum_pg_authid_oid);
+		role = set_new_oid(&values, AuthIdRelationId, AuthIdOidIndexId, Anum_pg_authid_oid);
 		set(&values, Anum_pg_authid_rolname,
 			DirectFunctionCall1(namein, CStringGetDatum(record->name)));
 		write_row(AuthIdRelationId, NULL, &values);
+		raft_role_set_key(role, record->value);
 	}
 	else if (attributes_differ(raft_describe_role(role, NULL), record))
 		write_row(AuthIdRelationId, raft_catalog_cached(AUTHOID, role, "role"), &values);
@@ -510,10 +512,12 @@ raft_store_role_parts(Oid role, const RaftRecord *record)
 void
 raft_store_role_name(Oid role, const char *name)
 {
+	const char *key = raft_role_key(role, NULL);
 	Values		values = {0};
 
 	set(&values, Anum_pg_authid_rolname, DirectFunctionCall1(namein, CStringGetDatum(name)));
 	write_row(AuthIdRelationId, raft_catalog_cached(AUTHOID, role, "role"), &values);
+	raft_role_set_key(role, key);
 }
 
 void
@@ -537,6 +541,7 @@ raft_store_drop_role(Oid role)
 
 	if (checkSharedDependencies(AuthIdRelationId, role, &detail, &log_detail))
 		return false;
+	DeleteSharedSecurityLabel(role, AuthIdRelationId);
 	delete_row(AuthIdRelationId, raft_catalog_cached(AUTHOID, role, "role"));
 	return true;
 }
@@ -554,7 +559,7 @@ database_acl(const RaftRecord *record)
 
 	foreach_ptr(const RaftRecord, part, raft_record_parts(record, RAFT_RECORD_PRIVILEGE))
 	{
-		Oid			grantee = get_role_oid(part->name, true);
+		Oid			grantee = raft_role_by_key(part->name, NULL);
 
 		if (part->name[0] == '\0' || OidIsValid(grantee))
 			acl = append_privilege(acl, grantee, part);
@@ -590,7 +595,7 @@ update_database(Values *values)
 static void
 store_database_row(const RaftRecord *record)
 {
-	Oid			owner = get_role_oid(record->name, false);
+	Oid			owner = raft_role_require(record->name);
 	Acl		   *acl = database_acl(record);
 	Values		values = {0};
 

@@ -25,7 +25,7 @@ extern void raft_store_role(Oid role, const RaftRecord *record);
  */
 extern void raft_store_role_parts(Oid role, const RaftRecord *record);
 
-/* Renames a role.  The new name must be free. */
+/* Renames a role, which keeps its key.  The new name must be free. */
 extern void raft_store_role_name(Oid role, const char *name);
 
 /*

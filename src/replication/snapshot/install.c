@@ -417,7 +417,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_injection_point("snapshot_taken");
 	if (!is_repair)
 		check_not_overwriting(&before);
-	roles = raft_source_copy_roles();
+	roles = raft_source_copy_roles(before.index == 0);
 	raft_disk_space_begin();
 	PG_TRY();
 	{

@@ -16,6 +16,7 @@
 #include "access/relation.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_largeobject_metadata.h"
 #include "funcapi.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
@@ -29,8 +30,10 @@
 #include "replication/writeset/layout.h"
 #include "replication/writeset/xids.h"
 #include "server/catalog/applied.h"
+#include "server/catalog/large_object_rows.h"
 #include "server/log/log.h"
 #include "storage/ipc.h"
+#include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/result.h"
 #include "utils/acl.h"
@@ -44,6 +47,7 @@
 RAFT_SQL_FUNCTION(raft_sql_offer_snapshot);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_position);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_roles);
+RAFT_SQL_FUNCTION(raft_sql_large_object_roles);
 RAFT_SQL_FUNCTION(raft_sql_sequence_value);
 RAFT_SQL_FUNCTION(raft_sql_stored_rows);
 RAFT_SQL_FUNCTION(raft_sql_catalog_rows);
@@ -362,6 +366,22 @@ raft_sql_snapshot_roles(PG_FUNCTION_ARGS)
 
 	check_role();
 	data = raft_records_encode(raft_roles_for_snapshot(GetActiveSnapshot()));
+	PG_RETURN_BYTEA_P(cstring_to_text_with_len(data->data, data->len));
+}
+
+/*
+ * SQL function raft.large_object_roles(): returns a large object's owner and ACL, encoded as a bytea.
+ * It checks no privileges, since everybody may read pg_largeobject_metadata.
+ */
+Datum
+raft_sql_large_object_roles(PG_FUNCTION_ARGS)
+{
+	StringInfo	data = makeStringInfo();
+
+	foreach_tuple(row, raft_catalog_rows(LargeObjectMetadataRelationId, LargeObjectMetadataOidIndexId,
+										 Anum_pg_largeobject_metadata_oid, PG_GETARG_OID(0),
+										 GetActiveSnapshot()))
+		raft_large_object_send_roles(data, row);
 	PG_RETURN_BYTEA_P(cstring_to_text_with_len(data->data, data->len));
 }
 

@@ -212,7 +212,7 @@ has_same_password(void)
 }
 
 List *
-raft_source_copy_roles(void)
+raft_source_copy_roles(bool is_first)
 {
 	PGresult   *row = raft_remote_query("SELECT " RAFT_SCHEMA ".snapshot_roles()");
 	size_t		size;
@@ -226,6 +226,6 @@ raft_source_copy_roles(void)
 	records = raft_records_decode(memcpy(palloc(size), bytes, size), size);
 	PQfreemem(bytes);
 	PQclear(row);
-	raft_roles_install(records, has_same_password());
+	raft_roles_install(records, has_same_password(), is_first);
 	return records;
 }

@@ -49,9 +49,9 @@ extern void raft_source_log_position(RaftGroup *group, RaftIndex index, RaftInst
 /*
  * Creates and alters roles so that they match the source's, and copies the database's owner,
  * privileges and settings.  Roles are not dropped yet: pass the result to
- * raft_roles_install_drops() once no object depends on them.
+ * raft_roles_install_drops() once no object depends on them.  For is_first, see raft_roles_install().
  */
-extern List *raft_source_copy_roles(void);
+extern List *raft_source_copy_roles(bool is_first);
 
 /*
  * Ends the transaction that raft_source_take() has begun on the source, so that the source can

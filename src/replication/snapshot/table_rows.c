@@ -124,17 +124,9 @@ raft_rows_copy(Relation table, const RaftSnapshotItem *item)
  * Comments and security labels on large objects arrive with the other catalog rows.
  */
 #define OBJECTS \
-	"SELECT oid, pg_catalog.pg_get_userbyid(lomowner), lomacl::pg_catalog.text" \
-	" FROM pg_catalog.pg_largeobject_metadata"
+	"SELECT oid, " RAFT_SCHEMA ".large_object_roles(oid) FROM pg_catalog.pg_largeobject_metadata"
 #define PAGES		"SELECT loid, pageno, data FROM pg_catalog.pg_largeobject"
 #define PAGE_SIZE_QUERY	"SELECT large_object_chunk_size FROM pg_catalog.pg_control_init()"
-
-/* Converts a field of type text or name to a palloc'd string.  Returns NULL for a null. */
-static char *
-string_of(const StringInfoData *field)
-{
-	return field->data == NULL ? NULL : pnstrdup(field->data, field->len);
-}
 
 /*
  * Fetches the source's rows of "catalog", which is pg_largeobject or pg_largeobject_metadata, and
@@ -146,7 +138,7 @@ copy_rows(Oid catalog)
 	StringInfoData fields[3];
 
 	raft_remote_copy(catalog == LargeObjectRelationId ? PAGES : OBJECTS);
-	while (raft_remote_copy_row(fields, lengthof(fields)))
+	while (raft_remote_copy_row(fields, catalog == LargeObjectRelationId ? 3 : 2))
 	{
 		Oid			object = pq_getmsgint(&fields[0], sizeof(Oid));
 
@@ -154,7 +146,7 @@ copy_rows(Oid catalog)
 			raft_large_object_insert_page(object, (int32) pq_getmsgint(&fields[1], sizeof(int32)),
 										  fields[2].data, (uint32) fields[2].len);
 		else
-			raft_large_object_create(object, string_of(&fields[1]), string_of(&fields[2]));
+			raft_large_object_create(object, &fields[1]);
 		MemoryContextReset(CurrentMemoryContext);
 		CHECK_FOR_INTERRUPTS();
 	}

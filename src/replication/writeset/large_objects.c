@@ -11,11 +11,10 @@
  *
  *	  segment	LOBLKSIZE (4), the leader's next OID (4), changes
  *	  change	Change (1), OID of the object (4), and
- *				for a created object: its owner's name, and its ACL as text or ""
+ *				for a created object: its owner and ACL (raft_large_object_send_roles())
  *				for a page: its number (4), and if it was written, its size (4) and bytes
  *
- * Numbers in parentheses are sizes in bytes.  Integers are in network byte order, and strings end
- * with a zero byte.
+ * Numbers in parentheses are sizes in bytes.  Integers are in network byte order.
  *
  *-------------------------------------------------------------------------
  */
@@ -120,18 +119,13 @@ send_change(StringInfo out, Change change, Oid object)
 
 /* Appends the creation (is_new) or the removal of the object in a pg_largeobject_metadata row. */
 static void
-send_object(StringInfo out, Relation catalog, HeapTuple tuple, bool is_new)
+send_object(StringInfo out, HeapTuple tuple, bool is_new)
 {
 	Form_pg_largeobject_metadata object = (Form_pg_largeobject_metadata) GETSTRUCT(tuple);
-	bool		is_null;
-	Datum		privileges = heap_getattr(tuple, Anum_pg_largeobject_metadata_lomacl,
-										  RelationGetDescr(catalog), &is_null);
 
 	send_change(out, is_new ? OBJECT_CREATED : OBJECT_REMOVED, object->oid);
-	if (!is_new)
-		return;
-	raft_send_string(out, GetUserNameFromId(object->lomowner, false));
-	raft_send_string(out, is_null ? "" : OidOutputFunctionCall(F_ARRAY_OUT, privileges));
+	if (is_new)
+		raft_large_object_send_roles(out, tuple);
 }
 
 /* Appends the contents (is_new) or the deletion of the page in a pg_largeobject row. */
@@ -201,7 +195,7 @@ send_versions(Output *output, Relation catalog, const RaftTableWrites *writes, b
 		if (tuple != NULL && RelationGetRelid(catalog) == LargeObjectRelationId)
 			send_page(out, tuple, is_new);
 		else if (tuple != NULL)
-			send_object(out, catalog, tuple, is_new);
+			send_object(out, tuple, is_new);
 		if (out->len - output->segment >= RAFT_SEGMENT_BYTES)
 		{
 			end_segment(output);
@@ -366,12 +360,6 @@ take_number(StringInfo in)
 	return pg_ntoh32(number);
 }
 
-static const char *
-take_string(StringInfo in)
-{
-	return take_bytes(in, strnlen(in->data + in->cursor, in->len - in->cursor) + 1);
-}
-
 /*
  * Reads the owner and the ACL of an OBJECT_CREATED change, and creates the large object.  Raises
  * ERROR 55R02 if it exists already.
@@ -379,15 +367,12 @@ take_string(StringInfo in)
 static void
 create_object(StringInfo in, Oid object)
 {
-	const char *owner = take_string(in);
-	const char *privileges = take_string(in);
-
 	if (LargeObjectExists(object))
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_DIFFERS),
 				 errmsg("large objects differ from those of the other nodes"),
 				 errdetail("Large object %u exists already.", object)));
-	raft_large_object_create(object, owner, privileges[0] == '\0' ? NULL : privileges);
+	raft_large_object_create(object, in);
 }
 
 /*

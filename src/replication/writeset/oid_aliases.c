@@ -5,10 +5,10 @@
  *	  regrole and regdatabase, and aclitem.
  *
  * Roles and databases belong to a server, so each node has its own OIDs for them, and such a value
- * is sent by name.  But the value can also be the OID of a role that was dropped, that exists only
- * on the sender's server, or that never existed.  Unless the receiver has a role of the name that
- * was sent, the value must name no role there.  So it keeps the sender's OID, unless a role on the
- * receiver happens to have that OID.
+ * is sent by name; for a role, that is its key (role_keys.c).  But the value can also be the OID of
+ * a role that was dropped, that exists only on the sender's server, or that never existed.  Unless
+ * the receiver has a role with that key, the value must name no role there.  So it keeps the
+ * sender's OID, unless a role on the receiver happens to have that OID.
  *
  * When a role is dropped, the values that named it keep each node's own OID.  That is why all OIDs
  * of objects that do not exist compare as equal.
@@ -28,6 +28,7 @@
 #include "nodes/nodeFuncs.h"
 #include "optimizer/optimizer.h"
 #include "server/catalog/group_roles.h"
+#include "server/catalog/role_keys.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -101,6 +102,8 @@ raft_put_oid_alias(const RaftWriter *writer, Oid type, Oid oid)
 	raft_put_head(writer->out, form);
 	raft_put_number(writer->out,
 					form == FORM_NUMBER || writer->purpose == RAFT_FOR_SENDING ? oid : InvalidOid);
+	if (form == FORM_NAMED && type == REGROLEOID && writer->purpose == RAFT_FOR_SENDING)
+		name = raft_role_key(oid, NULL);
 	if (form == FORM_NAMED)
 		raft_put_counted(writer->out, (uint32) strlen(name), name, strlen(name));
 }
@@ -123,7 +126,7 @@ raft_get_oid_alias(RaftReader *in, Oid type, uint32 head)
 		if (size >= NAMEDATALEN)
 			raft_report_corrupted("a name that is too long");
 		memcpy(NameStr(name), raft_get_bytes(in, size), size);
-		oid = type == REGROLEOID ? get_role_oid(NameStr(name), true) :
+		oid = type == REGROLEOID ? raft_role_by_key(NameStr(name), NULL) :
 			get_database_oid(NameStr(name), true);
 		if (OidIsValid(oid))
 			return oid;

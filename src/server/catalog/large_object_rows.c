@@ -18,10 +18,13 @@
 #include "catalog/indexing.h"
 #include "catalog/pg_largeobject.h"
 #include "catalog/pg_largeobject_metadata.h"
-#include "catalog/pg_type.h"
+#include "libpq/pqformat.h"
 #include "server/catalog/large_object_rows.h"
+#include "server/catalog/role_keys.h"
 #include "storage/large_object.h"
+#include "util/catalog_rows.h"
 #include "utils/acl.h"
+#include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
@@ -52,19 +55,65 @@ insert_row(Oid table, Datum *values, bool *nulls)
 
 /* --- objects --- */
 
-void
-raft_large_object_create(Oid object, const char *owner, const char *privileges)
+/* Appends the key of a role, with its zero byte. */
+static void
+send_role(StringInfo out, Oid role)
 {
-	Oid			role = get_role_oid(owner, false);
-	Datum		acl = privileges == NULL ? (Datum) 0 :
-		OidInputFunctionCall(F_ARRAY_IN, pstrdup(privileges), ACLITEMOID, -1);
-	Datum		values[] = {ObjectIdGetDatum(object), ObjectIdGetDatum(role), acl};
-	bool		nulls[] = {false, false, privileges == NULL};
+	appendStringInfo(out, "%s%c", raft_role_key(role, NULL), 0);
+}
+
+void
+raft_large_object_send_roles(StringInfo out, HeapTuple row)
+{
+	Datum		value = raft_catalog_value(LargeObjectMetadataRelationId, row,
+										   Anum_pg_largeobject_metadata_lomacl);
+	Acl		   *acl = value == (Datum) 0 ? NULL : DatumGetAclP(value);
+	int			n = acl == NULL ? -1 : ArrayGetNItems(ARR_NDIM(acl), ARR_DIMS(acl));
+
+	send_role(out, RAFT_FORM(pg_largeobject_metadata, row)->lomowner);
+	pq_sendint32(out, n);
+	for (int i = 0; i < n; i++)
+	{
+		send_role(out, ACL_DAT(acl)[i].ai_grantee);
+		send_role(out, ACL_DAT(acl)[i].ai_grantor);
+		pq_sendint8(out, ACLITEM_GET_PRIVS(ACL_DAT(acl)[i]));
+		pq_sendint8(out, ACLITEM_GET_GOPTIONS(ACL_DAT(acl)[i]));
+	}
+}
+
+/* Reads an ACL that raft_large_object_send_roles() has written.  Returns NULL for the default. */
+static Acl *
+receive_acl(StringInfo in)
+{
+	int			n = (int32) pq_getmsgint(in, 4);
+	Acl		   *acl = n < 0 ? NULL : make_empty_acl();
+
+	for (int i = 0; i < n; i++)
+	{
+		AclItem		item = {.ai_grantee = raft_role_require(pq_getmsgrawstring(in))};
+
+		item.ai_grantor = raft_role_require(pq_getmsgrawstring(in));
+		ACLITEM_SET_PRIVS(item, pq_getmsgbyte(in));
+		ACLITEM_SET_GOPTIONS(item, pq_getmsgbyte(in));
+
+		/* Pass the grantor as the owner, or aclupdate() would check its grant options. */
+		acl = aclupdate(acl, &item, ACL_MODECHG_ADD, item.ai_grantor, DROP_RESTRICT);
+	}
+	return acl;
+}
+
+void
+raft_large_object_create(Oid object, StringInfo roles)
+{
+	Oid			role = raft_role_require(pq_getmsgrawstring(roles));
+	Acl		   *acl = receive_acl(roles);
+	Datum		values[] = {ObjectIdGetDatum(object), ObjectIdGetDatum(role), PointerGetDatum(acl)};
+	bool		nulls[] = {false, false, acl == NULL};
 
 	StaticAssertStmt(lengthof(values) == Natts_pg_largeobject_metadata, "unknown column");
 	insert_row(LargeObjectMetadataRelationId, values, nulls);
 	recordDependencyOnOwner(LargeObjectRelationId, object, role);
-	recordDependencyOnNewAcl(LargeObjectRelationId, object, 0, role, (Acl *) DatumGetPointer(acl));
+	recordDependencyOnNewAcl(LargeObjectRelationId, object, 0, role, acl);
 	CommandCounterIncrement();
 }
 

@@ -10,11 +10,21 @@
 
 #include "raft_pg.h"
 
+#include "access/htup.h"
+#include "lib/stringinfo.h"
+
 /*
- * Creates a large object without pages, and increments the command counter.  "privileges" is the
- * text form of an array of aclitem, or NULL for the default.
+ * Appends the owner and the ACL in a row of pg_largeobject_metadata: the owner, the number of ACL
+ * items or -1 for the default (4 bytes), and each item's grantee, grantor, privileges (1) and grant
+ * options (1).  A role is sent as its key, with a zero byte.
  */
-extern void raft_large_object_create(Oid object, const char *owner, const char *privileges);
+extern void raft_large_object_send_roles(StringInfo out, HeapTuple row);
+
+/*
+ * Creates a large object without pages, and increments the command counter.  Reads from "roles" what
+ * raft_large_object_send_roles() has written.
+ */
+extern void raft_large_object_create(Oid object, StringInfo roles);
 
 /*
  * Deletes the metadata and the shared dependencies of a large object, if it exists, but not its

@@ -14,7 +14,9 @@
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
+#include "utils/fmgrprotos.h"
 #include "utils/timestamp.h"
+#include "utils/uuid.h"
 
 #define GROUPS_TRANCHE		"raft_pg_groups"
 #define PROPOSALS_TRANCHE	"raft_pg_proposals"
@@ -663,4 +665,22 @@ raft_group_dismiss_snapshot_worker(RaftGroup *group)
 	pid = raft_group_worker_pid(group, RAFT_WORKER_SNAPSHOT);
 	if (pid != 0)
 		kill(pid, SIGTERM);
+}
+
+/* --- group ids --- */
+
+Datum
+raft_group_id_datum(const uint8 group_id[RAFT_GROUP_ID_BYTES])
+{
+	pg_uuid_t  *uuid = palloc(sizeof(pg_uuid_t));
+
+	StaticAssertStmt(UUID_LEN == RAFT_GROUP_ID_BYTES, "a group id is a UUID");
+	memcpy(uuid->data, group_id, UUID_LEN);
+	return UUIDPGetDatum(uuid);
+}
+
+char *
+raft_group_id_text(const uint8 group_id[RAFT_GROUP_ID_BYTES])
+{
+	return DatumGetCString(DirectFunctionCall1(uuid_out, raft_group_id_datum(group_id)));
 }

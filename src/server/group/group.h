@@ -560,6 +560,10 @@ extern void raft_group_want_maintenance(RaftGroup *group);
  */
 extern void raft_group_tables_changed(RaftGroup *group);
 
+/* These return a group id as a palloc'd uuid datum, and in the text form of a uuid. */
+extern Datum raft_group_id_datum(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
+extern char *raft_group_id_text(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
+
 /* Returns the group of this database; NULL if it has none, or if the group is stopping. */
 extern RaftGroup *raft_group_find(Oid database);
 

@@ -373,6 +373,8 @@ check_drop(Oid database, bool has_log)
 			 errmsg("cannot drop database \"%s\", which is a node of a Raft group",
 					get_database_name(database)),
 			 errdetail("The group has other members, which would continue without this one."),
+			 database != MyDatabaseId && database == raft_find_database(RAFT_MAIN_DATABASE) ?
+			 errhint("Call raft_leave() in that database.  A script of pg_dumpall --clean will now add its rows to the tables that exist there, so drop those and restore again.") :
 			 errhint("Call raft_leave() in that database.")));
 }
 

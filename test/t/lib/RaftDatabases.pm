@@ -80,7 +80,7 @@ sub is_settled
 			', ' ORDER BY name), '') FROM raft.databases WHERE state <> 'dropped'});
 
 	return 0 if !defined $rows || $rows =~ /creating|dropping/;
-	return 0 if grep { $self->labels($_) ne $rows } @names;
+	return 0 if grep { labels($self, $_) ne $rows } @names;
 	$self->{databases} = [ map { (split ' ', $_, 3)[2] } split /, /, $rows ];
 	return 0
 	  if grep { ($self->value($leader, 'SHOW in_hot_standby', dbname => $_) // '') ne 'off' }
@@ -97,6 +97,28 @@ sub settle
 	return "@{$self->{databases}}"
 	  if $self->wait_until("the same databases on @names", sub { $self->is_settled(@names) });
 	die join "\n", map { "$_: " . $self->labels($_) } @names;
+}
+
+# Waits until is_settled(), and these nodes have caught up and know exactly each other as members, in
+# "postgres" and "second".  A node named w is to be a witness.  Works for any RaftCluster.
+sub wait_servers
+{
+	my ($self, @names) = @_;
+	my $wanted = join ' ', map { $_ eq 'w' ? 'w:witness' : "$_:voter" } @names;
+	my $query  = q{SELECT string_agg(concat(node, ':', role, change), ' ' ORDER BY node)
+		FROM raft.members, raft_barrier('1s')};
+
+	$self->set_names(grep { $_ ne 'w' } @names);
+	foreach my $dbname (qw(postgres second))
+	{
+		foreach my $name ($self->names)
+		{
+			$self->wait_until("$wanted in $dbname of $name",
+				sub { ($self->value($name, $query, dbname => $dbname) // '') eq $wanted })
+			  or return 0;
+		}
+	}
+	return $self->wait_until('one leader of all groups', sub { is_settled($self, $self->names) });
 }
 
 # The leader at the end of the last settle().

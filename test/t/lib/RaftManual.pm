@@ -397,35 +397,6 @@ sub wait_voters
 		}) && $cluster->catch_up;
 }
 
-# Waits until these nodes all know exactly each other as members, and have caught up, in the databases
-# "postgres" and "second".  A node named w is to be a witness.
-sub wait_servers
-{
-	my ($cluster, @names) = @_;
-	my $wanted = join ' ', map { $_ eq 'w' ? 'w:witness' : "$_:voter" } @names;
-	my $query  = q{SELECT string_agg(concat(node, ':', role, change), ' ' ORDER BY node)
-		FROM raft.members, raft_barrier('1s')};
-
-	$cluster->set_names(grep { $_ ne 'w' } @names);
-	foreach my $dbname (qw(postgres second))
-	{
-		foreach my $name ($cluster->names)
-		{
-			$cluster->wait_until("$wanted in $dbname of $name",
-				sub { ($cluster->value($name, $query, dbname => $dbname) // '') eq $wanted })
-			  or return 0;
-		}
-	}
-	return $cluster->wait_until(
-		'one server to lead both databases',
-		sub {
-			(   $cluster->value(
-					$cluster->wait_leader,
-					'SHOW transaction_read_only',
-					dbname => 'second') // '') eq 'off';
-		});
-}
-
 # SQLSTATE and message with which a statement fails; '' if it does not.
 sub error
 {

@@ -1,0 +1,104 @@
+/*-------------------------------------------------------------------------
+ *
+ * role_keys.c
+ *	  The keys by which nodes refer to roles.
+ *
+ * A role's OID differs between servers.  Its name can differ, too, since the log of one group renames
+ * it while the logs of all others refer to it.  So they use a key, a string that a rename does not
+ * change.  Usually that is the role's name, and nothing is stored.  A renamed role keeps its key in a
+ * security label, which all databases can read.  A new role whose name is in use as a key gets a
+ * random one.
+ *
+ * A label commits with the rename, and is not removed by a later one.  So readers need no lock if
+ * they read pg_authid first: whoever sees the new name also sees the label.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/catalog/role_keys.h"
+
+#include "access/htup_details.h"
+#include "access/xact.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_shseclabel.h"
+#include "commands/seclabel.h"
+#include "util/catalog_rows.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+
+/* Returns our row of pg_shseclabel that has this value in a column, or NULL if there is none. */
+static HeapTuple
+find_label(AttrNumber column, RegProcedure equals, Datum value, Snapshot snapshot)
+{
+	ScanKeyData keys[2];
+	List	   *rows;
+
+	ScanKeyInit(&keys[0], column, BTEqualStrategyNumber, equals, value);
+	ScanKeyInit(&keys[1], Anum_pg_shseclabel_provider, BTEqualStrategyNumber, F_TEXTEQ,
+				CStringGetTextDatum(RAFT_ROLE_PROVIDER));
+	rows = raft_catalog_scan(SharedSecLabelRelationId, InvalidOid, keys, lengthof(keys), snapshot);
+	return rows == NIL ? NULL : linitial(rows);
+}
+
+const char *
+raft_role_key(Oid role, Snapshot snapshot)
+{
+	HeapTuple	row = raft_catalog_object(AuthIdRelationId, role, snapshot);
+	HeapTuple	label = find_label(Anum_pg_shseclabel_objoid, F_OIDEQ, ObjectIdGetDatum(role), snapshot);
+
+	if (row == NULL || label == NULL)
+		return row == NULL ? "" : NameStr(RAFT_FORM(pg_authid, row)->rolname);
+	return TextDatumGetCString(raft_catalog_value(SharedSecLabelRelationId, label,
+												  Anum_pg_shseclabel_label));
+}
+
+Oid
+raft_role_by_key(const char *key, Snapshot snapshot)
+{
+	ScanKeyData name;
+	List	   *rows;
+	HeapTuple	label;
+	Oid			role;
+
+	ScanKeyInit(&name, Anum_pg_authid_rolname, BTEqualStrategyNumber, F_NAMEEQ, CStringGetDatum(key));
+	rows = raft_catalog_scan(AuthIdRelationId, AuthIdRolnameIndexId, &name, 1, snapshot);
+	role = rows == NIL ? InvalidOid : RAFT_FORM(pg_authid, (HeapTuple) linitial(rows))->oid;
+	if (strcmp(raft_role_key(role, snapshot), key) != 0)
+		role = InvalidOid;
+	label = find_label(Anum_pg_shseclabel_label, F_TEXTEQ, CStringGetTextDatum(key), snapshot);
+	return label == NULL ? role : RAFT_FORM(pg_shseclabel, label)->objoid;
+}
+
+Oid
+raft_role_require(const char *key)
+{
+	Oid			role = raft_role_by_key(key, NULL);
+
+	if (!OidIsValid(role) && key[0] != '\0')
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("role \"%s\" does not exist", key)));
+	return role;
+}
+
+void
+raft_role_set_key(Oid role, const char *key)
+{
+	Oid			other = key == NULL ? InvalidOid : raft_role_by_key(key, NULL);
+
+	if (other == role)
+		return;
+	if (OidIsValid(other))
+		raft_role_set_key(other, NULL);
+	if (key == NULL)
+		key = OidOutputFunctionCall(F_UUID_OUT, OidFunctionCall0(F_GEN_RANDOM_UUID));
+	SetSecurityLabel(&(ObjectAddress) {AuthIdRelationId, role, 0}, RAFT_ROLE_PROVIDER, key);
+	CommandCounterIncrement();
+}
+
+void
+raft_role_keys_remove(void)
+{
+	foreach_tuple(row, raft_catalog_all(AuthIdRelationId, NULL))
+		SetSecurityLabel(&(ObjectAddress) {AuthIdRelationId, RAFT_FORM(pg_authid, row)->oid, 0},
+						 RAFT_ROLE_PROVIDER, NULL);
+}

@@ -1,0 +1,34 @@
+/*-------------------------------------------------------------------------
+ *
+ * role_keys.h
+ *	  The keys by which nodes refer to roles.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CATALOG_ROLE_KEYS_H
+#define RAFT_CATALOG_ROLE_KEYS_H
+
+#include "raft_pg.h"
+
+#include "utils/snapshot.h"
+
+/* The provider of the security labels that hold keys. */
+#define RAFT_ROLE_PROVIDER	"raft_pg_role"
+
+/*
+ * These return the key of a role, or "" if there is no such role; and the role with a key, or
+ * InvalidOid.  They see what the MVCC snapshot shows, or the catalog snapshot if that is NULL.
+ */
+extern const char *raft_role_key(Oid role, Snapshot snapshot);
+extern Oid	raft_role_by_key(const char *key, Snapshot snapshot);
+
+/* Like raft_role_by_key(), but raises an ERROR for a missing role.  "" stands for PUBLIC. */
+extern Oid	raft_role_require(const char *key);
+
+/* Gives a role this key, or a random one for NULL.  Another role with the key gets a random one. */
+extern void raft_role_set_key(Oid role, const char *key);
+
+/* Removes all labels, so that each role's key is its name again. */
+extern void raft_role_keys_remove(void);
+
+#endif							/* RAFT_CATALOG_ROLE_KEYS_H */

@@ -133,11 +133,13 @@ all_show(without('team reader'), 'a role that a migration drops and creates agai
 
 like(ask($leader, $_->[0], $_->[1]), qr/^$_->[2] /, "$_->[1] is refused in $_->[0]")
   foreach [ 'app', 'ALTER ROLE team RENAME TO crew', '55000' ],
-  [ 'postgres', 'ALTER ROLE team RENAME TO crew; ALTER DATABASE app OWNER TO crew', '0A000' ],
-  [ 'app',      "SET LOCAL raft_pg.request_id = '" . 'a' x 32 . "'; CREATE ROLE crew", '0A000' ],
-  [ 'app',      'ALTER ROLE raft NOLOGIN',                          '55006' ],
-  [ 'postgres', q{ALTER ROLE raft WITH LOGIN PASSWORD 'of a dump'}, '55006' ],
-  [ 'postgres', 'REVOKE CONNECT ON DATABASE app FROM raft',         '55006' ];
+  [ 'postgres',  'ALTER ROLE team RENAME TO crew; ALTER DATABASE app OWNER TO crew', '0A000' ],
+  [ 'app',       "SET LOCAL raft_pg.request_id = '" . 'a' x 32 . "'; CREATE ROLE crew", '0A000' ],
+  [ 'app',       'ALTER ROLE raft NOLOGIN',                          '55006' ],
+  [ 'postgres',  q{ALTER ROLE raft WITH LOGIN PASSWORD 'of a dump'}, '55006' ],
+  [ 'template1', 'ALTER DATABASE app OWNER TO nobody',               '42704' ],
+  [ 'template1', 'BEGIN; ALTER DATABASE app OWNER TO team',          '25001' ],
+  [ 'postgres',  'REVOKE CONNECT ON DATABASE app FROM raft',         '55006' ];
 
 # --- pg_dumpall ---
 
@@ -163,25 +165,27 @@ execute('postgres', 'CREATE ROLE boss SUPERUSER LOGIN IN ROLE admin');
 my $plain = $cluster->node('plain');
 $plain->append_conf('postgresql.conf', "shared_preload_libraries = ''");
 $plain->start;
+
+# The script creates a database that sorts before postgres while it is connected to template1.
 $plain->safe_psql(
 	'postgres',
-	q{CREATE ROLE clerk; CREATE DATABASE shop OWNER clerk; ALTER DATABASE shop SET jit = off;
-	COMMENT ON DATABASE shop IS 'goods';
-	\connect shop
+	q{CREATE ROLE clerk; CREATE DATABASE mall OWNER clerk; ALTER DATABASE mall SET jit = off;
+	COMMENT ON DATABASE mall IS 'goods';
+	\connect mall
 	SET ROLE clerk; CREATE TABLE item AS SELECT 'pear'});
 dump_all('plain');
 $plain->stop('immediate');
 is(restore(), '', 'the pg_dumpall of a plain server is restored through a relay');
-all_show(qr/^shop clerk .*goods$/m, 'all servers have the roles and databases of a dump');
+all_show(qr/^mall clerk .*goods$/m, 'all servers have the roles and databases of a dump');
 execute('postgres', 'CREATE ROLE maiden; ALTER ROLE maiden RENAME TO married');
 dump_all($leader);
-execute('postgres', $_) foreach 'DROP DATABASE shop', 'DROP ROLE clerk';
+execute('postgres', $_) foreach 'DROP DATABASE mall', 'DROP ROLE clerk';
 ok( !$cluster->client($follower, dbname => 'none', user => 'boss')
 	  && $RaftClient::error =~ /^3D000/,
 	'the leader tells a relayed client whether a database exists');
 is(restore(), '', 'the pg_dumpall of a group is restored through a relay');
-catch_up($follower, 'shop');
-is(ask($follower, 'shop', 'TABLE item'), 'pear', 'a follower has the rows of a restored database');
+catch_up($follower, 'mall');
+is(ask($follower, 'mall', 'TABLE item'), 'pear', 'a follower has the rows of a restored database');
 
 like(
 	$cluster->client($leader, dbname => 'template1')->query('DROP DATABASE postgres')->{error}{H},
@@ -215,9 +219,9 @@ sub await_waiting_applier
 
 $cluster->configure([ $cluster->names ], relay => '');
 while_held(
-	'shop',
+	'mall',
 	sub {
-		execute('postgres', $_) foreach 'DROP DATABASE shop', 'DROP ROLE clerk';
+		execute('postgres', $_) foreach 'DROP DATABASE mall', 'DROP ROLE clerk';
 		catch_up($follower, 'postgres');
 	});
 all_show(without('clerk'), 'no role is left if a follower applies DROP ROLE before DROP DATABASE');

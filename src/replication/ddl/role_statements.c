@@ -592,6 +592,44 @@ execute(const RaftUtility *call, Subject subject)
 	MemoryContextSwitchTo(context);
 }
 
+/*
+ * Executes ALTER DATABASE ... OWNER TO for a replicated database, in one that is not replicated.  A
+ * script of pg_dumpall does that in template1.  No group would know whether this transaction has
+ * committed.  So we undo the statement, and let the database's group apply its effect on all servers.
+ */
+static void
+execute_in_group(const RaftUtility *call, const AlterOwnerStmt *statement)
+{
+	Oid			database = get_database_oid(strVal(statement->object), false);
+	MemoryContext context = CurrentMemoryContext;
+	ResourceOwner owner = CurrentResourceOwner;
+	List	   *volatile records = NIL;
+	RaftTerm	term;
+
+	PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL,
+							  "ALTER DATABASE in an unreplicated database");
+	raft_roles_lock(false);
+	term = raft_participant_await(database, raft_propose_timeout_ms);
+	BeginInternalSubTransaction(NULL);
+	MemoryContextSwitchTo(context);
+	PG_TRY();
+	{
+		raft_utility_next(call);
+		CommandCounterIncrement();
+		records = raft_roles_export_changes(&(RaftRoleChanges) {.databases = list_make1_oid(database)},
+											database);
+	}
+	PG_FINALLY();
+	{
+		RollbackAndReleaseCurrentSubTransaction();
+		MemoryContextSwitchTo(context);
+		CurrentResourceOwner = owner;
+	}
+	PG_END_TRY();
+	raft_prepare(database, term, records);
+	raft_prepared_commit(database, term);
+}
+
 void
 raft_roles_utility(const RaftUtility *call)
 {
@@ -610,6 +648,8 @@ raft_roles_utility(const RaftUtility *call)
 	 */
 	if (subject == ABOUT_NOTHING || XactReadOnly || !OidIsValid(raft_roles_database()))
 		execute_with_key(call);
+	else if (IsA(call->planned->utilityStmt, AlterOwnerStmt) && !raft_database_is_replicated(MyDatabaseId))
+		execute_in_group(call, (AlterOwnerStmt *) call->planned->utilityStmt);
 	else
 		execute(call, subject);
 }

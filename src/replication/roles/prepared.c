@@ -19,6 +19,9 @@
  * The participant accepts no other change of its shared objects until then.  So it has at most one
  * prepared transaction, and that one can never overwrite a newer password.
  *
+ * A session in an unreplicated database has no coordinator.  It names the participant as that, which
+ * knows no such request, and so step 3 is the decision.
+ *
  * PostgreSQL's PREPARE TRANSACTION is not involved.
  *
  *-------------------------------------------------------------------------
@@ -211,7 +214,11 @@ raft_prepare(Oid database, RaftTerm term, const List *records)
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 	StringInfo	encoded = raft_records_encode(records);
 	StringInfo	entry = makeStringInfo();
+	RaftGroup  *coordinator = raft_database_is_replicated(MyDatabaseId) ? raft_group_require() :
+		raft_group_find(database);
 
+	if (coordinator == NULL)
+		report_unavailable(database, "Its node has stopped.");
 	if (raft_request_id[0] != '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
@@ -223,7 +230,7 @@ raft_prepare(Oid database, RaftTerm term, const List *records)
 	MemoryContextSwitchTo(context);
 
 	pq_sendbytes(entry, (const char *) request_id.data, UUID_LEN);
-	pq_sendbytes(entry, (const char *) raft_group_require()->group_id, UUID_LEN);
+	pq_sendbytes(entry, (const char *) coordinator->group_id, UUID_LEN);
 	pq_sendint64(entry, term);
 	pq_sendbytes(entry, encoded->data, encoded->len);
 	if ((Size) entry->len > raft_max_command_bytes())
@@ -235,6 +242,26 @@ raft_prepare(Oid database, RaftTerm term, const List *records)
 	if (!is_prepared_in(database))
 		report_unavailable(database, "Its leader has changed.");
 	raft_injection_point("prepared");
+}
+
+/* In a later term, another leader may have discarded the changes before our entry. */
+void
+raft_prepared_commit(Oid database, RaftTerm term)
+{
+	Finish		finish = {.commits = true};
+	RaftProposalResult result;
+	RaftGroup  *group;
+
+	memcpy(finish.id, request_id.data, UUID_LEN);
+	result = raft_propose_to(database, RAFT_ENTRY_FINISH, (char *) &finish, sizeof(finish));
+	group = raft_group_find(database);
+	if (result.interrupted != NULL || result.outcome != RAFT_OUTCOME_APPLIED || group == NULL ||
+		raft_group_term(group) != term)
+		ereport(ERROR,
+				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
+				 errmsg("could not confirm the change of database \"%s\"", get_database_name(database)),
+				 errhint("It takes effect on all servers or on none.  Repeat the statement on the leader.")));
+	participants = NIL;			/* nothing is left to do at the commit */
 }
 
 const pg_uuid_t *

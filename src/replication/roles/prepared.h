@@ -35,6 +35,12 @@ extern RaftTerm raft_participant_await(Oid database, long timeout_ms);
  */
 extern void raft_prepare(Oid database, RaftTerm term, const List *records);
 
+/*
+ * Commits what raft_prepare() has stored, for a session whose own database has no group, and waits
+ * until this node has applied it.  Raises ERROR 08007 if the outcome is unknown.
+ */
+extern void raft_prepared_commit(Oid database, RaftTerm term);
+
 /* Returns the request id of the current transaction if it has called raft_prepare(), else NULL. */
 extern const pg_uuid_t *raft_prepared_request_id(void);
 

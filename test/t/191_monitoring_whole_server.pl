@@ -90,6 +90,7 @@ foreach (
 	[ 22023,   q{'max_connections', '0'} ],
 	[ 22023,   q{'shared_buffers', '7TB'} ],
 	[ 22023,   q{'max_connections', '2'} ],
+	[ 22023,   q{'superuser_reserved_connections', '60'} ],
 	[ 22023,   q{'max_wal_size', '16MB'} ],
 	[ 22023,   q{'ssl', 'on'} ],
 	[ 22023,   q{'raft_pg.max_members', '2'} ],

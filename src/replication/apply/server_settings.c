@@ -129,6 +129,10 @@ check_start(const char *name, const char *value)
 		check_libraries(name, value);
 	if (is_number && number < least_value(name))
 		refuse_value(name, psprintf("This server needs at least %d.", least_value(name)));
+	if (is_number && pg_str_endswith(name, "reserved_connections") &&
+		raft_connections_denied_to(InvalidOid) - atoi(GetConfigOption(name, false, false)) + number >=
+		atoi(GetConfigOption("max_connections", false, false)))
+		refuse_value(name, "It must leave some of \"max_connections\" to other roles.");
 	if (is_number && strcmp(name, "shared_buffers") == 0 &&
 		(uint64) number * BLCKSZ > (uint64) sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE))
 		refuse_value(name, "This server does not have that much memory.");

@@ -278,7 +278,7 @@ raft_conninfo_combine(const char *location, const char *access)
 char *
 raft_conninfo_for_database(const char *conninfo, const char *name)
 {
-	StringInfo	text = makeStringInfo();
+	StringInfo text = makeStringInfo();
 
 	appendStringInfoString(text, conninfo);
 	if (conninfo[0] != '\0' && name != NULL)

@@ -82,6 +82,9 @@ is($cluster->client($next)->query('INSERT INTO item VALUES (3)')->{error}{C},
 	'54000', 'a leader at the stop limit refuses writes');
 my $last = successor($cluster->others($next));
 like(last_reason($next), qr/assigns no transaction IDs/, 'and hands over');
+$cluster->node($next)->wait_for_log(qr/(could not note the progress|FATAL).*wraparound/);
+ok( !$cluster->node($next)->log_contains(qr/FATAL.*wraparound/),
+	'a server that assigns no transaction ids keeps its streams');
 
 # The server's own refusal shows that the node has computed its private limit correctly.
 my $client = $cluster->client($last);

@@ -153,7 +153,7 @@ raft_stream_end_session(RaftStream *stream)
 		 * may say that the leader resigns, and should not wait.
 		 */
 		raft_group_wake_node(stream->group);
-	raft_high_water_store(&stream->marks, stream->caller.intro.id);
+	raft_high_water_store(&stream->marks);
 	proc_exit(0);
 }
 

@@ -39,6 +39,8 @@
 #include "storage/lmgr.h"
 #include "util/forced_settings.h"
 #include "util/injection_point.h"
+#include "util/log_throttle.h"
+#include "util/privileges.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
@@ -218,41 +220,58 @@ raft_stop_set_back_node(const char *peer, const char *reason)
 /* --- progress --- */
 
 /*
- * Raises the acknowledged log index and the term in the peer's row of raft.peers to "position" and
- * "term", if the row exists.  Uses a transaction of its own, which waits neither for locks nor for
- * the disk.  Returns false if another transaction has locked the table or the row.
+ * Raises the acknowledged log index and the term in a peer's row of raft.peers to those of "arg", a
+ * RaftHighWater, if the row exists.  Does nothing if another transaction has locked the table or row.
  */
-static bool
-note_peer_progress(RaftNodeId id, RaftIndex position, RaftTerm term)
+static void
+update_peer_row(void *arg)
 {
+	RaftHighWater *marks = arg;
+	RaftPeerRow peer;
+
+	if (!raft_peers_lock(true))
+		return;
+	raft_injection_point("peers_locked");
+
+	/* there is no row if a superuser has deleted it */
+	if (raft_peer_row_read(marks->sender, &peer))
+	{
+		peer.acknowledged = Max(marks->acknowledged, peer.acknowledged);
+		peer.term = Max(marks->term, peer.term);
+		if (!raft_peer_row_store(&peer, true))
+			return;
+	}
+	marks->noted_acknowledged = marks->acknowledged;
+	marks->noted_term = marks->term;
+}
+
+/*
+ * Calls update_peer_row() in a transaction of its own, which does not wait for the disk.
+ *
+ * An error must not end the stream.  A server whose disk is full, or that assigns no xids, needs its
+ * streams to hand the leadership over.
+ */
+static void
+note_peer_progress(RaftHighWater *marks)
+{
+	static RaftLogThrottle throttle;
 	MemoryContext context = CurrentMemoryContext;
-	bool		noted = false;
+	bool		exits = ExitOnAnyError;
+	ErrorData  *error;
 
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_set_local("synchronous_commit", "off");
 
-	if (raft_peers_lock(true))
-	{
-		RaftPeerRow peer;
-
-		raft_injection_point("peers_locked");
-
-		/* there is no row if a superuser has deleted it */
-		if (raft_peer_row_read(id, &peer))
-		{
-			peer.acknowledged = Max(position, peer.acknowledged);
-			peer.term = Max(term, peer.term);
-			noted = raft_peer_row_store(&peer, true);
-		}
-		else
-			noted = true;
-	}
+	ExitOnAnyError = false;
+	error = raft_call_in_subtransaction(update_peer_row, marks);
+	ExitOnAnyError = exits;
+	if (error != NULL && raft_log_throttle_due(&throttle, error->message))
+		ereport(LOG_SERVER_ONLY, (errmsg("could not note the progress of a Raft node: %s", error->message)));
 
 	PopActiveSnapshot();
 	CommitTransactionCommand();
 	MemoryContextSwitchTo(context);
-	return noted;
 }
 
 /* --- the term and log index that a stream's sender has confirmed, and must never lose --- */
@@ -289,19 +308,16 @@ has_news(const RaftHighWater *marks)
 }
 
 void
-raft_high_water_store(RaftHighWater *marks, RaftNodeId sender)
+raft_high_water_store(RaftHighWater *marks)
 {
 	if (!has_news(marks))
 		return;
 	marks->noted_at = raft_now();
-	if (!note_peer_progress(sender, marks->acknowledged, marks->term))
-		return;					/* raft.peers is locked; a later call tries again */
-	marks->noted_acknowledged = marks->acknowledged;
-	marks->noted_term = marks->term;
+	note_peer_progress(marks);
 }
 
 long
-raft_high_water_store_when_due(RaftHighWater *marks, RaftNodeId sender)
+raft_high_water_store_when_due(RaftHighWater *marks)
 {
 	RaftTime	since;
 
@@ -310,6 +326,6 @@ raft_high_water_store_when_due(RaftHighWater *marks, RaftNodeId sender)
 	since = raft_now() - marks->noted_at;
 	if (since < NOTE_INTERVAL)
 		return (long) ((NOTE_INTERVAL - since + 999) / 1000);
-	raft_high_water_store(marks, sender);
+	raft_high_water_store(marks);
 	return has_news(marks) ? (long) (NOTE_INTERVAL / 1000) : -1;
 }

@@ -63,6 +63,7 @@ extern void raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming 
 
 typedef struct RaftHighWater
 {
+	RaftNodeId	sender;
 	RaftIndex	acknowledged;	/* last committed entry that the sender has acknowledged */
 	RaftTerm	term;
 
@@ -82,16 +83,16 @@ extern void raft_high_water_take(RaftHighWater *marks, RaftGroup *group,
 
 /*
  * Stores the term and the acknowledged index of *marks in the sender's row of raft.peers, if they
- * have risen since they were last stored.  If the table or row is locked, leaves that to a later
- * call.  Starts its own transaction, so call this outside one.
+ * have risen since they were last stored.  After an error, or if the row is locked, leaves that to a
+ * later call.  Starts its own transaction, so call this outside one.
  */
-extern void raft_high_water_store(RaftHighWater *marks, RaftNodeId sender);
+extern void raft_high_water_store(RaftHighWater *marks);
 
 /*
  * Calls raft_high_water_store() unless it last tried to write less than 3 seconds ago.  Returns
  * the milliseconds until the next call is due, or -1 if there is nothing left to store.
  */
-extern long raft_high_water_store_when_due(RaftHighWater *marks, RaftNodeId sender);
+extern long raft_high_water_store_when_due(RaftHighWater *marks);
 
 /*
  * Stops this node until raft_start() is called, and raises RAFT_ERRCODE_SET_BACK.  The node worker

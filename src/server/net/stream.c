@@ -198,7 +198,7 @@ handle_interrupts(RaftStream *stream)
 	raft_end_if_server_stops(stream->group);
 	raft_admit_again(stream->group, &stream->caller, &stream->admission);
 	if (raft_inbox_closed(stream->inbox) || raft_inbox_lost(stream->inbox))
-		raft_high_water_store(&stream->marks, stream->caller.intro.id);
+		raft_high_water_store(&stream->marks);
 	if (raft_inbox_closed(stream->inbox))
 		ereport(ERROR,
 				(errcode(ERRCODE_ADMIN_SHUTDOWN),
@@ -262,7 +262,7 @@ stream_loop(RaftStream *stream)
 		ResetLatch(MyLatch);
 		handle_interrupts(stream);
 		raft_inbox_set_heard_at(stream->inbox, stream->received_at);
-		timeout_ms = raft_high_water_store_when_due(&stream->marks, stream->caller.intro.id);
+		timeout_ms = raft_high_water_store_when_due(&stream->marks);
 
 		delivery = raft_stream_deliver(stream);
 		if (delivery == RAFT_DELIVERY_STUCK)
@@ -446,8 +446,9 @@ run_stream(RaftStream *stream)
 	ExitOnAnyError = true;
 	pgstat_report_activity(STATE_IDLE, NULL);
 	send_hello(stream);
+	stream->marks.sender = stream->caller.intro.id;
 	stream_loop(stream);
-	raft_high_water_store(&stream->marks, stream->caller.intro.id);
+	raft_high_water_store(&stream->marks);
 	finish_stream(stream);
 	ExitOnAnyError = false;
 	pgstat_report_activity(STATE_RUNNING, NULL);

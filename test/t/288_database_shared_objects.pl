@@ -302,6 +302,27 @@ while_held(
 	});
 all_show(without('renamed'), 'no role is left if a follower learns of DROP OWNED by a snapshot');
 
+# --- the keys of roles ---
+
+execute('postgres', 'CREATE ROLE ann; CREATE ROLE bob; CREATE SCHEMA AUTHORIZATION bob');
+my ($swapper, $renamer) = map { $cluster->client($leader) } 1, 2;
+$swapper->value('BEGIN; LOCK pg_authid IN SHARE MODE');
+$renamer->send_query('ALTER ROLE ann RENAME TO cat');
+await($leader, 'postgres', q{SELECT true FROM pg_locks WHERE relation = 1260 AND NOT granted});
+$swapper->value('ALTER ROLE ann RENAME TO dan; ALTER ROLE bob RENAME TO ann; COMMIT');
+$renamer->answer;
+catch_up($_, 'postgres') foreach $cluster->names;
+is( ask($follower, 'postgres', q{SELECT nspowner::regrole FROM pg_namespace WHERE nspname = 'bob'}),
+	'cat',
+	'a rename that has waited for another concerns the same role on all servers');
+
+$cluster->locally($_, 'CREATE ROLE bob') foreach $cluster->names;
+execute('postgres', 'GRANT USAGE ON SCHEMA bob TO bob');
+catch_up($follower, 'postgres');
+is(ask($follower, 'postgres', q{SELECT has_schema_privilege('bob', 'bob', 'USAGE')}),
+	't', 'local roles of one name match, although a renamed role has had that name');
+execute('postgres', 'DROP SCHEMA bob; DROP ROLE dan, bob, cat');
+
 # --- failures between the phases ---
 
 sub migration

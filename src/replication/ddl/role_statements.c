@@ -15,8 +15,11 @@
 #include "replication/ddl/role_statements.h"
 
 #include "access/xact.h"
+#include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
+#include "commands/seclabel.h"
+#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/catalog/entry.h"
 #include "replication/roles/describe.h"
@@ -514,8 +517,9 @@ raft_roles_encode(StringInfo out)
 
 /*
  * Executes a statement, and maintains the key (role_keys.c) of a role that it creates or renames.
- * A role keeps its key if the rename is replicated.  Otherwise it gets a random key if another role
- * has its name as the key, or may have had it earlier in this transaction.
+ * A role keeps its key if the rename is replicated.  Otherwise it needs another key if another role
+ * has its name as the key, or may have had it earlier in this transaction.  That is a random one,
+ * except that local roles of the same name must get the same key on all servers.
  */
 static void
 execute_with_key(const RaftUtility *call)
@@ -525,7 +529,6 @@ execute_with_key(const RaftUtility *call)
 		(RenameStmt *) node : NULL;
 	const char *name = rename ? rename->newname :
 		IsA(node, CreateRoleStmt) ? ((CreateRoleStmt *) node)->role : NULL;
-	const char *key = rename ? raft_role_key(get_role_oid(rename->subname, true), NULL) : NULL;
 	bool		is_taken;
 	Oid			role;
 
@@ -537,8 +540,17 @@ execute_with_key(const RaftUtility *call)
 	is_taken = raft_role_by_key(raft_role_key(role, NULL), NULL) != role;
 	foreach_ptr(const Change, change, valid_changes())
 		is_taken |= change->roles.records != NIL;
-	if (rename && raft_roles_needs_leader(node))
-		raft_role_set_key(role, key);
+	if (!raft_roles_needs_leader(node))
+	{
+		if (is_taken)
+			raft_role_set_key(role, psprintf("local %08x", string_hash(name, NAMEDATALEN)));
+	}
+	else if (rename)
+	{
+		/* Look only now: until the statement ran, another role may have had the old name. */
+		if (GetSecurityLabel(&(ObjectAddress) {AuthIdRelationId, role, 0}, RAFT_ROLE_PROVIDER) == NULL)
+			raft_role_set_key(role, rename->subname);
+	}
 	else if (is_taken)
 		raft_role_set_key(role, NULL);
 }

@@ -21,9 +21,43 @@
 #include "catalog/pg_authid.h"
 #include "catalog/pg_shseclabel.h"
 #include "commands/seclabel.h"
+#include "common/hashfn.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
+#include "utils/inval.h"
+#include "utils/syscache.h"
+
+/*
+ * A table can have a regrole in each row, so we cache what the catalog snapshot has shown, in one
+ * direct-mapped array for each direction.  An entry is valid while "generation" is unchanged.  A
+ * rename whose invalidation has not arrived yet does no harm, since it changes neither field.
+ */
+#define CACHE_SIZE	256
+
+typedef struct CachedKey
+{
+	uint64		generation;		/* as it was before the lookup */
+	Oid			role;
+	NameData	key;
+} CachedKey;
+
+static uint64 generation = 0;	/* 0 = the callback is not registered yet */
+
+static void
+invalidate_cache(Datum arg, RaftSysCacheId cache, uint32 hash)
+{
+	generation++;
+}
+
+/* Returns a number that changes whenever a role or its key may have changed. */
+static uint64
+current_generation(void)
+{
+	if (generation == 0)
+		CacheRegisterSyscacheCallback(AUTHOID, invalidate_cache, (Datum) 0);
+	return generation = Max(generation, 1);
+}
 
 /* Returns our row of pg_shseclabel that has this value in a column, or NULL if there is none. */
 static HeapTuple
@@ -39,8 +73,9 @@ find_label(AttrNumber column, RegProcedure equals, Datum value, Snapshot snapsho
 	return rows == NIL ? NULL : linitial(rows);
 }
 
-const char *
-raft_role_key(Oid role, Snapshot snapshot)
+/* Does the work of raft_role_key(), without the cache. */
+static const char *
+read_key(Oid role, Snapshot snapshot)
 {
 	HeapTuple	row = raft_catalog_object(AuthIdRelationId, role, snapshot);
 	HeapTuple	label = find_label(Anum_pg_shseclabel_objoid, F_OIDEQ, ObjectIdGetDatum(role), snapshot);
@@ -51,8 +86,9 @@ raft_role_key(Oid role, Snapshot snapshot)
 												  Anum_pg_shseclabel_label));
 }
 
-Oid
-raft_role_by_key(const char *key, Snapshot snapshot)
+/* Does the work of raft_role_by_key(), without the cache. */
+static Oid
+read_role(const char *key, Snapshot snapshot)
 {
 	ScanKeyData name;
 	List	   *rows;
@@ -62,10 +98,46 @@ raft_role_by_key(const char *key, Snapshot snapshot)
 	ScanKeyInit(&name, Anum_pg_authid_rolname, BTEqualStrategyNumber, F_NAMEEQ, CStringGetDatum(key));
 	rows = raft_catalog_scan(AuthIdRelationId, AuthIdRolnameIndexId, &name, 1, snapshot);
 	role = rows == NIL ? InvalidOid : RAFT_FORM(pg_authid, (HeapTuple) linitial(rows))->oid;
-	if (strcmp(raft_role_key(role, snapshot), key) != 0)
+	if (strcmp(read_key(role, snapshot), key) != 0)
 		role = InvalidOid;
 	label = find_label(Anum_pg_shseclabel_label, F_TEXTEQ, CStringGetTextDatum(key), snapshot);
 	return label == NULL ? role : RAFT_FORM(pg_shseclabel, label)->objoid;
+}
+
+const char *
+raft_role_key(Oid role, Snapshot snapshot)
+{
+	static CachedKey cache[CACHE_SIZE];
+	CachedKey  *entry = &cache[role % CACHE_SIZE];
+	CachedKey	wanted = {.generation = current_generation(),.role = role};
+
+	if (snapshot != NULL)
+		return read_key(role, snapshot);
+	if (entry->generation != wanted.generation || entry->role != role || NameStr(entry->key)[0] == '\0')
+	{
+		namestrcpy(&wanted.key, read_key(role, NULL));
+		*entry = wanted;
+	}
+	return pstrdup(NameStr(entry->key));
+}
+
+Oid
+raft_role_by_key(const char *key, Snapshot snapshot)
+{
+	static CachedKey cache[CACHE_SIZE];
+	CachedKey  *entry = &cache[string_hash(key, NAMEDATALEN) % CACHE_SIZE];
+	CachedKey	wanted = {.generation = current_generation()};
+
+	if (snapshot != NULL)
+		return read_role(key, snapshot);
+	if (entry->generation != wanted.generation || namestrcmp(&entry->key, key) != 0 ||
+		!OidIsValid(entry->role))
+	{
+		namestrcpy(&wanted.key, key);
+		wanted.role = read_role(key, NULL);
+		*entry = wanted;
+	}
+	return entry->role;
 }
 
 Oid
@@ -92,6 +164,7 @@ raft_role_set_key(Oid role, const char *key)
 	if (key == NULL)
 		key = OidOutputFunctionCall(F_UUID_OUT, OidFunctionCall0(F_GEN_RANDOM_UUID));
 	SetSecurityLabel(&(ObjectAddress) {AuthIdRelationId, role, 0}, RAFT_ROLE_PROVIDER, key);
+	CacheInvalidateCatalog(AuthIdRelationId);
 	CommandCounterIncrement();
 }
 
@@ -101,4 +174,5 @@ raft_role_keys_remove(void)
 	foreach_tuple(row, raft_catalog_all(AuthIdRelationId, NULL))
 		SetSecurityLabel(&(ObjectAddress) {AuthIdRelationId, RAFT_FORM(pg_authid, row)->oid, 0},
 						 RAFT_ROLE_PROVIDER, NULL);
+	CacheInvalidateCatalog(AuthIdRelationId);
 }

@@ -50,7 +50,15 @@ INSERT INTO own VALUES ('while it leads');
 SELECT raft_stop();
 \c - regress_app
 SHOW transaction_read_only;
-INSERT INTO own VALUES ('while it is stopped');
+DO $$ BEGIN
+    FOR i IN 1 .. 600 LOOP
+        BEGIN
+            INSERT INTO own VALUES ('while it is stopped');
+        EXCEPTION WHEN object_not_in_prerequisite_state THEN
+            PERFORM pg_sleep(0.1);    -- "Raft is not running", until its workers have exited
+        END;
+    END LOOP;
+END $$;
 \c - :admin
 ALTER SYSTEM SET raft_pg.read_only_followers = off;
 SELECT pg_reload_conf();

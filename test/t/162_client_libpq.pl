@@ -150,7 +150,10 @@ ok( $cluster->wait_until(
 	'a node is stopped');
 is(default_of(app($follower)), 'on', 'its database remains read-only');
 $there = app($follower);
-is(code($there, q{INSERT INTO scratch VALUES ('z')}), '25006', 'since it falls behind');
+my $refusal;
+$cluster->wait_until('its workers to exit',
+	sub { ($refusal = code($there, q{INSERT INTO scratch VALUES ('z')})) ne '55000' });
+is($refusal, '25006', 'a stopped node refuses a write as read-only');
 $cluster->value($follower, 'SELECT raft_start()');
 is($cluster->wait_leader, $next, 'it is started again');
 $cluster->value($follower, q{SECURITY LABEL FOR raft_pg ON DATABASE other IS 'autostart'});

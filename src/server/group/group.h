@@ -359,6 +359,7 @@ typedef struct RaftGroup
 	RaftControl *control;		/* requests to the node worker for compaction or a leadership
 								 * transfer */
 	RaftDrain  *drain;			/* open transactions, for a planned change of leader */
+	volatile bool has_destination;	/* if false, RaftGroupStatus.destination need not be read */
 	RaftReadState *reads;		/* state of linearizable reads */
 	RaftApplying *applying;		/* which worker applies entries, and its failures */
 	RaftParallel *parallel;		/* the transaction of the parallel applier */
@@ -558,6 +559,10 @@ extern void raft_group_want_maintenance(RaftGroup *group);
  * starts or resumes after a snapshot.
  */
 extern void raft_group_tables_changed(RaftGroup *group);
+
+/* These return a group id as a palloc'd uuid datum, and in the text form of a uuid. */
+extern Datum raft_group_id_datum(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
+extern char *raft_group_id_text(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
 
 /* Returns the group of this database; NULL if it has none, or if the group is stopping. */
 extern RaftGroup *raft_group_find(Oid database);

@@ -43,6 +43,7 @@
 #include "replication/ddl/role_statements.h"
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/trigger_guard.h"
+#include "replication/ddl/update.h"
 #include "replication/indexes/creators.h"
 #include "replication/indexes/rebuild.h"
 #include "replication/indexes/watchdog.h"
@@ -262,6 +263,7 @@ static const RaftUtilityHandler utility_handlers[] = {
 	raft_adoption_utility,		/* decides whether the Raft log is used at all */
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
 	raft_ddl_utility,			/* waits for a Raft snapshot before locking tables */
+	raft_update_utility,		/* locks our own tables, so it follows these waits */
 	raft_roles_utility,			/* records what the statement has done to roles */
 	raft_databases_utility,		/* may commit, and wait for the other servers */
 	raft_triggers_utility,		/* keeps statements from disabling the capture triggers */

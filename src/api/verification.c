@@ -16,6 +16,7 @@
 #include "replication/ddl/libraries.h"
 #include "replication/roles/prepared.h"
 #include "replication/roles/roles.h"
+#include "server/tables/table.h"
 #include "session/preconditions.h"
 #include "utils/array.h"
 #include "utils/lsyscache.h"
@@ -32,6 +33,7 @@ RAFT_SQL_FUNCTION(raft_sql_ask_findings);
 RAFT_SQL_FUNCTION(raft_sql_is_node);
 RAFT_SQL_FUNCTION(raft_sql_may_have_rows);
 RAFT_SQL_FUNCTION(raft_sql_has_library);
+RAFT_SQL_FUNCTION(raft_sql_library_version);
 RAFT_SQL_FUNCTION(raft_sql_may_ask);
 RAFT_SQL_FUNCTION(raft_sql_cluster);
 RAFT_SQL_FUNCTION(raft_sql_roles_database);
@@ -144,6 +146,13 @@ raft_sql_has_library(PG_FUNCTION_ARGS)
 	if (!superuser())
 		raft_check_may_ask();
 	PG_RETURN_BOOL(PG_GETARG_BOOL(1) ? raft_preloads_library(name) : raft_has_library(name));
+}
+
+/* raft.library_version() returns the version of the library that this server has loaded. */
+Datum
+raft_sql_library_version(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_TEXT_P(cstring_to_text(raft_library_version));
 }
 
 /*

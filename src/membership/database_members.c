@@ -183,7 +183,7 @@ raft_follow_main_group(void)
 		return true;
 	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
 	{
-		raft_execute("CREATE EXTENSION " RAFT_EXTENSION);
+		raft_create_extension();
 		return false;
 	}
 	change = raft_compare_members(main_group, MyDatabaseId).change;

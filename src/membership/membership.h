@@ -95,6 +95,9 @@ extern Datum raft_listed_members(void);
 /* Creates an empty database on this server. */
 extern void raft_create_database(const char *name);
 
+/* Creates the extension in the current database, for the starter. */
+extern void raft_create_extension(void);
+
 /*
  * Tells the starter worker of another server whether this database belongs to a group.  Returns one
  * of:

@@ -149,6 +149,7 @@ list_databases(Database *unused)
 			strcmp(row[COLUMN_GROUP], raft_group_id_text(main_group->group_id)) != 0;
 		list = list_append_unique_ptr(list, database);
 	}
+	raft_shared->main_sql_version = raft_sql_version();
 	databases = list;
 }
 

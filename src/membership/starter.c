@@ -41,6 +41,7 @@
 #include "server/net/ask.h"
 #include "server/net/peer.h"
 #include "server/tables/preexisting_data.h"
+#include "server/tables/table.h"
 #include "util/injection_point.h"
 #include "util/log_throttle.h"
 #include "utils/builtins.h"
@@ -164,6 +165,19 @@ raft_create_database(const char *name)
 	statement->dbname = pstrdup(name);
 	statement->options = list_make1(makeDefElem("template", (Node *) makeString("template0"), -1));
 	(void) createdb(make_parsestate(NULL), statement);
+}
+
+/*
+ * Creates the extension.  With raft_pg.databases = '*', a further database gets the version of the
+ * main one, which all members support even during an update.  We never take the default of the
+ * control file, since that may have been replaced after this server has loaded its library.
+ */
+void
+raft_create_extension(void)
+{
+	int			version = raft_server_group() ? raft_shared->main_sql_version : raft_newest_sql_version;
+
+	raft_execute(psprintf("CREATE EXTENSION " RAFT_EXTENSION " VERSION '%s'", raft_sql_versions[version]));
 }
 
 /* --- the decision --- */
@@ -421,7 +435,7 @@ attempt(const char *database)
 		return true;
 	raft_describe_listed(NULL, &wanted, &members);
 	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
-		raft_execute("CREATE EXTENSION " RAFT_EXTENSION);
+		raft_create_extension();
 	else if (raft_database_awaits_adoption(oid))
 		(void) raft_start_node(&(RaftStartOptions) {.begins_alone = true});
 	else if (!raft_prepare_role(raft_listed_conninfo()))

@@ -1,5 +1,9 @@
 -- The views that ask all members for their state, and the history of this node.
 
+CREATE FUNCTION raft.library_version() RETURNS text
+    AS 'MODULE_PATHNAME', 'raft_sql_library_version' LANGUAGE c STABLE;
+COMMENT ON FUNCTION raft.library_version() IS 'version of the library that this server has loaded';
+
 -- What a node reports about itself, to its own sessions and to other members that read
 -- raft_cluster.  raft.report() runs as its owner, since the role of the other member's
 -- connection has no other privilege; it checks that role by itself.
@@ -42,7 +46,7 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
     BEGIN ATOMIC
-    SELECT s.node, (SELECT extversion FROM pg_catalog.pg_extension WHERE extname = 'raft_pg')
+    SELECT s.node, raft.library_version()
                || ' (PostgreSQL ' || pg_catalog.current_setting('server_version') || ')',
            s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index),
            s.commit_index, s.applied_index, s.state, s.reason, NULL, NULL, NULL,
@@ -99,7 +103,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.role
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.reachable
     IS 'true if this server could open a session there';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.version
-    IS 'versions of raft_pg and PostgreSQL there';
+    IS 'versions of the raft_pg library and of PostgreSQL that run there';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.term IS 'current term of the member';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.leader IS 'leader that the member follows';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.has_quorum

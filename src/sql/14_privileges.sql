@@ -51,6 +51,7 @@ GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.findings(), raft.fou
                           raft.expect_checksums(uuid, text, bigint),
                           raft.checksums(integer, bigint)
     TO PUBLIC;
+GRANT EXECUTE ON FUNCTION raft.library_version() TO PUBLIC;    -- no secret, like version()
 
 GRANT USAGE ON SCHEMA raft TO pg_monitor;
 GRANT SELECT ON raft.members, raft.tables,

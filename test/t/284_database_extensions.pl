@@ -261,8 +261,8 @@ like(everywhere("SELECT relowner::regrole FROM pg_class WHERE relname = 'later'"
 put(\@all,
 	'picky.control' => "default_version = '1'",
 	'picky--1.sql'  => 'CREATE TABLE picky AS SELECT 1 / pg_catalog.raft_is_leader()::int AS n;');
-is(run('CREATE EXTENSION picky'), '', 'a script that succeeds only on the leader');
-is(everywhere('SELECT n FROM picky'), 1, '... reaches the other nodes');
+is(run('CREATE EXTENSION picky'),     '', 'a script that succeeds only on the leader');
+is(everywhere('SELECT n FROM picky'), 1,  '... reaches the other nodes');
 
 # --- definitions that are made in C ---
 
@@ -311,8 +311,7 @@ foreach my $name (qw(a b))
 				   SELECT swap_files('packed', 'copy'), swap_files('packed_pkey', 'copy_pkey');
 				   DELETE FROM packed WHERE id = 1; DROP TABLE copy; COMMIT}),
 			'',
-			"$name: a table takes the files of a copy that is "
-			  . ($end ? 'older' : 'new'));
+			"$name: a table takes the files of a copy that is " . ($end ? 'older' : 'new'));
 		run('DELETE FROM packed WHERE id = 2');
 		is( everywhere(
 				qq{SET enable_seqscan = off;
@@ -359,7 +358,8 @@ is(run('CREATE EXTENSION rare'), '', 'a member that is down does not count');
 $cluster->node('c')->start;
 like(extension('rare'), qr/^1 public \w+$/, '... and needs no script to follow');
 is( $cluster->value(
-		'a', q{SELECT node FROM raft_check() WHERE problem = 'extension files' AND object ~ 'rare'}),
+		'a', q{SELECT node FROM raft_check() WHERE problem = 'extension files' AND object ~ 'rare'}
+	),
 	'c',
 	'... but raft_check() says what it lacks');
 

@@ -21,6 +21,7 @@
 #include "catalog/partition.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_enum.h"
+#include "catalog/pg_extension.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_inherits.h"
 #include "catalog/pg_shdepend.h"
@@ -34,6 +35,7 @@
 #include "replication/roles/roles.h"
 #include "replication/writeset/decode.h"
 #include "server/tables/skips.h"
+#include "server/tables/table.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "util/dependents.h"
@@ -408,6 +410,13 @@ store_rows(RaftCatalogApply *state)
 	}
 	MemoryContextSwitchTo(state->context);
 	raft_store_end(state->store);
+
+	/* Do not apply an update of raft_pg to a version that this library does not support. */
+	foreach_ptr(RaftRow, row, state->new)
+	{
+		if (row->catalog->oid == ExtensionRelationId)
+			raft_tables_check();
+	}
 	raft_injection_point("catalog_rows_stored");
 }
 

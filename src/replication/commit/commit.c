@@ -44,6 +44,7 @@
 #include "replication/ddl/libraries.h"
 #include "replication/ddl/role_statements.h"
 #include "replication/ddl/ddl_statements.h"
+#include "replication/ddl/update.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/position.h"
 #include "replication/order/pressure.h"
@@ -509,6 +510,7 @@ before_commit(void)
 	const RaftChanges *catalogs;
 	RaftStream *entry;
 	uint64		size;
+	List	   *altered_tables;
 
 	if (raft_is_applier() || (!has_changes() && !raft_sequence_use_exists() && !raft_repeated_exists() &&
 							  !raft_xact_request_exists() && !raft_xids_need_entry()))
@@ -519,6 +521,7 @@ before_commit(void)
 	entry = raft_chunks_commit_stream();
 	if ((group = encode(entry, catalogs)) == NULL)
 		return;
+	altered_tables = raft_update_weaken_locks();
 	size = raft_chunks_size();
 	raft_chunks_finish();
 	raft_xact_request_check();
@@ -529,6 +532,7 @@ before_commit(void)
 	raft_injection_point("commit_pending");
 	propose(group, &entry->data);
 	await_commit_order(group, &applied);
+	raft_update_lock(altered_tables);
 	raft_injection_point("commit_is_next");
 
 	/* The entry is committed, so do not let an interrupt abort the local commit. */

@@ -38,6 +38,8 @@ typedef struct RaftShared
 	char		starter_reason[1024];
 	volatile bool must_reconcile;	/* set by raft_reconciler_wake(), cleared by the reconciler */
 	ConditionVariable reconciled_cv;	/* signals that the reconciler has taken a step */
+	int			main_sql_version;	/* raft_sql_version() of the main database, as the reconciler
+									 * has last seen it */
 	int			n_groups;
 	RaftGroup	groups[FLEXIBLE_ARRAY_MEMBER];
 } RaftShared;

@@ -3,6 +3,8 @@
  * table.c
  *	  The extension's own tables: their columns, and how to read and write them.
  *
+ * This file also has the library's version, and the SQL versions whose tables it knows.
+ *
  *-------------------------------------------------------------------------
  */
 #include "server/tables/table.h"
@@ -18,7 +20,9 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_am.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_extension.h"
 #include "catalog/pg_type.h"
+#include "commands/extension.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
@@ -34,148 +38,153 @@
 
 RAFT_SQL_FUNCTION(raft_refuse_change);
 
+const char *const raft_library_version = "1.0rc1";
+
+const char *const raft_sql_versions[] = {"1.0"};
+const int	raft_newest_sql_version = lengthof(raft_sql_versions) - 1;
+
 /* Expands a list of RaftColumn initializers to the fields n_columns and columns of a RaftTable. */
 #define COLUMNS(...)	lengthof(((RaftColumn[]) {__VA_ARGS__})), (const RaftColumn[]) {__VA_ARGS__}
 
 const RaftTable raft_node_table = {"node", RAFT_DELETE_NOBODY, COLUMNS(
-	{"node", TEXTOID, false},
-	{"node_id", INT4OID, false},
-	{"group_id", UUIDOID, false},
-	{"bootstrap", BYTEAOID, false},
-	{"members", JSONBOID, false},
-	{"created_at", TIMESTAMPTZOID, false},
-	{"log_id", INT8OID, true},
-	{"removed_at", TIMESTAMPTZOID, true},
-	{"former_group", UUIDOID, true},
-	{"witness", BOOLOID, false},
-	{"kept_index", INT8OID, true},
-	{"overwrite", BOOLOID, false},
-	{"adoption", TEXTOID, false}
+	{"node", TEXTOID, RAFT_NOT_NULL},
+	{"node_id", INT4OID, RAFT_NOT_NULL},
+	{"group_id", UUIDOID, RAFT_NOT_NULL},
+	{"bootstrap", BYTEAOID, RAFT_NOT_NULL},
+	{"members", JSONBOID, RAFT_NOT_NULL},
+	{"created_at", TIMESTAMPTZOID, RAFT_NOT_NULL},
+	{"log_id", INT8OID, RAFT_NULLABLE},
+	{"removed_at", TIMESTAMPTZOID, RAFT_NULLABLE},
+	{"former_group", UUIDOID, RAFT_NULLABLE},
+	{"witness", BOOLOID, RAFT_NOT_NULL},
+	{"kept_index", INT8OID, RAFT_NULLABLE},
+	{"overwrite", BOOLOID, RAFT_NOT_NULL},
+	{"adoption", TEXTOID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_applied_table = {"applied", RAFT_DELETE_NOBODY, COLUMNS(
-	{"applied_index", INT8OID, false},
-	{"failures", INT8OID, false},
-	{"apply_function", TEXTOID, true},
-	{"term", INT8OID, false},
-	{"clock", INT8OID, false},
-	{"ahead", INT8OID, false},
-	{"next_xid", INT8OID, false},
-	{"xid_epochs", INT8OID, false},
-	{"oldest_chunk", INT8OID, false}
+	{"applied_index", INT8OID, RAFT_NOT_NULL},
+	{"failures", INT8OID, RAFT_NOT_NULL},
+	{"apply_function", TEXTOID, RAFT_NULLABLE},
+	{"term", INT8OID, RAFT_NOT_NULL},
+	{"clock", INT8OID, RAFT_NOT_NULL},
+	{"ahead", INT8OID, RAFT_NOT_NULL},
+	{"next_xid", INT8OID, RAFT_NOT_NULL},
+	{"xid_epochs", INT8OID, RAFT_NOT_NULL},
+	{"oldest_chunk", INT8OID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_configuration_table = {"configuration", RAFT_DELETE_NOBODY, COLUMNS(
-	{"index", INT8OID, false},
-	{"payload", BYTEAOID, false}
+	{"index", INT8OID, RAFT_NOT_NULL},
+	{"payload", BYTEAOID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_databases_table = {"databases", RAFT_DELETE_NOBODY, COLUMNS(
-	{"id", INT8OID, false},
-	{"name", TEXTOID, false},
-	{"state", TEXTOID, false},
-	{"quorum", INT4OID, false},
-	{"written_by", UUIDOID, false}
+	{"id", INT8OID, RAFT_NOT_NULL},
+	{"name", TEXTOID, RAFT_NOT_NULL},
+	{"state", TEXTOID, RAFT_NOT_NULL},
+	{"quorum", INT4OID, RAFT_NOT_NULL},
+	{"written_by", UUIDOID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_defined_table = {"defined", RAFT_DELETE_NOBODY, COLUMNS(
-	{"index", INT8OID, false}
+	{"index", INT8OID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_indexes_table = {"indexes", RAFT_DELETE_NOBODY, COLUMNS(
-	{"index", REGCLASSOID, false},
-	{"search_path", TEXTOID, false},
-	{"memory", INT4OID, false},
-	{"settings", TEXTOID, true},
-	{"is_unbuilt", BOOLOID, false},
-	{"error", TEXTOID, true}
+	{"index", REGCLASSOID, RAFT_NOT_NULL},
+	{"search_path", TEXTOID, RAFT_NOT_NULL},
+	{"memory", INT4OID, RAFT_NOT_NULL},
+	{"settings", TEXTOID, RAFT_NULLABLE},
+	{"is_unbuilt", BOOLOID, RAFT_NOT_NULL},
+	{"error", TEXTOID, RAFT_NULLABLE}
 )};
 
 const RaftTable raft_maintenance_table = {"maintenance", RAFT_DELETE_NOBODY, COLUMNS(
-	{"object", OIDOID, false},
-	{"task", TEXTOID, false},
-	{"error", TEXTOID, true}
+	{"object", OIDOID, RAFT_NOT_NULL},
+	{"task", TEXTOID, RAFT_NOT_NULL},
+	{"error", TEXTOID, RAFT_NULLABLE}
 )};
 
 const RaftTable raft_installed_table = {"installed", RAFT_DELETE_NOBODY, COLUMNS(
-	{"index", INT8OID, false},
-	{"term", INT8OID, false},
-	{"clock", INT8OID, false},
-	{"configuration_index", INT8OID, false},
-	{"configuration", BYTEAOID, false},
-	{"source_term", INT8OID, false},
-	{"source", TEXTOID, false},
-	{"installed_at", TIMESTAMPTZOID, false}
+	{"index", INT8OID, RAFT_NOT_NULL},
+	{"term", INT8OID, RAFT_NOT_NULL},
+	{"clock", INT8OID, RAFT_NOT_NULL},
+	{"configuration_index", INT8OID, RAFT_NOT_NULL},
+	{"configuration", BYTEAOID, RAFT_NOT_NULL},
+	{"source_term", INT8OID, RAFT_NOT_NULL},
+	{"source", TEXTOID, RAFT_NOT_NULL},
+	{"installed_at", TIMESTAMPTZOID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_failures_table = {"failures", RAFT_DELETE_ANYBODY, COLUMNS(
-	{"index", INT8OID, false},
-	{"number", INT8OID, false},
-	{"term", INT8OID, false},
-	{"sqlstate", TEXTOID, false},
-	{"message", TEXTOID, false},
-	{"failed_at", TIMESTAMPTZOID, false}
+	{"index", INT8OID, RAFT_NOT_NULL},
+	{"number", INT8OID, RAFT_NOT_NULL},
+	{"term", INT8OID, RAFT_NOT_NULL},
+	{"sqlstate", TEXTOID, RAFT_NOT_NULL},
+	{"message", TEXTOID, RAFT_NOT_NULL},
+	{"failed_at", TIMESTAMPTZOID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_registered_table = {"tables", RAFT_DELETE_NOBODY, COLUMNS(
-	{"schema_name", TEXTOID, false},
-	{"table_name", TEXTOID, false},
-	{"added_at", INT8OID, false}
+	{"schema_name", TEXTOID, RAFT_NOT_NULL},
+	{"table_name", TEXTOID, RAFT_NOT_NULL},
+	{"added_at", INT8OID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_roles_table = {"roles", RAFT_DELETE_NOBODY, COLUMNS(
-	{"name", NAMEOID, false}
+	{"name", NAMEOID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_prepared_table = {"prepared", RAFT_DELETE_NOBODY, COLUMNS(
-	{"request_id", UUIDOID, false},
-	{"coordinator", UUIDOID, false},
-	{"records", BYTEAOID, false}
+	{"request_id", UUIDOID, RAFT_NOT_NULL},
+	{"coordinator", UUIDOID, RAFT_NOT_NULL},
+	{"records", BYTEAOID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_peers_table = {"peers", RAFT_DELETE_SUPERUSER, COLUMNS(
-	{"node_id", INT4OID, false},
-	{"log_id", INT8OID, false},
-	{"first_seen", TIMESTAMPTZOID, false},
-	{"incarnation", INT8OID, false},
-	{"boot_count", INT8OID, false},
-	{"start_seen", TIMESTAMPTZOID, false},
-	{"acknowledged", INT8OID, false},
-	{"term", INT8OID, false},
-	{"major_version", INT4OID, false},
-	{"upgraded_at", INT8OID, false}
+	{"node_id", INT4OID, RAFT_NOT_NULL},
+	{"log_id", INT8OID, RAFT_NOT_NULL},
+	{"first_seen", TIMESTAMPTZOID, RAFT_NOT_NULL},
+	{"incarnation", INT8OID, RAFT_NOT_NULL},
+	{"boot_count", INT8OID, RAFT_NOT_NULL},
+	{"start_seen", TIMESTAMPTZOID, RAFT_NOT_NULL},
+	{"acknowledged", INT8OID, RAFT_NOT_NULL},
+	{"term", INT8OID, RAFT_NOT_NULL},
+	{"major_version", INT4OID, RAFT_NOT_NULL},
+	{"upgraded_at", INT8OID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_requests_table = {"requests", RAFT_DELETE_NOBODY, COLUMNS(
-	{"request_id", UUIDOID, false},
-	{"index", INT8OID, false},
-	{"sqlstate", TEXTOID, true},
-	{"message", TEXTOID, true},
-	{"kept_until", INT8OID, false}
+	{"request_id", UUIDOID, RAFT_NOT_NULL},
+	{"index", INT8OID, RAFT_NOT_NULL},
+	{"sqlstate", TEXTOID, RAFT_NULLABLE},
+	{"message", TEXTOID, RAFT_NULLABLE},
+	{"kept_until", INT8OID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_deferred_unlinks_table = {"deferred_unlinks", RAFT_DELETE_NOBODY, COLUMNS(
-	{"tablespace", OIDOID, false},
-	{"file", OIDOID, false}
+	{"tablespace", OIDOID, RAFT_NOT_NULL},
+	{"file", OIDOID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_confirmations_table = {"confirmations", RAFT_DELETE_NOBODY, COLUMNS(
-	{"incarnation", INT8OID, false},
-	{"confirmed_at", TIMESTAMPTZOID, false},
-	{"confirmed_by", NAMEOID, false}
+	{"incarnation", INT8OID, RAFT_NOT_NULL},
+	{"confirmed_at", TIMESTAMPTZOID, RAFT_NOT_NULL},
+	{"confirmed_by", NAMEOID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_settings_table = {"settings", RAFT_DELETE_NOBODY, COLUMNS(
-	{"name", TEXTOID, false},
-	{"value", TEXTOID, true},
-	{"id", TEXTOID, false}
+	{"name", TEXTOID, RAFT_NOT_NULL},
+	{"value", TEXTOID, RAFT_NULLABLE},
+	{"id", TEXTOID, RAFT_NOT_NULL}
 )};
 
 const RaftTable raft_skips_table = {"skips", RAFT_DELETE_NOBODY, COLUMNS(
-	{"index", INT8OID, false},
-	{"decided_at", INT8OID, false},
-	{"executed", BOOLOID, false},
-	{"noted_at", TIMESTAMPTZOID, false}
+	{"index", INT8OID, RAFT_NOT_NULL},
+	{"decided_at", INT8OID, RAFT_NOT_NULL},
+	{"executed", BOOLOID, RAFT_NOT_NULL},
+	{"noted_at", TIMESTAMPTZOID, RAFT_NOT_NULL}
 )};
 
 static const RaftTable *const all_tables[] = {
@@ -212,7 +221,38 @@ raft_table_is_replicated(Oid relation)
 	return table == &raft_settings_table || table == &raft_databases_table;
 }
 
-/* --- columns and indexes --- */
+List *
+raft_table_oids(void)
+{
+	Oid			schema = get_namespace_oid(RAFT_SCHEMA, false);
+	List	   *oids = NIL;
+
+	for (int i = 0; i < (int) lengthof(all_tables); i++)
+		oids = lappend_oid(oids, get_relname_relid(all_tables[i]->name, schema));
+	return oids;
+}
+
+/* --- versions, columns and indexes --- */
+
+int
+raft_sql_version(void)
+{
+	HeapTuple	row = raft_catalog_object(ExtensionRelationId,
+										  get_extension_oid(RAFT_EXTENSION, false), NULL);
+	char	   *name = row == NULL ? "" :
+		TextDatumGetCString(raft_catalog_value(ExtensionRelationId, row, Anum_pg_extension_extversion));
+
+	for (int i = 0; i <= raft_newest_sql_version; i++)
+	{
+		if (strcmp(name, raft_sql_versions[i]) == 0)
+			return i;
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("raft_pg library %s does not support version \"%s\" of the extension",
+					raft_library_version, name),
+			 errhint("Install a newer library on this server, and restart it.")));
+}
 
 /* Returns a sentence that says how a column differs from the expected one; NULL if it does not. */
 static char *
@@ -226,14 +266,15 @@ column_mismatch(const RaftColumn *known, Form_pg_attribute column)
 	if (column->atttypid != known->type)
 		return psprintf("Column \"%s\" is of type %s instead of %s.", known->name,
 						format_type_be(column->atttypid), format_type_be(known->type));
-	if (!column->attnotnull && !known->nullable)
+	if (!column->attnotnull && known->kind == RAFT_NOT_NULL)
 		return psprintf("Column \"%s\" may be null.", known->name);
 	return NULL;
 }
 
 /*
  * Returns a sentence that says how a table differs from the expected one; NULL if it does not.
- * Unless "exactly" is set, the table may have additional columns at its end.
+ * Unless "exactly" is set, the table may have additional columns at its end.  It may always lack
+ * those that an update adds, because a new library has to work before that update.
  */
 static char *
 table_mismatch(const RaftTable *table, Relation relation, bool exactly)
@@ -247,9 +288,11 @@ table_mismatch(const RaftTable *table, Relation relation, bool exactly)
 		return pstrdup("It is not an ordinary table.");
 	if (relation->rd_rel->relpersistence != RELPERSISTENCE_PERMANENT)
 		return pstrdup("It would not survive a crash.");
-	if (descriptor->natts < table->n_columns || (exactly && descriptor->natts > table->n_columns))
+	if ((descriptor->natts < table->n_columns &&
+		 table->columns[descriptor->natts].kind != RAFT_ADDED) ||
+		(exactly && descriptor->natts > table->n_columns))
 		return psprintf("It has %d columns instead of %d.", descriptor->natts, table->n_columns);
-	for (int i = 0; i < table->n_columns && mismatch == NULL; i++)
+	for (int i = 0; i < Min(table->n_columns, descriptor->natts) && mismatch == NULL; i++)
 		mismatch = column_mismatch(&table->columns[i], TupleDescAttr(descriptor, i));
 	return mismatch;
 }
@@ -351,6 +394,7 @@ raft_table_open(const RaftTable *table, LOCKMODE mode)
 void
 raft_tables_check(void)
 {
+	(void) raft_sql_version();
 	for (int i = 0; i < (int) lengthof(all_tables); i++)
 		table_close(open_table(all_tables[i], AccessShareLock, true), AccessShareLock);
 }
@@ -380,7 +424,11 @@ raft_table_deform(const RaftTable *table, Relation relation, HeapTuple tuple,
 				  Datum *values, bool *nulls)
 {
 	for (int i = 0; i < table->n_columns; i++)
-		values[i] = heap_getattr(tuple, i + 1, RelationGetDescr(relation), &nulls[i]);
+	{
+		nulls[i] = i >= RelationGetDescr(relation)->natts;
+		values[i] = nulls[i] ? (Datum) 0 :
+			heap_getattr(tuple, i + 1, RelationGetDescr(relation), &nulls[i]);
+	}
 }
 
 Snapshot

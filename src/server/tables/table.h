@@ -17,15 +17,40 @@
 
 #include "access/htup.h"
 #include "access/skey.h"
+#include "nodes/pg_list.h"
 #include "storage/lockdefs.h"
 #include "utils/relcache.h"
 #include "utils/snapshot.h"
+
+/* The version of this library, as pg_stat_raft_cluster shows it. */
+extern const char *const raft_library_version;
+
+/*
+ * The SQL versions (pg_extension.extversion) with which this library works, oldest first, and the
+ * position of the last one.
+ */
+extern const char *const raft_sql_versions[];
+extern const int raft_newest_sql_version;
+
+/*
+ * Returns the position in raft_sql_versions of the version that the current database has.  Raises
+ * ERROR 55000 if it is not listed.
+ */
+extern int	raft_sql_version(void);
+
+typedef enum RaftColumnKind
+{
+	RAFT_NOT_NULL,
+	RAFT_NULLABLE,
+	RAFT_ADDED					/* nullable, and added by ALTER EXTENSION UPDATE; until then it
+								 * reads as null, and values for it are ignored */
+} RaftColumnKind;
 
 typedef struct RaftColumn
 {
 	const char *name;
 	Oid			type;
-	bool		nullable;
+	RaftColumnKind kind;
 } RaftColumn;
 
 /* Who may DELETE rows from one of our tables by SQL.  No user may make any other change. */
@@ -70,16 +95,19 @@ extern const RaftTable raft_skips_table;
 /*
  * Opens and locks one of our tables.  Raises ERROR 55000 if its columns are not those that the
  * library knows.  For reading (AccessShareLock), it may have more columns, from a later version of
- * the extension.  For any stronger lock mode, the columns must match exactly, and unsupported
- * indexes raise the error too.
+ * the extension.  For any stronger lock mode, such columns and unsupported indexes
+ * raise the error too.
  */
 extern Relation raft_table_open(const RaftTable *table, LOCKMODE mode);
 
 /*
  * Raises an ERROR if one of the extension's tables is missing, or (55000) if its columns or indexes
- * are not exactly as this library expects.  Takes only AccessShareLock on the tables.
+ * or the SQL version are not as this library expects.  Takes only AccessShareLock on the tables.
  */
 extern void raft_tables_check(void);
+
+/* Returns the OIDs of all these tables, without locking them. */
+extern List *raft_table_oids(void);
 
 /* Returns the definition of the table with this OID, or NULL if it is not one of our tables. */
 extern const RaftTable *raft_table_find(Oid relation);
@@ -94,7 +122,7 @@ extern bool raft_table_is_replicated(Oid relation);
 /* Raises ERROR 42501, saying that only raft_pg may modify the table with this name. */
 pg_noreturn extern void raft_table_refuse_change(const char *name);
 
-/* Like heap_deform_tuple(), but extracts only the columns that this library knows. */
+/* Like heap_deform_tuple(), but extracts exactly the columns that this library knows. */
 extern void raft_table_deform(const RaftTable *table, Relation relation, HeapTuple tuple,
 							  Datum *values, bool *nulls);
 

@@ -281,6 +281,22 @@ build_injection_points()
         "${make[@]}" PG_CONFIG="$stop_bin/pg_config" install </dev/null
 }
 
+# prepare_trial [make variable=value...]: builds and installs the trial version (test/trial) in
+# $work/trial, from a copy of the build with injection points; sets "next_bin" to its programs.
+prepare_trial()
+{
+    local tree=$work/trial-source
+
+    next_bin=$work/trial${stop_bin#"$work/stop"}
+    rm -rf "$work/trial" "$tree"
+    cp -al "$work/stop" "$work/trial"
+    cp -a "$work/stop-source" "$tree"
+    install -m 644 "$tree/test/trial/update.sql" \
+        "$("$next_bin/pg_config" --sharedir)/extension/raft_pg--1.0--1.1.sql"
+    as_user patch -s -d "$tree" -p1 --force --fuzz=0 -i test/trial/library.patch &&
+        stop_bin=$next_bin build_injection_points -C "$tree" "$@"
+}
+
 # prepare_old_server [make variable=value...]: does the same as prepare_server for OLD_PG_CONFIG, in
 # $work/old; sets "old_bin" to its program directory.
 prepare_old_server()

@@ -1,7 +1,7 @@
-# Servers are updated one at a time to a version of raft_pg with another protocol version, and then
-# the leader runs its update script for all.  The group keeps its quorum, and loses no command or
-# transaction that it has acknowledged.  Two servers speak the highest version that both know.  Then
-# one server goes back to the old library.
+# Three servers and a witness get the library of the trial version (test/trial) one at a time under
+# load, and one ALTER EXTENSION completes the update.  No transaction that has begun fails, and no
+# node needs a snapshot.  Until that statement a server can go back; afterwards the old library
+# refuses to run.  Servers join, and databases are created, before and after it.
 
 use strict;
 use warnings;
@@ -9,132 +9,247 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use File::Basename;
-use PostgreSQL::Test::Utils;
-use RaftCluster;
+use RaftDatabases;
+use RaftInjection ();    # only the trial version has injection points here
 use RaftLoad;
 use Test::More;
 
 my $next_bin = $ENV{NEXT_BIN} or BAIL_OUT('NEXT_BIN is not set: run this with test/run');
-my $cluster  = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1s' });
-my $leader   = $cluster->start;
-my %highest;    # protocol version that each server knows
+my $cluster  = RaftDatabases->new(
+	nodes    => [qw(a b c w)],
+	settings => {
+		'raft_pg.election_timeout' => '10s',
+		'raft_pg.max_log_size'     => '16MB',
+		map { ("raft_pg.$_" => '60s') } qw(connect_timeout drain_timeout wait_timeout) });
+my @data        = qw(a b c);
+my @shop        = (dbname => 'shop');
+my $update      = 'ALTER EXTENSION raft_pg UPDATE';
+my $sql_version = q{SELECT extversion FROM pg_extension WHERE extname = 'raft_pg'};
+my $snapshot    = 'SELECT coalesce(max(index), 0) FROM raft.installed';
 
-# The version of each stream, by "from to".
-sub versions
+$cluster->start;
+$cluster->make_leader('a');
+$cluster->make_witness('w');
+$cluster->set_names(@data);
+my ($old, $new) = ($cluster->value('a', 'SELECT raft.library_version()'), '1.1trial');
+my $unsupported = qr/library \Q$old\E does not support version "1.1"/;
+my $protocol    = $cluster->value('a', 'SELECT max(protocol) FROM pg_stat_raft_replication');
+
+# Starts or restarts a server with this library.
+sub start_with
 {
-	my %version;
-
-	foreach my $name ($cluster->names)
-	{
-		foreach my $peer ($cluster->others($name))
-		{
-			$version{"$name $peer"} =
-			  $cluster->value($name,
-				"SELECT protocol FROM pg_stat_raft_replication WHERE node = '$peer'") // 'none';
-		}
-	}
-	return \%version;
-}
-
-sub expected_versions
-{
-	my %version;
-
-	foreach my $name ($cluster->names)
-	{
-		$version{"$name $_"} = $highest{$name} < $highest{$_} ? $highest{$name} : $highest{$_}
-		  foreach $cluster->others($name);
-	}
-	return \%version;
-}
-
-sub streams_are_as_expected
-{
-	my $wanted = expected_versions();
-	return $cluster->wait_until(
-		'the streams',
-		sub {
-			my $now = versions();
-			!grep { $now->{$_} ne $wanted->{$_} } keys %$wanted;
-		});
-}
-
-my $first = $cluster->value($leader, 'SELECT min(protocol) FROM pg_stat_raft_replication');
-$highest{$_} = $first foreach $cluster->names;
-ok(streams_are_as_expected(), "all servers speak version $first");
-my $load = RaftLoad->start($cluster, clients => 3);
-$cluster->on_leader('CREATE TABLE done (command text PRIMARY KEY)');
-my $writes = RaftLoad->start($cluster, clients => 2, statement => "INSERT INTO done VALUES ('%s')");
-ok($load->wait_progress(30), 'the group takes commands');
-
-# Such a script may replace views and add functions, and touch a table that the workers write.
-my ($shared) = run_command([ "$next_bin/pg_config", '--sharedir' ]);
-append_to_file(
-	"$shared/extension/raft_pg--1.0--trial.sql",
-	q{CREATE FUNCTION raft.trial() RETURNS text RETURN 'new';
-	CREATE OR REPLACE VIEW raft.members AS SELECT *, raft.trial() FROM raft.member_list();
-	ALTER TABLE raft.applied SET (fillfactor = 20);});
-
-# Restarts a server with the programs in this directory, or the usual ones.
-sub update
-{
-	my ($name, $bin) = @_;
+	my ($name, $library) = @_;
 	my $node = $cluster->node($name);
 
 	$node->stop('fast');
-	ok($load->wait_progress(10), "$name is stopped, and the group takes commands");
-	if ($bin) { $node->{_install_path} = dirname($bin); }
-	else      { delete $node->{_install_path}; }
+	$node->{_install_path} = $library eq $new ? dirname($next_bin) : undef;
 	$node->start;
-	return $cluster->wait_leader;
+	return;
 }
 
-# The leader is the last one.
-foreach my $name ($cluster->others($leader), $leader)
+# Waits until the query's value on this node matches the pattern.
+sub shows
 {
-	ok(update($name, $next_bin), "$name is updated, and all follow one leader");
-	$highest{$name} = $first + 1;
-	ok(streams_are_as_expected(), 'each pair of servers speaks the highest version that both know');
-	ok($load->wait_progress(30),  'the group takes commands');
-	ok($writes->wait_progress(10), 'and transactions');
+	my ($name, $query, $pattern, @options) = @_;
+	return $cluster->wait_until("$query on $name to match $pattern",
+		sub { ($cluster->value($name, $query, @options) // '') =~ $pattern });
 }
-is_deeply(
-	[ sort { $a <=> $b } values %{ versions() } ],
-	[ ($first + 1) x 6 ],
-	'all servers speak the new version');
 
-$leader = $cluster->wait_leader;
-my ($follower) = $cluster->others($leader);
-is($cluster->client($follower)->query('ALTER EXTENSION raft_pg UPDATE TO trial')->{error}{C},
-	'25006', 'a follower does not update the extension');
-ok($cluster->define('ALTER EXTENSION raft_pg UPDATE TO trial'), 'the leader updates the extension');
+# Waits until all four members vote and run.
+sub all_run
+{
+	return shows(
+		'a', q{SELECT bool_and(state = 'running' AND change IS NULL) AND count(*) = 4
+		FROM raft_cluster JOIN raft.members USING (node)}, qr/t/, @_);
+}
+
+# Returns a query's values on the nodes with data, once they have caught up.
+sub everywhere
+{
+	my ($query, @options) = @_;
+
+	shows($_, 'SELECT raft_barrier()', qr/\d/, @options) foreach @data;
+	return join ' ', map { $cluster->value($_, $query, @options) // 'null' } @data;
+}
+
+# Returns the SQLSTATE, message and detail of a statement's error.
+sub refusal
+{
+	my ($name, $sql) = @_;
+	return join ' ', grep { defined } @{ $cluster->client($name)->query($sql)->{error} }{qw(C M D)};
+}
+
+# Clients that find the leader as libpq does, and record the end of each transaction whose BEGIN has
+# succeeded.  Every other transaction has a request id, so that its COMMIT writes raft.requests.
+package Application
+{
+	use parent -norequire, 'RaftLoad';
+
+	sub client
+	{
+		my ($self, $me, $file, @names) = @_;
+		my ($session, $parent) = (undef, getppid);
+
+		for (my $n = 0; !-e $self->{stop} && getppid == $parent; $n++)
+		{
+			Time::HiRes::sleep($self->{pause});
+			$session //= $cluster->client($names[ $n % @names ], user => 'app', ordinary => 1);
+			if (   !$session
+				|| $session->{parameters}{in_hot_standby} ne 'off'
+				|| RaftDatabases::describe($session->query('BEGIN')) ne 'ok')
+			{
+				undef $session;
+				next;
+			}
+			my ($failure) = grep { !$_->{committed} } map { $session->query($_) }
+			  $n % 2 ? "SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true)" : (),
+			  "INSERT INTO done VALUES ('$me-$n')", 'COMMIT';
+			PostgreSQL::Test::Utils::append_to_file($file,
+				($failure ? RaftDatabases::describe($failure) : 'ok') . "\n");
+		}
+		return;
+	}
+}
+
+# --- an empty server with the new library joins, and goes back ---
+
+all_run();
+$cluster->set_apply;
+$cluster->define(
+	q{CREATE ROLE app LOGIN; CREATE TABLE done (name text PRIMARY KEY); GRANT ALL ON done TO app;
+	SELECT raft_alter_system('work_mem', '5MB')});
+$cluster->empty('c');
+start_with('c', $new);
+all_run();
+is(everywhere($sql_version), '1.0 1.0 1.0', 'a server that joins gets the group\'s older SQL version');
+
+my $snapshots = everywhere($snapshot);
+my $commands  = RaftLoad->start($cluster, clients => 1, writer => 0);
+my $load      = Application->start($cluster, clients => 2);
+
+# --- mixed libraries ---
+
+start_with('b', $new);
+all_run();
 is( $cluster->value(
-		$_, q{SELECT min(extversion || ' ' || trial) FROM pg_extension, raft.members
-		WHERE extname = 'raft_pg'}),
-	'trial new',
-	"which reaches $_") foreach $cluster->names;
-ok($load->wait_progress(30),   'the group takes commands');
-ok($writes->wait_progress(10), 'and transactions');
+		'a', q{SELECT string_agg(split_part(version, ' ', 1), ' ' ORDER BY node)
+		FROM pg_stat_raft_cluster}),
+	"$old $new $new $old",
+	'pg_stat_raft_cluster shows the library of each member');
+$cluster->becomes(
+	['b'],
+	qq{SELECT string_agg(node || protocol - $protocol, ' ' ORDER BY node) FROM pg_stat_raft_replication},
+	'a0 c1 w0',
+	'two servers speak the highest protocol version that both know');
+ok($load->wait_progress(5), 'a leader with the old library commits with new followers');
+$cluster->make_leader('b');
+ok($load->wait_progress(5), 'a leader with the new library commits on the old tables');
+$cluster->define(q{SELECT raft_alter_system('temp_buffers', '5MB')});
+is($cluster->outcome('b', 'CREATE DATABASE shop'), 'ok', 'mixed libraries create a database');
+all_run(@shop);
+is(everywhere($sql_version, @shop), '1.0 1.0 1.0', 'that database has the old SQL version');
 
-ok(update($leader), "$leader goes back to the old version");
-$highest{$leader} = $first;
-ok(streams_are_as_expected(), 'and the others speak it with this one');
-ok($load->wait_progress(30),  'the group takes commands');
+start_with('a', $new);
+all_run();
+like(
+	refusal('b', $update),
+	qr/^55000 .* all members have library $new Node "w" has library $old/,
+	'the update is refused while a witness has the old library');
+start_with('w', $new);
+all_run();
+$cluster->node('c')->stop;
+like(
+	refusal('b', $update),
+	qr/^55000 .* Node "c" cannot be asked/,
+	'the update is refused while a member is away');
+start_with('c', $old);
+ok(all_run() && all_run(@shop) && $cluster->catch_up,
+	'a server can go back after all have had the new library');
+like(
+	refusal('b', $update),
+	qr/^55000 .* Node "c" has library $old/,
+	'the update is refused after a member has gone back');
+start_with('c', $new);
+all_run();
+like(refusal('c', $update),          qr/^25006/, 'a follower refuses the update');
+like(refusal('b', "BEGIN; $update"), qr/^25001/, 'the update is refused in a transaction block');
+like(refusal('b', 'SELECT raft.trial()'),
+	qr/^42883/, 'the new kind of entry cannot be proposed before the update');
 
-my $history = $load->stop;
-my $written = $writes->stop;
-ok($cluster->wait_same_state, 'all three hold the same');
+# --- the update ---
+
+my $stop    = RaftInjection->new($cluster, 'b');
+my $session = $cluster->client('b');
+
+$cluster->catch_up;
+$stop->set('update_encoded', 'wait');
+$session->send_query($update);
+$stop->wait_reached('update_encoded');
+ok($cluster->propose('a', 'earlier'), 'a command commits while the update has locked raft.applied');
+$stop->clear('update_encoded');
+is(RaftDatabases::describe($session->answer), 'ok', 'the update commits after that command');
+is(everywhere($sql_version), '1.1 1.1 1.1', 'one statement updates all nodes with data');
+is(everywhere('SELECT bool_and(trial) FROM raft.members'), 't t t', 'the update replaces a view');
+is(everywhere('SELECT trial FROM raft.applied'), '0 0 0', 'a node\'s own row gets a new default');
+my $index = $cluster->value('a', 'SELECT raft.trial()');
+is( everywhere('SELECT trial FROM raft.applied'),
+	"$index $index $index",
+	'the new function proposes a new kind of entry, which fills a new column on each node');
+ok(shows('w', "SELECT commit_index >= $index FROM raft_state()", qr/t/),
+	'a witness stores that entry, although it has the old SQL version');
+$cluster->define(q{SELECT raft_alter_system('work_mem', '6MB')});
+my $settings = q{SELECT string_agg(trial, ',' ORDER BY name) FROM raft.settings};
+is( everywhere($settings),
+	join(' ', ('default,written') x 3),
+	'a new column of a replicated table has its default, or what the leader has written');
+
+ok($load->wait_progress(5) && $commands->wait_progress(2), 'the updated group commits');
+my @ends    = $load->finish;
+my $history = $commands->stop;
+is(join("\n", grep { $_ ne 'ok' } @ends), '', 'no transaction that has begun has failed');
+is( everywhere('SELECT count(*) FROM done'),
+	join(' ', (scalar @ends) x 3),
+	'each node has all transactions');
 RaftLoad::check($cluster, $history);
-ok($cluster->catch_up, 'and have applied everything');
-is( join("\n",
-		map { RaftLoad::violations($cluster, $_, $written, q{SELECT '-', command FROM done}) }
-		  $cluster->names),
-	'',
-	'acknowledged transactions are there once on every node, and failed ones are not');
-is($cluster->value($leader, 'SELECT count(*) FROM raft_verify() WHERE equal IS NOT true'),
-	0, 'no node differs');
-my %count;
-$count{ $_->{verdict} }++ foreach values %$history;
-note(join ', ', map { "$count{$_} $_" } sort keys %count);
+is(everywhere($snapshot), $snapshots, 'no node has needed a snapshot');
+
+# --- a server goes back too late: after one update, and during that of another database ---
+
+all_run(@shop);
+$cluster->settle;
+$session = $cluster->client('b', @shop);
+$stop->set('update_encoded', 'wait');
+$session->send_query($update);
+$stop->wait_reached('update_encoded');
+start_with('c', $old);
+$stop->clear('update_encoded');
+is(RaftDatabases::describe($session->answer), 'ok', 'each database is updated by itself');
+ok(shows('c', q{SELECT reason FROM raft_state() WHERE state = 'failed'}, $unsupported),
+	'the old library does not start an updated node, and says why');
+ok(shows('c', 'SELECT apply_error FROM pg_stat_raft', $unsupported, @shop),
+	'the old library does not apply the update, and says why');
+like(refusal('c', q{INSERT INTO done VALUES ('')}), qr/^25006/, 'the old library takes no writes');
+start_with('c', $new);
+is(everywhere($sql_version, @shop), '1.1 1.1 1.1', 'with the new library, that server continues');
+is(everywhere($snapshot),           $snapshots,    'going back too late has cost no snapshot');
+is($cluster->differences('b'),      '',            'no node differs after the update');
+
+# --- after the update ---
+
+is($cluster->outcome('w', $update), 'ok', 'a witness updates its own SQL version');
+$cluster->outcome('b', 'DROP DATABASE shop WITH (FORCE)');
+$cluster->empty('c');
+my $offset = -s $cluster->node('c')->logfile;
+start_with('c', $old);
+ok( $cluster->node('c')->wait_for_log($unsupported, $offset),
+	'an empty server with the old library refuses a snapshot of the new version');
+start_with('c', $new);
+all_run();
+is( everywhere($settings),
+	join(' ', ('default,written') x 3),
+	'with the new library, a snapshot gives its old tables the new columns');
+is($cluster->differences('b'), '', 'no node differs after that snapshot');
+$cluster->outcome('b', 'CREATE DATABASE shop');
+is(everywhere($sql_version, @shop), '1.1 1.1 1.1', 'a new database now gets the new SQL version');
 
 done_testing();

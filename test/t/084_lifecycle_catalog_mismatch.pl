@@ -1,4 +1,4 @@
-# Tables that do not match the library, because the extension was updated before the library, or
+# Tables that do not match the library, because an update script is wrong, or
 # because a superuser altered them.  The group fails with an error that says why, while the server
 # and its other groups keep running.  Triggers on the tables are never executed by raft_pg.
 
@@ -21,7 +21,7 @@ my $cluster = RaftCluster->new(
 my $node = $cluster->node('a');
 $cluster->start;
 
-# Updates of the extension to versions that this library does not support.
+# Update scripts that alter the tables.  They keep the version, since another would be refused.
 my %update = (
 	applied => 'ALTER TABLE raft.applied '
 	  . join(', ', map { "ADD COLUMN c$_ text DEFAULT 'later'" } 1 .. 40),
@@ -53,7 +53,7 @@ my $directory = $node->config_data('--sharedir') . '/extension';
 foreach my $name (sort keys %update)
 {
 	PostgreSQL::Test::Utils::append_to_file("$directory/raft_pg--1.0--$name.sql",
-		"$update{$name};\n");
+		"UPDATE pg_extension SET extversion = '1.0' WHERE extname = 'raft_pg'; $update{$name};\n");
 }
 
 END

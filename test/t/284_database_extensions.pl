@@ -366,9 +366,12 @@ is( $cluster->value(
 # --- raft_pg itself ---
 
 like(run('DROP EXTENSION raft_pg'), qr/^55000/, 'a member cannot drop raft_pg');
-put(\@all, 'raft_pg--1.0--next.sql' => 'SELECT 1;');
-is(run('ALTER EXTENSION raft_pg UPDATE TO next'), '', 'raft_pg is updated');
-like(extension('raft_pg'), qr/^next pg_catalog \w+$/, '... on all nodes at once');
+put(\@all, 'raft_pg--1.0--next.sql' =>
+	  q{CREATE FUNCTION raft.next() RETURNS void AS 'MODULE_PATHNAME' LANGUAGE c;});
+like(
+	run('ALTER EXTENSION raft_pg UPDATE TO next'),
+	qr/^55000 .* does not support version "next"/,
+	'raft_pg is not updated by a server that has the new files, but runs the old library');
 
 is($cluster->differences('a'), '', 'raft_verify() finds the nodes equal');
 is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has never repaired itself")

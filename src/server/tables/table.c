@@ -377,7 +377,7 @@ open_table(const RaftTable *table, LOCKMODE mode, bool exactly)
 				 errmsg("table \"%s.%s\" does not match this version of raft_pg",
 						RAFT_SCHEMA, table->name),
 				 errdetail_internal("%s", mismatch),
-				 errhint("Library and extension must be of the same version: see ALTER EXTENSION raft_pg UPDATE. The library is replaced by a restart of the server.")));
+				 errhint("The library must support the extension's version: see ALTER EXTENSION raft_pg UPDATE. The library is replaced by a restart of the server.")));
 	return relation;
 }
 

@@ -1,7 +1,8 @@
 # Three servers and a witness get the library of the trial version (test/trial) one at a time under
 # load, and one ALTER EXTENSION completes the update.  No transaction that has begun fails, and no
 # node needs a snapshot.  Until that statement a server can go back; afterwards the old library
-# refuses to run.  Servers join, and databases are created, before and after it.
+# refuses to run.  Servers join before and after the update.  A database is created before it, and
+# in the long form also after it.
 
 use strict;
 use warnings;
@@ -18,8 +19,7 @@ my $next_bin = $ENV{NEXT_BIN} or BAIL_OUT('NEXT_BIN is not set: run this with te
 my $cluster  = RaftDatabases->new(
 	nodes    => [qw(a b c w)],
 	settings => {
-		'raft_pg.election_timeout' => '10s',
-		'raft_pg.max_log_size'     => '16MB',
+		'raft_pg.max_log_size' => '16MB',
 		map { ("raft_pg.$_" => '60s') } qw(connect_timeout drain_timeout wait_timeout) });
 my @data        = qw(a b c);
 my @shop        = (dbname => 'shop');
@@ -28,6 +28,7 @@ my $sql_version = q{SELECT extversion FROM pg_extension WHERE extname = 'raft_pg
 my $snapshot    = 'SELECT coalesce(max(index), 0) FROM raft.installed';
 
 $cluster->start;
+$cluster->configure([ $cluster->names ], election_timeout => '15s');
 $cluster->make_leader('a');
 $cluster->make_witness('w');
 $cluster->set_names(@data);
@@ -94,7 +95,7 @@ package Application
 		{
 			Time::HiRes::sleep($self->{pause});
 			$session //= $cluster->client($names[ $n % @names ], user => 'app', ordinary => 1);
-			if (   !$session
+			if (  !$session
 				|| $session->{parameters}{in_hot_standby} ne 'off'
 				|| RaftDatabases::describe($session->query('BEGIN')) ne 'ok')
 			{
@@ -102,7 +103,9 @@ package Application
 				next;
 			}
 			my ($failure) = grep { !$_->{committed} } map { $session->query($_) }
-			  $n % 2 ? "SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true)" : (),
+			  $n % 2
+			  ? "SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true)"
+			  : (),
 			  "INSERT INTO done VALUES ('$me-$n')", 'COMMIT';
 			PostgreSQL::Test::Utils::append_to_file($file,
 				($failure ? RaftDatabases::describe($failure) : 'ok') . "\n");
@@ -121,7 +124,8 @@ $cluster->define(
 $cluster->empty('c');
 start_with('c', $new);
 all_run();
-is(everywhere($sql_version), '1.0 1.0 1.0', 'a server that joins gets the group\'s older SQL version');
+is(everywhere($sql_version),
+	'1.0 1.0 1.0', 'a server that joins gets the group\'s older SQL version');
 
 my $snapshots = everywhere($snapshot);
 my $commands  = RaftLoad->start($cluster, clients => 1, writer => 0);
@@ -163,7 +167,7 @@ like(
 	qr/^55000 .* Node "c" cannot be asked/,
 	'the update is refused while a member is away');
 start_with('c', $old);
-ok(all_run() && all_run(@shop) && $cluster->catch_up,
+ok( all_run() && all_run(@shop) && $cluster->catch_up,
 	'a server can go back after all have had the new library');
 like(
 	refusal('b', $update),
@@ -173,8 +177,12 @@ start_with('c', $new);
 all_run();
 like(refusal('c', $update),          qr/^25006/, 'a follower refuses the update');
 like(refusal('b', "BEGIN; $update"), qr/^25001/, 'the update is refused in a transaction block');
-like(refusal('b', 'SELECT raft.trial()'),
-	qr/^42883/, 'the new kind of entry cannot be proposed before the update');
+like(
+	refusal(
+		'b', q{CREATE FUNCTION pg_temp.trial() RETURNS bigint
+		AS '$libdir/raft_pg', 'raft_sql_trial' LANGUAGE c; SELECT pg_temp.trial()}),
+	qr/has not been updated/,
+	'the new kind of entry cannot be proposed before the update');
 
 # --- the update ---
 
@@ -188,14 +196,14 @@ $stop->wait_reached('update_encoded');
 ok($cluster->propose('a', 'earlier'), 'a command commits while the update has locked raft.applied');
 $stop->clear('update_encoded');
 is(RaftDatabases::describe($session->answer), 'ok', 'the update commits after that command');
-is(everywhere($sql_version), '1.1 1.1 1.1', 'one statement updates all nodes with data');
+is(everywhere($sql_version), '1.1 1.1 1.1',         'one statement updates all nodes with data');
 is(everywhere('SELECT bool_and(trial) FROM raft.members'), 't t t', 'the update replaces a view');
 is(everywhere('SELECT trial FROM raft.applied'), '0 0 0', 'a node\'s own row gets a new default');
 my $index = $cluster->value('a', 'SELECT raft.trial()');
 is( everywhere('SELECT trial FROM raft.applied'),
 	"$index $index $index",
 	'the new function proposes a new kind of entry, which fills a new column on each node');
-ok(shows('w', "SELECT commit_index >= $index FROM raft_state()", qr/t/),
+ok( shows('w', "SELECT commit_index >= $index FROM raft_state()", qr/t/),
 	'a witness stores that entry, although it has the old SQL version');
 $cluster->define(q{SELECT raft_alter_system('work_mem', '6MB')});
 my $settings = q{SELECT string_agg(trial, ',' ORDER BY name) FROM raft.settings};
@@ -221,14 +229,16 @@ $session = $cluster->client('b', @shop);
 $stop->set('update_encoded', 'wait');
 $session->send_query($update);
 $stop->wait_reached('update_encoded');
-start_with('c', $old);
+$cluster->node('c')->stop;
 $stop->clear('update_encoded');
+start_with('c', $old);
 is(RaftDatabases::describe($session->answer), 'ok', 'each database is updated by itself');
 ok(shows('c', q{SELECT reason FROM raft_state() WHERE state = 'failed'}, $unsupported),
 	'the old library does not start an updated node, and says why');
-ok(shows('c', 'SELECT apply_error FROM pg_stat_raft', $unsupported, @shop),
+ok( shows('c', 'SELECT apply_error FROM pg_stat_raft', $unsupported, @shop),
 	'the old library does not apply the update, and says why');
-like(refusal('c', q{INSERT INTO done VALUES ('')}), qr/^25006/, 'the old library takes no writes');
+like(refusal('c', q{INSERT INTO done VALUES ('')}), $unsupported,
+	'the old library takes no writes');
 start_with('c', $new);
 is(everywhere($sql_version, @shop), '1.1 1.1 1.1', 'with the new library, that server continues');
 is(everywhere($snapshot),           $snapshots,    'going back too late has cost no snapshot');
@@ -241,7 +251,7 @@ $cluster->outcome('b', 'DROP DATABASE shop WITH (FORCE)');
 $cluster->empty('c');
 my $offset = -s $cluster->node('c')->logfile;
 start_with('c', $old);
-ok( $cluster->node('c')->wait_for_log($unsupported, $offset),
+ok($cluster->node('c')->wait_for_log($unsupported, $offset),
 	'an empty server with the old library refuses a snapshot of the new version');
 start_with('c', $new);
 all_run();
@@ -249,7 +259,12 @@ is( everywhere($settings),
 	join(' ', ('default,written') x 3),
 	'with the new library, a snapshot gives its old tables the new columns');
 is($cluster->differences('b'), '', 'no node differs after that snapshot');
-$cluster->outcome('b', 'CREATE DATABASE shop');
-is(everywhere($sql_version, @shop), '1.1 1.1 1.1', 'a new database now gets the new SQL version');
+
+if ($ENV{RAFT_LONG})
+{
+	$cluster->outcome('b', 'CREATE DATABASE shop');
+	is(everywhere($sql_version, @shop),
+		'1.1 1.1 1.1', 'a new database now gets the new SQL version');
+}
 
 done_testing();

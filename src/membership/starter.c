@@ -175,9 +175,11 @@ raft_create_database(const char *name)
 void
 raft_create_extension(void)
 {
-	int			version = raft_server_group() ? raft_shared->main_sql_version : raft_newest_sql_version;
+	int			version =
+		raft_server_group() ? raft_shared->main_sql_version : raft_newest_sql_version;
 
-	raft_execute(psprintf("CREATE EXTENSION " RAFT_EXTENSION " VERSION '%s'", raft_sql_versions[version]));
+	raft_execute(psprintf("CREATE EXTENSION " RAFT_EXTENSION " VERSION '%s'",
+						  raft_sql_versions[version]));
 }
 
 /* --- the decision --- */

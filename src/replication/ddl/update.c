@@ -53,10 +53,12 @@ check_members(RaftGroup *group)
 		if (answer->error != NULL || strcmp(raft_answer_text(answer, 0), raft_library_version) != 0)
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					 errmsg("cannot update raft_pg until all members have library %s", raft_library_version),
+					 errmsg("cannot update raft_pg until all members have library %s",
+							raft_library_version),
 					 answer->error != NULL ?
 					 errdetail("Node \"%s\" cannot be asked: %s", answer->name, answer->error) :
-					 errdetail("Node \"%s\" has library %s.", answer->name, raft_answer_text(answer, 0)),
+					 errdetail("Node \"%s\" has library %s.", answer->name,
+							   raft_answer_text(answer, 0)),
 					 errhint("Start that server with the same library, or remove the member.")));
 	}
 }
@@ -75,7 +77,8 @@ raft_update_lock(const List *tables)
 		LockRelationOid(list_nth_oid(tables, first), AccessExclusiveLock);
 		held = 1;
 		while (held < n &&
-			   ConditionalLockRelationOid(list_nth_oid(tables, (first + held) % n), AccessExclusiveLock))
+			   ConditionalLockRelationOid(list_nth_oid(tables, (first + held) % n),
+										  AccessExclusiveLock))
 			held++;
 		for (int i = 0; held < n && i < held; i++)
 			UnlockRelationOid(list_nth_oid(tables, (first + i) % n), AccessExclusiveLock);
@@ -102,10 +105,12 @@ raft_update_weaken_locks(void)
 
 		SET_LOCKTAG_RELATION(tag, MyDatabaseId, table);
 		if (raft_lock_is_held(&tag, AccessExclusiveLock))
-			LockRelationOid(table, raft_table_is_replicated(table) ? ExclusiveLock : ShareUpdateExclusiveLock);
+			LockRelationOid(table, raft_table_is_replicated(table) ? ExclusiveLock :
+							ShareUpdateExclusiveLock);
 
 		/* The script may have taken the lock many times. */
-		while (raft_lock_is_held(&tag, AccessExclusiveLock) && LockRelease(&tag, AccessExclusiveLock, false))
+		while (raft_lock_is_held(&tag, AccessExclusiveLock) &&
+			   LockRelease(&tag, AccessExclusiveLock, false))
 			tables = list_append_unique_oid(tables, table);
 	}
 	return tables;
@@ -120,8 +125,8 @@ raft_update_utility(const RaftUtility *call)
 	List	   *tables = NIL;
 
 	/*
-	 * ApplyExtensionUpdates() stores the new version before it runs a script.  So if this server was
-	 * not restarted, we can say so before the script fails over a missing C function.
+	 * ApplyExtensionUpdates() stores the new version before it runs a script.  So if this server
+	 * was not restarted, we can say so before the script fails over a missing C function.
 	 */
 	if (creating_extension && CurrentExtensionObject == get_extension_oid(RAFT_EXTENSION, true))
 		(void) raft_sql_version();
@@ -130,7 +135,8 @@ raft_update_utility(const RaftUtility *call)
 	if (is_update && superuser() && !XactReadOnly && raft_replicates_database() &&
 		raft_sql_version() < raft_newest_sql_version)
 	{
-		PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL, "ALTER EXTENSION raft_pg UPDATE");
+		PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL,
+								  "ALTER EXTENSION raft_pg UPDATE");
 		check_members(raft_group_require());
 
 		/* Other DDL could lock raft.indexes, for example, and then wait for our commit. */

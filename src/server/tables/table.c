@@ -240,7 +240,8 @@ raft_sql_version(void)
 	HeapTuple	row = raft_catalog_object(ExtensionRelationId,
 										  get_extension_oid(RAFT_EXTENSION, false), NULL);
 	char	   *name = row == NULL ? "" :
-		TextDatumGetCString(raft_catalog_value(ExtensionRelationId, row, Anum_pg_extension_extversion));
+		TextDatumGetCString(raft_catalog_value(ExtensionRelationId, row,
+											   Anum_pg_extension_extversion));
 
 	for (int i = 0; i <= raft_newest_sql_version; i++)
 	{

@@ -221,14 +221,6 @@ SELECT raft_set_apply('one_argument');
 SELECT raft_set_apply('');
 SELECT apply_function FROM raft.applied;
 
--- a jsonb command is passed as text
-SELECT raft_propose('{"b": 1,   "a": [true, null, "é"]}'::jsonb) AS json \gset
-SELECT command FROM applied WHERE index = :json;
-SELECT is_leader FROM raft_propose_async('"async"'::jsonb);
-SELECT raft_propose('and the next') - :json AS place;
-SELECT command FROM applied WHERE index > :json ORDER BY index;
-SELECT raft_propose(NULL::jsonb);
-
 -- the effects of a command are visible to the next statement, not to the one that proposed it; also
 -- in a loop
 SELECT raft_propose('new') > 0 AS applied, (SELECT count(*) FROM applied WHERE command = 'new') AS seen;

@@ -7,7 +7,7 @@ GRANT ALL ON own TO regress_app;
 GRANT CREATE ON SCHEMA public TO regress_app;
 
 SELECT name, setting, unit, context FROM pg_settings
-    WHERE name ~ '^raft_pg\.(forward|lease|linear|on_leader|read_only|request)' ORDER BY name;
+    WHERE name ~ '^raft_pg\.(lease|linear|on_leader|request)' ORDER BY name;
 
 -- a function is told of the leadership
 CREATE TABLE told (is_leader boolean, term bigint);
@@ -29,11 +29,6 @@ SET raft_pg.on_leader_change = 'public.tell';
 ALTER ROLE regress_app SET raft_pg.on_leader_change = 'public.tell';
 \c - :admin
 
--- the leader does not forward commands
-SET raft_pg.forward_proposals = off;
-SELECT raft_propose('own') > 0 AS proposed;
-SET raft_pg.forward_proposals = perhaps;
-
 -- reads with a lease
 SET raft_pg.lease_reads = on;
 ALTER SYSTEM SET raft_pg.lease_reads = on;
@@ -42,8 +37,9 @@ SELECT pg_reload_conf();
 SHOW raft_pg.lease_reads;
 SELECT raft_barrier() = (SELECT last_index FROM raft_state()) AS all_of_it;
 ALTER SYSTEM RESET raft_pg.lease_reads;
+SELECT pg_reload_conf();
 
--- a node that does not lead is read-only for ordinary roles, unless that is switched off
+-- a node that does not lead is read-only for ordinary roles
 \c - regress_app
 INSERT INTO own VALUES ('while it leads');
 \c - :admin
@@ -60,14 +56,6 @@ DO $$ BEGIN
     END LOOP;
 END $$;
 \c - :admin
-ALTER SYSTEM SET raft_pg.read_only_followers = off;
-SELECT pg_reload_conf();
-\c - regress_app
-SHOW transaction_read_only;
-INSERT INTO own VALUES ('without the rule');
-\c - :admin
-ALTER SYSTEM RESET raft_pg.read_only_followers;
-SELECT pg_reload_conf();
 SELECT word FROM own;
 
 DROP EXTENSION raft_pg;

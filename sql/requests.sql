@@ -31,9 +31,10 @@ SELECT raft_propose('the last') > 0 AS applied;
 SELECT what, count(*) FROM orders WHERE what LIKE 'plums' OR what LIKE 'cherries%' GROUP BY what ORDER BY what;
 
 -- what is known of a request
-SELECT state, index = :first AS first, sqlstate, message FROM raft_request_status('00000000-0000-0000-0000-000000000001');
-SELECT state, sqlstate, message FROM raft_request_status('00000000-0000-0000-0000-000000000003');
-SELECT state, index = (SELECT applied_index FROM raft.applied) AS up_to, sqlstate FROM raft_request_status('00000000-0000-0000-0000-000000000009');
+SELECT index = :first AS first, sqlstate, message FROM raft.requests WHERE request_id = '00000000-0000-0000-0000-000000000001';
+SELECT sqlstate, message FROM raft.requests WHERE request_id = '00000000-0000-0000-0000-000000000003';
+SELECT raft_resolve_request('00000000-0000-0000-0000-000000000001') AS succeeded,
+       raft_resolve_request('00000000-0000-0000-0000-000000000003') AS failed;
 
 -- in the log
 SELECT kind, convert_from(command, 'UTF8') AS command FROM raft.log WHERE index = :first;
@@ -46,7 +47,6 @@ SHOW raft_pg.request_retention;
 SELECT raft_propose('quinces', request_id => '00000000-0000-0000-0000-000000000005') > 0 AS first;
 SELECT pg_sleep(1.1);
 SELECT raft_propose('the clock goes on') > 0 AS applied;
-SELECT state FROM raft_request_status('00000000-0000-0000-0000-000000000005');
 SELECT raft_propose('quinces', request_id => '00000000-0000-0000-0000-000000000005') > 0 AS again;
 SELECT count(*) FROM orders WHERE what = 'quinces';
 ALTER SYSTEM RESET raft_pg.request_retention;

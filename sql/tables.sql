@@ -57,18 +57,7 @@ SET ROLE regress_raft_writer;
 CREATE TRIGGER planted BEFORE INSERT ON raft.failures EXECUTE FUNCTION suppress_redundant_updates_trigger();
 RESET ROLE;
 
--- only the newest failures are kept, as many as raft_pg.max_failures allows; messages are truncated
-DO $$
-BEGIN
-    FOR i IN 1..200 LOOP
-        PERFORM raft_propose_async('fails ' || i);
-    END LOOP;
-    PERFORM raft_propose('succeeds');
-END
-$$;
-SELECT count(*) = least(201, current_setting('raft_pg.max_failures')::int) AS bounded,
-       max(number) AS newest, max(number) - min(number) + 1 = count(*) AS no_gap
-    FROM raft.failures;
+-- the messages of failures are truncated
 SELECT raft_propose_async('fails' || repeat('é', 3000)) IS NOT NULL AS proposed;
 SELECT raft_propose('succeeds') > 0 AS applied;
 SELECT number, octet_length(message), right(message, 1) FROM raft.failures ORDER BY number DESC LIMIT 1;

@@ -20,9 +20,7 @@
 
 RAFT_SQL_FUNCTION(raft_sql_finish_prepared);
 RAFT_SQL_FUNCTION(raft_sql_propose);
-RAFT_SQL_FUNCTION(raft_sql_propose_jsonb);
 RAFT_SQL_FUNCTION(raft_sql_propose_async);
-RAFT_SQL_FUNCTION(raft_sql_propose_async_jsonb);
 RAFT_SQL_FUNCTION(raft_sql_resolve_request);
 RAFT_SQL_FUNCTION(raft_sql_set_apply);
 RAFT_SQL_FUNCTION(raft_sql_set_apply_by_name);
@@ -46,50 +44,24 @@ command_arg(FunctionCallInfo fcinfo)
 	return PG_DETOAST_DATUM_PACKED(PG_GETARG_DATUM(0));
 }
 
-/*
- * Returns the first argument, a command of type jsonb, as text.  The log must not contain the
- * binary format of jsonb, which is internal to PostgreSQL.
- */
-static struct varlena *
-jsonb_command_arg(FunctionCallInfo fcinfo)
+/* raft_propose(command, timeout, request_id) returns the command's index once it is applied. */
+Datum
+raft_sql_propose(PG_FUNCTION_ARGS)
 {
-	char	   *command;
-
-	check_first_arg(fcinfo, "command");
-	command = DatumGetCString(DirectFunctionCall1(jsonb_out, PG_GETARG_DATUM(0)));
-	raft_check_command_size(strlen(command));
-	return cstring_to_text(command);
-}
-
-/* Does the work of raft_propose(command, timeout, request_id) for every type of command. */
-static Datum
-propose(FunctionCallInfo fcinfo, struct varlena *command)
-{
+	struct varlena *command = command_arg(fcinfo);
 	RaftNewEntry entry = raft_command_entry(command, PG_ARGISNULL(2) ? NULL : PG_GETARG_UUID_P(2));
 
 	PG_RETURN_INT64((int64) raft_propose_applied("raft_propose()", entry, timeout_arg(fcinfo, 1)));
 }
 
-Datum
-raft_sql_propose(PG_FUNCTION_ARGS)
-{
-	return propose(fcinfo, command_arg(fcinfo));
-}
-
-Datum
-raft_sql_propose_jsonb(PG_FUNCTION_ARGS)
-{
-	return propose(fcinfo, jsonb_command_arg(fcinfo));
-}
-
 /*
- * Does the work of raft_propose_async(command, request_id) for every type of command.  The result
- * has the new entry's index and term, and is_leader; if this node does not lead, the first two are
- * null.
+ * raft_propose_async(command, request_id) returns the new entry's index and term, and is_leader.
+ * If this node does not lead, the first two are null.
  */
-static Datum
-propose_async(FunctionCallInfo fcinfo, struct varlena *command)
+Datum
+raft_sql_propose_async(PG_FUNCTION_ARGS)
 {
+	struct varlena *command = command_arg(fcinfo);
 	RaftNewEntry entry = raft_command_entry(command, PG_ARGISNULL(1) ? NULL : PG_GETARG_UUID_P(1));
 	RaftProposalResult result = raft_propose_async(entry);
 	bool		is_placed = result.outcome == RAFT_OUTCOME_PLACED;
@@ -99,18 +71,6 @@ propose_async(FunctionCallInfo fcinfo, struct varlena *command)
 	add(&row, Int64GetDatum((int64) result.term), !is_placed);
 	add(&row, BoolGetDatum(is_placed), false);
 	RETURN_ROW(row);
-}
-
-Datum
-raft_sql_propose_async(PG_FUNCTION_ARGS)
-{
-	return propose_async(fcinfo, command_arg(fcinfo));
-}
-
-Datum
-raft_sql_propose_async_jsonb(PG_FUNCTION_ARGS)
-{
-	return propose_async(fcinfo, jsonb_command_arg(fcinfo));
 }
 
 /*

@@ -24,6 +24,7 @@
 #include "worker/founders.h"
 
 RAFT_SQL_FUNCTION(raft_sql_start);
+RAFT_SQL_FUNCTION(raft_sql_join);
 RAFT_SQL_FUNCTION(raft_sql_stop);
 RAFT_SQL_FUNCTION(raft_sql_founder);
 RAFT_SQL_FUNCTION(raft_sql_standing);
@@ -31,10 +32,8 @@ RAFT_SQL_FUNCTION(raft_sql_database_id);
 RAFT_SQL_FUNCTION(raft_sql_database_problem);
 RAFT_SQL_FUNCTION(raft_sql_admit);
 RAFT_SQL_FUNCTION(raft_sql_admit_known);
-RAFT_SQL_FUNCTION(raft_sql_add_node);
 RAFT_SQL_FUNCTION(raft_sql_alter_node);
 RAFT_SQL_FUNCTION(raft_sql_remove_node);
-RAFT_SQL_FUNCTION(raft_sql_set_members);
 RAFT_SQL_FUNCTION(raft_sql_transfer_leadership);
 RAFT_SQL_FUNCTION(raft_sql_leave);
 RAFT_SQL_FUNCTION(raft_sql_dismiss);
@@ -45,23 +44,44 @@ RAFT_SQL_FUNCTION(raft_sql_compact);
 
 /* --- starting and stopping --- */
 
-/* raft_start() founds, joins or restarts a group, and returns the node's name, id and group id. */
-Datum
-raft_sql_start(PG_FUNCTION_ARGS)
+/* Returns the result of raft_start() or raft_join(): the node's name, id and group id. */
+static Datum
+identity_result(FunctionCallInfo fcinfo, RaftNodeRow node)
 {
-	RaftStartOptions options = {
-		.node = text_arg(fcinfo, 0),.has_members = !PG_ARGISNULL(1),.members = PG_GETARG_DATUM(1),
-		.cluster_name = text_arg(fcinfo, 2),.join_to = text_arg(fcinfo, 3),
-		.conninfo = text_arg(fcinfo, 4),.kind = text_arg(fcinfo, 5),
-		.overwrite = bool_arg(fcinfo, 6)
-	};
-	RaftNodeRow node = raft_start_node(&options);
 	Row			row = {0};
 
 	add_text(&row, node.node);
 	add(&row, Int32GetDatum((int32) node.node_id), false);
 	add(&row, raft_group_id_datum(node.group_id), false);
 	RETURN_ROW(row);
+}
+
+/* raft_start(node, members, cluster_name) founds a group, or restarts this database's node. */
+Datum
+raft_sql_start(PG_FUNCTION_ARGS)
+{
+	RaftStartOptions options = {
+		.node = text_arg(fcinfo, 0),.has_members = !PG_ARGISNULL(1),.members = PG_GETARG_DATUM(1),
+		.cluster_name = text_arg(fcinfo, 2)
+	};
+
+	return identity_result(fcinfo, raft_start_node(&options));
+}
+
+/* raft_join(node, join_to, conninfo, kind, overwrite) makes this database a member of a group. */
+Datum
+raft_sql_join(PG_FUNCTION_ARGS)
+{
+	RaftJoinOptions options = {
+		.node = text_arg(fcinfo, 0),.join_to = text_arg(fcinfo, 1),.conninfo = text_arg(fcinfo, 2),
+		.kind = text_arg(fcinfo, 3),.overwrite = bool_arg(fcinfo, 4)
+	};
+
+	if (options.node == NULL || options.join_to == NULL || options.kind == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
+				 errmsg("node, join_to and kind must not be null")));
+	return identity_result(fcinfo, raft_join_group(&options));
 }
 
 Datum
@@ -147,7 +167,7 @@ raft_sql_database_problem(PG_FUNCTION_ARGS)
 /*
  * Does the work of raft.admit() and raft.admit_known(), whose arguments RaftJoinRequest describes.
  * The result either names the leader, in its first two columns, or describes the new member in the
- * remaining five.  raft_join() reads it.
+ * remaining five.  raft_request_admission() reads it.
  */
 static Datum
 admit(FunctionCallInfo fcinfo, bool is_known)
@@ -155,8 +175,7 @@ admit(FunctionCallInfo fcinfo, bool is_known)
 	RaftJoinRequest request = {
 		.node = text_arg(fcinfo, 0),.conninfo = text_arg(fcinfo, 2),.place = text_arg(fcinfo, 3),
 		.environment = text_arg(fcinfo, 4),.join_to = text_arg(fcinfo, 6),
-		.object = text_arg(fcinfo, 7),.clone_of = PG_ARGISNULL(8) ? NULL : PG_GETARG_UUID_P(8),
-		.is_known = is_known
+		.clone_of = PG_ARGISNULL(7) ? NULL : PG_GETARG_UUID_P(7),.is_known = is_known
 	};
 	const RaftGroupMember *leader;
 	RaftNodeRow node;
@@ -279,20 +298,6 @@ name_arg(FunctionCallInfo fcinfo)
 	return text_arg(fcinfo, 0);
 }
 
-/*
- * Raises an ERROR unless the caller is a superuser.  The servers connect to whatever host a
- * member's connection string names, with their own password files and certificates.
- */
-static void
-check_may_give_conninfo(const char *function)
-{
-	if (!superuser())
-		ereport(ERROR,
-				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-				 errmsg("permission denied to give a connection string to %s", function),
-				 errdetail("Only superusers may: the servers connect there with their own password files and certificates.")));
-}
-
 /* Returns this database's group.  Raises an ERROR unless the session may change its configuration. */
 static RaftGroup *
 begin_change(const char *function)
@@ -300,29 +305,6 @@ begin_change(const char *function)
 	raft_require_preload();
 	raft_check_may_propose(function);
 	return raft_group_require();
-}
-
-/* raft_add_node(node, conninfo, kind, timeout, overwrite) has another server join the group. */
-Datum
-raft_sql_add_node(PG_FUNCTION_ARGS)
-{
-	char	   *name = name_arg(fcinfo);
-	char	   *conninfo = text_arg(fcinfo, 1);
-	RaftTime	deadline = raft_deadline_in(timeout_arg(fcinfo, 3));
-	RaftGroup  *group = begin_change("raft_add_node()");
-	uint8		kind;
-
-	if (conninfo == NULL || PG_ARGISNULL(2))
-		ereport(ERROR,
-				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
-				 errmsg("connection string and kind of a node must not be null")));
-	check_may_give_conninfo("raft_add_node()");
-	raft_check_node_name(name);
-	kind = raft_member_kind(text_arg(fcinfo, 2));
-	conninfo = raft_checked_conninfo(name, conninfo);
-	if (!forward_to_leader(fcinfo, deadline))
-		raft_add_node(group, name, conninfo, kind, bool_arg(fcinfo, 4), deadline);
-	PG_RETURN_VOID();
 }
 
 /*
@@ -337,8 +319,11 @@ raft_sql_alter_node(PG_FUNCTION_ARGS)
 	RaftGroup  *group = begin_change("raft_alter_node()");
 	uint8		kind = PG_ARGISNULL(2) ? 0 : raft_member_kind(text_arg(fcinfo, 2));
 
-	if (!PG_ARGISNULL(1))
-		check_may_give_conninfo("raft_alter_node()");
+	if (!PG_ARGISNULL(1) && !superuser())
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied to give a connection string to raft_alter_node()"),
+				 errdetail("Only superusers may: the servers connect there with their own password files and certificates.")));
 	if (!forward_to_leader(fcinfo, deadline))
 		raft_alter_node(group, name, text_arg(fcinfo, 1), kind, deadline);
 	PG_RETURN_VOID();
@@ -354,22 +339,6 @@ raft_sql_remove_node(PG_FUNCTION_ARGS)
 
 	if (!forward_to_leader(fcinfo, deadline))
 		raft_remove_node(group, name, deadline);
-	PG_RETURN_VOID();
-}
-
-/* raft_set_members(members, timeout, overwrite) replaces the group's set of voters. */
-Datum
-raft_sql_set_members(PG_FUNCTION_ARGS)
-{
-	RaftTime	deadline = raft_deadline_in(timeout_arg(fcinfo, 1));
-	RaftGivenMembers *given = palloc0(sizeof(RaftGivenMembers));
-	RaftGroup  *group = begin_change("raft_set_members()");
-
-	check_first_arg(fcinfo, "members");
-	check_may_give_conninfo("raft_set_members()");
-	raft_members_parse(PG_GETARG_DATUM(0), given, true);
-	if (!forward_to_leader(fcinfo, deadline))
-		raft_set_members(group, given, bool_arg(fcinfo, 2), deadline);
 	PG_RETURN_VOID();
 }
 

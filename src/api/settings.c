@@ -10,6 +10,7 @@
 #include "postgres.h"
 
 #include "api/arguments.h"
+#include "commands/dbcommands.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "replication/apply/server_settings.h"
@@ -17,6 +18,7 @@
 #include "session/preconditions.h"
 #include "utils/formatting.h"
 #include "utils/guc.h"
+#include "utils/lsyscache.h"
 
 RAFT_SQL_FUNCTION(raft_sql_alter_system);
 
@@ -49,6 +51,7 @@ Datum
 raft_sql_alter_system(PG_FUNCTION_ARGS)
 {
 	RaftGroup  *group;
+	char	   *main_database = get_database_name(raft_roles_database());
 
 	raft_check_superuser("raft_alter_system()");
 	raft_check_may_change_node("raft_alter_system()");
@@ -58,7 +61,9 @@ raft_sql_alter_system(PG_FUNCTION_ARGS)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("raft_alter_system() needs a replicated transaction in the main database"),
-				 errhint("Connect to the database that raft_roles_database() returns, and leave \"raft_pg.local_writes\" off.")));
+				 main_database == NULL ? errhint("Connect to the leader.") :
+				 errhint("Connect to database \"%s\", and leave \"raft_pg.local_writes\" off.",
+						 main_database)));
 	raft_fence_await(group);
 	raft_server_setting_store(shared_name(text_arg(fcinfo, 0)), text_arg(fcinfo, 1));
 	PG_RETURN_VOID();

@@ -11,7 +11,6 @@
 
 #include "api/arguments.h"
 #include "catalog/pg_type.h"
-#include "commands/dbcommands.h"
 #include "miscadmin.h"
 #include "replication/ddl/libraries.h"
 #include "replication/roles/prepared.h"
@@ -36,7 +35,7 @@ RAFT_SQL_FUNCTION(raft_sql_has_library);
 RAFT_SQL_FUNCTION(raft_sql_library_version);
 RAFT_SQL_FUNCTION(raft_sql_may_ask);
 RAFT_SQL_FUNCTION(raft_sql_cluster);
-RAFT_SQL_FUNCTION(raft_sql_roles_database);
+RAFT_SQL_FUNCTION(raft_sql_is_main);
 RAFT_SQL_FUNCTION(raft_sql_role_digests);
 
 /*
@@ -177,18 +176,11 @@ raft_sql_cluster(PG_FUNCTION_ARGS)
 
 /* --- roles --- */
 
-/*
- * raft_roles_database() returns the name of the database whose group replicates this server's
- * roles, or null if there is none.
- */
+/* raft.is_main() tells raft_check() whether this database's group governs the server's roles. */
 Datum
-raft_sql_roles_database(PG_FUNCTION_ARGS)
+raft_sql_is_main(PG_FUNCTION_ARGS)
 {
-	char	   *name = get_database_name(raft_roles_database());
-
-	if (name == NULL)
-		PG_RETURN_NULL();
-	return DirectFunctionCall1(namein, CStringGetDatum(name));
+	PG_RETURN_BOOL(raft_roles_database() == MyDatabaseId);
 }
 
 /* Returns the SHA-256 hash of the encoded form of a record about a role or the database, as bytea. */

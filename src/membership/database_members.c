@@ -159,7 +159,7 @@ join_group(RaftGroup *main_group)
 	int			n = raft_group_get_members(main_group, &servers);
 	const RaftGroupMember *asked =
 		raft_group_find_member(servers, n, raft_group_leader(main_group));
-	RaftStartOptions options = {.node = main_group->node_name};
+	RaftJoinOptions options = {.node = main_group->node_name,.kind = "voter"};
 
 	if (asked == NULL || n < 2)
 		ereport(ERROR, (errmsg("no other server can be asked for this database")));
@@ -169,7 +169,7 @@ join_group(RaftGroup *main_group)
 		asked = &servers[(asked - servers + 1) % n];
 	options.join_to = raft_conninfo_for_database(asked->conninfo, get_database_name(MyDatabaseId));
 	if (!raft_take_locale(asked->name, options.join_to))
-		(void) raft_start_node(&options);
+		(void) raft_join_group(&options);
 	raft_reconciler_wake();
 }
 
@@ -188,7 +188,7 @@ raft_follow_main_group(void)
 	}
 	change = raft_compare_members(main_group, MyDatabaseId).change;
 	if (change.name != NULL)
-		raft_change_members(raft_group_require(), &(RaftMemberRequests) {.n = 1,.of = &change},
+		raft_change_members(raft_group_require(), &change, 1,
 							raft_deadline_in(raft_wait_timeout_ms));
 	else if (raft_database_has_label(MyDatabaseId))
 		return true;

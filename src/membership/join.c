@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * join.c
- *	  A server joins an existing group: raft_start() with join_to.
+ *	  A server joins an existing group: raft_join().
  *
  *	this server										any member, then the leader
  *	takes a lock with a random number
@@ -33,7 +33,6 @@
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/propose.h"
-#include "server/tables/preexisting_data.h"
 #include "utils/builtins.h"
 
 /*
@@ -87,29 +86,24 @@ ask_to_join(RaftAnswer *answer, const char *node, const char *join_to, const cha
  * process is the starter worker.
  */
 void
-raft_join(const char *node, const char *kind, const char *join_to, const char *conninfo,
-		  const RaftNodeRow *original, RaftNodeRow *row)
+raft_request_admission(const RaftJoinOptions *wanted, const RaftNodeRow *original, RaftNodeRow *row)
 {
+	const char *join_to = wanted->join_to;
 	char	   *place = raft_conninfo_own_location();
 	int64		number = raft_take_random_lock();
-	char	   *object = NULL;
-	char	   *clone_of = NULL;
+	char	   *clone_of = original != NULL ? raft_group_id_text(original->group_id) : NULL;
 	RaftAnswer	answer;
 
 	raft_check_conninfo("join_to", join_to);
-	if (original != NULL)
-		clone_of = raft_group_id_text(original->group_id);
-	else if (!row->overwrite && !row->is_witness)
-		object = raft_find_user_object();
 	for (int i = 0;; i++)
 	{
-		ask_to_join(&answer, node, join_to,
-					psprintf("SELECT * FROM %s.%s(%s, %s, %s, %s, %s, " INT64_FORMAT
-							 ", %s, %s, %s)",
+		ask_to_join(&answer, wanted->node, join_to,
+					psprintf("SELECT * FROM %s.%s(%s, %s, %s, %s, %s, " INT64_FORMAT ", %s, %s)",
 							 RAFT_SCHEMA, raft_is_worker() ? "admit_known" : "admit",
-							 raft_literal(node), raft_literal(kind), raft_literal(conninfo),
-							 raft_literal(place), raft_literal(raft_environment()), number,
-							 raft_literal(join_to), raft_literal(object), raft_literal(clone_of)));
+							 raft_literal(wanted->node), raft_literal(wanted->kind),
+							 raft_literal(wanted->conninfo), raft_literal(place),
+							 raft_literal(raft_environment()), number,
+							 raft_literal(join_to), raft_literal(clone_of)));
 		if (raft_answer_value(&answer, 0, ADMIT_NODE_ID) != NULL)
 			break;
 		if (i == MAX_REFERRALS)
@@ -120,7 +114,7 @@ raft_join(const char *node, const char *kind, const char *join_to, const char *c
 		join_to = raft_conninfo_combine(raft_answer_text(&answer, ADMIT_LEADER_PLACE), join_to);
 	}
 
-	row->node = pstrdup(node);
+	row->node = pstrdup(wanted->node);
 	row->node_id = (RaftNodeId) strtoul(raft_answer_text(&answer, ADMIT_NODE_ID), NULL, 10);
 	memcpy(row->group_id, DatumGetUUIDP(parse_answer(&answer, ADMIT_GROUP, uuid_in))->data,
 		   RAFT_GROUP_ID_BYTES);
@@ -168,7 +162,7 @@ check_way_back(const char *node, const char *conninfo, int64 number, bool is_kno
 	RaftAnswer	answer = {.name = node,.conninfo = conninfo};
 	const char *hint = is_known ?
 		"Check \"raft_pg.members\" on every server.  If a member has moved, first remove it by raft_remove_node()." :
-		"Give raft_start() a connection string, as \"conninfo\", by which the members can reach that server.";
+		"Give raft_join() a connection string, as \"conninfo\", by which the members can reach that server.";
 
 	answer.query = psprintf("SELECT pg_catalog.pg_try_advisory_lock_shared(" INT64_FORMAT "), "
 							RAFT_MAJOR_VERSION_SQL ", raft.database_id(pg_catalog.current_database())", number);
@@ -190,12 +184,9 @@ check_way_back(const char *node, const char *conninfo, int64 number, bool is_kno
 	return atoi(raft_answer_text(&answer, 1));
 }
 
-/*
- * Raises an ERROR if the joining database is a physical copy of a member of another group, or has
- * objects that the first snapshot would destroy.
- */
+/* Raises an ERROR if the joining database is a physical copy of a member of another group. */
 static void
-check_contents(RaftGroup *group, const RaftJoinRequest *joining)
+check_clone(RaftGroup *group, const RaftJoinRequest *joining)
 {
 	if (joining->clone_of != NULL &&
 		memcmp(joining->clone_of->data, group->group_id, RAFT_GROUP_ID_BYTES) != 0)
@@ -203,9 +194,6 @@ check_contents(RaftGroup *group, const RaftJoinRequest *joining)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("node \"%s\" is a clone of a member of another Raft group", joining->node),
 				 errhint("To give up its data, call raft_leave() there, create the extension again, and join with overwrite => true.")));
-	if (joining->object != NULL)
-		raft_refuse_preexisting_object(joining->object,
-									   "Use an empty database, or give up its contents with overwrite => true.");
 }
 
 /*
@@ -265,7 +253,7 @@ check_is_known(RaftGroup *group, RaftJoinRequest *joining)
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
 				 errmsg("node \"%s\" is not a member of the main group", joining->node)));
 	if (former == NULL && raft_starts_from_settings(MyDatabaseId))
-		raft_members_parse(raft_listed_members(), &listed, false);
+		raft_members_parse(raft_listed_members(), &listed);
 	position = raft_members_find(&listed, joining->node);
 	if (former == NULL && position == 0 && (joining->is_known || listed.n > 0))
 		ereport(ERROR,
@@ -287,7 +275,7 @@ static RaftMemberRequest
 add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *self, RaftTime deadline)
 {
 	RaftMemberRequest list[2] = {{0}};
-	RaftMemberRequests requests = {.n = 1,.of = list};
+	int			n = 1;
 	const char *own_conninfo = self->conninfo;
 	int			version;
 
@@ -312,7 +300,7 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 	{
 		list[1] = (RaftMemberRequest) {
 			.kind = RAFT_MEMBER_ALTER,.name = self->name,.conninfo = own_conninfo};
-		requests.n = 2;
+		n = 2;
 	}
 	if (joining->conninfo == NULL)
 		joining->conninfo = place_of_caller(joining->place, own_conninfo);
@@ -323,7 +311,7 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 	list[0] = (RaftMemberRequest) {
 		.kind = RAFT_MEMBER_ADD,.name = joining->node,.conninfo = joining->conninfo,
 		.flags = joining->kind,.log_id = raft_log_random()};
-	raft_change_members(group, &requests, deadline);
+	raft_change_members(group, list, n, deadline);
 	raft_autostart_note_joiner();
 	return list[0];
 }
@@ -354,7 +342,7 @@ raft_admit_member(RaftJoinRequest *joining, RaftNodeRow *row)
 	if (leader->id != group->node_id)
 		return leader;
 
-	check_contents(group, joining);
+	check_clone(group, joining);
 	member = add_member(group, joining, leader, deadline);
 	row->node_id = member.id;
 	memcpy(row->group_id, group->group_id, RAFT_GROUP_ID_BYTES);

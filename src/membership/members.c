@@ -87,11 +87,9 @@ compare_names(const void *a, const void *b)
  * string.  "type" is the JSON type of the value, and conninfo is NULL for a JSON null.
  */
 static void
-check_member(const char *name, const char *type, const char *conninfo, bool may_be_null)
+check_member(const char *name, const char *type, const char *conninfo)
 {
 	raft_check_node_name(name);
-	if (may_be_null && conninfo == NULL)
-		return;
 	if (strcmp(type, "string") != 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
@@ -121,8 +119,7 @@ check_unique(const RaftGivenMembers *members)
 					 errmsg("node \"%s\" is named twice in the members", member->name)));
 		for (int j = 0; j < i; j++)
 		{
-			if (member->place != NULL && members->item[j].place != NULL &&
-				strcmp(member->place, members->item[j].place) == 0)
+			if (strcmp(member->place, members->item[j].place) == 0)
 				ereport(ERROR,
 						(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 						 errmsg("connection strings of nodes \"%s\" and \"%s\" lead to the same database",
@@ -133,7 +130,7 @@ check_unique(const RaftGivenMembers *members)
 
 /* Parses and checks the members object, and stores the members sorted by name. */
 void
-raft_members_parse(Datum json, RaftGivenMembers *members, bool may_be_null)
+raft_members_parse(Datum json, RaftGivenMembers *members)
 {
 	MemoryContext context = CurrentMemoryContext;
 	TupleDesc	descriptor;
@@ -168,10 +165,8 @@ raft_members_parse(Datum json, RaftGivenMembers *members, bool may_be_null)
 		char	   *type = SPI_getvalue(tuple, descriptor, 2);
 		char	   *conninfo = SPI_getvalue(tuple, descriptor, 3);
 
-		check_member(name, type, conninfo, may_be_null);
+		check_member(name, type, conninfo);
 		members->item[i].name = MemoryContextStrdup(context, name);
-		if (conninfo == NULL)
-			continue;
 		members->item[i].conninfo =
 			MemoryContextStrdup(context, raft_conninfo_normalize(conninfo, false));
 		members->item[i].place =

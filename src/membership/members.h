@@ -30,10 +30,9 @@ extern void raft_check_node_name(const char *name);
 
 /*
  * Parses a json value of the form {"name": "connection string", ..} into *members, which must be
- * zeroed.  Raises an ERROR if the value is invalid.  With may_be_null, a connection string may be a
- * JSON null; the member's conninfo and place then stay NULL.
+ * zeroed.  Raises an ERROR if the value is invalid.
  */
-extern void raft_members_parse(Datum json, RaftGivenMembers *members, bool may_be_null);
+extern void raft_members_parse(Datum json, RaftGivenMembers *members);
 
 /*
  * Returns the node id (position + 1) that the member with this name gets in a new group; 0 if it

@@ -22,20 +22,33 @@ typedef struct RaftStartOptions
 	bool		has_members;	/* true if "members" was given */
 	Datum		members;		/* json object with the first members of a new group */
 	char	   *cluster_name;	/* an extra input for the hash that becomes a new group's id */
-	char	   *join_to;		/* connection string of a member of the group to join */
-	char	   *conninfo;		/* when joining: how the members can reach this database */
-	char	   *kind;			/* when joining: "voter" (the default), "learner" or "witness" */
-	bool		overwrite;		/* when joining: the database's contents may be replaced */
 
 	/* This has no counterpart in SQL, and is for a database that starts from settings. */
 	bool		begins_alone;	/* begin a group of one, without asking the listed members */
 } RaftStartOptions;
 
 /*
- * Founds a group, joins a group, or restarts the node that this database already has, and returns
- * the node's row of raft.node.  The workers start when the transaction commits.
+ * Founds a group, or restarts the node that this database already has, and returns the node's row
+ * of raft.node.  The workers start when the transaction commits.
  */
 extern RaftNodeRow raft_start_node(const RaftStartOptions *wanted);
+
+/* The arguments of raft_join(). */
+typedef struct RaftJoinOptions
+{
+	char	   *node;			/* name of the new member */
+	char	   *join_to;		/* connection string of any member of the group */
+	char	   *conninfo;		/* how the members reach this database; NULL = the leader decides */
+	char	   *kind;			/* "voter", "learner" or "witness" */
+	bool		overwrite;		/* the database's contents may be replaced */
+} RaftJoinOptions;
+
+/*
+ * Makes this database a new member of an existing group, and returns its row of raft.node.  The
+ * workers start when the transaction commits.  If the database has a node that is not a clone, only
+ * starts that, so that the call can be repeated.
+ */
+extern RaftNodeRow raft_join_group(const RaftJoinOptions *wanted);
 
 /*
  * Arranges for this database's node to stop when the transaction commits.  Returns false if there
@@ -122,14 +135,12 @@ extern char *raft_starter_reason(void);
 /* --- join.c --- */
 
 /*
- * Asks the group of the member at join_to to admit this database under the name "node", with the
- * kind "voter", "learner" or "witness", and fills in *row from the answer; the caller then inserts
- * the row into raft.node.  "conninfo" says how the members can reach this database; if it is NULL,
- * the leader works that out.  "original" is the row of raft.node that a clone (a promoted base
- * backup of a member) has inherited, and NULL if this database has no node.
+ * Asks the group to admit this database, and fills in *row from the answer; the caller then inserts
+ * the row into raft.node.  "original" is the row of raft.node that a clone (a promoted base backup
+ * of a member) has inherited, and NULL if this database has no node.
  */
-extern void raft_join(const char *node, const char *kind, const char *join_to, const char *conninfo,
-					  const RaftNodeRow *original, RaftNodeRow *row);
+extern void raft_request_admission(const RaftJoinOptions *wanted, const RaftNodeRow *original,
+								   RaftNodeRow *row);
 
 /* What a server that wants to join tells the leader: the arguments of raft.admit(). */
 typedef struct RaftJoinRequest
@@ -144,8 +155,6 @@ typedef struct RaftJoinRequest
 	int64		number;			/* key of an advisory lock that the joining session holds; by it
 								 * the leader recognizes that database when it connects back */
 	char	   *join_to;		/* connection string by which the caller has reached this node */
-	char	   *object;			/* describes an object that the joining database would lose; NULL
-								 * if there is none, or if the user has accepted the loss */
 	pg_uuid_t  *clone_of;		/* if the joining database is a physical copy of a member, the id
 								 * of that member's group; else NULL */
 	bool		is_known;		/* true for raft.admit_known(), which admits only a name that the
@@ -190,15 +199,6 @@ extern void raft_clone_keep_state(const RaftNodeRow *stored);
 extern char *raft_checked_conninfo(const char *node, const char *conninfo);
 
 /*
- * Makes the database at "conninfo" join the group with this name, and waits until it has the kind
- * given by the RAFT_MEMBER_* flags.  Call this on the leader, with a string from
- * raft_checked_conninfo().  "overwrite" allows replacing that database's contents.  "deadline" is a
- * time by raft_now(), or 0 for none.
- */
-extern void raft_add_node(RaftGroup *group, const char *name, const char *conninfo, uint8 kind,
-						  bool overwrite, RaftTime deadline);
-
-/*
  * On the leader, changes a member's connection string (NULL = keep it) and RAFT_MEMBER_* flags (0
  * = keep them), and waits until the change is complete.
  */
@@ -207,14 +207,6 @@ extern void raft_alter_node(RaftGroup *group, const char *name, const char *conn
 
 /* On the leader, removes the member with this name, and waits until the change is complete. */
 extern void raft_remove_node(RaftGroup *group, const char *name, RaftTime deadline);
-
-/*
- * Makes exactly the given members the group's voters, in one configuration change.  Servers that
- * are not members yet join first, and voters that are not given leave.  With "overwrite", the
- * contents of the joining databases may be replaced.  Call this on the leader.
- */
-extern void raft_set_members(RaftGroup *group, const RaftGivenMembers *given, bool overwrite,
-							 RaftTime deadline);
 
 /* --- transfer.c --- */
 

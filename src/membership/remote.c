@@ -131,7 +131,7 @@ raft_query_leader(const char *query, RaftTime deadline, const char **result)
 	const RaftGroupMember *member = raft_member_by_id(group, leader);
 	RaftAnswer	answer = {0};
 
-	if (leader == group->node_id || !raft_forward_proposals || member == NULL)
+	if (leader == group->node_id || member == NULL)
 	{
 		raft_require_leader(group, deadline);
 		return false;

@@ -40,8 +40,7 @@ extern void raft_ask_self(RaftAnswer *answer);
 /*
  * Executes a query on the leader if that is another node, and returns true; *result is then the
  * query's first value, as text, or NULL.  "deadline" is a time by raft_now(), or 0 for none.
- * Returns false, and executes nothing, if this node leads.  Raises the leader's errors, and ERROR
- * 25006 if another node leads but raft_pg.forward_proposals is off.
+ * Returns false, and executes nothing, if this node leads.  Raises the leader's errors.
  */
 extern bool raft_query_leader(const char *query, RaftTime deadline, const char **result);
 

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * start.c
- *	  raft_start() and raft_stop().
+ *	  raft_start(), raft_join() and raft_stop().
  *
- * raft_start() founds a new group, joins an existing group, or restarts the node that the database
- * already has.  Both functions are transactional: the row in raft.node, the database's security
+ * raft_start() founds a new group, or restarts the node that the database already has; raft_join()
+ * joins an existing group.  In all three functions, the row in raft.node, the database's security
  * label and the request to the launcher take effect together at commit, or not at all.
  *
  *-------------------------------------------------------------------------
@@ -82,7 +82,7 @@ describe_member(const char *name, Datum json, const char *cluster_name,
 				 errmsg("node must be given together with members"),
 				 errhint("Name the member that this database is.")));
 	raft_check_node_name(name);
-	raft_members_parse(json, members, false);
+	raft_members_parse(json, members);
 
 	row->node = pstrdup(name);
 	row->node_id = raft_members_find(members, name);
@@ -186,47 +186,24 @@ check_same(const RaftNodeRow *stored, const RaftNodeRow *wanted, const bytea *bo
 				(errmsg("keeping the connection strings that were given first")));
 }
 
-/* Raises an ERROR if the arguments of raft_start() do not fit together. */
-static void
-check_options(const RaftStartOptions *wanted)
-{
-	const char *problem = NULL;
-
-	if (wanted->join_to != NULL && (wanted->has_members || wanted->cluster_name != NULL))
-		problem = "members and cluster_name cannot be given together with join_to";
-	else if (wanted->join_to != NULL && wanted->node == NULL)
-		problem = "node must be given together with join_to";
-	else if (wanted->join_to == NULL && (wanted->conninfo != NULL || wanted->kind != NULL))
-		problem = "conninfo and kind must be given together with join_to";
-	else if (wanted->join_to == NULL && wanted->overwrite)
-		problem = "overwrite must be given together with join_to";
-	else if (wanted->cluster_name != NULL && !wanted->has_members && wanted->join_to == NULL)
-		problem = "cluster_name must be given together with members";
-	if (problem != NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg_internal("%s", problem)));
-}
-
 /*
  * Joins an existing group, and inserts the row of raft.node.  The group supplies the node's
- * identity and the members, which are returned in *row and *members.  "original" is the row of
- * raft.node that a promoted base backup has inherited from a member, or NULL if the database has
- * no node.
+ * identity, which is returned in *row.  "original" is the row of raft.node that a promoted base
+ * backup has inherited from a member, or NULL if the database has no node.
  */
 static void
-join(const RaftStartOptions *wanted, const RaftNodeRow *original, RaftNodeRow *row, RaftGivenMembers *members)
+join(const RaftJoinOptions *wanted, const RaftNodeRow *original, RaftNodeRow *row)
 {
+	RaftGivenMembers *members = palloc0(sizeof(RaftGivenMembers));
 	RaftGroupMember *first;
-	const char *kind = wanted->kind != NULL ? wanted->kind : "voter";
+	bool		is_witness = (raft_member_kind(wanted->kind) & RAFT_MEMBER_WITNESS) != 0;
 
-	row->is_witness = (raft_member_kind(kind) & RAFT_MEMBER_WITNESS) != 0;
 	row->overwrite = wanted->overwrite;
 	if (original != NULL)
-		raft_clone_check(original, row->is_witness);
-	else if (!row->overwrite && !row->is_witness)
-		raft_check_database_is_empty("Use an empty database, or give up its rows with overwrite => true.");
-	raft_join(wanted->node, kind, wanted->join_to, wanted->conninfo, original, row);
+		raft_clone_check(original, is_witness);
+	else if (!row->overwrite && !is_witness)
+		raft_check_database_is_empty("Use an empty database, or give up its contents with overwrite => true.");
+	raft_request_admission(wanted, original, row);
 	if (original != NULL)
 		raft_clone_keep_state(original);
 	else
@@ -302,28 +279,6 @@ found_group(RaftNodeRow *row, const RaftGivenMembers *members)
 }
 
 /*
- * Checks the caller's privileges, and fills in *row and *members from the arguments of
- * raft_start().  When joining, the group decides the node's identity later, so only the checks are
- * made.
- */
-static void
-describe(const RaftStartOptions *wanted, RaftNodeRow *row, RaftGivenMembers *members)
-{
-	if (wanted->has_members || wanted->join_to != NULL)
-		check_may_give_members();
-	if (wanted->has_members)
-		describe_member(wanted->node, wanted->members,
-						wanted->cluster_name ? wanted->cluster_name : "", row, members);
-	else if (wanted->join_to == NULL)
-		describe_single(wanted->node, row, members);
-	else
-	{
-		raft_check_node_name(wanted->node);
-		raft_check_may_propose("raft_start() with join_to");
-	}
-}
-
-/*
  * Fills in *row and *members for a new group in a database that starts from settings.
  *
  * An empty database founds the group together with all listed members.  One that has data begins
@@ -358,46 +313,73 @@ prepare_listed(const RaftStartOptions *wanted, RaftNodeRow *row, RaftGivenMember
 	members->item[0] = self;
 }
 
-/* Does the work of raft_start(): joins a group, restarts the existing node, or founds a group. */
+/* Does the work of raft_start(): restarts the existing node, or founds a group. */
 RaftNodeRow
 raft_start_node(const RaftStartOptions *wanted)
 {
 	RaftGivenMembers *members = palloc0(sizeof(RaftGivenMembers));
 	RaftNodeRow row = {0};
 	RaftNodeRow stored;
-	bool		is_alone = false;
-	bool		is_new;
 
 	raft_check_may_change_node("raft_start()");
 	check_no_template();
-	check_options(wanted);
-	describe(wanted, &row, members);
+	if (wanted->has_members)
+	{
+		check_may_give_members();
+		describe_member(wanted->node, wanted->members,
+						wanted->cluster_name ? wanted->cluster_name : "", &row, members);
+	}
+	else if (wanted->cluster_name != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("cluster_name must be given together with members")));
+	else
+		describe_single(wanted->node, &row, members);
 
 	raft_node_row_lock();
-	is_new = !raft_node_row_read(&stored);
-	if (wanted->join_to != NULL && (is_new || raft_clone_is_here(&stored)))
-		join(wanted, is_new ? NULL : &stored, &row, members);
-	else if (!is_new)
+	if (raft_node_row_read(&stored))
 	{
 		raft_node_check_removed(&stored);
 		check_same(&stored, &row, wanted->has_members ? raft_members_bootstrap(members) : NULL,
 				   wanted->node);
 		row = stored;
-		is_alone = raft_database_is_alone(MyDatabaseId);
+		raft_autostart_set(raft_database_is_alone(MyDatabaseId));
 	}
 	else
 	{
 		if (!wanted->has_members && raft_starts_from_settings(MyDatabaseId))
 			prepare_listed(wanted, &row, members);
 		found_group(&row, members);
-		is_alone = members->n == 1;
-	}
-
-	raft_autostart_set(is_alone);
-	if (is_new)
-		raft_autostart_note_replicated(raft_replicates_database());
-	if (is_new && wanted->join_to == NULL)
+		raft_autostart_set(members->n == 1);
+		raft_autostart_note_replicated(true);
 		raft_roles_list_all();
+	}
+	raft_group_start_at_commit();
+	return row;
+}
+
+/* Does the work of raft_join().  See check_may_give_members() for why it takes a superuser. */
+RaftNodeRow
+raft_join_group(const RaftJoinOptions *wanted)
+{
+	RaftNodeRow row = {0};
+	RaftNodeRow stored;
+	bool		is_new;
+
+	raft_check_superuser("raft_join()");
+	raft_check_may_change_node("raft_join()");
+	raft_check_may_propose("raft_join()");
+	check_no_template();
+	raft_check_node_name(wanted->node);
+
+	raft_node_row_lock();
+	is_new = !raft_node_row_read(&stored);
+	if (!is_new && !raft_clone_is_here(&stored))
+		return raft_start_node(&(RaftStartOptions) {.node = wanted->node});
+	join(wanted, is_new ? NULL : &stored, &row);
+	raft_autostart_set(false);
+	if (is_new)
+		raft_autostart_note_replicated(!row.is_witness);
 	raft_group_start_at_commit();
 	return row;
 }

@@ -5,7 +5,7 @@
  *	  raft_pg.members describe it.
  *
  * The starter creates the database, the extension and the members' role if they are missing, and
- * then calls raft_start() as an administrator would.  An empty database may be new, or it may
+ * then calls raft_start() or raft_join().  An empty database may be new, or it may
  * belong to a member whose disk was emptied, and which has thus forgotten its votes.  So the
  * starter first calls raft.standing() on all listed members:
  *
@@ -391,7 +391,7 @@ found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool h
 	else if (working != NULL && raft_take_locale(working->name, working->conninfo))
 		return true;
 	else if (working != NULL)
-		raft_execute(psprintf("SELECT pg_catalog.raft_start(%s, join_to => %s)",
+		raft_execute(psprintf("SELECT pg_catalog.raft_join(%s, %s)",
 							  raft_literal(wanted->node), raft_literal(working->conninfo)));
 	else if (!has_node)
 	{

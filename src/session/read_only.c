@@ -153,8 +153,8 @@ is_being_adopted(Oid database)
 /*
  * Returns true if the sessions of "user" in this database must be read-only now, because its node
  * is not a leader that has caught up.  For a superuser, any leader will do.  Returns false if the
- * database neither has a node nor is listed in raft_pg.databases, if is_being_adopted() lets its
- * sessions write, or if raft_pg.read_only_followers is off.
+ * database neither has a node nor is listed in raft_pg.databases, or if is_being_adopted() lets
+ * its sessions write.
  */
 static bool
 must_be_read_only(Oid database, Oid user)
@@ -162,8 +162,6 @@ must_be_read_only(Oid database, Oid user)
 	RaftGroup  *group = raft_group_find_unlocked(database);
 	RaftLeadership leadership;
 
-	if (!raft_read_only_followers)
-		return false;
 	if (group == NULL)
 	{
 		/*
@@ -253,7 +251,7 @@ raft_read_only_begin(Oid database, Oid user, bool executes_sql)
 
 	/* With '*', the leader of the main group knows that a database does not exist. */
 	if (!OidIsValid(database))
-		return raft_read_only_followers && is_listed() && !raft_leads_main_group();
+		return is_listed() && !raft_leads_main_group();
 	is_local = raft_database_label(database).state == RAFT_DATABASE_LOCAL;
 	is_client = executes_sql;
 	is_member = raft_database_is_member(database);
@@ -539,8 +537,8 @@ raft_read_only_check_write(Oid relation)
 {
 	MemoryContext oldcontext;
 
-	if (!is_client || (!is_member && !is_listed()) || !raft_read_only_followers ||
-		raft_writes_are_local() || (superuser_arg(GetSessionUserId()) && !raft_replicates_database()))
+	if (!is_client || (!is_member && !is_listed()) || raft_writes_are_local() ||
+		(superuser_arg(GetSessionUserId()) && !raft_replicates_database()))
 		return;
 	if (!must_be_read_only(MyDatabaseId, GetSessionUserId()))
 	{
@@ -591,7 +589,7 @@ raft_read_only_xact_event(XactEvent event)
 		return;
 	}
 	if (event == XACT_EVENT_PRE_COMMIT && !must_be_read_only(MyDatabaseId, GetSessionUserId()) &&
-		(is_same_leadership() || !raft_read_only_followers))
+		is_same_leadership())
 		return;
 	foreach_oid(table, written)
 	{

@@ -53,8 +53,8 @@ extern void raft_prevent_if_read_only(const char *function);
  * On such a leader, remembers the table, so that the commit fails if the leadership is lost
  * meanwhile.
  *
- * Does nothing in a database without a node, for local writes, with raft_pg.read_only_followers
- * off, or for a superuser in a database that is not replicated yet.
+ * Does nothing in a database without a node, for local writes, or for a superuser in a database
+ * that is not replicated yet.
  */
 extern void raft_read_only_check_write(Oid relation);
 

@@ -174,20 +174,8 @@ take_slot(void)
 }
 
 /*
- * Returns true if other extensions' permanent background workers may work in this database only
- * while its node leads.  That is so if the database is replicated, unless
- * raft_pg.read_only_followers is off.
- */
-static bool
-needs_leader(Oid database)
-{
-	return raft_read_only_followers && raft_database_is_member(database) &&
-		raft_database_is_replicated(database);
-}
-
-/*
  * Marks this background worker as RESIDENT_WORKING and returns true, if it may begin its work: if
- * it is not connected to a database, if needs_leader() is false for its database, or if this node
+ * it is not connected to a database, if its database is not replicated, or if this node
  * leads and accepts writes.  Returns false if the worker must wait.  If only the write fence is in
  * the way, our latch will be set when the fence is lifted.
  */
@@ -197,7 +185,7 @@ begin_work(void)
 	RaftGroup  *group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
 	RaftTerm	term = group == NULL ? 0 : raft_group_term(group);
 
-	if (OidIsValid(MyDatabaseId) && needs_leader(MyDatabaseId))
+	if (OidIsValid(MyDatabaseId) && raft_database_is_replicated(MyDatabaseId))
 	{
 		if (group == NULL || raft_group_role(group) != RAFT_LEADER)
 			return false;
@@ -289,7 +277,7 @@ raft_residents_xact_event(XactEvent event)
 
 /*
  * Sends SIGTERM to the background worker in "slot", so that it is restarted, because the role of
- * the node in "database" has changed.  Does nothing if needs_leader() is false for that database,
+ * the node in "database" has changed.  Does nothing if raft_database_is_replicated() is false for that database,
  * or if the slot is no longer in state RESIDENT_WORKING with the PID in "seen", the caller's
  * earlier copy of the slot.
  */
@@ -300,7 +288,7 @@ dismiss(Resident *slot, const Resident *seen, Oid database)
 	bool		must_end;
 
 	StartTransactionCommand();
-	must_end = needs_leader(database);
+	must_end = raft_database_is_replicated(database);
 	CommitTransactionCommand();
 	MemoryContextSwitchTo(context);
 

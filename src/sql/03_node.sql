@@ -15,7 +15,7 @@ CREATE TABLE raft.node (
     overwrite  boolean NOT NULL,
     adoption   text NOT NULL
 );
-COMMENT ON TABLE raft.node IS 'identity that raft_start() gave this database; at most one row';
+COMMENT ON TABLE raft.node IS 'identity of the node of this database; at most one row';
 COMMENT ON COLUMN raft.node.node IS 'name of this node';
 COMMENT ON COLUMN raft.node.node_id IS 'number of this node in the group';
 COMMENT ON COLUMN raft.node.group_id IS 'identity of the group, the same on every node';
@@ -24,7 +24,7 @@ COMMENT ON COLUMN raft.node.bootstrap
        'has joined, or that of raft_recover()';
 COMMENT ON COLUMN raft.node.members
     IS 'members that this configuration names: name and connection string';
-COMMENT ON COLUMN raft.node.created_at IS 'when raft_start() was first called here';
+COMMENT ON COLUMN raft.node.created_at IS 'when the node was created';
 COMMENT ON COLUMN raft.node.log_id
     IS 'number by which the group knows the log that is about to be created here; null once it '
        'exists';
@@ -167,8 +167,7 @@ CREATE TABLE raft.failures (
     failed_at timestamptz NOT NULL
 );
 COMMENT ON TABLE raft.failures
-    IS 'the newest raft_pg.max_failures commands whose result is an error; rows may be deleted at '
-       'any time';
+    IS 'the newest 1000 commands whose result is an error; rows may be deleted at any time';
 COMMENT ON COLUMN raft.failures.index IS 'position of the command in the log';
 COMMENT ON COLUMN raft.failures.number
     IS 'sequence number of the failure, counted from the beginning of the log';

@@ -57,11 +57,6 @@ COMMENT ON FUNCTION raft.role_digests()
     IS 'a digest of each role of the group, and one of the owner, privileges and settings of the '
        'database; the same on all nodes';
 
-CREATE FUNCTION @extschema@.raft_roles_database() RETURNS name
-    AS 'MODULE_PATHNAME', 'raft_sql_roles_database' LANGUAGE c STABLE;
-COMMENT ON FUNCTION @extschema@.raft_roles_database()
-    IS 'database whose group governs the roles of this server; null if there is none';
-
 CREATE FUNCTION raft.sequence_value(sequence regclass, OUT last_value bigint, OUT is_called boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_sequence_value' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.sequence_value(regclass)

@@ -2,13 +2,17 @@
 
 CREATE FUNCTION @extschema@.raft_start(node text DEFAULT NULL, members json DEFAULT NULL,
                                        cluster_name text DEFAULT NULL,
-                                       join_to text DEFAULT NULL, conninfo text DEFAULT NULL,
-                                       kind text DEFAULT NULL, overwrite boolean DEFAULT false,
                                        OUT node text, OUT node_id integer, OUT group_id uuid)
     AS 'MODULE_PATHNAME', 'raft_sql_start' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean)
-    IS 'makes this database a node of a Raft group and starts it at commit; with join_to, of the '
-       'group of a node that runs there';
+COMMENT ON FUNCTION @extschema@.raft_start(text, json, text)
+    IS 'starts the node of this database at commit; if there is none, founds a Raft group';
+
+CREATE FUNCTION @extschema@.raft_join(node text, join_to text, conninfo text DEFAULT NULL,
+                                      kind text DEFAULT 'voter', overwrite boolean DEFAULT false,
+                                      OUT node text, OUT node_id integer, OUT group_id uuid)
+    AS 'MODULE_PATHNAME', 'raft_sql_join' LANGUAGE c;
+COMMENT ON FUNCTION @extschema@.raft_join(text, text, text, text, boolean)
+    IS 'makes this database a new member of the group of the node at join_to; for superusers';
 
 CREATE FUNCTION @extschema@.raft_stop() RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_stop' LANGUAGE c;
@@ -21,14 +25,6 @@ CREATE FUNCTION @extschema@.raft_confirm_identity() RETURNS void
 COMMENT ON FUNCTION @extschema@.raft_confirm_identity()
     IS 'confirms, for the next raft_start(), that this directory holds the newest state of the '
        'node and is the only one that will be used; for superusers';
-
-CREATE FUNCTION @extschema@.raft_add_node(node text, conninfo text, kind text DEFAULT 'voter',
-                                          timeout interval DEFAULT NULL,
-                                          overwrite boolean DEFAULT false) RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_add_node' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_add_node(text, text, text, interval, boolean)
-    IS 'makes an empty database of another server a member, and waits until it has caught up; on '
-       'any node, for superusers';
 
 CREATE FUNCTION @extschema@.raft_alter_node(node text, conninfo text DEFAULT NULL,
                                             kind text DEFAULT NULL, timeout interval DEFAULT NULL)
@@ -54,13 +50,6 @@ CREATE FUNCTION raft.transfer_for_member(node text, timeout interval, proof text
     AS 'MODULE_PATHNAME', 'raft_sql_transfer_leadership' LANGUAGE c;
 COMMENT ON FUNCTION raft.transfer_for_member(text, interval, text)
     IS 'called on the leader by raft_transfer_leadership() of another member';
-
-CREATE FUNCTION @extschema@.raft_set_members(members json, timeout interval DEFAULT NULL,
-                                             overwrite boolean DEFAULT false) RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_set_members' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_set_members(json, interval, boolean)
-    IS 'makes these nodes, and no others, the voting members, in one step; on any node, for '
-       'superusers';
 
 CREATE FUNCTION @extschema@.raft_recover(accept_loss boolean DEFAULT false,
                                          OUT kept text, OUT last_index bigint, OUT discarded bigint)
@@ -92,31 +81,23 @@ COMMENT ON FUNCTION raft.founder(boolean)
     IS 'whether this node has data, or the state with which its group begins; called by the other '
        'first members';
 
-CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, kind text,
-                                overwrite boolean) RETURNS integer
-    LANGUAGE sql SET search_path = pg_catalog, pg_temp
-    RETURN (SELECT s.node_id FROM @extschema@.raft_start($1, join_to => $2, conninfo => $3,
-                                                         kind => $4, overwrite => $5) s);
-COMMENT ON FUNCTION raft.join_group(text, text, text, text, boolean)
-    IS 'raft_start(), called by raft_add_node() and raft_set_members() on the leader';
-
 CREATE FUNCTION raft.admit(node text, kind text, conninfo text, place text, environment text,
-                           number bigint, join_to text, object text, clone_of uuid,
+                           number bigint, join_to text, clone_of uuid,
                            OUT leader text, OUT leader_conninfo text, OUT node_id integer,
                            OUT group_id uuid, OUT log_id bigint, OUT configuration bytea,
                            OUT witness boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_admit' LANGUAGE c;
-COMMENT ON FUNCTION raft.admit(text, text, text, text, text, bigint, text, text, uuid)
-    IS 'adds a member to the group, or tells who leads it; called by raft_start() on the server '
+COMMENT ON FUNCTION raft.admit(text, text, text, text, text, bigint, text, uuid)
+    IS 'adds a member to the group, or tells who leads it; called by raft_join() on the server '
        'that joins; EXECUTE on it decides who may join';
 
 CREATE FUNCTION raft.admit_known(node text, kind text, conninfo text, place text, environment text,
-                                 number bigint, join_to text, object text, clone_of uuid,
+                                 number bigint, join_to text, clone_of uuid,
                                  OUT leader text, OUT leader_conninfo text, OUT node_id integer,
                                  OUT group_id uuid, OUT log_id bigint, OUT configuration bytea,
                                  OUT witness boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_admit_known' LANGUAGE c;
-COMMENT ON FUNCTION raft.admit_known(text, text, text, text, text, bigint, text, text, uuid)
+COMMENT ON FUNCTION raft.admit_known(text, text, text, text, text, bigint, text, uuid)
     IS 'the same for a node whose name and address the leader knows; called by a server that '
        'starts from settings';
 

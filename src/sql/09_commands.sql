@@ -15,13 +15,6 @@ CREATE FUNCTION @extschema@.raft_propose(command text, timeout interval DEFAULT 
 COMMENT ON FUNCTION @extschema@.raft_propose(text, interval, uuid)
     IS 'the same for text, sent as its bytes in the encoding of this database';
 
-CREATE FUNCTION @extschema@.raft_propose(command jsonb, timeout interval DEFAULT NULL,
-                                         request_id uuid DEFAULT NULL)
-    RETURNS bigint
-    AS 'MODULE_PATHNAME', 'raft_sql_propose_jsonb' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_propose(jsonb, interval, uuid)
-    IS 'the same for jsonb, sent as the bytes of its text';
-
 CREATE FUNCTION @extschema@.raft_propose_async(command bytea, request_id uuid DEFAULT NULL,
                                                OUT index bigint, OUT term bigint,
                                                OUT is_leader boolean)
@@ -37,33 +30,11 @@ CREATE FUNCTION @extschema@.raft_propose_async(command text, request_id uuid DEF
 COMMENT ON FUNCTION @extschema@.raft_propose_async(text, uuid)
     IS 'the same for text, sent as its bytes in the encoding of this database';
 
-CREATE FUNCTION @extschema@.raft_propose_async(command jsonb, request_id uuid DEFAULT NULL,
-                                               OUT index bigint, OUT term bigint,
-                                               OUT is_leader boolean)
-    AS 'MODULE_PATHNAME', 'raft_sql_propose_async_jsonb' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_propose_async(jsonb, uuid)
-    IS 'the same for jsonb, sent as the bytes of its text';
-
 CREATE FUNCTION @extschema@.raft_barrier(timeout interval DEFAULT NULL) RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_barrier' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_barrier(interval)
     IS 'waits until this node has applied everything that the group had committed before; returns '
        'the index up to which that is';
-
--- SECURITY DEFINER, so that callers need no privilege on the results of others.
-CREATE FUNCTION @extschema@.raft_request_status(request_id uuid, OUT state text, OUT index bigint,
-                                                OUT sqlstate text, OUT message text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-    AS $$
-    SELECT CASE WHEN r.request_id IS NULL THEN 'unknown'
-                WHEN r.sqlstate IS NULL THEN 'committed' ELSE 'failed' END,
-           coalesce(r.index, a.applied_index), r.sqlstate, r.message
-        FROM raft.applied a LEFT JOIN raft.requests r
-            ON r.request_id = $1 AND r.kept_until > a.clock
-    $$;
-COMMENT ON FUNCTION @extschema@.raft_request_status(uuid)
-    IS 'result of the command or transaction with this id: committed or failed, and its index; '
-       'unknown: it is not in the log up to that index';
 
 CREATE FUNCTION @extschema@.raft_resolve_request(request_id uuid, timeout interval DEFAULT NULL)
     RETURNS text

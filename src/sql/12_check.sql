@@ -8,6 +8,10 @@ CREATE FUNCTION raft.is_node(database oid) RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_is_node' LANGUAGE c STABLE STRICT;
 COMMENT ON FUNCTION raft.is_node(oid) IS 'true if the database is a node of a group, even a stopped one';
 
+CREATE FUNCTION raft.is_main() RETURNS boolean
+    AS 'MODULE_PATHNAME', 'raft_sql_is_main' LANGUAGE c STABLE;
+COMMENT ON FUNCTION raft.is_main() IS 'true if this group governs the roles of this server';
+
 CREATE FUNCTION raft.is_local_setting(name text) RETURNS boolean
     LANGUAGE sql IMMUTABLE
     RETURN lower(name) LIKE ANY (ARRAY[
@@ -215,7 +219,7 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     UNION ALL
     SELECT 'local role', rolname, '' FROM pg_roles
         WHERE rolcanlogin AND NOT rolsuper AND NOT rolreplication
-            AND raft_roles_database() = current_database() AND EXISTS (SELECT FROM raft.roles)
+            AND raft.is_main() AND EXISTS (SELECT FROM raft.roles)
             AND rolname NOT IN (SELECT name FROM raft.roles)
     UNION ALL
     SELECT 'unlogged rows', oid::regclass::text, '' FROM pg_class
@@ -391,7 +395,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
                    AND object IS DISTINCT FROM 'locale' AS of_server
             FROM (TABLE own UNION ALL SELECT * FROM raft.ask_findings(ARRAY(
                 SELECT DISTINCT object FROM own WHERE problem = 'group'
-                    AND object <> current_database() AND raft_roles_database() = current_database()))) f)
+                    AND object <> current_database() AND raft.is_main()))) f)
     SELECT coalesce(f.other, CASE WHEN NOT f.of_server THEN current_database()::text END),
            f.node, f.problem, f.object, f.detail, r.remedy FROM findings f JOIN (VALUES
             (1, 'closed database', 'Use ALTER DATABASE ... ALLOW_CONNECTIONS true on that server.'),

@@ -63,7 +63,7 @@ GRANT SELECT ON raft.members, raft.tables,
 GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication(), raft.cluster(),
                           raft.own_report(), raft.sessions(), raft.snapshots(), raft.history(),
                           @extschema@.raft_state(), @extschema@.raft_is_leader(),
-                          @extschema@.raft_roles_database(), @extschema@.raft_leader()
+                          @extschema@.raft_leader()
     TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_check() TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_verify(interval, boolean) TO pg_stat_scan_tables;

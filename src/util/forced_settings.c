@@ -80,7 +80,6 @@ const RaftSetting raft_standard_sql_settings[] = {
 	{"lo_compat_privileges", "off"},
 	{"session_replication_role", "origin"},
 	{"raft_pg.local_writes", "off"},
-	{"raft_pg.forward_proposals", "on"},
 
 	/* settings that affect how objects are created */
 	{"default_table_access_method", "heap"},

@@ -18,7 +18,6 @@
 int			raft_max_groups = 9;
 int			raft_max_members = 7;
 int			raft_ring_size_kb = 4096;
-int			raft_inbox_size_kb = 1024;
 int			raft_max_log_size_mb = 16 * 1024;
 int			raft_heartbeat_interval_ms = 100;
 
@@ -38,15 +37,11 @@ int			raft_index_function_timeout_ms = 10000;
 int			raft_max_replay_lag_ms = 1000;
 int			raft_repair_delay_ms = 2000;
 int			raft_prefetch_mode = RAFT_PREFETCH_AUTO;
-int			raft_max_failures = 10000;
-int			raft_sequence_gap = 32;
 static int	batch_delay_ms = 20;
 int			raft_request_retention_s = 60 * 60;
-bool		raft_forward_proposals = true;
 bool		raft_linearizable_reads = false;
 bool		raft_lease_reads = false;
 int			raft_wait_timeout_ms = 30000;
-bool		raft_read_only_followers = true;
 char	   *raft_databases = NULL;
 bool		raft_local_databases = false;
 char	   *raft_relay_roles = NULL;
@@ -82,24 +77,23 @@ static const struct config_enum_entry prefetch_modes[] = {
 #define MAX_COMMAND_SIZE_KB	1024
 
 /*
- * True once raft_pg.inbox_size and raft_pg.ring_size have their final values, so that a new
- * raft_pg.max_command_size can be checked against them.
+ * True once raft_pg.ring_size has its final value, so that a new raft_pg.max_command_size can be
+ * checked against it.
  */
 static bool sizes_are_fixed = false;
 
 /*
- * Returns the largest raft_pg.max_command_size that raft_pg.inbox_size, raft_pg.ring_size and
- * raft_pg.max_log_size allow, in kB.
+ * Returns the largest raft_pg.max_command_size that raft_pg.ring_size and raft_pg.max_log_size
+ * allow, in kB.
  *
  * A frame (a full batch plus one more record) must be contiguous in the inbox.  A frame of at most
- * half the inbox's size always fits, wherever the free space begins.  The ring should hold several
- * batches, so that senders need not read pages all the time, and the log should hold several
+ * half the inbox's size always fits, wherever the free space begins.  The log should hold several
  * commands, so that compaction can keep up.
  */
 static int
 max_command_limit_kb(void)
 {
-	int64		frame_kb = Min(raft_inbox_size_kb / 2, raft_ring_size_kb / 4);
+	int64		frame_kb = raft_inbox_bytes() / 1024 / 2;
 	int64		overhead_kb = RAFT_MAX_BATCH_BYTES / 1024 + 1;
 	int64		log_kb = (int64) raft_max_log_size_mb * 1024 / 4;
 
@@ -108,9 +102,9 @@ max_command_limit_kb(void)
 
 /*
  * Check hook of raft_pg.max_command_size: refuses a new value that is too large for
- * raft_pg.inbox_size, raft_pg.ring_size or raft_pg.max_log_size.  During server start those may not
- * have been set yet, so the check is left to raft_settings_fix_sizes().  A parallel worker must
- * accept the value of its leader, or no query could run in parallel.
+ * raft_pg.ring_size or raft_pg.max_log_size.  During server start those may not have been set yet,
+ * so the check is left to raft_settings_fix_sizes().  A parallel worker must accept the value of
+ * its leader, or no query could run in parallel.
  */
 static bool
 check_max_command_size(int *newval, void **extra, GucSource source)
@@ -118,7 +112,7 @@ check_max_command_size(int *newval, void **extra, GucSource source)
 	if (sizes_are_fixed && !InitializingParallelWorker && *newval > max_command_limit_kb() &&
 		*newval != raft_max_command_size_kb)
 	{
-		GUC_check_errdetail("With the current \"raft_pg.inbox_size\", \"raft_pg.ring_size\" and \"raft_pg.max_log_size\", commands can have at most %d kB.",
+		GUC_check_errdetail("With the current \"raft_pg.ring_size\" and \"raft_pg.max_log_size\", commands can have at most %d kB.",
 							max_command_limit_kb());
 		return false;
 	}
@@ -133,9 +127,8 @@ raft_settings_fix_sizes(void)
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("\"raft_pg.max_command_size\" (%d kB) is lowered to %d kB",
 						raft_max_command_size_kb, max_command_limit_kb()),
-				 errdetail("A command of this size and a batch of %d kB have to fit into half of \"raft_pg.inbox_size\" (%d kB) and a quarter of \"raft_pg.ring_size\" (%d kB); a command into a quarter of \"raft_pg.max_log_size\" (%d MB).",
-						   RAFT_MAX_BATCH_BYTES / 1024, raft_inbox_size_kb,
-						   raft_ring_size_kb, raft_max_log_size_mb)));
+				 errdetail("A command of this size and a batch of %d kB have to fit into an eighth of \"raft_pg.ring_size\" (%d kB); a command into a quarter of \"raft_pg.max_log_size\" (%d MB).",
+						   RAFT_MAX_BATCH_BYTES / 1024, raft_ring_size_kb, raft_max_log_size_mb)));
 	sizes_are_fixed = true;
 }
 
@@ -249,14 +242,8 @@ define_server_settings(void)
 
 	DefineCustomIntVariable("raft_pg.ring_size",
 							"Sets the shared memory for the newest part of each log.",
-							NULL,
-							&raft_ring_size_kb, 4096, 512, RAFT_MAX_RING_SIZE_KB,
-							PGC_POSTMASTER, GUC_UNIT_KB, NULL, NULL, NULL);
-
-	DefineCustomIntVariable("raft_pg.inbox_size",
-							"Sets the shared memory for incoming messages, per group and member.",
-							NULL,
-							&raft_inbox_size_kb, 1024, 256, RAFT_MAX_INBOX_SIZE_KB,
+							"The size of the inboxes for incoming messages follows from it.",
+							&raft_ring_size_kb, 4096, 1024, RAFT_MAX_RING_SIZE_KB,
 							PGC_POSTMASTER, GUC_UNIT_KB, NULL, NULL, NULL);
 }
 
@@ -329,24 +316,6 @@ define_reloadable_settings(void)
 							&raft_repair_delay_ms, 2000, -1, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
-	DefineCustomIntVariable("raft_pg.sequence_gap",
-							"Sets the number of values that a new leader skips in each sequence.",
-							"The former leader may have handed them out without committing them.",
-							&raft_sequence_gap, 32, 0, 10000,
-							PGC_SIGHUP, 0, NULL, NULL, NULL);
-
-	DefineCustomIntVariable("raft_pg.max_failures",
-							"Sets the number of failed commands that raft.failures keeps.",
-							NULL,
-							&raft_max_failures, 10000, 0, INT_MAX,
-							PGC_SIGHUP, 0, NULL, NULL, NULL);
-
-	DefineCustomBoolVariable("raft_pg.forward_proposals",
-							 "Forwards proposals to the leader if this node is not the leader.",
-							 NULL,
-							 &raft_forward_proposals, true,
-							 PGC_USERSET, 0, NULL, NULL, NULL);
-
 	DefineCustomBoolVariable("raft_pg.linearizable_reads",
 							 "Makes each statement see everything that the group has committed.",
 							 "Applies to READ COMMITTED transactions.",
@@ -403,12 +372,6 @@ define_reloadable_settings(void)
 							"connected and up to date for ten election timeouts.",
 							&raft_priority, 100, 0, RAFT_MAX_PRIORITY,
 							PGC_SIGHUP, 0, NULL, NULL, NULL);
-
-	DefineCustomBoolVariable("raft_pg.read_only_followers",
-							 "Makes sessions read-only on a node that is not the leader.",
-							 "Clients can then find the leader with target_session_attrs.",
-							 &raft_read_only_followers, true,
-							 PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomStringVariable("raft_pg.databases",
 							   "Lists the databases that are to be replicated, or * for all.",

@@ -18,8 +18,13 @@
  * need more than that; mul_size() then raises an error.
  */
 #define RAFT_MAX_RING_SIZE_KB	(1024 * 1024)
-#define RAFT_MAX_INBOX_SIZE_KB	(128 * 1024)
 #define RAFT_MAX_LOG_SIZE_MB	(1024 * 1024)
+
+/*
+ * The size of the largest inbox.  A leader's unanswered appends fill up to half of an inbox, and
+ * its heartbeats queue behind them, so a larger one would do harm.
+ */
+#define RAFT_MAX_INBOX_SIZE_KB	4096
 
 /*
  * The size in MB that the Raft log's table does not exceed while no member lags: see
@@ -38,7 +43,6 @@ extern int	raft_max_groups;	/* number of databases that can run a group at once 
 extern int	raft_max_members;	/* maximum members per group; each needs shared memory for its
 								 * messages */
 extern int	raft_ring_size_kb;	/* shared memory for the newest part of each log */
-extern int	raft_inbox_size_kb; /* shared memory for incoming frames, per group and peer */
 
 /* Settings that can be changed by a reload. */
 extern int	raft_max_log_size_mb;	/* limit of each group's log on disk */
@@ -62,8 +66,6 @@ extern int	raft_max_replay_lag_ms; /* replay lag at which a node counts as laggi
 extern int	raft_repair_delay_ms;	/* time until a node that cannot apply an entry installs a Raft
 									 * snapshot; -1 = never */
 extern int	raft_prefetch_mode; /* when the applier prefetches blocks */
-extern int	raft_sequence_gap;	/* number of values that a new leader skips in each sequence */
-extern int	raft_max_failures;	/* number of failed commands that raft.failures keeps */
 extern int	raft_request_retention_s;	/* how long the outcome of a command or transaction with a
 										 * request id is kept */
 extern bool raft_local_databases;	/* CREATE DATABASE is meant for this server alone */
@@ -71,7 +73,6 @@ extern char *raft_databases;	/* list of databases that are read-only while they 
 extern char *raft_node_name;	/* this server's name in raft_pg.members; "" = none */
 extern char *raft_members_list; /* list of members, each as [name=]host[:port] */
 extern char *raft_member_options;	/* libpq options for connections to raft_pg.members */
-extern bool raft_read_only_followers;	/* make sessions read-only on a node that does not lead? */
 extern bool raft_lease_reads;	/* may the leader answer reads without asking the others? */
 
 /* Relayed sessions. */
@@ -81,7 +82,6 @@ extern int	raft_relay_timeout_ms;	/* how long a relayed connection waits for a l
 extern bool raft_local_session; /* keep this session here, although its role is relayed? */
 
 /* Settings of a session or a database. */
-extern bool raft_forward_proposals; /* does a follower forward proposals to the leader? */
 extern bool raft_keep_session;	/* keep this session open when its node stops leading? */
 extern void (*raft_keep_session_hook) (bool);	/* called with each new value of
 												 * raft_pg.keep_session */
@@ -146,6 +146,13 @@ static inline uint64
 raft_usual_log_bytes(void)
 {
 	return (uint64) Min(raft_max_log_size_mb, RAFT_USUAL_LOG_SIZE_MB) * 1024 * 1024;
+}
+
+/* Returns the size in bytes of the shared memory for incoming frames, per group and peer. */
+static inline Size
+raft_inbox_bytes(void)
+{
+	return (Size) Min(raft_ring_size_kb / 4, RAFT_MAX_INBOX_SIZE_KB) * 1024;
 }
 
 #endif							/* RAFT_SETTINGS_H */

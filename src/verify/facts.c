@@ -10,16 +10,18 @@
  */
 #include "postgres.h"
 
+#include "access/relation.h"
+#include "access/tableam.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
 #include "membership/members.h"
 #include "miscadmin.h"
 #include "server/net/ask.h"
-#include "server/tables/preexisting_data.h"
 #include "storage/lmgr.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
+#include "utils/snapmgr.h"
 #include "utils/tuplestore.h"
 #include "verify/verify.h"
 
@@ -124,11 +126,25 @@ raft_ask_findings(ReturnSetInfo *result, const Datum *names, int n_names)
 bool
 raft_may_have_rows(Oid table)
 {
-	bool		found;
+	Relation	relation;
+	bool		found = false;
 
 	if (!ConditionalLockRelationOid(table, AccessShareLock))
 		return true;
-	found = raft_has_rows(table, NoLock);
+	relation = try_relation_open(table, NoLock);
+	if (relation != NULL && relation->rd_rel->relkind == RELKIND_RELATION)
+	{
+		Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+		TupleTableSlot *slot = table_slot_create(relation, NULL);
+		TableScanDesc scan = raft_beginscan(relation, snapshot);
+
+		found = table_scan_getnextslot(scan, ForwardScanDirection, slot);
+		ExecDropSingleTupleTableSlot(slot);
+		table_endscan(scan);
+		UnregisterSnapshot(snapshot);
+	}
+	if (relation != NULL)
+		relation_close(relation, NoLock);
 	UnlockRelationOid(table, AccessShareLock);
 	return found;
 }

@@ -36,9 +36,6 @@
 /* Maximum number of unanswered appends to a peer. */
 #define MAX_INFLIGHT			32
 
-/* Maximum total size of the unanswered appends to a peer; heartbeats queue behind them. */
-#define MAX_INFLIGHT_BYTES		(2 * 1024 * 1024)
-
 /*
  * The leader tells a follower about a new commit index within this time, even if it has no entries
  * to send.
@@ -76,7 +73,7 @@ raft_node_settings(RaftNode *node)
 	settings.batch_delay = raft_batch_delay();
 	settings.max_replay_lag = (RaftTime) raft_max_replay_lag_ms * 1000;
 	/* Fill at most half of the peer's inbox, assuming that it has the same size as ours. */
-	settings.max_inflight_bytes = Min((uint32) raft_inbox_size_kb * 1024 / 2, MAX_INFLIGHT_BYTES);
+	settings.max_inflight_bytes = (uint32) raft_inbox_bytes() / 2;
 	return settings;
 }
 

@@ -291,7 +291,7 @@ check_not_formed(const Founders *founders)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("the Raft group was formed with another log of node \"%s\"",
 						founders->members[founders->self].name),
-				 errhint("Call raft_leave(), and join as a new member: raft_start() with join_to.")));
+				 errhint("Call raft_leave(), and join as a new member by raft_join().")));
 }
 
 /*

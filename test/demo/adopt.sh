@@ -65,10 +65,10 @@ step 'Let the empty servers b and c join'
 begin=$(milliseconds)
 for node in b c; do
     sql $node 'CREATE EXTENSION raft_pg'
-    sql $node "SELECT raft_start('$node', join_to => '$(conninfo a)')" >/dev/null ||
-        fails 'raft_start() failed'
+    sql $node "SELECT raft_join('$node', '$(conninfo a)')" >/dev/null ||
+        fails 'raft_join() failed'
     note "${dim}$node=#${plain} CREATE EXTENSION raft_pg;" \
-        "SELECT raft_start('$node', join_to => 'host=… port=${port[a]} …')"
+        "SELECT raft_join('$node', 'host=… port=${port[a]} …')"
 done
 PATIENCE=300 wait_for 'three voters' have_voters
 wait_for_more 200

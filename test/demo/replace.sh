@@ -68,9 +68,9 @@ echo "raft_pg.databases = 'postgres'" | as_user tee -a "$work/d/postgresql.conf"
 start_server d
 sql d 'CREATE EXTENSION raft_pg'
 begin=$(milliseconds)
-sql d "SELECT raft_start('d', join_to => '$(conninfo "$leader")')" >/dev/null ||
-    fails 'raft_start() failed'
-note "${dim}d=#${plain} CREATE EXTENSION raft_pg; SELECT raft_start('d', join_to => 'host=… port=${port[$leader]} …')"
+sql d "SELECT raft_join('d', '$(conninfo "$leader")')" >/dev/null ||
+    fails 'raft_join() failed'
+note "${dim}d=#${plain} CREATE EXTENSION raft_pg; SELECT raft_join('d', 'host=… port=${port[$leader]} …')"
 wait_for 'new member' is_member d
 holds "d votes after $(seconds_since "$begin"), with a snapshot of all tables and functions"
 

@@ -130,7 +130,7 @@ sub add
 	my $cluster = $self->{cluster};
 
 	$self->admin($name)->value(
-		sprintf q{SELECT raft_start('%s', join_to => '%s', conninfo => '%s')}, $name,
+		sprintf q{SELECT raft_join('%s', '%s', conninfo => '%s')}, $name,
 		map { $cluster->conninfo($_) } $self->{leader},                        $name);
 	delete $self->{admin}{$name};    # a node's first snapshot ends its sessions
 	return sub { $self->await_join($name) };

@@ -29,11 +29,10 @@ foreach my $kind (qw(cut reset))
 
 	$proxy->$kind([$leader], \@majority);
 	my $patient = $cluster->client($leader, timeout => 60);
-	$alone->query(
+	$alone->send_query(
 		$kind eq 'cut'
-		? q{SET raft_pg.wait_timeout = '2s'}
-		: 'SET raft_pg.forward_proposals = off');
-	$alone->send_query("SELECT raft_propose('alone $kind'::text)");
+		? "SELECT raft_propose('alone cut'::text, '2s')"
+		: "SELECT index, term FROM raft_propose_async('alone reset'::text)");
 	$patient->send_query("SELECT raft_propose('patient $kind'::text)");
 
 	my $next = $cluster->wait_leader(@majority);
@@ -52,9 +51,12 @@ foreach my $kind (qw(cut reset))
 			'08007', 'a proposer in the minority is told that the outcome is unknown');
 	}
 	$proxy->heal_all;
-	if ($kind eq 'reset')
+	SKIP:
 	{
-		is($alone->answer->{error}{C},
+		last if $kind ne 'reset';
+		my ($index, $its_term) = @{ $alone->answer->{rows}[0] };
+		skip 'the leader stepped down before it got the command', 1 if !$index;
+		is($alone->query("SELECT raft_wait($index, $its_term)")->{error}{C},
 			'40001', 'a proposer in the minority is told that another entry took its place');
 	}
 	ok($patient->answer->{rows}, 'one whose command may be passed on gets it through');

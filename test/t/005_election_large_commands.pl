@@ -13,7 +13,6 @@ my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.election_timeout'   => '600ms',
 		'raft_pg.heartbeat_interval' => '100ms',
-		'raft_pg.inbox_size'         => '8MB',
 		'raft_pg.ring_size'          => '16MB',
 		'raft_pg.max_command_size'   => '1MB' });
 my $leader = $cluster->start;

@@ -34,8 +34,8 @@ sub set
 
 sub error_of
 {
-	my ($name, $sql, %options) = @_;
-	my $client = $cluster->client($name, %options);
+	my ($name, $sql) = @_;
+	my $client = $cluster->client($name);
 	my $error  = $client->query($sql)->{error} // { C => 'none', M => '', D => '' };
 
 	$client->close;
@@ -46,13 +46,6 @@ my ($next, $third) = $cluster->others($leader);
 
 # --- what is refused ---
 
-like(
-	error_of(
-		$next,
-		"SELECT raft_transfer_leadership('$third')",
-		options => '-c raft_pg.forward_proposals=off'),
-	qr/^25006 .*"$leader"/,
-	'only the leader can hand over, and the error names it');
 like(error_of($leader, "SELECT raft_transfer_leadership('nobody')"),
 	qr/^42704/, 'not to a stranger');
 $cluster->node($third)->stop('fast');

@@ -38,7 +38,7 @@ $cluster->node('w')->start;
 $cluster->node('w')->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
 $cluster->node('w')
   ->safe_psql('postgres',
-	"SELECT raft_start('w', join_to => '" . $cluster->conninfo($leader) . "', kind => 'witness')");
+	"SELECT raft_join('w', '" . $cluster->conninfo($leader) . "', kind => 'witness')");
 ok( $cluster->wait_until(
 		'w to vote',
 		sub {
@@ -62,10 +62,8 @@ is(error_of('w', 'SELECT raft_wait(1)')->{C},
 is(error_of('w', q{SELECT raft_recover(true)})->{C}, '55000', 'it cannot continue alone');
 $error = error_of($leader, q{SELECT raft_alter_node('w', kind => 'voter')});
 is($error->{C}, '0A000', 'it cannot become a node with data');
-is(error_of($leader, qq{SELECT raft_set_members('{"w": null}')})->{C},
-	'55000', 'a group of witnesses is refused');
-is(error_of($leader, qq{SELECT raft_set_members('{"a": null, "b": null, "w": null}')})->{M},
-	undef, 'it stays a witness when all members are named');
+is(error_of($leader, q{SELECT raft_alter_node('w')})->{M},
+	undef, 'a witness can be altered without naming its kind');
 is( $cluster->value(
 		'w', q{SELECT string_agg(node || ' ' || kind, ', ' ORDER BY node) FROM raft_cluster}),
 	'a voter, b voter, w witness',
@@ -80,7 +78,7 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 2 : 1))
 	foreach my $victim ('w', $leader, other($leader))
 	{
 		ok($load->wait_progress($some), 'clients propose');
-		ok($cluster->kill9($victim), "$victim is killed");
+		ok($cluster->kill9($victim),    "$victim is killed");
 		ok($load->wait_progress($some), 'commands continue without it');
 		$cluster->start_again($victim);
 		ok($leader = $cluster->wait_leader, 'it is back');
@@ -93,9 +91,9 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 1))
 {
 	my $behind = other($leader);
 
-	ok($cluster->kill9($behind), "$behind is away");
+	ok($cluster->kill9($behind),    "$behind is away");
 	ok($load->wait_progress($many), 'commands continue');
-	ok($cluster->kill9($leader), "then $leader, which has them, is lost");
+	ok($cluster->kill9($leader),    "then $leader, which has them, is lost");
 	$cluster->start_again($behind);
 	ok($load->wait_progress($some), "$behind leads on: the witness has brought it what it lacked");
 	is(($cluster->state($behind)->{role} // ''), 'leader', 'and no witness leads');
@@ -161,14 +159,16 @@ $cluster->becomes(['w'], q{SELECT pg_relation_size('raft.log') / 1024 / 1024},
 
 $cluster->node('x')->start;
 $cluster->node('x')->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
-is( error_of($leader,
-		"SELECT raft_add_node('x', '" . $cluster->conninfo('x') . "', kind => 'witness')")->{M},
-	undef,
-	'a second witness joins');
+$cluster->execute('x', $cluster->join_statement('x', $leader, 'witness'));
+$cluster->becomes([$leader], q{SELECT kind FROM raft.members WHERE node = 'x' AND change IS NULL},
+	'witness', 'a second witness joins');
 is(error_of($leader, q{SELECT raft_remove_node('w')})->{M}, undef, 'the first one is removed');
 ok( $cluster->wait_until('it to stop', sub { ($cluster->state('w')->{state} // '') eq 'removed' }),
 	'and stops');
 ok($cluster->kill9(other($leader)),    'a node is lost');
 ok($cluster->propose($leader, 'last'), 'commands continue with the new witness');
+$cluster->on_leader("SELECT raft_alter_node('" . other($leader) . "', kind => 'learner')", $leader);
+is(error_of($leader, "SELECT raft_remove_node('$leader')")->{C},
+	'55000', 'a group in which only a witness votes is refused');
 
 done_testing();

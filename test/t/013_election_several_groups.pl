@@ -411,7 +411,7 @@ if ($ENV{RAFT_LONG})
 	$cluster->node($preferred)
 	  ->safe_psql('template1', 'DROP DATABASE billing (FORCE); CREATE DATABASE billing');
 	$cluster->node($preferred)->safe_psql('billing',
-		"CREATE EXTENSION raft_pg; SELECT raft_start('w', join_to => '$member', kind => 'witness')"
+		"CREATE EXTENSION raft_pg; SELECT raft_join('w', '$member', kind => 'witness')"
 	);
 	ok(common_leader($cluster->others($preferred)), 'the groups leave a server with a witness');
 	moved("(billing: $together; )?postgres: $together", '... by one transfer');

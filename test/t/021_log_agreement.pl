@@ -57,13 +57,7 @@ is( $cluster->value($follower, "$log WHERE index >= $indexes[0]"),
 
 # --- refusals ---
 
-my $other = $cluster->client($follower);
-$other->query('SET raft_pg.forward_proposals = off');
-my $result = $other->query("SELECT raft_propose('x'::text)");
-is($result->{error}{C}, '25006', 'a follower that may not pass it on refuses a proposal');
-like($result->{error}{D} // '', qr/\b$leader\b/, 'and names the leader in the detail');
-
-$result = $client->query("BEGIN; SELECT raft_propose('x'::text)");
+my $result = $client->query("BEGIN; SELECT raft_propose('x'::text)");
 is($result->{error}{C},
 	'25001', 'a proposal inside a transaction block is refused: it cannot be rolled back');
 $client->query('ROLLBACK');

@@ -67,7 +67,7 @@ $cluster->wait_until(
 my $joining = RaftInjection->new($cluster, 'd');
 $joining->set('opening', 'wait');
 $cluster->node('d')
-  ->safe_psql('postgres', "SELECT raft_start('d', join_to => '" . $cluster->conninfo($leader) . "')");
+  ->safe_psql('postgres', "SELECT raft_join('d', '" . $cluster->conninfo($leader) . "')");
 $joining->wait_reached('opening');
 my $joined = $cluster->state($leader)->{last_index};
 $client->query($large) foreach 1 .. 17;    # 82 percent

@@ -109,7 +109,6 @@ is($node->safe_psql('planted', 'SELECT message FROM raft.failures'),
 
 # --- at the next start ---
 
-$node->append_conf('postgresql.conf', 'raft_pg.max_failures = 0');
 $node->restart;
 foreach my $name (sort keys %reason)
 {
@@ -122,19 +121,6 @@ foreach my $name (sort keys %reason)
 }
 ok($cluster->wait_leader,              'another group of the server runs');
 ok($cluster->propose('a', 'unharmed'), 'and takes commands');
-
-# --- no failure is kept ---
-
-$node->safe_psql(
-	'postgres', q{
-	CREATE FUNCTION divide(bigint, bytea) RETURNS integer LANGUAGE sql AS 'SELECT 1 / length($2)'});
-$cluster->value('a', q{SELECT raft_set_apply('divide(bigint, bytea)')});
-is($cluster->client('a')->query(q{SELECT raft_propose(''::text)})->{error}{C},
-	'22012', 'a command fails');
-is( $cluster->value(
-		'a', q{SELECT failures || ' ' || (SELECT count(*) FROM raft.failures) FROM raft.applied}),
-	'1 0',
-	'it is counted, and not kept with max_failures = 0');
 
 ($code, $out, $error) = $node->psql('node', 'SELECT raft_stop()');
 like($error, qr/does not match this version of raft_pg/, 'a function that would write refuses');

@@ -14,7 +14,6 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	nodes    => ['a'],
 	settings => {
-		'raft_pg.inbox_size'       => '512kB',
 		'raft_pg.ring_size'        => '2MB',
 		'raft_pg.max_command_size' => '1MB',
 		'raft_pg.max_members'      => 3,

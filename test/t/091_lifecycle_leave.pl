@@ -169,7 +169,7 @@ is_plain($cut, 'a restored dump that leaves');
 run($leader, "SELECT raft_start('$leader'); INSERT INTO item (word) VALUES ('new')");
 RaftManual::follow($cluster, $leader, 'Allow new servers to join');
 run($cut,
-		"CREATE EXTENSION raft_pg; SELECT raft_start('$cut', join_to => '"
+		"CREATE EXTENSION raft_pg; SELECT raft_join('$cut', '"
 	  . $cluster->conninfo($leader)
 	  . "', overwrite => true)");
 ok( RaftManual::wait_voters($cluster, $leader, $cut),

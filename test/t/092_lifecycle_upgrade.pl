@@ -200,7 +200,7 @@ sub check_aligned
 
 if ($is_major)
 {
-	my $join = "SELECT raft_start('newer', join_to => '" . $cluster->conninfo($third) . "'";
+	my $join = "SELECT raft_join('newer', '" . $cluster->conninfo($third) . "'";
 
 	$cluster->start_spares('newer');
 	like(

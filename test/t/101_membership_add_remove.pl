@@ -16,8 +16,8 @@ my ($follower, $third) = $cluster->others($leader);
 
 sub error_of
 {
-	my ($name, $sql, %options) = @_;
-	my $client = $cluster->client($name, %options);
+	my ($name, $sql) = @_;
+	my $client = $cluster->client($name);
 	my $error  = $client->query($sql)->{error} // {};
 
 	$client->close;
@@ -33,18 +33,10 @@ sub voters
 
 # --- what cannot be ---
 
-my $error = error_of(
-	$follower,
-	"SELECT raft_remove_node('$third')",
-	options => '-c raft_pg.forward_proposals=off');
-is($error->{C}, '25006', 'only the leader changes the members, unless a call may be passed on');
-like($error->{D}, qr/The leader is node "$leader"/, 'the error names it');
 is(error_of($leader, "SELECT raft_remove_node('nobody')")->{C}, '42704', 'nobody has this name');
 is(error_of($leader, "BEGIN; SELECT raft_remove_node('$third')")->{C},
 	'25001', 'not in a transaction block');
-$error = error_of($leader, "SELECT raft_set_members('{\"$leader\": null, \"nobody\": null}')");
-like($error->{M}, qr/must not be null/, 'a new member needs an address');
-$error =
+my $error =
   error_of($leader, "SELECT raft_alter_node('$third', '" . $cluster->conninfo($follower) . "')");
 like(
 	$error->{M},
@@ -60,19 +52,19 @@ ok($load->wait_progress(20), 'clients propose');
 $cluster->start_spares('d');
 $cluster->define('CREATE ROLE courier LOGIN REPLICATION');
 (my $join_to = $cluster->conninfo($follower)) =~ s/user=\S+/user=courier/;
-$error = error_of('d', "SELECT raft_start('d', join_to => '$join_to')");
+$error = error_of('d', "SELECT raft_join('d', '$join_to')");
 is($error->{C}, '42501', 'not everybody may add a member');
 like($error->{H}, qr/GRANT EXECUTE ON FUNCTION raft.admit/, 'the hint says who may');
 $cluster->define('GRANT EXECUTE ON FUNCTION raft.admit TO courier');
-$error = error_of('d', "SELECT raft_start('$third', join_to => '$join_to')");
+$error = error_of('d', "SELECT raft_join('$third', '$join_to')");
 is($error->{C}, '42710', 'a name is taken');
 $error = error_of('d',
-		"SELECT raft_start('d', join_to => '$join_to', conninfo => '"
+		"SELECT raft_join('d', '$join_to', conninfo => '"
 	  . $cluster->conninfo($third)
 	  . "')");
 like($error->{M}, qr/leads to another database/, 'the leader tries the address first');
 is(voters($leader), 'a b c', 'nothing has changed');
-$cluster->node('d')->safe_psql('postgres', "SELECT raft_start('d', join_to => '$join_to')");
+$cluster->node('d')->safe_psql('postgres', "SELECT raft_join('d', '$join_to')");
 ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }),
 	'a new server joins by one call, at a follower');
 $cluster->set_names(qw(a b c d));

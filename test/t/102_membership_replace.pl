@@ -8,8 +8,8 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use JSON::PP;
 use RaftCluster;
+use RaftInjection;
 use RaftLoad;
 use Test::More;
 
@@ -26,33 +26,50 @@ my $load     = RaftLoad->start(
 	$ENV{RAFT_LONG} ? (clients => 2) : (clients => 1, pause => 0.1));
 ok($load->wait_progress($progress), 'clients propose');
 
-# Changes the members on the current leader, and waits until all of them agree.
-sub change
+# Waits until these nodes agree that the group has these voters, and no change is in progress.
+sub have_voters
 {
-	my ($sql, @members) = @_;
-	my $changed = $cluster->on_leader($sql);
+	my ($names, @voters) = @_;
+	my $wanted = join ' ', sort @voters;
+	my $query  = q{SELECT string_agg(concat(node, change), ' ' ORDER BY node) FROM raft.members};
 
-	$cluster->set_names(@members);
-	return $changed && $cluster->wait_leader && $cluster->wait_until(
-		"the members @members",
+	$cluster->set_names(@$names);
+	return $cluster->wait_until(
+		"the members @voters",
 		sub {
-			my $wanted = join ' ', sort @members;
-			!grep {
-				(   $cluster->value(
-						$_,
-						"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members
-						WHERE kind = 'voter'"
-					) // '') ne $wanted
-			} @members;
-		});
+			!grep { ($cluster->value($_, $query) // '') ne $wanted } @$names;
+		}) && $cluster->wait_leader;
 }
 
-sub set_members
+# Lets an empty server join.  A change of leader can make an attempt fail.
+sub join_group
 {
-	my (%members) = @_;
-	return change(
-		"SELECT raft_set_members('" . JSON::PP->new->canonical->encode(\%members) . "', '80s')",
-		keys %members);
+	my ($name) = @_;
+	return $cluster->wait_until("$name to be admitted",
+		sub { $cluster->value($name, $cluster->join_statement($name, ($cluster->names)[0])) });
+}
+
+# Begins to replace all running members by new ones, in one joint configuration.  For that, the new
+# ones must not catch up before the removal of the old ones is in the log.
+sub replace_by
+{
+	my (@new) = @_;
+	my @points = map { RaftInjection->new($cluster, $_) } @new;
+
+	$_->set('snapshot_requested', 'wait') foreach @points;
+	join_group($_) foreach @new;
+	foreach my $old ($cluster->names)
+	{
+		$cluster->wait_until(
+			"$old to be leaving",
+			sub {
+				my $leader = $cluster->wait_leader;
+				$cluster->value($leader, "SELECT raft_remove_node('$old', '50ms')");
+				$cluster->value($leader, "SELECT change FROM raft.members WHERE node = '$old'");
+			});
+	}
+	$_->clear('snapshot_requested') foreach @points;
+	return;
 }
 
 sub is_removed
@@ -64,24 +81,19 @@ sub is_removed
 
 # --- in one step ---
 
-ok( set_members(map { $_ => $cluster->conninfo($_) } qw(d e f)),
-	'three nodes are replaced by three others, in one step');
-ok(is_removed($_),           "$_ has stopped") foreach qw(a b c);
-ok($load->wait_progress($progress), 'clients continue');
+replace_by(qw(d e f));
+ok(have_voters([qw(d e f)], qw(d e f)), 'three nodes are replaced by three others, in one step');
+ok(is_removed($_),                      "$_ has stopped") foreach qw(a b c);
+ok($load->wait_progress($progress),     'clients continue');
 
 # --- one is away while the others are replaced ---
 
 $cluster->create_anew($_) foreach qw(a b);
 $cluster->node('d')->stop;
 ok($load->wait_progress($progress), 'one node is away; clients continue');
-ok( $cluster->on_leader(
-		"SELECT raft_set_members('"
-		  . JSON::PP->new->canonical->encode(
-			{ d => undef, a => $cluster->conninfo('a'), b => $cluster->conninfo('b') })
-		  . "', '80s')",
-		qw(e f)),
-	'meanwhile the two others are replaced');
-$cluster->set_names(qw(a b));
+$cluster->set_names(qw(e f));
+replace_by(qw(a b));
+ok(have_voters([qw(a b)], qw(a b d)), 'two members are replaced while the third is away');
 ok(is_removed($_), "$_ has stopped") foreach qw(e f);
 $cluster->node($_)->stop foreach qw(e f);
 ok($load->wait_progress($progress), 'clients continue');
@@ -106,13 +118,12 @@ foreach my $pair (@pairs)
 	my ($old, $new) = @$pair;
 
 	@members = ((grep { $_ ne $old } @members), $new);
-	ok( change(
-			"SELECT raft_add_node('$new', '" . $cluster->conninfo($new) . "', timeout => '80s')",
-			@members, $old),
-		"$new joins");
+	join_group($new);
+	ok(have_voters([ @members, $old ], @members, $old), "$new joins");
 	$cluster->node($old)->stop                              if $old eq 'd';
 	$cluster->set_names(grep { $_ ne 'd' } $cluster->names) if $old eq 'd';
-	ok(change("SELECT raft_remove_node('$old')", @members), "$old leaves");
+	$cluster->on_leader("SELECT raft_remove_node('$old')");
+	ok(have_voters(\@members, @members), "$old leaves");
 }
 ok($load->wait_progress($progress), 'clients continue');
 $cluster->node('d')->start;

@@ -16,8 +16,8 @@ $cluster->start_spares('d');
 my %points = map { $_ => RaftInjection->new($cluster, $_) } qw(a b c d);
 my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
 
-# Has the leader begin a change, and kills it at this injection point; the others must have these
-# members then.
+# Begins a change, and kills the leader at this injection point; the others must have these members
+# then.
 sub dies_at
 {
 	my ($point, $sql, @members) = @_;
@@ -27,11 +27,11 @@ sub dies_at
 
 	ok($load->wait_progress(10), 'clients propose');
 	$points{$dead}->set($point, 'wait');
-	my $client = $cluster->client($dead);
+	my $client = $cluster->client($sql =~ /raft_join\('(\w+)'/ ? $1 : $dead);
 	$client->send_query($sql);
 	ok($points{$dead}->kill_server($point), "the leader is killed at \"$point\" of $sql");
 	$points{$dead}->clear($point);
-	ok($cluster->wait_leader(@living), 'there is another one');
+	ok($cluster->wait_leader(@living), 'the remaining nodes elect a new leader');
 	ok( $cluster->wait_until(
 			"the members $wanted",
 			sub {
@@ -42,14 +42,14 @@ sub dies_at
 					  || defined $cluster->state($_)->{change}
 				} @living;
 			}),
-		'which completes the change');
+		'the new leader completes the change');
 	ok($load->wait_progress(10), 'clients continue');
 	$cluster->start_again($dead);
 	$cluster->set_names(@members);
 	return $dead;
 }
 
-dies_at('enter_joint', "SELECT raft_add_node('d', '" . $cluster->conninfo('d') . "')", qw(a b c d));
+dies_at('enter_joint', $cluster->join_statement('d', $leader), qw(a b c d));
 ok($cluster->wait_leader, 'all four are there');
 my ($goes) = grep { $_ ne $cluster->wait_leader } qw(a b c);
 dies_at('leave_joint', "SELECT raft_remove_node('$goes')", grep { $_ ne $goes } qw(a b c d));

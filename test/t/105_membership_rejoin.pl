@@ -22,7 +22,7 @@ ok($load->wait_progress(20), 'one node has lost its data; clients continue');
 my ($id) = $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$lost'");
 $cluster->node($lost)
   ->safe_psql('postgres',
-	"SELECT raft_start('$lost', join_to => '" . $cluster->conninfo($other) . "')");
+	"SELECT raft_join('$lost', '" . $cluster->conninfo($other) . "')");
 ok( $cluster->wait_until(
 		'the new one to have the place of the old one',
 		sub {

@@ -21,7 +21,7 @@ my $stop = RaftInjection->new($cluster, 'd');
 $stop->set('opening', 'wait');
 $cluster->node('d')
   ->safe_psql('postgres',
-	"SELECT raft_start('d', join_to => '" . $cluster->conninfo($leader) . "')");
+	"SELECT raft_join('d', '" . $cluster->conninfo($leader) . "')");
 ok($stop->wait_reached('opening'), 'a node joins');
 my $proof = $cluster->value('d', 'SELECT log_id FROM raft.node');
 $cluster->node($_)->stop('immediate') foreach qw(a b);

@@ -28,7 +28,7 @@ sub refuses_rows
 {
 	my ($name) = @_;
 	return $cluster->wait_until("$name to refuse",
-		sub { ($cluster->state($name)->{reason} // '') =~ /has rows/ });
+		sub { ($cluster->state($name)->{reason} // '') =~ /has table (public\.)?own/ });
 }
 
 # --- a new server at the address of a lost one ---
@@ -68,9 +68,6 @@ is(error($lost, 'UPDATE item SET word = word', user => 'app'), '', 'and is writa
 
 # --- joining with rows ---
 
-# raft_add_node() needs this, to start a node and to be passed on by a follower.
-$cluster->define('ALTER ROLE raft SUPERUSER');
-
 my $open = $cluster->client($lost, user => 'app');
 $open->query($_) foreach 'BEGIN', 'SELECT 1';
 run($lost, 'SELECT raft_leave()');
@@ -80,27 +77,16 @@ $open->close;
 like(error($lost, 'BEGIN READ WRITE; DELETE FROM item', user => 'app'),
 	qr/^25006/, 'nor of one that insists');
 
-my $place = $cluster->conninfo($lost);
-my $join  = "raft_start('$lost', join_to => '" . $cluster->conninfo($leader) . "'";
-foreach my $call (
-	[ $lost,     $join ],
-	[ $follower, "raft_add_node('$lost', '$place'" ],
-	[ $leader,   qq{raft_set_members('{"$leader": null, "$follower": null, "$lost": "$place"}'} ])
-{
-	my ($name, $sql) = @$call;
-
-	RaftManual::wait_voters($cluster, $leader, $follower);
-	run($lost, q{CREATE EXTENSION raft_pg; UPDATE item SET word = 'own'});
-	like(
-		error($name, "SELECT $sql)"),
-		qr/^55R05 .*"public.item"/,
-		($sql =~ s/\(.*//r) . ' refuses a database with rows');
-	is(run($leader, 'SELECT count(*) FROM raft.members'), 2, 'before the group changes');
-	run($name, "SELECT $sql, overwrite => true)");
-	RaftManual::wait_voters($cluster, qw(a b c));
-	is(RaftManual::words($cluster, $lost), 'x y z', 'unless it is asked to overwrite them');
-	run($lost, 'SELECT raft_leave()');
-}
+my $join = "raft_join('$lost', '" . $cluster->conninfo($leader) . "'";
+RaftManual::wait_voters($cluster, $leader, $follower);
+run($lost, q{CREATE EXTENSION raft_pg; UPDATE item SET word = 'own'});
+like(error($lost, "SELECT $join)"), qr/^55R05 .*item/, 'raft_join() refuses a database with rows');
+is(run($leader, 'SELECT count(*) FROM raft.members'), 2,
+	'a refused join does not change the group');
+run($lost, "SELECT $join, overwrite => true)");
+RaftManual::wait_voters($cluster, qw(a b c));
+is(RaftManual::words($cluster, $lost), 'x y z', 'raft_join() overwrites rows if it is asked to');
+run($lost, 'SELECT raft_leave()');
 
 my $stop = RaftInjection->new($cluster, $lost);
 $stop->set('snapshot_requested', 'wait');

@@ -15,12 +15,12 @@ my $cluster = RaftCluster->new(
 	settings => { 'raft_pg.election_timeout' => '3s' });
 my $leader = $cluster->start;
 $cluster->start_spares('d');
+$cluster->execute('d', $cluster->join_statement('d', $leader, 'learner'));
 my $points = RaftInjection->new($cluster, $leader);
 my $client = $cluster->client($leader, timeout => $RaftCluster::patience);
 
 $points->set('leave_joint', 'wait');
-$client->send_query(
-	"SELECT raft_add_node('d', '" . $cluster->conninfo('d') . "', timeout => '1h')");
+$client->send_query(q{SELECT raft_alter_node('d', kind => 'voter', timeout => '1h')});
 $points->wait_reached('leave_joint');
 my $last = $cluster->state($leader)->{last_index};
 $points->set('flushing', 'wait');
@@ -30,6 +30,6 @@ ok($cluster->wait_until('the commit', sub { $cluster->state($leader)->{commit_in
 $points->clear('flushing');
 
 my $result = $client->answer;
-ok(!$result->{error} && !$result->{lost}, 'raft_add_node() returns once the leader has flushed it');
+ok(!$result->{error} && !$result->{lost}, 'a change returns once the leader has flushed it');
 
 done_testing();

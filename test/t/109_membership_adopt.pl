@@ -66,7 +66,7 @@ sub join_call
 {
 	my ($name, $more) = @_;
 	return
-		"SELECT raft_start('$name', join_to => '"
+		"SELECT raft_join('$name', '"
 	  . $cluster->conninfo('a') . "'"
 	  . ($more // '') . ')';
 }
@@ -184,7 +184,7 @@ ok( comes_true(
 	'no snapshot is served before that transaction has ended');
 $straddler->value(q{INSERT INTO meanwhile VALUES (1) RETURNING 1});
 ok(commits($straddler), 'it commits');
-run('a', "SELECT raft_add_node('c', '" . $cluster->conninfo('c') . "')");
+run('c', join_call('c'));
 ok(RaftManual::wait_voters($cluster, qw(a b c)), 'two servers join');
 $load->wait_progress(5);
 my $history = $load->stop;
@@ -225,7 +225,7 @@ my $other = $cluster->conninfo('b') =~ s/dbname=postgres/dbname=other/r;
 run('b', 'CREATE DATABASE other');
 run('b', 'CREATE EXTENSION raft_pg; SELECT raft_start()', 'other');
 like(
-	error('d', "SELECT raft_start('d', join_to => '$other')"),
+	error('d', "SELECT raft_join('d', '$other')"),
 	qr/clone of a member of another Raft group/,
 	'a clone does not join another group');
 run('d', join_call('d'));

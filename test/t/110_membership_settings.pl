@@ -114,7 +114,7 @@ $cluster->configure(['d'], node => 'd', members => $cluster->list(qw(a b c d)));
 ok($cluster->waits('d', qr/^node "d" is not in "raft_pg.members" of the leader/),
 	'the leader admits no name that it does not know');
 my $by_hand =
-  "SELECT raft_start('d', join_to => '" . $cluster->node('a')->connstr('app') =~ s/'/''/gr . "')";
+  "SELECT raft_join('d', '" . $cluster->node('a')->connstr('app') =~ s/'/''/gr . "')";
 like(
 	($cluster->node('d')->psql('app', $by_hand))[2],
 	qr/is not in "raft_pg.members"/,

@@ -72,7 +72,7 @@ $cluster->becomes(['d'], q{SELECT count(*) FROM pg_stat_activity WHERE backend_t
 $cluster->configure(\@abc, members => $cluster->list(@abc, 'd'));
 my $place = 'host=127.0.0.1 dbname=app user=raft port=';
 $cluster->on_leader('GRANT EXECUTE ON FUNCTION raft.admit TO raft');
-run('d', sprintf q{SELECT raft_start('d', join_to => '%s', kind => 'witness')},
+run('d', sprintf q{SELECT raft_join('d', '%s', kind => 'witness')},
 	$place . $cluster->node('a')->port);
 my $witness = q{SELECT string_agg(concat(kind, change, node_id), ' ') FROM raft.members
 	WHERE node = 'd'};
@@ -105,7 +105,7 @@ ok( $cluster->wait_members(@abc) && $cluster->wait_until(
 		sub { $cluster->value('c', 'SELECT raft_barrier()', dbname => 'other') }),
 	'an emptied server joins both groups');
 is(run('c', $group, 'other'), run('a', $group, 'other'), 'and founds none');
-is(run('c', 'SELECT raft_roles_database()'), 'app', 'the first one governs its roles');
+is(run('c', 'SELECT raft.is_main()'), 't', 'the first listed database governs the roles');
 
 # --- an old backup ---
 

@@ -44,7 +44,7 @@ $cluster->define('GRANT SET ON PARAMETER raft_pg.local_databases TO app');
 
 app($leader, 'CREATE DATABASE trap', @local);
 app($leader, q{CREATE SCHEMA raft;
-	CREATE FUNCTION raft.admit_known(text, text, text, text, text, numeric, text, text, text)
+	CREATE FUNCTION raft.admit_known(text, text, text, text, text, numeric, text, text)
 		RETURNS int LANGUAGE plpgsql AS 'BEGIN RAISE ''trapped as %'', current_user; END'},
 	dbname => 'trap');
 my $trapper = $cluster->client($leader, user => 'app');

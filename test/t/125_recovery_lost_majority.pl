@@ -73,7 +73,7 @@ is($cluster->state($ahead)->{role}, 'leader', 'whose leader is not disturbed');
 $cluster->create_anew($behind);
 $cluster->node($behind)
   ->safe_psql('postgres',
-	"SELECT raft_start('$behind', join_to => '" . $cluster->conninfo($ahead) . "')");
+	"SELECT raft_join('$behind', '" . $cluster->conninfo($ahead) . "')");
 ok( $cluster->wait_until(
 		'two voters',
 		sub {

@@ -39,7 +39,7 @@ my $new = $cluster->node($other);
 $new->start;
 $cluster->create_anew($other);
 $new->safe_psql('postgres',
-	"SELECT raft_start('$other', join_to => '" . $cluster->conninfo($saved) . "')");
+	"SELECT raft_join('$other', '" . $cluster->conninfo($saved) . "')");
 ok( $cluster->wait_until(
 		'two voters',
 		sub {

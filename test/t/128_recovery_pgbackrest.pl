@@ -149,7 +149,7 @@ foreach my $name ($cluster->others($chosen))
 	$node->start;
 	RaftManual::admit_members($cluster, $name);
 	$cluster->create_state($name);
-	run($name, "SELECT raft_start('$name', join_to => '" . $cluster->conninfo($chosen) . "')");
+	run($name, "SELECT raft_join('$name', '" . $cluster->conninfo($chosen) . "')");
 }
 ok(RaftManual::wait_voters($cluster, $cluster->names), 'two new servers join');
 perform(

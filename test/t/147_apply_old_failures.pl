@@ -10,7 +10,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => ['a'], settings => { 'raft_pg.max_failures' => 10 });
+my $cluster = RaftCluster->new(nodes => ['a']);
 $cluster->start;
 $cluster->node('a')->safe_psql(
 	'postgres', q{
@@ -33,20 +33,20 @@ sub fail_times
 my $reader = $cluster->client('a');
 $reader->query($_)
   foreach 'BEGIN ISOLATION LEVEL REPEATABLE READ', 'SELECT count(*) FROM raft.failures';
-is(fail_times(500), join(' ', 491 .. 500), 'the newest failures are kept');
+is(fail_times(1200), join(' ', 201 .. 1200), 'the newest 1000 failures are kept');
 ok( $cluster->wait_until(
 		'the statistics',
-		sub { sql(q{SELECT n_tup_ins FROM pg_stat_user_tables WHERE relname = 'failures'}) == 500 }
+		sub { sql(q{SELECT n_tup_ins FROM pg_stat_user_tables WHERE relname = 'failures'}) == 1200 }
 	),
 	'the applier reports what it has done');
 cmp_ok(sql(q{SELECT idx_tup_read FROM pg_stat_user_indexes WHERE relname = 'failures'}),
-	'<', 500 * 5, 'it does not search among the deleted ones, although a session still sees them');
+	'<', 200 * 5, 'it does not search among the deleted ones, although a session still sees them');
 $reader->query('COMMIT');
 
 my $holder = $cluster->client('a');
-$holder->query($_) foreach 'BEGIN', 'DELETE FROM raft.failures WHERE number = 493';
-is(fail_times(5), join(' ', 493, 496 .. 505), 'a row that a session has locked holds up nobody');
+$holder->query($_) foreach 'BEGIN', 'DELETE FROM raft.failures WHERE number = 203';
+is(fail_times(5), join(' ', 203, 206 .. 1205), 'a row that a session has locked holds up nobody');
 $holder->query('ROLLBACK');
-is(fail_times(1), join(' ', 497 .. 506), 'and is deleted once it is free');
+is(fail_times(1), join(' ', 207 .. 1206), 'and is deleted once it is free');
 
 done_testing();

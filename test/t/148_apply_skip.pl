@@ -130,12 +130,6 @@ my $last = async('at last');
 
 my $error = error_of($leader, "SELECT raft_skip($poison)", user => 'app');
 is($error->{C}, '42501', 'it is skipped by superusers, whatever was granted');
-my $alone = $cluster->client($other);
-$alone->query('SET raft_pg.forward_proposals = off');
-$error = $alone->query("SELECT raft_skip($poison)")->{error};
-is($error->{C}, '25006',
-	'on the leader, if the session does not want the decision to be passed there');
-is($error->{D}, qq{The leader is node "$leader".}, 'which is named');
 $error = error_of($leader, "SELECT raft_skip($last + 1000)");
 is( "$error->{C} $error->{M}",
 	'55000 entry ' . ($last + 1000) . ' is not committed',

@@ -159,11 +159,5 @@ is($cluster->wait_leader, $next, 'it is started again');
 $cluster->value($follower, q{SECURITY LABEL FOR raft_pg ON DATABASE other IS 'autostart'});
 is(default_of(app($follower, dbname => 'other')),
 	'off', 'a database restored from the dump of another one is an ordinary one');
-$cluster->value($follower, 'ALTER SYSTEM SET raft_pg.read_only_followers = off');
-$cluster->value($follower, 'SELECT pg_reload_conf()');
-ok($cluster->wait_until('the setting', sub { default_of(app($follower)) eq 'off' }),
-	'all this can be switched off');
-$cluster->value($follower, 'ALTER SYSTEM RESET raft_pg.read_only_followers');
-$cluster->value($follower, 'SELECT pg_reload_conf()');
 
 done_testing();

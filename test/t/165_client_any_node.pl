@@ -12,8 +12,10 @@ use RaftLoad;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	reuse_sessions => 1, proxy => 1, settings => { 'raft_pg.max_apply_delay' => -1 });
-my $leader  = $cluster->start;
+	reuse_sessions => 1,
+	proxy          => 1,
+	settings       => { 'raft_pg.max_apply_delay' => -1 });
+my $leader = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);
 
 sub sql { my ($name, $sql) = @_; return $cluster->value($name, $sql); }
@@ -32,11 +34,10 @@ is(count_of($follower, 'from a follower'), 1, 'and has applied it when it answer
 is( sql($leader,   "SELECT node_id FROM raft.log WHERE index = $index"),
 	sql($follower, 'SELECT node_id FROM raft.node'),
 	'the log says where it comes from');
-my $client = $cluster->client($follower);
-$client->query('SET raft_pg.forward_proposals = off');
-my $error = $client->query(q{SELECT raft_propose('x'::text)})->{error};
-is($error->{C}, '25006', 'unless the session does not want that');
-like($error->{D}, qr/"$leader"/, 'the error names the leader');
+my $error =
+  $cluster->client($follower)->query(q{SELECT raft_alter_system('work_mem', '5MB')})->{error};
+is($error->{C}, '25006', 'a follower refuses a call that it cannot pass on');
+like($error->{D}, qr/"$leader"/,           'the error names the leader');
 like($error->{H}, qr/host=\S+ .*port=\d+/, 'and its address');
 unlike($error->{H}, qr/user=|sslmode=/, 'but not how the members log in there');
 ok(sql($follower, q{SELECT raft_set_apply('apply_command')}), 'other entries are passed on, too');
@@ -93,9 +94,8 @@ ok($cluster->kill9($leader), 'the leader dies after a request');
 is(sql($other, "SELECT raft_propose('once'::text, request_id => '$id')"),
 	$index, 'a retry elsewhere gets the first index');
 is(count_of($other, 'once'), 1, 'it was applied once');
-is( sql($follower, "SELECT concat_ws(' ', state, index) FROM raft_request_status('$id')"),
-	"committed $index",
-	'as each node knows');
+is(sql($follower, "SELECT raft_resolve_request('$id')"),
+	'committed', 'the node that took the first attempt knows its outcome');
 $cluster->start_again($leader);
 $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);

@@ -120,12 +120,12 @@ $cluster->start_spares(qw(new witness));
 passes_over('new', 'a server that has not joined yet');
 like(login('new', dbname => 'missing'), qr/^57P03/, 'and over one that lacks the database');
 
-my $join = "join_to => '" . $cluster->conninfo($leader) . "'";
+my $join = "'" . $cluster->conninfo($leader) . "'";
 $points = RaftInjection->new($cluster, 'new');
 $points->set('snapshot_copied', 'wait');
 $cluster->node('new')
   ->safe_psql('postgres', "SET raft_pg.local_writes = on; CREATE ROLE reader LOGIN");
-$cluster->node('new')->safe_psql('postgres', "SELECT raft_start('new', $join)");
+$cluster->node('new')->safe_psql('postgres', "SELECT raft_join('new', $join)");
 $points->wait_reached('snapshot_copied');
 passes_over('new', 'a joining node');
 like(login('new', user => 'reader'), qr/^57P03.*joining/, 'which admits no reader');
@@ -137,7 +137,7 @@ ok($cluster->wait_until('it to join', sub { login('new', user => 'trusted') eq '
 $cluster->node('witness')
   ->safe_psql('postgres', "CREATE ROLE reader LOGIN; CREATE ROLE monitor LOGIN IN ROLE pg_monitor");
 $cluster->node('witness')
-  ->safe_psql('postgres', "SELECT raft_start('witness', $join, kind => 'witness')");
+  ->safe_psql('postgres', "SELECT raft_join('witness', $join, kind => 'witness')");
 $cluster->wait_leader($leader, 'witness');
 passes_over('witness', 'a witness');
 like(login('witness', user => 'reader'), qr/^57P03.*witness/, 'which admits no reader');

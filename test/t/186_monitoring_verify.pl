@@ -164,10 +164,6 @@ is( join(' ', @{ $client->answer->{rows}[0] }),
 
 # --- members that do not answer ---
 
-$client = $cluster->client($changed);
-$client->query('SET raft_pg.forward_proposals = off');
-is($client->query('SELECT raft_verify()')->{error}{C},
-	'25006', 'the entry is passed to the leader only if the session wants that');
 $cluster->node($third)->stop;
 like(
 	verify('equal IS NOT true'),

@@ -110,7 +110,7 @@ is($cluster->wait_leader($leader, $third), $leader, 'a switchover works in a gro
 $cluster->node('w')->start;
 run('w', 'CREATE EXTENSION raft_pg');
 run('w',
-		"SELECT raft_start('w', join_to => '@{[ $cluster->conninfo($leader) ]}', kind => 'witness',"
+		"SELECT raft_join('w', '@{[ $cluster->conninfo($leader) ]}', kind => 'witness',"
 	  . " conninfo => '@{[ $cluster->conninfo('w') ]}')");
 successors(1, 'a follower can take over with the vote of a witness');
 $cluster->proxy->command('reset', 'w', $third);

@@ -191,7 +191,7 @@ RaftManual::perform($cluster, 'Allow new servers to join');
 foreach my $kind (qw(witness learner))
 {
 	run('d',
-			"CREATE EXTENSION raft_pg; SELECT raft_start('$kind', kind => '$kind',"
+			"CREATE EXTENSION raft_pg; SELECT raft_join('$kind', kind => '$kind',"
 		  . " join_to => '@{[ $cluster->conninfo($leader) ]}', conninfo => '@{[ $cluster->conninfo('d') ]}')"
 	);
 	if ($kind eq 'witness')
@@ -222,7 +222,7 @@ SKIP:
 	like(
 		error(
 			'd',
-			"SELECT raft_start('two', join_to => \$\$$at{x}\$\$, conninfo => \$\$$at{X}\$\$)",
+			"SELECT raft_join('two', \$\$$at{x}\$\$, conninfo => \$\$$at{X}\$\$)",
 			dbname => 'X'),
 		qr/^55000 .*not compatible/,
 		'a database with other ICU rules cannot join');

@@ -94,20 +94,6 @@ is($cluster->value($leader, 'SELECT count(*) FROM own'),
 # --- what PostgreSQL would only notice after a majority has agreed ---
 
 $leader = $cluster->wait_leader;
-$cluster->node($leader)->safe_psql('postgres', 'CREATE TABLE read (id int)');
-my $id = '00000000-0000-0000-0000-000000000001';
-my ($pivot, $writer, $reader) = map { $cluster->client($leader) } 1 .. 3;
-$pivot->value($_) foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'SELECT count(*) FROM read';
-$writer->value($_)
-  foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'INSERT INTO read VALUES (2)', 'COMMIT';
-$reader->value($_)
-  foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', "SELECT raft_request_status('$id')";
-$pivot->value("SET LOCAL raft_pg.request_id = '$id'");
-$pivot->value('INSERT INTO item VALUES (1000)');
-is($pivot->query('COMMIT')->{error}{C}, '40001',
-	'if others have asked for its id, a SERIALIZABLE transaction can fail, but not without a result'
-);
-$_->close foreach $pivot, $writer, $reader;
 
 SKIP:
 {

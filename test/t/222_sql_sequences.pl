@@ -17,7 +17,11 @@ my $cluster = RaftCluster->new(
 	nodes          => [ $ENV{RAFT_LONG} ? qw(a b c) : qw(a b) ],
 	spares         => ['d'],
 	reuse_sessions => 1,
-	settings       => { 'raft_pg.sequence_gap' => 0, 'max_prepared_transactions' => 1 });
+	settings       => { 'max_prepared_transactions' => 1 });
+
+# The values that a new leader skips would hide a position that is slightly wrong.
+my @gaps = map { RaftInjection->new($cluster, $_) } $cluster->names;
+$_->set('no_sequence_gap', 'on') foreach @gaps;
 my $leader = $cluster->start;
 
 $cluster->node($leader)->safe_psql(
@@ -413,11 +417,7 @@ is($cluster->value($follower, 'SELECT last_value FROM serials_id_seq'),
 
 # --- the gap ---
 
-foreach my $name ($cluster->names)
-{
-	$cluster->node($name)->safe_psql('postgres', 'ALTER SYSTEM SET raft_pg.sequence_gap = 32');
-	$cluster->node($name)->reload;
-}
+$_->clear('no_sequence_gap') foreach @gaps;
 my $last = leader_does('INSERT INTO falling DEFAULT VALUES RETURNING id');
 my $free = leader_does(q{SELECT setval('free', 1000)});
 leader_does('CREATE TABLE commanded (id serial)', q{SELECT raft_add_command_table('commanded')});
@@ -433,7 +433,7 @@ continues('but never the rest of a sequence', 'cycling', $last % 9 + 1);
 $cluster->start_spares('d');
 $cluster->node('d')
   ->safe_psql('postgres',
-	"SELECT raft_start('d', join_to => '" . $cluster->conninfo($leader) . "')");
+	"SELECT raft_join('d', '" . $cluster->conninfo($leader) . "')");
 $cluster->wait_until(
 	'd to vote',
 	sub {

@@ -102,7 +102,7 @@ RaftDefinitions::compare($cluster, $leader, 'after replay');
 sql($follower, 'SELECT raft_repair()');
 judge($follower, 'in a repair', @stored);
 sql('c',
-	sprintf(q{CREATE EXTENSION raft_pg; SELECT raft_start('c', join_to => '%s')},
+	sprintf(q{CREATE EXTENSION raft_pg; SELECT raft_join('c', '%s')},
 		$cluster->conninfo($leader)));
 $cluster->set_names(qw(a b c));
 judge('c', 'in a join', @stored);

@@ -164,7 +164,7 @@ skip_on('a', 'epochs', 3);
 store_ids(1);
 $cluster->start_spares('d');
 $cluster->node('d')
-  ->safe_psql('postgres', "SELECT raft_start('d', join_to => '" . $cluster->conninfo('a') . "')");
+  ->safe_psql('postgres', "SELECT raft_join('d', '" . $cluster->conninfo('a') . "')");
 $cluster->wait_until(
 	'd to vote',
 	sub { $cluster->value('a', q{SELECT 1 FROM raft.members WHERE node = 'd' AND kind = 'voter'}) }

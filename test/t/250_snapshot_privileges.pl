@@ -67,7 +67,7 @@ same($follower, 'it removes what only this node had granted');
 
 sql('c', $spoil);
 sql('c',
-	"SELECT raft_start('c', join_to => '" . $cluster->conninfo($leader) . "', overwrite => true)");
+	"SELECT raft_join('c', '" . $cluster->conninfo($leader) . "', overwrite => true)");
 $cluster->set_names(qw(a b c));
 $cluster->catch_up;
 same('c', 'and so does joining');

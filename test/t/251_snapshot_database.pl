@@ -125,7 +125,7 @@ sub same
 # --- an empty database ---
 
 sql('c',
-		"SELECT raft_start('c', join_to => '"
+		"SELECT raft_join('c', '"
 	  . $cluster->conninfo($leader)
 	  . "', conninfo => '"
 	  . as_member($cluster->conninfo('c'))

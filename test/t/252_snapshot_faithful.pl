@@ -407,7 +407,7 @@ same($follower, 'the log is applied');
 
 write_extension('drawer--1.sql' => 'SELECT 1 / 0');
 sql('c',
-		"SELECT raft_start('c', join_to => '"
+		"SELECT raft_join('c', '"
 	  . $cluster->conninfo($leader)
 	  . "', conninfo => '"
 	  . as_member($cluster->conninfo('c'))

@@ -16,7 +16,6 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use JSON::PP;
 use List::Util qw(shuffle);
 use RaftCluster;
 use RaftCounters;
@@ -40,6 +39,7 @@ my $cluster = RaftCluster->new(
 		'raft_pg.max_replay_lag' => '1s' });
 my @members = $cluster->names;
 my %history;
+my %noted;
 
 # --- choices: everything random is here ---
 
@@ -142,13 +142,14 @@ sub voters
 		q{SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE change IS NULL}) // '';
 }
 
-sub set_members
+# Sends a statement without waiting for it; returns the session, or nothing if the server is down.
+sub begin_call
 {
-	my (@names) = @_;
-	return
-		"SELECT raft_set_members('"
-	  . JSON::PP->new->canonical->encode({ map { $_ => $cluster->conninfo($_) } @names })
-	  . "', '15s')";
+	my ($name, $sql) = @_;
+	my $client = $cluster->client($name) or return;
+
+	$client->send_query($sql);
+	return $client;
 }
 
 # A node that is to join needs a database without a node, and without objects.
@@ -169,24 +170,45 @@ sub empty
 	return;
 }
 
+# Waits for the statements of these sessions, notes new errors, and returns true if there were none.
+sub finish_calls
+{
+	my @failed = grep { $_->{error} || $_->{lost} } map { $_->answer } @_;
+
+	note $_
+	  foreach grep { !$noted{$_}++ }
+	  map { "$_->{C} $_->{M}: " . ($_->{D} // '') } map { $_->{error} // () } @failed;
+	return !@failed;
+}
+
+# Begins to make these servers the members, and returns the sessions that wait for that.  The others
+# are removed while the new ones catch up, so one joint configuration can replace several.
+sub begin_members
+{
+	my ($leader, @names) = @_;
+	my $leaving = $cluster->value($leader,
+		"SELECT string_agg(node, ' ') FROM raft.members WHERE strpos('@names', node) = 0");
+
+	empty($leader, @names);
+	my @joins = map { begin_call($_, $cluster->join_statement($_, $leader)) }
+	  grep { !($cluster->value($_, 'SELECT count(*) FROM raft.node') // 1) } @names;
+	return @joins if !$leaving;
+	return        if !finish_calls(@joins);
+	return map { begin_call($leader, "SELECT raft_remove_node('$_', '15s')") } split ' ', $leaving;
+}
+
 # Retries what a crash has interrupted, as an administrator does.
 sub settle
 {
 	my (@names) = @_;
-	my %noted;
 
+	%noted = ();
 	return $cluster->wait_until(
 		"the members @names",
 		sub {
 			my $leader = find_leader() or return 0;
 			return 1 if voters($leader) eq "@names" && !defined $cluster->state($leader)->{change};
-			empty($leader, @names);
-			my $result = $cluster->client($leader)->query(set_members(@names));
-			my $error =
-			  $result->{error}
-			  ? "$leader: $result->{error}{C} $result->{error}{M}: " . ($result->{error}{D} // '')
-			  : '';
-			note $error if $error && !$noted{$error}++;
+			finish_calls(begin_members($leader, @names));
 			return 0;
 		});
 }
@@ -210,25 +232,15 @@ sub end_builds
 
 # --- one round ---
 
-# Begins to change the members, or the leader; returns the session that waits for it.
+# Begins to change the members, or the leader; returns the sessions that wait for it.
 sub begin_change
 {
-	my ($round)   = @_;
-	my %is_member = map { $_ => 1 } @members;
-	my %stays     = map { $_ => 1 } @{ $round->{members} };
-	my $leader    = find_leader() or return undef;
-	my ($joins)   = grep { !$is_member{$_} } @{ $round->{members} };
-	my ($leaves)  = grep { !$stays{$_} } @members;
-	my $client    = $cluster->client($leader) or return undef;
+	my ($round) = @_;
+	my $leader = find_leader() or return;
 
-	empty($leader, @{ $round->{members} });
-	$client->send_query(
-		  $joins && $leaves ? set_members(@{ $round->{members} })
-		: $joins            ? "SELECT raft_add_node('$joins', '" . $cluster->conninfo($joins) . "')"
-		: $leaves           ? "SELECT raft_remove_node('$leaves')"
-		:                     'SELECT raft_transfer_leadership()'
-	) if $joins || $leaves || $round->{operation} eq 'transfer';
-	return $client;
+	return $round->{operation} eq 'transfer'
+	  ? begin_call($leader, 'SELECT raft_transfer_leadership()')
+	  : begin_members($leader, @{ $round->{members} });
 }
 
 # More than the log can hold, in commands that leave nothing behind.
@@ -249,7 +261,7 @@ sub run_round
 {
 	my ($round) = @_;
 	my @faults  = @{ $round->{faults} };
-	my $change  = begin_change($round);
+	my @changes = begin_change($round);
 
 	if ($round->{operation} eq 'restart')
 	{
@@ -262,7 +274,7 @@ sub run_round
 		start_again($round->{away});
 	}
 	crash($_) foreach @faults;
-	$change->close if $change;
+	$_->close foreach @changes;
 	return;
 }
 

@@ -369,7 +369,7 @@ sql('d', qq{ALTER ROLE "$me" RENAME TO boot; CREATE ROLE "$me" SUPERUSER LOGIN;
 	user => 'helper');
 sql('d',
 	sprintf(
-		q{SELECT raft_start('d', join_to => '%s', conninfo => '%s')},
+		q{SELECT raft_join('d', '%s', conninfo => '%s')},
 		$cluster->conninfo($leader),
 		conninfo('d')),
 	user => 'boot');
@@ -480,8 +480,10 @@ set_election_timeout(10_000);
 my $second = leader_of_other();
 my ($second_follower) = grep { $_ ne $second } qw(a b c);
 
-is(sql($second, 'SELECT raft_roles_database()', dbname => 'other'),
-	'postgres', 'the group that was there first governs the roles');
+like(
+	error_of($second, q{SELECT raft_alter_system('work_mem', '5MB')}, dbname => 'other'),
+	qr/database "postgres"/,
+	'a hint names the database of the first group as the main one');
 sql($second,
 	'ALTER DATABASE other OWNER TO "r late"; SET ROLE "r late"; CREATE TABLE theirs ()',
 	dbname => 'other');
@@ -498,7 +500,7 @@ like(error_of($second, 'CREATE ROLE nope', dbname => 'other'),
 sql($_,               'SELECT raft_leave()') foreach qw(a b c);
 sql($second,          'CREATE ROLE heir',      dbname => 'other');
 sql($second_follower, 'SELECT raft_barrier()', dbname => 'other');
-is(sql($second_follower, q{SELECT to_regrole('heir'), raft_roles_database()}, dbname => 'other'),
-	'heir|other', 'when it has left, the second one does');
+is(sql($second_follower, q{SELECT to_regrole('heir'), raft.is_main()}, dbname => 'other'),
+	'heir|t', 'when the first group has left, the second one governs the roles');
 
 done_testing();

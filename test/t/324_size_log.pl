@@ -90,7 +90,7 @@ sub arrives
 		"$rows 0", $name);
 }
 
-sub join_call { return "SELECT raft_start('$_[0]', join_to => '${\ $cluster->conninfo($leader)}')" }
+sub join_call { return "SELECT raft_join('$_[0]', '${\ $cluster->conninfo($leader)}')" }
 
 $cluster->define('CREATE TABLE item (id int, text text); CREATE TABLE other (text text)');
 

@@ -78,7 +78,7 @@ my $before = sql('c', $own_oids);
 my $stop   = RaftInjection->new($cluster, 'c');
 $stop->set($_, 'wait') foreach qw(snapshot_copied snapshot_commit snapshot_committed);
 sql('c',
-	"SELECT raft_start('c', overwrite => true, join_to => '" . $cluster->conninfo($leader) . "')");
+	"SELECT raft_join('c', overwrite => true, join_to => '" . $cluster->conninfo($leader) . "')");
 
 foreach my $point (qw(snapshot_copied snapshot_commit snapshot_committed))
 {

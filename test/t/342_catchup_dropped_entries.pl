@@ -114,7 +114,7 @@ my $joining = 'd';
 $cluster->start_spares($joining);
 $cluster->node($joining)
   ->safe_psql('postgres',
-	"SELECT raft_start('d', join_to => '" . $cluster->conninfo($other) . "')");
+	"SELECT raft_join('d', '" . $cluster->conninfo($other) . "')");
 $cluster->set_names(sort($cluster->names, $joining));
 ok( $cluster->wait_until(
 		'it to vote',

@@ -93,7 +93,7 @@ prepare_fence(Applier *applier, RaftTerm term)
 	raft_session_begin();
 	if (term != applier->skipped_in)
 	{
-		raft_sequences_skip(raft_sequence_gap);
+		raft_sequences_skip();
 		raft_catalog_skip_oids();
 	}
 	raft_alignment_request(applier->group);

@@ -189,8 +189,6 @@ run_final_checks(void)
 {
 	check_notifications();
 	PreCommit_on_commit_actions();
-	if (IsolationIsSerializable() && raft_xact_request_exists())
-		raft_applied_check_conflicts();
 	PreCommit_CheckForSerializationFailure();
 }
 

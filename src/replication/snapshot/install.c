@@ -346,7 +346,7 @@ check_open_chunks(RaftGroup *group, const RaftSourceState *state, RaftIndex leas
 /*
  * Raises an error if this node has applied no entry yet, and its database is not empty, so that
  * the first Raft snapshot would destroy data.  There is no check if the user has allowed
- * overwriting.  raft_start() has made this check too, but a user may have written something since.
+ * overwriting.  raft_join() has made this check too, but a user may have written something since.
  * "before" is this node's applied state before the snapshot.
  */
 static void

@@ -38,6 +38,7 @@
 #include "server/tables/registered_tables.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
+#include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
@@ -494,6 +495,9 @@ raft_sequence_apply(const char *data, Size size, bool is_proposer)
 
 /* --- a new leader --- */
 
+/* Number of values that a new leader skips; a crash skips as many (SEQ_LOG_VALS in sequence.c). */
+#define SEQUENCE_GAP	32
+
 /*
  * Advances a sequence by the given number of values.  A sequence that has no more than that left
  * stays where it is, so that it does not run out because of a failover.
@@ -520,14 +524,14 @@ skip_values(Relation sequence, int values)
 }
 
 /*
- * Advances each replicated sequence by this many values, if it has more than that left.  We hold
- * the lock of only one sequence at a time, since a database can have more sequences than the
+ * Advances each replicated sequence by SEQUENCE_GAP values, if it has more than that left.  We
+ * hold the lock of only one sequence at a time, since a database can have more sequences than the
  * server's lock table has room for.
  */
 void
-raft_sequences_skip(int values)
+raft_sequences_skip(void)
 {
-	if (values == 0)
+	if (raft_injected("no_sequence_gap"))
 		return;
 	foreach_oid(oid, raft_sequences_all())
 	{
@@ -536,7 +540,7 @@ raft_sequences_skip(int values)
 		CHECK_FOR_INTERRUPTS();
 		if (sequence == NULL)
 			continue;
-		skip_values(sequence, values);
+		skip_values(sequence, SEQUENCE_GAP);
 		relation_close(sequence, RowExclusiveLock);
 	}
 	ResetSequenceCaches();

@@ -72,10 +72,10 @@ extern Oid	raft_sequence_decode(const char *data, Size size, FormData_pg_sequenc
 extern void raft_sequence_apply(const char *data, Size size, bool is_proposer);
 
 /*
- * Advances each sequence of raft_sequences_all() by this many values, except those that have no
- * more than that left.  A new leader does so, since an earlier leader may have handed out these
+ * Advances each sequence of raft_sequences_all() by SEQUENCE_GAP values, except those that have
+ * no more than that left.  A new leader does so, since an earlier leader may have handed out these
  * values without replicating the sequence's position.
  */
-extern void raft_sequences_skip(int values);
+extern void raft_sequences_skip(void);
 
 #endif							/* RAFT_WRITESET_SEQUENCES_H */

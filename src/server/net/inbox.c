@@ -110,8 +110,7 @@ static RaftInboxWriter my_writer;
 
 /* Offset from the start of RaftInboxes at which the memory for the rings' data begins. */
 #define QUEUES_OFFSET	CACHELINEALIGN(sizeof(RaftInboxes))
-#define RING_BYTES		((Size) raft_inbox_size_kb * 1024)
-#define QUEUE_MEMORY	CACHELINEALIGN(raft_queue_memory(RING_BYTES))
+#define QUEUE_MEMORY	CACHELINEALIGN(raft_queue_memory(raft_inbox_bytes()))
 
 Size
 raft_inboxes_shmem_size(void)
@@ -128,7 +127,7 @@ raft_inboxes_shmem_init(void *memory)
 	SpinLockInit(&inboxes->mutex);
 	ConditionVariableInit(&inboxes->released);
 	pg_atomic_init_u64(&inboxes->epoch, 0);
-	inboxes->ring_size = RING_BYTES;
+	inboxes->ring_size = raft_inbox_bytes();
 
 	for (int i = 0; i < raft_max_members; i++)
 	{
@@ -140,7 +139,7 @@ raft_inboxes_shmem_init(void *memory)
 		pg_atomic_init_u64(&ring->room_wanted, 0);
 		pg_atomic_init_u64(&ring->heard_at, 0);
 		ring->queue = (RaftQueue *) ((char *) memory + QUEUES_OFFSET + i * QUEUE_MEMORY);
-		raft_queue_init(ring->queue, RING_BYTES);
+		raft_queue_init(ring->queue, raft_inbox_bytes());
 	}
 }
 
@@ -360,7 +359,7 @@ raft_inbox_put(RaftInboxWriter *writer, RaftInboxKind kind, const void *bytes, S
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("Raft message of %zu bytes does not fit into the inbox", size),
 				 errdetail("The inbox of each peer has " UINT64_FORMAT " bytes.", ring_size),
-				 errhint("Increase \"raft_pg.inbox_size\" and restart the server.")));
+				 errhint("Increase \"raft_pg.ring_size\" and restart the server.")));
 
 	if (raft_inbox_lost(writer))
 		return false;

@@ -230,37 +230,6 @@ want(const RaftMembers *active, RaftMembers *wanted, RaftMemberRequest *request)
 	}
 }
 
-static bool
-is_requested(const RaftMemberRequests *requests, RaftNodeId id)
-{
-	for (int i = 0; i < requests->n; i++)
-	{
-		if (requests->of[i].id == id)
-			return true;
-	}
-	return false;
-}
-
-/*
- * Fills *wanted with the members that the group should have once both the change that is already
- * under way in "active" and these requests are complete.
- */
-static void
-want_all(const RaftMembers *active, RaftMembers *wanted, RaftMemberRequests *requests)
-{
-	wanted->n = raft_confchange_wanted(active, wanted->item);
-	for (int i = 0; i < requests->n; i++)
-		want(active, wanted, &requests->of[i]);
-	for (uint32 i = 0; requests->others_go && i < active->n; i++)
-	{
-		const RaftMemberInfo *member = find_id(wanted, active->item[i].id);
-
-		if (member != NULL && (member->flags & RAFT_MEMBER_VOTER) != 0 &&
-			!is_requested(requests, member->id))
-			drop_wanted(wanted, member->id);
-	}
-}
-
 /*
  * Computes the configuration that begins the requested change, and raises an error if the change is
  * not allowed.  Returns RAFT_CONFCHANGE_NEEDED if *next has been filled, RAFT_CONFCHANGE_NONE if
@@ -268,12 +237,15 @@ want_all(const RaftMembers *active, RaftMembers *wanted, RaftMemberRequests *req
  * next configuration.
  */
 static RaftConfChange
-compose(const Active *active, RaftMemberRequests *requests, RaftMembers *next)
+compose(const Active *active, RaftMemberRequest *requests, int n, RaftMembers *next)
 {
 	RaftMembers wanted;
 	RaftConfChange change;
 
-	want_all(&active->members, &wanted, requests);
+	/* The requests add to the change that is already under way. */
+	wanted.n = raft_confchange_wanted(&active->members, wanted.item);
+	for (int i = 0; i < n; i++)
+		want(&active->members, &wanted, &requests[i]);
 	change = raft_confchange_begin(&active->members, wanted.item, wanted.n, next);
 	if (change == RAFT_CONFCHANGE_NO_LEADER)
 		ereport(ERROR,
@@ -299,10 +271,10 @@ compose(const Active *active, RaftMemberRequests *requests, RaftMembers *next)
 		change != RAFT_CONFCHANGE_LATER)
 		elog(ERROR, "unexpected answer %d to a configuration change", (int) change);
 
-	for (int i = 0; i < requests->n && change == RAFT_CONFCHANGE_NEEDED; i++)
+	for (int i = 0; i < n && change == RAFT_CONFCHANGE_NEEDED; i++)
 	{
-		if (requests->of[i].kind == RAFT_MEMBER_ADD)
-			requests->of[i].id = next->highest_id;
+		if (requests[i].kind == RAFT_MEMBER_ADD)
+			requests[i].id = next->highest_id;
 	}
 	return change;
 }
@@ -387,7 +359,7 @@ propose(RaftGroup *group, uint64 version, const RaftMembers *next, RaftTime dead
 }
 
 void
-raft_change_members(RaftGroup *group, RaftMemberRequests *requests, RaftTime deadline)
+raft_change_members(RaftGroup *group, RaftMemberRequest *requests, int n, RaftTime deadline)
 {
 	Active	   *active = palloc(sizeof(Active));
 	RaftMembers next;
@@ -399,7 +371,7 @@ raft_change_members(RaftGroup *group, RaftMemberRequests *requests, RaftTime dea
 		 */
 		raft_require_leader(group, deadline);
 		read_active(group, active);
-		switch (compose(active, requests, &next))
+		switch (compose(active, requests, n, &next))
 		{
 			case RAFT_CONFCHANGE_NONE:
 				return;
@@ -423,40 +395,23 @@ typedef enum Verdict
 	CHANGE_REPLACED				/* another session's request has replaced ours */
 } Verdict;
 
-static bool
-is_as_wanted(RaftMembers *members, const RaftMemberRequests *requests)
-{
-	for (int i = 0; i < requests->n; i++)
-	{
-		const RaftMemberInfo *member = find_id(members, requests->of[i].id);
-
-		if ((member == NULL ? 0 : member->flags) != requests->of[i].goal)
-			return false;
-	}
-	for (uint32 i = 0; requests->others_go && i < members->n; i++)
-	{
-		if ((members->item[i].flags & RAFT_MEMBER_VOTES) != 0 &&
-			!is_requested(requests, members->item[i].id))
-			return false;
-	}
-	return true;
-}
-
 /*
  * Returns whether the requested membership change is complete, is still under way, or has been
  * replaced by another session's change, judging by the active configuration.
  */
 static Verdict
-judge(RaftGroup *group, const RaftMemberRequests *requests)
+judge(RaftGroup *group, const RaftMemberRequest *request)
 {
 	Active	   *active = palloc(sizeof(Active));
 	Verdict		verdict = CHANGE_WAITS;
+	const RaftMemberInfo *member;
 
 	read_active(group, active);
+	member = find_id(&active->members, request->id);
 	if (active->members.n == 0 || !is_committed(group, active) ||
 		has_flag(&active->members, RAFT_MEMBER_OUTGOING))
 		verdict = CHANGE_WAITS;
-	else if (is_as_wanted(&active->members, requests))
+	else if ((member == NULL ? 0 : member->flags) == request->goal)
 		verdict = CHANGE_COMPLETE;
 	else if (!has_flag(&active->members, WAITING_FLAGS))
 		verdict = CHANGE_REPLACED;
@@ -469,12 +424,11 @@ judge(RaftGroup *group, const RaftMemberRequests *requests)
  * if the requested change has removed this node, and otherwise raises an error.
  */
 static void
-check_stopped(RaftGroup *group, const RaftMemberRequests *requests)
+check_stopped(RaftGroup *group, const RaftMemberRequest *request)
 {
 	RaftNodeRow row;
 
-	if (raft_node_row_read(&row) && row.removed_at != 0 &&
-		(is_requested(requests, row.node_id) || requests->others_go))
+	if (raft_node_row_read(&row) && row.removed_at != 0 && row.node_id == request->id)
 		return;
 	(void) raft_group_check_failed(group);
 	ereport(ERROR,
@@ -493,13 +447,13 @@ is_running(RaftGroup *group)
 }
 
 static Verdict
-await_verdict(RaftGroup *group, const RaftMemberRequests *requests, RaftTime deadline)
+await_verdict(RaftGroup *group, const RaftMemberRequest *request, RaftTime deadline)
 {
 	uint32		wait_event = raft_wait_event("RaftMembers");
 	Verdict		verdict;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
-	while ((verdict = judge(group, requests)) == CHANGE_WAITS && is_running(group) &&
+	while ((verdict = judge(group, request)) == CHANGE_WAITS && is_running(group) &&
 		   raft_remaining_ms(deadline) != 0)
 		ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline), wait_event);
 	ConditionVariableCancelSleep();
@@ -507,14 +461,14 @@ await_verdict(RaftGroup *group, const RaftMemberRequests *requests, RaftTime dea
 }
 
 void
-raft_await_change(RaftGroup *group, const RaftMemberRequests *requests, RaftTime deadline)
+raft_await_change(RaftGroup *group, const RaftMemberRequest *request, RaftTime deadline)
 {
 	volatile Verdict verdict = CHANGE_WAITS;
 
 	raft_waiting_begin(RAFT_WAITING_MEMBERS, 0);
 	PG_TRY();
 	{
-		verdict = await_verdict(group, requests, deadline);
+		verdict = await_verdict(group, request, deadline);
 	}
 	PG_CATCH();
 	{
@@ -527,7 +481,7 @@ raft_await_change(RaftGroup *group, const RaftMemberRequests *requests, RaftTime
 	if (verdict == CHANGE_COMPLETE)
 		return;
 	if (!is_running(group))
-		check_stopped(group, requests);
+		check_stopped(group, request);
 	else if (verdict == CHANGE_REPLACED)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

@@ -49,28 +49,21 @@ typedef struct RaftMemberRequest
 	uint8		goal;
 } RaftMemberRequest;
 
-typedef struct RaftMemberRequests
-{
-	int			n;
-	RaftMemberRequest *of;
-	bool		others_go;		/* true = also remove all voters that no request names */
-} RaftMemberRequests;
-
 /*
- * Begins a change of the group's members: proposes a configuration that reflects the requests, and
+ * Begins a change of the group's members: proposes a configuration that reflects n requests, and
  * returns once that is committed, or at once if there is nothing to change.  The group then
  * completes the change by itself; see raft_await_change().  Raises an ERROR if this node is not
  * the leader, if the change is not allowed, or if the deadline passes.
  */
-extern void raft_change_members(RaftGroup *group, RaftMemberRequests *requests, RaftTime deadline);
+extern void raft_change_members(RaftGroup *group, RaftMemberRequest *requests, int n,
+								RaftTime deadline);
 
 /*
  * Waits until a change begun by raft_change_members() is complete.  Raises ERROR 57014 at the
  * deadline, and ERROR 55000 if another session's change has replaced it.  If Raft stops on this
  * node meanwhile, also raises an ERROR, unless the change itself has removed this node.
  */
-extern void raft_await_change(RaftGroup *group, const RaftMemberRequests *requests,
-							  RaftTime deadline);
+extern void raft_await_change(RaftGroup *group, const RaftMemberRequest *request, RaftTime deadline);
 
 /*
  * Returns what the configuration change in progress does to a member with these flags: "joins",

@@ -323,8 +323,6 @@ raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
 {
 	Proposal	proposal = {kind, data, size, mode, raft_deadline_in(timeout_ms), MyDatabaseId};
 
-	if (!raft_forward_proposals)
-		proposal.mode &= ~RAFT_WAIT_FORWARDED;
 	propose(group, &proposal, result);
 }
 

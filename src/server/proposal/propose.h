@@ -15,8 +15,7 @@
  * Hands a command to the node worker and waits for its outcome, on the backend's latch and
  * processing interrupts.  If the group is starting or no leader is known, waits for that first.
  * timeout_ms applies to the whole call; 0 waits forever.  Caller must not hold an MVCC snapshot
- * while waiting.  With RAFT_WAIT_FORWARDED any node can propose, unless raft_pg.forward_proposals
- * is off.
+ * while waiting.  With RAFT_WAIT_FORWARDED any node can propose.
  *
  * Raises an ERROR only if the command is certainly not in any log.  Later errors, such as a query
  * cancel, are stored in result->interrupted, and raft_proposal_check() reports them as 08007.

@@ -22,7 +22,6 @@
 #include "server/tables/applied.h"
 #include "server/tables/table.h"
 #include "storage/bufmgr.h"
-#include "storage/predicate.h"
 #include "utils/builtins.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -182,15 +181,6 @@ raft_applied_store(RaftIndex before, const RaftApplied *applied)
 	heap_freetuple(old);
 	UnregisterSnapshot(snapshot);
 	table_close(relation, NoLock);
-}
-
-void
-raft_applied_check_conflicts(void)
-{
-	Relation	relation = raft_table_open(&raft_applied_table, AccessShareLock);
-
-	CheckForSerializableConflictIn(relation, NULL, InvalidBlockNumber);
-	table_close(relation, AccessShareLock);
 }
 
 /* --- raft.configuration: the newest configuration that this node has applied --- */

@@ -54,15 +54,6 @@ extern void raft_applied_store(RaftIndex before, const RaftApplied *applied);
  */
 extern RaftIndex raft_applied_last(const RaftApplied *applied);
 
-/*
- * Runs PostgreSQL's check for serialization conflicts as if this transaction wrote raft.applied;
- * the check may raise a serialization failure.  Call this in a SERIALIZABLE transaction that has a
- * request id, before its entry is proposed.  Storing the id in raft.requests after the group has
- * committed could conflict with a caller of raft_request_status(), when it is too late to fail.
- * That function also reads raft.applied, so the conflict is detected here instead.
- */
-extern void raft_applied_check_conflicts(void);
-
 /* --- raft.configuration: the newest configuration that this node has applied --- */
 
 /* The payload of a configuration entry (raft/wire/config.h), and that entry's index in the log. */

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * failures.c
- *	  The table raft.failures: commands whose result is an error, the newest
- *	  "raft_pg.max_failures" of them.
+ *	  The table raft.failures: the newest commands whose result is an error.
  *
  *-------------------------------------------------------------------------
  */
@@ -29,6 +28,9 @@ enum
 	FAILURE_TIME
 };
 
+/* Number of rows that raft.failures keeps. */
+#define MAX_FAILURES			1000
+
 /* Bytes of an error message that raft.failures keeps. */
 #define MAX_MESSAGE_BYTES		4096
 
@@ -38,8 +40,8 @@ static RaftOldRows old_rows = {
 
 /*
  * Deletes the oldest rows of raft.failures, those whose column "number" (a running count of failed
- * commands) is at most "last".  The numbers are the same on every node, so with equal settings
- * every node keeps the same rows.
+ * commands) is at most "last".  The numbers are the same on every node, so every node keeps
+ * the same rows.
  */
 static void
 prune_failures(Relation relation, uint64 last)
@@ -82,7 +84,7 @@ raft_failure_store(RaftIndex index, uint64 number, RaftTerm term, int sqlstate, 
 	values[FAILURE_TIME] = TimestampTzGetDatum(GetCurrentTimestamp());
 	raft_table_insert(relation, values, nulls);
 	CommandCounterIncrement();
-	if (number > (uint64) raft_max_failures)
-		prune_failures(relation, number - raft_max_failures);
+	if (number > MAX_FAILURES)
+		prune_failures(relation, number - MAX_FAILURES);
 	table_close(relation, NoLock);
 }

@@ -12,7 +12,7 @@
 
 /*
  * Records in raft.failures that the command at this index has failed, and deletes the oldest rows
- * so that raft_pg.max_failures remain.  "number" counts the failed commands of the log, including
+ * if there are more than MAX_FAILURES.  "number" counts the failed commands of the log, including
  * this one.  sqlstate is encoded as in ErrorData.  Call this in a transaction.
  */
 extern void raft_failure_store(RaftIndex index, uint64 number, RaftTerm term,

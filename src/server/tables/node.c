@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * node.c
- *	  The row of raft.node: the identity that raft_start() gave this database.
+ *	  The row of raft.node: the identity that raft_start() or raft_join() gave this database.
  *
  * Users who may call the extension's functions can access the row through them,
  * without any privilege on the table.

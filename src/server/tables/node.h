@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * node.h
- *	  The row of raft.node: the identity that raft_start() gave this database.
+ *	  The row of raft.node: the identity that raft_start() or raft_join() gave this database.
  *
  *-------------------------------------------------------------------------
  */
@@ -46,7 +46,7 @@ typedef struct RaftNodeRow
 /* Locks raft.node until the transaction ends, so that no other session starts or stops the node. */
 extern void raft_node_row_lock(void);
 
-/* Reads the row of raft.node; false if raft_start() was never called.  Needs no privilege. */
+/* Reads the row of raft.node; false if the database has no node.  Needs no privilege. */
 extern bool raft_node_row_read(RaftNodeRow *row);
 
 /*

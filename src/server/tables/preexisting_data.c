@@ -1,24 +1,23 @@
 /*-------------------------------------------------------------------------
  *
  * preexisting_data.c
- *	  Finds preexisting rows and objects, which a database would lose by joining a group.
+ *	  Finds preexisting objects, which a database would lose by joining a group.
  *
- * We look for them without SQL: no policy may hide a row, and no function of a user may run.
+ * We look for them without SQL: no function of a user may run.
  *
  *-------------------------------------------------------------------------
  */
 #include "server/tables/preexisting_data.h"
 
 #include "access/genam.h"
-#include "access/heapam.h"
-#include "access/relation.h"
-#include "access/tableam.h"
+#include "access/htup_details.h"
+#include "access/relscan.h"
+#include "access/table.h"
 #include "catalog/catalog.h"
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_extension.h"
-#include "catalog/pg_inherits.h"
 #include "catalog/pg_largeobject_metadata.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_subscription.h"
@@ -26,80 +25,6 @@
 #include "miscadmin.h"
 #include "server/tables/node.h"
 #include "util/catalog_rows.h"
-#include "utils/lsyscache.h"
-#include "utils/snapmgr.h"
-
-bool
-raft_has_rows(Oid table, LOCKMODE mode)
-{
-	Relation	relation = try_relation_open(table, mode);
-	bool		found = false;
-
-	if (relation == NULL)
-		return false;
-	if (relation->rd_rel->relkind == RELKIND_PARTITIONED_TABLE)
-	{
-		foreach_oid(child, find_inheritance_children(table, NoLock))
-			found = found || raft_has_rows(child, mode);
-	}
-	else if (relation->rd_rel->relkind == RELKIND_RELATION)
-	{
-		Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
-		TupleTableSlot *slot = table_slot_create(relation, NULL);
-		TableScanDesc scan = raft_beginscan(relation, snapshot);
-
-		found = table_scan_getnextslot(scan, ForwardScanDirection, slot);
-		ExecDropSingleTupleTableSlot(slot);
-		table_endscan(scan);
-		UnregisterSnapshot(snapshot);
-	}
-	relation_close(relation, NoLock);
-	return found;
-}
-
-/* Returns the OIDs of all user tables that are neither temporary nor partitions. */
-static List *
-user_tables(void)
-{
-	List	   *tables = NIL;
-
-	foreach_tuple(tuple, raft_catalog_all(RelationRelationId, NULL))
-	{
-		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
-
-		if (form->oid >= FirstNormalObjectId &&
-			(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_PARTITIONED_TABLE) &&
-			!form->relispartition && form->relpersistence != RELPERSISTENCE_TEMP)
-			tables = lappend_oid(tables, form->oid);
-	}
-	return tables;
-}
-
-/*
- * Raises an ERROR if joining a group would overwrite rows or objects of this database.  Tables of
- * extensions, such as ours, are ignored, because they have rows even in a new database.
- */
-void
-raft_check_database_is_empty(const char *hint)
-{
-	char	   *object;
-
-	foreach_oid(table, user_tables())
-	{
-		if (!OidIsValid(getExtensionOfObject(RelationRelationId, table)) &&
-			raft_has_rows(table, ShareLock))
-			ereport(ERROR,
-					(errcode(RAFT_ERRCODE_PREEXISTING_DATA),
-					 errmsg("cannot join a Raft group while table \"%s.%s\" has rows",
-							get_namespace_name(get_rel_namespace(table)), get_rel_name(table)),
-					 errdetail("The tables and schemas of the group would replace those of this database."),
-					 errhint("%s", hint)));
-	}
-	if (raft_replicates_database() && (object = raft_find_user_object()) != NULL)
-		raft_refuse_preexisting_object(object, hint);
-}
-
-/* --- objects --- */
 
 /*
  * Returns true if an object is temporary, or is a part of another object that initdb has not
@@ -180,11 +105,14 @@ raft_find_user_object(void)
 }
 
 void
-raft_refuse_preexisting_object(const char *object, const char *hint)
+raft_check_database_is_empty(const char *hint)
 {
-	ereport(ERROR,
-			(errcode(RAFT_ERRCODE_PREEXISTING_DATA),
-			 errmsg("cannot join a Raft group with a database that has %s", object),
-			 errdetail("The contents of the group's database would replace those of this one."),
-			 errhint("%s", hint)));
+	char	   *object = raft_find_user_object();
+
+	if (object != NULL)
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_PREEXISTING_DATA),
+				 errmsg("cannot join a Raft group with a database that has %s", object),
+				 errdetail("The contents of the group's database would replace those of this one."),
+				 errhint("%s", hint)));
 }

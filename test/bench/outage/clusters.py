@@ -218,8 +218,7 @@ class Raft(Cluster):
             wait_for('a standby',
                      lambda: value(node, f"SELECT pg_last_wal_replay_lsn() >= '{position}'"))
             sql(node, 'SELECT pg_promote()',
-                f"""SELECT raft_start('n{node}', join_to => '{conninfo(first)}',
-                                      conninfo => '{conninfo(node)}')""")
+                f"""SELECT raft_join('n{node}', '{conninfo(first)}', '{conninfo(node)}')""")
         self.alter_system("SET raft_pg.databases = 'postgres'")
 
     def start(self, node):

@@ -65,14 +65,14 @@ step let_go
 {
     SELECT pg_advisory_unlock(1);
     SELECT wait_until($$(SELECT count(*) = 2 FROM pg_stat_raft_sessions WHERE waiting_for = 'applier')$$) AS both_wait;
-    SELECT state, sqlstate FROM request, raft_request_status(id);
+    SELECT count(*) AS results, min(sqlstate) AS sqlstate FROM raft.requests;
     COMMIT;
 }
 step look
 {
     SELECT count(*) AS answers, count(DISTINCT index) AS indexes FROM answers;
     SELECT command, index IN (SELECT index FROM answers) AS answered FROM applied;
-    SELECT state, sqlstate FROM request, raft_request_status(id);
+    SELECT count(*) AS results, min(sqlstate) AS sqlstate FROM raft.requests;
 }
 
 permutation hold first_proposes second_proposes let_go look

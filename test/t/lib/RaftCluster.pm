@@ -360,6 +360,15 @@ sub start_spares
 	return;
 }
 
+# Returns the statement by which a spare server joins through a member, by default as a voter.
+sub join_statement
+{
+	my ($self, $name, $member, $kind) = @_;
+
+	return sprintf q{SELECT raft_join('%s', '%s', '%s', '%s')}, $name, $self->conninfo($member),
+	  $self->conninfo($name), $kind // 'voter';
+}
+
 # Makes a node leave without telling its group, and leaves its database ready to join again.
 sub create_anew
 {

@@ -14,7 +14,7 @@ RaftCounters - a client that checks that transaction ids and sequences only adva
 
 =head1 DESCRIPTION
 
-The client follows the leader.  In each turn it fetches more values than raft_pg.sequence_gap in a
+The client follows the leader.  In each turn it fetches more values than a new leader skips, in a
 transaction that rolls back.  Then it uses up some transaction ids, and commits a row with the last
 value, its id and its snapshot.  For each acknowledged row it records
 

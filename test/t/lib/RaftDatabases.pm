@@ -161,7 +161,7 @@ sub make_witness
 		'CREATE EXTENSION raft_pg; CREATE ROLE raft LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data'
 	);
 	$self->execute($name,
-		"SELECT raft_start('$name', kind => 'witness', join_to => 'host=127.0.0.1 dbname=postgres user=raft port="
+		"SELECT raft_join('$name', kind => 'witness', join_to => 'host=127.0.0.1 dbname=postgres user=raft port="
 		  . $self->node($others[0])->port
 		  . "')");
 	$self->configure([$name], node => $name);

@@ -176,7 +176,7 @@ sub localize
 	$code        =~ s/(raft_pg.node = )'\w'/$1'$name'/;
 	$code        =~ s/\bconnect_timeout=\K\d+/$RaftCluster::patience/g;
 	$code        =~ s{\b10\.0\.\d\.\d/}{127.0.0.1/}g;
-	return $code =~ s/raft_start\('\w'/raft_start('$name'/r;
+	return $code =~ s/(raft_start|raft_join)\('\w'/$1('$name'/r;
 }
 
 # The nodes that a step means by words such as "the leader".

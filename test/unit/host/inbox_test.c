@@ -297,11 +297,11 @@ raft_test_inbox(PG_FUNCTION_ARGS)
 	Model	   *model = palloc0(sizeof(Model));
 	int			steps = PG_GETARG_INT32(1);
 	int			saved_members = raft_max_members;
-	int			saved_kb = raft_inbox_size_kb;
+	int			saved_kb = raft_ring_size_kb;
 
 	pg_prng_seed(&model->random, (uint64) PG_GETARG_INT64(0));
 	raft_max_members = RINGS;
-	raft_inbox_size_kb = RING_KB;
+	raft_ring_size_kb = 4 * RING_KB;	/* see raft_inbox_bytes() */
 	PG_TRY();
 	{
 		model->inboxes = palloc0(raft_inboxes_shmem_size());
@@ -318,7 +318,7 @@ raft_test_inbox(PG_FUNCTION_ARGS)
 	PG_FINALLY();
 	{
 		raft_max_members = saved_members;
-		raft_inbox_size_kb = saved_kb;
+		raft_ring_size_kb = saved_kb;
 	}
 	PG_END_TRY();
 

@@ -10,6 +10,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftLoad;
+use RaftShorthand qw(error_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -17,16 +18,6 @@ my $cluster = RaftCluster->new(
 	spares   => [qw(w x)],
 	settings => { 'raft_pg.max_log_size' => '4MB' });
 my $leader = $cluster->start;
-
-sub error_of
-{
-	my ($name, $sql) = @_;
-	my $client = $cluster->client($name);
-	my $error  = $client->query($sql)->{error} // {};
-
-	$client->close;
-	return $error;
-}
 
 sub other { return $_[0] eq 'a' ? 'b' : 'a'; }
 

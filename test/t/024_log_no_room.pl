@@ -11,6 +11,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(log_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -26,12 +27,6 @@ my $stop = { map { $_ => RaftInjection->new($cluster, $_) } $cluster->names };
 my $client;
 
 sub error_of { my ($name) = @_; return $cluster->state($name)->{reason} // ''; }
-
-sub log_of
-{
-	my ($name) = @_;
-	return PostgreSQL::Test::Utils::slurp_file($cluster->node($name)->logfile);
-}
 
 sub node_worker
 {
@@ -121,7 +116,7 @@ kill 'TERM', $pid;
 ok( $cluster->wait_until(
 		'another worker',
 		sub {
-			my $new   = node_worker($leader);
+			my $new        = node_worker($leader);
 			my $iterations = $cluster->value($leader, 'SELECT iterations FROM pg_stat_raft') // 0;
 			return $new && $new != $pid && $iterations > 0;
 		}),

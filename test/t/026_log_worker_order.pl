@@ -9,6 +9,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(log_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(proxy => 1);
@@ -89,12 +90,6 @@ ok($cluster->on_leader(q{SELECT raft_propose('the end'::text)}), 'the group cont
 ok($cluster->wait_same_state,                                    'all nodes hold the same');
 
 done_testing();
-
-sub log_of
-{
-	my ($name) = @_;
-	return PostgreSQL::Test::Utils::slurp_file($cluster->node($name)->logfile);
-}
 
 sub set_timeout
 {

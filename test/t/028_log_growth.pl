@@ -10,11 +10,11 @@ use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(log_of);
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s', 'log_min_messages' => 'warning' }
-);
+my $cluster = RaftCluster->new(settings =>
+	  { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s', 'log_min_messages' => 'warning' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
 my $megabytes = q{SELECT pg_relation_size('raft.log') / 1024 / 1024};
@@ -25,7 +25,6 @@ $cluster->define(
 	q{CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE sql
 		AS 'INSERT INTO public.commands VALUES ($1, sha256($2))'});
 
-sub log_of    { return slurp_file($cluster->node($_[0])->logfile); }
 sub snapshots { return scalar(() = log_of($away) =~ /installed a snapshot/g); }
 
 # Proposes so many megabytes, and returns the error, if any.
@@ -70,8 +69,9 @@ my $snapshots = snapshots();
 $cluster->node($away)->stop;
 is(write_log(40), '', 'commands go on without a member');
 
-foreach my $step ([ log_extending => 'its log is being extended' ],
-	[ log_mapped => 'its log begins to use the new blocks' ])
+foreach my $step (
+	[ log_extending => 'its log is being extended' ],
+	[ log_mapped    => 'its log begins to use the new blocks' ])
 {
 	my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
 
@@ -116,7 +116,8 @@ $cluster->start_again($other);
 
 ok($cluster->wait_same_state, 'the member is back, and all have the same state');
 is(snapshots(), $snapshots, 'it has needed no snapshot');
-$cluster->becomes([ $cluster->names ], $megabytes, 64, 'the logs give the room back, without writes');
+$cluster->becomes([ $cluster->names ],
+	$megabytes, 64, 'the logs give the room back, without writes');
 
 # --- the limits ---
 
@@ -125,7 +126,9 @@ configure('max_wal_size', '2147483647MB');
 $cluster->node($away)->stop;
 is(write_log(70), '', 'commands go on although the disk has no room for a longer log');
 is($cluster->value($_, $megabytes), 64, "the log of $_ has not grown") foreach $leader, $other;
-like(log_of($leader), qr/WARNING: +the Raft log cannot grow: its disk has \d+ MB free/,
+like(
+	log_of($leader),
+	qr/WARNING: +the Raft log cannot grow: its disk has \d+ MB free/,
 	'the server log says why');
 like(log_of($leader), qr/WARNING: +dropping entries .* which a member lacks/, 'and what follows');
 

@@ -10,6 +10,7 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftInjection;
 use RaftManual;
+use RaftShorthand qw(run error);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -19,13 +20,6 @@ my $cluster = RaftCluster->new(
 my $leader = RaftManual::start($cluster);
 my ($stopped, $cut) = $cluster->others($leader);
 my $refused = qr/^55000 cannot drop/;
-
-sub run
-{
-	my ($name, $sql, $db) = @_;
-	return $cluster->node($name)->safe_psql($db // 'postgres', $sql);
-}
-sub error { return RaftManual::error($cluster, @_); }
 
 sub is_plain
 {

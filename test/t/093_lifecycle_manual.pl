@@ -13,6 +13,7 @@ use RaftCluster;
 use RaftDatabases;
 use RaftDirectory;
 use RaftManual;
+use RaftShorthand qw(run);
 use Test::More;
 
 my %settings = (
@@ -23,7 +24,6 @@ my %settings = (
 	'raft_pg.max_log_size'       => '4MB');
 my $cluster = RaftCluster->new(spares => [qw(d w)], settings => \%settings);
 
-sub run     { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
 sub perform { return RaftManual::perform($cluster, @_); }
 sub voters  { return RaftDatabases::wait_servers($cluster, @_); }
 sub balance { return run($_[0], 'SELECT balance FROM account WHERE id = 1'); }

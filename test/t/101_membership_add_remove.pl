@@ -8,21 +8,12 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftLoad;
+use RaftShorthand qw(error_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => [qw(a b c)], spares => [qw(d)]);
 my $leader  = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
-
-sub error_of
-{
-	my ($name, $sql) = @_;
-	my $client = $cluster->client($name);
-	my $error  = $client->query($sql)->{error} // {};
-
-	$client->close;
-	return $error;
-}
 
 sub voters
 {
@@ -59,9 +50,7 @@ $cluster->define('GRANT EXECUTE ON FUNCTION raft.admit TO courier');
 $error = error_of('d', "SELECT raft_join('$third', '$join_to')");
 is($error->{C}, '42710', 'a name is taken');
 $error = error_of('d',
-		"SELECT raft_join('d', '$join_to', conninfo => '"
-	  . $cluster->conninfo($third)
-	  . "')");
+	"SELECT raft_join('d', '$join_to', conninfo => '" . $cluster->conninfo($third) . "')");
 like($error->{M}, qr/leads to another database/, 'the leader tries the address first');
 is(voters($leader), 'a b c', 'nothing has changed');
 $cluster->node('d')->safe_psql('postgres', "SELECT raft_join('d', '$join_to')");

@@ -11,18 +11,12 @@ use RaftCluster;
 use RaftDirectory;
 use RaftManual;
 use RaftInjection;
+use RaftShorthand qw(run error);
 use Test::More;
 
 my $cluster = RaftCluster->new(spares => ['d'], settings => { 'raft_pg.max_log_size' => '1MB' });
 my $leader  = RaftManual::start($cluster);
 my ($lost, $follower) = $cluster->others($leader);
-
-sub run
-{
-	my ($name, $sql, $db) = @_;
-	return $cluster->node($name)->safe_psql($db // 'postgres', $sql);
-}
-sub error { return RaftManual::error($cluster, @_); }
 
 sub refuses_rows
 {

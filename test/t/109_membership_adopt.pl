@@ -14,6 +14,7 @@ use RaftCluster;
 use RaftDump;
 use RaftLoad;
 use RaftManual;
+use RaftShorthand qw(run error);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -29,9 +30,7 @@ my $cluster = RaftCluster->new(
 		'max_worker_processes'       => 0,
 		'raft_pg.max_log_size'       => '1MB' });
 
-sub run   { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
-sub error { return RaftManual::error($cluster, @_); }
-sub same  { return RaftDump::difference($cluster, @_, 'public'); }
+sub same { return RaftDump::difference($cluster, @_, 'public'); }
 
 sub comes_true
 {
@@ -65,10 +64,7 @@ sub commits { return !$_[0]->query('COMMIT')->{error}; }
 sub join_call
 {
 	my ($name, $more) = @_;
-	return
-		"SELECT raft_join('$name', '"
-	  . $cluster->conninfo('a') . "'"
-	  . ($more // '') . ')';
+	return "SELECT raft_join('$name', '" . $cluster->conninfo('a') . "'" . ($more // '') . ')';
 }
 
 sub snapshots

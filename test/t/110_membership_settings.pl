@@ -9,14 +9,13 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftListed;
+use RaftShorthand qw(run log_of);
 use Test::More;
 
 my $cluster = RaftListed->new(spares => ['d']);
 my @abc     = qw(a b c);
 
-sub run    { return $cluster->node($_[0])->safe_psql($_[2] // 'app', $_[1]); }
-sub log_of { return slurp_file($cluster->node($_[0])->logfile); }
-sub rows   { return $cluster->value($_[0], 'SELECT count(*) FROM item'); }
+sub rows { return $cluster->value($_[0], 'SELECT count(*) FROM item'); }
 
 sub logs
 {
@@ -113,8 +112,7 @@ ok($cluster->wait_members(@abc) && $cluster->id('c') == $id, 'the member stays')
 $cluster->configure(['d'], node => 'd', members => $cluster->list(qw(a b c d)));
 ok($cluster->waits('d', qr/^node "d" is not in "raft_pg.members" of the leader/),
 	'the leader admits no name that it does not know');
-my $by_hand =
-  "SELECT raft_join('d', '" . $cluster->node('a')->connstr('app') =~ s/'/''/gr . "')";
+my $by_hand = "SELECT raft_join('d', '" . $cluster->node('a')->connstr('app') =~ s/'/''/gr . "')";
 like(
 	($cluster->node('d')->psql('app', $by_hand))[2],
 	qr/is not in "raft_pg.members"/,

@@ -12,6 +12,7 @@ use PostgreSQL::Test::Utils;
 use RaftDirectory;
 use RaftInjection;
 use RaftListed;
+use RaftShorthand qw(run);
 use Test::More;
 
 my $cluster = RaftListed->new(
@@ -22,7 +23,6 @@ my $cluster = RaftListed->new(
 my @abc  = qw(a b c);
 my @five = qw(a b c d e);
 
-sub run  { return $cluster->node($_[0])->safe_psql($_[2] // 'app', $_[1]); }
 sub rows { return $cluster->value($_[0], 'SELECT count(*) FROM item'); }
 
 # Starts a server, and ends it as a power failure does when it has reached this injection point.
@@ -53,7 +53,8 @@ interrupt('a', 'starter_acted');    # the group has admitted id 4, but the serve
 interrupt('a', 'opening');          # it is id 5, but has no log yet
 $cluster->empty('a');
 $cluster->start_again('a');
-ok($cluster->wait_members(@abc), 'the leader is emptied, crashes as it joins, and is emptied again');
+ok($cluster->wait_members(@abc),
+	'the leader is emptied, crashes as it joins, and is emptied again');
 cmp_ok($cluster->id('a'), '>=', 6, 'no id was used twice');
 is(rows('a'), 1, 'it has the data');
 
@@ -72,7 +73,8 @@ $cluster->becomes(['d'], q{SELECT count(*) FROM pg_stat_activity WHERE backend_t
 $cluster->configure(\@abc, members => $cluster->list(@abc, 'd'));
 my $place = 'host=127.0.0.1 dbname=app user=raft port=';
 $cluster->on_leader('GRANT EXECUTE ON FUNCTION raft.admit TO raft');
-run('d', sprintf q{SELECT raft_join('d', '%s', kind => 'witness')},
+run('d',
+	sprintf q{SELECT raft_join('d', '%s', kind => 'witness')},
 	$place . $cluster->node('a')->port);
 my $witness = q{SELECT string_agg(concat(kind, change, node_id), ' ') FROM raft.members
 	WHERE node = 'd'};
@@ -97,7 +99,8 @@ ok( $cluster->wait_until(
 		}),
 	'a database that is added to the list gets its group');
 $cluster->node('c')->stop;
-my $backup = RaftDirectory::copy($cluster->node('c')->data_dir, $cluster->node('c')->data_dir . '.0');
+my $backup =
+  RaftDirectory::copy($cluster->node('c')->data_dir, $cluster->node('c')->data_dir . '.0');
 $cluster->empty('c');
 $cluster->start_again('c');
 ok( $cluster->wait_members(@abc) && $cluster->wait_until(
@@ -113,7 +116,7 @@ $cluster->empty(@abc);
 $cluster->configure(\@abc, databases => 'app');
 RaftDirectory::replace($cluster->node('c'), $backup);
 $cluster->start_again(@abc);
-ok( $cluster->waits($_, qr/^the group exists, but has no leader: node "c" is a member/),
+ok($cluster->waits($_, qr/^the group exists, but has no leader: node "c" is a member/),
 	"$_ founds no group beside a restored backup")
   foreach qw(a b);
 is(rows('c'), 1, 'which keeps its data');
@@ -128,7 +131,7 @@ $cluster->define('CREATE TABLE item AS SELECT 1 AS id');
 my @lost = ($cluster->wait_leader, ($cluster->others($cluster->wait_leader))[0]);
 $cluster->empty(@lost);
 $cluster->start_again(@lost);
-ok($cluster->wait_members(@five), 'its leader and another one are emptied at once');
+ok($cluster->wait_members(@five),    'its leader and another one are emptied at once');
 ok($cluster->id($_) > 5 && rows($_), 'a new member has the data') foreach @lost;
 
 if ($ENV{RAFT_LONG})

@@ -11,13 +11,13 @@ use PostgreSQL::Test::Utils;
 use RaftDirectory;
 use RaftManual;
 use RaftDatabases;
+use RaftShorthand qw(run);
 use Test::More;
 
 my $cluster =
   RaftDatabases->new(reuse_sessions => 0, settings => { 'raft_pg.max_log_size' => '8MB' });
 my @abc = qw(a b c);
 
-sub run     { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
 sub perform { return RaftManual::perform($cluster, @_); }
 sub servers { return $cluster->wait_servers(@_); }
 sub items   { return run($_[0], 'SELECT array_agg(id ORDER BY id) FROM item', 'second'); }

@@ -9,6 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftManual;
+use RaftShorthand qw(run error);
 use Test::More;
 
 my $cluster = RaftCluster->new(settings => { 'raft_pg.max_log_size' => '4MB' });
@@ -16,8 +17,6 @@ $cluster->node($_)->enable_archiving foreach $cluster->names;
 my $leader = RaftManual::start($cluster);
 my ($follower, $third) = $cluster->others($leader);
 
-sub run   { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
-sub error { return RaftManual::error($cluster, @_); }
 sub words { run($_[0], 'SELECT raft_barrier()'); return RaftManual::words($cluster, @_); }
 
 my %early;    # sessions that have begun while recovery paused at its target

@@ -12,6 +12,7 @@ use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftManual;
+use RaftShorthand qw(run);
 use Test::More;
 
 # The first release of pgBackRest that knows each version of PostgreSQL.
@@ -38,7 +39,6 @@ my $time;    # to restore to
 my @archived  = $ENV{RAFT_LONG} ? $cluster->names : qw(a b);
 my @backed_up = $ENV{RAFT_LONG} ? $cluster->names : 'a';
 
-sub run   { return $cluster->node($_[0])->safe_psql('postgres', $_[1]); }
 sub words { return RaftManual::words($cluster, @_); }
 
 # Gives a block of the page the stanza and the paths of one server.
@@ -83,8 +83,7 @@ sub perform
 # --- back up ---
 
 # With checksums, pgBackRest also checks each page of raft_pg's log.
-run_log([ qw(pg_checksums --enable --no-sync), $cluster->node($_)->data_dir ])
-  foreach @archived;
+run_log([ qw(pg_checksums --enable --no-sync), $cluster->node($_)->data_dir ]) foreach @archived;
 perform('Archive the WAL of each node', steps => [ 1, 2 ]);
 $cluster->node($_)->stop foreach @archived;
 RaftManual::start($cluster);
@@ -154,8 +153,10 @@ foreach my $name ($cluster->others($chosen))
 ok(RaftManual::wait_voters($cluster, $cluster->names), 'two new servers join');
 perform(
 	'Rebuild the group',
-	'each other server' => sub { grep { $_ ne $chosen } @archived },
-	'every server'      => sub { $ENV{RAFT_LONG} ? @archived : $dead });
+	'each other server' => sub {
+		grep { $_ ne $chosen } @archived;
+	},
+	'every server' => sub { $ENV{RAFT_LONG} ? @archived : $dead });
 is(words($_),                      "$wanted restored", "$_ has the rows") foreach $cluster->names;
 is($cluster->differences($chosen), '',                 'and the nodes are equal');
 

@@ -11,6 +11,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(error_of);
 use Test::More;
 
 my $cluster = RaftCluster->new;
@@ -63,12 +64,6 @@ sub wait_stuck
 				!grep { stuck_at($_) != $index } @names;
 			}),
 		"entry $index stops @names");
-}
-
-sub error_of
-{
-	my ($name, $sql, %options) = @_;
-	return $cluster->client($name, %options)->query($sql)->{error} // {};
 }
 
 sub async

@@ -8,6 +8,7 @@ use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftManual;
+use RaftShorthand qw(run error set);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -19,16 +20,6 @@ my $cluster = RaftCluster->new(
 		'raft_pg.election_timeout' => '1s' });
 my $leader = RaftManual::start($cluster);
 my ($one, $two) = $cluster->others($leader);
-
-sub run   { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
-sub error { return RaftManual::error($cluster, @_); }
-
-sub set
-{
-	my ($setting, $value, @names) = @_;
-	run($_, "ALTER SYSTEM SET raft_pg.$setting = '$value'; SELECT pg_reload_conf()") foreach @names;
-	return;
-}
 
 sub comes_true
 {

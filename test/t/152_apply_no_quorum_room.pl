@@ -8,6 +8,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
 use RaftManual;
+use RaftShorthand qw(run error set);
 use Test::More;
 
 my $cluster =
@@ -15,16 +16,6 @@ my $cluster =
 	settings => { 'raft_pg.max_log_size' => '1MB', 'raft_pg.election_timeout' => '1s' });
 my $leader = RaftManual::start($cluster);
 my ($stuck, $healthy) = $cluster->others($leader);
-
-sub run   { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
-sub error { return RaftManual::error($cluster, @_); }
-
-sub set
-{
-	my ($setting, $value, @names) = @_;
-	run($_, "ALTER SYSTEM SET raft_pg.$setting = '$value'; SELECT pg_reload_conf()") foreach @names;
-	return;
-}
 
 # --- a snapshot whose source falls silent ---
 

@@ -11,8 +11,8 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	no_observers => 1,
-	proxy    => 1,
-	settings => {
+	proxy        => 1,
+	settings     => {
 		'raft_pg.election_timeout' => '1s',
 		'raft_pg.drain_timeout'    => '100ms',    # some transactions never end
 		'wal_level'                => 'logical' });
@@ -41,13 +41,7 @@ sub closed
 }
 
 # Executes a statement; returns the SQLSTATE, or "" if there was no error.
-sub code
-{
-	my ($client, $sql) = @_;
-	my $result = $client->query($sql // 'SELECT');
-
-	return $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : '';
-}
+sub code { return RaftClient::code_of($_[0]->query($_[1] // 'SELECT')) }
 
 sub worker
 {
@@ -172,10 +166,12 @@ is(code($caller, 'SELECT raft_stop()'), '',      'the caller of raft_stop() gets
 is(closed($idle),                       '57P01', 'the other sessions are closed');
 
 my $reader = app($old, 'SET raft_pg.linearizable_reads = on');
-is(code($reader, 'SELECT FROM item'),    '55000', 'a linearizable read fails on a stopped node');
-like($reader->query('SELECT raft_start()')->{error}{H},
-	qr/SET raft_pg.linearizable_reads/, 'with a hint at how to get to raft_start()');
-is(code($caller, 'SELECT raft_start()'), '',      'the caller can start it again');
+is(code($reader, 'SELECT FROM item'), '55000', 'a linearizable read fails on a stopped node');
+like(
+	$reader->query('SELECT raft_start()')->{error}{H},
+	qr/SET raft_pg.linearizable_reads/,
+	'with a hint at how to get to raft_start()');
+is(code($caller, 'SELECT raft_start()'), '', 'the caller can start it again');
 settle();
 is(code($reader, 'SELECT FROM item'), '', 'and then the read succeeds');
 

@@ -10,6 +10,7 @@ use IPC::Run    ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(configure);
 use Test::More;
 
 # The members connect as the superuser, so that there is most to gain.
@@ -42,18 +43,6 @@ sub who
 		FROM pg_stat_activity WHERE pid = pg_backend_pid()});
 }
 sub code { return $_[0]->query($_[1])->{error}{C} // ''; }
-
-# Changes a setting of one server, and waits until new sessions have it.
-sub configure
-{
-	my ($name, $setting, $value) = @_;
-
-	$cluster->node($name)->append_conf('postgresql.conf', "$setting = '$value'");
-	$cluster->node($name)->reload;
-	$cluster->wait_until("$setting on $name",
-		sub { ($cluster->value($name, "SHOW $setting", timeout => 20) // '') eq $value });
-	return;
-}
 
 configure($_, 'raft_pg.relay_roles', 'apps') foreach $cluster->names;
 

@@ -8,6 +8,7 @@ use lib "$FindBin::RealBin/lib";
 use IPC::Run;
 use RaftCluster;
 use RaftManual;
+use RaftShorthand qw(configure);
 use Test::More;
 use Time::HiRes qw(sleep);
 
@@ -37,11 +38,7 @@ sub app
 }
 
 # The SQLSTATE of an answer; "" if there was no error.
-sub code
-{
-	my ($result) = @_;
-	return $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : '';
-}
+sub code { return RaftClient::code_of(@_) }
 
 sub notes
 {
@@ -63,16 +60,6 @@ sub settle
 {
 	$leader = $cluster->wait_leader(@_);
 	$cluster->value($leader, 'SELECT raft_barrier()');
-	return;
-}
-
-sub set
-{
-	my ($name, $setting, $value) = @_;
-
-	$cluster->node($name)->append_conf('postgresql.conf', "$setting = '$value'");
-	$cluster->node($name)->reload;
-	$cluster->wait_until($setting, sub { $cluster->value($name, "SHOW $setting") eq $value });
 	return;
 }
 
@@ -202,7 +189,7 @@ settle();
 # The successor cannot apply what commits during the drain.
 $old = $leader;
 ($next) = $cluster->others($leader);
-set($old, 'raft_pg.max_replay_lag', '1s');
+configure($old, 'raft_pg.max_replay_lag', '1s');
 $cluster->catch_up;
 $locker = $cluster->client($next);
 $locker->value('BEGIN; LOCK TABLE spare');
@@ -213,7 +200,7 @@ $open->value('COMMIT');
 is(code($held->answer), '', 'clients continue until the successor has applied what was drained');
 $locker->close;
 is(code($caller->answer), '', 'then it takes over');
-set($old, 'raft_pg.max_replay_lag', '0');
+configure($old, 'raft_pg.max_replay_lag', '0');
 settle();
 
 # --- the successor must have its indexes ---
@@ -224,7 +211,7 @@ $cluster->define(
 	CREATE FUNCTION gated(id int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_advisory_xact_lock_shared(2);
 		RETURN id / pg_try_advisory_xact_lock_shared(3)::int; END $$});
-set($_, 'raft_pg.max_replay_lag', '1s') foreach $cluster->names;
+configure($_, 'raft_pg.max_replay_lag', '1s') foreach $cluster->names;
 $old = $leader;
 ($next, $third) = $cluster->others($leader);
 
@@ -280,7 +267,7 @@ $cluster->define('CREATE INDEX failing_twice ON keyed (gated(id))');
 is(code(ask($leader, "SELECT raft_transfer_leadership('$next')")->answer),
 	'', 'an index that no follower can build does not forbid a transfer');
 $_->close foreach @lockers;
-set($_, 'raft_pg.max_replay_lag', '0') foreach $cluster->names;
+configure($_, 'raft_pg.max_replay_lag', '0') foreach $cluster->names;
 settle();
 
 # --- races ---
@@ -323,14 +310,14 @@ settle();
 # --- the timeout ---
 
 $old = $leader;
-set($old, 'raft_pg.drain_timeout', '1s');
+configure($old, 'raft_pg.drain_timeout', '1s');
 $open = app($old, 'BEGIN', q{INSERT INTO note VALUES ('late')});
 is(code(ask($old, 'SELECT raft_transfer_leadership()')->answer),
 	'', 'a transfer does not wait for longer than raft_pg.drain_timeout');
 settle();
 is(code($open->answer), '57P01', 'the transaction is ended then');
 is(notes('late'),       0,       'without effect');
-set($old, 'raft_pg.drain_timeout', '1h');
+configure($old, 'raft_pg.drain_timeout', '1h');
 
 # --- under load ---
 
@@ -376,9 +363,9 @@ sub drains
 }
 
 ($next) = $cluster->others($leader);
-drains('a hand-over by priority', sub { set($next, 'raft_pg.priority', 200) });
+drains('a hand-over by priority', sub { configure($next, 'raft_pg.priority', 200) });
 is($leader, $next, 'and the preferred node leads');
-set($next, 'raft_pg.priority', 100);
+configure($next, 'raft_pg.priority', 100);
 
 drains('the removal of the leader', sub { ask($old, "SELECT raft_remove_node('$old')") });
 $cluster->set_names($cluster->others($old));

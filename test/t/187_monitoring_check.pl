@@ -12,6 +12,7 @@ use PostgreSQL::Test::Utils;
 use RaftCatalogs;
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(run);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -21,8 +22,6 @@ my $cluster = RaftCluster->new(
 		'raft_pg.heartbeat_interval' => '400ms' });
 my $leader = $cluster->start;
 my ($odd, $copy) = $cluster->others($leader);
-
-sub run { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
 
 sub differing
 {

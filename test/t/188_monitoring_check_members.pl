@@ -7,6 +7,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftShorthand qw(run);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -15,8 +16,6 @@ my $cluster = RaftCluster->new(
 	settings => { 'raft_pg.election_timeout' => '2s', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;
 my ($odd, $third) = $cluster->others($leader);
-
-sub run { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
 
 # Passes once the findings of a node are exactly these.
 sub reports

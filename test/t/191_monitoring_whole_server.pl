@@ -11,6 +11,7 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftInjection;
 use RaftManual;
+use RaftShorthand qw(run error);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -25,9 +26,7 @@ my $leader = RaftManual::start($cluster);
 my ($odd, $third) = $cluster->others($leader);
 my @all = $cluster->names;
 
-sub run   { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
-sub error { return RaftManual::error($cluster, @_); }
-sub set   { return run($leader, "SELECT raft_alter_system($_[0])"); }
+sub set { return run($leader, "SELECT raft_alter_system($_[0])"); }
 
 # Passes once new sessions on these nodes have this value of a setting.
 sub have

@@ -9,25 +9,14 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster =
-  RaftCluster->new(settings => { autovacuum => 'off', shared_buffers => '4MB' });
+my $cluster   = RaftCluster->new(settings => { autovacuum => 'off', shared_buffers => '4MB' });
 my $leader    = $cluster->start;
 my @followers = grep { $_ ne $leader } $cluster->names;
 my $writer    = $cluster->client($leader);
 my $definer   = $cluster->client($leader);
 
 # Each statement is a transaction.
-sub run
-{
-	my ($client, @statements) = @_;
-
-	foreach my $statement (@statements)
-	{
-		my $error = $client->query($statement)->{error};
-		die "$statement: $error->{C} $error->{M}\n" if $error;
-	}
-	return;
-}
+sub run { return shift->run(@_) }
 
 sub same { return is($cluster->differences($leader), '', $_[0]) }
 

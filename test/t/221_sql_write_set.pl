@@ -49,21 +49,7 @@ $node->safe_psql('postgres', "CREATE DATABASE $_") foreach 'one', 'two';
 my %client = map { $_ => RaftClient->connect($node, dbname => $_, timeout => 240) } 'one', 'two';
 
 # Executes statements, and returns the first value of the last one.
-sub sql
-{
-	my ($database, @statements) = @_;
-	my $value;
-
-	foreach my $statement (@statements)
-	{
-		my $result = $client{$database}->query($statement);
-		die "$database: $statement: $result->{error}{M} " . ($result->{error}{D} // '') . "\n"
-		  if $result->{error};
-		die "$database: $statement: no answer\n" if $result->{lost};
-		$value = $result->{rows}[0][0];
-	}
-	return $value;
-}
+sub sql { return $client{ +shift }->run(@_) }
 
 sub next_oid { return sql('two', 'SELECT public.test_next_oid(' . ($_[0] // 0) . ')') }
 

@@ -22,14 +22,7 @@ my ($follower) = $cluster->others($leader);
 my $version    = $cluster->node($leader)->pg_version;
 
 # Executes a transaction in a new session of the leader.  Returns the error, if any.
-sub run
-{
-	my $client = $cluster->client($leader);
-	my $error  = $client->query(join ';', @_)->{error};
-
-	$client->close;
-	return $error ? "$error->{C} $error->{M}" : '';
-}
+sub run { return $cluster->client($leader)->errors(join ';', @_) }
 
 sub catch_up
 {
@@ -191,7 +184,7 @@ foreach (
 		'TEMP TABLE t (r z)',
 		'ALTER TYPE x ALTER ATTRIBUTE n TYPE text' ],
 	[ 'DOMAIN x AS int; ALTER DOMAIN x SET DEFAULT 1::x', 'TEMP TABLE t (d x)', 'DROP DOMAIN x' ],
-	[ 'FUNCTION x() RETURNS int RETURN 1', 'TEMP TABLE t (n int DEFAULT x())', 'DROP FUNCTION x' ],
+	[ 'FUNCTION x() RETURNS int RETURN 1', 'TEMP TABLE t (n int DEFAULT x())',  'DROP FUNCTION x' ],
 	[ 'SCHEMA x', 'TEMP TABLE t (); CREATE FUNCTION x.f(t) RETURNS int RETURN 1', 'DROP SCHEMA x' ],
 	[   'SCHEMA x',
 		'TEMP TABLE t (); CREATE FUNCTION x.f() RETURNS bigint RETURN (SELECT count(*) FROM t)',

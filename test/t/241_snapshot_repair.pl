@@ -7,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftShorthand qw(error_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => [qw(a b)]);
@@ -15,12 +16,6 @@ my ($other) = $cluster->others($leader);
 
 sub sql { my ($name, $sql, %options) = @_; return $cluster->value($name, $sql, %options); }
 sub run_on { my ($name, $sql) = @_; $cluster->node($name)->safe_psql('postgres', $sql); return; }
-
-sub error_of
-{
-	my ($name, $sql, %options) = @_;
-	return $cluster->client($name, %options)->query($sql)->{error} // {};
-}
 
 sub repair
 {

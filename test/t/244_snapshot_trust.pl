@@ -7,6 +7,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(run);
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => [qw(a b)]);
@@ -41,10 +42,9 @@ my $is_superuser     = q{SELECT rolsuper FROM pg_roles WHERE rolname = 'owner'};
 my $is_superuser_now = 'SELECT rolsuper FROM pg_roles WHERE rolname = current_user';
 my $become           = 'ALTER ROLE owner SUPERUSER';
 
-sub sql    { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
 sub repair { return $cluster->client($other)->query('SELECT raft_repair()')->{error} // {}; }
 
-sql($leader, 'DROP VIEW numbered_id_seq; ALTER SEQUENCE elsewhere RENAME TO numbered_id_seq');
+run($leader, 'DROP VIEW numbered_id_seq; ALTER SEQUENCE elsewhere RENAME TO numbered_id_seq');
 
 my $tables = q{
 	GRANT CREATE ON SCHEMA public TO owner;
@@ -60,7 +60,7 @@ $cluster->define(
 	CREATE INDEX ON indexed ((id + trap(1)))");
 is(repair()->{M}, undef, 'a table whose owner has functions is copied');
 $cluster->wait_until('the index',
-	sub { sql($other, 'SELECT bool_and(indisvalid) FROM pg_index') eq 't' });
-is(sql($other, $is_superuser), 'f', 'and an index built without our privileges');
+	sub { run($other, 'SELECT bool_and(indisvalid) FROM pg_index') eq 't' });
+is(run($other, $is_superuser), 'f', 'and an index built without our privileges');
 
 done_testing();

@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCatalogs;
 use RaftCluster;
+use RaftShorthand qw(run);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -16,20 +17,18 @@ my $cluster = RaftCluster->new(
 	settings => { 'raft_pg.election_timeout' => '3s' });
 $cluster->node($_)->start foreach qw(a b c);
 
-sub sql { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
-
 # The roles get other OIDs on each server.
 my @roles = ('alice', '"b o=b"', 'eve');
 foreach my $name (qw(a b c))
 {
-	sql($name, 'CREATE EXTENSION raft_pg;' . join('', map { "CREATE ROLE $_;" } @roles));
+	run($name, 'CREATE EXTENSION raft_pg;' . join('', map { "CREATE ROLE $_;" } @roles));
 	push @roles, shift @roles;
 }
 $cluster->start_groups;
 my $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
 
-sql($leader, q{
+run($leader, q{
 	CREATE SCHEMA other; CREATE TABLE other.single (id serial PRIMARY KEY);
 	ALTER DEFAULT PRIVILEGES FOR ROLE alice REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
 	GRANT EXECUTE ON FUNCTION raft_barrier, pg_ls_waldir TO alice; REVOKE SELECT ON pg_proc FROM PUBLIC;
@@ -52,7 +51,7 @@ sub same
 	return is(RaftCatalogs::difference($cluster, $leader, $name), '', $what);
 }
 
-sql($follower, 'SELECT raft_repair()');
+run($follower, 'SELECT raft_repair()');
 same($follower, 'a repair brings back no revoked privilege, and keeps who has granted what');
 
 my $spoil = 'GRANT EXECUTE ON FUNCTION raft_stop, pg_ls_logdir TO eve;
@@ -62,12 +61,11 @@ my $spoil = 'GRANT EXECUTE ON FUNCTION raft_stop, pg_ls_logdir TO eve;
   map { "ALTER DEFAULT PRIVILEGES GRANT ALL ON $_ TO eve;" }
   qw(TABLES SEQUENCES FUNCTIONS TYPES SCHEMAS);
 $cluster->secretly($follower, "$spoil GRANT ALL ON other.single_id_seq TO eve");
-sql($follower, 'SELECT raft_repair()');
+run($follower, 'SELECT raft_repair()');
 same($follower, 'it removes what only this node had granted');
 
-sql('c', $spoil);
-sql('c',
-	"SELECT raft_join('c', '" . $cluster->conninfo($leader) . "', overwrite => true)");
+run('c', $spoil);
+run('c', "SELECT raft_join('c', '" . $cluster->conninfo($leader) . "', overwrite => true)");
 $cluster->set_names(qw(a b c));
 $cluster->catch_up;
 same('c', 'and so does joining');

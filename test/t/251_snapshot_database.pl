@@ -11,6 +11,7 @@ use RaftCatalogs;
 use RaftCluster;
 use RaftDump;
 use RaftInjection;
+use RaftShorthand qw(run);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -18,7 +19,6 @@ my $cluster = RaftCluster->new(
 	spares   => ['c'],
 	settings => { 'raft_pg.election_timeout' => '3s' });
 
-sub sql       { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
 sub as_member { return $_[0] =~ s/user=\S+/user=member/gr; }
 sub repair    { return $cluster->client($_[0])->query('SELECT raft_repair()')->{error}{M} // ''; }
 
@@ -41,14 +41,14 @@ foreach my $file (keys %files)
 foreach my $name (qw(a b c))
 {
 	$cluster->node($name)->start;
-	sql($name, 'CREATE EXTENSION raft_pg; CREATE ROLE alice;
+	run($name, 'CREATE EXTENSION raft_pg; CREATE ROLE alice;
 		CREATE ROLE member LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data');
 }
-sql($_, 'SELECT ' . $cluster->start_call($_, as_member($cluster->members))) foreach qw(a b);
+run($_, 'SELECT ' . $cluster->start_call($_, as_member($cluster->members))) foreach qw(a b);
 my $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
 
-sql($leader, q{
+run($leader, q{
 	GRANT CREATE ON DATABASE postgres TO alice;
 	CREATE SCHEMA "Odd ""one""" AUTHORIZATION alice; COMMENT ON SCHEMA public IS 'ours';
 	CREATE EXTENSION btree_gist; CREATE EXTENSION postgres_fdw;
@@ -88,7 +88,7 @@ sql($leader, q{
 );
 
 # A partition remains half detached.
-sql($leader,
+run($leader,
 	'CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF whole FOR VALUES IN (1)'
 );
 my ($holder, $detaching) = map { $cluster->client($leader) } 1 .. 2;
@@ -118,13 +118,13 @@ sub same
 		sub { $cluster->observe($name, 'SELECT 1 FROM pg_index HAVING bool_and(indisvalid)') });
 	is(RaftCatalogs::difference($cluster, $leader, $name), '', "$what: the catalogs are equal");
 	is(RaftDump::difference($cluster, $leader, $name),     '', "$what: pg_dump shows the same");
-	is(sql($name, $hidden), sql($leader, $hidden), "$what: so do the rows that it leaves out");
+	is(run($name, $hidden), run($leader, $hidden), "$what: so do the rows that it leaves out");
 	return;
 }
 
 # --- an empty database ---
 
-sql('c',
+run('c',
 		"SELECT raft_join('c', '"
 	  . $cluster->conninfo($leader)
 	  . "', conninfo => '"
@@ -176,7 +176,7 @@ $reader->query('COMMIT');
 is($repair->answer->{error}, undef, 'then the snapshot is installed');
 same($follower, 'a repair');
 is($reader->query('TABLE stale')->{rows}->@*, 1, 'a materialized view has the rows of the source');
-is( sql($follower,
+is( run($follower,
 		'SELECT u.last_value, u.is_called, r.last_value, r.is_called FROM used u, restarted r'),
 	'41|t|5000|f',
 	'sequences that no column uses have their positions');
@@ -187,13 +187,13 @@ unlike($logs, qr/LOG:  spy runs as (?!alice)/, 'a function of an index has run o
 
 # --- what initdb has created ---
 
-sql($leader, 'DROP SCHEMA public CASCADE; DROP EXTENSION plpgsql CASCADE');
+run($leader, 'DROP SCHEMA public CASCADE; DROP EXTENSION plpgsql CASCADE');
 $cluster->catch_up;
 $cluster->secretly('c', 'CREATE SCHEMA public; CREATE EXTENSION plpgsql');
 is(repair('c'), '', 'the source has neither schema public nor PL/pgSQL');
 same('c', 'without them');
 
-sql($leader, 'CREATE SCHEMA public AUTHORIZATION alice; CREATE TABLE again (id int)');
+run($leader, 'CREATE SCHEMA public AUTHORIZATION alice; CREATE TABLE again (id int)');
 $cluster->catch_up;
 $cluster->secretly('c', 'DROP SCHEMA public CASCADE');
 is(repair('c'), '', 'the source has another schema public');
@@ -201,7 +201,7 @@ same('c', 'with it');
 
 # --- the node can lead ---
 
-sql($leader, q{SELECT raft_transfer_leadership('c')});
+run($leader, q{SELECT raft_transfer_leadership('c')});
 ($leader, $follower) = ('c', $leader);
 ok( $cluster->wait_until(
 		'it to lead',
@@ -210,11 +210,11 @@ ok( $cluster->wait_until(
 				q{INSERT INTO "Odd ""one""".shelf (word) VALUES ('last') RETURNING id});
 		}),
 	'it writes a table of an extension, with a new value of its sequence');
-sql('c', 'INSERT INTO again VALUES (1); SET ROLE alice; ALTER EXTENSION shelf UPDATE');
+run('c', 'INSERT INTO again VALUES (1); SET ROLE alice; ALTER EXTENSION shelf UPDATE');
 same($follower, 'under the new leader');
 
 $cluster->node('a')->stop;
-sql('c', 'INSERT INTO again VALUES (2)');
+run('c', 'INSERT INTO again VALUES (2)');
 is($cluster->client('c')->query('SELECT raft_repair()')->{error}{M},
 	undef, 'a leader is repaired while one of its followers is down');
 

@@ -10,6 +10,7 @@ use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use RaftCatalogs;
 use RaftCluster;
 use RaftDump;
+use RaftShorthand qw(run);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -17,7 +18,6 @@ my $cluster = RaftCluster->new(
 	spares   => ['c'],
 	settings => { 'raft_pg.election_timeout' => '5s', 'raft_pg.repair_delay' => -1 });
 
-sub sql       { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
 sub as_member { return $_[0] =~ s/user=\S+/user=member/gr; }
 
 sub write_extension
@@ -63,10 +63,10 @@ write_extension(
 foreach my $name (qw(a b c))
 {
 	$cluster->node($name)->start;
-	sql($name, 'CREATE EXTENSION raft_pg; CREATE ROLE alice;
+	run($name, 'CREATE EXTENSION raft_pg; CREATE ROLE alice;
 		CREATE ROLE member LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data');
 }
-sql($_, 'SELECT ' . $cluster->start_call($_, as_member($cluster->members))) foreach qw(a b);
+run($_, 'SELECT ' . $cluster->start_call($_, as_member($cluster->members))) foreach qw(a b);
 my $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
 
@@ -75,7 +75,7 @@ my $indexes_have_path = $cluster->node('c')->pg_version < 17;
 
 # --- extensions that are no longer what their scripts made ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE EXTENSION drawer CASCADE;
 	CREATE TABLE added (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY); INSERT INTO added DEFAULT VALUES;
 	ALTER EXTENSION drawer ADD TABLE added;
@@ -99,7 +99,7 @@ sql($leader, q{
 
 # --- indexes whose names are in another order than their OIDs ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE TABLE sorted (id int); CREATE UNIQUE INDEX sorted_z ON sorted (id);
 	ALTER TABLE sorted ADD CONSTRAINT sorted_y PRIMARY KEY (id), CLUSTER ON sorted_z;
 	CREATE INDEX sorted_x ON sorted (id) WHERE 'sorted_z'::regclass IS NOT NULL; INSERT INTO sorted VALUES (1)}
@@ -107,7 +107,7 @@ sql($leader, q{
 
 # --- indexes without rows to copy, whose constant calls need their creator's search path ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE SCHEMA open; GRANT ALL ON SCHEMA open TO PUBLIC; SET search_path = open;
 	CREATE FUNCTION callee() RETURNS int IMMUTABLE RETURN 1;
 	CREATE FUNCTION caller() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN callee(); END';
@@ -117,7 +117,7 @@ sql($leader, q{
 
 # --- columns and inheritance ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE TABLE parent (id int NOT NULL, gone text, CHECK (id > 0)); CREATE TABLE child (debit int) INHERITS (parent);
 	ALTER TABLE parent ADD credit int DEFAULT 7, DROP gone; ALTER TABLE child ALTER credit DROP DEFAULT;
 	CREATE TABLE grandchild (id int) INHERITS (child);
@@ -128,12 +128,12 @@ sql($leader, q{
 -- here" ("it's" int); COMMENT ON COLUMN "odd; ""name""
 -- here"."it's" IS 'a \ comment'}
 );
-sql($leader, 'ALTER TABLE child ALTER id DROP NOT NULL; INSERT INTO child (credit) VALUES (1)')
+run($leader, 'ALTER TABLE child ALTER id DROP NOT NULL; INSERT INTO child (credit) VALUES (1)')
   if $cluster->node('a')->pg_version < 18;
 
 # --- what depends on the history ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE TABLE target (id int NOT NULL, code int) PARTITION BY LIST (id);
 	CREATE TABLE target_z PARTITION OF target FOR VALUES IN (1); CREATE TABLE target_a PARTITION OF target FOR VALUES IN (2);
 	CREATE UNIQUE INDEX z_older ON target (id); CREATE UNIQUE INDEX a_newer ON target (id);
@@ -172,7 +172,7 @@ sql($leader, q{
 
 # --- rows and constants that would no longer be accepted ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE FUNCTION accepts(anyelement) RETURNS boolean IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN true; END';
 	CREATE DOMAIN aged AS int NOT NULL DEFAULT 1 CHECK (accepts(VALUE)) CHECK (VALUE > 0);
 	CREATE TABLE old (id aged PRIMARY KEY CHECK (accepts(id)), list aged[] DEFAULT '{1}') PARTITION BY LIST (id);
@@ -188,7 +188,7 @@ sql($leader, q{
 
 # --- functions that need a search path, or are no longer immutable ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE FUNCTION squeeze(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT btrim($1)';
 	CREATE FUNCTION norm(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT lower(squeeze($1))';
 	CREATE FUNCTION half(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1 / 2; END';
@@ -204,7 +204,7 @@ sql($leader, q{
 
 # --- calls with constants that need a search path or rows ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE TABLE rates AS SELECT 'vat' AS name, 2 AS rate;
 	CREATE FUNCTION rate(text) RETURNS int IMMUTABLE LANGUAGE plpgsql
 		AS 'DECLARE r int; BEGIN SELECT rate INTO STRICT r FROM rates WHERE name = $1; RETURN r; END';
@@ -215,7 +215,7 @@ sql($leader, q{
 );
 
 # PostgreSQL would call this function to attach the indexes.
-sql($leader, q{
+run($leader, q{
 	CREATE FUNCTION unit(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
 		AS $$ BEGIN PERFORM set_config('app.asked', 'yes', false); RETURN length(squeeze('x')); END $$}
 	  . ($indexes_have_path ? '' : ' SET search_path = public') . q{;
@@ -227,7 +227,7 @@ sql($leader, q{
 
 # --- bounds whose text cannot be read ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE TABLE by_routine (f regproc) PARTITION BY LIST (f);
 	CREATE TABLE by_routine_abs PARTITION OF by_routine FOR VALUES IN ('abs(int)'::regprocedure, NULL);
 	CREATE TABLE by_time (n int, t timestamp(0)) PARTITION BY RANGE (n, t);
@@ -237,7 +237,7 @@ sql($leader, q{
 
 # --- loops of dependencies ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE FUNCTION is_odd(int) RETURNS boolean IMMUTABLE RETURN true;
 	CREATE FUNCTION is_even(int) RETURNS boolean IMMUTABLE RETURN CASE WHEN $1 = 0 THEN true ELSE is_odd($1 - 1) END;
 	CREATE OR REPLACE FUNCTION is_odd(int) RETURNS boolean IMMUTABLE RETURN CASE WHEN $1 = 0 THEN false ELSE is_even($1 - 1) END;
@@ -263,7 +263,7 @@ sql($leader, q{
 );
 
 # An index whose function reads another table.
-sql($leader, q{
+run($leader, q{
 	CREATE FUNCTION by_key(int) RETURNS int IMMUTABLE RETURN (SELECT length(word) FROM nested WHERE id = $1 GROUP BY id);
 	CREATE FUNCTION plus(int, int = by_key(1)) RETURNS int STRICT IMMUTABLE LANGUAGE sql AS 'SELECT $1 + $2';
 	CREATE TABLE keyed (id serial) PARTITION BY LIST (plus(id)); CREATE TABLE keyed_2 PARTITION OF keyed FOR VALUES IN (2);
@@ -273,7 +273,7 @@ sql($leader, q{
 
 # --- definitions whose text cannot be read as it is printed ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE TABLE mixed (n int, w citext, k varchar(9), CHECK ((w, n) < ('x', 9) AND (n, w) < (9, 'x')),
 		EXCLUDE (nullif(w, 'z') WITH =) INCLUDE (n) WHERE (k IN ('a', 'b')));
 	CREATE VIEW mixed_view AS SELECT (w, n) IN (SELECT w, n FROM mixed) AS a, (n, w) = (SELECT n, w FROM mixed) AS b,
@@ -286,8 +286,8 @@ $cluster->client($leader)
 
 # With the parentheses that a dump prints, DEEPER is too deep for the parser.  A build
 # for debugging has no stack for that.
-my $deeper = sql($leader, 'SHOW debug_assertions') eq 'on' ? 1100 : 5100;
-sql($leader, q{
+my $deeper = run($leader, 'SHOW debug_assertions') eq 'on' ? 1100 : 5100;
+run($leader, q{
 	CREATE FUNCTION innermost(boolean) RETURNS boolean IMMUTABLE RETURN $1;
 	CREATE TABLE denied (b boolean DEFAULT (DEEP(true)) CHECK (DEEP(b)), c boolean GENERATED ALWAYS AS (DEEP(b)) STORED,
 		EXCLUDE ((DEEP(b)) WITH =) WHERE (DEEP(b)));
@@ -302,14 +302,14 @@ sql($leader, q{
 
 # --- names of NOT NULL that an object earlier in the dump has as well ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE TABLE model (id int NOT NULL); CREATE TABLE like_model (LIKE model);
 	CREATE DOMAIN sure AS int NOT NULL; CREATE DOMAIN less_sure AS int CONSTRAINT sure_not_null CHECK (VALUE > 0)}
 );
 
 # --- a key that would no longer be compressed ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE TABLE long_key (k text); ALTER TABLE long_key ALTER k SET STORAGE EXTERNAL; INSERT INTO long_key VALUES (repeat('a', 9000));
 	ALTER TABLE long_key ALTER k SET STORAGE EXTENDED; ALTER TABLE long_key ADD PRIMARY KEY (k);
 	CREATE INDEX ON long_key (k) WHERE k <> ''; ALTER TABLE long_key ALTER k SET STORAGE EXTERNAL}
@@ -317,7 +317,7 @@ sql($leader, q{
 
 # --- expressions that a dump rewords, with each kind of OID ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE COLLATION plain_c FROM "C";
 	CREATE OPERATOR CLASS other_ops FOR TYPE int USING btree AS OPERATOR 1 <, OPERATOR 3 =, FUNCTION 1 btint4cmp(int, int);
 	CREATE TABLE worded (":relid" int PRIMARY KEY CHECK (":relid" BETWEEN 0 AND 9 AND ":relid" <> 5), word citext,
@@ -334,7 +334,7 @@ sql($leader, q{
 );
 
 # A dump cannot name the schema of these operators, so pg_upgrade fails on them.
-sql($leader, q{
+run($leader, q{
 	CREATE EXTENSION ltree; CREATE TABLE paths (path ltree CHECK (path IS DISTINCT FROM 'root'), word citext);
 	CREATE VIEW joined AS SELECT nullif(p.word, 'x'), CASE path WHEN 'a' THEN 1 END FROM paths p JOIN paths q USING (path);
 	CREATE TRIGGER lazy BEFORE UPDATE ON paths FOR EACH ROW WHEN (old.path IS DISTINCT FROM new.path)
@@ -344,7 +344,7 @@ sql($leader, q{
 
 # --- duplicates in deferrable keys ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE TABLE doubled (id int PRIMARY KEY DEFERRABLE, other int, EXCLUDE (other WITH =) DEFERRABLE, place regclass UNIQUE DEFERRABLE);
 	CREATE TABLE doubled_too (id int UNIQUE DEFERRABLE, EXCLUDE (id WITH =) DEFERRABLE); SET session_replication_role = replica;
 	INSERT INTO doubled VALUES (1, 1, 'doubled'), (1, 1, 'doubled'); INSERT INTO doubled_too VALUES (1), (1)}
@@ -352,7 +352,7 @@ sql($leader, q{
 
 # --- PostgreSQL's own schemas and objects ---
 
-sql($leader, q{
+run($leader, q{
 	CREATE COLLATION pg_catalog.unused FROM "C"; ALTER COLLATION unused OWNER TO alice;
 	CREATE TABLE information_schema.extra (id serial PRIMARY KEY); INSERT INTO information_schema.extra DEFAULT VALUES;
 	GRANT SELECT ON information_schema.extra TO alice; REVOKE SELECT ON information_schema.routines FROM PUBLIC;
@@ -362,12 +362,12 @@ sql($leader, q{
 	ALTER FUNCTION pg_catalog.initcap OWNER TO alice; ALTER VIEW pg_stat_activity OWNER TO alice;
 	ALTER TEXT SEARCH DICTIONARY english_stem (stopwords)}
 );
-sql($leader, q{
+run($leader, q{
 	ALTER FUNCTION pg_catalog.lower(text) LEAKPROOF COST 3; COMMENT ON FUNCTION pg_catalog.upper(text) IS NULL;
 	COMMENT ON TABLE pg_class IS 'ours'; COMMENT ON COLUMN information_schema.tables.table_name IS 'ours too'}
 );
 
-sql($leader, q{
+run($leader, q{
 	DROP VIEW pg_stat_xact_all_tables CASCADE; DROP COLLATION IF EXISTS "en-x-icu"; DROP TEXT SEARCH CONFIGURATION danish;
 	ALTER TEXT SEARCH CONFIGURATION dutch ALTER MAPPING REPLACE dutch_stem WITH simple; DROP TEXT SEARCH DICTIONARY dutch_stem;
 	ALTER FUNCTION pg_sleep RENAME TO pg_nap; ALTER FUNCTION sind RENAME TO other; ALTER FUNCTION cosd RENAME TO sind;
@@ -383,8 +383,9 @@ sql($leader, q{
 );
 
 # Without a provider there is no statement for it.
-sql($leader,
-	q{INSERT INTO pg_seclabel VALUES ('tuned'::regclass, 'pg_class'::regclass, 2, 'guard', 'secret')});
+run($leader,
+	q{INSERT INTO pg_seclabel VALUES ('tuned'::regclass, 'pg_class'::regclass, 2, 'guard', 'secret')}
+);
 
 my $invalid =
   'SELECT ARRAY(SELECT indexrelid::regclass::text FROM pg_index WHERE NOT indisvalid ORDER BY 1)';
@@ -406,7 +407,7 @@ same($follower, 'the log is applied');
 # --- a node joins, and another is repaired from it ---
 
 write_extension('drawer--1.sql' => 'SELECT 1 / 0');
-sql('c',
+run('c',
 		"SELECT raft_join('c', '"
 	  . $cluster->conninfo($leader)
 	  . "', conninfo => '"
@@ -414,30 +415,30 @@ sql('c',
 	  . "')");
 $cluster->set_names(qw(a b c));
 same('c', 'a node joins, although a script would now fail');
-is( sql('c',
+is( run('c',
 		'TABLE added; TABLE with_plpgsql; TABLE drawer_kept; TABLE drawer.item; SELECT drawer.answer()'
 	),
 	"1\n1\n5\n1|first|tiny\n42",
 	'members of extensions have their rows and definitions');
-is(sql('c', 'TABLE quotient; TABLE above'), "20\n5", 'materialized views have their stored rows');
-is(sql('c', 'SELECT (old).debit FROM history'), 100, 'the fields of a row keep their meaning');
-is( sql('c', q{TABLE information_schema.extra; TABLE pg_mine.kept;
+is(run('c', 'TABLE quotient; TABLE above'), "20\n5", 'materialized views have their stored rows');
+is(run('c', 'SELECT (old).debit FROM history'), 100, 'the fields of a row keep their meaning');
+is( run('c', q{TABLE information_schema.extra; TABLE pg_mine.kept;
 		SELECT to_tsvector('german', 'Katzen'), to_tsvector('english', 'the')}),
 	"1\n6\n'katzen':1|'the':1",
 	"PostgreSQL's schemas and its text search are as the user has left them");
-is(sql('c', q{SET enable_seqscan = off; SELECT n FROM numbers WHERE is_even(n); TABLE own}),
+is(run('c', q{SET enable_seqscan = off; SELECT n FROM numbers WHERE is_even(n); TABLE own}),
 	"2\n2", 'functions in a loop have their bodies and defaults');
-is(sql('c', 'SET enable_seqscan = off; SELECT id FROM keyed_2 WHERE plus(id) = 2'),
+is(run('c', 'SET enable_seqscan = off; SELECT id FROM keyed_2 WHERE plus(id) = 2'),
 	1, 'an index has the values of such a function');
-is(sql('c', 'TABLE worded_view ORDER BY 1'), "1|y|z|t|t\n3|Three||t|f", 'a stored query runs');
-is( sql('c',
+is(run('c', 'TABLE worded_view ORDER BY 1'), "1|y|z|t|t\n3|Three||t|f", 'a stored query runs');
+is( run('c',
 		q{SELECT obj_description('pg_class'::regclass), obj_description('upper(text)'::regprocedure),
 		col_description('information_schema.tables'::regclass, 3), proleakproof, procost,
 		has_table_privilege('alice', 'information_schema.routines', 'SELECT')
 		FROM pg_proc WHERE oid = 'lower(text)'::regprocedure}),
 	'ours||ours too|t|3|f',
 	"PostgreSQL's objects have their comments, properties and privileges");
-is(sql('c', 'TABLE denial; SELECT deny()'), "t\nt", 'expressions of any depth are copied');
+is(run('c', 'TABLE denial; SELECT deny()'), "t\nt", 'expressions of any depth are copied');
 unlike(
 	slurp_file($cluster->node('c')->logfile),
 	qr/LOG:  half runs as/,
@@ -449,14 +450,15 @@ same($follower, 'a copy of a copy');
 
 # --- PostgreSQL's objects are put back, and a view is too deep for max_stack_depth ---
 
-$cluster->secretly($follower, q{
+$cluster->secretly(
+	$follower, q{
 	ALTER FUNCTION pg_catalog.btrim(text) OWNER TO alice;
 	ALTER FUNCTION tand RENAME TO mine; ALTER VIEW pg_stat_ssl RENAME TO mine; ALTER VIEW pg_rules RENAME rulename TO mine;
 	CREATE OR REPLACE VIEW pg_catalog.pg_locks AS SELECT *, 'sad'::mood AS mine FROM pg_lock_status();
 	CREATE OR REPLACE FUNCTION pg_catalog.bit_length(mine bytea DEFAULT '') RETURNS int RETURN innermost(true)::int}
 );
-sql($_, q{ALTER SYSTEM SET max_stack_depth = '500kB'; SELECT pg_reload_conf()}) foreach qw(a b);
-sql($leader, q{
+run($_, q{ALTER SYSTEM SET max_stack_depth = '500kB'; SELECT pg_reload_conf()}) foreach qw(a b);
+run($leader, q{
 	SET max_stack_depth = '500kB';
 	DO $$BEGIN FOR n IN REVERSE 900 .. 1 BY 10 LOOP BEGIN
 		EXECUTE 'CREATE VIEW deep AS SELECT ' || repeat('(SELECT ', n) || 1 || repeat(')', n); EXIT;
@@ -464,14 +466,14 @@ sql($leader, q{
 );
 is($cluster->client($follower)->query("SELECT raft_repair('$leader')")->{error}{M},
 	undef, 'a view is copied although printing it takes more stack than defining it');
-is(sql($follower, q{SELECT proowner FROM pg_proc WHERE oid = 'btrim(text)'::regprocedure}),
+is(run($follower, q{SELECT proowner FROM pg_proc WHERE oid = 'btrim(text)'::regprocedure}),
 	10, 'a function of PostgreSQL belongs to the first role again');
-sql($_, 'ALTER SYSTEM RESET max_stack_depth; SELECT pg_reload_conf()') foreach qw(a b);
+run($_, 'ALTER SYSTEM RESET max_stack_depth; SELECT pg_reload_conf()') foreach qw(a b);
 same($follower, 'changes that only this node had are undone');
 
 # --- later DDL finds what it has found on the leader ---
 
-sql($leader, q{
+run($leader, q{
 	ALTER EXTENSION drawer UPDATE TO '2'; DROP INDEX a_newer;
 	CREATE TABLE target_new PARTITION OF target FOR VALUES IN (3);
 	ALTER TABLE source DETACH PARTITION source_1; ALTER TABLE source_1 DROP CONSTRAINT own_name;
@@ -482,10 +484,10 @@ same('c', 'after more DDL');
 
 # --- the copy leads ---
 
-sql($leader, q{SELECT raft_transfer_leadership('c')});
+run($leader, q{SELECT raft_transfer_leadership('c')});
 $cluster->wait_until('c to take writes',
 	sub { $cluster->value('c', 'SHOW transaction_read_only') eq 'off' });
-is( sql('c', q{INSERT INTO priced VALUES (4) RETURNING gross, tableoid::regclass;
+is( run('c', q{INSERT INTO priced VALUES (4) RETURNING gross, tableoid::regclass;
 		INSERT INTO selfish VALUES (5) RETURNING next}),
 	"8.0|priced_low\n6",
 	'the copy computes generated columns');
@@ -493,7 +495,7 @@ like($cluster->client('c')->query('INSERT INTO priced VALUES (20)')->{error}{C},
 	qr/23514/, 'and enforces checks');
 like($cluster->client('c')->query('INSERT INTO sorted VALUES (1)')->{error}{M},
 	qr/sorted_z/, "and asks the indexes in the source's order");
-is( sql('c', 'INSERT INTO worded VALUES (2) RETURNING moods, place, two, page::text'),
+is( run('c', 'INSERT INTO worded VALUES (2) RETURNING moods, place, two, page::text'),
 	'{glad}|numbers|(1,2)|<?xml version="1.0" encoding="UTF-8"?><a/>',
 	'constants are as they were stored');
 same('c', 'after writes on the copy');

@@ -13,6 +13,7 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftDump;
 use RaftPreload;
+use RaftShorthand qw(everywhere);
 use Test::More;
 
 chomp(my $headers = `pg_config --includedir-server`);
@@ -85,16 +86,6 @@ sub run
 {
 	my $error = $client->query($_[0])->{error};
 	return $error ? join(' | ', map { $error->{$_} // () } qw(C M D H)) : '';
-}
-
-# Returns the query's value if all nodes have the same, and otherwise all of them.
-sub everywhere
-{
-	my ($query) = @_;
-
-	$cluster->catch_up or BAIL_OUT('a node does not apply');
-	my @values = map { $cluster->value($_, $query) // 'nothing' } @all;
-	return (grep { $_ ne $values[0] } @values) ? join(' <> ', @values) : $values[0];
 }
 
 sub rows_of

@@ -10,6 +10,7 @@ use RaftCatalogs;
 use RaftCluster;
 use RaftDump;
 use RaftInjection;
+use RaftShorthand qw(everywhere);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -31,16 +32,6 @@ sub code_of { return $_[0]{error} ? "$_[0]{error}{C} $_[0]{error}{M}" : '' }
 sub run
 {
 	return join '', map { code_of($client->query($_)) } @_;
-}
-
-# Returns the query's value if all nodes have the same, and otherwise all of them.
-sub everywhere
-{
-	my ($query) = @_;
-
-	$cluster->catch_up or BAIL_OUT('a node does not apply');
-	my @values = map { $cluster->value($_, $query) // 'nothing' } $cluster->names;
-	return (grep { $_ ne $values[0] } @values) ? join(' <> ', @values) : $values[0];
 }
 
 sub indexes

@@ -13,7 +13,7 @@ use Test::More;
 my $cluster = RaftDatabases->new(
 	spares   => ['plain'],
 	settings => {
-		'raft_pg.relay_roles'              => 'admin',
+		'raft_pg.relay_roles'        => 'admin',
 		'raft_pg.heartbeat_interval' => '50ms' });
 my @databases = qw(postgres app);
 my ($leader, $follower);

@@ -20,11 +20,7 @@ my $other      = $cluster->client($leader);
 my $observer   = $cluster->client($follower);
 
 # Sends each string by itself.  Returns the errors.
-sub run
-{
-	return join '', map { $_->{error} ? "$_->{error}{C} $_->{error}{M}\n" : '' }
-	  map { $session->query($_) } @_;
-}
+sub run { return $session->errors(@_) }
 
 sub catch_up
 {

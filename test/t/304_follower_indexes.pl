@@ -8,6 +8,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCatalogs;
 use RaftCluster;
 use RaftDump;
+use RaftShorthand qw(log_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -36,8 +37,6 @@ sub run
 {
 	return join '', map { code_of($client->query($_)) } @_;
 }
-
-sub log_of { return PostgreSQL::Test::Utils::slurp_file($cluster->node($_[0])->logfile) }
 
 sub hold
 {
@@ -238,7 +237,8 @@ $cluster->catch_up;
 hold($FAIL, $followers[0]);
 run('INSERT INTO lone VALUES (1)', 'DELETE FROM lone');
 invalid_on([ $followers[0] ], 'lone_f', "a table's only index is unbuilt");
-my $lone = q{SELECT concat(relhasindex, pg_relation_size(oid)) FROM pg_class WHERE relname = 'lone'};
+my $lone =
+  q{SELECT concat(relhasindex, pg_relation_size(oid)) FROM pg_class WHERE relname = 'lone'};
 $cluster->wait_until(
 	'VACUUM to find neither rows nor an index',
 	sub {

@@ -8,6 +8,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftShorthand qw(log_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -19,10 +20,7 @@ my $cluster = RaftCluster->new(
 my ($leader, $client, @followers);
 
 # Each statement by itself; returns the errors.
-sub run
-{
-	return join '', map { $_ ? "$_->{C} $_->{M}" : '' } map { $client->query($_)->{error} } @_;
-}
+sub run  { return $client->errors(@_) }
 sub must { my $error = run(@_); die $error if $error; return }
 
 sub reconnect
@@ -32,8 +30,6 @@ sub reconnect
 	$client    = $cluster->client($leader);
 	return must('SET ROLE joe');
 }
-
-sub log_of { return PostgreSQL::Test::Utils::slurp_file($cluster->node($_[0])->logfile) }
 
 my $invalid = q{SELECT coalesce(string_agg(relname, ' ' ORDER BY relname), '')
 				FROM pg_index JOIN pg_class c ON c.oid = indexrelid WHERE NOT indisvalid};

@@ -27,17 +27,7 @@ my $leader;
 $disk->run(sub { $leader = $cluster->start });
 my $client = $cluster->client($leader, timeout => 100 * $scale);
 
-sub run
-{
-	my $result;
-
-	foreach my $statement (@_)
-	{
-		$result = $client->query($statement);
-		die "$statement: $result->{error}{M}" if $result->{error};
-	}
-	return $result->{rows}[0][0];
-}
+sub run { return $client->run(@_) }
 
 sub peak_bytes
 {

@@ -22,15 +22,7 @@ my $client     = $cluster->client($leader);
 my ($follower) = $cluster->others($leader);
 my $worker     = q{FROM pg_stat_activity WHERE backend_type = 'raft_pg parallel applier'};
 
-sub run
-{
-	foreach my $statement (@_)
-	{
-		my $error = $client->query($statement)->{error};
-		die "$statement: $error->{M}" if $error;
-	}
-	return;
-}
+sub run { return $client->run(@_) }
 
 sub fill { return "INSERT INTO $_[0] SELECT i, i FROM generate_series(1, 5000) i" }
 

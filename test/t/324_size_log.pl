@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(run set);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -25,15 +26,6 @@ my $oldest = 'SELECT oldest_chunk FROM raft.applied';
 my $id     = 0;
 
 sub error { return $client->query($_[0])->{error}{C} // 'none' }
-sub run   { return $cluster->node($_[0])->safe_psql('postgres', $_[1]) }
-
-sub configure
-{
-	my ($setting, $value, @names) = @_;
-
-	run($_, "ALTER SYSTEM SET raft_pg.$setting = '$value'; SELECT pg_reload_conf()") foreach @names;
-	return;
-}
 
 # A statement that writes so many kB.
 sub insert
@@ -149,8 +141,8 @@ arrives(0, 'so that no node needs them');
 
 # --- members whose logs are smaller than the leader's ---
 
-configure('max_log_size', '1MB', $one, $two);
-configure('wait_timeout', '4s', $leader);
+set('max_log_size', '1MB', $one, $two);
+set('wait_timeout', '4s', $leader);
 $cluster->becomes(
 	[ $one, $two ],
 	q{SELECT raft_compact() * 0 + pg_relation_size('raft.log')},
@@ -159,13 +151,13 @@ $id++;
 is(error(insert(1500)), '54000', 'a transaction that no majority can store is refused');
 is(write_others(2000),  0,       'and does not stop the group');
 
-configure('wait_timeout', '30s', $leader);
-configure('max_log_size', '4MB', $two);
-configure('repair_delay', '1s',  $one);
+set('wait_timeout', '30s', $leader);
+set('max_log_size', '4MB', $two);
+set('repair_delay', '1s',  $one);
 is(error(insert(1500)), 'none', 'a single member with too small a log does not prevent it');
 arrives(1500, 'and gets it by a snapshot');
-configure('repair_delay', -1,    $one);
-configure('max_log_size', '4MB', $one);
+set('repair_delay', -1,    $one);
+set('max_log_size', '4MB', $one);
 
 # --- snapshots and clones in the middle of a transaction ---
 

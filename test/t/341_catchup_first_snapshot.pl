@@ -10,6 +10,7 @@ use JSON::XS ();
 use RaftCatalogs;
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(run);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -17,16 +18,15 @@ my $cluster = RaftCluster->new(
 	spares   => ['c'],
 	settings => { 'raft_pg.election_timeout' => '3s' });
 
-sub sql { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
-
 # Uses up OIDs, so that those of the extension mean other objects on the other nodes.
 sub create_extension
 {
 	my ($name, $skipped) = @_;
 
 	$cluster->node($name)->start;
-	sql($name,
-		"SELECT lo_unlink(lo_create(0)) FROM generate_series(1, $skipped); CREATE EXTENSION raft_pg");
+	run($name,
+		"SELECT lo_unlink(lo_create(0)) FROM generate_series(1, $skipped); CREATE EXTENSION raft_pg"
+	);
 	return;
 }
 
@@ -37,7 +37,8 @@ sub padded
 	return $cluster->conninfo($_[0]) . " fallback_application_name=$padding";
 }
 
-my $own_oids = q{SELECT 'raft.log'::regclass::oid, 'raft.node'::regclass::oid, 'raft'::regnamespace::oid};
+my $own_oids =
+  q{SELECT 'raft.log'::regclass::oid, 'raft.node'::regclass::oid, 'raft'::regnamespace::oid};
 my $own_files =
   q{SELECT pg_relation_filenode('raft.log'), pg_relation_filenode('raft.node'), node, members FROM raft.node};
 
@@ -46,16 +47,17 @@ my $own_files =
 create_extension('a', 0);
 create_extension('b', 7);
 my $members = JSON::XS::encode_json({ map { $_ => padded($_) } qw(a b) });
-sql('b', 'SELECT ' . $cluster->start_call('b', $members));
-sql('b', q{SELECT 1 / pg_relation_size(reltoastrelid) FROM pg_class WHERE oid = 'raft.node'::regclass});
-my $files   = sql('b', $own_files);
+run('b', 'SELECT ' . $cluster->start_call('b', $members));
+run('b',
+	q{SELECT 1 / pg_relation_size(reltoastrelid) FROM pg_class WHERE oid = 'raft.node'::regclass});
+my $files   = run('b', $own_files);
 my $session = $cluster->client('b');
-isnt(sql('b', $own_oids), sql('a', $own_oids), 'the founders have different OIDs');
-sql('a', 'SELECT ' . $cluster->start_call('a', $members));
+isnt(run('b', $own_oids), run('a', $own_oids), 'the founders have different OIDs');
+run('a', 'SELECT ' . $cluster->start_call('a', $members));
 my $leader = $cluster->wait_leader;
 $cluster->catch_up;
-is(RaftCatalogs::difference($cluster), '', 'the group has formed with equal catalogs');
-is(sql('b', $own_files), $files, 'the node has kept its files, and its toasted row');
+is(RaftCatalogs::difference($cluster), '',     'the group has formed with equal catalogs');
+is(run('b', $own_files),               $files, 'the node has kept its files, and its toasted row');
 ok($session->query('SELECT 1')->{lost}, 'a session that knew the old OIDs was ended');
 
 # --- a node with objects of its own joins ---
@@ -66,18 +68,20 @@ $cluster->define(
 	INSERT INTO item (m, place, kind, large) SELECT 'glad', 'item', 'mood'::regtype, string_agg(md5(i::text), '')
 		FROM generate_series(1, 1000) i;
 	CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY);
-	CREATE VIEW report AS SELECT 1 AS n; CREATE OR REPLACE VIEW report AS SELECT n, n AS m FROM report});
+	CREATE VIEW report AS SELECT 1 AS n; CREATE OR REPLACE VIEW report AS SELECT n, n AS m FROM report}
+);
 my $temporary = $cluster->client($leader);
-$temporary->query('CREATE TEMP TABLE u (id serial PRIMARY KEY, m mood); CREATE VIEW of_u AS TABLE u');
+$temporary->query(
+	'CREATE TEMP TABLE u (id serial PRIMARY KEY, m mood); CREATE VIEW of_u AS TABLE u');
 
 $cluster->node('c')->start;
-sql('c', q{DO $$ BEGIN FOR i IN 1 .. 40 LOOP
+run('c', q{DO $$ BEGIN FOR i IN 1 .. 40 LOOP
 	EXECUTE format('CREATE TABLE own%s AS SELECT %L::text AS word; ANALYZE own%1$s', i, i); END LOOP; END $$;
 	CREATE EXTENSION raft_pg});
-my $before = sql('c', $own_oids);
+my $before = run('c', $own_oids);
 my $stop   = RaftInjection->new($cluster, 'c');
 $stop->set($_, 'wait') foreach qw(snapshot_copied snapshot_commit snapshot_committed);
-sql('c',
+run('c',
 	"SELECT raft_join('c', overwrite => true, join_to => '" . $cluster->conninfo($leader) . "')");
 
 foreach my $point (qw(snapshot_copied snapshot_commit snapshot_committed))
@@ -85,32 +89,36 @@ foreach my $point (qw(snapshot_copied snapshot_commit snapshot_committed))
 	ok($stop->kill_server($point), "the server is killed at $point");
 	$stop->clear($point);
 	$cluster->start_again('c');
-	is( $cluster->value('c', $own_oids =~ s/, / || '|' || /gr . q{ || ' ' || (TABLE own40)}),
-		"$before 40",
-		'it has its old state') if $point eq 'snapshot_copied';
+	is($cluster->value('c', $own_oids =~ s/, / || '|' || /gr . q{ || ' ' || (TABLE own40)}),
+		"$before 40", 'it has its old state')
+	  if $point eq 'snapshot_copied';
 }
 $cluster->set_names(qw(a b c));
 $cluster->catch_up;
 is(RaftCatalogs::difference($cluster), '', 'it has joined, with the catalogs of the group');
-is(sql('c', 'SELECT node FROM raft.node'), 'c', 'and is still itself');
-is(sql('c', q{SELECT count(*) FROM pg_class WHERE relpersistence = 't'}),
+is(run('c', 'SELECT node FROM raft.node'), 'c', 'and is still itself');
+is(run('c', q{SELECT count(*) FROM pg_class WHERE relpersistence = 't'}),
 	0, 'temporary objects of the source were left out');
-is(sql('c', 'SELECT count(*) FROM pg_statistic WHERE starelid >= 16384 AND stawidth < 4'),
+is(run('c', 'SELECT count(*) FROM pg_statistic WHERE starelid >= 16384 AND stawidth < 4'),
 	0, 'no statistics of its former tables remain');
 
 # --- a repair ---
 
-my $query = q{SELECT concat_ws(' ', m, place, kind::regtype, length(large)) FROM item WHERE id = $1};
+my $query =
+  q{SELECT concat_ws(' ', m, place, kind::regtype, length(large)) FROM item WHERE id = $1};
 $session = $cluster->client('c');
 my $type = $session->value(q{SELECT 'mood'::regtype::oid});
 $session->query("PREPARE one(int) AS $query; SET plan_cache_mode = force_generic_plan");
 is($session->value('EXECUTE one(1)'), 'glad item mood 32000', 'OIDs in rows mean the same here');
 $cluster->locally('c', q{UPDATE item SET m = 'sad'; INSERT INTO scratch VALUES (2)});
 $cluster->secretly('c', 'ALTER TABLE item ENABLE ROW LEVEL SECURITY');
-sql('c', 'SELECT raft_repair()');
-is($session->value('EXECUTE one(1)'), 'glad item mood 32000', 'a prepared statement survives a repair');
-is($session->value("SELECT ${type}::regtype"), 'mood', 'and so does an OID that a client has cached');
-is(sql('c', 'SELECT count(*) FROM scratch'), 0, 'an unlogged table is empty, as after a crash');
+run('c', 'SELECT raft_repair()');
+is( $session->value('EXECUTE one(1)'),
+	'glad item mood 32000',
+	'a prepared statement survives a repair');
+is($session->value("SELECT ${type}::regtype"),
+	'mood', 'and so does an OID that a client has cached');
+is(run('c', 'SELECT count(*) FROM scratch'), 0, 'an unlogged table is empty, as after a crash');
 
 # --- a source that has not built an index, and has linearizable reads by default ---
 
@@ -123,17 +131,17 @@ $cluster->define(
 	'CREATE UNIQUE INDEX by_key ON account (key(id));
 	ALTER DATABASE postgres SET raft_pg.linearizable_reads = on');
 my $is_valid = q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'by_key'::regclass};
-is(sql($follower, "VACUUM account; $is_valid"), 'f', 'a follower cannot build an index');
-sql('c', "SET raft_pg.linearizable_reads = off; SELECT raft_repair('$follower')");
+is(run($follower, "VACUUM account; $is_valid"), 'f', 'a follower cannot build an index');
+run('c', "SET raft_pg.linearizable_reads = off; SELECT raft_repair('$follower')");
 $cluster->becomes(['c'], $is_valid, 't', 'a node that it has repaired builds that index');
 $cluster->define('DROP TABLE account; ALTER DATABASE postgres RESET ALL');
 
 # --- it leads ---
 
-sql($leader, q{SELECT raft_transfer_leadership('c')});
+run($leader, q{SELECT raft_transfer_leadership('c')});
 ok($cluster->define(q{ALTER TABLE item ADD later int; INSERT INTO item (m) VALUES ('sad')}),
 	'the node leads and defines');
-is(RaftCatalogs::difference($cluster), '', 'all have the same catalogs');
-is(sql('a', 'SELECT count(DISTINCT id) FROM item'), 2, 'and its rows');
+is(RaftCatalogs::difference($cluster),              '', 'all have the same catalogs');
+is(run('a', 'SELECT count(DISTINCT id) FROM item'), 2,  'and its rows');
 
 done_testing();

@@ -70,7 +70,8 @@ sub begin
 		return undef;
 	}
 
-	my @strings = ((map { $_, $parameters{$_} } sort keys %parameters), @{ $options{packet} // [] });
+	my @strings =
+	  ((map { $_, $parameters{$_} } sort keys %parameters), @{ $options{packet} // [] });
 	my $startup = pack('n n', 3, $options{minor} // 0) . join('', map { "$_\0" } @strings, '');
 	$self->send_raw(pack('N', 4 + length $startup) . $startup . ($options{behind} // ''));
 	return $self;
@@ -132,6 +133,27 @@ sub value
 	die "\"$sql\" failed: $result->{error}{C}: $result->{error}{M}"
 	  if $result->{error};
 	return @{ $result->{rows} } ? $result->{rows}[0][0] : undef;
+}
+
+# Executes each statement by value(), and returns the last result.
+sub run
+{
+	my ($self, @statements) = @_;
+	return (map { $self->value($_) } @statements)[-1];
+}
+
+# Executes each statement, and returns a line with the SQLSTATE and the message for each error.
+sub errors
+{
+	my ($self, @statements) = @_;
+	return join "\n", map { "$_->{C} $_->{M}" } map { $self->query($_)->{error} // () } @statements;
+}
+
+# Returns "", "lost", or the SQLSTATE of a result of query().
+sub code_of
+{
+	my ($result) = @_;
+	return $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : '';
 }
 
 # Reads the complete answer to a query.
@@ -245,7 +267,7 @@ sub receive
 		}
 
 		my $left = $deadline - time;
-		return if $left <= 0;
+		return       if $left <= 0;
 		$left = 0.05 if $left > 0.05 && $self->{beside};
 		if (!$self->is_ready('read', $left))
 		{

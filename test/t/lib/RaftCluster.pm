@@ -139,6 +139,9 @@ sub new
 	return $self;
 }
 
+# Returns the script's cluster, for RaftShorthand.
+sub only { return @clusters == 1 ? $clusters[0] : die 'the script must have exactly one cluster'; }
+
 sub names { my ($self) = @_; return @{ $self->{names} }; }
 sub node  { my ($self, $name) = @_; return $self->{nodes}{$name}; }
 sub proxy { my ($self) = @_; return $self->{proxy}; }

@@ -277,7 +277,7 @@ raft_residents_xact_event(XactEvent event)
 
 /*
  * Sends SIGTERM to the background worker in "slot", so that it is restarted, because the role of
- * the node in "database" has changed.  Does nothing if raft_database_is_replicated() is false for that database,
+ * the node in "database" has changed.  Does nothing if that database is not replicated,
  * or if the slot is no longer in state RESIDENT_WORKING with the PID in "seen", the caller's
  * earlier copy of the slot.
  */

@@ -128,7 +128,7 @@ $cluster->on_leader(
 	CREATE ROLE reader LOGIN BYPASSRLS IN ROLE pg_read_all_data});
 my $leader     = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
-my $admit      = qq{admit_known('$follower', 'voter', '', '', '', 0, '', NULL, NULL)};
+my $admit      = qq{admit_known('$follower', 'voter', '', '', '', 0, '', NULL)};
 foreach my $role (qw(plain copier reader))
 {
 	is($cluster->client($leader, user => $role)->query("SELECT raft.$_")->{error}{C},

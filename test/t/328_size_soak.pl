@@ -10,7 +10,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use IPC::Run   ();
-use List::Util qw(max);
+use List::Util qw(max uniq);
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use Test::More;
@@ -21,7 +21,7 @@ my $rounds  = 24;
 my $seconds = int($ENV{RAFT_MINUTES} * 60 / $rounds / 2) || 1;    # of each half of a round
 my $cluster = RaftDatabases->new(
 	settings => {
-		'raft_pg.relay_roles'             => 'app',
+		'raft_pg.relay_roles'       => 'app',
 		'raft_pg.election_timeout'  => '2s',
 		'raft_pg.max_log_size'      => '16GB',
 		'raft_pg.max_replay_lag'    => '1s',
@@ -100,10 +100,18 @@ sub measure_processes
 
 		push @{ $series{"memory: $row->[0] on $name"} },
 		  max 0, map { read_proc($_, 'status') =~ /^RssAnon:\s*(\d+)/m } @pids;
-		push @{ $series{"descriptors: $row->[0] on $name"} },
-		  max 0, map { scalar(() = glob "/proc/$_/fd/*") } @pids;
+		push @{ $series{"descriptors: $row->[0] on $name"} }, max 0, map { descriptors($_) } @pids;
 	}
 	return;
+}
+
+# Counts a process's file descriptors, except one for each file of a relation that still exists.
+# PostgreSQL caches those (fd.c), so their number follows the node's role.
+sub descriptors
+{
+	my @targets = map { readlink // () } glob "/proc/$_[0]/fd/*";
+
+	return @targets - uniq grep { m{/(base/\d+|global)/\d+(_\w+)?$} } @targets;
 }
 
 sub read_proc

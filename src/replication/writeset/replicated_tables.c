@@ -255,7 +255,7 @@ raft_check_access_method(Oid table, Oid method)
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot replicate table \"%s\"", get_rel_name(table)),
 				 errdetail("Its access method does not store rows as a heap."),
-				 errhint("Use access method \"heap\", or another database.")));
+				 errhint("Use access method \"heap\", or a database that is not replicated.")));
 }
 
 /*

@@ -168,7 +168,7 @@ ok($cluster->wait_same_state,                                           'all thr
 is( $cluster->value(
 		$copied, 'SELECT count(*) FROM raft.confirmations WHERE confirmed_by = current_user'),
 	1,
-	'the reset is on record');
+	'raft.confirmations records who has confirmed the clone');
 
 # The confirmation was for this clone only: another clone of the same state is refused again.
 $node->stop;

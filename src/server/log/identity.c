@@ -41,7 +41,7 @@
 
 #include "server/log/writer.h"
 
-#define RESET_HINT \
+#define CONFIRM_HINT \
 	"If this is the newest and only state of the node (moved to another disk, upgraded by pg_upgrade), call raft_confirm_identity(), then raft_start().  If it is a backup that must continue without its group, call raft_recover()."
 
 uint64
@@ -267,14 +267,14 @@ refuse_clone(const RaftLogMeta *meta, RaftRelFile file, const RaftLogIdentity *i
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this clone of the Raft log was written by another server"),
 				 errdetail_internal("%s", detail),
-				 errhint("%s", RESET_HINT)));
+				 errhint("%s", CONFIRM_HINT)));
 	if ((detail = find_other_file(meta, file)) != NULL ||
 		(detail = find_other_backup(meta)) != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this clone of the Raft log cannot act as its node"),
 				 errdetail("%s A clone may lack votes and entries that the node has acknowledged since.", detail),
-				 errhint("%s", RESET_HINT)));
+				 errhint("%s", CONFIRM_HINT)));
 }
 
 void

@@ -2,7 +2,7 @@
 # load, and one ALTER EXTENSION completes the update.  No transaction that has begun fails, and no
 # node needs a snapshot.  Until that statement a server can go back; afterwards the old library
 # refuses to run.  Servers join before and after the update.  A database is created before it, and
-# in the long form also after it.
+# in the long form also after it.  That form also disturbs the COMMIT of the update.
 
 use strict;
 use warnings;
@@ -102,7 +102,9 @@ package Application
 				undef $session;
 				next;
 			}
-			my ($failure) = grep { !$_->{committed} } map { $session->query($_) }
+			my ($failure) =
+			  grep { !$_->{committed} }
+			  map  { $session->query($_) }
 			  $n % 2
 			  ? "SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true)"
 			  : (),
@@ -152,6 +154,8 @@ $cluster->define(q{SELECT raft_alter_system('temp_buffers', '5MB')});
 is($cluster->outcome('b', 'CREATE DATABASE shop'), 'ok', 'mixed libraries create a database');
 all_run(@shop);
 is(everywhere($sql_version, @shop), '1.0 1.0 1.0', 'that database has the old SQL version');
+my @disturbed = $ENV{RAFT_LONG} ? qw(blocked crashed) : ();
+$cluster->outcome('b', "CREATE DATABASE $_") && all_run(dbname => $_) foreach @disturbed;
 
 start_with('a', $new);
 all_run();
@@ -188,10 +192,26 @@ like(
 
 my $stop    = RaftInjection->new($cluster, 'b');
 my $session = $cluster->client('b');
+my $pid     = $session->value('SELECT pg_backend_pid()');
+my @read    = qw(raft.requests raft.members);
+my %reader  = map { $_ => $cluster->client('b') } @read;
 
 $cluster->catch_up;
+$reader{$_}->query("BEGIN; SELECT FROM $_") foreach @read;
 $stop->set('update_encoded', 'wait');
 $session->send_query($update);
+foreach my $relation (@read)
+{
+	my $blocks = "SELECT pg_backend_pid() = ANY (pg_blocking_pids($pid))";
+
+	$cluster->wait_until('the update to wait', sub { $reader{$relation}->value($blocks) eq 't' });
+	is( $cluster->outcome(
+			'b', q{SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true);
+			CREATE TEMP TABLE scratch ()}, options => '-c lock_timeout=20s'),
+		'ok',
+		'others commit while the update waits for a reader of a table or view');
+	$reader{$relation}->query('COMMIT');
+}
 $stop->wait_reached('update_encoded');
 ok($cluster->propose('a', 'earlier'), 'a command commits while the update has locked raft.applied');
 $stop->clear('update_encoded');
@@ -220,6 +240,36 @@ is( everywhere('SELECT count(*) FROM done'),
 	'each node has all transactions');
 RaftLoad::check($cluster, $history);
 is(everywhere($snapshot), $snapshots, 'no node has needed a snapshot');
+
+# --- the COMMIT of an update meets a reader, or its server dies ---
+
+if (@disturbed)
+{
+	my ($blocked, $crashed) = map { [ dbname => $_ ] } @disturbed;
+
+	$cluster->settle;
+	$cluster->configure(['b'], max_apply_delay => '5s');
+	my $reader = $cluster->client('b', @$blocked);
+	$session = $cluster->client('b', @$blocked, options => '-c raft_pg.wait_timeout=5s');
+	$stop->set('commit_pending', 'wait');
+	$session->send_query($update);
+	$stop->wait_reached('commit_pending');
+	$reader->query('BEGIN; SELECT FROM raft.applied');
+	$stop->clear('commit_pending');
+	like(RaftDatabases::describe($session->answer),
+		qr/^08007/, 'the COMMIT of an update does not wait forever for a reader');
+	is(everywhere($sql_version, @$blocked), '1.1 1.1 1.1', 'the applier completes that update');
+
+	$session = $cluster->client('b', @$crashed);
+	$stop->set('commit_is_next', 'wait');
+	$session->send_query($update);
+	$stop->kill_server('commit_is_next');
+	$stop->clear('commit_is_next');
+	$cluster->wait_leader(qw(a c));
+	$cluster->start_again('b');
+	is(everywhere($sql_version, @$crashed), '1.1 1.1 1.1', 'an update survives a failover');
+	$cluster->make_leader('b');
+}
 
 # --- a server goes back too late: after one update, and during that of another database ---
 

@@ -19,14 +19,18 @@
 #include "replication/ddl/update.h"
 
 #include "access/xact.h"
+#include "catalog/pg_class.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "replication/snapshot/locks.h"
 #include "server/group/group.h"
 #include "server/net/ask.h"
+#include "server/tables/guard.h"
 #include "server/tables/node.h"
 #include "server/tables/table.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
+#include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 
@@ -64,24 +68,77 @@ check_members(RaftGroup *group)
 }
 
 /*
- * Locks the tables, but never waits for one while it holds another.  Other processes lock them in
- * various orders, and the victim of a deadlock could be a client's COMMIT.
+ * Locks either all these relations and returns InvalidOid, or none and returns one that is in use.
+ * We never wait for one while we hold another: other processes lock them in various orders, and
+ * the victim of a deadlock could be a client's COMMIT.
+ */
+static Oid
+try_lock_all(const List *relations)
+{
+	for (int i = 0; i < list_length(relations); i++)
+	{
+		if (ConditionalLockRelationOid(list_nth_oid(relations, i), AccessExclusiveLock))
+			continue;
+		for (int j = 0; j < i; j++)
+			UnlockRelationOid(list_nth_oid(relations, j), AccessExclusiveLock);
+		return list_nth_oid(relations, i);
+	}
+	return InvalidOid;
+}
+
+/*
+ * Locks our tables and views, so that the script will not have to wait, and returns their OIDs.
+ *
+ * A reader, such as a monitoring session, may keep its lock for hours.  If we stood in the lock's
+ * queue meanwhile, logins and commits would wait behind us.  WaitForLockers() does not queue.
+ */
+static List *
+lock_for_script(void)
+{
+	List	   *relations = raft_table_oids();
+
+	foreach_tuple(tuple, raft_catalog_all(RelationRelationId, NULL))
+	{
+		Form_pg_class form = RAFT_FORM(pg_class, tuple);
+
+		if (form->relkind == RELKIND_VIEW && raft_is_extension_member(RelationRelationId, form->oid))
+			relations = lappend_oid(relations, form->oid);
+	}
+	for (;;)
+	{
+		LOCKTAG		tag = raft_snapshot_lock_tag(RAFT_LOCK_DDL);
+		Oid			in_use;
+
+		/* Other DDL could lock raft.indexes, for example, and then wait for our commit. */
+		raft_ddl_exclude();
+		in_use = try_lock_all(relations);
+		if (!OidIsValid(in_use))
+			return relations;
+		LockRelease(&tag, ShareLock, false);	/* undoes raft_ddl_exclude() */
+		SET_LOCKTAG_RELATION(tag, MyDatabaseId, in_use);
+		WaitForLockers(tag, AccessExclusiveLock, false);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+/*
+ * Takes back the locks that raft_update_weaken_locks() has given up.  All later commits wait for
+ * us now, so a reader that has come in between must not keep us forever.  If we give up, the
+ * applier executes our entry, and apply/blockers.c ends that reader.
  */
 void
 raft_update_lock(const List *tables)
 {
-	int			n = list_length(tables);
+	Oid			in_use = try_lock_all(tables);
 
-	for (int first = 0, held = 0; held < n; first = (first + held) % n)
+	while (OidIsValid(in_use))
 	{
-		LockRelationOid(list_nth_oid(tables, first), AccessExclusiveLock);
-		held = 1;
-		while (held < n &&
-			   ConditionalLockRelationOid(list_nth_oid(tables, (first + held) % n),
-										  AccessExclusiveLock))
-			held++;
-		for (int i = 0; held < n && i < held; i++)
-			UnlockRelationOid(list_nth_oid(tables, (first + i) % n), AccessExclusiveLock);
+		Oid			awaited = in_use;
+
+		raft_set_local("lock_timeout", psprintf("%d", raft_wait_timeout_ms));
+		LockRelationOid(awaited, AccessExclusiveLock);
+		in_use = try_lock_all(tables);
+		UnlockRelationOid(awaited, AccessExclusiveLock);
 	}
 }
 
@@ -122,7 +179,7 @@ raft_update_utility(const RaftUtility *call)
 	const AlterExtensionStmt *statement = (AlterExtensionStmt *) call->planned->utilityStmt;
 	bool		is_update = IsA(statement, AlterExtensionStmt) &&
 		strcmp(statement->extname, RAFT_EXTENSION) == 0;
-	List	   *tables = NIL;
+	List	   *relations = NIL;
 
 	/*
 	 * ApplyExtensionUpdates() stores the new version before it runs a script.  So if this server
@@ -138,11 +195,7 @@ raft_update_utility(const RaftUtility *call)
 		PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL,
 								  "ALTER EXTENSION raft_pg UPDATE");
 		check_members(raft_group_require());
-
-		/* Other DDL could lock raft.indexes, for example, and then wait for our commit. */
-		raft_ddl_exclude();
-		tables = raft_table_oids();
-		raft_update_lock(tables);
+		relations = lock_for_script();
 		updating_xid = GetTopFullTransactionId();
 	}
 	raft_utility_next(call);
@@ -150,6 +203,6 @@ raft_update_utility(const RaftUtility *call)
 		(void) raft_sql_version();
 
 	/* Keep only the locks that the script has taken, too. */
-	foreach_oid(table, tables)
-		UnlockRelationOid(table, AccessExclusiveLock);
+	foreach_oid(relation, relations)
+		UnlockRelationOid(relation, AccessExclusiveLock);
 }

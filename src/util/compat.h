@@ -402,7 +402,7 @@ typedef int RaftInsertOptions;
 
 /* Builds an existing index into its new file, as REINDEX does, without parallel workers. */
 #if PG_VERSION_NUM >= 190000
-#define raft_index_build(table, index, info)	index_build(table, index, info, true, false, false)
+#define raft_index_build(table, index, info)	index_build(table, index, info, true, false, true)
 #else
 #define raft_index_build(table, index, info)	index_build(table, index, info, true, false)
 #endif

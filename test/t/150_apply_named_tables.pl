@@ -119,7 +119,8 @@ foreach my $case (
 	$points{$leader}->set('order_finished', 'wait');
 	$admin->send_query($ddl);
 	$points{$leader}->wait_reached('order_finished');
-	is(results(), "$code $code $code", "all nodes give the next command the same result: $ddl");
+	is(results(), "$code $code $code", 'all nodes give a command after DDL the same result')
+	  or diag($ddl);
 	$points{$leader}->clear('order_finished');
 	$admin->answer;
 	is(order(), 'ok', "transactions commit after that command: $ddl");

@@ -215,11 +215,16 @@ sub settle
 
 # --- indexes ---
 
-# Has the followers begin slow builds, and lets one of them lead.
+# Has the followers begin slow builds, and lets one of them lead.  That takes a failover, since a
+# switchover would wait for the builds.
 sub begin_builds
 {
 	$cluster->on_leader(join '; ', $RaftIndexes::drop, @RaftIndexes::create);
-	return $cluster->make_leader(($cluster->others($cluster->wait_leader))[0]);
+	my $old = $cluster->wait_leader;
+
+	$cluster->kill9($old);
+	$cluster->wait_leader($cluster->others($old));
+	return $cluster->start_again($old);
 }
 
 # Updates keys while the leader builds their index, which lets all builds end.

@@ -12,7 +12,10 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => { autovacuum => 'off', 'raft_pg.election_timeout' => '5s' });
+	settings => {
+		wal_level                  => 'replica',    # "logical" has no commit groups
+		autovacuum                 => 'off',
+		'raft_pg.election_timeout' => '5s' });
 my $leader = $cluster->start;
 my ($follower, $other) = grep { $_ ne $leader } $cluster->names;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
@@ -103,8 +106,7 @@ is(go_on($slow),     undef, 'it commits');
 $later->answer;
 all_have('1 2 3 4', 'and then the later one');
 
-foreach my $alone (
-	[ DDL            => 'CREATE TABLE made ()' ],
+foreach my $alone ([ DDL => 'CREATE TABLE made ()' ],
 	[ 'a request id' => 'SET LOCAL raft_pg.request_id = "00000000-0000-0000-0000-000000000001"' ])
 {
 	($slow, my @others) = begin_group("$alone->[1]; INSERT INTO more VALUES ($round + 1, 2)");
@@ -222,8 +224,7 @@ foreach my $entry ('first', 'last')
 	is( $cluster->client($leader)
 		  ->query('SELECT raft_skip(apply_error_index, force => true) FROM pg_stat_raft')
 		  ->{error}{M},
-		undef,
-		"the $entry entry of a commit group is skipped");
+		undef, "the $entry entry of a commit group is skipped");
 }
 is($cluster->value($leader, "SELECT n FROM more WHERE round = $round"), 2, 'the other one is not');
 

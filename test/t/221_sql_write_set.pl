@@ -178,13 +178,14 @@ same(
 	q{INSERT INTO t VALUES (980, 980, 'again', 1)},
 	'DELETE FROM t WHERE id = 980');
 same('one row is changed often', map { "UPDATE t SET y = y + $_ WHERE u = 10" } 1 .. 50);
-unsent(
+my $cancels_out = $RaftCluster::is_logical ? \&same : \&unsent;    # "logical" sends each change
+$cancels_out->(
 	'nothing remains of a new row',
 	q{INSERT INTO t VALUES (1, 1, 'new', 1)},
 	'UPDATE t SET y = 2 WHERE id = 1',
 	'DELETE FROM t WHERE id = 1');
-unsent('a row gets the values that it has', 'UPDATE t SET x = x, y = y + 0');
-unsent('nothing is changed',                'SELECT count(*) FROM t');
+$cancels_out->('a row gets the values that it has', 'UPDATE t SET x = x, y = y + 0');
+unsent('nothing is changed', 'SELECT count(*) FROM t');
 
 my $calls = q{SELECT coalesce(pg_stat_get_xact_function_calls('raft.note_write'::regproc), 0)};
 sql('one', 'BEGIN', q{SET LOCAL track_functions = 'all'});
@@ -588,7 +589,7 @@ foreach my $case (
 	my ($scans) =
 	  cost('keyed', 'UPDATE keyed SET y = 1 WHERE id < 9', 'DELETE FROM keyed WHERE id IN (4, 19)');
 	is( join(' ', $size < length $filler ? 1 : 0, $scans),
-		join(' ', $is_key, $is_used ? 0 : 1),
+		join(' ', $is_key, $is_used ? 0 : $RaftCluster::is_logical ? 2 : 1),
 		"$what: only a key spares the other columns, and only an index of all rows a scan");
 	same("$what: the rows are the same", 'UPDATE keyed SET id = id + 100, n = n + 100');
 	define('DROP TABLE keyed');
@@ -649,6 +650,7 @@ same('even if they are stored otherwise than their input function would, or equa
 
 define('CREATE TABLE heap (flag bool, z json)');
 my $count = 5000;
+my $scans = $RaftCluster::is_logical ? 25 : 3;    # the first RAFT_EVENT_SCANS rows get one each
 foreach my $case (
 	[ 'without an index',      'SELECT',                      'i' ],
 	[ 'with a useless index',  'CREATE INDEX ON heap (flag)', 'i' ],
@@ -662,8 +664,10 @@ foreach my $case (
 	sql('two',
 		'WITH old AS (DELETE FROM heap RETURNING *) INSERT INTO heap SELECT * FROM old ORDER BY z::text::int DESC'
 	);
-	cmp_ok((cost('heap', 'DELETE FROM heap'))[1],
-		'<', 3 * $count,
+	cmp_ok(
+		(cost('heap', 'DELETE FROM heap'))[1],
+		'<',
+		$scans * $count,
 		"$what, the rows that are read are not quadratic in those that are deleted");
 }
 

@@ -16,6 +16,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	spares   => ['plain'],
 	settings => {
+		'wal_level'                   => 'replica',    # the page changes it
 		'raft_pg.election_timeout'    => '1s',
 		'wal_retrieve_retry_interval' => '200ms' });
 my %places =

@@ -397,9 +397,13 @@ is( run('CREATE TABLE child (id int REFERENCES keyless, w int REFERENCES whole)'
 		'UPDATE keyless SET a = 0 WHERE id = 1'),
 	'',
 	'DDL that needs these indexes, or drops them');
+
+# Logical decoding of the UPDATE needs the table's keys.
+my $unbuilt =
+  $RaftCluster::is_logical ? 'keyless_f' : 'keyless_a keyless_a_excl keyless_f keyless_pkey';
 invalid_on(
 	\@followers,
-	'keyless_a keyless_a_excl keyless_f keyless_pkey p1_pkey p2_pkey rewritten_f slow_f',
+	"$unbuilt p1_pkey p2_pkey rewritten_f slow_f",
 	'... is applied without them');
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', 'raft_verify() finds no difference');

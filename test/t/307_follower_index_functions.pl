@@ -262,7 +262,8 @@ must(
 	q{CREATE TABLE label (name text); INSERT INTO label VALUES ('new'); INSERT INTO parcel VALUES (1)}
 );
 keys_are('parcel_label', 'new',
-	'a function finds the rows of a table that its transaction has created');
+	'a function finds the rows of a table that its transaction has created')
+  if !$RaftCluster::is_logical;    # see doc/concepts/indexes.md
 must('DROP TABLE parcel');
 
 must(
@@ -397,7 +398,7 @@ $holder->value('SELECT pg_advisory_lock(1)');
 must('BEGIN', 'INSERT INTO bulk SELECT generate_series(1, 3000)');
 ok( $cluster->wait_until(
 		'its error', sub { log_of($victim) =~ /will be applied only after its commit/ }),
-	'a function that hangs ends the parallel applier');
+	'a function that hangs ends the parallel applier') if !$RaftCluster::is_logical;
 must('COMMIT');
 $cluster->catch_up;
 must(

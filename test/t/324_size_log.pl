@@ -15,6 +15,7 @@ my $cluster = RaftCluster->new(
 	spares         => ['d'],
 	reuse_sessions => 1,
 	settings       => {
+		wal_level                  => 'replica',    # "logical" sends nothing before the COMMIT
 		'raft_pg.election_timeout' => '2s',
 		'raft_pg.max_command_size' => '16kB',
 		'raft_pg.max_log_size'     => '4MB' });

@@ -42,6 +42,9 @@ use Time::HiRes qw(sleep time);
 
 our $patience = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 90;    # seconds
 
+# true if servers get wal_level = logical unless the script sets another
+our $is_logical = ($ENV{RAFT_WAL_LEVEL} // '') eq 'logical';
+
 my @clusters;
 
 # On request, stop at the first failure: with an old bug (test/mutants), the rest might hang.

@@ -22,6 +22,7 @@ my $cluster = RaftCluster->new(
 	settings       => {
 		autovacuum                 => 'off',
 		shared_buffers             => '64MB',
+		wal_level                  => 'replica',
 		'raft_pg.election_timeout' => '1s',
 		'raft_pg.max_command_size' => '4kB' });
 my $follower = $cluster->node('b');

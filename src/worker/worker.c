@@ -503,6 +503,7 @@ node_body(void *arg)
 		node = raft_node_start(group, group->database);
 		context.previous = error_context_stack;
 		error_context_stack = &context;
+		raft_injection_point("opened");
 		report_running(group, node);
 		for (;;)
 			node_iteration(node);

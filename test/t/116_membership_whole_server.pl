@@ -73,7 +73,25 @@ $cluster->wait_until('a new start of b', sub { $cluster->value('a', $start) > $b
 $cluster->halt('b');
 RaftDirectory::set_back($cluster->node('b'), $snapshot);
 unlink "$directory/postmaster.pid";
+
+# The node worker of "shop" finishes its start only after the main group has stopped it.
+my $starts = RaftInjection->new($cluster, 'b');
+$starts->set('opening', 'wait');
 $cluster->start_again('b');
+foreach my $hold ([qw(postgres iteration)], [qw(shop opened)])
+{
+	my $query = qq{SELECT pid FROM pg_stat_activity
+		WHERE backend_type = 'raft_pg node' AND datname = '$hold->[0]'};
+	my $pid = $cluster->wait_until('a node worker', sub { $cluster->value('b', $query) });
+
+	$starts->set($hold->[1], "wait $pid");
+}
+$starts->clear('opening');
+my $late = $starts->wait_reached('opened');
+$starts->clear('iteration');
+$cluster->node('b')->wait_for_log(qr/has seen a newer state of this node/);
+$starts->clear('opened');
+$cluster->wait_until('that worker to end', sub { !RaftCluster::alive($late) });
 ok( $cluster->node('b')->poll_query_until(
 		'shop', q{SELECT state = 'failed' AND reason ~ 'raft_recover' FROM raft_state()}),
 	'a server that the main group finds set back stops in all databases');

@@ -76,8 +76,16 @@ void
 raft_group_set_error(RaftGroup *group, const char *error, const char *hint)
 {
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
-	raft_copy_text(group->error, sizeof(group->error), error);
-	raft_copy_text(group->error_hint, sizeof(group->error_hint), hint);
+
+	/*
+	 * A failed group keeps its reason until raft_group_take() starts it again.  Its node worker
+	 * may still be finishing its start when raft_fail_other_groups() stops it.
+	 */
+	if (error != NULL || group->state != RAFT_GROUP_FAILED)
+	{
+		raft_copy_text(group->error, sizeof(group->error), error);
+		raft_copy_text(group->error_hint, sizeof(group->error_hint), hint);
+	}
 	LWLockRelease(raft_shared->lock);
 }
 

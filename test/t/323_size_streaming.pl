@@ -9,6 +9,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(log_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -117,6 +118,7 @@ run(q{CREATE FUNCTION reuse(int) RETURNS bool LANGUAGE sql
 	'DROP TRIGGER a ON item');
 is(outcome('SELECT count(*) FROM item'),
 	10001, 'a unique value is taken again before the trigger has noted that it is free');
+unlike(log_of($follower), qr/contains a duplicate/, 'no follower takes that value for a duplicate');
 
 # --- what was streamed is void ---
 
@@ -248,6 +250,12 @@ run('COMMIT');
 outcome('SELECT');
 is($cluster->value($follower, q{SELECT has_table_privilege('teller', 'item', 'SELECT')}),
 	't', 'the privilege goes to the renamed role, not to the one that has taken its name');
+
+$xid = begin(q{COMMENT ON TABLE item IS 'outdated'}, $fill);
+$cluster->execute($leader, 'CREATE TYPE meanwhile AS ENUM ()');
+run('COMMIT');
+is(outcome('SELECT 1'), 1, 'a migration arrives although another session has committed DDL');
+isnt(xmins('item'), $xid, 'what a migration has streamed is void after the DDL of another session');
 
 foreach my $case (
 	[ 'undoes its DDL',      'ALTER TABLE item RENAME b TO c', 'ALTER TABLE item RENAME c TO b' ],

@@ -47,8 +47,14 @@ foreach my $kind (qw(cut reset))
 
 	if ($kind eq 'cut')
 	{
-		is($alone->answer->{error}{C},
-			'08007', 'a proposer in the minority is told that the outcome is unknown');
+		my $code = $alone->answer->{error}{C};
+
+		# On a slow machine, the leader may have stepped down before it got the command.
+		my $was_appended = $cluster->value($leader,
+			q{SELECT count(*) FROM raft.log WHERE position('alone cut' IN command) > 0});
+		is( $code,
+			$was_appended ? '08007' : '57P03',
+			'a proposer in the minority is told that the outcome of its entry is unknown');
 	}
 	$proxy->heal_all;
 	SKIP:

@@ -140,10 +140,11 @@ sub rows
 {
 	my ($self, $name, $database) = @_;
 
+	# raft_pg.linearizable_reads would wait only after the parser has looked for the table.
 	return $self->value(
-		$name, 'SELECT count(*) FROM item',
-		dbname  => $database,
-		options => '-c raft_pg.linearizable_reads=on');
+		$name,
+		'DO $$BEGIN PERFORM raft_barrier(); END$$; SELECT count(*) FROM item',
+		dbname => $database);
 }
 
 # Removes a member, and lets its emptied server join the main group as a witness.

@@ -106,7 +106,7 @@ lock_for_script(void)
 	}
 	for (;;)
 	{
-		LOCKTAG		tag = raft_snapshot_lock_tag(RAFT_LOCK_DDL);
+		LOCKTAG		tag;
 		Oid			in_use;
 
 		/* Other DDL could lock raft.indexes, for example, and then wait for our commit. */
@@ -114,7 +114,7 @@ lock_for_script(void)
 		in_use = try_lock_all(relations);
 		if (!OidIsValid(in_use))
 			return relations;
-		LockRelease(&tag, ShareLock, false);	/* undoes raft_ddl_exclude() */
+		raft_ddl_readmit();
 		SET_LOCKTAG_RELATION(tag, MyDatabaseId, in_use);
 		WaitForLockers(tag, AccessExclusiveLock, false);
 		CHECK_FOR_INTERRUPTS();

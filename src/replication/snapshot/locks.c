@@ -78,6 +78,14 @@ raft_ddl_exclude(void)
 }
 
 void
+raft_ddl_readmit(void)
+{
+	LOCKTAG		tag = raft_snapshot_lock_tag(RAFT_LOCK_DDL);
+
+	(void) LockRelease(&tag, ShareLock, false);
+}
+
+void
 raft_ddl_lock_begin(void)
 {
 	LOCKTAG		tag = raft_snapshot_lock_tag(RAFT_LOCK_DDL);

@@ -39,6 +39,9 @@ extern void raft_ddl_lock_begin(void);
  */
 extern void raft_ddl_exclude(void);
 
+/* Undoes one call of raft_ddl_exclude().  The caller must not have changed any catalog since. */
+extern void raft_ddl_readmit(void);
+
 /*
  * Returns true if n locks fill at most a third of the shared lock table, which is the limit beyond
  * which the snapshot worker releases its locks before its commit.

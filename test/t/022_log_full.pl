@@ -66,8 +66,7 @@ $cluster->wait_until(
 	sub { $cluster->value($leader, 'SELECT raft_compact() > last_index FROM raft_state()') eq 't' });
 my $joining = RaftInjection->new($cluster, 'd');
 $joining->set('opening', 'wait');
-$cluster->node('d')
-  ->safe_psql('postgres', "SELECT raft_join('d', '" . $cluster->conninfo($leader) . "')");
+$cluster->node('d')->safe_psql('postgres', $cluster->join_statement('d', $leader));
 $joining->wait_reached('opening');
 my $joined = $cluster->state($leader)->{last_index};
 $client->query($large) foreach 1 .. 17;    # 82 percent

@@ -20,9 +20,7 @@ ok($load->wait_progress(20), 'clients propose');
 $cluster->create_anew($lost);
 ok($load->wait_progress(20), 'one node has lost its data; clients continue');
 my ($id) = $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$lost'");
-$cluster->node($lost)
-  ->safe_psql('postgres',
-	"SELECT raft_join('$lost', '" . $cluster->conninfo($other) . "')");
+$cluster->node($lost)->safe_psql('postgres', $cluster->join_statement($lost, $other));
 ok( $cluster->wait_until(
 		'the new one to have the place of the old one',
 		sub {

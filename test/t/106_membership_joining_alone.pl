@@ -19,9 +19,7 @@ $cluster->node('d')->safe_psql('postgres', 'CREATE ROLE courier LOGIN REPLICATIO
 
 my $stop = RaftInjection->new($cluster, 'd');
 $stop->set('opening', 'wait');
-$cluster->node('d')
-  ->safe_psql('postgres',
-	"SELECT raft_join('d', '" . $cluster->conninfo($leader) . "')");
+$cluster->node('d')->safe_psql('postgres', $cluster->join_statement('d', $leader));
 ok($stop->wait_reached('opening'), 'a node joins');
 my $proof = $cluster->value('d', 'SELECT log_id FROM raft.node');
 $cluster->node($_)->stop('immediate') foreach qw(a b);

@@ -71,9 +71,7 @@ is($cluster->state($ahead)->{role}, 'leader', 'whose leader is not disturbed');
 # --- and join the new one ---
 
 $cluster->create_anew($behind);
-$cluster->node($behind)
-  ->safe_psql('postgres',
-	"SELECT raft_join('$behind', '" . $cluster->conninfo($ahead) . "')");
+$cluster->node($behind)->safe_psql('postgres', $cluster->join_statement($behind, $ahead));
 ok( $cluster->wait_until(
 		'two voters',
 		sub {

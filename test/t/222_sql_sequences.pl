@@ -431,9 +431,7 @@ continues('but never the rest of a sequence', 'cycling', $last % 9 + 1);
 # --- a new member ---
 
 $cluster->start_spares('d');
-$cluster->node('d')
-  ->safe_psql('postgres',
-	"SELECT raft_join('d', '" . $cluster->conninfo($leader) . "')");
+$cluster->node('d')->safe_psql('postgres', $cluster->join_statement('d', $leader));
 $cluster->wait_until(
 	'd to vote',
 	sub {

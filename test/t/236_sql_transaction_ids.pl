@@ -163,8 +163,7 @@ lead_on('a');
 skip_on('a', 'epochs', 3);
 store_ids(1);
 $cluster->start_spares('d');
-$cluster->node('d')
-  ->safe_psql('postgres', "SELECT raft_join('d', '" . $cluster->conninfo('a') . "')");
+$cluster->node('d')->safe_psql('postgres', $cluster->join_statement('d', 'a'));
 $cluster->wait_until(
 	'd to vote',
 	sub { $cluster->value('a', q{SELECT 1 FROM raft.members WHERE node = 'd' AND kind = 'voter'}) }

@@ -130,7 +130,7 @@ sub catches_up
 # --- the log grows meanwhile ---
 
 $cluster->start_spares('c');
-catches_up('a join', "SELECT raft_join('c', '" . $cluster->conninfo($leader) . "')");
+catches_up('a join', $cluster->join_statement('c', $leader));
 my ($follower) = grep { $_ ne $leader } qw(a b);
 catches_up('a repair from a follower', "SELECT raft_repair('$follower')");
 

@@ -112,9 +112,7 @@ like(
 # A server that joins now needs what is no longer in any log.
 my $joining = 'd';
 $cluster->start_spares($joining);
-$cluster->node($joining)
-  ->safe_psql('postgres',
-	"SELECT raft_join('d', '" . $cluster->conninfo($other) . "')");
+$cluster->node($joining)->safe_psql('postgres', $cluster->join_statement('d', $other));
 $cluster->set_names(sort($cluster->names, $joining));
 ok( $cluster->wait_until(
 		'it to vote',

@@ -165,7 +165,29 @@ like(
 	'the update is refused while a witness has the old library');
 start_with('w', $new);
 all_run();
+
+my $session = $cluster->client('b');
+my $pid     = $session->value('SELECT pg_backend_pid()');
+my @read    = qw(raft.requests raft.members);
+my %reader  = map { $_ => $cluster->client('b') } @read;
+
+# Waits until the update waits for the reader of this relation.
+sub waits_for
+{
+	my ($relation) = @_;
+	my $blocks = "SELECT pg_backend_pid() = ANY (pg_blocking_pids($pid))";
+
+	return $cluster->wait_until('the update to wait',
+		sub { $reader{$relation}->value($blocks) eq 't' });
+}
+
+$reader{'raft.members'}->query('BEGIN; SELECT FROM raft.members');
+$session->send_query($update);
+waits_for('raft.members');
 $cluster->node('c')->stop;
+$reader{'raft.members'}->query('COMMIT');
+like(RaftDatabases::describe($session->answer),
+	qr/^55000/, 'the update is refused if a member has gone while it waited for a reader');
 like(
 	refusal('b', $update),
 	qr/^55000 .* Node "c" cannot be asked/,
@@ -190,11 +212,7 @@ like(
 
 # --- the update ---
 
-my $stop    = RaftInjection->new($cluster, 'b');
-my $session = $cluster->client('b');
-my $pid     = $session->value('SELECT pg_backend_pid()');
-my @read    = qw(raft.requests raft.members);
-my %reader  = map { $_ => $cluster->client('b') } @read;
+my $stop = RaftInjection->new($cluster, 'b');
 
 $cluster->catch_up;
 $reader{$_}->query("BEGIN; SELECT FROM $_") foreach @read;
@@ -202,9 +220,7 @@ $stop->set('update_encoded', 'wait');
 $session->send_query($update);
 foreach my $relation (@read)
 {
-	my $blocks = "SELECT pg_backend_pid() = ANY (pg_blocking_pids($pid))";
-
-	$cluster->wait_until('the update to wait', sub { $reader{$relation}->value($blocks) eq 't' });
+	waits_for($relation);
 	is( $cluster->outcome(
 			'b', q{SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true);
 			CREATE TEMP TABLE scratch ()}, options => '-c lock_timeout=20s'),

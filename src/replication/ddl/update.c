@@ -87,13 +87,15 @@ try_lock_all(const List *relations)
 }
 
 /*
- * Locks our tables and views, so that the script will not have to wait, and returns their OIDs.
+ * Checks the members, and locks our tables and views, so that the script will not have to wait.
+ * Returns their OIDs.
  *
  * A reader, such as a monitoring session, may keep its lock for hours.  If we stood in the lock's
  * queue meanwhile, logins and commits would wait behind us.  WaitForLockers() does not queue.
+ * After such a wait the members are asked again, because one may have gone back meanwhile.
  */
 static List *
-lock_for_script(void)
+lock_for_script(RaftGroup *group)
 {
 	List	   *relations = raft_table_oids();
 
@@ -108,6 +110,8 @@ lock_for_script(void)
 	{
 		LOCKTAG		tag;
 		Oid			in_use;
+
+		check_members(group);
 
 		/* Other DDL could lock raft.indexes, for example, and then wait for our commit. */
 		raft_ddl_exclude();
@@ -194,8 +198,7 @@ raft_update_utility(const RaftUtility *call)
 	{
 		PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL,
 								  "ALTER EXTENSION raft_pg UPDATE");
-		check_members(raft_group_require());
-		relations = lock_for_script();
+		relations = lock_for_script(raft_group_require());
 		updating_xid = GetTopFullTransactionId();
 	}
 	raft_utility_next(call);

@@ -12,6 +12,9 @@ use RaftCluster;
 use RaftDisk;
 use Test::More;
 
+# With the settings of test/run, malloc() would keep freed memory, in which growth could hide.
+delete $ENV{GLIBC_TUNABLES};
+
 my $scale   = $ENV{RAFT_LONG} ? 20 : 1;
 my $rows    = 20_000 * $scale;
 my $cluster = RaftCluster->new(

@@ -215,7 +215,7 @@ is(balance('b'), 90, 'a dump is restored into the running group');
 perform('Leave the group',           'that node'  => $_) foreach qw(w a);
 perform('Return to a single server', 'the leader' => 'b');
 is(balance('b') . ' ' . second('b'), '90 7', 'both databases remain');
-is(RaftManual::error($cluster, 'b', 'UPDATE account SET balance = balance', user => 'app_user'),
+is($cluster->error('b', 'UPDATE account SET balance = balance', user => 'app_user'),
 	'', 'the application can write without a restart');
 foreach my $name (qw(a b w))
 {

@@ -260,7 +260,7 @@ is_deeply([ grep { $table !~ /^\|[^|]*`$_`/m } @commands ],
 	[], 'the manual has a counterpart for each command of patronictl');
 foreach my $sql ($table =~ /`(SELECT .*?)`/g)
 {
-	is(RaftManual::error($cluster, $sql =~ /repair/ ? 'c' : $cluster->wait_leader, $sql),
+	is($cluster->error($sql =~ /repair/ ? 'c' : $cluster->wait_leader, $sql),
 		'', "the counterpart $sql works");
 	RaftManual::wait_servers($cluster, @servers) or die;
 }

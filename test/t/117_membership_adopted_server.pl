@@ -25,8 +25,8 @@ sub items   { return run($_[0], 'SELECT array_agg(id ORDER BY id) FROM item', 's
 sub insert
 {
 	my ($name, $id) = @_;
-	return RaftManual::error(
-		$cluster, $name, "INSERT INTO item VALUES ($id)",
+	return $cluster->error(
+		$name, "INSERT INTO item VALUES ($id)",
 		dbname => 'second',
 		user   => 'shop');
 }
@@ -71,10 +71,7 @@ my %verifier = map { $_ => run($_, $verifier) } qw(b c);
 ok(stays_out('c', 'database "second"'), 'a server with another database founds no group unasked');
 like(insert('c', 0), qr/^25006/, 'it takes no writes before raft_start()');
 like(
-	RaftManual::error(
-		$cluster, 'c',
-		'CREATE EXTENSION raft_pg; SELECT raft_start()',
-		dbname => 'second'),
+	$cluster->error('c', 'CREATE EXTENSION raft_pg; SELECT raft_start()', dbname => 'second'),
 	qr/^55000 the first Raft group/,
 	'an adoption must begin in the main database');
 run('c', 'CREATE SCHEMA raft', 'second');
@@ -156,8 +153,8 @@ RaftDirectory::replace($cluster->node('a'), $cluster->node('a')->backup_dir . '/
 $cluster->start_again(qw(a b));
 perform('Restore', 'that server' => 'a');
 ok(servers(qw(a b)), 'an emptied server joins a restored backup in both databases');
-is(items('b'),                                             '{1}', "it gets the backup's rows");
-is(RaftManual::error($cluster, $cluster->wait_leader, $_), '',    "the restored servers execute $_")
+is(items('b'),                                 '{1}', "it gets the backup's rows");
+is($cluster->error($cluster->wait_leader, $_), '',    "the restored servers execute $_")
   foreach 'CREATE DATABASE third', 'DROP DATABASE second (FORCE)';
 
 # --- a dump ---

@@ -78,7 +78,7 @@ like(
 	qr/\A(BEGIN \d+\n)?message: .*order 17 was paid\n(COMMIT \d+\n)?\z/,
 	'pg_recvlogical gets the message, and nothing else');
 
-like(RaftManual::error($cluster, 'b', q{UPDATE item SET word = 'heartbeat'}, user => 'app'),
+like($cluster->error('b', q{UPDATE item SET word = 'heartbeat'}, user => 'app'),
 	qr/^25006/, 'a consumer cannot write a heartbeat on a follower');
 
 my $last_before = $cluster->value('b', 'SELECT max(id) FROM item');

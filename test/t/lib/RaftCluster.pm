@@ -426,6 +426,21 @@ sub value
 	return $failed || !@{ $result->{rows} } ? undef : $result->{rows}[0][0];
 }
 
+# Executes SQL in a new session.  Returns '', 'lost', or the SQLSTATE and the message.
+sub error
+{
+	my ($self, $name, $sql, %options) = @_;
+	no warnings 'once';
+	my $client = $self->client($name, %options) or die $RaftClient::error;
+	my $result = $client->query($sql);
+
+	$client->close;
+	return
+		$result->{error} ? "$result->{error}{C} $result->{error}{M}"
+	  : $result->{lost}  ? 'lost'
+	  :                    '';
+}
+
 # Returns this process's open sessions for observe(), by node.  Forgets that of the given node if the
 # server has closed it, or if the name now stands for another server.
 sub observers

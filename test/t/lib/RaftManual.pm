@@ -397,20 +397,6 @@ sub wait_voters
 		}) && $cluster->catch_up;
 }
 
-# SQLSTATE and message with which a statement fails; '' if it does not.
-sub error
-{
-	my ($cluster, $name, $sql, %options) = @_;
-	my $client = $cluster->client($name, %options) or die $RaftClient::error;
-	my $result = $client->query($sql);
-
-	$client->close;
-	return
-		$result->{error} ? "$result->{error}{C} $result->{error}{M}"
-	  : $result->{lost}  ? 'lost'
-	  :                    '';
-}
-
 # Executes a statement as the members' role, and returns its output, or its SQLSTATE and message.
 # This takes psql, since RaftClient cannot give a password.
 sub as_member

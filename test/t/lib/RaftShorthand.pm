@@ -22,7 +22,6 @@ use warnings;
 use Exporter 'import';
 use PostgreSQL::Test::Utils ();
 use RaftCluster;
-use RaftManual;
 use Test::More ();
 
 our @EXPORT_OK = qw(run error error_of log_of set configure everywhere);
@@ -37,7 +36,7 @@ sub run
 }
 
 # Executes SQL in a new session on a node.  Returns "", "lost", or the SQLSTATE and the message.
-sub error { return RaftManual::error(cluster, @_); }
+sub error { return cluster->error(@_); }
 
 # The same, but returns the fields of the error by their letters, or an empty hash.
 sub error_of

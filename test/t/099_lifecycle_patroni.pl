@@ -14,6 +14,7 @@ use IPC::Run ();
 use JSON::XS ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftDatabases;
 use RaftManual;
 use Test::More;
 
@@ -237,7 +238,7 @@ $cluster->wait_until('the adoption',
 perform($move, [5]);
 repeat_until("t\nt", $move, [6], 'each standby' => $_) or die foreach standbys();
 perform($move, [ 7, 8 ]);
-ok(RaftManual::wait_servers($cluster, @servers), 'all servers vote in both databases') or die;
+ok(RaftDatabases::wait_servers($cluster, @servers), 'all servers vote in both databases') or die;
 ok(repeat_until('', $move, [9]), 'raft_check() finds nothing that Patroni has left behind')
   or diag(perform($move, [9]));
 nothing_is_lost('in the group', @servers);
@@ -262,7 +263,7 @@ foreach my $sql ($table =~ /`(SELECT .*?)`/g)
 {
 	is($cluster->error($sql =~ /repair/ ? 'c' : $cluster->wait_leader, $sql),
 		'', "the counterpart $sql works");
-	RaftManual::wait_servers($cluster, @servers) or die;
+	RaftDatabases::wait_servers($cluster, @servers) or die;
 }
 
 # --- faults ---
@@ -278,7 +279,7 @@ $cluster->make_leader('a');
 $cluster->crash('a');
 nothing_is_lost('after a crash of the former primary', qw(b c));
 $cluster->start_again('a');
-RaftManual::wait_servers($cluster, @servers) or die;
+RaftDatabases::wait_servers($cluster, @servers) or die;
 $primary = $cluster->wait_leader;
 
 # --- and back ---

@@ -60,7 +60,8 @@ sub all_equal
 	return;
 }
 
-# Each call of step() writes 50 kB.
+# Each call of step() writes 50 kB.  It deletes by a range of the index, because a snapshot's source
+# keeps all deleted rows, and a scan would read them again and again.
 sql(q{CREATE TABLE item (id serial PRIMARY KEY, v text);
 	CREATE TABLE large (id int PRIMARY KEY, v text);
 	CREATE TABLE enough ();
@@ -69,7 +70,7 @@ sql(q{CREATE TABLE item (id serial PRIMARY KEY, v text);
 	CREATE FUNCTION step(n int) RETURNS void LANGUAGE plpgsql AS $$
 	BEGIN
 		INSERT INTO item (v) SELECT repeat(md5(n || '/' || i), 32) FROM generate_series(1, 50) i;
-		DELETE FROM item WHERE id < currval('item_id_seq') - 1000;
+		DELETE FROM item WHERE id BETWEEN (SELECT lastval() - 1100) AND (SELECT lastval() - 1001);
 		IF n % 10 = 0 THEN
 			DROP TABLE IF EXISTS latest;
 			CREATE TABLE latest AS SELECT n;

@@ -136,9 +136,12 @@ like(
 	error('p', 'DROP EXTENSION raft_pg CASCADE'),
 	qr/^55000 cannot drop/,
 	'a group of one that has grown is protected');
+
+# Without its majority p steps down at some moment, which would end a session of psql.
+my $session = $cluster->client('p');
 $cluster->node($follower)->stop('immediate');
-run('p', 'SELECT raft_stop()');
-is(run('p', 'SELECT kept FROM raft_recover(true)'),
+$session->value('SELECT raft_stop()');
+is($session->value('SELECT kept FROM raft_recover(true)'),
 	'log', 'a stopped node recovers, and an earlier target no longer counts');
 is(words('p'), 'x y z archived new', 'with all its rows');
 

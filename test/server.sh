@@ -11,8 +11,10 @@
 
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
-# The compiler's options for the tests.  Builds that use the same ones share ccache's objects.
-copt="COPT=-Werror -g1 ${COPT:-}"
+# The compiler's options for the tests.  Builds that use the same ones share ccache's objects.  With
+# -MD the compiler lists the headers of each file, so that ccache need not preprocess it first
+# (CCACHE_DEPEND); reuse_objects reads these lists too.
+copt="COPT=-Werror -g1 -MD ${COPT:-}"
 
 die()
 {
@@ -251,11 +253,30 @@ prepare_server()
     source=$work/source
     copy_sources "$source"
     [ -z "$server_user" ] || chown -R "$server_user" "$work/server"
-    as_user make -s -C "$source" -j "$(nproc)" PG_CONFIG="$pg_config" "$@" all \
+    as_user CCACHE_DEPEND=1 make -s -C "$source" -j "$(nproc)" PG_CONFIG="$pg_config" "$@" all \
         >"$work/build.log" 2>&1 </dev/null || return 1
     as_user make -s -C "$source" PG_CONFIG="$pg_config" "$@" install \
         >>"$work/build.log" 2>&1 </dev/null
 }
+
+# Prints the files of src whose code depends on the macros that INJECTION_POINTS=1 and
+# PROTOCOL_TRIAL=1 change.  A comment does not count, nor does a block that only defines one of them.
+files_with_test_macros()
+{
+    find src -name '*.[ch]' -exec perl -0777 -ne '
+        my $macro = qr/RAFT_(?:INJECTION_POINTS|MAX_RUNS|PROTOCOL_TRIAL|PROTOCOL_MAX)\b/;
+        s,/\*.*?\*/,,gs;
+        s/^#ifndef $macro\n(?:#define $macro.*\n|#else\n)+#endif//mg;
+        print "$ARGV\n" if /$macro/' {} +
+}
+
+# reuse_objects directory: copies those objects of the first build there that were compiled from
+# none of these files.  That is about two thirds.
+reuse_objects()
+(
+    cd "$source" && grep -rLF "$(files_with_test_macros)" src --include='*.d' | sed 's/d$/o/' |
+        as_user xargs -r cp --parents -t "$1"
+)
 
 # prepare_injection_points [make variable=value...]: builds and installs the extension with
 # injection points (src/util/injection_point.h) in a second copy of the server; sets "stop_bin" to
@@ -267,15 +288,16 @@ prepare_injection_points()
 
     cp -al "$work/server" "$root"
     copy_sources "$work/stop-source"
+    reuse_objects "$work/stop-source"
     stop_bin=$root${bin#"$work/server"}
     build_injection_points "$@" >>"$work/build.log" 2>&1
 }
 
 # build_injection_points [make variable=value...]: compiles what has changed there, and installs it.
-# It uses the first copy's headers, so that ccache recognizes the files that have no such points.
 build_injection_points()
 {
-    local make=(as_user make -s -C "$work/stop-source" INJECTION_POINTS=1 PROTOCOL_TRIAL=1 "$@")
+    local make=(as_user CCACHE_DEPEND=1 make -s -C "$work/stop-source" INJECTION_POINTS=1
+        PROTOCOL_TRIAL=1 "$@")
 
     "${make[@]}" -j "$(nproc)" PG_CONFIG="$pg_config" all </dev/null &&
         "${make[@]}" PG_CONFIG="$stop_bin/pg_config" install </dev/null

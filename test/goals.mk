@@ -4,8 +4,8 @@
 #   make help                     print this list
 #   make demo [KEEP=1]            show a group of three servers on this machine; ACT=adopt,
 #                                 commit, failover, replace or lost: one part of the story
-#   make check                    run all tests but the long runs; writes only to a temporary
-#                                 directory
+#   make check                    run the tests; writes only to a temporary directory
+#   make check EXTRA=1            also run the expensive ones: all but the long runs
 #   make check SUBJECT=commit     run the tests of one subject, in about a minute; SUBJECT=list
 #                                 prints the subjects
 #   make unit [TEST=]             run the unit tests of the core, the codecs and the commit order
@@ -19,7 +19,7 @@
 #   make differential [TRANSACTIONS=10000 SEED= WITHOUT= SCRIPT= JOBS=1]
 #                                 random transactions do on a group what they do on a plain server
 #   make check-versions [PG_VERSIONS='15 16 17 18 19' PG_SOURCES='/tree ..' ASSERTIONS=no]
-#                                 make check and pg_upgrade on servers that it builds from source
+#                                 make check EXTRA=1 and pg_upgrade on servers built from source
 #   make pg-suites [PG_SOURCE=/tree]
 #                                 run PostgreSQL's own tests on three servers whose leader changes
 #                                 after each, and compare all tables and catalogs

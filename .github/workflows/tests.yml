@@ -22,7 +22,7 @@ env:
 
 jobs:
   check:
-    name: make check, on Debian's server
+    name: make check EXTRA=1, on Debian's server
     if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
     # The tests kill postmasters, so an init process must reap the orphans.  They keep their data
@@ -32,7 +32,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: sh -c "$BOOTSTRAP"
-      - run: make check
+      - run: make check EXTRA=1
       - name: Keep the logs
         if: failure()
         uses: actions/upload-artifact@v4

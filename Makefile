@@ -27,6 +27,7 @@ ISOLATION_OPTS = --inputdir=$(here)/test/isolation
 PG_CPPFLAGS = -isystem $(includedir_server) -isystem $(libpq_srcdir) -I$(srcdir:/=)/src
 # Injection points, where tests can hold a process or make it fail (src/util/injection_point.h),
 # and limits that are low enough for a test to reach.  Never use this for a real server.
+# files_with_test_macros in test/server.sh must list each macro that this or the next option changes.
 ifdef INJECTION_POINTS
 PG_CPPFLAGS += -DRAFT_INJECTION_POINTS -DRAFT_MAX_RUNS=16
 # These tests are part of the library, because it does not export its functions.

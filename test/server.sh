@@ -270,8 +270,9 @@ files_with_test_macros()
         print "$ARGV\n" if /$macro/' {} +
 }
 
-# reuse_objects directory: copies those objects of the first build there that were compiled from
-# none of these files.  That is about two thirds.
+# reuse_objects directory: copies objects from the ordinary build in $source to this source tree, so
+# that the build with injection points need not compile them again.  Leaves out each object whose
+# dependency file (.d) names one of files_with_test_macros.
 reuse_objects()
 (
     cd "$source" && grep -rLF "$(files_with_test_macros)" src --include='*.d' | sed 's/d$/o/' |
@@ -294,6 +295,7 @@ prepare_injection_points()
 }
 
 # build_injection_points [make variable=value...]: compiles what has changed there, and installs it.
+# It uses the first copy's headers, with which the objects of reuse_objects were compiled.
 build_injection_points()
 {
     local make=(as_user CCACHE_DEPEND=1 make -s -C "$work/stop-source" INJECTION_POINTS=1

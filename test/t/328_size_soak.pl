@@ -1,8 +1,10 @@
 # Memory, file descriptors and raft_pg's tables stay level under a long, mixed load: transactions of
 # all sizes, DDL, roles, commands, relayed sessions, and databases that come and go.
 #
-# Only "make soak" runs this.  Each of its rounds has a change of leader, by a switchover or because
-# the leader stands still.  No server is restarted, since that would hide a leak.
+# Each round has a change of leader, by a switchover or because the leader stands still.  No server
+# is restarted, since that would hide a leak.
+#
+# Runs only with RAFT_LONG and RAFT_MINUTES, which "make soak" sets.
 
 use strict;
 use warnings;

@@ -747,6 +747,17 @@ next_timeout(const Applier *applier)
 }
 
 /*
+ * Returns true if a process or a signal has given the applier more to do since its iteration began.
+ * The applier must not sleep then, since any wait during the iteration may have reset its latch.
+ */
+static bool
+has_pending_wakeup(Applier *applier)
+{
+	return raft_group_take_wakeup(applier->group, RAFT_WORKER_APPLIER) || ConfigReloadPending ||
+		ShutdownRequestPending || catchupInterruptPending || INTERRUPTS_PENDING_CONDITION();
+}
+
+/*
  * The applier's main loop: applies the entries that are ready, and sleeps on the latch. An ERROR is
  * caught, and a retry is scheduled.
  */
@@ -762,6 +773,7 @@ applier_loop(Applier *applier)
 		long		timeout;
 
 		ResetLatch(MyLatch);
+		(void) raft_group_take_wakeup(applier->group, RAFT_WORKER_APPLIER);
 		raft_worker_end_if_asked();
 		PG_TRY();
 		{
@@ -779,7 +791,7 @@ applier_loop(Applier *applier)
 		}
 		PG_END_TRY();
 
-		timeout = next_timeout(applier);
+		timeout = has_pending_wakeup(applier) ? 0 : next_timeout(applier);
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH |
 						 (timeout >= 0 ? WL_TIMEOUT : 0), timeout, wait_event);
 	}

@@ -109,9 +109,6 @@ static void
 await_exit(void)
 {
 	(void) WaitForBackgroundWorkerShutdown(worker);
-
-	/* The wait may have consumed a wakeup that was meant for the applier's main loop. */
-	SetLatch(MyLatch);
 	pfree(worker);
 	worker = NULL;
 	raft_pressure_restart_clock();

@@ -15,7 +15,6 @@
 #include "miscadmin.h"
 #include "replication/snapshot/snapshot.h"
 #include "storage/ipc.h"
-#include "storage/latch.h"
 
 /*
  * The longest time for which the applier pauses for raft_verify(), in milliseconds, so that a
@@ -265,9 +264,6 @@ raft_pause(RaftGroup *group, uint64 number, RaftIndex index)
 		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline), wait_event);
 	ConditionVariableCancelSleep();
 	RESUME_INTERRUPTS();
-
-	/* The wait may have consumed a wakeup that was meant for the applier's main loop. */
-	SetLatch(MyLatch);
 }
 
 void

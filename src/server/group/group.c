@@ -566,10 +566,23 @@ raft_group_wake(RaftGroup *group, RaftWorkerKind kind)
 	/* the latch is in PGPROC, so it stays valid even if its owner exits meanwhile */
 	SpinLockAcquire(&group->mutex);
 	latch = group->worker_latch[kind];
+	group->worker_woken[kind] = true;
 	SpinLockRelease(&group->mutex);
 
 	if (latch != NULL)
 		SetLatch(latch);
+}
+
+bool
+raft_group_take_wakeup(RaftGroup *group, RaftWorkerKind kind)
+{
+	bool		was_woken;
+
+	SpinLockAcquire(&group->mutex);
+	was_woken = group->worker_woken[kind];
+	group->worker_woken[kind] = false;
+	SpinLockRelease(&group->mutex);
+	return was_woken;
 }
 
 /*

@@ -248,8 +248,8 @@ typedef enum RaftMaintaining
 /* The shared state of one group on this server: an element ("slot") of the array in RaftShared. */
 typedef struct RaftGroup
 {
-	slock_t		mutex;			/* protects worker_pid, worker_latch, and the node's identity (id,
-								 * name, log) */
+	slock_t		mutex;			/* protects the arrays worker_*, and the node's identity (id, name,
+								 * log) */
 	LWLock	   *proposal_lock;	/* serializes writers of the proposal queue */
 	LWLock	   *order_lock;		/* protects the state of the commit order, in "order" */
 
@@ -278,6 +278,7 @@ typedef struct RaftGroup
 	/* indexed by RaftWorkerKind; pid 0 = not running */
 	pid_t		worker_pid[RAFT_WORKER_KINDS];
 	Latch	   *worker_latch[RAFT_WORKER_KINDS];
+	bool		worker_woken[RAFT_WORKER_KINDS];	/* see raft_group_take_wakeup() */
 
 	/*
 	 * Frequently used values.  Each comment says who writes the value.  Other folders access them
@@ -420,6 +421,13 @@ extern void raft_group_error_context(void *arg);
 /* Sets the worker's latch, if it is running. */
 extern void raft_group_wake(RaftGroup *group, RaftWorkerKind kind);
 #define raft_group_wake_node(group) raft_group_wake(group, RAFT_WORKER_NODE)
+
+/*
+ * Returns true if raft_group_wake() was called for this kind of worker since the last call of this
+ * function.  The latch cannot tell that to a worker that may have waited for a lock or for I/O,
+ * because ProcSleep() and ConditionVariableSleep() reset it.
+ */
+extern bool raft_group_take_wakeup(RaftGroup *group, RaftWorkerKind kind);
 
 /* Returns the pid of the group's worker of this kind, or 0 if it is not running. */
 extern pid_t raft_group_worker_pid(RaftGroup *group, RaftWorkerKind kind);

@@ -606,6 +606,19 @@ manage_group(RaftGroup *group, GroupWorkers *known, RaftTime now)
 }
 
 /*
+ * Commits a transaction that has read the security labels, and makes the main loop run once more.
+ * If the transaction has waited for a lock or for I/O, that has reset our latch, and the postmaster
+ * does not repeat its signal that a worker has exited.  (The launcher's other transactions start a
+ * worker, so that the postmaster's signal or the timer for a retry follows them.)
+ */
+static void
+finish_reading_labels(void)
+{
+	CommitTransactionCommand();
+	SetLatch(MyLatch);
+}
+
+/*
  * Starts a group for each database whose security label says "autostart" and that has no group in
  * shared memory yet.  Then copies what the labels say about roles and stopped nodes into
  * RaftShared.
@@ -616,7 +629,7 @@ scan_labels(void)
 	StartTransactionCommand();
 	raft_autostart_scan();
 	raft_labels_publish();
-	CommitTransactionCommand();
+	finish_reading_labels();
 }
 
 /*
@@ -630,7 +643,7 @@ watch_labels(void)
 		return;
 	StartTransactionCommand();
 	raft_labels_publish();
-	CommitTransactionCommand();
+	finish_reading_labels();
 }
 
 /* Starts and stops the workers of all groups, until no group changes its state any more. */

@@ -1,0 +1,90 @@
+# A worker that is woken while it waits for something else does not go to sleep afterwards.
+# PostgreSQL resets a process's latch when that waits for a lock or for I/O; this script uses locks.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftPreload;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	nodes    => ['a'],
+	settings => { 'raft_pg.max_apply_delay' => -1 });
+$cluster->start;
+my $node = $cluster->node('a');
+my %pids = map {
+	$_ => $cluster->value('a', "SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg $_'")
+} qw(applier launcher);
+my $holder = $cluster->client('a');
+
+# raft_pg would refuse LOCK on its own tables.
+my $secret = RaftPreload::compile('secret', '-isystem', `pg_config --includedir-server` =~ s/\n//r);
+$holder->value("LOAD '$secret'");
+
+# Waits until a query returns true in this session, by default $holder.
+sub wait_for
+{
+	my ($query, $session) = @_;
+	return $cluster->wait_until($query, sub { ($session // $holder)->value($query) eq 't' });
+}
+
+# Waits until a process has waited a second for a lock on the table.  Before that,
+# pgstat_report_stat() would postpone its work, and the timer for that would hide a lost wakeup.
+sub wait_blocked
+{
+	my ($table, $session) = @_;
+	return wait_for(
+		qq{SELECT count(*) > 0 FROM pg_locks
+		WHERE relation = '$table'::regclass AND waitstart < clock_timestamp() - interval '1s'}, $session);
+}
+
+# Makes an idle applier wait for $holder: after a reload it reads raft.settings.
+sub block_applier
+{
+	wait_for('SELECT durable_applied_index = last_index FROM pg_stat_raft');
+	$holder->value('BEGIN; LOCK raft.settings');
+	$node->reload;
+	return wait_blocked('raft.settings');
+}
+
+# Reloads the configuration, and then releases $holder's lock; returns whether the worker reads the
+# file.  Each process that does so logs the name of a missing include file.
+sub notices_reload
+{
+	my ($worker) = @_;
+
+	$node->append_conf('postgresql.conf', "test.worker = $worker\ninclude_if_exists 'for_$worker'");
+	$node->reload;
+	wait_for("SELECT current_setting('test.worker', true) IS NOT DISTINCT FROM '$worker'");
+	$holder->value('ROLLBACK');
+	return $cluster->wait_until("the $worker to reload",
+		sub { slurp_file($node->logfile) =~ /\[$pids{$worker}\].*skipping missing.*for_$worker/ });
+}
+
+block_applier();
+my $index = $cluster->value('a', q{SELECT index FROM raft_propose_async('meanwhile'::text)});
+wait_for("SELECT commit_index >= $index FROM raft_state()");
+$holder->query('ROLLBACK');
+ok($cluster->wait_applied($index), 'the applier applies what was committed while it waited');
+
+block_applier();
+ok(notices_reload('applier'), 'the applier notices a reload that came while it waited');
+
+# The launcher reads the security labels when raft_stop() commits; $holder gets its lock before it.
+# The node is stopped beforehand, so that no worker's exit wakes the launcher later.
+my $stopper = $cluster->client('a');
+$stopper->value('SELECT raft_stop()');
+wait_for(q{SELECT state = 'stopped' FROM raft_state()});
+$stopper->value('BEGIN; LOCK pg_shseclabel IN ACCESS SHARE MODE; SELECT raft_stop()');
+$holder->send_query('BEGIN READ WRITE; LOCK pg_shseclabel');
+wait_blocked('pg_shseclabel', $stopper);
+$stopper->value('COMMIT');
+$holder->answer;
+wait_blocked('pg_shseclabel');
+ok(notices_reload('launcher'), 'the launcher notices a reload that came while it waited');
+
+done_testing();

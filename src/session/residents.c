@@ -182,10 +182,12 @@ take_slot(void)
 static bool
 begin_work(void)
 {
+	/* Read the catalog before the group's state, since that can wait and thus reset our latch. */
+	bool		is_replicated = OidIsValid(MyDatabaseId) && raft_database_is_replicated(MyDatabaseId);
 	RaftGroup  *group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
 	RaftTerm	term = group == NULL ? 0 : raft_group_term(group);
 
-	if (OidIsValid(MyDatabaseId) && raft_database_is_replicated(MyDatabaseId))
+	if (is_replicated)
 	{
 		if (group == NULL || raft_group_role(group) != RAFT_LEADER)
 			return false;

@@ -170,6 +170,13 @@ typedef RelFileNode RaftRelFile;
 #define raft_lock_table_size()	LockShmemSize()
 #endif
 
+/* The arguments with which one signal handler calls another.  PostgreSQL 19 added the second. */
+#if PG_VERSION_NUM >= 190000
+#define RAFT_SIGNAL_ARGS		postgres_signal_arg, pg_siginfo
+#else
+#define RAFT_SIGNAL_ARGS		postgres_signal_arg
+#endif
+
 /* The parameters of ExecutorRun_hook.  PostgreSQL 18 removed "execute_once". */
 #if PG_VERSION_NUM >= 180000
 #define RAFT_EXECUTOR_RUN_PARAMS	QueryDesc *query, ScanDirection direction, uint64 count

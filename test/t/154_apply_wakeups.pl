@@ -51,6 +51,20 @@ sub block_applier
 	return wait_blocked('raft.settings');
 }
 
+# Makes the launcher wait for $holder: it reads the security labels when raft_start() has committed,
+# and by then $holder is first in the queue for their lock.
+sub block_launcher
+{
+	my $starter = $cluster->client('a');
+
+	$starter->value('BEGIN; LOCK pg_shseclabel IN ACCESS SHARE MODE; SELECT raft_start()');
+	$holder->send_query('BEGIN; LOCK pg_shseclabel');
+	wait_blocked('pg_shseclabel', $starter);
+	$starter->value('COMMIT');
+	$holder->answer;
+	return wait_blocked('pg_shseclabel');
+}
+
 # Reloads the configuration, and then releases $holder's lock; returns whether the worker reads the
 # file.  Each process that does so logs the name of a missing include file.
 sub notices_reload
@@ -74,17 +88,12 @@ ok($cluster->wait_applied($index), 'the applier applies what was committed while
 block_applier();
 ok(notices_reload('applier'), 'the applier notices a reload that came while it waited');
 
-# The launcher reads the security labels when raft_stop() commits; $holder gets its lock before it.
-# The node is stopped beforehand, so that no worker's exit wakes the launcher later.
-my $stopper = $cluster->client('a');
-$stopper->value('SELECT raft_stop()');
-wait_for(q{SELECT state = 'stopped' FROM raft_state()});
-$stopper->value('BEGIN; LOCK pg_shseclabel IN ACCESS SHARE MODE; SELECT raft_stop()');
-$holder->send_query('BEGIN READ WRITE; LOCK pg_shseclabel');
-wait_blocked('pg_shseclabel', $stopper);
-$stopper->value('COMMIT');
-$holder->answer;
-wait_blocked('pg_shseclabel');
+block_launcher();
 ok(notices_reload('launcher'), 'the launcher notices a reload that came while it waited');
+
+block_launcher();
+$holder->value("SELECT pg_terminate_backend($pids{applier}, 90000); ROLLBACK");
+ok(wait_for(q{SELECT count(*) = 1 FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}),
+	'the launcher replaces a worker that exited while it waited');
 
 done_testing();

@@ -753,8 +753,8 @@ next_timeout(const Applier *applier)
 static bool
 has_pending_wakeup(Applier *applier)
 {
-	return raft_group_take_wakeup(applier->group, RAFT_WORKER_APPLIER) || ConfigReloadPending ||
-		ShutdownRequestPending || catchupInterruptPending || INTERRUPTS_PENDING_CONDITION();
+	return raft_group_take_wakeup(applier->group, RAFT_WORKER_APPLIER) ||
+		raft_worker_has_pending_signal();
 }
 
 /*

@@ -301,11 +301,16 @@ await_chunk(uint32 number)
 			break;
 		if (has_entry)
 			return false;
-		if (run.targets.continued == NULL)
-			raft_targets_close(&run.targets);	/* do not sleep with buffer pins that would block
-												 * VACUUM */
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, -1,
-						 raft_wait_event("RaftParallelApplier"));
+
+		/*
+		 * Do not sleep with buffer pins that would block VACUUM.  Closing the tables can wait for
+		 * I/O, which resets our latch, so look for the chunk again afterwards.
+		 */
+		if (run.targets.open != NIL && run.targets.continued == NULL)
+			raft_targets_close(&run.targets);
+		else
+			(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, -1,
+							 raft_wait_event("RaftParallelApplier"));
 	}
 	pg_read_barrier();
 	AcceptInvalidationMessages();	/* the new chunk's rows may use a newly added enum label */

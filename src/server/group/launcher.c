@@ -26,6 +26,7 @@
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
+#include "storage/procsignal.h"
 #include "util/log_throttle.h"
 #include "util/pg_private.h"
 #include "utils/lsyscache.h"
@@ -168,6 +169,7 @@ raft_launcher_wake(void)
 
 	SpinLockAcquire(&raft_shared->launcher_mutex);
 	latch = raft_shared->launcher_latch;
+	raft_shared->launcher_woken = true;
 	SpinLockRelease(&raft_shared->launcher_mutex);
 
 	if (latch != NULL)
@@ -606,19 +608,6 @@ manage_group(RaftGroup *group, GroupWorkers *known, RaftTime now)
 }
 
 /*
- * Commits a transaction that has read the security labels, and makes the main loop run once more.
- * If the transaction has waited for a lock or for I/O, that has reset our latch, and the postmaster
- * does not repeat its signal that a worker has exited.  (The launcher's other transactions start a
- * worker, so that the postmaster's signal or the timer for a retry follows them.)
- */
-static void
-finish_reading_labels(void)
-{
-	CommitTransactionCommand();
-	SetLatch(MyLatch);
-}
-
-/*
  * Starts a group for each database whose security label says "autostart" and that has no group in
  * shared memory yet.  Then copies what the labels say about roles and stopped nodes into
  * RaftShared.
@@ -629,7 +618,7 @@ scan_labels(void)
 	StartTransactionCommand();
 	raft_autostart_scan();
 	raft_labels_publish();
-	finish_reading_labels();
+	CommitTransactionCommand();
 }
 
 /*
@@ -643,7 +632,7 @@ watch_labels(void)
 		return;
 	StartTransactionCommand();
 	raft_labels_publish();
-	finish_reading_labels();
+	CommitTransactionCommand();
 }
 
 /* Starts and stops the workers of all groups, until no group changes its state any more. */
@@ -681,7 +670,18 @@ watch_groups(void)
 		wake_up_at(watch_group(&raft_shared->groups[i], i));
 }
 
-/* The launcher's main loop. */
+/* Handles SIGUSR1, by which the postmaster also reports that a worker has started or exited. */
+static void
+handle_sigusr1(SIGNAL_ARGS)
+{
+	raft_shared->launcher_woken = true;
+	procsignal_sigusr1_handler(RAFT_SIGNAL_ARGS);
+}
+
+/*
+ * The launcher's main loop.  It reads catalogs, and a wait for a lock or for I/O resets its latch,
+ * so it sleeps only if nothing has woken it since the iteration began.
+ */
 static void
 launcher_body(void *arg)
 {
@@ -689,11 +689,15 @@ launcher_body(void *arg)
 
 	all_groups = MemoryContextAllocZero(TopMemoryContext,
 										raft_shared->n_groups * sizeof(GroupWorkers));
+	pqsignal(SIGUSR1, handle_sigusr1);
 	raft_crashloop_load();
 	scan_labels();
 
 	for (;;)
 	{
+		SpinLockAcquire(&raft_shared->launcher_mutex);
+		raft_shared->launcher_woken = false;
+		SpinLockRelease(&raft_shared->launcher_mutex);
 		raft_worker_end_if_asked();
 		raft_handle_interrupts();
 		manage_groups();
@@ -702,6 +706,8 @@ launcher_body(void *arg)
 		reserve_slots();
 		watch_groups();
 		pgstat_report_stat(false);
+		if (raft_shared->launcher_woken || raft_worker_has_pending_signal())
+			SetLatch(MyLatch);
 		raft_wait_latch(raft_remaining_ms(next_wakeup), wait_event);
 	}
 }

@@ -58,6 +58,13 @@ raft_worker_end_if_asked(void)
 		proc_exit(quiet_exit_code);
 }
 
+bool
+raft_worker_has_pending_signal(void)
+{
+	return ConfigReloadPending || ShutdownRequestPending || catchupInterruptPending ||
+		INTERRUPTS_PENDING_CONDITION();
+}
+
 void
 raft_handle_interrupts(void)
 {

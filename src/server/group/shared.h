@@ -18,6 +18,8 @@ typedef struct RaftShared
 								 * "baseline" */
 	slock_t		launcher_mutex;
 	Latch	   *launcher_latch; /* NULL while there is no launcher */
+	volatile sig_atomic_t launcher_woken;	/* set along with that latch, and cleared only by the
+											 * launcher's main loop */
 	pg_atomic_uint32 n_clients; /* sessions that count against max_connections */
 
 	/*

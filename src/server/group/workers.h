@@ -69,6 +69,12 @@ extern void raft_crashloop_enter(Oid database);
 extern void raft_worker_end_if_asked(void);
 
 /*
+ * Returns true if a signal has left work for raft_worker_end_if_asked() or
+ * raft_handle_interrupts().  Its handler has set the latch, but any wait since may have reset that.
+ */
+extern bool raft_worker_has_pending_signal(void);
+
+/*
  * Returns true if the support functions of an operator class may have changed since this worker
  * started, as by ALTER EXTENSION UPDATE.  LookupOpclassInfo() never refreshes its cache, so a
  * worker that opens users' indexes should then exit.

@@ -8,8 +8,7 @@ use RaftCluster;
 use RaftPreload;
 use Test::More;
 
-chomp(my $headers = `pg_config --includedir-server`);
-my $library = RaftPreload::compile('wraparound', '-isystem', $headers);
+my $library = RaftPreload::compile_module('wraparound');
 my $cluster =
   RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s', log_connections => 'on' });
 my $first = $cluster->start;

@@ -6,9 +6,9 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftPreload;
+use RaftShorthand qw(log_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -21,8 +21,8 @@ my %pids = map {
 } qw(applier launcher);
 my $holder = $cluster->client('a');
 
-# raft_pg would refuse LOCK on its own tables.
-my $secret = RaftPreload::compile('secret', '-isystem', `pg_config --includedir-server` =~ s/\n//r);
+# raft_pg would refuse LOCK on its own tables; secret.c removes its hooks from this session.
+my $secret = RaftPreload::compile_module('secret');
 $holder->value("LOAD '$secret'");
 
 # Waits until a query returns true in this session, by default $holder.
@@ -76,7 +76,7 @@ sub notices_reload
 	wait_for("SELECT current_setting('test.worker', true) IS NOT DISTINCT FROM '$worker'");
 	$holder->value('ROLLBACK');
 	return $cluster->wait_until("the $worker to reload",
-		sub { slurp_file($node->logfile) =~ /\[$pids{$worker}\].*skipping missing.*for_$worker/ });
+		sub { log_of('a') =~ /\[$pids{$worker}\].*skipping missing.*for_$worker/ });
 }
 
 block_applier();

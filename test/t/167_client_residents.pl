@@ -12,13 +12,12 @@ use RaftCluster;
 use RaftPreload;
 use Test::More;
 
-chomp(my $headers = `pg_config --includedir-server`);
 my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.election_timeout' => '2s',
 		shared_preload_libraries   => 'raft_pg, resident',
 		dynamic_library_path       => '$libdir:'
-		  . dirname(RaftPreload::compile('resident', '-isystem', $headers)) });
+		  . dirname(RaftPreload::compile_module('resident')) });
 my $leader = $cluster->start;
 my ($next, $third) = $cluster->others($leader);
 my $worker = q{FROM pg_stat_activity WHERE backend_type = 'resident'};

@@ -15,12 +15,11 @@ use RaftDefinitions;
 use RaftPreload;
 use Test::More;
 
-chomp(my $headers = `pg_config --includedir-server`);
 my $cluster = RaftCluster->new(
 	nodes    => $ENV{RAFT_LONG} ? [qw(a b c)] : [qw(a b)],
 	settings => {
 		'raft_pg.election_timeout' => '2s',
-		dynamic_library_path       => dirname(RaftPreload::compile('employer', '-isystem', $headers))
+		dynamic_library_path       => dirname(RaftPreload::compile_module('employer'))
 		  . ':$libdir' });
 my $leader     = $cluster->start;
 my @names      = $cluster->names;

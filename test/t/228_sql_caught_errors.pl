@@ -12,8 +12,7 @@ use RaftPreload;
 use RaftInjection;
 use Test::More;
 
-chomp(my $headers = `pg_config --includedir-server`);
-my $inject  = RaftPreload::compile('inject', '-isystem', $headers);
+my $inject  = RaftPreload::compile_module('inject');
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
 	settings => {

@@ -11,8 +11,7 @@ use RaftCluster;
 use RaftPreload;
 use Test::More;
 
-chomp(my $headers = `pg_config --includedir-server`);
-my $meddle  = RaftPreload::compile('meddle', '-isystem', $headers);
+my $meddle  = RaftPreload::compile_module('meddle');
 my $cluster = RaftCluster->new(
 	nodes          => [qw(a b)],
 	reuse_sessions => 1,

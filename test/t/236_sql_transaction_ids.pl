@@ -10,8 +10,7 @@ use RaftCluster;
 use RaftPreload;
 use Test::More;
 
-chomp(my $headers = `pg_config --includedir-server`);
-my $counter = RaftPreload::compile('counter', '-isystem', $headers);
+my $counter = RaftPreload::compile_module('counter');
 my $cluster = RaftCluster->new(
 	nodes          => [qw(a b c)],
 	spares         => ['d'],

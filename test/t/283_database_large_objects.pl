@@ -12,13 +12,12 @@ use RaftCluster;
 use RaftPreload;
 use Test::More;
 
-chomp(my $headers = `pg_config --includedir-server`);
 my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.election_timeout' => 3000,
 		max_prepared_transactions  => 1,
 		autovacuum                 => 'off',
-		dynamic_library_path       => dirname(RaftPreload::compile('uncaptured', '-isystem', $headers))
+		dynamic_library_path       => dirname(RaftPreload::compile_module('uncaptured'))
 		  . ':$libdir' });
 my $leader     = $cluster->start;
 my ($follower) = $cluster->others($leader);

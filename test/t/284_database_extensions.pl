@@ -16,11 +16,10 @@ use RaftPreload;
 use RaftShorthand qw(everywhere);
 use Test::More;
 
-chomp(my $headers = `pg_config --includedir-server`);
 my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.election_timeout' => '2s',
-		dynamic_library_path       => dirname(RaftPreload::compile('definer', '-isystem', $headers))
+		dynamic_library_path       => dirname(RaftPreload::compile_module('definer'))
 		  . ':$libdir' });
 
 # Gives a node an installation of its own, of symbolic links; returns its two directories.  The

@@ -282,8 +282,7 @@ sub secretly
 {
 	my ($self, $name, $sql, $database) = @_;
 
-	$self->{secret} //=
-	  RaftPreload::compile('secret', '-isystem', `pg_config --includedir-server` =~ s/\n//r);
+	$self->{secret} //= RaftPreload::compile_module('secret');
 	return $self->node($name)->safe_psql($database // 'postgres',
 		"SET raft_pg.local_writes = on; LOAD '$self->{secret}'; BEGIN READ WRITE; $sql; COMMIT");
 }

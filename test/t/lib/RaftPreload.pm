@@ -33,4 +33,13 @@ sub compile
 	return $library;
 }
 
+# Compiles a loadable module of PostgreSQL, with the server's headers; returns its path.
+sub compile_module
+{
+	my ($name) = @_;
+
+	chomp(my $headers = `pg_config --includedir-server`);
+	return compile($name, '-isystem', $headers);
+}
+
 1;

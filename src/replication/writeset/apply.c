@@ -272,15 +272,17 @@ replace_found(Target *target)
 /*
  * Updates or deletes the row in target->found, as wanted->operation says.
  *
- * In a write set of events, an earlier event of the same command may have written that row.  We
- * then increment the command counter, so that heap_update() and heap_delete() can see the row.
+ * The current command may have written that row itself: an earlier event may have, and even in a
+ * net effect, one row's new version can equal another row's old one.  Either of two equal rows
+ * will do, but we must increment the command counter, or heap_update() and heap_delete() would
+ * refuse the row as invisible.
  */
 static void
 change_found(Target *target, const RaftWanted *wanted)
 {
 	HeapTupleHeader row = ExecFetchSlotHeapTuple(target->found, false, NULL)->t_data;
 
-	if (target->decoder->has_events && raft_is_current_xid(HeapTupleHeaderGetXmin(row)) &&
+	if (raft_is_current_xid(HeapTupleHeaderGetXmin(row)) &&
 		HeapTupleHeaderGetCmin(row) == GetCurrentCommandId(false))
 		CommandCounterIncrement();
 	if (wanted->operation == RAFT_ROW_REPLACED)

@@ -5,7 +5,8 @@ BEGIN
         PERFORM pg_stat_clear_snapshot();
         -- of this database, or of one that is gone
         IF NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type IN ('raft_pg node', 'raft_pg applier')
-                       AND coalesce(datname, current_database()) = current_database()) THEN
+                       AND split_part(application_name, ': ', 2) NOT IN (
+                           SELECT datname FROM pg_database WHERE datname <> current_database())) THEN
             RETURN true;
         END IF;
         PERFORM pg_sleep(0.05);

@@ -42,6 +42,7 @@
 #include "replication/commit/sequence_use.h"
 #include "replication/ddl/role_statements.h"
 #include "replication/ddl/ddl_statements.h"
+#include "replication/ddl/local_statements.h"
 #include "replication/ddl/trigger_guard.h"
 #include "replication/ddl/update.h"
 #include "replication/indexes/creators.h"
@@ -120,6 +121,7 @@ xact_event(XactEvent event, void *arg)
 {
 	raft_skip_connection_limits_end();	/* after a login, undoes any exemption from the connection
 										 * limits */
+	raft_hide_database_at_commit();
 	raft_historic_xact_event(event);	/* ends any reading of old catalogs, which later modules
 										 * must not see */
 	raft_adoption_xact_event(event);	/* decides whether the Raft log is used at all */
@@ -216,6 +218,7 @@ note_statement(const RaftUtility *call)
 			raft_scope_check_statement(statement);
 		if (IsA(statement, NotifyStmt))
 			raft_commit_note_notify();
+		raft_check_local_statement(statement);
 	}
 	raft_startstop_note_statement(statement);
 

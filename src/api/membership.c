@@ -156,12 +156,13 @@ raft_sql_database_problem(PG_FUNCTION_ARGS)
 {
 	RaftMembersComparison members =
 		raft_compare_members(raft_group_require(), raft_find_database(NameStr(*PG_GETARG_NAME(0))));
+	const char *outdated = members.removed != NULL ? members.removed : members.change.name;
 
-	if (members.lacking == NULL && members.change.name == NULL)
+	if (members.lacking == NULL && outdated == NULL)
 		PG_RETURN_NULL();
 	return CStringGetTextDatum(members.lacking != NULL ?
 							   psprintf("These nodes do not vote in its group: %s.", members.lacking) :
-							   psprintf("Its group has yet to remove or alter node %s.", members.change.name));
+							   psprintf("Its group has yet to remove or alter node %s.", outdated));
 }
 
 /*

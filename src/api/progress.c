@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * progress.c
- *	  The rows of pg_stat_progress_raft_snapshot: the snapshots that this node receives and sends.
+ *	  What our processes do: the rows of pg_stat_progress_raft_snapshot, and the databases of
+ *	  pg_stat_raft_processes.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,8 +11,17 @@
 #include "api/row.h"
 #include "miscadmin.h"
 #include "replication/snapshot/snapshot.h"
+#include "util/pg_private.h"
 
 RAFT_SQL_FUNCTION(raft_sql_snapshots);
+RAFT_SQL_FUNCTION(raft_sql_database_of);
+
+/* raft.database_of(pid) returns the OID of the database to which a process is connected, or 0. */
+Datum
+raft_sql_database_of(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_OID(raft_database_of_process(PG_GETARG_INT32(0)));
+}
 
 /*
  * Adds the row for the Raft snapshot that this node is receiving or, if none is in progress, for

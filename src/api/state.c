@@ -180,7 +180,7 @@ raft_sql_state(PG_FUNCTION_ARGS)
 	else
 	{
 		add_text(&row, has_node ? "stopped" : "not started");
-		add_text(&row, has_node ? NULL : raft_starter_reason());
+		add_text(&row, has_node ? NULL : raft_starter_reason(MyDatabaseId));
 	}
 	add_nulls(&row, 1);
 	RETURN_ROW(row);

@@ -11,12 +11,15 @@
 
 #include "api/arguments.h"
 #include "catalog/pg_type.h"
+#include "membership/membership.h"
 #include "miscadmin.h"
 #include "replication/ddl/libraries.h"
+#include "replication/ddl/local_statements.h"
 #include "replication/roles/prepared.h"
 #include "replication/roles/roles.h"
 #include "server/tables/table.h"
 #include "session/preconditions.h"
+#include "util/catalog_rows.h"
 #include "utils/array.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
@@ -29,6 +32,9 @@ RAFT_SQL_FUNCTION(raft_sql_expect_checksums);
 RAFT_SQL_FUNCTION(raft_sql_own_checksums);
 RAFT_SQL_FUNCTION(raft_sql_ask_facts);
 RAFT_SQL_FUNCTION(raft_sql_ask_findings);
+RAFT_SQL_FUNCTION(raft_sql_ask_templates);
+RAFT_SQL_FUNCTION(raft_sql_files_preload_library);
+RAFT_SQL_FUNCTION(raft_sql_why_waiting);
 RAFT_SQL_FUNCTION(raft_sql_is_node);
 RAFT_SQL_FUNCTION(raft_sql_may_have_rows);
 RAFT_SQL_FUNCTION(raft_sql_has_library);
@@ -110,6 +116,38 @@ Datum
 raft_sql_ask_findings(PG_FUNCTION_ARGS)
 {
 	return ask_by_name(fcinfo, raft_ask_findings);
+}
+
+/* raft.ask_templates(nodes) returns facts about template1 from each member named in the array. */
+Datum
+raft_sql_ask_templates(PG_FUNCTION_ARGS)
+{
+	return ask_by_name(fcinfo, raft_ask_templates);
+}
+
+/* raft.files_preload_library() returns true if the configuration files have raft_pg preloaded. */
+Datum
+raft_sql_files_preload_library(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_BOOL(raft_files_preload_library());
+}
+
+/*
+ * raft.why_waiting(database) returns why a database that raft_pg.databases covers has no node yet.
+ * The result is empty if no starter has given a reason, and null for any other database.
+ */
+Datum
+raft_sql_why_waiting(PG_FUNCTION_ARGS)
+{
+	const char *name = NameStr(*PG_GETARG_NAME(0));
+	Oid			database = raft_find_database(name);
+	char	   *reason;
+
+	raft_require_preload();
+	if (!raft_database_is_listed(name) || raft_database_is_member(database))
+		PG_RETURN_NULL();
+	reason = raft_starter_reason(database);
+	PG_RETURN_TEXT_P(cstring_to_text(reason != NULL ? reason : ""));
 }
 
 /*

@@ -138,12 +138,45 @@ raft_compare_members(RaftGroup *main_group, Oid database)
 				result.lacking ? psprintf("%s, %s", result.lacking, server->name) : server->name;
 	}
 
+	for (int i = 0; i < n; i++)
+	{
+		bool		is_server = false;
+
+		for (int k = 0; k < n_servers; k++)
+			is_server |= strcmp(servers[k].name, members[i].name) == 0;
+		if (!is_server)
+			result.removed = members[i].name;
+	}
+
 	/* If the voters are not known, assume the fewest with which a database becomes ready. */
 	result.quorum = (n > 0 ? found.voters : wanted.voters / 2 + 1) / 2 + 1;
 	result.is_safe = found.voters > wanted.voters / 2 &&
 		found.with_data >= Min(wanted.with_data, 2);
 	result.change = find_change(main_group, database, members, n, result.is_growing);
 	return result;
+}
+
+char *
+raft_ask_why_not_joined(RaftGroup *main_group, Oid database)
+{
+	RaftAnswer	answers[RAFT_MAX_MEMBERS];
+	RaftGroupMember *servers;
+	int			n = raft_group_get_members(main_group, &servers);
+	StringInfo	lines = makeStringInfo();
+	char	   *query = psprintf("SELECT value FROM raft.facts() WHERE kind = 'waiting' AND name = %s",
+								 raft_literal(get_database_name(database)));
+
+	for (int i = 0; i < n; i++)
+		answers[i] = (RaftAnswer) {servers[i].name, servers[i].conninfo,.query = query};
+	raft_ask_members(answers, n, main_group->node_name, raft_connect_timeout_ms);
+	for (const RaftAnswer *answer = answers; answer < answers + n; answer++)
+	{
+		const char *reason = answer->error != NULL ? answer->error : raft_answer_value(answer, 0, 0);
+
+		if (reason != NULL)
+			appendStringInfo(lines, "\nNode \"%s\": %s", answer->name, reason);
+	}
+	return lines->len > 0 ? lines->data + 1 : NULL;
 }
 
 /*

@@ -80,16 +80,19 @@ await_all_servers(RaftGroup *main_group, Oid database)
 {
 	RaftTime	deadline = raft_deadline_in(JOIN_PATIENCE_MS);
 	RaftMembersComparison members;
+	char	   *cause;
 
 	while ((members = raft_compare_members(main_group, database)).is_growing &&
 		   raft_now() < deadline)
 		(void) ConditionVariableTimedSleep(&raft_shared->reconciled_cv, raft_remaining_ms(deadline),
 										   raft_wait_event("RaftDatabase"));
 	ConditionVariableCancelSleep();
+	cause = members.is_growing ? raft_ask_why_not_joined(main_group, database) : NULL;
 	if (members.lacking != NULL)
 		ereport(WARNING,
 				(errmsg("the new database is not yet on these nodes: %s", members.lacking),
-				 errdetail("Until they have joined, the failure of one more server can make it unavailable.")));
+				 errdetail("Until they have joined, the failure of one more server can make it unavailable.%s",
+						   cause != NULL ? psprintf("\n%s", cause) : "")));
 }
 
 /*
@@ -113,10 +116,16 @@ request(RaftGroup *main_group, Oid database, RaftDatabaseState state, int64 id)
 	raft_reconciler_wake();
 	outcome = raft_database_await(database, state, raft_deadline_in(raft_wait_timeout_ms));
 	if (outcome == state)
+	{
+		char	   *cause =
+			state == RAFT_DATABASE_CREATING ? raft_ask_why_not_joined(main_group, database) : NULL;
+
 		ereport(ERROR,
 				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
 				 errmsg("too few servers have followed the statement within \"raft_pg.wait_timeout\""),
+				 cause != NULL ? errdetail_internal("%s", cause) : 0,
 				 errhint("See raft_check() and the server logs.  Connect to the database to learn whether it exists.")));
+	}
 	if (state == RAFT_DATABASE_CREATING && outcome == RAFT_DATABASE_READY)
 		await_all_servers(main_group, database);
 	raft_client_protect_result();

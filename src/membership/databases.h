@@ -42,12 +42,19 @@ typedef struct RaftMembersComparison
 								 * main group has two that could */
 	char	   *lacking;		/* names of the main group's voters that do not vote; NULL = none */
 	bool		is_growing;		/* one of these is connected, and so should vote soon */
+	const char *removed;		/* a member that the main group no longer has; NULL = none */
 	RaftMemberRequest change;	/* a removal or alteration that the database's group has yet to
 								 * repeat; its name is NULL if there is none */
 } RaftMembersComparison;
 
 /* Compares the members, as this server knows them.  The database need not have a node. */
 extern RaftMembersComparison raft_compare_members(RaftGroup *main_group, Oid database);
+
+/*
+ * Asks the servers why they have not joined the group of a new database.  Returns a line for each
+ * one that gives a reason or cannot be asked, or NULL.  Takes up to raft_pg.connect_timeout.
+ */
+extern char *raft_ask_why_not_joined(RaftGroup *main_group, Oid database);
 
 /*
  * Returns the main group's member with this name as it should be in the group of "database": with

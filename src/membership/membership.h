@@ -130,7 +130,7 @@ extern const char *raft_standing(const char *member, RaftNodeRow *row, uint64 *l
  * Returns a palloc'd copy of the message that says why the starter worker has not yet been able to
  * found or join a group for this database.  Returns NULL if the starter has left no such message.
  */
-extern char *raft_starter_reason(void);
+extern char *raft_starter_reason(Oid database);
 
 /* --- join.c --- */
 

@@ -30,6 +30,7 @@
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
+#include "mb/pg_wchar.h"
 #include "membership/databases.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
@@ -149,6 +150,39 @@ raft_standing(const char *member, RaftNodeRow *row, uint64 *log_id)
 	if (raft_starts_from_settings(MyDatabaseId))
 		raft_describe_listed(NULL, row, &listed);
 	return "empty";
+}
+
+char *
+raft_starter_reason(Oid database)
+{
+	RaftStarterReason *reason = &raft_shared->starter_reasons[database % RAFT_STARTER_REASONS];
+	char	   *text = NULL;
+
+	/* A starter that finds data exits, and leaves no reason. */
+	if (database == MyDatabaseId && raft_starts_from_settings(database) &&
+		!raft_database_awaits_adoption(database) && (text = raft_find_data()) != NULL)
+		return psprintf("this database joins no group, because it has %s", text);
+
+	/* The text may be in another encoding, or be cut off within a character. */
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	if (reason->database == database && reason->text[0] != '\0')
+		text = pnstrdup(reason->text, pg_encoding_verifymbstr(GetDatabaseEncoding(), reason->text,
+															  strlen(reason->text)));
+
+	LWLockRelease(raft_shared->lock);
+	return text;
+}
+
+/* Stores why this starter waits, or "" if it no longer does.  "detail" may be NULL. */
+static void
+publish_reason(const char *message, const char *detail)
+{
+	RaftStarterReason *reason = &raft_shared->starter_reasons[MyDatabaseId % RAFT_STARTER_REASONS];
+
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	reason->database = MyDatabaseId;
+	snprintf(reason->text, sizeof(reason->text), detail != NULL ? "%s: %s" : "%s", message, detail);
+	LWLockRelease(raft_shared->lock);
 }
 
 /* --- statements --- */
@@ -367,7 +401,7 @@ is_settled(bool *has_node)
 	ereport(LOG,
 			(errmsg("Raft node \"%s\" does not start from settings, because database \"%s\" has %s",
 					raft_node_name, get_database_name(MyDatabaseId), data),
-			 errhint("To begin a group with these data, run CREATE EXTENSION raft_pg and call raft_start() in that database.  To join a group, drop them and reload.")));
+			 errhint("To join a group, drop these data and reload.  To begin a group with them, if none exists yet, run CREATE EXTENSION raft_pg and call raft_start() in that database.")));
 	return true;
 }
 
@@ -445,17 +479,6 @@ attempt(const char *database)
 	return false;
 }
 
-char *
-raft_starter_reason(void)
-{
-	char	   *reason;
-
-	LWLockAcquire(raft_shared->lock, LW_SHARED);
-	reason = raft_shared->starter_database == MyDatabaseId ? pstrdup(raft_shared->starter_reason) : NULL;
-	LWLockRelease(raft_shared->lock);
-	return reason;
-}
-
 /*
  * Handles an ERROR of the starter's try to found or join a group, in PG_CATCH(): aborts the
  * transaction, publishes the message for raft_state() as the reason why the starter waits, and
@@ -470,10 +493,7 @@ report_wait(const char *database)
 	raft_worker_end_if_asked();
 	FlushErrorState();
 	AbortCurrentTransaction();
-	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
-	raft_shared->starter_database = MyDatabaseId;
-	strlcpy(raft_shared->starter_reason, error->message, sizeof(raft_shared->starter_reason));
-	LWLockRelease(raft_shared->lock);
+	publish_reason(error->message, error->detail);
 	if (raft_log_throttle_due(&throttle, error->message))
 		ereport(LOG,
 				(errmsg("Raft node \"%s\" of database \"%s\" cannot start yet: %s", raft_node_name,
@@ -511,11 +531,12 @@ starter_body(void *database)
 		}
 		PG_END_TRY();
 		if (is_finished)
-			return;
+			break;
 		raft_wait_latch(delay_ms, raft_wait_event("RaftAskMembers"));
 		raft_worker_end_if_asked();
 		raft_handle_interrupts();
 	}
+	publish_reason("", NULL);
 }
 
 /*

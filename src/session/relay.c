@@ -23,6 +23,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "catalog/pg_authid.h"
 #include "common/string.h"
 #include "libpq/crypt.h"
 #include "libpq/libpq.h"
@@ -111,7 +112,8 @@ static Oid	expected_user = InvalidOid;
 
 /*
  * Returns true if the role is a member of one of the roles in raft_pg.relay_roles.  A superuser
- * counts only if it has really been granted such a role.
+ * counts only if it has really been granted such a role.  "*" stands for all roles but those that
+ * administer, back up or monitor a particular server.
  */
 static bool
 is_relayed(Oid role)
@@ -121,7 +123,12 @@ is_relayed(Oid role)
 
 	(void) SplitGUCList(pstrdup(raft_relay_roles), ',', &names);
 	foreach_ptr(char, name, names)
-		found |= is_member_of_role_nosuper(role, get_role_oid(name, true));
+	{
+		if (strcmp(name, "*") == 0)
+			found |= !has_rolreplication(role) && !is_member_of_role(role, ROLE_PG_MONITOR);
+		else
+			found |= is_member_of_role_nosuper(role, get_role_oid(name, true));
+	}
 	return found && OidIsValid(role);
 }
 

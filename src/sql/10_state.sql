@@ -279,6 +279,30 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.term
 COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.since
     IS 'when the wait began; for a command, the whole wait from the queue to the applier';
 
+CREATE FUNCTION raft.database_of(pid integer) RETURNS oid
+    AS 'MODULE_PATHNAME', 'raft_sql_database_of' LANGUAGE c STABLE STRICT;
+COMMENT ON FUNCTION raft.database_of(integer) IS 'database to which a process is connected, or 0';
+
+CREATE FUNCTION raft.processes(OUT pid integer, OUT datname name, OUT backend_type text,
+                               OUT application_name text)
+    RETURNS SETOF record
+    LANGUAGE sql SET search_path = pg_catalog, pg_temp ROWS 10
+    AS $$
+    SELECT pid, d.datname, backend_type, application_name
+        FROM pg_stat_activity a LEFT JOIN pg_database d ON d.oid = raft.database_of(pid)
+        WHERE a.datid IS NULL AND (backend_type ^@ 'raft_pg ' OR application_name ^@ 'raft_pg: ')
+    $$;
+COMMENT ON FUNCTION raft.processes() IS 'rows of pg_stat_raft_processes';
+
+CREATE VIEW @extschema@.pg_stat_raft_processes AS SELECT * FROM raft.processes();
+COMMENT ON VIEW @extschema@.pg_stat_raft_processes
+    IS 'workers of raft_pg and connections of members, in all databases of this server';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_processes.pid IS 'process ID, as in pg_stat_activity';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_processes.datname
+    IS 'database of the process, which pg_stat_activity does not show';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_processes.backend_type IS 'as in pg_stat_activity';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_processes.application_name IS 'as in pg_stat_activity';
+
 CREATE FUNCTION raft.snapshots(OUT pid integer, OUT direction text, OUT node text, OUT phase text,
                                OUT index bigint, OUT tables_done integer, OUT tables_total integer,
                                OUT bytes_done bigint, OUT bytes_total bigint,

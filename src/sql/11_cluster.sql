@@ -22,15 +22,16 @@ CREATE FUNCTION raft.build_time() RETURNS interval
                coalesce(max(extract(epoch FROM clock_timestamp() - query_start) / (n * done)), 2e-6)
            END * interval '1 s'
         FROM pg_index JOIN pg_class c ON c.oid = indrelid LEFT JOIN raft.indexes ON index = indexrelid
-            LEFT JOIN (pg_stat_progress_create_index p JOIN pg_stat_activity USING (pid))
-                ON index_relid = indexrelid AND p.datname = current_database(),
+            LEFT JOIN (pg_stat_progress_create_index p JOIN pg_stat_activity USING (pid)
+                       JOIN pg_database d ON d.oid = raft.database_of(pid))
+                ON index_relid = indexrelid AND d.datname = current_database(),
             greatest(reltuples, pg_stat_get_live_tuples(indrelid), 1) n,
             float8(CASE WHEN indisready AND is_unbuilt THEN 0.9
                 WHEN tuples_total > 0 AND phase ~ 'loading'
                 THEN 0.6 + 0.2 * least(tuples_done, tuples_total) / tuples_total
                 ELSE 0.6 * (blocks_done + 1) / (blocks_total + 1) END) done
         WHERE is_unbuilt AND NOT indisvalid OR indexrelid IN (
-            SELECT relation FROM pg_locks JOIN pg_stat_activity USING (pid)
+            SELECT relation FROM pg_locks JOIN @extschema@.pg_stat_raft_processes USING (pid)
                 WHERE mode = 'AccessExclusiveLock' AND backend_type = 'raft_pg applier'
                     AND datname = current_database()) $$;
 COMMENT ON FUNCTION raft.build_time() IS 'estimated time for the unbuilt indexes; null if one fails';

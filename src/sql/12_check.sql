@@ -12,6 +12,16 @@ CREATE FUNCTION raft.is_main() RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_is_main' LANGUAGE c STABLE;
 COMMENT ON FUNCTION raft.is_main() IS 'true if this group governs the roles of this server';
 
+CREATE FUNCTION raft.why_waiting(database name) RETURNS text
+    AS 'MODULE_PATHNAME', 'raft_sql_why_waiting' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.why_waiting(name)
+    IS 'why a database of raft_pg.databases has no node yet; empty if unknown, null for any other';
+
+CREATE FUNCTION raft.files_preload_library() RETURNS boolean
+    AS 'MODULE_PATHNAME', 'raft_sql_files_preload_library' LANGUAGE c;
+COMMENT ON FUNCTION raft.files_preload_library()
+    IS 'true if shared_preload_libraries lists raft_pg in the configuration files';
+
 CREATE FUNCTION raft.is_local_setting(name text) RETURNS boolean
     LANGUAGE sql IMMUTABLE
     RETURN lower(name) LIKE ANY (ARRAY[
@@ -79,8 +89,8 @@ COMMENT ON FUNCTION raft.conceal_secret(text, text)
     IS 'the value of a setting, or a checksum if its name or its value suggests a secret';
 
 -- raft_check() compares the kinds "setting", "file setting", "authentication", "collation",
--- "tablespace" and "shared archive" between the members, and asks the database of each "group".
--- The other kinds are findings as they are.
+-- "tablespace", "shared archive" and "free groups" between the members, and asks the database of each
+-- "group" and "open template".  The other kinds are findings as they are.
 CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     RETURNS SETOF record
     LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off
@@ -115,6 +125,10 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
         WHERE pending_restart AND (source = 'configuration file' OR source <> 'command line'
             AND lower(name) IN (SELECT lower(f.name) FROM pg_file_settings f))
     UNION ALL
+    SELECT 'missing preload', name, '' FROM pg_settings
+        WHERE name = 'shared_preload_libraries' AND source <> 'command line'
+            AND NOT raft.files_preload_library()
+    UNION ALL
     SELECT 'unapplied setting', g.name, CASE s.source WHEN 'command line'
                THEN 'its command line has another' ELSE 'its log says why, if this lasts' END
         FROM raft.settings g LEFT JOIN pg_settings s ON lower(s.name) = g.name
@@ -128,6 +142,23 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
         FROM pg_settings s WHERE current_setting('archive_mode') <> 'off'
             AND (name = 'archive_library' AND setting <> ''
                  OR name = 'archive_command' AND setting ~ '%[pf]')
+    UNION ALL
+    -- pg_stat_archiver does not count a command that hangs, is not found or is empty.
+    SELECT 'failing archiver', NULL, min(left(name, -length('.ready')))
+        FROM pg_stat_archiver, pg_ls_archive_statusdir()
+        WHERE current_setting('archive_mode') <> 'off' AND name LIKE '%.ready'
+            AND (last_failed_time > coalesce(last_archived_time, '-infinity')
+                 OR greatest(modification, last_archived_time) < now() - interval '1 min')
+        HAVING count(*) > 0
+    UNION ALL
+    SELECT 'free groups', 'raft_pg.max_groups',
+           greatest(current_setting('raft_pg.max_groups')::integer - count(*), 0)::text
+        FROM pg_database WHERE raft.is_node(oid)
+    UNION ALL
+    SELECT 'open template', datname, '' FROM pg_database WHERE datname = 'template1' AND datallowconn
+    UNION ALL
+    SELECT 'waiting', datname, reason FROM pg_database, raft.why_waiting(datname) reason
+        WHERE reason <> '' AND raft.database_id(datname) <> 0
     UNION ALL
     SELECT 'group', datname, '' FROM pg_database WHERE raft.is_node(oid)
     UNION ALL
@@ -239,6 +270,12 @@ CREATE FUNCTION raft.ask_facts(nodes text[], OUT node text, OUT kind text, OUT n
     AS 'MODULE_PATHNAME', 'raft_sql_ask_facts' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.ask_facts(text[]) IS 'raft.facts() of these other members';
 
+CREATE FUNCTION raft.ask_templates(nodes text[], OUT node text, OUT kind text, OUT name text,
+                                   OUT value text)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'raft_sql_ask_templates' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.ask_templates(text[]) IS 'the objects in template1 of these members';
+
 -- The rows with the problem "group" are no findings, but name the databases that have a node on the
 -- server of any member.
 CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object text, OUT detail text)
@@ -258,7 +295,9 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
             UNION ALL
             SELECT s.node, o.* FROM members s, raft.own_facts() o WHERE s.has_facts AND s.is_self
         ) f USING (node) WHERE m.kind <> 'witness'
-            OR f.kind IN ('missing link', 'error', 'group', 'pending restart', 'shared archive')
+            OR f.kind IN ('missing link', 'error', 'group', 'pending restart', 'shared archive',
+                          'missing preload', 'failing archiver', 'free groups', 'open template',
+                          'waiting')
             OR f.kind = 'setting'
                 AND lower(f.name) IN (SELECT name FROM raft.settings WHERE raft.suits_witness(name))),
     -- applications are used to what the leader has
@@ -270,9 +309,16 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
     pairs AS (
         SELECT DISTINCT node, first_value(node) OVER (ORDER BY leads DESC, node_id) AS model
             FROM facts WHERE kind = 'setting' AND member_kind <> 'witness'),
+    -- what CREATE DATABASE depends on
+    creation AS (
+        SELECT * FROM facts WHERE kind IN ('open template', 'free groups', 'waiting')
+            AND current_setting('raft_pg.databases') = '*' AND current_database() = 'postgres'),
+    templates AS MATERIALIZED (
+        SELECT * FROM raft.ask_templates(ARRAY(SELECT node FROM creation WHERE kind = 'open template'))),
     findings(node, problem, object, detail) AS (
-        SELECT NULL, 'not started', NULL, 'This database is no node of a group.'
-            WHERE NOT EXISTS (SELECT FROM members)
+        SELECT NULL, CASE WHEN reason IS NULL THEN 'not started' ELSE 'waiting' END, NULL,
+               coalesce(nullif(reason, ''), 'This database is no node of a group.')
+            FROM raft.why_waiting(current_database()) reason WHERE NOT EXISTS (SELECT FROM members)
         UNION ALL
         SELECT NULL, 'no leader', NULL, 'No member that answers leads a majority.'
             FROM members HAVING NOT bool_or(leads)
@@ -280,7 +326,10 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
         SELECT NULL, 'too few voters', NULL, 'No majority remains if the leader fails.'
             FROM members HAVING count(*) > 0 AND count(*) FILTER (WHERE kind <> 'learner') < 3
         UNION ALL
+        -- on a server that has lost its node, the remedy for "not running" would begin a second group
         SELECT node, CASE WHEN state IN ('unreachable', 'unavailable', 'stuck') THEN state
+                         WHEN state = 'unknown' THEN 'unreachable'
+                         WHEN state IN ('not started', 'starting') THEN 'waiting'
                          WHEN state = 'lagging' THEN 'lag' ELSE 'not running' END, NULL,
                coalesce(reason, format('Its state is "%s".', state))
             FROM members WHERE state <> 'running' AND NOT (state = 'starting' AND lacks_snapshot)
@@ -344,8 +393,29 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
             FROM (SELECT * FROM facts WHERE kind = 'shared archive') f
                 JOIN facts o USING (kind, name, value) WHERE o.node <> f.node GROUP BY 1, 2, 3
         UNION ALL
+        SELECT node, 'incomplete database', name, 'This node cannot join its group: ' || value
+            FROM creation WHERE kind = 'waiting'
+        UNION ALL
+        -- if no server has room, CREATE DATABASE says so at once
+        SELECT node, 'no room', name, 'It could not join the group of a new database.'
+            FROM creation WHERE kind = 'free groups' AND value = '0'
+                AND EXISTS (SELECT FROM creation WHERE kind = 'free groups' AND value <> '0')
+        UNION ALL
+        SELECT node, kind, name, 'Members cannot log in there, as CREATE DATABASE requires: ' || value
+            FROM templates WHERE kind = 'refused login'
+        UNION ALL
+        SELECT p.node, 'template', 'template1',
+               format('It differs from that of node "%s", first in %s.', p.model, t.name)
+            FROM pairs p, LATERAL (
+                SELECT name FROM templates WHERE node IN (p.node, p.model)
+                    GROUP BY name, value HAVING count(*) = 1 ORDER BY name LIMIT 1) t
+            WHERE 2 = (SELECT count(DISTINCT node) FROM templates
+                           WHERE kind = 'template' AND node IN (p.node, p.model))
+        UNION ALL
         SELECT f.node, f.kind, f.name, format(k.detail, f.value) FROM facts f JOIN (VALUES
                 ('group', false, ''),
+                ('missing preload', false, 'Its configuration files would start it without raft_pg.'),
+                ('failing archiver', false, 'It has not archived WAL file %s.'),
                 ('pending restart', false, 'Its new value takes effect at the next start.'),
                 ('unapplied setting', false, 'It lacks the value of raft_alter_system(): %s.'),
                 ('failover slot', false, 'This slot asks for failover, but stays on its node.'),
@@ -391,6 +461,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
         SELECT *, rank() OVER (PARTITION BY problem, coalesce(object, node) ORDER BY other NULLS FIRST),
                problem IN ('unreachable', 'setting', 'pending restart', 'unapplied setting',
                            'tablespace', 'replication slot', 'shared archive', 'local role',
+                           'missing preload', 'failing archiver', 'template', 'no room', 'refused login',
                            'authentication', 'local database', 'closed database')
                    AND object IS DISTINCT FROM 'locale' AS of_server
             FROM (TABLE own UNION ALL SELECT * FROM raft.ask_findings(ARRAY(
@@ -401,12 +472,15 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
             (1, 'closed database', 'Use ALTER DATABASE ... ALLOW_CONNECTIONS true on that server.'),
             (1, 'not checked', 'Remove the cause, or call raft_check() in that database.'),
             (1, 'not started', 'Call raft_start().'),
+            (1, 'missing preload', 'Put raft_pg back into that setting before the server restarts.'),
             (2, 'no leader', 'Bring back a majority of the voters. If they are lost, see raft_recover().'),
             (3, 'too few voters', 'Add members until three vote; one of them can be a witness.'),
             (3, 'incomplete database', 'Start the servers that are away; see the logs of the others. '
                 || 'If a voter that it needs is lost, call raft_recover() in it.'),
             (4, 'unreachable', 'Start its server or mend the connection, or replace the node.'),
             (4, 'failed snapshot', 'Remove the cause; the node tries again by itself.'),
+            (5, 'waiting', 'Start the other servers, or remove the cause. See "A server waits for its '
+                || 'group" in the manual.'),
             (5, 'not running', 'Remove the cause, then call raft_start() there.'),
             (6, 'cut off', 'See pg_stat_raft_replication there and on the leader.'),
             (6, 'missing link', 'Let each member connect to each other one.'),
@@ -424,6 +498,11 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
             (13, 'collation', 'Install the same version of the collation library on all servers.'),
             (14, 'changed collation', 'On the leader, REINDEX and then refresh its version.'),
             (15, 'tablespace', 'Create the tablespace on that server.'),
+            (15, 'template', 'Make the same changes in template1 on all servers.'),
+            (15, 'no room', 'Increase that setting there, and restart the server.'),
+            (15, 'refused login', 'Admit the members to all databases, in pg_hba.conf and in the '
+                 || 'password files, and leave them CONNECT on template1.'),
+            (16, 'failing archiver', 'See the log of that server. Its WAL piles up meanwhile.'),
             (16, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
             (16, 'logical slot', 'Connect its consumer to one node, and drop the slot elsewhere.'),
             (16, 'failover slot', 'Connect its consumer to this node only, with failover = false.'),

@@ -58,12 +58,12 @@ GRANT SELECT ON raft.members, raft.tables,
                 @extschema@.pg_stat_raft, @extschema@.pg_stat_raft_replication,
                 @extschema@.raft_cluster, @extschema@.pg_stat_raft_sessions,
                 @extschema@.pg_stat_raft_cluster, @extschema@.pg_stat_raft_history,
-                @extschema@.pg_stat_progress_raft_snapshot
+                @extschema@.pg_stat_progress_raft_snapshot, @extschema@.pg_stat_raft_processes
     TO pg_monitor;
 GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication(), raft.cluster(),
                           raft.own_report(), raft.sessions(), raft.snapshots(), raft.history(),
                           @extschema@.raft_state(), @extschema@.raft_is_leader(),
-                          @extschema@.raft_leader()
+                          @extschema@.raft_leader(), raft.processes(), raft.database_of(integer)
     TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_check() TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_verify(interval, boolean) TO pg_stat_scan_tables;

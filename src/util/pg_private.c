@@ -225,6 +225,36 @@ raft_skip_connection_limits_end(void)
 	MyBEEntry->st_backendType = B_BACKEND;
 }
 
+/* True after raft_hide_database(). */
+static bool hides_database = false;
+
+void
+raft_hide_database(void)
+{
+	hides_database = true;
+}
+
+/*
+ * Clears the database that pgstat_bestart() has stored, just before InitPostgres() commits.
+ *
+ * Relies on only the functions of pgstatfuncs.c reading st_databaseid.  Locks, xmin horizons and
+ * CountOtherDBBackends() go by the PGPROC, which keeps the database.
+ */
+void
+raft_hide_database_at_commit(void)
+{
+	if (hides_database)
+		MyBEEntry->st_databaseid = InvalidOid;
+}
+
+Oid
+raft_database_of_process(int pid)
+{
+	PGPROC	   *process = BackendPidGetProc(pid);
+
+	return process != NULL ? process->databaseId : InvalidOid;
+}
+
 /*
  * Evicts the session user's memberships from PostgreSQL's cache.
  *

@@ -53,6 +53,17 @@ extern void raft_skip_connection_limits(void);
 extern void raft_skip_connection_limits_end(void);
 
 /*
+ * Makes pg_stat_activity show this process without a database, like PostgreSQL's own background
+ * processes, so that scripts that end all sessions of a database leave it alone.  Call the first
+ * function before InitPostgres() commits, and the second at the end of each transaction.
+ */
+extern void raft_hide_database(void);
+extern void raft_hide_database_at_commit(void);
+
+/* Returns the database to which a process is really connected, or InvalidOid. */
+extern Oid	raft_database_of_process(int pid);
+
+/*
  * Makes SHOW, pg_settings and reloads use *configured for this setting of context PGC_POSTMASTER, so
  * that the caller can change the variable by which PostgreSQL sizes its shared memory.
  */

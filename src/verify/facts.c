@@ -18,6 +18,7 @@
 #include "membership/members.h"
 #include "miscadmin.h"
 #include "server/net/ask.h"
+#include "server/net/peer.h"
 #include "storage/lmgr.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -28,6 +29,27 @@
 /* The queries that ask a member about its server, and another database about its group. */
 #define FACTS			"SELECT kind, name, value FROM " RAFT_SCHEMA ".facts()"
 #define FINDINGS		"SELECT node, problem, object, detail FROM " RAFT_SCHEMA ".findings()"
+
+/*
+ * The query for the facts about template1, which lacks our functions.  It describes each object that a
+ * user has created, without OIDs.  An extension stands for its members, and an object for its internal
+ * parts.  Schemas and default privileges need not have a row in pg_depend.
+ */
+#define TEMPLATE_FACTS \
+	"SELECT 'template', concat_ws(' ', type, identity), concat(" \
+	"   (SELECT extversion FROM pg_extension WHERE (tableoid, oid) = (classid, objid))," \
+	"   (SELECT nspacl FROM pg_namespace WHERE (tableoid, oid) = (classid, objid))," \
+	"   (SELECT defaclacl FROM pg_default_acl WHERE (tableoid, oid) = (classid, objid))," \
+	"   (SELECT (md5(prosrc), proacl) FROM pg_proc WHERE (tableoid, oid) = (classid, objid))," \
+	"   (SELECT (relacl, ARRAY(SELECT (attname, format_type(atttypid, atttypmod)) FROM pg_attribute" \
+	"           WHERE attrelid = objid AND attnum > 0 AND NOT attisdropped ORDER BY attnum))" \
+	"       FROM pg_class WHERE (tableoid, oid) = (classid, objid)))" \
+	" FROM (SELECT classid, objid FROM pg_depend WHERE objid >= 16384" \
+	"       UNION SELECT tableoid, oid FROM pg_namespace WHERE nspname !~ '^pg_'" \
+	"       UNION SELECT tableoid, oid FROM pg_extension" \
+	"       UNION SELECT tableoid, oid FROM pg_default_acl" \
+	"       EXCEPT SELECT classid, objid FROM pg_depend WHERE deptype IN ('e', 'i') AND objsubid = 0) o," \
+	"   pg_identify_object(classid, objid, 0) WHERE identity !~ '\\mpg_(toast|temp)'"
 
 /*
  * Adds the rows of an answer to the result, each preceded by answer->name.  If the query has
@@ -49,8 +71,14 @@ put_answer(ReturnSetInfo *result, const RaftAnswer *answer, const char **failure
 	}
 }
 
-void
-raft_ask_facts(ReturnSetInfo *result, const Datum *names, int n_names)
+/*
+ * Sends a query for facts to the named members, and adds the answers to the result.  It is executed in
+ * the given database of their servers, or in that of their nodes if that is NULL.  A failure becomes a
+ * fact of the kind "failure".
+ */
+static void
+ask_for_facts(ReturnSetInfo *result, const Datum *names, int n_names, const char *database,
+			  const char *query, const char *failure)
 {
 	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
 	RaftNodeRow node;
@@ -67,14 +95,28 @@ raft_ask_facts(ReturnSetInfo *result, const Datum *names, int n_names)
 
 		while (k < n_names && strcmp(TextDatumGetCString(names[k]), members[i].name) != 0)
 			k++;
-		if (k < n_names)
-			answers[n++] = (RaftAnswer) {
-			.name = members[i].name,.conninfo = members[i].conninfo,.query = FACTS};
+		if (k == n_names)
+			continue;
+		if (database != NULL)
+			members[i].conninfo = raft_conninfo_for_database(members[i].conninfo, database);
+		answers[n++] = (RaftAnswer) {members[i].name, members[i].conninfo,.query = query};
 	}
 	raft_ask_members(answers, n, node.node, raft_connect_timeout_ms);
 	for (int i = 0; i < n; i++)
 		put_answer(result, &answers[i],
-				   (const char *[]) {answers[i].name, "error", NULL, answers[i].error});
+				   (const char *[]) {answers[i].name, failure, database, answers[i].error});
+}
+
+void
+raft_ask_facts(ReturnSetInfo *result, const Datum *names, int n_names)
+{
+	ask_for_facts(result, names, n_names, NULL, FACTS, "error");
+}
+
+void
+raft_ask_templates(ReturnSetInfo *result, const Datum *names, int n_names)
+{
+	ask_for_facts(result, names, n_names, "template1", TEMPLATE_FACTS, "refused login");
 }
 
 /*

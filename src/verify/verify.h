@@ -134,6 +134,12 @@ extern List *raft_checksums_of_objects(uint64 buckets);
 extern void raft_ask_facts(ReturnSetInfo *result, const Datum *names, int n_names);
 
 /*
+ * Does the same for the objects in template1 on these members' servers, as facts of kind "template".
+ * That takes a login like the one to a new database; if it fails, the kind is "refused login".
+ */
+extern void raft_ask_templates(ReturnSetInfo *result, const Datum *names, int n_names);
+
+/*
  * Queries raft.findings() in the databases of this server with these names, in parallel, and adds
  * their rows to the result, each preceded by the database's name.  A database that cannot be asked
  * gets a row with the problem "not checked".

@@ -12,7 +12,7 @@ my $cluster = RaftCluster->new(no_observers => 1);
 my $leader  = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
 my $workers =
-  "SELECT count(*) FROM pg_stat_activity WHERE backend_type ILIKE 'raft%' AND datname = ";
+  "SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg %: postgres'";
 
 # --- a drop that is rolled back ---
 
@@ -32,7 +32,7 @@ ok(!$client->query('SELECT raft_leave()')->{error}, 'a running node leaves');
 $client->close;
 ok( $cluster->wait_until(
 		'its workers to end',
-		sub { ($cluster->value($follower, "$workers 'postgres'") // 1) == 0 }),
+		sub { ($cluster->value($follower, $workers) // 1) == 0 }),
 	'its workers end');
 ok($cluster->wait_leader($leader, $third), 'the others continue');
 ok($cluster->on_leader("SELECT raft_propose('without the third'::text)", $leader, $third),

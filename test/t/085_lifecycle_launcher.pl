@@ -45,7 +45,7 @@ sub node_worker
 {
 	return value_in(
 		'first', q{SELECT pid FROM pg_stat_activity
-		WHERE backend_type = 'raft_pg node' AND datname = 'first'});
+		WHERE application_name = 'raft_pg node: first'});
 }
 
 # Starts a parallel query that keeps a background worker slot.
@@ -100,7 +100,7 @@ $cluster->wait_until(
 	});
 take_slot();
 my $applier =
-  q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier' AND datname = 'first'};
+  q{SELECT pid FROM pg_stat_activity WHERE application_name = 'raft_pg applier: first'};
 foreach my $end (1 .. 2)
 {
 	$cluster->wait_until('the applier', sub { value_in('first', $applier) ne '' });

@@ -230,7 +230,7 @@ is( $cluster->value(
 	'raft_check() reports a database that allows no connections');
 $admin->query(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'shop'});
 is(app($leader, 'DROP DATABASE shop'),
-	'ok', 'a database is dropped after all its processes were ended and locked out');
+	'ok', 'a database is dropped after all its sessions were ended and locked out');
 is($cluster->settle, '', 'a database that was closed on one server is dropped on all');
 
 done_testing();

@@ -81,7 +81,7 @@ $cluster->start_again('b');
 foreach my $hold ([qw(postgres iteration)], [qw(shop opened)])
 {
 	my $query = qq{SELECT pid FROM pg_stat_activity
-		WHERE backend_type = 'raft_pg node' AND datname = '$hold->[0]'};
+		WHERE application_name = 'raft_pg node: $hold->[0]'};
 	my $pid = $cluster->wait_until('a node worker', sub { $cluster->value('b', $query) });
 
 	$starts->set($hold->[1], "wait $pid");

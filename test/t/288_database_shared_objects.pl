@@ -200,7 +200,7 @@ sub while_held
 	my ($database, $code) = @_;
 	my $pid = ask(
 		$follower, 'postgres', "SELECT pid FROM pg_stat_activity
-		WHERE backend_type = 'raft_pg applier' AND datname = '$database'");
+		WHERE application_name = 'raft_pg applier: $database'");
 
 	$stop{$follower}->set('applier_iteration', "wait $pid");
 	kill 'HUP', $pid;
@@ -214,7 +214,7 @@ sub await_waiting_applier
 {
 	return await(
 		$follower, 'postgres', "SELECT wait_event_type = 'Extension' AND xact_start < now()
-		FROM pg_stat_activity WHERE backend_type = 'raft_pg applier' AND datname = '$_[0]'");
+		FROM pg_stat_activity WHERE application_name = 'raft_pg applier: $_[0]'");
 }
 
 $cluster->configure([ $cluster->names ], relay_roles => '');

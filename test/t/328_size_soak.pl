@@ -90,7 +90,8 @@ sub measure_processes
 	my ($name) = @_;
 	my $rows = $cluster->client($name)->query(
 		q{SELECT concat_ws(' of ', replace(backend_type, 'client backend', 'stream'), datname), array_agg(pid)
-		FROM pg_stat_activity WHERE (backend_type ~ 'raft_pg (launcher|node|applier|reconciler)'
+		FROM pg_stat_raft_processes JOIN (SELECT pid, query FROM pg_stat_activity) a USING (pid)
+		WHERE (backend_type ~ 'raft_pg (launcher|node|applier|reconciler)'
 			OR query ^@ 'Raft stream') AND datname IS DISTINCT FROM 'passing' GROUP BY 1})->{rows};
 	my $postmaster = $cluster->node($name)->{_pid};
 	my @flushers =

@@ -29,6 +29,7 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "replication/apply/apply.h"
+#include "replication/ddl/local_statements.h"
 #include "replication/walsender.h"
 #include "server/log/log.h"
 #include "server/tables/table.h"
@@ -244,13 +245,9 @@ read_rows(void)
 static const char *
 read_applied_ids(void)
 {
-	ConfigVariable *item = NULL;
-	ConfigVariable *last = NULL;
+	const char *ids = raft_setting_in_file(PG_AUTOCONF_FILENAME, APPLIED_SETTINGS);
 
-	(void) ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, DEBUG1, &item, &last);
-	while (item != NULL && (item->name == NULL || strcmp(item->name, APPLIED_SETTINGS) != 0))
-		item = item->next;
-	return item != NULL ? item->value : "";
+	return ids != NULL ? ids : "";
 }
 
 /*

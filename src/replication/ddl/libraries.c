@@ -103,11 +103,11 @@ raft_has_library(const char *name)
 }
 
 bool
-raft_preloads_library(const char *name)
+raft_lists_library(const char *list, const char *name)
 {
 	List	   *libraries;
 
-	if (!SplitDirectoriesString(pstrdup(shared_preload_libraries_string), ',', &libraries))
+	if (!SplitDirectoriesString(pstrdup(list), ',', &libraries))
 		return false;
 	foreach_ptr(char, library, libraries)
 	{
@@ -115,6 +115,12 @@ raft_preloads_library(const char *name)
 			return true;
 	}
 	return false;
+}
+
+bool
+raft_preloads_library(const char *name)
+{
+	return raft_lists_library(shared_preload_libraries_string, name);
 }
 
 /*

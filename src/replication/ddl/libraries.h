@@ -23,6 +23,9 @@ extern void raft_libraries_require(const RaftChanges *changes);
 /* Returns true if this server has a readable shared library of this name in its pkglibdir. */
 extern bool raft_has_library(const char *name);
 
+/* Returns true if a value of shared_preload_libraries has a library of this name, in any directory. */
+extern bool raft_lists_library(const char *list, const char *name);
+
 /* Returns true if a library of this name is in this server's shared_preload_libraries. */
 extern bool raft_preloads_library(const char *name);
 

@@ -37,6 +37,8 @@
 #include "server/tables/task_rows.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
+#include "util/pg_private.h"
+#include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
@@ -165,14 +167,23 @@ raft_definitions_end_sessions(int requester, bool is_upgrade)
 	const char *spared = !is_upgrade ? "backend_type ~ '^raft_pg '" :
 		"backend_type ~ '^raft_pg (node|snapshot)'"
 		" OR application_name ~ '^" RAFT_APPLICATION_NAME "'";
+	bool		has_sessions = false;
 
 	LockSharedObject(DatabaseRelationId, MyDatabaseId, 0, ShareLock);
 	SPI_connect();
-	if (SPI_execute(psprintf("SELECT pg_terminate_backend(pid) FROM pg_stat_get_activity(NULL)"
-							 " WHERE datid = %u AND pid <> %d AND NOT (%s)",
-							 MyDatabaseId, requester, spared), false, 0) != SPI_OK_SELECT)
+	if (SPI_execute(psprintf("SELECT pid FROM pg_stat_get_activity(NULL) WHERE pid <> %d AND NOT (%s)",
+							 requester, spared), false, 0) != SPI_OK_SELECT)
 		elog(ERROR, "could not terminate the sessions of this database");
-	if (SPI_processed > 0)
+	for (uint64 i = 0; i < SPI_processed; i++)
+	{
+		int			pid = atoi(SPI_getvalue(SPI_tuptable->vals[i], SPI_tuptable->tupdesc, 1));
+
+		if (raft_database_of_process(pid) != MyDatabaseId)
+			continue;
+		(void) DirectFunctionCall2(pg_terminate_backend, Int32GetDatum(pid), Int64GetDatum(0));
+		has_sessions = true;
+	}
+	if (has_sessions)
 		ereport(LOG,
 				(errmsg("terminating the sessions of this database because its objects get the OIDs of the Raft group")));
 	SPI_finish();

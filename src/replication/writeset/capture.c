@@ -32,6 +32,7 @@
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
 #include "util/pg_private.h"
+#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
 
@@ -554,11 +555,21 @@ check_is_condition(const FmgrInfo *function)
 /*
  * Implements raft.note_write(relation oid, old tid, new tid), the function that the stored WHEN
  * condition of a capture trigger (pg_trigger.tgqual) calls.  See capture_write().
+ *
+ * The call also loads the library into a server that has not preloaded it.  No hook would replicate
+ * the write there, so we refuse it.
  */
 Datum
 raft_note_write(PG_FUNCTION_ARGS)
 {
 	check_is_condition(fcinfo->flinfo);
+	if (!raft_preloaded)
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot write replicated table \"%s\" on a server that was started without raft_pg",
+						get_rel_name(PG_GETARG_OID(0))),
+				 errdetail("The other members of the Raft group would not get the change."),
+				 errhint("Add raft_pg to \"shared_preload_libraries\" and restart the server.  If this database is never to be a member again, use DROP EXTENSION raft_pg.")));
 	PG_RETURN_BOOL(capture_write(written_table(fcinfo->flinfo, PG_GETARG_OID(0)),
 								 PG_ARGISNULL(1) ? NULL : (ItemPointer) PG_GETARG_POINTER(1),
 								 PG_ARGISNULL(2) ? NULL : (ItemPointer) PG_GETARG_POINTER(2)));

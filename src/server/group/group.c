@@ -351,6 +351,8 @@ raft_group_require(void)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("Raft is not running in this database"),
+				 raft_databases[0] != '\0' ?
+				 errhint("raft_check() says why, and what to do.") :
 				 errhint("Start it with raft_start().")));
 	return group;
 }

@@ -127,6 +127,11 @@ connect_worker(Oid database)
 	SetConfigOption("client_encoding", "SQL_ASCII", PGC_SUSET, PGC_S_OVERRIDE);
 	raft_ignore_fatal_settings();
 
+	/* pg_stat_activity shows the database only as a part of this name. */
+	SetConfigOption("application_name", pnstrdup(MyBgworkerEntry->bgw_name, NAMEDATALEN - 1),
+					PGC_SUSET, PGC_S_OVERRIDE);
+	raft_hide_database();
+
 	BackgroundWorkerInitializeConnectionByOid(database, InvalidOid, 0);
 	if (!OidIsValid(database))
 		return;					/* no defaults have been applied without a database */

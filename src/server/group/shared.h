@@ -11,6 +11,17 @@
 #include "access/xact.h"
 #include "server/group/group.h"
 
+/*
+ * Why the starter of a database has not given it a node.  The database's OID modulo
+ * RAFT_STARTER_REASONS selects the entry; two starters that share one overwrite each other's reason.
+ */
+#define RAFT_STARTER_REASONS	31
+typedef struct RaftStarterReason
+{
+	Oid			database;
+	char text[	1024];
+} RaftStarterReason;
+
 /* The state of raft_pg in the server's shared memory. */
 typedef struct RaftShared
 {
@@ -35,9 +46,7 @@ typedef struct RaftShared
 
 	bool		starter_is_done;	/* the starter succeeded; the launcher reads this after its
 									 * exit */
-	Oid			starter_database;	/* the database whose starter could not finish, for the reason
-									 * in starter_reason; both are protected by "lock" */
-	char		starter_reason[1024];
+	RaftStarterReason starter_reasons[RAFT_STARTER_REASONS];	/* protected by "lock" */
 	volatile bool must_reconcile;	/* set by raft_reconciler_wake(), cleared by the reconciler */
 	ConditionVariable reconciled_cv;	/* signals that the reconciler has taken a step */
 	int			main_sql_version;	/* raft_sql_version() of the main database, as the reconciler

@@ -69,7 +69,6 @@ raft_starter_manage(void)
 			return 0;
 		pfree(handle);
 		handle = NULL;
-		raft_shared->starter_database = InvalidOid;
 		next += raft_shared->starter_is_done;
 	}
 	if (loaded != PgReloadTime)

@@ -288,8 +288,8 @@ raft_group_start_at_commit(void)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 				 errmsg("too many Raft groups on this server"),
-				 errhint("Increase \"raft_pg.max_groups\" (currently %d) and restart the server.",
-						 raft_max_groups)));
+				 errdetail("\"raft_pg.max_groups\" is %d.", raft_max_groups),
+				 errhint("Increase \"raft_pg.max_groups\" and restart the server.")));
 	remember_change(CHANGE_START, MyDatabaseId, RAFT_GROUP_FREE);
 }
 

@@ -107,6 +107,26 @@ count_client(Oid role)
 				 errhint("You might need to increase \"max_connections\".")));
 }
 
+/*
+ * Raises FATAL if pg_hba.conf would reject this member in a database that none of its lines names.
+ *
+ * raft_check() logs in to template1 to learn whether members could join a new database, so a line for
+ * template1 alone must not satisfy it.  We cannot ask later, since PostgresMain() frees the rules.
+ */
+static void
+check_admitted_everywhere(const Port *port)
+{
+	Port		other = *port;
+
+	other.database_name = "";
+	hba_getauthmethod(&other);
+	if (other.hba->auth_method == uaReject || other.hba->auth_method == uaImplicitReject)
+		ereport(FATAL,
+				(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+				 errmsg("pg_hba.conf does not admit host \"%s\", user \"%s\" to all databases",
+						port->remote_host, port->user_name)));
+}
+
 void
 raft_login_authenticated(const Port *port)
 {
@@ -119,7 +139,10 @@ raft_login_authenticated(const Port *port)
 		count_client(role);
 		return;
 	}
+	if (strcmp(port->database_name, "template1") == 0)
+		check_admitted_everywhere(port);
 	raft_skip_connection_limits();
+	raft_hide_database();
 
 	/*
 	 * Force the settings that a member's session needs.  Use PGC_S_SESSION and not PGC_S_OVERRIDE,

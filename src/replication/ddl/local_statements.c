@@ -1,0 +1,140 @@
+/*-------------------------------------------------------------------------
+ *
+ * local_statements.c
+ *	  Checks statements that change only this server, but matter to its groups.
+ *
+ * Installation guides of other extensions have two of these.  One replaces shared_preload_libraries
+ * by ALTER SYSTEM; after its next restart, the server would look like the leader to clients.  The
+ * other creates objects in template1, which only the databases that this server creates would get.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/ddl/local_statements.h"
+
+#include "catalog/pg_database.h"
+#include "commands/event_trigger.h"
+#include "miscadmin.h"
+#include "replication/ddl/ddl_statements.h"
+#include "replication/ddl/libraries.h"
+#include "server/group/group.h"
+#include "util/catalog_rows.h"
+#include "utils/acl.h"
+#include "utils/guc.h"
+
+#define PRELOAD_SETTING		"shared_preload_libraries"
+
+/* --- shared_preload_libraries --- */
+
+const char *
+raft_setting_in_file(const char *file, const char *name)
+{
+	ConfigVariable *item = NULL;
+	ConfigVariable *last = NULL;
+	const char *value = NULL;
+
+	(void) ParseConfigFile(file, false, NULL, 0, 0, DEBUG1, &item, &last);
+	for (; item != NULL; item = item->next)
+	{
+		if (item->name != NULL && pg_strcasecmp(item->name, name) == 0)
+			value = item->value;
+	}
+	return value;
+}
+
+/* Returns true if a file's shared_preload_libraries lists raft_pg, or "otherwise" if it has none. */
+static bool
+file_preloads(const char *file, bool otherwise)
+{
+	const char *value = raft_setting_in_file(file, PRELOAD_SETTING);
+
+	return value != NULL ? raft_lists_library(value, RAFT_EXTENSION) : otherwise;
+}
+
+bool
+raft_files_preload_library(void)
+{
+	return file_preloads(PG_AUTOCONF_FILENAME, file_preloads(ConfigFileName, false));
+}
+
+/*
+ * Returns true if this ALTER SYSTEM gives shared_preload_libraries a value without raft_pg, or resets
+ * it while only postgresql.auto.conf lists raft_pg.
+ */
+static bool
+unloads_library(VariableSetStmt *set)
+{
+	if (set->kind != VAR_RESET_ALL && pg_strcasecmp(set->name, PRELOAD_SETTING) != 0)
+		return false;
+	if (set->kind == VAR_SET_VALUE)
+		return !raft_lists_library(ExtractSetVariableArgs(set), RAFT_EXTENSION);
+	return raft_files_preload_library() && !file_preloads(ConfigFileName, false);
+}
+
+/*
+ * Raises an ERROR if this ALTER SYSTEM would unload raft_pg, and a database has a node, even a stopped
+ * one.  A user without the privilege is left to AlterSystemSetConfigFile().
+ */
+static void
+check_alter_system(VariableSetStmt *set)
+{
+	if (pg_parameter_aclcheck(PRELOAD_SETTING, GetUserId(), ACL_ALTER_SYSTEM) != ACLCHECK_OK ||
+		!unloads_library(set))
+		return;
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+	{
+		Form_pg_database form = RAFT_FORM(pg_database, tuple);
+
+		if (raft_database_is_member(form->oid))
+			ereport(ERROR,
+					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+					 errmsg("cannot remove raft_pg from \"%s\"", PRELOAD_SETTING),
+					 errdetail("Database \"%s\" is a node of a Raft group.  After a restart, clients would take it for the leader.",
+							   NameStr(form->datname)),
+					 errhint("List each library in quotes of its own, as in 'raft_pg', 'pg_stat_statements'.  To uninstall raft_pg, call raft_leave() first.")));
+	}
+}
+
+/* --- template1 --- */
+
+/*
+ * Returns true for DDL that may change a permanent object of the current database.  Tools also
+ * connect to template1 to change roles and other databases.  Those are the statements for which
+ * standard_ProcessUtility() fires no event triggers.
+ */
+static bool
+changes_this_database(Node *statement)
+{
+	if (IsA(statement, GrantStmt))
+		return EventTriggerSupportsObjectType(((GrantStmt *) statement)->objtype);
+	if (IsA(statement, CommentStmt))
+		return EventTriggerSupportsObjectType(((CommentStmt *) statement)->objtype);
+	if (IsA(statement, SecLabelStmt))
+		return EventTriggerSupportsObjectType(((SecLabelStmt *) statement)->objtype);
+	return command_tag_event_trigger_ok(CreateCommandTag(statement)) &&
+		raft_statement_scope(statement) != RAFT_SCOPE_TEMPORARY;
+}
+
+/* Warns of DDL in template1, once in each transaction, since a script may have many statements. */
+static void
+warn_of_template(Node *statement)
+{
+	static LocalTransactionId warned = InvalidLocalTransactionId;
+
+	if (raft_my_lxid() == warned || raft_group_find_unlocked(MyDatabaseId) != NULL ||
+		!changes_this_database(statement) || raft_find_database("template1") != MyDatabaseId)
+		return;
+	warned = raft_my_lxid();
+	ereport(WARNING,
+			(errmsg("changes of database \"template1\" are not replicated"),
+			 errdetail("A new database is a copy of the template of the server that leads at that time."),
+			 errhint("Make the same change on each server.  raft_check() reports templates that differ.")));
+}
+
+void
+raft_check_local_statement(Node *statement)
+{
+	if (IsA(statement, AlterSystemStmt))
+		check_alter_system(((AlterSystemStmt *) statement)->setstmt);
+	else if (raft_replicates_server())
+		warn_of_template(statement);
+}

@@ -1,0 +1,31 @@
+/*-------------------------------------------------------------------------
+ *
+ * local_statements.h
+ *	  Checks statements that change only this server, but matter to its groups.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_DDL_LOCAL_STATEMENTS_H
+#define RAFT_DDL_LOCAL_STATEMENTS_H
+
+#include "raft_pg.h"
+
+#include "nodes/parsenodes.h"
+
+/*
+ * Checks the parse tree of a utility statement before it is executed.  Raises ERROR 22023 for an
+ * ALTER SYSTEM after which a server that has a node would start without raft_pg.  With
+ * raft_pg.databases = '*', warns of DDL in template1.
+ */
+extern void raft_check_local_statement(Node *statement);
+
+/* Returns true if the configuration files, as they are now, have raft_pg preloaded. */
+extern bool raft_files_preload_library(void);
+
+/*
+ * Returns the last value that a configuration file, with those that it includes, has for a setting,
+ * or NULL.  A relative path begins in the data directory.  Errors in the file are ignored.
+ */
+extern const char *raft_setting_in_file(const char *file, const char *name);
+
+#endif							/* RAFT_DDL_LOCAL_STATEMENTS_H */

@@ -1,0 +1,263 @@
+# What guides and scripts do to one server works on a group, or is refused or reported: ending all
+# sessions of a database, changing template1, replacing shared_preload_libraries, and so on.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftDatabases;
+use RaftManual;
+use RaftShorthand qw(run error);
+use Test::More;
+
+my $cluster = RaftDatabases->new(
+	settings => {
+		'archive_mode'             => 'on',
+		'archive_command'          => 'true',
+		'raft_pg.connect_timeout'  => '20s',
+		'raft_pg.election_timeout' => '4s' });
+
+# Passes once the findings of raft_check() that satisfy an SQL condition match a pattern.
+sub reports
+{
+	my ($name, $condition, $pattern, $property) = @_;
+	my $query =
+	  qq{SELECT concat(string_agg(concat_ws(' ', node, problem, object, detail, remedy), E'\\n'))
+		FROM raft_check() WHERE $condition};
+	my $found;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	$cluster->wait_until($property,
+		sub { ($found = $cluster->value($name, $query) // '?') =~ $pattern });
+	return like($found, $pattern, $property);
+}
+
+# Executes SQL in a new session, and returns its warnings.
+sub warnings_of
+{
+	my ($name, $sql, %options) = @_;
+	my $client = $cluster->client($name, %options);
+
+	$client->{notices} = [];
+	$client->value($sql);
+	return join "\n", @{ $client->{notices} };
+}
+
+# --- a server that waits for its group ---
+
+$cluster->start_again('a');
+reports(
+	'a', 'true',
+	qr/^waiting (?!.*raft_start).*node "b"/s,
+	'a server that waits for its group says for whom, and does not advise raft_start()');
+run('a', 'CREATE ROLE early');
+reports(
+	'a', 'true',
+	qr/^waiting (?!.*raft_start).*role "early"/s,
+	'a waiting server that has got a role says so, and does not advise raft_start()');
+run('a', 'DROP ROLE early; SELECT pg_reload_conf()');
+$cluster->start_again(qw(b c));
+$cluster->wait_members($cluster->names);
+my $leader = $cluster->wait_leader;
+my ($odd, $third) = $cluster->others($leader);
+$cluster->define(
+	'CREATE ROLE dev LOGIN CREATEDB; CREATE ROLE monitor LOGIN IN ROLE pg_monitor;
+	CREATE TABLE orders AS SELECT generate_series(1, 300) id; GRANT ALL ON orders TO dev');
+reports($odd, 'true', qr/^$/, 'a new group has no findings');
+
+# --- ending all sessions of a database ---
+
+my $processes = q{SELECT string_agg(concat(backend_type, ' ', pid), ', ' ORDER BY backend_type, pid)
+	FROM pg_stat_raft_processes JOIN (SELECT pid, query FROM pg_stat_activity) a USING (pid)
+	WHERE datname = 'test' AND (backend_type ~ 'node|applier' OR query ^@ 'Raft stream')};
+my $terminate = q{SELECT count(pg_terminate_backend(pid, 60000)) FROM pg_stat_activity
+	WHERE datname = 'test' AND backend_type IS DISTINCT FROM 'autovacuum worker'};
+
+error($leader, 'CREATE DATABASE test', user => 'dev');
+my $before = $cluster->value($leader, $processes, user => 'monitor');
+like(
+	$before,
+	qr/^(client backend \d+, ){2}raft_pg applier \d+, raft_pg node \d+$/,
+	'monitoring finds the workers and streams of a database');
+foreach my $who (['a superuser'], [ 'the owner', user => 'dev' ])
+{
+	my ($description, @user) = @$who;
+	my $session = $cluster->client($leader, user => 'dev', dbname => 'test');
+
+	is($cluster->value($leader, $terminate, @user),
+		1, "$description who ends all sessions of a database ends only those of clients");
+}
+is($cluster->value($leader, $processes), $before, 'ending all sessions leaves the node running');
+is(error($leader, 'DROP DATABASE test', user => 'dev'),
+	'', 'the owner drops a database after ending its sessions');
+
+# --- template1 ---
+
+my @template = (dbname => 'template1');
+is( warnings_of(
+		$leader, 'CREATE TEMP TABLE t (id int PRIMARY KEY); COMMENT ON DATABASE template1 IS NULL',
+		@template),
+	'',
+	'temporary tables and shared objects draw no warning in template1');
+foreach (
+	[ 'CREATE EXTENSION seg',                           'extension seg' ],
+	[ 'GRANT CREATE ON SCHEMA public TO dev',           'schema public' ],
+	[ 'CREATE TABLE note (id int PRIMARY KEY, t text)', 'public.note' ],
+	[ 'ALTER TABLE note ADD n int',                     'table public.note' ])
+{
+	my ($sql, $object) = @$_;
+
+	like(
+		warnings_of($odd, $sql, @template),
+		qr/\A.*not replicated.*\z/,
+		"$sql draws one warning in template1");
+	reports(
+		$leader,
+		q{problem = 'template'},
+		qr/\A$odd template template1 .*$object.*\z/,
+		"a template that differs by $sql is reported");
+	warnings_of($_, $sql, @template) foreach $leader, $third;
+}
+reports($leader, 'true', qr/^$/, 'templates that were changed alike are not reported');
+
+# --- archiving and relaying ---
+
+run($odd, q{ALTER SYSTEM SET archive_command = 'false'; SELECT pg_reload_conf()});
+$cluster->wait_until(
+	'a failure of the archiver',
+	sub {
+		$cluster->value($odd,
+			q{SELECT failed_count FROM pg_stat_archiver, pg_create_restore_point('p'), pg_switch_wal()}
+		);
+	});
+reports($leader, 'true', qr/\A$odd failing archiver .*\z/, 'a failing archiver is reported');
+run($odd, 'ALTER SYSTEM RESET archive_command');
+
+$cluster->configure([ $cluster->names ], relay_roles => '*');
+$cluster->becomes(
+	[ $cluster->names ],
+	'SHOW raft_pg.relay_roles',
+	'*', q{raft_pg.relay_roles can be '*'});
+is($cluster->runs_on($cluster->client($odd, user => 'dev')),
+	$leader, q{'*' relays an ordinary role});
+is(join(' ', map { $cluster->runs_on($cluster->client($odd, @$_)) } [], [ user => 'monitor' ]),
+	"$odd $odd", q{'*' leaves superusers and monitoring on their server});
+
+# --- what keeps servers from joining a new database ---
+
+# Passes if CREATE DATABASE times out with this cause.  A slow server may not have met it in time.
+sub times_out_with
+{
+	my ($cause, $property) = @_;
+	my $client = $cluster->client($leader, user => 'dev');
+	my $said   = '';
+
+	for (my $seconds = 2; $seconds < 60 && $said !~ $cause; $seconds *= 2)
+	{
+		$client->value("SET raft_pg.wait_timeout = '$seconds s'");
+		my $error = $client->query('CREATE DATABASE late')->{error} or last;
+		$said = "$error->{C} " . ($error->{D} // '');
+		$cluster->settle;
+	}
+	return like($said, qr/^08007 .*$cause/s, $property);
+}
+
+my $rules = "host postgres,template1 raft 127.0.0.0/8 trust\nhost all raft 127.0.0.0/8 reject\n";
+RaftManual::prepend_hba($cluster->node($leader), $rules);
+$cluster->node($leader)->reload;
+reports(
+	$odd,
+	q{problem = 'refused login'},
+	qr/\A$leader .*pg_hba.conf does not admit.*\z/,
+	'a pg_hba.conf that keeps members out of new databases is reported');
+times_out_with(qr/pg_hba.conf rejects/,
+	'CREATE DATABASE names pg_hba.conf as the cause of its timeout');
+RaftManual::prepend_hba($cluster->node($leader), "host all raft 127.0.0.0/8 trust\n");
+$cluster->node($leader)->reload;
+
+# Restarts the followers, one at a time, with this raft_pg.max_groups.
+sub limit_groups
+{
+	foreach my $name ($odd, $third)
+	{
+		$cluster->configure([$name], max_groups => $_[0]);
+		$cluster->node($name)->restart;
+		$cluster->catch_up;
+	}
+	return $cluster->make_leader($leader);
+}
+
+limit_groups(1);
+reports(
+	$leader,
+	q{problem = 'no room'},
+	qr/\A$odd .*max_groups.*\n$third .*\z/,
+	'servers without room for a new database are reported');
+times_out_with(qr/max_groups" is 1/,
+	'CREATE DATABASE names raft_pg.max_groups as the cause of its timeout');
+limit_groups(4);
+
+# --- shared_preload_libraries ---
+
+my $preload = q{problem = 'missing preload'};
+like(
+	error($odd, "ALTER SYSTEM SET shared_preload_libraries = $_"),
+	qr/^22023 cannot remove raft_pg/,
+	"ALTER SYSTEM refuses to preload $_"
+) foreach q{'pg_stat_statements'}, q{''}, q{'raft_pg, pg_stat_statements'};
+is(error($odd, "ALTER SYSTEM $_"), '', "ALTER SYSTEM $_ is accepted if raft_pg stays")
+  foreach 'RESET ALL', q{SET shared_preload_libraries = '$libdir/raft_pg', 'plpgsql'};
+$cluster->node($odd)->append_conf('postgresql.conf', q{shared_preload_libraries = 'plpgsql'});
+reports($leader, $preload, qr/^$/,
+	'a list without raft_pg is not reported while another overrides it');
+like(error($odd, "ALTER SYSTEM RESET $_"),
+	qr/^22023/, "RESET $_ is refused if postgresql.conf lacks raft_pg")
+  foreach 'shared_preload_libraries', 'ALL';
+truncate $cluster->node($odd)->data_dir . '/postgresql.auto.conf', 0;
+reports(
+	$leader, $preload,
+	qr/\A$odd .*\z/,
+	'files without raft_pg are reported before a reload or restart');
+
+$cluster->node($odd)->restart;
+like(
+	error($odd, $_, user => 'dev'),
+	qr/^25006 .*without raft_pg/,
+	"a member without the library refuses $_")
+  foreach 'INSERT INTO orders VALUES (0)', 'UPDATE orders SET id = 0', 'TRUNCATE orders',
+  'SET raft_pg.local_writes = on; DELETE FROM orders';
+is(error($odd, 'BEGIN; DROP EXTENSION raft_pg; DELETE FROM orders; ROLLBACK'),
+	'', 'without the library, DROP EXTENSION makes a database writable');
+reports(
+	$leader,
+	"node = '$odd'",
+	qr/\A(?!.*raft_start).*shared_preload_libraries/s,
+	'the others report a member without the library');
+run($odd, q{ALTER SYSTEM SET shared_preload_libraries = 'raft_pg'});
+$cluster->node($odd)->restart;
+$cluster->catch_up;
+is($cluster->differences($leader), '', 'a member that has its library again equals the others');
+
+# --- a removed member, in a group that cannot follow because it has no leader ---
+
+run($leader, 'CREATE DATABASE shop');
+$cluster->settle;
+run($_, 'SELECT raft_stop()', 'shop') foreach $odd, $third;
+$cluster->wait_until(
+	'shop to lose its leader',
+	sub {
+		$cluster->value(
+			$leader,
+			q{SELECT (role <> 'leader')::int FROM raft_state()},
+			dbname => 'shop');
+	});
+run($leader, "SELECT raft_remove_node('$odd')");
+reports(
+	$leader,
+	q{problem = 'incomplete database'},
+	qr/shop Its group has yet to remove .* $odd\./,
+	'a removed member is reported while another group has it');
+
+done_testing();

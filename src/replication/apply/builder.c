@@ -19,7 +19,8 @@
  *
  * The maintenance worker runs this code, and holds ShareUpdateExclusiveLock on the table, with
  * which DDL conflicts.  A session with such DDL waits for us.  If the applier needs the lock, the
- * launcher cancels the build (blockers.c), and we try again later.
+ * launcher cancels the build (blockers.c), and we try again later.  A build also gives way to the
+ * worker's other jobs, as schedule.c decides.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,7 +34,7 @@
 #include "commands/progress.h"
 #include "miscadmin.h"
 #include "pgstat.h"
-#include "replication/apply/apply.h"
+#include "replication/apply/schedule.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "server/group/workers.h"
@@ -58,7 +59,7 @@
 #define MIN_BACKOFF_MS		200
 #define MAX_BACKOFF_MS		10000
 
-/* The result of an attempt to build an index.  YIELDED means canceled, or ended by a deadlock. */
+/* The result of an attempt to build an index.  YIELDED means deferred, canceled or deadlocked. */
 typedef enum Outcome
 {
 	OUTCOME_DONE,
@@ -76,12 +77,14 @@ static RaftTime retry_at = 0;
 /* --- building one index --- */
 
 /*
- * Waits for the end of the current transaction, if any, of the worker "kind", which is the applier
- * or the parallel applier.
+ * Waits for the end of the current transaction of the worker "kind", which is the applier or the
+ * parallel applier, if that has locked the table with this tag for writing.
  */
 static void
-await_applier(RaftGroup *group, RaftWorkerKind kind)
+await_applier(RaftGroup *group, RaftWorkerKind kind, const LOCKTAG *tag)
 {
+	int			n;
+	VirtualTransactionId *writers = GetLockConflicts(tag, ShareLock, &n);
 	int			pid = (int) raft_group_worker_pid(group, kind);
 	PGPROC	   *applier = pid == 0 ? NULL : BackendPidGetProc(pid);
 	VirtualTransactionId transaction;
@@ -89,8 +92,11 @@ await_applier(RaftGroup *group, RaftWorkerKind kind)
 	if (applier == NULL)
 		return;
 	GET_VXID_FROM_PGPROC(transaction, *applier);
-	if (VirtualTransactionIdIsValid(transaction))
-		(void) VirtualXactLock(transaction, true);
+	for (int i = 0; i < n; i++)
+	{
+		if (VirtualTransactionIdEquals(writers[i], transaction))
+			(void) VirtualXactLock(transaction, true);
+	}
 }
 
 /*
@@ -105,13 +111,15 @@ await_applier(RaftGroup *group, RaftWorkerKind kind)
 static void
 await_writers(RaftGroup *group, Oid table)
 {
+	bool		has_constraint = OidIsValid(raft_unbuilt_constraint(table));
 	LOCKTAG		tag;
 
+	InvalidateCatalogSnapshot();	/* its xmin would hold VACUUM back while we wait */
 	SET_LOCKTAG_RELATION(tag, MyDatabaseId, table);
-	if (OidIsValid(raft_unbuilt_constraint(table)))
+	if (has_constraint)
 	{
-		await_applier(group, RAFT_WORKER_APPLIER);
-		await_applier(group, RAFT_WORKER_PARALLEL);
+		await_applier(group, RAFT_WORKER_APPLIER, &tag);
+		await_applier(group, RAFT_WORKER_PARALLEL, &tag);
 	}
 	else
 		WaitForLockers(tag, ShareLock, false);
@@ -263,27 +271,38 @@ record_failure(const void *arg, const ErrorData *error)
 	raft_session_commit();
 }
 
+/* Returns the job of building an index. */
+static RaftJob
+job_of(const RaftUnbuilt *unbuilt)
+{
+	RaftMaintaining priority =
+		unbuilt->is_constraint ? RAFT_MAINTAINING_CONSTRAINT : RAFT_MAINTAINING_INDEX;
+
+	return (RaftJob) {priority, 0, unbuilt->index};
+}
+
 /*
  * Tries once to build the index, and returns the outcome. An error other than a cancel or a
- * deadlock is recorded in raft.indexes.
+ * deadlock is recorded in raft.indexes.  Does not try if a more urgent index has arrived.
  */
 static Outcome
 try_index(RaftGroup *group, const RaftUnbuilt *unbuilt)
 {
+	RaftJob		job = job_of(unbuilt);
 	const ErrorData *error;
 	Outcome		outcome = OUTCOME_FAILED;
 
+	if (raft_job_delay(job) > 0 || job.priority < raft_group_new_builds(group))
+		return OUTCOME_YIELDED;
 	SetCurrentStatementStartTimestamp();	/* raft.build_time() reads it as query_start */
 	pgstat_report_activity(STATE_RUNNING, "building indexes");
-	raft_group_set_maintaining(group, RAFT_MAINTAINING_INDEX);
-	error = raft_maintenance_attempt(build, unbuilt, NULL);
+	error = raft_job_attempt(job, build, unbuilt, NULL);
 	if (error == NULL)
 		outcome = OUTCOME_DONE;
 	else if (raft_error_is_yield(error))
 		outcome = OUTCOME_YIELDED;
 	else
-		(void) raft_maintenance_attempt(record_failure, unbuilt, error);
-	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);
+		(void) raft_job_attempt(job, record_failure, unbuilt, error);
 	ConditionVariableBroadcast(&group->state_cv);	/* wake writers that wait for the index */
 	return outcome;
 }
@@ -302,6 +321,7 @@ due_indexes(bool with_failed, bool *has_failed)
 	List	   *constraints = NIL;
 	List	   *others = NIL;
 
+	raft_jobs_reset_waiting();
 	raft_session_begin();
 	MemoryContextSwitchTo(context);
 	foreach_ptr(RaftUnbuilt, unbuilt, raft_unbuilt_list())
@@ -327,7 +347,7 @@ raft_builder_run(RaftGroup *group)
 	RaftTime	start = raft_now();
 	bool		is_retry = start >= retry_at;
 	bool		has_failed = false;
-	bool		has_yielded = false;
+	long		resume_ms = -1;
 	uint64		seen = raft_group_index_state(group);
 	List	   *due = due_indexes(is_retry, &has_failed);
 	bool		has_tried = due != NIL;
@@ -337,7 +357,8 @@ raft_builder_run(RaftGroup *group)
 		Outcome		outcome = try_index(group, unbuilt);
 
 		has_failed |= outcome == OUTCOME_FAILED;
-		has_yielded |= outcome == OUTCOME_YIELDED;
+		if (outcome == OUTCOME_YIELDED)
+			resume_ms = raft_shorter_timeout(resume_ms, raft_job_delay(job_of(unbuilt)) + YIELD_MS);
 	}
 	raft_context_leave(context);
 	if (!has_failed)
@@ -352,8 +373,8 @@ raft_builder_run(RaftGroup *group)
 		backoff_ms = Min(Max(backoff_ms * 2, MIN_BACKOFF_MS), MAX_BACKOFF_MS);
 		retry_at = raft_deadline_in(backoff_ms) + (raft_now() - start);
 	}
-	if (has_yielded)
-		return YIELD_MS;
+	if (resume_ms >= 0)
+		return resume_ms;
 	(void) raft_group_replace_index_health(group, seen, has_failed ? RAFT_INDEX_FAILED : RAFT_HEALTHY);
 
 	/*

@@ -13,7 +13,7 @@
 /*
  * Tries once to build each unbuilt index, except those that have failed and are not yet due for a
  * retry. Returns -1 if it found no unbuilt index. Otherwise returns the number of milliseconds
- * after which to call this again: a short delay if a build was canceled or deadlocked, else the
+ * after which to call this again: a short delay if a build was deferred or canceled, else the
  * time until failed builds are due for a retry, or 0 if there are none, so that the next call looks
  * for new indexes. Errors of a build are caught. Called by the maintenance worker, outside a
  * transaction.

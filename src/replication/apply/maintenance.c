@@ -16,13 +16,12 @@
  */
 #include "raft_pg.h"
 
-#include <signal.h>
-
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "replication/apply/alignment.h"
 #include "replication/apply/apply.h"
 #include "replication/apply/builder.h"
+#include "replication/apply/schedule.h"
 #include "replication/apply/tasks.h"
 #include "replication/indexes/function_settings.h"
 #include "replication/indexes/unbuilt_indexes.h"
@@ -41,17 +40,16 @@
 void
 raft_maintenance_request(RaftGroup *group)
 {
-	bool		has_unbuilt = raft_unbuilt_take_added();
-	int			pid = has_unbuilt ? (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE) : 0;
+	bool		has_constraint;
+	bool		has_unbuilt = raft_unbuilt_take_added(&has_constraint);
+	RaftMaintaining priority = has_constraint ? RAFT_MAINTAINING_CONSTRAINT : RAFT_MAINTAINING_INDEX;
 
+	if (has_unbuilt && raft_group_new_builds(group) < priority)
+		raft_group_set_new_builds(group, priority); /* cancels a less urgent job (schedule.c) */
 	if (has_unbuilt)
 		raft_group_set_index_health(group, RAFT_INDEXING);
 	if (raft_tasks_take_added() || has_unbuilt)
 		raft_group_want_maintenance(group);
-
-	/* After a failover, writers may wait for the new index, so it must not wait for a long task. */
-	if (pid != 0 && raft_group_maintaining(group) == RAFT_MAINTAINING_TASK)
-		(void) kill(pid, SIGINT);
 }
 
 ErrorData *
@@ -118,7 +116,7 @@ maintain(RaftGroup *group)
 	for_builds = raft_builder_run(group);
 	if (unsettled != NULL)
 		return SETTLE_RETRY_MS;
-	return for_tasks < 0 || for_builds < 0 ? Max(for_tasks, for_builds) : Min(for_tasks, for_builds);
+	return raft_shorter_timeout(for_tasks, for_builds);
 }
 
 /*

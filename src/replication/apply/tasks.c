@@ -9,8 +9,8 @@
  * what it has maintained (commit/repeated_maintenance.c), and the applier stores these tasks in
  * raft.maintenance.  No task changes a row, so the applier does not wait for any.
  *
- * A task is canceled if it blocks the applier or an unbuilt index, and is tried again later.  After
- * another error, VACUUM and ANALYZE are given up.  REINDEX is retried until it succeeds, and
+ * A task is canceled if it blocks the applier or other jobs (schedule.c), and is tried again later.
+ * After another error, VACUUM and ANALYZE are given up.  REINDEX is retried until it succeeds, and
  * raft_check() shows its error meanwhile.
  *
  *-------------------------------------------------------------------------
@@ -31,8 +31,8 @@
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
 #include "pgstat.h"
-#include "replication/apply/apply.h"
 #include "replication/apply/builder.h"
+#include "replication/apply/schedule.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/rebuild.h"
 #include "replication/indexes/search_path.h"
@@ -58,6 +58,9 @@
 #define RETRY_FACTOR	10
 
 static RaftTime retry_at = 0;	/* when the failed tasks are due again */
+
+/* Returns the RaftJob of a RaftTask. */
+#define JOB_OF(task)	((RaftJob) {RAFT_MAINTAINING_TASK, (task)->kind, (task)->object})
 
 /* --- choosing tables --- */
 
@@ -266,20 +269,18 @@ record_failure(const void *arg, const ErrorData *error)
  * like autovacuum's, if they block any process.  REINDEX would lose too much work by that.
  */
 static bool
-try_task(RaftGroup *group, const RaftTask *task)
+try_task(const RaftTask *task)
 {
 	MemoryContext context = raft_context_enter("raft_pg task");
 	RaftTime	start = raft_now();
 	const ErrorData *error;
 
 	pgstat_report_activity(STATE_RUNNING, raft_task_name(task->kind));
-	raft_group_set_maintaining(group, RAFT_MAINTAINING_TASK);
 	raft_yield_like_autovacuum(task->kind < RAFT_TASK_REINDEX);
 	DefaultXactReadOnly = true; /* keeps users' functions from writing, even by setval() */
-	error = raft_maintenance_attempt(execute, task, NULL);
+	error = raft_job_attempt(JOB_OF(task), execute, task, NULL);
 	DefaultXactReadOnly = false;
 	raft_yield_like_autovacuum(false);
-	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);
 	if (error != NULL)
 		(void) raft_maintenance_attempt(record_failure, task, error);
 	if (error != NULL && task->kind == RAFT_TASK_REINDEX && !raft_error_is_yield(error))
@@ -328,11 +329,18 @@ raft_tasks_run(RaftGroup *group)
 
 	foreach_ptr(const RaftTask, task, due)
 	{
+		long		delay = raft_job_delay(JOB_OF(task));
+		bool		is_done;
+
+		timeout = raft_shorter_timeout(timeout, delay > 0 ? delay : YIELD_MS);
+		if (delay > 0)
+			continue;
 		(void) raft_builder_run(group); /* writers may be waiting for an unbuilt index */
-		timeout = try_task(group, task) ? 0 : YIELD_MS;
+		if ((is_done = try_task(task)))
+			timeout = 0;
 
 		/* Let new requests for VACUUM and ANALYZE go before the next long rebuild. */
-		if (task->kind == RAFT_TASK_REINDEX && timeout == 0 &&
+		if (task->kind == RAFT_TASK_REINDEX && (is_done || raft_job_delay(JOB_OF(task)) > 0) &&
 			raft_group_maintenance_wanted(group) != wanted)
 			break;
 	}

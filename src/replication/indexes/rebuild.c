@@ -62,12 +62,19 @@
 
 /*
  * The last pass, for which the table is locked, may read this many pages, and we wait this many
- * milliseconds for that lock, while others queue behind us.  Both limits grow by the same amount
- * with each attempt, so that a busy table gets its turn; the wait only up to MAX_LOCK_MS.
+ * milliseconds for that lock, while others queue behind us.  Both limits grow with each attempt, so
+ * that a busy table gets its turn; the wait only up to MAX_LOCK_MS.
  */
 #define LOCKED_PAGES	256
 #define LOCK_MS			100
+#define LOCK_STEP_MS	400
 #define MAX_LOCK_MS		900
+
+/*
+ * A session gives up after this many attempts, since its transaction keeps VACUUM from removing
+ * rows.  The maintenance worker is canceled instead, and begins again later (apply/schedule.c).
+ */
+#define SESSION_ATTEMPTS	6
 
 /* A long pass reads the WAL after this many pages, before a checkpoint recycles it. */
 #define WAL_STEP		8192
@@ -241,14 +248,22 @@ lock_exclusively(void *arg)
 static bool
 try_lock(Rebuild *rebuild, int attempt)
 {
+	int			timeout = Min(LOCK_MS + (attempt - 1) * LOCK_STEP_MS, MAX_LOCK_MS);
 	int			level = NewGUCNestLevel();
 	ErrorData  *error;
 
-	raft_set_temporarily("lock_timeout", psprintf("%d", Min(attempt * LOCK_MS, MAX_LOCK_MS)));
+	raft_set_temporarily("lock_timeout", psprintf("%d", timeout));
 	error = raft_call_in_subtransaction(lock_exclusively, rebuild);
 	AtEOXact_GUC(false, level);
 	if (error != NULL && error->sqlerrcode != ERRCODE_LOCK_NOT_AVAILABLE)
 		ReThrowError(error);
+	if (error != NULL && attempt >= SESSION_ATTEMPTS && !raft_is_worker())
+		ereport(ERROR,
+				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+				 errmsg("could not obtain lock on relation \"%s\"",
+						RelationGetRelationName(rebuild->table)),
+				 errdetail("On a follower, REINDEX CONCURRENTLY must lock the table for a moment."),
+				 errhint("Retry when no long transactions use the table.")));
 	if (error != NULL)
 		return false;
 	find_written_pages(rebuild);

@@ -24,7 +24,8 @@ extern bool raft_index_can_rebuild(Oid index);
  * true and the index is valid here.  "is_strict" is passed to raft_index_fill().
  *
  * Call this in a transaction that has no MVCC snapshot yet, and commit at once: the table is locked
- * in ACCESS EXCLUSIVE mode on return.
+ * in ACCESS EXCLUSIVE mode on return.  In a session, raises ERROR 55P03 if long transactions keep
+ * it from getting that lock.
  */
 extern void raft_index_rebuild(Oid index, bool is_strict);
 

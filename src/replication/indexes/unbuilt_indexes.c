@@ -34,6 +34,7 @@
 
 static bool has_new_unbuilt = false;	/* true if this process has marked an index as unbuilt
 										 * since raft_unbuilt_take_added() was last called */
+static bool has_new_constraint = false; /* the same, for a unique or exclusion index */
 
 HeapTuple
 raft_index_tuple_copy(Oid index)
@@ -152,6 +153,7 @@ void
 raft_unbuilt_begin(Oid index)
 {
 	RaftIndexRow row = {.index = index,.search_path = "",.memory = maintenance_work_mem};
+	const RaftUnbuilt *unbuilt;
 
 	raft_index_set_flags(index, RAFT_FLAGS_OFF);
 	(void) raft_index_row_read(index, &row);
@@ -159,7 +161,9 @@ raft_unbuilt_begin(Oid index)
 	row.error = NULL;
 	raft_index_row_store(&row);
 	raft_assert(!get_index_isvalid(index));
+	unbuilt = describe(index);
 	has_new_unbuilt = true;
+	has_new_constraint |= unbuilt != NULL && unbuilt->is_constraint;
 }
 
 void
@@ -178,11 +182,12 @@ raft_unbuilt_end(Oid index)
 }
 
 bool
-raft_unbuilt_take_added(void)
+raft_unbuilt_take_added(bool *has_constraint)
 {
 	bool		were_added = has_new_unbuilt;
 
-	has_new_unbuilt = false;
+	*has_constraint = has_new_constraint;
+	has_new_unbuilt = has_new_constraint = false;
 	return were_added;
 }
 

@@ -92,8 +92,11 @@ extern void raft_unbuilt_begin(Oid index);
  */
 extern void raft_unbuilt_end(Oid index);
 
-/* Returns true if this process has marked an index as unbuilt since the last call. */
-extern bool raft_unbuilt_take_added(void);
+/*
+ * Returns true if this process has marked an index as unbuilt since the last call.  Sets
+ * *has_constraint to whether such an index is unique or has an exclusion constraint.
+ */
+extern bool raft_unbuilt_take_added(bool *has_constraint);
 
 /*
  * Clears indisready for those indexes of the table that are invalid for the whole group, so that

@@ -122,6 +122,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u32(&group->maintenance_wanted, 0);
 	pg_atomic_init_u32(&group->maintenance_made, 0);
 	pg_atomic_init_u32(&group->maintaining, 0);
+	pg_atomic_init_u32(&group->new_builds, 0);
 	pg_atomic_init_u32(&group->starting, 0);
 	pg_atomic_init_u64(&group->index_state, RAFT_HEALTHY);
 	pg_atomic_init_u32(&group->role_changes, 0);

@@ -231,12 +231,13 @@ typedef enum RaftNotified
 	RAFT_NOTIFYING_LEADER		/* a call that announces this node as leader is still running */
 } RaftNotified;
 
-/* What the maintenance worker is doing, which decides for whose sake it is canceled. */
+/* The kinds of the maintenance worker's jobs.  Each gives way to later ones, and to the applier. */
 typedef enum RaftMaintaining
 {
 	RAFT_MAINTAINING_NOTHING,	/* nothing that should be canceled */
-	RAFT_MAINTAINING_INDEX,		/* building an unbuilt index; gives way to the applier */
-	RAFT_MAINTAINING_TASK		/* a task of raft.maintenance; gives way to such builds, too */
+	RAFT_MAINTAINING_TASK,		/* a task of raft.maintenance */
+	RAFT_MAINTAINING_INDEX,		/* building an unbuilt index */
+	RAFT_MAINTAINING_CONSTRAINT /* building one that is unique or has an exclusion constraint */
 } RaftMaintaining;
 
 /*
@@ -313,6 +314,8 @@ typedef struct RaftGroup
 										 * maintenance worker has served the requests */
 	pg_atomic_uint32 table_changes; /* number of calls of raft_group_tables_changed() */
 	pg_atomic_uint32 maintaining;	/* a RaftMaintaining */
+	pg_atomic_uint32 new_builds;	/* the highest RaftMaintaining of the unbuilt indexes that the
+									 * maintenance worker has not seen yet */
 	pg_atomic_uint32 starting;	/* nonzero while the applier prepares this node to lead */
 
 	/*
@@ -451,6 +454,7 @@ RAFT_GROUP_READER(uint32, table_changes, pg_atomic_read_u32)
 RAFT_GROUP_READER(bool, starting, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, index_state, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftMaintaining, maintaining, pg_atomic_read_u32)
+RAFT_GROUP_READER(RaftMaintaining, new_builds, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, flush_wanted, pg_atomic_read_u64)
 RAFT_GROUP_READER(bool, snapshot_wanted, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftIndex, roles_overdue, pg_atomic_read_u64)
@@ -475,6 +479,7 @@ RAFT_GROUP_WRITER(RaftNotified, notified, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(uint32, maintenance_made, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(bool, starting, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(RaftMaintaining, maintaining, pg_atomic_write_u32)
+RAFT_GROUP_WRITER(RaftMaintaining, new_builds, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(bool, snapshot_wanted, pg_atomic_write_u32)
 
 /* These read and set the health in RaftGroup.index_state. */

@@ -1,0 +1,210 @@
+/*-------------------------------------------------------------------------
+ *
+ * schedule.c
+ *	  Keeps one job of the maintenance worker, an index build or a task, from holding up the others.
+ *
+ * The worker does one job at a time.  A periodic timeout cancels that job in two cases:
+ *
+ *	1	A job of higher priority (RaftMaintaining) waits.  After a failover, nobody can write a table
+ *		until its unique indexes are built.  The timeout looks at a state, not for an event, so it
+ *		does not matter what the worker was doing when the index arrived.
+ *	2	The job is blocked: it has spent too long waiting for locks or buffer pins.  The abort also
+ *		releases its xid and its snapshot, which keep VACUUM from removing rows of any table.  The
+ *		job is then deferred for a while.
+ *
+ * lock_timeout would not do for the second case.  It limits each wait by itself, not their sum, and
+ * does not cover LockBufferForCleanup().  So we sample the wait event instead.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/apply/schedule.h"
+
+#include "miscadmin.h"
+#include "storage/proc.h"
+#include "util/assert.h"
+#include "utils/snapmgr.h"
+#include "utils/timeout.h"
+#include "utils/timestamp.h"
+#include "utils/wait_event.h"
+
+/* The period of the timeout.  All times in this file are in milliseconds, except for RaftTimes. */
+#define TICK_MS			100
+
+/* Any job may run this long, so that short ones get done while an urgent one is blocked. */
+#define SLICE_MS		1000
+
+/* Any job may wait this long.  ProcSleep() cancels an autovacuum only after deadlock_timeout. */
+#define WAIT_MS			((int64) DeadlockTimeout + 3000)
+
+/* How often wait_limit() doubles that at most. */
+#define MAX_DOUBLINGS	4
+
+/* A blocked job is deferred for this many times its work and WAIT_MS. */
+#define DEFER_FACTOR	2
+
+/* A job that was canceled because it was blocked, and has not succeeded since. */
+typedef struct Blocked
+{
+	RaftJob		job;			/* hash key */
+	int			attempts;
+	RaftTime	retry_at;
+} Blocked;
+
+static HTAB *blocked_jobs = NULL;
+static RaftTime last_retry_at = 0;	/* the latest retry_at in blocked_jobs */
+
+/* The highest priority of the jobs that are left undone since raft_jobs_reset_waiting(). */
+static RaftMaintaining undone = RAFT_MAINTAINING_NOTHING;
+
+/* The current attempt, which the timeout's handler watches. */
+typedef struct Attempt
+{
+	RaftGroup  *group;
+	uint32		requests;		/* raft_group_maintenance_wanted() at its start */
+	int			doublings;		/* see wait_limit() */
+	int64		worked;
+	int64		waited;
+	bool		is_blocked;
+} Attempt;
+
+static volatile Attempt attempt;
+
+/* --- the timeout's handler --- */
+
+/*
+ * Returns how long the current attempt may wait in all, given its wait event.  The more work a
+ * cancel would waste, the longer that is.
+ *
+ * A job that waits for the current writers would never succeed if long ones overlap.  So its limit
+ * doubles with each attempt, if it has no MVCC snapshot yet, and nothing else is to be done.
+ */
+static int64
+wait_limit(uint32 event)
+{
+	bool		is_harmless = !FirstSnapshotSet && event != (PG_WAIT_LOCK | LOCKTAG_RELATION) &&
+		raft_group_maintenance_wanted(attempt.group) == attempt.requests;
+
+	return (WAIT_MS << (is_harmless ? attempt.doublings : 0)) + attempt.worked / 4;
+}
+
+/*
+ * Accounts for one period of the timeout, and requests a query cancel if the job must give way.
+ * Only a user's function takes advisory locks, and watchdog.c limits the time for that.
+ */
+static void
+handle_tick(void)
+{
+	RaftMaintaining priority = raft_group_maintaining(attempt.group);
+	uint32		event = MyProc->wait_event_info;
+	const char *type = pgstat_get_wait_event_type(event);
+
+	if (type == NULL || event == (PG_WAIT_LOCK | LOCKTAG_ADVISORY) ||
+		(strcmp(type, "Lock") != 0 && strncmp(type, "Buffer", strlen("Buffer")) != 0))
+		attempt.worked += TICK_MS;
+	else if ((attempt.waited += TICK_MS) > wait_limit(event))
+		attempt.is_blocked = true;
+	if (priority == RAFT_MAINTAINING_NOTHING || attempt.worked + attempt.waited < SLICE_MS)
+		return;
+	if (attempt.is_blocked || priority < Max(undone, raft_group_new_builds(attempt.group)))
+		QueryCancelPending = InterruptPending = true;
+}
+
+/* --- blocked jobs --- */
+
+/* Calls hash_search() for a job in blocked_jobs.  A new entry has no attempts yet. */
+static Blocked *
+search_blocked(RaftJob job, HASHACTION action)
+{
+	Blocked    *blocked;
+	bool		found;
+
+	if (blocked_jobs == NULL)
+		blocked_jobs = raft_hash_create("raft_pg blocked jobs", 16, sizeof(RaftJob), sizeof(Blocked),
+										TopMemoryContext);
+	blocked = hash_search(blocked_jobs, &job, action, &found);
+	if (blocked != NULL && !found)
+		blocked->attempts = 0;
+	return blocked;
+}
+
+/*
+ * Defers a job whose attempt was blocked.  Such jobs take turns, so that many of them occupy the
+ * worker no more than a few.  The index of a constraint is too urgent for that.
+ */
+static void
+defer(RaftJob job)
+{
+	Blocked    *blocked = search_blocked(job, HASH_ENTER);
+
+	blocked->attempts++;
+	if (job.priority == RAFT_MAINTAINING_CONSTRAINT)
+		blocked->retry_at = raft_deadline_in(SLICE_MS);
+	else
+		blocked->retry_at = last_retry_at = Max(last_retry_at, raft_now()) +
+			DEFER_FACTOR * (attempt.worked + WAIT_MS) * 1000;
+}
+
+long
+raft_job_delay(RaftJob job)
+{
+	const Blocked *blocked = search_blocked(job, HASH_FIND);
+	long		delay = blocked == NULL ? 0 : raft_remaining_ms(blocked->retry_at);
+
+	if (delay > 0 && job.priority == RAFT_MAINTAINING_CONSTRAINT)
+		undone = job.priority;	/* no long job may take its place */
+	return delay;
+}
+
+/* --- attempts --- */
+
+void
+raft_jobs_reset_waiting(void)
+{
+	undone = RAFT_MAINTAINING_NOTHING;
+	raft_group_set_new_builds(raft_my_group(), RAFT_MAINTAINING_NOTHING);
+	pg_memory_barrier();		/* pairs with the commit before raft_maintenance_request() */
+}
+
+ErrorData *
+raft_job_attempt(RaftJob job, RaftMaintenanceStep step, const void *arg, const ErrorData *failure)
+{
+	static TimeoutId timer = MAX_TIMEOUTS;
+	RaftGroup  *group = raft_my_group();
+	const Blocked *blocked = search_blocked(job, HASH_FIND);
+	uint32		requests = raft_group_maintenance_wanted(group);
+	int			doublings = 0;
+	ErrorData  *error;
+
+	/* If the previous attempt was blocked too, and nothing is new, we have nothing better to do. */
+	if (blocked != NULL && attempt.is_blocked && attempt.requests == requests)
+		doublings = Min(blocked->attempts, MAX_DOUBLINGS);
+	attempt = (Attempt) {.group = group,.requests = requests,.doublings = doublings};
+	if (timer == MAX_TIMEOUTS)
+		timer = RegisterTimeout(USER_TIMEOUT, handle_tick);
+	raft_group_set_maintaining(group, job.priority);
+	enable_timeout_every(timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), TICK_MS),
+						 TICK_MS);
+	error = raft_maintenance_attempt(step, arg, failure);
+	disable_timeout(timer, false);
+	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);
+	QueryCancelPending = false;
+
+	/* Between its attempts, no job keeps VACUUM from removing rows. */
+	raft_assert(!TransactionIdIsValid(MyProc->xid) && !TransactionIdIsValid(MyProc->xmin));
+	if (error == NULL || !raft_error_is_yield(error))
+	{
+		/* If this job was blocked before, the others probably no longer are either. */
+		if (blocked != NULL)
+		{
+			hash_destroy(blocked_jobs);
+			blocked_jobs = NULL;
+			last_retry_at = 0;
+		}
+		return error;
+	}
+	if (attempt.is_blocked)
+		defer(job);
+	if (!attempt.is_blocked || job.priority == RAFT_MAINTAINING_CONSTRAINT)
+		undone = Max(undone, job.priority);
+	return error;
+}

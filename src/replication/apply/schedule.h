@@ -1,0 +1,41 @@
+/*-------------------------------------------------------------------------
+ *
+ * schedule.h
+ *	  Keeps one job of the maintenance worker, an index build or a task, from holding up the others.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_APPLY_SCHEDULE_H
+#define RAFT_APPLY_SCHEDULE_H
+
+#include "replication/apply/apply.h"
+
+/* Identifies a job. */
+typedef struct RaftJob
+{
+	RaftMaintaining priority;
+	int			kind;			/* a task's RaftTaskKind; 0 for a build */
+	Oid			object;
+} RaftJob;
+
+/*
+ * Tries a job once, by raft_maintenance_attempt() with the other arguments.  The job
+ * ends with a query cancel if it is blocked for too long, or if one of higher priority waits.
+ */
+extern ErrorData *raft_job_attempt(RaftJob job, RaftMaintenanceStep step, const void *arg,
+								   const ErrorData *failure);
+
+/* Returns the milliseconds for which a job is still deferred because it was blocked; usually 0. */
+extern long raft_job_delay(RaftJob job);
+
+/* Returns the shorter of two timeouts, where a negative one means none. */
+static inline long
+raft_shorter_timeout(long a, long b)
+{
+	return a < 0 || b < 0 ? Max(a, b) : Min(a, b);
+}
+
+/* Forgets which builds are waiting.  Call this just before looking for the unbuilt indexes. */
+extern void raft_jobs_reset_waiting(void);
+
+#endif							/* RAFT_APPLY_SCHEDULE_H */

@@ -36,6 +36,7 @@
 #include "replication/catalog/files.h"
 #include "replication/commit/commit.h"
 #include "replication/commit/fence.h"
+#include "replication/commit/new_keys.h"
 #include "replication/commit/repeated_maintenance.h"
 #include "replication/commit/request.h"
 #include "replication/commit/streaming.h"
@@ -135,6 +136,7 @@ xact_event(XactEvent event, void *arg)
 	raft_relay_roles_xact_event(event);
 	raft_creators_xact_event(event);	/* must run before catalog rows are captured */
 	raft_catalog_xact_event(event); /* captures catalog rows, and finds new tables */
+	raft_new_keys_xact_event(event);
 	raft_uncaptured_xact_event(event);	/* adds writes that bypassed the capture triggers to the
 										 * write set */
 	raft_read_only_xact_event(event);	/* fails the commit if the leader has changed */
@@ -154,6 +156,7 @@ after_transaction(ResourceReleasePhase phase, bool is_commit, bool is_top, void 
 		return;
 	raft_unused_roles_after_transaction();
 	raft_relay_await_followers(raft_prepared_after_transaction(is_commit));
+	raft_new_keys_await_followers();
 }
 
 /* Passes a subtransaction event to each module.  This is our only SubXactCallback. */

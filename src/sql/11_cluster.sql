@@ -16,10 +16,19 @@ COMMENT ON FUNCTION raft.may_ask()
 -- The running build gives the time per row; until there is one, we assume that of a B-tree.  Of a
 -- build, the scan counts for 60 %, loading the sorted entries for 20 %, and the validation for 20 %.
 -- An index that the applier has locked exclusively counts, too: its table is being rewritten.
+-- If no build is making progress, we expect the maintenance worker to be held up for as long again
+-- as it has been running, between a second and a minute.
 CREATE FUNCTION raft.build_time() RETURNS interval
     LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
     SELECT CASE WHEN count(error) = 0 THEN coalesce(sum(n * (1 - coalesce(done, 0))), 0) *
-               coalesce(max(extract(epoch FROM clock_timestamp() - query_start) / (n * done)), 2e-6)
+               coalesce(max(extract(epoch FROM clock_timestamp() - query_start) / (n * done)), 2e-6) +
+               CASE WHEN bool_or(is_unbuilt) AND
+                         count(pid) FILTER (WHERE wait_event_type IS DISTINCT FROM 'Lock') = 0
+                    THEN (SELECT least(greatest(extract(epoch FROM clock_timestamp() -
+                                                        min(backend_start)), 1), 60)
+                              FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance'
+                                  AND datname = current_database())
+                    ELSE 0 END
            END * interval '1 s'
         FROM pg_index JOIN pg_class c ON c.oid = indrelid LEFT JOIN raft.indexes ON index = indexrelid
             LEFT JOIN (pg_stat_progress_create_index p JOIN pg_stat_activity USING (pid)

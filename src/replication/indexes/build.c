@@ -52,12 +52,6 @@
  */
 #define BUDGET_MS			500
 
-/*
- * If a table has more pages than this (32 MB), the applier does not even try to build an index on
- * it, provided that the index can be left to the maintenance worker.
- */
-#define MAX_QUICK_PAGES		(32 * 1024 * 1024 / BLCKSZ)
-
 /* --- the applier's time limit --- */
 
 /*
@@ -316,7 +310,7 @@ raft_index_provide(Relation table, Oid oid)
 		(void) try_build(table, oid, 0, can_wait);
 	else if (pages == 0)
 		(void) try_build(table, oid, raft_index_function_timeout_ms, true);
-	else if (!raft_is_applier() || pages > MAX_QUICK_PAGES || !raft_index_spend(0))
+	else if (!raft_is_applier() || pages > RAFT_QUICK_PAGES || !raft_index_spend(0))
 		raft_unbuilt_begin(oid);
 	else
 	{

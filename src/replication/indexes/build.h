@@ -16,6 +16,12 @@
 #include "utils/relcache.h"
 
 /*
+ * If a table has more pages than this (32 MB), the applier does not even try to build a new index on
+ * it, provided that the index can be left to the maintenance worker.
+ */
+#define RAFT_QUICK_PAGES	(32 * 1024 * 1024 / BLCKSZ)
+
+/*
  * Switches to the table's owner, security-restricted and read-only, and applies the settings that
  * raft.indexes records for building the index, or defaults if it records none.  Saves the previous
  * state in *self.  Undo both with raft_become_self(self).

@@ -22,6 +22,13 @@ enum
 	RAFT_APPLYING_SNAPSHOT
 };
 
+/* So many bytes of the log were applied in so many microseconds. */
+typedef struct Work
+{
+	float		time;
+	float		bytes;
+} Work;
+
 struct RaftApplying
 {
 	pg_atomic_uint32 worker;	/* a RAFT_APPLYING_* value: which worker may change the database.
@@ -41,13 +48,17 @@ struct RaftApplying
 
 	/* Set by raft_applying_advance().  They only serve an estimate, so readers take no lock. */
 	pg_atomic_uint64 advanced_at;	/* time of the last call */
-	float		recent_time;	/* moving sum of the microseconds spent on applying */
-	float		recent_bytes;	/* moving sum of the bytes that were applied in them */
+	Work		recent;			/* the current period of work */
+	Work		earlier;		/* the one before it */
 	float		chunk_bytes;	/* what is left of the current entry's chunks */
 };
 
-/* The applier's speed is an average over about this many microseconds of its work. */
-#define SPEED_WINDOW	2000000.0
+/*
+ * The applier's speed is that of its last two periods of work, of up to this many microseconds each,
+ * or that of its last step if that took longer.  An exponential average would forget too slowly: a
+ * byte can cost a million times as much after a bulk load as during it.
+ */
+#define SPEED_PERIOD	500000
 
 /*
  * raft_applying_is_stuck() reports the applier as stuck after this many consecutive failures at one
@@ -70,7 +81,8 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&applying->skips_end, 0);
 	pg_atomic_init_u32(&applying->checks_roles, 0);
 	pg_atomic_init_u64(&applying->advanced_at, 0);
-	applying->recent_time = applying->recent_bytes = applying->chunk_bytes = 0;
+	applying->recent = applying->earlier = (Work) {0};
+	applying->chunk_bytes = 0;
 }
 
 static void
@@ -160,10 +172,14 @@ raft_applying_advance(RaftGroup *group, uint64 bytes, uint64 chunk_bytes)
 	RaftApplying *applying = group->applying;
 	RaftTime	now = raft_now();
 	int64		time = now - LAST_PROGRESS(group);
-	double		weight = SPEED_WINDOW / (SPEED_WINDOW + time);
 
-	applying->recent_time = applying->recent_time * weight + time;
-	applying->recent_bytes = applying->recent_bytes * weight + bytes;
+	if (applying->recent.time + time > SPEED_PERIOD)
+	{
+		applying->earlier = time > SPEED_PERIOD ? (Work) {0} : applying->recent;
+		applying->recent = (Work) {0};
+	}
+	applying->recent.time += time;
+	applying->recent.bytes += bytes;
 	applying->chunk_bytes = chunk_bytes;
 	pg_atomic_write_u64(&applying->advanced_at, now);
 }
@@ -173,9 +189,10 @@ raft_applying_estimate(RaftGroup *group, uint64 bytes, int64 age)
 {
 	RaftApplying *applying = group->applying;
 	int64		stalled = raft_now() - LAST_PROGRESS(group);
+	double		per_byte = (applying->recent.time + applying->earlier.time) /
+		Max(applying->recent.bytes + applying->earlier.bytes, 1);
 
-	return Max(Min(stalled, age), (bytes + applying->chunk_bytes) * applying->recent_time /
-			   Max(applying->recent_bytes, 1));
+	return Max(Min(stalled, age), (bytes + applying->chunk_bytes) * per_byte);
 }
 
 /*

@@ -9,6 +9,9 @@
  * and each acknowledgement takes one of these costs to the leader.  There a session adds up the
  * costs of the rows that it encodes.
  *
+ * If no index finds a row, its update costs as much as many thousand insertions.  So each table has
+ * a second cost, that of scanning one page, and the session estimates the number of pages.
+ *
  * A commit that need not wait takes no lock here and reads no clock.
  *
  *-------------------------------------------------------------------------
@@ -20,13 +23,18 @@
 #include "server/proposal/waiting.h"
 #include "util/assert.h"
 
-/* Tables whose OIDs are equal modulo this number share one cost.  Part of the protocol. */
-#define BUCKETS			256
+/* Tables whose OIDs are equal modulo this number share their costs.  Part of the protocol. */
+#define TABLES			256
+
+/* The positions of a table's two costs among all BUCKETS. */
+#define ROW_BUCKET(table)	((table) % TABLES)
+#define SCAN_BUCKET(table)	((table) % TABLES + TABLES)
+#define BUCKETS			(2 * TABLES)
 
 /* So many bytes count as one further row. */
 #define ROW_BYTES		1024.0
 
-/* The cost of a row that has not been measured yet, in nanoseconds. */
+/* The cost of a row or a page that has not been measured yet, in nanoseconds. */
 #define DEFAULT_COST	50000
 
 /* A table's earlier measurements count half after so many microseconds of work on it. */
@@ -46,7 +54,7 @@ struct RaftPressure
 {
 	RaftThrottle throttle;		/* only the node worker uses this */
 	Queue		queues[RAFT_THROTTLE_QUEUES];
-	uint32		costs[BUCKETS]; /* nanoseconds per row */
+	uint32		costs[BUCKETS]; /* nanoseconds per row or page */
 	bool		is_new[BUCKETS];	/* true if a cost is measured here, and not reported yet */
 };
 
@@ -93,6 +101,27 @@ raft_pressure_restart_clock(void)
 	measured_until = raft_now();
 }
 
+/* Updates the cost in bucket "i": so many rows or pages have taken so many microseconds. */
+static void
+update_cost(int i, double amount, RaftTime elapsed)
+{
+	static double times[BUCKETS];
+	static double amounts[BUCKETS];
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	if (group == NULL)
+		return;
+	if (times[i] > 2 * HALF_LIFE_US)
+	{
+		times[i] /= 2;
+		amounts[i] /= 2;
+	}
+	times[i] += elapsed;
+	amounts[i] += amount;
+	group->pressure->costs[i] = (uint32) Min(1 + 1000 * times[i] / Max(amounts[i], 1), PG_UINT32_MAX);
+	group->pressure->is_new[i] = true;
+}
+
 /*
  * All time counts, also that for reading the log, prefetching and committing.  The throttle admits
  * half of what the follower seems able to apply in any case, so the costs must not be too low.
@@ -100,25 +129,24 @@ raft_pressure_restart_clock(void)
 void
 raft_pressure_measure(Oid table, int rows, Size bytes)
 {
-	static double times[BUCKETS];
-	static double amounts[BUCKETS];
-	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-	int			i = table % BUCKETS;
-	RaftTime	elapsed;
+	RaftTime	start = measured_until;
 
-	if (measured_until == 0 || group == NULL)
+	if (start == 0)
 		return;
-	elapsed = raft_now() - measured_until;
-	measured_until += elapsed;
-	if (times[i] > 2 * HALF_LIFE_US)
-	{
-		times[i] /= 2;
-		amounts[i] /= 2;
-	}
-	times[i] += elapsed;
-	amounts[i] += rows + bytes / ROW_BYTES;
-	group->pressure->costs[i] = (uint32) Min(1 + 1000 * times[i] / Max(amounts[i], 1), PG_UINT32_MAX);
-	group->pressure->is_new[i] = true;
+	measured_until = raft_now();
+	update_cost(ROW_BUCKET(table), rows + bytes / ROW_BYTES,
+				measured_until - Min(start, measured_until));
+}
+
+/* Each new cost also tells the leader that we make progress, so a long scan lifts no limits. */
+void
+raft_pressure_measure_scan(Oid table, int pages, RaftTime time, bool is_expected)
+{
+	if (measured_until == 0)
+		return;
+	if (is_expected)
+		measured_until += time;
+	update_cost(SCAN_BUCKET(table), pages, time);
 }
 
 /* --- the node worker --- */
@@ -180,13 +208,26 @@ raft_pressure_observe(RaftGroup *group, RaftTime now, RaftIndex commit, RaftInde
 
 /* --- sessions --- */
 
-void
-raft_pressure_count(Oid table, int rows, Size bytes)
+/* Adds so many rows or pages, at the cost in bucket "i", to the current transaction's cost. */
+static void
+add_cost(int i, double amount)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
 	if (group != NULL && my_queue == NULL)
-		my_cost += (rows + bytes / ROW_BYTES) * group->pressure->costs[table % BUCKETS] / 1000;
+		my_cost += amount * group->pressure->costs[i] / 1000;
+}
+
+void
+raft_pressure_count(Oid table, int rows, Size bytes)
+{
+	add_cost(ROW_BUCKET(table), rows + bytes / ROW_BYTES);
+}
+
+void
+raft_pressure_count_scan(Oid table, double pages)
+{
+	add_cost(SCAN_BUCKET(table), pages);
 }
 
 void

@@ -27,6 +27,12 @@ extern void raft_pressure_restart_clock(void);
  */
 extern void raft_pressure_measure(Oid table, int rows, Size bytes);
 
+/*
+ * Records that a search has read so many pages of a table in vain, in "time" microseconds.  If the
+ * leader expects such scans (raft_pressure_count_scan()), that time does not count for the rows.
+ */
+extern void raft_pressure_measure_scan(Oid table, int pages, RaftTime time, bool is_expected);
+
 /* --- the node worker --- */
 
 /* Returns a measured cost for an acknowledgement to the leader, or 0 if there is no new one. */
@@ -50,6 +56,9 @@ extern void raft_pressure_observe(RaftGroup *group, RaftTime now, RaftIndex comm
 
 /* Adds so many rows of a table to the estimated cost of the current transaction. */
 extern void raft_pressure_count(Oid table, int rows, Size bytes);
+
+/* Adds to that cost the pages of a table that a follower will read in order to find the rows. */
+extern void raft_pressure_count_scan(Oid table, double pages);
 
 /* Waits until the current transaction may commit.  The wait can be canceled. */
 extern void raft_pressure_await(RaftGroup *group);

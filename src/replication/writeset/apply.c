@@ -319,10 +319,26 @@ change_postponed(Target *target)
 		report_missing(target, raft_search_missed_key(target->search));
 }
 
+/* Recreates target->search and target->inserter, so that they use the indexes just built. */
+static void
+reopen_indexes(Target *target)
+{
+	MemoryContext old_context = MemoryContextSwitchTo(target->context);
+
+	raft_search_restart(target->search, target->found);
+	raft_search_end(target->search);
+	ExecCloseIndices(target->result);
+	target->result->ri_NumIndices = 0;
+	if (target->settings[0] != '\0')
+		raft_index_settings_use(target->settings, target->table);	/* a build has its own */
+	target->inserter = raft_inserter_begin(target->result, target->estate);
+	target->search = raft_search_begin(target->result, target->columns);
+	MemoryContextSwitchTo(old_context);
+}
+
 /*
  * Builds the table's unique and exclusion indexes that are still unbuilt on this node, under
- * AccessExclusiveLock.  Then recreates target->search and target->inserter, so that they use these
- * indexes.
+ * AccessExclusiveLock.
  *
  * We cannot leave the builds to the maintenance worker, which would wait for our transaction.
  * Indexes that call a user's function are skipped, since the function might hang.
@@ -330,11 +346,6 @@ change_postponed(Target *target)
 static void
 build_keys(Target *target)
 {
-	MemoryContext old_context = MemoryContextSwitchTo(target->context);
-
-	raft_search_restart(target->search, target->found);
-	raft_search_end(target->search);
-	ExecCloseIndices(target->result);
 	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
 	{
 		if (unbuilt->table != RelationGetRelid(target->table) || !unbuilt->is_constraint ||
@@ -344,10 +355,7 @@ build_keys(Target *target)
 		if (raft_is_unbuilt(unbuilt->index))
 			(void) raft_index_provide_now(target->table, unbuilt->index);
 	}
-	target->result->ri_NumIndices = 0;
-	target->inserter = raft_inserter_begin(target->result, target->estate);
-	target->search = raft_search_begin(target->result, target->columns);
-	MemoryContextSwitchTo(old_context);
+	reopen_indexes(target);
 }
 
 /*
@@ -399,6 +407,10 @@ change_row(Target *target, RaftRowOperation operation)
 
 		target->search = raft_search_begin(target->result, target->columns);
 		MemoryContextSwitchTo(old_context);
+
+		/* A large transaction needs only one scan, and may be in the parallel applier. */
+		if (target->bulk == NULL && raft_search_improve(target->search))
+			reopen_indexes(target);
 		if (raft_keeps_events() && !raft_has_replica_identity(target->table))
 			provide_replica_identity(target);
 	}
@@ -602,7 +614,8 @@ raft_targets_close(RaftTargets *targets)
  *
  * If the table is open but the header has different settings, we close all targets and return
  * NULL: the prepared expressions of the table's indexes contain constants that were folded under
- * the old settings.
+ * the old settings.  We do the same if it has another key, since of two Targets for one table, one
+ * would not notice an index that the other has built.
  */
 static Target *
 find_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
@@ -611,13 +624,11 @@ find_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 	{
 		if (RelationGetRelid(target->table) != decoded->oid)
 			continue;
-		if (decoded->settings != NULL && strcmp(target->settings, decoded->settings) != 0)
-		{
-			raft_targets_close(targets);
-			break;
-		}
-		if (raft_decode_same_columns(decoder, target->columns))
+		if ((decoded->settings == NULL || strcmp(target->settings, decoded->settings) == 0) &&
+			raft_decode_same_columns(decoder, target->columns))
 			return target;
+		raft_targets_close(targets);
+		break;
 	}
 	return NULL;
 }

@@ -46,6 +46,7 @@
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/capture.h"
+#include "replication/writeset/search_index.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/values.h"
 #include "replication/writeset/writeset.h"
@@ -151,6 +152,12 @@ typedef struct Source
 	Output	   *output;
 	bool		has_rows;		/* at least one row has been sent */
 	bool		has_insertions; /* at least one RAFT_ROW_INSERTED has been sent */
+
+	/* For count_search(). */
+	BlockNumber pages;			/* the table's size; 0 = not known yet */
+	int64		searched;		/* pages that were added to the transaction's cost */
+	int64		n_searches;
+
 	MemoryContext row_context;	/* reset after each row */
 } Source;
 
@@ -416,6 +423,34 @@ compare_versions(Source *source)
 }
 
 /*
+ * Adds the pages that other nodes read to find source->old, in a table without a unique key, to the
+ * transaction's cost for back pressure.  They need at most one scan for a net effect (search.c), and
+ * a few for events.  We look only at the 1st, 2nd, 4th, 8th row and so on, each of which stands for
+ * the rows since the previous one.
+ */
+static void
+count_search(Source *source)
+{
+	int64		n = ++source->n_searches;
+	int64		scans = source->writes->as_net_effect ? 1 : Max(source->writes->n_searches, 1);
+	int64		rest;
+	int64		cost;
+
+	if (source->pages == 0)
+		source->pages = RelationGetNumberOfBlocks(source->table);
+	rest = scans * source->pages - source->searched;
+	if ((n & (n - 1)) != 0 || source->pages < RAFT_SCAN_PAGES || rest <= 0)
+		return;
+	cost = raft_search_cost(source->table, source->layout->search_index, source->layout->key,
+							&source->old.tuple, source->pages);
+	if (cost < RAFT_SCAN_PAGES)
+		return;
+	cost = Min(cost * (n - n / 2), rest);
+	source->searched += cost;
+	raft_pressure_count_scan(source->table->rd_id, cost);
+}
+
+/*
  * Appends one row with the given operation, taking its values from "version".  RAFT_ROW_UPDATED
  * and RAFT_ROW_SUCCESSOR omit unchanged values, so for these the caller must have called
  * compare_versions().  A RAFT_ROW_SUCCESSOR must directly follow the row with its old key, so it
@@ -449,6 +484,8 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 		raft_assert(operation != RAFT_ROW_SUCCESSOR || source->layout->has_successors);
 	}
 	source->has_insertions |= operation == RAFT_ROW_INSERTED;
+	if (!source->layout->has_unique_key && raft_has_checksum(operation))
+		count_search(source);
 	pq_sendint8(out, operation);
 	for (int i = 0; i < descriptor->natts; i++)
 	{

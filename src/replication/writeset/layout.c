@@ -15,6 +15,7 @@
 #include "libpq/pqformat.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/identity.h"
+#include "replication/writeset/search_index.h"
 #include "util/assert.h"
 #include "utils/inval.h"
 #include "utils/rel.h"
@@ -65,6 +66,8 @@ look_up(RaftLayout *layout, Relation table)
 
 	*layout = (RaftLayout) {.table = RelationGetRelid(table)};
 	layout->key = raft_identity_columns(table, &layout->has_unique_key);
+	if (!layout->has_unique_key)
+		layout->search_index = raft_best_index(table, layout->key);
 	layout->unique = raft_identity_unique_columns(table, layout->key, &layout->has_successors);
 	foreach_oid(index, RelationGetIndexList(table))
 		layout->needs_settings |= raft_index_needs_add(&layout->needs, index);

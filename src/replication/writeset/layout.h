@@ -40,6 +40,8 @@ typedef struct RaftLayout
 	 */
 	bool		has_unique_key;
 
+	Oid			search_index;	/* otherwise, the index that they search, or InvalidOid */
+
 	bool		has_oid_aliases;	/* a column can contain OIDs of roles or databases */
 
 	/*

@@ -36,25 +36,16 @@
 #include "access/tableam.h"
 #include "access/xact.h"
 #include "catalog/pg_am.h"
-#include "catalog/pg_statistic.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
-#include "replication/indexes/unbuilt_indexes.h"
+#include "replication/order/pressure.h"
+#include "replication/writeset/search_index.h"
 #include "server/group/group.h"
 #include "server/tables/skips.h"
 #include "server/tables/task_rows.h"
 #include "storage/bufmgr.h"
-#include "utils/lsyscache.h"
 #include "utils/rel.h"
-#include "utils/selfuncs.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
-
-/*
- * Fetching this many rows through an index costs about as much as scanning one heap page.
- * find_by_index() uses this to give up an index that returns too many rows with other keys.
- */
-#define CANDIDATES_PER_PAGE		32
 
 /*
  * find_by_index() gives up an index once the non-matching rows that it returned have cost as much
@@ -78,6 +69,7 @@ struct RaftSearch
 	MemoryContext row_context;	/* reset after comparing or hashing each row */
 	int			n_columns;		/* number of columns in the key */
 	KeyColumn  *columns;
+	Bitmapset  *key;			/* their attribute numbers */
 	const RaftDecodedColumns *sent; /* all columns, for the checksum */
 	bool		has_oid_aliases;	/* the key can contain OIDs of roles or databases */
 
@@ -117,6 +109,11 @@ struct RaftSearch
 
 	Snapshot	snapshot;		/* the MVCC snapshot of table_scan */
 	TupleTableSlot *candidate;	/* the current row of table_scan, for is_candidate() */
+
+	/* For count_page(). */
+	BlockNumber page;			/* the page of table_scan's current row */
+	int64		n_pages;		/* pages that were read in search of the current row */
+	RaftTime	measured_at;
 };
 
 /* --- scans of the table --- */
@@ -143,101 +140,39 @@ end_table_scan(RaftSearch *search, TupleTableSlot *row)
 	search->table_scan = NULL;
 }
 
+/*
+ * Notes that the search for a row goes on to another page, and measures a long search for back
+ * pressure.  The leader expects one only if the table has no unique key, so that all columns are
+ * compared.
+ */
+static void
+count_page(RaftSearch *search)
+{
+	RaftTime	start = search->measured_at;
+
+	if (search->n_pages++ % RAFT_SCAN_PAGES != 0)
+		return;
+	search->measured_at = raft_now();
+	if (search->n_pages > 1)
+		raft_pressure_measure_scan(search->table->rd_id, RAFT_SCAN_PAGES,
+								   search->measured_at - start,
+								   search->index == NULL && search->n_columns == search->sent->n);
+}
+
 /* Fetches the next row of the sequential scan into the slot.  Returns false at the table's end. */
 static bool
 next_row(RaftSearch *search, TupleTableSlot *row)
 {
 	CHECK_FOR_INTERRUPTS();
-	return table_scan_getnextslot(search->table_scan, ForwardScanDirection, row);
+	if (!table_scan_getnextslot(search->table_scan, ForwardScanDirection, row))
+		return false;
+	if (search->page != ItemPointerGetBlockNumber(&row->tts_tid))
+		count_page(search);
+	search->page = ItemPointerGetBlockNumber(&row->tts_tid);
+	return true;
 }
 
 /* --- choosing an index --- */
-
-/* Returns true if the column with this attribute number is one of those by which rows are found. */
-static bool
-is_key(const RaftSearch *search, AttrNumber number)
-{
-	for (int i = 0; i < search->n_columns; i++)
-	{
-		if (search->columns[i].index == number - 1)
-			return true;
-	}
-	return false;
-}
-
-/* Returns the strategy number of equality in a hash index or a B-tree. */
-static StrategyNumber
-equal_strategy(Relation index)
-{
-	return index->rd_rel->relam == HASH_AM_OID ? HTEqualStrategyNumber : BTEqualStrategyNumber;
-}
-
-/* Returns the equality operator for an index column (numbered from 0), or InvalidOid. */
-static Oid
-equality(Relation index, int column)
-{
-	Oid			type = index->rd_opcintype[column];
-
-	return get_opfamily_member(index->rd_opfamily[column], type, type, equal_strategy(index));
-}
-
-/*
- * Returns the number of the index's leading columns that belong to the key by which rows are
- * found, and can be searched for equality.  Returns 0 unless the index is a valid B-tree or hash
- * index and is not partial.
- */
-static int
-count_keys(const RaftSearch *search, Relation index)
-{
-	int			n = 0;
-
-	if ((index->rd_rel->relam != BTREE_AM_OID && index->rd_rel->relam != HASH_AM_OID) ||
-		!index->rd_index->indisvalid || !index->rd_index->indisready ||
-		!heap_attisnull(index->rd_indextuple, Anum_pg_index_indpred, NULL))
-		return 0;
-	while (n < index->rd_index->indnkeyatts && is_key(search, index->rd_index->indkey.values[n]) &&
-		   OidIsValid(equality(index, n)) && !raft_index_cannot_compare(index, n))
-		n++;
-	return n;
-}
-
-/*
- * Estimates the number of distinct values in a column, from pg_statistic.stadistinct.  Returns
- * DEFAULT_NUM_DISTINCT if the column has no statistics.
- */
-static double
-distinct_values(Relation table, AttrNumber column)
-{
-	HeapTuple	tuple = SearchSysCache3(STATRELATTINH, ObjectIdGetDatum(RelationGetRelid(table)),
-										Int16GetDatum(column), BoolGetDatum(false));
-	double		distinct;
-
-	if (!HeapTupleIsValid(tuple))
-		return DEFAULT_NUM_DISTINCT;
-	distinct = ((Form_pg_statistic) GETSTRUCT(tuple))->stadistinct;
-	ReleaseSysCache(tuple);
-	if (distinct < 0)
-		distinct *= -table->rd_rel->reltuples;	/* negative means a fraction of the rows */
-	return Max(distinct, 1);
-}
-
-/*
- * Estimates the number of distinct keys in the first n_keys columns of an index; the higher it is,
- * the fewer rows an index scan returns.  If these are all key columns of a unique index, returns a
- * huge value instead, which is higher for a primary key than for other unique indexes, since those
- * may contain many nulls.
- */
-static double
-estimate_ndistinct(const RaftSearch *search, Relation index, int n_keys)
-{
-	double		distinct = 1;
-
-	if (index->rd_index->indisunique && n_keys == index->rd_index->indnkeyatts)
-		return index->rd_index->indisprimary ? DBL_MAX : DBL_MAX / 2;
-	for (int i = 0; i < n_keys; i++)
-		distinct *= distinct_values(search->table, index->rd_index->indkey.values[i]);
-	return distinct;
-}
 
 /*
  * Chooses the index that is expected to return the fewest rows for a key.  Sets search->index to
@@ -252,10 +187,10 @@ choose_index(RaftSearch *search, const ResultRelInfo *table)
 	for (int i = 0; i < table->ri_NumIndices && best < DBL_MAX; i++)
 	{
 		Relation	index = table->ri_IndexRelationDescs[i];
-		int			n_keys = count_keys(search, index);
-		double		rank = n_keys == 0 ? 0 : estimate_ndistinct(search, index, n_keys);
+		int			n_keys;
+		double		rank = raft_index_rank(search->table, index, search->key, &n_keys);
 
-		if (rank > best)
+		if (rank > best && index->rd_index->indisvalid && index->rd_index->indisready)
 		{
 			best = rank;
 			search->index = index;
@@ -271,9 +206,7 @@ begin_index_scan(RaftSearch *search)
 	Relation	index = search->index;
 
 	for (int i = 0; i < search->n_keys; i++)
-		ScanKeyEntryInitialize(&search->keys[i], 0, i + 1, equal_strategy(index), InvalidOid,
-							   index->rd_indcollation[i], get_opcode(equality(index, i)),
-							   (Datum) 0);
+		raft_index_init_scan_key(index, i, &search->keys[i]);
 	search->index_scan = raft_index_beginscan(search->table, index, SnapshotSelf, search->n_keys);
 }
 
@@ -299,12 +232,21 @@ raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns)
 		column->index = columns->of[i].index;
 		column->codec = columns->of[i].codec;
 		search->has_oid_aliases |= raft_codec_has_oid_aliases(column->codec);
+		search->key = bms_add_member(search->key, column->index + 1);
 		search->n_columns++;
 	}
 	choose_index(search, table);
 	if (search->index != NULL)
 		begin_index_scan(search);
 	return search;
+}
+
+bool
+raft_search_improve(const RaftSearch *search)
+{
+	return (search->index == NULL || !search->index->rd_index->indisunique ||
+			search->n_keys < search->index->rd_index->indnkeyatts) &&
+		raft_provide_search_index(search->table, search->key);
 }
 
 Oid
@@ -499,8 +441,10 @@ find_by_index(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *foun
 	{
 		if (index_fetch_heap(search->index_scan, found) && has_key(search, found, wanted))
 			return true;
-		if (++search->wasted % WASTE_STEP == 0 &&
-			search->wasted / CANDIDATES_PER_PAGE > RelationGetNumberOfBlocks(search->table))
+		if (++search->wasted % RAFT_CANDIDATES_PER_PAGE == 0)
+			count_page(search);
+		if (search->wasted % WASTE_STEP == 0 &&
+			search->wasted / RAFT_CANDIDATES_PER_PAGE > RelationGetNumberOfBlocks(search->table))
 		{
 			search->is_exhausted = true;
 			return false;
@@ -579,6 +523,7 @@ raft_search_find(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *f
 {
 	bool		is_found = false;
 
+	search->n_pages = 0;
 	if (!search->is_exhausted && set_keys(search, wanted))
 	{
 		/*
@@ -661,6 +606,7 @@ raft_search_next(RaftSearch *search, TupleTableSlot *found)
 	MemoryContext context = MemoryContextSwitchTo(search->postponed_context);
 	const RaftWanted *wanted = NULL;
 
+	search->n_pages = 0;
 	if (search->table_scan == NULL)
 		begin_table_scan(search);
 	while (wanted == NULL && raft_search_postponed(search) > 0 && next_row(search, found))

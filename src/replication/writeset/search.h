@@ -28,6 +28,12 @@ typedef struct RaftSearch RaftSearch;
 extern RaftSearch *raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns);
 
 /*
+ * Builds an unbuilt index if this search would be slow without it.  If the result is true, the
+ * caller must open the table's indexes again, and begin another search.
+ */
+extern bool raft_search_improve(const RaftSearch *search);
+
+/*
  * Ends the search's index scan, if it has one.  The caller must first have ended any sequential
  * scan, by raft_search_restart().
  */

@@ -31,7 +31,8 @@ typedef enum RaftWaitingFor
 	RAFT_WAITING_FENCE,			/* at the write fence, until this node accepts writes */
 
 	/*
-	 * Until an unbuilt unique index of a table that the session uses has been built on this node.
+	 * Until an unbuilt unique index of a table that the session uses has been built on this node,
+	 * or one that the session has created has been built on the followers.
 	 */
 	RAFT_WAITING_INDEX,
 	RAFT_WAITING_REPLAY,		/* delayed before its commit, because followers lag */

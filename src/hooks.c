@@ -25,6 +25,7 @@
 #include "catalog/pg_largeobject.h"
 #include "command/execute/scope.h"
 #include "commands/extension.h"
+#include "commands/tablecmds.h"
 #include "executor/executor.h"
 #include "hooks.h"
 #include "libpq/auth.h"
@@ -57,6 +58,7 @@
 #include "replication/snapshot/deferred_unlink.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
+#include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
@@ -65,6 +67,7 @@
 #include "server/net/peer.h"
 #include "server/tables/grants.h"
 #include "server/tables/guard.h"
+#include "server/tables/node.h"
 #include "server/tables/old_rows.h"
 #include "session/termination.h"
 #include "session/linearizable_reads.h"
@@ -78,7 +81,6 @@
 #include "util/privileges.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
-#include "utils/varlena.h"
 #include "verify/verify.h"
 #include "worker/probe.h"
 
@@ -109,8 +111,24 @@ static void (*set_up_memory) (void);
 
 /* --- the end of a transaction --- */
 
+/* True from the end of our work before a commit or PREPARE until the transaction has ended. */
+static bool is_write_set_closed = false;
+
 /*
- * Passes a transaction event to each module.  This is our only XactCallback.
+ * Runs the ON COMMIT actions of temporary tables, which CommitTransaction() would do only after our
+ * callback.  They can fail, and another library's object access hook may write when a table is
+ * dropped.  PostgreSQL's own call then finds the tables dropped or empty.
+ */
+static void
+run_on_commit_actions(XactEvent event)
+{
+	if (event == XACT_EVENT_PRE_COMMIT && (MyXactFlags & XACT_FLAGS_ACCESSEDTEMPNAMESPACE) != 0 &&
+		!raft_is_worker() && raft_replicates_database())
+		PreCommit_on_commit_actions();
+}
+
+/*
+ * Passes a transaction event to each module.
  *
  * At XACT_EVENT_PRE_COMMIT, raft_commit_xact_event() proposes the transaction's write set and waits
  * for a majority.  From then on the other nodes commit the transaction whatever happens here, so
@@ -131,6 +149,7 @@ xact_event(XactEvent event, void *arg)
 	raft_old_rows_xact_event(event);
 	raft_startstop_xact_event(event);
 	raft_statement_xact_event(event);
+	run_on_commit_actions(event);
 	raft_client_xact_event(event);
 	raft_relay_xact_event(event);
 	raft_relay_roles_xact_event(event);
@@ -145,6 +164,39 @@ xact_event(XactEvent event, void *arg)
 	raft_commit_xact_event(event);
 }
 
+/* Returns true for the events at which the transaction can still write or fail. */
+static bool
+precedes_end(XactEvent event)
+{
+	return event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE ||
+		event == XACT_EVENT_PARALLEL_PRE_COMMIT;
+}
+
+/*
+ * Handles the events before the end of a transaction.  This XactCallback runs after those of all
+ * other libraries: what they write belongs in the entry, and if they fail, there must be no entry.
+ */
+static void
+before_end(XactEvent event, void *arg)
+{
+	if (!precedes_end(event))
+		return;
+	xact_event(event, arg);
+	is_write_set_closed = true;
+}
+
+/*
+ * Handles the events at the end of a transaction.  This XactCallback runs before those of the other
+ * preloaded libraries, because later commits wait for it.  Citus, for one, waits in its callback
+ * for the commits of other sessions.
+ */
+static void
+at_end(XactEvent event, void *arg)
+{
+	if (!precedes_end(event))
+		xact_event(event, arg);
+}
+
 /*
  * Runs what must follow the end of a transaction; a ResourceReleaseCallback.  At XACT_EVENT_COMMIT
  * the transaction still has its locks, and has not sent its invalidations.
@@ -154,6 +206,7 @@ after_transaction(ResourceReleasePhase phase, bool is_commit, bool is_top, void 
 {
 	if (phase != RESOURCE_RELEASE_AFTER_LOCKS || !is_top || IsTransactionState())
 		return;
+	is_write_set_closed = false;
 	raft_unused_roles_after_transaction();
 	raft_relay_await_followers(raft_prepared_after_transaction(is_commit));
 	raft_new_keys_await_followers();
@@ -173,35 +226,6 @@ subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent,
 	}
 	raft_historic_subxact_event(event, own);
 	raft_startstop_subxact_event(event, own, parent, arg);
-}
-
-/*
- * Warns, in the postmaster, if raft_pg is not the first library in shared_preload_libraries.
- *
- * A transaction callback of another library must not fail after the group has committed the
- * transaction, so those callbacks should run before ours.  PostgreSQL calls them in reverse order
- * of registration, and has no way to move a callback or to list them.  Most libraries have no
- * callback that can fail, and some must be loaded first themselves, so this is only a warning.
- */
-static void
-check_preload_order(void)
-{
-	List	   *libraries;
-	const char *first;
-	const char *slash;
-
-	if (IsUnderPostmaster ||
-		!SplitDirectoriesString(pstrdup(shared_preload_libraries_string), ',', &libraries) ||
-		libraries == NIL)
-		return;
-	slash = last_dir_separator(linitial(libraries));
-	first = slash != NULL ? slash + 1 : linitial(libraries);
-	if (strcmp(first, RAFT_EXTENSION) != 0 && strcmp(first, RAFT_EXTENSION DLSUFFIX) != 0)
-		ereport(WARNING,
-				(errmsg("raft_pg is not the first library in \"shared_preload_libraries\""),
-				 errdetail("An earlier library, such as \"%s\", can fail a COMMIT after the Raft group has committed the transaction.",
-						   first),
-				 errhint("List raft_pg first, unless another library requires that position.")));
 }
 
 /* --- utility statements --- */
@@ -398,6 +422,22 @@ check_not_read_only(Oid relation)
 }
 
 /*
+ * Raises an ERROR about a write to a replicated table that comes too late for the transaction's
+ * entry.  PostgreSQL does not expect a write after XACT_EVENT_PRE_COMMIT, but does not prevent it.
+ */
+static void
+check_not_too_late(Oid relation)
+{
+	if (is_write_set_closed && raft_is_replicating_session() && raft_replicates_database() &&
+		raft_is_replicated(relation))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_TRANSACTION_STATE),
+				 errmsg("cannot write table \"%s\" after the pre-commit callbacks of the transaction",
+						get_rel_name(relation)),
+				 errdetail("Only this node would have the change.")));
+}
+
+/*
  * Checks that this process may write the table, and records that it is about to.  The checks come
  * first, so that a refused write is not recorded.
  */
@@ -405,6 +445,7 @@ static void
 check_write(Oid relation, bool only_inserts)
 {
 	check_not_read_only(relation);
+	check_not_too_late(relation);
 	if (raft_is_applier())
 		raft_scope_check_write(relation);
 	else
@@ -632,12 +673,17 @@ emit_log(ErrorData *edata)
 		previous.emit_log(edata);
 }
 
+/*
+ * Implements shmem_request_hook.  All libraries have been preloaded by now, so a transaction
+ * callback that is registered here runs before theirs.
+ */
 static void
 shmem_request(void)
 {
 	if (previous.shmem_request)
 		previous.shmem_request();
 	request_memory();
+	RegisterXactCallback(at_end, NULL);
 }
 
 static void
@@ -663,8 +709,7 @@ shmem_startup(void)
 void
 raft_hooks_install(void (*request) (void), void (*startup) (void))
 {
-	check_preload_order();
-	RegisterXactCallback(xact_event, NULL);
+	raft_register_last_xact_callback(before_end);
 	RegisterSubXactCallback(subxact_event, NULL);
 	RegisterResourceReleaseCallback(after_transaction, NULL);
 	raft_watch_startup_packets();

@@ -12,6 +12,10 @@
  * to work when the node leads, and is terminated when that leadership ends.  PostgreSQL has no hook
  * for the start of a worker, so the resident itself waits, at the end of InitPostgres().
  *
+ * A permanent worker that may also start on a standby, such as Citus's maintenance daemon, is a
+ * resident if it connects to a database.  It asks RecoveryInProgress() whether to do the duties of
+ * a primary, and would do them on every follower.  On a real standby it does not wait.
+ *
  * The workers of subscriptions count as residents, although the logical replication launcher
  * restarts them rather than the postmaster.  They must not read the progress of their replication
  * origins before the applier has brought it up to date.
@@ -31,6 +35,7 @@
 
 #include <signal.h>
 
+#include "access/xlog.h"
 #include "catalog/pg_database.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
@@ -121,16 +126,17 @@ raft_residents_shmem_startup(void)
 /* --- in the other extension's background worker --- */
 
 /*
- * Returns true if this process is a "resident": a background worker that starts only after
- * recovery, and that is restarted when it fails or belongs to a subscription.  The logical
- * replication launcher and raft_pg's own workers do not count.  "worker" is this process's
+ * Returns true if this process is a "resident": a background worker that has a database or starts
+ * only after recovery, and that is restarted when it fails or belongs to a subscription.  The
+ * logical replication launcher and raft_pg's own workers do not count.  "worker" is this process's
  * registration, or NULL if it is no background worker.
  */
 static bool
 is_resident(const BackgroundWorker *worker)
 {
-	if (worker == NULL || worker->bgw_start_time != BgWorkerStart_RecoveryFinished ||
-		IsLogicalLauncher() || strcmp(worker->bgw_library_name, "raft_pg") == 0)
+	if (worker == NULL || IsLogicalLauncher() || strcmp(worker->bgw_library_name, "raft_pg") == 0)
+		return false;
+	if (worker->bgw_start_time != BgWorkerStart_RecoveryFinished && !OidIsValid(MyDatabaseId))
 		return false;
 	return worker->bgw_restart_time != BGW_NEVER_RESTART || IsLogicalWorker();
 }
@@ -175,7 +181,7 @@ take_slot(void)
 
 /*
  * Marks this background worker as RESIDENT_WORKING and returns true, if it may begin its work: if
- * it is not connected to a database, if its database is not replicated, or if this node
+ * it is not connected to a database, if its database is not replicated, on a standby, or if this node
  * leads and accepts writes.  Returns false if the worker must wait.  If only the write fence is in
  * the way, our latch will be set when the fence is lifted.
  */
@@ -187,7 +193,7 @@ begin_work(void)
 	RaftGroup  *group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
 	RaftTerm	term = group == NULL ? 0 : raft_group_term(group);
 
-	if (is_replicated)
+	if (is_replicated && !RecoveryInProgress())
 	{
 		if (group == NULL || raft_group_role(group) != RAFT_LEADER)
 			return false;

@@ -626,6 +626,68 @@ raft_set_historic_snapshot(Snapshot snapshot)
 		TeardownHistoricSnapshot(false);
 }
 
+/* --- transaction callbacks --- */
+
+/* An item of PostgreSQL's list of transaction callbacks: XactCallbackItem in xact.c. */
+typedef struct CallbackItem
+{
+	struct CallbackItem *next;
+	XactCallback callback;
+	void	   *arg;
+} CallbackItem;
+
+/* The real methods of TopMemoryContext, and what allocate_item() has allocated with them. */
+static const MemoryContextMethods *top_methods;
+static const CallbackItem *allocated_item;
+
+/* Allocates memory in TopMemoryContext, and remembers it if it has the size of a CallbackItem. */
+static void *
+allocate_item(MemoryContext context, Size size RAFT_ALLOC_FLAGS(int flags))
+{
+	void	   *chunk;
+
+	context->methods = top_methods;
+	chunk = top_methods->alloc(context, size RAFT_ALLOC_FLAGS(flags));
+	if (size == sizeof(CallbackItem))
+		allocated_item = chunk;
+	return chunk;
+}
+
+/* Moves this callback and all that follow it to the front of the list, and keeps their order. */
+static void
+register_again(CallbackItem item)
+{
+	UnregisterXactCallback(item.callback, item.arg);
+	if (item.next != NULL)
+		register_again(*item.next);
+	RegisterXactCallback(item.callback, item.arg);
+}
+
+/*
+ * Registers the callback, and then registers all older ones again, in their order, because
+ * CallXactCallbacks() begins with the newest.
+ *
+ * PostgreSQL does not export the list, so we watch where RegisterXactCallback() allocates its new
+ * head.  We only read the list, and do not start if that item looks different from what we expect.
+ */
+void
+raft_register_last_xact_callback(XactCallback callback)
+{
+	static MemoryContextMethods methods;
+
+	top_methods = TopMemoryContext->methods;
+	methods = *top_methods;
+	methods.alloc = allocate_item;
+	TopMemoryContext->methods = &methods;
+	RegisterXactCallback(callback, NULL);
+	if (allocated_item == NULL || allocated_item->callback != callback || allocated_item->arg != NULL)
+		elog(FATAL, "could not find the list of transaction callbacks");
+
+	if (allocated_item->next != NULL)
+		register_again(*allocated_item->next);
+	raft_assert(allocated_item->next == NULL);
+}
+
 /* --- relations --- */
 
 /*

@@ -12,12 +12,20 @@
 
 #include "access/htup.h"
 #include "access/transam.h"
+#include "access/xact.h"
 #include "commands/sequence.h"
 #include "datatype/timestamp.h"
 #include "nodes/execnodes.h"
 #include "postmaster/bgworker.h"
 #include "utils/relcache.h"
 #include "utils/snapshot.h"
+
+/* The method "alloc" of a memory context has a third argument since PostgreSQL 17. */
+#if PG_VERSION_NUM >= 170000
+#define RAFT_ALLOC_FLAGS(flags)	, flags
+#else
+#define RAFT_ALLOC_FLAGS(flags)
+#endif
 
 /*
  * Raises this process's stack limit to several times max_stack_depth, as far as the operating
@@ -43,6 +51,12 @@ extern void raft_ignore_fatal_settings(void);
  * but not yet flushed.
  */
 extern void raft_at_ready_for_query(void (*callback) (void));
+
+/*
+ * Registers a transaction callback that runs after all others, even after those that are registered
+ * already.  Call this while the library is being preloaded.
+ */
+extern void raft_register_last_xact_callback(XactCallback callback);
 
 /*
  * Exempts this session from the reserved connections and from the CONNECTION LIMIT of its role and

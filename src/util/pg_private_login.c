@@ -39,13 +39,6 @@
 #define AUTHN_ID(port)	(port)->authn_id
 #endif
 
-/* The method "alloc" of a memory context has a third argument since PostgreSQL 17. */
-#if PG_VERSION_NUM >= 170000
-#define RAFT_ALLOC_FLAGS(flags)	, flags
-#else
-#define RAFT_ALLOC_FLAGS(flags)
-#endif
-
 #if PG_VERSION_NUM >= 190000
 #define RAFT_LOG_MIN_MESSAGES	log_min_messages[MyBackendType]
 #else

@@ -1,5 +1,5 @@
 # If the library is not preloaded there is no shared memory: functions fail with a clear error and a
-# hint, without a crash.  If it is preloaded after another library, the server warns.
+# hint, without a crash.
 
 use strict;
 use warnings;
@@ -35,21 +35,5 @@ ok(!$client->query('DROP EXTENSION raft_pg')->{error}, 'the extension can be dro
 $cluster->node('a')->append_conf('postgresql.conf', "shared_preload_libraries = 'raft_pg'");
 $cluster->node('a')->restart;
 is($cluster->value('a', 'SELECT 1'), 1, 'a server that only preloads the library works');
-
-# Other libraries' work at a commit must come before the proposal, so raft_pg should be the first.
-my $node = $cluster->node('a');
-foreach my $case ([ 'raft_pg, plpgsql', 0 ], [ '"$libdir/raft_pg"', 0 ], [ 'plpgsql, raft_pg', 1 ])
-{
-	my ($libraries, $warns) = @$case;
-	my $offset = -s $node->logfile;
-
-	$node->append_conf('postgresql.conf', "shared_preload_libraries = '$libraries'");
-	$node->restart;
-	my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile, $offset);
-	my @warnings =
-	  $log =~ /WARNING: .*raft_pg is not the first.*\n.*"plpgsql".*\n.*HINT: +List raft_pg first/g;
-	is(scalar @warnings,                 $warns, "$libraries: $warns warnings");
-	is($cluster->value('a', 'SELECT 1'), 1,      'and the server works');
-}
 
 done_testing();

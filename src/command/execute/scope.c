@@ -33,6 +33,7 @@
 #include "server/tables/table.h"
 #include "storage/lmgr.h"
 #include "tcop/utility.h"
+#include "util/relcache_callbacks.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
@@ -111,7 +112,7 @@ create_cache(void)
 		CacheRegisterSyscacheCallback(RELOID, forget_all, (Datum) 0);
 		CacheRegisterSyscacheCallback(NAMESPACEOID, forget_all, (Datum) 0);
 		/* Empty the cache when a table may have gained or lost an inheritance child. */
-		CacheRegisterRelcacheCallback(forget_relations, (Datum) 0);
+		raft_register_relcache_callback(forget_relations);
 		registered = true;
 	}
 	known_tables = raft_hash_create("raft_pg tables", 32, sizeof(Oid), sizeof(KnownTable),

@@ -30,7 +30,6 @@
 #include "replication/commit/commit.h"
 
 #include "access/xlog.h"
-#include "commands/tablecmds.h"
 #include "miscadmin.h"
 #include "replication/apply/alignment.h"
 #include "replication/catalog/entry.h"
@@ -180,15 +179,14 @@ check_notifications(void)
  * Runs those steps of CommitTransaction() ahead of time that could otherwise fail after the entry
  * is committed. An error here still means that the transaction had no effect.
  *
- * PostgreSQL repeats the ON COMMIT actions and the SERIALIZABLE check later, but they cannot fail
- * the second time.  In particular, once a transaction has passed
- * PreCommit_CheckForSerializationFailure(), any further conflict aborts the other transaction.
+ * PostgreSQL repeats the SERIALIZABLE check later, but it cannot fail the second time: once a
+ * transaction has passed PreCommit_CheckForSerializationFailure(), any further conflict aborts the
+ * other transaction.
  */
 static void
 run_final_checks(void)
 {
 	check_notifications();
-	PreCommit_on_commit_actions();
 	PreCommit_CheckForSerializationFailure();
 }
 

@@ -17,6 +17,7 @@
 #include "replication/writeset/identity.h"
 #include "replication/writeset/search_index.h"
 #include "util/assert.h"
+#include "util/relcache_callbacks.h"
 #include "utils/inval.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -121,7 +122,7 @@ reset_cache(void)
 	{
 		layouts_context = AllocSetContextCreate(CacheMemoryContext, "raft_pg layouts",
 												ALLOCSET_DEFAULT_SIZES);
-		CacheRegisterRelcacheCallback(table_changed, (Datum) 0);
+		raft_register_relcache_callback(table_changed);
 		CacheRegisterSyscacheCallback(PROCOID, other_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(TYPEOID, other_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(ATTNUM, other_changed, (Datum) 0);

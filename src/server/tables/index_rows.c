@@ -13,6 +13,7 @@
 #include "mb/pg_wchar.h"
 #include "server/tables/table.h"
 #include "util/catalog_rows.h"
+#include "util/relcache_callbacks.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
@@ -201,7 +202,7 @@ fill_cache(void)
 	List	   *indexes;
 
 	if (!registered)
-		CacheRegisterRelcacheCallback(invalidate, (Datum) 0);
+		raft_register_relcache_callback(invalidate);
 	registered = true;
 	indexes = read_unbuilt(SnapshotSelf);
 	list_free(cached);

@@ -19,6 +19,7 @@
 #include "miscadmin.h"
 #include "catalog/pg_type.h"
 #include "server/tables/table.h"
+#include "util/relcache_callbacks.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
@@ -188,7 +189,7 @@ raft_replicates_database(void)
 	if (OidIsValid(cached_table) || absent_at == seen)
 		return OidIsValid(cached_table) && cached_answer;
 	if (!registered)
-		CacheRegisterRelcacheCallback(invalidate, (Datum) 0);
+		raft_register_relcache_callback(invalidate);
 	registered = true;
 	table = get_relname_relid(raft_node_table.name, get_namespace_oid(RAFT_SCHEMA, true));
 

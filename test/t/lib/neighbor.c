@@ -1,0 +1,142 @@
+/*-------------------------------------------------------------------------
+ *
+ * neighbor.c
+ *	  A library that does not know raft_pg, and uses the server as Citus does.
+ *
+ * It takes five relcache callbacks, and has a permanent worker that may start on a standby.  The
+ * setting neighbor.action says what it does at the end of a transaction.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/heapam.h"
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "catalog/namespace.h"
+#include "catalog/objectaccess.h"
+#include "executor/spi.h"
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "postmaster/bgworker.h"
+#include "storage/latch.h"
+#include "storage/lock.h"
+#include "tcop/tcopprot.h"
+#include "utils/guc.h"
+#include "utils/inval.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+PG_MODULE_MAGIC;
+
+extern PGDLLEXPORT void _PG_init(void);
+extern PGDLLEXPORT void neighbor_main(Datum arg);
+
+static object_access_hook_type previous_access;
+
+static bool
+is_action(const char *name)
+{
+	const char *action = GetConfigOption("neighbor.action", true, false);
+
+	return action != NULL && strcmp(action, name) == 0;
+}
+
+/* Inserts a row into the table "decision", by SQL or without the executor. */
+static void
+insert(bool by_sql)
+{
+	PushActiveSnapshot(GetTransactionSnapshot());
+	if (by_sql)
+	{
+		SPI_connect();
+		(void) SPI_execute("INSERT INTO decision VALUES (1)", false, 0);
+		SPI_finish();
+	}
+	else
+	{
+		Relation	table = table_open(RelnameGetRelid("decision"), RowExclusiveLock);
+		Datum		value = Int32GetDatum(2);
+		bool		isnull = false;
+
+		simple_heap_insert(table, heap_form_tuple(RelationGetDescr(table), &value, &isnull));
+		table_close(table, NoLock);
+	}
+	PopActiveSnapshot();
+}
+
+static void
+xact_event(XactEvent event, void *arg)
+{
+	LOCKTAG		tag;
+
+	if (event == XACT_EVENT_PRE_COMMIT && (is_action("sql") || is_action("heap")))
+		insert(is_action("sql"));
+	if (event == XACT_EVENT_PRE_COMMIT && is_action("fail"))
+		ereport(ERROR, (errcode(ERRCODE_RAISE_EXCEPTION), errmsg("the neighbor refuses")));
+	if (event == XACT_EVENT_COMMIT && is_action("late"))
+		insert(true);
+
+	/* wait for the holder of pg_advisory_lock(1) */
+	SET_LOCKTAG_ADVISORY(tag, MyDatabaseId, 0, 1, 1);
+	if (event == XACT_EVENT_COMMIT && is_action("wait"))
+		(void) LockAcquire(&tag, ShareLock, false, false);
+}
+
+/* Writes when a table is dropped.  For ON COMMIT DROP, that is after all pre-commit callbacks. */
+static void
+object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, void *arg)
+{
+	if (previous_access)
+		previous_access(access, class_id, object_id, sub_id, arg);
+	if (access == OAT_DROP && class_id == RelationRelationId && is_action("drop"))
+		insert(false);
+}
+
+static void
+relation_changed(Datum arg, Oid relation)
+{
+}
+
+/* Shows in its application_name whether the worker takes its server for a primary. */
+void
+neighbor_main(Datum arg)
+{
+	pqsignal(SIGTERM, die);
+	BackgroundWorkerUnblockSignals();
+	BackgroundWorkerInitializeConnection("postgres", NULL, 0);
+	pgstat_report_appname(RecoveryInProgress() ? "standby" : "primary");
+	for (;;)
+	{
+		CHECK_FOR_INTERRUPTS();
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, 0, 0);
+		ResetLatch(MyLatch);
+	}
+}
+
+void
+_PG_init(void)
+{
+	BackgroundWorker worker = {
+		.bgw_name = "neighbor",
+		.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION,
+		.bgw_start_time = BgWorkerStart_ConsistentState,
+		.bgw_restart_time = 0,
+		.bgw_library_name = "neighbor",
+		.bgw_function_name = "neighbor_main"
+	};
+
+	RegisterBackgroundWorker(&worker);
+	RegisterXactCallback(xact_event, NULL);
+	previous_access = object_access_hook;
+	object_access_hook = object_access;
+}
+
+PG_FUNCTION_INFO_V1(take_callbacks);
+Datum
+take_callbacks(PG_FUNCTION_ARGS)
+{
+	for (int i = 0; i < 5; i++)
+		CacheRegisterRelcacheCallback(relation_changed, (Datum) 0);
+	PG_RETURN_VOID();
+}

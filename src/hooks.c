@@ -585,6 +585,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		raft_fence_before_call(object_id);
 		raft_indexes_before_call(object_id);
 		raft_index_check_before_call();
+		raft_linearizable_before_call();
 	}
 	else if (access == OAT_NAMESPACE_SEARCH &&
 			 ((ObjectAccessNamespaceSearch *) arg)->ereport_on_violation)

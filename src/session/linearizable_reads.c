@@ -10,7 +10,14 @@
  * - For a query, ExecutorStart_hook replaces the snapshot in the QueryDesc.
  * - For EXECUTE, EXPLAIN, COPY TO, DECLARE CURSOR and the like, ProcessUtility_hook pushes a new
  *   active snapshot, which these statements use.
- * - For DO and CALL, ProcessUtility_hook only waits; the queries inside take their own snapshots.
+ * - The queries inside DO and CALL take their own snapshots.
+ *
+ * The statement has also been parsed and planned by then, and has locked its tables.  So:
+ *
+ * - If the applier needs one of the locks, the first statement of a transaction releases them.
+ *	 A later one fails with 40001, because the locks of earlier statements must be kept.
+ * - If the locks were released, or the new snapshot shows DDL that the plan may not know, the
+ *	 statement is planned again (replan.c).  Where that is impossible, it fails with 40001.
  *
  * Queries that are nested in a statement must be left alone, because their snapshot may belong to
  * the function that executes them.  At REPEATABLE READ and above a transaction keeps its first
@@ -22,18 +29,44 @@
 
 #include "access/xact.h"
 #include "miscadmin.h"
+#include "replication/apply/blockers.h"
+#include "replication/order/apply_state.h"
 #include "server/group/group.h"
 #include "server/proposal/read.h"
+#include "server/tables/applied.h"
+#include "server/tables/node.h"
 #include "session/linearizable_reads.h"
+#include "session/replan.h"
 #include "session/statement_errors.h"
+#include "storage/sinval.h"
 #include "tcop/pquery.h"
+#include "tcop/tcopprot.h"
+#include "util/assert.h"
+#include "utils/inval.h"
 #include "utils/snapmgr.h"
 
+/* A statement fails if DDL has made so many of its new plans out of date. */
+#define MAX_PLANS	20
+
 /*
- * True while raft_linearizable_executor_start() runs ExecutorStart() for a client's query.  Queries
- * that start meanwhile are nested in a function, and must keep their MVCC snapshots.
+ * True while we plan a client's statement, or run ExecutorStart() for it.  Queries that start
+ * meanwhile are nested in a function, and must keep their MVCC snapshots.
  */
 static bool starting = false;
+
+/* The last transaction that has executed anything that may take locks. */
+static LocalTransactionId last_user_of_locks = InvalidLocalTransactionId;
+
+/* True if the statement that waits has released its locks, and so must not use its plan. */
+static bool is_unlocked;
+
+/* The last DDL whose invalidations this session is known to have processed. */
+static struct
+{
+	RaftIndex	index;			/* its index, from raft.defined */
+	TimestampTz since;			/* portals that were created earlier may not know it */
+	uint64		invalidations;	/* SharedInvalidMessageCounter when it was still the last */
+}			known_ddl;
 
 /*
  * Returns true if raft_pg.linearizable_reads is on, and the statement that is starting comes
@@ -48,17 +81,17 @@ is_clients_statement(void)
 }
 
 /*
- * Waits until this node has applied everything that the group has committed so far, and returns
- * true.  Returns false if the database has no node.  Raises an error if the node is stopped or was
- * removed, so that it cannot ask the group, or if the isolation level allows no newer snapshot.
+ * Returns the group for which a read must wait, or NULL if the database has no node.  Raises an
+ * error if the node is stopped or was removed, so that it cannot ask the group, or if the isolation
+ * level allows no newer snapshot.
  */
-static bool
-wait_for_group(void)
+static RaftGroup *
+find_group(void)
 {
 	RaftGroup  *group = raft_group_find(MyDatabaseId);
 
 	if (group == NULL && !raft_database_is_member(MyDatabaseId))
-		return false;
+		return NULL;
 	if (group == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -69,23 +102,173 @@ wait_for_group(void)
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("\"raft_pg.linearizable_reads\" requires transaction isolation level READ COMMITTED"),
 				 errhint("Call raft_barrier() before BEGIN, and turn the setting off.")));
-	(void) raft_read_barrier(group, raft_deadline_in(raft_wait_timeout_ms));
-	return true;
+	return group;
 }
+
+/* Raises ERROR 40001 for a statement that would need a new plan, and cannot get one. */
+static void
+refuse_plan(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+			 errmsg("could not read linearizably due to concurrent DDL"),
+			 errdetail("DDL has arrived while the statement waited for the Raft group."),
+			 errhint("Retry the transaction.")));
+}
+
+/* --- locks --- */
+
+/* Notes that the transaction executes something, and returns true if it has not done so before. */
+static bool
+note_use_of_locks(void)
+{
+	bool		is_first = last_user_of_locks != raft_my_lxid();
+
+	last_user_of_locks = raft_my_lxid();
+	return is_first;
+}
+
+void
+raft_linearizable_before_call(void)
+{
+	if (debug_query_string == NULL)
+		(void) note_use_of_locks();
+}
+
+/*
+ * Releases the locks of a transaction's first statement if they block the applier; a RaftLockCheck.
+ * Those of the first plan belong to the transaction, and those of later plans to the portal.  Raises
+ * ERROR 40001 if that does not help, or if another portal may rely on the locks.
+ */
+static void
+yield_to_applier(RaftGroup *group)
+{
+	ResourceOwner portal_owner = CurrentResourceOwner;
+
+	if (!raft_is_blocking_applier(group))
+		return;
+
+	/* If ThereAreNoReadyPortals() returns false, only an ERROR ends its scan of the portals. */
+	if (is_unlocked || TransactionIdIsValid(GetTopTransactionIdIfAny()) || !ThereAreNoReadyPortals())
+		refuse_plan();
+	is_unlocked = true;
+	LockReleaseCurrentOwner(NULL, 0);
+	CurrentResourceOwner = CurTransactionResourceOwner;
+	LockReleaseCurrentOwner(NULL, 0);
+	CurrentResourceOwner = portal_owner;
+}
+
+/* --- plans --- */
+
+/*
+ * Pushes a new active snapshot, processes invalidations, and returns the index of the last DDL,
+ * which is no older than any that the snapshot shows.
+ *
+ * Usually we need not read raft.defined.  DDL sends invalidations just after it has become visible,
+ * and the applier is still busy in between.
+ */
+static RaftIndex
+push_snapshot(RaftGroup *group)
+{
+	bool		is_applying;
+	uint64		invalidations;
+	RaftIndex	index;
+
+	PushCopiedSnapshot(GetTransactionSnapshot());
+	is_applying = raft_applying_since(group) != 0;
+	pg_read_barrier();
+	AcceptInvalidationMessages();
+	invalidations = SharedInvalidMessageCounter;
+	if ((!is_applying && invalidations == known_ddl.invalidations) || !raft_replicates_database())
+		return known_ddl.index;
+	index = raft_defined_read();
+	if (index == known_ddl.index)
+		known_ddl.invalidations = invalidations;
+	return index;
+}
+
+/*
+ * Returns a new plan for the statement, which knows the DDL up to this index, or raises an ERROR.
+ * The invalidations of that DDL must have been sent.
+ */
+static PlannedStmt *
+plan_again(PlannedStmt *planned, RaftIndex ddl)
+{
+	AcceptInvalidationMessages();
+	known_ddl.index = ddl;
+	known_ddl.since = GetCurrentStatementStartTimestamp();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	planned = raft_replan(planned);
+	PopActiveSnapshot();
+	if (planned == NULL)
+		refuse_plan();
+	is_unlocked = false;
+	return planned;
+}
+
+/*
+ * Waits until this node has applied everything that the group has committed so far, pushes an active
+ * snapshot that shows it, and returns a plan that fits this snapshot.  is_first says that the
+ * transaction has executed nothing yet.
+ *
+ * We cannot tell when PostgreSQL began to parse the statement, so any DDL since the session's last
+ * linearizable read leads to a new plan.  But a statement that cannot get one fails only for DDL
+ * that has arrived during the wait.
+ */
+static PlannedStmt *
+catch_up(RaftGroup *group, PlannedStmt *planned, bool is_first)
+{
+	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
+	RaftIndex	visible_before = raft_group_visible(group);
+	bool		can_replan = raft_can_replan(planned);
+	bool		is_old = ActivePortal->creation_time < known_ddl.since;
+	RaftLockCheck check = is_first && can_replan ? yield_to_applier : raft_check_not_blocking_applier;
+	RaftIndex	ddl;
+
+	is_unlocked = false;
+	(void) raft_read_barrier_with_locks(group, deadline, check);
+	ddl = push_snapshot(group);
+	if (!can_replan && ddl > visible_before)
+		refuse_plan();
+	for (int n = 0; can_replan && (is_old || is_unlocked || ddl != known_ddl.index); n++)
+	{
+		if (n == MAX_PLANS)
+			refuse_plan();
+		PopActiveSnapshot();
+
+		/* The applier publishes its progress when it has sent the invalidations. */
+		if (ddl > raft_group_visible(group))
+			(void) raft_read_barrier_with_locks(group, deadline, check);
+		planned = plan_again(planned, ddl);
+		is_old = false;
+		ddl = push_snapshot(group);
+	}
+	raft_assert(!is_unlocked);
+	return planned;
+}
+
+/* --- hooks --- */
 
 void
 raft_linearizable_executor_start(ExecutorStart_hook_type next, QueryDesc *query, int eflags)
 {
-	if (!is_clients_statement() || !wait_for_group())
+	/* A query outside a portal belongs to a function that the parser or planner evaluates. */
+	bool		is_first = ActivePortal != NULL && note_use_of_locks();
+	RaftGroup  *group = is_clients_statement() ? find_group() : NULL;
+
+	if (group == NULL)
 	{
 		next(query, eflags);
 		return;
 	}
-	raft_renew_snapshot(query);
 
 	starting = true;
 	PG_TRY();
 	{
+		PopActiveSnapshot();
+		query->plannedstmt = catch_up(group, query->plannedstmt, is_first);
+		UnregisterSnapshot(query->snapshot);
+		query->snapshot = RegisterSnapshot(GetActiveSnapshot());
 		next(query, eflags);
 	}
 	PG_FINALLY();
@@ -95,19 +278,49 @@ raft_linearizable_executor_start(ExecutorStart_hook_type next, QueryDesc *query,
 	PG_END_TRY();
 }
 
+/* Executes a client's utility statement that may read tables, when this node has caught up. */
+static void
+read_by_utility(RaftGroup *group, const RaftUtility *call, bool is_first)
+{
+	RaftUtility renewed = *call;
+
+	/*
+	 * Outside a transaction block DO and CALL may commit, which a snapshot of ours would prevent.
+	 * Within one, ExecuteCallStmt() evaluates the arguments under the active snapshot.
+	 */
+	bool		with_snapshot = raft_uses_active_snapshot(call->planned->utilityStmt) ||
+		IsTransactionBlock();
+
+	starting = true;
+	PG_TRY();
+	{
+		renewed.planned = catch_up(group, call->planned, is_first);
+	}
+	PG_FINALLY();
+	{
+		starting = false;
+	}
+	PG_END_TRY();
+	if (!with_snapshot)
+		PopActiveSnapshot();
+	raft_utility_next(&renewed);
+	if (with_snapshot)
+		PopActiveSnapshot();
+}
+
 void
 raft_linearizable_utility(const RaftUtility *call)
 {
 	Node	   *statement = call->planned->utilityStmt;
-	bool		with_snapshot = raft_uses_active_snapshot(statement);
-	bool		pushed = false;
+	bool		may_lock = !IsA(statement, TransactionStmt) && !IsA(statement, VariableSetStmt) &&
+		!IsA(statement, VariableShowStmt);
+	bool		may_read = raft_uses_active_snapshot(statement) || IsA(statement, DoStmt) ||
+		IsA(statement, CallStmt);
+	bool		is_first = may_lock && note_use_of_locks();
+	RaftGroup  *group = may_read && is_clients_statement() ? find_group() : NULL;
 
-	if ((with_snapshot || IsA(statement, DoStmt) || IsA(statement, CallStmt)) &&
-		is_clients_statement() && wait_for_group())
-		pushed = with_snapshot;
-	if (pushed)
-		PushCopiedSnapshot(GetTransactionSnapshot());
-	raft_utility_next(call);
-	if (pushed)
-		PopActiveSnapshot();
+	if (group == NULL)
+		raft_utility_next(call);
+	else
+		read_by_utility(group, call, is_first);
 }

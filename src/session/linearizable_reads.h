@@ -15,11 +15,15 @@
  * Hooks for ExecutorStart_hook and ProcessUtility_hook, called by hooks.c.  If
  * raft_pg.linearizable_reads is on, and a client has sent a statement that may read data, they wait
  * until this node has applied all that the group has committed, and make sure that the statement's
- * MVCC snapshot shows it.  They raise an error instead on a stopped node, or at REPEATABLE READ and
- * above.  Afterwards, or at once for other statements, they call the next handler.
+ * plan and MVCC snapshot show it.  They raise an error instead on a stopped node, at REPEATABLE READ
+ * and above, or (40001) if DDL is in the way.  Afterwards, or at once for other statements, they
+ * call the next handler.
  */
 extern void raft_linearizable_executor_start(ExecutorStart_hook_type next, QueryDesc *query,
 											 int eflags);
 extern void raft_linearizable_utility(const RaftUtility *call);
+
+/* Notes a call by the fast-path protocol, which may take locks.  For OAT_FUNCTION_EXECUTE. */
+extern void raft_linearizable_before_call(void);
 
 #endif							/* RAFT_LINEARIZABLE_READS_H */

@@ -9,6 +9,7 @@
 
 #include "access/xact.h"
 #include "command/propose/commands.h"
+#include "replication/apply/blockers.h"
 #include "server/proposal/read.h"
 #include "session/preconditions.h"
 
@@ -66,5 +67,5 @@ raft_barrier(long timeout_ms)
 	 */
 	if (!raft_writes_are_forced_local())
 		raft_group_await_adopted(group, deadline);
-	return raft_read_barrier(group, deadline);
+	return raft_read_barrier_with_locks(group, deadline, raft_check_not_blocking_applier);
 }

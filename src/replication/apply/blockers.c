@@ -23,6 +23,7 @@
 
 #include <signal.h>
 
+#include "miscadmin.h"
 #include "replication/apply/parallel.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/commit_locks.h"
@@ -141,6 +142,35 @@ raft_applier_waits(RaftGroup *group, RaftLockWait *wait)
 		return false;
 	wait->pids = raft_blocking_pids(pid);
 	return wait->pids != NIL;
+}
+
+bool
+raft_is_blocking_applier(RaftGroup *group)
+{
+	MemoryContext context = raft_context_enter("raft_pg blockers");
+	List	   *pids = list_make1_int(applier_pid(group));
+	bool		found = false;
+	TimestampTz since;
+
+	for (int i = 0; i < list_length(pids) && !found; i++)
+	{
+		if (raft_process_waits(list_nth_int(pids, i), &since))
+			pids = list_concat_unique_int(pids, raft_blocking_pids(list_nth_int(pids, i)));
+		found = list_member_int(pids, MyProcPid);
+	}
+	raft_context_leave(context);
+	return found;
+}
+
+void
+raft_check_not_blocking_applier(RaftGroup *group)
+{
+	if (raft_is_blocking_applier(group))
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("canceling statement due to conflict with the Raft applier"),
+				 errdetail("The statement waits for the applier, which needs a lock that this transaction holds."),
+				 errhint("Retry the transaction.")));
 }
 
 bool

@@ -32,6 +32,14 @@ typedef struct RaftLockWait
 extern bool raft_applier_waits(RaftGroup *group, RaftLockWait *wait);
 
 /*
+ * The first function returns true if the applier waits for a lock of this session, directly or
+ * through other lock waits.  The second raises ERROR 40001 in that case; it is for a session that
+ * waits for the applier in order to read.
+ */
+extern bool raft_is_blocking_applier(RaftGroup *group);
+extern void raft_check_not_blocking_applier(RaftGroup *group);
+
+/*
  * Returns a palloc'd description of the locked object, such as "table public.t".  Must be called in
  * a transaction in the group's database.
  */

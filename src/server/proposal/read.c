@@ -65,6 +65,13 @@ struct RaftReadState
 
 #define IS_WANTED	UINT64CONST(1)
 
+/*
+ * The first and the longest interval, in milliseconds, after which a waiting session checks its
+ * locks.  PostgreSQL does not tell the holder of a lock that another process waits for it.
+ */
+#define FIRST_LOCK_CHECK_MS	5
+#define MAX_LOCK_CHECK_MS	100
+
 static void
 shmem_init(void *memory)
 {
@@ -209,12 +216,14 @@ check_running(RaftGroup *group)
 /*
  * Waits on "cv" until number(group), which another process increases, has reached "goal".  Returns
  * false after the deadline.  If the group stops, raises an ERROR if must_run is true, and otherwise
- * returns false.
+ * returns false.  check_locks may be NULL.
  */
 static bool
 await(RaftGroup *group, uint64 (*number) (RaftGroup *), uint64 goal, ConditionVariable *cv,
-	  uint32 wait_event, RaftTime deadline, bool must_run)
+	  uint32 wait_event, RaftTime deadline, bool must_run, RaftLockCheck check_locks)
 {
+	long		check_ms = FIRST_LOCK_CHECK_MS;
+	RaftTime	check_at = raft_deadline_in(check_ms);
 	bool		reached;
 
 	ConditionVariablePrepareToSleep(cv);
@@ -235,6 +244,14 @@ await(RaftGroup *group, uint64 (*number) (RaftGroup *), uint64 goal, ConditionVa
 		delay = raft_remaining_ms(deadline);
 		if (delay == 0 || !raft_group_is_running(group))
 			break;
+		if (check_locks != NULL && raft_now() >= check_at)
+		{
+			check_locks(group);
+			check_ms = Min(2 * check_ms, MAX_LOCK_CHECK_MS);
+			check_at = raft_deadline_in(check_ms);
+		}
+		if (check_locks != NULL && (delay < 0 || delay > check_ms))
+			delay = check_ms;
 		ConditionVariableTimedSleep(cv, delay, wait_event);
 	}
 	ConditionVariableCancelSleep();
@@ -242,7 +259,8 @@ await(RaftGroup *group, uint64 (*number) (RaftGroup *), uint64 goal, ConditionVa
 }
 
 static bool
-await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_run)
+await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_run,
+			  RaftLockCheck check_locks)
 {
 	uint32		wait_event = raft_wait_event("RaftApplied");
 	volatile bool applied = false;
@@ -253,7 +271,7 @@ await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_ru
 	PG_TRY();
 	{
 		applied = await(group, raft_group_visible, index, &group->applied_cv, wait_event, deadline,
-						must_run);
+						must_run, check_locks);
 	}
 	PG_FINALLY();
 	{
@@ -275,7 +293,7 @@ raft_await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline)
 		index > raft_group_visible(group) &&
 		index > raft_reads_index(group))
 		(void) want_read(group);
-	return await_applied(group, index, deadline, true);
+	return await_applied(group, index, deadline, true, NULL);
 }
 
 /*
@@ -297,7 +315,7 @@ has_lease(RaftGroup *group)
  * true, and otherwise returns 0.
  */
 static RaftIndex
-ask(RaftGroup *group, RaftTime deadline, bool must_run)
+ask(RaftGroup *group, RaftTime deadline, bool must_run, RaftLockCheck check_locks)
 {
 	uint32		wait_event = raft_wait_event("RaftRead");
 	volatile bool answered = false;
@@ -308,7 +326,7 @@ ask(RaftGroup *group, RaftTime deadline, bool must_run)
 	PG_TRY();
 	{
 		answered = await(group, raft_reads_answered, number, &group->reads->cv[number % 2],
-						 wait_event, deadline, must_run);
+						 wait_event, deadline, must_run, check_locks);
 	}
 	PG_FINALLY();
 	{
@@ -324,14 +342,21 @@ ask(RaftGroup *group, RaftTime deadline, bool must_run)
 RaftIndex
 raft_read_barrier(RaftGroup *group, RaftTime deadline)
 {
-	RaftIndex	index = has_lease(group) ? raft_reads_index(group) : ask(group, deadline, true);
+	return raft_read_barrier_with_locks(group, deadline, NULL);
+}
+
+RaftIndex
+raft_read_barrier_with_locks(RaftGroup *group, RaftTime deadline, RaftLockCheck check_locks)
+{
+	RaftIndex	index = has_lease(group) ? raft_reads_index(group) :
+		ask(group, deadline, true, check_locks);
 
 	if (index == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 				 errmsg("no leader answered the read in time"),
 				 errhint("A majority of the group's nodes has to be running and reachable.")));
-	if (!raft_await_applied(group, index, deadline))
+	if (!await_applied(group, index, deadline, true, check_locks))
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 				 errmsg("this node did not apply the committed entries in time"),
@@ -345,10 +370,10 @@ raft_read_barrier(RaftGroup *group, RaftTime deadline)
 void
 raft_read_try_barrier(RaftGroup *group, RaftTime deadline)
 {
-	RaftIndex	index = ask(group, deadline, false);
+	RaftIndex	index = ask(group, deadline, false, NULL);
 
 	if (index != 0)
-		(void) await_applied(group, index, deadline, false);
+		(void) await_applied(group, index, deadline, false, NULL);
 }
 
 /* --- newer MVCC snapshots --- */

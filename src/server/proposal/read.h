@@ -79,6 +79,14 @@ extern void raft_read_try_barrier(RaftGroup *group, RaftTime deadline);
  */
 extern RaftIndex raft_read_barrier(RaftGroup *group, RaftTime deadline);
 
+/*
+ * Like raft_read_barrier(), for a session that may hold locks.  If the wait takes more than a
+ * moment, calls check_locks() repeatedly, which must keep these locks from blocking the applier.
+ */
+typedef void (*RaftLockCheck) (RaftGroup *group);
+extern RaftIndex raft_read_barrier_with_locks(RaftGroup *group, RaftTime deadline,
+											  RaftLockCheck check_locks);
+
 /* --- for hooks --- */
 
 /*

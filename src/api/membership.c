@@ -16,10 +16,12 @@
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "replication/roles/member_roles.h"
 #include "replication/snapshot/snapshot.h"
 #include "server/group/control.h"
 #include "session/preconditions.h"
 #include "util/catalog_rows.h"
+#include "utils/acl.h"
 #include "utils/lsyscache.h"
 #include "worker/founders.h"
 
@@ -29,6 +31,8 @@ RAFT_SQL_FUNCTION(raft_sql_stop);
 RAFT_SQL_FUNCTION(raft_sql_founder);
 RAFT_SQL_FUNCTION(raft_sql_standing);
 RAFT_SQL_FUNCTION(raft_sql_database_id);
+RAFT_SQL_FUNCTION(raft_sql_awaits_drop);
+RAFT_SQL_FUNCTION(raft_sql_role_problem);
 RAFT_SQL_FUNCTION(raft_sql_database_problem);
 RAFT_SQL_FUNCTION(raft_sql_admit);
 RAFT_SQL_FUNCTION(raft_sql_admit_known);
@@ -148,6 +152,24 @@ raft_sql_database_id(PG_FUNCTION_ARGS)
 	if (has_rolreplication(GetUserId()))
 		raft_reconciler_wake();
 	PG_RETURN_INT64(raft_database_label(raft_find_database(NameStr(*PG_GETARG_NAME(0)))).id);
+}
+
+/* raft.awaits_drop(name) is true if this server has stopped the database's node in order to drop it. */
+Datum
+raft_sql_awaits_drop(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_BOOL(raft_database_awaits_drop(raft_find_database(NameStr(*PG_GETARG_NAME(0)))));
+}
+
+/* raft.role_problem() tells raft_check() if the members' role cannot take a snapshot, or is null. */
+Datum
+raft_sql_role_problem(PG_FUNCTION_ARGS)
+{
+	const char *name = raft_own_member_role();
+
+	if (name == NULL || raft_role_may_copy(get_role_oid(name, true)))
+		PG_RETURN_NULL();
+	return CStringGetTextDatum(psprintf("The members cannot take a snapshot as role \"%s\".", name));
 }
 
 /* raft.database_problem(name) tells raft_check() how a database's members are wrong, or is null. */

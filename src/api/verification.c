@@ -242,7 +242,7 @@ raft_sql_role_digests(PG_FUNCTION_ARGS)
 	ReturnSetInfo *result = begin_result(fcinfo);
 
 	/* The server that has made a prepared change may show it before the others do. */
-	if (!raft_database_is_replicated(MyDatabaseId) || raft_prepared_read().exists)
+	if (!raft_database_is_replicated(MyDatabaseId) || raft_prepared_exist())
 		return (Datum) 0;
 	foreach_ptr(RaftRecord, record, raft_roles_comparable(GetActiveSnapshot()))
 	{

@@ -15,7 +15,6 @@
 #include "postgres.h"
 
 #include "catalog/pg_database.h"
-#include "catalog/pg_subscription.h"
 #include "commands/dbcommands.h"
 #include "commands/defrem.h"
 #include "commands/seclabel.h"
@@ -23,6 +22,7 @@
 #include "membership/databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "replication/roles/prepared.h"
 #include "server/group/shared.h"
 #include "server/log/log.h"
 #include "session/termination.h"
@@ -131,7 +131,7 @@ request(RaftGroup *main_group, Oid database, RaftDatabaseState state, int64 id)
 	raft_client_protect_result();
 	error_context_stack = unknown.previous;
 	UnlockSharedObjectForSession(DatabaseRelationId, database, state, ExclusiveLock);
-	if ((outcome == RAFT_DATABASE_NONE) != (state == RAFT_DATABASE_DROPPING))
+	if (outcome != (state == RAFT_DATABASE_DROPPING ? RAFT_DATABASE_NONE : RAFT_DATABASE_READY))
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("the Raft group has canceled the statement"),
@@ -205,10 +205,12 @@ static bool
 await_name(const char *name)
 {
 	Oid			database = get_database_oid(name, true);
+	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
 	RaftDatabaseState state = raft_database_label(database).state;
 
-	if (raft_database_is_pending(state) &&
-		raft_database_await(database, state, raft_deadline_in(raft_wait_timeout_ms)) == state)
+	while (raft_database_is_pending(state) && raft_remaining_ms(deadline) != 0)
+		state = raft_database_await(database, state, deadline);
+	if (raft_database_is_pending(state))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("database \"%s\" is being created or dropped on this server", name)));
@@ -311,7 +313,8 @@ raft_adopt_other_databases(void)
 static void
 check_unused(Oid database, const char *name, bool force)
 {
-	RaftTime	deadline = raft_deadline_in(SESSIONS_PATIENCE_MS);
+	/* A COMMIT that has no majority defers its termination for two election timeouts. */
+	RaftTime	deadline = raft_deadline_in(SESSIONS_PATIENCE_MS) + (force ? 2 * raft_election_timeout() : 0);
 	List	   *pids = force ? raft_client_pids(database) : NIL;
 
 	foreach_int(pid, pids)
@@ -328,21 +331,6 @@ check_unused(Oid database, const char *name, bool force)
 	}
 }
 
-/* Raises an ERROR if a database has a prepared transaction, which not even FORCE ends. */
-static void
-check_no_prepared(Oid database, const char *name)
-{
-	RaftAnswer	answer = {0};
-
-	answer.query = psprintf("SELECT FROM pg_catalog.pg_prepared_xact()"
-							" WHERE dbid OPERATOR(pg_catalog.=) '%u'", database);
-	raft_ask_self(&answer);
-	if (answer.n_rows > 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("database \"%s\" has prepared transactions", name)));
-}
-
 /*
  * Executes DROP DATABASE for a replicated database, and returns true.  Returns false if it
  * is not replicated, or if dropdb() will refuse it anyway.  Everything that could keep the
@@ -354,25 +342,30 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 	Oid			database = get_database_oid(statement->dbname, true);
 	bool		force = statement->options != NIL;	/* the grammar has no other option */
 	RaftDatabaseLabel label = raft_database_label(database);
+	HeapTuple	row = SearchSysCacheCopy1(DATABASEOID, ObjectIdGetDatum(database));
 	RaftGroup  *main_group;
 
-	if (label.id == 0 || database == MyDatabaseId ||
-		!raft_database_ownercheck(database, GetUserId()))
+	if (label.id == 0 || row == NULL || database == MyDatabaseId ||
+		!has_privs_of_role(GetUserId(), RAFT_FORM(pg_database, row)->datdba))
 		return false;
 	PreventCommandIfReadOnly("DROP DATABASE");
 	PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL, "DROP DATABASE");
 	main_group = require_leader("DROP DATABASE", RAFT_MAIN_DATABASE);
 
-	/* Wait for a concurrent DROP DATABASE.  The second lock keeps new sessions out. */
+	/* What an interrupted statement has left may have no leader, but is about to go or be ready. */
+	if (!force)
+		(void) await_name(statement->dbname);
+
+	/* Wait for a concurrent DROP DATABASE, and a dropper.  The second lock keeps new sessions out. */
 	LockSharedObject(DatabaseRelationId, database, RAFT_DATABASE_DROPPING, ExclusiveLock);
+	LockSharedObject(DatabaseRelationId, database, 0, AccessExclusiveLock);
 	if (raft_database_label(database).id != label.id)
 		return drop_database(call, statement);
-	LockSharedObject(DatabaseRelationId, database, 0, AccessExclusiveLock);
-	if (form_of(database)->datistemplate || CountDBSubscriptions(database) > 0 ||
-		raft_database_is_requested(database, RAFT_DATABASE_CREATING))
+	if (raft_database_is_requested(database, RAFT_DATABASE_CREATING))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("cannot drop a database that has a subscription, is a template, or is being created")));
+				 errmsg("cannot drop a database that is being created")));
+	raft_check_droppable(database);
 
 	/*
 	 * Only the database's leader knows whether it is in use.  But whoever has disallowed
@@ -381,7 +374,8 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 	if (!force && form_of(database)->datallowconn)
 		(void) require_leader("DROP DATABASE without FORCE", statement->dbname);
 	check_unused(database, statement->dbname, force);
-	check_no_prepared(database, statement->dbname);
+	raft_check_droppable(database); /* again, for what these sessions have done meanwhile */
+	raft_prepared_before_drop(statement);
 	request(main_group, database, RAFT_DATABASE_DROPPING, label.id);
 	return true;
 }
@@ -455,6 +449,8 @@ raft_databases_utility(const RaftUtility *call)
 		check_rename((RenameStmt *) statement);
 	else if (is_replicated && IsA(statement, AlterDatabaseStmt))
 		check_alter((AlterDatabaseStmt *) statement);
+	if (!is_done && IsA(statement, DropdbStmt) && raft_is_replicating_session())
+		raft_prepared_before_drop((DropdbStmt *) statement);
 	if (!is_done)
 		raft_utility_next(call);
 }

@@ -32,6 +32,18 @@ extern bool raft_database_is_requested(Oid database, RaftDatabaseState state);
  */
 extern void raft_adopt_other_databases(void);
 
+/* --- dropper.c --- */
+
+/* The database that a dropper is to drop. */
+typedef struct RaftDropRequest
+{
+	Oid			database;
+	int64		id;				/* the id in its label, since an OID can be used again */
+} RaftDropRequest;
+
+/* Raises ERROR 55006 if dropdb() would refuse a database even with FORCE.  The caller has locked it. */
+extern void raft_check_droppable(Oid database);
+
 /* --- database_members.c --- */
 
 /* How the members of a database's group compare with those of the main group. */

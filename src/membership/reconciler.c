@@ -10,7 +10,7 @@
  *	creating	the other servers join the database's group, and nobody admits clients
  *	ready		a majority of the servers votes in that group
  *	dropping	the servers drop the database, and its name is still taken
- *	dropped		too few servers still have the database to elect a leader
+ *	dropped		too few servers still run a node of the database to elect a leader
  *
  * A row that is "creating" becomes "dropped" unless its statement is still running on the leader.
  * Rows are never deleted, since a server may return at any time: a database that has had a node is
@@ -18,7 +18,7 @@
  *
  * Each step is one transaction, and depends only on the row and on the database's label
  * (server/group/database_label.c).  So the work continues after any crash, and an error holds up no
- * other database.
+ * other database.  What can take long is left to other workers: starter.c and dropper.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,6 +31,7 @@
 #include "membership/remote.h"
 #include "replication/apply/server_settings.h"
 #include "replication/commit/fence.h"
+#include "replication/roles/prepared.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
@@ -39,7 +40,7 @@
 #include "server/tables/table.h"
 #include "session/termination.h"
 #include "storage/lmgr.h"
-#include "storage/procarray.h"
+#include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/injection_point.h"
 #include "utils/builtins.h"
@@ -73,7 +74,16 @@ typedef struct Database
 	bool		is_inherited;	/* the row was written before raft_recover() */
 } Database;
 
+/* Workers of one type that we have launched, and that may still be running. */
+typedef struct Launched
+{
+	List	   *oids;			/* the databases that they work for */
+	List	   *handles;		/* a BackgroundWorkerHandle for each of these */
+} Launched;
+
 static RaftGroup *main_group;
+static Launched starters;
+static Launched droppers;
 
 /* These describe the current pass over all databases. */
 static List *databases;			/* of Database */
@@ -131,6 +141,8 @@ list_databases(Database *unused)
 		if (form->oid != main_group->database)
 			list = lappend(list, database);
 	}
+	foreach_ptr(const RaftPrepared, prepared, raft_prepared_list(InvalidOid))
+		ids = psprintf("%s, " INT64_FORMAT, ids, prepared->database_id);
 	rows.query =
 		psprintf("SELECT * FROM raft.databases WHERE state <> 'dropped' OR id IN (%s)", ids);
 	query_rows(&rows);
@@ -200,8 +212,8 @@ write_row(const Database *database, RaftDatabaseState state)
 /* --- the leader's decisions --- */
 
 /*
- * Returns how many other members with one of these flags may have the database, because they say so
- * or cannot be asked.  The question also wakes their reconcilers.
+ * Returns how many other members with one of these flags may still run a node of the database,
+ * because they say so or cannot be asked.  The question also wakes their reconcilers.
  */
 static int
 count_copies(const Database *database, uint8 flags)
@@ -210,8 +222,9 @@ count_copies(const Database *database, uint8 flags)
 	RaftGroupMember *members;
 	int			n_asked = 0;
 	int			n = 0;
-	char	   *query = psprintf("SELECT WHERE raft.database_id(%s) <> " INT64_FORMAT,
-								 quote_literal_cstr(database->name), database->id);
+	char	   *name = quote_literal_cstr(database->name);
+	char	   *query = psprintf("SELECT WHERE raft.database_id(%s) <> " INT64_FORMAT " OR raft.awaits_drop(%s)",
+								 name, database->id, name);
 
 	for (int i = raft_group_get_members(main_group, &members) - 1; i >= 0; i--)
 	{
@@ -291,32 +304,35 @@ next_state(const Database *database)
 
 /* --- this server's databases --- */
 
-/* Launches a starter in a database, unless one that we have launched is still running there. */
+/* Launches one of the "starters" or "droppers" for a database, unless that has one already. */
 static void
-launch_starter(const Database *database)
+launch(Launched *workers, const Database *database)
 {
-	static List *oids = NIL;
-	static List *handles = NIL; /* of the starters in these databases */
-	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+	MemoryContext context;
 	BackgroundWorkerHandle *handle;
 	pid_t		pid;
 
-	for (int i = list_length(oids) - 1; i >= 0; i--)
-	{
-		if (GetBackgroundWorkerPid(list_nth(handles, i), &pid) != BGWH_STOPPED)
-			continue;
-		pfree(list_nth(handles, i));
-		handles = list_delete_nth_cell(handles, i);
-		oids = list_delete_nth_cell(oids, i);
-	}
-	if (!list_member_oid(oids, database->oid) &&
-		(handle = raft_starter_launch(database->name)) != NULL)
-	{
-		handles = lappend(handles, handle);
-		oids = lappend_oid(oids, database->oid);
-	}
-	MemoryContextSwitchTo(context);
 	is_unfinished = true;
+	for (int i = list_length(workers->oids) - 1; i >= 0; i--)
+	{
+		if (GetBackgroundWorkerPid(list_nth(workers->handles, i), &pid) != BGWH_STOPPED)
+			continue;
+		pfree(list_nth(workers->handles, i));
+		workers->handles = list_delete_nth_cell(workers->handles, i);
+		workers->oids = list_delete_nth_cell(workers->oids, i);
+	}
+	if (list_member_oid(workers->oids, database->oid))
+		return;
+	handle = workers == &starters ? raft_starter_launch(database->name) :
+		raft_worker_launch("raft_pg dropper", "raft_dropper_main", database->name,
+						   main_group->database, true,
+						   &(RaftDropRequest) {database->oid, database->id}, sizeof(RaftDropRequest));
+	if (handle == NULL)
+		ereport(ERROR, (errmsg("no background worker slot is free")));
+	context = MemoryContextSwitchTo(TopMemoryContext);
+	workers->handles = lappend(workers->handles, handle);
+	workers->oids = lappend_oid(workers->oids, database->oid);
+	MemoryContextSwitchTo(context);
 }
 
 /* Changes a database's label, and asks for another pass. */
@@ -348,47 +364,50 @@ assign_id(const Database *database)
 	}
 }
 
-/* Returns true if this server's copy of a database is to be dropped now. */
+/* Returns true if a database's row says that all servers are to drop it. */
+static bool
+row_says_drop(const Database *database)
+{
+	return database->row == RAFT_DATABASE_DROPPED ||
+		(database->row == RAFT_DATABASE_DROPPING && !database->is_inherited);
+}
+
+/* Returns true if this server's copy of a database is to be dropped. */
 static bool
 must_drop(const Database *database)
 {
-	/* A waiting DROP DATABASE takes the local drop for success, so its server goes last. */
-	if (database->row == RAFT_DATABASE_DROPPING && !database->is_inherited)
-		return !database->is_requested || others_have_dropped(database);
 	if (database->row != RAFT_DATABASE_NONE)
-		return database->row == RAFT_DATABASE_DROPPED;
+		return row_says_drop(database);
 
 	/*
 	 * Without a row, drop only a fresh copy of a template, which has had neither a node nor a
 	 * client, and only if its CREATE DATABASE can no longer succeed.
 	 */
-	if (database->label != RAFT_DATABASE_CREATING || database->has_node)
+	if (!raft_database_is_pending(database->label) || database->has_node)
 		return false;
-	return !database->is_requested || leading_term == 0 ||
+	return !is_requested(database, RAFT_DATABASE_CREATING) || leading_term == 0 ||
 		state_of_name(database->name) == RAFT_DATABASE_READY;
 }
 
 /*
- * Drops this server's copy of a database, and ends its sessions.  dropdb() goes by the name, so we
- * lock the database before looking that up.  Without its labels, the database passes our check that
- * no member of a group is dropped.
+ * Takes the next step in dropping this server's copy of a database: stops its node, or launches a
+ * dropper.  If dropdb() would refuse the database, it stays open, so that the cause can be removed.
+ *
+ * A waiting DROP DATABASE takes the local drop for success, so its server waits for the others.
  */
 static void
-drop(Oid database)
+drop(const Database *database)
 {
-	LockSharedObject(DatabaseRelationId, database, 0, AccessExclusiveLock);
-	raft_injection_point("database_drop_begins");
-	if (raft_database_label(database).id == 0)
-		return;					/* it has just left its group, or is gone */
-	raft_autostart_clear(database);
-
-	/* dropdb() would refuse an active replication slot before it ends the slot's consumer. */
-	raft_group_stop_for_drop(database);
-	TerminateOtherDBBackends(database);
-	(void) CountOtherDBBackends(database, &(int) {0}, &(int) {0});
-	dropdb(get_database_name(database), false, true);
-	raft_injection_point("database_drop_ends");
-	raft_reconciler_wake();
+	raft_assert(database->id != 0 && (row_says_drop(database) || !database->has_node));
+	raft_check_droppable(database->oid);
+	if (!raft_database_awaits_drop(database->oid))
+	{
+		raft_injection_point("database_drop_begins");
+		raft_database_begin_drop(database->oid);
+	}
+	else if (database->row != RAFT_DATABASE_DROPPING || !database->is_requested ||
+			 others_have_dropped(database))
+		launch(&droppers, database);
 }
 
 /* Creates an empty database for a row.  Fails if another database of this server has its name. */
@@ -417,6 +436,20 @@ next_label(const Database *database)
 	return database->has_node ? RAFT_DATABASE_READY : RAFT_DATABASE_CREATING;
 }
 
+/*
+ * Keeps DROP DATABASE and droppers from changing a database's label until our transaction ends.
+ * Returns false, without waiting, if one of them is at work, or the label is no longer as listed.
+ */
+static bool
+lock_label(const Database *database)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, DatabaseRelationId, database->oid, 0);
+	return LockAcquire(&tag, AccessShareLock, false, true) != LOCKACQUIRE_NOT_AVAIL &&
+		raft_database_label(database->oid).state == database->label;
+}
+
 /* Takes the next step for one database, if any is due. */
 static void
 reconcile(Database *database)
@@ -426,6 +459,13 @@ reconcile(Database *database)
 		database->row == RAFT_DATABASE_READY;
 	RaftDatabaseState next;
 
+	if (leading_term != 0 && row_says_drop(database))
+		is_unfinished |= !raft_prepared_discard(database->id);
+	if (OidIsValid(database->oid) && !lock_label(database))
+	{
+		is_unfinished = true;
+		return;
+	}
 	database->has_node = raft_database_has_label(database->oid);
 	database->is_requested = raft_database_is_pending(database->label) &&
 		raft_database_is_requested(database->oid, database->label);
@@ -442,14 +482,14 @@ reconcile(Database *database)
 			create(database);
 	}
 	else if (must_drop(database))
-		drop(database->oid);
+		drop(database);
 	else if (next_label(database) != database->label)
 		relabel(database->oid, next_label(database), database->id);
 	else if (database->id == 0)
 		assign_id(database);
 	else if (raft_database_awaits_adoption(database->oid) ||
 			 (is_wanted && (!database->has_node || members.change.name != NULL)))
-		launch_starter(database);
+		launch(&starters, database);
 }
 
 /* --- the process --- */

@@ -197,15 +197,26 @@ COMMENT ON COLUMN raft.requests.kept_until
        'afterwards';
 
 CREATE TABLE raft.prepared (
-    request_id  uuid NOT NULL,
-    coordinator uuid NOT NULL,
-    records     bytea NOT NULL
+    request_id   uuid NOT NULL,
+    coordinator  uuid NOT NULL,
+    database     name NOT NULL,
+    database_id  bigint NOT NULL,
+    prepared     timestamptz NOT NULL,
+    is_abandoned boolean NOT NULL,
+    objects      text NOT NULL,
+    records      bytea NOT NULL
 );
 COMMENT ON TABLE raft.prepared
     IS 'changes of roles or of this database that await the commit of a transaction in another '
-       'group; at most one row';
+       'group';
 COMMENT ON COLUMN raft.prepared.request_id IS 'id of the transaction in raft.requests of that group';
 COMMENT ON COLUMN raft.prepared.coordinator IS 'id of that group';
+COMMENT ON COLUMN raft.prepared.database IS 'name of that group''s database';
+COMMENT ON COLUMN raft.prepared.database_id IS 'id of that database in raft.databases, or 0';
+COMMENT ON COLUMN raft.prepared.prepared IS 'when the transaction began to commit';
+COMMENT ON COLUMN raft.prepared.is_abandoned
+    IS 'true if its COMMIT has ended with an error; that group may still commit it';
+COMMENT ON COLUMN raft.prepared.objects IS 'the changed objects, in words';
 COMMENT ON COLUMN raft.prepared.records IS 'the new state of the changed objects';
 
 CREATE FUNCTION raft.finish_prepared(request_id uuid, commits boolean) RETURNS void

@@ -147,6 +147,15 @@ CREATE FUNCTION raft.database_id(name name) RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_database_id' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.database_id(name) IS 'id in the label of a database, or 0; called by members';
 
+CREATE FUNCTION raft.awaits_drop(name name) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'raft_sql_awaits_drop' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.awaits_drop(name)
+    IS 'true if this server has stopped the node of a database to drop it; called by members';
+
+CREATE FUNCTION raft.role_problem() RETURNS text
+    AS 'MODULE_PATHNAME', 'raft_sql_role_problem' LANGUAGE c;
+COMMENT ON FUNCTION raft.role_problem() IS 'why the members cannot copy this database, or null';
+
 CREATE FUNCTION raft.database_problem(name name) RETURNS text
     AS 'MODULE_PATHNAME', 'raft_sql_database_problem' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.database_problem(name) IS 'how its members differ from the main group''s';

@@ -160,7 +160,16 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     SELECT 'waiting', datname, reason FROM pg_database, raft.why_waiting(datname) reason
         WHERE reason <> '' AND raft.database_id(datname) <> 0
     UNION ALL
-    SELECT 'group', datname, '' FROM pg_database WHERE raft.is_node(oid)
+    SELECT 'group', datname, '' FROM pg_database WHERE raft.is_node(oid) AND NOT raft.awaits_drop(datname)
+    UNION ALL
+    -- An ordinary commit has such a row for a moment.
+    SELECT 'change in doubt', request_id::text,
+           format('It changes %s, and only database "%s" knows whether it has committed.', objects, database)
+        FROM raft.prepared
+        WHERE is_abandoned OR prepared NOT BETWEEN now() - interval '2 s' AND now() + interval '2 s'
+    UNION ALL
+    SELECT 'missing privileges', NULL, problem FROM raft.role_problem() problem
+        WHERE problem IS NOT NULL AND current_setting('raft_pg.node') <> ''
     UNION ALL
     SELECT 'closed database', datname, '' FROM pg_database WHERE NOT datallowconn AND raft.is_node(oid)
     UNION ALL
@@ -351,6 +360,9 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
             WHERE state = 'running' AND has_quorum AND greatest(flush_lag, replay_lag) >
                 greatest(current_setting('raft_pg.max_replay_lag')::interval, '1 s')
         UNION ALL
+        (SELECT DISTINCT ON (name) node, kind, name, value FROM facts WHERE kind = 'change in doubt'
+            ORDER BY name, leads DESC, node_id)
+        UNION ALL
         SELECT node, 'unreachable', NULL, value FROM facts WHERE kind = 'error'
         UNION ALL
         SELECT f.node, f.kind, f.name,
@@ -424,6 +436,7 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
                 ('unbuilt index', false, '%s'),
                 ('incomplete database', false, '%s'),
                 ('closed database', false, 'It allows no connections, not even of members.'),
+                ('missing privileges', false, '%s'),
                 ('bad index', false, '%s'),
                 ('pending reindex', false, '%s'),
                 ('subscription', false, 'Only this node has it, and it works only on a leader.'),
@@ -462,7 +475,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
                problem IN ('unreachable', 'setting', 'pending restart', 'unapplied setting',
                            'tablespace', 'replication slot', 'shared archive', 'local role',
                            'missing preload', 'failing archiver', 'template', 'no room', 'refused login',
-                           'authentication', 'local database', 'closed database')
+                           'authentication', 'local database', 'closed database', 'missing privileges')
                    AND object IS DISTINCT FROM 'locale' AS of_server
             FROM (TABLE own UNION ALL SELECT * FROM raft.ask_findings(ARRAY(
                 SELECT DISTINCT object FROM own WHERE problem = 'group'
@@ -479,6 +492,9 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
                 || 'If a voter that it needs is lost, call raft_recover() in it.'),
             (4, 'unreachable', 'Start its server or mend the connection, or replace the node.'),
             (4, 'failed snapshot', 'Remove the cause; the node tries again by itself.'),
+            (4, 'change in doubt', 'Bring back a majority for that database. If it is gone, call '
+                || 'raft.finish_prepared().'),
+            (4, 'missing privileges', 'Give that role REPLICATION, BYPASSRLS and pg_read_all_data.'),
             (5, 'waiting', 'Start the other servers, or remove the cause. See "A server waits for its '
                 || 'group" in the manual.'),
             (5, 'not running', 'Remove the cause, then call raft_start() there.'),

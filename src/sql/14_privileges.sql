@@ -39,7 +39,8 @@ GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned
     TO PUBLIC;    -- as the originals
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text) TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.standing, raft.database_id, raft.admit_known, raft.witness_settings
+GRANT EXECUTE ON FUNCTION raft.standing, raft.database_id, raft.admit_known, raft.witness_settings,
+                          raft.awaits_drop
     TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.findings(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),

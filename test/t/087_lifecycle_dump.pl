@@ -80,14 +80,12 @@ is( app('b',
 	+ (SELECT count(*) FROM raft.failures) + (SELECT applied_index FROM raft.applied)}),
 	0,
 	'and without anything of its log');
+is(app('b', q{SELECT count(*) FROM pg_shseclabel WHERE provider = 'raft_pg'}),
+	0, "the node's label in a dump is ignored");
 $to->restart;
 ok( $cluster->wait_until(
-		'the mark',
-		sub { app('b', q{SELECT count(*) FROM pg_shseclabel WHERE provider = 'raft_pg'}) eq '0' }),
-	'a mark that came with the dump is taken away at the next start');
-ok( $cluster->wait_until(
 		'the state', sub { app('b', q{SELECT state FROM raft_state()}) eq 'not started' }),
-	'which starts nothing');
+	'a restart starts nothing in a restored database');
 is(app('b', 'SELECT count(*) FROM raft.node'), 0, 'and makes no node');
 
 $to->safe_psql('app', 'SELECT raft_start()');

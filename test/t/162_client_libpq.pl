@@ -156,7 +156,9 @@ $cluster->wait_until('its workers to exit',
 is($refusal, '25006', 'a stopped node refuses a write as read-only');
 $cluster->value($follower, 'SELECT raft_start()');
 is($cluster->wait_leader, $next, 'it is started again');
-$cluster->value($follower, q{SECURITY LABEL FOR raft_pg ON DATABASE other IS 'autostart'});
+$cluster->value(
+	$follower, q{SET check_function_bodies = off; SELECT set_config('search_path', '', false);
+	SECURITY LABEL FOR raft_pg ON DATABASE other IS 'autostart'});
 is(default_of(app($follower, dbname => 'other')),
 	'off', 'a database restored from the dump of another one is an ordinary one');
 

@@ -394,9 +394,9 @@ ask($leader, 'app', 'CREATE ROLE doubted');
 ask($leader, 'app', 'SELECT raft_stop()');
 $stop{$leader}->clear(qw(prepared settling));
 like(
-	ask($leader, 'postgres', 'CREATE ROLE next'),
+	ask($leader, 'postgres', 'CREATE ROLE doubted'),
 	qr/^40001 .*in doubt/,
-	'no role changes while the outcome of an earlier change is unknown');
+	'a role does not change while the outcome of its last change is unknown');
 execute('postgres', 'SELECT raft.finish_prepared(request_id, true) FROM raft.prepared');
 is(ask($leader, 'postgres', 'GRANT doubted TO reader'), '', 'raft.finish_prepared() decides it');
 like(ask($leader, 'postgres', 'ALTER DATABASE app RESET ALL'),

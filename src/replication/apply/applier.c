@@ -97,7 +97,7 @@ prepare_fence(Applier *applier, RaftTerm term)
 		raft_catalog_skip_oids();
 	}
 	raft_alignment_request(applier->group);
-	if (applier->status.prepared.exists)
+	if (raft_prepared_list(MyDatabaseId) != NIL)
 		raft_group_want_maintenance(applier->group);
 	my_xid = U64FromFullTransactionId(GetTopFullTransactionId());
 	raft_session_commit();
@@ -122,7 +122,7 @@ publish_applied(Applier *applier, RaftIndex index)
 }
 
 /*
- * Copies the row of raft.prepared to shared memory, for the sessions of other databases.  They rely
+ * Copies the rows of raft.prepared to shared memory, for the sessions of other databases.  They rely
  * on this being done before the entries are announced as visible.
  */
 static void
@@ -131,10 +131,9 @@ publish_prepared(Applier *applier)
 	MemoryContext context = CurrentMemoryContext;
 
 	raft_session_begin();
-	applier->status.prepared = raft_prepared_read();
+	raft_prepared_publish(applier->group);
 	raft_session_commit();
 	MemoryContextSwitchTo(context);
-	raft_group_set_applier(applier->group, &applier->status);
 }
 
 /*
@@ -325,6 +324,7 @@ load_state(Applier *applier)
 	XLogFlush(XactLastCommitEnd);
 
 	publish_prepared(applier);
+	raft_group_set_applier(applier->group, &applier->status);
 	(void) raft_applying_check_roles(applier->group, true);
 	raft_scope_forget();
 	raft_failures_reset();
@@ -421,14 +421,11 @@ unlink_deferred_files(Applier *applier)
 	raft_session_commit();
 }
 
-/*
- * Drops the roles that were kept only for other databases, if that has been requested.  This waits
- * while a change is prepared, since the stand-in of a new role must keep its OID.
- */
+/* Drops the roles that were kept only for other databases, if that has been requested. */
 static void
 drop_unused_roles(Applier *applier)
 {
-	if (applier->status.prepared.exists || !raft_applying_check_roles(applier->group, false))
+	if (!raft_applying_check_roles(applier->group, false))
 		return;
 	raft_session_begin();
 	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */
@@ -538,7 +535,7 @@ apply_batch(Applier *applier, RaftBatch *batch)
 	remember_commit(applier);
 	if (applier->backoff_ms > 0 && applier->applied >= applier->alone_until)
 		raft_retry_end(applier);
-	if (applier->status.prepared.exists ||
+	if (batch->entries[batch->n_applied - 1].entry.kind == RAFT_ENTRY_FINISH ||
 		batch->entries[batch->n_applied - 1].entry.kind == RAFT_ENTRY_PREPARE)
 		publish_prepared(applier);
 	raft_batch_committed(batch, applier->group);

@@ -85,7 +85,8 @@ settle_prepared(const void *arg, const ErrorData *failure)
 {
 	raft_injection_point("settling");
 	raft_session_begin();
-	raft_prepared_settle(MyDatabaseId);
+	foreach_ptr(const RaftPrepared, prepared, raft_prepared_settle(MyDatabaseId))
+		raft_prepared_report(prepared, ERROR);
 	raft_session_commit();
 }
 

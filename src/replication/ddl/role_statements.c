@@ -223,85 +223,6 @@ check_other_databases(const RaftRoleChanges *changes, Subject subject)
 	}
 }
 
-/* --- the roles as which the members connect --- */
-
-/* A role in the connection strings of the members of a database's group. */
-typedef struct MemberRole
-{
-	const char *name;
-	Oid			database;
-	bool		existed;		/* did this server have the role before the statement? */
-} MemberRole;
-
-/*
- * Returns a MemberRole for each role that the next statement must not lock out: those as which
- * members can connect to this server at present, and missing ones, which it might create.
- */
-static List *
-protected_roles(void)
-{
-	List	   *roles = NIL;
-
-	foreach_oid(database, raft_replicated_databases())
-	{
-		foreach_ptr(String, name, raft_member_roles(database))
-		{
-			Oid			role = get_role_oid(strVal(name), true);
-			MemberRole *member = palloc(sizeof(MemberRole));
-
-			*member = (MemberRole) {strVal(name), database, OidIsValid(role)};
-			if (!member->existed || raft_member_role_problem(role, database, false) == NULL)
-				roles = lappend(roles, member);
-		}
-	}
-	return roles;
-}
-
-/*
- * Raises an ERROR if a statement has left one of these roles from protected_roles() unable to
- * connect.  Otherwise emits a WARNING for each whose password the statement has changed.
- *
- * A new password must be all that the statement sets.  A script of pg_dumpall sets it along with all
- * attributes, and whoever restores that does not mean to give the members another group's password.
- */
-static void
-check_member_roles(const List *roles, const RaftRoleChanges *changes, Node *statement)
-{
-	List	   *unreported = list_copy(changes->passwords);
-
-	foreach_ptr(const MemberRole, member, roles)
-	{
-		Oid			role = get_role_oid(member->name, true);
-		const char *problem;
-
-		if (!raft_database_is_replicated(member->database))
-			continue;			/* it was dropped meanwhile */
-		problem = raft_member_role_problem(role, member->database,
-										   list_member_oid(changes->roles, role));
-		if (problem != NULL && (member->existed || OidIsValid(role)))
-			ereport(ERROR,
-					(errcode(ERRCODE_OBJECT_IN_USE),
-					 errmsg("the members of the Raft group could no longer connect as role \"%s\"",
-							member->name),
-					 errdetail_internal("%s", problem),
-					 errhint("Let the role keep what it needs, or first give the members connection strings with another role.")));
-		if (list_member_oid(unreported, role) && IsA(statement, AlterRoleStmt) &&
-			list_length(((AlterRoleStmt *) statement)->options) > 1)
-			ereport(ERROR,
-					(errcode(ERRCODE_OBJECT_IN_USE),
-					 errmsg("cannot set the password of role \"%s\" along with other attributes",
-							member->name),
-					 errdetail("The members of the Raft group connect as this role."),
-					 errhint("If you are restoring a dump, ignore this error.  Otherwise set the password in a statement of its own.")));
-		if (list_member_oid(unreported, role))
-			ereport(WARNING,
-					(errmsg("the members of the Raft group connect as role \"%s\"", member->name),
-					 errdetail("Their next connections need the new password."),
-					 errhint("Update the password file on each server.")));
-		unreported = list_delete_oid(unreported, role);
-	}
-}
-
 /* --- what the transaction has changed --- */
 
 /* What one statement has changed in roles and databases. */
@@ -453,6 +374,7 @@ prepare_other_groups(RaftRoleChanges changes, List *records)
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 					 errmsg("cannot rename a role in a transaction that spans Raft groups"),
 					 errhint("Rename the role in a transaction of its own.")));
+		raft_prepared_check(raft_prepared_settle(database), &changes, records);
 		raft_prepare(database, term, raft_roles_export_changes(&changes, database));
 	}
 	return raft_prepared_request_id() != NULL;
@@ -494,9 +416,9 @@ raft_roles_encode(StringInfo out)
 		all.databases = list_concat(all.databases, changes->databases);
 	}
 	raft_roles_lock(records != NIL);
-	raft_prepared_settle(MyDatabaseId);
-	if (has_rename(records))
-		raft_prepared_settle_all(); /* prepared records may have the old name */
+
+	/* Any group's prepared records may have the old name of a role. */
+	raft_prepared_check(raft_prepared_settle(records != NIL ? InvalidOid : MyDatabaseId), &all, records);
 	PushActiveSnapshot(GetTransactionSnapshot());
 	foreach(cell, all.roles)
 	{
@@ -581,7 +503,8 @@ static void
 execute(const RaftUtility *call, Subject subject)
 {
 	bool		is_replicated = raft_database_is_replicated(MyDatabaseId);
-	List	   *member_roles = is_replicated ? protected_roles() : NIL;
+	List	   *member_roles = is_replicated ? raft_protected_roles() : NIL;
+	List	   *in_doubt = NIL;
 	RaftRoleChanges changes;
 	MemoryContext context;
 	CommandId	command;
@@ -590,15 +513,16 @@ execute(const RaftUtility *call, Subject subject)
 	if (is_replicated && subject == ABOUT_ROLES && raft_roles_database() != MyDatabaseId)
 		(void) raft_participant_await(raft_roles_database(), raft_wait_timeout_ms);
 	if (is_replicated)
-		raft_prepared_settle_all();
+		in_doubt = raft_prepared_settle(InvalidOid);
 	CommandCounterIncrement();
 	command = GetCurrentCommandId(false);
 	execute_with_key(call);
 
 	context = MemoryContextSwitchTo(TopTransactionContext);
 	raft_role_changes_find(command, &changes);
+	raft_prepared_check(in_doubt, &changes, changes.records);
 	check_other_databases(&changes, subject);
-	check_member_roles(member_roles, &changes, call->planned->utilityStmt);
+	raft_check_member_roles(member_roles, &changes, call->planned->utilityStmt);
 	if (is_replicated && (changes.records != NIL || changes.roles != NIL || changes.databases != NIL))
 		add_change(&changes);
 	MemoryContextSwitchTo(context);
@@ -615,21 +539,25 @@ execute_in_group(const RaftUtility *call, const AlterOwnerStmt *statement)
 	Oid			database = get_database_oid(strVal(statement->object), false);
 	MemoryContext context = CurrentMemoryContext;
 	ResourceOwner owner = CurrentResourceOwner;
+	RaftRoleChanges changes = {.databases = list_make1_oid(database)};
 	List	   *volatile records = NIL;
 	RaftTerm	term;
 
 	PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL,
 							  "ALTER DATABASE in an unreplicated database");
+
+	/* Do the long wait without the lock, which all changes of roles need. */
+	(void) raft_participant_await(database, raft_wait_timeout_ms);
 	raft_roles_lock(false);
-	term = raft_participant_await(database, raft_wait_timeout_ms);
+	term = raft_participant_await(database, raft_election_timeout() / 1000);
+	raft_prepared_check(raft_prepared_settle(database), &changes, NIL);
 	BeginInternalSubTransaction(NULL);
 	MemoryContextSwitchTo(context);
 	PG_TRY();
 	{
 		raft_utility_next(call);
 		CommandCounterIncrement();
-		records = raft_roles_export_changes(&(RaftRoleChanges) {.databases = list_make1_oid(database)},
-											database);
+		records = raft_roles_export_changes(&changes, database);
 	}
 	PG_FINALLY();
 	{
@@ -649,10 +577,6 @@ raft_roles_utility(const RaftUtility *call)
 
 	if (restore_key(call->planned->utilityStmt))
 		return;
-
-	/* The database may be the only one that knows the outcome of a prepared change. */
-	if (IsA(call->planned->utilityStmt, DropdbStmt) && !is_exempt())
-		raft_prepared_settle_all();
 
 	/*
 	 * A read-only transaction needs no checks, since PostgreSQL refuses all these statements in

@@ -5,7 +5,7 @@
  *
  * Established connections survive any change of a role.  So a change that locks the members out
  * would show only later, when the group can no longer commit the statement that would undo it.
- * Such a change of the role itself is therefore refused (ddl/role_statements.c).  But a script that
+ * Such a change of the role itself is therefore refused.  But a script that
  * hardens the database may revoke CONNECT from PUBLIC, or revoke the use of pg_catalog and its
  * functions from anybody.  Such a statement succeeds, and we then grant the members' role what it
  * has lost, if the current user may do so.
@@ -97,8 +97,21 @@ raft_own_member_role(void)
 	return member == NULL ? NULL : raft_conninfo_role(member->conninfo);
 }
 
-const char *
-raft_member_role_problem(Oid role, Oid database, bool is_changed)
+bool
+raft_role_may_copy(Oid role)
+{
+	return superuser_arg(role) || (has_rolreplication(role) && has_bypassrls_privilege(role) &&
+								   has_privs_of_role(role, ROLE_PG_READ_ALL_DATA));
+}
+
+/*
+ * Returns a sentence for errdetail() that says why the members could not connect to the database
+ * as the given role, or NULL if it exists, has LOGIN, has not expired, and is a superuser or has
+ * REPLICATION and CONNECT.  Pass is_changed if the role has just been altered; a finite VALID UNTIL
+ * in the future then counts as a problem, too.
+ */
+static const char *
+login_problem(Oid role, Oid database, bool is_changed)
 {
 	HeapTuple	row = SearchSysCacheCopy1(AUTHOID, ObjectIdGetDatum(role));
 	Form_pg_authid form;
@@ -122,6 +135,100 @@ raft_member_role_problem(Oid role, Oid database, bool is_changed)
 	if (raft_database_aclcheck(database, role, ACL_CONNECT) != ACLCHECK_OK)
 		return "It would lack the CONNECT privilege on the database.";
 	return NULL;
+}
+
+/* --- refusing statements --- */
+
+/* A role in the connection strings of the members of a database's group. */
+typedef struct MemberRole
+{
+	const char *name;
+	Oid			database;
+	bool		existed;		/* did this server have the role before the statement? */
+	bool		could_copy;		/* raft_role_may_copy() before the statement */
+} MemberRole;
+
+/*
+ * Returns a MemberRole for each role as which members can connect to this server at present, and for
+ * missing ones, which the statement might create.
+ */
+List *
+raft_protected_roles(void)
+{
+	List	   *roles = NIL;
+
+	foreach_oid(database, raft_replicated_databases())
+	{
+		foreach_ptr(String, name, raft_member_roles(database))
+		{
+			Oid			role = get_role_oid(strVal(name), true);
+			MemberRole *member = palloc(sizeof(MemberRole));
+
+			*member = (MemberRole) {strVal(name), database, OidIsValid(role), raft_role_may_copy(role)};
+			if (!member->existed || login_problem(role, database, false) == NULL)
+				roles = lappend(roles, member);
+		}
+	}
+	return roles;
+}
+
+/*
+ * Reports that a statement has taken from the members' role what a Raft snapshot needs.  Nodes that
+ * start from settings take snapshots without being asked: for each new database, and to replace a
+ * server.  A group that was formed in SQL may do without, so it only gets a WARNING.
+ */
+static void
+report_cannot_copy(const char *name)
+{
+	ereport(raft_node_name[0] != '\0' ? ERROR : WARNING,
+			(errcode(ERRCODE_OBJECT_IN_USE),
+			 errmsg("the members of the Raft group could no longer copy a database as role \"%s\"", name),
+			 errdetail("To create a database, or to add or repair a node, it needs BYPASSRLS and the privileges of pg_read_all_data."),
+			 errhint("Let the role keep what it needs, or first give the members connection strings with another role.")));
+}
+
+/*
+ * A new password must be all that the statement sets.  A script of pg_dumpall sets it along with all
+ * attributes, and whoever restores that does not mean to give the members another group's password.
+ */
+void
+raft_check_member_roles(const List *roles, const RaftRoleChanges *changes, Node *statement)
+{
+	List	   *unreported = list_copy(changes->passwords);
+
+	foreach_ptr(const MemberRole, member, roles)
+	{
+		Oid			role = get_role_oid(member->name, true);
+		const char *problem;
+
+		if (!raft_database_is_replicated(member->database))
+			continue;			/* it was dropped meanwhile */
+		problem = login_problem(role, member->database,
+								list_member_oid(changes->roles, role));
+		if (problem != NULL && (member->existed || OidIsValid(role)))
+			ereport(ERROR,
+					(errcode(ERRCODE_OBJECT_IN_USE),
+					 errmsg("the members of the Raft group could no longer connect as role \"%s\"",
+							member->name),
+					 errdetail_internal("%s", problem),
+					 errhint("Let the role keep what it needs, or first give the members connection strings with another role.")));
+		if (member->could_copy && !raft_role_may_copy(role))
+			report_cannot_copy(member->name);
+		if (list_member_oid(unreported, role) && IsA(statement, AlterRoleStmt) &&
+			list_length(((AlterRoleStmt *) statement)->options) > 1)
+			ereport(ERROR,
+					(errcode(ERRCODE_OBJECT_IN_USE),
+					 errmsg("cannot set the password of role \"%s\" along with other attributes",
+							member->name),
+					 errdetail("The members of the Raft group connect as this role."),
+					 errhint("If you are restoring a dump, ignore this error.  Otherwise set the password in a statement of its own.")));
+		if (list_member_oid(unreported, role))
+			ereport(WARNING,
+					(errmsg("the members of the Raft group connect as role \"%s\"", member->name),
+					 errdetail("Their next connections need the new password."),
+					 errhint("Update the password file on each server.")));
+		unreported = list_delete_oid(unreported, role);
+	}
 }
 
 /* --- restoring the members' privileges after REVOKE --- */
@@ -222,6 +329,15 @@ raft_member_privileges_after_statement(const Node *node)
 {
 	const GrantStmt *statement = (const GrantStmt *) node;
 
+	if (IsA(node, DropOwnedStmt))
+	{
+		CommandCounterIncrement();
+		foreach_ptr(String, name, raft_member_roles(MyDatabaseId))
+		{
+			grant_again(strVal(name), MyDatabaseId, OBJECT_SCHEMA);
+			grant_again(strVal(name), MyDatabaseId, OBJECT_ROUTINE);
+		}
+	}
 	if (!IsA(statement, GrantStmt) || statement->is_grant ||
 		(statement->objtype == OBJECT_DATABASE && !revokes_from_public(statement)))
 		return;

@@ -11,6 +11,7 @@
 #include "raft_pg.h"
 
 #include "nodes/pg_list.h"
+#include "replication/roles/changes.h"
 
 /*
  * Returns the names (String) of the roles in the connection strings of a database's members,
@@ -30,16 +31,19 @@ extern char *raft_conninfo_role(const char *conninfo);
  */
 extern const char *raft_own_member_role(void);
 
-/*
- * Returns a sentence for errdetail() that says why the members could not connect to the database
- * as the given role, or NULL if it exists, has LOGIN, has not expired, and is a superuser or has
- * REPLICATION and CONNECT.  Pass is_changed if the role has just been altered; a finite VALID UNTIL
- * in the future then counts as a problem, too.
- */
-extern const char *raft_member_role_problem(Oid role, Oid database, bool is_changed);
+/* Returns true if the role may take a Raft snapshot, which reads all data.  It need not exist. */
+extern bool raft_role_may_copy(Oid role);
 
 /*
- * After a REVOKE statement, grants the roles as which the members connect what they need and have
+ * Call raft_protected_roles() before a statement about roles or databases, and pass its result to
+ * raft_check_member_roles() afterwards.  That raises ERROR 55006 if the members could no longer connect
+ * or copy a database, and emits a WARNING if the statement has changed their password.
+ */
+extern List *raft_protected_roles(void);
+extern void raft_check_member_roles(const List *roles, const RaftRoleChanges *changes, Node *statement);
+
+/*
+ * After REVOKE or DROP OWNED, grants the roles as which the members connect what they need and have
  * lost: USAGE on schema pg_catalog, EXECUTE on its functions, and CONNECT on a database if that
  * was revoked from PUBLIC.  The grants are made as the current user, who must be a superuser, or
  * for CONNECT have the grant option; otherwise they are skipped.  Roles that are superusers or lack

@@ -31,6 +31,7 @@
 #include "miscadmin.h"
 #include "replication/order/apply_state.h"
 #include "replication/roles/describe.h"
+#include "replication/roles/prepared.h"
 #include "replication/roles/store.h"
 #include "server/tables/group_roles.h"
 #include "server/tables/role_keys.h"
@@ -198,10 +199,10 @@ raft_unused_roles_drop(void)
 			strcmp(TextDatumGetCString(comment), MARK) != 0)
 			continue;
 
-		/* Keep a role that a statement has put into use again. */
+		/* Keep a role that a statement has put into use again, or that a prepared change needs. */
 		role = raft_describe_role(form->objoid, NULL);
 		if (role == NULL || raft_record_has(role, RAFT_OPTION_LOGIN) ||
-			raft_role_is_listed(role->name, NULL))
+			raft_role_is_listed(role->name, NULL) || raft_prepared_need_role(role->value))
 			continue;
 		if (raft_unused_role_drop(form->objoid))
 			raft_unused_roles_note();	/* it may have been the last member of another role */

@@ -16,8 +16,12 @@
  *
  * If the session does not get to step 3, the participant's leader asks the coordinator for the
  * outcome as raft_resolve_request() does, which also keeps the transaction from committing later.
- * The participant accepts no other change of its shared objects until then.  So it has at most one
- * prepared transaction, and that one can never overwrite a newer password.
+ * While the coordinator has no leader, the transaction is "in doubt".  The participant then accepts
+ * no other change of the same objects, so the records can never overwrite a newer password.
+ *
+ * A session whose COMMIT fails tells the participants that it has "abandoned" the transaction.  Its
+ * entry may still commit, but no client was told so, and no server has its changes of their objects.
+ * So these can be discarded if the coordinator's database is dropped without an answer.
  *
  * A session in an unreplicated database has no coordinator.  It names the participant as that, which
  * knows no such request, and so step 3 is the decision.
@@ -28,41 +32,29 @@
  */
 #include "replication/roles/prepared.h"
 
-#include "access/table.h"
-#include "catalog/indexing.h"
 #include "commands/dbcommands.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "raft/wire/request.h"
 #include "replication/order/order_shmem.h"
 #include "replication/roles/roles.h"
+#include "server/group/database_label.h"
+#include "server/group/shared.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/propose.h"
-#include "server/tables/table.h"
+#include "util/assert.h"
 #include "util/injection_point.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
-#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
 
-/* Columns of raft.prepared (raft_prepared_table). */
-enum
-{
-	PREPARED_ID,
-	PREPARED_COORDINATOR,
-	PREPARED_RECORDS,
-	PREPARED_COLUMNS
-};
-
-/*
- * The data of RAFT_ENTRY_FINISH.  Those of RAFT_ENTRY_PREPARE are the request id, the coordinator's
- * group id, the term in which the records were made (uint64), and the records.
- */
+/* The data of RAFT_ENTRY_FINISH. */
 typedef struct Finish
 {
 	uint8		id[UUID_LEN];
-	uint8		commits;
+	uint8		kind;			/* a RaftFinishKind */
 } Finish;
 
 /* The databases of the current transaction's participants (OIDs), in TopTransactionContext. */
@@ -71,25 +63,21 @@ static List *participants = NIL;
 /* The current transaction's request id, if it has participants. */
 static pg_uuid_t request_id;
 
-/* Returns what the applier of the database's group has last read from raft.prepared. */
-static RaftPrepared
-published(Oid database)
-{
-	RaftGroup  *group = raft_group_find(database);
-	RaftApplierStatus status = {0};
-
-	if (group != NULL)
-		raft_group_get_applier(group, &status);
-	return status.prepared;
-}
-
-/* Returns true if the database's group holds prepared changes of this session's transaction. */
+/*
+ * Returns true if the database's group holds prepared changes of this session's transaction.  This
+ * also runs after the commit, so it must not allocate memory.
+ */
 static bool
 is_prepared_in(Oid database)
 {
-	RaftPrepared prepared = published(database);
+	RaftGroup  *group = raft_group_find(database);
+	bool		found = false;
 
-	return prepared.exists && memcmp(prepared.id, request_id.data, UUID_LEN) == 0;
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	for (int i = 0; group != NULL && i < group->n_prepared; i++)
+		found |= memcmp(group->prepared[i].id, request_id.data, UUID_LEN) == 0;
+	LWLockRelease(raft_shared->lock);
+	return found;
 }
 
 /* Raises the error for a transaction that needs this database's group, and cannot use it now. */
@@ -104,79 +92,169 @@ report_unavailable(Oid database, const char *detail)
 }
 
 /*
- * Proposes an entry to the database's group, and waits until this node has applied it.  Returns
- * false if the entry's result is a failure.  An error leaves open whether the entry is committed.
+ * Proposes an entry to the database's group, waits until this node has applied it, and returns the
+ * outcome.  Raises an ERROR only for an interrupt, which leaves open whether the entry is committed.
  */
-static bool
+static RaftOutcome
 propose(Oid database, uint8 kind, const void *data, Size size)
 {
 	RaftProposalResult result = raft_propose_to(database, kind, data, size);
 
 	if (result.interrupted != NULL)
 		report_unavailable(database, psprintf("The wait ended with \"%s\".", result.interrupted));
-	if (result.outcome != RAFT_OUTCOME_APPLIED && result.outcome != RAFT_OUTCOME_FAILED)
-		report_unavailable(database, "It does not commit entries at present.");
-	return result.outcome == RAFT_OUTCOME_APPLIED;
+	return result.outcome;
 }
 
 /* --- after a failure --- */
 
+/* Commits or discards prepared changes.  Returns false if the database's group does not answer. */
+static bool
+try_finish(Oid database, const uint8 *id, bool commits)
+{
+	Finish		finish = {.kind = commits ? RAFT_FINISH_COMMITTED : RAFT_FINISH_ABORTED};
+
+	memcpy(finish.id, id, UUID_LEN);
+	return propose(database, RAFT_ENTRY_FINISH, &finish, sizeof(finish)) == RAFT_OUTCOME_APPLIED;
+}
+
 void
 raft_prepared_finish(Oid database, const uint8 *id, bool commits)
 {
-	Finish		finish = {.commits = commits};
-
-	memcpy(finish.id, id, UUID_LEN);
-	(void) propose(database, RAFT_ENTRY_FINISH, &finish, sizeof(finish));
+	if (!try_finish(database, id, commits))
+		report_unavailable(database, "It does not commit entries at present.");
 }
 
-/* Returns the coordinator's database for what is prepared in "participant", or raises an ERROR. */
-static Oid
-find_coordinator(Oid participant, const RaftPrepared *prepared)
+/* Finishes a transaction as its coordinator says.  Returns false if it stays in doubt. */
+static bool
+settle(const RaftPrepared *prepared)
 {
+	RaftOutcome outcome = RAFT_OUTCOME_STOPPED;
+	uint8		head[RAFT_REQUEST_HEAD];
+
+	raft_request_head(head, prepared->id, RAFT_PREPARED_RETENTION);
 	foreach_oid(database, raft_replicated_databases())
 	{
 		RaftGroup  *group = raft_group_find(database);
+		RaftApplierStatus applier;
 
-		if (group != NULL && memcmp(group->group_id, prepared->coordinator, UUID_LEN) == 0)
-			return database;
+		if (group == NULL || memcmp(group->group_id, prepared->coordinator, UUID_LEN) != 0)
+			continue;
+
+		/* An applier that keeps failing would not get to our question. */
+		raft_group_get_applier(group, &applier);
+		if (applier.last_error_time == 0)
+			outcome = propose(database, RAFT_ENTRY_ABORT, head, sizeof(head));
 	}
-	ereport(ERROR,
-			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-			 errmsg("a change of roles or of database \"%s\" is in doubt",
-					get_database_name(participant)),
-			 errdetail("The Raft group that knows its outcome does not run on this server."),
-			 errhint("Start that group.  If it is gone, call raft.finish_prepared() in the named database.")));
+	return (outcome == RAFT_OUTCOME_APPLIED || outcome == RAFT_OUTCOME_FAILED) &&
+		try_finish(prepared->participant, prepared->id, outcome == RAFT_OUTCOME_APPLIED);
 }
 
-void
+List *
 raft_prepared_settle(Oid database)
 {
-	RaftGroup  *group = raft_group_find(database);
-	RaftPrepared prepared;
-	uint8		head[RAFT_REQUEST_HEAD];
+	List	   *in_doubt = NIL;
+	List	   *ended;
 
-	if (group == NULL || raft_group_role(group) != RAFT_LEADER || !published(database).exists)
-		return;
+	if (raft_prepared_list(database) == NIL)
+		return NIL;
 
 	/* Asking for the outcome would abort a transaction that is still committing, so wait for it. */
 	raft_roles_lock(false);
-	prepared = published(database);
+	ended = raft_prepared_list(database);
 	raft_roles_unlock();
-	if (!prepared.exists)
-		return;
-	raft_request_head(head, prepared.id, RAFT_PREPARED_RETENTION);
-	raft_prepared_finish(database, prepared.id,
-						 propose(find_coordinator(database, &prepared), RAFT_ENTRY_ABORT, head,
-								 sizeof(head)));
+	foreach_ptr(RaftPrepared, prepared, ended)
+	{
+		RaftGroup  *group = raft_group_find(prepared->participant);
+
+		if (group != NULL && raft_group_role(group) == RAFT_LEADER && !settle(prepared))
+			in_doubt = lappend(in_doubt, prepared);
+	}
 	AcceptInvalidationMessages();
+
+	/* Shared memory may have had no room for further rows. */
+	if (list_length(ended) >= RAFT_MAX_PREPARED)
+		return raft_prepared_list(database);
+	return in_doubt;
 }
 
 void
-raft_prepared_settle_all(void)
+raft_prepared_report(const RaftPrepared *prepared, int elevel)
 {
-	foreach_oid(database, raft_replicated_databases())
-		raft_prepared_settle(database);
+	ereport(elevel,
+			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+			 errmsg("a change of roles or of database \"%s\" is in doubt",
+					get_database_name(prepared->participant)),
+			 errdetail("Only the Raft group of database \"%s\" knows whether it has committed, and does not answer.",
+					   NameStr(prepared->database)),
+			 errhint("Retry when that group has a leader, or see raft_check().")));
+}
+
+/*
+ * A role to which prepared records merely refer must keep its name.  If they make a role its member,
+ * it must not change at all, lest both transactions together form a cycle of memberships.
+ */
+void
+raft_prepared_check(const List *in_doubt, const RaftRoleChanges *changes, const List *records)
+{
+	foreach_ptr(const RaftPrepared, prepared, in_doubt)
+	{
+		bool		conflicts = prepared->has_database &&
+			list_member_oid(changes->databases, prepared->participant);
+
+		foreach_ptr(const RaftRecord, record, records)
+			conflicts |= raft_prepared_has_role(prepared, record->name) ||
+			(record->kind == RAFT_RECORD_RENAME && raft_prepared_has_role(prepared, record->value));
+		foreach_oid(role, prepared->has_roles ? changes->roles : NIL)
+		{
+			const char *name = OidIsValid(role) ? GetUserNameFromId(role, true) : RAFT_NO_ROLE;
+
+			conflicts |= name != NULL && raft_prepared_has_role(prepared, name);
+		}
+		if (conflicts)
+			raft_prepared_report(prepared, ERROR);
+	}
+}
+
+/* Returns those of these transactions (RaftPrepared) that have run in the named database. */
+static List *
+coordinated_by(List *transactions, const char *name)
+{
+	List	   *result = NIL;
+
+	foreach_ptr(RaftPrepared, prepared, transactions)
+	{
+		if (namestrcmp(&prepared->database, name) == 0)
+			result = lappend(result, prepared);
+	}
+	return result;
+}
+
+void
+raft_prepared_before_drop(const DropdbStmt *statement)
+{
+	if (coordinated_by(raft_prepared_list(InvalidOid), statement->dbname) == NIL)
+		return;
+	foreach_ptr(const RaftPrepared, prepared,
+				coordinated_by(raft_prepared_settle(InvalidOid), statement->dbname))
+	{
+		/* The grammar has no other option than FORCE. */
+		if (!prepared->is_abandoned || prepared->database_id == 0)
+			raft_prepared_report(prepared, statement->options != NIL ? WARNING : ERROR);
+	}
+}
+
+bool
+raft_prepared_discard(int64 database_id)
+{
+	bool		is_done = true;
+
+	raft_assert(database_id != 0);
+	foreach_ptr(const RaftPrepared, prepared, raft_prepared_list(InvalidOid))
+	{
+		if (prepared->database_id == database_id && prepared->is_abandoned)
+			is_done &= try_finish(prepared->participant, prepared->id, false);
+	}
+	return is_done;
 }
 
 /* --- in the session --- */
@@ -199,7 +277,6 @@ raft_participant_await(Oid database, long timeout_ms)
 		{
 			ConditionVariableCancelSleep();
 			AcceptInvalidationMessages();
-			raft_prepared_settle(database);
 			return term;
 		}
 		ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline),
@@ -214,11 +291,18 @@ raft_prepare(Oid database, RaftTerm term, const List *records)
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 	StringInfo	encoded = raft_records_encode(records);
 	StringInfo	entry = makeStringInfo();
-	RaftGroup  *coordinator = raft_database_is_replicated(MyDatabaseId) ? raft_group_require() :
-		raft_group_find(database);
+	Oid			deciding = raft_database_is_replicated(MyDatabaseId) ? MyDatabaseId : database;
+	RaftGroup  *coordinator = raft_group_find(deciding);
+	char	   *name = get_database_name(deciding);
 
-	if (coordinator == NULL)
-		report_unavailable(database, "Its node has stopped.");
+	/* Sessions that have waited for the lock must not each leave a transaction in doubt. */
+	if (coordinator == NULL || raft_group_role(coordinator) != RAFT_LEADER)
+		report_unavailable(deciding, "This server does not lead it.");
+	foreach_ptr(const RaftPrepared, prepared, raft_prepared_list(database))
+	{
+		if (memcmp(prepared->coordinator, coordinator->group_id, UUID_LEN) == 0)
+			raft_prepared_report(prepared, ERROR);
+	}
 	if (raft_request_id[0] != '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
@@ -232,13 +316,17 @@ raft_prepare(Oid database, RaftTerm term, const List *records)
 	pq_sendbytes(entry, (const char *) request_id.data, UUID_LEN);
 	pq_sendbytes(entry, (const char *) coordinator->group_id, UUID_LEN);
 	pq_sendint64(entry, term);
+	pq_sendbytes(entry, name, strlen(name) + 1);
+	pq_sendint64(entry, raft_database_label(deciding).id);
+	pq_sendint64(entry, GetCurrentTimestamp());
 	pq_sendbytes(entry, encoded->data, encoded->len);
 	if ((Size) entry->len > raft_max_command_bytes())
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("changes for another Raft group exceed \"raft_pg.max_command_size\""),
 				 errhint("Make the change in database \"%s\".", get_database_name(database))));
-	(void) propose(database, RAFT_ENTRY_PREPARE, entry->data, entry->len);
+	if (propose(database, RAFT_ENTRY_PREPARE, entry->data, entry->len) != RAFT_OUTCOME_APPLIED)
+		report_unavailable(database, "It does not commit entries at present.");
 	if (!is_prepared_in(database))
 		report_unavailable(database, "Its leader has changed.");
 	raft_injection_point("prepared");
@@ -248,7 +336,7 @@ raft_prepare(Oid database, RaftTerm term, const List *records)
 void
 raft_prepared_commit(Oid database, RaftTerm term)
 {
-	Finish		finish = {.commits = true};
+	Finish		finish = {.kind = RAFT_FINISH_COMMITTED};
 	RaftProposalResult result;
 	RaftGroup  *group;
 
@@ -271,15 +359,18 @@ raft_prepared_request_id(void)
 }
 
 /*
- * Tells a participant that the transaction has committed, and waits until its node here has applied
- * that, so that a later raft_barrier() on any server covers the changes.  They are durable anyway.
- * CommitTransaction() holds interrupts, so a cancel merely ends the wait.
+ * Tells a participant that the transaction has committed, or that we have abandoned it.  The entry
+ * follows our RAFT_ENTRY_PREPARE, even if that is still on its way.
+ *
+ * After a commit, waits until the participant's node here has applied it, so that a later
+ * raft_barrier() on any server covers the changes.  They are durable anyway.  CommitTransaction() holds
+ * interrupts, so a cancel merely ends the wait.
  */
 static void
-announce_commit(RaftGroup *group, Oid database)
+announce(RaftGroup *group, Oid database, bool is_commit)
 {
 	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
-	Finish		finish = {.commits = true};
+	Finish		finish = {.kind = is_commit ? RAFT_FINISH_COMMITTED : RAFT_FINISH_ABANDONED};
 
 	raft_injection_point("decided");
 	memcpy(finish.id, request_id.data, UUID_LEN);
@@ -287,7 +378,7 @@ announce_commit(RaftGroup *group, Oid database)
 							  RAFT_WAIT_PLACED, RAFT_SERIAL_OF_NOBODY) != RAFT_PUT_QUEUED)
 		raft_group_want_maintenance(group);
 	raft_group_wake_node(group);
-	while (is_prepared_in(database) && !QueryCancelPending && !ProcDiePending &&
+	while (is_commit && is_prepared_in(database) && !QueryCancelPending && !ProcDiePending &&
 		   raft_remaining_ms(deadline) != 0)
 		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline),
 									raft_wait_event("RaftRoles"));
@@ -308,79 +399,10 @@ raft_prepared_after_transaction(bool is_commit)
 	{
 		RaftGroup  *group = raft_group_find(database);
 
-		if (group != NULL && is_commit)
-			announce_commit(group, database);
+		if (group != NULL)
+			announce(group, database, is_commit);
 		if (group != NULL && is_prepared_in(database))
 			raft_group_want_maintenance(group);
 	}
 	return databases;
-}
-
-/* --- in the participant's database --- */
-
-RaftPrepared
-raft_prepared_read(void)
-{
-	Datum		values[PREPARED_COLUMNS];
-	RaftPrepared prepared = {.exists = raft_table_read_row(&raft_prepared_table, values)};
-
-	if (prepared.exists)
-	{
-		memcpy(prepared.id, DatumGetPointer(values[PREPARED_ID]), UUID_LEN);
-		memcpy(prepared.coordinator, DatumGetPointer(values[PREPARED_COORDINATOR]), UUID_LEN);
-	}
-	return prepared;
-}
-
-/*
- * Stores the rest of a RAFT_ENTRY_PREPARE in raft.prepared, unless its records were made in an
- * earlier term than the entry's, and so may be outdated.
- *
- * A row that exists may be replaced.  The proposer has seen none under raft_roles_lock(), so that
- * row's session had given up before it was stored, and has never proposed its transaction.
- */
-static void
-apply_prepare(const char *id, StringInfo in, RaftTerm term)
-{
-	Datum		values[PREPARED_COLUMNS] = {[PREPARED_ID] = PointerGetDatum(id)};
-
-	values[PREPARED_COORDINATOR] = PointerGetDatum(pq_getmsgbytes(in, UUID_LEN));
-	if ((RaftTerm) pq_getmsgint64(in) != term)
-		return;
-	values[PREPARED_RECORDS] =
-		PointerGetDatum(cstring_to_text_with_len(in->data + in->cursor, in->len - in->cursor));
-	raft_table_replace_row(&raft_prepared_table, values);
-}
-
-/*
- * Deletes the row of raft.prepared, and applies its records if "commits" is true.  Does nothing if
- * no row has this id, since several processes may have proposed the outcome.
- */
-static void
-apply_finish(const char *id, bool commits)
-{
-	Datum		values[PREPARED_COLUMNS];
-	Relation	relation;
-	bytea	   *records;
-
-	if (!raft_table_read_row(&raft_prepared_table, values) ||
-		memcmp(DatumGetPointer(values[PREPARED_ID]), id, UUID_LEN) != 0)
-		return;
-	records = DatumGetByteaP(values[PREPARED_RECORDS]);
-	raft_roles_apply(commits ? raft_records_decode(VARDATA(records), VARSIZE(records) - VARHDRSZ) : NIL);
-	relation = raft_table_open(&raft_prepared_table, RowExclusiveLock);
-	CatalogTupleDelete(relation, &raft_first_row(relation, SnapshotSelf)->t_self);
-	table_close(relation, NoLock);
-}
-
-void
-raft_prepared_apply(const RaftEntry *entry)
-{
-	StringInfoData in = {.data = (char *) unconstify(uint8 *, entry->data),.len = entry->size};
-	const char *id = pq_getmsgbytes(&in, UUID_LEN);
-
-	if (entry->kind == RAFT_ENTRY_PREPARE)
-		apply_prepare(id, &in, entry->term);
-	else
-		apply_finish(id, pq_getmsgbyte(&in));
 }

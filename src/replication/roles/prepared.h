@@ -10,7 +10,8 @@
 
 #include "raft_pg.h"
 
-#include "nodes/pg_list.h"
+#include "nodes/parsenodes.h"
+#include "replication/roles/changes.h"
 #include "server/group/group.h"
 #include "utils/uuid.h"
 
@@ -23,15 +24,16 @@
 /* --- in the session --- */
 
 /*
- * Waits until this server leads the database's group and has applied all earlier changes of that
- * group's shared objects, and returns the term.  Raises ERROR 40001 after the timeout.
+ * Waits until this server leads the database's group and has applied all entries of earlier
+ * leaders, and returns the term.  Raises ERROR 40001 after the timeout.
  */
 extern RaftTerm raft_participant_await(Oid database, long timeout_ms);
 
 /*
  * Makes these records (RaftRecord) durable in the group of another database, where they take effect
  * if and only if the current transaction commits.  The caller must hold raft_roles_lock(), and must
- * have got "term" from raft_participant_await() under that lock, before it made the records.
+ * have got "term" from raft_participant_await() and called raft_prepared_check() under that lock,
+ * before it made the records.
  */
 extern void raft_prepare(Oid database, RaftTerm term, const List *records);
 
@@ -53,20 +55,62 @@ extern List *raft_prepared_after_transaction(bool is_commit);
 /* --- after a failure --- */
 
 /*
- * If this server leads the database's group, and that group has prepared changes, waits for their
- * transaction to end, and commits or discards them as the coordinator says.  Raises ERROR 40001 if
- * one of the groups does not answer.  raft_prepared_settle_all() does this for all databases.
+ * If this server leads the database's group, waits for the transactions that it has prepared to end,
+ * and commits or discards their changes as the coordinators say.  InvalidOid means all databases.
+ * Returns a RaftPrepared for each that stays in doubt, because one of the groups does not answer.
  */
-extern void raft_prepared_settle(Oid database);
-extern void raft_prepared_settle_all(void);
+extern List *raft_prepared_settle(Oid database);
+
+/*
+ * Raises ERROR 40001 if these changes, or the drops and renames in "records", conflict with one of the
+ * transactions that raft_prepared_settle() has returned.
+ */
+extern void raft_prepared_check(const List *in_doubt, const RaftRoleChanges *changes,
+								const List *records);
+
+/* Reports that a transaction is in doubt, with SQLSTATE 40001. */
+extern void raft_prepared_report(const RaftPrepared *prepared, int elevel);
+
+/*
+ * Settles the transactions of a database that is about to be dropped, since only it knows their
+ * outcome.  For one that would stay in doubt, raises ERROR 40001, or with FORCE a WARNING.
+ */
+extern void raft_prepared_before_drop(const DropdbStmt *statement);
+
+/*
+ * Discards the abandoned transactions of the dropped database with this id in raft.databases.  Returns
+ * false if a participant does not answer.
+ */
+extern bool raft_prepared_discard(int64 database_id);
 
 /* Commits or discards the changes that the database's group has prepared under this request id. */
 extern void raft_prepared_finish(Oid database, const uint8 *id, bool commits);
 
-/* --- in the participant's database --- */
+/* --- the table raft.prepared (prepared_rows.c) --- */
 
-/* Returns what raft.prepared holds, according to the transaction's MVCC snapshot. */
-extern RaftPrepared raft_prepared_read(void);
+/* What a RAFT_ENTRY_FINISH says about a transaction. */
+typedef enum RaftFinishKind
+{
+	RAFT_FINISH_ABORTED,
+	RAFT_FINISH_COMMITTED,
+	RAFT_FINISH_ABANDONED		/* see RaftPrepared.is_abandoned; the row stays */
+} RaftFinishKind;
+
+/* Returns a RaftPrepared for each row in this database, or in all databases for InvalidOid. */
+extern List *raft_prepared_list(Oid database);
+
+/*
+ * Returns true if the transaction changes or refers to the role with this name or key, and rarely
+ * otherwise.  raft_prepared_need_role() asks that of all rows in the current database.
+ */
+extern bool raft_prepared_has_role(const RaftPrepared *prepared, const char *name);
+extern bool raft_prepared_need_role(const char *name);
+
+/* Returns true if the table has a row, according to the transaction's MVCC snapshot. */
+extern bool raft_prepared_exist(void);
+
+/* For the applier: copies the rows to shared memory, where raft_prepared_list() finds them. */
+extern void raft_prepared_publish(RaftGroup *group);
 
 /* Applies an entry of kind RAFT_ENTRY_PREPARE or RAFT_ENTRY_FINISH. */
 extern void raft_prepared_apply(const RaftEntry *entry);

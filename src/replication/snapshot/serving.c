@@ -24,6 +24,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/position.h"
 #include "replication/roles/roles.h"
+#include "replication/roles/member_roles.h"
 #include "replication/snapshot/historic_read.h"
 #include "replication/snapshot/table_rows.h"
 #include "replication/snapshot/shared.h"
@@ -140,9 +141,7 @@ raft_snapshot_check_reader(Oid role)
 {
 	char	   *name;
 
-	if (superuser_arg(role) ||
-		(has_rolreplication(role) && has_bypassrls_privilege(role) &&
-		 has_privs_of_role(role, ROLE_PG_READ_ALL_DATA)))
+	if (raft_role_may_copy(role))
 		return;
 	name = GetUserNameFromId(role, false);
 	ereport(ERROR,

@@ -52,6 +52,14 @@ extern void raft_database_set_label(Oid database, RaftDatabaseState state, int64
 extern RaftDatabaseState raft_database_await(Oid database, RaftDatabaseState state,
 											 RaftTime deadline);
 
+/*
+ * raft_database_begin_drop() closes a database to clients and stops its node, when the transaction
+ * commits and also after a restart.  raft_database_awaits_drop() returns true once that has happened.
+ * Both are in startstop.c.
+ */
+extern void raft_database_begin_drop(Oid database);
+extern bool raft_database_awaits_drop(Oid database);
+
 /* Returns the group of the main database if raft_pg.databases is '*' and it has one, else NULL. */
 extern RaftGroup *raft_server_group(void);
 

@@ -135,12 +135,21 @@ typedef struct RaftGroupConfig
 	uint8		data[RAFT_MAX_CONFIG_BYTES];
 } RaftGroupConfig;
 
-/* The transaction of another group whose changes raft.prepared holds (roles/prepared.c). */
+/* How many rows of raft.prepared fit into shared memory.  Each other group needs at most one. */
+#define RAFT_MAX_PREPARED	16
+
+/* A transaction of another group whose changes a row of raft.prepared holds (roles/prepared.c). */
 typedef struct RaftPrepared
 {
-	bool		exists;			/* false if that table is empty */
+	Oid			participant;	/* the database that has the row */
 	uint8		id[16];			/* the transaction's request id */
 	uint8		coordinator[RAFT_GROUP_ID_BYTES];	/* the id of its group */
+	NameData	database;		/* the name of that group's database */
+	int64		database_id;	/* the id of that database in raft.databases; 0 = none */
+	bool		is_abandoned;	/* its session has rolled it back, but its entry may commit */
+	bool		has_database;	/* it changes properties of the participant's database */
+	bool		has_roles;		/* it changes roles */
+	uint8		roles[256];		/* a Bloom filter of the roles that it changes or refers to */
 } RaftPrepared;
 
 /* What the applier publishes.  A new applier process continues from these values. */
@@ -162,7 +171,6 @@ typedef struct RaftApplierStatus
 	uint32		restarts;		/* number of calls of raft_applier_restart() */
 	uint64		n_installed;	/* number of Raft snapshots that had been installed when the
 								 * applier last read raft.applied */
-	RaftPrepared prepared;
 } RaftApplierStatus;
 
 /* Counters of the replicated transactions of this node's sessions.  Protected by order_lock. */
@@ -262,6 +270,8 @@ typedef struct RaftGroup
 	char		error[512];		/* why the group is FAILED, or the last error of a worker */
 	char		error_hint[256];
 	RaftStatsBaseline baseline;
+	int			n_prepared;
+	RaftPrepared prepared[RAFT_MAX_PREPARED];	/* raft.prepared, as the applier has read it */
 
 	char		database_name[NAMEDATALEN]; /* the database's name when a worker was last started */
 
@@ -751,8 +761,7 @@ extern void raft_fail_other_groups(const char *error);
 extern bool raft_starts_from_settings(Oid database);
 
 /*
- * Returns true if the database has a security label of raft_pg.  It then has a node, awaits one,
- * or comes from a dump of one.
+ * Returns true if the database has a security label of raft_pg.  It then has a node, or awaits one.
  */
 extern bool raft_database_has_label(Oid database);
 

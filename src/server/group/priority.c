@@ -21,6 +21,7 @@
  */
 #include "server/group/priority.h"
 
+#include "server/group/database_label.h"
 #include "server/group/shared.h"
 #include "utils/snapmgr.h"
 
@@ -47,8 +48,8 @@ raft_labels_publish(void)
 	InvalidateCatalogSnapshot();
 
 	foreach_oid(database, raft_replicated_databases())
-		has_stopped_node |= raft_group_find_unlocked(database) == NULL &&
-		!raft_database_is_alone(database);
+		has_stopped_node |= raft_group_find(database) == NULL &&
+		!raft_database_is_alone(database) && !raft_database_awaits_drop(database);
 	raft_shared->has_stopped_node = has_stopped_node;
 	raft_shared->roles_database = raft_roles_database();
 }
@@ -93,7 +94,8 @@ cannot_lead(RaftGroup *group)
 	const RaftGroupMember *self = raft_group_find_member(members, n, group->node_id);
 	RaftLeadership leadership;
 
-	if (n == 1 || group->drop_pending)
+	/* For a node that is stopping, raft_labels_publish() knows whether that is for a drop. */
+	if (n == 1 || group->drop_pending || group->state == RAFT_GROUP_STOPPING)
 		return false;
 	if (group->state == RAFT_GROUP_FAILED || self == NULL || (self->flags & RAFT_MEMBER_JOINING))
 		return group->state == RAFT_GROUP_FAILED;

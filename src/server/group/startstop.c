@@ -354,8 +354,8 @@ raft_group_stop_for_drop(Oid database)
  * have other members. Those would elect a leader, and clients would find a second writable database
  * here.
  *
- * A security label with the identity of another database came with a dump, which has no node, or
- * through pg_upgrade. It counts only if has_log says that the database has a log, or if its group
+ * A security label with the identity of another database came through pg_upgrade.
+ * It counts only if has_log says that the database has a log, or if its group
  * is in shared memory.
  */
 static void
@@ -470,8 +470,7 @@ set_label(Oid database, const char *label)
 /*
  * Returns the text of a database's security label: "word", the database's identity, and LABEL_ALONE
  * if is_alone is set.  The identity consists of the database's OID and the system identifier.  It
- * distinguishes this database from one that was restored from its dump, with the label but without
- * the node.
+ * distinguishes this database from the one whose label pg_upgrade has copied.
  */
 static char *
 format_label(const char *word, Oid database, bool is_alone)
@@ -537,6 +536,25 @@ raft_autostart_clear(Oid database)
 {
 	set_label(database, NULL);
 	raft_database_set_label(database, RAFT_DATABASE_NONE, 0);
+}
+
+void
+raft_database_begin_drop(Oid database)
+{
+	raft_database_set_label(database, RAFT_DATABASE_DROPPING, raft_database_label(database).id);
+	if (raft_database_has_label(database))
+		set_label(database, format_label(LABEL_STOPPED, database, false));
+	remember_change(CHANGE_STOP, database, RAFT_GROUP_FREE);
+}
+
+bool
+raft_database_awaits_drop(Oid database)
+{
+	bool		is_dropping = raft_database_label(database).state == RAFT_DATABASE_DROPPING;
+	char	   *label = get_label(database);
+
+	return is_dropping && (label == NULL || label_has_word(label, LABEL_STOPPED)) &&
+		raft_group_find(database) == NULL;
 }
 
 void
@@ -636,23 +654,14 @@ raft_autostart_note_joiner(void)
 }
 
 /*
- * Checks a SECURITY LABEL FOR raft_pg statement.  Outside pg_upgrade, accepts only the statement
- * that pg_dump writes to restore a database's label, which has no effect without the row in
- * raft.node.  For anything else, also to change the label of a node, users should call raft_start()
- * or raft_stop().
+ * Refuses SECURITY LABEL FOR raft_pg, except in pg_upgrade.  A database's owner may label it, and the
+ * label decides which group governs the roles.  raft_restore_utility() skips the statement of a dump.
  */
 static void
 check_relabel(const ObjectAddress *object, const char *label)
 {
-	if (object->classId == DatabaseRelationId && label != NULL &&
-		!raft_database_is_member(object->objectId) &&
-		!label_has_word(label, format_label(LABEL_ADOPT, object->objectId, false)) &&
-		(label_has_word(label, LABEL_AUTOSTART) || label_has_word(label, LABEL_STOPPED) ||
-		 label_has_word(label, LABEL_ADOPT)))
-		return;
 	if (IsBinaryUpgrade)
-		return;					/* pg_upgrade restores our schema's label: see
-								 * replication/catalog/upgrade.c */
+		return;
 
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
@@ -762,7 +771,7 @@ raft_autostart_note_replicated(bool is_replicated)
 {
 	int			highest;
 
-	set_own_rank(NO_RANK);		/* drop any rank that a restored dump brought along in the label */
+	set_own_rank(NO_RANK);		/* drop any rank that pg_upgrade brought along in the label */
 	(void) find_ranks(&highest);
 	if (is_replicated)
 		set_own_rank(highest + 1);

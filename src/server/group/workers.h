@@ -99,6 +99,7 @@ extern PGDLLEXPORT void raft_parallel_main(Datum arg);	/* in replication/apply *
 extern PGDLLEXPORT void raft_maintenance_main(Datum arg);	/* in replication/apply */
 extern PGDLLEXPORT void raft_starter_main(Datum arg);	/* in membership */
 extern PGDLLEXPORT void raft_reconciler_main(Datum arg);	/* in membership */
+extern PGDLLEXPORT void raft_dropper_main(Datum arg);	/* in membership */
 extern PGDLLEXPORT void raft_notifier_main(Datum arg);	/* in session */
 
 #endif							/* RAFT_GROUP_WORKERS_H */

@@ -58,12 +58,25 @@ typedef struct Proposal
 	RaftWaitMode mode;
 	RaftTime	deadline;
 	Oid			database;		/* the database of the group that it is meant for */
+	bool		needs_leader;	/* give up as soon as no leader is known */
 } Proposal;
 
 static bool
 may_forward(const Proposal *proposal)
 {
 	return (proposal->mode & RAFT_WAIT_FORWARDED) != 0;
+}
+
+/* Returns true if the proposal is to be given up, because no leader is known or our node hangs. */
+static bool
+lacks_leader(RaftGroup *group, const Proposal *proposal)
+{
+	RaftLeadership leadership;
+
+	if (!proposal->needs_leader)
+		return false;
+	raft_group_get_leadership(group, &leadership);
+	return leadership.stale || raft_group_leader(group) == 0;
 }
 
 /*
@@ -183,7 +196,7 @@ await_outcome(RaftGroup *group, const Proposal *proposal)
 	{
 		long		timeout;
 
-		if (raft_slot_is_settled(group->slots) ||
+		if (raft_slot_is_settled(group->slots) || lacks_leader(group, proposal) ||
 			(timeout = raft_remaining_ms(proposal->deadline)) == 0)
 			return;
 
@@ -192,7 +205,7 @@ await_outcome(RaftGroup *group, const Proposal *proposal)
 			forward_again(group, proposal);
 			resend_at = raft_deadline_in(resend_ms);
 		}
-		if (raft_group_leader(group) != group->node_id)
+		if (raft_group_leader(group) != group->node_id || proposal->needs_leader)
 			timeout = shorter(timeout, raft_remaining_ms(resend_at));
 
 		timeout = raft_waiting_look(timeout, &look_ms);
@@ -287,6 +300,8 @@ propose_until(RaftGroup *group, const Proposal *proposal, RaftProposalResult *re
 	for (;;)
 	{
 		memset(result, 0, sizeof(*result));
+		if (lacks_leader(group, proposal))
+			break;
 		if (!await_leader(group, proposal->database, may_forward(proposal), proposal->deadline, result))
 			return;
 
@@ -321,7 +336,7 @@ void
 raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
 			 RaftWaitMode mode, long timeout_ms, RaftProposalResult *result)
 {
-	Proposal	proposal = {kind, data, size, mode, raft_deadline_in(timeout_ms), MyDatabaseId};
+	Proposal	proposal = {kind, data, size, mode, raft_deadline_in(timeout_ms), MyDatabaseId, false};
 
 	propose(group, &proposal, result);
 }
@@ -330,7 +345,7 @@ RaftProposalResult
 raft_propose_to(Oid database, uint8 kind, const char *data, Size size)
 {
 	Proposal	proposal = {kind, data, size, RAFT_WAIT_APPLIED | RAFT_WAIT_FORWARDED,
-	raft_deadline_in(raft_wait_timeout_ms), database};
+	raft_deadline_in(raft_wait_timeout_ms), database, true};
 	RaftProposalResult result = {.outcome = RAFT_OUTCOME_STOPPED};
 	RaftGroup  *group = raft_group_find(database);
 

@@ -25,7 +25,8 @@ extern void raft_propose(RaftGroup *group, uint8 kind, const char *data, Size si
 
 /*
  * Like raft_propose(), but for the group of any database of this server.  Forwards the entry if
- * necessary, and waits for at most raft_pg.wait_timeout until it is applied here.
+ * necessary, and waits for at most raft_pg.wait_timeout until it is applied here.  Gives up as soon
+ * as that group has no leader, so that its trouble does not hold up the caller's database.
  */
 extern RaftProposalResult raft_propose_to(Oid database, uint8 kind, const char *data, Size size);
 

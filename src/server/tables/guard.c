@@ -24,14 +24,11 @@
 #include "catalog/objectaddress.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
-#include "catalog/pg_database.h"
 #include "catalog/pg_extension.h"
 #include "catalog/pg_policy.h"
 #include "catalog/pg_rewrite.h"
 #include "catalog/pg_trigger.h"
-#include "commands/dbcommands.h"
 #include "commands/extension.h"
-#include "commands/seclabel.h"
 #include "miscadmin.h"
 #include "nodes/nodeFuncs.h"
 #include "rewrite/rewriteHandler.h"
@@ -427,17 +424,14 @@ is_forbidden_creation(Node *statement)
 		strcmp(create->extname, RAFT_EXTENSION) == 0 && !superuser();
 }
 
-/* Returns true for SECURITY LABEL FOR raft_pg on the current database, if that has a label. */
+/* Returns true for SECURITY LABEL FOR raft_pg on a database.  A restored database has no node. */
 static bool
-is_second_label(Node *statement)
+is_node_label(Node *statement)
 {
 	const SecLabelStmt *label = (const SecLabelStmt *) statement;
-	ObjectAddress database = {DatabaseRelationId, MyDatabaseId, 0};
 
 	return IsA(statement, SecLabelStmt) && label->objtype == OBJECT_DATABASE &&
-		label->provider != NULL && strcmp(label->provider, RAFT_EXTENSION) == 0 &&
-		get_database_oid(strVal(label->object), true) == MyDatabaseId &&
-		GetSecurityLabel(&database, RAFT_EXTENSION) != NULL;
+		label->provider != NULL && strcmp(label->provider, RAFT_EXTENSION) == 0;
 }
 
 void
@@ -448,7 +442,7 @@ raft_restore_utility(const RaftUtility *call)
 	if (call->context == PROCESS_UTILITY_TOPLEVEL && is_forbidden_creation(statement))
 		ereport(NOTICE, (errmsg("only a superuser can create extension %s, skipping", RAFT_EXTENSION)));
 	else if (raft_is_restoring() && call->context == PROCESS_UTILITY_TOPLEVEL && !IsBinaryUpgrade &&
-			 (is_forbidden_comment(statement) || is_second_label(statement) ||
+			 (is_forbidden_comment(statement) || is_node_label(statement) ||
 			  (is_drop(statement) && OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))))
 		ereport(NOTICE, (errmsg("a dump does not replace extension %s, skipping", RAFT_EXTENSION)));
 	else

@@ -42,7 +42,8 @@ extern bool raft_is_restoring(void);
 
 /*
  * Utility handler that skips, with a NOTICE, the statements of a dump that would drop the
- * extension, or that would fail because the restoring role may not create it or comment on it.
+ * extension or set a node's label, or that would fail because the restoring role may not create the
+ * extension or comment on it.
  */
 extern void raft_restore_utility(const RaftUtility *call);
 

@@ -139,6 +139,11 @@ const RaftTable raft_roles_table = {"roles", RAFT_DELETE_NOBODY, COLUMNS(
 const RaftTable raft_prepared_table = {"prepared", RAFT_DELETE_NOBODY, COLUMNS(
 	{"request_id", UUIDOID, RAFT_NOT_NULL},
 	{"coordinator", UUIDOID, RAFT_NOT_NULL},
+	{"database", NAMEOID, RAFT_NOT_NULL},
+	{"database_id", INT8OID, RAFT_NOT_NULL},
+	{"prepared", TIMESTAMPTZOID, RAFT_NOT_NULL},
+	{"is_abandoned", BOOLOID, RAFT_NOT_NULL},
+	{"objects", TEXTOID, RAFT_NOT_NULL},
 	{"records", BYTEAOID, RAFT_NOT_NULL}
 )};
 

@@ -1,0 +1,102 @@
+/*-------------------------------------------------------------------------
+ *
+ * dropper.c
+ *	  With raft_pg.databases = '*', drops this server's copy of a database.
+ *
+ * dropdb() can take any time: it waits for locks, for a checkpoint, and for every process of the
+ * server.  So the reconciler (reconciler.c) only stops the database's node, which is all that the
+ * other servers wait for.  A worker for this database alone, the dropper, then calls dropdb().
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "catalog/pg_database.h"
+#include "catalog/pg_db_role_setting.h"
+#include "catalog/pg_subscription.h"
+#include "commands/dbcommands.h"
+#include "membership/databases.h"
+#include "membership/remote.h"
+#include "miscadmin.h"
+#include "server/group/shared.h"
+#include "server/group/workers.h"
+#include "storage/lmgr.h"
+#include "storage/procarray.h"
+#include "util/catalog_rows.h"
+#include "util/injection_point.h"
+#include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+
+void
+raft_check_droppable(Oid database)
+{
+	Form_pg_database form = RAFT_FORM(pg_database, raft_catalog_cached(DATABASEOID, database, "database"));
+	RaftAnswer	answer = {0};
+
+	if (form->datistemplate || CountDBSubscriptions(database) > 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("cannot drop a database that has a subscription, or is a template")));
+	answer.query = psprintf("SELECT FROM pg_catalog.pg_prepared_xact()"
+							" WHERE dbid OPERATOR(pg_catalog.=) '%u'", database);
+	raft_ask_self(&answer);
+	if (answer.n_rows > 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("database \"%s\" has prepared transactions", NameStr(form->datname))));
+}
+
+/*
+ * Begins a transaction, and locks the database.  Returns true if it still has this id and is still to
+ * be dropped.  Another dropper, raft_leave() or raft_recover() may have come first.
+ */
+static bool
+begin_step(Oid database, int64 id)
+{
+	StartTransactionCommand();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	LockSharedObject(DatabaseRelationId, database, 0, AccessExclusiveLock);
+	return raft_database_label(database).id == id && raft_database_awaits_drop(database);
+}
+
+/* Drops the database, and ends its sessions.  "arg" points to a RaftDropRequest. */
+static void
+dropper_body(void *arg)
+{
+	RaftDropRequest request;
+
+	memcpy(&request, arg, sizeof(request));
+
+	/* Commit this part of dropdb() first, or a DROP ROLE would wait for our locks on these rows. */
+	if (!begin_step(request.database, request.id))
+		return;
+	DropSetting(request.database, InvalidOid);
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+
+	/* Without its labels, the database passes our check that no member of a group is dropped. */
+	if (!begin_step(request.database, request.id))
+		return;
+	raft_autostart_clear(request.database);
+
+	/* dropdb() would refuse an active replication slot before it ends the slot's consumer. */
+	raft_group_stop_for_drop(request.database);
+	TerminateOtherDBBackends(request.database);
+	(void) CountOtherDBBackends(request.database, &(int) {0}, &(int) {0});
+	dropdb(get_database_name(request.database), false, true);
+	raft_injection_point("database_drop_ends");
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+	ConditionVariableBroadcast(&raft_shared->reconciled_cv);
+}
+
+/*
+ * Entry point of the dropper.  "arg" is the OID of the main database, and bgw_extra holds a
+ * RaftDropRequest.  After an error, the reconciler launches another dropper.
+ */
+void
+raft_dropper_main(Datum arg)
+{
+	raft_worker_run(DatumGetObjectId(arg), 0, dropper_body, MyBgworkerEntry->bgw_extra);
+}

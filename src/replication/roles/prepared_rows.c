@@ -1,0 +1,251 @@
+/*-------------------------------------------------------------------------
+ *
+ * prepared_rows.c
+ *	  The participant's side of the two-phase commit in prepared.c: the table raft.prepared.
+ *
+ * Only the applier writes the table.  Sessions of other databases cannot read it, so the applier also
+ * keeps a summary of each row in shared memory.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/roles/prepared.h"
+
+#include "access/table.h"
+#include "catalog/indexing.h"
+#include "common/hashfn.h"
+#include "libpq/pqformat.h"
+#include "miscadmin.h"
+#include "replication/roles/roles.h"
+#include "server/group/database_label.h"
+#include "server/group/shared.h"
+#include "server/tables/table.h"
+#include "util/catalog_rows.h"
+#include "utils/builtins.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+/* Columns of raft.prepared (raft_prepared_table). */
+enum
+{
+	COLUMN_ID, COLUMN_COORDINATOR, COLUMN_DATABASE, COLUMN_DATABASE_ID, COLUMN_PREPARED,
+	COLUMN_IS_ABANDONED, COLUMN_OBJECTS, COLUMN_RECORDS, N_COLUMNS
+};
+
+/* Returns the records (RaftRecord) in the values of a row. */
+static List *
+records_of(const Datum *values)
+{
+	bytea	   *records = DatumGetByteaP(values[COLUMN_RECORDS]);
+
+	return raft_records_decode(VARDATA(records), VARSIZE(records) - VARHDRSZ);
+}
+
+bool
+raft_prepared_exist(void)
+{
+	return raft_table_read_row(&raft_prepared_table, (Datum[N_COLUMNS]) {0});
+}
+
+/* --- shared memory --- */
+
+/*
+ * Returns the byte of a Bloom filter that stands for a name, and stores the name's bits in *mask.
+ * PostgreSQL's bloomfilter.c needs at least 1 MB.
+ */
+static int
+filter_position(const RaftPrepared *prepared, const char *name, uint8 *mask)
+{
+	uint32		hash = string_hash(name, NAMEDATALEN);
+
+	*mask = 1 << (hash & 7) | 1 << (hash >> 3 & 7) | 1 << (hash >> 6 & 7);
+	return (hash >> 9) % sizeof(prepared->roles);
+}
+
+/* Adds a role's name or key to the Bloom filter. */
+static void
+add_role(RaftPrepared *prepared, const char *name)
+{
+	uint8		mask;
+	int			position = filter_position(prepared, name, &mask);
+
+	prepared->roles[position] |= mask;
+}
+
+bool
+raft_prepared_has_role(const RaftPrepared *prepared, const char *name)
+{
+	uint8		mask;
+	int			position = filter_position(prepared, name, &mask);
+
+	return (prepared->roles[position] & mask) == mask;
+}
+
+bool
+raft_prepared_need_role(const char *name)
+{
+	bool		is_needed = false;
+
+	foreach_ptr(const RaftPrepared, prepared, raft_prepared_list(MyDatabaseId))
+		is_needed |= raft_prepared_has_role(prepared, name);
+	return is_needed;
+}
+
+/* Makes *prepared describe the row with these values, but keeps the objects that it has already. */
+static void
+summarize(RaftPrepared *prepared, const Datum *values)
+{
+	prepared->participant = MyDatabaseId;
+	memcpy(prepared->id, DatumGetPointer(values[COLUMN_ID]), UUID_LEN);
+	memcpy(prepared->coordinator, DatumGetPointer(values[COLUMN_COORDINATOR]), UUID_LEN);
+	prepared->database = *DatumGetName(values[COLUMN_DATABASE]);
+	prepared->database_id = DatumGetInt64(values[COLUMN_DATABASE_ID]);
+	prepared->is_abandoned = DatumGetBool(values[COLUMN_IS_ABANDONED]);
+	foreach_ptr(const RaftRecord, record, records_of(values))
+	{
+		prepared->has_database |= record->kind == RAFT_RECORD_DATABASE;
+		prepared->has_roles |= record->kind == RAFT_RECORD_ROLE || record->kind == RAFT_RECORD_DROP;
+		add_role(prepared, record->name);
+		if (record->value[0] != '\0')
+			add_role(prepared, record->value);
+	}
+}
+
+/* If there are too many rows, the last element has the objects of all that remain. */
+void
+raft_prepared_publish(RaftGroup *group)
+{
+	Relation	table = raft_table_open(&raft_prepared_table, AccessShareLock);
+	RaftPrepared *rows = palloc0(sizeof(group->prepared));
+	bool		has_abandoned = false;
+	int			n = 0;
+
+	PushActiveSnapshot(GetTransactionSnapshot());
+	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(table), GetActiveSnapshot()))
+	{
+		Datum		values[N_COLUMNS];
+		bool		nulls[N_COLUMNS];
+
+		raft_table_deform(&raft_prepared_table, table, tuple, values, nulls);
+		n = Min(n + 1, RAFT_MAX_PREPARED);
+		summarize(&rows[n - 1], values);
+		has_abandoned |= rows[n - 1].is_abandoned;
+	}
+	PopActiveSnapshot();
+	table_close(table, AccessShareLock);
+
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	memcpy(group->prepared, rows, n * sizeof(RaftPrepared));
+	group->n_prepared = n;
+	LWLockRelease(raft_shared->lock);
+
+	/* One of these workers must finish what a session has abandoned. */
+	if (has_abandoned && raft_group_role(group) == RAFT_LEADER)
+		raft_group_want_maintenance(group);
+	if (has_abandoned)
+		raft_reconciler_wake();
+}
+
+List *
+raft_prepared_list(Oid database)
+{
+	List	   *list = NIL;
+
+	if (raft_shared == NULL)
+		return NIL;
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	foreach_group(group)
+	{
+		for (int i = 0; i < group->n_prepared && (!OidIsValid(database) || group->database == database); i++)
+			list = lappend(list, memcpy(palloc(sizeof(RaftPrepared)), &group->prepared[i], sizeof(RaftPrepared)));
+	}
+	LWLockRelease(raft_shared->lock);
+	return list;
+}
+
+/* --- log entries --- */
+
+/* Returns the objects that these records change, in words for raft_check(). */
+static char *
+name_objects(const List *records)
+{
+	StringInfo text = makeStringInfo();
+
+	foreach_ptr(const RaftRecord, record, records)
+	{
+		const char *separator = text->len > 0 ? ", " : "";
+
+		if (record->kind == RAFT_RECORD_DATABASE)
+			appendStringInfo(text, "%sthis database", separator);
+		else if (record->kind == RAFT_RECORD_ROLE || record->kind == RAFT_RECORD_DROP)
+			appendStringInfo(text, "%srole \"%s\"", separator, record->name[0] ? record->name : "public");
+	}
+	return text->data;
+}
+
+/*
+ * Stores the rest of a RAFT_ENTRY_PREPARE, as raft_prepare() has encoded it, unless its records were
+ * made in an earlier term than the entry's, and so may be outdated.
+ *
+ * Another row may have the same objects.  The proposer has not seen it under raft_roles_lock(), so that
+ * row's session had given up before it was stored, and has never proposed its transaction.
+ */
+static void
+apply_prepare(Relation table, const char *id, StringInfo in, RaftTerm term)
+{
+	Datum		values[N_COLUMNS] = {[COLUMN_ID] = PointerGetDatum(id)};
+	bool		nulls[N_COLUMNS] = {false};
+
+	values[COLUMN_COORDINATOR] = PointerGetDatum(pq_getmsgbytes(in, UUID_LEN));
+	if ((RaftTerm) pq_getmsgint64(in) != term)
+		return;
+	values[COLUMN_DATABASE] = DirectFunctionCall1(namein, CStringGetDatum(pq_getmsgrawstring(in)));
+	values[COLUMN_DATABASE_ID] = Int64GetDatum(pq_getmsgint64(in));
+	values[COLUMN_PREPARED] = TimestampTzGetDatum(pq_getmsgint64(in));
+	values[COLUMN_RECORDS] =
+		PointerGetDatum(cstring_to_text_with_len(in->data + in->cursor, in->len - in->cursor));
+	values[COLUMN_OBJECTS] = CStringGetTextDatum(name_objects(records_of(values)));
+	raft_table_insert(table, values, nulls);
+}
+
+/*
+ * Marks the row with this id as abandoned, or deletes it and, for a commit, applies its records.  Does
+ * nothing if there is no such row, since several processes may have proposed the outcome.
+ */
+static void
+apply_finish(Relation table, const char *id, RaftFinishKind kind)
+{
+	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(table), SnapshotSelf))
+	{
+		Datum		values[N_COLUMNS];
+		bool		nulls[N_COLUMNS];
+
+		raft_table_deform(&raft_prepared_table, table, tuple, values, nulls);
+		if (memcmp(DatumGetPointer(values[COLUMN_ID]), id, UUID_LEN) != 0)
+			continue;
+		if (kind == RAFT_FINISH_ABANDONED)
+		{
+			values[COLUMN_IS_ABANDONED] = BoolGetDatum(true);
+			(void) raft_table_update(table, tuple->t_self, values, nulls);
+			continue;
+		}
+		raft_roles_apply(kind == RAFT_FINISH_COMMITTED ? records_of(values) : NIL);
+		CatalogTupleDelete(table, &tuple->t_self);
+	}
+}
+
+void
+raft_prepared_apply(const RaftEntry *entry)
+{
+	StringInfoData in = {.data = (char *) unconstify(uint8 *, entry->data),.len = entry->size};
+	const char *id = pq_getmsgbytes(&in, UUID_LEN);
+	Relation	table = raft_table_open(&raft_prepared_table, RowExclusiveLock);
+
+	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */
+	if (entry->kind == RAFT_ENTRY_PREPARE)
+		apply_prepare(table, id, &in, entry->term);
+	else
+		apply_finish(table, id, (RaftFinishKind) pq_getmsgbyte(&in));
+	PopActiveSnapshot();
+	table_close(table, NoLock);
+}

@@ -1,0 +1,95 @@
+# A DROP DATABASE that takes long holds up no other database, and one that follows an interrupted
+# CREATE DATABASE succeeds.  A stopped checkpointer stands in for a long checkpoint.
+#
+# The long form also waits for the time after which a leader would hand over.
+
+use strict;
+use warnings;
+
+use RaftDatabases;
+use RaftInjection;
+use Test::More;
+
+my $cluster      = RaftDatabases->new;
+my $leader       = $cluster->start;
+my @followers    = $cluster->others($leader);
+my $stop         = RaftInjection->new($cluster, $leader);
+my %checkpointer = map {
+	$_ =>
+	  $cluster->value($_, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'})
+} $cluster->names;
+
+END { kill 'CONT', values %checkpointer; }
+
+sub dev { return $cluster->outcome($leader, $_[0], user => 'dev'); }
+
+# Waits until a process of this server has a wait event that matches the pattern.
+sub wait_event
+{
+	my ($name, $pattern) = @_;
+
+	return $cluster->wait_until(
+		"$pattern on $name",
+		sub {
+			$cluster->value($name,
+				"SELECT count(*) FROM pg_stat_activity WHERE wait_event ~ '$pattern'");
+		});
+}
+
+$cluster->execute($leader, 'CREATE ROLE dev LOGIN CREATEDB; CREATE ROLE guest');
+dev('CREATE DATABASE archive');
+$cluster->settle;
+$cluster->execute($leader, q{ALTER ROLE guest IN DATABASE archive SET work_mem = '1MB'});
+
+# --- all servers are slow, and then only the followers ---
+
+my $dropping = $cluster->client($leader, user => 'dev', ordinary => 1);
+
+$dropping->query('SET raft_pg.wait_timeout = 0');
+kill 'STOP', values %checkpointer;
+$dropping->send_query('DROP DATABASE archive');
+wait_event($_, '^Checkpoint(Start|Done)') foreach @followers;
+is(dev('CREATE DATABASE shop'), 'ok', 'a database is created while another is being dropped')
+  or die;
+wait_event($leader, '^Checkpoint(Start|Done)');
+is($cluster->outcome($leader, 'DROP ROLE guest'),
+	'ok', 'a role is dropped although it had a setting in a database that is being dropped');
+
+if ($ENV{RAFT_LONG})
+{
+	kill 'CONT', $checkpointer{ $followers[0] };
+	sleep 25;
+	is($cluster->wait_leader, $leader,
+		'a leader that is slow to drop a database does not hand over');
+}
+kill 'CONT', $checkpointer{$leader};
+is(RaftDatabases::describe($dropping->answer),
+	'ok', "DROP DATABASE does not wait for the followers' checkpoints");
+is(dev('DROP DATABASE shop'), 'ok', 'a slow drop on the followers holds up no other drop');
+kill 'CONT', values %checkpointer;
+is($cluster->settle, '', 'slow followers drop their copies in the end');
+
+# --- after an interrupted CREATE DATABASE ---
+
+foreach my $option ('WITH (FORCE)', 'without FORCE')
+{
+	$stop->set('database_requested', 'error');
+	$stop->set('database_drop_ends', 'wait');
+	dev('CREATE DATABASE test');
+	$stop->clear('database_requested');
+	$cluster->value($leader, q{SELECT raft.database_id('test')});    # wakes the reconciler
+	$stop->wait_reached('database_drop_ends');
+	$dropping->send_query('DROP DATABASE IF EXISTS test ' . $option =~ s/without.*//r);
+	$cluster->wait_until(
+		'the statement to wait',
+		sub {
+			$cluster->value($leader,
+				q{SELECT count(*) FROM pg_stat_activity WHERE usename = 'dev' AND wait_event_type IN ('Lock', 'Extension')}
+			);
+		});
+	$stop->clear('database_drop_ends');
+	is(RaftDatabases::describe($dropping->answer),
+		'ok', "DROP DATABASE IF EXISTS $option succeeds after a failed CREATE DATABASE");
+}
+
+done_testing();

@@ -52,6 +52,10 @@ sub logs
 
 			found(applier => "$error on $name", $rest =~ /applier: ((?:DETAIL|CONTEXT): .*)/g);
 		}
+
+		# The applier takes over from a parallel applier that fails, and so would hide its faults.
+		found(applier => "$1 on $name")
+		  if $news =~ /(parallel applier: DETAIL: +(?:attempted to|tuple |table .* differs).*)/;
 		found(applier => "$1 on $name") if $news =~ /(terminated by signal \d+|PANIC: .*|TRAP: .*)/;
 	}
 	return;

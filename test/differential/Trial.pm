@@ -308,6 +308,21 @@ sub race
 	return;
 }
 
+# Runs a statement such as VACUUM on the followers, once they have caught up.
+sub on_followers
+{
+	my ($self, $sql) = @_;
+	my $servers = $self->{servers};
+
+	Checks::appliers($servers);
+	foreach my $name ($servers->followers)
+	{
+		$servers->admin($name)->query($_)
+		  foreach 'SET search_path = public', $sql, 'RESET search_path';
+	}
+	return;
+}
+
 # --- streamed DDL ---
 
 my $parallel_applier = q{FROM pg_stat_activity a WHERE backend_type = 'raft_pg parallel applier'};
@@ -357,7 +372,7 @@ sub crash_in_transaction
 	my ($self, $number) = @_;
 
 	# crash() would await a running snapshot, which may be waiting for this transaction's locks.
-	return 0 if $self->{event};
+	return 0                               if $self->{event};
 	$self->{streamed}{with}{'a crash'} = 1 if $self->{streamed};
 	$self->crash($number);
 	return 1 if $number != 0;
@@ -448,8 +463,9 @@ sub run
 		  if $self->in_transaction && $line =~ /^-- crash ([012])$/;
 		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
 		$self->compare if $line eq '-- compare';
-		$self->{servers}->set_small_entries(1) if $line eq '-- small entries';
-		$self->race($1)                        if $line =~ /^-- race(?:, crash ([012]))?$/;
+		$self->{servers}->set_small_entries($1 eq 'small') if $line =~ /^-- (small|usual) entries$/;
+		$self->on_followers($1)                            if $line =~ /^-- followers: (.*)/;
+		$self->race($1) if $line =~ /^-- race(?:, crash ([012]))?$/;
 		RaftIndexes::await_second_build($self->{servers}->cluster, $self->{servers}->leader)
 		  if $line eq '-- await the builder';
 

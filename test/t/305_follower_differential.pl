@@ -3,12 +3,14 @@
 # The long form (RAFT_LONG) runs RAFT_TRANSACTIONS transactions, with the seeds from RAFT_SEED on,
 # or the script in the file RAFT_SCRIPT.  Of RAFT_JOBS that share the seeds, it is number RAFT_JOB.
 # It also tests the fuzzer itself further: the shrinking, and four more checks that must fail.
+# With RAFT_DENSE, it runs only dense scripts.
 
 use strict;
 use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib", "$FindBin::RealBin/../differential";
+use Dense;
 use Encode qw(decode encode);
 use Grammar;
 use PostgreSQL::Test::Utils;
@@ -68,6 +70,35 @@ if ($ENV{RAFT_LONG} && $ENV{RAFT_SCRIPT})
 	my @lines = Shrink::lines_of(decode('UTF-8', slurp_file($ENV{RAFT_SCRIPT})));
 
 	passes(scalar Shrink::replay($servers, \@lines), 'the script does the same on the group');
+	done_testing();
+	exit;
+}
+
+# --- dense scripts ---
+
+my $only_dense     = $ENV{RAFT_LONG} && $ENV{RAFT_DENSE};
+my $dense_count    = $only_dense        ? $count : $ENV{RAFT_LONG} ? $count / 10 : 40;
+my $first_dense    = $ENV{RAFT_LONG}    ? $first : 3;  # soon changes a row that it has just written
+my $per_dense_seed = $dense_count < 500 ? $dense_count : 500;
+
+sub note_counts
+{
+	return note('ran ', join ', ', map { "$_: $Trial::counts{$_}" } sort keys %Trial::counts);
+}
+
+for (my $n = $job - 1; $n * $per_dense_seed < $dense_count; $n += $jobs)
+{
+	my %options =
+	  (seed => $first_dense + $n, transactions => $per_dense_seed, without => \@without);
+
+	passes(
+		scalar Trial::try($servers, sub { Dense::script($_[0], %options) }, without_pg_dump => 1),
+		"the dense script of seed $options{seed} does the same on the group");
+}
+note_counts();
+is($Trial::counts{failed}, undef, 'all lines of dense scripts succeed');
+if ($only_dense)
+{
 	done_testing();
 	exit;
 }
@@ -174,7 +205,7 @@ for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 		? "seed $seed does the same on the group"
 		: 'a random script does the same on the group');
 }
-note('ran ', join ', ', map { "$_: $Trial::counts{$_}" } sort keys %Trial::counts);
+note_counts();
 cmp_ok($Trial::counts{succeeded}, '>', 2 * $Trial::counts{failed}, 'most lines succeed');
 ok($Trial::counts{$_}, "there was a $_") foreach @events ? (@events, 'race') : ();
 

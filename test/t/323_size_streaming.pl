@@ -257,14 +257,34 @@ run('COMMIT');
 is(outcome('SELECT 1'), 1, 'a migration arrives although another session has committed DDL');
 isnt(xmins('item'), $xid, 'what a migration has streamed is void after the DDL of another session');
 
+run('CREATE TRIGGER idle BEFORE UPDATE ON item FOR EACH ROW
+	EXECUTE FUNCTION suppress_redundant_updates_trigger()');
+outcome('SELECT');
 foreach my $case (
-	[ 'undoes its DDL',      'ALTER TABLE item RENAME b TO c', 'ALTER TABLE item RENAME c TO b' ],
-	[ 'ends with a rewrite', 'ALTER TABLE item ADD c int', 'ALTER TABLE item ALTER b TYPE bigint' ])
+	[ 'renames a column and back', map { "ALTER TABLE item RENAME $_" } 'b TO c', 'c TO b' ],
+	[   'disables and enables triggers',
+		map { "ALTER TABLE item $_ TRIGGER ALL" } qw(DISABLE ENABLE) ],
+	[   'creates and drops a function, an index and a table',
+		'CREATE FUNCTION aid(int) RETURNS int IMMUTABLE RETURN $1; CREATE INDEX ON item (b);
+		CREATE TABLE aid (id serial PRIMARY KEY, note text); INSERT INTO aid VALUES (DEFAULT)',
+		'DROP FUNCTION aid; DROP INDEX item_b_idx; DROP TABLE aid' ],
+	[   'goes on after it has undone its DDL',
+		'ALTER TABLE item DISABLE TRIGGER idle',
+		"ALTER TABLE item ENABLE TRIGGER idle; $fill" ])
 {
-	begin($case->[1], $fill);
+	$xid = begin($case->[1], $fill);
 	run($case->[2], 'COMMIT');
-	is(outcome('SELECT 1'), 1, "a migration arrives if it $case->[0]");
+	is_kept($xid, "a backfill is sent once if its transaction $case->[0]");
 }
+is($cluster->differences($leader), '', 'streamed DDL without a net effect leaves equal catalogs');
+is( $cluster->value($follower, 'SELECT d FROM raft.defined d'),
+	$cluster->value($leader,   'SELECT d FROM raft.defined d') // 'no answer',
+	'streamed DDL without a net effect counts as DDL on the leader, as on followers');
+run('DROP TRIGGER idle ON item');
+
+begin('ALTER TABLE item ADD c int', $fill);
+run('ALTER TABLE item ALTER b TYPE bigint', 'COMMIT');
+is(outcome('SELECT 1'), 1, 'a migration arrives if it ends with a rewrite');
 
 begin('ALTER TABLE item ADD d int DEFAULT 4; CREATE INDEX ON item (d)', $fill);
 run('ALTER TABLE item DROP b', $fill);

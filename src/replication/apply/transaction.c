@@ -182,6 +182,8 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 			case RAFT_SEGMENT_WRITESET:
 			case RAFT_SEGMENT_STREAMED:
 				targets->are_many = segments->chunks != NULL;
+				targets->build_indexes = catalogs != NULL ? raft_catalog_build_early : NULL;
+				targets->build_arg = catalogs;
 				raft_prefetch_continue_at(targets->are_many || catalogs != NULL ? 0 : index,
 										  segments->offset);
 				raft_writeset_apply(targets, segment.data, segment.size);

@@ -584,6 +584,18 @@ raft_catalog_apply_step(RaftCatalogApply **state, const RaftSegment *step, bool 
 	.steps = lappend((*state)->steps, (*state)->store),.changed = (*state)->changed};
 }
 
+void
+raft_catalog_build_early(void *arg)
+{
+	RaftCatalogApply *state = arg;
+
+	if (state->store == NULL)
+		return;
+	foreach_ptr(RaftStore, store, state->steps)
+		raft_store_build_early(store);
+	raft_store_build_early(state->store);
+}
+
 bool
 raft_catalog_apply_end(RaftCatalogApply *state)
 {

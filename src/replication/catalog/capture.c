@@ -27,6 +27,7 @@
 #include "replication/catalog/upgrade.h"
 #include "replication/indexes/creators.h"
 #include "replication/roles/roles.h"
+#include "replication/writeset/capture.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "server/log/log.h"
 #include "server/tables/node.h"
@@ -154,6 +155,13 @@ decide_replication(RaftChanges *changes)
 	else if (has_rows)
 		captured = changes;
 
+	/* If catalog rows give a table an empty file, its indexes are built last (relations.c). */
+	foreach_ptr(const RaftFileChange, change, captured != NULL ? changes->relations : NIL)
+	{
+		if (!OidIsValid(change->holder))
+			raft_capture_defer_indexes((RaftFile) {change->oid, change->file});
+	}
+
 	/* At this point, any changed catalog rows must be on their way into the log entry. */
 	raft_assert(!has_rows || (needs_entry && raft_catalog_is_changed()));
 }
@@ -192,6 +200,15 @@ const RaftChanges *
 raft_catalog_changes(void)
 {
 	return captured;
+}
+
+void
+raft_catalog_assume_changed(void)
+{
+	raft_assert(refreshes == NULL);
+	if (captured == NULL)
+		captured = MemoryContextAllocZero(TopTransactionContext, sizeof(RaftChanges));
+	needs_entry = true;
 }
 
 bool

@@ -75,6 +75,12 @@ extern void raft_catalog_xact_event(XactEvent event);
 extern const RaftChanges *raft_catalog_changes(void);
 
 /*
+ * Makes the committing transaction count as DDL, even if it has no net effect on the catalogs.  In
+ * that case, raft_catalog_changes() returns an empty set of changes from now on.
+ */
+extern void raft_catalog_assume_changed(void);
+
+/*
  * Returns true if the committing transaction will change the catalogs of other nodes: its entry
  * contains either catalog rows, or a description of REFRESH MATERIALIZED VIEW, which is sent
  * instead of catalog rows during a rolling upgrade (refresh.c).
@@ -155,6 +161,13 @@ extern void raft_catalog_apply(RaftCatalogApply **state, const char *data, Size 
  */
 extern void raft_catalog_apply_step(RaftCatalogApply **state, const RaftSegment *step,
 									bool is_early);
+
+/*
+ * Builds, ahead of raft_catalog_apply_end(), the plain indexes of the tables to which the entry has
+ * given an empty file.  "arg" is the RaftCatalogApply.  Does nothing between the steps of streamed
+ * DDL.  No table may be open.
+ */
+extern void raft_catalog_build_early(void *arg);
 
 /*
  * Finishes the catalog changes of a log entry, and frees "state".  Indexes that the DDL has left

@@ -315,6 +315,19 @@ must_rebuild(Oid index)
 }
 
 /*
+ * Returns true if a table that gets an empty file on other nodes is sent as a whole, rather than as
+ * a TRUNCATE and the rows that were captured after it.
+ */
+static bool
+is_sent_whole(const RaftFileChange *table)
+{
+	RaftFile	file = {table->oid, table->file};
+
+	return raft_is_replicated(table->oid) &&
+		(raft_capture_is_replaced(file) || !raft_capture_is_truncated(file));
+}
+
+/*
  * Decides whether an index or a TOAST table that has a new file here keeps its old file on other
  * nodes, and if so sets change->holder to the relation's own OID.  The relation gets an empty file
  * instead if the old file is not usable (may_keep_file()), if its table gets an empty file, or if
@@ -328,8 +341,15 @@ decide_index_or_toast(Relations *relations, RaftFileChange *change, Oid table)
 {
 	const RaftFileChange *whole = find(relations->by_oid, table, 0);
 
-	if (!may_keep_file(change) || (whole != NULL && !OidIsValid(whole->holder)))
+	if (!may_keep_file(change))
 		return;
+	if (whole != NULL && !OidIsValid(whole->holder))
+	{
+		/* Have a function's index built last, so that its table can go first (table_order.c). */
+		change->is_rebuilt = NEW_FORM(change)->relkind == RELKIND_INDEX && is_sent_whole(whole) &&
+			must_rebuild(change->oid);
+		return;
+	}
 	if (NEW_FORM(change)->relkind == RELKIND_INDEX && !is_copy(change) && rebuilds_for_group())
 	{
 		change->is_rebuilt = must_rebuild(change->oid);

@@ -546,6 +546,30 @@ raft_relations_build_indexes(RaftRelations *relations)
 	for_each_change(relations, build);
 }
 
+/* Calls build() for an index without expressions or the like, if its table has got an empty file. */
+static void
+build_early(RaftRelations *relations, Change *change)
+{
+	Relation	index;
+	bool		is_early;
+
+	if (!change->needs_build || get_rel_relkind(change->oid) != RELKIND_INDEX)
+		return;
+	index = index_open(change->oid, AccessShareLock);
+	is_early = raft_relations_is_emptied(relations, index->rd_index->indrelid) &&
+		!raft_index_may_fail(index);
+	index_close(index, AccessShareLock);
+	if (is_early)
+		build(relations, change);
+}
+
+void
+raft_relations_build_early(RaftRelations *relations)
+{
+	CommandCounterIncrement();
+	for_each_change(relations, build_early);
+}
+
 /* --- once the new catalog rows are visible --- */
 
 /*

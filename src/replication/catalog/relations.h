@@ -80,4 +80,10 @@ extern void raft_relations_prepare(RaftRelations *relations);
  */
 extern void raft_relations_build_indexes(RaftRelations *relations);
 
+/*
+ * Does the same for only the plain indexes of tables that have got an empty file.  That is safe at
+ * any point of the write set: such a table has no old rows that might violate a new index.
+ */
+extern void raft_relations_build_early(RaftRelations *relations);
+
 #endif							/* RAFT_CATALOG_RELATIONS_H */

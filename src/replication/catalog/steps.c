@@ -234,19 +234,30 @@ raft_steps_are_outdated(void)
 	return sent.since != 0 && raft_defined_latest() != sent.defined;
 }
 
+/*
+ * Returns the changes since the last step.  They may just undo the steps, as ENABLE TRIGGER does
+ * after DISABLE TRIGGER.  Other nodes store catalog rows all the same, so we too must commit as
+ * after DDL: alone in our commit group, and with a new value in raft.defined.
+ */
 const RaftChanges *
 raft_steps_rest(bool changes_roles)
 {
+	bool		is_upgrade_refresh = raft_catalog_is_changed() && raft_catalog_changes() == NULL;
+	const RaftChanges *rest = NULL;
+
 	if (sent.since == 0 && !raft_catalog_is_changed())
 		return NULL;
-	if (raft_catalog_changes() != NULL && !changes_roles)
+	if (!changes_roles && !is_upgrade_refresh)
 	{
 		raft_role_names_lock();
 		if (!raft_steps_are_outdated())
-			return try_step(find_step).changes;
+			rest = try_step(find_step).changes;
 	}
-	raft_capture_end_streaming();
-	return NULL;
+	if (rest != NULL)
+		raft_catalog_assume_changed();
+	else
+		raft_capture_end_streaming();
+	return rest;
 }
 
 void

@@ -580,6 +580,12 @@ raft_store_end(RaftStore *store)
 }
 
 void
+raft_store_build_early(RaftStore *store)
+{
+	raft_relations_build_early(store->relations);
+}
+
+void
 raft_store_build_indexes(RaftStore *store)
 {
 	raft_relations_build_indexes(store->relations);

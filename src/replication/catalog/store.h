@@ -66,4 +66,7 @@ extern void raft_store_end(RaftStore *store);
  */
 extern void raft_store_build_indexes(RaftStore *store);
 
+/* Builds some of these indexes before all rows are written: see raft_relations_build_early(). */
+extern void raft_store_build_early(RaftStore *store);
+
 #endif							/* RAFT_CATALOG_STORE_H */

@@ -26,6 +26,7 @@
 #include "replication/ddl/role_statements.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/replicated_tables.h"
+#include "replication/writeset/table_order.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "util/pg_private.h"
@@ -131,7 +132,8 @@ is_streamable(Relation table, const RaftTableWrites *writes)
  * Returns true if this table's rows must not be sent before COMMIT, because they would overtake the
  * rows of a table that the transaction wrote earlier. That order matters if an index of either
  * table calls a user-defined function, which might read the other table.  A new table has no
- * capture triggers yet, so only pgstat knows that it was written.
+ * capture triggers yet, so only pgstat knows that it was written.  A redefined table counts as
+ * written earlier (writeset/table_order.c).
  */
 static bool
 must_keep_order(const RaftTableWrites *writes)
@@ -143,6 +145,8 @@ must_keep_order(const RaftTableWrites *writes)
 		const RaftTableWrites *other = slist_container(RaftTableWrites, link, iter.cur);
 
 		if (other->order < writes->order && (other->calls_functions || writes->calls_functions))
+			return true;
+		if (other != writes && writes->calls_functions && raft_table_is_redefined(other))
 			return true;
 	}
 	foreach_oid(other, writes->calls_functions ? raft_written_relations() : NIL)

@@ -414,6 +414,8 @@ change_row(Target *target, RaftRowOperation operation)
 		if (raft_keeps_events() && !raft_has_replica_identity(target->table))
 			provide_replica_identity(target);
 	}
+	if (!target->decoder->has_events)
+		raft_search_skip_new_rows(target->search);
 
 	/*
 	 * The index may be corrupt, or call a user's function in an operator class.  Record which
@@ -604,7 +606,8 @@ raft_targets_close(RaftTargets *targets)
 	foreach_ptr(Target, target, targets->open)
 		end_target(target);
 	MemoryContextDelete(targets->context);
-	*targets = (RaftTargets) {.are_many = targets->are_many};
+	targets->context = NULL;
+	targets->open = NIL;
 }
 
 /*
@@ -760,7 +763,17 @@ apply_all(RaftTargets *targets, RaftDecoder *decoder, const char *data, Size siz
 				 errhint("Give all servers the same value.")));
 	had_events = decoder->has_events;
 	while (raft_decode_table(decoder, &table))
+	{
+		/* A table whose indexes call a user's function always comes with settings. */
+		if (targets->build_indexes != NULL && table.settings != NULL && !table.is_emptied &&
+			targets->continued == NULL)
+		{
+			raft_targets_close(targets);
+			targets->build_indexes(targets->build_arg);
+			targets->build_indexes = NULL;
+		}
 		apply_table(targets, decoder, &table);
+	}
 }
 
 void

@@ -80,6 +80,9 @@ static RaftTableWrites *recent = NULL;
  */
 static List *writers = NIL;
 
+/* The value that was last assigned to a RaftTableWrites.order. */
+static uint64 last_order = 0;
+
 /* The xid that raft_capture_register_xid() saw last; invalid if nothing has been captured. */
 static TransactionId recent_writer = InvalidTransactionId;
 
@@ -305,7 +308,6 @@ enter(RaftFile file)
 static RaftTableWrites *
 begin_write(Relation table)
 {
-	static uint64 last_order = 0;
 	ResourceOwner owner = CurrentResourceOwner;
 	RaftTableWrites *writes;
 
@@ -319,8 +321,7 @@ begin_write(Relation table)
 		LockRelation(table, RowExclusiveLock);
 	CurrentResourceOwner = owner;
 	writes->first_xid = GetCurrentTransactionId();
-	writes->order = ++last_order +
-		(table->rd_createSubid == InvalidSubTransactionId ? PG_UINT64_MAX / 2 : 0);
+	writes->order = ++last_order;
 	if (raft_keeps_events())
 		writes->since = GetCurrentCommandId(false);
 	return writes;
@@ -426,6 +427,10 @@ check_first_new(Relation table, RaftTableWrites *writes)
 		foreach_oid(ancestor, get_partition_ancestors(RelationGetRelid(table)))
 			raft_check_partition_key(ancestor);
 	}
+
+	/* What counts is the order in which tables are loaded, not in which TRUNCATE has named them. */
+	if (raft_is_current_xid(writes->truncated))
+		writes->order = ++last_order;
 	writes->has_new = true;
 }
 
@@ -597,6 +602,7 @@ raft_writeset_replace(Oid oid, bool is_frozen)
 	set_first_xid(&writes->truncated);
 	set_first_xid(&writes->replaced);
 	writes->is_frozen = is_frozen;
+	writes->calls_functions |= raft_layout_of(table)->needs.calls_functions;
 	if (raft_layout_of(table)->needs_settings)
 		record_settings(table, NULL);
 	table_close(table, NoLock);
@@ -624,6 +630,13 @@ bool
 raft_capture_is_replaced(RaftFile file)
 {
 	return find(file) != NULL && raft_is_current_xid(find(file)->replaced);
+}
+
+void
+raft_capture_defer_indexes(RaftFile file)
+{
+	if (find(file) != NULL)
+		find(file)->calls_functions = false;
 }
 
 void

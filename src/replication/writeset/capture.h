@@ -73,11 +73,13 @@ typedef struct RaftTableWrites
 	RaftTids	new;			/* TIDs of the row versions that were created */
 
 	/*
-	 * A serial number, assigned whenever first_xid is set.  The net effects on the files are sent
-	 * in this order, which is that of their first writes.  But new tables come first.  Their
-	 * writes are found only at the commit, and their own indexes are built after all rows.
+	 * A serial number, assigned whenever first_xid is set, and again for the first row after a
+	 * TRUNCATE.  The net effects on the files are normally sent in this order.
 	 */
 	uint64		order;
+
+	/* True if the file is sent before those with calls_functions; see table_order.c. */
+	bool		goes_first;
 
 	/*
 	 * True if the table's indexes may depend on settings of the writing session.  The settings are
@@ -86,14 +88,14 @@ typedef struct RaftTableWrites
 	bool		needs_settings;
 
 	/*
-	 * True if an index of the table calls a user's function, which might read other tables.  Set
-	 * when the first new row version is recorded.
+	 * True if an index calls a user's function, which might read other tables, while other nodes
+	 * store the rows.  Set for the first new row version, and by raft_writeset_replace().
 	 */
 	bool		calls_functions;
 
 	/*
-	 * True once the TID of a new row version has been recorded for this file.  The fields
-	 * needs_settings and calls_functions are not filled in before that.
+	 * True once the TID of a new row version has been recorded for this file.  The field
+	 * needs_settings is not filled in before that.
 	 */
 	bool		has_new;
 
@@ -252,6 +254,12 @@ extern bool raft_capture_is_truncated(RaftFile file);
 
 /* Returns true if raft_writeset_replace() has asked for all rows of this file to be sent. */
 extern bool raft_capture_is_replaced(RaftFile file);
+
+/*
+ * Records that other nodes build the indexes of the table with this file only after the write set,
+ * so that storing its rows calls no function.  Call this at the commit.
+ */
+extern void raft_capture_defer_indexes(RaftFile file);
 
 /*
  * Records that the current file of "table" belonged to relation "holder" earlier in this

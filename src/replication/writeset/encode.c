@@ -47,6 +47,7 @@
 #include "replication/writeset/layout.h"
 #include "replication/writeset/capture.h"
 #include "replication/writeset/search_index.h"
+#include "replication/writeset/table_order.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/values.h"
 #include "replication/writeset/writeset.h"
@@ -87,6 +88,14 @@ typedef enum UpdateKind
 	 */
 	UPDATES_UNIQUE
 } UpdateKind;
+
+/* Which events encode_event_subset() sends. */
+typedef enum EventSubset
+{
+	ALL_EVENTS,
+	WITH_FUNCTIONS,				/* those of tables whose indexes call a user's function */
+	WITHOUT_FUNCTIONS			/* all others, including messages and records of TRUNCATE */
+} EventSubset;
 
 /* A row version that is being encoded.  Its tuple points into a buffer that we keep pinned. */
 typedef struct Version
@@ -866,22 +875,26 @@ end_output(Output *output)
 }
 
 /*
- * Encodes the transaction's events in their order.  If raft_events_are_sent() rejects a table's
- * events, its net effect or all its rows take the place of the first one.  Consecutive events of
- * one table are encoded together.  Memory is reset after each such group, since there can be as
- * many groups as rows.
+ * Encodes those of n events, in their order, that belong to this subset.  If raft_events_are_sent()
+ * rejects a table's events, its net effect or all its rows take the place of the first one.
+ * Consecutive events of one table are encoded together.  Memory is reset after each such group,
+ * since there can be as many groups as rows.
  */
 static void
-encode_all_events(Output *output)
+encode_event_subset(const RaftRowEvent *events, int64 n, EventSubset subset, Output *output)
 {
-	int64		n;
-	const RaftRowEvent *events = raft_events_collect(&n);
-	MemoryContext context = raft_context_enter("raft_pg events");
+	MemoryContext context;
 
+	if (n == 0)
+		return;
+	context = raft_context_enter("raft_pg events");
 	for (int64 first = 0, end = 1; first < n; first = end++)
 	{
 		RaftTableWrites *writes = events[first].writes;
 
+		if (subset != ALL_EVENTS &&
+			(writes != NULL && writes->calls_functions) != (subset == WITH_FUNCTIONS))
+			continue;
 		if (writes == NULL)
 		{
 			send_logical_record(output, events[first].record);
@@ -896,41 +909,43 @@ encode_all_events(Output *output)
 	raft_context_leave(context);
 }
 
-/* Comparator for list_sort(): orders RaftTableWrites by the time of the file's first write. */
-static int
-compare_order(const ListCell *a, const ListCell *b)
+/* Encodes the net effect on those files that had no events, and have this value of goes_first. */
+static void
+encode_files(const List *files, bool goes_first, Output *output)
 {
-	uint64		left = ((const RaftTableWrites *) lfirst(a))->order;
-	uint64		right = ((const RaftTableWrites *) lfirst(b))->order;
-
-	return left < right ? -1 : left > right;
+	foreach_ptr(RaftTableWrites, writes, files)
+	{
+		if (!writes->is_sent && writes->goes_first == goes_first)
+			encode_file(writes, NULL, 0, output);
+	}
 }
 
 /*
  * Encodes the write set: first the events, if wal_level is "logical", and then the net effect on
- * each written file that had no events.  These net effects are sent in the order of the files'
- * first writes, because a function that an index calls may read another table.
+ * each written file that had no events.  But rows for which an index calls a user's function are
+ * held back until the tables that go first (table_order.c) are complete.
  */
 void
 raft_writeset_encode(RaftStream *stream)
 {
 	Output		output;
-	List	   *files = NIL;
-	slist_iter	iter;
+	List	   *files;
+	const RaftRowEvent *events;
+	int64		n = 0;
+	int64		n_first;
 
 	if (!raft_writeset_exist())
 		return;
 	begin_output(&output, stream, RAFT_SEGMENT_WRITESET);
-	if (raft_keeps_events())
-		encode_all_events(&output);
-	slist_foreach(iter, raft_capture_files())
-		files = lappend(files, slist_container(RaftTableWrites, link, iter.cur));
-	list_sort(files, compare_order);
-	foreach_ptr(RaftTableWrites, writes, files)
-	{
-		if (!writes->is_sent)
-			encode_file(writes, NULL, 0, &output);
-	}
+	files = raft_tables_in_order();
+	events = raft_keeps_events() ? raft_events_collect(&n) : NULL;
+	n_first = raft_count_first_events(files, events, n);
+	encode_event_subset(events, n_first, WITHOUT_FUNCTIONS, &output);
+	encode_files(files, true, &output);
+	encode_event_subset(events, n_first, WITH_FUNCTIONS, &output);
+	if (n > n_first)
+		encode_event_subset(events + n_first, n - n_first, ALL_EVENTS, &output);
+	encode_files(files, false, &output);
 	end_output(&output);
 }
 

@@ -95,6 +95,9 @@ struct RaftSearch
 	/* TID of the row that raft_search_find() found last; invalid after raft_search_restart(). */
 	ItemPointerData last;
 
+	/* Rows that we have written in this command or later never match; or InvalidCommandId. */
+	CommandId	skipped_from;
+
 	/* Memory context for the field "postponed", and for the table scan of raft_search_next(). */
 	MemoryContext postponed_context;
 
@@ -217,6 +220,7 @@ raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns)
 
 	search->table = table->ri_RelationDesc;
 	search->sent = columns;
+	search->skipped_from = InvalidCommandId;
 	search->context = CurrentMemoryContext;
 	search->row_context = AllocSetContextCreate(search->context, "raft_pg candidate",
 												ALLOCSET_SMALL_SIZES);
@@ -275,10 +279,33 @@ raft_search_restart(RaftSearch *search, TupleTableSlot *found)
 		end_table_scan(search, found);
 	search->wasted = 0;
 	search->is_exhausted = false;
+	search->skipped_from = InvalidCommandId;
 	ItemPointerSetInvalid(&search->last);
 }
 
+/*
+ * Keeps the search from taking a row that we have just updated for another one with the same key,
+ * which a corrupt index has let in; their checksums may be equal.  If the key has all columns, rows
+ * that match are interchangeable, and we need not skip any.
+ */
+void
+raft_search_skip_new_rows(RaftSearch *search)
+{
+	if (search->skipped_from == InvalidCommandId && search->n_columns < search->sent->n)
+		search->skipped_from = GetCurrentCommandId(false);
+}
+
 /* --- comparing keys --- */
+
+/* Returns true if raft_search_skip_new_rows() excludes this stored row. */
+static bool
+is_skipped(const RaftSearch *search, TupleTableSlot *row)
+{
+	HeapTupleHeader header = ExecFetchSlotHeapTuple(row, false, NULL)->t_data;
+
+	return TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(header)) &&
+		HeapTupleHeaderGetCmin(header) >= search->skipped_from;
+}
 
 /*
  * Returns true if a stored row's columns outside the key have the checksum that the leader's had.
@@ -324,7 +351,7 @@ has_key(RaftSearch *search, TupleTableSlot *row, const RaftWanted *wanted)
 		is_same = is_null == wanted->nulls[index] &&
 			(is_null || raft_value_is_same(search->columns[i].codec, value, wanted->values[index]));
 	}
-	is_same = is_same && has_checksum(search, row, wanted->checksum);
+	is_same = is_same && has_checksum(search, row, wanted->checksum) && !is_skipped(search, row);
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(search->row_context);
 	return is_same;

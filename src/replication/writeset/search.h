@@ -48,6 +48,12 @@ extern void raft_search_end(RaftSearch *search);
 extern void raft_search_restart(RaftSearch *search, TupleTableSlot *found);
 
 /*
+ * Declares that no row which is written from the current command on is wanted again, as in a net
+ * effect.  That holds until raft_search_restart(); further calls before that change nothing.
+ */
+extern void raft_search_skip_new_rows(RaftSearch *search);
+
+/*
  * Searches for a row with the key and the checksum of "wanted", and returns true with the row in
  * the slot "found".  If the index does not find it, or finding it now would be slow, returns false
  * and postpones the change: keeps a copy of "wanted", whose row raft_search_next() will look for.

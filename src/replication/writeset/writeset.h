@@ -91,6 +91,14 @@ typedef struct RaftTargets
 	 * inserted with a BulkInsertState.
 	 */
 	bool		are_many;
+
+	/*
+	 * Set by the caller for each segment, if DDL may have left tables without their indexes.  It
+	 * is called at most once, with no table open, before rows for which an index may call a
+	 * function. That function might otherwise scan one of these tables for each row.
+	 */
+	void		(*build_indexes) (void *arg);
+	void	   *build_arg;
 } RaftTargets;
 
 /*

@@ -1,0 +1,91 @@
+/*-------------------------------------------------------------------------
+ *
+ * table_order.c
+ *	  Decides in which order the tables of a write set are sent.
+ *
+ * The order matters only if an index calls a user's function, which may read another table.  We
+ * normally keep that of the first writes, or of the events, so that the function finds on other
+ * nodes what it has found here.
+ *
+ * That fails for a table that the transaction has redefined.  Other nodes store all catalog rows
+ * before the write set, so the table has its final name, and perhaps an empty file, from the start.
+ * Rows that were written into its old file are never sent, and those of a rewrite are found only at
+ * the commit.  So such a table goes first, unless storing its own rows calls a function.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/table_order.h"
+
+#include "catalog/pg_class.h"
+#include "replication/writeset/uncaptured_writes.h"
+#include "utils/syscache.h"
+
+bool
+raft_table_is_redefined(const RaftTableWrites *writes)
+{
+	Oid			table = OidIsValid(writes->new_table) ? writes->new_table : writes->file.table;
+	HeapTuple	row = SearchSysCache1(RELOID, ObjectIdGetDatum(table));
+	bool		is_redefined;
+
+	if (!HeapTupleIsValid(row))
+		return false;
+	is_redefined = raft_is_current_xid(HeapTupleHeaderGetXmin(row->t_data)) &&
+		((Form_pg_class) GETSTRUCT(row))->relfilenode == writes->file.file;
+	ReleaseSysCache(row);
+	return is_redefined;
+}
+
+/* Comparator for list_sort(): orders RaftTableWrites by the time of the file's first write. */
+static int
+compare_order(const ListCell *a, const ListCell *b)
+{
+	uint64		left = ((const RaftTableWrites *) lfirst(a))->order;
+	uint64		right = ((const RaftTableWrites *) lfirst(b))->order;
+
+	return left < right ? -1 : left > right;
+}
+
+List *
+raft_tables_in_order(void)
+{
+	List	   *files = NIL;
+	bool		calls_functions = false;
+	slist_iter	iter;
+
+	slist_foreach(iter, raft_capture_files())
+	{
+		RaftTableWrites *writes = slist_container(RaftTableWrites, link, iter.cur);
+
+		files = lappend(files, writes);
+		calls_functions |= writes->calls_functions;
+	}
+	if (calls_functions && raft_relation_is_written(RelationRelationId))
+	{
+		foreach_ptr(RaftTableWrites, writes, files)
+			writes->goes_first = !writes->calls_functions && raft_table_is_redefined(writes);
+	}
+	list_sort(files, compare_order);
+	return files;
+}
+
+/*
+ * Counts the events up to the last one of a table that goes first.  Records of TRUNCATE count as
+ * such, since one may name a table that is sent as a whole, and a consumer of logical decoding
+ * would lose rows that precede it.
+ */
+int64
+raft_count_first_events(const List *files, const RaftRowEvent *events, int64 n)
+{
+	bool		has_first = false;
+
+	foreach_ptr(const RaftTableWrites, writes, files)
+		has_first |= writes->goes_first;
+	for (; has_first && n > 0; n--)
+	{
+		const RaftRowEvent *last = &events[n - 1];
+
+		if (last->writes != NULL ? last->writes->goes_first : last->record->tables != NIL)
+			return n;
+	}
+	return 0;
+}

@@ -1,0 +1,33 @@
+/*-------------------------------------------------------------------------
+ *
+ * table_order.h
+ *	  Decides in which order the tables of a write set are sent.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WRITESET_TABLE_ORDER_H
+#define RAFT_WRITESET_TABLE_ORDER_H
+
+#include "replication/writeset/capture.h"
+#include "replication/writeset/events.h"
+
+/*
+ * Returns true if the written file still belongs to a table, and this transaction has written that
+ * table's row of pg_class: it has created, emptied, rewritten, refreshed or renamed the table, for
+ * example.
+ */
+extern bool raft_table_is_redefined(const RaftTableWrites *writes);
+
+/*
+ * Returns the RaftTableWrites of all written files, in the order of their first writes.  Sets
+ * goes_first in those that must precede the tables whose indexes call a user's function.
+ */
+extern List *raft_tables_in_order(void);
+
+/*
+ * Returns how many of these n events must be reached before a row is sent for which an index calls
+ * a user's function; normally 0.  "files" is the result of raft_tables_in_order().
+ */
+extern int64 raft_count_first_events(const List *files, const RaftRowEvent *events, int64 n);
+
+#endif							/* RAFT_WRITESET_TABLE_ORDER_H */

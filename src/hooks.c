@@ -75,6 +75,7 @@
 #include "session/read_only.h"
 #include "session/relay.h"
 #include "session/residents.h"
+#include "session/stale_login.h"
 #include "session/statement_errors.h"
 #include "storage/ipc.h"
 #include "util/pg_private.h"
@@ -648,6 +649,8 @@ client_authentication(Port *port, int status)
 {
 	if (status == STATUS_OK)
 		raft_relay_accept(port);
+	else
+		(void) raft_login_note_verifier();
 	if (previous.client_authentication)
 		previous.client_authentication(port, status);
 	if (status == STATUS_OK)

@@ -25,6 +25,7 @@
 #include "replication/roles/prepared.h"
 #include "server/group/shared.h"
 #include "server/log/log.h"
+#include "session/stale_login.h"
 #include "session/termination.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
@@ -383,6 +384,26 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 /* --- the hook --- */
 
 /*
+ * Before CREATE DATABASE or DROP DATABASE, makes sure that pg_database is right about this name, or
+ * raises an ERROR.  Only the leader of the main group can say that a database does not exist.
+ */
+static void
+await_reconciled(const char *statement, const char *name)
+{
+	Oid			database = get_database_oid(name, true);
+	const char *reason;
+
+	if (!raft_database_is_listed(name) || strcmp(name, RAFT_MAIN_DATABASE) == 0 ||
+		(OidIsValid(database) ? raft_database_label(database).id == 0 || !raft_leads_main_group() :
+		 raft_local_databases))
+		return;
+	(void) require_leader(statement, RAFT_MAIN_DATABASE);
+	if ((reason = raft_await_databases(name, raft_deadline_in(raft_wait_timeout_ms))) != NULL)
+		raft_report_outdated(ERROR, reason);
+	raft_login_confirm_for_write();
+}
+
+/*
  * Executes the SECURITY LABEL by which a dump restores a database's label, but only for pg_upgrade.
  * Any other restored database is a new one, and must not be dropped for the row of its original.
  * Returns false for the label of another provider.
@@ -438,6 +459,11 @@ raft_databases_utility(const RaftUtility *call)
 	Node	   *statement = call->planned->utilityStmt;
 	bool		is_replicated = raft_replicates_server() && !IsBinaryUpgrade;
 	bool		is_done = false;
+
+	if (is_replicated && IsA(statement, CreatedbStmt))
+		await_reconciled("CREATE DATABASE", ((CreatedbStmt *) statement)->dbname);
+	else if (is_replicated && IsA(statement, DropdbStmt))
+		await_reconciled("DROP DATABASE", ((DropdbStmt *) statement)->dbname);
 
 	if (IsA(statement, SecLabelStmt))
 		is_done = restore_label((SecLabelStmt *) statement);

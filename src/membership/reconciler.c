@@ -122,6 +122,41 @@ query_rows(RaftAnswer *answer)
 	PopActiveSnapshot();
 }
 
+/* Returns true if a database's row says that all servers are to drop it. */
+static bool
+row_says_drop(const Database *database)
+{
+	return database->row == RAFT_DATABASE_DROPPED ||
+		(database->row == RAFT_DATABASE_DROPPING && !database->is_inherited);
+}
+
+/* Tells logins and the node workers how this server differs from the rows that we have just read. */
+static void
+publish_differences(void)
+{
+	RaftDatabaseDifferences found = {.is_known = true,.term = leading_term};
+
+	foreach_ptr(Database, database, databases)
+	{
+		bool		is_ready = database->row == RAFT_DATABASE_READY;
+		bool		differs = OidIsValid(database->oid) ? row_says_drop(database) : is_ready;
+
+		found.lacks_node |= is_ready && !raft_database_has_label(database->oid);
+		if (differs && found.n++ < (int) lengthof(found.of))
+		{
+			namestrcpy(&found.of[found.n - 1].name, database->name);
+			found.of[found.n - 1].oid = database->oid;
+		}
+	}
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+
+	/* A step was taken for each database since the last call. */
+	raft_shared->reconciled_term = raft_shared->differences.term;
+	raft_shared->differences = found;
+	LWLockRelease(raft_shared->lock);
+	is_unfinished |= found.n > 0;
+}
+
 /* Fills the list "databases" with this server's databases and the rows that concern it. */
 static void
 list_databases(Database *unused)
@@ -163,6 +198,7 @@ list_databases(Database *unused)
 	}
 	raft_shared->main_sql_version = raft_sql_version();
 	databases = list;
+	publish_differences();
 }
 
 /* Returns the state of the row that has taken this name, or RAFT_DATABASE_NONE if it is free. */
@@ -362,14 +398,6 @@ assign_id(const Database *database)
 		/* 15 hexadecimal digits fit into a bigint. */
 		relabel(database->oid, RAFT_DATABASE_READY, strtoi64(pnstrdup(hash, 15), NULL, 16));
 	}
-}
-
-/* Returns true if a database's row says that all servers are to drop it. */
-static bool
-row_says_drop(const Database *database)
-{
-	return database->row == RAFT_DATABASE_DROPPED ||
-		(database->row == RAFT_DATABASE_DROPPING && !database->is_inherited);
 }
 
 /* Returns true if this server's copy of a database is to be dropped. */

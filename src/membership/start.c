@@ -297,6 +297,14 @@ prepare_listed(const RaftStartOptions *wanted, RaftNodeRow *row, RaftGivenMember
 				 errmsg("the first Raft group of this server must be that of database \"%s\"",
 						RAFT_MAIN_DATABASE),
 				 errhint("Call raft_start() there.  That adopts all databases.")));
+
+	/* Only the leader's reconciler enters a database in raft.databases, so that others join it. */
+	if (raft_follows_main_database() && !raft_is_worker() && !raft_leads_main_group())
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot adopt a database on a server that does not lead database \"%s\"",
+						RAFT_MAIN_DATABASE),
+				 errhint("First make this server the leader with raft_transfer_leadership(), or load a dump into a new database on the leader.")));
 	raft_describe_listed(wanted->node, row, members);
 	if (!wanted->begins_alone && (raft_is_worker() || raft_find_data() == NULL))
 		return;
@@ -378,6 +386,7 @@ raft_join_group(const RaftJoinOptions *wanted)
 		return raft_start_node(&(RaftStartOptions) {.node = wanted->node});
 	join(wanted, is_new ? NULL : &stored, &row);
 	raft_autostart_set(false);
+	raft_autostart_note_empty(is_new);
 	if (is_new)
 		raft_autostart_note_replicated(!row.is_witness);
 	raft_group_start_at_commit();

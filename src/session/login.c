@@ -8,6 +8,7 @@
  * AuthenticationOk; see CONNECTION_AWAITING_RESPONSE in PQconnectPoll().  A node that does not lead
  * may lack a role or a password, because it is joining, is a witness, or has not applied the latest
  * entries.  So only the leader refuses a login definitively; all other nodes refuse it with 57P03.
+ * So does a leader until it knows the current roles and databases (stale_login.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -16,7 +17,6 @@
 /* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
 #undef ENABLE_GSS
 
-#include "access/htup_details.h"
 #include "access/xact.h"
 #include "catalog/pg_authid.h"
 #include "libpq/libpq-be.h"
@@ -30,9 +30,12 @@
 #include "session/login.h"
 #include "session/read_only.h"
 #include "session/relay.h"
+#include "session/stale_login.h"
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
-#include "utils/syscache.h"
+
+/* How long a login waits for the roles and databases.  A client has other hosts to try. */
+#define CATCH_UP_MS		1000
 
 /*
  * Error context callback that changes the SQLSTATE of a failed login to 57P03, on which libpq tries
@@ -43,15 +46,17 @@ static void
 suggest_next_host(void *arg)
 {
 	errcode(ERRCODE_CANNOT_CONNECT_NOW);
-	errhint("This node does not lead its Raft group, and may lack the group's current roles.  Connect to the leader.");
+	errhint("This node may lack the current roles and databases of its Raft group.  Connect to the leader, or try again.");
 }
 
-bool
-raft_can_log_in(Oid user)
+/*
+ * Returns true if the role is admitted even by a server that cannot serve clients: a superuser, a
+ * role with REPLICATION (such as that of the other members), or a member of pg_monitor.
+ */
+static bool
+is_operator(Oid user)
 {
-	HeapTuple	tuple = SearchSysCacheCopy1(AUTHOID, ObjectIdGetDatum(user));
-
-	return HeapTupleIsValid(tuple) && RAFT_FORM(pg_authid, tuple)->rolcanlogin;
+	return OidIsValid(user) && (has_rolreplication(user) || is_member_of_role(user, ROLE_PG_MONITOR));
 }
 
 /*
@@ -78,23 +83,21 @@ fail_transiently(const Port *port, int status, Oid database, Oid user)
 }
 
 /*
- * Raises FATAL 57P03 on a witness, and on a node that is installing its first snapshot, where even
- * a client that only reads would find no tables.  Superusers, roles with REPLICATION (such as that
- * of the other members) and members of pg_monitor may log in anyway.
+ * Raises FATAL 57P03 on a witness, and on a node that lacks its first snapshot, where even a client
+ * that only reads would find no tables.
  */
 static void
-check_has_data(Oid database, Oid user)
+check_has_data(Oid database)
 {
 	RaftGroup  *group = raft_group_find_unlocked(database);
+	bool		is_witness = group != NULL && group->is_witness;
 
-	if (group == NULL ||
-		!(group->is_witness ||
-		  (raft_group_snapshot_wanted(group) && raft_group_visible(group) == 0)) ||
-		has_rolreplication(user) || is_member_of_role(user, ROLE_PG_MONITOR))
+	if (!is_witness && !raft_database_is_empty(database) &&
+		!(group != NULL && raft_group_snapshot_wanted(group) && raft_group_visible(group) == 0))
 		return;
 	ereport(FATAL,
 			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-			 group->is_witness ? errmsg("this node is a witness of its Raft group, and has no data") :
+			 is_witness ? errmsg("this node is a witness of its Raft group, and has no data") :
 			 errmsg("this node is joining its Raft group, and has no data yet"),
 			 errhint("Connect to another member.")));
 }
@@ -126,14 +129,88 @@ await_database(const Port *port, int status)
 	return raft_find_database(port->database_name);
 }
 
+/* Returns true if this server acts as the leader for a login to the database, which may be missing. */
+static bool
+answers_as_leader(Oid database, bool is_read_only)
+{
+	if (OidIsValid(database) && !is_read_only && raft_database_is_member(database))
+		return true;
+	return raft_server_group() != NULL && raft_database_label(database).state != RAFT_DATABASE_LOCAL &&
+		(raft_leads_main_group() || (!OidIsValid(database) && !is_read_only));
+}
+
+/*
+ * Waits until this leader knows the roles and databases for a login, and returns NULL.  At the
+ * deadline, returns what is missing.
+ *
+ * A database that takes writes cannot have been dropped, so its clients need not wait for the
+ * reconciler.  Those of the main database do, since they look for the others in pg_database.
+ */
+static const char *
+await_knowledge(const Port *port, Oid database, Oid user, bool is_read_only, RaftTime deadline)
+{
+	const char *reason = raft_await_roles(database, user, deadline);
+
+	if (reason == NULL && (is_read_only || raft_database_label(database).id == 0) &&
+		(!OidIsValid(database) || raft_leads_main_group()))
+		return raft_await_databases(port->database_name, deadline);
+	return reason;
+}
+
+/*
+ * Returns until when a login waits in await_knowledge().  An operator does not wait for a group that
+ * has no leader, or that it may have come to repair.  A relayed role may have no other host.
+ */
+static RaftTime
+knowledge_deadline(const Port *port, Oid database, Oid user)
+{
+	if (is_operator(user) &&
+		(!raft_roles_have_leader() ||
+		 (database == raft_roles_database() && raft_await_roles(database, user, RAFT_NO_WAIT))))
+		return RAFT_NO_WAIT;
+	return raft_deadline_in(Max(CATCH_UP_MS,
+								raft_relay_is_wanted(port, user) ? raft_relay_timeout_ms : 0));
+}
+
+/*
+ * On a leader, returns true if this login was judged by the current roles and databases.  Otherwise
+ * returns false if the login fails anyway or is an operator's, and else raises FATAL 57P03.  Updates
+ * *is_read_only after a wait.  raft_relay_accept_end() confirms a relayed login.
+ */
+static bool
+check_knowledge(const Port *port, Oid database, Oid user, bool *is_read_only)
+{
+	const char *reason = await_knowledge(port, database, user, *is_read_only, RAFT_NO_WAIT);
+	bool		is_relayed = raft_relay_is_from_follower();
+
+	if (reason != NULL)
+	{
+		if (OidIsValid(user) && !is_relayed)
+			raft_login_note_unconfirmed(user);
+		reason = await_knowledge(port, database, user, *is_read_only,
+								 knowledge_deadline(port, database, user));
+		*is_read_only = raft_read_only_begin(database, user, true);
+	}
+	if (reason != NULL && OidIsValid(database) && !is_relayed && is_operator(user))
+		return false;
+	if (reason == NULL && (database != raft_find_database(port->database_name) ||
+						   (!is_relayed && !raft_login_confirm(user))))
+		reason = _("The role or the database has changed during the login.");
+	if (reason != NULL && OidIsValid(user))
+		raft_report_outdated(FATAL, reason);
+	return reason == NULL;
+}
+
+#define REJECTS(hba) \
+	((hba) != NULL && ((hba)->auth_method == uaReject || (hba)->auth_method == uaImplicitReject))
+
 /* Returns true if pg_hba.conf rejects this client both with and without TLS. */
 static bool
 is_always_rejected(const Port *port)
 {
-#define REJECTS(hba)	((hba)->auth_method == uaReject || (hba)->auth_method == uaImplicitReject)
 	Port		other = *port;
 
-	if (port->hba == NULL || !REJECTS(port->hba) || port->gss != NULL)
+	if (!REJECTS(port->hba) || port->gss != NULL)
 		return false;
 	other.ssl_in_use = !port->ssl_in_use;
 	hba_getauthmethod(&other);
@@ -141,27 +218,31 @@ is_always_rejected(const Port *port)
 }
 
 /*
- * Turns a rejection by pg_hba.conf into error 57P03, on a node that lacks the group's roles, and on
- * a follower that relays sessions, which may lack the newest ones.
+ * Turns a rejection by pg_hba.conf into error 57P03, on a server that may lack the current roles.
  *
  * There a line for "+role" or "samerole" may fail to match.  ClientAuthentication() raises the
  * error before it calls its hook, so only emit_log_hook can change it.  The original SQLSTATE makes
- * libpq try the same host again with or without TLS, so a follower keeps it if that could help.
+ * libpq try the same host again with or without TLS, so a node with data keeps it if that could help.
  */
 void
 raft_client_login_error(const ErrorData *edata)
 {
 	Oid			database;
 	RaftGroup  *group;
+	bool		is_outdated = false;
 
 	if (edata->sqlerrcode != ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION || edata->elevel != FATAL ||
 		!ClientAuthInProgress || !IsTransactionState() || raft_login_claims_member(MyProcPort))
 		return;
 	database = raft_find_database(MyProcPort->database_name);
 	group = OidIsValid(database) ? raft_group_find_unlocked(database) : NULL;
-	if ((group == NULL || group->is_witness || raft_group_visible(group) == 0 ||
-		 (raft_relay_roles[0] != '\0' && is_always_rejected(MyProcPort))) &&
-		raft_read_only_begin(database, InvalidOid, false))
+	if (raft_read_only_begin(database, InvalidOid, false))
+		is_outdated = group == NULL || group->is_witness || raft_group_visible(group) == 0 ||
+			is_always_rejected(MyProcPort);
+	else if (REJECTS(MyProcPort->hba) && answers_as_leader(database, false))
+		is_outdated = (raft_await_roles(database, InvalidOid, RAFT_NO_WAIT) != NULL &&
+					   is_always_rejected(MyProcPort)) || !raft_login_confirm(InvalidOid);
+	if (is_outdated)
 		suggest_next_host(NULL);
 }
 
@@ -189,6 +270,8 @@ raft_client_login(Port *port, int status)
 	Oid			database;
 	Oid			user;
 	bool		is_read_only;
+	bool		is_client;
+	bool		is_final;
 
 	if (status == STATUS_EOF)
 		return;					/* client hung up, e.g. to prompt for a password */
@@ -208,21 +291,30 @@ raft_client_login(Port *port, int status)
 		   !raft_login_is_member(port) && raft_relay_session(port, database, user))
 		is_read_only = raft_read_only_begin(database, user, true);
 
+	is_client = !is_physical && !raft_login_is_member(port);
+	is_final = !needs_relay(port, database, is_read_only);
+	if (is_client && answers_as_leader(database, is_read_only))
+		is_final = check_knowledge(port, database, user, &is_read_only) &&
+			(status != STATUS_OK || user == get_role_oid(port->user_name, true));
+	else if (is_client && OidIsValid(user) && !is_final)
+		raft_login_note_unconfirmed(user);
+
 	/*
-	 * On a node that does not lead, make a failing login fail with 57P03, so that the client tries
+	 * Unless our answer is final, make a failing login fail with 57P03, so that the client tries
 	 * its next host.  A connection from another member gets the real error instead: it has no
 	 * other host to try, and logs the reason.
 	 */
-	if (is_read_only && !raft_login_claims_member(port))
+	if ((is_read_only || !is_final) && !raft_login_claims_member(port))
 		fail_transiently(port, status, database, user);
-	if (!OidIsValid(user) || !OidIsValid(database) || is_physical || raft_login_is_member(port))
+	if (!OidIsValid(user) || !OidIsValid(database) || !is_client)
 		return;
-	if (is_closed(raft_database_label(database).state))
+	if (is_closed(raft_database_label(database).state) ||
+		(is_read_only && raft_database_differs(port->database_name) && !is_operator(user)))
 		ereport(FATAL,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 				 errmsg("database \"%s\" is being created or dropped on this server",
 						port->database_name)));
-	if (is_read_only)
-		check_has_data(database, user);
+	if (is_read_only && !is_operator(user))
+		check_has_data(database);
 	raft_client_begin(database, !is_read_only);
 }

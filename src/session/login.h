@@ -15,16 +15,13 @@ struct Port;
  * read-only or writable according to the node's role, and returns.  On a node that does not lead,
  * it may instead relay the session to the leader and never return.  There it also gives a failed
  * login the SQLSTATE 57P03, so that the client tries another host, and refuses ordinary users in
- * that way if the node has no data.
+ * that way if the node has no data.  So does a leader whose roles or databases may be outdated.
  */
 extern void raft_client_login(struct Port *port, int status);
 
-/* Returns true if the role exists and has the attribute LOGIN. */
-extern bool raft_can_log_in(Oid user);
-
 /*
- * Changes the SQLSTATE of a login that pg_hba.conf rejects to 57P03, if this node does not lead and
- * may lack the group's roles.  With that code, libpq tries the client's next host.  Called from
+ * Changes the SQLSTATE of a login that pg_hba.conf rejects to 57P03, if this server may lack the
+ * group's current roles.  With that code, libpq tries the client's next host.  Called from
  * emit_log_hook for every message.
  */
 extern void raft_client_login_error(const ErrorData *edata);

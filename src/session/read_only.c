@@ -57,6 +57,7 @@
 #include "server/tables/node.h"
 #include "session/termination.h"
 #include "session/read_only.h"
+#include "session/stale_login.h"
 #include "tcop/pquery.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
@@ -327,10 +328,17 @@ compare_with_role(bool writes_object)
  * Called when the transaction is about to write, since the node may have become a ready leader in
  * the meantime.  If the user has asked for a read-only transaction, set_config_option() reports
  * that the user's setting takes precedence, and we change nothing.
+ *
+ * Before its first write on a leader, a session may also need its login confirmed.
  */
 static void
 reconsider(void)
 {
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	if (group != NULL && raft_group_role(group) == RAFT_LEADER && raft_group_has_caught_up(group) &&
+		!raft_writes_are_local())
+		raft_login_confirm_for_write();
 	if (is_forced && raft_my_lxid() == compared &&
 		set_config_option("transaction_read_only", "on", PGC_USERSET, PGC_S_OVERRIDE,
 						  GUC_ACTION_SET, true, 0, false) > 0)

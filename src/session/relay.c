@@ -25,7 +25,6 @@
 
 #include "catalog/pg_authid.h"
 #include "common/string.h"
-#include "libpq/crypt.h"
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
@@ -33,8 +32,8 @@
 #include "server/group/workers.h"
 #include "server/net/ask.h"
 #include "server/net/peer.h"
-#include "session/login.h"
 #include "session/relay.h"
+#include "session/stale_login.h"
 #include "session/termination.h"
 #include "storage/ipc.h"
 #include "util/catalog_rows.h"
@@ -162,24 +161,23 @@ wants_local_session(const Port *port)
 	return is_local;
 }
 
-/*
- * Returns the role's password as pg_authid stores it, or "otherwise" if it has none or that has
- * expired.
- */
-static const char *
-verifier_of(const char *role, const char *otherwise)
+bool
+raft_relay_is_wanted(const Port *port, Oid user)
 {
-	const char *detail;
-	const char *stored = get_role_password(role, &detail);
+	return !is_from_follower && is_relayed(user) && !wants_local_session(port);
+}
 
-	return stored != NULL ? stored : otherwise;
+bool
+raft_relay_is_from_follower(void)
+{
+	return is_from_follower;
 }
 
 /* Raises FATAL if the client has logged in with a password that is not valid here and now. */
 static void
 check_password(const Port *port)
 {
-	if (verifier[0] != '\0' && strcmp(verifier, verifier_of(port->user_name, "")) != 0)
+	if (verifier[0] != '\0' && strcmp(verifier, raft_verifier_of(port->user_name, "")) != 0)
 		ereport(FATAL,
 				(errcode(ERRCODE_INVALID_PASSWORD),
 				 errmsg("password authentication failed for user \"%s\"", port->user_name),
@@ -554,7 +552,7 @@ raft_relay_session(Port *port, Oid database, Oid user)
 	 */
 	if (is_from_follower)
 		deadline = 0;
-	else if (!is_relayed(user) || wants_local_session(port))
+	else if (!raft_relay_is_wanted(port, user))
 		return false;
 	MemoryContextSwitchTo(TopMemoryContext);	/* survive the login's transaction */
 	login = raft_describe_login(port, verifier);
@@ -630,14 +628,8 @@ raft_relay_accept(Port *port)
 	RaftGroup  *main_group;
 	uint64		proof;
 	StringInfoData request;
-	UserAuth	method = port->hba->auth_method;
 
-	/*
-	 * Do this before any catalog is opened, which would process invalidations.  Until then the
-	 * syscache has the row that the authentication has used, even if the applier has replaced it.
-	 */
-	if (method == uaPassword || method == uaMD5 || method == uaSCRAM)
-		verifier = verifier_of(port->user_name, "expired");
+	verifier = raft_login_note_verifier();
 	if (!raft_login_claims_member(port) || !pg_str_endswith(port->application_name, "> " RELAY_NAME))
 		return;
 	group = raft_group_find(raft_find_database(port->database_name));

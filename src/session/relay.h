@@ -25,6 +25,12 @@ struct Port;
  */
 extern bool raft_relay_session(struct Port *port, Oid database, Oid user);
 
+/* Returns true if this client is connected directly, and is to be relayed unless we lead. */
+extern bool raft_relay_is_wanted(const struct Port *port, Oid user);
+
+/* Returns true if another node relays this session to us. */
+extern bool raft_relay_is_from_follower(void);
+
 /*
  * The leader's side of a relayed login; called at the beginning and at the end of
  * ClientAuthentication_hook, after a successful authentication.  If the connection comes from a

@@ -528,7 +528,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
             (18, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.'),
             (19, 'local role', 'Alter it on the leader, which gives it to all nodes.'),
             (20, 'authentication', 'Give all servers the same rules, in the same order.'),
-            (21, 'local database', 'Start a group in it if it must survive a failover.')
+            (21, 'local database', 'If it must survive a failover, start a group in it while its server leads.')
         ) r(place, problem, remedy) USING (problem)
         WHERE f.rank = 1 OR NOT f.of_server
         ORDER BY r.place, f.other NULLS FIRST, f.node, f.object, f.problem

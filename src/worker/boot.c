@@ -67,7 +67,7 @@ raft_node_settings(RaftNode *node)
 	settings.max_batch_bytes = RAFT_MAX_BATCH_BYTES;
 	settings.max_inflight = MAX_INFLIGHT;
 	settings.disk_timeout = (RaftTime) raft_disk_timeout_ms * 1000;
-	settings.priority = node->priority = raft_group_priority(node->group);
+	settings.priority = node->priority;
 	settings.drains = raft_drain_timeout_ms > 0;
 	settings.lease = raft_lease_reads ? settings.election_timeout : 0;
 	settings.batch_delay = raft_batch_delay();
@@ -268,6 +268,7 @@ create_core(RaftNode *node, uint64 boot_count)
 	init.boot = boot_count;
 	if (!pg_strong_random(&init.seed, sizeof(init.seed)))
 		init.seed = (uint64) GetCurrentTimestamp() ^ ((uint64) MyProcPid << 48);
+	node->priority = node->lasting_priority = raft_group_priority(node->group);
 	init.settings = raft_node_settings(node);
 	init.batch_end = raft_log_batch_end;
 	init.batch_end_arg = node->reader;

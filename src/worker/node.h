@@ -299,9 +299,13 @@ typedef struct RaftNode
 								 * configuration with the members' log IDs */
 
 	uint32		priority;		/* this node's priority, as last passed to the core */
+	uint32		lasting_priority;	/* the same, apart from raft_successor_priority() */
+	RaftTerm	choosing_term;	/* the last term in which the main group has had a leader */
+	RaftTime	choosing_until; /* until when raft_successor_priority() counts */
+	RaftTime	priority_at;	/* when to compute that again; 0 = no need */
 	RaftTime	priority_checked;
 	RaftTime	priority_held;	/* when the computed priority was last found to be no lower than
-								 * "priority" */
+								 * lasting_priority */
 
 	RaftStatus	published;		/* state of the core at the end of the last iteration */
 	RaftGroupStatus status;		/* published by publish.c; also contains the counters */
@@ -533,6 +537,9 @@ extern void raft_node_explain_transfer(RaftNode *node, const RaftEvent *event,
 									   RaftNodeId successor);
 
 /* --- transfer.c --- */
+
+/* Returns the priority that the core should have now.  Call this in each iteration. */
+extern uint32 raft_node_priority(RaftNode *node);
 
 /* For a node that has just won an election: decides whether it begins as an interim leader. */
 extern void raft_node_begin_interim(RaftNode *node);

@@ -46,6 +46,9 @@
 /* For how many election timeouts the other groups wait for the main group to get a leader. */
 #define FOLLOW_TIMEOUTS		2
 
+/* How often a server that has work left looks at its groups while a leader is being chosen. */
+#define CHOOSING_INTERVAL_US	5000
+
 /* --- following the main group --- */
 
 /*
@@ -123,6 +126,31 @@ raft_node_begin_interim(RaftNode *node)
 		 (moves_server && node->identified &&
 		  node->invited_term + 1 != raft_group_term(node->group))))
 		prolong_interim(node);
+}
+
+/*
+ * From the loss of the main group's leader until an interim leader must have chosen the next, its
+ * nodes use raft_successor_priority().  Once there is an interim leader we poll for that short time,
+ * so that no applier has to wake the workers of other groups.
+ */
+uint32
+raft_node_priority(RaftNode *node)
+{
+	bool		has_leader = node->published.leader != 0;
+	uint32		priority = node->lasting_priority;
+
+	if (has_leader && node->choosing_term != node->published.term)
+	{
+		node->choosing_term = node->published.term;
+		node->choosing_until = raft_deadline_in(INTERIM_HEARTBEATS * raft_heartbeat_interval_ms);
+	}
+	if ((node->role == RAFT_LEADER ? node->interim_until != 0 :
+		 !has_leader || node->now < node->choosing_until) &&
+		raft_main_group(node->group) == node->group)
+		priority = raft_successor_priority(node->group, priority);
+	node->priority_at = has_leader && priority != node->lasting_priority ?
+		node->now + CHOOSING_INTERVAL_US : 0;
+	return priority;
 }
 
 /* --- requested or planned --- */
@@ -235,14 +263,16 @@ begin_transfer(RaftNode *node, RaftNodeId peer)
  *
  * A server with a higher raft_pg.priority may need a moment to catch up, or to hear from the other
  * groups' new leaders.  We wait for it only half as long as those wait for us.  A peer that has not
- * answered may be the failed leader, so it gets just one heartbeat interval.
+ * answered may be the failed leader, so it gets just one heartbeat interval.  So does this server if
+ * it has work left: that is usually only the first entries of the other groups' new leaders.
  */
 static bool
 awaits_better(RaftNode *node, uint64 priority)
 {
 	RaftTime	heartbeats = (node->now - node->established_at) / 1000 / raft_heartbeat_interval_ms;
 	int			configured = raft_configured_priority(priority);
-	bool		awaits = raft_priority > configured || raft_priority_is_avoided(priority);
+	bool		awaits = raft_priority > configured || raft_priority_is_avoided(priority) ||
+		(heartbeats == 0 && node->priority < node->lasting_priority);
 
 	for (uint32 i = 0; i < node->published.n_peers; i++)
 	{

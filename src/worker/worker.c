@@ -54,13 +54,13 @@ update_settings(RaftNode *node)
 }
 
 /*
- * Tells the core if this node's priority has changed because of the server's other groups
+ * Updates node->lasting_priority if this node's priority has changed because of the server's other groups
  * (raft_group_priority()).  The priority depends on their contact with a quorum, which ends without
  * an event, so we poll once per heartbeat.  A lower priority counts only after it has lasted for an
  * election timeout, so that a mere election in another group does not move our leadership.
  */
 static void
-watch_priority(RaftNode *node)
+watch_lasting_priority(RaftNode *node)
 {
 	uint32		priority;
 
@@ -68,9 +68,20 @@ watch_priority(RaftNode *node)
 		return;
 	node->priority_checked = node->now;
 	priority = raft_group_priority(node->group);
-	if (priority >= node->priority)
+	if (priority >= node->lasting_priority)
 		node->priority_held = node->now;
-	if (priority > node->priority || node->now - node->priority_held >= raft_election_timeout())
+	if (priority > node->lasting_priority || node->now - node->priority_held >= raft_election_timeout())
+		node->lasting_priority = priority;
+}
+
+/* Tells the core if this node's priority has changed. */
+static void
+watch_priority(RaftNode *node)
+{
+	uint32		before = node->priority;
+
+	watch_lasting_priority(node);
+	if ((node->priority = raft_node_priority(node)) != before)
 		update_settings(node);
 }
 
@@ -79,6 +90,7 @@ reload_settings(RaftNode *node)
 {
 	ConfigReloadPending = false;
 	ProcessConfigFile(PGC_SIGHUP);
+	node->lasting_priority = raft_group_priority(node->group);
 	update_settings(node);
 
 	/* the administrator may have fixed what kept us from connecting to a peer, so retry at once */
@@ -378,6 +390,8 @@ wait_for_work(RaftNode *node)
 		deadline = Min(deadline, node->availability.check_at);
 	if (node->drain_at != 0)
 		deadline = Min(deadline, node->drain_at);
+	if (node->priority_at != 0)
+		deadline = Min(deadline, node->priority_at);
 	if (read_at != 0)
 		deadline = Min(deadline, read_at);
 	if (has_work || deadline <= now)

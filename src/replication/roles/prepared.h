@@ -106,6 +106,12 @@ extern List *raft_prepared_list(Oid database);
 extern bool raft_prepared_has_role(const RaftPrepared *prepared, const char *name);
 extern bool raft_prepared_need_role(const char *name);
 
+/*
+ * Waits until this node has applied the outcome of the participant's present rows that concern a login
+ * of "user" (InvalidOid = of anybody) to "database".  Returns false at the deadline.
+ */
+extern bool raft_prepared_await(Oid participant, Oid database, Oid user, RaftTime deadline);
+
 /* Returns true if the table has a row, according to the transaction's MVCC snapshot. */
 extern bool raft_prepared_exist(void);
 

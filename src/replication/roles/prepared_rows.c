@@ -20,6 +20,7 @@
 #include "server/group/shared.h"
 #include "server/tables/table.h"
 #include "util/catalog_rows.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -103,6 +104,12 @@ summarize(RaftPrepared *prepared, const Datum *values)
 	prepared->is_abandoned = DatumGetBool(values[COLUMN_IS_ABANDONED]);
 	foreach_ptr(const RaftRecord, record, records_of(values))
 	{
+		Oid			role = record->kind == RAFT_RECORD_ROLE || record->kind == RAFT_RECORD_RENAME ||
+			record->kind == RAFT_RECORD_DROP ? get_role_oid(record->name, true) : InvalidOid;
+
+		if (OidIsValid(role) && !prepared->is_abandoned &&
+			prepared->n_changed++ < (int) lengthof(prepared->changed))
+			prepared->changed[prepared->n_changed - 1] = role;
 		prepared->has_database |= record->kind == RAFT_RECORD_DATABASE;
 		prepared->has_roles |= record->kind == RAFT_RECORD_ROLE || record->kind == RAFT_RECORD_DROP;
 		add_role(prepared, record->name);
@@ -161,6 +168,54 @@ raft_prepared_list(Oid database)
 	}
 	LWLockRelease(raft_shared->lock);
 	return list;
+}
+
+/* --- logins --- */
+
+/*
+ * Returns true if a transaction may have been acknowledged, and may decide whether this role
+ * (InvalidOid = any) can log in.  Other roles must not depend on a coordinator without a leader.
+ */
+static bool
+concerns_login(const RaftPrepared *prepared, Oid database, Oid user)
+{
+	bool		found = prepared->n_changed > (int) lengthof(prepared->changed);
+
+	if (!prepared->is_abandoned)
+		found |= !OidIsValid(user) || (prepared->has_database && prepared->participant == database);
+	for (int i = 0; i < prepared->n_changed && !found; i++)
+		found = is_member_of_role_nosuper(user, prepared->changed[i]);
+	return found;
+}
+
+/* Returns true if the participant still has this transaction's row. */
+static bool
+is_unfinished(const RaftPrepared *prepared)
+{
+	bool		found = false;
+
+	foreach_ptr(const RaftPrepared, row, raft_prepared_list(prepared->participant))
+		found |= memcmp(row->id, prepared->id, UUID_LEN) == 0;
+	return found;
+}
+
+bool
+raft_prepared_await(Oid participant, Oid database, Oid user, RaftTime deadline)
+{
+	RaftGroup  *group = raft_group_find(participant);
+
+	foreach_ptr(const RaftPrepared, prepared, raft_prepared_list(participant))
+	{
+		if (!concerns_login(prepared, database, user))
+			continue;
+		while (group != NULL && is_unfinished(prepared) && raft_remaining_ms(deadline) != 0)
+			ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline),
+										raft_wait_event("RaftRoles"));
+		ConditionVariableCancelSleep();
+		if (is_unfinished(prepared) || raft_group_find(participant) == NULL)
+			return false;
+	}
+	return true;
 }
 
 /* --- log entries --- */

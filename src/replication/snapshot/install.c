@@ -433,6 +433,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
 	raft_origin_disable_subscriptions();
 	raft_applied_store(stored, &state->applied);
+	raft_autostart_note_empty(false);
 	raft_configuration_store(&state->configuration);
 	raft_installed_store(&state->installed);
 	description = describe_installed(&state->installed);

@@ -67,6 +67,36 @@ raft_database_await(Oid database, RaftDatabaseState state, RaftTime deadline)
 	return raft_database_label(database).state;
 }
 
+bool
+raft_database_differs(const char *name)
+{
+	const RaftDatabaseDifferences *differences = &raft_shared->differences;
+	Oid			database;
+	bool		found;
+
+	InvalidateCatalogSnapshot();
+	database = raft_find_database(name);
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	found = differences->n > (int) lengthof(differences->of);
+	for (int i = 0; i < differences->n && !found; i++)
+		found = differences->of[i].oid == database && strcmp(NameStr(differences->of[i].name), name) == 0;
+	LWLockRelease(raft_shared->lock);
+	InvalidateCatalogSnapshot();	/* the caller must see what the reconciler has done by now */
+	return found;
+}
+
+bool
+raft_database_is_reconciled(RaftGroup *main_group, const char *name)
+{
+	RaftTerm	term;
+
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	term = strcmp(name, RAFT_MAIN_DATABASE) == 0 && raft_shared->differences.n > 0 ?
+		raft_shared->reconciled_term : raft_shared->differences.term;
+	LWLockRelease(raft_shared->lock);
+	return term == raft_group_term(main_group) && !raft_database_differs(name);
+}
+
 RaftGroup *
 raft_server_group(void)
 {

@@ -60,6 +60,16 @@ extern RaftDatabaseState raft_database_await(Oid database, RaftDatabaseState sta
 extern void raft_database_begin_drop(Oid database);
 extern bool raft_database_awaits_drop(Oid database);
 
+/* Returns true if the reconciler is known to have yet to create or drop a database of this name. */
+extern bool raft_database_differs(const char *name);
+
+/*
+ * Returns true if the reconciler has read raft.databases as the leader's in the main group's current
+ * term, and pg_database agrees with that about this name.  For the main database, the reconciler
+ * must also have tried to create or drop all others; one that fails does not count.
+ */
+extern bool raft_database_is_reconciled(RaftGroup *main_group, const char *name);
+
 /* Returns the group of the main database if raft_pg.databases is '*' and it has one, else NULL. */
 extern RaftGroup *raft_server_group(void);
 

@@ -150,6 +150,8 @@ typedef struct RaftPrepared
 	bool		has_database;	/* it changes properties of the participant's database */
 	bool		has_roles;		/* it changes roles */
 	uint8		roles[256];		/* a Bloom filter of the roles that it changes or refers to */
+	int			n_changed;		/* how many existing roles it changes, unless it is abandoned */
+	Oid			changed[32];	/* the first of these */
 } RaftPrepared;
 
 /* What the applier publishes.  A new applier process continues from these values. */
@@ -310,6 +312,7 @@ typedef struct RaftGroup
 	pg_atomic_uint32 leader;	/* the leader's node id, 0 = unknown; written by the node worker */
 	pg_atomic_uint64 roles_overdue; /* last change of roles that a follower has not applied in
 									 * time; written by the session that has waited for it */
+	pg_atomic_uint64 applier_published; /* when "applier" was last published, a TimestampTz */
 	RaftNodeId	known_leader;	/* the last leader that the node worker knew of; 0 = none */
 
 	/* requests to the group's other workers, and those workers' progress in serving them */
@@ -469,6 +472,7 @@ RAFT_GROUP_READER(uint64, flush_wanted, pg_atomic_read_u64)
 RAFT_GROUP_READER(bool, snapshot_wanted, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftIndex, roles_overdue, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftTime, contact, pg_atomic_read_u64)
+RAFT_GROUP_READER(TimestampTz, applier_published, pg_atomic_read_u64)
 
 /*
  * Defines raft_group_set_<field>(), which writes an atomic field of RaftGroup, without a barrier.
@@ -805,6 +809,13 @@ extern void raft_roles_database_confirm(void);
 
 /* Returns true if the database's node is known to be the only member of its group. */
 extern bool raft_database_is_alone(Oid database);
+
+/*
+ * raft_database_is_empty() returns true if the database's node has joined a group, and has not
+ * installed a snapshot since.  raft_autostart_note_empty() records that for the current database.
+ */
+extern bool raft_database_is_empty(Oid database);
+extern void raft_autostart_note_empty(bool is_empty);
 
 /* Records in the current database's security label that its group has another member now. */
 extern void raft_autostart_note_joiner(void);

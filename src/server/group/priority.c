@@ -37,6 +37,10 @@ typedef enum PriorityClass
 								 * groups follow (see precedes()) */
 } PriorityClass;
 
+/* The weights of a priority's parts: that the server has no work left, and its class. */
+#define CAUGHT_UP_WEIGHT	((RAFT_MAX_PRIORITY + 1) * 2)
+#define CLASS_WEIGHT		(CAUGHT_UP_WEIGHT * 2)
+
 void
 raft_labels_publish(void)
 {
@@ -110,7 +114,8 @@ cannot_lead(RaftGroup *group)
 
 /*
  * Returns the priority of this server's node in the group.  From the most significant part to the
- * least, it consists of the PriorityClass, raft_pg.priority, and one bit.
+ * least, it consists of the PriorityClass, a bit that only raft_successor_priority() clears,
+ * raft_pg.priority, and a last bit.
  *
  * That bit says that the server leads some group, so it is always set in the leader's own priority
  * and causes no transfer.  But among otherwise equal successors, it favors a server to which no
@@ -132,7 +137,55 @@ raft_group_priority(RaftGroup *group)
 	if (main_group != group && raft_group_role(main_group) == RAFT_LEADER)
 		class = CLASS_PREFERRED;
 	Assert(raft_priority <= RAFT_MAX_PRIORITY);
-	return (class * (RAFT_MAX_PRIORITY + 1) + raft_priority) * 2 + leads;
+	return class * CLASS_WEIGHT + CAUGHT_UP_WEIGHT + raft_priority * 2 + leads;
+}
+
+/* Returns true if this server has a node in the group, but that is still starting or joining. */
+static bool
+lacks_vote(RaftGroup *group)
+{
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+	const RaftGroupMember *self = raft_group_find_member(members, n, group->node_id);
+
+	return self == NULL || (self->flags & RAFT_MEMBER_VOTER) == 0;
+}
+
+/* Returns true if this server's node of the group has entries to get or apply, or an index to build. */
+static bool
+has_work_left(RaftGroup *group)
+{
+	RaftApplierStatus applier;
+
+	raft_group_get_applier(group, &applier);
+	return applier.term < raft_group_term(group) || applier.visible < raft_group_ready(group) ||
+		raft_group_index_health(group) != RAFT_HEALTHY;
+}
+
+/*
+ * None of this is a reason to depose a leader, and it changes too often to count at other times.
+ * The reconciler of an interim leader does not run, but that server had the newest log.
+ */
+uint32
+raft_successor_priority(RaftGroup *main_group, uint32 priority)
+{
+	bool		is_incomplete = raft_replicates_server() &&
+		(raft_shared->differences.is_known ? raft_shared->differences.lacks_node :
+		 raft_group_role(main_group) != RAFT_LEADER);
+	bool		is_behind = false;
+
+	Assert(priority % CLASS_WEIGHT >= CAUGHT_UP_WEIGHT);
+	foreach_group(other)
+	{
+		if (other == main_group || other->state == RAFT_GROUP_FREE ||
+			other->state == RAFT_GROUP_STOPPING || other->drop_pending)
+			continue;
+		is_incomplete |= lacks_vote(other);
+		is_behind |= has_work_left(other);
+	}
+	if (is_incomplete)
+		return CLASS_AVOIDED * CLASS_WEIGHT + priority % CAUGHT_UP_WEIGHT;
+	return is_behind ? priority - CAUGHT_UP_WEIGHT : priority;
 }
 
 int
@@ -144,5 +197,5 @@ raft_configured_priority(uint64 priority)
 bool
 raft_priority_is_avoided(uint64 priority)
 {
-	return priority / 2 / (RAFT_MAX_PRIORITY + 1) == CLASS_AVOIDED;
+	return priority / CLASS_WEIGHT == CLASS_AVOIDED || priority % CLASS_WEIGHT < CAUGHT_UP_WEIGHT;
 }

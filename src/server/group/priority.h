@@ -13,10 +13,16 @@
 /* Returns the priority that the node worker should now give to the Raft core of this group. */
 extern uint32 raft_group_priority(RaftGroup *group);
 
+/*
+ * Returns the priority that counts instead of this result of raft_group_priority() while the main
+ * group chooses a new leader.  It is lower if this server could not lead all other groups at once.
+ */
+extern uint32 raft_successor_priority(RaftGroup *main_group, uint32 priority);
+
 /* Extracts the value of raft_pg.priority from a result of raft_group_priority(). */
 extern int	raft_configured_priority(uint64 priority);
 
-/* Returns true if a result of raft_group_priority() says that a server cannot lead all its groups. */
+/* Returns true if a priority says that a server cannot lead all its groups, or not at once. */
 extern bool raft_priority_is_avoided(uint64 priority);
 
 /*

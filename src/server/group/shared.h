@@ -22,6 +22,20 @@ typedef struct RaftStarterReason
 	char text[	1024];
 } RaftStarterReason;
 
+/* How this server's databases differed from raft.databases when the reconciler last read it. */
+typedef struct RaftDatabaseDifferences
+{
+	bool		is_known;		/* false until the first time */
+	RaftTerm	term;			/* the term in which this server led the main group then, or 0 */
+	bool		lacks_node;		/* a database that is ready has no node here */
+	int			n;				/* how many are to be created or dropped; "of" has the first ones */
+	struct
+	{
+		NameData	name;
+		Oid			oid;		/* the copy to be dropped; InvalidOid if the database is missing */
+	}			of[64];
+} RaftDatabaseDifferences;
+
 /* The state of raft_pg in the server's shared memory. */
 typedef struct RaftShared
 {
@@ -49,6 +63,9 @@ typedef struct RaftShared
 	RaftStarterReason starter_reasons[RAFT_STARTER_REASONS];	/* protected by "lock" */
 	volatile bool must_reconcile;	/* set by raft_reconciler_wake(), cleared by the reconciler */
 	ConditionVariable reconciled_cv;	/* signals that the reconciler has taken a step */
+	RaftDatabaseDifferences differences;	/* protected by "lock" */
+	RaftTerm	reconciled_term;	/* the last term in which the reconciler, as the leader's, has
+									 * taken a step for each database; protected by "lock" */
 	int			main_sql_version;	/* raft_sql_version() of the main database, as the reconciler
 									 * has last seen it */
 	int			n_groups;

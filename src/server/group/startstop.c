@@ -36,6 +36,7 @@
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
+#include "utils/snapmgr.h"
 
 #define LABEL_PROVIDER	"raft_pg"
 
@@ -73,6 +74,9 @@
  * commit without the log.  A login needs to know that, and cannot read raft.node.
  */
 #define LABEL_PREPARING	" preparing"
+
+/* The label contains this from raft_join() until the first snapshot, likewise for logins. */
+#define LABEL_EMPTY		" empty"
 
 /*
  * While waiting for a group's workers to exit, we resend SIGTERM at this interval, because a worker
@@ -490,13 +494,15 @@ label_has_word(const char *label, const char *word)
 
 /*
  * Sets the current database's security label to "word" and the database's identity.  Adds
- * LABEL_ALONE if is_alone is set, and LABEL_PREPARING during the first stage of an adoption.
+ * LABEL_ALONE if is_alone is set, and LABEL_PREPARING during the first stage of an adoption.  Keeps
+ * LABEL_EMPTY.
  */
 static void
 set_own_label(const char *word, bool is_alone)
 {
 	set_label(MyDatabaseId,
-			  psprintf("%s%s", format_label(word, MyDatabaseId, is_alone),
+			  psprintf("%s%s%s", format_label(word, MyDatabaseId, is_alone),
+					   raft_database_is_empty(MyDatabaseId) ? LABEL_EMPTY : "",
 					   raft_adoption_stage() == RAFT_ADOPTION_PREPARING ? LABEL_PREPARING : ""));
 }
 
@@ -641,6 +647,31 @@ raft_autostart_note_adoption(void)
 	if (label != NULL)
 		set_own_label(label_has_word(label, LABEL_STOPPED) ? LABEL_STOPPED : LABEL_AUTOSTART,
 					  is_labeled_alone(MyDatabaseId));
+}
+
+bool
+raft_database_is_empty(Oid database)
+{
+	char	   *label = get_label(database);
+
+	return label != NULL && strstr(label, LABEL_EMPTY) != NULL && raft_database_is_member(database);
+}
+
+/* A node that joins is neither alone nor being adopted. */
+void
+raft_autostart_note_empty(bool is_empty)
+{
+	const char *word;
+
+	if (is_empty == raft_database_is_empty(MyDatabaseId))
+		return;
+	raft_node_row_lock();
+	InvalidateCatalogSnapshot();
+	if (!raft_database_is_member(MyDatabaseId))
+		return;
+	word = label_has_word(get_label(MyDatabaseId), LABEL_STOPPED) ? LABEL_STOPPED : LABEL_AUTOSTART;
+	set_label(MyDatabaseId,
+			  psprintf("%s%s", format_label(word, MyDatabaseId, false), is_empty ? LABEL_EMPTY : ""));
 }
 
 void

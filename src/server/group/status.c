@@ -12,6 +12,7 @@
 #include "server/tables/node.h"
 #include "util/injection_point.h"
 #include "utils/inval.h"
+#include "utils/timestamp.h"
 
 /* --- writers --- */
 
@@ -60,6 +61,7 @@ raft_group_set_config(RaftGroup *group, const RaftGroupConfig *config)
 void
 raft_group_set_applier(RaftGroup *group, const RaftApplierStatus *status)
 {
+	pg_atomic_write_u64(&group->applier_published, GetCurrentTimestamp());
 	raft_publish(&group->applier, status);
 }
 

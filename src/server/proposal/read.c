@@ -376,6 +376,30 @@ raft_read_try_barrier(RaftGroup *group, RaftTime deadline)
 		(void) await_applied(group, index, deadline, false, NULL);
 }
 
+bool
+raft_read_barrier_of(Oid database, RaftTime deadline)
+{
+	RaftGroup  *group = raft_group_find(database);
+	uint64		number = group == NULL ? 0 : want_read(group);
+	RaftIndex	index = 0;
+	bool		is_applied = false;
+
+	while (group != NULL && raft_group_find(database) == group && raft_remaining_ms(deadline) != 0)
+	{
+		if (index == 0 && raft_reads_answered(group) >= number)
+		{
+			pg_read_barrier();
+			index = raft_reads_index(group);
+		}
+		if ((is_applied = index != 0 && raft_group_visible(group) >= index))
+			break;
+		ConditionVariableTimedSleep(index == 0 ? &group->reads->cv[number % 2] : &group->applied_cv,
+									raft_remaining_ms(deadline), raft_wait_event("RaftRead"));
+	}
+	ConditionVariableCancelSleep();
+	return is_applied && raft_group_find(database) == group;
+}
+
 /* --- newer MVCC snapshots --- */
 
 void

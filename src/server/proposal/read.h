@@ -87,6 +87,12 @@ typedef void (*RaftLockCheck) (RaftGroup *group);
 extern RaftIndex raft_read_barrier_with_locks(RaftGroup *group, RaftTime deadline,
 											  RaftLockCheck check_locks);
 
+/*
+ * Like raft_read_barrier(), but for the group of any database, and also during a login.  Returns
+ * false after the deadline, or if the group does not run.
+ */
+extern bool raft_read_barrier_of(Oid database, RaftTime deadline);
+
 /* --- for hooks --- */
 
 /*

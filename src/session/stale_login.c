@@ -1,0 +1,266 @@
+/*-------------------------------------------------------------------------
+ *
+ * stale_login.c
+ *	  Keeps a leader from serving a client on the strength of outdated roles or databases.
+ *
+ * A server can lead one database while it is behind in the group that replicates the roles and the
+ * list of databases.  So a leader admits a client, or refuses it definitively, only when it has all
+ * changes that were acknowledged before the login.  Until then it answers 57P03.
+ *
+ * PostgreSQL authenticates the client before it calls any hook.  So after waiting for those changes
+ * we must also confirm the login: check that they have not touched what the authentication has used.
+ *
+ * A follower admits readers by what it has, as a standby does, and so does a leader for those who
+ * may have to repair it.  Such a login is confirmed before the session first writes on a leader.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "session/stale_login.h"
+
+/* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
+#undef ENABLE_GSS
+
+#include "access/htup_details.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
+#include "libpq/crypt.h"
+#include "libpq/libpq-be.h"
+#include "miscadmin.h"
+#include "postmaster/postmaster.h"
+#include "replication/roles/prepared.h"
+#include "server/group/database_label.h"
+#include "server/group/shared.h"
+#include "server/proposal/read.h"
+#include "session/relay.h"
+#include "util/catalog_rows.h"
+#include "util/pg_private.h"
+#include "utils/acl.h"
+#include "utils/inval.h"
+#include "utils/syscache.h"
+
+/* The stored password against which the client was authenticated; "" if it used another method. */
+static const char *verifier = "";
+
+/* While the login is unconfirmed, the role's raft_memberships_digest() at that time; else NULL. */
+static const char *memberships = NULL;
+
+/* --- what this server knows --- */
+
+/* Returns the group that governs the roles, or NULL if it does not run. */
+static RaftGroup *
+roles_group(void)
+{
+	Oid			database = raft_roles_database();
+
+	return OidIsValid(database) ? raft_group_find(database) : NULL;
+}
+
+/* Returns true if this server knows a leader of the group that governs the roles. */
+bool
+raft_roles_have_leader(void)
+{
+	RaftGroup  *group = roles_group();
+
+	return group != NULL && (raft_group_leader(group) != 0 || raft_group_role(group) == RAFT_LEADER);
+}
+
+/*
+ * Waits until this server has applied all that the governing database's group has committed, and
+ * returns false at the deadline.  No other server can have changed the roles if that database is
+ * still being adopted, or has no other member.
+ */
+static bool
+await_governing(Oid database, RaftTime deadline)
+{
+	RaftGroup  *group = raft_group_find(database);
+	RaftLeadership leadership;
+
+	if (group == NULL || group->state == RAFT_GROUP_FAILED)
+		return raft_database_is_alone(database);
+	raft_group_get_leadership(group, &leadership);
+	return leadership.is_current || raft_group_is_adopting(group) ||
+		raft_database_is_preparing(database, &(bool) {false}) ||
+		(deadline != RAFT_NO_WAIT && raft_read_barrier_of(database, deadline));
+}
+
+/*
+ * Waits until this server has all acknowledged changes of roles that matter to a login of "user"
+ * (InvalidOid = of anybody) to "database", and returns NULL.  At the deadline, returns a sentence
+ * that says what is missing.
+ */
+const char *
+raft_await_roles(Oid database, Oid user, RaftTime deadline)
+{
+	Oid			governing = raft_roles_database();
+
+	if (!OidIsValid(governing))
+		return NULL;
+	if (!await_governing(governing, deadline))
+		return _("It has not caught up with the Raft group that replicates the roles.");
+	AcceptInvalidationMessages();
+	raft_forget_role_memberships();
+	if (!raft_prepared_await(governing, database, user, deadline) ||
+		(OidIsValid(database) && !raft_prepared_await(database, database, user, deadline)))
+		return _("A change of the role or of the database's privileges is in doubt.");
+	AcceptInvalidationMessages();
+	raft_forget_role_memberships();
+	return NULL;
+}
+
+/*
+ * On the leader of the main group, waits until pg_database is right about this name, and returns NULL.
+ * At the deadline, returns a sentence that says what is missing.
+ */
+const char *
+raft_await_databases(const char *name, RaftTime deadline)
+{
+	RaftGroup  *group = raft_server_group();
+	bool		is_reconciled;
+
+	if (group == NULL || raft_group_is_adopting(group) || raft_database_is_reconciled(group, name))
+		return NULL;
+	raft_reconciler_wake();
+	while (!(is_reconciled = raft_database_is_reconciled(group, name)) &&
+		   raft_group_role(group) == RAFT_LEADER && raft_remaining_ms(deadline) != 0)
+		(void) ConditionVariableTimedSleep(&raft_shared->reconciled_cv, raft_remaining_ms(deadline),
+										   raft_wait_event("RaftDatabase"));
+	ConditionVariableCancelSleep();
+	return is_reconciled ? NULL : _("Its databases do not agree with table raft.databases yet.");
+}
+
+/* Raises 57P03 as an ERROR or as FATAL.  "reason" is a result of the functions above. */
+void
+raft_report_outdated(int elevel, const char *reason)
+{
+	ereport(elevel,
+			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+			 errmsg("this server does not know the current roles and databases yet"),
+			 errdetail_internal("%s", reason),
+			 errhint("Try again.  If this lasts, connect as a superuser and call raft_check().")));
+	pg_unreachable();
+}
+
+/* --- what the authentication has used --- */
+
+/* Returns true if the role exists and has the attribute LOGIN. */
+bool
+raft_can_log_in(Oid user)
+{
+	HeapTuple	tuple = SearchSysCacheCopy1(AUTHOID, ObjectIdGetDatum(user));
+
+	return HeapTupleIsValid(tuple) && RAFT_FORM(pg_authid, tuple)->rolcanlogin;
+}
+
+/*
+ * Returns the role's password as pg_authid stores it, or "otherwise" if it has none or that has
+ * expired.
+ */
+const char *
+raft_verifier_of(const char *role, const char *otherwise)
+{
+	const char *detail;
+	const char *stored = get_role_password(role, &detail);
+
+	return stored != NULL ? stored : otherwise;
+}
+
+/*
+ * Remembers and returns the stored password that the authentication has used, or "" for another
+ * method.  Call this before any catalog is opened, which would process invalidations.  Until then
+ * the syscache has the row that the authentication has seen, even if the applier has replaced it.
+ */
+const char *
+raft_login_note_verifier(void)
+{
+	UserAuth	method = MyProcPort->hba->auth_method;
+
+	if (method == uaPassword || method == uaMD5 || method == uaSCRAM)
+		verifier = MemoryContextStrdup(TopMemoryContext,
+									   raft_verifier_of(MyProcPort->user_name, "expired"));
+	return verifier;
+}
+
+/*
+ * Returns true if the role's memberships still lead to the same line of pg_hba.conf.  Works only
+ * during the login.  If no line matches, check_hba() makes up a new one each time.
+ */
+static bool
+has_same_hba_line(void)
+{
+	Port		again = *MyProcPort;
+
+	Assert(ClientAuthInProgress);
+	hba_getauthmethod(&again);
+	return again.hba == MyProcPort->hba || (again.hba->auth_method == uaImplicitReject &&
+											MyProcPort->hba->auth_method == uaImplicitReject);
+}
+
+/* Returns true if the role has the password and the memberships that were noted at the login. */
+static bool
+has_same_credentials(Oid user)
+{
+	return (verifier[0] == '\0' ||
+			strcmp(verifier, raft_verifier_of(MyProcPort->user_name, "expired")) == 0) &&
+		(memberships == NULL || strcmp(memberships, raft_memberships_digest(user)) == 0);
+}
+
+/*
+ * Records that this login has yet to be confirmed.  If the memberships have already changed since
+ * the authentication, we store a digest that can never match.
+ */
+void
+raft_login_note_unconfirmed(Oid user)
+{
+	char	   *digest = raft_memberships_digest(user);
+
+	raft_forget_role_memberships();
+	memberships = has_same_hba_line() ? MemoryContextStrdup(TopMemoryContext, digest) : "";
+}
+
+/*
+ * Returns true if the authentication would have the same outcome now.  Call this during the login,
+ * after raft_await_roles() has succeeded.  "user" is InvalidOid if no role was authenticated.
+ *
+ * Only the applier can bring a change that was acknowledged before the login.  One that a session
+ * makes here is concurrent with the login, and does not disturb it on a single server either.
+ */
+bool
+raft_login_confirm(Oid user)
+{
+	RaftGroup  *group = roles_group();
+	bool		is_same = group == NULL ||
+		raft_group_applier_published(group) < MyStartTimestamp ||
+		(has_same_credentials(user) && has_same_hba_line());
+
+	memberships = NULL;
+	return is_same;
+}
+
+/*
+ * Confirms this session's login, unless that has been done.  Call this before a write on a leader.
+ * Raises FATAL if the role has changed since, and ERROR 57P03 if that is still unknown after
+ * raft_pg.wait_timeout.  A superuser may write while there is no leader to ask.
+ */
+void
+raft_login_confirm_for_write(void)
+{
+	Oid			user;
+	const char *reason;
+
+	if (memberships == NULL)
+		return;
+	user = GetAuthenticatedUserId();
+	if (superuser_arg(user) && !raft_roles_have_leader())
+		return;
+	if ((reason = raft_await_roles(MyDatabaseId, user, raft_deadline_in(raft_wait_timeout_ms))))
+		raft_report_outdated(ERROR, reason);
+	if (!raft_can_log_in(user) || !has_same_credentials(user) ||
+		raft_database_aclcheck(MyDatabaseId, user, ACL_CONNECT) != ACLCHECK_OK)
+		ereport(FATAL,
+				(errcode(ERRCODE_ADMIN_SHUTDOWN),
+				 errmsg("terminating connection because role \"%s\" has changed since the login",
+						MyProcPort->user_name),
+				 errdetail("This server may have had outdated roles when it admitted the session."),
+				 errhint("Connect again.")));
+	memberships = NULL;
+}

@@ -504,7 +504,6 @@ typedef int RaftInsertOptions;
 #if PG_VERSION_NUM >= 160000
 #define raft_function_ownercheck(oid, role) \
 	object_ownercheck(ProcedureRelationId, oid, role)
-#define raft_database_ownercheck(oid, role)	object_ownercheck(DatabaseRelationId, oid, role)
 #define raft_table_ownercheck(oid, role)	object_ownercheck(RelationRelationId, oid, role)
 #define raft_schema_ownercheck(oid, role)	object_ownercheck(NamespaceRelationId, oid, role)
 #define raft_function_aclcheck(oid, role, mode) \
@@ -513,7 +512,6 @@ typedef int RaftInsertOptions;
 #define raft_database_aclcheck(oid, role, mode) object_aclcheck(DatabaseRelationId, oid, role, mode)
 #else
 #define raft_function_ownercheck(oid, role)	pg_proc_ownercheck(oid, role)
-#define raft_database_ownercheck(oid, role)	pg_database_ownercheck(oid, role)
 #define raft_table_ownercheck(oid, role)	pg_class_ownercheck(oid, role)
 #define raft_schema_ownercheck(oid, role)	pg_namespace_ownercheck(oid, role)
 #define raft_function_aclcheck(oid, role, mode)	pg_proc_aclcheck(oid, role, mode)

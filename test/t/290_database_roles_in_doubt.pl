@@ -4,6 +4,7 @@
 use strict;
 use warnings;
 
+use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use RaftInjection;
 use Test::More;
@@ -12,6 +13,9 @@ my $cluster = RaftDatabases->new;
 my $leader  = $cluster->start;
 my $stop    = RaftInjection->new($cluster, $leader);
 my $doubts  = q{SELECT count(*) FROM raft.prepared};
+my @paused;
+
+END { kill 'CONT', @paused; }
 
 sub run { return $cluster->outcome($leader, @_); }
 
@@ -20,23 +24,15 @@ sub finding
 	return $cluster->value($leader, "SELECT max(detail) FROM raft_check() WHERE problem = '$_[0]'");
 }
 
-# Holds a commit in the database at an injection point, and stops that database's other nodes.
-sub lose_majority
+# Holds a commit in the database at an injection point, and returns its session.
+sub hold_commit
 {
 	my ($database, $point, $sql) = @_;
-	my $session = $cluster->client($leader, dbname => $database, ordinary => 1);
+	my $session = $cluster->client($leader, dbname => $database);
 
 	$stop->set($point, 'wait');
-	$session->send_query($sql);
-	$stop->wait_reached($point);
-	$cluster->outcome($_, 'SELECT raft_stop()', dbname => $database)
-	  foreach $cluster->others($leader);
-	$cluster->wait_until(
-		'the leader to step down',
-		sub {
-			$cluster->value($leader, 'SELECT role FROM raft_state()', dbname => $database) ne
-			  'leader';
-		});
+	$session->send_query("SET raft_pg.wait_timeout = 0; $sql");
+	$stop->wait_reached($point) or die;
 	return $session;
 }
 
@@ -85,17 +81,26 @@ $owner->close;
 
 # --- a database loses its majority during a commit ---
 
-my $session = lose_majority('sick', 'prepared',
+my $session = hold_commit('sick', 'prepared',
 	q{ALTER ROLE dev CONNECTION LIMIT 7; GRANT staff TO dev; CREATE ROLE new; COMMENT ON DATABASE postgres IS 'x'}
 );
+@paused = grep {
+	(eval { slurp_file("/proc/$_/cmdline") } // '') =~ /raft_pg node: sick/
+  }
+  map { RaftCluster::children_of($cluster->node($_)->{_pid}) } $cluster->others($leader);
+kill 'STOP', @paused;
 $stop->clear('prepared');
+is(run(q{SET lock_timeout = '1min'; ALTER ROLE ann LOGIN}),
+	'ok', 'a COMMIT without a majority gives way to a change of another role')
+  or die;
 $session->answer;
 $cluster->wait_until('the change to be abandoned',
-	sub { ($cluster->value($leader, "$doubts WHERE is_abandoned") // 1) });
+	sub { $cluster->value($leader, "$doubts WHERE is_abandoned") });
 like(
 	finding('change in doubt'),
 	qr/role "dev".*database "sick"/,
 	'raft_check() shows a change that is in doubt');
+
 foreach my $database (qw(postgres shop))
 {
 	is(run($_, dbname => $database), 'ok', "a change in doubt does not hold up $_ in $database")
@@ -112,10 +117,10 @@ foreach my $database (qw(postgres shop))
 }
 is(run('DROP DATABASE IF EXISTS missing'),
 	'ok', 'a change in doubt does not hold up the drop of another database');
-is(run('DROP DATABASE sick WITH (FORCE)', user => 'dev'),
-	'ok', 'a database without a majority can be dropped');
+is(run('DROP DATABASE sick WITH (FORCE)'), 'ok', 'a database without a majority can be dropped');
 is(run('ALTER ROLE dev CREATEDB'),
 	'ok', "a role can be changed once its failed change's database is dropped");
+kill 'CONT', splice @paused;
 my $limits =
   q{SELECT string_agg(rolname || rolconnlimit, ' ' ORDER BY rolname) FROM pg_roles WHERE rolname IN ('ann', 'dev', 'new')};
 $cluster->becomes([ $cluster->names ],
@@ -124,7 +129,8 @@ $cluster->becomes([ $cluster->names ],
 
 # --- the leader fails, too, after it has committed ---
 
-$session = lose_majority('shop', 'decided', 'ALTER ROLE dev CONNECTION LIMIT 8');
+$session = hold_commit('shop', 'decided', 'ALTER ROLE dev CONNECTION LIMIT 8');
+$cluster->outcome($_, 'SELECT raft_stop()', dbname => 'shop') foreach $cluster->others($leader);
 $stop->kill_server('decided');
 my @others = $cluster->others($leader);
 

@@ -48,6 +48,7 @@
 #include "replication/order/position.h"
 #include "replication/order/pressure.h"
 #include "replication/order/order_shmem.h"
+#include "replication/roles/roles.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/writeset/events.h"
@@ -342,6 +343,10 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 		if (needs_quorum && raft_order_is_stalled(group))
 			end_wait(group, "Too few members have room in their logs: see pg_stat_raft_cluster.");
 
+		/* All databases share the roles, so a group without a leader must not keep them locked. */
+		if (needs_quorum && raft_group_leader(group) == 0 && raft_roles_lock_has_waiters())
+			end_wait(group, "There is no leader, and a change of roles waits for this transaction.");
+
 		/*
 		 * If the session is told to terminate and there is no node worker, as during a shutdown,
 		 * stop waiting at once, since it cannot learn whether its entry is committed.
@@ -359,6 +364,9 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 			end_wait(group, ProcDiePending ? "The session was terminated." :
 					 "The statement was canceled.");
 
+		/* A process that begins to wait for a lock does not wake its holder. */
+		if (timeout < 0 || timeout > raft_heartbeat_interval_ms)
+			timeout = raft_heartbeat_interval_ms;
 		timeout = raft_waiting_look(timeout, &look_ms);
 		raft_wait_latch(timeout,
 						raft_wait_event(needs_quorum ? "RaftCommitQuorum" : "RaftCommitOrder"));

@@ -111,6 +111,20 @@ raft_roles_unlock(void)
 	UnlockSharedObject(AuthIdRelationId, InvalidOid, 0, ShareUpdateExclusiveLock);
 }
 
+bool
+raft_roles_lock_has_waiters(void)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, AuthIdRelationId, InvalidOid, 0);
+	for (LOCKMODE mode = RowExclusiveLock; mode <= ShareRowExclusiveLock; mode++)
+	{
+		if (raft_lock_is_held(&tag, mode) && LockHasWaiters(&tag, mode, false))
+			return true;
+	}
+	return false;
+}
+
 /*
  * Returns the RAFT_RECORD_DROP and RAFT_RECORD_RENAME records in *changes, followed by a
  * RAFT_RECORD_ROLE with the current state of each new or changed role.  The password of a role in

@@ -369,8 +369,8 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 	raft_check_droppable(database);
 
 	/*
-	 * Only the database's leader knows whether it is in use.  But whoever has disallowed
-	 * connections and ended all sessions, as scripts do before a drop, has also ended our node.
+	 * Only the database's leader knows whether it is in use.  But one that allows no connections,
+	 * as scripts arrange before a drop, may have lost its leader for that very reason.
 	 */
 	if (!force && form_of(database)->datallowconn)
 		(void) require_leader("DROP DATABASE without FORCE", statement->dbname);

@@ -160,14 +160,14 @@ raft_starter_reason(Oid database)
 
 	/* A starter that finds data exits, and leaves no reason. */
 	if (database == MyDatabaseId && raft_starts_from_settings(database) &&
-		!raft_database_awaits_adoption(database) && (text = raft_find_data()) != NULL)
+		!raft_database_awaits_adoption(database) && (text = raft_find_data()) !=NULL)
 		return psprintf("this database joins no group, because it has %s", text);
 
 	/* The text may be in another encoding, or be cut off within a character. */
 	LWLockAcquire(raft_shared->lock, LW_SHARED);
-	if (reason->database == database && reason->text[0] != '\0')
-		text = pnstrdup(reason->text, pg_encoding_verifymbstr(GetDatabaseEncoding(), reason->text,
-															  strlen(reason->text)));
+	if (reason->database == database && reason->message[0] != '\0')
+		text = pnstrdup(reason->message, pg_encoding_verifymbstr(GetDatabaseEncoding(), reason->message,
+																 strlen(reason->message)));
 
 	LWLockRelease(raft_shared->lock);
 	return text;
@@ -181,7 +181,7 @@ publish_reason(const char *message, const char *detail)
 
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
 	reason->database = MyDatabaseId;
-	snprintf(reason->text, sizeof(reason->text), detail != NULL ? "%s: %s" : "%s", message, detail);
+	snprintf(reason->message, sizeof(reason->message), detail != NULL ? "%s: %s" : "%s", message, detail);
 	LWLockRelease(raft_shared->lock);
 }
 

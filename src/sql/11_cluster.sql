@@ -26,8 +26,9 @@ CREATE FUNCTION raft.build_time() RETURNS interval
                          count(pid) FILTER (WHERE wait_event_type IS DISTINCT FROM 'Lock') = 0
                     THEN (SELECT least(greatest(extract(epoch FROM clock_timestamp() -
                                                         min(backend_start)), 1), 60)
-                              FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance'
-                                  AND datname = current_database())
+                              FROM pg_stat_activity JOIN raft.processes() w USING (pid)
+                              WHERE w.backend_type = 'raft_pg maintenance'
+                                  AND w.datname = current_database())
                     ELSE 0 END
            END * interval '1 s'
         FROM pg_index JOIN pg_class c ON c.oid = indrelid LEFT JOIN raft.indexes ON index = indexrelid

@@ -224,18 +224,18 @@ raft_prepared_await(Oid participant, Oid database, Oid user, RaftTime deadline)
 static char *
 name_objects(const List *records)
 {
-	StringInfo text = makeStringInfo();
+	StringInfo	words = makeStringInfo();
 
 	foreach_ptr(const RaftRecord, record, records)
 	{
-		const char *separator = text->len > 0 ? ", " : "";
+		const char *separator = words->len > 0 ? ", " : "";
 
 		if (record->kind == RAFT_RECORD_DATABASE)
-			appendStringInfo(text, "%sthis database", separator);
+			appendStringInfo(words, "%sthis database", separator);
 		else if (record->kind == RAFT_RECORD_ROLE || record->kind == RAFT_RECORD_DROP)
-			appendStringInfo(text, "%srole \"%s\"", separator, record->name[0] ? record->name : "public");
+			appendStringInfo(words, "%srole \"%s\"", separator, record->name[0] ? record->name : "public");
 	}
-	return text->data;
+	return words->data;
 }
 
 /*

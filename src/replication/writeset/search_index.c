@@ -14,6 +14,7 @@
 
 #include "access/genam.h"
 #include "access/htup_details.h"
+#include "access/tableam.h"
 #include "catalog/pg_am.h"
 #include "catalog/pg_statistic.h"
 #include "replication/indexes/build.h"

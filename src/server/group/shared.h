@@ -19,7 +19,7 @@
 typedef struct RaftStarterReason
 {
 	Oid			database;
-	char text[	1024];
+	char		message[1024];
 } RaftStarterReason;
 
 /* How this server's databases differed from raft.databases when the reconciler last read it. */

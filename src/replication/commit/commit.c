@@ -48,6 +48,7 @@
 #include "replication/order/position.h"
 #include "replication/order/pressure.h"
 #include "replication/order/order_shmem.h"
+#include "replication/roles/prepared.h"
 #include "replication/roles/roles.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
@@ -343,9 +344,13 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 		if (needs_quorum && raft_order_is_stalled(group))
 			end_wait(group, "Too few members have room in their logs: see pg_stat_raft_cluster.");
 
-		/* All databases share the roles, so a group without a leader must not keep them locked. */
-		if (needs_quorum && raft_group_leader(group) == 0 && raft_roles_lock_has_waiters())
-			end_wait(group, "There is no leader, and a change of roles waits for this transaction.");
+		/*
+		 * All databases share the roles, so a group without a leader must not keep them locked.
+		 * Logins wait for a change that another group has prepared, too, but on no lock.
+		 */
+		if (needs_quorum && raft_group_leader(group) == 0 &&
+			(raft_prepared_request_id() != NULL || raft_roles_lock_has_waiters()))
+			end_wait(group, "There is no leader, and the transaction holds up the use of roles.");
 
 		/*
 		 * If the session is told to terminate and there is no node worker, as during a shutdown,

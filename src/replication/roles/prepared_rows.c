@@ -188,14 +188,14 @@ concerns_login(const RaftPrepared *prepared, Oid database, Oid user)
 	return found;
 }
 
-/* Returns true if the participant still has this transaction's row. */
+/* Returns true if the participant still has this transaction's row, and it is not abandoned. */
 static bool
 is_unfinished(const RaftPrepared *prepared)
 {
 	bool		found = false;
 
 	foreach_ptr(const RaftPrepared, row, raft_prepared_list(prepared->participant))
-		found |= memcmp(row->id, prepared->id, UUID_LEN) == 0;
+		found |= memcmp(row->id, prepared->id, UUID_LEN) == 0 && !row->is_abandoned;
 	return found;
 }
 

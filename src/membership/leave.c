@@ -25,7 +25,6 @@
 #include "server/tables/role_keys.h"
 #include "session/termination.h"
 #include "session/preconditions.h"
-#include "session/read_only.h"
 #include "util/catalog_rows.h"
 
 /*
@@ -166,8 +165,7 @@ raft_leave_group(bool cascade)
 	RaftNodeRow row;
 	bool		is_counted;
 
-	PreventCommandDuringRecovery("raft_leave()");
-	raft_prevent_if_read_only("raft_leave()");
+	raft_check_may_change_node("raft_leave()");
 	raft_check_superuser("raft_leave()");
 	if (!cascade)
 		check_dependents();

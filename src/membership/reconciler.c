@@ -150,7 +150,7 @@ publish_differences(void)
 	}
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
 
-	/* A step was taken for each database since the last call. */
+	/* The previous pass has now tried each database, which logins to the main one wait for. */
 	raft_shared->reconciled_term = raft_shared->differences.term;
 	raft_shared->differences = found;
 	LWLockRelease(raft_shared->lock);

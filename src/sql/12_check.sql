@@ -286,7 +286,8 @@ CREATE FUNCTION raft.ask_templates(nodes text[], OUT node text, OUT kind text, O
 COMMENT ON FUNCTION raft.ask_templates(text[]) IS 'the objects in template1 of these members';
 
 -- The rows with the problem "group" are no findings, but name the databases that have a node on the
--- server of any member.
+-- server of any member.  Our settings may be missing, so that a server without the library gets as
+-- far as the error of raft.cluster(), which says so.
 CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object text, OUT detail text)
     RETURNS SETOF record
     LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off ROWS 10
@@ -321,7 +322,7 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
     -- what CREATE DATABASE depends on
     creation AS (
         SELECT * FROM facts WHERE kind IN ('open template', 'free groups', 'waiting')
-            AND current_setting('raft_pg.databases') = '*' AND current_database() = 'postgres'),
+            AND current_setting('raft_pg.databases', true) = '*' AND current_database() = 'postgres'),
     templates AS MATERIALIZED (
         SELECT * FROM raft.ask_templates(ARRAY(SELECT node FROM creation WHERE kind = 'open template'))),
     findings(node, problem, object, detail) AS (
@@ -358,7 +359,7 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
                                          flush_lag_entries, coalesce(replay_lag_entries, 0))
             FROM members
             WHERE state = 'running' AND has_quorum AND greatest(flush_lag, replay_lag) >
-                greatest(current_setting('raft_pg.max_replay_lag')::interval, '1 s')
+                greatest(current_setting('raft_pg.max_replay_lag', true)::interval, '1 s')
         UNION ALL
         (SELECT DISTINCT ON (name) node, kind, name, value FROM facts WHERE kind = 'change in doubt'
             ORDER BY name, leads DESC, node_id)
@@ -413,7 +414,8 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
             FROM creation WHERE kind = 'free groups' AND value = '0'
                 AND EXISTS (SELECT FROM creation WHERE kind = 'free groups' AND value <> '0')
         UNION ALL
-        SELECT node, kind, name, 'Members cannot log in there, as CREATE DATABASE requires: ' || value
+        SELECT node, kind, name,
+               'The template cannot be compared, and new databases may refuse members too: ' || value
             FROM templates WHERE kind = 'refused login'
         UNION ALL
         SELECT p.node, 'template', 'template1',
@@ -517,7 +519,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
             (15, 'template', 'Make the same changes in template1 on all servers.'),
             (15, 'no room', 'Increase that setting there, and restart the server.'),
             (15, 'refused login', 'Admit the members to all databases, in pg_hba.conf and in the '
-                 || 'password files, and leave them CONNECT on template1.'),
+                 || 'password files, and grant them CONNECT on template1.'),
             (16, 'failing archiver', 'See the log of that server. Its WAL piles up meanwhile.'),
             (16, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
             (16, 'logical slot', 'Connect its consumer to one node, and drop the slot elsewhere.'),

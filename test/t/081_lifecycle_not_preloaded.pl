@@ -21,6 +21,8 @@ foreach my $call (
 	q{SELECT raft_start('a', '{"a": "host=/tmp"}')},
 	q{SELECT raft_propose('x'::text)},
 	q{SELECT * FROM raft_propose_async('x'::text)},
+	'SELECT raft_leave()',
+	'SELECT * FROM raft_check()',
 	'SELECT * FROM raft_state()',
 	'SELECT raft_is_leader()')
 {

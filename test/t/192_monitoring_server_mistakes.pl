@@ -121,6 +121,8 @@ foreach (
 	warnings_of($_, $sql, @template) foreach $leader, $third;
 }
 reports($leader, 'true', qr/^$/, 'templates that were changed alike are not reported');
+run($_, 'REVOKE CONNECT ON DATABASE template1 FROM PUBLIC') foreach $cluster->names;
+reports($leader, 'true', qr/^$/, 'a template1 that is closed to PUBLIC is not reported');
 
 # --- archiving and relaying ---
 

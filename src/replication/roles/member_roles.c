@@ -188,6 +188,8 @@ report_cannot_copy(const char *name)
 }
 
 /*
+ * Raises an ERROR if a statement has taken from a role of raft_protected_roles() what members need.
+ *
  * A new password must be all that the statement sets.  A script of pg_dumpall sets it along with all
  * attributes, and whoever restores that does not mean to give the members another group's password.
  */
@@ -345,7 +347,10 @@ raft_member_privileges_after_statement(const Node *node)
 	foreach_oid(database, statement->objtype == OBJECT_DATABASE ?
 				named_databases(statement) : list_make1_oid(MyDatabaseId))
 	{
-		foreach_ptr(String, name, raft_member_roles(database))
+		/* raft_check() compares template1, as a member of the main group. */
+		bool		is_template = raft_replicates_server() && database == raft_find_database("template1");
+
+		foreach_ptr(String, name, raft_member_roles(is_template ? raft_roles_database() : database))
 			grant_again(strVal(name), database, statement->objtype);
 	}
 }

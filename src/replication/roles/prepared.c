@@ -190,6 +190,8 @@ raft_prepared_report(const RaftPrepared *prepared, int elevel)
 }
 
 /*
+ * Raises an ERROR if these changes conflict with those of a transaction in doubt.
+ *
  * A role to which prepared records merely refer must keep its name.  If they make a role its member,
  * it must not change at all, lest both transactions together form a cycle of memberships.
  */

@@ -75,7 +75,7 @@
  */
 #define LABEL_PREPARING	" preparing"
 
-/* The label contains this from raft_join() until the first snapshot, likewise for logins. */
+/* The label contains this from raft_join() until the first snapshot, to keep clients out. */
 #define LABEL_EMPTY		" empty"
 
 /*
@@ -657,7 +657,10 @@ raft_database_is_empty(Oid database)
 	return label != NULL && strstr(label, LABEL_EMPTY) != NULL && raft_database_is_member(database);
 }
 
-/* A node that joins is neither alone nor being adopted. */
+/*
+ * Adds LABEL_EMPTY to the current database's label, or removes it.  A node that joins is neither alone
+ * nor being adopted, so the label has no other parts to keep.
+ */
 void
 raft_autostart_note_empty(bool is_empty)
 {

@@ -12,10 +12,12 @@ use RaftManual;
 use RaftShorthand qw(run error);
 use Test::More;
 
+# As on any server, the owner of a database could not end an autovacuum worker in it.
 my $cluster = RaftDatabases->new(
 	settings => {
 		'archive_mode'             => 'on',
 		'archive_command'          => 'true',
+		'autovacuum'               => 'off',
 		'raft_pg.connect_timeout'  => '20s',
 		'raft_pg.election_timeout' => '4s' });
 
@@ -73,7 +75,7 @@ my $processes = q{SELECT string_agg(concat(backend_type, ' ', pid), ', ' ORDER B
 	FROM pg_stat_raft_processes JOIN (SELECT pid, query FROM pg_stat_activity) a USING (pid)
 	WHERE datname = 'test' AND (backend_type ~ 'node|applier' OR query ^@ 'Raft stream')};
 my $terminate = q{SELECT count(pg_terminate_backend(pid, 60000)) FROM pg_stat_activity
-	WHERE datname = 'test' AND backend_type IS DISTINCT FROM 'autovacuum worker'};
+	WHERE datname = 'test'};
 
 error($leader, 'CREATE DATABASE test', user => 'dev');
 my $before = $cluster->value($leader, $processes, user => 'monitor');

@@ -211,6 +211,8 @@ after_transaction(ResourceReleasePhase phase, bool is_commit, bool is_top, void 
 	raft_unused_roles_after_transaction();
 	raft_relay_await_followers(raft_prepared_after_transaction(is_commit));
 	raft_new_keys_await_followers();
+	if (is_commit)
+		raft_client_after_commit();
 }
 
 /* Passes a subtransaction event to each module.  This is our only SubXactCallback. */

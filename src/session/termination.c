@@ -72,6 +72,9 @@ static Session *me = NULL;		/* our entry; NULL unless this is a client's session
 /* True if this session has executed LISTEN, on a channel other than "raft_leader". */
 static bool has_listened = false;
 
+/* True if raft_client_after_commit() has kept a query cancel for the next statement. */
+static bool has_deferred_cancel = false;
+
 /* Assigns one field of a session's state, under the entry's spinlock. */
 #define SET_STATE(session, field, value) \
 	do { \
@@ -272,6 +275,7 @@ end_protection(void)
 static void
 after_ready_for_query(void)
 {
+	has_deferred_cancel = false;
 	end_protection();
 	if (IsTransactionBlock())
 		raft_at_ready_for_query(after_ready_for_query);
@@ -318,6 +322,22 @@ raft_client_xact_event(XactEvent event)
 }
 
 /*
+ * Defers a query cancel that has arrived during the commit.  Otherwise any CHECK_FOR_INTERRUPTS()
+ * before ReadyForQuery, such as that in the ereport() of log_min_duration_statement, would report
+ * the committed transaction as canceled.  SyncRepWaitForLSN() discards such a cancel; we keep it
+ * for a further statement in the same query string or pipeline.
+ */
+void
+raft_client_after_commit(void)
+{
+	if (QueryCancelPending && me != NULL && raft_statement_depth() == 0 && read_state(me).is_protected)
+	{
+		QueryCancelPending = false;
+		has_deferred_cancel = true;
+	}
+}
+
+/*
  * Before a client's top-level statement, waits while a drain holds back new transactions, and then
  * terminates this session if it relies on a leadership that has ended.  Does neither if
  * raft_pg.keep_session is on.
@@ -330,6 +350,9 @@ raft_client_before_statement(void)
 
 	if (me == NULL || raft_statement_depth() > 0)
 		return;
+	if (has_deferred_cancel)
+		QueryCancelPending = InterruptPending = true;
+	has_deferred_cancel = false;
 	if (!raft_keep_session)
 		raft_drain_enter();
 	seen = read_state(me);

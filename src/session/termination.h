@@ -35,6 +35,9 @@ extern void raft_client_before_statement(void);
 extern void raft_client_xact_event(XactEvent event);
 extern void raft_client_set_kept(bool is_kept);
 
+/* Keeps a pending query cancel from failing a finished commit.  Call it after the commit's last wait. */
+extern void raft_client_after_commit(void);
+
 /*
  * Returns the term in which this database's node is the leader, or 0 if it is not.  A leader that
  * has not heard from a majority for too long does not count, even if it has yet to step down.

@@ -50,14 +50,16 @@ sub nodes_with
 # Executes the action in the session that is at this point of its commit, and returns its answer.
 sub committed_with
 {
-	my ($point, $how) = @_;
+	my ($point, $how, $rest) = @_;
 	my $leader = $cluster->wait_leader;
 	my $client = $cluster->client($leader);
 	my $pid    = $client->value('SELECT pg_backend_pid()');
 	my $id     = ++$serial;
 
+	# Logging the duration makes PostgreSQL check for interrupts after the commit.
+	$client->value('SET log_min_duration_statement = 0') if $how eq 'cancel';
 	$points{$leader}->set($point, $how =~ /^(?:error|fatal|memory)/ ? $how : 'wait');
-	$client->send_query("INSERT INTO item VALUES ($id)");
+	$client->send_query("INSERT INTO item VALUES ($id)" . ($rest // ''));
 	if ($how eq 'kill')
 	{
 		$points{$leader}->wait_reached($point);
@@ -120,13 +122,13 @@ foreach my $point (@points)
 {
 	foreach my $how (
 		qw(cancel terminate),
-		$kills{$point} ? 'kill' : (),
+		$kills{$point}                                  ? 'kill'                            : (),
 		$point =~ /^(?:commit_pending|commit_is_next)$/ ? qw(error fatal memory:1 memory:3) : ())
 	{
 		my $result = committed_with($point, $how);
 
 		# an allocation that fails after the command's tag belongs to the next message
-		delete $result->{error} if $result->{committed};
+		delete $result->{error} if $result->{committed} && $how ne 'cancel';
 		my $state   = $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : 'none';
 		my $found   = nodes_with($result->{id});
 		my $allowed = $state eq 'none' ? '3' : $state =~ /^(?:08007|lost)$/ ? '[03]' : '0';
@@ -134,5 +136,7 @@ foreach my $point (@points)
 		like($found, qr/^$allowed$/, "\"$point\", $how: $state, on $found nodes");
 	}
 }
+is(committed_with('commit_is_next', 'cancel', '; COMMIT; SELECT pg_sleep(1)')->{error}{C},
+	'57014', 'a cancel that is too late for a commit ends the next statement of the same query');
 
 done_testing();

@@ -148,7 +148,10 @@ yield_to_applier(RaftGroup *group)
 	if (!raft_is_blocking_applier(group))
 		return;
 
-	/* If ThereAreNoReadyPortals() returns false, only an ERROR ends its scan of the portals. */
+	/*
+	 * When ThereAreNoReadyPortals() returns false, it leaves its hash_seq_search() open.  So we
+	 * must fail then: the abort cleans that up.
+	 */
 	if (is_unlocked || TransactionIdIsValid(GetTopTransactionIdIfAny()) || !ThereAreNoReadyPortals())
 		refuse_plan();
 	is_unlocked = true;

@@ -70,7 +70,8 @@ plan(Portal portal, RawStmt *raw)
 
 /*
  * Returns a ColumnDef for each column of a query's result.  Unlike a TupleDesc, that needs no
- * lookup of the types, which may have been dropped.
+ * lookup of the types, which may have been dropped.  The typmod is left out: it can differ between
+ * a generic and a custom plan of the same query, and does not affect the format of a value.
  */
 static List *
 result_columns(const PlannedStmt *planned)
@@ -81,8 +82,7 @@ result_columns(const PlannedStmt *planned)
 	{
 		if (!entry->resjunk)
 			columns = lappend(columns, makeColumnDef(entry->resname ? entry->resname : "",
-													 exprType((Node *) entry->expr),
-													 exprTypmod((Node *) entry->expr), InvalidOid));
+													 exprType((Node *) entry->expr), -1, InvalidOid));
 	}
 	return columns;
 }

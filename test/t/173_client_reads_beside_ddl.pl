@@ -32,7 +32,9 @@ my $gate  = $cluster->client($follower);
 
 sub reader
 {
-	return $cluster->client($follower, user => 'app',
+	return $cluster->client(
+		$follower,
+		user    => 'app',
 		options => '-c raft_pg.linearizable_reads=on');
 }
 
@@ -197,5 +199,11 @@ is( $owner->run(
 		'SELECT sum(id) FROM audit'),
 	3,
 	'a write with a rule does not fail for earlier DDL');
+
+$owner->run('SET plan_cache_mode = force_generic_plan',
+	q{CREATE TABLE person AS SELECT 'Ann'::varchar(9) AS name});
+$owner->send_raw(extended(q{SELECT CASE WHEN $1 THEN name ELSE '?' END FROM person}, 't'));
+is(outcome($owner), 'Ann',
+	"a read does not fail because its new plan knows more about a column's length");
 
 done_testing();

@@ -78,6 +78,26 @@ $cluster->becomes(
 	1,           'a build that cannot lock its table does not hold up tasks');
 $reader->value('COMMIT');
 
+# --- a long build beside a series of unique indexes ---
+
+is_built('busy_id', 'a blocked build ends when its table is free');
+$holder->value('SELECT pg_advisory_lock(1)');
+lead('CREATE INDEX slow_again ON slow (gate(id))');
+foreach my $n (1 .. 3)
+{
+	await_event('advisory');
+	lead("CREATE UNIQUE INDEX account_$n ON account (gate(id))");
+	is_built("account_$n", "a long build gives way to unique index number $n");
+}
+await_event('advisory');
+my $began = $cluster->value($follower, "SELECT query_start $worker");
+lead('CREATE UNIQUE INDEX account_4 ON account (gate(id))');
+$holder->value('SELECT pg_sleep(2)');
+is($cluster->value($follower, "SELECT query_start $worker"),
+	$began, 'unique indexes that keep arriving do not restart a long build for ever');
+$holder->value('SELECT pg_advisory_unlock(1)');
+is_built('account_4', 'a unique index that had to wait is built afterwards');
+
 # --- a blocked REINDEX ---
 
 # These sessions keep their locks, but have no snapshot that would hold VACUUM back.
@@ -93,7 +113,6 @@ $cluster->becomes(
 	0, 'a REINDEX that cannot get its lock does not keep dead rows in other tables');
 $_->value('COMMIT') foreach $reader, $second;
 
-is_built('busy_id', 'a blocked build ends when its table is free');
 $cluster->becomes(
 	[$follower], "SELECT pg_relation_filenode('item_pkey') <> $file",
 	't',         'a blocked REINDEX ends when its table is free');

@@ -42,11 +42,18 @@
 /* A blocked job is deferred for this many times its work and WAIT_MS. */
 #define DEFER_FACTOR	2
 
-/* A job that was canceled because it was blocked, and has not succeeded since. */
+/*
+ * On a follower, a build gives way to new unique indexes only this often.  Otherwise a long one would
+ * never end beside, say, the periodic refresh of a materialized view.
+ */
+#define MAX_PREEMPTIONS	3
+
+/* A job that was canceled because it was blocked or preempted, and has not succeeded since. */
 typedef struct Blocked
 {
 	RaftJob		job;			/* hash key */
-	int			attempts;
+	int			attempts;		/* how often it was blocked */
+	int			preemptions;	/* how often a build has given way to a new unique index */
 	RaftTime	retry_at;
 } Blocked;
 
@@ -62,9 +69,10 @@ typedef struct Attempt
 	RaftGroup  *group;
 	uint32		requests;		/* raft_group_maintenance_wanted() at its start */
 	int			doublings;		/* see wait_limit() */
-	int64		worked;
-	int64		waited;
-	bool		is_blocked;
+	int			preemptions;	/* from the job's Blocked */
+	int64		worked;			/* time spent on anything but the following */
+	int64		waited;			/* time spent waiting for locks and buffer pins */
+	bool		is_blocked;		/* "waited" has exceeded wait_limit() */
 } Attempt;
 
 static volatile Attempt attempt;
@@ -105,7 +113,9 @@ handle_tick(void)
 		attempt.is_blocked = true;
 	if (priority == RAFT_MAINTAINING_NOTHING || attempt.worked + attempt.waited < SLICE_MS)
 		return;
-	if (attempt.is_blocked || priority < Max(undone, raft_group_new_builds(attempt.group)))
+	if (attempt.is_blocked || priority < undone ||
+		(priority < raft_group_new_builds(attempt.group) &&
+		 (attempt.preemptions < MAX_PREEMPTIONS || raft_group_role(attempt.group) == RAFT_LEADER)))
 		QueryCancelPending = InterruptPending = true;
 }
 
@@ -123,7 +133,7 @@ search_blocked(RaftJob job, HASHACTION action)
 										TopMemoryContext);
 	blocked = hash_search(blocked_jobs, &job, action, &found);
 	if (blocked != NULL && !found)
-		blocked->attempts = 0;
+		*blocked = (Blocked) {.job = job,.retry_at = raft_now()};
 	return blocked;
 }
 
@@ -179,6 +189,7 @@ raft_job_attempt(RaftJob job, RaftMaintenanceStep step, const void *arg, const E
 	if (blocked != NULL && attempt.is_blocked && attempt.requests == requests)
 		doublings = Min(blocked->attempts, MAX_DOUBLINGS);
 	attempt = (Attempt) {.group = group,.requests = requests,.doublings = doublings};
+	attempt.preemptions = blocked != NULL ? blocked->preemptions : 0;
 	if (timer == MAX_TIMEOUTS)
 		timer = RegisterTimeout(USER_TIMEOUT, handle_tick);
 	raft_group_set_maintaining(group, job.priority);
@@ -204,6 +215,8 @@ raft_job_attempt(RaftJob job, RaftMaintenanceStep step, const void *arg, const E
 	}
 	if (attempt.is_blocked)
 		defer(job);
+	else if (job.priority == RAFT_MAINTAINING_INDEX && job.priority < raft_group_new_builds(group))
+		search_blocked(job, HASH_ENTER)->preemptions++;
 	if (!attempt.is_blocked || job.priority == RAFT_MAINTAINING_CONSTRAINT)
 		undone = Max(undone, job.priority);
 	return error;

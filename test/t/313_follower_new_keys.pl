@@ -13,6 +13,7 @@ my $cluster = RaftDatabases->new(
 	settings => {
 		'autovacuum'                     => 'off',
 		'wal_level'                      => 'replica',
+		'raft_pg.drain_timeout'          => '5min',
 		'raft_pg.election_timeout'       => '5s',
 		'raft_pg.max_log_size'           => '64MB',
 		'raft_pg.max_replay_lag'         => '1min',
@@ -73,6 +74,7 @@ $owner->value(
 
 # --- the old key is gone before the follower has the new one ---
 
+$owner->value('RESET ROLE; SET log_min_duration_statement = 0');    # logging checks for interrupts
 waits_for_follower('ALTER TABLE account DROP CONSTRAINT account_b, ADD PRIMARY KEY (c)');
 $cluster->value($leader, "SELECT pg_cancel_backend(pid) $waiting");
 is($owner->answer->{error}, undef, "canceling the wait for the followers' indexes is no error");
@@ -88,5 +90,13 @@ is(is_valid($follower, 'account_pkey'),
 is($reader->query('COMMIT')->{error}, undef, "the applier's build of a key ends no reader");
 $holder->value('COMMIT');
 is(RaftIndexes::damage($cluster), '', 'a key that the applier has built has every row');
+
+# --- a switchover ---
+
+waits_for_follower('CREATE UNIQUE INDEX ON account (a)');
+is($writer->query("SELECT raft_transfer_leadership('$other', timeout => '1 min')")->{error},
+	undef, 'a switchover does not wait for a session that waits for the index of a third node');
+is($owner->answer->{error}, undef, 'a switchover lets that session report its commit');
+$holder->value('COMMIT');
 
 done_testing();

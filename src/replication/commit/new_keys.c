@@ -20,6 +20,7 @@
 #include "miscadmin.h"
 #include "replication/catalog/entry.h"
 #include "replication/indexes/build.h"
+#include "server/group/control.h"
 #include "server/group/group.h"
 #include "server/proposal/waiting.h"
 #include "storage/bufmgr.h"
@@ -35,6 +36,7 @@
  */
 #define WAIT_FACTOR		5
 
+/* True if the committing transaction has created an index for which is_large_key() holds. */
 static bool has_new_key = false;
 
 /*
@@ -93,7 +95,13 @@ is_anybody_building(RaftGroup *group, RaftIndex index)
 	return false;
 }
 
-/* CommitTransaction() holds interrupts, so we must take part in barriers ourselves. */
+/*
+ * Waits for the followers if the transaction has committed a large unique index.  A switchover ends
+ * the wait, since it would wait for this session, and its successor is ready anyway.
+ *
+ * CommitTransaction() holds interrupts, so we must call ProcessProcSignalBarrier() ourselves, or a
+ * DROP DATABASE would wait for us.
+ */
 void
 raft_new_keys_await_followers(void)
 {
@@ -112,7 +120,8 @@ raft_new_keys_await_followers(void)
 	index = raft_group_visible(group);
 	raft_waiting_begin(RAFT_WAITING_INDEX, index);
 	while (!QueryCancelPending && !ProcDiePending && raft_now() < deadline &&
-		   raft_group_is_running(group) && is_anybody_building(group, index))
+		   raft_group_is_running(group) && !raft_drain_is_running(group) &&
+		   is_anybody_building(group, index))
 	{
 		ConditionVariableTimedSleep(&group->status_cv, raft_heartbeat_interval_ms,
 									raft_wait_event("RaftIndexBuild"));

@@ -219,6 +219,8 @@ choose_unbuilt(Relation table, const Bitmapset *key)
 }
 
 /*
+ * Builds the index that choose_unbuilt() selects, if any.
+ *
  * The build costs as much as a few scans, while each transaction would cost one until the
  * maintenance worker has finished.  We cannot wait for that worker, since it waits for our
  * transaction.  Our ShareLock has the launcher cancel it, but lets queries continue.  These are

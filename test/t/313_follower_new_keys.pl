@@ -93,6 +93,7 @@ is(RaftIndexes::damage($cluster), '', 'a key that the applier has built has ever
 
 # --- a switchover ---
 
+$owner->value('SET raft_pg.keep_session = off');    # or a switchover would ignore the session
 waits_for_follower('CREATE UNIQUE INDEX ON account (a)');
 is($writer->query("SELECT raft_transfer_leadership('$other', timeout => '1 min')")->{error},
 	undef, 'a switchover does not wait for a session that waits for the index of a third node');

@@ -129,7 +129,10 @@ $cluster->becomes([ $cluster->names ],
 
 # --- the leader fails, too, after it has committed ---
 
-$session = hold_commit('shop', 'decided', 'ALTER ROLE dev CONNECTION LIMIT 8');
+run('CREATE ROLE boss LOGIN SUPERUSER');
+$session = hold_commit('shop', 'decided',
+	'ALTER ROLE dev CONNECTION LIMIT 8; GRANT staff TO boss; GRANT TEMP ON DATABASE postgres TO dev'
+);
 $cluster->outcome($_, 'SELECT raft_stop()', dbname => 'shop') foreach $cluster->others($leader);
 $stop->kill_server('decided');
 my @others = $cluster->others($leader);
@@ -144,7 +147,8 @@ like("@{$session->{notices}}", qr/in doubt/,
 	'a forced drop warns of a change that may have committed');
 is($cluster->value($leader, $doubts),
 	1, 'a change that may have committed is not discarded with its database');
-run('SELECT raft.finish_prepared(request_id, true) FROM raft.prepared');
+is(run('SELECT raft.finish_prepared(request_id, true) FROM raft.prepared', user => 'boss'),
+	'ok', 'a superuser whose own role is in doubt can decide the change');
 $cluster->becomes(\@others, $limits, 'ann4 dev8',
 	'a change in doubt takes effect beside those that have overtaken it');
 

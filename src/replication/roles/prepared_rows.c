@@ -174,7 +174,8 @@ raft_prepared_list(Oid database)
 
 /*
  * Returns true if a transaction may have been acknowledged, and may decide whether this role
- * (InvalidOid = any) can log in.  Other roles must not depend on a coordinator without a leader.
+ * (InvalidOid = any) can log in.  Other roles must not depend on a coordinator without a leader.  No
+ * replicated property of a database can keep a superuser out.
  */
 static bool
 concerns_login(const RaftPrepared *prepared, Oid database, Oid user)
@@ -182,7 +183,8 @@ concerns_login(const RaftPrepared *prepared, Oid database, Oid user)
 	bool		found = prepared->n_changed > (int) lengthof(prepared->changed);
 
 	if (!prepared->is_abandoned)
-		found |= !OidIsValid(user) || (prepared->has_database && prepared->participant == database);
+		found |= !OidIsValid(user) ||
+			(prepared->has_database && prepared->participant == database && !superuser_arg(user));
 	for (int i = 0; i < prepared->n_changed && !found; i++)
 		found = is_member_of_role_nosuper(user, prepared->changed[i]);
 	return found;

@@ -137,6 +137,16 @@ configure('raft_pg.max_log_size', '8MB');
 is(write_log(10), '', 'commands go on with a lower raft_pg.max_log_size');
 $cluster->becomes([ $leader, $other ], $megabytes, 8, 'the logs shrink to it');
 
+$stop->set('log_extending', 'wait');
+configure('raft_pg.max_log_size', '12MB');
+$stop->wait_reached('log_extending');
+configure('raft_pg.max_log_size', '8MB');
+$cluster->wait_until('the lower limit',
+	sub { $cluster->value($other, 'SELECT 1 FROM pg_stat_raft WHERE log_capacity <= 8 << 20') });
+$stop->clear('log_extending');
+$cluster->on_leader(q{SELECT raft_propose('flushed after the extension')}, $leader, $other);
+$cluster->becomes([$other], $megabytes, 8, 'a log gives back an extension that has come too late');
+
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'the member is back again');
 is(snapshots(), $snapshots + 1, 'this time with a snapshot');

@@ -139,7 +139,7 @@ raft_log_open_file(RaftLogWriter *writer)
 	file->file = writer->pages->file;
 	file->writer_pid = MyProcPid;
 	SpinLockAcquire(&file->mutex);
-	file->wanted = file->usable = writer->limit;
+	file->wanted = file->usable = writer->usable = writer->limit;
 	file->cannot_grow = false;
 	SpinLockRelease(&file->mutex);
 	LWLockRelease(&file->lock);
@@ -206,12 +206,15 @@ raft_log_adjust_size(RaftLogWriter *writer)
 	BlockNumber tolerated = wanted + (wanted > raft_log_usual_blocks() ? wanted / SLACK_SHARE : 0);
 	BlockNumber usable;
 	bool		is_news;
+	bool		has_grown;
 
 	SpinLockAcquire(&file->mutex);
 	is_news = file->wanted != wanted;
 	file->wanted = wanted;
 	file->lsn = writer->lsn;
 	usable = file->usable;
+	has_grown = usable > writer->usable;
+	writer->usable = usable;
 	file->cannot_grow &= wanted > usable;
 	writer->cannot_grow = file->cannot_grow;
 	SpinLockRelease(&file->mutex);
@@ -225,7 +228,9 @@ raft_log_adjust_size(RaftLogWriter *writer)
 		SetLatch(MyLatch);
 	if (is_news && wanted > usable)
 		return RAFT_LOG_NEEDS_EXTENSION;
-	if (is_news && usable > Max(wanted, Min(tolerated, most_blocks())))
+
+	/* The flusher may have finished an extension that we had stopped wanting meanwhile. */
+	if ((is_news || has_grown) && usable > Max(wanted, Min(tolerated, most_blocks())))
 		return RAFT_LOG_NEEDS_TRUNCATION;
 	return RAFT_LOG_NEEDS_NOTHING;
 }

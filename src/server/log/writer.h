@@ -30,6 +30,8 @@ struct RaftLogWriter
 	 * from RaftLogFile.
 	 */
 	bool		cannot_grow;
+
+	BlockNumber usable;			/* RaftLogFile.usable at the last raft_log_adjust_size() */
 };
 
 /* --- size.c --- */

@@ -76,7 +76,7 @@ on( $leader, q{
 	SET ROLE keeper;
 	CREATE FUNCTION app.watch(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$
 		BEGIN
-			IF current_setting('application_name') = '' THEN
+			IF current_setting('application_name') ^@ 'raft_pg maintenance' THEN
 				RAISE LOG 'watched as %', current_user;
 				IF n = 1 THEN PERFORM set_config('role', 'none', true); END IF;
 				IF n = 2 THEN PERFORM pg_sleep(3600); END IF;

@@ -80,11 +80,11 @@ $cluster->define(
 # --- a new index ---
 
 close_gate($_) foreach -1, 100;
-lead(
-	q{CREATE TABLE earlier AS SELECT -1 AS n; CREATE INDEX ON earlier (gate(n));
-	  CREATE TABLE item WITH (fillfactor = 30) AS SELECT generate_series(1, 100) AS n;
-	  CREATE INDEX item_n ON item (gate(n))});
+lead('CREATE TABLE earlier AS SELECT -1 AS n; CREATE INDEX ON earlier (gate(n))');
 await_gate(-1);
+lead(
+	q{CREATE TABLE item WITH (fillfactor = 30) AS SELECT generate_series(1, 100) AS n;
+	  CREATE INDEX item_n ON item (gate(n))});
 $holder->value('VACUUM item');
 is($holder->value(q{SELECT relhasindex FROM pg_class WHERE relname = 'item'}),
 	'f', "VACUUM clears relhasindex while a table's first index waits for the builder");

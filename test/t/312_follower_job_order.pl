@@ -6,6 +6,8 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
+use RaftPreload;
+use RaftShorthand qw(log_of);
 use Test::More;
 
 my $cluster = RaftDatabases->new(
@@ -70,7 +72,7 @@ is_built('account_key', 'a unique index does not wait for the long build of anot
 $holder->value('SELECT pg_advisory_unlock(1)');
 is_built('slow_id', 'a build that has given way is taken up again');
 await_event('relation');
-is($cluster->value($follower, "SELECT takeover_time >= '1 s' FROM raft.own_report()"),
+$cluster->becomes([$follower], "SELECT takeover_time > '2 s' FROM raft.own_report()",
 	't', 'takeover_time does not promise milliseconds while a small index cannot be built');
 lead('ANALYZE item');
 $cluster->becomes(
@@ -137,5 +139,19 @@ $cluster->wait_until(
 $readers[0]->value('COMMIT');
 is($session->answer->{error}{C},
 	'55P03', 'REINDEX CONCURRENTLY on a follower gives up if it never gets its lock');
+
+# --- the worker exits in the middle of a job ---
+
+my $module = RaftPreload::compile_module('meddle');
+$cluster->define("CREATE FUNCTION exit_slowly(int) RETURNS int IMMUTABLE LANGUAGE c AS '$module'");
+$holder->value('SELECT pg_advisory_lock(1)');
+lead('CREATE INDEX slow_last ON slow (gate(exit_slowly(id)))');
+await_event('advisory');
+$holder->query("SELECT pg_terminate_backend(pid, 60000) $worker; SELECT pg_advisory_unlock(1)");
+is_built('slow_last', 'another worker finishes the job of one that was terminated');
+unlike(
+	log_of($follower),
+	qr/terminated by signal/,
+	"a job's timer does not crash an exiting worker");
 
 done_testing();

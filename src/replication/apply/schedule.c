@@ -20,6 +20,7 @@
 #include "replication/apply/schedule.h"
 
 #include "miscadmin.h"
+#include "storage/ipc.h"
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "utils/snapmgr.h"
@@ -103,9 +104,14 @@ static void
 handle_tick(void)
 {
 	RaftMaintaining priority = raft_group_maintaining(attempt.group);
-	uint32		event = MyProc->wait_event_info;
-	const char *type = pgstat_get_wait_event_type(event);
+	uint32		event;
+	const char *type;
 
+	/* proc_exit() leaves the timeout running, even when ProcKill() has cleared MyProc. */
+	if (proc_exit_inprogress)
+		return;
+	event = MyProc->wait_event_info;
+	type = pgstat_get_wait_event_type(event);
 	if (type == NULL || event == (PG_WAIT_LOCK | LOCKTAG_ADVISORY) ||
 		(strcmp(type, "Lock") != 0 && strncmp(type, "Buffer", strlen("Buffer")) != 0))
 		attempt.worked += TICK_MS;

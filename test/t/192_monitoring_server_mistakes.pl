@@ -78,6 +78,7 @@ my $terminate = q{SELECT count(pg_terminate_backend(pid, 60000)) FROM pg_stat_ac
 	WHERE datname = 'test'};
 
 error($leader, 'CREATE DATABASE test', user => 'dev');
+$cluster->settle;
 my $before = $cluster->value($leader, $processes, user => 'monitor');
 like(
 	$before,

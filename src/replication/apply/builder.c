@@ -296,13 +296,13 @@ try_index(RaftGroup *group, const RaftUnbuilt *unbuilt)
 		return OUTCOME_YIELDED;
 	SetCurrentStatementStartTimestamp();	/* raft.build_time() reads it as query_start */
 	pgstat_report_activity(STATE_RUNNING, "building indexes");
-	error = raft_job_attempt(job, build, unbuilt, NULL);
+	error = raft_job_attempt(group, job, build, unbuilt, NULL);
 	if (error == NULL)
 		outcome = OUTCOME_DONE;
 	else if (raft_error_is_yield(error))
 		outcome = OUTCOME_YIELDED;
 	else
-		(void) raft_job_attempt(job, record_failure, unbuilt, error);
+		(void) raft_job_attempt(group, job, record_failure, unbuilt, error);
 	ConditionVariableBroadcast(&group->state_cv);	/* wake writers that wait for the index */
 	return outcome;
 }
@@ -315,13 +315,13 @@ try_index(RaftGroup *group, const RaftUnbuilt *unbuilt)
  * failed are left out, and *has_failed is set if there are any.
  */
 static List *
-due_indexes(bool with_failed, bool *has_failed)
+due_indexes(RaftGroup *group, bool with_failed, bool *has_failed)
 {
 	MemoryContext context = CurrentMemoryContext;
 	List	   *constraints = NIL;
 	List	   *others = NIL;
 
-	raft_jobs_reset_waiting();
+	raft_jobs_reset_waiting(group);
 	raft_session_begin();
 	MemoryContextSwitchTo(context);
 	foreach_ptr(RaftUnbuilt, unbuilt, raft_unbuilt_list())
@@ -349,7 +349,7 @@ raft_builder_run(RaftGroup *group)
 	bool		has_failed = false;
 	long		resume_ms = -1;
 	uint64		seen = raft_group_index_state(group);
-	List	   *due = due_indexes(is_retry, &has_failed);
+	List	   *due = due_indexes(group, is_retry, &has_failed);
 	bool		has_tried = due != NIL;
 
 	foreach_ptr(RaftUnbuilt, unbuilt, due)

@@ -174,18 +174,18 @@ raft_job_delay(RaftJob job)
 /* --- attempts --- */
 
 void
-raft_jobs_reset_waiting(void)
+raft_jobs_reset_waiting(RaftGroup *group)
 {
 	undone = RAFT_MAINTAINING_NOTHING;
-	raft_group_set_new_builds(raft_my_group(), RAFT_MAINTAINING_NOTHING);
+	raft_group_set_new_builds(group, RAFT_MAINTAINING_NOTHING);
 	pg_memory_barrier();		/* pairs with the commit before raft_maintenance_request() */
 }
 
 ErrorData *
-raft_job_attempt(RaftJob job, RaftMaintenanceStep step, const void *arg, const ErrorData *failure)
+raft_job_attempt(RaftGroup *group, RaftJob job, RaftMaintenanceStep step, const void *arg,
+				 const ErrorData *failure)
 {
 	static TimeoutId timer = MAX_TIMEOUTS;
-	RaftGroup  *group = raft_my_group();
 	const Blocked *blocked = search_blocked(job, HASH_FIND);
 	uint32		requests = raft_group_maintenance_wanted(group);
 	int			doublings = 0;

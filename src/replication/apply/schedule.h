@@ -22,8 +22,8 @@ typedef struct RaftJob
  * Tries a job once, by raft_maintenance_attempt() with the other arguments.  The job
  * ends with a query cancel if it is blocked for too long, or if one of higher priority waits.
  */
-extern ErrorData *raft_job_attempt(RaftJob job, RaftMaintenanceStep step, const void *arg,
-								   const ErrorData *failure);
+extern ErrorData *raft_job_attempt(RaftGroup *group, RaftJob job, RaftMaintenanceStep step,
+								   const void *arg, const ErrorData *failure);
 
 /* Returns the milliseconds for which a job is still deferred because it was blocked; usually 0. */
 extern long raft_job_delay(RaftJob job);
@@ -36,6 +36,6 @@ raft_shorter_timeout(long a, long b)
 }
 
 /* Forgets which builds are waiting.  Call this just before looking for the unbuilt indexes. */
-extern void raft_jobs_reset_waiting(void);
+extern void raft_jobs_reset_waiting(RaftGroup *group);
 
 #endif							/* RAFT_APPLY_SCHEDULE_H */

@@ -269,7 +269,7 @@ record_failure(const void *arg, const ErrorData *error)
  * like autovacuum's, if they block any process.  REINDEX would lose too much work by that.
  */
 static bool
-try_task(const RaftTask *task)
+try_task(RaftGroup *group, const RaftTask *task)
 {
 	MemoryContext context = raft_context_enter("raft_pg task");
 	RaftTime	start = raft_now();
@@ -278,7 +278,7 @@ try_task(const RaftTask *task)
 	pgstat_report_activity(STATE_RUNNING, raft_task_name(task->kind));
 	raft_yield_like_autovacuum(task->kind < RAFT_TASK_REINDEX);
 	DefaultXactReadOnly = true; /* keeps users' functions from writing, even by setval() */
-	error = raft_job_attempt(JOB_OF(task), execute, task, NULL);
+	error = raft_job_attempt(group, JOB_OF(task), execute, task, NULL);
 	DefaultXactReadOnly = false;
 	raft_yield_like_autovacuum(false);
 	if (error != NULL)
@@ -336,7 +336,7 @@ raft_tasks_run(RaftGroup *group)
 		if (delay > 0)
 			continue;
 		(void) raft_builder_run(group); /* writers may be waiting for an unbuilt index */
-		if ((is_done = try_task(task)))
+		if ((is_done = try_task(group, task)))
 			timeout = 0;
 
 		/* Let new requests for VACUUM and ANALYZE go before the next long rebuild. */

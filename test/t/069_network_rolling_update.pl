@@ -17,8 +17,9 @@ use Test::More;
 
 my $next_bin = $ENV{NEXT_BIN} or BAIL_OUT('NEXT_BIN is not set: run this with test/run');
 my $cluster  = RaftDatabases->new(
-	nodes    => [qw(a b c w)],
-	settings => {
+	simplified => 1,
+	nodes      => [qw(a b c w)],
+	settings   => {
 		'raft_pg.max_log_size' => '16MB',
 		map { ("raft_pg.$_" => '60s') } qw(connect_timeout drain_timeout wait_timeout) });
 my @data        = qw(a b c);

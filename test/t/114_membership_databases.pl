@@ -10,7 +10,8 @@ use RaftDatabases;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
-	settings => {
+	simplified => 1,
+	settings   => {
 		max_prepared_transactions  => 1,
 		wal_level                  => 'logical',
 		'raft_pg.relay_roles'      => 'app',

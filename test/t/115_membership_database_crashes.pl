@@ -23,7 +23,8 @@ my %steps = (
 		qw(0:requested 0:row_dropping 1:drop_begins 1:drop_ends 0:drop_begins 0:drop_ends 0:row_dropped)
 	]);
 
-my $cluster = RaftDatabases->new(settings => { 'raft_pg.connect_timeout' => '2s' });
+my $cluster =
+  RaftDatabases->new(simplified => 1, settings => { 'raft_pg.connect_timeout' => '2s' });
 my $current = 0;    # the id of the database "shop" that has last taken a write
 my $written = 0;    # the number of these writes
 my %ended;          # the ids of earlier ones

@@ -14,8 +14,10 @@ use RaftDirectory;
 use RaftInjection;
 use Test::More;
 
-my $cluster =
-  RaftDatabases->new(spares => ['d'], settings => { 'raft_pg.election_timeout' => '2s' });
+my $cluster = RaftDatabases->new(
+	simplified => 1,
+	spares     => ['d'],
+	settings   => { 'raft_pg.election_timeout' => '2s' });
 my $first = $cluster->node('a');
 
 sub members_become

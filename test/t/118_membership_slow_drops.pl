@@ -10,7 +10,7 @@ use RaftDatabases;
 use RaftInjection;
 use Test::More;
 
-my $cluster      = RaftDatabases->new;
+my $cluster      = RaftDatabases->new(simplified => 1);
 my $leader       = $cluster->start;
 my @followers    = $cluster->others($leader);
 my $stop         = RaftInjection->new($cluster, $leader);

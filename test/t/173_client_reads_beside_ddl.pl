@@ -10,7 +10,8 @@ use RaftDatabases;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
-	settings => { 'raft_pg.election_timeout' => '5s', 'raft_pg.max_apply_delay' => -1 });
+	simplified => 1,
+	settings   => { 'raft_pg.election_timeout' => '5s', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;
 my ($follower) = $cluster->others($leader);
 

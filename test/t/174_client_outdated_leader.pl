@@ -12,7 +12,8 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
-	settings => {
+	simplified => 1,
+	settings   => {
 		'raft_pg.election_timeout' => '3s',
 		'raft_pg.relay_roles'      => 'relayed',
 		'raft_pg.relay_timeout'    => '500ms' });

@@ -14,7 +14,8 @@ use Test::More;
 
 # As on any server, the owner of a database could not end an autovacuum worker in it.
 my $cluster = RaftDatabases->new(
-	settings => {
+	simplified => 1,
+	settings   => {
 		'archive_mode'             => 'on',
 		'archive_command'          => 'true',
 		'autovacuum'               => 'off',

@@ -10,7 +10,8 @@ use Test::More;
 
 # The leader admits 3 s of work at once, and takes a follower for stopped only after 16 s.
 my $cluster = RaftDatabases->new(
-	settings => {
+	simplified => 1,
+	settings   => {
 		'autovacuum'               => 'off',
 		'raft_pg.election_timeout' => '5s',
 		'raft_pg.max_log_size'     => '64MB',

@@ -16,7 +16,7 @@ use Time::HiRes qw(sleep);
 
 my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 50   : 1);
 my $seed    = $ENV{RAFT_SEED}   || ($ENV{RAFT_LONG} ? time : 1);
-my $cluster = RaftDatabases->new;
+my $cluster = RaftDatabases->new(simplified => 1);
 my %rows;    # for each database that exists, the number of acknowledged rows
 
 sub strike

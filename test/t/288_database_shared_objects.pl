@@ -11,8 +11,9 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
-	spares   => ['plain'],
-	settings => {
+	simplified => 1,
+	spares     => ['plain'],
+	settings   => {
 		'raft_pg.relay_roles'        => 'admin',
 		'raft_pg.heartbeat_interval' => '50ms' });
 my @databases = qw(postgres app);

@@ -15,7 +15,8 @@ use Test::More;
 my %libraries =
   (a => 'neighbor, raft_pg', b => 'raft_pg, neighbor', c => 'raft_pg, neighbor, pg_prewarm');
 my $cluster = RaftDatabases->new(
-	settings => {
+	simplified => 1,
+	settings   => {
 		'raft_pg.election_timeout' => '5s',
 		dynamic_library_path       => '$libdir:' . dirname(RaftPreload::compile_module('neighbor'))
 	});

@@ -13,7 +13,8 @@ use RaftShorthand qw(everywhere);
 use Test::More;
 
 my $cluster = RaftDatabases->new(
-	settings => {
+	simplified => 1,
+	settings   => {
 		autovacuum                 => 'off',
 		wal_level                  => 'replica',
 		'raft_pg.election_timeout' => '5s',

@@ -11,7 +11,8 @@ use RaftShorthand qw(log_of);
 use Test::More;
 
 my $cluster = RaftDatabases->new(
-	settings => {
+	simplified => 1,
+	settings   => {
 		'autovacuum'                     => 'off',
 		'deadlock_timeout'               => '100ms',
 		'raft_pg.election_timeout'       => '3s',

@@ -10,7 +10,8 @@ use Test::More;
 
 # The wait for followers is limited by a multiple of max_replay_lag.
 my $cluster = RaftDatabases->new(
-	settings => {
+	simplified => 1,
+	settings   => {
 		'autovacuum'                     => 'off',
 		'wal_level'                      => 'replica',
 		'raft_pg.drain_timeout'          => '5min',

@@ -27,6 +27,7 @@ use warnings;
 
 use File::Basename qw(dirname);
 use IPC::Run       ();
+use RaftCluster;
 
 my $script = dirname(__FILE__) . '/catalogs.sql';
 
@@ -34,13 +35,15 @@ my $script = dirname(__FILE__) . '/catalogs.sql';
 sub rows
 {
 	my ($node, $variable) = @_;
-	my ($out, $error) = ('', '');
+	my ($out,  $error)    = ('', '');
 
 	IPC::Run::run(
-		[   qw(psql -XAtq -v ON_ERROR_STOP=1 -v), $variable,
-			'-f', $script, '-d', $node->connstr('postgres') ],
-		'>', \$out, '2>', \$error)
-	  or die $error;
+		[   qw(psql -XAtq -v ON_ERROR_STOP=1 -v),
+			$variable, '-f', $script, '-d', $node->connstr(RaftCluster::database_of($node)) ],
+		'>',
+		\$out,
+		'2>',
+		\$error) or die $error;
 	return split /\n/, $out;
 }
 
@@ -66,7 +69,7 @@ sub difference
 
 	foreach my $name (@others)
 	{
-		my %digests = surplus(\@expected, [ rows($cluster->node($name), 'digests=on') ]) or next;
+		my %digests  = surplus(\@expected, [ rows($cluster->node($name), 'digests=on') ]) or next;
 		my $catalogs = join '|', map { /^(\w+)/ } keys %digests;
 		my %surplus =
 		  surplus(map { [ rows($cluster->node($_), "catalogs=^($catalogs)\$") ] } $first, $name);

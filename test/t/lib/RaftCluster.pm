@@ -45,6 +45,16 @@ our $patience = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 90;    # seconds
 # true if servers get wal_level = logical unless the script sets another
 our $is_logical = ($ENV{RAFT_WAL_LEVEL} // '') eq 'logical';
 
+# What differs from raft_pg's defaults, unless a subclass replaces it by the option "presets".  Some
+# scripts hold appliers on purpose, and no snapshot may hide a fault.
+our %presets = (
+	'log_min_messages'           => 'debug1',
+	'raft_pg.election_timeout'   => '400ms',
+	'raft_pg.heartbeat_interval' => '80ms',
+	'raft_pg.local_databases'    => 'on',
+	'raft_pg.max_replay_lag'     => 0,
+	'raft_pg.repair_delay'       => -1);
+
 my @clusters;
 
 # On request, stop at the first failure: with an old bug (test/mutants), the rest might hang.
@@ -71,27 +81,21 @@ sub new
 		hosts     => $options{hosts} // {},
 		observers => $options{no_observers} ? undef : {},
 		reuses    => $options{reuse_sessions},
+		database  => 'postgres',
 		nodes     => {},
 		paused    => {} }, $class;
 	my %settings = (
-		'shared_preload_libraries'   => 'raft_pg',
-		'fsync'                      => 'on',
-		'restart_after_crash'        => 'on',
-		'jit'                        => 'off',
-		'wal_init_zero'              => 'off',
-		'log_statement'              => 'none',
-		'log_min_messages'           => 'debug1',
-		'wal_level'                  => $ENV{RAFT_WAL_LEVEL} // 'replica',
-		'max_wal_senders'            => 4,
-		'max_connections'            => 50,
-		'shared_buffers'             => '16MB',
-		'raft_pg.election_timeout'   => '400ms',
-		'raft_pg.heartbeat_interval' => '80ms',
-		'raft_pg.local_databases'    => 'on',
-
-		# tests hold appliers on purpose, and no snapshot may hide a fault
-		'raft_pg.max_replay_lag' => 0,
-		'raft_pg.repair_delay'   => -1,
+		'shared_preload_libraries' => 'raft_pg',
+		'fsync'                    => 'on',
+		'restart_after_crash'      => 'on',
+		'jit'                      => 'off',
+		'wal_init_zero'            => 'off',
+		'log_statement'            => 'none',
+		'wal_level'                => $ENV{RAFT_WAL_LEVEL} // 'replica',
+		'max_wal_senders'          => 4,
+		'max_connections'          => 50,
+		'shared_buffers'           => '16MB',
+		%{ $options{presets}  // \%presets },
 		%{ $options{settings} // {} });
 	my @children;
 
@@ -148,6 +152,29 @@ sub only { return @clusters == 1 ? $clusters[0] : die 'the script must have exac
 sub names { my ($self) = @_; return @{ $self->{names} }; }
 sub node  { my ($self, $name) = @_; return $self->{nodes}{$name}; }
 sub proxy { my ($self) = @_; return $self->{proxy}; }
+
+# The database in which methods and load modules work, unless they are told another.
+sub database { my ($self) = @_; return $self->{database}; }
+
+# The same for a PostgreSQL::Test::Cluster, which need not belong to a cluster of ours.
+sub database_of
+{
+	my ($node) = @_;
+
+	foreach my $cluster (@clusters)
+	{
+		return $cluster->database if grep { $_ == $node } values %{ $cluster->{nodes} };
+	}
+	return 'postgres';
+}
+
+# Calls a function, during which methods work in another database.
+sub in_database
+{
+	my ($self, $database, $code) = @_;
+	local $self->{database} = $database;
+	return $code->();
+}
 
 sub others
 {
@@ -211,7 +238,8 @@ sub execute
 {
 	my ($self, $name, $sql) = @_;
 	no warnings 'once';
-	my $client = RaftClient->connect($self->node($name), timeout => $patience)
+	my $client =
+	  RaftClient->connect($self->node($name), dbname => $self->database, timeout => $patience)
 	  or die "$name: $RaftClient::error";
 
 	$client->value($sql);
@@ -273,7 +301,7 @@ sub define
 sub locally
 {
 	my ($self, $name, $sql) = @_;
-	return $self->node($name)->safe_psql('postgres', "SET raft_pg.local_writes = on; $sql");
+	return $self->node($name)->safe_psql($self->database, "SET raft_pg.local_writes = on; $sql");
 }
 
 # Executes DDL on this node alone, whatever its role, without raft_pg noticing: see secret.c.
@@ -283,7 +311,7 @@ sub secretly
 	my ($self, $name, $sql, $database) = @_;
 
 	$self->{secret} //= RaftPreload::compile_module('secret');
-	return $self->node($name)->safe_psql($database // 'postgres',
+	return $self->node($name)->safe_psql($database // $self->database,
 		"SET raft_pg.local_writes = on; LOAD '$self->{secret}'; BEGIN READ WRITE; $sql; COMMIT");
 }
 
@@ -405,14 +433,14 @@ sub client
 
 	$options{options} = join ' ', '-c raft_pg.keep_session=on', $options{options} // ()
 	  if !$options{ordinary};
-	return RaftClient->connect($self->node($name), %options);
+	return RaftClient->connect($self->node($name), dbname => $self->database, %options);
 }
 
 # Returns a single value, or undef if the node does not answer or reports an error.
 sub value
 {
 	my ($self, $name, $sql, %options) = @_;
-	my $kept = %options ? undef : $self->{reuses} ? $self->observers($name) : $self->{kept};
+	my $kept = %options ? undef : $self->{reuses} ? $self->observers($name) : $self->kept;
 	my $client =
 		 ($kept && delete $kept->{$name})
 	  || $self->client($name, timeout => 20, %options)
@@ -440,13 +468,21 @@ sub error
 	  :                    '';
 }
 
+# Returns the sessions that value() keeps during wait_until(), by node; undef at other times.
+sub kept
+{
+	my ($self) = @_;
+	return $self->{kept} && ($self->{kept}{ $self->database } //= {});
+}
+
 # Returns this process's open sessions for observe(), by node.  Forgets that of the given node if the
 # server has closed it, or if the name now stands for another server.
 sub observers
 {
 	my ($self, $name) = @_;
-	return $self->{kept} if !$self->{observers};
-	my $sessions = $self->{observers}{ $$ . ' ' . $self->node($name)->port } //= {};
+	return $self->kept if !$self->{observers};
+	my $sessions =
+	  $self->{observers}{ join ' ', $$, $self->node($name)->port, $self->database } //= {};
 
 	delete $sessions->{$name} if $sessions->{$name} && $sessions->{$name}->is_answered;
 	return $sessions;

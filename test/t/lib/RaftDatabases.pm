@@ -3,14 +3,25 @@
 
 =head1 NAME
 
-RaftDatabases - servers with raft_pg.databases = '*', and checks of their databases
+RaftDatabases - servers as README.md sets them up, and checks of their databases
 
 =head1 SYNOPSIS
 
   my $cluster = RaftDatabases->new;
-  $cluster->start;
-  is($cluster->outcome('a', 'CREATE DATABASE shop'), 'ok');
-  is($cluster->settle, 'shop');
+  my $leader  = $cluster->start;
+  $cluster->define('CREATE TABLE orders (id int)');    # in the database "app"
+  is($cluster->outcome($leader, 'CREATE DATABASE shop'), 'ok');
+  is($cluster->settle, 'app shop');
+
+=head1 DESCRIPTION
+
+The servers have raft_pg.databases = '*', and otherwise the default settings of raft_pg.  They form
+their group by themselves, and connect as the role raft, with SCRAM.  start() creates the database
+"app", where methods and load modules then work.  Call set_apply() before using commands, digest()
+or RaftLoad.
+
+A node that cannot apply an entry repairs itself, which would hide the fault.  So done_testing()
+fails after a repair, unless the script has fetched it with repairs().
 
 =cut
 
@@ -20,21 +31,74 @@ use strict;
 use warnings;
 
 use parent 'RaftListed';
+use PostgreSQL::Test::Utils ();
+use Test::More              ();
+use Test2::API              ();
 
+# Options, beside those of RaftCluster: database (instead of "app"; with "postgres", none is created),
+# simplified (not the README's set-up, but the presets of RaftListed, no passwords, and "postgres").
 sub new
 {
 	my ($class, %options) = @_;
-	return $class->SUPER::new(whole_server => 1, trust => 1, reuse_sessions => 1, %options);
+	my %presets =
+	  $options{simplified} ? (%RaftListed::presets, 'raft_pg.local_databases' => 'off') : ();
+	my $self = $class->SUPER::new(
+		presets        => { %presets, 'raft_pg.databases' => '*' },
+		trust          => $options{simplified},
+		reuse_sessions => 1,
+		%options);
+
+	$self->{database} = $options{database} // ($options{simplified} ? 'postgres' : 'app');
+	Test2::API::test2_stack()->top->follow_up(sub { $self->check_repairs })
+	  if !$options{simplified};
+	return $self;
 }
 
-# Starts the servers, and returns the leader of the main group.
+# Starts the servers, creates the database, and returns the leader.
 sub start
 {
 	my ($self) = @_;
+	my $database = $self->database;
+	local $self->{database} = 'postgres';
 
 	$self->start_servers;
 	$self->wait_members($self->names) or die 'the main group was not formed';
-	return $self->wait_leader;
+	return $self->wait_leader if $database eq 'postgres';
+
+	# On a busy machine, the leader may change during the statement.
+	$self->wait_until(
+		"the database $database",
+		sub {
+			Test::More::note('CREATE DATABASE: ',
+				$self->outcome($self->wait_leader, "CREATE DATABASE $database"));
+			return $self->settle;
+		}) or die 'the database was not created';
+	return $self->leader;
+}
+
+# Returns the warnings of all nodes that have begun to repair themselves since the last call, or ''.
+# Unlike pg_stat_raft.repairs, the server logs outlast restarts and dropped databases.
+sub repairs
+{
+	my ($self) = @_;
+	my @new;
+
+	foreach my $file (grep { -e } sort map { $_->logfile } values %{ $self->{nodes} })
+	{
+		my @all = PostgreSQL::Test::Utils::slurp_file($file) =~
+		  /(Raft node "\w+" is stuck at entry \d+ and takes a snapshot.*(?:\n.*DETAIL:.*)?)/g;
+
+		push @new, @all[ ($self->{repairs}{$file} // 0) .. $#all ];
+		$self->{repairs}{$file} = @all;
+	}
+	return join "\n", @new;
+}
+
+# A test: there has been no repair since the last call of this method or of repairs().
+sub check_repairs
+{
+	my ($self) = @_;
+	return Test::More::is($self->repairs, '', 'no node has had to repair itself');
 }
 
 # Returns "ok", "lost", or the SQLSTATE and the message of a result of RaftClient.
@@ -60,6 +124,7 @@ sub outcome
 sub labels
 {
 	my ($self, $name) = @_;
+	local $self->{database} = 'postgres';
 
 	return $self->value(
 		$name, q{SELECT coalesce(string_agg(label || ' ' || datname, ', ' ORDER BY datname), '')
@@ -72,6 +137,7 @@ sub labels
 sub is_settled
 {
 	my ($self, @names) = @_;
+	local $self->{database} = 'postgres';
 	my ($leader) = grep { ($self->state($_)->{role} // '') eq 'leader' } @names or return 0;
 	my $servers  = join '|', @names;
 	my $rows     = $self->value($leader, 'SELECT raft_barrier()') && $self->value(
@@ -152,6 +218,7 @@ sub make_witness
 {
 	my ($self, $name) = @_;
 	my @others = $self->others($name);
+	local $self->{database} = 'postgres';
 
 	$self->empty($name);
 	$self->on_leader("SELECT raft_remove_node('$name')",             @others);

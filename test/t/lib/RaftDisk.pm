@@ -44,6 +44,16 @@ sub start_servers
 	return;
 }
 
+# Like start_servers(), but does all that the cluster's start() does.
+sub start
+{
+	my ($self) = @_;
+
+	$self->go_on($_) foreach $self->{cluster}->names;
+	$self->run(sub { $self->{cluster}->start });
+	return;
+}
+
 # Servers that are started meanwhile have such a disk.
 sub run
 {

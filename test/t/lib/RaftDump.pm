@@ -19,6 +19,7 @@ use warnings;
 
 use File::Temp ();
 use IPC::Run   ();
+use RaftCluster;
 
 # The lines that pg_dump writes with these options; not the positions of sequences, which a leader
 # moves ahead.
@@ -29,9 +30,10 @@ sub dumped
 	my $error = '';
 
 	IPC::Run::run(
-		[ qw(pg_dump --no-sync -f), "$file", '-d', $node->connstr('postgres'), @options ],
-		'2>', \$error)
-	  or die $error;
+		[   qw(pg_dump --no-sync -f),
+			"$file", '-d', $node->connstr(RaftCluster::database_of($node)), @options ],
+		'2>',
+		\$error) or die $error;
 	my $out = do { local $/; <$file> };
 
 	# the order of rows does not matter

@@ -200,6 +200,7 @@ sub somewhere
 	$self->{automatic} = rand() < 0.5;
 	my $client = RaftClient->connect(
 		$self->{cluster}->node($names[ rand @names ]),
+		dbname           => $self->{cluster}->database,
 		application_name => 'history',
 		timeout          => PATIENCE);
 	if (   $client

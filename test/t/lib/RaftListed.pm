@@ -18,7 +18,6 @@ RaftListed - a RaftCluster whose nodes start from settings
 The servers begin as initdb leaves them.  Their database is "app", and the members connect over TCP,
 as the role raft with a password.  The settings for that are kept outside the data directories.
 With the option C<trust>, the servers do not ask for the password.
-With C<whole_server>, raft_pg.databases is '*', and sessions go to "postgres" by default.
 
 =cut
 
@@ -31,6 +30,15 @@ use parent 'RaftCluster';
 use File::Spec ();
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
+
+our %presets = (
+	%RaftCluster::presets,
+	'fsync'                      => 'off',
+	'log_min_messages'           => 'warning',
+	'raft_pg.databases'          => 'app',
+	'raft_pg.election_timeout'   => '1s',
+	'raft_pg.heartbeat_interval' => '200ms',
+	'raft_pg.max_log_size'       => '2MB');
 
 my $outside = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 
@@ -52,27 +60,22 @@ sub new
 {
 	my ($class, %options) = @_;
 	my $self = $class->SUPER::new(
+		presets => \%presets,
 		%options,
-		settings => {
-			'listen_addresses'  => '127.0.0.1',
-			'fsync'             => 'off',
-			'log_min_messages'  => 'warning',
-			'raft_pg.databases' => $options{whole_server} ? '*' : 'app',
-			$options{whole_server} ? ('raft_pg.local_databases' => 'off') : (),
-			'raft_pg.election_timeout'   => '1s',
-			'raft_pg.heartbeat_interval' => '200ms',
-			'raft_pg.max_log_size'       => '2MB',
-			%{ $options{settings} // {} } });
+		settings => { listen_addresses => '127.0.0.1', %{ $options{settings} // {} } });
 	my $method = $options{trust} ? 'trust' : 'scram-sha-256';
 
-	$self->{database} = $options{whole_server} ? 'postgres' : 'app';
+	$self->{database} = 'app';
 	foreach my $name (keys %{ $self->{nodes} })
 	{
 		my $node = $self->node($name);
 		my $data = $node->data_dir;
 
-		$node->append_conf('postgresql.conf', "include '$outside/$name.conf'");
+		$node->append_conf('postgresql.conf', "include '$outside/" . $node->name . ".conf'");
 		unlink "$data/pg_hba.conf";
+
+		# RaftProxy forwards to the Unix socket
+		$node->append_conf('pg_hba.conf', "local all raft $method") if $self->proxy;
 		$node->append_conf('pg_hba.conf',
 			"local all,replication all trust\nhost all raft 127.0.0.0/8 $method");
 		$self->configure([$name], node => $name, members => $self->list($self->names));
@@ -85,7 +88,9 @@ sub new
 sub list
 {
 	my ($self, @names) = @_;
-	return join ', ', map { "$_=127.0.0.1:" . $self->node($_)->port } @names;
+	return join ', ',
+	  map { "$_=127.0.0.1:" . ($self->proxy ? $self->proxy->port($_) : $self->node($_)->port) }
+	  @names;
 }
 
 # Changes settings of raft_pg on these servers, and reloads those that run.
@@ -95,17 +100,11 @@ sub configure
 
 	foreach my $name (@$names)
 	{
-		append_to_file("$outside/$name.conf",
+		append_to_file("$outside/" . $self->node($name)->name . '.conf',
 			join '', map { "raft_pg.$_ = '$settings{$_}'\n" } keys %settings);
 		$self->node($name)->reload if $self->node($name)->{_pid};
 	}
 	return;
-}
-
-sub client
-{
-	my ($self, $name, %options) = @_;
-	return $self->SUPER::client($name, dbname => $self->{database}, %options);
 }
 
 # Ends those of these servers that run, as a power failure does.
@@ -159,7 +158,8 @@ sub waits
 
 	$self->wait_until(
 		"$name to wait: $reason",
-		sub { $state = $self->state($name); $state->{node} || ($state->{reason} // '') =~ $reason });
+		sub { $state = $self->state($name); $state->{node} || ($state->{reason} // '') =~ $reason }
+	);
 	return !$state->{node} && ($state->{reason} // '') =~ $reason;
 }
 

@@ -116,6 +116,7 @@ sub connect_to
 	my ($self, $name, $me) = @_;
 	my $connection = RaftClient->connect(
 		$self->{cluster}->node($name),
+		dbname           => $self->{cluster}->database,
 		application_name => "load $me",
 		user             => $self->{user},
 		timeout          => $self->{timeout} // 15) or return undef;
@@ -243,7 +244,7 @@ sub violations
 
 	$query //= q{SELECT index, convert_from(command, 'UTF8') FROM commands ORDER BY index, ctid;}
 	  . ($cluster->{has_writes} ? 'SELECT id, name FROM writes ORDER BY id' : '');
-	foreach my $row (split /\n/, $cluster->node($name)->safe_psql('postgres', $query))
+	foreach my $row (split /\n/, $cluster->node($name)->safe_psql($cluster->database, $query))
 	{
 		my ($index, $command) = split /\|/, $row;
 		push @{ $seen{$command} }, $index;

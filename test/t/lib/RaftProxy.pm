@@ -138,7 +138,7 @@ sub serve
 		foreach my $end (values %ends)
 		{
 			next if held($end, \%state);
-			push @read,  $end->{socket}          if !$end->{eof}    && length $end->{buffer} < CHUNK;
+			push @read,  $end->{socket}          if !$end->{eof} && length $end->{buffer} < CHUNK;
 			push @write, $end->{partner}{socket} if $end->{partner} && length $end->{buffer};
 		}
 
@@ -221,6 +221,14 @@ sub dial
 	my $buffer = $end->{buffer};
 
 	return if length $buffer < 4 || length $buffer < unpack('N', $buffer);
+
+	# Only a request for TLS or GSSAPI is this short.  Decline it, as a server without them does.
+	if (length $buffer == 8)
+	{
+		$end->{buffer} = '';
+		send $end->{socket}, 'N', Socket::MSG_NOSIGNAL;
+		return;
+	}
 
 	my ($from) = $buffer =~ /application_name\0raft_pg: (\w+)/;
 	$end->{link} = ($from // '?') . " $end->{to}";

@@ -32,7 +32,7 @@ sub cluster { return RaftCluster::only(); }
 sub run
 {
 	my ($name, $sql, $database) = @_;
-	return cluster->node($name)->safe_psql($database // cluster->{database} // 'postgres', $sql);
+	return cluster->node($name)->safe_psql($database // cluster->database, $sql);
 }
 
 # Executes SQL in a new session on a node.  Returns "", "lost", or the SQLSTATE and the message.

@@ -133,6 +133,7 @@ sub connect_to
 	return 1 if $self->{connection};
 	my $client = RaftClient->connect(
 		$self->{cluster}->node($name),
+		dbname           => $self->{cluster}->database,
 		application_name => 'isolation',
 		timeout          => PATIENCE) or return 0;
 	my $answer = $client->query('SELECT pg_backend_pid()');

@@ -9,6 +9,7 @@
 #define RAFT_API_ROW_H
 
 #include "server/group/health.h"
+#include "server/group/status.h"
 #include "util/result.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"

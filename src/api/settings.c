@@ -15,6 +15,7 @@
 #include "miscadmin.h"
 #include "replication/apply/server_settings.h"
 #include "replication/commit/fence.h"
+#include "server/group/startstop.h"
 #include "session/preconditions.h"
 #include "utils/formatting.h"
 #include "utils/guc.h"

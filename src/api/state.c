@@ -10,8 +10,8 @@
 #include "postgres.h"
 
 #include "api/row.h"
-#include "membership/membership.h"
 #include "miscadmin.h"
+#include "provisioning/provisioning.h"
 #include "replication/apply/blockers.h"
 #include "replication/order/apply_state.h"
 #include "replication/snapshot/snapshot.h"

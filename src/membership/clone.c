@@ -30,6 +30,7 @@
 #include "membership/membership.h"
 #include "miscadmin.h"
 #include "replication/order/position.h"
+#include "server/group/startstop.h"
 #include "server/log/log.h"
 #include "server/tables/applied.h"
 #include "utils/lsyscache.h"

@@ -23,10 +23,11 @@
  */
 #include "postgres.h"
 
-#include "membership/databases.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "server/group/database_label.h"
+#include "server/group/startstop.h"
 #include "server/log/log.h"
 #include "server/net/environment.h"
 #include "server/net/inbox.h"

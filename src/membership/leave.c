@@ -21,6 +21,7 @@
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/group/database_label.h"
+#include "server/group/startstop.h"
 #include "server/proposal/read.h"
 #include "server/tables/role_keys.h"
 #include "session/termination.h"

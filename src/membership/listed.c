@@ -1,10 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * listed.c
- *	  Prepares a server for the group that its settings describe: finds data that must not be
- *	  overwritten, and provides the members' role and the group's locale.
+ *	  Prepares a server for the group that its settings describe: reads the listed members, finds
+ *	  data that must not be overwritten, and provides the databases, the members' role and the
+ *	  group's locale.
  *
- * The starter (starter.c) uses this on an empty server, and raft_start() on one that has data.
+ * The starter (provisioning/starter.c) uses this on an empty server, and raft_start() on one that
+ * has data.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,14 +17,21 @@
 #include "catalog/pg_authid.h"
 #include "catalog/pg_collation.h"
 #include "catalog/pg_database.h"
+#include "commands/dbcommands.h"
 #include "commands/user.h"
 #include "libpq/crypt.h"
-#include "membership/databases.h"
+#include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "nodes/makefuncs.h"
 #include "replication/roles/member_roles.h"
+#include "server/group/database_label.h"
+#include "server/group/shared.h"
+#include "server/group/startstop.h"
+#include "server/log/log.h"
 #include "server/net/peer.h"
 #include "server/tables/preexisting_data.h"
+#include "server/tables/table.h"
 #include "storage/fd.h"
 #include "storage/lmgr.h"
 #include "storage/procarray.h"
@@ -30,8 +39,11 @@
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
+#include "utils/json.h"
+#include "utils/lsyscache.h"
 #include "utils/pg_locale.h"
 #include "utils/snapmgr.h"
+#include "utils/varlena.h"
 
 /*
  * This file in the data directory, named for a database's OID, keeps an empty database that has left
@@ -47,6 +59,60 @@ enum
 };
 
 #define OF_THIS_DATABASE	" WHERE datname OPERATOR(pg_catalog.=) pg_catalog.current_database()"
+
+/* --- the members --- */
+
+/*
+ * Converts raft_pg.members, whose items have the form [name=]host[:port], to the json object of
+ * names and connection strings that raft_start() takes.  The name defaults to the host, and the
+ * port to 5432.  Each connection string also gets the current database's name, and the options of
+ * raft_pg.member_options.  Raises an error for a malformed item.
+ */
+Datum
+raft_listed_members(void)
+{
+	StringInfoData json;
+	List	   *items;
+
+	(void) SplitGUCList(pstrdup(raft_members_list), ',', &items);
+	raft_check_conninfo(raft_node_name, raft_member_options);
+	initStringInfo(&json);
+	foreach_ptr(char, item, items)
+	{
+		char	   *name = pnstrdup(item, strcspn(item, "=:"));
+		char	   *address = item[strlen(name)] == '=' ? item + strlen(name) + 1 : item;
+		char	   *uri = psprintf("postgresql://%s", address);
+
+		if (address[0] == '\0' || address[0] == ':' || strpbrk(address, "/?@=") != NULL)
+			ereport(ERROR,
+					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+					 errmsg("item \"%s\" of \"raft_pg.members\" is not [name=]host[:port]", item)));
+		raft_check_conninfo(name, uri);
+		address = psprintf("%s port=5432 %s", raft_conninfo_own_location(),
+						   raft_conninfo_normalize(uri, true));
+		appendStringInfoString(&json, json.len > 0 ? ", " : "");
+		escape_json(&json, name);
+		appendStringInfoString(&json, ": ");
+		escape_json(&json, raft_conninfo_combine(address, raft_member_options));
+	}
+	return CStringGetTextDatum(psprintf("{%s}", json.data));
+}
+
+void
+raft_describe_listed(const char *name, RaftNodeRow *row, RaftGivenMembers *members)
+{
+	raft_describe_member(name != NULL ? name : raft_node_name, raft_listed_members(), "", row, members);
+}
+
+char *
+raft_listed_conninfo(void)
+{
+	RaftNodeRow row;
+	RaftGivenMembers members;
+
+	raft_describe_listed(NULL, &row, &members);
+	return members.item[row.node_id - 1].conninfo;
+}
 
 /* --- data --- */
 
@@ -111,6 +177,93 @@ raft_note_left(void)
 		ereport(WARNING,
 				(errcode_for_file_access(), errmsg("could not create file \"%s\": %m", path)));
 	fsync_fname(".", true);
+}
+
+/* --- databases --- */
+
+/*
+ * Creates an empty database from template0, since template1 may have user objects.  We call
+ * createdb() directly, because CREATE DATABASE cannot be executed through SPI.
+ */
+void
+raft_create_database(const char *name)
+{
+	CreatedbStmt *statement = makeNode(CreatedbStmt);
+
+	statement->dbname = pstrdup(name);
+	statement->options = list_make1(makeDefElem("template", (Node *) makeString("template0"), -1));
+	(void) createdb(make_parsestate(NULL), statement);
+}
+
+/*
+ * Creates the extension.  With raft_pg.databases = '*', a further database gets the version of the
+ * main one, which all members support even during an update.  We never take the default of the
+ * control file, since that may have been replaced after this server has loaded its library.
+ */
+void
+raft_create_extension(void)
+{
+	int			version =
+		raft_server_group() ? raft_shared->main_sql_version : raft_newest_sql_version;
+
+	raft_execute(psprintf("CREATE EXTENSION " RAFT_EXTENSION " VERSION '%s'",
+						  raft_sql_versions[version]));
+}
+
+void
+raft_check_group_limit(int n)
+{
+	LockSharedObject(DatabaseRelationId, InvalidOid, RAFT_DATABASE_CREATING, ExclusiveLock);
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+		n += raft_database_has_label(RAFT_FORM(pg_database, tuple)->oid) ||
+		raft_database_label(RAFT_FORM(pg_database, tuple)->oid).id != 0;
+	if (n > raft_max_groups)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("too many replicated databases: \"raft_pg.max_groups\" is %d",
+						raft_max_groups),
+				 errhint("Increase that setting on all servers, and restart them one at a time.")));
+}
+
+/* Returns true for another database that '*' covers, but that has no node and no label. */
+static bool
+is_adoptable(Oid database)
+{
+	char	   *name = get_database_name(database);
+
+	return database != MyDatabaseId && name != NULL && raft_database_is_listed(name) &&
+		!raft_database_is_member(database) &&
+		raft_database_label(database).state == RAFT_DATABASE_NONE;
+}
+
+/* Templates, and databases that allow no connections, cannot have a node.  They become local. */
+void
+raft_adopt_other_databases(void)
+{
+	if (!raft_replicates_server() || get_database_oid(RAFT_MAIN_DATABASE, true) != MyDatabaseId)
+		return;
+	if (OidIsValid(raft_roles_database()))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot begin the main group, because database \"%s\" has a Raft group already",
+						get_database_name(raft_roles_database())),
+				 errdetail("That group would lose all members that the new one does not have."),
+				 errhint("List the databases in \"raft_pg.databases\", or first follow \"Return to a single server\" in the manual.")));
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+	{
+		Form_pg_database form = RAFT_FORM(pg_database, tuple);
+
+		if (!is_adoptable(form->oid))
+			continue;
+		if (form->datistemplate || !form->datallowconn)
+			raft_database_set_label(form->oid, RAFT_DATABASE_LOCAL, 0);
+		else
+		{
+			raft_autostart_adopt(form->oid);
+			raft_database_set_label(form->oid, RAFT_DATABASE_READY, (int64) raft_log_random());
+		}
+	}
+	raft_check_group_limit(!raft_database_has_label(MyDatabaseId));
 }
 
 /* --- the members' role --- */

@@ -18,12 +18,14 @@
 #include "postgres.h"
 
 #include "catalog/pg_type.h"
+#include "commands/dbcommands.h"
 #include "executor/spi.h"
 #include "membership/members.h"
 #include "miscadmin.h"
 #include "server/net/peer.h"
 #include "utils/builtins.h"
 #include "utils/json.h"
+#include "utils/lsyscache.h"
 
 void
 raft_check_node_name(const char *name)
@@ -331,4 +333,56 @@ raft_my_leadership(void)
 	if (group != NULL)
 		raft_group_get_leadership(group, &leadership);
 	return leadership;
+}
+
+/* Returns the members' names, quoted and separated by commas, for an error message. */
+static char *
+member_names(const RaftGivenMembers *members)
+{
+	StringInfoData names;
+
+	initStringInfo(&names);
+	for (int i = 0; i < members->n; i++)
+		appendStringInfo(&names, "%s\"%s\"", i == 0 ? "" : ", ", members->item[i].name);
+	return names.data;
+}
+
+void
+raft_describe_member(const char *name, Datum json, const char *cluster_name,
+					 RaftNodeRow *row, RaftGivenMembers *members)
+{
+	if (name == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("node must be given together with members"),
+				 errhint("Name the member that this database is.")));
+	raft_check_node_name(name);
+	raft_members_parse(json, members);
+
+	row->node = pstrdup(name);
+	row->node_id = raft_members_find(members, name);
+	if (row->node_id == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("node \"%s\" is not in the members", name),
+				 errdetail("The members are %s.", member_names(members))));
+	raft_members_group_id(members, cluster_name, row->group_id);
+}
+
+RaftGroupMember *
+raft_main_member(RaftGroup *main_group, const char *name, Oid database)
+{
+	RaftGroupMember *members;
+
+	/* If a name occurs twice, the later member is replacing the earlier one. */
+	for (int i = raft_group_get_members(main_group, &members) - 1; i >= 0; i--)
+	{
+		if (strcmp(members[i].name, name) != 0)
+			continue;
+		members[i].flags = raft_member_goal(members[i].flags);
+		members[i].conninfo =
+			raft_conninfo_for_database(members[i].conninfo, get_database_name(database));
+		return &members[i];
+	}
+	return NULL;
 }

@@ -8,7 +8,7 @@
 #ifndef RAFT_MEMBERSHIP_MEMBERS_H
 #define RAFT_MEMBERSHIP_MEMBERS_H
 
-#include "server/group/group.h"
+#include "server/group/status.h"
 
 /* One member of the JSON object {"name": "connection string", ..} that a user has given. */
 typedef struct RaftGivenMember
@@ -77,5 +77,19 @@ extern const RaftGroupMember *raft_member_by_id(RaftGroup *group, RaftNodeId id)
  * The result is all zeros if Raft is not started in this database.
  */
 extern RaftLeadership raft_my_leadership(void);
+
+/*
+ * Parses the json object with a new group's first members into *members, and fills in *row with
+ * the identity of the member called "name".  Raises an ERROR if there is no such member.
+ */
+extern void raft_describe_member(const char *name, Datum json, const char *cluster_name,
+								 RaftNodeRow *row, RaftGivenMembers *members);
+
+/*
+ * Returns the main group's member with this name as it should be in the group of "database": with
+ * that database in its connection string, and with the flags of the kind that it has or is about to
+ * get.  Returns NULL if there is no such member.
+ */
+extern RaftGroupMember *raft_main_member(RaftGroup *main_group, const char *name, Oid database);
 
 #endif							/* RAFT_MEMBERSHIP_MEMBERS_H */

@@ -56,6 +56,11 @@ extern RaftNodeRow raft_join_group(const RaftJoinOptions *wanted);
  */
 extern bool raft_stop_node(void);
 
+/* --- listed.c --- */
+
+/* Returns the setting raft_pg.members as a json object, in the form that raft_start() takes. */
+extern Datum raft_listed_members(void);
+
 /*
  * Parses raft_pg.members into *members, and sets the name, node id and group id in *row that the
  * member "name" would have in a new group of these members.  NULL stands for raft_pg.node.  Raises
@@ -65,8 +70,6 @@ extern void raft_describe_listed(const char *name, RaftNodeRow *row, RaftGivenMe
 
 /* Returns this server's connection string according to the settings, or raises an ERROR. */
 extern char *raft_listed_conninfo(void);
-
-/* --- listed.c --- */
 
 /* Returns true if raft_pg.databases is '*', and the current database is not the main one. */
 extern bool raft_follows_main_database(void);
@@ -79,6 +82,24 @@ extern char *raft_find_data(void);
 
 /* Keeps the starter from giving a new node to this database, which has just left its group. */
 extern void raft_note_left(void);
+
+/* Creates an empty database on this server. */
+extern void raft_create_database(const char *name);
+
+/* Creates the extension in the current database, for the starter. */
+extern void raft_create_extension(void);
+
+/*
+ * Raises an ERROR if this server has no room for its groups and n more.  The lock makes concurrent
+ * statements count each other's databases.
+ */
+extern void raft_check_group_limit(int n);
+
+/*
+ * For the raft_start() that adopts the main database: has all other databases adopted,
+ * too, when the transaction commits.  Does nothing in another database, or without '*'.
+ */
+extern void raft_adopt_other_databases(void);
 
 /*
  * Creates the members' role, as this node's connection string names it, with the password that this
@@ -93,44 +114,6 @@ extern bool raft_prepare_role(const char *conninfo);
  * it these.  Returns true if they differed; the process must then commit and exit.
  */
 extern bool raft_take_locale(const char *member, const char *conninfo);
-
-/* --- starter.c --- */
-
-/*
- * Raises an ERROR if one of the listed members belongs to a group, or if this server is not the one
- * listed as wanted->node.  Raises a WARNING for each member that cannot be asked.
- */
-extern void raft_check_may_adopt(const RaftNodeRow *wanted, const RaftGivenMembers *members);
-
-/* Returns the setting raft_pg.members as a json object, in the form that raft_start() takes. */
-extern Datum raft_listed_members(void);
-
-/* Creates an empty database on this server. */
-extern void raft_create_database(const char *name);
-
-/* Creates the extension in the current database, for the starter. */
-extern void raft_create_extension(void);
-
-/*
- * Tells the starter worker of another server whether this database belongs to a group.  Returns one
- * of:
- *
- *	"empty"		it has neither a node nor objects, so it can found a group
- *	"data"		it has no node, but it has objects or has left a group
- *	"forming"	its node does not know yet that the first members have formed their group
- *	"formed"	its group was formed, but the node has no contact with a leader or majority
- *	"working"	its group was formed and has a leader
- *
- * *row receives the identity that the node has, or would get from the settings.  *log_id receives
- * the log id that the group has recorded for "member".  The caller must have zeroed both.
- */
-extern const char *raft_standing(const char *member, RaftNodeRow *row, uint64 *log_id);
-
-/*
- * Returns a palloc'd copy of the message that says why the starter worker has not yet been able to
- * found or join a group for this database.  Returns NULL if the starter has left no such message.
- */
-extern char *raft_starter_reason(Oid database);
 
 /* --- join.c --- */
 

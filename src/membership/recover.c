@@ -23,6 +23,7 @@
 #include "miscadmin.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/order/position.h"
+#include "server/group/startstop.h"
 #include "server/log/log.h"
 #include "server/tables/applied.h"
 #include "session/preconditions.h"

@@ -13,14 +13,16 @@
 
 #include "access/htup_details.h"
 #include "catalog/pg_database.h"
-#include "membership/databases.h"
 #include "membership/membership.h"
+#include "membership/standing.h"
 #include "miscadmin.h"
 #include "replication/adoption/adoption.h"
 #include "replication/roles/member_roles.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/writeset/replicated_tables.h"
+#include "server/group/database_label.h"
+#include "server/group/startstop.h"
 #include "server/tables/preexisting_data.h"
 #include "session/termination.h"
 #include "session/preconditions.h"
@@ -54,60 +56,6 @@ describe_single(const char *name, RaftNodeRow *row, RaftGivenMembers *members)
 				 errmsg("could not generate a random group id")));
 	row->node = members->item[0].name;
 	row->node_id = 1;
-}
-
-/* Returns the members' names, quoted and separated by commas, for an error message. */
-static char *
-member_names(const RaftGivenMembers *members)
-{
-	StringInfoData names;
-
-	initStringInfo(&names);
-	for (int i = 0; i < members->n; i++)
-		appendStringInfo(&names, "%s\"%s\"", i == 0 ? "" : ", ", members->item[i].name);
-	return names.data;
-}
-
-/*
- * Parses the json object with a new group's first members into *members, and fills in *row with
- * the identity of the member called "name".  Raises an ERROR if there is no such member.
- */
-static void
-describe_member(const char *name, Datum json, const char *cluster_name,
-				RaftNodeRow *row, RaftGivenMembers *members)
-{
-	if (name == NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("node must be given together with members"),
-				 errhint("Name the member that this database is.")));
-	raft_check_node_name(name);
-	raft_members_parse(json, members);
-
-	row->node = pstrdup(name);
-	row->node_id = raft_members_find(members, name);
-	if (row->node_id == 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("node \"%s\" is not in the members", name),
-				 errdetail("The members are %s.", member_names(members))));
-	raft_members_group_id(members, cluster_name, row->group_id);
-}
-
-void
-raft_describe_listed(const char *name, RaftNodeRow *row, RaftGivenMembers *members)
-{
-	describe_member(name != NULL ? name : raft_node_name, raft_listed_members(), "", row, members);
-}
-
-char *
-raft_listed_conninfo(void)
-{
-	RaftNodeRow row;
-	RaftGivenMembers members;
-
-	raft_describe_listed(NULL, &row, &members);
-	return members.item[row.node_id - 1].conninfo;
 }
 
 /*
@@ -334,8 +282,8 @@ raft_start_node(const RaftStartOptions *wanted)
 	if (wanted->has_members)
 	{
 		check_may_give_members();
-		describe_member(wanted->node, wanted->members,
-						wanted->cluster_name ? wanted->cluster_name : "", &row, members);
+		raft_describe_member(wanted->node, wanted->members,
+							 wanted->cluster_name ? wanted->cluster_name : "", &row, members);
 	}
 	else if (wanted->cluster_name != NULL)
 		ereport(ERROR,

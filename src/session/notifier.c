@@ -34,6 +34,7 @@
 #include "parser/parse_func.h"
 #include "pgstat.h"
 #include "server/group/group.h"
+#include "server/group/status.h"
 #include "server/group/workers.h"
 #include "session/read_only.h"
 #include "storage/ipc.h"

@@ -53,6 +53,8 @@
 #include "replication/writeset/replicated_tables.h"
 #include "server/group/database_label.h"
 #include "server/group/group.h"
+#include "server/group/startstop.h"
+#include "server/group/status.h"
 #include "server/proposal/read.h"
 #include "server/tables/node.h"
 #include "session/termination.h"

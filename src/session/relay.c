@@ -29,6 +29,7 @@
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "server/group/database_label.h"
+#include "server/group/status.h"
 #include "server/group/workers.h"
 #include "server/net/ask.h"
 #include "server/net/peer.h"

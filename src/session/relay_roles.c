@@ -21,6 +21,7 @@
 #include "replication/ddl/role_statements.h"
 #include "replication/roles/records.h"
 #include "server/group/group.h"
+#include "server/group/status.h"
 #include "session/relay.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"

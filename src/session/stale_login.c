@@ -30,6 +30,8 @@
 #include "replication/roles/prepared.h"
 #include "server/group/database_label.h"
 #include "server/group/shared.h"
+#include "server/group/startstop.h"
+#include "server/group/status.h"
 #include "server/proposal/read.h"
 #include "session/relay.h"
 #include "util/catalog_rows.h"

@@ -32,6 +32,7 @@
 #include "miscadmin.h"
 #include "server/group/control.h"
 #include "server/group/database_label.h"
+#include "server/group/status.h"
 #include "server/group/workers.h"
 #include "session/statement_errors.h"
 #include "storage/ipc.h"

@@ -20,6 +20,7 @@
 #include "replication/order/position.h"
 #include "replication/order/order_shmem.h"
 #include "server/group/shared.h"
+#include "server/group/startstop.h"
 #include "server/net/environment.h"
 #include "server/tables/applied.h"
 #include "server/tables/node.h"

@@ -13,6 +13,7 @@
 
 #include "access/xact.h"
 #include "raft/wire/confchange.h"
+#include "server/group/startstop.h"
 #include "server/proposal/confchange.h"
 #include "server/tables/node.h"
 #include "storage/ipc.h"

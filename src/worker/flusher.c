@@ -17,6 +17,7 @@
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "server/group/group.h"
+#include "server/group/status.h"
 #include "server/group/workers.h"
 #include "server/log/log.h"
 #include "storage/ipc.h"

@@ -10,6 +10,7 @@
 #include "access/xact.h"
 #include "command/propose/commands.h"
 #include "replication/apply/blockers.h"
+#include "server/group/status.h"
 #include "server/proposal/read.h"
 #include "session/preconditions.h"
 

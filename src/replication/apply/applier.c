@@ -45,6 +45,7 @@
 #include "replication/writeset/events.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/xids.h"
+#include "server/group/startstop.h"
 #include "server/group/workers.h"
 #include "server/proposal/slots.h"
 #include "server/tables/failures.h"

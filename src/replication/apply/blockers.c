@@ -28,6 +28,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/order_shmem.h"
+#include "server/group/status.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"

@@ -15,6 +15,7 @@
 #include "pgstat.h"
 #include "replication/apply/parallel.h"
 #include "replication/order/apply_state.h"
+#include "server/group/status.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "util/injection_point.h"

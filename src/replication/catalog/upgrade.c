@@ -38,6 +38,7 @@
 #include "executor/spi.h"
 #include "replication/order/position.h"
 #include "replication/writeset/replicated_tables.h"
+#include "server/group/status.h"
 #include "server/tables/applied.h"
 #include "server/tables/peers.h"
 #include "storage/lmgr.h"

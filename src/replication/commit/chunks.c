@@ -23,6 +23,7 @@
 #include "replication/commit/request.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/pressure.h"
+#include "server/group/status.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/proposals.h"
 #include "util/injection_point.h"

@@ -58,6 +58,7 @@
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
+#include "server/group/status.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/waiting.h"

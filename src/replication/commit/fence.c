@@ -28,6 +28,7 @@
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
+#include "server/group/status.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/waiting.h"
 #include "util/pg_private.h"

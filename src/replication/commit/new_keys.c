@@ -22,6 +22,7 @@
 #include "replication/indexes/build.h"
 #include "server/group/control.h"
 #include "server/group/group.h"
+#include "server/group/status.h"
 #include "server/proposal/waiting.h"
 #include "storage/bufmgr.h"
 #include "storage/proc.h"

@@ -18,6 +18,7 @@
 #include "miscadmin.h"
 #include "replication/commit/fence.h"
 #include "replication/roles/prepared.h"
+#include "server/group/startstop.h"
 #include "server/proposal/outcome.h"
 #include "utils/fmgrprotos.h"
 #include "utils/snapmgr.h"

@@ -27,6 +27,7 @@
 #include "replication/snapshot/locks.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "server/group/group.h"
+#include "server/group/startstop.h"
 #include "server/log/log.h"
 #include "server/tables/guard.h"
 #include "tcop/utility.h"

@@ -22,6 +22,7 @@
 #include "miscadmin.h"
 #include "nodes/value.h"
 #include "server/group/group.h"
+#include "server/group/status.h"
 #include "server/net/ask.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"

@@ -29,6 +29,7 @@
 #include "replication/roles/roles.h"
 #include "replication/writeset/segments.h"
 #include "server/group/group.h"
+#include "server/group/startstop.h"
 #include "server/tables/role_keys.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"

@@ -24,6 +24,7 @@
 #include "miscadmin.h"
 #include "replication/snapshot/locks.h"
 #include "server/group/group.h"
+#include "server/group/status.h"
 #include "server/net/ask.h"
 #include "server/tables/guard.h"
 #include "server/tables/node.h"

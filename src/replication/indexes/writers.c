@@ -38,6 +38,7 @@
 #include "replication/indexes/creators.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "server/group/group.h"
+#include "server/group/status.h"
 #include "server/proposal/waiting.h"
 #include "server/tables/index_rows.h"
 #include "server/tables/node.h"

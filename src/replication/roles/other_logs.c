@@ -33,6 +33,7 @@
 #include "replication/roles/describe.h"
 #include "replication/roles/prepared.h"
 #include "replication/roles/store.h"
+#include "server/group/startstop.h"
 #include "server/tables/group_roles.h"
 #include "server/tables/role_keys.h"
 #include "storage/lmgr.h"

@@ -40,6 +40,8 @@
 #include "replication/roles/roles.h"
 #include "server/group/database_label.h"
 #include "server/group/shared.h"
+#include "server/group/startstop.h"
+#include "server/group/status.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/propose.h"
 #include "util/assert.h"

@@ -35,6 +35,7 @@
 #include "replication/snapshot/source.h"
 #include "replication/writeset/origin.h"
 #include "replication/writeset/replicated_tables.h"
+#include "server/group/startstop.h"
 #include "server/tables/node.h"
 #include "server/tables/preexisting_data.h"
 #include "server/tables/skips.h"

@@ -14,7 +14,7 @@
 
 #include "raft_pg.h"
 
-#include "server/group/group.h"
+#include "server/group/status.h"
 
 /*
  * The version of the protocol by which snapshots are sent: the SQL functions that the snapshot

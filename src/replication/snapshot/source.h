@@ -12,7 +12,7 @@
 #include "raft_pg.h"
 
 #include "nodes/pg_list.h"
-#include "server/group/group.h"
+#include "server/group/status.h"
 #include "server/tables/applied.h"
 
 /* The description of a Raft snapshot that is fetched from the source before any rows are copied. */

@@ -16,6 +16,7 @@
 #include "catalog/pg_database.h"
 #include "commands/seclabel.h"
 #include "server/group/shared.h"
+#include "storage/lock.h"
 #include "util/catalog_rows.h"
 #include "utils/snapmgr.h"
 
@@ -113,4 +114,17 @@ raft_reconciler_wake(void)
 		raft_shared->must_reconcile = true;
 		raft_group_wake(&raft_shared->groups[i], RAFT_WORKER_RECONCILER);
 	}
+}
+
+/* The statement's lock is on the database, with the requested state as the sub-id. */
+bool
+raft_database_is_requested(Oid database, RaftDatabaseState state)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, DatabaseRelationId, database, state);
+	if (LockAcquire(&tag, ShareLock, false, true) == LOCKACQUIRE_NOT_AVAIL)
+		return true;
+	(void) LockRelease(&tag, ShareLock, false);
+	return false;
 }

@@ -46,19 +46,17 @@ extern RaftDatabaseLabel raft_database_label(Oid database);
 extern void raft_database_set_label(Oid database, RaftDatabaseState state, int64 id);
 
 /*
+ * Returns true if a session of this server is executing CREATE DATABASE (if "state" is
+ * RAFT_DATABASE_CREATING) or DROP DATABASE (RAFT_DATABASE_DROPPING) for this database.
+ */
+extern bool raft_database_is_requested(Oid database, RaftDatabaseState state);
+
+/*
  * Waits until the reconciler has moved a database's label out of this state, or dropped the
  * database, and returns the new state.  Returns the old one if the deadline (0 = none) passes.
  */
 extern RaftDatabaseState raft_database_await(Oid database, RaftDatabaseState state,
 											 RaftTime deadline);
-
-/*
- * raft_database_begin_drop() closes a database to clients and stops its node, when the transaction
- * commits and also after a restart.  raft_database_awaits_drop() returns true once that has happened.
- * Both are in startstop.c.
- */
-extern void raft_database_begin_drop(Oid database);
-extern bool raft_database_awaits_drop(Oid database);
 
 /* Returns true if the reconciler is known to have yet to create or drop a database of this name. */
 extern bool raft_database_differs(const char *name);

@@ -24,6 +24,7 @@
 
 #include "miscadmin.h"
 #include "server/group/shared.h"
+#include "server/group/status.h"
 #include "storage/lock.h"
 
 /*

@@ -12,6 +12,7 @@
 #include "miscadmin.h"
 #include "server/group/database_label.h"
 #include "server/group/shared.h"
+#include "server/group/status.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "utils/fmgrprotos.h"

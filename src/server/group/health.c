@@ -10,6 +10,7 @@
 #include "server/group/health.h"
 
 #include "lib/stringinfo.h"
+#include "server/group/status.h"
 
 const char *
 raft_health_name(RaftHealth health)

@@ -23,6 +23,8 @@
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "server/group/shared.h"
+#include "server/group/startstop.h"
+#include "server/group/status.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"

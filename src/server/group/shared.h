@@ -105,32 +105,6 @@ extern void raft_group_stop(RaftGroup *group);
 /* Sends SIGTERM to the running workers; returns false if there are none. */
 extern bool raft_group_terminate_workers(RaftGroup *group);
 
-/* Stores the reason why the group does not run, and a hint; NULL clears either. */
-extern void raft_group_set_error(RaftGroup *group, const char *error, const char *hint);
-
-/* --- startstop.c --- */
-
-/* Registers our provider of security labels when a SECURITY LABEL statement names it. */
-extern void raft_startstop_note_statement(const Node *statement);
-
-/* Transaction callbacks: they carry out, or undo, the starts and stops of a transaction. */
-extern void raft_startstop_xact_event(XactEvent event);
-extern void raft_startstop_subxact_event(SubXactEvent event, SubTransactionId subid,
-										 SubTransactionId parent_subid, void *arg);
-
-/*
- * The object access hook calls these when raft.log, or any other object, is being dropped.  They
- * stop the workers of a group that loses its log, extension or database, or refuse the drop.
- */
-extern void raft_startstop_log_dropped(void);
-extern void raft_startstop_object_dropped(Oid class_id, Oid object_id);
-
-/*
- * Marks a group as to be started for each database whose security label says "autostart", unless it
- * has a group in shared memory already.  Call this in a transaction.
- */
-extern void raft_autostart_scan(void);
-
 /* --- priority.c --- */
 
 /*

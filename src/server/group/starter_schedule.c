@@ -3,7 +3,7 @@
  * starter_schedule.c
  *	  Makes the launcher run a starter for each database in raft_pg.databases.
  *
- * A starter (membership/starter.c) is the worker that founds or joins a group as the settings say.
+ * A starter (provisioning/starter.c) is the worker that founds or joins a group as the settings say.
  * The launcher goes through the list when the server starts and after each reload, one database at
  * a time. So the starters need only a single background worker slot.  And the same group comes
  * first on all servers, which makes it the group that replicates the server's roles.

@@ -29,6 +29,8 @@
 #include "miscadmin.h"
 #include "server/group/database_label.h"
 #include "server/group/shared.h"
+#include "server/group/startstop.h"
+#include "server/group/status.h"
 #include "server/group/workers.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"

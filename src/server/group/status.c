@@ -9,6 +9,7 @@
 
 #include "miscadmin.h"
 #include "server/group/shared.h"
+#include "server/group/status.h"
 #include "server/tables/node.h"
 #include "util/injection_point.h"
 #include "utils/inval.h"

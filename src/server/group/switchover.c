@@ -13,6 +13,7 @@
 #include "server/group/priority.h"
 
 #include "server/group/shared.h"
+#include "server/group/status.h"
 
 /* Returns the server of the peer with this id; 0 for this node itself, or for an unknown one. */
 uint64

@@ -21,6 +21,7 @@
 #include "commands/dbcommands.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "server/group/status.h"
 #include "server/net/admission.h"
 #include "server/net/environment.h"
 #include "server/net/peer.h"

@@ -21,6 +21,7 @@
 
 #include "miscadmin.h"
 #include "server/group/shared.h"
+#include "server/group/status.h"
 #include "server/net/ask.h"
 #include "server/net/link.h"
 #include "storage/fd.h"

@@ -38,6 +38,7 @@
 #include "miscadmin.h"
 #include "raft/wire/bytes.h"
 #include "server/group/group.h"
+#include "server/group/status.h"
 #include "server/net/link.h"
 #include "server/net/peer_log.h"
 #include "util/injection_point.h"

@@ -22,6 +22,7 @@
 
 #include "miscadmin.h"
 #include "raft/wire/confchange.h"
+#include "server/group/status.h"
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/propose.h"

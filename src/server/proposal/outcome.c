@@ -16,6 +16,7 @@
 
 #include "miscadmin.h"
 #include "server/group/health.h"
+#include "server/group/status.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
 #include "server/proposal/outcome.h"

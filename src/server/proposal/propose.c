@@ -45,6 +45,7 @@
 #include "raft_pg.h"
 
 #include "miscadmin.h"
+#include "server/group/status.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/propose.h"
 #include "server/proposal/waiting.h"

@@ -21,6 +21,7 @@
 
 #include "miscadmin.h"
 #include "nodes/parsenodes.h"
+#include "server/group/status.h"
 #include "server/proposal/read.h"
 #include "server/proposal/waiting.h"
 #include "utils/snapmgr.h"

@@ -16,9 +16,10 @@
 
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
-#include "membership/databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "provisioning/provisioning.h"
+#include "server/group/startstop.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
 #include "session/termination.h"
@@ -27,24 +28,6 @@
 
 /* How many attempts to join go to the main group's leader, before we also try the other servers. */
 #define CALLS_TO_LEADER		6
-
-RaftGroupMember *
-raft_main_member(RaftGroup *main_group, const char *name, Oid database)
-{
-	RaftGroupMember *members;
-
-	/* If a name occurs twice, the later member is replacing the earlier one. */
-	for (int i = raft_group_get_members(main_group, &members) - 1; i >= 0; i--)
-	{
-		if (strcmp(members[i].name, name) != 0)
-			continue;
-		members[i].flags = raft_member_goal(members[i].flags);
-		members[i].conninfo =
-			raft_conninfo_for_database(members[i].conninfo, get_database_name(database));
-		return &members[i];
-	}
-	return NULL;
-}
 
 /*
  * Stores the members of a group, which may be NULL, and returns their number.  Returns 0 while the

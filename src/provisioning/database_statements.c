@@ -19,9 +19,9 @@
 #include "commands/defrem.h"
 #include "commands/seclabel.h"
 #include "mb/pg_wchar.h"
-#include "membership/databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "provisioning/provisioning.h"
 #include "replication/roles/prepared.h"
 #include "server/group/shared.h"
 #include "server/log/log.h"
@@ -47,19 +47,6 @@
 #define form_of(oid)	RAFT_FORM(pg_database, raft_catalog_cached(DATABASEOID, oid, "database"))
 
 /* --- waiting for the reconciler --- */
-
-/* The statement's lock is on the database, with the requested state as the sub-id. */
-bool
-raft_database_is_requested(Oid database, RaftDatabaseState state)
-{
-	LOCKTAG		tag;
-
-	SET_LOCKTAG_OBJECT(tag, InvalidOid, DatabaseRelationId, database, state);
-	if (LockAcquire(&tag, ShareLock, false, true) == LOCKACQUIRE_NOT_AVAIL)
-		return true;
-	(void) LockRelease(&tag, ShareLock, false);
-	return false;
-}
 
 /* Error context callback that gives any error SQLSTATE 08007, and leaves other messages alone. */
 static void
@@ -156,25 +143,6 @@ require_leader(const char *statement, const char *name)
 
 /* --- CREATE DATABASE --- */
 
-/*
- * Raises an ERROR if this server has no room for its groups and n more.  The lock makes concurrent
- * statements count each other's databases.
- */
-static void
-check_limit(int n)
-{
-	LockSharedObject(DatabaseRelationId, InvalidOid, RAFT_DATABASE_CREATING, ExclusiveLock);
-	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
-		n += raft_database_has_label(RAFT_FORM(pg_database, tuple)->oid) ||
-		raft_database_label(RAFT_FORM(pg_database, tuple)->oid).id != 0;
-	if (n > raft_max_groups)
-		ereport(ERROR,
-				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-				 errmsg("too many replicated databases: \"raft_pg.max_groups\" is %d",
-						raft_max_groups),
-				 errhint("Increase that setting on all servers, and restart them one at a time.")));
-}
-
 /* Returns true if a statement gives a Boolean option this value. */
 static bool
 has_option(List *options, const char *name, bool value)
@@ -258,51 +226,10 @@ create_database(const RaftUtility *call, const CreatedbStmt *statement)
 	/* The name is sent in queries of the main database, which may have another encoding. */
 	(void) pg_verify_mbstr(form_of(main_group->database)->encoding, name, strlen(name), false);
 	if (!await_name(name))
-		check_limit(1);
+		raft_check_group_limit(1);
 	request(main_group, create_here(call, statement), RAFT_DATABASE_CREATING,
 			(int64) raft_log_random());
 	return true;
-}
-
-/* Returns true for another database that '*' covers, but that has no node and no label. */
-static bool
-is_adoptable(Oid database)
-{
-	char	   *name = get_database_name(database);
-
-	return database != MyDatabaseId && name != NULL && raft_database_is_listed(name) &&
-		!raft_database_is_member(database) &&
-		raft_database_label(database).state == RAFT_DATABASE_NONE;
-}
-
-/* Templates, and databases that allow no connections, cannot have a node.  They become local. */
-void
-raft_adopt_other_databases(void)
-{
-	if (!raft_replicates_server() || get_database_oid(RAFT_MAIN_DATABASE, true) != MyDatabaseId)
-		return;
-	if (OidIsValid(raft_roles_database()))
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("cannot begin the main group, because database \"%s\" has a Raft group already",
-						get_database_name(raft_roles_database())),
-				 errdetail("That group would lose all members that the new one does not have."),
-				 errhint("List the databases in \"raft_pg.databases\", or first follow \"Return to a single server\" in the manual.")));
-	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
-	{
-		Form_pg_database form = RAFT_FORM(pg_database, tuple);
-
-		if (!is_adoptable(form->oid))
-			continue;
-		if (form->datistemplate || !form->datallowconn)
-			raft_database_set_label(form->oid, RAFT_DATABASE_LOCAL, 0);
-		else
-		{
-			raft_autostart_adopt(form->oid);
-			raft_database_set_label(form->oid, RAFT_DATABASE_READY, (int64) raft_log_random());
-		}
-	}
-	check_limit(!raft_database_has_label(MyDatabaseId));
 }
 
 /* --- DROP DATABASE --- */

@@ -1,36 +1,32 @@
 /*-------------------------------------------------------------------------
  *
- * databases.h
- *	  With raft_pg.databases = '*', databases are created and dropped on all servers.
+ * provisioning.h
+ *	  Gives this server the nodes and databases that its settings and the main group call for.
  *
- * reconciler.c describes the steps.  "main_group" is always the result of raft_server_group().
+ * "main_group" is always the result of raft_server_group().
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_MEMBERSHIP_DATABASES_H
-#define RAFT_MEMBERSHIP_DATABASES_H
+#ifndef RAFT_PROVISIONING_H
+#define RAFT_PROVISIONING_H
 
 #include "membership/membership.h"
 #include "server/group/database_label.h"
 #include "server/proposal/confchange.h"
 #include "util/utility_handler.h"
 
+/* --- starter.c --- */
+
+/*
+ * Returns a palloc'd copy of the message that says why the starter worker has not yet been able to
+ * found or join a group for this database.  Returns NULL if the starter has left no such message.
+ */
+extern char *raft_starter_reason(Oid database);
+
 /* --- database_statements.c --- */
 
 /* The utility handler for statements that create, drop, rename or label a database. */
 extern void raft_databases_utility(const RaftUtility *call);
-
-/*
- * Returns true if a session of this server is executing CREATE DATABASE (if "state" is
- * RAFT_DATABASE_CREATING) or DROP DATABASE (RAFT_DATABASE_DROPPING) for this database.
- */
-extern bool raft_database_is_requested(Oid database, RaftDatabaseState state);
-
-/*
- * For the raft_start() that adopts the main database: has all other databases adopted,
- * too, when the transaction commits.  Does nothing in another database, or without '*'.
- */
-extern void raft_adopt_other_databases(void);
 
 /* --- dropper.c --- */
 
@@ -69,16 +65,9 @@ extern RaftMembersComparison raft_compare_members(RaftGroup *main_group, Oid dat
 extern char *raft_ask_why_not_joined(RaftGroup *main_group, Oid database);
 
 /*
- * Returns the main group's member with this name as it should be in the group of "database": with
- * that database in its connection string, and with the flags of the kind that it has or is about to
- * get.  Returns NULL if there is no such member.
- */
-extern RaftGroupMember *raft_main_member(RaftGroup *main_group, const char *name, Oid database);
-
-/*
  * Takes the starter's next step in the current database, which has a row in raft.databases.
  * Returns true if the starter should exit, and raises an ERROR if it must wait.
  */
 extern bool raft_follow_main_group(void);
 
-#endif							/* RAFT_MEMBERSHIP_DATABASES_H */
+#endif							/* RAFT_PROVISIONING_H */

@@ -20,7 +20,7 @@
  * count until all founders have agreed on each other's log ids (worker/formation.c), and no member
  * of a formed group agrees a second time.  If the group turns out to have been formed without our
  * log, we discard our node and join.  The founders ask only the listed members, so a group must
- * have no others: see check_is_known() in join.c.
+ * have no others: see check_is_known() in membership/join.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,16 +31,16 @@
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
 #include "mb/pg_wchar.h"
-#include "membership/databases.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
+#include "membership/standing.h"
 #include "miscadmin.h"
-#include "nodes/makefuncs.h"
+#include "provisioning/provisioning.h"
 #include "server/group/shared.h"
+#include "server/group/startstop.h"
 #include "server/group/workers.h"
 #include "server/log/log.h"
 #include "server/net/ask.h"
-#include "server/net/peer.h"
 #include "server/tables/preexisting_data.h"
 #include "server/tables/table.h"
 #include "util/injection_point.h"
@@ -48,11 +48,8 @@
 #include "utils/builtins.h"
 #include "utils/datum.h"
 #include "utils/guc.h"
-#include "utils/json.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
-#include "utils/varlena.h"
-#include "worker/founders.h"
 
 /*
  * The starter's delay between its tries to found or join a group, in milliseconds.  It doubles from
@@ -62,95 +59,7 @@
 #define FIRST_DELAY_MS		25
 #define LONGEST_DELAY_MS	2000
 
-/*
- * The result columns of raft.standing(): the node's state, such as "empty" or "working", the
- * node's name and group id, the start time of its server, and the id that its group has recorded
- * for the log of the asking member.
- */
-enum
-{
-	STANDING_STATE, STANDING_NODE, STANDING_GROUP, STANDING_STARTED, STANDING_LOG
-};
-
-/*
- * Converts raft_pg.members, whose items have the form [name=]host[:port], to the json object of
- * names and connection strings that raft_start() takes.  The name defaults to the host, and the
- * port to 5432.  Each connection string also gets the current database's name, and the options of
- * raft_pg.member_options.  Raises an error for a malformed item.
- */
-Datum
-raft_listed_members(void)
-{
-	StringInfoData json;
-	List	   *items;
-
-	(void) SplitGUCList(pstrdup(raft_members_list), ',', &items);
-	raft_check_conninfo(raft_node_name, raft_member_options);
-	initStringInfo(&json);
-	foreach_ptr(char, item, items)
-	{
-		char	   *name = pnstrdup(item, strcspn(item, "=:"));
-		char	   *address = item[strlen(name)] == '=' ? item + strlen(name) + 1 : item;
-		char	   *uri = psprintf("postgresql://%s", address);
-
-		if (address[0] == '\0' || address[0] == ':' || strpbrk(address, "/?@=") != NULL)
-			ereport(ERROR,
-					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-					 errmsg("item \"%s\" of \"raft_pg.members\" is not [name=]host[:port]", item)));
-		raft_check_conninfo(name, uri);
-		address = psprintf("%s port=5432 %s", raft_conninfo_own_location(),
-						   raft_conninfo_normalize(uri, true));
-		appendStringInfoString(&json, json.len > 0 ? ", " : "");
-		escape_json(&json, name);
-		appendStringInfoString(&json, ": ");
-		escape_json(&json, raft_conninfo_combine(address, raft_member_options));
-	}
-	return CStringGetTextDatum(psprintf("{%s}", json.data));
-}
-
-/* --- what this database answers --- */
-
-/*
- * Returns true if this node knows that the first members have formed its group.  That is so if the
- * node has joined the group and was given an id for its log, if the configuration records the ids
- * of the members' logs, or if raft_founder_describe() returns "formed".
- */
-static bool
-is_formed(const RaftNodeRow *row)
-{
-	RaftGroupMember *members;
-
-	return row->log_id != 0 || (raft_members_now(row, &members) > 0 && members[0].log_id != 0) ||
-		strcmp(raft_founder_describe(row), "formed") == 0;
-}
-
-/*
- * Returns a word, such as "empty" or "working", that says whether this database belongs to a
- * group, for raft.standing().  Fills in *row with the node's identity, and *log_id with the id that
- * the group has recorded for the log of "member"; of two members with that name, the newer one
- * counts.
- */
-const char *
-raft_standing(const char *member, RaftNodeRow *row, uint64 *log_id)
-{
-	RaftLeadership leadership = raft_my_leadership();
-	RaftGivenMembers listed;
-	RaftGroupMember *members;
-
-	if (raft_node_row_read(row))
-	{
-		const char *state = !is_formed(row) ? "forming" : leadership.has_quorum ? "working" : "formed";
-
-		for (int i = raft_members_now(row, &members) - 1; i >= 0 && *log_id == 0; i--)
-			*log_id = strcmp(members[i].name, member) == 0 ? members[i].log_id : 0;
-		return state;
-	}
-	if (raft_find_data() != NULL)
-		return "data";
-	if (raft_starts_from_settings(MyDatabaseId))
-		raft_describe_listed(NULL, row, &listed);
-	return "empty";
-}
+/* --- why the starter waits --- */
 
 char *
 raft_starter_reason(Oid database)
@@ -185,71 +94,7 @@ publish_reason(const char *message, const char *detail)
 	LWLockRelease(raft_shared->lock);
 }
 
-/* --- statements --- */
-
-/*
- * Creates an empty database from template0, since template1 may have user objects.  We call
- * createdb() directly, because CREATE DATABASE cannot be executed through SPI.
- */
-void
-raft_create_database(const char *name)
-{
-	CreatedbStmt *statement = makeNode(CreatedbStmt);
-
-	statement->dbname = pstrdup(name);
-	statement->options = list_make1(makeDefElem("template", (Node *) makeString("template0"), -1));
-	(void) createdb(make_parsestate(NULL), statement);
-}
-
-/*
- * Creates the extension.  With raft_pg.databases = '*', a further database gets the version of the
- * main one, which all members support even during an update.  We never take the default of the
- * control file, since that may have been replaced after this server has loaded its library.
- */
-void
-raft_create_extension(void)
-{
-	int			version =
-		raft_server_group() ? raft_shared->main_sql_version : raft_newest_sql_version;
-
-	raft_execute(psprintf("CREATE EXTENSION " RAFT_EXTENSION " VERSION '%s'",
-						  raft_sql_versions[version]));
-}
-
 /* --- the decision --- */
-
-/*
- * Returns true if the member has answered raft.standing() with the given value in the given
- * column.
- */
-static bool
-has_answered(const RaftAnswer *answer, int column, const char *value)
-{
-	return answer->error == NULL && strcmp(raft_answer_text(answer, column), value) == 0;
-}
-
-/*
- * Returns why a member's answer to raft.standing() keeps us from founding the group, as a phrase
- * to follow the member's name, or NULL if it does not.  "wanted" is the identity that this node
- * would get.
- */
-static const char *
-find_obstacle(const RaftAnswer *answer, const RaftNodeRow *wanted)
-{
-	if (answer->error != NULL)
-		return psprintf("cannot be asked: %s", answer->error);
-	if (has_answered(answer, STANDING_STATE, "formed"))
-		return "is a member";
-	if (has_answered(answer, STANDING_STATE, "data"))
-		return "has objects or has left, and was not started by raft_start()";
-	if (!has_answered(answer, STANDING_NODE, answer->name) ||
-		!has_answered(answer, STANDING_GROUP, raft_group_id_text(wanted->group_id)))
-		return "has another \"raft_pg.node\" or other \"raft_pg.members\"";
-	if (strcmp(answer->name, wanted->node) == 0 &&
-		!has_answered(answer, STANDING_STARTED, psprintf(INT64_FORMAT, PgStartTime)))
-		return "is another server than this one";
-	return NULL;
-}
 
 /*
  * Raises an ERROR unless all n answers to raft.standing() allow founding the group.  The message
@@ -264,9 +109,9 @@ check_may_found(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
 	initStringInfo(&text);
 	for (int i = 0; i < n; i++)
 	{
-		const char *obstacle = find_obstacle(&answers[i], wanted);
+		const char *obstacle = raft_founding_obstacle(&answers[i], wanted);
 
-		exists |= has_answered(&answers[i], STANDING_STATE, "formed");
+		exists |= raft_has_answered(&answers[i], STANDING_STATE, "formed");
 		if (obstacle != NULL)
 			appendStringInfo(&text, "%snode \"%s\" %s", text.len > 0 ? "; " : "", answers[i].name,
 							 obstacle);
@@ -279,69 +124,6 @@ check_may_found(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
 		ereport(ERROR,
 				(errmsg("a group may exist already: %s", text.data),
 				 errhint("A new group is founded only when all of \"raft_pg.members\" answer that they belong to none.  If one has data, call raft_start() there.")));
-}
-
-/*
- * Calls raft.standing() on all listed members, on behalf of "node".  This server is asked too, which
- * shows whether its listed address is right.
- */
-static void
-ask_standing(const char *node, const RaftGivenMembers *members, RaftAnswer *answers)
-{
-	for (int i = 0; i < members->n; i++)
-	{
-		answers[i].name = members->item[i].name;
-		answers[i].conninfo = members->item[i].conninfo;
-		answers[i].query = psprintf("SELECT * FROM " RAFT_SCHEMA ".standing(%s)", raft_literal(node));
-	}
-	raft_ask_members(answers, members->n, node, raft_connect_timeout_ms);
-}
-
-/*
- * Returns true if a member's answer shows that it belongs to a group.  One that is forming the listed
- * group does not count: it cannot finish that without us, and will join instead.
- */
-static bool
-is_in_group(const RaftAnswer *answer, const RaftNodeRow *wanted)
-{
-	if (has_answered(answer, STANDING_STATE, "forming"))
-		return find_obstacle(answer, wanted) != NULL;
-	return has_answered(answer, STANDING_STATE, "formed") ||
-		has_answered(answer, STANDING_STATE, "working");
-}
-
-/*
- * Checks that this database may begin a group alone.  This server need not answer, since the
- * members' role may not exist yet.
- */
-void
-raft_check_may_adopt(const RaftNodeRow *wanted, const RaftGivenMembers *members)
-{
-	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
-
-	ask_standing(wanted->node, members, answers);
-	for (const RaftAnswer *answer = answers; answer < answers + members->n; answer++)
-	{
-		bool		is_self = strcmp(answer->name, wanted->node) == 0;
-
-		if (answer->error != NULL && !is_self)
-			ereport(WARNING,
-					(errmsg("could not ask node \"%s\" whether it belongs to a Raft group", answer->name),
-					 errdetail_internal("%s", answer->error),
-					 errhint("If it is empty, it joins as soon as it can.")));
-		if (answer->error != NULL)
-			continue;
-		if (is_self != has_answered(answer, STANDING_STARTED, psprintf(INT64_FORMAT, PgStartTime)))
-			ereport(ERROR,
-					(errcode(ERRCODE_CONFIG_FILE_ERROR),
-					 errmsg("this server is not node \"%s\" of \"raft_pg.members\"", wanted->node),
-					 errhint("Correct \"raft_pg.node\" or the list, and reload.")));
-		if (is_in_group(answer, wanted))
-			ereport(ERROR,
-					(errcode(RAFT_ERRCODE_PREEXISTING_DATA),
-					 errmsg("cannot begin a Raft group, because node \"%s\" belongs to one", answer->name),
-					 errhint("To join that group, empty this server.  To keep the data of this server instead, empty the others.")));
-	}
 }
 
 /*
@@ -358,7 +140,7 @@ discard_if_left_out(const RaftAnswer *answer)
 
 	if (group == NULL || (raft_log_exists() && group->log_id == 0) ||
 		(group->log_id != 0 &&
-		 has_answered(answer, STANDING_LOG, psprintf(INT64_FORMAT, (int64) group->log_id))))
+		 raft_has_answered(answer, STANDING_LOG, psprintf(INT64_FORMAT, (int64) group->log_id))))
 		return;
 	ereport(LOG,
 			(errmsg("Raft group was formed without this log of node \"%s\", which joins it instead",
@@ -394,7 +176,7 @@ is_settled(bool *has_node)
 
 	*has_node = raft_database_is_member(MyDatabaseId) && raft_node_row_read(&row);
 	if (*has_node)
-		return is_formed(&row) || raft_database_is_alone(MyDatabaseId) ||
+		return raft_node_is_formed(&row) || raft_database_is_alone(MyDatabaseId) ||
 			raft_group_find(MyDatabaseId) == NULL || raft_find_user_object() != NULL;
 	if (raft_database_awaits_adoption(MyDatabaseId) || (data = raft_find_data()) == NULL)
 		return false;
@@ -416,9 +198,9 @@ found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool h
 	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
 	const RaftAnswer *working = NULL;
 
-	ask_standing(wanted->node, members, answers);
+	raft_ask_standing(wanted->node, members, answers);
 	for (int i = 0; i < members->n; i++)
-		working = has_answered(&answers[i], STANDING_STATE, "working") ? &answers[i] : working;
+		working = raft_has_answered(&answers[i], STANDING_STATE, "working") ? &answers[i] : working;
 
 	if (working != NULL && has_node)
 		discard_if_left_out(working);

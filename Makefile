@@ -44,6 +44,13 @@ PG_CFLAGS = -std=gnu11 -pthread -fvisibility=hidden -Wall -Wextra -Wno-unused-pa
 SHLIB_LINK_INTERNAL = $(libpq)
 SHLIB_LINK = -pthread $(filter -lssl -lcrypto,$(LIBS))
 
+# Counts the executed lines for gcov (test/coverage).
+ifdef RAFT_COVERAGE
+PG_CFLAGS += -O0 --coverage -fprofile-update=atomic -fdata-sections
+OBJS += test/coverage/counters.o
+SHLIB_LINK += -Wl,--wrap=__gcov_exit,-T,$(srcdir)/test/coverage/counters.ld
+endif
+
 # Bitcode, for inlining into JIT-compiled queries, would be useless here.
 override with_llvm = no
 

@@ -36,8 +36,8 @@
 #   make ladder [SEEDS=] [TEST= SEED= TRACE=1]
 #                                 run the simulator's tests
 #   make scripts [REWRITE=1]      run scripted races and compare their traces line by line
-#   make coverage [SEEDS=]        measure how much of src/raft/core and src/raft/wire the simulator
-#                                 covers
+#   make coverage [PARTS='simulator suite fuzzer']
+#                                 measure which lines of src these tests execute
 #   make simulate SEEDS=1000000   simulate groups with random faults, one per seed
 #   make mutants [MUTANT=]        put back old bugs of the algorithm and the servers: tests must
 #                                 find each
@@ -122,7 +122,10 @@ mutants:
 		PG_CONFIG='$(PG_CONFIG)' ONLY=mutants MUTANT='$(mutant)' $(here)/test/run; \
 	fi
 
-ladder simulate scripts coverage:
+coverage:
+	@PG_CONFIG='$(PG_CONFIG)' $(here)/test/coverage/run
+
+ladder simulate scripts:
 	@$(MAKE) --no-print-directory -C $(here)/test/sim $@
 
 unit fuzz:

@@ -188,7 +188,7 @@ as_user()
             CCACHE_NOHASHDIR=1 CCACHE_SLOPPINESS=include_file_ctime,include_file_mtime)
     fi
     "${drop[@]}" env -i PATH="${path#:}" HOME="$work" LANG=C.UTF-8 LC_ALL=C.UTF-8 TZ=UTC \
-        "${cache[@]}" "$@"
+        ${COVERAGE:+RAFT_COVERAGE=1} "${cache[@]}" "$@"
 }
 
 # Lets ccache keep objects between runs, in a directory that only the server's user can write.
@@ -330,6 +330,26 @@ prepare_old_server()
         work=$work/old PG_CONFIG=$OLD_PG_CONFIG
         prepare_server "$@" && echo "$bin"
     )
+}
+
+# print_coverage directory...: prints what gcov says of the objects below, a line of JSON for each.
+print_coverage()
+{
+    find "$@" -name '*.gcda' -exec gcov --json-format --stdout {} +
+}
+
+# Adds a file to the directory $COVERAGE, with what was executed in the ordinary build and in that
+# with injection points.  See test/coverage/counters.c.
+save_coverage()
+{
+    local programs
+
+    for programs in "$bin" ${stop_bin:+"$stop_bin"}; do
+        as_user RAFT_WRITE_COVERAGE=1 LD_PRELOAD="$("$programs/pg_config" --pkglibdir)/raft_pg.so" \
+            "$programs/postgres" --version >/dev/null || return
+    done
+    mkdir -p "$COVERAGE"
+    print_coverage "$source/src" ${stop_bin:+"$work/stop-source/src"} >"$COVERAGE/${work##*.}.json"
 }
 
 # wait_crashed pid data-directory socket: waits until a postmaster killed with SIGKILL is gone.  If

@@ -125,9 +125,10 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
         WHERE pending_restart AND (source = 'configuration file' OR source <> 'command line'
             AND lower(name) IN (SELECT lower(f.name) FROM pg_file_settings f))
     UNION ALL
+    -- Without the subquery, the files would be read once for each setting.
     SELECT 'missing preload', name, '' FROM pg_settings
         WHERE name = 'shared_preload_libraries' AND source <> 'command line'
-            AND NOT raft.files_preload_library()
+            AND NOT (SELECT raft.files_preload_library())
     UNION ALL
     SELECT 'unapplied setting', g.name, CASE s.source WHEN 'command line'
                THEN 'its command line has another' ELSE 'its log says why, if this lasts' END

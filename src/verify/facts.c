@@ -31,6 +31,12 @@
 #define FINDINGS		"SELECT node, problem, object, detail FROM " RAFT_SCHEMA ".findings()"
 
 /*
+ * How long we wait for facts.  We ask only members that have just answered raft.cluster(), so a delay
+ * means that the server is busy or has large catalogs, and must not be reported as "unreachable".
+ */
+#define FACTS_TIMEOUT_MS	(5 * raft_connect_timeout_ms)
+
+/*
  * The query for the facts about template1, which lacks our functions.  It describes each object that a
  * user has created, without OIDs.  An extension stands for its members, and an object for its internal
  * parts.  Schemas and default privileges need not have a row in pg_depend.
@@ -101,7 +107,7 @@ ask_for_facts(ReturnSetInfo *result, const Datum *names, int n_names, const char
 			members[i].conninfo = raft_conninfo_for_database(members[i].conninfo, database);
 		answers[n++] = (RaftAnswer) {members[i].name, members[i].conninfo,.query = query};
 	}
-	raft_ask_members(answers, n, node.node, raft_connect_timeout_ms);
+	raft_ask_members(answers, n, node.node, FACTS_TIMEOUT_MS);
 	for (int i = 0; i < n; i++)
 		put_answer(result, &answers[i],
 				   (const char *[]) {answers[i].name, failure, database, answers[i].error});
@@ -145,8 +151,8 @@ prepare_question(const char *name)
 }
 
 /*
- * raft.findings() asks the members twice, so together with our own connection it may take three
- * times raft_pg.connect_timeout.  raft_ask_members() takes up to RAFT_MAX_MEMBERS queries at once.
+ * The timeout covers our own connection, and the time in which raft.findings() asks the members for
+ * their states and their facts.  raft_ask_members() takes up to RAFT_MAX_MEMBERS queries at once.
  */
 void
 raft_ask_findings(ReturnSetInfo *result, const Datum *names, int n_names)
@@ -158,7 +164,7 @@ raft_ask_findings(ReturnSetInfo *result, const Datum *names, int n_names)
 
 		for (int i = 0; i < n; i++)
 			answers[i] = prepare_question(TextDatumGetCString(names[first + i]));
-		raft_ask_members(answers, n, "raft_check", 3 * raft_connect_timeout_ms);
+		raft_ask_members(answers, n, "raft_check", 2 * raft_connect_timeout_ms + FACTS_TIMEOUT_MS);
 		for (int i = 0; i < n; i++)
 			put_answer(result, &answers[i],
 					   (const char *[]) {answers[i].name, NULL, "not checked", NULL, answers[i].error});

@@ -205,6 +205,15 @@ SKIP:
 	like(findings($leader), qr/$odd changed collation public.aged/, 'so is a changed collation');
 }
 
+my $reading = 'CREATE OR REPLACE FUNCTION raft.files_preload_library() RETURNS boolean RETURN';
+$cluster->secretly($odd,
+	"$reading pg_sleep_for(current_setting('raft_pg.connect_timeout')::interval) IS NULL");
+like(
+	findings($leader),
+	qr/$odd missing preload/,
+	'raft_check() waits for a member that is slow to read its files');
+$cluster->secretly($odd, "$reading true");
+
 $cluster->secretly($odd, 'DROP TABLE app.part_1 CASCADE');
 run($leader, 'INSERT INTO app.parted VALUES (1, 1)');
 ok($cluster->wait_until('the finding', sub { (findings($leader) // '') =~ /$odd stuck/ }),

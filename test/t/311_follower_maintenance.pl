@@ -220,6 +220,21 @@ $cluster->becomes(
 	[$follower], "SELECT pg_relation_filenode('shelf_name') <> $file",
 	't',         'a crash does not lose a request to rebuild an index');
 
+await_tasks;
+$points->set('rebuild_locking', 'wait');
+lead('REINDEX INDEX shelf_pkey');
+$points->wait_reached('rebuild_locking');
+$holder->send_query('SELECT raft_stop()');
+await_value($follower, 'SELECT term IS NULL FROM raft_state()');
+$points->clear('rebuild_locking');
+$holder->answer;
+await_value($follower,
+	q{SELECT count(*) = 0 FROM pg_stat_activity WHERE backend_type ~ 'raft_pg maintenance'});
+ok(!$holder->query('SELECT')->{lost}, 'stopping a node during a rebuild does not crash its server');
+$holder->value('SELECT raft_start()');
+$cluster->catch_up;
+await_tasks;
+
 foreach my $target ('INDEX stock_pkey', 'TABLE shelf', 'SCHEMA public', 'DATABASE postgres')
 {
 	my $statement = "REINDEX (CONCURRENTLY) $target";

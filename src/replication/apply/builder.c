@@ -233,7 +233,7 @@ build(const void *arg, const ErrorData *unused)
 	{
 		SetCurrentStatementStartTimestamp();
 		raft_session_begin();
-		is_done = !raft_is_unbuilt(unbuilt->index) || build_step(raft_my_group(), unbuilt);
+		is_done = !raft_is_unbuilt(unbuilt->index) || build_step(raft_worker_group(), unbuilt);
 		raft_session_commit();
 	}
 	pgstat_progress_end_command();

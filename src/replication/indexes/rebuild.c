@@ -46,6 +46,7 @@
 #include "replication/indexes/insert.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "server/group/group.h"
+#include "server/group/workers.h"
 #include "server/tables/node.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
@@ -293,11 +294,11 @@ catch_up_and_lock(Rebuild *rebuild)
 		catch_up(rebuild);
 		raft_injection_point("rebuild_locking");
 		if (raft_is_worker())
-			raft_group_set_maintaining(raft_my_group(), RAFT_MAINTAINING_NOTHING);
+			raft_group_set_maintaining(raft_worker_group(), RAFT_MAINTAINING_NOTHING);
 		if (try_lock(rebuild, attempt))
 			break;
 		if (raft_is_worker())
-			raft_group_set_maintaining(raft_my_group(), RAFT_MAINTAINING_TASK);
+			raft_group_set_maintaining(raft_worker_group(), RAFT_MAINTAINING_TASK);
 	}
 	catch_up(rebuild);
 	raft_assert(bms_is_empty(rebuild->pages));

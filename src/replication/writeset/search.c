@@ -41,6 +41,7 @@
 #include "replication/order/pressure.h"
 #include "replication/writeset/search_index.h"
 #include "server/group/group.h"
+#include "server/group/workers.h"
 #include "server/tables/skips.h"
 #include "server/tables/task_rows.h"
 #include "storage/bufmgr.h"
@@ -329,7 +330,7 @@ has_checksum(const RaftSearch *search, TupleTableSlot *row, uint32 wanted)
 										   row->tts_isnull[column->index]);
 	}
 	return checksum == wanted ||
-		((decision = raft_skips_last_decision()) != 0 && decision > raft_group_visible(raft_my_group()));
+		((decision = raft_skips_last_decision()) != 0 && decision > raft_group_visible(raft_worker_group()));
 }
 
 /*

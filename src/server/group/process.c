@@ -24,6 +24,8 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "storage/sinval.h"
+#include "util/assert.h"
+#include "util/execution.h"
 #include "util/forced_settings.h"
 #include "util/pg_private.h"
 #include "utils/inval.h"
@@ -177,4 +179,13 @@ raft_group_worker_run(Oid database, RaftWorkerKind kind, void (*body) (void *gro
 	if (group == NULL)
 		proc_exit(0);
 	raft_worker_run(database, 0, body, group);
+}
+
+RaftGroup *
+raft_worker_group(void)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	raft_assert(raft_is_worker() && group != NULL);
+	return group;
 }

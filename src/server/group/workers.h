@@ -59,6 +59,12 @@ extern void raft_worker_run(Oid database, int exit_code, void (*body) (void *arg
 extern void raft_group_worker_run(Oid database, RaftWorkerKind kind, void (*body) (void *group));
 
 /*
+ * Returns the group to which this worker is attached.  Unlike raft_my_group(), it does so while the
+ * node is stopping too: the launcher frees the group only when all its workers have exited.
+ */
+extern RaftGroup *raft_worker_group(void);
+
+/*
  * Marks this process as belonging to the database's group, so that its crash counts towards the
  * delay before the group is restarted.  Replaces the SIGQUIT handler.  raft_group_attach() calls
  * this for workers.

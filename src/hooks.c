@@ -719,7 +719,6 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	raft_register_last_xact_callback(before_end);
 	RegisterSubXactCallback(subxact_event, NULL);
 	RegisterResourceReleaseCallback(after_transaction, NULL);
-	raft_watch_startup_packets();
 	raft_request_id_hook = raft_xact_request_at_set;
 	raft_keep_session_hook = raft_client_set_kept;
 	raft_streaming_hook = raft_streaming_consider;

@@ -594,6 +594,16 @@ raft_relay_session(Port *port, Oid database, Oid user)
 
 /* --- the leader's login --- */
 
+/* Raises FATAL for a relayed client whose role our raft_pg.relay_roles does not cover. */
+static void
+refuse_role(const char *name)
+{
+	ereport(FATAL,
+			(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+			 errmsg("the leader takes no relayed sessions of role \"%s\"", name),
+			 errhint("Give \"raft_pg.relay_roles\" the same value on all servers.")));
+}
+
 /*
  * on_proc_exit() callback that has the connection to the follower reset, unless the session's last
  * bytes can be sent within raft_pg.connect_timeout.  An ordinary close queues up behind these
@@ -659,6 +669,10 @@ raft_relay_accept(Port *port)
 		group = main_group;		/* see group_for() */
 	raft_check_proof(group, port->remote_host, proof);
 	memberships = pq_getmsgrawstring(&request);
+
+	/* Without the setting, the Port may have no room for the role's name, which comes next. */
+	if (raft_relay_roles[0] == '\0')
+		refuse_role(pq_getmsgrawstring(&request));
 	verifier = raft_replace_login(port, &request);
 	is_from_follower = true;
 	on_proc_exit(reset_if_stalled, (Datum) 0);
@@ -685,10 +699,7 @@ raft_relay_accept_end(const Port *port)
 		return;
 	expected_user = get_role_oid(port->user_name, true);
 	if (!is_relayed(expected_user))
-		ereport(FATAL,
-				(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
-				 errmsg("the leader takes no relayed sessions of role \"%s\"", port->user_name),
-				 errhint("Give \"raft_pg.relay_roles\" the same value on all servers.")));
+		refuse_role(port->user_name);
 	check_password(port);
 	if (strcmp(memberships, raft_memberships_digest(expected_user)) != 0)
 		ereport(FATAL,

@@ -263,7 +263,7 @@ extern const char *raft_replace_login(struct Port *port, StringInfo login);
  */
 extern const char *raft_unmatched_cancel_request(const ErrorData *edata, int *size);
 
-/* Prepares all future backends for the two functions above.  Call it once, in the postmaster. */
+/* Prepares future backends for the two functions above.  Only the postmaster's first call acts. */
 extern void raft_watch_startup_packets(void);
 
 /* --- locks and processes --- */

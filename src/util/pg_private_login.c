@@ -85,8 +85,8 @@ allocate_at_startup(MemoryContext context, Size size RAFT_ALLOC_FLAGS(int flags)
 void
 raft_watch_startup_packets(void)
 {
-	if (PostmasterContext == NULL)
-		return;					/* single-user mode */
+	if (!IsPostmasterEnvironment || IsUnderPostmaster || standard_methods != NULL)
+		return;
 	standard_methods = TopMemoryContext->methods;
 	startup_methods = *standard_methods;
 	startup_methods.alloc = allocate_at_startup;

@@ -11,6 +11,7 @@
 
 #include "access/parallel.h"
 #include "access/xact.h"
+#include "util/pg_private.h"
 #include "utils/fmgrprotos.h"
 #include "utils/guc.h"
 #include "utils/varlena.h"
@@ -214,6 +215,18 @@ assign_keep_session(bool newval, void *extra)
 }
 
 /*
+ * Assign hook of raft_pg.relay_roles.  Once the list has a role, at the server's start or after a
+ * reload, the postmaster prepares its future backends for relayed sessions.  An empty list does not
+ * undo that, because sessions that are being relayed still need their cancel requests.
+ */
+static void
+assign_relay_roles(const char *newval, void *extra)
+{
+	if (newval[0] != '\0')
+		raft_watch_startup_packets();
+}
+
+/*
  * Assign hook of raft_pg.request_id: records, through raft_request_id_hook, that the current
  * transaction has set an id.  When PostgreSQL restores the former value at the end of a
  * transaction, IsTransactionState() is false, and nothing is reported.
@@ -413,7 +426,7 @@ define_reloadable_settings(void)
 							   "Lists roles whose members' sessions a follower relays to the leader.",
 							   NULL,
 							   &raft_relay_roles, "",
-							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
+							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, assign_relay_roles, NULL);
 
 	DefineCustomIntVariable("raft_pg.relay_timeout",
 							"Sets the maximum time that a relayed connection waits for a leader.",

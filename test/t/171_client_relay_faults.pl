@@ -7,6 +7,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use Digest::SHA qw(sha256_hex);
 use IPC::Run    ();
+use IO::Socket::UNIX;
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftInjection;
@@ -44,7 +45,41 @@ sub who
 }
 sub code { return $_[0]->query($_[1])->{error}{C} // ''; }
 
-configure($_, 'raft_pg.relay_roles', 'apps') foreach $cluster->names;
+# --- raft_pg.relay_roles is set and emptied by reloads ---
+
+# Sends a cancel request to the follower, and waits until that has processed it.
+sub request_cancel
+{
+	my $node   = $cluster->node($follower);
+	my $socket = IO::Socket::UNIX->new($node->host . '/.s.PGSQL.' . $node->port) or die $!;
+
+	$socket->syswrite(pack('NN', 8 + length $_[0], 80877102) . $_[0]);
+	$socket->sysread(my $nothing, 1);
+	return;
+}
+
+# A server that watches startup packets logs a stray cancel request at any level.
+configure($follower, 'log_min_messages', 'fatal');
+request_cancel(pack('NN', 1, 1));
+ok( !$cluster->node($follower)->log_contains(qr/in cancel request/),
+	'a server that has never had relay_roles does not watch startup packets');
+configure($follower, 'log_min_messages', 'debug1');
+
+configure($follower, 'raft_pg.relay_roles', 'apps');
+is(who(app($follower)), '28000', 'a leader without relay_roles refuses a relayed session');
+configure($leader, 'raft_pg.relay_roles', 'apps');
+my $sleeper = app($follower);
+
+$sleeper->send_query('SELECT pg_sleep(600)');
+$cluster->becomes(
+	[$leader], q{SELECT usename FROM pg_stat_activity WHERE wait_event = 'PgSleep'},
+	'app',     'sessions are relayed once a reload has set relay_roles');
+configure($follower, 'raft_pg.relay_roles', '');
+request_cancel($sleeper->{key});
+is($sleeper->answer->{error}{C},
+	'57014', 'a relayed session can be canceled after relay_roles was emptied');
+$sleeper->close;
+configure($_, 'raft_pg.relay_roles', 'apps') foreach $follower, $third;
 
 # --- hostile startup packets: each does what it does on a direct connection ---
 

@@ -78,11 +78,11 @@
 #include "session/residents.h"
 #include "session/stale_login.h"
 #include "session/statement_errors.h"
+#include "session/write_checks.h"
 #include "storage/ipc.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "utils/fmgroids.h"
-#include "utils/lsyscache.h"
 #include "verify/verify.h"
 #include "worker/probe.h"
 
@@ -112,9 +112,6 @@ static void (*request_memory) (void);
 static void (*set_up_memory) (void);
 
 /* --- the end of a transaction --- */
-
-/* True from the end of our work before a commit or PREPARE until the transaction has ended. */
-static bool is_write_set_closed = false;
 
 /*
  * Runs the ON COMMIT actions of temporary tables, which CommitTransaction() would do only after our
@@ -184,7 +181,7 @@ before_end(XactEvent event, void *arg)
 	if (!precedes_end(event))
 		return;
 	xact_event(event, arg);
-	is_write_set_closed = true;
+	raft_write_set_is_closed = true;
 }
 
 /*
@@ -208,7 +205,7 @@ after_transaction(ResourceReleasePhase phase, bool is_commit, bool is_top, void 
 {
 	if (phase != RESOURCE_RELEASE_AFTER_LOCKS || !is_top || IsTransactionState())
 		return;
-	is_write_set_closed = false;
+	raft_write_set_is_closed = false;
 	raft_unused_roles_after_transaction();
 	raft_relay_await_followers(raft_prepared_after_transaction(is_commit));
 	raft_new_keys_await_followers();
@@ -411,58 +408,6 @@ executor_end(QueryDesc *query)
 /* --- writes --- */
 
 /*
- * Raises an ERROR about a write to this table if the running function was called by raft_pg in
- * restricted, read-only mode, as the expression of an index is.
- */
-static void
-check_not_read_only(Oid relation)
-{
-	if (raft_is_restricted_read_only())
-		ereport(ERROR,
-				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-				 errmsg("cannot write table \"%s\" from a function that raft_pg evaluates",
-						get_rel_name(relation)),
-				 errdetail("Only this node would have the change.")));
-}
-
-/*
- * Raises an ERROR about a write to a replicated table that comes too late for the transaction's
- * entry.  PostgreSQL does not expect a write after XACT_EVENT_PRE_COMMIT, but does not prevent it.
- */
-static void
-check_not_too_late(Oid relation)
-{
-	if (is_write_set_closed && raft_is_replicating_session() && raft_replicates_database() &&
-		raft_is_replicated(relation))
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_TRANSACTION_STATE),
-				 errmsg("cannot write table \"%s\" after the pre-commit callbacks of the transaction",
-						get_rel_name(relation)),
-				 errdetail("Only this node would have the change.")));
-}
-
-/*
- * Checks that this process may write the table, and records that it is about to.  The checks come
- * first, so that a refused write is not recorded.
- */
-static void
-check_write(Oid relation, bool only_inserts)
-{
-	check_not_read_only(relation);
-	check_not_too_late(relation);
-	if (raft_is_applier())
-		raft_scope_check_write(relation);
-	else
-	{
-		raft_read_only_check_write(relation);
-		raft_scope_check_session(relation, only_inserts);
-		raft_uncaptured_check_write(relation);
-		raft_sequence_use_at_write(relation);
-		raft_xact_request_at_write();
-	}
-}
-
-/*
  * Returns true if a query will insert, update or delete rows of a table.  SELECT FOR UPDATE also
  * requires ACL_UPDATE, but differs from an UPDATE in that it has no updatedCols.
  */
@@ -476,7 +421,7 @@ changes_rows(const RaftPermissions *wanted)
 /*
  * Implements ExecutorCheckPerms_hook, from which we learn which tables a query or COPY will write.
  *
- * We refuse writes to the extension's own tables before calling check_write().  Its error on a
+ * We refuse writes to the extension's own tables before calling raft_check_write().  Its error on a
  * follower would suggest trying the leader, where that write is refused as well.
  */
 static bool
@@ -498,48 +443,13 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 			return false;
 		if (!changes_rows(wanted))
 			continue;
-		check_write(wanted->relid, (wanted->requiredPerms & (ACL_UPDATE | ACL_DELETE)) == 0);
+		raft_check_write(wanted->relid, (wanted->requiredPerms & (ACL_UPDATE | ACL_DELETE)) == 0);
 		raft_indexes_await(wanted->relid);
 	}
 	return true;
 }
 
 /* --- access to objects --- */
-
-/*
- * Checks that this process may write large objects.  The object access hook has to do that, because
- * a call of lo_write() or the like by the fast-path protocol reaches no other hook.
- */
-static void
-check_large_object(void)
-{
-	if (raft_is_applier() && !raft_is_restricted_read_only())
-		raft_scope_check_large_object();
-	raft_read_only_before_large_object(true);
-	check_not_read_only(LargeObjectRelationId);
-}
-
-/*
- * Returns true if the argument of the object access hook says that PostgreSQL creates, alters or
- * drops the object as an internal part of another operation, rather than at the user's request.
- */
-static bool
-is_internal(ObjectAccessType access, const void *arg)
-{
-	if (arg == NULL)
-		return false;
-	switch (access)
-	{
-		case OAT_POST_CREATE:
-			return ((const ObjectAccessPostCreate *) arg)->is_internal;
-		case OAT_POST_ALTER:
-			return ((const ObjectAccessPostAlter *) arg)->is_internal;
-		case OAT_DROP:
-			return (((const ObjectAccessDrop *) arg)->dropflags & PERFORM_DELETION_INTERNAL) != 0;
-		default:
-			return false;
-	}
-}
 
 /*
  * Makes the checks by which the object access hook can refuse an operation.  If several modules
@@ -559,7 +469,7 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 	}
 	if (access == OAT_TRUNCATE)
 	{
-		check_write(object_id, false);
+		raft_check_write(object_id, false);
 		raft_events_add_truncated(object_id);
 	}
 	if (!raft_is_applier() && access == OAT_FUNCTION_EXECUTE && object_id == F_PG_NOTIFY)
@@ -568,7 +478,7 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 		raft_read_only_before_large_object(false);
 	if (access == OAT_FUNCTION_EXECUTE ? raft_writes_large_objects(object_id) :
 		access == OAT_POST_CREATE && class_id == LargeObjectRelationId)
-		check_large_object();
+		raft_check_large_object_write();
 	raft_guard_object_access(access, class_id, object_id, sub_id, arg);
 }
 
@@ -599,7 +509,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	if (IsTransactionState() && OidIsValid(MyDatabaseId) && !raft_extension_is_being_dropped())
 	{
 		raft_uncaptured_object_access(access, object_id);
-		raft_triggers_object_access(access, class_id, object_id, is_internal(access, arg));
+		raft_triggers_object_access(access, class_id, object_id, arg);
 		if (access == OAT_POST_ALTER && class_id == RelationRelationId && sub_id == 0)
 			raft_files_note_altered(object_id);
 	}

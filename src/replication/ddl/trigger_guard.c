@@ -368,12 +368,14 @@ keep_enabled(HeapTuple copy)
 }
 
 void
-raft_triggers_object_access(ObjectAccessType access, Oid class_id, Oid object_id, bool is_internal)
+raft_triggers_object_access(ObjectAccessType access, Oid class_id, Oid object_id, const void *arg)
 {
 	HeapTuple	tuple;
 
-	if (class_id != TriggerRelationId || is_internal ||
-		(access != OAT_POST_CREATE && access != OAT_POST_ALTER))
+	if (class_id != TriggerRelationId || (access != OAT_POST_CREATE && access != OAT_POST_ALTER))
+		return;
+	if (access == OAT_POST_CREATE ? ((const ObjectAccessPostCreate *) arg)->is_internal :
+		((const ObjectAccessPostAlter *) arg)->is_internal)
 		return;
 	tuple = raft_altered_tuple(TriggerRelationId, object_id);
 	if (!HeapTupleIsValid(tuple) || !raft_is_capture(RAFT_FORM(pg_trigger, tuple)->tgfoid))

@@ -29,6 +29,6 @@ extern void raft_triggers_utility(const RaftUtility *call);
  * TRIGGER ALL has changed it.
  */
 extern void raft_triggers_object_access(ObjectAccessType access, Oid class_id, Oid object_id,
-										bool is_internal);
+										const void *arg);
 
 #endif							/* RAFT_DDL_TRIGGER_GUARD_H */

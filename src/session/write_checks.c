@@ -1,0 +1,80 @@
+/*-------------------------------------------------------------------------
+ *
+ * write_checks.c
+ *	  Decides whether this process may write a table or a large object now.
+ *
+ * hooks.c calls us for each table that a query, COPY or TRUNCATE is about to write.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "session/write_checks.h"
+
+#include "catalog/pg_largeobject.h"
+#include "command/execute/scope.h"
+#include "replication/commit/request.h"
+#include "replication/commit/sequence_use.h"
+#include "replication/writeset/replicated_tables.h"
+#include "replication/writeset/uncaptured_writes.h"
+#include "server/tables/node.h"
+#include "session/read_only.h"
+#include "util/privileges.h"
+#include "utils/lsyscache.h"
+
+bool		raft_write_set_is_closed = false;
+
+/*
+ * Raises an ERROR about a write to this table if the running function was called by raft_pg in
+ * restricted, read-only mode, as the expression of an index is.
+ */
+static void
+check_not_read_only(Oid relation)
+{
+	if (raft_is_restricted_read_only())
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot write table \"%s\" from a function that raft_pg evaluates",
+						get_rel_name(relation)),
+				 errdetail("Only this node would have the change.")));
+}
+
+/*
+ * Raises an ERROR about a write to a replicated table that comes too late for the transaction's
+ * entry.  PostgreSQL does not expect a write after XACT_EVENT_PRE_COMMIT, but does not prevent it.
+ */
+static void
+check_not_too_late(Oid relation)
+{
+	if (raft_write_set_is_closed && raft_is_replicating_session() && raft_replicates_database() &&
+		raft_is_replicated(relation))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_TRANSACTION_STATE),
+				 errmsg("cannot write table \"%s\" after the pre-commit callbacks of the transaction",
+						get_rel_name(relation)),
+				 errdetail("Only this node would have the change.")));
+}
+
+void
+raft_check_write(Oid relation, bool only_inserts)
+{
+	check_not_read_only(relation);
+	check_not_too_late(relation);
+	if (raft_is_applier())
+		raft_scope_check_write(relation);
+	else
+	{
+		raft_read_only_check_write(relation);
+		raft_scope_check_session(relation, only_inserts);
+		raft_uncaptured_check_write(relation);
+		raft_sequence_use_at_write(relation);
+		raft_xact_request_at_write();
+	}
+}
+
+void
+raft_check_large_object_write(void)
+{
+	if (raft_is_applier() && !raft_is_restricted_read_only())
+		raft_scope_check_large_object();
+	raft_read_only_before_large_object(true);
+	check_not_read_only(LargeObjectRelationId);
+}

@@ -1,0 +1,28 @@
+/*-------------------------------------------------------------------------
+ *
+ * write_checks.h
+ *	  Decides whether this process may write a table or a large object now.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SESSION_WRITE_CHECKS_H
+#define RAFT_SESSION_WRITE_CHECKS_H
+
+#include "raft_pg.h"
+
+/* True from the end of our work before a commit or PREPARE until the transaction has ended. */
+extern bool raft_write_set_is_closed;
+
+/*
+ * Raises an ERROR unless this process may write the table, and records that it is about to.  The checks come
+ * first, so that a refused write is not recorded.
+ */
+extern void raft_check_write(Oid relation, bool only_inserts);
+
+/*
+ * Raises an ERROR unless this process may write large objects.  The object access hook has to do that, because
+ * a call of lo_write() or the like by the fast-path protocol reaches no other hook.
+ */
+extern void raft_check_large_object_write(void);
+
+#endif							/* RAFT_SESSION_WRITE_CHECKS_H */

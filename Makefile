@@ -2,7 +2,7 @@
 #
 #   make [install] [PG_CONFIG=]   build and install, as with any PGXS extension
 #   make demo                     show a group of three servers on this machine
-#   make check                    run the tests
+#   make check[-quick]            run the tests, or those that take a minute
 #   make help                     list all goals (test/goals.mk)
 
 PG_CONFIG ?= pg_config

@@ -4,6 +4,7 @@
 #   make help                     print this list
 #   make demo [KEEP=1]            show a group of three servers on this machine; ACT=adopt,
 #                                 commit, failover, replace or lost: one part of the story
+#   make check-quick              run a few tests of each folder of src, in about a minute
 #   make check                    run the tests; writes only to a temporary directory
 #   make check EXTRA=1            also run the expensive ones: all but the long runs
 #   make check SUBJECT=commit     run the tests of one subject, in about a minute; SUBJECT=list
@@ -49,7 +50,8 @@
 #                                 FAILOVER=20, READS=1, SNAPSHOT=1024, TRANSACTIONS=1, BULK=1,
 #                                 OUTAGE=1, BUSY=1, CEILINGS=1, DELAYS=1, CHART=file.svg
 
-own_goals = help check check-long torture soak differential check-versions pg-suites apps deb \
+own_goals = help check check-quick \
+	check-long torture soak differential check-versions pg-suites apps deb \
 	check-deb check-compose dist indent demo unit ladder simulate mutants bench scripts coverage fuzz explore
 
 # PGXS also defines "check", but only to say that it is not supported.
@@ -57,6 +59,9 @@ ifneq (,$(filter check,$(MAKECMDGOALS)))
 check:
 	@PG_CONFIG='$(PG_CONFIG)' SUBJECT='$(SUBJECT)' $(here)/test/run
 endif
+
+check-quick:
+	@PG_CONFIG='$(PG_CONFIG)' ONLY='lint sql servers' TESTS="$$(grep '^[0-9]' $(here)/test/t/quick)" $(here)/test/run
 
 check-long:
 	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers SUBJECT='$(SUBJECT)' TESTS='$(TESTS)' $(here)/test/run

@@ -33,6 +33,7 @@
 #include "server/group/startstop.h"
 #include "server/log/log.h"
 #include "server/tables/applied.h"
+#include "util/assert.h"
 #include "utils/lsyscache.h"
 
 /*
@@ -228,6 +229,7 @@ raft_clone_keep_state(const RaftNodeRow *stored)
 	 * the old log records.  The new log will not have those xids.
 	 */
 	raft_applied_store(raft_position_read(&applied, NULL), &applied);
+	raft_assert(!stored->is_witness && stored->adoption == RAFT_ADOPTION_NONE && applied.index != 0);
 	(void) raft_installed_read(&installed);
 	if (!raft_configuration_read(&installed.configuration))
 		elog(ERROR, "table \"%s.configuration\" is empty", RAFT_SCHEMA);

@@ -34,6 +34,7 @@
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/propose.h"
+#include "util/assert.h"
 #include "utils/builtins.h"
 
 /*
@@ -345,6 +346,9 @@ raft_admit_member(RaftJoinRequest *joining, RaftNodeRow *row)
 
 	check_clone(group, joining);
 	member = add_member(group, joining, leader, deadline);
+
+	/* Without a log id, any log would pass for that of the new member. */
+	raft_assert(member.log_id != 0 && member.id != 0 && member.id != group->node_id);
 	row->node_id = member.id;
 	memcpy(row->group_id, group->group_id, RAFT_GROUP_ID_BYTES);
 	row->log_id = member.log_id;

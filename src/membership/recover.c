@@ -27,6 +27,7 @@
 #include "server/log/log.h"
 #include "server/tables/applied.h"
 #include "session/preconditions.h"
+#include "util/assert.h"
 #include "utils/builtins.h"
 
 /*
@@ -304,6 +305,9 @@ store_new_group(Survivor *self)
 	row->bootstrap = (bytea *) cstring_to_text_with_len((const char *) data, (int) size);
 	row->kept_index = self->log.is_at_target ? self->applied : 0;
 	memcpy(row->former_group, self->log.group, RAFT_GROUP_ID_BYTES);
+
+	/* The new group needs data, and its log must not end before what these contain. */
+	raft_assert(!row->is_witness && (row->kept_index == 0 || row->kept_index >= self->applied));
 	raft_node_row_leave_group(row, raft_members_jsonb(&members));
 	if (self->log.is_clone)
 		raft_confirmations_add(self->log.incarnation);

@@ -26,6 +26,7 @@
 #include "server/tables/preexisting_data.h"
 #include "session/termination.h"
 #include "session/preconditions.h"
+#include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/inval.h"
@@ -146,6 +147,7 @@ join(const RaftJoinOptions *wanted, const RaftNodeRow *original, RaftNodeRow *ro
 	RaftGroupMember *first;
 	bool		is_witness = (raft_member_kind(wanted->kind) & RAFT_MEMBER_WITNESS) != 0;
 
+	raft_assert(!raft_is_worker() || !wanted->overwrite);
 	row->overwrite = wanted->overwrite;
 	if (original != NULL)
 		raft_clone_check(original, is_witness);
@@ -239,6 +241,7 @@ prepare_listed(const RaftStartOptions *wanted, RaftNodeRow *row, RaftGivenMember
 {
 	RaftGivenMember self;
 
+	raft_assert(raft_is_worker() || !wanted->begins_alone);
 	if (raft_follows_main_database() && !OidIsValid(raft_roles_database()))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

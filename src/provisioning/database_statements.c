@@ -24,10 +24,12 @@
 #include "provisioning/provisioning.h"
 #include "replication/roles/prepared.h"
 #include "server/group/shared.h"
+#include "server/group/startstop.h"
 #include "server/log/log.h"
 #include "session/stale_login.h"
 #include "session/termination.h"
 #include "storage/lmgr.h"
+#include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/injection_point.h"
 #include "utils/acl.h"
@@ -92,6 +94,14 @@ request(RaftGroup *main_group, Oid database, RaftDatabaseState state, int64 id)
 {
 	ErrorContextCallback unknown = {error_context_stack, mark_outcome_unknown, NULL};
 	RaftDatabaseState outcome;
+
+	/* Either label can lead to a drop, so only a new database may be labeled as "creating". */
+	raft_assert(database != MyDatabaseId && database != main_group->database);
+	if (state == RAFT_DATABASE_CREATING)
+		raft_assert(raft_database_label(database).state == RAFT_DATABASE_NONE &&
+					!raft_database_has_label(database));
+	else
+		raft_assert(state == RAFT_DATABASE_DROPPING && raft_database_is_locked(database));
 
 	LockSharedObjectForSession(DatabaseRelationId, database, state, ExclusiveLock);
 	raft_database_set_label(database, state, id);

@@ -23,11 +23,21 @@
 #include "server/group/workers.h"
 #include "storage/lmgr.h"
 #include "storage/procarray.h"
+#include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/injection_point.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
+
+bool
+raft_database_is_locked(Oid database)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, DatabaseRelationId, database, 0);
+	return raft_lock_is_held(&tag, AccessExclusiveLock);
+}
 
 void
 raft_check_droppable(Oid database)
@@ -68,6 +78,7 @@ dropper_body(void *arg)
 	RaftDropRequest request;
 
 	memcpy(&request, arg, sizeof(request));
+	raft_assert(request.id != 0 && request.database != MyDatabaseId);
 
 	/* Commit this part of dropdb() first, or a DROP ROLE would wait for our locks on these rows. */
 	if (!begin_step(request.database, request.id))
@@ -85,6 +96,9 @@ dropper_body(void *arg)
 	raft_group_stop_for_drop(request.database);
 	TerminateOtherDBBackends(request.database);
 	(void) CountOtherDBBackends(request.database, &(int) {0}, &(int) {0});
+
+	/* dropdb() goes by the name, which only our lock ties to the database that we have checked. */
+	raft_assert(raft_database_is_locked(request.database));
 	dropdb(get_database_name(request.database), false, true);
 	raft_injection_point("database_drop_ends");
 	PopActiveSnapshot();

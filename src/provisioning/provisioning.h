@@ -37,6 +37,9 @@ typedef struct RaftDropRequest
 	int64		id;				/* the id in its label, since an OID can be used again */
 } RaftDropRequest;
 
+/* Returns true if we hold the lock that keeps new sessions, a rename and a drop from a database. */
+extern bool raft_database_is_locked(Oid database);
+
 /* Raises ERROR 55006 if dropdb() would refuse a database even with FORCE.  The caller has locked it. */
 extern void raft_check_droppable(Oid database);
 

@@ -73,6 +73,7 @@ typedef struct Database
 	RaftDatabaseState row;		/* the state in its row */
 	int			quorum;			/* from the row: the votes that the database's group needs */
 	bool		is_inherited;	/* the row was written before raft_recover() */
+	RaftMembersComparison members;	/* how its group compares with the main group */
 } Database;
 
 /* Workers of one type that we have launched, and that may still be running. */
@@ -215,6 +216,50 @@ state_of_name(const char *name)
 	return RAFT_DATABASE_NONE;
 }
 
+/* Returns true if CREATE DATABASE or DROP DATABASE, as "state" says, is waiting on this server. */
+static bool
+is_requested(const Database *database, RaftDatabaseState state)
+{
+	return database->is_requested && database->label == state;
+}
+
+/* Asserts that a database's row may pass from its present state to "state". */
+static void
+assert_transition(const Database *database, RaftDatabaseState state)
+{
+	raft_assert(leading_term != 0 && database->id != 0 && database->row != RAFT_DATABASE_DROPPED);
+	if (database->row == RAFT_DATABASE_NONE)
+	{
+		raft_assert(OidIsValid(database->oid) && state_of_name(database->name) == RAFT_DATABASE_NONE);
+
+		/* A row that is "creating" can be dropped unasked, so clients must not have written yet. */
+		raft_assert(state == RAFT_DATABASE_READY ||
+					(state == RAFT_DATABASE_CREATING && is_requested(database, state)));
+	}
+	else if (database->row == RAFT_DATABASE_READY)
+		raft_assert(state == RAFT_DATABASE_DROPPING && is_requested(database, state));
+	else if (database->is_inherited)
+		raft_assert(state == (database->has_node ? RAFT_DATABASE_READY : RAFT_DATABASE_DROPPED));
+	else if (database->row == RAFT_DATABASE_DROPPING)
+		raft_assert(state == RAFT_DATABASE_DROPPED && !OidIsValid(database->oid));
+	else
+		raft_assert(state == RAFT_DATABASE_DROPPED ||
+					(state == RAFT_DATABASE_READY && database->members.is_safe));
+}
+
+/* Returns the state in a tuple of raft.databases, or RAFT_DATABASE_NONE for NULL. */
+static RaftDatabaseState
+stored_state(Relation table, HeapTuple row)
+{
+	Datum		values[RAFT_TABLE_MAX_COLUMNS];
+	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
+
+	if (row == NULL)
+		return RAFT_DATABASE_NONE;
+	raft_table_deform(&raft_databases_table, table, row, values, nulls);
+	return raft_database_state(TextDatumGetCString(values[COLUMN_STATE]));
+}
+
 /*
  * Inserts or updates a database's row.  We compare the terms once the transaction has an xid,
  * because from then on the write fence keeps it from committing in a later term.
@@ -228,9 +273,11 @@ write_row(const Database *database, RaftDatabaseState state)
 	Datum		values[N_COLUMNS] = {
 		Int64GetDatum(database->id), CStringGetTextDatum(database->name),
 		CStringGetTextDatum(raft_database_states[state]),
-		Int32GetDatum(raft_compare_members(main_group, database->oid).quorum),
+		Int32GetDatum(database->members.quorum),
 		raft_group_id_datum(main_group->group_id)
 	};
+
+	assert_transition(database, state);
 
 	/* Commit through the log, as a session does.  take_step() undoes this. */
 	raft_execution.process = RAFT_PROCESS_SESSION;
@@ -239,9 +286,10 @@ write_row(const Database *database, RaftDatabaseState state)
 		raft_table_insert(table, values, nulls);
 	else
 		(void) raft_table_update(table, old->t_self, values, nulls);
-	table_close(table, NoLock);
 	if (raft_group_term(main_group) != leading_term)
 		raft_refuse_transaction("Another node may have led meanwhile.");
+	raft_assert(stored_state(table, old) == database->row); /* nobody else writes in our term */
+	table_close(table, NoLock);
 	raft_injection_point(psprintf("database_row_%s", raft_database_states[state]));
 	raft_reconciler_wake();
 }
@@ -284,13 +332,6 @@ others_have_dropped(const Database *database)
 	return count_copies(database, RAFT_MEMBER_VOTES) < database->quorum;
 }
 
-/* Returns true if CREATE DATABASE or DROP DATABASE, as "state" says, is waiting on this server. */
-static bool
-is_requested(const Database *database, RaftDatabaseState state)
-{
-	return database->is_requested && database->label == state;
-}
-
 /* Returns the state that the leader should give a database's row, which may be the present one. */
 static RaftDatabaseState
 next_state(const Database *database)
@@ -320,7 +361,7 @@ next_state(const Database *database)
 		case RAFT_DATABASE_CREATING:
 			if (!is_requested(database, RAFT_DATABASE_CREATING))
 				return RAFT_DATABASE_DROPPED;
-			if (raft_compare_members(main_group, database->oid).is_safe)
+			if (database->members.is_safe)
 				return RAFT_DATABASE_READY;
 			if (!database->has_node)
 				(void) count_copies(database, RAFT_MEMBER_WITNESS); /* just to wake them */
@@ -427,7 +468,12 @@ must_drop(const Database *database)
 static void
 drop(const Database *database)
 {
-	raft_assert(database->id != 0 && (row_says_drop(database) || !database->has_node));
+	raft_assert(database->id != 0 && database->oid != main_group->database);
+	if (database->row == RAFT_DATABASE_NONE)
+		raft_assert(raft_database_is_pending(database->label) && !database->has_node);
+	else
+		raft_assert(database->row == RAFT_DATABASE_DROPPED ||
+					(database->row == RAFT_DATABASE_DROPPING && !database->is_inherited));
 	raft_check_droppable(database->oid);
 	if (!raft_database_awaits_drop(database->oid))
 	{
@@ -483,11 +529,11 @@ lock_label(const Database *database)
 static void
 reconcile(Database *database)
 {
-	RaftMembersComparison members = raft_compare_members(main_group, database->oid);
 	bool		is_wanted = database->row == RAFT_DATABASE_CREATING ||
 		database->row == RAFT_DATABASE_READY;
 	RaftDatabaseState next;
 
+	database->members = raft_compare_members(main_group, database->oid);
 	if (leading_term != 0 && row_says_drop(database))
 		is_unfinished |= !raft_prepared_discard(database->id);
 	if (OidIsValid(database->oid) && !lock_label(database))
@@ -501,7 +547,7 @@ reconcile(Database *database)
 
 	/* Nothing wakes us if a statement gives up, or another server drops its copy or fails. */
 	is_unfinished |= raft_database_is_pending(database->label) ||
-		raft_database_is_pending(database->row) || (is_wanted && members.is_growing);
+		raft_database_is_pending(database->row) || (is_wanted && database->members.is_growing);
 
 	if (leading_term != 0 && (next = next_state(database)) != database->row)
 		write_row(database, next);
@@ -512,12 +558,17 @@ reconcile(Database *database)
 	}
 	else if (must_drop(database))
 		drop(database);
-	else if (next_label(database) != database->label)
-		relabel(database->oid, next_label(database), database->id);
+	else if ((next = next_label(database)) != database->label)
+	{
+		/* This label admits clients. */
+		raft_assert(next != RAFT_DATABASE_READY ||
+					(database->has_node && !raft_database_is_pending(database->row)));
+		relabel(database->oid, next, database->id);
+	}
 	else if (database->id == 0)
 		assign_id(database);
 	else if (raft_database_awaits_adoption(database->oid) ||
-			 (is_wanted && (!database->has_node || members.change.name != NULL)))
+			 (is_wanted && (!database->has_node || database->members.change.name != NULL)))
 		launch(&starters, database);
 }
 

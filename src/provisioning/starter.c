@@ -43,6 +43,7 @@
 #include "server/net/ask.h"
 #include "server/tables/preexisting_data.h"
 #include "server/tables/table.h"
+#include "util/assert.h"
 #include "util/injection_point.h"
 #include "util/log_throttle.h"
 #include "utils/builtins.h"
@@ -212,6 +213,9 @@ found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool h
 	else if (!has_node)
 	{
 		check_may_found(answers, members->n, wanted);
+		for (int i = 0; i < members->n; i++)
+			raft_assert(raft_has_answered(&answers[i], STANDING_STATE, "empty") ||
+						raft_has_answered(&answers[i], STANDING_STATE, "forming"));
 		raft_execute("SELECT pg_catalog.raft_start()");
 	}
 	else if (is_outdated(members))

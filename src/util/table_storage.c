@@ -35,6 +35,7 @@
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "storage/lmgr.h"
+#include "util/assert.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "util/table_storage.h"
@@ -158,6 +159,7 @@ raft_storage_renew(Relation table)
 {
 	Oid			toast = table->rd_rel->reltoastrelid;
 
+	raft_assert(CheckRelationLockedByMe(table, ExclusiveLock, true));
 	CheckTableNotInUse(table, "replace the rows of");
 	raft_storage_new_file(table);
 	if (OidIsValid(toast))

@@ -219,6 +219,8 @@ enter_stage(RaftAdoptionStage stage)
 	begin("switching to the log");
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_node_row_lock();
+	raft_assert((raft_adoption_stage() == RAFT_ADOPTION_PREPARING) ==
+				(stage == RAFT_ADOPTION_FINISHING));
 	raft_node_row_set_adoption(stage);
 	raft_autostart_note_adoption();
 	if (stage == RAFT_ADOPTION_NONE)
@@ -259,6 +261,7 @@ adopter_body(void *arg)
 	}
 	await_holders(RAFT_LOCAL_WRITER, "waiting for transactions that commit without the log");
 	enter_stage(RAFT_ADOPTION_NONE);
+	raft_assert(!XLogNeedsFlush(XactLastCommitEnd));
 	raft_group_set_adopting(group, false);
 	ereport(LOG,
 			(errmsg("database is adopted: all its transactions commit through the Raft log")));

@@ -162,7 +162,10 @@ fill(Relation table, Relation index)
 {
 	raft_assert(table->rd_rel->relhasindex);
 	if (RelationGetNumberOfBlocks(index) > 0)
+	{
+		raft_assert(!index->rd_index->indisready);
 		RelationTruncate(index, 0);
+	}
 	raft_index_fill(table, RelationGetRelid(index), false);
 	raft_index_set_flags(RelationGetRelid(index), RAFT_FLAGS_READY);
 }

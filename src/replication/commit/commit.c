@@ -146,6 +146,7 @@ end_unknown_outcome(void)
 static void
 refuse(const char *detail)
 {
+	raft_assert(pending_group == NULL || entry_state != ENTRY_QUEUED);
 	end_unknown_outcome();
 	raft_refuse_transaction(detail);
 }
@@ -213,6 +214,7 @@ begin_pending_commit(RaftGroup *group, Size size)
 		!raft_chunks_are_sent() && !raft_keeps_events();
 
 	raft_assert(pending_group == NULL);
+	raft_assert(!raft_writes_are_forced_local());
 	if (raft_order_has_orphan(group))
 	{
 		raft_refuse_on_follower(group); /* raises a more specific error if this node no longer
@@ -330,6 +332,7 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 	RaftIndex	index;
 	RaftCommitStatus status;
 
+	raft_assert(error_context_stack == &unknown_outcome);
 	raft_waiting_begin(RAFT_WAITING_COMMIT, 0);
 	while ((status = raft_order_poll(group, &index, applied)) != RAFT_COMMIT_NEXT)
 	{
@@ -391,6 +394,10 @@ propose(RaftGroup *group, const StringInfoData *entry)
 {
 	static bool registered = false;
 
+	raft_assert(pending_group == group && entry_state == ENTRY_NOT_QUEUED);
+
+	/* Without its request id, other groups would take a committed transaction for aborted. */
+	raft_assert(raft_prepared_request_id() == NULL || entry->data[0] == RAFT_SEGMENT_REQUEST);
 	if (!raft_proposals_put_waiting(group, RAFT_ENTRY_TRANSACTION, entry->data, entry->len,
 									RAFT_WAIT_APPLIED))
 		refuse("The node worker of this server is not running.");
@@ -628,6 +635,9 @@ raft_commit_xact_event(XactEvent event)
 	{
 		case XACT_EVENT_PRE_COMMIT:
 			before_commit();
+
+			/* What our group or another one has heard of may commit only through the log. */
+			raft_assert(committing || (pending_group == NULL && raft_prepared_request_id() == NULL));
 			break;
 		case XACT_EVENT_COMMIT:
 			raft_fetched_end(pending_group != NULL);
@@ -638,7 +648,6 @@ raft_commit_xact_event(XactEvent event)
 				raft_chunks_discard();
 				break;
 			}
-			Assert(committing);
 			end_unknown_outcome();
 			raft_injection_point("visible");
 			raft_order_finish(pending_group);

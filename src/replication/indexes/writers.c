@@ -43,6 +43,7 @@
 #include "server/tables/index_rows.h"
 #include "server/tables/node.h"
 #include "storage/proc.h"
+#include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/utility_handler.h"
 #include "utils/fmgroids.h"
@@ -98,6 +99,7 @@ build_all(Oid root)
 					 errmsg("could not build index \"%s\" on this node",
 							get_rel_name(unbuilt->index)),
 					 errhint("raft_check() shows the cause.")));
+		raft_assert(!raft_is_unbuilt(unbuilt->index));
 		table_close(table, NoLock);
 	}
 }

@@ -53,4 +53,19 @@ raft_commit_locks_acquire(RaftCommitLocks shared, RaftCommitLocks exclusive)
 	}
 }
 
+/* Returns true if this transaction holds all commit locks exclusively. */
+static inline bool
+raft_commit_locks_exclude_all(void)
+{
+	for (int bit = 0; bit < RAFT_COMMIT_LOCKS; bit++)
+	{
+		LOCKTAG		tag;
+
+		SET_LOCKTAG_RELATION(tag, MyDatabaseId, bit + 1);
+		if (!raft_lock_is_held(&tag, ExclusiveLock))
+			return false;
+	}
+	return true;
+}
+
 #endif							/* RAFT_ORDER_COMMIT_LOCKS_H */

@@ -29,6 +29,7 @@
 #include "server/group/startstop.h"
 #include "server/tables/group_roles.h"
 #include "server/tables/role_keys.h"
+#include "util/assert.h"
 #include "utils/lsyscache.h"
 
 /* Says how far the role descriptions received from another node may change this server's roles. */
@@ -144,6 +145,7 @@ rename_role(const Applying *applying, const RaftRecord *record)
 	Oid			role = get_role_oid(record->name, true);
 	Oid			other = get_role_oid(record->value, true);
 
+	raft_assert(applying->governs);
 	raft_role_unlist(record->name);
 	if (!OidIsValid(role))
 		return;
@@ -171,6 +173,7 @@ drop_roles(const Applying *applying, const List *records)
 {
 	List	   *disabled = NIL;
 
+	raft_assert(applying->governs || records == NIL);
 	foreach_ptr(const RaftRecord, record, records)
 	{
 		const char *name = record->name;
@@ -306,6 +309,7 @@ apply_role(const Applying *applying, RaftRecord *record)
 {
 	Oid			role = get_role_oid(record->name, true);
 
+	raft_assert(applying->governs);
 	if (record->name[0] == '\0' || IsReservedName(record->name))
 		return record->name[0] == '\0' || OidIsValid(role);
 	if (OidIsValid(role))
@@ -337,6 +341,8 @@ apply_role(const Applying *applying, RaftRecord *record)
 		move_aside(role, record->name);
 		role = InvalidOid;
 	}
+	raft_assert(!OidIsValid(role) || !is_member_role(applying, record->name) ||
+				lets_members_in(record));
 	raft_store_role(role, record);
 	return true;
 }

@@ -26,6 +26,7 @@
 #include "server/tables/group_roles.h"
 #include "server/tables/role_keys.h"
 #include "storage/lmgr.h"
+#include "util/assert.h"
 #include "util/catalog_rows.h"
 
 /* Returns true if the group of this database is the one that replicates this server's roles. */
@@ -113,6 +114,16 @@ raft_roles_unlock(void)
 }
 
 bool
+raft_roles_are_locked(void)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, AuthIdRelationId, InvalidOid, 0);
+	return raft_lock_is_held(&tag, ShareUpdateExclusiveLock) ||
+		raft_lock_is_held(&tag, ShareRowExclusiveLock);
+}
+
+bool
 raft_roles_lock_has_waiters(void)
 {
 	LOCKTAG		tag;
@@ -176,6 +187,7 @@ raft_roles_export_changes(const RaftRoleChanges *changes, Oid database)
 {
 	List	   *records = database == raft_roles_database() ? describe_changed_roles(changes) : NIL;
 
+	raft_assert(raft_roles_are_locked());
 	if (database == MyDatabaseId)
 		records = update_list(records);
 	if (list_member_oid(changes->databases, database))

@@ -126,6 +126,20 @@ raft_prepared_finish(Oid database, const uint8 *id, bool commits)
 		report_unavailable(database, "It does not commit entries at present.");
 }
 
+/*
+ * Commits or discards the changes of another session's transaction, as try_finish() does.  "outcome" is
+ * the coordinator's answer.  Only if the coordinator's database "is_dropped" can we do without one.
+ */
+static bool
+decide(const RaftPrepared *prepared, RaftOutcome outcome, bool is_dropped)
+{
+	if (is_dropped)
+		raft_assert(prepared->is_abandoned && outcome != RAFT_OUTCOME_APPLIED);
+	else
+		raft_assert(outcome == RAFT_OUTCOME_APPLIED || outcome == RAFT_OUTCOME_FAILED);
+	return try_finish(prepared->participant, prepared->id, outcome == RAFT_OUTCOME_APPLIED);
+}
+
 /* Finishes a transaction as its coordinator says.  Returns false if it stays in doubt. */
 static bool
 settle(const RaftPrepared *prepared)
@@ -133,6 +147,8 @@ settle(const RaftPrepared *prepared)
 	RaftOutcome outcome = RAFT_OUTCOME_STOPPED;
 	uint8		head[RAFT_REQUEST_HEAD];
 
+	/* The question would abort our own transaction. */
+	raft_assert(participants == NIL || memcmp(prepared->id, request_id.data, UUID_LEN) != 0);
 	raft_request_head(head, prepared->id, RAFT_PREPARED_RETENTION);
 	foreach_oid(database, raft_replicated_databases())
 	{
@@ -148,7 +164,7 @@ settle(const RaftPrepared *prepared)
 			outcome = propose(database, RAFT_ENTRY_ABORT, head, sizeof(head));
 	}
 	return (outcome == RAFT_OUTCOME_APPLIED || outcome == RAFT_OUTCOME_FAILED) &&
-		try_finish(prepared->participant, prepared->id, outcome == RAFT_OUTCOME_APPLIED);
+		decide(prepared, outcome, false);
 }
 
 List *
@@ -256,7 +272,7 @@ raft_prepared_discard(int64 database_id)
 	foreach_ptr(const RaftPrepared, prepared, raft_prepared_list(InvalidOid))
 	{
 		if (prepared->database_id == database_id && prepared->is_abandoned)
-			is_done &= try_finish(prepared->participant, prepared->id, false);
+			is_done &= decide(prepared, RAFT_OUTCOME_STOPPED, true);
 	}
 	return is_done;
 }
@@ -298,6 +314,8 @@ raft_prepare(Oid database, RaftTerm term, const List *records)
 	Oid			deciding = raft_database_is_replicated(MyDatabaseId) ? MyDatabaseId : database;
 	RaftGroup  *coordinator = raft_group_find(deciding);
 	char	   *name = get_database_name(deciding);
+
+	raft_assert(raft_roles_are_locked() && !list_member_oid(participants, database));
 
 	/* Sessions that have waited for the lock must not each leave a transaction in doubt. */
 	if (coordinator == NULL || raft_group_role(coordinator) != RAFT_LEADER)
@@ -344,6 +362,9 @@ raft_prepared_commit(Oid database, RaftTerm term)
 	RaftProposalResult result;
 	RaftGroup  *group;
 
+	/* One participant's log cannot decide for another. */
+	raft_assert(list_length(participants) == 1 && linitial_oid(participants) == database);
+	raft_assert(raft_roles_are_locked());
 	memcpy(finish.id, request_id.data, UUID_LEN);
 	result = raft_propose_to(database, RAFT_ENTRY_FINISH, (char *) &finish, sizeof(finish));
 	group = raft_group_find(database);

@@ -19,6 +19,7 @@
 #include "server/group/database_label.h"
 #include "server/group/shared.h"
 #include "server/tables/table.h"
+#include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -286,6 +287,7 @@ apply_finish(Relation table, const char *id, RaftFinishKind kind)
 			(void) raft_table_update(table, tuple->t_self, values, nulls);
 			continue;
 		}
+		raft_assert(kind == RAFT_FINISH_COMMITTED || kind == RAFT_FINISH_ABORTED);
 		raft_roles_apply(kind == RAFT_FINISH_COMMITTED ? records_of(values) : NIL);
 		CatalogTupleDelete(table, &tuple->t_self);
 	}
@@ -298,6 +300,7 @@ raft_prepared_apply(const RaftEntry *entry)
 	const char *id = pq_getmsgbytes(&in, UUID_LEN);
 	Relation	table = raft_table_open(&raft_prepared_table, RowExclusiveLock);
 
+	raft_assert(raft_is_applier());
 	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */
 	if (entry->kind == RAFT_ENTRY_PREPARE)
 		apply_prepare(table, id, &in, entry->term);

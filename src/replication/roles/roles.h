@@ -49,6 +49,9 @@ extern void raft_roles_lock(bool renames);
 /* Undoes one call of raft_roles_lock(false) in the same subtransaction. */
 extern void raft_roles_unlock(void);
 
+/* Returns true if this transaction holds raft_roles_lock(). */
+extern bool raft_roles_are_locked(void);
+
 /* Returns true if another process waits because this transaction has taken one of these locks. */
 extern bool raft_roles_lock_has_waiters(void);
 

@@ -518,6 +518,7 @@ raft_store_role_name(Oid role, const char *name)
 	set(&values, Anum_pg_authid_rolname, DirectFunctionCall1(namein, CStringGetDatum(name)));
 	write_row(AuthIdRelationId, raft_catalog_cached(AUTHOID, role, "role"), &values);
 	raft_role_set_key(role, key);
+	raft_assert(strcmp(raft_role_key(role, NULL), key) == 0);
 }
 
 void

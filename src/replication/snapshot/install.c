@@ -16,6 +16,7 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/partition.h"
+#include "catalog/pg_am.h"
 #include "commands/sequence.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"
@@ -39,6 +40,7 @@
 #include "server/tables/node.h"
 #include "server/tables/preexisting_data.h"
 #include "server/tables/skips.h"
+#include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
@@ -76,6 +78,7 @@ copy_table(const RaftSnapshotItem *item, bool is_new)
 			raft_invalid_switch_off(table);
 		raft_storage_renew(table);
 	}
+	raft_assert(table->rd_rel->relam != HEAP_TABLE_AM_OID || RelationGetNumberOfBlocks(table) == 0);
 	raft_rows_copy(table, item);
 	raft_assert(!CheckRelationLockedByMe(table, AccessExclusiveLock, false));
 	raft_injection_point("snapshot_rows");
@@ -399,6 +402,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	List	   *roles;
 	RaftGroupInstalled *description;
 
+	raft_assert(!group->is_witness);
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	lock_commits_out(group);
@@ -441,6 +445,9 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	if (is_repair)				/* raft_repair() tries to keep the log; let it catch up */
 		await_log(group, index);
 	lock_readers_out(state, definitions);
+
+	/* The commit unlinks the old files, with whatever a session might have committed to them. */
+	raft_assert(raft_commit_locks_exclude_all());
 	raft_injection_point("snapshot_commit");
 	PopActiveSnapshot();
 	CommitTransactionCommand();
@@ -466,6 +473,7 @@ raft_install_position(RaftGroup *group, const RaftGroupMember *source, RaftIndex
 {
 	RaftInstalled installed = {.source = source->name};
 
+	raft_assert(group->is_witness);
 	raft_source_log_position(group, 0, &installed);
 	if (installed.index < least)
 		ereport(ERROR,

@@ -17,6 +17,7 @@
 #include "commands/seclabel.h"
 #include "server/group/shared.h"
 #include "storage/lock.h"
+#include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "utils/snapmgr.h"
 
@@ -52,6 +53,11 @@ raft_database_label(Oid database)
 void
 raft_database_set_label(Oid database, RaftDatabaseState state, int64 id)
 {
+	int64		old_id = raft_database_label(database).id;
+
+	/* Only a replicated database is tied to a row, and always to the same one. */
+	raft_assert((id != 0) == (state == RAFT_DATABASE_READY || raft_database_is_pending(state)));
+	raft_assert(state == RAFT_DATABASE_NONE || old_id == 0 || old_id == id);
 	SetSecurityLabel(&(ObjectAddress) {DatabaseRelationId, database, 0}, RAFT_DATABASE_PROVIDER,
 					 state == RAFT_DATABASE_NONE ? NULL :
 					 psprintf("%s " INT64_FORMAT, raft_database_states[state], id));

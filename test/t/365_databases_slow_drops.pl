@@ -92,4 +92,22 @@ foreach my $option ('WITH (FORCE)', 'without FORCE')
 		'ok', "DROP DATABASE IF EXISTS $option succeeds after a failed CREATE DATABASE");
 }
 
+# --- a copy leaves its group just before it would be dropped ---
+
+my $late = RaftInjection->new($cluster, $followers[0]);
+
+dev('CREATE DATABASE saved');
+$cluster->settle;
+$late->set('database_drop_begins', 'wait');
+dev('DROP DATABASE saved');
+$late->wait_reached('database_drop_begins');
+$cluster->outcome($followers[0], "SELECT $_()", dbname => 'saved') foreach qw(raft_stop raft_leave);
+$late->clear('database_drop_begins');
+$cluster->becomes(
+	[ $followers[0] ],
+	q{SELECT count(*) FROM pg_locks JOIN pg_database ON oid = objid WHERE datname = 'saved'},
+	0, 'the reconciler lets go of a copy that has left its group');
+is($cluster->outcome($followers[0], 'SELECT', dbname => 'saved'),
+	'ok', 'a copy that has left its group during a drop stays open');
+
 done_testing();

@@ -549,7 +549,11 @@ raft_autostart_clear(Oid database)
 void
 raft_database_begin_drop(Oid database)
 {
-	raft_database_set_label(database, RAFT_DATABASE_DROPPING, raft_database_label(database).id);
+	int64		id = raft_database_label(database).id;
+
+	if (id == 0)
+		return;					/* raft_leave() has come first */
+	raft_database_set_label(database, RAFT_DATABASE_DROPPING, id);
 	if (raft_database_has_label(database))
 		set_label(database, format_label(LABEL_STOPPED, database, false));
 	remember_change(CHANGE_STOP, database, RAFT_GROUP_FREE);

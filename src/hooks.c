@@ -586,6 +586,7 @@ emit_log(ErrorData *edata)
 	raft_client_login_error(edata);
 	raft_relay_deliver_cancel(edata);
 	raft_probe_filter_log(edata);
+	raft_login_filter_log(edata);
 	if (previous.emit_log && edata->output_to_server)
 		previous.emit_log(edata);
 }

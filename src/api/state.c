@@ -10,6 +10,7 @@
 #include "postgres.h"
 
 #include "api/row.h"
+#include "commands/dbcommands.h"
 #include "miscadmin.h"
 #include "provisioning/provisioning.h"
 #include "replication/apply/blockers.h"
@@ -17,6 +18,7 @@
 #include "replication/snapshot/snapshot.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/outcome.h"
+#include "utils/lsyscache.h"
 
 RAFT_SQL_FUNCTION(raft_sql_state);
 RAFT_SQL_FUNCTION(raft_sql_is_leader);
@@ -109,6 +111,8 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 	if (status->no_successor)
 		add_trouble(&text, psprintf("no other member could take over: %s",
 									raft_describe_successors(group, status, RAFT_ANY_SUCCESSOR)));
+	if (text.len == 0 && leadership->leader == 0 && status->last == 1)
+		return pstrdup("waiting for the group's first election");
 	return text.len > 0 ? text.data : NULL;
 }
 
@@ -143,6 +147,9 @@ add_group_state(Row *row, RaftGroup *group)
 		raft_applying_worker(group) != RAFT_WORKER_SNAPSHOT)
 		status.health = RAFT_HEALTHY;
 	add_state(row, state, &leadership, status.health);
+	if (state == RAFT_GROUP_STARTING && error[0] == '\0')
+		strlcpy(error, raft_group_snapshot_wanted(group) ? "waiting for a snapshot from another member" :
+				"waiting for the node worker to start", sizeof(error));
 	add_text(row, is_running && error[0] == '\0' ? trouble_text(group, &leadership, &status) : error);
 	add_text(row, is_running ? raft_describe_change(group) : NULL);
 }
@@ -179,8 +186,14 @@ raft_sql_state(PG_FUNCTION_ARGS)
 	}
 	else
 	{
+		char	   *reason = has_node ? NULL : raft_starter_reason(MyDatabaseId);
+
+		if (!has_node && reason == NULL && raft_database_is_listed(get_database_name(MyDatabaseId)))
+			reason = raft_node_name[0] != '\0' && raft_members_list[0] != '\0' ?
+				"waiting to found or join its group" :
+				"\"raft_pg.node\" and \"raft_pg.members\" are not both set";
 		add_text(&row, has_node ? "stopped" : "not started");
-		add_text(&row, has_node ? NULL : raft_starter_reason(MyDatabaseId));
+		add_text(&row, reason);
 	}
 	add_nulls(&row, 1);
 	RETURN_ROW(row);

@@ -79,7 +79,8 @@ const char *
 raft_founding_obstacle(const RaftAnswer *answer, const RaftNodeRow *wanted)
 {
 	if (answer->error != NULL)
-		return psprintf("cannot be asked: %s", answer->error);
+		return answer->is_not_ready ? "is not ready yet" :
+			answer->reached ? "cannot be asked" : "cannot be reached";
 	if (raft_has_answered(answer, STANDING_STATE, "formed"))
 		return "is a member";
 	if (raft_has_answered(answer, STANDING_STATE, "data"))

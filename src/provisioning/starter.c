@@ -83,15 +83,15 @@ raft_starter_reason(Oid database)
 	return text;
 }
 
-/* Stores why this starter waits, or "" if it no longer does.  "detail" may be NULL. */
+/* Stores why this starter waits, or "" if it no longer does. */
 static void
-publish_reason(const char *message, const char *detail)
+publish_reason(const char *message)
 {
 	RaftStarterReason *reason = &raft_shared->starter_reasons[MyDatabaseId % RAFT_STARTER_REASONS];
 
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
 	reason->database = MyDatabaseId;
-	snprintf(reason->message, sizeof(reason->message), detail != NULL ? "%s: %s" : "%s", message, detail);
+	strlcpy(reason->message, message, sizeof(reason->message));
 	LWLockRelease(raft_shared->lock);
 }
 
@@ -105,6 +105,7 @@ static void
 check_may_found(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
 {
 	StringInfoData text;
+	StringInfo	causes = makeStringInfo();
 	bool		exists = false;
 
 	initStringInfo(&text);
@@ -114,16 +115,20 @@ check_may_found(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
 
 		exists |= raft_has_answered(&answers[i], STANDING_STATE, "formed");
 		if (obstacle != NULL)
-			appendStringInfo(&text, "%snode \"%s\" %s", text.len > 0 ? "; " : "", answers[i].name,
-							 obstacle);
+			appendStringInfo(&text, "%snode \"%s\", which %s", text.len > 0 ? "; " : "waiting for ",
+							 answers[i].name, obstacle);
+		if (answers[i].error != NULL && !answers[i].is_not_ready)
+			appendStringInfo(causes, "%s%s", causes->len > 0 ? "; " : "", answers[i].error);
 	}
 	if (exists)
 		ereport(ERROR,
 				(errmsg("the group exists, but has no leader: %s", text.data),
+				 causes->len > 0 ? errdetail_internal("%s", causes->data) : 0,
 				 errhint("Start the members that still have their data.  If they are no majority, see \"When a majority is lost\" in the manual, and raft_recover().")));
 	if (text.len > 0)
 		ereport(ERROR,
-				(errmsg("a group may exist already: %s", text.data),
+				(errmsg_internal("%s", text.data),
+				 causes->len > 0 ? errdetail_internal("%s", causes->data) : 0,
 				 errhint("A new group is founded only when all of \"raft_pg.members\" answer that they belong to none.  If one has data, call raft_start() there.")));
 }
 
@@ -275,17 +280,19 @@ report_wait(const char *database)
 {
 	static RaftLogThrottle throttle;
 	ErrorData  *error = CopyErrorData();
+	char	   *reason = psprintf(error->detail != NULL ? "%s: %s" : "%s", error->message, error->detail);
 
 	raft_worker_end_if_asked();
 	FlushErrorState();
 	AbortCurrentTransaction();
-	publish_reason(error->message, error->detail);
-	if (raft_log_throttle_due(&throttle, error->message))
+	publish_reason(reason);
+	if (raft_log_throttle_due(&throttle, reason))
 		ereport(LOG,
 				(errmsg("Raft node \"%s\" of database \"%s\" cannot start yet: %s", raft_node_name,
 						database, error->message),
 				 error->detail != NULL ? errdetail_internal("%s", error->detail) : 0,
 				 error->hint != NULL ? errhint("%s", error->hint) : 0));
+	pfree(reason);
 	FreeErrorData(error);
 }
 
@@ -322,7 +329,7 @@ starter_body(void *database)
 		raft_worker_end_if_asked();
 		raft_handle_interrupts();
 	}
-	publish_reason("", NULL);
+	publish_reason("");
 }
 
 /*

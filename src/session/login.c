@@ -22,6 +22,7 @@
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
+#include "replication/roles/member_roles.h"
 #include "replication/walsender.h"
 #include "server/group/control.h"
 #include "server/group/database_label.h"
@@ -260,6 +261,24 @@ needs_relay(const Port *port, Oid database, bool is_read_only)
 	return raft_server_group() != NULL && !raft_leads_main_group();
 }
 
+/*
+ * Raises FATAL 57P03 if another member logs in before this server has the members' role.
+ * PostgreSQL would report a wrong password instead.  Call this before any catalog is opened, so that
+ * the syscache still lacks a role that the starter has created during the authentication.
+ */
+static void
+check_members_role(const Port *port)
+{
+	char	   *role;
+
+	if (raft_login_claims_member(port) && raft_node_name[0] != '\0' &&
+		!OidIsValid(get_role_oid(port->user_name, true)) &&
+		(role = raft_conninfo_role(raft_member_options)) != NULL && strcmp(role, port->user_name) == 0)
+		ereport(FATAL,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("this server has not created role \"%s\" yet", role)));
+}
+
 void
 raft_client_login(Port *port, int status)
 {
@@ -276,6 +295,7 @@ raft_client_login(Port *port, int status)
 
 	if (status == STATUS_EOF)
 		return;					/* client hung up, e.g. to prompt for a password */
+	check_members_role(port);
 	database = is_physical ? raft_roles_database() : await_database(port, status);
 	user = status == STATUS_OK ? get_role_oid(port->user_name, true) : InvalidOid;
 	if (OidIsValid(user) && !raft_login_claims_member(port))

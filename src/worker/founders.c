@@ -142,6 +142,9 @@ read_answer(const RaftAnswer *answer, const char *group_id, State *state)
 {
 	const char *values[4];
 
+	/* A member's first Raft snapshot ends the sessions there, which may include ours. */
+	if (answer->is_not_ready || (answer->sqlstate != NULL && strcmp(answer->sqlstate, "57P01") == 0))
+		return "is not ready yet";
 	if (answer->error != NULL)
 		return psprintf("cannot be asked: %s", answer->error);
 	for (int i = 0; i < (int) lengthof(values); i++)

@@ -47,31 +47,48 @@ $cluster->configure(['a'], members => $cluster->list(@abc), member_options => 'p
 logs('a', qr/cannot start yet: .* contains a password/, 'and a password');
 is(run('a', q{SELECT count(*) FROM pg_roles WHERE rolname = 'raft'}, 'postgres'),
 	0, 'no role is created meanwhile');
+
+# Tries to log in to a as another member does, and returns the error.
+sub member_login
+{
+	my $conninfo = "host=127.0.0.1 user=raft password=guess application_name='raft_pg: b -> a'";
+	return (run_command([ qw(psql -Xw -p), $cluster->node('a')->port, $conninfo ]))[1];
+}
+$cluster->configure(['a'], member_options => 'user=raft', members => 'b=x');
+$cluster->becomes(['a'], 'SHOW raft_pg.members', 'b=x', 'the server still cannot create the role');
+like(
+	member_login(),
+	qr/has not created role "raft" yet/,
+	'a member that calls early learns why it is refused');
+unlike(
+	log_of('a'),
+	qr/FATAL: .*"raft"/,
+	'a member that calls early is not logged as a failed login');
 is($cluster->node('a')->psql('postgres', 'CREATE DATABASE plain'), 0, 'template1 can be copied');
 
 # --- founding, after mistakes in the password file and the list ---
 
 RaftListed::write_password_file(mode => 0640);
-$cluster->configure(['a'], member_options => 'user=raft');
+$cluster->configure(['a'], members => $cluster->list(@abc));
 ok( $cluster->waits('a', qr/no password supplied/),
 	'a password file that others can read is ignored');
 RaftListed::write_password_file(password => 'wrong');
-ok($cluster->waits('a', qr/already: node "b"/),
+ok($cluster->waits('a', qr/^waiting for node "b"/),
 	"once its mode is right, the members' role gets the password");
+member_login();
+logs('a', qr/FATAL: +password authentication failed/, 'a wrong password of a member is logged');
 RaftListed::write_password_file();
 $cluster->configure(['c'], members => $cluster->list(qw(a b c d)));
 $cluster->start_again('b');
-ok($cluster->waits($_, qr/^a group may exist already: node "c" cannot be asked/),
+ok($cluster->waits($_, qr/^waiting for node "c", which cannot be reached: .*refused/),
 	"$_ waits for the third server")
   foreach qw(a b);
 is(run('a', 'SHOW transaction_read_only'), 'on', 'and is read-only');
 $cluster->start_again('c');
-ok($cluster->waits('a', qr/node "c" has another "raft_pg.node" or other "raft_pg.members"/),
+ok( $cluster->waits('a', qr/node "c", which has another "raft_pg.node" or other "raft_pg.members"/),
 	'which must have the same members');
-is( scalar(
-		() = log_of('a') =~ /cannot start yet: a group may exist already: node "c" has another/g),
-	1,
-	'a reason is logged once');
+is(scalar(() = log_of('a') =~ /cannot start yet: waiting for node "c", which has another/g),
+	1, 'a reason is logged once');
 $cluster->configure(['c'], members => $cluster->list(qw(c b a)));
 ok($cluster->wait_members(@abc), 'in any order: three empty servers found a group');
 is(run('b', q{SELECT rolsuper, rolpassword ~ '^SCRAM' FROM pg_authid WHERE rolname = 'raft'}),
@@ -188,7 +205,7 @@ $cluster->empty(@abc);
 $cluster->configure([qw(a b)], members => $cluster->list(qw(a b d)));
 $cluster->configure(['d'],     members => $cluster->list(qw(a b)) . ', d=127.0.0.1:1');
 $cluster->start_again('a');
-ok($cluster->waits('a', qr/already: node "b"/), 'an empty server waits for the one with data');
+ok($cluster->waits('a', qr/^waiting for node "b"/), 'an empty server waits for the one with data');
 like(
 	($cluster->node('d')->psql('app', q{SELECT raft_start('a')}))[2],
 	qr/this server is not node "a"/,
@@ -220,7 +237,7 @@ is(run($_, $locale), $adopted, "$_ has the encoding and locale of the adopted da
 
 $cluster->empty(qw(a b d));
 $cluster->start_again('a');
-$cluster->waits('a', qr/a group may exist/);
+$cluster->waits('a', qr/^waiting for/);
 run('a', 'SELECT raft_start()');
 $cluster->configure([qw(a b)], members => $cluster->list('a'));
 ok($cluster->wait_members('a'),

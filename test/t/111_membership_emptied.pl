@@ -51,8 +51,8 @@ cmp_ok($cluster->id('c'), '>', 3, 'as a new member');
 # --- the combinations ---
 
 # Each one begins with a copy of the same group.  Files keep their inodes, or they would be clones.
-my %id = map { $_ => $cluster->id($_) } @abc;
-my %data = map { $_ => $cluster->node($_)->data_dir } @abc;
+my %id    = map { $_ => $cluster->id($_) } @abc;
+my %data  = map { $_ => $cluster->node($_)->data_dir } @abc;
 my $group = $cluster->value('a', 'SELECT group_id FROM raft.node');
 
 $cluster->node($_)->stop foreach @abc;
@@ -71,13 +71,15 @@ foreach my $combination ($ENV{RAFT_LONG} ? glob '{i,a,e,x}' x 3 : qw(iae aee eex
 	next if !@$started;
 
 	RaftDirectory::set_back($cluster->node($_), "$data{$_}.image") foreach @$intact, @$absent;
-	my %kept = map { $_ => RaftDirectory::replace($cluster->node($_), "$data{$_}.empty") } @$emptied;
+	my %kept =
+	  map { $_ => RaftDirectory::replace($cluster->node($_), "$data{$_}.empty") } @$emptied;
 	$cluster->start_again(@$intact, @$started);
 
 	if (@$intact < 2 && @$started < 3)
 	{
-		my $reason = @$intact ? qr/^the group exists, but has no leader/ : qr/^a group may exist/;
-		my $others = join '.*', map { qq{node "$_" } . ($kind{$_} eq 'i' ? 'is a member' : 'cannot be') }
+		my $reason = @$intact ? qr/^the group exists, but has no leader/ : qr/^waiting for/;
+		my $others = join '.*',
+		  map { qq{node "$_", which } . ($kind{$_} eq 'i' ? 'is a member' : 'cannot be') }
 		  grep { $kind{$_} ne 'e' } @abc;
 
 		# an emptied server is no obstacle once it answers: the reason names only the others

@@ -116,9 +116,9 @@ $cluster->empty(@abc);
 $cluster->configure(\@abc, databases => 'app');
 RaftDirectory::replace($cluster->node('c'), $backup);
 $cluster->start_again(@abc);
-ok($cluster->waits($_, qr/^the group exists, but has no leader: node "c" is a member/),
-	"$_ founds no group beside a restored backup")
-  foreach qw(a b);
+ok( $cluster->waits(
+		$_, qr/^the group exists, but has no leader: waiting for node "c", which is a member/),
+	"$_ founds no group beside a restored backup") foreach qw(a b);
 is(rows('c'), 1, 'which keeps its data');
 
 # --- five members ---

@@ -167,11 +167,12 @@ raft_definitions_end_sessions(int requester, bool is_upgrade)
 	const char *spared = !is_upgrade ? "backend_type ~ '^raft_pg '" :
 		"backend_type ~ '^raft_pg (node|snapshot)'"
 		" OR application_name ~ '^" RAFT_APPLICATION_NAME "'";
-	bool		has_sessions = false;
+	bool		has_clients = false;
 
 	LockSharedObject(DatabaseRelationId, MyDatabaseId, 0, ShareLock);
 	SPI_connect();
-	if (SPI_execute(psprintf("SELECT pid FROM pg_stat_get_activity(NULL) WHERE pid <> %d AND NOT (%s)",
+	if (SPI_execute(psprintf("SELECT pid, application_name ~ '^" RAFT_APPLICATION_NAME "' IS NOT TRUE"
+							 " FROM pg_stat_get_activity(NULL) WHERE pid <> %d AND NOT (%s)",
 							 requester, spared), false, 0) != SPI_OK_SELECT)
 		elog(ERROR, "could not terminate the sessions of this database");
 	for (uint64 i = 0; i < SPI_processed; i++)
@@ -181,9 +182,9 @@ raft_definitions_end_sessions(int requester, bool is_upgrade)
 		if (raft_database_of_process(pid) != MyDatabaseId)
 			continue;
 		(void) DirectFunctionCall2(pg_terminate_backend, Int32GetDatum(pid), Int64GetDatum(0));
-		has_sessions = true;
+		has_clients |= SPI_getvalue(SPI_tuptable->vals[i], SPI_tuptable->tupdesc, 2)[0] == 't';
 	}
-	if (has_sessions)
+	if (has_clients)
 		ereport(LOG,
 				(errmsg("terminating the sessions of this database because its objects get the OIDs of the Raft group")));
 	SPI_finish();

@@ -621,6 +621,14 @@ is_labeled_alone(Oid database)
  * when the node is stopped.
  */
 bool
+raft_database_is_stopped(Oid database)
+{
+	char	   *label = get_label(database);
+
+	return label != NULL && label_has_word(label, LABEL_STOPPED);
+}
+
+bool
 raft_database_is_alone(Oid database)
 {
 	RaftGroup  *group = raft_group_find(database);

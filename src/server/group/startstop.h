@@ -73,6 +73,9 @@ extern bool raft_database_has_label(Oid database);
  */
 extern bool raft_database_is_member(Oid database);
 
+/* Returns true if the database's security label says that its node is not to be started. */
+extern bool raft_database_is_stopped(Oid database);
+
 /*
  * Returns true if the database has a node that replicates it.  Unlike raft_replicates_database(),
  * this reads the security label, and so works from any database.

@@ -163,7 +163,11 @@ check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admissio
 	is_named = found != NULL && strcmp(found->name, caller->name) == 0;
 	if (!admission->proven && !admission->was_named &&
 		!(is_named && (admission->naming.forming || admission->known)))
+	{
+		admission->is_early = is_named && found->log_id == caller->intro.log_id &&
+			caller->intro.recipient_log == 0;
 		refuse_unproven(caller->name, caller->intro.recipient_log);
+	}
 	admission->known = true;
 	if (found != NULL)
 		admission->naming.log_id = found->log_id;

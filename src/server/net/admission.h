@@ -43,6 +43,9 @@ typedef struct RaftAdmission
 	bool		is_at_home;		/* true if our configuration has "conninfo" for the caller */
 	RaftPeerNaming naming;
 	uint64		config_version;
+
+	/* true if the sender was refused as a member whose configuration lacks our log's ID so far */
+	bool		is_early;
 } RaftAdmission;
 
 /*

@@ -118,6 +118,17 @@ failed(Question *question, const char *error)
 
 /* --- connecting --- */
 
+/* Marks the query to one member as failed because PQconnectPoll() has failed. */
+static void
+failed_to_connect(Question *question)
+{
+	RaftStreamError error;
+
+	raft_stream_error_of_connection(question->conn, &error);
+	question->answer->is_not_ready = raft_stream_error_is_not_ready(&error);
+	failed(question, error.reason);
+}
+
 /* Starts to connect to the member's current address, without waiting. */
 static void
 connect_member(Asking *asking, Question *question)
@@ -132,6 +143,9 @@ connect_member(Asking *asking, Question *question)
 		failed(question, error);
 		return;
 	}
+
+	/* Only verbose error messages contain the SQLSTATE of a refused connection. */
+	(void) PQsetErrorVerbosity(question->conn, PQERRORS_VERBOSE);
 	question->state = ASK_CONNECTING;
 	question->wants = WL_SOCKET_WRITEABLE;
 }
@@ -204,6 +218,7 @@ advance_resolving(Asking *asking, Question *question)
 static void
 send_query(Question *question)
 {
+	(void) PQsetErrorVerbosity(question->conn, PQERRORS_DEFAULT);
 	question->answer->reached = true;
 	if (question->answer->query == NULL)
 	{
@@ -248,7 +263,7 @@ advance_connecting(Asking *asking, Question *question)
 				connect_member(asking, question);
 			}
 			else
-				failed(question, PQerrorMessage(question->conn));
+				failed_to_connect(question);
 			break;
 	}
 }

@@ -299,6 +299,7 @@ introduce(RaftLink *link, RaftTime now)
 		return false;
 	}
 	link->introduced = true;
+	link->lacked_proof = link->log_id == 0;
 	return true;
 }
 

@@ -51,6 +51,9 @@
 #define MIN_BACKOFF_MS		100
 #define MAX_BACKOFF_MS		5000
 
+/* A peer that is not ready for this many microseconds is logged like any other that refuses us. */
+#define START_PATIENCE		(60 * USECS_PER_SEC)
+
 /*
  * Longest pause between attempts to connect while the peer keeps refusing for the same reason.
  * With jitter, this is at most a minute.
@@ -146,6 +149,7 @@ close_link(RaftLink *link)
 	link->stats.protocol = 0;
 	link->stats.is_silent = false;
 	link->introduced = false;
+	link->lacked_proof = false;
 	link->deadline = 0;
 	link->wants = 0;
 	link->socket_changed = true;
@@ -221,6 +225,19 @@ check_not_clone(RaftLink *link, RaftTime now, const RaftStreamError *failure)
 }
 
 /*
+ * Returns true if the peer's refusal is normal while nodes start, and has not lasted long: the peer
+ * is not ready, or wants the ID of its log, which our configuration does not have yet.
+ */
+static bool
+has_called_too_early(const RaftLink *link, const RaftStreamError *failure)
+{
+	return link->stats.refused_since != 0 &&
+		link->stats.last_error_time - link->stats.refused_since < START_PATIENCE &&
+		(raft_stream_error_is_not_ready(failure) ||
+		 (link->lacked_proof && strcmp(failure->sqlstate, "42501") == 0));
+}
+
+/*
  * Closes the link's connection after a failure, records the failure, and schedules the next
  * attempt to connect.  "refused" is true if the peer's server was reached, but rejected the login
  * or the stream.  The same lasting refusal twice in a row allows pauses of up to
@@ -232,12 +249,14 @@ raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failu
 	bool		was_open = link->stats.link == RAFT_LINK_STREAMING;
 	char		error[sizeof(link->stats.last_error)];
 	bool		same;
+	bool		is_early;
 
 	raft_copy_one_line(error, sizeof(error), failure->reason);
 	same = strcmp(error, link->stats.last_error) == 0;
 	strlcpy(link->stats.last_error, error, sizeof(error));
 	link->stats.last_error_time = GetCurrentTimestamp();
 	note_refusal(link, refused);
+	is_early = has_called_too_early(link, failure);
 	check_not_clone(link, now, failure);
 	if (strcmp(failure->sqlstate, unpack_sql_state(RAFT_ERRCODE_SET_BACK)) == 0)
 		raft_stop_set_back_node(link->name, error);
@@ -259,11 +278,12 @@ raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failu
 	back_off(link, now, refused && same && !raft_stream_error_is_transient(failure) ?
 			 MAX_REFUSED_BACKOFF_MS : MAX_BACKOFF_MS);
 
-	if (raft_log_throttle_due(&link->trouble, error))
+	if (raft_log_throttle_due(&link->trouble, is_early ? "" : error))
 	{
 		link->logged_open = false;
 		ereport(LOG,
-				(was_open ?
+				(is_early ? errmsg("waiting for Raft node \"%s\", which is not ready yet", link->name) :
+				 was_open ?
 				 errmsg("stream to Raft node \"%s\" ended: %s", link->name, error) :
 				 errmsg("could not open stream to Raft node \"%s\": %s", link->name, error)));
 	}

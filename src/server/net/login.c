@@ -127,6 +127,21 @@ check_admitted_everywhere(const Port *port)
 						port->remote_host, port->user_name)));
 }
 
+/* An error can be raised while an LWLock is held, so we must not take one here. */
+void
+raft_login_filter_log(ErrorData *edata)
+{
+	RaftGroup  *group;
+
+	if (edata->elevel != FATAL || MyProcPort == NULL || !raft_login_claims_member(MyProcPort))
+		return;
+	group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
+	if (edata->sqlerrcode == ERRCODE_CANNOT_CONNECT_NOW ||
+		(edata->sqlerrcode == ERRCODE_ADMIN_SHUTDOWN && group != NULL &&
+		 group->state == RAFT_GROUP_STARTING))
+		edata->output_to_server = false;
+}
+
 void
 raft_login_authenticated(const Port *port)
 {

@@ -64,6 +64,13 @@ extern void raft_login_add_connections(void);
 extern void raft_login_authenticated(const struct Port *port);
 
 /*
+ * Keeps a FATAL error out of the server log if it only means that another member has called too
+ * early: its login is refused with 57P03, or this node's first Raft snapshot ends its session.  That
+ * member tries again, and logs that it waits.
+ */
+extern void raft_login_filter_log(ErrorData *edata);
+
+/*
  * Called when LookupExplicitNamespace() has found a schema.  Raises an ERROR if another member's
  * query names any but pg_catalog in a database that lacks the extension.
  */

@@ -35,6 +35,7 @@
 #undef ENABLE_GSS
 
 #include "server/group/database_label.h"
+#include "server/group/startstop.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
 #include "server/net/peer.h"
@@ -117,14 +118,23 @@ choose_version(const char *caller, int32 lowest, int32 highest)
 	return (uint16) version;
 }
 
+/*
+ * Returns this database's group, or raises an error unless it runs.  That is 57P03 if the node is
+ * starting, or if the starter has yet to create it: a leader calls as soon as it has admitted a node.
+ */
 static RaftGroup *
 running_group(void)
 {
-	RaftGroup  *group = raft_group_require();
+	RaftGroup  *group;
 	char		error[512];
-	char		hint[256];
-	RaftGroupState state = raft_group_get_state(group, error, hint);
+	RaftGroupState state;
 
+	if (raft_my_group() == NULL && raft_starts_from_settings(MyDatabaseId) &&
+		!raft_database_is_stopped(MyDatabaseId))
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("Raft is not running in this database yet")));
+	group = raft_group_require();
+	state = raft_group_get_state(group, error, NULL);
 	if (state == RAFT_GROUP_STARTING)
 
 		/*
@@ -134,7 +144,8 @@ running_group(void)
 		raft_group_bring_news(group);
 	if (state != RAFT_GROUP_RUNNING)
 		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				(errcode(state == RAFT_GROUP_STARTING ? ERRCODE_CANNOT_CONNECT_NOW :
+						 ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("Raft group of this database is not accepting streams"),
 				 state == RAFT_GROUP_STARTING && error[0] != '\0' ?
 				 errdetail("It is starting: %s.", error) :
@@ -532,7 +543,7 @@ serve(FunctionCallInfo fcinfo, RaftStream *stream)
 /*
  * Rethrows the current error, with which the stream is refused, after recording it for the status
  * views.  Keeps it out of the server log if the same reason was logged recently, since the other
- * node retries forever.
+ * node retries forever.  Likewise if that node has only called too early; it logs that itself.
  */
 pg_noreturn static void
 refuse(const RaftStream *stream)
@@ -544,7 +555,8 @@ refuse(const RaftStream *stream)
 	FlushErrorState();
 	if (error->detail != NULL)
 		reason = psprintf("%s (%s)", error->message, error->detail);
-	if (!raft_refusals_note(stream->admission.known ? stream->caller.intro.id : 0, reason))
+	if (!raft_refusals_note(stream->admission.known ? stream->caller.intro.id : 0, reason) ||
+		error->sqlerrcode == ERRCODE_CANNOT_CONNECT_NOW || stream->admission.is_early)
 		error->output_to_server = false;
 	error->hide_stmt = true;
 	error->context = psprintf("stream of Raft node \"%s\" into database \"%s\"",

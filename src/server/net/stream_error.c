@@ -114,6 +114,12 @@ raft_stream_error_is_transient(const RaftStreamError *error)
 }
 
 bool
+raft_stream_error_is_not_ready(const RaftStreamError *error)
+{
+	return strcmp(error->sqlstate, "57P03") == 0 || strcmp(error->sqlstate, "57P01") == 0;
+}
+
+bool
 raft_stream_error_is_removal(const RaftStreamError *error)
 {
 	return strcmp(error->sqlstate, unpack_sql_state(RAFT_ERRCODE_REMOVED)) == 0;

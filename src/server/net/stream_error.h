@@ -18,7 +18,7 @@
 
 typedef struct RaftStreamError
 {
-	char		reason[256];
+	char		reason[1024];
 	char		sqlstate[6];	/* SQLSTATE from the peer's server; "" = there is none */
 } RaftStreamError;
 
@@ -39,6 +39,12 @@ extern void raft_stream_error_of_connection(const PGconn *conn, RaftStreamError 
  * lack of resources, a server that starts or stops, or a lock timeout.
  */
 extern bool raft_stream_error_is_transient(const RaftStreamError *error);
+
+/*
+ * Returns true if the error says that the other server or its node is starting or stopping: it takes
+ * no connections now, or has terminated ours, as a node does for its first Raft snapshot.
+ */
+extern bool raft_stream_error_is_not_ready(const RaftStreamError *error);
 
 /* Returns true if the error says that this node was removed from its group. */
 extern bool raft_stream_error_is_removal(const RaftStreamError *error);

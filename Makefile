@@ -89,7 +89,8 @@ $(object_directories):
 
 clean: $(if $(own_goals),clean-simulator)
 
-# Check that the server preloads raft_pg, unless pg_regress starts a temporary one.
+# Check that the server preloads raft_pg and has no group, unless pg_regress starts a temporary one.
+# A group that an earlier run has left does not count, since pg_regress drops its database.
 .PHONY: server-preloads
 server-preloads:
 ifeq (,$(findstring --temp-instance,$(REGRESS_OPTS) $(EXTRA_REGRESS_OPTS)))
@@ -99,6 +100,14 @@ ifeq (,$(findstring --temp-instance,$(REGRESS_OPTS) $(EXTRA_REGRESS_OPTS)))
 		*) echo "make installcheck: the server must have shared_preload_libraries = 'raft_pg' and be restarted" >&2; \
 		   exit 1;; \
 	esac
+	@found=$$('$(bindir)/psql' -XAtq -d postgres -c "SELECT string_agg(datname, ', ') \
+		FROM pg_database d JOIN pg_shseclabel l ON (objoid, classoid) = (d.oid, d.tableoid) \
+		WHERE provider = 'raft_pg' AND datname <> '$(CONTRIB_TESTDB)'" \
+		-c 'SHOW raft_pg.databases') || exit 1; \
+	[ -z "$$found" ] || { set -f; \
+		echo 'make installcheck: the server already has a Raft group, or is set up for one, in:' $$found; \
+		echo 'The tests need a server without groups, and with an empty raft_pg.databases.'; \
+		exit 1; } >&2
 endif
 
 endif

@@ -1,7 +1,6 @@
 -- What applications are offered by settings, in a group of one.
 CREATE EXTENSION raft_pg;
-SELECT current_user AS admin \gset
-CREATE ROLE regress_app LOGIN;
+CREATE ROLE regress_app;    -- it never logs in: pg_hba.conf may admit only the user of the tests
 CREATE TABLE own (word text);
 GRANT ALL ON own TO regress_app;
 GRANT CREATE ON SCHEMA public TO regress_app;
@@ -24,10 +23,11 @@ BEGIN
 END $$;
 SELECT is_leader, term = (SELECT term FROM raft_state()) AS this_term FROM told WHERE is_leader;
 SET raft_pg.on_leader_change = 'public.tell';
-\c - regress_app
+\c -
+SET SESSION AUTHORIZATION regress_app;
 SET raft_pg.on_leader_change = 'public.tell';
 ALTER ROLE regress_app SET raft_pg.on_leader_change = 'public.tell';
-\c - :admin
+\c -
 
 -- reads with a lease
 SET raft_pg.lease_reads = on;
@@ -40,11 +40,13 @@ ALTER SYSTEM RESET raft_pg.lease_reads;
 SELECT pg_reload_conf();
 
 -- a node that does not lead is read-only for ordinary roles
-\c - regress_app
+\c -
+SET SESSION AUTHORIZATION regress_app;
 INSERT INTO own VALUES ('while it leads');
-\c - :admin
+\c -
 SELECT raft_stop();
-\c - regress_app
+\c -
+SET SESSION AUTHORIZATION regress_app;
 SHOW transaction_read_only;
 DO $$ BEGIN
     FOR i IN 1 .. 600 LOOP
@@ -55,7 +57,7 @@ DO $$ BEGIN
         END;
     END LOOP;
 END $$;
-\c - :admin
+\c -
 SELECT word FROM own;
 
 DROP EXTENSION raft_pg;

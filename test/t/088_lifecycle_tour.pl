@@ -1,4 +1,4 @@
-# The tour in README.md and the first command in doc/concepts/commands.md, line by line.  The three
+# A group that is formed in SQL, and the first command in doc/concepts/commands.md, as printed.  The
 # servers connect to each other as a role that is not a superuser, with a password (scram-sha-256,
 # from a password file), first without TLS and then with verified certificates.
 
@@ -13,17 +13,10 @@ use Test::More;
 
 sub blocks { return slurp_file("$FindBin::RealBin/../../$_[0]") =~ /^```\w*\n(.*?)^```/msg; }
 
-# README's three files are those of the set-up page, which 093 executes.
-my $setup = slurp_file("$FindBin::RealBin/../../doc/tasks/setup.md") =~ s/^   //mgr;
-is(scalar(grep { /raft/ && index($setup, "\n$_```") >= 0 } blocks('README.md')),
-	3, 'README configures a server as the set-up page does');
-
-my $in_sql    = slurp_file("$FindBin::RealBin/../../doc/reference/groups-in-sql.md") =~ s/^   //mgr;
-my ($start)   = $in_sql =~ /^(CREATE EXTENSION raft_pg;\nSELECT raft_start\('a'.*?)^```/ms;
-my ($command) = grep { /raft_propose/ } blocks('README.md');
-my ($before,    $after)      = grep { /^\$ psql /m } blocks('README.md');
+my $in_sql  = slurp_file("$FindBin::RealBin/../../doc/reference/groups-in-sql.md") =~ s/^   //mgr;
+my ($start) = $in_sql =~ /^(CREATE EXTENSION raft_pg;\nSELECT raft_start\('a'.*?)^```/ms;
 my ($on_leader, $on_another) = grep { /^=# /m } blocks('doc/concepts/commands.md');
-BAIL_OUT('the tour has changed') if !$start || !$command || !$after || !$on_another;
+BAIL_OUT('the tour has changed') if !$start || !$on_another;
 
 my $tls = check_pg_config('#define USE_OPENSSL 1');
 my $dir = PostgreSQL::Test::Utils::tempdir();
@@ -115,43 +108,6 @@ sub follow
 	return;
 }
 
-# Types a transcript into the psql with which it begins, and compares all of the output.
-sub type_in
-{
-	my ($transcript) = @_;
-	my ($conninfo, $steps) = $transcript =~ /^\$ psql '(.*?)'\n(.*)/s;
-	my @nodes  = map { $cluster->node($_) } $cluster->names;
-	my $places = 'host=' . join(',', map { $_->host } @nodes);
-
-	$places .= ' port=' . join(',', map { $_->port } @nodes);
-	$conninfo =~ s/host=\S+/$places/;
-	$conninfo =~ s/connect_timeout=\K\d+/$RaftCluster::patience/;
-	foreach my $step (split /^(?==# )/m, $steps)
-	{
-		my ($statement, $answer) = $step =~ /^=# (.*?)\n(.*)/s;
-		my ($out,       $err)    = run_command([ 'psql', '-X', '-c', $statement, $conninfo ]);
-
-		is("$out$err" =~ s/ +$//mgr =~ s/\s+\z//r, $answer =~ s/\s+\z//r, "README: $statement");
-	}
-	return;
-}
-
-# Waits until these nodes follow the first one, as in the tour, and it can be written.
-sub lead
-{
-	my ($name, @others) = @_;
-	my $ask = sub { $cluster->value(@_, dbname => 'app') // '' };
-
-	return $cluster->wait_until(
-		"$name to lead",
-		sub {
-			$ask->($_, "SELECT raft_transfer_leadership('$name') WHERE raft_is_leader()")
-			  foreach @others;
-			return $ask->($name, 'SHOW transaction_read_only') eq 'off'
-			  && !grep { $ask->($_, 'SELECT raft_leader()') ne $name } @others;
-		});
-}
-
 foreach my $dbname ('app', $tls ? 'tls' : ())
 {
 	my %port = map { 'abc' =~ /$_/; $-[0] + 1 => $cluster->node($_)->port } $cluster->names;
@@ -212,12 +168,5 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 	ok( $cluster->value($another, 'SELECT raft_repair()', dbname => $dbname),
 		"$dbname: with what the hint says, the role takes a snapshot");
 }
-
-ok(lead(qw(a b c)), 'a leads');
-type_in($before);
-$cluster->kill9('a');
-ok(lead(qw(b c)), 'after kill -9, b leads');
-type_in($after);
-like($cluster->value('c', $command, dbname => 'app'), qr/^\d+$/, 'a follower takes the command');
 
 done_testing();

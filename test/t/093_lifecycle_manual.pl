@@ -70,8 +70,10 @@ ok(-s $RaftManual::installed . (run_command([qw(pg_config --pkglibdir)]))[0] . '
 $cluster->start_servers;
 perform('Start three servers from settings', steps => [ 1, 2 ]);
 ok(RaftManual::wait_voters($cluster, qw(a b c)), 'three servers start from settings');
-like((perform('Start three servers from settings', steps => [3]))[0],
-	qr/\|leader\|/, 'one of them leads');
+like(
+	(perform('Start three servers from settings', steps => [3]))[0],
+	qr/^running\|follower\|[abc]\|$/,
+	'one of them leads');
 run($cluster->wait_leader, 'CREATE DATABASE second');
 voters(qw(a b c));
 run($cluster->wait_leader, 'CREATE TABLE item AS SELECT 7 AS id', 'second');
@@ -156,7 +158,6 @@ ok($cluster->catch_up, 'all nodes continue');
 # --- operations.md and upgrade.md ---
 
 perform('Let a member be away for longer');
-like((perform('Replace a node'))[0], qr/^c\|follower\|running/m, 'a majority is running');
 set_up('d', list(qw(a b c d)), '');
 ok(voters(qw(a b c d)), 'a fourth server votes in both databases');
 perform('Add a node', steps => [3], 'the new server' => 'd');

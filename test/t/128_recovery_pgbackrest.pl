@@ -15,14 +15,9 @@ use RaftManual;
 use RaftShorthand qw(run);
 use Test::More;
 
-# The first release of pgBackRest that knows each version of PostgreSQL.
-my %known_since = (15 => 2.41, 16 => 2.46, 17 => 2.53, 18 => 2.55);
-my ($release)   = `pgbackrest version`  =~ /(\d+\.\d+)/ or die 'pgBackRest is not installed';
-my ($major)     = `pg_config --version` =~ /(\d+)/;
-
-if (!$known_since{$major} || $release < $known_since{$major})
+if (!RaftManual::pgbackrest_knows_server())
 {
-	Test::More->builder->skip("pgBackRest $release does not know PostgreSQL $major");
+	Test::More->builder->skip('this pgBackRest does not know this version of PostgreSQL');
 	done_testing();
 	exit;
 }

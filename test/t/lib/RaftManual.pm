@@ -381,6 +381,16 @@ sub not_executed
 	return @missed;
 }
 
+# Returns true if the installed pgBackRest supports the servers' version of PostgreSQL.
+sub pgbackrest_knows_server
+{
+	my %known_since = (15 => 2.41, 16 => 2.46, 17 => 2.53, 18 => 2.55);
+	my ($release)   = `pgbackrest version`  =~ /(\d+\.\d+)/ or die 'pgBackRest is not installed';
+	my ($major)     = `pg_config --version` =~ /(\d+)/;
+
+	return $known_since{$major} && $release >= $known_since{$major};
+}
+
 # Waits until exactly these nodes vote, and have caught up.
 sub wait_voters
 {

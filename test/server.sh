@@ -352,6 +352,51 @@ save_coverage()
     print_coverage "$source/src" ${stop_bin:+"$work/stop-source/src"} >"$COVERAGE/${work##*.}.json"
 }
 
+# Prints a TCP port that is neither in use nor in the array "port".  It is below those that Linux
+# gives to outgoing connections, which could take it while its server is down.
+free_port()
+{
+    local candidate
+
+    while :; do
+        candidate=$((20000 + RANDOM % 12000))
+        [[ " ${port[*]} " != *" $candidate "* ]] || continue
+        (: </dev/tcp/127.0.0.1/$candidate) 2>/dev/null || break
+    done
+    echo $candidate
+}
+
+# member_settings node: prints the settings of README.md for one of the servers in the array "nodes",
+# whose ports are in the array "port".
+member_settings()
+{
+    local node members=
+
+    for node in "${nodes[@]}"; do
+        members+=", $node=127.0.0.1:${port[$node]}"
+    done
+    printf '%s\n' "shared_preload_libraries = 'raft_pg'" "raft_pg.databases = '*'" \
+        "raft_pg.node = '$1'" "raft_pg.members = '${members#, }'"
+}
+
+# set_up_member node data-directory: configures a server as README.md says.  Over TCP it admits only
+# the role raft, with a random password.
+set_up_member()
+{
+    if [ ! -e "$work/.pgpass" ]; then
+        as_user install -m 600 /dev/null "$work/.pgpass"
+        echo "*:*:*:raft:$(head -c 18 /dev/urandom | base64)" >>"$work/.pgpass"
+    fi
+    printf '%s\n' 'local all all trust' 'host all raft 127.0.0.1/32 scram-sha-256' >"$2/pg_hba.conf"
+    { echo "listen_addresses = '127.0.0.1'"; member_settings "$1"; } >>"$2/postgresql.conf"
+}
+
+# repairs log...: prints the warnings of nodes that have repaired themselves; fails if there are none.
+repairs()
+{
+    grep -ah -A 1 'is stuck at entry [0-9]* and takes a snapshot' "$@"
+}
+
 # wait_crashed pid data-directory socket: waits until a postmaster killed with SIGKILL is gone.  If
 # it remains as a zombie, because nobody reaps orphans, removes the lock files that it would keep
 # valid.

@@ -7,7 +7,7 @@ bench()
     local servers="host=$work/run,$work/run,$work/run port=${port[a]},${port[b]},${port[c]}"
 
     as_user pgbench "$@" \
-        "$servers user=postgres dbname=postgres target_session_attrs=read-write connect_timeout=10"
+        "$servers user=bank dbname=app target_session_attrs=read-write connect_timeout=10"
 }
 
 # Runs pgbench's transaction, a second at a time, on whichever server can be written.  Each gets a
@@ -20,17 +20,11 @@ bank()
     done
 }
 
-have_voters()
-{
-    [ "$(sql a "SELECT count(*) FROM raft.members WHERE kind = 'voter' AND change IS NULL")" = 3 ]
-}
-
 scale=${SCALE:-5}
 step 'Only a has data: an ordinary database, with four clients of pgbench'
-for node in b c; do
-    sql $node "ALTER SYSTEM SET raft_pg.databases = 'postgres'"
-    sql $node 'SELECT pg_reload_conf()' >/dev/null
-done
+start_server a
+sql a 'CREATE ROLE bank LOGIN' postgres
+sql a 'CREATE DATABASE app OWNER bank' postgres
 bench -i -q -s $scale >"$work/pgbench" 2>&1 || fails "pgbench -i failed: $(cat "$work/pgbench")"
 sql a 'ALTER TABLE pgbench_history ADD number bigserial'
 as_user touch "$work/acknowledged"
@@ -51,25 +45,22 @@ END
 bank &
 client=$!
 wait_for_more 200
-size=$(sql a "SELECT pg_size_pretty(pg_database_size('postgres'))")
+size=$(sql a "SELECT pg_size_pretty(pg_database_size('app'))")
 holds "$size, and $(count_acknowledged) transactions so far"
 
-step 'Make it a group of one, while the clients continue'
-show_sql a 'CREATE EXTENSION raft_pg'
-show_sql a "SELECT node FROM raft_start('a')"
-sql a 'SELECT raft_barrier()' >/dev/null
-wait_for_more 200
-holds 'each transaction now commits through the log'
-
-step 'Let the empty servers b and c join'
+step 'Give all three the same settings, each with its own name; restart a, and adopt its data'
+set_up_members b c
 begin=$(milliseconds)
-for node in b c; do
-    sql $node 'CREATE EXTENSION raft_pg'
-    sql $node "SELECT raft_join('$node', '$(conninfo a)')" >/dev/null ||
-        fails 'raft_join() failed'
-    note "${dim}$node=#${plain} CREATE EXTENSION raft_pg;" \
-        "SELECT raft_join('$node', 'host=… port=${port[a]} …')"
-done
+as_user pg_ctl -s -w -D "$work/a" stop
+start_server a
+show_sql a 'CREATE EXTENSION IF NOT EXISTS raft_pg' postgres
+show_sql a 'SELECT node FROM raft_start()' postgres
+wait_for_more 1
+rm -f "$work/failures"
+holds "the clients write again $(seconds_since "$begin") after the shutdown began"
+
+step 'The empty servers b and c join by themselves, while the clients continue'
+begin=$(milliseconds)
 PATIENCE=300 wait_for 'three voters' have_voters
 wait_for_more 200
 show_states

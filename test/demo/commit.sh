@@ -45,7 +45,7 @@ holds 'a, b and c have the table and the row'
 
 step 'A client that knows nothing of Raft inserts payments'
 any_server="host=$work/run,$work/run,$work/run port=${port[a]},${port[b]},${port[c]}"
-any_server+=" user=postgres dbname=postgres target_session_attrs=read-write connect_timeout=10"
+any_server+=" user=postgres dbname=app target_session_attrs=read-write connect_timeout=10"
 note "${dim}\$${plain} psql 'host=…,…,… port=${port[a]},${port[b]},${port[c]} target_session_attrs=read-write connect_timeout=10'"
 note "${dim}=#${plain} INSERT INTO bank.payment (number) VALUES (…) RETURNING number"
 echo 1 >"$work/acknowledged"

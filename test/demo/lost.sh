@@ -14,8 +14,8 @@ start_quorum()
         port[$node]=$(free_port)
     done
     create_server p
-    echo "shared_preload_libraries = ''" | as_user tee -a "$work/p/postgresql.conf" >/dev/null
     start_server p
+    sql p 'CREATE DATABASE app' postgres
     for standby in s1 s2; do
         as_user pg_basebackup -D "$work/$standby" -c fast -R \
             -d "$(conninfo p) application_name=$standby"

@@ -4,7 +4,7 @@
 # visit statement: the client's only connection string names $door.
 visit()
 {
-    as_user psql -XAtq -v ON_ERROR_STOP=1 -h "$work/run" -p "${port[$door]}" -U shop postgres -c "$1"
+    as_user psql -XAtq -v ON_ERROR_STOP=1 -h "$work/run" -p "${port[$door]}" -U shop app -c "$1"
 }
 
 is_relayed()

@@ -8,8 +8,7 @@ take_orders()
     local number=1 node
 
     while [ ! -e "$work/closed" ]; do
-        for node in a b c d; do
-            [ -n "${port[$node]}" ] || continue
+        for node in a b c; do
             # a server that dies leaves open what became of the last order: it is not retried
             number=$(($(tail -n 1 "$work/acknowledged" 2>/dev/null |
                 cut -d '|' -f 1 || echo 0) + 2))
@@ -31,19 +30,12 @@ write_orders()
 
 orders_on()
 {
-    as_user psql -XAtq -F '|' -h "$work/run" -p "${port[$1]}" -U postgres -d postgres \
+    as_user psql -XAtq -F '|' -h "$work/run" -p "${port[$1]}" -U postgres -d app \
         -v ON_ERROR_STOP=1 \
         >>"$work/acknowledged" 2>/dev/null
 }
 
-is_member()
-{
-    [ "$(sql "$leader" "SELECT count(*) FROM raft.members WHERE node = '$1' AND kind = 'voter'
-        AND change IS NULL")" = 1 ]
-}
-
 step 'Clients order all the time'
-port[d]=$(free_port)
 create_orders
 : >"$work/acknowledged"
 take_orders &
@@ -62,22 +54,14 @@ wait_for_more 500
 show_states
 holds "$leader leads, and clients continue: $(count_acknowledged) orders"
 
-step 'Start a new server, d, with nothing but the extension'
-create_server d || fails 'initdb failed'
-echo "raft_pg.databases = 'postgres'" | as_user tee -a "$work/d/postgresql.conf" >/dev/null
-start_server d
-sql d 'CREATE EXTENSION raft_pg'
+step "Start an empty server with the settings of $dead: it takes its place"
+create_server "$dead" || fails 'initdb failed'
+set_up_member "$dead" "$work/$dead"
 begin=$(milliseconds)
-sql d "SELECT raft_join('d', '$(conninfo "$leader")')" >/dev/null ||
-    fails 'raft_join() failed'
-note "${dim}d=#${plain} CREATE EXTENSION raft_pg; SELECT raft_join('d', 'host=… port=${port[$leader]} …')"
-wait_for 'new member' is_member d
-holds "d votes after $(seconds_since "$begin"), with a snapshot of all tables and functions"
-
-step "Remove $dead, which will not come back"
-show_sql "$leader" "SELECT raft_remove_node('$dead')"
-# shellcheck disable=SC2206
-nodes=($survivors d)
+start_server "$dead"
+wait_for 'common leader' have_leader a b c
+wait_for 'three voters' have_voters
+holds "$dead votes after $(seconds_since "$begin"), with a snapshot of all databases and roles"
 wait_for_more 500
 show_states
 holds 'three members again'
@@ -85,6 +69,7 @@ holds 'three members again'
 step 'Compare'
 touch "$work/closed"
 wait $client || true
+rm "$work/closed"
 last_index=$(tail -n 1 "$work/acknowledged" | cut -d '|' -f 2)
 wait_for 'agreement' all_applied "${nodes[@]}"
 cut -d '|' -f 1 "$work/acknowledged" | sed 's/^/order /' | sort >"$work/expected"

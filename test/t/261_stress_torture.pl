@@ -1,8 +1,8 @@
-# Rounds of random operations under load: members join, leave and are replaced, leadership is
-# transferred, servers are restarted one after the other, a member is away until the log has
-# wrapped.  Meanwhile servers are killed at random moments, with all of their processes.  After each
-# round all acknowledged commands and transactions are there once, and all members hold the same.
-# Transaction ids and sequences only advance.
+# Rounds of random operations under load: members join, leave and are replaced, a disk is lost,
+# leadership is transferred, servers are restarted one after the other, a member is away until the
+# log has wrapped.  Meanwhile servers are killed at random moments, with all of their processes.
+# After each round all acknowledged commands and transactions are there once, and all members hold
+# the same.  Transaction ids and sequences only advance.
 #
 # Each round begins with slow index builds and a change of leader.  An eager autovacuum, updates,
 # REINDEX and VACUUM run beside the faults, and amcheck checks every index of every member.
@@ -17,8 +17,9 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use List::Util qw(shuffle);
-use RaftCluster;
 use RaftCounters;
+use RaftDatabases;
+use RaftFaults;
 use RaftIndexes;
 use RaftLoad;
 use Test::More;
@@ -29,14 +30,7 @@ my $seed    = $ENV{RAFT_SEED}   || ($ENV{RAFT_LONG} ? time : 1);
 my $pause   = $ENV{RAFT_LONG} ? 0.005 : 0.05;
 my $log_mb  = $ENV{RAFT_LONG} ? 16    : 4;
 my @servers = qw(a b c d e);
-my $cluster = RaftCluster->new(
-	nodes    => [qw(a b c)],
-	spares   => [qw(d e)],
-	settings => {
-		%RaftIndexes::eager_autovacuum,
-		'raft_pg.prefetch'       => 'on',
-		'raft_pg.max_log_size'   => "${log_mb}MB",
-		'raft_pg.max_replay_lag' => '1s' });
+my $cluster = RaftDatabases->new(spares => [qw(d e)], settings => {%RaftIndexes::eager_autovacuum});
 my @members = $cluster->names;
 my %history;
 my %noted;
@@ -71,9 +65,15 @@ sub choose_round
 	my ($number) = @_;
 
 	srand $number;
-	my $operation = ('join or leave', 'replace', 'transfer', 'restart', 'away')[ rand 5 ];
+	my $operation =
+	  ('join or leave', 'replace', 'lose a disk', 'transfer', 'restart', 'away')[ rand 6 ];
+	my %settings = RaftFaults::settings($number);
+
+	# By default, the log wraps only after 12 GB.
+	$settings{max_log_size} = "${log_mb}MB" if $operation eq 'away' || %settings;
 	return (
 		operation => $operation,
+		settings  => \%settings,
 		members   => [ sort(choose_members($operation)) ],
 		faults    => [ choose_faults() ],
 		away      => (shuffle @members)[0]);
@@ -81,26 +81,38 @@ sub choose_round
 
 # --- servers ---
 
-# The group may have crashed its server several times in a row: it starts without the pause that
+# Returns those of these servers that run.  A spare one is first started when it is to join.
+sub running
+{
+	return grep { $cluster->node($_)->{_pid} } @_;
+}
+
+# A group may have crashed its server several times in a row: it starts without the pause that
 # follows that.
 sub start_again
 {
 	my (@names) = @_;
 
 	$cluster->start_again(@names);
-	$cluster->value($_, 'SELECT raft_start() FROM raft.node WHERE removed_at IS NULL')
-	  foreach @names;
+	foreach my $database (qw(postgres app))
+	{
+		$cluster->value(
+			$_,
+			'SELECT raft_start() FROM raft.node WHERE removed_at IS NULL',
+			dbname => $database) foreach @names;
+	}
 	return;
 }
 
 sub crash
 {
 	my ($fault) = @_;
+	my @victims = running(@{ $fault->{victims} });
 
 	sleep $fault->{after};
-	$cluster->crash(@{ $fault->{victims} });
+	$cluster->crash(@victims);
 	sleep $fault->{down};
-	start_again(@{ $fault->{victims} });
+	start_again(@victims);
 	return;
 }
 
@@ -109,7 +121,7 @@ sub crash
 sub restart
 {
 	my ($name, $fault) = @_;
-	my %is_victim = map { $_ => 1 } @{ $fault ? $fault->{victims} : [] };
+	my %is_victim = map { $_ => 1 } running(@{ $fault ? $fault->{victims} : [] });
 
 	kill 'INT', $cluster->node($name)->{_pid};
 	if ($fault)
@@ -152,22 +164,13 @@ sub begin_call
 	return $client;
 }
 
-# A node that is to join needs a database without a node, and without objects.
-sub empty
+# Starts these servers on empty disks.  They join by themselves, if raft_pg.members lists them.
+sub start_empty
 {
-	my ($leader, @names) = @_;
+	my (@names) = @_;
 
-	foreach my $name (@names)
-	{
-		next
-		  if $cluster->value($leader, "SELECT count(*) FROM raft.members WHERE node = '$name'")
-		  // 1;
-		$cluster->client($name)->query($_)
-		  foreach 'SELECT raft_stop()',
-		  'SELECT raft_leave(); CREATE EXTENSION raft_pg', $RaftIndexes::drop,
-		  'DROP TABLE IF EXISTS commands, writes, tickets; DROP FUNCTION IF EXISTS apply_command';
-	}
-	return;
+	$cluster->empty(@names);
+	return $cluster->start_again(@names);
 }
 
 # Waits for the statements of these sessions, notes new errors, and returns true if there were none.
@@ -181,24 +184,20 @@ sub finish_calls
 	return !@failed;
 }
 
-# Begins to make these servers the members, and returns the sessions that wait for that.  The others
-# are removed while the new ones catch up, so one joint configuration can replace several.
-sub begin_members
+# Begins to remove the members other than these, and returns the sessions that wait for that.  It does
+# so while the new ones catch up, so one joint configuration can replace several.
+sub begin_removals
 {
 	my ($leader, @names) = @_;
-	my $leaving = $cluster->value($leader,
-		"SELECT string_agg(node, ' ') FROM raft.members WHERE strpos('@names', node) = 0");
+	my %leaving = map { $_ => 1 } split ' ',
+	  $cluster->value($leader, q{SELECT string_agg(node, ' ') FROM raft.members}) // '';
 
-	empty($leader, @names);
-	my @joins = map { begin_call($_, $cluster->join_statement($_, $leader)) }
-	  grep { !($cluster->value($_, 'SELECT count(*) FROM raft.node') // 1) } @names;
-	return @joins if !$leaving;
-	return        if !finish_calls(@joins);
-	return map { begin_call($leader, "SELECT raft_remove_node('$_', '15s')") } split ' ', $leaving;
+	return if grep { !delete $leaving{$_} } @names;    # one has not joined yet
+	return map { begin_call($leader, "SELECT raft_remove_node('$_', '15s')") } sort keys %leaving;
 }
 
 # Retries what a crash has interrupted, as an administrator does.
-sub settle
+sub finish_removals
 {
 	my (@names) = @_;
 
@@ -208,9 +207,19 @@ sub settle
 		sub {
 			my $leader = find_leader() or return 0;
 			return 1 if voters($leader) eq "@names" && !defined $cluster->state($leader)->{change};
-			finish_calls(begin_members($leader, @names));
+			finish_calls(begin_removals($leader, @names));
 			return 0;
 		});
+}
+
+# Waits until these servers are the members of the main group, and the other group has followed.
+sub settle
+{
+	my (@names) = @_;
+
+	return $cluster->in_database('postgres',
+		sub { finish_removals(@names) && $cluster->wait_members(@names) })
+	  && $cluster->wait_members(@names);
 }
 
 # --- indexes ---
@@ -241,32 +250,51 @@ sub end_builds
 sub begin_change
 {
 	my ($round) = @_;
+	my @wanted  = @{ $round->{members} };
+	my @new     = grep { "@members" !~ $_ } @wanted;
+
+	$cluster->configure(\@servers, members => $cluster->list(@wanted)) if "@wanted" ne "@members";
+	start_empty($round->{operation} eq 'lose a disk' ? $round->{away} : @new);
+
+	# The faults are to strike the removals too, which cannot begin before this.
+	$cluster->wait_until(
+		"@new to be admitted",
+		sub {
+			!grep { !$cluster->id($_) } @new;
+		}) if $round->{operation} eq 'replace';
 	my $leader = find_leader() or return;
 
 	return $round->{operation} eq 'transfer'
 	  ? begin_call($leader, 'SELECT raft_transfer_leadership()')
-	  : begin_members($leader, @{ $round->{members} });
+	  : begin_removals($leader, @wanted);
 }
 
-# More than the log can hold, in commands that leave nothing behind.
-sub fill_log
+# Proposes commands that leave nothing behind, until the other members have dropped entries that this
+# stopped one lacks.
+sub wrap_log
 {
-	my $leader = find_leader()             or return;
-	my $client = $cluster->client($leader) or return;
+	my ($away) = @_;
+	my @others = $cluster->others($away);
+	my $lacked = $cluster->state($cluster->wait_leader(@others))->{last_index} + 1;
 
-	foreach (1 .. 7.5 * $log_mb)
-	{
-		my $result = $client->query(q{SELECT raft_propose(repeat('x', 200000), '2s')});
-		last if $result->{error} || $result->{lost};
-	}
-	return;
+	return $cluster->wait_until(
+		'the log to wrap',
+		sub {
+			my $leader = find_leader() or return 0;
+
+			$cluster->value($leader, q{SELECT raft_propose(repeat('x', 200000), '2s')})
+			  foreach 1 .. $log_mb;
+			return !
+			  grep { ($cluster->value($_, 'SELECT first_index FROM pg_stat_raft') // 0) <= $lacked }
+			  @others;
+		});
 }
 
 sub run_round
 {
 	my ($round) = @_;
 	my @faults  = @{ $round->{faults} };
-	my @changes = begin_change($round);
+	my @changes = $cluster->in_database('postgres', sub { begin_change($round) });
 
 	if ($round->{operation} eq 'restart')
 	{
@@ -275,7 +303,7 @@ sub run_round
 	elsif ($round->{operation} eq 'away')
 	{
 		$cluster->node($round->{away})->stop;
-		fill_log();
+		ok(wrap_log($round->{away}), 'the log wraps while a member is away');
 		start_again($round->{away});
 	}
 	crash($_) foreach @faults;
@@ -287,7 +315,6 @@ sub check_round
 {
 	my ($load, $counters, $maintainer) = @_;
 
-	$cluster->set_names(@members);
 	return
 		 ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
 	  && is($counters->check, '', 'transaction ids and sequences have only advanced')
@@ -299,12 +326,13 @@ sub check_round
 		ok($cluster->wait_same_state, 'the members hold the same');
 	  }
 	  && RaftLoad::check($cluster, \%history)
-	  && is($cluster->differences(find_leader()),         '', 'so do they by their checksums')
-	  && is(RaftIndexes::damage($cluster, catalogs => 1), '', 'every valid index has every row');
+	  && is($cluster->differences($cluster->wait_leader), '', 'so do they by their checksums')
+	  && is(RaftIndexes::damage($cluster, catalogs => 1), '', 'every valid index has every row')
+	  && $cluster->check_repairs;
 }
 
 $cluster->start;
-$cluster->start_spares(qw(d e));
+$cluster->set_apply;
 $cluster->define(
 	q{
 	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE sql
@@ -319,6 +347,7 @@ foreach my $number ($seed .. $seed + $rounds - 1)
 	my $what  = "round $number: $round{operation}, then @{$round{members}}";
 
 	note "$what; killed: " . join ', ', map { "@{$_->{victims}}" } @{ $round{faults} };
+	$cluster->deviate(%{ $round{settings} });
 	my $counters = RaftCounters->start($cluster);
 	begin_builds();
 

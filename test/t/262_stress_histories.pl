@@ -5,14 +5,15 @@
 # is stale.
 #
 # "make check" runs two rounds, "make torture MINUTES=30" as many as that time allows, with busier
-# clients.  SEED is the number of the first round, and decides on the faults.
+# clients in a database of their own.  SEED is the number of the first round, and decides on the
+# faults and the settings.
 
 use strict;
 use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use RaftCluster;
+use RaftDatabases;
 use RaftFaults;
 use RaftHistory;
 use Test::More;
@@ -21,35 +22,21 @@ use Time::HiRes qw(time);
 my $seed    = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? int time : 1);
 my $end     = time + 60 * ($ENV{RAFT_MINUTES} || 30);
 my $pause   = $ENV{RAFT_LONG} ? 0.005 : 0.04;
-my $cluster = RaftCluster->new(
-	proxy    => 1,
-	settings => { 'raft_pg.prefetch' => 'on', 'raft_pg.max_replay_lag' => '1s' });
+my $cluster = RaftDatabases->new(proxy => 1, database => $ENV{RAFT_LONG} ? 'app' : 'postgres');
 my $faults  = RaftFaults->new($cluster);
 my @servers = $cluster->names;
 
 # --- one round ---
 
-sub set_leases
-{
-	my ($on) = @_;
-
-	foreach my $name (@servers)
-	{
-		$cluster->value($name, "ALTER SYSTEM SET raft_pg.lease_reads = $on");
-		$cluster->value($name, 'SELECT pg_reload_conf()');
-	}
-	return;
-}
-
 sub run_round
 {
 	my ($number) = @_;
-	my $leases   = $number % 2;
+	my $leases   = $number % 2 == 0;
 	my $what     = "round $number" . ($leases ? ', with leases' : '');
 
 	srand $number;
 	my @steps = RaftFaults::choose($cluster, $ENV{RAFT_LONG} ? 4 : 3);
-	set_leases($leases);
+	$cluster->deviate(RaftFaults::settings($number), $leases ? (lease_reads => 'on') : ());
 	my $history = RaftHistory->start($cluster, clients => 5, round => $number, pause => $pause);
 	$history->wait_progress(100);
 	$faults->strike($what, @steps);
@@ -57,8 +44,10 @@ sub run_round
 	ok($leader && $history->wait_progress(100), "$what: clients continue") or return 0;
 	$history->finish;
 	ok($history->audit(@servers), 'afterwards every node can be read') or return 0;
-	return is($history->check("round-$number"), '', 'what they saw is linearizable')
-	  && is($cluster->differences($cluster->wait_leader), '', 'all three hold the same');
+	return
+		 is($history->check("round-$number"), '', 'what they saw is linearizable')
+	  && is($cluster->differences($cluster->wait_leader), '', 'all three hold the same')
+	  && $cluster->check_repairs;
 }
 
 # --- what the checker has to find ---
@@ -90,9 +79,18 @@ sub apply_twice
 	return $history->check('applied-twice');
 }
 
-$faults->disk->start_servers;
-$cluster->create_state;
-$cluster->start_groups;
+# A follower lacks a row that the leader deletes.  After its repair, all nodes hold the same again.
+sub lose_row
+{
+	my ($follower) = @_;
+
+	$cluster->define('INSERT INTO sql_registers VALUES (-1, 0)');
+	$cluster->locally($follower, 'DELETE FROM sql_registers');
+	$cluster->define('DELETE FROM sql_registers');
+	return $cluster->repairs;
+}
+
+$faults->disk->start;
 RaftHistory::create($cluster);
 
 my $leader = $cluster->wait_leader;
@@ -102,6 +100,11 @@ is( $cluster->differences($leader),
 	"public.sql_registers $follower",
 	'the checksums find a stray row');
 $cluster->locally($follower, 'DELETE FROM sql_registers');
+like(
+	lose_row($follower),
+	qr/^Raft node "$follower" is stuck/,
+	'the check for repairs finds a follower that has lacked a row');
+$leader = $cluster->wait_leader;
 like(
 	read_stale(
 		RaftHistory->start($cluster, clients => 0, round => 0)->take_part, $leader,

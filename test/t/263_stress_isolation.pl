@@ -6,15 +6,16 @@
 # sequences only advance.
 #
 # "make check" runs one round, "make torture TESTS=263 MINUTES=30" as many as that time allows, with
-# busier clients.  SEED is the number of the first round, and decides on the faults.
+# busier clients in a database of their own.  SEED is the number of the first round, and decides on
+# the faults and the settings.
 
 use strict;
 use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use RaftCluster;
 use RaftCounters;
+use RaftDatabases;
 use RaftFaults;
 use RaftIsolation;
 use RaftTransactions;
@@ -179,16 +180,19 @@ RaftCounters::check_the_check();
 
 # --- real transactions ---
 
-my $cluster = RaftCluster->new(
+# The transactions often deadlock, and would spend most of their time waiting for that to be noticed.
+my $cluster = RaftDatabases->new(
 	proxy    => 1,
-	settings =>
-	  { deadlock_timeout => '20ms', 'raft_pg.prefetch' => 'on', 'raft_pg.max_replay_lag' => '1s' });
+	database => $ENV{RAFT_LONG} ? 'app' : 'postgres',
+	settings => { deadlock_timeout => '20ms' });
 my $faults = RaftFaults->new($cluster);
 
 sub run_round
 {
 	my ($number) = @_;
 	my $what = "round $number";
+
+	$cluster->deviate(RaftFaults::settings($number));
 
 	# first a leader that nobody hears: whatever it commits now would be lost
 	srand $number;
@@ -206,13 +210,11 @@ sub run_round
 	return
 		 is($counters->check, '', 'transaction ids and sequences have only advanced')
 	  && is($history->audit,                  '', 'all nodes contain the same')
-	  && is($history->check("round-$number"), '', 'and the transactions were isolated');
+	  && is($history->check("round-$number"), '', 'and the transactions were isolated')
+	  && $cluster->check_repairs;
 }
 
-$faults->disk->start_servers;
-$cluster->create_state;
-$cluster->start_groups;
-$cluster->wait_leader;
+$faults->disk->start;
 RaftTransactions::create($cluster);
 RaftCounters::create($cluster);
 

@@ -16,7 +16,7 @@ use Time::HiRes qw(sleep);
 
 my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 50   : 1);
 my $seed    = $ENV{RAFT_SEED}   || ($ENV{RAFT_LONG} ? time : 1);
-my $cluster = RaftDatabases->new(simplified => 1);
+my $cluster = RaftDatabases->new(database => 'postgres');
 my %rows;    # for each database that exists, the number of acknowledged rows
 
 sub strike
@@ -27,7 +27,7 @@ sub strike
 	sleep rand() * rand 2;
 	note $pauses ? 'paused' : 'killed', ": @victims; the leader was ", $cluster->leader;
 	$pauses ? $cluster->pause($_) : $cluster->halt($_) foreach @victims;
-	sleep rand 2;
+	sleep rand 4;    # up to two election timeouts
 	$pauses ? $cluster->resume($_) : $cluster->start_again($_) foreach @victims;
 	return;
 }

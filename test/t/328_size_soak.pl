@@ -21,14 +21,11 @@ plan skip_all => 'only for "make soak"' if !$ENV{RAFT_LONG} || !$ENV{RAFT_MINUTE
 
 my $rounds  = 24;
 my $seconds = int($ENV{RAFT_MINUTES} * 60 / $rounds / 2) || 1;    # of each half of a round
+
+# The load has relayed sessions.  Request ids must expire early, or their table grows for an hour.
 my $cluster = RaftDatabases->new(
-	simplified => 1,
-	settings   => {
-		'raft_pg.relay_roles'       => 'app',
-		'raft_pg.election_timeout'  => '2s',
-		'raft_pg.max_log_size'      => '16GB',
-		'raft_pg.max_replay_lag'    => '1s',
-		'raft_pg.request_retention' => '1min' });
+	database => 'postgres',
+	settings => { 'raft_pg.relay_roles' => 'app', 'raft_pg.request_retention' => '1min' });
 my $directory = PostgreSQL::Test::Utils::tempdir();
 my %series;    # for each thing that is measured, its value after each round
 

@@ -8,8 +8,9 @@ RaftFaults - random faults of servers, processes, links and disks
 =head1 SYNOPSIS
 
   my $faults = RaftFaults->new($cluster);      # with proxy => 1
-  $faults->disk->start_servers;
+  $faults->disk->start;
   srand $round;
+  $cluster->deviate(RaftFaults::settings($round));
   my @steps = RaftFaults::choose($cluster, 4);
   $faults->strike("round $round", @steps);
 
@@ -38,6 +39,16 @@ sub new
 }
 
 sub disk { my ($self) = @_; return $self->{disk}; }
+
+# Returns what differs from raft_pg's defaults in a round: nothing in two rounds of four.  In the others
+# short timeouts cause more elections, and followers prefetch, which they otherwise do only on cold data.
+sub settings
+{
+	my ($round) = @_;
+
+	return if $round % 4 < 2;
+	return (election_timeout => '400ms', heartbeat_interval => '80ms', prefetch => 'on');
+}
 
 # --- single faults ---
 
@@ -130,17 +141,22 @@ sub find_victims
 	return ($first, grep { $_ && $_->{victim} ne $first->{victim} } $second);
 }
 
+# Takes the steps.  Those that are meant for the leader, and for more than a second, last an election
+# timeout longer, so that it is replaced meanwhile.
 sub strike
 {
 	my ($self, $what, @steps) = @_;
+	my $timeout = $self->{cluster}->value($self->{cluster}->wait_leader,
+		q{SELECT extract(epoch FROM current_setting('raft_pg.election_timeout')::interval)}) // 0;
 
 	foreach my $step (@steps)
 	{
-		my @now = $self->find_victims(@{ $step->{faults} });
+		my $is_long = $step->{lasts} > 1 && $step->{faults}[0]{victim} eq 'the leader';
+		my @now     = $self->find_victims(@{ $step->{faults} });
 
 		note "$what: " . join ' and ', map { "$_->{what} $_->{victim}" } @now;
 		$faults{ $_->{what} }[0]->($self, $_->{victim}) foreach @now;
-		sleep $step->{lasts};
+		sleep $step->{lasts} + ($is_long ? $timeout : 0);
 		$faults{ $_->{what} }[1]->($self, $_->{victim}) foreach @now;
 		sleep $step->{pause};
 	}

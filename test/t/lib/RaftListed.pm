@@ -44,6 +44,7 @@ my $outside = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 
 $ENV{PGPASSFILE} = "$outside/pgpass";
 write_password_file();
+append_to_file("$outside/deviations", '');
 
 # Writes the password file of all servers, by default with the right password and mode.
 sub write_password_file
@@ -72,6 +73,7 @@ sub new
 		my $data = $node->data_dir;
 
 		$node->append_conf('postgresql.conf', "include '$outside/" . $node->name . ".conf'");
+		$node->append_conf('postgresql.conf', "include '$outside/deviations'");
 		unlink "$data/pg_hba.conf";
 
 		# RaftProxy forwards to the Unix socket
@@ -104,6 +106,18 @@ sub configure
 			join '', map { "raft_pg.$_ = '$settings{$_}'\n" } keys %settings);
 		$self->node($name)->reload if $self->node($name)->{_pid};
 	}
+	return;
+}
+
+# Gives all servers these settings of raft_pg, and takes those of the last call back.
+sub deviate
+{
+	my ($self, %settings) = @_;
+
+	append_to_file("$outside/new", join '',
+		map { "raft_pg.$_ = '$settings{$_}'\n" } keys %settings);
+	rename "$outside/new", "$outside/deviations" or die "rename: $!";
+	kill 'HUP', map { $_->{_pid} // () } values %{ $self->{nodes} };
 	return;
 }
 

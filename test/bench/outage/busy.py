@@ -242,7 +242,7 @@ CASES = {
 def measure_on_real_disk(cases, original):
     with Raft('large', original) as cluster:
         print(value(NODES[0], """SELECT format('The database has %s MB, and shared_buffers %s.',
-            pg_database_size('postgres') >> 20, current_setting('shared_buffers'))"""))
+            pg_database_size('app') >> 20, current_setting('shared_buffers'))"""))
         memory = PeakMemory(cluster)
         evict(cluster)
         with repeating(1, lambda: evict(cluster)), repeating(0.5, memory.sample):
@@ -262,7 +262,7 @@ def measure_on_small_database(cases, original):
 
 def main():
     cases = chosen('BUSY', CASES)
-    original = Path(os.environ.get('DIR', '.'), f'{GIGABYTES:g}GB-{ACCOUNTS}rows')
+    original = Path(os.environ.get('DIR', '.'), f'app-{GIGABYTES:g}GB-{ACCOUNTS}rows')
     if not original.exists():
         create_database(original, LOAD)
     if GIGABYTES:

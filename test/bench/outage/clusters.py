@@ -6,6 +6,7 @@ Their files are below the current directory, and their programs come from PATH.
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -19,6 +20,7 @@ import psycopg2
 
 NODES = 1, 2, 3
 HOST = '127.0.0.1'
+DATABASES = 'postgres', 'app'
 
 # Node n listens at each of these ports plus n.
 POSTGRES_PORT = int(os.environ.get('PORT', 6040))
@@ -30,7 +32,7 @@ ETCD_PEER_PORT = POSTGRES_PORT + 9
 def conninfo(*nodes):
     hosts = ','.join(HOST for _ in nodes)
     ports = ','.join(str(POSTGRES_PORT + node) for node in nodes)
-    return f'host={hosts} port={ports} user=postgres dbname=postgres'
+    return f'host={hosts} port={ports} user=postgres dbname=app'
 
 
 def connect(*nodes, connect_timeout=30, **options):
@@ -39,17 +41,17 @@ def connect(*nodes, connect_timeout=30, **options):
     return connection
 
 
-def sql(node, *statements):
+def sql(node, *statements, **options):
     """Runs the statements in a new session, and returns the rows of the last one."""
-    with contextlib.closing(connect(node)) as connection:
+    with contextlib.closing(connect(node, **options)) as connection:
         cursor = connection.cursor()
         for statement in statements:
             cursor.execute(statement)
         return cursor.description and cursor.fetchall()
 
 
-def value(node, query):
-    return sql(node, query)[0][0]
+def value(node, query, **options):
+    return sql(node, query, **options)[0][0]
 
 
 def wait_for(what, condition):
@@ -99,6 +101,7 @@ def create_database(directory, statements):
     shutil.rmtree(unfinished, ignore_errors=True)
     run('initdb', '-N', '-A', 'trust', '-U', 'postgres', '-E', 'UTF8', '--no-locale', unfinished)
     with plain_server(unfinished, 'wal_level=minimal', 'max_wal_senders=0', 'autovacuum=off'):
+        sql(NODES[0], 'CREATE DATABASE app', dbname='postgres')
         sql(NODES[0], "SET maintenance_work_mem = '1GB'", *statements)
     with plain_server(unfinished):
         pass  # a standby refuses files that were last used with wal_level = minimal
@@ -189,7 +192,7 @@ class Cluster:
 
 
 class Raft(Cluster):
-    """A group of raft_pg, whose nodes begin as copies of a result of create_database()."""
+    """Servers with the set-up of README.md, which begin as copies of a result of create_database()."""
 
     def __init__(self, name, original, settings=(), environment=()):
         super().__init__(name)
@@ -197,45 +200,70 @@ class Raft(Cluster):
         self.settings = settings
         self.environment = environment
 
+    def __exit__(self, error, *details):
+        """A node that has had to repair itself fails the run."""
+        super().__exit__(error, *details)
+        if not error:
+            logs = ''.join(self.log(node).read_text() for node in NODES)
+            if repair := re.search(r'.* is stuck at entry \d+ and takes a snapshot.*\n.*', logs):
+                sys.exit(repair[0])
+
+    def copy_original(self, node):
+        run('cp', '-a', self.original, self.data(node))
+        run('initdb', '--sync-only', self.data(node))
+        (self.data(node) / 'pg_hba.conf').write_text(
+            f'host all raft {HOST}/32 scram-sha-256\n'
+            f'host all,replication postgres {HOST}/32 trust\n')
+        (self.data(node) / 'pgpass').touch(0o600)
+        (self.data(node) / 'pgpass').write_text('*:*:*:raft:secret\n')
+
     def form(self):
-        """Adopts the first copy.  The others join as promoted standbys, which takes no snapshot."""
+        """Adopts the first copy.  The others join as promoted standbys, which takes no snapshot.
+
+        These are the steps of doc/tasks/patroni.md.
+        """
         first, *others = NODES
         for node in NODES:
-            run('cp', '-a', self.original, self.data(node))
-            run('initdb', '--sync-only', self.data(node))
+            self.copy_original(node)
             if node != first:
                 (self.data(node) / 'standby.signal').touch()
             self.start(node)
         for node in NODES:
             wait_for('the start of a server', lambda: sql(node, 'SELECT 1'))
 
-        members = json.dumps({f'n{first}': conninfo(first)})
-        sql(first, 'CREATE EXTENSION raft_pg', f"SELECT raft_start('n{first}', '{members}')")
-        wait_for('the adoption', lambda: sql(first, 'SELECT raft_barrier()'))
+        sql(first, 'CREATE EXTENSION IF NOT EXISTS raft_pg', 'SELECT raft_start()', dbname='postgres')
+        for name in DATABASES:
+            wait_for('the adoption', lambda: sql(first, 'SELECT raft_barrier()', dbname=name))
+            sql(first, 'GRANT EXECUTE ON FUNCTION raft.admit TO raft', dbname=name)
         sql(first, 'CHECKPOINT')  # standbys get only WAL that is flushed
         position = value(first, 'SELECT pg_current_wal_flush_lsn()')
         for node in others:
             wait_for('a standby',
                      lambda: value(node, f"SELECT pg_last_wal_replay_lsn() >= '{position}'"))
-            sql(node, 'SELECT pg_promote()',
-                f"""SELECT raft_join('n{node}', '{conninfo(first)}', '{conninfo(node)}')""")
-        self.alter_system("SET raft_pg.databases = 'postgres'")
+            sql(node, 'SELECT pg_promote()')
+            for name in DATABASES:
+                member = f'host={HOST} port={POSTGRES_PORT + first} user=raft dbname={name}'
+                sql(node, f"SELECT raft_join('n{node}', '{member}')", dbname=name)
 
     def start(self, node):
-        options = server_options(node, 'shared_preload_libraries=raft_pg',
+        members = ', '.join(f'n{member}={HOST}:{POSTGRES_PORT + member}' for member in NODES)
+        options = server_options(node, 'shared_preload_libraries=raft_pg', 'raft_pg.databases=*',
+                                 f'raft_pg.node=n{node}', f'raft_pg.members={members}',
                                  f'primary_conninfo={conninfo(NODES[0])}', *self.settings)
-        self.spawn(node, 'env', *self.environment, 'postgres', '-D', self.data(node), *options)
+        self.spawn(node, 'env', f'PGPASSFILE={self.data(node)}/pgpass', *self.environment,
+                   'postgres', '-D', self.data(node), *options)
 
     def alter_system(self, change):
         for node in NODES:
             sql(node, f'ALTER SYSTEM {change}', 'SELECT pg_reload_conf()')
 
     def leader_and_successor(self):
+        query = """SELECT count(*) = 2 AND current_setting('transaction_read_only') = 'off'
+                       AND (SELECT count(*) FROM raft_cluster WHERE state = 'running') = 3
+                   FROM pg_stat_raft_replication WHERE can_take_over"""
         for node in NODES:
-            if value(node, """SELECT count(*) = 2 FROM pg_stat_raft_replication WHERE can_take_over
-                              AND current_setting('transaction_read_only') = 'off' """):
-                running = value(node, "SELECT count(*) FROM raft_cluster WHERE state = 'running'")
-                return running == 3 and (node, node % 3 + 1)
+            if all(value(node, query, dbname=name) for name in DATABASES):
+                return node, node % 3 + 1
         return None
 
     def switch_over(self, leader, successor):
@@ -265,6 +293,7 @@ class Patroni(Cluster):
         for node in NODES:
             (self.directory / f'n{node}.yml').write_text(json.dumps(self.configuration(node)))
             self.start(node)
+        sql(self.wait_until_healthy()[0], 'CREATE DATABASE app', dbname='postgres')
 
     def configuration(self, node):
         def listen_at(port):
@@ -324,7 +353,7 @@ class Patroni(Cluster):
             return None
         leader, successor = roles['leader'], roles['sync_standby']
         streams = dict(sql(leader, """SELECT application_name, sync_state FROM pg_stat_replication
-                                      WHERE state = 'streaming'"""))
+                                      WHERE state = 'streaming'""", dbname='postgres'))
         return len(streams) == 2 and streams.get(f'n{successor}') == 'sync' and (leader, successor)
 
     def switch_over(self, leader, successor):

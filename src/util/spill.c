@@ -12,6 +12,7 @@
 #include "lib/stringinfo.h"
 #include "storage/fd.h"
 #include "util/assert.h"
+#include "util/threshold.h"
 #include "utils/wait_event.h"
 
 /*
@@ -84,9 +85,9 @@ raft_spill_append(RaftSpill *spill, const char *data, Size size)
 	{
 		Size		part;
 
-		if (spill->buffer.len == BUFFER_BYTES)
+		if (raft_reaches(spill->buffer.len, BUFFER_BYTES))
 			write_buffer(spill);
-		part = Min(size, (Size) (BUFFER_BYTES - spill->buffer.len));
+		part = Min(size, (Size) (raft_threshold(BUFFER_BYTES) - spill->buffer.len));
 		appendBinaryStringInfo(&spill->buffer, data, (int) part);
 		data += part;
 		size -= part;

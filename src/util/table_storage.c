@@ -39,11 +39,12 @@
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "util/table_storage.h"
+#include "util/threshold.h"
 #include "utils/lsyscache.h"
 
 /* raft_storage_load() inserts a batch of rows when it reaches either of these limits. */
-#define BATCH_ROWS		1000
-#define BATCH_BYTES		(64 * 1024)
+#define LOAD_ROWS		1000
+#define LOAD_BYTES		(64 * 1024)
 
 /* --- files --- */
 
@@ -256,7 +257,7 @@ typedef struct Loading
 	MemoryContext batch_context;	/* contains the values of the rows in slots */
 	BulkInsertState bulk;
 	int			n;				/* number of rows in slots */
-	TupleTableSlot *slots[BATCH_ROWS];
+	TupleTableSlot *slots[LOAD_ROWS];
 } Loading;
 
 /* Reads the next row into the next slot.  Returns false if there is none. */
@@ -305,7 +306,7 @@ end_loading(Loading *loading)
 {
 	FreeBulkInsertState(loading->bulk);
 	table_finish_bulk_insert(loading->table, TABLE_INSERT_SKIP_FSM | TABLE_INSERT_FROZEN);
-	for (int i = 0; i < BATCH_ROWS && loading->slots[i] != NULL; i++)
+	for (int i = 0; i < LOAD_ROWS && loading->slots[i] != NULL; i++)
 		ExecDropSingleTupleTableSlot(loading->slots[i]);
 	MemoryContextDelete(loading->batch_context);
 	pfree(loading);
@@ -321,8 +322,8 @@ raft_storage_load(Relation table, RaftRowSource source, void *argument)
 	loading->bulk = GetBulkInsertState();
 	while (read_row(loading, source, argument))
 	{
-		if (loading->n == BATCH_ROWS ||
-			MemoryContextMemAllocated(loading->batch_context, false) >= BATCH_BYTES)
+		if (raft_reaches(loading->n, LOAD_ROWS) ||
+			raft_reaches(MemoryContextMemAllocated(loading->batch_context, false), LOAD_BYTES))
 			insert_rows(loading);
 		CHECK_FOR_INTERRUPTS();
 	}

@@ -82,7 +82,22 @@ sub appliers
 			Time::HiRes::sleep(0.01);
 		}
 	}
+	roles($servers);
 	return logs($servers);
+}
+
+# Waits until the main group has finished all changes of roles, and the followers have applied that.
+sub roles
+{
+	my ($servers) = @_;
+	my $leader = $servers->admin($servers->leader, 'postgres');
+
+	$servers->cluster->wait_until('prepared changes',
+		sub { !$leader->value('SELECT count(*) FROM raft.prepared') })
+	  or found(applier => 'a change of roles stays in doubt');
+	$servers->admin($_, 'postgres')->value("SELECT raft_barrier('$RaftCluster::patience s')")
+	  foreach $servers->followers;
+	return;
 }
 
 # Changes whenever a node takes a snapshot.  It begins with a counter that a crash resets.
@@ -146,8 +161,9 @@ WHERE c.oid >= 16384 AND relkind IN ('r', 'p', 'm', 'c') AND nspname !~ '^(pg_|r
 UNION ALL SELECT 'all', concat_ws(' ', 'large object', oid, lomowner::regrole, md5(lo_get(oid)))
 FROM pg_largeobject_metadata
 UNION ALL SELECT 'all', concat_ws(' ', 'role', rolname, rolinherit, rolbypassrls, rolconfig)
-FROM pg_roles WHERE rolname !~ '^pg_'
+FROM pg_roles WHERE rolname !~ '^(pg_|raft$)'
 UNION ALL SELECT 'all', concat_ws(' ', roleid::regrole, 'has', member::regrole) FROM pg_auth_members
+WHERE member::regrole::text <> 'raft'
 UNION ALL SELECT 'all', 'settings ' || setconfig::text FROM pg_db_role_setting
 END
 

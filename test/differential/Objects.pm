@@ -256,7 +256,7 @@ sub role
 		'ALTER DEFAULT PRIVILEGES '
 		  . pick('GRANT ALL ON TABLES TO bob', 'REVOKE ALL ON TABLES FROM bob'),
 		"ALTER ROLE alice SET $setting",
-		"ALTER DATABASE postgres SET $setting");
+		"ALTER DATABASE app SET $setting");
 }
 
 # One statement that names both a temporary object and a permanent one.

@@ -12,9 +12,11 @@ package Servers;
 use strict;
 use warnings;
 
+use File::Spec ();
 use PostgreSQL::Test::Utils;
-use RaftCluster;
+use RaftDatabases;
 use RaftIndexes;
+use Thresholds;
 use Time::HiRes qw(time);
 
 # Scripts change the database's settings.  These sessions must not notice.
@@ -26,24 +28,22 @@ my %counters = (
 	a => [qw(-l 000000010000010000000000 -x 0x3000000 -o 1000000)],
 	c => [qw(-l 000000010000001000000000 -x 0x6000000 -o 500000 -e 3)]);
 
+my $directory = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
+
 sub new
 {
 	my ($class) = @_;
-	my $cluster = RaftCluster->new(
+	my $cluster = RaftDatabases->new(
 		spares   => ['plain'],
 		settings => {
 			%RaftIndexes::eager_autovacuum,
-			'raft_pg.prefetch'          => 'on',
+			'include_if_exists'         => "$directory/changed.conf",
 			'fsync'                     => 'off',
 			'full_page_writes'          => 'off',
-			'jit'                       => 'off',
 			'log_line_prefix'           => '%m [%p] %b: ',
 			'log_min_error_statement'   => 'panic',
 			'log_min_messages'          => 'warning',
 			'max_locks_per_transaction' => 256,
-			'raft_pg.election_timeout'  => '60s',
-			'raft_pg.max_log_size'      => '16MB',
-			'raft_pg.repair_delay'      => '10s',
 			'shared_buffers'            => '64MB' });
 
 	# The plain server's answers decide how a script goes on, so nothing may disturb it.
@@ -56,16 +56,19 @@ sub new
 		system_or_bail(
 			$node->installed_command('pg_resetwal'),
 			@{ $counters{$name} },
-			$node->data_dir);
+			$node->data_dir . $_) foreach '', '.empty';
 	}
-	$_->append_conf('postgresql.conf', 'escape_string_warning = off')
-	  foreach grep { $_->pg_version->major < 19 } map { $cluster->node($_) } 'plain',
-	  $cluster->names;
+	Thresholds::share("$directory/thresholds");
 
 	# otherwise glibc returns memory after each statement, and the next one faults it in again
 	@ENV{qw(MALLOC_TRIM_THRESHOLD_ MALLOC_MMAP_THRESHOLD_)} = (32 << 20) x 2;
-	$cluster->node($_)->start foreach 'plain', $cluster->names;
-	return bless { cluster => $cluster }, $class;
+	my $self = bless { cluster => $cluster }, $class;
+
+	$self->configure(escape_string_warning => 'off')
+	  if $cluster->node('plain')->pg_version->major < 19;
+	$cluster->node('plain')->start;
+	$self->admin('plain', 'postgres')->value('CREATE DATABASE app');
+	return $self;
 }
 
 sub cluster   { my ($self) = @_; return $self->{cluster}; }
@@ -86,8 +89,11 @@ sub client
 # The lasting session in which the fuzzer itself looks at a server.
 sub admin
 {
-	my ($self, $name) = @_;
-	return $self->{admin}{$name} //= $self->client($name, options => $fixed_settings);
+	my ($self, $name, $database) = @_;
+
+	$database //= 'app';
+	return $self->{admin}{$name}{$database} //=
+	  $self->client($name, dbname => $database, options => $fixed_settings);
 }
 
 # What a server has logged since the last call.
@@ -105,71 +111,38 @@ sub news
 	return <$log> // '';
 }
 
-my $drop_roles = 'DROP ROLE IF EXISTS alice, bob, carol';
+my $own_roles  = q{FROM pg_roles WHERE oid >= 16384 AND rolname <> 'raft'};
+my $drop_roles = qq{DO \$\$DECLARE role regrole; BEGIN FOR role IN SELECT oid $own_roles
+	LOOP EXECUTE format('DROP OWNED BY %s; DROP ROLE %1\$s', role); END LOOP; END\$\$};
 
-# Gives a server an empty database, whatever state its node is in.
-sub erase
+# Calls a function that needs an election.  At other times a busy machine must not cause one, since
+# the plain server's sessions would go on.  Returns false unless the new leader takes writes.
+sub with_elections
 {
-	my ($self, $name) = @_;
-
-	delete $self->{admin}{$name};
-	$self->admin($name)->query($_) foreach 'SELECT raft_stop()', 'SELECT raft_leave()';
-	delete $self->{admin}{$name};
-	my $client = $self->client($name, dbname => 'template1');
-	$client->value($_)
-	  foreach 'DROP DATABASE postgres WITH (FORCE)', $drop_roles,
-	  'CREATE DATABASE postgres TEMPLATE template0 STRATEGY file_copy';
-	$self->admin($name)->value('CREATE EXTENSION raft_pg') if $name ne 'plain';
-	return;
-}
-
-# Lets an empty server join.  Returns a function that waits for that, and returns the error, if any.
-sub add
-{
-	my ($self, $name) = @_;
+	my ($self, $code) = @_;
 	my $cluster = $self->{cluster};
 
-	$self->admin($name)->value(
-		sprintf q{SELECT raft_join('%s', '%s', conninfo => '%s')}, $name,
-		map { $cluster->conninfo($_) } $self->{leader},                        $name);
-	delete $self->{admin}{$name};    # a node's first snapshot ends its sessions
-	return sub { $self->await_join($name) };
+	$self->configure('raft_pg.election_timeout' => undef);
+	$code->();
+	$self->configure('raft_pg.election_timeout' => '60s');
+	$cluster->settle;
+	return $self->await_leader($cluster->leader);
 }
 
-sub await_join
-{
-	my ($self, $name) = @_;
-	my $cluster = $self->{cluster};
-	my $error;
-
-	$cluster->wait_until(
-		"$name to join",
-		sub {
-			$error =
-			  $cluster->value($name, 'SELECT last_error FROM pg_stat_progress_raft_snapshot');
-			$error || $cluster->value(
-				$name, q{SELECT count(*) FROM raft.members, raft.installed
-				WHERE node = (raft_state()).node AND kind = 'voter' AND change IS NULL});
-		}) or return 'it takes too long';
-	return $error;
-}
-
-# Begins anew, with empty databases.  A group of one need not wait for an election timeout.
+# Begins anew, with empty servers.
 sub rebuild
 {
 	my ($self) = @_;
-	my ($first, @others) = $self->members;
 
-	$self->erase($_) foreach 'plain', $self->members;
-	$self->admin($first)
-	  ->value(sprintf q{SELECT raft_start('%s', '%s')}, $first, $self->{cluster}->members($first));
-	$self->await_leader($first);
-	foreach my $name (@others)
+	if ($self->{leader})
 	{
-		my $error = $self->add($name)->();
-		die "$name cannot join an empty group: $error" if $error;
+		delete $self->{admin};
+		$self->{cluster}->empty($self->members);
+		$self->admin('plain', 'postgres')->value($_)
+		  foreach 'DROP DATABASE app WITH (FORCE)', $drop_roles, 'CREATE DATABASE app';
 	}
-	return;
+	$self->set_small_entries(0);
+	return $self->with_elections(sub { $self->{cluster}->start });
 }
 
 # A superuser finds a leader before that has applied all entries and advanced its transaction ids.
@@ -200,16 +173,17 @@ sub attempt
 	return error_of($self->admin($name)->query($sql));
 }
 
-# Changes a setting of all members.  The value is SQL, and may be DEFAULT.
+# Changes a setting of all members; undef is its default.
 sub configure
 {
 	my ($self, $setting, $value) = @_;
+	my $changed = $self->{changed} //= {};
 
-	foreach my $name ($self->members)
-	{
-		$self->admin($name)->value($_)
-		  foreach "ALTER SYSTEM SET $setting = $value", 'SELECT pg_reload_conf()';
-	}
+	$changed->{$setting} = $value;
+	append_to_file("$directory/new.conf",
+		join '', map { "$_ = '$changed->{$_}'\n" } grep { defined $changed->{$_} } keys %$changed);
+	rename "$directory/new.conf", "$directory/changed.conf" or die "rename: $!";
+	kill 'HUP', map { $self->{cluster}->node($_)->{_pid} // () } $self->members;
 	return;
 }
 
@@ -220,7 +194,7 @@ sub set_small_entries
 
 	return if !$are_small == !$self->{has_small_entries};
 	$self->{has_small_entries} = $are_small;
-	return $self->configure('raft_pg.max_command_size', $are_small ? q{'1kB'} : 'DEFAULT');
+	return $self->configure('raft_pg.max_command_size', $are_small ? '1kB' : undef);
 }
 
 # Kills all processes of a member, whatever they are doing, and starts it again.  If it has led, any
@@ -245,20 +219,17 @@ sub crash
 		$cluster->start_again($name);
 	}
 	return if !$has_led;
-	$self->configure('raft_pg.election_timeout', q{'500ms'});
-	$cluster->wait_leader;
-	$self->configure('raft_pg.election_timeout', 'DEFAULT');
-	my $leader = $cluster->wait_leader or return 'no leader is elected';
-	return !$self->await_leader($leader) && 'the new leader takes no writes';
+	return !$self->with_elections(sub { $cluster->settle }) && 'the new leader takes no writes';
 }
 
-# The three events are given a follower.  Like add(), they return a function that waits for the end.
+# The three events are given a follower.  They return a function that waits for the end, and returns
+# the error, if any.
 
 sub transfer
 {
 	my ($self, $name) = @_;
-	my $error = $self->attempt($self->{leader},
-		"SELECT raft_transfer_leadership('$name', '$RaftCluster::patience s')");
+	my $error = error_of($self->admin($self->{leader}, 'postgres')
+		  ->query("SELECT raft_transfer_leadership('$name', '$RaftCluster::patience s')"));
 
 	return sub { $error || !$self->await_leader($name) && 'it takes no writes' };
 }
@@ -266,22 +237,41 @@ sub transfer
 sub repair
 {
 	my ($self, $name) = @_;
-	my $client = delete $self->{admin}{$name} // $self->client($name, options => $fixed_settings);
+	my $client = $self->admin($name);
 
+	delete $self->{admin}{$name}{app};
 	$client->send_query('SELECT raft_repair()');
-	return sub { error_of(($self->{admin}{$name} = $client)->answer) };
+	return sub { error_of(($self->{admin}{$name}{app} = $client)->answer) };
 }
 
+# An empty server takes the member's place by itself.
 sub replace
 {
 	my ($self, $name) = @_;
-	my $error = $self->attempt($self->{leader},
-		"SELECT raft_remove_node('$name', '$RaftCluster::patience s')");
 
-	return sub { $error }
-	  if $error;
-	$self->erase($name);
-	return $self->add($name);
+	delete $self->{admin}{$name};
+	$self->{cluster}->empty($name);
+	$self->{cluster}->start_again($name);
+	return sub { $self->await_join($name) };
+}
+
+sub await_join
+{
+	my ($self, $name) = @_;
+	my $cluster = $self->{cluster};
+	my $error;
+
+	$cluster->wait_until(
+		"$name to join",
+		sub {
+			$error =
+			  $cluster->value($name, 'SELECT last_error FROM pg_stat_progress_raft_snapshot');
+			$error || $cluster->value(
+				$name, q{SELECT count(*) FROM raft.members, raft.installed
+				WHERE node = (raft_state()).node AND kind = 'voter' AND change IS NULL}
+			) && $cluster->is_settled($self->members);
+		}) or return 'it takes too long';
+	return $error;
 }
 
 # Drops what a script can make.  Much cheaper than rebuild(), but needs a group that works.
@@ -291,12 +281,12 @@ DO \$\$DECLARE command text; BEGIN
 		UNION ALL SELECT format('DROP SCHEMA %I CASCADE', nspname) FROM pg_namespace
 			WHERE nspname !~ '^(pg_|information_schema\$|raft\$)'
 		UNION ALL SELECT format('SELECT lo_unlink(%s)', oid) FROM pg_largeobject_metadata
-		UNION ALL SELECT format('DROP OWNED BY %I', rolname) FROM pg_roles WHERE oid >= 16384
+		UNION ALL SELECT format('DROP PUBLICATION %I', pubname) FROM pg_publication
 	LOOP EXECUTE command; END LOOP; END\$\$;
 CREATE SCHEMA public AUTHORIZATION pg_database_owner;
 GRANT USAGE ON SCHEMA public TO PUBLIC;
 COMMENT ON SCHEMA public IS 'standard public schema';
-ALTER DATABASE postgres RESET ALL;
+ALTER DATABASE app RESET ALL;
 $drop_roles
 END
 

@@ -108,7 +108,7 @@ sub shrink
 	};
 
 	$improves->($_->($finding))
-	  foreach \&related, without(qr/^-- race/), without(qr/slow_/),
+	  foreach without(qr/^-- threshold/), \&related, without(qr/^-- race/), without(qr/slow_/),
 	  without(qr/^-- (transfer|repair|join|crash)/), \&without_blocks, \&related,
 	  without(qr/^(SET|RESET)/), without(qr/^(CREATE ROLE|GRANT|ALTER DEFAULT)/),
 	  without(qr/journal/),      without(qr/^(INSERT|UPDATE|DELETE|MERGE|SELECT)/);

@@ -19,6 +19,8 @@ use warnings;
 use Checks;
 use Encode qw(encode);
 use RaftIndexes;
+use RaftInjection;
+use Thresholds;
 use Time::HiRes ();
 
 my %encodings = (UTF8 => 'UTF-8', LATIN1 => 'iso-8859-1', WIN1252 => 'cp1252', GBK => 'cp936');
@@ -38,7 +40,8 @@ my $begin_session = q{SET search_path = app, public; SET app.tenant = 'a'};
 our %counts;    # of lines that have succeeded and failed, transactions, and each event
 
 # Has $script run its lines in empty databases, and makes all checks.  Returns a finding (see
-# Checks.pm) with the "lines" up to it, or nothing.  Option: without_pg_dump.
+# Checks.pm) with the "lines" up to it, or nothing.  Options: without_pg_dump, thresholds (the first
+# lines).
 sub try
 {
 	my ($servers, $script, %options) = @_;
@@ -46,6 +49,7 @@ sub try
 
 	my $passed = eval {
 		$self->prepare;
+		$self->run($_) foreach @{ $options{thresholds} // [] };
 		eval { $script->($self); 1 }
 		  or $self->{has_diverged}
 		  or die $@;
@@ -54,6 +58,7 @@ sub try
 	};
 	my $finding = $@;
 
+	$self->release;
 	$self->disconnect;
 	eval { $self->end_event };
 	$servers->{has_passed} = $passed;
@@ -84,6 +89,7 @@ sub prepare
 		$self->note_snapshots;
 	}
 	$servers->set_small_entries(0);
+	Thresholds::restore();
 	return;
 }
 
@@ -117,6 +123,7 @@ sub compare
 {
 	my ($self) = @_;
 
+	$self->release;
 	$self->end_event;
 	Checks::appliers($self->{servers});
 	$self->count_streamed;
@@ -323,6 +330,44 @@ sub on_followers
 	return;
 }
 
+# --- busy followers ---
+
+# Holds the followers' processes at an injection point, until release().
+sub hold
+{
+	my ($self, $point) = @_;
+	my $servers = $self->{servers};
+
+	$self->{held}{$point} =
+	  [ map { RaftInjection->new($servers->cluster, $_) } $servers->followers ];
+	$_->set($point, 'wait') foreach @{ $self->{held}{$point} };
+	return;
+}
+
+sub release
+{
+	my ($self) = @_;
+
+	foreach my $point (keys %{ $self->{held} })
+	{
+		$_->clear($point) foreach @{ delete $self->{held}{$point} };
+	}
+	return;
+}
+
+# A session of the first follower locks a table, until it has kept a process waiting for a moment.
+sub start_reader
+{
+	my ($self, $table) = @_;
+	my $client = $self->{reader} = $self->{servers}->client(($self->{servers}->followers)[0]);
+
+	$client->query("BEGIN; LOCK $table IN ACCESS SHARE MODE");
+	return $client->send_query(
+		q{DO $$BEGIN WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted
+			AND pg_backend_pid() = ANY (pg_blocking_pids(pid))) LOOP PERFORM pg_sleep(0.05); END LOOP;
+		PERFORM pg_sleep(0.3); END$$; ROLLBACK});
+}
+
 # --- streamed DDL ---
 
 my $parallel_applier = q{FROM pg_stat_activity a WHERE backend_type = 'raft_pg parallel applier'};
@@ -465,10 +510,19 @@ sub run
 		$self->compare if $line eq '-- compare';
 		$self->{servers}->set_small_entries($1 eq 'small') if $line =~ /^-- (small|usual) entries$/;
 		$self->on_followers($1)                            if $line =~ /^-- followers: (.*)/;
-		$self->race($1) if $line =~ /^-- race(?:, crash ([012]))?$/;
-		RaftIndexes::await_second_build($self->{servers}->cluster, $self->{servers}->leader)
-		  if $line eq '-- await the builder';
+		$self->race($1)           if $line =~ /^-- race(?:, crash ([012]))?$/;
+		Thresholds::lower($1, $2) if $line =~ /^-- threshold (\S+) (\S+)$/;
+		$self->start_reader($1)   if $line =~ /^-- reader of (\w+)$/;
+		$self->hold($1)           if $line =~ /^-- hold (\w+)$/;
+		$self->release            if $line eq '-- release';
+		RaftIndexes::await_second_build($self->{servers}->cluster,
+			($self->{servers}->leader, $self->{servers}->followers)[ $1 // 0 ])
+		  if $line =~ /^-- await the builder(?: of ([12]))?$/;
 
+		if (my ($point) = $line =~ /^-- await (\w+)$/)
+		{
+			$_->wait_reached($point) foreach @{ $self->{held}{$point} // [] };
+		}
 		if (my ($number) = $line =~ /^-- transfer ([12]) at once$/)
 		{
 			$self->begin_event('transfer', $number, 1);

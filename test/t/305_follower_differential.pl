@@ -3,6 +3,7 @@
 # The long form (RAFT_LONG) runs RAFT_TRANSACTIONS transactions, with the seeds from RAFT_SEED on,
 # or the script in the file RAFT_SCRIPT.  Of RAFT_JOBS that share the seeds, it is number RAFT_JOB.
 # It also tests the fuzzer itself further: the shrinking, and four more checks that must fail.
+# It adds the scenarios, and fails unless every threshold has been crossed.
 # With RAFT_DENSE, it runs only dense scripts.
 
 use strict;
@@ -14,9 +15,12 @@ use Dense;
 use Encode qw(decode encode);
 use Grammar;
 use PostgreSQL::Test::Utils;
+use RaftInjection;
+use Scenarios;
 use Servers;
 use Shrink;
 use Test::More;
+use Thresholds;
 use Trial;
 
 my $per_seed = 100;
@@ -74,12 +78,43 @@ if ($ENV{RAFT_LONG} && $ENV{RAFT_SCRIPT})
 	exit;
 }
 
+# Runs a script with the thresholds of its seed, and returns the finding, if any.
+sub try_seed
+{
+	my ($script, %options) = @_;
+
+	return scalar Trial::try(
+		$servers,
+		sub { $script->($_[0], %options, without => \@without) },
+		without_pg_dump => $options{without_pg_dump},
+		thresholds      => [
+			Thresholds::lines($options{seed}, @without),
+			Thresholds::lines_for(@{ $options{lowered} // [] }) ]);
+}
+
+my @thresholds = Thresholds::names($servers->admin('plain')->value('SHOW wal_level'));
+
+sub uncrossed
+{
+	return grep { !Thresholds::crossings($_) } @thresholds;
+}
+
+sub note_crossings
+{
+	note('crossed ', join ', ', map { "$_: " . Thresholds::crossings($_) } @thresholds);
+	return note(
+		sprintf 'crossed %d of %d thresholds%s',
+		@thresholds - uncrossed(),
+		scalar @thresholds,
+		join '', map { ", not $_" } uncrossed());
+}
+
 # --- dense scripts ---
 
 my $only_dense     = $ENV{RAFT_LONG} && $ENV{RAFT_DENSE};
 my $dense_count    = $only_dense        ? $count : $ENV{RAFT_LONG} ? $count / 10 : 40;
 my $first_dense    = $ENV{RAFT_LONG}    ? $first : 3;  # soon changes a row that it has just written
-my $per_dense_seed = $dense_count < 500 ? $dense_count : 500;
+my $per_dense_seed = $dense_count < 200 ? $dense_count : 200;
 
 sub note_counts
 {
@@ -89,16 +124,16 @@ sub note_counts
 for (my $n = $job - 1; $n * $per_dense_seed < $dense_count; $n += $jobs)
 {
 	my %options =
-	  (seed => $first_dense + $n, transactions => $per_dense_seed, without => \@without);
+	  (seed => $first_dense + $n, transactions => $per_dense_seed, without_pg_dump => 1);
 
-	passes(
-		scalar Trial::try($servers, sub { Dense::script($_[0], %options) }, without_pg_dump => 1),
+	passes(try_seed(\&Dense::script, %options),
 		"the dense script of seed $options{seed} does the same on the group");
 }
 note_counts();
 is($Trial::counts{failed}, undef, 'all lines of dense scripts succeed');
 if ($only_dense)
 {
+	note_crossings();
 	done_testing();
 	exit;
 }
@@ -184,8 +219,10 @@ if ($ENV{RAFT_LONG})
 
 my @refused;
 passes(
-	scalar Trial::try($servers,
-		sub { @refused = Grammar::edge_script($_[0], without => \@without) }),
+	scalar Trial::try(
+		$servers,
+		sub { @refused = Grammar::edge_script($_[0], without => \@without) },
+		thresholds => [ Thresholds::lines_for('ROWS_PER_READ') ]),
 	'the edge values of every type are stored, found and copied');
 is(encode('UTF-8', join "\n", @refused), '', 'PostgreSQL accepts all of them');
 
@@ -194,13 +231,13 @@ my @events = $ENV{RAFT_LONG} ? () : qw(transfer repair join crash);
 for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 {
 	my $seed    = $first + $n;
-	my %options = (seed => $seed, transactions => $per_seed, without => \@without);
+	my %options = (seed => $seed, transactions => $per_seed);
 
 	# A seed's script depends on the server's version, so the last one makes up for missing events.
 	$options{events} = [ map { "$_ 1" } grep { !$Trial::counts{$_} } @events ]
 	  if ($n + 1) * $per_seed >= $count;
 	passes(
-		scalar Trial::try($servers, sub { Grammar::random_script($_[0], %options) }),
+		try_seed(\&Grammar::random_script, %options),
 		$ENV{RAFT_LONG}
 		? "seed $seed does the same on the group"
 		: 'a random script does the same on the group');
@@ -208,6 +245,27 @@ for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 note_counts();
 cmp_ok($Trial::counts{succeeded}, '>', 2 * $Trial::counts{failed}, 'most lines succeed');
 ok($Trial::counts{$_}, "there was a $_") foreach @events ? (@events, 'race') : ();
+
+# Some crossings depend on timing, so the scenarios get several tries.
+if ($ENV{RAFT_LONG} && !$ENV{RAFT_WITHOUT})
+{
+	%Trial::counts = ();
+	foreach my $n (0 .. 3)
+	{
+		my $seed = $first + $job - 1 + $n * $jobs;
+
+		passes(
+			try_seed(
+				\&Scenarios::script,
+				seed    => $seed,
+				lowered => [ $n % 2 ? uncrossed() : @thresholds ]),
+			"the scenarios of seed $seed do the same on the group");
+		last if !uncrossed();
+	}
+	is($Trial::counts{failed}, undef, 'all lines of the scenarios succeed');
+	is(join(' ', uncrossed()), '',    'every threshold has been crossed');
+}
+note_crossings();
 
 # This comes last, because the group would have to be formed again after it.
 like(

@@ -55,6 +55,7 @@
 #include "storage/sinval.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
+#include "util/threshold.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 
@@ -392,7 +393,8 @@ store_applied(Applier *applier)
 	};
 
 	if (applier->store_at == 0 || raft_injected("store_late") ||
-		(applier->unstored_bytes < raft_store_applied_bytes() && raft_now() < applier->store_at))
+		(!raft_reaches(applier->unstored_bytes, raft_store_applied_bytes()) &&
+		 raft_now() < applier->store_at))
 		return false;
 
 	SetCurrentStatementStartTimestamp();

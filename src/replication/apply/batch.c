@@ -30,6 +30,7 @@
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
+#include "util/threshold.h"
 #include "utils/snapmgr.h"
 
 /*
@@ -132,8 +133,9 @@ raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 	RaftIndex	end;
 	RaftBatch  *batch;
 
-	last = Min(last, first + MAX_ENTRIES - 1);
-	end = raft_log_read(reader, first, last, MAX_BYTES, records);
+	if (raft_exceeds(last + 1 - first, MAX_ENTRIES))
+		last = first + raft_threshold(MAX_ENTRIES) - 1;
+	end = raft_log_read(reader, first, last, raft_threshold(MAX_BYTES), records);
 	if (end < first)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
@@ -147,7 +149,7 @@ raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 	 * stopped early within the first commit group, the next record is damaged. Read again,
 	 * starting at that record, to make raft_log_read() report the damage.
 	 */
-	if (batch == NULL && end < last)
+	if (raft_crosses(MAX_BYTES, end < last) && batch == NULL)
 		(void) raft_log_read(reader, end + 1, end + 1, MAX_BYTES, records);
 	return batch;
 }
@@ -276,7 +278,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 
 		INSTR_TIME_SET_CURRENT(elapsed);
 		INSTR_TIME_SUBTRACT(elapsed, start);
-		if (INSTR_TIME_GET_MILLISEC(elapsed) >= MAX_MILLISECONDS ||
+		if (raft_reaches(INSTR_TIME_GET_MILLISEC(elapsed), MAX_MILLISECONDS) ||
 			(careful && run.batch->n_commands >= MAX_CAREFUL_COMMANDS))
 			break;
 	}

@@ -18,6 +18,7 @@
 #include "replication/apply/kinds.h"
 #include "replication/apply/parallel.h"
 #include "replication/order/apply_state.h"
+#include "util/threshold.h"
 
 /* Bytes of the log to read at a time when looking for chunks, unless a single entry is larger. */
 #define READ_BYTES		(256 * 1024)
@@ -65,8 +66,10 @@ read_entry(RaftChunkReader *reader, RaftEntry *entry)
 	if (records->cursor == records->len)
 	{
 		CHECK_FOR_INTERRUPTS();
-		resetStringInfo(records);
-		if (raft_log_read(reader->log, reader->index, PG_INT64_MAX, READ_BYTES, records) == 0)
+		if (raft_crosses(READ_BYTES, records->len > 0))
+			resetStringInfo(records);
+		if (raft_log_read(reader->log, reader->index, PG_INT64_MAX, raft_threshold(READ_BYTES),
+						  records) == 0)
 			report_damaged(reader);
 	}
 	record = (const uint8 *) records->data + records->cursor;

@@ -28,6 +28,7 @@
 #include "storage/ipc.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/snapmgr.h"
@@ -204,7 +205,7 @@ raft_parallel_note(RaftGroup *group, const RaftBatch *batch)
 		if (entry->kind != RAFT_ENTRY_CHUNK || entry->origin.node == group->node_id)
 			continue;
 		n_chunks = raft_chunk_decode(entry->data).number + 1;
-		if (n_chunks < MIN_CHUNKS || is_ended(batch, i))
+		if (!raft_reaches(n_chunks, MIN_CHUNKS) || is_ended(batch, i))
 			continue;
 
 		/*

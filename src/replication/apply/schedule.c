@@ -23,6 +23,7 @@
 #include "storage/ipc.h"
 #include "storage/proc.h"
 #include "util/assert.h"
+#include "util/threshold.h"
 #include "utils/snapmgr.h"
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
@@ -93,7 +94,7 @@ wait_limit(uint32 event)
 	bool		is_harmless = !FirstSnapshotSet && event != (PG_WAIT_LOCK | LOCKTAG_RELATION) &&
 		raft_group_maintenance_wanted(attempt.group) == attempt.requests;
 
-	return (WAIT_MS << (is_harmless ? attempt.doublings : 0)) + attempt.worked / 4;
+	return (raft_threshold(WAIT_MS) << (is_harmless ? attempt.doublings : 0)) + attempt.worked / 4;
 }
 
 /*
@@ -115,13 +116,15 @@ handle_tick(void)
 	if (type == NULL || event == (PG_WAIT_LOCK | LOCKTAG_ADVISORY) ||
 		(strcmp(type, "Lock") != 0 && strncmp(type, "Buffer", strlen("Buffer")) != 0))
 		attempt.worked += TICK_MS;
-	else if ((attempt.waited += TICK_MS) > wait_limit(event))
+	else if (raft_crosses(WAIT_MS, (attempt.waited += TICK_MS) > wait_limit(event)))
 		attempt.is_blocked = true;
-	if (priority == RAFT_MAINTAINING_NOTHING || attempt.worked + attempt.waited < SLICE_MS)
+	if (priority == RAFT_MAINTAINING_NOTHING ||
+		!raft_reaches(attempt.worked + attempt.waited, SLICE_MS))
 		return;
 	if (attempt.is_blocked || priority < undone ||
 		(priority < raft_group_new_builds(attempt.group) &&
-		 (attempt.preemptions < MAX_PREEMPTIONS || raft_group_role(attempt.group) == RAFT_LEADER)))
+		 (!raft_reaches(attempt.preemptions, MAX_PREEMPTIONS) ||
+		  raft_group_role(attempt.group) == RAFT_LEADER)))
 		QueryCancelPending = InterruptPending = true;
 }
 
@@ -157,7 +160,7 @@ defer(RaftJob job)
 		blocked->retry_at = raft_deadline_in(SLICE_MS);
 	else
 		blocked->retry_at = last_retry_at = Max(last_retry_at, raft_now()) +
-			DEFER_FACTOR * (attempt.worked + WAIT_MS) * 1000;
+			DEFER_FACTOR * (attempt.worked + raft_threshold(WAIT_MS)) * 1000;
 }
 
 long

@@ -42,6 +42,7 @@
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
+#include "util/threshold.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
@@ -240,7 +241,7 @@ take_locks(RaftCatalogApply *state)
 	foreach_ptr(RaftRow, row, state->new)
 		add_lock_for_row(state, row);
 	list_sort(state->locks, compare_locks);
-	for (int i = 0; i < MAX_DEADLOCKS && state->steps != NIL; i++)
+	for (int i = 0; state->steps != NIL && !raft_reaches(i, MAX_DEADLOCKS); i++)
 	{
 		ErrorData  *error = raft_call_in_subtransaction(acquire, state->locks);
 

@@ -36,6 +36,7 @@
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
@@ -271,7 +272,7 @@ static StringInfo
 begin_record(Output *output, RaftCatalogRecord type)
 {
 	CHECK_FOR_INTERRUPTS();
-	if (output->stream->data.len - output->segment >= RAFT_SEGMENT_BYTES)
+	if (raft_reaches(output->stream->data.len - output->segment, RAFT_SEGMENT_BYTES))
 	{
 		end_output(output);
 		*output = begin_output(output->stream);

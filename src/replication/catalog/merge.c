@@ -39,6 +39,7 @@
 #include "server/tables/table.h"
 #include "storage/lmgr.h"
 #include "util/spill.h"
+#include "util/threshold.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -48,7 +49,7 @@
  * Catalog rows are exported to another node in batches.  A batch ends with its catalog, or as soon
  * as a row has made it at least this many bytes long.
  */
-#define BATCH_BYTES		(64 * 1024)
+#define EXPORT_BYTES		(64 * 1024)
 
 /*
  * The exported catalogs are a series of records ("items").  This is the first byte of each item,
@@ -230,7 +231,7 @@ end_batch(RaftExport *export)
 
 /*
  * Appends a catalog row to export->batch, unless the row is not replicated (raft_row_is_local()),
- * and moves the batch to export->spill once it has BATCH_BYTES.  First overwrites relfilenode with
+ * and moves the batch to export->spill once it has EXPORT_BYTES.  First overwrites relfilenode with
  * the relation's OID, and indisvalid with the index's validity for the group.  This is a callback
  * for visit_rows(); "argument" is the RaftExport.
  */
@@ -247,7 +248,7 @@ export_row(void *argument, const RaftCatalog *catalog, HeapTuple row)
 		RAFT_FORM(pg_index, row)->indisvalid = raft_row_index_is_valid(row, export->unbuilt);
 	pq_sendbyte(&export->batch, ITEM_ROW);
 	raft_row_send(&export->batch, catalog, row);
-	if (export->batch.len >= BATCH_BYTES)
+	if (raft_reaches(export->batch.len, EXPORT_BYTES))
 		end_batch(export);
 }
 

@@ -26,6 +26,7 @@
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
+#include "util/threshold.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
@@ -201,7 +202,8 @@ raft_steps_send(StringInfo out)
 	MemoryContext context;
 	Step		step;
 
-	if (sent.n_declined++ < sent.n_searches / SEARCHES_PER_DELAY)
+	if (raft_crosses(SEARCHES_PER_DELAY,
+					 sent.n_declined++ < sent.n_searches / raft_threshold(SEARCHES_PER_DELAY)))
 		return false;
 	context = raft_context_enter("raft_pg step");
 	step = try_step(encode_step);

@@ -34,6 +34,7 @@
 #include "util/catalog_rows.h"
 #include "util/dependents.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/lsyscache.h"
 
 /*
@@ -155,7 +156,7 @@ temporary_schema_of(RaftTemporary *known, Oid class_id, Oid object_id)
 
 	if (object_id < FirstNormalObjectId || answer != NULL)
 		return answer != NULL ? answer->schema : InvalidOid;
-	if (hash_get_num_entries(known->answers) > MAX_ANSWERS)
+	if (raft_exceeds(hash_get_num_entries(known->answers), MAX_ANSWERS))
 	{
 		MemoryContextReset(known->context);
 		known->answers = create_answers(known->context);

@@ -27,6 +27,7 @@
 #include "server/proposal/outcome.h"
 #include "server/proposal/proposals.h"
 #include "util/injection_point.h"
+#include "util/threshold.h"
 
 /*
  * Limits for a transaction's chunks that are in the log, but that this node's applier has not
@@ -237,7 +238,7 @@ send_chunk(Sender *sender, const char *bytes, Size size)
 	appendBinaryStringInfo(&sender->data, (const char *) head, RAFT_CHUNK_HEAD);
 	appendBinaryStringInfo(&sender->data, bytes, (int) size);
 	raft_order_at_fence(sender->group, MyProcPid);
-	if (n >= sender->window)
+	if (raft_crosses(WINDOW_BYTES, n >= sender->window))
 		await_applied(sender, index_of(sender, n - sender->window));
 	sender->indexes[n % sender->window] = place(sender);
 	raft_order_at_fence(sender->group, 0);
@@ -264,7 +265,8 @@ begin_sending(void)
 	sender->chunk_size = Min(raft_max_command_bytes(),
 							 Max(log_bytes / CHUNK_SHARE, MIN_CHUNK_BYTES));
 	sender->chunk_size -= RAFT_CHUNK_HEAD;
-	sender->window = Max(1, Min(WINDOW_BYTES, log_bytes / WINDOW_SHARE) / sender->chunk_size);
+	sender->window = Max(1, Min(raft_threshold(WINDOW_BYTES), log_bytes / WINDOW_SHARE) /
+						 sender->chunk_size);
 	sender->indexes = palloc(sizeof(RaftIndex) * sender->window);
 	sender->wait_event = raft_wait_event("RaftCommitChunks");
 	initStringInfo(&sender->data);
@@ -284,7 +286,8 @@ drain(RaftStream *stream)
 	Size		size;
 	Size		offset = 0;
 
-	if (outgoing.sender == NULL && data->len + RAFT_XACT_REQUEST_BYTES <= raft_max_command_bytes())
+	if (outgoing.sender == NULL &&
+		!raft_exceeds(data->len + RAFT_XACT_REQUEST_BYTES, raft_max_command_bytes()))
 		return;
 	if (outgoing.sender == NULL)
 		outgoing.sender = begin_sending();

@@ -28,6 +28,7 @@
 #include "storage/proc.h"
 #include "storage/procsignal.h"
 #include "util/catalog_rows.h"
+#include "util/threshold.h"
 #include "utils/rel.h"
 #include "utils/timestamp.h"
 
@@ -55,7 +56,7 @@ is_large_key(const FormData_pg_index *index)
 	table = RelationIdGetRelation(index->indrelid);
 	is_large = RELKIND_HAS_STORAGE(table->rd_rel->relkind) && RelationIsPermanent(table) &&
 		table->rd_createSubid == InvalidSubTransactionId && !raft_has_new_file(table) &&
-		RelationGetNumberOfBlocks(table) > RAFT_QUICK_PAGES;
+		raft_exceeds(RelationGetNumberOfBlocks(table), RAFT_QUICK_PAGES);
 	RelationClose(table);
 	return is_large;
 }

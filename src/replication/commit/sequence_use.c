@@ -23,6 +23,7 @@
 #include "replication/writeset/sequences.h"
 #include "storage/spin.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
@@ -386,7 +387,7 @@ raft_fetched_add(const List *relations)
 		RaftFetched *fetched = group->fetched;
 
 		SpinLockAcquire(&fetched->mutex);
-		fetched->ring[fetched->added++ % RING_SIZE] = relation;
+		fetched->ring[fetched->added++ % raft_threshold(RING_SIZE)] = relation;
 		SpinLockRelease(&fetched->mutex);
 	}
 }
@@ -402,12 +403,12 @@ raft_fetched_list(RaftGroup *group)
 	SpinLockAcquire(&fetched->mutex);
 	listed_up_to = fetched->added;
 	n = fetched->added - fetched->sent;
-	for (uint64 i = 0; n <= RING_SIZE && i < n; i++)
-		copy[i] = fetched->ring[(fetched->sent + i) % RING_SIZE];
+	for (uint64 i = 0; n <= raft_threshold(RING_SIZE) && i < n; i++)
+		copy[i] = fetched->ring[(fetched->sent + i) % raft_threshold(RING_SIZE)];
 	SpinLockRelease(&fetched->mutex);
 
 	listed = n > 0 ? fetched : NULL;
-	if (n > RING_SIZE)
+	if (raft_exceeds(n, RING_SIZE))
 		return raft_sequences_all();
 	for (uint64 i = 0; i < n; i++)
 		list = lappend_oid(list, copy[i]);

@@ -30,6 +30,7 @@
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 
 /*
  * When a running transaction that updates or deletes rows sends them ahead in portions, each
@@ -69,7 +70,7 @@ discard(void)
 {
 	int			n = n_restarts + 1;
 
-	if (n > MAX_RESTARTS)
+	if (raft_exceeds(n, MAX_RESTARTS))
 		raft_capture_end_streaming();
 	raft_capture_restart_streaming();
 	raft_chunks_discard();
@@ -197,8 +198,9 @@ raft_streaming_consider(Relation table, RaftTableWrites *writes)
 	 */
 	if (raft_uncaptured_exist(table))
 		return;
-	writes->stream_at = writes->n_captured +
-		(writes->old.n == 0 ? rows : Max(rows, writes->n_captured / GROWTH));
+	if (writes->old.n > 0 && raft_crosses(GROWTH, writes->n_captured / GROWTH > rows))
+		rows = writes->n_captured / GROWTH;
+	writes->stream_at = writes->n_captured + rows;
 	if (raft_steps_are_outdated())
 		discard();
 	if (!raft_capture_can_stream() || !is_streamable(table, writes) || must_keep_order(writes))

@@ -38,6 +38,7 @@
 #include "util/assert.h"
 #include "util/pg_private.h"
 #include "util/table_storage.h"
+#include "util/threshold.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -72,7 +73,7 @@ raft_index_spend(RaftTime time)
 		spent.time = 0;
 	spent.transaction = raft_my_lxid();
 	spent.time += time;
-	return spent.time < BUDGET_MS * 1000;
+	return !raft_reaches(spent.time / 1000, BUDGET_MS);
 }
 
 /* --- reporting --- */
@@ -310,11 +311,11 @@ raft_index_provide(Relation table, Oid oid)
 		(void) try_build(table, oid, 0, can_wait);
 	else if (pages == 0)
 		(void) try_build(table, oid, raft_index_function_timeout_ms, true);
-	else if (!raft_is_applier() || pages > RAFT_QUICK_PAGES || !raft_index_spend(0))
+	else if (!raft_is_applier() || raft_exceeds(pages, RAFT_QUICK_PAGES) || !raft_index_spend(0))
 		raft_unbuilt_begin(oid);
 	else
 	{
-		(void) try_build(table, oid, BUDGET_MS - (int) (spent.time / 1000), true);
+		(void) try_build(table, oid, raft_threshold(BUDGET_MS) - (int) (spent.time / 1000), true);
 		(void) raft_index_spend(raft_now() - start);
 	}
 }

@@ -54,6 +54,7 @@
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/injection_point.h"
+#include "util/threshold.h"
 #include "util/utility_handler.h"
 #include "utils/acl.h"
 #include "utils/guc.h"
@@ -220,7 +221,7 @@ catch_up(Rebuild *rebuild)
 	{
 		CHECK_FOR_INTERRUPTS();
 		index_page(rebuild, page, strategy);
-		if (n % WAL_STEP == 0)
+		if (raft_crosses(WAL_STEP, n % raft_threshold(WAL_STEP) == 0))
 			find_written_pages(rebuild);
 	}
 	UnregisterSnapshot(rebuild->indexed);
@@ -268,7 +269,7 @@ try_lock(Rebuild *rebuild, int attempt)
 	if (error != NULL)
 		return false;
 	find_written_pages(rebuild);
-	if (bms_num_members(rebuild->pages) <= attempt * LOCKED_PAGES)
+	if (!raft_exceeds((double) bms_num_members(rebuild->pages) / attempt, LOCKED_PAGES))
 		return true;
 	UnlockRelation(rebuild->result->ri_IndexRelationDescs[0], AccessExclusiveLock);
 	UnlockRelation(rebuild->table, AccessExclusiveLock);

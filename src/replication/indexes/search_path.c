@@ -31,6 +31,7 @@
 #include "miscadmin.h"
 #include "replication/indexes/function_settings.h"
 #include "util/catalog_rows.h"
+#include "util/threshold.h"
 #include "utils/acl.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
@@ -283,7 +284,8 @@ add_guesses(List *schemas, Relation table, Oid index)
 	{
 		Form_pg_namespace schema = (Form_pg_namespace) GETSTRUCT(tuple);
 
-		if (list_length(schemas) < MAX_GUESSED_SCHEMAS && schema->oid >= FirstNormalObjectId &&
+		if (!raft_reaches(list_length(schemas), MAX_GUESSED_SCHEMAS) &&
+			schema->oid >= FirstNormalObjectId &&
 			strcmp(NameStr(schema->nspname), RAFT_SCHEMA) != 0 && is_trusted(schema->oid, owner))
 			schemas = add_schema(schemas, schema->oid);
 	}

@@ -13,6 +13,7 @@
 #include "replication/order/apply_state.h"
 
 #include "storage/ipc.h"
+#include "util/threshold.h"
 
 /* Values of RaftApplying.worker: which worker may change the database. */
 enum
@@ -173,9 +174,9 @@ raft_applying_advance(RaftGroup *group, uint64 bytes, uint64 chunk_bytes)
 	RaftTime	now = raft_now();
 	int64		time = now - LAST_PROGRESS(group);
 
-	if (applying->recent.time + time > SPEED_PERIOD)
+	if (raft_exceeds(applying->recent.time + time, SPEED_PERIOD))
 	{
-		applying->earlier = time > SPEED_PERIOD ? (Work) {0} : applying->recent;
+		applying->earlier = time > raft_threshold(SPEED_PERIOD) ? (Work) {0} : applying->recent;
 		applying->recent = (Work) {0};
 	}
 	applying->recent.time += time;

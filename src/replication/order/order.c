@@ -12,6 +12,8 @@
 
 #include <string.h>
 
+#include "util/threshold.h"
+
 /* Like raft_assert(), but without PostgreSQL, since the simulator compiles this file, too. */
 #define order_assert(condition) \
 	do { \
@@ -266,7 +268,7 @@ raft_pending_join(RaftCommitOrder *order, uint32_t session, uint32_t previous)
 
 	order_assert(order->pending[session].state == RAFT_PENDING_QUEUED &&
 				 order->pending[previous].state == RAFT_PENDING_QUEUED);
-	if (rank == RAFT_COMMIT_GROUP_MAX)
+	if (raft_reaches(rank, RAFT_COMMIT_GROUP_MAX))
 		return false;
 	order->pending[session].rank = rank;
 	return true;
@@ -352,7 +354,8 @@ raft_commit_order_batch_is_due(const RaftCommitOrder *order)
 
 	for (uint64_t bits = order->ahead; bits != 0; bits &= bits - 1)
 		waiters--;
-	return !order->leads || order->queued == 0 || order->queued >= RAFT_BATCH_PER_WAITER * waiters;
+	return !order->leads || order->queued == 0 ||
+		!raft_crosses(RAFT_BATCH_PER_WAITER, order->queued < RAFT_BATCH_PER_WAITER * waiters);
 }
 
 bool

@@ -15,6 +15,7 @@
 #include "miscadmin.h"
 #include "replication/order/apply_state.h"
 #include "storage/procarray.h"
+#include "util/threshold.h"
 
 /* Server-specific state of a session, kept beside its RaftPendingCommit. */
 typedef struct SessionInfo
@@ -398,7 +399,7 @@ record_for_applier(RaftOrder *order, RaftTerm term, const SessionInfo *session)
 {
 	RaftSessionCommits *commits = &order->commits;
 	uint64		before = commits->bytes;
-	uint64		limit = raft_store_applied_bytes();
+	uint64		limit = raft_threshold(raft_store_applied_bytes());
 
 	*commits = (RaftSessionCommits) {
 		order->rules.visible, order->rules.ahead, term, session->clock,
@@ -570,7 +571,7 @@ raft_order_form_groups(RaftGroup *group, RaftEntry *entries, int n)
 	for (int i = 1; i < n; i++)
 	{
 		bytes += entries[i].size;
-		if (bytes <= RAFT_COMMIT_GROUP_BYTES && is_plain(order, &entries[i - 1]) &&
+		if (!raft_exceeds(bytes, RAFT_COMMIT_GROUP_BYTES) && is_plain(order, &entries[i - 1]) &&
 			is_plain(order, &entries[i]) &&
 			raft_pending_join(&order->rules, entries[i].origin.slot, entries[i - 1].origin.slot))
 			entries[i - 1].kind = RAFT_ENTRY_GROUPED;

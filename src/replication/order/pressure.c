@@ -22,6 +22,7 @@
 #include "replication/order/throttle.h"
 #include "server/proposal/waiting.h"
 #include "util/assert.h"
+#include "util/threshold.h"
 
 /* Tables whose OIDs are equal modulo this number share their costs.  Part of the protocol. */
 #define TABLES			256
@@ -111,7 +112,7 @@ update_cost(int i, double amount, RaftTime elapsed)
 
 	if (group == NULL)
 		return;
-	if (times[i] > 2 * HALF_LIFE_US)
+	if (raft_exceeds(times[i] / 2, HALF_LIFE_US))
 	{
 		times[i] /= 2;
 		amounts[i] /= 2;
@@ -195,7 +196,7 @@ raft_pressure_observe(RaftGroup *group, RaftTime now, RaftIndex commit, RaftInde
 		throttle->queues[i].entered = pg_atomic_read_u64(&queues[i].entered);
 		raft_assert(throttle->queues[i].finished <= throttle->queues[i].entered);
 	}
-	if (!raft_throttle_observe(throttle, now, max_lag, commit, applied))
+	if (!raft_throttle_observe(throttle, now, raft_threshold(max_lag), commit, applied))
 		return;
 	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
 	{
@@ -238,7 +239,7 @@ raft_pressure_await(RaftGroup *group)
 	raft_assert(my_queue == NULL);
 	my_queue = &group->pressure->queues[raft_throttle_queue((uint64) my_cost)];
 	position = pg_atomic_fetch_add_u64(&my_queue->entered, (int64) my_cost);
-	if (position < pg_atomic_read_u64(&my_queue->limit))
+	if (!raft_crosses(max_lag, position >= pg_atomic_read_u64(&my_queue->limit)))
 		return;
 	raft_waiting_begin(RAFT_WAITING_REPLAY, 0);
 	PG_TRY();

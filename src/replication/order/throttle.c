@@ -18,6 +18,8 @@
 
 #include <string.h>
 
+#include "util/threshold.h"
+
 /*
  * Parts of the permitted lag: the window; the room that a queue may save up, so that transactions
  * need not wait for the next raft_throttle_observe(); and the interval between samples.
@@ -40,7 +42,8 @@ raft_throttle_queue(uint64_t cost)
 {
 	int			queue = 0;
 
-	for (; cost >= LEAST_BOUND && queue < RAFT_THROTTLE_QUEUES - 1; cost /= 4)
+	for (; raft_reaches(cost, LEAST_BOUND) && !raft_reaches(queue + 1, RAFT_THROTTLE_QUEUES);
+		 cost /= 4)
 		queue++;
 	return queue;
 }
@@ -62,7 +65,7 @@ add_sample(RaftThrottle *throttle, RaftTime now, RaftIndex commit)
 {
 	RaftThrottleSample *sample;
 
-	throttle->n_samples += throttle->n_samples < RAFT_THROTTLE_SAMPLES;
+	throttle->n_samples += !raft_reaches(throttle->n_samples, RAFT_THROTTLE_SAMPLES);
 	throttle->sampled_at = now;
 	sample = &throttle->samples[throttle->n_samples - 1];
 	sample->commit = commit;
@@ -117,8 +120,8 @@ grant(RaftThrottle *throttle, RaftTime max_lag, uint64_t least)
 	{
 		uint64_t	share;
 
-		if (i == FIRST_BATCH_QUEUE)
-			room = raft_min(room, for_batches);
+		if (i == FIRST_BATCH_QUEUE && raft_crosses(FIRST_BATCH_QUEUE, room > for_batches))
+			room = for_batches;
 		share = wanted[i] == 0 ? 0 : raft_min(wanted[i], room / n_wanting--);
 		throttle->queues[i].limit += share;
 		room -= share;

@@ -21,6 +21,7 @@
 #include "server/tables/table.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
+#include "util/threshold.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/rel.h"
@@ -109,7 +110,7 @@ summarize(RaftPrepared *prepared, const Datum *values)
 			record->kind == RAFT_RECORD_DROP ? get_role_oid(record->name, true) : InvalidOid;
 
 		if (OidIsValid(role) && !prepared->is_abandoned &&
-			prepared->n_changed++ < (int) lengthof(prepared->changed))
+			!raft_exceeds((Size) ++prepared->n_changed, lengthof(prepared->changed)))
 			prepared->changed[prepared->n_changed - 1] = role;
 		prepared->has_database |= record->kind == RAFT_RECORD_DATABASE;
 		prepared->has_roles |= record->kind == RAFT_RECORD_ROLE || record->kind == RAFT_RECORD_DROP;

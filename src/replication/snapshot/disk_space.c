@@ -25,6 +25,7 @@
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/source_connection.h"
 #include "storage/fd.h"
+#include "util/threshold.h"
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
 
@@ -145,7 +146,7 @@ estimate(void)
 	PQclear(rows);
 	add_need(XLOGDIR, Min(total, growth), 0);
 	PrepareTempTablespaces();
-	if (largest / 1024 > maintenance_work_mem)
+	if (raft_exceeds(largest / 1024, maintenance_work_mem))
 		add_need(tablespace_path(GetNextTempTableSpace()), largest, 0);
 }
 

@@ -25,6 +25,7 @@
 #include "storage/lmgr.h"
 #include "util/forced_settings.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/inval.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
@@ -215,10 +216,10 @@ read_pages(RaftHistoricScan *scan)
 	LockRelationOid(RelationGetRelid(scan->table), AccessShareLock);
 	table_rescan(scan->scan, NULL);
 	end = ((HeapScanDesc) scan->scan)->rs_nblocks;
-	scan->next_page = first < end && end - first > PAGES_PER_LOCK ? first + PAGES_PER_LOCK :
-		InvalidBlockNumber;
+	scan->next_page = first < end && raft_exceeds(end - first, PAGES_PER_LOCK) ?
+		first + raft_threshold(PAGES_PER_LOCK) : InvalidBlockNumber;
 	if (first < end)
-		heap_setscanlimits(scan->scan, first, Min(end - first, PAGES_PER_LOCK));
+		heap_setscanlimits(scan->scan, first, Min(end - first, raft_threshold(PAGES_PER_LOCK)));
 	while (first < end && (row = heap_getnext(scan->scan, ForwardScanDirection)) != NULL)
 	{
 		MemoryContext scan_context = MemoryContextSwitchTo(scan->context);

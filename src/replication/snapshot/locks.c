@@ -31,6 +31,7 @@
 #include "storage/lmgr.h"
 #include "storage/sinval.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/catcache.h"
 #include "utils/lsyscache.h"
 #include "utils/resowner.h"
@@ -103,7 +104,9 @@ raft_ddl_lock_begin(void)
 bool
 raft_locks_fit(int64 n)
 {
-	return n <= (int64) max_locks_per_xact * (MaxBackends + max_prepared_xacts) / 3;
+	int64		most_locks = (int64) max_locks_per_xact * (MaxBackends + max_prepared_xacts) / 3;
+
+	return !raft_exceeds(n, most_locks);
 }
 
 void
@@ -151,7 +154,8 @@ raft_locks_release_early(void)
 		return;
 	LockReleaseCurrentOwner(NULL, 0);
 	release_sequences();
-	if (++n_releases % OBJECTS_PER_CACHE_RESET == 0)
+	if (raft_crosses(OBJECTS_PER_CACHE_RESET,
+					 ++n_releases % raft_threshold(OBJECTS_PER_CACHE_RESET) == 0))
 		ResetCatalogCaches();
 }
 
@@ -214,7 +218,8 @@ relations_in_use(void)
 	Oid			own_schema = get_namespace_oid(RAFT_SCHEMA, false);
 	List	   *relations = NIL;
 
-	for (int i = 0; i < locks->nelements && list_length(relations) < LOCKS_PER_ROUND; i++)
+	for (int i = 0; !raft_reaches(list_length(relations), LOCKS_PER_ROUND) && i < locks->nelements;
+		 i++)
 	{
 		const LockInstanceData *lock = &locks->locks[i];
 		Oid			relation = lock->locktag.locktag_field2;

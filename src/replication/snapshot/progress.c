@@ -15,6 +15,7 @@
 #include "replication/snapshot/source_connection.h"
 #include "server/group/history.h"
 #include "storage/ipc.h"
+#include "util/threshold.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
 #include "utils/timestamp.h"
@@ -118,7 +119,7 @@ raft_progress_received(uint64 bytes)
 	if (status.phase != RAFT_SNAPSHOT_COPYING)
 		return;
 	table_bytes += bytes;
-	if (table_bytes < published_bytes + PUBLISH_BYTES)
+	if (!raft_reaches(table_bytes - published_bytes, PUBLISH_BYTES))
 		return;
 	status.bytes_done += table_bytes - published_bytes;
 	published_bytes = table_bytes;

@@ -37,6 +37,7 @@
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/result.h"
+#include "util/threshold.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -470,7 +471,7 @@ read_batch(Reading *reading, StringInfo batch)
 {
 	MemoryContext context = raft_context_create("raft_pg row");
 
-	while (batch->len < BATCH_BYTES && !reading->has_ended)
+	while (!raft_reaches(batch->len, BATCH_BYTES) && !reading->has_ended)
 	{
 		TupleTableSlot *row = raft_historic_scan_next(reading->scan);
 		MemoryContext old_context = MemoryContextSwitchTo(context);

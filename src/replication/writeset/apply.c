@@ -46,6 +46,7 @@
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "util/table_storage.h"
+#include "util/threshold.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
@@ -442,12 +443,12 @@ static void
 end_unindexed(Target *target, RaftRowOperation operation)
 {
 	if (raft_search_postponed(target->search) > 0 &&
-		(target->n_unindexed <= RAFT_EVENT_SCANS || operation == RAFT_ROW_REPLACED))
+		(!raft_exceeds(target->n_unindexed, RAFT_EVENT_SCANS) || operation == RAFT_ROW_REPLACED))
 	{
 		change_postponed(target);
 		raft_search_restart(target->search, target->found);
 	}
-	if (target->n_unindexed++ == RAFT_EVENT_SCANS)
+	if (target->n_unindexed++ == raft_threshold(RAFT_EVENT_SCANS))
 		build_keys(target);
 }
 
@@ -516,7 +517,7 @@ write_rows(Target *target, RaftDecoder *decoder)
 	target->decoder = decoder;
 	for (; write_row(target, decoder); n++)
 	{
-		if (target->n_batched == BATCH_ROWS || target->calls_functions)
+		if (raft_reaches(target->n_batched, BATCH_ROWS) || target->calls_functions)
 			insert_batch(target, 0);
 		if (target->calls_functions)
 		{
@@ -709,7 +710,8 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 
 	if (targets->continued != NULL && target != targets->continued)
 		raft_report_corrupted("a table whose rows do not continue");
-	if (target == NULL && (decoded->is_emptied || list_length(targets->open) == MAX_OPEN_TARGETS))
+	if (target == NULL &&
+		(decoded->is_emptied || raft_reaches(list_length(targets->open), MAX_OPEN_TARGETS)))
 		raft_targets_close(targets);
 	raft_become_user(table->rd_rel->relowner, RAFT_RESTRICTED_READ_ONLY, &self);
 	if (decoded->settings != NULL)

@@ -32,6 +32,7 @@
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
@@ -505,7 +506,9 @@ capture_write(Relation table, ItemPointer old, ItemPointer new)
 	 */
 	if (raft_keeps_events())
 		raft_events_add_write(table, writes, old, new);
-	else if ((old != NULL || new != NULL) && ++writes->n_captured >= writes->stream_at && can_stream)
+	else if ((old != NULL || new != NULL) &&
+			 raft_crosses(raft_streamed_rows(), ++writes->n_captured >= writes->stream_at) &&
+			 can_stream)
 		raft_streaming_hook(table, writes);
 	return false;
 }

@@ -20,6 +20,7 @@
 #include "access/htup_details.h"
 #include "miscadmin.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/array.h"
 #include "utils/datum.h"
 #include "utils/multirangetypes.h"
@@ -470,8 +471,8 @@ raft_get_multirange(RaftReader *in, const RaftCodec *codec, uint32 head)
 		if ((flags & RANGE_EMPTY) != 0)
 			raft_report_corrupted("an empty range in a multirange");
 		if (i > 0)
-			places[i - 1] = i % OFFSET_STRIDE == 0 ? (uint32) (image.len - first) | IS_OFFSET :
-				(uint32) (image.len - previous);
+			places[i - 1] = raft_crosses(OFFSET_STRIDE, i % OFFSET_STRIDE == 0) ?
+				(uint32) (image.len - first) | IS_OFFSET : (uint32) (image.len - previous);
 		previous = image.len;
 		image.data[flags_at + i] = (char) flags;
 		get_bounds(in, bound, flags, &image);

@@ -56,6 +56,7 @@
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/table_storage.h"
+#include "util/threshold.h"
 #include "utils/datum.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -328,7 +329,7 @@ send_logical_record(Output *output, const RaftLogicalRecord *record)
 static bool
 is_full(const Output *output)
 {
-	return output->stream->data.len - output->segment >= RAFT_SEGMENT_BYTES;
+	return raft_reaches(output->stream->data.len - output->segment, RAFT_SEGMENT_BYTES);
 }
 
 /*
@@ -448,11 +449,11 @@ count_search(Source *source)
 	if (source->pages == 0)
 		source->pages = RelationGetNumberOfBlocks(source->table);
 	rest = scans * source->pages - source->searched;
-	if ((n & (n - 1)) != 0 || source->pages < RAFT_SCAN_PAGES || rest <= 0)
+	if ((n & (n - 1)) != 0 || source->pages < raft_threshold(RAFT_SCAN_PAGES) || rest <= 0)
 		return;
 	cost = raft_search_cost(source->table, source->layout->search_index, source->layout->key,
 							&source->old.tuple, source->pages);
-	if (cost < RAFT_SCAN_PAGES)
+	if (!raft_reaches(cost, RAFT_SCAN_PAGES))
 		return;
 	cost = Min(cost * (n - n / 2), rest);
 	source->searched += cost;

@@ -31,6 +31,7 @@
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
 #include "util/table_storage.h"
+#include "util/threshold.h"
 #include "utils/snapmgr.h"
 
 /*
@@ -285,8 +286,9 @@ is_repeatable(Relation table, const RaftTableWrites *writes)
 		 raft_relation_is_written(ConstraintRelationId)) &&
 		raft_identity_is_stricter(table, writes->since))
 		return false;
-	return writes->n_searches <= RAFT_EVENT_SCANS || raft_layout_of(table)->has_unique_key ||
-		writes->n_searches * RelationGetNumberOfBlocks(table) <= MAX_SCANNED_PAGES;
+	return writes->n_searches <= raft_threshold(RAFT_EVENT_SCANS) ||
+		raft_layout_of(table)->has_unique_key ||
+		!raft_exceeds(writes->n_searches * RelationGetNumberOfBlocks(table), MAX_SCANNED_PAGES);
 }
 
 /*

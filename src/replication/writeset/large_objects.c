@@ -34,6 +34,7 @@
 #include "storage/bufmgr.h"
 #include "storage/large_object.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/acl.h"
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
@@ -196,7 +197,7 @@ send_versions(Output *output, Relation catalog, const RaftTableWrites *writes, b
 			send_page(out, tuple, is_new);
 		else if (tuple != NULL)
 			send_object(out, tuple, is_new);
-		if (out->len - output->segment >= RAFT_SEGMENT_BYTES)
+		if (raft_reaches(out->len - output->segment, RAFT_SEGMENT_BYTES))
 		{
 			end_segment(output);
 			begin_segment(output);

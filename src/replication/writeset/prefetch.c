@@ -43,13 +43,14 @@
 #include "server/log/log.h"
 #include "storage/lmgr.h"
 #include "util/privileges.h"
+#include "util/threshold.h"
 
 /*
  * A window ends after this many rows, or when it uses this much memory.  The pages that steps 2
  * and 3 read should still be in shared buffers when their rows are applied.
  */
 #define WINDOW_ROWS		192
-#define WINDOW_BYTES	(4 * 1024 * 1024)
+#define WINDOW_MEMORY	(4 * 1024 * 1024)
 
 /* Prefetching for this many rows takes about as long as one read from a fast disk. */
 #define ROWS_PER_READ	32
@@ -153,8 +154,8 @@ add_row(Table *table)
 static bool
 has_room(const Window *window)
 {
-	return window->n_rows < WINDOW_ROWS &&
-		MemoryContextMemAllocated(window->estate->es_query_cxt, false) < WINDOW_BYTES;
+	return !raft_reaches(window->n_rows, WINDOW_ROWS) &&
+		!raft_reaches(MemoryContextMemAllocated(window->estate->es_query_cxt, false), WINDOW_MEMORY);
 }
 
 /*
@@ -397,7 +398,8 @@ step_to_old_row(Window *window, Table *table, IndexScanDesc scan, RaftWanted *ne
 		prefetch_leaf(scan->indexRelation, scan->numberOfKeys, values, nulls, NULL);
 		return;
 	}
-	for (int i = 0; i < MAX_CANDIDATES && index_getnext_tid(scan, ForwardScanDirection); i++)
+	for (int i = 0;
+		 !raft_reaches(i, MAX_CANDIDATES) && index_getnext_tid(scan, ForwardScanDirection); i++)
 	{
 		if (table->step == 2)
 			prefetch_block(table->heap, ItemPointerGetBlockNumber(&scan->xs_heaptid));
@@ -480,7 +482,8 @@ reads_from_disk(int n_rows)
 	long		before = usage.ru_inblock;	/* in units of 512 bytes */
 
 	(void) getrusage(RUSAGE_SELF, &usage);
-	return (usage.ru_inblock - before) / (BLCKSZ / 512) > n_rows / ROWS_PER_READ;
+	return raft_crosses(ROWS_PER_READ, (usage.ru_inblock - before) / (BLCKSZ / 512) >
+						n_rows / raft_threshold(ROWS_PER_READ));
 }
 
 void
@@ -506,7 +509,8 @@ raft_prefetch(const RaftDecoder *decoder, Oid table)
 		error = raft_call_in_subtransaction(prefetch_window, &window);
 
 	/* After an error, pass all rows that may have caused it, so that it does not repeat. */
-	n_covered = error != NULL ? WINDOW_ROWS : window.n_rows > 0 ? window.n_rows : SAMPLE_ROWS;
+	n_covered = error != NULL ? WINDOW_ROWS :
+		raft_crosses(SAMPLE_ROWS, window.n_rows == 0) ? raft_threshold(SAMPLE_ROWS) : window.n_rows;
 	n_applied = 0;
 	if (error != NULL && error->sqlerrcode == ERRCODE_QUERY_CANCELED)
 		ReThrowError(error);

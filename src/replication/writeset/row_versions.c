@@ -30,6 +30,7 @@
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/rel.h"
 
 /*
@@ -83,7 +84,7 @@ end_wal_range(void)
 
 	if (XactLastRecEnd <= next_begin || !TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		return;
-	if (last == NULL || next_begin > last->end + SMALL_GAP)
+	if (last == NULL || raft_exceeds((int64) (next_begin - last->end), SMALL_GAP))
 	{
 		MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 
@@ -119,7 +120,7 @@ raft_versions_forget(void)
 static bool
 is_worth_reading(const List *ranges, BlockNumber n_blocks)
 {
-	uint64		cost = XLogNeedsFlush(XactLastRecEnd) ? FLUSH_COST : FLUSH_COST / 8;
+	uint64		cost = raft_threshold(FLUSH_COST) / (XLogNeedsFlush(XactLastRecEnd) ? 1 : 8);
 
 	foreach_ptr(const WalRange, range, ranges)
 	{
@@ -130,7 +131,7 @@ is_worth_reading(const List *ranges, BlockNumber n_blocks)
 			return false;
 		cost += range->end - range->begin;
 	}
-	return cost < (uint64) n_blocks * BLCKSZ;
+	return raft_crosses(FLUSH_COST, cost < (uint64) n_blocks * BLCKSZ);
 }
 
 /* --- finding the pages that these records name --- */
@@ -323,7 +324,7 @@ search_relation(Search *search, bool is_same_file)
 	List	   *blocks = NIL;
 	int			n_named;
 
-	for (int i = 0; i < LAST_PAGES && rest > 0 && search->missing > 0; i++)
+	for (int i = 0; rest > 0 && search->missing > 0 && !raft_reaches(i, LAST_PAGES); i++)
 		search_page(search, --rest);
 	end_wal_range();
 	if (search->missing > 0 && RelationNeedsWAL(search->table) &&

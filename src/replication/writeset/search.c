@@ -45,6 +45,7 @@
 #include "server/tables/skips.h"
 #include "server/tables/task_rows.h"
 #include "storage/bufmgr.h"
+#include "util/threshold.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
@@ -54,6 +55,9 @@
  * table's size takes a system call.
  */
 #define WASTE_STEP				256
+
+/* The most changes that are left to one scan of the table. */
+#define MAX_POSTPONED			INT_MAX
 
 /* A column of the key by which the applier finds the rows to update or delete. */
 typedef struct KeyColumn
@@ -154,11 +158,11 @@ count_page(RaftSearch *search)
 {
 	RaftTime	start = search->measured_at;
 
-	if (search->n_pages++ % RAFT_SCAN_PAGES != 0)
+	if (search->n_pages++ % raft_threshold(RAFT_SCAN_PAGES) != 0)
 		return;
 	search->measured_at = raft_now();
 	if (search->n_pages > 1)
-		raft_pressure_measure_scan(search->table->rd_id, RAFT_SCAN_PAGES,
+		raft_pressure_measure_scan(search->table->rd_id, raft_threshold(RAFT_SCAN_PAGES),
 								   search->measured_at - start,
 								   search->index == NULL && search->n_columns == search->sent->n);
 }
@@ -471,8 +475,10 @@ find_by_index(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *foun
 			return true;
 		if (++search->wasted % RAFT_CANDIDATES_PER_PAGE == 0)
 			count_page(search);
-		if (search->wasted % WASTE_STEP == 0 &&
-			search->wasted / RAFT_CANDIDATES_PER_PAGE > RelationGetNumberOfBlocks(search->table))
+		if (raft_crosses(WASTE_STEP, search->wasted % raft_threshold(WASTE_STEP) == 0) &&
+			raft_crosses(RAFT_CANDIDATES_PER_PAGE,
+						 search->wasted / raft_threshold(RAFT_CANDIDATES_PER_PAGE) >
+						 RelationGetNumberOfBlocks(search->table)))
 		{
 			search->is_exhausted = true;
 			return false;
@@ -582,7 +588,7 @@ raft_search_postponed(const RaftSearch *search)
 bool
 raft_search_is_full(const RaftSearch *search)
 {
-	return raft_search_postponed(search) == INT_MAX;
+	return raft_reaches(raft_search_postponed(search), MAX_POSTPONED);
 }
 
 /*

@@ -23,6 +23,7 @@
 #include "replication/order/pressure.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
+#include "util/threshold.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/selfuncs.h"
@@ -215,7 +216,8 @@ choose_unbuilt(Relation table, const Bitmapset *key)
 		return InvalidOid;
 	saved = 1 / Max(rank_of(table, raft_best_index(table, key), key), 1) -
 		1 / rank_of(table, best, key);
-	return saved * RelationGetNumberOfBlocks(table) >= WORTH_BUILDING_PAGES ? best : InvalidOid;
+	return raft_reaches(saved * RelationGetNumberOfBlocks(table), WORTH_BUILDING_PAGES) ?
+		best : InvalidOid;
 }
 
 /*

@@ -40,6 +40,7 @@
 #include "util/catalog_rows.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -117,7 +118,7 @@ has_short_cycle(Oid sequence)
 	definition = *(Form_pg_sequence) GETSTRUCT(tuple);
 	ReleaseSysCache(tuple);
 	return definition.seqcycle &&
-		count_steps(&definition, definition.seqmin, definition.seqmax) < LONG_CYCLE;
+		!raft_reaches(count_steps(&definition, definition.seqmin, definition.seqmax), LONG_CYCLE);
 }
 
 /* Returns the OIDs of all sequences for whose pg_sequence row the callback returns true. */

@@ -20,6 +20,7 @@
 #include "common/hashfn.h"
 #include "port/pg_crc32c.h"
 #include "replication/writeset/writeset.h"
+#include "util/threshold.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
 #include "utils/syscache.h"
@@ -413,7 +414,8 @@ raft_value_checksum(uint32 checksum, const RaftCodec *codec, Datum value, bool i
 		bits = bits_of(codec, value);
 	else if (codec->length > 0)
 		COMP_CRC32C(checksum, DatumGetPointer(value), codec->length);
-	else if (codec->length == -1 && (bits = toast_raw_datum_size(value) - VARHDRSZ) <= CHECKSUM_BYTES)
+	else if (codec->length == -1 &&
+			 !raft_exceeds(bits = toast_raw_datum_size(value) - VARHDRSZ, CHECKSUM_BYTES))
 	{
 		const struct varlena *plain = PG_DETOAST_DATUM_PACKED(value);
 

@@ -28,6 +28,7 @@
 #include "server/tables/node.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
 #include "utils/snapmgr.h"
 
 /*
@@ -181,7 +182,8 @@ raft_xids_need_entry(void)
 {
 	uint64		xid = U64FromFullTransactionId(GetTopFullTransactionIdIfAny());
 
-	return is_requested && xid != 0 && xid + raft_xids_offset(NULL) >= sent + ELECTION_GAP;
+	return is_requested && xid != 0 &&
+		raft_crosses(ELECTION_GAP, xid + raft_xids_offset(NULL) >= sent + ELECTION_GAP);
 }
 
 void
@@ -237,16 +239,16 @@ consume_up_to(uint64 target, uint64 epochs, uint64 least)
 {
 	uint64		next = next_visible_id(epochs);
 
-	if (target < next + least)
+	if (!raft_crosses(FOLLOW_DISTANCE, target >= next + least))
 		return true;
-	return target - next <= MAX_DISTANCE &&
+	return !raft_exceeds(target - next, MAX_DISTANCE) &&
 		raft_consume_xids(FullTransactionIdFromU64(target - (epochs << 32)));
 }
 
 void
 raft_xids_follow(uint64 next)
 {
-	(void) consume_up_to(next, raft_xids_offset(NULL) >> 32, FOLLOW_DISTANCE);
+	(void) consume_up_to(next, raft_xids_offset(NULL) >> 32, raft_threshold(FOLLOW_DISTANCE));
 }
 
 /*

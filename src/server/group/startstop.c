@@ -613,13 +613,6 @@ is_labeled_alone(Oid database)
 	return label != NULL && strstr(label, LABEL_ALONE) != NULL;
 }
 
-/*
- * Returns true if the database's node is known to be the only member of its group.  If the node is
- * running, its configuration must list only this node, and must either be committed or agree with
- * LABEL_ALONE in the database's security label.  If the node is not running, the label alone
- * decides.  The label is updated at once when the group grows, but after the group has shrunk only
- * when the node is stopped.
- */
 bool
 raft_database_is_stopped(Oid database)
 {
@@ -628,6 +621,13 @@ raft_database_is_stopped(Oid database)
 	return label != NULL && label_has_word(label, LABEL_STOPPED);
 }
 
+/*
+ * Returns true if the database's node is known to be the only member of its group.  If the node is
+ * running, its configuration must list only this node, and must either be committed or agree with
+ * LABEL_ALONE in the database's security label.  If the node is not running, the label alone
+ * decides.  The label is updated at once when the group grows, but after the group has shrunk only
+ * when the node is stopped.
+ */
 bool
 raft_database_is_alone(Oid database)
 {

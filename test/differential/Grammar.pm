@@ -318,7 +318,9 @@ sub event
 sub slow_builds
 {
 	my ($seed) = @_;
-	my $event = ('crash 0', 'transfer 1 at once', 'crash 1', 'transfer 2 at once')[ $seed % 4 ];
+
+	# A transfer waits for the builds.  So seed 1, which "make check" runs, crashes the leader.
+	my $event = ('transfer 1 at once', 'crash 0', 'transfer 2 at once', 'crash 1')[ $seed % 4 ];
 
 	run($_) foreach '-- compare', 'RESET SESSION AUTHORIZATION', @RaftIndexes::create;
 	run("-- $event") if allowed($event =~ s/ .*//r);

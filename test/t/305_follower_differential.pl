@@ -78,7 +78,7 @@ if ($ENV{RAFT_LONG} && $ENV{RAFT_SCRIPT})
 	exit;
 }
 
-# Runs a script with the thresholds of its seed, and returns the finding, if any.
+# Runs a script with the thresholds of its seed, or those in "lowered".  Returns the finding, if any.
 sub try_seed
 {
 	my ($script, %options) = @_;
@@ -88,8 +88,9 @@ sub try_seed
 		sub { $script->($_[0], %options, without => \@without) },
 		without_pg_dump => $options{without_pg_dump},
 		thresholds      => [
-			Thresholds::lines($options{seed}, @without),
-			Thresholds::lines_for(@{ $options{lowered} // [] }) ]);
+			$options{lowered}
+			? Thresholds::lines_for(@{ $options{lowered} })
+			: Thresholds::lines($options{seed}, @without) ]);
 }
 
 my @thresholds = Thresholds::names($servers->admin('plain')->value('SHOW wal_level'));
@@ -213,6 +214,7 @@ if ($ENV{RAFT_LONG})
 			1 ]);
 	is_deeply([ Shrink::lines_of(Shrink::script(Shrink::shrink($servers, $long))) ],
 		\@needed, 'a failure shrinks to a script of the lines that it needs');
+	$servers->cluster->repairs;    # the follower without its table may have begun one
 }
 
 # --- the scripts ---
@@ -246,7 +248,8 @@ note_counts();
 cmp_ok($Trial::counts{succeeded}, '>', 2 * $Trial::counts{failed}, 'most lines succeed');
 ok($Trial::counts{$_}, "there was a $_") foreach @events ? (@events, 'race') : ();
 
-# Some crossings depend on timing, so the scenarios get several tries.
+# Some crossings depend on timing, and one low threshold can hide another.  So the scenarios get
+# several tries, in turn with all thresholds lowered and with only those that are still missing.
 if ($ENV{RAFT_LONG} && !$ENV{RAFT_WITHOUT})
 {
 	%Trial::counts = ();

@@ -323,7 +323,8 @@ raft_client_login(Port *port, int status)
 	/*
 	 * Unless our answer is final, make a failing login fail with 57P03, so that the client tries
 	 * its next host.  A connection from another member gets the real error instead: it has no
-	 * other host to try, and logs the reason.
+	 * other host to try, and logs the reason.  Besides, raft_login_filter_log() would keep 57P03
+	 * out of our log, so that anybody could guess passwords unnoticed by posing as a member.
 	 */
 	if ((is_read_only || !is_final) && !raft_login_claims_member(port))
 		fail_transiently(port, status, database, user);

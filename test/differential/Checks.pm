@@ -57,6 +57,7 @@ sub logs
 		found(applier => "$1 on $name")
 		  if $news =~ /(parallel applier: DETAIL: +(?:attempted to|tuple |table .* differs).*)/;
 		found(applier => "$1 on $name") if $news =~ /(terminated by signal \d+|PANIC: .*|TRAP: .*)/;
+		found(applier => "$1 on $name") if $news =~ /(raft_pg assertion .*)/;
 	}
 	return;
 }

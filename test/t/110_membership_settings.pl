@@ -48,16 +48,18 @@ logs('a', qr/cannot start yet: .* contains a password/, 'and a password');
 is(run('a', q{SELECT count(*) FROM pg_roles WHERE rolname = 'raft'}, 'postgres'),
 	0, 'no role is created meanwhile');
 
-# Tries to log in to a as another member does, and returns the error.
+# Tries to log in to a server as another member does, and returns the error.
 sub member_login
 {
-	my $conninfo = "host=127.0.0.1 user=raft password=guess application_name='raft_pg: b -> a'";
-	return (run_command([ qw(psql -Xw -p), $cluster->node('a')->port, $conninfo ]))[1];
+	my ($name) = @_;
+	my $conninfo =
+	  "host=127.0.0.1 dbname=app user=raft password=guess application_name='raft_pg: b -> a'";
+	return (run_command([ qw(psql -Xw -p), $cluster->node($name)->port, $conninfo ]))[1];
 }
 $cluster->configure(['a'], member_options => 'user=raft', members => 'b=x');
 $cluster->becomes(['a'], 'SHOW raft_pg.members', 'b=x', 'the server still cannot create the role');
 like(
-	member_login(),
+	member_login('a'),
 	qr/has not created role "raft" yet/,
 	'a member that calls early learns why it is refused');
 unlike(
@@ -75,7 +77,7 @@ ok( $cluster->waits('a', qr/no password supplied/),
 RaftListed::write_password_file(password => 'wrong');
 ok($cluster->waits('a', qr/^waiting for node "b"/),
 	"once its mode is right, the members' role gets the password");
-member_login();
+member_login('a');
 logs('a', qr/FATAL: +password authentication failed/, 'a wrong password of a member is logged');
 RaftListed::write_password_file();
 $cluster->configure(['c'], members => $cluster->list(qw(a b c d)));
@@ -91,6 +93,16 @@ is(scalar(() = log_of('a') =~ /cannot start yet: waiting for node "c", which has
 	1, 'a reason is logged once');
 $cluster->configure(['c'], members => $cluster->list(qw(c b a)));
 ok($cluster->wait_members(@abc), 'in any order: three empty servers found a group');
+
+# A follower gives a client's failed login the same SQLSTATE as a member's early call.
+my ($target) = $cluster->others($cluster->wait_leader);
+my $logged = length log_of($target);
+
+member_login($target);
+like(
+	substr(log_of($target), $logged),
+	qr/FATAL: +password authentication failed/,
+	'a follower logs the wrong password of somebody who poses as a member');
 is(run('b', q{SELECT rolsuper, rolpassword ~ '^SCRAM' FROM pg_authid WHERE rolname = 'raft'}),
 	'f|t', 'their role has a password, and is no superuser');
 unlike(log_of('a'), qr/s secret/, 'the password is not logged');

@@ -14,6 +14,8 @@ use lib "$FindBin::RealBin/lib", "$FindBin::RealBin/../differential";
 use Dense;
 use Encode qw(decode encode);
 use Grammar;
+use List::Util qw(min);
+use POSIX      qw(ceil);
 use PostgreSQL::Test::Utils;
 use RaftInjection;
 use Scenarios;
@@ -115,7 +117,7 @@ sub note_crossings
 my $only_dense     = $ENV{RAFT_LONG} && $ENV{RAFT_DENSE};
 my $dense_count    = $only_dense        ? $count : $ENV{RAFT_LONG} ? $count / 10 : 40;
 my $first_dense    = $ENV{RAFT_LONG}    ? $first : 3;  # soon changes a row that it has just written
-my $per_dense_seed = $dense_count < 200 ? $dense_count : 200;
+my $per_dense_seed = min(200, ceil($dense_count / $jobs));
 
 sub note_counts
 {

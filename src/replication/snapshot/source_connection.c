@@ -17,6 +17,7 @@
 #include "server/net/ask.h"
 #include "storage/latch.h"
 #include "util/assert.h"
+#include "util/injection_point.h"
 
 static PGconn *connection = NULL;
 static WaitEventSet *events = NULL; /* waits for our latch, postmaster death, the socket */
@@ -181,7 +182,8 @@ raft_remote_password(const char **user)
 bool
 raft_remote_has_same_version(void)
 {
-	return PQserverVersion(connection) / 10000 == PG_MAJORVERSION_NUM;
+	return PQserverVersion(connection) / 10000 == PG_MAJORVERSION_NUM &&
+		!raft_injected("next_major");
 }
 
 /* --- COPY --- */

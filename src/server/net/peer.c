@@ -16,6 +16,7 @@
 #include "miscadmin.h"
 #include "raft/wire/bytes.h"
 #include "storage/ipc.h"
+#include "util/injection_point.h"
 
 /*
  * While the latch is set, WaitEventSetWait() reports no socket events.  So if it has reported only
@@ -102,7 +103,7 @@ raft_peers_create(const RaftPeersInit *init)
 	introduction->log_id = init->log_id;
 	introduction->boot = init->boot;
 	introduction->incarnation = init->incarnation;
-	introduction->major_version = PG_MAJORVERSION_NUM;
+	introduction->major_version = PG_MAJORVERSION_NUM + (raft_injected("next_major") ? 1 : 0);
 	introduction->upgraded_at = init->upgraded_at;
 	introduction->environment = text_bytes(pstrdup(init->environment));
 	introduction->former = encode_starts(init->former_starts, init->n_former_starts);

@@ -338,18 +338,20 @@ print_coverage()
     find "$@" -name '*.gcda' -exec gcov --json-format --stdout {} +
 }
 
-# Adds a file to the directory $COVERAGE, with what was executed in the ordinary build and in that
-# with injection points.  See test/coverage/counters.c.
+# Adds a file to the directory $COVERAGE, with what was executed in the ordinary build, in that
+# with injection points, and in the trial version.  See test/coverage/counters.c.
 save_coverage()
 {
-    local programs
+    local programs trial=
 
-    for programs in "$bin" ${stop_bin:+"$stop_bin"}; do
+    [ ! -d "$work/trial" ] || trial=$work/trial${bin#"$work/server"}
+    for programs in "$bin" ${stop_bin:+"$stop_bin"} ${trial:+"$trial"}; do
         as_user RAFT_WRITE_COVERAGE=1 LD_PRELOAD="$("$programs/pg_config" --pkglibdir)/raft_pg.so" \
             "$programs/postgres" --version >/dev/null || return
     done
     mkdir -p "$COVERAGE"
-    print_coverage "$source/src" ${stop_bin:+"$work/stop-source/src"} >"$COVERAGE/${work##*.}.json"
+    print_coverage "$source/src" ${stop_bin:+"$work/stop-source/src"} \
+        ${trial:+"$work/trial-source/src"} >"$COVERAGE/${work##*.}.json"
 }
 
 # Prints a TCP port that is neither in use nor in the array "port".  It is below those that Linux

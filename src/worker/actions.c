@@ -354,32 +354,6 @@ raft_node_refuse(RaftNode *node, uint8 kind, const RaftOrigin *origin, RaftOutco
 		raft_order_refused(node->group, origin->slot);
 }
 
-static const char *
-config_refusal_text(RaftRefusal reason)
-{
-	switch (reason)
-	{
-		case RAFT_REFUSED_NOT_LEADER:
-			return "This node is no longer leader.";
-		case RAFT_REFUSED_CONFIG_EARLY:
-			return "No entry of this term is committed yet, or the previous configuration is not.";
-		case RAFT_REFUSED_CONFIG_INVALID:
-			return "It may not follow the active one.";
-		case RAFT_REFUSED_STOPPED:
-			return "A write to the log has failed.";
-		case RAFT_REFUSED_TRANSFER:
-			return "Leadership is being handed over.";
-		case RAFT_REFUSED_SUCCESSOR:
-			return "There is no such successor.";
-		case RAFT_REFUSED_SIZE:
-		case RAFT_REFUSED_FULL:
-		case RAFT_REFUSED_STRANGER:
-		case RAFT_REFUSED_LATE:
-			break;				/* these reasons occur only for forwarded proposals */
-	}
-	return "?";
-}
-
 /*
  * Refuses the commands that the core could not forward, because no leader is known or the leader
  * has changed.
@@ -409,9 +383,9 @@ execute_refused(RaftNode *node, const RaftEvent *event, const RaftAction *action
 								 * again */
 	if (!has_proposer(event))
 	{
-		ereport(LOG,
-				(errmsg("configuration of the Raft group was refused"),
-				 errdetail_internal("%s", config_refusal_text(action->u.refused.reason))));
+		/* This is not expected: the worker checks the conditions before it proposes one. */
+		elog(LOG, "configuration of the Raft group was refused for reason %d",
+			 (int) action->u.refused.reason);
 		return;
 	}
 	if (action->u.refused.reason == RAFT_REFUSED_STOPPED)

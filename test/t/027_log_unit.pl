@@ -16,5 +16,7 @@ is($module->wrong('log', table => 1, seeds => 20, steps => 3000),
 	'', 'the log does what its model does');
 is($module->wrong('log_damage', table => 1, seeds => $ENV{RAFT_LONG} ? 20 : 10, steps => 300),
 	'', 'a damaged log is read whole or with an error');
+is($module->wrong('log_starts', table => 1, seeds => 10, steps => 5),
+	'', 'a full history of starts drops the oldest, but keeps the last that a peer has seen');
 
 done_testing();

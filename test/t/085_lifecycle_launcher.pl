@@ -1,6 +1,7 @@
 # The launcher: the delay before a worker is restarted is not prolonged if the system time is set
 # back, and a worker starts as soon as a slot is free for it.  A planned exit of the workers does not
-# appear as FATAL in the server log.
+# appear as FATAL in the server log.  It copes with a file that it cannot write, a database that has
+# vanished, and a label without a node.
 
 use strict;
 use warnings;
@@ -99,8 +100,7 @@ $cluster->wait_until(
 			WHERE backend_type = 'raft_pg notifier'}) eq '0';
 	});
 take_slot();
-my $applier =
-  q{SELECT pid FROM pg_stat_activity WHERE application_name = 'raft_pg applier: first'};
+my $applier = q{SELECT pid FROM pg_stat_activity WHERE application_name = 'raft_pg applier: first'};
 foreach my $end (1 .. 2)
 {
 	$cluster->wait_until('the applier', sub { value_in('first', $applier) ne '' });
@@ -175,5 +175,30 @@ $node->stop;
 my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile);
 unlike($log, qr/FATAL: .*raft_pg/,   'no end of a worker was fatal');
 unlike($log, qr/ERROR: .*canceling/, 'and the cancel in it is no error to report');
+
+# --- the file that records starts cannot be written ---
+
+mkdir $node->data_dir . '/pg_stat_tmp/raft_pg_starts.new' or die "mkdir: $!";
+$node->start;
+ok(leads('first'), 'a group starts although the launcher cannot record that');
+ok($node->wait_for_log(qr/LOG:  could not create file "pg_stat_tmp\/raft_pg_starts/),
+	'the launcher logs the file that it cannot create');
+
+# --- a group without a database, and a label without a node ---
+
+# Two groups are the limit, so the launcher gets to the third label only when one has ended.
+$node->safe_psql('second', 'SELECT raft_start()');
+leads('second');
+my $orphan = value_in('second',
+	q{SELECT pid FROM pg_stat_activity WHERE application_name = 'raft_pg node: second'});
+$cluster->locally(
+	'a', q{INSERT INTO pg_shseclabel
+		SELECT oid, tableoid, 'raft_pg', 'autostart' FROM pg_database WHERE datname = 'postgres';
+	DELETE FROM pg_database WHERE datname = 'second'});
+kill 'TERM', $orphan;
+ok($node->wait_for_log(qr/database "postgres" is marked for a Raft group but has no node/),
+	'a group whose database has vanished makes room for another');
+$cluster->becomes(['a'], q{SELECT count(*) FROM pg_shseclabel WHERE label = 'autostart'},
+	0, 'a database without a node loses its label');
 
 done_testing();

@@ -25,6 +25,7 @@ use constant {
 	VOTE     => 3,
 	APPEND   => 5,
 	ACCEPTED => 6,
+	REJECTED => 7,
 
 	# given in any group of a test
 	HIGHEST_ID => 4000000000,
@@ -38,6 +39,7 @@ my %body = (
 	(PREVOTE)  => [qw(last last_term transfer)],
 	(VOTE)     => [qw(last last_term transfer)],
 	(APPEND)   => [qw(previous previous_term commit floor first lease source defer)],
+	(REJECTED) => [qw(previous hint hint_term room)],
 	(ACCEPTED) => [qw(match received room priority applied health unreached cost)]);
 
 my @table = map {

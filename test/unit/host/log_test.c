@@ -78,3 +78,34 @@ raft_test_log(PG_FUNCTION_ARGS)
 		   "the ring of pages has hardly come round: this run shows little");
 	LOG_TEST_RETURN(test);
 }
+
+/*
+ * raft_test_log_starts(table, seed, steps): opens the log until its history has dropped "steps"
+ * starts.  A peer has seen only the first start.  Returns what has failed, NULL if nothing.
+ */
+PG_FUNCTION_INFO_V1(raft_test_log_starts);
+extern PGDLLEXPORT Datum raft_test_log_starts(PG_FUNCTION_ARGS);
+
+Datum
+raft_test_log_starts(PG_FUNCTION_ARGS)
+{
+	LogTest    *test = log_test_create(PG_GETARG_OID(0), (uint64) PG_GETARG_INT64(1));
+	int			dropped = PG_GETARG_INT32(2);
+	int			n = RAFT_LOG_MAX_STARTS + dropped;
+	uint64	   *starts = palloc(n * sizeof(uint64));
+
+	log_test_begin(test);
+	raft_log_note_met(test->writer, 2);
+	for (int i = 0; i < n; i++)
+	{
+		starts[i] = test->recovery.incarnation;
+		log_test_open(test);
+		log_test_check_recovery(test);
+	}
+	expect(test, test->recovery.former_starts[0] == starts[0],
+		   "the last start that a peer has seen was forgotten");
+	for (uint32 i = 1; i < test->recovery.n_former_starts; i++)
+		expect(test, test->recovery.former_starts[i] == starts[i + dropped],
+			   "the other starts are not the newest ones");
+	LOG_TEST_RETURN(test);
+}

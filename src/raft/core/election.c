@@ -54,8 +54,7 @@ election_shorten_timer(RaftCore *core)
 {
 	RaftTime	deadline = core->election_deadline;
 
-	if (deadline == RAFT_NEVER)
-		return;
+	raft_assert(core, deadline != RAFT_NEVER);	/* set since RAFT_EVENT_BOOT */
 	election_reset_timer(core);
 	core->election_deadline = raft_min(core->election_deadline, deadline);
 }

@@ -435,6 +435,72 @@ health_needs_a_quorum_to_take_over(Sim *sim)
 	}
 }
 
+/* A stuck node asks for a snapshot of the member that its leader names, unless that is itself. */
+static void
+health_asks_another_member(Sim *sim)
+{
+	Solo		solo = begin(sim);
+	RaftMessage append = solo_append(1, 4, 1, 4, NULL, 0);
+	const RaftAction *action;
+
+	apply(&solo, 1, true);
+	append.append.source = 1;
+	solo_receive(&solo, append);
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_SNAPSHOT_NEEDED) == NULL, "it asks itself");
+	append.append.source = 3;
+	solo_receive(&solo, append);
+	action = solo_action(&solo, RAFT_ACTION_SNAPSHOT_NEEDED);
+	sim_check(sim, action != NULL && action->u.needed.from == 3, "it does not ask node 3");
+}
+
+/* The room of the peers sets no limit before a leader has committed an entry of its term. */
+static void
+health_limits_no_new_leader(Sim *sim)
+{
+	Solo		solo = begin(sim);
+
+	sim_check(sim, raft_core_quorum_room(solo.core, false) == RAFT_ROOM_ENOUGH,
+			  "a follower knows the room of others");
+	solo_become_leader(&solo, 1, 3);
+	solo_durable(&solo);
+	sim_check(sim, raft_core_quorum_room(solo.core, false) == RAFT_ROOM_ENOUGH,
+			  "peers that have not answered yet count as full");
+	hear_peer(&solo, 2, 1, RAFT_HEALTHY, 1000);
+	sim_check(sim, raft_core_quorum_room(solo.core, false) == 1000, "the answer sets no limit");
+}
+
+/* A request that names no successor is refused if all peers are less healthy than the leader. */
+static void
+health_guards_the_choice(Sim *sim)
+{
+	Solo		solo = lead(sim);
+
+	hear_peer(&solo, 2, 1, RAFT_LAGGING, RAFT_ROOM_ENOUGH);
+	hear_peer(&solo, 3, 1, RAFT_STUCK, RAFT_ROOM_ENOUGH);
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER});
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_REFUSED) != NULL, "a sick peer is chosen");
+}
+
+/* Of two peers that are better off than a stuck leader, the healthier one succeeds it. */
+static void
+health_outranks_priority(Sim *sim)
+{
+	for (RaftNodeId healthy = 2; healthy <= 3; healthy++)
+	{
+		Solo		solo = lead(sim);
+		RaftMessage preferred = solo_ack(5 - healthy, 2, 5);
+
+		preferred.accepted.priority = 1;
+		preferred.accepted.applied = 4;
+		preferred.accepted.health = RAFT_LAGGING;
+		solo_receive(&solo, preferred);
+		hear_peer(&solo, healthy, 4, RAFT_HEALTHY, RAFT_ROOM_ENOUGH);
+		apply(&solo, 2, true);
+		sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, healthy) != NULL,
+				  "the healthy node %u is passed over", healthy);
+	}
+}
+
 const SimTest health_tests[] = {
 	{"health_follows_replay_lag", "unit", 0, 1, health_follows_replay_lag},
 	{"health_defers_campaign", "unit", 0, 1, health_defers_campaign},
@@ -447,5 +513,9 @@ const SimTest health_tests[] = {
 	{"health_needs_a_quorum_to_take_over", "unit", 0, 1, health_needs_a_quorum_to_take_over},
 	{"health_finds_a_source", "unit", 0, 1, health_finds_a_source},
 	{"health_limits_proposals", "unit", 0, 1, health_limits_proposals},
+	{"health_asks_another_member", "unit", 0, 1, health_asks_another_member},
+	{"health_limits_no_new_leader", "unit", 0, 1, health_limits_no_new_leader},
+	{"health_guards_the_choice", "unit", 0, 1, health_guards_the_choice},
+	{"health_outranks_priority", "unit", 0, 1, health_outranks_priority},
 	{0}
 };

@@ -323,6 +323,105 @@ transfer_to_most_preferred(Sim *sim)
 	}
 }
 
+/* Entries that one step could not send do not count for a peer, unlike those that are batched. */
+static void
+transfer_avoids_a_backlog(Sim *sim)
+{
+	Solo		solo = begin(sim);
+	RaftMessage preferred = solo_ack(3, 2, 2);
+
+	preferred.accepted.priority = 1;
+	solo_receive(&solo, preferred);
+	solo.core->settings.max_batch_bytes = RAFT_ENTRY_OVERHEAD;
+	solo_propose(&solo, RAFT_MAX_BURST + 1);
+	solo_receive(&solo, solo_ack(2, 2, 3));
+	transfer(&solo, 0);
+	sim_check(sim, solo.core->successor == 2, "the peer that was sent everything is passed over");
+}
+
+/* A host that drains its clients chooses the time of a transfer, but only between healthy nodes. */
+static void
+transfer_waits_for_the_host(Sim *sim)
+{
+	static const struct
+	{
+		uint8_t		flags;		/* of the leader, which no longer votes */
+		bool		is_stuck;
+		RaftHealth	peer;
+		bool		waits;
+	}			cases[] = {
+		{RAFT_MEMBER_LEARNER, false, RAFT_HEALTHY, true},
+		{RAFT_MEMBER_LEARNER, false, RAFT_LAGGING, false},
+		{RAFT_MEMBER_LEARNER, true, RAFT_HEALTHY, false},
+		{RAFT_MEMBER_LEARNER | RAFT_MEMBER_WITNESS, false, RAFT_HEALTHY, false}
+	};
+
+	for (uint32_t i = 0; i < lengthof(cases); i++)
+	{
+		Solo		solo = begin(sim);
+		RaftMessage answer = solo_ack(2, 2, 2);
+
+		solo.core->settings.drains = true;
+		solo.core->configs[0].members[0].flags = cases[i].flags;
+		solo.core->stuck = cases[i].is_stuck;
+		answer.accepted.health = cases[i].peer;
+		solo_receive(&solo, answer);
+		if (cases[i].waits)
+		{
+			sim_check(sim, solo.status.planned == 2 && solo.core->successor == 0,
+					  "the host gets no time to drain");
+			transfer(&solo, 2);
+		}
+		sim_check(sim, solo.status.planned == 0 && solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL,
+				  "case %u: the transfer does not begin", i);
+	}
+}
+
+/* If the host drains, a possible successor that has entries to apply gets its heartbeat early. */
+static void
+transfer_watches_the_replay(Sim *sim)
+{
+	static const struct
+	{
+		bool		drains;
+		RaftTime	max_lag;
+		uint8_t		flags;
+		RaftHealth	health;
+		RaftIndex	applied;
+		RaftTime	interval;
+	}			cases[] = {
+		{true, T, RAFT_MEMBER_VOTER, RAFT_HEALTHY, 1, 25 * MS},
+		{false, T, RAFT_MEMBER_VOTER, RAFT_HEALTHY, 1, 100 * MS},
+		{true, 0, RAFT_MEMBER_VOTER, RAFT_HEALTHY, 1, 100 * MS},
+		{true, T, RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS, RAFT_HEALTHY, 1, 100 * MS},
+		{true, T, RAFT_MEMBER_VOTER, RAFT_LAGGING, 1, 100 * MS},
+		{true, T, RAFT_MEMBER_VOTER, RAFT_HEALTHY, 2, 100 * MS}
+	};
+
+	for (uint32_t i = 0; i < lengthof(cases); i++)
+	{
+		Solo		solo = begin(sim);
+		RaftMessage answer = solo_ack(2, 2, 2);
+		RaftTime	sent[2];	/* the commit notice, and the heartbeat after it */
+
+		solo.core->settings.drains = cases[i].drains;
+		solo.core->settings.max_replay_lag = cases[i].max_lag;
+		solo.core->configs[0].members[1].flags = solo.core->progress[0].flags = cases[i].flags;
+		solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {2, 2}});
+		answer.accepted.health = cases[i].health;
+		answer.accepted.applied = cases[i].applied;
+		for (uint32_t k = 0; k < lengthof(sent); k++)
+		{
+			solo_receive(&solo, answer);
+			while (solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL && solo.status.role == RAFT_LEADER)
+				solo_tick(&solo);
+			sent[k] = solo.now;
+		}
+		sim_check(sim, sent[1] - sent[0] == cases[i].interval, "case %u: a heartbeat after %llu us",
+				  i, ULL(sent[1] - sent[0]));
+	}
+}
+
 const SimTest transfer_tests[] = {
 	{"transfer_brings_up_to_date", "unit", 0, 1, transfer_brings_up_to_date},
 	{"transfer_given_up", "lesson", 0, 3, transfer_given_up},
@@ -334,5 +433,8 @@ const SimTest transfer_tests[] = {
 	{"transfer_to_preferred", "unit", 0, 1, transfer_to_preferred},
 	{"transfer_waits_for_fitness", "unit", 0, 1, transfer_waits_for_fitness},
 	{"transfer_to_most_preferred", "unit", 0, 1, transfer_to_most_preferred},
+	{"transfer_avoids_a_backlog", "unit", 0, 1, transfer_avoids_a_backlog},
+	{"transfer_waits_for_the_host", "unit", 0, 1, transfer_waits_for_the_host},
+	{"transfer_watches_the_replay", "unit", 0, 1, transfer_watches_the_replay},
 	{0}
 };

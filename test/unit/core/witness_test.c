@@ -10,23 +10,29 @@
 #define V	RAFT_MEMBER_VOTER
 #define W	RAFT_MEMBER_WITNESS
 
-/*
- * Node 1 is a witness, nodes 2 and 3 have data; entries 1 to 3 of term 1, the first one committed.
- */
+/* Starts node 1 with entries 1 to 3 of term 1, the first one committed. */
+static Solo
+boot_with(Sim *sim, const RaftConfig *config)
+{
+	RaftRun		run = {.first = 1,.term = 1};
+	RaftBoot	boot = {
+		.term = 1,.first = 1,.last = 3,.commit = 1,.applied = 1,
+		.runs = &run,.n_runs = 1,.configs = config,.n_configs = 1
+	};
+
+	return solo_boot_from(sim, &boot);
+}
+
+/* Node 1 is a witness, nodes 2 and 3 have data. */
 static Solo
 begin(Sim *sim)
 {
-	RaftRun		run = {.first = 1,.term = 1};
 	RaftConfig	config = {
 		.index = 1,.identified = true,.n_members = 4,
 		.members = {IS(1, V | W), IS(2, V), IS(3, V), IS(4, RAFT_MEMBER_LEARNER | W)}
 	};
-	RaftBoot	boot = {
-		.term = 1,.first = 1,.last = 3,.commit = 1,.applied = 1,
-		.runs = &run,.n_runs = 1,.configs = &config,.n_configs = 1
-	};
 
-	return solo_boot_from(sim, &boot);
+	return boot_with(sim, &config);
 }
 
 /* A member with this number of entries asks for a pre-vote.  Returns the answer. */
@@ -98,15 +104,24 @@ witness_campaigns_if_nobody_asks(Sim *sim)
 	sim_check(sim, !campaigns(&solo), "it does not wait, although it has just heard a leader");
 }
 
-/* It takes no proposals, and hands over to the first data node that has all entries. */
-static void
-witness_hands_over(Sim *sim)
+/* The witness leads in term 2.  Its first entry is 4. */
+static Solo
+lead(Sim *sim)
 {
 	Solo		solo = begin(sim);
 
 	(void) ask(&solo, 2, 2);
 	solo_become_leader(&solo, 1, 3);
 	solo_durable(&solo);
+	return solo;
+}
+
+/* It takes no proposals, and hands over to the first data node that has all entries. */
+static void
+witness_hands_over(Sim *sim)
+{
+	Solo		solo = lead(sim);
+
 	solo_propose(&solo, 1);
 	sim_check(sim, solo_action(&solo, RAFT_ACTION_REFUSED)->u.refused.reason == RAFT_REFUSED_TRANSFER &&
 			  !solo.status.may_configure, "a witness takes proposals");
@@ -136,10 +151,68 @@ witness_keeps_entries(Sim *sim)
 	sim_check(sim, solo.status.applied == 3, "it keeps what its leader has dropped");
 }
 
+/* It waits for a healthy data node, although a stuck one has all entries first. */
+static void
+witness_prefers_the_healthy(Sim *sim)
+{
+	Solo		solo = lead(sim);
+	RaftMessage stuck = solo_ack(2, 2, 4);
+
+	stuck.accepted.health = RAFT_STUCK;
+	solo_receive(&solo, solo_ack(3, 2, 3));
+	solo_receive(&solo, stuck);
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL, "a stuck node is to lead");
+	solo_receive(&solo, solo_ack(3, 2, 4));
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 3) != NULL, "the healthy one is not");
+}
+
+/* It has no tables, so it sends a stuck node to another member for a snapshot. */
+static void
+witness_gives_no_snapshot(Sim *sim)
+{
+	Solo		solo = lead(sim);
+	RaftMessage stuck = solo_ack(2, 2, 3);
+	RaftMessage healthy = solo_ack(3, 2, 3);
+
+	stuck.accepted.health = RAFT_STUCK;
+	healthy.accepted.applied = solo.status.applied;
+	solo_receive(&solo, healthy);
+	solo_receive(&solo, stuck);
+	while (solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL && solo.status.role == RAFT_LEADER)
+		solo_tick(&solo);
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.source == 3,
+			  "the source is not the node with data");
+}
+
+/* A leader expects a witness with a full log to make room, but not a data node that must apply. */
+static void
+witness_can_make_room(Sim *sim)
+{
+	RaftConfig	config = {
+		.index = 1,.identified = true,.n_members = 3,.members = {IS(1, V), IS(2, V), IS(3, V | W)}
+	};
+	Solo		solo = boot_with(sim, &config);
+
+	solo_become_leader(&solo, 1, 3);
+	solo_durable(&solo);
+	for (RaftNodeId peer = 2; peer <= 3; peer++)
+	{
+		RaftMessage full = solo_ack(peer, 2, 4);
+
+		full.accepted.room = 0;
+		solo_receive(&solo, full);
+		sim_check(sim, raft_core_quorum_room(solo.core, true) == (peer == 3 ? RAFT_ROOM_ENOUGH : 0),
+				  "the room of node %u is misjudged", peer);
+	}
+}
+
 const SimTest witness_tests[] = {
 	{"witness_campaigns_when_needed", "unit", 0, 1, witness_campaigns_when_needed},
 	{"witness_campaigns_if_nobody_asks", "unit", 0, 1, witness_campaigns_if_nobody_asks},
 	{"witness_hands_over", "unit", 0, 1, witness_hands_over},
 	{"witness_keeps_entries", "unit", 0, 1, witness_keeps_entries},
+	{"witness_prefers_the_healthy", "unit", 0, 1, witness_prefers_the_healthy},
+	{"witness_gives_no_snapshot", "unit", 0, 1, witness_gives_no_snapshot},
+	{"witness_can_make_room", "unit", 0, 1, witness_can_make_room},
 	{0}
 };

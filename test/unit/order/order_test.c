@@ -320,6 +320,66 @@ deposed_leader_holds_nothing(Sim *sim)
 			  "a follower keeps a proposal that it must refuse");
 }
 
+/* A snapshot may end before the last committed entry.  What it covers leaves no orphan. */
+static void
+snapshot_keeps_later_commits(Sim *sim)
+{
+	RaftCommitOrder *order = begin();
+
+	give(sim, order, 0, 6);
+	commit(order, 8, 9);
+	raft_commit_order_installed(order, 7);
+	sim_check(sim, order->visible == 7 && raft_commit_order_applier_end(order) == 8,
+			  "entry 8 is not left to the applier");
+	raft_pending_withdraw(order, 0, true);
+	sim_check(sim, order->orphans == 0 && order->end == 0, "a covered entry becomes an orphan");
+}
+
+/* The log stores a session's xid only with the very entry that the session waits for. */
+static void
+xid_belongs_to_one_entry(Sim *sim)
+{
+	RaftCommitOrder *order = begin();
+
+	sim_check(sim, raft_pending_xid(order, UINT32_MAX, 0, 2) == 0, "there is no such session");
+	(void) try(order, 0, 100, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE);
+	sim_check(sim, raft_pending_xid(order, 0, 0, 2) == 100, "its new entry gets no xid");
+	sim_check(sim, raft_pending_xid(order, 0, 6, 2) == 0, "an entry returns before it is placed");
+	raft_pending_placed(order, 0, 6);
+	sim_check(sim, raft_pending_xid(order, 0, 6, 2) == 100, "its entry returns without the xid");
+	sim_check(sim, raft_pending_xid(order, 0, 0, 2) == 0, "a second new entry gets the xid");
+	sim_check(sim, raft_pending_xid(order, 0, 7, 2) == 0, "another index gets the xid");
+	sim_check(sim, raft_pending_xid(order, 0, 6, 3) == 0, "another term gets the xid");
+}
+
+/* A session that has committed ahead of its commit group no longer holds back the next batch. */
+static void
+batches_count_only_waiters(Sim *sim)
+{
+	RaftCommitOrder *order = begin();
+
+	give_group(sim, order, 2);
+	commit(order, 7, 9);
+	for (uint32_t i = 2; i < 2 + RAFT_BATCH_PER_WAITER; i++)
+		(void) try(order, i, 100 + i, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE);
+	sim_check(sim, !raft_commit_order_batch_is_due(order), "two wait, and too few are on the way");
+	finish(sim, order, 1);
+	sim_check(sim, raft_commit_order_batch_is_due(order), "entry 7 still counts as waiting");
+}
+
+/* Recovery looks beyond a gap only as far as a commit group can reach. */
+static void
+recovery_has_a_limit(Sim *sim)
+{
+	RaftIndex	index = 5;
+	uint64_t	ahead = 0;
+
+	for (uint32_t n = 1; n <= RAFT_COMMIT_GROUP_MAX; n++)
+		sim_check(sim, raft_commit_order_recover(&index, &ahead, 5 + n, true, n == 2) ==
+				  (n < RAFT_COMMIT_GROUP_MAX), "entry %u of a commit group", n);
+	sim_check(sim, index == 5 && ahead == 2, "entry 7 is not the only one that has taken effect");
+}
+
 const SimTest order_rules[] = {
 	{"fence_has_an_xid", "unit", 0, 1, fence_has_an_xid},
 	{"order_follows_the_log", "unit", 0, 1, order_follows_the_log},
@@ -334,5 +394,9 @@ const SimTest order_rules[] = {
 	{"dropped_entry_is_not_next", "unit", 0, 1, dropped_entry_is_not_next},
 	{"batches_grow_with_the_wait", "unit", 0, 1, batches_grow_with_the_wait},
 	{"deposed_leader_holds_nothing", "unit", 0, 1, deposed_leader_holds_nothing},
+	{"snapshot_keeps_later_commits", "unit", 0, 1, snapshot_keeps_later_commits},
+	{"xid_belongs_to_one_entry", "unit", 0, 1, xid_belongs_to_one_entry},
+	{"batches_count_only_waiters", "unit", 0, 1, batches_count_only_waiters},
+	{"recovery_has_a_limit", "unit", 0, 1, recovery_has_a_limit},
 	{NULL, NULL, 0, 0, NULL}
 };

@@ -200,6 +200,19 @@ slow_applier_is_not_taken_for_stopped(Sim *sim)
 	sim_check(sim, run(40, 1, true).backlog < 6, "the lag grows");
 }
 
+/* Without a follower to wait for, all limits are lifted, even before the next sample is due. */
+static void
+lost_follower_stops_nobody(Sim *sim)
+{
+	RaftThrottle throttle = {0};
+
+	(void) raft_throttle_observe(&throttle, SECOND, MAX_LAG, 9, 1);
+	sim_check(sim, throttle.queues[0].limit != UINT64_MAX, "a follower sets no limit");
+	sim_check(sim, raft_throttle_observe(&throttle, SECOND + 1, MAX_LAG, 9, 0), "nothing changes");
+	for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)
+		sim_check(sim, throttle.queues[i].limit == UINT64_MAX, "queue %d keeps its limit", i);
+}
+
 const SimTest throttle_tests[] = {
 	{"fast_follower_costs_nothing", "unit", 0, 1, fast_follower_costs_nothing},
 	{"replay_lag_is_bounded", "unit", 0, 1, replay_lag_is_bounded},
@@ -208,5 +221,6 @@ const SimTest throttle_tests[] = {
 	{"stopped_applier_stops_nobody", "unit", 0, 1, stopped_applier_stops_nobody},
 	{"batches_yield_to_a_backlog", "unit", 0, 1, batches_yield_to_a_backlog},
 	{"slow_applier_is_not_taken_for_stopped", "unit", 0, 1, slow_applier_is_not_taken_for_stopped},
+	{"lost_follower_stops_nobody", "unit", 0, 1, lost_follower_stops_nobody},
 	{NULL, NULL, 0, 0, NULL}
 };

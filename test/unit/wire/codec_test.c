@@ -828,6 +828,22 @@ codec_config_domain(Sim *sim)
 	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "a long name");
 }
 
+/* The receiver would take an xid of another server for one of its own transactions. */
+static void
+codec_frame_has_no_xid(Sim *sim)
+{
+	RaftMessage message = random_message(&sim->rng_test, RAFT_MSG_APPEND);
+	RaftEntry	entries[MAX_ENTRIES];
+	uint32_t	size;
+	uint8_t    *frame = encode_frame(&sim->rng_test, &message, RAFT_PROTOCOL_MAX, 1, entries, &size);
+
+	sim_check(sim, decode_frame(frame, size, &message, entries) == RAFT_DECODE_OK,
+			  "a record without an xid is refused");
+	raft_record_set_xid(frame + raft_frame_header_size(frame), 100);
+	sim_check(sim, decode_frame(frame, size, &message, entries) == RAFT_DECODE_MALFORMED,
+			  "a record with an xid is accepted");
+}
+
 const SimTest codec_tests[] = {
 	{"codec_crc", "unit", 0, 1, codec_crc},
 	{"codec_record_round_trip", "unit", 0, 0, codec_record_round_trip},
@@ -844,5 +860,6 @@ const SimTest codec_tests[] = {
 	{"codec_record_domain", "unit", 0, 1, codec_record_domain},
 	{"codec_config_domain", "unit", 0, 1, codec_config_domain},
 	{"codec_config_refused", "unit", 0, 1, codec_config_refused},
+	{"codec_frame_has_no_xid", "unit", 0, 1, codec_frame_has_no_xid},
 	{0}
 };

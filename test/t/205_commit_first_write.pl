@@ -197,7 +197,11 @@ $cluster->wait_until('a write',
 	sub { defined $cluster->value($leader, 'INSERT INTO item VALUES (10) RETURNING id') });
 $cluster->catch_up;
 my $last = $cluster->value($leader, 'SELECT last_index FROM raft_state()');
-$cluster->value($leader, 'SELECT raft_stat_reset()');
+is( $cluster->value(
+		$leader, q{DO 'BEGIN PERFORM raft_stat_reset(); END';
+		SELECT min(connects) FROM pg_stat_raft_replication}),
+	0,
+	'raft_stat_reset() resets the counters of the links');
 is_deeply(counters(), [ 0, 0, 0, 0 ], 'the counters are reset');
 
 my ($first, $second) = map { $cluster->client($leader) } 1 .. 2;

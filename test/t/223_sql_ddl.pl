@@ -420,7 +420,18 @@ same(
 	'CREATE SCHEMA told CREATE TABLE parent (a int)',
 	'CREATE TABLE heir () INHERITS (told.parent); INSERT INTO heir VALUES (1)',
 	'DROP SCHEMA told CASCADE; DROP TABLE bare_copy',
+	'CREATE ROLE tenant; CREATE SCHEMA AUTHORIZATION tenant CREATE TABLE own (a int)',
+	'DROP OWNED BY tenant; DROP ROLE tenant',
 	'DROP FUNCTION public.told() CASCADE');
+is($cluster->client($leader)->query('SELECT raft.capture()')->{error}{C},
+	'39P01', 'the function of the capture triggers refuses a direct call');
+$cluster->define('CREATE ROLE porter');
+$cluster->define('ALTER ROLE porter RENAME TO former_porter');
+$cluster->locally(($cluster->others($leader))[0], 'CREATE ROLE porter');
+same(
+	"a renamed role's name is used again, although a follower has given it to a local role",
+	'CREATE ROLE porter',
+	'CREATE SCHEMA AUTHORIZATION porter; CREATE SCHEMA AUTHORIZATION former_porter');
 same(
 	'a default from a setting',
 	q{SET my.tenant = 'x'},

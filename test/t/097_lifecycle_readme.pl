@@ -72,6 +72,17 @@ becomes('a', q{SELECT count(*) FROM raft.members WHERE kind = 'voter' AND change
 type_in($before);
 is(alarms($_), '', "the first start and CREATE DATABASE log nothing alarming on $_") foreach @names;
 
+shell('c', "${exports}createdb brief; dropdb brief");
+foreach my $name (@names)
+{
+	becomes($name, q{SELECT count(*) FROM pg_database WHERE datname = 'brief'},
+		qr/^0$/, "$name drops a database");
+}
+
+# On a busy machine, a server may still call when another one has finished its drop.
+my $too_late = qr/^.*database (?:"brief"|\d+) does not exist.*\n/m;
+is(alarms($_) =~ s/$too_late//gr, '', "DROP DATABASE logs nothing alarming on $_") foreach @names;
+
 shell('a', 'kill -9 $(head -1 /var/lib/postgresql/15/main/postmaster.pid)');
 unlink localize('a', '/var/lib/postgresql/15/main/postmaster.pid');
 lead('b', $_) foreach qw(postgres app);

@@ -121,6 +121,7 @@ choose_version(const char *caller, int32 lowest, int32 highest)
 /*
  * Returns this database's group, or raises an error unless it runs.  That is 57P03 if the node is
  * starting, or if the starter has yet to create it: a leader calls as soon as it has admitted a node.
+ * Likewise during DROP DATABASE, of which the caller is about to learn.
  */
 static RaftGroup *
 running_group(void)
@@ -129,6 +130,8 @@ running_group(void)
 	char		error[512];
 	RaftGroupState state;
 
+	if (raft_my_group() == NULL && raft_database_awaits_drop(MyDatabaseId))
+		ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("this database is being dropped")));
 	if (raft_my_group() == NULL && raft_starts_from_settings(MyDatabaseId) &&
 		!raft_database_is_stopped(MyDatabaseId))
 		ereport(ERROR,

@@ -426,6 +426,9 @@ relabel(Oid database, RaftDatabaseState state, int64 id)
  * Gives an id to a database whose group was begun by raft_start() in it, so that it gets a row.
  * The group may have several members already.  Each of them derives the same id from a log id,
  * which is random, unlike a group id, but must be kept secret.
+ *
+ * If the database has left an earlier group, that group's row still has its name.  The database takes
+ * this row over, but only once no other server can have a copy that belongs to it.
  */
 static void
 assign_id(const Database *database)
@@ -433,6 +436,15 @@ assign_id(const Database *database)
 	RaftGroup  *group = raft_group_find(database->oid);
 	RaftGroupMember *members;
 
+	foreach_ptr(const Database, former, databases)
+	{
+		if (former->row != RAFT_DATABASE_READY || OidIsValid(former->oid) ||
+			strcmp(former->name, database->name) != 0 || !raft_database_is_alone(database->oid))
+			continue;
+		if (leading_term != 0 && count_copies(former, PG_UINT8_MAX) == 0)
+			relabel(database->oid, RAFT_DATABASE_READY, former->id);
+		return;
+	}
 	if (group != NULL && raft_group_get_members(group, &members) > 0 && members[0].log_id != 0)
 	{
 		char	   *hash = raft_membership_proof("database", members[0].log_id);

@@ -174,14 +174,17 @@ raft_sql_role_problem(PG_FUNCTION_ARGS)
 	return CStringGetTextDatum(psprintf("The members cannot take a snapshot as role \"%s\".", name));
 }
 
-/* raft.database_problem(name) tells raft_check() how a database's members are wrong, or is null. */
+/* raft.database_problem(name) tells raft_check() what a database's group lacks, or is null. */
 Datum
 raft_sql_database_problem(PG_FUNCTION_ARGS)
 {
-	RaftMembersComparison members =
-		raft_compare_members(raft_group_require(), raft_find_database(NameStr(*PG_GETARG_NAME(0))));
+	Oid			database = raft_find_database(NameStr(*PG_GETARG_NAME(0)));
+	RaftGroup  *group = raft_group_find(database);
+	RaftMembersComparison members = raft_compare_members(raft_group_require(), database);
 	const char *outdated = members.removed != NULL ? members.removed : members.change.name;
 
+	if (members.lacking == NULL && group != NULL && raft_group_is_adopting(group))
+		return CStringGetTextDatum("It is being adopted.");
 	if (members.lacking == NULL && outdated == NULL)
 		PG_RETURN_NULL();
 	return CStringGetTextDatum(members.lacking != NULL ?

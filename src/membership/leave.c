@@ -17,7 +17,7 @@
 #include "catalog/pg_depend.h"
 #include "catalog/pg_extension.h"
 #include "commands/extension.h"
-#include "membership/membership.h"
+#include "membership/all_databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/group/database_label.h"
@@ -156,24 +156,24 @@ unlabel_other_databases(void)
 }
 
 /*
- * Does the work of raft_leave(): asks the group to remove this node if that is possible, and drops
- * the extension.  Raises a WARNING if the group could not be told, and so still lists the node.
+ * Asks the group to remove this node if that is possible, and drops the extension.  Raises a WARNING
+ * if the group could not be told, and so still lists the node.  "others" is the call for the other
+ * databases, or NULL.
  */
-void
-raft_leave_group(bool cascade)
+static void
+leave(bool cascade, const RaftCall *others)
 {
 	RaftGroup  *group = raft_group_find(MyDatabaseId);
 	RaftNodeRow row;
 	bool		is_counted;
 
-	raft_check_may_change_node("raft_leave()");
-	raft_check_superuser("raft_leave()");
-	if (!cascade)
-		check_dependents();
-	raft_client_resign();
-
 	is_counted = !raft_database_is_alone(MyDatabaseId) && (group == NULL || !remove_self(group)) &&
 		raft_node_row_read(&row) && row.removed_at == 0;
+
+	/* Until it is stopped, the reconciler may give this server further databases. */
+	raft_group_stop_for_drop(MyDatabaseId);
+	if (others != NULL)
+		(void) raft_call_in_other_databases(others);
 	raft_drop_extension(cascade);
 	raft_note_left();
 	unlabel_other_databases();
@@ -184,4 +184,40 @@ raft_leave_group(bool cascade)
 				(errmsg("node \"%s\" has left without notifying its Raft group", row.node),
 				 errdetail("It was not running, or did not reach a majority."),
 				 errhint("Unless this is a clone of the node, or will join again, call raft_remove_node() on another member.")));
+}
+
+void
+raft_leave_database(RaftCall *call)
+{
+	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+		return;
+	if (!call->cascade)
+		check_dependents();
+	if (call->acts)
+		leave(call->cascade, NULL);
+}
+
+/* The main database leaves last, so that raft_leave() still exists there after an interruption. */
+void
+raft_leave_group(bool cascade)
+{
+	RaftCall	call = {.kind = RAFT_CALL_LEAVE,.cascade = cascade};
+	bool		covers_server;
+
+	raft_check_may_change_node("raft_leave()");
+	raft_check_superuser("raft_leave()");
+	covers_server = raft_call_covers_server("raft_leave()");
+	raft_leave_database(&call);
+	if (covers_server)
+		(void) raft_call_in_other_databases(&call);
+	raft_client_resign();
+	call.acts = true;
+	if (covers_server)
+	{
+		/* Hand all groups over to one server, or each would choose a successor of its own. */
+		if (raft_my_leadership().is_leader && raft_my_leadership().has_quorum)
+			raft_give_up_leadership(raft_group_require());
+		(void) raft_call_in_other_databases(&call);
+	}
+	leave(cascade, covers_server ? &call : NULL);
 }

@@ -3,6 +3,9 @@
  * membership.h
  *	  Starting, joining, changing, leaving and recovering a group, on behalf of a session.
  *
+ * In the main database, leaving, recovering, confirming and the joining of a clone cover the whole
+ * server: see all_databases.c.
+ *
  * A deadline is a time by raft_now(), and 0 means none.
  *
  *-------------------------------------------------------------------------

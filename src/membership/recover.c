@@ -18,7 +18,9 @@
  */
 #include "postgres.h"
 
-#include "membership/membership.h"
+#include "commands/dbcommands.h"
+#include "commands/extension.h"
+#include "membership/all_databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "replication/catalog/upgrade.h"
@@ -29,6 +31,7 @@
 #include "session/preconditions.h"
 #include "util/assert.h"
 #include "utils/builtins.h"
+#include "utils/lsyscache.h"
 
 /*
  * The query that asks a member for its group id, and the last term and durable index of its log.
@@ -49,6 +52,8 @@ typedef struct Survivor
 	RaftConfiguration config;	/* the newest list of members in this node's log or tables */
 	char	   *conninfo;		/* this node's connection string in the new group; if "", the first
 								 * node that joins supplies one */
+	const char *lost;			/* the members that are not running, for messages */
+	bool		is_alone;		/* it needs no new group, since it continues alone already */
 } Survivor;
 
 /*
@@ -130,7 +135,9 @@ check_not_behind(const Survivor *self, const RaftAnswer *answer, bool is_witness
 					   (unsigned long long) last, (unsigned long long) term,
 					   (unsigned long long) log->last, (unsigned long long) log->last_term),
 			 is_witness ?
-			 errhint("It is a witness and cannot continue alone.  If no member with these entries can be started again, stop it by raft_stop().") :
+			 errhint("It is a witness and cannot continue alone.  If no member with these entries can be started again, stop it by raft_stop(), or stop its server.") :
+			 raft_is_worker() ?
+			 errhint("Call raft_recover() there in this database, dump it, and stop that server.  Then repeat this call, and restore the dump.") :
 			 errhint("Call raft_recover() there.")));
 }
 
@@ -162,7 +169,7 @@ report_majority(const Survivor *self, const RaftGroupMember *members, const bool
 			 errhint("To replace the group by this backup, stop its members first.  To use only the data, call raft_leave() here.") :
 			 group == NULL ? errhint("Start this node with raft_start().") :
 			 witness == NULL ? errhint("Remove members with raft_remove_node().") :
-			 errhint("If they elect no leader, only the lost members had all data.  Then stop the witness \"%s\" with raft_stop(), and call this function again.",
+			 errhint("If they elect no leader, only the lost members had all data.  Then stop the witness \"%s\" with raft_stop(), or stop its server, and call this function again.",
 					 witness)));
 }
 
@@ -235,20 +242,35 @@ check_others(Survivor *self)
 
 /* --- the new group --- */
 
+/* Returns the index of the last entry that raft_recover() keeps. */
+static RaftIndex
+kept_index(const Survivor *self)
+{
+	return self->log.is_at_target ? self->applied : self->last;
+}
+
 /*
  * Adds an error detail that says which log entries raft_recover() keeps on this node, and which
- * members, listed in "lost", do not answer.
+ * members do not answer.  "others" has the RaftCall of each other database.
  */
 static int
-errdetail_plan(const Survivor *self, const char *lost)
+errdetail_plan(const Survivor *self, List *others)
 {
-	if (lost[0] != '\0')
-		lost = psprintf("  These members do not answer: %s.", lost);
+	const char *more = "";
+
+	if (self->lost[0] != '\0')
+		more = psprintf("  These members do not answer: %s.", self->lost);
+	foreach_ptr(const RaftCall, other, others)
+	{
+		if (other->kept != 0)
+			more = psprintf("%s\nDatabase \"%s\" keeps its entries up to index %llu.", more,
+							get_database_name(other->database), (unsigned long long) other->kept);
+	}
 	if (self->log.is_at_target)
 		return errdetail("The server was recovered to a target, so the node keeps exactly what is visible, up to index %llu, and discards the rest of its log.%s",
-						 (unsigned long long) self->applied, lost);
+						 (unsigned long long) self->applied, more);
 	return errdetail("The node keeps its whole log and applies it, up to index %llu.  What the group has committed after that is lost.%s",
-					 (unsigned long long) self->last, lost);
+					 (unsigned long long) self->last, more);
 }
 
 /*
@@ -314,49 +336,126 @@ store_new_group(Survivor *self)
 }
 
 /*
- * Does the work of raft_recover(): checks that neither a majority nor a member with a newer log is
- * running, stops the node, and stores the new group of one.  Without accept_loss, it raises an
- * ERROR after the checks.  The log position is read a second time, because the node may have
- * advanced until it was stopped.
+ * Returns true if the node is the only member of its group, or will be once its worker has carried
+ * out an earlier raft_recover().  That decision must stand: as soon as the worker has accepted a
+ * clone, the log no longer shows that its recovery had a target.
  */
-bool
-raft_recover_node(bool accept_loss, RaftIndex *kept, RaftIndex *last)
+static bool
+continues_alone(const Survivor *self)
 {
-	Survivor	self = {.conninfo = ""};
-	char	   *lost;
+	RaftGroupMember *members;
 
-	raft_check_may_change_node("raft_recover()");
-	raft_check_superuser("raft_recover()");
+	if (memcmp(self->row.group_id, self->log.group, RAFT_GROUP_ID_BYTES) != 0)
+		return !self->log.is_clone || raft_confirmations_contain(self->log.incarnation);
+	return !self->log.is_clone &&
+		raft_group_decode_members(self->config.data, self->config.size, &members) == 1 &&
+		members[0].id == self->row.node_id;
+}
 
+/*
+ * Fills in *self, and raises an ERROR if a majority or a member with a newer log is running.  A node
+ * that is alone is its own majority, which is no error in a call that covers the server.
+ */
+static void
+examine(Survivor *self, bool covers_server)
+{
+	*self = (Survivor) {.conninfo = ""};
 	raft_node_row_lock();
-	if (!raft_node_row_read(&self.row) || self.row.is_witness)
+	if (!raft_node_row_read(&self->row) || self->row.is_witness)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this database has no Raft node with data"),
-				 self.row.is_witness ? errdetail("Node \"%s\" is a witness.", self.row.node) :
+				 self->row.is_witness ? errdetail("Node \"%s\" is a witness.", self->row.node) :
 				 errhint("After restoring a dump, start a new group with raft_start().")));
-	raft_node_check_removed(&self.row);
-	read_position(&self);
-	lost = check_others(&self);
+	raft_node_check_removed(&self->row);
+	read_position(self);
+	self->is_alone = covers_server && continues_alone(self);
+	self->lost = self->is_alone ? "" : check_others(self);
+}
+
+/*
+ * Stops the node, stores the new group of one, and starts the node at commit.  The log position is
+ * read a second time, because the node may have advanced until it was stopped.
+ */
+static void
+recover(Survivor *self)
+{
+	if (self->is_alone)
+		ereport(NOTICE,
+				(errmsg("node \"%s\" is already the only member of its group", self->row.node)));
+	else
+	{
+		raft_group_stop_for_drop(MyDatabaseId);
+		read_position(self);
+		close_gap();
+		store_new_group(self);
+		raft_upgrade_confirm(self->log.is_upgraded);
+		ereport(WARNING,
+				(errmsg("node \"%s\" becomes the only member of a new group", self->row.node),
+				 errdetail_plan(self, NIL),
+				 raft_is_worker() ? 0 :
+				 errhint("If a majority of the former members ever runs again, it continues with its own data.  Empty each of them before clients can reach it; then it can join this group.")));
+	}
+	raft_autostart_set(true);
+	raft_group_start_at_commit();
+}
+
+/* Returns true if this database has a node with a log.  One that is being created may lack these. */
+static bool
+has_log(void)
+{
+	RaftNodeRow row;
+
+	return OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) && raft_node_row_read(&row) &&
+		raft_log_exists();
+}
+
+/*
+ * A database that was about to be dropped is recovered too: the reconciler cancels that drop.  One
+ * that is alone without a log is about to begin its group.
+ */
+void
+raft_recover_database(RaftCall *call)
+{
+	Survivor	self;
+
+	if (has_log() && !raft_database_is_empty(MyDatabaseId))
+	{
+		examine(&self, true);
+		if (call->acts)
+			recover(&self);
+		call->kept = kept_index(&self);
+	}
+	else if (!call->acts && !raft_database_is_alone(MyDatabaseId))
+		ereport(WARNING,
+				(errmsg("this server has not received its data, and cannot recover them"),
+				 errhint("Dump it on a server that has them.  Here, drop it WITH (FORCE) after the recovery.")));
+}
+
+/* The main database commits last, since emptied servers join as soon as it has a leader. */
+bool
+raft_recover_node(bool accept_loss, RaftIndex *kept, RaftIndex *last)
+{
+	Survivor	self;
+	List	   *others = NIL;
+	bool		covers_server;
+
+	raft_check_may_change_node("raft_recover()");
+	raft_check_superuser("raft_recover()");
+	covers_server = raft_call_covers_server("raft_recover()");
+	examine(&self, covers_server);
+	if (covers_server)
+		others = raft_call_in_other_databases(&(RaftCall) {.kind = RAFT_CALL_RECOVER});
 	if (!accept_loss)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("committed data may be lost if this node continues alone"),
-				 errdetail_plan(&self, lost),
+				 errdetail_plan(&self, others),
 				 errhint("Check on their own servers that no majority of the members is running, since it would continue with newer data.  Then call this function with accept_loss => true.")));
-
-	raft_group_stop_for_drop(MyDatabaseId);
-	read_position(&self);
-	close_gap();
-	store_new_group(&self);
-	raft_upgrade_confirm(self.log.is_upgraded);
-	raft_autostart_set(true);
-	raft_group_start_at_commit();
-	ereport(WARNING,
-			(errmsg("node \"%s\" becomes the only member of a new group", self.row.node),
-			 errdetail_plan(&self, lost),
-			 errhint("If a majority of the former members ever runs again, it continues with its own data.  Empty each of them before clients can reach it; then it can join this group.")));
-	*kept = self.log.is_at_target ? self.applied : self.last;
+	if (covers_server)
+		(void) raft_call_in_other_databases(&(RaftCall) {.kind = RAFT_CALL_RECOVER,.acts = true});
+	recover(&self);
+	*kept = kept_index(&self);
 	*last = self.last;
 	return self.log.is_at_target;
 }
@@ -383,9 +482,61 @@ check_not_running(void)
 }
 
 /*
- * Does the work of raft_confirm_identity(): records in raft.confirmations that the node worker may
- * accept the present log, although it was written on another server or before pg_upgrade.
+ * Records in raft.confirmations that the node worker may accept this log, although it was written on
+ * another server or before pg_upgrade.  Unless "acts" is true, only checks that it may.
  */
+static void
+confirm(const RaftLogSummary *log, bool acts)
+{
+	if (log->is_at_target)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("a node that was recovered to a target cannot continue in its group"),
+				 errdetail("Its log may contain transactions that committed after the target."),
+				 errhint("Use raft_recover().")));
+	if (!acts)
+		return;
+	raft_confirmations_add(log->incarnation);
+	raft_upgrade_confirm(log->is_upgraded);
+}
+
+/* A node that was stopped for a drop must never run again, since its name may have been reused. */
+void
+raft_confirm_database(RaftCall *call)
+{
+	RaftLogSummary log;
+
+	if (!has_log() || raft_database_awaits_drop(MyDatabaseId))
+		return;
+	raft_node_row_lock();
+	raft_log_summarize(&log);
+	if (log.is_clone)
+		confirm(&log, call->acts);
+	call->must_start = log.is_clone || !raft_database_is_member(MyDatabaseId);
+}
+
+/*
+ * Confirms all clones of this server, and starts them together at commit.  After pg_upgrade, a
+ * database that got its new label before the main one would seem to govern the roles.
+ */
+static void
+confirm_all_databases(void)
+{
+	RaftCall	call = {.kind = RAFT_CALL_CONFIRM,.database = MyDatabaseId};
+	List	   *others;
+
+	raft_confirm_database(&call);
+	(void) raft_call_in_other_databases(&(RaftCall) {.kind = RAFT_CALL_CONFIRM});
+	others = raft_call_in_other_databases(&(RaftCall) {.kind = RAFT_CALL_CONFIRM,.acts = true});
+	call.acts = true;
+	raft_confirm_database(&call);
+	foreach_ptr(const RaftCall, result, lcons(&call, others))
+	{
+		if (result->must_start)
+			raft_group_restart_at_commit(result->database);
+	}
+}
+
 void
 raft_confirm_identity(void)
 {
@@ -396,16 +547,13 @@ raft_confirm_identity(void)
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("must be superuser to confirm the identity of a Raft node")));
-
+	if (raft_call_covers_server("raft_confirm_identity()") && has_log())
+	{
+		confirm_all_databases();
+		return;
+	}
 	raft_node_row_lock();
 	check_not_running();
 	raft_log_summarize(&log);
-	if (log.is_at_target)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("a node that was recovered to a target cannot continue in its group"),
-				 errdetail("Its log may contain transactions that committed after the target."),
-				 errhint("Use raft_recover().")));
-	raft_confirmations_add(log.incarnation);
-	raft_upgrade_confirm(log.is_upgraded);
+	confirm(&log, true);
 }

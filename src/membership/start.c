@@ -13,7 +13,8 @@
 
 #include "access/htup_details.h"
 #include "catalog/pg_database.h"
-#include "membership/membership.h"
+#include "commands/dbcommands.h"
+#include "membership/all_databases.h"
 #include "membership/standing.h"
 #include "miscadmin.h"
 #include "replication/adoption/adoption.h"
@@ -23,6 +24,7 @@
 #include "replication/writeset/replicated_tables.h"
 #include "server/group/database_label.h"
 #include "server/group/startstop.h"
+#include "server/net/peer.h"
 #include "server/tables/preexisting_data.h"
 #include "session/termination.h"
 #include "session/preconditions.h"
@@ -30,6 +32,7 @@
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/inval.h"
+#include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "worker/founders.h"
@@ -317,6 +320,40 @@ raft_start_node(const RaftStartOptions *wanted)
 	return row;
 }
 
+/*
+ * A worker joins by raft.admit_known(), which takes the node's address and kind from the main group.
+ * A copy that is being dropped may have no group any more.
+ */
+void
+raft_join_database(RaftCall *call)
+{
+	RaftJoinOptions wanted = {.node = call->node,.kind = "voter"};
+	RaftNodeRow stored;
+
+	if (!raft_database_is_member(MyDatabaseId) || !raft_node_row_read(&stored) ||
+		!raft_clone_is_here(&stored) || raft_database_awaits_drop(MyDatabaseId))
+		return;
+	wanted.join_to = raft_conninfo_for_database(call->join_to, get_database_name(MyDatabaseId));
+	if (call->acts)
+		(void) raft_join_group(&wanted);
+	else
+		raft_clone_check(&stored, false);
+}
+
+/* Like join(), for the main database of a promoted base backup and all its other databases. */
+static void
+join_with_all_databases(const RaftJoinOptions *wanted, const RaftNodeRow *original, RaftNodeRow *row)
+{
+	RaftCall	call = {.kind = RAFT_CALL_JOIN};
+
+	strlcpy(call.node, wanted->node, sizeof(call.node));
+	strlcpy(call.join_to, wanted->join_to, sizeof(call.join_to));
+	(void) raft_call_in_other_databases(&call);
+	join(wanted, original, row);
+	call.acts = true;
+	(void) raft_call_in_other_databases(&call);
+}
+
 /* Does the work of raft_join().  See check_may_give_members() for why it takes a superuser. */
 RaftNodeRow
 raft_join_group(const RaftJoinOptions *wanted)
@@ -335,7 +372,10 @@ raft_join_group(const RaftJoinOptions *wanted)
 	is_new = !raft_node_row_read(&stored);
 	if (!is_new && !raft_clone_is_here(&stored))
 		return raft_start_node(&(RaftStartOptions) {.node = wanted->node});
-	join(wanted, is_new ? NULL : &stored, &row);
+	if (!is_new && raft_replicates_server() && !raft_follows_main_database())
+		join_with_all_databases(wanted, &stored, &row);
+	else
+		join(wanted, is_new ? NULL : &stored, &row);
 	raft_autostart_set(false);
 	raft_autostart_note_empty(is_new);
 	if (is_new)

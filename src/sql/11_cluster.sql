@@ -46,6 +46,14 @@ CREATE FUNCTION raft.build_time() RETURNS interval
                     AND datname = current_database()) $$;
 COMMENT ON FUNCTION raft.build_time() IS 'estimated time for the unbuilt indexes; null if one fails';
 
+-- The flag stays set if a new line is taken out of the files again before the restart.
+CREATE FUNCTION raft.pending_restarts() RETURNS SETOF text
+    LANGUAGE sql SET search_path = pg_catalog, pg_temp ROWS 1 AS $$
+    SELECT name FROM pg_settings
+        WHERE pending_restart AND (source = 'configuration file' OR source <> 'command line'
+            AND lower(name) IN (SELECT lower(f.name) FROM pg_file_settings f)) $$;
+COMMENT ON FUNCTION raft.pending_restarts() IS 'settings that change at the next start of this server';
+
 CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, OUT term bigint,
                                 OUT leader text, OUT has_quorum boolean, OUT durable_index bigint,
                                 OUT commit_index bigint, OUT applied_index bigint, OUT state text,
@@ -53,7 +61,8 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
                                 OUT flush_lag_entries bigint, OUT flush_lag interval,
                                 OUT replay_lag_entries bigint, OUT replay_lag interval,
                                 OUT group_id uuid, OUT last_term bigint,
-                                OUT apply_error_index bigint, OUT takeover_time interval)
+                                OUT apply_error_index bigint, OUT takeover_time interval,
+                                OUT pending_restart boolean)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
     BEGIN ATOMIC
@@ -62,14 +71,15 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
            s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index),
            s.commit_index, s.applied_index, s.state, s.reason, NULL, NULL, NULL,
            w.replay_lag_entries, w.replay_lag, w.group_id, w.last_term, w.apply_error_index,
-           CASE WHEN s.has_quorum THEN (w.replay_remaining + raft.build_time())::interval(3) END
+           CASE WHEN s.has_quorum THEN (w.replay_remaining + raft.build_time())::interval(3) END,
+           EXISTS (SELECT FROM raft.pending_restarts())
         FROM @extschema@.raft_state() s LEFT JOIN raft.stat() w ON true
     UNION ALL
     SELECT p.node, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
            CASE WHEN p.state = 'unavailable' AND p.last_contact > pg_catalog.clock_timestamp() -
                     pg_catalog.current_setting('raft_pg.election_timeout')::interval THEN p.state END,
            NULL, p.match_index, p.flush_lag_entries, p.flush_lag, p.replay_lag_entries,
-           p.replay_lag, NULL, NULL, NULL, NULL
+           p.replay_lag, NULL, NULL, NULL, NULL, NULL
         FROM raft.stat_replication() p WHERE p.progress IS NOT NULL;
     END;
 COMMENT ON FUNCTION raft.own_report()
@@ -82,7 +92,8 @@ CREATE FUNCTION raft.report(OUT node text, OUT version text, OUT role text, OUT 
                             OUT reason text, OUT match_index bigint, OUT flush_lag_entries bigint,
                             OUT flush_lag interval, OUT replay_lag_entries bigint,
                             OUT replay_lag interval, OUT group_id uuid, OUT last_term bigint,
-                            OUT apply_error_index bigint, OUT takeover_time interval)
+                            OUT apply_error_index bigint, OUT takeover_time interval,
+                            OUT pending_restart boolean)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
     AS 'SELECT r.* FROM raft.own_report() r WHERE raft.may_ask()';
@@ -97,7 +108,8 @@ CREATE FUNCTION raft.cluster(OUT node text, OUT node_id integer, OUT kind text, 
                              OUT commit_index bigint, OUT applied_index bigint,
                              OUT flush_lag_entries bigint, OUT flush_lag interval,
                              OUT replay_lag_entries bigint, OUT replay_lag interval, OUT state text,
-                             OUT reason text, OUT takeover_time interval)
+                             OUT reason text, OUT takeover_time interval, OUT host text,
+                             OUT pending_restart boolean)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_cluster' LANGUAGE c ROWS 5;
 COMMENT ON FUNCTION raft.cluster() IS 'rows of pg_stat_raft_cluster';
@@ -140,9 +152,12 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.state
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.reason
     IS 'why the member does not work properly, or could not be asked';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.takeover_time IS 'as in raft_cluster';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.host IS 'as in raft_cluster';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.pending_restart IS 'as in raft_cluster';
 
 CREATE VIEW @extschema@.raft_cluster AS
-    SELECT node, kind, role, state, term, replay_lag, takeover_time FROM raft.cluster();
+    SELECT node, kind, role, state, term, replay_lag, takeover_time, host, pending_restart
+        FROM raft.cluster();
 COMMENT ON VIEW @extschema@.raft_cluster
     IS 'the main columns of pg_stat_raft_cluster, which fit a terminal';
 COMMENT ON COLUMN @extschema@.raft_cluster.node IS 'name of the member';
@@ -155,6 +170,10 @@ COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag
     IS 'age of the oldest committed entry that the member has not applied';
 COMMENT ON COLUMN @extschema@.raft_cluster.takeover_time
     IS 'about how long the member needs to apply its log and build its indexes; null if it cannot';
+COMMENT ON COLUMN @extschema@.raft_cluster.host
+    IS 'host at which the members reach it, with the port unless that is 5432';
+COMMENT ON COLUMN @extschema@.raft_cluster.pending_restart
+    IS 'true if a changed setting waits for a restart of its server';
 
 CREATE FUNCTION raft.history(OUT event_time timestamptz, OUT term bigint, OUT event text,
                              OUT node text, OUT reason text)

@@ -120,10 +120,7 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
         FROM pg_file_settings f LEFT JOIN pg_settings s ON lower(s.name) = lower(f.name)
         WHERE NOT raft.is_local_setting(f.name) ORDER BY lower(f.name), f.seqno DESC)
     UNION ALL
-    -- The flag stays set if a new line is taken out of the files again before the restart.
-    SELECT 'pending restart', name, '' FROM pg_settings
-        WHERE pending_restart AND (source = 'configuration file' OR source <> 'command line'
-            AND lower(name) IN (SELECT lower(f.name) FROM pg_file_settings f))
+    SELECT 'pending restart', name, '' FROM raft.pending_restarts() name
     UNION ALL
     -- Without the subquery, the files would be read once for each setting.
     SELECT 'missing preload', name, '' FROM pg_settings
@@ -199,6 +196,11 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
             WHEN NOT raft_is_leader() THEN NULL
             WHEN state <> 'ready' THEN format('Its state is "%s".', state)
             ELSE raft.database_problem(name::name) END) p(problem) WHERE problem IS NOT NULL
+    UNION ALL
+    SELECT 'incomplete database', datname, 'The main group does not list it yet.'
+        FROM pg_database, raft.database_id(datname) own
+        WHERE own <> 0 AND own NOT IN (SELECT id FROM raft.databases) AND raft_is_leader()
+            AND current_setting('raft_pg.databases') = '*' AND current_database() = 'postgres'
     UNION ALL
     -- Every server has the databases of initdb.  "postgres" counts if it has files of users' tables.
     SELECT 'local database', datname, '' FROM pg_database d

@@ -15,6 +15,7 @@
 
 #include "membership/members.h"
 #include "membership/remote.h"
+#include "server/net/peer.h"
 #include "utils/tuplestore.h"
 #include "verify/verify.h"
 
@@ -29,7 +30,7 @@
 	"SELECT node, version, role, term, leader, has_quorum, durable_index, commit_index," \
 	" applied_index, state, reason, match_index," \
 	" flush_lag_entries," SECONDS("flush_lag") ", replay_lag_entries," SECONDS("replay_lag") \
-	"," SECONDS("takeover_time") " FROM " RAFT_SCHEMA
+	"," SECONDS("takeover_time") ", pending_restart FROM " RAFT_SCHEMA
 #define REPORT_OF_OTHER		REPORT ".report()"
 #define REPORT_OF_SELF		REPORT ".own_report()"
 
@@ -39,7 +40,7 @@ enum
 	REPORT_NODE, REPORT_VERSION, REPORT_ROLE, REPORT_TERM, REPORT_LEADER, REPORT_HAS_QUORUM,
 	REPORT_DURABLE, REPORT_COMMIT, REPORT_APPLIED, REPORT_STATE, REPORT_REASON,
 	REPORT_MATCH, REPORT_FLUSH_ENTRIES, REPORT_FLUSH_LAG, REPORT_REPLAY_ENTRIES, REPORT_REPLAY_LAG,
-	REPORT_TAKEOVER, REPORT_COLUMNS
+	REPORT_TAKEOVER, REPORT_RESTART, REPORT_COLUMNS
 };
 
 /* The result columns of raft.cluster(), on which pg_stat_raft_cluster is built. */
@@ -47,7 +48,8 @@ enum
 {
 	ROW_NODE, ROW_NODE_ID, ROW_KIND, ROW_ROLE, ROW_REACHABLE, ROW_VERSION, ROW_TERM, ROW_LEADER,
 	ROW_HAS_QUORUM, ROW_MATCH, ROW_COMMIT, ROW_APPLIED, ROW_FLUSH_ENTRIES, ROW_FLUSH_LAG,
-	ROW_REPLAY_ENTRIES, ROW_REPLAY_LAG, ROW_STATE, ROW_REASON, ROW_TAKEOVER, ROW_COLUMNS
+	ROW_REPLAY_ENTRIES, ROW_REPLAY_LAG, ROW_STATE, ROW_REASON, ROW_TAKEOVER, ROW_HOST, ROW_RESTART,
+	ROW_COLUMNS
 };
 
 /*
@@ -112,7 +114,8 @@ add_own_report(const char **row, const RaftAnswer *answer)
 		{ROW_LEADER, REPORT_LEADER}, {ROW_HAS_QUORUM, REPORT_HAS_QUORUM},
 		{ROW_COMMIT, REPORT_COMMIT}, {ROW_APPLIED, REPORT_APPLIED},
 		{ROW_REPLAY_ENTRIES, REPORT_REPLAY_ENTRIES}, {ROW_REPLAY_LAG, REPORT_REPLAY_LAG},
-		{ROW_STATE, REPORT_STATE}, {ROW_REASON, REPORT_REASON}, {ROW_TAKEOVER, REPORT_TAKEOVER}
+		{ROW_STATE, REPORT_STATE}, {ROW_REASON, REPORT_REASON}, {ROW_TAKEOVER, REPORT_TAKEOVER},
+		{ROW_RESTART, REPORT_RESTART}
 	};
 
 	row[ROW_REACHABLE] = answer->reached ? "t" : "f";
@@ -198,6 +201,7 @@ put_member(ReturnSetInfo *result, const RaftGroupMember *member, const RaftAnswe
 	row[ROW_NODE] = member->name;
 	row[ROW_NODE_ID] = psprintf("%u", member->id);
 	row[ROW_KIND] = raft_member_kind_name(member->flags);
+	row[ROW_HOST] = raft_conninfo_host(member->conninfo);
 	add_own_report(row, answer);
 	add_leaders_report(row, answer, leader);
 	tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(in, (char **) row));

@@ -1,6 +1,6 @@
 # The tasks in doc/, as printed, from setting a group up to uninstalling it.  Tasks that need a
 # disaster first are executed by the scripts that cause it.  No block may be left out.
-# The servers replicate all their databases, and have two, so 'Run a step in each database' applies.
+# The servers replicate all their databases, and have two.
 
 use strict;
 use warnings;
@@ -172,9 +172,13 @@ $moved->start;
 ok(comes_true('d', q{SELECT state = 'failed' FROM raft_state()}, dbname => $_),
 	"a moved directory does not start its node in $_")
   foreach qw(postgres second);
+like((perform('Wait for all members', 'any node' => 'a'))[0],
+	qr/^second\|d\|/m, 'the wait for all members covers other databases');
 perform('Move a data directory', 'that node' => 'd');
 ok(voters(qw(a b c d)), 'once confirmed, it is a member in both databases');
-like((perform('Restart the servers'))[0], qr/^d\|running$/m, 'it runs again');
+ok( $cluster->wait_until(
+		'no rows', sub { (perform('Wait for all members', 'any node' => 'a'))[0] eq '' }),
+	'the wait for all members ends when they run again');
 like((perform('Upgrade raft_pg or a minor version', 'that node' => 'd'))[0],
 	qr/^b\|\d+$/m, 'with a common protocol');
 perform('Upgrade the C library or ICU');

@@ -234,9 +234,8 @@ my $move = 'From streaming replication to a group';
 perform('Start three servers from settings', [1]);
 perform($move,                               [ 2 .. 4 ]);
 $cluster->wait_until('the adoption',
-	sub { $cluster->value($primary, 'SELECT raft_barrier()', dbname => 'second') });
-perform($move, [5]);
-repeat_until("t\nt", $move, [6], 'each standby' => $_) or die foreach standbys();
+	sub { (perform($move, [ 5, 6 ], 'each standby' => $primary))[1] eq 't' });
+repeat_until('t', $move, [6], 'each standby' => $_) or die foreach standbys();
 perform($move, [ 7, 8 ]);
 ok(RaftDatabases::wait_servers($cluster, @servers), 'all servers vote in both databases') or die;
 ok(repeat_until('', $move, [9]), 'raft_check() finds nothing that Patroni has left behind')

@@ -70,7 +70,8 @@ is(alarms($_), '', "a start with pauses and CREATE DATABASE log nothing alarming
 
 # --- a replacement ---
 
-my ($empty, $restart, $check, $restart_again, $members, $upgrade) = steps('Replace a node');
+my ($empty, $restart, $check, $restart_again, $upgrade) = steps('Replace a node');
+my ($members) = steps('Wait for all members');
 my ($ini, $archiving, $stanza) = steps('Archive the WAL of each node');
 my $archives = RaftManual::pgbackrest_knows_server();
 
@@ -98,8 +99,7 @@ becomes(
 	'an empty server joins, and reports a setting of the group that needs a restart');
 shell('c', $restart_again);
 is(sql('c', 'SHOW raft_pg.max_groups'), "12\n", 'the second restart gives it that setting');
-becomes('a', $members, qr/\A(\w\|\w+\|running\|\n){3}\z/, "all members of $_ run", $_)
-  foreach qw(postgres app);
+becomes('a', "${members}SELECT 'end'", qr/\Aend$/, 'all members run, in both databases');
 is(sql('c', 'SELECT count(*) FROM item', 'app'), "500\n", 'the new server has the rows');
 
 if ($archives)

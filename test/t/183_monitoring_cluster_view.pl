@@ -143,9 +143,10 @@ like($view->{$away}{reason}, qr/connect/, 'and the reason is that of the connect
 $cluster->node($away)->start;
 ok($cluster->wait_same_state, 'it is back');
 
-ok( !grep({ length > 80 } split /\n/,
+my $host_width = $cluster->value($other, 'SELECT max(length(host)) FROM raft_cluster');
+ok( !grep({ length() - $host_width > 100 } split /\n/,
 		$cluster->node($other)->safe_psql('postgres', "\\a \\t \\\\ SELECT * FROM raft_cluster")),
-	'raft_cluster fits a terminal');
+	'raft_cluster fits 100 columns, besides the hosts');
 
 # --- pg_stat_raft_history ---
 

@@ -158,11 +158,7 @@ $injection->clear('database_drop_begins');
 $first->start;
 $cluster->set_names('a');
 
-foreach my $database (qw(postgres shop wiki))
-{
-	is($cluster->outcome('a', 'SELECT raft_recover(accept_loss => true)', dbname => $database),
-		'ok', "a survivor recovers $database");
-}
+is($cluster->outcome('a', 'SELECT raft_recover(accept_loss => true)'), 'ok', 'a survivor recovers');
 is($cluster->settle, 'shop wiki',
 	'raft_recover() keeps all databases, even one that was about to be dropped');
 
@@ -193,11 +189,7 @@ if ($ENV{RAFT_LONG})
 		'pg_upgrade accepts a server with several databases');
 	$cluster->{nodes}{a} = $new;
 	$new->start;
-
-	foreach my $database (qw(postgres shop wiki))
-	{
-		$new->safe_psql($database, 'SELECT raft_confirm_identity(); SELECT raft_start()');
-	}
+	$new->safe_psql('postgres', 'SELECT raft_confirm_identity()');
 	$cluster->settle;
 	is($cluster->labels('a'), $labels, 'after pg_upgrade each database belongs to the same row');
 }
@@ -210,7 +202,7 @@ $cluster->execute('a', 'SELECT raft_stop()');
 $cluster->locally(
 	'a', q{UPDATE pg_shseclabel SET label = 'creating 1'
 	WHERE objoid = (SELECT oid FROM pg_database WHERE datname = 'unfinished')});
-$cluster->node('a')->safe_psql($_, 'SELECT raft_leave()') foreach qw(shop postgres wiki);
+$cluster->node('a')->safe_psql($_, 'SELECT raft_leave()') foreach qw(shop postgres);
 is($cluster->value('a', 'TABLE item', dbname => $_), 1, "raft_leave() keeps database $_")
   foreach qw(shop wiki);
 is($cluster->value('a', 'SELECT count(*) FROM pg_shseclabel'),

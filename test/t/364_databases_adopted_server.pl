@@ -95,8 +95,8 @@ is( scalar(
 		() =
 		  (perform('From one server to three', steps => [3], 'the existing server' => 'c'))[0] =~
 		  /\|voter\|/g),
-	6,
-	'the manual shows three voters for each database');
+	3,
+	'the manual shows three voters');
 is(items('b') . run('b', $verifier),
 	"{1}$verifier{c}", 'it has the rows and passwords of the adopted server');
 

@@ -134,7 +134,10 @@ connect_worker(Oid database)
 					PGC_SUSET, PGC_S_OVERRIDE);
 	raft_hide_database();
 
-	BackgroundWorkerInitializeConnectionByOid(database, InvalidOid, 0);
+	/* A call for the whole server must not leave out a database that allows no connections. */
+	BackgroundWorkerInitializeConnectionByOid(database, InvalidOid,
+											  strcmp(MyBgworkerEntry->bgw_function_name, "raft_call_main") == 0 ?
+											  BGWORKER_BYPASS_ALLOWCONN : 0);
 	if (!OidIsValid(database))
 		return;					/* no defaults have been applied without a database */
 

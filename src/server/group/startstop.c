@@ -380,7 +380,7 @@ check_drop(Oid database, bool has_log)
 					get_database_name(database)),
 			 errdetail("The group has other members, which would continue without this one."),
 			 database != MyDatabaseId && database == raft_find_database(RAFT_MAIN_DATABASE) ?
-			 errhint("Call raft_leave() in that database.  A script of pg_dumpall --clean will now add its rows to the tables that exist there, so drop those and restore again.") :
+			 errhint("Call raft_leave() in that database.  If \"raft_pg.databases\" is \"*\", the whole server then leaves.  A script of pg_dumpall --clean will now add its rows to the tables that exist there, so drop those and restore again.") :
 			 errhint("Call raft_leave() in that database.")));
 }
 
@@ -512,6 +512,24 @@ void
 raft_autostart_set(bool is_alone)
 {
 	set_own_label(LABEL_AUTOSTART, is_alone);
+}
+
+void
+raft_group_restart_at_commit(Oid database)
+{
+	char	   *label;
+	const char *identity;
+
+	raft_group_stop_for_drop(database);
+	InvalidateCatalogSnapshot();
+	if ((label = get_label(database)) == NULL)
+		return;
+
+	/* Keep what follows the identity, including the rank. */
+	identity = label + strcspn(label, "/");
+	set_ranked_label(database, psprintf("%s%s", format_label(LABEL_AUTOSTART, database, false),
+										identity + strcspn(identity, " ")), NO_RANK);
+	remember_change(CHANGE_START, database, RAFT_GROUP_FREE);
 }
 
 void

@@ -43,6 +43,9 @@ extern void raft_autostart_set(bool is_alone);
 extern void raft_autostart_stop(void);
 extern void raft_autostart_clear(Oid database);
 
+/* Stops the node of any database now, and starts it at commit, as raft_start() there would. */
+extern void raft_group_restart_at_commit(Oid database);
+
 /*
  * raft_autostart_adopt() labels a database without a node, so that its starter begins a group of one
  * with it.  From then on it takes writes, as in the first stage of any adoption.

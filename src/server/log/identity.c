@@ -42,7 +42,7 @@
 #include "server/log/writer.h"
 
 #define CONFIRM_HINT \
-	"If this is the newest and only state of the node (moved to another disk, upgraded by pg_upgrade), call raft_confirm_identity(), then raft_start().  If it is a backup that must continue without its group, call raft_recover()."
+	"If this is the newest and only state of the node (moved to another disk, upgraded by pg_upgrade), call raft_confirm_identity(), then raft_start().  If it is a backup that must continue without its group, call raft_recover().  If \"raft_pg.databases\" is \"*\", do that in database \"postgres\" only."
 
 uint64
 raft_log_random(void)

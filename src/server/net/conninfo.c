@@ -395,3 +395,21 @@ raft_connect_start(PGconn **conn, const char *conninfo, const char *address, con
 	}
 	return PQstatus(*conn) == CONNECTION_BAD ? PQerrorMessage(*conn) : NULL;
 }
+
+char *
+raft_conninfo_host(const char *conninfo)
+{
+	PQconninfoOption *options = PQconninfoParse(conninfo, NULL);
+	const char *host;
+	const char *port;
+	char	   *result = NULL;
+
+	if (options == NULL)
+		return NULL;
+	port = option_value(options, "port");
+	if ((host = option_value(options, "host")) != NULL || (host = option_value(options, "hostaddr")) != NULL)
+		result = port == NULL || strcmp(port, "5432") == 0 ? pstrdup(host) :
+			psprintf(strchr(host, ':') != NULL ? "[%s]:%s" : "%s:%s", host, port);
+	PQconninfoFree(options);
+	return result;
+}

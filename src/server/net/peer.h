@@ -66,7 +66,8 @@ extern void raft_login_authenticated(const struct Port *port);
 /*
  * Keeps a FATAL error out of the server log if it only means that another member has called too
  * early: its login is refused with 57P03, or this node's first Raft snapshot ends its session.  That
- * member tries again, and logs that it waits.
+ * member tries again, and logs that it waits.  Likewise if its session ends because this node was
+ * stopped on purpose, as for DROP DATABASE.
  */
 extern void raft_login_filter_log(ErrorData *edata);
 
@@ -240,6 +241,9 @@ extern char *raft_conninfo_own_location(void);
 
 /* Returns a member's connection string, changed to lead to its server's copy of this database. */
 extern char *raft_conninfo_for_database(const char *conninfo, const char *name);
+
+/* Returns "host", or "host:port" unless the port is 5432.  Returns NULL if no host is named. */
+extern char *raft_conninfo_host(const char *conninfo);
 
 /* Returns the password that libpq finds for this connection string, palloc'd; NULL if none. */
 extern char *raft_conninfo_password(const char *conninfo);

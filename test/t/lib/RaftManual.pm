@@ -209,26 +209,10 @@ sub execute
 	return $out;
 }
 
-# Executes SQL by the manual's loop over the databases.
-sub in_each_database
-{
-	my ($node, $code, $step) = @_;
-	my $title = 'Run a step in each database';
-	my (undef, $loop) = section($title) =~ $fenced;
-	local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
-
-	$executed{$title}{$loop} = 1;
-	return execute(
-		$step, $code,
-		qw(bash -e -o pipefail -c),
-		"cd '$home'; cat >step.sql; " . $loop =~ s/psql -X /psql -XAtq /r);
-}
-
 sub do_sql
 {
 	my ($node, $code, $step) = @_;
 
-	return in_each_database(@_) if $step->{in_each};
 	return execute($step, with_secret($code), qw(psql -XAtq -v ON_ERROR_STOP=1 -U),
 		$step->{role}, '-d', $node->connstr('postgres'));
 }
@@ -352,10 +336,7 @@ sub perform
 				@output = $executor->(
 					$cluster->node($name),
 					localize($cluster, $name, $adapted),
-					{   %options,
-						name    => "$title: step $number on $name",
-						role    => $role,
-						in_each => scalar $as =~ /each database/ });
+					{ %options, name => "$title: step $number on $name", role => $role });
 			}
 			push @outputs, @output;
 			$executed{$title}{$code} = 1;

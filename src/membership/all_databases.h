@@ -1,0 +1,56 @@
+/*-------------------------------------------------------------------------
+ *
+ * all_databases.h
+ *	  Lets a call in the main database cover the other databases of this server.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_MEMBERSHIP_ALL_DATABASES_H
+#define RAFT_MEMBERSHIP_ALL_DATABASES_H
+
+#include "membership/membership.h"
+
+typedef enum RaftCallKind
+{
+	RAFT_CALL_RECOVER,
+	RAFT_CALL_CONFIRM,
+	RAFT_CALL_LEAVE,
+	RAFT_CALL_JOIN
+} RaftCallKind;
+
+/* One database's part of a call.  It is copied to a worker and back, so it has no pointers. */
+typedef struct RaftCall
+{
+	RaftCallKind kind;
+	bool		acts;			/* false = only raise the errors by which the call is refused */
+	bool		cascade;		/* the argument of raft_leave() */
+	char		node[NAMEDATALEN];	/* the arguments of raft_join() */
+	char		join_to[RAFT_MAX_CONNINFO + 1];
+
+	/* The results. */
+	Oid			database;
+	bool		must_start;		/* raft_confirm_identity() is to start this node */
+	RaftIndex	kept;			/* last entry that raft_recover() keeps; 0 = nothing to recover */
+} RaftCall;
+
+/*
+ * Returns true if a call of this SQL function covers all databases.  In that case it cannot be
+ * rolled back, so this raises an ERROR in a transaction block.
+ */
+extern bool raft_call_covers_server(const char *function);
+
+/*
+ * Executes and commits a call in each other replicated database, and returns a list of RaftCall with
+ * the results.  Passes their messages on, and stops at the first ERROR.  For superusers only.
+ */
+extern List *raft_call_in_other_databases(const RaftCall *call);
+
+/* Each of these does the current database's part of a call, or nothing if that is done already. */
+extern void raft_recover_database(RaftCall *call);
+extern void raft_confirm_database(RaftCall *call);
+extern void raft_leave_database(RaftCall *call);
+extern void raft_join_database(RaftCall *call);
+
+extern PGDLLEXPORT void raft_call_main(Datum arg);
+
+#endif							/* RAFT_MEMBERSHIP_ALL_DATABASES_H */

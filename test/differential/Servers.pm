@@ -33,18 +33,19 @@ my $directory = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 sub new
 {
 	my ($class) = @_;
+	my ($major) = `pg_config --version` =~ /(\d+)/;
 	my $cluster = RaftDatabases->new(
 		spares   => ['plain'],
 		settings => {
 			%RaftIndexes::eager_autovacuum,
-			'include_if_exists'         => "$directory/changed.conf",
 			'fsync'                     => 'off',
 			'full_page_writes'          => 'off',
 			'log_line_prefix'           => '%m [%p] %b: ',
 			'log_min_error_statement'   => 'panic',
 			'log_min_messages'          => 'warning',
 			'max_locks_per_transaction' => 256,
-			'shared_buffers'            => '64MB' });
+			'shared_buffers'            => '64MB',
+			$major < 19 ? (escape_string_warning => 'off') : () });
 
 	# The plain server's answers decide how a script goes on, so nothing may disturb it.
 	$cluster->node('plain')
@@ -64,8 +65,6 @@ sub new
 	@ENV{qw(MALLOC_TRIM_THRESHOLD_ MALLOC_MMAP_THRESHOLD_)} = (32 << 20) x 2;
 	my $self = bless { cluster => $cluster }, $class;
 
-	$self->configure(escape_string_warning => 'off')
-	  if $cluster->node('plain')->pg_version->major < 19;
 	$cluster->node('plain')->start;
 	$self->admin('plain', 'postgres')->value('CREATE DATABASE app');
 	return $self;
@@ -122,9 +121,11 @@ sub with_elections
 	my ($self, $code) = @_;
 	my $cluster = $self->{cluster};
 
-	$self->configure('raft_pg.election_timeout' => undef);
+	$self->{keeps_leader} = 0;
+	$self->update_settings;
 	$code->();
-	$self->configure('raft_pg.election_timeout' => '60s');
+	$self->{keeps_leader} = 1;
+	$self->update_settings;
 	$cluster->settle;
 	return $self->await_leader($cluster->leader);
 }
@@ -173,18 +174,14 @@ sub attempt
 	return error_of($self->admin($name)->query($sql));
 }
 
-# Changes a setting of all members; undef is its default.
-sub configure
+# Gives all members the settings that with_elections() and set_small_entries() ask for.
+sub update_settings
 {
-	my ($self, $setting, $value) = @_;
-	my $changed = $self->{changed} //= {};
+	my ($self) = @_;
 
-	$changed->{$setting} = $value;
-	append_to_file("$directory/new.conf",
-		join '', map { "$_ = '$changed->{$_}'\n" } grep { defined $changed->{$_} } keys %$changed);
-	rename "$directory/new.conf", "$directory/changed.conf" or die "rename: $!";
-	kill 'HUP', map { $self->{cluster}->node($_)->{_pid} // () } $self->members;
-	return;
+	return $self->{cluster}->deviate(
+		$self->{keeps_leader}      ? (election_timeout => '60s') : (),
+		$self->{has_small_entries} ? (max_command_size => '1kB') : ());
 }
 
 # With small entries, even a few rows are streamed and sent in chunks.
@@ -194,7 +191,7 @@ sub set_small_entries
 
 	return if !$are_small == !$self->{has_small_entries};
 	$self->{has_small_entries} = $are_small;
-	return $self->configure('raft_pg.max_command_size', $are_small ? '1kB' : undef);
+	return $self->update_settings;
 }
 
 # Kills all processes of a member, whatever they are doing, and starts it again.  If it has led, any

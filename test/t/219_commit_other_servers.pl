@@ -18,10 +18,8 @@ my $cluster = RaftCluster->new(
 		'raft_pg.election_timeout'    => '1s',
 		'wal_level'                   => 'logical',
 		'wal_retrieve_retry_interval' => '200ms' });
-my $disk = RaftDisk->new($cluster);
-my $leader;
-$disk->go_on($_) foreach $cluster->names;
-$disk->run(sub { $leader = $cluster->start });
+my $disk   = RaftDisk->new($cluster);
+my $leader = $disk->start;
 
 my $node      = $cluster->node($leader);
 my $points    = RaftInjection->new($cluster, $leader);

@@ -35,33 +35,24 @@ sub new
 	return bless { cluster => $cluster, preload => RaftPreload::compile('disk') }, $class;
 }
 
-sub start_servers
-{
-	my ($self) = @_;
-
-	$self->go_on($_) foreach $self->{cluster}->names;
-	$self->run(sub { $self->{cluster}->start_servers });
-	return;
-}
-
-# Like start_servers(), but does all that the cluster's start() does.
+# Calls the cluster's start(), or another method that starts its servers, and returns the result.
 sub start
 {
-	my ($self) = @_;
+	my ($self, $method) = (@_, 'start');
 
 	$self->go_on($_) foreach $self->{cluster}->names;
-	$self->run(sub { $self->{cluster}->start });
-	return;
+	return $self->run(sub { $self->{cluster}->$method });
 }
 
-# Servers that are started meanwhile have such a disk.
+sub start_servers { my ($self) = @_; return $self->start('start_servers'); }
+
+# Calls a function, and returns its result.  Servers that are started meanwhile have such a disk.
 sub run
 {
 	my ($self, $code) = @_;
 
 	local $ENV{LD_PRELOAD} = join ':', $self->{preload}, $ENV{LD_PRELOAD} // ();
-	$code->();
-	return;
+	return $code->();
 }
 
 sub path

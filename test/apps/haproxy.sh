@@ -28,11 +28,6 @@ set_up()
     proxied pgbench --initialize --foreign-keys --quiet
 }
 
-is_sleeping()
-{
-    [ -n "$(admin_sql "$leader" "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'")" ]
-}
-
 # Succeeds once the leader has logged so many connections over TCP.  Only checks make them here.
 has_been_checked()
 {
@@ -58,7 +53,7 @@ before_failover()
 {
     proxied pgbench --no-vacuum --client 4 --transactions 50
     proxied psql -Xc 'SET raft_pg.keep_session = on' -c "SELECT pg_sleep($PATIENCE)" &
-    wait_for 'session through the proxy' is_sleeping
+    wait_for 'session through the proxy' sleeps "$leader"
     outlasts_slow_checks $!
     admin_sql "$leader" 'SELECT raft_transfer_leadership()'
     if wait $!; then die 'the session on the former leader was not closed'; fi

@@ -22,6 +22,7 @@
 #include "catalog/objectaccess.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_database.h"
+#include "catalog/pg_extension.h"
 #include "catalog/pg_largeobject.h"
 #include "command/execute/scope.h"
 #include "commands/extension.h"
@@ -42,6 +43,7 @@
 #include "replication/commit/request.h"
 #include "replication/commit/streaming.h"
 #include "replication/commit/sequence_use.h"
+#include "replication/commit/synchronous_commit.h"
 #include "replication/ddl/role_statements.h"
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/local_statements.h"
@@ -208,6 +210,7 @@ after_transaction(ResourceReleasePhase phase, bool is_commit, bool is_top, void 
 	raft_write_set_is_closed = false;
 	raft_unused_roles_after_transaction();
 	raft_relay_await_followers(raft_prepared_after_transaction(is_commit));
+	raft_synchronous_commit_await_followers();
 	raft_new_keys_await_followers();
 	if (is_commit)
 		raft_client_after_commit();
@@ -491,6 +494,13 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 {
 	if (previous.object_access)
 		previous.object_access(access, class_id, object_id, sub_id, arg);
+	if (!raft_preloaded)
+	{
+		if (access == OAT_DROP && class_id == ExtensionRelationId &&
+			object_id == get_extension_oid(RAFT_EXTENSION, true))
+			raft_builtins_restore();
+		return;
+	}
 
 	if (access == OAT_FUNCTION_EXECUTE)
 	{
@@ -619,6 +629,12 @@ shmem_startup(void)
 #define INSTALL(hook, function, standard) \
 	(previous.function = (hook) ? (hook) : (standard), (hook) = function)
 
+void
+raft_hooks_install_object_access(void)
+{
+	INSTALL(object_access_hook, object_access, NULL);
+}
+
 /*
  * Installs all hooks and transaction callbacks, and sets the function pointers by which
  * util/settings.c and others call modules of higher layers.  "request" and "startup" request and
@@ -643,7 +659,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	INSTALL(ExecutorFinish_hook, executor_finish, standard_ExecutorFinish);
 	INSTALL(ExecutorEnd_hook, executor_end, standard_ExecutorEnd);
 	INSTALL(ExecutorCheckPerms_hook, check_perms, NULL);
-	INSTALL(object_access_hook, object_access, NULL);
+	raft_hooks_install_object_access();
 	INSTALL(needs_fmgr_hook, needs_fmgr, NULL);
 	INSTALL(fmgr_hook, fmgr_event, NULL);
 	INSTALL(ClientAuthentication_hook, client_authentication, NULL);

@@ -14,4 +14,11 @@
  */
 extern void raft_hooks_install(void (*request) (void), void (*startup) (void));
 
+/*
+ * Installs only object_access_hook.  That is needed even if the library is not preloaded, or DROP
+ * EXTENSION would leave built-in functions with a support function that no longer exists.  The drop
+ * loads the library in time, for the access method of raft.log.
+ */
+extern void raft_hooks_install_object_access(void);
+
 #endif							/* RAFT_HOOKS_H */

@@ -136,7 +136,10 @@ _PG_init(void)
 		SetConfigOption("allow_system_table_mods", "on", PGC_SUSET, PGC_S_OVERRIDE);
 
 	if (!process_shared_preload_libraries_in_progress)
+	{
+		raft_hooks_install_object_access();
 		return;
+	}
 
 	raft_settings_define();
 	raft_hooks_install(shmem_request, shmem_startup);

@@ -10,6 +10,7 @@
 
 #include "server/group/health.h"
 #include "server/group/status.h"
+#include "server/log/log.h"
 #include "util/result.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
@@ -100,6 +101,35 @@ add_interval(Row *row, int64 microseconds, bool isnull)
 
 	interval->time = Max(microseconds, 0);
 	add(row, IntervalPGetDatum(interval), isnull);
+}
+
+/*
+ * Appends and returns the age of the first log entry after "reached", by the clock that stamps the
+ * entries.  It is zero if "goal" is reached, and null if that entry is no longer in the log.
+ */
+static inline int64
+add_age(Row *row, RaftGroup *group, const RaftGroupStatus *status, RaftIndex reached, RaftIndex goal)
+{
+	RaftEntry	first;
+	bool		found = reached < goal &&
+		raft_log_get_entry(group->log, group->log_file, reached + 1, &first);
+	int64		age = found ? raft_now() + status->clock_offset - first.clock : 0;
+
+	add_interval(row, age, reached < goal && !found);
+	return age;
+}
+
+/*
+ * Converts a past time of the monotonic clock raft_now() to a timestamp. 0, for "never", stays 0.
+ */
+static inline TimestampTz
+core_time(RaftTime when)
+{
+	RaftTime	now = raft_now();
+
+	if (when == 0)
+		return 0;
+	return GetCurrentTimestamp() - (TimestampTz) (now > when ? now - when : 0);
 }
 
 #endif							/* RAFT_API_ROW_H */

@@ -33,21 +33,14 @@ RAFT_SQL_FUNCTION(raft_sql_stat_reset);
 
 /*
  * Appends two columns that describe a lag: the number of log entries after index "reached" up to
- * "goal", and the age of the first of these entries, by the clock that stamps the entries.  The
- * age is zero if there is no lag, and null if that entry is no longer in the log.  Returns the age.
+ * "goal", and the age of the first of these entries (add_age()).  Returns the age.
  */
 static int64
 add_lag(Row *row, RaftGroup *group, const RaftGroupStatus *status, RaftIndex reached,
 		RaftIndex goal)
 {
-	RaftEntry	first;
-	bool		found = reached < goal &&
-		raft_log_get_entry(group->log, group->log_file, reached + 1, &first);
-	int64		age = found ? raft_now() + status->clock_offset - first.clock : 0;
-
 	add_number(row, goal - Min(reached, goal));
-	add_interval(row, age, reached < goal && !found);
-	return age;
+	return add_age(row, group, status, reached, goal);
 }
 
 /* Returns the statistics of the outgoing connection to the peer with this id, or NULL. */
@@ -294,19 +287,6 @@ raft_sql_stat(PG_FUNCTION_ARGS)
 /* --- pg_stat_raft_replication --- */
 
 /*
- * Converts a past time of the monotonic clock raft_now() to a timestamp. 0, for "never", stays 0.
- */
-static TimestampTz
-core_time(RaftTime when)
-{
-	RaftTime	now = raft_now();
-
-	if (when == 0)
-		return 0;
-	return GetCurrentTimestamp() - (TimestampTz) (now > when ? now - when : 0);
-}
-
-/*
  * Appends the columns of pg_stat_raft_replication that only the leader knows about a peer; on
  * other nodes they are null.  The peer's match index and lag are unknown until it has confirmed an
  * entry to this leader.  They are null then, so that a peer that is down does not seem to lack the
@@ -507,6 +487,8 @@ waited_for(RaftGroup *group, const RaftWaiting *waiting, RaftIndex *index, RaftT
 			return "index";
 		case RAFT_WAITING_REPLAY:
 			return "replay lag";
+		case RAFT_WAITING_REMOTE_APPLY:
+			return "remote apply";
 		case RAFT_WAITING_COMMIT:
 			if (!raft_slot_place(group->slots, waiting->slot, index, term))
 				return "append";

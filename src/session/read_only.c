@@ -45,6 +45,7 @@
 #include "access/xlog.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_largeobject.h"
+#include "commands/dbcommands.h"
 #include "commands/extension.h"
 #include "executor/executor.h"
 #include "libpq/libpq-be.h"
@@ -117,7 +118,8 @@ static RaftTerm written_term;
 static bool
 is_listed(void)
 {
-	return raft_database_is_listed(MyProcPort->database_name) &&
+	return raft_database_is_listed(MyProcPort != NULL ? MyProcPort->database_name :
+								   get_database_name(MyDatabaseId)) &&
 		!(is_local && raft_replicates_server());
 }
 
@@ -180,6 +182,22 @@ must_be_read_only(Oid database, Oid user)
 	raft_group_get_leadership(group, &leadership);
 	return !leadership.is_current && (!leadership.is_leader || !superuser_arg(user)) &&
 		!is_being_adopted(database);
+}
+
+/* Reads from the database's security labels whether it is local, and whether it has a node. */
+static void
+read_labels(Oid database)
+{
+	is_local = raft_database_label(database).state == RAFT_DATABASE_LOCAL;
+	is_member = raft_database_is_member(database);
+}
+
+bool
+raft_node_is_standby(void)
+{
+	if (!is_client)
+		read_labels(MyDatabaseId);	/* a worker has had no login */
+	return must_be_read_only(MyDatabaseId, InvalidOid);
 }
 
 /*
@@ -255,9 +273,8 @@ raft_read_only_begin(Oid database, Oid user, bool executes_sql)
 	/* With '*', the leader of the main group knows that a database does not exist. */
 	if (!OidIsValid(database))
 		return is_listed() && !raft_leads_main_group();
-	is_local = raft_database_label(database).state == RAFT_DATABASE_LOCAL;
 	is_client = executes_sql;
-	is_member = raft_database_is_member(database);
+	read_labels(database);
 	read_only = must_be_read_only(database, user);
 	show_read_only(read_only);
 	if (read_only || DefaultXactReadOnly)

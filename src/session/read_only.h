@@ -29,6 +29,9 @@
  */
 extern bool raft_read_only_begin(Oid database, Oid user, bool executes_sql);
 
+/* Returns true if this node's role makes the sessions of ordinary users read-only at present. */
+extern bool raft_node_is_standby(void);
+
 /*
  * Hooks, which hooks.c calls before and after each query, around each utility statement, and for
  * transaction events.  They make each transaction of a client read-only or writable according to

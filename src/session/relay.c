@@ -39,12 +39,12 @@
 #include "storage/ipc.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
+#include "util/privileges.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/snapmgr.h"
-#include "utils/varlena.h"
 
 /*
  * A member's connection has an application_name that ends with the name of the node to which it
@@ -111,25 +111,15 @@ static Oid	expected_user = InvalidOid;
 /* --- who is relayed --- */
 
 /*
- * Returns true if the role is a member of one of the roles in raft_pg.relay_roles.  A superuser
- * counts only if it has really been granted such a role.  "*" stands for all roles but those that
+ * Returns true if raft_pg.relay_roles covers the role.  "*" stands for all roles but those that
  * administer, back up or monitor a particular server.
  */
 static bool
 is_relayed(Oid role)
 {
-	List	   *names;
-	bool		found = false;
-
-	(void) SplitGUCList(pstrdup(raft_relay_roles), ',', &names);
-	foreach_ptr(char, name, names)
-	{
-		if (strcmp(name, "*") == 0)
-			found |= !has_rolreplication(role) && !is_member_of_role(role, ROLE_PG_MONITOR);
-		else
-			found |= is_member_of_role_nosuper(role, get_role_oid(name, true));
-	}
-	return found && OidIsValid(role);
+	return raft_relay_roles[0] != '\0' && OidIsValid(role) &&
+		raft_setting_lists_role(raft_relay_roles, role,
+								!has_rolreplication(role) && !is_member_of_role(role, ROLE_PG_MONITOR));
 }
 
 /*

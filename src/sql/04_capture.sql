@@ -11,10 +11,10 @@ COMMENT ON FUNCTION raft.note_write(oid, tid, tid)
     IS 'condition of the triggers on replicated tables: notes which rows a transaction changes';
 
 -- On a node that needs it, the planner calls these in place of the built-in functions.
-CREATE FUNCTION raft.xid_support(internal) RETURNS internal
-    AS 'MODULE_PATHNAME', 'raft_sql_xid_support' LANGUAGE c STRICT;
-COMMENT ON FUNCTION raft.xid_support(internal)
-    IS 'planner support that replaces pg_current_xact_id() and the like, so that ids never go back';
+CREATE FUNCTION raft.builtin_support(internal) RETURNS internal
+    AS 'MODULE_PATHNAME', 'raft_sql_builtin_support' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.builtin_support(internal)
+    IS 'planner support that replaces pg_current_xact_id(), pg_is_in_recovery() and the like';
 
 CREATE FUNCTION raft.current_xact_id() RETURNS xid8
     AS 'MODULE_PATHNAME', 'raft_sql_current_xact_id' LANGUAGE c STABLE;

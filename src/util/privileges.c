@@ -20,6 +20,7 @@
 #include "utils/acl.h"
 #include "utils/guc.h"
 #include "utils/portal.h"
+#include "utils/varlena.h"
 
 /*
  * The bit in PostgreSQL's SecurityRestrictionContext that marks RAFT_RESTRICTED_READ_ONLY, far
@@ -130,4 +131,18 @@ raft_grant(ObjectType type, List *objects, const char *privilege, const char *ro
 	if (statement->objects != NIL)
 		ExecuteGrantStmt(statement);
 	CommandCounterIncrement();
+}
+
+bool
+raft_setting_lists_role(const char *list, Oid role, bool matches_star)
+{
+	List	   *names;
+
+	(void) SplitGUCList(pstrdup(list), ',', &names);
+	foreach_ptr(char, name, names)
+	{
+		if (strcmp(name, "*") == 0 ? matches_star : is_member_of_role_nosuper(role, get_role_oid(name, true)))
+			return true;
+	}
+	return false;
 }

@@ -59,4 +59,11 @@ extern ErrorData *raft_call_in_subtransaction(void (*function) (void *arg), void
 /* Returns true if the running code is security-restricted and read-only: see RAFT_RESTRICTED_READ_ONLY. */
 extern bool raft_is_restricted_read_only(void);
 
+/*
+ * Returns true if the role is a member of one of the roles in "list", the value of a setting.  A
+ * superuser counts only if it has really been granted such a role.  "matches_star" says whether the
+ * item "*" stands for this role.
+ */
+extern bool raft_setting_lists_role(const char *list, Oid role, bool matches_star);
+
 #endif							/* RAFT_PRIVILEGES_H */

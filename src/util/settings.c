@@ -46,6 +46,7 @@ int			raft_wait_timeout_ms = 30000;
 char	   *raft_databases = NULL;
 bool		raft_local_databases = false;
 char	   *raft_relay_roles = NULL;
+char	   *raft_position_roles = NULL;
 int			raft_relay_timeout_ms = 10000;
 bool		raft_local_session = false;
 char	   *raft_node_name = NULL;
@@ -421,6 +422,12 @@ define_reloadable_settings(void)
 							   NULL,
 							   &applied_settings, "",
 							   PGC_SIGHUP, 0, NULL, NULL, NULL);
+
+	DefineCustomStringVariable("raft_pg.position_roles",
+							   "Lists roles whose members see positions in the group's log in place of LSNs.",
+							   NULL,
+							   &raft_position_roles, "",
+							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
 
 	DefineCustomStringVariable("raft_pg.relay_roles",
 							   "Lists roles whose members' sessions a follower relays to the leader.",

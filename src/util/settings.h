@@ -75,6 +75,9 @@ extern char *raft_members_list; /* list of members, each as [name=]host[:port] *
 extern char *raft_member_options;	/* libpq options for connections to raft_pg.members */
 extern bool raft_lease_reads;	/* may the leader answer reads without asking the others? */
 
+/* The list of roles whose members see the group's log as one WAL. */
+extern char *raft_position_roles;
+
 /* Relayed sessions. */
 extern char *raft_relay_roles;	/* list of roles; a follower relays the sessions of their members
 								 * to the leader */

@@ -91,7 +91,9 @@ raft_node_observe_applier(RaftNode *node)
 	/* the indexes reported to the core must never decrease, even if the applier is restarted */
 	visible = Max(node->visible, Min(visible, node->ready));
 	durable = Max(node->durable_applied, Min(durable, visible));
+	event.u.applied.awaited = Min(raft_group_awaited(node->group), node->ready);
 	if (visible == node->visible && durable == node->durable_applied &&
+		event.u.applied.awaited <= node->published.awaited &&
 		starting == node->starting && indexes == node->indexes &&
 		stuck == (node->stuck_since != 0) && unavailable == node->availability.told_core)
 		return;

@@ -150,8 +150,8 @@ raft_pace_defers_batch(RaftNode *node)
  * there are no new entries.
  *
  * Starting and committing a transaction costs the applier more than the few rows of an entry.  So a
- * busy follower collects entries for raft_batch_delay(), unless one of its own sessions waits for
- * one of them.
+ * busy follower collects entries for raft_batch_delay(), unless a session here or on the leader
+ * waits for one of them.
  */
 RaftTime
 raft_pace_release_at(RaftNode *node)
@@ -160,7 +160,8 @@ raft_pace_release_at(RaftNode *node)
 
 	if (node->pace.released >= node->ready || node->group->is_witness)
 		return PG_UINT64_MAX;
-	if (node->role == RAFT_LEADER || node->state_changed || node->pace.released < awaited)
+	if (node->role == RAFT_LEADER || node->state_changed ||
+		node->pace.released < Max(awaited, node->published.awaited))
 		return node->now;
 	return node->pace.released_at + raft_batch_delay();
 }

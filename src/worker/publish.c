@@ -124,6 +124,9 @@ raft_node_publish(RaftNode *node)
 	out->durable = status->durable;
 	out->commit = status->commit;
 	out->floor = status->floor;
+	out->remote_applied = Max(out->remote_applied, status->remote_applied);
+	if (status->awaited > raft_group_awaited(group))
+		raft_group_await_remote_apply(group, status->awaited);
 	raft_peers_set_position(node->peers, status->last, status->term);
 	out->leader_contact = (status->leader_contact == 0) ? 0
 		: GetCurrentTimestamp() - (TimestampTz) (node->now - status->leader_contact);

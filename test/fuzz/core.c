@@ -356,6 +356,7 @@ take_body(Host *host, Reader *reader, uint8_t choice, RaftMessage *message)
 			message->n_entries = take_below(reader, 8);
 			message->append.lease = right ? take_u8(reader) : 0;
 			message->append.source = choice % 4;
+			message->append.awaited = choice / 8;
 			message->append.defer = choice / 4 % 2 == 0;
 			break;
 		case RAFT_MSG_ACCEPTED:
@@ -570,6 +571,7 @@ applied(Host *host, Reader *reader)
 	if (bound < status->applied)
 		return;
 	event.u.applied.visible = bound;
+	event.u.applied.awaited = bound % 3 == 0 ? bound + 1 : 0;
 	event.u.applied.stuck = bound % 4 == 0;
 	event.u.applied.unavailable = bound % 5 == 0;
 	event.u.applied.starting = bound % 7 == 0;

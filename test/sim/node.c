@@ -262,6 +262,7 @@ report_applied(Sim *sim, Node *node)
 	event.u.applied.indexes = node->indexes;
 	event.u.applied.unavailable = node->told_unavailable = sim->now < node->unavailable_until;
 	event.u.applied.visible = node->told_visible = visible;
+	event.u.applied.awaited = visible % 61 == 0 ? visible : 0;	/* as with remote_apply */
 	event.u.applied.durable = node->told_durable = durable;
 	node_step(sim, node, &event);
 }

@@ -32,6 +32,8 @@ foreach my $call (
 }
 ok($client->query('SELECT * FROM raft.log')->{rows},   'the table of the log exists');
 ok(!$client->query('DROP EXTENSION raft_pg')->{error}, 'the extension can be dropped');
+is($client->value('SELECT pg_is_in_recovery()'),
+	'f', 'built-in functions work after a drop without the library preloaded');
 
 # Conversely, preloading the library without creating the extension is harmless.
 $cluster->node('a')->append_conf('postgresql.conf', "shared_preload_libraries = 'raft_pg'");

@@ -19,6 +19,7 @@ extern const SimTest snapshot_tests[];
 extern const SimTest transfer_tests[];
 extern const SimTest witness_tests[];
 extern const SimTest health_tests[];
+extern const SimTest remote_apply_tests[];
 extern const SimTest batching_tests[];
 extern const SimTest read_tests[];
 extern const SimTest forward_tests[];
@@ -29,6 +30,6 @@ extern const SimTest throttle_tests[];
 #define UNIT_SUITES \
 	codec_tests, greeting_tests, core_tests, membership_tests, \
 	confchange_tests, snapshot_tests, transfer_tests, witness_tests, health_tests, \
-	batching_tests, read_tests, forward_tests, lesson_core_tests, order_rules, throttle_tests
+	remote_apply_tests, batching_tests, read_tests, forward_tests, lesson_core_tests, order_rules, throttle_tests
 
 #endif							/* RAFT_TEST_UNIT_SUITES_H */

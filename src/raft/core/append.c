@@ -275,9 +275,21 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	raft_assert(core, core->verified <= core->trail.last);
 	follow_commit(core, message);
 	health_offer_source(core, message->append.source);
+	remote_apply_await(core, message->append.awaited);
+	core->accepted_round = message->round;
 
 	if (stored == 0)
 		send_ack(core, message->round);
+}
+
+/* Tells the leader how far we have applied, by acknowledging its last append again. */
+void
+append_applied(RaftCore *core)
+{
+	if (core->accepted_round == 0)
+		return;
+	raft_assert(core, core->role == RAFT_FOLLOWER && core->leader != 0);
+	send_ack(core, core->accepted_round);
 }
 
 /* After a write has become durable, acknowledges the appends that waited, in one message. */

@@ -76,7 +76,7 @@ convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
 	raft_assert(core, is_legal(core, role, term, leader));
 
 	if (term > core->term || leader == 0)
-		core->ack_first = core->ack_last = 0;	/* there is no leader to acknowledge to */
+		core->ack_first = core->ack_last = core->accepted_round = 0;	/* nobody to acknowledge to */
 	if (term > core->term)
 	{
 		core->term = term;

@@ -205,6 +205,7 @@ struct RaftCore
 	RaftIndex	applied;		/* durably applied: <= visible */
 	RaftIndex	floor;			/* every member is known to have entries up to here durably: <=
 								 * commit */
+	RaftIndex	awaited;		/* see remote_apply.c; <= commit */
 	bool		stuck;			/* the host cannot apply entry visible + 1 */
 	bool		unavailable;	/* the host could not serve clients */
 	bool		starting;		/* as in the last RAFT_EVENT_APPLIED */
@@ -238,6 +239,7 @@ struct RaftCore
 	RaftTime	election_deadline;
 	RaftTime	defer_until;	/* a healthier member may campaign first until then; 0 = none */
 	RaftIndex	verified;		/* entries up to here agree with the log of this term's leader */
+	uint64_t	accepted_round; /* round of that leader's last accepted append; 0 = none */
 	uint64_t	room;			/* bytes that the log can still take */
 	bool		blocked;		/* the last append did not fit for a reason other than bytes */
 
@@ -341,6 +343,7 @@ extern void election_receive_vote_reply(RaftCore *core, const RaftMessage *messa
 /* --- append.c --- */
 extern void append_receive(RaftCore *core, const RaftMessage *message);
 extern void append_wrote(RaftCore *core);
+extern void append_applied(RaftCore *core);
 
 /* --- progress.c --- */
 extern RaftProgress *progress_find(RaftCore *core, RaftNodeId id);
@@ -369,6 +372,10 @@ extern void removal_sent(const RaftCore *core, RaftProgress *progress);
 extern void removal_answered(RaftCore *core, RaftProgress *progress, uint64_t round);
 extern void removal_end_late_ones(RaftCore *core);
 extern bool removal_is_over(const RaftCore *core);
+
+/* --- remote_apply.c --- */
+extern void remote_apply_await(RaftCore *core, RaftIndex index);
+extern RaftIndex remote_apply_index(const RaftCore *core);
 
 /* --- batching.c --- */
 extern void batching_choose(RaftCore *core);

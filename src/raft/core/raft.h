@@ -286,6 +286,7 @@ typedef struct RaftMessage
 			RaftIndex	floor;	/* every member has the log durably up to this index */
 			RaftIndex	first;	/* first index in the leader's log, <= previous + 1 */
 			RaftTime	lease;	/* do not vote for others for this long from now on; 0 = no lease */
+			RaftIndex	awaited;	/* report at once when you apply entries up to this one */
 			RaftNodeId	source; /* has applied the entry at which you are stuck; 0 = none */
 			bool		defer;	/* if the leader fails, let a healthier member campaign first */
 		}			append;
@@ -445,6 +446,7 @@ typedef struct RaftEvent
 			bool		unavailable;	/* the host could not serve clients */
 			bool		starting;	/* the host has applied the log, and prepares to lead */
 			RaftHealth	indexes;	/* RAFT_HEALTHY, RAFT_INDEX_FAILED or RAFT_INDEXING */
+			RaftIndex	awaited;	/* a client waits until a majority has applied this entry */
 		}			applied;
 		RaftIndex	compacted;
 		const RaftSnapshot *installed;
@@ -636,6 +638,8 @@ typedef struct RaftStatus
 	RaftIndex	commit;
 	RaftIndex	applied;		/* durably applied; witness: entries up to here can be dropped */
 	RaftIndex	floor;			/* no member can use the entries up to here */
+	RaftIndex	awaited;		/* a client of a leader waits until this entry is applied */
+	RaftIndex	remote_applied; /* leader: see remote_apply_index() */
 	bool		removed;		/* committed: this node is no longer a member */
 	bool		witness;		/* this node has no data */
 	RaftHealth	health;

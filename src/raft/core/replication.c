@@ -77,6 +77,7 @@ send_append(RaftCore *core, RaftProgress *progress, RaftIndex previous, RaftInde
 	message.append.commit = core->commit;
 	message.append.floor = core->floor;
 	message.append.first = core->trail.first;
+	message.append.awaited = core->awaited;
 	if (progress->health == RAFT_STUCK)
 		message.append.source = health_find_source(core, progress->applied);
 	message.append.defer = health_has_better_peer(core, progress);

@@ -131,15 +131,25 @@ wrote(RaftCore *core, RaftOp op)
 }
 
 static void
-applied(RaftCore *core, RaftIndex visible, RaftIndex durable, bool stuck)
+applied(RaftCore *core, const RaftEvent *event)
 {
+	RaftIndex	visible = event->u.applied.visible;
+	RaftIndex	durable = event->u.applied.durable;
+	bool		is_awaited = core->visible < raft_min(visible, core->awaited);
+
 	raft_assert(core, !witness_is_self(core));
 	raft_assert(core, durable <= visible);
 	raft_assert(core, visible <= raft_min(core->commit, core->durable));
 	raft_assert(core, visible >= core->visible && durable >= core->applied);
 	core->visible = visible;
 	core->applied = durable;
-	core->stuck = stuck;
+	core->stuck = event->u.applied.stuck;
+	core->unavailable = event->u.applied.unavailable;
+	core->starting = event->u.applied.starting;
+	core->indexes = event->u.applied.indexes;
+	remote_apply_await(core, event->u.applied.awaited);
+	if (is_awaited)
+		append_applied(core);
 }
 
 static void
@@ -190,11 +200,7 @@ dispatch(RaftCore *core, const RaftEvent *event)
 			core->stopped = true;
 			break;
 		case RAFT_EVENT_APPLIED:
-			applied(core, event->u.applied.visible, event->u.applied.durable,
-					event->u.applied.stuck);
-			core->unavailable = event->u.applied.unavailable;
-			core->starting = event->u.applied.starting;
-			core->indexes = event->u.applied.indexes;
+			applied(core, event);
 			break;
 		case RAFT_EVENT_COMPACTED:
 			snapshot_compacted(core, event->u.compacted);
@@ -241,6 +247,7 @@ check_state(const RaftCore *core)
 	raft_assert(core, core->commit <= core->trail.last);
 	raft_assert(core, core->verified <= core->trail.last);
 	raft_assert(core, (core->role == RAFT_LEADER) == (core->leader == core->self));
+	raft_assert(core, core->awaited <= core->commit);
 	raft_assert(core, core->leader == 0 || core->role == RAFT_LEADER ||
 				core->role == RAFT_FOLLOWER);
 }
@@ -350,6 +357,7 @@ raft_core_status(const RaftCore *core, RaftStatus *status)
 	status->commit = core->commit;
 	status->applied = core->applied;
 	status->floor = core->floor;
+	status->awaited = core->awaited;
 	status->n_runs = core->trail.n_runs;
 	status->runs_full = !trail_can_begin_term(&core->trail);
 	status->written = core->written;
@@ -367,6 +375,7 @@ raft_core_status(const RaftCore *core, RaftStatus *status)
 		status->has_quorum = core->now < status->quorum_contact + core->settings.election_timeout;
 		status->lease_until = lease_until(core);
 		status->planned = core->planned;
+		status->remote_applied = remote_apply_index(core);
 	}
 	else
 		status->has_quorum = core->leader != 0;

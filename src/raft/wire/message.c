@@ -86,6 +86,7 @@ append(Body *body, RaftMessage *message)
 	number(body, &message->append.floor);
 	number(body, &message->append.first);
 	number(body, &message->append.lease);
+	number(body, &message->append.awaited);
 	message->append.source = small(body, message->append.source, UINT32_MAX);
 	flag(body, &message->append.defer);
 #ifdef RAFT_PROTOCOL_TRIAL

@@ -47,6 +47,7 @@
 #include "replication/writeset/xids.h"
 #include "server/group/startstop.h"
 #include "server/group/workers.h"
+#include "server/log/reader.h"
 #include "server/proposal/slots.h"
 #include "server/tables/failures.h"
 #include "server/tables/requests.h"
@@ -58,6 +59,7 @@
 #include "util/threshold.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
+#include "utils/timestamp.h"
 
 /*
  * The applier updates raft.applied this many milliseconds after entries have taken effect without
@@ -138,6 +140,23 @@ publish_prepared(Applier *applier)
 	MemoryContextSwitchTo(context);
 }
 
+/* Records when the leader appended the last transaction or command of the batch, if it has one. */
+static void
+note_last_commit(Applier *applier, const RaftBatch *batch)
+{
+	for (int i = batch->n_applied - 1; i >= 0; i--)
+	{
+		const RaftEntry *entry = &batch->entries[i].entry;
+
+		if (raft_is_transaction(entry->kind) || entry->kind == RAFT_ENTRY_COMMAND ||
+			entry->kind == RAFT_ENTRY_REQUEST)
+		{
+			applier->status.last_commit = raft_log_timestamp(entry->wall_clock);
+			break;
+		}
+	}
+}
+
 /*
  * Announces the entries that the applier has just applied: publishes the counters of pg_stat_raft
  * and the new visible index, asks for the maintenance worker if the entries have left work for it,
@@ -157,6 +176,7 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 	applier->status.commands += batch->n_commands;
 	applier->status.failures += batch->n_failed;
 	applier->status.term = applier->state.term;
+	note_last_commit(applier, batch);
 	raft_group_set_applier(group, &applier->status);
 	if (applier->state.oldest_chunk != raft_group_oldest_chunk(group))
 	{
@@ -172,6 +192,8 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 	/* The leader must not see an entry as applied before it learns of its unbuilt indexes. */
 	raft_maintenance_request(group);
 	(void) publish_applied(applier, applier->applied);
+	if (batch->first <= raft_group_awaited(group))
+		raft_group_wake_node(group);
 
 	raft_injection_point("applied");
 	for (int i = 0; i < batch->n_applied; i++)
@@ -281,6 +303,8 @@ load_state(Applier *applier)
 	 * Remember how many Raft snapshots were installed, so that is_replaced() notices the next one.
 	 */
 	applier->status.n_installed = raft_snapshot_count(applier->group);
+	if (applier->status.n_installed != installed_before)
+		applier->status.last_commit = 0;
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
 
@@ -470,6 +494,7 @@ follow_sessions(Applier *applier)
 	applier->state.ahead |= commits.ahead;
 	applier->state.term = commits.term;
 	applier->state.clock = commits.clock;
+	applier->status.last_commit = GetCurrentTimestamp();	/* late by up to STORE_DELAY_MS */
 }
 
 /*

@@ -14,7 +14,7 @@
  *	5	PostgreSQL commits.  The entry is already durable, so we ask for a flush only
  *		if the transaction has also changed something that is not in the entry.
  *	6	The session wakes the next processes in the commit order.
- *	7	If this server has synchronous standbys, the session waits for them.
+ *	7	The session waits for whatever else synchronous_commit asks (synchronous_commit.c).
  *
  * Other sessions thus see the changes only when they can no longer be lost.  Between steps 2 and 5,
  * an error keeps its SQLSTATE only if the entry will never take effect.  Any other error, whether
@@ -40,6 +40,7 @@
 #include "replication/commit/request.h"
 #include "replication/commit/streaming.h"
 #include "replication/commit/sequence_use.h"
+#include "replication/commit/synchronous_commit.h"
 #include "replication/ddl/libraries.h"
 #include "replication/ddl/role_statements.h"
 #include "replication/ddl/ddl_statements.h"
@@ -50,8 +51,6 @@
 #include "replication/order/order_shmem.h"
 #include "replication/roles/prepared.h"
 #include "replication/roles/roles.h"
-#include "replication/syncrep.h"
-#include "replication/walsender.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/origin.h"
@@ -91,6 +90,9 @@ static enum
  */
 static bool committing = false;
 static int	saved_synchronous_commit;
+
+/* While "committing": the index of the entry, or of a later one in its commit group. */
+static RaftIndex committed_index;
 
 /* Has the current transaction executed NOTIFY, or possibly called pg_notify()? */
 static bool has_notified = false;
@@ -555,6 +557,7 @@ before_commit(void)
 	/* The entry is committed, so do not let an interrupt abort the local commit. */
 	HOLD_INTERRUPTS();
 	committing = true;
+	committed_index = raft_applied_last(&applied);
 	saved_synchronous_commit = synchronous_commit;
 	(void) leave_slot(group);
 	store_bookkeeping(&applied);
@@ -563,8 +566,7 @@ before_commit(void)
 	 * Override synchronous_commit for this commit. The entry can be replayed after a crash, so we
 	 * ask for a flush of the commit record only if the transaction also has local writes, and
 	 * synchronous_commit was not off. Never wait for synchronous standbys at this point, since
-	 * that would hold up all later commits; await_synchronous_standbys() waits for them
-	 * afterwards.
+	 * that would hold up all later commits; synchronous_commit.c waits for them afterwards.
 	 */
 	synchronous_commit = raft_has_local_writes() ?
 		Min(synchronous_commit, SYNCHRONOUS_COMMIT_LOCAL_FLUSH) : SYNCHRONOUS_COMMIT_OFF;
@@ -580,21 +582,6 @@ end_committing(void)
 		synchronous_commit = saved_synchronous_commit;
 	committing = false;
 	pending_group = NULL;
-}
-
-/*
- * Waits for this server's synchronous standbys, if it has any and synchronous_commit asks for that,
- * after the transaction has become visible.  RecordTransactionCommit() would normally do that
- * earlier, but there an absent standby would hold up the whole commit order, and with it the
- * applier.
- */
-static void
-await_synchronous_standbys(void)
-{
-	if (!SyncRepRequested() || SyncRepStandbyNames == NULL || SyncRepStandbyNames[0] == '\0')
-		return;
-	XLogFlush(XactLastCommitEnd);	/* walsenders send only what is flushed */
-	SyncRepWaitForLSN(XactLastCommitEnd, true);
 }
 
 /*
@@ -654,7 +641,7 @@ raft_commit_xact_event(XactEvent event)
 			raft_injection_point("order_finished");
 			raft_chunks_forget();
 			end_committing();
-			await_synchronous_standbys();
+			raft_synchronous_commit_visible(committed_index);
 			RESUME_INTERRUPTS();
 			break;
 		case XACT_EVENT_ABORT:

@@ -1,15 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * builtin_functions.c
- *	  Replaces built-in functions, for transaction ids and for logical decoding.
+ *	  Replaces built-in functions, for transaction ids, for logical decoding and for a standby's state.
  *
  * The replacements of pg_current_xact_id() and its relatives add an offset to xids, so that the
  * ids that users see do not go back after a failover (xids.h).  That of pg_logical_emit_message()
  * adds a transactional message to the write set (events.c), and that of
- * pg_get_publication_tables() hides the extension's tables.
+ * pg_get_publication_tables() hides the extension's tables.  Those of pg_is_in_recovery() and the
+ * like are in src/standby.
  *
- * The last two are replaced only with wal_level = logical, and the functions for ids only if
- * raft_builtins_replace() is asked to.  No hook sees the call of a built-in function, but
+ * No hook sees the call of a built-in function, but
  * simplify_function() lets a function's planner support function replace the call, in queries and
  * in stand-alone expressions such as the defaults of COPY.  So we set pg_proc.prosupport of the
  * built-in functions, in this database and on this node only.
@@ -24,9 +24,11 @@
 #include "catalog/pg_language.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_proc.h"
+#include "catalog/pg_type.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
+#include "nodes/pathnodes.h"
 #include "nodes/supportnodes.h"
 #include "replication/writeset/events.h"
 #include "server/tables/node.h"
@@ -41,7 +43,8 @@
 #include "utils/syscache.h"
 #include "utils/xid8.h"
 
-RAFT_SQL_FUNCTION(raft_sql_xid_support);
+RAFT_SQL_FUNCTION(raft_sql_builtin_support);
+RAFT_SQL_FUNCTION(raft_sql_replace_builtins);
 RAFT_SQL_FUNCTION(raft_sql_current_xact_id);
 RAFT_SQL_FUNCTION(raft_sql_current_xact_id_if_assigned);
 RAFT_SQL_FUNCTION(raft_sql_current_snapshot);
@@ -49,40 +52,47 @@ RAFT_SQL_FUNCTION(raft_sql_xact_status);
 RAFT_SQL_FUNCTION(raft_sql_emit_message);
 RAFT_SQL_FUNCTION(raft_sql_published_tables);
 
+/* Why a function is replaced, and when.  The values can be combined. */
+typedef enum Purpose
+{
+	FOR_XIDS = 1,				/* if raft_builtins_replace() is asked to */
+	FOR_DECODING = 2,			/* with wal_level = logical */
+	FOR_STANDBY = 4				/* always */
+} Purpose;
+
 /*
  * The built-in functions and their replacements.  Each txid function shares the replacement of its
  * pg_ equivalent: they are the same C function, and their types are stored alike.
  */
 static const struct
 {
+	Purpose		purpose;
 	Oid			builtin;
 	const char *name;			/* name of the replacement, in schema "raft" */
 }			replacements[] = {
-	{F_PG_CURRENT_XACT_ID, "current_xact_id"},
-	{F_TXID_CURRENT, "current_xact_id"},
-	{F_PG_CURRENT_XACT_ID_IF_ASSIGNED, "current_xact_id_if_assigned"},
-	{F_TXID_CURRENT_IF_ASSIGNED, "current_xact_id_if_assigned"},
-	{F_PG_CURRENT_SNAPSHOT, "current_snapshot"},
-	{F_TXID_CURRENT_SNAPSHOT, "current_snapshot"},
-	{F_PG_XACT_STATUS, "xact_status"},
-	{F_TXID_STATUS, "xact_status"},
-	{RAFT_F_EMIT_TEXT, "emit_text"},
-	{RAFT_F_EMIT_BYTEA, "emit_bytea"},
-	{RAFT_F_PUBLICATION_TABLES,
-	PG_VERSION_NUM >= 160000 ? "published_tables" : "published_tables_15"}
+	{FOR_XIDS, F_PG_CURRENT_XACT_ID, "current_xact_id"},
+	{FOR_XIDS, F_TXID_CURRENT, "current_xact_id"},
+	{FOR_XIDS, F_PG_CURRENT_XACT_ID_IF_ASSIGNED, "current_xact_id_if_assigned"},
+	{FOR_XIDS, F_TXID_CURRENT_IF_ASSIGNED, "current_xact_id_if_assigned"},
+	{FOR_XIDS, F_PG_CURRENT_SNAPSHOT, "current_snapshot"},
+	{FOR_XIDS, F_TXID_CURRENT_SNAPSHOT, "current_snapshot"},
+	{FOR_XIDS, F_PG_XACT_STATUS, "xact_status"},
+	{FOR_XIDS, F_TXID_STATUS, "xact_status"},
+	{FOR_DECODING, RAFT_F_EMIT_TEXT, "emit_text"},
+	{FOR_DECODING, RAFT_F_EMIT_BYTEA, "emit_bytea"},
+	{FOR_DECODING, RAFT_F_PUBLICATION_TABLES,
+	PG_VERSION_NUM >= 160000 ? "published_tables" : "published_tables_15"},
+	{FOR_STANDBY, F_PG_IS_IN_RECOVERY, "is_in_recovery"},
+	{FOR_STANDBY, F_PG_IS_WAL_REPLAY_PAUSED, "is_wal_replay_paused"},
+	{FOR_STANDBY, F_PG_GET_WAL_REPLAY_PAUSE_STATE, "get_wal_replay_pause_state"},
+	{FOR_STANDBY, F_PG_LAST_XACT_REPLAY_TIMESTAMP, "last_xact_replay_timestamp"},
+	{FOR_STANDBY, F_PG_CURRENT_WAL_LSN, "current_wal_lsn"},
+	{FOR_STANDBY, F_PG_CURRENT_WAL_INSERT_LSN, "current_wal_insert_lsn"},
+	{FOR_STANDBY, F_PG_CURRENT_WAL_FLUSH_LSN, "current_wal_flush_lsn"},
+	{FOR_STANDBY, F_PG_LAST_WAL_RECEIVE_LSN, "last_wal_receive_lsn"},
+	{FOR_STANDBY, F_PG_LAST_WAL_REPLAY_LSN, "last_wal_replay_lsn"},
+	{FOR_STANDBY, F_PG_STAT_GET_WAL_SENDERS, "stat_get_wal_senders"}
 };
-
-/*
- * Returns true for pg_logical_emit_message() and pg_get_publication_tables().  We replace these
- * built-in functions for the sake of logical decoding, whereas the other functions that we replace
- * deal with transaction ids.
- */
-static bool
-is_for_decoding(Oid function)
-{
-	return function == RAFT_F_EMIT_TEXT || function == RAFT_F_EMIT_BYTEA ||
-		function == RAFT_F_PUBLICATION_TABLES;
-}
 
 bool
 raft_returns_xid(Oid function)
@@ -100,8 +110,12 @@ raft_returns_snapshot(Oid function)
 bool
 raft_builtin_is_replaceable(Oid function)
 {
-	return raft_returns_xid(function) || raft_returns_snapshot(function) ||
-		function == F_PG_XACT_STATUS || function == F_TXID_STATUS || is_for_decoding(function);
+	for (int i = 0; i < (int) lengthof(replacements); i++)
+	{
+		if (replacements[i].builtin == function)
+			return true;
+	}
+	return false;
 }
 
 /*
@@ -130,20 +144,19 @@ find_function(const char *name)
 
 /*
  * Installs or removes the planner support function that redirects calls of built-in functions to
- * our replacements.  for_ids says whether the functions for transaction ids are to be redirected,
- * and for_decoding says that for the functions for logical decoding.
+ * our replacements.  Only the functions with one of these purposes are to be redirected.
  *
  * We update pg_proc.prosupport directly, because ALTER FUNCTION ...  SUPPORT cannot remove a
  * support function, and would be replicated.
  */
 static void
-set_support(bool for_ids, bool for_decoding)
+set_support(int purposes)
 {
 	for (int i = 0; i < (int) lengthof(replacements); i++)
 	{
 		Oid			function = replacements[i].builtin;
-		Oid			support = (is_for_decoding(function) ? for_decoding : for_ids) ?
-			find_function("xid_support") : InvalidOid;
+		Oid			support = (replacements[i].purpose & purposes) != 0 ?
+			find_function("builtin_support") : InvalidOid;
 		HeapTuple	row;
 
 		if (get_func_support(function) == support)
@@ -164,7 +177,24 @@ set_support(bool for_ids, bool for_decoding)
 void
 raft_builtins_replace(bool replace)
 {
-	set_support(replace, raft_keeps_events());
+	set_support(FOR_STANDBY | (replace ? FOR_XIDS : 0) | (raft_keeps_events() ? FOR_DECODING : 0));
+}
+
+/*
+ * Replaces the functions for a standby's state.  The extension's script calls this, because a
+ * witness and a node that is still joining have no applier that would do it.
+ */
+Datum
+raft_sql_replace_builtins(PG_FUNCTION_ARGS)
+{
+	set_support(FOR_STANDBY);
+	PG_RETURN_VOID();
+}
+
+void
+raft_builtins_restore(void)
+{
+	set_support(0);
 }
 
 bool
@@ -185,7 +215,28 @@ raft_builtins_before_drop(void)
 				(errmsg("transaction ids in this database go back without raft_pg"),
 				 errhint("If rows contain such ids, stop the server and run pg_resetwal --epoch=%u before they are used again.",
 						 (uint32) (raft_xids_bound(&applied) >> 32) + 1)));
-	set_support(false, false);
+	raft_builtins_restore();
+}
+
+/*
+ * Passes the column application_name of a query on pg_stat_get_wal_senders() through
+ * raft.standby_name().  That query is the view pg_stat_replication, which takes the column from
+ * pg_stat_get_activity().  We cannot replace that function, since its columns differ between
+ * versions.  The planner calls preprocess_function_rtes() on its own copy of a view's query, before
+ * it uses the target list.
+ */
+static void
+rename_standbys(Query *query)
+{
+	foreach_ptr(TargetEntry, entry, query->targetList)
+	{
+		Var		   *column = (Var *) entry->expr;
+
+		if (IsA(column, Var) && column->vartype == TEXTOID && entry->resname != NULL &&
+			strcmp(entry->resname, "application_name") == 0)
+			entry->expr = (Expr *) makeFuncExpr(find_function("standby_name"), TEXTOID, list_make1(column),
+												column->varcollid, column->varcollid, COERCE_EXPLICIT_CALL);
+	}
 }
 
 /*
@@ -195,7 +246,7 @@ raft_builtins_before_drop(void)
  * result type, which differs for the txid functions.
  */
 Datum
-raft_sql_xid_support(PG_FUNCTION_ARGS)
+raft_sql_builtin_support(PG_FUNCTION_ARGS)
 {
 	SupportRequestSimplify *request = (SupportRequestSimplify *) PG_GETARG_POINTER(0);
 
@@ -211,7 +262,9 @@ raft_sql_xid_support(PG_FUNCTION_ARGS)
 
 			/* Before PostgreSQL 17, pg_logical_emit_message() lacks the argument "flush". */
 			call->args = lappend(call->args, makeBoolConst(false, false));
-		if (is_for_decoding(replacements[i].builtin))
+		if (replacements[i].builtin == F_PG_STAT_GET_WAL_SENDERS && request->root != NULL)
+			rename_standbys(request->root->parse);
+		if (replacements[i].purpose != FOR_XIDS)
 			PG_RETURN_POINTER(call);
 		call->funcresulttype = get_func_rettype(call->funcid);
 		PG_RETURN_POINTER(makeRelabelType((Expr *) call, request->fcall->funcresulttype, -1,
@@ -285,13 +338,8 @@ raft_sql_xact_status(PG_FUNCTION_ARGS)
 	return pg_xact_status(fcinfo);
 }
 
-/*
- * Returns the C function of the built-in function whose replacement is being called.  Raises an
- * error unless the user may execute the built-in function, since the executor has checked only the
- * privilege for the replacement.
- */
-static PGFunction
-original_of(FunctionCallInfo fcinfo)
+PGFunction
+raft_builtin_original(FunctionCallInfo fcinfo)
 {
 	const char *name = get_func_name(fcinfo->flinfo->fn_oid);
 	FmgrInfo	original;
@@ -321,7 +369,7 @@ original_of(FunctionCallInfo fcinfo)
 Datum
 raft_sql_emit_message(PG_FUNCTION_ARGS)
 {
-	Datum		position = original_of(fcinfo) (fcinfo);
+	Datum		position = raft_builtin_original(fcinfo) (fcinfo);
 
 	if (PG_GETARG_BOOL(0) && raft_keeps_events() && raft_is_replicating_session() &&
 		raft_replicates_database())
@@ -336,7 +384,7 @@ raft_sql_emit_message(PG_FUNCTION_ARGS)
 Datum
 raft_sql_published_tables(PG_FUNCTION_ARGS)
 {
-	PGFunction	original = original_of(fcinfo);
+	PGFunction	original = raft_builtin_original(fcinfo);
 	Datum		row;
 	Datum		table;
 	bool		isnull;

@@ -92,7 +92,7 @@ extern uint64 raft_xids_offset(uint64 *floor);
 /* --- builtin_functions.c --- */
 
 /*
- * Returns true for the built-in functions, for transaction ids and logical decoding, whose calls
+ * Returns true for the built-in functions whose calls
  * we may redirect to our own versions by a planner support function.  Each node sets
  * pg_proc.prosupport of these functions for itself, so that column is not replicated for them.
  */
@@ -107,9 +107,19 @@ extern bool raft_returns_snapshot(Oid function);
 /*
  * Starts (replace is true) or stops replacing the built-in functions for transaction ids by ours,
  * in this database.  In either case, the functions for logical decoding are replaced if and only
- * if wal_level is "logical".
+ * if wal_level is "logical", and those for a standby's state are replaced.
  */
 extern void raft_builtins_replace(bool replace);
+
+/* Stops redirecting calls of any built-in function.  Needs none of the extension's objects. */
+extern void raft_builtins_restore(void);
+
+/*
+ * Returns the C function of the built-in function whose replacement is being called.  Raises an
+ * error unless the user may execute the built-in function, since the executor has checked only the
+ * privilege for the replacement.
+ */
+extern PGFunction raft_builtin_original(FunctionCallInfo fcinfo);
 
 /*
  * Returns true if calls of pg_current_xact_id() and its relatives are being redirected to our own

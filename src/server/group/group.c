@@ -132,6 +132,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
 	pg_atomic_init_u64(&group->flush_wanted, 0);
 	pg_atomic_init_u64(&group->roles_overdue, 0);
+	pg_atomic_init_u64(&group->awaited, 0);
 	pg_atomic_init_u64(&group->contact, 0);
 	pg_atomic_init_u64(&group->due, PG_UINT64_MAX);
 	ConditionVariableInit(&group->state_cv);
@@ -217,6 +218,7 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	raft_publish(&group->config, NULL);
 	raft_publish(&group->applier, NULL);
 	raft_group_set_roles_overdue(group, 0);
+	pg_atomic_write_u64(&group->awaited, 0);
 	memset(&group->baseline, 0, sizeof(group->baseline));
 	group->error[0] = '\0';
 	group->error_hint[0] = '\0';

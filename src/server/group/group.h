@@ -77,6 +77,7 @@ typedef struct RaftGroupStatus
 
 	/* every member has the entries up to this index, so none needs them from this log */
 	RaftIndex	floor;
+	RaftIndex	remote_applied; /* a majority has applied this entry, as we have learned as leader */
 	TimestampTz role_since;		/* when this node took on its current role */
 	TimestampTz leader_contact; /* when the leader was last heard from; 0 = never */
 	uint64		log_bytes;		/* bytes used by the entries that are still in the log */
@@ -161,6 +162,7 @@ typedef struct RaftApplierStatus
 	RaftIndex	durable;		/* RaftGroup.durable_applied, copied by raft_group_get_applier() */
 	RaftTerm	term;			/* term of the last applied entry; published before
 								 * RaftGroup.visible advances */
+	TimestampTz last_commit;	/* time of the last applied transaction or command; 0 = unknown */
 	uint64		transactions;
 	uint64		commands;
 	uint64		failures;		/* number of commands whose recorded result is an error */
@@ -312,6 +314,7 @@ typedef struct RaftGroup
 	pg_atomic_uint32 leader;	/* the leader's node id, 0 = unknown; written by the node worker */
 	pg_atomic_uint64 roles_overdue; /* last change of roles that a follower has not applied in
 									 * time; written by the session that has waited for it */
+	pg_atomic_uint64 awaited;	/* see raft_group_await_remote_apply() */
 	pg_atomic_uint64 applier_published; /* when "applier" was last published, a TimestampTz */
 	RaftNodeId	known_leader;	/* the last leader that the node worker knew of; 0 = none */
 
@@ -471,6 +474,7 @@ RAFT_GROUP_READER(RaftMaintaining, new_builds, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, flush_wanted, pg_atomic_read_u64)
 RAFT_GROUP_READER(bool, snapshot_wanted, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftIndex, roles_overdue, pg_atomic_read_u64)
+RAFT_GROUP_READER(RaftIndex, awaited, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftTime, contact, pg_atomic_read_u64)
 RAFT_GROUP_READER(TimestampTz, applier_published, pg_atomic_read_u64)
 

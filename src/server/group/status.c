@@ -66,13 +66,28 @@ raft_group_set_applier(RaftGroup *group, const RaftApplierStatus *status)
 	raft_publish(&group->applier, status);
 }
 
+/* Raises a variable to "index", and returns true, unless it is already that high. */
+static bool
+advance(pg_atomic_uint64 *variable, RaftIndex index)
+{
+	uint64		known = pg_atomic_read_u64(variable);
+
+	while (known < index && !pg_atomic_compare_exchange_u64(variable, &known, index))
+		;
+	return known < index;
+}
+
 void
 raft_group_advance_durable(RaftGroup *group, RaftIndex index)
 {
-	uint64		known = pg_atomic_read_u64(&group->durable_applied);
+	(void) advance(&group->durable_applied, index);
+}
 
-	while (known < index && !pg_atomic_compare_exchange_u64(&group->durable_applied, &known, index))
-		;
+void
+raft_group_await_remote_apply(RaftGroup *group, RaftIndex index)
+{
+	if (advance(&group->awaited, index))
+		raft_group_wake_node(group);
 }
 
 void

@@ -14,6 +14,13 @@
 extern void raft_group_advance_durable(RaftGroup *group, RaftIndex index);
 
 /*
+ * Records that a session of the leader waits until a majority has applied this committed entry
+ * (raft/core/remote_apply.c).  That session calls it, and so does the node worker of each follower.
+ * Wakes the node worker if that is news, since the applier may have got there already.
+ */
+extern void raft_group_await_remote_apply(RaftGroup *group, RaftIndex index);
+
+/*
  * For the node worker: raft_group_set_identity() stores the node's identity and the location of its
  * log in shared memory.  Once the log is open, raft_group_set_log() stores the log's id and the
  * node's count of starts.

@@ -26,6 +26,7 @@
 #include "server/net/inbox.h"
 #include "util/queue.h"
 
+#include "miscadmin.h"
 #include "port/atomics.h"
 #include "storage/condition_variable.h"
 #include "storage/proc.h"
@@ -54,7 +55,7 @@ typedef struct Ring
 	 * without it.
 	 */
 	pg_atomic_uint32 sender;	/* node whose frames go here; 0 = none yet; or ABANDONED */
-	pg_atomic_uint32 owned;		/* 1 while a stream's backend is the ring's writer, else 0 */
+	pg_atomic_uint32 owner_pid; /* PID of the stream's backend that is the ring's writer, or 0 */
 	Latch	   *owner_latch;	/* latch of the backend that writes to the ring, or NULL */
 
 	/*
@@ -134,7 +135,7 @@ raft_inboxes_shmem_init(void *memory)
 		Ring	   *ring = &inboxes->rings[i];
 
 		pg_atomic_init_u32(&ring->sender, 0);
-		pg_atomic_init_u32(&ring->owned, 0);
+		pg_atomic_init_u32(&ring->owner_pid, 0);
 		pg_atomic_init_u64(&ring->ticket, 0);
 		pg_atomic_init_u64(&ring->room_wanted, 0);
 		pg_atomic_init_u64(&ring->heard_at, 0);
@@ -171,7 +172,7 @@ ring_of_sender(RaftInboxes *inboxes, RaftNodeId sender)
 			return ring;
 		if (holder == 0)
 			fresh = fresh ? fresh : ring;
-		else if (pg_atomic_read_u32(&ring->owned) == 0 && raft_queue_used(ring->queue) == 0)
+		else if (pg_atomic_read_u32(&ring->owner_pid) == 0 && raft_queue_used(ring->queue) == 0)
 			left = left ? left : ring;
 	}
 	return fresh ? fresh : left;
@@ -218,13 +219,13 @@ claim_step(RaftInboxWriter *writer, RaftNodeId sender, Latch **owner)
 	else if (pg_atomic_read_u64(&ring->ticket) != writer->ticket)
 		return CLAIM_OVERTAKEN;
 
-	if (pg_atomic_read_u32(&ring->owned) != 0)
+	if (pg_atomic_read_u32(&ring->owner_pid) != 0)
 	{
 		*owner = ring->owner_latch;
 		return CLAIM_WAIT;
 	}
 
-	pg_atomic_write_u32(&ring->owned, 1);
+	pg_atomic_write_u32(&ring->owner_pid, (uint32) MyProcPid);
 	ring->owner_latch = &MyProc->procLatch;
 	pg_atomic_write_u64(&ring->room_wanted, 0);
 	return CLAIM_GRANTED;
@@ -336,11 +337,11 @@ raft_inbox_release(RaftInboxWriter *writer)
 	Ring	   *ring = writer->ring;
 
 	SpinLockAcquire(&inboxes->mutex);
-	Assert(pg_atomic_read_u32(&ring->owned) == 1);
+	Assert(pg_atomic_read_u32(&ring->owner_pid) == (uint32) MyProcPid);
 	pg_atomic_write_u64(&ring->room_wanted, 0);
 	pg_atomic_write_u64(&ring->heard_at, 0);
 	ring->owner_latch = NULL;
-	pg_atomic_write_u32(&ring->owned, 0);
+	pg_atomic_write_u32(&ring->owner_pid, 0);
 	SpinLockRelease(&inboxes->mutex);
 
 	ConditionVariableBroadcast(&inboxes->released);
@@ -404,7 +405,7 @@ raft_inboxes_wake(RaftInboxes *inboxes)
 	SpinLockAcquire(&inboxes->mutex);
 	for (int i = 0; i < raft_max_members; i++)
 	{
-		if (pg_atomic_read_u32(&inboxes->rings[i].owned) != 0)
+		if (pg_atomic_read_u32(&inboxes->rings[i].owner_pid) != 0)
 			latches[n++] = inboxes->rings[i].owner_latch;
 	}
 	SpinLockRelease(&inboxes->mutex);
@@ -441,7 +442,7 @@ raft_inboxes_reset(RaftInboxes *inboxes)
 		Ring	   *ring = &inboxes->rings[i];
 
 		raft_queue_open(ring->queue);
-		if (pg_atomic_read_u32(&ring->owned) == 0)
+		if (pg_atomic_read_u32(&ring->owner_pid) == 0)
 			pg_atomic_write_u32(&ring->sender, 0);
 	}
 	inboxes->cursor = 0;
@@ -541,15 +542,15 @@ raft_inbox_heard_at(RaftInboxes *inboxes, RaftNodeId sender)
 	return 0;
 }
 
-bool
-raft_inbox_connected(RaftInboxes *inboxes, RaftNodeId sender)
+int
+raft_inbox_pid(RaftInboxes *inboxes, RaftNodeId sender)
 {
 	for (int i = 0; i < raft_max_members; i++)
 	{
 		Ring	   *ring = &inboxes->rings[i];
 
 		if (pg_atomic_read_u32(&ring->sender) == sender)
-			return pg_atomic_read_u32(&ring->owned) != 0;
+			return (int) pg_atomic_read_u32(&ring->owner_pid);
 	}
-	return false;
+	return 0;
 }

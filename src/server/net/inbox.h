@@ -119,7 +119,8 @@ typedef struct RaftInboxItem
 extern bool raft_inbox_next(RaftInboxes *inboxes, RaftInboxItem *item);
 extern void raft_inbox_consume(RaftInboxes *inboxes, const RaftInboxItem *item);
 
-/* Returns true if a stream from this peer is open, for the status views. */
-extern bool raft_inbox_connected(RaftInboxes *inboxes, RaftNodeId sender);
+/* Returns the PID of the backend that receives this peer's stream; 0 if no stream is open. */
+extern int	raft_inbox_pid(RaftInboxes *inboxes, RaftNodeId sender);
+#define raft_inbox_connected(inboxes, sender) (raft_inbox_pid(inboxes, sender) != 0)
 
 #endif							/* RAFT_INBOX_H */

@@ -36,6 +36,7 @@ typedef enum RaftWaitingFor
 	 */
 	RAFT_WAITING_INDEX,
 	RAFT_WAITING_REPLAY,		/* delayed before its commit, because followers lag */
+	RAFT_WAITING_REMOTE_APPLY,	/* after its commit, until a majority has applied it */
 
 	/*
 	 * In COMMIT, until the transaction's entry is committed and the commit order lets it become

@@ -38,7 +38,7 @@ use constant {
 my %body = (
 	(PREVOTE)  => [qw(last last_term transfer)],
 	(VOTE)     => [qw(last last_term transfer)],
-	(APPEND)   => [qw(previous previous_term commit floor first lease source defer)],
+	(APPEND)   => [qw(previous previous_term commit floor first lease awaited source defer)],
 	(REJECTED) => [qw(previous hint hint_term room)],
 	(ACCEPTED) => [qw(match received room priority applied health unreached cost)]);
 

@@ -87,6 +87,7 @@ random_message(Rng *rng, RaftMessageType type)
 			message.append.first = rng_between(rng, 1, index + 1);
 			message.append.lease = rng_between(rng, 1, 1000);
 			message.append.source = (RaftNodeId) rng_between(rng, 1, 1000);
+			message.append.awaited = message.append.commit / 2;
 			message.append.defer = rng_percent(rng, 50);
 			break;
 		case RAFT_MSG_ACCEPTED:

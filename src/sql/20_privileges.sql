@@ -35,7 +35,12 @@ GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.note_write TO PUBLIC;    -- every writer calls it, but not by SQL
 GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned,
                           raft.current_snapshot, raft.xact_status, raft.emit_text, raft.emit_bytea,
-                          raft.published_tables, raft.published_tables_15
+                          raft.published_tables, raft.published_tables_15, raft.is_in_recovery,
+                          raft.is_wal_replay_paused, raft.get_wal_replay_pause_state,
+                          raft.last_xact_replay_timestamp, raft.current_wal_lsn,
+                          raft.current_wal_insert_lsn, raft.current_wal_flush_lsn,
+                          raft.last_wal_receive_lsn, raft.last_wal_replay_lsn,
+                          raft.stat_get_wal_senders, raft.standby_name
     TO PUBLIC;    -- as the originals
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text) TO PUBLIC;

@@ -1,0 +1,131 @@
+/*-------------------------------------------------------------------------
+ *
+ * synchronous_commit.c
+ *	  What synchronous_commit means for a transaction that the group has committed.
+ *
+ * Such a transaction is durable whatever the setting says.  But on a single server, the setting also
+ * promises who can read a transaction once its COMMIT has returned: logical slots, and with
+ * remote_apply the standbys.  We keep those promises after the transaction has become visible here,
+ * so that they do not hold up the commit order.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/commit/synchronous_commit.h"
+
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "miscadmin.h"
+#include "replication/slot.h"
+#include "replication/syncrep.h"
+#include "replication/walsender.h"
+#include "replication/writeset/events.h"
+#include "server/group/status.h"
+#include "server/proposal/waiting.h"
+#include "storage/procsignal.h"
+#include "tcop/tcopprot.h"
+
+/* The entry that a majority must apply before this COMMIT returns; 0 = none. */
+static RaftIndex awaited = 0;
+
+/* Flushes the commit record if this database has a logical slot, which reads only flushed WAL. */
+static void
+flush_for_slots(void)
+{
+	int			n_slots;
+	int			n_active;
+
+	if (raft_keeps_events() && synchronous_commit > SYNCHRONOUS_COMMIT_OFF &&
+		ReplicationSlotsCountDBSlots(MyDatabaseId, &n_slots, &n_active))
+		XLogFlush(XactLastCommitEnd);
+}
+
+/*
+ * Waits for this server's synchronous standbys, if it has any and synchronous_commit asks for that,
+ * after the transaction has become visible.  RecordTransactionCommit() would normally do that
+ * earlier, but there an absent standby would hold up the whole commit order, and with it the
+ * applier.
+ */
+static void
+await_synchronous_standbys(void)
+{
+	if (!SyncRepRequested() || SyncRepStandbyNames == NULL || SyncRepStandbyNames[0] == '\0')
+		return;
+	XLogFlush(XactLastCommitEnd);	/* walsenders send only what is flushed */
+	SyncRepWaitForLSN(XactLastCommitEnd, true);
+}
+
+void
+raft_synchronous_commit_visible(RaftIndex index)
+{
+	flush_for_slots();
+	await_synchronous_standbys();
+
+	/* Our workers may be the ones that replace a lost member, so they must not wait for it. */
+	if (synchronous_commit == SYNCHRONOUS_COMMIT_REMOTE_APPLY && !raft_is_worker())
+		awaited = index;
+}
+
+/*
+ * Waits until a majority has applied the entry, and returns true.  Returns false after a request to
+ * cancel or to terminate, or if this node no longer leads, and so cannot learn of that.
+ */
+static bool
+await_majority(RaftGroup *group, RaftIndex index)
+{
+	RaftGroupStatus status;
+
+	raft_group_await_remote_apply(group, index);
+	ConditionVariablePrepareToSleep(&group->status_cv);
+	while (raft_group_is_running(group))
+	{
+		raft_group_get_status(group, &status);
+		if (status.remote_applied >= index)
+			return true;
+		if (QueryCancelPending || ProcDiePending || raft_group_role(group) != RAFT_LEADER)
+			break;
+
+		/* While interrupts are held, a signal does not end this sleep. */
+		ConditionVariableTimedSleep(&group->status_cv, raft_heartbeat_interval_ms,
+									raft_wait_event("RaftRemoteApply"));
+		if (ProcSignalBarrierPending)
+			ProcessProcSignalBarrier();
+	}
+	return false;
+}
+
+/*
+ * Ends a wait that has not succeeded, by the rules of SyncRepWaitForLSN().  An error would say that
+ * the transaction has aborted.  So a client that has canceled gets a warning and its answer.  Any
+ * other client must not get an answer, and loses its connection.
+ */
+static void
+give_up(void)
+{
+	bool		is_canceled = QueryCancelPending && !ProcDiePending;
+
+	QueryCancelPending = false;
+	ereport(WARNING,
+			(is_canceled ? errmsg("canceling the wait for followers due to user request") :
+			 errmsg("canceling the wait for followers and terminating the connection"),
+			 errdetail("The transaction is committed and durable, but a majority of the voters might not show it yet.")));
+	if (is_canceled)
+		return;
+	whereToSendOutput = DestNone;
+	InterruptPending = ProcDiePending = true;
+}
+
+void
+raft_synchronous_commit_await_followers(void)
+{
+	RaftGroup  *group;
+
+	if (awaited == 0)
+		return;
+	group = raft_group_find(MyDatabaseId);
+	raft_waiting_begin(RAFT_WAITING_REMOTE_APPLY, awaited);
+	if (group == NULL || !await_majority(group, awaited))
+		give_up();
+	ConditionVariableCancelSleep();
+	raft_waiting_end();
+	awaited = 0;
+}

@@ -1,0 +1,27 @@
+/*-------------------------------------------------------------------------
+ *
+ * synchronous_commit.h
+ *	  What synchronous_commit means for a transaction that the group has committed.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SYNCHRONOUS_COMMIT_H
+#define RAFT_SYNCHRONOUS_COMMIT_H
+
+#include "raft_pg.h"
+
+/*
+ * Flushes the commit record for logical slots, and waits for physical standbys, as far as
+ * synchronous_commit asks for that.  Call it at XACT_EVENT_COMMIT, when later commits no longer wait
+ * for this one.  A node that has applied the entry at "index" shows the transaction.
+ */
+extern void raft_synchronous_commit_visible(RaftIndex index);
+
+/*
+ * Waits until a majority of the voters shows that transaction, if it was committed with
+ * remote_apply.  Call it after the locks are released.  Raises no error, but a wait that fails
+ * ends the session, unless the client has canceled it.
+ */
+extern void raft_synchronous_commit_await_followers(void);
+
+#endif							/* RAFT_SYNCHRONOUS_COMMIT_H */

@@ -1,0 +1,218 @@
+/*-------------------------------------------------------------------------
+ *
+ * recovery.c
+ *	  Replacements of pg_is_in_recovery(), pg_current_wal_lsn() and the like.
+ *
+ * The planner calls these for every role and on every node (writeset/builtin_functions.c).  They
+ * decide at each call whether to describe the node or the server, so no cached plan depends on that.
+ *
+ * The role that counts is the one of SET ROLE, GetOuterUserId().  Monitoring tools call these
+ * functions through SECURITY DEFINER functions of a superuser, and must get the same answers there.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "standby/standby.h"
+
+#include "access/xlog.h"
+#include "miscadmin.h"
+#include "replication/order/position.h"
+#include "replication/writeset/xids.h"
+#include "server/group/status.h"
+#include "server/log/reader.h"
+#include "session/read_only.h"
+#include "util/assert.h"
+#include "util/privileges.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/pg_lsn.h"
+#include "utils/timestamp.h"
+
+RAFT_SQL_FUNCTION(raft_sql_is_in_recovery);
+RAFT_SQL_FUNCTION(raft_sql_is_wal_replay_paused);
+RAFT_SQL_FUNCTION(raft_sql_get_wal_replay_pause_state);
+RAFT_SQL_FUNCTION(raft_sql_last_xact_replay_timestamp);
+RAFT_SQL_FUNCTION(raft_sql_current_wal_lsn);
+RAFT_SQL_FUNCTION(raft_sql_last_wal_receive_lsn);
+RAFT_SQL_FUNCTION(raft_sql_last_wal_replay_lsn);
+
+/* --- who sees what --- */
+
+/* Returns true if the role can take a physical backup, for which it must see the server as it is. */
+static bool
+may_back_up(void)
+{
+	return has_rolreplication(GetOuterUserId()) ||
+		raft_function_aclcheck(F_PG_BACKUP_START, GetOuterUserId(), ACL_EXECUTE) == ACLCHECK_OK;
+}
+
+/* Returns true if raft_pg.position_roles covers the role. */
+static bool
+is_listed(void)
+{
+	return raft_setting_lists_role(raft_position_roles, GetOuterUserId(), !may_back_up());
+}
+
+/* Returns true if the server can run nodes.  A physical standby of a member cannot. */
+static bool
+runs_nodes(void)
+{
+	return raft_preloaded && !IsBinaryUpgrade && !RecoveryInProgress();
+}
+
+/* Returns true if this node is to look like a standby to the role. */
+static bool
+sees_standby(void)
+{
+	return runs_nodes() && (!may_back_up() || is_listed()) && raft_node_is_standby();
+}
+
+bool
+raft_sees_positions(void)
+{
+	return runs_nodes() && is_listed() && (raft_my_group() != NULL || raft_replicates_database());
+}
+
+/* --- the state of recovery --- */
+
+/* Replaces pg_is_in_recovery(). */
+Datum
+raft_sql_is_in_recovery(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+
+	return sees_standby() ? BoolGetDatum(true) : original(fcinfo);
+}
+
+/*
+ * Replaces pg_is_wal_replay_paused(), which tools call on a standby, and which raises an error
+ * outside recovery.  pg_wal_replay_pause() cannot pause a follower.
+ */
+Datum
+raft_sql_is_wal_replay_paused(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+
+	return sees_standby() ? BoolGetDatum(false) : original(fcinfo);
+}
+
+/* Replaces pg_get_wal_replay_pause_state(), like raft_sql_is_wal_replay_paused(). */
+Datum
+raft_sql_get_wal_replay_pause_state(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+
+	return sees_standby() ? CStringGetTextDatum("not paused") : original(fcinfo);
+}
+
+/*
+ * Replaces pg_last_xact_replay_timestamp().
+ *
+ * The applier knows no commit after a start or a Raft snapshot.  Alerts would take NULL for no lag,
+ * just when a node is stuck.  So we use the time of the nearest entry that the log has.
+ */
+Datum
+raft_sql_last_xact_replay_timestamp(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+	RaftGroup  *group;
+	RaftGroupStatus status;
+	RaftApplierStatus applier;
+	RaftEntry	entry;
+
+	if (!sees_standby())
+		return original(fcinfo);
+	if ((group = raft_my_group()) == NULL || group->is_witness)
+		PG_RETURN_NULL();
+	raft_group_get_progress(group, &status, &applier);
+	if (applier.last_commit != 0)
+		PG_RETURN_TIMESTAMPTZ(applier.last_commit);
+	if (status.first == 0 || applier.visible == 0 ||
+		!raft_log_get_entry(group->log, group->log_file, Max(applier.visible, status.first), &entry) ||
+		entry.wall_clock == 0)
+		PG_RETURN_NULL();
+	PG_RETURN_TIMESTAMPTZ(raft_log_timestamp(entry.wall_clock));
+}
+
+/* --- positions --- */
+
+/* How far this node has come.  All of these entries are committed, so no leader replaces them. */
+typedef struct Progress
+{
+	RaftIndex	applied;		/* visible here; 0 on a witness */
+	RaftIndex	received;		/* flushed here */
+	RaftIndex	committed;
+} Progress;
+
+/* Returns the progress of this node.  If it is stopped or still starting, its tables tell. */
+static Progress
+get_progress(void)
+{
+	RaftGroup  *group = raft_my_group();
+	RaftGroupStatus status = {0};
+	RaftApplierStatus applier = {0};
+
+	if (group != NULL)
+		raft_group_get_progress(group, &status, &applier);
+	if (group != NULL && group->is_witness)
+		applier.visible = 0;
+	else if (applier.visible == 0)
+	{
+		RaftApplied applied;
+		RaftIndex	upper_bound;
+
+		(void) raft_position_read(&applied, &upper_bound);
+		applier.visible = applied.index;
+		status.commit = Max(status.commit, raft_applied_last(&applied));
+		status.durable = Max(status.durable, applied.index);
+	}
+	raft_assert(applier.visible <= Min(status.commit, status.durable));
+	return (Progress) {applier.visible, Min(status.commit, status.durable), status.commit};
+}
+
+/*
+ * Replaces pg_current_wal_lsn(), and its variants for the insert and flush locations.
+ *
+ * This is the commit index, which raft_node_publish() publishes before any session may commit.  The
+ * applied index would not do: it lacks a session's entry until its whole commit group is visible.
+ */
+Datum
+raft_sql_current_wal_lsn(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+
+	if (!raft_sees_positions())
+		return original(fcinfo);
+	PG_RETURN_LSN(raft_position_of(get_progress().committed));
+}
+
+/* Replaces pg_last_wal_receive_lsn(). */
+Datum
+raft_sql_last_wal_receive_lsn(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+
+	if (raft_sees_positions())
+		PG_RETURN_LSN(raft_position_of(get_progress().received));
+	if (sees_standby())
+		PG_RETURN_NULL();
+	return original(fcinfo);
+}
+
+/*
+ * Replaces pg_last_wal_replay_lsn().  A role that sees a standby but no positions gets NULL.  The
+ * original would give it the end of the last crash recovery, which it would compare with the
+ * leader's LSN.
+ */
+Datum
+raft_sql_last_wal_replay_lsn(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+	RaftIndex	applied;
+
+	if (raft_sees_positions() && (applied = get_progress().applied) != 0)
+		PG_RETURN_LSN(raft_position_of(applied));
+	if (sees_standby())
+		PG_RETURN_NULL();
+	return original(fcinfo);
+}

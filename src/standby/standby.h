@@ -1,0 +1,28 @@
+/*-------------------------------------------------------------------------
+ *
+ * standby.h
+ *	  Positions: indexes of the group's log in the form of LSNs.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_STANDBY_H
+#define RAFT_STANDBY_H
+
+#include "raft_pg.h"
+
+#include "access/xlogdefs.h"
+
+/*
+ * Returns the position at which the entry with this index ends.  Positions begin at 2^50, a
+ * petabyte, so that a server's own LSN is not mistaken for one.  Each entry counts as 64 kB.
+ */
+static inline XLogRecPtr
+raft_position_of(RaftIndex index)
+{
+	return (UINT64CONST(1) << 50) + ((index + 1) << 16);
+}
+
+/* Returns true if the session's role sees positions in place of LSNs, in this database. */
+extern bool raft_sees_positions(void);
+
+#endif							/* RAFT_STANDBY_H */

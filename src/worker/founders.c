@@ -143,7 +143,7 @@ read_answer(const RaftAnswer *answer, const char *group_id, State *state)
 	const char *values[4];
 
 	/* A member's first Raft snapshot ends the sessions there, which may include ours. */
-	if (answer->is_not_ready || (answer->sqlstate != NULL && strcmp(answer->sqlstate, "57P01") == 0))
+	if (answer->is_not_ready)
 		return "is not ready yet";
 	if (answer->error != NULL)
 		return psprintf("cannot be asked: %s", answer->error);

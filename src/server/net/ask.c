@@ -302,6 +302,10 @@ take_result(Question *question)
 
 	if (PQresultStatus(question->result) != PGRES_TUPLES_OK)
 	{
+		RaftStreamError error = {0};
+
+		raft_stream_error_of_result(question->result, &error);
+		question->answer->is_not_ready = raft_stream_error_is_not_ready(&error);
 		question->answer->sqlstate = error_field(question->result, PG_DIAG_SQLSTATE);
 		question->answer->detail = error_field(question->result, PG_DIAG_MESSAGE_DETAIL);
 		question->answer->hint = error_field(question->result, PG_DIAG_MESSAGE_HINT);

@@ -30,7 +30,7 @@ typedef struct RaftAnswer
 	/* The remaining fields are set by raft_ask_members(), in the caller's memory context. */
 	bool		reached;		/* a session was opened; the query may still have failed */
 	char	   *error;			/* why connecting or the query failed; NULL = success */
-	bool		is_not_ready;	/* the login has failed only because its server starts or stops */
+	bool		is_not_ready;	/* the error only says that its server or node starts or stops */
 
 	/* sqlstate, detail and hint come from an error of the member's server; each may be NULL. */
 	char	   *sqlstate;

@@ -154,7 +154,6 @@ raft_node_take_members(RaftNode *node, RaftIndex index, const RaftConfig *config
 void
 raft_node_lead_formation(RaftNode *node)
 {
-	node->named_at = 0;
 	for (int i = 0; i < node->n_members; i++)
 		node->members[i].counted = 0;
 }
@@ -190,7 +189,9 @@ encode_named(RaftNode *node, uint8 *out)
 /*
  * Proposes the configuration with the IDs of the members' logs, which the first leader must do
  * before it takes commands.  Does nothing until an entry of the leader's term is committed, and
- * thus acknowledged by all members; the core would refuse the configuration before that.
+ * thus acknowledged by all members; the core would refuse the configuration before that.  It
+ * also would during a leadership transfer.  If that fails, nothing else gets committed, so each
+ * iteration looks again.
  */
 void
 raft_node_name_logs(RaftNode *node)
@@ -198,9 +199,10 @@ raft_node_name_logs(RaftNode *node)
 	uint8	   *data;
 	uint32		size;
 
-	if (node->identified || node->role != RAFT_LEADER ||
-		node->commit <= Max(node->named_at, node->config_index) ||
-		raft_core_term_at(node->core, node->commit) != raft_group_term(node->group))
+	if (node->identified || node->role != RAFT_LEADER)
+		return;
+	raft_core_status(node->core, &node->published);
+	if (!node->published.may_configure)
 		return;
 
 	data = palloc(RAFT_MAX_CONFIG_BYTES);
@@ -208,7 +210,5 @@ raft_node_name_logs(RaftNode *node)
 	if (size == 0)
 		return;
 	raft_injection_point("name_logs");
-	node->named_at = node->commit;	/* if the proposal is refused, try again only after the next
-									 * commit */
 	(void) raft_node_propose_config(node, data, size);
 }

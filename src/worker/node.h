@@ -295,8 +295,6 @@ typedef struct RaftNode
 	 * first leader.
 	 */
 	bool		defers;
-	RaftIndex	named_at;		/* on the leader: commit index when it last proposed a
-								 * configuration with the members' log IDs */
 
 	uint32		priority;		/* this node's priority, as last passed to the core */
 	uint32		lasting_priority;	/* the same, apart from raft_successor_priority() */

@@ -49,10 +49,19 @@
 #define MIN_SLACK_BLOCKS	(16 * BLOCKS_PER_MB)
 #define SLACK_SHARE			4
 
+/*
+ * A new log's table has FIRST_BLOCKS.  That holds the reserve of worker/space.c and several entries
+ * of the largest size.  Until the table has its usual length, it grows by EARLY_GROWTH blocks for each
+ * page that is written, so that it soon is MIN_SLACK_BLOCKS ahead.
+ */
+#define FIRST_BLOCKS		(8 * BLOCKS_PER_MB)
+#define EARLY_GROWTH		4
+
 /* --- the node worker --- */
 
-BlockNumber
-raft_log_usual_blocks(void)
+/* Returns the number of blocks that a busy log's table has while no member lags. */
+static BlockNumber
+usual_blocks(void)
 {
 	return (BlockNumber) (raft_usual_log_bytes() / BLCKSZ);
 }
@@ -64,14 +73,25 @@ most_blocks(void)
 	return (BlockNumber) raft_max_log_size_mb * BLOCKS_PER_MB;
 }
 
-/* Returns the number of blocks that the table should have for its present contents. */
+BlockNumber
+raft_log_first_blocks(void)
+{
+	return Min(FIRST_BLOCKS, most_blocks());
+}
+
+/*
+ * Returns the number of blocks that the table should have for its present contents.  A new log goes
+ * by all that was ever written to it, so that dropping entries does not make it shrink again.
+ */
 static BlockNumber
 ideal_blocks(RaftLogWriter *writer)
 {
 	uint64		used = RAFT_RING_BLOCK + raft_log_used(writer) / RAFT_PAGE_PAYLOAD;
 	uint64		ideal = TYPEALIGN64(STEP_BLOCKS, used + Max(MIN_SLACK_BLOCKS, used / SLACK_SHARE));
+	uint64		steps = raft_page_of(writer->meta.tail) * EARLY_GROWTH / STEP_BLOCKS;
 
-	return (BlockNumber) Min(Max(ideal, raft_log_usual_blocks()), most_blocks());
+	ideal = Min(Max(ideal, usual_blocks()), FIRST_BLOCKS + steps * STEP_BLOCKS);
+	return (BlockNumber) Min(ideal, most_blocks());
 }
 
 uint64
@@ -194,7 +214,7 @@ raft_log_set_limit(RaftLogWriter *writer, BlockNumber limit)
 /*
  * Publishes how long the log's file should be, starts to use blocks that were added, and returns
  * whether another process must now be woken to extend or truncate the file.  While the log is
- * larger than raft_log_usual_blocks(), a file that is only a little too long is not truncated,
+ * larger than usual_blocks(), a file that is only a little too long is not truncated,
  * since the log may grow again.
  */
 RaftLogNeed
@@ -203,7 +223,7 @@ raft_log_adjust_size(RaftLogWriter *writer)
 	RaftLogFile *file = raft_ring_file(writer->shared);
 	BlockNumber ideal = ideal_blocks(writer);
 	BlockNumber wanted = Max(Max(ideal, writer->limit), raft_page_map_blocks(&writer->meta.map));
-	BlockNumber tolerated = wanted + (wanted > raft_log_usual_blocks() ? wanted / SLACK_SHARE : 0);
+	BlockNumber tolerated = wanted + (wanted > usual_blocks() ? wanted / SLACK_SHARE : 0);
 	BlockNumber usable;
 	bool		is_news;
 	bool		has_grown;
@@ -238,11 +258,12 @@ raft_log_adjust_size(RaftLogWriter *writer)
 /* --- the flusher --- */
 
 /*
- * Raises an error if the disk is too full for the log to grow to this many blocks.  Sizes up to
- * raft_log_usual_blocks() are always allowed, and so is any size if statvfs() fails.  A disk
- * without room for WAL would stop the server, so "max_wal_size" has to remain free.  In addition
- * we require as much free space as the log's size, because applying its entries makes the tables
- * grow, too.
+ * Raises an error if the disk is too full for the log to grow to this many blocks.  Any size is
+ * allowed if statvfs() fails.
+ *
+ * A disk without room for WAL would stop the server.  So two WAL segments have to remain free, and
+ * "max_wal_size" if the log exceeds its usual length.  Then we also require as much free space as
+ * the log's size, because applying its entries makes the tables grow, too.
  */
 static void
 check_disk(RaftRelFile file, BlockNumber blocks)
@@ -250,13 +271,20 @@ check_disk(RaftRelFile file, BlockNumber blocks)
 	char	   *path = raft_rel_path(file);
 	uint64		needed = (uint64) max_wal_size_mb * 1024 * 1024 + (uint64) blocks * BLCKSZ;
 	struct statvfs disk;
+	uint64		room;
 
-	if (blocks > raft_log_usual_blocks() && statvfs(path, &disk) == 0 &&
-		(uint64) disk.f_bavail * disk.f_frsize < needed)
+	if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
+		return;
+	room = (uint64) disk.f_bavail * disk.f_frsize;
+	if (blocks > usual_blocks() && room < needed)
 		ereport(ERROR,
 				(errcode(ERRCODE_DISK_FULL),
 				 errmsg("its disk has %llu MB free, which is less than \"max_wal_size\" and the size of the log together",
-						(unsigned long long) disk.f_bavail * disk.f_frsize / (1024 * 1024))));
+						(unsigned long long) room / (1024 * 1024))));
+	if (room < 2 * (uint64) wal_segment_size + STEP_BLOCKS * BLCKSZ)
+		ereport(ERROR,
+				(errcode(ERRCODE_DISK_FULL),
+				 errmsg("its disk has only %llu MB free", (unsigned long long) room / (1024 * 1024))));
 }
 
 /*

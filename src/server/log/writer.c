@@ -86,7 +86,7 @@ create_log(RaftLogWriter *writer, const RaftLogIdentity *identity,
 	meta->node = identity->node;
 	meta->log_id = identity->new_log_id != 0 ? identity->new_log_id : raft_log_random();
 
-	raft_pages_reserve(writer->pages->file, raft_log_usual_blocks(), is_empty);
+	raft_pages_reserve(writer->pages->file, raft_log_first_blocks(), is_empty);
 	raft_log_open_file(writer);
 	raft_log_set_identity(meta, writer->pages->file, identity);
 	if (base != NULL)
@@ -160,11 +160,11 @@ raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *id
 		raft_log_check_identity(&writer->meta, file, identity);
 
 		/*
-		 * Extend the file if it lacks blocks that the page map refers to.  That happens after some
-		 * restores, because extensions of the file are not WAL-logged.
+		 * The file may lack blocks for future pages after a crash or a restore, because extensions
+		 * are not WAL-logged.  Insist only on the length of a new log, since the disk may be full.
 		 */
 		raft_pages_reserve(file, Min(raft_page_map_blocks(&writer->meta.map),
-									 raft_log_usual_blocks()), false);
+									 raft_log_first_blocks()), false);
 		raft_log_open_file(writer);
 	}
 

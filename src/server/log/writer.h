@@ -36,11 +36,8 @@ struct RaftLogWriter
 
 /* --- size.c --- */
 
-/*
- * Returns the number of blocks that the log's table is created with, and keeps while it has few
- * entries.
- */
-extern BlockNumber raft_log_usual_blocks(void);
+/* Returns the number of blocks that the log's table is created with. */
+extern BlockNumber raft_log_first_blocks(void);
 
 /*
  * Measures the log's file when the log is opened, publishes its length in shared memory, and

@@ -11,6 +11,11 @@
  *	  the followers have reported it if they have the same trouble.
  *	- A follower remains unavailable for a while after its trouble is over.
  *
+ * The postmaster, the data directory and the WAL directory are tested once for the whole server:
+ * whichever node worker first finds such a test due runs it, and all take the result.  No process has
+ * that duty, so the tests go on if any of them exits or hangs.  The directories of a database can fail
+ * by themselves, and are left to its own node worker.
+ *
  * Time is counted in checks, not read from a clock.  So if the whole server is paused, or gets no
  * processor, that time does not count against a probe that was running.
  *
@@ -34,6 +39,9 @@
 #define CHECKS(seconds)		((seconds) * 1000 / CHECK_MS)
 
 #define PROBE_INTERVAL		CHECKS(2)
+
+/* A shared test is due one check earlier, since its result takes that long to reach the others. */
+#define SHARED_INTERVAL_US	((PROBE_INTERVAL - 1) * CHECK_MS * 1000)
 
 /*
  * A test of the postmaster or of a disk that has run for this long counts as failed.  For a disk,
@@ -94,6 +102,7 @@ add_first_probes(RaftAvailability *state)
 	List	   *directories = NIL;
 	List	   *hosts = NIL;
 	RaftProbe  *postmaster;
+	RaftSharedProbe *shared = raft_shared->probes;
 
 	(void) SplitDirectoriesString(pstrdup(Unix_socket_directories), ',', &directories);
 	(void) SplitGUCList(pstrdup(ListenAddresses), ',', &hosts);
@@ -103,8 +112,9 @@ add_first_probes(RaftAvailability *state)
 	if (hosts != NIL)
 		postmaster->host = strcmp(linitial(hosts), "*") == 0 ? "localhost" : linitial(hosts);
 
-	add_probe(state, RAFT_PROBE_DIRECTORY, ".");
-	add_probe(state, RAFT_PROBE_DIRECTORY, XLOGDIR);
+	postmaster->shared = &shared[RAFT_TEST_POSTMASTER];
+	add_probe(state, RAFT_PROBE_DIRECTORY, ".")->shared = &shared[RAFT_TEST_DATA_DIRECTORY];
+	add_probe(state, RAFT_PROBE_DIRECTORY, XLOGDIR)->shared = &shared[RAFT_TEST_WAL_DIRECTORY];
 	if (MyDatabaseTableSpace == DEFAULTTABLESPACE_OID)
 		add_probe(state, RAFT_PROBE_DIRECTORY, DatabasePath);
 	add_probe(state, RAFT_PROBE_LISTING, "pg_tblspc");
@@ -157,6 +167,65 @@ take_listing(RaftAvailability *state, RaftProbe *listing)
 }
 
 /*
+ * Starts a thread for a probe that is not running, if it is due.  Returns 0 or an errno.  Two node
+ * workers may start a shared test at the same moment, which does no harm.
+ */
+static int
+start_if_due(RaftAvailability *state, RaftProbe *probe)
+{
+	RaftSharedProbe *shared = probe->shared;
+	int			error;
+
+	if (state->checks - probe->started < PROBE_INTERVAL ||
+		(shared != NULL && raft_now() < pg_atomic_read_u64(&shared->started) + SHARED_INTERVAL_US))
+		return 0;
+	if ((error = raft_probe_start(probe)) != 0)
+		return error;
+	probe->started = state->checks;
+	if (shared != NULL)
+	{
+		probe->own_run = raft_now();
+		pg_atomic_write_u64(&shared->started, probe->own_run);
+	}
+	return 0;
+}
+
+/* Publishes the result of our finished run of a shared test, unless a later run has ended. */
+static void
+publish_result(RaftProbe *probe)
+{
+	if (probe->own_run <= pg_atomic_read_u64(&probe->shared->finished))
+		return;
+	probe->shared->error = probe->error;
+	pg_write_barrier();
+	pg_atomic_write_u64(&probe->shared->finished, probe->own_run);
+}
+
+/*
+ * Notes when a run of a shared test begins, and takes its result when it ends.  The result of a later
+ * run will do too, because the process that started the first one may be gone.  We leave
+ * probe->error alone until the result of our own thread is published.
+ */
+static void
+follow_runs(RaftAvailability *state, RaftProbe *probe)
+{
+	RaftTime	started = pg_atomic_read_u64(&probe->shared->started);
+	RaftTime	finished = pg_atomic_read_u64(&probe->shared->finished);
+
+	if (probe->awaited_since == 0 && started != probe->seen_run)
+	{
+		probe->seen_run = started;
+		probe->awaited_since = state->checks;
+	}
+	if (probe->awaited_since == 0 || finished < probe->seen_run)
+		return;
+	probe->awaited_since = 0;
+	pg_read_barrier();
+	if (finished >= probe->own_run)
+		probe->error = probe->shared->error;
+}
+
+/*
  * Starts a thread for each probe that is due, and adds or removes probes as tablespaces appear or
  * disappear.  Returns 0, or an errno if a thread could not be started.
  */
@@ -184,9 +253,15 @@ run_probes(RaftAvailability *state)
 		}
 		if (probe->n_entries > 0)
 			take_listing(state, probe);
-		if (error == 0 && state->checks - probe->started >= PROBE_INTERVAL &&
-			(error = raft_probe_start(probe)) == 0)
-			probe->started = state->checks;
+		if (probe->shared != NULL)
+			publish_result(probe);
+		if (error == 0)
+			error = start_if_due(state, probe);
+	}
+	foreach_ptr(RaftProbe, probe, state->probes)
+	{
+		if (probe->shared != NULL)
+			follow_runs(state, probe);
 	}
 	MemoryContextSwitchTo(context);
 	return error;
@@ -202,6 +277,8 @@ probe_trouble(const RaftAvailability *state, const RaftProbe *probe)
 	int64		waited = probe->running ? state->checks - probe->started : 0;
 	int			error = probe->error;
 
+	if (probe->awaited_since != 0)
+		waited = Max(waited, state->checks - probe->awaited_since);
 	if (!probe->is_needed || probe->is_dropped)
 		return NULL;
 	if (probe->kind == RAFT_PROBE_POSTMASTER)

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 
 #include "raft_pg.h"
+#include "server/group/shared.h"
 
 typedef enum RaftProbeKind
 {
@@ -45,6 +46,12 @@ typedef struct RaftProbe
 	int64		started;		/* RaftAvailability.checks when the probe's thread last began */
 	bool		is_dropped;		/* for RAFT_PROBE_TABLESPACE: the tablespace is no longer in
 								 * pg_tblspc */
+
+	/* for a test whose runs all node workers share; otherwise zero */
+	RaftSharedProbe *shared;
+	RaftTime	own_run;		/* the last run that this process has started */
+	RaftTime	seen_run;		/* the last run, of any process, for which we have waited */
+	int64		awaited_since;	/* RaftAvailability.checks when that wait began; 0 = it is over */
 } RaftProbe;
 
 /*

@@ -58,6 +58,10 @@ raft_labels_publish(void)
 		!raft_database_is_alone(database) && !raft_database_awaits_drop(database);
 	raft_shared->has_stopped_node = has_stopped_node;
 	raft_shared->roles_database = raft_roles_database();
+
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	raft_choose_main_group();
+	LWLockRelease(raft_shared->lock);
 }
 
 /*
@@ -75,15 +79,26 @@ precedes(RaftGroup *a, RaftGroup *b)
 	return memcmp(a->group_id, b->group_id, RAFT_GROUP_ID_BYTES) < 0;
 }
 
+void
+raft_choose_main_group(void)
+{
+	RaftGroup  *first = NULL;
+
+	Assert(LWLockHeldByMeInMode(raft_shared->lock, LW_EXCLUSIVE));
+	foreach_group(group)
+	{
+		if (group->state == RAFT_GROUP_RUNNING && (first == NULL || precedes(group, first)))
+			first = group;
+	}
+	raft_shared->main_group = first;
+}
+
 RaftGroup *
 raft_main_group(RaftGroup *group)
 {
-	foreach_group(other)
-	{
-		if (other->state == RAFT_GROUP_RUNNING && precedes(other, group))
-			group = other;
-	}
-	return group;
+	RaftGroup  *first = raft_shared->main_group;
+
+	return first != NULL && precedes(first, group) ? first : group;
 }
 
 /*
@@ -115,6 +130,33 @@ cannot_lead(RaftGroup *group)
 }
 
 /*
+ * Returns a summary of the server's groups.  If each node worker read all groups, the cost would grow
+ * with the square of their number.  So only that of the main group does, which chooses the server in a
+ * failover.  The others use its result, unless that is more than two heartbeat intervals old.
+ */
+static RaftGroupsSummary
+summarize_groups(bool is_main)
+{
+	RaftGroupsSummary summary = {0};
+
+	if (!is_main && raft_now() < pg_atomic_read_u64(&raft_shared->summary_expires))
+		return raft_shared->summary;
+	foreach_group(group)
+	{
+		if (group->state != RAFT_GROUP_FREE && cannot_lead(group))
+		{
+			summary.n_unable++;
+			summary.unable = group;
+		}
+		summary.leads |= raft_group_role(group) == RAFT_LEADER;
+	}
+	raft_shared->summary = summary;
+	pg_atomic_write_u64(&raft_shared->summary_expires,
+						raft_deadline_in(2 * raft_heartbeat_interval_ms));
+	return summary;
+}
+
+/*
  * Returns the priority of this server's node in the group.  From the most significant part to the
  * least, it consists of the PriorityClass, a bit that only raft_successor_priority() clears,
  * raft_pg.priority, and a last bit.
@@ -128,14 +170,11 @@ raft_group_priority(RaftGroup *group)
 {
 	PriorityClass class = raft_shared->has_stopped_node ? CLASS_AVOIDED : CLASS_ORDINARY;
 	RaftGroup  *main_group = raft_main_group(group);
-	bool		leads = false;
+	RaftGroupsSummary summary = summarize_groups(main_group == group);
+	bool		leads = summary.leads || raft_group_role(group) == RAFT_LEADER;
 
-	foreach_group(other)
-	{
-		if (other != group && other->state != RAFT_GROUP_FREE && cannot_lead(other))
-			class = CLASS_AVOIDED;
-		leads |= raft_group_role(other) == RAFT_LEADER;
-	}
+	if (summary.n_unable > (summary.unable == group ? 1 : 0))
+		class = CLASS_AVOIDED;
 	if (main_group != group && raft_group_role(main_group) == RAFT_LEADER)
 		class = CLASS_PREFERRED;
 	Assert(raft_priority <= RAFT_MAX_PRIORITY);

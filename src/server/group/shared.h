@@ -36,6 +36,31 @@ typedef struct RaftDatabaseDifferences
 	}			of[64];
 } RaftDatabaseDifferences;
 
+/* The tests whose results hold for all databases of the server (worker/availability.c). */
+typedef enum RaftServerTest
+{
+	RAFT_TEST_POSTMASTER,
+	RAFT_TEST_DATA_DIRECTORY,
+	RAFT_TEST_WAL_DIRECTORY,
+	RAFT_SERVER_TESTS
+} RaftServerTest;
+
+/* The runs of such a test, by any node worker.  A run is known by the raft_now() of its start. */
+typedef struct RaftSharedProbe
+{
+	pg_atomic_uint64 started;	/* the newest run; 0 = none */
+	pg_atomic_uint64 finished;	/* the newest one that has ended */
+	int			error;			/* its errno, or 0; written before "finished" */
+} RaftSharedProbe;
+
+/* What the priorities of this server's nodes need to know about all its groups (priority.c). */
+typedef struct RaftGroupsSummary
+{
+	bool		leads;			/* the server leads some group */
+	int			n_unable;		/* how many groups it could not lead */
+	RaftGroup  *unable;			/* one of those, or NULL */
+} RaftGroupsSummary;
+
 /* The state of raft_pg in the server's shared memory. */
 typedef struct RaftShared
 {
@@ -57,6 +82,12 @@ typedef struct RaftShared
 								 * InvalidOid = none */
 	bool		has_stopped_node;	/* some database has a stopped node whose group has other
 									 * members */
+
+	/* What all node workers need, and only one process finds out.  They read it without a lock. */
+	RaftGroup  *volatile main_group;	/* see raft_choose_main_group() */
+	RaftGroupsSummary summary;
+	pg_atomic_uint64 summary_expires;	/* by raft_now() */
+	RaftSharedProbe probes[RAFT_SERVER_TESTS];
 
 	bool		starter_is_done;	/* the starter succeeded; the launcher reads this after its
 									 * exit */
@@ -112,6 +143,12 @@ extern bool raft_group_terminate_workers(RaftGroup *group);
  * replicates the roles, and whether a node is stopped.  Needs a transaction.
  */
 extern void raft_labels_publish(void);
+
+/*
+ * Sets raft_shared->main_group to the running group that the others follow, or NULL.  Call this
+ * with raft_shared->lock held exclusively, after changing a group's state or roles_database.
+ */
+extern void raft_choose_main_group(void);
 
 /* --- starter_schedule.c --- */
 

@@ -71,6 +71,7 @@ raft_group_event(RaftGroup *group, RaftGroupEvent event)
 		if (transitions[i].from != group->state || transitions[i].event != event)
 			continue;
 		group->state = transitions[i].to;
+		raft_choose_main_group();
 		elog(DEBUG1, "raft_pg: group of database %u: transition %d, %s",
 			 group->database, i + 1, transitions[i].why);
 		return true;

@@ -7,6 +7,8 @@
  * to files whose real path contains that part fail with that errno.  If it is 0, they hang until
  * the line is gone, and so does opendir().
  *
+ * If the file "probes" exists there, it gets the path of each file that a health probe writes.
+ *
  *-------------------------------------------------------------------------
  */
 #define _GNU_SOURCE
@@ -60,12 +62,30 @@ await_disk(const char *path)
 	return error;
 }
 
+/* Appends the target of this link to the file "probes", if it is the file of a health probe. */
+static void
+note_probe(const char *link)
+{
+	char		path[PATH_MAX] = "";
+	int			saved = errno;
+	FILE	   *file;
+
+	if (access("probes", F_OK) == 0 && readlink(link, path, sizeof(path) - 1) > 0 &&
+		strstr(path, "pgsql_tmp.raft_pg") != NULL && (file = fopen("probes", "a")) != NULL)
+	{
+		fprintf(file, "%s\n", path);
+		fclose(file);
+	}
+	errno = saved;
+}
+
 static int
 may_write(int fd)
 {
 	char		path[64];
 
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+	note_probe(path);
 	return await_disk(path) < 0;
 }
 

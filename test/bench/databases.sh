@@ -79,14 +79,26 @@ fail_databases()
 }
 
 # Prints the CPU time in ns, the proportional memory in kB and the processes of all three servers.
+# The time includes threads and children that have ended, such as those of the health probes.
 usage_of_servers()
 {
-    local pid
+    # A process's clock has the number that clock_getcpuclockid() computes on Linux.
+    { head -qn 1 "$work"/[abc]/postmaster.pid; children_of a; children_of b; children_of c; } |
+        perl -MTime::HiRes=clock_gettime -MPOSIX -nle '
+            open(my $stat, "<", "/proc/$_/stat") && open(my $maps, "<", "/proc/$_/smaps_rollup") or next;
+            my ($own, @fields) = (clock_gettime(-8 * $_ - 6), split " ", <$stat>);
+            next if $own < 0;
+            $seconds += $own + ($fields[15] + $fields[16]) / sysconf(_SC_CLK_TCK);
+            $kb += (join("", <$maps>) =~ /^Pss: *(\d+)/m)[0];
+            $n++;
+            END { printf "%.0f %d %d\n", $seconds * 1e9, $kb, $n }'
+}
 
-    for pid in $(children_of a; children_of b; children_of c); do
-        cat "/proc/$pid/schedstat" "/proc/$pid/smaps_rollup" 2>/dev/null || true
-    done | awk '/^[0-9]+ / { ns += $1; n++ } /^Pss:/ { kb += $2 }
-        END { printf "%.0f %d %d\n", ns, kb, n }'
+# Prints what one server takes during ten seconds: % of a core, MB of memory, and processes.
+idle_usage()
+{
+    { echo "$EPOCHREALTIME"; usage_of_servers; sleep 10; echo "$EPOCHREALTIME"; usage_of_servers; } |
+        xargs | awk '{ print ($6 - $2) / ($5 - $1) / 3e7, $7 / 3072, $8 / 3 }'
 }
 
 # measure_server name: writes the figures for the present databases into files with this suffix.
@@ -101,8 +113,7 @@ measure_server()
     done
     await_databases
     sleep 3
-    { usage_of_servers; sleep 10; usage_of_servers; } | xargs |
-        awk '{ print ($4 - $1) / 3e8, $5 / 3072, $6 / 3 }' >"$work/idle.$1"
+    idle_usage >"$work/idle.$1"
 }
 
 # database_row label file column
@@ -146,4 +157,44 @@ SELECT pg_sleep(0.02) \gset'
     database_row 'an idle server: % of a core' idle 1
     database_row 'an idle server: memory, MB' idle 2
     database_row 'an idle server: processes' idle 3
+}
+
+# start_idle_servers directory programs: three servers with $DATABASES empty databases.
+start_idle_servers()
+{
+    local work=$1 bin=$2 databases=postgres n
+
+    as_user mkdir -p -m 700 "$work/run"
+    start_whole_servers
+    await_databases
+    for n in $(seq "$DATABASES"); do
+        sql "$(raft_leader postgres)" postgres "CREATE DATABASE db$n"
+        databases=db$n await_databases
+    done
+    for n in a b c; do
+        sql $n postgres CHECKPOINT
+    done
+    sql a postgres "SELECT pg_database_size('db1') / 1048576.0" >"$work/size"
+}
+
+# Measures idle servers of this build and of the one in $BESIDE, during the same seconds.
+compare_idle_databases()
+{
+    local round other=$work/other
+
+    start_idle_servers "$work" "$bin"
+    start_idle_servers "$other" "$BESIDE"
+    mv "$work/size" "$work/size.all"
+    mv "$other/size" "$work/size.one"
+    for round in $(seq "$database_rounds"); do
+        work=$other idle_usage >>"$other/idle" &
+        idle_usage >>"$work/idle.all"
+        wait $!
+    done
+    mv "$other/idle" "$work/idle.one"
+
+    printf '\n%-48s %9s %9s\n' "$DATABASES databases, medians of $database_rounds" other this
+    database_row 'an idle server: % of a core' idle 1
+    database_row 'an idle server: memory, MB' idle 2
+    database_row 'an empty database: disk, MB' size 1
 }

@@ -334,6 +334,11 @@ raft_admit_member(RaftJoinRequest *joining, RaftNodeRow *row)
 	raft_check_node_name(joining->node);
 	raft_check_conninfo(joining->node, joining->place);
 	raft_check_conninfo(joining->node, joining->join_to);
+
+	/* In a new database, another server's starter may be faster than ours.  This is not logged. */
+	if (raft_my_group() == NULL && raft_database_label(MyDatabaseId).state == RAFT_DATABASE_CREATING)
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("Raft is not running in this database yet")));
 	group = raft_group_require();
 	leader = raft_member_by_id(group, raft_require_known_leader(group, deadline));
 	if (leader == NULL)

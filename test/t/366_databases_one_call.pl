@@ -74,10 +74,27 @@ $cluster->start;
 $cluster->on_leader(
 	'CREATE ROLE dev LOGIN; GRANT EXECUTE ON FUNCTION raft_recover, raft_leave, raft_confirm_identity TO dev'
 );
+
+# The other servers ask to join "shop" before the leader has begun its group.
+my $first    = $cluster->wait_leader;
+my $founding = RaftInjection->new($cluster, $first);
+my $founder  = $cluster->client($first);
+
+$founding->set('database_node_started', 'wait');
+$founder->send_query('CREATE DATABASE shop OWNER dev');
+$cluster->node(($cluster->others($first))[0])
+  ->wait_for_log(qr/"shop" cannot start yet.*not running/);
+$founding->clear('database_node_started');
+$founder->answer;
+unlike(
+	PostgreSQL::Test::Utils::slurp_file($cluster->node($first)->logfile),
+	qr/ERROR: +Raft is not running/,
+	'a server that asks too early to join a new database causes no error in the log');
+$cluster->on_leader('CREATE DATABASE wiki OWNER dev');
+$cluster->settle;
+
 foreach my $database (qw(shop wiki))
 {
-	$cluster->on_leader("CREATE DATABASE $database OWNER dev");
-	$cluster->settle;
 	run($cluster->leader, 'CREATE TABLE item AS SELECT generate_series(1, 300)::bigint id',
 		$database);
 }

@@ -133,7 +133,7 @@ raft_login_filter_log(ErrorData *edata)
 {
 	RaftGroup  *group;
 
-	if (edata->elevel != FATAL || MyProcPort == NULL || !raft_login_claims_member(MyProcPort))
+	if (edata->elevel < ERROR || MyProcPort == NULL || !raft_login_claims_member(MyProcPort))
 		return;
 	group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
 	if (edata->sqlerrcode == ERRCODE_CANNOT_CONNECT_NOW ||

@@ -64,8 +64,8 @@ extern void raft_login_add_connections(void);
 extern void raft_login_authenticated(const struct Port *port);
 
 /*
- * Keeps a FATAL error out of the server log if it only means that another member has called too
- * early: its login is refused with 57P03, or this node's first Raft snapshot ends its session.  That
+ * Keeps an error out of the server log if it only means that another member has called too
+ * early: it is refused with 57P03, or this node's first Raft snapshot ends its session.  That
  * member tries again, and logs that it waits.  Likewise if its session ends because this node was
  * stopped on purpose, as for DROP DATABASE.
  */

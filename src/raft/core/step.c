@@ -236,6 +236,7 @@ check_state(const RaftCore *core)
 	raft_assert(core, !core->hard_dirty);
 	raft_assert(core, core->synced <= core->written && core->term_op <= core->written);
 	raft_assert(core, core->durable <= core->trail.last);
+	raft_assert(core, core->awaited <= core->commit);
 	raft_assert(core, core->trail.first - 1 <= core->applied);
 	raft_assert(core, core->trail.n_runs <= RAFT_LIMIT_RUNS);
 	raft_assert(core, core->applied <= core->visible);
@@ -247,7 +248,6 @@ check_state(const RaftCore *core)
 	raft_assert(core, core->commit <= core->trail.last);
 	raft_assert(core, core->verified <= core->trail.last);
 	raft_assert(core, (core->role == RAFT_LEADER) == (core->leader == core->self));
-	raft_assert(core, core->awaited <= core->commit);
 	raft_assert(core, core->leader == 0 || core->role == RAFT_LEADER ||
 				core->role == RAFT_FOLLOWER);
 }

@@ -47,11 +47,11 @@
 #include "../../src/raft/wire/names.h"
 #include "messages.h"
 
-/* Size of the frame of an append without entries: it has eight words, or nine in the trial protocol. */
+/* Size of the frame of an append without entries: it has nine words, or ten in the trial protocol. */
 #ifdef RAFT_PROTOCOL_TRIAL
-#define HEARTBEAT_BYTES (RAFT_MIN_FRAME_HEADER + 9 * sizeof(uint64_t))
+#define HEARTBEAT_BYTES (RAFT_MIN_FRAME_HEADER + 10 * sizeof(uint64_t))
 #else
-#define HEARTBEAT_BYTES (RAFT_MIN_FRAME_HEADER + 8 * sizeof(uint64_t))
+#define HEARTBEAT_BYTES (RAFT_MIN_FRAME_HEADER + 9 * sizeof(uint64_t))
 #endif
 
 #define SIM_MAX_NODES	12		/* servers, of which at most seven are members at the same time */

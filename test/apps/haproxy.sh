@@ -2,11 +2,6 @@
 
 packages=haproxy
 
-proxied()
-{
-    as_user PGHOST="$network.9" PGPORT=$port PGDATABASE=app PGUSER=app PGPASSWORD="$password" "$@"
-}
-
 leads_to()
 {
     [ "$(proxied psql -XAtc 'SHOW cluster_name')" = "$1" ] &&
@@ -15,7 +10,6 @@ leads_to()
 
 set_up()
 {
-    network=${hosts%%.1,*}
     admin_sql "$leader" "CREATE ROLE monitor LOGIN PASSWORD '$password'"
     echo "*:*:app:monitor:$password" | write pgpass
     chmod 600 pgpass

@@ -88,13 +88,9 @@ set_up()
 {
     local host targets=
 
-    network=${hosts%%.1,*}
     promtool check rules "$top/doc/examples/alerts.yml"
     promtool test rules "$here/prometheus.yml"
-    admin_sql "$leader" "CREATE ROLE monitor LOGIN PASSWORD '$password' IN ROLE pg_monitor"
-    catch_up
-    echo "*:*:*:monitor:$password" | write pgpass
-    chmod 600 pgpass
+    create_monitor
     for host in ${hosts//,/ }; do
         sed -e "s/localhost:5432/$host:$port/; s/sslmode=require/sslmode=disable/" \
             -e 's/: 5s/: 1s/; s/: 1m/: 5s/' \

@@ -404,6 +404,11 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
             FROM facts f WHERE f.kind = 'logical slot' AND EXISTS (
                 SELECT FROM facts o WHERE (o.kind, o.name) = (f.kind, f.name) AND o.node <> f.node)
         UNION ALL
+        -- A tool that streams the WAL of several servers, as Barman does, outlasts a failover.
+        SELECT min(node), kind, name, 'This physical slot exists on the leader only.'
+            FROM facts WHERE kind = 'replication slot' GROUP BY kind, name
+            HAVING bool_and(leads IS TRUE)
+        UNION ALL
         SELECT f.node, f.kind, f.name,
                format('Node "%s" has the same, but other WAL under the same names.', min(o.node))
             FROM (SELECT * FROM facts WHERE kind = 'shared archive') f
@@ -446,7 +451,6 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
                 ('pending reindex', false, '%s'),
                 ('subscription', false, 'Only this node has it, and it works only on a leader.'),
                 ('local database', false, 'This database of its server is not replicated.'),
-                ('replication slot', true, 'This %s slot exists on the leader only.'),
                 ('local role', true, 'This role can log in on the leader only.'),
                 ('unlogged rows', true, 'Only the leader has the rows of this table.')
             ) k(kind, of_leader, detail) USING (kind) WHERE f.leads OR NOT k.of_leader)

@@ -84,6 +84,7 @@ missing_packages()
         command -v patch >/dev/null || echo patch
         command -v openssl >/dev/null || echo openssl
         command -v pgbackrest >/dev/null || echo pgbackrest
+        command -v barman >/dev/null || echo barman
         PATH=/usr/local/bin:/usr/bin:/bin python3 -c 'import psycopg' 2>/dev/null ||
             echo python3-psycopg
     fi

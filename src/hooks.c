@@ -205,12 +205,15 @@ at_end(XactEvent event, void *arg)
 static void
 after_transaction(ResourceReleasePhase phase, bool is_commit, bool is_top, void *arg)
 {
+	List	   *other_databases;
+
 	if (phase != RESOURCE_RELEASE_AFTER_LOCKS || !is_top || IsTransactionState())
 		return;
 	raft_write_set_is_closed = false;
 	raft_unused_roles_after_transaction();
-	raft_relay_await_followers(raft_prepared_after_transaction(is_commit));
-	raft_synchronous_commit_await_followers();
+	other_databases = raft_prepared_after_transaction(is_commit);
+	raft_relay_await_followers(other_databases);
+	raft_synchronous_commit_await_followers(other_databases);
 	raft_new_keys_await_followers();
 	if (is_commit)
 		raft_client_after_commit();

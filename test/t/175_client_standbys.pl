@@ -38,7 +38,8 @@ $cluster->define(
 	CREATE FUNCTION inlined() RETURNS boolean RETURN pg_is_in_recovery();
 	CREATE FUNCTION definer() RETURNS boolean SECURITY DEFINER RETURN pg_is_in_recovery()});
 
-sub ask {
+sub ask
+{
 	my ($name, $user, $sql) = @_;
 	return $cluster->client($name, user => $user)->value($sql);
 }
@@ -192,6 +193,21 @@ is($cluster->outcome($leader, 'INSERT INTO item VALUES (302)'),
 $cluster->execute($leader, "SELECT pg_cancel_backend($pid)");
 is(RaftClient::code_of($writer->answer), '', 'a canceled wait for remote_apply is no error');
 is(scalar @{ $writer->{notices} },       1,  'a canceled wait for remote_apply draws a warning');
+
+# The group of "postgres" decides this transaction, but the held appliers have to apply its change.
+my $database = $writer->value('SELECT current_database()');
+my $admin    = $cluster->in_database(postgres => sub { $cluster->client($leader) });
+$pid = $admin->value('SELECT pg_backend_pid()');
+$admin->{notices} = [];
+$admin->send_query(
+	"SET synchronous_commit = remote_apply; ALTER DATABASE $database CONNECTION LIMIT 77");
+$cluster->becomes(
+	[$leader], "SELECT datconnlimit FROM pg_database WHERE datname = '$database'",
+	77,        'the leader shows a change of another database at once');
+$cluster->in_database(postgres => sub { $cluster->define('CREATE TABLE later ()') });
+$cluster->execute($leader, "SELECT pg_cancel_backend($pid)");
+$admin->answer;
+is(scalar @{ $admin->{notices} }, 1, 'remote_apply waits in all groups that a transaction spans');
 
 begin_waiting(303);
 $cluster->execute($leader, 'SELECT raft_stop()');

@@ -114,16 +114,27 @@ give_up(void)
 	InterruptPending = ProcDiePending = true;
 }
 
+/*
+ * In the other groups, the entry that commits the transaction's changes is among those that are ready,
+ * because raft_prepared_after_transaction() has waited for it.
+ */
 void
-raft_synchronous_commit_await_followers(void)
+raft_synchronous_commit_await_followers(const List *other_databases)
 {
 	RaftGroup  *group;
+	bool		is_shown;
 
 	if (awaited == 0)
 		return;
-	group = raft_group_find(MyDatabaseId);
 	raft_waiting_begin(RAFT_WAITING_REMOTE_APPLY, awaited);
-	if (group == NULL || !await_majority(group, awaited))
+	group = raft_group_find(MyDatabaseId);
+	is_shown = group != NULL && await_majority(group, awaited);
+	foreach_oid(database, other_databases)
+	{
+		group = raft_group_find(database);
+		is_shown = is_shown && group != NULL && await_majority(group, raft_group_ready(group));
+	}
+	if (!is_shown)
 		give_up();
 	ConditionVariableCancelSleep();
 	raft_waiting_end();

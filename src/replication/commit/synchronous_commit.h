@@ -10,6 +10,8 @@
 
 #include "raft_pg.h"
 
+#include "nodes/pg_list.h"
+
 /*
  * Flushes the commit record for logical slots, and waits for physical standbys, as far as
  * synchronous_commit asks for that.  Call it at XACT_EVENT_COMMIT, when later commits no longer wait
@@ -20,8 +22,9 @@ extern void raft_synchronous_commit_visible(RaftIndex index);
 /*
  * Waits until a majority of the voters shows that transaction, if it was committed with
  * remote_apply.  Call it after the locks are released.  Raises no error, but a wait that fails
- * ends the session, unless the client has canceled it.
+ * ends the session, unless the client has canceled it.  "other_databases" has the OIDs of those
+ * whose groups replicate a part of the transaction.
  */
-extern void raft_synchronous_commit_await_followers(void);
+extern void raft_synchronous_commit_await_followers(const List *other_databases);
 
 #endif							/* RAFT_SYNCHRONOUS_COMMIT_H */

@@ -162,4 +162,11 @@ $cluster->on_leader("SELECT raft_alter_node('" . other($leader) . "', kind => 'l
 is(error_of($leader, "SELECT raft_remove_node('$leader')")->{C},
 	'55000', 'a group in which only a witness votes is refused');
 
+# raft_leave() would give an applier four election timeouts.
+$cluster->node('x')->append_conf('postgresql.conf', q{raft_pg.election_timeout = '1min'});
+$cluster->node('x')->reload;
+$cluster->becomes(['x'], 'SHOW raft_pg.election_timeout', '1min', 'a witness takes a new timeout');
+is($cluster->node('x')->psql('postgres', q{SET statement_timeout = '1min'; SELECT raft_leave()}),
+	0, 'a witness leaves without waiting to apply anything');
+
 done_testing();

@@ -373,7 +373,7 @@ raft_read_try_barrier(RaftGroup *group, RaftTime deadline)
 {
 	RaftIndex	index = ask(group, deadline, false, NULL);
 
-	if (index != 0)
+	if (index != 0 && !group->is_witness)
 		(void) await_applied(group, index, deadline, false, NULL);
 }
 

@@ -68,6 +68,7 @@ extern bool raft_await_applied(RaftGroup *group, RaftIndex index, RaftTime deadl
 /*
  * Tries to wait until this node has applied everything that the group had committed when this was
  * called.  Unlike raft_read_barrier(), it just returns if the deadline passes or the group stops.
+ * A witness applies nothing, so it waits only for the leader's answer.
  */
 extern void raft_read_try_barrier(RaftGroup *group, RaftTime deadline);
 

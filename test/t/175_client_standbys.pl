@@ -206,7 +206,7 @@ $cluster->becomes(
 	77,        'the leader shows a change of another database at once');
 $cluster->in_database(postgres => sub { $cluster->define('CREATE TABLE later ()') });
 $cluster->execute($leader, "SELECT pg_cancel_backend($pid)");
-$admin->answer;
+is(RaftClient::code_of($admin->answer), '', 'a wait for another group keeps its session');
 is(scalar @{ $admin->{notices} }, 1, 'remote_apply waits in all groups that a transaction spans');
 
 begin_waiting(303);

@@ -66,17 +66,22 @@ raft_synchronous_commit_visible(RaftIndex index)
 }
 
 /*
- * Waits until a majority has applied the entry, and returns true.  Returns false after a request to
- * cancel or to terminate, or if this node no longer leads, and so cannot learn of that.
+ * Waits until a majority of the database's group has applied the entry, or with 0 all that are ready,
+ * and returns true.  Returns false after a request to cancel or to terminate, or if this node no
+ * longer leads, and so cannot learn of that.
  */
 static bool
-await_majority(RaftGroup *group, RaftIndex index)
+await_majority(Oid database, RaftIndex index)
 {
+	RaftGroup  *group = raft_group_find(database);
 	RaftGroupStatus status;
 
+	if (group == NULL)
+		return false;
+	index = index != 0 ? index : raft_group_ready(group);
 	raft_group_await_remote_apply(group, index);
 	ConditionVariablePrepareToSleep(&group->status_cv);
-	while (raft_group_is_running(group))
+	while (raft_group_find(database) == group)
 	{
 		raft_group_get_status(group, &status);
 		if (status.remote_applied >= index)
@@ -121,19 +126,14 @@ give_up(void)
 void
 raft_synchronous_commit_await_followers(const List *other_databases)
 {
-	RaftGroup  *group;
 	bool		is_shown;
 
 	if (awaited == 0)
 		return;
 	raft_waiting_begin(RAFT_WAITING_REMOTE_APPLY, awaited);
-	group = raft_group_find(MyDatabaseId);
-	is_shown = group != NULL && await_majority(group, awaited);
+	is_shown = await_majority(MyDatabaseId, awaited);
 	foreach_oid(database, other_databases)
-	{
-		group = raft_group_find(database);
-		is_shown = is_shown && group != NULL && await_majority(group, raft_group_ready(group));
-	}
+		is_shown = is_shown && await_majority(database, 0);
 	if (!is_shown)
 		give_up();
 	ConditionVariableCancelSleep();

@@ -49,6 +49,7 @@
 #include "replication/ddl/local_statements.h"
 #include "replication/ddl/trigger_guard.h"
 #include "replication/ddl/update.h"
+#include "replication/index_workers/index_workers.h"
 #include "replication/indexes/creators.h"
 #include "replication/indexes/rebuild.h"
 #include "replication/indexes/watchdog.h"
@@ -441,6 +442,8 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 	{
 		if (!OidIsValid(wanted->relid))
 			continue;
+		if (raft_is_applier())
+			raft_index_workers_before_read();
 		if (!raft_log_permits_reading(wanted, complain))
 			return false;
 		if ((wanted->requiredPerms & (ACL_INSERT | ACL_UPDATE | ACL_DELETE)) == 0)

@@ -17,6 +17,7 @@
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
 #include "replication/commit/sequence_use.h"
+#include "replication/index_workers/index_workers.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/pressure.h"
 #include "replication/order/order_shmem.h"
@@ -107,6 +108,7 @@ shmem_request(void)
 	raft_residents_shmem_request();
 	raft_clients_shmem_request();
 	raft_relay_shmem_request();
+	raft_index_workers_shmem_request();
 	raft_group_shmem_request(group_parts, lengthof(group_parts));
 	RequestNamedLWLockTranche(RAFT_LOG_TRANCHE, 1);
 }
@@ -120,6 +122,7 @@ shmem_startup(void)
 	raft_residents_shmem_startup();
 	raft_clients_shmem_startup();
 	raft_relay_shmem_startup();
+	raft_index_workers_shmem_startup();
 	raft_group_shmem_startup(group_parts, lengthof(group_parts));
 	LWLockRelease(AddinShmemInitLock);
 }

@@ -18,7 +18,7 @@ typedef enum RaftProcessKind
 	RAFT_PROCESS_SESSION,
 	/* a background worker of raft_pg; what it writes is never proposed to the Raft log */
 	RAFT_PROCESS_WORKER,
-	/* a worker of raft_pg that executes log entries: the applier, or a parallel applier */
+	/* a worker of raft_pg that executes log entries: an applier, or one of its index workers */
 	RAFT_PROCESS_APPLIER
 } RaftProcessKind;
 

@@ -128,3 +128,37 @@ raft_set_local(const char *name, const char *value)
 	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_LOCAL, true, ERROR,
 							 false);
 }
+
+/*
+ * Settings that are forced in the applier and its helper workers on every node, in addition to
+ * those above, so that a command has the same effect everywhere.  They override
+ * the configuration file and the settings of the database and the role.  A function's own SET
+ * clause still takes precedence, but that is part of the function's definition.
+ */
+static const RaftSetting applier_settings[] = {
+	{"synchronous_commit", "off"},
+	{"event_triggers", "on"},
+	{"synchronize_seqscans", "off"},
+
+	/* settings that affect what an SQL statement means */
+	{"search_path", "\"$user\", public"},
+	{"default_text_search_config", "pg_catalog.simple"},
+	{"check_function_bodies", "on"},
+	{"plpgsql.variable_conflict", "error"},
+	{"plpgsql.check_asserts", "on"},
+	{"plpgsql.extra_errors", "none"},
+
+	/* settings for the input and output of values, and for the messages in raft.failures */
+	{"lc_messages", "C"},
+	{"lc_numeric", "C"},
+	{"lc_time", "C"},
+	{"timezone", "UTC"},
+	{"timezone_abbreviations", "Default"},
+	{NULL}
+};
+
+void
+raft_force_applier_settings(void)
+{
+	raft_force_settings(applier_settings, PGC_S_OVERRIDE);
+}

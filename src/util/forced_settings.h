@@ -43,4 +43,11 @@ extern void raft_force_settings(const RaftSetting *settings, GucSource source);
 /* Does what SET LOCAL does, for a setting that any user may change. */
 extern void raft_set_local(const char *name, const char *value);
 
+/*
+ * Overrides the settings that affect the result of applying an entry, such as search_path and
+ * timezone, with values that are the same on all nodes, and turns synchronous_commit off. Call it
+ * once, at process start.
+ */
+extern void raft_force_applier_settings(void);
+
 #endif							/* RAFT_FORCED_SETTINGS_H */

@@ -35,6 +35,7 @@ int			raft_max_command_size_kb = 256;
 int			raft_snapshot_timeout_ms = 60000;
 int			raft_max_apply_delay_ms = 30000;
 int			raft_index_function_timeout_ms = 10000;
+int			raft_max_index_workers = -1;
 int			raft_max_replay_lag_ms = 1000;
 int			raft_repair_delay_ms = 2000;
 int			raft_prefetch_mode = RAFT_PREFETCH_AUTO;
@@ -317,6 +318,12 @@ define_reloadable_settings(void)
 							"Then the index is invalid on this node until it can be built. 0 waits forever.",
 							&raft_index_function_timeout_ms, 10000, 0, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.max_index_workers",
+							"Sets the maximum number of workers that insert index entries for this server's appliers.",
+							"-1 means eight more than the number of processors.",
+							&raft_max_index_workers, -1, -1, RAFT_MAX_INDEX_WORKERS,
+							PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.max_replay_lag",
 							"Sets the replay lag above which a node counts as lagging.",

@@ -78,6 +78,14 @@ extern bool raft_lease_reads;	/* may the leader answer reads without asking the 
 /* The list of roles whose members see the group's log as one WAL. */
 extern char *raft_position_roles;
 
+/*
+ * The most index workers of this server; -1 = by its processors.  The server always has worker slots
+ * for the highest value.  CheckRequiredParameterValues() would otherwise keep a smaller machine from
+ * restoring its backup.
+ */
+extern int	raft_max_index_workers;
+#define RAFT_MAX_INDEX_WORKERS	64
+
 /* Relayed sessions. */
 extern char *raft_relay_roles;	/* list of roles; a follower relays the sessions of their members
 								 * to the leader */

@@ -34,6 +34,7 @@
 #include "replication/apply/pause.h"
 #include "replication/apply/server_settings.h"
 #include "replication/catalog/entry.h"
+#include "replication/index_workers/index_workers.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/position.h"
@@ -55,6 +56,7 @@
 #include "storage/ipc.h"
 #include "storage/sinval.h"
 #include "util/assert.h"
+#include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "util/threshold.h"
 #include "utils/guc.h"
@@ -524,11 +526,11 @@ read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 
 	/*
 	 * Logical decoding shows everything that the applier applies in one transaction as one
-	 * transaction, so with wal_level = logical try to read a single entry. That returns NULL if
-	 * the entry is not the last of its commit group, and then we read several entries after all.
-	 * (A leader with wal_level = logical forms no such groups.)
+	 * transaction, so if there is a slot, try to read a single entry. That returns NULL if the
+	 * entry is not the last of its commit group, and then we read several entries after all. (A
+	 * leader with wal_level = logical forms no such groups.)
 	 */
-	if (last >= first && raft_keeps_events())
+	if (last >= first && raft_has_logical_slot())
 		batch = raft_batch_read(applier->reader, applier->decisions, first, first);
 	if (last >= first && batch == NULL)
 		batch = raft_batch_read(applier->reader, applier->decisions, first, last);
@@ -600,6 +602,7 @@ static bool
 suspend(Applier *applier)
 {
 	raft_parallel_stop(NULL);
+	raft_index_workers_stop();
 	applier->suspended = true;
 	applier->loaded = false;
 	return false;
@@ -828,7 +831,7 @@ applier_body(void *arg)
 {
 	Applier    *applier;
 
-	raft_session_force_settings();
+	raft_force_applier_settings();
 	raft_execution.process = RAFT_PROCESS_APPLIER;
 
 	applier = MemoryContextAllocZero(TopMemoryContext, sizeof(Applier));

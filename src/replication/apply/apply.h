@@ -20,13 +20,6 @@
 
 /* --- session.c --- */
 
-/*
- * Overrides the settings that affect the result of applying an entry, such as search_path and
- * timezone, with values that are the same on all nodes, and turns synchronous_commit off. Call it
- * once, at process start.
- */
-extern void raft_session_force_settings(void);
-
 /* Starts a transaction.  Exits with FATAL if one is already open. */
 extern void raft_session_begin(void);
 

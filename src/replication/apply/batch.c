@@ -12,6 +12,7 @@
  * command nor from raft_add_command_table(), aborts the batch.  Nothing is applied then, and the
  * caller tries again later.  The exception is an error that raft_inserter_blame() has attributed to
  * an index during the first try: the batch is applied again at once, leaving that index unbuilt.
+ * So it is after any error while index workers were in use, and then without them.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,12 +21,15 @@
 #include "access/xact.h"
 #include "miscadmin.h"
 #include "portability/instr_time.h"
+#include "postmaster/interrupt.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/parallel.h"
+#include "replication/index_workers/index_workers.h"
 #include "replication/indexes/insert.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/pressure.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/xids.h"
 #include "storage/proc.h"
 #include "util/assert.h"
@@ -187,6 +191,8 @@ apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	run->batch->n_commands += raft_is_command(&item->entry);
 	if (!raft_is_transaction(item->entry.kind))
 		raft_targets_close(&run->targets);
+	if (raft_is_command(&item->entry))
+		raft_index_workers_forbid();
 	if (kind->execute)
 		kind->execute(run, index, item);
 	if (!raft_is_transaction(item->entry.kind))
@@ -236,6 +242,20 @@ is_ahead(const RaftBatch *batch, int i, const RaftApplyState *state)
 }
 
 /*
+ * Returns true if a logical slot may decode the current transaction, which must then have only one
+ * entry.  A slot that is created later does not: DecodingContextFindStartpoint() waits for all
+ * transactions that have an xid, so we take ours first.
+ */
+static bool
+may_be_decoded(void)
+{
+	if (!raft_keeps_events())
+		return false;
+	(void) GetTopTransactionId();
+	return raft_has_logical_slot();
+}
+
+/*
  * Applies entries from the start of the batch and updates raft.applied, in one transaction, which
  * it commits. "stored" is the index that raft.applied holds beforehand. With "careful", each
  * command runs in a subtransaction.
@@ -273,7 +293,8 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 		CHECK_FOR_INTERRUPTS();
 		if (!raft_batch_can_end(batch, ++i))
 			continue;
-		if (raft_kind_find(batch->entries[i - 1].entry.kind)->committed || run.has_defined)
+		if (raft_kind_find(batch->entries[i - 1].entry.kind)->committed || run.has_defined ||
+			(i < batch->n && may_be_decoded()))
 			break;
 
 		INSTR_TIME_SET_CURRENT(elapsed);
@@ -315,8 +336,8 @@ typedef enum Attempt
 	ATTEMPT_APPLIED,
 	ATTEMPT_COMMAND_FAILED,		/* an entry, usually a command, raised a deterministic error; retry
 								 * with a subtransaction for each command */
-	ATTEMPT_INDEX_FAILED		/* an index of a table raised an error; retry, leaving that index
-								 * unbuilt */
+	ATTEMPT_INDEX_FAILED		/* an index of a table or an index worker has failed; retry without
+								 * it */
 } Attempt;
 
 /*
@@ -338,6 +359,11 @@ try_without_subtransactions(RaftBatch *batch, RaftIndex stored, RaftApplyState *
 	PG_CATCH();
 	{
 		attempt = raft_inserter_has_blamed() ? ATTEMPT_INDEX_FAILED : ATTEMPT_COMMAND_FAILED;
+		if (raft_index_workers_are_used() && !ShutdownRequestPending)
+		{
+			raft_inserter_forget(); /* an index's function may merely have waited for the workers */
+			attempt = ATTEMPT_INDEX_FAILED;
+		}
 		if (attempt == ATTEMPT_COMMAND_FAILED && !raft_error_is_deterministic(geterrcode()))
 			PG_RE_THROW();
 		HOLD_INTERRUPTS();
@@ -374,6 +400,7 @@ apply_batch(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 	 * it set.
 	 */
 	(void) raft_inserter_has_blamed();
+	raft_index_workers_allow();
 	do
 		attempt = try_without_subtransactions(batch, stored, state);
 	while (attempt == ATTEMPT_INDEX_FAILED);

@@ -31,6 +31,7 @@
 #include "server/log/log.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
+#include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 
@@ -132,7 +133,7 @@ maintenance_body(void *arg)
 	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
 
 	error_context_stack = &callback;
-	raft_session_force_settings();
+	raft_force_applier_settings();
 	raft_watchdog_watches_calls = true;
 	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);
 

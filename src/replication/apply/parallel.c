@@ -23,9 +23,11 @@
 #include "postmaster/bgworker.h"
 #include "replication/apply/kinds.h"
 #include "replication/catalog/entry.h"
+#include "replication/index_workers/index_workers.h"
 #include "replication/order/pressure.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
+#include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "util/threshold.h"
@@ -346,6 +348,7 @@ apply_streamed_rows(RaftChunkReader *reader)
 		if (segment.type == RAFT_SEGMENT_STEP)
 		{
 			raft_targets_close(&run.targets);
+			raft_index_workers_forbid();
 			raft_catalog_apply_step(&run.begun_catalogs, &segment, true);
 			raft_pressure_restart_clock();
 		}
@@ -395,6 +398,7 @@ apply_entry(RaftIndex index, RaftIndex stored)
 static void
 apply_transaction(RaftParallel *shared)
 {
+	raft_index_workers_allow();
 	raft_session_begin();
 	raft_yield_like_autovacuum(true);
 	run.begun = raft_chunks_begin_reading(shared->first);
@@ -418,7 +422,7 @@ parallel_body(void *arg)
 {
 	my_group = arg;
 	raft_execution.process = RAFT_PROCESS_APPLIER;
-	raft_session_force_settings();
+	raft_force_applier_settings();
 
 	/*
 	 * Limit this worker's lock waits to deadlock_timeout, and to MAX_LOCK_WAIT_MS. PostgreSQL lets

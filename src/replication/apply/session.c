@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * session.c
- *	  The environment in which the applier and its helper workers run: their settings, their
+ *	  The environment in which the applier and its helper workers run: their
  *	  transactions, and the cleanup after user-defined functions.
  *
  * Entries are applied exactly once only if everything that is published as applied has really
@@ -21,48 +21,12 @@
 #include "commands/prepare.h"
 #include "commands/sequence.h"
 #include "replication/apply/apply.h"
+#include "replication/index_workers/index_workers.h"
 #include "storage/condition_variable.h"
 #include "storage/lock.h"
 #include "storage/lwlock.h"
-#include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "utils/portal.h"
-
-/* --- settings --- */
-
-/*
- * Settings that are forced in the applier and its helper workers on every node, in addition to
- * those of util/forced_settings.c, so that a command has the same effect everywhere.  They override
- * the configuration file and the settings of the database and the role.  A function's own SET
- * clause still takes precedence, but that is part of the function's definition.
- */
-static const RaftSetting applier_settings[] = {
-	{"synchronous_commit", "off"},
-	{"event_triggers", "on"},
-	{"synchronize_seqscans", "off"},
-
-	/* settings that affect what an SQL statement means */
-	{"search_path", "\"$user\", public"},
-	{"default_text_search_config", "pg_catalog.simple"},
-	{"check_function_bodies", "on"},
-	{"plpgsql.variable_conflict", "error"},
-	{"plpgsql.check_asserts", "on"},
-	{"plpgsql.extra_errors", "none"},
-
-	/* settings for the input and output of values, and for the messages in raft.failures */
-	{"lc_messages", "C"},
-	{"lc_numeric", "C"},
-	{"lc_time", "C"},
-	{"timezone", "UTC"},
-	{"timezone_abbreviations", "Default"},
-	{NULL}
-};
-
-void
-raft_session_force_settings(void)
-{
-	raft_force_settings(applier_settings, PGC_S_OVERRIDE);
-}
 
 /* --- transactions --- */
 
@@ -88,6 +52,7 @@ raft_session_commit(void)
 {
 	TransactionId xid = GetTopTransactionIdIfAny();
 
+	raft_index_workers_forbid();
 	CommitTransactionCommand();
 	if (TransactionIdIsValid(xid))
 		raft_injection_point("committed");
@@ -102,6 +67,7 @@ void
 raft_session_abort(void)
 {
 	AbortOutOfAnyTransaction();
+	raft_index_workers_stop();
 	raft_scope_forget();		/* the cached set of replicated tables may include a rolled-back
 								 * raft_add_command_table() */
 	LWLockReleaseAll();

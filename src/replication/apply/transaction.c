@@ -23,6 +23,7 @@
 #include "replication/catalog/entry.h"
 #include "replication/catalog/refresh.h"
 #include "replication/ddl/unlogged_tables.h"
+#include "replication/index_workers/index_workers.h"
 #include "replication/indexes/creators.h"
 #include "replication/order/position.h"
 #include "replication/order/pressure.h"
@@ -139,7 +140,10 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 	while (next_segment(run, segments, &segment))
 	{
 		if (!is_rows(&segment) && !raft_segment_leaves_tables(segment.type))
+		{
 			raft_targets_close(targets);	/* this segment may alter the open tables */
+			raft_index_workers_forbid();
+		}
 		switch ((RaftSegmentType) segment.type)
 		{
 			case RAFT_SEGMENT_REQUEST:

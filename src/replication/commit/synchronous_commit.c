@@ -15,7 +15,6 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
-#include "replication/slot.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/writeset/events.h"
@@ -26,18 +25,6 @@
 
 /* The entry that a majority must apply before this COMMIT returns; 0 = none. */
 static RaftIndex awaited = 0;
-
-/* Flushes the commit record if this database has a logical slot, which reads only flushed WAL. */
-static void
-flush_for_slots(void)
-{
-	int			n_slots;
-	int			n_active;
-
-	if (raft_keeps_events() && synchronous_commit > SYNCHRONOUS_COMMIT_OFF &&
-		ReplicationSlotsCountDBSlots(MyDatabaseId, &n_slots, &n_active))
-		XLogFlush(XactLastCommitEnd);
-}
 
 /*
  * Waits for this server's synchronous standbys, if it has any and synchronous_commit asks for that,
@@ -57,7 +44,8 @@ await_synchronous_standbys(void)
 void
 raft_synchronous_commit_visible(RaftIndex index)
 {
-	flush_for_slots();
+	if (synchronous_commit > SYNCHRONOUS_COMMIT_OFF && raft_has_logical_slot())
+		XLogFlush(XactLastCommitEnd);	/* a slot reads only flushed WAL */
 	await_synchronous_standbys();
 
 	/* Our workers may be the ones that replace a lost member, so they must not wait for it. */

@@ -30,6 +30,7 @@
 #include "replication/indexes/unbuilt_indexes.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
+#include "util/forced_settings.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "utils/array.h"
@@ -370,8 +371,8 @@ is_undefined(const char *name, const void *items)
 	return rest != NULL ? *rest == '\0' : find_item(items, "*") != NULL;
 }
 
-void
-raft_index_settings_use(const char *settings, Relation table)
+const char *
+raft_index_settings_use(const char *settings, Relation table, const char *path)
 {
 	static char *previous = NULL;
 	List	   *items;
@@ -406,7 +407,10 @@ raft_index_settings_use(const char *settings, Relation table)
 		else if (pg_strcasecmp(name, "search_path") != 0)
 			set_value(name, value);
 		else if (table != NULL)
-			raft_path_use_writers(table, value);
+		{
+			path = path != NULL ? path : raft_path_filter_writers(table, value);
+			raft_set_temporarily("search_path", path);
+		}
 	}
 	for (int i = 0; i < (int) lengthof(formats); i++)
 	{
@@ -415,6 +419,7 @@ raft_index_settings_use(const char *settings, Relation table)
 	}
 	if (has_undefined)
 		raft_placeholders_hide(is_undefined, items);
+	return path;
 }
 
 /* --- defaults, for indexes whose creator's settings are unknown --- */

@@ -35,6 +35,7 @@
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/indexes/watchdog.h"
 #include "storage/lmgr.h"
+#include "util/assert.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -47,6 +48,7 @@ typedef struct Suspect
 	bool		may_fail;		/* raft_index_may_fail(): any error counts, not just corruption */
 	bool		calls_functions;	/* true if "index" is set and may call a user's function;
 									 * raft_pg.index_function_timeout then applies */
+	bool		is_delegated;	/* see raft_inserter_delegate() */
 } Suspect;
 
 struct RaftInserter
@@ -189,7 +191,7 @@ open_index(RaftInserter *inserter, Oid oid)
 	Relation	index = index_open(oid, RowExclusiveLock);
 	Suspect    *suspect = &inserter->suspects[table->ri_NumIndices];
 
-	*suspect = (Suspect) {InvalidOid, raft_index_may_fail(index), false};
+	*suspect = (Suspect) {InvalidOid, raft_index_may_fail(index), false, false};
 	if (raft_index_can_wait(index) && (index->rd_index->indisvalid || raft_is_unbuilt(oid)))
 	{
 		suspect->index = oid;
@@ -208,10 +210,9 @@ open_index(RaftInserter *inserter, Oid oid)
 }
 
 RaftInserter *
-raft_inserter_begin(ResultRelInfo *table, EState *estate)
+raft_inserter_begin(ResultRelInfo *table, EState *estate, List *indexes)
 {
 	RaftInserter *inserter = palloc(sizeof(RaftInserter));
-	List	   *indexes = RelationGetIndexList(table->ri_RelationDesc);
 	int			n = list_length(indexes);
 	RaftSelf	self;
 
@@ -352,6 +353,8 @@ raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bool is_search
 		leave_to_builder(inserter);
 	for (int i = 0; i < n; i++)
 	{
+		if (inserter->suspects[i].is_delegated)
+			continue;
 		set_running(&inserter->suspects[i]);
 		insert_into(inserter, i, row, false, TU_All);
 	}
@@ -406,12 +409,35 @@ raft_inserter_update(RaftInserter *inserter, TupleTableSlot *row, TU_UpdateIndex
 
 	for (int i = 0; i < table->ri_NumIndices && which != TU_None; i++)
 	{
+		if (inserter->suspects[i].is_delegated)
+			continue;
 		set_running(&inserter->suspects[i]);
 		if (which == TU_All &&
 			keeps_key(table->ri_IndexRelationDescs[i], table->ri_IndexRelationInfo[i], unchanged))
 			insert_again(inserter, i, row, expects_garbage);
 		else
 			insert_into(inserter, i, row, expects_garbage, which);
+	}
+	set_running(NULL);
+}
+
+void
+raft_inserter_delegate(RaftInserter *inserter, const List *indexes)
+{
+	raft_assert(!inserter->is_loading);
+	for (int i = 0; i < inserter->table->ri_NumIndices; i++)
+		inserter->suspects[i].is_delegated = list_member_oid(indexes, inserter->table->ri_IndexRelationDescs[i]->rd_id);
+}
+
+void
+raft_inserter_insert_delegated(RaftInserter *inserter, TupleTableSlot *row, bool expects_garbage)
+{
+	for (int i = 0; i < inserter->table->ri_NumIndices; i++)
+	{
+		if (!inserter->suspects[i].is_delegated)
+			continue;
+		set_running(&inserter->suspects[i]);
+		insert_into(inserter, i, row, expects_garbage, TU_All);
 	}
 	set_running(NULL);
 }

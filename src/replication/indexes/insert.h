@@ -25,12 +25,12 @@ extern void raft_index_insert(ResultRelInfo *table, EState *estate, TupleTableSl
 typedef struct RaftInserter RaftInserter;
 
 /*
- * Opens the table's indexes, in place of ExecOpenIndices(); close them with ExecCloseIndices().
+ * Opens the table's indexes with these OIDs, in place of ExecOpenIndices(); close them with ExecCloseIndices().
  * Their expressions are loaded with the privileges of the table's owner.  Skips indexes that are
  * not ready for inserts.  An index that raft_inserter_blame() has recorded as the cause of an error
  * is skipped, too, and is marked as unbuilt.
  */
-extern RaftInserter *raft_inserter_begin(ResultRelInfo *table, EState *estate);
+extern RaftInserter *raft_inserter_begin(ResultRelInfo *table, EState *estate, List *indexes);
 
 /*
  * Returns true if any of the open indexes may call a function that a user has written.  Only
@@ -59,6 +59,13 @@ extern void raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bo
 extern void raft_inserter_update(RaftInserter *inserter, TupleTableSlot *row,
 								 TU_UpdateIndexes which, const bool *unchanged,
 								 bool expects_garbage);
+
+/*
+ * Makes the two functions above skip exactly the indexes with these OIDs.  Some process must call
+ * raft_inserter_insert_delegated() for them instead, for each row version that is not heap-only.
+ */
+extern void raft_inserter_delegate(RaftInserter *inserter, const List *indexes);
+extern void raft_inserter_insert_delegated(RaftInserter *inserter, TupleTableSlot *row, bool expects_garbage);
 
 /*
  * Declares that the caller is about to search this index, so that raft_inserter_blame() can record

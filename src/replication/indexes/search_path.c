@@ -244,8 +244,8 @@ relied_on(Relation table)
 	return add_path(schemas, "public");
 }
 
-void
-raft_path_use_writers(Relation table, const char *path)
+char *
+raft_path_filter_writers(Relation table, const char *path)
 {
 	List	   *schemas = NIL;
 	List	   *others = NIL;
@@ -259,7 +259,7 @@ raft_path_use_writers(Relation table, const char *path)
 	}
 	if (others != NIL)
 		others = list_difference_oid(others, list_difference_oid(others, relied_on(table)));
-	raft_set_temporarily("search_path", text_of(list_concat(schemas, others)));
+	return text_of(list_concat(schemas, others));
 }
 
 /*
@@ -301,7 +301,7 @@ raft_path_use_creators(Relation table, const RaftIndexRow *row)
 		raft_set_temporarily("search_path",
 							 text_of(add_guesses(add_path(NIL, row->search_path), table,
 												 row->index)));
-	raft_index_settings_use(row->settings ? row->settings : raft_index_settings_default(), NULL);
+	raft_index_settings_use(row->settings ? row->settings : raft_index_settings_default(), NULL, NULL);
 }
 
 void

@@ -41,14 +41,13 @@ extern bool raft_index_runs_users_code(Oid index);
 extern bool raft_index_calls_functions(Oid index, List **functions);
 
 /*
- * Sets search_path for inserting rows into the table's indexes, which a worker does as the table's
+ * Returns the search_path for inserting rows into the table's indexes, which a worker does as the table's
  * owner.  "path" is that of the session that wrote the rows on the leader.  Its schemas in which
  * only roles with the owner's privileges can create objects come first.  Its other schemas follow
  * only if they are in the path with which an index of the table was created, contain a function
- * that such an index calls, or are "public"; the rest are left out.  The setting lasts until the
- * caller ends its GUC nesting level.
+ * that such an index calls, or are "public"; the rest are left out.
  */
-extern void raft_path_use_writers(Relation table, const char *path);
+extern char *raft_path_filter_writers(Relation table, const char *path);
 
 /*
  * Applies the settings for building an index, as "row", its row of raft.indexes, records them.

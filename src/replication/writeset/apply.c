@@ -29,6 +29,7 @@
 #include "catalog/pg_class.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
+#include "replication/index_workers/index_workers.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/insert.h"
 #include "replication/indexes/search_path.h"
@@ -66,6 +67,7 @@ typedef struct Target
 	 * they were in effect when the indexes were opened; "" if the table header had none.
 	 */
 	char	   *settings;
+	char	   *search_path;	/* what raft_index_settings_use() has made of them, or NULL */
 
 	/*
 	 * True if an index of the table calls a user-defined function.  Rows are then inserted singly,
@@ -78,6 +80,7 @@ typedef struct Target
 	EState	   *estate;
 	ResultRelInfo *result;
 	RaftInserter *inserter;		/* makes the index entries for new row versions */
+	RaftDelegation *delegation; /* makes those that index workers may; NULL = none */
 	TupleTableSlot *found;		/* the stored row that is to be updated or deleted */
 	TupleTableSlot *row;		/* the decoded row of an update or deletion */
 	bool	   *unchanged;		/* for each column: the last decoded row keeps the old value */
@@ -205,6 +208,8 @@ insert_batch(Target *target, int options)
 	for (int i = 0; i < n; i++)
 	{
 		raft_inserter_insert(target->inserter, target->batch[i], target->search != NULL);
+		if (target->delegation != NULL)
+			raft_delegation_insert(target->delegation, target->batch[i], false);
 		ExecClearTuple(target->batch[i]);
 	}
 	target->n_batched = 0;
@@ -252,6 +257,8 @@ update_found(Target *target, const RaftWanted *wanted)
 	raft_storage_tighten(target->table, loosened);
 	raft_inserter_update(target->inserter, target->row, which, wanted->unchanged,
 						 expects_garbage(target));
+	if (target->delegation != NULL && which == TU_All)
+		raft_delegation_insert(target->delegation, target->row, expects_garbage(target));
 }
 
 /*
@@ -326,13 +333,15 @@ reopen_indexes(Target *target)
 {
 	MemoryContext old_context = MemoryContextSwitchTo(target->context);
 
+	raft_index_workers_wait();
+	target->delegation = NULL;
 	raft_search_restart(target->search, target->found);
 	raft_search_end(target->search);
 	ExecCloseIndices(target->result);
 	target->result->ri_NumIndices = 0;
 	if (target->settings[0] != '\0')
-		raft_index_settings_use(target->settings, target->table);	/* a build has its own */
-	target->inserter = raft_inserter_begin(target->result, target->estate);
+		raft_index_settings_use(target->settings, target->table, NULL); /* a build has its own */
+	target->inserter = raft_inserter_begin(target->result, target->estate, RelationGetIndexList(target->table));
 	target->search = raft_search_begin(target->result, target->columns);
 	MemoryContextSwitchTo(old_context);
 }
@@ -347,6 +356,7 @@ reopen_indexes(Target *target)
 static void
 build_keys(Target *target)
 {
+	raft_index_workers_wait();
 	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
 	{
 		if (unbuilt->table != RelationGetRelid(target->table) || !unbuilt->is_constraint ||
@@ -414,6 +424,8 @@ change_row(Target *target, RaftRowOperation operation)
 			reopen_indexes(target);
 		if (raft_keeps_events() && !raft_has_replica_identity(target->table))
 			provide_replica_identity(target);
+		if (target->delegation != NULL)
+			raft_delegation_exclude(target->delegation, raft_search_index(target->search));
 	}
 	if (!target->decoder->has_events)
 		raft_search_skip_new_rows(target->search);
@@ -571,7 +583,8 @@ begin_target(Target *target, Relation table)
 	target->estate->es_snapshot = GetActiveSnapshot();
 	target->result = makeNode(ResultRelInfo);
 	InitResultRelInfo(target->result, table, 0, NULL, 0);
-	target->inserter = raft_inserter_begin(target->result, target->estate);
+	target->inserter = raft_inserter_begin(target->result, target->estate, RelationGetIndexList(target->table));
+	target->delegation = raft_delegation_begin(target->result, target->inserter, target->settings);
 	target->calls_functions = raft_inserter_calls_functions(target->inserter);
 	target->found = table_slot_create(table, NULL);
 	target->row = table_slot_create(table, NULL);
@@ -604,6 +617,7 @@ raft_targets_close(RaftTargets *targets)
 		return;
 	if (targets->continued != NULL)
 		raft_report_corrupted("a table whose rows do not continue");
+	raft_index_workers_wait();
 	foreach_ptr(Target, target, targets->open)
 		end_target(target);
 	MemoryContextDelete(targets->context);
@@ -658,6 +672,7 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 	raft_invalid_switch_off(table);
 	if (decoded->is_emptied)
 	{
+		raft_index_workers_forbid();	/* a function of theirs might wait for this table */
 		raft_storage_renew(table);
 		if (!decoder->has_events)
 			raft_storage_log_truncate(list_make1_oid(decoded->oid), 0);
@@ -668,7 +683,7 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 		 * into effect.
 		 */
 		if (decoded->settings != NULL)
-			raft_index_settings_use(decoded->settings, table);
+			raft_index_settings_use(decoded->settings, table, NULL);
 	}
 	target->options = decoded->is_frozen ? TABLE_INSERT_FROZEN : 0;
 	begin_target(target, table);
@@ -705,6 +720,7 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 	Target	   *target = decoded->is_emptied ? NULL : find_target(targets, decoder, decoded);
 	Relation	table = target != NULL ? target->table : open_table(decoded);
 	RaftSelf	self;
+	const char *path = NULL;
 	const char *first_row;
 	int			n_rows;
 
@@ -715,9 +731,11 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 		raft_targets_close(targets);
 	raft_become_user(table->rd_rel->relowner, RAFT_RESTRICTED_READ_ONLY, &self);
 	if (decoded->settings != NULL)
-		raft_index_settings_use(decoded->settings, table);
+		path = raft_index_settings_use(decoded->settings, table, target != NULL ? target->search_path : NULL);
 	if (target == NULL)
 		target = add_target(targets, decoder, decoded, table);
+	if (path != NULL && target->search_path == NULL)
+		target->search_path = MemoryContextStrdup(target->context, path);
 	if ((targets->are_many || targets->continued != NULL) && target->bulk == NULL)
 	{
 		MemoryContext old_context = MemoryContextSwitchTo(target->context);

@@ -22,7 +22,9 @@
 #include "access/heapam_xlog.h"
 #include "catalog/pg_constraint.h"
 #include "libpq/pqformat.h"
+#include "miscadmin.h"
 #include "replication/message.h"
+#include "replication/slot.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/identity.h"
 #include "replication/writeset/layout.h"
@@ -371,4 +373,13 @@ raft_logical_record_apply(const RaftSegment *segment)
 	while (in.cursor < in.len)
 		tables = lappend_oid(tables, pq_getmsgint(&in, sizeof(Oid)));
 	raft_storage_log_truncate(tables, flags);
+}
+
+bool
+raft_has_logical_slot(void)
+{
+	int			n_slots;
+	int			n_active;
+
+	return raft_keeps_events() && ReplicationSlotsCountDBSlots(MyDatabaseId, &n_slots, &n_active);
 }

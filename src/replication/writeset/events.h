@@ -123,4 +123,7 @@ extern void raft_logical_record_encode(const RaftLogicalRecord *record, StringIn
  */
 extern void raft_logical_record_apply(const RaftSegment *segment);
 
+/* Returns true if this server has a logical slot in the current database. */
+extern bool raft_has_logical_slot(void);
+
 #endif							/* RAFT_WRITESET_EVENTS_H */

@@ -33,6 +33,7 @@
 #include "catalog/index.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
+#include "replication/index_workers/index_workers.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
@@ -471,7 +472,7 @@ prefetch_window(void *arg)
 /* --- the interface --- */
 
 /*
- * Returns true if this process has read so much from a device since the last call, also by
+ * Returns true if we and our index workers have read so much from a device since the last call, also by
  * prefetching, that prefetching for the n_rows rows in between would pay.  On cached data it only
  * costs time, and PostgreSQL's own counters cannot tell the disk from the kernel's cache.
  */
@@ -482,7 +483,7 @@ reads_from_disk(int n_rows)
 	long		before = usage.ru_inblock;	/* in units of 512 bytes */
 
 	(void) getrusage(RUSAGE_SELF, &usage);
-	return raft_crosses(ROWS_PER_READ, (usage.ru_inblock - before) / (BLCKSZ / 512) >
+	return raft_crosses(ROWS_PER_READ, (usage.ru_inblock - before + raft_index_workers_take_reads()) / (BLCKSZ / 512) >
 						n_rows / raft_threshold(ROWS_PER_READ));
 }
 

@@ -149,9 +149,9 @@ raft_launcher_register(RaftGroupWatch watch)
 	static int	configured;
 	BackgroundWorker worker = {0};
 
-	/* Add slots for the launcher and all groups; InitializeMaxBackends() has not run yet. */
+	/* Add slots for all our workers; InitializeMaxBackends() has not run yet. */
 	raft_detach_setting("max_worker_processes", &configured);
-	max_worker_processes += 1 + raft_max_groups * WORKERS_PER_GROUP;
+	max_worker_processes += 1 + raft_max_groups * WORKERS_PER_GROUP + RAFT_MAX_INDEX_WORKERS;
 
 	watch_group = watch;
 	strlcpy(worker.bgw_name, "raft_pg launcher", sizeof(worker.bgw_name));

@@ -1,0 +1,391 @@
+/*-------------------------------------------------------------------------
+ *
+ * dispatch.c
+ *	  The applier's side: decides which rows go to index workers, queues them, and waits.
+ *
+ * Handing a row over costs processor time, which pays only if the applier has much to do.  So it
+ * inserts all entries itself, and measures them, until they have cost HAND_OVER_US in this transaction
+ * or the last.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/index_workers/pool.h"
+
+#include "access/xact.h"
+#include "catalog/pg_am.h"
+#include "commands/defrem.h"
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "port/pg_bitutils.h"
+#include "replication/order/pressure.h"
+#include "storage/lmgr.h"
+#include "util/assert.h"
+#include "util/threshold.h"
+#include "utils/rel.h"
+
+#define HAND_OVER_US	2000
+
+/*
+ * With this backlog for each worker, the applier starts another one, or waits.  The second limit lets
+ * its transactions end in time.
+ */
+#define GROW_US			1000
+#define BACKLOG_US		10000
+
+/* How long the applier waits for its first worker, before it goes on without for the time being. */
+#define START_WAIT_MS	10
+
+/* The workers have failed if they keep the applier waiting for so long. */
+#define STALL_MS		30000
+
+struct RaftDelegation
+{
+	Oid			table;
+	RaftInserter *inserter;
+	List	   *indexes;		/* their OIDs */
+	const char *settings;
+	RaftTableHints *hints;
+	uint64		round;			/* the last round in which the table had jobs; 0 = none */
+	int			position;		/* its place in RaftPool.tables during that round */
+};
+
+/* This process's pool; NULL until it is first needed, and after an error. */
+static dsm_segment *segment = NULL;
+static RaftPool *pool = NULL;
+
+static struct
+{
+	bool		is_allowed;
+	bool		is_used;
+	double		cost;			/* of the entries in delegated indexes, whoever has made them */
+	double		previous_cost;	/* that of the last transaction */
+}			transaction;
+
+/* The current round or, if it has no tables, the next. */
+static struct
+{
+	uint64		number;
+	int			n_tables;
+	int64		costs[RAFT_POOL_TABLES];
+	int			n_unpublished;	/* jobs in the ring that RaftPool.queued does not count yet */
+	int64		unpublished_cost;
+}			current = {.number = 1};
+
+/* --- rounds --- */
+
+/* Creates the pool, unless the server is out of DSM segments. */
+static bool
+create_pool(void)
+{
+	if ((segment = dsm_create(sizeof(RaftPool), DSM_CREATE_NULL_IF_MAXSEGMENTS)) == NULL)
+		return false;
+	dsm_pin_mapping(segment);
+	pool = memset(dsm_segment_address(segment), 0, offsetof(RaftPool, tables));
+	SpinLockInit(&pool->mutex);
+	pg_atomic_init_u64(&pool->reads, 0);
+	pool->applier = MyLatch;
+	pool->wake_at = -1;
+	return true;
+}
+
+/* Begins a round if a worker is there, which then cannot be the last to leave. */
+static bool
+try_begin_round(void)
+{
+	SpinLockAcquire(&pool->mutex);
+	pool->round = pool->attached != 0 ? current.number : 0;
+	SpinLockRelease(&pool->mutex);
+	return pool->round != 0;
+}
+
+/* Begins a round, starting a worker if necessary.  Returns false if there is none yet. */
+static bool
+begin_round(void)
+{
+	RaftTime	deadline;
+
+	transaction.is_used = true; /* even a lack of shared memory must cost only the workers */
+	if (pool == NULL && !create_pool())
+		return false;
+	if (try_begin_round())
+		return true;
+	if (!raft_pool_grow(dsm_segment_handle(segment), 1))
+		return false;
+	deadline = raft_deadline_in(raft_threshold(START_WAIT_MS));
+	while (raft_crosses(START_WAIT_MS, !try_begin_round()) && raft_now() < deadline)
+	{
+		raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftIndexWorkers"));
+		CHECK_FOR_INTERRUPTS();
+	}
+	return pool->round != 0;
+}
+
+static void
+forget_round(void)
+{
+	current.number++;
+	current.n_tables = current.n_unpublished = current.unpublished_cost = 0;
+}
+
+/*
+ * Lets the workers see the new jobs, and wakes or starts one.  The worker with the lowest number is
+ * preferred, so that needless ones stay idle, and exit.  Returns the backlog if the applier should
+ * wait, and otherwise 0.
+ */
+static int64
+publish_jobs(void)
+{
+	Latch	   *sleeper = NULL;
+	uint64		attached;
+	int64		backlog;
+	int64		n_jobs;
+	int			n_workers;
+
+	SpinLockAcquire(&pool->mutex);
+	pool->queued += current.n_unpublished;
+	backlog = pool->backlog += current.unpublished_cost;
+	n_jobs = pool->queued - pool->claimed;
+	attached = pool->attached;
+	if (pool->sleeping != 0)
+		sleeper = pool->latches[pg_rightmost_one_pos64(pool->sleeping)];
+	pool->sleeping &= pool->sleeping - 1;
+	SpinLockRelease(&pool->mutex);
+
+	current.n_unpublished = current.unpublished_cost = 0;
+	n_workers = pg_popcount64(attached);
+	raft_assert(n_jobs <= RAFT_POOL_JOBS);
+	if (sleeper != NULL)
+		SetLatch(sleeper);
+	else if (raft_exceeds(backlog / Max(n_workers, 1), GROW_US))
+		(void) raft_pool_grow(dsm_segment_handle(segment), n_workers + Min(n_workers, n_jobs));
+	return raft_exceeds(n_jobs + RAFT_CLAIM_JOBS, RAFT_POOL_JOBS) ||
+		(n_jobs > 2 * n_workers && raft_exceeds(backlog / Max(n_workers, 1), BACKLOG_US)) ? backlog : 0;
+}
+
+/* Returns raft_pool_has_reached(), and if that is false, asks to be woken.  Raises workers' errors. */
+static bool
+has_reached(int64 goal, RaftTime deadline)
+{
+	bool		is_late = raft_now() >= deadline;
+	bool		is_reached;
+	bool		has_failed;
+
+	SpinLockAcquire(&pool->mutex);
+	is_reached = raft_pool_has_reached(pool, goal);
+	has_failed = pool->has_failed |= !is_reached && (is_late || pool->attached == 0);
+	pool->wake_at = is_reached ? -1 : goal;
+	SpinLockRelease(&pool->mutex);
+	if (has_failed)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("an index worker has not completed its work")));
+	return is_reached;
+}
+
+/*
+ * Waits until raft_pool_has_reached() this goal.  Back pressure charges the time to the round's
+ * costliest table, which need not be the one that the applier is writing.
+ */
+static void
+await_backlog(int64 goal)
+{
+	RaftTime	deadline = raft_deadline_in(STALL_MS);
+	char		activity[NAMEDATALEN];
+	int			costliest = 0;
+
+	for (int i = 1; i < current.n_tables; i++)
+		costliest = current.costs[i] > current.costs[costliest] ? i : costliest;
+
+	/* Before PostgreSQL 17, the wait event has no name of its own. */
+	strlcpy(activity, MyBEEntry->st_activity_raw, sizeof(activity));
+	pgstat_report_activity(STATE_RUNNING, "waiting for index workers");
+	while (!has_reached(goal, deadline))
+	{
+		raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftIndexWorkers"));
+		raft_pressure_measure(pool->tables[costliest].oid, 0, 0);
+		CHECK_FOR_INTERRUPTS();
+	}
+	pgstat_report_activity(STATE_RUNNING, activity);
+}
+
+/* --- the applier's transaction --- */
+
+void
+raft_index_workers_allow(void)
+{
+	raft_assert(current.n_tables == 0);
+	transaction.is_allowed = raft_max_index_workers != 0;
+	transaction.is_used = false;
+	transaction.previous_cost = transaction.cost;
+	transaction.cost = 0;
+}
+
+void
+raft_index_workers_wait(void)
+{
+	if (current.n_tables == 0)
+		return;
+	if (current.n_unpublished > 0)
+		(void) publish_jobs();
+	await_backlog(0);
+	raft_assert(pool->claimed == pool->queued);
+	SpinLockAcquire(&pool->mutex);
+	pool->round = 0;
+	SpinLockRelease(&pool->mutex);
+	forget_round();
+}
+
+void
+raft_index_workers_forbid(void)
+{
+	transaction.is_allowed = false;
+	raft_index_workers_wait();
+}
+
+bool
+raft_index_workers_are_used(void)
+{
+	return transaction.is_used;
+}
+
+/* The workers may go on for a moment, in the old segment: index_row() says why that is safe. */
+void
+raft_index_workers_stop(void)
+{
+	transaction.is_allowed = transaction.is_used = false;
+	if (pool == NULL)
+		return;
+	raft_pool_terminate(dsm_segment_handle(segment));
+	pool = NULL;
+	forget_round();
+	dsm_detach(segment);
+}
+
+long
+raft_index_workers_take_reads(void)
+{
+	return pool == NULL ? 0 : (long) pg_atomic_exchange_u64(&pool->reads, 0);
+}
+
+/* --- tables --- */
+
+/*
+ * Returns true if another transaction can insert into this index on the applier's behalf.
+ *
+ * A uniqueness check would wait for the applier's own deletions.  And the access method must have
+ * written its pages when aminsert returns, without regard to the transaction.  Nothing in
+ * IndexAmRoutine says so, and some keep a buffer or a lock until the commit.  BRIN is too cheap.
+ */
+static bool
+can_delegate(Relation index)
+{
+	static const char *const methods[] = {"btree", "hash", "gist", "spgist", "gin", "bloom", "hnsw", "ivfflat"};
+	const char *method;
+
+	if (index->rd_index->indisunique || index->rd_index->indisexclusion || !index->rd_index->indisvalid)
+		return false;
+	method = get_am_name(index->rd_rel->relam);
+	for (int i = 0; i < (int) lengthof(methods); i++)
+	{
+		if (strcmp(method, methods[i]) == 0)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * A transaction that has truncated the table, or built or invalidated one of its indexes, has a lock
+ * that keeps the workers out.  They would not see the new files anyway.
+ */
+RaftDelegation *
+raft_delegation_begin(ResultRelInfo *table, RaftInserter *inserter, const char *settings)
+{
+	Relation	relation = table->ri_RelationDesc;
+	RaftDelegation *delegation;
+	List	   *indexes = NIL;
+
+	for (int i = 0; transaction.is_allowed && i < table->ri_NumIndices; i++)
+	{
+		if (can_delegate(table->ri_IndexRelationDescs[i]) && !raft_reaches(list_length(indexes), RAFT_POOL_INDEXES))
+			indexes = lappend_oid(indexes, RelationGetRelid(table->ri_IndexRelationDescs[i]));
+	}
+	if (indexes == NIL || relation->rd_rel->relam != HEAP_TABLE_AM_OID ||
+		CheckRelationLockedByMe(relation, ShareLock, true) || raft_reaches(strlen(settings), RAFT_POOL_SETTINGS))
+		return NULL;
+	raft_inserter_delegate(inserter, indexes);
+	delegation = palloc(sizeof(RaftDelegation));
+	*delegation = (RaftDelegation) {
+		.table = relation->rd_id,.inserter = inserter,.indexes = indexes,.settings = settings,
+		.hints = raft_table_hints(relation->rd_id)
+	};
+	return delegation;
+}
+
+void
+raft_delegation_exclude(RaftDelegation *delegation, Oid index)
+{
+	if (!list_member_oid(delegation->indexes, index))
+		return;
+	if (delegation->round == current.number)
+		raft_index_workers_wait();
+	delegation->indexes = list_delete_oid(delegation->indexes, index);
+	raft_inserter_delegate(delegation->inserter, delegation->indexes);
+}
+
+/* Adds the table to the round, and returns true, if its rows are to go to the workers from now on. */
+static bool
+join_round(RaftDelegation *delegation)
+{
+	RaftPoolTable *table;
+
+	if (!transaction.is_allowed || !raft_reaches(Max(transaction.cost, transaction.previous_cost), HAND_OVER_US) ||
+		raft_now() < pg_atomic_read_u64(&delegation->hints->serial_until) ||
+		raft_reaches(current.n_tables, RAFT_POOL_TABLES) || (current.n_tables == 0 && !begin_round()))
+		return false;
+	delegation->round = current.number;
+	delegation->position = current.n_tables++;
+	current.costs[delegation->position] = 0;
+
+	table = &pool->tables[delegation->position];
+	table->oid = delegation->table;
+	table->xmin = GetCurrentTransactionId();
+	table->n_indexes = 0;
+	foreach_oid(index, delegation->indexes)
+		table->indexes[table->n_indexes++] = index;
+	strlcpy(table->settings, delegation->settings, sizeof(table->settings));
+	return true;
+}
+
+/* Queues a job.  Waits afterwards if the workers have enough, so the ring always has room. */
+static void
+add_job(RaftPoolJob job)
+{
+	int64		backlog;
+
+	pool->jobs[(pool->queued + current.n_unpublished++) % RAFT_POOL_JOBS] = job;
+	current.unpublished_cost += job.cost;
+	current.costs[job.table] += job.cost;
+	if (!raft_reaches(current.unpublished_cost, RAFT_CLAIM_US) && !raft_reaches(current.n_unpublished, RAFT_CLAIM_JOBS))
+		return;
+	while ((backlog = publish_jobs()) > 0)
+		await_backlog(backlog / 2);
+}
+
+void
+raft_delegation_insert(RaftDelegation *delegation, TupleTableSlot *row, bool expects_garbage)
+{
+	RaftTableHints *hints = delegation->hints;
+
+	if (delegation->indexes == NIL)
+		return;
+	if (delegation->round == current.number || join_round(delegation))
+		add_job((RaftPoolJob) {row->tts_tid, delegation->position, expects_garbage, (uint32) Min(hints->cost, 1e9) + 1});
+	else
+	{
+		RaftTime	start = raft_now();
+
+		raft_inserter_insert_delegated(delegation->inserter, row, expects_garbage);
+		(void) raft_table_hints_measure(hints, start);
+	}
+	transaction.cost += hints->cost;
+}

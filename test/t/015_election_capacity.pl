@@ -125,7 +125,7 @@ $standby->set_standby_mode;
 ok($standby->start(fail_ok => 1), 'a standby starts with the settings of its source');
 $standby->stop;
 $standby->append_conf('postgresql.auto.conf',
-	"shared_preload_libraries = ''\nmax_connections = 96\nmax_worker_processes = 54");
+	"shared_preload_libraries = ''\nmax_connections = 96\nmax_worker_processes = 118");
 ok($standby->start(fail_ok => 1), 'a standby without raft_pg starts with the sums of the manual');
 
 done_testing();

@@ -19,6 +19,7 @@ my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.max_groups'              => 2,
 		'max_worker_processes'            => 0,
+		'max_parallel_workers'            => 100,
 		'max_logical_replication_workers' => 0 });
 my $node = $cluster->node('a');
 $clock->run(sub { $cluster->start_servers });
@@ -62,10 +63,17 @@ sub take_slot
 		WHERE name IN ('force_parallel_mode', 'debug_parallel_query')});
 	$queries[-1]->send_query('SELECT pg_sleep(600)');
 	return $cluster->wait_until('the parallel query',
-		sub { value_in('first', $count) == @queries });
+		sub { value_in('first', $count) == 64 + @queries });
 }
 
 # --- too few background workers ---
+
+# One query borrows the 64 slots of the index workers.
+my $borrower = $cluster->client('a');
+$borrower->run(
+	'CREATE TABLE wide WITH (parallel_workers = 64) AS SELECT FROM generate_series(1, 30000)',
+	'SET max_parallel_workers_per_gather = 64; SET parallel_setup_cost = 0');
+$borrower->send_query('SELECT count(*) FROM wide WHERE pg_sleep(600) IS NULL');
 
 # This leaves enough for the launcher, one group with its spare slot, and another parallel query.
 take_slot() foreach 1 .. 5;

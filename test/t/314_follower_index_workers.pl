@@ -108,7 +108,7 @@ is_complete('own', 'the applier fills a costly unique index');
 is(on_follower("SELECT count(*) $workers"),
 	0, 'no worker starts for a unique index or an unknown access method');
 
-create_table('item', q{RETURN current_user || ' ' || current_setting('shop.tenant')});
+create_table('item', q{RETURN current_user || ' ' || current_setting('shop.tenant', true)});
 $joe->run('SET shop.tenant = north');
 my $pid = hold_worker('index_worker_inserting', rows('item'));
 $cluster->becomes(
@@ -116,9 +116,9 @@ $cluster->becomes(
 	q{SELECT backend_type FROM pg_stat_activity WHERE query = 'waiting for index workers'},
 	'raft_pg applier',
 	'pg_stat_activity shows that the applier waits for its workers');
-$cluster->becomes(
-	[$follower], q{SELECT takeover_time > '0.5s' FROM pg_stat_raft},
-	't',         'takeover_time counts the wait for workers');
+$cluster->becomes([$follower],
+	qq{SELECT takeover_time > '0.5s' FROM raft_cluster WHERE node = '$follower'},
+	't', 'takeover_time counts the wait for workers');
 cmp_ok(
 	on_follower('SELECT count(*) FROM item'),
 	'<',
@@ -139,14 +139,15 @@ is( count_indexed(q{item WHERE item(i) = 'joe north'}),
 foreach my $point (qw(index_worker_fetching index_worker_inserting))
 {
 	$pid = hold_worker($point, rows('item', 20));
+	$inject->set($point, "wait $pid");
 	$cluster->wait_until(
 		'the applier',
 		sub {
 			on_follower(
 				q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE query = 'waiting for index workers'}
 			);
-			on_follower('SELECT count(*) FROM item') == $joe->value('SELECT count(*) FROM item');
 		});
+	$cluster->catch_up;
 	$cluster->execute($follower, 'VACUUM (INDEX_CLEANUP on, TRUNCATE off) item');
 	$inject->clear($point);
 	$joe->run(rows('item'));

@@ -199,13 +199,20 @@ await_backlog(int64 goal)
 	/* Before PostgreSQL 17, the wait event has no name of its own. */
 	strlcpy(activity, MyBEEntry->st_activity_raw, sizeof(activity));
 	pgstat_report_activity(STATE_RUNNING, "waiting for index workers");
-	while (!has_reached(goal, deadline))
+	PG_TRY();
 	{
-		raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftIndexWorkers"));
-		raft_pressure_measure(pool->tables[costliest].oid, 0, 0);
-		CHECK_FOR_INTERRUPTS();
+		while (!has_reached(goal, deadline))
+		{
+			raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftIndexWorkers"));
+			raft_pressure_measure(pool->tables[costliest].oid, 0, 0);
+			CHECK_FOR_INTERRUPTS();
+		}
 	}
-	pgstat_report_activity(STATE_RUNNING, activity);
+	PG_FINALLY();
+	{
+		pgstat_report_activity(STATE_RUNNING, activity);
+	}
+	PG_END_TRY();
 }
 
 /* --- the applier's transaction --- */

@@ -45,7 +45,7 @@
 /*
  * The built-in settings on which the results of built-in functions depend, called "formats" in this
  * file.  Each name is paired with the value that a worker uses if the settings sent by the leader
- * do not mention it.  These are the values that the applier has anyway (apply/session.c).
+ * do not mention it.  These are the values that the applier has anyway (util/forced_settings.c).
  */
 static const char *const formats[][2] = {
 	{"array_nulls", "on"}, {"bytea_output", "hex"}, {"datestyle", "ISO, MDY"},

@@ -4,7 +4,7 @@
  *	  Properties of the database that must be the same on all members.
  *
  * A command must have the same effect on every node.  The applier sets everything that a session
- * can set (replication/apply/session.c).  Properties that were fixed when the database was created
+ * can set (util/forced_settings.c).  Properties that were fixed when the database was created
  * are sent at the start of each stream, and we refuse a node whose database differs from ours.
  *
  * The major version of PostgreSQL may differ, because members are upgraded one at a time.

@@ -190,14 +190,13 @@ static void
 await_backlog(int64 goal)
 {
 	RaftTime	deadline = raft_deadline_in(STALL_MS);
-	char		activity[NAMEDATALEN];
+	const char *activity = pgstat_get_backend_current_activity(MyProcPid, false);
 	int			costliest = 0;
 
 	for (int i = 1; i < current.n_tables; i++)
 		costliest = current.costs[i] > current.costs[costliest] ? i : costliest;
 
 	/* Before PostgreSQL 17, the wait event has no name of its own. */
-	strlcpy(activity, MyBEEntry->st_activity_raw, sizeof(activity));
 	pgstat_report_activity(STATE_RUNNING, "waiting for index workers");
 	PG_TRY();
 	{

@@ -35,6 +35,12 @@
 /* How long the applier waits for its first worker, before it goes on without for the time being. */
 #define START_WAIT_MS	10
 
+/*
+ * A round ends after so long.  While one worker empties a GIN index's pending list, the others go on
+ * filling it, and faster.  In a large transaction, each such job would take longer than the last.
+ */
+#define ROUND_MS		250
+
 /* The workers have failed if they keep the applier waiting for so long. */
 #define STALL_MS		30000
 
@@ -65,6 +71,7 @@ static struct
 static struct
 {
 	uint64		number;
+	RaftTime	start;
 	int			n_tables;
 	int64		costs[RAFT_POOL_TABLES];
 	int			n_unpublished;	/* jobs in the ring that RaftPool.queued does not count yet */
@@ -92,6 +99,7 @@ create_pool(void)
 static bool
 try_begin_round(void)
 {
+	current.start = raft_now();
 	SpinLockAcquire(&pool->mutex);
 	pool->round = pool->attached != 0 ? current.number : 0;
 	SpinLockRelease(&pool->mutex);
@@ -175,7 +183,7 @@ has_reached(int64 goal, RaftTime deadline)
 	has_failed = pool->has_failed |= !is_reached && (is_late || pool->attached == 0);
 	pool->wake_at = is_reached ? -1 : goal;
 	SpinLockRelease(&pool->mutex);
-	if (has_failed)
+	if (raft_crosses(STALL_MS, has_failed))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("an index worker has not completed its work")));
@@ -375,6 +383,8 @@ add_job(RaftPoolJob job)
 		return;
 	while ((backlog = publish_jobs()) > 0)
 		await_backlog(backlog / 2);
+	if (raft_reaches((raft_now() - current.start) / 1000, ROUND_MS))
+		raft_index_workers_wait();
 }
 
 void

@@ -29,6 +29,7 @@
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "util/threshold.h"
+#include "utils/inval.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
@@ -37,8 +38,9 @@
 #define YIELD_AFTER_MS		1000
 #define EXIT_AFTER_MS		10000
 
-/* A table at which a worker has had an error gets no workers for so long. */
+/* A table at which a worker has had an error gets no workers for so long; less after a lock conflict. */
 #define SERIAL_MS			60000
+#define LOCKED_MS			1000
 
 /* An element of RaftPool.tables, as this worker has opened it. */
 typedef struct OpenTable
@@ -224,6 +226,7 @@ run_jobs(RaftPoolJob *jobs, int n)
 	long		reads = usage.ru_inblock;
 	RaftTime	start = raft_now();
 
+	AcceptInvalidationMessages();	/* others commit DDL during a parallel applier's round */
 	for (RaftPoolJob *job = jobs; job < jobs + n; job++)
 	{
 		CHECK_FOR_INTERRUPTS();
@@ -351,14 +354,17 @@ static void
 give_up(void)
 {
 	ErrorData  *error;
+	int			delay_ms = raft_threshold(SERIAL_MS);
 
 	raft_worker_end_if_asked();
 	MemoryContextSwitchTo(TopMemoryContext);
 	error = CopyErrorData();
-	FlushErrorState();
 	if (!raft_crosses(SERIAL_MS, OidIsValid(job_table)))
-		return;
-	pg_atomic_write_u64(&raft_table_hints(job_table)->serial_until, raft_now() + raft_threshold(SERIAL_MS) * 1000);
+		PG_RE_THROW();
+	FlushErrorState();
+	if (error->sqlerrcode == ERRCODE_LOCK_NOT_AVAILABLE)
+		delay_ms = Min(delay_ms, LOCKED_MS);
+	pg_atomic_write_u64(&raft_table_hints(job_table)->serial_until, raft_deadline_in(delay_ms));
 	ereport(LOG,
 			(errmsg("the applier will index the rows of table %s without index workers for a while",
 					entered != NULL ? psprintf("\"%s\"", RelationGetRelationName(entered->relation)) : psprintf("%u", job_table)),

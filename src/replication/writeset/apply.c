@@ -672,7 +672,6 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 	raft_invalid_switch_off(table);
 	if (decoded->is_emptied)
 	{
-		raft_index_workers_forbid();	/* a function of theirs might wait for this table */
 		raft_storage_renew(table);
 		if (!decoder->has_events)
 			raft_storage_log_truncate(list_make1_oid(decoded->oid), 0);
@@ -792,6 +791,8 @@ apply_all(RaftTargets *targets, RaftDecoder *decoder, const char *data, Size siz
 			targets->build_indexes(targets->build_arg);
 			targets->build_indexes = NULL;
 		}
+		if (table.is_emptied)
+			raft_index_workers_forbid();	/* our exclusive lock would be in their way */
 		apply_table(targets, decoder, &table);
 	}
 }

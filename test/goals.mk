@@ -12,12 +12,12 @@
 #   make unit [TEST=]             run the unit tests of the core, the codecs and the commit order
 #   make check-long [TESTS=]      run the long forms of tests that walk through crashes, failures
 #                                 and random steps
-#   make torture [ROUNDS=50 MINUTES=30 SEED= JOBS=1]
+#   make torture [ROUNDS=50 MINUTES=30 SEED= INDEX_WORKERS= JOBS=1]
 #                                 faults of all kinds under load: nothing is lost, and what clients
 #                                 see is consistent
 #   make soak [MINUTES=60]        a mixed load with changes of leader: memory, file descriptors and
 #                                 raft_pg's tables stay level
-#   make differential [TRANSACTIONS=10000 SEED= WITHOUT= SCRIPT= DENSE= WAL_LEVEL= JOBS=1]
+#   make differential [TRANSACTIONS=10000 SEED= WITHOUT= SCRIPT= DENSE= INDEX_WORKERS= WAL_LEVEL= JOBS=1]
 #                                 random transactions do on a group what they do on a plain server
 #   make check-versions [PG_VERSIONS='15 16 17 18 19' PG_SOURCES='/tree ..' ASSERTIONS=no]
 #                                 make check EXTRA=1 and pg_upgrade on servers built from source

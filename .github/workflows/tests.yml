@@ -87,7 +87,9 @@ jobs:
         goal:
           - check-long
           - torture
+          - torture TESTS=torture INDEX_WORKERS=1
           - differential
+          - differential INDEX_WORKERS=1
           - mutants
           - apps
           - explore

@@ -56,6 +56,8 @@ sub logs
 		# The applier takes over from a parallel applier that fails, and so would hide its faults.
 		found(applier => "$1 on $name")
 		  if $news =~ /(parallel applier: DETAIL: +(?:attempted to|tuple |table .* differs).*)/;
+		found(applier => "$1 on $name")
+		  if $news =~ /(index worker: WARNING: .*(?:leak|not closed).*)/;
 		found(applier => "$1 on $name") if $news =~ /(terminated by signal \d+|PANIC: .*|TRAP: .*)/;
 		found(applier => "$1 on $name") if $news =~ /(raft_pg assertion .*)/;
 	}
@@ -246,7 +248,7 @@ sub catalogs
 	return;
 }
 
-# Does amcheck find every row in every index?  Errors outside class XX come from the script's own
+# Does every index have every row?  Errors outside class XX come from the script's own
 # functions and types, as on a plain server.  The options are those of RaftIndexes::damage().
 sub indexes
 {
@@ -254,7 +256,7 @@ sub indexes
 	my @damage = grep { !/^\w+: [0-9P]\w{4} / } split /\n(?=\w+: )/,
 	  RaftIndexes::damage($servers->cluster, %options);
 
-	found(indexes => 'amcheck finds damage', @damage) if @damage;
+	found(indexes => 'an index is damaged', @damage) if @damage;
 	return;
 }
 

@@ -26,6 +26,7 @@ use strict;
 use warnings;
 
 use Choice;
+use RaftIndexWorkers;
 
 # Positions run from 2 to $last, so that flipping the lowest bit swaps neighbors.
 my $last      = 601;
@@ -241,6 +242,9 @@ sub create
 	push @lines, "ALTER TABLE $name ALTER c3 SET STORAGE EXTERNAL" if chance(50);
 	push @lines, $key =~ s/@/$name/r                               if $key;
 	push @lines, "CREATE INDEX ON $name " . deal(\@indexes) foreach 1 .. pick(0, 1, 1, 2, 2, 3);
+	push @lines,
+	  map { "CREATE INDEX ON $name $_" } grep { /USING gi/ && "@lines" !~ /\Q$_/ } @indexes
+	  if $RaftIndexWorkers::is_on;
 	run($_)
 	  foreach join(' \; ', @lines),
 	  "INSERT INTO $name SELECT $list, 0 FROM generate_series(-600, -1) id, LATERAL (SELECT id) s (c0)",

@@ -115,6 +115,23 @@ sub no_key
 		change());
 }
 
+# Index workers fill several indexes and tables, and then fail at a function that reads a table.
+sub index_workers
+{
+	return (
+		q{CREATE FUNCTION reads(int) RETURNS int IMMUTABLE LANGUAGE plpgsql}
+		  . q{ AS 'BEGIN IF $1 < 0 THEN PERFORM FROM pg_am; END IF; RETURN $1; END'},
+		repeated(
+			3, 'CREATE TABLE t@ (id int); CREATE INDEX ON t@ (reads(id)); CREATE INDEX ON t@ (id)'),
+		'CREATE INDEX ON t (c1) \; CREATE INDEX ON t (c2)',
+		'CREATE TABLE t4 (id int) \; CREATE INDEX ON t4 (id)',
+		'-- compare',
+		(change() . ' \; ' . repeated(4, 'INSERT INTO t@ SELECT id FROM t')) x 2,
+		'INSERT INTO t1 SELECT 900 - id FROM t',
+		'-- compare',
+		'DROP TABLE t1, t2, t3, t4 \; DROP FUNCTION reads');
+}
+
 sub streamed_migration
 {
 	return (
@@ -200,7 +217,7 @@ my @scenarios = (
 	\&lagging_followers,     \&many_tables,  \&many_schemas,      \&many_roles,
 	\&reindex_beside_others, \&unbuilt_keys, \&no_key,            \&streamed_migration,
 	\&large_objects,         \&long_values,  \&cycling_sequences, \&transaction_ids,
-	\&logical_decoding);
+	\&logical_decoding,      \&index_workers);
 
 # Option: seed.
 sub script

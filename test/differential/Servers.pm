@@ -194,6 +194,19 @@ sub set_small_entries
 	return $self->update_settings;
 }
 
+# With wal_level = logical, gives only the first follower a slot, so that only the other applies batches.
+sub renew_slot
+{
+	my ($self) = @_;
+
+	return               if $self->admin('plain')->value('SHOW wal_level') ne 'logical';
+	$self->{slot}->close if $self->{slot};
+	$self->{slot} = $self->client(($self->followers)[0]);
+	return $self->{slot}->value(
+		q{SELECT pg_create_logical_replication_slot('s' || pg_backend_pid(), 'pgoutput', temporary => true)}
+	);
+}
+
 # Kills all processes of a member, whatever they are doing, and starts it again.  If it has led, any
 # member may lead afterwards.  Returns the error, if any.
 sub crash

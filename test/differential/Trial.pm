@@ -19,6 +19,7 @@ use warnings;
 use Checks;
 use Encode qw(encode);
 use RaftIndexes;
+use RaftIndexWorkers;
 use RaftInjection;
 use Thresholds;
 use Time::HiRes ();
@@ -50,6 +51,7 @@ sub try
 	my $passed = eval {
 		$self->prepare;
 		$self->run($_) foreach @{ $options{thresholds} // [] };
+		RaftIndexWorkers::lower_thresholds();
 		eval { $script->($self); 1 }
 		  or $self->{has_diverged}
 		  or die $@;
@@ -89,6 +91,7 @@ sub prepare
 		$self->note_snapshots;
 	}
 	$servers->set_small_entries(0);
+	$servers->renew_slot;
 	Thresholds::restore();
 	return;
 }

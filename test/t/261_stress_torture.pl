@@ -6,6 +6,7 @@
 #
 # Each round begins with slow index builds and a change of leader.  An eager autovacuum, updates,
 # REINDEX and VACUUM run beside the faults, and amcheck checks every index of every member.
+# With INDEX_WORKERS=1, index workers get every row, and are killed too: see RaftIndexWorkers.pm.
 #
 # "make check" runs a few rounds, "make torture ROUNDS=50" many of them, with busier clients and a
 # larger log.  SEED is the number of the first round, and decides on everything that is chosen at
@@ -14,6 +15,7 @@
 use strict;
 use warnings;
 
+use File::Spec ();
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use List::Util qw(shuffle);
@@ -21,6 +23,7 @@ use RaftCounters;
 use RaftDatabases;
 use RaftFaults;
 use RaftIndexes;
+use RaftIndexWorkers;
 use RaftLoad;
 use Test::More;
 use Time::HiRes qw(sleep);
@@ -34,6 +37,7 @@ my $cluster = RaftDatabases->new(spares => [qw(d e)], settings => {%RaftIndexes:
 my @members = $cluster->names;
 my %history;
 my %noted;
+my @killed_workers;
 
 # --- choices: everything random is here ---
 
@@ -313,7 +317,7 @@ sub run_round
 
 sub check_round
 {
-	my ($load, $counters, $maintainer) = @_;
+	my ($load, $counters, $maintainer, $killer) = @_;
 
 	return
 		 ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
@@ -321,6 +325,7 @@ sub check_round
 	  && do
 	{
 		note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
+		push @killed_workers, $killer->finish if $killer;
 		end_builds();
 		%history = (%history, %{ $load->stop });
 		ok($cluster->wait_same_state, 'the members hold the same');
@@ -331,6 +336,8 @@ sub check_round
 	  && $cluster->check_repairs;
 }
 
+Thresholds::share(File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir()) . '/thresholds');
+RaftIndexWorkers::lower_thresholds();
 $cluster->start;
 $cluster->set_apply;
 $cluster->define(
@@ -349,6 +356,10 @@ foreach my $number ($seed .. $seed + $rounds - 1)
 	note "$what; killed: " . join ', ', map { "@{$_->{victims}}" } @{ $round{faults} };
 	$cluster->deviate(%{ $round{settings} });
 	my $counters = RaftCounters->start($cluster);
+	my $killer =
+		 $RaftIndexWorkers::is_on
+	  && $cluster->define(RaftIndexWorkers::create())
+	  && RaftIndexWorkers->start($cluster, 2);
 	begin_builds();
 
 	# In every other round, check the builds before a snapshot or a REINDEX can hide their faults.
@@ -360,7 +371,13 @@ foreach my $number ($seed .. $seed + $rounds - 1)
 	run_round(\%round);
 	my $settled = ok(settle(@{ $round{members} }), $what);
 	@members = @{ $round{members} };
-	last if !$settled || !check_round($load, $counters, $maintainer);
+	last if !$settled || !check_round($load, $counters, $maintainer, $killer);
+}
+
+if ($RaftIndexWorkers::is_on)
+{
+	RaftIndexWorkers::check_kills(@killed_workers);
+	RaftIndexWorkers::check_the_check($cluster, $cluster->others($cluster->wait_leader));
 }
 
 done_testing();

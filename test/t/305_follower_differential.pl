@@ -4,7 +4,7 @@
 # or the script in the file RAFT_SCRIPT.  Of RAFT_JOBS that share the seeds, it is number RAFT_JOB.
 # It also tests the fuzzer itself further: the shrinking, and four more checks that must fail.
 # It adds the scenarios, and fails unless every threshold has been crossed.
-# With RAFT_DENSE, it runs only dense scripts.
+# With RAFT_DENSE, it runs only dense scripts.  For RAFT_INDEX_WORKERS, see RaftIndexWorkers.pm.
 
 use strict;
 use warnings;
@@ -17,6 +17,7 @@ use Grammar;
 use List::Util qw(min);
 use POSIX      qw(ceil);
 use PostgreSQL::Test::Utils;
+use RaftIndexWorkers;
 use RaftInjection;
 use Scenarios;
 use Servers;
@@ -32,6 +33,10 @@ my ($job, $jobs) = map { $_ // 1 } @ENV{qw(RAFT_JOB RAFT_JOBS)};
 my @without = split /,/, $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT} || '';
 my $servers = Servers->new;
 my %shrunk;
+my $killer = $RaftIndexWorkers::is_on && RaftIndexWorkers->start($servers->cluster, 0);
+
+# These would keep rows from the index workers.  Only the scenarios lower them then.
+push @without, map { "RAFT_POOL_$_" } qw(TABLES INDEXES SETTINGS) if $killer;
 
 # A server may be built without libxml.
 push @without, 'xml' if $servers->admin('plain')->query(q{SELECT '<a/>'::xml})->{error};
@@ -104,7 +109,8 @@ sub uncrossed
 
 sub note_crossings
 {
-	note('crossed ', join ', ', map { "$_: " . Thresholds::crossings($_) } @thresholds);
+	note('ran with ', scalar(() = $killer->finish), ' killed index workers') if $killer;
+	note('crossed ',  join ', ', map { "$_: " . Thresholds::crossings($_) } @thresholds);
 	return note(
 		sprintf 'crossed %d of %d thresholds%s',
 		@thresholds - uncrossed(),
@@ -112,11 +118,37 @@ sub note_crossings
 		join '', map { ", not $_" } uncrossed());
 }
 
+# --- index workers ---
+
+# Changes a table with all kinds of indexes, at least until some workers have been killed at work.
+sub indexed_script
+{
+	my ($trial, %options) = @_;
+
+	srand $options{seed};
+	$trial->run(RaftIndexWorkers::create());
+	for (my $n = 1; $n <= 300 || $n <= 10_000 && RaftIndexWorkers::interruptions() < 5; $n++)
+	{
+		$trial->run($_) foreach RaftIndexWorkers::change(), $n % 20 ? () : '-- followers: SELECT';
+	}
+	return;
+}
+
+if ($killer)
+{
+	passes(try_seed(\&indexed_script, seed => $first + $job - 1),
+		'all kinds of indexes get every row');
+	RaftIndexWorkers::check_kills($killer->lines);
+	RaftIndexWorkers::check_the_check($servers->cluster, ($servers->followers)[0]);
+	$servers->rebuild;
+	$servers->news($_) foreach $servers->members;
+}
+
 # --- dense scripts ---
 
 my $only_dense     = $ENV{RAFT_LONG} && $ENV{RAFT_DENSE};
-my $dense_count    = $only_dense        ? $count : $ENV{RAFT_LONG} ? $count / 10 : 40;
-my $first_dense    = $ENV{RAFT_LONG}    ? $first : 3;  # soon changes a row that it has just written
+my $dense_count    = $only_dense     ? $count : $ENV{RAFT_LONG} ? $count / 10 : 40;
+my $first_dense    = $ENV{RAFT_LONG} ? $first : 3;    # soon changes a row that it has just written
 my $per_dense_seed = min(200, ceil($dense_count / $jobs));
 
 sub note_counts
@@ -255,6 +287,7 @@ ok($Trial::counts{$_}, "there was a $_") foreach @events ? (@events, 'race') : (
 if ($ENV{RAFT_LONG} && !$ENV{RAFT_WITHOUT})
 {
 	%Trial::counts = ();
+	Choice::begin($first);    # allows all thresholds
 	foreach my $n (0 .. 3)
 	{
 		my $seed = $first + $job - 1 + $n * $jobs;

@@ -3,7 +3,7 @@
 
 =head1 NAME
 
-RaftIndexes - slow index builds, maintenance beside writes, and a check of indexes by amcheck
+RaftIndexes - slow index builds, maintenance beside writes, and a check of indexes
 
 =head1 SYNOPSIS
 
@@ -129,22 +129,53 @@ sub client
 	return;
 }
 
-# --- amcheck ---
+# --- checks ---
+
+# Compares a sequential scan with what an index returns when it is asked for each of the table's keys.
+# "search" is the end of that query, in which %s is the index's expression, and "wanted" the key.
+my $define_compare = <<'END';
+CREATE FUNCTION pg_temp.compare(index regclass, search text) RETURNS void LANGUAGE plpgsql
+SET enable_seqscan = off SET enable_indexonlyscan = off SET jit = off SET hnsw.ef_search = 100 AS $$
+DECLARE
+	key text := '(' || pg_get_indexdef(index, 1, false) || ')';
+	rows text := format('SELECT ctid, %s AS wanted FROM ONLY %s', key, indrelid::regclass)
+		FROM pg_index WHERE indexrelid = index;
+	query text := format('WITH stored AS MATERIALIZED (%1$s),
+		keys AS (SELECT DISTINCT ON (wanted::text) wanted FROM stored WHERE wanted IS NOT NULL),
+		found AS (SELECT f.* FROM keys, LATERAL (%1$s %2$s OFFSET 0) f WHERE f.wanted::text = keys.wanted::text)
+		SELECT string_agg(ctid::text, '' '') FROM (SELECT ctid FROM (TABLE stored UNION ALL TABLE found) u
+			WHERE wanted IS NOT NULL GROUP BY 1 HAVING count(*) <> 2) s', rows, format(search, key));
+	result text;
+BEGIN
+	EXECUTE query INTO result;
+	IF result IS NOT NULL THEN
+		RAISE index_corrupted USING MESSAGE = 'lacks or repeats ' || result;
+	END IF;
+END$$
+END
+
+# The operator classes that are checked like that.  If a column has several indexes, the planner chooses.
+my $searches =
+  q{(VALUES ('gin', 'array_ops', 'WHERE %s = wanted'), ('hash', 'int4_ops', 'WHERE %s = wanted'),
+	('gist', 'point_ops', 'WHERE %s ~= wanted'), ('spgist', 'quad_point_ops', 'WHERE %s ~= wanted'),
+	('hnsw', 'vector_l2_ops', 'ORDER BY %s <-> keys.wanted LIMIT 3')) s (amname, opcname, search)};
 
 # The functions are temporary, so that no test needs the extension in its database.  Event triggers
 # must not fire for them.
 my $define_check = q{BEGIN READ WRITE; SET LOCAL session_replication_role = replica;
 	CREATE FUNCTION pg_temp.amcheck(regclass, heapallindexed bool) RETURNS void STRICT
 		LANGUAGE c AS '$libdir/amcheck', 'bt_index_check';
-	CREATE FUNCTION pg_temp.damage(index regclass) RETURNS text LANGUAGE plpgsql AS $$BEGIN
-		PERFORM pg_temp.amcheck(index, true);
+	CREATE FUNCTION pg_temp.damage(index regclass, search text) RETURNS text LANGUAGE plpgsql AS $$BEGIN
+		IF search IS NULL THEN PERFORM pg_temp.amcheck(index, true);
+		ELSE PERFORM pg_temp.compare(index, search); END IF;
 		RETURN NULL;
 	EXCEPTION WHEN OTHERS THEN
 		RETURN concat_ws(' ', SQLSTATE, index, SQLERRM);
 	END$$};
 
 # Waits until each member has built its indexes, and checks that its valid B-trees are in order and
-# have an entry for every row.  Returns a line "node: SQLSTATE index message" for each that fails.
+# have an entry for every row, and that the indexes of $searches find every row.
+# Returns a line "node: SQLSTATE index message" for each that fails.
 # Option: catalogs (also check those of PostgreSQL and raft_pg).
 sub damage
 {
@@ -163,10 +194,12 @@ sub damage
 			sub { $client->value("SELECT $all_built") eq 't' })
 		  or push @lines, "$name: an index is not built";
 		push @lines, $client->value(
-			qq{$define_check;
-			SELECT string_agg('$name: ' || pg_temp.damage(c.oid), chr(10))
+			qq{$define_check; $define_compare;
+			SELECT string_agg('$name: ' || pg_temp.damage(c.oid, search), chr(10))
 			FROM pg_index JOIN pg_class c ON c.oid = indexrelid JOIN pg_am a ON a.oid = relam
-			WHERE indisvalid AND amname = 'btree' AND relkind = 'i' AND relpersistence <> 't' AND $which;
+				JOIN pg_opclass o ON o.oid = indclass[0] LEFT JOIN $searches USING (amname, opcname)
+			WHERE indisvalid AND (amname = 'btree' OR search IS NOT NULL AND indpred IS NULL)
+				AND relkind = 'i' AND relpersistence <> 't' AND $which;
 			ROLLBACK}) // ();
 		$client->close;
 	}

@@ -6,12 +6,14 @@
 #     WAL            bytes that the leader writes for it
 #     growth         of raft_pg's own tables, while another session keeps an old snapshot
 #
-#     It also shows whether a follower that has missed 2 GB of log needs a snapshot.
+#     It also shows whether a follower that has missed 2 GB of log needs a snapshot.  For
+#     ceilings.sh, it counts the instructions of an applier.
 
-# create_item node database
+# create_item node database: creates the table, and the script for insert_items.
 create_item()
 {
     sql "$1" "$2" 'CREATE TABLE item (id bigserial PRIMARY KEY, what text)'
+    echo "INSERT INTO item (what) VALUES (lpad('', 80, '0'));" | as_user tee "$work/item.sql" >/dev/null
 }
 
 # insert_items node database option...: runs pgbench, and prints the number of commits.
@@ -23,17 +25,26 @@ insert_items()
         { cat "$work/pgbench.err" >&2; die 'pgbench failed'; }
 }
 
-# session_instructions database commits: prints those of a session that makes so many.  Valgrind
-# writes a file for each process when that ends.
+# start_counting node [variable=value...]: starts a server under Valgrind.
+start_counting()
+{
+    as_user "${@:2}" valgrind --tool=callgrind --callgrind-out-file="$work/callgrind.%p" \
+        "$bin/postgres" -D "$work/$1" >>"$work/$1.log" 2>&1 </dev/null &
+}
+
+# instructions_of pid: prints those of a process, which Valgrind writes to a file when that ends.
+instructions_of()
+{
+    wait_for 'count' sh -c "grep -q '^totals:' '$work/callgrind.$1' && echo t"
+    sed -n 's/^totals: //p' "$work/callgrind.$1"
+}
+
+# session_instructions database commits: prints those of a session that makes so many.
 session_instructions()
 {
-    local file
-
     insert_items alone "$1" -t "$2" >/dev/null
-    file=$work/callgrind.$(sed -n 's/.*\[\([0-9]*\)\].*application_name=pgbench.*/\1/p' \
-        "$work/alone.log" | tail -n 1)
-    wait_for 'count' sh -c "grep -q '^totals:' '$file' && echo t"
-    sed -n 's/^totals: //p' "$file"
+    instructions_of "$(sed -n 's/.*\[\([0-9]*\)\].*application_name=pgbench.*/\1/p' \
+        "$work/alone.log" | tail -n 1)"
 }
 
 # commit_instructions database: the difference between two sessions leaves out their start.
@@ -60,12 +71,66 @@ count_instructions()
     sql alone grouped 'SELECT raft_start()' >/dev/null
     sql alone grouped "$(cat "$work/item.sql")"
     as_user pg_ctl -s -w -D "$work/alone" stop
-    as_user valgrind --tool=callgrind --callgrind-out-file="$work/callgrind.%p" \
-        "$bin/postgres" -D "$work/alone" >>"$work/alone.log" 2>&1 </dev/null &
+    start_counting alone
     wait_for 'leader under Valgrind' sql alone grouped 'SELECT raft_is_leader()'
     print_cost 'instructions of the session' 'no group' \
         "$(commit_instructions single)" "$(commit_instructions grouped)"
     as_user pg_ctl -s -w -D "$work/alone" -m immediate stop
+}
+
+# applier_instructions node transactions: prints those of an applier that works off so many of TPC-B.
+applier_instructions()
+{
+    local pid
+
+    sql "$writer" plain 'INSERT INTO history DEFAULT VALUES'
+    wait_for 'applier under Valgrind' sql "$1" plain 'SELECT raft_barrier() > 0'
+    pid=$(replay_pid "$1")
+    await_true "$1" "SELECT state = 'idle' FROM pg_stat_activity WHERE pid = $pid"
+    kill -STOP "$pid"
+    run_clients tpcb -t "$2" --random-seed "$2"
+    await_true "$1" "SELECT commit_index >=
+        $(sql "$writer" plain 'SELECT commit_index FROM raft_state()') FROM raft_state()"
+    kill -CONT "$pid"
+    await_replay raft_pg "$1"
+    kill "$pid"
+    instructions_of "$pid"
+}
+
+# count_build directory programs: prints the instructions of the applier and of the session.
+count_build()
+{
+    local work=$1 bin=$2 peer_sockets= tpcb_accounts=100000 node few many
+
+    as_user mkdir -p -m 700 "$work/run"
+    compile_preload slow_clock
+    start_raft
+    for node in a b c; do
+        drop_database $node upsert
+    done
+    restart_all raft_pg 'fsync = off' 'autovacuum = off' 'max_connections = 20' 'raft_pg.connect_timeout = 1min' \
+        'raft_pg.max_replay_lag = 0' 'raft_pg.election_timeout = 5s' 'raft_pg.prefetch = off'
+    load_tables raft_pg tpcb
+    node=${others[0]}
+    as_user pg_ctl -s -w -D "$work/$node" stop
+    start_counting "$node" "LD_PRELOAD=$work/slow_clock.so"
+    applier_instructions "$node" 1000 >/dev/null    # fills the buffers
+    few=$(applier_instructions "$node" 200)
+    many=$(applier_instructions "$node" 3200)
+    stop_servers
+    printf '%-68s %8d\n' 'instructions of the applier, TPC-B' $(((many - few) / 3000))
+    count_instructions
+}
+
+# Counts the instructions of this build, and of the one in $BESIDE.
+compare_instructions()
+{
+    install_packages valgrind
+    printf '\nthis build, for each transaction\n'
+    count_build "$work/this" "$bin"
+    [ -n "${BESIDE:-}" ] || return 0
+    printf '\nthe other build\n'
+    count_build "$work/other" "$BESIDE"
 }
 
 # wal_bytes node database: prints those of one commit, once the table's pages have been logged.
@@ -140,7 +205,6 @@ measure_costs()
 {
     local leader
 
-    echo "INSERT INTO item (what) VALUES (lpad('', 80, '0'));" | as_user tee "$work/item.sql" >/dev/null
     leader=$(raft_leader plain)
     start_quorum
     create_item p postgres

@@ -112,7 +112,8 @@ mend()
     esac
 }
 
-# one_failover fault: appends the milliseconds without an acknowledgement to a file.
+# one_failover fault [command...]: appends the milliseconds without an acknowledgement to a file.
+# The command starts a load beforehand; the probes are INSERTs then.
 one_failover()
 {
     local fault=$1 leader node others= begin probe=command
@@ -123,6 +124,9 @@ one_failover()
     if [ "$fault" = readers ]; then
         probe=sale
         block_followers "$leader"
+    elif [ $# -gt 1 ]; then
+        probe=sale
+        "${@:2}"
     fi
     for node in a b c; do
         [ $node != "$leader" ] || continue

@@ -190,6 +190,17 @@ has_reached(int64 goal, RaftTime deadline)
 	return is_reached;
 }
 
+/* Returns the table whose jobs have cost most in this round.  Not inlined, or gcc warns of longjmp. */
+static pg_noinline Oid
+costliest_table(void)
+{
+	int			costliest = 0;
+
+	for (int i = 1; i < current.n_tables; i++)
+		costliest = current.costs[i] > current.costs[costliest] ? i : costliest;
+	return pool->tables[costliest].oid;
+}
+
 /*
  * Waits until raft_pool_has_reached() this goal.  Back pressure charges the time to the round's
  * costliest table, which need not be the one that the applier is writing.
@@ -199,10 +210,6 @@ await_backlog(int64 goal)
 {
 	RaftTime	deadline = raft_deadline_in(STALL_MS);
 	const char *activity = pgstat_get_backend_current_activity(MyProcPid, false);
-	int			costliest = 0;
-
-	for (int i = 1; i < current.n_tables; i++)
-		costliest = current.costs[i] > current.costs[costliest] ? i : costliest;
 
 	/* Before PostgreSQL 17, the wait event has no name of its own. */
 	pgstat_report_activity(STATE_RUNNING, "waiting for index workers");
@@ -211,7 +218,7 @@ await_backlog(int64 goal)
 		while (!has_reached(goal, deadline))
 		{
 			raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftIndexWorkers"));
-			raft_pressure_measure(pool->tables[costliest].oid, 0, 0);
+			raft_pressure_measure(costliest_table(), 0, 0);
 			CHECK_FOR_INTERRUPTS();
 		}
 	}

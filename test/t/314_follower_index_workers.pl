@@ -181,6 +181,16 @@ $joe->run(rows('keyless', 5), 'UPDATE keyless SET i = i + 1000') foreach 1 .. 4;
 $inject->clear('index_worker_inserting');
 is_complete('keyless', 'the applier finds rows by an index that workers have filled');
 
+$cluster->define(
+	'CREATE TABLE staging (i int); CREATE INDEX ON staging (i); GRANT ALL ON staging TO joe');
+hold_worker('index_worker_inserting', rows('item', 20));
+$joe->run(rows('item', 2), rows('staging', 1), 'TRUNCATE staging');
+$inject->clear('index_worker_inserting');
+$cluster->catch_up;
+my $staging = on_follower(q{SELECT 'staging'::regclass::oid});
+ok(!$cluster->node($follower)->log_contains(qr/table $staging without index workers/),
+	'a TRUNCATE after an INSERT does not lock the workers out');
+
 # --- other appliers ---
 
 $inject->set('index_worker_inserting', 'wait');

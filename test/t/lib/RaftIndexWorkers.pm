@@ -160,19 +160,19 @@ sub kill_workers
 {
 	my ($self, $file) = @_;
 	my $parent = getppid;
+	my %seen;
 
 	until (-e $self->{stop} || getppid != $parent)
 	{
-		my @workers = $self->workers;
+		my @workers = grep { $seen{$_}++ } $self->workers;
 
-		sleep 0.5 + rand 0.5;
-		foreach (@workers ? 1 .. 500 : ())
+		foreach (1 .. 150)
 		{
-			sleep 0.001;
-			my $pid = $workers[ rand @workers ];
+			sleep 0.002;
+			my @running = grep { contents("/proc/$_/stat") =~ /\(postgres\) R / } @workers or next;
 
-			next if contents("/proc/$pid/stat") !~ /\(postgres\) R /;
-			append_to_file($file, "$pid\n") if kill 'TERM', $pid;
+			append_to_file($file, "killed\n") if kill 'TERM', $running[ rand @running ];
+			sleep 0.3 + rand;
 			last;
 		}
 	}

@@ -14,6 +14,7 @@
 #include "standby/standby.h"
 
 #include "access/xlog.h"
+#include "catalog/pg_proc.h"
 #include "miscadmin.h"
 #include "replication/order/position.h"
 #include "replication/writeset/xids.h"

@@ -208,6 +208,8 @@ ceilings_run()
     local i pids=() before=() begin by_clock= scale=$((32 * $3 * 1000000))
 
     choose_servers "$1"
+    # Index workers exit between rounds, and until one has started the applier does their work.
+    run_clients "$2" -c 4 -t 4
     # In a large database, most pages are changed for the first time since the last checkpoint.  A
     # standby then finds their images in the WAL, and need not read them.
     sql "$writer" $database CHECKPOINT

@@ -29,8 +29,10 @@ my $costly     = q{CREATE FUNCTION costly(i int) RETURNS int IMMUTABLE LANGUAGE 
 $cluster->in_database(postgres => sub { $cluster->define("CREATE ROLE joe LOGIN; $costly") });
 $cluster->define(
 	"GRANT ALL ON SCHEMA public TO joe; $costly;
-	CREATE ACCESS METHOD unknown TYPE INDEX HANDLER hashhandler;
-	CREATE OPERATOR CLASS int_ops DEFAULT FOR TYPE int USING unknown AS OPERATOR 1 =, FUNCTION 1 hashint4(int)"
+	CREATE ACCESS METHOD unknown TYPE INDEX HANDLER gisthandler;
+	CREATE OPERATOR CLASS box_ops DEFAULT FOR TYPE box USING unknown AS
+		FUNCTION 1 gist_box_consistent, FUNCTION 2 gist_box_union, FUNCTION 5 gist_box_penalty,
+		FUNCTION 6 gist_box_picksplit, FUNCTION 7 gist_box_same"
 );
 
 my $joe = $cluster->client($leader, user => 'joe');
@@ -102,7 +104,7 @@ sub warm_up
 # --- when workers run ---
 
 $joe->run(
-	'CREATE TABLE own (i serial, pad text); CREATE UNIQUE INDEX ON own (costly(i)); CREATE INDEX ON own USING unknown (costly(-i))',
+	'CREATE TABLE own (i serial, pad text); CREATE UNIQUE INDEX ON own (costly(i)); CREATE INDEX ON own USING unknown (box(point(costly(i), 0)))',
 	rows('own'));
 is_complete('own', 'the applier fills a costly unique index');
 is(on_follower("SELECT count(*) $workers"),

@@ -137,6 +137,7 @@ raft_login_filter_log(ErrorData *edata)
 		return;
 	group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
 	if (edata->sqlerrcode == ERRCODE_CANNOT_CONNECT_NOW ||
+		(edata->sqlerrcode == ERRCODE_UNDEFINED_SCHEMA && group == NULL) ||
 		(edata->sqlerrcode == ERRCODE_ADMIN_SHUTDOWN &&
 		 (group == NULL || group->state == RAFT_GROUP_STARTING || group->state == RAFT_GROUP_STOPPING)))
 		edata->output_to_server = false;

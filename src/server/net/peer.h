@@ -65,9 +65,9 @@ extern void raft_login_authenticated(const struct Port *port);
 
 /*
  * Keeps an error out of the server log if it only means that another member has called too
- * early: it is refused with 57P03, or this node's first Raft snapshot ends its session.  That
- * member tries again, and logs that it waits.  Likewise if its session ends because this node was
- * stopped on purpose, as for DROP DATABASE.
+ * early: it is refused with 57P03, the extension is not there yet, or this node's first Raft snapshot
+ * ends its session.  That member tries again, and logs that it waits.  Likewise if its session ends
+ * because this node was stopped on purpose, as for DROP DATABASE.
  */
 extern void raft_login_filter_log(ErrorData *edata);
 

@@ -68,12 +68,7 @@ sub take_slot
 
 # --- too few background workers ---
 
-# One query borrows the 64 slots of the index workers.
-my $borrower = $cluster->client('a');
-$borrower->run(
-	'CREATE TABLE wide WITH (parallel_workers = 64) AS SELECT FROM generate_series(1, 30000)',
-	'SET max_parallel_workers_per_gather = 64; SET parallel_setup_cost = 0');
-$borrower->send_query('SELECT count(*) FROM wide WHERE pg_sleep(600) IS NULL');
+$cluster->borrow_index_slots('a');
 
 # This leaves enough for the launcher, one group with its spare slot, and another parallel query.
 take_slot() foreach 1 .. 5;

@@ -33,6 +33,7 @@ my $cluster = OwnRoles->new(
 		'fsync'                    => 'off',
 		'max_connections'          => 20,
 		'max_worker_processes'     => 2,
+		'max_parallel_workers'     => 100,
 		'raft_pg.max_groups'       => 1,
 		'maintenance_work_mem'     => '1MB',
 		'log_min_messages'         => 'warning',
@@ -251,6 +252,7 @@ my $writer = $pool{$leader}[0];
 $cluster->node($follower)->stop;
 fill_pool($leader);
 $cluster->node($follower)->start;
+$cluster->borrow_index_slots($follower);
 fill_pool($follower);
 my ($admin, @reporters) = @{ $pool{$follower} };
 $writer->value('INSERT INTO small VALUES (2)');
@@ -286,8 +288,10 @@ sub start_queries
 }
 
 $cluster->wait_until('the idle group', sub { workers('notifier|maintenance') == 0 });
+$cluster->wait_until('the wide query', sub { workers('parallel worker') == 64 });
 start_queries();
-is(workers('parallel worker'), 2, 'parallel queries get all background workers but a spare one');
+is(workers('parallel worker'),
+	64 + 2, 'parallel queries get all background workers but a spare one');
 
 $admin->value(
 	q{SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity

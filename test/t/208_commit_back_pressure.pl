@@ -10,10 +10,11 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	settings => {
-		max_connections            => 60,
-		fsync                      => 'off',
-		'raft_pg.election_timeout' => '2s',
-		'raft_pg.max_replay_lag'   => '500ms' });
+		max_connections             => 60,
+		fsync                       => 'off',
+		'raft_pg.election_timeout'  => '2s',
+		'raft_pg.max_index_workers' => 2,
+		'raft_pg.max_replay_lag'    => '500ms' });
 my $leader = $cluster->start;
 my ($slow, $other) = $cluster->others($leader);
 my $client  = $cluster->client($leader);
@@ -90,7 +91,7 @@ cmp_ok(items($leader) - $before, '<', 60, 'cheap commits pass the costly ones th
 $watcher->query(q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE query ^@ 'DO'});
 like(outcomes(), qr/57014/, 'a commit that waits for the followers can be canceled');
 
-# --- the followers stop while commits wait; at their speed, these would take over ten minutes ---
+# --- the followers stop while commits wait; at their speed, these would take minutes ---
 
 begin_writing(150);
 my @appliers = map {
@@ -99,7 +100,7 @@ my @appliers = map {
 kill 'STOP', @appliers;
 is(eval { outcomes() } // $@, 'ok', 'followers that apply nothing do not stop commits');
 
-# The 3,600 rows would sleep for six minutes, and a busy machine can only add to that.
+# The 3,600 rows would take two index workers three minutes, and a busy machine can only add to that.
 $cluster->becomes(
 	[$leader], q{SELECT count(*) FROM raft_cluster WHERE takeover_time > '2 min'},
 	2,         "takeover_time follows from a follower's backlog and speed");

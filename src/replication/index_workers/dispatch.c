@@ -32,6 +32,9 @@
 #define GROW_US			1000
 #define BACKLOG_US		10000
 
+/* Even the costliest jobs are queued so deep for each worker, since each wait costs wake-ups. */
+#define BACKLOG_JOBS	6
+
 /* How long the applier waits for its first worker, before it goes on without for the time being. */
 #define START_WAIT_MS	10
 
@@ -167,7 +170,7 @@ publish_jobs(void)
 	else if (raft_exceeds(backlog / Max(n_workers, 1), GROW_US))
 		(void) raft_pool_grow(dsm_segment_handle(segment), n_workers + Min(n_workers, n_jobs));
 	return raft_exceeds(n_jobs + RAFT_CLAIM_JOBS, RAFT_POOL_JOBS) ||
-		(n_jobs > 2 * n_workers && raft_exceeds(backlog / Max(n_workers, 1), BACKLOG_US)) ? backlog : 0;
+		(n_jobs > BACKLOG_JOBS * n_workers && raft_exceeds(backlog / Max(n_workers, 1), BACKLOG_US)) ? backlog : 0;
 }
 
 /* Returns raft_pool_has_reached(), and if that is false, asks to be woken.  Raises workers' errors. */

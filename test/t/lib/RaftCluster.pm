@@ -381,6 +381,19 @@ sub mend_apply
 		'DROP FUNCTION apply_command; ALTER FUNCTION away RENAME TO apply_command');
 }
 
+# Lets a parallel query borrow the 64 worker slots that a server has for index workers, for an hour.
+# Raise max_parallel_workers for that.
+sub borrow_index_slots
+{
+	my ($self, $name) = @_;
+	my $client = $self->{borrower} = $self->client($name, dbname => 'template1');
+
+	$client->run(
+		'CREATE TABLE wide WITH (parallel_workers = 64) AS SELECT FROM generate_series(1, 30000)',
+		'SET max_parallel_workers_per_gather = 64; SET parallel_setup_cost = 0');
+	return $client->send_query('SELECT count(*) FROM wide WHERE pg_sleep(3600) IS NULL');
+}
+
 # --- members that join and leave ---
 
 # Starts spare servers, which are then ready to join; see create_state().

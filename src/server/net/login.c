@@ -127,6 +127,9 @@ check_admitted_everywhere(const Port *port)
 						port->remote_host, port->user_name)));
 }
 
+/* True once raft_login_check_schema() has raised its error, which the operator must see. */
+static bool has_refused_schema = false;
+
 /* An error can be raised while an LWLock is held, so we must not take one here. */
 void
 raft_login_filter_log(ErrorData *edata)
@@ -137,7 +140,7 @@ raft_login_filter_log(ErrorData *edata)
 		return;
 	group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
 	if (edata->sqlerrcode == ERRCODE_CANNOT_CONNECT_NOW ||
-		(edata->sqlerrcode == ERRCODE_UNDEFINED_SCHEMA && group == NULL) ||
+		(edata->sqlerrcode == ERRCODE_UNDEFINED_SCHEMA && group == NULL && !has_refused_schema) ||
 		(edata->sqlerrcode == ERRCODE_ADMIN_SHUTDOWN &&
 		 (group == NULL || group->state == RAFT_GROUP_STARTING || group->state == RAFT_GROUP_STOPPING)))
 		edata->output_to_server = false;
@@ -180,8 +183,11 @@ raft_login_check_schema(Oid schema)
 	if (schema != PG_CATALOG_NAMESPACE &&
 		strncmp(application_name, RAFT_APPLICATION_NAME, strlen(RAFT_APPLICATION_NAME)) == 0 &&
 		!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+	{
+		has_refused_schema = true;
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_SCHEMA),
 				 errmsg("schema \"%s\" does not belong to extension %s", get_namespace_name(schema),
 						RAFT_EXTENSION)));
+	}
 }

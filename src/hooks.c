@@ -267,6 +267,7 @@ note_statement(const RaftUtility *call)
 		raft_client_resign();
 	}
 	raft_commit_before_statement(statement);
+	raft_streaming_before_statement(statement);
 	if (IsA(statement, TruncateStmt) && raft_keeps_events())
 		raft_events_before_truncate((TruncateStmt *) statement);
 	raft_utility_next(call);

@@ -15,7 +15,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	reuse_sessions => 1,
 	settings       => {
-		wal_level                  => 'replica',    # "logical" sends nothing before the COMMIT
+		wal_level                  => 'replica',    # 325 has "logical"
 		deadlock_timeout           => '200ms',
 		'raft_pg.election_timeout' => '1s',
 		'raft_pg.max_command_size' => '4kB' });

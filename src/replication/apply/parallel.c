@@ -25,6 +25,7 @@
 #include "replication/catalog/entry.h"
 #include "replication/index_workers/index_workers.h"
 #include "replication/order/pressure.h"
+#include "replication/writeset/events.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "util/forced_settings.h"
@@ -320,12 +321,16 @@ await_chunk(uint32 number)
 	return true;
 }
 
-/* Waits for the next segment, and returns true if it was sent before the transaction's COMMIT. */
+/*
+ * Waits for the next segment, and returns true if it can be applied before the final entry: if it
+ * was sent before the transaction's COMMIT, or only writes a WAL record for logical decoding.
+ */
 static bool
 is_streamed_next(RaftChunkReader *reader)
 {
 	return raft_chunks_is_next(reader, RAFT_SEGMENT_STREAMED) ||
-		raft_chunks_is_next(reader, RAFT_SEGMENT_STEP);
+		raft_chunks_is_next(reader, RAFT_SEGMENT_STEP) ||
+		raft_chunks_is_next(reader, RAFT_SEGMENT_LOGICAL);
 }
 
 /*
@@ -352,6 +357,8 @@ apply_streamed_rows(RaftChunkReader *reader)
 			raft_catalog_apply_step(&run.begun_catalogs, &segment, true);
 			raft_pressure_restart_clock();
 		}
+		else if (segment.type == RAFT_SEGMENT_LOGICAL)
+			raft_logical_record_apply(&segment);
 		else
 			raft_writeset_apply(&run.targets, segment.data, segment.size);
 		pfree(unconstify(char *, segment.data));

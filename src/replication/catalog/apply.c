@@ -450,6 +450,8 @@ delete_shared_dependencies(StringInfo in)
 static void
 invalidate(RaftCatalogRecord type, Oid relation)
 {
+	/* CommandCounterIncrement() logs invalidations for decoding only if the command was used. */
+	(void) GetCurrentCommandId(true);
 	if (type == RAFT_CATALOG_RESYNC)
 		raft_invalidate_decoding(relation);
 	else if (!OidIsValid(relation))

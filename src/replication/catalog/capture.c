@@ -509,6 +509,9 @@ raft_catalog_encode_step(RaftStream *stream, const RaftChanges *changes, const L
 	output = send_changes(stream, changes);
 	foreach_oid(oid, locked)
 		pq_sendint32(begin_record(&output, RAFT_CATALOG_INVALIDATE), oid);
+
+	/* A change of a publication also affects the decoding of tables that it has not locked. */
+	pq_sendint32(begin_record(&output, RAFT_CATALOG_RESYNC), InvalidOid);
 	end_output(&output);
 }
 

@@ -10,6 +10,9 @@
  * no difference at which point of the log, up to the transaction's final entry, a follower applies
  * them.
  *
+ * With wal_level = logical, the order between tables matters, too.  Each portion then has all
+ * unsent events (writeset/events.c), and a table that cannot be streamed holds up the others.
+ *
  * Streaming is only an optimization.  The capture trigger's record of the written rows stays
  * complete.  If ROLLBACK TO undoes streamed rows, or concurrent DDL outdates our own
  * (catalog/steps.c), all that was sent is discarded, and streaming begins again.  It ends, so that
@@ -24,11 +27,13 @@
 #include "replication/commit/chunks.h"
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/role_statements.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/table_order.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
+#include "tcop/utility.h"
 #include "util/pg_private.h"
 #include "util/threshold.h"
 
@@ -36,7 +41,7 @@
  * When a running transaction that updates or deletes rows sends them ahead in portions, each
  * portion has at least 1/GROWTH of the rows captured for the table so far. The portions must grow,
  * because a follower that has not yet built the index of the table's key scans the whole table for
- * each one.
+ * each one.  For events it builds that index instead, so their portions do not grow.
  */
 #define GROWTH		16
 
@@ -94,7 +99,7 @@ raft_streaming_finish(void)
 	if (!TransactionIdIsValid(innermost))
 		return raft_catalog_changes();
 	raft_chunks_announce_commit();
-	if (raft_chunks_are_released())
+	if (raft_chunks_are_released() || raft_events_any_table(raft_events_would_lose_keys))
 		raft_capture_end_streaming();
 	rest = raft_capture_can_stream() ? raft_steps_rest(raft_roles_are_changed()) : NULL;
 	raft_streaming_check();
@@ -134,7 +139,7 @@ is_streamable(Relation table, const RaftTableWrites *writes)
  * rows of a table that the transaction wrote earlier. That order matters if an index of either
  * table calls a user-defined function, which might read the other table.  A new table has no
  * capture triggers yet, so only pgstat knows that it was written.  A redefined table counts as
- * written earlier (writeset/table_order.c).
+ * written earlier (writeset/table_order.c).  Otherwise events never overtake each other.
  */
 static bool
 must_keep_order(const RaftTableWrites *writes)
@@ -145,7 +150,8 @@ must_keep_order(const RaftTableWrites *writes)
 	{
 		const RaftTableWrites *other = slist_container(RaftTableWrites, link, iter.cur);
 
-		if (other->order < writes->order && (other->calls_functions || writes->calls_functions))
+		if (!raft_keeps_events() && other->order < writes->order &&
+			(other->calls_functions || writes->calls_functions))
 			return true;
 		if (other != writes && writes->calls_functions && raft_table_is_redefined(other))
 			return true;
@@ -156,6 +162,15 @@ must_keep_order(const RaftTableWrites *writes)
 			return true;
 	}
 	return false;
+}
+
+/* Returns true if a table's unsent events, and therefore all later ones, cannot be sent now. */
+static bool
+holds_up_events(Relation table, const RaftTableWrites *writes)
+{
+	return raft_uncaptured_exist(table) || !is_streamable(table, writes) ||
+		(writes->calls_functions && must_keep_order(writes)) ||
+		raft_events_would_lose_keys(table, writes);
 }
 
 /*
@@ -173,17 +188,37 @@ send_definitions(void)
 }
 
 /*
- * Sends the table's unsent rows.  Raises an ERROR if the transaction has become
+ * Sends the table's unsent rows, or all unsent events.  Raises an ERROR if the transaction has become
  * too large to commit.  To find that out, we go on encoding after the log has given up our chunks.
  */
 static void
 send_rows(Relation table, RaftTableWrites *writes)
 {
 	uint64		before = raft_chunks_size();
-	bool		has_superseded = raft_writeset_stream(raft_chunks_stream(), table, writes);
+	bool		has_superseded = raft_keeps_events() ? raft_writeset_stream_events(raft_chunks_stream()) :
+		raft_writeset_stream(raft_chunks_stream(), table, writes);
 
 	needed_bytes = has_superseded ? 0 : needed_bytes + raft_chunks_size() - before;
 	raft_chunks_check_size(needed_bytes);
+}
+
+/*
+ * Sends a table's unsent rows after the DDL that they need, if that is possible now.  With
+ * wal_level = logical, sends all unsent events instead, and ignores the arguments.
+ */
+static void
+send_portion(Relation table, RaftTableWrites *writes)
+{
+	if (!raft_capture_can_stream() ||
+		(raft_keeps_events() ? raft_events_any_table(holds_up_events) :
+		 !is_streamable(table, writes) || must_keep_order(writes)))
+		return;
+	innermost = raft_capture_innermost_xid();
+	is_encoding = true;
+	if (send_definitions())
+		send_rows(table, writes);
+	is_encoding = false;
+	raft_streaming_check();
 }
 
 void
@@ -198,17 +233,25 @@ raft_streaming_consider(Relation table, RaftTableWrites *writes)
 	 */
 	if (raft_uncaptured_exist(table))
 		return;
-	if (writes->old.n > 0 && raft_crosses(GROWTH, writes->n_captured / GROWTH > rows))
+	if (writes->old.n > 0 && !raft_keeps_events() &&
+		raft_crosses(GROWTH, writes->n_captured / GROWTH > rows))
 		rows = writes->n_captured / GROWTH;
 	writes->stream_at = writes->n_captured + rows;
 	if (raft_steps_are_outdated())
 		discard();
-	if (!raft_capture_can_stream() || !is_streamable(table, writes) || must_keep_order(writes))
-		return;
-	innermost = raft_capture_innermost_xid();
-	is_encoding = true;
-	if (send_definitions())
-		send_rows(table, writes);
-	is_encoding = false;
-	raft_streaming_check();
+	send_portion(table, writes);
+}
+
+/*
+ * Sends the unsent events before a statement that may redefine their tables, so that other nodes
+ * decode them under the same definitions as the leader.  We send no DDL here: it may belong to a
+ * subtransaction that has written no rows, whose rollback "innermost" would not reveal.
+ */
+void
+raft_streaming_before_statement(Node *statement)
+{
+	if (TransactionIdIsValid(innermost) && raft_keeps_events() && !IsInParallelMode() &&
+		(IsA(statement, TruncateStmt) || GetCommandLogLevel(statement) == LOGSTMT_DDL) &&
+		!raft_steps_are_due())
+		send_portion(NULL, NULL);
 }

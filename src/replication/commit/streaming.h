@@ -18,9 +18,16 @@
  * sent yet, if followers can safely apply them before the commit. "writes" is the record of the
  * transaction's writes to the table. The capture trigger calls this, as raft_streaming_hook, when
  * writes->n_captured has reached writes->stream_at. May wait, and raises an ERROR if the
- * transaction can no longer commit.
+ * transaction can no longer commit.  With wal_level = logical, sends the changes of all tables.
  */
 extern void raft_streaming_consider(Relation table, RaftTableWrites *writes);
+
+/*
+ * Call this before a utility statement.  If that is DDL or TRUNCATE, and the transaction is being
+ * streamed with wal_level = logical, tries to send its unsent events.  Waits and fails like
+ * raft_streaming_consider().
+ */
+extern void raft_streaming_before_statement(Node *statement);
 
 /*
  * Checks that the rows which the running transaction has sent ahead ("streamed") are still valid;

@@ -210,6 +210,7 @@ raft_capture_restart_streaming(void)
 		writes->is_streamed = false;
 		writes->old.n_passed = writes->new.n_passed = 0;
 	}
+	raft_events_restart_streaming();
 }
 
 bool
@@ -498,17 +499,14 @@ capture_write(Relation table, ItemPointer old, ItemPointer new)
 	if (new != NULL)
 		record_version(table, writes, new, true);
 
-	/*
-	 * With wal_level = logical, also record the order of the changes.  Otherwise, once
-	 * writes->stream_at rows have been captured and if streaming is still allowed, call
-	 * raft_streaming_hook, which may send them ahead of the commit.  The two exclude each other,
-	 * because the hook sends each table by itself and would not preserve that order.
-	 */
+	/* With wal_level = logical, also record the order of the changes. */
 	if (raft_keeps_events())
 		raft_events_add_write(table, writes, old, new);
-	else if ((old != NULL || new != NULL) &&
-			 raft_crosses(raft_streamed_rows(), ++writes->n_captured >= writes->stream_at) &&
-			 can_stream)
+
+	/* Once enough rows have been captured, the hook may send them ahead of the commit. */
+	if ((old != NULL || new != NULL) &&
+		raft_crosses(raft_streamed_rows(), ++writes->n_captured >= writes->stream_at) &&
+		can_stream)
 		raft_streaming_hook(table, writes);
 	return false;
 }

@@ -101,8 +101,7 @@ typedef struct RaftTableWrites
 
 	/*
 	 * Number of rows that the capture trigger has recorded in this file.  It is compared with
-	 * stream_at to decide when rows are sent ahead of the commit.  Stays 0 with wal_level =
-	 * logical.
+	 * stream_at to decide when rows are sent ahead of the commit.
 	 */
 	int64		n_captured;
 
@@ -120,13 +119,16 @@ typedef struct RaftTableWrites
 	/*
 	 * The remaining fields matter only with wal_level = logical, where changes are sent one by
 	 * one, as "events" (events.c).  This flag is true if the table's net effect must be sent
-	 * instead.
+	 * instead of the events that raft_events_collect() has returned last.
 	 */
 	bool		as_net_effect;
 
+	/* True if rows may have been captured in another order than they were written. */
+	bool		is_out_of_order;
+
 	/*
-	 * True once encode.c has handled the file's first event, by sending either that event or the
-	 * file's whole net effect.
+	 * True once encode.c has handled the first of the file's collected events, by sending either
+	 * that event or the net effect of them all.
 	 */
 	bool		is_sent;
 
@@ -152,6 +154,9 @@ typedef struct RaftTableWrites
 	 */
 	CommandId	since;
 
+	/* The command of the file's first unsent event.  It replaces "since" while is_streamed. */
+	CommandId	unsent_since;
+
 	/*
 	 * The last command that captured a row of this table while another row had been stored but not
 	 * yet captured.  If an earlier command captures a row afterwards, the events are out of order,
@@ -164,6 +169,9 @@ typedef struct RaftTableWrites
 	 * ignored.
 	 */
 	int64		first_event;
+
+	/* The position in the list of events that follows the file's last event. */
+	int64		end_event;
 
 	/*
 	 * Number of row versions that were recorded by raft_capture_add(), which adds no event for
@@ -215,8 +223,7 @@ extern const char *raft_capture_settings(Relation table, ItemPointer tid);
 /*
  * The capture trigger calls this hook after each row, once it has recorded at least
  * writes->stream_at rows of a table.  The hook (commit/streaming.c) may send the rows before the
- * commit, and raise stream_at.  It is not called with wal_level = logical, or after
- * raft_capture_end_streaming().
+ * commit, and raise stream_at.  It is not called after raft_capture_end_streaming().
  */
 extern void (*raft_streaming_hook) (Relation table, RaftTableWrites *writes);
 

@@ -766,33 +766,6 @@ encode_table(Relation table, RaftTableWrites *writes, Output *output, bool only_
 }
 
 /*
- * Encodes n consecutive events of one table.  If raft_events_are_sent() decides against sending
- * the table's events, the first call for the table sends its whole net effect (or all its rows)
- * instead, and later calls send nothing.
- */
-static void
-encode_events(Relation table, const RaftRowEvent *events, int64 n, Output *output)
-{
-	RaftTableWrites *writes = events->writes;
-	Source		source;
-
-	if (!writes->is_sent && !raft_events_are_sent(table, writes))
-		encode_table(table, writes, output, false);
-	if (writes->as_net_effect)
-		return;
-	begin_source(&source, table, writes, output, false);
-	source.is_emptied &= !writes->is_sent;
-	for (int64 i = 0; i < n; i++)
-	{
-		CHECK_FOR_INTERRUPTS();
-		send_event(&source, &events[i]);
-	}
-	if (!source.has_rows)
-		send_table_header(&source);
-	end_source(&source);
-}
-
-/*
  * Encodes the changes that were captured in a table's file and have not yet been streamed (sent
  * ahead of the commit), and marks the file as streamed.  The earlier TIDs stay recorded, in case
  * the streamed rows are discarded and the commit must send everything.
@@ -808,6 +781,43 @@ encode_rest(Relation table, RaftTableWrites *writes, Output *output)
 		rest.truncated = InvalidTransactionId;
 	writes->is_streamed = true;
 	encode_table(table, &rest, output, true);
+}
+
+/* Encodes the net effect of those changes in a table's file that other nodes do not have yet. */
+static void
+encode_net_effect(Relation table, RaftTableWrites *writes, Output *output)
+{
+	if (output->type == RAFT_SEGMENT_STREAMED || (writes->is_streamed && raft_capture_can_stream()))
+		encode_rest(table, writes, output);
+	else
+		encode_table(table, writes, output, false);
+}
+
+/*
+ * Encodes n consecutive events of one table.  If raft_events_are_sent() decides against sending
+ * the table's events, the first call for the table sends their net effect (or all its rows)
+ * instead, and later calls send nothing.
+ */
+static void
+encode_events(Relation table, const RaftRowEvent *events, int64 n, Output *output)
+{
+	RaftTableWrites *writes = events->writes;
+	Source		source;
+
+	if (!writes->is_sent && !raft_events_are_sent(table, writes))
+		encode_net_effect(table, writes, output);
+	if (writes->as_net_effect)
+		return;
+	begin_source(&source, table, writes, output, false);
+	source.is_emptied &= !writes->is_sent && !writes->is_streamed;
+	for (int64 i = 0; i < n; i++)
+	{
+		CHECK_FOR_INTERRUPTS();
+		send_event(&source, &events[i]);
+	}
+	if (!source.has_rows)
+		send_table_header(&source);
+	end_source(&source);
 }
 
 /*
@@ -845,10 +855,8 @@ encode_file(RaftTableWrites *writes, const RaftRowEvent *events, int64 n, Output
 	{
 		if (n > 0)
 			encode_events(table, events, n, output);
-		else if (writes->is_streamed && raft_capture_can_stream())
-			encode_rest(table, writes, output);
 		else
-			encode_table(table, writes, output, false);
+			encode_net_effect(table, writes, output);
 	}
 	table_close(table, is_locked ? NoLock : AccessShareLock);
 }
@@ -939,7 +947,7 @@ raft_writeset_encode(RaftStream *stream)
 		return;
 	begin_output(&output, stream, RAFT_SEGMENT_WRITESET);
 	files = raft_tables_in_order();
-	events = raft_keeps_events() ? raft_events_collect(&n) : NULL;
+	events = raft_keeps_events() ? raft_events_collect(&n, true) : NULL;
 	n_first = raft_count_first_events(files, events, n);
 	encode_event_subset(events, n_first, WITHOUT_FUNCTIONS, &output);
 	encode_files(files, true, &output);
@@ -958,6 +966,33 @@ raft_writeset_stream(RaftStream *stream, Relation table, RaftTableWrites *writes
 	raft_assert(raft_capture_can_stream() && !raft_is_current_xid(writes->replaced));
 	begin_output(&output, stream, RAFT_SEGMENT_STREAMED);
 	encode_rest(table, writes, &output);
+	end_output(&output);
+	return output.has_own_old;
+}
+
+bool
+raft_writeset_stream_events(RaftStream *stream)
+{
+	Output		output;
+	const RaftRowEvent *events;
+	int64		n;
+	slist_iter	iter;
+
+	begin_output(&output, stream, RAFT_SEGMENT_STREAMED);
+	events = raft_events_collect(&n, false);
+	encode_event_subset(events, n, ALL_EVENTS, &output);
+	slist_foreach(iter, raft_capture_files())
+	{
+		RaftTableWrites *writes = slist_container(RaftTableWrites, link, iter.cur);
+
+		if (!writes->is_sent)
+			continue;
+
+		/* A later net effect must not include these row versions. */
+		(void) raft_tids_since(&writes->old);
+		(void) raft_tids_since(&writes->new);
+		writes->is_streamed = true;
+	}
 	end_output(&output);
 	return output.has_own_old;
 }

@@ -5,7 +5,8 @@
  *
  * With wal_level = logical, other nodes repeat a transaction's changes one by one, so that their
  * WAL decodes as the leader's does.  We call each such change an "event".  This file lists the
- * events, and encode.c reads their tuples at commit.
+ * events, and encode.c reads their tuples at commit.  A large transaction sends them earlier, in
+ * portions (commit/streaming.c), but keeps the whole list, in case it has to begin again.
  *
  * An event is either a change of a row, or a "logical record": a WAL record that changes no row
  * and exists only for logical decoding.  That is a message of pg_logical_emit_message(), or the
@@ -20,6 +21,7 @@
 #include "replication/writeset/events.h"
 
 #include "access/heapam_xlog.h"
+#include "access/table.h"
 #include "catalog/pg_constraint.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
@@ -32,6 +34,7 @@
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
+#include "util/assert.h"
 #include "util/table_storage.h"
 #include "util/threshold.h"
 #include "utils/snapmgr.h"
@@ -55,6 +58,7 @@ static struct
 {
 	RaftRowEvent *events;		/* array of the events, in their order */
 	int64		n;				/* number of events */
+	int64		n_sent;			/* number of leading events that have been collected */
 	int64		allocated;		/* capacity of the array */
 	RaftLogicalRecord *truncate;	/* the record of the TRUNCATE that began last, or NULL */
 	bool		is_registered;	/* forget() is registered for this transaction */
@@ -148,7 +152,7 @@ static void
 record_truncate(Relation table, RaftTableWrites *writes)
 {
 	if (state.truncate == NULL || state.truncate->begun_in != GetCurrentSubTransactionId() ||
-		(state.truncate->end != 0 && state.truncate->end != state.n))
+		(state.truncate->end != 0 && (state.truncate->end != state.n || state.n_sent == state.n)))
 		raft_events_before_truncate(&(TruncateStmt) {.behavior = DROP_RESTRICT});
 	if (state.truncate->end == 0)
 		(void) append(NULL, state.truncate);
@@ -157,13 +161,13 @@ record_truncate(Relation table, RaftTableWrites *writes)
 	writes->first_event = state.n;
 	writes->identity_used_by = InvalidTransactionId;
 	writes->since = GetCurrentCommandId(false);
-	writes->as_net_effect |= raft_uncaptured_exist(table);
+	writes->is_out_of_order |= raft_uncaptured_exist(table);
 }
 
 /*
  * Stores in writes->identity the columns of the table's replica identity at the time when a row is
- * updated or deleted, or NULL if they were different for an earlier row.  would_lose_old_keys()
- * compares that with the replica identity at commit.
+ * updated or deleted, or NULL if they were different for an earlier row.
+ * raft_events_would_lose_keys() compares that with the replica identity when the rows are sent.
  */
 static void
 record_identity(Relation table, RaftTableWrites *writes)
@@ -202,10 +206,13 @@ raft_events_add_write(Relation table, RaftTableWrites *writes, ItemPointer old, 
 		record_truncate(table, writes);
 	if (old != NULL && raft_has_replica_identity(table))
 		record_identity(table, writes);
-	writes->as_net_effect |= command < writes->ahead_command;
+	writes->is_out_of_order |= command < writes->ahead_command;
 	if (raft_uncaptured_exist(table))
 		writes->ahead_command = command;
+	if (writes->end_event <= state.n_sent)
+		writes->unsent_since = GetCurrentCommandId(false);
 	event = append(writes, NULL);
+	writes->end_event = state.n;
 	if (old != NULL)
 		event->old = *old;
 	if (new != NULL)
@@ -224,10 +231,54 @@ raft_events_add_message(const text *prefix, const bytea *content)
 	(void) append(NULL, record);
 }
 
-/* --- at commit --- */
+/* --- when events are sent --- */
+
+void
+raft_events_restart_streaming(void)
+{
+	state.n_sent = 0;
+}
+
+bool
+raft_events_any_table(bool (*test) (Relation table, const RaftTableWrites *writes))
+{
+	slist_iter	iter;
+
+	slist_foreach(iter, raft_capture_files())
+	{
+		const RaftTableWrites *writes = slist_container(RaftTableWrites, link, iter.cur);
+		Relation	table;
+		bool		found;
+
+		if (writes->end_event <= state.n_sent || !raft_is_current_xid(writes->first_xid) ||
+			(table = try_table_open(writes->file.table, AccessShareLock)) == NULL)
+			continue;
+		found = table->rd_rel->relfilenode == writes->file.file && test(table, writes);
+		table_close(table, AccessShareLock);
+		if (found)
+			return true;
+	}
+	return false;
+}
+
+/* Resets what raft_events_collect() and encode.c have stored about the previous portion. */
+static void
+begin_portion(void)
+{
+	slist_iter	iter;
+
+	slist_foreach(iter, raft_capture_files())
+	{
+		RaftTableWrites *writes = slist_container(RaftTableWrites, link, iter.cur);
+
+		writes->n_versions = writes->n_searches = 0;
+		writes->as_net_effect = writes->is_out_of_order;
+		writes->is_sent = false;
+	}
+}
 
 /*
- * Returns the transaction's events, without those that were rolled back or that precede a TRUNCATE
+ * Returns the unsent events, without those that were rolled back or that precede a TRUNCATE
  * of their table.  For each table, also counts the row versions in its events, and the scans that
  * finding their rows would take without an index.  Consecutive deletions count as one scan.
  *
@@ -238,13 +289,17 @@ raft_events_add_message(const text *prefix, const bytea *content)
  * events.
  */
 const RaftRowEvent *
-raft_events_collect(int64 *n)
+raft_events_collect(int64 *n, bool is_commit)
 {
+	RaftRowEvent *result = is_commit ? state.events :
+		palloc_extended((state.n - state.n_sent) * sizeof(RaftRowEvent), MCXT_ALLOC_HUGE);
 	const RaftTableWrites *deleting = NULL;
 	slist_iter	iter;
 
+	raft_assert(state.n_sent == 0 || raft_capture_can_stream());
+	begin_portion();
 	*n = 0;
-	for (int64 i = 0; i < state.n; i++)
+	for (int64 i = state.n_sent; i < state.n; i++)
 	{
 		RaftRowEvent *event = &state.events[i];
 		RaftTableWrites *writes = event->writes;
@@ -259,9 +314,9 @@ raft_events_collect(int64 *n)
 			writes->n_searches += has_old && (has_new || writes != deleting);
 		}
 		deleting = has_new ? NULL : writes;
-		state.events[(*n)++] = *event;
+		result[(*n)++] = *event;
 	}
-	state.n = 0;
+	state.n_sent = state.n = is_commit ? 0 : state.n;
 	slist_foreach(iter, raft_capture_files())
 	{
 		RaftTableWrites *writes = slist_container(RaftTableWrites, link, iter.cur);
@@ -269,14 +324,14 @@ raft_events_collect(int64 *n)
 		writes->as_net_effect |= (writes->n_found > 0 && writes->n_found != writes->n_versions) ||
 			OidIsValid(writes->new_table) || raft_local_writes_toggled();
 	}
-	return state.events;
+	return result;
 }
 
 /*
  * Returns true if other nodes can repeat the events of a table, safely and at a reasonable cost.
  *
- * Returns false if the transaction may have added an index or a NOT NULL constraint after it began
- * to write the table: other nodes apply the events under the final definition, which intermediate
+ * Returns false if the transaction may have added an index or a NOT NULL constraint after the first
+ * of these events: other nodes apply them under the current definition, which intermediate
  * row versions might violate.  Also returns false if the table has no unique key, and finding the
  * rows would take more than RAFT_EVENT_SCANS scans that read more than MAX_SCANNED_PAGES pages in
  * all.
@@ -286,7 +341,7 @@ is_repeatable(Relation table, const RaftTableWrites *writes)
 {
 	if ((raft_relation_is_written(AttributeRelationId) || raft_relation_is_written(IndexRelationId) ||
 		 raft_relation_is_written(ConstraintRelationId)) &&
-		raft_identity_is_stricter(table, writes->since))
+		raft_identity_is_stricter(table, writes->is_streamed ? writes->unsent_since : writes->since))
 		return false;
 	return writes->n_searches <= raft_threshold(RAFT_EVENT_SCANS) ||
 		raft_layout_of(table)->has_unique_key ||
@@ -295,15 +350,15 @@ is_repeatable(Relation table, const RaftTableWrites *writes)
 
 /*
  * Returns true if the leader's WAL identifies the rows that the transaction has updated or deleted
- * in a table, but the WAL of other nodes might not.  They write the rows under the table's final
+ * in a table, but the WAL of other nodes might not.  They write the rows under the table's current
  * replica identity, which may have no columns, or columns that did not tell the old rows apart.
  *
  * A transaction that changes a replica identity holds at least ShareLock.  If we lack that lock,
  * we return false: any change then comes from another session's DROP INDEX CONCURRENTLY, and the
  * remedy of sending all rows would need the lock.
  */
-static bool
-would_lose_old_keys(Relation table, const RaftTableWrites *writes)
+bool
+raft_events_would_lose_keys(Relation table, const RaftTableWrites *writes)
 {
 	if (!raft_is_current_xid(writes->identity_used_by) ||
 		!CheckRelationLockedByMe(table, ShareLock, true) ||
@@ -324,8 +379,11 @@ would_lose_old_keys(Relation table, const RaftTableWrites *writes)
 bool
 raft_events_are_sent(Relation table, RaftTableWrites *writes)
 {
-	if (!raft_is_current_xid(writes->replaced) && would_lose_old_keys(table, writes))
+	if (!raft_is_current_xid(writes->replaced) && raft_events_would_lose_keys(table, writes))
+	{
+		raft_assert(!writes->is_streamed);	/* see raft_streaming_finish() */
 		raft_writeset_replace(RelationGetRelid(table), true);
+	}
 	writes->as_net_effect |= raft_is_current_xid(writes->replaced) || !is_repeatable(table, writes);
 	return !writes->as_net_effect;
 }

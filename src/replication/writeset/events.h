@@ -95,10 +95,26 @@ extern void raft_events_add_truncated(Oid table);
 extern void raft_events_add_message(const text *prefix, const bytea *content);
 
 /*
- * Returns the array of the transaction's events, without those that were rolled back or that
- * precede a TRUNCATE of their table, and stores their number in *n.  Call this once, at commit.
+ * Returns the array of the transaction's unsent events, without those that were rolled back or that
+ * precede a TRUNCATE of their table, and stores their number in *n.  They then count as sent.
+ * Unless "is_commit", the array is allocated in the current memory context.
  */
-extern const RaftRowEvent *raft_events_collect(int64 *n);
+extern const RaftRowEvent *raft_events_collect(int64 *n, bool is_commit);
+
+/* Marks all events as unsent, because the streamed ones have been discarded. */
+extern void raft_events_restart_streaming(void);
+
+/*
+ * Returns true if "test" does so for any table that has unsent events in its current file.  Events
+ * that were rolled back may count, too.
+ */
+extern bool raft_events_any_table(bool (*test) (Relation table, const RaftTableWrites *writes));
+
+/*
+ * Returns true if all rows of a table must be sent instead of its events, because the transaction
+ * has changed the replica identity after it has updated or deleted rows.
+ */
+extern bool raft_events_would_lose_keys(Relation table, const RaftTableWrites *writes);
 
 /*
  * Decides whether a table's changes are sent as events, and returns true if so.  Call this after

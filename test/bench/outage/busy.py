@@ -233,6 +233,7 @@ def switchover_after(statements, cluster):
 CASES = {
     'kill_batches': kill_under_batches,
     'kill_migration': kill_after_migration,
+    'kill_logical': kill_after_migration,
     'switch_migration': functools.partial(switchover_after, MIGRATION),
     'switch_rewrite': functools.partial(switchover_after, REWRITE),
     'switch_index': functools.partial(switchover_after, UNIQUE_INDEX),
@@ -255,12 +256,15 @@ def measure_on_small_database(cases, original):
     """Only the batches get cold data, from few buffers and a simulated disk."""
     cold = {'settings': ['shared_buffers=16MB'],
             'environment': [f'LD_PRELOAD={Path("slow_reads.so").resolve()}']}
+    options = {'kill_batches': cold, 'kill_logical': {'settings': ['wal_level=logical']}}
     for case in cases:
-        with Raft(case, original, **(cold if case == 'kill_batches' else {})) as cluster:
+        with Raft(case, original, **options.get(case, {})) as cluster:
             measure(case, lambda: CASES[case](cluster))
 
 
 def main():
+    if GIGABYTES:
+        del CASES['kill_logical']  # it needs servers of its own
     cases = chosen('BUSY', CASES)
     original = Path(os.environ.get('DIR', '.'), f'app-{GIGABYTES:g}GB-{ACCOUNTS}rows')
     if not original.exists():

@@ -70,10 +70,18 @@ now_us(void)
 	return now.tv_sec * INT64_C(1000000) + now.tv_nsec / 1000;
 }
 
+/*
+ * Returns a number that identifies a block.  The descriptor would not do: if an index worker reads
+ * the block, our entry stays, and another file may get that descriptor.
+ */
 static int64_t
 block_key(int file, off_t offset)
 {
-	return file * INT64_C(1000003) + offset / BLOCK_BYTES;
+	uint32_t	hash = 1;
+
+	for (const char *c = file >= 0 && file < MAX_FILES ? files[file].path : ""; *c != '\0'; c++)
+		hash = hash * 31 + *c;
+	return hash * INT64_C(1000003) + offset / BLOCK_BYTES;
 }
 
 static void

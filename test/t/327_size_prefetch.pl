@@ -14,8 +14,10 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
-my $trace   = PostgreSQL::Test::Utils::tempdir() . '/trace';
-my $library = RaftPreload::compile('../../bench/slow_reads', '-DDELAY_US=0', qq{-DTRACE="$trace"});
+# Reads take time, so that index workers do some of them on any machine.
+my $trace = PostgreSQL::Test::Utils::tempdir() . '/trace';
+my $library =
+  RaftPreload::compile('../../bench/slow_reads', '-DDELAY_US=500', qq{-DTRACE="$trace"});
 my $cluster = RaftCluster->new(
 	nodes          => [qw(a b)],
 	reuse_sessions => 1,
@@ -171,7 +173,7 @@ restart('replica', 'b');
 
 run('UPDATE automatic SET email = md5(email) WHERE id % 20 = 0');
 ok(announced('automatic'), 'by default, a follower that reads from its disk begins to prefetch');
-run('INSERT INTO other SELECT generate_series(1, 1000)', 'DELETE FROM disabled WHERE id = 2');
+run(($window) x 4, 'DELETE FROM disabled WHERE id = 2');
 is(announced('disabled'), 0, 'by default, a follower stops prefetching when its data is cached');
 set_prefetch('off');
 run('UPDATE disabled SET email = md5(email) WHERE id % 20 = 0');

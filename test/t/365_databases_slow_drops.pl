@@ -69,6 +69,31 @@ is(dev('DROP DATABASE shop'), 'ok', 'a slow drop on the followers holds up no ot
 kill 'CONT', values %checkpointer;
 is($cluster->settle, '', 'slow followers drop their copies in the end');
 
+# --- a follower learns late of a drop ---
+
+dev('CREATE DATABASE brief');
+$cluster->settle;
+my %offset  = map { $_ => -s $cluster->node($_)->logfile } $leader, $followers[0];
+my $behind  = $cluster->client($followers[0], dbname => 'brief');
+my $applier = $cluster->value($followers[0],
+	q{SELECT pid FROM pg_stat_activity WHERE application_name = 'raft_pg applier: postgres'});
+
+kill 'STOP', $applier;
+$dropping->send_query('DROP DATABASE brief WITH (FORCE)');
+$cluster->wait_until(
+	'a call into the dropped database',
+	sub {
+		$behind->value(
+			qq{SELECT count(*) FROM pg_stat_raft_replication
+			WHERE node = '$leader' AND last_error ~ 'does not exist'});
+	});
+kill 'CONT', $applier;
+$dropping->answer;
+$cluster->settle;
+ok( !grep({ $cluster->node($_)->log_contains(qr/database \S+ does not exist/, $offset{$_}) }
+		keys %offset),
+	'neither server logs an error if a member calls a database that has just been dropped');
+
 # --- after an interrupted CREATE DATABASE ---
 
 foreach my $option ('WITH (FORCE)', 'without FORCE')

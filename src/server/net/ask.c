@@ -44,6 +44,7 @@ typedef struct Question
 	int			lookup;			/* descriptor of a running host name lookup; -1 = none */
 	PGconn	   *conn;
 	PGresult   *result;
+	bool		was_terminated; /* see receive_notice() */
 	uint32		wants;			/* the WL_SOCKET_* events to wait for */
 } Question;
 
@@ -110,6 +111,7 @@ failed(Question *question, const char *error)
 			*c = ' ';
 	}
 	question->answer->error = line;
+	question->answer->is_not_ready |= question->was_terminated || raft_result_is_not_ready(question->result);
 
 	question->state = ASK_DONE;
 	close_connection(question);
@@ -117,6 +119,30 @@ failed(Question *question, const char *error)
 }
 
 /* --- connecting --- */
+
+/*
+ * libpq notice receiver: logs a notice or warning from a member's server.  libpq also passes us an
+ * error that arrives between queries.  If the member has ended our session, we only note that in the
+ * Question "arg", if any.
+ */
+static void
+receive_notice(void *arg, const PGresult *result)
+{
+	if (!raft_result_is_not_ready(result))
+		ereport(LOG_SERVER_ONLY,
+				(errmsg("message from another Raft node: %s", pchomp(PQresultErrorMessage(result)))));
+	else if (arg != NULL)
+		((Question *) arg)->was_terminated = true;
+}
+
+/* Moves the connection to the RaftAnswer, which outlives the Question. */
+static void
+keep_connection(Question *question)
+{
+	PQsetNoticeReceiver(question->conn, receive_notice, NULL);
+	question->answer->connection = question->conn;
+	question->conn = NULL;
+}
 
 /* Marks the query to one member as failed because PQconnectPoll() has failed. */
 static void
@@ -143,6 +169,8 @@ connect_member(Asking *asking, Question *question)
 		failed(question, error);
 		return;
 	}
+
+	PQsetNoticeReceiver(question->conn, receive_notice, question);
 
 	/* Only verbose error messages contain the SQLSTATE of a refused connection. */
 	(void) PQsetErrorVerbosity(question->conn, PQERRORS_VERBOSE);
@@ -222,8 +250,7 @@ send_query(Question *question)
 	question->answer->reached = true;
 	if (question->answer->query == NULL)
 	{
-		question->answer->connection = question->conn;
-		question->conn = NULL;
+		keep_connection(question);
 		question->state = ASK_DONE;
 		return;
 	}
@@ -302,10 +329,6 @@ take_result(Question *question)
 
 	if (PQresultStatus(question->result) != PGRES_TUPLES_OK)
 	{
-		RaftStreamError error = {0};
-
-		raft_stream_error_of_result(question->result, &error);
-		question->answer->is_not_ready = raft_stream_error_is_not_ready(&error);
 		question->answer->sqlstate = error_field(question->result, PG_DIAG_SQLSTATE);
 		question->answer->detail = error_field(question->result, PG_DIAG_MESSAGE_DETAIL);
 		question->answer->hint = error_field(question->result, PG_DIAG_MESSAGE_HINT);
@@ -315,10 +338,7 @@ take_result(Question *question)
 	keep_rows(question->answer, question->result);
 	question->state = ASK_DONE;
 	if (question->answer->keep)
-	{
-		question->answer->connection = question->conn;
-		question->conn = NULL;
-	}
+		keep_connection(question);
 	close_connection(question);
 }
 
@@ -333,7 +353,12 @@ advance_querying(Question *question)
 
 	if (unsent < 0 || PQconsumeInput(question->conn) == 0)
 	{
-		failed(question, PQerrorMessage(question->conn));
+		char	   *error = pstrdup(PQerrorMessage(question->conn));
+
+		/* The server's last error may have arrived together with the end of the connection. */
+		if (question->result == NULL && !PQisBusy(question->conn))
+			question->result = PQgetResult(question->conn);
+		failed(question, error);
 		return;
 	}
 	question->wants = WL_SOCKET_READABLE | (unsent > 0 ? WL_SOCKET_WRITEABLE : 0);

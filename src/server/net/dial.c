@@ -50,6 +50,9 @@ raft_lookup_close(int *lookup)
 /*
  * libpq notice receiver: writes a notice or warning from the peer's server to our server log.
  * Repetitions are throttled.
+ *
+ * libpq also passes us an error that arrives between queries.  If the peer has ended our session,
+ * that counts as its refusal of the stream.
  */
 static void
 receive_notice(void *arg, const PGresult *result)
@@ -57,6 +60,12 @@ receive_notice(void *arg, const PGresult *result)
 	RaftLink   *link = arg;
 	char		message[256];
 
+	if (raft_result_is_not_ready(result))
+	{
+		if (link->refusal.reason[0] == '\0')
+			raft_stream_error_of_result(result, &link->refusal);
+		return;
+	}
 	raft_copy_one_line(message, sizeof(message), PQresultErrorMessage(result));
 	if (raft_log_throttle_due(&link->trouble, message))
 		ereport(LOG, (errmsg("message from Raft node \"%s\": %s", link->name, message)));
@@ -76,6 +85,7 @@ raft_link_connect(RaftLink *link, RaftTime now)
 		return;
 	}
 
+	memset(&link->refusal, 0, sizeof(link->refusal));
 	PQsetNoticeReceiver(link->conn, receive_notice, link);
 
 	/* Only verbose error messages contain the SQLSTATE of a refused connection. */
@@ -191,7 +201,6 @@ send_call(RaftLink *link, RaftTime now)
 		return;
 	}
 	link->stats.link = RAFT_LINK_CALLING;
-	memset(&link->refusal, 0, sizeof(link->refusal));
 	raft_link_pump(link, now);
 }
 
@@ -213,7 +222,10 @@ advance_connecting(RaftLink *link, RaftTime now)
 			link->wants = WL_SOCKET_WRITEABLE;
 			break;
 		case PGRES_POLLING_OK:
-			send_call(link, now);
+			if (link->refusal.reason[0] != '\0')
+				raft_link_end_attempt(link, now, &link->refusal, true);
+			else
+				send_call(link, now);
 			break;
 		default:
 

@@ -117,8 +117,8 @@ typedef struct RaftLink
 	int			backoff_ms;
 
 	/*
-	 * In state RAFT_LINK_CALLING: the error with which the peer has refused CALL raft.stream().
-	 * Its reason is "" if there is none so far.
+	 * The error with which the peer has refused CALL raft.stream(), or ended the session before
+	 * it. Its reason is "" if there is none so far.
 	 */
 	RaftStreamError refusal;
 

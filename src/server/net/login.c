@@ -130,6 +130,12 @@ check_admitted_everywhere(const Port *port)
 /* True once raft_login_check_schema() has raised its error, which the operator must see. */
 static bool has_refused_schema = false;
 
+bool
+raft_database_may_be_missing(const char *name)
+{
+	return raft_replicates_server() && name != NULL && strcmp(name, RAFT_MAIN_DATABASE) != 0;
+}
+
 /* An error can be raised while an LWLock is held, so we must not take one here. */
 void
 raft_login_filter_log(ErrorData *edata)
@@ -140,6 +146,8 @@ raft_login_filter_log(ErrorData *edata)
 		return;
 	group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
 	if (edata->sqlerrcode == ERRCODE_CANNOT_CONNECT_NOW ||
+		(edata->sqlerrcode == ERRCODE_UNDEFINED_DATABASE &&
+		 raft_database_may_be_missing(MyProcPort->database_name)) ||
 		(edata->sqlerrcode == ERRCODE_UNDEFINED_SCHEMA && group == NULL && !has_refused_schema) ||
 		(edata->sqlerrcode == ERRCODE_ADMIN_SHUTDOWN &&
 		 (group == NULL || group->state == RAFT_GROUP_STARTING || group->state == RAFT_GROUP_STOPPING)))

@@ -64,10 +64,16 @@ extern void raft_login_add_connections(void);
 extern void raft_login_authenticated(const struct Port *port);
 
 /*
+ * Returns true if it is normal that a member lacks the database with this name for a moment: with
+ * raft_pg.databases = '*', each server creates and drops its copy at its own pace.
+ */
+extern bool raft_database_may_be_missing(const char *name);
+
+/*
  * Keeps an error out of the server log if it only means that another member has called too
  * early: it is refused with 57P03, the extension is not there yet, or this node's first Raft snapshot
  * ends its session.  That member tries again, and logs that it waits.  Likewise if its session ends
- * because this node was stopped on purpose, as for DROP DATABASE.
+ * because this node was stopped on purpose, as for DROP DATABASE, or if that has already happened.
  */
 extern void raft_login_filter_log(ErrorData *edata);
 

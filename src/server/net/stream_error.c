@@ -120,6 +120,15 @@ raft_stream_error_is_not_ready(const RaftStreamError *error)
 }
 
 bool
+raft_result_is_not_ready(const PGresult *result)
+{
+	RaftStreamError error = {0};
+
+	raft_stream_error_of_result(result, &error);
+	return raft_stream_error_is_not_ready(&error);
+}
+
+bool
 raft_stream_error_is_removal(const RaftStreamError *error)
 {
 	return strcmp(error->sqlstate, unpack_sql_state(RAFT_ERRCODE_REMOVED)) == 0;

@@ -46,6 +46,9 @@ extern bool raft_stream_error_is_transient(const RaftStreamError *error);
  */
 extern bool raft_stream_error_is_not_ready(const RaftStreamError *error);
 
+/* Returns true if a result or notice of libpq, which may be NULL, is such an error. */
+extern bool raft_result_is_not_ready(const PGresult *result);
+
 /* Returns true if the error says that this node was removed from its group. */
 extern bool raft_stream_error_is_removal(const RaftStreamError *error);
 

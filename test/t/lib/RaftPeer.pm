@@ -84,7 +84,7 @@ sub read_message
 		my ($type, $length) = unpack('a N', $header);
 		my $body = $self->read_bytes($length - 4);
 
-		next if $type eq 'd' && length($body // '') == 8;
+		next                  if $type eq 'd' && length($body // '') == 8;
 		return ($type, $body) if $type ne 'd' || ($body // '') ne 'k';
 		local $SIG{PIPE} = 'IGNORE';
 		$self->write_message('d', 'k');
@@ -99,8 +99,8 @@ sub write_message
 	return;
 }
 
-# Takes the next stream; returns what the caller has said.
-sub accept_stream
+# Takes the next connection and authenticates it, but does not yet send ReadyForQuery.
+sub accept_login
 {
 	my ($self) = @_;
 
@@ -116,6 +116,15 @@ sub accept_stream
 		$self->write_message('v', pack('N2 (Z*)*', 3 << 16, scalar @unknown, @unknown));
 	}
 	$self->write_message('R', pack('N', 0));
+	return;
+}
+
+# Takes the next stream; returns what the caller has said.
+sub accept_stream
+{
+	my ($self) = @_;
+
+	$self->accept_login;
 	$self->write_message('Z', 'I');
 
 	my ($type, $call) = $self->read_message;

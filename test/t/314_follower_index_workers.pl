@@ -157,6 +157,28 @@ foreach my $point (qw(index_worker_fetching index_worker_inserting))
 		"a worker that outlives the applier's rollback at $point leaves no wrong entry");
 }
 
+# --- when a session blocks them ---
+
+# The applier does not take this lock, and would give up its workers only after a long time.
+create_table('locking',
+	q{PERFORM pg_advisory_xact_lock_shared(1) WHERE current_setting('application' || '_name') ~ 'index worker'; RETURN ''}
+);
+my $blocker     = $cluster->client($follower);
+my $blocker_pid = $blocker->value('SELECT pg_backend_pid() FROM pg_advisory_lock(1)');
+
+hold_worker('index_worker_inserting', rows('locking', 20));
+$inject->clear('index_worker_inserting');
+$cluster->becomes(
+	[$follower],      'SELECT apply_blocked_by FROM pg_stat_raft',
+	"{$blocker_pid}", 'pg_stat_raft shows the session that blocks an index worker');
+$cluster->node($follower)
+  ->safe_psql('postgres', 'ALTER SYSTEM SET raft_pg.max_apply_delay = 0; SELECT pg_reload_conf()');
+$cluster->catch_up;
+ok( $cluster->node($follower)->log_contains("terminating process $blocker_pid, which blocks"),
+	'a session that blocks an index worker is ended after raft_pg.max_apply_delay');
+$cluster->node($follower)
+  ->safe_psql('postgres', 'ALTER SYSTEM RESET raft_pg.max_apply_delay; SELECT pg_reload_conf()');
+
 # --- what they cannot see ---
 
 $joe->run('CREATE TABLE lookup (word text)');

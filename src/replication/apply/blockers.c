@@ -25,6 +25,7 @@
 
 #include "miscadmin.h"
 #include "replication/apply/parallel.h"
+#include "replication/index_workers/index_workers.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/order_shmem.h"
@@ -130,11 +131,10 @@ awaited_lock(int pid, LOCKTAG *tag)
 	return false;
 }
 
-bool
-raft_applier_waits(RaftGroup *group, RaftLockWait *wait)
+/* Returns true, and fills *wait, if another process blocks this one with a heavyweight lock. */
+static bool
+is_blocked(int pid, RaftLockWait *wait)
 {
-	int			pid = applier_pid(group);
-
 	/*
 	 * The applier is seldom waiting, so first test that with raft_process_waits(), which takes
 	 * none of the lock manager's LWLocks.
@@ -145,11 +145,34 @@ raft_applier_waits(RaftGroup *group, RaftLockWait *wait)
 	return wait->pids != NIL;
 }
 
+/* Returns the PIDs of the applier and then of its index workers, without which it cannot commit. */
+static List *
+applying_pids(RaftGroup *group)
+{
+	int			pid = applier_pid(group);
+
+	return lcons_int(pid, raft_index_workers_pids(pid));
+}
+
+/* These processes often wait for each other's page and extension locks, which does not count. */
+bool
+raft_applier_waits(RaftGroup *group, RaftLockWait *wait)
+{
+	List	   *own = applying_pids(group);
+
+	foreach_int(pid, own)
+	{
+		if (is_blocked(pid, wait) && (wait->pids = list_difference_int(wait->pids, own)) != NIL)
+			return true;
+	}
+	return false;
+}
+
 bool
 raft_is_blocking_applier(RaftGroup *group)
 {
 	MemoryContext context = raft_context_enter("raft_pg blockers");
-	List	   *pids = list_make1_int(applier_pid(group));
+	List	   *pids = applying_pids(group);
 	bool		found = false;
 	TimestampTz since;
 

@@ -27,7 +27,7 @@ typedef struct RaftLockWait
 /*
  * Returns true, and fills *wait, if the group's applier is waiting for a heavyweight lock that
  * another process blocks. While a Raft snapshot is being installed, this looks at the snapshot
- * worker instead.
+ * worker instead.  The wait of an index worker counts as one of its applier.
  */
 extern bool raft_applier_waits(RaftGroup *group, RaftLockWait *wait);
 

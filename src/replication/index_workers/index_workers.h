@@ -62,6 +62,11 @@ extern void raft_delegation_insert(RaftDelegation *delegation, TupleTableSlot *r
 /* Completes this index, and gives it back to the inserter, so that the applier can search it. */
 extern void raft_delegation_exclude(RaftDelegation *delegation, Oid index);
 
+/* --- for other processes --- */
+
+/* Returns the PIDs of the workers of the applier with this PID, as an integer list. */
+extern List *raft_index_workers_pids(int applier);
+
 /* --- hooks --- */
 
 /* Call this before a query reads a table.  It raises an ERROR in an index worker. */

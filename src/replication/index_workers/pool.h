@@ -113,6 +113,9 @@ extern void raft_pool_terminate(dsm_handle pool);
  */
 extern bool raft_pool_slot_is_wanted(RaftPoolMember member, bool is_idle);
 
+/* Adds this worker to the result of raft_index_workers_pids(), or removes it. */
+extern void raft_pool_publish_pid(RaftPoolMember member, bool is_attached);
+
 /* Frees a worker's slot and returns true, unless that has been done. */
 extern bool raft_pool_slot_free(RaftPoolMember member);
 

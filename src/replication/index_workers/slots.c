@@ -35,6 +35,7 @@ static struct
 {
 	pg_atomic_uint32 pools[RAFT_MAX_INDEX_WORKERS]; /* each slot's pool, or DSM_HANDLE_INVALID */
 	pg_atomic_uint64 busy_until[RAFT_MAX_INDEX_WORKERS];	/* see announce_demand() */
+	pg_atomic_uint64 pids[RAFT_MAX_INDEX_WORKERS];	/* see raft_pool_publish_pid() */
 	int			n_processors;
 	RaftTableHints hints[HINT_BUCKETS];
 }		   *shared = NULL;
@@ -65,6 +66,7 @@ raft_index_workers_shmem_startup(void)
 	{
 		pg_atomic_init_u32(&shared->pools[i], DSM_HANDLE_INVALID);
 		pg_atomic_init_u64(&shared->busy_until[i], 0);
+		pg_atomic_init_u64(&shared->pids[i], 0);
 	}
 	for (int i = 0; i < HINT_BUCKETS; i++)
 		pg_atomic_init_u64(&shared->hints[i].serial_until, 0);
@@ -159,6 +161,36 @@ raft_pool_slot_free(RaftPoolMember member)
 }
 
 /* --- processes --- */
+
+/*
+ * The applier's PID is in the upper half of the word, and the worker's in the lower.  When a terminated
+ * worker exits, its slot may already belong to another one.
+ */
+void
+raft_pool_publish_pid(RaftPoolMember member, bool is_attached)
+{
+	uint64		both = (uint64) MyBgworkerEntry->bgw_notify_pid << 32 | (uint32) MyProcPid;
+
+	if (is_attached)
+		pg_atomic_write_u64(&shared->pids[member.number], both);
+	else
+		(void) pg_atomic_compare_exchange_u64(&shared->pids[member.number], &both, 0);
+}
+
+List *
+raft_index_workers_pids(int applier)
+{
+	List	   *pids = NIL;
+
+	for (int i = 0; applier != 0 && i < RAFT_MAX_INDEX_WORKERS; i++)
+	{
+		uint64		both = pg_atomic_read_u64(&shared->pids[i]);
+
+		if ((int) (both >> 32) == applier)
+			pids = lappend_int(pids, (int) (uint32) both);
+	}
+	return pids;
+}
 
 /* Forgets the workers that have exited.  One that has not freed its slot has failed to start. */
 static void

@@ -294,6 +294,7 @@ detach(dsm_segment *segment, Datum arg)
 	pool->sleeping &= ~MY_BIT;
 	SpinLockRelease(&pool->mutex);
 	SetLatch(pool->applier);
+	raft_pool_publish_pid(me, false);
 	(void) raft_pool_slot_free(me);
 }
 
@@ -308,6 +309,7 @@ attach(void)
 		proc_exit(0);
 	pool = dsm_segment_address(segment);
 	on_dsm_detach(segment, detach, (Datum) 0);
+	raft_pool_publish_pid(me, true);
 	SpinLockAcquire(&pool->mutex);
 	pool->latches[me.number] = MyLatch;
 	pool->attached |= MY_BIT;

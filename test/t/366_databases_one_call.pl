@@ -1,12 +1,13 @@
-# In the database "postgres", raft_confirm_identity(), raft_leave() and raft_recover() cover all
-# databases of the server.  They refuse before they change anything, and can be repeated after an
-# interruption.  raft_cluster shows hosts and pending restarts.
+# In the database "postgres", raft_confirm_identity(), raft_leave(), raft_join() and raft_recover()
+# cover all databases of the server.  They refuse before they change anything, and can be repeated after
+# an interruption.  raft_cluster shows hosts and pending restarts.
 
 use strict;
 use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use File::Copy ();
 use RaftDatabases;
 use RaftDirectory;
 use RaftInjection;
@@ -39,9 +40,10 @@ sub last_point
 sub interrupt
 {
 	my ($name, $sql) = @_;
-	my $injection = RaftInjection->new($cluster, $name);
-	my $point     = last_point($name);
-	my $client    = $cluster->client($name);
+	my $injection  = RaftInjection->new($cluster, $name);
+	my $point      = last_point($name);
+	my $client     = $cluster->client($name);
+	my ($function) = $sql =~ /(raft_\w+)/;
 
 	foreach my $case ([ 'a cancel', 57014 ], [ 'the end of its worker', 55000 ])
 	{
@@ -61,7 +63,7 @@ sub interrupt
 		like(
 			"$error->{C} $error->{W}",
 			qr/^$case->[1] .*repeat the call/,
-			"after $case->[0], $sql says that it must be repeated");
+			"after $case->[0], $function() says that it must be repeated");
 	}
 	$injection->set('call_acted_all', 'wait');
 	$client->send_query($sql);
@@ -151,6 +153,32 @@ $cluster->set_names(qw(a b));
 $cluster->settle;
 is(in_all($cluster->leader, 'SELECT count(*) FROM raft.members'),
 	'2 2 2', 'a server that has left is a member of no group');
+
+# --- a base backup joins ---
+
+my $source = $cluster->node($cluster->leader);
+my $join   = 'SELECT raft_join($$c$$, $$host=127.0.0.1 dbname=postgres user=raft port='
+  . $source->port . '$$)';
+my $backup = $source->backup_dir . '/copy';
+
+$cluster->define('GRANT EXECUTE ON FUNCTION raft.admit TO raft');
+$source->backup('copy');
+File::Copy::copy($moved->data_dir . '/postgresql.conf', $backup) or die "copy: $!";
+RaftDirectory::replace($moved, $backup);
+$moved->set_standby_mode;
+$moved->start;
+$moved->promote;
+interrupt('c', $join);
+is($cluster->outcome('c', $join), 'ok', "a join is repeated after $_")
+  foreach 'a crash', 'its success';
+$cluster->wait_members(qw(a b c));
+$cluster->settle;
+is(in_all('c', q{SELECT count(*) FROM raft.members WHERE kind = 'voter'}),
+	'3 3 3', 'a server whose raft_join() was interrupted is one voter in each group');
+run('c', 'SELECT raft_leave(cascade => true)');
+$moved->stop;
+$cluster->set_names(qw(a b));
+$cluster->settle;
 
 # --- a majority is lost while a database is being created ---
 

@@ -105,10 +105,9 @@ await_followers(Oid database)
 		return;
 	deadline = raft_deadline_in(raft_relay_timeout_ms);
 	index = raft_group_visible(group);
-	while (!QueryCancelPending && !ProcDiePending && raft_now() < deadline &&
-		   expects_follower(group, index))
-		ConditionVariableTimedSleep(&group->status_cv, raft_remaining_ms(deadline),
-									raft_wait_event("RaftRoles"));
+	while (raft_now() < deadline && expects_follower(group, index) &&
+		   raft_group_await_status(group, raft_wait_event("RaftRoles")))
+		;
 	ConditionVariableCancelSleep();
 	if (raft_now() >= deadline)
 		raft_group_set_roles_overdue(group, index);

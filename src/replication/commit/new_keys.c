@@ -26,7 +26,6 @@
 #include "server/proposal/waiting.h"
 #include "storage/bufmgr.h"
 #include "storage/proc.h"
-#include "storage/procsignal.h"
 #include "util/catalog_rows.h"
 #include "util/threshold.h"
 #include "utils/rel.h"
@@ -100,9 +99,6 @@ is_anybody_building(RaftGroup *group, RaftIndex index)
 /*
  * Waits for the followers if the transaction has committed a large unique index.  A switchover ends
  * the wait, since it would wait for this session, and its successor is ready anyway.
- *
- * CommitTransaction() holds interrupts, so we must call ProcessProcSignalBarrier() ourselves, or a
- * DROP DATABASE would wait for us.
  */
 void
 raft_new_keys_await_followers(void)
@@ -121,15 +117,10 @@ raft_new_keys_await_followers(void)
 	deadline = raft_deadline_in(WAIT_FACTOR * (duration + raft_max_replay_lag_ms));
 	index = raft_group_visible(group);
 	raft_waiting_begin(RAFT_WAITING_INDEX, index);
-	while (!QueryCancelPending && !ProcDiePending && raft_now() < deadline &&
-		   raft_group_is_running(group) && !raft_drain_is_running(group) &&
-		   is_anybody_building(group, index))
-	{
-		ConditionVariableTimedSleep(&group->status_cv, raft_heartbeat_interval_ms,
-									raft_wait_event("RaftIndexBuild"));
-		if (ProcSignalBarrierPending)
-			ProcessProcSignalBarrier();
-	}
+	while (raft_now() < deadline && raft_group_is_running(group) && !raft_drain_is_running(group) &&
+		   is_anybody_building(group, index) &&
+		   raft_group_await_status(group, raft_wait_event("RaftIndexBuild")))
+		;
 	ConditionVariableCancelSleep();
 	raft_waiting_end();
 }

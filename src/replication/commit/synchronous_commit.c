@@ -20,7 +20,6 @@
 #include "replication/writeset/events.h"
 #include "server/group/status.h"
 #include "server/proposal/waiting.h"
-#include "storage/procsignal.h"
 #include "tcop/tcopprot.h"
 
 /* The entry that a majority must apply before this COMMIT returns; 0 = none. */
@@ -68,20 +67,14 @@ await_majority(Oid database, RaftIndex index)
 		return false;
 	index = index != 0 ? index : raft_group_ready(group);
 	raft_group_await_remote_apply(group, index);
-	ConditionVariablePrepareToSleep(&group->status_cv);
 	while (raft_group_find(database) == group)
 	{
 		raft_group_get_status(group, &status);
 		if (status.remote_applied >= index)
 			return true;
-		if (QueryCancelPending || ProcDiePending || raft_group_role(group) != RAFT_LEADER)
+		if (raft_group_role(group) != RAFT_LEADER ||
+			!raft_group_await_status(group, raft_wait_event("RaftRemoteApply")))
 			break;
-
-		/* While interrupts are held, a signal does not end this sleep. */
-		ConditionVariableTimedSleep(&group->status_cv, raft_heartbeat_interval_ms,
-									raft_wait_event("RaftRemoteApply"));
-		if (ProcSignalBarrierPending)
-			ProcessProcSignalBarrier();
 	}
 	return false;
 }

@@ -24,10 +24,8 @@ my $cluster = RaftCluster->new(
 		jit                        => 'off',
 		'raft_pg.election_timeout' => '5s',
 		'raft_pg.max_apply_delay'  => -1 });
-my $disk = RaftDisk->new($cluster);
-my $leader;
-
-$disk->run(sub { $leader = $cluster->start });
+my $disk   = RaftDisk->new($cluster);
+my $leader = $disk->start;
 my $client = $cluster->client($leader, timeout => 100 * $scale);
 
 sub run { return $client->run(@_) }

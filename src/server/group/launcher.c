@@ -726,5 +726,5 @@ raft_launcher_main(Datum arg)
 	raft_shared->launcher_latch = MyLatch;
 	SpinLockRelease(&raft_shared->launcher_mutex);
 
-	raft_worker_run(InvalidOid, 1, launcher_body, NULL);
+	raft_worker_run(InvalidOid, RAFT_RUN_RESTARTS, launcher_body, NULL);
 }

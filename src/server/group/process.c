@@ -120,10 +120,10 @@ widen_stack(void)
  * goes with every database.  The session user and the role can only be overridden afterwards.
  */
 static void
-connect_worker(Oid database)
+connect_worker(Oid database, int flags)
 {
 	raft_force_settings(raft_unrestricted_settings, PGC_S_OVERRIDE);
-	if (strcmp(MyBgworkerEntry->bgw_function_name, "raft_notifier_main") != 0)
+	if ((flags & RAFT_RUN_KEEP_SQL_SETTINGS) == 0)
 		raft_force_settings(raft_standard_sql_settings, PGC_S_OVERRIDE);
 	SetConfigOption("lock_timeout", "0", PGC_SUSET, PGC_S_OVERRIDE);
 	SetConfigOption("client_encoding", "SQL_ASCII", PGC_SUSET, PGC_S_OVERRIDE);
@@ -133,10 +133,8 @@ connect_worker(Oid database)
 	SetConfigOption("application_name", pnstrdup(MyBgworkerEntry->bgw_name, NAMEDATALEN - 1),
 					PGC_SUSET, PGC_S_OVERRIDE);
 	raft_hide_database();
-
-	/* A call for the whole server must not leave out a database that allows no connections. */
 	BackgroundWorkerInitializeConnectionByOid(database, InvalidOid,
-											  strcmp(MyBgworkerEntry->bgw_function_name, "raft_call_main") == 0 ?
+											  (flags & RAFT_RUN_BYPASS_ALLOWCONN) != 0 ?
 											  BGWORKER_BYPASS_ALLOWCONN : 0);
 	if (!OidIsValid(database))
 		return;					/* no defaults have been applied without a database */
@@ -151,18 +149,18 @@ connect_worker(Oid database)
 }
 
 void
-raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg)
+raft_worker_run(Oid database, int flags, void (*body) (void *arg), void *arg)
 {
 	raft_execution.process = RAFT_PROCESS_WORKER;
 	widen_stack();
-	quiet_exit_code = exit_code;
+	quiet_exit_code = (flags & RAFT_RUN_RESTARTS) != 0 ? 1 : 0;
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
 	pqsignal(SIGTERM, handle_sigterm);
 	BackgroundWorkerUnblockSignals();
 
 	PG_TRY();
 	{
-		connect_worker(database);
+		connect_worker(database, flags);
 		CacheRegisterSyscacheCallback(AMPROCNUM, note_support_function, (Datum) 0);
 		body(arg);
 	}
@@ -181,7 +179,7 @@ raft_group_worker_run(Oid database, RaftWorkerKind kind, void (*body) (void *gro
 
 	if (group == NULL)
 		proc_exit(0);
-	raft_worker_run(database, 0, body, group);
+	raft_worker_run(database, kind == RAFT_WORKER_NOTIFIER ? RAFT_RUN_KEEP_SQL_SETTINGS : 0, body, group);
 }
 
 RaftGroup *

@@ -46,15 +46,20 @@ extern BackgroundWorkerHandle *raft_starter_launch(const char *name);
 /* Sets the launcher's latch. */
 extern void raft_launcher_wake(void);
 
+/* Flags for raft_worker_run(). */
+#define RAFT_RUN_RESTARTS			0x01	/* after SIGTERM, exit with code 1 instead of 0 */
+#define RAFT_RUN_BYPASS_ALLOWCONN	0x02	/* enter a database that allows no connections */
+#define RAFT_RUN_KEEP_SQL_SETTINGS	0x04	/* do not force raft_standard_sql_settings */
+
 /*
  * Sets up signal handlers, connects to the database (to none for InvalidOid), and calls body(arg).
- * If the worker gets SIGTERM, it exits with exit_code.
+ * If the worker gets SIGTERM, it exits without a message.
  */
-extern void raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg);
+extern void raft_worker_run(Oid database, int flags, void (*body) (void *arg), void *arg);
 
 /*
  * Attaches this process to the database's group as its worker of this kind, and calls body(group)
- * through raft_worker_run(), with exit code 0.  Exits at once if no such worker is wanted.
+ * through raft_worker_run().  Exits at once if no such worker is wanted.
  */
 extern void raft_group_worker_run(Oid database, RaftWorkerKind kind, void (*body) (void *group));
 

@@ -69,13 +69,11 @@ $peer->accept_login;
 check_moments('a query to a member');
 
 # Once b has said that it is empty, a founds the group.
-my @row =
-  ('b', $client->value('SELECT group_id FROM raft.node'), 'empty', $node->pg_version->major);
-answer($ready,
-		message('T', pack('n (Z* x18)*', 4, 1 .. 4))
-	  . message('D', pack('n (N/a*)*', 4, @row))
-	  . message('C', "SELECT 1\0")
-	  . $ready);
+$peer->answer_founder(
+	'b',
+	$client->value('SELECT group_id FROM raft.node'),
+	$node->pg_version->major);
+$peer->accept_login;
 check_moments('a stream');
 ok($node->log_contains('waiting for Raft node "b", which is not ready'),
 	'the caller logs that it waits');

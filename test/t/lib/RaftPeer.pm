@@ -119,6 +119,20 @@ sub accept_login
 	return;
 }
 
+# After accept_login(), tells a node that wants to found this group that we are an empty member.
+sub answer_founder
+{
+	my ($self, $name, $group, $major_version) = @_;
+
+	$self->write_message('Z', 'I');
+	$self->read_message;
+	$self->write_message('T', pack('n (Z* x18)*', 4, 1 .. 4));
+	$self->write_message('D', pack('n (N/a*)*',   4, $name, $group, 'empty', $major_version));
+	$self->write_message('C', "SELECT 1\0");
+	$self->write_message('Z', 'I');
+	return;
+}
+
 # Takes the next stream; returns what the caller has said.
 sub accept_stream
 {

@@ -28,6 +28,8 @@
 #include "commands/extension.h"
 #include "commands/tablecmds.h"
 #include "executor/executor.h"
+#include "feed/origins.h"
+#include "feed/subscriptions.h"
 #include "hooks.h"
 #include "libpq/auth.h"
 #include "miscadmin.h"
@@ -146,6 +148,7 @@ xact_event(XactEvent event, void *arg)
 	raft_historic_xact_event(event);	/* ends any reading of old catalogs, which later modules
 										 * must not see */
 	raft_adoption_xact_event(event);	/* decides whether the Raft log is used at all */
+	raft_subscriptions_before_wait(event);
 	raft_residents_xact_event(event);	/* may make another extension's new worker wait until this
 										 * node leads */
 	raft_old_rows_xact_event(event);
@@ -155,6 +158,7 @@ xact_event(XactEvent event, void *arg)
 	raft_client_xact_event(event);
 	raft_relay_xact_event(event);
 	raft_relay_roles_xact_event(event);
+	raft_subscriptions_xact_event(event);	/* writes a row of raft.origins */
 	raft_creators_xact_event(event);	/* must run before catalog rows are captured */
 	raft_catalog_xact_event(event); /* captures catalog rows, and finds new tables */
 	raft_new_keys_xact_event(event);
@@ -305,6 +309,7 @@ static const RaftUtilityHandler utility_handlers[] = {
 	raft_update_utility,		/* locks our own tables, so it follows these waits */
 	raft_roles_utility,			/* records what the statement has done to roles */
 	raft_databases_utility,		/* may commit, and wait for the other servers */
+	raft_subscriptions_utility, /* writes raft.origins */
 	raft_triggers_utility,		/* keeps statements from disabling the capture triggers */
 	note_statement,				/* must not see statements that an earlier handler skips */
 	raft_guard_utility,			/* protects the extension's objects */
@@ -337,7 +342,8 @@ process_utility(PlannedStmt *planned, const char *query_string, bool read_only_t
 	bool		is_control = IsA(planned->utilityStmt, TransactionStmt);
 
 	raft_client_before_statement();
-	if (raft_roles_has_password(planned->utilityStmt))
+	if (raft_roles_has_password(planned->utilityStmt) ||
+		raft_subscription_has_conninfo(planned->utilityStmt))
 		error_context_stack = &hiding;
 	raft_utility_next(&call);
 	if (error_context_stack == &hiding)
@@ -489,6 +495,8 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 	if (access == OAT_FUNCTION_EXECUTE ? raft_writes_large_objects(object_id) :
 		access == OAT_POST_CREATE && class_id == LargeObjectRelationId)
 		raft_check_large_object_write();
+	if (access == OAT_POST_ALTER && class_id == SubscriptionRelationId)
+		raft_subscription_check_database(object_id);	/* REASSIGN OWNED reaches all databases */
 	raft_guard_object_access(access, class_id, object_id, sub_id, arg);
 }
 
@@ -514,6 +522,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		raft_adoption_before_call(object_id);
 		raft_sequence_use_at_call(object_id);
 		raft_fence_before_call(object_id);
+		raft_origins_before_call(object_id);
 		raft_indexes_before_call(object_id);
 		raft_index_check_before_call();
 		raft_linearizable_before_call();
@@ -656,6 +665,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	raft_request_id_hook = raft_xact_request_at_set;
 	raft_keep_session_hook = raft_client_set_kept;
 	raft_streaming_hook = raft_streaming_consider;
+	raft_subscription_hooks = &raft_subscription_callbacks;
 	request_memory = request;
 	set_up_memory = startup;
 

@@ -20,6 +20,7 @@
 #include "membership/all_databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "replication/catalog/subscription_hooks.h"
 #include "server/group/database_label.h"
 #include "server/group/startstop.h"
 #include "server/proposal/read.h"
@@ -165,15 +166,18 @@ leave(bool cascade, const RaftCall *others)
 {
 	RaftGroup  *group = raft_group_find(MyDatabaseId);
 	RaftNodeRow row;
+	bool		is_last = raft_database_is_alone(MyDatabaseId);
 	bool		is_counted;
 
-	is_counted = !raft_database_is_alone(MyDatabaseId) && (group == NULL || !remove_self(group)) &&
+	is_counted = !is_last && (group == NULL || !remove_self(group)) &&
 		raft_node_row_read(&row) && row.removed_at == 0;
 
 	/* Until it is stopped, the reconciler may give this server further databases. */
 	raft_group_stop_for_drop(MyDatabaseId);
 	if (others != NULL)
 		(void) raft_call_in_other_databases(others);
+	if (raft_preloaded)
+		raft_subscription_hooks->leave(is_last);
 	raft_drop_extension(cascade);
 	raft_note_left();
 	unlabel_other_databases();

@@ -15,6 +15,7 @@
 #include "postgres.h"
 
 #include "catalog/pg_database.h"
+#include "catalog/pg_subscription.h"
 #include "commands/dbcommands.h"
 #include "commands/defrem.h"
 #include "commands/seclabel.h"
@@ -244,6 +245,17 @@ create_database(const RaftUtility *call, const CreatedbStmt *statement)
 
 /* --- DROP DATABASE --- */
 
+/* Raises an ERROR if dropdb() would refuse a database even with FORCE. */
+static void
+check_droppable(Oid database)
+{
+	if (CountDBSubscriptions(database) > 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("cannot drop a database that has a subscription")));
+	raft_check_droppable(database);
+}
+
 /*
  * Raises an ERROR unless the clients of a database leave it soon.  With "force", terminates them,
  * with the current user's privileges.  dropdb() would also count our workers and the members.
@@ -303,7 +315,7 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("cannot drop a database that is being created")));
-	raft_check_droppable(database);
+	check_droppable(database);
 
 	/*
 	 * Only the database's leader knows whether it is in use.  But one that allows no connections,
@@ -312,7 +324,7 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 	if (!force && form_of(database)->datallowconn)
 		(void) require_leader("DROP DATABASE without FORCE", statement->dbname);
 	check_unused(database, statement->dbname, force);
-	raft_check_droppable(database); /* again, for what these sessions have done meanwhile */
+	check_droppable(database);	/* again, for what these sessions have done meanwhile */
 	raft_prepared_before_drop(statement);
 	request(main_group, database, RAFT_DATABASE_DROPPING, label.id);
 	return true;

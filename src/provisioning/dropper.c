@@ -13,11 +13,11 @@
 
 #include "catalog/pg_database.h"
 #include "catalog/pg_db_role_setting.h"
-#include "catalog/pg_subscription.h"
 #include "commands/dbcommands.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "provisioning/provisioning.h"
+#include "replication/catalog/subscription_hooks.h"
 #include "server/group/shared.h"
 #include "server/group/startstop.h"
 #include "server/group/workers.h"
@@ -45,10 +45,10 @@ raft_check_droppable(Oid database)
 	Form_pg_database form = RAFT_FORM(pg_database, raft_catalog_cached(DATABASEOID, database, "database"));
 	RaftAnswer	answer = {0};
 
-	if (form->datistemplate || CountDBSubscriptions(database) > 0)
+	if (form->datistemplate)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("cannot drop a database that has a subscription, or is a template")));
+				 errmsg("cannot drop a template database")));
 	answer.query = psprintf("SELECT FROM pg_catalog.pg_prepared_xact()"
 							" WHERE dbid OPERATOR(pg_catalog.=) '%u'", database);
 	raft_ask_self(&answer);
@@ -84,6 +84,7 @@ dropper_body(void *arg)
 	if (!begin_step(request.database, request.id))
 		return;
 	DropSetting(request.database, InvalidOid);
+	raft_subscription_hooks->drop_database(request.database);
 	PopActiveSnapshot();
 	CommitTransactionCommand();
 

@@ -40,7 +40,7 @@ typedef struct RaftDropRequest
 /* Returns true if we hold the lock that keeps new sessions, a rename and a drop from a database. */
 extern bool raft_database_is_locked(Oid database);
 
-/* Raises ERROR 55006 if dropdb() would refuse a database even with FORCE.  The caller has locked it. */
+/* Raises ERROR 55006 if the dropper could not drop a database.  The caller has locked it. */
 extern void raft_check_droppable(Oid database);
 
 /* --- database_members.c --- */

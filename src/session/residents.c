@@ -18,7 +18,7 @@
  *
  * The workers of subscriptions count as residents, although the logical replication launcher
  * restarts them rather than the postmaster.  They must not read the progress of their replication
- * origins before the applier has brought it up to date.
+ * origins before all entries are applied (feed/subscription_workers.c).
  *
  * A resident without a database, such as TimescaleDB's launcher, starts workers for the databases
  * in which it finds its extension.  It serves the whole server, so it never waits.  But it does not

@@ -258,8 +258,6 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     SELECT 'failover slot', slot_name, '' FROM pg_replication_slots s
         WHERE database = current_database() AND to_jsonb(s) @> '{"failover": true}'
     UNION ALL
-    SELECT 'subscription', subname, '' FROM pg_subscription WHERE subdbid = (SELECT oid FROM this)
-    UNION ALL
     SELECT 'local role', rolname, '' FROM pg_roles
         WHERE rolcanlogin AND NOT rolsuper AND NOT rolreplication
             AND raft.is_main() AND EXISTS (SELECT FROM raft.roles)
@@ -449,7 +447,6 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
                 ('missing privileges', false, '%s'),
                 ('bad index', false, '%s'),
                 ('pending reindex', false, '%s'),
-                ('subscription', false, 'Only this node has it, and it works only on a leader.'),
                 ('local database', false, 'This database of its server is not replicated.'),
                 ('local role', true, 'This role can log in on the leader only.'),
                 ('unlogged rows', true, 'Only the leader has the rows of this table.')
@@ -533,7 +530,6 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
             (16, 'failover slot', 'Connect its consumer to this node only, with failover = false.'),
             (16, 'shared archive', 'Give each server an archive of its own, with its name in the '
                  || 'setting.'),
-            (17, 'subscription', 'Drop it, or create it on the new leader after a failover.'),
             (18, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.'),
             (19, 'local role', 'Alter it on the leader, which gives it to all nodes.'),
             (20, 'authentication', 'Give all servers the same rules, in the same order.'),

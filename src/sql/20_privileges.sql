@@ -42,6 +42,7 @@ GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned
                           raft.last_wal_receive_lsn, raft.last_wal_replay_lsn,
                           raft.stat_get_wal_senders, raft.standby_name
     TO PUBLIC;    -- as the originals
+GRANT EXECUTE ON FUNCTION raft.origin_create, raft.origin_advance, raft.origin_drop TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.standing, raft.database_id, raft.admit_known, raft.witness_settings,

@@ -9,10 +9,12 @@
 
 #include "access/genam.h"
 #include "access/table.h"
+#include "catalog/catalog.h"
 #include "catalog/indexing.h"
 #include "catalog/pg_database.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_shdepend.h"
+#include "catalog/pg_subscription.h"
 #include "miscadmin.h"
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
@@ -115,9 +117,22 @@ raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapshot)
 }
 
 List *
+raft_catalog_subscriptions(Oid database, Snapshot snapshot)
+{
+	return raft_catalog_rows(SubscriptionRelationId, SubscriptionNameIndexId,
+							 Anum_pg_subscription_subdbid, database, snapshot);
+}
+
+Oid
+raft_shdepend_database(Oid class_id)
+{
+	return IsSharedRelation(class_id) ? InvalidOid : MyDatabaseId;
+}
+
+List *
 raft_catalog_shared_dependencies(const ObjectAddress *object)
 {
-	Oid			values[] = {MyDatabaseId, object->classId, object->objectId};
+	Oid			values[] = {raft_shdepend_database(object->classId), object->classId, object->objectId};
 	ScanKeyData keys[lengthof(values) + 1];
 
 	for (int i = 0; i < (int) lengthof(values); i++)

@@ -69,6 +69,12 @@ extern List *raft_catalog_dependents(Oid class_id, Oid object);
  */
 extern List *raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapshot);
 
+/* Returns the rows of pg_subscription (HeapTuple) that belong to a database. */
+extern List *raft_catalog_subscriptions(Oid database, Snapshot snapshot);
+
+/* Returns pg_shdepend.dbid for the current database's objects in this catalog. */
+extern Oid	raft_shdepend_database(Oid class_id);
+
 /*
  * Returns the current rows of pg_shdepend (HeapTuple) whose dependent object is this object or
  * column of the current database.

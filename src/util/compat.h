@@ -640,12 +640,23 @@ raft_clustered_table(Node *statement)
 #define raft_session_origin			replorigin_session_origin
 #define raft_session_origin_lsn		replorigin_session_origin_lsn
 #endif
+#define raft_origin_is_set() (raft_session_origin != 0 && raft_session_origin != DoNotReplicateId)
 
-/* Calls UpdateSubscriptionRelState(), which has another argument in PostgreSQL 18. */
+/* Lists the running workers of a subscription.  The caller holds LogicalRepWorkerLock. */
 #if PG_VERSION_NUM >= 180000
-#define raft_set_subscription_state(...)	UpdateSubscriptionRelState(__VA_ARGS__, false)
+#define raft_running_logicalrep_workers(oid) logicalrep_workers_find(oid, true, false)
 #else
-#define raft_set_subscription_state(...)	UpdateSubscriptionRelState(__VA_ARGS__)
+#define raft_running_logicalrep_workers(oid) logicalrep_workers_find(oid, true)
+#endif
+
+/* The arguments of walrcv_create_slot() that follow the slot's name. */
+#if PG_VERSION_NUM >= 170000
+#define RAFT_CREATE_SLOT_PARAMS \
+	bool temporary, bool two_phase, bool failover, CRSSnapshotAction action, XLogRecPtr *lsn
+#define RAFT_CREATE_SLOT_ARGS	temporary, two_phase, failover, action, lsn
+#else
+#define RAFT_CREATE_SLOT_PARAMS bool temporary, bool two_phase, CRSSnapshotAction action, XLogRecPtr *lsn
+#define RAFT_CREATE_SLOT_ARGS	temporary, two_phase, action, lsn
 #endif
 
 /* The number of reserved connections that this role, which is no superuser, must leave free. */

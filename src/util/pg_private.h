@@ -349,4 +349,21 @@ extern bool raft_composite_is_outdated(HeapTupleHeader value, TupleDesc type);
  */
 extern void raft_composite_set_outdated(HeapTupleHeader value);
 
+/* --- the workers of subscriptions --- */
+
+typedef struct RaftSubscriptionWorker
+{
+	Oid			subscription;
+	Oid			table;			/* the table that it synchronizes, or InvalidOid */
+	Oid			user;
+	bool		has_own_origin; /* false for a parallel apply worker, and one for sequences */
+	bool		has_caught_up;	/* its table has reached SUBREL_STATE_SYNCDONE */
+} RaftSubscriptionWorker;
+
+/* Describes this process, for which IsLogicalWorker() must be true. */
+extern RaftSubscriptionWorker raft_subscription_worker(void);
+
+/* Sends SIGTERM to the workers of a subscription, and does not wait for their end. */
+extern void raft_terminate_subscription_workers(Oid subscription);
+
 #endif							/* RAFT_PG_PRIVATE_H */

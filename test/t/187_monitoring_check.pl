@@ -170,8 +170,7 @@ is($cluster->client($leader, user => 'reader')->query('SELECT * FROM raft.facts(
 
 run($leader, q{SELECT pg_create_physical_replication_slot('standby')});
 $cluster->locally(
-	$leader, q{CREATE TABLESPACE fast LOCATION '';
-	CREATE SUBSCRIPTION feed CONNECTION '' PUBLICATION p WITH (connect = false, slot_name = NONE)});
+	$leader, q{CREATE TABLESPACE fast LOCATION ''});
 $cluster->secretly(
 	$odd, q{SET allow_system_table_mods = on;
 	UPDATE pg_extension SET extname = 'gone' WHERE extname = 'plpgsql';
@@ -190,8 +189,7 @@ is( findings($copy) =~ s/$odd setting io_max_concurrency; //r,
 		"$odd extension files lost",
 		"$odd setting max_connections",
 		(map { "$_ tablespace fast" } sort $odd, $copy),
-		"$leader replication slot standby",
-		"$leader subscription feed"),
+		"$leader replication slot standby"),
 	'what only some members have is reported');
 
 SKIP:

@@ -1,5 +1,5 @@
-# A COMMIT and the servers that it depends on: a subscription applies each transaction of its
-# publisher once, a synchronous standby is waited for, and the wait for a majority ends.
+# A COMMIT and the servers that it depends on: a synchronous standby is waited for, and the wait for
+# a majority ends.
 
 use strict;
 use warnings;
@@ -9,11 +9,9 @@ use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftDisk;
-use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	spares   => ['publisher'],
 	settings => {
 		'raft_pg.election_timeout'    => '1s',
 		'wal_level'                   => 'logical',
@@ -22,8 +20,7 @@ my $disk   = RaftDisk->new($cluster);
 my $leader = $disk->start;
 
 my $node      = $cluster->node($leader);
-my $points    = RaftInjection->new($cluster, $leader);
-my $publisher = $cluster->node('publisher');
+my @followers = $cluster->others($leader);
 
 $cluster->on_leader(
 	'CREATE ROLE shop LOGIN; CREATE TABLE payment (id int); GRANT ALL ON payment TO shop');
@@ -34,92 +31,6 @@ sub wait_for_value
 	return $cluster->wait_until("$sql = $wanted on $name",
 		sub { ($cluster->value($name, $sql) // '') eq $wanted });
 }
-
-sub lead_again
-{
-	return $cluster->wait_until(
-		"$leader to lead",
-		sub {
-			my $now = $cluster->wait_leader;
-			$cluster->value($now, "SELECT raft_transfer_leadership('$leader')") if $now ne $leader;
-			return $now eq $leader;
-		});
-}
-
-# --- subscriptions ---
-
-# Publishes one more row, and returns all rows of the group once that one has arrived.
-sub rows_up_to
-{
-	my ($id) = @_;
-
-	$publisher->safe_psql('postgres', "INSERT INTO payment VALUES ($id)");
-	wait_for_value($leader, 'SELECT max(id) FROM payment', $id);
-	return $cluster->value($leader, q{SELECT string_agg(id::text, ' ' ORDER BY id) FROM payment});
-}
-
-# Kills the leader when the group has committed the subscription's next transaction, but this server
-# has not.  Starts it again once another node leads.
-sub crash_before_commit_record
-{
-	$points->kill_server('commit_is_next');
-	$points->clear('commit_is_next');
-	$cluster->wait_leader($cluster->others($leader));
-	$cluster->start_again($leader);
-	return;
-}
-
-$publisher->start;
-$publisher->safe_psql('postgres',
-	'CREATE TABLE payment AS SELECT 1 AS id; CREATE PUBLICATION payments FOR TABLE payment');
-my $source = $publisher->connstr('postgres') =~ s/'/''/gr;
-
-$points->set('commit_is_next', 'wait');
-$node->safe_psql('postgres',
-	"CREATE SUBSCRIPTION payments CONNECTION '$source' PUBLICATION payments WITH (disable_on_error)"
-);
-crash_before_commit_record();
-lead_again();
-is(rows_up_to(2), '1 2', 'the initial copy of a table is made once, across a crash');
-
-wait_for_value($leader, 'SELECT srsubstate FROM pg_subscription_rel', 'r');
-$points->set('commit_is_next', 'wait');
-$publisher->safe_psql('postgres', 'INSERT INTO payment VALUES (3)');
-my $offset = -s $node->logfile;
-crash_before_commit_record();
-$publisher->safe_psql('postgres', 'INSERT INTO payment VALUES (4)');
-ok( $cluster->wait_until(
-		'the worker to wait',
-		sub {
-			slurp_file($node->logfile, $offset) =~
-			  /for subscription \d+" waits until this node leads/;
-		}),
-	'on a follower, the worker of a subscription waits');
-lead_again();
-is(rows_up_to(5), '1 2 3 4 5', 'a transaction of a subscription is applied once, across a crash');
-
-# the worker ends before it knows the outcome, and the same leader goes on
-my @followers = $cluster->others($leader);
-$disk->stop($_) foreach @followers;
-$publisher->safe_psql('postgres', 'INSERT INTO payment VALUES (6)');
-my $worker = $cluster->wait_until(
-	'the worker to commit',
-	sub {
-		$cluster->value($leader,
-			q{SELECT pid FROM pg_stat_raft_sessions WHERE waiting_for = 'quorum'});
-	});
-kill 'TERM', $worker;
-$cluster->wait_until('the worker to end', sub { !RaftCluster::alive($worker) });
-$disk->go_on($_) foreach @followers;
-like(rows_up_to(7), qr/ 5 6 7$/, 'and also if its worker ends during the commit');
-
-$cluster->value($leader, 'SELECT raft_transfer_leadership()');
-$cluster->catch_up;
-$node->safe_psql('postgres', 'SELECT raft_repair()');
-ok( wait_for_value($leader, 'SELECT subenabled FROM pg_subscription', 'f'),
-	'a snapshot disables the subscriptions of its node, whose positions it may have passed');
-$publisher->stop;
-lead_again();
 
 # --- synchronous standbys ---
 

@@ -48,18 +48,21 @@ like(
 	'so would a new catalog');
 
 is( answer('SELECT relname FROM catalogs WHERE classes IS NULL AND NOT relisshared'),
-	'pg_largeobject pg_largeobject_metadata pg_statistic pg_statistic_ext_data pg_subscription_rel',
-	"of a database's catalogs, only large objects, statistics and subscriptions are left out");
-is(answer('SELECT relname FROM catalogs WHERE classes IS NOT NULL AND relisshared'),
-	'pg_shdepend', "of the server's, only the dependencies are sent as rows");
+	'pg_largeobject pg_largeobject_metadata pg_statistic pg_statistic_ext_data',
+	"of a database's catalogs, only large objects and statistics are left out");
+is( answer('SELECT relname FROM catalogs WHERE classes IS NOT NULL AND relisshared'),
+	'pg_shdepend pg_subscription',
+	"of the server's, only dependencies and subscriptions are sent as rows");
 
-# pg_shdepend.dbid is always this database.  refobjid has no foreign key, as its catalog varies.
+# dbid and subdbid are always this database.  refobjid has no foreign key, as its catalog varies.
+# A subscription has the same OID on all nodes.
 my $must_be_mapped = q{
-	SELECT name FROM columns WHERE name <> 'pg_shdepend.dbid' AND (
+	SELECT name FROM columns WHERE name NOT IN ('pg_shdepend.dbid', 'pg_subscription.subdbid') AND (
 		name = 'pg_shdepend.refobjid'
 		OR format_type(atttypid, NULL) ~ '^(aclitem|regrole|regdatabase)'
 		OR EXISTS (SELECT FROM pg_get_catalog_foreign_keys() JOIN pg_class p ON p.oid = pktable
-			WHERE fktable = attrelid AND attname = ANY (fkcols) AND p.relisshared))};
+			WHERE fktable = attrelid AND attname = ANY (fkcols) AND p.relisshared
+				AND p.relname <> 'pg_subscription'))};
 is(answer(q{SELECT name FROM columns WHERE class = 'mapped'}),
 	answer($must_be_mapped),
 	'exactly the columns that have privileges or refer to a shared catalog are mapped');
@@ -68,7 +71,7 @@ like(answer($must_be_mapped), qr/pg_class.relacl .*pg_policy.polroles/, 'there a
 is( answer(
 		q{SELECT name FROM columns WHERE class <> 'local'
 			AND format_type(atttypid, NULL) ~ '^(xid|xid8|cid|tid|pg_lsn|anyarray)\M'}),
-	'',
-	'transaction ids, WAL positions and values of any type are local');
+	'pg_subscription.subskiplsn pg_subscription_rel.srsublsn',
+	"transaction ids, values of any type and WAL positions are local, except the publisher's");
 
 done_testing();

@@ -83,17 +83,14 @@ lead(
 	INSERT INTO item SELECT i, i, i FROM generate_series(1, 1000) i});
 my $logged = logged();
 lead(
-	q{CREATE SUBSCRIPTION news CONNECTION 'port=1' PUBLICATION news WITH (connect = off, slot_name = NONE)},
-	q{COMMENT ON SUBSCRIPTION news IS 'local'},
 	'CREATE DATABASE other',
 	q{COMMENT ON TABLESPACE fast IS 'local'},
 	'GRANT CREATE ON TABLESPACE fast TO ann');
-is(logged(), $logged, 'subscriptions, other databases and tablespaces make no entry');
+is(logged(), $logged, 'other databases and tablespaces make no entry');
 lead('VACUUM FULL pg_class, pg_attribute, pg_proc, pg_shdepend', 'REINDEX SYSTEM postgres');
 cmp_ok(logged() - $logged, '<', 100, 'new files of catalogs send only the request to vacuum them');
 follow('VACUUM FULL pg_class, pg_type, pg_description');
 same('and the catalogs count as equal');
-lead('COMMENT ON SUBSCRIPTION news IS NULL', 'DROP SUBSCRIPTION news');
 
 my $own =
   class('item', 'relfilenode, relpages, reltuples, relallvisible, relfrozenxid, relminmxid');

@@ -6,7 +6,6 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use Cwd ();
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
 use RaftManual;
@@ -108,22 +107,7 @@ my ($dump) = run_command([ 'pg_dumpall', '-d', $cluster->node('a')->connstr ]);
 # --- pg_upgrade, here to the same version ---
 
 my $node = $cluster->node('b');
-my $new  = $node->data_dir . '.new';
-my $cwd  = Cwd::getcwd();
-{
-	local $ENV{PATH} = "$FindBin::RealBin/../programs:$ENV{PATH}";
-	system_or_bail(qw(initdb -A trust -N --no-locale -E UTF8 -D), $new);
-}
-RaftDirectory::copy($node->data_dir . "/$_", $new) foreach qw(postgresql.conf pg_hba.conf);
-$node->stop;
-chdir PostgreSQL::Test::Utils::tempdir();
-command_ok(
-	[   'pg_upgrade', '--no-sync', '-d', $node->data_dir, '-D', $new, '-b',
-		$node->config_data('--bindir'),
-		'-s', $node->host, '-p', $node->port, '-P', $node->port ],
-	"pg_upgrade works with a member's settings in both directories");
-chdir $cwd;
-RaftDirectory::replace($node, $new);
+RaftDirectory::upgrade($node);
 $node->start;
 is(insert($cluster->wait_leader(qw(a c)), 2), '', 'the other servers take writes meanwhile');
 

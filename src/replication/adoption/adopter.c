@@ -17,6 +17,7 @@
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "pgstat.h"
+#include "replication/catalog/subscription_hooks.h"
 #include "replication/order/order_shmem.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/replicated_tables.h"
@@ -218,6 +219,8 @@ enter_stage(RaftAdoptionStage stage)
 {
 	begin("switching to the log");
 	PushActiveSnapshot(GetTransactionSnapshot());
+	if (stage == RAFT_ADOPTION_FINISHING)
+		raft_subscription_hooks->adopt();
 	raft_node_row_lock();
 	raft_assert((raft_adoption_stage() == RAFT_ADOPTION_PREPARING) ==
 				(stage == RAFT_ADOPTION_FINISHING));

@@ -34,6 +34,7 @@
 #include "replication/apply/pause.h"
 #include "replication/apply/server_settings.h"
 #include "replication/catalog/entry.h"
+#include "replication/catalog/subscription_hooks.h"
 #include "replication/index_workers/index_workers.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/apply_state.h"
@@ -102,6 +103,7 @@ prepare_fence(Applier *applier, RaftTerm term)
 		raft_sequences_skip();
 		raft_catalog_skip_oids();
 	}
+	raft_subscription_hooks->lead();
 	raft_alignment_request(applier->group);
 	if (raft_prepared_list(MyDatabaseId) != NIL)
 		raft_group_want_maintenance(applier->group);

@@ -30,7 +30,6 @@
 #include "replication/roles/roles.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
-#include "replication/writeset/origin.h"
 #include "replication/writeset/prefetch.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/xids.h"
@@ -178,10 +177,6 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				break;
 			case RAFT_SEGMENT_MAINTENANCE:
 				raft_tasks_apply(segment.data, segment.size);
-				break;
-			case RAFT_SEGMENT_ORIGIN:
-				if (entry->origin.node == raft_group_find_unlocked(MyDatabaseId)->node_id)
-					raft_origin_apply(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_WRITESET:
 			case RAFT_SEGMENT_STREAMED:

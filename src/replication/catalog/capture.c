@@ -117,6 +117,24 @@ raft_catalog_check_oid_aliases(const RaftChanges *changes)
 	}
 }
 
+/* Returns true if this node has no log yet, or was removed from its group. */
+static bool
+allows_local_ddl(void)
+{
+	RaftNodeRow node;
+
+	return !raft_log_exists() || (raft_node_row_read(&node) && node.removed_at != 0);
+}
+
+void
+raft_catalog_check_ddl(void)
+{
+	if (raft_writes_are_local() && !raft_writes_are_forced_local() && !allows_local_ddl())
+		refuse_local();
+	if (!raft_writes_are_local() && !raft_upgrade_allows_ddl())
+		raft_upgrade_refuse_ddl();
+}
+
 /*
  * Decides whether the transaction's catalog changes are sent to other nodes, stay on this node, or
  * are refused with an ERROR, and sets "captured", "refreshes" and "needs_entry" accordingly.
@@ -131,13 +149,11 @@ static void
 decide_replication(RaftChanges *changes)
 {
 	bool		has_rows = changes->rows != NIL || changes->dependents != NIL;
-	RaftNodeRow node;
 
 	raft_catalog_check_oid_aliases(changes);
 	if (raft_writes_are_forced_local())
 		return;
-	if (raft_writes_are_local() && !raft_local_writes_toggled() &&
-		(!has_rows || !raft_log_exists() || (raft_node_row_read(&node) && node.removed_at != 0)))
+	if (raft_writes_are_local() && !raft_local_writes_toggled() && (!has_rows || allows_local_ddl()))
 		return;
 	if ((raft_writes_are_local() || raft_local_writes_toggled()) &&
 		(has_rows || raft_files_need_contents(changes->relations, false)))

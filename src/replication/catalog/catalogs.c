@@ -22,6 +22,7 @@
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_shdepend.h"
+#include "catalog/pg_subscription.h"
 #include "catalog/pg_ts_config.h"
 #include "catalog/pg_type.h"
 #include "replication/catalog/catalogs.h"
@@ -147,6 +148,12 @@ static const Rule rules[] = {
 	{"pg_shdepend", 0, "-dbid ^classid *objid objsubid refclassid @refobjid deptype"},
 	{"pg_statistic_ext", 0,
 	"oid stxrelid stxname stxnamespace @stxowner stxstattarget stxkeys stxkind stxexprs"},
+	{"pg_subscription", 0,
+		"oid -subdbid subskiplsn subname @subowner subenabled subbinary substream subtwophasestate "
+		"subdisableonerr subconninfo subslotname subsynccommit subpublications suborigin "
+		"subpasswordrequired subrunasowner subfailover subretaindeadtuples submaxretention "
+	"subretentionactive subserver subwalrcvtimeout"},
+	{"pg_subscription_rel", SubscriptionRelationId, "*srsubid srrelid srsubstate srsublsn"},
 	{"pg_transform", 0, "oid trftype trflang trffromsql trftosql"},
 	{"pg_trigger", 0,
 		"oid tgrelid tgparentid tgname tgfoid tgtype tgenabled tgisinternal tgconstrrelid "
@@ -189,8 +196,7 @@ static const char *const not_replicated[] = {
 	"pg_shdescription", "pg_shseclabel",
 
 	/* each server has its own contents in these catalogs, which are not replicated at all */
-	"pg_replication_origin", "pg_statistic", "pg_statistic_ext_data", "pg_subscription",
-	"pg_subscription_rel", "pg_tablespace"
+	"pg_replication_origin", "pg_statistic", "pg_statistic_ext_data", "pg_tablespace"
 };
 
 /* Cache of the RaftCatalog structs that this process has built so far, in CacheMemoryContext. */

@@ -93,8 +93,8 @@ extern HeapTuple raft_row_replace(const RaftCatalog *catalog, HeapTuple row, int
 extern List *raft_catalog_find(const RaftCatalog *catalog, HeapTuple key, Snapshot snapshot);
 
 /*
- * Deletes all rows whose column number "column" contains the OID "value" from a catalog that is
- * not replicated, such as pg_subscription_rel.  "index" is the OID of an index of that catalog
+ * Deletes all rows whose column number "column" contains the OID "value" from a catalog, on this
+ * node only, as for pg_statistic_ext_data.  "index" is the OID of an index of that catalog
  * whose first column is "column".
  */
 extern void raft_catalog_delete_local_rows(Oid catalog, Oid index, AttrNumber column, Oid value);

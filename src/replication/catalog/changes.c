@@ -14,6 +14,7 @@
 
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/catalog.h"
 #include "catalog/dependency.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_depend.h"
@@ -210,10 +211,10 @@ visit(HeapTuple row, bool is_new, void *arg)
 
 	/*
 	 * If the row is not replicated, as for a temporary object, check that the transaction has not
-	 * converted the object from or to a permanent one.  Skip that for pg_shdepend, whose rows can
-	 * be local for other reasons, for example because they belong to another database.
+	 * converted the object from or to a permanent one.  Skip that for shared catalogs, whose rows
+	 * can be local for other reasons, for example because they belong to another database.
 	 */
-	if (is_local && catalog->oid != SharedDependRelationId)
+	if (is_local && !IsSharedRelation(catalog->oid))
 		check_stays_temporary(search, &owner, is_new ? &search->before : &search->after);
 	if (is_local)
 		return;

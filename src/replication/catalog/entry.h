@@ -96,6 +96,12 @@ extern bool raft_catalog_is_changed(void);
 extern bool raft_catalog_needs_entry(void);
 
 /*
+ * Raises the ERROR now that the commit would raise for a change of permanent objects, because of
+ * raft_pg.local_writes or an upgrade.  This is for statements whose effects cannot be rolled back.
+ */
+extern void raft_catalog_check_ddl(void);
+
+/*
  * Returns the OIDs of the indexes that the committing transaction has rebuilt, and that other nodes
  * are to rebuild in the background.  If there are any, raft_catalog_needs_entry() is true.
  */

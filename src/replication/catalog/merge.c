@@ -398,6 +398,8 @@ can_stay(const RaftMerge *merge, HeapTuple old, const RaftRow *row)
 	/* In pg_class, pg_index and pg_attribute, the first column is the relation's OID. */
 	Oid			relation = *(Oid *) GETSTRUCT(old);
 
+	if (IsSharedRelation(catalog) && raft_row_is_local(merge->temporary, row->catalog, old))
+		return false;			/* it belongs to another database */
 	if (catalog == RelationRelationId && RELKIND_HAS_STORAGE(RAFT_FORM(pg_class, old)->relkind) &&
 		choose_file(merge, relation) != relation)
 		return false;

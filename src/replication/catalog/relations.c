@@ -22,7 +22,6 @@
 #include "catalog/catalog.h"
 #include "catalog/heap.h"
 #include "catalog/index.h"
-#include "catalog/pg_subscription_rel.h"
 #include "catalog/storage.h"
 #include "catalog/storage_xlog.h"
 #include "miscadmin.h"
@@ -362,8 +361,7 @@ raft_relations_complete_class(RaftRelations *relations, HeapTuple sent, HeapTupl
 /*
  * Does the part of heap_drop_with_catalog() that deleting the replicated catalog rows does not
  * cover.  Schedules the relation's old file for removal at commit, unless a relation has taken it
- * over.  If the relation is dropped, also removes its cumulative statistics, subscription state
- * and relcache entry.
+ * over.  If the relation is dropped, also removes its cumulative statistics and relcache entry.
  */
 static void
 drop(RaftRelations *relations, Change *change)
@@ -373,13 +371,6 @@ drop(RaftRelations *relations, Change *change)
 	if (!change->is_deleted || change->is_inserted)
 		return;
 	raft_drop_relation_counters(change->oid);
-
-	/*
-	 * Delete the table's pg_subscription_rel rows, even if a subscription of this node is still
-	 * copying the table.
-	 */
-	raft_catalog_delete_local_rows(SubscriptionRelRelationId, SubscriptionRelSrrelidSrsubidIndexId,
-								   Anum_pg_subscription_rel_srrelid, change->oid);
 	RelationForgetRelation(change->oid);
 }
 

@@ -58,8 +58,8 @@ extern bool raft_relations_is_emptied(RaftRelations *relations, Oid relation);
 
 /*
  * Schedules for removal at commit the files of the deleted pg_class rows, except those that a new
- * row has taken over.  For dropped relations, also removes the cumulative statistics, subscription
- * state and relcache entries.
+ * row has taken over.  For dropped relations, also removes the cumulative statistics and
+ * relcache entries.
  */
 extern void raft_relations_drop(RaftRelations *relations);
 

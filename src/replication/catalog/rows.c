@@ -21,6 +21,7 @@
 #include "catalog/pg_index.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_shdepend.h"
+#include "catalog/pg_subscription.h"
 #include "catalog/pg_tablespace.h"
 #include "catalog/pg_type.h"
 #include "commands/tablespace.h"
@@ -294,7 +295,7 @@ receive_column(StringInfo in, const RaftCatalog *catalog, Values *row, int i)
 /*
  * Decodes the catalog's OID, and then either the columns of its key (only_key) or all columns that
  * are sent.  Returns a row whose remaining columns are zero or null, except that pg_shdepend.dbid
- * is set to this database.
+ * and pg_subscription.subdbid are set for this database.
  */
 static RaftRow *
 receive_columns(StringInfo in, bool only_key)
@@ -316,7 +317,10 @@ receive_columns(StringInfo in, bool only_key)
 			receive_column(in, catalog, &row, only_key ? catalog->keys[i].sk_attno - 1 : i);
 	}
 	if (catalog->oid == SharedDependRelationId)
-		row.values[Anum_pg_shdepend_dbid - 1] = ObjectIdGetDatum(MyDatabaseId);
+		row.values[Anum_pg_shdepend_dbid - 1] =
+			ObjectIdGetDatum(raft_shdepend_database(DatumGetObjectId(row.values[Anum_pg_shdepend_classid - 1])));
+	if (catalog->oid == SubscriptionRelationId)
+		row.values[Anum_pg_subscription_subdbid - 1] = ObjectIdGetDatum(MyDatabaseId);
 	result->catalog = catalog;
 	result->tuple = heap_form_tuple(catalog->descriptor, row.values, row.nulls);
 	return result;

@@ -31,13 +31,17 @@
 #include "catalog/pg_rewrite.h"
 #include "catalog/pg_statistic_ext.h"
 #include "catalog/pg_statistic_ext_data.h"
+#include "catalog/pg_subscription.h"
+#include "catalog/pg_subscription_rel.h"
 #include "catalog/pg_trigger.h"
 #include "catalog/pg_type.h"
+#include "commands/dbcommands.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "replication/catalog/constants.h"
 #include "replication/catalog/relations.h"
 #include "replication/catalog/store.h"
+#include "replication/catalog/subscription_hooks.h"
 #include "replication/writeset/xids.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
@@ -72,6 +76,8 @@ static const struct
 	{InheritsRelationId, Anum_pg_inherits_inhparent, offsetof(FormData_pg_class, relhassubclass)},
 };
 
+const RaftSubscriptionHooks *raft_subscription_hooks = NULL;
+
 /* The state of storing one set of catalog rows, from raft_store_begin() on. */
 struct RaftStore
 {
@@ -103,6 +109,8 @@ struct RaftStore
 								 * that are not inserted again lose their cumulative statistics */
 	List	   *statistics;		/* OIDs of the statistics objects whose pg_statistic_ext rows were
 								 * deleted */
+	List	   *subscriptions;	/* OIDs in the changed rows of pg_subscription */
+	List	   *synchronizing;	/* OIDs of the subscriptions in those of pg_subscription_rel */
 	bool		has_login_trigger;	/* true if a login event trigger was inserted, so that
 									 * pg_database.dathasloginevt must be set */
 };
@@ -185,6 +193,10 @@ raft_store_delete(RaftStore *store, const RaftCatalog *catalog, HeapTuple row)
 		remember(store, &store->functions, RAFT_FORM(pg_proc, row)->oid);
 	else if (catalog->oid == StatisticExtRelationId)
 		remember(store, &store->statistics, RAFT_FORM(pg_statistic_ext, row)->oid);
+	else if (catalog->oid == SubscriptionRelationId)
+		remember(store, &store->subscriptions, RAFT_FORM(pg_subscription, row)->oid);
+	else if (catalog->oid == SubscriptionRelRelationId)
+		remember(store, &store->synchronizing, RAFT_FORM(pg_subscription_rel, row)->srsubid);
 	else if (catalog->oid == AttributeRelationId && store->is_unrelated &&
 			 RAFT_FORM(pg_attribute, row)->attnum > 0)
 		RemoveStatistics(RAFT_FORM(pg_attribute, row)->attrelid,
@@ -302,6 +314,23 @@ find_old(const RaftRow *row)
 }
 
 /*
+ * Raises an ERROR if "old", this server's row with the OID of a received subscription, belongs to
+ * another database.  The leader could avoid only the OIDs on its own server.
+ */
+static void
+check_subscription(HeapTuple old)
+{
+	Form_pg_subscription form = old != NULL ? RAFT_FORM(pg_subscription, old) : NULL;
+
+	if (form != NULL && form->subdbid != MyDatabaseId)
+		ereport(ERROR,
+				(errcode(ERRCODE_DUPLICATE_OBJECT),
+				 errmsg("subscription \"%s\" of database \"%s\" has the OID of a replicated subscription",
+						NameStr(form->subname), get_database_name(form->subdbid)),
+				 errhint("Drop it, and create it again.  This node then continues by itself.")));
+}
+
+/*
  * Gives a received row this node's values in its local columns.  row->tuple must be a copy, since
  * it is modified in place or replaced.
  */
@@ -324,6 +353,9 @@ complete(RaftStore *store, RaftRow *row)
 		case CollationRelationId:
 			row->tuple = complete_collation(row->catalog, row->tuple,
 											store->is_unrelated ? NULL : find_old(row));
+			break;
+		case SubscriptionRelationId:
+			check_subscription(find_old(row));
 			break;
 		case ProcedureRelationId:
 			if (raft_builtin_is_replaceable(first))
@@ -354,6 +386,8 @@ note_inserted(RaftStore *store, const RaftRow *row)
 	}
 	if (catalog == ConstraintRelationId)
 		remember(store, &store->domains, RAFT_FORM(pg_constraint, row->tuple)->contypid);
+	if (catalog == SubscriptionRelationId)
+		remember(store, &store->subscriptions, RAFT_FORM(pg_subscription, row->tuple)->oid);
 	if (catalog == EventTriggerRelationId)
 		store->has_login_trigger |=
 			strcmp(NameStr(RAFT_FORM(pg_event_trigger, row->tuple)->evtevent), "login") == 0;
@@ -575,6 +609,8 @@ raft_store_end(RaftStore *store)
 	foreach_oid(relation, store->retyped)
 		remove_values_of_type(store, get_rel_type_id(relation));
 	remove_statistics(store);
+	foreach_oid(oid, list_concat_unique_oid(NIL, list_concat(store->synchronizing, store->subscriptions)))
+		raft_subscription_hooks->stored(oid, !list_member_oid(store->subscriptions, oid));
 	raft_relations_prepare(store->relations);
 	CommandCounterIncrement();
 }

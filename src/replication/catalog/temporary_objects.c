@@ -28,6 +28,7 @@
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_rewrite.h"
 #include "catalog/pg_shdepend.h"
+#include "catalog/pg_subscription.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "replication/catalog/temporary_objects.h"
@@ -191,6 +192,15 @@ raft_row_is_local(RaftTemporary *known, const RaftCatalog *catalog, HeapTuple ro
 {
 	ObjectAddress owner = raft_catalog_row_object(catalog, row);
 
+	/* The shared catalogs also have rows about the subscriptions of other databases. */
+	if (owner.classId == SubscriptionRelationId)
+	{
+		if (!IsSharedRelation(catalog->oid))
+			return false;
+		if (catalog->oid != SubscriptionRelationId)
+			row = raft_catalog_object(SubscriptionRelationId, owner.objectId, known->snapshot);
+		return row == NULL || RAFT_FORM(pg_subscription, row)->subdbid != MyDatabaseId;
+	}
 	if (catalog->oid == SharedDependRelationId &&
 		(RAFT_FORM(pg_shdepend, row)->dbid != MyDatabaseId ||
 		 owner.classId == LargeObjectRelationId))

@@ -34,7 +34,7 @@ extern bool raft_object_is_temporary(RaftTemporary *known, Oid class_id, Oid obj
 /*
  * Returns true if this row of a replicated catalog belongs to this node alone, and so is left out
  * of log entries, snapshots and comparisons between nodes.  That holds for the rows about
- * temporary objects, subscriptions and other databases, and for the pg_shdepend rows of large
+ * temporary objects and other databases, and for the pg_shdepend rows of large
  * objects, which each node derives itself.  "known" is a cache from raft_temporary_begin(), whose
  * MVCC snapshot must show the row.
  */

@@ -49,11 +49,11 @@
 #include "replication/order/position.h"
 #include "replication/order/pressure.h"
 #include "replication/order/order_shmem.h"
+#include "replication/origin.h"
 #include "replication/roles/prepared.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
-#include "replication/writeset/origin.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
@@ -455,10 +455,7 @@ encode(RaftStream *stream, const RaftChanges *catalogs)
 	if (!is_locked)
 		raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
 	if (raft_chunks_size() > 0 || raft_xids_need_entry())
-	{
-		raft_origin_encode(&stream->data);
 		raft_xids_encode(group, &stream->data);
-	}
 	return group;
 }
 

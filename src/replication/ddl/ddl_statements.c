@@ -121,14 +121,15 @@ raft_statement_scope(Node *node)
 			return scope_of_relation(((RefreshMatViewStmt *) node)->relation);
 		case T_DropStmt:
 			return scope_of_drop((DropStmt *) node);
+		case T_CreateSubscriptionStmt:
+		case T_AlterSubscriptionStmt:
+		case T_DropSubscriptionStmt:
+			return RAFT_SCOPE_PERMANENT;
 		case T_AlterSystemStmt:
 		case T_CreatedbStmt:
 		case T_DropdbStmt:
 		case T_CreateTableSpaceStmt:
 		case T_DropTableSpaceStmt:
-		case T_CreateSubscriptionStmt:
-		case T_AlterSubscriptionStmt:
-		case T_DropSubscriptionStmt:
 		case T_RaftClusterStmt:
 			return RAFT_SCOPE_NONE;
 		default:

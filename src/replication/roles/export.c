@@ -17,6 +17,7 @@
 #include "catalog/catalog.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_shdepend.h"
+#include "catalog/pg_subscription.h"
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/member_roles.h"
@@ -232,6 +233,8 @@ roles_in_use(Snapshot snapshot)
 			roles = lappend_oid(roles, form->refobjid);
 		heap_freetuple(tuple);
 	}
+	foreach_tuple(tuple, raft_catalog_subscriptions(MyDatabaseId, snapshot))
+		roles = lappend_oid(roles, RAFT_FORM(pg_subscription, tuple)->subowner);
 	return roles;
 }
 

@@ -34,7 +34,6 @@
 #include "replication/snapshot/table_rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
-#include "replication/writeset/origin.h"
 #include "replication/writeset/replicated_tables.h"
 #include "server/group/startstop.h"
 #include "server/tables/node.h"
@@ -436,7 +435,6 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_roles_install_drops(roles, before.index == 0);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
-	raft_origin_disable_subscriptions();
 	raft_applied_store(stored, &state->applied);
 	raft_autostart_note_empty(false);
 	raft_configuration_store(&state->configuration);

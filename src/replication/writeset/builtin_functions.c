@@ -57,7 +57,8 @@ typedef enum Purpose
 {
 	FOR_XIDS = 1,				/* if raft_builtins_replace() is asked to */
 	FOR_DECODING = 2,			/* with wal_level = logical */
-	FOR_STANDBY = 4				/* always */
+	FOR_STANDBY = 4,			/* always */
+	FOR_ORIGINS = FOR_STANDBY	/* likewise; see feed/origins.c */
 } Purpose;
 
 /*
@@ -82,6 +83,9 @@ static const struct
 	{FOR_DECODING, RAFT_F_EMIT_BYTEA, "emit_bytea"},
 	{FOR_DECODING, RAFT_F_PUBLICATION_TABLES,
 	PG_VERSION_NUM >= 160000 ? "published_tables" : "published_tables_15"},
+	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_CREATE, "origin_create"},
+	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_ADVANCE, "origin_advance"},
+	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_DROP, "origin_drop"},
 	{FOR_STANDBY, F_PG_IS_IN_RECOVERY, "is_in_recovery"},
 	{FOR_STANDBY, F_PG_IS_WAL_REPLAY_PAUSED, "is_wal_replay_paused"},
 	{FOR_STANDBY, F_PG_GET_WAL_REPLAY_PAUSE_STATE, "get_wal_replay_pause_state"},

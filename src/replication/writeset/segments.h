@@ -43,7 +43,6 @@ typedef enum RaftSegmentType
 	/* What the transaction has vacuumed, analyzed or reindexed (apply/tasks.h). */
 	RAFT_SEGMENT_MAINTENANCE = 'T',
 
-	RAFT_SEGMENT_ORIGIN = 'O',	/* the progress of a subscription: see origin.h */
 	RAFT_SEGMENT_LARGE_OBJECTS = 'L',	/* changes of large objects (large_objects.h) */
 	RAFT_SEGMENT_CATALOG = 'D', /* catalog rows written by DDL (catalog/entry.h) */
 
@@ -76,9 +75,8 @@ typedef enum RaftSegmentType
 
 /* Returns true if a segment of this type changes neither rows nor definitions of users' tables. */
 #define raft_segment_leaves_tables(type) \
-	((type) == RAFT_SEGMENT_SEQUENCE || (type) == RAFT_SEGMENT_ORIGIN || \
-	 (type) == RAFT_SEGMENT_REQUEST || (type) == RAFT_SEGMENT_NEXT_XID || \
-	 (type) == RAFT_SEGMENT_LOGICAL)
+	((type) == RAFT_SEGMENT_SEQUENCE || (type) == RAFT_SEGMENT_REQUEST || \
+	 (type) == RAFT_SEGMENT_NEXT_XID || (type) == RAFT_SEGMENT_LOGICAL)
 
 /* The number of bytes that precede a segment's data: its type and its length. */
 #define RAFT_SEGMENT_HEADER	(1 + sizeof(uint32))

@@ -27,7 +27,6 @@
 #include "catalog/pg_shdepend.h"
 #include "catalog/pg_shseclabel.h"
 #include "catalog/pg_subscription.h"
-#include "catalog/pg_subscription_rel.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "replication/writeset/large_objects.h"
@@ -219,7 +218,8 @@ raft_note_own_table(Oid table)
 {
 	if (!raft_table_is_replicated(table))
 		return false;
-	state.group_to_wake = raft_group_find_unlocked(MyDatabaseId);
+	if (raft_table_find(table) != &raft_origins_table)	/* changes often, and nobody waits for it */
+		state.group_to_wake = raft_group_find_unlocked(MyDatabaseId);
 	return true;
 }
 
@@ -309,8 +309,8 @@ search_table(Oid oid, Oid counted)
 static bool
 is_replicated_catalog(Oid oid)
 {
-	return oid == SharedDependRelationId || (IsCatalogRelationOid(oid) && !IsSharedRelation(oid) &&
-											 oid != SubscriptionRelRelationId);
+	return oid == SharedDependRelationId || oid == SubscriptionRelationId ||
+		(IsCatalogRelationOid(oid) && !IsSharedRelation(oid));
 }
 
 /*

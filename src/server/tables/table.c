@@ -147,6 +147,16 @@ const RaftTable raft_prepared_table = {"prepared", RAFT_DELETE_NOBODY, COLUMNS(
 	{"records", BYTEAOID, RAFT_NOT_NULL}
 )};
 
+const RaftTable raft_origins_table = {"origins", RAFT_DELETE_NOBODY, COLUMNS(
+	{"name", TEXTOID, RAFT_NOT_NULL},
+	{"is_subscription", BOOLOID, RAFT_NOT_NULL},
+	{"relid", OIDOID, RAFT_NOT_NULL},
+	{"remote_lsn", PG_LSNOID, RAFT_NOT_NULL},
+	{"is_dropped", BOOLOID, RAFT_NOT_NULL},
+	{"system_id", INT8OID, RAFT_NOT_NULL},
+	{"group_id", UUIDOID, RAFT_NOT_NULL}
+)};
+
 const RaftTable raft_peers_table = {"peers", RAFT_DELETE_SUPERUSER, COLUMNS(
 	{"node_id", INT4OID, RAFT_NOT_NULL},
 	{"log_id", INT8OID, RAFT_NOT_NULL},
@@ -196,7 +206,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_registered_table,
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_prepared_table,
 	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table,
-	&raft_confirmations_table,
+	&raft_confirmations_table, &raft_origins_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
 	&raft_settings_table, &raft_databases_table,
 };
@@ -223,7 +233,8 @@ raft_table_is_replicated(Oid relation)
 {
 	const RaftTable *table = raft_table_find(relation);
 
-	return table == &raft_settings_table || table == &raft_databases_table;
+	return table == &raft_settings_table || table == &raft_databases_table ||
+		table == &raft_origins_table;
 }
 
 List *

@@ -82,6 +82,7 @@ extern const RaftTable raft_installed_table;
 extern const RaftTable raft_maintenance_table;
 extern const RaftTable raft_deferred_unlinks_table;
 extern const RaftTable raft_registered_table;
+extern const RaftTable raft_origins_table;
 extern const RaftTable raft_peers_table;
 extern const RaftTable raft_requests_table;
 extern const RaftTable raft_confirmations_table;

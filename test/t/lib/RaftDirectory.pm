@@ -12,7 +12,9 @@ package RaftDirectory;
 use strict;
 use warnings;
 
-use Fcntl      ();
+use Fcntl ();
+use Cwd   ();
+use FindBin;
 use File::Find ();
 use File::Path ();
 use PostgreSQL::Test::Utils;
@@ -36,6 +38,29 @@ sub replace
 	copy($by, $node->data_dir);
 	chmod 0700, $node->data_dir;
 	return $kept;
+}
+
+# A test: stops a server, and replaces its data directory by what pg_upgrade to the same version makes.
+sub upgrade
+{
+	my ($node) = @_;
+	my $new    = $node->data_dir . '.new';
+	my $cwd    = Cwd::getcwd();
+	{
+		local $ENV{PATH} = "$FindBin::RealBin/../programs:$ENV{PATH}";
+		system_or_bail(qw(initdb -A trust -N --no-locale -E UTF8 -D), $new);
+	}
+	copy($node->data_dir . "/$_", $new) foreach qw(postgresql.conf pg_hba.conf);
+	$node->stop;
+	chdir PostgreSQL::Test::Utils::tempdir();
+	command_ok(
+		[   'pg_upgrade', '--no-sync', '-d', $node->data_dir, '-D', $new, '-b',
+			$node->config_data('--bindir'),
+			'-s', $node->host, '-p', $node->port, '-P', $node->port ],
+		"pg_upgrade works with a member's settings in both directories");
+	chdir $cwd;
+	replace($node, $new);
+	return;
 }
 
 # Moves the original directory back after replace().
@@ -98,8 +123,8 @@ sub change_encoding
 # old by then, because some file systems keep whole seconds.
 sub is_unchanged
 {
-	my ($file, $copy) = @_;
-	my ($size, $written) = (Time::HiRes::stat($file))[ 7, 9 ] or return 0;
+	my ($file, $copy)                     = @_;
+	my ($size, $written)                  = (Time::HiRes::stat($file))[ 7, 9 ] or return 0;
 	my ($old_size, $old_written, $copied) = (Time::HiRes::stat($copy))[ 7, 9, 10 ];
 
 	return $size == $old_size && $written == $old_written && $written + 2 < $copied;

@@ -17,13 +17,9 @@ SET LOCAL jit = off;
 SET LOCAL extra_float_digits = 1;
 SET LOCAL quote_all_identifiers = off;
 
--- The objects that end with a session, and subscriptions, whose comments outlive them.  Each is its
--- catalog << 32 | its OID.
+-- The objects that end with a session.  Each is its catalog << 32 | its OID.
 WITH RECURSIVE objects (class, id) AS (
     SELECT tableoid, oid FROM pg_namespace WHERE nspname ~ '^pg_(toast_)?temp_'
-    UNION SELECT classoid, objoid FROM (SELECT classoid, objoid FROM pg_description
-                                        UNION SELECT classoid, objoid FROM pg_seclabel) remarks
-        WHERE classoid = 'pg_subscription'::regclass
     UNION SELECT classid, objid
         FROM (SELECT classid, objid, refclassid, refobjid FROM pg_depend
               -- a view goes with its query
@@ -52,7 +48,7 @@ WITH columns AS (
                 ON fktable = c.oid AND fkcols = ARRAY[attname::text] AND pkcols = '{oid}'
         WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r' AND c.oid < 16384
             AND (NOT relisshared OR relname = 'pg_shdepend') AND relname ~ :'catalogs'
-            AND relname !~ '^pg_(largeobject|statistic|statistic_ext_data|subscription_rel)$'
+            AND relname !~ '^pg_(largeobject|statistic|statistic_ext_data)$'
             -- what describes this node's files, and hints that only VACUUM clears
             AND attname !~ ('^(relfilenode|relpages|reltuples|relall.*|relfrozenxid|relminmxid|'
                             'relhas(index|rules|triggers|subclass)|atthasmissing|attmissingval|'

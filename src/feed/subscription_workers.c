@@ -1,0 +1,246 @@
+/*-------------------------------------------------------------------------
+ *
+ * subscription_workers.c
+ *	  What the workers of a subscription do differently in a replicated database.
+ *
+ * session/residents.c holds a worker back until this node leads and has lifted the write fence.  The
+ * worker then takes its position from raft.origins, and ends when the fence is raised again.  It
+ * confirms a transaction to the publisher only after its commit, and so after a majority has it.
+ *
+ * These workers have no hooks, but they reach the publisher through WalReceiverFunctions.  We wrap
+ * some of those.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "feed/subscriptions.h"
+
+#include "access/xlog.h"
+#include "catalog/pg_subscription_rel.h"
+#include "feed/origins.h"
+#include "miscadmin.h"
+#include "replication/logicalworker.h"
+#include "replication/order/order_shmem.h"
+#include "replication/origin.h"
+#include "replication/slot.h"
+#include "replication/walreceiver.h"
+#include "server/group/startstop.h"
+#include "storage/ipc.h"
+#include "storage/lmgr.h"
+#include "util/assert.h"
+#include "util/injection_point.h"
+#include "util/pg_private.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+
+/* The functions of libpqwalreceiver. */
+static WalReceiverFunctionsType standard;
+
+/* The system identifier with which the slots of the current subscription's tables end. */
+static uint64 slot_system_id;
+
+/* In a worker of a replicated database: raft_order_fence() when it began.  Otherwise 0. */
+static uint64 first_fence = 0;
+
+/*
+ * Ends this worker if the write fence was raised since it began.  What it knows may then be outdated.
+ * For example, it would skip the changes of a table that an orphan marks as synchronized.  Nor may
+ * disable_on_error take a change of leader for a fault of the subscription.
+ */
+static void
+check_fence(void)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	if (group == NULL || first_fence == RAFT_FENCE_RAISED || raft_order_fence(group) != first_fence)
+		ereport(FATAL,
+				(errcode(ERRCODE_ADMIN_SHUTDOWN),
+				 errmsg("terminating logical replication worker, which the Raft leader will start again"),
+				 errdetail("The leader has changed, or the outcome of a transaction was unknown.")));
+}
+
+/* --- the connection to the publisher --- */
+
+/*
+ * Returns a slot's name, or a command, with the name that a table's slot has for the whole group.
+ * ReplicationSlotNameForTablesync() ends it with this server's system identifier, so the next leader
+ * would neither find nor drop the slot.
+ */
+static char *
+rename_slot(const char *string)
+{
+	char		own[32];
+	const char *at = strstr(string, "_sync_");
+
+	snprintf(own, sizeof(own), "_" UINT64_FORMAT, GetSystemIdentifier());
+	if (at == NULL || (at = strstr(at, own)) == NULL)
+		return unconstify(char *, string);
+	return psprintf("%.*s_" UINT64_FORMAT "%s", (int) (at - string), string, slot_system_id,
+					at + strlen(own));
+}
+
+static char *
+create_slot(WalReceiverConn *conn, const char *name, RAFT_CREATE_SLOT_PARAMS)
+{
+	return (standard.walrcv_create_slot) (conn, rename_slot(name), RAFT_CREATE_SLOT_ARGS);
+}
+
+static WalRcvExecResult *
+execute(WalReceiverConn *conn, const char *query, const int n_types, const Oid *types)
+{
+	return (standard.walrcv_exec) (conn, rename_slot(query), n_types, types);
+}
+
+static int
+receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
+{
+	check_fence();
+	return (standard.walrcv_receive) (conn, buffer, wait_fd);
+}
+
+/*
+ * Ends a stream.  If a table has just caught up, also commits its new state.
+ *
+ * process_syncing_tables_for_sync() would first drop the table's slot.  If the leader changed before
+ * the commit, the table could never catch up again.  The table's row in raft.origins goes with the
+ * next transaction, so it remains if the slot may.  DROP SUBSCRIPTION would take the slot for dropped,
+ * so we keep the subscription locked through both transactions.
+ */
+static void
+end_streaming(WalReceiverConn *conn, TimeLineID *timeline)
+{
+	RaftSubscriptionWorker me = raft_subscription_worker();
+
+	(standard.walrcv_endstreaming) (conn, timeline);
+	if (!me.has_caught_up)
+		return;
+	raft_assert(IsTransactionState());
+	LockSharedObjectForSession(SubscriptionRelationId, me.subscription, 0, AccessShareLock);
+	raft_injection_point("table_caught_up");
+	CommitTransactionCommand();
+	raft_injection_point("table_synchronized");
+	StartTransactionCommand();
+	LockSharedObject(SubscriptionRelationId, me.subscription, 0, AccessShareLock);
+	UnlockSharedObjectForSession(SubscriptionRelationId, me.subscription, 0, AccessShareLock);
+	raft_origin_delete(raft_origin_read(get_subscription_name(me.subscription, false), true, me.table));
+}
+
+/* Drops the slots and rows of tables whose workers did not get to that after end_streaming(). */
+static void
+drop_finished_slots(WalReceiverConn *conn, Oid subscription)
+{
+	MemoryContext context = CurrentMemoryContext;
+
+	StartTransactionCommand();
+	foreach_ptr(RaftOriginRow, origin, raft_origins_read(get_subscription_name(subscription, false)))
+	{
+		char		slot[NAMEDATALEN];
+
+		if (!OidIsValid(origin->table) || raft_subscription_copies(subscription, origin->table))
+			continue;
+		raft_origin_delete(origin);
+		ReplicationSlotNameForTablesync(subscription, origin->table, slot, sizeof(slot));
+		ReplicationSlotDropAtPubNode(conn, slot, true);
+	}
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(context);
+}
+
+/* Starts a stream.  For the apply worker, this is the last chance to send other commands. */
+static bool
+start_streaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
+{
+	RaftSubscriptionWorker me = raft_subscription_worker();
+	WalRcvStreamOptions renamed = *options;
+
+	if (OidIsValid(me.table))
+		renamed.slotname = rename_slot(options->slotname);
+	else
+		drop_finished_slots(conn, me.subscription);
+	return (standard.walrcv_startstreaming) (conn, &renamed);
+}
+
+void
+raft_subscription_use_slots(const char *subscription)
+{
+	static WalReceiverFunctionsType ours;
+
+	slot_system_id = raft_origin_read(subscription, true, InvalidOid)->system_id;
+	if (WalReceiverFunctions == &ours)
+		return;
+	load_file("libpqwalreceiver", false);
+	ours = standard = *WalReceiverFunctions;
+	ours.walrcv_exec = execute;
+	if (IsLogicalWorker())
+	{
+		ours.walrcv_create_slot = create_slot;
+		ours.walrcv_startstreaming = start_streaming;
+		ours.walrcv_receive = receive;
+		ours.walrcv_endstreaming = end_streaming;
+	}
+	WalReceiverFunctions = &ours;
+}
+
+/* --- transactions --- */
+
+/* Lets a new worker exit if its subscription has changed since the launcher has read it. */
+void
+raft_subscriptions_before_wait(XactEvent event)
+{
+	RaftSubscriptionWorker me;
+	Form_pg_subscription form;
+
+	if (!IsInitProcessingMode() || event != XACT_EVENT_PRE_COMMIT || !IsLogicalWorker() ||
+		!raft_database_is_replicated(MyDatabaseId))
+		return;
+	me = raft_subscription_worker();
+	LockSharedObject(SubscriptionRelationId, me.subscription, 0, AccessShareLock);
+	form = raft_subscription_find(me.subscription);
+	if (form == NULL || !form->subenabled || form->subowner != me.user)
+		proc_exit(0);
+	UnlockSharedObject(SubscriptionRelationId, me.subscription, 0, AccessShareLock);
+}
+
+/*
+ * Prepares a new worker on the leader, before it sets up its origin.  Raises an ERROR after
+ * raft_recover(): the publisher would silently begin after what was confirmed to it.
+ */
+static void
+begin_work(void)
+{
+	RaftSubscriptionWorker me = raft_subscription_worker();
+	RaftOriginRow *origin;
+	char	   *name;
+
+	AcceptInvalidationMessages();
+	if (!raft_origins_are_replicated())
+		return;
+	first_fence = raft_order_fence(raft_group_require());
+	check_fence();
+	name = get_subscription_name(me.subscription, false);
+	raft_subscription_use_slots(name);
+	origin = raft_origin_read(name, true, me.table);
+	if (!OidIsValid(me.table) && raft_origin_is_inherited(origin))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("subscription \"%s\" does not continue by itself after raft_recover()", name),
+				 errdetail("The group may have lost transactions that the publisher will not send again."),
+				 errhint("Compare its tables with the publisher, and execute ALTER SUBSCRIPTION ... ENABLE.")));
+	if (me.has_own_origin && ItemPointerIsValid(&origin->tid))
+		raft_origin_restore(origin);
+}
+
+void
+raft_subscriptions_xact_event(XactEvent event)
+{
+	/* PostgreSQL 15 would record a failed commit's position when it disables the subscription. */
+	if (event == XACT_EVENT_ABORT && first_fence != 0)
+		raft_session_origin_lsn = InvalidXLogRecPtr;
+	if (event != XACT_EVENT_PRE_COMMIT || proc_exit_inprogress)
+		return;
+	if (IsInitProcessingMode() && IsLogicalWorker())
+		begin_work();
+	if (first_fence != 0)
+		check_fence();
+	if (raft_origin_is_set() && TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		raft_origins_before_commit();
+}

@@ -1,0 +1,56 @@
+/*-------------------------------------------------------------------------
+ *
+ * subscriptions.h
+ *	  Lets the subscriptions of a replicated database continue on the next leader.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_FEED_SUBSCRIPTIONS_H
+#define RAFT_FEED_SUBSCRIPTIONS_H
+
+#include "raft_pg.h"
+
+#include "access/xact.h"
+#include "catalog/pg_subscription.h"
+#include "replication/catalog/subscription_hooks.h"
+#include "util/utility_handler.h"
+
+/* --- subscriptions.c --- */
+
+/* The value for raft_subscription_hooks. */
+extern const RaftSubscriptionHooks raft_subscription_callbacks;
+
+/* Returns a copy of the subscription with this OID, of any database, or NULL. */
+extern Form_pg_subscription raft_subscription_find(Oid subscription);
+
+/* Returns a table's srsubstate, or SUBREL_STATE_UNKNOWN if the subscription lacks the table. */
+extern char raft_subscription_state(Oid subscription, Oid table);
+
+/* Returns true if a table has yet to be copied or to catch up, with its own slot and origin. */
+extern bool raft_subscription_copies(Oid subscription, Oid table);
+
+/*
+ * Raises ERROR 0A000 if this is the OID of a subscription of another database that is replicated.
+ * A change of it would not get into that database's log.
+ */
+extern void raft_subscription_check_database(Oid subscription);
+
+/* Returns true for a statement that gives a subscription of a group its connection string. */
+extern bool raft_subscription_has_conninfo(Node *statement);
+
+/* Utility handler that checks the statements on subscriptions, and keeps raft.origins in line. */
+extern void raft_subscriptions_utility(const RaftUtility *call);
+
+/* --- subscription_workers.c --- */
+
+/* Makes this process use the group's names for the slots of this subscription's tables. */
+extern void raft_subscription_use_slots(const char *subscription);
+
+/*
+ * These are transaction callbacks for any process.  The first must run before a new worker waits
+ * for this node to lead, and the second after that, but before the write set is complete.
+ */
+extern void raft_subscriptions_before_wait(XactEvent event);
+extern void raft_subscriptions_xact_event(XactEvent event);
+
+#endif							/* RAFT_FEED_SUBSCRIPTIONS_H */

@@ -1,0 +1,37 @@
+/*-------------------------------------------------------------------------
+ *
+ * subscription_hooks.h
+ *	  The callbacks by which lower layers reach feed/subscriptions.c.  hooks.c sets them.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CATALOG_SUBSCRIPTION_HOOKS_H
+#define RAFT_CATALOG_SUBSCRIPTION_HOOKS_H
+
+#include "raft_pg.h"
+
+/* Each callback runs in the caller's transaction. */
+typedef struct RaftSubscriptionHooks
+{
+	/*
+	 * Another node's catalog rows for this subscription have been stored.  "only_tables" says that
+	 * they were rows of pg_subscription_rel.
+	 */
+	void		(*stored) (Oid subscription, bool only_tables);
+
+	/* The applier is about to lift the write fence. */
+	void		(*lead) (void);
+
+	/* The adopter is about to switch commits to the log. */
+	void		(*adopt) (void);
+
+	/* raft_leave() is about to drop the extension.  "is_last": the group had no other member. */
+	void		(*leave) (bool is_last);
+
+	/* This server's copy of a database, which is not the current one, is about to be dropped. */
+	void		(*drop_database) (Oid database);
+} RaftSubscriptionHooks;
+
+extern const RaftSubscriptionHooks *raft_subscription_hooks;
+
+#endif							/* RAFT_CATALOG_SUBSCRIPTION_HOOKS_H */

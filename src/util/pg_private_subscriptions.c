@@ -1,0 +1,37 @@
+/*-------------------------------------------------------------------------
+ *
+ * pg_private_subscriptions.c
+ *	  Uses of the private state of subscriptions' workers.  See pg_private.c.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "util/pg_private.h"
+
+#include <signal.h>
+
+#include "catalog/pg_subscription_rel.h"
+#include "postmaster/bgworker.h"
+#include "replication/worker_internal.h"
+#include "storage/lwlock.h"
+#include "storage/proc.h"
+
+/* Relies on logicalrep_worker_launch(), and on process_syncing_tables_for_sync() for the state. */
+RaftSubscriptionWorker
+raft_subscription_worker(void)
+{
+	const LogicalRepWorker *me = MyLogicalRepWorker;
+
+	return (RaftSubscriptionWorker) {me->subid, me->relid, me->userid,
+		OidIsValid(me->relid) || strcmp(MyBgworkerEntry->bgw_function_name, "ApplyWorkerMain") == 0,
+	me->relstate == SUBREL_STATE_SYNCDONE};
+}
+
+/* Relies on logicalrep_worker_attach(), which precedes a worker's InitPostgres(). */
+void
+raft_terminate_subscription_workers(Oid subscription)
+{
+	LWLockAcquire(LogicalRepWorkerLock, LW_SHARED);
+	foreach_ptr(LogicalRepWorker, worker, raft_running_logicalrep_workers(subscription))
+		(void) kill(worker->proc->pid, SIGTERM);
+	LWLockRelease(LogicalRepWorkerLock);
+}

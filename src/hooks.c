@@ -28,6 +28,7 @@
 #include "commands/extension.h"
 #include "commands/tablecmds.h"
 #include "executor/executor.h"
+#include "feed/feed.h"
 #include "feed/origins.h"
 #include "feed/subscriptions.h"
 #include "hooks.h"
@@ -599,6 +600,7 @@ client_authentication(Port *port, int status)
 	if (status != STATUS_OK)
 		return;
 	raft_relay_accept_end(port);
+	raft_feed_login();
 	raft_forget_role_memberships();
 }
 
@@ -612,6 +614,7 @@ emit_log(ErrorData *edata)
 	raft_client_login_error(edata);
 	raft_relay_deliver_cancel(edata);
 	raft_probe_filter_log(edata);
+	raft_feed_filter_log(edata);
 	raft_login_filter_log(edata);
 	if (previous.emit_log && edata->output_to_server)
 		previous.emit_log(edata);
@@ -666,6 +669,8 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	raft_keep_session_hook = raft_client_set_kept;
 	raft_streaming_hook = raft_streaming_consider;
 	raft_subscription_hooks = &raft_subscription_callbacks;
+	raft_feed_hooks = (RaftFeedHooks) {&raft_feed_kind, raft_feed_mark, raft_feed_check_keeper};
+	raft_relay_filter_hook = raft_feed_filter_commands;
 	request_memory = request;
 	set_up_memory = startup;
 

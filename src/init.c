@@ -11,6 +11,7 @@
  */
 #include "raft_pg.h"
 
+#include "feed/feed.h"
 #include "hooks.h"
 #include "miscadmin.h"
 #include "replication/apply/blockers.h"
@@ -81,7 +82,7 @@ static const RaftGroupPart *const group_parts[] = {
 	&raft_xids_part, &raft_fetched_part, &raft_drain_part,
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
-	&raft_history_part, &raft_parallel_part, &raft_pressure_part
+	&raft_history_part, &raft_parallel_part, &raft_pressure_part, &raft_unserved_part
 };
 
 /*
@@ -151,6 +152,7 @@ _PG_init(void)
 	if (!IsBinaryUpgrade)
 		raft_launcher_register(watch_group);
 	raft_login_add_connections();
+	raft_feed_add_senders();
 
 	raft_preloaded = true;
 }

@@ -261,6 +261,14 @@ needs_relay(const Port *port, Oid database, bool is_read_only)
 	return raft_server_group() != NULL && !raft_leads_main_group();
 }
 
+/* Returns true for a replication connection that even the leader may relay: see feed/commands.c. */
+static bool
+is_unrelayed_sender(Oid database)
+{
+	return am_db_walsender && !raft_relay_is_from_follower() && OidIsValid(database) &&
+		raft_group_find(database) != NULL;
+}
+
 /*
  * Raises FATAL 57P03 if another member logs in before this server has the members' role.
  * PostgreSQL would report a wrong password instead.  Call this before any catalog is opened, so that
@@ -308,8 +316,8 @@ raft_client_login(Port *port, int status)
 	 * this node has itself become the leader; we then decide again whether the session is
 	 * read-only.
 	 */
-	while (needs_relay(port, database, is_read_only) && OidIsValid(user) && !am_walsender &&
-		   !raft_login_is_member(port) && raft_relay_session(port, database, user))
+	while ((needs_relay(port, database, is_read_only) || is_unrelayed_sender(database)) &&
+		   OidIsValid(user) && !raft_login_is_member(port) && raft_relay_session(port, database, user))
 		is_read_only = raft_read_only_begin(database, user, true);
 
 	is_client = !is_physical && !raft_login_is_member(port);

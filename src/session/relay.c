@@ -23,11 +23,11 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "catalog/pg_authid.h"
 #include "common/string.h"
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "replication/walsender.h"
 #include "server/group/database_label.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
@@ -95,6 +95,10 @@ static struct
 								 * ceased to be the leader; otherwise 0 */
 	WaitEventSet *set;			/* waits for latch, postmaster death, and both sockets */
 	StringInfoData cancel;		/* a CancelRequest packet for the leader's backend */
+
+	/* For a replication connection: the client's bytes before and after raft_relay_filter_hook. */
+	StringInfo	unfiltered;
+	StringInfo	filtered;
 }			relay;
 
 /*
@@ -108,19 +112,9 @@ static const char *memberships = NULL;
 static bool is_from_follower = false;
 static Oid	expected_user = InvalidOid;
 
-/* --- who is relayed --- */
+void		(*raft_relay_filter_hook) (StringInfo in, StringInfo out) = NULL;
 
-/*
- * Returns true if raft_pg.relay_roles covers the role.  "*" stands for all roles but those that
- * administer, back up or monitor a particular server.
- */
-static bool
-is_relayed(Oid role)
-{
-	return raft_relay_roles[0] != '\0' && OidIsValid(role) &&
-		raft_setting_lists_role(raft_relay_roles, role,
-								!has_rolreplication(role) && !is_member_of_role(role, ROLE_PG_MONITOR));
-}
+/* --- who is relayed --- */
 
 /*
  * Returns the value of raft_pg.local_session for this login, taking the options in the startup
@@ -155,7 +149,7 @@ wants_local_session(const Port *port)
 bool
 raft_relay_is_wanted(const Port *port, Oid user)
 {
-	return !is_from_follower && is_relayed(user) && !wants_local_session(port);
+	return !is_from_follower && raft_role_is_relayed(user) && (am_walsender || !wants_local_session(port));
 }
 
 bool
@@ -230,6 +224,31 @@ socket_io(PGconn *conn, char *data, int size, bool writes)
 	return n > 0 ? n : n < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : -1;
 }
 
+/* On a replication connection, moves the bytes that were just read from the client into the filter. */
+static void
+filter_client(void)
+{
+	if (relay.filtered == NULL)
+		return;
+	resetStringInfo(relay.filtered);
+	appendBinaryStringInfo(relay.unfiltered, client.data, client.end);
+	raft_relay_filter_hook(relay.unfiltered, relay.filtered);
+	client.end = 0;
+}
+
+/* Returns true if bytes from this side are to be forwarded.  Refills its buffer from the filter. */
+static bool
+has_bytes(Side *side)
+{
+	if (IS_EMPTY(side) && side == &client && relay.filtered != NULL)
+	{
+		client.start = 0;
+		client.end = Min(BUFFER_BYTES, relay.filtered->len - relay.filtered->cursor);
+		pq_copymsgbytes(relay.filtered, client.data, client.end);
+	}
+	return !IS_EMPTY(side);
+}
+
 /*
  * Reads what has arrived on the connection "side", from the client or from the leader, into its
  * buffer, which must be empty.  Sets side->is_closed if the connection has ended.  If that is the
@@ -245,6 +264,8 @@ fill(Side *side)
 	side->start = 0;
 	side->end = Max(n, 0);
 	side->is_closed = n < 0;
+	if (side == &client)
+		filter_client();
 	if (side == &client && side->is_closed)
 		(void) shutdown(PQsocket(leader.conn), SHUT_WR);
 }
@@ -258,7 +279,7 @@ flush(Side *from, Side *to)
 {
 	int			n = 1;
 
-	while (!IS_EMPTY(from) && n > 0)
+	while (n > 0 && has_bytes(from))
 	{
 		n = socket_io(to->conn, from->data + from->start, from->end - from->start, true);
 		from->start = n < 0 ? from->end : from->start + n;
@@ -394,6 +415,12 @@ copy_bytes(void)
 	n = socket_io(NULL, client.data + client.end, BUFFER_BYTES - client.end, false);
 	client.end += Max(n, 0);
 	client.is_closed = false;
+	if (am_walsender)
+	{
+		relay.unfiltered = makeStringInfo();
+		relay.filtered = makeStringInfo();
+		filter_client();
+	}
 	do
 	{
 		if (QueryCancelPending)
@@ -488,6 +515,8 @@ try_leader(Oid user, StringInfo login, RaftTime deadline)
 
 	if (relay.group == raft_server_group())
 		answer.conninfo = raft_conninfo_for_database(answer.conninfo, MyProcPort->database_name);
+	if (am_walsender)
+		answer.conninfo = psprintf("%s replication=database", answer.conninfo);
 	raft_ask_members(&answer, 1, relay.group->node_name, raft_connect_timeout_ms);
 	if (answer.error != NULL)
 		return answer.error;
@@ -557,11 +586,13 @@ raft_relay_session(Port *port, Oid database, Oid user)
 		relay.database = relay.group->database;
 		refresh_memberships(port, user);
 		InvalidateCatalogSnapshot();
-		if (id != relay.group->node_id && (relay.target = raft_group_find_member(members, n, id)))
+		if ((id != relay.group->node_id || am_walsender) &&
+			(relay.target = raft_group_find_member(members, n, id)))
 			reason = psprintf(_("The last attempt was with node \"%s\": %s."), relay.target->name,
 							  try_leader(user, login, deadline));
 		ConditionVariablePrepareToSleep(&relay.group->state_cv);
 		raft_group_get_leadership(relay.group, &leadership);
+		leadership.is_current &= !am_walsender; /* even the leader relays a consumer */
 		if (!leadership.is_current && raft_group_leader(relay.group) == id)
 			(void) ConditionVariableTimedSleep(&relay.group->state_cv,
 											   id == 0 ? raft_remaining_ms(deadline) : RETRY_MS,
@@ -591,7 +622,7 @@ refuse_role(const char *name)
 	ereport(FATAL,
 			(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
 			 errmsg("the leader takes no relayed sessions of role \"%s\"", name),
-			 errhint("Give \"raft_pg.relay_roles\" the same value on all servers.")));
+			 errhint("Give \"raft_pg.relay_roles\", \"raft_pg.position_roles\" and \"wal_level\" the same values on all servers.")));
 }
 
 /*
@@ -642,7 +673,7 @@ raft_relay_accept(Port *port)
 	 * will see only the role of the relayed client.
 	 */
 	if (!raft_login_is_member(port) || !raft_can_log_in(get_role_oid(port->user_name, true)) ||
-		MyBackendType != B_BACKEND || (group == NULL && main_group == NULL))
+		(MyBackendType != B_BACKEND && !am_db_walsender) || (group == NULL && main_group == NULL))
 		ereport(FATAL,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("only a member of a running Raft group can relay a session")));
@@ -660,8 +691,8 @@ raft_relay_accept(Port *port)
 	raft_check_proof(group, port->remote_host, proof);
 	memberships = pq_getmsgrawstring(&request);
 
-	/* Without the setting, the Port may have no room for the role's name, which comes next. */
-	if (raft_relay_roles[0] == '\0')
+	/* Without the settings, the Port may have no room for the role's name, which comes next. */
+	if (!raft_relays_some_role())
 		refuse_role(pq_getmsgrawstring(&request));
 	verifier = raft_replace_login(port, &request);
 	is_from_follower = true;
@@ -688,7 +719,7 @@ raft_relay_accept_end(const Port *port)
 	if (!is_from_follower)
 		return;
 	expected_user = get_role_oid(port->user_name, true);
-	if (!is_relayed(expected_user))
+	if (!raft_role_is_relayed(expected_user))
 		refuse_role(port->user_name);
 	check_password(port);
 	if (strcmp(memberships, raft_memberships_digest(expected_user)) != 0)

@@ -44,6 +44,9 @@ extern void raft_relay_accept_end(const struct Port *port);
 /* At the end of a relayed login, raises FATAL unless PostgreSQL has logged in the client's role. */
 extern void raft_relay_xact_event(XactEvent event);
 
+/* Moves the complete messages of a replication client from "in" to "out"; see feed/commands.c. */
+extern void (*raft_relay_filter_hook) (StringInfo in, StringInfo out);
+
 /* --- relay_cancel.c --- */
 
 /* These request and initialize the shared memory for the relays' cancel keys. */
@@ -61,11 +64,15 @@ extern void raft_relay_deliver_cancel(ErrorData *edata);
 
 /* --- relay_roles.c --- */
 
+/* These return true if the settings have this role's connection relayed, or that of any role. */
+extern bool raft_role_is_relayed(Oid role);
+extern bool raft_relays_some_role(void);
+
 /* Returns a digest of all roles of which "user" is a member, directly or not, as a string. */
 extern char *raft_memberships_digest(Oid user);
 
 /*
- * If raft_pg.relay_roles is set, these two callbacks make a transaction that has changed roles wait
+ * If some role is relayed, these two callbacks make a transaction that has changed roles wait
  * after its commit until the followers have applied it, for at most raft_pg.relay_timeout in each
  * group.  other_databases are the OIDs of the further databases whose groups replicate the changes.
  */

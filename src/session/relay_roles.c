@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * relay_roles.c
- *	  Makes a change of roles count at once for logins through a follower.
+ *	  Decides which roles are relayed, and makes a change of roles count at once for their logins.
  *
  * A follower authenticates a client against its own catalogs, which may be behind the leader's.
  * That must neither lock out a client that has just been given access, nor admit one that has just
@@ -17,13 +17,18 @@
 #include "raft_pg.h"
 
 #include "catalog/pg_auth_members.h"
+#include "catalog/pg_authid.h"
 #include "miscadmin.h"
 #include "replication/ddl/role_statements.h"
 #include "replication/roles/records.h"
+#include "replication/walsender.h"
+#include "replication/writeset/events.h"
 #include "server/group/group.h"
 #include "server/group/status.h"
 #include "session/relay.h"
 #include "util/catalog_rows.h"
+#include "util/privileges.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/catcache.h"
 #include "utils/syscache.h"
@@ -89,7 +94,7 @@ void
 raft_relay_roles_xact_event(XactEvent event)
 {
 	if (event != XACT_EVENT_COMMIT)
-		must_await_followers = event == XACT_EVENT_PRE_COMMIT && raft_relay_roles[0] != '\0' &&
+		must_await_followers = event == XACT_EVENT_PRE_COMMIT && raft_relays_some_role() &&
 			raft_roles_are_changed();
 }
 
@@ -123,4 +128,39 @@ raft_relay_await_followers(const List *other_databases)
 	await_followers(MyDatabaseId);
 	foreach_oid(database, other_databases)
 		await_followers(database);
+}
+
+/* Returns true if some role may have logical slots that belong to the group. */
+static bool
+may_have_consumers(void)
+{
+	return raft_position_roles[0] != '\0' && raft_keeps_events();
+}
+
+bool
+raft_relays_some_role(void)
+{
+	return raft_relay_roles[0] != '\0' || may_have_consumers();
+}
+
+/*
+ * In raft_pg.relay_roles, "*" stands for all roles but those that administer, back up or monitor a
+ * particular server.
+ *
+ * The consumer of a group's slot needs the leader for its queries too, since it combines their results
+ * with its stream.  A superuser or a member of pg_monitor may be listed in order to watch each node.
+ */
+bool
+raft_role_is_relayed(Oid role)
+{
+	bool		monitors;
+
+	if (!raft_relays_some_role() || !OidIsValid(role))
+		return false;
+	monitors = is_member_of_role(role, ROLE_PG_MONITOR);
+	if (may_have_consumers() && has_rolreplication(role) && (am_walsender ? am_db_walsender : !monitors) &&
+		raft_setting_lists_role(raft_position_roles, role, false))
+		return true;
+	return !am_walsender &&
+		raft_setting_lists_role(raft_relay_roles, role, !has_rolreplication(role) && !monitors);
 }

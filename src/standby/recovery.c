@@ -171,6 +171,12 @@ get_progress(void)
 	return (Progress) {applier.visible, Min(status.commit, status.durable), status.commit};
 }
 
+XLogRecPtr
+raft_current_position(void)
+{
+	return raft_position_of(get_progress().committed);
+}
+
 /*
  * Replaces pg_current_wal_lsn(), and its variants for the insert and flush locations.
  *
@@ -184,7 +190,7 @@ raft_sql_current_wal_lsn(PG_FUNCTION_ARGS)
 
 	if (!raft_sees_positions())
 		return original(fcinfo);
-	PG_RETURN_LSN(raft_position_of(get_progress().committed));
+	PG_RETURN_LSN(raft_current_position());
 }
 
 /* Replaces pg_last_wal_receive_lsn(). */

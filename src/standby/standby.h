@@ -22,6 +22,20 @@ raft_position_of(RaftIndex index)
 	return (UINT64CONST(1) << 50) + ((index + 1) << 16);
 }
 
+/* In logical decoding, an entry's commit record seems to begin this many bytes before its end. */
+#define RAFT_COMMIT_BYTES	8
+
+/* Returns the last entry whose commit begins before this position, or 0 for a server's own LSN. */
+static inline RaftIndex
+raft_index_at(XLogRecPtr position)
+{
+	return position < raft_position_of(0) ? 0 :
+		(position - raft_position_of(0) + RAFT_COMMIT_BYTES - 1) >> 16;
+}
+
+/* Returns the position of the last entry that this node knows to be committed. */
+extern XLogRecPtr raft_current_position(void);
+
 /* Returns true if the session's role sees positions in place of LSNs, in this database. */
 extern bool raft_sees_positions(void);
 

@@ -18,18 +18,23 @@
 #include "replication/writeset/xids.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
+#include "storage/procarray.h"
 #include "utils/acl.h"
 #include "utils/pg_lsn.h"
 
 RAFT_SQL_FUNCTION(raft_sql_stat_get_wal_senders);
 RAFT_SQL_FUNCTION(raft_sql_standby_name);
 
+/* The number of a column of pg_stat_get_wal_senders(), from 0. */
+#define SENT_LSN	2
+
 /*
- * Sets the LSNs in the result of pg_stat_get_wal_senders() to NULL.  They are in this server's WAL,
- * and the caller would subtract them from a position.
+ * Sets those LSNs in the result of pg_stat_get_wal_senders() to NULL that the caller could not subtract
+ * from pg_current_wal_lsn().  The sender of a group's slot has positions in its database's log, and any
+ * other has this server's LSNs.
  */
 static void
-hide_lsns(FunctionCallInfo fcinfo)
+hide_lsns(FunctionCallInfo fcinfo, bool sees_positions)
 {
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
 	Tuplestorestate *senders = result->setResult;
@@ -39,11 +44,16 @@ hide_lsns(FunctionCallInfo fcinfo)
 	while (tuplestore_gettupleslot(senders, true, false, slot))
 	{
 		Row			row = {0};
+		PGPROC	   *sender;
+		bool		is_hidden = sees_positions;
 
 		slot_getallattrs(slot);
+		if (!slot->tts_isnull[SENT_LSN] && raft_index_at(DatumGetLSN(slot->tts_values[SENT_LSN])) != 0)
+			is_hidden = !sees_positions || (sender = BackendPidGetProc(DatumGetInt32(slot->tts_values[0]))) == NULL ||
+				sender->databaseId != MyDatabaseId;
 		for (int i = 0; i < result->setDesc->natts; i++)
 			add(&row, slot->tts_values[i],
-				slot->tts_isnull[i] || TupleDescAttr(result->setDesc, i)->atttypid == PG_LSNOID);
+				slot->tts_isnull[i] || (is_hidden && TupleDescAttr(result->setDesc, i)->atttypid == PG_LSNOID));
 		put_row(fcinfo, &row);
 	}
 	ExecDropSingleTupleTableSlot(slot);
@@ -93,10 +103,8 @@ raft_sql_stat_get_wal_senders(PG_FUNCTION_ARGS)
 	RaftGroupStatus status;
 
 	(void) raft_builtin_original(fcinfo) (fcinfo);
-	if (!raft_sees_positions())
-		return (Datum) 0;
-	hide_lsns(fcinfo);
-	if ((group = raft_my_group()) == NULL)
+	hide_lsns(fcinfo, raft_sees_positions());
+	if (!raft_sees_positions() || (group = raft_my_group()) == NULL)
 		return (Datum) 0;
 	raft_group_get_status(group, &status);
 	for (int i = 0; i < status.n_peers && status.role == RAFT_LEADER; i++)

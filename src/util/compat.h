@@ -667,6 +667,58 @@ raft_clustered_table(Node *statement)
 #define raft_connections_denied_to(role) ReservedBackends
 #endif
 
+/* These create a logical slot, acquire one even if it is invalid, and read a ReplicationSlot. */
+#if PG_VERSION_NUM >= 190000
+#define raft_replication_slot_create(name, kind) \
+	ReplicationSlotCreate(name, true, kind, false, false, false, false)
+#elif PG_VERSION_NUM >= 170000
+#define raft_replication_slot_create(name, kind) \
+	ReplicationSlotCreate(name, true, kind, false, false, false)
+#else
+#define raft_replication_slot_create(name, kind)	ReplicationSlotCreate(name, true, kind, false)
+#endif
+#if PG_VERSION_NUM >= 180000
+#define raft_replication_slot_acquire(name, nowait) ReplicationSlotAcquire(name, nowait, false)
+#else
+#define raft_replication_slot_acquire(name, nowait) ReplicationSlotAcquire(name, nowait)
+#endif
+#if PG_VERSION_NUM >= 160000
+#define raft_replication_slot_is_invalid(slot)	((slot)->data.invalidated != RS_INVAL_NONE)
+#else
+#define raft_replication_slot_is_invalid(slot)	((slot)->data.invalidated_at != InvalidXLogRecPtr)
+#endif
+
+/*
+ * PostgreSQL 19 knows a slot's process by its number, and also decodes for REPACK.  It allows logical
+ * slots with wal_level = replica too, but write sets have events only with logical.
+ */
+#if PG_VERSION_NUM >= 190000
+#define raft_replication_slot_pid(slot) \
+	((slot)->active_proc == INVALID_PROC_NUMBER ? 0 : GetPGProcByNumber((slot)->active_proc)->pid)
+#define raft_check_decoding_requirements() \
+	do { \
+		if (wal_level < WAL_LEVEL_LOGICAL) \
+			ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), \
+							errmsg("the slots of a Raft group require \"wal_level\" = \"logical\""))); \
+		CheckLogicalDecodingRequirements(false); \
+	} while (0)
+#define raft_create_init_decoding_context(plugin, has_snapshot, wal) \
+	CreateInitDecodingContext(plugin, NIL, has_snapshot, false, InvalidXLogRecPtr, wal, NULL, NULL, NULL)
+#else
+#define raft_replication_slot_pid(slot)		((slot)->active_pid)
+#define raft_check_decoding_requirements()	CheckLogicalDecodingRequirements()
+#define raft_create_init_decoding_context(plugin, has_snapshot, wal) \
+	CreateInitDecodingContext(plugin, NIL, has_snapshot, InvalidXLogRecPtr, wal, NULL, NULL, NULL)
+#endif
+
+/* The type of the timeline in IDENTIFY_SYSTEM, and the slot of ALTER_REPLICATION_SLOT. */
+#define RAFT_TIMELINE_TYPE	(PG_VERSION_NUM >= 160000 ? INT8OID : INT4OID)
+#if PG_VERSION_NUM >= 170000
+#define raft_altered_slot_name(command)	(castNode(AlterReplicationSlotCmd, command)->slotname)
+#else
+#define raft_altered_slot_name(command)	""
+#endif
+
 /* The type by which a SyscacheCallbackFunction is told its cache. */
 #if PG_VERSION_NUM >= 190000
 #define RaftSysCacheId SysCacheIdentifier

@@ -366,4 +366,44 @@ extern RaftSubscriptionWorker raft_subscription_worker(void);
 /* Sends SIGTERM to the workers of a subscription, and does not wait for their end. */
 extern void raft_terminate_subscription_workers(Oid subscription);
 
+/* --- replication slots and WAL senders: pg_private_slots.c --- */
+
+/* Drops the slot that this process has acquired. */
+extern void raft_replication_slot_drop(void);
+
+/* Invalidates the acquired slot, as if its WAL were gone.  It then holds back neither WAL nor VACUUM. */
+extern void raft_replication_slot_invalidate(void);
+
+/*
+ * Calls "callback" with the type of each further message to the client.  If it returns true, the message
+ * is not sent.  For EmptyQueryResponse, it may do all that a replication command does.  Call this only
+ * once, during the login.
+ */
+extern void raft_intercept_messages(bool (*callback) (char type));
+
+/* Returns the parse tree of a replication command.  Raises ERROR 42601 for a syntax error. */
+extern Node *raft_parse_replication_command(const char *text);
+
+/* The stages of a standby status update, in its order. */
+enum
+{
+	RAFT_SENDER_WRITTEN,
+	RAFT_SENDER_FLUSHED,
+	RAFT_SENDER_APPLIED,
+	RAFT_SENDER_STAGES
+};
+
+/* What pg_stat_replication shows of a WAL sender. */
+typedef struct RaftSenderProgress
+{
+	bool		has_caught_up;
+	XLogRecPtr	sent;
+	XLogRecPtr	reached[RAFT_SENDER_STAGES];
+	int64		lag[RAFT_SENDER_STAGES];	/* in microseconds; 0 = unknown */
+	TimestampTz reply_time;
+} RaftSenderProgress;
+
+/* Publishes the progress of this WAL sender.  NULL says that its stream has ended. */
+extern void raft_report_sender_progress(const RaftSenderProgress *progress);
+
 #endif							/* RAFT_PG_PRIVATE_H */

@@ -11,6 +11,7 @@
 
 #include "access/parallel.h"
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "util/pg_private.h"
 #include "utils/fmgrprotos.h"
 #include "utils/guc.h"
@@ -228,6 +229,14 @@ assign_relay_roles(const char *newval, void *extra)
 		raft_watch_startup_packets();
 }
 
+/* Assign hook of raft_pg.position_roles, whose consumers of logical slots are relayed too. */
+static void
+assign_position_roles(const char *newval, void *extra)
+{
+	if (wal_level >= WAL_LEVEL_LOGICAL)
+		assign_relay_roles(newval, extra);
+}
+
 /*
  * Assign hook of raft_pg.request_id: records, through raft_request_id_hook, that the current
  * transaction has set an id.  When PostgreSQL restores the former value at the end of a
@@ -434,7 +443,7 @@ define_reloadable_settings(void)
 							   "Lists roles whose members see positions in the group's log in place of LSNs.",
 							   NULL,
 							   &raft_position_roles, "",
-							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, NULL, NULL);
+							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, assign_position_roles, NULL);
 
 	DefineCustomStringVariable("raft_pg.relay_roles",
 							   "Lists roles whose members' sessions a follower relays to the leader.",

@@ -43,7 +43,8 @@ raft_entry_kind_name(uint8_t kind)
 		[RAFT_ENTRY_GROUPED] = "grouped-transaction",
 		[RAFT_ENTRY_RELEASE] = "release",
 		[RAFT_ENTRY_PREPARE] = "prepare",
-		[RAFT_ENTRY_FINISH] = "finish"
+		[RAFT_ENTRY_FINISH] = "finish",
+		[RAFT_ENTRY_FEED] = "feed"
 	};
 
 	return kind <= RAFT_ENTRY_KIND_MAX ? names[kind] : NULL;

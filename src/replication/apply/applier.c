@@ -30,6 +30,7 @@
 #include "postmaster/interrupt.h"
 #include "raft/wire/record.h"
 #include "replication/apply/alignment.h"
+#include "replication/apply/kinds.h"
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
 #include "replication/apply/server_settings.h"
@@ -332,6 +333,7 @@ load_state(Applier *applier)
 								raft_unbuilt_list() != NIL ? RAFT_INDEXING : RAFT_HEALTHY);
 	if (raft_group_index_health(applier->group) != RAFT_HEALTHY || raft_tasks_read() != NIL)
 		raft_group_want_maintenance(applier->group);
+	raft_feed_hooks.check_keeper(applier->group);
 
 	/*
 	 * Have the maintenance worker analyze all nonempty tables if a Raft snapshot was installed, or

@@ -226,6 +226,8 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	if (run->next_xid != 0)
 		raft_xids_follow(run->next_xid);
 	raft_applied_store(stored, &run->applied);
+	raft_feed_hooks.mark(run->batch->first, run->applied.index,
+						 n > 1 || raft_is_transaction(last->kind) || raft_is_command(last));
 }
 
 /*
@@ -272,6 +274,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	instr_time	start;
 	instr_time	elapsed;
 	char	   *function;
+	bool		is_decoded;
 	int			i = 0;
 
 	batch->n_applied = batch->n_failed = batch->n_commands = 0;
@@ -285,6 +288,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */
 	MemoryContextSwitchTo(batch_context);
 
+	is_decoded = batch->n > 1 && may_be_decoded();
 	INSTR_TIME_SET_CURRENT(start);
 	while (i < batch->n)
 	{
@@ -294,7 +298,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 		if (!raft_batch_can_end(batch, ++i))
 			continue;
 		if (raft_kind_find(batch->entries[i - 1].entry.kind)->committed || run.has_defined ||
-			(i < batch->n && may_be_decoded()))
+			is_decoded)
 			break;
 
 		INSTR_TIME_SET_CURRENT(elapsed);

@@ -141,6 +141,8 @@ static const RaftKind kinds[] = {
 
 static const RaftKind unknown = {0, NULL, refuse_unknown, NULL};
 
+RaftFeedHooks raft_feed_hooks;
+
 const RaftKind *
 raft_kind_find(uint8 kind)
 {
@@ -148,5 +150,5 @@ raft_kind_find(uint8 kind)
 		if (kinds[i].kind == kind &&
 			!(kind == RAFT_ENTRY_SET_APPLY && raft_injected("set_apply_unknown")))
 			return &kinds[i];
-	return &unknown;
+	return kind == RAFT_ENTRY_FEED ? raft_feed_hooks.kind : &unknown;
 }

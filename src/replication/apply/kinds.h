@@ -63,6 +63,16 @@ typedef struct RaftKind
 /* Returns the callbacks for this kind of entry.  For an unknown kind, "execute" raises an ERROR. */
 extern const RaftKind *raft_kind_find(uint8 kind);
 
+/* How the appliers and COMMIT reach src/feed, whose feed.h describes these.  hooks.c sets them. */
+typedef struct RaftFeedHooks
+{
+	const RaftKind *kind;
+	void		(*mark) (RaftIndex first, RaftIndex last, bool has_events);
+	void		(*check_keeper) (RaftGroup *group);
+} RaftFeedHooks;
+
+extern RaftFeedHooks raft_feed_hooks;
+
 /* --- batch.c --- */
 
 /* Raises ERROR XX001 (data_corrupted) for the log entry at "index", with this detail message. */

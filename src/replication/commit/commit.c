@@ -32,6 +32,7 @@
 #include "access/xlog.h"
 #include "miscadmin.h"
 #include "replication/apply/alignment.h"
+#include "replication/apply/kinds.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/commit/chunks.h"
@@ -558,6 +559,7 @@ before_commit(void)
 	saved_synchronous_commit = synchronous_commit;
 	(void) leave_slot(group);
 	store_bookkeeping(&applied);
+	raft_feed_hooks.mark(committed_index, committed_index, true);
 
 	/*
 	 * Override synchronous_commit for this commit. The entry can be replayed after a crash, so we

@@ -15,6 +15,7 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "replication/slot.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/writeset/events.h"
@@ -40,10 +41,31 @@ await_synchronous_standbys(void)
 	SyncRepWaitForLSN(XactLastCommitEnd, true);
 }
 
+/*
+ * Returns true if the database has a logical slot that does not belong to the group.  The readers of
+ * the group's slots flush the WAL themselves.
+ */
+static bool
+has_local_slot(void)
+{
+	bool		found = false;
+
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots && !found; i++)
+	{
+		const ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+
+		found = slot->in_use && slot->data.database == MyDatabaseId &&
+			strcmp(NameStr(slot->data.plugin), RAFT_EXTENSION) != 0;
+	}
+	LWLockRelease(ReplicationSlotControlLock);
+	return found;
+}
+
 void
 raft_synchronous_commit_visible(RaftIndex index)
 {
-	if (synchronous_commit > SYNCHRONOUS_COMMIT_OFF && raft_has_logical_slot())
+	if (synchronous_commit > SYNCHRONOUS_COMMIT_OFF && raft_keeps_events() && has_local_slot())
 		XLogFlush(XactLastCommitEnd);	/* a slot reads only flushed WAL */
 	await_synchronous_standbys();
 

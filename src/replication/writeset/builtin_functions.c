@@ -7,7 +7,7 @@
  * ids that users see do not go back after a failover (xids.h).  That of pg_logical_emit_message()
  * adds a transactional message to the write set (events.c), and that of
  * pg_get_publication_tables() hides the extension's tables.  Those of pg_is_in_recovery() and the
- * like are in src/standby.
+ * like are in src/standby, and those for replication slots in src/feed.
  *
  * No hook sees the call of a built-in function, but
  * simplify_function() lets a function's planner support function replace the call, in queries and
@@ -30,11 +30,13 @@
 #include "nodes/makefuncs.h"
 #include "nodes/pathnodes.h"
 #include "nodes/supportnodes.h"
+#include "parser/parsetree.h"
 #include "replication/writeset/events.h"
 #include "server/tables/node.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/acl.h"
+#include "utils/builtins.h"
 #include "utils/catcache.h"
 #include "utils/fmgroids.h"
 #include "utils/fmgrprotos.h"
@@ -86,6 +88,14 @@ static const struct
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_CREATE, "origin_create"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_ADVANCE, "origin_advance"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_DROP, "origin_drop"},
+	{FOR_DECODING, F_PG_CREATE_LOGICAL_REPLICATION_SLOT, "create_slot"},
+	{FOR_DECODING, F_PG_LOGICAL_SLOT_GET_CHANGES, "get_changes"},
+	{FOR_DECODING, F_PG_LOGICAL_SLOT_GET_BINARY_CHANGES, "get_binary_changes"},
+	{FOR_DECODING, F_PG_LOGICAL_SLOT_PEEK_CHANGES, "peek_changes"},
+	{FOR_DECODING, F_PG_LOGICAL_SLOT_PEEK_BINARY_CHANGES, "peek_binary_changes"},
+	{FOR_STANDBY, F_PG_REPLICATION_SLOT_ADVANCE, "advance_slot"},
+	{FOR_STANDBY, F_PG_DROP_REPLICATION_SLOT, "drop_slot"},
+	{FOR_STANDBY, F_PG_GET_REPLICATION_SLOTS, "slot_column"},	/* see translate_slots() */
 	{FOR_STANDBY, F_PG_IS_IN_RECOVERY, "is_in_recovery"},
 	{FOR_STANDBY, F_PG_IS_WAL_REPLAY_PAUSED, "is_wal_replay_paused"},
 	{FOR_STANDBY, F_PG_GET_WAL_REPLAY_PAUSE_STATE, "get_wal_replay_pause_state"},
@@ -244,6 +254,39 @@ rename_standbys(Query *query)
 }
 
 /*
+ * Passes some columns of the view pg_replication_slots through raft.slot_column(), in the way and for
+ * the reason of rename_standbys().  The slot's name is the first column.
+ */
+static void
+translate_slots(Query *query)
+{
+	static const char *const names[] = {"plugin", "active", "active_pid", "restart_lsn", "confirmed_flush_lsn"};
+	TargetEntry *first = query->targetList != NIL ? linitial(query->targetList) : NULL;
+	Var		   *slot = first != NULL && IsA(first->expr, Var) ? (Var *) first->expr : NULL;
+
+	if (slot == NULL || slot->vartype != NAMEOID || slot->varlevelsup != 0 || query->groupClause != NIL ||
+		rt_fetch(slot->varno, query->rtable)->rtekind != RTE_FUNCTION)
+		return;
+	foreach_ptr(TargetEntry, entry, query->targetList)
+	{
+		Var		   *column = (Var *) entry->expr;
+
+		for (int i = 0; IsA(column, Var) && column->varno == slot->varno && column->varlevelsup == 0 &&
+			 i < (int) lengthof(names); i++)
+		{
+			Const	   *name;
+
+			if (strcmp(get_rte_attribute_name(rt_fetch(slot->varno, query->rtable), column->varattno), names[i]) != 0)
+				continue;
+			name = makeConst(TEXTOID, -1, InvalidOid, -1, CStringGetTextDatum(names[i]), false, false);
+			entry->expr = (Expr *) makeFuncExpr(find_function("slot_column"), column->vartype,
+												list_make3(copyObjectImpl(slot), name, column),
+												column->varcollid, InvalidOid, COERCE_EXPLICIT_CALL);
+		}
+	}
+}
+
+/*
  * The planner support function of the built-in functions in replacements[].  It answers
  * SupportRequestSimplify with a call of our replacement for the built-in function, and any other
  * request with NULL.  The result of a function for transaction ids is relabeled as the original's
@@ -260,11 +303,17 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 
 		if (request->fcall->funcid != replacements[i].builtin)
 			continue;
+		if (replacements[i].builtin == F_PG_GET_REPLICATION_SLOTS)
+		{
+			if (request->root != NULL && request->root->parse != NULL)
+				translate_slots(request->root->parse);
+			break;
+		}
 		call = copyObjectImpl(request->fcall);
 		call->funcid = find_function(replacements[i].name);
 		if (list_length(call->args) < get_func_nargs(call->funcid))
 
-			/* Before PostgreSQL 17, pg_logical_emit_message() lacks the argument "flush". */
+			/* Before PostgreSQL 17, the originals lack the arguments "flush" and "failover". */
 			call->args = lappend(call->args, makeBoolConst(false, false));
 		if (replacements[i].builtin == F_PG_STAT_GET_WAL_SENDERS && request->root != NULL)
 			rename_standbys(request->root->parse);

@@ -217,6 +217,7 @@ typedef struct RaftApplying RaftApplying;
 typedef struct RaftParallel RaftParallel;
 typedef struct RaftPauses RaftPauses;
 typedef struct RaftHistory RaftHistory;
+typedef struct RaftUnserved RaftUnserved;
 
 /* The background workers of a group.  The first three are permanent. */
 typedef enum RaftWorkerKind
@@ -230,6 +231,7 @@ typedef enum RaftWorkerKind
 	RAFT_WORKER_MAINTENANCE,	/* runs only to build indexes, analyze tables or truncate the log's
 								 * file */
 	RAFT_WORKER_RECONCILER,		/* runs only in the main group, with raft_pg.databases = '*' */
+	RAFT_WORKER_KEEPER,			/* runs only once the group has had a logical slot */
 	RAFT_WORKER_ADOPTER			/* runs only until an existing database is adopted */
 } RaftWorkerKind;
 #define RAFT_WORKER_KINDS	(RAFT_WORKER_ADOPTER + 1)
@@ -328,6 +330,10 @@ typedef struct RaftGroup
 	pg_atomic_uint32 maintenance_wanted;	/* number of requests made for the maintenance worker */
 	pg_atomic_uint32 maintenance_made;	/* the value of maintenance_wanted up to which the
 										 * maintenance worker has served the requests */
+	pg_atomic_uint32 keeper_wanted; /* number of requests made for the keeper */
+	pg_atomic_uint32 keeper_served; /* the last of these that it has served */
+	pg_atomic_uint32 n_unserved;	/* how many of the group's logical slots this node could not
+									 * serve; written by the keeper */
 	pg_atomic_uint32 table_changes; /* number of calls of raft_group_tables_changed() */
 	pg_atomic_uint32 maintaining;	/* a RaftMaintaining */
 	pg_atomic_uint32 new_builds;	/* the highest RaftMaintaining of the unbuilt indexes that the
@@ -387,6 +393,7 @@ typedef struct RaftGroup
 	RaftXids   *xids;			/* how SQL shows the transaction ids of a leader */
 	RaftFetched *fetched;		/* sequences whose positions the next commit must send */
 	RaftHistory *history;		/* recent elections, transfers and snapshots */
+	RaftUnserved *unserved;		/* the logical slots that this node could not serve */
 } RaftGroup;
 
 /* --- set-up --- */
@@ -466,6 +473,9 @@ RAFT_GROUP_READER(uint32, role_changes_notified, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftNotified, notified, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, maintenance_wanted, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, maintenance_made, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint32, keeper_wanted, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint32, keeper_served, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint32, n_unserved, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, table_changes, pg_atomic_read_u32)
 RAFT_GROUP_READER(bool, starting, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, index_state, pg_atomic_read_u64)
@@ -495,6 +505,8 @@ RAFT_GROUP_WRITER(RaftTime, due, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(uint32, role_changes_notified, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(RaftNotified, notified, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(uint32, maintenance_made, pg_atomic_write_u32)
+RAFT_GROUP_WRITER(uint32, keeper_served, pg_atomic_write_u32)
+RAFT_GROUP_WRITER(uint32, n_unserved, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(bool, starting, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(RaftMaintaining, maintaining, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(RaftMaintaining, new_builds, pg_atomic_write_u32)
@@ -552,6 +564,9 @@ extern uint32 raft_group_news(RaftGroup *group);
  * starts the worker if it is not running.
  */
 extern void raft_group_want_maintenance(RaftGroup *group);
+
+/* Does the same for the keeper, and returns the number of the request. */
+extern uint32 raft_group_want_keeper(RaftGroup *group);
 
 /*
  * Wakes the workers that act on the rows of raft_pg's own replicated tables (see

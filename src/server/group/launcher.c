@@ -18,6 +18,7 @@
 #include "raft_pg.h"
 
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "commands/dbcommands.h"
 #include "miscadmin.h"
 #include "pgstat.h"
@@ -107,6 +108,7 @@ static const struct
 	[RAFT_WORKER_NOTIFIER] = {"raft_pg notifier", "raft_notifier_main"},
 	[RAFT_WORKER_MAINTENANCE] = {"raft_pg maintenance", "raft_maintenance_main"},
 	[RAFT_WORKER_RECONCILER] = {"raft_pg reconciler", "raft_reconciler_main"},
+	[RAFT_WORKER_KEEPER] = {"raft_pg keeper", "raft_keeper_main"},
 	[RAFT_WORKER_ADOPTER] = {"raft_pg adopter", "raft_adopter_main"}
 };
 
@@ -152,6 +154,8 @@ raft_launcher_register(RaftGroupWatch watch)
 	/* Add slots for all our workers; InitializeMaxBackends() has not run yet. */
 	raft_detach_setting("max_worker_processes", &configured);
 	max_worker_processes += 1 + raft_max_groups * WORKERS_PER_GROUP + RAFT_MAX_INDEX_WORKERS;
+	if (wal_level >= WAL_LEVEL_LOGICAL)
+		max_worker_processes += raft_max_groups;	/* for the keepers */
 
 	watch_group = watch;
 	strlcpy(worker.bgw_name, "raft_pg launcher", sizeof(worker.bgw_name));
@@ -525,6 +529,8 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 		case RAFT_WORKER_RECONCILER:
 			return state == RAFT_GROUP_RUNNING && raft_replicates_server() &&
 				strcmp(group->database_name, RAFT_MAIN_DATABASE) == 0;
+		case RAFT_WORKER_KEEPER:
+			return state == RAFT_GROUP_RUNNING && raft_group_keeper_wanted(group) != 0;
 		case RAFT_WORKER_ADOPTER:
 			return state == RAFT_GROUP_RUNNING && raft_group_is_adopting(group);
 		default:

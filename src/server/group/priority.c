@@ -39,9 +39,13 @@ typedef enum PriorityClass
 								 * groups follow (see precedes()) */
 } PriorityClass;
 
-/* The weights of a priority's parts: that the server has no work left, and its class. */
+/* Servers that could not serve more logical slots than this are equally bad leaders. */
+#define MAX_UNSERVED		63
+
+/* The weights of a priority's parts: that the server has no work left, each slot, and its class. */
 #define CAUGHT_UP_WEIGHT	((RAFT_MAX_PRIORITY + 1) * 2)
-#define CLASS_WEIGHT		(CAUGHT_UP_WEIGHT * 2)
+#define SLOT_WEIGHT			(CAUGHT_UP_WEIGHT * 2)
+#define CLASS_WEIGHT		(SLOT_WEIGHT * (MAX_UNSERVED + 1))
 
 void
 raft_labels_publish(void)
@@ -148,6 +152,7 @@ summarize_groups(bool is_main)
 			summary.n_unable++;
 			summary.unable = group;
 		}
+		summary.n_unserved += raft_group_n_unserved(group);
 		summary.leads |= raft_group_role(group) == RAFT_LEADER;
 	}
 	raft_shared->summary = summary;
@@ -158,8 +163,8 @@ summarize_groups(bool is_main)
 
 /*
  * Returns the priority of this server's node in the group.  From the most significant part to the
- * least, it consists of the PriorityClass, a bit that only raft_successor_priority() clears,
- * raft_pg.priority, and a last bit.
+ * least, it consists of the PriorityClass, a number that falls with each logical slot that the server
+ * could not serve, a bit that only raft_successor_priority() clears, raft_pg.priority, and a last bit.
  *
  * That bit says that the server leads some group, so it is always set in the leader's own priority
  * and causes no transfer.  But among otherwise equal successors, it favors a server to which no
@@ -178,7 +183,8 @@ raft_group_priority(RaftGroup *group)
 	if (main_group != group && raft_group_role(main_group) == RAFT_LEADER)
 		class = CLASS_PREFERRED;
 	Assert(raft_priority <= RAFT_MAX_PRIORITY);
-	return class * CLASS_WEIGHT + CAUGHT_UP_WEIGHT + raft_priority * 2 + leads;
+	return class * CLASS_WEIGHT + (MAX_UNSERVED - Min(summary.n_unserved, MAX_UNSERVED)) * SLOT_WEIGHT +
+		CAUGHT_UP_WEIGHT + raft_priority * 2 + leads;
 }
 
 /* Returns true if this server has a node in the group, but that is still starting or joining. */
@@ -215,7 +221,7 @@ raft_successor_priority(RaftGroup *main_group, uint32 priority)
 		 raft_group_role(main_group) != RAFT_LEADER);
 	bool		is_behind = false;
 
-	Assert(priority % CLASS_WEIGHT >= CAUGHT_UP_WEIGHT);
+	Assert(priority % SLOT_WEIGHT >= CAUGHT_UP_WEIGHT);
 	foreach_group(other)
 	{
 		if (other == main_group || other->state == RAFT_GROUP_FREE ||
@@ -225,7 +231,7 @@ raft_successor_priority(RaftGroup *main_group, uint32 priority)
 		is_behind |= has_work_left(other);
 	}
 	if (is_incomplete)
-		return CLASS_AVOIDED * CLASS_WEIGHT + priority % CAUGHT_UP_WEIGHT;
+		return CLASS_AVOIDED * CLASS_WEIGHT + priority % CLASS_WEIGHT - CAUGHT_UP_WEIGHT;
 	return is_behind ? priority - CAUGHT_UP_WEIGHT : priority;
 }
 
@@ -238,5 +244,6 @@ raft_configured_priority(uint64 priority)
 bool
 raft_priority_is_avoided(uint64 priority)
 {
-	return priority / CLASS_WEIGHT == CLASS_AVOIDED || priority % CLASS_WEIGHT < CAUGHT_UP_WEIGHT;
+	return priority / CLASS_WEIGHT == CLASS_AVOIDED ||
+		priority % CLASS_WEIGHT < CLASS_WEIGHT - CAUGHT_UP_WEIGHT;
 }

@@ -195,6 +195,17 @@ const RaftTable raft_settings_table = {"settings", RAFT_DELETE_NOBODY, COLUMNS(
 	{"id", TEXTOID, RAFT_NOT_NULL}
 )};
 
+const RaftTable raft_feeds_table = {"feeds", RAFT_DELETE_NOBODY, COLUMNS(
+	{"name", NAMEOID, RAFT_NOT_NULL},
+	{"plugin", NAMEOID, RAFT_NOT_NULL},
+	{"group_id", UUIDOID, RAFT_NOT_NULL},
+	{"created", INT8OID, RAFT_NOT_NULL},
+	{"confirmed", PG_LSNOID, RAFT_NOT_NULL},
+	{"reached", INT8OID, RAFT_NOT_NULL},
+	{"is_temporary", BOOLOID, RAFT_NOT_NULL},
+	{"is_lost", BOOLOID, RAFT_NOT_NULL}
+)};
+
 const RaftTable raft_skips_table = {"skips", RAFT_DELETE_NOBODY, COLUMNS(
 	{"index", INT8OID, RAFT_NOT_NULL},
 	{"decided_at", INT8OID, RAFT_NOT_NULL},
@@ -206,7 +217,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_registered_table,
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_prepared_table,
 	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table,
-	&raft_confirmations_table, &raft_origins_table,
+	&raft_confirmations_table, &raft_origins_table, &raft_feeds_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
 	&raft_settings_table, &raft_databases_table,
 };

@@ -77,6 +77,7 @@ extern const RaftTable raft_databases_table;
 extern const RaftTable raft_defined_table;
 extern const RaftTable raft_prepared_table;
 extern const RaftTable raft_failures_table;
+extern const RaftTable raft_feeds_table;
 extern const RaftTable raft_indexes_table;
 extern const RaftTable raft_installed_table;
 extern const RaftTable raft_maintenance_table;

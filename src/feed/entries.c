@@ -1,0 +1,225 @@
+/*-------------------------------------------------------------------------
+ *
+ * entries.c
+ *	  The table raft.feeds, and the log entries that change it.
+ *
+ * These are entries of their own, and no transactions, because a change of a slot cannot be rolled back,
+ * and is allowed in a read-only transaction.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "feed/internal.h"
+
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "libpq/pqformat.h"
+#include "server/tables/table.h"
+#include "util/assert.h"
+#include "util/catalog_rows.h"
+#include "utils/builtins.h"
+#include "utils/pg_lsn.h"
+#include "utils/uuid.h"
+
+/* The columns of raft.feeds. */
+enum
+{
+	FEED_NAME,
+	FEED_PLUGIN,
+	FEED_GROUP,
+	FEED_CREATED,
+	FEED_CONFIRMED,
+	FEED_REACHED,
+	FEED_IS_TEMPORARY,
+	FEED_IS_LOST,
+	FEED_COLUMNS
+};
+
+/* The data of a RAFT_ENTRY_FEED. */
+typedef struct Change
+{
+	RaftFeedAction action;
+	RaftIndex	created;		/* with the name, identifies an existing feed */
+	XLogRecPtr	position;
+	pg_uuid_t	group;
+	NameData	name;
+	NameData	plugin;
+} Change;
+
+/* --- reading --- */
+
+/*
+ * A feed of another group is lost: raft_recover() and raft_start() begin a new group, whose log may
+ * have other entries at the consumer's position.
+ */
+List *
+raft_feeds_read(void)
+{
+	RaftGroup  *group = raft_my_group();
+	Relation	table = raft_table_open(&raft_feeds_table, AccessShareLock);
+	List	   *feeds = NIL;
+
+	/* For a table without a syscache, GetCatalogSnapshot() takes a new snapshot each time. */
+	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(table), NULL))
+	{
+		RaftFeed   *feed = palloc(sizeof(RaftFeed));
+		Datum		values[FEED_COLUMNS];
+		bool		nulls[FEED_COLUMNS];
+
+		raft_table_deform(&raft_feeds_table, table, tuple, values, nulls);
+		feed->name = *DatumGetName(values[FEED_NAME]);
+		feed->plugin = *DatumGetName(values[FEED_PLUGIN]);
+		feed->created = DatumGetUInt64(values[FEED_CREATED]);
+		feed->confirmed = DatumGetLSN(values[FEED_CONFIRMED]);
+		feed->reached = DatumGetUInt64(values[FEED_REACHED]);
+		feed->is_temporary = DatumGetBool(values[FEED_IS_TEMPORARY]);
+		feed->is_lost = DatumGetBool(values[FEED_IS_LOST]) ||
+			(group != NULL && memcmp(DatumGetUUIDP(values[FEED_GROUP]), group->group_id, UUID_LEN) != 0);
+		feeds = lappend(feeds, feed);
+	}
+	table_close(table, AccessShareLock);
+	return feeds;
+}
+
+RaftFeed *
+raft_feed_find(const char *name)
+{
+	foreach_ptr(RaftFeed, feed, raft_feeds_read())
+	{
+		if (strcmp(NameStr(feed->name), name) == 0)
+			return feed;
+	}
+	return NULL;
+}
+
+/* --- proposing --- */
+
+RaftProposalResult
+raft_feed_propose(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position, RaftWaitMode mode)
+{
+	RaftGroup  *group = raft_group_require();
+	StringInfo	data = makeStringInfo();
+	RaftProposalResult result;
+
+	pq_sendbyte(data, action);
+	pq_sendint64(data, feed->created);
+	pq_sendint64(data, position);
+	pq_sendbytes(data, (const char *) group->group_id, UUID_LEN);
+	appendStringInfo(data, "%s%c%s%c", NameStr(feed->name), '\0', NameStr(feed->plugin), '\0');
+	raft_propose(group, RAFT_ENTRY_FEED, data->data, data->len, mode, raft_wait_timeout_ms, &result);
+	return result;
+}
+
+RaftIndex
+raft_feed_change(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position)
+{
+	RaftProposalResult result = raft_feed_propose(feed, action, position, RAFT_WAIT_APPLIED);
+
+	raft_proposal_check(raft_group_require(), &result);
+	return result.index;
+}
+
+/* --- applying --- */
+
+static Change
+decode_change(const RaftEntry *entry)
+{
+	StringInfoData in = {.data = (char *) entry->data,.len = (int) entry->size};
+	Change		change;
+
+	change.action = pq_getmsgbyte(&in);
+	change.created = pq_getmsgint64(&in);
+	change.position = pq_getmsgint64(&in);
+	pq_copymsgbytes(&in, (char *) &change.group, UUID_LEN);
+	namestrcpy(&change.name, pq_getmsgrawstring(&in));
+	namestrcpy(&change.plugin, pq_getmsgrawstring(&in));
+	return change;
+}
+
+/*
+ * Updates the values of any row of raft.feeds for the entry at "index".  Returns false if the row is
+ * to be deleted.
+ *
+ * No consumer needs this entry itself, so all feeds that have reached it pass it.  Otherwise each
+ * confirmation would call for another.  Their confirmed positions stay, because some consumers take
+ * a slot that is ahead of their own position for a loss of data.
+ */
+static bool
+change_row(Datum *values, const Change *change, RaftIndex index)
+{
+	bool		has_name = namestrcmp(DatumGetName(values[FEED_NAME]), NameStr(change->name)) == 0;
+	bool		is_meant = has_name && DatumGetUInt64(values[FEED_CREATED]) == change->created;
+	XLogRecPtr	confirmed = DatumGetLSN(values[FEED_CONFIRMED]);
+	RaftIndex	reached = DatumGetUInt64(values[FEED_REACHED]);
+
+	if (change->action == RAFT_FEED_CREATE ? has_name : is_meant && change->action == RAFT_FEED_ABANDON)
+	{
+		if (DatumGetBool(values[FEED_IS_TEMPORARY]))
+			return false;
+	}
+	if (is_meant)
+		confirmed = Max(confirmed, Min(change->position, raft_position_of(index - 1)));
+	if ((reached = Max(reached, raft_index_at(confirmed))) == index - 1)
+		reached = index;
+	if (is_meant && change->action == RAFT_FEED_CONSUME)
+		confirmed = Max(confirmed, raft_position_of(reached));
+	if (is_meant && change->action == RAFT_FEED_PERSIST)
+		values[FEED_IS_TEMPORARY] = BoolGetDatum(false);
+	if (is_meant && change->action == RAFT_FEED_LOSE)
+		values[FEED_IS_LOST] = BoolGetDatum(true);
+	values[FEED_CONFIRMED] = LSNGetDatum(confirmed);
+	values[FEED_REACHED] = UInt64GetDatum(reached);
+	return !(is_meant && change->action == RAFT_FEED_DROP);
+}
+
+/* Applies a RAFT_ENTRY_FEED.  One that comes too late for its feed has no effect on it. */
+static void
+execute_change(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	Change		change = decode_change(&item->entry);
+	Relation	table = raft_table_open(&raft_feeds_table, RowExclusiveLock);
+	Datum		values[FEED_COLUMNS];
+	bool		nulls[FEED_COLUMNS] = {false};
+
+	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(table), NULL))
+	{
+		Datum		old[FEED_COLUMNS];
+
+		raft_table_deform(&raft_feeds_table, table, tuple, old, nulls);
+		memcpy(values, old, sizeof(old));
+		if (!change_row(values, &change, index))
+			CatalogTupleDelete(table, &tuple->t_self);
+		else if (memcmp(values, old, sizeof(old)) != 0)
+			(void) raft_table_update(table, tuple->t_self, values, nulls);
+	}
+	CommandCounterIncrement();
+	if (change.action == RAFT_FEED_CREATE && raft_feed_find(NameStr(change.name)) == NULL)
+	{
+		values[FEED_NAME] = NameGetDatum(&change.name);
+		values[FEED_PLUGIN] = NameGetDatum(&change.plugin);
+		values[FEED_GROUP] = UUIDPGetDatum(&change.group);
+		values[FEED_CREATED] = values[FEED_REACHED] = UInt64GetDatum(index);
+		values[FEED_CONFIRMED] = LSNGetDatum(raft_position_of(index));
+		values[FEED_IS_TEMPORARY] = BoolGetDatum(true);
+		values[FEED_IS_LOST] = BoolGetDatum(false);
+		raft_table_insert(table, values, nulls);
+	}
+	table_close(table, NoLock);
+}
+
+/*
+ * Tells the keeper that a feed has come or gone.  A slot decodes only what commits after its creation,
+ * so the applier waits for that of a new feed, unless a session of this leader has made it.
+ */
+static void
+after_change(RaftGroup *group, RaftIndex index, const RaftBatchEntry *item)
+{
+	RaftFeedAction action = decode_change(&item->entry).action;
+	bool		is_own = raft_group_role(group) == RAFT_LEADER && raft_group_term(group) == item->entry.term;
+
+	raft_assert(!IsTransactionState()); /* the new slot would wait for us */
+	if (action != RAFT_FEED_ADVANCE && action != RAFT_FEED_CONSUME)
+		raft_keeper_request(group, action == RAFT_FEED_CREATE && !is_own);
+}
+
+const RaftKind raft_feed_kind = {RAFT_ENTRY_FEED, NULL, execute_change, after_change};

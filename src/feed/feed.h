@@ -1,0 +1,44 @@
+/*-------------------------------------------------------------------------
+ *
+ * feed.h
+ *	  What hooks.c and init.c need of the slots that belong to the group.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_FEED_H
+#define RAFT_FEED_H
+
+#include "replication/apply/kinds.h"
+
+/* The callbacks by which the applier executes RAFT_ENTRY_FEED (entries.c). */
+extern const RaftKind raft_feed_kind;
+
+/* The part of a group's shared memory that lists the feeds which this node could not serve. */
+extern const RaftGroupPart raft_unserved_part;
+
+/*
+ * Writes a marker, which says that the current transaction commits the entries from "first" to
+ * "last", unless the database has no slot of a feed.  "has_events" is false if they only concern
+ * raft_pg itself.  The caller must be next in the commit order.
+ */
+extern void raft_feed_mark(RaftIndex first, RaftIndex last, bool has_events);
+
+/* Starts or wakes the keeper if the database has feeds or their slots.  Needs a transaction. */
+extern void raft_feed_check_keeper(RaftGroup *group);
+
+/* Makes a logical WAL sender execute the commands for feeds.  Called at the end of each login. */
+extern void raft_feed_login(void);
+
+/*
+ * Moves the complete protocol messages of a consumer from "in" to "out", and turns the commands for
+ * feeds into a form that raft_feed_login() can intercept.  Raises FATAL 08P01 for a bad length.
+ */
+extern void raft_feed_filter_commands(StringInfo in, StringInfo out);
+
+/* For emit_log_hook: explains why a feed's slot cannot be read directly, and quiets the keeper. */
+extern void raft_feed_filter_log(ErrorData *edata);
+
+/* Adds a WAL sender's slot for the relay of each consumer.  Called from _PG_init(). */
+extern void raft_feed_add_senders(void);
+
+#endif							/* RAFT_FEED_H */

@@ -1,0 +1,231 @@
+/*-------------------------------------------------------------------------
+ *
+ * internal.h
+ *	  What the files on feeds, the logical slots that belong to the group, have in common.
+ *
+ * A consumer sees positions in place of LSNs.  They are equal on all nodes:
+ *
+ * 		end of entry i - 1  <  events of entry i  <  commit of entry i  <  end of entry i
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_FEED_INTERNAL_H
+#define RAFT_FEED_INTERNAL_H
+
+#include "feed/feed.h"
+#include "nodes/replnodes.h"
+#include "replication/logical.h"
+#include "server/proposal/propose.h"
+#include "standby/standby.h"
+
+/* --- entries.c --- */
+
+/* A row of raft.feeds. */
+typedef struct RaftFeed
+{
+	NameData	name;
+	NameData	plugin;
+	RaftIndex	created;		/* its first entry; tells apart feeds that had the same name */
+	XLogRecPtr	confirmed;		/* the consumer's position */
+	RaftIndex	reached;		/* the consumer needs no entry up to this one */
+	bool		is_temporary;	/* it ends with its session; true for all during their creation */
+	bool		is_lost;		/* it can only be dropped */
+} RaftFeed;
+
+/* What an entry does to a feed.  These values are stored in the log. */
+typedef enum RaftFeedAction
+{
+	RAFT_FEED_CREATE = 'c',		/* creates it as temporary, unless a permanent one has the name */
+	RAFT_FEED_ADVANCE = 'a',	/* raises its position */
+	RAFT_FEED_CONSUME = 'e',	/* the same, and further over the entries of feeds that follow */
+	RAFT_FEED_PERSIST = 'p',	/* raises its position, and makes it permanent */
+	RAFT_FEED_LOSE = 'l',
+	RAFT_FEED_ABANDON = 't',	/* drops it if it is still temporary */
+	RAFT_FEED_DROP = 'd'
+} RaftFeedAction;
+
+/*
+ * These return all feeds of the database as a list of RaftFeed, and the one with this name or NULL.
+ * They see the latest commit, and do not take the transaction's MVCC snapshot.
+ */
+extern List *raft_feeds_read(void);
+extern RaftFeed *raft_feed_find(const char *name);
+
+/* Proposes a change of the feed, and returns as raft_propose() does.  Only a leader succeeds. */
+extern RaftProposalResult raft_feed_propose(const RaftFeed *feed, RaftFeedAction action,
+											XLogRecPtr position, RaftWaitMode mode);
+
+/* Has that change applied, and returns the index of its entry.  Otherwise raises an ERROR. */
+extern RaftIndex raft_feed_change(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position);
+
+/* --- markers.c --- */
+
+/* The contents of a WAL record that says which entries its transaction is about to commit. */
+typedef struct RaftMarker
+{
+	RaftIndex	first;
+	RaftIndex	last;
+	Oid			database;
+	TransactionId xid;
+	bool		has_events;
+	bool		is_applied;		/* by an applier, and not by the session that proposed it */
+} RaftMarker;
+
+/* The kinds of WAL records that a reader of a feed must tell apart. */
+typedef enum RaftRecordKind
+{
+	RAFT_WAL_OTHER,
+	RAFT_WAL_RUNNING_XACTS,		/* decoding may be able to restart here */
+	RAFT_WAL_LOCAL_COMMIT,		/* a commit without a marker in this database */
+	RAFT_WAL_ENTRY_COMMIT		/* the commit of the last marker */
+} RaftRecordKind;
+
+/* Reads the next record, and returns its kind.  If it is a marker, stores it in *marker. */
+extern RaftRecordKind raft_marker_read(XLogReaderState *wal, RaftMarker *marker);
+
+/* Returns the end of the last record in this server's WAL, which need not be flushed. */
+extern XLogRecPtr raft_wal_end(void);
+
+/* The XLogReaderRoutine for this server's flushed WAL. */
+extern XLogReaderRoutine raft_local_wal;
+
+/* --- reader.c --- */
+
+/* Decodes the acquired slot of a feed. */
+typedef struct RaftFeedReader
+{
+	/* The caller sets these fields. */
+	RaftFeed	feed;
+	RaftIndex	done;			/* the consumer has the entries up to here; the reader raises it */
+	RaftIndex	until;			/* the last entry that it wants */
+	List	   *options;		/* DefElems for the plugin */
+
+	/* takes a message of the plugin; NULL = only advance the slot */
+	void		(*write) (struct RaftFeedReader *reader, StringInfo data, TransactionId xid,
+						  bool is_last);
+	void		(*on_event) (void); /* called for each event, even without output; may be NULL */
+
+	/* The reader sets the others. */
+	LogicalDecodingContext *context;
+	XLogRecPtr	end;			/* how far the WAL is to be read */
+	RaftIndex	visible;		/* this node has committed the entries up to here before "end" */
+	XLogRecPtr	position;		/* of the message that is being written */
+	RaftMarker	marker;			/* the last one that was read */
+	bool		skips;			/* the current record is a commit that the consumer must not see */
+	RaftIndex	passed;			/* the highest entry whose commit was decoded */
+	List	   *points;			/* to which the slot can advance later, oldest first */
+} RaftFeedReader;
+
+typedef enum RaftReadResult
+{
+	RAFT_READ_RECORD,			/* a record was decoded */
+	RAFT_READ_END,				/* "end" is reached */
+	RAFT_READ_UNTIL,			/* the next entry is beyond "until"; do not read on */
+	RAFT_READ_GAP				/* this node cannot decode entry done + 1; do not read on */
+} RaftReadResult;
+
+/*
+ * Sets up the reader for all that this node has applied, calls body(reader), and cleans up.  Needs a
+ * transaction.  "body" may end that if the current memory context outlives it.
+ */
+extern void raft_reader_run(RaftFeedReader *reader, void (*body) (RaftFeedReader *reader));
+
+/* Moves reader->end to the end of the WAL.  Gives others delay_ms to flush it, and then does so. */
+extern void raft_reader_extend(RaftFeedReader *reader, int delay_ms);
+
+/* Decodes the next WAL record. */
+extern RaftReadResult raft_reader_next(RaftFeedReader *reader);
+
+/* Advances the slot as far as reader->feed.reached allows.  Only between two records. */
+extern void raft_reader_advance_slot(RaftFeedReader *reader);
+
+/* Raises ERROR 55000 for RAFT_READ_GAP. */
+pg_noreturn extern void raft_reader_report_gap(const RaftFeedReader *reader);
+
+/* --- plugin.c --- */
+
+/* Raises an ERROR unless the library exists, and may be used as an output plugin. */
+extern void raft_plugin_check(const char *name);
+
+/* Returns the context that passes the acquired slot's changes through the plugin to reader->write. */
+extern LogicalDecodingContext *raft_plugin_start(RaftFeedReader *reader);
+
+/* Lets PostgreSQL load our library as an output plugin, until AtEOXact_GUC() with the result. */
+extern int	raft_plugin_allow(void);
+
+/* --- local_slots.c --- */
+
+/* A copy of what this server's shared memory says about a replication slot. */
+typedef struct RaftLocalSlot
+{
+	NameData	name;
+	Oid			database;		/* InvalidOid for a physical slot */
+	bool		is_for_feed;
+	bool		is_persistent;
+	bool		is_invalid;
+	pid_t		pid;			/* of the process that has acquired it, or 0 */
+	XLogRecPtr	confirmed;
+} RaftLocalSlot;
+
+/* Returns the slot with this name, in any database, or NULL. */
+extern RaftLocalSlot *raft_local_slot_find(const char *name);
+
+/* Returns the slots that this database has for feeds, as a list of RaftLocalSlot. */
+extern List *raft_local_slots(void);
+
+/* Returns true if the slot, which may be NULL, is one of raft_local_slots(). */
+extern bool raft_local_slot_is_ours(const RaftLocalSlot *slot);
+
+/* Returns true if a process other than a keeper has acquired the slot. */
+extern bool raft_local_slot_has_consumer(const RaftLocalSlot *slot);
+
+/*
+ * Acquires one of raft_local_slots(), or returns false if none has this name.  If a consumer keeps it,
+ * raises ERROR 55006, or with "waits" waits for that.
+ */
+extern bool raft_local_slot_acquire(const char *name, bool waits);
+
+/*
+ * Makes the acquired, new slot one for a feed, waits for the running transactions, and returns a
+ * context at its consistent point.  With "has_snapshot", that can provide an MVCC snapshot.
+ */
+extern LogicalDecodingContext *raft_local_slot_initialize(bool has_snapshot);
+
+/* --- keeper.c --- */
+
+/* For the applier: wakes the keeper.  With "waits", gives it time to create the missing slots. */
+extern void raft_keeper_request(RaftGroup *group, bool waits);
+
+/* --- status.c --- */
+
+/* For the keeper: publishes the list of RaftFeed that this node could not serve as leader. */
+extern void raft_unserved_publish(RaftGroup *group, const List *feeds);
+
+/* --- operations.c: these need a transaction, and raise ERROR 25006 on a follower --- */
+
+/*
+ * Creates a feed, and sets *position to its first position.  Leaves its slot acquired, and returns the
+ * result of raft_local_slot_initialize(), whose snapshot has exactly the entries up to there.
+ */
+extern LogicalDecodingContext *raft_feed_create(const char *name, const char *plugin,
+												bool is_temporary, bool has_snapshot,
+												XLogRecPtr *position);
+
+/*
+ * Acquires the slot of a feed, and returns the feed.  Raises an ERROR if that does not exist (42704),
+ * is in use (55006), or is lost or has no slot here (55000).
+ */
+extern RaftFeed *raft_feed_acquire(const char *name);
+
+/* Drops the feed or other slot with this name.  "waits" is as for raft_local_slot_acquire(). */
+extern void raft_feed_drop(const char *name, bool waits);
+
+/* Warns, in a replicated database, that this new logical slot stays on its node. */
+extern void raft_feed_warn_local(const char *name);
+
+/* --- stream.c --- */
+
+/* Executes START_REPLICATION for a feed, until the consumer ends the stream.  Needs no transaction. */
+extern void raft_feed_stream(const StartReplicationCmd *command);
+
+#endif							/* RAFT_FEED_INTERNAL_H */

@@ -1,0 +1,115 @@
+/*-------------------------------------------------------------------------
+ *
+ * markers.c
+ *	  WAL records that tie a node's commits to the entries of the log.
+ *
+ * A marker is a logical message, so recovery and pg_waldump need nothing of ours.  It names no database:
+ * logicalmsg_decode() therefore shows it to no plugin, and pg_logical_emit_message() cannot forge one.
+ *
+ * Entries commit one at a time, and with wal_level = logical in the order of the log.  So no other
+ * marker of the database lies between a marker and its commit.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "feed/internal.h"
+
+#include "access/xact.h"
+#include "access/xlog_internal.h"
+#include "access/xloginsert.h"
+#include "access/xlogutils.h"
+#include "miscadmin.h"
+#include "replication/message.h"
+#include "replication/writeset/events.h"
+#include "storage/standbydefs.h"
+#include "util/assert.h"
+
+#define PREFIX	RAFT_EXTENSION
+
+XLogReaderRoutine raft_local_wal = {
+	.page_read = read_local_xlog_page,.segment_open = wal_segment_open,
+	.segment_close = wal_segment_close
+};
+
+/*
+ * A slot that is created after our check does not need the marker: we have an xid, so
+ * DecodingContextFindStartpoint() waits for our commit.
+ */
+void
+raft_feed_mark(RaftIndex first, RaftIndex last, bool has_events)
+{
+	RaftMarker	marker;
+	xl_logical_message header;
+
+	if (!raft_keeps_events() || raft_local_slots() == NIL)
+		return;
+	memset(&marker, 0, sizeof(marker));
+	marker.first = first;
+	marker.last = last;
+	marker.database = MyDatabaseId;
+	marker.xid = GetTopTransactionIdIfAny();
+	marker.has_events = has_events;
+	marker.is_applied = raft_is_applier();
+	raft_assert(TransactionIdIsValid(marker.xid) && first <= last);
+
+	memset(&header, 0, sizeof(header));
+	header.transactional = true;
+	header.prefix_size = sizeof(PREFIX);
+	header.message_size = sizeof(marker);
+	XLogBeginInsert();
+	XLogRegisterData((char *) &header, SizeOfLogicalMessage);
+	XLogRegisterData(PREFIX, sizeof(PREFIX));
+	XLogRegisterData((char *) &marker, sizeof(marker));
+	(void) XLogInsert(RM_LOGICALMSG_ID, XLOG_LOGICAL_MESSAGE);
+}
+
+/* Sets *marker if the logical message is a marker of this database. */
+static void
+note_message(const xl_logical_message *message, RaftMarker *marker)
+{
+	RaftMarker	found;
+
+	if (OidIsValid(message->dbId) || message->message_size != sizeof(found) ||
+		strcmp(message->message, PREFIX) != 0)
+		return;
+	memcpy(&found, message->message + message->prefix_size, sizeof(found));
+	if (found.database == MyDatabaseId)
+		*marker = found;
+}
+
+RaftRecordKind
+raft_marker_read(XLogReaderState *wal, RaftMarker *marker)
+{
+	char	   *error = NULL;
+	uint8		info;
+
+	CHECK_FOR_INTERRUPTS();
+	if (XLogReadRecord(wal, &error) == NULL)
+		elog(ERROR, "could not read WAL at %X/%X: %s", LSN_FORMAT_ARGS(wal->EndRecPtr),
+			 error != NULL ? error : "no record");
+	info = XLogRecGetInfo(wal) & ~XLR_INFO_MASK;
+	if (XLogRecGetRmid(wal) == RM_LOGICALMSG_ID)
+		note_message((xl_logical_message *) XLogRecGetData(wal), marker);
+	if (XLogRecGetRmid(wal) == RM_STANDBY_ID && info == XLOG_RUNNING_XACTS)
+		return RAFT_WAL_RUNNING_XACTS;
+	if (XLogRecGetRmid(wal) != RM_XACT_ID)
+		return RAFT_WAL_OTHER;
+	info &= XLOG_XACT_OPMASK;
+	if (info == XLOG_XACT_COMMIT && XLogRecGetXid(wal) == marker->xid)
+		return RAFT_WAL_ENTRY_COMMIT;
+	return info == XLOG_XACT_COMMIT || info == XLOG_XACT_COMMIT_PREPARED ?
+		RAFT_WAL_LOCAL_COMMIT : RAFT_WAL_OTHER;
+}
+
+/*
+ * GetXLogInsertRecPtr() says where the next record begins.  After a full page, that is behind the
+ * header of the next one, and XLogFlush() could not get there.
+ */
+XLogRecPtr
+raft_wal_end(void)
+{
+	XLogRecPtr	next = GetXLogInsertRecPtr();
+	uint32		header = XLogSegmentOffset(next, wal_segment_size) < XLOG_BLCKSZ ?
+		SizeOfXLogLongPHD : SizeOfXLogShortPHD;
+
+	return next % XLOG_BLCKSZ == header ? next - header : next;
+}

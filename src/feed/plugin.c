@@ -1,0 +1,213 @@
+/*-------------------------------------------------------------------------
+ *
+ * plugin.c
+ *	  The output plugin "raft_pg", which calls the consumer's plugin with positions for LSNs.
+ *
+ * Plugins put the LSNs of a transaction and of its changes into their own formats.  So they get copies
+ * of ReorderBufferTXN and ReorderBufferChange, and we need not know any format.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "feed/internal.h"
+
+#include "miscadmin.h"
+#include "util/assert.h"
+#include "utils/guc.h"
+#include "utils/varlena.h"
+
+/* Older minor releases of PostgreSQL lack this setting, and allow any plugin. */
+#define ALLOWED_PLUGINS		"output_plugin_libraries"
+
+/* How many events of one entry have different positions. */
+#define EVENT_POSITIONS		0x7F00
+
+extern PGDLLEXPORT void _PG_output_plugin_init(OutputPluginCallbacks *callbacks);
+
+/* A process decodes one slot at a time. */
+static RaftFeedReader *reader;
+static OutputPluginCallbacks plugin;	/* the consumer's */
+static ReorderBufferTXN shown;	/* what that gets in place of the current transaction */
+static uint32 n_events;			/* of that transaction, so far */
+
+/* --- callbacks --- */
+
+/*
+ * Returns the position of the next event, and makes it that of the output.
+ *
+ * Debezium resumes inside a transaction, after the first event with the position that it has stored.
+ * So the numbers may wrap around, which only causes repeats.  A session's events can differ from an
+ * applier's, and therefore never have the same positions.
+ */
+static XLogRecPtr
+next_position(void)
+{
+	if (reader->on_event != NULL)
+		reader->on_event();
+	reader->position = raft_position_of(reader->done) + 2 + 2 * (n_events++ % EVENT_POSITIONS) +
+		reader->marker.is_applied;
+	return reader->position;
+}
+
+static void
+prepare_write(LogicalDecodingContext *context, XLogRecPtr lsn, TransactionId xid, bool is_last)
+{
+	resetStringInfo(context->out);
+}
+
+static void
+write_message(LogicalDecodingContext *context, XLogRecPtr lsn, TransactionId xid, bool is_last)
+{
+	reader->write(reader, context->out, xid, is_last);
+}
+
+/*
+ * Starts the consumer's plugin, and refuses a reader that would take positions for LSNs.
+ *
+ * A plugin may reject the options for streaming and two-phase decoding unless the context has these
+ * features.  We never use them, so the consumer gets each transaction at its commit.
+ */
+static void
+start_up(LogicalDecodingContext *context, OutputPluginOptions *options, bool is_init)
+{
+	if (is_init ? context->write != NULL : context->write != write_message)
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("output plugin \"%s\" is only for the slots of a Raft group", RAFT_EXTENSION)));
+	if (is_init || plugin.startup_cb == NULL)
+		return;
+	context->streaming = context->twophase = true;
+	plugin.startup_cb(context, options, false);
+	context->streaming = context->twophase = false;
+}
+
+static void
+shut_down(LogicalDecodingContext *context)
+{
+	if (context->write == write_message && plugin.shutdown_cb != NULL)
+		plugin.shutdown_cb(context);
+}
+
+/* Makes DecodeCommit() forget a transaction that is not for the consumer, without replaying it. */
+static bool
+is_filtered(LogicalDecodingContext *context, uint16 origin)
+{
+	return context->write != write_message || reader->skips ||
+		(plugin.filter_by_origin_cb != NULL && plugin.filter_by_origin_cb(context, origin));
+}
+
+static void
+show_begin(LogicalDecodingContext *context, ReorderBufferTXN *transaction)
+{
+	raft_assert(transaction->xid == reader->marker.xid && reader->marker.first == reader->done + 1);
+	n_events = 0;
+	shown = *transaction;
+	shown.first_lsn = next_position();
+	shown.end_lsn = raft_position_of(reader->marker.last);
+	shown.final_lsn = shown.end_lsn - RAFT_COMMIT_BYTES;
+	plugin.begin_cb(context, &shown);
+}
+
+static void
+show_change(LogicalDecodingContext *context, ReorderBufferTXN *transaction, Relation table,
+			ReorderBufferChange *change)
+{
+	ReorderBufferChange copy = *change;
+
+	copy.lsn = next_position();
+	plugin.change_cb(context, &shown, table, &copy);
+}
+
+static void
+show_truncate(LogicalDecodingContext *context, ReorderBufferTXN *transaction, int n_tables,
+			  Relation tables[], ReorderBufferChange *change)
+{
+	ReorderBufferChange copy = *change;
+
+	copy.lsn = next_position();
+	if (plugin.truncate_cb != NULL)
+		plugin.truncate_cb(context, &shown, n_tables, tables, &copy);
+}
+
+/* Passes on a transactional message.  Any other is in no entry, and so has no position. */
+static void
+show_message(LogicalDecodingContext *context, ReorderBufferTXN *transaction, XLogRecPtr lsn,
+			 bool is_transactional, const char *prefix, Size size, const char *data)
+{
+	if (is_transactional && plugin.message_cb != NULL)
+		plugin.message_cb(context, &shown, next_position(), true, prefix, size, data);
+}
+
+static void
+show_commit(LogicalDecodingContext *context, ReorderBufferTXN *transaction, XLogRecPtr lsn)
+{
+	reader->position = shown.end_lsn;
+	plugin.commit_cb(context, &shown, shown.final_lsn);
+}
+
+void
+_PG_output_plugin_init(OutputPluginCallbacks *callbacks)
+{
+	callbacks->startup_cb = start_up;
+	callbacks->shutdown_cb = shut_down;
+	callbacks->filter_by_origin_cb = is_filtered;
+	callbacks->begin_cb = show_begin;
+	callbacks->change_cb = show_change;
+	callbacks->truncate_cb = show_truncate;
+	callbacks->message_cb = show_message;
+	callbacks->commit_cb = show_commit;
+}
+
+/* --- loading --- */
+
+/* Sets "plugin".  PostgreSQL does not load that library, so its checks are up to us. */
+void
+raft_plugin_check(const char *name)
+{
+	const char *allowed = GetConfigOption(ALLOWED_PLUGINS, true, false);
+	bool		is_allowed = allowed == NULL;
+	List	   *names = NIL;
+
+	if (allowed != NULL && SplitGUCList(pstrdup(allowed), ',', &names))
+	{
+		foreach_ptr(char, listed, names)
+			is_allowed |= strcmp(listed, name) == 0;
+	}
+	if (!is_allowed)
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("library \"%s\" may not be used as an output plugin", name),
+				 errhint("If you trust it, add it to \"%s\" on all nodes.", ALLOWED_PLUGINS)));
+	memset(&plugin, 0, sizeof(plugin));
+	((LogicalOutputPluginInit) load_external_function(name, "_PG_output_plugin_init", true, NULL)) (&plugin);
+	if (plugin.begin_cb == NULL || plugin.change_cb == NULL || plugin.commit_cb == NULL ||
+		plugin.begin_cb == show_begin)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("library \"%s\" is no output plugin for a consumer", name)));
+}
+
+int
+raft_plugin_allow(void)
+{
+	int			level = NewGUCNestLevel();
+
+	if (GetConfigOption(ALLOWED_PLUGINS, true, false) != NULL)
+		(void) set_config_option(ALLOWED_PLUGINS, RAFT_EXTENSION, PGC_SUSET, PGC_S_SESSION,
+								 GUC_ACTION_SAVE, true, 0, false);
+	return level;
+}
+
+LogicalDecodingContext *
+raft_plugin_start(RaftFeedReader *new_reader)
+{
+	LogicalDecodingContext *context;
+	int			level;
+
+	reader = new_reader;
+	raft_plugin_check(NameStr(reader->feed.plugin));
+	level = raft_plugin_allow();
+	context = CreateDecodingContext(InvalidXLogRecPtr, reader->options, false, &raft_local_wal,
+									prepare_write, write_message, NULL);
+	AtEOXact_GUC(true, level);
+	return context;
+}

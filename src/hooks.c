@@ -587,6 +587,7 @@ fmgr_event(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
 static void
 client_authentication(Port *port, int status)
 {
+	raft_feed_login();			/* must precede raft_at_ready_for_query(), which would undo it */
 	if (status == STATUS_OK)
 		raft_relay_accept(port);
 	else
@@ -600,7 +601,6 @@ client_authentication(Port *port, int status)
 	if (status != STATUS_OK)
 		return;
 	raft_relay_accept_end(port);
-	raft_feed_login();
 	raft_forget_role_memberships();
 }
 

@@ -26,7 +26,7 @@ extern void raft_feed_mark(RaftIndex first, RaftIndex last, bool has_events);
 /* Starts or wakes the keeper if the database has feeds or their slots.  Needs a transaction. */
 extern void raft_feed_check_keeper(RaftGroup *group);
 
-/* Makes a logical WAL sender execute the commands for feeds.  Called at the end of each login. */
+/* Makes a logical WAL sender execute the commands for feeds.  Called for each login. */
 extern void raft_feed_login(void);
 
 /*

@@ -1,0 +1,322 @@
+# A consumer whose role is in raft_pg.position_roles creates its slot once, at any node, and then sees
+# one server that sometimes restarts.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftConsumer;
+use RaftDatabases;
+use Test::More;
+
+my $cluster = RaftDatabases->new(
+	settings => {
+		wal_level                  => 'logical',
+		max_wal_senders            => 10,
+		max_replication_slots      => 10,
+		'raft_pg.election_timeout' => '4s',
+		'raft_pg.position_roles'   => 'feed' });
+my $leader = $cluster->start;
+my ($first, $second) = $cluster->others($leader);
+
+$cluster->define(
+	q{CREATE ROLE feed LOGIN REPLICATION IN ROLE pg_read_all_data, pg_read_all_stats;
+	CREATE ROLE other LOGIN REPLICATION; CREATE ROLE reader LOGIN IN ROLE feed;
+	CREATE TABLE item (id int PRIMARY KEY); CREATE TABLE note (id serial);
+	CREATE PUBLICATION items FOR TABLE item});
+
+sub consumer { return RaftConsumer->new($cluster, @_); }
+sub session  { return $cluster->client($_[0] // $leader, user => 'feed'); }
+sub feed     { return session($_[1])->value($_[0]); }
+sub now      { return feed('SELECT pg_current_wal_lsn()'); }
+
+sub ids
+{
+	return join ' ', map { /id\[integer\]:(\d+)/ ? $1 : /^(BEGIN|COMMIT)/ ? () : $_ } @_;
+}
+sub outcome { return RaftDatabases::describe($_[0]->query($_[1])); }
+
+# Commits a transaction for each of these ids, and returns the position after them.
+sub insert
+{
+	$cluster->client($leader)->run(map { "INSERT INTO item VALUES ($_)" } @_);
+	return now();
+}
+
+sub changes
+{
+	my ($verb, $slot, $limits) = @_;
+	my $result =
+	  session($first)
+	  ->query("SELECT data FROM pg_logical_slot_${verb}_changes('$slot', "
+		  . ($limits // 'NULL, NULL')
+		  . q{, 'include-xids', '0')});
+
+	return $result->{error} ? $result->{error}{M} : map { @$_ } @{ $result->{rows} };
+}
+
+sub slots_become
+{
+	my ($names, $test) = @_;
+	return $cluster->becomes(
+		[ $cluster->names ],
+		q{SELECT concat(string_agg(slot_name, ' ' ORDER BY slot_name)) FROM pg_replication_slots},
+		$names, $test);
+}
+
+# Returns how many markers the leader writes while it commits this id.
+sub markers_of
+{
+	my $start = $cluster->value($leader, 'SELECT pg_current_wal_insert_lsn()');
+	my $node  = $cluster->node($leader);
+
+	insert(@_);
+	$cluster->execute($leader, 'CHECKPOINT');
+	my ($dump) = run_command([ 'pg_waldump', '-p', $node->data_dir, '-s', $start ]);
+	return $dump =~ /COMMIT/ ? scalar(() = $dump =~ /LogicalMessage.*prefix "raft_pg"/g) : -1;
+}
+
+# --- creating slots ---
+
+is(markers_of(-1), 0, 'a database without slots of the group has no markers in its WAL');
+
+# The second follower is away, and has to create the database's first slot while it catches up.
+$cluster->node($second)->stop;
+my $consumer = consumer($first);
+my $system   = $consumer->query('IDENTIFY_SYSTEM')->{rows}[0];
+my $writer   = $cluster->client($leader);
+
+$writer->send_query(
+	q{DO $$BEGIN WHILE NOT EXISTS (SELECT FROM item WHERE id = 0) LOOP
+		INSERT INTO note DEFAULT VALUES; COMMIT; END LOOP; END$$});
+my $exported =
+  $consumer->query('CREATE_REPLICATION_SLOT exported LOGICAL test_decoding')->{rows}[0];
+my $count  = 'SELECT count(*) FROM note';
+my %copied = (
+	exported => session($first)->run(
+		'BEGIN ISOLATION LEVEL REPEATABLE READ',
+		"SET TRANSACTION SNAPSHOT '$exported->[2]'",
+		$count),
+	used => $consumer->run(
+		'BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ',
+		q{CREATE_REPLICATION_SLOT used LOGICAL test_decoding (SNAPSHOT 'use')},
+		$count));
+$consumer->run('COMMIT');
+is(markers_of(0) > 0, 1, 'markers are logical messages, which pg_waldump knows');
+$writer->answer;
+$cluster->start_again($second);
+
+is("@$exported[0, 3]", 'exported test_decoding', 'a slot is created through a follower');
+is( feed(
+		q{SELECT slot_name FROM pg_create_logical_replication_slot('polled', 'test_decoding')},
+		$first),
+	'polled',
+	'a slot is created in SQL through a follower');
+consumer($leader)->run('CREATE_REPLICATION_SLOT stream LOGICAL test_decoding NOEXPORT_SNAPSHOT');
+slots_become('exported polled stream used', 'every node has the slots');
+
+foreach (
+	[ 'CREATE_REPLICATION_SLOT polled LOGICAL pgoutput', '42710', 'a name is used once' ],
+	[   'CREATE_REPLICATION_SLOT x LOGICAL plpgsql',
+		'42501|42883',
+		'a library that is no plugin is refused' ],
+	[ 'CREATE_REPLICATION_SLOT x LOGICAL raft_pg', '42501|22023', 'the plugin raft_pg is refused' ],
+	[   'CREATE_REPLICATION_SLOT x LOGICAL pgoutput USE_SNAPSHOT',
+		'25000',
+		'only a transaction can use a snapshot' ],
+	[   'CREATE_REPLICATION_SLOT x LOGICAL pgoutput (SNAPSHOT odd)',
+		'22023',
+		'an unknown use of the snapshot is refused' ],
+	[   "CREATE_REPLICATION_SLOT\nDROP TABLE item", '42601',
+		'no line of a command is taken for SQL' ],
+	[ 'START_REPLICATION SLOT x LOGICAL 0/0', '42704', 'a missing slot cannot be read' ],
+	[ 'DROP_REPLICATION_SLOT x',              '42704', 'a missing slot cannot be dropped' ],
+	[   'START_REPLICATION SLOT stream LOGICAL 50000/0',
+		'22023',
+		'a position beyond the log is refused' ],
+	[ 'ALTER_REPLICATION_SLOT stream (FAILOVER)', 'ok|42601', 'a slot may ask for failover' ])
+{
+	like(outcome($consumer, $_->[0]), qr/^($_->[1])/, $_->[2]);
+}
+
+# --- other roles ---
+
+my $other = consumer($leader, user => 'other');
+foreach my $create ('CREATE_REPLICATION_SLOT own LOGICAL test_decoding',
+	q{SELECT pg_create_logical_replication_slot('own', 'test_decoding')})
+{
+	$other->query('DROP_REPLICATION_SLOT own');
+	$other->{notices} = [];
+	$other->run($create);
+	like(
+		"@{$other->{notices}}",
+		qr/WARNING.*raft_pg\.position_roles/,
+		"another role is warned by $create");
+}
+like($other->start('stream', now()) . $other->{error}{H},
+	qr/^42501.*position_roles/, "another role cannot read the group's slot");
+like(outcome($other, q{SELECT pg_replication_slot_advance('stream', pg_current_wal_lsn())}),
+	qr/^42501/, "another role cannot advance the group's slot");
+like($consumer->start('own'), qr/^55000/, "a listed role cannot read a node's own slot");
+like($cluster->outcome($leader, "SELECT $_", user => 'reader'), qr/^42501/, "$_ needs REPLICATION")
+  foreach q{pg_logical_slot_peek_changes('polled', NULL, NULL)},
+  q{pg_drop_replication_slot('polled')},
+  q{pg_create_logical_replication_slot('x', 'pgoutput')},
+  q{pg_replication_slot_advance('polled', '0/1')};
+
+my $hundred = insert(1 .. 100);
+is( feed(
+		q{SELECT pg_current_wal_lsn() - confirmed_flush_lsn BETWEEN 1 AND 1e8
+		FROM pg_replication_slots WHERE slot_name = 'own'}),
+	't',
+	"a listed role sees the lag of a node's own slot in bytes");
+is( ids(map { @$_ } @{
+			$other->query(q{SELECT data FROM pg_logical_slot_get_changes('own', NULL, NULL)})
+			  ->{rows} }),
+	"@{[1 .. 100]}",
+	"a node's own slot shows no markers");
+$other->run('DROP_REPLICATION_SLOT own');
+
+# --- reading ---
+
+is(ids(changes(peek => 'polled', 'NULL, 5')), '1 2',           'a limit of rows ends at a commit');
+is(ids(changes(get  => 'polled')),            "@{[1 .. 100]}", 'peeking consumes nothing');
+is_deeply([ changes(get => 'polled') ], [], 'consuming changes causes no further changes');
+
+is($consumer->start('stream'), 'ok', 'a stream starts through a follower');
+is( ids($consumer->read_until($hundred)),
+	"@{[1 .. 100]}",
+	'a stream has the commits since the creation');
+my $fifty = $consumer->{positions}[149];
+$consumer->confirm($fifty);
+$cluster->becomes(
+	[$leader], q{SET LOCAL ROLE feed; SELECT concat_ws(' ', plugin, active, state, flush_lsn,
+		confirmed_flush_lsn, restart_lsn < flush_lsn, flush_lag > '0')
+	FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid},
+	"test_decoding t streaming $fifty $fifty t t",
+	"the views show the consumer's plugin and position");
+like(consumer($second)->start('stream'), qr/^55006/, 'a slot has one consumer at a time');
+
+$writer->run(
+	q{SELECT pg_logical_emit_message(true, 'outbox', 'paid'), pg_logical_emit_message(false, 'p', 'loose')},
+	'SET raft_pg.local_writes = on',
+	'INSERT INTO item VALUES (1000)',
+	'DELETE FROM item WHERE id = 1000',
+	'RESET raft_pg.local_writes',
+	'TRUNCATE item');
+my $events =
+  'message: transactional: 1 prefix: outbox, sz: 4 content:paid table public.item: TRUNCATE: (no-flags)';
+my $before = insert(101 .. 200);
+is( ids($consumer->read_until($before)),
+	"$events @{[101 .. 200]}",
+	'a stream has TRUNCATE and transactional messages, but no local writes');
+my $stored = $consumer->{positions}[-151];
+
+# --- a failover ---
+
+my $temporary = session();
+$temporary->run(q{SELECT pg_create_logical_replication_slot('brief', 'pgoutput', true)});
+my $after = insert(201);
+is( $temporary->value(
+		q{SELECT string_agg(chr(get_byte(data, 0)), '') FROM
+		pg_logical_slot_get_binary_changes('brief', NULL, NULL, 'proto_version', '3',
+			'publication_names', 'items', 'streaming', 'on', 'two_phase', 'on')}),
+	'BRIC',
+	'a temporary slot works, and pgoutput accepts streaming and two-phase decoding');
+
+$writer->run('BEGIN', 'INSERT INTO item VALUES (999)');
+my $creator = consumer($leader);
+$creator->send_query('CREATE_REPLICATION_SLOT unfinished LOGICAL pgoutput');
+slots_become(
+	'brief exported polled stream unfinished used',
+	'a slot is on all nodes before it has a position');
+
+my $former = $leader;
+$cluster->crash($former);
+$cluster->settle($first, $second);
+$cluster->start_again($former);
+$cluster->in_database(postgres => sub { $cluster->make_leader($second) });
+$cluster->settle;
+$leader = $cluster->leader;
+slots_become('exported polled stream used', 'temporary and unfinished slots end with their leader');
+
+$consumer = consumer($former);
+my $again = $consumer->query('IDENTIFY_SYSTEM')->{rows}[0];
+ok( $again->[0] eq $system->[0] && $again->[1] > $system->[1],
+	'after a failover, the system is the same and its timeline is later');
+$after = insert(202 .. 300);
+$consumer->start('stream');
+is( ids($consumer->read_until($after)),
+	"@{[51 .. 100]} $events @{[101 .. 300]}",
+	'the next leader continues at the confirmed position');
+is($consumer->stop . $consumer->start('stream', $stored), 'okok', 'a session can stream again');
+is( ids($consumer->read_until($after)),
+	"@{[151 .. 300]}",
+	'the next leader continues at the position that the consumer names');
+is( ids(changes(get => 'polled', "'$before', NULL")),
+	"$events @{[101 .. 200]}",
+	'the next leader continues in SQL, up to a position');
+
+my $notes = feed($count);
+is( ids(grep { /^(?!table public.item|message)/ } changes(peek => $_)),
+	"@{[$copied{$_} + 1 .. $notes]}",
+	"a node that was away has exactly the rows that the $_ snapshot lacks"
+) foreach sort keys %copied;
+
+# --- advancing and dropping ---
+
+my $slot = q{FROM pg_replication_slots WHERE slot_name = 'polled'};
+feed("SELECT pg_replication_slot_advance('$_', '$after')") foreach qw(polled exported used);
+is(feed("SELECT confirmed_flush_lsn $slot") . ids(changes(peek => 'polled')),
+	$after, 'a slot advances to exactly the given position');
+like(outcome(session(), "SELECT pg_replication_slot_advance('polled', '$before')"),
+	qr/^55000/, 'a slot cannot go back');
+
+my %wal = map { $_ => $cluster->value($_, 'SELECT pg_current_wal_lsn()') } $cluster->names;
+ok( $cluster->wait_until(
+		'the slots of all nodes',
+		sub {
+			my $end = insert();
+			$consumer->confirm($end);
+			feed("SELECT pg_replication_slot_advance('polled', '$end')");
+			!grep { $cluster->value($_, "SELECT restart_lsn >= '$wal{$_}' $slot") ne 't' }
+			  keys %wal;
+		}),
+	'all nodes let go of the WAL that a consumer has confirmed');
+ok( $cluster->wait_until(
+		'no lag',
+		sub {
+			$consumer->confirm(now());
+			feed(
+				q{SELECT pg_current_wal_lsn() - confirmed_flush_lsn FROM pg_replication_slots WHERE active}
+			) == 0;
+		}),
+	'the lag of a connected consumer falls to zero');
+
+my $silent = consumer($first, options => '-c wal_sender_timeout=200ms');
+$silent->start('used');
+is(ids($silent->read_until('50000/0')),
+	'lost', 'a silent consumer is cut off after wal_sender_timeout');
+my $hostile = consumer($first);
+$hostile->start('used');
+$hostile->send_message('d', 'r');
+like(ids($hostile->read_until('50000/0')), qr/^08P01/, 'short feedback is a protocol violation');
+$hostile->send_raw("Q\0\0\0\0");
+ok($hostile->answer->{lost} || $hostile->answer->{lost},
+	'an impossible length ends the connection');
+
+my $dropper = consumer($first);
+$dropper->send_query('DROP_REPLICATION_SLOT stream WAIT');
+$consumer->close;
+is(RaftDatabases::describe($dropper->answer), 'ok', 'a drop can wait for the consumer');
+$cluster->execute($leader, 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots');
+slots_become('', 'an operator drops slots on all nodes at once');
+is(markers_of(301), 0, 'the markers end with the last slot');
+
+my @many = map { consumer($leader) } 1 .. 8;
+is(scalar @many,                   8,  'relays use up none of max_wal_senders');
+is($cluster->differences($leader), '', 'the nodes have the same contents');
+
+done_testing();

@@ -137,7 +137,7 @@ read_rows(RaftFeedReader *reader)
 	RaftReadResult result = RAFT_READ_RECORD;
 
 	if (TupleDescAttr(rows->result->setDesc, 2)->atttypid == TEXTOID &&
-		reader->context->options.output_type != OUTPUT_PLUGIN_TEXTUAL_OUTPUT)
+		reader->context->options.output_type !=OUTPUT_PLUGIN_TEXTUAL_OUTPUT)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("output plugin \"%s\" produces binary output", NameStr(reader->feed.plugin)),

@@ -34,7 +34,7 @@ typedef enum RaftHostEntryKind
 	RAFT_ENTRY_FINISH = 16,		/* commits or discards these changes */
 	RAFT_ENTRY_FEED = 17		/* creates, advances or drops a logical slot of the group */
 } RaftHostEntryKind;
-#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_FEED	/* highest known to this version */
+#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_FEED /* highest known to this version */
 
 static inline bool
 raft_is_transaction(uint8_t kind)

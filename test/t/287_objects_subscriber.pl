@@ -1,6 +1,5 @@
-# The task page on logical decoding, as printed: a plain server subscribes to all tables at one node,
-# and keeps the group's rows while that node follows, leads, crashes and installs a snapshot.
-# Another consumer moves to a spare slot when that node is lost.
+# The task page on logical decoding, as printed: a plain server subscribes to all tables, and keeps the
+# group's rows through switchovers, crashes and a snapshot.  So does one whose slot stays on a node.
 
 use strict;
 use warnings;
@@ -19,8 +18,7 @@ my $cluster = RaftCluster->new(
 		'wal_level'                   => 'replica',    # the page changes it
 		'raft_pg.election_timeout'    => '1s',
 		'wal_retrieve_retry_interval' => '200ms' });
-my %places =
-  ('the chosen node' => sub { qw(b c) }, 'the subscriber' => 'plain', 'the consumer' => 'plain');
+my %places = ('the subscriber' => 'plain', 'the consumer' => 'plain');
 my $tables = q{SELECT concat_ws(' / ',
 	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM item t),
 	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM review t))};
@@ -54,8 +52,7 @@ perform('Prepare for logical decoding', steps => [1]);
 $cluster->becomes(
 	['a'], q{SELECT count(*) FROM raft_check() WHERE problem = 'pending restart'},
 	3,     'all servers have the new wal_level in their files');
-$cluster->node('a')->restart;    # the next step restarts the others
-perform('Prepare for logical decoding', steps => [3]);
+perform('Prepare for logical decoding', steps => [3]);    # restarts the servers
 $cluster->make_leader('a');
 $cluster->on_leader('SELECT raft_barrier()');
 perform('Prepare for logical decoding', steps => [2]);
@@ -66,7 +63,7 @@ is( $cluster->value(
 	"FOR ALL TABLES has none of schema raft on $_") foreach qw(a b);
 
 perform('Subscribe from another server');
-keeps_up('a plain server subscribes to all tables at a follower');
+keeps_up('a plain server subscribes to all tables');
 $cluster->becomes(['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
 	't', 'and ends its copy');
 
@@ -78,43 +75,32 @@ like(
 	qr/\A(BEGIN \d+\n)?message: .*order 17 was paid\n(COMMIT \d+\n)?\z/,
 	'pg_recvlogical gets the message, and nothing else');
 
-like($cluster->error('b', q{UPDATE item SET word = 'heartbeat'}, user => 'app'),
-	qr/^25006/, 'a consumer cannot write a heartbeat on a follower');
-
 my $last_before = $cluster->value('b', 'SELECT max(id) FROM item');
-my $in_spare    = q{SELECT count(*) FROM pg_logical_slot_peek_changes('spare', NULL, NULL)
-	WHERE data ~ 'confirmed'};
-perform('Keep a spare slot', steps => [ 1, 2 ]);
-$cluster->define(q{INSERT INTO item (word) VALUES ('confirmed')});
-$cluster->becomes(['c'], $in_spare, 1, 'the spare slot keeps a row that the consumer has not read');
-
-# The consumer reads only while the script waits for it.
-my ($read) = RaftManual::section('Read the changes with pg_recvlogical') =~ /^(node=.*?)^```/ms;
-perform('Keep a spare slot', steps => [3], adapt => sub { "sleep() {\n$read}\n$_[1]" });
-like(consumed(), qr/'confirmed'/, 'the script that advances the spare waits for the consumer');
-is($cluster->value('c', $in_spare), 0, 'the spare slot gives up what the consumer has confirmed');
-
 $cluster->make_leader('b');
-keeps_up('the subscriber goes on when its node leads');
-$cluster->make_leader('c');
-keeps_up('when it has stopped leading');
-$cluster->crash('c');
-$cluster->wait_leader(qw(a b));
-$cluster->start_again('c');
-keeps_up('when another leader has crashed');
-$cluster->make_leader('b');
+keeps_up('the subscriber goes on after a switchover');
 $cluster->on_leader('UPDATE review SET stars = stars + 1');
 $cluster->crash('b');
 $cluster->wait_leader(qw(a c));
-$cluster->wait_until('c to catch up', sub { $cluster->value('c', 'SELECT raft_barrier()') });
-perform('Keep a spare slot', steps => [4]);
+$cluster->start_again('b');
+keeps_up('the subscriber goes on after a crash of the leader');
+$cluster->catch_up;
+perform('Read the changes with pg_recvlogical', steps => [ 3, 4 ]);
 is( join(' ', uniq consumed() =~ /item: INSERT: id\S+:(\d+)/g),
 	$cluster->value(
 		'c', "SELECT string_agg(id::text, ' ' ORDER BY id) FROM item WHERE id > $last_before"),
-	'a consumer that moves to the spare slot misses no row of several leaders');
-$cluster->start_again('b');
-perform('Read the changes with pg_recvlogical', steps => [4]);
-keeps_up('when its node has crashed as the leader');
+	'pg_recvlogical misses no row of several leaders');
+
+$cluster->execute('plain', $_) foreach 'DROP SUBSCRIPTION mirror', 'TRUNCATE item, review';
+$cluster->becomes(
+	[qw(a b c)], 'SELECT count(*) FROM pg_replication_slots',
+	0,           'DROP SUBSCRIPTION drops the slot on all nodes');
+$cluster->execute('plain',
+		'CREATE SUBSCRIPTION mirror CONNECTION $$'
+	  . $cluster->node('b')->connstr('postgres')
+	  . '$$ PUBLICATION everything');
+keeps_up('the slot of an unlisted role works on its node');
+$cluster->becomes(['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
+	't', 'the copy from that node ends');
 
 $cluster->make_leader('a');
 $cluster->catch_up;

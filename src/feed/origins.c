@@ -4,13 +4,13 @@
  *	  Keeps the progress of replication origins in the replicated table raft.origins.
  *
  * A subscription, or a program such as pgcopydb, applies each transaction once because the commit
- * record also advances its origin (RecordTransactionCommit()).  Only one server has that record, and
- * for an orphan none does.  So the transaction also writes its position to raft.origins, which is in
- * write sets and Raft snapshots.  The server's own origins are only a copy of that table, which the
- * leader brings up to date before they are used.
+ * record also advances its origin (RecordTransactionCommit()).  Only one server has that record,
+ * and for an orphan none does.  So the transaction also writes its position to raft.origins, which
+ * is in write sets and Raft snapshots.  The server's own origins are only a copy of that table,
+ * which the leader brings up to date before they are used.
  *
- * PostgreSQL names a subscription's origins after its OID, which pg_upgrade changes on one node at a
- * time.  So their rows have the subscription's name instead.
+ * PostgreSQL names a subscription's origins after its OID, which pg_upgrade changes on one node at
+ * a time.  So their rows have the subscription's name instead.
  *
  *-------------------------------------------------------------------------
  */
@@ -112,14 +112,16 @@ bool
 raft_origin_is_inherited(const RaftOriginRow *origin)
 {
 	return origin->group_id != (Datum) 0 &&
-		memcmp(DatumGetPointer(origin->group_id), raft_group_require()->group_id, RAFT_GROUP_ID_BYTES) != 0;
+		memcmp(DatumGetPointer(origin->group_id), raft_group_require()->group_id,
+			   RAFT_GROUP_ID_BYTES) != 0;
 }
 
 void
 raft_origin_write(const RaftOriginRow *origin)
 {
 	Relation	relation = raft_table_open(&raft_origins_table, RowExclusiveLock);
-	Datum		values[] = {CStringGetTextDatum(origin->name), BoolGetDatum(origin->is_subscription),
+	Datum		values[] = {CStringGetTextDatum(origin->name),
+		BoolGetDatum(origin->is_subscription),
 		ObjectIdGetDatum(origin->table), LSNGetDatum(origin->position),
 	BoolGetDatum(origin->is_dropped), UInt64GetDatum(origin->system_id), origin->group_id};
 	bool		nulls[lengthof(values)] = {false};
@@ -158,7 +160,8 @@ void
 raft_origin_restore(void *row)
 {
 	const RaftOriginRow *origin = row;
-	Oid			subscription = origin->is_subscription ? get_subscription_oid(origin->name, false) : 0;
+	Oid			subscription =
+		origin->is_subscription ? get_subscription_oid(origin->name, false) : 0;
 	char	   *name = !origin->is_subscription ? pstrdup(origin->name) :
 		OidIsValid(origin->table) ? psprintf("pg_%u_%u", subscription, origin->table) :
 		psprintf("pg_%u", subscription);
@@ -205,9 +208,10 @@ raft_origins_before_call(Oid function)
 {
 	RaftGroup  *group;
 
-	if ((function != F_PG_REPLICATION_ORIGIN_SESSION_SETUP && function != F_PG_REPLICATION_ORIGIN_OID &&
-		 function != F_PG_REPLICATION_ORIGIN_PROGRESS) || IsInParallelMode() ||
-		!raft_is_replicating_session() || !raft_replicates_database() ||
+	if (function != F_PG_REPLICATION_ORIGIN_SESSION_SETUP &&
+		function != F_PG_REPLICATION_ORIGIN_OID && function != F_PG_REPLICATION_ORIGIN_PROGRESS)
+		return;
+	if (IsInParallelMode() || !raft_is_replicating_session() || !raft_replicates_database() ||
 		(group = raft_my_group()) == NULL || raft_group_role(group) != RAFT_LEADER)
 		return;
 	raft_fence_await(group);
@@ -232,8 +236,12 @@ raft_origin_names(void)
 	List	   *names = NIL;
 
 	foreach_tuple(tuple, raft_catalog_all(ReplicationOriginRelationId, NULL))
-		names = lappend(names, TextDatumGetCString(raft_catalog_value(ReplicationOriginRelationId, tuple,
-																	  Anum_pg_replication_origin_roname)));
+	{
+		Datum		name = raft_catalog_value(ReplicationOriginRelationId, tuple,
+											  Anum_pg_replication_origin_roname);
+
+		names = lappend(names, TextDatumGetCString(name));
+	}
 	return names;
 }
 

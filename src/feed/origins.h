@@ -53,8 +53,9 @@ extern Oid	raft_origin_subscription(const char *name, Oid *table);
 extern List *raft_origin_names(void);
 
 /*
- * Creates, moves or drops this server's origin, so that it agrees with a row (RaftOriginRow).  Raises
- * ERROR 55006 if the origin differs and is in use, and 53400 if the server can track no more.
+ * Creates, moves or drops this server's origin, so that it agrees with a row (RaftOriginRow).
+ * Raises ERROR 55006 if the origin differs and is in use, and 53400 if the server can track no
+ * more.
  */
 extern void raft_origin_restore(void *row);
 

@@ -3,9 +3,9 @@
  * subscription_workers.c
  *	  What the workers of a subscription do differently in a replicated database.
  *
- * session/residents.c holds a worker back until this node leads and has lifted the write fence.  The
- * worker then takes its position from raft.origins, and ends when the fence is raised again.  It
- * confirms a transaction to the publisher only after its commit, and so after a majority has it.
+ * session/residents.c holds a worker back until this node leads and has lifted the write fence.
+ * The worker then takes its position from raft.origins, and ends when the fence is raised again.
+ * It confirms a transaction to the publisher only after its commit, and so after a majority has it.
  *
  * These workers have no hooks, but they reach the publisher through WalReceiverFunctions.  We wrap
  * some of those.
@@ -42,9 +42,9 @@ static uint64 slot_system_id;
 static uint64 first_fence = 0;
 
 /*
- * Ends this worker if the write fence was raised since it began.  What it knows may then be outdated.
- * For example, it would skip the changes of a table that an orphan marks as synchronized.  Nor may
- * disable_on_error take a change of leader for a fault of the subscription.
+ * Ends this worker if the write fence was raised since it began.  What it knows may then be
+ * outdated.  For example, it would skip the changes of a table that an orphan marks as
+ * synchronized.  Nor may disable_on_error take a change of leader for a fault of the subscription.
  */
 static void
 check_fence(void)
@@ -62,8 +62,8 @@ check_fence(void)
 
 /*
  * Returns a slot's name, or a command, with the name that a table's slot has for the whole group.
- * ReplicationSlotNameForTablesync() ends it with this server's system identifier, so the next leader
- * would neither find nor drop the slot.
+ * ReplicationSlotNameForTablesync() ends it with this server's system identifier, so the next
+ * leader would neither find nor drop the slot.
  */
 static char *
 rename_slot(const char *string)
@@ -78,6 +78,7 @@ rename_slot(const char *string)
 					at + strlen(own));
 }
 
+/* These two create a slot, and execute a command such as DROP_REPLICATION_SLOT. */
 static char *
 create_slot(WalReceiverConn *conn, const char *name, RAFT_CREATE_SLOT_PARAMS)
 {
@@ -90,6 +91,7 @@ execute(WalReceiverConn *conn, const char *query, const int n_types, const Oid *
 	return (standard.walrcv_exec) (conn, rename_slot(query), n_types, types);
 }
 
+/* Receives a message.  A long copy that can no longer commit ends here, to begin again early. */
 static int
 receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
@@ -100,10 +102,11 @@ receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 /*
  * Ends a stream.  If a table has just caught up, also commits its new state.
  *
- * process_syncing_tables_for_sync() would first drop the table's slot.  If the leader changed before
- * the commit, the table could never catch up again.  The table's row in raft.origins goes with the
- * next transaction, so it remains if the slot may.  DROP SUBSCRIPTION would take the slot for dropped,
- * so we keep the subscription locked through both transactions.
+ * process_syncing_tables_for_sync() would first drop the table's slot.  If the leader changed
+ * before the commit, the table could never catch up again.  The table's row in raft.origins is
+ * deleted by the transaction that drops the slot, and otherwise tells drop_finished_slots() what is
+ * left.  DROP SUBSCRIPTION would take the slot for dropped, so we keep the subscription locked
+ * through both transactions.
  */
 static void
 end_streaming(WalReceiverConn *conn, TimeLineID *timeline)
@@ -121,7 +124,8 @@ end_streaming(WalReceiverConn *conn, TimeLineID *timeline)
 	StartTransactionCommand();
 	LockSharedObject(SubscriptionRelationId, me.subscription, 0, AccessShareLock);
 	UnlockSharedObjectForSession(SubscriptionRelationId, me.subscription, 0, AccessShareLock);
-	raft_origin_delete(raft_origin_read(get_subscription_name(me.subscription, false), true, me.table));
+	raft_origin_delete(raft_origin_read(get_subscription_name(me.subscription, false),
+										true, me.table));
 }
 
 /* Drops the slots and rows of tables whose workers did not get to that after end_streaming(). */
@@ -131,7 +135,8 @@ drop_finished_slots(WalReceiverConn *conn, Oid subscription)
 	MemoryContext context = CurrentMemoryContext;
 
 	StartTransactionCommand();
-	foreach_ptr(RaftOriginRow, origin, raft_origins_read(get_subscription_name(subscription, false)))
+	foreach_ptr(RaftOriginRow, origin,
+				raft_origins_read(get_subscription_name(subscription, false)))
 	{
 		char		slot[NAMEDATALEN];
 

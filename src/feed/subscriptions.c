@@ -79,7 +79,8 @@ bool
 raft_subscription_has_conninfo(Node *statement)
 {
 	return (IsA(statement, CreateSubscriptionStmt) ||
-			(IsA(statement, AlterSubscriptionStmt) && ((AlterSubscriptionStmt *) statement)->conninfo)) &&
+			(IsA(statement, AlterSubscriptionStmt) &&
+			 ((AlterSubscriptionStmt *) statement)->conninfo)) &&
 		raft_replicates_database();
 }
 
@@ -121,8 +122,8 @@ alter_subscription(const RaftUtility *call, const AlterSubscriptionStmt *stateme
 	raft_subscription_use_slots(statement->subname);
 	raft_utility_next(call);
 	origin = raft_origin_read(statement->subname, true, InvalidOid);
-	if (statement->kind == ALTER_SUBSCRIPTION_ENABLED && defGetBoolean(linitial(statement->options)) &&
-		raft_origin_is_inherited(origin))
+	if (statement->kind == ALTER_SUBSCRIPTION_ENABLED &&
+		defGetBoolean(linitial(statement->options)) && raft_origin_is_inherited(origin))
 	{
 		origin->group_id = (Datum) 0;
 		raft_origin_write(origin);
@@ -158,7 +159,8 @@ raft_subscriptions_utility(const RaftUtility *call)
 	Node	   *statement = call->planned->utilityStmt;
 	bool		is_ours = IsA(statement, CreateSubscriptionStmt) ||
 		IsA(statement, AlterSubscriptionStmt) || IsA(statement, DropSubscriptionStmt) ||
-		(IsA(statement, RenameStmt) && ((RenameStmt *) statement)->renameType == OBJECT_SUBSCRIPTION);
+		(IsA(statement, RenameStmt) &&
+		 ((RenameStmt *) statement)->renameType == OBJECT_SUBSCRIPTION);
 
 	/* A refusal at the commit would come after the publisher has created or dropped a slot. */
 	if (is_ours && raft_replicates_database())
@@ -211,8 +213,8 @@ follow_catalogs(Oid subscription, bool only_tables)
 }
 
 /*
- * Prepares the subscriptions for a life without the group.  Unless this is the last member, disables
- * them and takes their slots away: they would consume or drop what the group still needs.
+ * Prepares the subscriptions for a life without the group.  Unless this is the last member,
+ * disables them and takes their slots away: they would consume or drop what the group still needs.
  */
 static void
 leave(bool is_last)
@@ -238,8 +240,8 @@ leave(bool is_last)
 }
 
 /*
- * Drops the subscriptions of a database, which dropdb() would refuse.  DROP DATABASE has found none,
- * so this server had not yet applied their DROP SUBSCRIPTION.
+ * Drops the subscriptions of a database, which dropdb() would refuse.  DROP DATABASE has found
+ * none, so this server had not yet applied their DROP SUBSCRIPTION.
  */
 static void
 drop_database(Oid database)

@@ -132,7 +132,8 @@ raft_shdepend_database(Oid class_id)
 List *
 raft_catalog_shared_dependencies(const ObjectAddress *object)
 {
-	Oid			values[] = {raft_shdepend_database(object->classId), object->classId, object->objectId};
+	Oid			database = raft_shdepend_database(object->classId);
+	Oid			values[] = {database, object->classId, object->objectId};
 	ScanKeyData keys[lengthof(values) + 1];
 
 	for (int i = 0; i < (int) lengthof(values); i++)

@@ -170,6 +170,21 @@ foreach my $point (qw(commit_pending commit_is_next table_caught_up table_synchr
 	await($all_ready);
 	is($publisher->slots, 'news', "no slot of that table remains after $point");
 }
+
+# A table has caught up, but only the applier will commit that, and is held back.
+my $holder = begin_copy('orphan');
+my $worker = $cluster->value($leader,
+	'SELECT pid FROM pg_stat_subscription WHERE relid IS NULL AND received_lsn IS NOT NULL');
+points()->set('table_caught_up', 'wait');
+$holder->query('SELECT pg_advisory_unlock(1)');
+points()->set('commit_is_next',      'fatal ' . points()->wait_reached('table_caught_up'));
+points()->set('catalog_rows_stored', 'wait');
+$publisher->insert('orphan');
+points()->clear('table_caught_up');
+$cluster->wait_until('the apply worker to end', sub { !RaftCluster::alive($worker) });
+points()->clear(qw(commit_is_next catalog_rows_stored));
+$publisher->arrives('orphan', "no change is skipped while the state of its table is unknown");
+await($all_ready);
 $cluster->becomes(\@all, "$traces || ' ' || (SELECT count(*) FROM raft.origins)",
 	'1 1 1 1', 'no origin of a table remains on any node');
 
@@ -217,21 +232,25 @@ $copier->query($set_up);
 points()->set('commit_is_next', 'error');
 $copier->query($copy);
 points()->clear('commit_is_next');
-await('SELECT true FROM copied, raft_barrier()');
-lead('DELETE FROM copied');
-like(
-	RaftDatabases::describe($copier->query($copy)),
-	qr/^40001: .*has advanced without this session/,
-	'a session cannot repeat a transaction whose outcome it did not learn');
-ok(await("$copied = '0/20'"), 'the next session sees that progress');
-my $first = $leader;
-switch_to(follower());
+$copier->close;
+ok(await("$copied = '0/20' FROM copied"), 'a commit with an unknown outcome advances the origin');
+$copier = $cluster->client($leader);
+$cluster->wait_until('the origin to be free', sub { !$copier->query($set_up)->{error} });
+my ($first, $second) = ($leader, follower());
+switch_to($second);
 ok( await(
 		q{SELECT remote_lsn = '0/20' FROM pg_replication_origin_status WHERE external_id = 'copier'}
 	),
 	'the next leader has the origin');
-lead(q{SELECT pg_replication_origin_drop('copier')});
+lead(q{SELECT pg_replication_origin_advance('copier', '0/30')});
 switch_to($first);
+like(
+	RaftDatabases::describe($copier->query($copy)),
+	qr/^40001: .*has advanced without this session/,
+	'a session whose origin is outdated cannot commit');
+ok(await("$copied = '0/30'"), 'the next session finds the progress of the group');
+lead(q{SELECT pg_replication_origin_drop('copier')});
+switch_to($second);
 is($cluster->value($leader, q{SELECT pg_replication_origin_oid('copier') IS NULL}),
 	't', 'a dropped origin does not return with a former leader');
 
@@ -242,7 +261,7 @@ switch_to(follower())
   if $cluster->value($leader,
 	'SELECT system_id = system_identifier FROM raft.origins, pg_control_system() WHERE is_subscription'
   ) eq 't';
-my $holder = begin_copy('unfinished');
+$holder = begin_copy('unfinished');
 my ($away, $other) = $cluster->others($leader);
 like($cluster->error($leader, 'DROP DATABASE app (FORCE)', dbname => 'postgres'),
 	qr/^55006/, 'a database with a subscription cannot be dropped');

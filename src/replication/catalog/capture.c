@@ -153,7 +153,8 @@ decide_replication(RaftChanges *changes)
 	raft_catalog_check_oid_aliases(changes);
 	if (raft_writes_are_forced_local())
 		return;
-	if (raft_writes_are_local() && !raft_local_writes_toggled() && (!has_rows || allows_local_ddl()))
+	if (raft_writes_are_local() && !raft_local_writes_toggled() &&
+		(!has_rows || allows_local_ddl()))
 		return;
 	if ((raft_writes_are_local() || raft_local_writes_toggled()) &&
 		(has_rows || raft_files_need_contents(changes->relations, false)))

@@ -317,8 +317,11 @@ receive_columns(StringInfo in, bool only_key)
 			receive_column(in, catalog, &row, only_key ? catalog->keys[i].sk_attno - 1 : i);
 	}
 	if (catalog->oid == SharedDependRelationId)
-		row.values[Anum_pg_shdepend_dbid - 1] =
-			ObjectIdGetDatum(raft_shdepend_database(DatumGetObjectId(row.values[Anum_pg_shdepend_classid - 1])));
+	{
+		Oid			class_id = DatumGetObjectId(row.values[Anum_pg_shdepend_classid - 1]);
+
+		row.values[Anum_pg_shdepend_dbid - 1] = ObjectIdGetDatum(raft_shdepend_database(class_id));
+	}
 	if (catalog->oid == SubscriptionRelationId)
 		row.values[Anum_pg_subscription_subdbid - 1] = ObjectIdGetDatum(MyDatabaseId);
 	result->catalog = catalog;

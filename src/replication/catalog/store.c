@@ -609,7 +609,8 @@ raft_store_end(RaftStore *store)
 	foreach_oid(relation, store->retyped)
 		remove_values_of_type(store, get_rel_type_id(relation));
 	remove_statistics(store);
-	foreach_oid(oid, list_concat_unique_oid(NIL, list_concat(store->synchronizing, store->subscriptions)))
+	store->synchronizing = list_concat(store->synchronizing, store->subscriptions);
+	foreach_oid(oid, list_concat_unique_oid(NIL, store->synchronizing))
 		raft_subscription_hooks->stored(oid, !list_member_oid(store->subscriptions, oid));
 	raft_relations_prepare(store->relations);
 	CommandCounterIncrement();

@@ -18,10 +18,9 @@ extern const RaftGroupPart raft_unserved_part;
 
 /*
  * Writes a marker, which says that the current transaction commits the entries from "first" to
- * "last", unless the database has no slot of a feed.  "has_events" is false if they only concern
- * raft_pg itself.  The caller must be next in the commit order.
+ * "last", unless the database has no slot of a feed.  The caller must be next in the commit order.
  */
-extern void raft_feed_mark(RaftIndex first, RaftIndex last, bool has_events);
+extern void raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events);
 
 /* Starts or wakes the keeper if the database has feeds or their slots.  Needs a transaction. */
 extern void raft_feed_check_keeper(RaftGroup *group);

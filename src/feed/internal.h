@@ -67,7 +67,7 @@ typedef struct RaftMarker
 	RaftIndex	last;
 	Oid			database;
 	TransactionId xid;
-	bool		has_events;
+	RaftEventsKind events;
 	bool		is_applied;		/* by an applier, and not by the session that proposed it */
 } RaftMarker;
 

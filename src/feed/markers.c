@@ -35,7 +35,7 @@ XLogReaderRoutine raft_local_wal = {
  * DecodingContextFindStartpoint() waits for our commit.
  */
 void
-raft_feed_mark(RaftIndex first, RaftIndex last, bool has_events)
+raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events)
 {
 	RaftMarker	marker;
 	xl_logical_message header;
@@ -47,7 +47,7 @@ raft_feed_mark(RaftIndex first, RaftIndex last, bool has_events)
 	marker.last = last;
 	marker.database = MyDatabaseId;
 	marker.xid = GetTopTransactionIdIfAny();
-	marker.has_events = has_events;
+	marker.events = events;
 	marker.is_applied = raft_is_applier();
 	raft_assert(TransactionIdIsValid(marker.xid) && first <= last);
 

@@ -11,6 +11,7 @@
 #include "feed/internal.h"
 
 #include "miscadmin.h"
+#include "replication/origin.h"
 #include "util/assert.h"
 #include "utils/guc.h"
 #include "utils/varlena.h"
@@ -87,12 +88,20 @@ shut_down(LogicalDecodingContext *context)
 		plugin.shutdown_cb(context);
 }
 
-/* Makes DecodeCommit() forget a transaction that is not for the consumer, without replaying it. */
+/*
+ * Makes DecodeCommit() forget a transaction that is not for the consumer, without replaying it.
+ *
+ * An applier commits without the leader's replication origin, so we pass on one that stands for any.  A
+ * subscriber with origin = none would otherwise get its own changes back after a failover.
+ */
 static bool
 is_filtered(LogicalDecodingContext *context, uint16 origin)
 {
-	return context->write != write_message || reader->skips ||
-		(plugin.filter_by_origin_cb != NULL && plugin.filter_by_origin_cb(context, origin));
+	if (context->write != write_message || reader->skips)
+		return true;
+	if (reader->marker.events == RAFT_EVENTS_WITH_ORIGIN && XLogRecGetXid(context->reader) == reader->marker.xid)
+		origin = DoNotReplicateId;
+	return plugin.filter_by_origin_cb != NULL && plugin.filter_by_origin_cb(context, origin);
 }
 
 static void

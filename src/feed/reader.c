@@ -113,7 +113,7 @@ raft_reader_next(RaftFeedReader *reader)
 	if (is_new && marker->last > reader->until)
 		return RAFT_READ_UNTIL;
 
-	reader->skips = kind >= RAFT_WAL_LOCAL_COMMIT && !(is_new && marker->has_events);
+	reader->skips = kind >= RAFT_WAL_LOCAL_COMMIT && !(is_new && marker->events != RAFT_EVENTS_NONE);
 	LogicalDecodingProcessRecord(reader->context, wal);
 	if (is_new)
 		reader->done = marker->last;

@@ -75,6 +75,8 @@ like(
 	qr/\A(BEGIN \d+\n)?message: .*order 17 was paid\n(COMMIT \d+\n)?\z/,
 	'pg_recvlogical gets the message, and nothing else');
 
+perform('Watch the slots');
+
 my $last_before = $cluster->value('b', 'SELECT max(id) FROM item');
 $cluster->make_leader('b');
 keeps_up('the subscriber goes on after a switchover');

@@ -218,12 +218,15 @@ my $stored = $consumer->{positions}[-151];
 
 my $temporary = session();
 $temporary->run(q{SELECT pg_create_logical_replication_slot('brief', 'pgoutput', true)});
-my $after = insert(201);
+$cluster->client($leader)->run(
+	q{SELECT pg_replication_origin_create('elsewhere')},
+	q{SELECT pg_replication_origin_session_setup('elsewhere')},
+	'INSERT INTO item VALUES (201)');
 is( $temporary->value(
 		q{SELECT string_agg(chr(get_byte(data, 0)), '') FROM
 		pg_logical_slot_get_binary_changes('brief', NULL, NULL, 'proto_version', '3',
 			'publication_names', 'items', 'streaming', 'on', 'two_phase', 'on')}),
-	'BRIC',
+	'BORIC',
 	'a temporary slot works, and pgoutput accepts streaming and two-phase decoding');
 
 $writer->run('BEGIN', 'INSERT INTO item VALUES (999)');
@@ -246,7 +249,7 @@ $consumer = consumer($former);
 my $again = $consumer->query('IDENTIFY_SYSTEM')->{rows}[0];
 ok( $again->[0] eq $system->[0] && $again->[1] > $system->[1],
 	'after a failover, the system is the same and its timeline is later');
-$after = insert(202 .. 300);
+my $after = insert(202 .. 300);
 $consumer->start('stream');
 is( ids($consumer->read_until($after)),
 	"@{[51 .. 100]} $events @{[101 .. 300]}",
@@ -258,6 +261,9 @@ is( ids($consumer->read_until($after)),
 is( ids(changes(get => 'polled', "'$before', NULL")),
 	"$events @{[101 .. 200]}",
 	'the next leader continues in SQL, up to a position');
+is( ids(changes(peek => 'polled', q{NULL, NULL, 'only-local', '1'})),
+	"@{[202 .. 300]}",
+	'the next leader knows which transactions had a replication origin');
 
 my $notes = feed($count);
 is( ids(grep { /^(?!table public.item|message)/ } changes(peek => $_)),

@@ -216,6 +216,7 @@ void
 raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 {
 	const RaftEntry *last = &run->batch->entries[n - 1].entry;
+	RaftEventsKind events = RAFT_EVENTS_AS_LOGGED;
 
 	raft_assert(raft_batch_can_end(run->batch, n));
 	run->applied.ahead = 0;
@@ -226,8 +227,11 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	if (run->next_xid != 0)
 		raft_xids_follow(run->next_xid);
 	raft_applied_store(stored, &run->applied);
-	raft_feed_hooks.mark(run->batch->first, run->applied.index,
-						 n > 1 || raft_is_transaction(last->kind) || raft_is_command(last));
+	if (n == 1 && run->has_origin)
+		events = RAFT_EVENTS_WITH_ORIGIN;
+	else if (n == 1 && !raft_is_transaction(last->kind) && !raft_is_command(last))
+		events = RAFT_EVENTS_NONE;
+	raft_feed_hooks.mark(run->batch->first, run->applied.index, events);
 }
 
 /*

@@ -27,6 +27,7 @@ typedef struct RaftBatchRun
 								 * transaction's entry to the next */
 	bool		has_defined;	/* has an entry had DDL, including changes of roles? Then the
 								 * applier commits at the end of that entry's commit group */
+	bool		has_origin;		/* has an entry had a replication origin on the leader? */
 	uint64		next_xid;		/* highest next xid that these entries report from a leader, not
 								 * counting this node's current term as leader; passed to
 								 * raft_xids_follow(); 0 = none */
@@ -63,11 +64,19 @@ typedef struct RaftKind
 /* Returns the callbacks for this kind of entry.  For an unknown kind, "execute" raises an ERROR. */
 extern const RaftKind *raft_kind_find(uint8 kind);
 
+/* What a transaction that commits entries means to the consumer of a group's slot. */
+typedef enum RaftEventsKind
+{
+	RAFT_EVENTS_NONE,			/* the entries concern only raft_pg itself */
+	RAFT_EVENTS_AS_LOGGED,
+	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which this one lacks */
+} RaftEventsKind;
+
 /* How the appliers and COMMIT reach src/feed, whose feed.h describes these.  hooks.c sets them. */
 typedef struct RaftFeedHooks
 {
 	const RaftKind *kind;
-	void		(*mark) (RaftIndex first, RaftIndex last, bool has_events);
+	void		(*mark) (RaftIndex first, RaftIndex last, RaftEventsKind events);
 	void		(*check_keeper) (RaftGroup *group);
 } RaftFeedHooks;
 

@@ -175,6 +175,9 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				if (!is_of_current_leadership(entry))
 					run->next_xid = Max(run->next_xid, raft_xids_decode(&segment));
 				break;
+			case RAFT_SEGMENT_ORIGIN:
+				run->has_origin = true;
+				break;
 			case RAFT_SEGMENT_MAINTENANCE:
 				raft_tasks_apply(segment.data, segment.size);
 				break;

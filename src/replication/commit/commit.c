@@ -457,6 +457,8 @@ encode(RaftStream *stream, const RaftChanges *catalogs)
 		raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
 	if (raft_chunks_size() > 0 || raft_xids_need_entry())
 		raft_xids_encode(group, &stream->data);
+	if (raft_keeps_events() && raft_origin_is_set() && raft_chunks_size() > 0)
+		raft_segment_append(&stream->data, RAFT_SEGMENT_ORIGIN, "", 1);
 	return group;
 }
 
@@ -559,7 +561,7 @@ before_commit(void)
 	saved_synchronous_commit = synchronous_commit;
 	(void) leave_slot(group);
 	store_bookkeeping(&applied);
-	raft_feed_hooks.mark(committed_index, committed_index, true);
+	raft_feed_hooks.mark(committed_index, committed_index, RAFT_EVENTS_AS_LOGGED);
 
 	/*
 	 * Override synchronous_commit for this commit. The entry can be replayed after a crash, so we

@@ -364,14 +364,13 @@ sub run_round
 
 sub check_round
 {
-	my ($load, $counters, $maintainer, $killer) = @_;
+	my ($load, $counters, $killer) = @_;
 
 	return
 		 ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
 	  && is($counters->check, '', 'transaction ids and sequences have only advanced')
 	  && do
 	{
-		note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
 		push @killed_workers, $killer->finish if $killer;
 		end_builds();
 		%history = (%history, %{ $load->stop });
@@ -439,9 +438,12 @@ sub endure
 	$load->wait_progress(10);
 	$round{before}->() if $round{before};
 	run_round(\%round);
+
+	# A leader that is to leave finds no successor while all keep rebuilding slow indexes.
+	note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
 	my $settled = ok(settle(@{ $round{members} }), $what);
 	@members = @{ $round{members} };
-	return $settled && check_round($load, $counters, $maintainer, $killer);
+	return $settled && check_round($load, $counters, $killer);
 }
 
 # The last tests, with INDEX_WORKERS=1.  They damage a member.

@@ -1,0 +1,516 @@
+
+=pod
+
+=head1 NAME
+
+RaftFeeds - consumers of a group's slots, a subscription into the group, and a check of their rows
+
+=head1 SYNOPSIS
+
+  my $cluster = RaftDatabases->new(settings => { RaftFeeds::settings() });
+  $cluster->start;
+  my $feeds = RaftFeeds->new($cluster, 'writes');
+  $feeds->start;
+  # faults
+  $feeds->check;
+
+=head1 DESCRIPTION
+
+One client writes the schema "own" of the group.  Another writes the schema "inflow" of a plain
+server, to which the group subscribes.  Both schemas go from the group to three slots:
+
+  mirror   a subscription of the plain server, which knows all members
+  stream   a consumer that connects to any server, stores each transaction together with its
+           position, and confirms only some of them
+  late     a consumer that reads in SQL, and only when the script says so
+
+Each transaction adds to a table without a key, so that a gap and a repeat both leave a trace.  The
+last two consumers also notice a wrong order, since each update and delete names its whole old row.
+
+=cut
+
+package RaftFeeds;
+
+use strict;
+use warnings;
+
+use parent 'RaftLoad';
+use List::Util qw(head);
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use Test::More;
+use Time::HiRes qw(sleep);
+
+# Returns the settings with which the role "feed" gets slots of the group.  The limit is PostgreSQL's default.
+sub settings
+{
+	return (wal_level => 'logical', max_wal_senders => 10, 'raft_pg.position_roles' => 'feed');
+}
+
+# --- setting up ---
+
+sub create_schema
+{
+	my ($schema) = @_;
+
+	return "CREATE SCHEMA $schema; CREATE TABLE $schema.ledger (id bigserial, note text);
+		CREATE TABLE $schema.stock (id int PRIMARY KEY, amount int);
+		CREATE TABLE $schema.bulk (id int, note text);
+		ALTER TABLE $schema.stock REPLICA IDENTITY FULL;";
+}
+
+# copy_again() takes the publication "ledgers" out of a subscription, and puts it back.
+sub create_publications
+{
+	my (@tables) = @_;
+
+	return
+	  sprintf 'CREATE PUBLICATION ledgers FOR TABLE %s; CREATE PUBLICATION others FOR TABLE %s',
+	  join(', ', grep { /ledger/ } @tables), join(', ', grep { !/ledger/ } @tables);
+}
+
+sub create_slot
+{
+	my ($slot, $plugin) = @_;
+
+	return "SELECT pg_create_logical_replication_slot('$slot', '$plugin')
+		WHERE '$slot' NOT IN (SELECT slot_name FROM pg_replication_slots)";
+}
+
+sub create_subscription
+{
+	my ($slot, $conninfo) = @_;
+	return
+	  "CREATE SUBSCRIPTION $slot CONNECTION '$conninfo' PUBLICATION ledgers, others WITH (create_slot = off)";
+}
+
+# Creates the plain server, the tables, slots and subscriptions.  The consumers also get the given
+# tables of the schema "public", which must be empty, and may only be inserted into.
+sub new
+{
+	my ($class, $cluster, @more) = @_;
+	my $plain = RaftCluster->new(
+		nodes    => ['plain'],
+		presets  => {},
+		settings => {
+			shared_preload_libraries     => '',
+			wal_level                    => 'logical',
+			max_wal_senders              => 10,
+			fsync                        => 'off',
+			wal_receiver_status_interval => '1s' });
+	my @inflow    = map { "inflow.$_" } qw(ledger stock bulk);
+	my @tables    = (@inflow, (map { s/inflow/own/r } @inflow), map { "public.$_" } @more);
+	my $directory = PostgreSQL::Test::Utils::tempdir();
+	my $self      = bless {
+		cluster => $cluster,
+		plain   => $plain,
+		inflow  => \@inflow,
+		tables  => \@tables,
+		map { $_ => "$directory/$_" } qw(stop stream late) }, $class;
+	my $schemas = create_schema('own') . create_schema('inflow');
+
+	append_to_file($self->{$_}, '') foreach qw(stream late);
+	$plain->start_servers;
+	$plain->execute('plain', $_)
+	  foreach 'CREATE DATABASE mirror',
+	  create_schema('inflow') . create_publications(@inflow), create_slot('inflow', 'pgoutput');
+	$cluster->define('CREATE ROLE feed LOGIN REPLICATION IN ROLE pg_read_all_data');
+	$cluster->define($schemas . create_publications(@tables));
+	$self->ask(feed => create_slot($_, $_ eq 'mirror' ? 'pgoutput' : 'test_decoding'))
+	  foreach qw(mirror stream late);
+	$self->ask(mirror => "CREATE TABLE $_ (" . $self->columns($_, ' text') . ')') foreach @more;
+	$self->ask(mirror => $_) foreach $schemas, create_subscription('mirror', $self->conninfo);
+	$self->ask(leader => create_subscription('inflow', $plain->conninfo('plain')));
+	return $self;
+}
+
+# Returns a connection string with all present members.
+sub conninfo
+{
+	my ($self) = @_;
+	my @nodes = map { $self->{cluster}->node($_) } $self->{cluster}->names;
+
+	return sprintf 'host=%s port=%s dbname=app user=feed connect_timeout=10',
+	  join(',', map { $_->host } @nodes), join(',', map { $_->port } @nodes);
+}
+
+# Returns a new session at the "publisher", the "mirror" or the "leader", or as "feed" at any member.
+sub session
+{
+	my ($self, $place) = @_;
+	my $cluster = $self->{cluster};
+	my @names   = $cluster->names;
+
+	return $cluster->client($cluster->wait_leader) if $place eq 'leader';
+	return $cluster->client($names[ rand @names ], user => 'feed', ordinary => 1)
+	  if $place eq 'feed';
+	return $self->{plain}->client('plain', dbname => $place eq 'mirror' ? 'mirror' : 'postgres');
+}
+
+# Executes SQL at a place of session() until it succeeds, and returns the first column.
+sub ask
+{
+	my ($self, $place, $sql) = @_;
+	my %noted;
+	my $rows = $self->{cluster}->wait_until(
+		"$place: $sql",
+		sub {
+			my $session = delete $self->{sessions}{$place} // $self->session($place) // return 0;
+			my $result  = $session->query($sql);
+
+			note "$place: $result->{error}{M}"
+			  if $result->{error} && !$noted{ $result->{error}{M} }++;
+			return 0 if RaftClient::code_of($result);
+			$self->{sessions}{$place} = $session;
+			return $result->{rows};
+		}) or die "no answer at the $place";
+
+	return map { $_->[0] } @$rows;
+}
+
+# Returns the list of a table's columns, each with this suffix.
+sub columns
+{
+	my ($self, $table, $suffix) = @_;
+
+	return join ', ',
+	  map { $_ . $suffix }
+	  $self->ask(leader =>
+		  "SELECT attname FROM pg_attribute WHERE attrelid = '$table'::regclass AND attnum > 0 ORDER BY attnum"
+	  );
+}
+
+# Has both subscriptions begin to copy their ledgers again.
+sub copy_again
+{
+	my ($self) = @_;
+	my @both =
+	  ([ qw(mirror mirror), 'own.ledger, inflow.ledger' ], [qw(leader inflow inflow.ledger)]);
+
+	foreach (@both)
+	{
+		my ($place, $name, $tables) = @$_;
+
+		$self->ask($place => $_)
+		  foreach "ALTER SUBSCRIPTION $name SET PUBLICATION others", "TRUNCATE $tables";
+	}
+	$self->ask($_->[0] => "ALTER SUBSCRIPTION $_->[1] SET PUBLICATION ledgers, others")
+	  foreach @both;
+	return;
+}
+
+# --- clients ---
+
+# Returns a writer's next transaction.  A few are large enough to reach the followers before they
+# commit, and others commit meanwhile.
+sub transaction
+{
+	my ($schema, $serial) = @_;
+	my $id   = int rand 20;
+	my $book = "INSERT INTO $schema.ledger (note) VALUES ('$$-$serial')";
+
+	return join '; ', 'BEGIN', $book,
+	  "INSERT INTO $schema.stock VALUES ($id, 0) ON CONFLICT (id) DO UPDATE SET amount = stock.amount + 1",
+	  rand() < 0.2      ? "DELETE FROM $schema.stock WHERE id = 19 - $id" : (),
+	  rand() < 0.2      ? "SAVEPOINT s; $book; ROLLBACK TO s"             : (),
+	  $serial % 60 == 1 ? "TRUNCATE $schema.bulk"                         : (),
+	  $serial % 60 == 10
+	  ? "INSERT INTO $schema.bulk SELECT i, repeat(md5(random()::text), 50)
+		FROM generate_series(1, 800) i; SELECT pg_sleep(0.2)"
+	  : (), rand() < 0.95 ? 'COMMIT' : 'ROLLBACK';
+}
+
+sub goes_on { my ($self) = @_; return !-e $self->{stop} && getppid == $self->{parent}; }
+
+# Returns any server, which need not be a member.
+sub any_server
+{
+	my ($self) = @_;
+	my @names = keys %{ $self->{cluster}{nodes} };
+
+	return $names[ rand @names ];
+}
+
+# Main loop of a writer.
+sub write_schema
+{
+	my ($self, $schema) = @_;
+	my ($session, $serial);
+
+	@$self{qw(suits timeout)} = ('SELECT raft_is_leader()', 3);
+	while ($self->goes_on)
+	{
+		$session //=
+			$schema eq 'own'
+		  ? $self->connect_to($self->any_server, $schema)
+		  : $self->session('publisher');
+		$session = undef
+		  if $session && RaftClient::code_of($session->query(transaction($schema, ++$serial)));
+		sleep($ENV{RAFT_LONG} ? 0.04 : 0.1);
+	}
+	return;
+}
+
+sub lsn { my ($position) = @_; return sprintf '%X/%X', $position >> 32, $position & 0xFFFFFFFF; }
+
+# Appends a transaction to a consumer's file, and its position.  Long values are cut, as by rows().
+sub store
+{
+	my ($self, $slot, $position, @events) = @_;
+	return append_to_file($self->{$slot}, join '', map { s/'(\w{40})\w+'/'$1'/gr . "\n" } @events,
+		"at $position");
+}
+
+sub stored_position
+{
+	my ($self, $slot) = @_;
+	return slurp_file($self->{$slot}) =~ /.*^at (\d+)$/ms ? $1 : 0;
+}
+
+# Reads the slot "stream" in one connection, for as long as the function returns true for the stored
+# position.  Like pgjdbc, it also takes the position of a keepalive between two transactions.
+sub stream
+{
+	my ($self, $name, $wants_more) = @_;
+	my $position = $self->stored_position('stream');
+	my $session =
+	  $self->{cluster}
+	  ->client($name, user => 'feed', replication => 'database', ordinary => 1, timeout => 10)
+	  or return;
+	my $confirm = sub { $session->send_message('d', pack 'a Q>4 C', 'r', ($position) x 3, 0, @_) };
+	my ($is_streaming, @events);
+
+	$session->send_query('START_REPLICATION SLOT stream LOGICAL ' . lsn($position));
+	while ($session->{socket} && $wants_more->($position))
+	{
+		my ($type, $body) = $session->receive(timeout => 0.3);
+
+		$confirm->(1)                              if !$type && $is_streaming;
+		next                                       if !$type;
+		return RaftClient::parse_error($body)->{M} if $type eq 'E';
+		$is_streaming = 1, next if $type eq 'W';
+		return if $type ne 'd';
+
+		my ($kind, $at) = unpack 'a Q>', $body;
+		push @events, substr $body, 25 if $kind eq 'w';
+		$self->store('stream', $position = $at, splice @events)
+		  if @events ? $events[-1] =~ /^COMMIT/ : $at > $position;
+		$confirm->(0) if $kind eq 'k' && $body =~ /\x01\z/ || rand() < 0.01;
+	}
+	return;
+}
+
+# Main loop of the consumer.  Now and then it goes away by itself, perhaps within a transaction.
+sub consume
+{
+	my ($self, $errors) = @_;
+
+	while ($self->goes_on)
+	{
+		my $error = $self->stream($self->any_server, sub { $self->goes_on && rand() > 0.0003 });
+
+		append_to_file($errors, "$error\n") if $error;
+		sleep 0.2;
+	}
+	return;
+}
+
+# Starts the writers, and the consumer of the slot "stream".
+sub start
+{
+	my ($self) = @_;
+
+	unlink $self->{stop};
+	@$self{qw(parent files sessions)} = ($$, [], {});
+	foreach my $schema (qw(own inflow))
+	{
+		$self->spawn(sub { $self->write_schema($schema) });
+	}
+	return $self->spawn(sub { $self->consume(@_) });
+}
+
+# --- checks ---
+
+# Returns the rows of these tables at a place of session(), each as its table and its values.
+sub rows
+{
+	my ($self, $place, $tables) = @_;
+
+	$self->{lists}{$_} //= $self->columns($_, '::varchar(40)') foreach @$tables;
+	return [
+		$self->ask(
+			$place => join ' UNION ALL ',
+			map { "SELECT concat_ws(' ', '$_', $self->{lists}{$_}) FROM $_" } @$tables) ];
+}
+
+# Applies the lines of a consumer's file, and returns the rows like rows().  What cannot be applied
+# becomes a row that no table has.
+sub replay
+{
+	my ($self, @lines) = @_;
+	my %tables = map { $_ => {} } @{ $self->{tables} };
+	my ($position, @rows) = 0;
+
+	foreach my $line (@lines)
+	{
+		if ($line =~ /^at (\d+)/)
+		{
+			push @rows, "position $1 after $position" if $1 <= $position;
+			$position = $1;
+		}
+		my ($name, $verb, $tuples) = $line =~ /^table (\S+): (\w+):(.*)/ or next;
+		my $table  = $tables{$name} or next;
+		my @tuples = map { join ' ', $name, /\]:'?([^' ]+)/g } split /new-tuple:/, $tuples;
+
+		%$table = () if $verb eq 'TRUNCATE';
+		push @rows, "$verb of the absent $tuples[0]"
+		  if $verb =~ /UPDATE|DELETE/ && --$table->{ $tuples[0] } < 0;
+		$table->{ $tuples[-1] }++ if $verb =~ /INSERT|UPDATE/;
+	}
+	foreach my $table (values %tables)
+	{
+		push @rows, map { ($_) x $table->{$_} } grep { $table->{$_} > 0 } keys %$table;
+	}
+	return \@rows;
+}
+
+# Returns some of the rows that are missing in the second list, or too many; '' = none.
+sub difference
+{
+	my ($expected, $got) = @_;
+	my %surplus;
+
+	$surplus{$_}-- foreach @$expected;
+	$surplus{$_}++ foreach @$got;
+	return join "\n", (map { "missing: $_" } head 10, sort grep { $surplus{$_} < 0 } keys %surplus),
+	  map { "surplus: $_" } head 10, sort grep { $surplus{$_} > 0 } keys %surplus;
+}
+
+sub stored { my ($self, $slot) = @_; return split /\n/, slurp_file($self->{$slot}); }
+
+sub consumer_difference
+{
+	my ($self, @lines) = @_;
+	return difference($self->rows('leader', $self->{tables}), $self->replay(@lines));
+}
+
+# Compares the "leader" or the "mirror" with what it subscribes to.
+sub subscriber_difference
+{
+	my ($self,   $place)  = @_;
+	my ($source, $tables) = $place eq 'leader' ? qw(publisher inflow) : qw(leader tables);
+
+	return difference(map { $self->rows($_, $self->{$tables}) } $source, $place);
+}
+
+# Waits until a query returns a row.
+sub await
+{
+	my ($self, $place, $sql) = @_;
+	return $self->{cluster}->wait_until("$place: $sql", sub { scalar $self->ask($place, $sql) });
+}
+
+# Waits until a last row of the publisher has come through the group to the mirror, and all tables
+# have been copied.
+sub await_subscribers
+{
+	my ($self) = @_;
+	my $all_ready = q{SELECT FROM pg_subscription_rel HAVING every(srsubstate IN ('s', 'r'))};
+
+	$self->ask(mirror => "ALTER SUBSCRIPTION mirror CONNECTION '" . $self->conninfo . q{'});
+	$self->await($_, $all_ready) or return 0 foreach qw(leader mirror);
+	my ($id) =
+	  $self->ask(publisher => q{INSERT INTO inflow.ledger (note) VALUES ('last') RETURNING id});
+	$self->await($_, "SELECT FROM inflow.ledger WHERE id = $id")
+	  or return 0
+	  foreach qw(leader mirror);
+	return 1;
+}
+
+# Lets the consumer read to the end, and waits until the group knows that of it and of the mirror.
+# From then on, every present member can serve them.
+sub await_confirmations
+{
+	my ($self)       = @_;
+	my ($end)        = $self->ask(feed => q{SELECT pg_current_wal_lsn() - '0/0'});
+	my $cluster      = $self->{cluster};
+	my $deadline     = time + $RaftCluster::patience;
+	my $is_confirmed = sub {
+		2 == $self->ask(
+			feed => "SELECT FROM pg_replication_slots
+			WHERE slot_name IN ('stream', 'mirror') AND confirmed_flush_lsn - '0/0' >= $end");
+	};
+
+	return $cluster->wait_until(
+		'the confirmations',
+		sub {
+			$self->stream($cluster->wait_leader,
+				sub { time < $deadline && ($_[0] < $end || !$is_confirmed->()) });
+			return $is_confirmed->();
+		});
+}
+
+# Ends the clients, and tests the rows of all but the late consumer.  Nobody else may be writing.
+sub check
+{
+	my ($self) = @_;
+	my %errors;
+
+	$errors{s{\w+/\w+|\d+}{N}gr}++ foreach $self->finish;
+	note "the consumer got $errors{$_} times: $_" foreach sort keys %errors;
+	return
+		 ok($self->await_subscribers, 'the subscriptions into and out of the group catch up')
+	  && is($self->subscriber_difference('leader'), '', 'the group has the rows of its publisher')
+	  && is($self->subscriber_difference('mirror'), '', 'a subscriber has the rows of the group')
+	  && ok($self->await_confirmations, 'the slots advance to the end of the log')
+	  && is($self->consumer_difference($self->stored('stream')),
+		'', 'a consumer that stores its position gets each change once');
+}
+
+# Reads the slot "late" to its end, and returns how that consumer's rows differ from the group's.  It
+# peeks and then advances, since an answer can get lost.
+sub check_late_consumer
+{
+	my ($self) = @_;
+	my ($end)  = $self->ask(feed => q{SELECT pg_current_wal_lsn() - '0/0'});
+	my $lsn    = lsn($end);
+	my @events =
+	  $self->ask(feed => "SELECT data FROM pg_logical_slot_peek_changes('late', '$lsn', NULL)");
+
+	note 'the late consumer got ', scalar(grep { /^COMMIT/ } @events), ' transactions';
+	$self->store('late', $end, @events);
+	$self->ask(
+		feed => "SELECT pg_replication_slot_advance('late', '$lsn') FROM pg_replication_slots
+		WHERE slot_name = 'late' AND confirmed_flush_lsn < '$lsn'");
+	return $self->consumer_difference($self->stored('late'));
+}
+
+# Proves that the checks can fail: each receiver loses the publisher's last transaction, and gets it
+# twice.  They stay damaged.
+sub check_the_check
+{
+	my ($self) = @_;
+	my ($id)   = $self->ask(publisher => 'SELECT max(id) FROM inflow.ledger');
+	my $row    = "FROM inflow.ledger WHERE id = $id";
+
+	$self->ask(leader => 'ALTER TABLE inflow.ledger REPLICA IDENTITY FULL');
+	foreach my $receiver (qw(consumer mirror leader))
+	{
+		foreach ([ repeat => 'surplus', 2, "INSERT INTO inflow.ledger SELECT * $row" ],
+			[ gap => 'missing', 0, "DELETE $row" ])
+		{
+			my ($fault, $verdict, $copies, $sql) = @$_;
+
+			$self->ask($receiver, $sql) if $receiver ne 'consumer';
+			is( $receiver eq 'consumer'
+				? $self->consumer_difference(
+					map { ($_) x (/:$id note\S+'last'/ ? $copies : 1) } $self->stored('stream'))
+				: $self->subscriber_difference($receiver),
+				"$verdict: inflow.ledger $id last",
+				"the checker finds a planted $fault at the $receiver");
+		}
+	}
+	return;
+}
+
+1;

@@ -182,7 +182,7 @@ sub same_lines
 	  sort grep { $surplus{$_} } keys %surplus;
 	splice @lines, 8 if @lines > 8;
 	found(
-		dumps => "$what differ "
+		($what eq 'events'    ? 'slots'                 : 'dumps') => "$what differ "
 		  . ($left eq 'plain' ? 'from the plain server' : 'within the group'),
 		@lines) if @lines;
 	return;

@@ -273,7 +273,7 @@ sub round
 	return;
 }
 
-# Options: seed, transactions, without (names of parts).
+# Options: seed, transactions, without (names of parts), events (those at its end).
 sub script
 {
 	($trial, my %options) = @_;
@@ -283,6 +283,7 @@ sub script
 	run(    q{CREATE FUNCTION halved(int) RETURNS int IMMUTABLE LANGUAGE plpgsql}
 		  . q{ AS 'BEGIN RETURN $1 / 2; END'});
 	round($_) foreach 1 .. ($options{transactions} + $per_round - 1) / $per_round;
+	run("-- $_") foreach @{ $options{events} // [] };
 	return;
 }
 

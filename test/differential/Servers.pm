@@ -30,14 +30,16 @@ my %counters = (
 
 my $directory = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 
+# The arguments are further settings of all four servers.
 sub new
 {
-	my ($class) = @_;
+	my ($class, %settings) = @_;
 	my ($major) = `pg_config --version` =~ /(\d+)/;
 	my $cluster = RaftDatabases->new(
 		spares   => ['plain'],
 		settings => {
 			%RaftIndexes::eager_autovacuum,
+			%settings,
 			'fsync'                     => 'off',
 			'full_page_writes'          => 'off',
 			'log_line_prefix'           => '%m [%p] %b: ',
@@ -93,6 +95,27 @@ sub admin
 	$database //= 'app';
 	return $self->{admin}{$name}{$database} //=
 	  $self->client($name, dbname => $database, options => $fixed_settings);
+}
+
+# Returns the parts of the grammar that this build of PostgreSQL cannot run.
+sub unsupported
+{
+	my ($self) = @_;
+	my @without;
+
+	# A server may be built without libxml.
+	push @without, 'xml' if $self->admin('plain')->query(q{SELECT '<a/>'::xml})->{error};
+
+	# Since 18 an assertion of PostgreSQL fails if a domain's constant call catches an error.
+	push @without, 'catching in immutable functions'
+	  if $self->admin('plain')->value(
+		q{SELECT current_setting('debug_assertions')::bool
+		AND current_setting('server_version_num')::int >= 180000}) eq 't';
+
+	# Since 17 no server can build an index whose function needs a search path (doc/concepts/indexes.md).
+	push @without, 'unqualified calls'
+	  if $self->admin('plain')->value('SHOW server_version_num') >= 170000;
+	return @without;
 }
 
 # What a server has logged since the last call.

@@ -21,6 +21,7 @@ use Encode qw(encode);
 use RaftIndexes;
 use RaftIndexWorkers;
 use RaftInjection;
+use Slots;
 use Thresholds;
 use Time::HiRes ();
 
@@ -62,10 +63,13 @@ sub try
 
 	$self->release;
 	$self->disconnect;
+	my $slots = delete $self->{slots};
 	eval { $self->end_event };
+	eval { $slots->drop } if $slots;
 	$servers->{has_passed} = $passed;
 	return                                         if $passed;
 	$finding = Checks::finding(fuzzer => $finding) if ref $finding ne 'HASH';
+
 	if ($finding->{text} =~ /is invalid on this node .*$cannot_compare/s)
 	{
 		$counts{'scripts ended by noise'}++;
@@ -115,6 +119,7 @@ sub finish
 	$self->statement('ROLLBACK') if $self->in_transaction && !$self->{only_group};
 	$self->disconnect;
 	$self->compare;
+	$self->read_slots;
 	Checks::definitions($servers, $self->{only_group}) if !$self->{without_pg_dump};
 	Checks::catalogs($servers);
 	Checks::indexes($servers, catalogs => 1);
@@ -133,7 +138,14 @@ sub compare
 	Checks::snapshots($self->{servers}, $self->{snapshots});
 	Checks::indexes($self->{servers});
 	Checks::rows($self->{servers}, $self->{only_group});
+	$self->read_slots if $self->{slots} && $self->{slots}->is_due;
 	return;
+}
+
+sub read_slots
+{
+	my ($self) = @_;
+	return $self->{slots} && $self->{slots}->compare($self->{only_group});
 }
 
 # --- the client ---
@@ -286,6 +298,7 @@ sub race
 
 	$self->disconnect;
 	$self->compare;
+	$self->read_slots;
 	Checks::definitions($servers) if !$self->{without_pg_dump};
 	$self->{only_group} = ++$counts{race};
 	foreach my $session (@sessions)
@@ -489,7 +502,11 @@ sub end_event
 
 	Checks::found($event eq 'transfer' ? 'applier' : 'snapshot', "a $event fails: $error")
 	  if $error;
-	$self->note_snapshots($name) if $event ne 'transfer';
+	return if $event eq 'transfer';
+	$self->note_snapshots($name);
+
+	# Until the slot has passed the snapshot, this member would not stay the leader.
+	$self->{slots}->pass_snapshot($name, $self->{only_group}) if $self->{slots};
 	return;
 }
 
@@ -511,6 +528,7 @@ sub run
 		  if $self->in_transaction && $line =~ /^-- crash ([012])$/;
 		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
 		$self->compare if $line eq '-- compare';
+		$self->{slots} //= Slots->new($self->{servers})    if $line eq '-- slots';
 		$self->{servers}->set_small_entries($1 eq 'small') if $line =~ /^-- (small|usual) entries$/;
 		$self->on_followers($1)                            if $line =~ /^-- followers: (.*)/;
 		$self->race($1)           if $line =~ /^-- race(?:, crash ([012]))?$/;
@@ -547,6 +565,7 @@ sub run
 	my $succeeded = $self->statement($line);
 	$self->{failed}{ $#{ $self->{lines} } } = 1 if !$succeeded;
 	$counts{ $succeeded ? 'succeeded' : 'failed' }++;
+	$self->{slots}->end_step if $self->{slots} && !$self->in_transaction;
 	return $succeeded;
 }
 

@@ -17,11 +17,13 @@ use Grammar;
 use List::Util qw(min);
 use POSIX      qw(ceil);
 use PostgreSQL::Test::Utils;
+use RaftFeeds;
 use RaftIndexWorkers;
 use RaftInjection;
 use Scenarios;
 use Servers;
 use Shrink;
+use Slots;
 use Test::More;
 use Thresholds;
 use Trial;
@@ -31,25 +33,14 @@ my $first    = $ENV{RAFT_LONG} ? $ENV{RAFT_SEED}         || time   : 1;
 my $count    = $ENV{RAFT_LONG} ? $ENV{RAFT_TRANSACTIONS} || 10_000 : 100;
 my ($job, $jobs) = map { $_ // 1 } @ENV{qw(RAFT_JOB RAFT_JOBS)};
 my @without = split /,/, $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT} || '';
-my $servers = Servers->new;
+my $servers = Servers->new($RaftCluster::is_logical ? RaftFeeds::settings() : ());
 my %shrunk;
 my $killer = $RaftIndexWorkers::is_on && RaftIndexWorkers->start($servers->cluster, 0);
 
 # These would keep rows from the index workers.  Only the scenarios lower them then.
 push @without, map { "RAFT_POOL_$_" } qw(TABLES INDEXES SETTINGS) if $killer;
 
-# A server may be built without libxml.
-push @without, 'xml' if $servers->admin('plain')->query(q{SELECT '<a/>'::xml})->{error};
-
-# Since 18 an assertion of PostgreSQL fails if a domain's constant call catches an error.
-push @without, 'catching in immutable functions'
-  if $servers->admin('plain')->value(
-	q{SELECT current_setting('debug_assertions')::bool
-		AND current_setting('server_version_num')::int >= 180000}) eq 't';
-
-# Since 17 no server can build an index whose function needs a search path (doc/concepts/indexes.md).
-push @without, 'unqualified calls'
-  if $servers->admin('plain')->value('SHOW server_version_num') >= 170000;
+push @without, $servers->unsupported;
 
 # Keeps a finding's script beside the servers' logs, and returns it.
 sub keep
@@ -90,6 +81,12 @@ sub try_seed
 {
 	my ($script, %options) = @_;
 
+	# Beside a slot of the group no follower applies batches, so every third seed has none.
+	return Slots::try_seed($servers, $script, %options, without => \@without)
+	  if $RaftCluster::is_logical
+	  && $options{seed} % 3
+	  && !$options{lowered}
+	  && !grep { $_ eq 'slots' } @without;
 	return scalar Trial::try(
 		$servers,
 		sub { $script->($_[0], %options, without => \@without) },

@@ -1,0 +1,274 @@
+
+=pod
+
+=head1 NAME
+
+Slots - compares what a slot of the group delivers with a slot of the plain server
+
+=head1 DESCRIPTION
+
+A I<step> is a line outside of a transaction block, or a whole block.  After each, both servers are
+asked for their current position.  Later, mostly under another leader, both slots must deliver the same
+transactions between these positions.  See "Slots" in README.md for what may differ.
+
+=cut
+
+package Slots;
+
+use strict;
+use warnings;
+
+use Checks;
+use Thresholds;
+
+my $identifier = qr/(?:"[^"]*")++|\w++/;
+my $table_name = qr/$identifier\.$identifier/;
+my $column     = qr/ ($identifier)\[(?:"[^"]*"|[^"])*?\]:(B?(?:'[^']*')++|\S+)/;
+
+# Returns each table's name, its OID, and something that DDL and TRUNCATE change.
+my $list_tables = q{SELECT c.oid::regclass, c.oid, concat(c.xmin,
+		ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum),
+		ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid ORDER BY indexrelid))
+	FROM pg_class c WHERE c.oid >= 16384 AND relkind = 'r' AND relpersistence <> 't'};
+
+# Runs a seed's script with slots, and returns the finding, if any.  It ends with a transfer, so that a
+# former follower delivers the rest.  With a lower MAX_SCANNED_PAGES, that would show net effects.
+sub try_seed
+{
+	my ($servers, $script, %options) = @_;
+
+	$options{events} = [ @{ $options{events} // [] }, 'transfer 1' ];
+	return scalar Trial::try(
+		$servers, sub { $_[0]->run('-- slots'); $script->($_[0], %options) },
+		without_pg_dump => $options{without_pg_dump},
+		thresholds      =>
+		  [ Thresholds::lines($options{seed}, 'MAX_SCANNED_PAGES', @{ $options{without} }) ]);
+}
+
+# Creates the role and the slot, on the plain server and in the group.
+sub new
+{
+	my ($class, $servers) = @_;
+	my $self = bless { servers => $servers, steps => [], reads => 0 }, $class;
+
+	foreach my $name ('plain', $servers->leader)
+	{
+		$servers->admin($name)->value('CREATE ROLE feed LOGIN REPLICATION');
+		Checks::roles($servers);
+		$self->ask($name, q{SELECT pg_create_logical_replication_slot('fuzzer', 'test_decoding')});
+	}
+	$self->end_step;
+	return $self;
+}
+
+sub drop
+{
+	my ($self) = @_;
+
+	delete $self->{sessions};
+	$self->ask($_, q{SELECT pg_drop_replication_slot('fuzzer')})
+	  foreach 'plain', $self->{servers}->leader;
+	return;
+}
+
+# Returns the rows of a query of the consumer at this server.
+sub ask
+{
+	my ($self, $name, $sql) = @_;
+	my $session = $self->{sessions}{$name} //= $self->{servers}
+	  ->client($name, user => 'feed', ordinary => 1, options => $Servers::fixed_settings);
+	my $result = $session->query($sql);
+	my $error  = $result->{error} ? $result->{error}{M} : $result->{lost} && 'no answer';
+
+	Checks::found(slots => "$error on $name", $sql, $result->{error}{D} // ()) if $error;
+	return @{ $result->{rows} };
+}
+
+sub term
+{
+	my ($self) = @_;
+	return $self->{servers}->admin($self->{servers}->leader)
+	  ->value('SELECT term FROM raft_state()');
+}
+
+# Notes the positions at which a step ends, and the tables and the term at both of its ends.
+sub end_step
+{
+	my ($self)  = @_;
+	my $servers = $self->{servers};
+	my %now     = (
+		term   => $self->term,
+		tables => {
+			map { $_->[0] => { oid => $_->[1], version => $_->[2] } }
+			  @{ $servers->admin('plain')->query($list_tables)->{rows} } });
+
+	delete $self->{sessions} if $self->{last} && $self->{last}{term} != $now{term};
+	@now{qw(plain group)} =
+	  map { $_->[0] } map { $self->ask($_, q{SELECT pg_current_wal_lsn() - '0/0'}) } 'plain',
+	  $servers->leader;
+	push @{ $self->{steps} }, { begin => $self->{last} // \%now, end => \%now };
+	$self->{last} = \%now;
+	return;
+}
+
+# Has the leader changed since the first step that is still to be compared?
+sub is_due
+{
+	my ($self) = @_;
+	return @{ $self->{steps} } && $self->{steps}[0]{begin}{term} != $self->term;
+}
+
+# Reads the slots after a member's snapshot, and waits until that member could serve the rest.
+sub pass_snapshot
+{
+	my ($self, $name, $only_group) = @_;
+	my $admin = $self->{servers}->admin($name);
+	my $await = sub {
+		my ($sql) = @_;
+		$self->{servers}
+		  ->cluster->wait_until($sql, sub { $admin->run('SELECT raft_barrier()', $sql) eq 't' })
+		  or Checks::found(slots => "node $name cannot serve the slot after its snapshot");
+	};
+
+	$await->(
+		q{SELECT count(confirmed_flush_lsn) = 1 FROM pg_replication_slots WHERE slot_name = 'fuzzer'}
+	);
+	$self->compare($only_group);
+	return $await->('SELECT count(*) = 0 FROM raft.unserved_slots()');
+}
+
+# Returns the events in a line of test_decoding, each with its table, verb and text, but without noise.
+sub parse
+{
+	my ($line) = @_;
+	my ($tables, $verb, $rest) = $line =~ /^table ($table_name(?:, $table_name)*): (\w+):(.*)/s
+	  or return { table => '', verb => '', text => $line };
+
+	$rest =~
+	  s{$column}{ my ($name, $value) = ($1, $2); $name =~ /^"?[nl]/ ? '' : " $name=$value" }ge;
+	return map { +{ table => $_, verb => $verb, text => "$verb $_$rest" } }
+	  grep { !/^$identifier\."?h/ } $tables =~ /$table_name/g;
+}
+
+# Consumes a slot, in two calls, and gives each step its transactions under the key "plain" or "group".
+sub consume
+{
+	my ($self, $side, $name, @steps) = @_;
+	my @events;
+
+	foreach my $row (
+		map {
+			$self->ask($name,
+				"SELECT lsn - '0/0', data FROM pg_logical_slot_get_changes('fuzzer', NULL, $_, 'include-xids', 'off')"
+			)
+		} 20,
+		'NULL')
+	{
+		my ($position, $line) = @$row;
+
+		push @events, parse($line) if $line !~ /^(BEGIN|COMMIT)$/;
+		next if $line ne 'COMMIT' || !@events;
+		shift @steps while @steps && $steps[0]{end}{$side} < $position;
+		Checks::found(slots => "a transaction ends beyond the current position on $name")
+		  if !@steps;
+		push @{ $steps[0]{$side} }, [ splice @events ];
+	}
+	return;
+}
+
+# Returns the events of those tables for which the function is true, with the numbers of their transactions.
+sub numbered
+{
+	my ($transactions, $is_wanted) = @_;
+	my ($number,       @lines)     = 0;
+
+	foreach my $transaction (@$transactions)
+	{
+		my @events = grep { $is_wanted->($_->{table}) } @$transaction or next;
+
+		$number++;
+		push @lines, map { "$number: $_->{text}" } @events;
+	}
+	return \@lines;
+}
+
+# Returns whether these transactions truncate a table, and by how many rows it grows after that.
+sub balance
+{
+	my ($transactions, $table) = @_;
+	my %count;
+
+	foreach my $event (grep { $_->{table} eq $table } map { @$_ } @$transactions)
+	{
+		%count = () if $event->{verb} eq 'TRUNCATE';
+		$count{ $event->{verb} }++;
+	}
+	return {
+		truncated => $count{TRUNCATE} // 0,
+		rows      => ($count{INSERT} // 0) - ($count{DELETE} // 0) };
+}
+
+# Compares tables that a step has created, truncated or altered, unless names have changed.
+sub compare_balances
+{
+	my ($step, @tables) = @_;
+	my ($before, $after) = map { $step->{$_}{tables} } qw(begin end);
+	my %existed = map { $_->{oid} => 1 } values %$before;
+
+	return if grep { $_->{table} && !$after->{ $_->{table} } } map { @$_ } @{ $step->{plain} };
+	foreach my $table (grep { !$before->{$_} || $before->{$_}{oid} == $after->{$_}{oid} } @tables)
+	{
+		my ($plain, $group) = map { balance($step->{$_}, $table) } qw(plain group);
+		my $is_old = $existed{ $after->{$table}{oid} };
+
+		next if $is_old && $group->{truncated} > $plain->{truncated};    # it was rewritten
+		Checks::found(slots => qq{no TRUNCATE of "$table"})
+		  if $is_old && $group->{truncated} < $plain->{truncated};
+		Checks::found(slots => qq{"$table" grows by $group->{rows} rows, not by $plain->{rows}})
+		  if $group->{rows} != $plain->{rows};
+	}
+	return;
+}
+
+# Compares a step, which a node has delivered in this term.
+sub compare_step
+{
+	my ($step, $term)    = @_;
+	my ($before, $after) = map { $step->{$_}{tables} } qw(begin end);
+	my $is_own   = $step->{begin}{term} == $term;
+	my $is_exact = sub {
+		my ($table) = @_;
+		$is_own
+		  || !$table
+		  || $before->{$table}
+		  && $after->{$table}
+		  && $before->{$table}{version} eq $after->{$table}{version};
+	};
+	my %lines = map { $_ => numbered($step->{$_} // [], $is_exact) } qw(plain group);
+
+	$Trial::counts{ $is_own ? 'events of the same leader' : 'events of an earlier leader' } +=
+	  @{ $lines{plain} };
+	compare_balances($step, grep { !$is_exact->($_) } sort keys %$after);
+	return Checks::same_lines('events', map { $_ => $lines{$_} } qw(plain group));
+}
+
+# Reads both slots to their ends, that of the group at each member in turn.  With $only_group, that only
+# has to succeed.
+sub compare
+{
+	my ($self, $only_group) = @_;
+	my @members = $self->{servers}->members;
+
+	# New sessions, so that both print values with the database's present settings.
+	delete $self->{sessions};
+	$self->end_step;
+	my @steps = splice @{ $self->{steps} };
+
+	$self->consume(group => $members[ $self->{reads}++ % @members ], @steps);
+	return if $only_group;
+	$self->consume(plain => 'plain', @steps);
+	compare_step($_, $self->{last}{term}) foreach @steps;
+	return;
+}
+
+1;

@@ -169,6 +169,7 @@ xact_event(XactEvent event, void *arg)
 	raft_deferred_unlink_xact_event(event); /* may postpone file deletions, so it follows all
 											 * modules that ask for them */
 	raft_commit_xact_event(event);
+	raft_feed_xact_event(event);	/* cannot be undone, so it follows all that can fail */
 }
 
 /* Returns true for the events at which the transaction can still write or fail. */
@@ -547,6 +548,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 
 	if (access != OAT_DROP || sub_id != 0)
 		return;
+	raft_feed_object_dropped(class_id, object_id);
 	if (class_id == DatabaseRelationId)
 		raft_unused_roles_note();
 	if (class_id == RelationRelationId && raft_log_is_relation(object_id))
@@ -669,7 +671,10 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	raft_keep_session_hook = raft_client_set_kept;
 	raft_streaming_hook = raft_streaming_consider;
 	raft_subscription_hooks = &raft_subscription_callbacks;
-	raft_feed_hooks = (RaftFeedHooks) {&raft_feed_kind, raft_feed_mark, raft_feed_check_keeper};
+	raft_feed_hooks = (RaftFeedHooks) {
+		&raft_feed_kind, raft_feed_mark, raft_feed_check_keeper, raft_feed_drop_local_slots,
+		raft_feed_database_has_consumer
+	};
 	raft_relay_filter_hook = raft_feed_filter_commands;
 	request_memory = request;
 	set_up_memory = startup;

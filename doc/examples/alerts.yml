@@ -62,6 +62,18 @@ groups:
           summary: '{{ $labels.database }}: Node {{ $labels.node }} was stuck, and has taken a snapshot'
           description: See pg_stat_raft_history there, and find the cause.
 
+      # Allow more time if a consumer runs only now and then.  RaftCheck reports a lost slot.
+      - alert: RaftConsumerStalled
+        expr: |
+          max by (database, group_id, slot) (sql_raft_slot{col="behind"} > 0
+            and ignoring (col) changes(sql_raft_slot{col="confirmed"}[1m]) == 0
+            and on (group_id, node) raft:reporting)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.database }}: The consumer of slot {{ $labels.slot }} confirms nothing'
+          description: Every node keeps WAL for it. Start the consumer, or drop the slot.
+
       # Leave out what you accept, as in {problem!="unlogged rows"}.
       - alert: RaftCheck
         expr: |

@@ -70,6 +70,19 @@ jobs:
                    (SELECT count(*) AS voters, count(*) FILTER (WHERE can_take_over) AS ready
                         FROM pg_stat_raft_replication WHERE kind = 'voter') p
 
+      # Whether a slot is active says little: a consumer may poll in SQL, or be connected and stuck.
+      # The last row keeps the result from being empty.
+      - name: raft_slot
+        help: On the leader, the entry that a slot's consumer has confirmed, and how many follow it
+        labels: [group_id, node, slot]
+        values: [confirmed, behind]
+        query: |
+          SELECT n.group_id::text, n.node, f.name::text AS slot, f.reached AS confirmed,
+                 n.applied_index - f.reached AS behind
+              FROM pg_stat_raft n JOIN raft.feeds f USING (group_id)
+              WHERE n.role = 'leader' AND NOT f.is_lost AND NOT f.is_temporary
+          UNION ALL SELECT group_id::text, node, '', 0, 0 FROM pg_stat_raft
+
   # This asks all members of all groups, so it runs less often.  The last row keeps the result from
   # being empty.
   - name: raft_check

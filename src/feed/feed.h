@@ -8,6 +8,9 @@
 #ifndef RAFT_FEED_H
 #define RAFT_FEED_H
 
+#include "raft_pg.h"
+
+#include "access/xact.h"
 #include "replication/apply/kinds.h"
 
 /* The callbacks by which the applier executes RAFT_ENTRY_FEED (entries.c). */
@@ -22,8 +25,21 @@ extern const RaftGroupPart raft_unserved_part;
  */
 extern void raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events);
 
-/* Starts or wakes the keeper if the database has feeds or their slots.  Needs a transaction. */
+/*
+ * Starts or wakes the keeper if the database has feeds or their slots, and gives it time to create those
+ * that are missing.  For the applier, outside a transaction.
+ */
 extern void raft_feed_check_keeper(RaftGroup *group);
+
+/* Drops this node's slots for feeds.  The current transaction must stop the node for good. */
+extern void raft_feed_drop_local_slots(void);
+
+/* For OAT_DROP and the XactCallback: these invalidate the slots when the extension is dropped. */
+extern void raft_feed_object_dropped(Oid class_id, Oid object_id);
+extern void raft_feed_xact_event(XactEvent event);
+
+/* Returns true if a process other than the keeper goes on using any logical slot of the database. */
+extern bool raft_feed_database_has_consumer(Oid database);
 
 /* Makes a logical WAL sender execute the commands for feeds.  Called for each login. */
 extern void raft_feed_login(void);

@@ -198,8 +198,25 @@ extern void raft_keeper_request(RaftGroup *group, bool waits);
 
 /* --- status.c --- */
 
-/* For the keeper: publishes the list of RaftFeed that this node could not serve as leader. */
-extern void raft_unserved_publish(RaftGroup *group, const List *feeds);
+/* Why a node could not serve a feed as leader. */
+typedef enum RaftFeedProblem
+{
+	RAFT_FEED_SERVED,
+	RAFT_FEED_LOW_WAL_LEVEL,
+	RAFT_FEED_NO_SLOT,
+	RAFT_FEED_NAME_TAKEN,
+	RAFT_FEED_NO_PLUGIN,
+	RAFT_FEED_GAP
+} RaftFeedProblem;
+
+/* For the keeper: publishes what find_problem() says about each RaftFeed of the list. */
+extern void raft_unserved_publish(RaftGroup *group, const List *feeds,
+								  RaftFeedProblem (*find_problem) (const RaftFeed *feed));
+
+/* --- endings.c --- */
+
+/* Takes the lock under which the keeper creates a slot, until the end of the transaction. */
+extern void raft_local_slots_lock(void);
 
 /* --- operations.c: these need a transaction, and raise ERROR 25006 on a follower --- */
 

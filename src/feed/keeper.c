@@ -53,6 +53,7 @@ typedef struct Kept
 	RaftIndex	reached;		/* for which it was last advanced; 0 = never */
 	XLogRecPtr	due;			/* advance it again when the WAL has reached this LSN */
 	bool		has_gap;		/* it cannot decode the entry after "reached" */
+	bool		lacks_plugin;	/* the consumer's plugin could not be loaded */
 	RaftTerm	valid_in;		/* the last term in which we led, and it was valid */
 } Kept;
 
@@ -85,12 +86,24 @@ raft_keeper_request(RaftGroup *own, bool waits)
 	ConditionVariableCancelSleep();
 }
 
-/* After a Raft snapshot, the sooner the slots exist, the sooner this node can serve them. */
+/*
+ * A node lacks slots after its first Raft snapshot, a base backup or pg_upgrade.  If it gets them before
+ * its next entry, it can serve the consumers that have all earlier ones.
+ */
 void
 raft_feed_check_keeper(RaftGroup *own)
 {
-	if (raft_local_slots() != NIL || raft_feeds_read() != NIL)
-		raft_keeper_request(own, false);
+	MemoryContext context = CurrentMemoryContext;
+	int			n_slots;
+	int			n_feeds;
+
+	StartTransactionCommand();
+	n_slots = list_length(raft_local_slots());
+	n_feeds = list_length(raft_feeds_read());
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(context);
+	if (n_slots + n_feeds > 0)
+		raft_keeper_request(own, n_slots < n_feeds && raft_keeps_events());
 }
 
 /* CreateDecodingContext() and the snapshot builder would log two messages for each advance. */
@@ -106,7 +119,7 @@ raft_feed_filter_log(ErrorData *edata)
 		errhint("Only the roles in \"raft_pg.position_roles\" can read a slot of the Raft group, and nobody can copy one.");
 }
 
-/* --- creating and dropping slots --- */
+/* --- the feeds that this node could not serve --- */
 
 /* Returns what we remember of the slot with this name. */
 static Kept *
@@ -119,6 +132,60 @@ find_kept(const NameData *name)
 		*kept = (Kept) {.name = *name};
 	return kept;
 }
+
+/* Notes whether a feed's plugin can be loaded.  If not, raises the ERROR that its consumer would get. */
+static void
+check_plugin(const NameData *name)
+{
+	const RaftFeed *feed = raft_feed_find(NameStr(*name));
+
+	if (feed == NULL || feed->is_lost || feed->is_temporary)
+		return;
+	find_kept(name)->lacks_plugin = true;
+	raft_plugin_check(NameStr(feed->plugin));
+	find_kept(name)->lacks_plugin = false;
+}
+
+/*
+ * Returns why this node could not serve a feed.  We read no further than the consumer's next entry, but a
+ * later gap can only be that of a Raft snapshot.  A temporary feed may become permanent while we wait in
+ * create_slot(), so its missing slot counts on a follower.
+ */
+static RaftFeedProblem
+find_problem(const RaftFeed *feed)
+{
+	const RaftLocalSlot *slot = raft_local_slot_find(NameStr(feed->name));
+	RaftInstalled installed = {0};
+
+	if (feed->is_lost || (feed->is_temporary && (slot != NULL || raft_group_role(group) == RAFT_LEADER)))
+		return RAFT_FEED_SERVED;
+	if (!raft_keeps_events())
+		return RAFT_FEED_LOW_WAL_LEVEL;
+	if (!raft_local_slot_is_ours(slot))
+		return slot == NULL ? RAFT_FEED_NO_SLOT : RAFT_FEED_NAME_TAKEN;
+	if (find_kept(&feed->name)->lacks_plugin)
+		return RAFT_FEED_NO_PLUGIN;
+	(void) raft_installed_read(&installed);
+	return find_kept(&feed->name)->has_gap || installed.index > feed->reached ? RAFT_FEED_GAP : RAFT_FEED_SERVED;
+}
+
+/* Publishes the feeds that this node could not serve, and forgets the slots that are gone. */
+static void
+publish_unserved(const NameData *unused)
+{
+	HASH_SEQ_STATUS scan;
+	Kept	   *kept;
+
+	raft_unserved_publish(group, raft_feeds_read(), find_problem);
+	hash_seq_init(&scan, kept_slots);
+	while ((kept = hash_seq_search(&scan)) != NULL)
+	{
+		if (raft_local_slot_find(NameStr(kept->name)) == NULL)
+			(void) hash_search(kept_slots, &kept->name, HASH_REMOVE, NULL);
+	}
+}
+
+/* --- creating and dropping slots --- */
 
 /* Returns the term in which this node leads, if raft.feeds is current.  Otherwise returns 0. */
 static RaftTerm
@@ -156,7 +223,10 @@ create_slot(const RaftFeed *feed)
 	const RaftLocalSlot *source = find_source(feed);
 
 	raft_check_decoding_requirements();
-	(void) hash_search(kept_slots, &feed->name, HASH_REMOVE, NULL);
+	raft_local_slots_lock();
+	if (raft_my_group() == NULL)
+		return;					/* the node may just have dropped its slots for good */
+	publish_unserved(NULL);		/* a new slot can take as long as any transaction of the server */
 	if (source != NULL && !feed->is_lost)
 	{
 		int			level = raft_plugin_allow();
@@ -187,11 +257,11 @@ check_slot(const NameData *name)
 	const RaftFeed *feed = raft_feed_find(NameStr(*name));
 	RaftTerm	term = leading_term();
 
-	if (!raft_local_slot_is_ours(slot) || !slot->is_persistent)
+	if (!raft_local_slot_is_ours(slot))
 		return;
 	if (!slot->is_invalid)
 		find_kept(name)->valid_in = term;
-	if (feed != NULL && feed->is_lost == slot->is_invalid)
+	if (!slot->is_persistent || (feed != NULL && feed->is_lost == slot->is_invalid))
 		return;
 
 	raft_replication_slot_acquire(NameStr(*name), true);
@@ -276,37 +346,6 @@ advance_slot(const NameData *name)
 					read_confirmed);
 }
 
-/*
- * Publishes the feeds that this node could not serve, and forgets the slots that are gone.  We read no
- * further than the consumer's next entry, but a later gap can only be that of a Raft snapshot.
- */
-static void
-publish_unserved(const NameData *unused)
-{
-	RaftInstalled installed = {0};
-	List	   *unserved = NIL;
-	HASH_SEQ_STATUS scan;
-	Kept	   *kept;
-
-	(void) raft_installed_read(&installed);
-	foreach_ptr(RaftFeed, feed, raft_feeds_read())
-	{
-		const RaftLocalSlot *slot = raft_local_slot_find(NameStr(feed->name));
-
-		if (!feed->is_temporary && !feed->is_lost &&
-			(!raft_local_slot_is_ours(slot) || find_kept(&feed->name)->has_gap || installed.index > feed->reached))
-			unserved = lappend(unserved, feed);
-	}
-	raft_unserved_publish(group, unserved);
-
-	hash_seq_init(&scan, kept_slots);
-	while ((kept = hash_seq_search(&scan)) != NULL)
-	{
-		if (raft_local_slot_find(NameStr(kept->name)) == NULL)
-			(void) hash_search(kept_slots, &kept->name, HASH_REMOVE, NULL);
-	}
-}
-
 /* --- the process --- */
 
 /* One piece of the keeper's work, for the slot or feed with this name. */
@@ -370,7 +409,10 @@ keep_slots(void)
 
 	start = raft_now();
 	foreach_ptr(const RaftFeed, feed, feeds)
+	{
 		attempt(advance_slot, &feed->name);
+		attempt(check_plugin, &feed->name);
+	}
 	attempt(publish_unserved, NULL);
 	pgstat_report_stat(true);
 	if (feeds == NIL && raft_local_slots() == NIL)

@@ -83,6 +83,35 @@ raft_local_slot_has_consumer(const RaftLocalSlot *slot)
 		(group == NULL || slot->pid != raft_group_worker_pid(group, RAFT_WORKER_KEEPER));
 }
 
+/* Returns true if this element of ReplicationSlotCtl is a slot of the database, and has a consumer. */
+static bool
+is_consumed(ReplicationSlot *shared, Oid database)
+{
+	RaftLocalSlot *slot;
+
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	slot = shared->in_use ? describe(shared) : NULL;
+	LWLockRelease(ReplicationSlotControlLock);
+	return slot != NULL && slot->database == database && raft_local_slot_has_consumer(slot);
+}
+
+bool
+raft_feed_database_has_consumer(Oid database)
+{
+	RaftTime	deadline = raft_deadline_in(EXIT_WAIT_MS);
+	bool		found = false;
+
+	for (int i = 0; i < max_replication_slots && !found; i++)
+	{
+		ReplicationSlot *shared = &ReplicationSlotCtl->replication_slots[i];
+
+		while ((found = is_consumed(shared, database)) && raft_now() < deadline)
+			ConditionVariableTimedSleep(&shared->active_cv, EXIT_WAIT_MS, raft_wait_event("RaftSlot"));
+	}
+	ConditionVariableCancelSleep();
+	return found;
+}
+
 /* The keeper acquires slots in order to advance them, and a consumer must not notice that. */
 bool
 raft_local_slot_acquire(const char *name, bool waits)

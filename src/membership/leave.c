@@ -20,6 +20,7 @@
 #include "membership/all_databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "replication/apply/kinds.h"
 #include "replication/catalog/subscription_hooks.h"
 #include "server/group/database_label.h"
 #include "server/group/startstop.h"
@@ -178,6 +179,8 @@ leave(bool cascade, const RaftCall *others)
 		(void) raft_call_in_other_databases(others);
 	if (raft_preloaded)
 		raft_subscription_hooks->leave(is_last);
+	if (raft_preloaded && !is_last)
+		raft_feed_hooks.drop_local_slots();
 	raft_drop_extension(cascade);
 	raft_note_left();
 	unlabel_other_databases();

@@ -23,6 +23,7 @@
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "provisioning/provisioning.h"
+#include "replication/apply/kinds.h"
 #include "replication/roles/prepared.h"
 #include "server/group/shared.h"
 #include "server/group/startstop.h"
@@ -249,6 +250,11 @@ create_database(const RaftUtility *call, const CreatedbStmt *statement)
 static void
 check_droppable(Oid database)
 {
+	if (raft_feed_hooks.database_has_consumer(database))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("cannot drop a database that has an active logical replication slot"),
+				 errhint("Stop its consumer first.")));
 	if (CountDBSubscriptions(database) > 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),

@@ -24,7 +24,8 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON ra
     EXECUTE FUNCTION raft.refuse_change();
 ALTER TABLE raft.feeds ENABLE ALWAYS TRIGGER refuse_change;
 
-CREATE FUNCTION raft.unserved_slots() RETURNS SETOF name
+CREATE FUNCTION raft.unserved_slots(OUT slot_name name, OUT is_lost boolean, OUT reason text)
+    RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_unserved_slots' LANGUAGE c ROWS 1;
 COMMENT ON FUNCTION raft.unserved_slots()
     IS 'the slots of the group whose changes this node could not deliver as leader';

@@ -253,6 +253,10 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     SELECT CASE slot_type WHEN 'logical' THEN 'logical slot' ELSE 'replication slot' END,
            slot_name, slot_type FROM pg_replication_slots
         WHERE NOT temporary AND coalesce(database = current_database(), true)
+            AND plugin IS DISTINCT FROM 'raft_pg' AND slot_name NOT IN (SELECT name FROM raft.feeds)
+    UNION ALL
+    SELECT CASE WHEN is_lost THEN 'lost slot' ELSE 'unserved slot' END, slot_name, reason
+        FROM raft.unserved_slots()
     UNION ALL
     -- The column exists since PostgreSQL 17.
     SELECT 'failover slot', slot_name, '' FROM pg_replication_slots s
@@ -439,6 +443,8 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
                 ('pending restart', false, 'Its new value takes effect at the next start.'),
                 ('unapplied setting', false, 'It lacks the value of raft_alter_system(): %s.'),
                 ('failover slot', false, 'This slot asks for failover, but stays on its node.'),
+                ('unserved slot', false, '%s'),
+                ('lost slot', true, '%s'),
                 ('changed collation', false, 'Its version has changed from %s.'),
                 ('extension files', false, 'File "%s" is missing.'),
                 ('unbuilt index', false, '%s'),
@@ -526,6 +532,9 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
                  || 'password files, and grant them CONNECT on template1.'),
             (16, 'failing archiver', 'See the log of that server. Its WAL piles up meanwhile.'),
             (16, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
+            (16, 'unserved slot', 'Remove the cause, and let the consumer catch up. If no node can '
+                 || 'serve it any more, drop the slot.'),
+            (16, 'lost slot', 'Drop it, and let its consumer copy all rows again.'),
             (16, 'logical slot', 'Connect its consumer to one node, and drop the slot elsewhere.'),
             (16, 'failover slot', 'Connect its consumer to this node only, with failover = false.'),
             (16, 'shared archive', 'Give each server an archive of its own, with its name in the '

@@ -63,7 +63,7 @@ GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.findings(), raft.fou
 GRANT EXECUTE ON FUNCTION raft.library_version() TO PUBLIC;    -- no secret, like version()
 
 GRANT USAGE ON SCHEMA raft TO pg_monitor;
-GRANT SELECT ON raft.members, raft.tables,
+GRANT SELECT ON raft.members, raft.tables, raft.feeds,
                 @extschema@.pg_stat_raft, @extschema@.pg_stat_raft_replication,
                 @extschema@.raft_cluster, @extschema@.pg_stat_raft_sessions,
                 @extschema@.pg_stat_raft_cluster, @extschema@.pg_stat_raft_history,

@@ -13,6 +13,7 @@
 
 #include "access/xact.h"
 #include "raft/wire/confchange.h"
+#include "replication/apply/kinds.h"
 #include "server/group/startstop.h"
 #include "server/proposal/confchange.h"
 #include "server/tables/node.h"
@@ -131,6 +132,7 @@ raft_node_end_if_removed(RaftNode *node)
 	raft_injection_point("removed");
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
+	raft_feed_hooks.drop_local_slots(); /* before we have an xid, for which the keeper might wait */
 	raft_node_row_set_removed();
 	raft_autostart_stop();
 	raft_group_stop_at_commit();

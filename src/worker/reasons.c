@@ -12,6 +12,7 @@
 
 #include "server/group/control.h"
 #include "server/group/history.h"
+#include "server/group/shared.h"
 #include "worker/node.h"
 
 static const RaftMessage *
@@ -130,6 +131,8 @@ transfer_reason(RaftNode *node, const RaftEvent *event, RaftNodeId successor)
 		return node->status.unavailable;
 	if (node->published.health >= RAFT_LAGGING)
 		return "this node is lagging";
+	if (raft_shared->summary.n_unserved > 0)
+		return "this server cannot serve a logical slot";
 	return peer != NULL && raft_configured_priority(peer->priority) <= raft_priority ?
 		"one server is to lead all groups" : "the other node has a higher priority";
 }

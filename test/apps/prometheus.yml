@@ -98,6 +98,22 @@ tests:
         eval_time: 4m
         exp_samples: [{labels: '{alertname="RaftRepair"}', value: 1}]
 
+  - name: a dead consumer is an alert, but an idle or a busy one is not
+    interval: 15s
+    input_series:
+      - {series: 'sql_raft_node{group_id="g", node="a", col="time"}', values: 0+15x80}
+      - {series: 'sql_raft_slot{group_id="g", node="a", slot="dead", col="confirmed"}', values: 7x80}
+      - {series: 'sql_raft_slot{group_id="g", node="a", slot="dead", col="behind"}', values: 0+1x80}
+      - {series: 'sql_raft_slot{group_id="g", node="a", slot="idle", col="confirmed"}', values: 7x80}
+      - {series: 'sql_raft_slot{group_id="g", node="a", slot="idle", col="behind"}', values: 0x80}
+      - {series: 'sql_raft_slot{group_id="g", node="a", slot="busy", col="confirmed"}', values: 7+1x80}
+      - {series: 'sql_raft_slot{group_id="g", node="a", slot="busy", col="behind"}', values: 9x80}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 14m, exp_samples: []}
+      - expr: count by (alertname, slot) (ALERTS{alertstate="firing"})
+        eval_time: 17m
+        exp_samples: [{labels: '{alertname="RaftConsumerStalled", slot="dead"}', value: 1}]
+
   - name: a database that the exporter does not list has a problem
     interval: 15s
     input_series:

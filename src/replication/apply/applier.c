@@ -333,7 +333,6 @@ load_state(Applier *applier)
 								raft_unbuilt_list() != NIL ? RAFT_INDEXING : RAFT_HEALTHY);
 	if (raft_group_index_health(applier->group) != RAFT_HEALTHY || raft_tasks_read() != NIL)
 		raft_group_want_maintenance(applier->group);
-	raft_feed_hooks.check_keeper(applier->group);
 
 	/*
 	 * Have the maintenance worker analyze all nonempty tables if a Raft snapshot was installed, or
@@ -406,6 +405,7 @@ load_state(Applier *applier)
 	if (applier->reader == NULL)
 		applier->reader = raft_log_reader_create(applier->group->log, applier->group->log_file);
 	applier->loaded = true;
+	raft_feed_hooks.check_keeper(applier->group);
 }
 
 /*

@@ -72,12 +72,14 @@ typedef enum RaftEventsKind
 	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which this one lacks */
 } RaftEventsKind;
 
-/* How the appliers and COMMIT reach src/feed, whose feed.h describes these.  hooks.c sets them. */
+/* How the lower layers reach src/feed, whose feed.h describes these.  hooks.c sets them. */
 typedef struct RaftFeedHooks
 {
 	const RaftKind *kind;
 	void		(*mark) (RaftIndex first, RaftIndex last, RaftEventsKind events);
 	void		(*check_keeper) (RaftGroup *group);
+	void		(*drop_local_slots) (void);
+	bool		(*database_has_consumer) (Oid database);
 } RaftFeedHooks;
 
 extern RaftFeedHooks raft_feed_hooks;

@@ -260,7 +260,9 @@ rename_standbys(Query *query)
 static void
 translate_slots(Query *query)
 {
-	static const char *const names[] = {"plugin", "active", "active_pid", "restart_lsn", "confirmed_flush_lsn"};
+	static const char *const names[] = {
+		"plugin", "temporary", "active", "active_pid", "restart_lsn", "confirmed_flush_lsn"
+	};
 	TargetEntry *first = query->targetList != NIL ? linitial(query->targetList) : NULL;
 	Var		   *slot = first != NULL && IsA(first->expr, Var) ? (Var *) first->expr : NULL;
 

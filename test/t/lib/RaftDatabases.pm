@@ -225,8 +225,10 @@ sub make_witness
 	$self->on_leader('GRANT EXECUTE ON FUNCTION raft.admit TO raft', @others);
 	$self->configure([$name], node => '');
 	$self->start_again($name);
-	$self->execute($name,
-		'CREATE EXTENSION raft_pg; CREATE ROLE raft LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data'
+	$self->execute(
+		$name,
+		q{CREATE EXTENSION raft_pg;
+		CREATE ROLE raft LOGIN REPLICATION BYPASSRLS PASSWORD 'it''s secret' IN ROLE pg_read_all_data}
 	);
 	$self->execute($name,
 		"SELECT raft_join('$name', kind => 'witness', join_to => 'host=127.0.0.1 dbname=postgres user=raft port="

@@ -40,15 +40,20 @@ sub replace
 	return $kept;
 }
 
-# A test: stops a server, and replaces its data directory by what pg_upgrade to the same version makes.
+# A test: stops a server, and replaces its data directory by what pg_upgrade makes.  The version
+# changes only if the server is an "older" one.
 sub upgrade
 {
-	my ($node) = @_;
-	my $new    = $node->data_dir . '.new';
-	my $cwd    = Cwd::getcwd();
+	my ($node)  = @_;
+	my $new     = $node->data_dir . '.new';
+	my $cwd     = Cwd::getcwd();
+	my ($major) = (run_command([qw(initdb --version)]))[0] =~ /(\d+)/;
+
+	# initdb of 18 enables checksums by default, but pg_upgrade cannot add them.
+	my @checksums = $major >= 18 && $node->pg_version->major < 18 ? '--no-data-checksums' : ();
 	{
 		local $ENV{PATH} = "$FindBin::RealBin/../programs:$ENV{PATH}";
-		system_or_bail(qw(initdb -A trust -N --no-locale -E UTF8 -D), $new);
+		system_or_bail(qw(initdb -A trust -N --no-locale -E UTF8 -D), $new, @checksums);
 	}
 	copy($node->data_dir . "/$_", $new) foreach qw(postgresql.conf pg_hba.conf);
 	$node->stop;
@@ -60,6 +65,7 @@ sub upgrade
 		"pg_upgrade works with a member's settings in both directories");
 	chdir $cwd;
 	replace($node, $new);
+	delete $node->{_install_path};
 	return;
 }
 

@@ -1,0 +1,182 @@
+# A slot that a node cannot serve, or that the group has lost, causes an error and never a gap.
+# raft_check() reports it, and the leadership goes to a node that can serve it.  A node that is no
+# longer a member keeps no WAL for slots.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftConsumer;
+use RaftSlots;
+use Test::More;
+
+my $cluster = RaftSlots->new;
+my $leader  = $cluster->start;
+my ($first, $second) = $cluster->others($leader);
+my @all  = $cluster->names;
+my $drop = q{SELECT pg_drop_replication_slot('live')};
+my $lost = qr/^55000: can no longer get changes/;
+
+$cluster->create_slot('live');
+$cluster->insert(1 .. 100);
+$cluster->check_finds('', "raft_check() does not object to the group's slots");
+like($cluster->in_main($leader, $drop), qr/^55000/, 'a slot is not dropped from another database');
+like($cluster->outcome($first, $drop),  qr/^25006/, 'a running follower does not drop its slot');
+
+# --- a node that lacks changes ---
+
+$cluster->execute($first, $_) foreach 'SELECT raft_stop()', $drop;
+$cluster->slots_become([$first], '', 'a stopped node can drop its own slot');
+my $open = $cluster->client($first, dbname => 'template1');
+$open->run('BEGIN', 'SELECT pg_current_xact_id()');
+$cluster->execute($first, 'SELECT raft_start()');
+$cluster->check_finds("$first unserved slot live It has not created.*",
+	'raft_check() reports a node whose new slot waits for a transaction');
+$open->close;
+$cluster->settle;
+$cluster->check_finds(
+	"$first unserved slot live It lacks changes.*",
+	'raft_check() reports the node that lacks changes');
+$cluster->insert(101 .. 200);
+
+# It keeps the leadership for at least ten election timeouts.
+$cluster->lead($first);
+like(
+	$cluster->changes(peek => 'live'),
+	qr/^55000: this node lacks changes/,
+	'a leader that lacks changes raises an error instead of skipping them');
+my $consumer = RaftConsumer->new($cluster, $second);
+$consumer->start('live');
+like(($consumer->read_until('0/1'))[0], qr/^55000/, 'a stream gets that error before any change');
+$consumer->close;
+
+$cluster->configure([$first], election_timeout => '500ms');    # to save time
+ok( $cluster->wait_until(
+		'another leader', sub { ($cluster->is_settled(@all) || $first) ne $first }),
+	'a leader that cannot serve a slot hands over all its groups by itself');
+$cluster->configure([$first], election_timeout => '3s');
+is($cluster->changes(get => 'live'), "@{[1 .. 200]}", 'its successor delivers all changes');
+$cluster->check_finds('', 'the finding ends when the consumer has caught up');
+$cluster->create_slot('dead');
+$cluster->insert(201);
+$cluster->lead($first);
+is($cluster->changes(get => 'live'), '201', 'the node then serves the slot again');
+
+# --- max_slot_wal_keep_size ---
+
+# Has PostgreSQL invalidate the slot "dead" on a node, while the consumer of "live" keeps up.
+sub exceed_limit
+{
+	my ($name) = @_;
+	my $session = $cluster->client($name);
+
+	$session->run('SELECT pg_current_xact_id()', 'SELECT pg_switch_wal()') foreach 1 .. 2;
+	my $lsn = $session->value('SELECT pg_current_wal_lsn()');
+	$cluster->wait_until(
+		'the live slot to advance',
+		sub {
+			$cluster->define(q{SELECT pg_logical_emit_message(true, 'beat', ''), pg_sleep(0.5)});
+			$cluster->changes(get => 'live');
+			$session->value(
+				"SELECT restart_lsn >= '$lsn' FROM pg_replication_slots WHERE slot_name = 'live'")
+			  eq 't';
+		});
+	$session->run(q{ALTER SYSTEM SET max_slot_wal_keep_size = '16MB'}, 'SELECT pg_reload_conf()');
+	return $cluster->wait_until(
+		'the invalidation',
+		sub {
+			$session->run('CHECKPOINT');
+			$cluster->node($name)->log_contains('invalidating .*slot "dead"');
+		});
+}
+
+my ($metric) = slurp_file("$FindBin::RealBin/../../doc/examples/sql_exporter.yml") =~
+  /name: raft_slot\n.*?query: \|(.*?)\n\n/s;
+my $behind =
+  "SET LOCAL ROLE pg_monitor; SELECT concat(string_agg(slot, ' ')) FROM ($metric) m WHERE behind > 0";
+$cluster->becomes([$first], $behind, 'dead',
+	'the shipped metric shows the consumer that is behind');
+$cluster->becomes([$second], $behind, '', "the shipped metric ignores a follower's slots");
+
+exceed_limit($second);
+$cluster->check_finds("$second unserved slot dead It lacks changes.*",
+	'a slot that exceeds max_slot_wal_keep_size only on a follower is not lost');
+exceed_limit($first);
+$cluster->slots_become(
+	\@all,
+	'dead:lost live',
+	'a slot that exceeds max_slot_wal_keep_size on the leader is lost on all nodes');
+$cluster->check_finds('\w lost slot dead .*', 'raft_check() reports a lost slot once');
+$cluster->insert(202);
+$cluster->lead($leader);
+like($cluster->changes(peek => 'dead'), $lost, 'a lost slot stays lost under the next leader');
+is($cluster->changes(get => 'live'), '202', 'the loss of a slot does not harm another');
+$cluster->as_consumer(q{SELECT pg_drop_replication_slot('dead')});
+$cluster->slots_become(\@all, 'live', 'a lost slot can be dropped');
+
+# --- a removed node, and raft_recover() ---
+
+$cluster->in_main($leader, "SELECT raft_remove_node('$second')");
+$cluster->slots_become([$second], '', 'a removed node drops its slots');
+$cluster->set_names($leader, $first);
+$cluster->insert(203);
+$cluster->halt($first, $second);
+$cluster->set_names($leader);
+$cluster->wait_until('the recovery',
+	sub { $cluster->in_main($leader, 'SELECT raft_recover(accept_loss => true)') eq 'ok' });
+$cluster->settle;
+like($cluster->changes(peek => 'live'), $lost, 'no slot continues after raft_recover()');
+$cluster->slots_become([$leader], 'live:lost', 'a slot of the former group keeps no WAL');
+$cluster->as_consumer($drop);
+$cluster->create_slot('live');
+$cluster->insert(204);
+is($cluster->changes(get => 'live'), '204', 'the new group can use the name again');
+
+# The node lacks its slot, as after pg_upgrade.  Its next term begins with an entry.
+$cluster->execute($leader, $_) foreach 'SELECT raft_stop()', $drop, 'SELECT raft_start()';
+$cluster->settle;
+is($cluster->changes(get => 'live'), '',
+	'a node creates a missing slot before it applies an entry');
+
+# --- recovery without the library ---
+
+my $node = $cluster->node($leader);
+
+$cluster->insert(205);
+$cluster->changes(peek => 'live');    # flushes the WAL
+$cluster->halt($leader);
+$node->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
+$node->start;
+is($cluster->value($leader, 'SELECT count(*) FROM item'),
+	205, 'crash recovery with markers and slots does not need the library');
+$node->append_conf('postgresql.conf', q{shared_preload_libraries = 'raft_pg'});
+$node->restart;
+$cluster->settle;
+is($cluster->changes(peek => 'live'), '205', 'with the library, the slot then continues');
+
+# --- uninstalling ---
+
+$consumer = RaftConsumer->new($cluster, $leader);
+$consumer->start('live');
+like(
+	$cluster->in_main($leader, 'DROP DATABASE app WITH (FORCE)'),
+	qr/^55006.*active logical replication slot/,
+	'a database with a connected consumer is not dropped, even by force');
+$cluster->configure([$leader], databases => '');
+$cluster->client($leader)
+  ->run('BEGIN', 'SAVEPOINT s', 'DROP EXTENSION raft_pg', 'ROLLBACK TO s', 'COMMIT');
+$cluster->slots_become([$leader], 'live',
+	'a DROP EXTENSION that is rolled back leaves the slots alone');
+$consumer->close;
+$cluster->wait_leader;
+$consumer = RaftConsumer->new($cluster, $leader);
+is($consumer->start('live') . $cluster->outcome($leader, 'DROP EXTENSION raft_pg'),
+	'okok', 'a consumer does not hold up DROP EXTENSION');
+$node->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
+$node->restart;
+$cluster->slots_become([$leader], 'live:lost', 'the slots are lost with the extension');
+is($cluster->outcome($leader, $drop), 'ok', 'they can be dropped without the library');
+
+done_testing();

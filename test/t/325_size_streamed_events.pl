@@ -212,6 +212,24 @@ $cluster->start_again($leader);
 worker_ends();
 $client = $cluster->client($leader = $cluster->wait_leader);
 same(commit('BEGIN', $change), 'aborted', 'nothing is decoded of what a lost leader has streamed');
+
+# --- events that must wait ---
+
+run(q{CREATE FUNCTION reuse(int) RETURNS bool LANGUAGE sql
+		AS $$INSERT INTO copy VALUES (-1, $1); } . "$change RETURNING false\$\$",
+	q{CREATE TRIGGER a AFTER UPDATE ON copy FOR EACH ROW WHEN (reuse(OLD.code))
+		EXECUTE FUNCTION suppress_redundant_updates_trigger()});
+($follower) = $cluster->others($leader);
+like(join(' ', map { /copy: (\w+)/ } @{ commit('BEGIN; UPDATE copy SET code = 2')->{$follower} }),
+	qr/^DELETE/, 'no events are streamed while another table has a row that is not captured yet');
+
+run(q{CREATE FUNCTION scaled(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+		AS 'BEGIN RETURN $1 * (SELECT factor FROM public.rate); END'},
+	'CREATE TABLE priced (LIKE item); CREATE INDEX ON priced (scaled(id))');
+commit('BEGIN; CREATE TABLE rate AS SELECT 2 AS factor', fill('priced'));
+is( $cluster->client($follower)
+	  ->value('SET enable_seqscan = off; SELECT id FROM priced WHERE scaled(id) = 2'),
+	1, 'events do not overtake the rows of a new table that an index reads');
 is($cluster->differences($leader), '', 'all nodes have the same rows and definitions');
 
 done_testing();

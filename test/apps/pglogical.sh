@@ -5,9 +5,7 @@
 packages="postgresql-$major-pglogical"
 libraries=pglogical
 settings='wal_level = logical'
-if grep -qs output_plugin_libraries "$("$PG_CONFIG" --sharedir)/postgresql.conf.sample"; then
-    settings+=$'\n'"output_plugin_libraries = 'pglogical_output'"
-fi
+allow_plugin pglogical_output
 
 table='CREATE TABLE item (id int PRIMARY KEY, note text)'
 

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * endings.c
- *	  What becomes of a node's slots when the node, the extension or the database goes.
+ *	  What becomes of a node's slots when the node or the extension goes.
  *
  * No keeper would advance them any more, so they would keep WAL for ever.  If the group goes on without
  * this node, they are dropped.  If it ends here, they are invalidated instead: a consumer that missed its

@@ -23,7 +23,6 @@ COMMENT ON COLUMN raft.origins.group_id
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.origins
     EXECUTE FUNCTION raft.refuse_change();
 ALTER TABLE raft.origins ENABLE ALWAYS TRIGGER refuse_change;
-SELECT raft.hide_own_tables();
 
 CREATE FUNCTION raft.origin_create(text) RETURNS oid
     AS 'MODULE_PATHNAME', 'raft_sql_change_origin' LANGUAGE c STRICT;

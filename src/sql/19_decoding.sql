@@ -1,4 +1,4 @@
--- Keeps the tables of the extension out of logical decoding.
+-- Keeps the tables of the extension out of logical decoding.  This must follow all of them.
 
 -- ReorderBufferProcessTXN() skips the rows of a table whose relrewrite is set, taking it for the
 -- transient table of a rewrite.  It would keep the chunks of an unmarked TOAST table, and fail at

@@ -92,6 +92,9 @@ $cluster->as_consumer(q{SELECT pg_drop_replication_slot('more')});
 
 my @plugin_settings = grep { defined $cluster->value($second, "SHOW $_") }
   qw(dynamic_library_path output_plugin_libraries);
+
+# PostgreSQL 18 would not find raft_pg itself without that path.
+shift @plugin_settings if $plain->pg_version->major >= 18;
 foreach my $setting (@plugin_settings)
 {
 	my $session = $cluster->client($second);

@@ -19,7 +19,7 @@ create_item()
 # insert_items node database option...: runs pgbench, and prints the number of commits.
 insert_items()
 {
-    as_user pgbench -n -M prepared -f "$work/item.sql" -h "$work/run" -p "${port[$1]}" \
+    as_user pgbench -n -M prepared -f "$work/${items_script:-item}.sql" -h "$work/run" -p "${port[$1]}" \
         -U postgres "${@:3}" "$2" 2>"$work/pgbench.err" |
         sed -n 's/^number of transactions actually processed: \([0-9]*\).*/\1/p' | grep . ||
         { cat "$work/pgbench.err" >&2; die 'pgbench failed'; }
@@ -53,7 +53,8 @@ commit_instructions()
     echo $((($(session_instructions "$1" 1200) - $(session_instructions "$1" 200)) / 1000))
 }
 
-# A session does the same in a group of any size, so one server under Valgrind is enough.
+# count_instructions [setting...]: a session does the same in a group of any size, so one server under
+# Valgrind is enough.
 count_instructions()
 {
     local database
@@ -61,7 +62,7 @@ count_instructions()
     install_packages valgrind
     create_server alone
     printf '%s\n' "shared_preload_libraries = 'raft_pg'" 'max_connections = 20' 'autovacuum = off' \
-        'log_connections = on' | as_user tee -a "$work/alone/postgresql.conf" >/dev/null
+        'log_connections = on' "$@" | as_user tee -a "$work/alone/postgresql.conf" >/dev/null
     start_server alone
     for database in grouped single; do
         sql alone postgres "CREATE DATABASE $database"

@@ -100,6 +100,15 @@ sub roles
 	  or found(applier => 'a change of roles stays in doubt');
 	$servers->admin($_, 'postgres')->value("SELECT raft_barrier('$RaftCluster::patience s')")
 	  foreach $servers->followers;
+
+	# A follower that has applied DROP ROLE before the other group's DROP OWNED drops the role afterwards.
+	my $roles = 'SELECT count(*) FROM pg_authid';
+	my $count = $leader->value($roles);
+	$servers->cluster->wait_until(
+		'the drop of disabled roles',
+		sub {
+			!grep { $servers->admin($_, 'postgres')->value($roles) > $count } $servers->followers;
+		});
 	return;
 }
 

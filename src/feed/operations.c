@@ -11,27 +11,33 @@
 #include "feed/internal.h"
 
 #include "access/xact.h"
-#include "command/propose/commands.h"
 #include "commands/dbcommands.h"
 #include "miscadmin.h"
+#include "replication/apply/blockers.h"
 #include "server/group/status.h"
+#include "server/proposal/read.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 
-/* Raises an ERROR unless this node leads.  On return, raft.feeds has what earlier leaders did. */
+/*
+ * Raises an ERROR unless this node leads, and waits until it has applied all that the group has committed.
+ *
+ * So raft.feeds has what earlier leaders did, and the WAL has every entry up to an earlier result of
+ * pg_current_wal_lsn().  A consumer that peeks up to that position, and then advances to it, relies on this.
+ */
 static void
 begin_operation(void)
 {
 	RaftGroup  *group = raft_group_require_data("logical decoding");
+	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
 
 	/* PostgreSQL does not release a slot after an error that a subtransaction has caught. */
 	if (MyReplicationSlot != NULL)
 		ReplicationSlotRelease();
-	raft_require_leader(group, raft_deadline_in(raft_wait_timeout_ms));
-	if (!raft_group_has_caught_up(group))
-		(void) raft_barrier(raft_wait_timeout_ms);
+	raft_require_leader(group, deadline);
+	(void) raft_read_barrier_with_locks(group, deadline, raft_check_not_blocking_applier);
 }
 
 /* Returns true if the feed, which may be NULL, exists and is not just left over from a session. */

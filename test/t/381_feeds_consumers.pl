@@ -317,6 +317,40 @@ my $dropper = consumer($first);
 $dropper->send_query('DROP_REPLICATION_SLOT stream WAIT');
 $consumer->close;
 is(RaftDatabases::describe($dropper->answer), 'ok', 'a drop can wait for the consumer');
+
+# A transaction is committed in the log, but waits behind an entry for the applier, which is held.
+my ($advancer, $poller) = (session(), session());
+my $inserter = $cluster->client($leader);
+my $polling  = $poller->value('SELECT pg_backend_pid()');
+my $watcher  = session();
+my @appliers = split ' ',
+  $inserter->value(
+	q{SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}
+  );
+my $current = 'SELECT pg_current_wal_flush_lsn()';
+
+kill 'STOP', @appliers;
+foreach ([ $advancer, "SELECT pg_replication_slot_advance('exported', ($current))" ],
+	[ $inserter, 'INSERT INTO item VALUES (400)' ])
+{
+	my $previous = $watcher->value($current);
+
+	$_->[0]->send_query($_->[1]);
+	$cluster->wait_until('the entry', sub { $watcher->value($current) ne $previous });
+}
+$poller->send_query("SELECT data FROM pg_logical_slot_peek_changes('polled', ($current), NULL)");
+$cluster->wait_until(
+	'the peek to wait or end',
+	sub {
+		$watcher->value(
+			"SELECT count(*) FROM pg_stat_activity WHERE pid = $polling
+			AND query ~ 'peek' AND wait_event_type IN ('Client', 'Extension')");
+	});
+kill 'CONT', @appliers;
+is(ids(map { @$_ } @{ $poller->answer->{rows} }),
+	'400', 'a peek up to the current position has all that an advance to it would pass');
+$_->answer foreach $advancer, $inserter;
+
 $cluster->execute($leader, 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots');
 slots_become('', 'an operator drops slots on all nodes at once');
 is(markers_of(301), 0, 'the markers end with the last slot');

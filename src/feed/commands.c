@@ -311,6 +311,30 @@ execute_comment(const char *comment)
 }
 
 /*
+ * Warns if this query, which PostgreSQL has executed, has dropped a slot with the name of a feed.  The
+ * keeper will create that again.  We cannot drop the feed, since the slot may have been another one.
+ */
+static void
+warn_if_feed_remains(const char *query)
+{
+	const Command *command = find_command(query);
+	MemoryContext context = CurrentMemoryContext;
+	const char *name;
+
+	if (command == NULL || command->execute != drop_slot || raft_my_group() == NULL)
+		return;
+	name = castNode(DropReplicationSlotCmd, raft_parse_replication_command(query))->slotname;
+	StartTransactionCommand();
+	if (raft_feed_find(name) != NULL)
+		ereport(WARNING,
+				(errmsg("the Raft group still has replication slot \"%s\"", name),
+				 errdetail("Only this node's slot of that name was dropped."),
+				 errhint("Call pg_drop_replication_slot() on the leader.")));
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(context);
+}
+
+/*
  * Sees the type of each message to the client, and returns true if that is not to be sent.  A WAL sender
  * describes a row while it has a logical slot only at the end of CreateReplicationSlot().
  */
@@ -319,6 +343,8 @@ intercept_message(char type)
 {
 	if (type == 'T' && MyReplicationSlot != NULL && SlotIsLogical(MyReplicationSlot))
 		raft_feed_warn_local(NameStr(MyReplicationSlot->data.name));
+	if (type == 'C' && debug_query_string != NULL)
+		warn_if_feed_remains(debug_query_string);
 	if (type != 'I' || !raft_relay_is_from_follower() || debug_query_string == NULL ||
 		strncmp(debug_query_string, COMMENT, strlen(COMMENT)) != 0)
 		return false;

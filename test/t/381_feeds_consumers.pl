@@ -351,6 +351,14 @@ is(ids(map { @$_ } @{ $poller->answer->{rows} }),
 	'400', 'a peek up to the current position has all that an advance to it would pass');
 $_->answer foreach $advancer, $inserter;
 
+$other = consumer($former, user => 'other');
+$other->{notices} = [];
+$other->run('DROP_REPLICATION_SLOT used WAIT');
+like(
+	"@{$other->{notices}}",
+	qr/WARNING.*still has/,
+	'another role learns that it has only dropped a copy');
+
 $cluster->execute($leader, 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots');
 slots_become('', 'an operator drops slots on all nodes at once');
 is(markers_of(301), 0, 'the markers end with the last slot');

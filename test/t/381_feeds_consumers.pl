@@ -16,8 +16,7 @@ my $cluster = RaftDatabases->new(
 		wal_level                  => 'logical',
 		max_wal_senders            => 10,
 		max_replication_slots      => 10,
-		'raft_pg.election_timeout' => '4s',
-		'raft_pg.position_roles'   => 'feed' });
+		'raft_pg.election_timeout' => '4s' });
 my $leader = $cluster->start;
 my ($first, $second) = $cluster->others($leader);
 
@@ -26,6 +25,14 @@ $cluster->define(
 	CREATE ROLE other LOGIN REPLICATION; CREATE ROLE reader LOGIN IN ROLE feed;
 	CREATE TABLE item (id int PRIMARY KEY); CREATE TABLE note (id serial);
 	CREATE PUBLICATION items FOR TABLE item});
+$cluster->in_database(
+	postgres => sub {
+		$cluster->on_leader(q{SELECT raft_alter_system('raft_pg.position_roles', 'feed')});
+	});
+$cluster->becomes(
+	[ $cluster->names ],
+	'SHOW raft_pg.position_roles',
+	'feed', 'listing a consumer needs no restart');
 
 sub consumer { return RaftConsumer->new($cluster, @_); }
 sub session  { return $cluster->client($_[0] // $leader, user => 'feed'); }

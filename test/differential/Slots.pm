@@ -25,10 +25,10 @@ my $identifier = qr/(?:"[^"]*")++|\w++/;
 my $table_name = qr/$identifier\.$identifier/;
 my $column     = qr/ ($identifier)\[(?:"[^"]*"|[^"])*?\]:(B?(?:'[^']*')++|\S+)/;
 
-# Returns each table's name, its OID, and something that DDL and TRUNCATE change.
+# Returns each table's name, its OID, something that DDL and TRUNCATE change, and its persistence.
 my $list_tables = q{SELECT c.oid::regclass, c.oid, concat(c.xmin,
 		ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum),
-		ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid ORDER BY indexrelid))
+		ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid ORDER BY indexrelid)), relpersistence
 	FROM pg_class c WHERE c.oid >= 16384 AND relkind = 'r' AND relpersistence <> 't'};
 
 # Runs a seed's script with slots, and returns the finding, if any.  It ends with a transfer, so that a
@@ -99,7 +99,7 @@ sub end_step
 	my %now     = (
 		term   => $self->term,
 		tables => {
-			map { $_->[0] => { oid => $_->[1], version => $_->[2] } }
+			map { $_->[0] => { oid => $_->[1], version => $_->[2], is_logged => $_->[3] eq 'p' } }
 			  @{ $servers->admin('plain')->query($list_tables)->{rows} } });
 
 	delete $self->{sessions} if $self->{last} && $self->{last}{term} != $now{term};
@@ -248,7 +248,7 @@ sub compare_step
 
 	$Trial::counts{ $is_own ? 'events of the same leader' : 'events of an earlier leader' } +=
 	  @{ $lines{plain} };
-	compare_balances($step, grep { !$is_exact->($_) } sort keys %$after);
+	compare_balances($step, grep { $after->{$_}{is_logged} && !$is_exact->($_) } sort keys %$after);
 	return Checks::same_lines('events', map { $_ => $lines{$_} } qw(plain group));
 }
 

@@ -272,7 +272,7 @@ check_slot(const NameData *name)
 	if (feed != NULL && feed->is_lost)
 		raft_replication_slot_invalidate();
 	else if (feed != NULL && slot->is_invalid && term != 0 && find_kept(name)->valid_in == term)
-		(void) raft_feed_change(feed, RAFT_FEED_LOSE, InvalidXLogRecPtr);
+		(void) raft_feed_propose(feed, RAFT_FEED_LOSE, InvalidXLogRecPtr, RAFT_WAIT_APPLIED);
 	else if (feed == NULL || slot->is_invalid)
 		raft_replication_slot_drop();
 }
@@ -287,7 +287,7 @@ check_feed(const NameData *name)
 	if (feed == NULL || (slot != NULL && !slot->is_persistent))
 		return;
 	if (feed->is_temporary && leading_term() != 0)
-		(void) raft_feed_change(feed, RAFT_FEED_ABANDON, InvalidXLogRecPtr);
+		(void) raft_feed_propose(feed, RAFT_FEED_ABANDON, InvalidXLogRecPtr, RAFT_WAIT_APPLIED);
 	else if (!raft_local_slot_is_ours(slot) && (raft_keeps_events() || !feed->is_lost))
 		create_slot(feed);
 }

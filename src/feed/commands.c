@@ -3,10 +3,11 @@
  * commands.c
  *	  Executes the commands of the replication protocol for feeds.
  *
- * PostgreSQL has no hook for these commands.  So a consumer's connection is always relayed, even by the
- * leader to itself, and the relay turns them into SQL comments.  The WAL sender finds an empty query, and
- * when it is about to say so, we execute the command.  It is then in the same state as for a command of its
- * own: no transaction is open, unless the client has begun one, and no MVCC snapshot was taken.
+ * PostgreSQL has no hook for these commands.  So a consumer's connection is always relayed, even by
+ * the leader to itself, and the relay turns them into SQL comments.  The WAL sender finds an empty
+ * query, and when it is about to say so, we execute the command.  It is then in the same state as
+ * for a command of its own: no transaction is open, unless the client has begun one, and no MVCC
+ * snapshot was taken.
  *
  *-------------------------------------------------------------------------
  */
@@ -114,9 +115,11 @@ snapshot_action(const List *options)
 	{
 		if (strcmp(option->defname, "snapshot") == 0)
 			action = defGetString(option);
-		else if (strcmp(option->defname, "two_phase") != 0 && strcmp(option->defname, "failover") != 0)
+		else if (strcmp(option->defname, "two_phase") != 0 &&
+				 strcmp(option->defname, "failover") != 0)
 			ereport(ERROR,
-					(errcode(ERRCODE_SYNTAX_ERROR), errmsg("unrecognized option \"%s\"", option->defname)));
+					(errcode(ERRCODE_SYNTAX_ERROR),
+					 errmsg("unrecognized option \"%s\"", option->defname)));
 	}
 	if (strcmp(action, "nothing") == 0)
 		return CRS_NOEXPORT_SNAPSHOT;
@@ -129,7 +132,8 @@ snapshot_action(const List *options)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("unrecognized value for option \"snapshot\": \"%s\"", action)));
-	if (!IsTransactionBlock() || IsSubTransaction() || XactIsoLevel != XACT_REPEATABLE_READ || FirstSnapshotSet)
+	if (!IsTransactionBlock() || IsSubTransaction() || XactIsoLevel != XACT_REPEATABLE_READ ||
+		FirstSnapshotSet)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_TRANSACTION_STATE),
 				 errmsg("only a REPEATABLE READ transaction that has just begun can use the snapshot of a slot")));
@@ -261,7 +265,8 @@ raft_feed_filter_commands(StringInfo in, StringInfo out)
 			ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid message length")));
 		if (length >= (uint32) in->len)
 			break;
-		if (message[0] == 'Q' && length >= HEADER && message[length] == '\0' && find_command(message + HEADER))
+		if (message[0] == 'Q' && length >= HEADER && message[length] == '\0' &&
+			find_command(message + HEADER))
 			append_comment(out, message + HEADER);
 		else
 			pq_sendbytes(out, message, length + 1);
@@ -304,15 +309,17 @@ execute_comment(const char *comment)
 			(errmsg("received replication command: %s", query->data)));
 
 	/* In a failed transaction, PostgreSQL raises the error. */
-	if (IsAbortedTransactionBlockState() || !command->execute(raft_parse_replication_command(query->data)))
+	if (IsAbortedTransactionBlockState() ||
+		!command->execute(raft_parse_replication_command(query->data)))
 		return exec_replication_command(query->data);
 	EndReplicationCommand(command->keyword);
 	return true;
 }
 
 /*
- * Warns if this query, which PostgreSQL has executed, has dropped a slot with the name of a feed.  The
- * keeper will create that again.  We cannot drop the feed, since the slot may have been another one.
+ * Warns if this query, which PostgreSQL has executed, has dropped a slot with the name of a feed.
+ * The keeper will create that again.  We cannot drop the feed, since the slot may have been another
+ * one.
  */
 static void
 warn_if_feed_remains(const char *query)
@@ -335,8 +342,8 @@ warn_if_feed_remains(const char *query)
 }
 
 /*
- * Sees the type of each message to the client, and returns true if that is not to be sent.  A WAL sender
- * describes a row while it has a logical slot only at the end of CreateReplicationSlot().
+ * Sees the type of each message to the client, and returns true if that is not to be sent.  A WAL
+ * sender describes a row while it has a logical slot only at the end of CreateReplicationSlot().
  */
 static bool
 intercept_message(char type)

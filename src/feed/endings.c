@@ -3,9 +3,10 @@
  * endings.c
  *	  What becomes of a node's slots when the node or the extension goes.
  *
- * No keeper would advance them any more, so they would keep WAL for ever.  If the group goes on without
- * this node, they are dropped.  If it ends here, they are invalidated instead: a consumer that missed its
- * slot might create it again, and PostgreSQL would skip all changes before its position, which is no LSN.
+ * No keeper would advance them any more, so they would keep WAL for ever.  If the group goes on
+ * without this node, they are dropped.  If it ends here, they are invalidated instead: a consumer
+ * that missed its slot might create it again, and PostgreSQL would skip all changes before its
+ * position, which is no LSN.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,7 +20,10 @@
 #include "storage/lmgr.h"
 #include "util/pg_private.h"
 
-/* The OID of our extension if the current transaction has dropped it, perhaps in an aborted savepoint. */
+/*
+ * The OID of our extension if the current transaction has dropped it, perhaps in an aborted
+ * savepoint.
+ */
 static Oid	dropped_extension = InvalidOid;
 
 void
@@ -29,8 +33,8 @@ raft_local_slots_lock(void)
 }
 
 /*
- * Drops or invalidates the slots.  Their consumers are terminated, as by InvalidatePossiblyObsoleteSlot():
- * they may be waiting for our locks.
+ * Drops or invalidates the slots.  Their consumers are terminated, as by
+ * InvalidatePossiblyObsoleteSlot(): they may be waiting for our locks.
  */
 static void
 end_slots(bool drops)

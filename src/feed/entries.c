@@ -3,8 +3,8 @@
  * entries.c
  *	  The table raft.feeds, and the log entries that change it.
  *
- * These are entries of their own, and no transactions, because a change of a slot cannot be rolled back,
- * and is allowed in a read-only transaction.
+ * These are entries of their own, and no transactions, because a change of a slot cannot be rolled
+ * back, and is allowed in a read-only transaction.
  *
  *-------------------------------------------------------------------------
  */
@@ -74,7 +74,8 @@ raft_feeds_read(void)
 		feed->reached = DatumGetUInt64(values[FEED_REACHED]);
 		feed->is_temporary = DatumGetBool(values[FEED_IS_TEMPORARY]);
 		feed->is_lost = DatumGetBool(values[FEED_IS_LOST]) ||
-			(group != NULL && memcmp(DatumGetUUIDP(values[FEED_GROUP]), group->group_id, UUID_LEN) != 0);
+			(group != NULL &&
+			 memcmp(DatumGetUUIDP(values[FEED_GROUP]), group->group_id, UUID_LEN) != 0);
 		feeds = lappend(feeds, feed);
 	}
 	table_close(table, AccessShareLock);
@@ -95,7 +96,8 @@ raft_feed_find(const char *name)
 /* --- proposing --- */
 
 RaftProposalResult
-raft_feed_propose(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position, RaftWaitMode mode)
+raft_feed_propose(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position,
+				  RaftWaitMode mode)
 {
 	RaftGroup  *group = raft_group_require();
 	StringInfo	data = makeStringInfo();
@@ -106,7 +108,8 @@ raft_feed_propose(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr positi
 	pq_sendint64(data, position);
 	pq_sendbytes(data, (const char *) group->group_id, UUID_LEN);
 	appendStringInfo(data, "%s%c%s%c", NameStr(feed->name), '\0', NameStr(feed->plugin), '\0');
-	raft_propose(group, RAFT_ENTRY_FEED, data->data, data->len, mode, raft_wait_timeout_ms, &result);
+	raft_propose(group, RAFT_ENTRY_FEED, data->data, data->len, mode, raft_wait_timeout_ms,
+				 &result);
 	return result;
 }
 
@@ -137,8 +140,8 @@ decode_change(const RaftEntry *entry)
 }
 
 /*
- * Updates the values of any row of raft.feeds for the entry at "index".  Returns false if the row is
- * to be deleted.
+ * Updates the values of any row of raft.feeds for the entry at "index".  Returns false if the row
+ * is to be deleted.
  *
  * No consumer needs this entry itself, so all feeds that have reached it pass it.  Otherwise each
  * confirmation would call for another.  Their confirmed positions stay, because some consumers take
@@ -152,7 +155,8 @@ change_row(Datum *values, const Change *change, RaftIndex index)
 	XLogRecPtr	confirmed = DatumGetLSN(values[FEED_CONFIRMED]);
 	RaftIndex	reached = DatumGetUInt64(values[FEED_REACHED]);
 
-	if (change->action == RAFT_FEED_CREATE ? has_name : is_meant && change->action == RAFT_FEED_ABANDON)
+	if (change->action == RAFT_FEED_CREATE ? has_name :
+		is_meant && change->action == RAFT_FEED_ABANDON)
 	{
 		if (DatumGetBool(values[FEED_IS_TEMPORARY]))
 			return false;
@@ -208,14 +212,16 @@ execute_change(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 }
 
 /*
- * Tells the keeper that a feed has come or gone.  A slot decodes only what commits after its creation,
- * so the applier waits for that of a new feed, unless a session of this leader has made it.
+ * Tells the keeper that a feed has come or gone.  A slot decodes only what commits after its
+ * creation, so the applier waits for that of a new feed, unless a session of this leader has made
+ * it.
  */
 static void
 after_change(RaftGroup *group, RaftIndex index, const RaftBatchEntry *item)
 {
 	RaftFeedAction action = decode_change(&item->entry).action;
-	bool		is_own = raft_group_role(group) == RAFT_LEADER && raft_group_term(group) == item->entry.term;
+	bool		is_own = raft_group_role(group) == RAFT_LEADER &&
+		raft_group_term(group) == item->entry.term;
 
 	raft_assert(!IsTransactionState()); /* the new slot would wait for us */
 	if (action != RAFT_FEED_ADVANCE && action != RAFT_FEED_CONSUME)

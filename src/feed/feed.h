@@ -26,8 +26,8 @@ extern const RaftGroupPart raft_unserved_part;
 extern void raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events);
 
 /*
- * Starts or wakes the keeper if the database has feeds or their slots, and gives it time to create those
- * that are missing.  For the applier, outside a transaction.
+ * Starts or wakes the keeper if the database has feeds or their slots, and gives it time to create
+ * those that are missing.  For the applier, outside a transaction.
  */
 extern void raft_feed_check_keeper(RaftGroup *group);
 
@@ -38,7 +38,9 @@ extern void raft_feed_drop_local_slots(void);
 extern void raft_feed_object_dropped(Oid class_id, Oid object_id);
 extern void raft_feed_xact_event(XactEvent event);
 
-/* Returns true if a process other than the keeper goes on using any logical slot of the database. */
+/*
+ * Returns true if a process other than the keeper goes on using any logical slot of the database.
+ */
 extern bool raft_feed_database_has_consumer(Oid database);
 
 /* Makes a logical WAL sender execute the commands for feeds.  Called for each login. */

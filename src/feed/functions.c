@@ -3,8 +3,8 @@
  * functions.c
  *	  Replacements of pg_create_logical_replication_slot() and the other SQL functions for slots.
  *
- * The planner calls these for every role (writeset/builtin_functions.c).  They work on feeds for a role
- * that sees positions, and otherwise call the original.
+ * The planner calls these for every role (writeset/builtin_functions.c).  They work on feeds for a
+ * role that sees positions, and otherwise call the original.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,7 +27,9 @@ RAFT_SQL_FUNCTION(raft_sql_advance_slot);
 RAFT_SQL_FUNCTION(raft_sql_get_changes);
 RAFT_SQL_FUNCTION(raft_sql_peek_changes);
 
-/* Releases the acquired slot, and returns the row of its name, the first argument, and a position. */
+/*
+ * Releases the acquired slot, and returns the row of its name, the first argument, and a position.
+ */
 static Datum
 release_slot(FunctionCallInfo fcinfo, XLogRecPtr position)
 {
@@ -56,8 +58,8 @@ raft_sql_create_slot(PG_FUNCTION_ARGS)
 		return result;
 	}
 	CheckSlotPermissions();
-	FreeDecodingContext(raft_feed_create(name, NameStr(*PG_GETARG_NAME(1)), PG_GETARG_BOOL(2), false,
-										 &position));
+	FreeDecodingContext(raft_feed_create(name, NameStr(*PG_GETARG_NAME(1)), PG_GETARG_BOOL(2),
+										 false, &position));
 	return release_slot(fcinfo, position);
 }
 
@@ -74,7 +76,9 @@ raft_sql_drop_slot(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
-/* Replaces pg_replication_slot_advance().  A role must not mix positions with this server's LSNs. */
+/*
+ * Replaces pg_replication_slot_advance().  A role must not mix positions with this server's LSNs.
+ */
 Datum
 raft_sql_advance_slot(PG_FUNCTION_ARGS)
 {
@@ -120,7 +124,9 @@ write_row(RaftFeedReader *reader, StringInfo data, TransactionId xid, bool is_la
 {
 	RowReader  *rows = (RowReader *) reader;
 	text	   *copy = cstring_to_text_with_len(data->data, data->len);
-	Datum		values[] = {LSNGetDatum(reader->position), TransactionIdGetDatum(xid), PointerGetDatum(copy)};
+	Datum		values[] = {
+		LSNGetDatum(reader->position), TransactionIdGetDatum(xid), PointerGetDatum(copy)
+	};
 	bool		nulls[lengthof(values)] = {false};
 
 	tuplestore_putvalues(rows->result->setResult, rows->result->setDesc, values, nulls);
@@ -140,7 +146,8 @@ read_rows(RaftFeedReader *reader)
 		reader->context->options.output_type !=OUTPUT_PLUGIN_TEXTUAL_OUTPUT)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("output plugin \"%s\" produces binary output", NameStr(reader->feed.plugin)),
+				 errmsg("output plugin \"%s\" produces binary output",
+						NameStr(reader->feed.plugin)),
 				 errhint("Use the function for binary changes.")));
 	while (result == RAFT_READ_RECORD && rows->rows_left > 0 && reader->done < reader->until)
 		result = raft_reader_next(reader);
@@ -160,7 +167,8 @@ parse_options(ArrayType *array)
 	deconstruct_array(array, TEXTOID, -1, false, TYPALIGN_INT, &words, NULL, &n);
 	if (n % 2 != 0)
 		ereport(ERROR,
-				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED), errmsg("each option needs a name and a value")));
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("each option needs a name and a value")));
 	for (int i = 0; i < n; i += 2)
 		options = lappend(options, makeDefElem(TextDatumGetCString(words[i]),
 											   (Node *) makeString(TextDatumGetCString(words[i + 1])), -1));
@@ -168,8 +176,8 @@ parse_options(ArrayType *array)
 }
 
 /*
- * Advances the feed over what was read.  If the outcome of that is unknown, the client must get the rows
- * all the same: they may then come again, but an error could lose them.
+ * Advances the feed over what was read.  If the outcome of that is unknown, the client must get the
+ * rows all the same: they may then come again, but an error could lose them.
  */
 static void
 consume(const RaftFeedReader *reader)
@@ -177,7 +185,8 @@ consume(const RaftFeedReader *reader)
 	RaftProposalResult result;
 
 	raft_client_protect_result();
-	result = raft_feed_propose(&reader->feed, reader->done < reader->until ? RAFT_FEED_CONSUME : RAFT_FEED_ADVANCE,
+	result = raft_feed_propose(&reader->feed,
+							   reader->done < reader->until ? RAFT_FEED_CONSUME : RAFT_FEED_ADVANCE,
 							   raft_position_of(reader->done), RAFT_WAIT_APPLIED);
 	if (!raft_outcome_handed_over(result.outcome))
 		raft_proposal_check(raft_group_require(), &result);

@@ -125,8 +125,8 @@ typedef enum RaftReadResult
 } RaftReadResult;
 
 /*
- * Sets up the reader for all that this node has applied, calls body(reader), and cleans up.  Needs a
- * transaction.  "body" may end that if the current memory context outlives it.
+ * Sets up the reader for all that this node has applied, calls body(reader), and cleans up.  Needs
+ * a transaction.  "body" may end that if the current memory context outlives it.
  */
 extern void raft_reader_run(RaftFeedReader *reader, void (*body) (RaftFeedReader *reader));
 
@@ -147,7 +147,9 @@ pg_noreturn extern void raft_reader_report_gap(const RaftFeedReader *reader);
 /* Raises an ERROR unless the library exists, and may be used as an output plugin. */
 extern void raft_plugin_check(const char *name);
 
-/* Returns the context that passes the acquired slot's changes through the plugin to reader->write. */
+/*
+ * Returns the context that passes the acquired slot's changes through the plugin to reader->write.
+ */
 extern LogicalDecodingContext *raft_plugin_start(RaftFeedReader *reader);
 
 /* Lets PostgreSQL load our library as an output plugin, until AtEOXact_GUC() with the result. */
@@ -180,8 +182,8 @@ extern bool raft_local_slot_is_ours(const RaftLocalSlot *slot);
 extern bool raft_local_slot_has_consumer(const RaftLocalSlot *slot);
 
 /*
- * Acquires one of raft_local_slots(), or returns false if none has this name.  If a consumer keeps it,
- * raises ERROR 55006, or with "waits" waits for that.
+ * Acquires one of raft_local_slots(), or returns false if none has this name.  If a consumer keeps
+ * it, raises ERROR 55006, or with "waits" waits for that.
  */
 extern bool raft_local_slot_acquire(const char *name, bool waits);
 
@@ -221,16 +223,16 @@ extern void raft_local_slots_lock(void);
 /* --- operations.c: these need a transaction, and raise ERROR 25006 on a follower --- */
 
 /*
- * Creates a feed, and sets *position to its first position.  Leaves its slot acquired, and returns the
- * result of raft_local_slot_initialize(), whose snapshot has exactly the entries up to there.
+ * Creates a feed, and sets *position to its first position.  Leaves its slot acquired, and returns
+ * the result of raft_local_slot_initialize(), whose snapshot has exactly the entries up to there.
  */
 extern LogicalDecodingContext *raft_feed_create(const char *name, const char *plugin,
 												bool is_temporary, bool has_snapshot,
 												XLogRecPtr *position);
 
 /*
- * Acquires the slot of a feed, and returns the feed.  Raises an ERROR if that does not exist (42704),
- * is in use (55006), or is lost or has no slot here (55000).
+ * Acquires the slot of a feed, and returns the feed.  Raises an ERROR if that does not exist
+ * (42704), is in use (55006), or is lost or has no slot here (55000).
  */
 extern RaftFeed *raft_feed_acquire(const char *name);
 
@@ -242,7 +244,9 @@ extern void raft_feed_warn_local(const char *name);
 
 /* --- stream.c --- */
 
-/* Executes START_REPLICATION for a feed, until the consumer ends the stream.  Needs no transaction. */
+/*
+ * Executes START_REPLICATION for a feed, until the consumer ends the stream.  Needs no transaction.
+ */
 extern void raft_feed_stream(const StartReplicationCmd *command);
 
 #endif							/* RAFT_FEED_INTERNAL_H */

@@ -3,9 +3,10 @@
  * keeper.c
  *	  The worker that makes a node's slots agree with raft.feeds.
  *
- * It creates and drops them, and advances each as far as the group knows its consumer to be.  In doing so
- * it learns which feeds this node could not serve.  These lower the server's priority, so the leadership
- * goes to another node.  On the leader, it also decides that a feed is lost or was abandoned.
+ * It creates and drops them, and advances each as far as the group knows its consumer to be.  In
+ * doing so it learns which feeds this node could not serve.  These lower the server's priority, so
+ * the leadership goes to another node.  On the leader, it also decides that a feed is lost or was
+ * abandoned.
  *
  * It starts with the database's first feed.  What it remembers only saves work.
  *
@@ -29,8 +30,8 @@
 #include "utils/snapmgr.h"
 
 /*
- * Each advance reads the WAL from the slot's restart_lsn again, which a long transaction holds back.
- * So the keeper pauses for PAUSE_FACTOR times as long as it has worked, within these limits.
+ * Each advance reads the WAL from the slot's restart_lsn again, which a long transaction holds
+ * back.  So the keeper pauses for PAUSE_FACTOR times as long as it has worked, within these limits.
  */
 #define MIN_PAUSE_MS		2000
 #define MAX_PAUSE_MS		30000
@@ -65,8 +66,8 @@ static RaftGroup *group;
 /* --- for other processes --- */
 
 /*
- * The parallel applier's transaction would hold up the slot until we have applied its commit.  If we
- * give up, this node merely cannot serve the feed until its consumer has advanced.
+ * The parallel applier's transaction would hold up the slot until we have applied its commit.  If
+ * we give up, this node merely cannot serve the feed until its consumer has advanced.
  */
 void
 raft_keeper_request(RaftGroup *own, bool waits)
@@ -76,7 +77,8 @@ raft_keeper_request(RaftGroup *own, bool waits)
 
 	while (waits && raft_group_keeper_served(own) != request && raft_now() < deadline)
 	{
-		if (ConditionVariableTimedSleep(&own->applied_cv, BLOCKED_WAIT_MS / 10, raft_wait_event("RaftSlot")) &&
+		if (ConditionVariableTimedSleep(&own->applied_cv, BLOCKED_WAIT_MS / 10,
+										raft_wait_event("RaftSlot")) &&
 			raft_blocking_pids(raft_group_worker_pid(own, RAFT_WORKER_KEEPER)) != NIL)
 		{
 			raft_parallel_stop(NULL);
@@ -87,8 +89,8 @@ raft_keeper_request(RaftGroup *own, bool waits)
 }
 
 /*
- * A node lacks slots after its first Raft snapshot, a base backup or pg_upgrade.  If it gets them before
- * its next entry, it can serve the consumers that have all earlier ones.
+ * A node lacks slots after its first Raft snapshot, a base backup or pg_upgrade.  If it gets them
+ * before its next entry, it can serve the consumers that have all earlier ones.
  */
 void
 raft_feed_check_keeper(RaftGroup *own)
@@ -133,7 +135,10 @@ find_kept(const NameData *name)
 	return kept;
 }
 
-/* Notes whether a feed's plugin can be loaded.  If not, raises the ERROR that its consumer would get. */
+/*
+ * Notes whether a feed's plugin can be loaded.  If not, raises the ERROR that its consumer would
+ * get.
+ */
 static void
 check_plugin(const NameData *name)
 {
@@ -147,9 +152,9 @@ check_plugin(const NameData *name)
 }
 
 /*
- * Returns why this node could not serve a feed.  We read no further than the consumer's next entry, but a
- * later gap can only be that of a Raft snapshot.  A temporary feed may become permanent while we wait in
- * create_slot(), so its missing slot counts on a follower.
+ * Returns why this node could not serve a feed.  We read no further than the consumer's next entry,
+ * but a later gap can only be that of a Raft snapshot.  A temporary feed may become permanent while
+ * we wait in create_slot(), so its missing slot counts on a follower.
  */
 static RaftFeedProblem
 find_problem(const RaftFeed *feed)
@@ -157,7 +162,8 @@ find_problem(const RaftFeed *feed)
 	const RaftLocalSlot *slot = raft_local_slot_find(NameStr(feed->name));
 	RaftInstalled installed = {0};
 
-	if (feed->is_lost || (feed->is_temporary && (slot != NULL || raft_group_role(group) == RAFT_LEADER)))
+	if (feed->is_lost ||
+		(feed->is_temporary && (slot != NULL || raft_group_role(group) == RAFT_LEADER)))
 		return RAFT_FEED_SERVED;
 	if (!raft_keeps_events())
 		return RAFT_FEED_LOW_WAL_LEVEL;
@@ -166,7 +172,8 @@ find_problem(const RaftFeed *feed)
 	if (find_kept(&feed->name)->lacks_plugin)
 		return RAFT_FEED_NO_PLUGIN;
 	(void) raft_installed_read(&installed);
-	return find_kept(&feed->name)->has_gap || installed.index > feed->reached ? RAFT_FEED_GAP : RAFT_FEED_SERVED;
+	return find_kept(&feed->name)->has_gap || installed.index > feed->reached ?
+		RAFT_FEED_GAP : RAFT_FEED_SERVED;
 }
 
 /* Publishes the feeds that this node could not serve, and forgets the slots that are gone. */
@@ -205,8 +212,8 @@ find_source(const RaftFeed *feed)
 	{
 		const RaftFeed *other = raft_feed_find(NameStr(slot->name));
 
-		if (other != NULL && other->reached <= feed->reached && slot->is_persistent && !slot->is_invalid &&
-			slot->confirmed + MAX_COPY_LAG > raft_wal_end() &&
+		if (other != NULL && other->reached <= feed->reached && slot->is_persistent &&
+			!slot->is_invalid && slot->confirmed + MAX_COPY_LAG > raft_wal_end() &&
 			(best == NULL || slot->confirmed > best->confirmed))
 			best = slot;
 	}
@@ -215,7 +222,8 @@ find_source(const RaftFeed *feed)
 
 /*
  * Creates the slot for a feed, if possible as a copy, which need not wait for transactions.  A lost
- * feed gets one too, or its consumer would miss it in pg_replication_slots, and start anew unnoticed.
+ * feed gets one too, or its consumer would miss it in pg_replication_slots, and start anew
+ * unnoticed.
  */
 static void
 create_slot(const RaftFeed *feed)
@@ -231,8 +239,8 @@ create_slot(const RaftFeed *feed)
 	{
 		int			level = raft_plugin_allow();
 
-		(void) OidFunctionCall2(F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME, NameGetDatum(&source->name),
-								NameGetDatum(&feed->name));
+		(void) OidFunctionCall2(F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME,
+								NameGetDatum(&source->name), NameGetDatum(&feed->name));
 		AtEOXact_GUC(true, level);
 		return;
 	}
@@ -244,11 +252,12 @@ create_slot(const RaftFeed *feed)
 }
 
 /*
- * Drops or invalidates an existing slot if its feed calls for that.  On the leader, a session may be
- * creating a feed of this name, so only what we read after acquiring the slot counts.
+ * Drops or invalidates an existing slot if its feed calls for that.  On the leader, a session may
+ * be creating a feed of this name, so only what we read after acquiring the slot counts.
  *
- * If PostgreSQL invalidates the slot of the leader, the feed is lost, as on one server.  A follower may
- * merely have had more WAL, so it gets a new slot, and serves again when the consumer is past that.
+ * If PostgreSQL invalidates the slot of the leader, the feed is lost, as on one server.  A follower
+ * may merely have had more WAL, so it gets a new slot, and serves again when the consumer is past
+ * that.
  */
 static void
 check_slot(const NameData *name)
@@ -321,8 +330,9 @@ read_confirmed(RaftFeedReader *reader)
 }
 
 /*
- * Advances a feed's slot, unless a consumer is reading it, which then does that.  Decoding can restart
- * only at a record of LogStandbySnapshot(), and PostgreSQL writes one just every 15 seconds.
+ * Advances a feed's slot, unless a consumer is reading it, which then does that.  Decoding can
+ * restart only at a record of LogStandbySnapshot(), and PostgreSQL writes one just every 15
+ * seconds.
  */
 static void
 advance_slot(const NameData *name)
@@ -381,7 +391,8 @@ attempt(void (*function) (const NameData *name), const NameData *name)
 		error->sqlerrcode != ERRCODE_UNDEFINED_OBJECT && raft_log_throttle_due(&throttle, "keeper"))
 		ereport(WARNING,
 				(errcode(error->sqlerrcode),
-				 errmsg("could not keep the replication slots of the Raft group: %s", error->message),
+				 errmsg("could not keep the replication slots of the Raft group: %s",
+						error->message),
 				 error->hint != NULL ? errhint("%s", error->hint) : 0));
 }
 
@@ -424,7 +435,8 @@ static void
 keeper_body(void *arg)
 {
 	group = arg;
-	kept_slots = raft_hash_create("raft_pg kept slots", 16, sizeof(NameData), sizeof(Kept), TopMemoryContext);
+	kept_slots = raft_hash_create("raft_pg kept slots", 16, sizeof(NameData), sizeof(Kept),
+								  TopMemoryContext);
 	MemoryContextSwitchTo(TopMemoryContext);
 	for (;;)
 	{

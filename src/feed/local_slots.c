@@ -3,8 +3,9 @@
  * local_slots.c
  *	  The replication slots by which this server keeps the WAL of feeds.
  *
- * Each node has one for each feed, with the feed's name.  PostgreSQL thus enforces its limits, reports
- * statistics, and admits one consumer at a time.  The plugin of such a slot is always "raft_pg".
+ * Each node has one for each feed, with the feed's name.  PostgreSQL thus enforces its limits,
+ * reports statistics, and admits one consumer at a time.  The plugin of such a slot is always
+ * "raft_pg".
  *
  *-------------------------------------------------------------------------
  */
@@ -67,7 +68,8 @@ raft_local_slots(void)
 		ReplicationSlot *shared = &ReplicationSlotCtl->replication_slots[i];
 		RaftLocalSlot *slot;
 
-		if (shared->in_use && shared->data.database == MyDatabaseId && (slot = describe(shared))->is_for_feed)
+		if (shared->in_use && shared->data.database == MyDatabaseId &&
+			(slot = describe(shared))->is_for_feed)
 			slots = lappend(slots, slot);
 	}
 	LWLockRelease(ReplicationSlotControlLock);
@@ -83,7 +85,9 @@ raft_local_slot_has_consumer(const RaftLocalSlot *slot)
 		(group == NULL || slot->pid != raft_group_worker_pid(group, RAFT_WORKER_KEEPER));
 }
 
-/* Returns true if this element of ReplicationSlotCtl is a slot of the database, and has a consumer. */
+/*
+ * Returns true if this element of ReplicationSlotCtl is a slot of the database, and has a consumer.
+ */
 static bool
 is_consumed(ReplicationSlot *shared, Oid database)
 {
@@ -106,7 +110,8 @@ raft_feed_database_has_consumer(Oid database)
 		ReplicationSlot *shared = &ReplicationSlotCtl->replication_slots[i];
 
 		while ((found = is_consumed(shared, database)) && raft_now() < deadline)
-			ConditionVariableTimedSleep(&shared->active_cv, EXIT_WAIT_MS, raft_wait_event("RaftSlot"));
+			ConditionVariableTimedSleep(&shared->active_cv, EXIT_WAIT_MS,
+										raft_wait_event("RaftSlot"));
 	}
 	ConditionVariableCancelSleep();
 	return found;
@@ -128,7 +133,8 @@ raft_local_slot_acquire(const char *name, bool waits)
 		if ((is_refused = raft_local_slot_has_consumer(slot) && raft_remaining_ms(deadline) == 0))
 			break;
 		if (shared != NULL)
-			ConditionVariableTimedSleep(&shared->active_cv, EXIT_WAIT_MS, raft_wait_event("RaftSlot"));
+			ConditionVariableTimedSleep(&shared->active_cv, EXIT_WAIT_MS,
+										raft_wait_event("RaftSlot"));
 	}
 	ConditionVariableCancelSleep();
 	if (!raft_local_slot_is_ours(slot))

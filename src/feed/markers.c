@@ -3,8 +3,9 @@
  * markers.c
  *	  WAL records that tie a node's commits to the entries of the log.
  *
- * A marker is a logical message, so recovery and pg_waldump need nothing of ours.  It names no database:
- * logicalmsg_decode() therefore shows it to no plugin, and pg_logical_emit_message() cannot forge one.
+ * A marker is a logical message, so recovery and pg_waldump need nothing of ours.  It names no
+ * database: logicalmsg_decode() therefore shows it to no plugin, and pg_logical_emit_message()
+ * cannot forge one.
  *
  * Entries commit one at a time, and with wal_level = logical in the order of the log.  So no other
  * marker of the database lies between a marker and its commit.

@@ -3,8 +3,8 @@
  * operations.c
  *	  Creates, opens and drops feeds, for the replication protocol and for SQL.
  *
- * Whoever changes a feed has acquired the leader's slot for it, so these operations exclude each other as
- * they do on one server.
+ * Whoever changes a feed has acquired the leader's slot for it, so these operations exclude each
+ * other as they do on one server.
  *
  *-------------------------------------------------------------------------
  */
@@ -22,10 +22,12 @@
 #include "utils/lsyscache.h"
 
 /*
- * Raises an ERROR unless this node leads, and waits until it has applied all that the group has committed.
+ * Raises an ERROR unless this node leads, and waits until it has applied all that the group has
+ * committed.
  *
- * So raft.feeds has what earlier leaders did, and the WAL has every entry up to an earlier result of
- * pg_current_wal_lsn().  A consumer that peeks up to that position, and then advances to it, relies on this.
+ * So raft.feeds has what earlier leaders did, and the WAL has every entry up to an earlier result
+ * of pg_current_wal_lsn().  A consumer that peeks up to that position, and then advances to it,
+ * relies on this.
  */
 static void
 begin_operation(void)
@@ -47,7 +49,8 @@ is_alive(const RaftFeed *feed)
 	const RaftLocalSlot *slot;
 
 	return feed != NULL && (!feed->is_temporary ||
-							((slot = raft_local_slot_find(NameStr(feed->name))) != NULL && !slot->is_persistent));
+							((slot = raft_local_slot_find(NameStr(feed->name))) != NULL &&
+							 !slot->is_persistent));
 }
 
 /* --- creating --- */
@@ -61,13 +64,15 @@ report_duplicate(const char *name)
 }
 
 /*
- * Raises an ERROR if a feed has this name.  Otherwise drops what the keeper has not yet dropped of a
- * former one: the worker that copies a table for a subscriber uses its name again right after a failover.
+ * Raises an ERROR if a feed has this name.  Otherwise drops what the keeper has not yet dropped of
+ * a former one: the worker that copies a table for a subscriber uses its name again right after a
+ * failover.
  */
 static void
 claim_name(const char *name)
 {
-	bool		is_acquired = !is_alive(raft_feed_find(name)) && raft_local_slot_acquire(name, false);
+	bool		is_acquired = !is_alive(raft_feed_find(name)) &&
+		raft_local_slot_acquire(name, false);
 
 	if (is_alive(raft_feed_find(name)))
 		report_duplicate(name);
@@ -76,8 +81,9 @@ claim_name(const char *name)
 }
 
 /*
- * Returns the position of the new slot's consistent point.  That is the one before the first entry that
- * commits later, so we make sure that there is such an entry.  Its marker may precede that point.
+ * Returns the position of the new slot's consistent point.  That is the one before the first entry
+ * that commits later, so we make sure that there is such an entry.  Its marker may precede that
+ * point.
  */
 static XLogRecPtr
 find_first_position(const RaftFeed *feed, XLogReaderState *wal)
@@ -96,8 +102,8 @@ find_first_position(const RaftFeed *feed, XLogReaderState *wal)
 }
 
 /*
- * The feed enters the log first, so that every node keeps its WAL from there on.  It stays temporary
- * until we know its position: after an error or a crash, the leader's keeper drops it.
+ * The feed enters the log first, so that every node keeps its WAL from there on.  It stays
+ * temporary until we know its position: after an error or a crash, the leader's keeper drops it.
  */
 LogicalDecodingContext *
 raft_feed_create(const char *name, const char *plugin, bool is_temporary, bool has_snapshot,
@@ -127,7 +133,8 @@ raft_feed_create(const char *name, const char *plugin, bool is_temporary, bool h
 	if (raft_group_term(raft_group_require()) != term)
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-				 errmsg("the leader has changed while replication slot \"%s\" was being created", name)));
+				 errmsg("the leader has changed while replication slot \"%s\" was being created",
+						name)));
 	(void) raft_feed_change(&feed, is_temporary ? RAFT_FEED_ADVANCE : RAFT_FEED_PERSIST, *position);
 	if (!is_temporary)
 		ReplicationSlotPersist();
@@ -157,7 +164,8 @@ report_no_feed(const char *name)
 				 errmsg("replication slot \"%s\" does not exist", name)));
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("replication slot \"%s\" does not belong to the Raft group of this database", name),
+			 errmsg("replication slot \"%s\" does not belong to the Raft group of this database",
+					name),
 			 slot->is_for_feed ? 0 :
 			 errhint("It has this server's LSNs.  Use it as a role that \"raft_pg.position_roles\" does not list.")));
 }
@@ -201,8 +209,8 @@ raft_feed_drop(const char *name, bool waits)
 		raft_group_find(slot->database) != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("replication slot \"%s\" belongs to the Raft group of database \"%s\"", name,
-						get_database_name(slot->database)),
+				 errmsg("replication slot \"%s\" belongs to the Raft group of database \"%s\"",
+						name, get_database_name(slot->database)),
 				 errhint("Drop it in that database, on the leader.")));
 	if (raft_my_group() == NULL ||
 		(slot != NULL ? !raft_local_slot_is_ours(slot) : raft_feed_find(name) == NULL))

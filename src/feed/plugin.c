@@ -3,8 +3,8 @@
  * plugin.c
  *	  The output plugin "raft_pg", which calls the consumer's plugin with positions for LSNs.
  *
- * Plugins put the LSNs of a transaction and of its changes into their own formats.  So they get copies
- * of ReorderBufferTXN and ReorderBufferChange, and we need not know any format.
+ * Plugins put the LSNs of a transaction and of its changes into their own formats.  So they get
+ * copies of ReorderBufferTXN and ReorderBufferChange, and we need not know any format.
  *
  *-------------------------------------------------------------------------
  */
@@ -35,9 +35,9 @@ static uint32 n_events;			/* of that transaction, so far */
 /*
  * Returns the position of the next event, and makes it that of the output.
  *
- * Debezium resumes inside a transaction, after the first event with the position that it has stored.
- * So the numbers may wrap around, which only causes repeats.  A session's events can differ from an
- * applier's, and therefore never have the same positions.
+ * Debezium resumes inside a transaction, after the first event with the position that it has
+ * stored.  So the numbers may wrap around, which only causes repeats.  A session's events can
+ * differ from an applier's, and therefore never have the same positions.
  */
 static XLogRecPtr
 next_position(void)
@@ -73,7 +73,8 @@ start_up(LogicalDecodingContext *context, OutputPluginOptions *options, bool is_
 	if (is_init ? context->write != NULL : context->write != write_message)
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-				 errmsg("output plugin \"%s\" is only for the slots of a Raft group", RAFT_EXTENSION)));
+				 errmsg("output plugin \"%s\" is only for the slots of a Raft group",
+						RAFT_EXTENSION)));
 	if (is_init || plugin.startup_cb == NULL)
 		return;
 	context->streaming = context->twophase = true;
@@ -91,15 +92,16 @@ shut_down(LogicalDecodingContext *context)
 /*
  * Makes DecodeCommit() forget a transaction that is not for the consumer, without replaying it.
  *
- * An applier commits without the leader's replication origin, so we pass on one that stands for any.  A
- * subscriber with origin = none would otherwise get its own changes back after a failover.
+ * An applier commits without the leader's replication origin, so we pass on one that stands for
+ * any.  A subscriber with origin = none would otherwise get its own changes back after a failover.
  */
 static bool
 is_filtered(LogicalDecodingContext *context, uint16 origin)
 {
 	if (context->write != write_message || reader->skips)
 		return true;
-	if (reader->marker.events == RAFT_EVENTS_WITH_ORIGIN && XLogRecGetXid(context->reader) == reader->marker.xid)
+	if (reader->marker.events == RAFT_EVENTS_WITH_ORIGIN &&
+		XLogRecGetXid(context->reader) == reader->marker.xid)
 		origin = DoNotReplicateId;
 	return plugin.filter_by_origin_cb != NULL && plugin.filter_by_origin_cb(context, origin);
 }
@@ -187,7 +189,8 @@ raft_plugin_check(const char *name)
 				 errmsg("library \"%s\" may not be used as an output plugin", name),
 				 errhint("If you trust it, add it to \"%s\" on all nodes.", ALLOWED_PLUGINS)));
 	memset(&plugin, 0, sizeof(plugin));
-	((LogicalOutputPluginInit) load_external_function(name, "_PG_output_plugin_init", true, NULL)) (&plugin);
+	((LogicalOutputPluginInit) load_external_function(name, "_PG_output_plugin_init", true,
+													  NULL)) (&plugin);
 	if (plugin.begin_cb == NULL || plugin.change_cb == NULL || plugin.commit_cb == NULL ||
 		plugin.begin_cb == show_begin)
 		ereport(ERROR,

@@ -3,12 +3,12 @@
  * reader.c
  *	  Decodes a feed from this node's WAL, and advances its slot.
  *
- * We pass each record to LogicalDecodingProcessRecord(), as a WAL sender does, but look at it first.  A
- * commit is shown only if its marker continues the consumer's position.  So whatever is wrong with a
- * node's slot or WAL causes an error, and never a gap.
+ * We pass each record to LogicalDecodingProcessRecord(), as a WAL sender does, but look at it
+ * first.  A commit is shown only if its marker continues the consumer's position.  So whatever is
+ * wrong with a node's slot or WAL causes an error, and never a gap.
  *
- * The slot follows the position in raft.feeds, and not what the consumer has told us: after a failover,
- * that is all that the group knows.
+ * The slot follows the position in raft.feeds, and not what the consumer has told us: after a
+ * failover, that is all that the group knows.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,7 +30,9 @@ typedef struct Point
 
 /* --- the slot --- */
 
-/* Remembers the LSN up to which we have decoded, and advances the slot to the last possible point. */
+/*
+ * Remembers the LSN up to which we have decoded, and advances the slot to the last possible point.
+ */
 static void
 advance_slot(RaftFeedReader *reader, XLogRecPtr decoded)
 {
@@ -85,7 +87,8 @@ commits_entries(const RaftFeedReader *reader, RaftRecordKind kind)
 {
 	SnapBuild  *builder = reader->context->snapshot_builder;
 
-	return kind == RAFT_WAL_ENTRY_COMMIT && SnapBuildCurrentState(builder) == SNAPBUILD_CONSISTENT &&
+	return kind == RAFT_WAL_ENTRY_COMMIT &&
+		SnapBuildCurrentState(builder) == SNAPBUILD_CONSISTENT &&
 		!SnapBuildXactNeedsSkip(builder, reader->context->reader->ReadRecPtr);
 }
 
@@ -113,7 +116,8 @@ raft_reader_next(RaftFeedReader *reader)
 	if (is_new && marker->last > reader->until)
 		return RAFT_READ_UNTIL;
 
-	reader->skips = kind >= RAFT_WAL_LOCAL_COMMIT && !(is_new && marker->events != RAFT_EVENTS_NONE);
+	reader->skips = kind >= RAFT_WAL_LOCAL_COMMIT &&
+		!(is_new && marker->events != RAFT_EVENTS_NONE);
 	LogicalDecodingProcessRecord(reader->context, wal);
 	if (is_new)
 		reader->done = marker->last;
@@ -127,15 +131,17 @@ raft_reader_report_gap(const RaftFeedReader *reader)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("this node lacks changes that replication slot \"%s\" needs", NameStr(reader->feed.name)),
+			 errmsg("this node lacks changes that replication slot \"%s\" needs",
+					NameStr(reader->feed.name)),
 			 errdetail("It cannot decode the entry after position %X/%X.",
 					   LSN_FORMAT_ARGS(raft_position_of(reader->done))),
 			 errhint("Try again: the leader hands over to a node that can.  raft_check() lists those that cannot.")));
 }
 
 /*
- * Outside a transaction, StartupDecodingContext() would make VACUUM ignore this process's snapshots,
- * by which we read raft.feeds.  Decoding fills the caches from old catalogs, so these are reset.
+ * Outside a transaction, StartupDecodingContext() would make VACUUM ignore this process's
+ * snapshots, by which we read raft.feeds.  Decoding fills the caches from old catalogs, so these
+ * are reset.
  */
 void
 raft_reader_run(RaftFeedReader *reader, void (*body) (RaftFeedReader *reader))

@@ -56,7 +56,8 @@ const RaftGroupPart raft_unserved_part = {
 };
 
 void
-raft_unserved_publish(RaftGroup *group, const List *feeds, RaftFeedProblem (*find_problem) (const RaftFeed *feed))
+raft_unserved_publish(RaftGroup *group, const List *feeds,
+					  RaftFeedProblem (*find_problem) (const RaftFeed *feed))
 {
 	int			n = 0;
 
@@ -65,7 +66,8 @@ raft_unserved_publish(RaftGroup *group, const List *feeds, RaftFeedProblem (*fin
 		RaftFeedProblem problem = find_problem(feed);
 
 		if (problem != RAFT_FEED_SERVED && n < MAX_UNSERVED)
-			pg_atomic_write_u64(&group->unserved->feeds[n++], feed->created * lengthof(reasons) + problem);
+			pg_atomic_write_u64(&group->unserved->feeds[n++],
+								feed->created * lengthof(reasons) + problem);
 	}
 	raft_group_set_n_unserved(group, n);
 	while (n < MAX_UNSERVED)
@@ -96,7 +98,8 @@ raft_sql_unserved_slots(PG_FUNCTION_ARGS)
 	InitMaterializedSRF(fcinfo, 0);
 	foreach_ptr(RaftFeed, feed, group != NULL ? raft_feeds_read() : NIL)
 	{
-		const char *reason = feed->is_lost ? "It has exceeded a limit such as max_slot_wal_keep_size, or the group has begun anew." :
+		const char *reason = feed->is_lost ?
+			"It has exceeded a limit such as max_slot_wal_keep_size, or the group has begun anew." :
 			published_reason(group, feed);
 		Datum		values[] = {NameGetDatum(&feed->name), BoolGetDatum(feed->is_lost), 0};
 		bool		nulls[lengthof(values)] = {false};
@@ -112,11 +115,12 @@ raft_sql_unserved_slots(PG_FUNCTION_ARGS)
 /* --- pg_replication_slots --- */
 
 /*
- * Returns what a role that sees positions gets for an LSN of a slot.  "feed" is NULL for other slots.
- * Their LSNs are shifted, so that the difference to pg_current_wal_lsn() is their lag in bytes.
+ * Returns what a role that sees positions gets for an LSN of a slot.  "feed" is NULL for other
+ * slots.  Their LSNs are shifted, so that the difference to pg_current_wal_lsn() is their lag in
+ * bytes.
  *
- * Debezium insists that restart_lsn precedes its own position.  A connected consumer also confirms the
- * entries that store its confirmations, which only RaftFeed.reached reflects.
+ * Debezium insists that restart_lsn precedes its own position.  A connected consumer also confirms
+ * the entries that store its confirmations, which only RaftFeed.reached reflects.
  */
 static XLogRecPtr
 show_lsn(const RaftLocalSlot *slot, const RaftFeed *feed, bool is_restart, XLogRecPtr lsn)
@@ -125,20 +129,23 @@ show_lsn(const RaftLocalSlot *slot, const RaftFeed *feed, bool is_restart, XLogR
 		return raft_current_position() - (GetXLogWriteRecPtr() - lsn);
 	if (is_restart)
 		return raft_position_of(raft_index_at(feed->confirmed) - 1);
-	return Max(feed->confirmed, raft_local_slot_has_consumer(slot) ? raft_position_of(feed->reached) : 0);
+	return Max(feed->confirmed,
+			   raft_local_slot_has_consumer(slot) ? raft_position_of(feed->reached) : 0);
 }
 
 /*
  * Implements raft.slot_column(slot_name, column_name, value), through which the planner passes some
  * columns of pg_replication_slots.  For all roles, it hides that the keeper has acquired a slot.
  *
- * pg_upgrade is told that our slots are temporary, so that it leaves them behind.  From PostgreSQL 17 on, it
- * would otherwise insist that each has consumed all WAL, which is never so while the group works.
+ * pg_upgrade is told that our slots are temporary, so that it leaves them behind.  From PostgreSQL
+ * 17 on, it would otherwise insist that each has consumed all WAL, which is never so while the
+ * group works.
  */
 Datum
 raft_sql_slot_column(PG_FUNCTION_ARGS)
 {
-	const RaftLocalSlot *slot = raft_preloaded ? raft_local_slot_find(NameStr(*PG_GETARG_NAME(0))) : NULL;
+	const RaftLocalSlot *slot = raft_preloaded ?
+		raft_local_slot_find(NameStr(*PG_GETARG_NAME(0))) : NULL;
 	const char *column = TextDatumGetCString(PG_GETARG_DATUM(1));
 	Oid			type = get_fn_expr_argtype(fcinfo->flinfo, 2);
 	RaftFeed   *feed;
@@ -156,5 +163,6 @@ raft_sql_slot_column(PG_FUNCTION_ARGS)
 	feed = raft_local_slot_is_ours(slot) ? raft_feed_find(NameStr(slot->name)) : NULL;
 	if (type == PG_LSNOID)
 		PG_RETURN_LSN(show_lsn(slot, feed, strcmp(column, "restart_lsn") == 0, PG_GETARG_LSN(2)));
-	PG_RETURN_DATUM(type == NAMEOID && feed != NULL ? NameGetDatum(&feed->plugin) : PG_GETARG_DATUM(2));
+	PG_RETURN_DATUM(type == NAMEOID && feed != NULL ?
+					NameGetDatum(&feed->plugin) : PG_GETARG_DATUM(2));
 }

@@ -3,8 +3,9 @@
  * stream.c
  *	  Streams a feed to its consumer, by the streaming replication protocol.
  *
- * WalSndLoop() would take the consumer's positions for LSNs, and has no hook.  So this is the loop of a
- * feed's WAL sender.  It obeys wal_sender_timeout, and shows its progress in pg_stat_replication.
+ * WalSndLoop() would take the consumer's positions for LSNs, and has no hook.  So this is the loop
+ * of a feed's WAL sender.  It obeys wal_sender_timeout, and shows its progress in
+ * pg_stat_replication.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,7 +28,10 @@
 #include "utils/guc.h"
 #include "utils/timestamp.h"
 
-/* How often the consumer's position is stored in the log, and the WAL of other databases is skipped. */
+/*
+ * How often the consumer's position is stored in the log, and the WAL of other databases is
+ * skipped.
+ */
 #define STORE_MS		1000
 
 /* How long we wait for another process to flush a commit: see raft_reader_extend(). */
@@ -82,8 +86,9 @@ send_keepalive(bool wants_reply)
 }
 
 /*
- * Records how far the consumer says it is in one stage.  A wrong position must not confirm future entries.
- * The lag is the time that the consumer has taken for a position, of which we follow one at a time.
+ * Records how far the consumer says it is in one stage.  A wrong position must not confirm future
+ * entries.  The lag is the time that the consumer has taken for a position, of which we follow one
+ * at a time.
  */
 static void
 note_reached(int stage, XLogRecPtr position)
@@ -94,7 +99,8 @@ note_reached(int stage, XLogRecPtr position)
 	progress->reached[stage] = Max(progress->reached[stage], Min(position, limit));
 	if (position == InvalidXLogRecPtr || stream.followed[stage] == InvalidXLogRecPtr)
 		progress->lag[stage] = 0;
-	else if (position >= stream.followed[stage] || stream.now - stream.sent_at[stage] > progress->lag[stage])
+	else if (position >= stream.followed[stage] ||
+			 stream.now - stream.sent_at[stage] > progress->lag[stage])
 		progress->lag[stage] = stream.now - stream.sent_at[stage];
 	if (position >= stream.followed[stage])
 		stream.followed[stage] = InvalidXLogRecPtr;
@@ -111,7 +117,8 @@ receive_feedback(StringInfo message)
 	if (type != 'r')
 		ereport(FATAL,
 				(errcode(ERRCODE_PROTOCOL_VIOLATION),
-				 errmsg("a slot of a Raft group takes no message of type %d from its consumer", type)));
+				 errmsg("a slot of a Raft group takes no message of type %d from its consumer",
+						type)));
 	for (int i = 0; i < RAFT_SENDER_STAGES; i++)
 		note_reached(i, pq_getmsgint64(message));
 	stream.progress.reply_time = pq_getmsgint64(message);
@@ -148,7 +155,10 @@ receive_messages(void)
 	}
 }
 
-/* Asks a silent consumer for a reply after half of wal_sender_timeout, and gives up after all of it. */
+/*
+ * Asks a silent consumer for a reply after half of wal_sender_timeout, and gives up after all of
+ * it.
+ */
 static void
 check_timeout(void)
 {
@@ -165,7 +175,9 @@ check_timeout(void)
 		send_keepalive(true);
 }
 
-/* Sleeps until the latch is set, the consumer speaks or can take our output, or timeout_ms is over. */
+/*
+ * Sleeps until the latch is set, the consumer speaks or can take our output, or timeout_ms is over.
+ */
 static void
 await_socket(long timeout_ms)
 {
@@ -213,8 +225,9 @@ exit_quietly(void)
 }
 
 /*
- * Keeps the connection alive during a transaction for which the plugin has no output.  If the consumer
- * is gone, the rest of a large transaction would only keep its next connection from the slot.
+ * Keeps the connection alive during a transaction for which the plugin has no output.  If the
+ * consumer is gone, the rest of a large transaction would only keep its next connection from the
+ * slot.
  */
 static void
 on_event(void)
@@ -226,7 +239,9 @@ on_event(void)
 	attend_socket();
 }
 
-/* Sends XLogData.  Only an event's last message has its position, which the consumer may confirm. */
+/*
+ * Sends XLogData.  Only an event's last message has its position, which the consumer may confirm.
+ */
 static void
 send_data(RaftFeedReader *reader, StringInfo data, TransactionId xid, bool is_last)
 {
@@ -253,8 +268,9 @@ send_data(RaftFeedReader *reader, StringInfo data, TransactionId xid, bool is_la
 /* --- the main loop --- */
 
 /*
- * Proposes the consumer's position if that is worth an entry, and advances the slot to what the group has
- * stored.  Only the last call waits for the majority.  If an entry is lost, the next one makes up for it.
+ * Proposes the consumer's position if that is worth an entry, and advances the slot to what the
+ * group has stored.  Only the last call waits for the majority.  If an entry is lost, the next one
+ * makes up for it.
  */
 static void
 store_position(bool is_last)
@@ -269,8 +285,9 @@ store_position(bool is_last)
 	*feed = *stored;
 	if (is_last ? flushed > feed->confirmed : raft_index_at(flushed) > feed->reached)
 	{
-		RaftProposalResult result = raft_feed_propose(feed, RAFT_FEED_ADVANCE, flushed,
-													  is_last ? RAFT_WAIT_APPLIED : RAFT_WAIT_PLACED);
+		RaftProposalResult result =
+			raft_feed_propose(feed, RAFT_FEED_ADVANCE, flushed,
+							  is_last ? RAFT_WAIT_APPLIED : RAFT_WAIT_PLACED);
 
 		if (result.interrupted != NULL)
 			raft_proposal_check(stream.group, &result);

@@ -227,7 +227,8 @@ begin_work(void)
 	if (!OidIsValid(me.table) && raft_origin_is_inherited(origin))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("subscription \"%s\" does not continue by itself after raft_recover()", name),
+				 errmsg("subscription \"%s\" does not continue by itself after raft_recover()",
+						name),
 				 errdetail("The group may have lost transactions that the publisher will not send again."),
 				 errhint("Compare its tables with the publisher, and execute ALTER SUBSCRIPTION ... ENABLE.")));
 	if (me.has_own_origin && ItemPointerIsValid(&origin->tid))

@@ -317,7 +317,8 @@ raft_client_login(Port *port, int status)
 	 * read-only.
 	 */
 	while ((needs_relay(port, database, is_read_only) || is_unrelayed_sender(database)) &&
-		   OidIsValid(user) && !raft_login_is_member(port) && raft_relay_session(port, database, user))
+		   OidIsValid(user) && !raft_login_is_member(port) &&
+		   raft_relay_session(port, database, user))
 		is_read_only = raft_read_only_begin(database, user, true);
 
 	is_client = !is_physical && !raft_login_is_member(port);

@@ -149,7 +149,8 @@ wants_local_session(const Port *port)
 bool
 raft_relay_is_wanted(const Port *port, Oid user)
 {
-	return !is_from_follower && raft_role_is_relayed(user) && (am_walsender || !wants_local_session(port));
+	return !is_from_follower && raft_role_is_relayed(user) &&
+		(am_walsender || !wants_local_session(port));
 }
 
 bool
@@ -224,7 +225,9 @@ socket_io(PGconn *conn, char *data, int size, bool writes)
 	return n > 0 ? n : n < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : -1;
 }
 
-/* On a replication connection, moves the bytes that were just read from the client into the filter. */
+/*
+ * On a replication connection, moves the bytes that were just read from the client into the filter.
+ */
 static void
 filter_client(void)
 {

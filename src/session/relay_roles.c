@@ -147,8 +147,9 @@ raft_relays_some_role(void)
  * In raft_pg.relay_roles, "*" stands for all roles but those that administer, back up or monitor a
  * particular server.
  *
- * The consumer of a group's slot needs the leader for its queries too, since it combines their results
- * with its stream.  A superuser or a member of pg_monitor may be listed in order to watch each node.
+ * The consumer of a group's slot needs the leader for its queries too, since it combines their
+ * results with its stream.  A superuser or a member of pg_monitor may be listed in order to watch
+ * each node.
  */
 bool
 raft_role_is_relayed(Oid role)
@@ -158,7 +159,8 @@ raft_role_is_relayed(Oid role)
 	if (!raft_relays_some_role() || !OidIsValid(role))
 		return false;
 	monitors = is_member_of_role(role, ROLE_PG_MONITOR);
-	if (may_have_consumers() && has_rolreplication(role) && (am_walsender ? am_db_walsender : !monitors) &&
+	if (may_have_consumers() && has_rolreplication(role) &&
+		(am_walsender ? am_db_walsender : !monitors) &&
 		raft_setting_lists_role(raft_position_roles, role, false))
 		return true;
 	return !am_walsender &&

@@ -29,9 +29,9 @@ RAFT_SQL_FUNCTION(raft_sql_standby_name);
 #define SENT_LSN	2
 
 /*
- * Sets those LSNs in the result of pg_stat_get_wal_senders() to NULL that the caller could not subtract
- * from pg_current_wal_lsn().  The sender of a group's slot has positions in its database's log, and any
- * other has this server's LSNs.
+ * Sets those LSNs in the result of pg_stat_get_wal_senders() to NULL that the caller could not
+ * subtract from pg_current_wal_lsn().  The sender of a group's slot has positions in its database's
+ * log, and any other has this server's LSNs.
  */
 static void
 hide_lsns(FunctionCallInfo fcinfo, bool sees_positions)
@@ -48,12 +48,14 @@ hide_lsns(FunctionCallInfo fcinfo, bool sees_positions)
 		bool		is_hidden = sees_positions;
 
 		slot_getallattrs(slot);
-		if (!slot->tts_isnull[SENT_LSN] && raft_index_at(DatumGetLSN(slot->tts_values[SENT_LSN])) != 0)
-			is_hidden = !sees_positions || (sender = BackendPidGetProc(DatumGetInt32(slot->tts_values[0]))) == NULL ||
+		if (!slot->tts_isnull[SENT_LSN] &&
+			raft_index_at(DatumGetLSN(slot->tts_values[SENT_LSN])) != 0)
+			is_hidden = !sees_positions ||
+				(sender = BackendPidGetProc(DatumGetInt32(slot->tts_values[0]))) == NULL ||
 				sender->databaseId != MyDatabaseId;
 		for (int i = 0; i < result->setDesc->natts; i++)
-			add(&row, slot->tts_values[i],
-				slot->tts_isnull[i] || (is_hidden && TupleDescAttr(result->setDesc, i)->atttypid == PG_LSNOID));
+			add(&row, slot->tts_values[i], slot->tts_isnull[i] ||
+				(is_hidden && TupleDescAttr(result->setDesc, i)->atttypid == PG_LSNOID));
 		put_row(fcinfo, &row);
 	}
 	ExecDropSingleTupleTableSlot(slot);

@@ -689,8 +689,8 @@ raft_clustered_table(Node *statement)
 #endif
 
 /*
- * PostgreSQL 19 knows a slot's process by its number, and also decodes for REPACK.  It allows logical
- * slots with wal_level = replica too, but write sets have events only with logical.
+ * PostgreSQL 19 knows a slot's process by its number, and also decodes for REPACK.  It allows
+ * logical slots with wal_level = replica too, but write sets have events only with logical.
  */
 #if PG_VERSION_NUM >= 190000
 #define raft_replication_slot_pid(slot) \

@@ -371,13 +371,16 @@ extern void raft_terminate_subscription_workers(Oid subscription);
 /* Drops the slot that this process has acquired. */
 extern void raft_replication_slot_drop(void);
 
-/* Invalidates the acquired slot, as if its WAL were gone.  It then holds back neither WAL nor VACUUM. */
+/*
+ * Invalidates the acquired slot, as if its WAL were gone.  It then holds back neither WAL nor
+ * VACUUM.
+ */
 extern void raft_replication_slot_invalidate(void);
 
 /*
- * Calls "callback" with the type of each further message to the client.  If it returns true, the message
- * is not sent.  For EmptyQueryResponse, it may do all that a replication command does.  Call this only
- * once, during the login.
+ * Calls "callback" with the type of each further message to the client.  If it returns true, the
+ * message is not sent.  For EmptyQueryResponse, it may do all that a replication command does.
+ * Call this only once, during the login.
  */
 extern void raft_intercept_messages(bool (*callback) (char type));
 

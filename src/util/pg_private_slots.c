@@ -96,9 +96,9 @@ raft_parse_replication_command(const char *text)
 }
 
 /*
- * Writes MyWalSnd, as ProcessStandbyReplyMessage() does.  Relies on SyncRepGetCandidateStandbys(), which
- * ignores a WAL sender that has never called SyncRepInitConfig(), so that no commit is released by a
- * position.
+ * Writes MyWalSnd, as ProcessStandbyReplyMessage() does.  Relies on SyncRepGetCandidateStandbys(),
+ * which ignores a WAL sender that has never called SyncRepInitConfig(), so that no commit is
+ * released by a position.
  */
 void
 raft_report_sender_progress(const RaftSenderProgress *progress)

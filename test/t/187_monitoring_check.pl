@@ -169,8 +169,7 @@ is($cluster->client($leader, user => 'reader')->query('SELECT * FROM raft.facts(
 	'42501', 'other roles learn nothing');
 
 run($leader, q{SELECT pg_create_physical_replication_slot('standby')});
-$cluster->locally(
-	$leader, q{CREATE TABLESPACE fast LOCATION ''});
+$cluster->locally($leader, q{CREATE TABLESPACE fast LOCATION ''});
 $cluster->secretly(
 	$odd, q{SET allow_system_table_mods = on;
 	UPDATE pg_extension SET extname = 'gone' WHERE extname = 'plpgsql';

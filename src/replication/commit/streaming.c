@@ -188,14 +188,16 @@ send_definitions(void)
 }
 
 /*
- * Sends the table's unsent rows, or all unsent events.  Raises an ERROR if the transaction has become
- * too large to commit.  To find that out, we go on encoding after the log has given up our chunks.
+ * Sends the table's unsent rows, or all unsent events.  Raises an ERROR if the transaction has
+ * become too large to commit.  To find that out, we go on encoding after the log has given up our
+ * chunks.
  */
 static void
 send_rows(Relation table, RaftTableWrites *writes)
 {
 	uint64		before = raft_chunks_size();
-	bool		has_superseded = raft_keeps_events() ? raft_writeset_stream_events(raft_chunks_stream()) :
+	bool		has_superseded = raft_keeps_events() ?
+		raft_writeset_stream_events(raft_chunks_stream()) :
 		raft_writeset_stream(raft_chunks_stream(), table, writes);
 
 	needed_bytes = has_superseded ? 0 : needed_bytes + raft_chunks_size() - before;

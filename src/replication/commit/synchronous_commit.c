@@ -42,8 +42,8 @@ await_synchronous_standbys(void)
 }
 
 /*
- * Returns true if the database has a logical slot that does not belong to the group.  The readers of
- * the group's slots flush the WAL themselves.
+ * Returns true if the database has a logical slot that does not belong to the group.  The readers
+ * of the group's slots flush the WAL themselves.
  */
 static bool
 has_local_slot(void)

@@ -163,8 +163,8 @@ raft_pool_slot_free(RaftPoolMember member)
 /* --- processes --- */
 
 /*
- * The applier's PID is in the upper half of the word, and the worker's in the lower.  When a terminated
- * worker exits, its slot may already belong to another one.
+ * The applier's PID is in the upper half of the word, and the worker's in the lower.  When a
+ * terminated worker exits, its slot may already belong to another one.
  */
 void
 raft_pool_publish_pid(RaftPoolMember member, bool is_attached)

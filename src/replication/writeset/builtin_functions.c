@@ -254,8 +254,8 @@ rename_standbys(Query *query)
 }
 
 /*
- * Passes some columns of the view pg_replication_slots through raft.slot_column(), in the way and for
- * the reason of rename_standbys().  The slot's name is the first column.
+ * Passes some columns of the view pg_replication_slots through raft.slot_column(), in the way and
+ * for the reason of rename_standbys().  The slot's name is the first column.
  */
 static void
 translate_slots(Query *query)
@@ -266,24 +266,28 @@ translate_slots(Query *query)
 	TargetEntry *first = query->targetList != NIL ? linitial(query->targetList) : NULL;
 	Var		   *slot = first != NULL && IsA(first->expr, Var) ? (Var *) first->expr : NULL;
 
-	if (slot == NULL || slot->vartype != NAMEOID || slot->varlevelsup != 0 || query->groupClause != NIL ||
-		rt_fetch(slot->varno, query->rtable)->rtekind != RTE_FUNCTION)
+	if (slot == NULL || slot->vartype != NAMEOID || slot->varlevelsup != 0 ||
+		query->groupClause != NIL || rt_fetch(slot->varno, query->rtable)->rtekind != RTE_FUNCTION)
 		return;
 	foreach_ptr(TargetEntry, entry, query->targetList)
 	{
 		Var		   *column = (Var *) entry->expr;
+		const char *name;
 
-		for (int i = 0; IsA(column, Var) && column->varno == slot->varno && column->varlevelsup == 0 &&
-			 i < (int) lengthof(names); i++)
+		if (!IsA(column, Var) || column->varno != slot->varno || column->varlevelsup != 0)
+			continue;
+		name = get_rte_attribute_name(rt_fetch(slot->varno, query->rtable), column->varattno);
+		for (int i = 0; i < (int) lengthof(names); i++)
 		{
-			Const	   *name;
+			Const	   *label;
 
-			if (strcmp(get_rte_attribute_name(rt_fetch(slot->varno, query->rtable), column->varattno), names[i]) != 0)
+			if (strcmp(name, names[i]) != 0)
 				continue;
-			name = makeConst(TEXTOID, -1, InvalidOid, -1, CStringGetTextDatum(names[i]), false, false);
+			label = makeConst(TEXTOID, -1, InvalidOid, -1, CStringGetTextDatum(name), false, false);
 			entry->expr = (Expr *) makeFuncExpr(find_function("slot_column"), column->vartype,
-												list_make3(copyObjectImpl(slot), name, column),
-												column->varcollid, InvalidOid, COERCE_EXPLICIT_CALL);
+												list_make3(copyObjectImpl(slot), label, column),
+												column->varcollid, InvalidOid,
+												COERCE_EXPLICIT_CALL);
 		}
 	}
 }

@@ -341,7 +341,8 @@ is_repeatable(Relation table, const RaftTableWrites *writes)
 {
 	if ((raft_relation_is_written(AttributeRelationId) || raft_relation_is_written(IndexRelationId) ||
 		 raft_relation_is_written(ConstraintRelationId)) &&
-		raft_identity_is_stricter(table, writes->is_streamed ? writes->unsent_since : writes->since))
+		raft_identity_is_stricter(table,
+								  writes->is_streamed ? writes->unsent_since : writes->since))
 		return false;
 	return writes->n_searches <= raft_threshold(RAFT_EVENT_SCANS) ||
 		raft_layout_of(table)->has_unique_key ||

@@ -40,7 +40,9 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
 	RAFT_SEGMENT_NEXT_XID = 'Z',	/* the leader's next transaction id: see xids.h */
 
-	/* With wal_level = logical: the transaction has a replication origin.  Its one byte is unused. */
+	/*
+	 * With wal_level = logical: the transaction has a replication origin.  Its one byte is unused.
+	 */
 	RAFT_SEGMENT_ORIGIN = 'O',
 
 	/* What the transaction has vacuumed, analyzed or reindexed (apply/tasks.h). */
@@ -79,7 +81,8 @@ typedef enum RaftSegmentType
 /* Returns true if a segment of this type changes neither rows nor definitions of users' tables. */
 #define raft_segment_leaves_tables(type) \
 	((type) == RAFT_SEGMENT_SEQUENCE || (type) == RAFT_SEGMENT_REQUEST || \
-	 (type) == RAFT_SEGMENT_NEXT_XID || (type) == RAFT_SEGMENT_LOGICAL || (type) == RAFT_SEGMENT_ORIGIN)
+	 (type) == RAFT_SEGMENT_NEXT_XID || (type) == RAFT_SEGMENT_LOGICAL || \
+	 (type) == RAFT_SEGMENT_ORIGIN)
 
 /* The number of bytes that precede a segment's data: its type and its length. */
 #define RAFT_SEGMENT_HEADER	(1 + sizeof(uint32))

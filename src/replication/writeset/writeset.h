@@ -73,8 +73,8 @@ extern void raft_writeset_encode(RaftStream *stream);
 extern bool raft_writeset_stream(RaftStream *stream, Relation table, RaftTableWrites *writes);
 
 /*
- * Like raft_writeset_stream(), but for wal_level = logical: encodes the unsent events of all tables,
- * in their order.  Only changes that are sent as a net effect count for the result.
+ * Like raft_writeset_stream(), but for wal_level = logical: encodes the unsent events of all
+ * tables, in their order.  Only changes that are sent as a net effect count for the result.
  */
 extern bool raft_writeset_stream_events(RaftStream *stream);
 

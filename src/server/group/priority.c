@@ -163,8 +163,9 @@ summarize_groups(bool is_main)
 
 /*
  * Returns the priority of this server's node in the group.  From the most significant part to the
- * least, it consists of the PriorityClass, a number that falls with each logical slot that the server
- * could not serve, a bit that only raft_successor_priority() clears, raft_pg.priority, and a last bit.
+ * least, it consists of the PriorityClass, a number that falls with each logical slot that the
+ * server could not serve, a bit that only raft_successor_priority() clears, raft_pg.priority, and a
+ * last bit.
  *
  * That bit says that the server leads some group, so it is always set in the leader's own priority
  * and causes no transfer.  But among otherwise equal successors, it favors a server to which no
@@ -183,7 +184,8 @@ raft_group_priority(RaftGroup *group)
 	if (main_group != group && raft_group_role(main_group) == RAFT_LEADER)
 		class = CLASS_PREFERRED;
 	Assert(raft_priority <= RAFT_MAX_PRIORITY);
-	return class * CLASS_WEIGHT + (MAX_UNSERVED - Min(summary.n_unserved, MAX_UNSERVED)) * SLOT_WEIGHT +
+	return class * CLASS_WEIGHT +
+		(MAX_UNSERVED - Min(summary.n_unserved, MAX_UNSERVED)) * SLOT_WEIGHT +
 		CAUGHT_UP_WEIGHT + raft_priority * 2 + leads;
 }
 

@@ -111,7 +111,8 @@ failed(Question *question, const char *error)
 			*c = ' ';
 	}
 	question->answer->error = line;
-	question->answer->is_not_ready |= question->was_terminated || raft_result_is_not_ready(question->result);
+	question->answer->is_not_ready |= question->was_terminated ||
+		raft_result_is_not_ready(question->result);
 
 	question->state = ASK_DONE;
 	close_connection(question);
@@ -122,15 +123,16 @@ failed(Question *question, const char *error)
 
 /*
  * libpq notice receiver: logs a notice or warning from a member's server.  libpq also passes us an
- * error that arrives between queries.  If the member has ended our session, we only note that in the
- * Question "arg", if any.
+ * error that arrives between queries.  If the member has ended our session, we only note that in
+ * the Question "arg", if any.
  */
 static void
 receive_notice(void *arg, const PGresult *result)
 {
 	if (!raft_result_is_not_ready(result))
 		ereport(LOG_SERVER_ONLY,
-				(errmsg("message from another Raft node: %s", pchomp(PQresultErrorMessage(result)))));
+				(errmsg("message from another Raft node: %s",
+						pchomp(PQresultErrorMessage(result)))));
 	else if (arg != NULL)
 		((Question *) arg)->was_terminated = true;
 }

@@ -225,8 +225,8 @@ check_not_clone(RaftLink *link, RaftTime now, const RaftStreamError *failure)
 }
 
 /*
- * Returns true if the peer's refusal is normal while nodes start or stop, and has not lasted long: the
- * peer is not ready, has dropped the database before us, or wants the ID of its log, which our
+ * Returns true if the peer's refusal is normal while nodes start or stop, and has not lasted long:
+ * the peer is not ready, has dropped the database before us, or wants the ID of its log, which our
  * configuration does not have yet.
  */
 static bool
@@ -235,7 +235,8 @@ has_called_too_early(const RaftLink *link, const RaftStreamError *failure)
 	return link->stats.refused_since != 0 &&
 		link->stats.last_error_time - link->stats.refused_since < START_PATIENCE &&
 		(raft_stream_error_is_not_ready(failure) ||
-		 (strcmp(failure->sqlstate, "3D000") == 0 && raft_database_may_be_missing(PQdb(link->conn))) ||
+		 (strcmp(failure->sqlstate, "3D000") == 0 &&
+		  raft_database_may_be_missing(PQdb(link->conn))) ||
 		 (link->lacked_proof && strcmp(failure->sqlstate, "42501") == 0));
 }
 

@@ -167,7 +167,9 @@ is(who(forge($leader, 'feed', $log_id, $admin)), '28000', 'nor for a role that i
 is(who(forge($leader, 'feed', $log_id, 'boss', dbname => $_)), '42501', "nor in database $_")
   foreach 'template1', 'missing';
 is(who(forge($leader, 'feed', $log_id, 'boss', replication => 'database')),
-	'42501', 'nor as a WAL sender');
+	'28000', "a member cannot ask for a WAL sender of a role that has no slots of the group");
+is(who(forge($leader, 'feed', $log_id, 'boss', replication => 'true')),
+	'42501', 'a member cannot ask for a physical WAL sender');
 is(code(app($leader, user => 'feed', application_name => $relay), 'SELECT'),
 	'08P01', 'a relay cannot run queries as the member');
 my $follower_log = $cluster->value($leader,

@@ -5,6 +5,7 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use List::Util qw(max);
 use RaftCluster;
 use Test::More;
 
@@ -80,8 +81,17 @@ slow_down($_, 0.1) foreach $slow, $other;
 $client->query(commits('item', 12));
 $cluster->catch_up;
 begin_writing(1_000_000);
-$cluster->wait_until('more rows', sub { items($other) > 140 });
-cmp_ok(items($leader) - items($other), '<', 20, 'many writers do not outrun the followers');
+
+# The leader paces itself by the faster follower, whose rows appear in batches.
+my @lags;
+foreach my $rows (map { 120 + 20 * $_ } 1 .. 7)
+{
+	$cluster->wait_until('more rows', sub { items($other) > $rows });
+	my ($written, @applied) = map { items($_) } $leader, $slow, $other;
+	note "$written rows, and on the followers @applied";
+	push @lags, $written - max(@applied);
+}
+cmp_ok((sort { $a <=> $b } @lags)[3], '<', 15, 'many writers do not outrun the followers');
 
 # The rows of both tables have the same size.  In one queue, each note would wait for 24 items.
 my $before = items($leader);

@@ -221,6 +221,7 @@ await_backlog(int64 goal)
 		while (!has_reached(goal, deadline))
 		{
 			raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftIndexWorkers"));
+			raft_pressure_expect_more();
 			raft_pressure_measure(costliest_table(), 0, 0);
 			CHECK_FOR_INTERRUPTS();
 		}
@@ -230,6 +231,8 @@ await_backlog(int64 goal)
 		pgstat_report_activity(STATE_RUNNING, activity);
 	}
 	PG_END_TRY();
+	for (int i = 0; i < current.n_tables; i++)
+		raft_pressure_measure(pool->tables[i].oid, 0, 0);	/* now its cost may fall */
 }
 
 /* --- the applier's transaction --- */
@@ -414,4 +417,6 @@ raft_delegation_insert(RaftDelegation *delegation, TupleTableSlot *row, bool exp
 		(void) raft_table_hints_measure(hints, start);
 	}
 	transaction.cost += hints->cost;
+	if (delegation->round == current.number)
+		raft_pressure_expect_more();
 }

@@ -62,6 +62,9 @@ struct RaftPressure
 /* In an applier, the time up to which its work is accounted for; otherwise 0. */
 static RaftTime measured_until = 0;
 
+/* True from raft_pressure_expect_more() until the next measurement. */
+static bool is_incomplete = false;
+
 /* The current transaction's cost in microseconds, and the queue that it has entered, or NULL. */
 static double my_cost = 0;
 static Queue *my_queue = NULL;
@@ -102,6 +105,12 @@ raft_pressure_restart_clock(void)
 	measured_until = raft_now();
 }
 
+void
+raft_pressure_expect_more(void)
+{
+	is_incomplete = true;
+}
+
 /* Updates the cost in bucket "i": so many rows or pages have taken so many microseconds. */
 static void
 update_cost(int i, double amount, RaftTime elapsed)
@@ -109,18 +118,21 @@ update_cost(int i, double amount, RaftTime elapsed)
 	static double times[BUCKETS];
 	static double amounts[BUCKETS];
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	uint32		cost;
 
 	if (group == NULL)
 		return;
-	if (raft_exceeds(times[i] / 2, HALF_LIFE_US))
+	if (!is_incomplete && raft_exceeds(times[i] / 2, HALF_LIFE_US))
 	{
 		times[i] /= 2;
 		amounts[i] /= 2;
 	}
 	times[i] += elapsed;
 	amounts[i] += amount;
-	group->pressure->costs[i] = (uint32) Min(1 + 1000 * times[i] / Max(amounts[i], 1), PG_UINT32_MAX);
+	cost = (uint32) Min(1 + 1000 * times[i] / Max(amounts[i], 1), PG_UINT32_MAX);
+	group->pressure->costs[i] = is_incomplete ? Max(cost, group->pressure->costs[i]) : cost;
 	group->pressure->is_new[i] = true;
+	is_incomplete = false;
 }
 
 /*

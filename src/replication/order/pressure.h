@@ -28,6 +28,12 @@ extern void raft_pressure_restart_clock(void);
 extern void raft_pressure_measure(Oid table, int rows, Size bytes);
 
 /*
+ * Says that the next measurement lacks work that index workers have yet to do, and so must not lower
+ * the cost.  Otherwise rows would seem cheap until the applier waits, and all writers would pass.
+ */
+extern void raft_pressure_expect_more(void);
+
+/*
  * Records that a search has read so many pages of a table in vain, in "time" microseconds.  If the
  * leader expects such scans (raft_pressure_count_scan()), that time does not count for the rows.
  */

@@ -9,14 +9,16 @@ use RaftDatabases;
 use Test::More;
 
 # The leader admits 3 s of work at once, and takes a follower for stopped only after 16 s.
+# Index workers would not sleep in slowly().
 my $cluster = RaftDatabases->new(
 	simplified => 1,
 	settings   => {
-		'autovacuum'               => 'off',
-		'raft_pg.election_timeout' => '5s',
-		'raft_pg.max_log_size'     => '64MB',
-		'raft_pg.max_apply_delay'  => -1,
-		'raft_pg.max_replay_lag'   => '8s' });
+		'autovacuum'                => 'off',
+		'raft_pg.election_timeout'  => '5s',
+		'raft_pg.max_index_workers' => 0,
+		'raft_pg.max_log_size'      => '64MB',
+		'raft_pg.max_apply_delay'   => -1,
+		'raft_pg.max_replay_lag'    => '8s' });
 my $leader    = $cluster->start;
 my @followers = $cluster->others($leader);
 my $writer    = $cluster->client($leader);
@@ -34,23 +36,38 @@ $cluster->define(
 	INSERT INTO account SELECT i, NULL, 0 FROM generate_series(1, 30000) i;
 	CREATE UNIQUE INDEX ON account (abs(id))});
 
+# Keeps the followers from applying, and begins to commit a statement 150 times.
+sub begin_backlog
+{
+	my ($statement) = @_;
+
+	$_->value('SET raft_pg.local_writes = on; BEGIN; LOCK gate') foreach @holders;
+	$writer->value('INSERT INTO gate DEFAULT VALUES');
+	$writer->send_query("DO 'BEGIN FOR i IN 1 .. 150 LOOP $statement; COMMIT; END LOOP; END'");
+	return;
+}
+
+sub end_backlog
+{
+	$writer->answer;
+	$_->value('COMMIT') foreach @holders;
+	return;
+}
+
 # Commits a statement up to 150 times while the followers apply nothing.  Returns 1 if it has to wait.
 sub is_slowed
 {
 	my ($statement) = @_;
 	my $is_slowed;
 
-	$_->value('SET raft_pg.local_writes = on; BEGIN; LOCK gate') foreach @holders;
-	$writer->value('INSERT INTO gate DEFAULT VALUES');
-	$writer->send_query("DO 'BEGIN FOR i IN 1 .. 150 LOOP $statement; COMMIT; END LOOP; END'");
+	begin_backlog($statement);
 	$cluster->wait_until(
 		$statement,
 		sub {
 			$is_slowed = $cluster->value($leader, "SELECT count(pg_cancel_backend(pid)) $waiting");
 			return $is_slowed || $writer->is_answered;
 		});
-	$writer->answer;
-	$_->value('COMMIT') foreach @holders;
+	end_backlog();
 	return $is_slowed;
 }
 
@@ -69,7 +86,10 @@ is(is_slowed('DELETE FROM account WHERE abs(id) = 30000 - i'),
 	1, 'the first deletions are priced as scans if an index has one value for all rows');
 
 $cluster->define('INSERT INTO account SELECT generate_series(40000, 50000)');
-is_slowed('INSERT INTO item VALUES (1)');
+
+# The bulk load may still fill the leader's window.  All of these rows must commit, even if they wait.
+begin_backlog('INSERT INTO item VALUES (1)');
+end_backlog();
 $cluster->wait_until('a slow row',
 	sub { $cluster->value($followers[0], 'SELECT count(*) FROM item') > 1 });
 is($cluster->value($followers[0], q{SELECT takeover_time > '1 min' FROM raft.own_report()}),

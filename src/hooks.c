@@ -86,6 +86,7 @@
 #include "session/statement_errors.h"
 #include "session/write_checks.h"
 #include "storage/ipc.h"
+#include "twophase/twophase.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "utils/fmgroids.h"
@@ -168,6 +169,7 @@ xact_event(XactEvent event, void *arg)
 	raft_read_only_xact_event(event);	/* fails the commit if the leader has changed */
 	raft_deferred_unlink_xact_event(event); /* may postpone file deletions, so it follows all
 											 * modules that ask for them */
+	raft_twophase_xact_event(event);	/* may propose an entry in place of the next module */
 	raft_commit_xact_event(event);
 	raft_feed_xact_event(event);	/* cannot be undone, so it follows all that can fail */
 }
@@ -307,6 +309,7 @@ static const RaftUtilityHandler utility_handlers[] = {
 	raft_restore_utility,		/* skips statements of a dump that would be refused */
 	raft_adoption_utility,		/* decides whether the Raft log is used at all */
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
+	raft_twophase_utility,		/* may wait for a prepared transaction, after the fence */
 	raft_ddl_utility,			/* waits for a Raft snapshot before locking tables */
 	raft_update_utility,		/* locks our own tables, so it follows these waits */
 	raft_roles_utility,			/* records what the statement has done to roles */
@@ -374,6 +377,7 @@ start_query(QueryDesc *query, int eflags)
 	if (raft_is_write(query->plannedstmt) || query->plannedstmt->rowMarks != NIL)
 		raft_adoption_before_write();
 	raft_read_only_before_query(query, eflags);
+	raft_guards_before_query(query, eflags);
 	raft_sequence_use_at_query();
 	raft_uncaptured_at_statement(raft_is_write(query->plannedstmt));
 	previous.executor_start(query, eflags);
@@ -671,6 +675,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	raft_keep_session_hook = raft_client_set_kept;
 	raft_streaming_hook = raft_streaming_consider;
 	raft_subscription_hooks = &raft_subscription_callbacks;
+	raft_twophase_hooks = &raft_twophase_callbacks;
 	raft_feed_hooks = (RaftFeedHooks) {
 		&raft_feed_kind, raft_feed_mark, raft_feed_check_keeper, raft_feed_drop_local_slots,
 		raft_feed_database_has_consumer

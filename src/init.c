@@ -39,6 +39,7 @@
 #include "session/termination.h"
 #include "session/relay.h"
 #include "session/residents.h"
+#include "twophase/twophase.h"
 #include "util/pg_private.h"
 #include "utils/guc.h"
 
@@ -82,7 +83,8 @@ static const RaftGroupPart *const group_parts[] = {
 	&raft_xids_part, &raft_fetched_part, &raft_drain_part,
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
-	&raft_history_part, &raft_parallel_part, &raft_pressure_part, &raft_unserved_part
+	&raft_history_part, &raft_parallel_part, &raft_pressure_part, &raft_unserved_part,
+	&raft_twophase_part
 };
 
 /*

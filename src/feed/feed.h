@@ -20,10 +20,12 @@ extern const RaftKind raft_feed_kind;
 extern const RaftGroupPart raft_unserved_part;
 
 /*
- * Writes a marker, which says that the current transaction commits the entries from "first" to
+ * Writes a marker, which says that the transaction "xid" commits the entries from "first" to
  * "last", unless the database has no slot of a feed.  The caller must be next in the commit order.
+ * "is_applied" says that an applier has written its rows, and not a session.
  */
-extern void raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events);
+extern void raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events,
+						   TransactionId xid, bool is_applied);
 
 /*
  * Starts or wakes the keeper if the database has feeds or their slots, and gives it time to create

@@ -36,7 +36,8 @@ XLogReaderRoutine raft_local_wal = {
  * DecodingContextFindStartpoint() waits for our commit.
  */
 void
-raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events)
+raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events, TransactionId xid,
+			   bool is_applied)
 {
 	RaftMarker	marker;
 	xl_logical_message header;
@@ -47,9 +48,9 @@ raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events)
 	marker.first = first;
 	marker.last = last;
 	marker.database = MyDatabaseId;
-	marker.xid = GetTopTransactionIdIfAny();
+	marker.xid = xid;
 	marker.events = events;
-	marker.is_applied = raft_is_applier();
+	marker.is_applied = is_applied;
 	raft_assert(TransactionIdIsValid(marker.xid) && first <= last);
 
 	memset(&header, 0, sizeof(header));
@@ -82,6 +83,7 @@ raft_marker_read(XLogReaderState *wal, RaftMarker *marker)
 {
 	char	   *error = NULL;
 	uint8		info;
+	xl_xact_parsed_commit commit;
 
 	CHECK_FOR_INTERRUPTS();
 	if (XLogReadRecord(wal, &error) == NULL)
@@ -95,10 +97,12 @@ raft_marker_read(XLogReaderState *wal, RaftMarker *marker)
 	if (XLogRecGetRmid(wal) != RM_XACT_ID)
 		return RAFT_WAL_OTHER;
 	info &= XLOG_XACT_OPMASK;
-	if (info == XLOG_XACT_COMMIT && XLogRecGetXid(wal) == marker->xid)
-		return RAFT_WAL_ENTRY_COMMIT;
-	return info == XLOG_XACT_COMMIT || info == XLOG_XACT_COMMIT_PREPARED ?
-		RAFT_WAL_LOCAL_COMMIT : RAFT_WAL_OTHER;
+	if (info == XLOG_XACT_COMMIT)
+		return XLogRecGetXid(wal) == marker->xid ? RAFT_WAL_ENTRY_COMMIT : RAFT_WAL_LOCAL_COMMIT;
+	if (info != XLOG_XACT_COMMIT_PREPARED)
+		return RAFT_WAL_OTHER;
+	ParseCommitRecord(XLogRecGetInfo(wal), (xl_xact_commit *) XLogRecGetData(wal), &commit);
+	return commit.twophase_xid == marker->xid ? RAFT_WAL_ENTRY_COMMIT : RAFT_WAL_LOCAL_COMMIT;
 }
 
 /*

@@ -602,8 +602,7 @@ raft_read_only_before_large_object(bool is_write)
 
 /*
  * Transaction callback that fails the commit of a transaction which has written tables that only
- * the leader may write, if this node has lost the leadership since, even if it leads again.  Always
- * refuses to PREPARE such a transaction.
+ * the leader may write, if this node has lost the leadership since, even if it leads again.
  */
 void
 raft_read_only_xact_event(XactEvent event)
@@ -615,19 +614,12 @@ raft_read_only_xact_event(XactEvent event)
 		written = NIL;			/* freed with TopTransactionContext */
 		return;
 	}
-	if (event == XACT_EVENT_PRE_COMMIT && !must_be_read_only(MyDatabaseId, GetSessionUserId()) &&
-		is_same_leadership())
+	if (!must_be_read_only(MyDatabaseId, GetSessionUserId()) && is_same_leadership())
 		return;
 	foreach_oid(table, written)
 	{
 		if (get_rel_name(table) == NULL || !is_of_group(table))
 			continue;
-		if (event == XACT_EVENT_PRE_PREPARE)
-			ereport(ERROR,
-					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					 errmsg("cannot PREPARE a transaction that has written replicated table \"%s\"",
-							get_rel_name(table)),
-					 errdetail("Another node may lead when it is committed.")));
 		refuse_write(table);
 	}
 }

@@ -42,7 +42,8 @@ GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned
                           raft.last_wal_receive_lsn, raft.last_wal_replay_lsn,
                           raft.stat_get_wal_senders, raft.standby_name, raft.slot_column,
                           raft.create_slot, raft.drop_slot, raft.advance_slot, raft.get_changes,
-                          raft.get_binary_changes, raft.peek_changes, raft.peek_binary_changes
+                          raft.get_binary_changes, raft.peek_changes, raft.peek_binary_changes,
+                          raft.prepared_xact
     TO PUBLIC;    -- as the originals
 GRANT EXECUTE ON FUNCTION raft.origin_create, raft.origin_advance, raft.origin_drop TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;

@@ -367,6 +367,15 @@ typedef int RaftInsertOptions;
 #define RAFT_COLLATION_LOCALE_COLUMN	Anum_pg_collation_colliculocale
 #endif
 
+/* Acquires a lock for the transaction, and sets *local to its LOCALLOCK. */
+#if PG_VERSION_NUM >= 180000
+#define raft_lock_acquire_local(tag, mode, local) \
+	LockAcquireExtended(tag, mode, false, false, true, local, false)
+#else
+#define raft_lock_acquire_local(tag, mode, local) \
+	LockAcquireExtended(tag, mode, false, false, true, local)
+#endif
+
 /*
  * Invalidates what logical decoding has cached about a relation, or about all for InvalidOid.
  * Before PostgreSQL 18, which added an invalidation message for that purpose, this does nothing.

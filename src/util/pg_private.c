@@ -954,14 +954,10 @@ typedef SHM_QUEUE RaftLockLink;
 
 /* In fpLockBits, each fast-path slot has one bit for each of the three weakest lock modes. */
 #define BITS_PER_SLOT		3
-#define ROW_EXCLUSIVE_BIT	(RowExclusiveLock - AccessShareLock)
 
-/*
- * Appends the OIDs of the relations on which this process has a RowExclusiveLock by the fast path,
- * as recorded by FastPathGrantRelationLock().
- */
-static List *
-add_fast_path(List *relations)
+/* Visits the locks that FastPathGrantRelationLock() has recorded for this process. */
+static pg_attribute_always_inline List *
+visit_fast_path(RaftLockVisitor visit, List *result)
 {
 	LWLockAcquire(&MyProc->fpInfoLock, LW_SHARED);
 	for (int group = 0; group < RAFT_FAST_PATH_GROUPS; group++)
@@ -970,54 +966,75 @@ add_fast_path(List *relations)
 
 		for (uint64 bits = raft_fast_path_bits(group); bits != 0; bits >>= BITS_PER_SLOT, slot++)
 		{
-			if ((bits >> ROW_EXCLUSIVE_BIT & 1) != 0)
-				relations = lappend_oid(relations, MyProc->fpRelId[slot]);
+			LOCKTAG		tag;
+
+			SET_LOCKTAG_RELATION(tag, MyDatabaseId, MyProc->fpRelId[slot]);
+			result = visit(result, &tag, (bits % (1 << BITS_PER_SLOT)) << AccessShareLock);
 		}
 	}
 	LWLockRelease(&MyProc->fpInfoLock);
-	return relations;
+	return result;
 }
 
 /*
- * Appends the OIDs of this database's relations on which this process has a RowExclusiveLock in one
- * partition of the shared lock table.  SetupLockInTable() links each PROCLOCK to its PGPROC.
+ * Visits this process's locks in one partition of the shared lock table.  SetupLockInTable() links
+ * each PROCLOCK to its PGPROC.
  */
-static List *
-add_partition(List *relations, int partition)
+static pg_attribute_always_inline List *
+visit_partition(RaftLockVisitor visit, List *result, int partition)
 {
 	RaftLockLink *head = raft_lock_list(partition);
 
 	if (head->next == head)
-		return relations;
+		return result;
 	LWLockAcquire(LockHashPartitionLockByIndex(partition), LW_SHARED);
 	for (RaftLockLink *link = head->next; link != head; link = link->next)
 	{
 		const PROCLOCK *held = (const PROCLOCK *) ((char *) link - offsetof(PROCLOCK, procLink));
-		const LOCKTAG *tag = &held->tag.myLock->tag;
 
-		if (tag->locktag_type == LOCKTAG_RELATION && tag->locktag_field1 == MyDatabaseId &&
-			(held->holdMask & LOCKBIT_ON(RowExclusiveLock)) != 0)
-			relations = lappend_oid(relations, tag->locktag_field2);
+		result = visit(result, &held->tag.myLock->tag, held->holdMask);
 	}
 	LWLockRelease(LockHashPartitionLockByIndex(partition));
-	return relations;
+	return result;
 }
 
 /*
- * Returns the sorted OIDs of the relations on which this process has a RowExclusiveLock.
+ * Visits all heavyweight locks of this process.  It is inlined with its visitor, since each commit
+ * needs it.
  *
  * PostgreSQL does not export a process's table of local locks, and GetLockStatusData() copies the
  * locks of the whole server.  So we read our PGPROC.  Other processes can move our locks from the
  * fast path to the shared table (FastPathTransferRelationLocks()), but never back, so we miss none
  * if we read the fast path first.
  */
+static pg_attribute_always_inline List *
+visit_locks(RaftLockVisitor visit)
+{
+	List	   *result = visit_fast_path(visit, NIL);
+
+	for (int partition = 0; partition < NUM_LOCK_PARTITIONS; partition++)
+		result = visit_partition(visit, result, partition);
+	return result;
+}
+
+List *
+raft_visit_own_locks(RaftLockVisitor visit)
+{
+	return visit_locks(visit);
+}
+
+static inline List *
+add_row_exclusive(List *relations, const LOCKTAG *tag, LOCKMASK modes)
+{
+	return (modes & LOCKBIT_ON(RowExclusiveLock)) != 0 && tag->locktag_type == LOCKTAG_RELATION &&
+		tag->locktag_field1 == MyDatabaseId ? lappend_oid(relations, tag->locktag_field2) : relations;
+}
+
 List *
 raft_row_exclusive_locks(void)
 {
-	List	   *relations = add_fast_path(NIL);
+	List	   *relations = visit_locks(add_row_exclusive);
 
-	for (int partition = 0; partition < NUM_LOCK_PARTITIONS; partition++)
-		relations = add_partition(relations, partition);
 	list_sort(relations, list_oid_cmp);
 	list_deduplicate_oid(relations);
 	return relations;

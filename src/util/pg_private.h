@@ -17,6 +17,7 @@
 #include "datatype/timestamp.h"
 #include "nodes/execnodes.h"
 #include "postmaster/bgworker.h"
+#include "storage/lock.h"
 #include "utils/relcache.h"
 #include "utils/snapshot.h"
 
@@ -267,6 +268,13 @@ extern const char *raft_unmatched_cancel_request(const ErrorData *edata, int *si
 extern void raft_watch_startup_packets(void);
 
 /* --- locks and processes --- */
+
+/*
+ * Calls "visit" at least once for each object on which this process has heavyweight locks, with the
+ * result of its previous call, and returns the last one.  It runs under an LWLock; "modes" can be 0.
+ */
+typedef List *(*RaftLockVisitor) (List *result, const LOCKTAG *tag, LOCKMASK modes);
+extern List *raft_visit_own_locks(RaftLockVisitor visit);
 
 /* Returns the sorted OIDs of this database's relations on which we hold a RowExclusiveLock. */
 extern List *raft_row_exclusive_locks(void);

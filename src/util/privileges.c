@@ -146,3 +146,18 @@ raft_setting_lists_role(const char *list, Oid role, bool matches_star)
 	}
 	return false;
 }
+
+/* PrepareTransaction() takes the owner from GetUserId(), and needs a transaction block. */
+void
+raft_prepare_as_user(Oid user, const char *gid)
+{
+	RaftSelf	self;
+
+	BeginTransactionBlock();
+	CommitTransactionCommand();
+	(void) PrepareTransactionBlock(gid);
+	GetUserIdAndSecContext(&self.user, &self.security);
+	SetUserIdAndSecContext(user, SECURITY_LOCAL_USERID_CHANGE | SECURITY_RESTRICTED_OPERATION);
+	CommitTransactionCommand();
+	SetUserIdAndSecContext(self.user, self.security);
+}

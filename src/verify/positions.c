@@ -65,7 +65,7 @@ has_taken_effect(const RaftPositions *positions, RaftIndex index, const RaftSegm
 /*
  * Records the positions of sequences that one transaction's entry contains.  This is a callback of
  * raft_log_visit().  We do not read the chunks of a large transaction, which may have positions
- * too, so such a transaction makes all positions up to its index unreliable.
+ * too, so such a transaction makes all positions up to its index unreliable.  So does a prepared one.
  */
 static void
 visit(void *arg, RaftIndex index, const RaftEntry *entry)
@@ -79,7 +79,7 @@ visit(void *arg, RaftIndex index, const RaftEntry *entry)
 	{
 		if (i == 0)
 			counts = has_taken_effect(positions, index, &segment);
-		if (segment.type == RAFT_SEGMENT_CHUNKS)
+		if (segment.type == RAFT_SEGMENT_CHUNKS || raft_segment_is_two_phase(segment.type))
 			positions->doubtful = index;
 		else if (segment.type == RAFT_SEGMENT_SEQUENCE)
 		{

@@ -41,6 +41,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/position.h"
 #include "replication/order/pressure.h"
+#include "replication/order/twophase_hooks.h"
 #include "replication/roles/other_logs.h"
 #include "replication/roles/prepared.h"
 #include "replication/snapshot/deferred_unlink.h"
@@ -98,12 +99,17 @@ prepare_fence(Applier *applier, RaftTerm term)
 	raft_group_set_starting(applier->group, true);
 	if (!raft_xids_are_ready(applier->group))
 		raft_xids_take_over(applier->group, term);
-	raft_session_begin();
-	if (term != applier->skipped_in)
+	if (term != applier->status.skipped_in)
 	{
+		raft_session_begin();
 		raft_sequences_skip();
 		raft_catalog_skip_oids();
+		raft_session_commit();
+		applier->status.skipped_in = term;
+		raft_group_set_applier(applier->group, &applier->status);
 	}
+	raft_twophase_hooks->before_lifting_fence(applier->group);	/* may lock sequences */
+	raft_session_begin();
 	raft_subscription_hooks->lead();
 	raft_alignment_request(applier->group);
 	if (raft_prepared_list(MyDatabaseId) != NIL)
@@ -111,7 +117,6 @@ prepare_fence(Applier *applier, RaftTerm term)
 	my_xid = U64FromFullTransactionId(GetTopFullTransactionId());
 	raft_session_commit();
 	MemoryContextSwitchTo(context);
-	applier->skipped_in = term;
 	raft_group_set_starting(applier->group, false); /* or raft_applying_end(), after an error */
 	return my_xid + 1;
 }
@@ -562,6 +567,7 @@ apply_batch(Applier *applier, RaftBatch *batch)
 	/* After an error, apply one commit group at a time, to find the entry that causes the error. */
 	if (applier->applied < applier->alone_until)
 		batch->n = raft_batch_first_group(batch);
+	raft_twophase_hooks->before_batch(applier->group, batch);
 	applier->batch = batch;
 	raft_batch_apply(batch, applier->stored, &applier->state);
 	applier->batch = NULL;
@@ -572,6 +578,7 @@ apply_batch(Applier *applier, RaftBatch *batch)
 	if (batch->entries[batch->n_applied - 1].entry.kind == RAFT_ENTRY_FINISH ||
 		batch->entries[batch->n_applied - 1].entry.kind == RAFT_ENTRY_PREPARE)
 		publish_prepared(applier);
+	raft_twophase_hooks->after_batch();
 	raft_batch_committed(batch, applier->group);
 	publish_batch(applier, batch);
 	if (raft_alignment_has_renumbered())
@@ -607,6 +614,7 @@ suspend(Applier *applier)
 {
 	raft_parallel_stop(NULL);
 	raft_index_workers_stop();
+	raft_twophase_hooks->before_suspending();
 	applier->suspended = true;
 	applier->loaded = false;
 	return false;

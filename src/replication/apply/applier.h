@@ -29,8 +29,6 @@ typedef struct Applier
 	bool		loaded;			/* has load_state() read raft.applied? Cleared after an error, and
 								 * when the snapshot worker takes over, so that the row is read
 								 * again */
-	RaftTerm	skipped_in;		/* last term in which prepare_fence() has skipped the sequence
-								 * values and OIDs that earlier leaders may have used */
 	MemoryContext batch_context;
 	RaftApplyState state;
 

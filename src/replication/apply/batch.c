@@ -227,11 +227,9 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	if (run->next_xid != 0)
 		raft_xids_follow(run->next_xid);
 	raft_applied_store(stored, &run->applied);
-	if (n == 1 && run->has_origin)
-		events = RAFT_EVENTS_WITH_ORIGIN;
-	else if (n == 1 && !raft_is_transaction(last->kind) && !raft_is_command(last))
-		events = RAFT_EVENTS_NONE;
-	raft_feed_hooks.mark(run->batch->first, run->applied.index, events);
+	if (n == 1 && !raft_is_command(last))
+		events = run->events;
+	raft_feed_hooks.mark(run->batch->first, run->applied.index, events, GetTopTransactionId(), true);
 }
 
 /*

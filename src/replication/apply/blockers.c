@@ -29,6 +29,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/order_shmem.h"
+#include "replication/order/twophase_hooks.h"
 #include "server/group/status.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
@@ -492,6 +493,18 @@ cancel_maintenance(RaftGroup *group, const RaftLockWait *wait)
 }
 
 /*
+ * Cancels an applier that waits for a prepared transaction, and returns true, if that may be one of
+ * the group's.  Its COMMIT PREPARED would wait for the applier.
+ */
+static bool
+cancel_applier(RaftGroup *group)
+{
+	int			pid = applier_pid(group);
+
+	return pid != 0 && raft_twophase_hooks->unblock_applier(group) && kill(pid, SIGINT) == 0;
+}
+
+/*
  * Checks whether the applier waits for a lock. If so, and it also did at the previous check, adds
  * the time between the checks to watch->waited. An index build, or a process that is deadlocked
  * with the applier, is canceled at once. Any other blocker is canceled or terminated once
@@ -513,6 +526,8 @@ check_wait(RaftGroup *group, Watch *watch)
 		watch->waited += now - watch->seen;
 	watch->seen = now;
 	if (cancel_maintenance(group, &wait) && list_length(wait.pids) == 1)
+		return;
+	if (list_member_int(wait.pids, 0) && cancel_applier(group))
 		return;
 	cancel_waiting(group, watch, &wait);
 	if (raft_max_apply_delay_ms >= 0 && watch->waited >= (RaftTime) raft_max_apply_delay_ms * 1000)

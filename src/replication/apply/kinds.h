@@ -13,6 +13,14 @@
 #include "server/group/group.h"
 #include "raft/wire/chunk.h"
 
+/* What a transaction that commits entries means to the consumer of a group's slot. */
+typedef enum RaftEventsKind
+{
+	RAFT_EVENTS_NONE,			/* the entries concern only raft_pg itself */
+	RAFT_EVENTS_AS_LOGGED,
+	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which this one lacks */
+} RaftEventsKind;
+
 /*
  * The applier's working state while it applies consecutive entries (a RaftBatch) in one
  * transaction. It is passed to the "execute" callback of each entry.
@@ -27,7 +35,7 @@ typedef struct RaftBatchRun
 								 * transaction's entry to the next */
 	bool		has_defined;	/* has an entry had DDL, including changes of roles? Then the
 								 * applier commits at the end of that entry's commit group */
-	bool		has_origin;		/* has an entry had a replication origin on the leader? */
+	RaftEventsKind events;		/* what the last transaction's entry means to a consumer */
 	uint64		next_xid;		/* highest next xid that these entries report from a leader, not
 								 * counting this node's current term as leader; passed to
 								 * raft_xids_follow(); 0 = none */
@@ -64,19 +72,12 @@ typedef struct RaftKind
 /* Returns the callbacks for this kind of entry.  For an unknown kind, "execute" raises an ERROR. */
 extern const RaftKind *raft_kind_find(uint8 kind);
 
-/* What a transaction that commits entries means to the consumer of a group's slot. */
-typedef enum RaftEventsKind
-{
-	RAFT_EVENTS_NONE,			/* the entries concern only raft_pg itself */
-	RAFT_EVENTS_AS_LOGGED,
-	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which this one lacks */
-} RaftEventsKind;
-
 /* How the lower layers reach src/feed, whose feed.h describes these.  hooks.c sets them. */
 typedef struct RaftFeedHooks
 {
 	const RaftKind *kind;
-	void		(*mark) (RaftIndex first, RaftIndex last, RaftEventsKind events);
+	void		(*mark) (RaftIndex first, RaftIndex last, RaftEventsKind events, TransactionId xid,
+						 bool is_applied);
 	void		(*check_keeper) (RaftGroup *group);
 	void		(*drop_local_slots) (void);
 	bool		(*database_has_consumer) (Oid database);
@@ -149,6 +150,39 @@ extern void raft_skip_record(RaftBatchRun *run, RaftIndex index, RaftBatchEntry 
 extern void raft_skip_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
 /* --- transaction.c --- */
+
+/*
+ * An iterator over the segments of a transaction.  It returns the segments in the entry itself, but
+ * replaces a segment of type RAFT_SEGMENT_CHUNKS by the segments in the chunks that it refers to.
+ */
+typedef struct RaftSegments
+{
+	const RaftEntry *entry;
+	Size		offset;
+	struct RaftChunkReader *chunks;	/* reads the chunks; NULL until the entry refers to any */
+	char	   *rows;			/* data of the segment returned last, if it was read from chunks
+								 * and is to be freed when the next segment is read; else NULL */
+
+	/* If set, replaces "entry" by a further one when it is used up, or returns false. */
+	bool		(*refill) (struct RaftSegments *segments);
+} RaftSegments;
+
+/*
+ * Sets *segment to the transaction's next segment, or returns false at the end. If a segment was
+ * read from chunks and its type can be large, as with rows, its data is freed at the next call, so
+ * that memory use stays bounded.
+ */
+extern bool raft_segments_next(RaftBatchRun *run, RaftSegments *segments, RaftSegment *segment);
+
+/*
+ * Applies the segments of the transaction whose entry is at "index", in order. Applies nothing if
+ * the entry begins with a raft_pg.request_id for which raft.requests has an unexpired row.
+ * "index" is 0 if the segments do not come from the log.
+ */
+extern void raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index);
+
+/* Applies a RAFT_SEGMENT_SEQUENCE or RAFT_SEGMENT_NEXT_XID of this entry. */
+extern void raft_counter_apply(RaftBatchRun *run, const RaftEntry *entry, const RaftSegment *segment);
 
 /*
  * Applies the entry of a replicated transaction, or only records it as skipped if raft_skip() has

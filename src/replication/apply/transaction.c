@@ -27,6 +27,7 @@
 #include "replication/indexes/creators.h"
 #include "replication/order/position.h"
 #include "replication/order/pressure.h"
+#include "replication/order/twophase_hooks.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
@@ -63,19 +64,6 @@ is_of_current_leadership(const RaftEntry *entry)
 		entry->origin.node == group->node_id;
 }
 
-/*
- * An iterator over the segments of a transaction.  It returns the segments in the entry itself, but
- * replaces a segment of type RAFT_SEGMENT_CHUNKS by the segments in the chunks that it refers to.
- */
-typedef struct Segments
-{
-	const RaftEntry *entry;
-	Size		offset;
-	RaftChunkReader *chunks;	/* reads the chunks; NULL until the entry refers to any */
-	char	   *rows;			/* data of the segment returned last, if it was read from chunks
-								 * and is to be freed when the next segment is read; else NULL */
-} Segments;
-
 /* Returns true if the segment contains rows of a user table. */
 static bool
 is_rows(const RaftSegment *segment)
@@ -83,15 +71,9 @@ is_rows(const RaftSegment *segment)
 	return segment->type == RAFT_SEGMENT_WRITESET || segment->type == RAFT_SEGMENT_STREAMED;
 }
 
-/*
- * Sets *segment to the transaction's next segment, or returns false at the end. If a segment was
- * read from chunks and its type can be large, as with rows, its data is freed at the next call, so
- * that memory use stays bounded.
- */
-static bool
-next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
+bool
+raft_segments_next(RaftBatchRun *run, RaftSegments *segments, RaftSegment *segment)
 {
-	const RaftEntry *entry = segments->entry;
 	RaftChunkHead end;
 
 	if (segments->rows != NULL)
@@ -99,8 +81,12 @@ next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
 	segments->rows = NULL;
 	while (segments->chunks == NULL || !raft_chunks_next_segment(segments->chunks, segment))
 	{
-		if (!raft_segment_next((const char *) entry->data, entry->size, &segments->offset, segment))
-			return false;
+		while (!raft_segment_next((const char *) segments->entry->data, segments->entry->size,
+								  &segments->offset, segment))
+		{
+			if (segments->refill == NULL || !segments->refill(segments))
+				return false;
+		}
 		if (segment->type != RAFT_SEGMENT_CHUNKS)
 			return true;
 		end = raft_segment_chunks(segment);
@@ -123,12 +109,17 @@ next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
 	return true;
 }
 
-/*
- * Applies the segments of the transaction whose entry is at "index", in order. Applies nothing if
- * the entry begins with a raft_pg.request_id for which raft.requests has an unexpired row.
- */
-static void
-execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
+void
+raft_counter_apply(RaftBatchRun *run, const RaftEntry *entry, const RaftSegment *segment)
+{
+	if (segment->type == RAFT_SEGMENT_SEQUENCE)
+		raft_sequence_apply(segment->data, segment->size, is_of_current_leadership(entry));
+	else if (!is_of_current_leadership(entry))
+		run->next_xid = Max(run->next_xid, raft_xids_decode(segment));
+}
+
+void
+raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index)
 {
 	RaftTargets *targets = &run->targets;
 	const RaftEntry *entry = segments->entry;
@@ -136,8 +127,13 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 	RaftAlignment *alignment = NULL;
 	RaftSegment segment;
 
-	while (next_segment(run, segments, &segment))
+	while (raft_segments_next(run, segments, &segment))
 	{
+		if (raft_segment_is_two_phase(segment.type))
+		{
+			raft_twophase_hooks->apply(run, segments, &segment);
+			return;
+		}
 		if (!is_rows(&segment) && !raft_segment_leaves_tables(segment.type))
 		{
 			raft_targets_close(targets);	/* this segment may alter the open tables */
@@ -169,21 +165,18 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				raft_creators_apply(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_SEQUENCE:
-				raft_sequence_apply(segment.data, segment.size, is_of_current_leadership(entry));
-				break;
 			case RAFT_SEGMENT_NEXT_XID:
-				if (!is_of_current_leadership(entry))
-					run->next_xid = Max(run->next_xid, raft_xids_decode(&segment));
+				raft_counter_apply(run, entry, &segment);
 				break;
 			case RAFT_SEGMENT_ORIGIN:
-				run->has_origin = true;
+				run->events = RAFT_EVENTS_WITH_ORIGIN;
 				break;
 			case RAFT_SEGMENT_MAINTENANCE:
 				raft_tasks_apply(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_WRITESET:
 			case RAFT_SEGMENT_STREAMED:
-				targets->are_many = segments->chunks != NULL;
+				targets->are_many = segments->chunks != NULL || segments->refill != NULL;
 				targets->build_indexes = catalogs != NULL ? raft_catalog_build_early : NULL;
 				targets->build_arg = catalogs;
 				raft_prefetch_continue_at(targets->are_many || catalogs != NULL ? 0 : index,
@@ -214,8 +207,6 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 		run->has_defined |= raft_catalog_apply_end(catalogs);
 		raft_pressure_measure(RAFT_SEGMENT_CATALOG, 0, 0);
 	}
-	if (run->has_defined)
-		raft_defined_store(index);
 }
 
 /*
@@ -240,18 +231,21 @@ reset_unlogged_once(const RaftEntry *entry)
 void
 raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
-	Segments	segments = {.entry = &item->entry};
+	RaftSegments	segments = {.entry = &item->entry};
 
 	if (item->xid != 0)
 		raft_position_check_aborted(index, item->xid);
 	reset_unlogged_once(&item->entry);
+	run->events = RAFT_EVENTS_AS_LOGGED;
 
 	/* Raise the stack limit: the leader's session may have had a higher max_stack_depth. */
 	raft_stack_extend(true);
 	if (item->skipped_by != 0)
 		raft_skip_record(run, index, item);
 	else
-		execute_segments(run, &segments, index);
+		raft_segments_apply(run, &segments, index);
+	if (run->has_defined)
+		raft_defined_store(index);
 	if (segments.chunks != NULL)
 		pfree(segments.chunks->records.data);
 	raft_stack_extend(false);

@@ -18,9 +18,9 @@
  *
  * Other sessions thus see the changes only when they can no longer be lost.  Between steps 2 and 5,
  * an error keeps its SQLSTATE only if the entry will never take effect.  Any other error, whether
- * raft_pg's or PostgreSQL's, is reported with SQLSTATE 08007 (transaction_resolution_unknown). The
- * transaction is then rolled back locally, and if its entry is committed after all, the applier
- * executes it.
+ * raft_pg's or PostgreSQL's, ends the session with SQLSTATE 08007
+ * (transaction_resolution_unknown).  The transaction is then rolled back locally, and if its entry is
+ * committed after all, the applier executes it.
  *
  * replication/order/order.h has the rules of the commit order, and test/sim/order tests them under
  * simulated faults.
@@ -31,10 +31,8 @@
 
 #include "access/xlog.h"
 #include "miscadmin.h"
-#include "replication/apply/alignment.h"
 #include "replication/apply/kinds.h"
 #include "replication/catalog/entry.h"
-#include "replication/catalog/upgrade.h"
 #include "replication/commit/chunks.h"
 #include "replication/commit/fence.h"
 #include "replication/commit/repeated_maintenance.h"
@@ -42,19 +40,13 @@
 #include "replication/commit/streaming.h"
 #include "replication/commit/sequence_use.h"
 #include "replication/commit/synchronous_commit.h"
-#include "replication/ddl/libraries.h"
-#include "replication/ddl/role_statements.h"
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/update.h"
-#include "replication/order/commit_locks.h"
 #include "replication/order/position.h"
-#include "replication/order/pressure.h"
 #include "replication/order/order_shmem.h"
-#include "replication/origin.h"
 #include "replication/roles/prepared.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/events.h"
-#include "replication/writeset/large_objects.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
@@ -119,16 +111,20 @@ mark_outcome_unknown(void *arg)
 }
 
 static ErrorContextCallback unknown_outcome = {.callback = mark_outcome_unknown};
+static bool saved_exit_on_error;
 
 /*
- * Makes all errors from now on have SQLSTATE 08007, which says that the transaction's outcome is
- * unknown, until end_unknown_outcome() is called.
+ * Makes all errors from now on FATAL, with SQLSTATE 08007, which says that the transaction's outcome
+ * is unknown, until end_unknown_outcome() is called.  On a single server, only a lost connection
+ * means that.  After an ERROR, drivers and transaction managers assume a rollback.
  */
 static void
 begin_unknown_outcome(void)
 {
 	unknown_outcome.previous = error_context_stack;
 	error_context_stack = &unknown_outcome;
+	saved_exit_on_error = ExitOnAnyError;
+	ExitOnAnyError = true;
 }
 
 /*
@@ -139,8 +135,10 @@ begin_unknown_outcome(void)
 static void
 end_unknown_outcome(void)
 {
-	if (error_context_stack == &unknown_outcome)
-		error_context_stack = unknown_outcome.previous;
+	if (error_context_stack != &unknown_outcome)
+		return;
+	error_context_stack = unknown_outcome.previous;
+	ExitOnAnyError = saved_exit_on_error;
 }
 
 /* --- before the pending commit --- */
@@ -203,17 +201,15 @@ run_final_checks(void)
  * aborted and is about to become an orphan.
  */
 static void
-begin_pending_commit(RaftGroup *group, Size size)
+begin_pending_commit(RaftGroup *group, const RaftCommitter *committer, Size size, bool has_ddl)
 {
-	RaftCommitter committer = raft_fence_committer(group);
-
 	/*
 	 * Decide whether the entry may share a commit group. It may not if the transaction has
 	 * executed DDL, has set raft_pg.request_id, or has sent chunks. With wal_level = logical it
 	 * never may, because logical decoding on a follower would show the commit group as one
 	 * transaction.
 	 */
-	bool		is_plain = !raft_changes_definitions() && !raft_xact_request_exists() &&
+	bool		is_plain = !has_ddl && !raft_xact_request_exists() &&
 		!raft_chunks_are_sent() && !raft_keeps_events();
 
 	raft_assert(pending_group == NULL);
@@ -224,7 +220,7 @@ begin_pending_commit(RaftGroup *group, Size size)
 										 * leads */
 		refuse("The outcome of another transaction is not known yet.");
 	}
-	raft_fence_check_verdict(group, raft_order_begin(group, &committer, size, is_plain));
+	raft_fence_check_verdict(group, raft_order_begin(group, committer, size, is_plain));
 	pending_group = group;
 	entry_state = ENTRY_NOT_QUEUED;
 }
@@ -282,7 +278,7 @@ report_void(RaftGroup *group)
  * Gives up waiting for the outcome of the pending commit, and raises an error with "reason" as its
  * detail. If the entry can still be withdrawn from the queue, the transaction had no effect, and
  * the error is 40001, unless a pending interrupt or the full logs of a majority raise their own.
- * Otherwise the error is 08007 (outcome unknown), and the pending commit becomes an orphan if its
+ * Otherwise it is FATAL 08007 (outcome unknown), and the pending commit becomes an orphan if its
  * entry may still be applied here.
  */
 static void
@@ -302,13 +298,7 @@ end_wait(RaftGroup *group, const char *reason)
 	 * their COMMIT left, since those cannot have changed this transaction's rows.
 	 */
 	raft_order_withdraw(group, true);
-
-	/*
-	 * Use FATAL if the session was told to terminate, or has set up a replication origin. In the
-	 * latter case it must exit because the applier cannot advance that origin for our entry while
-	 * this session has it set up.
-	 */
-	ereport(ProcDiePending || raft_origin_is_set() ? FATAL : ERROR,
+	ereport(FATAL,
 			(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
 			 errmsg("the outcome of the transaction is unknown"),
 			 errdetail("%s  The group has the write set and might still commit it.", reason),
@@ -346,6 +336,8 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 			report_void(group);
 		if (status == RAFT_COMMIT_COVERED)
 			end_wait(group, "This node has installed a snapshot from another node.");
+		if (status == RAFT_COMMIT_OVERTAKEN)
+			end_wait(group, "The leader has changed.");
 		if (status == RAFT_COMMIT_LOST || !raft_group_is_running(group))
 			end_wait(group, "Raft was stopped in this database.");
 		if (needs_quorum && raft_order_is_stalled(group))
@@ -417,56 +409,41 @@ propose(RaftGroup *group, const StringInfoData *entry)
 	raft_order_announce(group);
 }
 
-/*
- * Encodes the transaction's changes into "stream", in the order of segments that catalog/entry.h
- * prescribes. Returns NULL if the transaction turns out to need no entry. Otherwise returns the
- * Raft group, holding a lock that keeps a Raft snapshot from being installed until the transaction
- * ends (order/commit_locks.h).  "catalogs" are the catalog changes that were not streamed.
- */
-static RaftGroup *
-encode(RaftStream *stream, const RaftChanges *catalogs)
+/* Sets up this session for PostgreSQL's own commit, once await_commit_order() has returned. */
+static void
+begin_committing(RaftGroup *group, const RaftApplied *applied)
 {
-	RaftGroup  *group = NULL;
-	bool		is_locked = false;
+	/* The entry is committed, so do not let an interrupt abort the local commit. */
+	HOLD_INTERRUPTS();
+	committing = true;
+	committed_index = raft_applied_last(applied);
+	saved_synchronous_commit = synchronous_commit;
+	(void) leave_slot(group);
 
-	if (raft_catalog_changes() != NULL)
-		raft_libraries_require(raft_catalog_changes());
-	if (raft_alignment_is_running())
-		raft_alignment_encode(stream);
-	raft_catalog_encode_locks(stream, catalogs);
-	raft_large_objects_encode_removed(stream);
-	raft_roles_encode(&stream->data);
-	raft_catalog_encode_rows(stream, catalogs);
-	raft_writeset_encode(stream);
-	raft_large_objects_encode(stream);
-	if (raft_chunks_size() > 0 || raft_sequence_use_exists() || raft_catalog_needs_entry())
-	{
-		group = raft_group_require_data("COMMIT");
-		raft_catalog_encode_invalidations(stream);
-
-		/* Wait before sequences are locked, or a setval() would hold up other commits. */
-		raft_pressure_await(group);
-		is_locked = raft_sequence_use_encode(group, &stream->data, raft_catalog_changes() != NULL);
-	}
-	raft_repeated_encode(&stream->data);
-	if (raft_chunks_size() == 0 && !raft_xids_need_entry() && !raft_xact_request_exists())
-		return NULL;
-	if (group == NULL)
-		group = raft_group_require_data("COMMIT");
-	if (!is_locked)
-		raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
-	if (raft_chunks_size() > 0 || raft_xids_need_entry())
-		raft_xids_encode(group, &stream->data);
-	if (raft_keeps_events() && raft_origin_is_set() && raft_chunks_size() > 0)
-		raft_segment_append(&stream->data, RAFT_SEGMENT_ORIGIN, "", 1);
-	return group;
+	/*
+	 * Override synchronous_commit for this commit. The entry can be replayed after a crash, so we
+	 * ask for a flush of the commit record only if the transaction also has local writes, and
+	 * synchronous_commit was not off. Never wait for synchronous standbys at this point, since
+	 * that would hold up all later commits; synchronous_commit.c waits for them afterwards.
+	 */
+	synchronous_commit = raft_has_local_writes() ?
+		Min(synchronous_commit, SYNCHRONOUS_COMMIT_LOCAL_FLUSH) : SYNCHRONOUS_COMMIT_OFF;
 }
 
-/* Returns true if the transaction may have changed replicated tables, definitions or roles. */
-static bool
-has_changes(void)
+RaftIndex
+raft_commit_propose(RaftGroup *group, const RaftCommitter *committer, const StringInfoData *entry,
+					bool has_ddl)
 {
-	return raft_writeset_exist() || raft_catalog_needs_entry() || raft_changes_definitions();
+	RaftApplied applied;
+
+	run_final_checks();
+	begin_pending_commit(group, committer, entry->len, has_ddl);
+	raft_injection_point("commit_pending");
+	propose(group, entry);
+	await_commit_order(group, &applied);
+	raft_injection_point("commit_is_next");
+	begin_committing(group, &applied);
+	return committed_index;
 }
 
 /*
@@ -526,19 +503,20 @@ before_commit(void)
 {
 	RaftGroup  *group;
 	RaftApplied applied;
+	RaftCommitter committer;
 	const RaftChanges *catalogs;
 	RaftStream *entry;
 	uint64		size;
 	List	   *altered_tables;
 
-	if (raft_is_applier() || (!has_changes() && !raft_sequence_use_exists() && !raft_repeated_exists() &&
+	if (raft_is_applier() || (!raft_commit_has_changes() && !raft_sequence_use_exists() && !raft_repeated_exists() &&
 							  !raft_xact_request_exists() && !raft_xids_need_entry()))
 		return;
 	if (commits_without_log())
 		return;
 	catalogs = raft_streaming_finish();
 	entry = raft_chunks_commit_stream();
-	if ((group = encode(entry, catalogs)) == NULL)
+	if ((group = raft_commit_encode(entry, catalogs)) == NULL)
 		return;
 	altered_tables = raft_update_weaken_locks();
 	size = raft_chunks_size();
@@ -546,31 +524,18 @@ before_commit(void)
 	raft_xact_request_check();
 	raft_xact_request_prepend(&entry->data);
 	run_final_checks();
-	begin_pending_commit(group, (Size) size);
+	committer = raft_fence_committer(group);
+	begin_pending_commit(group, &committer, (Size) size, raft_changes_definitions());
 	raft_position_log_xid(raft_writeset_exist());
 	raft_injection_point("commit_pending");
 	propose(group, &entry->data);
 	await_commit_order(group, &applied);
 	raft_update_lock(altered_tables);
 	raft_injection_point("commit_is_next");
-
-	/* The entry is committed, so do not let an interrupt abort the local commit. */
-	HOLD_INTERRUPTS();
-	committing = true;
-	committed_index = raft_applied_last(&applied);
-	saved_synchronous_commit = synchronous_commit;
-	(void) leave_slot(group);
+	begin_committing(group, &applied);
 	store_bookkeeping(&applied);
-	raft_feed_hooks.mark(committed_index, committed_index, RAFT_EVENTS_AS_LOGGED);
-
-	/*
-	 * Override synchronous_commit for this commit. The entry can be replayed after a crash, so we
-	 * ask for a flush of the commit record only if the transaction also has local writes, and
-	 * synchronous_commit was not off. Never wait for synchronous standbys at this point, since
-	 * that would hold up all later commits; synchronous_commit.c waits for them afterwards.
-	 */
-	synchronous_commit = raft_has_local_writes() ?
-		Min(synchronous_commit, SYNCHRONOUS_COMMIT_LOCAL_FLUSH) : SYNCHRONOUS_COMMIT_OFF;
+	raft_feed_hooks.mark(committed_index, committed_index, RAFT_EVENTS_AS_LOGGED,
+						 (TransactionId) committer.transaction, false);
 }
 
 /* --- after the commit or abort --- */
@@ -622,12 +587,14 @@ raft_commit_xact_event(XactEvent event)
 	switch (event)
 	{
 		case XACT_EVENT_PRE_COMMIT:
-			before_commit();
+			if (!committing)	/* else raft_commit_propose() was called */
+				before_commit();
 
 			/* What our group or another one has heard of may commit only through the log. */
 			raft_assert(committing || (pending_group == NULL && raft_prepared_request_id() == NULL));
 			break;
 		case XACT_EVENT_COMMIT:
+		case XACT_EVENT_PREPARE:
 			raft_fetched_end(pending_group != NULL);
 			raft_xids_end(pending_group != NULL);
 			forget_transaction();
@@ -661,25 +628,6 @@ raft_commit_xact_event(XactEvent event)
 				end_committing();
 			}
 			raft_chunks_discard();
-			break;
-		case XACT_EVENT_PREPARE:
-			raft_xids_end(false);
-			forget_transaction();
-			raft_chunks_discard();
-			break;
-		case XACT_EVENT_PRE_PREPARE:
-			if (has_changes())
-				ereport(ERROR,
-						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-						 errmsg("cannot PREPARE a transaction that has changed replicated tables")));
-			if (raft_sequence_use_exists())
-				ereport(ERROR,
-						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-						 errmsg("cannot PREPARE a transaction that has used replicated sequences")));
-			if (raft_xact_request_exists())
-				ereport(ERROR,
-						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-						 errmsg("cannot PREPARE a transaction that has a request id")));
 			break;
 		default:
 			break;

@@ -12,6 +12,8 @@
 
 #include "access/xact.h"
 #include "nodes/nodes.h"
+#include "replication/catalog/entry.h"
+#include "replication/order/order_shmem.h"
 
 /*
  * The transaction callback of this module (see RegisterXactCallback()), called from hooks.c. At
@@ -33,5 +35,30 @@ extern void raft_commit_note_notify(void);
  * before each utility statement.
  */
 extern void raft_commit_before_statement(const Node *statement);
+
+/*
+ * Does steps 1 to 4 of a commit for a statement of two-phase commit, whose kind "committer" gives.
+ * Call it just before raft_commit_xact_event() gets XACT_EVENT_PRE_COMMIT or XACT_EVENT_PRE_PREPARE,
+ * with a commit lock.  "has_ddl" keeps the entry out of commit groups.
+ *
+ * Returns the index of the entry, or of a later one in its commit group.  From then until the
+ * transaction ends, interrupts are held, and any error is FATAL 08007, by a callback that stays on
+ * top of error_context_stack.  An ERROR means that the entry will never take effect.
+ */
+extern RaftIndex raft_commit_propose(RaftGroup *group, const RaftCommitter *committer,
+									 const StringInfoData *entry, bool has_ddl);
+
+/* --- encode.c --- */
+
+/*
+ * Encodes the transaction's changes into "stream", in the order of segments that catalog/entry.h
+ * prescribes. Returns NULL if the transaction turns out to need no entry. Otherwise returns the
+ * Raft group, holding a lock that keeps a Raft snapshot from being installed until the transaction
+ * ends (order/commit_locks.h).  "catalogs" are the catalog changes that were not streamed.
+ */
+extern RaftGroup *raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs);
+
+/* Returns true if the transaction may have changed replicated tables, definitions or roles. */
+extern bool raft_commit_has_changes(void);
 
 #endif							/* RAFT_COMMIT_H */

@@ -267,7 +267,7 @@ RaftCommitter
 raft_fence_committer(RaftGroup *group)
 {
 	RaftCommitter committer = {U64FromFullTransactionId(GetTopFullTransactionId()),
-	RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE};
+	RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE, RAFT_PENDING_COMMIT};
 
 	/*
 	 * For SERIALIZABLE, pass the snapshot's xmax as a 64-bit xid. It has only 32 bits, so compute

@@ -51,12 +51,12 @@ is_open(const RaftPendingCommit *pending)
 
 /*
  * Returns true if the pending commit's entry has been appended (PLACED or AGREED) and it is not an
- * orphan, so that its session, not the applier, is to commit it.
+ * orphan or left to the applier, so that its session is to commit it.
  */
 static bool
 has_waiting_session(const RaftPendingCommit *pending)
 {
-	return !pending->orphan &&
+	return !pending->orphan && !raft_is_left_to_applier(pending->kind) &&
 		(pending->state == RAFT_PENDING_PLACED || pending->state == RAFT_PENDING_AGREED);
 }
 
@@ -68,6 +68,13 @@ static RaftIndex
 before_group(const RaftPendingCommit *pending)
 {
 	return pending->index - pending->rank - 1;
+}
+
+/* Returns true for the kinds of COMMIT PREPARED and ROLLBACK PREPARED. */
+static bool
+finishes_prepared(RaftPendingKind kind)
+{
+	return kind == RAFT_PENDING_HOLDER || kind == RAFT_PENDING_DECISION;
 }
 
 /* Changes the state of a pending commit, and keeps the count of QUEUED ones up to date. */
@@ -138,10 +145,12 @@ raise_fence(RaftCommitOrder *order, bool is_strict)
 RaftVerdict
 raft_fence_judge(const RaftCommitOrder *order, const RaftCommitter *committer)
 {
-	if (is_exempt_from_fence(order, committer))
+	if (committer->kind == RAFT_PENDING_COMMIT && is_exempt_from_fence(order, committer))
 		return RAFT_VERDICT_ACCEPTED;
 	if (!order->lifted)
 		return RAFT_VERDICT_FENCED;
+	if (finishes_prepared(committer->kind))
+		return committer->since == order->raises ? RAFT_VERDICT_ACCEPTED : RAFT_VERDICT_TOO_OLD;
 	if (committer->transaction < order->fence_xid)
 		return RAFT_VERDICT_TOO_OLD;
 
@@ -171,6 +180,7 @@ raft_pending_begin(RaftCommitOrder *order, uint32_t session, const RaftCommitter
 	 */
 	order_assert(pending->state == RAFT_PENDING_NONE);
 	*pending = (RaftPendingCommit) {.transaction = committer->transaction, .term = order->term};
+	pending->kind = committer->kind;
 	set_state(order, pending, RAFT_PENDING_QUEUED);
 	if (order->end <= session)
 		order->end = session + 1;
@@ -181,7 +191,8 @@ int
 raft_pending_next_open(const RaftCommitOrder *order, int session)
 {
 	for (uint32_t i = session == RAFT_NEXT_NONE ? 0 : (uint32_t) session + 1; i < order->end; i++)
-		if (is_open(&order->pending[i]) && !order->pending[i].orphan)
+		if (is_open(&order->pending[i]) && !order->pending[i].orphan &&
+			!finishes_prepared(order->pending[i].kind))
 			return (int) i;
 	return RAFT_NEXT_NONE;
 }
@@ -191,8 +202,43 @@ raft_pending_try_commit(RaftCommitOrder *order, uint32_t session)
 {
 	if (order->committing != RAFT_NEXT_NONE || !raft_commit_order_is_next(order, session))
 		return false;
+	if (order->pending[session].kind == RAFT_PENDING_HOLDER)
+	{
+		order->pending[session].is_sharing = true;
+		order->sharing++;
+		return true;
+	}
+	if (order->sharing > 0)
+		return false;
 	order->committing = (int) session;
 	return true;
+}
+
+/* Ends the session's right to commit, exclusive or shared, if it has that. */
+static void
+end_committing(RaftCommitOrder *order, uint32_t session)
+{
+	if (order->committing == (int) session)
+		order->committing = RAFT_NEXT_NONE;
+	order->sharing -= order->pending[session].is_sharing;
+	order->pending[session].is_sharing = false;
+}
+
+bool
+raft_pending_is_applied(const RaftCommitOrder *order, uint32_t session)
+{
+	const RaftPendingCommit *pending = &order->pending[session];
+
+	return raft_is_left_to_applier(pending->kind) && pending->state == RAFT_PENDING_AGREED &&
+		pending->index <= order->visible;
+}
+
+bool
+raft_pending_is_overtaken(const RaftCommitOrder *order, uint32_t session)
+{
+	const RaftPendingCommit *pending = &order->pending[session];
+
+	return pending->limit != 0 && pending->index > pending->limit;
 }
 
 /*
@@ -220,9 +266,12 @@ raft_pending_result(const RaftCommitOrder *order, uint32_t session, uint64_t *ah
 void
 raft_pending_finish(RaftCommitOrder *order, uint32_t session)
 {
-	order_assert(order->committing == (int) session);
-	order->visible = raft_pending_result(order, session, &order->ahead);
-	order->committing = RAFT_NEXT_NONE;
+	if (!raft_pending_is_applied(order, session))
+	{
+		order_assert(order->committing == (int) session || order->pending[session].is_sharing);
+		order->visible = raft_pending_result(order, session, &order->ahead);
+		end_committing(order, session);
+	}
 	clear(order, &order->pending[session]);
 }
 
@@ -232,9 +281,13 @@ raft_pending_withdraw(RaftCommitOrder *order, uint32_t session, bool has_locks)
 	RaftPendingCommit *pending = &order->pending[session];
 
 	order_assert(pending->state != RAFT_PENDING_NONE && !pending->orphan);
-	if (order->committing == (int) session)
-		order->committing = RAFT_NEXT_NONE;
-	if (!is_open(pending))
+	end_committing(order, session);
+	pending->limit = 0;
+
+	/* Nothing is left to execute, but the applier may have to make a holder. */
+	if (raft_pending_is_applied(order, session))
+		raise_fence(order, true);
+	if (!is_open(pending) || raft_pending_is_applied(order, session))
 	{
 		clear(order, pending);
 		return;
@@ -297,7 +350,7 @@ raft_pending_xid(const RaftCommitOrder *order, uint32_t session, RaftIndex index
 {
 	const RaftPendingCommit *pending;
 
-	if (session >= order->end)
+	if (session >= order->end || raft_is_left_to_applier(order->pending[session].kind))
 		return 0;
 	pending = &order->pending[session];
 	if (index == 0 ? pending->state != RAFT_PENDING_QUEUED :
@@ -344,6 +397,12 @@ raft_commit_order_committed(RaftCommitOrder *order, RaftIndex ready,
 		else if (pending->index <= ready)
 			set_state(order, pending, RAFT_PENDING_AGREED);
 	}
+	for (RaftPendingCommit *pending = order->pending; pending < order->pending + order->end; pending++)
+	{
+		if (pending->kind == RAFT_PENDING_PREPARE && pending->state == RAFT_PENDING_AGREED &&
+			!pending->orphan && pending->limit == 0 && term_at(log, ready) != pending->term)
+			pending->limit = order->ready;
+	}
 	order->ready = ready;
 }
 
@@ -375,7 +434,7 @@ raft_commit_order_next(const RaftCommitOrder *order)
 	for (uint32_t i = 0; i < order->end; i++)
 		if (raft_commit_order_is_next(order, i))
 			return (int) i;
-	return RAFT_NEXT_APPLIER;
+	return raft_commit_order_applier_end(order) > order->visible ? RAFT_NEXT_APPLIER : RAFT_NEXT_NONE;
 }
 
 RaftIndex
@@ -386,6 +445,9 @@ raft_commit_order_applier_end(const RaftCommitOrder *order)
 	for (uint32_t i = 0; i < order->end; i++)
 		if (has_waiting_session(&order->pending[i]) && before_group(&order->pending[i]) < end)
 			end = before_group(&order->pending[i]);
+	for (uint32_t i = 0; i < order->end; i++)
+		if (order->pending[i].limit != 0 && order->pending[i].limit < end)
+			end = order->pending[i].limit;
 	return end > order->visible ? end : order->visible;
 }
 
@@ -394,7 +456,8 @@ raft_commit_order_applied(RaftCommitOrder *order, RaftIndex index)
 {
 	order_assert(index > order->visible && index <= raft_commit_order_applier_end(order));
 	for (uint32_t i = 0; i < order->end; i++)
-		if (order->pending[i].state == RAFT_PENDING_AGREED && order->pending[i].index <= index)
+		if (order->pending[i].state == RAFT_PENDING_AGREED && order->pending[i].index <= index &&
+			order->pending[i].orphan)
 			clear(order, &order->pending[i]);
 	order->visible = index;
 	order->ahead = 0;
@@ -445,15 +508,26 @@ raft_fence_depose(RaftCommitOrder *order)
 	raise_fence(order, true);
 }
 
+void
+raft_fence_raise(RaftCommitOrder *order)
+{
+	raise_fence(order, true);
+}
+
 bool
 raft_fence_could_lift(const RaftCommitOrder *order, RaftIndex visible)
 {
 	uint32_t	orphans = order->orphans;
 
+	if (order->lifted)
+		return false;
+	for (uint32_t i = 0; i < order->end; i++)
+		if (order->pending[i].kind != RAFT_PENDING_COMMIT && !order->pending[i].orphan)
+			return false;
 	for (uint32_t i = 0; i < order->end; i++)
 		orphans -= order->pending[i].orphan &&
 			order->pending[i].state == RAFT_PENDING_AGREED && order->pending[i].index <= visible;
-	return order->leads && !order->lifted && orphans == 0 && visible >= order->first;
+	return order->leads && orphans == 0 && visible >= order->first;
 }
 
 bool

@@ -32,6 +32,9 @@
  * could just as well have registered its pending commit earlier.  On a node that is not the leader,
  * the fence is always raised.
  *
+ * The statements of two-phase commit are pending commits, too, with the differences that
+ * RaftPendingKind describes.
+ *
  * A session does not record its commit in the table raft.applied.  Instead, this node's log stores
  * the session's xid with the entry, and raft_commit_order_recover() works out from those xids which
  * entries have taken effect.
@@ -67,18 +70,45 @@ typedef enum RaftPendingState
 } RaftPendingState;
 
 /*
+ * What a pending commit stands for.  All kinds but the first belong to src/twophase, where a
+ * "holder" is the leader's own prepared transaction for one that the group has prepared.  Holders
+ * can be rolled back while the write fence is raised, and are made again before it is lifted.  So
+ * these kinds never pass a raised fence, and it is not lifted while one of them is pending.
+ */
+typedef enum RaftPendingKind
+{
+	RAFT_PENDING_COMMIT,		/* the session commits its own transaction */
+	RAFT_PENDING_PREPARE,		/* the applier executes the entry, and then the session's
+								 * transaction becomes a holder */
+	RAFT_PENDING_HOLDER,		/* the session commits a holder, whose xid the log stores */
+	RAFT_PENDING_DECISION		/* the applier executes the entry, and the session only waits */
+} RaftPendingKind;
+
+/* Returns true if the applier executes such an entry although its session waits. */
+#define raft_is_left_to_applier(kind) \
+	((kind) == RAFT_PENDING_PREPARE || (kind) == RAFT_PENDING_DECISION)
+
+/*
  * A transaction whose COMMIT waits for its log entry.  Each session has one element of this type in
  * RaftCommitOrder.pending[].
  */
 typedef struct RaftPendingCommit
 {
 	RaftPendingState state;
+	RaftPendingKind kind;
+	bool		is_sharing;		/* does it count in RaftCommitOrder.sharing? */
 	bool		orphan;			/* has the transaction aborted, although its entry may still
 								 * commit? */
 	uint64_t	transaction;
 	RaftTerm	term;			/* the leader's term when the commit was registered */
 	RaftIndex	index;			/* log index of the entry; 0 until it is PLACED */
 	uint32_t	rank;			/* position of the entry in its commit group, from 0 */
+
+	/*
+	 * Set for RAFT_PENDING_PREPARE once an entry of a later term is committed: the applier must not
+	 * go beyond this index, or it would look for the holder before that exists.  0 = no limit.
+	 */
+	RaftIndex	limit;
 } RaftPendingCommit;
 
 /* Maximum number of entries in a commit group.  Each needs a bit in RaftCommitOrder.ahead. */
@@ -95,6 +125,7 @@ typedef struct RaftCommitOrder
 								 * node */
 	int			committing;		/* number of the session that has the right to commit now, or
 								 * RAFT_NEXT_NONE */
+	uint32_t	sharing;		/* number of sessions that share that right to commit holders */
 
 	/*
 	 * Is this node the leader, and is its write fence lifted? A raised fence stops commits, except
@@ -140,7 +171,7 @@ extern void raft_commit_order_init(RaftCommitOrder *order, uint32_t sessions, Ra
 /*
  * Returns the process that must make the next entry visible: the number of a session for which
  * raft_commit_order_is_next() holds, or RAFT_NEXT_APPLIER if there is no such session. Returns
- * RAFT_NEXT_NONE if all committed entries are visible already.
+ * RAFT_NEXT_NONE if all committed entries are visible already, or RaftPendingCommit.limit applies.
  */
 extern int	raft_commit_order_next(const RaftCommitOrder *order);
 
@@ -165,8 +196,14 @@ extern void raft_fence_lead(RaftCommitOrder *order, RaftTerm term, RaftIndex fir
 extern void raft_fence_depose(RaftCommitOrder *order);
 
 /*
+ * Raises the write fence for all transactions, because prepared transactions are about to lose their
+ * locks.  The caller must be the applier, or keep that from running.
+ */
+extern void raft_fence_raise(RaftCommitOrder *order);
+
+/*
  * Returns true if the write fence is raised but may be lifted now: this node leads, the first entry
- * of its term is visible, and no orphan is left.
+ * of its term is visible, and neither an orphan nor a statement of two-phase commit is left.
  */
 extern bool raft_fence_can_lift(const RaftCommitOrder *order);
 
@@ -216,12 +253,16 @@ typedef enum RaftVerdict
  * else RAFT_ANY_SNAPSHOT.  "since" is the value of RaftCommitOrder.raises when the transaction
  * began, provided that the fence was lifted then and was not raised up to the end of the
  * transaction's last statement; otherwise it is RAFT_NOT_SINCE.
+ *
+ * For RAFT_PENDING_HOLDER and RAFT_PENDING_DECISION, "since" is that value from before the session
+ * looked up the prepared transaction, and "transaction" is the xid of the holder, if any.
  */
 typedef struct RaftCommitter
 {
 	uint64_t	transaction;
 	uint64_t	snapshot;
 	uint64_t	since;
+	RaftPendingKind kind;
 } RaftCommitter;
 
 /* Returns whether the write fence would let this transaction commit now.  Changes nothing. */
@@ -239,7 +280,8 @@ extern RaftVerdict raft_pending_begin(RaftCommitOrder *order, uint32_t session,
 									  const RaftCommitter *committer);
 
 /*
- * Iterates over the pending commits whose entries may still take effect and that are not orphans.
+ * Iterates over the pending commits whose entries may still take effect, that are not orphans,
+ * and whose transactions are their sessions' own.
  * Returns the first such session after "session", or RAFT_NEXT_NONE at the end.  Pass
  * RAFT_NEXT_NONE to start.
  *
@@ -254,8 +296,21 @@ extern int	raft_pending_next_open(const RaftCommitOrder *order, int session);
  *
  * Because sessions commit one at a time, their commit records are in the order in which they became
  * visible.  So crash recovery always ends in a state that was visible before the crash.
+ *
+ * Sessions that commit holders share the right with each other, and so share their flushes.
+ * FinishPreparedTransaction() flushes before it makes anything visible, so recovery ends in a state
+ * that contains all that were visible.
  */
 extern bool raft_pending_try_commit(RaftCommitOrder *order, uint32_t session);
+
+/*
+ * These two are for a session whose entry is left to the applier.  raft_pending_is_applied() returns
+ * true once the entry is visible; the session then goes on, and calls raft_pending_finish().
+ * raft_pending_is_overtaken() returns true if the session must withdraw, with an unknown outcome,
+ * because the applier cannot execute the entry without those of a later term.
+ */
+extern bool raft_pending_is_applied(const RaftCommitOrder *order, uint32_t session);
+extern bool raft_pending_is_overtaken(const RaftCommitOrder *order, uint32_t session);
 
 /*
  * Returns the index up to which all entries will be visible once this session has committed, and

@@ -14,8 +14,11 @@
 #include "access/transam.h"
 #include "miscadmin.h"
 #include "replication/order/apply_state.h"
+#include "replication/order/twophase_hooks.h"
 #include "storage/procarray.h"
 #include "util/threshold.h"
+
+const RaftTwoPhaseHooks *raft_twophase_hooks;
 
 /* Server-specific state of a session, kept beside its RaftPendingCommit. */
 typedef struct SessionInfo
@@ -110,7 +113,7 @@ has_session(const RaftPendingCommit *pending)
  * Wakes the sessions that have pending commits, so that each checks its pending commit and the
  * state of the Raft group again. With "only_settled", wakes only the sessions that must give up,
  * because their entry will never be committed (VOID) or a Raft snapshot includes its index
- * (COVERED).
+ * (COVERED), or which may have been overtaken by a later term.
  */
 static void
 wake_sessions(const RaftOrder *order, bool only_settled)
@@ -121,7 +124,7 @@ wake_sessions(const RaftOrder *order, bool only_settled)
 
 		if (has_session(pending) &&
 			(!only_settled || pending->state == RAFT_PENDING_VOID ||
-			 pending->state == RAFT_PENDING_COVERED))
+			 pending->state == RAFT_PENDING_COVERED || pending->limit != 0))
 			SetLatch(&order->sessions[i].proc->procLatch);
 	}
 }
@@ -220,21 +223,24 @@ lock(RaftGroup *group)
  *
  * All sessions of a commit group are woken together when they become next, to keep the CPUs busy.
  * A session that then finds another one committing goes back to sleep.  Such blocked sessions are
- * woken only one at a time, and only when no session is committing.
+ * woken only one at a time, and only when no session is committing.  Those that commit holders do not
+ * block each other.
  */
 static int
 choose_sleepers(RaftOrder *order, Latch *latches[RAFT_COMMIT_GROUP_MAX])
 {
 	const RaftCommitOrder *rules = &order->rules;
-	bool		is_free = rules->committing == RAFT_NEXT_NONE;
+	bool		is_free = rules->committing == RAFT_NEXT_NONE && rules->sharing == 0;
 	int			n = 0;
 
 	for (uint32 i = 0; i < rules->end; i++)
 	{
 		SessionInfo *session = &order->sessions[i];
+		bool		may_commit = rules->pending[i].kind == RAFT_PENDING_HOLDER ?
+			rules->committing == RAFT_NEXT_NONE : is_free;
 
 		if (!raft_commit_order_is_next(rules, i) ||
-			(session->was_woken && !(session->is_blocked && is_free)))
+			(session->was_woken && !(session->is_blocked && may_commit)))
 			continue;
 		is_free = is_free && !session->is_blocked;
 		session->was_woken = true;
@@ -374,6 +380,13 @@ raft_order_poll(RaftGroup *group, RaftIndex *index, RaftApplied *applied)
 		status = RAFT_COMMIT_VOID;
 	else if (pending->state == RAFT_PENDING_COVERED)
 		status = RAFT_COMMIT_COVERED;
+	else if (raft_pending_is_overtaken(rules, session))
+		status = RAFT_COMMIT_OVERTAKEN;
+	else if (raft_pending_is_applied(rules, session))
+	{
+		status = RAFT_COMMIT_NEXT;
+		*applied = (RaftApplied) {.index = pending->index};
+	}
 	else if (raft_pending_try_commit(rules, session))
 	{
 		status = RAFT_COMMIT_NEXT;
@@ -425,7 +438,9 @@ raft_order_finish(RaftGroup *group)
 	RaftTerm	term = rules->pending[session].term;
 	bool		wakes_applier = false;
 
-	if (rules->pending[session].state != RAFT_PENDING_NONE)
+	if (raft_is_left_to_applier(rules->pending[session].kind))
+		raft_pending_finish(rules, session);
+	else if (rules->pending[session].state != RAFT_PENDING_NONE)
 	{
 		raft_pending_finish(rules, session);
 		wakes_applier = record_for_applier(group->order, term, &group->order->sessions[session]);
@@ -694,6 +709,29 @@ raft_order_refuse_queued(RaftGroup *group)
 
 /* --- applier --- */
 
+void
+raft_order_raise_fence(RaftGroup *group)
+{
+	raft_fence_raise(lock(group));
+	unlock(group);
+}
+
+/* Returns the latches of the sessions whose entries the applier has newly executed for them. */
+static List *
+choose_served(RaftOrder *order)
+{
+	List	   *latches = NIL;
+
+	for (uint32 i = 0; i < order->rules.end; i++)
+	{
+		if (!raft_pending_is_applied(&order->rules, i) || order->sessions[i].was_woken)
+			continue;
+		latches = lappend(latches, &order->sessions[i].proc->procLatch);
+		order->sessions[i].was_woken = true;
+	}
+	return latches;
+}
+
 RaftTerm
 raft_order_could_lift(RaftGroup *group, RaftIndex index)
 {
@@ -713,6 +751,7 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 	RaftOrder  *order = group->order;
 	uint32		orphans = rules->orphans;
 	RaftIndex	end;
+	List	   *latches;
 
 	/*
 	 * The entries up to "index" may include that of a session that has committed, but has not
@@ -727,7 +766,11 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 	if (next != 0 && raft_fence_can_lift(rules))
 		raft_fence_lift(rules, next);
 	end = raft_commit_order_applier_end(rules);
+	latches = choose_served(order);
 	unlock(group);
+	foreach_ptr(Latch, latch, latches)
+		SetLatch(latch);
+	list_free(latches);
 	return end;
 }
 

@@ -96,6 +96,7 @@ typedef enum RaftCommitStatus
 								 * was installed */
 	RAFT_COMMIT_LOST,			/* outcome unknown: Raft was restarted, which erased the pending
 								 * commit */
+	RAFT_COMMIT_OVERTAKEN,		/* outcome unknown: see raft_pending_is_overtaken() */
 	RAFT_COMMIT_VOID			/* abort: the entry will never take effect */
 } RaftCommitStatus;
 
@@ -105,6 +106,7 @@ typedef enum RaftCommitStatus
  *
  * With RAFT_COMMIT_NEXT, the session has acquired the exclusive right to commit.  The index, ahead,
  * term and clock fields of *applied are then set to the applied position after that commit.
+ * For an entry that is left to the applier, that result means that the entry is visible.
  */
 extern RaftCommitStatus raft_order_poll(RaftGroup *group, RaftIndex *index, RaftApplied *applied);
 
@@ -204,6 +206,9 @@ extern bool raft_order_is_queued(RaftGroup *group, uint32 session);
 extern void raft_order_refuse_queued(RaftGroup *group);
 
 /* --- applier --- */
+
+/* Raises the write fence for all transactions; see raft_fence_raise(). */
+extern void raft_order_raise_fence(RaftGroup *group);
 
 /*
  * Checks whether the write fence could be lifted once all entries up to "index" are visible.  If

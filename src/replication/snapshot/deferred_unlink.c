@@ -36,6 +36,7 @@
 #include "miscadmin.h"
 #include "replication/snapshot/locks.h"
 #include "replication/snapshot/shared.h"
+#include "server/tables/node.h"
 #include "server/tables/table.h"
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
@@ -65,12 +66,8 @@ enum
 static bool is_reader = false;	/* true while we hold RAFT_LOCK_READING to keep old files */
 static bool has_deferred = false;	/* has this transaction added rows to raft.deferred_unlinks? */
 
-/*
- * Asks this database's applier, if it has one, to unlink the old relation files that are listed in
- * raft.deferred_unlinks.  The applier leaves them while a session still needs them.
- */
-static void
-wake_applier(void)
+void
+raft_deferred_unlink_wake(void)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
@@ -141,7 +138,7 @@ raft_deferred_unlink_release(void)
 		return;
 	is_reader = false;
 	(void) LockRelease(&reading, READER_MODE, true);
-	wake_applier();
+	raft_deferred_unlink_wake();
 }
 
 /* --- transactions that delete files --- */
@@ -196,9 +193,12 @@ defer_unlinks(const RaftRelFile *files, int n)
  * sessions may still read them (raft_deferred_unlink_request()), keeps the files, except those of
  * shared catalogs, and lists them in raft.deferred_unlinks.  If that table does not exist, waits
  * until those sessions have finished instead.
+ *
+ * A transaction that is being prepared always keeps its files, or each new reader would have to wait
+ * for its decision.
  */
 static void
-before_commit(void)
+before_commit(bool prepares)
 {
 	RaftRelFile *files;
 	int			n = smgrGetPendingDeletes(true, &files);
@@ -207,6 +207,11 @@ before_commit(void)
 
 	if (n == 0)
 		return;
+	if (prepares && raft_replicates_database())
+	{
+		defer_unlinks(files, n);
+		return;
+	}
 	(void) LockAcquire(&deleting, DELETER_MODE, false, false);
 	if (!has_readers())
 		return;
@@ -227,11 +232,11 @@ void
 raft_deferred_unlink_xact_event(XactEvent event)
 {
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
-		before_commit();
+		before_commit(event == XACT_EVENT_PRE_PREPARE);
 	else if (has_deferred)
 	{
 		has_deferred = false;
-		wake_applier();
+		raft_deferred_unlink_wake();
 	}
 }
 

@@ -57,4 +57,10 @@ extern void raft_deferred_unlink_track_new_files(RaftGroup *group);
  */
 extern void raft_deferred_unlink_xact_event(XactEvent event);
 
+/*
+ * Asks this database's applier, if it has one, to unlink the old relation files that are listed in
+ * raft.deferred_unlinks.  The applier leaves them while a session still needs them.
+ */
+extern void raft_deferred_unlink_wake(void);
+
 #endif							/* RAFT_SNAPSHOT_DEFERRED_UNLINK_H */

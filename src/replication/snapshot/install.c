@@ -25,6 +25,7 @@
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/position.h"
+#include "replication/order/twophase_hooks.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/items.h"
 #include "replication/snapshot/definitions.h"
@@ -402,6 +403,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	RaftGroupInstalled *description;
 
 	raft_assert(!group->is_witness);
+	raft_twophase_hooks->before_install(group);
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	lock_commits_out(group);

@@ -60,7 +60,8 @@ typedef enum Purpose
 	FOR_XIDS = 1,				/* if raft_builtins_replace() is asked to */
 	FOR_DECODING = 2,			/* with wal_level = logical */
 	FOR_STANDBY = 4,			/* always */
-	FOR_ORIGINS = FOR_STANDBY	/* likewise; see feed/origins.c */
+	FOR_ORIGINS = FOR_STANDBY,	/* likewise; see feed/origins.c */
+	FOR_TWO_PHASE = FOR_STANDBY /* likewise; see twophase/listing.c */
 } Purpose;
 
 /*
@@ -88,6 +89,7 @@ static const struct
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_CREATE, "origin_create"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_ADVANCE, "origin_advance"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_DROP, "origin_drop"},
+	{FOR_TWO_PHASE, F_PG_PREPARED_XACT, "prepared_xact"},
 	{FOR_DECODING, F_PG_CREATE_LOGICAL_REPLICATION_SLOT, "create_slot"},
 	{FOR_DECODING, F_PG_LOGICAL_SLOT_GET_CHANGES, "get_changes"},
 	{FOR_DECODING, F_PG_LOGICAL_SLOT_GET_BINARY_CHANGES, "get_binary_changes"},

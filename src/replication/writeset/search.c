@@ -39,6 +39,7 @@
 #include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/order/pressure.h"
+#include "replication/order/twophase_hooks.h"
 #include "replication/writeset/search_index.h"
 #include "server/group/group.h"
 #include "server/group/workers.h"
@@ -302,12 +303,14 @@ raft_search_skip_new_rows(RaftSearch *search)
 
 /* --- comparing keys --- */
 
-/* Returns true if raft_search_skip_new_rows() excludes this stored row. */
+/* Returns true if raft_search_skip_new_rows() or a prepared transaction excludes this row. */
 static bool
 is_skipped(const RaftSearch *search, TupleTableSlot *row)
 {
 	HeapTupleHeader header = ExecFetchSlotHeapTuple(row, false, NULL)->t_data;
 
+	if ((header->t_infomask & HEAP_XMAX_INVALID) == 0 && raft_twophase_hooks->row_is_taken(header))
+		return true;
 	return TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(header)) &&
 		HeapTupleHeaderGetCmin(header) >= search->skipped_from;
 }

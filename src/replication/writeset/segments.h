@@ -22,6 +22,14 @@ typedef enum RaftSegmentType
 	/* The transaction's raft_pg.request_id; precedes all other segments (raft/wire/request.h). */
 	RAFT_SEGMENT_REQUEST = 'R',
 
+	/*
+	 * The first and the last segment of PREPARE TRANSACTION, and the only one of COMMIT PREPARED or
+	 * ROLLBACK PREPARED (twophase/entries.c).
+	 */
+	RAFT_SEGMENT_PREPARE = 'Q',
+	RAFT_SEGMENT_LOCKS = 'K',
+	RAFT_SEGMENT_DECISION = 'X',
+
 	RAFT_SEGMENT_WRITESET = 'C',	/* changed rows of tables (writeset.h) */
 
 	/*
@@ -83,6 +91,10 @@ typedef enum RaftSegmentType
 	((type) == RAFT_SEGMENT_SEQUENCE || (type) == RAFT_SEGMENT_REQUEST || \
 	 (type) == RAFT_SEGMENT_NEXT_XID || (type) == RAFT_SEGMENT_LOGICAL || \
 	 (type) == RAFT_SEGMENT_ORIGIN)
+
+/* Returns true if an entry that begins with such a segment is a step of two-phase commit. */
+#define raft_segment_is_two_phase(type) \
+	((type) == RAFT_SEGMENT_PREPARE || (type) == RAFT_SEGMENT_DECISION)
 
 /* The number of bytes that precede a segment's data: its type and its length. */
 #define RAFT_SEGMENT_HEADER	(1 + sizeof(uint32))

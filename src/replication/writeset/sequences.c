@@ -463,6 +463,12 @@ apply_fetched(Oid oid, const FormData_pg_sequence_data *remote)
 	relation_close(sequence, RowExclusiveLock);
 }
 
+bool
+raft_sequence_is_transactional(const char *data, Size size)
+{
+	return size > 0 && data[0] == POSITION_NEW;
+}
+
 void
 raft_sequence_apply(const char *data, Size size, bool is_proposer)
 {

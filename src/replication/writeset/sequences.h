@@ -78,4 +78,10 @@ extern void raft_sequence_apply(const char *data, Size size, bool is_proposer);
  */
 extern void raft_sequences_skip(void);
 
+/*
+ * Returns true if a rollback undoes the position in this RAFT_SEGMENT_SEQUENCE, because the
+ * transaction has created or restarted the sequence.
+ */
+extern bool raft_sequence_is_transactional(const char *data, Size size);
+
 #endif							/* RAFT_WRITESET_SEQUENCES_H */

@@ -175,6 +175,8 @@ typedef struct RaftApplierStatus
 	uint32		restarts;		/* number of calls of raft_applier_restart() */
 	uint64		n_installed;	/* number of Raft snapshots that had been installed when the
 								 * applier last read raft.applied */
+	RaftTerm	skipped_in;		/* last term in which prepare_fence() has skipped the sequence
+								 * values and OIDs that earlier leaders may have used */
 } RaftApplierStatus;
 
 /* Counters of the replicated transactions of this node's sessions.  Protected by order_lock. */
@@ -218,6 +220,7 @@ typedef struct RaftParallel RaftParallel;
 typedef struct RaftPauses RaftPauses;
 typedef struct RaftHistory RaftHistory;
 typedef struct RaftUnserved RaftUnserved;
+typedef struct RaftTwoPhase RaftTwoPhase;
 
 /* The background workers of a group.  The first three are permanent. */
 typedef enum RaftWorkerKind
@@ -394,6 +397,7 @@ typedef struct RaftGroup
 	RaftFetched *fetched;		/* sequences whose positions the next commit must send */
 	RaftHistory *history;		/* recent elections, transfers and snapshots */
 	RaftUnserved *unserved;		/* the logical slots that this node could not serve */
+	RaftTwoPhase *twophase;		/* state of prepared transactions */
 } RaftGroup;
 
 /* --- set-up --- */

@@ -208,9 +208,16 @@ raft_startstop_xact_event(XactEvent event)
 			break;
 
 		case XACT_EVENT_PRE_PREPARE:
-			ereport(ERROR,
-					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					 errmsg("cannot PREPARE a transaction that started, stopped or dropped a Raft group")));
+			foreach_ptr(Change, change, changes)
+			{
+				if (change->kind != CHANGE_LABEL)
+					ereport(ERROR,
+							(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+							 errmsg("cannot PREPARE a transaction that started, stopped or dropped a Raft group")));
+			}
+			return;
+
+		case XACT_EVENT_PREPARE:	/* COMMIT PREPARED calls raft_startstop_note_label() */
 			break;
 
 		default:
@@ -447,6 +454,12 @@ rank_in(const char *label)
 	const char *rank = label == NULL ? NULL : strstr(label, LABEL_RANK);
 
 	return rank == NULL ? NO_RANK : atoi(rank + strlen(LABEL_RANK));
+}
+
+void
+raft_startstop_note_label(void)
+{
+	remember_change(CHANGE_LABEL, MyDatabaseId, RAFT_GROUP_FREE);
 }
 
 /*

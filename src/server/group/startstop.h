@@ -168,4 +168,7 @@ extern void raft_startstop_object_dropped(Oid class_id, Oid object_id);
  */
 extern void raft_autostart_scan(void);
 
+/* Makes the launcher read the databases' labels again when the current transaction commits. */
+extern void raft_startstop_note_label(void);
+
 #endif							/* RAFT_GROUP_STARTSTOP_H */

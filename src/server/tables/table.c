@@ -195,6 +195,16 @@ const RaftTable raft_settings_table = {"settings", RAFT_DELETE_NOBODY, COLUMNS(
 	{"id", TEXTOID, RAFT_NOT_NULL}
 )};
 
+const RaftTable raft_in_doubt_table = {"in_doubt", RAFT_DELETE_NOBODY, COLUMNS(
+	{"gid", TEXTOID, RAFT_NOT_NULL},
+	{"part", INT4OID, RAFT_NOT_NULL},
+	{"prepared", TIMESTAMPTZOID, RAFT_NOT_NULL},
+	{"owner", TEXTOID, RAFT_NOT_NULL},
+	{"flags", INT4OID, RAFT_NOT_NULL},
+	{"locks", BYTEAOID, RAFT_NOT_NULL},
+	{"changes", BYTEAOID, RAFT_NOT_NULL}
+)};
+
 const RaftTable raft_feeds_table = {"feeds", RAFT_DELETE_NOBODY, COLUMNS(
 	{"name", NAMEOID, RAFT_NOT_NULL},
 	{"plugin", NAMEOID, RAFT_NOT_NULL},
@@ -219,7 +229,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table,
 	&raft_confirmations_table, &raft_origins_table, &raft_feeds_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
-	&raft_settings_table, &raft_databases_table,
+	&raft_settings_table, &raft_databases_table, &raft_in_doubt_table,
 };
 
 const RaftTable *

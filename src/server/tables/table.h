@@ -78,6 +78,7 @@ extern const RaftTable raft_defined_table;
 extern const RaftTable raft_prepared_table;
 extern const RaftTable raft_failures_table;
 extern const RaftTable raft_feeds_table;
+extern const RaftTable raft_in_doubt_table;
 extern const RaftTable raft_indexes_table;
 extern const RaftTable raft_installed_table;
 extern const RaftTable raft_maintenance_table;

@@ -198,7 +198,7 @@ static void
 begin_pending_commit(World *world, Server *server, Session *session)
 {
 	RaftCommitter committer = {session->xid, session->serializable ? session->snapshot_next :
-	RAFT_ANY_SNAPSHOT, session->since};
+	RAFT_ANY_SNAPSHOT, session->since, RAFT_PENDING_COMMIT};
 
 	session->pending_group = raft_pending_begin(server->order, session->number,
 												&committer) == RAFT_VERDICT_ACCEPTED;

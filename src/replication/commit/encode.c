@@ -1,0 +1,71 @@
+/*-------------------------------------------------------------------------
+ *
+ * encode.c
+ *	  Puts together the entry of a transaction from the segments of all modules.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/commit/commit.h"
+
+#include "replication/apply/alignment.h"
+#include "replication/catalog/entry.h"
+#include "replication/catalog/upgrade.h"
+#include "replication/commit/chunks.h"
+#include "replication/commit/repeated_maintenance.h"
+#include "replication/commit/request.h"
+#include "replication/commit/sequence_use.h"
+#include "replication/ddl/ddl_statements.h"
+#include "replication/ddl/libraries.h"
+#include "replication/ddl/role_statements.h"
+#include "replication/order/commit_locks.h"
+#include "replication/order/pressure.h"
+#include "replication/origin.h"
+#include "replication/writeset/events.h"
+#include "replication/writeset/large_objects.h"
+#include "replication/writeset/writeset.h"
+#include "replication/writeset/xids.h"
+
+RaftGroup *
+raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
+{
+	RaftGroup  *group = NULL;
+	bool		is_locked = false;
+
+	if (raft_catalog_changes() != NULL)
+		raft_libraries_require(raft_catalog_changes());
+	if (raft_alignment_is_running())
+		raft_alignment_encode(stream);
+	raft_catalog_encode_locks(stream, catalogs);
+	raft_large_objects_encode_removed(stream);
+	raft_roles_encode(&stream->data);
+	raft_catalog_encode_rows(stream, catalogs);
+	raft_writeset_encode(stream);
+	raft_large_objects_encode(stream);
+	if (raft_chunks_size() > 0 || raft_sequence_use_exists() || raft_catalog_needs_entry())
+	{
+		group = raft_group_require_data("COMMIT");
+		raft_catalog_encode_invalidations(stream);
+
+		/* Wait before sequences are locked, or a setval() would hold up other commits. */
+		raft_pressure_await(group);
+		is_locked = raft_sequence_use_encode(group, &stream->data, raft_catalog_changes() != NULL);
+	}
+	raft_repeated_encode(&stream->data);
+	if (raft_chunks_size() == 0 && !raft_xids_need_entry() && !raft_xact_request_exists())
+		return NULL;
+	if (group == NULL)
+		group = raft_group_require_data("COMMIT");
+	if (!is_locked)
+		raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
+	if (raft_chunks_size() > 0 || raft_xids_need_entry())
+		raft_xids_encode(group, &stream->data);
+	if (raft_keeps_events() && raft_origin_is_set() && raft_chunks_size() > 0)
+		raft_segment_append(&stream->data, RAFT_SEGMENT_ORIGIN, "", 1);
+	return group;
+}
+
+bool
+raft_commit_has_changes(void)
+{
+	return raft_writeset_exist() || raft_catalog_needs_entry() || raft_changes_definitions();
+}

@@ -1,0 +1,192 @@
+/*-------------------------------------------------------------------------
+ *
+ * entries.c
+ *	  The log entries of two-phase commit, and how every node's applier executes them.
+ *
+ * Both are of kind RAFT_ENTRY_TRANSACTION, so they can have chunks and join commit groups.
+ *
+ * PREPARE TRANSACTION sends a RAFT_SEGMENT_PREPARE, then the segments that COMMIT would send, and
+ * last a RAFT_SEGMENT_LOCKS.  The first has the flags (1 byte), the gid and the key of the owner.
+ * COMMIT PREPARED and ROLLBACK PREPARED send a RAFT_SEGMENT_DECISION, which has 1 or 0 (1 byte) and
+ * the gid.  Strings end with a zero byte.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "twophase/internal.h"
+
+#include "libpq/pqformat.h"
+#include "replication/order/pressure.h"
+#include "replication/writeset/sequences.h"
+#include "server/log/reader.h"
+#include "server/tables/role_keys.h"
+#include "util/assert.h"
+#include "utils/builtins.h"
+
+/* --- the format --- */
+
+void
+raft_twophase_encode_prepare(StringInfo out, const char *gid, int flags)
+{
+	int			begin = raft_segment_begin(out, RAFT_SEGMENT_PREPARE);
+	const char *owner = raft_role_key(GetUserId(), NULL);
+
+	pq_sendint8(out, flags);
+	appendBinaryStringInfo(out, gid, strlen(gid) + 1);
+	appendBinaryStringInfo(out, owner, strlen(owner) + 1);
+	raft_segment_end(out, begin);
+}
+
+void
+raft_twophase_encode_decision(StringInfo out, const char *gid, bool commits)
+{
+	int			begin = raft_segment_begin(out, RAFT_SEGMENT_DECISION);
+
+	pq_sendint8(out, commits);
+	appendBinaryStringInfo(out, gid, strlen(gid) + 1);
+	raft_segment_end(out, begin);
+}
+
+/* Returns the string at this offset of a segment.  Raises ERROR XX001 if there is none. */
+static const char *
+string_at(const RaftSegment *segment, Size offset)
+{
+	if (offset >= segment->size || segment->data[segment->size - 1] != '\0')
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("the entry of a prepared transaction is damaged")));
+	return segment->data + offset;
+}
+
+const char *
+raft_twophase_decided_gid(const RaftEntry *entry)
+{
+	RaftSegment segment;
+	Size		offset = 0;
+
+	if (!raft_is_transaction(entry->kind) || entry->size == 0 ||
+		entry->data[0] != RAFT_SEGMENT_DECISION)
+		return NULL;
+	(void) raft_segment_next((const char *) entry->data, entry->size, &offset, &segment);
+	return string_at(&segment, 1);
+}
+
+/* --- storing --- */
+
+/* Returns true for a segment whose effect no rollback would undo on a single server. */
+static bool
+applies_at_once(const RaftSegment *segment)
+{
+	return segment->type == RAFT_SEGMENT_NEXT_XID ||
+		(segment->type == RAFT_SEGMENT_SEQUENCE &&
+		 !raft_sequence_is_transactional(segment->data, segment->size));
+}
+
+/* Returns the next part of a transaction's changes as a bytea.  Sets *locks if it passes them. */
+static Datum
+collect_part(RaftBatchRun *run, RaftSegments *segments, Datum *locks)
+{
+	StringInfoData part;
+	RaftSegment segment;
+
+	pq_begintypsend(&part);
+	while (part.len < RAFT_SEGMENT_BYTES && raft_segments_next(run, segments, &segment))
+	{
+		if (applies_at_once(&segment))
+			raft_counter_apply(run, segments->entry, &segment);
+		else if (segment.type == RAFT_SEGMENT_LOCKS)
+			*locks = PointerGetDatum(cstring_to_text_with_len(segment.data, segment.size));
+		else
+			raft_segment_append(&part, segment.type, segment.data, segment.size);
+	}
+	return PointerGetDatum(pq_endtypsend(&part));
+}
+
+/* Stores a transaction in raft.in_doubt.  Part 0 comes last, since it has the locks. */
+static void
+store(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first)
+{
+	RaftInDoubt head = {.gid = string_at(first, 1),.locks = CStringGetTextDatum("")};
+	RaftInDoubt row;
+
+	head.flags = (uint8) first->data[0];
+	head.owner = string_at(first, 1 + strlen(head.gid) + 1);
+	head.prepared = raft_log_timestamp(rest->entry->wall_clock);
+	row = head;
+	head.changes = collect_part(run, rest, &head.locks);
+	for (bool continues = raft_in_doubt_continues(&head); continues;)
+	{
+		row.part++;
+		row.changes = collect_part(run, rest, &head.locks);
+		raft_in_doubt_insert(&row);
+		continues = raft_in_doubt_continues(&row);
+		pfree(DatumGetPointer(row.changes));
+	}
+	raft_in_doubt_insert(&head);
+}
+
+/* --- applying --- */
+
+/* An iterator over stored segments.  Each part poses as an entry of no term. */
+typedef struct StoredSegments
+{
+	RaftSegments segments;
+	RaftEntry	entry;
+	const RaftInDoubt *row;
+	bytea	   *changes;		/* of that row */
+} StoredSegments;
+
+static void
+begin_part(StoredSegments *stored, const RaftInDoubt *row)
+{
+	raft_assert(row != NULL);
+	stored->row = row;
+	stored->changes = DatumGetByteaPCopy(row->changes);
+	stored->entry.data = (const uint8 *) VARDATA(stored->changes);
+	stored->entry.size = VARSIZE(stored->changes) - VARHDRSZ;
+	stored->segments.offset = 0;
+}
+
+/* Implements RaftSegments.refill. */
+static bool
+next_part(RaftSegments *segments)
+{
+	StoredSegments *stored = (StoredSegments *) segments;
+
+	if (!raft_in_doubt_continues(stored->row))
+		return false;
+	pfree(stored->changes);
+	begin_part(stored, raft_in_doubt_take(stored->row->gid, stored->row->part + 1));
+	return true;
+}
+
+bool
+raft_twophase_apply_stored(RaftBatchRun *run, const char *gid)
+{
+	StoredSegments stored = {.segments.entry = &stored.entry};
+	const RaftInDoubt *head = raft_in_doubt_take(gid, 0);
+
+	if (head == NULL)
+		return false;
+	begin_part(&stored, head);
+	stored.segments.refill = raft_in_doubt_continues(head) ? next_part : NULL;
+	raft_segments_apply(run, &stored.segments, 0);
+	return true;
+}
+
+void
+raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first)
+{
+	const char *gid = string_at(first, 1);
+	bool		commits = first->type == RAFT_SEGMENT_DECISION && first->data[0] != 0;
+
+	if (first->type == RAFT_SEGMENT_PREPARE)
+		store(run, rest, first);
+	else if (!(commits ? raft_twophase_apply_stored(run, gid) : raft_in_doubt_delete(gid)))
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_DIFFERS),
+				 errmsg("prepared transaction \"%s\" does not exist on this node", gid)));
+	if (commits)
+		return;
+	run->events = RAFT_EVENTS_NONE;
+	raft_pressure_restart_clock();
+}

@@ -1,0 +1,360 @@
+/*-------------------------------------------------------------------------
+ *
+ * guards.c
+ *	  Protects the rows that a prepared transaction may have locked on an earlier leader.
+ *
+ * PostgreSQL keeps row locks in the tuples, and has no list of them.  A new holder gets those of the
+ * rows that it changes.  For all others, and for predicate locks, it takes a "guard" on the table.
+ *
+ * A guard is an object lock in ShareLock mode, so guards do not conflict with each other, as real
+ * table locks would.  A session passes a guard by taking and releasing a conflicting lock.  It need
+ * not keep that, since its commit fails if guards have been taken meanwhile.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "twophase/internal.h"
+
+#include "access/parallel.h"
+#include "catalog/namespace.h"
+#include "catalog/partition.h"
+#include "catalog/pg_class.h"
+#include "executor/executor.h"
+#include "replication/commit/fence.h"
+#include "replication/ddl/ddl_statements.h"
+#include "server/proposal/read.h"
+#include "storage/lmgr.h"
+#include "storage/proc.h"
+#include "util/pg_private.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+/*
+ * What a guard keeps sessions from doing.  The value is the objsubid of a lock on class pg_class,
+ * which PostgreSQL never uses.  InvalidOid in place of a table stands for the database.
+ */
+typedef enum Guard
+{
+	GUARD_ANY = 100,			/* nothing: it only says that the database has guards */
+	GUARD_UPDATE,				/* updating, deleting, and locking other than FOR KEY SHARE */
+	GUARD_KEY_SHARE,			/* FOR KEY SHARE, as by the check of a foreign key */
+	GUARD_WRITE,				/* any change; for the database, DDL */
+	GUARD_SERIALIZABLE			/* any use in a SERIALIZABLE transaction */
+} Guard;
+
+/* What we know about the last transaction that has written or locked rows. */
+static struct
+{
+	LocalTransactionId id;
+	uint64		guarded_at;		/* RaftTwoPhase.guarded_at when it first did so */
+	int			flags;			/* the result of raft_guards_flags() */
+}			transaction;
+
+/* The value of RaftTwoPhase.guarded_at since which this session has seen all guards gone. */
+static uint64 gone_since = 0;
+
+static LOCKTAG
+tag_of(Oid table, Guard guard)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, MyDatabaseId, RelationRelationId, table, guard);
+	return tag;
+}
+
+/* --- which guards a transaction needs --- */
+
+/* Appends a guard.  A query does not list the partitions to which it routes rows, only the root. */
+static List *
+add_guard(List *guards, Oid table, Guard guard)
+{
+	LOCKTAG		tag = tag_of(table, guard);
+
+	if (get_rel_relispartition(table))
+		guards = add_guard(guards, get_partition_parent(table, true), guard);
+	return raft_held_locks_add(guards, &tag, ShareLock);
+}
+
+/* Appends the guards that stand for FOR UPDATE on all rows of a table. */
+static List *
+add_for_update(List *guards, Oid table)
+{
+	return add_guard(add_guard(guards, table, GUARD_UPDATE), table, GUARD_KEY_SHARE);
+}
+
+/* Returns true if a trigger can skip a change after GetTupleForTrigger() has locked the row. */
+static bool
+may_skip_rows(Oid oid)
+{
+	Relation	table = RelationIdGetRelation(oid);
+	bool		may_skip = table->trigdesc != NULL &&
+		(table->trigdesc->trig_update_before_row || table->trigdesc->trig_delete_before_row);
+
+	RelationClose(table);
+	return may_skip;
+}
+
+/* Appends the guards for the row locks and predicate locks that a lock on a relation implies. */
+static List *
+add_for_lock(List *guards, int flags, Oid table, LOCKMODE mode)
+{
+	if (get_rel_relkind(table) != RELKIND_RELATION &&
+		get_rel_relkind(table) != RELKIND_PARTITIONED_TABLE)
+		return guards;
+	if ((flags & RAFT_IN_DOUBT_SERIALIZABLE) != 0 && table >= FirstNormalObjectId)
+		guards = add_guard(guards, table, GUARD_SERIALIZABLE);
+	if (mode == RowShareLock)
+		return (flags & RAFT_IN_DOUBT_FOR_UPDATE) != 0 ? add_for_update(guards, table) :
+			add_guard(guards, table, GUARD_UPDATE);
+	if (mode == RowExclusiveLock && ((flags & RAFT_IN_DOUBT_UPSERT) != 0 || may_skip_rows(table)))
+		return add_for_update(guards, table);
+	return guards;
+}
+
+/*
+ * A write set leaves out an update that changes nothing, and has a deletion and an insertion for one
+ * that changes a key.  The first row would not be locked, and who waits for the second would find it
+ * gone.  Either way, the holder has updated fewer rows than the client.
+ */
+List *
+raft_guards_choose(int flags, const List *locks, const List *tables, bool is_applied)
+{
+	List	   *guards = add_guard(NIL, InvalidOid, GUARD_ANY);
+
+	foreach_ptr(const RaftHeldLock, lock, locks)
+	{
+		if (lock->tag.locktag_type == LOCKTAG_RELATION)
+			guards = add_for_lock(guards, flags, lock->tag.locktag_field2, lock->mode);
+	}
+	foreach_ptr(const RaftWrittenTable, table, tables)
+	{
+		if (!is_applied || raft_count_updates(table->oid) != table->n_updates)
+			guards = add_for_update(guards, table->oid);
+		if (!is_applied)
+			guards = add_guard(guards, table->oid, GUARD_WRITE);
+	}
+	if (!is_applied && (flags & RAFT_IN_DOUBT_DDL) != 0)
+		guards = add_guard(guards, InvalidOid, GUARD_WRITE);
+	return guards;
+}
+
+/* Returns RAFT_IN_DOUBT_UPSERT if this plan can lock a conflicting row without updating it. */
+static int
+upsert_flag(const Plan *plan)
+{
+	const ModifyTable *node = (const ModifyTable *) plan;
+
+	return plan != NULL && IsA(plan, ModifyTable) &&
+		(node->onConflictWhere != NULL || node->onConflictAction > ONCONFLICT_UPDATE) ?
+		RAFT_IN_DOUBT_UPSERT : 0;
+}
+
+/* Records that the transaction writes or locks rows by this query, and how. */
+static void
+note_query(const PlannedStmt *query, uint64 guarded_at)
+{
+	if (transaction.id != raft_my_lxid())
+	{
+		transaction.id = raft_my_lxid();
+		transaction.guarded_at = guarded_at;
+		transaction.flags = 0;
+	}
+	transaction.flags |= upsert_flag(query->planTree);
+	foreach_ptr(const Plan, plan, query->subplans)
+		transaction.flags |= upsert_flag(plan);
+	foreach_node(PlanRowMark, mark, query->rowMarks)
+		transaction.flags |= mark->strength == LCS_FORUPDATE ? RAFT_IN_DOUBT_FOR_UPDATE : 0;
+}
+
+int
+raft_guards_flags(void)
+{
+	return (transaction.id == raft_my_lxid() ? transaction.flags : 0) |
+		(IsolationIsSerializable() ? RAFT_IN_DOUBT_SERIALIZABLE : 0);
+}
+
+/* --- passing guards --- */
+
+/* Returns true once nobody has this guard.  Unless it may wait, returns false if somebody has. */
+static bool
+pass(Oid table, Guard guard, bool may_wait)
+{
+	LOCKTAG		tag = tag_of(table, guard);
+
+	return LockAcquire(&tag, RowExclusiveLock, false, !may_wait) != LOCKACQUIRE_NOT_AVAIL &&
+		LockRelease(&tag, RowExclusiveLock, false);
+}
+
+/* Returns RaftTwoPhase.guarded_at, or 0 in a process that guards do not concern. */
+static uint64
+last_guarded(void)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	return group == NULL || raft_is_worker() || IsParallelWorker() ? 0 :
+		pg_atomic_read_u64(&group->twophase->guarded_at);
+}
+
+/* Returns false if an earlier call has found that those guards are all gone. */
+static bool
+may_exist(uint64 guarded_at)
+{
+	if (guarded_at == 0 || guarded_at == gone_since)
+		return false;
+	if (pass(InvalidOid, GUARD_ANY, false))
+		gone_since = guarded_at;
+	return true;
+}
+
+static void
+report_conflict(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+			 errmsg("could not serialize access due to a prepared transaction"),
+			 errdetail("This leader has taken it over, and does not know which rows it has used."),
+			 errhint("Retry when it has been committed or rolled back: see pg_prepared_xacts.")));
+}
+
+/*
+ * Raises ERROR 40001 if this transaction is SERIALIZABLE, and so is a guarded one that has used the
+ * table, or that has committed since our snapshot.  The checks follow the steps of such a commit.
+ */
+static void
+check_serializable(Oid table, bool has_guards)
+{
+	uint64		after;
+
+	if (!IsolationIsSerializable() || table < FirstNormalObjectId)
+		return;
+	if (has_guards &&
+		(!pass(table, GUARD_SERIALIZABLE, false) || !pass(InvalidOid, GUARD_SERIALIZABLE, false)))
+		report_conflict();
+	after = pg_atomic_read_u64(&raft_group_require()->twophase->serializable_after);
+	if (after != 0 && raft_full_xid(GetTransactionSnapshot()->xmax) <= after)
+		report_conflict();
+}
+
+void
+raft_guards_before_serializable(void)
+{
+	raft_held_locks_acquire(add_guard(add_guard(NIL, InvalidOid, GUARD_ANY), InvalidOid,
+									  GUARD_SERIALIZABLE), false);
+}
+
+/* We get our xid only now, so a snapshot in which it has ended contains that commit. */
+void
+raft_guards_after_serializable(RaftGroup *group)
+{
+	uint64		xid = U64FromFullTransactionId(GetTopFullTransactionId());
+	uint64		old = 0;
+
+	while (old < xid && !pg_atomic_compare_exchange_u64(&group->twophase->serializable_after, &old, xid))
+		continue;
+}
+
+/* Waits at the guards for the rows that a query writes or locks. */
+static void
+pass_for_query(const PlannedStmt *query)
+{
+	const ModifyTable *top = (const ModifyTable *) query->planTree;
+	bool		only_inserts = query->commandType == CMD_INSERT && !query->hasModifyingCTE &&
+		IsA(top, ModifyTable) && top->onConflictAction <= ONCONFLICT_NOTHING;
+
+	foreach_node(RangeTblEntry, entry, query->rtable)
+	{
+		if (entry->rtekind == RTE_RELATION && entry->rellockmode == RowExclusiveLock)
+			(void) pass(entry->relid, only_inserts ? GUARD_WRITE : GUARD_UPDATE, true);
+	}
+	foreach_node(PlanRowMark, mark, query->rowMarks)
+	{
+		Oid			table = list_nth_node(RangeTblEntry, query->rtable, mark->rti - 1)->relid;
+
+		if (mark->strength != LCS_NONE &&
+			!pass(table, mark->strength == LCS_FORKEYSHARE ? GUARD_KEY_SHARE : GUARD_UPDATE,
+				  mark->waitPolicy != LockWaitError))
+			ereport(ERROR,
+					(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+					 errmsg("could not obtain lock on row in relation \"%s\"", get_rel_name(table)),
+					 errdetail("A prepared transaction may have locked it on an earlier leader.")));
+	}
+}
+
+/*
+ * The snapshot is renewed even without a wait, since the last guard may have gone just after it was
+ * taken.  For the same reason, only a query that needs this calls may_exist().
+ */
+void
+raft_guards_before_query(QueryDesc *query, int eflags)
+{
+	const PlannedStmt *planned = query->plannedstmt;
+	bool		locks_rows = raft_is_write(planned) || planned->rowMarks != NIL;
+	uint64		guarded_at;
+	bool		has_guards;
+
+	if ((!locks_rows && !IsolationIsSerializable()) || (eflags & EXEC_FLAG_EXPLAIN_ONLY) != 0)
+		return;
+	guarded_at = last_guarded();
+	note_query(planned, guarded_at);
+	if (guarded_at == 0)
+		return;
+	has_guards = may_exist(guarded_at);
+	foreach_node(RangeTblEntry, entry, planned->rtable)
+		check_serializable(entry->relid, has_guards);
+	if (has_guards)
+		pass_for_query(planned);
+	if (has_guards && !IsolationUsesXactSnapshot())
+		raft_renew_snapshot(query);
+}
+
+/*
+ * Most DDL on a table waits for the transaction's real locks.  But WaitForLockers(), which DDL with
+ * CONCURRENTLY uses, overlooks those that the applier keeps outside a transaction.
+ */
+void
+raft_guards_before_statement(Node *statement)
+{
+	uint64		guarded_at = last_guarded();
+	const CopyStmt *copy = IsA(statement, CopyStmt) ? (CopyStmt *) statement : NULL;
+	const RangeVar *name = copy != NULL ? copy->relation :
+		IsA(statement, IndexStmt) ? ((IndexStmt *) statement)->relation :
+		IsA(statement, AlterTableStmt) ? ((AlterTableStmt *) statement)->relation : NULL;
+	Oid			table;
+
+	if (guarded_at == 0)
+		return;
+	table = name == NULL ? InvalidOid : RangeVarGetRelid(name, NoLock, true);
+	check_serializable(table, true);
+	if (OidIsValid(table) && (copy == NULL || copy->is_from))
+		(void) pass(table, GUARD_WRITE, true);
+	if (guarded_at != gone_since && raft_statement_scope(statement) == RAFT_SCOPE_PERMANENT)
+		(void) pass(InvalidOid, GUARD_WRITE, true);
+}
+
+/*
+ * Large objects, most DDL and the writes of C functions pass no guard beforehand.  Nor, from
+ * PostgreSQL 19 on, does the check of a foreign key.
+ */
+void
+raft_guards_before_commit(void)
+{
+	uint64		guarded_at = last_guarded();
+	bool		passes;
+
+	if (guarded_at == 0 || !TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		return;
+	if (transaction.id == raft_my_lxid() && transaction.guarded_at != guarded_at)
+		report_conflict();
+	if (!may_exist(guarded_at))
+		return;
+	passes = !raft_changes_definitions() || pass(InvalidOid, GUARD_WRITE, false);
+	foreach_oid(table, raft_written_relations())
+		passes = passes && pass(table, GUARD_WRITE, false);
+	foreach_ptr(const RaftHeldLock, lock, raft_held_locks())
+	{
+		if (lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == RowShareLock)
+			passes = passes && pass(lock->tag.locktag_field2, GUARD_KEY_SHARE, false);
+	}
+	if (!passes)
+		report_conflict();
+}

@@ -1,0 +1,396 @@
+/*-------------------------------------------------------------------------
+ *
+ * holders.c
+ *	  Rolls back the holders that are in the applier's way, and makes new ones on the leader.
+ *
+ * Rolling back a holder loses nothing: the rows of raft.in_doubt that it has deleted are simply
+ * still there.  But its locks go, so the write fence must be raised, and every stored transaction
+ * must have its locks again before the fence is lifted.
+ *
+ * If no holder can be made, for whatever reason, the applier keeps the transaction's locks itself, as
+ * session locks, with guards on all tables that it has written.  PostgreSQL releases those when a
+ * transaction of the applier aborts, so we raise the fence before that, too.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "twophase/internal.h"
+
+#include "access/htup_details.h"
+#include "access/subtrans.h"
+#include "replication/indexes/insert.h"
+#include "replication/order/commit_locks.h"
+#include "replication/order/order_shmem.h"
+#include "server/group/workers.h"
+#include "server/tables/role_keys.h"
+#include "storage/ipc.h"
+#include "storage/procarray.h"
+#include "util/assert.h"
+#include "util/injection_point.h"
+#include "util/pg_private.h"
+#include "util/privileges.h"
+#include "utils/snapmgr.h"
+
+/* A transaction without a holder. */
+typedef struct Kept
+{
+	char		gid[GIDSIZE];
+	List	   *locks;			/* the applier's session locks for it, as RaftHeldLocks */
+} Kept;
+
+/* All of them, in TopMemoryContext, and their group. */
+static List *kept = NIL;
+static RaftGroup *kept_for;
+
+/* True while the applier makes a holder. */
+static bool is_restoring = false;
+
+/* --- shared memory --- */
+
+static Size
+shmem_size(void)
+{
+	return offsetof(RaftTwoPhase, reserved) + MaxBackends * sizeof(pg_atomic_uint32);
+}
+
+static void
+shmem_init(void *memory)
+{
+	RaftTwoPhase *shared = memory;
+
+	pg_atomic_init_u32(&shared->has_holders, false);
+	pg_atomic_init_u32(&shared->must_release, true);
+	pg_atomic_init_u64(&shared->guarded_at, 0);
+	pg_atomic_init_u64(&shared->serializable_after, 0);
+	for (int i = 0; i < MaxBackends; i++)
+		pg_atomic_init_u32(&shared->reserved[i], InvalidTransactionId);
+}
+
+/* A node that starts may have holders from its last run. */
+static void
+reset(RaftGroup *group)
+{
+	pg_atomic_write_u32(&group->twophase->must_release, true);
+}
+
+const RaftGroupPart raft_twophase_part = {
+	.pointer = offsetof(RaftGroup, twophase),.compute_size = shmem_size,.init = shmem_init,
+	.reset = reset
+};
+
+/* --- transactions without a holder --- */
+
+static bool
+applier_keeps_locks(void)
+{
+	return kept != NIL;
+}
+
+/* Releases the locks of a transaction without a holder, and frees it. */
+static void
+unlock_kept(Kept *transaction)
+{
+	foreach_ptr(const RaftHeldLock, lock, transaction->locks)
+	{
+		if (raft_lock_is_held(&lock->tag, lock->mode))
+			(void) LockRelease(&lock->tag, lock->mode, true);
+	}
+	list_free_deep(transaction->locks);
+	pfree(transaction);
+}
+
+void
+raft_kept_locks_release(void)
+{
+	if (kept != NIL)
+		raft_order_raise_fence(kept_for);
+	for (; kept != NIL; kept = list_delete_last(kept))
+		unlock_kept(llast(kept));
+}
+
+static void
+release_at_exit(int code, Datum arg)
+{
+	LWLockReleaseAll();
+	raft_kept_locks_release();
+}
+
+/* Takes the locks and the guards of a transaction for this process. */
+static void
+keep_locks(RaftGroup *group, const char *gid)
+{
+	Kept	   *transaction = MemoryContextAllocZero(TopMemoryContext, sizeof(Kept));
+	const RaftInDoubt *row;
+	List	   *tables;
+	List	   *locks;
+	List	   *guards;
+
+	if (kept_for == NULL)
+		before_shmem_exit(release_at_exit, (Datum) 0);
+	kept_for = group;
+	raft_session_begin();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	row = raft_in_doubt_find(gid);
+	locks = raft_held_locks_decode(row, &tables);
+	raft_held_locks_acquire(locks, true);
+	guards = raft_guards_choose(row->flags, locks, tables, false);
+	raft_held_locks_acquire(guards, true);
+	locks = list_concat(guards, locks);
+
+	MemoryContextSwitchTo(TopMemoryContext);
+	strlcpy(transaction->gid, gid, GIDSIZE);
+	foreach_ptr(const RaftHeldLock, lock, locks)
+		transaction->locks = raft_held_locks_add(transaction->locks, &lock->tag, lock->mode);
+	kept = lappend(kept, transaction);
+	PopActiveSnapshot();
+	raft_session_commit();
+}
+
+/* Releases the kept locks of the transactions that the last batch has decided. */
+static void
+after_batch(void)
+{
+	MemoryContext context = CurrentMemoryContext;
+	ListCell   *cell;
+
+	if (kept == NIL)
+		return;
+	raft_session_begin();
+	foreach(cell, kept)
+	{
+		Kept	   *transaction = lfirst(cell);
+
+		if (raft_in_doubt_find(transaction->gid) != NULL)
+			continue;
+		kept = foreach_delete_current(kept, cell);
+		unlock_kept(transaction);
+	}
+	raft_session_commit();
+	MemoryContextSwitchTo(context);
+}
+
+/* --- rolling holders back --- */
+
+/* Rolls back the holder of a stored transaction, unless its session has yet to prepare it. */
+static void
+release(const RaftInDoubt *row)
+{
+	const RaftPreparedXact *prepared;
+
+	if (row == NULL || !TransactionIdIsValid(row->holder))
+		return;
+	prepared = raft_prepared_xact_find(row->gid);
+	if (prepared != NULL && prepared->xid == row->holder)
+		FinishPreparedTransaction(row->gid, false);
+	raft_injection_point("holder_released");
+}
+
+/* Raises the write fence and rolls back all holders, if any transaction is stored. */
+static void
+release_all(RaftGroup *group)
+{
+	List	   *rows;
+
+	pg_atomic_write_u32(&group->twophase->must_release, true);	/* in case of an error */
+	(void) pg_atomic_exchange_u32(&group->twophase->has_holders, false);
+	rows = raft_in_doubt_list();
+	if (rows != NIL)
+		raft_order_raise_fence(group);
+	foreach_ptr(const RaftInDoubt, row, rows)
+		release(row);
+	raft_kept_locks_release();
+	pg_atomic_write_u32(&group->twophase->must_release, false);
+}
+
+/*
+ * Rolls back the holders that a batch outdates: all of them at the first entry of a term, and each
+ * whose decision is the applier's to execute.  FinishPreparedTransaction() would confuse the
+ * statistics of the batch's own transaction.
+ */
+static void
+before_batch(RaftGroup *group, const RaftBatch *batch)
+{
+	MemoryContext context = CurrentMemoryContext;
+	bool		releases_all = pg_atomic_read_u32(&group->twophase->must_release);
+	bool		has_holders = pg_atomic_read_u32(&group->twophase->has_holders);
+	List	   *gids = NIL;
+
+	for (int i = 0; i < batch->n && has_holders; i++)
+	{
+		const RaftBatchEntry *item = &batch->entries[i];
+
+		if (item->entry.kind == RAFT_ENTRY_NOOP || item->skipped_by != 0)
+			releases_all = true;
+		else if (raft_twophase_decided_gid(&item->entry) != NULL &&
+				 (item->xid == 0 || TransactionIdIsInProgress((TransactionId) item->xid)))
+			gids = lappend(gids, unconstify(char *, raft_twophase_decided_gid(&item->entry)));
+	}
+	if (!releases_all && gids == NIL)
+		return;
+	raft_session_begin();
+	if (releases_all)
+		release_all(group);
+	foreach_ptr(const char, gid, gids)
+		release(raft_in_doubt_find(gid));
+	raft_session_commit();
+	MemoryContextSwitchTo(context);
+}
+
+/*
+ * Rolls back all holders before a Raft snapshot is installed.  Our locks wait for sessions
+ * that are making or committing one, and the raised fence admits no others.  The applier, which the
+ * caller has suspended, releases its kept locks when it wakes up.
+ */
+static void
+before_install(RaftGroup *group)
+{
+	MemoryContext context = CurrentMemoryContext;
+	LOCKTAG		preparing = raft_preparing_lock_tag();
+
+	StartTransactionCommand();
+	if (raft_in_doubt_list() != NIL)
+	{
+		raft_order_raise_fence(group);
+		raft_group_wake(group, RAFT_WORKER_APPLIER);
+		raft_commit_locks_acquire(0, RAFT_COMMIT_LOCKS_ALL);
+		(void) LockAcquire(&preparing, ShareLock, false, false);
+		release_all(group);
+	}
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(context);
+}
+
+/* A local prepared transaction may be the blocker, so we agree only once. */
+static bool
+unblock_applier(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->twophase->has_holders) &&
+		!pg_atomic_exchange_u32(&group->twophase->must_release, true);
+}
+
+/* --- making holders --- */
+
+/*
+ * Returns true if another holder has changed this row.  In a table without a key, two transactions
+ * may each have changed one of several equal rows.  We do wait for a session, which cannot commit.
+ */
+static bool
+row_is_taken(HeapTupleHeader row)
+{
+	TransactionId xid;
+
+	if (!is_restoring || HEAP_XMAX_IS_LOCKED_ONLY(row->t_infomask))
+		return false;
+	xid = HeapTupleHeaderGetUpdateXid(row);
+	return TransactionIdIsInProgress(xid) && BackendXidGetPid(SubTransGetTopmostTransaction(xid)) == 0;
+}
+
+/* Makes a holder: takes the transaction's locks, applies it, adds guards, and prepares it. */
+static void
+restore(const char *gid)
+{
+	RaftBatchRun run = {0};
+	const RaftInDoubt *row;
+	List	   *tables;
+	List	   *locks;
+	Oid			owner;
+
+	raft_session_begin();
+	if (list_length(raft_prepared_xacts()) >= max_prepared_xacts)
+		ereport(ERROR,
+				(errcode(ERRCODE_OUT_OF_MEMORY),
+				 errmsg("\"max_prepared_transactions\" (%d) leaves no room for it", max_prepared_xacts)));
+	PushActiveSnapshot(GetTransactionSnapshot());
+	raft_force_write_counts();
+	raft_stack_extend(true);
+	row = raft_in_doubt_find(gid);
+	owner = raft_role_by_key(row->owner, NULL);
+	locks = raft_held_locks_decode(row, &tables);
+	raft_held_locks_acquire(locks, false);
+	(void) raft_twophase_apply_stored(&run, gid);
+	raft_targets_close(&run.targets);
+	raft_held_locks_acquire(raft_guards_choose(row->flags, locks, tables, true), false);
+	PopActiveSnapshot();
+	raft_injection_point("holder_applied");
+	raft_prepare_as_user(OidIsValid(owner) ? owner : GetUserId(), gid);
+}
+
+/* Calls restore() and returns true.  After an error, logs a warning and returns false. */
+static bool
+try_restore(const char *gid)
+{
+	MemoryContext context = CurrentMemoryContext;
+	ErrorData  *volatile error = NULL;
+
+	is_restoring = true;
+	PG_TRY();
+	{
+		restore(gid);
+	}
+	PG_CATCH();
+	{
+		raft_worker_end_if_asked();
+		HOLD_INTERRUPTS();
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		raft_session_abort();
+		raft_inserter_forget();
+		RESUME_INTERRUPTS();
+	}
+	PG_END_TRY();
+	is_restoring = false;
+	raft_stack_extend(false);
+	MemoryContextSwitchTo(context);
+	if (error != NULL)
+		ereport(WARNING,
+				(errcode(error->sqlerrcode),
+				 errmsg("could not restore the row locks of prepared transaction \"%s\": %s", gid,
+						error->message),
+				 errdetail("Until it is committed or rolled back, nobody can write the tables that it has changed.")));
+	return error == NULL;
+}
+
+/*
+ * Gives each stored transaction its locks.  Kept locks come last, because AtPrepare_Locks() refuses
+ * an object that the session has locked, too.
+ *
+ * If one holder blocks the making of another, the launcher cancels us.  The second transaction then
+ * does without one, and the first need not be rolled back.
+ */
+static void
+before_lifting_fence(RaftGroup *group)
+{
+	MemoryContext context = raft_context_enter("raft_pg holders");
+	bool		has_guards = false;
+	List	   *failed = NIL;
+	List	   *rows;
+
+	raft_assert(raft_order_fence(group) == RAFT_FENCE_RAISED);
+	raft_kept_locks_release();
+	raft_session_begin();
+	MemoryContextSwitchTo(context);
+	if (pg_atomic_read_u32(&group->twophase->must_release))
+		release_all(group);
+	rows = raft_in_doubt_list();
+	raft_session_commit();
+	MemoryContextSwitchTo(context);
+	foreach_ptr(RaftInDoubt, row, rows)
+	{
+		pg_atomic_write_u32(&group->twophase->has_holders, true);
+		if (!TransactionIdIsValid(row->holder) && !try_restore(row->gid))
+			failed = lappend(failed, row);
+		pg_atomic_write_u32(&group->twophase->must_release, false);
+		has_guards |= !row->is_original;
+		raft_injection_point("holder_restored");
+	}
+	foreach_ptr(const RaftInDoubt, row, failed)
+		keep_locks(group, row->gid);
+	if (has_guards)
+		pg_atomic_write_u64(&group->twophase->guarded_at, raft_now());
+	raft_context_leave(context);
+}
+
+const RaftTwoPhaseHooks raft_twophase_callbacks = {
+	raft_twophase_apply, before_batch, after_batch, before_lifting_fence, raft_kept_locks_release,
+	before_install, applier_keeps_locks, row_is_taken, unblock_applier
+};

@@ -1,0 +1,199 @@
+/*-------------------------------------------------------------------------
+ *
+ * internal.h
+ *	  Declarations shared by the files of this folder.  README.md explains holders and guards.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_TWOPHASE_INTERNAL_H
+#define RAFT_TWOPHASE_INTERNAL_H
+
+#include "twophase/twophase.h"
+
+#include "access/twophase.h"
+#include "miscadmin.h"
+#include "replication/apply/kinds.h"
+
+/* This folder's part of a group's shared memory. */
+struct RaftTwoPhase
+{
+	pg_atomic_uint32 has_holders;	/* false if this node certainly has none */
+	pg_atomic_uint32 must_release;	/* must the applier roll back all before its next batch? */
+	pg_atomic_uint64 guarded_at;	/* raft_now() when guards were last taken; 0 = never */
+
+	/*
+	 * A SERIALIZABLE snapshot must have a higher xmax than this full xid, or it may lack a guarded
+	 * SERIALIZABLE transaction that has committed.
+	 */
+	pg_atomic_uint64 serializable_after;
+
+	/* For each backend, the xid for which it needs room among max_prepared_transactions, or 0. */
+	pg_atomic_uint32 reserved[FLEXIBLE_ARRAY_MEMBER];
+};
+
+/* --- in_doubt.c --- */
+
+/* The bits of raft.in_doubt.flags. */
+#define RAFT_IN_DOUBT_DDL			0x01	/* it has changed definitions or roles */
+#define RAFT_IN_DOUBT_FILES			0x02	/* it may have given relations new files */
+#define RAFT_IN_DOUBT_SERIALIZABLE	0x04
+#define RAFT_IN_DOUBT_FOR_UPDATE	0x08	/* it has executed SELECT FOR UPDATE */
+#define RAFT_IN_DOUBT_UPSERT		0x10	/* ON CONFLICT may have locked a row, but left it */
+
+/* One row of raft.in_doubt.  Its two bytea values may be TOAST pointers. */
+typedef struct RaftInDoubt
+{
+	const char *gid;
+	int			part;
+	TimestampTz prepared;
+	const char *owner;			/* the key of a role */
+	int			flags;
+	Datum		locks;
+	Datum		changes;
+
+	/* These come from the tuple's header. */
+	TransactionId holder;		/* the running transaction that has deleted the row, if any */
+	bool		is_original;	/* is that the one which the client has prepared? */
+} RaftInDoubt;
+
+/* Inserts a row, and makes it visible to the next command. */
+extern void raft_in_doubt_insert(const RaftInDoubt *row);
+
+/*
+ * These return part 0 of one transaction, or NULL; and that of each.  Whatever the isolation level,
+ * they see all that has committed.
+ */
+extern RaftInDoubt *raft_in_doubt_find(const char *gid);
+extern List *raft_in_doubt_list(void);
+
+/*
+ * Deletes a row and returns it, or returns NULL.  Its values can be read until the transaction ends.
+ * TOAST needs an active snapshot.
+ */
+extern RaftInDoubt *raft_in_doubt_take(const char *gid, int part);
+
+/* Returns true if another part follows this one. */
+extern bool raft_in_doubt_continues(const RaftInDoubt *row);
+
+/* Deletes all rows of a transaction.  Returns false if it has none. */
+extern bool raft_in_doubt_delete(const char *gid);
+
+/* --- entries.c --- */
+
+/* These append a RAFT_SEGMENT_PREPARE for the current user, and a RAFT_SEGMENT_DECISION. */
+extern void raft_twophase_encode_prepare(StringInfo out, const char *gid, int flags);
+extern void raft_twophase_encode_decision(StringInfo out, const char *gid, bool commits);
+
+/* Returns the gid that an entry commits or rolls back, or NULL for any other entry. */
+extern const char *raft_twophase_decided_gid(const RaftEntry *entry);
+
+/* Applies the stored changes of a transaction, and deletes its rows.  Returns false if it has none. */
+extern bool raft_twophase_apply_stored(RaftBatchRun *run, const char *gid);
+
+/* Implements RaftTwoPhaseHooks.apply.  Raises ERROR 55R02 for a decision without a transaction. */
+extern void raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first);
+
+/* --- locks.c --- */
+
+/* A heavyweight lock. */
+typedef struct RaftHeldLock
+{
+	LOCKTAG		tag;
+	LOCKMODE	mode;
+} RaftHeldLock;
+
+/* A table that a prepared transaction has written, and how often it has updated a row there. */
+typedef struct RaftWrittenTable
+{
+	Oid			oid;
+	int64		n_updates;
+} RaftWrittenTable;
+
+/* Appends a new RaftHeldLock to a list. */
+extern List *raft_held_locks_add(List *locks, const LOCKTAG *tag, LOCKMODE mode);
+
+/* Returns all locks of this process. */
+extern List *raft_held_locks(void);
+
+/* Acquires these locks, for the transaction or for the session. */
+extern void raft_held_locks_acquire(const List *locks, bool for_session);
+
+/*
+ * Appends a RAFT_SEGMENT_LOCKS with those of "locks" that a later holder needs, and with the tables
+ * that the transaction has written.  Raises ERROR 0A000 if a lock forbids PREPARE.
+ */
+extern void raft_held_locks_encode(StringInfo out, const List *locks);
+
+/* Returns the locks of a stored transaction, and sets *tables to its RaftWrittenTables. */
+extern List *raft_held_locks_decode(const RaftInDoubt *transaction, List **tables);
+
+/* Releases those of "locks" that only order commits, which a holder must not inherit. */
+extern void raft_held_locks_release_ordering(const List *locks);
+
+/* Returns how often the current transaction has updated a row of this table. */
+extern int64 raft_count_updates(Oid table);
+
+/* --- guards.c --- */
+
+/* Returns the flags that say how the current transaction has locked rows. */
+extern int	raft_guards_flags(void);
+
+/*
+ * Returns the guards, as RaftHeldLocks, for a transaction with these flags, locks and tables.  The
+ * caller must hold those locks.  "is_applied" says that the current transaction has made its changes.
+ */
+extern List *raft_guards_choose(int flags, const List *locks, const List *tables, bool is_applied);
+
+/* Like raft_guards_before_query(), for a utility statement. */
+extern void raft_guards_before_statement(Node *statement);
+
+/* Raises ERROR 40001 if the transaction, which is about to end, has got past a guard. */
+extern void raft_guards_before_commit(void);
+
+/* Call these around the commit of a SERIALIZABLE transaction that has guards. */
+extern void raft_guards_before_serializable(void);
+extern void raft_guards_after_serializable(RaftGroup *group);
+
+/* --- holders.c --- */
+
+/* If this process keeps locks in place of holders, raises the write fence and releases them. */
+extern void raft_kept_locks_release(void);
+
+/* --- listing.c --- */
+
+/* One of PostgreSQL's prepared transactions on this server, be it a holder or a local one. */
+typedef struct RaftPreparedXact
+{
+	TransactionId xid;
+	const char *gid;
+	TimestampTz prepared;
+	Oid			owner;
+	Oid			database;
+} RaftPreparedXact;
+
+/* These return all of them, in all databases; and the one with this gid, or NULL. */
+extern List *raft_prepared_xacts(void);
+extern const RaftPreparedXact *raft_prepared_xact_find(const char *gid);
+
+/* Returns true if the database is replicated, and past the first stage of its adoption. */
+extern bool raft_twophase_is_replicated(void);
+
+/* --- prepare.c --- */
+
+/* Returns the tag of the lock by which this server's sessions take turns with a gid. */
+extern LOCKTAG raft_gid_lock_tag(const char *gid);
+
+/* Returns the tag that a session locks in RowExclusiveLock mode while PostgreSQL prepares a holder. */
+extern LOCKTAG raft_preparing_lock_tag(void);
+
+/*
+ * Has the group store the current transaction, which PostgreSQL then prepares as its holder.  After
+ * an ERROR, nothing is stored.  Does nothing for a local transaction.  "gid" is NULL if C code
+ * prepares the transaction.
+ */
+extern void raft_twophase_prepare(const char *gid);
+
+/* Cleans up after that function, once the transaction is prepared or has aborted. */
+extern void raft_twophase_prepare_end(bool is_prepared);
+
+#endif							/* RAFT_TWOPHASE_INTERNAL_H */

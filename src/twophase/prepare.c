@@ -1,0 +1,255 @@
+/*-------------------------------------------------------------------------
+ *
+ * prepare.c
+ *	  Makes PREPARE TRANSACTION wait until a majority has the transaction.
+ *
+ * At XACT_EVENT_PRE_PREPARE, the session makes the checks that PrepareTransaction() would make
+ * afterwards, and proposes an entry as COMMIT does.  Each applier, ours included, stores that in
+ * raft.in_doubt.  The transaction deletes those rows, and PostgreSQL prepares it: it is now a holder.
+ *
+ * If it aborts after it has proposed the entry, the write fence is raised, and the applier makes a
+ * holder in its place.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "twophase/internal.h"
+
+#include "access/xlog.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_subscription.h"
+#include "commands/async.h"
+#include "commands/tablecmds.h"
+#include "common/hashfn.h"
+#include "replication/commit/chunks.h"
+#include "replication/commit/commit.h"
+#include "replication/commit/fence.h"
+#include "replication/commit/request.h"
+#include "replication/commit/sequence_use.h"
+#include "replication/commit/streaming.h"
+#include "replication/ddl/ddl_statements.h"
+#include "replication/ddl/update.h"
+#include "replication/origin.h"
+#include "replication/roles/prepared.h"
+#include "replication/writeset/capture.h"
+#include "replication/writeset/uncaptured_writes.h"
+#include "server/group/shared.h"
+#include "server/tables/table.h"
+#include "session/termination.h"
+#include "util/assert.h"
+#include "util/injection_point.h"
+#include "util/pg_private.h"
+#include "utils/relmapper.h"
+#include "utils/snapmgr.h"
+
+/* The group in which the current transaction is being prepared; NULL = none. */
+static RaftGroup *preparing_in = NULL;
+
+/*
+ * The locks that we need until the holder exists, but that it must not inherit.  They are session
+ * locks, which an abort releases by itself.
+ */
+static List *session_locks;
+
+/* Gids belong to the server.  PostgreSQL takes no shared object lock on class pg_class. */
+LOCKTAG
+raft_gid_lock_tag(const char *gid)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, RelationRelationId, string_hash(gid, GIDSIZE), 0);
+	return tag;
+}
+
+LOCKTAG
+raft_preparing_lock_tag(void)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, RelationRelationId, MyDatabaseId, 1);
+	return tag;
+}
+
+static void
+lock_for_session(LOCKTAG tag, LOCKMODE mode)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+
+	(void) LockAcquire(&tag, mode, true, false);
+	session_locks = raft_held_locks_add(session_locks, &tag, mode);
+	MemoryContextSwitchTo(context);
+}
+
+/* --- checks --- */
+
+/* Raises ERROR 0A000 if the transaction has done what it must not. */
+static void
+refuse_if(bool is_refused, const char *what)
+{
+	if (is_refused)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot PREPARE a transaction that has %s", what)));
+}
+
+/* Makes the checks of PrepareTransaction(), except those about locks and other transactions. */
+static void
+check_as_postgres(const char *gid)
+{
+	PreCommit_on_commit_actions();
+	refuse_if((MyXactFlags & XACT_FLAGS_ACCESSEDTEMPNAMESPACE) != 0, "operated on temporary objects");
+	refuse_if(XactHasExportedSnapshots(), "exported snapshots");
+
+	/* In these two cases, MarkAsPreparing() only raises its error. */
+	if (strlen(gid) >= GIDSIZE || max_prepared_xacts == 0)
+		(void) MarkAsPreparing(InvalidTransactionId, gid, 0, InvalidOid, InvalidOid);
+	AtPrepare_Notify();
+	AtPrepare_RelationMap();
+}
+
+/* Refuses what a new holder would lack, or what has effects that no rollback undoes. */
+static void
+check_restorable(void)
+{
+	refuse_if(raft_local_writes_toggled(), "changed \"raft_pg.local_writes\"");
+	refuse_if(raft_origin_is_set(), "a replication origin");
+	refuse_if(raft_update_weaken_locks() != NIL, "updated raft_pg");
+	foreach_oid(table, raft_written_relations())
+	{
+		refuse_if(table == SubscriptionRelationId, "changed a subscription");
+		refuse_if(raft_table_is_replicated(table), "changed settings, databases or origins of the group");
+	}
+}
+
+/*
+ * Makes sure that MarkAsPreparing() will find the gid unused, and room for it.  A session ends its
+ * reservation after PostgreSQL has listed it, so we read the two in that order.
+ */
+static void
+reserve(RaftGroup *group, const char *gid)
+{
+	List	   *xids = NIL;
+	bool		is_used;
+
+	lock_for_session(raft_gid_lock_tag(gid), ExclusiveLock);
+	is_used = raft_in_doubt_find(gid) != NULL;
+	(void) pg_atomic_exchange_u32(&group->twophase->reserved[raft_my_backend_slot()],
+								  GetTopTransactionId());
+	foreach_group(other)
+	{
+		for (int i = 0; i < MaxBackends && OidIsValid(other->database); i++)
+		{
+			TransactionId xid = pg_atomic_read_u32(&other->twophase->reserved[i]);
+
+			if (TransactionIdIsValid(xid))
+				xids = lappend_oid(xids, xid);
+		}
+	}
+	foreach_ptr(const RaftPreparedXact, prepared, raft_prepared_xacts())
+	{
+		is_used |= strcmp(prepared->gid, gid) == 0;
+		xids = lappend_oid(xids, prepared->xid);
+	}
+	if (is_used)
+		ereport(ERROR,
+				(errcode(ERRCODE_DUPLICATE_OBJECT),
+				 errmsg("transaction identifier \"%s\" is already in use", gid)));
+	list_sort(xids, list_oid_cmp);
+	list_deduplicate_oid(xids);
+	if (list_length(xids) > max_prepared_xacts)
+		ereport(ERROR,
+				(errcode(ERRCODE_OUT_OF_MEMORY),
+				 errmsg("maximum number of prepared transactions reached"),
+				 errhint("Increase \"max_prepared_transactions\" (currently %d) on all nodes.",
+						 max_prepared_xacts)));
+}
+
+/* --- preparing --- */
+
+/*
+ * Encodes the entry, sends any chunks, and returns the locks that we then have.  Streamed rows are
+ * discarded and sent again, since a parallel applier can only commit them.
+ */
+static List *
+encode(const char *gid)
+{
+	RaftStream *entry;
+	List	   *locks;
+
+	raft_capture_end_streaming();
+	raft_streaming_check();
+	entry = raft_chunks_commit_stream();
+	raft_assert(raft_chunks_size() == 0);
+	raft_twophase_encode_prepare(&entry->data, gid, raft_guards_flags() |
+								 (raft_changes_definitions() ? RAFT_IN_DOUBT_DDL : 0) |
+								 (raft_catalog_needs_entry() ? RAFT_IN_DOUBT_FILES : 0));
+	(void) raft_commit_encode(entry, raft_catalog_changes());
+	refuse_if(raft_prepared_request_id() != NULL, "changed roles or databases of another Raft group");
+	locks = raft_held_locks();
+	raft_held_locks_encode(&entry->data, locks);
+	raft_chunks_finish();
+	return locks;
+}
+
+/*
+ * Turns the current transaction, which the applier has stored, into what a holder must be.  In place of
+ * the commit locks, another lock keeps a Raft snapshot away until it is prepared.  They cannot become
+ * session locks themselves: PostPrepare_Locks() expects none on the fast path.
+ */
+static void
+become_holder(const char *gid, const List *locks)
+{
+	PushActiveSnapshot(GetTransactionSnapshot());
+	if (!raft_in_doubt_delete(gid))
+		ereport(ERROR, (errmsg("the group has skipped the entry of PREPARE TRANSACTION")));
+	PopActiveSnapshot();
+	lock_for_session(raft_preparing_lock_tag(), RowExclusiveLock);
+	raft_held_locks_release_ordering(locks);
+	raft_injection_point("holder_preparing");
+}
+
+void
+raft_twophase_prepare(const char *gid)
+{
+	RaftGroup  *group;
+	RaftCommitter committer;
+	List	   *locks;
+
+	refuse_if(raft_xact_request_exists(), "a request id");
+	if (gid == NULL || raft_writes_are_local() || !raft_twophase_is_replicated())
+	{
+		refuse_if(!raft_writes_are_forced_local() &&
+				  (raft_commit_has_changes() || raft_sequence_use_exists()),
+				  "replicated changes, but is local to this node");
+		return;
+	}
+	check_as_postgres(gid);
+	check_restorable();
+	group = raft_group_require_data("PREPARE TRANSACTION");
+	raft_fence_await(group);
+	raft_client_protect_result();
+	preparing_in = group;
+	session_locks = NIL;
+	reserve(group, gid);
+	locks = encode(gid);
+	committer = raft_fence_committer(group);
+	committer.kind = RAFT_PENDING_PREPARE;
+	(void) raft_commit_propose(group, &committer, &raft_chunks_stream()->data, false);
+	become_holder(gid, locks);
+}
+
+void
+raft_twophase_prepare_end(bool is_prepared)
+{
+	RaftGroup  *group = preparing_in;
+
+	if (group == NULL)
+		return;
+	preparing_in = NULL;
+	pg_atomic_write_u32(&group->twophase->reserved[raft_my_backend_slot()], InvalidTransactionId);
+	if (!is_prepared)
+		return;
+	pg_atomic_write_u32(&group->twophase->has_holders, true);
+	raft_set_last_commit_end(GetFlushRecPtr(NULL)); /* for synchronous standbys */
+	foreach_ptr(const RaftHeldLock, lock, session_locks)
+		(void) LockRelease(&lock->tag, lock->mode, true);
+}

@@ -1,0 +1,256 @@
+/*-------------------------------------------------------------------------
+ *
+ * statements.c
+ *	  Receives the statements of two-phase commit, and executes the two that decide a transaction.
+ *
+ * The utility handler only notes a statement.  It is executed when its transaction ends, which
+ * follows at once, so that it passes through commit/commit.c like a COMMIT.
+ *
+ * COMMIT PREPARED is a pending commit with the xid of the holder.  So one commit record makes the
+ * changes visible, removes the rows of raft.in_doubt, and marks the entry as applied.  ROLLBACK
+ * PREPARED, and the commit of a transaction without a holder, are left to the applier.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "twophase/internal.h"
+
+#include "replication/commit/commit.h"
+#include "replication/commit/fence.h"
+#include "replication/commit/sequence_use.h"
+#include "replication/indexes/unbuilt_indexes.h"
+#include "replication/order/commit_locks.h"
+#include "replication/roles/other_logs.h"
+#include "replication/snapshot/deferred_unlink.h"
+#include "replication/writeset/sequences.h"
+#include "server/group/startstop.h"
+#include "server/group/status.h"
+#include "server/proposal/read.h"
+#include "server/tables/role_keys.h"
+#include "session/termination.h"
+#include "util/injection_point.h"
+#include "util/pg_private.h"
+#include "utils/snapmgr.h"
+
+/* The statement that ends the current transaction, in TopTransactionContext; NULL = none of ours. */
+static TransactionStmt *noted = NULL;
+
+/* True while an error leaves the transaction prepared, for all that we know. */
+static bool is_retryable;
+
+static const char *
+name_of(const TransactionStmt *statement)
+{
+	return statement->kind == TRANS_STMT_COMMIT_PREPARED ? "COMMIT PREPARED" : "ROLLBACK PREPARED";
+}
+
+/*
+ * An error context callback that gives errors a SQLSTATE of class 08.  Only then does a transaction
+ * manager try again: pgjdbc, for one, reports any other as XAER_RMERR, which means "rolled back".
+ */
+static void
+mark_retryable(void *arg)
+{
+	int			category = ERRCODE_TO_CATEGORY(geterrcode());
+
+	if (!is_retryable || category == ERRCODE_SUCCESSFUL_COMPLETION || category == ERRCODE_WARNING ||
+		category == ERRCODE_CONNECTION_EXCEPTION)
+		return;
+	errcode(ERRCODE_CONNECTION_FAILURE);
+	errcontext("%s, which had no effect and can be repeated on the leader", name_of(noted));
+}
+
+/* --- deciding --- */
+
+/*
+ * Returns a stored transaction as it was while the write fence stayed lifted, and sets *since for
+ * RaftCommitter.  Returns NULL only after a majority has confirmed that this node still leads.
+ */
+static const RaftInDoubt *
+find_on_leader(RaftGroup *group, const char *gid, uint64 *since)
+{
+	const RaftInDoubt *row;
+
+	do
+	{
+		*since = raft_order_fence_raises(group);
+		pg_read_barrier();
+		raft_fence_await(group);
+		row = raft_in_doubt_find(gid);
+		if (row == NULL)
+			(void) raft_read_barrier(group, raft_deadline_in(raft_wait_timeout_ms));
+	} while (*since != raft_order_fence_raises(group));
+	return row;
+}
+
+/* Raises the errors of LockGXact(), which are final. */
+static void
+check_may_decide(const char *gid, const RaftInDoubt *row)
+{
+	is_retryable = false;
+	if (row == NULL && raft_prepared_xact_find(gid) != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("prepared transaction belongs to another database"),
+				 errhint("Connect to the database where the transaction was prepared to finish it.")));
+	if (row == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("prepared transaction with identifier \"%s\" does not exist", gid)));
+	if (!superuser() && strcmp(raft_role_key(GetUserId(), NULL), row->owner) != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied to finish prepared transaction"),
+				 errhint("Must be superuser or the user that prepared the transaction.")));
+	is_retryable = true;
+}
+
+/*
+ * Does what follows a commit with DDL or new files, and what the holder could not do in advance.  It
+ * would have kept the only row of raft.defined locked.
+ */
+static void
+after_ddl(RaftGroup *group, const RaftInDoubt *row, RaftIndex index)
+{
+	PushActiveSnapshot(GetTransactionSnapshot());
+	if ((row->flags & RAFT_IN_DOUBT_DDL) != 0)
+		raft_defined_store(index);
+	if (!row->is_original && raft_unbuilt_list() != NIL)
+		raft_group_set_index_health(group, RAFT_INDEXING);
+	PopActiveSnapshot();
+	if (!row->is_original)
+		raft_group_want_maintenance(group);
+	raft_deferred_unlink_wake();
+	raft_unused_roles_note();
+	raft_startstop_note_label();
+}
+
+/* Proposes the decision, and carries it out or waits for the applier to do so. */
+static void
+propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 since)
+{
+	RaftCommitter committer = {0, RAFT_ANY_SNAPSHOT, since, RAFT_PENDING_DECISION};
+	bool		has_ddl = commits && (row->flags & (RAFT_IN_DOUBT_DDL | RAFT_IN_DOUBT_FILES)) != 0;
+	StringInfo	entry = makeStringInfo();
+	RaftIndex	index;
+
+	if (commits && TransactionIdIsValid(row->holder))
+	{
+		committer.kind = RAFT_PENDING_HOLDER;
+		committer.transaction = raft_full_xid(row->holder);
+	}
+	raft_twophase_encode_decision(entry, row->gid, commits);
+	(void) raft_sequences_encode(entry, NIL, NIL, false, has_ddl);	/* only for its lock */
+	raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
+	index = raft_commit_propose(group, &committer, entry, has_ddl);
+	if (committer.kind == RAFT_PENDING_DECISION)
+	{
+		if (raft_in_doubt_find(row->gid) != NULL)
+			ereport(ERROR, (errmsg("the group has skipped the entry of %s", name_of(noted))));
+		return;
+	}
+	raft_feed_hooks.mark(index, index, RAFT_EVENTS_AS_LOGGED, row->holder, !row->is_original);
+	FinishPreparedTransaction(row->gid, true);
+	raft_injection_point("holder_committed");
+	if (has_ddl)
+		after_ddl(group, row, index);
+}
+
+/* Returns true if this gid is that of a transaction which only this node has prepared. */
+static bool
+is_local(const char *gid)
+{
+	const RaftPreparedXact *prepared =
+		raft_in_doubt_find(gid) == NULL ? raft_prepared_xact_find(gid) : NULL;
+
+	return prepared != NULL && prepared->database == MyDatabaseId;
+}
+
+/*
+ * Executes COMMIT PREPARED or ROLLBACK PREPARED.  The lock on the gid, and after an abort the write
+ * fence, keep a second decision out of the log.
+ */
+static void
+decide(const char *gid, bool commits)
+{
+	ErrorContextCallback retryable = {error_context_stack, mark_retryable, NULL};
+	LOCKTAG		tag = raft_gid_lock_tag(gid);
+	RaftGroup  *group;
+	const RaftInDoubt *row;
+	uint64		since;
+	bool		is_serializable;
+
+	/* In a pipeline, other statements can precede this one.  But we send only one entry. */
+	if (TransactionIdIsValid(GetTopTransactionIdIfAny()) || raft_sequence_use_exists())
+		ereport(ERROR,
+				(errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
+				 errmsg("%s cannot run in a transaction that has written", name_of(noted))));
+	is_retryable = true;
+	error_context_stack = &retryable;
+	(void) LockAcquire(&tag, ExclusiveLock, false, false);
+	if (is_local(gid))
+	{
+		error_context_stack = retryable.previous;
+		FinishPreparedTransaction(gid, commits);
+		return;
+	}
+	raft_client_protect_result();
+	group = raft_group_require_data(name_of(noted));
+	row = find_on_leader(group, gid, &since);
+	check_may_decide(gid, row);
+	is_serializable = commits && !row->is_original && (row->flags & RAFT_IN_DOUBT_SERIALIZABLE) != 0;
+	if (is_serializable)
+		raft_guards_before_serializable();
+	propose_decision(group, row, commits, since);
+	if (is_serializable)
+		raft_guards_after_serializable(group);
+	error_context_stack->previous = retryable.previous; /* that of commit.c stays on top */
+}
+
+/* --- hooks --- */
+
+static void
+note(const TransactionStmt *statement)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+
+	noted = copyObjectImpl(statement);
+	MemoryContextSwitchTo(context);
+}
+
+void
+raft_twophase_utility(const RaftUtility *call)
+{
+	const TransactionStmt *statement = (TransactionStmt *) call->planned->utilityStmt;
+
+	if (!IsA(statement, TransactionStmt))
+		raft_guards_before_statement(call->planned->utilityStmt);
+	else if (statement->kind == TRANS_STMT_PREPARE && IsTransactionState())
+		note(statement);
+	else if ((statement->kind == TRANS_STMT_COMMIT_PREPARED ||
+			  statement->kind == TRANS_STMT_ROLLBACK_PREPARED) && raft_twophase_is_replicated())
+	{
+		PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL, name_of(statement));
+		note(statement);
+		return;
+	}
+	raft_utility_next(call);
+}
+
+void
+raft_twophase_xact_event(XactEvent event)
+{
+	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
+	{
+		raft_guards_before_commit();
+		if (event == XACT_EVENT_PRE_PREPARE && !raft_is_applier())
+			raft_twophase_prepare(noted == NULL ? NULL : noted->gid);
+		else if (noted != NULL && noted->kind != TRANS_STMT_PREPARE)
+			decide(noted->gid, noted->kind == TRANS_STMT_COMMIT_PREPARED);
+		return;
+	}
+	if (noted != NULL)
+		raft_twophase_prepare_end(event == XACT_EVENT_PREPARE);
+	noted = NULL;
+	if (event == XACT_EVENT_ABORT)
+		raft_kept_locks_release();
+}

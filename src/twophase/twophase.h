@@ -1,0 +1,37 @@
+/*-------------------------------------------------------------------------
+ *
+ * twophase.h
+ *	  Prepared transactions that belong to the group: what hooks.c and init.c need.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_TWOPHASE_H
+#define RAFT_TWOPHASE_H
+
+#include "raft_pg.h"
+
+#include "access/xact.h"
+#include "executor/execdesc.h"
+#include "replication/order/twophase_hooks.h"
+#include "util/utility_handler.h"
+
+extern const RaftGroupPart raft_twophase_part;
+extern const RaftTwoPhaseHooks raft_twophase_callbacks;
+
+/*
+ * The utility handler.  It notes the three statements of two-phase commit, and in a replicated
+ * database keeps the last two from PostgreSQL.  Other statements may wait at a guard.
+ */
+extern void raft_twophase_utility(const RaftUtility *call);
+
+/* The transaction callback, which executes those three.  It precedes raft_commit_xact_event(). */
+extern void raft_twophase_xact_event(XactEvent event);
+
+/*
+ * Lets a query wait for the prepared transactions whose row locks this leader cannot know, and may
+ * then renew its snapshot.  Raises ERROR 40001 instead if it might conflict with one under
+ * SERIALIZABLE, and 55P03 for NOWAIT.  The arguments are those of ExecutorStart().
+ */
+extern void raft_guards_before_query(QueryDesc *query, int eflags);
+
+#endif							/* RAFT_TWOPHASE_H */

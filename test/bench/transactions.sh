@@ -20,6 +20,11 @@ END
     { printf '\\set scale %d\n' $branches; as_user pgbench --show-script=tpcb-like 2>&1 |
         sed "s/100000 \* :scale/$accounts/"; } |
         as_user tee "$work/TPC-B.sql" >/dev/null
+    [ -n "${PREPARED:-}" ] || return 0
+    as_user sed -i 's/^INSERT.*/BEGIN;\n&\nEND;/' "$work/insert.sql"
+    as_user sed -i "s/^END;/\\\\set gid random(1, 1000000000000000)\\
+PREPARE TRANSACTION ':gid';\\
+COMMIT PREPARED ':gid';/" "$work/insert.sql" "$work/TPC-B.sql"
 }
 
 # transactions_target variant: as target.

@@ -32,6 +32,7 @@
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
 #include "replication/order/order_shmem.h"
+#include "replication/writeset/segments.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "server/proposal/read.h"
@@ -312,6 +313,25 @@ raft_node_make_entry(RaftNode *node, const RaftTaken *taken, RaftEntry *entry)
 	entry->data = taken->data;
 }
 
+/*
+ * Moves the entries of PREPARE TRANSACTION before the other transactions at the start of a batch.
+ * Their sessions can then flush together with those of COMMIT PREPARED, and not after them.
+ * Transactions that are queued together hold their locks together, so any order is right.
+ */
+static void
+put_prepares_first(RaftTaken *taken, int n)
+{
+	for (int i = 0, n_first = 0; i < n && raft_is_transaction(taken[i].kind); i++)
+	{
+		RaftTaken	entry = taken[i];
+
+		if (entry.size == 0 || entry.data[0] != RAFT_SEGMENT_PREPARE)
+			continue;
+		taken[i] = taken[n_first];
+		taken[n_first++] = entry;
+	}
+}
+
 /* Takes a batch of proposals from the queue, and forwards, refuses or appends each of them. */
 static void
 propose(RaftNode *node)
@@ -339,6 +359,7 @@ propose(RaftNode *node)
 		n = refuse_what_does_not_fit(node, refuse_outdated(node, n));
 	if (n > 0)
 	{
+		put_prepares_first(node->taken, n);
 		for (int i = 0; i < n; i++)
 			raft_node_make_entry(node, &node->taken[i], &node->proposed[i]);
 		raft_order_form_groups(node->group, node->proposed, n);

@@ -413,6 +413,8 @@ raft_commit_order_batch_is_due(const RaftCommitOrder *order)
 
 	for (uint64_t bits = order->ahead; bits != 0; bits &= bits - 1)
 		waiters--;
+	for (uint32_t i = 0; i < order->end && order->queued > 0; i++)
+		waiters += raft_pending_is_applied(order, i);
 	return !order->leads || order->queued == 0 ||
 		!raft_crosses(RAFT_BATCH_PER_WAITER, order->queued < RAFT_BATCH_PER_WAITER * waiters);
 }

@@ -574,6 +574,18 @@ is_plain(const RaftOrder *order, const RaftEntry *entry)
 		order->rules.pending[entry->origin.slot].state == RAFT_PENDING_QUEUED;
 }
 
+/*
+ * Returns true if two consecutive entries may share a commit group.  One that is left to the applier
+ * does not join those of sessions that follow it, because it would then wait for their commits.
+ */
+static bool
+may_join(const RaftOrder *order, const RaftEntry *first, const RaftEntry *second)
+{
+	return is_plain(order, first) && is_plain(order, second) &&
+		(!raft_is_left_to_applier(order->rules.pending[first->origin.slot].kind) ||
+		 raft_is_left_to_applier(order->rules.pending[second->origin.slot].kind));
+}
+
 void
 raft_order_form_groups(RaftGroup *group, RaftEntry *entries, int n)
 {
@@ -586,8 +598,8 @@ raft_order_form_groups(RaftGroup *group, RaftEntry *entries, int n)
 	for (int i = 1; i < n; i++)
 	{
 		bytes += entries[i].size;
-		if (!raft_exceeds(bytes, RAFT_COMMIT_GROUP_BYTES) && is_plain(order, &entries[i - 1]) &&
-			is_plain(order, &entries[i]) &&
+		if (!raft_exceeds(bytes, RAFT_COMMIT_GROUP_BYTES) &&
+			may_join(order, &entries[i - 1], &entries[i]) &&
 			raft_pending_join(&order->rules, entries[i].origin.slot, entries[i - 1].origin.slot))
 			entries[i - 1].kind = RAFT_ENTRY_GROUPED;
 		else

@@ -64,6 +64,7 @@ SELECT kind FROM raft.log WHERE kind IN ('chunk', 'transaction') ORDER BY index 
 SELECT count(*) FROM entry;
 BEGIN;
 UPDATE account SET balance = 1;
+DO 'BEGIN PERFORM pg_export_snapshot(); END';
 PREPARE TRANSACTION 'p';
 SELECT count(*) FROM account WHERE balance = 1;
 

@@ -231,7 +231,7 @@ reset_unlogged_once(const RaftEntry *entry)
 void
 raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
-	RaftSegments	segments = {.entry = &item->entry};
+	RaftSegments segments = {.entry = &item->entry};
 
 	if (item->xid != 0)
 		raft_position_check_aborted(index, item->xid);

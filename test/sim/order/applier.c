@@ -9,10 +9,19 @@
 #include "../../../src/raft/core/internal.h"
 #include "world.h"
 
-/* The session that keeps this row locked must give way.  If it cannot, nobody ever continues. */
-static void
-interrupt_holder(World *world, Server *server, uint64_t transaction, RaftIndex index)
+/*
+ * Returns true if a row that this entry needs is locked.  The session that has it must give way.  If it
+ * cannot, nobody ever continues.
+ */
+bool
+applier_must_wait(World *world, Server *server, Key key, RaftIndex index)
 {
+	uint64_t	transaction = server->database.rows[key].locked_by;
+
+	if (transaction == 0 || is_kept(server, transaction))
+		return false;
+	sim_check(world->sim, database_state(&server->database, transaction) != PREPARED,
+			  "s%u: entry %llu needs a row of a holder", server->id, ULL(index));
 	for (uint32_t i = 0; i < world->n_sessions; i++)
 	{
 		Session    *session = &server->sessions[i];
@@ -26,12 +35,29 @@ interrupt_holder(World *world, Server *server, uint64_t transaction, RaftIndex i
 				  ULL(index));
 		session->interrupted = true;
 	}
+	return true;
+}
+
+/* Makes one change of this entry, in the transaction "xid". */
+void
+applier_change(World *world, Server *server, uint64_t xid, Change change, RaftIndex index)
+{
+	sim_check(world->sim, server->database.rows[change.key].value == change.from,
+			  "s%u does not find the row that entry %llu has changed", server->id, ULL(index));
+	database_lock(&server->database, xid, 1u << change.key);
+	database_change(&server->database, xid, change.key, change.to);
 }
 
 /* Does the applier know that a session has committed this entry, here or on another server? */
 static bool
 is_ahead(const Server *server, RaftIndex index)
 {
+	const Entry *entry = &server->log[index];
+
+	/* raft_position_check_aborted() finds the holder that an orphan has committed */
+	if (entry->xid != 0 && entry->transaction->kind == RAFT_PENDING_HOLDER &&
+		database_state(&server->database, entry->xid) == COMMITTED)
+		return true;
 	return applied_contains(server->recovered, index) ||
 		applied_contains((Applied) {server->order->visible, server->order->ahead}, index);
 }
@@ -50,15 +76,8 @@ is_blocked(World *world, Server *server, RaftIndex index)
 	const Transaction *transaction = still_to_do(world, server, index);
 
 	for (uint32_t i = 0; transaction != NULL && i < transaction->n; i++)
-	{
-		uint64_t	locked_by = server->database.rows[transaction->changes[i].key].locked_by;
-
-		if (locked_by != 0)
-		{
-			interrupt_holder(world, server, locked_by, index);
+		if (applier_must_wait(world, server, transaction->changes[i].key, index))
 			return true;
-		}
-	}
 	return false;
 }
 
@@ -69,19 +88,12 @@ execute(World *world, Server *server, RaftIndex index)
 	Database   *database = &server->database;
 
 	for (uint32_t i = 0; transaction != NULL && i < transaction->n; i++)
-	{
-		const Change *change = &transaction->changes[i];
-
-		sim_check(world->sim, database->rows[change->key].value == change->from,
-				  "s%u does not find the row that entry %llu has changed", server->id, ULL(index));
-		database->rows[change->key].locked_by = server->executing;
-		database_change(database, server->executing, change->key, change->to);
-	}
+		applier_change(world, server, server->executing, transaction->changes[i], index);
 	if (transaction != NULL && !HOST_MUTANT(ORDER_SEQUENCE_UNSENT))
 		database_raise_sequence(database, transaction->id);
 }
 
-/* Does nothing if a row is locked. */
+/* Executes nothing if a row is locked, or if a holder had to be rolled back first. */
 static void
 execute_group(World *world, Server *server, RaftIndex first)
 {
@@ -92,6 +104,9 @@ execute_group(World *world, Server *server, RaftIndex first)
 		last++;
 	sim_check(world->sim, last <= raft_commit_order_applier_end(server->order),
 			  "s%u may execute only a part of the commit group at %llu", server->id, ULL(first));
+	for (RaftIndex index = first; index <= last; index++)
+		if (!holders_before_entry(world, server, index))
+			return;
 	for (RaftIndex index = first; index <= last; index++)
 		if (is_blocked(world, server, index))
 			return;
@@ -108,6 +123,7 @@ commit(World *world, Server *server)
 
 	database_store(&server->database, server->executing, applied, applied);
 	oracle_check_rows(world, server, applied);
+	holders_after_commit(world, server);
 	server->executing = 0;
 	server->applying = applied.index;
 }
@@ -131,13 +147,32 @@ open_fence(Server *server)
 	raft_fence_lift(server->order, database->next);
 }
 
+/* Aborts what the applier does, after an error or because the launcher suspects a holder. */
+static void
+cancel(World *world, Server *server)
+{
+	sim_trace(world->sim, "s%u cancels its applier", server->id);
+	if (server->executing != 0)
+		database_abort(&server->database, server->executing);
+	server->executing = 0;
+	holders_release_kept(server);
+	server->holders.is_restoring = false;
+	server->holders.must_release |= rng_percent(world->rng, 50);
+}
+
 void
 applier_step(World *world, Server *server)
 {
 	RaftCommitOrder *order = server->order;
 	const Entry *entry;
 
-	if (server->installed != 0)
+	sim_check(world->sim, raft_commit_order_next(order) != RAFT_NEXT_APPLIER ||
+			  raft_commit_order_applier_end(order) > order->visible,
+			  "s%u wakes its applier too early, and would not do so again", server->id);
+	if (!world->calm && world->cancel_permille > 0 &&
+		rng_below(world->rng, 1000) < world->cancel_permille)
+		cancel(world, server);
+	else if (server->installed != 0)
 	{
 		if (server->installed > order->ready)
 			raft_commit_order_installed(order, server->installed);
@@ -154,8 +189,11 @@ applier_step(World *world, Server *server)
 	}
 	else if (server->executing != 0)
 		commit(world, server);
-	else if (raft_fence_can_lift(order))
-		open_fence(server);
+	else if (server->holders.is_restoring || raft_fence_can_lift(order))
+	{
+		if (holders_restore(world, server) && raft_fence_can_lift(order))
+			open_fence(server);
+	}
 	else if (raft_commit_order_applier_end(order) > order->visible)
 	{
 		entry = server_entry(world, server, order->visible + 1);

@@ -76,6 +76,14 @@ database_record(Database *database, uint64_t transaction, Applied applied)
 										  .applied = applied});
 }
 
+/* Like database_record(), for a session.  "applied" may lack the holders that others commit. */
+void
+database_record_entry(Database *database, uint64_t transaction, RaftIndex index, Applied applied)
+{
+	database_record(database, transaction, applied);
+	database->wal[database->written - 1].index = index;
+}
+
 static void
 unlock(Row *row)
 {
@@ -127,6 +135,40 @@ database_abort(Database *database, uint64_t transaction)
 			unlock(&database->rows[key]);
 }
 
+/* Gives the transaction the locks of these rows, one bit each.  The caller has waited for them. */
+void
+database_lock(Database *database, uint64_t transaction, uint32_t locks)
+{
+	for (Key key = 0; key < KEYS; key++)
+		if ((locks >> key & 1) != 0 && database->rows[key].locked_by != transaction)
+		{
+			unlock(&database->rows[key]);
+			database->rows[key].locked_by = transaction;
+		}
+}
+
+/* Makes the transaction and its locks survive crashes. */
+void
+database_prepare(Database *database, uint64_t transaction)
+{
+	WalRecord	record = {.type = WAL_PREPARE, .transaction = transaction};
+
+	for (Key key = 0; key < KEYS; key++)
+		if (database->rows[key].locked_by == transaction)
+			record.locks |= 1u << key;
+	set_state(database, transaction, PREPARED);
+	database_write(database, record);
+	database_flush(database, database->written);
+}
+
+void
+database_roll_back_prepared(Database *database, uint64_t transaction)
+{
+	database_write(database, (WalRecord) {.type = WAL_ABORT, .transaction = transaction});
+	database_flush(database, database->written);
+	database_abort(database, transaction);
+}
+
 uint64_t
 database_next_id(Database *database)
 {
@@ -168,6 +210,13 @@ replay(Server *server, const WalRecord *record)
 		case WAL_COMMIT:
 			database_show(database, record->transaction, false);
 			break;
+		case WAL_PREPARE:
+			set_state(database, record->transaction, PREPARED);
+			database_lock(database, record->transaction, record->locks);
+			break;
+		case WAL_ABORT:
+			database_abort(database, record->transaction);
+			break;
 		case WAL_ENTRY:
 			server->log[record->index] = record->entry;
 			server->last = record->index;
@@ -184,7 +233,9 @@ replay(Server *server, const WalRecord *record)
 			server->log[applied] = record->entry;
 			break;
 	}
-	if (applied != 0)
+	if (record->type == WAL_COMMIT && record->index != 0)
+		applied_add(&database->applied, record->index);
+	else if (applied != 0)
 		database->applied = record->applied;
 	if (record->stored.index != 0)
 		database->stored = record->stored;
@@ -208,6 +259,7 @@ database_replay(Server *server, size_t records)
 
 	/* transactions without a record of their commit have had no effect */
 	for (Key key = 0; key < KEYS; key++)
-		unlock(&database->rows[key]);
+		if (database_state(database, database->rows[key].locked_by) != PREPARED)
+			unlock(&database->rows[key]);
 	database_flush(database, records);
 }

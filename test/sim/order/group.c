@@ -326,11 +326,13 @@ server_install(Server *server, const Rows *rows, uint64_t sequence, Applied posi
 /*
  * Some sessions stay in COMMIT during a snapshot, as if they had locked nothing that it needs.  A
  * real server also ends those, but the commit order must not rely on that while an entry is
- * undecided.
+ * undecided.  And a session that has made its holder has no locks left.
  */
 static bool
 outlasts_copy(const Server *server, const Session *session)
 {
+	if (session->kind == RAFT_PENDING_PREPARE && session->step == SESSION_FINISHES)
+		return true;
 	return session->step == SESSION_WAITS && session->xid % 4 != 0 &&
 		server->order->pending[session->number].state == RAFT_PENDING_PLACED;
 }
@@ -346,7 +348,8 @@ server_copy(World *world, Server *server, const Server *source)
 	Applied		position = server_find_applied(world, source);
 	RaftIndex	applied = position.index;
 	Rows	   *rows = run_alloc(sizeof(Rows));
-	bool		writing = server->applying != 0 || server->executing != 0;
+	bool		writing = server->applying != 0 || server->executing != 0 ||
+		server->holders.is_restoring;
 
 	if (source->installed != 0 || applied <= server->commit)
 		return false;
@@ -354,11 +357,12 @@ server_copy(World *world, Server *server, const Server *source)
 	{
 		Session    *session = &server->sessions[i];
 
-		session->interrupted = session->xid != 0 && !outlasts_copy(server, session);
+		session->interrupted = (session->xid != 0 || session->pending_group) &&
+			!outlasts_copy(server, session);
 		session->has_outlasted = session->xid != 0;
 		writing |= session->interrupted;
 	}
-	if (writing || server->n_queued > 0 || server->n_taken > 0)
+	if (writing || server->n_queued > 0 || server->n_taken > 0 || !holders_release_all(world, server))
 		return false;
 
 	for (Key key = 0; key < KEYS; key++)
@@ -396,6 +400,7 @@ server_crash(World *world, Server *server, size_t kept)
 	server->applying = 0;
 	server->installed = 0;
 	server->executing = 0;
+	server->holders = (Holders) {.must_release = true};
 	server->up = server->leads = false;
 	database_replay(server, kept);
 }

@@ -63,6 +63,12 @@ oracle_committed(World *world, const Server *server, RaftIndex index)
 			  "transaction %llu, entry %llu, is committed, but its client was told that it failed",
 			  ULL(transaction->number), ULL(index));
 	transaction->committed = index;
+	if (transaction->decides != NULL)
+	{
+		sim_check(world->sim, transaction->decides->decision == NULL,
+				  "the log has two decisions for transaction %llu", ULL(transaction->decides->number));
+		transaction->decides->decision = transaction;
+	}
 	execute(world, &oracle->rows[index], index, transaction);
 }
 
@@ -121,6 +127,39 @@ oracle_check_rows(World *world, const Server *server, Applied applied)
 	check_chain(world, server, applied);
 }
 
+/*
+ * Checks that each stored transaction has a holder or kept locks, if the write fence is lifted.  It
+ * needs neither while its own session is pending, or once the group has decided to roll it back.
+ */
+void
+oracle_check_locks(World *world, const Server *server)
+{
+	for (Key gid = GID_A; gid <= GID_C && server->up && server->order->lifted; gid++)
+	{
+		const Transaction *stored = stored_transaction(world, server, gid);
+		const Session *session;
+
+		if (stored == NULL || holder_of(server, gid) != 0 || server->holders.kept[gid] != 0)
+			continue;
+		session = &server->sessions[stored->session];
+		sim_check(world->sim, (session->transaction == stored && session->pending_group) ||
+				  (stored->decision != NULL && !stored->decision->commits),
+				  "s%u takes writes while transaction %llu has no locks", server->id,
+				  ULL(stored->number));
+	}
+}
+
+/* Checks a leader's answer that a gid is unused.  A read barrier would reveal a later term. */
+void
+oracle_check_absent(World *world, const Server *server, Key gid)
+{
+	const Oracle *oracle = &world->oracle;
+	uint64_t	number = oracle->rows[oracle->last].value[gid];
+
+	sim_check(world->sim, number == 0 || oracle->entries[oracle->last].term > server->term,
+			  "s%u says that transaction %llu does not exist", server->id, ULL(number));
+}
+
 void
 oracle_told(World *world, Transaction *transaction, Told told)
 {
@@ -147,5 +186,8 @@ oracle_finish(World *world)
 				  "s%u stops at entry %llu of %llu", server->id,
 				  ULL(server->order->visible), ULL(world->oracle.last));
 		oracle_check_rows(world, server, (Applied) {world->oracle.last, 0});
+		for (Key key = 0; key < KEYS; key++)
+			sim_check(world->sim, server->database.rows[key].locked_by == 0,
+					  "s%u keeps row %u locked", server->id, key);
 	}
 }

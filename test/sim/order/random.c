@@ -68,15 +68,26 @@ world_init(World *world, Sim *sim, uint32_t servers, uint32_t sessions)
 	}
 }
 
+/*
+ * Returns true if the session's next step takes long.  Some clients think before they continue, and
+ * two-phase commit waits for the disk.
+ */
+static bool
+is_delayed(const Session *session)
+{
+	if (session->kind != RAFT_PENDING_COMMIT && session->step > SESSION_WAITS)
+		return session->transaction != NULL && session->transaction->number % 8 == 0;
+	return session->slow && session->step < SESSION_GIVES;
+}
+
 static void
 session_goes_on(World *world, Server *server)
 {
 	Session    *session = &server->sessions[rng_below(world->rng, world->n_sessions)];
 
-	/* some clients think for a long time before they continue */
 	if (session->step != SESSION_IDLE)
 	{
-		if (!session->slow || session->step >= SESSION_GIVES || rng_percent(world->rng, 2))
+		if (!is_delayed(session) || rng_percent(world->rng, 2))
 			session_step(world, server, session);
 	}
 	else if (server->order->lifted || rng_percent(world->rng, 5))
@@ -223,6 +234,7 @@ run_with_faults(World *world)
 			happen(world, what, server, links);
 		else if (what == SERVER_STARTS)
 			server_start(world, server);
+		oracle_check_locks(world, server);
 	}
 }
 
@@ -265,6 +277,7 @@ come_to_rest(World *world)
 				session_step(world, server, &server->sessions[s]);
 			server_take(world, server);
 			applier_step(world, server);
+			oracle_check_locks(world, server);
 			database_flush(&server->database, server->database.written);
 			server_publish(world, server);
 			if (leader == NULL || server == leader)
@@ -288,15 +301,36 @@ has_committed(const World *world, uint64_t since)
 	return false;
 }
 
+/* Decides the prepared transactions that are left.  Each must need only one attempt. */
+static void
+decide_all(World *world, Server *leader)
+{
+	for (Key gid = GID_A; gid <= GID_C; gid++)
+	{
+		if (stored_transaction(world, leader, gid) == NULL)
+			continue;
+		twophase_begin_decision(&leader->sessions[0], gid);
+		come_to_rest(world);
+		sim_check(world->sim, stored_transaction(world, leader, gid) == NULL,
+				  "a prepared transaction cannot be decided");
+	}
+}
+
 /* Whatever has happened, nothing is lost, and the group takes transactions again. */
 static void
-commits_by_quorum(Sim *sim)
+run_and_check(Sim *sim, bool has_twophase)
 {
 	static World world;
 	uint64_t	before;
 
 	world_init(&world, sim, rng_percent(&sim->rng_test, 80) ? 3 : 5,
 			   (uint32_t) rng_between(&sim->rng_test, 1, MAX_SESSIONS));
+	if (has_twophase)
+	{
+		world.twophase_percent = (uint32_t) rng_between(world.rng, 30, 100);
+		world.no_room_percent = 25 * (uint32_t) rng_below(world.rng, 3);
+		world.cancel_permille = 15 * (uint32_t) rng_below(world.rng, 3);
+	}
 	run_with_faults(&world);
 
 	sim_trace(sim, "no more faults");
@@ -304,7 +338,8 @@ commits_by_quorum(Sim *sim)
 	for (uint32_t i = 1; i <= world.n; i++)
 		if (!world.servers[i].up)
 			server_start(&world, &world.servers[i]);
-	come_to_rest(&world);
+	decide_all(&world, come_to_rest(&world));
+	world.twophase_percent = 0;
 	before = world.transactions;
 	for (int attempt = 0; !has_committed(&world, before); attempt++)
 	{
@@ -315,6 +350,18 @@ commits_by_quorum(Sim *sim)
 		come_to_rest(&world);
 	}
 	oracle_finish(&world);
+}
+
+static void
+commits_by_quorum(Sim *sim)
+{
+	run_and_check(sim, false);
+}
+
+static void
+prepared_transactions_end_once(Sim *sim)
+{
+	run_and_check(sim, true);
 }
 
 /* Too rare to be drawn: one leader truncates a waiting session's entry, and the next restores it. */
@@ -349,5 +396,6 @@ entry_returns_to_its_session(Sim *sim)
 const SimTest order_tests[] = {
 	{"entry_returns_to_its_session", "order", 0, 0, entry_returns_to_its_session},
 	{"commits_by_quorum", "order", 0, 0, commits_by_quorum},
+	{"prepared_transactions_end_once", "order", 0, 0, prepared_transactions_end_once},
 	{NULL, NULL, 0, 0, NULL}
 };

@@ -56,14 +56,49 @@ session_begin(World *world, Server *server, Session *session)
 					   COUNTER_C);
 			break;
 	}
+	twophase_plan(world, server, session);
 }
 
-static void
-abort_it(World *world, Session *session, Told told)
+/* Answers the client, and begins to abort. */
+void
+session_abort(World *world, Session *session, Told told)
 {
 	if (session->transaction != NULL)
 		oracle_told(world, session->transaction, told);
 	session->step = SESSION_ABORTS;
+}
+
+/* Sometimes aborts a session whose entry is committed, and then returns true. */
+bool
+session_fails(World *world, Session *session)
+{
+	if (world->calm || !rng_percent(world->rng, world->fail_percent))
+		return false;
+	session_abort(world, session, TOLD_UNKNOWN);
+	return true;
+}
+
+/* Gives the session an entry without changes, and returns that. */
+Transaction *
+session_new_transaction(World *world, const Server *server, Session *session)
+{
+	Transaction *transaction = run_alloc(sizeof(Transaction));
+
+	world->all = run_grow(world->all, &world->all_capacity, world->transactions,
+						  sizeof(Transaction *));
+	world->all[world->transactions++] = session->transaction = transaction;
+	transaction->number = world->transactions;
+	transaction->origin = server->id;
+	transaction->session = session->number;
+	transaction->is_plain = rng_percent(world->rng, 90);
+	return transaction;
+}
+
+/* Returns the xid that the session is to commit. */
+static uint64_t
+xid_to_commit(const Session *session)
+{
+	return session->kind == RAFT_PENDING_HOLDER ? session->holder : session->xid;
 }
 
 /* The value that it gives to a row; its old value if it finds that there is nothing to do. */
@@ -91,15 +126,8 @@ static void
 change_rows(World *world, Server *server, Session *session)
 {
 	Database   *database = &server->database;
-	Transaction *transaction = run_alloc(sizeof(Transaction));
+	Transaction *transaction = session_new_transaction(world, server, session);
 
-	world->all = run_grow(world->all, &world->all_capacity, world->transactions,
-						  sizeof(Transaction *));
-	world->all[world->transactions++] = session->transaction = transaction;
-	transaction->number = world->transactions;
-	transaction->origin = server->id;
-	transaction->session = session->number;
-	transaction->is_plain = rng_percent(world->rng, 90);
 	if (session->locks[0] <= COUNTER_C)
 		transaction->id = database_next_id(database);
 	for (uint32_t i = 0; i < session->n_locks; i++)
@@ -117,7 +145,9 @@ change_rows(World *world, Server *server, Session *session)
 		session->since = RAFT_NOT_SINCE;
 	/* one that has changed nothing may still need an entry, as for a request id */
 	if (transaction->n == 0 && rng_percent(world->rng, 50))
-		abort_it(world, session, TOLD_FAILED);
+		session_abort(world, session, TOLD_FAILED);
+	else if (session->kind == RAFT_PENDING_PREPARE)
+		session->step = SESSION_LOOKS_UP;
 	else
 		session->step = session->serializable ? SESSION_CHECKS : SESSION_SCANS;
 }
@@ -138,10 +168,16 @@ lock_rows(World *world, Server *server, Session *session)
 		session->xid = database_begin(&server->database);
 	}
 	if (row->locked_by != 0)
+	{
+		/* without lock_timeout, no session might be left to decide a prepared transaction */
+		if (database_state(&server->database, row->locked_by) == PREPARED ||
+			is_kept(server, row->locked_by))
+			session->interrupted |= rng_percent(world->rng, 30);
 		return;
+	}
 	row->locked_by = session->xid;
 	if (session->repeatable && row->changed > session->snapshot)
-		abort_it(world, session, TOLD_FAILED);
+		session_abort(world, session, TOLD_FAILED);
 	else if (++session->locked == session->n_locks)
 		change_rows(world, server, session);
 }
@@ -171,7 +207,7 @@ check_serializable(World *world, Server *server, Session *session)
 	{
 		if (is_anomaly(server, session))
 		{
-			abort_it(world, session, TOLD_FAILED);
+			session_abort(world, session, TOLD_FAILED);
 			return;
 		}
 		server->database.rows[session->locks[0]].checked = true;
@@ -197,15 +233,17 @@ sees_orphan(const Server *server, const Session *session)
 static void
 begin_pending_commit(World *world, Server *server, Session *session)
 {
-	RaftCommitter committer = {session->xid, session->serializable ? session->snapshot_next :
-	RAFT_ANY_SNAPSHOT, session->since, RAFT_PENDING_COMMIT};
+	RaftCommitter committer = {
+		xid_to_commit(session), session->serializable ? session->snapshot_next : RAFT_ANY_SNAPSHOT,
+		session->since, session->kind
+	};
 
 	session->pending_group = raft_pending_begin(server->order, session->number,
 												&committer) == RAFT_VERDICT_ACCEPTED;
 	if (session->pending_group)
 		session->step = SESSION_PROPOSES;
 	else
-		abort_it(world, session, TOLD_FAILED);
+		session_abort(world, session, TOLD_FAILED);
 }
 
 static void
@@ -248,7 +286,14 @@ wait_for_order(World *world, Server *server, Session *session)
 	bool		interrupted = session->interrupted || (world->calm && session->has_outlasted) ||
 		(!world->calm && rng_below(world->rng, 1000) < world->interrupt_permille);
 
-	if (raft_pending_try_commit(server->order, session->number))
+	if (raft_pending_is_overtaken(server->order, session->number))
+	{
+		withdraw(server, session, true);
+		session_abort(world, session, TOLD_UNKNOWN);
+	}
+	else if (raft_pending_is_applied(server->order, session->number))
+		twophase_applied(world, server, session);
+	else if (raft_pending_try_commit(server->order, session->number))
 	{
 		sim_check(world->sim, session->transaction->committed != 0 &&
 				  !applied_contains(server->database.applied, session->transaction->committed),
@@ -259,15 +304,15 @@ wait_for_order(World *world, Server *server, Session *session)
 		session->step = SESSION_RECORDS;
 	}
 	else if (server->order->pending[session->number].state == RAFT_PENDING_VOID)
-		abort_it(world, session, TOLD_FAILED);
+		session_abort(world, session, TOLD_FAILED);
 	else if (server->order->pending[session->number].state == RAFT_PENDING_COVERED)
-		abort_it(world, session, TOLD_UNKNOWN);
+		session_abort(world, session, TOLD_UNKNOWN);
 	else if (interrupted && withdraw_command(server, session))
-		abort_it(world, session, TOLD_FAILED);
+		session_abort(world, session, TOLD_FAILED);
 	else if (interrupted)
 	{
 		withdraw(server, session, true);
-		abort_it(world, session, HOST_MUTANT(ORDER_UNKNOWN_FAILED) ? TOLD_FAILED : TOLD_UNKNOWN);
+		session_abort(world, session, HOST_MUTANT(ORDER_UNKNOWN_FAILED) ? TOLD_FAILED : TOLD_UNKNOWN);
 	}
 }
 
@@ -276,14 +321,15 @@ static void
 record_commit(World *world, Server *server, Session *session)
 {
 	if (HOST_MUTANT(ORDER_CHECKS_LATE) && session->serializable && is_anomaly(server, session))
-		abort_it(world, session, TOLD_FAILED);
-	else if (!world->calm && rng_percent(world->rng, world->fail_percent))
-		abort_it(world, session, TOLD_UNKNOWN);
-	else
+		session_abort(world, session, TOLD_FAILED);
+	else if (session->kind == RAFT_PENDING_HOLDER)
+		twophase_record(world, server, session);
+	else if (!session_fails(world, session))
 	{
 		if (HOST_MUTANT(ORDER_PASSED_EARLY))
 			raft_pending_finish(server->order, session->number);
-		database_record(&server->database, session->xid, session->result);
+		database_record_entry(&server->database, session->xid, session->transaction->committed,
+							  session->result);
 		session->step = SESSION_SHOWS;
 	}
 }
@@ -291,10 +337,15 @@ record_commit(World *world, Server *server, Session *session)
 static void
 show_commit(World *world, Server *server, Session *session)
 {
-	database_show(&server->database, session->xid, session->serializable);
-	server->database.applied = session->result;
+	database_show(&server->database, xid_to_commit(session), session->serializable);
+
+	/* the commit order learns of a holder's commit later, or never if its session fails */
+	if (world->twophase_percent == 0)
+		server->database.applied = session->result;
+	else
+		applied_add(&server->database.applied, session->transaction->committed);
 	if (!HOST_MUTANT(ORDER_PASSED_EARLY))
-		oracle_check_rows(world, server, session->result);
+		oracle_check_rows(world, server, server->database.applied);
 	(void) server_find_applied(world, server);
 	session->step = SESSION_FINISHES;
 }
@@ -302,6 +353,9 @@ show_commit(World *world, Server *server, Session *session)
 static void
 finish_commit(World *world, Server *server, Session *session)
 {
+	/* the session's own transaction can still fail after the holder has committed */
+	if (session->kind == RAFT_PENDING_HOLDER && session_fails(world, session))
+		return;
 	if (!HOST_MUTANT(ORDER_PASSED_EARLY))
 		raft_pending_finish(server->order, session->number);
 	oracle_told(world, session->transaction, TOLD_COMMITTED);
@@ -318,12 +372,15 @@ session_step(World *world, Server *server, Session *session)
 		case SESSION_LOCKS:
 			lock_rows(world, server, session);
 			break;
+		case SESSION_LOOKS_UP:
+			twophase_look_up(world, server, session);
+			break;
 		case SESSION_CHECKS:
 			check_serializable(world, server, session);
 			break;
 		case SESSION_SCANS:
 			if (!HOST_MUTANT(ORDER_ORPHAN_UNSEEN) && sees_orphan(server, session))
-				abort_it(world, session, TOLD_FAILED);
+				session_abort(world, session, TOLD_FAILED);
 			else
 				session->step = SESSION_GIVES;
 			break;
@@ -336,8 +393,15 @@ session_step(World *world, Server *server, Session *session)
 		case SESSION_WAITS:
 			wait_for_order(world, server, session);
 			break;
+		case SESSION_PREPARES:
+			twophase_prepare(world, server, session);
+			break;
 		case SESSION_RECORDS:
 			record_commit(world, server, session);
+			break;
+		case SESSION_FLUSHES:
+			database_flush(&server->database, session->recorded);
+			session->step = SESSION_SHOWS;
 			break;
 		case SESSION_SHOWS:
 			show_commit(world, server, session);
@@ -359,5 +423,5 @@ session_step(World *world, Server *server, Session *session)
 
 	/* until its commit is pending, it ends at once when it is interrupted */
 	if (session->interrupted && session->step >= SESSION_LOCKS && session->step < SESSION_PROPOSES)
-		abort_it(world, session, TOLD_FAILED);
+		session_abort(world, session, TOLD_FAILED);
 }

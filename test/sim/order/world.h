@@ -11,6 +11,8 @@
  *	  group.c		Raft in few steps: the real core is tested elsewhere
  *	  session.c		a session that changes rows and commits
  *	  applier.c		executes entries of other servers, and orphans
+ *	  twophase.c	a session that prepares a transaction, or decides one
+ *	  holders.c		the applier rolls holders back, and makes new ones
  *	  oracle.c		what the log says, and whether the servers agree with it
  *	  random.c		draws what happens next
  *
@@ -33,7 +35,8 @@ typedef struct Server Server;
 
 /*
  * Three rows hold the number of the transaction that changed them last.  Of two persons, 1 = on
- * duty, at least one must be on duty.  A child needs its parent.
+ * duty, at least one must be on duty.  A child needs its parent.  The last three rows stand for
+ * raft.in_doubt: each has the number of the transaction that is stored under its gid, or 0.
  */
 typedef enum Key
 {
@@ -44,6 +47,9 @@ typedef enum Key
 	DUTY_B,
 	PARENT,
 	CHILD,
+	GID_A,
+	GID_B,
+	GID_C,
 	KEYS
 } Key;
 
@@ -73,11 +79,22 @@ typedef struct Transaction
 	RaftNodeId	origin;			/* its server, and its session there */
 	uint32_t	session;
 	uint32_t	n;
-	Change		changes[2];
+	Change		changes[3];
 	uint64_t	id;				/* from the sequence, stored in a row; 0 = none */
 	bool		is_plain;		/* may be part of a commit group */
 	Told		told;
 	RaftIndex	committed;		/* 0 = not */
+	RaftPendingKind kind;
+
+	/* PREPARE TRANSACTION */
+	uint32_t	n_stored;
+	Change		stored[2];		/* what its commit will change */
+	uint32_t	locks;			/* one bit for each key */
+	const struct Transaction *decision; /* in the committed log; NULL = none */
+
+	/* COMMIT PREPARED and ROLLBACK PREPARED */
+	struct Transaction *decides;
+	bool		commits;
 } Transaction;
 
 typedef struct Entry
@@ -102,6 +119,14 @@ applied_contains(Applied applied, RaftIndex index)
 									  (applied.ahead >> (index - applied.index - 1) & 1) != 0);
 }
 
+static inline void
+applied_add(Applied *applied, RaftIndex index)
+{
+	applied->ahead |= UINT64_C(1) << (index - applied->index - 1);
+	for (; (applied->ahead & 1) != 0; applied->ahead >>= 1)
+		applied->index++;
+}
+
 /* --- database.c --- */
 
 typedef struct Row
@@ -120,6 +145,7 @@ typedef enum TransactionState
 {
 	UNUSED,
 	RUNNING,
+	PREPARED,
 	RECORDED,					/* its commit is in the WAL, but others do not see it */
 	COMMITTED,
 	ABORTED
@@ -131,6 +157,8 @@ typedef enum WalType
 	WAL_SEQUENCE,
 	WAL_NOOP,					/* only there for its transaction's number */
 	WAL_COMMIT,
+	WAL_PREPARE,
+	WAL_ABORT,					/* of a prepared transaction */
 	WAL_ENTRY,					/* of the log */
 	WAL_TRUNCATE,
 	WAL_SNAPSHOT				/* of another server's tables */
@@ -139,10 +167,11 @@ typedef enum WalType
 typedef struct WalRecord
 {
 	WalType		type;
-	uint64_t	transaction;	/* CHANGE, NOOP, COMMIT */
+	uint64_t	transaction;	/* CHANGE, NOOP, COMMIT, PREPARE, ABORT */
 	Key			key;			/* CHANGE */
+	uint32_t	locks;			/* PREPARE: one bit for each key */
 	uint64_t	value;			/* CHANGE, SEQUENCE, SNAPSHOT: the sequence */
-	RaftIndex	index;			/* ENTRY, TRUNCATE: the first that goes */
+	RaftIndex	index;			/* ENTRY, a session's COMMIT; TRUNCATE: the first that goes */
 	Entry		entry;			/* ENTRY */
 	Applied		applied;		/* COMMIT: how far the tables are then, 0 = unchanged; SNAPSHOT */
 	Applied		stored;			/* likewise, what raft.applied says then */
@@ -173,6 +202,11 @@ extern void database_flush(Database *database, size_t upto);
 extern uint64_t database_begin(Database *database);
 extern TransactionState database_state(const Database *database, uint64_t transaction);
 extern void database_record(Database *database, uint64_t transaction, Applied applied);
+extern void database_record_entry(Database *database, uint64_t transaction, RaftIndex index,
+								  Applied applied);
+extern void database_lock(Database *database, uint64_t transaction, uint32_t locks);
+extern void database_prepare(Database *database, uint64_t transaction);
+extern void database_roll_back_prepared(Database *database, uint64_t transaction);
 extern void database_store(Database *database, uint64_t transaction, Applied applied,
 						   Applied stored);
 extern void database_show(Database *database, uint64_t transaction, bool serializable);
@@ -188,12 +222,15 @@ typedef enum SessionStep
 {
 	SESSION_IDLE,
 	SESSION_LOCKS,
+	SESSION_LOOKS_UP,			/* its gid */
 	SESSION_CHECKS,				/* SERIALIZABLE: would this commit be an anomaly? */
 	SESSION_SCANS,				/* has it built on what an orphan will change? */
 	SESSION_GIVES,
 	SESSION_PROPOSES,
 	SESSION_WAITS,
+	SESSION_PREPARES,
 	SESSION_RECORDS,
+	SESSION_FLUSHES,			/* the commit record of a holder */
 	SESSION_SHOWS,
 	SESSION_FINISHES,
 	SESSION_ABORTS,
@@ -220,10 +257,46 @@ typedef struct Session
 	bool		interrupted;
 	bool		has_outlasted;	/* a snapshot */
 	Transaction *transaction;	/* NULL = it has changed nothing yet */
+	RaftPendingKind kind;
+	Key			gid;			/* for all kinds but RAFT_PENDING_COMMIT */
+	bool		has_gid_lock;
+	uint64_t	holder;			/* that it is to commit; 0 = none */
+	size_t		recorded;		/* the end of that commit record */
 } Session;
 
 extern void session_step(World *world, Server *server, Session *session);
 extern void session_begin(World *world, Server *server, Session *session);
+extern Transaction *session_new_transaction(World *world, const Server *server, Session *session);
+extern void session_abort(World *world, Session *session, Told told);
+extern bool session_fails(World *world, Session *session);
+
+/* --- twophase.c --- */
+
+extern void twophase_plan(World *world, const Server *server, Session *session);
+extern void twophase_begin_decision(Session *session, Key gid);
+extern void twophase_look_up(World *world, Server *server, Session *session);
+extern void twophase_applied(World *world, Server *server, Session *session);
+extern void twophase_prepare(World *world, Server *server, Session *session);
+extern void twophase_record(World *world, Server *server, Session *session);
+
+/* --- holders.c --- */
+
+typedef struct Holders
+{
+	bool		must_release;	/* all of them, before the applier goes on */
+	bool		is_restoring;
+	bool		is_missing[KEYS];	/* by gid: is it still to be restored? */
+	uint64_t	kept[KEYS];		/* by gid: the xid of its kept locks; 0 = none */
+} Holders;
+
+extern Transaction *stored_transaction(const World *world, const Server *server, Key gid);
+extern uint64_t holder_of(const Server *server, Key gid);
+extern bool is_kept(const Server *server, uint64_t xid);
+extern void holders_release_kept(Server *server);
+extern bool holders_release_all(World *world, Server *server);
+extern bool holders_before_entry(World *world, Server *server, RaftIndex index);
+extern void holders_after_commit(const World *world, Server *server);
+extern bool holders_restore(World *world, Server *server);
 
 /* --- group.c --- */
 
@@ -234,6 +307,7 @@ struct Server
 	Database	database;
 	RaftCommitOrder *order;
 	Session		sessions[MAX_SESSIONS];
+	Holders		holders;
 	Applied		recovered;		/* what the applier has found at the start, or in a snapshot */
 	uint64_t	executing;		/* transaction of the applier, not visible yet; 0 = none */
 	RaftIndex	executed;		/* its last entry */
@@ -282,6 +356,9 @@ extern bool server_copy(World *world, Server *server, const Server *source);
 
 extern void applier_step(World *world, Server *server);
 extern void applier_store(Server *server);
+extern bool applier_must_wait(World *world, Server *server, Key key, RaftIndex index);
+extern void applier_change(World *world, Server *server, uint64_t xid, Change change,
+						   RaftIndex index);
 
 /* --- oracle.c --- */
 
@@ -310,11 +387,16 @@ struct World
 	size_t		all_capacity;
 	uint32_t	fail_percent;	/* of commits, for lack of memory */
 	uint32_t	interrupt_permille; /* of steps of a waiting session */
+	uint32_t	twophase_percent;	/* of transactions */
+	uint32_t	no_room_percent;	/* of attempts to make a holder */
+	uint32_t	cancel_permille;	/* of steps of the applier */
 	bool		calm;			/* no more faults */
 };
 
 extern void oracle_committed(World *world, const Server *server, RaftIndex index);
 extern void oracle_check_rows(World *world, const Server *server, Applied applied);
+extern void oracle_check_locks(World *world, const Server *server);
+extern void oracle_check_absent(World *world, const Server *server, Key gid);
 extern void oracle_told(World *world, Transaction *transaction, Told told);
 extern void oracle_finish(World *world);
 

@@ -44,7 +44,9 @@ static RaftVerdict
 try(RaftCommitOrder *order, uint32_t session, uint64_t transaction, uint64_t snapshot,
 	uint64_t since)
 {
-	return raft_pending_begin(order, session, &(RaftCommitter) {transaction, snapshot, since});
+	RaftCommitter committer = {transaction, snapshot, since, RAFT_PENDING_COMMIT};
+
+	return raft_pending_begin(order, session, &committer);
 }
 
 static void

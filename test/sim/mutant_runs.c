@@ -90,7 +90,7 @@ static const Mutant mutants[] = {
 	ORDER(GROUP_SPLIT, 30000, "applies a commit group one entry after the other"),
 	ORDER(GROUP_UNFINISHED, 30000, "releases a commit group before all of it is committed"),
 	ORDER(AHEAD_IGNORED, 30000, "applies what a session has committed ahead of others"),
-	ORDER(HOLDER_UNFLUSHED, 300000, "a holder is visible before its commit is flushed"),
+	ORDER(HOLDER_UNFLUSHED, 10000, "a holder is visible before its commit is flushed"),
 };
 
 _Static_assert(lengthof(mutants) == (size_t) HOST_MUTANT_COUNT - 1, "every mutant is looked for");

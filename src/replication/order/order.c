@@ -266,9 +266,14 @@ raft_pending_result(const RaftCommitOrder *order, uint32_t session, uint64_t *ah
 void
 raft_pending_finish(RaftCommitOrder *order, uint32_t session)
 {
-	if (!raft_pending_is_applied(order, session))
+	const RaftPendingCommit *pending = &order->pending[session];
+
+	/* Once a session has made its holder, no lock keeps a Raft snapshot away. */
+	if (raft_is_left_to_applier(pending->kind))
+		order_assert(raft_pending_is_applied(order, session) || pending->state == RAFT_PENDING_COVERED);
+	else
 	{
-		order_assert(order->committing == (int) session || order->pending[session].is_sharing);
+		order_assert(order->committing == (int) session || pending->is_sharing);
 		order->visible = raft_pending_result(order, session, &order->ahead);
 		end_committing(order, session);
 	}

@@ -75,6 +75,10 @@ is_blocked(World *world, Server *server, RaftIndex index)
 {
 	const Transaction *transaction = still_to_do(world, server, index);
 
+	/* raft_position_check_aborted() waits for the entry's xid; for COMMIT, its rows do that here */
+	if (transaction != NULL && transaction->kind != RAFT_PENDING_COMMIT &&
+		database_state(&server->database, server->log[index].xid) == RUNNING)
+		return true;
 	for (uint32_t i = 0; transaction != NULL && i < transaction->n; i++)
 		if (applier_must_wait(world, server, transaction->changes[i].key, index))
 			return true;

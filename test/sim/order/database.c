@@ -151,7 +151,7 @@ database_lock(Database *database, uint64_t transaction, uint32_t locks)
 void
 database_prepare(Database *database, uint64_t transaction)
 {
-	WalRecord	record = {.type = WAL_PREPARE, .transaction = transaction};
+	WalRecord	record = {.type = WAL_PREPARE,.transaction = transaction};
 
 	for (Key key = 0; key < KEYS; key++)
 		if (database->rows[key].locked_by == transaction)

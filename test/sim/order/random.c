@@ -218,7 +218,7 @@ run_with_faults(World *world)
 														  lengthof(factors) - 1)];
 		total += weights[what];
 	}
-	world->fail_percent = (uint32_t) rng_below(rng, 5);
+	world->fail_percent = (uint32_t) rng_below(rng, world->twophase_percent > 0 ? 20 : 5);
 	world->interrupt_permille = (uint32_t) rng_below(rng, 8);
 
 	for (uint64_t steps = rng_between(rng, 200, 3000); steps > 0; steps--)
@@ -257,6 +257,33 @@ is_at_rest(const World *world, const Server *leader)
 	return leader->order->lifted;
 }
 
+/* Lets every process of these servers, one bit each, take a step.  "leader" can be NULL. */
+static void
+run_round(World *world, Server *leader, uint32_t servers)
+{
+	for (uint32_t i = 1; i <= world->n; i++)
+	{
+		Server	   *server = &world->servers[i];
+
+		if ((servers & (1u << i)) == 0)
+			continue;
+		for (uint32_t s = 0; s < world->n_sessions; s++)
+			session_step(world, server, &server->sessions[s]);
+		server_take(world, server);
+		applier_step(world, server);
+		oracle_check_locks(world, server);
+		database_flush(&server->database, server->database.written);
+		server_publish(world, server);
+		if (leader == NULL || server == leader)
+			continue;
+		server_send(world, leader, server, UINT32_MAX);
+		if (server_needs_copy(server, leader))
+			server_copy(world, server, leader);
+	}
+	if (leader != NULL)
+		server_count(world, leader);
+}
+
 /* Lets every process continue until nothing is left to do. */
 static Server *
 come_to_rest(World *world)
@@ -269,25 +296,7 @@ come_to_rest(World *world)
 			return leader;
 		if (leader == NULL)
 			server_campaign(world, &world->servers[1 + (uint32_t) round % world->n], UINT32_MAX);
-		for (uint32_t i = 1; i <= world->n; i++)
-		{
-			Server	   *server = &world->servers[i];
-
-			for (uint32_t s = 0; s < world->n_sessions; s++)
-				session_step(world, server, &server->sessions[s]);
-			server_take(world, server);
-			applier_step(world, server);
-			oracle_check_locks(world, server);
-			database_flush(&server->database, server->database.written);
-			server_publish(world, server);
-			if (leader == NULL || server == leader)
-				continue;
-			server_send(world, leader, server, UINT32_MAX);
-			if (server_needs_copy(server, leader))
-				server_copy(world, server, leader);
-		}
-		if (leader != NULL)
-			server_count(world, leader);
+		run_round(world, leader, UINT32_MAX);
 	}
 	sim_fail(world->sim, 0, "the group does not come to rest");
 }
@@ -299,6 +308,23 @@ has_committed(const World *world, uint64_t since)
 		if (world->all[i]->told == TOLD_COMMITTED)
 			return true;
 	return false;
+}
+
+/* Prepares a transaction under this gid, without faults. */
+static void
+prepare_one(World *world, Server *leader, Key gid)
+{
+	Session    *session = &leader->sessions[0];
+
+	for (int attempt = 0; stored_transaction(world, leader, gid) == NULL; attempt++)
+	{
+		sim_check(world->sim, attempt < MAX_ROUNDS, "no transaction is prepared");
+		do
+			session_begin(world, leader, session);
+		while (session->kind != RAFT_PENDING_PREPARE);
+		session->gid = gid;
+		come_to_rest(world);
+	}
 }
 
 /* Decides the prepared transactions that are left.  Each must need only one attempt. */
@@ -324,12 +350,14 @@ run_and_check(Sim *sim, bool has_twophase)
 	uint64_t	before;
 
 	world_init(&world, sim, rng_percent(&sim->rng_test, 80) ? 3 : 5,
-			   (uint32_t) rng_between(&sim->rng_test, 1, MAX_SESSIONS));
+			   (uint32_t) rng_between(&sim->rng_test, has_twophase ? 3 : 1, MAX_SESSIONS));
 	if (has_twophase)
 	{
+		come_to_rest(&world);
 		world.twophase_percent = (uint32_t) rng_between(world.rng, 30, 100);
 		world.no_room_percent = 25 * (uint32_t) rng_below(world.rng, 3);
 		world.cancel_permille = 15 * (uint32_t) rng_below(world.rng, 3);
+		prepare_one(&world, leader_of(&world), GID_A);
 	}
 	run_with_faults(&world);
 
@@ -364,6 +392,38 @@ prepared_transactions_end_once(Sim *sim)
 	run_and_check(sim, true);
 }
 
+/* Two decisions and two other transactions share a commit group, during which the leader crashes. */
+static void
+holders_commit_side_by_side(Sim *sim)
+{
+	static World world;
+	Server	   *leader = &world.servers[1];
+	Database   *database = &leader->database;
+
+	world_init(&world, sim, 3, MAX_SESSIONS);
+	world.calm = true;
+	world.twophase_percent = 20;
+	come_to_rest(&world);
+	prepare_one(&world, leader, GID_A);
+	prepare_one(&world, leader, GID_B);
+	twophase_begin_decision(&leader->sessions[0], GID_A);
+	twophase_begin_decision(&leader->sessions[1], GID_B);
+	for (int steps = 0; steps < 100; steps++)
+		session_goes_on(&world, leader);
+	for (int round = 0; round < 3; round++)
+		run_round(&world, leader, UINT32_MAX);
+
+	world.calm = false;
+	world.fail_percent = 10;
+	for (uint64_t steps = rng_below(world.rng, 30); steps > 0; steps--)
+		happen(&world, rng_percent(world.rng, 80) ? SESSION_GOES_ON : APPLIER_GOES_ON, leader, 0);
+	server_crash(&world, leader, rng_between(world.rng, database->flushed, database->written));
+	server_start(&world, leader);
+	world.calm = true;
+	decide_all(&world, come_to_rest(&world));
+	oracle_finish(&world);
+}
+
 /* Too rare to be drawn: one leader truncates a waiting session's entry, and the next restores it. */
 static void
 entry_returns_to_its_session(Sim *sim)
@@ -393,9 +453,42 @@ entry_returns_to_its_session(Sim *sim)
 	oracle_finish(&world);
 }
 
+/* Too rare to be drawn: a session has made its holder, and stalls until a snapshot is installed. */
+static void
+snapshot_overtakes_new_holder(Sim *sim)
+{
+	static World world;
+	Server	   *s = world.servers;
+	Session    *session = &s[1].sessions[0];
+
+	world_init(&world, sim, 3, 1);
+	world.calm = true;
+	world.twophase_percent = 100;
+	come_to_rest(&world);
+	for (int round = 0; session->kind != RAFT_PENDING_PREPARE || session->step != SESSION_FINISHES; round++)
+	{
+		sim_check(sim, round < MAX_ROUNDS, "no transaction is prepared");
+		if (session->step == SESSION_IDLE)
+			session_begin(&world, &s[1], session);
+		run_round(&world, &s[1], UINT32_MAX);
+	}
+	server_campaign(&world, &s[2], UINT32_MAX);
+	for (int round = 0; s[1].installed == 0; round++)
+	{
+		sim_check(sim, round < MAX_ROUNDS, "no snapshot is installed");
+		run_round(&world, &s[2], 1u << 2 | 1u << 3);
+		server_copy(&world, &s[1], &s[2]);
+	}
+	applier_step(&world, &s[1]);
+	decide_all(&world, come_to_rest(&world));
+	oracle_finish(&world);
+}
+
 const SimTest order_tests[] = {
 	{"entry_returns_to_its_session", "order", 0, 0, entry_returns_to_its_session},
+	{"snapshot_overtakes_new_holder", "order", 0, 5, snapshot_overtakes_new_holder},
 	{"commits_by_quorum", "order", 0, 0, commits_by_quorum},
 	{"prepared_transactions_end_once", "order", 0, 0, prepared_transactions_end_once},
+	{"holders_commit_side_by_side", "order", 0, 0, holders_commit_side_by_side},
 	{NULL, NULL, 0, 0, NULL}
 };

@@ -358,7 +358,7 @@ const char *
 raft_connect_start(PGconn **conn, const char *conninfo, const char *address, const char *self_name,
 				   const char *peer_name)
 {
-	const char *keywords[lengthof(liveness_options) + 6];
+	const char *keywords[lengthof(liveness_options) + 7];
 	const char *values[lengthof(keywords)];
 	char		application_name[2 * RAFT_MAX_NODE_NAME + 32];
 	char		options[512];
@@ -372,6 +372,7 @@ raft_connect_start(PGconn **conn, const char *conninfo, const char *address, con
 #define PARAM(keyword, value)	(keywords[n] = (keyword), values[n] = (value), n++)
 	for (int i = 0; i < (int) lengthof(liveness_options); i++)
 		PARAM(liveness_options[i][0], liveness_options[i][1]);
+	PARAM("target_session_attrs", "any");	/* overrides PGTARGETSESSIONATTRS */
 	PARAM("dbname", conninfo);
 
 	/*

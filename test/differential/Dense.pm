@@ -26,6 +26,7 @@ use strict;
 use warnings;
 
 use Choice;
+use Prepared;
 use RaftIndexWorkers;
 
 # Positions run from 2 to $last, so that flipping the lowest bit swaps neighbors.
@@ -211,6 +212,8 @@ sub block
 	  ? change()
 	  : ('SAVEPOINT s1', change(), pick('ROLLBACK TO s1', 'RELEASE s1'));
 	run($_) foreach $after ? ('SET CONSTRAINTS ALL IMMEDIATE', $after) : ();
+	return Prepared::across($trial, \&run, \&change, Prepared::events())
+	  if allowed('prepared') && chance(20);
 	return run(chance(95) ? 'COMMIT' : 'ROLLBACK');
 }
 

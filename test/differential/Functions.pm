@@ -40,10 +40,11 @@ sub define
 	  . " $attributes LANGUAGE $language AS \$f\$$body\$f\$";
 }
 
-# Begins a handler of all errors, except for the one that is noise: Trial must see that.
+# Begins a handler of all errors, except for a lock timeout and for noise: Trial must see those.
 sub catch_errors
 {
-	return "EXCEPTION WHEN OTHERS THEN IF SQLERRM ~ '^$Trial::cannot_compare' THEN RAISE; END IF; ";
+	return "EXCEPTION WHEN OTHERS THEN IF SQLSTATE = '55P03'"
+	  . " OR SQLERRM ~ '^$Trial::cannot_compare' THEN RAISE; END IF; ";
 }
 
 # Schemas "public" and "app" are on the client's search_path, and on no other.
@@ -120,7 +121,10 @@ sub effect
 		1 => sub { "DELETE $row" },
 		2 => sub { "INSERT INTO $other->{name} (id) SELECT k WHERE NOT EXISTS (SELECT $row)" },
 		1 => sub {
-			'BEGIN ' . effect($table) . '; RAISE division_by_zero; EXCEPTION WHEN OTHERS THEN END';
+			'BEGIN '
+			  . effect($table)
+			  . '; RAISE division_by_zero; EXCEPTION WHEN lock_not_available THEN RAISE;'
+			  . ' WHEN OTHERS THEN END';
 		});
 }
 

@@ -29,6 +29,7 @@ use Expressions;
 use Functions;
 use List::Util qw(first);
 use Objects;
+use Prepared;
 use RaftIndexes;
 use Tables;
 use Values;
@@ -72,7 +73,7 @@ my %settings = (
 	xmloption                   => [qw(content content document)]);
 
 my $keeps_catalog = qr/^(INSERT|UPDATE|DELETE|SELECT(?!.*\ INTO\ )|MERGE|WITH|COPY|TRUNCATE
-	|BEGIN|SAVEPOINT|RELEASE|SET\ (?!(LOCAL\ )?ROLE|SESSION)|--\ (racer|compare|await\ streaming))|^COMMIT/x;
+	|BEGIN|SAVEPOINT|RELEASE|SET\ (?!(LOCAL\ )?ROLE|SESSION)|--\ (racer|compare|await\ streaming))|^COMMIT$/x;
 
 # Runs a line; returns whether it has succeeded.
 sub run
@@ -147,12 +148,32 @@ sub lines
 		});
 }
 
+sub second_statements
+{
+	return one_of(1 => sub { Changes::insert(table('p')) }, 1 => \&change, 2 => \&definition);
+}
+
 # What a second session does and commits while the first one is in a transaction block.
 sub meanwhile
 {
 	need(allowed('second session'));
-	return '-- meanwhile: ' . join ' \; ',
-	  one_of(1 => sub { Changes::insert(table('p')) }, 1 => \&change, 2 => \&definition);
+	return '-- meanwhile: ' . join ' \; ', second_statements();
+}
+
+# Prepares the open block, and decides it after these events.
+sub prepare_across
+{
+	Prepared::across($trial, \&run, \&second_statements, @_);
+	return begin_session();
+}
+
+# Prepares the open block, or else commits it with this chance.
+sub end_block
+{
+	my ($percent) = @_;
+
+	return prepare_across(Prepared::events()) if allowed('prepared') && chance(15);
+	return run(chance($percent) ? 'COMMIT' : 'ROLLBACK');
 }
 
 # A transaction block.  After an error it goes back to a savepoint, if there is one.
@@ -183,7 +204,7 @@ sub block
 			last;
 		}
 	}
-	return run(chance(90) ? 'COMMIT' : 'ROLLBACK');
+	return end_block(90);
 }
 
 # DDL of a migration.  Most of it rewrites no table, so that streaming goes on.
@@ -235,7 +256,8 @@ sub migration
 	}
 	run($_) foreach chance(40) ? attempt(\&migration_step) : ();
 	run('-- end the parallel applier') if chance(30);         # so the applier does it all
-	run($_) foreach chance(95) ? 'COMMIT' : 'ROLLBACK', '-- compare';
+	end_block(95);
+	run('-- compare');
 	run("DROP TABLE $table CASCADE") if chance(60);
 	return;
 }
@@ -395,7 +417,8 @@ sub random_script
 		slow_builds($options{seed})
 		  if $n == 1 + 7 * $options{seed} % $options{transactions} && allowed('slow builds');
 	}
-	run("-- $_") foreach @{ $options{events} // [] };
+	run($_) foreach 'BEGIN', 'SELECT public.note(0, $$prepared$$)';
+	prepare_across(@{ $options{events} // [] });
 	race() if allowed('race');
 	return;
 }

@@ -46,6 +46,7 @@ sub new
 			'log_min_error_statement'   => 'panic',
 			'log_min_messages'          => 'warning',
 			'max_locks_per_transaction' => 256,
+			'max_prepared_transactions' => 20,
 			'shared_buffers'            => '64MB',
 			$major < 19 ? (escape_string_warning => 'off') : () });
 

@@ -92,9 +92,10 @@ sub term
 }
 
 # Notes the positions at which a step ends, and the tables and the term at both of its ends.
+# $is_taken_over says that it has decided what an earlier leader has prepared.
 sub end_step
 {
-	my ($self)  = @_;
+	my ($self, $is_taken_over) = @_;
 	my $servers = $self->{servers};
 	my %now     = (
 		term   => $self->term,
@@ -106,7 +107,8 @@ sub end_step
 	@now{qw(plain group)} =
 	  map { $_->[0] } map { $self->ask($_, q{SELECT pg_current_wal_lsn() - '0/0'}) } 'plain',
 	  $servers->leader;
-	push @{ $self->{steps} }, { begin => $self->{last} // \%now, end => \%now };
+	push @{ $self->{steps} },
+	  { begin => $self->{last} // \%now, end => \%now, is_taken_over => $is_taken_over };
 	$self->{last} = \%now;
 	return;
 }
@@ -235,7 +237,7 @@ sub compare_step
 {
 	my ($step, $term)    = @_;
 	my ($before, $after) = map { $step->{$_}{tables} } qw(begin end);
-	my $is_own   = $step->{begin}{term} == $term;
+	my $is_own   = $step->{begin}{term} == $term && !$step->{is_taken_over};
 	my $is_exact = sub {
 		my ($table) = @_;
 		$is_own

@@ -18,6 +18,7 @@ use warnings;
 
 use Checks;
 use Encode qw(encode);
+use Prepared;
 use RaftIndexes;
 use RaftIndexWorkers;
 use RaftInjection;
@@ -63,6 +64,7 @@ sub try
 
 	$self->release;
 	$self->disconnect;
+	Prepared::clean_up($self);
 	my $slots = delete $self->{slots};
 	eval { $self->end_event };
 	eval { $slots->drop } if $slots;
@@ -117,6 +119,7 @@ sub finish
 	my $servers = $self->{servers};
 
 	$self->statement('ROLLBACK') if $self->in_transaction && !$self->{only_group};
+	Prepared::commit_all($self);
 	$self->disconnect;
 	$self->compare;
 	$self->read_slots;
@@ -136,6 +139,8 @@ sub compare
 	Checks::appliers($self->{servers});
 	$self->count_streamed;
 	Checks::snapshots($self->{servers}, $self->{snapshots});
+	Prepared::compare($self);
+	return if $self->{unlogged} || Prepared::blocks_readers($self);
 	Checks::indexes($self->{servers});
 	Checks::rows($self->{servers}, $self->{only_group});
 	$self->read_slots if $self->{slots} && $self->{slots}->is_due;
@@ -183,7 +188,8 @@ sub submit
 		encode($encodings{ $client->{parameters}{client_encoding} }, $sql =~ s/ \\; /; /gr));
 }
 
-# Returns the error, if any, and the rows and command tags, in no particular order.
+# Returns the error, if any, and the rows and command tags, in no particular order.  An error that
+# ends the session, such as an unknown outcome, counts like any other.
 sub outcome
 {
 	my ($client) = @_;
@@ -200,7 +206,15 @@ sub outcome
 		return $error // { C => '00000', M => 'success', results => [ sort @results ] };
 	}
 	$client->{lost} = 1;
-	return { C => '08006', M => 'no answer' };
+	return $error // { C => '08006', M => 'no answer' };
+}
+
+sub ask
+{
+	my ($client, $sql) = @_;
+
+	submit($client, $sql);
+	return outcome($client);
 }
 
 # Ends the script, because the plain server can no longer be compared.
@@ -240,31 +254,50 @@ sub statement
 	return $self->same_outcome(map { outcome($_) } @clients);
 }
 
-# Statements of a second session, unless they would wait for the first one on the plain server.  If
-# they fail there, they may still wait in the group, whose rows have another order.
-sub meanwhile
+# Begins a block in the second session, and returns whether these statements have succeeded in it.
+# Returns undef if they would wait on the plain server.  If they fail there, they may still wait in the
+# group, whose rows have another order.
+sub try_meanwhile
 {
 	my ($self,  $sql)   = @_;
 	my ($plain, $group) = $self->clients('second');
 	my $try = sub {
 		my ($client, $timeout) = @_;
-		submit($client,
+		return ask($client,
 			"$begin_session; BEGIN; SET LOCAL lock_timeout = $timeout; $sql; SET CONSTRAINTS ALL IMMEDIATE"
 		);
-		return outcome($client);
 	};
 	my $expected = $try->($plain, 1);
 	my $by_a_row = $expected->{C} =~ $error_of_a_row;
-	my $got      = $expected->{C} ne '55P03' && $try->($group, $by_a_row ? 100 : 10_000);
 
-	if (!$got || $got->{C} eq '55P03' && $by_a_row)
+	if ($expected->{C} eq '55P03')
 	{
-		$_->query('ROLLBACK') foreach $plain, $group;
+		return undef if !Prepared::undecided($self);
+		Checks::found(outcome => 'only the plain server waits for a prepared transaction')
+		  if $try->($group, 1)->{C} eq '00000';
+		$counts{'stopped by a prepared transaction'}++;
+		return undef;
+	}
+	my $got = $try->($group, $by_a_row || $self->{taken_over} ? 100 : 10_000);
+
+	return undef if $got->{C} eq '55P03' && $by_a_row || Prepared::is_guarded($self, $got);
+	return $self->same_outcome($expected, $got);
+}
+
+# Has the second session commit these statements, or prepare them if there is a gid.
+sub meanwhile
+{
+	my ($self, $sql, $gid) = @_;
+	my $succeeded = $self->{unlogged} ? undef : $self->try_meanwhile($sql);
+
+	if (!defined $succeeded)
+	{
+		$_->query('ROLLBACK') foreach $self->clients('second');
 		return 0;
 	}
-	my $succeeded = $self->same_outcome($expected, $got);
 	$counts{'succeeded in a second session'}++ if $succeeded;
-	$succeeded = 0                             if !$self->statement('COMMIT', 'second');
+	$succeeded = 0
+	  if !Prepared::end_block($self, $gid ? "PREPARE TRANSACTION '$gid'" : 'COMMIT', 'second');
 
 	$self->{streamed}{with}{'a concurrent commit'} = 1 if $succeeded && $self->{streamed};
 
@@ -296,6 +329,7 @@ sub race
 	my $servers  = $self->{servers};
 	my @sessions = map { +{ lines => $_ } } grep { defined } @{ delete $self->{racers} // [] };
 
+	Prepared::commit_all($self);
 	$self->disconnect;
 	$self->compare;
 	$self->read_slots;
@@ -445,22 +479,34 @@ sub crash_in_transaction
 
 # --- events ---
 
+# Empties the unlogged tables.  If a prepared transaction prevents that, it is done after the decision.
+sub empty_unlogged
+{
+	my ($self) = @_;
+
+	delete $self->{unlogged};
+	my $tables = $self->{servers}->admin('plain')->value(
+		q{SELECT string_agg('ONLY ' || oid::regclass, ', ' ORDER BY oid) FROM pg_class
+		WHERE relpersistence = 'u' AND relkind = 'r'}) // return;
+	my $sql =
+	  'SET LOCAL session_replication_role = replica; TRUNCATE ' . Encode::decode('UTF-8', $tables);
+
+	return $self->{unlogged} = !$self->meanwhile($sql) if Prepared::undecided($self);
+
+	# the functions of indexes may need this path, and may fail all the same
+	return $self->statement("SET search_path = app, public; $sql", 'second') || $self->diverge;
+}
+
 # A new leader has neither the client's session nor the rows of unlogged tables.
 sub leave_leader
 {
 	my ($self) = @_;
 
 	$self->disconnect;
-	my $unlogged = $self->{servers}->admin('plain')->value(
-		q{SELECT string_agg('ONLY ' || oid::regclass, ', ' ORDER BY oid) FROM pg_class
-		WHERE relpersistence = 'u' AND relkind = 'r'});
-
-	# the functions of indexes may need this path, and may fail all the same
-	my $settings = 'SET search_path = app, public; SET session_replication_role = replica';
-	$self->diverge
-	  if $unlogged
-	  && !$self->statement("$settings; TRUNCATE " . Encode::decode('UTF-8', $unlogged));
+	$self->end_event if Prepared::undecided($self);
+	$self->empty_unlogged;
 	$self->disconnect;
+	$self->{taken_over} = Prepared::undecided($self);
 	return;
 }
 
@@ -488,7 +534,8 @@ sub begin_event
 
 	$self->leave_leader if $event eq 'transfer';
 	$at_once ? $self->end_event : $self->compare;
-	Checks::catalogs($servers, $name) if $event ne 'transfer';    # last chance
+	Checks::catalogs($servers, $name)    # last chance
+	  if $event ne 'transfer' && !Prepared::blocks_readers($self);
 	$self->{event} = [ $event, $name, $servers->$method($name) ];
 	$counts{$event}++;
 	return;
@@ -498,6 +545,8 @@ sub end_event
 {
 	my ($self) = @_;
 	my ($event, $name, $await) = @{ delete $self->{event} // return };
+
+	Prepared::commit_all($self) if $event ne 'transfer' && Prepared::blocks_readers($self);
 	my $error = $await->();
 
 	Checks::found($event eq 'transfer' ? 'applier' : 'snapshot', "a $event fails: $error")
@@ -510,13 +559,24 @@ sub end_event
 	return;
 }
 
+# Runs a line of the first session; returns whether it has succeeded.
+sub run_sql
+{
+	my ($self, $line) = @_;
+
+	return Prepared::end_block($self, $line, 'first') if $line =~ /^PREPARE TRANSACTION/;
+	return Prepared::decide($self, $1, $2)            if $line =~ /^(\w+) PREPARED '(\w+)'$/;
+	Prepared::commit_all($self) if $line !~ /^RESET/;    # shrinking has taken the decision
+	return $self->statement($line);
+}
+
 # Runs a line of a script (see README.md); returns whether it has succeeded.
 sub run
 {
 	my ($self, $line) = @_;
 
 	push @{ $self->{lines} }, $line;
-	return $self->meanwhile($1) if $line =~ /^-- meanwhile: (.*)/;
+	return $self->meanwhile($2, $1) if $line =~ /^-- meanwhile(?:, as (\w+))?: (.*)/;
 	return push @{ $self->{racers}[$1] }, $2 if $line =~ /^-- racer (\d): (.*)/;
 	if ($line =~ /^--/)
 	{
@@ -562,7 +622,7 @@ sub run
 		return 1;
 	}
 
-	my $succeeded = $self->statement($line);
+	my $succeeded = $self->run_sql($line);
 	$self->{failed}{ $#{ $self->{lines} } } = 1 if !$succeeded;
 	$counts{ $succeeded ? 'succeeded' : 'failed' }++;
 	$self->{slots}->end_step if $self->{slots} && !$self->in_transaction;

@@ -42,6 +42,9 @@ push @without, map { "RAFT_POOL_$_" } qw(TABLES INDEXES SETTINGS) if $killer;
 
 push @without, $servers->unsupported;
 
+# To save events, the short form prepares transactions only at the end of its script.
+push @without, 'prepared' if !$ENV{RAFT_LONG};
+
 # Keeps a finding's script beside the servers' logs, and returns it.
 sub keep
 {

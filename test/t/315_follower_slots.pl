@@ -26,7 +26,7 @@ sub finding
 	my $finding = Slots::try_seed(
 		$servers, $script,
 		seed            => 3,
-		without         => [ 'slow builds', $servers->unsupported ],
+		without         => [ 'slow builds', 'prepared', $servers->unsupported ],
 		without_pg_dump => 1,
 		%options);
 
@@ -52,6 +52,7 @@ is(finding(\&Grammar::random_script, transactions => 50, events => [ 'crash 0', 
 	'', 'a slot delivers a random script with migrations, through a crash and a repair');
 cmp_ok($Trial::counts{'events of an earlier leader'},
 	'>', 1000, 'the fuzzer has compared events from before a change of leader');
+ok($Trial::counts{'decided by a later leader'}, 'and a transaction that was prepared before one');
 like(
 	finding(planted('plain')),
 	qr/^slots: .*\nonly plain: 2: UPDATE public.t id=1$/,

@@ -2,7 +2,8 @@
 # leadership is transferred, servers are restarted one after the other, a member is away until the
 # log has wrapped.  Meanwhile servers are killed at random moments, with all of their processes.
 # After each round all acknowledged commands and transactions are there once, and all members hold
-# the same.  Transaction ids and sequences only advance.
+# the same.  Transaction ids and sequences only advance.  No transaction that was prepared in two
+# groups is split: see RaftManager.pm.
 #
 # Each round begins with slow index builds and a change of leader.  An eager autovacuum, updates,
 # REINDEX and VACUUM run beside the faults, and amcheck checks every index of every member.
@@ -22,10 +23,8 @@ use Test::More;
 
 RaftTorture::create_cluster();
 RaftTorture::start();
-foreach my $number (RaftTorture::numbers($ENV{RAFT_LONG} ? 50 : 2))
-{
-	RaftTorture::endure(RaftTorture::choose_round($number, @RaftTorture::operations)) or last;
-}
-RaftTorture::check_index_workers();
+RaftTorture::check_the_checks()
+  if RaftTorture::each_round(
+	sub { RaftTorture::endure(RaftTorture::choose_round($_[0], @RaftTorture::operations)) });
 
 done_testing();

@@ -4,7 +4,7 @@
 # publisher.  Another consumer reads only when no member could serve it after the next round.
 #
 # The short form has a repair and a replacement, each after a partition.  "make torture TESTS=265"
-# has ROUNDS of all kinds, from SEED on.
+# has ROUNDS of all kinds, from SEED on, or goes on for MINUTES.
 
 use strict;
 use warnings;
@@ -57,11 +57,11 @@ sub run_round
 sub run_rounds
 {
 	RaftTorture::start();
-	$feeds = RaftFeeds->new($cluster, qw(commands writes));
-	run_round($_) or return foreach RaftTorture::numbers($ENV{RAFT_LONG} ? 50 : 2);
+	$feeds = RaftFeeds->new($cluster, qw(commands writes transfers));
+	RaftTorture::each_round(\&run_round) or return;
 	check_late_consumer();
 	$feeds->check_the_check;
-	return RaftTorture::check_index_workers();
+	return RaftTorture::check_the_checks();
 }
 
 $faults->disk->run(\&run_rounds);

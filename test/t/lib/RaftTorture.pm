@@ -9,8 +9,8 @@ RaftTorture - rounds of an administrator's operations under load, while servers 
 
   my $cluster = RaftTorture::create_cluster();
   RaftTorture::start();
-  RaftTorture::endure(RaftTorture::choose_round($_, @RaftTorture::operations))
-    foreach RaftTorture::numbers(50);
+  RaftTorture::each_round(
+    sub { RaftTorture::endure(RaftTorture::choose_round($_[0], @RaftTorture::operations)) });
 
 =head1 DESCRIPTION
 
@@ -31,6 +31,7 @@ use RaftFaults;
 use RaftIndexes;
 use RaftIndexWorkers;
 use RaftLoad;
+use RaftManager;
 use Test::More;
 use Time::HiRes qw(sleep);
 
@@ -40,6 +41,7 @@ my $pause   = $ENV{RAFT_LONG} ? 0.005 : 0.05;
 my $log_mb  = $ENV{RAFT_LONG} ? 16    : 4;
 my @servers = qw(a b c d e);
 my $cluster;
+my $managers;
 my @members;
 my %history;
 my %noted;
@@ -47,13 +49,17 @@ my @killed_workers;
 
 # --- choices: everything random is here ---
 
-# Returns the numbers of the rounds, by default so many.
-sub numbers
+# Calls a function with the number of each round, and returns false as soon as that does.  MINUTES
+# counts only without ROUNDS.
+sub each_round
 {
-	my ($rounds) = @_;
-	my $seed = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? time : 1);
+	my ($run)   = @_;
+	my $number  = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? time : 1);
+	my $minutes = $ENV{RAFT_LONG} && !$ENV{RAFT_ROUNDS} && $ENV{RAFT_MINUTES};
+	my $left    = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 50 : 2);
 
-	return $seed .. $seed + ($ENV{RAFT_ROUNDS} || $rounds) - 1;
+	do { $run->($number++) or return 0 } while $minutes ? time < $^T + 60 * $minutes : --$left;
+	return 1;
 }
 
 # Members of the group at the end of the round.
@@ -368,6 +374,7 @@ sub check_round
 
 	return
 		 ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
+	  && ok($managers->stop, 'so do transaction managers, and they can decide all that is prepared')
 	  && is($counters->check, '', 'transaction ids and sequences have only advanced')
 	  && do
 	{
@@ -377,6 +384,7 @@ sub check_round
 		ok($cluster->wait_same_state, 'the members hold the same');
 	  }
 	  && RaftLoad::check($cluster, \%history)
+	  && $managers->check
 	  && is($cluster->differences($cluster->wait_leader), '', 'so do they by their checksums')
 	  && is(RaftIndexes::damage($cluster, catalogs => 1), '', 'every valid index has every row')
 	  && $cluster->check_repairs;
@@ -392,7 +400,10 @@ sub create_cluster
 	$cluster = RaftDatabases->new(
 		%options,
 		spares   => [qw(d e)],
-		settings => { %RaftIndexes::eager_autovacuum, %{ $options{settings} // {} } });
+		settings => {
+			%RaftIndexes::eager_autovacuum,
+			max_prepared_transactions => 30,
+			%{ $options{settings} // {} } });
 	@members = $cluster->names;
 	return $cluster;
 }
@@ -409,6 +420,7 @@ sub start
 	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE sql
 		AS 'INSERT INTO public.commands SELECT $1, $2 WHERE length($2) < 1000'});
 	$cluster->create_writes;
+	$managers = RaftManager->new($cluster);
 	return RaftCounters::create($cluster);
 }
 
@@ -428,6 +440,7 @@ sub endure
 		 $RaftIndexWorkers::is_on
 	  && $cluster->define(RaftIndexWorkers::create())
 	  && RaftIndexWorkers->start($cluster, 2);
+	$managers->start($number);
 	begin_builds();
 
 	# In every other round, check the builds before a snapshot or a REINDEX can hide their faults.
@@ -446,9 +459,10 @@ sub endure
 	return $settled && check_round($load, $counters, $killer);
 }
 
-# The last tests, with INDEX_WORKERS=1.  They damage a member.
-sub check_index_workers
+# The last tests, which show that the checks can fail.  They damage a member.
+sub check_the_checks
 {
+	$managers->check_the_check;
 	return if !$RaftIndexWorkers::is_on;
 	RaftIndexWorkers::check_kills(@killed_workers);
 	return RaftIndexWorkers::check_the_check($cluster, $cluster->others($cluster->wait_leader));

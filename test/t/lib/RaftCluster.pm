@@ -382,7 +382,8 @@ sub mend_apply
 }
 
 # Lets a parallel query borrow the 64 worker slots that a server has for index workers, for an hour.
-# Raise max_parallel_workers for that.
+# Raise max_parallel_workers for that.  A stable function lets each worker sleep before its scan:
+# since PostgreSQL 17 the first workers read ahead, and the last ones would find no page left.
 sub borrow_index_slots
 {
 	my ($self, $name) = @_;
@@ -390,8 +391,10 @@ sub borrow_index_slots
 
 	$client->run(
 		'CREATE TABLE wide WITH (parallel_workers = 64) AS SELECT FROM generate_series(1, 30000)',
+		q{CREATE FUNCTION doze() RETURNS boolean STABLE PARALLEL SAFE LANGUAGE plpgsql
+			AS 'BEGIN PERFORM pg_sleep(3600); RETURN true; END'},
 		'SET max_parallel_workers_per_gather = 64; SET parallel_setup_cost = 0');
-	return $client->send_query('SELECT count(*) FROM wide WHERE pg_sleep(3600) IS NULL');
+	return $client->send_query('SELECT count(*) FROM wide WHERE doze()');
 }
 
 # --- members that join and leave ---

@@ -273,8 +273,8 @@ if (@disturbed)
 	$stop->wait_reached('commit_pending');
 	$reader->query('BEGIN; SELECT FROM raft.applied');
 	$stop->clear('commit_pending');
-	like(RaftDatabases::describe($session->answer),
-		qr/^08007/, 'the COMMIT of an update does not wait forever for a reader');
+	is(RaftClient::ended_with($session->answer),
+		'08007', 'the COMMIT of an update does not wait forever for a reader');
 	is(everywhere($sql_version, @$blocked), '1.1 1.1 1.1', 'the applier completes that update');
 
 	$session = $cluster->client('b', @$crashed);

@@ -151,9 +151,9 @@ ok($cluster->wait_applied($index, 'a'),
 is($reader->query('SELECT 1')->{error}, undef, 'and not who does not stand in its way');
 $_->close foreach $reader, $waiter;
 
-# --- a blocker that cannot be ended ---
+# --- a blocker that cannot be ended: a transaction that only this node has prepared ---
 
-($client) = holder('LOCK TABLE commands');
+($client) = holder('SET LOCAL raft_pg.local_writes = on; LOCK TABLE commands');
 $client->query(q{PREPARE TRANSACTION 'p'});
 $index = propose('waits for a prepared transaction');
 ok(blocked('table public.commands', 0),               'a prepared transaction has no process');

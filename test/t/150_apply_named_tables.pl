@@ -131,9 +131,11 @@ foreach my $case (
 
 $admin->query('BEGIN; LOCK audit');
 async('blocked');
-my $error =
-  $app->query(q{SET LOCAL raft_pg.wait_timeout = '1s'; INSERT INTO orders DEFAULT VALUES})->{error};
-is($error->{C}, '08007', 'a COMMIT behind a command ends after raft_pg.wait_timeout');
+my $answer =
+  $app->query(q{SET LOCAL raft_pg.wait_timeout = '1s'; INSERT INTO orders DEFAULT VALUES});
+is(RaftClient::ended_with($answer),
+	'08007', 'a COMMIT behind a command ends its session after raft_pg.wait_timeout');
+$app = $cluster->client($leader, user => 'app');
 $admin->query('ROLLBACK');
 is(order(), 'ok', 'transactions commit again once that command is applied');
 

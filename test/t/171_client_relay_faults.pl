@@ -277,11 +277,19 @@ is(who($login{mallory}->finish),
 is($cluster->runs_on($login{fresh}->finish),
 	$leader, 'an unrelated GRANT only delays a relayed login');
 
+# --- an unknown outcome ---
+
+my $points = RaftInjection->new($cluster, $leader);
+
+$points->set('commit_is_next', 'error');
+is(RaftClient::ended_with(app($follower)->query('SELECT lo_create(0)')),
+	'08007', 'an unknown outcome ends a relayed session, which gets the error first');
+$points->clear('commit_is_next');
+
 # --- a switchover: the last bytes arrive ---
 
 my $idle      = app($follower);
 my $committer = app($follower);
-my $points    = RaftInjection->new($cluster, $leader);
 
 $points->set('commit_is_next', 'wait');
 $committer->send_query('INSERT INTO item VALUES (1)');

@@ -1,6 +1,7 @@
 # Whatever ends a transaction that changes replicated tables, at each step of its commit: what was
 # acknowledged is on every node, what has failed is on none, and 08007 means either, but alike
-# everywhere.  The long form also kills the server at each step, not only at three.
+# everywhere, and ends the session.  The long form also kills the server at each step, not only at
+# three.
 
 use strict;
 use warnings;
@@ -9,6 +10,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
+use RaftShorthand qw(configure);
 use Test::More;
 
 my $has_small_queue = `pg_config --version` =~ /^PostgreSQL (?:1[789]|2)/;
@@ -112,6 +114,27 @@ SKIP:
 	$_->close foreach $listener, $notifier;
 }
 
+# The request id is stored after the proposal, and only that write completes the cycle.
+my ($writer, $reader) = map { $cluster->client($leader) } 1 .. 2;
+$writer->run(
+	'BEGIN ISOLATION LEVEL SERIALIZABLE',
+	q{SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true)},
+	'TABLE item', 'INSERT INTO item VALUES (1002)');
+$reader->run(
+	'BEGIN ISOLATION LEVEL SERIALIZABLE',
+	'TABLE raft.requests',
+	'INSERT INTO item VALUES (1003)',
+	'COMMIT');
+my $answer = $writer->query('COMMIT');
+like(
+	RaftClient::ended_with($answer) . " $answer->{error}{M}",
+	qr/^08007 could not serialize/,
+	"an error of PostgreSQL's own after the proposal ends the session");
+is(nodes_with(1002), 3, 'the group commits the transaction of a session that has ended so');
+is( $reader->errors('SELECT 1 / 0', 'SELECT 1 / 0'),
+	"22012 division by zero\n22012 division by zero",
+	'an error after a successful commit leaves the session open');
+
 # --- each step ---
 
 my @points = qw(commit_pending taken written placed flushed ready commit_is_next visible);
@@ -134,9 +157,27 @@ foreach my $point (@points)
 		my $allowed = $state eq 'none' ? '3' : $state =~ /^(?:08007|lost)$/ ? '[03]' : '0';
 
 		like($found, qr/^$allowed$/, "\"$point\", $how: $state, on $found nodes");
+		is(RaftClient::ended_with($result),
+			'08007', "\"$point\", $how: an unknown outcome ends the session")
+		  if $state eq '08007';
 	}
 }
 is(committed_with('commit_is_next', 'cancel', '; COMMIT; SELECT pg_sleep(1)')->{error}{C},
 	'57014', 'a cancel that is too late for a commit ends the next statement of the same query');
+
+# --- a commit of raft_pg's own worker ---
+
+$cluster->on_leader(
+	q{CREATE TABLE calls (pid int);
+	CREATE FUNCTION note(leads boolean, term bigint) RETURNS void LANGUAGE plpgsql
+		AS 'BEGIN IF leads THEN INSERT INTO public.calls VALUES (pg_backend_pid()); END IF; END'});
+my ($next) = $cluster->others($cluster->wait_leader);
+configure($next, 'raft_pg.on_leader_change', 'public.note');
+$points{$next}->set('commit_is_next', 'error');
+$cluster->make_leader($next);
+$points{$next}->wait_reached('commit_is_next');
+$points{$next}->clear('commit_is_next');
+$cluster->becomes([$next], 'SELECT count(DISTINCT pid) > 1 FROM calls',
+	't', 'after an unknown outcome, a new process calls raft_pg.on_leader_change again');
 
 done_testing();

@@ -59,7 +59,7 @@ sub begin_commit
 $cluster->pause($_) foreach others();
 my ($client) = begin_commit('UPDATE item SET n = 1 WHERE id = 1');
 $cluster->value($leader, 'SELECT raft_stop()');
-is($client->answer->{error}{C},
+is(RaftClient::ended_with($client->answer),
 	'08007',
 	'if Raft is stopped, a session that waits for a majority is told that the outcome is unknown');
 $cluster->resume($_) foreach others();
@@ -80,7 +80,7 @@ my ($first, $pid) = begin_commit('UPDATE item SET code = 20 WHERE id = 2');
 my ($second) =
   begin_commit('INSERT INTO part VALUES (1, 2)');    # locks the same row, which is allowed
 $cluster->value($leader, "SELECT pg_terminate_backend($pid)");
-is($first->answer->{error}{C}, '08007', 'the first one ends without a result');
+is(RaftClient::ended_with($first->answer), '08007', 'the first one ends without a result');
 $cluster->wait_until('the end of the leadership',
 	sub { $cluster->state($leader)->{role} ne 'leader' });
 is($cluster->client($leader)->query('UPDATE item SET n = 1 WHERE id = 3')->{error}{C},
@@ -120,11 +120,11 @@ $checks->send_query('COMMIT');
 $cluster->wait_until('the check to wait',
 	sub { $cluster->value($leader, "SELECT cardinality(pg_blocking_pids($checks_pid))") });
 $cluster->value($leader, "SELECT pg_cancel_backend($unique_pid)");
-is($unique->answer->{error}{C},
+is(RaftClient::ended_with($unique->answer),
 	'08007', 'a transaction is canceled while another one checks at COMMIT whether it is unique');
 is($checks->answer->{error}{C}, '40001', 'which does not rely on that');
 $cluster->value($leader, "SELECT pg_cancel_backend($pid)");
-is($first->answer->{error}{C},
+is(RaftClient::ended_with($first->answer),
 	'08007', 'a transaction is canceled while it waits in the commit order');
 $idle->send_query('COMMIT');
 waits($idle_pid);

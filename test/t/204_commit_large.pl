@@ -85,9 +85,8 @@ foreach my $level ('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE')
 	$client->value($_)
 	  foreach "BEGIN ISOLATION LEVEL $level", 'SELECT count(*) FROM item',
 	  'INSERT INTO item ' . rows(++$serial, $hundreds);
-	is($client->query('COMMIT')->{error}{M},
-		undef, "a $level transaction of ${hundreds}00 kB");
-	is(found($serial), 100 * $hundreds, 'is on every node');
+	is($client->query('COMMIT')->{error}{M}, undef, "a $level transaction of ${hundreds}00 kB");
+	is(found($serial),                       100 * $hundreds, 'is on every node');
 }
 my $client = $cluster->client($leader);
 $client->query($_) foreach 'ALTER TABLE filled SET UNLOGGED', 'INSERT INTO filled ' . rows(1, 30);
@@ -158,7 +157,8 @@ foreach my $point (qw(chunk_placed placed commit_is_next),
 }
 
 ($client, $id) = begin('commit_is_next', action => 'error');
-is($client->answer->{error}{C}, '08007', 'a session fails after its last entry was committed');
+is(RaftClient::ended_with($client->answer),
+	'08007', 'a session fails after its last entry was committed');
 $points{$leader}->clear('commit_is_next');
 is(found($id), 300, 'the transaction is executed without it');
 

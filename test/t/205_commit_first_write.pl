@@ -219,7 +219,8 @@ is_deeply(
 	'two transactions, of which one had to wait for the other');
 
 $points{$leader}->set('commit_is_next', 'error');
-is(code_of($first->query('INSERT INTO item VALUES (13)')), '08007', 'a session gives up');
+is(RaftClient::ended_with($first->query('INSERT INTO item VALUES (13)')),
+	'08007', 'a session gives up');
 $points{$leader}->clear('commit_is_next');
 ok( $cluster->wait_until(
 		'its changes', sub { $cluster->value($leader, 'SELECT 1 FROM item WHERE id = 13') }),
@@ -227,9 +228,9 @@ ok( $cluster->wait_until(
 is_deeply(counters(), [ 2, 1, 1, $bytes ], 'which is counted as well');
 
 $cluster->pause($_) foreach $cluster->others($leader);
-begin($leader, $first, 'INSERT INTO item VALUES (14)', 'quorum', 'RaftCommitQuorum');
+begin($leader, $second, 'INSERT INTO item VALUES (14)', 'quorum', 'RaftCommitQuorum');
 $cluster->resume($_) foreach $cluster->others($leader);
-like(code_of($first->answer), qr/^(?:none|40001|08007)$/, 'until the others are back');
+like(code_of($second->answer), qr/^(?:none|40001|08007)$/, 'until the others are back');
 
 # --- no leader ---
 
@@ -240,6 +241,7 @@ $cluster->wait_until('the end of the leadership',
 $client = $cluster->client($leader, options => '-c raft_pg.wait_timeout=100ms');
 is(code_of($client->query('INSERT INTO item VALUES (20)')),
 	'57P03', 'without a majority, a transaction cannot begin to write');
+$first = $cluster->client($leader);
 begin($leader, $first, 'INSERT INTO item VALUES (21)', 'write fence', 'RaftCommitFence');
 $cluster->value($leader, 'SELECT raft_stop()');
 is(code_of($first->answer), '55000', 'nobody waits for a group that is stopped');

@@ -78,9 +78,9 @@ $disk->stop($_) foreach @followers;
 $client = $cluster->client($leader, user => 'shop', options => '-c raft_pg.wait_timeout=300ms');
 my $error = $client->query('INSERT INTO payment VALUES (200)')->{error} // {};
 like(
-	"$error->{C} $error->{D}",
-	qr/^08007 No majority has confirmed it within "raft_pg.wait_timeout"/,
-	'a COMMIT that finds no majority ends with an unknown outcome');
+	"@$error{qw(V C D)}",
+	qr/^FATAL 08007 No majority has confirmed it within "raft_pg.wait_timeout"/,
+	'a COMMIT that finds no majority ends its session with an unknown outcome');
 $disk->go_on($_) foreach @followers;
 $cluster->catch_up;
 is($cluster->differences($leader), '', 'all nodes have the same rows');

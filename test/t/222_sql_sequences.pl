@@ -232,8 +232,11 @@ $reader->query($_)
   foreach q{SELECT currval('free'), lastval()}, 'SELECT * FROM pg_sequences',
   'CREATE TEMP SEQUENCE own', q{SELECT nextval('own'), setval('own', 5)};
 is(last_index(), $index, 'reading a sequence, or using a temporary one, needs no entry');
-is($reader->query(q{BEGIN; SELECT nextval('free'); PREPARE TRANSACTION 'p'})->{error}{C},
-	'0A000', 'a transaction that has taken a value cannot be prepared');
+is( $reader->errors(
+		q{BEGIN; SELECT nextval('free'); PREPARE TRANSACTION 'p'},
+		q{COMMIT PREPARED 'p'}),
+	'',
+	'a transaction that has only taken a value can be prepared');
 
 # --- values that another transaction has fetched ---
 

@@ -17,8 +17,7 @@ my $cluster = RaftCluster->new(
 		'raft_pg.election_timeout' => 3000,
 		max_prepared_transactions  => 1,
 		autovacuum                 => 'off',
-		dynamic_library_path       => dirname(RaftPreload::compile_module('uncaptured'))
-		  . ':$libdir' });
+		dynamic_library_path => dirname(RaftPreload::compile_module('uncaptured')) . ':$libdir' });
 my $leader     = $cluster->start;
 my ($follower) = $cluster->others($leader);
 my %client     = map { $_ => $cluster->client($_) } $cluster->names;
@@ -170,10 +169,10 @@ same(
 	'DELETE FROM doc');
 same('the default of a new column makes them',
 	'ALTER TABLE small ADD body oid DEFAULT lo_create(0)');
-like(
-	run('BEGIN', q{SELECT lo_put(1, 0, 'x')}, q{PREPARE TRANSACTION 'p'}),
-	qr/^0A000 cannot PREPARE/,
-	'so is PREPARE TRANSACTION');
+same(
+	'a prepared transaction changes a large object on all nodes',
+	q{BEGIN; SELECT lo_put(1, 0, 'x'); PREPARE TRANSACTION 'p'},
+	q{COMMIT PREPARED 'p'});
 
 same(
 	'an owner can be renamed, and dropped after its objects',

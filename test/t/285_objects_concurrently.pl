@@ -340,7 +340,8 @@ $blocker = blocker('SELECT 1');
 ($session, $pid) = begin_waiting('CREATE UNIQUE INDEX CONCURRENTLY u_a ON u (a)');
 $stop->set('commit_is_next', "error $pid");
 $blocker->close;
-like(code_of($session->answer), qr/^08007/, 'the outcome of the last transaction is unknown');
+is(RaftClient::ended_with($session->answer),
+	'08007', 'the outcome of the last transaction is unknown');
 $stop->clear('commit_is_next');
 is(indexes('u'), 'u_a', '... and the appliers complete the index');
 

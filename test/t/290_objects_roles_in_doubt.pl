@@ -30,8 +30,9 @@ sub hold_commit
 	my ($database, $point, $sql) = @_;
 	my $session = $cluster->client($leader, dbname => $database);
 
+	$session->value('SET raft_pg.wait_timeout = 0');
 	$stop->set($point, 'wait');
-	$session->send_query("SET raft_pg.wait_timeout = 0; $sql");
+	$session->send_query($sql);
 	$stop->wait_reached($point) or die;
 	return $session;
 }
@@ -79,9 +80,19 @@ is($owner->value('SELECT count(*) FROM pg_shseclabel WHERE objoid = 1'),
 	0, 'an owner who poses as a dump sets no label');
 $owner->close;
 
+# --- a change from an unreplicated database is interrupted ---
+
+my $session = hold_commit('template1', 'prepared', 'ALTER DATABASE shop OWNER TO dev');
+$stop->set('applied',  'wait');
+$stop->set('awaiting', 'error ' . $stop->wait_reached('prepared'));
+$stop->clear('prepared');
+is(RaftClient::ended_with($session->answer),
+	'08007', 'an unknown outcome of ALTER DATABASE ends a session in an unreplicated database');
+$stop->clear(qw(applied awaiting));
+
 # --- a database loses its majority during a commit ---
 
-my $session = hold_commit('sick', 'prepared',
+$session = hold_commit('sick', 'prepared',
 	q{ALTER ROLE dev CONNECTION LIMIT 7; GRANT staff TO dev; CREATE ROLE new; COMMENT ON DATABASE postgres IS 'x'}
 );
 @paused = grep {

@@ -75,8 +75,8 @@ ok(!$waiting->is_answered, 'a COMMIT waits on a node that is cut off');
 $cluster->proxy->reset([$old], \@others);
 $cluster->proxy->heal_all;
 my $error = $waiting->answer->{error};
-is( "$error->{C} $error->{M}",
-	'08007 the outcome of the transaction is unknown',
+is( "@$error{qw(V C M)}",
+	'FATAL 08007 the outcome of the transaction is unknown',
 	'it does not become next in the commit order');
 ok($cluster->wait_same_state, 'the node catches up');
 is( $cluster->value(

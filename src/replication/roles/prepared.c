@@ -370,7 +370,7 @@ raft_prepared_commit(Oid database, RaftTerm term)
 	group = raft_group_find(database);
 	if (result.interrupted != NULL || result.outcome != RAFT_OUTCOME_APPLIED || group == NULL ||
 		raft_group_term(group) != term)
-		ereport(ERROR,
+		ereport(FATAL,
 				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
 				 errmsg("could not confirm the change of database \"%s\"", get_database_name(database)),
 				 errhint("It takes effect on all servers or on none.  Repeat the statement on the leader.")));

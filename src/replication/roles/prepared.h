@@ -39,7 +39,7 @@ extern void raft_prepare(Oid database, RaftTerm term, const List *records);
 
 /*
  * Commits what raft_prepare() has stored, for a session whose own database has no group, and waits
- * until this node has applied it.  Raises ERROR 08007 if the outcome is unknown.
+ * until this node has applied it.  Raises FATAL 08007 if the outcome is unknown, as COMMIT does.
  */
 extern void raft_prepared_commit(Oid database, RaftTerm term);
 

@@ -156,6 +156,15 @@ sub code_of
 	return $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : '';
 }
 
+# Returns the SQLSTATE of the FATAL error with which a query has ended its session, or "not ended".
+sub ended_with
+{
+	my ($result) = @_;
+	my $error = $result->{error};
+
+	return $result->{lost} && $error && $error->{V} eq 'FATAL' ? $error->{C} : 'not ended';
+}
+
 # Reads the complete answer to a query.
 sub answer
 {

@@ -112,10 +112,20 @@ add_for_lock(List *guards, int flags, Oid table, LOCKMODE mode)
 }
 
 /*
+ * Returns true if the client may have updated a row of this table that the holder has not updated.
+ *
  * A write set leaves out an update that changes nothing, and has a deletion and an insertion for one
  * that changes a key.  The first row would not be locked, and who waits for the second would find it
- * gone.  Either way, the holder has updated fewer rows than the client.
+ * gone.  That also holds for a row that has left its partition, which PostgreSQL counts as deleted.
  */
+static bool
+lacks_updates(int flags, const RaftWrittenTable *table)
+{
+	return raft_count_updates(table->oid) != table->n_updates ||
+		((flags & RAFT_IN_DOUBT_MOVES) != 0 && get_rel_relispartition(table->oid) &&
+		 raft_write_counts(table->oid).rows != table->n_updates);
+}
+
 List *
 raft_guards_choose(int flags, const List *locks, const List *tables, bool is_applied)
 {
@@ -128,7 +138,7 @@ raft_guards_choose(int flags, const List *locks, const List *tables, bool is_app
 	}
 	foreach_ptr(const RaftWrittenTable, table, tables)
 	{
-		if (!is_applied || raft_count_updates(table->oid) != table->n_updates)
+		if (!is_applied || lacks_updates(flags, table))
 			guards = add_for_update(guards, table->oid);
 		if (!is_applied)
 			guards = add_guard(guards, table->oid, GUARD_WRITE);
@@ -138,14 +148,17 @@ raft_guards_choose(int flags, const List *locks, const List *tables, bool is_app
 	return guards;
 }
 
-/* Returns RAFT_IN_DOUBT_UPSERT if this plan can lock a conflicting row without updating it. */
+/* Returns RAFT_IN_DOUBT_UPSERT, RAFT_IN_DOUBT_MOVES or 0 for the top node of a plan. */
 static int
-upsert_flag(const Plan *plan)
+plan_flag(const Plan *plan)
 {
 	const ModifyTable *node = (const ModifyTable *) plan;
 
-	return plan != NULL && IsA(plan, ModifyTable) &&
-		(node->onConflictWhere != NULL || node->onConflictAction > ONCONFLICT_UPDATE) ?
+	if (plan == NULL || !IsA(plan, ModifyTable))
+		return 0;
+	if (node->operation == CMD_UPDATE || node->operation == CMD_MERGE)
+		return node->rootRelation != 0 ? RAFT_IN_DOUBT_MOVES : 0;
+	return node->onConflictWhere != NULL || node->onConflictAction > ONCONFLICT_UPDATE ?
 		RAFT_IN_DOUBT_UPSERT : 0;
 }
 
@@ -159,9 +172,9 @@ note_query(const PlannedStmt *query, uint64 guarded_at)
 		transaction.guarded_at = guarded_at;
 		transaction.flags = 0;
 	}
-	transaction.flags |= upsert_flag(query->planTree);
+	transaction.flags |= plan_flag(query->planTree);
 	foreach_ptr(const Plan, plan, query->subplans)
-		transaction.flags |= upsert_flag(plan);
+		transaction.flags |= plan_flag(plan);
 	foreach_node(PlanRowMark, mark, query->rowMarks)
 		transaction.flags |= mark->strength == LCS_FORUPDATE ? RAFT_IN_DOUBT_FOR_UPDATE : 0;
 }

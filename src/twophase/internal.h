@@ -39,6 +39,7 @@ struct RaftTwoPhase
 #define RAFT_IN_DOUBT_SERIALIZABLE	0x04
 #define RAFT_IN_DOUBT_FOR_UPDATE	0x08	/* it has executed SELECT FOR UPDATE */
 #define RAFT_IN_DOUBT_UPSERT		0x10	/* ON CONFLICT may have locked a row, but left it */
+#define RAFT_IN_DOUBT_MOVES			0x20	/* it may have moved a row to another partition */
 
 /* One row of raft.in_doubt.  Its two bytea values may be TOAST pointers. */
 typedef struct RaftInDoubt
@@ -127,8 +128,8 @@ extern void raft_held_locks_encode(StringInfo out, const List *locks);
 /* Returns the locks of a stored transaction, and sets *tables to its RaftWrittenTables. */
 extern List *raft_held_locks_decode(const RaftInDoubt *transaction, List **tables);
 
-/* Releases those of "locks" that only order commits, which a holder must not inherit. */
-extern void raft_held_locks_release_ordering(const List *locks);
+/* Releases those of "locks" that a holder must not keep: on the commit order and on catalogs. */
+extern void raft_held_locks_release_transient(const List *locks);
 
 /* Returns how often the current transaction has updated a row of this table. */
 extern int64 raft_count_updates(Oid table);

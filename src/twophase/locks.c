@@ -13,12 +13,12 @@
 
 #include "catalog/catalog.h"
 #include "catalog/pg_authid.h"
-#include "catalog/pg_largeobject.h"
-#include "catalog/pg_largeobject_metadata.h"
 #include "catalog/pg_sequence.h"
 #include "libpq/pqformat.h"
 #include "replication/order/commit_locks.h"
+#include "replication/writeset/large_objects.h"
 #include "server/tables/role_keys.h"
+#include "server/tables/table.h"
 #include "util/pg_private.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -74,13 +74,30 @@ orders_commits(const LOCKTAG *tag)
 		tag->locktag_type == LOCKTAG_OBJECT && tag->locktag_field2 == SequenceRelationId;
 }
 
+/*
+ * Returns true for a lock that a holder must not keep.  PostgreSQL's own DDL unlocks a catalog as
+ * soon as it has used it.  Otherwise VACUUM FULL would queue for that catalog, and behind it every
+ * session that could decide the transaction.
+ */
+static bool
+is_transient(const RaftHeldLock *lock)
+{
+	Oid			relation = lock->tag.locktag_field2;
+
+	return orders_commits(&lock->tag) ||
+		(lock->tag.locktag_type == LOCKTAG_RELATION && IsCatalogRelationOid(relation) &&
+		 !raft_holds_large_objects(relation) &&
+		 (lock->mode == AccessShareLock || lock->mode == RowExclusiveLock));
+}
+
 void
-raft_held_locks_release_ordering(const List *locks)
+raft_held_locks_release_transient(const List *locks)
 {
 	foreach_ptr(const RaftHeldLock, lock, locks)
 	{
-		if (orders_commits(&lock->tag) && raft_lock_is_held(&lock->tag, lock->mode))
-			(void) LockRelease(&lock->tag, lock->mode, false);
+		while (is_transient(lock) && raft_lock_is_held(&lock->tag, lock->mode) &&
+			   LockRelease(&lock->tag, lock->mode, false))
+			continue;
 	}
 }
 
@@ -117,14 +134,14 @@ belongs_to_transaction(const LOCKTAG *tag)
 	return of_transaction;
 }
 
-/* Raises an ERROR for a lock on a system catalog that would stop the applier of every leader. */
+/* Raises an ERROR for a lock on a catalog, or on a table of ours, that would stop the applier. */
 static void
 check_relation_lock(Oid relation, LOCKMODE mode)
 {
-	if (IsCatalogRelationOid(relation) && mode >= ShareLock)
+	if (mode >= ShareLock && (IsCatalogRelationOid(relation) || raft_table_find(relation) != NULL))
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("cannot PREPARE a transaction that has locked system catalog \"%s\"",
+				 errmsg("cannot PREPARE a transaction that has locked system table \"%s\"",
 						get_rel_name(relation))));
 }
 
@@ -137,7 +154,7 @@ kind_of(const RaftHeldLock *lock)
 {
 	const LOCKTAG *tag = &lock->tag;
 
-	if (orders_commits(tag))
+	if (is_transient(lock))
 		return RECORD_NONE;
 	switch (tag->locktag_type)
 	{
@@ -187,8 +204,7 @@ raft_held_locks_encode(StringInfo out, const List *locks)
 	}
 	foreach_oid(table, raft_written_relations())
 	{
-		if (IsCatalogRelationOid(table) && table != LargeObjectRelationId &&
-			table != LargeObjectMetadataRelationId)
+		if (IsCatalogRelationOid(table) && !raft_holds_large_objects(table))
 			continue;
 		pq_sendint8(out, RECORD_TABLE);
 		pq_sendint32(out, table);

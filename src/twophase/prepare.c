@@ -35,6 +35,7 @@
 #include "server/group/shared.h"
 #include "server/tables/table.h"
 #include "session/termination.h"
+#include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
@@ -121,19 +122,16 @@ check_restorable(void)
 }
 
 /*
- * Makes sure that MarkAsPreparing() will find the gid unused, and room for it.  A session ends its
- * reservation after PostgreSQL has listed it, so we read the two in that order.
+ * Returns true if the server has room for all transactions that are prepared or have reserved it.
+ * Raises ERROR 42710 if the gid is in use.  A session ends its reservation after PostgreSQL has
+ * listed it, so we read the two in that order.
  */
-static void
-reserve(RaftGroup *group, const char *gid)
+static bool
+has_room(const char *gid)
 {
 	List	   *xids = NIL;
-	bool		is_used;
+	bool		is_used = raft_in_doubt_find(gid) != NULL;
 
-	lock_for_session(raft_gid_lock_tag(gid), ExclusiveLock);
-	is_used = raft_in_doubt_find(gid) != NULL;
-	(void) pg_atomic_exchange_u32(&group->twophase->reserved[raft_my_backend_slot()],
-								  GetTopTransactionId());
 	foreach_group(other)
 	{
 		for (int i = 0; i < MaxBackends && OidIsValid(other->database); i++)
@@ -155,12 +153,29 @@ reserve(RaftGroup *group, const char *gid)
 				 errmsg("transaction identifier \"%s\" is already in use", gid)));
 	list_sort(xids, list_oid_cmp);
 	list_deduplicate_oid(xids);
-	if (list_length(xids) > max_prepared_xacts)
+	return list_length(xids) <= max_prepared_xacts;
+}
+
+/*
+ * Makes sure that MarkAsPreparing() will find the gid unused, and room for it.  Sessions that find
+ * none take turns to look again, or all could fail because of each other's reservations.
+ */
+static void
+reserve(RaftGroup *group, const char *gid)
+{
+	lock_for_session(raft_gid_lock_tag(gid), ExclusiveLock);
+	(void) pg_atomic_exchange_u32(&group->twophase->reserved[raft_my_backend_slot()],
+								  GetTopTransactionId());
+	if (has_room(gid))
+		return;
+	LockSharedObject(RelationRelationId, InvalidOid, 1, ExclusiveLock);
+	if (!has_room(gid))
 		ereport(ERROR,
 				(errcode(ERRCODE_OUT_OF_MEMORY),
 				 errmsg("maximum number of prepared transactions reached"),
 				 errhint("Increase \"max_prepared_transactions\" (currently %d) on all nodes.",
 						 max_prepared_xacts)));
+	UnlockSharedObject(RelationRelationId, InvalidOid, 1, ExclusiveLock);
 }
 
 /* --- preparing --- */
@@ -203,7 +218,7 @@ become_holder(const char *gid, const List *locks)
 		ereport(ERROR, (errmsg("the group has skipped the entry of PREPARE TRANSACTION")));
 	PopActiveSnapshot();
 	lock_for_session(raft_preparing_lock_tag(), RowExclusiveLock);
-	raft_held_locks_release_ordering(locks);
+	raft_held_locks_release_transient(locks);
 	raft_injection_point("holder_preparing");
 }
 

@@ -445,7 +445,7 @@ end_blockers(RaftGroup *group, Watch *watch, const RaftLockWait *wait, Reason re
 /*
  * Returns true if the process waits for the applier, that is, if it waits in COMMIT or at the write
  * fence (raft_order_is_waiting()), or is blocked by such a session through a chain of at most
- * "depth" lock waits.
+ * "depth" lock waits.  On the leader, the decision of a prepared transaction needs the applier, too.
  */
 static bool
 waits_in_commit_order(RaftGroup *group, int pid, int depth)
@@ -455,7 +455,8 @@ waits_in_commit_order(RaftGroup *group, int pid, int depth)
 	if (found || depth == 0)
 		return found;
 	foreach_int(blocker, raft_blocking_pids(pid))
-		found = found || (blocker != 0 && waits_in_commit_order(group, blocker, depth - 1));
+		found = found || (blocker == 0 ? raft_group_role(group) == RAFT_LEADER :
+						  waits_in_commit_order(group, blocker, depth - 1));
 	return found;
 }
 

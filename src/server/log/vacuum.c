@@ -8,6 +8,7 @@
 #include "raft_pg.h"
 
 #include "access/htup_details.h"
+#include "access/twophase.h"
 #include "access/xact.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
@@ -18,6 +19,7 @@
 #include "server/log/log.h"
 #include "util/catalog_rows.h"
 #include "util/utility_handler.h"
+#include "utils/lsyscache.h"
 
 bool
 raft_is_vacuum_full(Node *statement)
@@ -27,9 +29,19 @@ raft_is_vacuum_full(Node *statement)
 }
 
 /*
+ * Returns true for raft.in_doubt, if the server allows prepared transactions.  Each of them has a lock
+ * on that table, so a rewrite would wait for their decisions, which would queue behind it.
+ */
+static bool
+stores_prepared(Oid table, Oid log)
+{
+	return max_prepared_xacts > 0 && table == get_relname_relid("in_doubt", get_rel_namespace(log));
+}
+
+/*
  * Returns a list of VacuumRelation for all tables and materialized views of the database, except
- * the log and other sessions' temporary tables.  As in VACUUM, those that the current user may not
- * vacuum are skipped with a WARNING.
+ * the log, raft.in_doubt and other sessions' temporary tables.  As in VACUUM, those that the current
+ * user may not vacuum are skipped with a WARNING.
  */
 static List *
 all_tables_without(Oid log)
@@ -40,7 +52,7 @@ all_tables_without(Oid log)
 	{
 		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
 
-		if (form->oid != log &&
+		if (form->oid != log && !stores_prepared(form->oid, log) &&
 			(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_MATVIEW) &&
 			(form->relpersistence != RELPERSISTENCE_TEMP ||
 			 isTempOrTempToastNamespace(form->relnamespace)) &&
@@ -51,8 +63,8 @@ all_tables_without(Oid log)
 }
 
 /*
- * Returns the list "named" of VacuumRelation without the table "log", with a WARNING if that table
- * was in it.
+ * Returns the list "named" of VacuumRelation without the table "log" and raft.in_doubt, with a WARNING
+ * for each that was in it.
  */
 static List *
 named_tables_without(List *named, Oid log)
@@ -61,11 +73,13 @@ named_tables_without(List *named, Oid log)
 
 	foreach_node(VacuumRelation, table, named)
 	{
-		if (table->relation != NULL && RangeVarGetRelid(table->relation, NoLock, true) == log)
+		Oid			oid = table->relation ? RangeVarGetRelid(table->relation, NoLock, true) : table->oid;
+
+		if (oid == log || stores_prepared(oid, log))
 			ereport(WARNING,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					 errmsg("skipping \"%s\" --- cannot rewrite the log of a Raft group",
-							table->relation->relname)));
+					 errmsg("skipping \"%s\" --- cannot rewrite the %s of a Raft group",
+							get_rel_name(oid), oid == log ? "log" : "prepared transactions")));
 		else
 			tables = lappend(tables, table);
 	}

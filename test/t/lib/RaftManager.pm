@@ -21,7 +21,8 @@ It reads pg_prepared_xacts, on any server, commits what it has decided to commit
 other branches, and forgets the decisions whose branches are not listed.  So a list that omits a
 branch splits a transfer.
 
-One more transfer stays undecided from start() to stop().
+In even rounds, one more transfer stays undecided from start() to stop().  As on one server, no slot
+can be created meanwhile, so subscriptions copy their tables in the odd ones.
 
 =cut
 
@@ -197,7 +198,7 @@ sub manage
 
 # --- a round ---
 
-# Starts the managers, and prepares the transfer that stays undecided.
+# Starts the managers, and may prepare the transfer that stays undecided.
 sub start
 {
 	my ($self, $round) = @_;
@@ -208,6 +209,7 @@ sub start
 	{
 		$self->spawn(sub { $self->manage("$round.$number-") });
 	}
+	return if $round % 2;
 	return $self->{cluster}
 	  ->wait_until('a prepared transfer', sub { $self->begin_transfer("$round.0-", 0, 1) });
 }

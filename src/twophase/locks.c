@@ -110,23 +110,10 @@ raft_held_locks_release_transient(const List *locks)
 static bool
 belongs_to_transaction(const LOCKTAG *tag)
 {
-	bool		of_session = false;
-	bool		of_transaction = false;
+	bool		of_session;
+	bool		of_transaction;
 
-	for (LOCKMODE mode = AccessShareLock; mode <= AccessExclusiveLock; mode++)
-	{
-		LOCALLOCK  *local;
-
-		if (!raft_lock_is_held(tag, mode))
-			continue;
-		(void) raft_lock_acquire_local(tag, mode, &local);
-		(void) LockRelease(tag, mode, false);
-		for (int i = 0; i < local->numLockOwners; i++)
-		{
-			of_session |= local->lockOwners[i].owner == NULL;
-			of_transaction |= local->lockOwners[i].owner != NULL;
-		}
-	}
+	raft_lock_owners(tag, &of_session, &of_transaction);
 	if (of_session && of_transaction)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),

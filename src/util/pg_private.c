@@ -1023,6 +1023,30 @@ raft_visit_own_locks(RaftLockVisitor visit)
 	return visit_locks(visit);
 }
 
+/*
+ * Acquires each mode once more, to get its LOCALLOCK.  LockAcquireExtended() records a session lock
+ * there without a resource owner.
+ */
+void
+raft_lock_owners(const LOCKTAG *tag, bool *of_session, bool *of_transaction)
+{
+	*of_session = *of_transaction = false;
+	for (LOCKMODE mode = AccessShareLock; mode <= AccessExclusiveLock; mode++)
+	{
+		LOCALLOCK  *local;
+
+		if (!raft_lock_is_held(tag, mode))
+			continue;
+		(void) raft_lock_acquire_local(tag, mode, &local);
+		(void) LockRelease(tag, mode, false);
+		for (int i = 0; i < local->numLockOwners; i++)
+		{
+			*of_session |= local->lockOwners[i].owner == NULL;
+			*of_transaction |= local->lockOwners[i].owner != NULL;
+		}
+	}
+}
+
 static inline List *
 add_row_exclusive(List *relations, const LOCKTAG *tag, LOCKMASK modes)
 {

@@ -276,6 +276,9 @@ extern void raft_watch_startup_packets(void);
 typedef List *(*RaftLockVisitor) (List *result, const LOCKTAG *tag, LOCKMASK modes);
 extern List *raft_visit_own_locks(RaftLockVisitor visit);
 
+/* Finds out whether our session, and whether our transaction, holds this lock in any mode. */
+extern void raft_lock_owners(const LOCKTAG *tag, bool *of_session, bool *of_transaction);
+
 /* Returns the sorted OIDs of this database's relations on which we hold a RowExclusiveLock. */
 extern List *raft_row_exclusive_locks(void);
 

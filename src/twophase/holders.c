@@ -309,7 +309,8 @@ restore(const char *gid)
 	(void) raft_twophase_apply_stored(&run, gid);
 	raft_targets_close(&run.targets);
 	raft_held_locks_acquire(raft_guards_choose(row->flags, locks, tables, true), false);
-	raft_held_locks_release_transient(raft_held_locks());
+	raft_held_locks_release_catalogs();
+	raft_held_locks_acquire(locks, false);	/* the client may have had some of those */
 	PopActiveSnapshot();
 	raft_injection_point("holder_applied");
 	raft_prepare_as_user(OidIsValid(owner) ? owner : GetUserId(), gid);

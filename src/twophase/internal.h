@@ -128,8 +128,11 @@ extern void raft_held_locks_encode(StringInfo out, const List *locks);
 /* Returns the locks of a stored transaction, and sets *tables to its RaftWrittenTables. */
 extern List *raft_held_locks_decode(const RaftInDoubt *transaction, List **tables);
 
-/* Releases those of "locks" that a holder must not keep: on the commit order and on catalogs. */
-extern void raft_held_locks_release_transient(const List *locks);
+/* Releases those of "locks" that only order commits, which a holder must not inherit. */
+extern void raft_held_locks_release_ordering(const List *locks);
+
+/* Releases the transaction's locks on system catalogs. */
+extern void raft_held_locks_release_catalogs(void);
 
 /* Returns how often the current transaction has updated a row of this table. */
 extern int64 raft_count_updates(Oid table);

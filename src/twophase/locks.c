@@ -74,29 +74,28 @@ orders_commits(const LOCKTAG *tag)
 		tag->locktag_type == LOCKTAG_OBJECT && tag->locktag_field2 == SequenceRelationId;
 }
 
-/*
- * Returns true for a lock that a holder must not keep.  PostgreSQL's own DDL unlocks a catalog as
- * soon as it has used it.  Otherwise VACUUM FULL would queue for that catalog, and behind it every
- * session that could decide the transaction.
- */
-static bool
-is_transient(const RaftHeldLock *lock)
-{
-	Oid			relation = lock->tag.locktag_field2;
-
-	return orders_commits(&lock->tag) ||
-		(lock->tag.locktag_type == LOCKTAG_RELATION && IsCatalogRelationOid(relation) &&
-		 !raft_holds_large_objects(relation) &&
-		 (lock->mode == AccessShareLock || lock->mode == RowExclusiveLock));
-}
-
 void
-raft_held_locks_release_transient(const List *locks)
+raft_held_locks_release_ordering(const List *locks)
 {
 	foreach_ptr(const RaftHeldLock, lock, locks)
 	{
-		while (is_transient(lock) && raft_lock_is_held(&lock->tag, lock->mode) &&
-			   LockRelease(&lock->tag, lock->mode, false))
+		if (orders_commits(&lock->tag) && raft_lock_is_held(&lock->tag, lock->mode))
+			(void) LockRelease(&lock->tag, lock->mode, false);
+	}
+}
+
+/*
+ * PostgreSQL's DDL unlocks most catalogs as soon as it has written them, but the applier does not.
+ * VACUUM FULL would queue for them, and behind it every session that could decide the transaction.
+ */
+void
+raft_held_locks_release_catalogs(void)
+{
+	foreach_ptr(const RaftHeldLock, lock, raft_held_locks())
+	{
+		while (lock->tag.locktag_type == LOCKTAG_RELATION &&
+			   IsCatalogRelationOid(lock->tag.locktag_field2) &&
+			   raft_lock_is_held(&lock->tag, lock->mode) && LockRelease(&lock->tag, lock->mode, false))
 			continue;
 	}
 }
@@ -141,7 +140,7 @@ kind_of(const RaftHeldLock *lock)
 {
 	const LOCKTAG *tag = &lock->tag;
 
-	if (is_transient(lock))
+	if (orders_commits(tag))
 		return RECORD_NONE;
 	switch (tag->locktag_type)
 	{

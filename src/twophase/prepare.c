@@ -218,7 +218,7 @@ become_holder(const char *gid, const List *locks)
 		ereport(ERROR, (errmsg("the group has skipped the entry of PREPARE TRANSACTION")));
 	PopActiveSnapshot();
 	lock_for_session(raft_preparing_lock_tag(), RowExclusiveLock);
-	raft_held_locks_release_transient(locks);
+	raft_held_locks_release_ordering(locks);
 	raft_injection_point("holder_preparing");
 }
 

@@ -272,6 +272,7 @@ note_statement(const RaftUtility *call)
 	if (raft_is_drop_of_extension(statement))
 	{
 		raft_startstop_check_drop();
+		raft_twophase_check_drop(InvalidOid);
 		raft_client_resign();
 	}
 	raft_commit_before_statement(statement);
@@ -346,7 +347,7 @@ process_utility(PlannedStmt *planned, const char *query_string, bool read_only_t
 	ErrorContextCallback hiding = {error_context_stack, hide_statement, NULL};
 	bool		is_control = IsA(planned->utilityStmt, TransactionStmt);
 
-	raft_client_before_statement();
+	raft_client_before_statement(raft_is_decision(planned->utilityStmt));
 	if (raft_roles_has_password(planned->utilityStmt) ||
 		raft_subscription_has_conninfo(planned->utilityStmt))
 		error_context_stack = &hiding;
@@ -392,7 +393,7 @@ start_query(QueryDesc *query, int eflags)
 static void
 executor_start(QueryDesc *query, int eflags)
 {
-	raft_client_before_statement();
+	raft_client_before_statement(false);
 	raft_linearizable_executor_start(start_query, query, eflags);
 }
 
@@ -487,6 +488,8 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 	if (access == OAT_DROP && sub_id == 0 && raft_is_extension_member(class_id, object_id))
 	{
 		raft_startstop_check_drop();
+		if (class_id == RelationRelationId)
+			raft_twophase_check_drop(object_id);
 		raft_builtins_before_drop();
 	}
 	if (access == OAT_TRUNCATE)
@@ -676,6 +679,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	raft_streaming_hook = raft_streaming_consider;
 	raft_subscription_hooks = &raft_subscription_callbacks;
 	raft_twophase_hooks = &raft_twophase_callbacks;
+	raft_in_doubt_hooks = &raft_in_doubt_callbacks;
 	raft_feed_hooks = (RaftFeedHooks) {
 		&raft_feed_kind, raft_feed_mark, raft_feed_check_keeper, raft_feed_drop_local_slots,
 		raft_feed_database_has_consumer

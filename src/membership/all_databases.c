@@ -53,6 +53,7 @@ call_body(void *arg)
 		[RAFT_CALL_RECOVER] = raft_recover_database,
 		[RAFT_CALL_CONFIRM] = raft_confirm_database,
 		[RAFT_CALL_LEAVE] = raft_leave_database,
+		[RAFT_CALL_DROP] = raft_drop_database_prepared,
 		[RAFT_CALL_JOIN] = raft_join_database
 	};
 	SharedCall *shared = arg;
@@ -181,6 +182,15 @@ call_in_database(Form_pg_database database, RaftCall *call)
 		ThrowErrorData(&error);
 	}
 	dsm_detach(segment);
+}
+
+void
+raft_call_in_database(Oid database, RaftCall *call)
+{
+	HeapTuple	row = SearchSysCacheCopy1(DATABASEOID, ObjectIdGetDatum(database));
+
+	if (row != NULL)
+		call_in_database(RAFT_FORM(pg_database, row), call);
 }
 
 /*

@@ -15,6 +15,7 @@ typedef enum RaftCallKind
 	RAFT_CALL_RECOVER,
 	RAFT_CALL_CONFIRM,
 	RAFT_CALL_LEAVE,
+	RAFT_CALL_DROP,				/* only for the prepared transactions of the database */
 	RAFT_CALL_JOIN
 } RaftCallKind;
 
@@ -45,10 +46,14 @@ extern bool raft_call_covers_server(const char *function);
  */
 extern List *raft_call_in_other_databases(const RaftCall *call);
 
+/* Executes a call in one database, unless that is gone.  The caller must not have locked it. */
+extern void raft_call_in_database(Oid database, RaftCall *call);
+
 /* Each of these does the current database's part of a call, or nothing if that is done already. */
 extern void raft_recover_database(RaftCall *call);
 extern void raft_confirm_database(RaftCall *call);
 extern void raft_leave_database(RaftCall *call);
+extern void raft_drop_database_prepared(RaftCall *call);
 extern void raft_join_database(RaftCall *call);
 
 extern PGDLLEXPORT void raft_call_main(Datum arg);

@@ -22,6 +22,7 @@
 #include "miscadmin.h"
 #include "replication/apply/kinds.h"
 #include "replication/catalog/subscription_hooks.h"
+#include "replication/order/twophase_hooks.h"
 #include "server/group/database_label.h"
 #include "server/group/startstop.h"
 #include "server/proposal/read.h"
@@ -130,6 +131,19 @@ check_dependents(void)
 	}
 }
 
+/* Raises an ERROR if this node has prepared transactions that perhaps no other one can decide. */
+static void
+check_prepared(void)
+{
+	RaftNodeRow row;
+
+	if (!raft_node_row_read(&row) || row.removed_at != 0 ||
+		(raft_my_leadership().has_quorum && !raft_database_is_alone(MyDatabaseId)))
+		return;
+	raft_in_doubt_hooks->require_none("leave the Raft group",
+									  "Commit them or roll them back, if necessary after raft_start() or raft_recover().  Or discard them on this node by raft_leave(cascade => true).");
+}
+
 /*
  * Stops the node, removes the database's security label, and drops the extension.  With "cascade",
  * that includes the user's objects that depend on it.
@@ -175,6 +189,9 @@ leave(bool cascade, const RaftCall *others)
 
 	/* Until it is stopped, the reconciler may give this server further databases. */
 	raft_group_stop_for_drop(MyDatabaseId);
+	if (is_last && !cascade)
+		check_prepared();
+	raft_in_doubt_hooks->discard();
 	if (others != NULL)
 		(void) raft_call_in_other_databases(others);
 	if (raft_preloaded)
@@ -202,6 +219,17 @@ raft_leave_database(RaftCall *call)
 		check_dependents();
 	if (call->acts)
 		leave(call->cascade, NULL);
+	else if (!call->cascade)
+		check_prepared();
+}
+
+void
+raft_drop_database_prepared(RaftCall *call)
+{
+	if (!raft_database_awaits_drop(MyDatabaseId))
+		raft_in_doubt_hooks->require_none("execute DROP DATABASE", NULL);
+	else if (call->acts)
+		raft_in_doubt_hooks->roll_back_all();
 }
 
 /* The main database leaves last, so that raft_leave() still exists there after an interruption. */

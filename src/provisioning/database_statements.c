@@ -14,16 +14,19 @@
  */
 #include "postgres.h"
 
+#include "access/twophase.h"
 #include "catalog/pg_database.h"
 #include "catalog/pg_subscription.h"
 #include "commands/dbcommands.h"
 #include "commands/defrem.h"
 #include "commands/seclabel.h"
 #include "mb/pg_wchar.h"
+#include "membership/all_databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "provisioning/provisioning.h"
 #include "replication/apply/kinds.h"
+#include "replication/order/twophase_hooks.h"
 #include "replication/roles/prepared.h"
 #include "server/group/shared.h"
 #include "server/group/startstop.h"
@@ -259,6 +262,10 @@ check_droppable(Oid database)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("cannot drop a database that has a subscription")));
+	if (raft_in_doubt_hooks->has_locks_in(database))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("database \"%s\" has prepared transactions", get_database_name(database))));
 	raft_check_droppable(database);
 }
 
@@ -311,6 +318,13 @@ drop_database(const RaftUtility *call, const DropdbStmt *statement)
 	/* What an interrupted statement has left may have no leader, but is about to go or be ready. */
 	if (!force)
 		(void) await_name(statement->dbname);
+
+	/*
+	 * Only a leader that takes writes has locks for them, so look for prepared transactions
+	 * inside.
+	 */
+	if (max_prepared_xacts > 0)
+		raft_call_in_database(database, &(RaftCall) {.kind = RAFT_CALL_DROP});
 
 	/* Wait for a concurrent DROP DATABASE, and a dropper.  The second lock keeps new sessions out. */
 	LockSharedObject(DatabaseRelationId, database, RAFT_DATABASE_DROPPING, ExclusiveLock);

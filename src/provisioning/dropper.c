@@ -14,10 +14,11 @@
 #include "catalog/pg_database.h"
 #include "catalog/pg_db_role_setting.h"
 #include "commands/dbcommands.h"
-#include "membership/remote.h"
+#include "membership/all_databases.h"
 #include "miscadmin.h"
 #include "provisioning/provisioning.h"
 #include "replication/catalog/subscription_hooks.h"
+#include "replication/order/twophase_hooks.h"
 #include "server/group/shared.h"
 #include "server/group/startstop.h"
 #include "server/group/workers.h"
@@ -43,19 +44,11 @@ void
 raft_check_droppable(Oid database)
 {
 	Form_pg_database form = RAFT_FORM(pg_database, raft_catalog_cached(DATABASEOID, database, "database"));
-	RaftAnswer	answer = {0};
 
 	if (form->datistemplate)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("cannot drop a template database")));
-	answer.query = psprintf("SELECT FROM pg_catalog.pg_prepared_xact()"
-							" WHERE dbid OPERATOR(pg_catalog.=) '%u'", database);
-	raft_ask_self(&answer);
-	if (answer.n_rows > 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("database \"%s\" has prepared transactions", NameStr(form->datname))));
 }
 
 /*
@@ -79,6 +72,12 @@ dropper_body(void *arg)
 
 	memcpy(&request, arg, sizeof(request));
 	raft_assert(request.id != 0 && request.database != MyDatabaseId);
+
+	/* A former leader can have holders, and no group is left to tell it about their decisions. */
+	StartTransactionCommand();
+	if (raft_in_doubt_hooks->has_locks_in(request.database))
+		raft_call_in_database(request.database, &(RaftCall) {.kind = RAFT_CALL_DROP,.acts = true});
+	CommitTransactionCommand();
 
 	/* Commit this part of dropdb() first, or a DROP ROLE would wait for our locks on these rows. */
 	if (!begin_step(request.database, request.id))

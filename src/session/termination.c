@@ -341,10 +341,10 @@ raft_client_after_commit(void)
 /*
  * Before a client's top-level statement, waits while a drain holds back new transactions, and then
  * terminates this session if it relies on a leadership that has ended.  Does neither if
- * raft_pg.keep_session is on.
+ * raft_pg.keep_session is on.  "decides" is for raft_drain_enter().
  */
 void
-raft_client_before_statement(void)
+raft_client_before_statement(bool decides)
 {
 	LockData   *locks = NULL;
 	SessionState seen;
@@ -355,7 +355,7 @@ raft_client_before_statement(void)
 		QueryCancelPending = InterruptPending = true;
 	has_deferred_cancel = false;
 	if (!raft_keep_session)
-		raft_drain_enter();
+		raft_drain_enter(decides);
 	seen = read_state(me);
 	if (must_end(me, &seen, &locks))
 		ereport(FATAL,

@@ -31,7 +31,7 @@ extern void raft_clients_shmem_startup(void);
  * committing session until its client has the result.  The third publishes the setting's value for
  * the launcher.
  */
-extern void raft_client_before_statement(void);
+extern void raft_client_before_statement(bool decides);
 extern void raft_client_xact_event(XactEvent event);
 extern void raft_client_set_kept(bool is_kept);
 

@@ -166,6 +166,10 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
         FROM raft.prepared
         WHERE is_abandoned OR prepared NOT BETWEEN now() - interval '2 s' AND now() + interval '2 s'
     UNION ALL
+    SELECT 'prepared transaction', gid,
+           format('It has been undecided for %s seconds.', round(extract(epoch FROM now() - prepared)))
+        FROM raft.in_doubt WHERE part = 0 AND prepared < now() - interval '1 min'
+    UNION ALL
     SELECT 'missing privileges', NULL, problem FROM raft.role_problem() problem
         WHERE problem IS NOT NULL AND current_setting('raft_pg.node') <> ''
     UNION ALL
@@ -444,6 +448,7 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
                 ('unapplied setting', false, 'It lacks the value of raft_alter_system(): %s.'),
                 ('failover slot', false, 'This slot asks for failover, but stays on its node.'),
                 ('unserved slot', false, '%s'),
+                ('prepared transaction', true, '%s'),
                 ('lost slot', true, '%s'),
                 ('changed collation', false, 'Its version has changed from %s.'),
                 ('extension files', false, 'File "%s" is missing.'),
@@ -515,6 +520,8 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
             (7, 'unavailable', 'Remove the cause on that server; the node recovers by itself.'),
             (8, 'stuck', 'Remove the cause, or call raft_repair() there.'),
             (9, 'lag', 'See apply_blocked_by in pg_stat_raft there, and its disk and network.'),
+            (9, 'prepared transaction', 'Let its transaction manager recover, or use COMMIT '
+                || 'PREPARED or ROLLBACK PREPARED on the leader.'),
             (10, 'unbuilt index', 'Wait for it, or remove the cause of its failure.'),
             (10, 'bad index', 'Delete the duplicate or remove the cause, then REINDEX on the '
                  || 'leader. If only this node has the row, call raft_repair() there.'),

@@ -198,6 +198,16 @@ pass(Oid table, Guard guard, bool may_wait)
 		LockRelease(&tag, RowExclusiveLock, false);
 }
 
+bool
+raft_guards_exist(Oid database)
+{
+	LOCKTAG		tag = tag_of(InvalidOid, GUARD_ANY);
+
+	tag.locktag_field1 = database;
+	return LockAcquire(&tag, RowExclusiveLock, false, true) == LOCKACQUIRE_NOT_AVAIL ||
+		!LockRelease(&tag, RowExclusiveLock, false);
+}
+
 /* Returns RaftTwoPhase.guarded_at, or 0 in a process that guards do not concern. */
 static uint64
 last_guarded(void)

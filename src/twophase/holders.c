@@ -170,9 +170,17 @@ after_batch(void)
 
 /* --- rolling holders back --- */
 
-/* Rolls back the holder of a stored transaction, unless its session has yet to prepare it. */
-static void
-release(const RaftInDoubt *row)
+void
+raft_holders_lock(void)
+{
+	LOCKTAG		tag = raft_preparing_lock_tag();
+
+	raft_commit_locks_acquire(0, RAFT_COMMIT_LOCKS_ALL);
+	(void) LockAcquire(&tag, ShareLock, false, false);
+}
+
+void
+raft_holder_release(const RaftInDoubt *row)
 {
 	const RaftPreparedXact *prepared;
 
@@ -196,7 +204,7 @@ release_all(RaftGroup *group)
 	if (rows != NIL)
 		raft_order_raise_fence(group);
 	foreach_ptr(const RaftInDoubt, row, rows)
-		release(row);
+		raft_holder_release(row);
 	raft_kept_locks_release();
 	pg_atomic_write_u32(&group->twophase->must_release, false);
 }
@@ -230,7 +238,7 @@ before_batch(RaftGroup *group, const RaftBatch *batch)
 	if (releases_all)
 		release_all(group);
 	foreach_ptr(const char, gid, gids)
-		release(raft_in_doubt_find(gid));
+		raft_holder_release(raft_in_doubt_find(gid));
 	raft_session_commit();
 	MemoryContextSwitchTo(context);
 }
@@ -244,15 +252,13 @@ static void
 before_install(RaftGroup *group)
 {
 	MemoryContext context = CurrentMemoryContext;
-	LOCKTAG		preparing = raft_preparing_lock_tag();
 
 	StartTransactionCommand();
 	if (raft_in_doubt_list() != NIL)
 	{
 		raft_order_raise_fence(group);
 		raft_group_wake(group, RAFT_WORKER_APPLIER);
-		raft_commit_locks_acquire(0, RAFT_COMMIT_LOCKS_ALL);
-		(void) LockAcquire(&preparing, ShareLock, false, false);
+		raft_holders_lock();
 		release_all(group);
 	}
 	CommitTransactionCommand();

@@ -158,10 +158,24 @@ extern void raft_guards_before_commit(void);
 extern void raft_guards_before_serializable(void);
 extern void raft_guards_after_serializable(RaftGroup *group);
 
+/* Returns true if another process or a holder has guards in this database. */
+extern bool raft_guards_exist(Oid database);
+
 /* --- holders.c --- */
+
+/* Waits for the sessions that are making or committing a holder, and locks others out. */
+extern void raft_holders_lock(void);
+
+/* Rolls back the holder of a stored transaction, unless its session has yet to prepare it. */
+extern void raft_holder_release(const RaftInDoubt *row);
 
 /* If this process keeps locks in place of holders, raises the write fence and releases them. */
 extern void raft_kept_locks_release(void);
+
+/* --- lifecycle.c --- */
+
+/* Makes pg_upgrade fail if a stored transaction has catalog rows, whose OIDs it would outdate. */
+extern void raft_twophase_check_upgrade(const Node *statement);
 
 /* --- listing.c --- */
 

@@ -32,6 +32,7 @@
 #include "replication/roles/prepared.h"
 #include "replication/writeset/capture.h"
 #include "replication/writeset/uncaptured_writes.h"
+#include "server/group/control.h"
 #include "server/group/shared.h"
 #include "server/tables/table.h"
 #include "session/termination.h"
@@ -264,6 +265,7 @@ raft_twophase_prepare_end(bool is_prepared)
 	if (!is_prepared)
 		return;
 	pg_atomic_write_u32(&group->twophase->has_holders, true);
+	raft_drain_note_prepared();
 	raft_set_last_commit_end(GetFlushRecPtr(NULL)); /* for synchronous standbys */
 	foreach_ptr(const RaftHeldLock, lock, session_locks)
 		(void) LockRelease(&lock->tag, lock->mode, true);

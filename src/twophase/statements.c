@@ -14,6 +14,8 @@
  */
 #include "twophase/internal.h"
 
+#include "replication/apply/alignment.h"
+#include "replication/catalog/upgrade.h"
 #include "replication/commit/commit.h"
 #include "replication/commit/fence.h"
 #include "replication/commit/sequence_use.h"
@@ -22,6 +24,7 @@
 #include "replication/roles/other_logs.h"
 #include "replication/snapshot/deferred_unlink.h"
 #include "replication/writeset/sequences.h"
+#include "server/group/control.h"
 #include "server/group/startstop.h"
 #include "server/group/status.h"
 #include "server/proposal/read.h"
@@ -138,6 +141,10 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 		committer.kind = RAFT_PENDING_HOLDER;
 		committer.transaction = raft_full_xid(row->holder);
 	}
+	else if (commits && (row->flags & RAFT_IN_DOUBT_DDL) != 0 && raft_upgraded_at() != 0)
+		ereport(ERROR,
+				(errmsg("cannot commit DDL that was prepared during pg_upgrade of this node"),
+				 errhint("Hand the leadership to a member that is not upgraded yet, or roll it back.")));
 	raft_twophase_encode_decision(entry, row->gid, commits);
 	(void) raft_sequences_encode(entry, NIL, NIL, false, has_ddl);	/* only for its lock */
 	raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
@@ -203,10 +210,22 @@ decide(const char *gid, bool commits)
 	propose_decision(group, row, commits, since);
 	if (is_serializable)
 		raft_guards_after_serializable(group);
+	if ((row->flags & RAFT_IN_DOUBT_DDL) != 0)
+		raft_alignment_request(group);	/* it may have been put off for this transaction */
+	raft_drain_note_decided(group);
 	error_context_stack->previous = retryable.previous; /* that of commit.c stays on top */
 }
 
 /* --- hooks --- */
+
+bool
+raft_is_decision(const Node *statement)
+{
+	const TransactionStmt *control = (const TransactionStmt *) statement;
+
+	return IsA(statement, TransactionStmt) &&
+		(control->kind == TRANS_STMT_COMMIT_PREPARED || control->kind == TRANS_STMT_ROLLBACK_PREPARED);
+}
 
 static void
 note(const TransactionStmt *statement)
@@ -222,12 +241,12 @@ raft_twophase_utility(const RaftUtility *call)
 {
 	const TransactionStmt *statement = (TransactionStmt *) call->planned->utilityStmt;
 
+	raft_twophase_check_upgrade((Node *) statement);
 	if (!IsA(statement, TransactionStmt))
 		raft_guards_before_statement(call->planned->utilityStmt);
 	else if (statement->kind == TRANS_STMT_PREPARE && IsTransactionState())
 		note(statement);
-	else if ((statement->kind == TRANS_STMT_COMMIT_PREPARED ||
-			  statement->kind == TRANS_STMT_ROLLBACK_PREPARED) && raft_twophase_is_replicated())
+	else if (raft_is_decision((Node *) statement) && raft_twophase_is_replicated())
 	{
 		PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL, name_of(statement));
 		note(statement);

@@ -17,6 +17,16 @@
 
 extern const RaftGroupPart raft_twophase_part;
 extern const RaftTwoPhaseHooks raft_twophase_callbacks;
+extern const RaftInDoubtHooks raft_in_doubt_callbacks;
+
+/* Returns true for COMMIT PREPARED and ROLLBACK PREPARED. */
+extern bool raft_is_decision(const Node *statement);
+
+/*
+ * Raises ERROR 55006 if dropping this table of raft_pg, or for InvalidOid the extension, would lose
+ * prepared transactions.
+ */
+extern void raft_twophase_check_drop(Oid table);
 
 /*
  * The utility handler.  It notes the three statements of two-phase commit, and in a replicated

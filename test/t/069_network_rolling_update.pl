@@ -20,7 +20,8 @@ my $cluster  = RaftDatabases->new(
 	simplified => 1,
 	nodes      => [qw(a b c w)],
 	settings   => {
-		'raft_pg.max_log_size' => '16MB',
+		max_prepared_transactions => 1,
+		'raft_pg.max_log_size'    => '16MB',
 		map { ("raft_pg.$_" => '60s') } qw(connect_timeout drain_timeout wait_timeout) });
 my @data        = qw(a b c);
 my @shop        = (dbname => 'shop');
@@ -202,6 +203,9 @@ like(
 	'the update is refused after a member has gone back');
 start_with('c', $new);
 all_run();
+$cluster->execute('b', q{BEGIN; PREPARE TRANSACTION 'open'});
+like(refusal('b', $update), qr/^55006/, 'the update is refused while a transaction is prepared');
+$cluster->execute('b', q{ROLLBACK PREPARED 'open'});
 like(refusal('c', $update),          qr/^25006/, 'a follower refuses the update');
 like(refusal('b', "BEGIN; $update"), qr/^25001/, 'the update is refused in a transaction block');
 like(

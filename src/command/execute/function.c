@@ -22,6 +22,7 @@
 #include "commands/trigger.h"
 #include "parser/parse_func.h"
 #include "pgstat.h"
+#include "replication/order/twophase_hooks.h"
 #include "storage/lock.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
@@ -188,9 +189,10 @@ raft_call_execute(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry)
 
 	/*
 	 * Release the command's session-level advisory locks, which would survive the end of the
-	 * transaction, even a rollback.
+	 * transaction, even a rollback.  But we cannot tell them from those of prepared transactions.
 	 */
-	LockReleaseSession(USER_LOCKMETHOD);
+	if (!raft_twophase_hooks->applier_keeps_locks())
+		LockReleaseSession(USER_LOCKMETHOD);
 	raft_become_self(&self);
 
 	MemoryContextSwitchTo(old_context);

@@ -37,6 +37,7 @@
 #include "commands/seclabel.h"
 #include "executor/spi.h"
 #include "replication/order/position.h"
+#include "replication/order/twophase_hooks.h"
 #include "replication/writeset/replicated_tables.h"
 #include "server/group/status.h"
 #include "server/tables/applied.h"
@@ -109,6 +110,8 @@ void
 raft_upgrade_confirm(bool is_upgraded)
 {
 	RaftApplied applied;
+
+	raft_in_doubt_hooks->release_holders(); /* we are about to lock all tables */
 
 	/*
 	 * pg_upgrade loses the capture triggers, because pg_dump leaves out internal triggers.  Create
@@ -233,7 +236,7 @@ raft_upgrade_refuse_ddl(void)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("cannot commit DDL before the members of the Raft group have the same OIDs again"),
 			 errdetail("pg_upgrade has changed those of a member.  The leader is about to align them."),
-			 errhint("Retry the transaction in a moment.")));
+			 errhint("Retry the transaction in a moment, or when no prepared transaction has DDL.")));
 }
 
 bool
@@ -244,7 +247,7 @@ raft_alignment_is_due(RaftGroup *group)
 	if (raft_group_role(group) != RAFT_LEADER)
 		return false;
 	members = survey_members(group);
-	return !members.are_aligned && members.other_name == NULL;
+	return !members.are_aligned && members.other_name == NULL && !raft_in_doubt_hooks->has_ddl();
 }
 
 bool
@@ -253,6 +256,8 @@ raft_alignment_begin(RaftGroup *group)
 	if (!raft_alignment_is_due(group))
 		return false;
 	lock_catalogs(ExclusiveLock);
+	if (raft_in_doubt_hooks->has_ddl())
+		return false;
 	aligning = GetCurrentFullTransactionId();
 	return true;
 }

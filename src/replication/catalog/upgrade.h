@@ -66,7 +66,7 @@ pg_noreturn extern void raft_upgrade_refuse_ddl(void);
 /*
  * Returns true if this node is the leader and should give all members its OIDs now: pg_upgrade has
  * changed the OIDs of some member since they were last made equal, and all members have the same
- * major version.
+ * major version.  Prepared DDL must be decided first, since its catalog rows have the old OIDs.
  */
 extern bool raft_alignment_is_due(RaftGroup *group);
 

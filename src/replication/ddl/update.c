@@ -22,6 +22,7 @@
 #include "catalog/pg_class.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "replication/order/twophase_hooks.h"
 #include "replication/snapshot/locks.h"
 #include "server/group/group.h"
 #include "server/group/status.h"
@@ -113,6 +114,7 @@ lock_for_script(RaftGroup *group)
 		Oid			in_use;
 
 		check_members(group);
+		raft_in_doubt_hooks->require_none("update raft_pg", NULL);
 
 		/* Other DDL could lock raft.indexes, for example, and then wait for our commit. */
 		raft_ddl_exclude();

@@ -19,6 +19,7 @@
 #include "util/threshold.h"
 
 const RaftTwoPhaseHooks *raft_twophase_hooks;
+const RaftInDoubtHooks *raft_in_doubt_hooks;
 
 /* Server-specific state of a session, kept beside its RaftPendingCommit. */
 typedef struct SessionInfo

@@ -44,6 +44,32 @@ typedef struct RaftTwoPhaseHooks
 	bool		(*unblock_applier) (RaftGroup *group);
 } RaftTwoPhaseHooks;
 
+/* For an operator's tasks.  These need a transaction. */
+typedef struct RaftInDoubtHooks
+{
+	/* Raises ERROR 55006, "cannot <action>", if raft.in_doubt has rows.  "hint" may be NULL. */
+	void		(*require_none) (const char *action, const char *hint);
+
+	/* Returns true if a transaction in raft.in_doubt has DDL. */
+	bool		(*has_ddl) (void);
+
+	/* Returns true if a prepared transaction, or an applier in its place, has locks in a database. */
+	bool		(*has_locks_in) (Oid database);
+
+	/* Rolls back the holders of a node that does not run.  Their transactions stay prepared. */
+	void		(*release_holders) (void);
+
+	/* Does the same, and deletes the transactions here, each with a WARNING. */
+	void		(*discard) (void);
+
+	/*
+	 * Rolls back the holders and the local prepared transactions of a database that is to be
+	 * dropped.
+	 */
+	void		(*roll_back_all) (void);
+} RaftInDoubtHooks;
+
 extern const RaftTwoPhaseHooks *raft_twophase_hooks;
+extern const RaftInDoubtHooks *raft_in_doubt_hooks;
 
 #endif							/* RAFT_ORDER_TWOPHASE_HOOKS_H */

@@ -53,7 +53,9 @@ extern void raft_transfer_end(RaftGroup *group, uint32 successor);
 
 extern const RaftGroupPart raft_drain_part;
 extern bool raft_drain_is_running(RaftGroup *group);
-extern void raft_drain_enter(void);
+extern void raft_drain_enter(bool decides);
+extern void raft_drain_note_prepared(void);
+extern void raft_drain_note_decided(RaftGroup *group);
 extern void raft_drain_leave(void);
 extern void raft_drain_await_login(Oid database, bool is_superuser);
 extern RaftTime raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now);

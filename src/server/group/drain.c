@@ -14,6 +14,9 @@
  * The groups of a server drain at the same time, and a long transaction in one of them lets new ones
  * begin in all: its client may have to use another database before it can commit.
  *
+ * A prepared transaction survives the transfer, but if its session is closed, a transaction manager
+ * may take minutes to come back for it.  So we wait briefly for its decision, and never hold that.
+ *
  * Each backend has an entry in shared memory that says since when it is in a transaction.  A
  * session writes its entry and then reads the drain's phase; the node worker writes the phase and
  * then reads the entries.  Both writes are memory barriers, so at least one side sees the other.
@@ -48,6 +51,8 @@ typedef enum Phase
 struct RaftDrain
 {
 	pg_atomic_uint32 phase;
+	pg_atomic_uint64 prepared_at;	/* raft_now() at the last PREPARE TRANSACTION */
+	pg_atomic_uint32 n_prepared;	/* an estimate of how many recent ones are undecided */
 	struct
 	{
 		char		padding[PG_CACHE_LINE_SIZE];	/* avoids false sharing between backends */
@@ -67,6 +72,7 @@ static RaftGroup *entered = NULL;
  */
 static bool was_awaited = false;
 static RaftTime last_since;		/* when that transaction began */
+static bool is_deciding;		/* the argument of raft_drain_enter() */
 
 static Size
 shmem_size(void)
@@ -80,6 +86,8 @@ shmem_init(void *memory)
 	RaftDrain  *drain = memory;
 
 	pg_atomic_init_u32(&drain->phase, PHASE_NONE);
+	pg_atomic_init_u64(&drain->prepared_at, 0);
+	pg_atomic_init_u32(&drain->n_prepared, 0);
 	for (int i = 0; i < MaxBackends; i++)
 		pg_atomic_init_u64(&drain->entries[i].since, 0);
 }
@@ -151,7 +159,7 @@ blocks_others(void)
 /*
  * Registers that this session has an open transaction, unless it has already. While a drain holds
  * new transactions back, this waits first; the caller must then check whether this node still
- * leads.
+ * leads.  "decides" is true for COMMIT PREPARED and ROLLBACK PREPARED, which do not wait.
  *
  * A held session can have advisory locks, and locks that parse analysis has taken. A long
  * transaction that needs one of them could never finish. So if a session is held only because its
@@ -160,14 +168,15 @@ blocks_others(void)
  * database, since that one may belong to the same client.
  */
 void
-raft_drain_enter(void)
+raft_drain_enter(bool decides)
 {
 	RaftGroup  *group;
 
 	if (entered != NULL || (group = raft_group_find_unlocked(MyDatabaseId)) == NULL)
 		return;
 	(void) pg_atomic_exchange_u64(MY_ENTRY(group), raft_now());
-	while (is_held(group))
+	is_deciding = decides;
+	while (!decides && is_held(group))
 	{
 		RaftTime	deadline = raft_deadline_in(LONG_TRANSACTION_MS);
 		long		timeout;
@@ -196,10 +205,33 @@ raft_drain_leave(void)
 		return;
 	last_since = pg_atomic_exchange_u64(MY_ENTRY(entered), 0);
 	was_awaited = raft_drain_is_running(entered) &&
-		raft_now() >= last_since + LONG_TRANSACTION_MS * 1000;
+		(is_deciding ? was_awaited : raft_now() >= last_since + LONG_TRANSACTION_MS * 1000);
 	if (raft_drain_is_running(entered))
 		raft_group_wake_node(entered);
 	entered = NULL;
+}
+
+/* Counts a transaction that this session has prepared.  After a pause, the count begins anew. */
+void
+raft_drain_note_prepared(void)
+{
+	RaftTime	now = raft_now();
+
+	if (entered == NULL)
+		return;
+	if (pg_atomic_exchange_u64(&entered->drain->prepared_at, now) + LONG_TRANSACTION_MS * 1000 < now)
+		pg_atomic_write_u32(&entered->drain->n_prepared, 0);
+	(void) pg_atomic_fetch_add_u32(&entered->drain->n_prepared, 1);
+}
+
+/* Takes one prepared transaction off that count. */
+void
+raft_drain_note_decided(RaftGroup *group)
+{
+	uint32		n = 1;
+
+	while (n > 0 && !pg_atomic_compare_exchange_u32(&group->drain->n_prepared, &n, n - 1))
+		continue;
 }
 
 /*
@@ -252,6 +284,7 @@ raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now)
 {
 	RaftTime	timeout = (RaftTime) raft_drain_timeout_ms * 1000;
 	RaftTime	again = PG_UINT64_MAX;
+	RaftTime	decided_by;
 	Phase		phase = PHASE_HOLDING;
 
 	if (now < began + timeout && others_await(group, now - LONG_TRANSACTION_MS * 1000))
@@ -276,6 +309,12 @@ raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now)
 		}
 		again = Min(again, expiry);
 	}
+
+	/* A session counts its prepared transaction before it clears its entry. */
+	pg_read_barrier();
+	decided_by = pg_atomic_read_u64(&group->drain->prepared_at) + Min(timeout, LONG_TRANSACTION_MS * 1000);
+	if (now < decided_by && pg_atomic_read_u32(&group->drain->n_prepared) > 0)
+		again = Min(again, decided_by);
 
 	/*
 	 * If the phase has changed, have the caller call again at once: a session may have begun a

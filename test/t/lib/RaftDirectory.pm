@@ -44,6 +44,15 @@ sub replace
 # changes only if the server is an "older" one.
 sub upgrade
 {
+	my ($node) = @_;
+
+	return Test::More::is(try_upgrade($node), '',
+		"pg_upgrade works with a member's settings in both directories");
+}
+
+# The same, but returns '', or after a failure what pg_upgrade has logged.
+sub try_upgrade
+{
 	my ($node)  = @_;
 	my $new     = $node->data_dir . '.new';
 	my $cwd     = Cwd::getcwd();
@@ -58,15 +67,21 @@ sub upgrade
 	copy($node->data_dir . "/$_", $new) foreach qw(postgresql.conf pg_hba.conf);
 	$node->stop;
 	chdir PostgreSQL::Test::Utils::tempdir();
-	command_ok(
+	my $is_done = run_log(
 		[   'pg_upgrade', '--no-sync', '-d', $node->data_dir, '-D', $new, '-b',
 			$node->config_data('--bindir'),
-			'-s', $node->host, '-p', $node->port, '-P', $node->port ],
-		"pg_upgrade works with a member's settings in both directories");
+			'-s', $node->host, '-p', $node->port, '-P', $node->port ]);
 	chdir $cwd;
+	if (!$is_done)
+	{
+		my @logs = map { slurp_file($_) } glob "$new/pg_upgrade_output.d/*/log/*";
+
+		system_or_bail('rm', '-r', $new);
+		return "failed: @logs";
+	}
 	replace($node, $new);
 	delete $node->{_install_path};
-	return;
+	return '';
 }
 
 # Moves the original directory back after replace().

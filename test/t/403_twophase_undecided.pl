@@ -1,0 +1,135 @@
+# An undecided transaction does not stop the group: switchovers, a leader without room for it,
+# repairs and commands.  raft_check() reports it, and a slot delivers it once.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftClock;
+use RaftShorthand qw(error everywhere log_of);
+use RaftSlots;
+use Test::More;
+use Time::HiRes qw(time);
+
+# With this timeout, a drain that holds the wrong statement never ends.
+my $cluster =
+  RaftSlots->new(settings => { max_prepared_transactions => 5, 'raft_pg.drain_timeout' => '1h' });
+my $clock = RaftClock->new;
+my $items = q{SELECT string_agg(id::text, ' ' ORDER BY id) FROM item};
+
+$cluster->node('b')->append_conf('postgresql.conf', 'max_prepared_transactions = 0');
+$clock->run(sub { $cluster->start });
+$cluster->lead('a');
+$cluster->set_apply;
+$cluster->define('CREATE TABLE other (id int); CREATE TABLE altered (id int)');
+$cluster->create_slot('changes');
+
+sub prepare
+{
+	my ($name, $gid, $sql) = @_;
+	return $cluster->execute($name, "BEGIN; $sql; PREPARE TRANSACTION '$gid'");
+}
+
+# A test: once this node takes writes, the statement waits for a lock.
+sub waits
+{
+	my ($name, $sql, $test) = @_;
+
+	$cluster->on_leader('INSERT INTO other VALUES (0)');
+	return like(error($name, "SET lock_timeout = '20ms'; $sql"), qr/^55P03/, $test);
+}
+
+# --- a switchover ---
+
+my ($long, $manager) = map { $cluster->client('a', ordinary => 1) } 1, 2;
+my $operator = $cluster->client('a', dbname => 'postgres');
+
+prepare(a => rows => 'INSERT INTO item VALUES (2); SELECT pg_advisory_xact_lock(7)');
+prepare(a => ddl  => 'ALTER TABLE altered ADD word text; CREATE TABLE created ()');
+$long->run('BEGIN; INSERT INTO item VALUES (3)');
+$manager->run('BEGIN; INSERT INTO item VALUES (1)');
+$operator->send_query(q{SELECT raft_transfer_leadership('b')});
+$manager->run('SELECT pg_sleep(1)', q{PREPARE TRANSACTION 'drained'});
+is($manager->errors(q{COMMIT PREPARED 'drained'}), '', 'a drain lets COMMIT PREPARED pass');
+
+my $before = time;
+
+$long->run(q{PREPARE TRANSACTION 'late'});
+is(RaftClient::code_of($operator->answer), '',
+	'undecided transactions do not prevent a switchover');
+cmp_ok(time - $before, '>', 0.39, 'a drain leaves time to decide a transaction just prepared');
+$_->close foreach $long, $manager, $operator;
+$cluster->lead('b');
+
+# --- a leader without room ---
+
+is(error(b => 'INSERT INTO other VALUES (1)'), '', 'a leader without room writes other tables');
+like(log_of('b'), qr/"rows": "max_prepared_transactions" \(0\)/, 'its log names the setting');
+is($cluster->value(b => $items), 1, 'a leader without room shows no prepared rows');
+waits(b => $_, "on a leader without room, $_ waits")
+  foreach 'INSERT INTO item VALUES (2)', q{COPY item FROM PROGRAM 'echo 2'}, 'TRUNCATE item',
+  'TABLE altered', 'CREATE TABLE created ()';
+ok($cluster->propose(b => 'command'), 'a leader without room applies commands');
+waits(
+	b => 'SELECT pg_advisory_lock(7)',
+	'the advisory lock of a prepared transaction outlasts them');
+$cluster->execute(
+	b => q{SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
+	WHERE backend_type = 'raft_pg applier' AND datname = 'app'});
+$cluster->lead('b');
+waits(b => 'INSERT INTO item VALUES (2)', 'a new applier takes the locks that the last one kept');
+like(
+	$cluster->in_main(b => 'DROP DATABASE app WITH (FORCE)'),
+	qr/^55006.*prepared transactions/,
+	'a leader without room refuses DROP DATABASE');
+
+my $check = q{SELECT string_agg(object, ' ' ORDER BY object) FROM raft_check()
+	WHERE problem = 'prepared transaction' OR node = 'c' AND problem = 'setting'};
+
+$clock->set(-3600);
+$cluster->becomes(['c'], $check, 'max_prepared_transactions',
+	'raft_check() reports the differing setting, but no young transaction');
+$clock->set(60);
+$cluster->becomes(
+	['c'], $check,
+	'ddl late max_prepared_transactions rows',
+	'raft_check() reports each old transaction once');
+is($cluster->changes(get => 'changes'), 1,  'a slot delivers no undecided transaction');
+is(error(b => 'SELECT raft_repair()'),  '', 'a leader without room is repaired');
+$cluster->lead('b');
+waits(b => 'INSERT INTO item VALUES (2)', 'it keeps the locks again after the repair');
+is(error(b => $_), '', "a leader without room executes $_")
+  foreach q{COMMIT PREPARED 'ddl'}, q{ROLLBACK PREPARED 'late'}, q{COMMIT PREPARED 'rows'};
+is( error(
+		b =>
+		  'SELECT pg_advisory_xact_lock(7); INSERT INTO item VALUES (4); ALTER TABLE altered DROP word'
+	),
+	'',
+	'the decisions release the locks that the applier has kept');
+
+# --- slots, repairs and commands, with holders ---
+
+$cluster->lead('a');
+prepare(a => "t$_", "INSERT INTO item VALUES ($_)") foreach 5 .. 7;
+$cluster->execute(a => q{COMMIT PREPARED 't6'});
+is($cluster->changes(peek => 'changes'), '2 4 6', 'a slot delivers transactions at their commits');
+$cluster->halt('a');
+$cluster->start_again('a');
+$cluster->lead('c');
+$cluster->execute(c => q{COMMIT PREPARED 't5'});
+is($cluster->changes(get => 'changes'), '2 4 6 5', 'after a failover, a slot delivers each once');
+
+is(error(a => 'SELECT raft_repair()'), '', 'a follower is repaired from a node with holders');
+is(error(c => 'SELECT raft_repair()'), '', 'a leader with holders is repaired');
+$cluster->lead('c');
+waits(c => 'INSERT INTO item VALUES (7)', 'a repaired leader protects prepared rows');
+prepare(c => locker => 'LOCK commands');
+ok($cluster->propose(c => 'blocked'),
+	'a prepared lock on a command table does not stop the applier');
+waits(c => 'TABLE commands', 'the transaction has that lock again afterwards');
+$cluster->execute(c => "COMMIT PREPARED '$_'") foreach qw(locker t7);
+is(everywhere($items) . $cluster->differences('c'),
+	'1 2 4 5 6 7', 'all nodes have what was committed');
+
+done_testing();

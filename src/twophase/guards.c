@@ -3,8 +3,9 @@
  * guards.c
  *	  Protects the rows that a prepared transaction may have locked on an earlier leader.
  *
- * PostgreSQL keeps row locks in the tuples, and has no list of them.  A new holder gets those of the
- * rows that it changes.  For all others, and for predicate locks, it takes a "guard" on the table.
+ * PostgreSQL keeps row locks in the tuples, and has no list of them.  A new holder gets those of
+ * the rows that it changes.  For all others, and for predicate locks, it takes a "guard" on the
+ * table.
  *
  * A guard is an object lock in ShareLock mode, so guards do not conflict with each other, as real
  * table locks would.  A session passes a guard by taking and releasing a conflicting lock.  It need
@@ -114,9 +115,10 @@ add_for_lock(List *guards, int flags, Oid table, LOCKMODE mode)
 /*
  * Returns true if the client may have updated a row of this table that the holder has not updated.
  *
- * A write set leaves out an update that changes nothing, and has a deletion and an insertion for one
- * that changes a key.  The first row would not be locked, and who waits for the second would find it
- * gone.  That also holds for a row that has left its partition, which PostgreSQL counts as deleted.
+ * A write set leaves out an update that changes nothing, and has a deletion and an insertion for
+ * one that changes a key.  The first row would not be locked, and who waits for the second would
+ * find it gone.  That also holds for a row that has left its partition, which PostgreSQL counts as
+ * deleted.
  */
 static bool
 lacks_updates(int flags, const RaftWrittenTable *table)
@@ -272,7 +274,8 @@ raft_guards_after_serializable(RaftGroup *group)
 	uint64		xid = U64FromFullTransactionId(GetTopFullTransactionId());
 	uint64		old = 0;
 
-	while (old < xid && !pg_atomic_compare_exchange_u64(&group->twophase->serializable_after, &old, xid))
+	while (old < xid && !pg_atomic_compare_exchange_u64(&group->twophase->serializable_after, &old,
+														xid))
 		continue;
 }
 

@@ -7,9 +7,9 @@
  * still there.  But its locks go, so the write fence must be raised, and every stored transaction
  * must have its locks again before the fence is lifted.
  *
- * If no holder can be made, for whatever reason, the applier keeps the transaction's locks itself, as
- * session locks, with guards on all tables that it has written.  PostgreSQL releases those when a
- * transaction of the applier aborts, so we raise the fence before that, too.
+ * If no holder can be made, for whatever reason, the applier keeps the transaction's locks itself,
+ * as session locks, with guards on all tables that it has written.  PostgreSQL releases those when
+ * a transaction of the applier aborts, so we raise the fence before that, too.
  *
  *-------------------------------------------------------------------------
  */
@@ -287,7 +287,8 @@ row_is_taken(HeapTupleHeader row)
 	if (!is_restoring || HEAP_XMAX_IS_LOCKED_ONLY(row->t_infomask))
 		return false;
 	xid = HeapTupleHeaderGetUpdateXid(row);
-	return TransactionIdIsInProgress(xid) && BackendXidGetPid(SubTransGetTopmostTransaction(xid)) == 0;
+	return TransactionIdIsInProgress(xid) &&
+		BackendXidGetPid(SubTransGetTopmostTransaction(xid)) == 0;
 }
 
 /* Makes a holder: takes the transaction's locks, applies it, adds guards, and prepares it. */
@@ -304,7 +305,8 @@ restore(const char *gid)
 	if (list_length(raft_prepared_xacts()) >= max_prepared_xacts)
 		ereport(ERROR,
 				(errcode(ERRCODE_OUT_OF_MEMORY),
-				 errmsg("\"max_prepared_transactions\" (%d) leaves no room for it", max_prepared_xacts)));
+				 errmsg("\"max_prepared_transactions\" (%d) leaves no room for it",
+						max_prepared_xacts)));
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_force_write_counts();
 	raft_stack_extend(true);

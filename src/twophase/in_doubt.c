@@ -89,7 +89,8 @@ look_up(const char *gid, int part, bool deletes)
 	HeapTuple	tuple;
 	RaftInDoubt *row;
 
-	ScanKeyInit(&keys[0], COLUMN_GID + 1, BTEqualStrategyNumber, F_TEXTEQ, CStringGetTextDatum(gid));
+	ScanKeyInit(&keys[0], COLUMN_GID + 1, BTEqualStrategyNumber, F_TEXTEQ,
+				CStringGetTextDatum(gid));
 	ScanKeyInit(&keys[1], COLUMN_PART + 1, BTEqualStrategyNumber, F_INT4EQ, Int32GetDatum(part));
 	tuple = raft_table_lookup(table, keys, lengthof(keys));
 	row = tuple == NULL ? NULL : read_row(table, tuple);

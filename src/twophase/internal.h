@@ -68,8 +68,8 @@ extern RaftInDoubt *raft_in_doubt_find(const char *gid);
 extern List *raft_in_doubt_list(void);
 
 /*
- * Deletes a row and returns it, or returns NULL.  Its values can be read until the transaction ends.
- * TOAST needs an active snapshot.
+ * Deletes a row and returns it, or returns NULL.  Its values can be read until the transaction
+ * ends.  TOAST needs an active snapshot.
  */
 extern RaftInDoubt *raft_in_doubt_take(const char *gid, int part);
 
@@ -88,7 +88,9 @@ extern void raft_twophase_encode_decision(StringInfo out, const char *gid, bool 
 /* Returns the gid that an entry commits or rolls back, or NULL for any other entry. */
 extern const char *raft_twophase_decided_gid(const RaftEntry *entry);
 
-/* Applies the stored changes of a transaction, and deletes its rows.  Returns false if it has none. */
+/*
+ * Applies the stored changes of a transaction, and deletes its rows.  Returns false if it has none.
+ */
 extern bool raft_twophase_apply_stored(RaftBatchRun *run, const char *gid);
 
 /* Implements RaftTwoPhaseHooks.apply.  Raises ERROR 55R02 for a decision without a transaction. */
@@ -144,7 +146,8 @@ extern int	raft_guards_flags(void);
 
 /*
  * Returns the guards, as RaftHeldLocks, for a transaction with these flags, locks and tables.  The
- * caller must hold those locks.  "is_applied" says that the current transaction has made its changes.
+ * caller must hold those locks.  "is_applied" says that the current transaction has made its
+ * changes.
  */
 extern List *raft_guards_choose(int flags, const List *locks, const List *tables, bool is_applied);
 
@@ -201,7 +204,9 @@ extern bool raft_twophase_is_replicated(void);
 /* Returns the tag of the lock by which this server's sessions take turns with a gid. */
 extern LOCKTAG raft_gid_lock_tag(const char *gid);
 
-/* Returns the tag that a session locks in RowExclusiveLock mode while PostgreSQL prepares a holder. */
+/*
+ * Returns the tag that a session locks in RowExclusiveLock mode while PostgreSQL prepares a holder.
+ */
 extern LOCKTAG raft_preparing_lock_tag(void);
 
 /*

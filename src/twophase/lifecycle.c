@@ -21,7 +21,8 @@
 static Oid
 table_oid(void)
 {
-	Oid			oid = get_relname_relid(raft_in_doubt_table.name, get_namespace_oid(RAFT_SCHEMA, true));
+	Oid			oid = get_relname_relid(raft_in_doubt_table.name,
+										get_namespace_oid(RAFT_SCHEMA, true));
 
 	return OidIsValid(oid) && raft_is_extension_member(RelationRelationId, oid) ? oid : InvalidOid;
 }
@@ -43,7 +44,8 @@ require_none(const char *action, const char *hint)
 				 errmsg("cannot %s while the database has prepared transactions", action),
 				 errdetail("It has %d, such as \"%s\".", list_length(rows),
 						   ((RaftInDoubt *) linitial(rows))->gid),
-				 errhint("%s", hint != NULL ? hint : "Commit them or roll them back: see pg_prepared_xacts.")));
+				 errhint("%s", hint != NULL ?
+						 hint : "Commit them or roll them back: see pg_prepared_xacts.")));
 }
 
 static bool

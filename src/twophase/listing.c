@@ -54,7 +54,10 @@ read_row(Datum row, TupleDesc descriptor)
 	return prepared;
 }
 
-/* twophase.c shows its list only through a set-returning function, which we call as the executor does. */
+/*
+ * twophase.c shows its list only through a set-returning function, which we call as the executor
+ * does.
+ */
 List *
 raft_prepared_xacts(void)
 {
@@ -126,8 +129,8 @@ show(FunctionCallInfo fcinfo, const RaftPreparedXact *prepared)
 }
 
 /*
- * Replaces pg_prepared_xact().  Returns the group's transactions, with the xid of the holder or null,
- * and then the server's other ones.
+ * Replaces pg_prepared_xact().  Returns the group's transactions, with the xid of the holder or
+ * null, and then the server's other ones.
  */
 Datum
 raft_sql_prepared_xact(PG_FUNCTION_ARGS)
@@ -153,7 +156,8 @@ raft_sql_prepared_xact(PG_FUNCTION_ARGS)
 	}
 	foreach_ptr(const RaftPreparedXact, prepared, raft_prepared_xacts())
 	{
-		if (prepared->database != MyDatabaseId || !list_member(gids, makeString(pstrdup(prepared->gid))))
+		if (prepared->database != MyDatabaseId ||
+			!list_member(gids, makeString(pstrdup(prepared->gid))))
 			show(fcinfo, prepared);
 	}
 	return (Datum) 0;

@@ -4,8 +4,8 @@
  *	  Describes the heavyweight locks of a transaction, so that a later leader can take them.
  *
  * A RAFT_SEGMENT_LOCKS is a series of records, each of which begins with a RecordKind.  A lock
- * continues with whether it belongs to the database (1 byte), its mode (1), and fields 2 to 4 of its
- * LOCKTAG (4, 4, 2).  A table continues with its OID (4) and the number of updates (8).
+ * continues with whether it belongs to the database (1 byte), its mode (1), and fields 2 to 4 of
+ * its LOCKTAG (4, 4, 2).  A table continues with its OID (4) and the number of updates (8).
  *
  *-------------------------------------------------------------------------
  */
@@ -95,7 +95,8 @@ raft_held_locks_release_catalogs(void)
 	{
 		while (lock->tag.locktag_type == LOCKTAG_RELATION &&
 			   IsCatalogRelationOid(lock->tag.locktag_field2) &&
-			   raft_lock_is_held(&lock->tag, lock->mode) && LockRelease(&lock->tag, lock->mode, false))
+			   raft_lock_is_held(&lock->tag, lock->mode) &&
+			   LockRelease(&lock->tag, lock->mode, false))
 			continue;
 	}
 }

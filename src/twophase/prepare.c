@@ -5,7 +5,8 @@
  *
  * At XACT_EVENT_PRE_PREPARE, the session makes the checks that PrepareTransaction() would make
  * afterwards, and proposes an entry as COMMIT does.  Each applier, ours included, stores that in
- * raft.in_doubt.  The transaction deletes those rows, and PostgreSQL prepares it: it is now a holder.
+ * raft.in_doubt.  The transaction deletes those rows, and PostgreSQL prepares it: it is now a
+ * holder.
  *
  * If it aborts after it has proposed the entry, the write fence is raised, and the applier makes a
  * holder in its place.
@@ -98,7 +99,8 @@ static void
 check_as_postgres(const char *gid)
 {
 	PreCommit_on_commit_actions();
-	refuse_if((MyXactFlags & XACT_FLAGS_ACCESSEDTEMPNAMESPACE) != 0, "operated on temporary objects");
+	refuse_if((MyXactFlags & XACT_FLAGS_ACCESSEDTEMPNAMESPACE) != 0,
+			  "operated on temporary objects");
 	refuse_if(XactHasExportedSnapshots(), "exported snapshots");
 
 	/* In these two cases, MarkAsPreparing() only raises its error. */
@@ -118,7 +120,8 @@ check_restorable(void)
 	foreach_oid(table, raft_written_relations())
 	{
 		refuse_if(table == SubscriptionRelationId, "changed a subscription");
-		refuse_if(raft_table_is_replicated(table), "changed settings, databases or origins of the group");
+		refuse_if(raft_table_is_replicated(table),
+				  "changed settings, databases or origins of the group");
 	}
 }
 
@@ -199,7 +202,8 @@ encode(const char *gid)
 								 (raft_changes_definitions() ? RAFT_IN_DOUBT_DDL : 0) |
 								 (raft_catalog_needs_entry() ? RAFT_IN_DOUBT_FILES : 0));
 	(void) raft_commit_encode(entry, raft_catalog_changes());
-	refuse_if(raft_prepared_request_id() != NULL, "changed roles or databases of another Raft group");
+	refuse_if(raft_prepared_request_id() != NULL,
+			  "changed roles or databases of another Raft group");
 	locks = raft_held_locks();
 	raft_held_locks_encode(&entry->data, locks);
 	raft_chunks_finish();
@@ -207,9 +211,9 @@ encode(const char *gid)
 }
 
 /*
- * Turns the current transaction, which the applier has stored, into what a holder must be.  In place of
- * the commit locks, another lock keeps a Raft snapshot away until it is prepared.  They cannot become
- * session locks themselves: PostPrepare_Locks() expects none on the fast path.
+ * Turns the current transaction, which the applier has stored, into what a holder must be.  In
+ * place of the commit locks, another lock keeps a Raft snapshot away until it is prepared.  They
+ * cannot become session locks themselves: PostPrepare_Locks() expects none on the fast path.
  */
 static void
 become_holder(const char *gid, const List *locks)

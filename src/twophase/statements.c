@@ -34,7 +34,9 @@
 #include "util/pg_private.h"
 #include "utils/snapmgr.h"
 
-/* The statement that ends the current transaction, in TopTransactionContext; NULL = none of ours. */
+/*
+ * The statement that ends the current transaction, in TopTransactionContext; NULL = none of ours.
+ */
 static TransactionStmt *noted = NULL;
 
 /* True while an error leaves the transaction prepared, for all that we know. */
@@ -108,8 +110,8 @@ check_may_decide(const char *gid, const RaftInDoubt *row)
 }
 
 /*
- * Does what follows a commit with DDL or new files, and what the holder could not do in advance.  It
- * would have kept the only row of raft.defined locked.
+ * Does what follows a commit with DDL or new files, and what the holder could not do in advance.
+ * It would have kept the only row of raft.defined locked.
  */
 static void
 after_ddl(RaftGroup *group, const RaftInDoubt *row, RaftIndex index)
@@ -204,7 +206,8 @@ decide(const char *gid, bool commits)
 	group = raft_group_require_data(name_of(noted));
 	row = find_on_leader(group, gid, &since);
 	check_may_decide(gid, row);
-	is_serializable = commits && !row->is_original && (row->flags & RAFT_IN_DOUBT_SERIALIZABLE) != 0;
+	is_serializable = commits && !row->is_original &&
+		(row->flags & RAFT_IN_DOUBT_SERIALIZABLE) != 0;
 	if (is_serializable)
 		raft_guards_before_serializable();
 	propose_decision(group, row, commits, since);
@@ -224,7 +227,8 @@ raft_is_decision(const Node *statement)
 	const TransactionStmt *control = (const TransactionStmt *) statement;
 
 	return IsA(statement, TransactionStmt) &&
-		(control->kind == TRANS_STMT_COMMIT_PREPARED || control->kind == TRANS_STMT_ROLLBACK_PREPARED);
+		(control->kind == TRANS_STMT_COMMIT_PREPARED ||
+		 control->kind == TRANS_STMT_ROLLBACK_PREPARED);
 }
 
 static void

@@ -1051,7 +1051,8 @@ static inline List *
 add_row_exclusive(List *relations, const LOCKTAG *tag, LOCKMASK modes)
 {
 	return (modes & LOCKBIT_ON(RowExclusiveLock)) != 0 && tag->locktag_type == LOCKTAG_RELATION &&
-		tag->locktag_field1 == MyDatabaseId ? lappend_oid(relations, tag->locktag_field2) : relations;
+		tag->locktag_field1 == MyDatabaseId ?
+		lappend_oid(relations, tag->locktag_field2) : relations;
 }
 
 List *

@@ -271,7 +271,8 @@ extern void raft_watch_startup_packets(void);
 
 /*
  * Calls "visit" at least once for each object on which this process has heavyweight locks, with the
- * result of its previous call, and returns the last one.  It runs under an LWLock; "modes" can be 0.
+ * result of its previous call, and returns the last one.  It runs under an LWLock; "modes" can be
+ * 0.
  */
 typedef List *(*RaftLockVisitor) (List *result, const LOCKTAG *tag, LOCKMASK modes);
 extern List *raft_visit_own_locks(RaftLockVisitor visit);

@@ -40,7 +40,9 @@ typedef struct RaftSelf
 extern void raft_become_user(Oid user, RaftConfinement confinement, RaftSelf *self);
 extern void raft_become_self(const RaftSelf *self);
 
-/* Ends a worker's transaction by preparing it under this identifier, with this role as its owner. */
+/*
+ * Ends a worker's transaction by preparing it under this identifier, with this role as its owner.
+ */
 extern void raft_prepare_as_user(Oid user, const char *gid);
 
 /* Sets the user that pg_stat_activity shows for a process that will never have a database. */

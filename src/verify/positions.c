@@ -65,7 +65,8 @@ has_taken_effect(const RaftPositions *positions, RaftIndex index, const RaftSegm
 /*
  * Records the positions of sequences that one transaction's entry contains.  This is a callback of
  * raft_log_visit().  We do not read the chunks of a large transaction, which may have positions
- * too, so such a transaction makes all positions up to its index unreliable.  So does a prepared one.
+ * too, so such a transaction makes all positions up to its index unreliable.  So does a prepared
+ * one.
  */
 static void
 visit(void *arg, RaftIndex index, const RaftEntry *entry)

@@ -229,7 +229,8 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	raft_applied_store(stored, &run->applied);
 	if (n == 1 && !raft_is_command(last))
 		events = run->events;
-	raft_feed_hooks.mark(run->batch->first, run->applied.index, events, GetTopTransactionId(), true);
+	raft_feed_hooks.mark(run->batch->first, run->applied.index, events, GetTopTransactionId(),
+						 true);
 }
 
 /*

@@ -445,7 +445,8 @@ end_blockers(RaftGroup *group, Watch *watch, const RaftLockWait *wait, Reason re
 /*
  * Returns true if the process waits for the applier, that is, if it waits in COMMIT or at the write
  * fence (raft_order_is_waiting()), or is blocked by such a session through a chain of at most
- * "depth" lock waits.  On the leader, the decision of a prepared transaction needs the applier, too.
+ * "depth" lock waits.  On the leader, the decision of a prepared transaction needs the applier,
+ * too.
  */
 static bool
 waits_in_commit_order(RaftGroup *group, int pid, int depth)

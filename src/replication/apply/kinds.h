@@ -159,7 +159,7 @@ typedef struct RaftSegments
 {
 	const RaftEntry *entry;
 	Size		offset;
-	struct RaftChunkReader *chunks;	/* reads the chunks; NULL until the entry refers to any */
+	struct RaftChunkReader *chunks; /* reads the chunks; NULL until the entry refers to any */
 	char	   *rows;			/* data of the segment returned last, if it was read from chunks
 								 * and is to be freed when the next segment is read; else NULL */
 
@@ -182,7 +182,8 @@ extern bool raft_segments_next(RaftBatchRun *run, RaftSegments *segments, RaftSe
 extern void raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index);
 
 /* Applies a RAFT_SEGMENT_SEQUENCE or RAFT_SEGMENT_NEXT_XID of this entry. */
-extern void raft_counter_apply(RaftBatchRun *run, const RaftEntry *entry, const RaftSegment *segment);
+extern void raft_counter_apply(RaftBatchRun *run, const RaftEntry *entry,
+							   const RaftSegment *segment);
 
 /*
  * Applies the entry of a replicated transaction, or only records it as skipped if raft_skip() has

@@ -18,9 +18,9 @@
  *
  * Other sessions thus see the changes only when they can no longer be lost.  Between steps 2 and 5,
  * an error keeps its SQLSTATE only if the entry will never take effect.  Any other error, whether
- * raft_pg's or PostgreSQL's, ends the session with SQLSTATE 08007
- * (transaction_resolution_unknown).  The transaction is then rolled back locally, and if its entry is
- * committed after all, the applier executes it.
+ * raft_pg's or PostgreSQL's, ends the session with SQLSTATE 08007 (transaction_resolution_unknown).
+ * The transaction is then rolled back locally, and if its entry is committed after all, the applier
+ * executes it.
  *
  * replication/order/order.h has the rules of the commit order, and test/sim/order tests them under
  * simulated faults.
@@ -114,9 +114,9 @@ static ErrorContextCallback unknown_outcome = {.callback = mark_outcome_unknown}
 static bool saved_exit_on_error;
 
 /*
- * Makes all errors from now on FATAL, with SQLSTATE 08007, which says that the transaction's outcome
- * is unknown, until end_unknown_outcome() is called.  On a single server, only a lost connection
- * means that.  After an ERROR, drivers and transaction managers assume a rollback.
+ * Makes all errors from now on FATAL, with SQLSTATE 08007, which says that the transaction's
+ * outcome is unknown, until end_unknown_outcome() is called.  On a single server, only a lost
+ * connection means that.  After an ERROR, drivers and transaction managers assume a rollback.
  */
 static void
 begin_unknown_outcome(void)
@@ -509,7 +509,8 @@ before_commit(void)
 	uint64		size;
 	List	   *altered_tables;
 
-	if (raft_is_applier() || (!raft_commit_has_changes() && !raft_sequence_use_exists() && !raft_repeated_exists() &&
+	if (raft_is_applier() || (!raft_commit_has_changes() && !raft_sequence_use_exists() &&
+							  !raft_repeated_exists() &&
 							  !raft_xact_request_exists() && !raft_xids_need_entry()))
 		return;
 	if (commits_without_log())

@@ -38,8 +38,8 @@ extern void raft_commit_before_statement(const Node *statement);
 
 /*
  * Does steps 1 to 4 of a commit for a statement of two-phase commit, whose kind "committer" gives.
- * Call it just before raft_commit_xact_event() gets XACT_EVENT_PRE_COMMIT or XACT_EVENT_PRE_PREPARE,
- * with a commit lock.  "has_ddl" keeps the entry out of commit groups.
+ * Call it just before raft_commit_xact_event() gets XACT_EVENT_PRE_COMMIT or
+ * XACT_EVENT_PRE_PREPARE, with a commit lock.  "has_ddl" keeps the entry out of commit groups.
  *
  * Returns the index of the entry, or of a later one in its commit group.  From then until the
  * transaction ends, interrupts are held, and any error is FATAL 08007, by a callback that stays on

@@ -270,7 +270,8 @@ raft_pending_finish(RaftCommitOrder *order, uint32_t session)
 
 	/* Once a session has made its holder, no lock keeps a Raft snapshot away. */
 	if (raft_is_left_to_applier(pending->kind))
-		order_assert(raft_pending_is_applied(order, session) || pending->state == RAFT_PENDING_COVERED);
+		order_assert(raft_pending_is_applied(order, session) ||
+					 pending->state == RAFT_PENDING_COVERED);
 	else
 	{
 		order_assert(order->committing == (int) session || pending->is_sharing);
@@ -441,7 +442,8 @@ raft_commit_order_next(const RaftCommitOrder *order)
 	for (uint32_t i = 0; i < order->end; i++)
 		if (raft_commit_order_is_next(order, i))
 			return (int) i;
-	return raft_commit_order_applier_end(order) > order->visible ? RAFT_NEXT_APPLIER : RAFT_NEXT_NONE;
+	return raft_commit_order_applier_end(order) > order->visible ?
+		RAFT_NEXT_APPLIER : RAFT_NEXT_NONE;
 }
 
 RaftIndex

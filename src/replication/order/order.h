@@ -105,8 +105,8 @@ typedef struct RaftPendingCommit
 	uint32_t	rank;			/* position of the entry in its commit group, from 0 */
 
 	/*
-	 * Set for RAFT_PENDING_PREPARE once an entry of a later term is committed: the applier must not
-	 * go beyond this index, or it would look for the holder before that exists.  0 = no limit.
+	 * Set for RAFT_PENDING_PREPARE once an entry of a later term is committed: the applier must
+	 * not go beyond this index, or it would look for the holder before that exists.  0 = no limit.
 	 */
 	RaftIndex	limit;
 } RaftPendingCommit;
@@ -196,8 +196,8 @@ extern void raft_fence_lead(RaftCommitOrder *order, RaftTerm term, RaftIndex fir
 extern void raft_fence_depose(RaftCommitOrder *order);
 
 /*
- * Raises the write fence for all transactions, because prepared transactions are about to lose their
- * locks.  The caller must be the applier, or keep that from running.
+ * Raises the write fence for all transactions, because prepared transactions are about to lose
+ * their locks.  The caller must be the applier, or keep that from running.
  */
 extern void raft_fence_raise(RaftCommitOrder *order);
 
@@ -304,10 +304,11 @@ extern int	raft_pending_next_open(const RaftCommitOrder *order, int session);
 extern bool raft_pending_try_commit(RaftCommitOrder *order, uint32_t session);
 
 /*
- * These two are for a session whose entry is left to the applier.  raft_pending_is_applied() returns
- * true once the entry is visible; the session then goes on, and calls raft_pending_finish().
- * raft_pending_is_overtaken() returns true if the session must withdraw, with an unknown outcome,
- * because the applier cannot execute the entry without those of a later term.
+ * These two are for a session whose entry is left to the applier.  raft_pending_is_applied()
+ * returns true once the entry is visible; the session then goes on, and calls
+ * raft_pending_finish().  raft_pending_is_overtaken() returns true if the session must withdraw,
+ * with an unknown outcome, because the applier cannot execute the entry without those of a later
+ * term.
  */
 extern bool raft_pending_is_applied(const RaftCommitOrder *order, uint32_t session);
 extern bool raft_pending_is_overtaken(const RaftCommitOrder *order, uint32_t session);

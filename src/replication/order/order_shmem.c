@@ -224,8 +224,8 @@ lock(RaftGroup *group)
  *
  * All sessions of a commit group are woken together when they become next, to keep the CPUs busy.
  * A session that then finds another one committing goes back to sleep.  Such blocked sessions are
- * woken only one at a time, and only when no session is committing.  Those that commit holders do not
- * block each other.
+ * woken only one at a time, and only when no session is committing.  Those that commit holders do
+ * not block each other.
  */
 static int
 choose_sleepers(RaftOrder *order, Latch *latches[RAFT_COMMIT_GROUP_MAX])
@@ -576,8 +576,9 @@ is_plain(const RaftOrder *order, const RaftEntry *entry)
 }
 
 /*
- * Returns true if two consecutive entries may share a commit group.  One that is left to the applier
- * does not join those of sessions that follow it, because it would then wait for their commits.
+ * Returns true if two consecutive entries may share a commit group.  One that is left to the
+ * applier does not join those of sessions that follow it, because it would then wait for their
+ * commits.
  */
 static bool
 may_join(const RaftOrder *order, const RaftEntry *first, const RaftEntry *second)

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * twophase_hooks.h
- *	  How the lower layers reach src/twophase.  hooks.c sets the pointer.
+ *	  How the lower layers reach src/twophase.  hooks.c sets the pointers.
  *
  *-------------------------------------------------------------------------
  */
@@ -53,7 +53,9 @@ typedef struct RaftInDoubtHooks
 	/* Returns true if a transaction in raft.in_doubt has DDL. */
 	bool		(*has_ddl) (void);
 
-	/* Returns true if a prepared transaction, or an applier in its place, has locks in a database. */
+	/*
+	 * Returns true if a prepared transaction, or an applier in its place, has locks in a database.
+	 */
 	bool		(*has_locks_in) (Oid database);
 
 	/* Rolls back the holders of a node that does not run.  Their transactions stay prepared. */

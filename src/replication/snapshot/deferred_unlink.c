@@ -194,8 +194,8 @@ defer_unlinks(const RaftRelFile *files, int n)
  * shared catalogs, and lists them in raft.deferred_unlinks.  If that table does not exist, waits
  * until those sessions have finished instead.
  *
- * A transaction that is being prepared always keeps its files, or each new reader would have to wait
- * for its decision.
+ * A transaction that is being prepared always keeps its files, or each new reader would have to
+ * wait for its decision.
  */
 static void
 before_commit(bool prepares)

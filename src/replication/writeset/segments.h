@@ -23,8 +23,8 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_REQUEST = 'R',
 
 	/*
-	 * The first and the last segment of PREPARE TRANSACTION, and the only one of COMMIT PREPARED or
-	 * ROLLBACK PREPARED (twophase/entries.c).
+	 * The first and the last segment of PREPARE TRANSACTION, and the only one of COMMIT PREPARED
+	 * or ROLLBACK PREPARED (twophase/entries.c).
 	 */
 	RAFT_SEGMENT_PREPARE = 'Q',
 	RAFT_SEGMENT_LOCKS = 'K',

@@ -219,7 +219,8 @@ raft_drain_note_prepared(void)
 
 	if (entered == NULL)
 		return;
-	if (pg_atomic_exchange_u64(&entered->drain->prepared_at, now) + LONG_TRANSACTION_MS * 1000 < now)
+	if (pg_atomic_exchange_u64(&entered->drain->prepared_at,
+							   now) + LONG_TRANSACTION_MS * 1000 < now)
 		pg_atomic_write_u32(&entered->drain->n_prepared, 0);
 	(void) pg_atomic_fetch_add_u32(&entered->drain->n_prepared, 1);
 }
@@ -312,7 +313,8 @@ raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now)
 
 	/* A session counts its prepared transaction before it clears its entry. */
 	pg_read_barrier();
-	decided_by = pg_atomic_read_u64(&group->drain->prepared_at) + Min(timeout, LONG_TRANSACTION_MS * 1000);
+	decided_by = pg_atomic_read_u64(&group->drain->prepared_at) + Min(timeout,
+																	  LONG_TRANSACTION_MS * 1000);
 	if (now < decided_by && pg_atomic_read_u32(&group->drain->n_prepared) > 0)
 		again = Min(again, decided_by);
 

@@ -29,8 +29,8 @@ raft_is_vacuum_full(Node *statement)
 }
 
 /*
- * Returns true for raft.in_doubt, if the server allows prepared transactions.  Each of them has a lock
- * on that table, so a rewrite would wait for their decisions, which would queue behind it.
+ * Returns true for raft.in_doubt, if the server allows prepared transactions.  Each of them has a
+ * lock on that table, so a rewrite would wait for their decisions, which would queue behind it.
  */
 static bool
 stores_prepared(Oid table, Oid log)
@@ -40,8 +40,8 @@ stores_prepared(Oid table, Oid log)
 
 /*
  * Returns a list of VacuumRelation for all tables and materialized views of the database, except
- * the log, raft.in_doubt and other sessions' temporary tables.  As in VACUUM, those that the current
- * user may not vacuum are skipped with a WARNING.
+ * the log, raft.in_doubt and other sessions' temporary tables.  As in VACUUM, those that the
+ * current user may not vacuum are skipped with a WARNING.
  */
 static List *
 all_tables_without(Oid log)
@@ -63,8 +63,8 @@ all_tables_without(Oid log)
 }
 
 /*
- * Returns the list "named" of VacuumRelation without the table "log" and raft.in_doubt, with a WARNING
- * for each that was in it.
+ * Returns the list "named" of VacuumRelation without the table "log" and raft.in_doubt, with a
+ * WARNING for each that was in it.
  */
 static List *
 named_tables_without(List *named, Oid log)
@@ -73,7 +73,8 @@ named_tables_without(List *named, Oid log)
 
 	foreach_node(VacuumRelation, table, named)
 	{
-		Oid			oid = table->relation ? RangeVarGetRelid(table->relation, NoLock, true) : table->oid;
+		Oid			oid = table->relation ?
+			RangeVarGetRelid(table->relation, NoLock, true) : table->oid;
 
 		if (oid == log || stores_prepared(oid, log))
 			ereport(WARNING,

@@ -102,10 +102,15 @@ check_as_postgres(const char *gid)
 	refuse_if((MyXactFlags & XACT_FLAGS_ACCESSEDTEMPNAMESPACE) != 0,
 			  "operated on temporary objects");
 	refuse_if(XactHasExportedSnapshots(), "exported snapshots");
-
-	/* In these two cases, MarkAsPreparing() only raises its error. */
-	if (strlen(gid) >= GIDSIZE || max_prepared_xacts == 0)
-		(void) MarkAsPreparing(InvalidTransactionId, gid, 0, InvalidOid, InvalidOid);
+	if (strlen(gid) >= GIDSIZE)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("transaction identifier \"%s\" is too long", gid)));
+	if (max_prepared_xacts == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("prepared transactions are disabled"),
+				 errhint("Set \"max_prepared_transactions\" to a nonzero value on all nodes.")));
 	AtPrepare_Notify();
 	AtPrepare_RelationMap();
 }

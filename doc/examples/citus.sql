@@ -1,0 +1,169 @@
+-- Lets Citus follow the leaders of its groups, and finish what a failover has interrupted.
+-- A superuser runs this file once in each group.  See doc/concepts/citus.md.
+
+BEGIN;
+SET LOCAL citus.enable_ddl_propagation = off;
+
+CREATE SCHEMA raft_citus;       -- only for superusers: grant nothing on it
+CREATE EXTENSION dblink SCHEMA raft_citus;
+SET LOCAL search_path = pg_catalog, raft_citus, pg_temp;
+
+-- All groups, including this one.  The coordinator has the id 0.
+CREATE TABLE raft_citus.groups (
+    groupid int PRIMARY KEY,    -- as in pg_dist_node
+    hosts text NOT NULL,        -- of all members, separated by commas
+    ports text NOT NULL DEFAULT '5432');
+
+-- Executes a statement on the leader of a group, and returns its one value.  It does not wait in
+-- dblink(), which would never return from a frozen server.
+CREATE FUNCTION raft_citus.ask(target int, statement text, timeout interval = '5s') RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    link text := 'raft_citus_' || target;
+    deadline timestamptz;
+    answer text;
+BEGIN
+    IF (link = ANY (dblink_get_connections())) IS NOT TRUE THEN
+        PERFORM dblink_connect(link, format(
+            '%s host=%L port=%L dbname=%L user=%L connect_timeout=2 target_session_attrs=read-write',
+            current_setting('citus.node_conninfo'), hosts, ports, current_database(), current_user)
+            || ' options=''-c default_transaction_isolation=read\\ committed -c lock_timeout=5s''')
+        FROM groups WHERE groupid = target;
+    END IF;
+    deadline := clock_timestamp() + timeout;
+    IF dblink_send_query(link, statement) = 0 THEN
+        RAISE connection_failure USING MESSAGE = format('lost the connection to group %s', target);
+    END IF;
+    WHILE dblink_is_busy(link) = 1 LOOP
+        IF clock_timestamp() > deadline THEN
+            RAISE connection_failure USING MESSAGE = format('group %s does not answer', target);
+        END IF;
+        PERFORM pg_sleep(0.01);
+    END LOOP;
+    SELECT value INTO STRICT answer FROM dblink_get_result(link) AS (value text);
+    PERFORM FROM dblink_get_result(link) AS (value text);       -- the end of the results
+    RETURN answer;
+EXCEPTION WHEN OTHERS OR query_canceled THEN
+    PERFORM dblink_disconnect(link) WHERE link = ANY (dblink_get_connections());
+    RAISE;
+END $$;
+
+-- Fails unless a majority confirms that this node leads.  From then on, a transaction that had ended
+-- here before the call, or that ran on an earlier leader, is either visible or will never commit.
+CREATE FUNCTION raft_citus.confirm_leader() RETURNS void
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    led bigint := (SELECT term FROM raft_state() WHERE role = 'leader');
+BEGIN
+    PERFORM count(*) FROM pg_prepared_xacts;    -- waits for each COMMIT with an unknown outcome
+    PERFORM raft_barrier();                     -- fails if the transaction keeps an old snapshot
+    IF NOT EXISTS (SELECT FROM raft_state() WHERE role = 'leader' AND term = led) THEN
+        RAISE read_only_sql_transaction USING MESSAGE = 'this node does not lead its group';
+    END IF;
+END $$;
+
+-- Runs on the coordinator, and points pg_dist_node to the leader of a group.  A late call does no
+-- harm, because the caller does not say who leads: we ask the group, one call at a time.
+CREATE FUNCTION raft_citus.announce(changed int) RETURNS void
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    leader text;
+BEGIN
+    PERFORM FROM groups WHERE groupid = changed FOR UPDATE;
+    leader := ask(changed, 'SELECT conninfo FROM raft.members, raft_citus.confirm_leader() WHERE is_self');
+    PERFORM citus_update_node(nodeid, substring(leader FROM '\mhost *= *''?([^ '']+)'),
+                              coalesce(substring(leader FROM '\mport *= *''?(\d+)')::int, nodeport),
+                              force => true, lock_cooldown => 500)
+    FROM pg_dist_node WHERE groupid = changed AND noderole = 'primary';
+END $$;
+
+-- Lists what the group "origin" has prepared in the group "participant".  Citus names these
+-- transactions citus_<origin>_<process id>_<transaction number>_<connection number>.
+CREATE FUNCTION raft_citus.prepared(origin int, participant int) RETURNS SETOF text
+LANGUAGE sql SET search_path FROM CURRENT AS $$
+    SELECT unnest(ask(participant, format(
+        'SELECT array_agg(gid) FROM pg_prepared_xacts WHERE database = current_database() AND gid ^@ %L',
+        format('citus_%s_', origin)))::text[])
+$$;
+
+-- Runs in the group "origin", and decides what its sessions have left prepared in "participant".
+-- This replaces recover_prepared_transactions().  The order of the statements is what makes it safe.
+CREATE FUNCTION raft_citus.recover(origin int, participant int) RETURNS void
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    gids text[];
+BEGIN
+    IF origin <> (SELECT groupid FROM pg_dist_local_group) THEN
+        RAISE 'this is not group % of Citus', origin;
+    END IF;
+    PERFORM pg_advisory_xact_lock('groups'::regclass::int, participant);
+    gids := ARRAY(SELECT prepared(origin, participant));
+
+    -- Keep those whose transaction has ended here: its process has released its lock, or has begun
+    -- another one.  Citus's list alone would not do, since an exiting process leaves it too early.
+    gids := ARRAY(
+        SELECT gid FROM unnest(gids) AS gid
+        WHERE split_part(gid, '_', 3) NOT IN (
+                SELECT pid::text FROM pg_locks WHERE relation = 'pg_dist_transaction'::regclass
+                    AND mode = 'RowExclusiveLock' AND pid IS NOT NULL)
+           OR EXISTS (SELECT FROM get_all_active_transactions()
+                      WHERE process_id::text = split_part(gid, '_', 3)
+                          AND transaction_number::text NOT IN ('0', split_part(gid, '_', 4))));
+
+    -- Only after this does a missing row of pg_dist_transaction mean that a transaction has aborted.
+    PERFORM confirm_leader();
+    PERFORM ask(participant, format('%s PREPARED %L',
+        CASE WHEN id IN (SELECT gid FROM pg_dist_transaction) THEN 'COMMIT' ELSE 'ROLLBACK' END, id))
+    FROM prepared(origin, participant) AS id WHERE id = ANY (gids);
+
+    -- Forget the decisions that have been carried out.  The statement's snapshot precedes the list.
+    IF ask(participant, 'SELECT groupid FROM pg_dist_local_group')::int = participant THEN
+        DELETE FROM pg_dist_transaction
+        WHERE groupid = participant AND gid NOT IN (SELECT prepared(origin, participant));
+    END IF;
+END $$;
+
+-- Drops what shard moves have left behind.  Citus would take a move whose COMMIT has an unknown
+-- outcome for a failed one, and drop the new shard.  The lock keeps further moves from committing.
+CREATE FUNCTION raft_citus.clean_up() RETURNS void
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    IF EXISTS (SELECT FROM pg_dist_cleanup) THEN
+        LOCK pg_dist_cleanup IN EXCLUSIVE MODE NOWAIT;
+        PERFORM confirm_leader();
+        CALL citus_cleanup_orphaned_resources();
+    END IF;
+END $$;
+
+-- For raft_pg.on_leader_change, and for a periodic job.  Announces this group's leader, recovers the
+-- transactions between this group and each other one, and cleans up.  Each step commits by itself,
+-- and is tried even if others fail.  After the error at the end, raft_pg calls again.
+CREATE FUNCTION raft_citus.maintain(is_leader boolean = true, term bigint = NULL) RETURNS void
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    me int := (SELECT groupid FROM pg_dist_local_group);
+    step record;
+    failures text;
+BEGIN
+    IF NOT is_leader THEN
+        RETURN;
+    END IF;
+    FOR step IN
+        SELECT 1 AS phase, 0 AS target, format('announce(%s)', me) AS call
+        UNION SELECT 2, groupid, format('recover(%s, %s)', groupid, me) FROM groups
+        UNION SELECT 2, me, format('recover(%s, %s)', me, groupid) FROM groups
+        UNION SELECT 3, me, 'clean_up()'
+        ORDER BY 1, 2, 3
+    LOOP
+        BEGIN
+            PERFORM ask(step.target, 'SELECT raft_citus.' || step.call, '20s');
+        EXCEPTION WHEN OTHERS THEN
+            failures := concat_ws('; ', failures, step.call || ': ' || SQLERRM);
+        END;
+    END LOOP;
+    IF failures IS NOT NULL THEN
+        RAISE 'could not complete the maintenance of Citus' USING DETAIL = failures;
+    END IF;
+END $$;
+
+COMMIT;

@@ -1,0 +1,179 @@
+# doc/examples/citus.sql announces leaders, and never splits a transaction that it recovers.  Tables
+# and functions stand in for those of Citus, and the script does what its sessions would.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftDatabases;
+use Test::More;
+
+# as doc/concepts/citus.md says; the members must still reach followers
+$ENV{PGTARGETSESSIONATTRS} = 'read-write';
+
+my %options = (
+	database => 'postgres',
+	settings => {
+		max_prepared_transactions => 10,
+		'citus.node_conninfo'     => '',
+		search_path               => 'public, raft_citus' });
+my $coordinator = RaftDatabases->new(%options);
+my $worker      = RaftDatabases->new(%options, nodes => ['d']);
+my @groups      = ($coordinator, $worker);
+
+$_->start foreach @groups;
+
+# Returns a group's row of raft_citus.groups.
+sub row_of
+{
+	my ($id) = @_;
+	my @nodes = map { $groups[$id]->node($_) } $groups[$id]->names;
+
+	return sprintf "($id, '%s', '%s')", join(',', map { $_->host } @nodes),
+	  join(',', map { $_->port } @nodes);
+}
+
+foreach my $id (0, 1)
+{
+	$groups[$id]->on_leader(slurp_file("$FindBin::RealBin/../../doc/examples/citus.sql"));
+	$groups[$id]->define(
+		qq{CREATE TABLE item (name text);
+		SET LOCAL search_path = raft_citus;
+		INSERT INTO groups VALUES ${\ row_of(0)}, ${\ row_of(1)};
+		CREATE TABLE pg_dist_local_group AS SELECT $id AS groupid;
+		CREATE TABLE pg_dist_transaction (groupid int, gid text);
+		CREATE TABLE pg_dist_cleanup ();
+		CREATE TABLE pg_dist_node AS SELECT groupid, groupid + 1 AS nodeid, 'primary' AS noderole,
+			'nowhere' AS nodename, 1 AS nodeport FROM groups;
+		CREATE FUNCTION citus_update_node(int, text, int, force bool, lock_cooldown int) RETURNS void
+			LANGUAGE sql AS 'UPDATE pg_dist_node SET nodename = \$2, nodeport = \$3 WHERE nodeid = \$1';
+		CREATE FUNCTION get_all_active_transactions()
+			RETURNS TABLE (process_id int, transaction_number text)
+			LANGUAGE sql AS \$\$SELECT pid, substring(application_name FROM '^[0-9]+\$') FROM pg_stat_activity\$\$;
+		CREATE PROCEDURE citus_cleanup_orphaned_resources()
+			LANGUAGE sql AS 'DELETE FROM pg_dist_cleanup'});
+}
+
+my $leader  = $coordinator->wait_leader;
+my $recover = 'SELECT raft_citus.recover(0, 1)';
+my $number  = 0;
+
+# Writes a row in both groups, and prepares on the worker.  Returns the coordinator's session, which
+# has yet to commit.
+sub prepare
+{
+	my ($name, $session) = @_;
+
+	$session //= $coordinator->client($leader);
+	my $gid   = join '_', 'citus_0', $session->value('SELECT pg_backend_pid()'), ++$number, 0;
+	my $write = "BEGIN; INSERT INTO item VALUES ('$name')";
+
+	$session->value(
+		"$write; SET LOCAL application_name = $number;
+		INSERT INTO raft_citus.pg_dist_transaction VALUES (1, '$gid')");
+	$worker->execute('d', "$write; PREPARE TRANSACTION '$gid'");
+	return $session;
+}
+
+my $items = q{SELECT concat(string_agg(name, ' ' ORDER BY name), ', ',
+	(SELECT count(*) FROM pg_prepared_xacts), ' prepared') FROM item};
+
+# --- recovery ---
+
+my $session = prepare('committed');
+$session->value('COMMIT');
+prepare('aborted', $session)->value('ROLLBACK');
+prepare('running', $session);
+$coordinator->execute($leader, $recover);
+is( $worker->value('d', $items),
+	'committed, 1 prepared',
+	'recovery decides the ended transactions of a session, and leaves its running one alone');
+is($coordinator->value($leader, 'SELECT count(*) FROM raft_citus.pg_dist_transaction'),
+	0, 'recovery forgets a decision that it has carried out');
+
+my ($follower) = $coordinator->others($leader);
+like(
+	$coordinator->outcome($follower, $recover),
+	qr/^25006: this node does not lead/,
+	'a follower refuses to recover');
+like(
+	$worker->outcome('d', $recover),
+	qr/this is not group 0/,
+	'a group refuses to recover the transactions of another');
+
+my $impatient = "SET raft_pg.wait_timeout = '100ms'";
+$coordinator->pause($_) foreach $coordinator->others($leader);
+note RaftDatabases::describe($session->query("$impatient; COMMIT"));
+note $coordinator->outcome($leader, "$impatient; $recover");
+is( $worker->value('d', $items),
+	'committed, 1 prepared',
+	'recovery does not roll back while the outcome on the coordinator is unknown');
+$coordinator->resume($_) foreach $coordinator->others($leader);
+$coordinator->on_leader($recover);
+$leader = $coordinator->wait_leader;
+is( $worker->value('d', $items),
+	$coordinator->value($leader, $items),
+	'once that outcome is known, recovery gives the worker the same');
+
+# --- a failover ---
+
+$_->define('DELETE FROM item') foreach @groups;
+$coordinator->define(
+	q{INSERT INTO raft_citus.pg_dist_cleanup DEFAULT VALUES;
+	ALTER DATABASE postgres SET raft_pg.on_leader_change = 'raft_citus.maintain'});
+prepare('decided')->value('COMMIT');
+$session = prepare('undecided');
+
+my $former  = $leader;
+my $sleeper = $coordinator->client($former);
+
+# The frozen server goes last, since each connection to it would wait for a timeout.
+$coordinator->set_names($coordinator->others($former), $former);
+$_->define(
+	'DELETE FROM raft_citus.groups WHERE groupid = 0;
+	INSERT INTO raft_citus.groups VALUES ' . row_of(0)) foreach @groups;
+$sleeper->value($impatient);
+$coordinator->pause($former);
+$leader = $coordinator->wait_leader($coordinator->others($former));
+
+my $address = q{SELECT nodename || ':' || nodeport FROM raft_citus.pg_dist_node WHERE groupid = };
+$coordinator->becomes(
+	[$leader], "$address 0",
+	'127.0.0.1:' . $coordinator->node($leader)->port,
+	'a new leader announces itself');
+$worker->becomes(
+	['d'], $items,
+	'decided, 0 prepared',
+	'a new leader recovers the transactions of its predecessor');
+$coordinator->becomes(
+	[$leader], 'SELECT count(*) FROM raft_citus.pg_dist_cleanup',
+	0,         'a new leader cleans up after shard moves');
+
+# The former leader stays cut off, and so does not learn of its successor's transaction.
+prepare('later')->value('COMMIT');
+$coordinator->pause($_) foreach $coordinator->others($former);
+$sleeper->send_query($recover);
+$coordinator->resume($former);
+note RaftDatabases::describe($sleeper->answer);
+is( $worker->value('d', $items),
+	'decided, 1 prepared',
+	'a former leader that wakes from a freeze does not roll back for its successor');
+$coordinator->resume($_) foreach $coordinator->others($former);
+
+$leader = $coordinator->wait_leader;
+($follower) = $coordinator->others($leader);
+$coordinator->wait_until('a late call',
+	sub { $coordinator->outcome($follower, 'SELECT raft_citus.maintain(true, 1)') eq 'ok' });
+$leader = $coordinator->wait_leader;
+is( $coordinator->value($leader, "$address 0"),
+	'127.0.0.1:' . $coordinator->node($leader)->port,
+	'a late call on a node that does not lead announces the real leader');
+
+$worker->on_leader('SELECT raft_citus.maintain()');
+is( $coordinator->value($leader, "$address 1"),
+	'127.0.0.1:' . $worker->node('d')->port,
+	'the leader of a worker announces itself to the coordinator');
+
+done_testing();

@@ -442,8 +442,9 @@ raft_commit_order_next(const RaftCommitOrder *order)
 	for (uint32_t i = 0; i < order->end; i++)
 		if (raft_commit_order_is_next(order, i))
 			return (int) i;
-	return raft_commit_order_applier_end(order) > order->visible ?
-		RAFT_NEXT_APPLIER : RAFT_NEXT_NONE;
+	if (raft_commit_order_applier_end(order) == order->visible)
+		return RAFT_NEXT_NONE;
+	return RAFT_NEXT_APPLIER;
 }
 
 RaftIndex

@@ -177,11 +177,15 @@ run($leader, $_)
   foreach q{ALTER SYSTEM SET raft_pg.election_timeout = '100s'}, 'SELECT pg_reload_conf()';
 my $injection = RaftInjection->new($cluster, $leader);
 my $leaving   = $cluster->client($leader);
+my $writer    = $cluster->client($leader);
 $injection->set('peers_locked', 'wait');
-run($leader, q{INSERT INTO item (word) VALUES ('last')}) foreach 1 .. 2;
+
+# The stream may be held before it has passed on the acknowledgements of these.
+$writer->send_query(q{BEGIN; INSERT INTO item (word) VALUES ('last'); COMMIT;} x 2);
 ok($injection->wait_reached('peers_locked'), 'a stream locks raft.peers');
 run($leader, 'ANALYZE raft.node');    # so the stream will read that table again
 $leaving->value('SELECT raft_stop()');
+$writer->answer;
 $leaving->send_query('SELECT raft_leave()');
 $cluster->becomes([$leader], 'SELECT count(*) FROM pg_locks WHERE NOT granted',
 	1, 'raft_leave() waits for it');

@@ -125,6 +125,10 @@ belongs_to_transaction(const LOCKTAG *tag)
 static void
 check_relation_lock(Oid relation, LOCKMODE mode)
 {
+	/* A group's first change of roles locks raft.node against writers, but not readers. */
+	if (mode >= ShareLock && mode < AccessExclusiveLock &&
+		raft_table_find(relation) == &raft_node_table)
+		return;
 	if (mode >= ShareLock && (IsCatalogRelationOid(relation) || raft_table_find(relation) != NULL))
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),

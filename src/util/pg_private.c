@@ -49,6 +49,7 @@
 #include "utils/syscache.h"
 #if PG_VERSION_NUM >= 160000
 #include "utils/guc_hooks.h"
+#include "utils/wait_event.h"
 #endif
 
 /*
@@ -1021,6 +1022,13 @@ List *
 raft_visit_own_locks(RaftLockVisitor visit)
 {
 	return visit_locks(visit);
+}
+
+/* LWLockWakeup() clears lwWaiting at once, whereas the wait event stays until the process runs. */
+bool
+raft_waits_for_lwlock(const PGPROC *proc, const LWLock *lock)
+{
+	return proc->lwWaiting && proc->wait_event_info == (PG_WAIT_LWLOCK | lock->tranche);
 }
 
 /*

@@ -38,6 +38,7 @@
 #include "server/group/workers.h"
 #include "session/read_only.h"
 #include "storage/ipc.h"
+#include "util/injection_point.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
 #include "utils/json.h"
@@ -196,9 +197,9 @@ call_function(const NodeState *state)
 
 /*
  * Calls the SQL function that raft_pg.on_leader_change names, unless the setting is empty or the
- * function's last successful call already had the current value of is_leader.  Records that value
- * in shared memory after the call.  Raises an error instead of calling if the node's role or leader
- * has changed since *state was read.
+ * function already knows that this node does not lead.  A leader always calls it, since another
+ * node may have led meanwhile.  Records is_leader in shared memory after the call.  Raises an error
+ * instead of calling if the node's role or leader has changed since *state was read.
  */
 static void
 notify_function(RaftGroup *group, const NodeState *state)
@@ -206,7 +207,7 @@ notify_function(RaftGroup *group, const NodeState *state)
 	RaftNotified message = state->is_leader ? RAFT_NOTIFIED_LEADER : RAFT_NOTIFIED_NO_LEADER;
 
 	if (raft_on_leader_change == NULL || raft_on_leader_change[0] == '\0' ||
-		raft_group_notified(group) == message)
+		(!state->is_leader && raft_group_notified(group) == message))
 		return;
 
 	/*
@@ -327,6 +328,7 @@ iterate(RaftGroup *group, Progress *progress)
 	QueryCancelPending = false;
 	raft_worker_end_if_asked();
 
+	raft_injection_point("notifier_iteration");
 	read_state(group, &state);
 	PG_TRY();
 	{

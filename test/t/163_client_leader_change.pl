@@ -9,6 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use JSON::PP ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new;
@@ -90,6 +91,16 @@ ok($cluster->wait_until('the function', sub { told($next) =~ /true$/ }),
 ok($cluster->wait_until('the function', sub { told($leader) =~ /false$/ }),
 	'and on the former one');
 is($cluster->value($next, 'SELECT DISTINCT who FROM told'), 'app', 'as its owner');
+
+# --- a leader that returns before it was told anything ---
+
+my $points = RaftInjection->new($cluster, $next);
+
+$points->set('notifier_iteration', 'wait');
+$cluster->make_leader($_) foreach $leader, $next;
+$points->clear('notifier_iteration');
+ok( $cluster->wait_until('the function', sub { told($next) =~ /true true$/ }),
+	'a node that leads again is told again');
 
 # --- a function that fails, and one that does not end ---
 

@@ -7,8 +7,8 @@
  *
  * PREPARE TRANSACTION sends a RAFT_SEGMENT_PREPARE, then the segments that COMMIT would send, and
  * last a RAFT_SEGMENT_LOCKS.  The first has the flags (1 byte), the gid and the key of the owner.
- * COMMIT PREPARED and ROLLBACK PREPARED send a RAFT_SEGMENT_DECISION, which has 1 or 0 (1 byte) and
- * the gid.  Strings end with a zero byte.
+ * COMMIT PREPARED and ROLLBACK PREPARED send a RAFT_SEGMENT_DECISION, which has a RaftResolution (1
+ * byte) and the gid.  Strings end with a zero byte.
  *
  *-------------------------------------------------------------------------
  */
@@ -37,11 +37,11 @@ raft_twophase_encode_prepare(StringInfo out, const char *gid, int flags)
 }
 
 void
-raft_twophase_encode_decision(StringInfo out, const char *gid, bool commits)
+raft_twophase_encode_decision(StringInfo out, const char *gid, RaftResolution resolution)
 {
 	int			begin = raft_segment_begin(out, RAFT_SEGMENT_DECISION);
 
-	pq_sendint8(out, commits);
+	pq_sendint8(out, resolution);
 	appendBinaryStringInfo(out, gid, strlen(gid) + 1);
 	raft_segment_end(out, begin);
 }
@@ -57,17 +57,23 @@ string_at(const RaftSegment *segment, Size offset)
 	return segment->data + offset;
 }
 
+/* Returns true if the entry has a RAFT_SEGMENT_DECISION, and then sets *segment. */
+static bool
+read_decision(const RaftEntry *entry, RaftSegment *segment)
+{
+	Size		offset = 0;
+
+	return raft_is_transaction(entry->kind) && entry->size > 0 &&
+		entry->data[0] == RAFT_SEGMENT_DECISION &&
+		raft_segment_next((const char *) entry->data, entry->size, &offset, segment);
+}
+
 const char *
 raft_twophase_decided_gid(const RaftEntry *entry)
 {
 	RaftSegment segment;
-	Size		offset = 0;
 
-	if (!raft_is_transaction(entry->kind) || entry->size == 0 ||
-		entry->data[0] != RAFT_SEGMENT_DECISION)
-		return NULL;
-	(void) raft_segment_next((const char *) entry->data, entry->size, &offset, &segment);
-	return string_at(&segment, 1);
+	return read_decision(entry, &segment) ? string_at(&segment, 1) : NULL;
 }
 
 /* --- storing --- */
@@ -177,7 +183,7 @@ void
 raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first)
 {
 	const char *gid = string_at(first, 1);
-	bool		commits = first->type == RAFT_SEGMENT_DECISION && first->data[0] != 0;
+	bool		commits = first->type == RAFT_SEGMENT_DECISION && first->data[0] != RAFT_ROLLS_BACK;
 
 	if (first->type == RAFT_SEGMENT_PREPARE)
 		store(run, rest, first);
@@ -189,4 +195,22 @@ raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *fi
 		return;
 	run->events = RAFT_EVENTS_NONE;
 	raft_pressure_restart_clock();
+}
+
+/*
+ * A session stores the index of prepared DDL in raft.defined only after it has committed the holder.
+ * Later entries wait for that, so only the last one can lack it.
+ */
+void
+raft_twophase_after_session(RaftGroup *group, RaftIndex index)
+{
+	RaftLogReader *reader = raft_log_reader_create(group->log, group->log_file);
+	RaftEntry	entry;
+	RaftSegment segment;
+
+	if (raft_log_read_entry(reader, index, makeStringInfo(), &entry) &&
+		read_decision(&entry, &segment) && segment.data[0] == RAFT_COMMITS_DDL &&
+		raft_defined_latest() < index)
+		raft_defined_store(index);
+	raft_log_reader_free(reader);
 }

@@ -81,9 +81,17 @@ extern bool raft_in_doubt_delete(const char *gid);
 
 /* --- entries.c --- */
 
+/* What a decision does. */
+typedef enum RaftResolution
+{
+	RAFT_ROLLS_BACK,
+	RAFT_COMMITS,
+	RAFT_COMMITS_DDL
+} RaftResolution;
+
 /* These append a RAFT_SEGMENT_PREPARE for the current user, and a RAFT_SEGMENT_DECISION. */
 extern void raft_twophase_encode_prepare(StringInfo out, const char *gid, int flags);
-extern void raft_twophase_encode_decision(StringInfo out, const char *gid, bool commits);
+extern void raft_twophase_encode_decision(StringInfo out, const char *gid, RaftResolution resolution);
 
 /* Returns the gid that an entry commits or rolls back, or NULL for any other entry. */
 extern const char *raft_twophase_decided_gid(const RaftEntry *entry);
@@ -95,6 +103,9 @@ extern bool raft_twophase_apply_stored(RaftBatchRun *run, const char *gid);
 
 /* Implements RaftTwoPhaseHooks.apply.  Raises ERROR 55R02 for a decision without a transaction. */
 extern void raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first);
+
+/* Implements RaftTwoPhaseHooks.after_session. */
+extern void raft_twophase_after_session(RaftGroup *group, RaftIndex index);
 
 /* --- locks.c --- */
 

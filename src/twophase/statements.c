@@ -135,6 +135,8 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 {
 	RaftCommitter committer = {0, RAFT_ANY_SNAPSHOT, since, RAFT_PENDING_DECISION};
 	bool		has_ddl = commits && (row->flags & (RAFT_IN_DOUBT_DDL | RAFT_IN_DOUBT_FILES)) != 0;
+	RaftResolution resolution = !commits ? RAFT_ROLLS_BACK :
+		(row->flags & RAFT_IN_DOUBT_DDL) != 0 ? RAFT_COMMITS_DDL : RAFT_COMMITS;
 	StringInfo	entry = makeStringInfo();
 	RaftIndex	index;
 
@@ -143,11 +145,11 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 		committer.kind = RAFT_PENDING_HOLDER;
 		committer.transaction = raft_full_xid(row->holder);
 	}
-	else if (commits && (row->flags & RAFT_IN_DOUBT_DDL) != 0 && raft_upgraded_at() != 0)
+	else if (resolution == RAFT_COMMITS_DDL && raft_upgraded_at() != 0)
 		ereport(ERROR,
 				(errmsg("cannot commit DDL that was prepared during pg_upgrade of this node"),
 				 errhint("Hand the leadership to a member that is not upgraded yet, or roll it back.")));
-	raft_twophase_encode_decision(entry, row->gid, commits);
+	raft_twophase_encode_decision(entry, row->gid, resolution);
 	(void) raft_sequences_encode(entry, NIL, NIL, false, has_ddl);	/* only for its lock */
 	raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
 	index = raft_commit_propose(group, &committer, entry, has_ddl);

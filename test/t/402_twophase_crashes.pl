@@ -129,6 +129,8 @@ foreach (@statements)
 	foreach my $case (@cases)
 	{
 		my ($role, $point, $fault) = @$case;
+
+		$id += $id % 2 if $point eq 'holder_committed';    # so that the transaction has DDL
 		my $client = begin_for($statement);
 		my $name   = "$statement, $fault of the $role at $point";
 
@@ -142,6 +144,8 @@ foreach (@statements)
 			!$code                          ? $after  : !$answer->{lost}
 			  || $point eq 'commit_pending' ? $before : "$before|$after",
 			"$name: all nodes agree with what the client was told");
+		like(everywhere('TABLE raft.defined'), qr/^\d+$/, "$name: all nodes know the last DDL")
+		  if $point eq 'holder_committed';
 		like($code, qr/^08/, "$name: a transaction manager would retry")
 		  if $answer->{error} && ($statement =~ /PREPARED/ || $point ne 'commit_pending');
 	}

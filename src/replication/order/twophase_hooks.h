@@ -22,6 +22,12 @@ typedef struct RaftTwoPhaseHooks
 	void		(*apply) (struct RaftBatchRun *run, struct RaftSegments *rest,
 						  const struct RaftSegment *first);
 
+	/*
+	 * Completes the last applied entry, whose session may have failed just after its commit.  The
+	 * applier calls this in the transaction that loads its state.
+	 */
+	void		(*after_session) (RaftGroup *group, RaftIndex index);
+
 	/* The applier calls these outside a transaction. */
 	void		(*before_batch) (RaftGroup *group, const struct RaftBatch *batch);
 	void		(*after_batch) (void);
@@ -44,8 +50,9 @@ typedef struct RaftTwoPhaseHooks
 	bool		(*unblock_applier) (RaftGroup *group);
 
 	/*
-	 * The flusher calls this before each flush; it may wait for sessions to join that.  If it returns
-	 * a WAL position, the flusher flushes up to there unless it has other work, and then calls it again without sleeping.
+	 * The flusher calls this before each flush; it may wait for sessions to join that.  If it
+	 * returns a WAL position, the flusher flushes up to there unless it has other work, and then
+	 * calls it again without sleeping.
 	 */
 	XLogRecPtr	(*delay_flush) (RaftGroup *group);
 } RaftTwoPhaseHooks;

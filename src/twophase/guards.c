@@ -55,11 +55,11 @@ static struct
 static uint64 gone_since = 0;
 
 static LOCKTAG
-tag_of(Oid table, Guard guard)
+tag_of(Oid database, Oid table, Guard guard)
 {
 	LOCKTAG		tag;
 
-	SET_LOCKTAG_OBJECT(tag, MyDatabaseId, RelationRelationId, table, guard);
+	SET_LOCKTAG_OBJECT(tag, database, RelationRelationId, table, guard);
 	return tag;
 }
 
@@ -69,7 +69,7 @@ tag_of(Oid table, Guard guard)
 static List *
 add_guard(List *guards, Oid table, Guard guard)
 {
-	LOCKTAG		tag = tag_of(table, guard);
+	LOCKTAG		tag = tag_of(MyDatabaseId, table, guard);
 
 	if (get_rel_relispartition(table))
 		guards = add_guard(guards, get_partition_parent(table, true), guard);
@@ -192,22 +192,24 @@ raft_guards_flags(void)
 
 /* Returns true once nobody has this guard.  Unless it may wait, returns false if somebody has. */
 static bool
-pass(Oid table, Guard guard, bool may_wait)
+pass_in(Oid database, Oid table, Guard guard, bool may_wait)
 {
-	LOCKTAG		tag = tag_of(table, guard);
+	LOCKTAG		tag = tag_of(database, table, guard);
 
 	return LockAcquire(&tag, RowExclusiveLock, false, !may_wait) != LOCKACQUIRE_NOT_AVAIL &&
 		LockRelease(&tag, RowExclusiveLock, false);
 }
 
+static bool
+pass(Oid table, Guard guard, bool may_wait)
+{
+	return pass_in(MyDatabaseId, table, guard, may_wait);
+}
+
 bool
 raft_guards_exist(Oid database)
 {
-	LOCKTAG		tag = tag_of(InvalidOid, GUARD_ANY);
-
-	tag.locktag_field1 = database;
-	return LockAcquire(&tag, RowExclusiveLock, false, true) == LOCKACQUIRE_NOT_AVAIL ||
-		!LockRelease(&tag, RowExclusiveLock, false);
+	return !pass_in(database, InvalidOid, GUARD_ANY, false);
 }
 
 /* Returns RaftTwoPhase.guarded_at, or 0 in a process that guards do not concern. */

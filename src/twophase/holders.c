@@ -20,7 +20,6 @@
 #include "replication/indexes/insert.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/order_shmem.h"
-#include "server/group/workers.h"
 #include "server/tables/role_keys.h"
 #include "storage/ipc.h"
 #include "storage/procarray.h"
@@ -293,7 +292,7 @@ row_is_taken(HeapTupleHeader row)
 
 /* Makes a holder: takes the transaction's locks, applies it, adds guards, and prepares it. */
 static void
-restore(const char *gid)
+restore(const void *gid, const ErrorData *failure)
 {
 	RaftBatchRun run = {0};
 	const RaftInDoubt *row;
@@ -311,6 +310,7 @@ restore(const char *gid)
 	raft_force_write_counts();
 	raft_stack_extend(true);
 	row = raft_in_doubt_find(gid);
+	raft_assert(row != NULL && !TransactionIdIsValid(row->holder));
 	owner = raft_role_by_key(row->owner, NULL);
 	locks = raft_held_locks_decode(row, &tables);
 	raft_held_locks_acquire(locks, false);
@@ -328,36 +328,21 @@ restore(const char *gid)
 static bool
 try_restore(const char *gid)
 {
-	MemoryContext context = CurrentMemoryContext;
-	ErrorData  *volatile error = NULL;
+	ErrorData  *error;
 
 	is_restoring = true;
-	PG_TRY();
-	{
-		restore(gid);
-	}
-	PG_CATCH();
-	{
-		raft_worker_end_if_asked();
-		HOLD_INTERRUPTS();
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
-		raft_session_abort();
-		raft_inserter_forget();
-		RESUME_INTERRUPTS();
-	}
-	PG_END_TRY();
+	error = raft_maintenance_attempt(restore, gid, NULL);
 	is_restoring = false;
 	raft_stack_extend(false);
-	MemoryContextSwitchTo(context);
-	if (error != NULL)
-		ereport(WARNING,
-				(errcode(error->sqlerrcode),
-				 errmsg("could not restore the row locks of prepared transaction \"%s\": %s", gid,
-						error->message),
-				 errdetail("Until it is committed or rolled back, nobody can write the tables that it has changed.")));
-	return error == NULL;
+	if (error == NULL)
+		return true;
+	raft_inserter_forget();
+	ereport(WARNING,
+			(errcode(error->sqlerrcode),
+			 errmsg("could not restore the row locks of prepared transaction \"%s\": %s", gid,
+					error->message),
+			 errdetail("Until it is committed or rolled back, nobody can write the tables that it has changed.")));
+	return false;
 }
 
 /*

@@ -93,6 +93,13 @@ raft_twophase_is_replicated(void)
 		raft_replicates_database() && raft_adoption_stage() != RAFT_ADOPTION_PREPARING;
 }
 
+/* An error context callback.  The write fence's own messages speak of a commit. */
+static void
+explain_wait(void *arg)
+{
+	errcontext("waiting for the complete list of the group's prepared transactions");
+}
+
 /*
  * Waits until raft.in_doubt has all that the group has prepared, or raises an ERROR.  A leader also
  * waits for its write fence, and so for each PREPARE TRANSACTION whose session has ended.
@@ -103,16 +110,19 @@ raft_twophase_is_replicated(void)
 static void
 await_complete(void)
 {
+	ErrorContextCallback context = {error_context_stack, explain_wait, NULL};
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 	bool		leads = group != NULL && raft_group_role(group) == RAFT_LEADER;
 
 	if (raft_writes_are_local() || (max_prepared_xacts == 0 && !leads))
 		return;
 	group = raft_group_require_data("pg_prepared_xact()");
+	error_context_stack = &context;
 	if (leads && raft_fence_holds_writers(group))
 		raft_fence_await(group);
 	(void) raft_read_barrier_with_locks(group, raft_deadline_in(raft_wait_timeout_ms),
 										raft_check_not_blocking_applier);
+	error_context_stack = context.previous;
 }
 
 static void

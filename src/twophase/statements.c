@@ -30,6 +30,7 @@
 #include "server/proposal/read.h"
 #include "server/tables/role_keys.h"
 #include "session/termination.h"
+#include "util/assert.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "utils/snapmgr.h"
@@ -85,6 +86,15 @@ find_on_leader(RaftGroup *group, const char *gid, uint64 *since)
 			(void) raft_read_barrier(group, raft_deadline_in(raft_wait_timeout_ms));
 	} while (*since != raft_order_fence_raises(group));
 	return row;
+}
+
+/* Does the same in the usual case, without a wait or an error.  In any other, returns NULL. */
+static const RaftInDoubt *
+find_at_once(RaftGroup *group, const char *gid, uint64 *since)
+{
+	*since = raft_order_fence_raises(group);
+	pg_read_barrier();
+	return raft_order_fence(group) == RAFT_FENCE_RAISED ? NULL : raft_in_doubt_find(gid);
 }
 
 /* Raises the errors of LockGXact(), which are final. */
@@ -161,6 +171,7 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 	}
 	raft_feed_hooks.mark(index, index, RAFT_EVENTS_AS_LOGGED, row->holder, !row->is_original);
 	FinishPreparedTransaction(row->gid, true);
+	raft_assert(TransactionIdDidCommit(row->holder));	/* the xid that the log has */
 	raft_injection_point("holder_committed");
 	if (has_ddl)
 		after_ddl(group, row, index);
@@ -187,7 +198,7 @@ decide(const char *gid, bool commits)
 	LOCKTAG		tag = raft_gid_lock_tag(gid);
 	RaftGroup  *group;
 	const RaftInDoubt *row;
-	uint64		since;
+	uint64		since = 0;
 	bool		is_serializable;
 
 	/* In a pipeline, other statements can precede this one.  But we send only one entry. */
@@ -198,15 +209,20 @@ decide(const char *gid, bool commits)
 	is_retryable = true;
 	error_context_stack = &retryable;
 	(void) LockAcquire(&tag, ExclusiveLock, false, false);
-	if (is_local(gid))
+	group = raft_group_find(MyDatabaseId);
+	row = group == NULL ? NULL : find_at_once(group, gid, &since);
+	if (row == NULL && is_local(gid))
 	{
 		error_context_stack = retryable.previous;
 		FinishPreparedTransaction(gid, commits);
 		return;
 	}
 	raft_client_protect_result();
-	group = raft_group_require_data(name_of(noted));
-	row = find_on_leader(group, gid, &since);
+	if (row == NULL)
+	{
+		group = raft_group_require_data(name_of(noted));
+		row = find_on_leader(group, gid, &since);
+	}
 	check_may_decide(gid, row);
 	is_serializable = commits && !row->is_original &&
 		(row->flags & RAFT_IN_DOUBT_SERIALIZABLE) != 0;

@@ -163,6 +163,13 @@ call_function(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry)
 	pgstat_end_function_usage(&usage, true);
 }
 
+void
+raft_release_advisory_locks(void)
+{
+	if (!raft_twophase_hooks->applier_keeps_locks())
+		LockReleaseSession(USER_LOCKMETHOD);
+}
+
 /*
  * Executes one command: calls the apply function as its owner, in a security-restricted operation
  * and with a new MVCC snapshot, and cleans up afterwards.
@@ -187,12 +194,7 @@ raft_call_execute(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry)
 	PopActiveSnapshot();
 	CommandCounterIncrement();	/* makes the effects visible to the next command */
 
-	/*
-	 * Release the command's session-level advisory locks, which would survive the end of the
-	 * transaction, even a rollback.  But we cannot tell them from those of prepared transactions.
-	 */
-	if (!raft_twophase_hooks->applier_keeps_locks())
-		LockReleaseSession(USER_LOCKMETHOD);
+	raft_release_advisory_locks();
 	raft_become_self(&self);
 
 	MemoryContextSwitchTo(old_context);

@@ -38,4 +38,10 @@ extern RaftApplyCall *raft_call_prepare(const char *function);
 /* Passes the command in a log entry to the apply function.  The function's errors are raised. */
 extern void raft_call_execute(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry);
 
+/*
+ * Releases the session-level advisory locks that a user's function has left, which even survive a
+ * rollback.  Does nothing while some may be those of prepared transactions.
+ */
+extern void raft_release_advisory_locks(void);
+
 #endif							/* RAFT_COMMAND_FUNCTION_H */

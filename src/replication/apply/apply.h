@@ -205,7 +205,7 @@ extern void raft_maintenance_request(RaftGroup *group);
 typedef void (*RaftMaintenanceStep) (const void *arg, const ErrorData *failure);
 
 /*
- * Calls step(arg, failure) in the maintenance worker.  If that raises an error, aborts the
+ * Calls step(arg, failure) in a background worker.  If that raises an error, aborts the
  * transaction and returns a copy of the error; otherwise returns NULL.
  */
 extern ErrorData *raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg,

@@ -22,20 +22,11 @@
 #include "commands/sequence.h"
 #include "replication/apply/apply.h"
 #include "replication/index_workers/index_workers.h"
-#include "replication/order/twophase_hooks.h"
 #include "storage/condition_variable.h"
 #include "storage/lock.h"
 #include "storage/lwlock.h"
 #include "util/injection_point.h"
 #include "utils/portal.h"
-
-/* Releases the session-level advisory locks, unless some may be those of prepared transactions. */
-static void
-release_advisory_locks(void)
-{
-	if (!raft_twophase_hooks->applier_keeps_locks())
-		LockReleaseSession(USER_LOCKMETHOD);
-}
 
 /* --- transactions --- */
 
@@ -81,7 +72,7 @@ raft_session_abort(void)
 								 * raft_add_command_table() */
 	LWLockReleaseAll();
 	ConditionVariableCancelSleep();
-	release_advisory_locks();
+	raft_release_advisory_locks();
 }
 
 /* --- cleaning up after user-defined functions --- */
@@ -99,5 +90,5 @@ raft_session_discard(void)
 	Async_UnlistenAll();
 	ResetTempTableNamespace();
 	ResetSequenceCaches();
-	release_advisory_locks();
+	raft_release_advisory_locks();
 }

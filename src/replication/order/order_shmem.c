@@ -779,20 +779,26 @@ raft_order_raise_fence(RaftGroup *group)
 	unlock(group);
 }
 
-/* Returns the latches of the sessions whose entries the applier has newly executed for them. */
-static List *
-choose_served(RaftOrder *order)
+/*
+ * Like choose_sleepers(), for the sessions whose entries the applier has newly executed.  Those that
+ * do not fit into the array are woken at once.
+ */
+static int
+choose_served(RaftOrder *order, Latch *latches[RAFT_COMMIT_GROUP_MAX])
 {
-	List	   *latches = NIL;
+	Latch	  **next = latches;
 
 	for (uint32 i = 0; i < order->rules.end; i++)
 	{
 		if (!raft_pending_is_applied(&order->rules, i) || order->sessions[i].was_woken)
 			continue;
-		latches = lappend(latches, &order->sessions[i].proc->procLatch);
+		if (next < latches + RAFT_COMMIT_GROUP_MAX)
+			*next++ = &order->sessions[i].proc->procLatch;
+		else
+			SetLatch(&order->sessions[i].proc->procLatch);
 		order->sessions[i].was_woken = true;
 	}
-	return latches;
+	return next - latches;
 }
 
 RaftTerm
@@ -814,7 +820,8 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 	RaftOrder  *order = group->order;
 	uint32		orphans = rules->orphans;
 	RaftIndex	end;
-	List	   *latches;
+	Latch	   *latches[RAFT_COMMIT_GROUP_MAX];
+	int			n_latches;
 
 	/*
 	 * The entries up to "index" may include that of a session that has committed, but has not
@@ -829,11 +836,10 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 	if (next != 0 && raft_fence_can_lift(rules))
 		raft_fence_lift(rules, next);
 	end = raft_commit_order_applier_end(rules);
-	latches = choose_served(order);
+	n_latches = choose_served(order, latches);
 	unlock(group);
-	foreach_ptr(Latch, latch, latches)
-		SetLatch(latch);
-	list_free(latches);
+	for (int i = 0; i < n_latches; i++)
+		SetLatch(latches[i]);
 	return end;
 }
 

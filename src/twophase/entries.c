@@ -198,8 +198,8 @@ raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *fi
 }
 
 /*
- * A session stores the index of prepared DDL in raft.defined only after it has committed the holder.
- * Later entries wait for that, so only the last one can lack it.
+ * A session stores the index of prepared DDL in raft.defined only after it has committed the
+ * holder.  Later entries wait for that, so only the last one can lack it.
  */
 void
 raft_twophase_after_session(RaftGroup *group, RaftIndex index)

@@ -13,11 +13,11 @@
  * 	- the clients that the last flush has served have their next entries in a batch, and
  * 	- the sessions whose entries were in the last flush are waiting for this one.
  *
- * The clients thus form two halves that take turns.  If they often come too late, as when they pause
- * or the followers are distant, the flusher leaves them alone for a while.
+ * The clients thus form two halves that take turns.  If they often come too late, as when they
+ * pause or the followers are distant, the flusher leaves them alone for a while.
  *
- * Safety does not depend on any of this.  Whoever holds another LWLock may need WALWriteLock to evict a
- * buffer, so we read the commit order without its lock, and every wait has a deadline.
+ * Safety does not depend on any of this.  Whoever holds another LWLock may need WALWriteLock to
+ * evict a buffer, so we read the commit order without its lock, and every wait has a deadline.
  *
  *-------------------------------------------------------------------------
  */
@@ -114,7 +114,10 @@ has_batch(RaftGroup *group)
 	return raft_group_flush_wanted(group) > GetFlushRecPtr(NULL);
 }
 
-/* Waits for the next batch, if "n_clients" are due or any is queued.  Returns false at the deadline. */
+/*
+ * Waits for the next batch, if "n_clients" are due or any is queued.  Returns false at the
+ * deadline.
+ */
 static bool
 await_batch(RaftGroup *group, uint32 n_clients, RaftTime deadline)
 {
@@ -145,7 +148,6 @@ delay_flush(RaftGroup *group, RaftTime flush_us)
 	RaftTime	start = raft_now();
 	bool		is_in_time;
 
-	raft_injection_point("flush_delayed");
 	LWLockAcquire(WALWriteLock, LW_EXCLUSIVE);
 	is_in_time = await_batch(group, served.n_flushing, start + 2 * flush_us);
 	if (!is_in_time)
@@ -156,6 +158,8 @@ delay_flush(RaftGroup *group, RaftTime flush_us)
 	is_in_time &= await_sessions(group, start + 3 * flush_us);
 	served = count_statements(group);
 	LWLockRelease(WALWriteLock);
+	if (served.n_flushing > 1)
+		raft_injection_point("flush_shared");
 
 	penalty = Max(penalty + (is_in_time ? -1 : LATE_PENALTY), 0);
 	if (penalty >= MAX_PENALTY)
@@ -179,6 +183,8 @@ raft_group_flush_delay(RaftGroup *group)
 		served = count_statements(group);
 	is_active = n_paused == 0 && flush_us > 0 && served.n_pending >= MIN_STATEMENTS &&
 		(served.n_flushing > 0 || has_batch(group));
+
+	/* One half must not absorb the other, or the disk and the processors would take turns. */
 	size = Min(served.n_flushing + raft_order_peek(group)->queued, (served.n_pending + 1) / 2);
 	raft_order_set_batch_size(group, is_active ? Max(size, 1) : 0);
 

@@ -91,7 +91,8 @@ typedef enum RaftResolution
 
 /* These append a RAFT_SEGMENT_PREPARE for the current user, and a RAFT_SEGMENT_DECISION. */
 extern void raft_twophase_encode_prepare(StringInfo out, const char *gid, int flags);
-extern void raft_twophase_encode_decision(StringInfo out, const char *gid, RaftResolution resolution);
+extern void raft_twophase_encode_decision(StringInfo out, const char *gid,
+										  RaftResolution resolution);
 
 /* Returns the gid that an entry commits or rolls back, or NULL for any other entry. */
 extern const char *raft_twophase_decided_gid(const RaftEntry *entry);

@@ -19,8 +19,8 @@
  * time, since they need a moment for their next one.  So we give them three quarters of a flush's
  * duration, rounded up to milliseconds.
  *
- * While many statements of two-phase commit are pending, twophase/group_flush.c replaces all but the
- * first of these rules.
+ * While many statements of two-phase commit are pending, twophase/group_flush.c replaces all but
+ * the first of these rules.
  *
  * A single client never waits for any of this, and safety does not depend on it.
  *

@@ -106,6 +106,7 @@ $joe->run(
 	INSERT INTO job SELECT generate_series(1, 200), 0, 0;
 	CREATE TABLE bulk (id serial PRIMARY KEY, body text); CREATE UNLOGGED TABLE cache (id int);
 	CREATE SEQUENCE lowered START 5000; CREATE SEQUENCE restarted START 5000;
+	CREATE SCHEMA home;
 	CREATE TYPE pair AS (a int, b text); CREATE TYPE mood AS ENUM ('sad');
 	CREATE TABLE typed AS SELECT '(1,x)'::pair, 'sad'::mood, 0 AS v;
 	CREATE TABLE dropped (p pair DEFAULT '(1,x)'); SELECT lo_from_bytea(7001, 'old')});
@@ -127,8 +128,11 @@ foreach (
 	[ 'a locked table of raft_pg', 'REINDEX TABLE raft.requests' ],
 	[ 'a request id', q{SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true)} ],
 	[ 'local writes beside replicated ones', 'SET LOCAL raft_pg.local_writes = on' ],
-	[ 'a role that another group governs',   'CREATE ROLE stranger' ],
-	[ 'a new replication origin',            q{SELECT pg_replication_origin_create('o')} ],
+	[   'local writes in between',
+		"SET LOCAL raft_pg.local_writes = on; $write, (-1, 0) ON CONFLICT DO NOTHING;
+		SET LOCAL raft_pg.local_writes = off" ],
+	[ 'a role that another group governs', 'CREATE ROLE stranger' ],
+	[ 'a new replication origin',          q{SELECT pg_replication_origin_create('o')} ],
 	[ 'a subscription', q{CREATE SUBSCRIPTION s CONNECTION '' PUBLICATION p WITH (connect = off)} ],
 	[   'a lock of both session and transaction',
 		'SELECT pg_advisory_lock(1), pg_advisory_xact_lock(1)' ])
@@ -146,6 +150,16 @@ foreach (
 	is(code($joe, "BEGIN; $write; PREPARE TRANSACTION '$_->[1]'"),
 		$_->[2], "a gid that $_->[0] is refused");
 }
+$admin->run(map { "SELECT pg_replication_origin_$_('remote')" } qw(create session_setup));
+is(code($admin, "BEGIN; $write; PREPARE TRANSACTION 'no'"),
+	'0A000', 'a session with a replication origin cannot prepare');
+$admin->run('SELECT pg_replication_origin_session_reset()');
+foreach my $sql ($write, "COMMIT PREPARED 'empty'")
+{
+	$joe->send_message(@$_) foreach [ P => "\0$sql\0\0\0" ], [ B => "\0" x 8 ], [ E => "\0" x 5 ];
+}
+$joe->send_message(S => '');
+is(RaftClient::code_of($joe->answer), '25001', 'a pipeline that has written cannot decide');
 like(everywhere($list), qr/^empty joe [^,<]+$/, 'no node lists a refused transaction');
 is(code($joe, 'BEGIN', "COMMIT PREPARED 'empty'"), '25001', 'a transaction block cannot decide');
 is(code($admin, "COMMIT PREPARED 'elsewhere'"), '0A000', 'another database cannot decide');
@@ -212,6 +226,7 @@ my %definitions = (
 		ANALYZE born},
 	alter   => 'ALTER TABLE altered ALTER v TYPE bigint, ADD w int DEFAULT 7; ANALYZE altered',
 	drop    => 'DROP TABLE dropped',
+	home    => 'CREATE TABLE home.guest (id int)',
 	grant   => 'GRANT SELECT ON granted TO ann',
 	restart => 'ALTER SEQUENCE restarted RESTART 7',
 	index1  => 'CREATE INDEX twice1 ON twice (v)',
@@ -279,6 +294,7 @@ waits($_->[1], "after a failover, $_->[0] stays locked")
 	[ 'the definition of a written table',  'ALTER TABLE child ADD x int' ],
 	[ 'an altered table',                   'SELECT FROM altered' ],
 	[ 'the name of a new table',            'CREATE TABLE born ()' ],
+	[ 'the schema of a new table',          'DROP SCHEMA home' ],
 	[ 'a restarted sequence',               q{SELECT nextval('restarted')} ],
 	[ 'an advisory key',                    'SELECT pg_advisory_xact_lock(7)' ]);
 like(code($joe, 'SET LOCAL lock_timeout = 5; INSERT INTO ticket VALUES (1)'),

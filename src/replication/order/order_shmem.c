@@ -321,7 +321,8 @@ unlock(RaftGroup *group)
 	int			n_latches = next >= 0 ? choose_sleepers(order, latches) : 0;
 	uint64		fence = rules->lifted ? rules->fence_xid : RAFT_FENCE_RAISED;
 	bool		fence_moved = pg_atomic_read_u64(&order->fence) != fence;
-	bool		deferred = raft_order_batch_size(group) == 0 && !raft_commit_order_batch_is_due(rules);
+	bool		deferred = raft_order_batch_size(group) == 0 &&
+		!raft_commit_order_batch_is_due(rules);
 	bool		came_due = !deferred && pg_atomic_read_u32(&order->batch_deferred) != 0;
 
 	order->woken_for = wanted;
@@ -780,8 +781,8 @@ raft_order_raise_fence(RaftGroup *group)
 }
 
 /*
- * Like choose_sleepers(), for the sessions whose entries the applier has newly executed.  Those that
- * do not fit into the array are woken at once.
+ * Like choose_sleepers(), for the sessions whose entries the applier has newly executed.  Those
+ * that do not fit into the array are woken at once.
  */
 static int
 choose_served(RaftOrder *order, Latch *latches[RAFT_COMMIT_GROUP_MAX])

@@ -9,7 +9,6 @@ use lib "$FindBin::RealBin/lib";
 use JSON::PP ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
-use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new;
@@ -92,16 +91,6 @@ ok($cluster->wait_until('the function', sub { told($leader) =~ /false$/ }),
 	'and on the former one');
 is($cluster->value($next, 'SELECT DISTINCT who FROM told'), 'app', 'as its owner');
 
-# --- a leader that returns before it was told anything ---
-
-my $points = RaftInjection->new($cluster, $next);
-
-$points->set('notifier_iteration', 'wait');
-$cluster->make_leader($_) foreach $leader, $next;
-$points->clear('notifier_iteration');
-ok($cluster->wait_until('the function', sub { told($next) =~ /true true$/ }),
-	'a node that leads again is told again');
-
 # --- a function that fails, and one that does not end ---
 
 $cluster->secretly(
@@ -160,7 +149,8 @@ ok( $cluster->wait_until('the function', sub { told($next) eq 'false' }),
 	'the function is called on the dead one when it is back');
 ok($cluster->kill9($cluster->others($new)), 'both others die');
 ok( $cluster->wait_until(
-		'the quorum', sub { $cluster->value($new, 'SELECT has_quorum FROM raft_state()') eq 'f' }),
+		'the quorum',
+		sub { $cluster->value($new, 'SELECT has_quorum FROM raft_state()') eq 'f' }),
 	'there is no quorum any more');
 
 done_testing();

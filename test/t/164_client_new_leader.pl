@@ -165,4 +165,20 @@ like(
 	qr/another one may have done so meanwhile/,
 	'since the other one may have changed the same');
 
+# --- a leader that returns before its function has learned of the change ---
+
+my $points = RaftInjection->new($cluster, $next);
+
+$cluster->locally($next, 'DELETE FROM told');
+$cluster->make_leader($_) foreach $leader, $next;
+$cluster->wait_until('the call',
+	sub { $cluster->value($next, 'SELECT 1 FROM told WHERE is_leader') });
+$points->set('notifier_iteration', 'wait');
+$cluster->make_leader($_) foreach $leader, $next;
+$cluster->locally($next, 'DELETE FROM told');
+$points->clear('notifier_iteration');
+$cluster->becomes(
+	[$next], 'SELECT bool_or(is_leader) FROM told',
+	't',     'a node that leads again calls the function again');
+
 done_testing();

@@ -249,6 +249,13 @@ raft_is_decision(const Node *statement)
 		 control->kind == TRANS_STMT_ROLLBACK_PREPARED);
 }
 
+/*
+ * Remembers the statement until the end of its transaction.
+ *
+ * PostgreSQL executes it without an MVCC snapshot, but we take some while other commits wait for
+ * ours.  A transaction's first one must not make it SERIALIZABLE, which could then fail, or wait in
+ * GetSafeSnapshot() for a prepared transaction.
+ */
 static void
 note(const TransactionStmt *statement)
 {
@@ -256,6 +263,8 @@ note(const TransactionStmt *statement)
 
 	noted = copyObjectImpl(statement);
 	MemoryContextSwitchTo(context);
+	if (!FirstSnapshotSet)
+		XactIsoLevel = XACT_READ_COMMITTED;
 }
 
 void

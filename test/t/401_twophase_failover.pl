@@ -198,6 +198,32 @@ like(
 	qr/would deadlock with that process/,
 	'REINDEX is canceled if the applier waits for it, and it for a prepared transaction');
 
+# A transaction manager decides its first branch only after it has prepared the second.
+$main->run('CREATE ROLE expired');
+prepare('branch1', 'SELECT lo_create(0)');
+is( code($main, 'SET LOCAL lock_timeout = 150; SET LOCAL deadlock_timeout = 1; DROP ROLE expired'),
+	'55P03',
+	'DROP ROLE waits for a prepared large object, until its lock_timeout');
+blocked('SET LOCAL deadlock_timeout = 1; DROP ROLE expired', $main);
+passes("BEGIN; SELECT lo_create(0); PREPARE TRANSACTION 'branch2'",
+	'a DROP ROLE that waits for one prepared transaction lets another be prepared');
+commit(qw(branch1 branch2));
+is(RaftClient::code_of($main->answer), '', 'that DROP ROLE ends after their decisions');
+
+# Any MVCC snapshot of this session would wait for the decision of "writer".
+my $reporter = session();
+$reporter->run(
+	'SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL SERIALIZABLE, READ ONLY, DEFERRABLE'
+);
+prepare('writer',  "$serializable; SELECT FROM duty");
+prepare('comment', q{COMMENT ON TABLE report IS 'daily'});
+is( $reporter->errors(
+		"COMMIT PREPARED 'comment'",
+		"BEGIN; PREPARE TRANSACTION 'idle'",
+		map { "COMMIT PREPARED '$_'" } qw(idle writer)),
+	'',
+	'a DEFERRABLE session prepares and decides without waiting for a safe snapshot');
+
 # --- transactions of all kinds ---
 
 my $one_token    = 'ctid = (SELECT ctid FROM token WHERE v = 1 LIMIT 1 FOR UPDATE SKIP LOCKED)';

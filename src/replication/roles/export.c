@@ -14,6 +14,7 @@
 #include "replication/roles/roles.h"
 
 #include "access/htup_details.h"
+#include "access/twophase.h"
 #include "catalog/catalog.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_shdepend.h"
@@ -27,8 +28,15 @@
 #include "server/tables/group_roles.h"
 #include "server/tables/role_keys.h"
 #include "storage/lmgr.h"
+#include "storage/proc.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
+#include "util/privileges.h"
+#include "util/settings.h"
+#include "utils/guc.h"
+
+/* How long lock_for_renaming() stays in the lock's queue after the check for deadlocks. */
+#define QUEUE_MS	100
 
 /* Returns true if the group of this database is the one that replicates this server's roles. */
 static bool
@@ -94,6 +102,41 @@ raft_role_names_unlock(void)
 	UnlockSharedObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
 }
 
+/* Waits for the lock of raft_roles_lock(true) for at most *timeout_ms, an int. */
+static void
+queue_for_renaming(void *timeout_ms)
+{
+	int			level = NewGUCNestLevel();
+
+	raft_set_temporarily("lock_timeout", psprintf("%d", *(int *) timeout_ms));
+	LockSharedObject(AuthIdRelationId, InvalidOid, 0, ShareRowExclusiveLock);
+	AtEOXact_GUC(false, level);
+}
+
+/*
+ * Takes that lock, but goes to the end of its queue from time to time.  A prepared transaction may
+ * hold it, whose decision awaits a PREPARE TRANSACTION behind us: a deadlock that PostgreSQL cannot
+ * see.  Outside the queue, as in WaitForLockers(), we could starve.
+ */
+static void
+lock_for_renaming(void)
+{
+	int64		left_ms = LockTimeout > 0 ? LockTimeout : PG_INT64_MAX;
+
+	for (;;)
+	{
+		int			timeout_ms = Min(left_ms, Min(DeadlockTimeout, INT_MAX - QUEUE_MS) + QUEUE_MS);
+		ErrorData  *error = raft_call_in_subtransaction(queue_for_renaming, &timeout_ms);
+
+		if (error == NULL)
+			return;
+		left_ms -= timeout_ms;
+		if (error->sqlerrcode != ERRCODE_LOCK_NOT_AVAILABLE || left_ms == 0)
+			ReThrowError(error);
+		FreeErrorData(error);
+	}
+}
+
 /*
  * Serializes the commits of this server's transactions that have changed roles.  A role is sent
  * as a whole, so if two transactions described it at the same time, the later entry would undo the
@@ -104,8 +147,11 @@ raft_role_names_unlock(void)
 void
 raft_roles_lock(bool renames)
 {
-	LockSharedObject(AuthIdRelationId, InvalidOid, 0,
-					 renames ? ShareRowExclusiveLock : ShareUpdateExclusiveLock);
+	if (renames && max_prepared_xacts > 0)
+		lock_for_renaming();
+	else
+		LockSharedObject(AuthIdRelationId, InvalidOid, 0,
+						 renames ? ShareRowExclusiveLock : ShareUpdateExclusiveLock);
 }
 
 void

@@ -51,6 +51,18 @@ raft_origins_are_replicated(void)
 
 /* --- the table --- */
 
+/* Columns of raft.origins (raft_origins_table). */
+enum
+{
+	COLUMN_NAME,
+	COLUMN_IS_SUBSCRIPTION,
+	COLUMN_RELID,
+	COLUMN_REMOTE_LSN,
+	COLUMN_IS_DROPPED,
+	COLUMN_SYSTEM_ID,
+	COLUMN_GROUP_ID
+};
+
 /* Returns the contents of a tuple of raft.origins, which must outlive the result. */
 static RaftOriginRow *
 deform(Relation relation, HeapTuple tuple)
@@ -60,9 +72,12 @@ deform(Relation relation, HeapTuple tuple)
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
 
 	raft_table_deform(&raft_origins_table, relation, tuple, values, nulls);
-	*origin = (RaftOriginRow) {TextDatumGetCString(values[0]), DatumGetBool(values[1]),
-		DatumGetObjectId(values[2]), DatumGetLSN(values[3]), DatumGetBool(values[4]),
-	DatumGetUInt64(values[5]), values[6], tuple->t_self};
+	*origin = (RaftOriginRow) {
+		TextDatumGetCString(values[COLUMN_NAME]), DatumGetBool(values[COLUMN_IS_SUBSCRIPTION]),
+		DatumGetObjectId(values[COLUMN_RELID]), DatumGetLSN(values[COLUMN_REMOTE_LSN]),
+		DatumGetBool(values[COLUMN_IS_DROPPED]), DatumGetUInt64(values[COLUMN_SYSTEM_ID]),
+		values[COLUMN_GROUP_ID], tuple->t_self
+	};
 	return origin;
 }
 
@@ -77,9 +92,12 @@ search(const RaftOriginRow *key, int n_keys)
 	List	   *origins = NIL;
 	ScanKeyData keys[3];
 
-	ScanKeyInit(&keys[0], 1, BTEqualStrategyNumber, F_TEXTEQ, CStringGetTextDatum(key->name));
-	ScanKeyInit(&keys[1], 2, BTEqualStrategyNumber, F_BOOLEQ, BoolGetDatum(key->is_subscription));
-	ScanKeyInit(&keys[2], 3, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(key->table));
+	ScanKeyInit(&keys[0], COLUMN_NAME + 1, BTEqualStrategyNumber, F_TEXTEQ,
+				CStringGetTextDatum(key->name));
+	ScanKeyInit(&keys[1], COLUMN_IS_SUBSCRIPTION + 1, BTEqualStrategyNumber, F_BOOLEQ,
+				BoolGetDatum(key->is_subscription));
+	ScanKeyInit(&keys[2], COLUMN_RELID + 1, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(key->table));
 	PushActiveSnapshot(GetLatestSnapshot());
 	foreach_tuple(tuple, raft_catalog_scan(RelationGetRelid(relation), raft_primary_key(relation),
 										   keys, n_keys, GetActiveSnapshot()))
@@ -129,8 +147,8 @@ raft_origin_write(const RaftOriginRow *origin)
 
 	PushActiveSnapshot(GetTransactionSnapshot());
 	if (origin->group_id == (Datum) 0 && raft_node_row_read(&node))
-		values[6] = raft_group_id_datum(node.group_id);
-	raft_assert(values[6] != (Datum) 0);
+		values[COLUMN_GROUP_ID] = raft_group_id_datum(node.group_id);
+	raft_assert(values[COLUMN_GROUP_ID] != (Datum) 0);
 	if (ItemPointerIsValid(&origin->tid))
 		(void) raft_table_update(relation, origin->tid, values, nulls);
 	else

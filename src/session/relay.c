@@ -618,7 +618,7 @@ raft_relay_session(Port *port, Oid database, Oid user)
 
 /* --- the leader's login --- */
 
-/* Raises FATAL for a relayed client whose role our raft_pg.relay_roles does not cover. */
+/* Raises FATAL for a relayed client whose role raft_role_is_relayed() does not accept here. */
 static void
 refuse_role(const char *name)
 {
@@ -711,7 +711,7 @@ raft_relay_accept(Port *port)
 }
 
 /*
- * On the leader, raises FATAL unless raft_pg.relay_roles allows the role of a relayed client, and
+ * On the leader, raises FATAL unless raft_role_is_relayed() accepts the role of a relayed client, and
  * the follower has authenticated it with the same password and memberships as we have.  If only the
  * memberships differ, the error is 57P03, on which the follower tries again while it catches up.
  * Does nothing if the session is not relayed.

@@ -36,7 +36,7 @@ extern bool raft_relay_is_from_follower(void);
  * ClientAuthentication_hook, after a successful authentication.  If the connection comes from a
  * relaying follower, they replace the role and the other details of the follower's login by those
  * of the follower's client; other logins are unchanged.  They raise FATAL unless the follower
- * proves to be a member, and the client's role is one that raft_pg.relay_roles allows.
+ * proves to be a member, and the client's role is one that raft_role_is_relayed() accepts.
  */
 extern void raft_relay_accept(struct Port *port);
 extern void raft_relay_accept_end(const struct Port *port);

@@ -32,7 +32,7 @@
 /* With fewer pending statements than this, no flush is delayed. */
 #define MIN_STATEMENTS		3
 
-/* We wait for clients for two flushes' time, and for sessions one more; each at most this long. */
+/* We wait two flushes' time for clients, and three in all.  A flush counts as at most this. */
 #define MAX_FLUSH_US		10000
 
 /* PostgreSQL has no event for a process that begins to wait for an LWLock, so we have to poll. */

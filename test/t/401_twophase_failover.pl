@@ -167,8 +167,12 @@ $main->run("ROLLBACK PREPARED 'elsewhere'");
 
 my $follower = $cluster->client(($cluster->others($leader))[0], user => 'joe');
 is(code($follower, "BEGIN; PREPARE TRANSACTION 'no'"), '25006', 'a follower does not prepare');
-is(code($follower, $_), '08006', "on a follower, $_ fails so that a transaction manager retries")
-  foreach "COMMIT PREPARED 'empty'", "ROLLBACK PREPARED 'empty'", "COMMIT PREPARED 'unknown'";
+my @decisions =
+  ("COMMIT PREPARED 'empty'", "ROLLBACK PREPARED 'empty'", "COMMIT PREPARED 'unknown'");
+is_deeply(
+	[ map { code($follower, $_) } @decisions ],
+	[ ('08006') x 3 ],
+	'on a follower, a decision fails so that a transaction manager retries');
 
 # --- sessions that race ---
 

@@ -13,7 +13,7 @@
  * 	- the clients that the last flush has served have their next entries in a batch, and
  * 	- the sessions whose entries were in the last flush are waiting for this one.
  *
- * The clients thus form two halves that take turns.  If they often come too late, as when they
+ * The clients thus form two halves that take turns.  If they mostly come too late, as when they
  * pause or the followers are distant, the flusher leaves them alone for a while.
  *
  * Safety does not depend on any of this.  Whoever holds another LWLock may need WALWriteLock to
@@ -39,11 +39,10 @@
 #define POLL_US				30
 
 /*
- * A delay that reaches a deadline earns a penalty, of which each other one takes back 1.  At
- * MAX_PENALTY, so many flushes are not delayed.
+ * If the delays that reach a deadline outnumber the others by MAX_LATE, then so many flushes are
+ * not delayed.
  */
-#define LATE_PENALTY		3
-#define MAX_PENALTY			12
+#define MAX_LATE			8
 #define PAUSE_FLUSHES		200
 
 /* The pending statements of two-phase commit. */
@@ -59,7 +58,7 @@ typedef struct Statements
 static bool is_active = false;
 static Statements served;
 
-static int	penalty = 0;
+static int	n_late = 0;
 static int	n_paused = 0;		/* flushes until the end of a pause */
 
 /* Returns true if this session has written its record, and waits for the flush. */
@@ -161,10 +160,10 @@ delay_flush(RaftGroup *group, RaftTime flush_us)
 	if (served.n_flushing > 1)
 		raft_injection_point("flush_shared");
 
-	penalty = Max(penalty + (is_in_time ? -1 : LATE_PENALTY), 0);
-	if (penalty >= MAX_PENALTY)
+	n_late = Max(n_late + (is_in_time ? -1 : 1), 0);
+	if (n_late >= MAX_LATE)
 	{
-		penalty = 0;
+		n_late = 0;
 		n_paused = PAUSE_FLUSHES;
 	}
 }

@@ -92,9 +92,12 @@ $cluster->becomes(
 like($cluster->error($leader, $_, user => 'guest'), qr/^42501/, "an ordinary role may not $_")
   foreach 'SELECT raft.catalog_rows()', 'TABLE raft.log',
   q{SELECT pg_replication_origin_create('x')};
+
+# From version 19 on, PostgreSQL itself skips the subscriptions of other databases.
 like(
-	$cluster->error($leader, 'REASSIGN OWNED BY shop TO CURRENT_USER', dbname => 'postgres'),
-	qr/^0A000 .*from another database/,
+	$cluster->error($leader, 'REASSIGN OWNED BY shop TO CURRENT_USER', dbname => 'postgres')
+	  . $cluster->value($leader, 'SELECT subowner::regrole FROM pg_subscription'),
+	qr/^(0A000 .*from another database.*)?shop$/s,
 	'another database cannot change it on one server');
 like(
 	$cluster->error($leader, 'DROP SUBSCRIPTION news', options => '-c raft_pg.local_writes=on')

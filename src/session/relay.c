@@ -711,10 +711,10 @@ raft_relay_accept(Port *port)
 }
 
 /*
- * On the leader, raises FATAL unless raft_role_is_relayed() accepts the role of a relayed client, and
- * the follower has authenticated it with the same password and memberships as we have.  If only the
- * memberships differ, the error is 57P03, on which the follower tries again while it catches up.
- * Does nothing if the session is not relayed.
+ * On the leader, raises FATAL unless raft_role_is_relayed() accepts the role of a relayed client,
+ * and the follower has authenticated it with the same password and memberships as we have.  If only
+ * the memberships differ, the error is 57P03, on which the follower tries again while it catches
+ * up.  Does nothing if the session is not relayed.
  */
 void
 raft_relay_accept_end(const Port *port)

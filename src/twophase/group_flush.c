@@ -10,8 +10,8 @@
  * So if the disk is slow, the flusher does what commit_delay does in XLogFlush(): it holds
  * WALWriteLock for a moment before each flush.  But instead of a fixed time, it waits until
  *
- * 	- the clients that the last flush has served have their next entries in a batch, and
- * 	- the sessions whose entries were in the last flush are waiting for this one.
+ *	- the clients that the last flush has served have their next entries in a batch, and
+ *	- the sessions whose entries were in the last flush are waiting for this one.
  *
  * The clients thus form two halves that take turns.  If they mostly come too late, as when they
  * pause or the followers are distant, the flusher leaves them alone for a while.
@@ -50,7 +50,7 @@ typedef struct Statements
 {
 	uint32		n_pending;
 	uint32		n_flushing;		/* those that wait for WALWriteLock */
-	uint32		n_expected;		/* those that are about to, or have just been served */
+	uint32		n_expected;		/* those that will soon do so, or are just finishing */
 	RaftIndex	last;			/* the highest index of their entries */
 } Statements;
 

@@ -47,9 +47,9 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
+#include "utils/wait_event.h"
 #if PG_VERSION_NUM >= 160000
 #include "utils/guc_hooks.h"
-#include "utils/wait_event.h"
 #endif
 
 /*

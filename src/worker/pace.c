@@ -63,7 +63,8 @@ raft_pace_placed(RaftNode *node, RaftIndex index)
 	node->pace.placed_at = node->now;
 	node->pace.durable_at = 0;
 	node->pace.n_expected = 0;
-	node->pace.hold_until = 0;
+	if (raft_order_batch_size(node->group) > 0)
+		node->pace.hold_until = 0;	/* the wait for the next batch begins at once */
 }
 
 /*

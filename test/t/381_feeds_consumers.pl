@@ -81,7 +81,11 @@ sub markers_of
 
 	insert(@_);
 	$cluster->execute($leader, 'CHECKPOINT');
-	my ($dump) = run_command([ 'pg_waldump', '-p', $node->data_dir, '-s', $start ]);
+
+	# Without their names, pg_waldump reads the header of any file, even a preallocated one.
+	my @files = map { $cluster->value($leader, "SELECT pg_walfile_name($_)") } "'$start'",
+	  'pg_current_wal_lsn()';
+	my ($dump) = run_command([ 'pg_waldump', '-p', $node->data_dir, '-s', $start, @files ]);
 	return $dump =~ /COMMIT/ ? scalar(() = $dump =~ /LogicalMessage.*prefix "raft_pg"/g) : -1;
 }
 

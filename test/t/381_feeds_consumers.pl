@@ -200,7 +200,7 @@ is($consumer->start('stream'), 'ok', 'a stream starts through a follower');
 is( ids($consumer->read_until($hundred)),
 	"@{[1 .. 100]}",
 	'a stream has the commits since the creation');
-my $fifty = $consumer->{positions}[149];
+my $fifty = feed("SELECT pg_lsn '$consumer->{positions}[149]'");    # version 19 pads it with zeros
 $consumer->confirm($fifty);
 $cluster->becomes(
 	[$leader], q{SET LOCAL ROLE feed; SELECT concat_ws(' ', plugin, active, state, flush_lsn,

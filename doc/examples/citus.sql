@@ -14,6 +14,42 @@ CREATE TABLE raft_citus.groups (
     hosts text NOT NULL,        -- of all members, separated by commas
     ports text NOT NULL DEFAULT '5432');
 
+-- Returns a connection string for this database and user on a server, if that is a leader.
+CREATE FUNCTION raft_citus.connection(host text, port text) RETURNS text
+LANGUAGE sql SET search_path FROM CURRENT AS $$
+    SELECT format('%s host=%L port=%L dbname=%L user=%L connect_timeout=2 target_session_attrs=read-write',
+                  current_setting('citus.node_conninfo'), host, port, current_database(), current_user)
+$$;
+
+-- Returns the connection string of a group's leader.  From PostgreSQL 16 on, dblink ignores
+-- connect_timeout, and would wait for a frozen member forever.  So another session of this server
+-- tries them, with a statement_timeout.
+CREATE FUNCTION raft_citus.find_leader(target int) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT SET client_min_messages = warning AS $$
+DECLARE
+    link text := 'raft_citus_probe';
+    member text;
+    failures text := '';
+BEGIN
+    PERFORM dblink_disconnect(link) WHERE link = ANY (dblink_get_connections());
+    PERFORM dblink_connect(link, connection(substring(conninfo FROM '\mhost *= *''?([^ '']+)'), current_setting('port'))
+                                 || ' target_session_attrs=any options=--statement_timeout=2s')
+    FROM raft.members WHERE is_self;
+    FOR member IN
+        SELECT connection(host, coalesce(port, ports))
+        FROM groups, unnest(string_to_array(hosts, ','), string_to_array(ports, ',')) AS m (host, port)
+        WHERE groupid = target
+    LOOP
+        PERFORM FROM dblink(link, format('SELECT raft_citus.dblink_connect(%L)', member), false) AS (ok text);
+        IF FOUND THEN
+            PERFORM dblink_disconnect(link);
+            RETURN member;
+        END IF;
+        failures := failures || ' ' || dblink_error_message(link);
+    END LOOP;
+    RAISE connection_failure USING MESSAGE = format('found no leader of group %s:%s', target, failures);
+END $$;
+
 -- Executes a statement on the leader of a group, and returns its one value.  It does not wait in
 -- dblink(), which would never return from a frozen server.
 CREATE FUNCTION raft_citus.ask(target int, statement text, timeout interval = '5s') RETURNS text
@@ -24,11 +60,8 @@ DECLARE
     answer text;
 BEGIN
     IF (link = ANY (dblink_get_connections())) IS NOT TRUE THEN
-        PERFORM dblink_connect(link, format(
-            '%s host=%L port=%L dbname=%L user=%L connect_timeout=2 target_session_attrs=read-write',
-            current_setting('citus.node_conninfo'), hosts, ports, current_database(), current_user)
-            || ' options=''-c default_transaction_isolation=read\\ committed -c lock_timeout=5s''')
-        FROM groups WHERE groupid = target;
+        PERFORM dblink_connect(link, find_leader(target)
+            || ' options=''-c default_transaction_isolation=read\\ committed -c lock_timeout=5s''');
     END IF;
     deadline := clock_timestamp() + timeout;
     IF dblink_send_query(link, statement) = 0 THEN

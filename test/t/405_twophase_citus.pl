@@ -129,8 +129,8 @@ $session = prepare('undecided');
 my $former  = $leader;
 my $sleeper = $coordinator->client($former);
 
-# The frozen server goes last, since each connection to it would wait for a timeout.
-$coordinator->set_names($coordinator->others($former), $former);
+# The frozen server goes first, so that each connection to its group must give up on it.
+$coordinator->set_names($former, $coordinator->others($former));
 $_->define(
 	'DELETE FROM raft_citus.groups WHERE groupid = 0;
 	INSERT INTO raft_citus.groups VALUES ' . row_of(0)) foreach @groups;

@@ -23,6 +23,11 @@ my $coordinator = RaftDatabases->new(%options);
 my $worker      = RaftDatabases->new(%options, nodes => ['d']);
 my @groups      = ($coordinator, $worker);
 
+foreach my $group (@groups)
+{
+	$group->node($_)->append_conf('pg_hba.conf', 'host all ' . getpwuid($<) . ' 127.0.0.1/32 trust')
+	  foreach $group->names;
+}
 $_->start foreach @groups;
 
 # Returns a group's row of raft_citus.groups.

@@ -22,7 +22,7 @@ $cluster->define(
 	q{CREATE ROLE joe LOGIN; GRANT CREATE ON SCHEMA public TO joe; SET LOCAL ROLE joe;
 	CREATE TABLE account (id int PRIMARY KEY, v int); CREATE TABLE entry (id int);
 	INSERT INTO account SELECT generate_series(1, 200), 0;
-	CREATE TABLE apart (id int PRIMARY KEY)});
+	CREATE TABLE apart (id int PRIMARY KEY); CREATE TABLE untouched (id int)});
 
 # Executes SQL on whichever node leads, until its SQLSTATE matches.  Returns the session and that code.
 sub retry
@@ -60,7 +60,7 @@ sub state_of
 	my ($gid) = @_;
 	my %states = ('1 0 0 55P03' => 'prepared', '0 1 1 ' => 'committed', '0 0 0 ' => 'absent');
 
-	retry('INSERT INTO entry VALUES (NULL)', '');    # outlasts any entry whose outcome is unknown
+	retry('INSERT INTO untouched VALUES (0)', '');    # outlasts any entry whose outcome is unknown
 	my (undef, $lock) =
 	  retry("BEGIN; SELECT FROM account WHERE id = $gid FOR UPDATE NOWAIT; ROLLBACK", '|55P03');
 	my $seen = everywhere(

@@ -306,6 +306,8 @@ is( $admin->errors(
 	'catalogs can be rewritten, and tables vacuumed, beside restored transactions');
 $cluster->start_again($former);
 
+waits('DELETE FROM parent WHERE id = 1',
+	'after a failover, a row that a foreign key references stays locked');
 waits($_->[1], "after a failover, $_->[0] stays locked")
   foreach (
 	[ 'an updated row',                      'UPDATE item SET v = 9 WHERE id = 1' ],
@@ -313,7 +315,6 @@ waits($_->[1], "after a failover, $_->[0] stays locked")
 	[ 'an inserted key',                     'INSERT INTO item VALUES (201)' ],
 	[ 'the last key of a large transaction', 'INSERT INTO bulk VALUES (4000)' ],
 	[ 'a large object',                      q{SELECT lo_put(7001, 0, 'bad')} ],
-	[ 'a row that a foreign key references', 'DELETE FROM parent WHERE id = 1' ],
 	[ 'a row read FOR UPDATE',               'SELECT FROM seat WHERE id = 1 FOR KEY SHARE' ],
 	[   'a row read FOR SHARE',
 		'WITH d AS (DELETE FROM shared WHERE id = 1) INSERT INTO item VALUES (0)' ],

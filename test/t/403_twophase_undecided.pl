@@ -67,8 +67,9 @@ $cluster->lead('b');
 is(error(b => 'INSERT INTO other VALUES (1)'), '', 'a leader without room writes other tables');
 like(log_of('b'), qr/"rows": "max_prepared_transactions" \(0\)/, 'its log names the setting');
 is($cluster->value(b => $items), 1, 'a leader without room shows no prepared rows');
-waits(b => $_, "on a leader without room, $_ waits")
-  foreach 'INSERT INTO item VALUES (2)', q{COPY item FROM PROGRAM 'echo 2'}, 'TRUNCATE item',
+waits(b => 'INSERT INTO item VALUES (2)', 'a leader without room protects prepared rows');
+waits(b => $_,                            "on a leader without room, $_ waits")
+  foreach q{COPY item FROM PROGRAM 'echo 2'}, 'TRUNCATE item',
   'TABLE altered', 'CREATE TABLE created ()';
 ok($cluster->propose(b => 'command'), 'a leader without room applies commands');
 waits(

@@ -202,7 +202,7 @@ raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *fi
  * holder.  Later entries wait for that, so only the last one can lack it.
  */
 void
-raft_twophase_after_session(RaftGroup *group, RaftIndex index)
+raft_twophase_complete_entry(RaftGroup *group, RaftIndex index)
 {
 	RaftLogReader *reader = raft_log_reader_create(group->log, group->log_file);
 	RaftEntry	entry;

@@ -105,8 +105,8 @@ extern bool raft_twophase_apply_stored(RaftBatchRun *run, const char *gid);
 /* Implements RaftTwoPhaseHooks.apply.  Raises ERROR 55R02 for a decision without a transaction. */
 extern void raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first);
 
-/* Implements RaftTwoPhaseHooks.after_session. */
-extern void raft_twophase_after_session(RaftGroup *group, RaftIndex index);
+/* Implements RaftTwoPhaseHooks.complete_entry. */
+extern void raft_twophase_complete_entry(RaftGroup *group, RaftIndex index);
 
 /* --- locks.c --- */
 

@@ -88,7 +88,10 @@ find_on_leader(RaftGroup *group, const char *gid, uint64 *since)
 	return row;
 }
 
-/* Does the same in the usual case, without a wait or an error.  In any other, returns NULL. */
+/*
+ * Returns what find_on_leader() would, if that needs no wait, and otherwise NULL.  It raises no
+ * error on a follower, where the caller may still find a local transaction of this name.
+ */
 static const RaftInDoubt *
 find_at_once(RaftGroup *group, const char *gid, uint64 *since)
 {

@@ -94,10 +94,11 @@ like($cluster->error($leader, $_, user => 'guest'), qr/^42501/, "an ordinary rol
   q{SELECT pg_replication_origin_create('x')};
 
 # From version 19 on, PostgreSQL itself skips the subscriptions of other databases.
+my $refusal = $cluster->node($leader)->pg_version->major < 19 ? '0A000 .*another database.*' : '';
 like(
 	$cluster->error($leader, 'REASSIGN OWNED BY shop TO CURRENT_USER', dbname => 'postgres')
 	  . $cluster->value($leader, 'SELECT subowner::regrole FROM pg_subscription'),
-	qr/^(0A000 .*from another database.*)?shop$/s,
+	qr/^${refusal}shop$/s,
 	'another database cannot change it on one server');
 like(
 	$cluster->error($leader, 'DROP SUBSCRIPTION news', options => '-c raft_pg.local_writes=on')

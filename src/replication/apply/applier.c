@@ -327,7 +327,7 @@ load_state(Applier *applier)
 	check_stored(applier, stored);
 	PushActiveSnapshot(GetTransactionSnapshot());	/* needed for updating pg_proc */
 	if (applied.index > stored)
-		raft_twophase_hooks->after_session(applier->group, applied.index);
+		raft_twophase_hooks->complete_entry(applier->group, applied.index);
 
 	/*
 	 * If pg_current_xact_id() and its relatives are replaced by raft_pg's versions, redo the

@@ -26,7 +26,7 @@ typedef struct RaftTwoPhaseHooks
 	 * Completes the last applied entry, whose session may have failed just after its commit.  The
 	 * applier calls this in the transaction that loads its state.
 	 */
-	void		(*after_session) (RaftGroup *group, RaftIndex index);
+	void		(*complete_entry) (RaftGroup *group, RaftIndex index);
 
 	/* The applier calls these outside a transaction. */
 	void		(*before_batch) (RaftGroup *group, const struct RaftBatch *batch);

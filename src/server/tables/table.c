@@ -38,7 +38,7 @@
 
 RAFT_SQL_FUNCTION(raft_refuse_change);
 
-const char *const raft_library_version = "1.0rc1";
+const char *const raft_library_version = "1.0rc2";
 
 const char *const raft_sql_versions[] = {"1.0"};
 const int	raft_newest_sql_version = lengthof(raft_sql_versions) - 1;

@@ -25,11 +25,16 @@ my $holder = $cluster->client('a');
 my $secret = RaftPreload::compile_module('secret');
 $holder->value("LOAD '$secret'");
 
+# A timer wakes the launcher a minute after the node's start (STABLE_AFTER_MS).  With the usual
+# patience, that would hide a lost wakeup.
+my @patience = (timeout => 30);
+
 # Waits until a query returns true in this session, by default $holder.
 sub wait_for
 {
 	my ($query, $session) = @_;
-	return $cluster->wait_until($query, sub { ($session // $holder)->value($query) eq 't' });
+	return $cluster->wait_until($query, sub { ($session // $holder)->value($query) eq 't' },
+		@patience);
 }
 
 # Waits until a process has waited a second for a lock on the table.  Before that,
@@ -76,7 +81,7 @@ sub notices_reload
 	wait_for("SELECT current_setting('test.worker', true) IS NOT DISTINCT FROM '$worker'");
 	$holder->value('ROLLBACK');
 	return $cluster->wait_until("the $worker to reload",
-		sub { log_of('a') =~ /\[$pids{$worker}\].*skipping missing.*for_$worker/ });
+		sub { log_of('a') =~ /\[$pids{$worker}\].*skipping missing.*for_$worker/ }, @patience);
 }
 
 block_applier();

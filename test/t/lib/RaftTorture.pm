@@ -105,12 +105,14 @@ sub choose_round
 		away      => (shuffle @members)[0]);
 }
 
-# Returns those of these members that stay, and to which the round gives no snapshot.
+# Returns those of these members that stay, and to which the round gives no snapshot.  With a small
+# log, any member can need one: it is enough to lag or to crash while the log wraps.
 sub spared
 {
 	my ($round, @names) = @_;
-	my $victim = $round->{operation} =~ /disk|away|repair/ ? $round->{away} : '';
+	my $victim = $round->{operation} =~ /disk|repair/ ? $round->{away} : '';
 
+	return if $round->{settings}{max_log_size};
 	return grep { $_ ne $victim && "@{$round->{members}}" =~ $_ } @names;
 }
 

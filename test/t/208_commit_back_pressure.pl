@@ -5,7 +5,7 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use List::Util qw(max);
+use List::Util qw(max min);
 use RaftCluster;
 use Test::More;
 
@@ -103,14 +103,17 @@ like(outcomes(), qr/57014/, 'a commit that waits for the followers can be cancel
 
 # --- the followers stop while commits wait; at their speed, these would take minutes ---
 
+# A follower's speed is that of its last second of work, which must not include the cheap notes.
+$before = items($leader);
 begin_writing(150);
+$cluster->wait_until('more rows', sub { min(items($slow), items($other)) > $before + 30 });
 my @appliers = map {
 	$cluster->value($_, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'})
 } $slow, $other;
 kill 'STOP', @appliers;
 is(eval { outcomes() } // $@, 'ok', 'followers that apply nothing do not stop commits');
 
-# The 3,600 rows would take two index workers three minutes, and a busy machine can only add to that.
+# The other rows would take two index workers three minutes, and a busy machine can only add to that.
 $cluster->becomes(
 	[$leader], q{SELECT count(*) FROM raft_cluster WHERE takeover_time > '2 min'},
 	2,         "takeover_time follows from a follower's backlog and speed");

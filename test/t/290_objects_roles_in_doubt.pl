@@ -83,9 +83,11 @@ $owner->close;
 # --- a change from an unreplicated database is interrupted ---
 
 my $session = hold_commit('template1', 'prepared', 'ALTER DATABASE shop OWNER TO dev');
-$stop->set('applied',  'wait');
-$stop->set('awaiting', 'error ' . $stop->wait_reached('prepared'));
+my $pid     = $stop->wait_reached('prepared');
+$stop->set('applied', 'wait');
 $stop->clear('prepared');
+$stop->wait_reached('applied') or die;    # an earlier error could still withdraw the entry
+$stop->set('awaiting', "error $pid");
 is(RaftClient::ended_with($session->answer),
 	'08007', 'an unknown outcome of ALTER DATABASE ends a session in an unreplicated database');
 $stop->clear(qw(applied awaiting));

@@ -147,6 +147,17 @@ sub session
 	return $self->{plain}->client('plain', dbname => $place eq 'mirror' ? 'mirror' : 'postgres');
 }
 
+# Takes the session that ask() has kept for a place, if any.  One on a former leader is of no use: it
+# stays open, and reads old rows for ever if that server is removed.
+sub kept_session
+{
+	my ($self, $place) = @_;
+	my $session = delete $self->{sessions}{$place};
+
+	return $session if !$session || $place ne 'leader';
+	return $session->query('SELECT 1 WHERE raft_is_leader()')->{rows}[0] && $session;
+}
+
 # Executes SQL at a place of session() until it succeeds, and returns the first column.
 sub ask
 {
@@ -155,7 +166,7 @@ sub ask
 	my $rows = $self->{cluster}->wait_until(
 		"$place: $sql",
 		sub {
-			my $session = delete $self->{sessions}{$place} // $self->session($place) // return 0;
+			my $session = $self->kept_session($place) // $self->session($place) // return 0;
 			my $result  = $session->query($sql);
 
 			note "$place: $result->{error}{M}"

@@ -638,15 +638,27 @@ sub wait_applied
 		});
 }
 
-# Waits until all nodes have applied what is committed now.
+# Waits until all nodes have applied what is committed now.  While clients write, each new barrier
+# asks for more, so a node that lags need only reach the index of the first one that succeeded.
 sub catch_up
 {
 	my ($self) = @_;
+	my $target;
+	my $has_caught_up = sub {
+		my ($name) = @_;
+		my $index = $self->observe($name, 'SELECT raft_barrier()');
+
+		$target //= $index;
+		return 1 if defined $index;
+		my $state = $target && $self->state($name) or return 0;
+
+		return ($state->{state} // '') eq 'lagging' && $state->{applied_index} >= $target;
+	};
 
 	return $self->wait_until(
 		'all nodes to catch up',
 		sub {
-			!grep { !defined $self->observe($_, 'SELECT raft_barrier()') } $self->names;
+			!grep { !$has_caught_up->($_) } $self->names;
 		});
 }
 

@@ -129,6 +129,13 @@ sub client
 	return;
 }
 
+# Drops the indexes that this client has left on "writes".  A REINDEX CONCURRENTLY that fails leaves a
+# copy of each valid index, and a plain REINDEX makes the copies valid, so their number keeps doubling.
+our $drop_copies = q{DO $$DECLARE index regclass; BEGIN
+	FOR index IN SELECT indexrelid FROM pg_index
+		WHERE indrelid = 'writes'::regclass AND NOT indisprimary
+	LOOP EXECUTE format('DROP INDEX %s', index); END LOOP; END$$};
+
 # --- checks ---
 
 # Compares a sequential scan with what an index returns when it is asked for each of the table's keys.

@@ -389,7 +389,8 @@ sub check_round
 	  && $managers->check
 	  && is($cluster->differences($cluster->wait_leader), '', 'so do they by their checksums')
 	  && is(RaftIndexes::damage($cluster, catalogs => 1), '', 'every valid index has every row')
-	  && $cluster->check_repairs;
+	  && $cluster->check_repairs
+	  && ok($cluster->define($RaftIndexes::drop_copies), 'what REINDEX has left can be dropped');
 }
 
 # --- the whole run ---

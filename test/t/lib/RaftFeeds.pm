@@ -121,6 +121,7 @@ sub new
 	$self->ask(mirror => "CREATE TABLE $_ (" . $self->columns($_, ' text') . ')') foreach @more;
 	$self->ask(mirror => $_) foreach $schemas, create_subscription('mirror', $self->conninfo);
 	$self->ask(leader => create_subscription('inflow', $plain->conninfo('plain')));
+	$self->await_copies or die 'the subscriptions do not start';
 	return $self;
 }
 
@@ -205,9 +206,40 @@ sub copy_again
 		$self->ask($place => $_)
 		  foreach "ALTER SUBSCRIPTION $name SET PUBLICATION others", "TRUNCATE $tables";
 	}
+	$self->{log_offset} = -s $self->{plain}->node('plain')->logfile;
 	$self->ask($_->[0] => "ALTER SUBSCRIPTION $_->[1] SET PUBLICATION ledgers, others")
 	  foreach @both;
 	return;
+}
+
+# Returns true if a copy can never end, because its worker was interrupted after it had dropped its
+# slot, and before it committed: see PostgreSQL's process_syncing_tables_for_sync().  A slot of the group
+# that is missing for any other reason does not count.
+sub is_copy_stuck
+{
+	my ($self) = @_;
+	my $log = slurp_file($self->{plain}->node('plain')->logfile, $self->{log_offset});
+
+	return $log =~ /slot "pg_\w+" does not exist\n.*STATEMENT:  START_REPLICATION/
+	  || grep { $log =~ /could not start WAL streaming: .* slot $_ does not exist/ }
+	  $log =~ /could not drop replication slot ("pg_\w+")/g;
+}
+
+# Waits until both subscriptions have copied all tables.  Repeats a stuck copy, as the manual advises.
+sub await_copies
+{
+	my ($self) = @_;
+	my $unfinished = q{SELECT FROM pg_subscription_rel WHERE srsubstate NOT IN ('s', 'r')};
+
+	return $self->{cluster}->wait_until(
+		'the copies of all tables',
+		sub {
+			return 1 if !grep { $self->ask($_, $unfinished) } qw(leader mirror);
+			return 0 if !$self->is_copy_stuck;
+			note 'a copy has lost its slot, and begins again';
+			$self->copy_again;
+			return 0;
+		});
 }
 
 # --- clients ---
@@ -426,10 +458,9 @@ sub await
 sub await_subscribers
 {
 	my ($self) = @_;
-	my $all_ready = q{SELECT FROM pg_subscription_rel HAVING every(srsubstate IN ('s', 'r'))};
 
 	$self->ask(mirror => "ALTER SUBSCRIPTION mirror CONNECTION '" . $self->conninfo . q{'});
-	$self->await($_, $all_ready) or return 0 foreach qw(leader mirror);
+	$self->await_copies or return 0;
 	my ($id) =
 	  $self->ask(publisher => q{INSERT INTO inflow.ledger (note) VALUES ('last') RETURNING id});
 	$self->await($_, "SELECT FROM inflow.ledger WHERE id = $id")

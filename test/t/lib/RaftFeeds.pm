@@ -213,8 +213,8 @@ sub copy_again
 }
 
 # Returns true if a copy can never end, because its worker was interrupted after it had dropped its
-# slot, and before it committed: see PostgreSQL's process_syncing_tables_for_sync().  A slot of the group
-# that is missing for any other reason does not count.
+# slot, and before it committed: see PostgreSQL's process_syncing_tables_for_sync().  A slot of the
+# group that is missing for any other reason does not count.
 sub is_copy_stuck
 {
 	my ($self) = @_;
@@ -225,7 +225,7 @@ sub is_copy_stuck
 	  $log =~ /could not drop replication slot ("pg_\w+")/g;
 }
 
-# Waits until both subscriptions have copied all tables.  Repeats a stuck copy, as the manual advises.
+# Waits until both subscriptions have copied all tables.  Repeats a stuck copy, as the manual says.
 sub await_copies
 {
 	my ($self) = @_;

@@ -129,8 +129,8 @@ sub client
 	return;
 }
 
-# Drops the indexes that this client has left on "writes".  A REINDEX CONCURRENTLY that fails leaves a
-# copy of each valid index, and a plain REINDEX makes the copies valid, so their number keeps doubling.
+# Drops the indexes that this client has left on "writes".  A REINDEX CONCURRENTLY that fails leaves
+# a copy of each valid index, and a plain REINDEX makes the copies valid, so they keep doubling.
 our $drop_copies = q{DO $$DECLARE index regclass; BEGIN
 	FOR index IN SELECT indexrelid FROM pg_index
 		WHERE indrelid = 'writes'::regclass AND NOT indisprimary

@@ -327,24 +327,24 @@ sub wrap_log
 		});
 }
 
-# Repairs a member during these faults, and again if they have prevented that.
-sub repair
-{
-	my ($name, @faults) = @_;
-	my $begin = sub { begin_call($name, 'SELECT raft_repair()') };
-	my @calls = $begin->();
+sub begin_repair { my ($name) = @_; return begin_call($name, 'SELECT raft_repair()'); }
 
-	crash($_) foreach @faults;
+# Waits for the session of begin_repair(), if any, and repairs again if faults have prevented that.
+sub finish_repair
+{
+	my ($name, @calls) = @_;
+
 	return ok(
 		$cluster->wait_until(
 			"the repair of $name",
 			sub {
-				@calls = $begin->() if !@calls;
+				@calls = begin_repair($name) if !@calls;
 				return @calls && finish_calls(splice @calls);
 			}),
 		'a member is repaired');
 }
 
+# Runs the operation and its faults.  Returns the session that waits for a repair, if any.
 sub run_round
 {
 	my ($round) = @_;
@@ -361,13 +361,11 @@ sub run_round
 		ok(wrap_log($round->{away}), 'the log wraps while a member is away');
 		start_again($round->{away});
 	}
-	elsif ($round->{operation} eq 'repair')
-	{
-		repair($round->{away}, splice @faults);
-	}
+	my @repairs = $round->{operation} eq 'repair' ? begin_repair($round->{away}) : ();
+
 	crash($_) foreach @faults;
 	$_->close foreach @changes;
-	return;
+	return @repairs;
 }
 
 sub check_round
@@ -453,10 +451,12 @@ sub endure
 	my $maintainer = RaftIndexes->start($cluster);
 	$load->wait_progress(10);
 	$round{before}->() if $round{before};
-	run_round(\%round);
+	my @repairs = run_round(\%round);
 
-	# A leader that is to leave finds no successor while all keep rebuilding slow indexes.
+	# A leader that is to leave or to be repaired finds no successor while all keep rebuilding slow
+	# indexes.
 	note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
+	finish_repair($round{away}, @repairs) if $round{operation} eq 'repair';
 	my $settled = ok(settle(@{ $round{members} }), $what);
 	@members = @{ $round{members} };
 	return $settled && check_round($load, $counters, $killer);

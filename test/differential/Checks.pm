@@ -257,7 +257,7 @@ sub catalogs
 	return;
 }
 
-# Does every index have every row?  Errors outside class XX come from the script's own
+# Does every index have exactly its table's rows?  Errors outside class XX come from the script's own
 # functions and types, as on a plain server.  The options are those of RaftIndexes::damage().
 sub indexes
 {

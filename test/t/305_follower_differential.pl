@@ -139,7 +139,7 @@ if ($killer)
 	passes(try_seed(\&indexed_script, seed => $first + $job - 1),
 		'all kinds of indexes get every row');
 	RaftIndexWorkers::check_kills($killer->lines);
-	RaftIndexWorkers::check_the_check($servers->cluster, ($servers->followers)[0]);
+	RaftIndexes::check_the_check($servers->cluster, ($servers->followers)[0]);
 	$servers->rebuild;
 	$servers->news($_) foreach $servers->members;
 }
@@ -223,7 +223,7 @@ if ($ENV{RAFT_LONG})
 		sabotage(
 			'follower', q{CREATE INDEX i ON t (id) WHERE id > 1;
 			UPDATE pg_index SET indpred = NULL WHERE indexrelid = 'i'::regclass}),
-		qr/^indexes: .*lacks matching index tuple/s,
+		qr/^indexes: .*rows without their entries: 1/s,
 		'an index that lacks a row is found');
 	like(
 		sabotage('follower', 'ALTER TABLE t ALTER id SET DEFAULT 1'),

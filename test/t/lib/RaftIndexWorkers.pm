@@ -47,31 +47,13 @@ sub lower_thresholds
 
 # --- the table ---
 
-my %keys = (
-	btree  => '(c1 + id)',
-	gin    => '(ARRAY[id, c1])',
-	gist   => 'point(id, c1)',
-	hash   => 'c1',
-	spgist => 'point(c1, id)',
-	hnsw   => '(ARRAY['
-	  . join(', ', map { "hashint4(hashint4(id) # c1 # $_ * 100000) % 1000" } 1 .. 8)
-	  . ']::vector(8)) vector_l2_ops');
-
-sub methods
-{
-	my $has_vector = -e (`pg_config --sharedir` =~ s/\n//r) . '/extension/vector.control';
-	return grep { $_ ne 'hnsw' || $has_vector } sort keys %keys;
-}
-
-# Returns a line that creates the table anew.  $where is appended to each index's definition.
+# Returns a line that creates the table anew.
 sub create
 {
-	my ($where) = (@_, '');
-
-	return join '; ',
-	  ('CREATE EXTENSION IF NOT EXISTS vector') x grep({ $_ eq 'hnsw' } methods()),
+	return join '; ', $RaftIndexes::create_extensions,
 	  'DROP TABLE IF EXISTS indexed', 'CREATE TABLE indexed (id int PRIMARY KEY, c1 int)',
-	  map { "CREATE INDEX indexed_$_ ON indexed USING $_ ($keys{$_}) $where" } methods();
+	  map { "CREATE INDEX indexed_$_ ON indexed " . RaftIndexes::using($_, qw(id c1)) }
+	  @RaftIndexes::methods;
 }
 
 # Returns a random statement.  Rows with odd ids never change, since that would hide a lost entry.
@@ -83,22 +65,6 @@ sub change
 	return "DELETE FROM indexed WHERE id BETWEEN $low AND $high AND id % 2 = 0" if rand() < 0.2;
 	return "INSERT INTO indexed AS t SELECT generate_series($low, $high), $low"
 	  . ' ON CONFLICT (id) DO UPDATE SET c1 = t.c1 + 1 WHERE t.id % 2 = 0';
-}
-
-# Proves that the check finds one lost entry in each kind of index.  The node is useless afterwards.
-sub check_the_check
-{
-	my ($cluster, $name) = @_;
-
-	$cluster->define(create('WHERE id <> 77'));
-	$cluster->define('INSERT INTO indexed SELECT i, i % 9 FROM generate_series(1, 200) i');
-	$cluster->secretly($name,
-		q{UPDATE pg_index SET indpred = NULL WHERE indrelid = 'indexed'::regclass});
-	return is(
-		join(' ', sort(RaftIndexes::damage($cluster) =~ /^$name: XX\w+ indexed_(\w+) .*lacks/mg)),
-		join(' ', methods()),
-		'one lost entry is found in ' . join ', ',
-		methods());
 }
 
 # --- processes ---

@@ -28,8 +28,11 @@ use strict;
 use warnings;
 
 use parent 'RaftLoad';
+use File::Spec ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftPreload;
+use Test::More;
 use Time::HiRes qw(sleep);
 
 our %eager_autovacuum = (
@@ -38,6 +41,33 @@ our %eager_autovacuum = (
 	autovacuum_vacuum_cost_delay       => 0,
 	autovacuum_vacuum_insert_threshold => 5,
 	autovacuum_vacuum_threshold        => 5);
+
+# --- all access methods ---
+
+# For each method, an index's definition, in which %1$s and %2$s are integer expressions.
+my %keys = (
+	bloom  => '(%1$s), (%2$s)',
+	brin   => '(%1$s), (%2$s)',
+	btree  => '(%1$s), (%2$s)',
+	gin    => '(ARRAY[%1$s, %2$s])',
+	gist   => 'point(%1$s, %2$s)',
+	hash   => '(%1$s)',
+	spgist => 'point(%1$s, %2$s)',
+	hnsw   => '(CASE WHEN %1$s # %2$s IS NOT NULL THEN ARRAY['
+	  . join(', ', map { "hashint4(hashint4(%1\$s) # %2\$s # $_ * 100000) %% 1000" } 1 .. 8)
+	  . '] END::vector(8)) vector_l2_ops');
+my $has_vector = -e (`pg_config --sharedir` =~ s/\n//r) . '/extension/vector.control';
+
+our @methods           = grep { $_ ne 'hnsw' || $has_vector } sort keys %keys;
+our $create_extensions = join '; ', map { "CREATE EXTENSION IF NOT EXISTS $_" } 'bloom',
+  $has_vector ? 'vector' : ();
+
+# Returns what follows the table's name in CREATE INDEX, for a method and two integer expressions.
+sub using
+{
+	my ($method, @expressions) = @_;
+	return "USING $method (" . sprintf($keys{$method}, @expressions) . ')';
+}
 
 # --- slow builds ---
 
@@ -138,52 +168,45 @@ our $drop_copies = q{DO $$DECLARE index regclass; BEGIN
 
 # --- checks ---
 
-# Compares a sequential scan with what an index returns when it is asked for each of the table's keys.
-# "search" is the end of that query, in which %s is the index's expression, and "wanted" the key.
-my $define_compare = <<'END';
-CREATE FUNCTION pg_temp.compare(index regclass, search text) RETURNS void LANGUAGE plpgsql
-SET enable_seqscan = off SET enable_indexonlyscan = off SET jit = off SET hnsw.ef_search = 100 AS $$
+my $library;
+
+# The functions are temporary, so that no test needs an extension in its database.  Event triggers
+# must not fire for them.  The short deadlock_timeout cancels an autovacuum that is in the way.
+my $define_check = <<'END';
+BEGIN READ WRITE; SET LOCAL session_replication_role = replica; SET LOCAL deadlock_timeout = 10;
+CREATE FUNCTION pg_temp.amcheck(regclass, heapallindexed bool) RETURNS void STRICT
+	LANGUAGE c AS '$libdir/amcheck', 'bt_index_check';
+CREATE FUNCTION pg_temp.faults(regclass, equality oid, lock bool) RETURNS text STRICT
+	LANGUAGE c AS 'LIBRARY', 'index_faults';
+CREATE FUNCTION pg_temp.damage(index regclass, method name, equality oid, lock bool) RETURNS text
+LANGUAGE plpgsql AS $$
 DECLARE
-	key text := '(' || pg_get_indexdef(index, 1, false) || ')';
-	rows text := format('SELECT ctid, %s AS wanted FROM ONLY %s', key, indrelid::regclass)
-		FROM pg_index WHERE indexrelid = index;
-	query text := format('WITH stored AS MATERIALIZED (%1$s),
-		keys AS (SELECT DISTINCT ON (wanted::text) wanted FROM stored WHERE wanted IS NOT NULL),
-		found AS (SELECT f.* FROM keys, LATERAL (%1$s %2$s OFFSET 0) f WHERE f.wanted::text = keys.wanted::text)
-		SELECT string_agg(ctid::text, '' '') FROM (SELECT ctid FROM (TABLE stored UNION ALL TABLE found) u
-			WHERE wanted IS NOT NULL GROUP BY 1 HAVING count(*) <> 2) s', rows, format(search, key));
-	result text;
+	faults text := '';
 BEGIN
-	EXECUTE query INTO result;
-	IF result IS NOT NULL THEN
-		RAISE index_corrupted USING MESSAGE = 'lacks or repeats ' || result;
-	END IF;
+	faults := pg_temp.faults(index, equality, lock);
+	IF faults <> '' THEN RAISE index_corrupted USING MESSAGE = faults; END IF;
+	IF method = 'btree' THEN PERFORM pg_temp.amcheck(index, true); END IF;
+	RETURN NULL;
+EXCEPTION WHEN OTHERS THEN
+	RETURN concat_ws(' ', SQLSTATE, index, SQLERRM);
 END$$
 END
 
-# The operator classes that are checked like that.  If a column has several indexes, the planner chooses.
-my $searches =
-  q{(VALUES ('gin', 'array_ops', 'WHERE %s = wanted'), ('hash', 'int4_ops', 'WHERE %s = wanted'),
-	('gist', 'point_ops', 'WHERE %s ~= wanted'), ('spgist', 'quad_point_ops', 'WHERE %s ~= wanted'),
-	('hnsw', 'vector_l2_ops', 'ORDER BY %s <-> keys.wanted LIMIT 3')) s (amname, opcname, search)};
+# Calls that function for the index "c".  A B-tree is not searched, since amcheck compares its keys.
+my $call_check = <<'END';
+pg_temp.damage(c.oid, amname,
+	coalesce((SELECT amopopr FROM pg_amop JOIN pg_operator p ON p.oid = amopopr
+		WHERE (amopfamily, amoplefttype, amoprighttype) = (opcfamily, opcintype, opcintype)
+			AND oprname IN ('=', '~=', '@>') AND amname <> 'btree' ORDER BY oprname = '@>' LIMIT 1), 0),
+	indrelid NOT IN (SELECT relation FROM pg_locks JOIN pg_database d ON d.oid = database
+		WHERE pid IS NULL AND locktype = 'relation' AND datname = current_database()
+			AND mode !~ '^(Row|AccessShare|SIRead)'))
+END
 
-# The functions are temporary, so that no test needs the extension in its database.  Event triggers
-# must not fire for them.
-my $define_check = q{BEGIN READ WRITE; SET LOCAL session_replication_role = replica;
-	CREATE FUNCTION pg_temp.amcheck(regclass, heapallindexed bool) RETURNS void STRICT
-		LANGUAGE c AS '$libdir/amcheck', 'bt_index_check';
-	CREATE FUNCTION pg_temp.damage(index regclass, search text) RETURNS text LANGUAGE plpgsql AS $$BEGIN
-		IF search IS NULL THEN PERFORM pg_temp.amcheck(index, true);
-		ELSE PERFORM pg_temp.compare(index, search); END IF;
-		RETURN NULL;
-	EXCEPTION WHEN OTHERS THEN
-		RETURN concat_ws(' ', SQLSTATE, index, SQLERRM);
-	END$$};
-
-# Waits until each member has built its indexes, and checks that its valid B-trees are in order and
-# have an entry for every row, and that the indexes of $searches find every row.
-# Returns a line "node: SQLSTATE index message" for each that fails.
-# Option: catalogs (also check those of PostgreSQL and raft_pg).
+# Waits until each member has built its indexes, and compares the valid ones with their tables: see
+# index_entries.c.  B-trees must also pass amcheck.  Returns a line "node: SQLSTATE index message" for
+# each that fails.  Options: catalogs (also check those of PostgreSQL and raft_pg), names (only these
+# members).
 sub damage
 {
 	my ($cluster, %options) = @_;
@@ -191,7 +214,8 @@ sub damage
 	  $options{catalogs} ? 'true' : q{c.oid >= 16384 AND relnamespace <> 'raft'::regnamespace};
 	my @lines;
 
-	foreach my $name ($cluster->names)
+	$library //= File::Spec->rel2abs(RaftPreload::compile_module('index_entries'));
+	foreach my $name ($options{names} ? @{ $options{names} } : $cluster->names)
 	{
 		my $client = $cluster->client($name, timeout => $RaftCluster::patience)
 		  or return "$name: no connection";
@@ -201,16 +225,73 @@ sub damage
 			sub { $client->value("SELECT $all_built") eq 't' })
 		  or push @lines, "$name: an index is not built";
 		push @lines, $client->value(
-			qq{$define_check; $define_compare;
-			SELECT string_agg('$name: ' || pg_temp.damage(c.oid, search), chr(10))
+			$define_check =~ s/LIBRARY/$library/r . qq{;
+			SELECT string_agg('$name: ' || $call_check, chr(10))
 			FROM pg_index JOIN pg_class c ON c.oid = indexrelid JOIN pg_am a ON a.oid = relam
-				JOIN pg_opclass o ON o.oid = indclass[0] LEFT JOIN $searches USING (amname, opcname)
-			WHERE indisvalid AND (amname = 'btree' OR search IS NOT NULL AND indpred IS NULL)
-				AND relkind = 'i' AND relpersistence <> 't' AND $which;
+				JOIN pg_opclass o ON o.oid = indclass[0]
+			WHERE indisvalid AND relkind = 'i' AND relpersistence <> 't' AND $which;
 			ROLLBACK}) // ();
 		$client->close;
 	}
 	return join "\n", @lines;
+}
+
+# Executes statements on one member, while its table "planted" seems to have no index.
+sub behind_indexes
+{
+	my ($cluster, $name, $code) = @_;
+	my $set = sub {
+		$cluster->secretly(
+			$name,
+			"UPDATE pg_index SET indislive = $_[0] WHERE indrelid = 'planted'::regclass;
+			UPDATE pg_class SET relhasindex = true WHERE oid = 'planted'::regclass");
+	};
+
+	$set->('false');
+	$code->();
+	return $set->('true');
+}
+
+# Proves that the check finds each kind of fault in each method that can have it.  The member that is
+# named is useless afterwards.
+sub check_the_check
+{
+	my ($cluster, $name) = @_;
+	my $run   = sub { $cluster->locally($name, $_[0]) };
+	my $finds = sub {
+		my ($fault, $what, @spared) = @_;
+		my $damage = damage($cluster, names => [$name]);
+		my @wanted = grep { "@spared" !~ $_ } @methods;
+
+		is(join(' ', sort($damage =~ /^$name: XX\w+ planted_(\w+) .*(?:$fault)/mg)),
+			"@wanted", "the check of indexes finds $what")
+		  or diag $damage;
+	};
+	my $frees_slot = q{VACUUM planted; SELECT relallvisible = relpages FROM pg_class
+		WHERE oid = 'planted'::regclass};
+
+	$cluster->define(
+		join '; ',
+		$create_extensions,
+		'CREATE TABLE planted (id int, c1 int) WITH (autovacuum_enabled = off, fillfactor = 80)',
+		'INSERT INTO planted SELECT nullif(i, 5), i % 9 FROM generate_series(1, 100) i',
+		map { "CREATE INDEX planted_$_ ON planted " . using($_, qw(id c1)) } @methods);
+	behind_indexes($cluster, $name, sub { $run->('UPDATE planted SET id = -1 WHERE id = 50') });
+	$finds->('not found by|lacks matching', 'an entry with an old key', 'hnsw');
+
+	behind_indexes(
+		$cluster, $name,
+		sub {
+			$run->($_)
+			  foreach 'INSERT INTO planted VALUES (101, 0)', 'DELETE FROM planted WHERE id = 7';
+			$cluster->wait_until('VACUUM', sub { $run->($frees_slot) eq 't' });
+		});
+	$finds->('without their entries: 1,', 'a row without an entry', 'brin');
+	$finds->('without a row: 1,',         'an entry without a row', 'brin');
+
+	$run->('INSERT INTO planted VALUES (102, 0)');
+	return $finds->('surplus entries: 1,', 'an entry for a former row in the same place',
+		qw(brin hash));
 }
 
 1;

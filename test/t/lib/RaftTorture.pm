@@ -466,9 +466,8 @@ sub endure
 sub check_the_checks
 {
 	$managers->check_the_check;
-	return if !$RaftIndexWorkers::is_on;
-	RaftIndexWorkers::check_kills(@killed_workers);
-	return RaftIndexWorkers::check_the_check($cluster, $cluster->others($cluster->wait_leader));
+	RaftIndexWorkers::check_kills(@killed_workers) if $RaftIndexWorkers::is_on;
+	return RaftIndexes::check_the_check($cluster, $cluster->others($cluster->wait_leader));
 }
 
 1;

@@ -105,10 +105,11 @@ sub warm_up
 
 $joe->run(
 	'CREATE TABLE own (i serial, pad text); CREATE UNIQUE INDEX ON own (costly(i)); CREATE INDEX ON own USING unknown (box(point(costly(i), 0)))',
+	'CREATE INDEX ON own USING spgist (point(costly(i), 0))',
 	rows('own'));
 is_complete('own', 'the applier fills a costly unique index');
 is(on_follower("SELECT count(*) $workers"),
-	0, 'no worker starts for a unique index or an unknown access method');
+	0, 'no worker starts for a unique index, an unknown access method, or one that needs an xid');
 
 create_table('item', q{RETURN current_user || ' ' || current_setting('shop.tenant', true)});
 $joe->run('SET shop.tenant = north');

@@ -301,12 +301,15 @@ raft_index_workers_take_reads(void)
  *
  * A uniqueness check would wait for the applier's own deletions.  And the access method must have
  * written its pages when aminsert returns, without regard to the transaction.  Nothing in
- * IndexAmRoutine says so, and some keep a buffer or a lock until the commit.  BRIN is too cheap.
+ * IndexAmRoutine says so, and some keep a buffer or a lock until the commit.
+ *
+ * SP-GiST needs its inserter's xid, and a worker has none: initSpGistState() puts it into the
+ * redirects of a page split, and vacuumLeafPage() would not follow these.  BRIN is too cheap.
  */
 static bool
 can_delegate(Relation index)
 {
-	static const char *const methods[] = {"btree", "hash", "gist", "spgist", "gin", "bloom", "hnsw", "ivfflat"};
+	static const char *const methods[] = {"btree", "hash", "gist", "gin", "bloom", "hnsw", "ivfflat"};
 	const char *method;
 
 	if (index->rd_index->indisunique || index->rd_index->indisexclusion || !index->rd_index->indisvalid)

@@ -458,7 +458,7 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 			continue;
 		if (raft_is_applier())
 			raft_index_workers_before_read();
-		if (!raft_log_permits_reading(wanted, complain))
+		if (!raft_permits_reading(wanted, complain))
 			return false;
 		if ((wanted->requiredPerms & (ACL_INSERT | ACL_UPDATE | ACL_DELETE)) == 0)
 			continue;

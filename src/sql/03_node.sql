@@ -112,6 +112,8 @@ CREATE TABLE raft.indexes (
 );
 ALTER TABLE raft.indexes ALTER search_path SET STORAGE PLAIN, ALTER settings SET STORAGE PLAIN,
     ALTER error SET STORAGE PLAIN;
+-- Here and below, pg_stats must not show users' data (src/server/tables/grants.c).
+ALTER TABLE raft.indexes ALTER settings SET STATISTICS 0, ALTER error SET STATISTICS 0;
 COMMENT ON TABLE raft.indexes
     IS 'indexes that may depend on settings, or that this node still has to build';
 COMMENT ON COLUMN raft.indexes.index IS 'the index on this node';
@@ -127,6 +129,7 @@ CREATE TABLE raft.maintenance (
     task   text NOT NULL,
     error  text
 );
+ALTER TABLE raft.maintenance ALTER error SET STATISTICS 0;
 CREATE INDEX maintenance_object ON raft.maintenance (object);
 COMMENT ON TABLE raft.maintenance IS 'what the maintenance worker of this node has yet to do';
 COMMENT ON COLUMN raft.maintenance.object IS 'a table, an index or a collation; 0 for all tables';
@@ -166,6 +169,7 @@ CREATE TABLE raft.failures (
     message   text NOT NULL,
     failed_at timestamptz NOT NULL
 );
+ALTER TABLE raft.failures ALTER message SET STATISTICS 0;
 COMMENT ON TABLE raft.failures
     IS 'the newest 1000 commands whose result is an error; rows may be deleted at any time';
 COMMENT ON COLUMN raft.failures.index IS 'position of the command in the log';
@@ -184,6 +188,7 @@ CREATE TABLE raft.requests (
     message    text,
     kept_until bigint NOT NULL
 );
+ALTER TABLE raft.requests ALTER message SET STATISTICS 0;
 CREATE INDEX requests_kept_until ON raft.requests (kept_until);
 COMMENT ON TABLE raft.requests
     IS 'results of commands and transactions that have a request id: another one with the same id '

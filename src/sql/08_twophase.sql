@@ -10,7 +10,8 @@ CREATE TABLE raft.in_doubt (
     changes  bytea NOT NULL,
     PRIMARY KEY (gid, part)
 ) WITH (vacuum_truncate = off, toast.vacuum_truncate = off);
-ALTER TABLE raft.in_doubt ALTER locks SET STORAGE EXTERNAL, ALTER changes SET STORAGE EXTERNAL;
+ALTER TABLE raft.in_doubt ALTER locks SET STORAGE EXTERNAL, ALTER changes SET STORAGE EXTERNAL,
+    ALTER changes SET STATISTICS 0;    -- pg_stats must not show users' data
 COMMENT ON TABLE raft.in_doubt IS 'the prepared transactions of the group';
 COMMENT ON COLUMN raft.in_doubt.gid IS 'the identifier given to PREPARE TRANSACTION';
 COMMENT ON COLUMN raft.in_doubt.part IS 'a large transaction has several rows, numbered from 0';

@@ -83,8 +83,43 @@ is( $cluster->value(
 	0,
 	'no function that PUBLIC may execute takes an argument of type internal');
 
-# --- the log ---
+# --- users' data ---
 
+# Whether each table and view can hold data of users' tables: their rows, or messages that quote some.
+# A view calls a function, for which pg_read_all_data is not enough.
+my %has_data = (
+	(map { $_ => 1 } qw(log in_doubt failures requests indexes maintenance)),
+	(map { $_ => 1 } qw(pg_stat_raft pg_stat_raft_cluster pg_stat_raft_history raft_cluster)),
+	(map { $_ => 1 } qw(pg_stat_raft_processes pg_stat_progress_raft_snapshot)),
+	map { $_ => 0 }
+	  qw(applied configuration confirmations databases deferred_unlinks defined feeds installed
+	  members node origins peers prepared roles settings skips tables pg_stat_raft_replication
+	  pg_stat_raft_sessions));
+my $relations = $cluster->client($leader)->query(
+	q{SELECT relname, c.oid::regclass, nullif(reltoastrelid, 0)::regclass, relkind FROM pg_class c
+	JOIN pg_depend ON (classid, objid, deptype) = (c.tableoid, c.oid, 'e')
+	WHERE relkind IN ('r', 'v', 'm', 'p') ORDER BY relname COLLATE "C"})->{rows};
+
+is( join(' ', map { $_->[0] } @$relations),
+	join(' ', sort keys %has_data),
+	q{it is known of each table and view whether it can hold users' data});
+foreach (@$relations)
+{
+	my ($name, $relation, $toast, $kind) = @$_;
+	my @places = ($relation, $has_data{$name} && $toast ? $toast : ());
+
+	is(outcome('report', "TABLE $relation"), '42501', "an ordinary role cannot read $name");
+	is( join(' ', map { outcome('analyst', "TABLE $_") } @places),
+		join(' ', ($has_data{$name} || $kind eq 'v' ? '42501' : 'ok') x @places),
+		"pg_read_all_data is enough for $name only if it has no data of users");
+}
+is( $cluster->value(
+		$leader, q{SELECT string_agg(attrelid::regclass || '.' || attname, ' ') FROM pg_attribute
+		WHERE attname IN ('changes', 'message', 'error', 'settings') AND attstattarget IS DISTINCT FROM 0
+		  AND attrelid IN (SELECT oid FROM pg_class WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r')}
+	) // '',
+	'',
+	'pg_stats has none of that data');
 is(outcome('analyst', $_), '42501', "pg_read_all_data does not allow $_")
   foreach 'TABLE raft.log', 'COPY raft.log TO STDOUT',
   'CREATE TEMP VIEW entries AS TABLE raft.log; TABLE entries';

@@ -10,8 +10,8 @@
  * privileges could be granted again.  So such a REVOKE succeeds, but leaves these privileges in
  * place.
  *
- * The log holds the rows of all tables, and pg_read_all_data may read every table, the log too.
- * But that role is subject to row-level security, so it must not find the rows there.
+ * The log and some other tables of ours hold users' data, and pg_read_all_data may read every
+ * table.  But that role is subject to row-level security, so it must not find the data there.
  *
  *-------------------------------------------------------------------------
  */
@@ -116,7 +116,28 @@ raft_public_privileges_after_statement(const Node *statement)
 				 errdetail("These functions check their callers themselves.")));
 }
 
-/* --- who may read the log --- */
+/* --- who may read users' data --- */
+
+/*
+ * Returns true if this is one of our tables that hold rows of users' tables, or messages that may
+ * quote such rows; or its TOAST table.
+ */
+static bool
+holds_users_data(Oid relation)
+{
+	static const char *const names[] = {"log", "in_doubt", "failures", "requests", "indexes", "maintenance"};
+	Oid			schema = get_namespace_oid(RAFT_SCHEMA, true);
+
+	for (size_t i = 0; i < lengthof(names) && OidIsValid(schema); i++)
+	{
+		Oid			table = get_relname_relid(names[i], schema);
+		HeapTuple	row = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(table));
+
+		if (row != NULL && (relation == table || relation == RAFT_FORM(pg_class, row)->reltoastrelid))
+			return true;
+	}
+	return false;
+}
 
 /* Returns true if the role owns the table or was granted SELECT, apart from pg_read_all_data. */
 static bool
@@ -132,20 +153,20 @@ is_granted(Oid relation, Oid role)
 }
 
 bool
-raft_log_permits_reading(const RaftPermissions *wanted, bool complain)
+raft_permits_reading(const RaftPermissions *wanted, bool complain)
 {
 	Oid			role = OidIsValid(wanted->checkAsUser) ? wanted->checkAsUser : GetUserId();
 
 	if ((wanted->requiredPerms & ACL_SELECT) == 0 || superuser_arg(role) ||
 		!has_privs_of_role(role, ROLE_PG_READ_ALL_DATA) ||
-		wanted->relid != get_relname_relid("log", get_namespace_oid(RAFT_SCHEMA, true)) ||
-		has_bypassrls_privilege(role) || is_granted(wanted->relid, role))
+		has_bypassrls_privilege(role) || !holds_users_data(wanted->relid) ||
+		is_granted(wanted->relid, role))
 		return true;
 	if (complain)
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("permission denied for table %s", get_rel_name(wanted->relid)),
-				 errdetail("The Raft log holds the rows of all tables, without row-level security."),
+				 errdetail("It can hold data of any table, without row-level security."),
 				 errhint("A member of pg_read_all_data also needs the BYPASSRLS attribute, or GRANT SELECT on this table.")));
 	return false;
 }

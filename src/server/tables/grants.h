@@ -18,11 +18,11 @@
 extern void raft_public_privileges_after_statement(const Node *statement);
 
 /*
- * For ExecutorCheckPerms_hook: returns false if a query wants to read raft.log, which holds the
- * rows of all tables, and has that privilege only through pg_read_all_data.  With "complain" it
- * raises ERROR 42501 instead.  Returns true in all other cases, and always for superusers and roles
- * with BYPASSRLS.
+ * For ExecutorCheckPerms_hook: returns false if a query wants to read one of our tables that hold
+ * users' data, such as raft.log, and has that privilege only through pg_read_all_data.  With
+ * "complain" it raises ERROR 42501 instead.  Returns true in all other cases, and always for
+ * superusers and roles with BYPASSRLS.
  */
-extern bool raft_log_permits_reading(const RaftPermissions *wanted, bool complain);
+extern bool raft_permits_reading(const RaftPermissions *wanted, bool complain);
 
 #endif							/* RAFT_TABLES_GRANTS_H */

@@ -10,14 +10,23 @@
  * These workers have no hooks, but they reach the publisher through WalReceiverFunctions.  We wrap
  * some of those.
  *
+ * Nor can a worker wait for an unbuilt index when it comes to a row.  So it waits before it begins,
+ * and ends if another index becomes unbuilt.  Its successor then waits for that one.
+ *
  *-------------------------------------------------------------------------
  */
 #include "feed/subscriptions.h"
 
+#include "access/amapi.h"
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
 #include "access/xlog.h"
+#include "catalog/partition.h"
 #include "catalog/pg_subscription_rel.h"
 #include "feed/origins.h"
 #include "miscadmin.h"
+#include "replication/indexes/writers.h"
 #include "replication/logicalworker.h"
 #include "replication/order/order_shmem.h"
 #include "replication/origin.h"
@@ -29,8 +38,10 @@
 #include "util/assert.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
+#include "util/relcache_callbacks.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
+#include "utils/rel.h"
 
 /* The functions of libpqwalreceiver. */
 static WalReceiverFunctionsType standard;
@@ -41,10 +52,23 @@ static uint64 slot_system_id;
 /* In a worker of a replicated database: raft_order_fence() when it began.  Otherwise 0. */
 static uint64 first_fence = 0;
 
+/* In such a worker, raft_group_index_state() before it last looked for unbuilt indexes. */
+static uint64 seen_indexes;
+
+/* Ends this worker.  An ERROR would let disable_on_error blame the subscription. */
+static void
+end_worker(const char *detail)
+{
+	ereport(FATAL,
+			(errcode(ERRCODE_ADMIN_SHUTDOWN),
+			 errmsg("terminating logical replication worker, which the Raft leader will start again"),
+			 errdetail_internal("%s", detail)));
+}
+
 /*
  * Ends this worker if the write fence was raised since it began.  What it knows may then be
  * outdated.  For example, it would skip the changes of a table that an orphan marks as
- * synchronized.  Nor may disable_on_error take a change of leader for a fault of the subscription.
+ * synchronized.
  */
 static void
 check_fence(void)
@@ -52,10 +76,100 @@ check_fence(void)
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
 	if (group == NULL || first_fence == RAFT_FENCE_RAISED || raft_order_fence(group) != first_fence)
-		ereport(FATAL,
-				(errcode(ERRCODE_ADMIN_SHUTDOWN),
-				 errmsg("terminating logical replication worker, which the Raft leader will start again"),
-				 errdetail("The leader has changed, or the outcome of a transaction was unknown.")));
+		end_worker("The leader has changed, or the outcome of a transaction was unknown.");
+}
+
+/* --- unbuilt indexes --- */
+
+/* Returns true if this worker writes the table, or a partitioned table that contains it. */
+static bool
+is_subscribed(Oid table)
+{
+	RaftSubscriptionWorker me = raft_subscription_worker();
+
+	foreach_oid(oid, lcons_oid(table, get_partition_ancestors(table)))
+	{
+		if (OidIsValid(me.table) ? oid == me.table :
+			raft_subscription_state(me.subscription, oid) != SUBREL_STATE_UNKNOWN)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Returns true if a worker may search this index for the rows of a table without a key.  From
+ * PostgreSQL 16 on, FindUsableIndexForReplicaIdentityFull() chooses one, even if it is invalid.
+ */
+static bool
+may_be_searched(const RaftUnbuilt *unbuilt)
+{
+	Relation	table = PG_VERSION_NUM < 160000 ? NULL : try_table_open(unbuilt->table, AccessShareLock);
+	bool		is_searched = false;
+
+	if (table == NULL)
+		return false;
+	if (!OidIsValid(RelationGetReplicaIndex(table)) &&
+		list_member_oid(RelationGetIndexList(table), unbuilt->index))
+	{
+		Relation	index = index_open(unbuilt->index, AccessShareLock);
+
+		is_searched = index->rd_indam->amgettuple != NULL && index->rd_index->indkey.values[0] != 0 &&
+			heap_attisnull(index->rd_indextuple, Anum_pg_index_indpred, NULL);
+		index_close(index, AccessShareLock);
+	}
+	table_close(table, AccessShareLock);
+	return is_searched;
+}
+
+/* Returns true if this worker cannot do without an index; a RaftIndexFilter. */
+static bool
+needs_index(const RaftUnbuilt *unbuilt)
+{
+	return is_subscribed(unbuilt->table) && (unbuilt->is_constraint || may_be_searched(unbuilt));
+}
+
+/*
+ * Ends this worker if an index that it needs has become unbuilt.  Its transaction may have failed
+ * because of that, or missed a row.
+ */
+static void
+check_indexes(void)
+{
+	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
+	{
+		if (needs_index(unbuilt))
+			end_worker(psprintf("Index \"%s\" is not built on this node yet.", get_rel_name(unbuilt->index)));
+	}
+}
+
+/*
+ * Ends this worker before it can use an index that has become unbuilt; a relcache callback, in which
+ * we cannot find out which one.  The commit would be too late: btbuild() bypasses the shared buffers,
+ * where a page that we have read meanwhile would stay.  Each build begins with an invalidation of its
+ * table, which we receive at the latest when we lock that.
+ */
+static void
+end_if_indexing(Datum arg, Oid relation)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	if (group == NULL || raft_group_index_state(group) == seen_indexes ||
+		raft_group_index_health(group) != RAFT_INDEXING)
+		return;
+	ProcDiePending = InterruptPending = true;
+	if (IsTransactionState())
+		CHECK_FOR_INTERRUPTS();
+}
+
+/* Waits for the unbuilt indexes that this new worker needs, and watches for further ones. */
+static void
+await_indexes(RaftGroup *group)
+{
+	raft_indexes_await_matching(needs_index);
+	seen_indexes = raft_group_index_state(group);
+	pg_read_barrier();
+	AcceptInvalidationMessages();	/* for check_indexes(), at the end of this transaction */
+	raft_register_relcache_callback(end_if_indexing);
 }
 
 /* --- the connection to the publisher --- */
@@ -219,6 +333,7 @@ begin_work(void)
 	AcceptInvalidationMessages();
 	if (!raft_origins_are_replicated())
 		return;
+	await_indexes(raft_group_require());
 	first_fence = raft_order_fence(raft_group_require());
 	check_fence();
 	name = get_subscription_name(me.subscription, false);
@@ -246,7 +361,10 @@ raft_subscriptions_xact_event(XactEvent event)
 	if (IsInitProcessingMode() && IsLogicalWorker())
 		begin_work();
 	if (first_fence != 0)
+	{
 		check_fence();
+		check_indexes();
+	}
 	if (raft_origin_is_set() && TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		raft_origins_before_commit();
 }

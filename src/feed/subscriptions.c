@@ -20,6 +20,7 @@
 #include "pgstat.h"
 #include "replication/catalog/catalogs.h"
 #include "replication/catalog/entry.h"
+#include "replication/indexes/unbuilt_indexes.h"
 #include "replication/logicallauncher.h"
 #include "replication/origin.h"
 #include "server/group/startstop.h"
@@ -112,7 +113,10 @@ create_subscription(const RaftUtility *call, const CreateSubscriptionStmt *state
 	raft_origin_write(raft_origin_read(statement->subname, true, InvalidOid));
 }
 
-/* Executes ALTER SUBSCRIPTION.  ENABLE also lets the subscription go on after raft_recover(). */
+/*
+ * Executes ALTER SUBSCRIPTION.  ENABLE also lets the subscription go on after raft_recover().  The
+ * other forms may add a table with an unbuilt index, for which only a new worker would wait.
+ */
 static void
 alter_subscription(const RaftUtility *call, const AlterSubscriptionStmt *statement)
 {
@@ -121,6 +125,8 @@ alter_subscription(const RaftUtility *call, const AlterSubscriptionStmt *stateme
 	check_options(statement->options);
 	raft_subscription_use_slots(statement->subname);
 	raft_utility_next(call);
+	if (raft_unbuilt_list() != NIL)
+		raft_terminate_subscription_workers(get_subscription_oid(statement->subname, false));
 	origin = raft_origin_read(statement->subname, true, InvalidOid);
 	if (statement->kind == ALTER_SUBSCRIPTION_ENABLED &&
 		defGetBoolean(linitial(statement->options)) && raft_origin_is_inherited(origin))

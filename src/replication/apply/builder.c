@@ -37,12 +37,11 @@
 #include "replication/apply/schedule.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt_indexes.h"
+#include "replication/indexes/writers.h"
 #include "server/group/workers.h"
 #include "server/tables/index_rows.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
-#include "storage/proc.h"
-#include "storage/procarray.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "utils/fmgroids.h"
@@ -75,55 +74,6 @@ static int	backoff_ms = 0;
 static RaftTime retry_at = 0;
 
 /* --- building one index --- */
-
-/*
- * Waits for the end of the current transaction of the worker "kind", which is the applier or the
- * parallel applier, if that has locked the table with this tag for writing.
- */
-static void
-await_applier(RaftGroup *group, RaftWorkerKind kind, const LOCKTAG *tag)
-{
-	int			n;
-	VirtualTransactionId *writers = GetLockConflicts(tag, ShareLock, &n);
-	int			pid = (int) raft_group_worker_pid(group, kind);
-	PGPROC	   *applier = pid == 0 ? NULL : BackendPidGetProc(pid);
-	VirtualTransactionId transaction;
-
-	if (applier == NULL)
-		return;
-	GET_VXID_FROM_PGPROC(transaction, *applier);
-	for (int i = 0; i < n; i++)
-	{
-		if (VirtualTransactionIdEquals(writers[i], transaction))
-			(void) VirtualXactLock(transaction, true);
-	}
-}
-
-/*
- * Waits for the transactions that are writing the table, since they may not have seen the current
- * pg_index flags of the index that is being built.
- *
- * If the table has an unbuilt index that backs a constraint, sessions that have locked the table
- * for writing are waiting for this worker to build that index, so waiting for them would deadlock.
- * Only the applier and the parallel applier can write the table then, so we wait only for those
- * two.
- */
-static void
-await_writers(RaftGroup *group, Oid table)
-{
-	bool		has_constraint = OidIsValid(raft_unbuilt_constraint(table));
-	LOCKTAG		tag;
-
-	InvalidateCatalogSnapshot();	/* its xmin would hold VACUUM back while we wait */
-	SET_LOCKTAG_RELATION(tag, MyDatabaseId, table);
-	if (has_constraint)
-	{
-		await_applier(group, RAFT_WORKER_APPLIER, &tag);
-		await_applier(group, RAFT_WORKER_PARALLEL, &tag);
-	}
-	else
-		WaitForLockers(tag, ShareLock, false);
-}
 
 /*
  * Sets the table's relhasindex, if the table still exists.  The caller's lock must keep VACUUM and
@@ -188,14 +138,14 @@ complete(Relation table, Oid index)
  * Returns true if the index is now valid.
  */
 static bool
-build_step(RaftGroup *group, const RaftUnbuilt *unbuilt)
+build_step(const RaftUnbuilt *unbuilt)
 {
 	Relation	table = table_open(unbuilt->table, ShareUpdateExclusiveLock);
 	Relation	index;
 	RaftSelf	self;
 	bool		is_ready;
 
-	await_writers(group, unbuilt->table);
+	raft_indexes_await_writers(unbuilt->table);
 	index = index_open(unbuilt->index, RowExclusiveLock);
 	is_ready = index->rd_index->indisready;
 	XactReadOnly = true;		/* keeps index expressions from calling setval() */
@@ -236,7 +186,7 @@ build(const void *arg, const ErrorData *unused)
 	{
 		SetCurrentStatementStartTimestamp();
 		raft_session_begin();
-		is_done = !raft_is_unbuilt(unbuilt->index) || build_step(raft_worker_group(), unbuilt);
+		is_done = !raft_is_unbuilt(unbuilt->index) || build_step(unbuilt);
 		raft_session_commit();
 	}
 	pgstat_progress_end_command();
@@ -307,6 +257,7 @@ try_index(RaftGroup *group, const RaftUnbuilt *unbuilt)
 	else
 		(void) raft_job_attempt(group, job, record_failure, unbuilt, error);
 	ConditionVariableBroadcast(&group->state_cv);	/* wake writers that wait for the index */
+	raft_group_wake(group, RAFT_WORKER_APPLIER);	/* it may have put off a write, too */
 	return outcome;
 }
 

@@ -7,9 +7,9 @@
  * has checked the rows.  But it may become the leader before the index is built, and then its
  * writers must wait.
  *
- * A writer keeps its lock on the table while it waits here.  So for a table with an unbuilt unique
- * or exclusion index, the maintenance worker (apply/builder.c) does not wait for lock holders, as
- * CREATE INDEX CONCURRENTLY would; none of them can be writing.
+ * The maintenance worker (apply/builder.c) in turn waits for all who have locked the table for
+ * writing, as CREATE INDEX CONCURRENTLY does.  But a writer keeps its lock while it waits here.  So
+ * it also takes the lock of waiters_tag(), by which the worker knows to pass over it.
  *
  * Some DDL waits, too, because PostgreSQL would behave differently for an invalid index: it would
  * find no key for a foreign key, give a partition a second index, or mark a partitioned index as
@@ -20,6 +20,8 @@
  *-------------------------------------------------------------------------
  */
 #include "replication/indexes/writers.h"
+
+#include <signal.h>
 
 #include "access/htup_details.h"
 #include "access/table.h"
@@ -42,15 +44,19 @@
 #include "server/proposal/waiting.h"
 #include "server/tables/index_rows.h"
 #include "server/tables/node.h"
+#include "storage/lmgr.h"
 #include "storage/proc.h"
+#include "storage/procarray.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
+#include "util/pg_private.h"
 #include "util/utility_handler.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
+#include "utils/wait_event.h"
 
 /*
  * A session that waits for an unbuilt index checks whether the maintenance worker, which builds it,
@@ -65,6 +71,7 @@ typedef struct Need
 	Oid			root;			/* wait for indexes of this table and its descendants */
 	bool		only_constraints;	/* true = only unique and exclusion indexes */
 	const char *verb;			/* what the statement does, for "cannot %s table" */
+	RaftIndexFilter filter;		/* if not NULL, it decides instead of the first two fields */
 } Need;
 
 /* Returns true if "table" is "root", or one of its partitions or inheritance descendants. */
@@ -73,6 +80,48 @@ is_within(Oid table, Oid root)
 {
 	return table == root ||
 		(has_subclass(root) && typeInheritsFrom(get_rel_type_id(table), get_rel_type_id(root)));
+}
+
+/* Returns the tag that a process locks in RowExclusiveLock mode while it waits for an index. */
+static LOCKTAG
+waiters_tag(void)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, MyDatabaseId, IndexRelationId, InvalidOid, 0);
+	return tag;
+}
+
+/* --- the maintenance worker --- */
+
+/*
+ * GetLockConflicts() finds every kind of writer, also a prepared transaction.  Those that wait for
+ * an index cannot have written a table with an unbuilt constraint: see await_need().
+ */
+void
+raft_indexes_await_writers(Oid table)
+{
+	LOCKTAG		tag = waiters_tag();
+	VirtualTransactionId *writers;
+	bool		has_constraint = OidIsValid(raft_unbuilt_constraint(table));
+	LOCKTAG		table_tag;
+	int			n_writers;
+
+	InvalidateCatalogSnapshot();	/* its xmin would hold VACUUM back while we wait */
+	SET_LOCKTAG_RELATION(table_tag, MyDatabaseId, table);
+	writers = GetLockConflicts(&table_tag, ShareLock, &n_writers);
+	for (int i = 0; i < n_writers; i++)
+	{
+		int			n_waiters;
+		VirtualTransactionId *waiters = GetLockConflicts(&tag, ShareLock, &n_waiters);
+		bool		is_waiting = false;
+
+		for (int k = 0; k < n_waiters && has_constraint; k++)
+			is_waiting |= VirtualTransactionIdEquals(waiters[k], writers[i]);
+		pfree(waiters);
+		if (!is_waiting)
+			(void) VirtualXactLock(writers[i], true);
+	}
 }
 
 /* --- the applier --- */
@@ -106,16 +155,14 @@ build_all(Oid root)
 
 /* --- sessions --- */
 
-/*
- * Returns the first unbuilt index on table need->root or a descendant, or NULL if there is none.
- * If need->only_constraints is set, considers only unique and exclusion indexes.
- */
+/* Returns the first of the unbuilt indexes that *need describes, or NULL if there is none. */
 static const RaftUnbuilt *
 find_awaited(const Need *need)
 {
 	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
 	{
-		if ((unbuilt->is_constraint || !need->only_constraints) &&
+		if (need->filter != NULL ? need->filter(unbuilt) :
+			(unbuilt->is_constraint || !need->only_constraints) &&
 			is_within(unbuilt->table, need->root))
 			return unbuilt;
 	}
@@ -135,6 +182,20 @@ waits_for_us(int pid, int depth)
 			return true;
 	}
 	return false;
+}
+
+/*
+ * Cancels the maintenance worker, and returns true, if it waits for the end of our transaction.  It
+ * has then taken us for a writer before we began to wait.  It loses no work, and tries again.
+ */
+static bool
+cancel_builder(int pid)
+{
+	PGPROC	   *builder = BackendPidGetProc(pid);
+
+	return builder != NULL &&
+		builder->wait_event_info == (PG_WAIT_LOCK | LOCKTAG_VIRTUALTRANSACTION) &&
+		waits_for_us(pid, 1) && kill(pid, SIGINT) == 0;
 }
 
 /*
@@ -162,6 +223,7 @@ static void
 check_prospects(RaftGroup *group, const char *verb, const RaftUnbuilt *unbuilt, RaftTime waited)
 {
 	RaftIndexRow row;
+	int			builder;
 
 	if (raft_index_row_read(unbuilt->index, &row) && row.error != NULL)
 		refuse(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
@@ -173,8 +235,9 @@ check_prospects(RaftGroup *group, const char *verb, const RaftUnbuilt *unbuilt, 
 	if (LockTimeout > 0 && waited >= (RaftTime) LockTimeout * 1000)
 		refuse(verb, unbuilt, ERRCODE_LOCK_NOT_AVAILABLE,
 			   "The wait has exceeded \"lock_timeout\".", "Retry the transaction.");
-	if (waited >= (RaftTime) DeadlockTimeout * 1000 &&
-		waits_for_us((int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE), MAX_CHAIN))
+	builder = (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE);
+	if (!cancel_builder(builder) && waited >= (RaftTime) DeadlockTimeout * 1000 &&
+		waits_for_us(builder, MAX_CHAIN))
 		refuse(verb, unbuilt, ERRCODE_T_R_DEADLOCK_DETECTED,
 			   "The worker that builds it waits for this transaction.", "Retry the transaction.");
 }
@@ -207,29 +270,55 @@ sleep_until_built(RaftGroup *group, const Need *need)
 }
 
 /*
- * Waits until the maintenance worker has built the unbuilt indexes of table "root" and its
- * descendants; with "only_constraints", just the unique and exclusion indexes.  Raises an error if
- * such a build has failed, the node is not running, lock_timeout expires, or the wait is a
- * deadlock; "verb" is used in its message, "cannot %s table".  Does nothing in a worker, in a
- * read-only transaction, or if "root" is InvalidOid.
+ * Waits until the maintenance worker has built the indexes that *need describes.  Raises an error if
+ * such a build has failed, the node is not running, lock_timeout expires, or the wait is a deadlock.
+ *
+ * The worker will not wait for us meanwhile.  So we must not have rows that it would miss, as after
+ * a function in C has written a table without the capture trigger.
  */
 static void
-await_builder(Oid root, bool only_constraints, const char *verb)
+await_need(const Need *need)
 {
-	Need		need = {root, only_constraints, verb};
+	LOCKTAG		tag = waiters_tag();
 
-	if (raft_is_worker() || !OidIsValid(root) || XactReadOnly || find_awaited(&need) == NULL)
+	if (find_awaited(need) == NULL)
 		return;
+	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
+	{
+		if (raft_write_counts(unbuilt->table).rows > 0)
+			raft_indexes_check_written(unbuilt->table);
+	}
+	(void) LockAcquire(&tag, RowExclusiveLock, false, false);
 	raft_waiting_begin(RAFT_WAITING_INDEX, 0);
 	PG_TRY();
 	{
-		sleep_until_built(raft_group_find(MyDatabaseId), &need);
+		sleep_until_built(raft_group_find(MyDatabaseId), need);
 	}
 	PG_FINALLY();
 	{
 		raft_waiting_end();
+		(void) LockRelease(&tag, RowExclusiveLock, false);
 	}
 	PG_END_TRY();
+}
+
+/*
+ * Waits, with await_need(), for the unbuilt indexes of table "root" and its descendants; with
+ * "only_constraints", just for the unique and exclusion indexes.  "verb" is used in an error's
+ * message, "cannot %s table".  Does nothing in a worker, in a read-only transaction, or if "root" is
+ * InvalidOid.
+ */
+static void
+await_builder(Oid root, bool only_constraints, const char *verb)
+{
+	if (!raft_is_worker() && OidIsValid(root) && !XactReadOnly)
+		await_need(&(Need) {root, only_constraints, verb, NULL});
+}
+
+void
+raft_indexes_await_matching(RaftIndexFilter filter)
+{
+	await_need(&(Need) {.verb = "write",.filter = filter});
 }
 
 void

@@ -11,6 +11,7 @@
 #include "raft_pg.h"
 
 #include "nodes/parsenodes.h"
+#include "replication/indexes/unbuilt_indexes.h"
 
 /*
  * Waits until the maintenance worker has built the unbuilt unique and exclusion indexes of the
@@ -29,6 +30,20 @@ extern void raft_indexes_await(Oid table);
  * arbiter index.
  */
 extern void raft_indexes_await_query(const Query *query);
+
+/*
+ * Waits for each unbuilt index for which "filter" returns true, with the errors of
+ * raft_indexes_await().  This is for a process that will write without the executor's hooks.
+ */
+typedef bool (*RaftIndexFilter) (const RaftUnbuilt *unbuilt);
+extern void raft_indexes_await_matching(RaftIndexFilter filter);
+
+/*
+ * For the maintenance worker: waits for the end of all transactions that may be writing the table,
+ * and so may not have seen the current flags of an index in pg_index.  This is WaitForLockers(),
+ * except for those that have only locked the table, and now wait for the worker themselves.
+ */
+extern void raft_indexes_await_writers(Oid table);
 
 /*
  * Raises ERROR 40001 if the table, which the current transaction has written, has an unbuilt unique

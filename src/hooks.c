@@ -166,6 +166,7 @@ xact_event(XactEvent event, void *arg)
 	raft_new_keys_xact_event(event);
 	raft_uncaptured_xact_event(event);	/* adds writes that bypassed the capture triggers to the
 										 * write set */
+	raft_check_writes_xact_event(event);
 	raft_read_only_xact_event(event);	/* fails the commit if the leader has changed */
 	raft_deferred_unlink_xact_event(event); /* may postpone file deletions, so it follows all
 											 * modules that ask for them */
@@ -621,6 +622,7 @@ static void
 emit_log(ErrorData *edata)
 {
 	raft_client_login_error(edata);
+	raft_client_filter_error(edata);
 	raft_relay_deliver_cancel(edata);
 	raft_probe_filter_log(edata);
 	raft_feed_filter_log(edata);

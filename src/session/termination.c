@@ -34,6 +34,7 @@
 #include "server/group/database_label.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
+#include "server/net/shutdown.h"
 #include "session/statement_errors.h"
 #include "storage/ipc.h"
 #include "storage/lock.h"
@@ -365,6 +366,25 @@ raft_client_before_statement(bool decides)
 	if (seen.is_protected)
 		end_protection();		/* the delay of termination was for an earlier statement, which
 								 * sent no ReadyForQuery */
+}
+
+/*
+ * An idle session gets its error without any context callback, so only emit_log_hook can change it.
+ * pgjdbc, for one, reports 57P01 as XAER_RMERR, which a transaction manager takes for a heuristic
+ * outcome, and class 08 as XAER_RMFAIL.  We cannot know in which session the decision will come.
+ */
+void
+raft_client_filter_error(ErrorData *edata)
+{
+	RaftGroup  *group;
+	RaftTerm	term;
+
+	if (me == NULL || edata->elevel != FATAL || edata->sqlerrcode != ERRCODE_ADMIN_SHUTDOWN ||
+		(group = raft_group_find_unlocked(MyDatabaseId)) == NULL || !raft_drain_has_prepared(group))
+		return;
+	term = read_state(me).term;
+	if (term != 0 && (term != raft_leading_term(MyDatabaseId) || raft_server_is_stopping()))
+		edata->sqlerrcode = ERRCODE_CONNECTION_FAILURE;
 }
 
 /* --- in the launcher --- */

@@ -35,6 +35,12 @@ extern void raft_client_before_statement(bool decides);
 extern void raft_client_xact_event(XactEvent event);
 extern void raft_client_set_kept(bool is_kept);
 
+/*
+ * For emit_log_hook: changes FATAL 57P01 to 08006 if the session ends with its node's leadership,
+ * and the database has prepared transactions.  Only then does a transaction manager try again.
+ */
+extern void raft_client_filter_error(ErrorData *edata);
+
 /* Keeps a pending query cancel from failing a finished commit.  Call it after the commit's last wait. */
 extern void raft_client_after_commit(void);
 

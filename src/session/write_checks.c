@@ -13,8 +13,11 @@
 #include "command/execute/scope.h"
 #include "replication/commit/request.h"
 #include "replication/commit/sequence_use.h"
+#include "replication/ddl/ddl_statements.h"
+#include "replication/writeset/capture.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/uncaptured_writes.h"
+#include "replication/writeset/writeset.h"
 #include "server/tables/node.h"
 #include "session/read_only.h"
 #include "util/privileges.h"
@@ -67,6 +70,27 @@ raft_check_write(Oid relation, bool only_inserts)
 		raft_uncaptured_check_write(relation);
 		raft_sequence_use_at_write(relation);
 		raft_xact_request_at_write();
+	}
+}
+
+/*
+ * DDL is exempt.  It may have given a table its indexes or its parent only after the rows, and its
+ * statements have passed raft_check_write().
+ */
+void
+raft_check_writes_xact_event(XactEvent event)
+{
+	slist_iter	item;
+
+	if ((event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE) ||
+		!raft_writeset_exist() || raft_changes_definitions())
+		return;
+	slist_foreach(item, raft_capture_files())
+	{
+		const RaftTableWrites *writes = slist_container(RaftTableWrites, link, item.cur);
+
+		if (raft_is_current_xid(writes->first_xid))
+			raft_scope_check_session(writes->file.table, writes->old.n == 0);
 	}
 }
 

@@ -10,6 +10,8 @@
 
 #include "raft_pg.h"
 
+#include "access/xact.h"
+
 /* True from the end of our work before a commit or PREPARE until the transaction has ended. */
 extern bool raft_write_set_is_closed;
 
@@ -18,6 +20,12 @@ extern bool raft_write_set_is_closed;
  * first, so that a refused write is not recorded.
  */
 extern void raft_check_write(Oid relation, bool only_inserts);
+
+/*
+ * Transaction callback that raises ERROR 55000 if the write set has rows of a table that only commands
+ * may write.  Subscriptions and functions in C write without a call of raft_check_write().
+ */
+extern void raft_check_writes_xact_event(XactEvent event);
 
 /*
  * Raises an ERROR unless this process may write large objects.  The object access hook has to do that, because

@@ -16,12 +16,17 @@
 #include "twophase/internal.h"
 
 #include "access/parallel.h"
+#include "catalog/catalog.h"
 #include "catalog/namespace.h"
 #include "catalog/partition.h"
 #include "catalog/pg_class.h"
 #include "executor/executor.h"
 #include "replication/commit/fence.h"
 #include "replication/ddl/ddl_statements.h"
+#include "replication/indexes/writers.h"
+#include "replication/logicalworker.h"
+#include "replication/order/order_shmem.h"
+#include "replication/writeset/capture.h"
 #include "server/proposal/read.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
@@ -233,10 +238,14 @@ may_exist(uint64 guarded_at)
 	return true;
 }
 
+/*
+ * Raises ERROR 40001.  A subscription's worker ends instead, and its successor tries again; after an
+ * ERROR, disable_on_error would blame the subscription.
+ */
 static void
 report_conflict(void)
 {
-	ereport(ERROR,
+	ereport(IsLogicalWorker() ? FATAL : ERROR,
 			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 			 errmsg("could not serialize access due to a prepared transaction"),
 			 errdetail("This leader has taken it over, and does not know which rows it has used."),
@@ -281,7 +290,27 @@ raft_guards_after_serializable(RaftGroup *group)
 		continue;
 }
 
-/* Waits at the guards for the rows that a query writes or locks. */
+/*
+ * Returns true if the guards must be passed again, because the applier has released them only to
+ * take them anew.  Waits for that at the write fence.  *since is raft_order_fence_raises() from
+ * before the last attempt, and is updated.  A transaction that has written cannot commit any more.
+ */
+static bool
+await_new_guards(uint64 *since)
+{
+	RaftGroup  *group = raft_group_require();
+
+	if (*since == raft_order_fence_raises(group) || raft_writes_are_local())
+		return false;
+	raft_fence_await(group);
+	*since = raft_order_fence_raises(group);
+	return true;
+}
+
+/*
+ * Waits at the guards for the rows that a query writes or locks.  Unbuilt keys come first, or their
+ * builder would wait for us, and so for a decision.
+ */
 static void
 pass_for_query(const PlannedStmt *query)
 {
@@ -289,6 +318,11 @@ pass_for_query(const PlannedStmt *query)
 	bool		only_inserts = query->commandType == CMD_INSERT && !query->hasModifyingCTE &&
 		IsA(top, ModifyTable) && top->onConflictAction <= ONCONFLICT_NOTHING;
 
+	foreach_node(RangeTblEntry, entry, query->rtable)
+	{
+		if (entry->rtekind == RTE_RELATION && entry->rellockmode == RowExclusiveLock)
+			raft_indexes_await(entry->relid);
+	}
 	foreach_node(RangeTblEntry, entry, query->rtable)
 	{
 		if (entry->rtekind == RTE_RELATION && entry->rellockmode == RowExclusiveLock)
@@ -323,16 +357,22 @@ raft_guards_before_query(QueryDesc *query, int eflags)
 	if ((!locks_rows && !IsolationIsSerializable()) || (eflags & EXEC_FLAG_EXPLAIN_ONLY) != 0)
 		return;
 	guarded_at = last_guarded();
-	note_query(planned, guarded_at);
-	if (guarded_at == 0)
-		return;
 	has_guards = may_exist(guarded_at);
-	foreach_node(RangeTblEntry, entry, planned->rtable)
+	foreach_node(RangeTblEntry, entry, guarded_at != 0 ? planned->rtable : NIL)
 		check_serializable(entry->relid, has_guards);
 	if (has_guards)
-		pass_for_query(planned);
-	if (has_guards && !IsolationUsesXactSnapshot())
-		raft_renew_snapshot(query);
+	{
+		uint64		since = raft_order_fence_raises(raft_group_require());
+
+		do
+		{
+			guarded_at = last_guarded();
+			pass_for_query(planned);
+		} while (await_new_guards(&since));
+		if (!IsolationUsesXactSnapshot())
+			raft_renew_snapshot(query);
+	}
+	note_query(planned, guarded_at);
 }
 
 /*
@@ -348,26 +388,32 @@ raft_guards_before_statement(Node *statement)
 		IsA(statement, IndexStmt) ? ((IndexStmt *) statement)->relation :
 		IsA(statement, AlterTableStmt) ? ((AlterTableStmt *) statement)->relation : NULL;
 	Oid			table;
+	uint64		since;
 
 	if (guarded_at == 0)
 		return;
 	table = name == NULL ? InvalidOid : RangeVarGetRelid(name, NoLock, true);
 	check_serializable(table, true);
-	if (OidIsValid(table) && (copy == NULL || copy->is_from))
+	since = raft_order_fence_raises(raft_group_require());
+	while (OidIsValid(table) && (copy == NULL || copy->is_from) && !pass(table, GUARD_WRITE, false))
+	{
 		(void) pass(table, GUARD_WRITE, true);
+		(void) await_new_guards(&since);
+	}
 	if (guarded_at != gone_since && raft_statement_scope(statement) == RAFT_SCOPE_PERMANENT)
 		(void) pass(InvalidOid, GUARD_WRITE, true);
 }
 
 /*
- * Large objects, most DDL and the writes of C functions pass no guard beforehand.  Nor, from
- * PostgreSQL 19 on, does the check of a foreign key.
+ * Large objects, most DDL, subscriptions and the writes of C functions pass no guard beforehand.
+ * Nor, from PostgreSQL 19 on, does the check of a foreign key.
  */
 void
 raft_guards_before_commit(void)
 {
 	uint64		guarded_at = last_guarded();
 	bool		passes;
+	slist_iter	item;
 
 	if (guarded_at == 0 || !TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		return;
@@ -378,6 +424,13 @@ raft_guards_before_commit(void)
 	passes = !raft_changes_definitions() || pass(InvalidOid, GUARD_WRITE, false);
 	foreach_oid(table, raft_written_relations())
 		passes = passes && pass(table, GUARD_WRITE, false);
+	slist_foreach(item, raft_capture_files())
+	{
+		const RaftTableWrites *writes = slist_container(RaftTableWrites, link, item.cur);
+
+		if (writes->old.n > 0 && !IsCatalogRelationOid(writes->file.table))
+			passes = passes && pass(writes->file.table, GUARD_UPDATE, false);
+	}
 	foreach_ptr(const RaftHeldLock, lock, raft_held_locks())
 	{
 		if (lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == RowShareLock)

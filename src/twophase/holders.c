@@ -11,15 +11,21 @@
  * as session locks, with guards on all tables that it has written.  PostgreSQL releases those when
  * a transaction of the applier aborts, so we raise the fence before that, too.
  *
+ * It also does so while one of these tables has an unbuilt key.  The index builder would have to wait
+ * for a holder's decision, and all who write the table wait for the builder.
+ *
  *-------------------------------------------------------------------------
  */
 #include "twophase/internal.h"
 
 #include "access/htup_details.h"
+#include "access/relation.h"
 #include "access/subtrans.h"
 #include "replication/indexes/insert.h"
+#include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/order_shmem.h"
+#include "server/group/control.h"
 #include "server/tables/role_keys.h"
 #include "storage/ipc.h"
 #include "storage/procarray.h"
@@ -27,6 +33,7 @@
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
+#include "utils/rel.h"
 #include "utils/snapmgr.h"
 
 /* A transaction without a holder. */
@@ -34,6 +41,7 @@ typedef struct Kept
 {
 	char		gid[GIDSIZE];
 	List	   *locks;			/* the applier's session locks for it, as RaftHeldLocks */
+	bool		lacks_key;		/* it is to get a holder when lacks_key() no longer holds */
 } Kept;
 
 /* All of them, in TopMemoryContext, and their group. */
@@ -78,6 +86,21 @@ const RaftGroupPart raft_twophase_part = {
 
 /* --- transactions without a holder --- */
 
+/* Returns true if a stored transaction has locked a table with an unbuilt key for writing. */
+static bool
+lacks_key(const RaftInDoubt *row)
+{
+	List	   *tables;
+	bool		found = false;
+
+	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */
+	foreach_ptr(const RaftHeldLock, lock, raft_held_locks_decode(row, &tables))
+		found |= lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == RowExclusiveLock &&
+		OidIsValid(raft_unbuilt_constraint(lock->tag.locktag_field2));
+	PopActiveSnapshot();
+	return found;
+}
+
 static bool
 applier_keeps_locks(void)
 {
@@ -115,7 +138,7 @@ release_at_exit(int code, Datum arg)
 
 /* Takes the locks and the guards of a transaction for this process. */
 static void
-keep_locks(RaftGroup *group, const char *gid)
+keep_locks(RaftGroup *group, const char *gid, bool lacks_key)
 {
 	Kept	   *transaction = MemoryContextAllocZero(TopMemoryContext, sizeof(Kept));
 	const RaftInDoubt *row;
@@ -137,6 +160,7 @@ keep_locks(RaftGroup *group, const char *gid)
 
 	MemoryContextSwitchTo(TopMemoryContext);
 	strlcpy(transaction->gid, gid, GIDSIZE);
+	transaction->lacks_key = lacks_key;
 	foreach_ptr(const RaftHeldLock, lock, locks)
 		transaction->locks = raft_held_locks_add(transaction->locks, &lock->tag, lock->mode);
 	kept = lappend(kept, transaction);
@@ -144,27 +168,29 @@ keep_locks(RaftGroup *group, const char *gid)
 	raft_session_commit();
 }
 
-/* Releases the kept locks of the transactions that the last batch has decided. */
+/*
+ * Releases the kept locks of the transactions that have been decided.  If one can have a holder now,
+ * releases all, so that before_lifting_fence() is called again.
+ */
 static void
-after_batch(void)
+review_kept_locks(void)
 {
-	MemoryContext context = CurrentMemoryContext;
+	bool		has_key = false;
 	ListCell   *cell;
 
-	if (kept == NIL)
-		return;
-	raft_session_begin();
 	foreach(cell, kept)
 	{
 		Kept	   *transaction = lfirst(cell);
+		const RaftInDoubt *row = raft_in_doubt_find(transaction->gid);
 
-		if (raft_in_doubt_find(transaction->gid) != NULL)
+		has_key |= row != NULL && transaction->lacks_key && !lacks_key(row);
+		if (row != NULL)
 			continue;
 		kept = foreach_delete_current(kept, cell);
 		unlock_kept(transaction);
 	}
-	raft_session_commit();
-	MemoryContextSwitchTo(context);
+	if (has_key)
+		raft_kept_locks_release();
 }
 
 /* --- rolling holders back --- */
@@ -243,6 +269,27 @@ before_batch(RaftGroup *group, const RaftBatch *batch)
 }
 
 /*
+ * Releases the locks that are no longer right.  These are all of them if the group needs a snapshot
+ * of this node before it can commit: that would wait for them, and any decision for the snapshot.
+ */
+static void
+review_locks(RaftGroup *group)
+{
+	MemoryContext context = CurrentMemoryContext;
+	bool		releases_all = raft_group_is_needed_source(group) &&
+		pg_atomic_read_u32(&group->twophase->has_holders);
+
+	if (!releases_all && kept == NIL)
+		return;
+	raft_session_begin();
+	if (releases_all)
+		release_all(group);
+	review_kept_locks();
+	raft_session_commit();
+	MemoryContextSwitchTo(context);
+}
+
+/*
  * Rolls back all holders before a Raft snapshot is installed.  Our locks wait for sessions
  * that are making or committing one, and the raised fence admits no others.  The applier, which the
  * caller has suspended, releases its kept locks when it wakes up.
@@ -290,16 +337,42 @@ row_is_taken(HeapTupleHeader row)
 		BackendXidGetPid(SubTransGetTopmostTransaction(xid)) == 0;
 }
 
+/*
+ * Does in a transaction of its own what the applier must do before it writes the tables of a stored
+ * transaction.  A holder would keep the exclusive locks for that.
+ */
+static void
+prepare_tables(const char *gid)
+{
+	List	   *tables;
+
+	raft_session_begin();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	(void) raft_held_locks_decode(raft_in_doubt_find(gid), &tables);
+	foreach_ptr(const RaftWrittenTable, written, tables)
+	{
+		Relation	table = try_relation_open(written->oid, AccessShareLock);
+
+		if (table == NULL)
+			continue;			/* the transaction creates it */
+		raft_invalid_switch_off(table);
+		relation_close(table, NoLock);
+	}
+	PopActiveSnapshot();
+	raft_session_commit();
+}
+
 /* Makes a holder: takes the transaction's locks, applies it, adds guards, and prepares it. */
 static void
 restore(const void *gid, const ErrorData *failure)
 {
-	RaftBatchRun run = {0};
+	RaftBatchRun run = {.targets.will_prepare = true};
 	const RaftInDoubt *row;
 	List	   *tables;
 	List	   *locks;
 	Oid			owner;
 
+	prepare_tables(gid);
 	raft_session_begin();
 	if (list_length(raft_prepared_xacts()) >= max_prepared_xacts)
 		ereport(ERROR,
@@ -346,47 +419,88 @@ try_restore(const char *gid)
 }
 
 /*
- * Gives each stored transaction its locks.  Kept locks come last, because AtPrepare_Locks() refuses
- * an object that the session has locked, too.
- *
- * If one holder blocks the making of another, the launcher cancels us.  The second transaction then
- * does without one, and the first need not be rolled back.
+ * Returns the stored transactions, in the caller's memory context.  Sets *keyless to those of them
+ * that have no holder, and for which lacks_key() holds.
  */
-static void
-before_lifting_fence(RaftGroup *group)
+static List *
+list_stored(RaftGroup *group, List **keyless)
 {
-	MemoryContext context = raft_context_enter("raft_pg holders");
-	bool		has_guards = false;
-	List	   *failed = NIL;
+	MemoryContext context = CurrentMemoryContext;
 	List	   *rows;
 
-	raft_assert(raft_order_fence(group) == RAFT_FENCE_RAISED);
-	raft_kept_locks_release();
 	raft_session_begin();
 	MemoryContextSwitchTo(context);
-	if (pg_atomic_read_u32(&group->twophase->must_release))
+	if (pg_atomic_read_u32(&group->twophase->must_release) || raft_group_is_needed_source(group))
 		release_all(group);
 	rows = raft_in_doubt_list();
+	*keyless = NIL;
+	foreach_ptr(RaftInDoubt, row, raft_unbuilt_list() != NIL ? rows : NIL)
+	{
+		if (!TransactionIdIsValid(row->holder) && lacks_key(row))
+			*keyless = lappend(*keyless, row);
+	}
 	raft_session_commit();
 	MemoryContextSwitchTo(context);
+	return rows;
+}
+
+/*
+ * Gives each of these stored transactions its locks.  Kept locks come last, because
+ * AtPrepare_Locks() refuses an object that the session has locked, too.
+ *
+ * If one holder blocks the making of another, the launcher cancels us.  The second transaction then
+ * does without one, and the first need not be rolled back.  But if the holder also blocks the kept
+ * locks, the applier fails.  Its next attempt makes no holders, since it cannot block itself.
+ */
+static void
+restore_all(RaftGroup *group, const List *rows, const List *keyless)
+{
+	static bool was_blocked = false;
+	bool		has_guards = false;
+	List	   *without_holder = NIL;
+
 	foreach_ptr(RaftInDoubt, row, rows)
 	{
 		pg_atomic_write_u32(&group->twophase->has_holders, true);
-		if (!TransactionIdIsValid(row->holder) && !try_restore(row->gid))
-			failed = lappend(failed, row);
+		if (!TransactionIdIsValid(row->holder) &&
+			(was_blocked || list_member_ptr(keyless, row) || !try_restore(row->gid)))
+			without_holder = lappend(without_holder, row);
 		pg_atomic_write_u32(&group->twophase->must_release, false);
 		has_guards |= !row->is_original;
 		raft_injection_point("holder_restored");
 	}
-	foreach_ptr(const RaftInDoubt, row, failed)
-		keep_locks(group, row->gid);
+	was_blocked = true;			/* in case of an error */
+	foreach_ptr(const RaftInDoubt, row, without_holder)
+		keep_locks(group, row->gid, list_member_ptr(keyless, row));
+	was_blocked = false;
 	if (has_guards)
 		pg_atomic_write_u64(&group->twophase->guarded_at, raft_now());
+}
+
+/* Implements RaftTwoPhaseHooks.before_lifting_fence.  review_locks() says why it may refuse. */
+static bool
+before_lifting_fence(RaftGroup *group)
+{
+	MemoryContext context = raft_context_enter("raft_pg holders");
+	List	   *keyless;
+	List	   *rows;
+	bool		may_lift;
+
+	raft_assert(raft_order_fence(group) == RAFT_FENCE_RAISED);
+	raft_kept_locks_release();
+	rows = list_stored(group, &keyless);
+	raft_drain_forget_prepared(group);
+	foreach_ptr(const RaftInDoubt, row, rows)
+		raft_drain_note_prepared(group, row->gid, false);
+	may_lift = rows == NIL || !raft_group_is_needed_source(group);
+	if (may_lift)
+		restore_all(group, rows, keyless);
 	raft_context_leave(context);
+	return may_lift;
 }
 
 const RaftTwoPhaseHooks raft_twophase_callbacks = {
-	raft_twophase_apply, raft_twophase_complete_entry, before_batch, after_batch,
+	raft_twophase_apply, raft_twophase_complete_entry, before_batch, review_locks,
 	before_lifting_fence, raft_kept_locks_release, before_install, applier_keeps_locks,
 	row_is_taken, unblock_applier, raft_group_flush_delay
 };

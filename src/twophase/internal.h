@@ -234,6 +234,6 @@ extern LOCKTAG raft_preparing_lock_tag(void);
 extern void raft_twophase_prepare(const char *gid);
 
 /* Cleans up after that function, once the transaction is prepared or has aborted. */
-extern void raft_twophase_prepare_end(bool is_prepared);
+extern void raft_twophase_prepare_end(const char *gid, bool is_prepared);
 
 #endif							/* RAFT_TWOPHASE_INTERNAL_H */

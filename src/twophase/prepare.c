@@ -263,7 +263,7 @@ raft_twophase_prepare(const char *gid)
 }
 
 void
-raft_twophase_prepare_end(bool is_prepared)
+raft_twophase_prepare_end(const char *gid, bool is_prepared)
 {
 	RaftGroup  *group = preparing_in;
 
@@ -274,7 +274,7 @@ raft_twophase_prepare_end(bool is_prepared)
 	if (!is_prepared)
 		return;
 	pg_atomic_write_u32(&group->twophase->has_holders, true);
-	raft_drain_note_prepared();
+	raft_drain_note_prepared(group, gid, true);
 	raft_set_last_commit_end(GetFlushRecPtr(NULL)); /* for synchronous standbys */
 	foreach_ptr(const RaftHeldLock, lock, session_locks)
 		(void) LockRelease(&lock->tag, lock->mode, true);

@@ -236,7 +236,7 @@ decide(const char *gid, bool commits)
 		raft_guards_after_serializable(group);
 	if ((row->flags & RAFT_IN_DOUBT_DDL) != 0)
 		raft_alignment_request(group);	/* it may have been put off for this transaction */
-	raft_drain_note_decided(group);
+	raft_drain_note_decided(group, gid);
 	error_context_stack->previous = retryable.previous; /* that of commit.c stays on top */
 }
 
@@ -302,7 +302,7 @@ raft_twophase_xact_event(XactEvent event)
 		return;
 	}
 	if (noted != NULL)
-		raft_twophase_prepare_end(event == XACT_EVENT_PREPARE);
+		raft_twophase_prepare_end(noted->gid, event == XACT_EVENT_PREPARE);
 	noted = NULL;
 	if (event == XACT_EVENT_ABORT)
 		raft_kept_locks_release();

@@ -564,6 +564,12 @@ extern void raft_node_resign(RaftNode *node);
 /* --- snapshots.c --- */
 
 /*
+ * Publishes raft_group_is_needed_source(), and wakes the applier if that changes.  "is_stalled" is
+ * the result of raft_node_watch_quorum_room().
+ */
+extern void raft_node_watch_source(RaftNode *node, bool is_stalled);
+
+/*
  * For a node that joins and has no log yet: installs a snapshot, after which its log will start.
  * Raises an error if that fails, and the launcher restarts the worker.  "source" names the member
  * to copy from; NULL = any member.

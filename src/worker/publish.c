@@ -135,6 +135,7 @@ raft_node_publish(RaftNode *node)
 	out->health = status->health;
 	out->clock_offset = node->clock - node->clock_set_at;
 	stalled = raft_node_watch_quorum_room(node);
+	raft_node_watch_source(node, stalled);
 	fill_peers(out, status, node->members);
 	raft_node_watch_successors(node);
 	raft_node_watch_replay_lag(node);

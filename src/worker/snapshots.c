@@ -126,3 +126,24 @@ raft_node_begin_log(RaftNode *node, const RaftWrite *write)
 			(errmsg("log of Raft node \"%s\" continues after index %llu", node->name,
 					(unsigned long long) write->base)));
 }
+
+/* A member without room needs a snapshot, too, if it is stuck and repairs itself. */
+void
+raft_node_watch_source(RaftNode *node, bool is_stalled)
+{
+	bool		is_needed = false;
+
+	if (node->role == RAFT_LEADER &&
+		(node->published.quorum_needs_snapshot || is_stalled || raft_node_quorum_stays_full(node)))
+	{
+		RaftServed	served[RAFT_MAX_SERVED];
+
+		raft_snapshot_get_served(node->group, served);
+		for (int i = 0; i < RAFT_MAX_SERVED; i++)
+			is_needed |= served[i].pid != 0;
+	}
+	if (is_needed == raft_group_is_needed_source(node->group))
+		return;
+	raft_group_set_is_needed_source(node->group, is_needed);
+	raft_group_wake(node->group, RAFT_WORKER_APPLIER);
+}

@@ -106,6 +106,8 @@ $joe->run(
 	INSERT INTO job SELECT generate_series(1, 200), 0, 0;
 	CREATE TABLE bulk (id serial PRIMARY KEY, body text); CREATE UNLOGGED TABLE cache (id int);
 	CREATE SEQUENCE lowered START 5000; CREATE SEQUENCE restarted START 5000;
+	CREATE SEQUENCE unrestarted START 5000; ALTER TABLE emptied ADD number serial;
+	CREATE TABLE reloaded AS SELECT 1 AS id; ALTER TABLE reloaded ADD number serial;
 	CREATE SCHEMA home;
 	CREATE TYPE pair AS (a int, b text); CREATE TYPE mood AS ENUM ('sad');
 	CREATE TABLE typed AS SELECT '(1,x)'::pair, 'sad'::mood, 0 AS v;
@@ -195,7 +197,9 @@ commit(map { @$_ }
 is($admin->errors("SET lock_timeout = '5s'", 'VACUUM FULL raft.in_doubt', 'RESET lock_timeout'),
 	'', 'VACUUM FULL does not queue for the table that COMMIT PREPARED must read');
 my $reindex = blocked('REINDEX TABLE raft.in_doubt', $cluster->client($leader));
-prepare('undone', "DELETE FROM item WHERE id = 2; TRUNCATE emptied; SELECT setval('lowered', 100)");
+prepare(
+	'undone', q{DELETE FROM item WHERE id = 2; TRUNCATE emptied RESTART IDENTITY;
+	SELECT setval('lowered', 100); ALTER SEQUENCE unrestarted RESTART 7});
 $reindex->answer;
 like(
 	log_of($leader),
@@ -249,7 +253,9 @@ my %transactions = (
 	duty   => "$serializable; UPDATE duty SET v = 1 + (SELECT sum(v) FROM duty) WHERE id = 1",
 	token1 => "DELETE FROM token WHERE $one_token",
 	token2 => "UPDATE token SET v = 2 WHERE $one_token",
-	typed  => 'UPDATE typed SET v = 1');
+	typed  => 'UPDATE typed SET v = 1',
+	reload =>
+	  'TRUNCATE reloaded RESTART IDENTITY; INSERT INTO reloaded SELECT generate_series(1, 3)');
 my %definitions = (
 	create =>
 	  q{CREATE TABLE born (id serial PRIMARY KEY, v text); INSERT INTO born (v) VALUES ('x');
@@ -380,6 +386,9 @@ is($joe->value(q{SELECT nextval('restarted') || ' ' || nextval('born_id_seq')}),
 	'7 2', 'restarted and new sequences continue where the transaction left them');
 is($joe->value(q{SELECT nextval('lowered') BETWEEN 101 AND 4999}),
 	't', 'a rollback does not undo setval()');
+is($joe->value(q{SELECT nextval('emptied_number_seq') > 200 AND nextval('unrestarted') >= 5000}),
+	't', 'a rollback undoes the restart of a sequence');
+is(everywhere('SELECT last_value FROM reloaded_number_seq'), 3, 'a commit keeps RESTART IDENTITY');
 is($joe->value('SELECT count(*) FROM cache'), 0, 'unlogged rows are lost, as in a crash');
 
 is(everywhere("SELECT $_->[1]"), $_->[2], "all nodes have $_->[0]")

@@ -7,10 +7,9 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftClock;
-use RaftShorthand qw(error everywhere log_of);
+use RaftShorthand qw(configure error everywhere log_of);
 use RaftSlots;
 use Test::More;
-use Time::HiRes qw(time);
 
 # With this timeout, a drain that holds the wrong statement never ends.
 my $cluster =
@@ -42,24 +41,25 @@ sub waits
 
 # --- a switchover ---
 
-my ($long, $manager) = map { $cluster->client('a', ordinary => 1) } 1, 2;
+my ($long, $manager, $idle) = map { $cluster->client('a', ordinary => 1) } 1 .. 3;
 my $operator = $cluster->client('a', dbname => 'postgres');
 
+$long->run('BEGIN; INSERT INTO item VALUES (3)');
+$manager->run('BEGIN; INSERT INTO item VALUES (1)', q{PREPARE TRANSACTION 'drained'});
+$operator->send_query(q{SELECT raft_transfer_leadership('b')});
+$long->run('SELECT pg_sleep(0.5)', q{PREPARE TRANSACTION 'late'});
+$cluster->execute(a => 'SELECT pg_sleep(1)');
+is($manager->errors(q{COMMIT PREPARED 'drained'}),
+	'', 'a drain waits for a slow decision, and lets it pass');
 prepare(a => rows => 'INSERT INTO item VALUES (2); SELECT pg_advisory_xact_lock(7)');
 prepare(a => ddl  => 'ALTER TABLE altered ADD word text; CREATE TABLE created ()');
-$long->run('BEGIN; INSERT INTO item VALUES (3)');
-$manager->run('BEGIN; INSERT INTO item VALUES (1)');
-$operator->send_query(q{SELECT raft_transfer_leadership('b')});
-$manager->run('SELECT pg_sleep(1)', q{PREPARE TRANSACTION 'drained'});
-is($manager->errors(q{COMMIT PREPARED 'drained'}), '', 'a drain lets COMMIT PREPARED pass');
-
-my $before = time;
-
-$long->run(q{PREPARE TRANSACTION 'late'});
+configure($_, 'raft_pg.drain_timeout', '100ms') foreach $cluster->names;
 is(RaftClient::code_of($operator->answer), '',
 	'undecided transactions do not prevent a switchover');
-cmp_ok(time - $before, '>', 0.39, 'a drain leaves time to decide a transaction just prepared');
-$_->close foreach $long, $manager, $operator;
+is($_->[0]->query(q{COMMIT PREPARED 'late'})->{error}{C},
+	'08006', "a late decision in $_->[1] session fails so that a transaction manager retries")
+  foreach [ $long, 'the same' ], [ $idle, 'another' ];
+$_->close foreach $long, $manager, $idle, $operator;
 $cluster->lead('b');
 
 # --- a leader without room ---

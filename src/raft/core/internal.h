@@ -359,6 +359,7 @@ extern void progress_acknowledge(const RaftCore *core, RaftProgress *progress, R
 extern bool progress_is_heard(const RaftCore *core, const RaftProgress *progress);
 extern bool progress_keeps_up(const RaftCore *core, const RaftProgress *progress);
 extern RaftTime progress_quorum_contact(const RaftCore *core);
+extern bool progress_quorum_can_store(const RaftCore *core);
 
 /* --- snapshot.c --- */
 extern void snapshot_look_for_need(RaftCore *core, const RaftMessage *append);

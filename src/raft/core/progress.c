@@ -225,3 +225,19 @@ progress_quorum_contact(const RaftCore *core)
 {
 	return membership_quorum(core, last_contact);
 }
+
+/* RaftMemberValue: like last_contact(), but 0 for a member that needs a snapshot. */
+static uint64_t
+last_contact_unless_behind(const RaftCore *core, RaftNodeId id)
+{
+	return id != core->self && progress_of(core, id)->state == RAFT_SNAPSHOT ? 0 :
+		last_contact(core, id);
+}
+
+/* Returns true if we have recently heard from a quorum whose members need no snapshot. */
+bool
+progress_quorum_can_store(const RaftCore *core)
+{
+	return core->now <
+		membership_quorum(core, last_contact_unless_behind) + core->settings.election_timeout;
+}

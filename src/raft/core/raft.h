@@ -651,6 +651,8 @@ typedef struct RaftStatus
 	RaftOp		written;		/* last op started */
 	RaftOp		synced;			/* last op reported durable */
 	bool		has_quorum;		/* leader: heard a quorum recently; follower: has a leader */
+	bool		quorum_needs_snapshot;	/* leader: that quorum includes a peer that cannot store
+										 * entries until it has installed a snapshot */
 	RaftTime	leader_contact; /* time of the leader's last message */
 	RaftTime	quorum_contact; /* leader: when a quorum was last heard; otherwise 0 */
 	RaftTime	lease_until;	/* leader: no other node can lead before this time; 0 = no lease */

@@ -88,7 +88,8 @@
  * node's OIDs after pg_upgrade, or if an earlier leader has left a two-phase commit unfinished.
  *
  * The first time in a term, this also advances the transaction ids, the sequences and the OID
- * counter past the values that earlier leaders may have handed out.
+ * counter past the values that earlier leaders may have handed out.  Returns 0 if the fence must stay
+ * raised for now.
  */
 static uint64
 prepare_fence(Applier *applier, RaftTerm term)
@@ -108,7 +109,11 @@ prepare_fence(Applier *applier, RaftTerm term)
 		applier->status.skipped_in = term;
 		raft_group_set_applier(applier->group, &applier->status);
 	}
-	raft_twophase_hooks->before_lifting_fence(applier->group);	/* may lock sequences */
+	if (!raft_twophase_hooks->before_lifting_fence(applier->group)) /* may lock sequences */
+	{
+		raft_group_set_starting(applier->group, false);
+		return 0;
+	}
 	raft_session_begin();
 	raft_subscription_hooks->lead();
 	raft_alignment_request(applier->group);
@@ -580,7 +585,7 @@ apply_batch(Applier *applier, RaftBatch *batch)
 	if (batch->entries[batch->n_applied - 1].entry.kind == RAFT_ENTRY_FINISH ||
 		batch->entries[batch->n_applied - 1].entry.kind == RAFT_ENTRY_PREPARE)
 		publish_prepared(applier);
-	raft_twophase_hooks->after_batch();
+	raft_twophase_hooks->review_locks(applier->group);
 	raft_batch_committed(batch, applier->group);
 	publish_batch(applier, batch);
 	if (raft_alignment_has_renumbered())
@@ -687,6 +692,7 @@ applier_iteration(Applier *applier)
 		return suspend(applier);
 	if (!applier->loaded || is_replaced(applier))
 		load_state(applier);
+	raft_twophase_hooks->review_locks(applier->group);
 
 	raft_pressure_restart_clock();
 	for (;;)

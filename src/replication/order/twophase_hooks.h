@@ -28,10 +28,13 @@ typedef struct RaftTwoPhaseHooks
 	 */
 	void		(*complete_entry) (RaftGroup *group, RaftIndex index);
 
-	/* The applier calls these outside a transaction. */
+	/*
+	 * The applier calls these outside a transaction; review_locks when it wakes up, and after each
+	 * batch.  If before_lifting_fence returns false, the fence must stay raised.
+	 */
 	void		(*before_batch) (RaftGroup *group, const struct RaftBatch *batch);
-	void		(*after_batch) (void);
-	void		(*before_lifting_fence) (RaftGroup *group);
+	void		(*review_locks) (RaftGroup *group);
+	bool		(*before_lifting_fence) (RaftGroup *group);
 	void		(*before_suspending) (void);
 
 	/* The snapshot worker calls this before its transaction. */

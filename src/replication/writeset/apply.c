@@ -85,6 +85,7 @@ typedef struct Target
 	TupleTableSlot *row;		/* the decoded row of an update or deletion */
 	bool	   *unchanged;		/* for each column: the last decoded row keeps the old value */
 	int			options;		/* TABLE_INSERT_* flags for all insertions */
+	bool		will_prepare;	/* as in RaftTargets */
 
 	/* Decoded rows that await insertion; each slot is NULL until it is first needed. */
 	TupleTableSlot *batch[BATCH_ROWS];
@@ -420,7 +421,7 @@ change_row(Target *target, RaftRowOperation operation)
 		MemoryContextSwitchTo(old_context);
 
 		/* A large transaction needs only one scan, and may be in the parallel applier. */
-		if (target->bulk == NULL && raft_search_improve(target->search))
+		if (target->bulk == NULL && !target->will_prepare && raft_search_improve(target->search))
 			reopen_indexes(target);
 		if (raft_keeps_events() && !raft_has_replica_identity(target->table))
 			provide_replica_identity(target);
@@ -685,6 +686,7 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 			raft_index_settings_use(decoded->settings, table, NULL);
 	}
 	target->options = decoded->is_frozen ? TABLE_INSERT_FROZEN : 0;
+	target->will_prepare = targets->will_prepare;
 	begin_target(target, table);
 	targets->open = lappend(targets->open, target);
 	MemoryContextSwitchTo(old_context);

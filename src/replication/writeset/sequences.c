@@ -18,7 +18,7 @@
  * long migration may hold.  See lock_for_others().
  *
  * A position that the applier has set survives an abort of its transaction.  That is harmless: the
- * retry sets it again.
+ * retry sets it again.  Only a prepared transaction can be rolled back for good.
  *
  *-------------------------------------------------------------------------
  */
@@ -470,7 +470,7 @@ raft_sequence_is_transactional(const char *data, Size size)
 }
 
 void
-raft_sequence_apply(const char *data, Size size, bool is_proposer)
+raft_sequence_apply(const char *data, Size size, bool is_proposer, bool will_prepare)
 {
 	FormData_pg_sequence_data remote;
 	Oid			oid = raft_sequence_decode(data, size, &remote);
@@ -494,6 +494,10 @@ raft_sequence_apply(const char *data, Size size, bool is_proposer)
 	sequence = open_sequence(oid);
 	get_definition(oid, &definition);
 	check_bounds(sequence, &definition, remote.last_value);
+
+	/* A rollback undoes setval() only in a new file.  The client's locks keep other users away. */
+	if (will_prepare && kind == POSITION_NEW && position_kind(sequence, false) != POSITION_NEW)
+		ResetSequence(oid);
 	raft_sequence_read(sequence, &local);
 	if (kind != POSITION_REACHED || is_later(&definition, &remote, &local))
 		set_position(oid, remote.last_value, remote.is_called);

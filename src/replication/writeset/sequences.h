@@ -64,12 +64,13 @@ extern Oid	raft_sequence_decode(const char *data, Size size, FormData_pg_sequenc
  * CYCLE.
  *
  * is_proposer says that this node proposed the entry, and still leads in the entry's term.
- * Nothing is done then, unless the transaction created or rewrote the sequence.
+ * Nothing is done then, unless the transaction created or rewrote the sequence.  will_prepare
+ * says that the current transaction will be prepared, so that a rollback must undo a restart.
  *
  * Raises ERROR 55R02 if the sequence does not exist, or if the position is outside its bounds.
  * But a position that was sent on behalf of another transaction is just ignored in these cases.
  */
-extern void raft_sequence_apply(const char *data, Size size, bool is_proposer);
+extern void raft_sequence_apply(const char *data, Size size, bool is_proposer, bool will_prepare);
 
 /*
  * Advances each sequence of raft_sequences_all() by SEQUENCE_GAP values, except those that have

@@ -99,6 +99,12 @@ typedef struct RaftTargets
 	bool		are_many;
 
 	/*
+	 * Set by the caller if the transaction will be prepared, and perhaps rolled back.  It must then
+	 * not build an index for its searches, since it would keep the lock for that.
+	 */
+	bool		will_prepare;
+
+	/*
 	 * Set by the caller for each segment, if DDL may have left tables without their indexes.  It
 	 * is called at most once, with no table open, before rows for which an index may call a
 	 * function. That function might otherwise scan one of these tables for each row.

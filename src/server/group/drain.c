@@ -15,7 +15,8 @@
  * begin in all: its client may have to use another database before it can commit.
  *
  * A prepared transaction survives the transfer, but if its session is closed, a transaction manager
- * may take minutes to come back for it.  So we wait briefly for its decision, and never hold that.
+ * may take minutes to come back for it.  So it counts as open until its decision, and we never hold
+ * that.  Only one that has already been undecided for raft_pg.drain_timeout is not waited for.
  *
  * Each backend has an entry in shared memory that says since when it is in a transaction.  A
  * session writes its entry and then reads the drain's phase; the node worker writes the phase and
@@ -25,6 +26,8 @@
  */
 #include "server/group/control.h"
 
+#include "access/twophase.h"
+#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
@@ -47,18 +50,27 @@ typedef enum Phase
 	PHASE_HOLDING				/* new transactions are blocked until the drain ends */
 } Phase;
 
-/* The shared state of a group's drain: its Phase, and the open transaction of each backend. */
+/*
+ * The shared state of a group's drain.  It has an entry for each backend, and after these, entries
+ * for prepared transactions.  A leader may take over more of those than it could prepare, so there is
+ * at least one.
+ */
 struct RaftDrain
 {
 	pg_atomic_uint32 phase;
-	pg_atomic_uint64 prepared_at;	/* raft_now() at the last PREPARE TRANSACTION */
-	pg_atomic_uint32 n_prepared;	/* an estimate of how many recent ones are undecided */
+	pg_atomic_uint64 began;		/* raft_now() at the start of the last drain */
 	struct
 	{
 		char		padding[PG_CACHE_LINE_SIZE];	/* avoids false sharing between backends */
-		pg_atomic_uint64 since; /* raft_now() at the start of the open transaction; 0 = none */
-	}			entries[FLEXIBLE_ARRAY_MEMBER]; /* one per backend */
+		pg_atomic_uint64 since; /* raft_now() when it began, or was prepared; 0 = none */
+		uint32		gid_hash;	/* identifies a prepared transaction */
+	}			entries[FLEXIBLE_ARRAY_MEMBER];
 };
+
+#define N_ENTRIES	(MaxBackends + max_prepared_xacts + 1)
+
+/* The "since" of a prepared transaction that an earlier leader has left. */
+#define LONG_AGO	1
 
 /* The group in whose drain state this session has registered an open transaction; NULL = none. */
 static RaftGroup *entered = NULL;
@@ -77,7 +89,7 @@ static bool is_deciding;		/* the argument of raft_drain_enter() */
 static Size
 shmem_size(void)
 {
-	return offsetof(RaftDrain, entries) + MaxBackends * sizeof(((RaftDrain *) NULL)->entries[0]);
+	return offsetof(RaftDrain, entries) + N_ENTRIES * sizeof(((RaftDrain *) NULL)->entries[0]);
 }
 
 static void
@@ -86,9 +98,8 @@ shmem_init(void *memory)
 	RaftDrain  *drain = memory;
 
 	pg_atomic_init_u32(&drain->phase, PHASE_NONE);
-	pg_atomic_init_u64(&drain->prepared_at, 0);
-	pg_atomic_init_u32(&drain->n_prepared, 0);
-	for (int i = 0; i < MaxBackends; i++)
+	pg_atomic_init_u64(&drain->began, 0);
+	for (int i = 0; i < N_ENTRIES; i++)
 		pg_atomic_init_u64(&drain->entries[i].since, 0);
 }
 
@@ -104,15 +115,28 @@ raft_drain_is_running(RaftGroup *group)
 	return pg_atomic_read_u32(&group->drain->phase) != PHASE_NONE;
 }
 
+/* Returns the "since" of entry i, or 0 if the running drain does not wait for it. */
+static RaftTime
+awaited_since(RaftDrain *drain, int i)
+{
+	RaftTime	since = pg_atomic_read_u64(&drain->entries[i].since);
+
+	if (i >= MaxBackends &&
+		(since == LONG_AGO ||
+		 since + (RaftTime) raft_drain_timeout_ms * 1000 < pg_atomic_read_u64(&drain->began)))
+		return 0;
+	return since;
+}
+
 /* Returns true if the drain of another group waits for a transaction that began by this time. */
 static bool
 others_await(RaftGroup *group, RaftTime begun_by)
 {
 	foreach_group(other)
 	{
-		for (int i = 0; i < MaxBackends && other != group && raft_drain_is_running(other); i++)
+		for (int i = 0; i < N_ENTRIES && other != group && raft_drain_is_running(other); i++)
 		{
-			RaftTime	since = pg_atomic_read_u64(&other->drain->entries[i].since);
+			RaftTime	since = awaited_since(other->drain, i);
 
 			if (since != 0 && since <= begun_by)
 				return true;
@@ -211,30 +235,6 @@ raft_drain_leave(void)
 	entered = NULL;
 }
 
-/* Counts a transaction that this session has prepared.  After a pause, the count begins anew. */
-void
-raft_drain_note_prepared(void)
-{
-	RaftTime	now = raft_now();
-
-	if (entered == NULL)
-		return;
-	if (pg_atomic_exchange_u64(&entered->drain->prepared_at,
-							   now) + LONG_TRANSACTION_MS * 1000 < now)
-		pg_atomic_write_u32(&entered->drain->n_prepared, 0);
-	(void) pg_atomic_fetch_add_u32(&entered->drain->n_prepared, 1);
-}
-
-/* Takes one prepared transaction off that count. */
-void
-raft_drain_note_decided(RaftGroup *group)
-{
-	uint32		n = 1;
-
-	while (n > 0 && !pg_atomic_compare_exchange_u32(&group->drain->n_prepared, &n, n - 1))
-		continue;
-}
-
 /*
  * Delays a login briefly while the leadership is leaving or reaching this node.
  *
@@ -259,6 +259,69 @@ raft_drain_await_login(Oid database, bool is_superuser)
 	ConditionVariableCancelSleep();
 }
 
+/* --- prepared transactions --- */
+
+/*
+ * Registers an undecided transaction.  A drain waits for it only if "is_new", which says that this
+ * session has just prepared it.  Does nothing if all entries are in use.
+ */
+void
+raft_drain_note_prepared(RaftGroup *group, const char *gid, bool is_new)
+{
+	for (int i = MaxBackends; i < N_ENTRIES; i++)
+	{
+		uint64		none = 0;
+
+		if (pg_atomic_compare_exchange_u64(&group->drain->entries[i].since, &none,
+										   is_new ? raft_now() : LONG_AGO))
+		{
+			group->drain->entries[i].gid_hash = string_hash(gid, GIDSIZE);
+			return;
+		}
+	}
+}
+
+/* Registers the decision of a prepared transaction.  The caller must have the lock on its gid. */
+void
+raft_drain_note_decided(RaftGroup *group, const char *gid)
+{
+	uint32		hash = string_hash(gid, GIDSIZE);
+
+	for (int i = MaxBackends; i < N_ENTRIES; i++)
+	{
+		if (group->drain->entries[i].gid_hash == hash)
+		{
+			group->drain->entries[i].gid_hash = 0;
+			(void) pg_atomic_exchange_u64(&group->drain->entries[i].since, 0);
+		}
+	}
+	if (raft_drain_is_running(group))
+		raft_group_wake_node(group);
+}
+
+/* Forgets all prepared transactions.  The write fence must be raised. */
+void
+raft_drain_forget_prepared(RaftGroup *group)
+{
+	for (int i = MaxBackends; i < N_ENTRIES; i++)
+	{
+		group->drain->entries[i].gid_hash = 0;
+		pg_atomic_write_u64(&group->drain->entries[i].since, 0);
+	}
+}
+
+/* Returns true if this leader has an undecided transaction, or had one when it last led. */
+bool
+raft_drain_has_prepared(RaftGroup *group)
+{
+	for (int i = MaxBackends; i < N_ENTRIES; i++)
+	{
+		if (pg_atomic_read_u64(&group->drain->entries[i].since) != 0)
+			return true;
+	}
+	return false;
+}
+
 /* --- in the node worker --- */
 
 /*
@@ -278,27 +341,31 @@ set_phase(RaftGroup *group, Phase phase)
  * Begins or continues the drain that started at "began".  Returns 0 if the node can hand over now.
  * Otherwise returns the time at which to call this again, unless a session wakes the node worker
  * earlier.  Each transaction gets the whole of raft_pg.drain_timeout, counted from its own start or
- * from that of the drain, whichever is later.
+ * from that of the drain, whichever is later.  So does each decision, but none is awaited for
+ * more than twice that after the drain's start.
  */
 RaftTime
 raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now)
 {
 	RaftTime	timeout = (RaftTime) raft_drain_timeout_ms * 1000;
 	RaftTime	again = PG_UINT64_MAX;
-	RaftTime	decided_by;
 	Phase		phase = PHASE_HOLDING;
 
+	pg_atomic_write_u64(&group->drain->began, began);
 	if (now < began + timeout && others_await(group, now - LONG_TRANSACTION_MS * 1000))
 	{
 		phase = PHASE_WAITING;
 		again = began + timeout;
 	}
-	for (int i = 0; i < MaxBackends; i++)
+	for (int i = 0; i < N_ENTRIES; i++)
 	{
-		RaftTime	since = pg_atomic_read_u64(&group->drain->entries[i].since);
+		RaftTime	since = awaited_since(group->drain, i);
 		RaftTime	long_at = since + LONG_TRANSACTION_MS * 1000;
 		RaftTime	expiry = Max(since, began) + timeout;
 
+		pg_read_barrier();		/* a session notes a prepared transaction before it leaves */
+		if (i >= MaxBackends)
+			expiry = Min(expiry, began + 2 * timeout);
 		if (since == 0 || now >= expiry)
 			continue;
 		if (now < long_at)
@@ -310,13 +377,6 @@ raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now)
 		}
 		again = Min(again, expiry);
 	}
-
-	/* A session counts its prepared transaction before it clears its entry. */
-	pg_read_barrier();
-	decided_by = pg_atomic_read_u64(&group->drain->prepared_at) + Min(timeout,
-																	  LONG_TRANSACTION_MS * 1000);
-	if (now < decided_by && pg_atomic_read_u32(&group->drain->n_prepared) > 0)
-		again = Min(again, decided_by);
 
 	/*
 	 * If the phase has changed, have the caller call again at once: a session may have begun a

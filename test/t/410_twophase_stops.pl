@@ -1,0 +1,223 @@
+# Prepared transactions stop nothing that they would not stop on one server: neither the build of a
+# new leader's indexes, nor its other writers, nor the snapshot that a majority needs.
+
+use strict;
+use warnings;
+
+use File::Basename qw(dirname);
+use RaftDatabases;
+use RaftIndexes;
+use RaftPreload;
+use RaftShorthand qw(error everywhere log_of);
+use Test::More;
+
+# The leader must change only when the script says so, and must not wait for the followers' indexes.
+# The small log stands for a long absence.
+my $cluster = RaftDatabases->new(
+	settings => {
+		max_prepared_transactions        => 10,
+		'raft_pg.election_timeout'       => '3s',
+		'raft_pg.max_replay_lag'         => 0,
+		'raft_pg.index_function_timeout' => 0,
+		'raft_pg.drain_timeout'          => '100ms',
+		'raft_pg.max_log_size'           => '4MB',
+		dynamic_library_path => dirname(RaftPreload::compile_module('uncaptured')) . ':$libdir' });
+my $leader = $cluster->start;
+
+sub session { return $cluster->client($leader, user => 'joe'); }
+
+sub prepare
+{
+	my ($gid, $sql) = @_;
+	return $cluster->execute($leader, "BEGIN; $sql; PREPARE TRANSACTION '$gid'");
+}
+
+sub commit
+{
+	return join '', map { error($leader, "COMMIT PREPARED '$_'") } @_;
+}
+
+sub await
+{
+	my ($sql) = @_;
+	return $cluster->wait_until($sql, sub { $cluster->value($leader, $sql) });
+}
+
+sub await_valid
+{
+	return await("SELECT 1 FROM pg_index WHERE indexrelid = '$_[0]'::regclass AND indisvalid");
+}
+
+# Returns the SQLSTATE of a statement that may wait a moment for locks, or "".
+sub briefly { return substr session()->errors("SET LOCAL lock_timeout = '200ms'; $_[0]"), 0, 5; }
+
+# Waits until one of these nodes takes writes.
+sub follow
+{
+	$cluster->settle(@_);
+	$leader = $cluster->leader;
+	return await('INSERT INTO other VALUES (0) RETURNING 1');
+}
+
+# gate() waits while a session of its server has the advisory lock.  With a page for each row, the
+# tables are so large that followers build their indexes in the background.
+$cluster->define(
+	q{CREATE ROLE joe LOGIN; GRANT CREATE ON SCHEMA public TO joe;
+	CREATE FUNCTION uncaptured_write(regclass, tid, int, text) RETURNS void AS 'uncaptured' LANGUAGE c;
+	SET LOCAL ROLE joe;
+	CREATE FUNCTION gate(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$BEGIN
+		WHILE i = 1 AND NOT pg_try_advisory_xact_lock_shared(1) LOOP PERFORM pg_sleep(0.05); END LOOP;
+		RETURN i; END$$;
+	CREATE TABLE other (id int); CREATE TABLE filler (b text); ALTER TABLE filler ALTER b SET STORAGE EXTERNAL}
+);
+session()->run(
+	map {
+		"CREATE TABLE $_->[0] (id int NOT NULL, note text) WITH (fillfactor = 10);
+		INSERT INTO $_->[0] SELECT i, repeat('f', 400) FROM generate_series(1, $_->[1]) i"
+	} [ slow => 200 ],
+	[ item    => 200 ],
+	[ account => 4200 ],
+	[ loaded  => 4200 ],
+	[ keyless => 4200 ]);
+
+# --- a new leader whose indexes are unbuilt ---
+
+my %gates = map { $_ => $cluster->client($_) } $cluster->others($leader);
+
+$_->run('SELECT pg_advisory_lock(1)') foreach values %gates;
+session()->run('CREATE UNIQUE INDEX ON slow (gate(id))');
+$cluster->becomes(
+	[ keys %gates ], 'SELECT relid::regclass FROM pg_stat_progress_create_index
+	JOIN pg_stat_activity USING (pid) WHERE backend_type ~ \'maintenance\'', 'slow',
+	'the followers are building an index');
+session()->run(
+	'ALTER TABLE account ADD PRIMARY KEY (id)',
+	'ALTER TABLE loaded ADD PRIMARY KEY (id)',
+	'CREATE INDEX ON keyless (id)');
+prepare(signup  => 'INSERT INTO account VALUES (0)');
+prepare(late    => 'INSERT INTO slow VALUES (0)');
+prepare("pay$_" => "UPDATE account SET note = 'paid' WHERE id = $_") foreach 1, 2;
+prepare(keyless => 'DELETE FROM keyless WHERE id = 1');
+
+my $former = $leader;
+
+$cluster->crash($former);
+ok(follow($cluster->others($former)),
+	'prepared updates and an unbuilt key do not stop a new leader');
+is(briefly('INSERT INTO keyless VALUES (0)'),
+	'', 'a prepared transaction keeps no lock for the build of an index');
+
+my ($writer, $locker) = map { session() } 1, 2;
+
+$writer->send_query('INSERT INTO account VALUES (-1)');
+$locker->run('BEGIN; LOCK account IN ROW EXCLUSIVE MODE');
+await(q{SELECT 1 FROM pg_stat_raft_sessions WHERE waiting_for = 'index'});
+$_->close foreach values %gates;
+await(
+	qq{SELECT 1 FROM pg_stat_activity WHERE @{[ $locker->value('SELECT pg_backend_pid()') ]} = ANY (pg_blocking_pids(pid))
+	UNION SELECT 1 FROM pg_index WHERE indexrelid = 'account_pkey'::regclass AND indisvalid});
+is($locker->errors('INSERT INTO account VALUES (-2)', 'COMMIT'),
+	'', 'a writer waits for a builder that has waited for it, without a deadlock');
+is(RaftClient::code_of($writer->answer),
+	'', 'a table takes writes once its key is built, before the decisions');
+await_valid('slow_gate_idx');
+is(briefly("INSERT INTO $_ VALUES (0)"),
+	'55P03', "the new key of $_ has the row of a prepared transaction")
+  foreach qw(slow account);
+is(commit(qw(signup late pay1 pay2 keyless)), '',      'the new leader commits them');
+is(briefly('INSERT INTO account VALUES (0)'), '23505', 'the key refuses the committed row again');
+$cluster->start_again($former);
+$cluster->settle;
+await_valid('keyless_id_idx');
+is(RaftIndexes::damage($cluster), '', 'every index has every row');
+
+# --- a function in C, which passes no hook before it writes ---
+
+%gates = map { $_ => $cluster->client($_) } $cluster->others($leader);
+$_->run('SELECT pg_advisory_lock(1)') foreach values %gates;
+session()->run('CREATE UNIQUE INDEX ON slow (gate(id), note)');
+$cluster->catch_up;
+session()->run('CREATE UNIQUE INDEX loaded_again ON loaded (id)');
+$former = $leader;
+$cluster->crash($former);
+follow($cluster->others($former));
+my $loader = session();
+
+my $pid = $loader->value('SELECT pg_backend_pid()');
+
+$loader->run(q{BEGIN; SELECT uncaptured_write('loaded', NULL, 0, '')});
+$_->close foreach values %gates;
+await(
+	qq{SELECT 1 FROM pg_stat_activity WHERE $pid = ANY (pg_blocking_pids(pid))
+	UNION SELECT 1 FROM pg_index WHERE indexrelid = 'loaded_again'::regclass AND indisvalid});
+like($loader->errors('COMMIT'),
+	qr/^40001/, 'no key is finished without the row that a function in C has written');
+$cluster->start_again($former);
+$cluster->settle;
+
+# --- a holder whose locks would be wider than the client's ---
+
+sub lead
+{
+	my ($name) = @_;
+
+	$cluster->in_database(postgres => sub { $cluster->make_leader($name) });
+	return follow();
+}
+
+# Only this node has the index ready for insertions, when its build is canceled.
+my ($gate, $indexer) = map { session() } 1, 2;
+
+$pid = $indexer->value('SELECT pg_backend_pid()');
+$gate->run('SELECT pg_advisory_lock(1)');
+$indexer->send_query('CREATE INDEX CONCURRENTLY canceled ON item (gate(id))');
+await("SELECT 1 FROM pg_stat_activity WHERE pid = $pid AND wait_event = 'PgSleep'");
+prepare("item$_" => "INSERT INTO item VALUES (-$_)") foreach 1, 2;
+$gate->close;
+await(
+	q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity, pg_index
+	WHERE query ~ '^CREATE INDEX' AND indexrelid = 'canceled'::regclass AND indisready});
+$indexer->answer;
+$former = $leader;
+lead($_) foreach ($cluster->others($former))[0], $former;
+is(briefly('INSERT INTO item SELECT max(id) + 1 FROM item'),
+	'',
+	'an index that a canceled build has left does not widen the locks of prepared transactions');
+commit(qw(item1 item2));
+
+# The applier locks the table for this, and the client has not.
+prepare(disable =>
+	  q{UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'keyless_id_idx'::regclass});
+prepare(insert => 'INSERT INTO keyless VALUES (-1)');
+ok(lead(($cluster->others($leader))[0]),
+	'a new leader takes writes although two prepared transactions block each other');
+is(error($leader, q{ROLLBACK PREPARED 'disable'}) . commit('insert'), '', 'it decides both');
+
+# --- the only source of a snapshot ---
+
+my ($away, $lost) = $cluster->others($leader);
+
+$cluster->catch_up;
+$cluster->crash($away);
+session()
+  ->run(
+	(q{INSERT INTO filler SELECT repeat('x', 100000) FROM generate_series(1, 5)}, 'TRUNCATE filler')
+	x 20);
+prepare(migration => 'ALTER TABLE item ADD color text');
+$cluster->crash($lost);
+$cluster->start_again($away);
+ok( $cluster->wait_until(
+		'a snapshot',
+		sub {
+			log_of($away) =~ /no longer in the log.*installed a snapshot/s
+			  && $cluster->value($away, q{SELECT 1 FROM raft.in_doubt});
+		}),
+	'prepared DDL does not block the snapshot that a majority needs');
+follow($leader, $away);
+is(briefly('TABLE item'), '55P03', 'the transaction has its locks again afterwards');
+is(commit('migration'),   '',      'the two nodes commit it');
+$cluster->start_again($lost);
+is(everywhere('SELECT count(*) - count(color) FROM item'), 203, 'all nodes have it');
+is($cluster->differences($leader),                         '',  'all nodes have the same rows');
+
+done_testing();

@@ -174,15 +174,32 @@ raft_origin_delete(const RaftOriginRow *origin)
 
 /* --- from the table to the server --- */
 
+/* Returns the name that the origin of a row has on this server. */
+static char *
+name_of(const RaftOriginRow *origin, bool missing_ok)
+{
+	Oid			subscription =
+		origin->is_subscription ? get_subscription_oid(origin->name, missing_ok) : 0;
+
+	return !origin->is_subscription ? pstrdup(origin->name) :
+		OidIsValid(origin->table) ? psprintf("pg_%u_%u", subscription, origin->table) :
+		psprintf("pg_%u", subscription);
+}
+
+/* Returns true if this server's origin agrees with a row. */
+static bool
+is_restored(const RaftOriginRow *origin)
+{
+	uint16		id = replorigin_by_name(name_of(origin, true), true);
+
+	return origin->is_dropped ? id == 0 : id != 0 && replorigin_get_progress(id, false) == origin->position;
+}
+
 void
 raft_origin_restore(void *row)
 {
 	const RaftOriginRow *origin = row;
-	Oid			subscription =
-		origin->is_subscription ? get_subscription_oid(origin->name, false) : 0;
-	char	   *name = !origin->is_subscription ? pstrdup(origin->name) :
-		OidIsValid(origin->table) ? psprintf("pg_%u_%u", subscription, origin->table) :
-		psprintf("pg_%u", subscription);
+	char	   *name = name_of(origin, false);
 	uint16		id = replorigin_by_name(name, true);
 
 	if (origin->is_dropped)
@@ -203,15 +220,21 @@ raft_origin_restore(void *row)
 /*
  * A failure must not keep the leader from taking writes.  It does no harm, because the next user of
  * the origin tries again, and raft_origins_before_commit() stops one whose origin is behind.
+ *
+ * Only an error tells us that an origin is in use.  So even a client's session needs a subtransaction
+ * here, in the rare case that an origin differs.
  */
 void
 raft_origins_restore(void)
 {
 	foreach_ptr(RaftOriginRow, origin, raft_origins_read(NULL))
 	{
-		ErrorData  *error = OidIsValid(origin->table) ? NULL :
-			raft_call_in_subtransaction(raft_origin_restore, origin);
+		ErrorData  *error;
 
+		if (OidIsValid(origin->table) || is_restored(origin))
+			continue;
+		raft_allow_subtransactions();
+		error = raft_call_in_subtransaction(raft_origin_restore, origin);
 		if (error != NULL && error->sqlerrcode == ERRCODE_QUERY_CANCELED)
 			ReThrowError(error);
 		if (error != NULL && error->sqlerrcode != ERRCODE_OBJECT_IN_USE)

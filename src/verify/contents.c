@@ -25,6 +25,7 @@
 #include "util/catalog_rows.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
+#include "util/privileges.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
@@ -424,6 +425,7 @@ raft_own_checksums(ReturnSetInfo *result, RaftTerm term, int timeout_ms, uint64 
 	RaftGroup  *group = raft_group_require();
 	State		state = {0};
 
+	raft_allow_subtransactions();
 	SPI_connect();
 	PG_TRY();
 	{

@@ -1,5 +1,6 @@
 # Another library, preloaded before or after raft_pg, can write, fail and wait in its transaction
-# callback, and finds room for its relcache callbacks.  Its worker acts only on the leader.
+# callback, and finds room for its relcache callbacks.  Its worker acts only on the leader.  It
+# hears of no subtransaction that the client has not begun.
 
 use strict;
 use warnings;
@@ -18,6 +19,7 @@ my $cluster = RaftDatabases->new(
 	simplified => 1,
 	settings   => {
 		'raft_pg.election_timeout' => '5s',
+		max_prepared_transactions  => 2,
 		dynamic_library_path       => '$libdir:' . dirname(RaftPreload::compile_module('neighbor'))
 	});
 $cluster->node($_)->append_conf('postgresql.conf', "shared_preload_libraries = '$libraries{$_}'")
@@ -26,6 +28,7 @@ $cluster->start;
 $cluster->define(
 	q{CREATE ROLE app LOGIN; CREATE TABLE decision (id int); CREATE TABLE item (id int);
 	GRANT ALL ON decision, item TO app;
+	CREATE FUNCTION subtransactions() RETURNS int LANGUAGE c AS 'neighbor';
 	CREATE FUNCTION take_callbacks() RETURNS void LANGUAGE c AS 'neighbor'});
 
 # Waits for a row of pg_stat_activity.  Each question has its own connection: PostgreSQL 15's
@@ -88,6 +91,52 @@ is( $cluster->client('b')->errors(
 		'SELECT pg_filenode_relation(0, 1)'),
 	'',
 	'another library can register five relcache callbacks');
+
+# --- subtransactions ---
+
+# Executes statements in a new session.  Returns their errors, or how many subtransactions began.
+sub heard
+{
+	my ($name, @statements) = @_;
+	my $session = $cluster->client($name);
+
+	return $session->errors(@statements) || $session->value('SELECT subtransactions()');
+}
+
+$cluster->define(
+	q{CREATE ROLE leaver; CREATE ROLE maiden; CREATE TABLE zip (id int PRIMARY KEY, name text);
+	CREATE FUNCTION label(int) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1; END';
+	SET LOCAL DateStyle = German; CREATE INDEX ON item (label(id));
+	SELECT pg_replication_origin_create('copier')});
+my @migration = (
+	'BEGIN; ALTER TABLE zip ADD region int',
+	q{INSERT INTO zip SELECT i, 'a' FROM generate_series(1, 10000) i},
+	'ALTER TABLE zip ALTER region SET DEFAULT 1');
+
+is(heard('b', 'BEGIN; SAVEPOINT own; COMMIT'), 1, "a library hears of a client's savepoint");
+is(heard('b', 'DROP ROLE leaver', 'ALTER ROLE maiden RENAME TO married'),
+	0, 'dropping or renaming a role begins no subtransaction');
+is(heard('b', @migration, 'COMMIT'), 0, 'a streamed migration begins no subtransaction');
+is(heard('b', q{SELECT pg_replication_origin_session_setup('copier')}),
+	0, 'setting up a replication origin begins no subtransaction');
+$cluster->catch_up;
+is(heard('a', 'REINDEX TABLE CONCURRENTLY item'),
+	0, 'REINDEX CONCURRENTLY on a follower begins no subtransaction');
+
+my $migrator = $cluster->client('b');
+$cluster->execute('b', q{BEGIN; DROP ROLE married; PREPARE TRANSACTION 'role'});
+is( $migrator->errors(
+		'SET lock_timeout = 1; BEGIN; ALTER TABLE zip DROP region',
+		q{UPDATE zip SET name = 'b'},
+		'RESET lock_timeout'),
+	'',
+	'streaming does not make a statement wait for a prepared DROP ROLE');
+$cluster->execute('b', q{COMMIT PREPARED 'role'});
+$migrator->run('COMMIT');
+is(everywhere(q{SELECT count(*) FROM zip WHERE zip = (id, 'b')::zip}),
+	10000, 'both migrations reach all nodes');
+
+# --- the worker ---
 
 ok(has_process('a', q{backend_type = 'neighbor' AND wait_event_type = 'Extension'}),
 	'a worker that could start on a standby waits on a follower');

@@ -237,9 +237,34 @@ run('COMMIT');
 is_kept($xid, 'streaming begins again after ROLLBACK TO has undone streamed DDL and rows');
 
 run('RESET ROLE');
-run('BEGIN; CREATE TEMP TABLE t (); CREATE TABLE passing (id t)', $fill);
-run('DROP TABLE passing, t',                                      'COMMIT');
-is(outcome('SELECT 1'), 1, 'a migration may pass through a state that could not be replicated');
+run('CREATE TEMP TABLE t (); CREATE FUNCTION lasting(int, int) RETURNS bool RETURN true',
+	'CREATE TABLE owned (owner regrole)');
+foreach my $case (
+	[ 'a table of a temporary type',  'CREATE TABLE passing (id t)', 'DROP TABLE passing' ],
+	[ 'a column of a temporary type', 'ALTER TABLE bag ADD t t',     'ALTER TABLE bag DROP t' ],
+	[   'a function that becomes temporary',
+		'CREATE FUNCTION pg_temp.one() RETURNS int RETURN 1;
+		CREATE OR REPLACE FUNCTION lasting(int, int) RETURNS bool RETURN pg_temp.one() = 1',
+		'CREATE OR REPLACE FUNCTION lasting(int, int) RETURNS bool RETURN true' ],
+	[   'a temporary commutator',
+		'CREATE OPERATOR <<<> (FUNCTION = lasting, LEFTARG = int, RIGHTARG = int,
+			COMMUTATOR = OPERATOR(pg_temp.<>>>))',
+		'DROP OPERATOR <<<> (int, int)' ],
+	[ 'a table in schema raft',  'CREATE TABLE raft.passing ()', 'DROP TABLE raft.passing' ],
+	[ 'a conversion of regrole', map { "ALTER TABLE owned ALTER owner TYPE $_" } qw(oid regrole) ],
+	[   'a partition key of regrole',
+		'CREATE TABLE passing (owner regrole) PARTITION BY HASH (owner)',
+		'DROP TABLE passing' ])
+{
+	my ($what, $do, $undo) = @$case;
+
+	note $what;
+	is($client->errors("BEGIN; $do", $fill, $undo, 'COMMIT') . outcome('SELECT 1'),
+		1, 'a migration may pass through a state that could not be replicated');
+}
+is( $client->errors('BEGIN; ALTER TABLE bag ADD t t', $fill) . $client->query('COMMIT')->{error}{C},
+	'0A000',
+	'only its commit refuses such a state');
 
 begin('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; GRANT SELECT ON item TO clerk', $fill);
 is( $cluster->client($leader)->query('ALTER ROLE clerk RENAME TO teller; CREATE ROLE clerk')

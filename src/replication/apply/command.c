@@ -16,6 +16,7 @@
 #include "replication/apply/kinds.h"
 #include "server/proposal/outcome.h"
 #include "server/tables/requests.h"
+#include "util/privileges.h"
 #include "utils/inval.h"
 #include "utils/resowner.h"
 
@@ -66,7 +67,7 @@ raft_execute_with_result(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 		return;
 	}
 
-	BeginInternalSubTransaction(NULL);
+	raft_begin_subtransaction();
 	MemoryContextSwitchTo(context);
 	PG_TRY();
 	{

@@ -74,7 +74,7 @@ refuse_local(void)
 }
 
 /*
- * Raises an ERROR if ALTER TABLE has converted a column from regrole (or another type that
+ * Refuses the changes if ALTER TABLE has converted a column from regrole (or another type that
  * contains OIDs of roles or databases) to a plain number, or the reverse, without rewriting the
  * table.  "old" is the column's former row of pg_attribute.  Only ordinary tables are checked, and
  * only if the old type still exists.
@@ -83,7 +83,7 @@ refuse_local(void)
  * different values.
  */
 static void
-check_conversion(const RaftChanges *changes, Form_pg_attribute old)
+check_conversion(RaftChanges *changes, Form_pg_attribute old)
 {
 	Oid			type = get_atttype(old->attrelid, old->attnum);
 
@@ -97,7 +97,7 @@ check_conversion(const RaftChanges *changes, Form_pg_attribute old)
 		if (change->oid == old->attrelid && change->holder != change->oid)
 			return;
 	}
-	ereport(ERROR,
+	ereport(raft_changes_refuse(changes),
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 			 errmsg("cannot replicate the conversion of column \"%s\" of table \"%s\"",
 					NameStr(old->attname), get_rel_name(old->attrelid)),
@@ -106,12 +106,19 @@ check_conversion(const RaftChanges *changes, Form_pg_attribute old)
 }
 
 void
-raft_catalog_check_oid_aliases(const RaftChanges *changes)
+raft_catalog_check_oid_aliases(RaftChanges *changes)
 {
 	foreach_ptr(const RaftChange, change, changes->rows)
 	{
 		if (change->catalog->oid == PartitionedRelationId && change->is_new)
-			raft_check_partition_key(RAFT_FORM(pg_partitioned_table, change->row)->partrelid);
+		{
+			Oid			table = RAFT_FORM(pg_partitioned_table, change->row)->partrelid;
+
+			if (changes->is_final)
+				raft_check_partition_key(table);
+			else if (raft_partition_key_has_oid_aliases(table))
+				changes->is_refused = true;
+		}
 		else if (change->catalog->oid == AttributeRelationId && !change->is_new)
 			check_conversion(changes, RAFT_FORM(pg_attribute, change->row));
 	}

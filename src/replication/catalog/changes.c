@@ -68,11 +68,11 @@ typedef struct Bucket
 
 /* --- temporary objects --- */
 
-/* Raises the error for a permanent object that depends on the temporary object "needed". */
+/* Refuses a permanent object that depends on the temporary object "needed". */
 static void
-refuse_dependency(const ObjectAddress *object, const ObjectAddress *needed)
+refuse_dependency(Search *search, const ObjectAddress *object, const ObjectAddress *needed)
 {
-	ereport(ERROR,
+	ereport(raft_changes_refuse(search->changes),
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 			 errmsg("%s cannot depend on %s", getObjectDescription(object, false),
 					getObjectDescription(needed, false)),
@@ -81,7 +81,7 @@ refuse_dependency(const ObjectAddress *object, const ObjectAddress *needed)
 }
 
 /*
- * Raises an ERROR if a new row of pg_depend links a permanent and a temporary object in a way that
+ * Refuses a new row of pg_depend that links a permanent and a temporary object in a way that
  * cannot be replicated.
  *
  * In general, an object that depends on a temporary object counts as temporary itself, and simply
@@ -102,11 +102,11 @@ check_dependency(Search *search, Form_pg_depend row)
 												 row->refobjid))
 		return;
 	if (!is_temporary)
-		refuse_dependency(&object, &needed);
-	if (row->deptype == DEPENDENCY_INTERNAL ||
-		(row->deptype == DEPENDENCY_AUTO &&
-		 (row->refclassid == RelationRelationId || row->refclassid == TypeRelationId)))
-		ereport(ERROR,
+		refuse_dependency(search, &object, &needed);
+	else if (row->deptype == DEPENDENCY_INTERNAL ||
+			 (row->deptype == DEPENDENCY_AUTO &&
+			  (row->refclassid == RelationRelationId || row->refclassid == TypeRelationId)))
+		ereport(raft_changes_refuse(search->changes),
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("%s cannot depend on a temporary object",
 						getObjectDescription(&object, false)),
@@ -116,7 +116,7 @@ check_dependency(Search *search, Form_pg_depend row)
 }
 
 /*
- * Raises an ERROR if a permanent operator has a temporary commutator or negator.  pg_depend does
+ * Refuses a permanent operator that has a temporary commutator or negator.  pg_depend does
  * not record that link, and RemoveOperatorById() would clear it at the end of the session, on this
  * node only.
  */
@@ -131,24 +131,24 @@ check_operator(Search *search, Form_pg_operator row)
 	for (int i = 0; i < (int) lengthof(links); i++)
 	{
 		if (raft_object_is_temporary(search->after.temporary, links[i].classId, links[i].objectId))
-			refuse_dependency(&object, &links[i]);
+			refuse_dependency(search, &object, &links[i]);
 	}
 }
 
 /*
  * Checks the new pg_class row of a relation that will be dropped at the end of a session, because
- * it depends on a temporary object.  Raises an ERROR if the relation is a table or sequence whose
+ * it depends on a temporary object.  Refuses it if it is a table or sequence whose
  * relpersistence is not temporary.
  *
  * Write sets and Raft snapshots recognize a temporary relation by relpersistence alone, so they
  * would send the contents of a relation that no other node has.
  */
 static void
-check_temporary_relation(Form_pg_class row)
+check_temporary_relation(Search *search, Form_pg_class row)
 {
 	if ((row->relkind == RELKIND_RELATION || row->relkind == RELKIND_SEQUENCE) &&
 		row->relpersistence != RELPERSISTENCE_TEMP)
-		ereport(ERROR,
+		ereport(raft_changes_refuse(search->changes),
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("permanent relation \"%s\" cannot depend on a temporary object",
 						NameStr(row->relname)),
@@ -156,7 +156,7 @@ check_temporary_relation(Form_pg_class row)
 }
 
 /*
- * Raises an ERROR if the transaction has turned a temporary object into a permanent one, or the
+ * Refuses the changes if they have turned a temporary object into a permanent one, or the
  * reverse.  The caller has found the object to be temporary in the catalogs either before or after
  * the transaction, and "other" is the other of these two views.  The check passes if the object is
  * temporary in "other" as well, or does not exist there.  Each object is checked only once, and
@@ -176,7 +176,7 @@ check_stays_temporary(Search *search, const ObjectAddress *object, const State *
 						  other->snapshot) == NIL ||
 		raft_object_is_temporary(other->temporary, object->classId, object->objectId))
 		return;
-	ereport(ERROR,
+	ereport(raft_changes_refuse(search->changes),
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 			 errmsg("%s cannot begin or cease to depend on temporary objects",
 					getObjectDescription(object, false)),
@@ -188,7 +188,7 @@ check_stays_temporary(Search *search, const ObjectAddress *object, const State *
 
 /*
  * Handles one version of a catalog row that the transaction has inserted (is_new) or deleted; this
- * is the callback for raft_versions_visit().  Raises an ERROR if the row mixes temporary and
+ * is the callback for raft_versions_visit().  Refuses a row that mixes temporary and
  * permanent objects in a way that cannot be replicated.  Appends a copy of the row to
  * search->rows, unless the row is not replicated (raft_row_is_local()).
  */
@@ -207,7 +207,7 @@ visit(HeapTuple row, bool is_new, void *arg)
 	if (catalog->oid == OperatorRelationId && is_new && !is_local)
 		check_operator(search, RAFT_FORM(pg_operator, row));
 	if (catalog->oid == RelationRelationId && is_new && is_local)
-		check_temporary_relation(RAFT_FORM(pg_class, row));
+		check_temporary_relation(search, RAFT_FORM(pg_class, row));
 
 	/*
 	 * If the row is not replicated, as for a temporary object, check that the transaction has not
@@ -417,25 +417,27 @@ raft_changes_catalogs(void)
  * pg_depend, which we must find as well.
  */
 RaftChanges *
-raft_changes_find(CommandId since, bool updates_triggers)
+raft_changes_find(CommandId since, bool is_final)
 {
 	Search		search = {.changes = palloc0(sizeof(RaftChanges)),.checked = create_objects(),
 	.dependents = create_objects()};
 	List	   *written = raft_changes_catalogs();
 	List	   *classes = NIL;
 
+	search.changes->is_final = is_final;
 	CommandCounterIncrement();
 	search.before = begin_state(since);
 	search.after = begin_state(GetCurrentCommandId(false));
 	if (list_member_oid(written, RelationRelationId))
 		classes = search_catalog(&search, raft_catalog_get(RelationRelationId));
-	search.changes->relations = raft_files_decide(classes);
-	if (updates_triggers && raft_files_update_triggers(search.changes->relations))
+	if (!search.changes->is_refused)
+		raft_files_decide(search.changes, classes);
+	if (is_final && raft_files_update_triggers(search.changes->relations))
 		written = list_append_unique_oid(list_append_unique_oid(written, TriggerRelationId),
 										 DependRelationId);
 	foreach_oid(catalog, written)
 	{
-		if (catalog != RelationRelationId)
+		if (catalog != RelationRelationId && !search.changes->is_refused)
 			keep_rows(&search, search_catalog(&search, raft_catalog_get(catalog)));
 	}
 	search.changes->rows = list_concat(raft_files_rows_to_send(search.changes, classes),

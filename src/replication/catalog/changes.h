@@ -35,20 +35,34 @@ typedef struct RaftChanges
 	List	   *relations;		/* a RaftFileChange (files.h) for each non-temporary relation whose
 								 * row of pg_class was inserted, updated or deleted */
 	RaftVersionCounts counts;	/* all tuples that were found, even if they are not sent */
+	bool		is_final;		/* found for COMMIT, rather than for a step (steps.c)? */
+	bool		is_refused;		/* true if a step cannot be replicated; the rest is incomplete */
 } RaftChanges;
+
+/*
+ * Notes that the changes cannot be replicated, and returns the level for the ereport() that says
+ * why.  That is ERROR only for the final changes: until then, the transaction may undo the cause.
+ */
+static inline int
+raft_changes_refuse(RaftChanges *changes)
+{
+	changes->is_refused = true;
+	return changes->is_final ? ERROR : DEBUG1;
+}
 
 /* Returns the OIDs of the replicated catalogs that the current transaction has written. */
 extern List *raft_changes_catalogs(void);
 
 /*
  * Returns the net changes of the current transaction in the replicated catalogs, from the command
- * "since" on, allocated in the current memory context.  With "updates_triggers", also creates the
+ * "since" on, allocated in the current memory context.  With "is_final", also creates the
  * triggers that capture the writes to new tables, and drops those of tables that are no longer
  * replicated.
  *
- * Call this with an active snapshot.  Raises ERROR 0A000 if the changes cannot be replicated, for
- * example because a column of a permanent table depends on a temporary object.
+ * Call this with an active snapshot.  If the changes cannot be replicated, for example because a
+ * column of a permanent table depends on a temporary object, raises ERROR 0A000 if "is_final", and
+ * otherwise sets is_refused in the result.
  */
-extern RaftChanges *raft_changes_find(CommandId since, bool updates_triggers);
+extern RaftChanges *raft_changes_find(CommandId since, bool is_final);
 
 #endif							/* RAFT_CATALOG_CHANGES_H */

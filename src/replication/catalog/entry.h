@@ -129,10 +129,10 @@ extern void raft_catalog_encode_step(RaftStream *stream, const RaftChanges *chan
 									 const List *locked);
 
 /*
- * Raises an ERROR if the changes define a partition key, or change a column's type, in a way whose
- * effect depends on the OIDs of roles or databases, which differ between servers.
+ * Refuses changes (raft_changes_refuse()) that define a partition key, or change a column's type, in
+ * a way whose effect depends on the OIDs of roles or databases, which differ between servers.
  */
-extern void raft_catalog_check_oid_aliases(const RaftChanges *changes);
+extern void raft_catalog_check_oid_aliases(RaftChanges *changes);
 
 /*
  * Appends the relcache invalidations of a committing transaction that has no catalog rows to send.

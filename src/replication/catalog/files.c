@@ -77,6 +77,7 @@ typedef struct Relations
 	List	   *all;			/* the RaftFileChange of each relation whose pg_class row has
 								 * changed */
 	Oid			raft_schema;	/* OID of schema "raft", which has raft_pg's own tables */
+	RaftChanges *changes;		/* for raft_changes_refuse() */
 } Relations;
 
 /*
@@ -430,8 +431,8 @@ exchange_with_predecessor(Relations *relations, RaftFileChange *change)
 }
 
 /*
- * Raises an ERROR if the transaction has created a relation in schema "raft", or has moved one
- * there, unless the relation is an index or a member of the extension.  The contents of relations
+ * Refuses a relation that the transaction has created in schema "raft", or has moved
+ * there, unless it is an index or a member of the extension.  The contents of relations
  * in that schema are never replicated.
  */
 static void
@@ -442,7 +443,7 @@ check_schema(const Relations *relations, const RaftFileChange *change)
 	if (form->relnamespace == relations->raft_schema && form->relkind != RELKIND_INDEX &&
 		(change->old == NULL || OLD_FORM(change)->relnamespace != form->relnamespace) &&
 		!raft_is_extension_member(RelationRelationId, change->oid))
-		ereport(ERROR,
+		ereport(raft_changes_refuse(relations->changes),
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot put relation \"%s\" into schema \"%s\"", NameStr(form->relname),
 						RAFT_SCHEMA),
@@ -457,7 +458,8 @@ check_schema(const Relations *relations, const RaftFileChange *change)
  * Raises an ERROR if the table has a new file that is not an unchanged copy of the old one, as
  * after a rewrite by ALTER TABLE: each node has different rows in it, so the rows of other nodes
  * would keep their old format.  Also raises an ERROR if the table's columns are no longer those
- * that the library expects, which would stop all nodes at once.
+ * that the library expects, which would stop all nodes at once.  Such changes are never sent in
+ * steps.
  */
 static void
 check_own_table(const Relations *relations, const RaftFileChange *change)
@@ -465,13 +467,16 @@ check_own_table(const Relations *relations, const RaftFileChange *change)
 	if (change->old == NULL || OLD_FORM(change)->relnamespace != relations->raft_schema ||
 		OLD_FORM(change)->relkind != RELKIND_RELATION)
 		return;
-	if (!is_copy(change))
+	if (!relations->changes->is_final)
+		relations->changes->is_refused = true;
+	else if (!is_copy(change))
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot rewrite table \"%s.%s\"", RAFT_SCHEMA,
 						NameStr(OLD_FORM(change)->relname)),
 				 errdetail("Each node has its own rows in that table.")));
-	raft_tables_check();
+	else
+		raft_tables_check();
 }
 
 /*
@@ -515,15 +520,16 @@ decide(Relations *relations, RaftFileChange *change, Pass pass)
 	}
 }
 
-List *
-raft_files_decide(List *classes)
+void
+raft_files_decide(RaftChanges *changes, List *classes)
 {
 	Relations	relations = {
 		.by_oid = raft_hash_create("raft_pg relations", 16, 2 * sizeof(Oid), sizeof(Entry),
 								   CurrentMemoryContext),
 		.by_old_file = raft_hash_create("raft_pg files", 16, 2 * sizeof(Oid), sizeof(Entry),
 										CurrentMemoryContext),
-		.raft_schema = get_namespace_oid(RAFT_SCHEMA, false)
+		.raft_schema = get_namespace_oid(RAFT_SCHEMA, false),
+		.changes = changes
 	};
 
 	foreach_ptr(RaftChange, row, classes)
@@ -536,7 +542,7 @@ raft_files_decide(List *classes)
 				decide(&relations, change, pass);
 		}
 	}
-	return relations.all;
+	changes->relations = relations.all;
 }
 
 /* --- consequences of that decision --- */

@@ -60,14 +60,15 @@ extern void raft_files_note_altered(Oid relation);
 
 /*
  * Decides which file each changed relation gets on other nodes: its old file, that of another
- * relation, or a new, empty one.  Takes the changed rows (RaftChange) of pg_class, and returns a
- * RaftFileChange for each relation.  Overwrites relfilenode in each new row with the value to
- * send: the OID of the relation whose old file is to be used, or InvalidOid for an empty file.
+ * relation, or a new, empty one.  Takes the changed rows (RaftChange) of pg_class, and sets
+ * changes->relations.  Overwrites relfilenode in each new row with the value to send: the OID of the
+ * relation whose old file is to be used, or InvalidOid for an empty file.
  *
- * Raises ERROR 0A000 if a user's relation has been put into schema "raft", or if one of raft_pg's
- * own tables has been rewritten other than by an unchanged copy, such as VACUUM FULL makes.
+ * Refuses the changes (raft_changes_refuse()) if a user's relation has been put into schema "raft",
+ * or if one of raft_pg's own tables has been rewritten other than by an unchanged copy, such as
+ * VACUUM FULL makes.
  */
-extern List *raft_files_decide(List *classes);
+extern void raft_files_decide(RaftChanges *changes, List *classes);
 
 /*
  * Creates the capture triggers (which add written rows to the write set) of tables that have

@@ -9,6 +9,7 @@
  * transaction as usual (capture.c), but sends only those since the last step.
  *
  * Nothing is refused here.  Whatever is unusual ends streaming, and COMMIT then sends everything.
+ * We must get by without catching errors, which would take a subtransaction (util/privileges.h).
  *
  *-------------------------------------------------------------------------
  */
@@ -25,7 +26,6 @@
 #include "storage/lock.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
-#include "util/privileges.h"
 #include "util/threshold.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
@@ -37,6 +37,9 @@
  */
 #define SEARCHES_PER_DELAY	16
 
+/* A step is a single segment, and so must fit into a StringInfo. */
+#define MAX_STEP_BYTES		(256 * 1024 * 1024)
+
 /* What the current transaction has sent in steps. */
 static struct
 {
@@ -47,14 +50,6 @@ static struct
 	int			n_searches;
 	int			n_declined;		/* calls of raft_steps_send() since the last search */
 }			sent;
-
-/* The input and the result of find_step() and encode_step(). */
-typedef struct Step
-{
-	MemoryContext context;		/* where to allocate the result */
-	RaftChanges *changes;		/* NULL if streaming must end */
-	RaftStream	stream;			/* the encoded changes */
-} Step;
 
 /* Returns how many catalog tuples the transaction has created or deleted, according to pgstat. */
 static int64
@@ -105,17 +100,23 @@ is_streamable(const RaftChanges *changes)
 		(!has_ddl || raft_upgrade_allows_ddl());
 }
 
-/* Finds the changes since the previous step.  "arg" is a Step. */
-static void
-find_step(void *arg)
+/*
+ * Returns the changes since the previous step.  If they cannot be streamed, ends streaming and
+ * returns NULL.
+ */
+static const RaftChanges *
+find_step(void)
 {
-	Step	   *step = arg;
+	RaftChanges *changes;
 
-	MemoryContextSwitchTo(step->context);
-	step->changes = raft_changes_find(sent.since, false);
-	raft_catalog_check_oid_aliases(step->changes);
-	if (!is_streamable(step->changes))
-		step->changes = NULL;
+	PushActiveSnapshot(GetTransactionSnapshot());
+	changes = raft_changes_find(sent.since, false);
+	raft_catalog_check_oid_aliases(changes);
+	PopActiveSnapshot();
+	if (!changes->is_refused && is_streamable(changes))
+		return changes;
+	raft_capture_end_streaming();
+	return NULL;
 }
 
 /*
@@ -141,53 +142,33 @@ locked_relations(void)
 	return relations;
 }
 
-/* The drain callback of a stream that keeps all its data. */
+/* Keeps all data of a step, unless it grows too large for a segment; a RaftStream's drain callback. */
 static void
 keep(RaftStream *stream)
 {
+	if (!raft_exceeds(stream->data.len, MAX_STEP_BYTES))
+		return;
+	raft_capture_end_streaming();
+	resetStringInfo(&stream->data);
 }
 
-/*
- * Finds and encodes the changes since the previous step.  "arg" is a Step.
- *
- * Roles are sent by key.  DROP ROLE shall not wait for the whole transaction, so we lock the names
- * only for a moment, and raft_steps_are_outdated() detects a later change.
- */
+/* Appends a step with these changes to "out", unless they turn out to be too large. */
 static void
-encode_step(void *arg)
+append_step(StringInfo out, const RaftChanges *changes)
 {
-	Step	   *step = arg;
+	RaftStream	stream = {.drain = keep};
 
-	find_step(step);
-	if (step->changes == NULL || (step->changes->rows == NIL && step->changes->dependents == NIL))
-		return;
-	raft_role_names_lock();
 	if (sent.since == 0)
 		sent.defined = raft_defined_latest();
-	initStringInfo(&step->stream.data);
-	raft_catalog_encode_step(&step->stream, step->changes, locked_relations());
-	raft_role_names_unlock();
-}
-
-/*
- * Calls find_step() or encode_step(), and returns the result.  An error only ends streaming, unless
- * it asks the statement to stop: the transaction may yet undo what we could not replicate.
- */
-static Step
-try_step(void (*function) (void *arg))
-{
-	Step		step = {CurrentMemoryContext,.stream.drain = keep};
-	ErrorData  *error;
-
+	initStringInfo(&stream.data);
 	PushActiveSnapshot(GetTransactionSnapshot());
-	error = raft_call_in_subtransaction(function, &step);
+	raft_catalog_encode_step(&stream, changes, locked_relations());
 	PopActiveSnapshot();
-	if (error != NULL && (error->sqlerrcode == ERRCODE_QUERY_CANCELED ||
-						  ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_TRANSACTION_ROLLBACK))
-		ReThrowError(error);
-	if (error != NULL || step.changes == NULL)
-		raft_capture_end_streaming();
-	return step;
+	if (!raft_capture_can_stream())
+		return;
+	raft_segment_append(out, RAFT_SEGMENT_STEP, stream.data.data, stream.data.len);
+	sent.since = GetCurrentCommandId(false);
+	sent.n_versions = changes->counts.all;
 }
 
 bool
@@ -196,30 +177,30 @@ raft_steps_are_due(void)
 	return count_versions() != sent.n_counted;
 }
 
+/*
+ * Roles are sent by key.  DROP ROLE shall not wait for the whole transaction, so we lock the names
+ * only for a moment, and raft_steps_are_outdated() detects a later change.  We do not wait for that
+ * lock: the client's statement must not fail with a lock timeout for the sake of streaming.
+ */
 bool
 raft_steps_send(StringInfo out)
 {
 	MemoryContext context;
-	Step		step;
+	const RaftChanges *changes;
 
 	if (raft_crosses(SEARCHES_PER_DELAY,
-					 sent.n_declined++ < sent.n_searches / raft_threshold(SEARCHES_PER_DELAY)))
+					 sent.n_declined++ < sent.n_searches / raft_threshold(SEARCHES_PER_DELAY)) ||
+		!raft_role_names_try_lock())
 		return false;
 	context = raft_context_enter("raft_pg step");
-	step = try_step(encode_step);
-	if (raft_capture_can_stream())
-	{
-		sent.n_searches++;
-		sent.n_declined = 0;
-		sent.n_counted = count_versions();
-		if (step.stream.data.len > 0)
-		{
-			raft_segment_append(out, RAFT_SEGMENT_STEP, step.stream.data.data, step.stream.data.len);
-			sent.since = GetCurrentCommandId(false);
-			sent.n_versions = step.changes->counts.all;
-		}
-	}
+	changes = find_step();
+	if (changes != NULL && (changes->rows != NIL || changes->dependents != NIL))
+		append_step(out, changes);
 	raft_context_leave(context);
+	raft_role_names_unlock();
+	sent.n_searches++;
+	sent.n_declined = 0;
+	sent.n_counted = count_versions();
 	return raft_capture_can_stream();
 }
 
@@ -253,7 +234,7 @@ raft_steps_rest(bool changes_roles)
 	{
 		raft_role_names_lock();
 		if (!raft_steps_are_outdated())
-			rest = try_step(find_step).changes;
+			rest = find_step();
 	}
 	if (rest != NULL)
 		raft_catalog_assume_changed();

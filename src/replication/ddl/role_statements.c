@@ -31,6 +31,7 @@
 #include "server/group/group.h"
 #include "server/group/startstop.h"
 #include "server/tables/role_keys.h"
+#include "util/privileges.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
@@ -533,6 +534,7 @@ execute(const RaftUtility *call, Subject subject)
  * Executes ALTER DATABASE ... OWNER TO for a replicated database, in one that is not replicated.  A
  * script of pg_dumpall does that in template1.  No group would know whether this transaction has
  * committed.  So we undo the statement, and let the database's group apply its effect on all servers.
+ * Other libraries must hear of that subtransaction, since their hooks have seen the statement.
  */
 static void
 execute_in_group(const RaftUtility *call, const AlterOwnerStmt *statement)
@@ -552,7 +554,8 @@ execute_in_group(const RaftUtility *call, const AlterOwnerStmt *statement)
 	raft_roles_lock(false);
 	term = raft_participant_await(database, raft_election_timeout() / 1000);
 	raft_prepared_check(raft_prepared_settle(database), &changes, NIL);
-	BeginInternalSubTransaction(NULL);
+	raft_allow_subtransactions();
+	raft_begin_subtransaction();
 	MemoryContextSwitchTo(context);
 	PG_TRY();
 	{

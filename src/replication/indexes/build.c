@@ -105,8 +105,12 @@ raft_index_error_text(const ErrorData *error)
 bool
 raft_index_check_duplicates(Oid index, void (*check) (void *arg), void *arg)
 {
-	ErrorData  *error = raft_call_in_subtransaction(check, arg);
+	ErrorData  *error = NULL;
 
+	if (raft_is_worker())
+		error = raft_call_in_subtransaction(check, arg);
+	else
+		check(arg);
 	if (error == NULL)
 		return true;
 	if (error->sqlerrcode != ERRCODE_UNIQUE_VIOLATION && error->sqlerrcode != ERRCODE_EXCLUSION_VIOLATION)

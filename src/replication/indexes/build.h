@@ -51,6 +51,7 @@ extern void raft_index_fill(Relation table, Oid index, bool is_strict);
  * Calls check(arg) in a subtransaction, and returns true if that succeeds.  If it finds the index's
  * unique or exclusion constraint violated, returns false.  The error then becomes that of a REINDEX
  * in raft.maintenance, so raft_check() shows it until the index can be rebuilt.  Raises other errors.
+ * A client's REINDEX gets all errors, and so needs no subtransaction.
  */
 extern bool raft_index_check_duplicates(Oid index, void (*check) (void *arg), void *arg);
 

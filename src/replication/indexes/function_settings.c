@@ -306,33 +306,37 @@ report_refusal(const char *name, const ErrorData *error)
 
 /*
  * Sets a setting as SET LOCAL would.  "item" is an array of two strings, the name and the value.
- * Raises an error if the value is invalid, or if changing the setting takes privileges: the value
- * comes from a session that may have had fewer privileges than this worker.  We pass the role
- * pg_checkpoint merely because it has no privileges on settings.
+ * Raises an error (in a client's session, a warning) if the value is invalid, or if changing the
+ * setting takes privileges: the value comes from a session that may have had fewer privileges than
+ * this process.  We pass the role pg_checkpoint merely because it has no privileges on settings.
  */
 static void
 set_unprivileged(void *item)
 {
 	(void) set_config_option_ext(((const char **) item)[0], ((const char **) item)[1], PGC_USERSET,
-								 PGC_S_SESSION, ROLE_PG_CHECKPOINT, GUC_ACTION_LOCAL, true, ERROR,
-								 false);
+								 PGC_S_SESSION, ROLE_PG_CHECKPOINT, GUC_ACTION_LOCAL, true,
+								 raft_is_worker() ? ERROR : WARNING, false);
 }
 
 /*
  * Changes one setting as SET LOCAL would for a role without privileges, unless it has that value
- * already.  If the value is rejected, only logs a warning, once per setting and process.  We catch
- * the error in a subtransaction, because a check hook may raise an ERROR whatever level we ask for.
- * An error of class 57, such as a query cancel, is rethrown.
+ * already.  If the value is rejected, only logs a warning, once per setting and process.  A worker
+ * catches the error in a subtransaction, because a check hook may raise an ERROR whatever level we
+ * ask for.  An error of class 57, such as a query cancel, is rethrown.
  */
 static void
 set_value(const char *name, const char *value)
 {
 	const char *own = GetConfigOption(name, true, false);
-	ErrorData  *error;
+	const char *item[] = {name, value};
+	ErrorData  *error = NULL;
 
 	if (own != NULL && strcmp(own, value) == 0)
 		return;
-	error = raft_call_in_subtransaction(set_unprivileged, (const char *[]) {name, value});
+	if (raft_is_worker())
+		error = raft_call_in_subtransaction(set_unprivileged, item);
+	else
+		set_unprivileged(item);
 	if (error != NULL && ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_OPERATOR_INTERVENTION)
 		ReThrowError(error);
 	if (error != NULL)

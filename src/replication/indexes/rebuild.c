@@ -233,14 +233,14 @@ catch_up(Rebuild *rebuild)
 
 /* --- exchanging the files --- */
 
-/* Locks all others out of the table and the index of a Rebuild; runs in a subtransaction. */
-static void
-lock_exclusively(void *arg)
+/* Locks all others out of a relation, and returns true if that succeeds within timeout_ms. */
+static bool
+lock_exclusively(Relation relation, int timeout_ms)
 {
-	Rebuild    *rebuild = arg;
+	LOCKTAG		tag;
 
-	LockRelation(rebuild->table, AccessExclusiveLock);
-	LockRelation(rebuild->result->ri_IndexRelationDescs[0], AccessExclusiveLock);
+	SET_LOCKTAG_RELATION(tag, MyDatabaseId, RelationGetRelid(relation));
+	return raft_lock_within(&tag, AccessExclusiveLock, timeout_ms);
 }
 
 /*
@@ -251,28 +251,26 @@ static bool
 try_lock(Rebuild *rebuild, int attempt)
 {
 	int			timeout = Min(LOCK_MS + (attempt - 1) * LOCK_STEP_MS, MAX_LOCK_MS);
-	int			level = NewGUCNestLevel();
-	ErrorData  *error;
+	Relation	index = rebuild->result->ri_IndexRelationDescs[0];
+	bool		has_table = lock_exclusively(rebuild->table, timeout);
+	bool		has_both = has_table && lock_exclusively(index, timeout);
 
-	raft_set_temporarily("lock_timeout", psprintf("%d", timeout));
-	error = raft_call_in_subtransaction(lock_exclusively, rebuild);
-	AtEOXact_GUC(false, level);
-	if (error != NULL && error->sqlerrcode != ERRCODE_LOCK_NOT_AVAILABLE)
-		ReThrowError(error);
-	if (error != NULL && attempt >= SESSION_ATTEMPTS && !raft_is_worker())
+	if (!has_both && attempt >= SESSION_ATTEMPTS && !raft_is_worker())
 		ereport(ERROR,
 				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
 				 errmsg("could not obtain lock on relation \"%s\"",
 						RelationGetRelationName(rebuild->table)),
 				 errdetail("On a follower, REINDEX CONCURRENTLY must lock the table for a moment."),
 				 errhint("Retry when no long transactions use the table.")));
-	if (error != NULL)
-		return false;
-	find_written_pages(rebuild);
-	if (!raft_exceeds((double) bms_num_members(rebuild->pages) / attempt, LOCKED_PAGES))
-		return true;
-	UnlockRelation(rebuild->result->ri_IndexRelationDescs[0], AccessExclusiveLock);
-	UnlockRelation(rebuild->table, AccessExclusiveLock);
+	if (has_both)
+	{
+		find_written_pages(rebuild);
+		if (!raft_exceeds((double) bms_num_members(rebuild->pages) / attempt, LOCKED_PAGES))
+			return true;
+		UnlockRelation(index, AccessExclusiveLock);
+	}
+	if (has_table)
+		UnlockRelation(rebuild->table, AccessExclusiveLock);
 	return false;
 }
 

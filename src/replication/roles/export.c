@@ -33,10 +33,15 @@
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "util/settings.h"
-#include "utils/guc.h"
 
 /* How long lock_for_renaming() stays in the lock's queue after the check for deadlocks. */
 #define QUEUE_MS	100
+
+/* The tag that LockSharedObject() makes for the role with InvalidOid; see raft_role_names_lock(). */
+static const LOCKTAG roles_lock = {
+	.locktag_field2 = AuthIdRelationId,.locktag_type = LOCKTAG_OBJECT,
+	.locktag_lockmethodid = DEFAULT_LOCKMETHOD
+};
 
 /* Returns true if the group of this database is the one that replicates this server's roles. */
 static bool
@@ -96,45 +101,36 @@ raft_role_names_lock(void)
 	LockSharedObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
 }
 
+bool
+raft_role_names_try_lock(void)
+{
+	return raft_lock_within(&roles_lock, RowExclusiveLock, 0);
+}
+
 void
 raft_role_names_unlock(void)
 {
 	UnlockSharedObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
 }
 
-/* Waits for the lock of raft_roles_lock(true) for at most *timeout_ms, an int. */
-static void
-queue_for_renaming(void *timeout_ms)
-{
-	int			level = NewGUCNestLevel();
-
-	raft_set_temporarily("lock_timeout", psprintf("%d", *(int *) timeout_ms));
-	LockSharedObject(AuthIdRelationId, InvalidOid, 0, ShareRowExclusiveLock);
-	AtEOXact_GUC(false, level);
-}
-
 /*
- * Takes that lock, but goes to the end of its queue from time to time.  A prepared transaction may
- * hold it, whose decision awaits a PREPARE TRANSACTION behind us: a deadlock that PostgreSQL cannot
- * see.  Outside the queue, as in WaitForLockers(), we could starve.
+ * Takes the lock of raft_roles_lock(true), but goes to the end of its queue from time to time.  A
+ * prepared transaction may hold it, whose decision awaits a PREPARE TRANSACTION behind us: a deadlock
+ * that PostgreSQL cannot see.  Outside the queue, as in WaitForLockers(), we could starve.
  */
 static void
 lock_for_renaming(void)
 {
-	int64		left_ms = LockTimeout > 0 ? LockTimeout : PG_INT64_MAX;
+	int			turn_ms = Min(DeadlockTimeout, INT_MAX - QUEUE_MS) + QUEUE_MS;
 
-	for (;;)
+	for (int64 left_ms = LockTimeout > 0 ? LockTimeout : PG_INT64_MAX; left_ms > 0; left_ms -= turn_ms)
 	{
-		int			timeout_ms = Min(left_ms, Min(DeadlockTimeout, INT_MAX - QUEUE_MS) + QUEUE_MS);
-		ErrorData  *error = raft_call_in_subtransaction(queue_for_renaming, &timeout_ms);
-
-		if (error == NULL)
+		if (raft_lock_within(&roles_lock, ShareRowExclusiveLock, Min(left_ms, turn_ms)))
 			return;
-		left_ms -= timeout_ms;
-		if (error->sqlerrcode != ERRCODE_LOCK_NOT_AVAILABLE || left_ms == 0)
-			ReThrowError(error);
-		FreeErrorData(error);
 	}
+	ereport(ERROR,
+			(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+			 errmsg("canceling statement due to lock timeout")));
 }
 
 /*
@@ -163,22 +159,16 @@ raft_roles_unlock(void)
 bool
 raft_roles_are_locked(void)
 {
-	LOCKTAG		tag;
-
-	SET_LOCKTAG_OBJECT(tag, InvalidOid, AuthIdRelationId, InvalidOid, 0);
-	return raft_lock_is_held(&tag, ShareUpdateExclusiveLock) ||
-		raft_lock_is_held(&tag, ShareRowExclusiveLock);
+	return raft_lock_is_held(&roles_lock, ShareUpdateExclusiveLock) ||
+		raft_lock_is_held(&roles_lock, ShareRowExclusiveLock);
 }
 
 bool
 raft_roles_lock_has_waiters(void)
 {
-	LOCKTAG		tag;
-
-	SET_LOCKTAG_OBJECT(tag, InvalidOid, AuthIdRelationId, InvalidOid, 0);
 	for (LOCKMODE mode = RowExclusiveLock; mode <= ShareRowExclusiveLock; mode++)
 	{
-		if (raft_lock_is_held(&tag, mode) && LockHasWaiters(&tag, mode, false))
+		if (raft_lock_is_held(&roles_lock, mode) && LockHasWaiters(&roles_lock, mode, false))
 			return true;
 	}
 	return false;

@@ -35,7 +35,10 @@ extern void raft_roles_list_all(void);
  */
 extern void raft_role_names_lock(void);
 
-/* Undoes one call of raft_role_names_lock() in the same subtransaction. */
+/* Does the same and returns true, unless it would have to wait. */
+extern bool raft_role_names_try_lock(void);
+
+/* Undoes one call of these two functions in the same subtransaction. */
 extern void raft_role_names_unlock(void);
 
 /*

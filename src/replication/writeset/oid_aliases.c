@@ -176,8 +176,8 @@ raft_get_aclitem(RaftReader *in)
  * bounds too.  But the order and the hashes of the OIDs differ between nodes, and so may the
  * result of any expression on them.
  */
-void
-raft_check_partition_key(Oid table)
+bool
+raft_partition_key_has_oid_aliases(Oid table)
 {
 	HeapTuple	row = SearchSysCache1(PARTRELID, ObjectIdGetDatum(table));
 	Form_pg_partitioned_table key;
@@ -186,7 +186,7 @@ raft_check_partition_key(Oid table)
 	Datum		expressions;
 
 	if (!HeapTupleIsValid(row))
-		return;
+		return false;
 	key = (Form_pg_partitioned_table) GETSTRUCT(row);
 	for (int i = 0; key->partstrat != PARTITION_STRATEGY_LIST && i < key->partnatts; i++)
 		differs |= key->partattrs.values[i] != InvalidAttrNumber &&
@@ -196,7 +196,13 @@ raft_check_partition_key(Oid table)
 				is_null ? NIL : pull_var_clause(stringToNode(TextDatumGetCString(expressions)), 0))
 		differs |= raft_type_has_oid_aliases(exprType(column));
 	ReleaseSysCache(row);
-	if (differs)
+	return differs;
+}
+
+void
+raft_check_partition_key(Oid table)
+{
+	if (raft_partition_key_has_oid_aliases(table))
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot replicate table \"%s\" because of its partition key",

@@ -54,10 +54,13 @@ extern bool raft_type_has_oid_aliases(Oid type);
 extern bool raft_codec_image_varies(const RaftCodec *codec);
 
 /*
- * Raises ERROR 0A000 if the partition for a row of this table would depend on the numeric OID of a
- * role or database, so that nodes would disagree.  Does nothing if the table is not partitioned.
+ * Returns true if the partition for a row of this table would depend on the numeric OID of a
+ * role or database, so that nodes would disagree.  Returns false if the table is not partitioned.
  * Takes no lock.
  */
+extern bool raft_partition_key_has_oid_aliases(Oid table);
+
+/* Raises ERROR 0A000 if that function returns true. */
 extern void raft_check_partition_key(Oid table);
 
 /* --- sending and receiving --- */

@@ -264,6 +264,7 @@ note_peer_progress(RaftHighWater *marks)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_set_local("synchronous_commit", "off");
 
+	raft_allow_subtransactions();
 	ExitOnAnyError = false;
 	error = raft_call_in_subtransaction(update_peer_row, marks);
 	ExitOnAnyError = exits;

@@ -4,7 +4,8 @@
  *	  A library that does not know raft_pg, and uses the server as Citus does.
  *
  * It takes five relcache callbacks, and has a permanent worker that may start on a standby.  The
- * setting neighbor.action says what it does at the end of a transaction.
+ * setting neighbor.action says what it does at the end of a transaction.  It counts the
+ * subtransactions that it hears of.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,6 +34,7 @@ extern PGDLLEXPORT void _PG_init(void);
 extern PGDLLEXPORT void neighbor_main(Datum arg);
 
 static object_access_hook_type previous_access;
+static int	n_subtransactions = 0;
 
 static bool
 is_action(const char *name)
@@ -83,6 +85,13 @@ xact_event(XactEvent event, void *arg)
 		(void) LockAcquire(&tag, ShareLock, false, false);
 }
 
+static void
+subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent, void *arg)
+{
+	if (event == SUBXACT_EVENT_START_SUB)
+		n_subtransactions++;
+}
+
 /* Writes when a table is dropped.  For ON COMMIT DROP, that is after all pre-commit callbacks. */
 static void
 object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, void *arg)
@@ -128,8 +137,16 @@ _PG_init(void)
 
 	RegisterBackgroundWorker(&worker);
 	RegisterXactCallback(xact_event, NULL);
+	RegisterSubXactCallback(subxact_event, NULL);
 	previous_access = object_access_hook;
 	object_access_hook = object_access;
+}
+
+PG_FUNCTION_INFO_V1(subtransactions);
+Datum
+subtransactions(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_INT32(n_subtransactions);
 }
 
 PG_FUNCTION_INFO_V1(take_callbacks);

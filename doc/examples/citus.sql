@@ -101,13 +101,26 @@ CREATE FUNCTION raft_citus.announce(changed int) RETURNS void
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
     leader text;
+    host text;
+    port int;
 BEGIN
     PERFORM FROM groups WHERE groupid = changed FOR UPDATE;
     leader := ask(changed, 'SELECT conninfo FROM raft.members, raft_citus.confirm_leader() WHERE is_self');
-    PERFORM citus_update_node(nodeid, substring(leader FROM '\mhost *= *''?([^ '']+)'),
-                              coalesce(substring(leader FROM '\mport *= *''?(\d+)')::int, nodeport),
-                              force => true, lock_cooldown => 500)
-    FROM pg_dist_node WHERE groupid = changed AND noderole = 'primary';
+    host := substring(leader FROM '\mhost *= *''?([^ '']+)');
+    port := substring(leader FROM '\mport *= *''?(\d+)');
+    PERFORM citus_update_node(nodeid, host, coalesce(port, nodeport), force => true, lock_cooldown => 500)
+    FROM pg_dist_node
+    WHERE groupid = changed AND noderole = 'primary' AND (nodename, nodeport) <> (host, coalesce(port, nodeport));
+
+    -- Terminate the shard moves that use the old address.  They would wait for hours for a subscription
+    -- whose slot is there.  Each has an advisory lock of Citus's class 10 on the id of its operation.
+    IF FOUND THEN
+        PERFORM pg_terminate_backend(pid) FROM pg_locks
+        WHERE locktype = 'advisory' AND objsubid = 10 AND granted
+            AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+            AND classid::bigint << 32 | objid::bigint IN (
+                SELECT operation_id FROM pg_dist_cleanup WHERE node_group_id = changed);
+    END IF;
 END $$;
 
 -- Lists what the group "origin" has prepared in the group "participant".  Citus names these
@@ -168,9 +181,30 @@ BEGIN
     END IF;
 END $$;
 
+-- Drops this server's slots of shard moves that the coordinator has cleaned up, and returns true if
+-- it has others.  Citus looks for a slot only on the current leader, and then forgets it.  It records
+-- a slot before it creates it, so we must list the slots before we read the records.
+CREATE FUNCTION raft_citus.drop_slots() RETURNS boolean
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    slots name[] := ARRAY(SELECT slot_name FROM pg_replication_slots
+        WHERE database = current_database() AND slot_name ~ '^citus_shard_(move|split)_slot_');
+    recorded name[];
+BEGIN
+    IF slots = '{}' THEN
+        RETURN false;
+    END IF;
+    PERFORM ask(0, 'SELECT raft_citus.confirm_leader()');
+    recorded := ask(0, 'SELECT ARRAY(SELECT object_name FROM pg_dist_cleanup)');
+    PERFORM pg_drop_replication_slot(slot_name) FROM pg_replication_slots
+    WHERE slot_name = ANY (slots) AND slot_name <> ALL (recorded);
+    RETURN slots && recorded;
+END $$;
+
 -- For raft_pg.on_leader_change, and for a periodic job.  Announces this group's leader, recovers the
 -- transactions between this group and each other one, and cleans up.  Each step commits by itself,
 -- and is tried even if others fail.  After the error at the end, raft_pg calls again.
+-- A node that has ceased to lead, or has restarted, only drops its slots.
 CREATE FUNCTION raft_citus.maintain(is_leader boolean = true, term bigint = NULL) RETURNS void
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
@@ -179,6 +213,9 @@ DECLARE
     failures text;
 BEGIN
     IF NOT is_leader THEN
+        IF drop_slots() THEN
+            RAISE object_in_use USING MESSAGE = 'the slot of a shard move awaits its cleanup';
+        END IF;
         RETURN;
     END IF;
     FOR step IN
@@ -186,6 +223,7 @@ BEGIN
         UNION SELECT 2, groupid, format('recover(%s, %s)', groupid, me) FROM groups
         UNION SELECT 2, me, format('recover(%s, %s)', me, groupid) FROM groups
         UNION SELECT 3, me, 'clean_up()'
+        UNION SELECT 4, me, 'drop_slots()'
         ORDER BY 1, 2, 3
     LOOP
         BEGIN

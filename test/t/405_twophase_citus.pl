@@ -1,5 +1,6 @@
-# doc/examples/citus.sql announces leaders, and never splits a transaction that it recovers.  Tables
-# and functions stand in for those of Citus, and the script does what its sessions would.
+# doc/examples/citus.sql announces leaders, never splits a transaction that it recovers, and ends the
+# shard moves of a former leader.  Tables and functions stand in for those of Citus, and the script
+# does what its sessions would.
 
 use strict;
 use warnings;
@@ -17,6 +18,7 @@ my %options = (
 	database => 'postgres',
 	settings => {
 		max_prepared_transactions => 10,
+		wal_level                 => 'logical',
 		'citus.node_conninfo'     => '',
 		search_path               => 'public, raft_citus' });
 my $coordinator = RaftDatabases->new(%options);
@@ -40,16 +42,20 @@ sub row_of
 	  join(',', map { $_->port } @nodes);
 }
 
+# SQL cannot take the advisory locks of Citus's class, so those of pg_advisory_lock() stand in.
+my $example =
+  slurp_file("$FindBin::RealBin/../../doc/examples/citus.sql") =~ s/objsubid = 10/objsubid = 1/r;
+
 foreach my $id (0, 1)
 {
-	$groups[$id]->on_leader(slurp_file("$FindBin::RealBin/../../doc/examples/citus.sql"));
+	$groups[$id]->on_leader($example);
 	$groups[$id]->define(
 		qq{CREATE TABLE item (name text);
 		SET LOCAL search_path = raft_citus;
 		INSERT INTO groups VALUES ${\ row_of(0)}, ${\ row_of(1)};
 		CREATE TABLE pg_dist_local_group AS SELECT $id AS groupid;
 		CREATE TABLE pg_dist_transaction (groupid int, gid text);
-		CREATE TABLE pg_dist_cleanup ();
+		CREATE TABLE pg_dist_cleanup (operation_id bigint, object_name text, node_group_id int);
 		CREATE TABLE pg_dist_node AS SELECT groupid, groupid + 1 AS nodeid, 'primary' AS noderole,
 			'nowhere' AS nodename, 1 AS nodeport FROM groups;
 		CREATE FUNCTION citus_update_node(int, text, int, force bool, lock_cooldown int) RETURNS void
@@ -58,7 +64,7 @@ foreach my $id (0, 1)
 			RETURNS TABLE (process_id int, transaction_number text)
 			LANGUAGE sql AS \$\$SELECT pid, substring(application_name FROM '^[0-9]+\$') FROM pg_stat_activity\$\$;
 		CREATE PROCEDURE citus_cleanup_orphaned_resources()
-			LANGUAGE sql AS 'DELETE FROM pg_dist_cleanup'});
+			LANGUAGE sql AS 'DELETE FROM pg_dist_cleanup WHERE pg_try_advisory_xact_lock(operation_id)'});
 }
 
 my $leader  = $coordinator->wait_leader;
@@ -126,7 +132,7 @@ is( $worker->value('d', $items),
 
 $_->define('DELETE FROM item') foreach @groups;
 $coordinator->define(
-	q{INSERT INTO raft_citus.pg_dist_cleanup DEFAULT VALUES;
+	q{INSERT INTO raft_citus.pg_dist_cleanup VALUES (1);
 	ALTER DATABASE postgres SET raft_pg.on_leader_change = 'raft_citus.maintain'});
 prepare('decided')->value('COMMIT');
 $session = prepare('undecided');
@@ -180,5 +186,50 @@ $worker->on_leader('SELECT raft_citus.maintain()');
 is( $coordinator->value($leader, "$address 1"),
 	'127.0.0.1:' . $worker->node('d')->port,
 	'the leader of a worker announces itself to the coordinator');
+
+# --- shard moves ---
+
+my $slots = q{SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots};
+
+# Begins a move whose source is this node.  Returns its session.
+sub begin_move
+{
+	my ($operation, $id, $source) = @_;
+	my $mover = $coordinator->client($leader);
+	my $slot  = "citus_shard_move_slot_$operation";
+
+	$mover->run("SELECT pg_advisory_lock($operation)",
+		"INSERT INTO raft_citus.pg_dist_cleanup VALUES ($operation, '$slot', $id)");
+	$groups[$id]
+	  ->execute($source, "SELECT pg_create_logical_replication_slot('$slot', 'pgoutput')");
+	return $mover;
+}
+
+my $mover = begin_move(2**32 + 2, 1, 'd');
+my $other = begin_move(3,         0, $leader);
+$worker->execute('d', "SELECT pg_create_logical_replication_slot('$_', 'pgoutput')")
+  foreach qw(citus_shard_split_slot_1 audit);
+$worker->on_leader('SELECT raft_citus.maintain()');
+is($mover->value('SELECT 1'), 1, 'a move goes on while its source keeps its address');
+is( $worker->value('d', $slots),
+	'audit citus_shard_move_slot_4294967298',
+	'a leader drops only those slots of moves that Citus has forgotten');
+
+$coordinator->define('UPDATE raft_citus.pg_dist_node SET nodeport = 1 WHERE groupid = 1');
+$worker->on_leader('SELECT raft_citus.maintain()');
+$coordinator->becomes(
+	[$leader], q{SELECT array_agg(objid) FROM pg_locks WHERE locktype = 'advisory'},
+	'{3}',     "a new address of a group ends that group's moves, and no others");
+
+like(
+	$coordinator->outcome($leader, 'SELECT raft_citus.maintain(false)'),
+	qr/^55006: the slot of a shard move awaits/,
+	'a node that has ceased to lead wants another call while Citus still knows its slot');
+$former = $leader;
+$coordinator->crash($former);
+$coordinator->wait_leader($coordinator->others($former));
+$coordinator->start_again($former);
+$coordinator->becomes([$former], 'SELECT count(*) FROM pg_replication_slots',
+	0, 'a former leader drops the slot of a move when it returns');
 
 done_testing();

@@ -502,5 +502,5 @@ before_lifting_fence(RaftGroup *group)
 const RaftTwoPhaseHooks raft_twophase_callbacks = {
 	raft_twophase_apply, raft_twophase_complete_entry, before_batch, review_locks,
 	before_lifting_fence, raft_kept_locks_release, before_install, applier_keeps_locks,
-	row_is_taken, unblock_applier, raft_group_flush_delay
+	row_is_taken, unblock_applier
 };

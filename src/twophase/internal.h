@@ -187,11 +187,6 @@ extern void raft_holder_release(const RaftInDoubt *row);
 /* If this process keeps locks in place of holders, raises the write fence and releases them. */
 extern void raft_kept_locks_release(void);
 
-/* --- group_flush.c --- */
-
-/* Implements RaftTwoPhaseHooks.delay_flush. */
-extern XLogRecPtr raft_group_flush_delay(RaftGroup *group);
-
 /* --- lifecycle.c --- */
 
 /* Makes pg_upgrade fail if a stored transaction has catalog rows, whose OIDs it would outdate. */

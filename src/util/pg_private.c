@@ -47,7 +47,6 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
-#include "utils/wait_event.h"
 #if PG_VERSION_NUM >= 160000
 #include "utils/guc_hooks.h"
 #endif
@@ -1022,13 +1021,6 @@ List *
 raft_visit_own_locks(RaftLockVisitor visit)
 {
 	return visit_locks(visit);
-}
-
-/* LWLockWakeup() clears lwWaiting at once, whereas the wait event stays until the process runs. */
-bool
-raft_waits_for_lwlock(const PGPROC *proc, const LWLock *lock)
-{
-	return proc->lwWaiting && proc->wait_event_info == (PG_WAIT_LWLOCK | lock->tranche);
 }
 
 /*

@@ -277,9 +277,6 @@ extern void raft_watch_startup_packets(void);
 typedef List *(*RaftLockVisitor) (List *result, const LOCKTAG *tag, LOCKMASK modes);
 extern List *raft_visit_own_locks(RaftLockVisitor visit);
 
-/* Returns true if the process sleeps until one of PostgreSQL's named LWLocks is released. */
-extern bool raft_waits_for_lwlock(const PGPROC *proc, const LWLock *lock);
-
 /* Finds out whether our session, and whether our transaction, holds this lock in any mode. */
 extern void raft_lock_owners(const LOCKTAG *tag, bool *of_session, bool *of_transaction);
 

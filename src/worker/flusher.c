@@ -16,7 +16,6 @@
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
-#include "replication/order/twophase_hooks.h"
 #include "server/group/group.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
@@ -91,7 +90,6 @@ raft_flusher_main(Datum arg)
 
 	for (;;)
 	{
-		XLogRecPtr	for_sessions = raft_twophase_hooks->delay_flush(group);
 		XLogRecPtr	wanted = raft_group_flush_wanted(group);
 		long		timeout;
 
@@ -104,11 +102,8 @@ raft_flusher_main(Datum arg)
 			flushed = wanted;
 			raft_group_wake_node(group);
 		}
-		else if (for_sessions != InvalidXLogRecPtr)
-			XLogFlush(for_sessions);
 		timeout = extend_log(group);
-		if (timeout != 0 && for_sessions == InvalidXLogRecPtr &&
-			raft_group_flush_wanted(group) <= flushed)
+		if (timeout != 0 && raft_group_flush_wanted(group) <= flushed)
 		{
 			pgstat_report_wal(false);
 			raft_wait_latch(timeout, raft_wait_event("RaftFlusherMain"));

@@ -19,9 +19,6 @@
  * time, since they need a moment for their next one.  So we give them three quarters of a flush's
  * duration, rounded up to milliseconds.
  *
- * While many statements of two-phase commit are pending, twophase/group_flush.c replaces all but
- * the first of these rules.
- *
  * A single client never waits for any of this, and safety does not depend on it.
  *
  *-------------------------------------------------------------------------
@@ -63,8 +60,6 @@ raft_pace_placed(RaftNode *node, RaftIndex index)
 	node->pace.placed_at = node->now;
 	node->pace.durable_at = 0;
 	node->pace.n_expected = 0;
-	if (raft_order_batch_size(node->group) > 0)
-		node->pace.hold_until = 0;	/* the wait for the next batch begins at once */
 }
 
 /*
@@ -73,13 +68,10 @@ raft_pace_placed(RaftNode *node, RaftIndex index)
  * does not mean that the disk is slow.
  */
 static void
-observe_flush(RaftNode *node)
+observe_flush(RaftPace *pace, RaftTime now)
 {
-	RaftPace   *pace = &node->pace;
-
-	pace->durable_at = node->now;
-	pace->flush_us = Min(node->now - pace->placed_at, pace->flush_us + pace->flush_us / 16 + 1);
-	raft_order_set_slow_flush(node->group, pace->flush_us >= SLOW_FLUSH_US ? pace->flush_us : 0);
+	pace->durable_at = now;
+	pace->flush_us = Min(now - pace->placed_at, pace->flush_us + pace->flush_us / 16 + 1);
 }
 
 /*
@@ -97,7 +89,7 @@ observe_batch(RaftNode *node)
 	if (pace->uncommitted == 0 || raft_node_is_flushing(node))
 		return;
 	if (pace->durable_at == 0)
-		observe_flush(node);
+		observe_flush(pace, node->now);
 	if (node->commit < pace->uncommitted)
 		return;
 	pace->near_for = node->now <= pace->durable_at + NEAR_US ? NEAR_BATCHES :
@@ -143,8 +135,6 @@ raft_pace_defers_batch(RaftNode *node)
 	bool		in_flight;
 
 	observe_batch(node);
-	if (raft_order_batch_size(node->group) > 0)
-		pace->n_expected = pace->near_for = 0;
 	in_flight = awaits_quorum(node) || (node->role == RAFT_LEADER && raft_node_is_flushing(node));
 	if (!raft_order_defers_batch(node->group, in_flight))
 		pace->hold_until = 0;

@@ -1,5 +1,5 @@
-# On a slow disk, the statements of two-phase commit share their flushes.  A session or a flusher that
-# fails meanwhile holds up nobody, and a crash loses nothing.
+# Many clients prepare and decide transactions at once, on a slow disk and with commit_delay, as the
+# manual recommends.  A session that hangs meanwhile holds up nobody, and a crash loses nothing.
 
 use strict;
 use warnings;
@@ -14,6 +14,7 @@ local $ENV{LD_PRELOAD} = RaftPreload::compile('../../bench/slow_disk', '-DDELAY_
 my $cluster = RaftCluster->new(
 	settings => {
 		max_prepared_transactions  => 10,
+		commit_delay               => 4000,
 		'raft_pg.election_timeout' => '3s',
 		recovery_init_sync_method  => 'syncfs' });
 my $leader = $cluster->start;
@@ -50,22 +51,8 @@ sub round
 	return;
 }
 
-# Runs rounds until the flusher has ended at a flush for which several sessions were waiting.
-sub shares_flush
-{
-	my $node   = $cluster->node($leader);
-	my $offset = -s $node->logfile;
-
-	$points->set('flush_shared', 'fatal');
-	my $shares = $cluster->wait_until('a shared flush',
-		sub { round(); $node->log_contains('"flush_shared"', $offset) });
-	$points->clear('flush_shared');
-	return $shares;
-}
-
-ok(shares_flush(), 'sessions share a flush');
 round();
-is($errors, '', 'all statements succeed, though the flusher has ended');
+is($errors, '', 'all statements succeed');
 
 my $late = $cluster->client($leader, user => 'joe');
 

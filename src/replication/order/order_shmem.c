@@ -50,8 +50,6 @@ struct RaftOrder
 										 * before appending them? */
 	pg_atomic_uint32 batch_in_flight;	/* will the node worker wake up anyway, so that sessions
 										 * need not set its latch? */
-	pg_atomic_uint32 batch_size;	/* see raft_order_set_batch_size() */
-	pg_atomic_uint64 slow_flush;	/* see raft_order_slow_flush() */
 	pg_atomic_uint32 stalled;	/* has the leader given up waiting for a majority to have room in
 								 * their logs? */
 
@@ -100,8 +98,6 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&order->fence_raises, 0);
 	pg_atomic_init_u32(&order->batch_deferred, 0);
 	pg_atomic_init_u32(&order->batch_in_flight, 0);
-	pg_atomic_init_u32(&order->batch_size, 0);
-	pg_atomic_init_u64(&order->slow_flush, 0);
 	pg_atomic_init_u32(&order->stalled, 0);
 	order->sessions = (SessionInfo *) ((char *) memory + rules_size());
 	clear(order);
@@ -187,52 +183,6 @@ raft_order_is_stalled(RaftGroup *group)
 	return pg_atomic_read_u32(&group->order->stalled) != 0;
 }
 
-const RaftCommitOrder *
-raft_order_peek(RaftGroup *group)
-{
-	return &group->order->rules;
-}
-
-const PGPROC *
-raft_order_peek_process(RaftGroup *group, uint32 session)
-{
-	return group->order->sessions[session].proc;
-}
-
-RaftTime
-raft_order_slow_flush(RaftGroup *group)
-{
-	return pg_atomic_read_u64(&group->order->slow_flush);
-}
-
-void
-raft_order_set_slow_flush(RaftGroup *group, RaftTime duration)
-{
-	pg_atomic_write_u64(&group->order->slow_flush, duration);
-}
-
-uint32
-raft_order_batch_size(RaftGroup *group)
-{
-	return pg_atomic_read_u32(&group->order->batch_size);
-}
-
-/* Returns true if the node worker should let more transactions queue up. */
-static bool
-is_deferred(RaftGroup *group)
-{
-	return pg_atomic_read_u32(&group->order->batch_deferred) != 0 ||
-		group->order->rules.queued < raft_order_batch_size(group);
-}
-
-void
-raft_order_set_batch_size(RaftGroup *group, uint32 size)
-{
-	if (raft_order_batch_size(group) != size &&
-		pg_atomic_exchange_u32(&group->order->batch_size, size) > size && !is_deferred(group))
-		raft_group_wake_node(group);
-}
-
 bool
 raft_order_defers_batch(RaftGroup *group, bool in_flight)
 {
@@ -244,13 +194,14 @@ raft_order_defers_batch(RaftGroup *group, bool in_flight)
 	 * the node worker sees the entry.
 	 */
 	pg_memory_barrier();
-	return is_deferred(group);
+	return pg_atomic_read_u32(&group->order->batch_deferred) != 0;
 }
 
 void
 raft_order_announce(RaftGroup *group)
 {
-	if (!is_deferred(group) && pg_atomic_read_u32(&group->order->batch_in_flight) == 0)
+	if (pg_atomic_read_u32(&group->order->batch_deferred) == 0 &&
+		pg_atomic_read_u32(&group->order->batch_in_flight) == 0)
 		raft_group_wake_node(group);
 }
 
@@ -321,8 +272,7 @@ unlock(RaftGroup *group)
 	int			n_latches = next >= 0 ? choose_sleepers(order, latches) : 0;
 	uint64		fence = rules->lifted ? rules->fence_xid : RAFT_FENCE_RAISED;
 	bool		fence_moved = pg_atomic_read_u64(&order->fence) != fence;
-	bool		deferred = raft_order_batch_size(group) == 0 &&
-		!raft_commit_order_batch_is_due(rules);
+	bool		deferred = !raft_commit_order_batch_is_due(rules);
 	bool		came_due = !deferred && pg_atomic_read_u32(&order->batch_deferred) != 0;
 
 	order->woken_for = wanted;

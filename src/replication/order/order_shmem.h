@@ -64,26 +64,6 @@ extern bool raft_order_defers_batch(RaftGroup *group, bool in_flight);
  */
 extern void raft_order_announce(RaftGroup *group);
 
-/* --- for the flusher, which must not wait for the lock (twophase/group_flush.c) --- */
-
-/*
- * These return the commit order, and the process of a session with a pending commit, or NULL.  What
- * the caller reads there may be inconsistent, and can only serve as a hint.
- */
-extern const RaftCommitOrder *raft_order_peek(RaftGroup *group);
-extern const PGPROC *raft_order_peek_process(RaftGroup *group, uint32 session);
-
-/* These get and set how long the leader's flush takes, in microseconds; 0 if the disk is fast. */
-extern RaftTime raft_order_slow_flush(RaftGroup *group);
-extern void raft_order_set_slow_flush(RaftGroup *group, RaftTime duration);
-
-/*
- * These get and set for how many queued transactions the next batch waits, in place of the other
- * rules of worker/pace.c; 0 if those apply.
- */
-extern uint32 raft_order_batch_size(RaftGroup *group);
-extern void raft_order_set_batch_size(RaftGroup *group, uint32 size);
-
 /* --- called by sessions, each for its own pending commit --- */
 
 /*

@@ -51,13 +51,6 @@ typedef struct RaftTwoPhaseHooks
 	 * canceling the applier may help.
 	 */
 	bool		(*unblock_applier) (RaftGroup *group);
-
-	/*
-	 * The flusher calls this before each flush; it may wait for sessions to join that.  If it
-	 * returns a WAL position, the flusher flushes up to there unless it has other work, and then
-	 * calls it again without sleeping.
-	 */
-	XLogRecPtr	(*delay_flush) (RaftGroup *group);
 } RaftTwoPhaseHooks;
 
 /* For an operator's tasks.  These need a transaction. */

@@ -87,6 +87,7 @@
 #include "session/write_checks.h"
 #include "storage/ipc.h"
 #include "twophase/twophase.h"
+#include "util/after_commit.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "utils/fmgroids.h"
@@ -200,10 +201,14 @@ before_end(XactEvent event, void *arg)
  * Handles the events at the end of a transaction.  This XactCallback runs before those of the other
  * preloaded libraries, because later commits wait for it.  Citus, for one, waits in its callback
  * for the commits of other sessions.
+ *
+ * After a commit or prepare record, nothing here or in after_transaction() may raise an error, and
+ * only raft_sleep_after_commit() and SyncRepWaitForLSN() may wait.
  */
 static void
 at_end(XactEvent event, void *arg)
 {
+	raft_is_after_commit = event == XACT_EVENT_COMMIT || event == XACT_EVENT_PREPARE;
 	if (!precedes_end(event))
 		xact_event(event, arg);
 }
@@ -227,6 +232,7 @@ after_transaction(ResourceReleasePhase phase, bool is_commit, bool is_top, void 
 	raft_new_keys_await_followers();
 	if (is_commit)
 		raft_client_after_commit();
+	raft_is_after_commit = false;
 }
 
 /* Passes a subtransaction event to each module.  This is our only SubXactCallback. */

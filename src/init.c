@@ -40,6 +40,7 @@
 #include "session/relay.h"
 #include "session/residents.h"
 #include "twophase/twophase.h"
+#include "util/after_commit.h"
 #include "util/pg_private.h"
 #include "utils/guc.h"
 
@@ -120,6 +121,7 @@ static void
 shmem_startup(void)
 {
 	LWLockAcquire(AddinShmemInitLock, LW_EXCLUSIVE);
+	raft_after_commit_shmem_startup();
 	raft_refusals_shmem_startup();
 	raft_waiting_shmem_startup();
 	raft_residents_shmem_startup();

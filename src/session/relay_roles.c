@@ -26,6 +26,7 @@
 #include "server/group/group.h"
 #include "server/group/status.h"
 #include "session/relay.h"
+#include "util/after_commit.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/acl.h"
@@ -111,7 +112,8 @@ await_followers(Oid database)
 	deadline = raft_deadline_in(raft_relay_timeout_ms);
 	index = raft_group_visible(group);
 	while (raft_now() < deadline && expects_follower(group, index) &&
-		   raft_group_await_status(group, raft_wait_event("RaftRoles")))
+		   raft_sleep_after_commit(&group->status_cv, raft_heartbeat_interval_ms,
+								   RAFT_COMMIT_WAIT_ROLES))
 		;
 	ConditionVariableCancelSleep();
 	if (raft_now() >= deadline)

@@ -20,6 +20,7 @@
 #include "port/pg_bswap.h"
 #include "port/pg_crc32c.h"
 #include "storage/latch.h"
+#include "util/after_commit.h"
 #include "utils/array.h"
 #include "utils/fmgrprotos.h"
 
@@ -74,6 +75,9 @@ raft_remaining_ms(RaftTime deadline)
  *
  * WaitEventExtensionNew() takes a lock and searches a shared hash table, which is too slow for each
  * commit.  So we cache its results by the address of the name.
+ *
+ * Since our waits pass through here, this is where we assert that none follows a commit record.
+ * The ERROR of raft_assert() would be the very PANIC that such a wait only risks.
  */
 uint32
 raft_wait_event(const char *name)
@@ -82,6 +86,8 @@ raft_wait_event(const char *name)
 	static uint32 events[lengthof(names)];
 	size_t		i = 0;
 
+	if (unlikely(raft_is_after_commit))
+		elog(LOG, "raft_pg assertion \"!raft_is_after_commit\" failed for wait event %s", name);
 	while (i < lengthof(names) - 1 && names[i] != NULL && names[i] != name)
 		i++;
 	if (names[i] != name)

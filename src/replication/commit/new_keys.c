@@ -26,6 +26,7 @@
 #include "server/proposal/waiting.h"
 #include "storage/bufmgr.h"
 #include "storage/proc.h"
+#include "util/after_commit.h"
 #include "util/catalog_rows.h"
 #include "util/threshold.h"
 #include "utils/rel.h"
@@ -119,7 +120,8 @@ raft_new_keys_await_followers(void)
 	raft_waiting_begin(RAFT_WAITING_INDEX, index);
 	while (raft_now() < deadline && raft_group_is_running(group) && !raft_drain_is_running(group) &&
 		   is_anybody_building(group, index) &&
-		   raft_group_await_status(group, raft_wait_event("RaftIndexBuild")))
+		   raft_sleep_after_commit(&group->status_cv, raft_heartbeat_interval_ms,
+								   RAFT_COMMIT_WAIT_INDEX_BUILD))
 		;
 	ConditionVariableCancelSleep();
 	raft_waiting_end();

@@ -15,13 +15,14 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "replication/roles/prepared.h"
 #include "replication/slot.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/writeset/events.h"
 #include "server/group/status.h"
 #include "server/proposal/waiting.h"
-#include "tcop/tcopprot.h"
+#include "util/after_commit.h"
 
 /* The entry that a majority must apply before this COMMIT returns; 0 = none. */
 static RaftIndex awaited = 0;
@@ -95,7 +96,8 @@ await_majority(Oid database, RaftIndex index)
 		if (status.remote_applied >= index)
 			return true;
 		if (raft_group_role(group) != RAFT_LEADER ||
-			!raft_group_await_status(group, raft_wait_event("RaftRemoteApply")))
+			!raft_sleep_after_commit(&group->status_cv, raft_heartbeat_interval_ms,
+									 RAFT_COMMIT_WAIT_REMOTE_APPLY))
 			break;
 	}
 	return false;
@@ -116,15 +118,13 @@ give_up(void)
 			(is_canceled ? errmsg("canceling the wait for followers due to user request") :
 			 errmsg("canceling the wait for followers and terminating the connection"),
 			 errdetail("The transaction is committed and durable, but a majority of the voters might not show it yet.")));
-	if (is_canceled)
-		return;
-	whereToSendOutput = DestNone;
-	InterruptPending = ProcDiePending = true;
+	if (!is_canceled)
+		raft_exit_after_commit();
 }
 
 /*
- * In the other groups, the entry that commits the transaction's changes is among those that are ready,
- * because raft_prepared_after_transaction() has waited for it.
+ * In another group, the entry that commits the transaction's changes is among those that are ready,
+ * unless raft_prepared_after_transaction() has given up waiting for it.
  */
 void
 raft_synchronous_commit_await_followers(const List *other_databases)
@@ -136,7 +136,7 @@ raft_synchronous_commit_await_followers(const List *other_databases)
 	raft_waiting_begin(RAFT_WAITING_REMOTE_APPLY, awaited);
 	is_shown = await_majority(MyDatabaseId, awaited);
 	foreach_oid(database, other_databases)
-		is_shown = is_shown && await_majority(database, 0);
+		is_shown = is_shown && !raft_is_prepared_in(database) && await_majority(database, 0);
 	if (!is_shown)
 		give_up();
 	ConditionVariableCancelSleep();

@@ -44,6 +44,7 @@
 #include "server/group/status.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/propose.h"
+#include "util/after_commit.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
 #include "utils/builtins.h"
@@ -65,12 +66,8 @@ static List *participants = NIL;
 /* The current transaction's request id, if it has participants. */
 static pg_uuid_t request_id;
 
-/*
- * Returns true if the database's group holds prepared changes of this session's transaction.  This
- * also runs after the commit, so it must not allocate memory.
- */
-static bool
-is_prepared_in(Oid database)
+bool
+raft_is_prepared_in(Oid database)
 {
 	RaftGroup  *group = raft_group_find(database);
 	bool		found = false;
@@ -349,7 +346,7 @@ raft_prepare(Oid database, RaftTerm term, const List *records)
 				 errhint("Make the change in database \"%s\".", get_database_name(database))));
 	if (propose(database, RAFT_ENTRY_PREPARE, entry->data, entry->len) != RAFT_OUTCOME_APPLIED)
 		report_unavailable(database, "It does not commit entries at present.");
-	if (!is_prepared_in(database))
+	if (!raft_is_prepared_in(database))
 		report_unavailable(database, "Its leader has changed.");
 	raft_injection_point("prepared");
 }
@@ -403,10 +400,10 @@ announce(RaftGroup *group, Oid database, bool is_commit)
 							  RAFT_WAIT_PLACED, RAFT_SERIAL_OF_NOBODY) != RAFT_PUT_QUEUED)
 		raft_group_want_maintenance(group);
 	raft_group_wake_node(group);
-	while (is_commit && is_prepared_in(database) && !QueryCancelPending && !ProcDiePending &&
-		   raft_remaining_ms(deadline) != 0)
-		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline),
-									raft_wait_event("RaftRoles"));
+	while (is_commit && raft_is_prepared_in(database) && raft_remaining_ms(deadline) != 0 &&
+		   raft_sleep_after_commit(&group->applied_cv, raft_remaining_ms(deadline),
+								   RAFT_COMMIT_WAIT_ROLES))
+		;
 	ConditionVariableCancelSleep();
 }
 
@@ -426,7 +423,7 @@ raft_prepared_after_transaction(bool is_commit)
 
 		if (group != NULL)
 			announce(group, database, is_commit);
-		if (group != NULL && is_prepared_in(database))
+		if (group != NULL && raft_is_prepared_in(database))
 			raft_group_want_maintenance(group);
 	}
 	return databases;

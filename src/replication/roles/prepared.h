@@ -52,6 +52,12 @@ extern const pg_uuid_t *raft_prepared_request_id(void);
  */
 extern List *raft_prepared_after_transaction(bool is_commit);
 
+/*
+ * Returns true if the database's group still holds prepared changes of this session's latest
+ * transaction that had participants.  It allocates no memory, so it may run after the commit.
+ */
+extern bool raft_is_prepared_in(Oid database);
+
 /* --- after a failure --- */
 
 /*

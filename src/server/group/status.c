@@ -11,7 +11,6 @@
 #include "server/group/shared.h"
 #include "server/group/status.h"
 #include "server/tables/node.h"
-#include "storage/procsignal.h"
 #include "util/injection_point.h"
 #include "utils/inval.h"
 #include "utils/timestamp.h"
@@ -377,17 +376,4 @@ raft_group_has_removed(RaftGroup *group, RaftNodeId id)
 		removed = config.members[i].id != id;
 	pfree(published);
 	return removed;
-}
-
-bool
-raft_group_await_status(RaftGroup *group, uint32 wait_event)
-{
-	if (QueryCancelPending || ProcDiePending)
-		return false;
-
-	/* While interrupts are held, a signal does not end this sleep. */
-	ConditionVariableTimedSleep(&group->status_cv, raft_heartbeat_interval_ms, wait_event);
-	if (ProcSignalBarrierPending)
-		ProcessProcSignalBarrier();
-	return true;
 }

@@ -21,16 +21,6 @@ extern void raft_group_advance_durable(RaftGroup *group, RaftIndex index);
 extern void raft_group_await_remote_apply(RaftGroup *group, RaftIndex index);
 
 /*
- * Sleeps until the node worker publishes its status, but at most for a heartbeat interval.  Returns
- * false at once if this session is asked to cancel or to terminate.  Call it in a loop, and then
- * ConditionVariableCancelSleep().
- *
- * This is for the end of CommitTransaction(), which holds interrupts.  So it processes signal
- * barriers itself, or a DROP DATABASE would wait for the session.
- */
-extern bool raft_group_await_status(RaftGroup *group, uint32 wait_event);
-
-/*
  * For the node worker: raft_group_set_identity() stores the node's identity and the location of its
  * log in shared memory.  Once the log is open, raft_group_set_log() stores the log's id and the
  * node's count of starts.

@@ -43,8 +43,9 @@ UNIT := $(patsubst $(TOP)/test/unit/%.c,$(OUT)/unit/%.o,$(wildcard $(TOP)/test/u
 CORE := $(notdir $(wildcard $(TOP)/src/raft/core/*.c))
 WIRE := $(notdir $(wildcard $(TOP)/src/raft/wire/*.c))
 OBJECTS := $(addprefix $(OUT)/sim_,$(SOURCES:.c=.o)) $(addprefix $(OUT)/order_,$(ORDER:.c=.o)) $(UNIT)
+RULES := $(OUT)/order_order.o $(OUT)/order_twophase_order.o $(OUT)/order_throttle.o
 CORE_OBJECTS := $(addprefix $(OUT)/core_,$(CORE:.c=.o)) $(addprefix $(OUT)/wire_,$(WIRE:.c=.o)) \
-	$(OUT)/order_order.o $(OUT)/order_throttle.o
+	$(RULES)
 
 WARNINGS := -std=c11 -Wall -Wextra -Werror -I$(TOP)/src
 FLAGS_fast := -O2 -g
@@ -85,7 +86,7 @@ $(OUT)/sim_%.o: $(HERE)/%.c | $(OUT)
 $(OUT)/order_%.o: $(HERE)/order/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
-$(OUT)/order_order.o $(OUT)/order_throttle.o: $(OUT)/order_%.o: $(TOP)/src/replication/order/%.c | $(OUT)
+$(RULES): $(OUT)/order_%.o: $(TOP)/src/replication/order/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
 $(OUT)/unit/%.o: $(TOP)/test/unit/%.c

@@ -12,14 +12,8 @@
 
 #include <string.h>
 
+#include "replication/order/twophase_order.h"
 #include "util/threshold.h"
-
-/* Like raft_assert(), but without PostgreSQL, since the simulator compiles this file, too. */
-#define order_assert(condition) \
-	do { \
-		if (!(condition)) \
-			raft_host_panic(NULL, __FILE__, __LINE__, #condition); \
-	} while (0)
 
 size_t
 raft_commit_order_size(uint32_t sessions)
@@ -50,13 +44,13 @@ is_open(const RaftPendingCommit *pending)
 }
 
 /*
- * Returns true if the pending commit's entry has been appended (PLACED or AGREED) and it is not an
- * orphan or left to the applier, so that its session is to commit it.
+ * Returns true if the pending commit's entry has been appended (PLACED or AGREED) and its session
+ * is to commit it.
  */
 static bool
 has_waiting_session(const RaftPendingCommit *pending)
 {
-	return !pending->orphan && !raft_is_left_to_applier(pending->kind) &&
+	return !pending->orphan && pending->logged_xid != 0 &&
 		(pending->state == RAFT_PENDING_PLACED || pending->state == RAFT_PENDING_AGREED);
 }
 
@@ -70,18 +64,11 @@ before_group(const RaftPendingCommit *pending)
 	return pending->index - pending->rank - 1;
 }
 
-/* Returns true for the kinds of COMMIT PREPARED and ROLLBACK PREPARED. */
-static bool
-finishes_prepared(RaftPendingKind kind)
-{
-	return kind == RAFT_PENDING_HOLDER || kind == RAFT_PENDING_DECISION;
-}
-
 /* Changes the state of a pending commit, and keeps the count of QUEUED ones up to date. */
 static void
 set_state(RaftCommitOrder *order, RaftPendingCommit *pending, RaftPendingState state)
 {
-	order_assert(pending->state != RAFT_PENDING_VOID || state == RAFT_PENDING_NONE);
+	raft_order_assert(pending->state != RAFT_PENDING_VOID || state == RAFT_PENDING_NONE);
 	order->queued += (state == RAFT_PENDING_QUEUED);
 	order->queued -= (pending->state == RAFT_PENDING_QUEUED);
 	pending->state = state;
@@ -145,12 +132,10 @@ raise_fence(RaftCommitOrder *order, bool is_strict)
 RaftVerdict
 raft_fence_judge(const RaftCommitOrder *order, const RaftCommitter *committer)
 {
-	if (committer->kind == RAFT_PENDING_COMMIT && is_exempt_from_fence(order, committer))
+	if (is_exempt_from_fence(order, committer))
 		return RAFT_VERDICT_ACCEPTED;
 	if (!order->lifted)
 		return RAFT_VERDICT_FENCED;
-	if (finishes_prepared(committer->kind))
-		return committer->since == order->raises ? RAFT_VERDICT_ACCEPTED : RAFT_VERDICT_TOO_OLD;
 	if (committer->transaction < order->fence_xid)
 		return RAFT_VERDICT_TOO_OLD;
 
@@ -163,28 +148,39 @@ raft_fence_judge(const RaftCommitOrder *order, const RaftCommitter *committer)
 	return RAFT_VERDICT_ACCEPTED;
 }
 
-RaftVerdict
-raft_pending_begin(RaftCommitOrder *order, uint32_t session, const RaftCommitter *committer)
+void
+raft_pending_add(RaftCommitOrder *order, uint32_t session, uint64_t transaction,
+				 uint64_t logged_xid)
 {
 	RaftPendingCommit *pending = &order->pending[session];
-	RaftVerdict verdict = raft_fence_judge(order, committer);
-
-	order_assert(session < order->sessions);
-	if (verdict != RAFT_VERDICT_ACCEPTED)
-		return verdict;
 
 	/*
 	 * The session's element of pending[] must be unused. An orphan left there by an earlier
 	 * process would have kept the write fence raised, but the fence was lifted when this
 	 * transaction began.
 	 */
-	order_assert(pending->state == RAFT_PENDING_NONE);
-	*pending = (RaftPendingCommit) {.transaction = committer->transaction, .term = order->term};
-	pending->kind = committer->kind;
+	raft_order_assert(session < order->sessions && pending->state == RAFT_PENDING_NONE);
+	*pending = (RaftPendingCommit) {.transaction = transaction, .logged_xid = logged_xid};
+	pending->term = order->term;
 	set_state(order, pending, RAFT_PENDING_QUEUED);
 	if (order->end <= session)
 		order->end = session + 1;
-	return RAFT_VERDICT_ACCEPTED;
+}
+
+void
+raft_pending_remove(RaftCommitOrder *order, uint32_t session)
+{
+	clear(order, &order->pending[session]);
+}
+
+RaftVerdict
+raft_pending_begin(RaftCommitOrder *order, uint32_t session, const RaftCommitter *committer)
+{
+	RaftVerdict verdict = raft_fence_judge(order, committer);
+
+	if (verdict == RAFT_VERDICT_ACCEPTED)
+		raft_pending_add(order, session, committer->transaction, committer->transaction);
+	return verdict;
 }
 
 int
@@ -192,7 +188,7 @@ raft_pending_next_open(const RaftCommitOrder *order, int session)
 {
 	for (uint32_t i = session == RAFT_NEXT_NONE ? 0 : (uint32_t) session + 1; i < order->end; i++)
 		if (is_open(&order->pending[i]) && !order->pending[i].orphan &&
-			!finishes_prepared(order->pending[i].kind))
+			order->pending[i].transaction != 0)
 			return (int) i;
 	return RAFT_NEXT_NONE;
 }
@@ -202,43 +198,8 @@ raft_pending_try_commit(RaftCommitOrder *order, uint32_t session)
 {
 	if (order->committing != RAFT_NEXT_NONE || !raft_commit_order_is_next(order, session))
 		return false;
-	if (order->pending[session].kind == RAFT_PENDING_HOLDER)
-	{
-		order->pending[session].is_sharing = true;
-		order->sharing++;
-		return true;
-	}
-	if (order->sharing > 0)
-		return false;
 	order->committing = (int) session;
 	return true;
-}
-
-/* Ends the session's right to commit, exclusive or shared, if it has that. */
-static void
-end_committing(RaftCommitOrder *order, uint32_t session)
-{
-	if (order->committing == (int) session)
-		order->committing = RAFT_NEXT_NONE;
-	order->sharing -= order->pending[session].is_sharing;
-	order->pending[session].is_sharing = false;
-}
-
-bool
-raft_pending_is_applied(const RaftCommitOrder *order, uint32_t session)
-{
-	const RaftPendingCommit *pending = &order->pending[session];
-
-	return raft_is_left_to_applier(pending->kind) && pending->state == RAFT_PENDING_AGREED &&
-		pending->index <= order->visible;
-}
-
-bool
-raft_pending_is_overtaken(const RaftCommitOrder *order, uint32_t session)
-{
-	const RaftPendingCommit *pending = &order->pending[session];
-
-	return pending->limit != 0 && pending->index > pending->limit;
 }
 
 /*
@@ -249,7 +210,7 @@ raft_pending_is_overtaken(const RaftCommitOrder *order, uint32_t session)
 static RaftIndex
 add_applied(RaftIndex index, uint64_t *ahead, RaftIndex entry)
 {
-	order_assert(entry > index && entry - index <= RAFT_COMMIT_GROUP_MAX);
+	raft_order_assert(entry > index && entry - index <= RAFT_COMMIT_GROUP_MAX);
 	for (*ahead |= UINT64_C(1) << (entry - index - 1); (*ahead & 1) != 0; *ahead >>= 1)
 		index++;
 	return index;
@@ -258,7 +219,7 @@ add_applied(RaftIndex index, uint64_t *ahead, RaftIndex entry)
 RaftIndex
 raft_pending_result(const RaftCommitOrder *order, uint32_t session, uint64_t *ahead)
 {
-	order_assert(raft_commit_order_is_next(order, session));
+	raft_order_assert(raft_commit_order_is_next(order, session));
 	*ahead = order->ahead;
 	return add_applied(order->visible, ahead, order->pending[session].index);
 }
@@ -266,18 +227,9 @@ raft_pending_result(const RaftCommitOrder *order, uint32_t session, uint64_t *ah
 void
 raft_pending_finish(RaftCommitOrder *order, uint32_t session)
 {
-	const RaftPendingCommit *pending = &order->pending[session];
-
-	/* Once a session has made its holder, no lock keeps a Raft snapshot away. */
-	if (raft_is_left_to_applier(pending->kind))
-		order_assert(raft_pending_is_applied(order, session) ||
-					 pending->state == RAFT_PENDING_COVERED);
-	else
-	{
-		order_assert(order->committing == (int) session || pending->is_sharing);
-		order->visible = raft_pending_result(order, session, &order->ahead);
-		end_committing(order, session);
-	}
+	raft_order_assert(order->committing == (int) session);
+	order->visible = raft_pending_result(order, session, &order->ahead);
+	order->committing = RAFT_NEXT_NONE;
 	clear(order, &order->pending[session]);
 }
 
@@ -286,14 +238,10 @@ raft_pending_withdraw(RaftCommitOrder *order, uint32_t session, bool has_locks)
 {
 	RaftPendingCommit *pending = &order->pending[session];
 
-	order_assert(pending->state != RAFT_PENDING_NONE && !pending->orphan);
-	end_committing(order, session);
-	pending->limit = 0;
-
-	/* Nothing is left to execute, but the applier may have to make a holder. */
-	if (raft_pending_is_applied(order, session))
-		raise_fence(order, true);
-	if (!is_open(pending) || raft_pending_is_applied(order, session))
+	raft_order_assert(pending->state != RAFT_PENDING_NONE && !pending->orphan);
+	if (order->committing == (int) session)
+		order->committing = RAFT_NEXT_NONE;
+	if (!is_open(pending))
 	{
 		clear(order, pending);
 		return;
@@ -308,7 +256,7 @@ raft_pending_may_place(RaftCommitOrder *order, uint32_t session, RaftTerm term)
 {
 	RaftPendingCommit *pending = &order->pending[session];
 
-	order_assert(pending->state == RAFT_PENDING_QUEUED);
+	raft_order_assert(pending->state == RAFT_PENDING_QUEUED);
 
 	/*
 	 * Accept the queued entry only in the term in which its commit was registered. In between two
@@ -325,8 +273,8 @@ raft_pending_join(RaftCommitOrder *order, uint32_t session, uint32_t previous)
 {
 	uint32_t	rank = order->pending[previous].rank + 1;
 
-	order_assert(order->pending[session].state == RAFT_PENDING_QUEUED &&
-				 order->pending[previous].state == RAFT_PENDING_QUEUED);
+	raft_order_assert(order->pending[session].state == RAFT_PENDING_QUEUED &&
+					  order->pending[previous].state == RAFT_PENDING_QUEUED);
 	if (raft_reaches(rank, RAFT_COMMIT_GROUP_MAX))
 		return false;
 	order->pending[session].rank = rank;
@@ -338,7 +286,7 @@ raft_pending_placed(RaftCommitOrder *order, uint32_t session, RaftIndex index)
 {
 	RaftPendingCommit *pending = &order->pending[session];
 
-	order_assert(pending->state == RAFT_PENDING_QUEUED);
+	raft_order_assert(pending->state == RAFT_PENDING_QUEUED);
 	set_state(order, pending, RAFT_PENDING_PLACED);
 	pending->index = index;
 
@@ -356,13 +304,13 @@ raft_pending_xid(const RaftCommitOrder *order, uint32_t session, RaftIndex index
 {
 	const RaftPendingCommit *pending;
 
-	if (session >= order->end || raft_is_left_to_applier(order->pending[session].kind))
+	if (session >= order->end)
 		return 0;
 	pending = &order->pending[session];
 	if (index == 0 ? pending->state != RAFT_PENDING_QUEUED :
 		pending->state != RAFT_PENDING_PLACED || pending->index != index)
 		return 0;
-	return pending->term == term ? pending->transaction : 0;
+	return pending->term == term ? pending->logged_xid : 0;
 }
 
 void
@@ -370,7 +318,7 @@ raft_pending_refused(RaftCommitOrder *order, uint32_t session)
 {
 	RaftPendingCommit *pending = &order->pending[session];
 
-	order_assert(pending->state == RAFT_PENDING_QUEUED);
+	raft_order_assert(pending->state == RAFT_PENDING_QUEUED);
 	settle(order, pending, RAFT_PENDING_VOID);
 }
 
@@ -380,7 +328,7 @@ void
 raft_commit_order_committed(RaftCommitOrder *order, RaftIndex ready,
 							RaftTerm (*term_at) (void *log, RaftIndex index), void *log)
 {
-	order_assert(ready >= order->ready);
+	raft_order_assert(ready >= order->ready);
 	for (uint32_t i = 0; i < order->end; i++)
 	{
 		RaftPendingCommit *pending = &order->pending[i];
@@ -403,12 +351,7 @@ raft_commit_order_committed(RaftCommitOrder *order, RaftIndex ready,
 		else if (pending->index <= ready)
 			set_state(order, pending, RAFT_PENDING_AGREED);
 	}
-	for (RaftPendingCommit *pending = order->pending; pending < order->pending + order->end; pending++)
-	{
-		if (pending->kind == RAFT_PENDING_PREPARE && pending->state == RAFT_PENDING_AGREED &&
-			!pending->orphan && pending->limit == 0 && term_at(log, ready) != pending->term)
-			pending->limit = order->ready;
-	}
+	raft_twophase_order_committed(order, ready, term_at, log);
 	order->ready = ready;
 }
 
@@ -419,8 +362,11 @@ raft_commit_order_batch_is_due(const RaftCommitOrder *order)
 
 	for (uint64_t bits = order->ahead; bits != 0; bits &= bits - 1)
 		waiters--;
+
+	/* A session also counts if its entry is visible, but it has yet to finish. */
 	for (uint32_t i = 0; i < order->end && order->queued > 0; i++)
-		waiters += raft_pending_is_applied(order, i);
+		waiters += order->pending[i].state == RAFT_PENDING_AGREED &&
+			order->pending[i].index <= order->visible;
 	return !order->leads || order->queued == 0 ||
 		!raft_crosses(RAFT_BATCH_PER_WAITER, order->queued < RAFT_BATCH_PER_WAITER * waiters);
 }
@@ -450,21 +396,18 @@ raft_commit_order_next(const RaftCommitOrder *order)
 RaftIndex
 raft_commit_order_applier_end(const RaftCommitOrder *order)
 {
-	RaftIndex	end = order->ready;
+	RaftIndex	end = raft_twophase_order_limit(order);
 
 	for (uint32_t i = 0; i < order->end; i++)
 		if (has_waiting_session(&order->pending[i]) && before_group(&order->pending[i]) < end)
 			end = before_group(&order->pending[i]);
-	for (uint32_t i = 0; i < order->end; i++)
-		if (order->pending[i].limit != 0 && order->pending[i].limit < end)
-			end = order->pending[i].limit;
 	return end > order->visible ? end : order->visible;
 }
 
 void
 raft_commit_order_applied(RaftCommitOrder *order, RaftIndex index)
 {
-	order_assert(index > order->visible && index <= raft_commit_order_applier_end(order));
+	raft_order_assert(index > order->visible && index <= raft_commit_order_applier_end(order));
 	for (uint32_t i = 0; i < order->end; i++)
 		if (order->pending[i].state == RAFT_PENDING_AGREED && order->pending[i].index <= index &&
 			order->pending[i].orphan)
@@ -476,7 +419,7 @@ raft_commit_order_applied(RaftCommitOrder *order, RaftIndex index)
 void
 raft_commit_order_installed(RaftCommitOrder *order, RaftIndex index)
 {
-	order_assert(index > order->visible);
+	raft_order_assert(index > order->visible);
 	for (uint32_t i = 0; i < order->end; i++)
 	{
 		RaftPendingCommit *pending = &order->pending[i];
@@ -505,7 +448,7 @@ raft_commit_order_recover(RaftIndex *index, uint64_t *ahead, RaftIndex entry, bo
 void
 raft_fence_lead(RaftCommitOrder *order, RaftTerm term, RaftIndex first)
 {
-	order_assert(term > order->term && !order->lifted);
+	raft_order_assert(term > order->term && !order->lifted);
 	order->leads = true;
 	order->term = term;
 	order->first = first;
@@ -529,11 +472,8 @@ raft_fence_could_lift(const RaftCommitOrder *order, RaftIndex visible)
 {
 	uint32_t	orphans = order->orphans;
 
-	if (order->lifted)
+	if (order->lifted || raft_twophase_order_is_pending(order))
 		return false;
-	for (uint32_t i = 0; i < order->end; i++)
-		if (order->pending[i].kind != RAFT_PENDING_COMMIT && !order->pending[i].orphan)
-			return false;
 	for (uint32_t i = 0; i < order->end; i++)
 		orphans -= order->pending[i].orphan &&
 			order->pending[i].state == RAFT_PENDING_AGREED && order->pending[i].index <= visible;
@@ -549,7 +489,7 @@ raft_fence_can_lift(const RaftCommitOrder *order)
 void
 raft_fence_lift(RaftCommitOrder *order, uint64_t next)
 {
-	order_assert(raft_fence_can_lift(order));
+	raft_order_assert(raft_fence_can_lift(order));
 	order->lifted = true;
 	order->fence_xid = next;
 }

@@ -32,8 +32,8 @@
  * could just as well have registered its pending commit earlier.  On a node that is not the leader,
  * the fence is always raised.
  *
- * The statements of two-phase commit are pending commits, too, with the differences that
- * RaftPendingKind describes.
+ * The statements of two-phase commit are pending commits, too.  Their rules are all in
+ * twophase_order.h, and a COMMIT depends on none of them.
  *
  * A session does not record its commit in the table raft.applied.  Instead, this node's log stores
  * the session's xid with the entry, and raft_commit_order_recover() works out from those xids which
@@ -69,12 +69,7 @@ typedef enum RaftPendingState
 	RAFT_PENDING_VOID			/* the entry will never be committed */
 } RaftPendingState;
 
-/*
- * What a pending commit stands for.  All kinds but the first belong to src/twophase, where a
- * "holder" is the leader's own prepared transaction for one that the group has prepared.  Holders
- * can be rolled back while the write fence is raised, and are made again before it is lifted.  So
- * these kinds never pass a raised fence, and it is not lifted while one of them is pending.
- */
+/* What a pending commit stands for.  All kinds but the first are for twophase_order.h. */
 typedef enum RaftPendingKind
 {
 	RAFT_PENDING_COMMIT,		/* the session commits its own transaction */
@@ -84,9 +79,18 @@ typedef enum RaftPendingKind
 	RAFT_PENDING_DECISION		/* the applier executes the entry, and the session only waits */
 } RaftPendingKind;
 
-/* Returns true if the applier executes such an entry although its session waits. */
-#define raft_is_left_to_applier(kind) \
-	((kind) == RAFT_PENDING_PREPARE || (kind) == RAFT_PENDING_DECISION)
+/* The part of a pending commit that only twophase_order.c changes; all zeros for a COMMIT. */
+typedef struct RaftPendingTwoPhase
+{
+	RaftPendingKind kind;
+	bool		is_sharing;		/* does the session share the right to commit holders? */
+
+	/*
+	 * Set for RAFT_PENDING_PREPARE once an entry of a later term is committed: the applier must
+	 * not go beyond this index, or it would look for the holder before that exists.  0 = no limit.
+	 */
+	RaftIndex	limit;
+} RaftPendingTwoPhase;
 
 /*
  * A transaction whose COMMIT waits for its log entry.  Each session has one element of this type in
@@ -95,20 +99,15 @@ typedef enum RaftPendingKind
 typedef struct RaftPendingCommit
 {
 	RaftPendingState state;
-	RaftPendingKind kind;
-	bool		is_sharing;		/* does it count in RaftCommitOrder.sharing? */
 	bool		orphan;			/* has the transaction aborted, although its entry may still
 								 * commit? */
-	uint64_t	transaction;
+	uint64_t	transaction;	/* the xid whose abort would release the session's locks, if any */
+	uint64_t	logged_xid;		/* the xid that the log stores with the entry, and that the
+								 * session commits; 0 = the applier executes the entry */
 	RaftTerm	term;			/* the leader's term when the commit was registered */
 	RaftIndex	index;			/* log index of the entry; 0 until it is PLACED */
 	uint32_t	rank;			/* position of the entry in its commit group, from 0 */
-
-	/*
-	 * Set for RAFT_PENDING_PREPARE once an entry of a later term is committed: the applier must
-	 * not go beyond this index, or it would look for the holder before that exists.  0 = no limit.
-	 */
-	RaftIndex	limit;
+	RaftPendingTwoPhase twophase;
 } RaftPendingCommit;
 
 /* Maximum number of entries in a commit group.  Each needs a bit in RaftCommitOrder.ahead. */
@@ -125,7 +124,6 @@ typedef struct RaftCommitOrder
 								 * node */
 	int			committing;		/* number of the session that has the right to commit now, or
 								 * RAFT_NEXT_NONE */
-	uint32_t	sharing;		/* number of sessions that share that right to commit holders */
 
 	/*
 	 * Is this node the leader, and is its write fence lifted? A raised fence stops commits, except
@@ -154,6 +152,13 @@ typedef struct RaftCommitOrder
 	RaftPendingCommit pending[];	/* indexed by session number */
 } RaftCommitOrder;
 
+/* Like raft_assert(), but without PostgreSQL, since the simulator compiles this module, too. */
+#define raft_order_assert(condition) \
+	do { \
+		if (!(condition)) \
+			raft_host_panic(NULL, __FILE__, __LINE__, #condition); \
+	} while (0)
+
 /* Returns the size in bytes of a RaftCommitOrder with slots for this many sessions. */
 extern size_t raft_commit_order_size(uint32_t sessions);
 
@@ -171,7 +176,7 @@ extern void raft_commit_order_init(RaftCommitOrder *order, uint32_t sessions, Ra
 /*
  * Returns the process that must make the next entry visible: the number of a session for which
  * raft_commit_order_is_next() holds, or RAFT_NEXT_APPLIER if there is no such session. Returns
- * RAFT_NEXT_NONE if all committed entries are visible already, or RaftPendingCommit.limit applies.
+ * RAFT_NEXT_NONE if the applier has nothing to execute either.
  */
 extern int	raft_commit_order_next(const RaftCommitOrder *order);
 
@@ -196,8 +201,8 @@ extern void raft_fence_lead(RaftCommitOrder *order, RaftTerm term, RaftIndex fir
 extern void raft_fence_depose(RaftCommitOrder *order);
 
 /*
- * Raises the write fence for all transactions, because prepared transactions are about to lose
- * their locks.  The caller must be the applier, or keep that from running.
+ * Raises the write fence for all transactions, even those that have only their COMMIT left.  The
+ * applier lifts it again as soon as raft_fence_can_lift() holds.
  */
 extern void raft_fence_raise(RaftCommitOrder *order);
 
@@ -253,9 +258,6 @@ typedef enum RaftVerdict
  * else RAFT_ANY_SNAPSHOT.  "since" is the value of RaftCommitOrder.raises when the transaction
  * began, provided that the fence was lifted then and was not raised up to the end of the
  * transaction's last statement; otherwise it is RAFT_NOT_SINCE.
- *
- * For RAFT_PENDING_HOLDER and RAFT_PENDING_DECISION, "since" is that value from before the session
- * looked up the prepared transaction, and "transaction" is the xid of the holder, if any.
  */
 typedef struct RaftCommitter
 {
@@ -280,8 +282,16 @@ extern RaftVerdict raft_pending_begin(RaftCommitOrder *order, uint32_t session,
 									  const RaftCommitter *committer);
 
 /*
+ * These two only fill and empty the session's element of pending[], without regard to any rule.  The
+ * new pending commit is QUEUED.
+ */
+extern void raft_pending_add(RaftCommitOrder *order, uint32_t session, uint64_t transaction,
+							 uint64_t logged_xid);
+extern void raft_pending_remove(RaftCommitOrder *order, uint32_t session);
+
+/*
  * Iterates over the pending commits whose entries may still take effect, that are not orphans,
- * and whose transactions are their sessions' own.
+ * and that have a "transaction".
  * Returns the first such session after "session", or RAFT_NEXT_NONE at the end.  Pass
  * RAFT_NEXT_NONE to start.
  *
@@ -296,22 +306,8 @@ extern int	raft_pending_next_open(const RaftCommitOrder *order, int session);
  *
  * Because sessions commit one at a time, their commit records are in the order in which they became
  * visible.  So crash recovery always ends in a state that was visible before the crash.
- *
- * Sessions that commit holders share the right with each other, and so share their flushes.
- * FinishPreparedTransaction() flushes before it makes anything visible, so recovery ends in a state
- * that contains all that were visible.
  */
 extern bool raft_pending_try_commit(RaftCommitOrder *order, uint32_t session);
-
-/*
- * These two are for a session whose entry is left to the applier.  raft_pending_is_applied()
- * returns true once the entry is visible; the session then goes on, and calls
- * raft_pending_finish().  raft_pending_is_overtaken() returns true if the session must withdraw,
- * with an unknown outcome, because the applier cannot execute the entry without those of a later
- * term.
- */
-extern bool raft_pending_is_applied(const RaftCommitOrder *order, uint32_t session);
-extern bool raft_pending_is_overtaken(const RaftCommitOrder *order, uint32_t session);
 
 /*
  * Returns the index up to which all entries will be visible once this session has committed, and

@@ -15,6 +15,7 @@
 #include "miscadmin.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/twophase_hooks.h"
+#include "replication/order/twophase_order.h"
 #include "storage/procarray.h"
 #include "util/threshold.h"
 
@@ -110,11 +111,18 @@ has_session(const RaftPendingCommit *pending)
 	return pending->state != RAFT_PENDING_NONE && !pending->orphan;
 }
 
+/* Returns true if the session's pending commit follows the rules of twophase_order.h. */
+static bool
+is_twophase(const RaftCommitOrder *rules, uint32 session)
+{
+	return rules->pending[session].twophase.kind != RAFT_PENDING_COMMIT;
+}
+
 /*
  * Wakes the sessions that have pending commits, so that each checks its pending commit and the
  * state of the Raft group again. With "only_settled", wakes only the sessions that must give up,
  * because their entry will never be committed (VOID) or a Raft snapshot includes its index
- * (COVERED), or which may have been overtaken by a later term.
+ * (COVERED), or which have been overtaken by a later term.
  */
 static void
 wake_sessions(const RaftOrder *order, bool only_settled)
@@ -125,7 +133,8 @@ wake_sessions(const RaftOrder *order, bool only_settled)
 
 		if (has_session(pending) &&
 			(!only_settled || pending->state == RAFT_PENDING_VOID ||
-			 pending->state == RAFT_PENDING_COVERED || pending->limit != 0))
+			 pending->state == RAFT_PENDING_COVERED ||
+			 raft_twophase_order_is_overtaken(&order->rules, i)))
 			SetLatch(&order->sessions[i].proc->procLatch);
 	}
 }
@@ -231,14 +240,13 @@ static int
 choose_sleepers(RaftOrder *order, Latch *latches[RAFT_COMMIT_GROUP_MAX])
 {
 	const RaftCommitOrder *rules = &order->rules;
-	bool		is_free = rules->committing == RAFT_NEXT_NONE && rules->sharing == 0;
+	bool		is_free = rules->committing == RAFT_NEXT_NONE;
 	int			n = 0;
 
 	for (uint32 i = 0; i < rules->end; i++)
 	{
 		SessionInfo *session = &order->sessions[i];
-		bool		may_commit = rules->pending[i].kind == RAFT_PENDING_HOLDER ?
-			rules->committing == RAFT_NEXT_NONE : is_free;
+		bool		may_commit = is_free || raft_twophase_order_may_share(rules, i);
 
 		if (!raft_commit_order_is_next(rules, i) ||
 			(session->was_woken && !(session->is_blocked && may_commit)))
@@ -353,7 +361,9 @@ raft_order_begin(RaftGroup *group, const RaftCommitter *committer, Size size, bo
 {
 	uint32		session = (uint32) raft_my_backend_slot();
 	RaftCommitOrder *rules = lock(group);
-	RaftVerdict verdict = raft_pending_begin(rules, session, committer);
+	RaftVerdict verdict = committer->kind == RAFT_PENDING_COMMIT ?
+		raft_pending_begin(rules, session, committer) :
+		raft_twophase_order_begin(rules, session, committer);
 
 	if (verdict == RAFT_VERDICT_ACCEPTED)
 		group->order->sessions[session] =
@@ -381,14 +391,15 @@ raft_order_poll(RaftGroup *group, RaftIndex *index, RaftApplied *applied)
 		status = RAFT_COMMIT_VOID;
 	else if (pending->state == RAFT_PENDING_COVERED)
 		status = RAFT_COMMIT_COVERED;
-	else if (raft_pending_is_overtaken(rules, session))
+	else if (raft_twophase_order_is_overtaken(rules, session))
 		status = RAFT_COMMIT_OVERTAKEN;
-	else if (raft_pending_is_applied(rules, session))
+	else if (raft_twophase_order_is_applied(rules, session))
 	{
 		status = RAFT_COMMIT_NEXT;
 		*applied = (RaftApplied) {.index = pending->index};
 	}
-	else if (raft_pending_try_commit(rules, session))
+	else if (is_twophase(rules, session) ? raft_twophase_order_try_commit(rules, session) :
+			 raft_pending_try_commit(rules, session))
 	{
 		status = RAFT_COMMIT_NEXT;
 		applied->index = raft_pending_result(rules, session, &applied->ahead);
@@ -437,15 +448,15 @@ raft_order_finish(RaftGroup *group)
 	uint32		session = (uint32) raft_my_backend_slot();
 	RaftCommitOrder *rules = lock(group);
 	RaftTerm	term = rules->pending[session].term;
+	bool		has_committed = rules->pending[session].logged_xid != 0;
 	bool		wakes_applier = false;
 
-	if (raft_is_left_to_applier(rules->pending[session].kind))
-		raft_pending_finish(rules, session);
+	if (is_twophase(rules, session))
+		raft_twophase_order_finish(rules, session);
 	else if (rules->pending[session].state != RAFT_PENDING_NONE)
-	{
 		raft_pending_finish(rules, session);
+	if (has_committed)
 		wakes_applier = record_for_applier(group->order, term, &group->order->sessions[session]);
-	}
 	unlock(group);
 	if (wakes_applier)
 		raft_applying_wake(group);
@@ -462,7 +473,9 @@ raft_order_withdraw(RaftGroup *group, bool has_locks)
 	uint32		session = (uint32) raft_my_backend_slot();
 	RaftCommitOrder *rules = lock(group);
 
-	if (has_session(&rules->pending[session]))
+	if (has_session(&rules->pending[session]) && is_twophase(rules, session))
+		raft_twophase_order_withdraw(rules, session, has_locks);
+	else if (has_session(&rules->pending[session]))
 		raft_pending_withdraw(rules, session, has_locks);
 	unlock(group);
 }
@@ -584,8 +597,8 @@ static bool
 may_join(const RaftOrder *order, const RaftEntry *first, const RaftEntry *second)
 {
 	return is_plain(order, first) && is_plain(order, second) &&
-		(!raft_is_left_to_applier(order->rules.pending[first->origin.slot].kind) ||
-		 raft_is_left_to_applier(order->rules.pending[second->origin.slot].kind));
+		(order->rules.pending[first->origin.slot].logged_xid != 0 ||
+		 order->rules.pending[second->origin.slot].logged_xid == 0);
 }
 
 void
@@ -741,7 +754,7 @@ choose_served(RaftOrder *order, Latch *latches[RAFT_COMMIT_GROUP_MAX])
 
 	for (uint32 i = 0; i < order->rules.end; i++)
 	{
-		if (!raft_pending_is_applied(&order->rules, i) || order->sessions[i].was_woken)
+		if (!raft_twophase_order_is_applied(&order->rules, i) || order->sessions[i].was_woken)
 			continue;
 		if (next < latches + RAFT_COMMIT_GROUP_MAX)
 			*next++ = &order->sessions[i].proc->procLatch;

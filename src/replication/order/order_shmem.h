@@ -96,7 +96,7 @@ typedef enum RaftCommitStatus
 								 * was installed */
 	RAFT_COMMIT_LOST,			/* outcome unknown: Raft was restarted, which erased the pending
 								 * commit */
-	RAFT_COMMIT_OVERTAKEN,		/* outcome unknown: see raft_pending_is_overtaken() */
+	RAFT_COMMIT_OVERTAKEN,		/* outcome unknown: see twophase_order.h */
 	RAFT_COMMIT_VOID			/* abort: the entry will never take effect */
 } RaftCommitStatus;
 
@@ -207,7 +207,10 @@ extern void raft_order_refuse_queued(RaftGroup *group);
 
 /* --- applier --- */
 
-/* Raises the write fence for all transactions; see raft_fence_raise(). */
+/*
+ * Raises the write fence for all transactions, because prepared transactions are about to lose
+ * their locks.  The caller must be the applier, or keep that from running.
+ */
 extern void raft_order_raise_fence(RaftGroup *group);
 
 /*

@@ -237,9 +237,11 @@ begin_pending_commit(World *world, Server *server, Session *session)
 		xid_to_commit(session), session->serializable ? session->snapshot_next : RAFT_ANY_SNAPSHOT,
 		session->since, session->kind
 	};
+	RaftVerdict verdict = session->kind == RAFT_PENDING_COMMIT ?
+		raft_pending_begin(server->order, session->number, &committer) :
+		raft_twophase_order_begin(server->order, session->number, &committer);
 
-	session->pending_group = raft_pending_begin(server->order, session->number,
-												&committer) == RAFT_VERDICT_ACCEPTED;
+	session->pending_group = verdict == RAFT_VERDICT_ACCEPTED;
 	if (session->pending_group)
 		session->step = SESSION_PROPOSES;
 	else
@@ -274,8 +276,10 @@ withdraw_command(Server *server, Session *session)
 static void
 withdraw(Server *server, Session *session, bool has_locks)
 {
-	if (session->pending_group)
+	if (session->pending_group && session->kind == RAFT_PENDING_COMMIT)
 		raft_pending_withdraw(server->order, session->number, has_locks);
+	else if (session->pending_group)
+		raft_twophase_order_withdraw(server->order, session->number, has_locks);
 	session->pending_group = false;
 }
 
@@ -286,14 +290,16 @@ wait_for_order(World *world, Server *server, Session *session)
 	bool		interrupted = session->interrupted || (world->calm && session->has_outlasted) ||
 		(!world->calm && rng_below(world->rng, 1000) < world->interrupt_permille);
 
-	if (raft_pending_is_overtaken(server->order, session->number))
+	if (raft_twophase_order_is_overtaken(server->order, session->number))
 	{
 		withdraw(server, session, true);
 		session_abort(world, session, TOLD_UNKNOWN);
 	}
-	else if (raft_pending_is_applied(server->order, session->number))
+	else if (raft_twophase_order_is_applied(server->order, session->number))
 		twophase_applied(world, server, session);
-	else if (raft_pending_try_commit(server->order, session->number))
+	else if (session->kind == RAFT_PENDING_COMMIT ?
+			 raft_pending_try_commit(server->order, session->number) :
+			 raft_twophase_order_try_commit(server->order, session->number))
 	{
 		sim_check(world->sim, session->transaction->committed != 0 &&
 				  !applied_contains(server->database.applied, session->transaction->committed),
@@ -316,6 +322,15 @@ wait_for_order(World *world, Server *server, Session *session)
 	}
 }
 
+static void
+finish(Server *server, const Session *session)
+{
+	if (session->kind == RAFT_PENDING_COMMIT)
+		raft_pending_finish(server->order, session->number);
+	else
+		raft_twophase_order_finish(server->order, session->number);
+}
+
 /* PostgreSQL commits: this can still fail, for lack of memory for instance. */
 static void
 record_commit(World *world, Server *server, Session *session)
@@ -327,7 +342,7 @@ record_commit(World *world, Server *server, Session *session)
 	else if (!session_fails(world, session))
 	{
 		if (HOST_MUTANT(ORDER_PASSED_EARLY))
-			raft_pending_finish(server->order, session->number);
+			finish(server, session);
 		database_record_entry(&server->database, session->xid, session->transaction->committed,
 							  session->result);
 		session->step = SESSION_SHOWS;
@@ -357,7 +372,7 @@ finish_commit(World *world, Server *server, Session *session)
 	if (session->kind == RAFT_PENDING_HOLDER && session_fails(world, session))
 		return;
 	if (!HOST_MUTANT(ORDER_PASSED_EARLY))
-		raft_pending_finish(server->order, session->number);
+		finish(server, session);
 	oracle_told(world, session->transaction, TOLD_COMMITTED);
 	*session = (Session) {.number = session->number};
 }

@@ -23,7 +23,7 @@
 
 #include "../host_mutants.h"
 #include "../sim.h"
-#include "../../../src/replication/order/order.h"
+#include "../../../src/replication/order/twophase_order.h"
 
 #define MAX_SERVERS		5
 #define MAX_SESSIONS	4

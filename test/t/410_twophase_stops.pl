@@ -87,15 +87,15 @@ my %gates = map { $_ => $cluster->client($_) } $cluster->others($leader);
 $_->run('SELECT pg_advisory_lock(1)') foreach values %gates;
 session()->run('CREATE UNIQUE INDEX ON slow (gate(id))');
 $cluster->becomes(
-	[ keys %gates ], 'SELECT relid::regclass FROM pg_stat_progress_create_index
-	JOIN pg_stat_activity USING (pid) WHERE backend_type ~ \'maintenance\'', 'slow',
+	[ keys %gates ], q{SELECT relid::regclass FROM pg_stat_progress_create_index
+	JOIN pg_stat_activity USING (pid) WHERE backend_type ~ 'maintenance'}, 'slow',
 	'the followers are building an index');
 session()->run(
 	'ALTER TABLE account ADD PRIMARY KEY (id)',
 	'ALTER TABLE loaded ADD PRIMARY KEY (id)',
 	'CREATE INDEX ON keyless (id)');
 prepare(signup  => 'INSERT INTO account VALUES (0)');
-prepare(late    => 'INSERT INTO slow VALUES (0)');
+prepare(late    => 'INSERT INTO slow VALUES (0); SELECT pg_advisory_xact_lock(7)');
 prepare("pay$_" => "UPDATE account SET note = 'paid' WHERE id = $_") foreach 1, 2;
 prepare(keyless => 'DELETE FROM keyless WHERE id = 1');
 
@@ -107,11 +107,15 @@ ok(follow($cluster->others($former)),
 is(briefly('INSERT INTO keyless VALUES (0)'),
 	'', 'a prepared transaction keeps no lock for the build of an index');
 
-my ($writer, $locker) = map { session() } 1, 2;
+my ($writer, $locker, $rival) = map { session() } 1 .. 3;
+my $waiting = q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'};
 
 $writer->send_query('INSERT INTO account VALUES (-1)');
+$rival->send_query('SELECT pg_advisory_lock(7)');
 $locker->run('BEGIN; LOCK account IN ROW EXCLUSIVE MODE');
-await(q{SELECT 1 FROM pg_stat_raft_sessions WHERE waiting_for = 'index'});
+await($waiting);
+is(commit('pay1') . $cluster->value($leader, $waiting),
+	1, 'a decision waits neither for the key nor for its writers, and does not end them');
 $_->close foreach values %gates;
 await(
 	qq{SELECT 1 FROM pg_stat_activity WHERE @{[ $locker->value('SELECT pg_backend_pid()') ]} = ANY (pg_blocking_pids(pid))
@@ -121,10 +125,15 @@ is($locker->errors('INSERT INTO account VALUES (-2)', 'COMMIT'),
 is(RaftClient::code_of($writer->answer),
 	'', 'a table takes writes once its key is built, before the decisions');
 await_valid('slow_gate_idx');
+unlike(
+	log_of($leader),
+	qr/longer than "raft_pg.max_apply_delay"/,
+	'a session that gets the lock of a prepared transaction meanwhile does not hold up the writers'
+);
 is(briefly("INSERT INTO $_ VALUES (0)"),
 	'55P03', "the new key of $_ has the row of a prepared transaction")
   foreach qw(slow account);
-is(commit(qw(signup late pay1 pay2 keyless)), '',      'the new leader commits them');
+is(commit(qw(signup late pay2 keyless)),      '',      'the new leader commits them');
 is(briefly('INSERT INTO account VALUES (0)'), '23505', 'the key refuses the committed row again');
 $cluster->start_again($former);
 $cluster->settle;
@@ -141,9 +150,9 @@ session()->run('CREATE UNIQUE INDEX loaded_again ON loaded (id)');
 $former = $leader;
 $cluster->crash($former);
 follow($cluster->others($former));
-my $loader = session();
 
-my $pid = $loader->value('SELECT pg_backend_pid()');
+my $loader = session();
+my $pid    = $loader->value('SELECT pg_backend_pid()');
 
 $loader->run(q{BEGIN; SELECT uncaptured_write('loaded', NULL, 0, '')});
 $_->close foreach values %gates;

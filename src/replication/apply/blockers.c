@@ -206,11 +206,15 @@ raft_applier_is_late(RaftGroup *group)
 	return batch != 0 && raft_now() >= batch + WATCH_MS * 1000;
 }
 
-/* Returns true if this node leads, but has not yet applied all entries of earlier leaders. */
+/*
+ * Returns true if this node leads, but has not yet applied all entries of earlier leaders, or is about
+ * to lift its write fence.  For that, the applier needs the locks of the prepared transactions.
+ */
 static bool
 is_new_leader(RaftGroup *group)
 {
-	return raft_group_role(group) == RAFT_LEADER && !raft_group_has_caught_up(group);
+	return raft_group_role(group) == RAFT_LEADER &&
+		(!raft_group_has_caught_up(group) || raft_group_starting(group));
 }
 
 /*

@@ -21,6 +21,7 @@
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/pressure.h"
+#include "replication/order/twophase_hooks.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/threshold.h"
@@ -227,6 +228,9 @@ choose_unbuilt(Relation table, const Bitmapset *key)
  * maintenance worker has finished.  We cannot wait for that worker, since it waits for our
  * transaction.  Our ShareLock has the launcher cancel it, but lets queries continue.  These are
  * locked out only at the end, and only if we have replaced a file that the worker had begun to write.
+ *
+ * A leader's applier that keeps the locks of prepared transactions has only their few decisions to
+ * apply.  Its sessions have locked the table while they wait for the index, so it scans instead.
  */
 bool
 raft_provide_search_index(Relation table, const Bitmapset *key)
@@ -235,7 +239,7 @@ raft_provide_search_index(Relation table, const Bitmapset *key)
 	Oid			oid = choose_unbuilt(table, key);
 	Relation	index;
 
-	if (!OidIsValid(oid) || list_member_oid(failed, oid))
+	if (!OidIsValid(oid) || list_member_oid(failed, oid) || raft_twophase_hooks->applier_keeps_locks())
 		return false;
 	LockRelation(table, ShareLock);
 	index = index_open(oid, RowExclusiveLock);

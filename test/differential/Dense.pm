@@ -61,7 +61,10 @@ my @indexes = (
 	'(id, halved(id))',
 	'USING brin (id)',
 	'USING gin ((ARRAY[c1, c2]))',
-	'USING gist (point(id, c1))');
+	'USING gist (point(id, c1))',
+	'USING spgist (point(id, c1))',
+	'USING spgist (c3)',
+	'USING bloom (c2, id)');
 
 sub run { return $trial->run($_[0]) }
 
@@ -246,7 +249,7 @@ sub create
 	push @lines, $key =~ s/@/$name/r                               if $key;
 	push @lines, "CREATE INDEX ON $name " . deal(\@indexes) foreach 1 .. pick(0, 1, 1, 2, 2, 3);
 	push @lines,
-	  map { "CREATE INDEX ON $name $_" } grep { /USING gi/ && "@lines" !~ /\Q$_/ } @indexes
+	  map { "CREATE INDEX ON $name $_" } grep { /USING (sp)?gi/ && "@lines" !~ /\Q$_/ } @indexes
 	  if $RaftIndexWorkers::is_on;
 	run($_)
 	  foreach join(' \; ', @lines),
@@ -283,6 +286,7 @@ sub script
 
 	Choice::begin($options{seed}, @{ $options{without} // [] });
 	%unused = ();
+	run('CREATE EXTENSION bloom');
 	run(    q{CREATE FUNCTION halved(int) RETURNS int IMMUTABLE LANGUAGE plpgsql}
 		  . q{ AS 'BEGIN RETURN $1 / 2; END'});
 	round($_) foreach 1 .. ($options{transactions} + $per_round - 1) / $per_round;

@@ -388,6 +388,12 @@ sub rename_column
 	  . new_name(substr $column->{bare}, 0, 1);
 }
 
+# The access methods that few types have: those types, and a key that any table can have.
+my %special_methods = (
+	gin    => [ qr/^(jsonb|tsvector|_int\d|_text)$/,        '(ARRAY[id % 3, id])' ],
+	gist   => [ qr/(range|^tsvector)$/,                     'point(id, id % 3)' ],
+	spgist => [ qr/^(text|inet|cidr|(?!.*multi)\w+range)$/, '(id::text)' ]);
+
 sub create_index
 {
 	my ($concurrently) = @_;
@@ -395,6 +401,14 @@ sub create_index
 	my @keys           = map { key($_->{name}) } some(2, columns($table, 'ic'));
 	my $method         = pick(('btree') x 7, 'hash', 'brin');
 
+	if (allowed('gin and gist') && chance(25))
+	{
+		$method = pick(sort keys %special_methods);
+		my ($types, $key) = @{ $special_methods{$method} };
+
+		@keys = pick($key,
+			map { ($_->{name}) x 3 } grep { type_of($_)->{bare} =~ $types } columns($table, 'c'));
+	}
 	return
 		'CREATE '
 	  . maybe($method eq 'btree' ? 25 : 0, 'UNIQUE ')

@@ -5,8 +5,9 @@
 # the same.  Transaction ids and sequences only advance.  No transaction that was prepared in two
 # groups is split: see RaftManager.pm.
 #
-# Each round begins with slow index builds and a change of leader.  An eager autovacuum, updates,
-# REINDEX and VACUUM run beside the faults, and every member's indexes are compared with their tables.
+# Each round begins with slow builds of random indexes and a change of leader.  An eager autovacuum,
+# updates, REINDEX and VACUUM run beside the faults, and every member's indexes are compared with their
+# tables.
 # With INDEX_WORKERS=1, index workers get every row, and are killed too: see RaftIndexWorkers.pm.
 #
 # "make check" runs a few rounds, "make torture ROUNDS=50" many of them, with busier clients and a

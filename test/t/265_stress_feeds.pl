@@ -16,7 +16,11 @@ use RaftFeeds;
 use RaftTorture;
 use Test::More;
 
-my $cluster   = RaftTorture::create_cluster(proxy => 1, settings => { RaftFeeds::settings() });
+my $cluster = RaftTorture::create_cluster(
+	proxy => 1,
+
+	# A new leader's subscription is to be at work while that still builds indexes.
+	settings => { RaftFeeds::settings(), wal_retrieve_retry_interval => '500ms' });
 my $faults    = RaftFaults->new($cluster);
 my $partition = { what => 'cut off', victim => 'the leader' };
 my $feeds;
@@ -48,6 +52,7 @@ sub run_round
 	@serving = RaftTorture::spared(\%round, @serving);
 	$feeds->start;
 	$round{before} = sub {
+		$feeds->tolerate_errors;
 		$feeds->copy_again if $number % 2;
 		$faults->strike("round $number", @steps);
 	};
@@ -58,6 +63,7 @@ sub run_rounds
 {
 	RaftTorture::start();
 	$feeds = RaftFeeds->new($cluster, qw(commands writes transfers));
+	push @RaftTorture::tables, @RaftFeeds::indexed;
 	RaftTorture::each_round(\&run_round) or return;
 	check_late_consumer();
 	$feeds->check_the_check;

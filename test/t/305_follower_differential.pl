@@ -42,8 +42,9 @@ push @without, map { "RAFT_POOL_$_" } qw(TABLES INDEXES SETTINGS) if $killer;
 
 push @without, $servers->unsupported;
 
-# To save events, the short form prepares transactions only at the end of its script.
-push @without, 'prepared' if !$ENV{RAFT_LONG};
+# To save events, the short form prepares transactions only at the end of its script.  It leaves GIN and
+# GiST to the dense script.
+push @without, 'prepared', 'gin and gist' if !$ENV{RAFT_LONG};
 
 # Keeps a finding's script beside the servers' logs, and returns it.
 sub keep
@@ -120,7 +121,7 @@ sub note_crossings
 
 # --- index workers ---
 
-# Changes a table with all kinds of indexes, at least until some workers have been killed at work.
+# Changes tables with all kinds of indexes, at least until some workers have been killed at work.
 sub indexed_script
 {
 	my ($trial, %options) = @_;
@@ -136,8 +137,13 @@ sub indexed_script
 
 if ($killer)
 {
-	passes(try_seed(\&indexed_script, seed => $first + $job - 1),
-		'all kinds of indexes get every row');
+	for (my $n = $job - 1; $n < $jobs || $n * 1000 < $count; $n += $jobs)
+	{
+		my $seed = $first + $n;
+
+		passes(try_seed(\&indexed_script, seed => $seed),
+			"with seed $seed, all kinds of indexes have their tables' rows");
+	}
 	RaftIndexWorkers::check_kills($killer->lines);
 	RaftIndexes::check_the_check($servers->cluster, ($servers->followers)[0]);
 	$servers->rebuild;

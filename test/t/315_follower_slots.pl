@@ -26,7 +26,7 @@ sub finding
 	my $finding = Slots::try_seed(
 		$servers, $script,
 		seed            => 3,
-		without         => [ 'slow builds', 'prepared', $servers->unsupported ],
+		without         => [ 'slow builds', 'prepared', 'gin and gist', $servers->unsupported ],
 		without_pg_dump => 1,
 		%options);
 

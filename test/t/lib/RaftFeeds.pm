@@ -41,6 +41,13 @@ use RaftCluster;
 use Test::More;
 use Time::HiRes qw(sleep);
 
+# The tables "tally" have so many rows, and no key.  So a subscriber finds their rows by whatever index
+# it has, and one that has missed an update misses all later ones.
+my $tallies = 200;
+
+# The tables that can be given to RaftIndexes::migration().
+our @indexed = map { [ "$_.tally", qw(id id amount) ] } qw(own inflow);
+
 # Returns the settings with which the role "feed" gets slots of the group.  The limit is PostgreSQL's default.
 sub settings
 {
@@ -56,7 +63,9 @@ sub create_schema
 	return "CREATE SCHEMA $schema; CREATE TABLE $schema.ledger (id bigserial, note text);
 		CREATE TABLE $schema.stock (id int PRIMARY KEY, amount int);
 		CREATE TABLE $schema.bulk (id int, note text);
-		ALTER TABLE $schema.stock REPLICA IDENTITY FULL;";
+		CREATE TABLE $schema.tally (id int, amount int);
+		ALTER TABLE $schema.stock REPLICA IDENTITY FULL;
+		ALTER TABLE $schema.tally REPLICA IDENTITY FULL;";
 }
 
 # copy_again() takes the publication "ledgers" out of a subscription, and puts it back.
@@ -98,7 +107,7 @@ sub new
 			max_wal_senders              => 10,
 			fsync                        => 'off',
 			wal_receiver_status_interval => '1s' });
-	my @inflow    = map { "inflow.$_" } qw(ledger stock bulk);
+	my @inflow    = map { "inflow.$_" } qw(ledger stock bulk tally);
 	my @tables    = (@inflow, (map { s/inflow/own/r } @inflow), map { "public.$_" } @more);
 	my $directory = PostgreSQL::Test::Utils::tempdir();
 	my $self      = bless {
@@ -122,6 +131,8 @@ sub new
 	$self->ask(mirror => $_) foreach $schemas, create_subscription('mirror', $self->conninfo);
 	$self->ask(leader => create_subscription('inflow', $plain->conninfo('plain')));
 	$self->await_copies or die 'the subscriptions do not start';
+	$self->ask($_->[0] => "INSERT INTO $_->[1].tally SELECT generate_series(1, $tallies), 0")
+	  foreach [qw(leader own)], [qw(publisher inflow)];
 	return $self;
 }
 
@@ -250,13 +261,17 @@ sub transaction
 {
 	my ($schema, $serial) = @_;
 	my $id   = int rand 20;
+	my $some = 'id % 100 = ' . int rand 100;
 	my $book = "INSERT INTO $schema.ledger (note) VALUES ('$$-$serial')";
 
 	return join '; ', 'BEGIN', $book,
 	  "INSERT INTO $schema.stock VALUES ($id, 0) ON CONFLICT (id) DO UPDATE SET amount = stock.amount + 1",
-	  rand() < 0.2      ? "DELETE FROM $schema.stock WHERE id = 19 - $id" : (),
-	  rand() < 0.2      ? "SAVEPOINT s; $book; ROLLBACK TO s"             : (),
-	  $serial % 60 == 1 ? "TRUNCATE $schema.bulk"                         : (),
+	  rand() < 0.2 ? "DELETE FROM $schema.stock WHERE id = 19 - $id" : (),
+	  rand() < 0.8
+	  ? "UPDATE $schema.tally SET amount = amount + 1 WHERE $some"
+	  : "WITH gone AS (DELETE FROM $schema.tally WHERE $some RETURNING *) INSERT INTO $schema.tally TABLE gone",
+	  rand() < 0.2      ? "SAVEPOINT s; $book; ROLLBACK TO s" : (),
+	  $serial % 60 == 1 ? "TRUNCATE $schema.bulk"             : (),
 	  $serial % 60 == 10
 	  ? "INSERT INTO $schema.bulk SELECT i, repeat(md5(random()::text), 50)
 		FROM generate_series(1, 800) i; SELECT pg_sleep(0.2)"
@@ -358,12 +373,14 @@ sub consume
 	return;
 }
 
-# Starts the writers, and the consumer of the slot "stream".
+# Starts the writers, and the consumer of the slot "stream".  Until tolerate_errors(), any error of the
+# group's subscription disables it.
 sub start
 {
 	my ($self) = @_;
 
 	unlink $self->{stop};
+	$self->ask(leader => 'ALTER SUBSCRIPTION inflow SET (disable_on_error = on)');
 	@$self{qw(parent files sessions)} = ($$, [], {});
 	foreach my $schema (qw(own inflow))
 	{
@@ -373,6 +390,18 @@ sub start
 }
 
 # --- checks ---
+
+# Tests that the group's subscription has had no error since start().  A crash of the leader is none.
+# From now on it may have some, as it would on one server whose links or disks fail.
+sub tolerate_errors
+{
+	my ($self) = @_;
+	my $state = q{SELECT subenabled FROM pg_subscription WHERE subname = 'inflow'};
+
+	$self->ask(leader => 'ALTER SUBSCRIPTION inflow SET (disable_on_error = off)');
+	return is(join('', $self->ask(leader => $state)), 't', 'the subscription has had no error')
+	  || $self->ask(leader => 'ALTER SUBSCRIPTION inflow ENABLE');
+}
 
 # Returns the rows of these tables at a place of session(), each as its table and its values.
 sub rows

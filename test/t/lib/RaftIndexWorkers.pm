@@ -16,8 +16,8 @@ RaftIndexWorkers - hands every row over to index workers, and kills them at work
 
 =head1 DESCRIPTION
 
-This is what INDEX_WORKERS=1 adds to the fuzzer and to the torture run.  The table "indexed" has an
-index of each access method that workers fill and RaftIndexes::damage() checks; HNSW needs pgvector.
+This is what INDEX_WORKERS=1 adds to the fuzzer and to the torture run.  Three tables have an index of
+each access method between them, and their autovacuum is eager and often slow.
 
 =cut
 
@@ -29,6 +29,7 @@ use warnings;
 use parent 'RaftLoad';
 use File::Basename qw(dirname);
 use lib dirname(__FILE__) . '/../../differential';
+use List::Util qw(shuffle);
 use PostgreSQL::Test::Utils;
 use RaftIndexes;
 use Test::More;
@@ -45,31 +46,46 @@ sub lower_thresholds
 	return;
 }
 
-# --- the table ---
+# --- the tables ---
 
-# Returns a line that creates the table anew.
+my @tables = map { "indexed$_" } 1 .. 3;
+
+# Returns a line that creates the tables anew, and deals the access methods out to them.
 sub create
 {
+	my $turn = 0;
+
 	return join '; ', $RaftIndexes::create_extensions,
-	  'DROP TABLE IF EXISTS indexed', 'CREATE TABLE indexed (id int PRIMARY KEY, c1 int)',
-	  map { "CREATE INDEX indexed_$_ ON indexed " . RaftIndexes::using($_, qw(id c1)) }
-	  @RaftIndexes::methods;
+	  'DROP TABLE IF EXISTS ' . join(', ', @tables), (
+		map {
+			"CREATE TABLE $_ (id int PRIMARY KEY, c1 int) WITH ("
+			  . RaftIndexes::vacuum_options() . ')'
+		} @tables),
+	  map { "CREATE INDEX ON $tables[ $turn++ % @tables ] " . RaftIndexes::using($_, qw(id c1)) }
+	  shuffle @RaftIndexes::methods;
 }
 
-# Returns a random statement.  Rows with odd ids never change, since that would hide a lost entry.
+# Returns a random statement on up to some hundred rows, which are neighbors or scattered.  The tables
+# grow, so their indexes' pages split while they have dead entries.  Rows with negative ids never change,
+# since that would hide a lost entry.
 sub change
 {
-	my $low  = int rand 3000;
-	my $high = $low + (0, 3, 30)[ rand 3 ];
+	my $table = $tables[ rand @tables ];
+	my $step  = (1, 7,  60)[ rand 3 ];
+	my $count = (1, 30, 500, 500)[ rand 4 ];
+	my $low   = int(rand 32_000 - $step * $count) - 2000;
+	my $ids   = "generate_series($low, $low + $step * ($count - 1), $step)";
+	my $c1    = (int rand 10_000, "hashint4(i + $low) % 10000")[ rand 2 ];
 
-	return "DELETE FROM indexed WHERE id BETWEEN $low AND $high AND id % 2 = 0" if rand() < 0.2;
-	return "INSERT INTO indexed AS t SELECT generate_series($low, $high), $low"
-	  . ' ON CONFLICT (id) DO UPDATE SET c1 = t.c1 + 1 WHERE t.id % 2 = 0';
+	return "DELETE FROM $table WHERE id > 0 AND hashint4(id + $low) % 3 = 0" if rand() < 0.05;
+	return "DELETE FROM $table WHERE id IN (SELECT $ids) AND id > 0"         if rand() < 0.2;
+	return "INSERT INTO $table AS t SELECT i, $c1 FROM $ids i"
+	  . ' ON CONFLICT (id) DO UPDATE SET c1 = excluded.c1 WHERE t.id > 0';
 }
 
 # --- processes ---
 
-# Starts the killer, and so many clients that follow the leader and change the table.
+# Starts the killer, and so many clients that follow the leader and change the tables.
 sub start
 {
 	my ($class, $cluster, $clients) = @_;

@@ -3,7 +3,7 @@
 
 =head1 NAME
 
-RaftIndexes - slow index builds, maintenance beside writes, and a check of indexes
+RaftIndexes - indexes of all access methods, slow builds, maintenance beside writes, and a check of indexes
 
 =head1 SYNOPSIS
 
@@ -29,11 +29,12 @@ use warnings;
 
 use parent 'RaftLoad';
 use File::Spec ();
+use List::Util qw(head shuffle);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftPreload;
 use Test::More;
-use Time::HiRes qw(sleep);
+use Time::HiRes qw(sleep time);
 
 our %eager_autovacuum = (
 	autovacuum                         => 'on',
@@ -44,29 +45,101 @@ our %eager_autovacuum = (
 
 # --- all access methods ---
 
-# For each method, an index's definition, in which %1$s and %2$s are integer expressions.
-my %keys = (
-	bloom  => '(%1$s), (%2$s)',
-	brin   => '(%1$s), (%2$s)',
-	btree  => '(%1$s), (%2$s)',
-	gin    => '(ARRAY[%1$s, %2$s])',
-	gist   => 'point(%1$s, %2$s)',
-	hash   => '(%1$s)',
-	spgist => 'point(%1$s, %2$s)',
-	hnsw   => '(CASE WHEN %1$s # %2$s IS NOT NULL THEN ARRAY['
-	  . join(', ', map { "hashint4(hashint4(%1\$s) # %2\$s # $_ * 100000) %% 1000" } 1 .. 8)
-	  . '] END::vector(8)) vector_l2_ops');
+# For each method, definitions of an index, in which %1$s and %2$s are integer expressions.  With wide
+# keys, a few rows are enough to split pages.
+my $wide   = 'rpad((%1$s # %2$s)::text, 200)';
+my $vector = join ', ', map { "hashint4(hashint4(%1\$s) # %2\$s # $_ * 100000) %% 1000" } 1 .. 8;
+my %keys   = (
+	bloom  => ['(%1$s), (%2$s)'],
+	brin   => ['(%1$s), (%2$s)'],
+	btree  => [ '(%1$s), (%2$s)',      $wide ],
+	gin    => [ '(ARRAY[%1$s, %2$s])', "(ARRAY[$wide])" ],
+	gist   => ['point(%1$s, %2$s)'],
+	hash   => ['(%1$s)'],
+	spgist => [ 'point(%1$s, %2$s)', ($wide) x 3 ],
+	hnsw   =>
+	  ["(CASE WHEN %1\$s # %2\$s IS NOT NULL THEN ARRAY[$vector] END::vector(8)) vector_l2_ops"]);
 my $has_vector = -e (`pg_config --sharedir` =~ s/\n//r) . '/extension/vector.control';
 
 our @methods           = grep { $_ ne 'hnsw' || $has_vector } sort keys %keys;
 our $create_extensions = join '; ', map { "CREATE EXTENSION IF NOT EXISTS $_" } 'bloom',
   $has_vector ? 'vector' : ();
 
-# Returns what follows the table's name in CREATE INDEX, for a method and two integer expressions.
+# Returns what may follow the table's name in CREATE INDEX, for a method and two integer expressions.
 sub using
 {
 	my ($method, @expressions) = @_;
-	return "USING $method (" . sprintf($keys{$method}, @expressions) . ')';
+	my $keys = $keys{$method};
+
+	return "USING $method (" . sprintf($keys->[ rand @$keys ], @expressions) . ')';
+}
+
+# Returns random options for a table, with which autovacuum comes often, and may take as long as on a
+# large table.
+sub vacuum_options
+{
+	return
+		'autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_cost_limit = 2, '
+	  . 'autovacuum_vacuum_cost_delay = '
+	  . (0, 2, 5, 10, 10)[ rand 5 ];
+}
+
+# --- random indexes on tables that clients write ---
+
+# In the applier and the maintenance worker, this function returns only after a certain time.
+my $define_late =
+  q{CREATE OR REPLACE FUNCTION public.late(key int, epoch float8) RETURNS int IMMUTABLE
+	LANGUAGE plpgsql AS $$BEGIN
+		IF clock_timestamp() < to_timestamp(epoch) THEN
+			PERFORM pg_sleep_until(to_timestamp(epoch)) FROM pg_stat_get_activity(pg_backend_pid())
+				WHERE backend_type IN ('raft_pg applier', 'raft_pg maintenance');
+		END IF;
+		RETURN key; END$$};
+
+# Returns statements that create a few indexes on a table.  The first may be slow until $end.
+sub random_indexes
+{
+	my ($end, $table, $column, @integers) = @_;
+	my $unique = sub { rand() < $_[0] ? 'UNIQUE' : '' };
+
+	return (
+		"ALTER TABLE $table SET (" . vacuum_options() . ')',
+		rand() < 0.8
+		? "CREATE @{[ $unique->(0.6) ]} INDEX ON $table ($column, public.late($integers[0], $end))"
+		: (),
+		rand() < 0.3 ? "CREATE @{[ $unique->(0.5) ]} INDEX ON $table ($column)" : (),
+		map {
+				"CREATE INDEX ON $table "
+			  . using($_, @integers)
+			  . (rand() < 0.2 ? " WHERE $integers[1] % 3 > 0" : '')
+		} head int(rand 4),
+		shuffle @methods);
+}
+
+# Returns SQL that gives these tables random indexes, which other members may take up to so many seconds
+# to build: after a slow one, an applier leaves the rest of its transaction's indexes to the builder.
+# Each table is a list of its name, a column with distinct values, and two integer expressions.  No
+# transaction of a client may write two of them, or there would be deadlocks.
+sub migration
+{
+	my ($seconds, @tables) = @_;
+	my $end = time + $seconds;
+
+	return join '; ', 'SET LOCAL deadlock_timeout = 50', $create_extensions, $define_late,
+	  map { random_indexes($end, @$_) } shuffle @tables;
+}
+
+# Returns SQL that drops all indexes of such tables but their primary keys.  That includes those left by
+# the client below: a REINDEX CONCURRENTLY that fails leaves a copy of each valid index, and a plain
+# REINDEX makes the copies valid, so they keep doubling.
+sub drop_indexes
+{
+	my $names = join ',', map { $_->[0] } @_;
+
+	return qq{SET LOCAL deadlock_timeout = 50; DO \$\$DECLARE index regclass; BEGIN
+		FOR index IN SELECT indexrelid FROM pg_index
+			WHERE indrelid = ANY ('{$names}'::regclass[]) AND NOT indisprimary
+		LOOP EXECUTE format('DROP INDEX %s', index); END LOOP; END\$\$};
 }
 
 # --- slow builds ---
@@ -158,13 +231,6 @@ sub client
 	}
 	return;
 }
-
-# Drops the indexes that this client has left on "writes".  A REINDEX CONCURRENTLY that fails leaves
-# a copy of each valid index, and a plain REINDEX makes the copies valid, so they keep doubling.
-our $drop_copies = q{DO $$DECLARE index regclass; BEGIN
-	FOR index IN SELECT indexrelid FROM pg_index
-		WHERE indrelid = 'writes'::regclass AND NOT indisprimary
-	LOOP EXECUTE format('DROP INDEX %s', index); END LOOP; END$$};
 
 # --- checks ---
 

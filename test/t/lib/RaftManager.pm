@@ -21,8 +21,8 @@ It reads pg_prepared_xacts, on any server, commits what it has decided to commit
 other branches, and forgets the decisions whose branches are not listed.  So a list that omits a
 branch splits a transfer.
 
-In even rounds, one more transfer stays undecided from start() to stop().  As on one server, no slot
-can be created meanwhile, so subscriptions copy their tables in the odd ones.
+One more transfer can stay undecided from leave_undecided() to stop().  As on one server, no slot can
+be created meanwhile, so that is for even rounds, and subscriptions copy their tables in the odd ones.
 
 =cut
 
@@ -175,7 +175,8 @@ sub begin_transfer
 	return $name;
 }
 
-# Main loop of a manager.  It pauses between the phases, so that most faults find a prepared branch.
+# Main loop of a manager.  It pauses between the phases, so that most faults find a prepared branch.  In
+# the long form, it often takes seconds to repeat a decision, as real ones do.
 sub manage
 {
 	my ($self, $prefix) = @_;
@@ -190,6 +191,7 @@ sub manage
 		  if $name
 		  && all { sleep rand($ENV{RAFT_LONG} ? 0.03 : 0.2); $self->decide($_, $name) }
 		  shuffle @databases;
+		sleep 2 + rand 8 if $ENV{RAFT_LONG} && $name && rand() < 0.5;
 		do { sleep 0.4 }
 		  until $self->recover_all($prefix) || -e $self->{stop} || getppid != $parent;
 	}
@@ -198,7 +200,7 @@ sub manage
 
 # --- a round ---
 
-# Starts the managers, and may prepare the transfer that stays undecided.
+# Starts the managers.
 sub start
 {
 	my ($self, $round) = @_;
@@ -209,7 +211,14 @@ sub start
 	{
 		$self->spawn(sub { $self->manage("$round.$number-") });
 	}
-	return if $round % 2;
+	return;
+}
+
+# Prepares a transfer that nobody decides before stop().
+sub leave_undecided
+{
+	my ($self, $round) = @_;
+
 	return $self->{cluster}
 	  ->wait_until('a prepared transfer', sub { $self->begin_transfer("$round.0-", 0, 1) });
 }

@@ -37,6 +37,10 @@ use Time::HiRes qw(sleep);
 
 our @operations = ('join or leave', 'replace', 'lose a disk', 'transfer', 'restart', 'away');
 
+# The tables that get random indexes in each round, as RaftIndexes::migration() takes them.
+our @tables =
+  ([qw(writes name id::int hashtext(name))], [qw(transfers name hashtext(name) amount)]);
+
 my $pause   = $ENV{RAFT_LONG} ? 0.005 : 0.05;
 my $log_mb  = $ENV{RAFT_LONG} ? 16    : 4;
 my @servers = qw(a b c d e);
@@ -261,11 +265,15 @@ sub settle
 
 # --- indexes ---
 
-# Has the followers begin slow builds, and lets one of them lead.  That takes a failover, since a
-# switchover would wait for the builds.
+# Has the followers begin slow builds, and lets one of them lead, while clients write the tables.  That
+# takes a failover, since a switchover would wait for the builds.
 sub begin_builds
 {
-	$cluster->on_leader(join '; ', $RaftIndexes::drop, @RaftIndexes::create);
+	my ($seconds, $delay) = $ENV{RAFT_LONG} ? (1 + rand 6, rand 0.7) : (2, 0.1);
+
+	$cluster->on_leader(join '; ', RaftIndexes::migration($seconds, @tables),
+		$RaftIndexes::drop, @RaftIndexes::create);
+	sleep $delay;
 	my $old = $cluster->wait_leader;
 
 	$cluster->kill9($old);
@@ -386,9 +394,10 @@ sub check_round
 	  && RaftLoad::check($cluster, \%history)
 	  && $managers->check
 	  && is($cluster->differences($cluster->wait_leader), '', 'so do they by their checksums')
-	  && is(RaftIndexes::damage($cluster, catalogs => 1), '', 'every valid index has every row')
+	  && is(RaftIndexes::damage($cluster, catalogs => 1),
+		'', "every valid index has exactly its table's rows")
 	  && $cluster->check_repairs
-	  && ok($cluster->define($RaftIndexes::drop_copies), 'what REINDEX has left can be dropped');
+	  && ok($cluster->define(RaftIndexes::drop_indexes(@tables)), 'the new indexes can be dropped');
 }
 
 # --- the whole run ---
@@ -448,6 +457,7 @@ sub endure
 	is(end_builds() && RaftIndexes::damage($cluster),
 		'', 'an index that was built beside updates has every row')
 	  if $number % 2;
+	$managers->leave_undecided($number) if $number % 2 == 0;
 	my $maintainer = RaftIndexes->start($cluster);
 	$load->wait_progress(10);
 	$round{before}->() if $round{before};

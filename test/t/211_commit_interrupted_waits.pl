@@ -94,11 +94,11 @@ sub hold_change_of_roles
 sub start_waits
 {
 	my ($round) = @_;
-	my @remote  = ('SET LOCAL synchronous_commit = remote_apply', insert($round));
-	my $applier = $cluster->value(
-		$leader, q{SELECT pid FROM pg_stat_activity
-		WHERE backend_type = 'raft_pg applier' AND datname = 'postgres'});
+	my @remote = ('SET LOCAL synchronous_commit = remote_apply', insert($round));
 	my %waits;
+
+	# This session logs in now, since a login may wait for a change of roles.
+	$waits{standby} = session();
 
 	hold_followers();
 	$waits{key}     = start_wait('app',      "CREATE UNIQUE INDEX $round ON large (id)", 'COMMIT');
@@ -107,12 +107,14 @@ sub start_waits
 	$waits{relay}   = start_wait('postgres', "CREATE ROLE ${round}_relayed", 'COMMIT');
 
 	$waits{roles} = hold_change_of_roles($round, 'on');
-	$points{$leader}->set('committing', "wait $applier");
+	$points{$leader}->set('committing', 'wait');
 	$points{$leader}->clear('decided');
 	await_sleep($waits{roles});
 
 	configure($leader, synchronous_standby_names => 'absent');
-	$waits{standby} = start_wait('app', insert($round), 'COMMIT');
+	$waits{standby}->run('BEGIN', insert($round));
+	$waits{standby}->send_query('COMMIT');
+	await_sleep($waits{standby});
 	return \%waits;
 }
 

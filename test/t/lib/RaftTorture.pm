@@ -271,8 +271,9 @@ sub begin_builds
 {
 	my ($seconds, $delay) = $ENV{RAFT_LONG} ? (1 + rand 6, rand 0.7) : (2, 0.1);
 
-	$cluster->on_leader(join '; ', RaftIndexes::migration($seconds, @tables),
-		$RaftIndexes::drop, @RaftIndexes::create);
+	$cluster->on_leader($_)
+	  foreach RaftIndexes::migration($seconds, @tables), join '; ', $RaftIndexes::drop,
+	  @RaftIndexes::create;
 	sleep $delay;
 	my $old = $cluster->wait_leader;
 

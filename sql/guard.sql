@@ -45,7 +45,7 @@ DROP TABLE mine;
 
 -- nobody may lock its rows and tables, whatever their privileges, because the workers would have to
 -- wait
-CREATE ROLE regress_raft_writer;
+CREATE ROLE regress_raft_writer BYPASSRLS;
 GRANT pg_write_all_data, pg_read_all_data TO regress_raft_writer;
 GRANT CREATE ON SCHEMA elsewhere TO regress_raft_writer;
 GRANT USAGE ON SCHEMA elsewhere TO regress_raft_writer;

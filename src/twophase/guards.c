@@ -290,20 +290,27 @@ raft_guards_after_serializable(RaftGroup *group)
 		continue;
 }
 
+/* Returns raft_order_fence_raises(), or 0 if the node has stopped. */
+static uint64
+fence_raises(void)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	return group == NULL ? 0 : raft_order_fence_raises(group);
+}
+
 /*
  * Returns true if the guards must be passed again, because the applier has released them only to
- * take them anew.  Waits for that at the write fence.  *since is raft_order_fence_raises() from
- * before the last attempt, and is updated.  A transaction that has written cannot commit any more.
+ * take them anew.  Waits for that at the write fence.  *since is fence_raises() from before the
+ * last attempt, and is updated.  A transaction that has written cannot commit any more.
  */
 static bool
 await_new_guards(uint64 *since)
 {
-	RaftGroup  *group = raft_group_require();
-
-	if (*since == raft_order_fence_raises(group) || raft_writes_are_local())
+	if (*since == fence_raises() || raft_writes_are_local())
 		return false;
-	raft_fence_await(group);
-	*since = raft_order_fence_raises(group);
+	raft_fence_await(raft_group_require());
+	*since = fence_raises();
 	return true;
 }
 
@@ -362,7 +369,7 @@ raft_guards_before_query(QueryDesc *query, int eflags)
 		check_serializable(entry->relid, has_guards);
 	if (has_guards)
 	{
-		uint64		since = raft_order_fence_raises(raft_group_require());
+		uint64		since = fence_raises();
 
 		do
 		{
@@ -394,7 +401,7 @@ raft_guards_before_statement(Node *statement)
 		return;
 	table = name == NULL ? InvalidOid : RangeVarGetRelid(name, NoLock, true);
 	check_serializable(table, true);
-	since = raft_order_fence_raises(raft_group_require());
+	since = fence_raises();
 	while (OidIsValid(table) && (copy == NULL || copy->is_from) && !pass(table, GUARD_WRITE, false))
 	{
 		(void) pass(table, GUARD_WRITE, true);

@@ -277,7 +277,8 @@ review_locks(RaftGroup *group)
 {
 	MemoryContext context = CurrentMemoryContext;
 	bool		releases_all = raft_group_is_needed_source(group) &&
-		pg_atomic_read_u32(&group->twophase->has_holders);
+		(pg_atomic_read_u32(&group->twophase->has_holders) ||
+		 pg_atomic_read_u32(&group->twophase->must_release));
 
 	if (!releases_all && kept == NIL)
 		return;

@@ -56,9 +56,8 @@ prepare(a => ddl  => 'ALTER TABLE altered ADD word text; CREATE TABLE created ()
 configure($_, 'raft_pg.drain_timeout', '100ms') foreach $cluster->names;
 is(RaftClient::code_of($operator->answer), '',
 	'undecided transactions do not prevent a switchover');
-is($_->[0]->query(q{COMMIT PREPARED 'late'})->{error}{C},
-	'08006', "a late decision in $_->[1] session fails so that a transaction manager retries")
-  foreach [ $long, 'the same' ], [ $idle, 'another' ];
+is(join(' ', map { $_->query(q{COMMIT PREPARED 'late'})->{error}{C} } $long, $idle),
+	'08006 08006', 'in any session, a late decision fails so that a transaction manager retries');
 $_->close foreach $long, $manager, $idle, $operator;
 $cluster->lead('b');
 

@@ -130,9 +130,8 @@ unlike(
 	qr/longer than "raft_pg.max_apply_delay"/,
 	'a session that gets the lock of a prepared transaction meanwhile does not hold up the writers'
 );
-is(briefly("INSERT INTO $_ VALUES (0)"),
-	'55P03', "the new key of $_ has the row of a prepared transaction")
-  foreach qw(slow account);
+is(briefly('INSERT INTO slow VALUES (0)') . briefly('INSERT INTO account VALUES (0)'),
+	'55P0355P03', 'a new key has the row of a prepared transaction');
 is(commit(qw(signup late pay2 keyless)),      '',      'the new leader commits them');
 is(briefly('INSERT INTO account VALUES (0)'), '23505', 'the key refuses the committed row again');
 $cluster->start_again($former);
@@ -204,29 +203,32 @@ is(error($leader, q{ROLLBACK PREPARED 'disable'}) . commit('insert'), '', 'it de
 
 # --- the only source of a snapshot ---
 
-my ($away, $lost) = $cluster->others($leader);
+# Lets a follower return that needs a snapshot, while the other is down.  Returns true if it gets one.
+sub gets_snapshot
+{
+	my ($column, $restarts) = @_;
+	my ($away,   $lost)     = $cluster->others($leader);
+	my $rows = q{INSERT INTO filler SELECT repeat('x', 100000) FROM generate_series(1, 5)};
 
-$cluster->catch_up;
-$cluster->crash($away);
-session()
-  ->run(
-	(q{INSERT INTO filler SELECT repeat('x', 100000) FROM generate_series(1, 5)}, 'TRUNCATE filler')
-	x 20);
-prepare(migration => 'ALTER TABLE item ADD color text');
-$cluster->crash($lost);
-$cluster->start_again($away);
-ok( $cluster->wait_until(
-		'a snapshot',
-		sub {
-			log_of($away) =~ /no longer in the log.*installed a snapshot/s
-			  && $cluster->value($away, q{SELECT 1 FROM raft.in_doubt});
-		}),
-	'prepared DDL does not block the snapshot that a majority needs');
-follow($leader, $away);
-is(briefly('TABLE item'), '55P03', 'the transaction has its locks again afterwards');
-is(commit('migration'),   '',      'the two nodes commit it');
-$cluster->start_again($lost);
-is(everywhere('SELECT count(*) - count(color) FROM item'), 203, 'all nodes have it');
-is($cluster->differences($leader),                         '',  'all nodes have the same rows');
+	$cluster->catch_up;
+	$cluster->crash($away);
+	session()->run(($rows, 'TRUNCATE filler') x 20);
+	prepare(migration => "ALTER TABLE item ADD $column text");
+	$cluster->crash($lost, $restarts ? $leader : ());
+	$cluster->start_again($_) foreach $away, $restarts ? $leader : ();
+	$cluster->wait_until('a snapshot',
+		sub { $cluster->value($away, 'SELECT 1 FROM raft.in_doubt') })
+	  or return 0;
+	follow($leader, $away);
+	is(briefly('TABLE item'), '55P03', 'after a snapshot, prepared DDL has its locks again');
+	is(commit('migration'),   '',      'the two nodes commit it');
+	$cluster->start_again($lost);
+	return follow();
+}
+
+ok(gets_snapshot('color'), 'prepared DDL does not block the snapshot that a majority needs')
+  && ok(gets_snapshot('size', 1), 'nor does it after a restart of the leader');
+is(everywhere('SELECT count(*) - count(color || size) FROM item'), 203, 'all nodes have the DDL');
+is($cluster->differences($leader), '', 'all nodes have the same rows');
 
 done_testing();

@@ -41,7 +41,7 @@ typedef struct Kept
 {
 	char		gid[GIDSIZE];
 	List	   *locks;			/* the applier's session locks for it, as RaftHeldLocks */
-	bool		lacks_key;		/* it is to get a holder when lacks_key() no longer holds */
+	bool		lacks_key;		/* it is to get a holder once its tables have their keys */
 } Kept;
 
 /* All of them, in TopMemoryContext, and their group. */
@@ -84,22 +84,60 @@ const RaftGroupPart raft_twophase_part = {
 	.reset = reset
 };
 
-/* --- transactions without a holder --- */
+/* --- what a stored transaction has locked --- */
 
-/* Returns true if a stored transaction has locked a table with an unbuilt key for writing. */
+/* Returns true if "matches" holds for one of the heavyweight locks of a stored transaction. */
 static bool
-lacks_key(const RaftInDoubt *row)
+has_lock(const RaftInDoubt *row, bool (*matches) (const RaftHeldLock *lock))
 {
 	List	   *tables;
 	bool		found = false;
 
 	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */
 	foreach_ptr(const RaftHeldLock, lock, raft_held_locks_decode(row, &tables))
-		found |= lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == RowExclusiveLock &&
-		OidIsValid(raft_unbuilt_constraint(lock->tag.locktag_field2));
+		found |= matches(lock);
 	PopActiveSnapshot();
 	return found;
 }
+
+/* Returns true for the lock of a writer on a table that has an unbuilt key. */
+static bool
+lacks_key(const RaftHeldLock *lock)
+{
+	return lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == RowExclusiveLock &&
+		OidIsValid(raft_unbuilt_constraint(lock->tag.locktag_field2));
+}
+
+/* Returns true for a lock that keeps readers from a relation. */
+static bool
+blocks_readers(const RaftHeldLock *lock)
+{
+	return lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == AccessExclusiveLock;
+}
+
+/* Returns true for a lock that the write fence cannot replace, since it blocks not only writers. */
+static bool
+outweighs_fence(const RaftHeldLock *lock)
+{
+	return blocks_readers(lock) || lock->tag.locktag_type == LOCKTAG_ADVISORY;
+}
+
+/*
+ * Returns true if the group needs a Raft snapshot of this node before it can commit, and the locks of
+ * a stored transaction would block that.  Its decision would in turn wait for the snapshot.
+ */
+static bool
+blocks_source(RaftGroup *group)
+{
+	foreach_ptr(const RaftInDoubt, row, raft_group_is_needed_source(group) ? raft_in_doubt_list() : NIL)
+	{
+		if (has_lock(row, blocks_readers))
+			return true;
+	}
+	return false;
+}
+
+/* --- transactions without a holder --- */
 
 static bool
 applier_keeps_locks(void)
@@ -170,12 +208,14 @@ keep_locks(RaftGroup *group, const char *gid, bool lacks_key)
 
 /*
  * Releases the kept locks of the transactions that have been decided.  If one can have a holder now,
- * releases all, so that before_lifting_fence() is called again.
+ * releases all, so that before_lifting_fence() is called again.  But a waiting session would get a
+ * lock in between, so we do that only if the raised fence makes up for each.
  */
 static void
 review_kept_locks(void)
 {
 	bool		has_key = false;
+	bool		may_release = true;
 	ListCell   *cell;
 
 	foreach(cell, kept)
@@ -183,13 +223,16 @@ review_kept_locks(void)
 		Kept	   *transaction = lfirst(cell);
 		const RaftInDoubt *row = raft_in_doubt_find(transaction->gid);
 
-		has_key |= row != NULL && transaction->lacks_key && !lacks_key(row);
-		if (row != NULL)
+		if (row == NULL)
+		{
+			kept = foreach_delete_current(kept, cell);
+			unlock_kept(transaction);
 			continue;
-		kept = foreach_delete_current(kept, cell);
-		unlock_kept(transaction);
+		}
+		has_key |= transaction->lacks_key && !has_lock(row, lacks_key);
+		may_release &= !has_lock(row, outweighs_fence);
 	}
-	if (has_key)
+	if (has_key && may_release)
 		raft_kept_locks_release();
 }
 
@@ -268,22 +311,16 @@ before_batch(RaftGroup *group, const RaftBatch *batch)
 	MemoryContextSwitchTo(context);
 }
 
-/*
- * Releases the locks that are no longer right.  These are all of them if the group needs a snapshot
- * of this node before it can commit: that would wait for them, and any decision for the snapshot.
- */
+/* Implements RaftTwoPhaseHooks.review_locks: releases the locks that are no longer right. */
 static void
 review_locks(RaftGroup *group)
 {
 	MemoryContext context = CurrentMemoryContext;
-	bool		releases_all = raft_group_is_needed_source(group) &&
-		(pg_atomic_read_u32(&group->twophase->has_holders) ||
-		 pg_atomic_read_u32(&group->twophase->must_release));
 
-	if (!releases_all && kept == NIL)
+	if (kept == NIL && !raft_group_is_needed_source(group))
 		return;
 	raft_session_begin();
-	if (releases_all)
+	if (blocks_source(group))
 		release_all(group);
 	review_kept_locks();
 	raft_session_commit();
@@ -419,30 +456,18 @@ try_restore(const char *gid)
 	return false;
 }
 
-/*
- * Returns the stored transactions, in the caller's memory context.  Sets *keyless to those of them
- * that have no holder, and for which lacks_key() holds.
- */
+/* Returns those of the stored transactions that have no holder, and must not get one yet. */
 static List *
-list_stored(RaftGroup *group, List **keyless)
+find_keyless(const List *rows)
 {
-	MemoryContext context = CurrentMemoryContext;
-	List	   *rows;
+	List	   *keyless = NIL;
 
-	raft_session_begin();
-	MemoryContextSwitchTo(context);
-	if (pg_atomic_read_u32(&group->twophase->must_release) || raft_group_is_needed_source(group))
-		release_all(group);
-	rows = raft_in_doubt_list();
-	*keyless = NIL;
-	foreach_ptr(RaftInDoubt, row, raft_unbuilt_list() != NIL ? rows : NIL)
+	foreach_ptr(RaftInDoubt, row, rows)
 	{
-		if (!TransactionIdIsValid(row->holder) && lacks_key(row))
-			*keyless = lappend(*keyless, row);
+		if (!TransactionIdIsValid(row->holder) && raft_unbuilt_list() != NIL && has_lock(row, lacks_key))
+			keyless = lappend(keyless, row);
 	}
-	raft_session_commit();
-	MemoryContextSwitchTo(context);
-	return rows;
+	return keyless;
 }
 
 /*
@@ -478,7 +503,7 @@ restore_all(RaftGroup *group, const List *rows, const List *keyless)
 		pg_atomic_write_u64(&group->twophase->guarded_at, raft_now());
 }
 
-/* Implements RaftTwoPhaseHooks.before_lifting_fence.  review_locks() says why it may refuse. */
+/* Implements RaftTwoPhaseHooks.before_lifting_fence.  blocks_source() says why it may refuse. */
 static bool
 before_lifting_fence(RaftGroup *group)
 {
@@ -489,11 +514,18 @@ before_lifting_fence(RaftGroup *group)
 
 	raft_assert(raft_order_fence(group) == RAFT_FENCE_RAISED);
 	raft_kept_locks_release();
-	rows = list_stored(group, &keyless);
+	raft_session_begin();
+	MemoryContextSwitchTo(context);
+	may_lift = !blocks_source(group);
+	if (!may_lift || pg_atomic_read_u32(&group->twophase->must_release))
+		release_all(group);
+	rows = raft_in_doubt_list();
+	keyless = find_keyless(rows);
+	raft_session_commit();
+	MemoryContextSwitchTo(context);
 	raft_drain_forget_prepared(group);
 	foreach_ptr(const RaftInDoubt, row, rows)
 		raft_drain_note_prepared(group, row->gid, false);
-	may_lift = rows == NIL || !raft_group_is_needed_source(group);
 	if (may_lift)
 		restore_all(group, rows, keyless);
 	raft_context_leave(context);

@@ -94,10 +94,11 @@ session()->run(
 	'ALTER TABLE account ADD PRIMARY KEY (id)',
 	'ALTER TABLE loaded ADD PRIMARY KEY (id)',
 	'CREATE INDEX ON keyless (id)');
-prepare(signup  => 'INSERT INTO account VALUES (0)');
-prepare(late    => 'INSERT INTO slow VALUES (0); SELECT pg_advisory_xact_lock(7)');
-prepare("pay$_" => "UPDATE account SET note = 'paid' WHERE id = $_") foreach 1, 2;
-prepare(keyless => 'DELETE FROM keyless WHERE id = 1');
+prepare(signup   => 'INSERT INTO account VALUES (0)');
+prepare(late     => 'INSERT INTO slow VALUES (0)');
+prepare(advisory => 'INSERT INTO account VALUES (-7); SELECT pg_advisory_xact_lock(7)');
+prepare("pay$_"  => "UPDATE account SET note = 'paid' WHERE id = $_") foreach 1, 2;
+prepare(keyless  => 'DELETE FROM keyless WHERE id = 1');
 
 my $former = $leader;
 
@@ -120,16 +121,16 @@ $_->close foreach values %gates;
 await(
 	qq{SELECT 1 FROM pg_stat_activity WHERE @{[ $locker->value('SELECT pg_backend_pid()') ]} = ANY (pg_blocking_pids(pid))
 	UNION SELECT 1 FROM pg_index WHERE indexrelid = 'account_pkey'::regclass AND indisvalid});
-is($locker->errors('INSERT INTO account VALUES (-2)', 'COMMIT'),
+$locker->send_query('INSERT INTO account VALUES (-2); COMMIT');
+await_valid($_) foreach qw(account_pkey slow_gate_idx);
+await(q{SELECT count(*) = 2 OR NULL FROM pg_locks WHERE locktype = 'object' AND NOT granted});
+ok(!$rival->is_answered,
+	'no session gets the advisory lock of a prepared transaction when a key is built');
+commit('advisory');
+is(RaftClient::code_of($locker->answer),
 	'', 'a writer waits for a builder that has waited for it, without a deadlock');
 is(RaftClient::code_of($writer->answer),
 	'', 'a table takes writes once its key is built, before the decisions');
-await_valid('slow_gate_idx');
-unlike(
-	log_of($leader),
-	qr/longer than "raft_pg.max_apply_delay"/,
-	'a session that gets the lock of a prepared transaction meanwhile does not hold up the writers'
-);
 is(briefly('INSERT INTO slow VALUES (0)') . briefly('INSERT INTO account VALUES (0)'),
 	'55P0355P03', 'a new key has the row of a prepared transaction');
 is(commit(qw(signup late pay2 keyless)),      '',      'the new leader commits them');
@@ -214,6 +215,10 @@ sub gets_snapshot
 	$cluster->crash($away);
 	session()->run(($rows, 'TRUNCATE filler') x 20);
 	prepare(migration => "ALTER TABLE item ADD $column text");
+
+	my $reader = session();
+
+	$reader->send_query('BEGIN; TABLE item');
 	$cluster->crash($lost, $restarts ? $leader : ());
 	$cluster->start_again($_) foreach $away, $restarts ? $leader : ();
 	$cluster->wait_until('a snapshot',
@@ -228,6 +233,10 @@ sub gets_snapshot
 
 ok(gets_snapshot('color'), 'prepared DDL does not block the snapshot that a majority needs')
   && ok(gets_snapshot('size', 1), 'nor does it after a restart of the leader');
+unlike(
+	log_of($leader),
+	qr/longer than "raft_pg.max_apply_delay"/,
+	'a reader that has got such a lock meanwhile does not hold up the writers');
 is(everywhere('SELECT count(*) - count(color || size) FROM item'), 203, 'all nodes have the DDL');
 is($cluster->differences($leader), '', 'all nodes have the same rows');
 

@@ -109,7 +109,8 @@ is(briefly('INSERT INTO keyless VALUES (0)'),
 	'', 'a prepared transaction keeps no lock for the build of an index');
 
 my ($writer, $locker, $rival) = map { session() } 1 .. 3;
-my $waiting = q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'};
+my $at_guards = q{SELECT count(*) FROM pg_locks WHERE locktype = 'object' AND NOT granted};
+my $waiting   = q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'};
 
 $writer->send_query('INSERT INTO account VALUES (-1)');
 $rival->send_query('SELECT pg_advisory_lock(7)');
@@ -123,7 +124,8 @@ await(
 	UNION SELECT 1 FROM pg_index WHERE indexrelid = 'account_pkey'::regclass AND indisvalid});
 $locker->send_query('INSERT INTO account VALUES (-2); COMMIT');
 await_valid($_) foreach qw(account_pkey slow_gate_idx);
-await(q{SELECT count(*) = 2 OR NULL FROM pg_locks WHERE locktype = 'object' AND NOT granted});
+$cluster->wait_until('the writers',
+	sub { $writer->is_answered || $cluster->value($leader, $at_guards) == 2 });
 ok(!$rival->is_answered,
 	'no session gets the advisory lock of a prepared transaction when a key is built');
 commit('advisory');

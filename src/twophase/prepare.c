@@ -18,6 +18,7 @@
 #include "access/xlog.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_subscription.h"
+#include "catalog/storage.h"
 #include "commands/async.h"
 #include "commands/tablecmds.h"
 #include "common/hashfn.h"
@@ -189,6 +190,15 @@ reserve(RaftGroup *group, const char *gid)
 
 /* --- preparing --- */
 
+/* Returns true if the transaction has created a file, as even a plain TRUNCATE does. */
+static bool
+has_new_files(void)
+{
+	RaftRelFile *files;
+
+	return raft_catalog_needs_entry() || smgrGetPendingDeletes(false, &files) > 0;
+}
+
 /*
  * Encodes the entry, sends any chunks, and returns the locks that we then have.  Streamed rows are
  * discarded and sent again, since a parallel applier can only commit them.
@@ -205,7 +215,7 @@ encode(const char *gid)
 	raft_assert(raft_chunks_size() == 0);
 	raft_twophase_encode_prepare(&entry->data, gid, raft_guards_flags() |
 								 (raft_changes_definitions() ? RAFT_IN_DOUBT_DDL : 0) |
-								 (raft_catalog_needs_entry() ? RAFT_IN_DOUBT_FILES : 0));
+								 (has_new_files() ? RAFT_IN_DOUBT_FILES : 0));
 	(void) raft_commit_encode(entry, raft_catalog_changes());
 	refuse_if(raft_prepared_request_id() != NULL,
 			  "changed roles or databases of another Raft group");

@@ -132,8 +132,12 @@ after_ddl(RaftGroup *group, const RaftInDoubt *row, RaftIndex index)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	if ((row->flags & RAFT_IN_DOUBT_DDL) != 0)
 		raft_defined_store(index);
-	if (!row->is_original && raft_unbuilt_list() != NIL)
+	foreach_ptr(const RaftUnbuilt, unbuilt, row->is_original ? NIL : raft_unbuilt_list())
+	{
 		raft_group_set_index_health(group, RAFT_INDEXING);
+		if (unbuilt->is_constraint)
+			raft_group_set_new_builds(group, RAFT_MAINTAINING_CONSTRAINT);
+	}
 	PopActiveSnapshot();
 	if (!row->is_original)
 		raft_group_want_maintenance(group);

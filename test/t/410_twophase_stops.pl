@@ -204,6 +204,21 @@ ok(lead(($cluster->others($leader))[0]),
 	'a new leader takes writes although two prepared transactions block each other');
 is(error($leader, q{ROLLBACK PREPARED 'disable'}) . commit('insert'), '', 'it decides both');
 
+# --- a holder that leaves a key unbuilt ---
+
+session()->run(
+	q{CREATE FUNCTION slowly(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT $1 FROM pg_sleep(0.2)';
+	CREATE TABLE reloaded (id int); CREATE UNIQUE INDEX ON reloaded (slowly(id))});
+prepare(reload => 'TRUNCATE reloaded; INSERT INTO reloaded SELECT generate_series(1, 5)');
+lead(($cluster->others($leader))[0]);
+await(
+	q{SELECT 1 WHERE NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type ~ 'maintenance')});
+commit('reload');
+like(error($leader, q{SET lock_timeout = '60s'; INSERT INTO reloaded VALUES (1)}),
+	qr/^23505/, 'the keys of a table that a prepared transaction has reloaded get built');
+$cluster->becomes([$leader], 'SELECT count(*) FROM raft.deferred_unlinks',
+	0, 'its old files are removed');
+
 # --- the only source of a snapshot ---
 
 # Lets a follower return that needs a snapshot, while the other is down.  Returns true if it gets one.

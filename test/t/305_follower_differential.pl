@@ -121,14 +121,14 @@ sub note_crossings
 
 # --- index workers ---
 
-# Changes tables with all kinds of indexes, at least until some workers have been killed at work.
+# Changes tables with all kinds of indexes.
 sub indexed_script
 {
 	my ($trial, %options) = @_;
 
 	srand $options{seed};
 	$trial->run(RaftIndexWorkers::create());
-	for (my $n = 1; $n <= 300 || $n <= 10_000 && RaftIndexWorkers::interruptions() < 5; $n++)
+	foreach my $n (1 .. 300)
 	{
 		$trial->run($_) foreach RaftIndexWorkers::change(), $n % 20 ? () : '-- followers: SELECT';
 	}
@@ -137,7 +137,11 @@ sub indexed_script
 
 if ($killer)
 {
-	for (my $n = $job - 1; $n < $jobs || $n * 1000 < $count; $n += $jobs)
+	# It goes on at least until some workers have been killed at work.
+	my $is_due =
+	  sub { $_[0] * 1000 < $count || $_[0] < 20 * $jobs && RaftIndexWorkers::interruptions() < 5 };
+
+	for (my $n = $job - 1; $is_due->($n); $n += $jobs)
 	{
 		my $seed = $first + $n;
 

@@ -133,6 +133,7 @@ sub new
 	$self->await_copies or die 'the subscriptions do not start';
 	$self->ask($_->[0] => "INSERT INTO $_->[1].tally SELECT generate_series(1, $tallies), 0")
 	  foreach [qw(leader own)], [qw(publisher inflow)];
+	$self->await(leader => 'SELECT FROM inflow.tally') or die 'the subscription does not go on';
 	return $self;
 }
 

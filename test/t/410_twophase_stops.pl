@@ -148,14 +148,17 @@ is(RaftIndexes::damage($cluster), '', 'every index has every row');
 $_->run('SELECT pg_advisory_lock(1)') foreach values %gates;
 session()->run('CREATE UNIQUE INDEX ON slow (gate(id), note)');
 $cluster->catch_up;
-session()->run('CREATE UNIQUE INDEX loaded_again ON loaded (id)');
+session()
+  ->run('CREATE UNIQUE INDEX loaded_again ON loaded (id); CREATE INDEX wanted ON keyless (id)');
 $former = $leader;
 $cluster->crash($former);
 follow($cluster->others($former));
 
-my $loader = session();
-my $pid    = $loader->value('SELECT pg_backend_pid()');
+my $loader    = session();
+my $pid       = $loader->value('SELECT pg_backend_pid()');
+my $migration = session();
 
+$migration->run('BEGIN; INSERT INTO keyless VALUES (0)');
 $loader->run(q{BEGIN; SELECT uncaptured_write('loaded', NULL, 0, '')});
 $_->close foreach values %gates;
 await(
@@ -163,6 +166,11 @@ await(
 	UNION SELECT 1 FROM pg_index WHERE indexrelid = 'loaded_again'::regclass AND indisvalid});
 like($loader->errors('COMMIT'),
 	qr/^40001/, 'no key is finished without the row that a function in C has written');
+like(
+	$migration->errors(
+		q{SET LOCAL statement_timeout = '60s'; ALTER TABLE keyless CLUSTER ON wanted}, 'ROLLBACK'),
+	qr/^40P01/,
+	'DDL that needs an index, whose build waits for its rows, is a deadlock');
 $cluster->start_again($former);
 $cluster->settle;
 

@@ -186,7 +186,8 @@ waits_for_us(int pid, int depth)
 
 /*
  * Cancels the maintenance worker, and returns true, if it waits for the end of our transaction.  It
- * has then taken us for a writer before we began to wait.  It loses no work, and tries again.
+ * has then taken us for a writer before we began to wait.  It loses no work, and tries again.  That
+ * helps only if we wait for a constraint, whose build comes first and passes over us.
  */
 static bool
 cancel_builder(int pid)
@@ -236,7 +237,9 @@ check_prospects(RaftGroup *group, const char *verb, const RaftUnbuilt *unbuilt, 
 		refuse(verb, unbuilt, ERRCODE_LOCK_NOT_AVAILABLE,
 			   "The wait has exceeded \"lock_timeout\".", "Retry the transaction.");
 	builder = (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE);
-	if (!cancel_builder(builder) && waited >= (RaftTime) DeadlockTimeout * 1000 &&
+	if (unbuilt->is_constraint && cancel_builder(builder))
+		return;
+	if (waited >= (RaftTime) DeadlockTimeout * 1000 &&
 		waits_for_us(builder, MAX_CHAIN))
 		refuse(verb, unbuilt, ERRCODE_T_R_DEADLOCK_DETECTED,
 			   "The worker that builds it waits for this transaction.", "Retry the transaction.");

@@ -108,33 +108,23 @@ lacks_key(const RaftHeldLock *lock)
 		OidIsValid(raft_unbuilt_constraint(lock->tag.locktag_field2));
 }
 
-/* Returns true for a lock that keeps readers from a relation. */
-static bool
-blocks_readers(const RaftHeldLock *lock)
-{
-	return lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == AccessExclusiveLock;
-}
-
 /* Returns true for a lock that the write fence cannot replace, since it blocks not only writers. */
 static bool
 outweighs_fence(const RaftHeldLock *lock)
 {
-	return blocks_readers(lock) || lock->tag.locktag_type == LOCKTAG_ADVISORY;
+	return lock->tag.locktag_type == LOCKTAG_ADVISORY ||
+		(lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == AccessExclusiveLock);
 }
 
 /*
- * Returns true if the group needs a Raft snapshot of this node before it can commit, and the locks of
- * a stored transaction would block that.  Its decision would in turn wait for the snapshot.
+ * Returns true if the group needs a Raft snapshot of this node before it can commit, and has stored
+ * transactions.  Their decisions wait for the snapshot, so that must not wait for their locks.  Even a
+ * weak one can block it, through DDL that is queued in between.
  */
 static bool
 blocks_source(RaftGroup *group)
 {
-	foreach_ptr(const RaftInDoubt, row, raft_group_is_needed_source(group) ? raft_in_doubt_list() : NIL)
-	{
-		if (has_lock(row, blocks_readers))
-			return true;
-	}
-	return false;
+	return raft_group_is_needed_source(group) && raft_in_doubt_list() != NIL;
 }
 
 /* --- transactions without a holder --- */

@@ -84,11 +84,11 @@ $leader = $cluster->leader;
 my $needs_both = $cluster->node($leader)->pg_version >= 16;
 my $waiting    = q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'};
 
-$publisher->insert('keyed');
-$publisher->run('UPDATE searched SET id = -id WHERE id BETWEEN 2 AND 51');
 $publisher->run('TRUNCATE numbered RESTART IDENTITY');
 $publisher->run('INSERT INTO numbered SELECT generate_series(1, 50)');
 arrives('numbered', 'a subscription does not wait for the indexes of other tables');
+$publisher->insert('keyed');
+$publisher->run('UPDATE searched SET id = -id WHERE id BETWEEN 2 AND 51');
 await("SELECT 1 WHERE ($waiting) + ($disabled) >= " . ($needs_both ? 2 : 1));
 $gates{$leader}->run('SELECT pg_advisory_unlock(1)');
 arrives('keyed',    'a subscription waits for the unbuilt key of a partition');

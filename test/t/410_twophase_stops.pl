@@ -229,40 +229,46 @@ $cluster->becomes([$leader], 'SELECT count(*) FROM raft.deferred_unlinks',
 
 # --- the only source of a snapshot ---
 
-# Lets a follower return that needs a snapshot, while the other is down.  Returns true if it gets one.
+# Lets a follower return that needs a snapshot, while the other is down.  Before that, prepares a
+# statement, and lets another one wait for it.  Returns true if the follower gets the snapshot.
 sub gets_snapshot
 {
-	my ($column, $restarts) = @_;
-	my ($away,   $lost)     = $cluster->others($leader);
+	my ($prepared, $waiting, $restarts) = @_;
+	my ($away, $lost) = $cluster->others($leader);
 	my $rows = q{INSERT INTO filler SELECT repeat('x', 100000) FROM generate_series(1, 5)};
 
 	$cluster->catch_up;
 	$cluster->crash($away);
 	session()->run(($rows, 'TRUNCATE filler') x 20);
-	prepare(migration => "ALTER TABLE item ADD $column text");
+	prepare(migration => $prepared);
 
-	my $reader = session();
+	my $waiter = session();
 
-	$reader->send_query('BEGIN; TABLE item');
+	$waiter->send_query($waiting);
+	await(q{SELECT 1 FROM pg_locks WHERE relation = 'item'::regclass AND NOT granted});
 	$cluster->crash($lost, $restarts ? $leader : ());
 	$cluster->start_again($_) foreach $away, $restarts ? $leader : ();
 	$cluster->wait_until('a snapshot',
 		sub { $cluster->value($away, 'SELECT 1 FROM raft.in_doubt') })
 	  or return 0;
 	follow($leader, $away);
-	is(briefly('TABLE item'), '55P03', 'after a snapshot, prepared DDL has its locks again');
-	is(commit('migration'),   '',      'the two nodes commit it');
+	is(briefly($waiting), '55P03', 'after a snapshot, a prepared transaction has its locks again');
+	is(commit('migration'), '',    'the two nodes commit it');
 	$cluster->start_again($lost);
 	return follow();
 }
 
-ok(gets_snapshot('color'), 'prepared DDL does not block the snapshot that a majority needs')
-  && ok(gets_snapshot('size', 1), 'nor does it after a restart of the leader');
+ok( gets_snapshot('ALTER TABLE item ADD color text', 'BEGIN; TABLE item'),
+	'prepared DDL does not block the snapshot that a majority needs');
 unlike(
 	log_of($leader),
 	qr/longer than "raft_pg.max_apply_delay"/,
 	'a reader that has got such a lock meanwhile does not hold up the writers');
-is(everywhere('SELECT count(*) - count(color || size) FROM item'), 203, 'all nodes have the DDL');
+ok(gets_snapshot('ALTER TABLE item ADD size text', 'TABLE item', 'restarts'),
+	'nor does it after a restart of the leader');
+ok(gets_snapshot('INSERT INTO item VALUES (0)', 'TRUNCATE item'),
+	'nor does DDL that waits for a prepared row');
+is(everywhere('SELECT count(*) - count(color || size) FROM item'), 204, 'all nodes have the DDL');
 is($cluster->differences($leader), '', 'all nodes have the same rows');
 
 done_testing();

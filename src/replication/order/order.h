@@ -102,8 +102,8 @@ typedef struct RaftPendingCommit
 	bool		orphan;			/* has the transaction aborted, although its entry may still
 								 * commit? */
 	uint64_t	transaction;	/* the xid whose abort would release the session's locks, if any */
-	uint64_t	logged_xid;		/* the xid that the log stores with the entry, and that the
-								 * session commits; 0 = the applier executes the entry */
+	uint64_t	logged_xid;		/* the xid that the log stores with the entry, and that the session
+								 * commits; 0 = the applier executes the entry */
 	RaftTerm	term;			/* the leader's term when the commit was registered */
 	RaftIndex	index;			/* log index of the entry; 0 until it is PLACED */
 	uint32_t	rank;			/* position of the entry in its commit group, from 0 */

@@ -99,8 +99,8 @@ typedef struct RaftTargets
 	bool		are_many;
 
 	/*
-	 * Set by the caller if the transaction will be prepared, and perhaps rolled back.  It must then
-	 * not build an index for its searches, since it would keep the lock for that.
+	 * Set by the caller if the transaction will be prepared, and perhaps rolled back.  It must
+	 * then not build an index for its searches, since it would keep the lock for that.
 	 */
 	bool		will_prepare;
 

@@ -111,7 +111,7 @@ count_entry(ItemPointer tid, void *check)
 static void
 list_entries(Check *check)
 {
-	IndexVacuumInfo info = {.index = check->index, .estimated_count = true, .message_level = DEBUG2};
+	IndexVacuumInfo info = {.index = check->index,.estimated_count = true,.message_level = DEBUG2};
 
 #if PG_VERSION_NUM >= 160000
 	info.heaprel = check->table;
@@ -281,7 +281,7 @@ check_entries(Check *check, int n)
 static void
 compare(Check *check, StringInfo result)
 {
-	HASHCTL		options = {.keysize = sizeof(ItemPointerData), .entrysize = sizeof(Slot), .hcxt = CurrentMemoryContext};
+	HASHCTL		options = {.keysize = sizeof(ItemPointerData),.entrysize = sizeof(Slot),.hcxt = CurrentMemoryContext};
 
 	check->slots = hash_create("TIDs", 1024, &options, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
 	check->row_context = AllocSetContextCreate(CurrentMemoryContext, "row", ALLOCSET_DEFAULT_SIZES);

@@ -96,10 +96,16 @@ raft_allow_subtransactions(void)
 	allowed_statement = GetCurrentStatementStartTimestamp();
 }
 
+bool
+raft_may_begin_subtransaction(void)
+{
+	return raft_is_worker() || allowed_statement == GetCurrentStatementStartTimestamp();
+}
+
 void
 raft_begin_subtransaction(void)
 {
-	raft_assert(raft_is_worker() || allowed_statement == GetCurrentStatementStartTimestamp());
+	raft_assert(raft_may_begin_subtransaction());
 	BeginInternalSubTransaction(NULL);
 }
 

@@ -67,6 +67,9 @@ extern void raft_grant(ObjectType type, List *objects, const char *privilege, co
 extern void raft_begin_subtransaction(void);
 extern void raft_allow_subtransactions(void);
 
+/* Returns true if raft_begin_subtransaction() may be called now. */
+extern bool raft_may_begin_subtransaction(void);
+
 /*
  * Calls a function after raft_begin_subtransaction(), and rolls back if it raises an error.  Returns
  * a copy of that error in the current memory context, or NULL.

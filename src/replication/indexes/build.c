@@ -107,7 +107,7 @@ raft_index_check_duplicates(Oid index, void (*check) (void *arg), void *arg)
 {
 	ErrorData  *error = NULL;
 
-	if (raft_is_worker())
+	if (raft_may_begin_subtransaction())
 		error = raft_call_in_subtransaction(check, arg);
 	else
 		check(arg);

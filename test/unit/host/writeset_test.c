@@ -14,6 +14,7 @@
 #include "replication/writeset/events.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lwlock.h"
+#include "util/privileges.h"
 
 static void
 keep_all(RaftStream *stream)
@@ -57,6 +58,8 @@ raft_test_apply(PG_FUNCTION_ARGS)
 	RaftTargets targets = {0};
 	RaftSegment segment;
 	Size		offset = 0;
+
+	raft_allow_subtransactions();	/* the session stands in for an applier */
 
 	/* among events, a TRUNCATE has a segment of its own, so even a small write set has several */
 	if (raft_keeps_events() ? data[0] != RAFT_SEGMENT_WRITESET && data[0] != RAFT_SEGMENT_LOGICAL :

@@ -108,11 +108,15 @@ lacks_key(const RaftHeldLock *lock)
 		OidIsValid(raft_unbuilt_constraint(lock->tag.locktag_field2));
 }
 
-/* Returns true for a lock that the write fence cannot replace, since it blocks not only writers. */
+/*
+ * Returns true for a lock that the write fence cannot replace, since it blocks not only the writers of
+ * this database.  Locks on roles belong to no database.
+ */
 static bool
 outweighs_fence(const RaftHeldLock *lock)
 {
 	return lock->tag.locktag_type == LOCKTAG_ADVISORY ||
+		(lock->tag.locktag_type == LOCKTAG_OBJECT && !OidIsValid(lock->tag.locktag_field1)) ||
 		(lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == AccessExclusiveLock);
 }
 

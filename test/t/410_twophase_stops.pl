@@ -62,7 +62,7 @@ sub follow
 # gate() waits while a session of its server has the advisory lock.  With a page for each row, the
 # tables are so large that followers build their indexes in the background.
 $cluster->define(
-	q{CREATE ROLE joe LOGIN; GRANT CREATE ON SCHEMA public TO joe;
+	q{CREATE ROLE doomed; CREATE ROLE joe LOGIN; GRANT CREATE ON SCHEMA public TO joe;
 	CREATE FUNCTION uncaptured_write(regclass, tid, int, text) RETURNS void AS 'uncaptured' LANGUAGE c;
 	SET LOCAL ROLE joe;
 	CREATE FUNCTION gate(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$BEGIN
@@ -99,6 +99,9 @@ prepare(late     => 'INSERT INTO slow VALUES (0)');
 prepare(advisory => 'INSERT INTO account VALUES (-7); SELECT pg_advisory_xact_lock(7)');
 prepare("pay$_"  => "UPDATE account SET note = 'paid' WHERE id = $_") foreach 1, 2;
 prepare(keyless  => 'DELETE FROM keyless WHERE id = 1');
+$cluster->client($leader)->run(
+	q{BEGIN; INSERT INTO account VALUES (-8); SET LOCAL ROLE doomed; SELECT lo_create(0);
+	PREPARE TRANSACTION 'role'});
 
 my $former = $leader;
 
@@ -128,7 +131,16 @@ $cluster->wait_until('the writers',
 	sub { $writer->is_answered || $cluster->value($leader, $at_guards) == 2 });
 ok(!$rival->is_answered,
 	'no session gets the advisory lock of a prepared transaction when a key is built');
+
+my $dropper = $cluster->client($leader);
+
+$dropper->send_query('BEGIN; DROP ROLE doomed');
+await(q{SELECT 1 FROM pg_locks WHERE classid = 'pg_authid'::regclass AND NOT granted});
 commit('advisory');
+await('INSERT INTO other VALUES (0) RETURNING 1') foreach 1, 2;
+ok(!$dropper->is_answered, 'nor its lock on a role');
+$cluster->client($leader)->run(q{COMMIT PREPARED 'role'});
+$dropper->close;
 is(RaftClient::code_of($locker->answer),
 	'', 'a writer waits for a builder that has waited for it, without a deadlock');
 is(RaftClient::code_of($writer->answer),

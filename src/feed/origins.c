@@ -32,7 +32,7 @@
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
-#include "util/privileges.h"
+#include "util/catch_errors.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"

@@ -364,8 +364,13 @@ raft_guards_before_query(QueryDesc *query, int eflags)
 	if ((!locks_rows && !IsolationIsSerializable()) || (eflags & EXEC_FLAG_EXPLAIN_ONLY) != 0)
 		return;
 	guarded_at = last_guarded();
+	if (guarded_at == 0)
+	{
+		note_query(planned, 0);
+		return;
+	}
 	has_guards = may_exist(guarded_at);
-	foreach_node(RangeTblEntry, entry, guarded_at != 0 ? planned->rtable : NIL)
+	foreach_node(RangeTblEntry, entry, planned->rtable)
 		check_serializable(entry->relid, has_guards);
 	if (has_guards)
 	{

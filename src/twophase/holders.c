@@ -42,6 +42,7 @@ typedef struct Kept
 	char		gid[GIDSIZE];
 	List	   *locks;			/* the applier's session locks for it, as RaftHeldLocks */
 	bool		lacks_key;		/* it is to get a holder once its tables have their keys */
+	bool		blocks_non_writers; /* one of its locks does; see blocks_non_writers() */
 } Kept;
 
 /* All of them, in TopMemoryContext, and their group. */
@@ -86,26 +87,19 @@ const RaftGroupPart raft_twophase_part = {
 
 /* --- what a stored transaction has locked --- */
 
-/* Returns true if "matches" holds for one of the heavyweight locks of a stored transaction. */
+/* Returns true if a stored transaction has written a table that has an unbuilt key. */
 static bool
-has_lock(const RaftInDoubt *row, bool (*matches) (const RaftHeldLock *lock))
+lacks_key(const RaftInDoubt *row)
 {
 	List	   *tables;
 	bool		found = false;
 
 	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */
 	foreach_ptr(const RaftHeldLock, lock, raft_held_locks_decode(row, &tables))
-		found |= matches(lock);
+		found |= lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == RowExclusiveLock &&
+			OidIsValid(raft_unbuilt_constraint(lock->tag.locktag_field2));
 	PopActiveSnapshot();
 	return found;
-}
-
-/* Returns true for the lock of a writer on a table that has an unbuilt key. */
-static bool
-lacks_key(const RaftHeldLock *lock)
-{
-	return lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == RowExclusiveLock &&
-		OidIsValid(raft_unbuilt_constraint(lock->tag.locktag_field2));
 }
 
 /*
@@ -113,7 +107,7 @@ lacks_key(const RaftHeldLock *lock)
  * this database.  Locks on roles belong to no database.
  */
 static bool
-outweighs_fence(const RaftHeldLock *lock)
+blocks_non_writers(const RaftHeldLock *lock)
 {
 	return lock->tag.locktag_type == LOCKTAG_ADVISORY ||
 		(lock->tag.locktag_type == LOCKTAG_OBJECT && !OidIsValid(lock->tag.locktag_field1)) ||
@@ -128,7 +122,7 @@ outweighs_fence(const RaftHeldLock *lock)
 static bool
 blocks_source(RaftGroup *group)
 {
-	return raft_group_is_needed_source(group) && raft_in_doubt_list() != NIL;
+	return raft_group_quorum_awaits_snapshot(group) && raft_in_doubt_list() != NIL;
 }
 
 /* --- transactions without a holder --- */
@@ -186,6 +180,8 @@ keep_locks(RaftGroup *group, const char *gid, bool lacks_key)
 	row = raft_in_doubt_find(gid);
 	locks = raft_held_locks_decode(row, &tables);
 	raft_held_locks_acquire(locks, true);
+	foreach_ptr(const RaftHeldLock, lock, locks)
+		transaction->blocks_non_writers |= blocks_non_writers(lock);
 	guards = raft_guards_choose(row->flags, locks, tables, false);
 	raft_held_locks_acquire(guards, true);
 	locks = list_concat(guards, locks);
@@ -223,8 +219,8 @@ review_kept_locks(void)
 			unlock_kept(transaction);
 			continue;
 		}
-		has_key |= transaction->lacks_key && !has_lock(row, lacks_key);
-		may_release &= !has_lock(row, outweighs_fence);
+		has_key |= transaction->lacks_key && !lacks_key(row);
+		may_release &= !transaction->blocks_non_writers;
 	}
 	if (has_key && may_release)
 		raft_kept_locks_release();
@@ -311,7 +307,7 @@ review_locks(RaftGroup *group)
 {
 	MemoryContext context = CurrentMemoryContext;
 
-	if (kept == NIL && !raft_group_is_needed_source(group))
+	if (kept == NIL && !raft_group_quorum_awaits_snapshot(group))
 		return;
 	raft_session_begin();
 	if (blocks_source(group))
@@ -458,7 +454,7 @@ find_keyless(const List *rows)
 
 	foreach_ptr(RaftInDoubt, row, rows)
 	{
-		if (!TransactionIdIsValid(row->holder) && raft_unbuilt_list() != NIL && has_lock(row, lacks_key))
+		if (!TransactionIdIsValid(row->holder) && raft_unbuilt_list() != NIL && lacks_key(row))
 			keyless = lappend(keyless, row);
 	}
 	return keyless;

@@ -25,7 +25,7 @@
 #include "replication/catalog/rows.h"
 #include "replication/catalog/temporary_objects.h"
 #include "server/tables/index_rows.h"
-#include "util/privileges.h"
+#include "util/catch_errors.h"
 #include "utils/snapmgr.h"
 #include "verify/verify.h"
 

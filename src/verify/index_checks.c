@@ -22,6 +22,7 @@
 #include "miscadmin.h"
 #include "replication/indexes/build.h"
 #include "storage/lmgr.h"
+#include "util/catch_errors.h"
 #include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/inval.h"

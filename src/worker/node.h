@@ -564,7 +564,7 @@ extern void raft_node_resign(RaftNode *node);
 /* --- snapshots.c --- */
 
 /*
- * Publishes raft_group_is_needed_source(), and wakes the applier if that changes.  "is_stalled" is
+ * Publishes raft_group_quorum_awaits_snapshot(), and wakes the applier if that changes.  "is_stalled" is
  * the result of raft_node_watch_quorum_room().
  */
 extern void raft_node_watch_source(RaftNode *node, bool is_stalled);

@@ -142,8 +142,8 @@ raft_node_watch_source(RaftNode *node, bool is_stalled)
 		for (int i = 0; i < RAFT_MAX_SERVED; i++)
 			is_needed |= served[i].pid != 0;
 	}
-	if (is_needed == raft_group_is_needed_source(node->group))
+	if (is_needed == raft_group_quorum_awaits_snapshot(node->group))
 		return;
-	raft_group_set_is_needed_source(node->group, is_needed);
+	raft_group_set_quorum_awaits_snapshot(node->group, is_needed);
 	raft_group_wake(node->group, RAFT_WORKER_APPLIER);
 }

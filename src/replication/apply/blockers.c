@@ -211,7 +211,7 @@ raft_applier_is_late(RaftGroup *group)
  * to lift its write fence.  For that, the applier needs the locks of the prepared transactions.
  */
 static bool
-is_new_leader(RaftGroup *group)
+is_preparing_to_lead(RaftGroup *group)
 {
 	return raft_group_role(group) == RAFT_LEADER &&
 		(!raft_group_has_caught_up(group) || raft_group_starting(group));
@@ -228,7 +228,7 @@ usual_interval(RaftGroup *group)
 {
 	int			delay = raft_max_apply_delay_ms < 0 ? WATCH_MS : raft_max_apply_delay_ms;
 
-	if (is_new_leader(group))
+	if (is_preparing_to_lead(group))
 		delay = Min(delay, URGENT_WATCH_MS);
 	return (RaftTime) Max(Min(delay, WATCH_MS), 10) * 1000;
 }
@@ -538,7 +538,7 @@ check_wait(RaftGroup *group, Watch *watch)
 	cancel_waiting(group, watch, &wait);
 	if (raft_max_apply_delay_ms >= 0 && watch->waited >= (RaftTime) raft_max_apply_delay_ms * 1000)
 		end_blockers(group, watch, &wait, REASON_DELAY);
-	else if (is_new_leader(group))
+	else if (is_preparing_to_lead(group))
 		end_blockers(group, watch, &wait, REASON_NEW_LEADER);
 }
 

@@ -16,7 +16,7 @@
 #include "replication/apply/kinds.h"
 #include "server/proposal/outcome.h"
 #include "server/tables/requests.h"
-#include "util/privileges.h"
+#include "util/catch_errors.h"
 #include "utils/inval.h"
 #include "utils/resowner.h"
 

@@ -31,7 +31,7 @@
 #include "server/group/group.h"
 #include "server/group/startstop.h"
 #include "server/tables/role_keys.h"
-#include "util/privileges.h"
+#include "util/catch_errors.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 

@@ -36,6 +36,7 @@
 #include "storage/bufmgr.h"
 #include "storage/proc.h"
 #include "util/assert.h"
+#include "util/catch_errors.h"
 #include "util/pg_private.h"
 #include "util/table_storage.h"
 #include "util/threshold.h"
@@ -105,12 +106,8 @@ raft_index_error_text(const ErrorData *error)
 bool
 raft_index_check_duplicates(Oid index, void (*check) (void *arg), void *arg)
 {
-	ErrorData  *error = NULL;
+	ErrorData  *error = raft_call_catching_if_allowed(check, arg);
 
-	if (raft_may_begin_subtransaction())
-		error = raft_call_in_subtransaction(check, arg);
-	else
-		check(arg);
 	if (error == NULL)
 		return true;
 	if (error->sqlerrcode != ERRCODE_UNIQUE_VIOLATION && error->sqlerrcode != ERRCODE_EXCLUSION_VIOLATION)

@@ -30,6 +30,7 @@
 #include "replication/indexes/unbuilt_indexes.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
+#include "util/catch_errors.h"
 #include "util/forced_settings.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
@@ -306,7 +307,7 @@ report_refusal(const char *name, const ErrorData *error)
 
 /*
  * Sets a setting as SET LOCAL would.  "item" is an array of two strings, the name and the value.
- * Raises an error (in a client's session, a warning) if the value is invalid, or if changing the
+ * Raises an error (a warning, if we cannot catch it) if the value is invalid, or if changing the
  * setting takes privileges: the value comes from a session that may have had fewer privileges than
  * this process.  We pass the role pg_checkpoint merely because it has no privileges on settings.
  */
@@ -315,7 +316,7 @@ set_unprivileged(void *item)
 {
 	(void) set_config_option_ext(((const char **) item)[0], ((const char **) item)[1], PGC_USERSET,
 								 PGC_S_SESSION, ROLE_PG_CHECKPOINT, GUC_ACTION_LOCAL, true,
-								 raft_is_worker() ? ERROR : WARNING, false);
+								 raft_may_begin_subtransaction() ? ERROR : WARNING, false);
 }
 
 /*
@@ -329,14 +330,11 @@ set_value(const char *name, const char *value)
 {
 	const char *own = GetConfigOption(name, true, false);
 	const char *item[] = {name, value};
-	ErrorData  *error = NULL;
+	ErrorData  *error;
 
 	if (own != NULL && strcmp(own, value) == 0)
 		return;
-	if (raft_is_worker())
-		error = raft_call_in_subtransaction(set_unprivileged, item);
-	else
-		set_unprivileged(item);
+	error = raft_call_catching_if_allowed(set_unprivileged, item);
 	if (error != NULL && ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_OPERATOR_INTERVENTION)
 		ReThrowError(error);
 	if (error != NULL)

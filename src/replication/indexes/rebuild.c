@@ -53,6 +53,7 @@
 #include "storage/predicate.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
+#include "util/catch_errors.h"
 #include "util/injection_point.h"
 #include "util/threshold.h"
 #include "util/utility_handler.h"

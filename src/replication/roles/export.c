@@ -31,17 +31,26 @@
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
-#include "util/privileges.h"
+#include "util/catch_errors.h"
 #include "util/settings.h"
+#include "utils/inval.h"
 
 /* How long lock_for_renaming() stays in the lock's queue after the check for deadlocks. */
 #define QUEUE_MS	100
 
-/* The tag that LockSharedObject() makes for the role with InvalidOid; see raft_role_names_lock(). */
+/* The lock on the role with InvalidOid; see raft_role_names_lock(). */
 static const LOCKTAG roles_lock = {
 	.locktag_field2 = AuthIdRelationId,.locktag_type = LOCKTAG_OBJECT,
 	.locktag_lockmethodid = DEFAULT_LOCKMETHOD
 };
+
+/* Takes roles_lock for the transaction.  Like LockSharedObject(), brings the caches up to date. */
+static void
+acquire_roles_lock(LOCKMODE mode)
+{
+	(void) LockAcquire(&roles_lock, mode, false, false);
+	AcceptInvalidationMessages();
+}
 
 /* Returns true if the group of this database is the one that replicates this server's roles. */
 static bool
@@ -98,7 +107,7 @@ raft_roles_list_all(void)
 void
 raft_role_names_lock(void)
 {
-	LockSharedObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
+	acquire_roles_lock(RowExclusiveLock);
 }
 
 bool
@@ -110,7 +119,7 @@ raft_role_names_try_lock(void)
 void
 raft_role_names_unlock(void)
 {
-	UnlockSharedObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
+	(void) LockRelease(&roles_lock, RowExclusiveLock, false);
 }
 
 /*
@@ -146,14 +155,13 @@ raft_roles_lock(bool renames)
 	if (renames && max_prepared_xacts > 0)
 		lock_for_renaming();
 	else
-		LockSharedObject(AuthIdRelationId, InvalidOid, 0,
-						 renames ? ShareRowExclusiveLock : ShareUpdateExclusiveLock);
+		acquire_roles_lock(renames ? ShareRowExclusiveLock : ShareUpdateExclusiveLock);
 }
 
 void
 raft_roles_unlock(void)
 {
-	UnlockSharedObject(AuthIdRelationId, InvalidOid, 0, ShareUpdateExclusiveLock);
+	(void) LockRelease(&roles_lock, ShareUpdateExclusiveLock, false);
 }
 
 bool

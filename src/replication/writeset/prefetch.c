@@ -43,6 +43,7 @@
 #include "server/group/group.h"
 #include "server/log/log.h"
 #include "storage/lmgr.h"
+#include "util/catch_errors.h"
 #include "util/privileges.h"
 #include "util/threshold.h"
 

@@ -112,7 +112,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->visible, 0);
 	pg_atomic_init_u64(&group->applier_published, 0);
 	pg_atomic_init_u32(&group->snapshot_wanted, 0);
-	pg_atomic_init_u32(&group->is_needed_source, 0);
+	pg_atomic_init_u32(&group->quorum_awaits_snapshot, 0);
 	pg_atomic_init_u32(&group->adopting, 0);
 	pg_atomic_init_u32(&group->news, 0);
 	pg_atomic_init_u64(&group->durable_applied, 0);
@@ -237,7 +237,7 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	pg_atomic_write_u64(&group->ready, 0);
 	pg_atomic_write_u64(&group->visible, 0);
 	pg_atomic_write_u32(&group->snapshot_wanted, 0);
-	pg_atomic_write_u32(&group->is_needed_source, 0);
+	pg_atomic_write_u32(&group->quorum_awaits_snapshot, 0);
 	pg_atomic_write_u32(&group->adopting, 0);
 	pg_atomic_write_u64(&group->durable_applied, 0);
 	pg_atomic_write_u64(&group->oldest_chunk, 0);

@@ -342,7 +342,7 @@ typedef struct RaftGroup
 	pg_atomic_uint32 new_builds;	/* the highest RaftMaintaining of the unbuilt indexes that the
 									 * maintenance worker has not seen yet */
 	pg_atomic_uint32 starting;	/* nonzero while the applier prepares this node to lead */
-	pg_atomic_uint32 is_needed_source;	/* nonzero while this leader sends a Raft snapshot, and
+	pg_atomic_uint32 quorum_awaits_snapshot;	/* nonzero while this leader sends a Raft snapshot, and
 										 * cannot commit before that is installed; written by the
 										 * node worker */
 
@@ -485,7 +485,7 @@ RAFT_GROUP_READER(uint32, keeper_served, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, n_unserved, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, table_changes, pg_atomic_read_u32)
 RAFT_GROUP_READER(bool, starting, pg_atomic_read_u32)
-RAFT_GROUP_READER(bool, is_needed_source, pg_atomic_read_u32)
+RAFT_GROUP_READER(bool, quorum_awaits_snapshot, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, index_state, pg_atomic_read_u64)
 RAFT_GROUP_READER(RaftMaintaining, maintaining, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftMaintaining, new_builds, pg_atomic_read_u32)
@@ -516,7 +516,7 @@ RAFT_GROUP_WRITER(uint32, maintenance_made, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(uint32, keeper_served, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(uint32, n_unserved, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(bool, starting, pg_atomic_write_u32)
-RAFT_GROUP_WRITER(bool, is_needed_source, pg_atomic_write_u32)
+RAFT_GROUP_WRITER(bool, quorum_awaits_snapshot, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(RaftMaintaining, maintaining, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(RaftMaintaining, new_builds, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(bool, snapshot_wanted, pg_atomic_write_u32)

@@ -38,10 +38,10 @@
 #include "server/net/peer_log.h"
 #include "server/tables/peers.h"
 #include "storage/lmgr.h"
+#include "util/catch_errors.h"
 #include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "util/log_throttle.h"
-#include "util/privileges.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 

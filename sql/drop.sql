@@ -25,7 +25,22 @@ ROLLBACK;
 SELECT raft_propose('after the rollback') > 0 AS proposed;
 SELECT convert_from(command, 'UTF8') FROM raft.log WHERE kind = 'command' ORDER BY index;
 
+-- the drop does not wait for a worker's locks, since the worker may be waiting for the drop's
+CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql
+    AS 'SELECT pg_advisory_xact_lock(1) FROM raft.applied';
+SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set;
+SELECT pg_advisory_lock(1);
+SELECT raft_propose_async('behind the lock') IS NOT NULL AS proposed;
+DO $$ BEGIN
+    WHILE NOT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND objid = 1 AND NOT granted) LOOP
+        PERFORM pg_sleep(0.01);
+    END LOOP;
+END $$;
+SET deadlock_timeout = 1;
 DROP EXTENSION raft_pg;
+RESET deadlock_timeout;
+SELECT pg_advisory_unlock(1);
+DROP FUNCTION apply;
 SELECT workers_gone();
 SELECT count(*) FROM pg_shseclabel JOIN pg_database ON oid = objoid
     WHERE provider = 'raft_pg' AND datname = current_database();

@@ -273,14 +273,17 @@ note_statement(const RaftUtility *call)
 	raft_startstop_note_statement(statement);
 
 	/*
-	 * Refuse DROP EXTENSION raft_pg early if the group has other members.  The object access hook
-	 * checks that too, but only after the drop has locked all replicated tables.
+	 * Refuse DROP EXTENSION raft_pg early if the group has other members, and otherwise stop our
+	 * workers.  The object access hook does both too, but only after the drop has locked all our
+	 * tables, in an order that could deadlock with any worker.
 	 */
 	if (raft_is_drop_of_extension(statement))
 	{
 		raft_startstop_check_drop();
 		raft_twophase_check_drop(InvalidOid);
 		raft_client_resign();
+		if (superuser())		/* PostgreSQL has checked no privilege yet */
+			raft_group_stop_for_drop(MyDatabaseId);
 	}
 	raft_commit_before_statement(statement);
 	raft_streaming_before_statement(statement);

@@ -97,7 +97,7 @@ lacks_key(const RaftInDoubt *row)
 	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */
 	foreach_ptr(const RaftHeldLock, lock, raft_held_locks_decode(row, &tables))
 		found |= lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == RowExclusiveLock &&
-			OidIsValid(raft_unbuilt_constraint(lock->tag.locktag_field2));
+		OidIsValid(raft_unbuilt_constraint(lock->tag.locktag_field2));
 	PopActiveSnapshot();
 	return found;
 }

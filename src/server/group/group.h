@@ -342,9 +342,9 @@ typedef struct RaftGroup
 	pg_atomic_uint32 new_builds;	/* the highest RaftMaintaining of the unbuilt indexes that the
 									 * maintenance worker has not seen yet */
 	pg_atomic_uint32 starting;	/* nonzero while the applier prepares this node to lead */
-	pg_atomic_uint32 quorum_awaits_snapshot;	/* nonzero while this leader sends a Raft snapshot, and
-										 * cannot commit before that is installed; written by the
-										 * node worker */
+	pg_atomic_uint32 quorum_awaits_snapshot;	/* nonzero while this leader sends a Raft snapshot,
+												 * and cannot commit before that is installed;
+												 * written by the node worker */
 
 	/*
 	 * The lowest byte is RAFT_HEALTHY if no index is unbuilt, RAFT_INDEX_FAILED if the builds of

@@ -95,7 +95,7 @@ raft_sql_advance_slot(PG_FUNCTION_ARGS)
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("replication slot \"%s\" belongs to a Raft group", name),
-				 errhint("Only the roles in \"raft_pg.position_roles\" can advance it.")));
+				 errhint("Only the roles in \"raft_pg.replication_roles\" can advance it.")));
 	feed = raft_feed_acquire(name);
 	target = raft_current_position();
 	target = Min(target, PG_GETARG_LSN(1));

@@ -118,7 +118,7 @@ raft_feed_filter_log(ErrorData *edata)
 		edata->output_to_server = false;
 	if (edata->sqlerrcode == ERRCODE_INSUFFICIENT_PRIVILEGE && edata->message != NULL &&
 		strstr(edata->message, "\"" RAFT_EXTENSION "\"") != NULL)
-		errhint("Only the roles in \"raft_pg.position_roles\" can read a slot of the Raft group.");
+		errhint("Only the roles in \"raft_pg.replication_roles\" can read a slot of the Raft group.");
 }
 
 /* --- the feeds that this node could not serve --- */

@@ -147,7 +147,7 @@ raft_feed_warn_local(const char *name)
 	if (raft_preloaded && raft_group_find(MyDatabaseId) != NULL)
 		ereport(WARNING,
 				(errmsg("replication slot \"%s\" exists only on this node of the Raft group", name),
-				 errhint("The slots of the roles in \"raft_pg.position_roles\" survive a failover.")));
+				 errhint("The slots of the roles in \"raft_pg.replication_roles\" survive a failover.")));
 }
 
 /* --- using --- */
@@ -167,7 +167,7 @@ report_no_feed(const char *name)
 			 errmsg("replication slot \"%s\" does not belong to the Raft group of this database",
 					name),
 			 slot->is_for_feed ? 0 :
-			 errhint("It has this server's LSNs.  Use it as a role that \"raft_pg.position_roles\" does not list.")));
+			 errhint("It has this server's LSNs.  Use it as a role that \"raft_pg.replication_roles\" does not list.")));
 }
 
 RaftFeed *

@@ -625,7 +625,7 @@ refuse_role(const char *name)
 	ereport(FATAL,
 			(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
 			 errmsg("the leader takes no relayed sessions of role \"%s\"", name),
-			 errhint("Give \"raft_pg.relay_roles\", \"raft_pg.position_roles\" and \"wal_level\" the same values on all servers.")));
+			 errhint("Give \"raft_pg.relay_roles\", \"raft_pg.replication_roles\" and \"wal_level\" the same values on all servers.")));
 }
 
 /*

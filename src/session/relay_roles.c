@@ -136,7 +136,7 @@ raft_relay_await_followers(const List *other_databases)
 static bool
 may_have_consumers(void)
 {
-	return raft_position_roles[0] != '\0' && raft_keeps_events();
+	return raft_replication_roles[0] != '\0' && raft_keeps_events();
 }
 
 bool
@@ -163,7 +163,7 @@ raft_role_is_relayed(Oid role)
 	monitors = is_member_of_role(role, ROLE_PG_MONITOR);
 	if (may_have_consumers() && has_rolreplication(role) &&
 		(am_walsender ? am_db_walsender : !monitors) &&
-		raft_setting_lists_role(raft_position_roles, role, false))
+		raft_setting_lists_role(raft_replication_roles, role, false))
 		return true;
 	return !am_walsender &&
 		raft_setting_lists_role(raft_relay_roles, role, !has_rolreplication(role) && !monitors);

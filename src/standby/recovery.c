@@ -47,11 +47,11 @@ may_back_up(void)
 		raft_function_aclcheck(F_PG_BACKUP_START, GetOuterUserId(), ACL_EXECUTE) == ACLCHECK_OK;
 }
 
-/* Returns true if raft_pg.position_roles covers the role. */
+/* Returns true if raft_pg.replication_roles covers the role. */
 static bool
 is_listed(void)
 {
-	return raft_setting_lists_role(raft_position_roles, GetOuterUserId(), !may_back_up());
+	return raft_setting_lists_role(raft_replication_roles, GetOuterUserId(), !may_back_up());
 }
 
 /* Returns true if the server can run nodes.  A physical standby of a member cannot. */

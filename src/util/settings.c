@@ -48,7 +48,7 @@ int			raft_wait_timeout_ms = 30000;
 char	   *raft_databases = NULL;
 bool		raft_local_databases = false;
 char	   *raft_relay_roles = NULL;
-char	   *raft_position_roles = NULL;
+char	   *raft_replication_roles = NULL;
 int			raft_relay_timeout_ms = 10000;
 bool		raft_local_session = false;
 char	   *raft_node_name = NULL;
@@ -229,9 +229,9 @@ assign_relay_roles(const char *newval, void *extra)
 		raft_watch_startup_packets();
 }
 
-/* Assign hook of raft_pg.position_roles, whose consumers of logical slots are relayed too. */
+/* Assign hook of raft_pg.replication_roles, whose consumers of logical slots are relayed too. */
 static void
-assign_position_roles(const char *newval, void *extra)
+assign_replication_roles(const char *newval, void *extra)
 {
 	if (wal_level >= WAL_LEVEL_LOGICAL)
 		assign_relay_roles(newval, extra);
@@ -439,11 +439,11 @@ define_reloadable_settings(void)
 							   &applied_settings, "",
 							   PGC_SIGHUP, 0, NULL, NULL, NULL);
 
-	DefineCustomStringVariable("raft_pg.position_roles",
-							   "Lists roles whose members see positions in the group's log in place of LSNs.",
-							   NULL,
-							   &raft_position_roles, "",
-							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, assign_position_roles, NULL);
+	DefineCustomStringVariable("raft_pg.replication_roles",
+							   "Lists roles whose logical replication slots survive a failover.",
+							   "They and their members see positions in the group's log in place of LSNs.",
+							   &raft_replication_roles, "",
+							   PGC_SIGHUP, GUC_LIST_INPUT, check_list, assign_replication_roles, NULL);
 
 	DefineCustomStringVariable("raft_pg.relay_roles",
 							   "Lists roles whose members' sessions a follower relays to the leader.",

@@ -76,7 +76,7 @@ extern char *raft_member_options;	/* libpq options for connections to raft_pg.me
 extern bool raft_lease_reads;	/* may the leader answer reads without asking the others? */
 
 /* The list of roles whose members see the group's log as one WAL. */
-extern char *raft_position_roles;
+extern char *raft_replication_roles;
 
 /*
  * The most index workers of this server; -1 = by its processors.  The server always has worker slots

@@ -5,7 +5,7 @@
 # functions that rely on that.  If it knows only one node, it sets "only_node", which is then not killed.
 
 settings="wal_level = logical
-raft_pg.position_roles = 'feed'"
+raft_pg.replication_roles = 'feed'"
 
 feed_sql()
 {

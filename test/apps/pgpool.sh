@@ -2,7 +2,7 @@
 # paths and the number of processes are changed.
 
 packages=pgpool2
-settings="raft_pg.position_roles = 'monitor'
+settings="raft_pg.replication_roles = 'monitor'
 raft_pg.max_apply_delay = -1"
 
 pooled_sql()

@@ -2,7 +2,7 @@
 # doc/examples.  Only addresses are changed.
 
 packages='prometheus-postgres-exporter curl'
-settings="raft_pg.position_roles = 'monitor'
+settings="raft_pg.replication_roles = 'monitor'
 raft_pg.max_apply_delay = -1"
 
 # has node pattern comparison: succeeds if this node's exporter has such a metric with such a value.

@@ -13,7 +13,7 @@
 
 feed_rounds=${ROUNDS:-5}
 feed_parts=(commits backlog resume instructions)
-logical_settings=('wal_level = logical' "raft_pg.position_roles = 'feed'"
+logical_settings=('wal_level = logical' "raft_pg.replication_roles = 'feed'"
     "max_replication_slots = $((2 * feed_rounds + 4))")
 
 # as_feed node program argument...: runs a client as the consumer's role.  "group" means all three nodes.

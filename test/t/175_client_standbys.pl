@@ -25,11 +25,11 @@ $cluster->in_database(
 			q{CREATE ROLE tools; CREATE ROLE shop LOGIN; CREATE ROLE reader LOGIN IN ROLE tools;
 		CREATE ROLE monitor LOGIN REPLICATION IN ROLE tools, pg_monitor;
 		CREATE ROLE streamer LOGIN REPLICATION; CREATE ROLE archiver LOGIN});
-		$cluster->on_leader(q{SELECT raft_alter_system('raft_pg.position_roles', 'tools')});
+		$cluster->on_leader(q{SELECT raft_alter_system('raft_pg.replication_roles', 'tools')});
 	});
 $cluster->becomes(
 	[ $cluster->names ],
-	'SHOW raft_pg.position_roles',
+	'SHOW raft_pg.replication_roles',
 	'tools', 'one call lists a role on all servers');
 $cluster->set_apply;
 $cluster->define(

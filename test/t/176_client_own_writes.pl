@@ -11,7 +11,7 @@ use Test::More;
 use Time::HiRes qw(sleep);
 
 my ($n_rounds, $per_round) = (5, 2000);
-my $cluster = RaftDatabases->new(settings => { 'raft_pg.position_roles' => '*' });
+my $cluster = RaftDatabases->new(settings => { 'raft_pg.replication_roles' => '*' });
 my ($id, $checked, $missed, $went_back, $waits, $position) = (0) x 6;
 
 $cluster->start;

@@ -1,4 +1,4 @@
-# A consumer whose role is in raft_pg.position_roles creates its slot once, at any node, and then sees
+# A consumer whose role is in raft_pg.replication_roles creates its slot once, at any node, and then sees
 # one server that sometimes restarts.
 
 use strict;
@@ -27,11 +27,11 @@ $cluster->define(
 	CREATE PUBLICATION items FOR TABLE item});
 $cluster->in_database(
 	postgres => sub {
-		$cluster->on_leader(q{SELECT raft_alter_system('raft_pg.position_roles', 'feed')});
+		$cluster->on_leader(q{SELECT raft_alter_system('raft_pg.replication_roles', 'feed')});
 	});
 $cluster->becomes(
 	[ $cluster->names ],
-	'SHOW raft_pg.position_roles',
+	'SHOW raft_pg.replication_roles',
 	'feed', 'listing a consumer needs no restart');
 
 sub consumer { return RaftConsumer->new($cluster, @_); }
@@ -163,11 +163,11 @@ foreach my $create ('CREATE_REPLICATION_SLOT own LOGICAL test_decoding',
 	$other->run($create);
 	like(
 		"@{$other->{notices}}",
-		qr/WARNING.*raft_pg\.position_roles/,
+		qr/WARNING.*raft_pg\.replication_roles/,
 		"another role is warned by $create");
 }
 like($other->start('stream', now()) . $other->{error}{H},
-	qr/^42501.*position_roles/, "another role cannot read the group's slot");
+	qr/^42501.*replication_roles/, "another role cannot read the group's slot");
 like(outcome($other, q{SELECT pg_replication_slot_advance('stream', pg_current_wal_lsn())}),
 	qr/^42501/, "another role cannot advance the group's slot");
 like($consumer->start('own'), qr/^55000/, "a listed role cannot read a node's own slot");

@@ -51,7 +51,7 @@ our @indexed = map { [ "$_.tally", qw(id id amount) ] } qw(own inflow);
 # Returns the settings with which the role "feed" gets slots of the group.  The limit is PostgreSQL's default.
 sub settings
 {
-	return (wal_level => 'logical', max_wal_senders => 10, 'raft_pg.position_roles' => 'feed');
+	return (wal_level => 'logical', max_wal_senders => 10, 'raft_pg.replication_roles' => 'feed');
 }
 
 # --- setting up ---

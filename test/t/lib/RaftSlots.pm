@@ -37,7 +37,7 @@ sub new
 			max_wal_senders            => 10,
 			max_replication_slots      => 10,
 			'raft_pg.election_timeout' => '3s',
-			'raft_pg.position_roles'   => 'feed',
+			'raft_pg.replication_roles'   => 'feed',
 			%{ $options{settings} // {} } });
 }
 

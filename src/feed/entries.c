@@ -14,12 +14,20 @@
 #include "access/xact.h"
 #include "catalog/indexing.h"
 #include "libpq/pqformat.h"
+#include "miscadmin.h"
 #include "server/tables/table.h"
+#include "session/termination.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/pg_lsn.h"
 #include "utils/uuid.h"
+
+/* How long a WAL sender may neglect its consumer in order to get a position into the log. */
+#define PLACE_WAIT_MS	250
+
+/* How long the answer to a committed change waits for the applier. */
+#define APPLY_WAIT_MS	1000
 
 /* The columns of raft.feeds. */
 enum
@@ -95,21 +103,29 @@ raft_feed_find(const char *name)
 
 /* --- proposing --- */
 
-RaftProposalResult
-raft_feed_propose(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position,
-				  RaftWaitMode mode)
+/* Returns the data of the entry for a change. */
+static StringInfo
+encode_change(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position)
 {
-	RaftGroup  *group = raft_group_require();
 	StringInfo	data = makeStringInfo();
-	RaftProposalResult result;
 
 	pq_sendbyte(data, action);
 	pq_sendint64(data, feed->created);
 	pq_sendint64(data, position);
-	pq_sendbytes(data, (const char *) group->group_id, UUID_LEN);
+	pq_sendbytes(data, (const char *) raft_group_require()->group_id, UUID_LEN);
 	appendStringInfo(data, "%s%c%s%c", NameStr(feed->name), '\0', NameStr(feed->plugin), '\0');
-	raft_propose(group, RAFT_ENTRY_FEED, data->data, data->len, mode, raft_wait_timeout_ms,
-				 &result);
+	return data;
+}
+
+RaftProposalResult
+raft_feed_propose(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position,
+				  RaftWaitMode mode)
+{
+	StringInfo	data = encode_change(feed, action, position);
+	RaftProposalResult result;
+
+	raft_propose(raft_group_require(), RAFT_ENTRY_FEED, data->data, data->len, mode,
+				 mode == RAFT_WAIT_PLACED ? PLACE_WAIT_MS : raft_wait_timeout_ms, &result);
 	return result;
 }
 
@@ -120,6 +136,33 @@ raft_feed_change(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr positio
 
 	raft_proposal_check(raft_group_require(), &result);
 	return result.index;
+}
+
+/*
+ * A client takes an error to mean that nothing has happened.  A subscriber then rolls back the end
+ * of a table's copy, and needs the dropped slot for ever: see process_syncing_tables_for_sync().
+ *
+ * The wait for the applier only lets the client's next query see the change in the views.  All
+ * operations on feeds wait by themselves, in begin_operation().
+ */
+void
+raft_feed_conclude(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position)
+{
+	RaftGroup  *group = raft_group_require();
+	StringInfo	data = encode_change(feed, action, position);
+	RaftIndex	index;
+	RaftTime	deadline;
+
+	raft_client_protect_result();
+	index = raft_propose_committed(group, RAFT_ENTRY_FEED, data->data, data->len);
+	HOLD_INTERRUPTS();
+	deadline = raft_deadline_in(APPLY_WAIT_MS);
+	while (raft_group_visible(group) < index && raft_now() < deadline)
+		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline),
+									raft_wait_event("RaftProposalApplier"));
+	ConditionVariableCancelSleep();
+	QueryCancelPending = false; /* it comes too late, as in SyncRepWaitForLSN() */
+	RESUME_INTERRUPTS();
 }
 
 /* --- applying --- */

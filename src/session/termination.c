@@ -368,6 +368,14 @@ raft_client_before_statement(bool decides)
 								 * sent no ReadyForQuery */
 }
 
+/* A command need not end any transaction, so raft_client_xact_event() may never hear of it. */
+void
+raft_client_before_command(void)
+{
+	raft_client_before_statement(false);
+	raft_at_ready_for_query(after_ready_for_query);
+}
+
 /*
  * An idle session gets its error without any context callback, so only emit_log_hook can change it.
  * pgjdbc, for one, reports 57P01 as XAER_RMERR, which a transaction manager takes for a heuristic

@@ -35,6 +35,9 @@ extern void raft_client_before_statement(bool decides);
 extern void raft_client_xact_event(XactEvent event);
 extern void raft_client_set_kept(bool is_kept);
 
+/* Like raft_client_before_statement(), for a command of the replication protocol. */
+extern void raft_client_before_command(void);
+
 /*
  * For emit_log_hook: changes FATAL 57P01 to 08006 if the session ends with its node's leadership,
  * and the database has prepared transactions.  Only then does a transaction manager try again.

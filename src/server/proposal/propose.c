@@ -46,6 +46,7 @@
 
 #include "miscadmin.h"
 #include "server/group/status.h"
+#include "server/log/log.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/propose.h"
 #include "server/proposal/waiting.h"
@@ -60,6 +61,7 @@ typedef struct Proposal
 	RaftTime	deadline;
 	Oid			database;		/* the database of the group that it is meant for */
 	bool		needs_leader;	/* give up as soon as no leader is known */
+	bool		ends_at_commit; /* do not wait for the applier */
 } Proposal;
 
 static bool
@@ -174,6 +176,22 @@ forward_again(RaftGroup *group, const Proposal *proposal)
 		raft_group_wake_node(group);
 }
 
+/*
+ * Returns true if this node knows that the entry with this index and term is committed.  A term has
+ * only one leader, so we need to look into the log only after a later one has begun.
+ */
+static bool
+is_committed(RaftGroup *group, RaftIndex index, RaftTerm term)
+{
+	RaftEntry	entry;
+
+	if (index == 0 || raft_group_ready(group) < index)
+		return false;
+	pg_read_barrier();
+	return raft_group_term(group) == term ||
+		(raft_log_get_entry(group->log, group->log_file, index, &entry) && entry.term == term);
+}
+
 /* Returns the shorter of two timeouts, of which the first may be -1 for none. */
 static long
 shorter(long timeout, long other)
@@ -196,7 +214,16 @@ await_outcome(RaftGroup *group, const Proposal *proposal)
 	for (;;)
 	{
 		long		timeout;
+		RaftIndex	index;
+		RaftTerm	term;
 
+		if (proposal->ends_at_commit)
+		{
+			ConditionVariablePrepareToSleep(&group->status_cv);
+			if (raft_slot_place(group->slots, raft_my_backend_slot(), &index, &term) &&
+				is_committed(group, index, term))
+				return;
+		}
 		if (raft_slot_is_settled(group->slots) || lacks_leader(group, proposal) ||
 			(timeout = raft_remaining_ms(proposal->deadline)) == 0)
 			return;
@@ -337,16 +364,30 @@ void
 raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
 			 RaftWaitMode mode, long timeout_ms, RaftProposalResult *result)
 {
-	Proposal	proposal = {kind, data, size, mode, raft_deadline_in(timeout_ms), MyDatabaseId, false};
+	Proposal	proposal = {kind, data, size, mode, raft_deadline_in(timeout_ms),.database = MyDatabaseId};
 
 	propose(group, &proposal, result);
+}
+
+RaftIndex
+raft_propose_committed(RaftGroup *group, uint8 kind, const char *data, Size size)
+{
+	Proposal	proposal = {kind, data, size, RAFT_WAIT_APPLIED, raft_deadline_in(raft_wait_timeout_ms),
+	MyDatabaseId,.ends_at_commit = true};
+	RaftProposalResult result;
+
+	propose(group, &proposal, &result);
+	ConditionVariableCancelSleep();
+	if (!result.is_committed && !is_committed(group, result.index, result.term))
+		raft_proposal_check(group, &result);
+	return result.index;
 }
 
 RaftProposalResult
 raft_propose_to(Oid database, uint8 kind, const char *data, Size size)
 {
 	Proposal	proposal = {kind, data, size, RAFT_WAIT_APPLIED | RAFT_WAIT_FORWARDED,
-	raft_deadline_in(raft_wait_timeout_ms), database, true};
+	raft_deadline_in(raft_wait_timeout_ms), database,.needs_leader = true};
 	RaftProposalResult result = {.outcome = RAFT_OUTCOME_STOPPED};
 	RaftGroup  *group = raft_group_find(database);
 

@@ -24,6 +24,12 @@ extern void raft_propose(RaftGroup *group, uint8 kind, const char *data, Size si
 						 RaftWaitMode mode, long timeout_ms, RaftProposalResult *result);
 
 /*
+ * Like raft_propose(), but for an entry that cannot fail, and has no result.  Returns its index as
+ * soon as it is committed, even if the wait was interrupted.  Otherwise raises an ERROR.
+ */
+extern RaftIndex raft_propose_committed(RaftGroup *group, uint8 kind, const char *data, Size size);
+
+/*
  * Like raft_propose(), but for the group of any database of this server.  Forwards the entry if
  * necessary, and waits for at most raft_pg.wait_timeout until it is applied here.  Gives up as soon
  * as that group has no leader, so that its trouble does not hold up the caller's database.

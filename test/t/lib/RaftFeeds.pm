@@ -224,17 +224,18 @@ sub copy_again
 	return;
 }
 
-# Returns true if a copy can never end, because its worker was interrupted after it had dropped its
-# slot, and before it committed: see PostgreSQL's process_syncing_tables_for_sync().  A slot of the
-# group that is missing for any other reason does not count.
+# Returns true if a copy of the plain server can never end, because the group has dropped its slot,
+# but could not say so: a fault has cut the connection, or kept the leader from its majority.  See
+# PostgreSQL's process_syncing_tables_for_sync().  Any other error of that drop is no excuse, and
+# there is none for a copy into the group.
 sub is_copy_stuck
 {
 	my ($self) = @_;
 	my $log = slurp_file($self->{plain}->node('plain')->logfile, $self->{log_offset});
+	my $unanswered = qr/server closed the connection|.*\n?.*outcome of \w+ command .*is unknown/;
 
-	return $log =~ /slot "pg_\w+" does not exist\n.*STATEMENT:  START_REPLICATION/
-	  || grep { $log =~ /could not start WAL streaming: .* slot $_ does not exist/ }
-	  $log =~ /could not drop replication slot ("pg_\w+")/g;
+	return grep { $log =~ /could not start WAL streaming: .* slot $_ does not exist/ }
+	  $log =~ /could not drop replication slot ("pg_\w+") on publisher: (?:$unanswered)/g;
 }
 
 # Waits until both subscriptions have copied all tables.  Repeats a stuck copy, as the manual says.

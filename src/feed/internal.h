@@ -51,12 +51,21 @@ typedef enum RaftFeedAction
 extern List *raft_feeds_read(void);
 extern RaftFeed *raft_feed_find(const char *name);
 
-/* Proposes a change of the feed, and returns as raft_propose() does.  Only a leader succeeds. */
+/*
+ * Proposes a change of the feed, and returns as raft_propose() does.  Only a leader succeeds.  With
+ * RAFT_WAIT_PLACED, it gives up after a moment.
+ */
 extern RaftProposalResult raft_feed_propose(const RaftFeed *feed, RaftFeedAction action,
 											XLogRecPtr position, RaftWaitMode mode);
 
 /* Has that change applied, and returns the index of its entry.  Otherwise raises an ERROR. */
 extern RaftIndex raft_feed_change(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position);
+
+/*
+ * Makes the last change of a client's operation.  Once that is committed, the client gets no error,
+ * even if the leader changes or the applier is held up.  So raft.feeds may lack it for a while.
+ */
+extern void raft_feed_conclude(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position);
 
 /* --- markers.c --- */
 
@@ -103,7 +112,7 @@ typedef struct RaftFeedReader
 	/* takes a message of the plugin; NULL = only advance the slot */
 	void		(*write) (struct RaftFeedReader *reader, StringInfo data, TransactionId xid,
 						  bool is_last);
-	void		(*on_event) (void); /* called for each event, even without output; may be NULL */
+	void		(*on_event) (void); /* called often during a replay, even without output; or NULL */
 
 	/* The reader sets the others. */
 	LogicalDecodingContext *context;
@@ -192,6 +201,9 @@ extern bool raft_local_slot_acquire(const char *name, bool waits);
  * context at its consistent point.  With "has_snapshot", that can provide an MVCC snapshot.
  */
 extern LogicalDecodingContext *raft_local_slot_initialize(bool has_snapshot);
+
+/* Lets idle_replication_slot_timeout count for raft_local_slots(), or resets and stops that count. */
+extern void raft_local_slots_count_idle(bool counts);
 
 /* --- keeper.c --- */
 

@@ -62,6 +62,17 @@ write_message(LogicalDecodingContext *context, XLogRecPtr lsn, TransactionId xid
 }
 
 /*
+ * Tells the reader that a replay goes on.  From PostgreSQL 16 on, ReorderBufferProcessTXN() also
+ * calls this for changes that reach no plugin, such as the rows of a table's rewrite.
+ */
+static void
+update_progress(LogicalDecodingContext *context, XLogRecPtr lsn, TransactionId xid, bool is_skipped)
+{
+	if (reader->on_event != NULL)
+		reader->on_event();
+}
+
+/*
  * Starts the consumer's plugin, and refuses a reader that would take positions for LSNs.
  *
  * A plugin may reject the options for streaming and two-phase decoding unless the context has these
@@ -219,7 +230,7 @@ raft_plugin_start(RaftFeedReader *new_reader)
 	raft_plugin_check(NameStr(reader->feed.plugin));
 	level = raft_plugin_allow();
 	context = CreateDecodingContext(InvalidXLogRecPtr, reader->options, false, &raft_local_wal,
-									prepare_write, write_message, NULL);
+									prepare_write, write_message, update_progress);
 	AtEOXact_GUC(true, level);
 	return context;
 }

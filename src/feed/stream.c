@@ -37,9 +37,9 @@
 /* How long we wait for another process to flush a commit: see raft_reader_extend(). */
 #define FLUSH_DELAY_MS	2
 
-/* We attend to the socket after this much output, and after this many records or events. */
+/* We attend to the socket after this much output, and after decoding for this long. */
 #define SEND_BYTES		(32 * 1024)
-#define POLL_STEPS		1024
+#define ATTEND_MS		10
 
 static struct
 {
@@ -51,10 +51,10 @@ static struct
 	StringInfoData message;
 	TimestampTz now;			/* when we last attended to the socket */
 	int			unsent;			/* bytes of output since then */
-	uint32		steps;
+	RaftTime	attend_at;		/* when to do that again */
 	XLogRecPtr	announced;		/* the position in the last keepalive */
-	RaftTime	replied;		/* when the consumer last sent something */
-	bool		awaits_reply;	/* we have asked for one since */
+	RaftTime	silent_since;	/* when the consumer last sent something, or was asked to */
+	bool		awaits_reply;	/* it was asked, and has sent nothing since */
 	bool		is_ended;		/* the consumer has sent CopyDone, or is gone */
 	bool		is_gone;
 	RaftTime	store_at;
@@ -76,7 +76,6 @@ static void
 send_keepalive(bool wants_reply)
 {
 	stream.announced = raft_position_of(stream.reader.done);
-	stream.awaits_reply |= wants_reply;
 	resetStringInfo(&stream.message);
 	pq_sendbyte(&stream.message, 'k');
 	pq_sendint64(&stream.message, stream.announced);
@@ -140,7 +139,7 @@ receive_messages(void)
 			pq_endmsgread();
 		if (n == 0)
 			return;
-		stream.replied = raft_now();
+		stream.silent_since = raft_now();
 		stream.awaits_reply = false;
 		if (n < 0 || pq_getmessage(&stream.message, PQ_SMALL_MESSAGE_LIMIT) != 0 || type == 'X')
 			stream.is_ended = stream.is_gone = true;
@@ -156,23 +155,24 @@ receive_messages(void)
 }
 
 /*
- * Asks a silent consumer for a reply after half of wal_sender_timeout, and gives up after all of
- * it.
+ * Asks a silent consumer for a reply after half of wal_sender_timeout, and gives it the other half
+ * for that.  Some speak only when they are asked, so it must not count if we were late ourselves.
  */
 static void
 check_timeout(void)
 {
-	int64		silent_ms = (raft_now() - stream.replied) / 1000;
-
-	if (wal_sender_timeout <= 0 || stream.is_ended)
+	if (wal_sender_timeout <= 0 || stream.is_ended ||
+		raft_now() < stream.silent_since + (RaftTime) wal_sender_timeout * 1000 / 2)
 		return;
-	if (silent_ms >= wal_sender_timeout)
+	if (stream.awaits_reply)
 	{
 		ereport(COMMERROR, (errmsg("terminating walsender process due to replication timeout")));
 		stream.is_ended = stream.is_gone = true;
+		return;
 	}
-	else if (silent_ms >= wal_sender_timeout / 2 && !stream.awaits_reply)
-		send_keepalive(true);
+	send_keepalive(true);
+	stream.awaits_reply = true;
+	stream.silent_since = raft_now();
 }
 
 /*
@@ -214,6 +214,7 @@ attend_socket(void)
 		await_socket(STORE_MS);
 	}
 	stream.unsent = 0;
+	stream.attend_at = raft_deadline_in(ATTEND_MS);
 }
 
 /* Ends the process, since the consumer is gone. */
@@ -232,7 +233,7 @@ exit_quietly(void)
 static void
 on_event(void)
 {
-	if (++stream.steps % POLL_STEPS != 0)
+	if (raft_now() < stream.attend_at)
 		return;
 	if (stream.is_gone)
 		exit_quietly();
@@ -338,10 +339,11 @@ send_changes(RaftFeedReader *reader)
 	CommitTransactionCommand();
 	MemoryContextSwitchTo(MessageContext);
 	pq_putmessage('W', "\0\0\0", 3);	/* CopyBothResponse, with text format and no columns */
-	stream.replied = raft_now();
+	stream.silent_since = raft_now();
 	for (attend_socket(); !stream.is_ended; attend_socket())
 	{
-		RaftReadResult result = RAFT_READ_RECORD;
+		RaftReadResult result;
+		RaftTime	until;
 
 		if (!still_leads(term))
 			ereport(FATAL,
@@ -354,8 +356,10 @@ send_changes(RaftFeedReader *reader)
 		}
 		if (raft_now() >= stream.store_at)
 			store_position(false);
-		for (int i = 0; i < POLL_STEPS && result == RAFT_READ_RECORD && !stream.is_ended; i++)
+		until = raft_deadline_in(ATTEND_MS);
+		do
 			result = raft_reader_next(reader);
+		while (result == RAFT_READ_RECORD && !stream.is_ended && raft_now() < until);
 		if (result == RAFT_READ_GAP)
 			raft_reader_report_gap(reader);
 		if (result == RAFT_READ_END)

@@ -116,6 +116,52 @@ is($cluster->changes(get => 'live'), '202', 'the loss of a slot does not harm an
 $cluster->as_consumer(q{SELECT pg_drop_replication_slot('dead')});
 $cluster->slots_become(\@all, 'live', 'a lost slot can be dropped');
 
+# --- idle_replication_slot_timeout ---
+
+SKIP:
+{
+	skip 'no idle_replication_slot_timeout', 3 if $cluster->node($leader)->pg_version->major < 18;
+	my $set = sub {
+		$cluster->client($_)
+		  ->run("ALTER SYSTEM SET idle_replication_slot_timeout = $_[0]", 'SELECT pg_reload_conf()')
+		  foreach @all;
+	};
+	my $checkpoint = sub { $cluster->execute($_, 'CHECKPOINT') foreach @all };
+
+	# The slot "gone" has had no consumer since before this node led.  The consumer of "live" is
+	# connected, but confirms nothing.
+	$cluster->lead($first);
+	$cluster->create_slot('gone');
+	$cluster->insert(-1);
+	$cluster->lead($leader);
+	$consumer = RaftConsumer->new($cluster, $leader);
+	$consumer->start('live');
+	$set->(3);
+	$cluster->wait_until(
+		'the invalidation',
+		sub {
+			sleep 1;
+			$checkpoint->();
+			$cluster->node($leader)->log_contains('invalidating .*slot "gone"');
+		});
+	$cluster->slots_become(\@all, 'gone:lost live', 'a slot that is idle on the leader is lost');
+	sleep 4;
+	$checkpoint->();
+	is(join('', grep { $cluster->node($_)->log_contains('invalidating .*slot "live"') } @all),
+		'', "a connected consumer's slot is not idle on any node");
+	$set->(0);
+	$consumer->close;
+	$cluster->lead($second);
+	is( $cluster->as_consumer(
+			q{SELECT count(*) FROM pg_logical_slot_get_changes('live', NULL, NULL) WHERE data ~ ':-1$'}),
+		1,
+		'the next leader has what that consumer has not confirmed');
+	$cluster->as_consumer(q{SELECT pg_drop_replication_slot('gone')});
+	$cluster->define('DELETE FROM item WHERE id = -1');
+	$cluster->changes(get => 'live');
+	$cluster->lead($leader);
+}
+
 # --- a removed node, and raft_recover() ---
 
 $cluster->in_main($leader, "SELECT raft_remove_node('$second')");

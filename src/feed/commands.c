@@ -17,6 +17,7 @@
 #undef ENABLE_GSS
 
 #include "access/xact.h"
+#include "access/xlog_internal.h"
 #include "catalog/pg_type.h"
 #include "commands/dbcommands.h"
 #include "commands/defrem.h"
@@ -29,6 +30,7 @@
 #include "replication/walsender.h"
 #include "replication/writeset/events.h"
 #include "session/relay.h"
+#include "session/termination.h"
 #include "tcop/tcopprot.h"
 #include "util/pg_private.h"
 #include "utils/lsyscache.h"
@@ -102,6 +104,31 @@ identify_system(Node *command)
 		{"dbname", TEXTOID, get_database_name(MyDatabaseId)}
 	}, 4);
 	CommitTransactionCommand();
+	return true;
+}
+
+/*
+ * Executes TIMELINE_HISTORY, for the timeline of identify_system().  The log does not keep where all
+ * earlier terms began, so the history names only the one before.
+ */
+static bool
+timeline_history(Node *command)
+{
+	RaftGroup  *group = raft_group_require();
+	TimeLineID	timeline = castNode(TimeLineHistoryCmd, command)->timeline;
+	RaftIndex	last = Min(raft_group_first_of_term(group) - 1, raft_group_ready(group));
+	char		name[MAXFNAMELEN];
+
+	if (timeline != raft_group_term(group) || timeline == 1)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_FILE),
+				 errmsg("the Raft group has no history of timeline %u", timeline)));
+	TLHistoryFileName(name, timeline);
+	send_row((Column[]) {
+		{"filename", TEXTOID, name},
+		{"content", TEXTOID, psprintf("%u\t%X/%X\tnew leader of the Raft group\n", timeline - 1,
+									  LSN_FORMAT_ARGS(raft_position_of(last)))}
+	}, 2);
 	return true;
 }
 
@@ -210,14 +237,16 @@ typedef struct Command
 {
 	const char *keyword;
 	Executor	execute;
+	bool		is_drained;		/* a switchover lets it finish or holds it back, like a statement */
 } Command;
 
 static const Command commands[] = {
-	{"IDENTIFY_SYSTEM", identify_system},
-	{"CREATE_REPLICATION_SLOT", create_slot},
-	{"ALTER_REPLICATION_SLOT", alter_slot},
-	{"DROP_REPLICATION_SLOT", drop_slot},
-	{"START_REPLICATION", start_replication}
+	{"IDENTIFY_SYSTEM", identify_system, false},
+	{"TIMELINE_HISTORY", timeline_history, false},
+	{"CREATE_REPLICATION_SLOT", create_slot, true},
+	{"ALTER_REPLICATION_SLOT", alter_slot, false},
+	{"DROP_REPLICATION_SLOT", drop_slot, true},
+	{"START_REPLICATION", start_replication, false}
 };
 
 /* Returns the command with which a query begins, or NULL.  repl_scanner.l knows only upper case. */
@@ -307,6 +336,8 @@ execute_comment(const char *comment)
 	set_ps_display(command->keyword);
 	ereport(log_replication_commands ? LOG : DEBUG1,
 			(errmsg("received replication command: %s", query->data)));
+	if (command->is_drained)
+		raft_client_before_command();
 
 	/* In a failed transaction, PostgreSQL raises the error. */
 	if (IsAbortedTransactionBlockState() ||

@@ -161,7 +161,7 @@ raft_role_is_relayed(Oid role)
 	if (!raft_relays_some_role() || !OidIsValid(role))
 		return false;
 	monitors = is_member_of_role(role, ROLE_PG_MONITOR);
-	if (may_have_consumers() && has_rolreplication(role) &&
+	if (may_have_consumers() && (superuser_arg(role) || has_rolreplication(role)) &&
 		(am_walsender ? am_db_walsender : !monitors) &&
 		raft_setting_lists_role(raft_replication_roles, role, false))
 		return true;

@@ -17,6 +17,7 @@
 #include "catalog/pg_proc.h"
 #include "miscadmin.h"
 #include "replication/order/position.h"
+#include "replication/slot.h"
 #include "replication/writeset/xids.h"
 #include "server/group/status.h"
 #include "server/log/reader.h"
@@ -177,6 +178,44 @@ raft_current_position(void)
 	return raft_position_of(get_progress().committed);
 }
 
+/* Returns true if this server has a slot that belongs to a group, in any database. */
+static bool
+has_group_slot(void)
+{
+	bool		found = false;
+
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots && !found; i++)
+	{
+		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+
+		found = slot->in_use && namestrcmp(&slot->data.plugin, RAFT_EXTENSION) == 0;
+	}
+	LWLockRelease(ReplicationSlotControlLock);
+	return found;
+}
+
+/*
+ * Warns that this server's LSN cannot be compared with a consumer's position.  It is below all
+ * positions, so an administrator who waits for a subscriber to reach it would not wait at all.
+ *
+ * Backup and monitoring tools ask for the same LSN all the time, and rightly so.  Therefore a
+ * session is warned only once, and the server's log gets nothing.
+ */
+static void
+warn_of_positions(void)
+{
+	static bool has_warned = false;
+
+	if (has_warned || !runs_nodes() || raft_replication_roles[0] == '\0' || !has_group_slot())
+		return;
+	has_warned = true;
+	ereport(WARNING_CLIENT_ONLY,
+			(errmsg("this server's LSNs cannot be compared with those of a subscriber or another consumer"),
+			 errdetail("The consumers of a Raft group's slots have positions in its log, which are higher than any LSN of this server."),
+			 errhint("To see how far a consumer has come, connect to its database, and SET ROLE to a role in \"raft_pg.replication_roles\".")));
+}
+
 /*
  * Replaces pg_current_wal_lsn(), and its variants for the insert and flush locations.
  *
@@ -188,9 +227,10 @@ raft_sql_current_wal_lsn(PG_FUNCTION_ARGS)
 {
 	PGFunction	original = raft_builtin_original(fcinfo);
 
-	if (!raft_sees_positions())
-		return original(fcinfo);
-	PG_RETURN_LSN(raft_current_position());
+	if (raft_sees_positions())
+		PG_RETURN_LSN(raft_current_position());
+	warn_of_positions();
+	return original(fcinfo);
 }
 
 /* Replaces pg_last_wal_receive_lsn(). */

@@ -23,6 +23,7 @@ my ($first, $second) = $cluster->others($leader);
 $cluster->define(
 	q{CREATE ROLE feed LOGIN REPLICATION IN ROLE pg_read_all_data, pg_read_all_stats;
 	CREATE ROLE other LOGIN REPLICATION; CREATE ROLE reader LOGIN IN ROLE feed;
+	CREATE ROLE mover LOGIN SUPERUSER IN ROLE feed;
 	CREATE TABLE item (id int PRIMARY KEY); CREATE TABLE note (id serial);
 	CREATE PUBLICATION items FOR TABLE item});
 $cluster->in_database(
@@ -89,8 +90,28 @@ sub markers_of
 	return $dump =~ /COMMIT/ ? scalar(() = $dump =~ /LogicalMessage.*prefix "raft_pg"/g) : -1;
 }
 
+# Returns the PIDs of the processes of this type on a node, for all databases.
+sub processes
+{
+	my ($name, $type) = @_;
+	return split ' ',
+	  $cluster->value($name,
+		"SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type = '$type'");
+}
+
+# Returns how many warnings a role gets when it asks twice for the current LSN.
+sub lsn_warnings
+{
+	my $session = $cluster->client($leader, @_);
+
+	$session->{notices} = [];
+	$session->run(('SELECT pg_current_wal_lsn()') x 2);
+	return scalar grep { /WARNING.*cannot be compared/ } @{ $session->{notices} };
+}
+
 # --- creating slots ---
 
+is(lsn_warnings(), 0, "without slots of the group, the server's LSN draws no warning");
 is(markers_of(-1), 0, 'a database without slots of the group has no markers in its WAL');
 
 # The second follower is away, and has to create the database's first slot while it catches up.
@@ -153,6 +174,15 @@ foreach (
 }
 
 # --- other roles ---
+
+is(lsn_warnings() . lsn_warnings(dbname => 'postgres') . lsn_warnings(user => 'feed'),
+	'110', "a session is warned once that the server's LSN says nothing about a consumer");
+ok(!$cluster->node($leader)->log_contains('cannot be compared'), 'that warning is not logged');
+
+my $mover = consumer($first, user => 'mover');
+is($mover->start('stream'), 'ok', 'a listed superuser can stream without REPLICATION');
+$mover->stop;
+$mover->close;
 
 my $other = consumer($leader, user => 'other');
 foreach my $create ('CREATE_REPLICATION_SLOT own LOGICAL test_decoding',
@@ -260,6 +290,12 @@ $consumer = consumer($former);
 my $again = $consumer->query('IDENTIFY_SYSTEM')->{rows}[0];
 ok( $again->[0] eq $system->[0] && $again->[1] > $system->[1],
 	'after a failover, the system is the same and its timeline is later');
+my ($file, $history) = @{ $consumer->query("TIMELINE_HISTORY $again->[1]")->{rows}[0] // [] };
+my ($parent, $switch) = split /\t/, $history // '';
+is( $file && "$file $parent " . feed("SELECT pg_lsn '$switch' BETWEEN '$before' AND '$again->[2]'"),
+	sprintf('%08X.history %d t', $again->[1], $again->[1] - 1),
+	'the timeline has a history, which says where it began');
+like(outcome($consumer, 'TIMELINE_HISTORY 1000'), qr/^58P01/, 'a future timeline has no history');
 my $after = insert(202 .. 300);
 $consumer->start('stream');
 is( ids($consumer->read_until($after)),
@@ -334,10 +370,7 @@ my ($advancer, $poller) = (session(), session());
 my $inserter = $cluster->client($leader);
 my $polling  = $poller->value('SELECT pg_backend_pid()');
 my $watcher  = session();
-my @appliers = split ' ',
-  $inserter->value(
-	q{SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}
-  );
+my @appliers = processes($leader, 'raft_pg applier');
 my $current = 'SELECT pg_current_wal_flush_lsn()';
 
 kill 'STOP', @appliers;
@@ -373,6 +406,136 @@ like(
 $cluster->execute($leader, 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots');
 slots_become('', 'an operator drops slots on all nodes at once');
 is(markers_of(301), 0, 'the markers end with the last slot');
+
+# --- a sender that is held up ---
+
+# Returns a consumer that has read the slot "late" to its end, and the PID of its sender.
+sub idle_consumer
+{
+	my $idle = consumer($leader, @_);
+	my $pid  = $idle->value('SELECT pg_backend_pid()');
+
+	$idle->start('late');
+	$idle->read_until(now());
+	return $idle, $pid;
+}
+
+# Returns true if the sender answers a ping between the next two rows that it sends.
+sub answers_between_rows
+{
+	my $reader = consumer($leader);
+	my $seen   = '';
+
+	$reader->start('late');
+	while ($seen !~ /w.*w/ && $reader->{socket})
+	{
+		my (undef, $body) = $reader->receive(timeout => 0.01);
+
+		$reader->ping if !$body;
+		$seen .= $1   if $body && $body =~ /^(k|w(?=.*item: INSERT))/s;
+	}
+	$reader->close;
+	return $seen =~ /wk+w/;
+}
+
+$cluster->define('CREATE TABLE big AS SELECT generate_series(1, 100000) AS v');
+feed(q{SELECT pg_create_logical_replication_slot('late', 'test_decoding')});
+SKIP:
+{
+	skip 'PostgreSQL reports no progress within a rewrite', 1
+	  if $cluster->node($leader)->pg_version->major < 16;
+	$cluster->define(
+		join ';',
+		'INSERT INTO item VALUES (500)',
+		('ALTER TABLE big ALTER v TYPE int USING v + 1') x 3,
+		'INSERT INTO item VALUES (501)');
+	ok($cluster->wait_until('an answer', \&answers_between_rows),
+		'a sender answers while it passes over the rewrite of a table');
+}
+feed(q{SELECT pg_replication_slot_advance('late', pg_current_wal_lsn())});
+
+my ($idle, $sender) = idle_consumer(options => '-c wal_sender_timeout=2s');
+kill 'STOP', $sender;
+sleep 3;
+kill 'CONT', $sender;
+ok($idle->await_keepalive(1), 'a sender that was held up asks its consumer before it gives up');
+$idle->close;
+
+# The position is proposed within a second, and waits in the queue of the node worker.
+$cluster->configure([$leader], election_timeout => '60s');
+insert(502);
+($idle) = idle_consumer(options => '-c raft_pg.wait_timeout=0');
+my $position = now();
+my @workers  = processes($leader, 'raft_pg node');
+kill 'STOP', @workers;
+$idle->confirm($position);
+sleep 2;
+1 while $idle->receive(timeout => 0.01);
+$idle->ping;
+ok($idle->await_keepalive(0), "a sender answers while the log does not take its consumer's position");
+kill 'CONT', @workers;
+$cluster->configure([$leader], election_timeout => '4s');
+$idle->close;
+
+# --- a drop that is held up, as at the end of a subscriber's copy of a table ---
+
+$dropper = consumer($first, options => '-c raft_pg.wait_timeout=5s');
+@appliers = processes($leader, 'raft_pg applier');
+kill 'STOP', @appliers;
+is(outcome($dropper, 'DROP_REPLICATION_SLOT late WAIT'),
+	'ok', 'a drop that is committed succeeds, although it is not applied');
+kill 'CONT', @appliers;
+
+# Creates the slot "late", and returns a session whose drop of it waits, and the consumer for which.
+sub waiting_drop
+{
+	my $session = consumer($leader);
+	my $pid     = $session->value('SELECT pg_backend_pid()');
+
+	$session->run('CREATE_REPLICATION_SLOT late LOGICAL test_decoding NOEXPORT_SNAPSHOT');
+	my ($obstacle) = idle_consumer();
+	$session->send_query('DROP_REPLICATION_SLOT late WAIT');
+	$cluster->wait_until(
+		'the drop',
+		sub {
+			$cluster->value($leader,
+				"SELECT raft_barrier() FROM pg_stat_activity WHERE pid = $pid AND wait_event_type = 'Extension'"
+			);
+		});
+	return $session, $obstacle;
+}
+
+$cluster->configure([$leader], drain_timeout => '60s');
+($dropper, $idle) = waiting_drop();
+my $successor = ($cluster->others($leader))[0];
+my $operator  = $cluster->client($leader, dbname => 'postgres');
+$operator->send_query("SELECT raft_transfer_leadership('$successor')");
+sleep 1;
+$idle->close;
+is(RaftDatabases::describe($dropper->answer), 'ok', 'a switchover waits for a drop');
+$operator->answer;
+$cluster->settle;
+$leader = $cluster->leader;
+
+# The followers get the entry of a drop only when their leader hangs, and the next one commits it.
+($dropper, $idle) = waiting_drop();
+my @followers = $cluster->others($leader);
+my @deaf      = map { processes($_, 'raft_pg node') } @followers;
+my $observer  = $cluster->client($leader);
+my $stored_at = 'SELECT durable_index FROM pg_stat_raft';
+my $earlier   = $observer->value($stored_at);
+@workers = processes($leader, 'raft_pg node');
+kill 'STOP', @deaf;
+$idle->close;
+$cluster->wait_until('the entry', sub { $observer->value($stored_at) > $earlier });
+kill 'STOP', @workers;
+kill 'CONT', @deaf;
+$cluster->settle(@followers);
+kill 'CONT', @workers;
+is(RaftDatabases::describe($dropper->answer), 'ok', 'a drop succeeds if the next leader commits it');
+$cluster->settle;
+$leader = $cluster->leader;
+slots_become('', 'these drops leave no slot on any node');
 
 my @many = map { consumer($leader) } 1 .. 8;
 is(scalar @many,                   8,  'relays use up none of max_wal_senders');

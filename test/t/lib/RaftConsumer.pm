@@ -79,6 +79,26 @@ sub confirm
 	return $self->send_message('d', pack('a Q>4 C', 'r', (number($position)) x 3, 0, 0));
 }
 
+# Asks for a keepalive.
+sub ping
+{
+	my ($self) = @_;
+	return $self->send_message('d', pack('a Q>4 C', 'r', (0) x 4, 1));
+}
+
+# Returns true if a keepalive comes, and false if the stream ends or stays silent.  With "must_ask",
+# only one that asks for a reply counts.
+sub await_keepalive
+{
+	my ($self, $must_ask) = @_;
+
+	while (my ($type, $body) = $self->receive)
+	{
+		return 1 if $type eq 'd' && $body =~ /^k/ && ord substr($body, -1) >= $must_ask;
+	}
+	return 0;
+}
+
 # Ends the stream, but not the session.
 sub stop
 {

@@ -371,7 +371,7 @@ my $inserter = $cluster->client($leader);
 my $polling  = $poller->value('SELECT pg_backend_pid()');
 my $watcher  = session();
 my @appliers = processes($leader, 'raft_pg applier');
-my $current = 'SELECT pg_current_wal_flush_lsn()';
+my $current  = 'SELECT pg_current_wal_flush_lsn()';
 
 kill 'STOP', @appliers;
 foreach ([ $advancer, "SELECT pg_replication_slot_advance('exported', ($current))" ],
@@ -449,7 +449,7 @@ SKIP:
 		'INSERT INTO item VALUES (500)',
 		('ALTER TABLE big ALTER v TYPE int USING v + 1') x 3,
 		'INSERT INTO item VALUES (501)');
-	ok($cluster->wait_until('an answer', \&answers_between_rows),
+	ok( $cluster->wait_until('an answer', \&answers_between_rows),
 		'a sender answers while it passes over the rewrite of a table');
 }
 feed(q{SELECT pg_replication_slot_advance('late', pg_current_wal_lsn())});
@@ -472,14 +472,15 @@ $idle->confirm($position);
 sleep 2;
 1 while $idle->receive(timeout => 0.01);
 $idle->ping;
-ok($idle->await_keepalive(0), "a sender answers while the log does not take its consumer's position");
+ok($idle->await_keepalive(0),
+	"a sender answers while the log does not take its consumer's position");
 kill 'CONT', @workers;
 $cluster->configure([$leader], election_timeout => '4s');
 $idle->close;
 
 # --- a drop that is held up, as at the end of a subscriber's copy of a table ---
 
-$dropper = consumer($first, options => '-c raft_pg.wait_timeout=5s');
+$dropper  = consumer($first, options => '-c raft_pg.wait_timeout=5s');
 @appliers = processes($leader, 'raft_pg applier');
 kill 'STOP', @appliers;
 is(outcome($dropper, 'DROP_REPLICATION_SLOT late WAIT'),
@@ -532,7 +533,8 @@ kill 'STOP', @workers;
 kill 'CONT', @deaf;
 $cluster->settle(@followers);
 kill 'CONT', @workers;
-is(RaftDatabases::describe($dropper->answer), 'ok', 'a drop succeeds if the next leader commits it');
+is(RaftDatabases::describe($dropper->answer), 'ok',
+	'a drop succeeds if the next leader commits it');
 $cluster->settle;
 $leader = $cluster->leader;
 slots_become('', 'these drops leave no slot on any node');

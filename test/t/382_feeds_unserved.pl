@@ -153,7 +153,8 @@ SKIP:
 	$consumer->close;
 	$cluster->lead($second);
 	is( $cluster->as_consumer(
-			q{SELECT count(*) FROM pg_logical_slot_get_changes('live', NULL, NULL) WHERE data ~ ':-1$'}),
+			q{SELECT count(*) FROM pg_logical_slot_get_changes('live', NULL, NULL) WHERE data ~ ':-1$'}
+		),
 		1,
 		'the next leader has what that consumer has not confirmed');
 	$cluster->as_consumer(q{SELECT pg_drop_replication_slot('gone')});

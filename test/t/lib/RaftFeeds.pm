@@ -230,11 +230,12 @@ sub copy_again
 # there is none for a copy into the group.
 sub is_copy_stuck
 {
-	my ($self) = @_;
-	my $log = slurp_file($self->{plain}->node('plain')->logfile, $self->{log_offset});
+	my ($self)     = @_;
+	my $log        = slurp_file($self->{plain}->node('plain')->logfile, $self->{log_offset});
 	my $unanswered = qr/server closed the connection|.*\n?.*outcome of \w+ command .*is unknown/;
 
-	return grep { $log =~ /could not start WAL streaming: .* slot $_ does not exist/ }
+	return
+	  grep { $log =~ /could not start WAL streaming: .* slot $_ does not exist/ }
 	  $log =~ /could not drop replication slot ("pg_\w+") on publisher: (?:$unanswered)/g;
 }
 

@@ -287,8 +287,6 @@ note_statement(const RaftUtility *call)
 	}
 	raft_commit_before_statement(statement);
 	raft_streaming_before_statement(statement);
-	if (IsA(statement, TruncateStmt) && raft_keeps_events())
-		raft_events_before_truncate((TruncateStmt *) statement);
 	raft_utility_next(call);
 
 	/* if a REVOKE took privileges that the group needs, grant them again in the same statement */
@@ -503,10 +501,9 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 		raft_builtins_before_drop();
 	}
 	if (access == OAT_TRUNCATE)
-	{
 		raft_check_write(object_id, false);
-		raft_events_add_truncated(object_id);
-	}
+	if ((access == OAT_TRUNCATE || access == OAT_DROP) && class_id == RelationRelationId && sub_id == 0)
+		raft_events_before_emptying(object_id);
 	if (!raft_is_applier() && access == OAT_FUNCTION_EXECUTE && object_id == F_PG_NOTIFY)
 		raft_commit_note_notify();
 	if (access == OAT_FUNCTION_EXECUTE && object_id == F_LO_OPEN)
@@ -692,8 +689,8 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	raft_twophase_hooks = &raft_twophase_callbacks;
 	raft_in_doubt_hooks = &raft_in_doubt_callbacks;
 	raft_feed_hooks = (RaftFeedHooks) {
-		&raft_feed_kind, raft_feed_mark, raft_feed_check_keeper, raft_feed_drop_local_slots,
-		raft_feed_database_has_consumer
+		&raft_feed_kind, &raft_message_kind, raft_feed_mark, raft_feed_check_keeper,
+		raft_feed_drop_local_slots, raft_feed_database_has_consumer
 	};
 	raft_relay_filter_hook = raft_feed_filter_commands;
 	request_memory = request;

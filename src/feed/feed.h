@@ -13,8 +13,9 @@
 #include "access/xact.h"
 #include "replication/apply/kinds.h"
 
-/* The callbacks by which the applier executes RAFT_ENTRY_FEED (entries.c). */
+/* The callbacks by which the applier executes RAFT_ENTRY_FEED (entries.c) and RAFT_ENTRY_MESSAGE. */
 extern const RaftKind raft_feed_kind;
+extern const RaftKind raft_message_kind;
 
 /* The part of a group's shared memory that lists the feeds which this node could not serve. */
 extern const RaftGroupPart raft_unserved_part;
@@ -22,10 +23,10 @@ extern const RaftGroupPart raft_unserved_part;
 /*
  * Writes a marker, which says that the transaction "xid" commits the entries from "first" to
  * "last", unless the database has no slot of a feed.  The caller must be next in the commit order.
- * "is_applied" says that an applier has written its rows, and not a session.
+ * "padding" is the number of entries before "first" whose positions its events may use.
  */
 extern void raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events,
-						   TransactionId xid, bool is_applied);
+						   TransactionId xid, uint32 padding);
 
 /*
  * Starts or wakes the keeper if the database has feeds or their slots, and gives it time to create

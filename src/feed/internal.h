@@ -3,9 +3,11 @@
  * internal.h
  *	  What the files on feeds, the logical slots that belong to the group, have in common.
  *
- * A consumer sees positions in place of LSNs.  They are equal on all nodes:
+ * A consumer sees positions in place of LSNs.  If entry i follows p entries of padding, then
  *
- * 		end of entry i - 1  <  events of entry i  <  commit of entry i  <  end of entry i
+ * 		end of entry i - p - 1  <  events of entry i  <  commit of entry i  <  end of entry i
+ *
+ * Those of events differ between nodes.  The others are the same everywhere.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,6 +17,7 @@
 #include "feed/feed.h"
 #include "nodes/replnodes.h"
 #include "replication/logical.h"
+#include "replication/writeset/row_versions.h"
 #include "server/proposal/propose.h"
 #include "standby/standby.h"
 
@@ -77,7 +80,7 @@ typedef struct RaftMarker
 	Oid			database;
 	TransactionId xid;
 	RaftEventsKind events;
-	bool		is_applied;		/* by an applier, and not by the session that proposed it */
+	uint32		padding;		/* its events may use the positions of so many earlier entries */
 } RaftMarker;
 
 /* The kinds of WAL records that a reader of a feed must tell apart. */
@@ -92,11 +95,15 @@ typedef enum RaftRecordKind
 /* Reads the next record, and returns its kind.  If it is a marker, stores it in *marker. */
 extern RaftRecordKind raft_marker_read(XLogReaderState *wal, RaftMarker *marker);
 
+/*
+ * raft_marker_write_message() writes the data of a RAFT_ENTRY_MESSAGE to the WAL, before its marker.
+ * raft_marker_message() returns those that raft_marker_read() has passed last.
+ */
+extern void raft_marker_write_message(const uint8 *data, Size size);
+extern const StringInfoData *raft_marker_message(void);
+
 /* Returns the end of the last record in this server's WAL, which need not be flushed. */
 extern XLogRecPtr raft_wal_end(void);
-
-/* The XLogReaderRoutine for this server's flushed WAL. */
-extern XLogReaderRoutine raft_local_wal;
 
 /* --- reader.c --- */
 
@@ -160,6 +167,9 @@ extern void raft_plugin_check(const char *name);
  * Returns the context that passes the acquired slot's changes through the plugin to reader->write.
  */
 extern LogicalDecodingContext *raft_plugin_start(RaftFeedReader *reader);
+
+/* Passes the RAFT_ENTRY_MESSAGE of reader->marker, whose commit has just been decoded, to the plugin. */
+extern void raft_plugin_show_message(void);
 
 /* Lets PostgreSQL load our library as an output plugin, until AtEOXact_GUC() with the result. */
 extern int	raft_plugin_allow(void);

@@ -26,56 +26,82 @@
 
 #define PREFIX	RAFT_EXTENSION
 
-XLogReaderRoutine raft_local_wal = {
-	.page_read = read_local_xlog_page,.segment_open = wal_segment_open,
-	.segment_close = wal_segment_close
-};
+/* What followed the marker in the last record of raft_marker_write_message() that we have read. */
+static StringInfo last_message = NULL;
 
 /*
+ * Writes a marker for this database, followed by "size" bytes, unless no slot would read it.
+ *
  * A slot that is created after our check does not need the marker: we have an xid, so
  * DecodingContextFindStartpoint() waits for our commit.
  */
-void
-raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events, TransactionId xid,
-			   bool is_applied)
+static void
+write_marker(RaftMarker marker, const uint8 *data, Size size)
 {
-	RaftMarker	marker;
 	xl_logical_message header;
 
+	raft_assert(TransactionIdIsValid(marker.xid) && marker.first <= marker.last);
 	if (!raft_keeps_events() || raft_local_slots() == NIL)
 		return;
-	memset(&marker, 0, sizeof(marker));
-	marker.first = first;
-	marker.last = last;
 	marker.database = MyDatabaseId;
-	marker.xid = xid;
-	marker.events = events;
-	marker.is_applied = is_applied;
-	raft_assert(TransactionIdIsValid(marker.xid) && first <= last);
-
 	memset(&header, 0, sizeof(header));
 	header.transactional = true;
 	header.prefix_size = sizeof(PREFIX);
-	header.message_size = sizeof(marker);
+	header.message_size = sizeof(marker) + size;
 	XLogBeginInsert();
 	XLogRegisterData((char *) &header, SizeOfLogicalMessage);
 	XLogRegisterData(PREFIX, sizeof(PREFIX));
 	XLogRegisterData((char *) &marker, sizeof(marker));
+	if (size > 0)
+		XLogRegisterData((char *) data, size);
 	(void) XLogInsert(RM_LOGICALMSG_ID, XLOG_LOGICAL_MESSAGE);
 }
 
-/* Sets *marker if the logical message is a marker of this database. */
+void
+raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind events, TransactionId xid,
+			   uint32 padding)
+{
+	write_marker((RaftMarker) {first, last, InvalidOid, xid, events, padding}, NULL, 0);
+}
+
+void
+raft_marker_write_message(const uint8 *data, Size size)
+{
+	write_marker((RaftMarker) {.xid = GetTopTransactionId()}, data, size);
+}
+
+const StringInfoData *
+raft_marker_message(void)
+{
+	raft_assert(last_message != NULL);
+	return last_message;
+}
+
+/* Sets *marker, or else last_message, if the logical message is a marker of this database. */
 static void
 note_message(const xl_logical_message *message, RaftMarker *marker)
 {
+	const char *data = message->message + message->prefix_size;
 	RaftMarker	found;
+	MemoryContext context;
 
-	if (OidIsValid(message->dbId) || message->message_size != sizeof(found) ||
+	if (OidIsValid(message->dbId) || message->message_size < sizeof(found) ||
 		strcmp(message->message, PREFIX) != 0)
 		return;
-	memcpy(&found, message->message + message->prefix_size, sizeof(found));
-	if (found.database == MyDatabaseId)
+	memcpy(&found, data, sizeof(found));
+	if (found.database != MyDatabaseId)
+		return;
+	if (message->message_size == sizeof(found))
+	{
 		*marker = found;
+		return;
+	}
+	context = MemoryContextSwitchTo(TopMemoryContext);
+	if (last_message == NULL)
+		last_message = makeStringInfo();
+	MemoryContextSwitchTo(context);
+	resetStringInfo(last_message);
+	appendBinaryStringInfo(last_message, data + sizeof(found), message->message_size - sizeof(found));
 }
 
 RaftRecordKind

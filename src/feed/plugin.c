@@ -11,7 +11,10 @@
 #include "feed/internal.h"
 
 #include "miscadmin.h"
+#include "raft/wire/confchange.h"
 #include "replication/origin.h"
+#include "replication/snapbuild.h"
+#include "replication/writeset/events.h"
 #include "util/assert.h"
 #include "utils/guc.h"
 #include "utils/varlena.h"
@@ -19,33 +22,43 @@
 /* Older minor releases of PostgreSQL lack this setting, and allow any plugin. */
 #define ALLOWED_PLUGINS		"output_plugin_libraries"
 
-/* How many events of one entry have different positions. */
-#define EVENT_POSITIONS		0x7F00
+StaticAssertDecl(RAFT_EVENTS_PER_ENTRY * RAFT_ID_MODULUS == RAFT_ENTRY_BYTES,
+				 "an entry has a position for each event and member");
 
 extern PGDLLEXPORT void _PG_output_plugin_init(OutputPluginCallbacks *callbacks);
 
 /* A process decodes one slot at a time. */
 static RaftFeedReader *reader;
+static RaftNodeId node_id;
 static OutputPluginCallbacks plugin;	/* the consumer's */
 static ReorderBufferTXN shown;	/* what that gets in place of the current transaction */
-static uint32 n_events;			/* of that transaction, so far */
+static uint64 n_events;			/* of that transaction, so far */
 
 /* --- callbacks --- */
 
 /*
  * Returns the position of the next event, and makes it that of the output.
  *
- * Debezium resumes inside a transaction, after the first event with the position that it has
- * stored.  So the numbers may wrap around, which only causes repeats.  A session's events can
- * differ from an applier's, and therefore never have the same positions.
+ * Debezium resumes inside a transaction, after the event with the position that it has stored, and
+ * otherwise repeats the transaction.  Nodes can differ in the order of events, so the lowest bits say
+ * which node has decoded this one.
+ *
+ * Nobody can reserve positions for the rows that a command will write.  If there are too many, the last
+ * position is used again, which only causes repeats.
  */
 static XLogRecPtr
 next_position(void)
 {
+	uint64		last = RAFT_EVENTS_PER_ENTRY * ((uint64) reader->marker.padding + 1) - 2;
+
 	if (reader->on_event != NULL)
 		reader->on_event();
-	reader->position = raft_position_of(reader->done) + 2 + 2 * (n_events++ % EVENT_POSITIONS) +
-		reader->marker.is_applied;
+	if (++n_events == last + 1)
+		ereport(WARNING,
+				(errmsg("the remaining changes of the transaction that ends at %X/%X have the same position",
+						LSN_FORMAT_ARGS(shown.end_lsn))));
+	reader->position = raft_position_of(reader->done - reader->marker.padding) +
+		RAFT_ID_MODULUS * Min(n_events, last) + node_id % RAFT_ID_MODULUS;
 	return reader->position;
 }
 
@@ -150,13 +163,35 @@ show_truncate(LogicalDecodingContext *context, ReorderBufferTXN *transaction, in
 		plugin.truncate_cb(context, &shown, n_tables, tables, &copy);
 }
 
-/* Passes on a transactional message.  Any other is in no entry, and so has no position. */
+/*
+ * Passes on a message.  For one that is not transactional, we skip the original record, which only one node
+ * has.  Its position is the end of its entry, as PostgreSQL's is the end of its record.
+ */
 static void
 show_message(LogicalDecodingContext *context, ReorderBufferTXN *transaction, XLogRecPtr lsn,
 			 bool is_transactional, const char *prefix, Size size, const char *data)
 {
-	if (is_transactional && plugin.message_cb != NULL)
-		plugin.message_cb(context, &shown, next_position(), true, prefix, size, data);
+	if (is_transactional)
+		lsn = next_position();
+	else if (lsn == raft_position_of(reader->marker.last))
+		reader->position = lsn;
+	else
+		return;
+	if (plugin.message_cb != NULL)
+		plugin.message_cb(context, is_transactional ? &shown : NULL, lsn, is_transactional, prefix, size, data);
+}
+
+/* ReorderBufferQueueMessage() calls show_message() at once, as it does for logicalmsg_decode(). */
+void
+raft_plugin_show_message(void)
+{
+	const StringInfoData *message = raft_marker_message();
+	Size		start = strlen(message->data) + 1;
+
+	ReorderBufferQueueMessage(reader->context->reorder, InvalidTransactionId,
+							  raft_decoding_snapshot(reader->context->snapshot_builder),
+							  raft_position_of(reader->marker.last), false, message->data,
+							  message->len - start, message->data + start);
 }
 
 static void
@@ -227,6 +262,7 @@ raft_plugin_start(RaftFeedReader *new_reader)
 	int			level;
 
 	reader = new_reader;
+	node_id = raft_group_require()->node_id;
 	raft_plugin_check(NameStr(reader->feed.plugin));
 	level = raft_plugin_allow();
 	context = CreateDecodingContext(InvalidXLogRecPtr, reader->options, false, &raft_local_wal,

@@ -117,8 +117,10 @@ raft_reader_next(RaftFeedReader *reader)
 		return RAFT_READ_UNTIL;
 
 	reader->skips = kind >= RAFT_WAL_LOCAL_COMMIT &&
-		!(is_new && marker->events != RAFT_EVENTS_NONE);
+		!(is_new && marker->events >= RAFT_EVENTS_AS_LOGGED);
 	LogicalDecodingProcessRecord(reader->context, wal);
+	if (is_new && marker->events == RAFT_EVENTS_MESSAGE && reader->write != NULL)
+		raft_plugin_show_message();
 	if (is_new)
 		reader->done = marker->last;
 	if (kind == RAFT_WAL_RUNNING_XACTS)

@@ -36,12 +36,12 @@ COMMENT ON FUNCTION raft.xact_status(xid8) IS 'replaces pg_xact_status()';
 CREATE FUNCTION raft.emit_text(transactional boolean, prefix text, message text, flush boolean)
     RETURNS pg_lsn AS 'MODULE_PATHNAME', 'raft_sql_emit_message' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.emit_text(boolean, text, text, boolean)
-    IS 'replaces pg_logical_emit_message(), so that all nodes get a transactional message';
+    IS 'replaces pg_logical_emit_message(), so that all nodes get the message';
 
 CREATE FUNCTION raft.emit_bytea(transactional boolean, prefix text, message bytea, flush boolean)
     RETURNS pg_lsn AS 'MODULE_PATHNAME', 'raft_sql_emit_message' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.emit_bytea(boolean, text, bytea, boolean)
-    IS 'replaces pg_logical_emit_message(), so that all nodes get a transactional message';
+    IS 'replaces pg_logical_emit_message(), so that all nodes get the message';
 
 CREATE FUNCTION raft.published_tables(VARIADIC pubname text[], OUT pubid oid, OUT relid oid,
                                       OUT attrs int2vector, OUT qual pg_node_tree)

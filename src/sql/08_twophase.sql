@@ -6,6 +6,7 @@ CREATE TABLE raft.in_doubt (
     prepared timestamptz NOT NULL,
     owner    text NOT NULL,
     flags    integer NOT NULL,
+    padding  integer NOT NULL,
     locks    bytea NOT NULL,
     changes  bytea NOT NULL,
     PRIMARY KEY (gid, part)
@@ -18,6 +19,7 @@ COMMENT ON COLUMN raft.in_doubt.part IS 'a large transaction has several rows, n
 COMMENT ON COLUMN raft.in_doubt.prepared IS 'when the leader appended it to the log';
 COMMENT ON COLUMN raft.in_doubt.owner IS 'key of the role that prepared it';
 COMMENT ON COLUMN raft.in_doubt.flags IS 'bits that describe it; 1 means that it has DDL';
+COMMENT ON COLUMN raft.in_doubt.padding IS 'how many entries of padding its commit needs, in part 0';
 COMMENT ON COLUMN raft.in_doubt.locks IS 'its heavyweight locks, in part 0';
 COMMENT ON COLUMN raft.in_doubt.changes IS 'its changes, encoded as in an entry of the log';
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.in_doubt

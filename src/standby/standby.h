@@ -12,14 +12,17 @@
 
 #include "access/xlogdefs.h"
 
+/* Each entry counts as so many bytes. */
+#define RAFT_ENTRY_BYTES	(64 * 1024)
+
 /*
  * Returns the position at which the entry with this index ends.  Positions begin at 2^50, a
- * petabyte, so that a server's own LSN is not mistaken for one.  Each entry counts as 64 kB.
+ * petabyte, so that a server's own LSN is not mistaken for one.
  */
 static inline XLogRecPtr
 raft_position_of(RaftIndex index)
 {
-	return (UINT64CONST(1) << 50) + ((index + 1) << 16);
+	return (UINT64CONST(1) << 50) + (index + 1) * RAFT_ENTRY_BYTES;
 }
 
 /* In logical decoding, an entry's commit record seems to begin this many bytes before its end. */
@@ -30,7 +33,7 @@ static inline RaftIndex
 raft_index_at(XLogRecPtr position)
 {
 	return position < raft_position_of(0) ? 0 :
-		(position - raft_position_of(0) + RAFT_COMMIT_BYTES - 1) >> 16;
+		(position - raft_position_of(0) + RAFT_COMMIT_BYTES - 1) / RAFT_ENTRY_BYTES;
 }
 
 /* Returns the position of the last entry that this node knows to be committed. */

@@ -16,6 +16,7 @@
 
 #include "libpq/pqformat.h"
 #include "replication/order/pressure.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/sequences.h"
 #include "server/log/reader.h"
 #include "server/tables/role_keys.h"
@@ -87,9 +88,9 @@ applies_at_once(const RaftSegment *segment)
 		 !raft_sequence_is_transactional(segment->data, segment->size));
 }
 
-/* Returns the next part of a transaction's changes as a bytea.  Sets *locks if it passes them. */
+/* Returns the next part of a transaction's changes as a bytea.  Completes "head", the row of part 0. */
 static Datum
-collect_part(RaftBatchRun *run, RaftSegments *segments, Datum *locks)
+collect_part(RaftBatchRun *run, RaftSegments *segments, RaftInDoubt *head)
 {
 	StringInfoData part;
 	RaftSegment segment;
@@ -97,10 +98,12 @@ collect_part(RaftBatchRun *run, RaftSegments *segments, Datum *locks)
 	pq_begintypsend(&part);
 	while (part.len < RAFT_SEGMENT_BYTES && raft_segments_next(run, segments, &segment))
 	{
+		if (segment.type == RAFT_SEGMENT_PADDING)
+			head->padding = raft_events_decode_padding(&segment);
 		if (applies_at_once(&segment))
 			raft_counter_apply(run, segments->entry, &segment);
 		else if (segment.type == RAFT_SEGMENT_LOCKS)
-			*locks = PointerGetDatum(cstring_to_text_with_len(segment.data, segment.size));
+			head->locks = PointerGetDatum(cstring_to_text_with_len(segment.data, segment.size));
 		else
 			raft_segment_append(&part, segment.type, segment.data, segment.size);
 	}
@@ -118,11 +121,11 @@ store(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first)
 	head.owner = string_at(first, 1 + strlen(head.gid) + 1);
 	head.prepared = raft_log_timestamp(rest->entry->wall_clock);
 	row = head;
-	head.changes = collect_part(run, rest, &head.locks);
+	head.changes = collect_part(run, rest, &head);
 	for (bool continues = raft_in_doubt_continues(&head); continues;)
 	{
 		row.part++;
-		row.changes = collect_part(run, rest, &head.locks);
+		row.changes = collect_part(run, rest, &head);
 		raft_in_doubt_insert(&row);
 		continues = raft_in_doubt_continues(&row);
 		pfree(DatumGetPointer(row.changes));

@@ -29,6 +29,7 @@ enum
 	COLUMN_PREPARED,
 	COLUMN_OWNER,
 	COLUMN_FLAGS,
+	COLUMN_PADDING,
 	COLUMN_LOCKS,
 	COLUMN_CHANGES,
 	N_COLUMNS
@@ -40,7 +41,8 @@ raft_in_doubt_insert(const RaftInDoubt *row)
 	Relation	table = raft_table_open(&raft_in_doubt_table, RowExclusiveLock);
 	Datum		values[N_COLUMNS] = {
 		CStringGetTextDatum(row->gid), Int32GetDatum(row->part), TimestampTzGetDatum(row->prepared),
-		CStringGetTextDatum(row->owner), Int32GetDatum(row->flags), row->locks, row->changes
+		CStringGetTextDatum(row->owner), Int32GetDatum(row->flags), Int32GetDatum(row->padding),
+		row->locks, row->changes
 	};
 	bool		nulls[N_COLUMNS] = {false};
 
@@ -69,6 +71,7 @@ read_row(Relation table, HeapTuple tuple)
 	row->prepared = DatumGetTimestampTz(values[COLUMN_PREPARED]);
 	row->owner = TextDatumGetCString(values[COLUMN_OWNER]);
 	row->flags = DatumGetInt32(values[COLUMN_FLAGS]);
+	row->padding = DatumGetInt32(values[COLUMN_PADDING]);
 	row->locks = values[COLUMN_LOCKS];
 	row->changes = values[COLUMN_CHANGES];
 	if ((tuple->t_data->t_infomask & HEAP_XMAX_INVALID) == 0 && TransactionIdIsInProgress(xmax))

@@ -268,7 +268,7 @@ raft_twophase_prepare(const char *gid)
 	locks = encode(gid);
 	committer = raft_fence_committer(group);
 	committer.kind = RAFT_PENDING_PREPARE;
-	(void) raft_commit_propose(group, &committer, &raft_chunks_stream()->data, false);
+	(void) raft_commit_propose(group, &committer, &raft_chunks_stream()->data, 0, false);
 	become_holder(gid, locks);
 }
 

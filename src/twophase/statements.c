@@ -169,14 +169,14 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 	raft_twophase_encode_decision(entry, row->gid, resolution);
 	(void) raft_sequences_encode(entry, NIL, NIL, false, has_ddl);	/* only for its lock */
 	raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
-	index = raft_commit_propose(group, &committer, entry, has_ddl);
+	index = raft_commit_propose(group, &committer, entry, commits ? row->padding : 0, has_ddl);
 	if (committer.kind == RAFT_PENDING_DECISION)
 	{
 		if (raft_in_doubt_find(row->gid) != NULL)
 			ereport(ERROR, (errmsg("the group has skipped the entry of %s", name_of(noted))));
 		return;
 	}
-	raft_feed_hooks.mark(index, index, RAFT_EVENTS_AS_LOGGED, row->holder, !row->is_original);
+	raft_feed_hooks.mark(index, index, RAFT_EVENTS_AS_LOGGED, row->holder, row->padding);
 	FinishPreparedTransaction(row->gid, true);
 	raft_assert(TransactionIdDidCommit(row->holder));	/* the xid that the log has */
 	raft_injection_point("holder_committed");

@@ -400,6 +400,13 @@ typedef int RaftInsertOptions;
 #define raft_log_message(prefix, data, size)	LogLogicalMessage(prefix, data, size, true)
 #endif
 
+/* Returns the historic snapshot of a snapshot builder.  PostgreSQL 15 has an unused argument. */
+#if PG_VERSION_NUM >= 160000
+#define raft_decoding_snapshot(builder)	SnapBuildGetOrBuildSnapshot(builder)
+#else
+#define raft_decoding_snapshot(builder)	SnapBuildGetOrBuildSnapshot(builder, InvalidTransactionId)
+#endif
+
 /* Returns true if the current transaction has given an existing relation a new file. */
 #if PG_VERSION_NUM >= 160000
 #define raft_has_new_file(relation) \

@@ -166,6 +166,7 @@ encode_own_records(RaftNode *node, const RaftEvent *event, const RaftWrite *writ
 		entry.wall_clock = wall_clock;
 		note_entry(node, write->first + i, &entry);
 		raft_node_note_appended(node, write->first + i, &entry);
+		node->n_padding = entry.kind == RAFT_ENTRY_PADDING ? node->n_padding + 1 : 0;
 		append_record(&node->records, write->first + i, &entry);
 		set_session_xid(node, 0, &entry);
 	}
@@ -311,7 +312,7 @@ execute_send(RaftNode *node, const RaftMessage *message)
 
 /*
  * Returns true if a session waits for the entries of this proposal event.  Returns false for
- * entries that the node worker has proposed itself: configurations and RAFT_ENTRY_RELEASE.
+ * entries that the node worker has proposed itself: configurations, releases and padding.
  */
 static bool
 has_proposer(const RaftEvent *event)
@@ -378,9 +379,9 @@ execute_refused(RaftNode *node, const RaftEvent *event, const RaftAction *action
 	if (event->type != RAFT_EVENT_PROPOSE)
 		return;					/* nobody to tell; a refused leadership transfer will be requested
 								 * again */
-	if (event->u.propose.entries[0].kind == RAFT_ENTRY_RELEASE)
-		return;					/* no session waits; raft_node_release_chunks() will propose it
-								 * again */
+	if (event->u.propose.entries[0].kind == RAFT_ENTRY_RELEASE ||
+		event->u.propose.entries[0].kind == RAFT_ENTRY_PADDING)
+		return;					/* no session waits, and we will propose it again */
 	if (!has_proposer(event))
 	{
 		/* This is not expected: the worker checks the conditions before it proposes one. */

@@ -167,6 +167,7 @@ typedef struct RaftNode
 
 	/* on the leader: index of the oldest chunk that all logs must still keep; 0 = none */
 	RaftIndex	oldest_chunk;
+	uint32		n_padding;		/* on the leader: the log ends with so many RAFT_ENTRY_PADDING */
 	RaftIndex	visible;		/* the applier's progress, as reported to the core */
 	RaftIndex	durable_applied;
 	RaftPace	pace;

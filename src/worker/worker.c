@@ -241,8 +241,8 @@ refuse_outdated(RaftNode *node, int n)
 }
 
 /*
- * Refuses those of the n proposals in node->taken that do not fit into the log.  Moves the
- * remaining proposals to the front, and returns their number.
+ * Refuses those of the n proposals in node->taken that do not fit into the log with their padding.  Moves
+ * the remaining proposals to the front, and returns their number.
  */
 static int
 refuse_what_does_not_fit(RaftNode *node, int n)
@@ -261,7 +261,7 @@ refuse_what_does_not_fit(RaftNode *node, int n)
 			kind = taken->kind;
 			room = raft_node_proposal_room(node, kind);
 		}
-		if (needed + RAFT_RECORD_HEADER + taken->size > room)
+		if (needed + RAFT_RECORD_HEADER + taken->size > room || taken->padding > node->n_padding)
 			raft_node_refuse(node, taken->kind, &taken->origin, RAFT_OUTCOME_LOG_FULL, 0);
 		else
 		{
@@ -330,6 +330,31 @@ put_prepares_first(RaftTaken *taken, int n)
 		taken[i] = taken[n_first];
 		taken[n_first++] = entry;
 	}
+}
+
+/*
+ * Appends the padding that the next proposal still lacks, as far as there is room.  Returns true if that
+ * proposal must stay in the queue, because a later iteration has to append more.
+ */
+static bool
+append_padding(RaftNode *node)
+{
+	uint32		wanted = raft_proposals_peek_padding(node->group);
+	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE,.u.propose.entries = node->proposed};
+	uint64		n;
+
+	if (wanted <= node->n_padding || node->role != RAFT_LEADER)
+		return false;
+	n = Min(raft_node_proposal_room(node, RAFT_ENTRY_PADDING), RAFT_ITERATION_BYTES) / RAFT_RECORD_HEADER;
+	n = Min(n, wanted - node->n_padding);
+	for (uint64 left = n; left > 0; left -= event.u.propose.n_entries)
+	{
+		event.u.propose.n_entries = Min(left, RAFT_ITERATION_PROPOSALS);
+		for (uint32 i = 0; i < event.u.propose.n_entries; i++)
+			raft_node_make_entry(node, &(RaftTaken) {.kind = RAFT_ENTRY_PADDING}, &node->proposed[i]);
+		raft_node_step(node, &event);
+	}
+	return n > 0 && wanted > node->n_padding;
 }
 
 /* Takes a batch of proposals from the queue, and forwards, refuses or appends each of them. */
@@ -450,7 +475,7 @@ node_iteration(RaftNode *node)
 	raft_node_watch_repair(node);
 	raft_node_name_logs(node);
 	raft_node_hand_over(node);
-	if (has_proposals(node))
+	if (has_proposals(node) && !append_padding(node))
 		propose(node);
 	raft_node_release_chunks(node);
 	raft_node_read(node);

@@ -198,9 +198,22 @@ sub logical_decoding
 		'BEGIN',
 		change(),
 		q{SELECT pg_logical_emit_message(true, 'p', 'text') IS NULL},
+		q{SELECT pg_logical_emit_message(false, 'p', 'at once') IS NULL},
 		'TRUNCATE t',
 		'COMMIT',
 		'DROP PUBLICATION p1');
+}
+
+# A transaction with more events than an entry has positions.
+sub many_events
+{
+	my $rows = pick(3000, 3000, 36000);
+
+	return (
+		'BEGIN',
+		"INSERT INTO t SELECT -i, 0 FROM generate_series(1, $rows) i",
+		'UPDATE t SET c1 = c1 + 1',
+		'COMMIT', '-- transfer 1');
 }
 
 # Sessions commit at the same time, which forms commit groups.
@@ -214,10 +227,10 @@ sub concurrent_commits
 }
 
 my @scenarios = (
-	\&lagging_followers,     \&many_tables,  \&many_schemas,      \&many_roles,
-	\&reindex_beside_others, \&unbuilt_keys, \&no_key,            \&streamed_migration,
-	\&large_objects,         \&long_values,  \&cycling_sequences, \&transaction_ids,
-	\&logical_decoding,      \&index_workers);
+	\&lagging_followers,     \&many_tables,   \&many_schemas,      \&many_roles,
+	\&reindex_beside_others, \&unbuilt_keys,  \&no_key,            \&streamed_migration,
+	\&large_objects,         \&long_values,   \&cycling_sequences, \&transaction_ids,
+	\&logical_decoding,      \&index_workers, \&many_events);
 
 # Option: seed.
 sub script

@@ -19,6 +19,7 @@ use strict;
 use warnings;
 
 use Checks;
+use RaftEvents;
 use Thresholds;
 
 my $identifier = qr/(?:"[^"]*")++|\w++/;
@@ -49,7 +50,7 @@ sub try_seed
 sub new
 {
 	my ($class, $servers) = @_;
-	my $self = bless { servers => $servers, steps => [], reads => 0 }, $class;
+	my $self = bless { servers => $servers, steps => [], reads => 0, begun => {} }, $class;
 
 	foreach my $name ('plain', $servers->leader)
 	{
@@ -89,6 +90,55 @@ sub term
 	my ($self) = @_;
 	return $self->{servers}->admin($self->{servers}->leader)
 	  ->value('SELECT term FROM raft_state()');
+}
+
+# Calls pg_logical_slot_peek_changes() or pg_logical_slot_get_changes(), with a limit of rows.  Returns the
+# transactions, each as the position of its end and its events, as RaftEvents takes them.
+sub transactions
+{
+	my ($self, $name, $verb, $limit) = @_;
+	my (@transactions, @events);
+
+	foreach my $row (
+		$self->ask(
+			$name,
+			"SELECT lsn - '0/0', data FROM pg_logical_slot_${verb}_changes('fuzzer', NULL, $limit, 'include-xids', 'off')"
+		))
+	{
+		push @events, $row if $row->[1] !~ /^(BEGIN|COMMIT)$/;
+		push @transactions, [ $row->[0], splice @events ]
+		  if @events && $row->[1] =~ /^(COMMIT$|message: transactional: 0)/;
+	}
+	return @transactions;
+}
+
+# Lets a consumer read the first half of each transaction on the present leader.
+sub stop_within_transactions
+{
+	my ($self) = @_;
+
+	foreach ($self->transactions($self->{servers}->leader, peek => 'NULL'))
+	{
+		my ($end, @events) = @$_;
+
+		$self->{begun}{$end} = [ @events[ 0 .. $#events / 2 ] ];
+	}
+	return;
+}
+
+# Returns the events of a transaction of the group's slot, as a consumer has them that has stopped within
+# it.  A warehouse would keep outdated rows unless positions grow, also from there to the same events here.
+sub resume
+{
+	my ($self, $end, @events) = @_;
+	my @had     = @{ delete $self->{begun}{$end} // [] };
+	my $differs = grep { $_ > $#events || $had[$_][1] ne $events[$_][1] } 0 .. $#had;
+	my $fault   = RaftEvents::disorder(@events)
+	  || !$differs && RaftEvents::disorder(@had, @events[ @had .. $#events ]);
+
+	Checks::found(slots => 'positions do not grow', $fault)      if $fault;
+	$Trial::counts{'transactions that a consumer has resumed'}++ if @had;
+	return RaftEvents::resume(\@had, \@events);
 }
 
 # Notes the positions at which a step ends, and the tables and the term at both of its ends.
@@ -156,24 +206,18 @@ sub parse
 sub consume
 {
 	my ($self, $side, $name, @steps) = @_;
-	my @events;
 
-	foreach my $row (
-		map {
-			$self->ask($name,
-				"SELECT lsn - '0/0', data FROM pg_logical_slot_get_changes('fuzzer', NULL, $_, 'include-xids', 'off')"
-			)
-		} 20,
-		'NULL')
+	foreach (map { $self->transactions($name, get => $_) } 20, 'NULL')
 	{
-		my ($position, $line) = @$row;
+		my ($position, @rows) = @$_;
+		my @events =
+		  map { parse($_->[1]) } $side eq 'group' ? $self->resume($position, @rows) : @rows
+		  or next;
 
-		push @events, parse($line) if $line !~ /^(BEGIN|COMMIT)$/;
-		next if $line ne 'COMMIT' || !@events;
 		shift @steps while @steps && $steps[0]{end}{$side} < $position;
 		Checks::found(slots => "a transaction ends beyond the current position on $name")
 		  if !@steps;
-		push @{ $steps[0]{$side} }, [ splice @events ];
+		push @{ $steps[0]{$side} }, \@events;
 	}
 	return;
 }

@@ -153,6 +153,15 @@ sub read_slots
 	return $self->{slots} && $self->{slots}->compare($self->{only_group});
 }
 
+# Before a change of leader, lets the slot's consumer stop within transactions.
+sub stop_consumer
+{
+	my ($self) = @_;
+
+	return if !$self->{slots} || $self->{event} || Prepared::blocks_readers($self);
+	return $self->{slots}->stop_within_transactions;
+}
+
 # --- the client ---
 
 # The two clients of a session: of the plain server, and of the leader.
@@ -588,7 +597,8 @@ sub run
 		  if $self->in_transaction && $line =~ /^-- crash ([012])$/;
 		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
 		$self->compare if $line eq '-- compare';
-		$self->{slots} //= Slots->new($self->{servers})    if $line eq '-- slots';
+		$self->stop_consumer                            if $line =~ /^-- (transfer [12]|crash 0)$/;
+		$self->{slots} //= Slots->new($self->{servers}) if $line eq '-- slots';
 		$self->{servers}->set_small_entries($1 eq 'small') if $line =~ /^-- (small|usual) entries$/;
 		$self->on_followers($1)                            if $line =~ /^-- followers: (.*)/;
 		$self->race($1)           if $line =~ /^-- race(?:, crash ([012]))?$/;

@@ -52,6 +52,7 @@ is(finding(\&Grammar::random_script, transactions => 50, events => [ 'crash 0', 
 	'', 'a slot delivers a random script with migrations, through a crash and a repair');
 cmp_ok($Trial::counts{'events of an earlier leader'},
 	'>', 1000, 'the fuzzer has compared events from before a change of leader');
+ok($Trial::counts{'transactions that a consumer has resumed'}, 'also after a stop within them');
 ok($Trial::counts{'decided by a later leader'}, 'and a transaction that was prepared before one');
 like(
 	finding(planted('plain')),

@@ -248,11 +248,12 @@ $writer->run(
 	'RESET raft_pg.local_writes',
 	'TRUNCATE item');
 my $events =
-  'message: transactional: 1 prefix: outbox, sz: 4 content:paid table public.item: TRUNCATE: (no-flags)';
+	'message: transactional: 0 prefix: p, sz: 5 content:loose '
+  . 'message: transactional: 1 prefix: outbox, sz: 4 content:paid table public.item: TRUNCATE: (no-flags)';
 my $before = insert(101 .. 200);
 is( ids($consumer->read_until($before)),
 	"$events @{[101 .. 200]}",
-	'a stream has TRUNCATE and transactional messages, but no local writes');
+	'a stream has TRUNCATE and messages, but no local writes');
 my $stored = $consumer->{positions}[-151];
 
 # --- a failover ---

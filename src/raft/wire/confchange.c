@@ -122,6 +122,20 @@ is_same(const RaftMemberInfo *a, const RaftMemberInfo *b)
 		memcmp(a->conninfo, b->conninfo, a->conninfo_size) == 0;
 }
 
+/* Returns an id that was never used, and differs from those of the members modulo RAFT_ID_MODULUS. */
+static RaftNodeId
+assign_id(RaftMembers *members)
+{
+	uint32_t	used = 0;
+
+	for (uint32_t i = 0; i < members->n; i++)
+		used |= 1U << members->item[i].id % RAFT_ID_MODULUS;
+	do
+		members->highest_id++;
+	while ((used >> members->highest_id % RAFT_ID_MODULUS & 1) != 0);
+	return members->highest_id;
+}
+
 RaftConfChange
 raft_confchange_begin(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n_wanted,
 					  RaftMembers *next)
@@ -152,7 +166,7 @@ raft_confchange_begin(const RaftMembers *active, const RaftMemberInfo *wanted, u
 		if (next->n == RAFT_MAX_MEMBERS)
 			return RAFT_CONFCHANGE_TOO_MANY;
 		next->item[next->n] = wanted[i];
-		next->item[next->n].id = ++next->highest_id;
+		next->item[next->n].id = assign_id(next);
 		next->item[next->n].flags = kind_for_now(wanted[i].flags & RAFT_MEMBER_WITNESS, &wanted[i]);
 		next->n++;
 		changes = true;

@@ -23,6 +23,12 @@
 
 #include "raft/wire/config.h"
 
+/*
+ * The ids of a configuration's members differ modulo this number.  So four bits of a position are enough
+ * to say which member has decoded an event (feed/plugin.c).
+ */
+#define RAFT_ID_MODULUS		(RAFT_MAX_MEMBERS + 1)
+
 /* The members of a configuration.  Names and connection strings point into the decoded bytes. */
 typedef struct RaftMembers
 {

@@ -32,9 +32,11 @@ typedef enum RaftHostEntryKind
 	RAFT_ENTRY_RELEASE = 14,	/* the logs need not keep older chunks any longer */
 	RAFT_ENTRY_PREPARE = 15,	/* changes of shared objects by a transaction of another group */
 	RAFT_ENTRY_FINISH = 16,		/* commits or discards these changes */
-	RAFT_ENTRY_FEED = 17		/* creates, advances or drops a logical slot of the group */
+	RAFT_ENTRY_FEED = 17,		/* creates, advances or drops a logical slot of the group */
+	RAFT_ENTRY_PADDING = 18,	/* has no effect; the next transaction's events use its positions */
+	RAFT_ENTRY_MESSAGE = 19		/* a message for logical decoding that is not transactional */
 } RaftHostEntryKind;
-#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_FEED /* highest known to this version */
+#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_MESSAGE	/* highest known to this version */
 
 static inline bool
 raft_is_transaction(uint8_t kind)

@@ -207,7 +207,7 @@ is_forward(const RaftMessage *message)
 
 		if (entry->term != message->term || entry->kind < RAFT_ENTRY_HOST ||
 			raft_is_transaction(entry->kind) || entry->kind == RAFT_ENTRY_CHUNK ||
-			entry->kind == RAFT_ENTRY_RELEASE ||
+			entry->kind == RAFT_ENTRY_RELEASE || entry->kind == RAFT_ENTRY_PADDING ||
 			entry->origin.node != message->from || entry->origin.serial == 0 ||
 			entry->origin.serial > MAX_NUMBER)
 			return false;

@@ -230,7 +230,7 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	if (n == 1 && !raft_is_command(last))
 		events = run->events;
 	raft_feed_hooks.mark(run->batch->first, run->applied.index, events, GetTopTransactionId(),
-						 true);
+						 n == 1 ? run->padding : 0);
 }
 
 /*

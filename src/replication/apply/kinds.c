@@ -131,6 +131,7 @@ static const RaftKind kinds[] = {
 	{RAFT_ENTRY_GROUPED, raft_skip_prepare, raft_transaction_execute, NULL},
 	{RAFT_ENTRY_CHUNK, NULL, raft_chunks_track, NULL},
 	{RAFT_ENTRY_RELEASE, NULL, raft_chunks_track, NULL},
+	{RAFT_ENTRY_PADDING, NULL, NULL, NULL},
 	{RAFT_ENTRY_SKIP, NULL, raft_skip_execute, NULL},
 	{RAFT_ENTRY_ADD_TABLE, NULL, execute_add_table, NULL},
 	{RAFT_ENTRY_REMOVE_TABLE, NULL, execute_remove_table, NULL},
@@ -150,5 +151,7 @@ raft_kind_find(uint8 kind)
 		if (kinds[i].kind == kind &&
 			!(kind == RAFT_ENTRY_SET_APPLY && raft_injected("set_apply_unknown")))
 			return &kinds[i];
+	if (kind == RAFT_ENTRY_MESSAGE)
+		return raft_feed_hooks.message_kind;
 	return kind == RAFT_ENTRY_FEED ? raft_feed_hooks.kind : &unknown;
 }

@@ -17,6 +17,7 @@
 typedef enum RaftEventsKind
 {
 	RAFT_EVENTS_NONE,			/* the entries concern only raft_pg itself */
+	RAFT_EVENTS_MESSAGE,		/* the entry is a RAFT_ENTRY_MESSAGE */
 	RAFT_EVENTS_AS_LOGGED,
 	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which this one lacks */
 } RaftEventsKind;
@@ -36,6 +37,7 @@ typedef struct RaftBatchRun
 	bool		has_defined;	/* has an entry had DDL, including changes of roles? Then the
 								 * applier commits at the end of that entry's commit group */
 	RaftEventsKind events;		/* what the last transaction's entry means to a consumer */
+	uint32		padding;		/* from its RAFT_SEGMENT_PADDING */
 	uint64		next_xid;		/* highest next xid that these entries report from a leader, not
 								 * counting this node's current term as leader; passed to
 								 * raft_xids_follow(); 0 = none */
@@ -76,8 +78,9 @@ extern const RaftKind *raft_kind_find(uint8 kind);
 typedef struct RaftFeedHooks
 {
 	const RaftKind *kind;
+	const RaftKind *message_kind;
 	void		(*mark) (RaftIndex first, RaftIndex last, RaftEventsKind events, TransactionId xid,
-						 bool is_applied);
+						 uint32 padding);
 	void		(*check_keeper) (RaftGroup *group);
 	void		(*drop_local_slots) (void);
 	bool		(*database_has_consumer) (Oid database);

@@ -172,6 +172,9 @@ raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index)
 			case RAFT_SEGMENT_ORIGIN:
 				run->events = RAFT_EVENTS_WITH_ORIGIN;
 				break;
+			case RAFT_SEGMENT_PADDING:
+				run->padding = raft_events_decode_padding(&segment);
+				break;
 			case RAFT_SEGMENT_MAINTENANCE:
 				raft_tasks_apply(segment.data, segment.size);
 				break;

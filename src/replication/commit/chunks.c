@@ -155,7 +155,7 @@ propose(const Sender *sender)
 	RaftProposalResult result;
 
 	if (!raft_proposals_put_waiting(sender->group, RAFT_ENTRY_CHUNK, sender->data.data,
-									sender->data.len, RAFT_WAIT_PLACED))
+									sender->data.len, RAFT_WAIT_PLACED, 0))
 		raft_refuse_transaction("The node worker of this server is not running.");
 	PG_TRY();
 	{

@@ -382,10 +382,10 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 /*
  * Queues the transaction's entry for the node worker, waiting for room in the queue if necessary.
  * Raises an ERROR if that worker is not running. Once the entry is queued, all errors get SQLSTATE
- * 08007 (outcome unknown).
+ * 08007 (outcome unknown).  "padding" is as for raft_proposals_put_waiting().
  */
 static void
-propose(RaftGroup *group, const StringInfoData *entry)
+propose(RaftGroup *group, const StringInfoData *entry, uint32 padding)
 {
 	static bool registered = false;
 
@@ -394,7 +394,7 @@ propose(RaftGroup *group, const StringInfoData *entry)
 	/* Without its request id, other groups would take a committed transaction for aborted. */
 	raft_assert(raft_prepared_request_id() == NULL || entry->data[0] == RAFT_SEGMENT_REQUEST);
 	if (!raft_proposals_put_waiting(group, RAFT_ENTRY_TRANSACTION, entry->data, entry->len,
-									RAFT_WAIT_APPLIED))
+									RAFT_WAIT_APPLIED, padding))
 		refuse("The node worker of this server is not running.");
 	entry_state = ENTRY_QUEUED;
 	if (!registered)
@@ -432,14 +432,14 @@ begin_committing(RaftGroup *group, const RaftApplied *applied)
 
 RaftIndex
 raft_commit_propose(RaftGroup *group, const RaftCommitter *committer, const StringInfoData *entry,
-					bool has_ddl)
+					uint32 padding, bool has_ddl)
 {
 	RaftApplied applied;
 
 	run_final_checks();
 	begin_pending_commit(group, committer, entry->len, has_ddl);
 	raft_injection_point("commit_pending");
-	propose(group, entry);
+	propose(group, entry, padding);
 	await_commit_order(group, &applied);
 	raft_injection_point("commit_is_next");
 	begin_committing(group, &applied);
@@ -529,14 +529,14 @@ before_commit(void)
 	begin_pending_commit(group, &committer, (Size) size, raft_changes_definitions());
 	raft_position_log_xid(raft_writeset_exist());
 	raft_injection_point("commit_pending");
-	propose(group, &entry->data);
+	propose(group, &entry->data, raft_events_padding());
 	await_commit_order(group, &applied);
 	raft_update_lock(altered_tables);
 	raft_injection_point("commit_is_next");
 	begin_committing(group, &applied);
 	store_bookkeeping(&applied);
 	raft_feed_hooks.mark(committed_index, committed_index, RAFT_EVENTS_AS_LOGGED,
-						 (TransactionId) committer.transaction, false);
+						 (TransactionId) committer.transaction, raft_events_padding());
 }
 
 /* --- after the commit or abort --- */

@@ -40,13 +40,14 @@ extern void raft_commit_before_statement(const Node *statement);
  * Does steps 1 to 4 of a commit for a statement of two-phase commit, whose kind "committer" gives.
  * Call it just before raft_commit_xact_event() gets XACT_EVENT_PRE_COMMIT or
  * XACT_EVENT_PRE_PREPARE, with a commit lock.  "has_ddl" keeps the entry out of commit groups.
+ * "padding" is as for raft_proposals_put_waiting().
  *
  * Returns the index of the entry, or of a later one in its commit group.  From then until the
  * transaction ends, interrupts are held, and any error is FATAL 08007, by a callback that stays on
  * top of error_context_stack.  An ERROR means that the entry will never take effect.
  */
 extern RaftIndex raft_commit_propose(RaftGroup *group, const RaftCommitter *committer,
-									 const StringInfoData *entry, bool has_ddl);
+									 const StringInfoData *entry, uint32 padding, bool has_ddl);
 
 /* --- encode.c --- */
 

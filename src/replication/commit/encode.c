@@ -41,6 +41,8 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 	raft_catalog_encode_rows(stream, catalogs);
 	raft_writeset_encode(stream);
 	raft_large_objects_encode(stream);
+	if (raft_keeps_events())
+		raft_events_encode_padding(&stream->data, raft_chunks_size() == 0);
 	if (raft_chunks_size() > 0 || raft_sequence_use_exists() || raft_catalog_needs_entry())
 	{
 		group = raft_group_require_data("COMMIT");
@@ -67,5 +69,6 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 bool
 raft_commit_has_changes(void)
 {
-	return raft_writeset_exist() || raft_catalog_needs_entry() || raft_changes_definitions();
+	return raft_writeset_exist() || raft_catalog_needs_entry() || raft_changes_definitions() ||
+		raft_events_were_dropped();
 }

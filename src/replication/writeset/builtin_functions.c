@@ -4,10 +4,9 @@
  *	  Replaces built-in functions, for transaction ids, for logical decoding and for a standby's state.
  *
  * The replacements of pg_current_xact_id() and its relatives add an offset to xids, so that the
- * ids that users see do not go back after a failover (xids.h).  That of pg_logical_emit_message()
- * adds a transactional message to the write set (events.c), and that of
+ * ids that users see do not go back after a failover (xids.h).  That of
  * pg_get_publication_tables() hides the extension's tables.  Those of pg_is_in_recovery() and the
- * like are in src/standby, and those for replication slots in src/feed.
+ * like are in src/standby, and those for replication slots and messages in src/feed.
  *
  * No hook sees the call of a built-in function, but
  * simplify_function() lets a function's planner support function replace the call, in queries and
@@ -51,7 +50,6 @@ RAFT_SQL_FUNCTION(raft_sql_current_xact_id);
 RAFT_SQL_FUNCTION(raft_sql_current_xact_id_if_assigned);
 RAFT_SQL_FUNCTION(raft_sql_current_snapshot);
 RAFT_SQL_FUNCTION(raft_sql_xact_status);
-RAFT_SQL_FUNCTION(raft_sql_emit_message);
 RAFT_SQL_FUNCTION(raft_sql_published_tables);
 
 /* Why a function is replaced, and when.  The values can be combined. */
@@ -420,22 +418,6 @@ raft_builtin_original(FunctionCallInfo fcinfo)
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 			 errmsg("function \"%s.%s\" is for another version of PostgreSQL", RAFT_SCHEMA, name)));
 	return NULL;
-}
-
-/*
- * Replaces pg_logical_emit_message(), and calls the original.  If the message is transactional,
- * wal_level is "logical" and the session's writes are replicated, also adds the message to the
- * write set, so that other nodes write it to their WAL.
- */
-Datum
-raft_sql_emit_message(PG_FUNCTION_ARGS)
-{
-	Datum		position = raft_builtin_original(fcinfo) (fcinfo);
-
-	if (PG_GETARG_BOOL(0) && raft_keeps_events() && raft_is_replicating_session() &&
-		raft_replicates_database())
-		raft_events_add_message(PG_GETARG_TEXT_PP(1), PG_GETARG_BYTEA_PP(2));
-	return position;
 }
 
 /*

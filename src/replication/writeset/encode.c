@@ -493,6 +493,8 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 		raft_assert(operation == RAFT_ROW_INSERTED || !source->has_insertions);
 		raft_assert(operation != RAFT_ROW_SUCCESSOR || source->layout->has_successors);
 	}
+	else if (operation != RAFT_ROW_COPIED && operation != RAFT_ROW_REPLACED)
+		raft_events_count_sent();
 	source->has_insertions |= operation == RAFT_ROW_INSERTED;
 	if (!source->layout->has_unique_key && raft_has_checksum(operation))
 		count_search(source);

@@ -31,10 +31,13 @@
 #include "replication/writeset/identity.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/replicated_tables.h"
+#include "replication/writeset/row_versions.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
+#include "server/tables/node.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
+#include "util/pg_private.h"
 #include "util/table_storage.h"
 #include "util/threshold.h"
 #include "utils/snapmgr.h"
@@ -60,7 +63,12 @@ static struct
 	int64		n;				/* number of events */
 	int64		n_sent;			/* number of leading events that have been collected */
 	int64		allocated;		/* capacity of the array */
-	RaftLogicalRecord *truncate;	/* the record of the TRUNCATE that began last, or NULL */
+	List	   *truncates;		/* the RaftLogicalRecord of each TRUNCATE */
+	int64		n_dropped;		/* rows written in tables that were then truncated or dropped */
+	int64		n_appended;		/* events; unlike "n", this outlasts raft_events_collect() */
+	int64		n_records;		/* those of them that are a RaftLogicalRecord */
+	int64		n_encoded;		/* calls of raft_events_count_sent() */
+	uint32		padding;
 	bool		is_registered;	/* forget() is registered for this transaction */
 }			state;
 
@@ -73,18 +81,22 @@ forget(void *arg)
 	memset(&state, 0, sizeof(state));
 }
 
-/*
- * Allocates zeroed memory in TopTransactionContext, and makes sure that "state", which will point
- * to it, is cleared when that context is reset.
- */
-static void *
-allocate(Size size)
+/* Makes sure that "state" is cleared at the end of the transaction.  Call this before changing it. */
+static void
+use_state(void)
 {
 	static MemoryContextCallback callback = {.func = forget};
 
 	if (!state.is_registered)
 		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
 	state.is_registered = true;
+}
+
+/* Allocates zeroed memory in TopTransactionContext, to which "state" can point. */
+static void *
+allocate(Size size)
+{
+	use_state();
 	return MemoryContextAllocZero(TopTransactionContext, size);
 }
 
@@ -103,61 +115,126 @@ append(RaftTableWrites *writes, RaftLogicalRecord *record)
 		state.events = state.events == NULL ? allocate(size) : repalloc_huge(state.events, size);
 		state.allocated = allocated;
 	}
+	state.n_appended++;
+	state.n_records += record != NULL;
 	state.events[state.n] =
 		(RaftRowEvent) {.xid = GetCurrentTransactionId(),.writes = writes,.record = record};
 	return &state.events[state.n++];
 }
 
-void
-raft_events_before_truncate(const TruncateStmt *statement)
+/* Returns the rows that the transaction has written in a relation, if logical decoding shows them. */
+static int64
+count_decoded_rows(Oid oid)
 {
-	state.truncate = allocate(sizeof(RaftLogicalRecord));
-	state.truncate->begun_in = GetCurrentSubTransactionId();
-	state.truncate->flags = (statement->behavior == DROP_CASCADE ? XLH_TRUNCATE_CASCADE : 0) |
-		(statement->restart_seqs ? XLH_TRUNCATE_RESTART_SEQS : 0);
+	int64		rows = oid < FirstNormalObjectId ? 0 : raft_write_counts(oid).rows;
+	Relation	table = rows == 0 ? NULL : RelationIdGetRelation(oid);
+
+	if (table == NULL)
+		return 0;
+	if (!RelationIsLogicallyLogged(table) || OidIsValid(table->rd_rel->relrewrite) ||
+		table->rd_rel->relkind == RELKIND_TOASTVALUE)
+		rows = 0;
+	RelationClose(table);
+	return rows;
 }
 
-/* Adds a table to the record of a TRUNCATE, unless the record has it already. */
-static void
-add_table(RaftLogicalRecord *record, Oid table)
+void
+raft_events_before_emptying(Oid relation)
 {
-	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+	int64		rows = raft_keeps_events() && raft_is_replicating_session() ? count_decoded_rows(relation) : 0;
 
-	record->tables = list_append_unique_oid(record->tables, table);
-	MemoryContextSwitchTo(context);
+	if (rows == 0 || !raft_replicates_database() || !raft_is_replicated(relation))
+		return;
+	use_state();
+	state.n_dropped += rows;
+}
+
+bool
+raft_events_were_dropped(void)
+{
+	return state.n_dropped > 0;
+}
+
+/* Returns the data of the current WAL record if it says that this transaction has truncated the table. */
+static const xl_heap_truncate *
+as_truncate_of(XLogReaderState *wal, Oid table)
+{
+	const xl_heap_truncate *truncate = (const xl_heap_truncate *) XLogRecGetData(wal);
+
+	if (XLogRecGetRmid(wal) != RM_HEAP_ID || (XLogRecGetInfo(wal) & XLOG_HEAP_OPMASK) != XLOG_HEAP_TRUNCATE ||
+		!TransactionIdIsCurrentTransactionId(XLogRecGetXid(wal)))
+		return NULL;
+	for (uint32 i = 0; i < truncate->nrelids; i++)
+	{
+		if (truncate->relids[i] == table)
+			return truncate;
+	}
+	return NULL;
 }
 
 /*
- * Adds a table to the RaftLogicalRecord of the latest TRUNCATE, if there is one and none of its
- * capture triggers has run yet.  The object access hook calls this for OAT_TRUNCATE, also for
- * partitioned tables, which have no capture triggers to report them.
+ * Appends an event for the TRUNCATE that has just emptied this table, unless another of its tables has
+ * done that.  Logical decoding must report them together: a subscriber could not truncate a table without
+ * those that reference it.
+ *
+ * ExecuteTruncateGuts() writes a WAL record with all tables and options just before it calls triggers, so
+ * we read the WAL backwards.  No hook would tell us about a subscription's TRUNCATE, and partitioned
+ * tables have no capture triggers.
  */
-void
-raft_events_add_truncated(Oid table)
+static void
+append_truncate(XLogReaderState *wal, Oid table)
 {
-	if (state.truncate != NULL && state.truncate->end == 0)
-		add_table(state.truncate, table);
+	const xl_heap_truncate *truncate = NULL;
+	RaftLogicalRecord *record;
+	MemoryContext context;
+	char	   *error = NULL;
+
+	XLogFlush(XactLastRecEnd);
+	for (XLogRecPtr lsn = ProcLastRecPtr; truncate == NULL; lsn = XLogRecGetPrev(wal))
+	{
+		CHECK_FOR_INTERRUPTS();
+		XLogBeginRead(wal, lsn);
+		if (XLogReadRecord(wal, &error) == NULL)
+			elog(ERROR, "could not find the WAL record of a TRUNCATE: %s", error != NULL ? error : "no record");
+		truncate = as_truncate_of(wal, table);
+	}
+	foreach_ptr(const RaftLogicalRecord, earlier, state.truncates)
+	{
+		if (earlier->lsn == wal->ReadRecPtr)
+			return;
+	}
+	record = allocate(sizeof(RaftLogicalRecord));
+	record->lsn = wal->ReadRecPtr;
+	record->flags = truncate->flags;
+	context = MemoryContextSwitchTo(TopTransactionContext);
+	for (uint32 i = 0; i < truncate->nrelids; i++)
+		record->tables = lappend_oid(record->tables, truncate->relids[i]);
+	state.truncates = lappend(state.truncates, record);
+	MemoryContextSwitchTo(context);
+	(void) append(NULL, record);
 }
 
 /*
  * Records that TRUNCATE has emptied a table.  The table's earlier events no longer count, since
  * their TIDs may be reused.
- *
- * The triggers of all tables of one TRUNCATE run in succession, and share one RaftLogicalRecord,
- * so that logical decoding reports the tables together: a subscriber could not truncate a table
- * without those that reference it.  If no statement has begun a record, as in a subscription's
- * worker, we begin one here.
  */
 static void
 record_truncate(Relation table, RaftTableWrites *writes)
 {
-	if (state.truncate == NULL || state.truncate->begun_in != GetCurrentSubTransactionId() ||
-		(state.truncate->end != 0 && (state.truncate->end != state.n || state.n_sent == state.n)))
-		raft_events_before_truncate(&(TruncateStmt) {.behavior = DROP_RESTRICT});
-	if (state.truncate->end == 0)
-		(void) append(NULL, state.truncate);
-	add_table(state.truncate, RelationGetRelid(table));
-	state.truncate->end = state.n + 1;
+	XLogReaderState *wal = XLogReaderAllocate(wal_segment_size, NULL, &raft_local_wal, NULL);
+
+	raft_assert(RelationIsLogicallyLogged(table));
+	if (wal == NULL)
+		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
+	PG_TRY();
+	{
+		append_truncate(wal, RelationGetRelid(table));
+	}
+	PG_FINALLY();
+	{
+		XLogReaderFree(wal);	/* also closes the open WAL segment */
+	}
+	PG_END_TRY();
 	writes->first_event = state.n;
 	writes->identity_used_by = InvalidTransactionId;
 	writes->since = GetCurrentCommandId(false);
@@ -399,6 +476,7 @@ raft_logical_record_encode(const RaftLogicalRecord *record, StringInfo out)
 {
 	int			begin = raft_segment_begin(out, RAFT_SEGMENT_LOGICAL);
 
+	raft_events_count_sent();
 	pq_sendint8(out, record->prefix != NULL ? IS_MESSAGE : record->flags);
 	if (record->prefix != NULL)
 	{
@@ -411,6 +489,56 @@ raft_logical_record_encode(const RaftLogicalRecord *record, StringInfo out)
 			pq_sendint32(out, table);
 	}
 	raft_segment_end(out, begin);
+}
+
+/* --- positions for the events --- */
+
+void
+raft_events_count_sent(void)
+{
+	use_state();
+	state.n_encoded++;
+}
+
+/*
+ * Other nodes decode at most one event for each row and record that was sent.  This node also decodes the
+ * rows that were not sent.  Some are in no event, so we also ask PostgreSQL's statistics.  Those forget
+ * rows at a subscription's TRUNCATE, which calls no hook.
+ */
+void
+raft_events_encode_padding(StringInfo out, bool is_empty)
+{
+	int64		n_rows = 0;
+	int64		most;
+	int			begin;
+
+	foreach_oid(table, raft_written_relations())
+		n_rows += count_decoded_rows(table);
+	if (!raft_writeset_exist() && state.n_encoded == 0)
+		n_rows = 0;				/* they are local writes */
+	n_rows += state.n_dropped;
+	use_state();
+	most = Max(state.n_encoded, Max(state.n_appended, n_rows + state.n_records));
+	state.padding = (most + 2) / raft_threshold(RAFT_EVENTS_PER_ENTRY);
+	if (!raft_crosses(RAFT_EVENTS_PER_ENTRY, state.padding > 0) && (!is_empty || n_rows == 0))
+		return;
+	begin = raft_segment_begin(out, RAFT_SEGMENT_PADDING);
+	pq_sendint32(out, state.padding);
+	raft_segment_end(out, begin);
+}
+
+uint32
+raft_events_padding(void)
+{
+	return state.padding;
+}
+
+uint32
+raft_events_decode_padding(const RaftSegment *segment)
+{
+	StringInfoData in = {.data = unconstify(char *, segment->data),.len = (int) segment->size};
+
+	return pq_getmsgint(&in, sizeof(uint32));
 }
 
 /* --- on other nodes --- */

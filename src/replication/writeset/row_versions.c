@@ -33,6 +33,11 @@
 #include "util/threshold.h"
 #include "utils/rel.h"
 
+XLogReaderRoutine raft_local_wal = {
+	.page_read = read_local_xlog_page,.segment_open = wal_segment_open,
+	.segment_close = wal_segment_close
+};
+
 /*
  * WAL can be read only after it is flushed.  When we choose between reading the WAL and reading a
  * relation's pages, a flush counts as much as reading this many bytes.
@@ -189,11 +194,7 @@ read_ranges(XLogReaderState *reader, const List *ranges, Relation table, List **
 static bool
 find_blocks(const List *ranges, Relation table, List **blocks)
 {
-	XLogReaderState *reader = XLogReaderAllocate(wal_segment_size, NULL,
-												 XL_ROUTINE(.page_read = read_local_xlog_page,
-															.segment_open = wal_segment_open,
-															.segment_close = wal_segment_close),
-												 NULL);
+	XLogReaderState *reader = XLogReaderAllocate(wal_segment_size, NULL, &raft_local_wal, NULL);
 	volatile bool found = false;
 
 	if (reader == NULL)

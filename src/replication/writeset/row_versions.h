@@ -10,8 +10,12 @@
 
 #include "raft_pg.h"
 
+#include "access/xlogreader.h"
 #include "access/htup.h"
 #include "utils/relcache.h"
+
+/* The XLogReaderRoutine for this server's flushed WAL. */
+extern XLogReaderRoutine raft_local_wal;
 
 /*
  * Records the current WAL position, unless the server is in recovery.  raft_versions_find() and

@@ -53,6 +53,9 @@ typedef enum RaftSegmentType
 	 */
 	RAFT_SEGMENT_ORIGIN = 'O',
 
+	/* With wal_level = logical: the number of RAFT_ENTRY_PADDING before its commit (events.h). */
+	RAFT_SEGMENT_PADDING = 'N',
+
 	/* What the transaction has vacuumed, analyzed or reindexed (apply/tasks.h). */
 	RAFT_SEGMENT_MAINTENANCE = 'T',
 
@@ -90,7 +93,7 @@ typedef enum RaftSegmentType
 #define raft_segment_leaves_tables(type) \
 	((type) == RAFT_SEGMENT_SEQUENCE || (type) == RAFT_SEGMENT_REQUEST || \
 	 (type) == RAFT_SEGMENT_NEXT_XID || (type) == RAFT_SEGMENT_LOGICAL || \
-	 (type) == RAFT_SEGMENT_ORIGIN)
+	 (type) == RAFT_SEGMENT_ORIGIN || (type) == RAFT_SEGMENT_PADDING)
 
 /* Returns true if an entry that begins with such a segment is a step of two-phase commit. */
 #define raft_segment_is_two_phase(type) \

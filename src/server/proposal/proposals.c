@@ -24,6 +24,7 @@ typedef struct Command
 	uint32		slot;
 	uint16		kind;
 	uint16		mode;			/* RaftWaitMode */
+	uint32		padding;		/* see raft_proposals_put_waiting() */
 	uint8		data[FLEXIBLE_ARRAY_MEMBER];
 } Command;
 
@@ -56,9 +57,9 @@ raft_proposals_shmem_init(void *memory)
 
 /* --- backends --- */
 
-RaftPut
-raft_proposals_put_to(RaftGroup *group, Oid database, uint8 kind, const char *data, Size size,
-					  RaftWaitMode mode, uint64 serial)
+/* Queues a command with this header.  Otherwise as raft_proposals_put_to(). */
+static RaftPut
+put(RaftGroup *group, Oid database, const Command *header, const char *data, Size size)
 {
 	RaftPut		result = RAFT_PUT_QUEUED;
 	Command    *command;
@@ -76,15 +77,22 @@ raft_proposals_put_to(RaftGroup *group, Oid database, uint8 kind, const char *da
 		result = RAFT_PUT_NO_ROOM;
 	else
 	{
-		command->serial = serial != 0 ? serial : raft_slot_enter(group->slots, mode);
+		memcpy(command, header, COMMAND_HEADER);
+		if (command->serial == 0)
+			command->serial = raft_slot_enter(group->slots, command->mode);
 		command->slot = (uint32) raft_my_backend_slot();
-		command->kind = (uint16) kind;
-		command->mode = (uint16) mode;
 		memcpy(command->data, data, size);
 		raft_queue_publish(group->queue);
 	}
 	LWLockRelease(group->proposal_lock);
 	return result;
+}
+
+RaftPut
+raft_proposals_put_to(RaftGroup *group, Oid database, uint8 kind, const char *data, Size size,
+					  RaftWaitMode mode, uint64 serial)
+{
+	return put(group, database, &(Command) {.serial = serial,.kind = kind,.mode = mode}, data, size);
 }
 
 bool
@@ -97,13 +105,14 @@ raft_proposals_await_room(RaftGroup *group, Size size, RaftTime deadline)
 
 bool
 raft_proposals_put_waiting(RaftGroup *group, uint8 kind, const char *data, Size size,
-						   RaftWaitMode mode)
+						   RaftWaitMode mode, uint32 padding)
 {
-	RaftPut		put;
+	Command		header = {.kind = kind,.mode = mode,.padding = padding};
+	RaftPut		result;
 
-	while ((put = raft_proposals_put(group, kind, data, size, mode, 0)) == RAFT_PUT_NO_ROOM)
+	while ((result = put(group, MyDatabaseId, &header, data, size)) == RAFT_PUT_NO_ROOM)
 		(void) raft_proposals_await_room(group, size, 0);
-	return put == RAFT_PUT_QUEUED;
+	return result == RAFT_PUT_QUEUED;
 }
 
 /* --- node worker --- */
@@ -149,12 +158,21 @@ raft_proposals_peek(RaftGroup *group, Size *size)
 	return command == NULL ? 0 : (uint8) command->kind;
 }
 
+uint32
+raft_proposals_peek_padding(RaftGroup *group)
+{
+	const Command *command = raft_queue_next(group->queue, &(Size) {0});
+
+	return command == NULL ? 0 : command->padding;
+}
+
 int
 raft_proposals_take(RaftGroup *group, RaftTaken *taken, int max, Size max_bytes)
 {
 	const Command *command;
 	Size		item_size;
 	Size		bytes = 0;
+	bool		is_first = true;
 	int			n = 0;
 
 	raft_injection_point("take");
@@ -164,8 +182,11 @@ raft_proposals_take(RaftGroup *group, RaftTaken *taken, int max, Size max_bytes)
 		Size		size = item_size - COMMAND_HEADER;
 
 		if (n > 0 && (bytes + size > max_bytes || command->kind == RAFT_ENTRY_CONFIG ||
-					  taken[0].kind == RAFT_ENTRY_CONFIG))
+					  taken[0].kind == RAFT_ENTRY_CONFIG || taken[0].padding > 0))
 			break;
+		if (!is_first && command->padding > 0)
+			break;
+		is_first = false;
 
 		taken[n].forwarded = 0;
 		if (command->serial == RAFT_SERIAL_OF_NOBODY ||
@@ -176,6 +197,7 @@ raft_proposals_take(RaftGroup *group, RaftTaken *taken, int max, Size max_bytes)
 			taken[n].origin.serial = command->serial;
 			taken[n].kind = (uint8) command->kind;
 			taken[n].may_forward = (command->mode & RAFT_WAIT_FORWARDED) != 0;
+			taken[n].padding = command->padding;
 			taken[n].size = (uint32) size;
 			taken[n].data = command->data;
 			bytes += size;

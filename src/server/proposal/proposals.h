@@ -47,10 +47,11 @@ extern RaftPut raft_proposals_put_to(RaftGroup *group, Oid database, uint8 kind,
 
 /*
  * Queues a command like raft_proposals_put() with serial 0, but waits without a time limit if the
- * queue is full.  Returns false if the node worker is not running.
+ * queue is full.  Returns false if the node worker is not running.  In the log, at least "padding"
+ * entries of kind RAFT_ENTRY_PADDING will directly precede the command's.
  */
 extern bool raft_proposals_put_waiting(RaftGroup *group, uint8 kind, const char *data, Size size,
-									   RaftWaitMode mode);
+									   RaftWaitMode mode, uint32 padding);
 
 /*
  * Wakes the node worker, and waits until the proposal queue may have room for a command of this
@@ -75,6 +76,9 @@ extern bool raft_proposals_queued(RaftGroup *group);
 /* Returns the entry kind of the next queued command, or 0 if none, and sets *size to its size. */
 extern uint8 raft_proposals_peek(RaftGroup *group, Size *size);
 
+/* Returns the padding that the next queued command needs, or 0 if there is no command. */
+extern uint32 raft_proposals_peek_padding(RaftGroup *group);
+
 /* A command taken from the queue; data is valid until raft_proposals_done(). */
 typedef struct RaftTaken
 {
@@ -91,6 +95,7 @@ typedef struct RaftTaken
 	RaftTerm	forwarded;
 	bool		may_forward;
 	uint8		kind;
+	uint32		padding;		/* see raft_proposals_put_waiting() */
 	uint32		size;
 	const uint8 *data;
 } RaftTaken;
@@ -98,7 +103,8 @@ typedef struct RaftTaken
 /*
  * Takes up to "max" commands from the queue into "taken", and returns their number.  Together they
  * have at most max_bytes, unless the first one alone is larger.  A configuration entry is taken
- * alone.  Commands that their backends have withdrawn are skipped.
+ * alone.  So is one that needs padding, and only if it was the next one.  Commands that their backends
+ * have withdrawn are skipped.
  */
 extern int	raft_proposals_take(RaftGroup *group, RaftTaken *taken, int max, Size max_bytes);
 

@@ -201,6 +201,7 @@ const RaftTable raft_in_doubt_table = {"in_doubt", RAFT_DELETE_NOBODY, COLUMNS(
 	{"prepared", TIMESTAMPTZOID, RAFT_NOT_NULL},
 	{"owner", TEXTOID, RAFT_NOT_NULL},
 	{"flags", INT4OID, RAFT_NOT_NULL},
+	{"padding", INT4OID, RAFT_NOT_NULL},
 	{"locks", BYTEAOID, RAFT_NOT_NULL},
 	{"changes", BYTEAOID, RAFT_NOT_NULL}
 )};

@@ -21,7 +21,8 @@ server, to which the group subscribes.  Both schemas go from the group to three 
 
   mirror   a subscription of the plain server, which knows all members
   stream   a consumer that connects to any server, stores each transaction together with its
-           position, and confirms only some of them
+           position, and confirms only some of them.  It also stops within transactions, resumes
+           as Debezium does, and feeds a warehouse: see RaftEvents
   late     a consumer that reads in SQL, and only when the script says so
 
 Each transaction adds to a table without a key, so that a gap and a repeat both leave a trace.  The
@@ -38,6 +39,7 @@ use parent 'RaftLoad';
 use List::Util qw(head);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftEvents;
 use Test::More;
 use Time::HiRes qw(sleep);
 
@@ -65,6 +67,7 @@ sub create_schema
 		CREATE TABLE $schema.bulk (id int, note text);
 		CREATE TABLE $schema.tally (id int, amount int);
 		ALTER TABLE $schema.stock REPLICA IDENTITY FULL;
+		ALTER TABLE $schema.bulk REPLICA IDENTITY FULL;
 		ALTER TABLE $schema.tally REPLICA IDENTITY FULL;";
 }
 
@@ -115,10 +118,10 @@ sub new
 		plain   => $plain,
 		inflow  => \@inflow,
 		tables  => \@tables,
-		map { $_ => "$directory/$_" } qw(stop stream late) }, $class;
+		map { $_ => "$directory/$_" } qw(stop stream late begun warehouse) }, $class;
 	my $schemas = create_schema('own') . create_schema('inflow');
 
-	append_to_file($self->{$_}, '') foreach qw(stream late);
+	append_to_file($self->{$_}, '') foreach qw(stream late begun warehouse);
 	$plain->start_servers;
 	$plain->execute('plain', $_)
 	  foreach 'CREATE DATABASE mirror',
@@ -259,19 +262,23 @@ sub await_copies
 # --- clients ---
 
 # Returns a writer's next transaction.  A few are large enough to reach the followers before they
-# commit, and others commit meanwhile.
+# commit, and others commit meanwhile.  One has three events for each of $wave rows.
 sub transaction
 {
-	my ($schema, $serial) = @_;
+	my ($schema, $serial, $wave) = @_;
 	my $id   = int rand 20;
 	my $some = 'id % 100 = ' . int rand 100;
 	my $book = "INSERT INTO $schema.ledger (note) VALUES ('$$-$serial')";
 
 	return join '; ', 'BEGIN', $book,
 	  "INSERT INTO $schema.stock VALUES ($id, 0) ON CONFLICT (id) DO UPDATE SET amount = stock.amount + 1",
-	  rand() < 0.2 ? "DELETE FROM $schema.stock WHERE id = 19 - $id" : (),
-	  rand() < 0.8
-	  ? "UPDATE $schema.tally SET amount = amount + 1 WHERE $some"
+	  $wave && $serial == 25
+	  ? "INSERT INTO $schema.stock SELECT -i, 0 FROM generate_series(1, $wave) i ON CONFLICT DO NOTHING;
+		UPDATE $schema.stock SET amount = amount + 1; DELETE FROM $schema.stock WHERE id < -500"
+	  : (),
+	  $serial % 60 == 40 ? "DELETE FROM $schema.bulk WHERE id % 3 > 0" : (),
+	  rand() < 0.2       ? "DELETE FROM $schema.stock WHERE id = 19 - $id" : (),
+	  rand() < 0.8       ? "UPDATE $schema.tally SET amount = amount + 1 WHERE $some"
 	  : "WITH gone AS (DELETE FROM $schema.tally WHERE $some RETURNING *) INSERT INTO $schema.tally TABLE gone",
 	  rand() < 0.2      ? "SAVEPOINT s; $book; ROLLBACK TO s" : (),
 	  $serial % 60 == 1 ? "TRUNCATE $schema.bulk"             : (),
@@ -297,6 +304,7 @@ sub write_schema
 {
 	my ($self, $schema) = @_;
 	my ($session, $serial);
+	my $wave = $schema eq 'own' && ($ENV{RAFT_LONG} && $self->{starts} % 4 == 1 ? 25000 : 2000);
 
 	@$self{qw(suits timeout)} = ('SELECT raft_is_leader()', 3);
 	while ($self->goes_on)
@@ -306,7 +314,8 @@ sub write_schema
 		  ? $self->connect_to($self->any_server, $schema)
 		  : $self->session('publisher');
 		$session = undef
-		  if $session && RaftClient::code_of($session->query(transaction($schema, ++$serial)));
+		  if $session
+		  && RaftClient::code_of($session->query(transaction($schema, ++$serial, $wave)));
 		sleep($ENV{RAFT_LONG} ? 0.04 : 0.1);
 	}
 	return;
@@ -328,6 +337,32 @@ sub stored_position
 	return slurp_file($self->{$slot}) =~ /.*^at (\d+)$/ms ? $1 : 0;
 }
 
+# These append events to a file of the consumer, and return all that it has, as RaftEvents takes them.
+sub keep
+{
+	my ($self, $file, @events) = @_;
+	return append_to_file($self->{$file}, join '', map { "@$_\n" } @events);
+}
+
+sub kept
+{
+	my ($self, $file) = @_;
+	return map { [ split / /, $_, 2 ] } $self->stored($file);
+}
+
+# Takes the events of the slot "stream" up to a COMMIT, or up to the end of a connection.
+sub take
+{
+	my ($self, @events) = @_;
+	my @had = $self->kept('begun');
+
+	$self->keep(warehouse => grep { $_->[1] =~ /^table \w+\.stock:/ } @events);
+	@events = RaftEvents::resume(\@had, \@events);
+	truncate $self->{begun}, 0;
+	return $self->keep(begun => @events) if $events[-1][1] !~ /^COMMIT/;
+	return $self->store(stream => $events[-1][0], map { $_->[1] } @events);
+}
+
 # Reads the slot "stream" in one connection, for as long as the function returns true for the stored
 # position.  Like pgjdbc, it also takes the position of a keepalive between two transactions.
 sub stream
@@ -339,26 +374,27 @@ sub stream
 	  ->client($name, user => 'feed', replication => 'database', ordinary => 1, timeout => 10)
 	  or return;
 	my $confirm = sub { $session->send_message('d', pack 'a Q>4 C', 'r', ($position) x 3, 0, @_) };
-	my ($is_streaming, @events);
+	my ($is_streaming, $error, @events);
 
 	$session->send_query('START_REPLICATION SLOT stream LOGICAL ' . lsn($position));
 	while ($session->{socket} && $wants_more->($position))
 	{
 		my ($type, $body) = $session->receive(timeout => 0.3);
 
-		$confirm->(1)                              if !$type && $is_streaming;
-		next                                       if !$type;
-		return RaftClient::parse_error($body)->{M} if $type eq 'E';
+		$confirm->(1) if !$type && $is_streaming;
+		next          if !$type;
 		$is_streaming = 1, next if $type eq 'W';
-		return if $type ne 'd';
+		$error        = RaftClient::parse_error($body)->{M} if $type eq 'E';
+		last if $type ne 'd';
 
 		my ($kind, $at) = unpack 'a Q>', $body;
-		push @events, substr $body, 25 if $kind eq 'w';
-		$self->store('stream', $position = $at, splice @events)
-		  if @events ? $events[-1] =~ /^COMMIT/ : $at > $position;
+		push @events, [ $at, substr $body, 25 ] if $kind eq 'w';
+		$self->store(stream => $position = $at) if !@events && $at > $position;
+		$position = $at, $self->take(splice @events) if @events && $events[-1][1] =~ /^COMMIT/;
 		$confirm->(0) if $kind eq 'k' && $body =~ /\x01\z/ || rand() < 0.01;
 	}
-	return;
+	$self->take(@events) if @events;
+	return $error;
 }
 
 # Main loop of the consumer.  Now and then it goes away by itself, perhaps within a transaction.
@@ -368,7 +404,8 @@ sub consume
 
 	while ($self->goes_on)
 	{
-		my $error = $self->stream($self->any_server, sub { $self->goes_on && rand() > 0.0003 });
+		my $left  = rand(rand() < 0.3 ? 200000 : 5000);
+		my $error = $self->stream($self->any_server, sub { $self->goes_on && $left-- > 0 });
 
 		append_to_file($errors, "$error\n") if $error;
 		sleep 0.2;
@@ -383,6 +420,7 @@ sub start
 	my ($self) = @_;
 
 	unlink $self->{stop};
+	$self->{starts}++;
 	$self->ask(leader => 'ALTER SUBSCRIPTION inflow SET (disable_on_error = on)');
 	@$self{qw(parent files sessions)} = ($$, [], {});
 	foreach my $schema (qw(own inflow))
@@ -469,6 +507,16 @@ sub consumer_difference
 	return difference($self->rows('leader', $self->{tables}), $self->replay(@lines));
 }
 
+# Compares the tables "stock" with the events that have the highest positions.
+sub warehouse_difference
+{
+	my ($self) = @_;
+	my @lines =
+	  map { s/UPDATE:.*new-tuple:/INSERT:/r } RaftEvents::warehouse($self->kept('warehouse'));
+
+	return difference($self->rows('leader', [qw(own.stock inflow.stock)]), $self->replay(@lines));
+}
+
 # Compares the "leader" or the "mirror" with what it subscribes to.
 sub subscriber_difference
 {
@@ -538,7 +586,8 @@ sub check
 	  && is($self->subscriber_difference('mirror'), '', 'a subscriber has the rows of the group')
 	  && ok($self->await_confirmations, 'the slots advance to the end of the log')
 	  && is($self->consumer_difference($self->stored('stream')),
-		'', 'a consumer that stores its position gets each change once');
+		'', 'a consumer that stores its position gets each change once')
+	  && is($self->warehouse_difference, '', "the event with a key's highest position is its last");
 }
 
 # Reads the slot "late" to its end, and returns how that consumer's rows differ from the group's.  It

@@ -213,6 +213,27 @@ change_any_to_any(Sim *sim)
 	}
 }
 
+/* However often a member is replaced, its id differs from the others' modulo RAFT_ID_MODULUS. */
+static void
+ids_keep_apart(Sim *sim)
+{
+	RaftMembers members = {.n = 2,.highest_id = 3,.item = {info(1, V), info(3, V)}};
+	RaftMemberInfo wanted[] = {info(1, V), info(3, V), info(0, V)};
+
+	for (int i = 0; i < 3 * RAFT_ID_MODULUS; i++)
+	{
+		RaftMembers next;
+		RaftNodeId	id;
+
+		sim_check(sim, raft_confchange_begin(&members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED,
+				  "the request is refused");
+		id = next.item[2].id;
+		sim_check(sim, id > members.highest_id && id % RAFT_ID_MODULUS != 1 && id % RAFT_ID_MODULUS != 3,
+				  "a new member gets id %u", id);
+		members.highest_id = next.highest_id;
+	}
+}
+
 /*
  * A new member votes only when it has caught up.  While the group waits for it, another
  * change can be requested.
@@ -589,6 +610,7 @@ change_removed_may_have_to_lead(Sim *sim)
 
 const SimTest confchange_tests[] = {
 	{"change_any_to_any", "unit", 0, 0, change_any_to_any},
+	{"ids_keep_apart", "unit", 0, 1, ids_keep_apart},
 	{"change_waits", "unit", 0, 1, change_waits},
 	{"change_refused", "unit", 0, 1, change_refused},
 	{"change_full", "unit", 0, 1, change_full},

@@ -1,0 +1,176 @@
+# A slot of the group delivers what a plain server's would, and a position names one event: in a
+# transaction of any size, and on every node.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftConsumer;
+use RaftDatabases;
+use RaftEvents;
+use Test::More;
+
+my $cluster = RaftDatabases->new(
+	settings => {
+		wal_level                   => 'logical',
+		max_wal_senders             => 10,
+		max_prepared_transactions   => 2,
+		'raft_pg.replication_roles' => 'feed',
+		'raft_pg.election_timeout'  => '4s' });
+my $plain = RaftCluster->new(
+	nodes    => ['plain'],
+	presets  => {},
+	settings => { shared_preload_libraries => '', wal_level => 'logical', max_wal_senders => 10 });
+my $leader = $cluster->start;
+my ($first, $second) = $cluster->others($leader);
+my $tree = q{CREATE TABLE tree (id int) PARTITION BY RANGE (id);
+	CREATE TABLE branch PARTITION OF tree FOR VALUES FROM (0) TO (10) PARTITION BY RANGE (id);
+	CREATE TABLE leaf PARTITION OF branch DEFAULT; CREATE TABLE other PARTITION OF tree DEFAULT};
+
+$cluster->define(
+	qq{CREATE ROLE feed LOGIN REPLICATION; CREATE ROLE writer LOGIN;
+	GRANT CREATE ON SCHEMA public TO writer; $tree; SET LOCAL ROLE writer;
+	CREATE TABLE item (id int PRIMARY KEY, version int); CREATE TABLE small (id int);
+	CREATE TABLE loose (id int); ALTER TABLE loose REPLICA IDENTITY FULL;
+	INSERT INTO loose SELECT generate_series(1, 1000)});
+
+sub feed { return $cluster->client($leader, user => 'feed'); }
+sub writer { return $cluster->client($_[0] // $leader, user => 'writer', ordinary => 1); }
+
+sub lead
+{
+	my ($name) = @_;
+
+	$cluster->in_database(postgres => sub { $cluster->make_leader($name) });
+	$cluster->settle;
+	return $leader = $cluster->leader;
+}
+
+# Returns the slot's events on the leader, as RaftEvents takes them.
+sub events
+{
+	my ($verb) = @_;
+	my $result = feed()->query(
+		"SELECT lsn - '0/0', data FROM pg_logical_slot_${verb}_changes('all', NULL, NULL,
+			'include-xids', 'off', 'skip-empty-xacts', 'on') WHERE data NOT IN ('BEGIN', 'COMMIT')");
+
+	die $result->{error}{M} if $result->{error};
+	return @{ $result->{rows} };
+}
+
+sub lines
+{
+	return join "\n", map { $_->[1] } @_;
+}
+
+sub about
+{
+	my $table = shift;
+	return grep { $_->[1] =~ /^table public\.$table:/ } @_;
+}
+
+# Two followers get the rows of "loose" in different places, as after autovacuum on each at its own time.
+writer()->run('DELETE FROM loose WHERE id % 2 = 0');
+$cluster->catch_up;
+$cluster->execute($first, 'VACUUM loose');
+writer()->run('INSERT INTO loose SELECT generate_series(1001, 1500)');
+feed()->run(q{SELECT pg_create_logical_replication_slot('all', 'test_decoding')});
+
+# --- positions ---
+
+my $beside = writer();
+$beside->send_query(
+	'DO $$BEGIN FOR i IN 1..300 LOOP INSERT INTO small VALUES (i); COMMIT; PERFORM pg_sleep(0.005); END LOOP; END$$'
+);
+writer()->run(
+	'INSERT INTO item SELECT i, 1 FROM generate_series(1, 36000) i; UPDATE item SET version = 2',
+	'DELETE FROM loose',
+	'CREATE TABLE fresh AS SELECT generate_series(1, 5000) id',
+	'UPDATE fresh SET id = 0 WHERE id = 1; ALTER TABLE fresh ALTER id TYPE bigint',
+	'CREATE TABLE brief AS SELECT generate_series(1, 5000) id; DROP TABLE brief',
+	'BEGIN',
+	'UPDATE item SET version = 3 WHERE id <= 5000',
+	q{PREPARE TRANSACTION 'own'},
+	q{COMMIT PREPARED 'own'},
+	'BEGIN',
+	'UPDATE item SET version = 4 WHERE id <= 4500',
+	q{PREPARE TRANSACTION 'inherited'});
+$beside->answer;
+
+my @stream = ([ events('peek') ]);
+is(scalar about(brief => @{ $stream[0] }),
+	5000, 'a transaction that leaves nothing behind has its events');
+lead($first);
+writer()->run(q{COMMIT PREPARED 'inherited'});
+push @stream, [ events('peek') ];
+lead($second);
+push @stream, [ events('get') ];
+
+is(RaftEvents::disorder(@$_), '', 'positions grow, in a transaction of any size') foreach @stream;
+is( scalar(
+		grep { !/ version\[integer\]:[234]$/ }
+		  RaftEvents::warehouse(about(item => @{ $_->[0] }[ 0 .. 20000 ], @{ $_->[1] }))),
+	0,
+	'the highest position has the last version, also after a stop within the transaction'
+) foreach [ @stream[ 0, 1 ] ], [ @stream[ 1, 0 ] ];
+
+my ($had, $again) = map { [ about(loose => @$_) ] } @stream[ 1, 2 ];
+ok(lines(@$had) ne lines(@$again), 'two followers can delete rows in different orders');
+my %deleted = map { $_->[1] => 1 } RaftEvents::resume([ @$had[ 0 .. 499 ] ], $again);
+is(scalar keys %deleted, 1000, 'a consumer that resumes on the other one misses none of them');
+
+# --- messages that are not transactional ---
+
+sub emit { return "SELECT pg_logical_emit_message(false, 'beat', $_[0])"; }
+
+sub warnings
+{
+	my ($session, $sql) = @_;
+
+	$session->{notices} = [];
+	$session->run($sql);
+	return "@{ $session->{notices} }";
+}
+
+writer()->run('BEGIN', 'INSERT INTO small VALUES (1)', emit(q{'undone'}), 'ROLLBACK');
+writer()->run('BEGIN', 'INSERT INTO small VALUES (2)', emit(q{''}),       'COMMIT');
+my $beats = join "\n", 'message: transactional: 0 prefix: beat, sz: 6 content:undone',
+  'message: transactional: 0 prefix: beat, sz: 0 content:',
+  'table public.small: INSERT: id[integer]:2';
+is(lines(events('peek')),
+	$beats, 'a message that is not transactional comes at once, and only once');
+like(warnings(writer(), emit(q{repeat('x', 300000)})),
+	qr/max_command_size/, 'the sender is warned if it is too large');
+like(warnings(writer($first), emit(q{'lost'})), qr/on the leader/, 'or if its node does not lead');
+
+# --- a subscription's TRUNCATE ---
+
+$plain->start_servers;
+$plain->execute(
+	plain => "$tree; CREATE PUBLICATION tree FOR TABLE tree WITH (publish_via_partition_root)");
+$plain->execute(plain => 'CREATE TABLE small (id int); ALTER PUBLICATION tree ADD TABLE small');
+$cluster->client($leader)
+  ->run("CREATE SUBSCRIPTION tree CONNECTION '"
+	  . $plain->conninfo('plain')
+	  . q{' PUBLICATION tree WITH (copy_data = off)});
+$plain->execute(
+	plain => 'TRUNCATE tree RESTART IDENTITY; TRUNCATE small; INSERT INTO tree VALUES (1)');
+$cluster->becomes([ $cluster->names ], 'TABLE tree', 1, 'the subscription applies two of TRUNCATE');
+my $all = lines(events('peek'));
+like(
+	$all,
+	qr/\ntable public.tree, .*leaf.*: TRUNCATE: restart_seqs\ntable public.small: TRUNCATE/,
+	'the leader shows them with the partitioned table and the options');
+
+lead($first);
+is(lines(events('peek')), $all, 'the next leader delivers the same messages and TRUNCATE');
+my $consumer = RaftConsumer->new($cluster, $second);
+my $end      = feed()->value('SELECT pg_current_wal_lsn()');
+$consumer->start('all');
+$consumer->read_until($end);
+$consumer->stop;
+$consumer->start(all => $consumer->{positions}[0]);
+like(($consumer->read_until($end))[0], qr/sz: 0/, "a stream continues after a message's position");
+
+done_testing();

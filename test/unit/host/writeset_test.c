@@ -14,7 +14,7 @@
 #include "replication/writeset/events.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lwlock.h"
-#include "util/privileges.h"
+#include "util/catch_errors.h"
 
 static void
 keep_all(RaftStream *stream)

@@ -32,7 +32,8 @@ $cluster->define(
 	qq{CREATE ROLE feed LOGIN REPLICATION; CREATE ROLE writer LOGIN;
 	GRANT CREATE ON SCHEMA public TO writer; $tree; SET LOCAL ROLE writer;
 	CREATE TABLE item (id int PRIMARY KEY, version int); CREATE TABLE small (id int);
-	CREATE TABLE loose (id int); ALTER TABLE loose REPLICA IDENTITY FULL;
+	CREATE TABLE loose (id int) WITH (autovacuum_enabled = off);
+	ALTER TABLE loose REPLICA IDENTITY FULL;
 	INSERT INTO loose SELECT generate_series(1, 1000)});
 
 sub feed { return $cluster->client($leader, user => 'feed'); }
@@ -73,7 +74,7 @@ sub about
 # Two followers get the rows of "loose" in different places, as after autovacuum on each at its own time.
 writer()->run('DELETE FROM loose WHERE id % 2 = 0');
 $cluster->catch_up;
-$cluster->execute($first, 'VACUUM loose');
+$cluster->execute($_, 'VACUUM loose') foreach $leader, $first;
 writer()->run('INSERT INTO loose SELECT generate_series(1001, 1500)');
 feed()->run(q{SELECT pg_create_logical_replication_slot('all', 'test_decoding')});
 

@@ -173,5 +173,24 @@ $consumer->read_until($end);
 $consumer->stop;
 $consumer->start(all => $consumer->{positions}[0]);
 like(($consumer->read_until($end))[0], qr/sz: 0/, "a stream continues after a message's position");
+$consumer->stop;
+events('get');
+
+# --- a command, whose changes nobody can count in advance ---
+
+$cluster->define(
+	q{CREATE TABLE many (id int); CREATE FUNCTION fill(bigint, bytea) RETURNS void LANGUAGE sql
+		AS 'INSERT INTO public.many SELECT generate_series(1, 4100)'});
+$cluster->client($leader)->run(
+	q{SELECT raft_add_command_table('many')},
+	q{SELECT raft_set_apply('fill(bigint, bytea)')},
+	q{SELECT raft_propose('fill'::text)});
+like(
+	warnings(feed(), q{SELECT count(*) FROM pg_logical_slot_peek_changes('all', NULL, NULL)}),
+	qr/have the same position/,
+	'the consumer is warned if a command has too many changes');
+my @many = about(many => events('get'));
+is(RaftEvents::disorder(@many[ 0 .. 4092 ]) . ($many[-1][0] - $many[4092][0]) . ' of ' . @many,
+	'0 of 4100', 'it gets them all, and their positions do not begin again');
 
 done_testing();

@@ -74,7 +74,7 @@ sub about
 # Two followers get the rows of "loose" in different places, as after autovacuum on each at its own time.
 writer()->run('DELETE FROM loose WHERE id % 2 = 0');
 $cluster->catch_up;
-$cluster->execute($_, 'VACUUM loose') foreach $leader, $first;
+$cluster->client($_)->run('SET raft_pg.local_writes = on', 'VACUUM loose') foreach $leader, $first;
 writer()->run('INSERT INTO loose SELECT generate_series(1001, 1500)');
 feed()->run(q{SELECT pg_create_logical_replication_slot('all', 'test_decoding')});
 

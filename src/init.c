@@ -12,6 +12,7 @@
 #include "raft_pg.h"
 
 #include "feed/feed.h"
+#include "feed/subscriptions.h"
 #include "hooks.h"
 #include "miscadmin.h"
 #include "replication/apply/blockers.h"
@@ -85,7 +86,7 @@ static const RaftGroupPart *const group_parts[] = {
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
 	&raft_history_part, &raft_parallel_part, &raft_pressure_part, &raft_unserved_part,
-	&raft_twophase_part
+	&raft_worker_failures_part, &raft_twophase_part
 };
 
 /*

@@ -26,6 +26,7 @@
 #include "catalog/pg_subscription_rel.h"
 #include "feed/origins.h"
 #include "miscadmin.h"
+#include "replication/commit/chunks.h"
 #include "replication/indexes/writers.h"
 #include "replication/logicalworker.h"
 #include "replication/order/order_shmem.h"
@@ -39,6 +40,7 @@
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "util/relcache_callbacks.h"
+#include "util/settings.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -54,6 +56,12 @@ static uint64 first_fence = 0;
 
 /* In such a worker, raft_group_index_state() before it last looked for unbuilt indexes. */
 static uint64 seen_indexes;
+
+/* True once this worker receives changes.  Until then, that of a table receives its first copy. */
+static bool is_streaming = false;
+
+/* True if a batch of this worker was undone. */
+static bool has_lost_batch = false;
 
 /* Ends this worker.  An ERROR would let disable_on_error blame the subscription. */
 static void
@@ -192,13 +200,22 @@ rename_slot(const char *string)
 					at + strlen(own));
 }
 
-/* These two create a slot, and execute a command such as DROP_REPLICATION_SLOT. */
+/*
+ * Creates a slot.  After a copy that was too large, exits instead.  LogicalRepSyncTableStart() has
+ * just dropped the slot of that copy, for which the publisher would have kept all its WAL.
+ */
 static char *
 create_slot(WalReceiverConn *conn, const char *name, RAFT_CREATE_SLOT_PARAMS)
 {
+	if (raft_worker_failure() == RAFT_FAILED_LARGE_COPY)
+	{
+		raft_worker_failure_set(RAFT_FAILED_TOO_LARGE);
+		proc_exit(0);
+	}
 	return (standard.walrcv_create_slot) (conn, rename_slot(name), RAFT_CREATE_SLOT_ARGS);
 }
 
+/* Executes a command such as DROP_REPLICATION_SLOT. */
 static WalRcvExecResult *
 execute(WalReceiverConn *conn, const char *query, const int n_types, const Oid *types)
 {
@@ -210,6 +227,8 @@ static int
 receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
 	check_fence();
+	if (is_streaming)
+		return raft_batch_receive(standard.walrcv_receive, conn, buffer, wait_fd);
 	return (standard.walrcv_receive) (conn, buffer, wait_fd);
 }
 
@@ -275,6 +294,7 @@ start_streaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 		renamed.slotname = rename_slot(options->slotname);
 	else
 		drop_finished_slots(conn, me.subscription);
+	is_streaming = true;
 	return (standard.walrcv_startstreaming) (conn, &renamed);
 }
 
@@ -321,7 +341,8 @@ raft_subscriptions_before_wait(XactEvent event)
 
 /*
  * Prepares a new worker on the leader, before it sets up its origin.  Raises an ERROR after
- * raft_recover(): the publisher would silently begin after what was confirmed to it.
+ * raft_recover(): the publisher would silently begin after what was confirmed to it.  Exits if the
+ * worker would only repeat what was too large for the log.
  */
 static void
 begin_work(void)
@@ -336,6 +357,8 @@ begin_work(void)
 	await_indexes(raft_group_require());
 	first_fence = raft_order_fence(raft_group_require());
 	check_fence();
+	if (raft_worker_failure() == RAFT_FAILED_TOO_LARGE)
+		proc_exit(0);
 	name = get_subscription_name(me.subscription, false);
 	raft_subscription_use_slots(name);
 	origin = raft_origin_read(name, true, me.table);
@@ -350,14 +373,49 @@ begin_work(void)
 		raft_origin_restore(origin);
 }
 
+/*
+ * Tells the next worker what it must know about the transaction that is being aborted.
+ *
+ * A transaction may have half of the log.  One that has failed with less than a quarter has met those
+ * of other sessions, or a full disk, so it is tried again.  A first copy is too costly for that.
+ */
+static void
+note_failure(void)
+{
+	bool		is_copy = OidIsValid(raft_subscription_worker().table) && !is_streaming;
+
+	if (raft_batch_end(false))
+	{
+		has_lost_batch = true;
+		raft_worker_failure_set(RAFT_FAILED_BATCH);
+	}
+	else if (raft_chunks_are_too_large() &&
+			 (is_copy || raft_chunks_size() > (uint64) raft_max_log_size_mb * 1024 * 1024 / 4))
+	{
+		raft_worker_failure_set(is_copy ? RAFT_FAILED_LARGE_COPY : RAFT_FAILED_TOO_LARGE);
+		ereport(LOG,
+				(errmsg("logical replication worker will not repeat what is too large for the Raft log"),
+				 errhint("raft_check() names the subscription and the table, and says how to continue.")));
+	}
+}
+
 void
 raft_subscriptions_xact_event(XactEvent event)
 {
-	/* PostgreSQL 15 would record a failed commit's position when it disables the subscription. */
 	if (event == XACT_EVENT_ABORT && first_fence != 0)
+	{
+		/* PostgreSQL 15 would record a failed commit's position when it disables the subscription. */
 		raft_session_origin_lsn = InvalidXLogRecPtr;
+		note_failure();
+	}
+	if (event == XACT_EVENT_COMMIT && first_fence != 0)
+		(void) raft_batch_end(true);
 	if (event != XACT_EVENT_PRE_COMMIT || proc_exit_inprogress)
 		return;
+
+	/* After an error, only DisableSubscriptionAndExit() commits. */
+	if (has_lost_batch)
+		end_worker("The subscription is disabled only if a single transaction fails.");
 	if (IsInitProcessingMode() && IsLogicalWorker())
 		begin_work();
 	if (first_fence != 0)

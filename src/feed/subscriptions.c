@@ -86,8 +86,9 @@ raft_subscription_has_conninfo(Node *statement)
 }
 
 /*
- * Raises an ERROR for an option that a group cannot provide.  It cannot prepare transactions.  And
- * to retain dead tuples, followers would keep a slot that no worker advances.
+ * Raises an ERROR for an option that a group cannot provide.  Only a client's session can prepare
+ * a transaction for it.  And to retain dead tuples, followers would keep a slot that no worker
+ * advances.
  */
 static void
 check_options(List *options)
@@ -115,18 +116,23 @@ create_subscription(const RaftUtility *call, const CreateSubscriptionStmt *state
 
 /*
  * Executes ALTER SUBSCRIPTION.  ENABLE also lets the subscription go on after raft_recover().  The
- * other forms may add a table with an unbuilt index, for which only a new worker would wait.
+ * other forms may add a table with an unbuilt index, for which only a new worker would wait.  All
+ * forms let the workers try again what was too large for the log.
  */
 static void
 alter_subscription(const RaftUtility *call, const AlterSubscriptionStmt *statement)
 {
 	RaftOriginRow *origin;
+	Oid			subscription;
 
 	check_options(statement->options);
 	raft_subscription_use_slots(statement->subname);
 	raft_utility_next(call);
+	subscription = get_subscription_oid(statement->subname, false);
+	if (raft_my_group() != NULL)
+		raft_worker_failures_forget(raft_my_group(), subscription);
 	if (raft_unbuilt_list() != NIL)
-		raft_terminate_subscription_workers(get_subscription_oid(statement->subname, false));
+		raft_terminate_subscription_workers(subscription);
 	origin = raft_origin_read(statement->subname, true, InvalidOid);
 	if (statement->kind == ALTER_SUBSCRIPTION_ENABLED &&
 		defGetBoolean(linitial(statement->options)) && raft_origin_is_inherited(origin))
@@ -218,6 +224,35 @@ follow_catalogs(Oid subscription, bool only_tables)
 	}
 }
 
+/* Raises an ERROR if a subscription from before the adoption has an option of check_options(). */
+static void
+check_adoption(void)
+{
+	foreach_tuple(tuple, raft_catalog_subscriptions(MyDatabaseId, NULL))
+	{
+		Form_pg_subscription form = RAFT_FORM(pg_subscription, tuple);
+		const char *option = form->subtwophasestate != LOGICALREP_TWOPHASE_STATE_DISABLED ? "two_phase" :
+			raft_retains_dead_tuples(form) ? "retain_dead_tuples" : NULL;
+
+		if (option != NULL)
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot adopt a database whose subscription \"%s\" has option \"%s\"",
+							NameStr(form->subname), option),
+					 PG_VERSION_NUM >= 180000 ?
+					 errhint("Disable the subscription, turn the option off with ALTER SUBSCRIPTION, and enable it again.") :
+					 errhint("Stop the writes on the publisher, and let the subscription catch up.  Then drop it, and create it again without the option and with copy_data = false.")));
+	}
+}
+
+/* Checks again, since DDL may have run beside raft_start(), and stores the subscriptions' progress. */
+static void
+adopt(void)
+{
+	check_adoption();
+	raft_origins_adopt();
+}
+
 /*
  * Prepares the subscriptions for a life without the group.  Unless this is the last member,
  * disables them and takes their slots away: they would consume or drop what the group still needs.
@@ -265,5 +300,5 @@ drop_database(Oid database)
 }
 
 const RaftSubscriptionHooks raft_subscription_callbacks = {
-	follow_catalogs, raft_origins_restore, raft_origins_adopt, leave, drop_database
+	follow_catalogs, raft_origins_restore, check_adoption, adopt, leave, drop_database
 };

@@ -13,6 +13,8 @@
 #include "access/xact.h"
 #include "catalog/pg_subscription.h"
 #include "replication/catalog/subscription_hooks.h"
+#include "replication/walreceiver.h"
+#include "server/group/group.h"
 #include "util/utility_handler.h"
 
 /* --- subscriptions.c --- */
@@ -52,5 +54,37 @@ extern void raft_subscription_use_slots(const char *subscription);
  */
 extern void raft_subscriptions_before_wait(XactEvent event);
 extern void raft_subscriptions_xact_event(XactEvent event);
+
+/* --- subscription_batches.c --- */
+
+/*
+ * Does what "receive" does for a stream of changes, but withholds a COMMIT message if the next
+ * transaction has arrived.
+ */
+extern int	raft_batch_receive(walrcv_receive_fn receive, WalReceiverConn *conn, char **buffer,
+							   pgsocket *wait_fd);
+
+/* Must be called at the end of each transaction of a worker.  Returns true if a batch is undone. */
+extern bool raft_batch_end(bool is_commit);
+
+/* --- subscription_failures.c --- */
+
+typedef enum RaftWorkerFailure
+{
+	RAFT_FAILED_NOT,			/* or in a way that needs no attention */
+	RAFT_FAILED_BATCH,			/* a batch was undone, and no worker has begun to repeat it */
+	RAFT_FAILED_LARGE_COPY,		/* a first copy was too large for the log; its slot still exists */
+	RAFT_FAILED_TOO_LARGE		/* that, or a transaction, was too large; nothing remains to do */
+} RaftWorkerFailure;
+
+/* The part of a group's shared memory that holds these. */
+extern const RaftGroupPart raft_worker_failures_part;
+
+/* In a worker, these read what its predecessors have noted, and change it.  The second cannot fail. */
+extern RaftWorkerFailure raft_worker_failure(void);
+extern void raft_worker_failure_set(RaftWorkerFailure kind);
+
+/* Forgets the failures of all workers of a subscription, or with InvalidOid of all subscriptions. */
+extern void raft_worker_failures_forget(RaftGroup *group, Oid subscription);
 
 #endif							/* RAFT_FEED_SUBSCRIPTIONS_H */

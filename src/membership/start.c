@@ -18,6 +18,7 @@
 #include "membership/standing.h"
 #include "miscadmin.h"
 #include "replication/adoption/adoption.h"
+#include "replication/catalog/subscription_hooks.h"
 #include "replication/roles/member_roles.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/snapshot.h"
@@ -222,6 +223,7 @@ found_group(RaftNodeRow *row, const RaftGivenMembers *members)
 	{
 		row->adoption = RAFT_ADOPTION_PREPARING;
 		raft_founders_check(row);
+		raft_subscription_hooks->check_adoption();
 	}
 	raft_node_row_insert(row, raft_members_jsonb(members));
 

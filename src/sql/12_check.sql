@@ -17,6 +17,11 @@ CREATE FUNCTION raft.why_waiting(database name) RETURNS text
 COMMENT ON FUNCTION raft.why_waiting(name)
     IS 'why a database of raft_pg.databases has no node yet; empty if unknown, null for any other';
 
+CREATE FUNCTION raft.is_too_large(subscription oid, relation oid) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'raft_sql_is_too_large' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.is_too_large(oid, oid)
+    IS 'true if the worker of this table, or with 0 of the subscription, has given up for lack of room in the log';
+
 CREATE FUNCTION raft.files_preload_library() RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_files_preload_library' LANGUAGE c;
 COMMENT ON FUNCTION raft.files_preload_library()
@@ -262,6 +267,17 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     SELECT CASE WHEN is_lost THEN 'lost slot' ELSE 'unserved slot' END, slot_name, reason
         FROM raft.unserved_slots()
     UNION ALL
+    -- The slots of other databases fill the same disk.
+    SELECT 'lagging slot', slot_name, current_setting('max_wal_size') FROM pg_replication_slots
+        WHERE wal_status IN ('extended', 'unreserved')
+    UNION ALL
+    SELECT 'stalled subscription', subname,
+           CASE relid WHEN 0 THEN 'A transaction of its publisher'
+               ELSE format('The first copy of table %s', relid::regclass) END
+        FROM pg_subscription s, LATERAL (
+            SELECT 0::oid UNION ALL SELECT srrelid FROM pg_subscription_rel WHERE srsubid = s.oid) r(relid)
+        WHERE raft.is_too_large(s.oid, relid)
+    UNION ALL
     -- The column exists since PostgreSQL 17.
     SELECT 'failover slot', slot_name, '' FROM pg_replication_slots s
         WHERE database = current_database() AND to_jsonb(s) @> '{"failover": true}'
@@ -450,6 +466,8 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
                 ('unserved slot', false, '%s'),
                 ('prepared transaction', true, '%s'),
                 ('lost slot', true, '%s'),
+                ('lagging slot', false, 'It keeps more WAL than max_wal_size, which is %s.'),
+                ('stalled subscription', true, '%s is too large for the log.'),
                 ('changed collation', false, 'Its version has changed from %s.'),
                 ('extension files', false, 'File "%s" is missing.'),
                 ('unbuilt index', false, '%s'),
@@ -490,7 +508,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
     findings AS (
         SELECT *, rank() OVER (PARTITION BY problem, coalesce(object, node) ORDER BY other NULLS FIRST),
                problem IN ('unreachable', 'setting', 'pending restart', 'unapplied setting',
-                           'tablespace', 'replication slot', 'shared archive', 'local role',
+                           'tablespace', 'replication slot', 'lagging slot', 'shared archive', 'local role',
                            'missing preload', 'failing archiver', 'template', 'no room', 'refused login',
                            'authentication', 'local database', 'closed database', 'missing privileges')
                    AND object IS DISTINCT FROM 'locale' AS of_server
@@ -542,6 +560,9 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
             (16, 'unserved slot', 'Remove the cause, and let the consumer catch up. If no node can '
                  || 'serve it any more, drop the slot.'),
             (16, 'lost slot', 'Drop it, and let its consumer copy all rows again.'),
+            (16, 'lagging slot', 'Let its consumer catch up, or drop it, before the disk is full.'),
+            (16, 'stalled subscription', 'Make raft_pg.max_log_size more than twice its size, on all '
+                 || 'servers. After any other remedy, such as more disk, use ALTER SUBSCRIPTION ... ENABLE.'),
             (16, 'logical slot', 'Connect its consumer to one node, and drop the slot elsewhere.'),
             (16, 'failover slot', 'Connect its consumer to this node only, with failover = false.'),
             (16, 'shared archive', 'Give each server an archive of its own, with its name in the '

@@ -170,6 +170,13 @@ typedef RelFileNode RaftRelFile;
 #define raft_lock_table_size()	LockShmemSize()
 #endif
 
+/* Returns a Form_pg_subscription's option retain_dead_tuples, which PostgreSQL 19 added. */
+#if PG_VERSION_NUM >= 190000
+#define raft_retains_dead_tuples(form)	((form)->subretaindeadtuples)
+#else
+#define raft_retains_dead_tuples(form)	false
+#endif
+
 /* The arguments with which one signal handler calls another.  PostgreSQL 19 added the second. */
 #if PG_VERSION_NUM >= 190000
 #define RAFT_SIGNAL_ARGS		postgres_signal_arg, pg_siginfo

@@ -375,6 +375,12 @@ typedef struct RaftSubscriptionWorker
 /* Describes this process, for which IsLogicalWorker() must be true. */
 extern RaftSubscriptionWorker raft_subscription_worker(void);
 
+/*
+ * Lets this worker accept the next BEGIN message without a COMMIT message before it.  Returns false,
+ * and does nothing, while its subscription has a transaction to skip: only a commit ends skipping.
+ */
+extern bool raft_subscription_omit_commit(void);
+
 /* Sends SIGTERM to the workers of a subscription, and does not wait for their end. */
 extern void raft_terminate_subscription_workers(Oid subscription);
 

@@ -26,6 +26,19 @@ raft_subscription_worker(void)
 	me->relstate == SUBREL_STATE_SYNCDONE};
 }
 
+/*
+ * Relies on apply_handle_begin(), which starts no transaction itself, and on begin_replication_step(),
+ * which reads the subscription again only if it has started one.
+ */
+bool
+raft_subscription_omit_commit(void)
+{
+	if (MySubscription->skiplsn != InvalidXLogRecPtr)
+		return false;
+	in_remote_transaction = false;
+	return true;
+}
+
 /* Relies on logicalrep_worker_attach(), which precedes a worker's InitPostgres(). */
 void
 raft_terminate_subscription_workers(Oid subscription)

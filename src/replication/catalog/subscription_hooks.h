@@ -22,6 +22,9 @@ typedef struct RaftSubscriptionHooks
 	/* The applier is about to lift the write fence. */
 	void		(*lead) (void);
 
+	/* raft_start() is about to adopt this database.  Raises an ERROR if a subscription forbids it. */
+	void		(*check_adoption) (void);
+
 	/* The adopter is about to switch commits to the log. */
 	void		(*adopt) (void);
 

@@ -73,12 +73,14 @@ static struct
 	Sender	   *sender;			/* NULL until the write set has outgrown a single log entry */
 	uint64		drained;		/* bytes already removed from the stream as chunks */
 	bool		is_committing;	/* is it too late to discard the chunks and begin again? */
+	bool		is_too_large;	/* has report_too_large() been called? */
 }			outgoing;
 
 /* Raises the ERROR for a write set that the log cannot hold. */
 static void
 report_too_large(uint64 size)
 {
+	outgoing.is_too_large = true;
 	ereport(ERROR,
 			(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 			 errmsg("transaction is too large for the Raft log"),
@@ -337,6 +339,12 @@ bool
 raft_chunks_are_released(void)
 {
 	return outgoing.sender != NULL && outgoing.sender->is_released;
+}
+
+bool
+raft_chunks_are_too_large(void)
+{
+	return outgoing.is_too_large;
 }
 
 void

@@ -34,6 +34,9 @@ extern bool raft_chunks_are_sent(void);
  */
 extern bool raft_chunks_are_released(void);
 
+/* Returns true if the current transaction has got the ERROR that it is too large for the log. */
+extern bool raft_chunks_are_too_large(void);
+
 /*
  * Sends an empty chunk at the start of COMMIT, if the transaction has already sent chunks while it
  * was running. The node worker refuses the empty chunk unless the log has ample room for the rest

@@ -220,6 +220,7 @@ typedef struct RaftParallel RaftParallel;
 typedef struct RaftPauses RaftPauses;
 typedef struct RaftHistory RaftHistory;
 typedef struct RaftUnserved RaftUnserved;
+typedef struct RaftWorkerFailures RaftWorkerFailures;
 typedef struct RaftTwoPhase RaftTwoPhase;
 
 /* The background workers of a group.  The first three are permanent. */
@@ -400,6 +401,7 @@ typedef struct RaftGroup
 	RaftFetched *fetched;		/* sequences whose positions the next commit must send */
 	RaftHistory *history;		/* recent elections, transfers and snapshots */
 	RaftUnserved *unserved;		/* the logical slots that this node could not serve */
+	RaftWorkerFailures *worker_failures;	/* how workers of subscriptions have failed */
 	RaftTwoPhase *twophase;		/* state of prepared transactions */
 } RaftGroup;
 

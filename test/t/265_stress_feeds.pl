@@ -2,6 +2,7 @@
 # and through the faults of links, processes and disks.  After each round, a subscriber and a consumer
 # that stores its position have exactly the group's rows, and the group has exactly those of its
 # publisher.  Another consumer reads only when no member could serve it after the next round.
+# The group's subscription also commits in batches, and meets conflicts, which a client skips.
 #
 # The short form has a repair and a replacement, each after a partition.  "make torture TESTS=265"
 # has ROUNDS of all kinds, from SEED on, or goes on for MINUTES.
@@ -11,6 +12,7 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use RaftBatches;
 use RaftFaults;
 use RaftFeeds;
 use RaftTorture;
@@ -23,7 +25,7 @@ my $cluster = RaftTorture::create_cluster(
 	settings => { RaftFeeds::settings(), wal_retrieve_retry_interval => '500ms' });
 my $faults    = RaftFaults->new($cluster);
 my $partition = { what => 'cut off', victim => 'the leader' };
-my $feeds;
+my ($feeds, $batches);
 
 # The members that have had no snapshot since the late consumer has last read.
 my @serving = $cluster->names;
@@ -53,19 +55,22 @@ sub run_round
 	$feeds->start;
 	$round{before} = sub {
 		$feeds->tolerate_errors;
+		$batches->start;
 		$feeds->copy_again if $number % 2;
 		$faults->strike("round $number", @steps);
 	};
-	return RaftTorture::endure(%round) && $feeds->check;
+	return RaftTorture::endure(%round) && $batches->check && $feeds->check;
 }
 
 sub run_rounds
 {
 	RaftTorture::start();
-	$feeds = RaftFeeds->new($cluster, qw(commands writes transfers));
+	$feeds   = RaftFeeds->new($cluster, qw(commands writes transfers));
+	$batches = RaftBatches->new($feeds);
 	push @RaftTorture::tables, @RaftFeeds::indexed;
 	RaftTorture::each_round(\&run_round) or return;
 	check_late_consumer();
+	$batches->check_coverage;
 	$feeds->check_the_check;
 	return RaftTorture::check_the_checks();
 }

@@ -53,7 +53,7 @@ sub commit
 }
 
 # Holds the worker in a transaction until the publisher has sent these further ones, and the
-# function, if any, has returned.  That transaction takes so long that it stays alone.
+# function, if any, has returned.  That transaction writes nothing, and so begins no batch.
 sub backlog
 {
 	my ($before, @transactions) = @_;
@@ -61,7 +61,7 @@ sub backlog
 
 	$offset = -s $cluster->node($leader)->logfile;
 	$holder->query('SELECT pg_advisory_lock(1)');
-	commit('INSERT INTO gate VALUES (1, $$SELECT pg_advisory_xact_lock(1), pg_sleep(0.1)$$)');
+	commit('INSERT INTO gate VALUES (1, $$SELECT pg_advisory_xact_lock(1)$$)');
 	await($is_waiting);
 	commit(@transactions);
 	my $end = $publisher->run('SELECT pg_current_wal_lsn()');
@@ -109,7 +109,8 @@ lead(
 	q{GRANT CREATE ON SCHEMA public TO shop; SET ROLE shop;
 	CREATE TABLE item (id int PRIMARY KEY, action text, xact xid8 DEFAULT pg_current_xact_id());
 	CREATE TABLE gate (id int, action text); CREATE TABLE other (id int); CREATE TABLE later (LIKE item INCLUDING DEFAULTS);
-	CREATE FUNCTION act() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN EXECUTE new.action; RETURN new; END';
+	CREATE FUNCTION act() RETURNS trigger LANGUAGE plpgsql
+		AS $$BEGIN EXECUTE new.action; RETURN CASE WHEN tg_table_name <> 'gate' THEN new END; END$$;
 	CREATE TRIGGER act BEFORE INSERT ON gate FOR EACH ROW EXECUTE FUNCTION act();
 	CREATE TRIGGER act BEFORE INSERT ON later FOR EACH ROW WHEN (new.action <> '') EXECUTE FUNCTION act();
 	CREATE TRIGGER act BEFORE INSERT ON item FOR EACH ROW WHEN (new.action ~ '^\S') EXECUTE FUNCTION act();
@@ -175,20 +176,22 @@ arrives('as on one server, SKIP has no effect on any but the next transaction');
 sub failed_batches { return scalar(() = new_log() =~ /have failed together/g); }
 
 # Tests what follows when this transaction fails after 20 others.  During the pause between these, the
-# publisher sends a keepalive.
+# publisher sends a keepalive.  A worker whose commits are all flushed would confirm its position.
 sub fail_and_skip
 {
 	my ($what, $failing) = @_;
 
 	start_afresh();
-	backlog(undef, rows(10), 'SELECT pg_sleep(0.1)', rows(10), $failing, rows(20));
+	backlog(
+		sub { lead('CHECKPOINT') },
+		rows(10), 'SELECT pg_sleep(0.1)',
+		rows(10), $failing, rows(20));
 	await($disabled);
 	my ($lsn, @more) = new_log() =~ m{finished at (\w+/\w+)}g;
 
 	is(scalar @more, 0, "$what names no LSN within a batch");
-	is(value('SELECT max(id) FROM item'),
-		$last - 20,
-		"$what disables the subscription only when all earlier transactions are committed");
+	is(value("SELECT count(*) FROM item WHERE id > $last - 40"),
+		20, "$what disables the subscription only when all earlier transactions are committed");
 	cmp_ok(failed_batches(), '<=', 1, "after $what, the batch is repeated one by one");
 	$lsn // die 'no error names an LSN';
 	lead(

@@ -33,7 +33,6 @@ static void
 propose_message(RaftGroup *group, const text *prefix, const bytea *content)
 {
 	StringInfoData data;
-	RaftProposalResult result;
 
 	if (raft_is_worker() || raft_group_role(group) != RAFT_LEADER)
 		warn_undelivered("Only a session on the leader can send one.");
@@ -44,9 +43,7 @@ propose_message(RaftGroup *group, const text *prefix, const bytea *content)
 		initStringInfo(&data);
 		appendBinaryStringInfo(&data, text_to_cstring(prefix), VARSIZE_ANY_EXHDR(prefix) + 1);
 		appendBinaryStringInfo(&data, VARDATA_ANY(content), VARSIZE_ANY_EXHDR(content));
-		raft_propose(group, RAFT_ENTRY_MESSAGE, data.data, data.len, RAFT_WAIT_APPLIED,
-					 raft_wait_timeout_ms, &result);
-		raft_proposal_check(group, &result);
+		(void) raft_propose_committed(group, RAFT_ENTRY_MESSAGE, data.data, data.len);
 	}
 }
 

@@ -334,7 +334,7 @@ put_prepares_first(RaftTaken *taken, int n)
 
 /*
  * Appends the padding that the next proposal still lacks, as far as there is room.  Returns true if that
- * proposal must stay in the queue, because a later iteration has to append more.
+ * proposal must stay in the queue, because a later iteration has to append more, or to find room for it.
  */
 static bool
 append_padding(RaftNode *node)
@@ -342,6 +342,8 @@ append_padding(RaftNode *node)
 	uint32		wanted = raft_proposals_peek_padding(node->group);
 	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE,.u.propose.entries = node->proposed};
 	uint64		n;
+	uint8		kind;
+	Size		size;
 
 	if (wanted <= node->n_padding || node->role != RAFT_LEADER)
 		return false;
@@ -354,7 +356,8 @@ append_padding(RaftNode *node)
 			raft_node_make_entry(node, &(RaftTaken) {.kind = RAFT_ENTRY_PADDING}, &node->proposed[i]);
 		raft_node_step(node, &event);
 	}
-	return n > 0 && wanted > node->n_padding;
+	kind = raft_proposals_peek(node->group, &size);
+	return n > 0 && (wanted > node->n_padding || raft_node_awaits_room(node, kind, RAFT_RECORD_HEADER + size));
 }
 
 /* Takes a batch of proposals from the queue, and forwards, refuses or appends each of them. */

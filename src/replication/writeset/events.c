@@ -514,7 +514,7 @@ raft_events_encode_padding(StringInfo out, bool is_empty)
 
 	foreach_oid(table, raft_written_relations())
 		n_rows += count_decoded_rows(table);
-	if (!raft_writeset_exist() && state.n_encoded == 0)
+	if (is_empty && !raft_writeset_exist())
 		n_rows = 0;				/* they are local writes */
 	n_rows += state.n_dropped;
 	use_state();

@@ -12,6 +12,7 @@
 
 #include "miscadmin.h"
 #include "raft/wire/confchange.h"
+#include "replication/logicalproto.h"
 #include "replication/origin.h"
 #include "replication/snapbuild.h"
 #include "replication/writeset/events.h"
@@ -68,10 +69,17 @@ prepare_write(LogicalDecodingContext *context, XLogRecPtr lsn, TransactionId xid
 	resetStringInfo(context->out);
 }
 
+/* Passes on a message of the plugin.  pgoutput puts off BEGIN until a change: see show_begin(). */
 static void
 write_message(LogicalDecodingContext *context, XLogRecPtr lsn, TransactionId xid, bool is_last)
 {
+	XLogRecPtr	position = reader->position;
+
+	if (context->out->data[0] == LOGICAL_REP_MSG_BEGIN &&
+		strcmp(NameStr(reader->feed.plugin), "pgoutput") == 0)
+		reader->position = shown.first_lsn;
 	reader->write(reader, context->out, xid, is_last);
+	reader->position = position;
 }
 
 /*
@@ -130,13 +138,17 @@ is_filtered(LogicalDecodingContext *context, uint16 origin)
 	return plugin.filter_by_origin_cb != NULL && plugin.filter_by_origin_cb(context, origin);
 }
 
+/*
+ * Begins a transaction.  Like its commit, that has the same position on all nodes.  pgcopydb replaces
+ * the messages that it gets again by their positions, and would keep a BEGIN whose commit is gone.
+ */
 static void
 show_begin(LogicalDecodingContext *context, ReorderBufferTXN *transaction)
 {
 	raft_assert(transaction->xid == reader->marker.xid && reader->marker.first == reader->done + 1);
 	n_events = 0;
 	shown = *transaction;
-	shown.first_lsn = next_position();
+	shown.first_lsn = reader->position = next_position() - node_id % RAFT_ID_MODULUS;
 	shown.end_lsn = raft_position_of(reader->marker.last);
 	shown.final_lsn = shown.end_lsn - RAFT_COMMIT_BYTES;
 	plugin.begin_cb(context, &shown);

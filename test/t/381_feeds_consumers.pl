@@ -507,6 +507,22 @@ sub waiting_drop
 	return $session, $obstacle;
 }
 
+# Returns the positions of the messages for BEGIN, of a plugin that puts them off and of one that does not.
+sub begins
+{
+	return feed(
+		q{SELECT string_agg(lsn::text, ' ') FROM (
+			SELECT lsn, data FROM pg_logical_slot_peek_binary_changes('eager', NULL, NULL) UNION ALL
+			SELECT lsn, data FROM pg_logical_slot_peek_binary_changes('lazy', NULL, NULL,
+				'proto_version', '1', 'publication_names', 'items')) s
+		WHERE get_byte(data, 0) = ascii('B')});
+}
+
+feed("SELECT pg_create_logical_replication_slot($_)")
+  foreach q{'eager', 'test_decoding'}, q{'lazy', 'pgoutput'};
+insert(600, 601);
+my $begins = begins();
+
 $cluster->configure([$leader], drain_timeout => '60s');
 ($dropper, $idle) = waiting_drop();
 my $successor = ($cluster->others($leader))[0];
@@ -518,6 +534,8 @@ is(RaftDatabases::describe($dropper->answer), 'ok', 'a switchover waits for a dr
 $operator->answer;
 $cluster->settle;
 $leader = $cluster->leader;
+is(begins(), $begins // 'some', 'BEGIN has the same position on all nodes');
+feed("SELECT pg_drop_replication_slot('$_')") foreach qw(eager lazy);
 
 # The followers get the entry of a drop only when their leader hangs, and the next one commits it.
 ($dropper, $idle) = waiting_drop();

@@ -189,10 +189,10 @@ sub fail_and_skip
 	await($disabled);
 	my ($lsn, @more) = new_log() =~ m{finished at (\w+/\w+)}g;
 
-	is(scalar @more, 0, "$what names no LSN within a batch");
+	is(scalar @more, 0, 'an error names no LSN within a batch');
 	is(value("SELECT count(*) FROM item WHERE id > $last - 40"),
-		20, "$what disables the subscription only when all earlier transactions are committed");
-	cmp_ok(failed_batches(), '<=', 1, "after $what, the batch is repeated one by one");
+		20, 'it disables the subscription only when all earlier transactions are committed');
+	cmp_ok(failed_batches(), '<=', 1, 'the batch is repeated one by one');
 	$lsn // die 'no error names an LSN';
 	lead(
 		"SELECT pg_replication_origin_advance('pg_' || oid, pg_lsn '$lsn' + 1) FROM pg_subscription",

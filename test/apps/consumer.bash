@@ -3,6 +3,7 @@
 #
 # Its file defines create_consumer, which also begins the initial copy, and either "consume" or the three
 # functions that rely on that.  If it knows only one node, it sets "only_node", which is then not killed.
+# It may set the "rate" of transactions, and the most "rows" in one.
 
 settings="wal_level = logical
 raft_pg.replication_roles = 'feed'"
@@ -15,13 +16,13 @@ feed_sql()
 # pgbench exits when it has lost its connections.
 start_writers()
 {
-    write event.sql <<'SQL'
-\set rows random(1, 3)
+    write event.sql <<SQL
+\set rows random(1, ${rows:-3})
 INSERT INTO event (note) SELECT md5(n::text) FROM generate_series(1, :rows) n;
 SQL
     touch writing
     while [ -e writing ]; do
-        owner pgbench -n -f event.sql -c 4 -R 100 -T 2 || sleep 0.1
+        owner pgbench -n -f event.sql -c 4 -R "${rate:-100}" -T 2 || sleep 0.1
     done >writers.out 2>&1 &
     writers=$!
 }

@@ -7,7 +7,7 @@ packages='libgc-dev libedit-dev libkrb5-dev liblz4-dev libncurses-dev libpam0g-d
     libselinux1-dev libssl-dev libxslt1-dev libzstd-dev zlib1g-dev'
 settings+=$'\n'"raft_pg.relay_roles = 'feed'"
 version='from Debian unstable'
-rate=2 rows=30                  # it applies only a few transactions in a second
+rate=2 rows=99                  # it applies only a few transactions in a second
 
 build_pgcopydb()
 {
@@ -64,6 +64,15 @@ before_failover()
     wait_for 'backlog again' has_stored "$(feed_sql 'SELECT pg_current_wal_lsn()')"
     admin_sql target "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
     await_consumer
+}
+
+# Its last transaction can stay invisible until another comes, so we compare only after the end position.
+after_failover()
+{
+    await_writes
+    await_consumer
+    rm writing
+    wait "$writers"
 }
 
 has_exited()

@@ -12,9 +12,9 @@
 #include "feed/internal.h"
 
 #include "miscadmin.h"
+#include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
-#include "utils/timestamp.h"
 
 /* How long we wait for a consumer's process that may be just storing its last position. */
 #define EXIT_WAIT_MS	1000
@@ -77,26 +77,16 @@ raft_local_slots(void)
 	return slots;
 }
 
-/* CanInvalidateIdleSlot() spares a slot whose inactive_since is 0, as it is while one is acquired. */
 void
 raft_local_slots_count_idle(bool counts)
 {
-	TimestampTz now = GetCurrentTimestamp();
-
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots; i++)
 	{
 		ReplicationSlot *shared = &ReplicationSlotCtl->replication_slots[i];
-		TimestampTz *since = raft_replication_slot_idle_since(shared);
 
-		if (since == NULL || !shared->in_use || !raft_local_slot_is_ours(describe(shared)))
-			continue;
-		SpinLockAcquire(&shared->mutex);
-		if (!counts)
-			*since = 0;
-		else if (*since == 0 && raft_replication_slot_pid(shared) == 0)
-			*since = now;
-		SpinLockRelease(&shared->mutex);
+		if (shared->in_use && raft_local_slot_is_ours(describe(shared)))
+			raft_replication_slot_count_idle(shared, counts);
 	}
 	LWLockRelease(ReplicationSlotControlLock);
 }

@@ -734,13 +734,6 @@ raft_clustered_table(Node *statement)
 	CreateInitDecodingContext(plugin, NIL, has_snapshot, InvalidXLogRecPtr, wal, NULL, NULL, NULL)
 #endif
 
-/* The address of the time from which idle_replication_slot_timeout counts for a slot, or NULL. */
-#if PG_VERSION_NUM >= 180000
-#define raft_replication_slot_idle_since(slot)	(&(slot)->inactive_since)
-#else
-#define raft_replication_slot_idle_since(slot)	((TimestampTz *) NULL)
-#endif
-
 /* The type of the timeline in IDENTIFY_SYSTEM, and the slot of ALTER_REPLICATION_SLOT. */
 #define RAFT_TIMELINE_TYPE	(PG_VERSION_NUM >= 160000 ? INT8OID : INT4OID)
 #if PG_VERSION_NUM >= 170000

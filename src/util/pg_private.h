@@ -396,6 +396,13 @@ extern void raft_replication_slot_drop(void);
 extern void raft_replication_slot_invalidate(void);
 
 /*
+ * Lets idle_replication_slot_timeout, of PostgreSQL 18, count for a slot, or resets and stops that count.
+ * The caller holds ReplicationSlotControlLock.
+ */
+struct ReplicationSlot;
+extern void raft_replication_slot_count_idle(struct ReplicationSlot *slot, bool counts);
+
+/*
  * Calls "callback" with the type of each further message to the client.  If it returns true, the
  * message is not sent.  For EmptyQueryResponse, it may do all that a replication command does.
  * Call this only once, during the login.

@@ -13,6 +13,8 @@
 #include "libpq/libpq.h"
 #include "replication/slot.h"
 #include "replication/walsender_private.h"
+#include "storage/proc.h"
+#include "utils/timestamp.h"
 
 /*
  * Relies on ReplicationSlotRelease(), which drops an ephemeral slot.  Before PostgreSQL 17 we could
@@ -45,6 +47,22 @@ raft_replication_slot_invalidate(void)
 	ReplicationSlotSave();
 	ReplicationSlotsComputeRequiredXmin(false);
 	ReplicationSlotsComputeRequiredLSN();
+}
+
+/* Relies on CanInvalidateIdleSlot(), which spares a slot whose inactive_since is 0, as while it is acquired. */
+void
+raft_replication_slot_count_idle(ReplicationSlot *slot, bool counts)
+{
+#if PG_VERSION_NUM >= 180000
+	TimestampTz now = GetCurrentTimestamp();
+
+	SpinLockAcquire(&slot->mutex);
+	if (!counts)
+		slot->inactive_since = 0;
+	else if (slot->inactive_since == 0 && raft_replication_slot_pid(slot) == 0)
+		slot->inactive_since = now;
+	SpinLockRelease(&slot->mutex);
+#endif
 }
 
 /* The methods that raft_intercept_messages() has replaced, and its argument. */

@@ -33,11 +33,11 @@ sub new
 		no_observers => 1,
 		%options,
 		settings => {
-			wal_level                  => 'logical',
-			max_wal_senders            => 10,
-			max_replication_slots      => 10,
-			'raft_pg.election_timeout' => '3s',
-			'raft_pg.replication_roles'   => 'feed',
+			wal_level                   => 'logical',
+			max_wal_senders             => 10,
+			max_replication_slots       => 10,
+			'raft_pg.election_timeout'  => '3s',
+			'raft_pg.replication_roles' => 'feed',
 			%{ $options{settings} // {} } });
 }
 

@@ -28,13 +28,17 @@ warn_undelivered(const char *detail)
 			 errdetail_internal("%s", detail)));
 }
 
-/* Has the group commit a message that is not transactional, or warns that this is impossible. */
+/*
+ * Has the group commit a message that is not transactional, or warns that this is impossible.  A cancel
+ * keeps its SQLSTATE: on one server, too, a canceled statement may have sent its message.
+ */
 static void
 propose_message(RaftGroup *group, const text *prefix, const bytea *content)
 {
 	StringInfoData data;
+	RaftProposalResult result;
 
-	if (raft_is_worker() || raft_group_role(group) != RAFT_LEADER)
+	if (group == NULL || raft_is_worker() || raft_group_role(group) != RAFT_LEADER)
 		warn_undelivered("Only a session on the leader can send one.");
 	else if (VARSIZE_ANY_EXHDR(prefix) + VARSIZE_ANY_EXHDR(content) >= (Size) raft_max_command_bytes())
 		warn_undelivered("It exceeds \"raft_pg.max_command_size\", and is not transactional.");
@@ -43,7 +47,11 @@ propose_message(RaftGroup *group, const text *prefix, const bytea *content)
 		initStringInfo(&data);
 		appendBinaryStringInfo(&data, text_to_cstring(prefix), VARSIZE_ANY_EXHDR(prefix) + 1);
 		appendBinaryStringInfo(&data, VARDATA_ANY(content), VARSIZE_ANY_EXHDR(content));
-		(void) raft_propose_committed(group, RAFT_ENTRY_MESSAGE, data.data, data.len);
+		raft_propose(group, RAFT_ENTRY_MESSAGE, data.data, data.len, RAFT_WAIT_APPLIED,
+					 raft_wait_timeout_ms, &result);
+		if (result.interrupted != NULL)
+			ereport(ERROR, (errcode(ERRCODE_QUERY_CANCELED), errmsg_internal("%s", result.interrupted)));
+		raft_proposal_check(group, &result);
 	}
 }
 
@@ -57,7 +65,7 @@ raft_sql_emit_message(PG_FUNCTION_ARGS)
 		return lsn;
 	if (PG_GETARG_BOOL(0) && !raft_is_worker())
 		raft_events_add_message(PG_GETARG_TEXT_PP(1), PG_GETARG_BYTEA_PP(2));
-	else if (!PG_GETARG_BOOL(0) && raft_my_group() != NULL && raft_feeds_read() != NIL)
+	else if (!PG_GETARG_BOOL(0) && raft_feeds_read() != NIL)
 		propose_message(raft_my_group(), PG_GETARG_TEXT_PP(1), PG_GETARG_BYTEA_PP(2));
 	return lsn;
 }

@@ -45,7 +45,7 @@ static uint64 n_events;			/* of that transaction, so far */
  * which node has decoded this one.
  *
  * Nobody can reserve positions for the rows that a command will write.  If there are too many, the last
- * position is used again, which only causes repeats.
+ * position is used again.
  */
 static XLogRecPtr
 next_position(void)

@@ -31,6 +31,7 @@
 #include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
+#include "utils/rel.h"
 #include "utils/timestamp.h"
 
 /* A batch takes no further transaction when it has reached one of these limits. */
@@ -61,6 +62,9 @@ static struct
 
 /* The number of COMMIT messages that were withheld from the open transaction. */
 static int	n_withheld = 0;
+
+/* True once a batch has given up waiting for a lock.  This worker then commits nothing more. */
+static bool has_timed_out = false;
 
 /* PostgreSQL's apply_error_callback(), once describe_context() has taken its place. */
 static void (*standard_context) (void *arg) = NULL;
@@ -156,14 +160,47 @@ try_read_transaction(walrcv_receive_fn receive, WalReceiverConn *conn)
 
 /* --- batches --- */
 
-/* Takes the place of apply_error_callback(), so that no message names an LSN within a batch. */
+/*
+ * Takes the place of apply_error_callback(), so that no message names an LSN within a batch.  Also notes
+ * the error of begin_batch()'s lock_timeout, which a user's function might catch.
+ */
 static void
 describe_context(void *arg)
 {
+	has_timed_out |= n_withheld > 0 && geterrcode() == ERRCODE_LOCK_NOT_AVAILABLE;
 	if (n_withheld > 0)
 		errcontext("applying several transactions of the publisher as one");
 	else
 		standard_context(arg);
+}
+
+/*
+ * Returns true if the open transaction has locked a table for writing whose triggers fire in this worker.
+ * They may rely on its end, by being deferred, by SET LOCAL or by its transaction id.
+ */
+static bool
+has_fired_triggers(void)
+{
+	List	   *tables = raft_row_exclusive_locks();
+	bool		found = false;
+
+	foreach_oid(oid, tables)
+	{
+		Relation	table = RelationIdGetRelation(oid);
+
+		if (table == NULL)
+			continue;
+		for (int i = 0; table->trigdesc != NULL && i < table->trigdesc->numtriggers; i++)
+		{
+			const Trigger *trigger = &table->trigdesc->triggers[i];
+
+			found |= !trigger->tgisinternal &&
+				(trigger->tgenabled == TRIGGER_FIRES_ALWAYS || trigger->tgenabled == TRIGGER_FIRES_ON_REPLICA);
+		}
+		RelationClose(table);
+	}
+	list_free(tables);
+	return found;
 }
 
 /*
@@ -179,7 +216,7 @@ may_continue(void)
 	static int	n_committed = 0;	/* counts only these transactions */
 	static bool follows_failure = false;
 
-	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()))
+	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()) || has_timed_out || has_fired_triggers())
 		return false;
 	if (n_committed == 0 && raft_worker_failure() == RAFT_FAILED_BATCH)
 	{
@@ -236,7 +273,6 @@ withhold(const Message *message, walrcv_receive_fn receive, WalReceiverConn *con
 		return false;
 	if (n_withheld++ == 0)
 		begin_batch();
-	AfterTriggerFireDeferred();
 	CommandCounterIncrement();
 	return true;
 }
@@ -268,6 +304,15 @@ raft_batch_receive(walrcv_receive_fn receive, WalReceiverConn *conn, char **buff
 	raft_assert(n_withheld == 0 || type_of(message->data, message->length) != 0);
 	*buffer = message->data;
 	return message->length;
+}
+
+void
+raft_batch_before_commit(void)
+{
+	if (has_timed_out && n_withheld > 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+				 errmsg("a function has caught the lock timeout of a batch")));
 }
 
 bool

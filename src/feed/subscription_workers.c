@@ -422,6 +422,7 @@ raft_subscriptions_xact_event(XactEvent event)
 	{
 		check_fence();
 		check_indexes();
+		raft_batch_before_commit();
 	}
 	if (raft_origin_is_set() && TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		raft_origins_before_commit();

@@ -64,6 +64,9 @@ extern void raft_subscriptions_xact_event(XactEvent event);
 extern int	raft_batch_receive(walrcv_receive_fn receive, WalReceiverConn *conn, char **buffer,
 							   pgsocket *wait_fd);
 
+/* Raises ERROR 55P03 if the open batch must not commit, since one server would have waited for a lock. */
+extern void raft_batch_before_commit(void);
+
 /* Must be called at the end of each transaction of a worker.  Returns true if a batch is undone. */
 extern bool raft_batch_end(bool is_commit);
 

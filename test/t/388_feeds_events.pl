@@ -24,7 +24,8 @@ my $plain = RaftCluster->new(
 	settings => { shared_preload_libraries => '', wal_level => 'logical', max_wal_senders => 10 });
 my $leader = $cluster->start;
 my ($first, $second) = $cluster->others($leader);
-my $tree = q{CREATE TABLE tree (id int) PARTITION BY RANGE (id);
+my $former = $leader;
+my $tree   = q{CREATE TABLE tree (id int) PARTITION BY RANGE (id);
 	CREATE TABLE branch PARTITION OF tree FOR VALUES FROM (0) TO (10) PARTITION BY RANGE (id);
 	CREATE TABLE leaf PARTITION OF branch DEFAULT; CREATE TABLE other PARTITION OF tree DEFAULT};
 
@@ -144,6 +145,12 @@ is(lines(events('peek')),
 like(warnings(writer(), emit(q{repeat('x', 300000)})),
 	qr/max_command_size/, 'the sender is warned if it is too large');
 like(warnings(writer($first), emit(q{'lost'})), qr/on the leader/, 'or if its node does not lead');
+
+my $hurried = writer();
+$hurried->run(q{SET statement_timeout = '50ms'});
+$cluster->pause($_) foreach $first, $former;
+is($hurried->query(emit(q{'late'}))->{error}{C}, '57014', 'a timeout ends the wait for a majority');
+$cluster->resume($_) foreach $first, $former;
 
 # --- a subscription's TRUNCATE ---
 

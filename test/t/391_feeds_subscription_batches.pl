@@ -38,7 +38,7 @@ sub await
 	return $cluster->wait_until($sql, sub { (value($sql) // '') eq 't' });
 }
 
-# Returns transactions of one row each (default: one), with this text for the trigger.
+# Returns transactions of one row each (default: one), with this action.
 sub rows
 {
 	my ($n, $action) = @_;
@@ -100,24 +100,22 @@ sub start_afresh
 	return await("SELECT true FROM item WHERE id = $last");
 }
 
-# The triggers execute a row's "action": at once, or with a leading blank at the commit.
+# A row's "action" is executed by a constraint.  For "gate" a trigger does that, and for "noted" a deferred one.
 $publisher->run(
 	'CREATE TABLE item AS SELECT generate_series(1, 200) AS id, NULL::text AS action;
-	CREATE TABLE gate (LIKE item); CREATE TABLE other (id int)');
+	CREATE TABLE gate (LIKE item); CREATE TABLE noted (LIKE item); CREATE TABLE other (id int)');
 lead(
 	'CREATE ROLE shop LOGIN' . ($is_15 ? ' SUPERUSER' : ''),
 	q{GRANT CREATE ON SCHEMA public TO shop; SET ROLE shop;
-	CREATE TABLE item (id int PRIMARY KEY, action text, xact xid8 DEFAULT pg_current_xact_id());
-	CREATE TABLE gate (id int, action text); CREATE TABLE other (id int); CREATE TABLE later (LIKE item INCLUDING DEFAULTS);
-	CREATE FUNCTION act() RETURNS trigger LANGUAGE plpgsql
-		AS $$BEGIN EXECUTE new.action; RETURN CASE WHEN tg_table_name <> 'gate' THEN new END; END$$;
+	CREATE FUNCTION perform(action text) RETURNS boolean STRICT LANGUAGE plpgsql
+		AS $$BEGIN EXECUTE action; RETURN true; END$$;
+	CREATE TABLE item (id int PRIMARY KEY, action text CHECK (perform(action)), xact xid8 DEFAULT pg_current_xact_id());
+	CREATE TABLE later (LIKE item INCLUDING DEFAULTS INCLUDING CONSTRAINTS);
+	CREATE TABLE gate (id int, action text); CREATE TABLE noted (LIKE gate); CREATE TABLE other (id int);
+	CREATE FUNCTION act() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN EXECUTE new.action; RETURN NULL; END$$;
 	CREATE TRIGGER act BEFORE INSERT ON gate FOR EACH ROW EXECUTE FUNCTION act();
-	CREATE TRIGGER act BEFORE INSERT ON later FOR EACH ROW WHEN (new.action <> '') EXECUTE FUNCTION act();
-	CREATE TRIGGER act BEFORE INSERT ON item FOR EACH ROW WHEN (new.action ~ '^\S') EXECUTE FUNCTION act();
-	CREATE CONSTRAINT TRIGGER deferred AFTER INSERT ON item INITIALLY DEFERRED
-		FOR EACH ROW WHEN (new.action ~ '^ ') EXECUTE FUNCTION act();
-	ALTER TABLE gate ENABLE ALWAYS TRIGGER act; ALTER TABLE later ENABLE ALWAYS TRIGGER act;
-	ALTER TABLE item ENABLE ALWAYS TRIGGER act, ENABLE ALWAYS TRIGGER deferred;
+	CREATE CONSTRAINT TRIGGER act AFTER INSERT ON noted INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION act();
+	ALTER TABLE gate ENABLE ALWAYS TRIGGER act; ALTER TABLE noted ENABLE REPLICA TRIGGER act;
 	INSERT INTO item VALUES (0)},
 	"CREATE SUBSCRIPTION news $source WITH (disable_on_error, streaming = "
 	  . ($is_15 ? 'on)' : 'parallel, password_required = off)'));
@@ -147,11 +145,13 @@ is(value('SELECT count(*) FROM other'), 600, 'they are applied once, too');
 is(value("SELECT count(DISTINCT xact) FROM item WHERE id IN ($last - 6, $last - 5)"),
 	2, 'a batch ends before a TRUNCATE');
 
-backlog(undef,
-	map { rows(1, ' INSERT INTO public.other SELECT -max(id) FROM public.item') } 1 .. 20);
-arrives('a batch with deferred triggers arrives');
+my $note =
+  'INSERT INTO noted VALUES (0, $$INSERT INTO public.other SELECT -max(id) FROM public.item$$)';
+backlog(undef, map { (rows(1), $note) } 1 .. 20);
+commit(rows(1));
+arrives('a backlog with triggers arrives');
 is(value('SELECT count(DISTINCT id) FROM other WHERE id < 0'),
-	20, 'a deferred trigger sees no later transaction');
+	20, 'a transaction with a trigger is the last of its batch');
 
 # --- skipping ---
 
@@ -202,7 +202,7 @@ sub fail_and_skip
 
 # On a slow machine, a batch may happen to end just before the error.
 foreach ([ 'a conflict', 'INSERT INTO item VALUES (0)' ],
-	[ 'a deferred trigger', q{INSERT INTO item VALUES (-1, ' SELECT 1 / 0')} ])
+	[ 'a deferred trigger', q{INSERT INTO noted VALUES (0, 'SELECT 1 / 0')} ])
 {
 	my @arguments = @$_;
 
@@ -228,6 +228,18 @@ ok(await("SELECT true FROM item WHERE id = $last"),
 	'a transaction that waits for a lock does not hold back earlier ones');
 $client->query('COMMIT');
 await('SELECT true FROM other WHERE id = 0');
+
+start_afresh();
+$client->query('BEGIN; LOCK other');
+backlog(undef, rows(20),
+	q{INSERT INTO noted VALUES (0, 'DO $$BEGIN INSERT INTO public.other VALUES (1000); EXCEPTION WHEN OTHERS THEN END$$')}
+);
+await("SELECT true FROM item WHERE id = $last");
+$client->query('COMMIT');
+commit(rows(1));
+await("SELECT true FROM item WHERE id = $last");
+is(value('SELECT count(*) FROM other WHERE id = 1000'),
+	1, 'a trigger that catches all errors gets its lock');
 
 # The publisher's error names the LSN of its change.
 $publisher->run(

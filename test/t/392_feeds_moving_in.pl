@@ -94,10 +94,13 @@ $publisher->run(
 	INSERT INTO item SELECT FROM generate_series(1, 300); INSERT INTO "Odd one".note (item) TABLE item;
 	RESET ROLE});
 lead('CREATE ROLE admin; CREATE ROLE shop LOGIN');
-is( join('', perform('Copy the hosted database', 1)),
-	'"Odd one".note|no key',
-	'the manual finds a table without a key');
-$publisher->run('ALTER TABLE "Odd one".note REPLICA IDENTITY FULL');
+$publisher->run('ALTER TABLE item ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY');
+is( join('', sort split /\n/, join "\n", perform('Copy the hosted database', 1)),
+	'"Odd one".note|no keyitem|row security',
+	'the manual finds a table without a key, and one whose rows a policy would hide');
+$publisher->run(
+	'ALTER TABLE "Odd one".note REPLICA IDENTITY FULL;
+	ALTER TABLE item DISABLE ROW LEVEL SECURITY, NO FORCE ROW LEVEL SECURITY');
 perform('Copy the hosted database', 2 .. 4);
 await(q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
 is(join('', perform('Copy the hosted database', 5)), '', 'all tables are copied');

@@ -362,6 +362,18 @@ raft_group_stop_for_drop(Oid database)
 	ConditionVariableCancelSleep();
 }
 
+/* Returns true if this transaction has stopped the database's group, in raft_group_stop_for_drop(). */
+static bool
+is_stopped_for_drop(Oid database)
+{
+	foreach_ptr(const Change, change, changes)
+	{
+		if (change->kind == CHANGE_DROP && change->database == database)
+			return true;
+	}
+	return false;
+}
+
 /*
  * Raises an ERROR if the database, whose node is about to be dropped, belongs to a group that may
  * have other members. Those would elect a leader, and clients would find a second writable database
@@ -370,13 +382,16 @@ raft_group_stop_for_drop(Oid database)
  * A security label with the identity of another database came through pg_upgrade.
  * It counts only if has_log says that the database has a log, or if its group
  * is in shared memory.
+ *
+ * We do not check again once the drop has stopped the group.  Only a running node knows that the others
+ * have left.
  */
 static void
 check_drop(Oid database, bool has_log)
 {
 	char	   *label = get_label(database);
 
-	if (label == NULL || raft_database_is_alone(database) ||
+	if (label == NULL || is_stopped_for_drop(database) || raft_database_is_alone(database) ||
 		!(has_log || raft_database_is_member(database) || slot_exists(database)))
 		return;
 	ereport(ERROR,

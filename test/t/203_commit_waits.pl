@@ -42,7 +42,7 @@ sub waits
 		});
 }
 
-# Begins to commit a transaction that cannot get a majority.
+# Begins to commit a transaction that has to wait.
 sub begin_commit
 {
 	my ($statement) = @_;
@@ -54,10 +54,24 @@ sub begin_commit
 	return ($client, $pid);
 }
 
+# The same for several, while the followers are frozen.  From then on the leadership lasts only for an
+# election timeout, so all but the COMMIT comes before.
+sub begin_commits_without_majority
+{
+	my (@statements) = @_;
+	my @clients      = map { $cluster->client($leader) } @statements;
+	my @pids         = map { $_->value('SELECT pg_backend_pid()') } @clients;
+
+	$clients[$_]->run('BEGIN', $statements[$_]) foreach 0 .. $#clients;
+	$cluster->pause($_)                         foreach others();
+	$_->send_query('COMMIT')                    foreach @clients;
+	waits($_)                                   foreach @pids;
+	return map { ($clients[$_], $pids[$_]) } 0 .. $#clients;
+}
+
 # --- the group is stopped ---
 
-$cluster->pause($_) foreach others();
-my ($client) = begin_commit('UPDATE item SET n = 1 WHERE id = 1');
+my ($client) = begin_commits_without_majority('UPDATE item SET n = 1 WHERE id = 1');
 $cluster->value($leader, 'SELECT raft_stop()');
 is(RaftClient::ended_with($client->answer),
 	'08007',
@@ -75,10 +89,9 @@ ok( $cluster->wait_until(
 # --- a transaction that was given up, and one that waits behind it ---
 
 $leader = $cluster->wait_leader;
-$cluster->pause($_) foreach others();
-my ($first, $pid) = begin_commit('UPDATE item SET code = 20 WHERE id = 2');
-my ($second) =
-  begin_commit('INSERT INTO part VALUES (1, 2)');    # locks the same row, which is allowed
+my ($first, $pid, $second) =
+  begin_commits_without_majority('UPDATE item SET code = 20 WHERE id = 2',
+	'INSERT INTO part VALUES (1, 2)');    # locks the same row, which is allowed
 $cluster->value($leader, "SELECT pg_terminate_backend($pid)");
 is(RaftClient::ended_with($first->answer), '08007', 'the first one ends without a result');
 $cluster->wait_until('the end of the leadership',

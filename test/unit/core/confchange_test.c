@@ -157,11 +157,15 @@ is_as_wanted(const RaftMembers *members, RaftNodeId highest, const RaftMemberInf
 {
 	if (members->n != n)
 		return false;
-	for (uint32_t i = 0, fresh = 0; i < n; i++)
+	for (uint32_t i = 0; i < n; i++)
 	{
-		RaftNodeId	id = wanted[i].id != 0 ? wanted[i].id : highest + ++fresh;
+		RaftNodeId	id = wanted[i].id;
 		bool		found = false;
 
+		/* New members have ascending ids, perhaps with gaps. */
+		for (uint32_t k = 0; k < members->n && id == 0; k++)
+			if (members->item[k].id > highest)
+				id = highest = members->item[k].id;
 		for (uint32_t k = 0; k < members->n; k++)
 			found = found ||
 				(members->item[k].id == id && members->item[k].flags == wanted[i].flags);

@@ -170,7 +170,7 @@ encode_frame(Rng *rng, RaftMessage *message, uint16_t version, uint32_t n, RaftE
 		entries[i] = random_entry(rng, term, 40);
 		if (forward)
 		{
-			entries[i].kind |= 16;
+			entries[i].kind |= 32;	/* above those that only a leader proposes */
 			entries[i].origin.node = message->from;
 			entries[i].origin.serial = rng_between(rng, 1, 1000);
 		}
@@ -419,7 +419,7 @@ codec_forward_rules(Sim *sim)
 {
 	const RaftEntry right = {.term = 5,.kind = RAFT_ENTRY_HOST,
 	.origin = {.node = 1,.serial = 9}};
-	RaftEntry	entries[] = {right, right, right, right, right, right, right, right, right};
+	RaftEntry	entries[] = {right, right, right, right, right, right, right, right, right, right};
 	RaftMessage message = {.type = RAFT_MSG_FORWARD,.from = 1,.to = 2,.boot = 1,.term = 5,
 	.n_entries = 1};
 
@@ -431,6 +431,7 @@ codec_forward_rules(Sim *sim)
 	entries[6].kind = RAFT_ENTRY_TRANSACTION;
 	entries[7].kind = RAFT_ENTRY_CHUNK;
 	entries[8].kind = RAFT_ENTRY_RELEASE;
+	entries[9].kind = RAFT_ENTRY_PADDING;
 	for (size_t i = 0; i < lengthof(entries); i++)
 	{
 		RaftEntry	scratch[MAX_ENTRIES];

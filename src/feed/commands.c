@@ -237,7 +237,7 @@ typedef struct Command
 {
 	const char *keyword;
 	Executor	execute;
-	bool		is_drained;		/* a switchover lets it finish or holds it back, like a statement */
+	bool		joins_drain;		/* a switchover lets it finish or holds it back, like a statement */
 } Command;
 
 static const Command commands[] = {
@@ -336,7 +336,7 @@ execute_comment(const char *comment)
 	set_ps_display(command->keyword);
 	ereport(log_replication_commands ? LOG : DEBUG1,
 			(errmsg("received replication command: %s", query->data)));
-	if (command->is_drained)
+	if (command->joins_drain)
 		raft_client_before_command();
 
 	/* In a failed transaction, PostgreSQL raises the error. */

@@ -146,7 +146,7 @@ raft_feed_change(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr positio
  * operations on feeds wait by themselves, in begin_operation().
  */
 void
-raft_feed_conclude(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position)
+raft_feed_commit_change(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position)
 {
 	RaftGroup  *group = raft_group_require();
 	StringInfo	data = encode_change(feed, action, position);

@@ -68,7 +68,7 @@ extern RaftIndex raft_feed_change(const RaftFeed *feed, RaftFeedAction action, X
  * Makes the last change of a client's operation.  Once that is committed, the client gets no error,
  * even if the leader changes or the applier is held up.  So raft.feeds may lack it for a while.
  */
-extern void raft_feed_conclude(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position);
+extern void raft_feed_commit_change(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position);
 
 /* --- markers.c --- */
 

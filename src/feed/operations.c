@@ -135,7 +135,7 @@ raft_feed_create(const char *name, const char *plugin, bool is_temporary, bool h
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("the leader has changed while replication slot \"%s\" was being created",
 						name)));
-	raft_feed_conclude(&feed, is_temporary ? RAFT_FEED_ADVANCE : RAFT_FEED_PERSIST, *position);
+	raft_feed_commit_change(&feed, is_temporary ? RAFT_FEED_ADVANCE : RAFT_FEED_PERSIST, *position);
 	if (!is_temporary)
 		ReplicationSlotPersist();
 	return context;
@@ -221,7 +221,7 @@ raft_feed_drop(const char *name, bool waits)
 	begin_operation();
 	has_slot = raft_local_slot_acquire(name, waits);
 	if ((feed = raft_feed_find(name)) != NULL)
-		raft_feed_conclude(feed, RAFT_FEED_DROP, InvalidXLogRecPtr);
+		raft_feed_commit_change(feed, RAFT_FEED_DROP, InvalidXLogRecPtr);
 	if (has_slot)
 		raft_replication_slot_drop();
 }

@@ -221,7 +221,7 @@ may_continue(void)
 	if (n_committed == 0 && raft_worker_failure() == RAFT_FAILED_BATCH)
 	{
 		follows_failure = true;
-		raft_worker_failure_set(RAFT_FAILED_NOT);
+		raft_worker_failure_set(RAFT_NO_FAILURE);
 	}
 	if (n_committed < (follows_failure ? MAX_TRANSACTIONS : 1))
 	{

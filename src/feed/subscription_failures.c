@@ -86,12 +86,12 @@ failure_of(Oid subscription, Oid table)
 	uint64		fence;
 
 	if (group == NULL || (fence = raft_order_fence(group)) == RAFT_FENCE_RAISED)
-		return RAFT_FAILED_NOT;
+		return RAFT_NO_FAILURE;
 	SpinLockAcquire(&group->worker_failures->mutex);
 	item = find(group->worker_failures, subscription, table);
 	if (item != NULL && (item->fence != fence || item->max_log_size_mb != raft_max_log_size_mb))
-		item->kind = RAFT_FAILED_NOT;
-	kind = item != NULL ? item->kind : RAFT_FAILED_NOT;
+		item->kind = RAFT_NO_FAILURE;
+	kind = item != NULL ? item->kind : RAFT_NO_FAILURE;
 	SpinLockRelease(&group->worker_failures->mutex);
 	return kind;
 }
@@ -133,7 +133,7 @@ raft_worker_failures_forget(RaftGroup *group, Oid subscription)
 	for (Failure *item = all->items; item < all->items + MAX_FAILURES; item++)
 	{
 		if (item->subscription == subscription || !OidIsValid(subscription))
-			item->kind = RAFT_FAILED_NOT;
+			item->kind = RAFT_NO_FAILURE;
 	}
 	SpinLockRelease(&all->mutex);
 }

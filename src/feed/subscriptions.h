@@ -74,7 +74,7 @@ extern bool raft_batch_end(bool is_commit);
 
 typedef enum RaftWorkerFailure
 {
-	RAFT_FAILED_NOT,			/* or in a way that needs no attention */
+	RAFT_NO_FAILURE,			/* or in a way that needs no attention */
 	RAFT_FAILED_BATCH,			/* a batch was undone, and no worker has begun to repeat it */
 	RAFT_FAILED_LARGE_COPY,		/* a first copy was too large for the log; its slot still exists */
 	RAFT_FAILED_TOO_LARGE		/* that, or a transaction, was too large; nothing remains to do */

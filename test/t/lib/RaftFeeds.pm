@@ -262,18 +262,18 @@ sub await_copies
 # --- clients ---
 
 # Returns a writer's next transaction.  A few are large enough to reach the followers before they
-# commit, and others commit meanwhile.  One has three events for each of $wave rows.
+# commit, and others commit meanwhile.  One has three events for each of $n_bulk rows.
 sub transaction
 {
-	my ($schema, $serial, $wave) = @_;
+	my ($schema, $serial, $n_bulk) = @_;
 	my $id   = int rand 20;
 	my $some = 'id % 100 = ' . int rand 100;
 	my $book = "INSERT INTO $schema.ledger (note) VALUES ('$$-$serial')";
 
 	return join '; ', 'BEGIN', $book,
 	  "INSERT INTO $schema.stock VALUES ($id, 0) ON CONFLICT (id) DO UPDATE SET amount = stock.amount + 1",
-	  $wave && $serial == 25
-	  ? "INSERT INTO $schema.stock SELECT -i, 0 FROM generate_series(1, $wave) i ON CONFLICT DO NOTHING;
+	  $n_bulk && $serial == 25
+	  ? "INSERT INTO $schema.stock SELECT -i, 0 FROM generate_series(1, $n_bulk) i ON CONFLICT DO NOTHING;
 		UPDATE $schema.stock SET amount = amount + 1; DELETE FROM $schema.stock WHERE id < -500"
 	  : (),
 	  $serial % 60 == 40 ? "DELETE FROM $schema.bulk WHERE id % 3 > 0" : (),
@@ -304,7 +304,7 @@ sub write_schema
 {
 	my ($self, $schema) = @_;
 	my ($session, $serial);
-	my $wave = $schema eq 'own' && ($ENV{RAFT_LONG} && $self->{starts} % 4 == 1 ? 25000 : 2000);
+	my $n_bulk = $schema eq 'own' && ($ENV{RAFT_LONG} && $self->{starts} % 4 == 1 ? 25000 : 2000);
 
 	@$self{qw(suits timeout)} = ('SELECT raft_is_leader()', 3);
 	while ($self->goes_on)
@@ -315,7 +315,7 @@ sub write_schema
 		  : $self->session('publisher');
 		$session = undef
 		  if $session
-		  && RaftClient::code_of($session->query(transaction($schema, ++$serial, $wave)));
+		  && RaftClient::code_of($session->query(transaction($schema, ++$serial, $n_bulk)));
 		sleep($ENV{RAFT_LONG} ? 0.04 : 0.1);
 	}
 	return;

@@ -212,8 +212,8 @@ extern bool raft_local_slot_acquire(const char *name, bool waits);
  */
 extern LogicalDecodingContext *raft_local_slot_initialize(bool has_snapshot);
 
-/* Lets idle_replication_slot_timeout count for raft_local_slots(), or resets and stops that count. */
-extern void raft_local_slots_count_idle(bool counts);
+/* Lets idle_replication_slot_timeout count for one of raft_local_slots(), or resets and stops that count. */
+extern void raft_local_slot_count_idle(const char *name, bool counts);
 
 /* --- keeper.c --- */
 

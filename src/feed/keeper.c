@@ -387,7 +387,8 @@ attempt(void (*function) (const NameData *name), const NameData *name)
 		ReplicationSlotRelease();
 
 	/* Only the leader can tell that a consumer is gone.  Each release starts the count anew. */
-	raft_local_slots_count_idle(leading_term() != 0);
+	if (name != NULL)
+		raft_local_slot_count_idle(NameStr(*name), leading_term() != 0);
 
 	/* These two errors say that a session has just acquired or dropped the slot. */
 	if (error != NULL && error->sqlerrcode != ERRCODE_OBJECT_IN_USE &&

@@ -78,16 +78,13 @@ raft_local_slots(void)
 }
 
 void
-raft_local_slots_count_idle(bool counts)
+raft_local_slot_count_idle(const char *name, bool counts)
 {
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
-	{
-		ReplicationSlot *shared = &ReplicationSlotCtl->replication_slots[i];
+	ReplicationSlot *shared;
 
-		if (shared->in_use && raft_local_slot_is_ours(describe(shared)))
-			raft_replication_slot_count_idle(shared, counts);
-	}
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	if ((shared = SearchNamedReplicationSlot(name, false)) != NULL && raft_local_slot_is_ours(describe(shared)))
+		raft_replication_slot_count_idle(shared, counts);
 	LWLockRelease(ReplicationSlotControlLock);
 }
 

@@ -62,7 +62,7 @@
 #include "replication/roles/prepared.h"
 #include "replication/snapshot/historic_read.h"
 #include "replication/snapshot/deferred_unlink.h"
-#include "replication/writeset/events.h"
+#include "replication/writeset/padding.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/uncaptured_writes.h"
@@ -503,7 +503,7 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 	if (access == OAT_TRUNCATE)
 		raft_check_write(object_id, false);
 	if ((access == OAT_TRUNCATE || access == OAT_DROP) && class_id == RelationRelationId && sub_id == 0)
-		raft_events_before_emptying(object_id);
+		raft_padding_before_emptying(object_id);
 	if (!raft_is_applier() && access == OAT_FUNCTION_EXECUTE && object_id == F_PG_NOTIFY)
 		raft_commit_note_notify();
 	if (access == OAT_FUNCTION_EXECUTE && object_id == F_LO_OPEN)

@@ -15,7 +15,7 @@
 #include "replication/logicalproto.h"
 #include "replication/origin.h"
 #include "replication/snapbuild.h"
-#include "replication/writeset/events.h"
+#include "replication/writeset/padding.h"
 #include "util/assert.h"
 #include "utils/guc.h"
 #include "utils/varlena.h"

@@ -16,7 +16,7 @@
 
 #include "libpq/pqformat.h"
 #include "replication/order/pressure.h"
-#include "replication/writeset/events.h"
+#include "replication/writeset/padding.h"
 #include "replication/writeset/sequences.h"
 #include "server/log/reader.h"
 #include "server/tables/role_keys.h"
@@ -99,7 +99,7 @@ collect_part(RaftBatchRun *run, RaftSegments *segments, RaftInDoubt *head)
 	while (part.len < RAFT_SEGMENT_BYTES && raft_segments_next(run, segments, &segment))
 	{
 		if (segment.type == RAFT_SEGMENT_PADDING)
-			head->padding = raft_events_decode_padding(&segment);
+			head->padding = raft_padding_decode(&segment);
 		if (applies_at_once(&segment))
 			raft_counter_apply(run, segments->entry, &segment);
 		else if (segment.type == RAFT_SEGMENT_LOCKS)

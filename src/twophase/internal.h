@@ -49,7 +49,7 @@ typedef struct RaftInDoubt
 	TimestampTz prepared;
 	const char *owner;			/* the key of a role */
 	int			flags;
-	int			padding;		/* what its commit needs: see raft_events_padding() */
+	int			padding;		/* what its commit needs: see raft_padding_length() */
 	Datum		locks;
 	Datum		changes;
 

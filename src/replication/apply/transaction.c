@@ -31,6 +31,7 @@
 #include "replication/roles/roles.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
+#include "replication/writeset/padding.h"
 #include "replication/writeset/prefetch.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/xids.h"
@@ -173,7 +174,7 @@ raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index)
 				run->events = RAFT_EVENTS_WITH_ORIGIN;
 				break;
 			case RAFT_SEGMENT_PADDING:
-				run->padding = raft_events_decode_padding(&segment);
+				run->padding = raft_padding_decode(&segment);
 				break;
 			case RAFT_SEGMENT_MAINTENANCE:
 				raft_tasks_apply(segment.data, segment.size);

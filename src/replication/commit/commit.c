@@ -47,6 +47,7 @@
 #include "replication/roles/prepared.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/events.h"
+#include "replication/writeset/padding.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
@@ -529,14 +530,14 @@ before_commit(void)
 	begin_pending_commit(group, &committer, (Size) size, raft_changes_definitions());
 	raft_position_log_xid(raft_writeset_exist());
 	raft_injection_point("commit_pending");
-	propose(group, &entry->data, raft_events_padding());
+	propose(group, &entry->data, raft_padding_length());
 	await_commit_order(group, &applied);
 	raft_update_lock(altered_tables);
 	raft_injection_point("commit_is_next");
 	begin_committing(group, &applied);
 	store_bookkeeping(&applied);
 	raft_feed_hooks.mark(committed_index, committed_index, RAFT_EVENTS_AS_LOGGED,
-						 (TransactionId) committer.transaction, raft_events_padding());
+						 (TransactionId) committer.transaction, raft_padding_length());
 }
 
 /* --- after the commit or abort --- */

@@ -22,6 +22,7 @@
 #include "replication/origin.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
+#include "replication/writeset/padding.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
 
@@ -42,7 +43,7 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 	raft_writeset_encode(stream);
 	raft_large_objects_encode(stream);
 	if (raft_keeps_events())
-		raft_events_encode_padding(&stream->data, raft_chunks_size() == 0);
+		raft_padding_encode(&stream->data, raft_chunks_size() == 0);
 	if (raft_chunks_size() > 0 || raft_sequence_use_exists() || raft_catalog_needs_entry())
 	{
 		group = raft_group_require_data("COMMIT");
@@ -70,5 +71,5 @@ bool
 raft_commit_has_changes(void)
 {
 	return raft_writeset_exist() || raft_catalog_needs_entry() || raft_changes_definitions() ||
-		raft_events_were_dropped();
+		raft_padding_has_dropped_rows();
 }

@@ -46,6 +46,7 @@
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/capture.h"
+#include "replication/writeset/padding.h"
 #include "replication/writeset/search_index.h"
 #include "replication/writeset/table_order.h"
 #include "replication/writeset/uncaptured_writes.h"
@@ -494,7 +495,7 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 		raft_assert(operation != RAFT_ROW_SUCCESSOR || source->layout->has_successors);
 	}
 	else if (operation != RAFT_ROW_COPIED && operation != RAFT_ROW_REPLACED)
-		raft_events_count_sent();
+		raft_padding_count_sent();
 	source->has_insertions |= operation == RAFT_ROW_INSERTED;
 	if (!source->layout->has_unique_key && raft_has_checksum(operation))
 		count_search(source);

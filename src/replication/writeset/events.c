@@ -30,6 +30,7 @@
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/identity.h"
 #include "replication/writeset/layout.h"
+#include "replication/writeset/padding.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/row_versions.h"
 #include "replication/writeset/uncaptured_writes.h"
@@ -64,11 +65,6 @@ static struct
 	int64		n_sent;			/* number of leading events that have been collected */
 	int64		allocated;		/* capacity of the array */
 	List	   *truncates;		/* the RaftLogicalRecord of each TRUNCATE */
-	int64		n_dropped;		/* rows written in tables that were then truncated or dropped */
-	int64		n_appended;		/* events; unlike "n", this outlasts raft_events_collect() */
-	int64		n_records;		/* those of them that are a RaftLogicalRecord */
-	int64		n_encoded;		/* calls of raft_events_count_sent() */
-	uint32		padding;
 	bool		is_registered;	/* forget() is registered for this transaction */
 }			state;
 
@@ -115,44 +111,10 @@ append(RaftTableWrites *writes, RaftLogicalRecord *record)
 		state.events = state.events == NULL ? allocate(size) : repalloc_huge(state.events, size);
 		state.allocated = allocated;
 	}
-	state.n_appended++;
-	state.n_records += record != NULL;
+	raft_padding_count_event(record != NULL);
 	state.events[state.n] =
 		(RaftRowEvent) {.xid = GetCurrentTransactionId(),.writes = writes,.record = record};
 	return &state.events[state.n++];
-}
-
-/* Returns the rows that the transaction has written in a relation, if logical decoding shows them. */
-static int64
-count_decoded_rows(Oid oid)
-{
-	int64		rows = oid < FirstNormalObjectId ? 0 : raft_write_counts(oid).rows;
-	Relation	table = rows == 0 ? NULL : RelationIdGetRelation(oid);
-
-	if (table == NULL)
-		return 0;
-	if (!RelationIsLogicallyLogged(table) || OidIsValid(table->rd_rel->relrewrite) ||
-		table->rd_rel->relkind == RELKIND_TOASTVALUE)
-		rows = 0;
-	RelationClose(table);
-	return rows;
-}
-
-void
-raft_events_before_emptying(Oid relation)
-{
-	int64		rows = raft_keeps_events() && raft_is_replicating_session() ? count_decoded_rows(relation) : 0;
-
-	if (rows == 0 || !raft_replicates_database() || !raft_is_replicated(relation))
-		return;
-	use_state();
-	state.n_dropped += rows;
-}
-
-bool
-raft_events_were_dropped(void)
-{
-	return state.n_dropped > 0;
 }
 
 /* Returns the data of the current WAL record if it says that this transaction has truncated the table. */
@@ -476,7 +438,7 @@ raft_logical_record_encode(const RaftLogicalRecord *record, StringInfo out)
 {
 	int			begin = raft_segment_begin(out, RAFT_SEGMENT_LOGICAL);
 
-	raft_events_count_sent();
+	raft_padding_count_sent();
 	pq_sendint8(out, record->prefix != NULL ? IS_MESSAGE : record->flags);
 	if (record->prefix != NULL)
 	{
@@ -489,56 +451,6 @@ raft_logical_record_encode(const RaftLogicalRecord *record, StringInfo out)
 			pq_sendint32(out, table);
 	}
 	raft_segment_end(out, begin);
-}
-
-/* --- positions for the events --- */
-
-void
-raft_events_count_sent(void)
-{
-	use_state();
-	state.n_encoded++;
-}
-
-/*
- * Other nodes decode at most one event for each row and record that was sent.  This node also decodes the
- * rows that were not sent.  Some are in no event, so we also ask PostgreSQL's statistics.  Those forget
- * rows at a subscription's TRUNCATE, which calls no hook.
- */
-void
-raft_events_encode_padding(StringInfo out, bool is_empty)
-{
-	int64		n_rows = 0;
-	int64		most;
-	int			begin;
-
-	foreach_oid(table, raft_written_relations())
-		n_rows += count_decoded_rows(table);
-	if (is_empty && !raft_writeset_exist())
-		n_rows = 0;				/* they are local writes */
-	n_rows += state.n_dropped;
-	use_state();
-	most = Max(state.n_encoded, Max(state.n_appended, n_rows + state.n_records));
-	state.padding = (most + 2) / raft_threshold(RAFT_EVENTS_PER_ENTRY);
-	if (!raft_crosses(RAFT_EVENTS_PER_ENTRY, state.padding > 0) && (!is_empty || n_rows == 0))
-		return;
-	begin = raft_segment_begin(out, RAFT_SEGMENT_PADDING);
-	pq_sendint32(out, state.padding);
-	raft_segment_end(out, begin);
-}
-
-uint32
-raft_events_padding(void)
-{
-	return state.padding;
-}
-
-uint32
-raft_events_decode_padding(const RaftSegment *segment)
-{
-	StringInfoData in = {.data = unconstify(char *, segment->data),.len = (int) segment->size};
-
-	return pq_getmsgint(&in, sizeof(uint32));
 }
 
 /* --- on other nodes --- */

@@ -71,13 +71,6 @@ typedef struct RaftRowEvent
 extern void raft_events_add_write(Relation table, RaftTableWrites *writes, ItemPointer old,
 								  ItemPointer new);
 
-/*
- * Call this before a relation is truncated or dropped, when PostgreSQL forgets how many of its rows the
- * transaction has written.  raft_events_were_dropped() returns true if a slot delivers such rows.
- */
-extern void raft_events_before_emptying(Oid relation);
-extern bool raft_events_were_dropped(void);
-
 /* Appends an event for a transactional message that pg_logical_emit_message() has written. */
 extern void raft_events_add_message(const text *prefix, const bytea *content);
 
@@ -125,26 +118,6 @@ extern void raft_logical_record_encode(const RaftLogicalRecord *record, StringIn
  * names no table, or if wal_level is not "logical".
  */
 extern void raft_logical_record_apply(const RaftSegment *segment);
-
-/* One entry of the log has positions for so many events, and a few are needed for BEGIN and COMMIT. */
-#define RAFT_EVENTS_PER_ENTRY	4096
-
-/* Counts a row or a RaftLogicalRecord that is sent, and may become an event on other nodes. */
-extern void raft_events_count_sent(void);
-
-/*
- * Decides how many entries of kind RAFT_ENTRY_PADDING must precede the transaction's commit, so that each
- * of its events has a position of its own on any node.  Call this when all rows are encoded.
- * raft_events_padding() then returns the number.
- *
- * Appends the number to "out" as a RAFT_SEGMENT_PADDING, unless it is 0.  But if "is_empty" says that
- * nothing was encoded, this node's slots may still have events, and then the segment causes an entry.
- */
-extern void raft_events_encode_padding(StringInfo out, bool is_empty);
-extern uint32 raft_events_padding(void);
-
-/* Returns the number in a RAFT_SEGMENT_PADDING.  Raises an ERROR if the segment is too short. */
-extern uint32 raft_events_decode_padding(const RaftSegment *segment);
 
 /* Returns true if this server has a logical slot in the current database. */
 extern bool raft_has_logical_slot(void);

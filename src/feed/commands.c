@@ -237,7 +237,7 @@ typedef struct Command
 {
 	const char *keyword;
 	Executor	execute;
-	bool		joins_drain;		/* a switchover lets it finish or holds it back, like a statement */
+	bool		joins_drain;	/* a switchover lets it finish or holds it back, like a statement */
 } Command;
 
 static const Command commands[] = {

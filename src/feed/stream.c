@@ -41,6 +41,9 @@
 #define SEND_BYTES		(32 * 1024)
 #define ATTEND_MS		10
 
+/* A transaction's changes can be written to disk at this rate or more, even on a busy machine. */
+#define SPILL_KB_PER_MS	4
+
 static struct
 {
 	RaftFeedReader reader;
@@ -368,6 +371,20 @@ send_changes(RaftFeedReader *reader)
 	store_position(true);
 }
 
+/*
+ * Lowers logical_decoding_work_mem to what we can write to disk well within wal_sender_timeout.
+ * ReorderBufferSerializeTXN() writes that much without calling us, so the consumer hears nothing
+ * meanwhile.  One server avoids this by streaming transactions in progress, which we do not.
+ */
+static void
+limit_spills(void)
+{
+	int64		limit_kb = Max((int64) wal_sender_timeout * SPILL_KB_PER_MS, 64);
+
+	if (wal_sender_timeout > 0 && logical_decoding_work_mem > limit_kb)
+		SetConfigOption("logical_decoding_work_mem", psprintf("%d", (int) limit_kb), PGC_USERSET, PGC_S_SESSION);
+}
+
 /* As on one server, a stream begins at the slot's position if the consumer names an earlier one. */
 void
 raft_feed_stream(const StartReplicationCmd *command)
@@ -375,6 +392,7 @@ raft_feed_stream(const StartReplicationCmd *command)
 	RaftFeedReader *reader = &stream.reader;
 
 	memset(&stream, 0, sizeof(stream));
+	limit_spills();
 	StartTransactionCommand();
 	MemoryContextSwitchTo(MessageContext);
 	initStringInfo(&stream.message);

@@ -90,23 +90,12 @@ sub markers_of
 	return $dump =~ /COMMIT/ ? scalar(() = $dump =~ /LogicalMessage.*prefix "raft_pg"/g) : -1;
 }
 
-# Returns the PIDs of the processes of this type on a node, for all databases.
-sub processes
-{
-	my ($name, $type) = @_;
-	return split ' ',
-	  $cluster->value($name,
-		"SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type = '$type'");
-}
-
 # Returns how many warnings a role gets when it asks twice for the current LSN.
 sub lsn_warnings
 {
-	my $session = $cluster->client($leader, @_);
+	my $notices = $cluster->client($leader, @_)->notices_of(('SELECT pg_current_wal_lsn()') x 2);
 
-	$session->{notices} = [];
-	$session->run(('SELECT pg_current_wal_lsn()') x 2);
-	return scalar grep { /WARNING.*cannot be compared/ } @{ $session->{notices} };
+	return scalar(() = $notices =~ /cannot be compared/g);
 }
 
 # --- creating slots ---
@@ -189,10 +178,8 @@ foreach my $create ('CREATE_REPLICATION_SLOT own LOGICAL test_decoding',
 	q{SELECT pg_create_logical_replication_slot('own', 'test_decoding')})
 {
 	$other->query('DROP_REPLICATION_SLOT own');
-	$other->{notices} = [];
-	$other->run($create);
 	like(
-		"@{$other->{notices}}",
+		$other->notices_of($create),
 		qr/WARNING.*raft_pg\.replication_roles/,
 		"another role is warned by $create");
 }
@@ -371,7 +358,7 @@ my ($advancer, $poller) = (session(), session());
 my $inserter = $cluster->client($leader);
 my $polling  = $poller->value('SELECT pg_backend_pid()');
 my $watcher  = session();
-my @appliers = processes($leader, 'raft_pg applier');
+my @appliers = $cluster->processes($leader, 'raft_pg applier');
 my $current  = 'SELECT pg_current_wal_flush_lsn()';
 
 kill 'STOP', @appliers;
@@ -397,10 +384,8 @@ is(ids(map { @$_ } @{ $poller->answer->{rows} }),
 $_->answer foreach $advancer, $inserter;
 
 $other = consumer($former, user => 'other');
-$other->{notices} = [];
-$other->run('DROP_REPLICATION_SLOT used WAIT');
 like(
-	"@{$other->{notices}}",
+	$other->notices_of('DROP_REPLICATION_SLOT used WAIT'),
 	qr/WARNING.*still has/,
 	'another role learns that it has only dropped a copy');
 
@@ -441,18 +426,26 @@ sub answers_between_rows
 
 $cluster->define('CREATE TABLE big AS SELECT generate_series(1, 100000) AS v');
 feed(q{SELECT pg_create_logical_replication_slot('late', 'test_decoding')});
+$cluster->define(
+	join ';',
+	'INSERT INTO item VALUES (500)',
+	('ALTER TABLE big ALTER v TYPE int USING v + 1') x 2,
+	'INSERT INTO item VALUES (501)');
 SKIP:
 {
 	skip 'PostgreSQL reports no progress within a rewrite', 1
 	  if $cluster->node($leader)->pg_version->major < 16;
-	$cluster->define(
-		join ';',
-		'INSERT INTO item VALUES (500)',
-		('ALTER TABLE big ALTER v TYPE int USING v + 1') x 3,
-		'INSERT INTO item VALUES (501)');
 	ok( $cluster->wait_until('an answer', \&answers_between_rows),
 		'a sender answers while it passes over the rewrite of a table');
 }
+my $hurried = consumer($leader, options => '-c wal_sender_timeout=4s');
+$hurried->start('late');
+$cluster->becomes(
+	[$leader], q{SELECT spill_count > 0 FROM pg_stat_replication_slots WHERE slot_name = 'late'},
+	't',       'with a short timeout, a sender writes a transaction to disk in smaller parts');
+$hurried->close;
+$cluster->wait_until('the sender to end',
+	sub { !$cluster->value($leader, 'SELECT count(active_pid) FROM pg_replication_slots') });
 feed(q{SELECT pg_replication_slot_advance('late', pg_current_wal_lsn())});
 
 my ($idle, $sender) = idle_consumer(options => '-c wal_sender_timeout=2s');
@@ -467,7 +460,7 @@ $cluster->configure([$leader], election_timeout => '60s');
 insert(502);
 ($idle) = idle_consumer(options => '-c raft_pg.wait_timeout=0');
 my $position = now();
-my @workers  = processes($leader, 'raft_pg node');
+my @workers  = $cluster->processes($leader, 'raft_pg node');
 kill 'STOP', @workers;
 $idle->confirm($position);
 sleep 2;
@@ -482,7 +475,7 @@ $idle->close;
 # --- a drop that is held up, as at the end of a subscriber's copy of a table ---
 
 $dropper  = consumer($first, options => '-c raft_pg.wait_timeout=5s');
-@appliers = processes($leader, 'raft_pg applier');
+@appliers = $cluster->processes($leader, 'raft_pg applier');
 kill 'STOP', @appliers;
 is(outcome($dropper, 'DROP_REPLICATION_SLOT late WAIT'),
 	'ok', 'a drop that is committed succeeds, although it is not applied');
@@ -527,8 +520,15 @@ $cluster->configure([$leader], drain_timeout => '60s');
 ($dropper, $idle) = waiting_drop();
 my $successor = ($cluster->others($leader))[0];
 my $operator  = $cluster->client($leader, dbname => 'postgres');
+$watcher = $cluster->client($leader);
 $operator->send_query("SELECT raft_transfer_leadership('$successor')");
-sleep 1;
+$cluster->wait_until(
+	'the switchover',
+	sub {
+		$watcher->value(
+			q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^SELECT raft_transfer' AND wait_event_type = 'Extension'}
+		);
+	});
 $idle->close;
 is(RaftDatabases::describe($dropper->answer), 'ok', 'a switchover waits for a drop');
 $operator->answer;
@@ -540,11 +540,11 @@ feed("SELECT pg_drop_replication_slot('$_')") foreach qw(eager lazy);
 # The followers get the entry of a drop only when their leader hangs, and the next one commits it.
 ($dropper, $idle) = waiting_drop();
 my @followers = $cluster->others($leader);
-my @deaf      = map { processes($_, 'raft_pg node') } @followers;
+my @deaf      = map { $cluster->processes($_, 'raft_pg node') } @followers;
 my $observer  = $cluster->client($leader);
 my $stored_at = 'SELECT durable_index FROM pg_stat_raft';
 my $earlier   = $observer->value($stored_at);
-@workers = processes($leader, 'raft_pg node');
+@workers = $cluster->processes($leader, 'raft_pg node');
 kill 'STOP', @deaf;
 $idle->close;
 $cluster->wait_until('the entry', sub { $observer->value($stored_at) > $earlier });

@@ -142,6 +142,16 @@ sub run
 	return (map { $self->value($_) } @statements)[-1];
 }
 
+# Executes each statement by value(), and returns the notices and warnings that they have caused.
+sub notices_of
+{
+	my ($self, @statements) = @_;
+
+	$self->{notices} = [];
+	$self->run(@statements);
+	return "@{ $self->{notices} }";
+}
+
 # Executes each statement, and returns a line with the SQLSTATE and the message for each error.
 sub errors
 {

@@ -826,6 +826,15 @@ sub resume
 	return;
 }
 
+# Returns the PIDs of the processes of this type on a node, for all databases.
+sub processes
+{
+	my ($self, $name, $type) = @_;
+	return split ' ',
+	  $self->value($name,
+		"SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type = '$type'");
+}
+
 sub children_of
 {
 	my ($parent) = @_;

@@ -62,6 +62,7 @@
 #include "replication/roles/prepared.h"
 #include "replication/snapshot/historic_read.h"
 #include "replication/snapshot/deferred_unlink.h"
+#include "replication/writeset/events.h"
 #include "replication/writeset/padding.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/replicated_tables.h"
@@ -326,6 +327,7 @@ static const RaftUtilityHandler utility_handlers[] = {
 	raft_subscriptions_utility, /* writes raft.origins */
 	raft_triggers_utility,		/* keeps statements from disabling the capture triggers */
 	note_statement,				/* must not see statements that an earlier handler skips */
+	raft_events_utility,		/* may add to the write set, after a TRUNCATE */
 	raft_guard_utility,			/* protects the extension's objects */
 	raft_log_vacuum_utility,	/* changes VACUUM FULL to skip raft.log; earlier handlers see the
 								 * original */

@@ -71,9 +71,8 @@ static void (*standard_context) (void *arg) = NULL;
 
 /* --- reading ahead --- */
 
-/* Returns the LogicalRepMsgType of a message, or 0 if it has none. */
-static int
-type_of(const char *data, int length)
+int
+raft_received_type(const char *data, int length)
 {
 	return length > HEADER_SIZE && data[0] == 'w' ? data[HEADER_SIZE] : 0;
 }
@@ -115,7 +114,7 @@ read_transaction(walrcv_receive_fn receive, WalReceiverConn *conn)
 	{
 		char	   *data = "";
 		int			length = receive(conn, &data, &(pgsocket) {0});
-		int			type = type_of(data, length);
+		int			type = raft_received_type(data, length);
 
 		if (length != 0)
 			put(data, length);
@@ -263,7 +262,7 @@ begin_batch(void)
 static bool
 withhold(const Message *message, walrcv_receive_fn receive, WalReceiverConn *conn)
 {
-	int			type = type_of(message->data, message->length);
+	int			type = raft_received_type(message->data, message->length);
 
 	/* apply_handle_origin() ignores its message, but refuses it after a change. */
 	if (type != LOGICAL_REP_MSG_COMMIT)
@@ -289,7 +288,7 @@ raft_batch_receive(walrcv_receive_fn receive, WalReceiverConn *conn, char **buff
 		if (ahead.error != NULL)
 			ReThrowError(ahead.error);
 		length = receive(conn, buffer, wait_fd);
-		if (type_of(*buffer, length) != LOGICAL_REP_MSG_COMMIT)
+		if (raft_received_type(*buffer, length) != LOGICAL_REP_MSG_COMMIT)
 			return length;
 		if (ahead_context == NULL)
 			ahead_context = AllocSetContextCreate(TopMemoryContext, "raft_pg read-ahead",
@@ -301,7 +300,7 @@ raft_batch_receive(walrcv_receive_fn receive, WalReceiverConn *conn, char **buff
 	do
 		message = list_nth(ahead.messages, ahead.n_taken++);
 	while (withhold(message, receive, conn));
-	raft_assert(n_withheld == 0 || type_of(message->data, message->length) != 0);
+	raft_assert(n_withheld == 0 || raft_received_type(message->data, message->length) != 0);
 	*buffer = message->data;
 	return message->length;
 }

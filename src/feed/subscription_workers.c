@@ -28,11 +28,13 @@
 #include "miscadmin.h"
 #include "replication/commit/chunks.h"
 #include "replication/indexes/writers.h"
+#include "replication/logicalproto.h"
 #include "replication/logicalworker.h"
 #include "replication/order/order_shmem.h"
 #include "replication/origin.h"
 #include "replication/slot.h"
 #include "replication/walreceiver.h"
+#include "replication/writeset/events.h"
 #include "server/group/startstop.h"
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
@@ -222,14 +224,26 @@ execute(WalReceiverConn *conn, const char *query, const int n_types, const Oid *
 	return (standard.walrcv_exec) (conn, rename_slot(query), n_types, types);
 }
 
-/* Receives a message.  A long copy that can no longer commit ends here, to begin again early. */
+/*
+ * Receives a message.  A long copy that can no longer commit ends here, to begin again early.
+ *
+ * apply_handle_truncate() calls no hook, so we take note of a TRUNCATE when the next message is due.
+ */
 static int
 receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
+	static XLogRecPtr before_truncate = InvalidXLogRecPtr;
+	int			length;
+
 	check_fence();
-	if (is_streaming)
-		return raft_batch_receive(standard.walrcv_receive, conn, buffer, wait_fd);
-	return (standard.walrcv_receive) (conn, buffer, wait_fd);
+	if (!is_streaming)
+		return (standard.walrcv_receive) (conn, buffer, wait_fd);
+	if (before_truncate != InvalidXLogRecPtr)
+		raft_events_after_truncate(before_truncate);
+	length = raft_batch_receive(standard.walrcv_receive, conn, buffer, wait_fd);
+	before_truncate =
+		raft_received_type(*buffer, length) == LOGICAL_REP_MSG_TRUNCATE ? GetXLogInsertRecPtr() : InvalidXLogRecPtr;
+	return length;
 }
 
 /*

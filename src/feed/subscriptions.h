@@ -57,6 +57,9 @@ extern void raft_subscriptions_xact_event(XactEvent event);
 
 /* --- subscription_batches.c --- */
 
+/* Returns the LogicalRepMsgType of what walrcv_receive() has returned, or 0 if it has none. */
+extern int	raft_received_type(const char *data, int length);
+
 /*
  * Does what "receive" does for a stream of changes, but withholds a COMMIT message if the next
  * transaction has arrived.

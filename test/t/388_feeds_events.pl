@@ -27,7 +27,8 @@ my ($first, $second) = $cluster->others($leader);
 my $former = $leader;
 my $tree   = q{CREATE TABLE tree (id int) PARTITION BY RANGE (id);
 	CREATE TABLE branch PARTITION OF tree FOR VALUES FROM (0) TO (10) PARTITION BY RANGE (id);
-	CREATE TABLE leaf PARTITION OF branch DEFAULT; CREATE TABLE other PARTITION OF tree DEFAULT};
+	CREATE TABLE leaf PARTITION OF branch DEFAULT; CREATE TABLE other PARTITION OF tree DEFAULT;
+	CREATE TABLE bare (id int) PARTITION BY RANGE (id)};
 
 $cluster->define(
 	qq{CREATE ROLE feed LOGIN REPLICATION; CREATE ROLE writer LOGIN;
@@ -126,15 +127,6 @@ is(scalar keys %deleted, 1000, 'a consumer that resumes on the other one misses 
 
 sub emit { return "SELECT pg_logical_emit_message(false, 'beat', $_[0])"; }
 
-sub warnings
-{
-	my ($session, $sql) = @_;
-
-	$session->{notices} = [];
-	$session->run($sql);
-	return "@{ $session->{notices} }";
-}
-
 writer()->run('BEGIN', 'INSERT INTO small VALUES (1)', emit(q{'undone'}), 'ROLLBACK');
 writer()->run('BEGIN', 'INSERT INTO small VALUES (2)', emit(q{''}),       'COMMIT');
 my $beats = join "\n", 'message: transactional: 0 prefix: beat, sz: 6 content:undone',
@@ -142,9 +134,10 @@ my $beats = join "\n", 'message: transactional: 0 prefix: beat, sz: 6 content:un
   'table public.small: INSERT: id[integer]:2';
 is(lines(events('peek')),
 	$beats, 'a message that is not transactional comes at once, and only once');
-like(warnings(writer(), emit(q{repeat('x', 300000)})),
+like(writer()->notices_of(emit(q{repeat('x', 300000)})),
 	qr/max_command_size/, 'the sender is warned if it is too large');
-like(warnings(writer($first), emit(q{'lost'})), qr/on the leader/, 'or if its node does not lead');
+like(writer($first)->notices_of(emit(q{'lost'})), qr/on the leader/,
+	'or if its node does not lead');
 
 my $hurried = writer();
 $hurried->run(q{SET statement_timeout = '50ms'});
@@ -155,21 +148,26 @@ $cluster->resume($_) foreach $first, $former;
 # --- a subscription's TRUNCATE ---
 
 $plain->start_servers;
-$plain->execute(
-	plain => "$tree; CREATE PUBLICATION tree FOR TABLE tree WITH (publish_via_partition_root)");
+$plain->execute(plain =>
+	  "$tree; CREATE PUBLICATION tree FOR TABLE tree, bare WITH (publish_via_partition_root)");
 $plain->execute(plain => 'CREATE TABLE small (id int); ALTER PUBLICATION tree ADD TABLE small');
 $cluster->client($leader)
   ->run("CREATE SUBSCRIPTION tree CONNECTION '"
 	  . $plain->conninfo('plain')
 	  . q{' PUBLICATION tree WITH (copy_data = off)});
-$plain->execute(
-	plain => 'TRUNCATE tree RESTART IDENTITY; TRUNCATE small; INSERT INTO tree VALUES (1)');
-$cluster->becomes([ $cluster->names ], 'TABLE tree', 1, 'the subscription applies two of TRUNCATE');
+$plain->execute(plain =>
+	  'TRUNCATE tree RESTART IDENTITY; TRUNCATE small; TRUNCATE bare; INSERT INTO tree VALUES (1)');
+$cluster->becomes([ $cluster->names ], 'TABLE tree', 1, 'the subscription applies each TRUNCATE');
+$cluster->client($leader)
+  ->run('TRUNCATE bare CASCADE', 'BEGIN; SAVEPOINT s; TRUNCATE bare; ROLLBACK TO s; COMMIT');
 my $all = lines(events('peek'));
 like(
 	$all,
 	qr/\ntable public.tree, .*leaf.*: TRUNCATE: restart_seqs\ntable public.small: TRUNCATE/,
 	'the leader shows them with the partitioned table and the options');
+is( join(' ', $all =~ /^table public.bare: TRUNCATE: (.*)/mg),
+	'(no-flags) cascade',
+	'a table without partitions has its TRUNCATE, too');
 
 lead($first);
 is(lines(events('peek')), $all, 'the next leader delivers the same messages and TRUNCATE');
@@ -193,7 +191,7 @@ $cluster->client($leader)->run(
 	q{SELECT raft_set_apply('fill(bigint, bytea)')},
 	q{SELECT raft_propose('fill'::text)});
 like(
-	warnings(feed(), q{SELECT count(*) FROM pg_logical_slot_peek_changes('all', NULL, NULL)}),
+	feed()->notices_of(q{SELECT count(*) FROM pg_logical_slot_peek_changes('all', NULL, NULL)}),
 	qr/have the same position/,
 	'the consumer is warned if a command has too many changes');
 my @many = about(many => events('get'));

@@ -22,6 +22,7 @@
 
 #include "access/heapam_xlog.h"
 #include "access/table.h"
+#include "catalog/namespace.h"
 #include "catalog/pg_constraint.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
@@ -41,6 +42,7 @@
 #include "util/pg_private.h"
 #include "util/table_storage.h"
 #include "util/threshold.h"
+#include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
 /*
@@ -117,7 +119,10 @@ append(RaftTableWrites *writes, RaftLogicalRecord *record)
 	return &state.events[state.n++];
 }
 
-/* Returns the data of the current WAL record if it says that this transaction has truncated the table. */
+/*
+ * Returns the data of the current WAL record if it says that this transaction has truncated the table, or
+ * with InvalidOid any table.
+ */
 static const xl_heap_truncate *
 as_truncate_of(XLogReaderState *wal, Oid table)
 {
@@ -128,52 +133,98 @@ as_truncate_of(XLogReaderState *wal, Oid table)
 		return NULL;
 	for (uint32 i = 0; i < truncate->nrelids; i++)
 	{
-		if (truncate->relids[i] == table)
+		if (truncate->relids[i] == table || !OidIsValid(table))
 			return truncate;
 	}
 	return NULL;
 }
 
-/*
- * Appends an event for the TRUNCATE that has just emptied this table, unless another of its tables has
- * done that.  Logical decoding must report them together: a subscriber could not truncate a table without
- * those that reference it.
- *
- * ExecuteTruncateGuts() writes a WAL record with all tables and options just before it calls triggers, so
- * we read the WAL backwards.  No hook would tell us about a subscription's TRUNCATE, and partitioned
- * tables have no capture triggers.
- */
+/* Appends an event for the TRUNCATE record at this LSN, unless another of its tables has done that. */
 static void
-append_truncate(XLogReaderState *wal, Oid table)
+append_truncate(const xl_heap_truncate *truncate, XLogRecPtr lsn)
 {
-	const xl_heap_truncate *truncate = NULL;
 	RaftLogicalRecord *record;
 	MemoryContext context;
-	char	   *error = NULL;
 
-	XLogFlush(XactLastRecEnd);
-	for (XLogRecPtr lsn = ProcLastRecPtr; truncate == NULL; lsn = XLogRecGetPrev(wal))
-	{
-		CHECK_FOR_INTERRUPTS();
-		XLogBeginRead(wal, lsn);
-		if (XLogReadRecord(wal, &error) == NULL)
-			elog(ERROR, "could not find the WAL record of a TRUNCATE: %s", error != NULL ? error : "no record");
-		truncate = as_truncate_of(wal, table);
-	}
 	foreach_ptr(const RaftLogicalRecord, earlier, state.truncates)
 	{
-		if (earlier->lsn == wal->ReadRecPtr)
+		if (earlier->lsn == lsn)
 			return;
 	}
 	record = allocate(sizeof(RaftLogicalRecord));
-	record->lsn = wal->ReadRecPtr;
+	record->lsn = lsn;
 	record->flags = truncate->flags;
 	context = MemoryContextSwitchTo(TopTransactionContext);
 	for (uint32 i = 0; i < truncate->nrelids; i++)
 		record->tables = lappend_oid(record->tables, truncate->relids[i]);
 	state.truncates = lappend(state.truncates, record);
 	MemoryContextSwitchTo(context);
+	raft_capture_register_xid();
 	(void) append(NULL, record);
+}
+
+/*
+ * Makes an event of the transaction's last TRUNCATE of a table, if that is not before "since".  "table" is
+ * as for as_truncate_of().  Logical decoding must report all tables of a TRUNCATE together: a subscriber
+ * could not truncate one without those that reference it.
+ *
+ * ExecuteTruncateGuts() writes a WAL record with all tables and options just before it calls triggers, so
+ * we read the WAL backwards.  No hook would tell us the tables of a subscription's TRUNCATE.
+ */
+static void
+find_truncate(Oid table, XLogRecPtr since)
+{
+	XLogReaderState *wal = XLogReaderAllocate(wal_segment_size, NULL, &raft_local_wal, NULL);
+
+	if (wal == NULL)
+		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
+	PG_TRY();
+	{
+		const xl_heap_truncate *truncate = NULL;
+		char	   *error = NULL;
+
+		XLogFlush(XactLastRecEnd);
+		for (XLogRecPtr lsn = ProcLastRecPtr; truncate == NULL && lsn >= since; lsn = XLogRecGetPrev(wal))
+		{
+			CHECK_FOR_INTERRUPTS();
+			XLogBeginRead(wal, lsn);
+			if (XLogReadRecord(wal, &error) == NULL)
+				elog(ERROR, "could not find the WAL record of a TRUNCATE: %s", error != NULL ? error : "no record");
+			truncate = as_truncate_of(wal, table);
+		}
+		if (truncate != NULL)
+			append_truncate(truncate, wal->ReadRecPtr);
+	}
+	PG_FINALLY();
+	{
+		XLogReaderFree(wal);	/* also closes the open WAL segment */
+	}
+	PG_END_TRY();
+}
+
+void
+raft_events_after_truncate(XLogRecPtr since)
+{
+	if (raft_keeps_events() && XactLastRecEnd > since && raft_is_replicating_session() &&
+		(state.truncates == NIL || ((RaftLogicalRecord *) llast(state.truncates))->lsn < since))
+		find_truncate(InvalidOid, since);
+}
+
+/* Other kinds of table have a capture trigger, or no event, and the latter must not cost a flush. */
+void
+raft_events_utility(const RaftUtility *call)
+{
+	const TruncateStmt *statement = (const TruncateStmt *) call->planned->utilityStmt;
+	XLogRecPtr	since = IsA(statement, TruncateStmt) && !RecoveryInProgress() ? GetXLogInsertRecPtr() : 0;
+
+	raft_utility_next(call);
+	foreach_node(RangeVar, name, since != 0 && raft_keeps_events() ? statement->relations : NIL)
+	{
+		Oid			table = RangeVarGetRelid(name, NoLock, true);
+
+		if (get_rel_relkind(table) == RELKIND_PARTITIONED_TABLE && raft_is_replicated(table))
+			raft_events_after_truncate(since);
+	}
 }
 
 /*
@@ -183,20 +234,8 @@ append_truncate(XLogReaderState *wal, Oid table)
 static void
 record_truncate(Relation table, RaftTableWrites *writes)
 {
-	XLogReaderState *wal = XLogReaderAllocate(wal_segment_size, NULL, &raft_local_wal, NULL);
-
 	raft_assert(RelationIsLogicallyLogged(table));
-	if (wal == NULL)
-		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
-	PG_TRY();
-	{
-		append_truncate(wal, RelationGetRelid(table));
-	}
-	PG_FINALLY();
-	{
-		XLogReaderFree(wal);	/* also closes the open WAL segment */
-	}
-	PG_END_TRY();
+	find_truncate(RelationGetRelid(table), InvalidXLogRecPtr);
 	writes->first_event = state.n;
 	writes->identity_used_by = InvalidTransactionId;
 	writes->since = GetCurrentCommandId(false);

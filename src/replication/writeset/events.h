@@ -15,6 +15,7 @@
 #include "access/xlog.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/capture.h"
+#include "util/utility_handler.h"
 #include "utils/rel.h"
 
 /*
@@ -70,6 +71,14 @@ typedef struct RaftRowEvent
  */
 extern void raft_events_add_write(Relation table, RaftTableWrites *writes, ItemPointer old,
 								  ItemPointer new);
+
+/*
+ * Appends an event for a TRUNCATE that began when the WAL had reached "since", unless a capture trigger
+ * has done that.  A partitioned table has no such trigger, and need not have a partition that has one.
+ * raft_events_utility() is the utility handler that calls this for a statement.
+ */
+extern void raft_events_after_truncate(XLogRecPtr since);
+extern void raft_events_utility(const RaftUtility *call);
 
 /* Appends an event for a transactional message that pg_logical_emit_message() has written. */
 extern void raft_events_add_message(const text *prefix, const bytea *content);

@@ -499,8 +499,12 @@ COMMENT ON FUNCTION raft.ask_findings(text[]) IS 'raft.findings() of these datab
 
 -- Each group finds the problems of its servers again, perhaps in other words, so only the first
 -- database that reports one counts.  If that is not this database, we show which it is.
-CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT problem text,
-                                       OUT object text, OUT detail text, OUT remedy text)
+--
+-- The problems are sorted by their place.  Those before place 10 are errors: while there is one, no
+-- further server should be stopped.
+CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT severity text,
+                                       OUT problem text, OUT object text, OUT detail text,
+                                       OUT remedy text)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off ROWS 10
     AS $$
@@ -516,13 +520,13 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
                 SELECT DISTINCT object FROM own WHERE problem = 'group'
                     AND object <> current_database() AND raft.is_main()))) f)
     SELECT coalesce(f.other, CASE WHEN NOT f.of_server THEN current_database()::text END),
-           f.node, f.problem, f.object, f.detail, r.remedy FROM findings f JOIN (VALUES
+           f.node, CASE WHEN r.place < 10 THEN 'error' ELSE 'warning' END,
+           f.problem, f.object, f.detail, r.remedy FROM findings f JOIN (VALUES
             (1, 'closed database', 'Use ALTER DATABASE ... ALLOW_CONNECTIONS true on that server.'),
             (1, 'not checked', 'Remove the cause, or call raft_check() in that database.'),
             (1, 'not started', 'Call raft_start().'),
             (1, 'missing preload', 'Put raft_pg back into that setting before the server restarts.'),
             (2, 'no leader', 'Bring back a majority of the voters. If they are lost, see raft_recover().'),
-            (3, 'too few voters', 'Add members until three vote; one of them can be a witness.'),
             (3, 'incomplete database', 'Start the servers that are away; see the logs of the others. '
                 || 'If a voter that it needs is lost, call raft_recover() in it.'),
             (4, 'unreachable', 'Start its server or mend the connection, or replace the node.'),
@@ -538,8 +542,11 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
             (7, 'unavailable', 'Remove the cause on that server; the node recovers by itself.'),
             (8, 'stuck', 'Remove the cause, or call raft_repair() there.'),
             (9, 'lag', 'See apply_blocked_by in pg_stat_raft there, and its disk and network.'),
-            (9, 'prepared transaction', 'Let its transaction manager recover, or use COMMIT '
-                || 'PREPARED or ROLLBACK PREPARED on the leader.'),
+            (9, 'unserved slot', 'Remove the cause, and let the consumer catch up. If no node can '
+                || 'serve it any more, drop the slot.'),
+            (10, 'too few voters', 'Add members until three vote; one of them can be a witness.'),
+            (10, 'prepared transaction', 'Let its transaction manager recover, or use COMMIT '
+                 || 'PREPARED or ROLLBACK PREPARED on the leader.'),
             (10, 'unbuilt index', 'Wait for it, or remove the cause of its failure.'),
             (10, 'bad index', 'Delete the duplicate or remove the cause, then REINDEX on the '
                  || 'leader. If only this node has the row, call raft_repair() there.'),
@@ -557,8 +564,6 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT pro
                  || 'password files, and grant them CONNECT on template1.'),
             (16, 'failing archiver', 'See the log of that server. Its WAL piles up meanwhile.'),
             (16, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
-            (16, 'unserved slot', 'Remove the cause, and let the consumer catch up. If no node can '
-                 || 'serve it any more, drop the slot.'),
             (16, 'lost slot', 'Drop it, and let its consumer copy all rows again.'),
             (16, 'lagging slot', 'Let its consumer catch up, or drop it, before the disk is full.'),
             (16, 'stalled subscription', 'Make raft_pg.max_log_size more than twice its size, on all '

@@ -217,6 +217,11 @@ ok($cluster->wait_until('the finding', sub { (findings($leader) // '') =~ /$odd 
 	'a member that is stuck');
 $cluster->node($copy)->stop;
 like(findings($leader), qr/$copy unreachable/, 'and one that is away');
+is( $cluster->value(
+		$leader, q{SELECT string_agg(DISTINCT problem || ' ' || severity, ', ') FROM raft_check()
+		WHERE problem IN ('stuck', 'unreachable', 'replication slot')}),
+	'replication slot warning, stuck error, unreachable error',
+	'only what keeps a member from working is an error');
 $cluster->node($leader)->stop;
 ok($cluster->wait_until('the finding', sub { (findings($odd) // '') =~ /^no leader/ }),
 	'it also answers without a majority');

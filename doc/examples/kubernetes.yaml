@@ -79,21 +79,21 @@ spec:
           # A rolling update waits for this.  Copying a large database may take a day.
           startupProbe:
             exec:
-              command: [raft-entrypoint.sh, health]
+              command: [raft-entrypoint.sh, health, "25"]
             periodSeconds: 5
             timeoutSeconds: 30
             failureThreshold: 20000
           # A pod that is cut off leaves the service "db".  An election is too short for that.
           readinessProbe:
             exec:
-              command: [raft-entrypoint.sh, ready]
+              command: [raft-entrypoint.sh, ready, "4"]
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3
           # Only a server that hangs is restarted.  A restart would not bring a majority back.
           livenessProbe:
             exec:
-              command: [raft-entrypoint.sh, alive]
+              command: [raft-entrypoint.sh, alive, "4"]
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6

@@ -294,7 +294,7 @@ sub probe
 	my ($kind, $pod) = @_;
 	my ($command) = $manifest =~ /${kind}Probe:\s+exec:\s+command: \[(.*)\]/;
 
-	return inside($pod, split /, /, "$example/$command") eq '';
+	return inside($pod, split /, /, "$example/$command" =~ tr/"//dr) eq '';
 }
 
 sub probes
@@ -392,7 +392,7 @@ stop($_) foreach @names;
 	ok( wait_for('no majority', sub { probes('db-0') eq 'liveness' }),
 		'a pod without a majority leaves the service, and is not restarted');
 	kill 'STOP', $pid{'db-0'};
-	ok(!probe('liveness', 'db-0'), 'a server that hangs fails the liveness probe');
+	is(probes('db-0'), '', 'on a server that hangs, each probe fails by itself');
 	kill 'CONT', $pid{'db-0'};
 	stop('db-0');
 	($domain, %overridden) = ('', %before);

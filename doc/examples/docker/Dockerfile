@@ -15,6 +15,7 @@ COPY src src
 RUN make -j "$(nproc)" && make install DESTDIR=/staged
 
 FROM postgres:$POSTGRES_TAG
+RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 COPY --from=build /staged/usr /usr
 COPY doc/examples/docker/raft-entrypoint.sh /usr/local/bin/
 
@@ -25,6 +26,9 @@ VOLUME /var/lib/postgresql
 # A fast shutdown, in which a leader hands over.  SIGTERM would wait for all clients to leave.
 STOPSIGNAL SIGINT
 
-HEALTHCHECK --interval=5s --timeout=5s --start-period=5m CMD ["raft-entrypoint.sh", "health"]
-ENTRYPOINT ["raft-entrypoint.sh"]
+HEALTHCHECK --interval=5s --timeout=5s --start-period=5m CMD ["raft-entrypoint.sh", "health", "4"]
+
+# Process 1 inherits all orphans, such as those of a health check that was killed.  The postmaster
+# would take their failure for the crash of a backend, and end all sessions.
+ENTRYPOINT ["tini", "-s", "--", "raft-entrypoint.sh"]
 CMD ["postgres"]

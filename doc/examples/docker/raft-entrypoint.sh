@@ -2,10 +2,12 @@
 # Starts a raft_pg node in PostgreSQL's official image.  doc/tasks/containers.md lists the variables.
 #
 #     raft-entrypoint.sh [postgres] [option...]    prepares an empty volume, and runs the server
-#     raft-entrypoint.sh health                    succeeds if the server is up to date in all databases
-#     raft-entrypoint.sh ready                     succeeds if it has a leader in the main database
-#     raft-entrypoint.sh alive                     succeeds if PostgreSQL answers at all
+#     raft-entrypoint.sh health [seconds]          succeeds if the server is up to date in all databases
+#     raft-entrypoint.sh ready [seconds]           succeeds if it has a leader in the main database
+#     raft-entrypoint.sh alive [seconds]           succeeds if PostgreSQL answers at all
 #     raft-entrypoint.sh command...                runs any other command
+#
+# A check fails after so many seconds, by default 4.  Give it less than its caller waits.
 #
 # This script never decides whether to found a group or to join one: the server does, from its
 # settings.  So the init scripts cannot run on the temporary server, as they do in the official
@@ -108,19 +110,17 @@ END
 }
 
 # Waits until this node leads or another has claimed the init scripts, and in the first case creates
-# POSTGRES_DB and runs them.  The server inherits this process, and would restart after any exit
-# status but 0 and 1.
+# POSTGRES_DB and runs them.
 run_init_scripts()
 {
     local state
 
-    trap 'exit 0' EXIT
     while kill -0 $$ 2>/dev/null; do
         state=$(sql <<<"SELECT $STATE, current_setting('transaction_read_only')" 2>/dev/null) ||
             state="$PENDING|on"
         [ "${state%|*}" = "$PENDING" ] || return 0
         if [ "${state##*|}" = off ] && claim_init_scripts; then
-            trap 'say "error: the init scripts have failed, and will not run again"; exit 0' EXIT
+            trap 'say "error: the init scripts have failed, and will not run again"' EXIT
             (
                 shopt -s nullglob
                 export PGPASSWORD=$POSTGRES_PASSWORD
@@ -128,7 +128,7 @@ run_init_scripts()
                 docker_process_init_files "$SCRIPTS"/*
             )
             sql <<<'COMMENT ON ROLE raft IS NULL'
-            trap 'exit 0' EXIT
+            trap - EXIT
             say 'the init scripts are complete'
             return 0
         fi
@@ -199,7 +199,8 @@ start_node()
     write_password_file
     unset RAFT_PASSWORD PGPASSWORD     # libpq would prefer the latter to the password file
 
-    run_init_scripts &
+    # The outer shell ends at once, so that this is a child of process 1, and not of the postmaster.
+    (run_init_scripts &)
 
     # The caller's options come last, so that they can override these.
     exec postgres -c shared_preload_libraries=raft_pg -c raft_pg.databases='*' \
@@ -209,8 +210,11 @@ start_node()
 
 [[ ${1:--} != -* ]] || set -- postgres "$@"
 if [[ $1 =~ ^(health|ready|alive)$ ]]; then
+    # Docker would kill only this process, and leave psql waiting.  timeout ends all that it starts.
+    timeout --verbose "${2:-4}" "${BASH_SOURCE[0]}" probe "$1" || exit 1
+elif [ "$1" = probe ]; then
     docker_setup_env
-    probe "$1"
+    probe "$2"
 elif [ "$1" = postgres ] && ! _pg_want_help "$@"; then
     docker_setup_env
     start_node "$@"

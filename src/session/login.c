@@ -10,6 +10,9 @@
  * entries.  So only the leader refuses a login definitively; all other nodes refuse it with 57P03.
  * So does a leader until it knows the current roles and databases (stale_login.c).
  *
+ * The client of a relay may have no other host, and would try again forever.  So a server that relays
+ * sessions does refuse a client definitively, once it has made sure that its roles are current.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -203,6 +206,22 @@ check_knowledge(const Port *port, Oid database, Oid user, bool *is_read_only)
 	return reason == NULL;
 }
 
+/*
+ * Returns true if this server relays sessions, and would refuse this client, which it could not
+ * authenticate, by the current roles too.  Waits a little for these roles.  The result must not
+ * depend on whether the role is one that we relay, or it would tell anybody which roles exist.
+ */
+static bool
+relay_confirms_refusal(const Port *port, int status, Oid database)
+{
+	RaftGroup  *group = raft_group_find(raft_roles_database());
+
+	return raft_relays_some_role() && group != NULL && !group->is_witness && raft_roles_have_leader() &&
+		raft_await_roles(database, InvalidOid, raft_deadline_in(CATCH_UP_MS)) == NULL &&
+		raft_login_confirm(InvalidOid) &&
+		(status != STATUS_OK || !OidIsValid(get_role_oid(port->user_name, true)));
+}
+
 #define REJECTS(hba) \
 	((hba) != NULL && ((hba)->auth_method == uaReject || (hba)->auth_method == uaImplicitReject))
 
@@ -240,7 +259,7 @@ raft_client_login_error(const ErrorData *edata)
 	group = OidIsValid(database) ? raft_group_find_unlocked(database) : NULL;
 	if (raft_read_only_begin(database, InvalidOid, false))
 		is_outdated = group == NULL || group->is_witness || raft_group_visible(group) == 0 ||
-			is_always_rejected(MyProcPort);
+			(is_always_rejected(MyProcPort) && !relay_confirms_refusal(MyProcPort, STATUS_ERROR, database));
 	else if (REJECTS(MyProcPort->hba) && answers_as_leader(database, false))
 		is_outdated = (raft_await_roles(database, InvalidOid, RAFT_NO_WAIT) != NULL &&
 					   is_always_rejected(MyProcPort)) || !raft_login_confirm(InvalidOid);
@@ -328,6 +347,9 @@ raft_client_login(Port *port, int status)
 			(status != STATUS_OK || user == get_role_oid(port->user_name, true));
 	else if (is_client && OidIsValid(user) && !is_final)
 		raft_login_note_unconfirmed(user);
+	if (is_client && !OidIsValid(user) && (is_read_only || !is_final) &&
+		relay_confirms_refusal(port, status, database))
+		return;
 
 	/*
 	 * Unless our answer is final, make a failing login fail with 57P03, so that the client tries

@@ -504,8 +504,20 @@ run_session(Oid user, StringInfo message, char type)
 }
 
 /*
+ * Returns true if the leader's first answer is an error that says nothing about the client: 57P03, or
+ * the 42501 of raft_check_proof(), as from a restarted node that has not opened its log yet.  A client
+ * that lacks CONNECT gets its 42501 only after AuthenticationOk.
+ */
+static bool
+is_transient(char type, const StringInfoData *message)
+{
+	return type == 'E' && (memmem(message->data, message->len, "\0C57P03", 8) != NULL ||
+						   memmem(message->data, message->len, "\0C42501", 8) != NULL);
+}
+
+/*
  * Connects to the leader, relay.target, and asks it to take the client's session that "login"
- * describes.  If the leader accepts, or answers with an error other than 57P03, relays that answer
+ * describes.  If the leader accepts, or refuses the client for good, relays that answer
  * and never returns.  Otherwise, also if "deadline" passes first, returns a text that says why the
  * attempt has failed.
  */
@@ -542,7 +554,7 @@ try_leader(Oid user, StringInfo login, RaftTime deadline)
 	relay.deadline = 0;
 	handle_latch();
 	type = receive_message(message, deadline);
-	if (type != 0 && (type != 'E' || memmem(message->data, message->len, "\0C57P03", 8) == NULL))
+	if (type != 0 && !is_transient(type, message))
 		run_session(user, message, type);
 	raft_hang_up(leader.conn);
 	return _("that node has not taken the session");

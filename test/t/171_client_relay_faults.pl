@@ -383,6 +383,24 @@ $cluster->start_again($third);
 $leader = $cluster->wait_leader;
 ($follower, $third) = $cluster->others($leader);
 
+# The follower's node worker is paused, so that it still names the restarted node as the leader.
+my $worker = $cluster->value($follower,
+	q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+my $logged = -s $cluster->node($leader)->logfile;
+
+$points = RaftInjection->new($cluster, $leader);
+$points->set('opening', 'wait');
+kill 'STOP', $worker;
+$cluster->node($leader)->restart;
+$points->wait_reached('opening');
+my $early = begin($follower);
+$cluster->node($leader)->wait_for_log(qr/has not proved that it is a member/, $logged);
+$points->clear('opening');
+kill 'CONT', $worker;
+is(who($early->finish), $honest, 'a relayed login waits while the former leader is starting');
+$leader = $cluster->wait_leader;
+($follower, $third) = $cluster->others($leader);
+
 $client = app($follower);
 $points = RaftInjection->new($cluster, $leader);
 $points->set('commit_is_next', 'wait');

@@ -1,5 +1,6 @@
 # A server that leads answers 57P03 until it knows the current roles and databases.  Operators get in
-# meanwhile, and so do clients whom the doubt does not concern.
+# meanwhile, and so do clients whom the doubt does not concern.  A follower that relays sessions
+# refuses a client for good under the same condition.
 
 use strict;
 use warnings;
@@ -90,6 +91,13 @@ $first = $cluster->leader;
 execute($first, 'CREATE TABLE item (); GRANT ALL ON item TO PUBLIC', dbname => 'shop');
 my @survivors = $cluster->others($first);
 
+is( join(' ',
+		map { final_login($survivors[0], @$_) } [qw(ann shop wrong)], [qw(nobody shop)],
+		[qw(hired shop)]),
+	'28P01 28000 28000',
+	'a relay that is up to date denies a wrong password, an unknown role, and what pg_hba.conf rejects'
+);
+
 # --- a failover to a server that lacks the last changes of roles ---
 
 foreach my $name (@survivors)
@@ -100,8 +108,12 @@ foreach my $name (@survivors)
 execute(
 	$first, q{ALTER ROLE ann PASSWORD 'new'; DROP ROLE dropped, boss, relayed; CREATE USER fresh;
 	GRANT staff TO hired; REVOKE staff FROM fired});
-must_retry('a follower that lacks a membership for pg_hba.conf sends the client on' =>
-	  [ $survivors[0], 'hired', 'shop' ]);
+must_retry(
+	'a follower that lacks a membership for pg_hba.conf sends the client on' =>
+	  [ $survivors[0], 'hired', 'shop' ],
+	'a relay with old roles does not deny a new role' => [ $survivors[0], qw(fresh shop) ],
+	'a relay with old roles does not call a new password wrong' =>
+	  [ $survivors[0], qw(ann shop new) ]);
 
 my %early;
 foreach my $name (@survivors)
@@ -133,11 +145,13 @@ my $boss = $cluster->client($leader, user => 'boss', dbname => 'shop');
 $boss->query('SELECT raft_barrier(); SET raft_pg.wait_timeout = 100');
 is(writes($boss), '57P03', 'a leader with old roles admits a superuser, who cannot write yet');
 
-my %slow = map { $_ => begin_login($leader, 'ann', 'shop', $_) } qw(old new);
+my %slow          = map { $_ => begin_login($leader, 'ann', 'shop', $_) } qw(old new);
+my $slow_at_relay = begin_login($other, qw(ann shop new));
 $inject{$_}->clear('committing') foreach @survivors;
 is(final_login($leader, 'steady', 'shop'), 'ok', 'a leader that has caught up admits clients');
 isnt($slow{old}->(), 'ok', 'an old password fails although its login began before the catching up');
 isnt($slow{new}->(), '28P01', 'a login that began before the catching up denies no new password');
+isnt($slow_at_relay->(), '28P01', 'a relay that catches up during a login denies no new password');
 is(join(' ', map { final_login($leader, qw(ann shop), $_) } qw(old new)),
 	'28P01 ok', 'a leader that has caught up judges passwords');
 is( join(' ', map { final_login($leader, $_, 'shop') } qw(dropped fired fresh hired)),

@@ -63,6 +63,9 @@ like(finding('missing privileges'),
 	qr/"raft"/, 'raft_check() reports what a local write has taken from the members');
 run('ALTER ROLE raft BYPASSRLS');
 
+like(run('ALTER ROLE CURRENT_USER NOSUPERUSER'),
+	qr/^0A000/, 'the bootstrap superuser stays a superuser');
+
 # --- labels ---
 
 run('ALTER DATABASE template1 OWNER TO dev');

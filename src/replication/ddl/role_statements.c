@@ -32,6 +32,7 @@
 #include "server/group/startstop.h"
 #include "server/tables/role_keys.h"
 #include "util/catch_errors.h"
+#include "utils/acl.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
@@ -440,6 +441,24 @@ raft_roles_encode(StringInfo out)
 /* --- the hook --- */
 
 /*
+ * Raises an ERROR if the statement takes SUPERUSER from the bootstrap superuser, as AlterRole() does
+ * from PostgreSQL 16 on.  Our workers run as that role, so other nodes could not follow (roles/apply.c).
+ */
+static void
+check_bootstrap_superuser(const AlterRoleStmt *alter)
+{
+	foreach_node(DefElem, option, alter->options)
+	{
+		if (strcmp(option->defname, "superuser") == 0 && !boolVal(option->arg) && superuser() &&
+			get_rolespec_oid(alter->role, true) == BOOTSTRAP_SUPERUSERID)
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot take the SUPERUSER attribute from the bootstrap superuser"),
+					 errdetail("The workers of raft_pg run as this role.")));
+	}
+}
+
+/*
  * Executes a statement, and maintains the key (role_keys.c) of a role that it creates or renames.
  * A role keeps its key if the rename is replicated.  Otherwise it needs another key if another role
  * has its name as the key, or may have had it earlier in this transaction.  That is a random one,
@@ -581,6 +600,9 @@ raft_roles_utility(const RaftUtility *call)
 
 	if (restore_key(call->planned->utilityStmt))
 		return;
+	if (!XactReadOnly && !IsBinaryUpgrade && IsA(call->planned->utilityStmt, AlterRoleStmt) &&
+		OidIsValid(raft_roles_database()))
+		check_bootstrap_superuser((AlterRoleStmt *) call->planned->utilityStmt);
 
 	/*
 	 * A read-only transaction needs no checks, since PostgreSQL refuses all these statements in

@@ -37,6 +37,7 @@
 #include "optimizer/planner.h"
 #include "provisioning/provisioning.h"
 #include "replication/adoption/adoption.h"
+#include "replication/apply/discard.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/files.h"
 #include "replication/commit/commit.h"
@@ -301,6 +302,7 @@ static void
 execute_statement(const RaftUtility *call)
 {
 	raft_indexes_before_statement(call->planned->utilityStmt);
+	raft_discard_check_statement(call->planned->utilityStmt);
 	if (raft_reindex_on_follower(call->planned->utilityStmt, call->context == PROCESS_UTILITY_TOPLEVEL))
 		return;
 	previous.process_utility(call->planned, call->text, call->read_only_tree, call->context,
@@ -393,6 +395,7 @@ start_query(QueryDesc *query, int eflags)
 	raft_uncaptured_at_statement(raft_is_write(query->plannedstmt));
 	previous.executor_start(query, eflags);
 	raft_capture_executor_start(query->estate);
+	raft_discard_check_query(query->estate);
 }
 
 /*

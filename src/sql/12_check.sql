@@ -540,7 +540,8 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT sev
             (6, 'cut off', 'See pg_stat_raft_replication there and on the leader.'),
             (6, 'missing link', 'Let each member connect to each other one.'),
             (7, 'unavailable', 'Remove the cause on that server; the node recovers by itself.'),
-            (8, 'stuck', 'Remove the cause, or call raft_repair() there.'),
+            (8, 'stuck', 'If its disk is full, make room there, or DROP or TRUNCATE a table on the '
+                || 'leader. Otherwise remove the cause, or call raft_repair() there.'),
             (9, 'lag', 'See apply_blocked_by in pg_stat_raft there, and its disk and network.'),
             (9, 'unserved slot', 'Remove the cause, and let the consumer catch up. If no node can '
                 || 'serve it any more, drop the slot.'),

@@ -40,6 +40,8 @@
 #include "util/privileges.h"
 #include "util/table_storage.h"
 #include "util/threshold.h"
+#include "utils/fmgroids.h"
+#include "utils/inval.h"
 #include "utils/lsyscache.h"
 
 /* raft_storage_load() inserts a batch of rows when it reaches either of these limits. */
@@ -156,6 +158,40 @@ raft_storage_log_truncate(const List *tables, uint8 flags)
 }
 
 void
+raft_storage_mark_discarded(Relation table, bool is_discarded)
+{
+	Relation	classes = table_open(RelationRelationId, RowExclusiveLock);
+	ScanKeyData key;
+	HeapTuple	row;
+	void	   *state;
+
+	ScanKeyInit(&key, Anum_pg_class_oid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(RelationGetRelid(table)));
+	systable_inplace_update_begin(classes, ClassOidIndexId, true, NULL, 1, &key, &row, &state);
+	raft_assert(row != NULL);
+	((Form_pg_class) GETSTRUCT(row))->relrewrite = is_discarded ? RAFT_DISCARDED : InvalidOid;
+	systable_inplace_update_finish(state, row);
+	table_close(classes, RowExclusiveLock);
+
+	/* CommandCounterIncrement() processes the invalidation only if the command was used. */
+	CacheInvalidateRelcache(table);
+	(void) GetCurrentCommandId(true);
+	CommandCounterIncrement();
+}
+
+/* A standby gives the same SQLSTATE to a query whose table the primary has dropped. */
+void
+raft_storage_check_complete(Relation table)
+{
+	if (raft_storage_is_discarded(table->rd_rel))
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("this node has discarded the rows of table \"%s\"", RelationGetRelationName(table)),
+				 errdetail("Its disk was full, and a transaction that it has yet to apply drops or truncates the table."),
+				 errhint("Try again, or use another node.")));
+}
+
+void
 raft_storage_renew(Relation table)
 {
 	Oid			toast = table->rd_rel->reltoastrelid;
@@ -173,6 +209,8 @@ raft_storage_renew(Relation table)
 		table_close(values, NoLock);
 	}
 	CommandCounterIncrement();
+	if (raft_storage_is_discarded(table->rd_rel))
+		raft_storage_mark_discarded(table, false);
 	pgstat_count_truncate(table);
 }
 

@@ -51,6 +51,24 @@ extern void raft_storage_new_file(Relation relation);
 extern void raft_storage_renew(Relation table);
 
 /*
+ * The value of pg_class.relrewrite for a table that lacks its rows on this node, because the group has
+ * since dropped or truncated it (snapshot/discarded_tables.c).  No relation has this OID.  We use that column
+ * because VACUUM leaves it alone, and each session has it in its relcache.
+ */
+#define RAFT_DISCARDED	((Oid) 1)
+
+#define raft_storage_is_discarded(form)	((form)->relrewrite == RAFT_DISCARDED)
+
+/*
+ * Sets or clears the mark RAFT_DISCARDED of a table.  The update is made in place, so it needs no
+ * room on disk, and a rollback undoes it only if this transaction has written the row of pg_class.
+ */
+extern void raft_storage_mark_discarded(Relation table, bool is_discarded);
+
+/* Raises ERROR 40001 if the table has the mark RAFT_DISCARDED. */
+extern void raft_storage_check_complete(Relation table);
+
+/*
  * Writes the WAL record by which logical decoding learns that these tables (OIDs) were truncated.
  * "flags" is as in xl_heap_truncate.  Does nothing unless wal_level is logical.
  */

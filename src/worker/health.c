@@ -138,12 +138,14 @@ raft_node_watch_applier(RaftNode *node)
 
 /*
  * Returns false if the applier fails because the disk is full.  A snapshot would not help then,
- * since it needs more space than the entry.
+ * since it needs more space than the entry, unless the log is too full to receive the DROP TABLE that
+ * would make room; see raft_discard_dropped_tables().
  */
 static bool
-snapshot_can_help(const RaftApplierStatus *applier)
+snapshot_can_help(RaftNode *node, const RaftApplierStatus *applier)
 {
-	return applier->last_error[0] == '\0' || applier->last_error_code != ERRCODE_DISK_FULL;
+	return applier->last_error[0] == '\0' || applier->last_error_code != ERRCODE_DISK_FULL ||
+		raft_node_log_is_full(node);
 }
 
 /*
@@ -204,7 +206,7 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 	if (name == NULL || node->repair != 0 || repairs_are_exhausted(node) || !repair_is_due(node))
 		return;
 	raft_group_get_applier(node->group, &applier);
-	if (!snapshot_can_help(&applier))
+	if (!snapshot_can_help(node, &applier))
 		return;
 	snprintf(reason, sizeof(reason), "this node is stuck at entry %llu: %s",
 			 (unsigned long long) index,

@@ -619,8 +619,8 @@ extern void raft_node_watch_applier(RaftNode *node);
 /*
  * Requests a Raft snapshot from member "source", which has applied the entry at "index" that this
  * node cannot apply.  Does nothing if such a repair is running, if raft_pg.repair_delay or the
- * pause after the last repair has not passed, if the applier fails because the disk is full, or if
- * several repairs in a row have not helped.
+ * pause after the last repair has not passed, if the applier fails because the disk is full while the
+ * log is not, or if several repairs in a row have not helped.
  */
 extern void raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index);
 
@@ -687,6 +687,9 @@ extern bool raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes);
  */
 extern bool raft_node_quorum_stays_full(RaftNode *node);
 
+/* Returns true if the log has no room for a command of the maximum size, and is not growing. */
+extern bool raft_node_log_is_full(RaftNode *node);
+
 /*
  * Returns true on a follower whose log is full and cannot be compacted, because its first entry is
  * a chunk that a later entry may still need.
@@ -699,6 +702,9 @@ extern bool raft_node_is_full_of_chunks(RaftNode *node);
  * quorum's logs.
  */
 extern bool raft_node_watch_quorum_room(RaftNode *node);
+
+/* Returns the bytes that a transaction may use in the logs if it drops or truncates a table. */
+extern uint64 raft_node_drop_room(RaftNode *node);
 
 /*
  * Returns how many bytes of proposals the next batch may take from the queue.  The remaining

@@ -123,6 +123,18 @@ raft_node_proposal_room(RaftNode *node, uint8 kind)
 	return Min(own_room(node), quorum_room(node));
 }
 
+/*
+ * The members' logs may be full because a table has filled their disks, and then only its DROP helps
+ * (apply/discard.c).  So that gets half of what quorum_room() leaves; a configuration needs the rest.
+ */
+uint64
+raft_node_drop_room(RaftNode *node)
+{
+	uint64		room = raft_core_quorum_room(node->core, node->oldest_chunk == 0);
+
+	return Min(raft_node_receive_room(node), room - Min(room, MIN_RESERVE_BYTES / 4));
+}
+
 uint64
 raft_node_batch_room(RaftNode *node)
 {
@@ -281,9 +293,8 @@ drop(RaftNode *node, RaftIndex upto)
 	raft_log_compact(node->writer, upto);
 }
 
-/* Returns true if the log has no room for a command of the maximum size, and is not growing. */
-static bool
-is_full(RaftNode *node)
+bool
+raft_node_log_is_full(RaftNode *node)
 {
 	return own_room(node) < raft_max_command_bytes() && !raft_log_is_growing(node->writer);
 }
@@ -292,7 +303,7 @@ bool
 raft_node_is_full_of_chunks(RaftNode *node)
 {
 	return node->role != RAFT_LEADER &&
-		raft_group_oldest_chunk(node->group) == node->published.first && is_full(node);
+		raft_group_oldest_chunk(node->group) == node->published.first && raft_node_log_is_full(node);
 }
 
 /*
@@ -310,7 +321,7 @@ give_up_laggards(RaftNode *node, const RaftStatus *status)
 
 	if (!raft_node_has_many_terms(node))
 	{
-		if (used <= capacity / 100 * percent && !is_full(node))
+		if (used <= capacity / 100 * percent && !raft_node_log_is_full(node))
 			return;
 		upto = Min(upto, raft_log_index_to_free(node->reader, used - Min(used, capacity) / 3));
 	}
@@ -361,7 +372,7 @@ compact(RaftNode *node)
 		(void) raft_log_throttle_end(&laggards);
 		drop(node, Min(limit, raft_log_index_to_free(node->reader, Max(excess, step))));
 	}
-	else if (is_full(node) || excess == 0)
+	else if (raft_node_log_is_full(node) || excess == 0)
 		drop(node, limit);
 	else
 		give_up_laggards(node, status);

@@ -240,6 +240,14 @@ refuse_outdated(RaftNode *node, int n)
 	return kept;
 }
 
+/* Returns true if the proposal is a transaction that drops or truncates a table. */
+static bool
+gives_up_table(const RaftTaken *taken)
+{
+	return raft_is_transaction(taken->kind) &&
+		raft_segment_find(taken->data, taken->size, RAFT_SEGMENT_OLD_TABLES, &(RaftSegment) {0});
+}
+
 /*
  * Refuses those of the n proposals in node->taken that do not fit into the log with their padding.  Moves
  * the remaining proposals to the front, and returns their number.
@@ -255,17 +263,19 @@ refuse_what_does_not_fit(RaftNode *node, int n)
 	for (int i = 0; i < n; i++)
 	{
 		const RaftTaken *taken = &node->taken[i];
+		Size		end = needed + RAFT_RECORD_HEADER + taken->size;
 
 		if (taken->kind != kind)
 		{
 			kind = taken->kind;
 			room = raft_node_proposal_room(node, kind);
 		}
-		if (needed + RAFT_RECORD_HEADER + taken->size > room || taken->padding > node->n_padding)
+		if ((end > room && (!gives_up_table(taken) || end > raft_node_drop_room(node))) ||
+			taken->padding > node->n_padding)
 			raft_node_refuse(node, taken->kind, &taken->origin, RAFT_OUTCOME_LOG_FULL, 0);
 		else
 		{
-			needed += RAFT_RECORD_HEADER + taken->size;
+			needed = end;
 			node->taken[kept++] = *taken;
 		}
 	}

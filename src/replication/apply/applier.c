@@ -30,6 +30,7 @@
 #include "postmaster/interrupt.h"
 #include "raft/wire/record.h"
 #include "replication/apply/alignment.h"
+#include "replication/apply/discard.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
@@ -575,6 +576,9 @@ apply_batch(Applier *applier, RaftBatch *batch)
 	if (applier->applied < applier->alone_until)
 		batch->n = raft_batch_first_group(batch);
 	raft_twophase_hooks->before_batch(applier->group, batch);
+	if (applier->backoff_ms > 0 && applier->status.last_error_code == ERRCODE_DISK_FULL &&
+		applier->applied + batch->n >= applier->alone_until)
+		raft_discard_doomed_tables(applier);
 	applier->batch = batch;
 	raft_batch_apply(batch, applier->stored, &applier->state);
 	applier->batch = NULL;

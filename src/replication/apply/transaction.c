@@ -18,6 +18,7 @@
 #include "miscadmin.h"
 #include "raft/wire/request.h"
 #include "replication/apply/alignment.h"
+#include "replication/apply/discard.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/tasks.h"
 #include "replication/catalog/entry.h"
@@ -176,6 +177,8 @@ raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index)
 			case RAFT_SEGMENT_PADDING:
 				run->padding = raft_padding_decode(&segment);
 				break;
+			case RAFT_SEGMENT_OLD_TABLES:
+				break;
 			case RAFT_SEGMENT_MAINTENANCE:
 				raft_tasks_apply(segment.data, segment.size);
 				break;
@@ -242,6 +245,7 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 		raft_position_check_aborted(index, item->xid);
 	reset_unlogged_once(&item->entry);
 	run->events = RAFT_EVENTS_AS_LOGGED;
+	run->targets.doomed = raft_discard_doomed_after(index);
 
 	/* Raise the stack limit: the leader's session may have had a higher max_stack_depth. */
 	raft_stack_extend(true);

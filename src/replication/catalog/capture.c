@@ -57,6 +57,9 @@ static List *reindexed = NIL;	/* OIDs of the indexes that other nodes rebuild in
  */
 static StringInfo refreshes = NULL;
 
+/* The data for the entry's RAFT_SEGMENT_OLD_TABLES, or NULL. */
+static StringInfo old_tables = NULL;
+
 /* --- deciding whether the changes are sent, stay local, or are refused --- */
 
 /*
@@ -172,6 +175,7 @@ decide_replication(RaftChanges *changes)
 			reindexed = lappend_oid(reindexed, change->oid);
 	}
 	needs_entry = raft_files_need_contents(changes->relations, true) || has_rows || reindexed != NIL;
+	old_tables = raft_files_old_tables(changes->relations);
 	if (has_rows && !raft_upgrade_allows_ddl())
 	{
 		if ((refreshes = raft_refresh_encode(changes)) == NULL)
@@ -216,6 +220,7 @@ raft_catalog_xact_event(XactEvent event)
 	captured = NULL;
 	refreshes = NULL;
 	reindexed = NIL;
+	old_tables = NULL;
 	needs_entry = false;
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 		capture();
@@ -252,6 +257,14 @@ List *
 raft_catalog_reindexed(void)
 {
 	return reindexed;
+}
+
+/* If the segment does not fit, other nodes only miss the chance to free their disks early. */
+void
+raft_catalog_encode_old_tables(StringInfo entry, Size limit)
+{
+	if (old_tables != NULL && entry->len + RAFT_SEGMENT_HEADER + old_tables->len <= limit)
+		raft_segment_append(entry, RAFT_SEGMENT_OLD_TABLES, old_tables->data, old_tables->len);
 }
 
 /* --- records --- */

@@ -142,6 +142,12 @@ extern void raft_catalog_check_oid_aliases(RaftChanges *changes);
  */
 extern void raft_catalog_encode_invalidations(RaftStream *stream);
 
+/*
+ * Appends a RAFT_SEGMENT_OLD_TABLES to the committing transaction's final entry, if it has dropped
+ * or truncated a table, and the entry does not thereby get longer than "limit".
+ */
+extern void raft_catalog_encode_old_tables(StringInfo entry, Size limit);
+
 /* --- the applier (apply.c) --- */
 
 /*

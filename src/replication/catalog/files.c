@@ -23,10 +23,12 @@
  */
 #include "raft_pg.h"
 
+#include "catalog/catalog.h"
 #include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/partition.h"
 #include "catalog/pg_type.h"
+#include "libpq/pqformat.h"
 #include "nodes/nodeFuncs.h"
 #include "replication/catalog/files.h"
 #include "replication/catalog/upgrade.h"
@@ -685,4 +687,26 @@ raft_files_need_contents(List *relations, bool sends)
 			send_contents(change);
 	}
 	return found;
+}
+
+/* A rewrite is not listed: other nodes must keep the old rows until they have stored the new ones. */
+StringInfo
+raft_files_old_tables(List *relations)
+{
+	StringInfo	out = makeStringInfo();
+
+	foreach_ptr(const RaftFileChange, change, relations)
+	{
+		if (change->old == NULL || !RELKIND_HAS_TABLE_AM(OLD_FORM(change)->relkind) ||
+			IsToastNamespace(OLD_FORM(change)->relnamespace) ||
+			OLD_FORM(change)->relpersistence != RELPERSISTENCE_PERMANENT)
+			continue;
+		if (change->is_taken || change->new == NULL ||
+			(is_emptied(change, RELKIND_RELATION) && raft_is_replicated(change->oid) && !is_sent_whole(change)))
+		{
+			pq_sendint32(out, change->oid);
+			pq_sendbyte(out, !change->is_taken);
+		}
+	}
+	return out;
 }

@@ -98,4 +98,10 @@ extern List *raft_files_rows_to_send(const RaftChanges *changes, List *classes);
  */
 extern bool raft_files_need_contents(List *relations, bool sends);
 
+/*
+ * Returns the data of the transaction's RAFT_SEGMENT_OLD_TABLES, which may be empty.  Call this after
+ * raft_files_need_contents(), with the same "relations".
+ */
+extern StringInfo raft_files_old_tables(List *relations);
+
 #endif							/* RAFT_CATALOG_FILES_H */

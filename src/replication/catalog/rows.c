@@ -33,6 +33,7 @@
 #include "replication/writeset/decode.h"
 #include "replication/writeset/xids.h"
 #include "util/assert.h"
+#include "util/table_storage.h"
 #include "utils/acl.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
@@ -409,6 +410,8 @@ raft_row_checksum(const RaftCatalog *catalog, HeapTuple tuple, bool with_names)
 
 	initStringInfo(&bytes);
 	deform(catalog, tuple, &row);
+	if (catalog->oid == RelationRelationId && raft_storage_is_discarded(RAFT_FORM(pg_class, tuple)))
+		row.values[Anum_pg_class_relrewrite - 1] = ObjectIdGetDatum(InvalidOid);
 	for (int i = 0; i < catalog->descriptor->natts; i++)
 	{
 		Form_pg_attribute column = TupleDescAttr(catalog->descriptor, i);

@@ -525,6 +525,7 @@ before_commit(void)
 	raft_chunks_finish();
 	raft_xact_request_check();
 	raft_xact_request_prepend(&entry->data);
+	raft_catalog_encode_old_tables(&entry->data, raft_max_command_bytes());
 	run_final_checks();
 	committer = raft_fence_committer(group);
 	begin_pending_commit(group, &committer, (Size) size, raft_changes_definitions());

@@ -77,12 +77,8 @@ raft_deferred_unlink_wake(void)
 	raft_group_wake(group, RAFT_WORKER_APPLIER);
 }
 
-/*
- * Returns true if another session needs the files of dropped or rewritten relations to be kept,
- * that is, has called raft_deferred_unlink_request() and holds RAFT_LOCK_READING.  Never waits.
- */
-static bool
-has_readers(void)
+bool
+raft_deferred_unlink_has_readers(void)
 {
 	LOCKTAG		tag = raft_snapshot_lock_tag(RAFT_LOCK_READING);
 
@@ -213,7 +209,7 @@ before_commit(bool prepares)
 		return;
 	}
 	(void) LockAcquire(&deleting, DELETER_MODE, false, false);
-	if (!has_readers())
+	if (!raft_deferred_unlink_has_readers())
 		return;
 	if (OidIsValid(get_relname_relid(raft_deferred_unlinks_table.name,
 									 get_namespace_oid(RAFT_SCHEMA, true))))
@@ -280,7 +276,7 @@ delete_visible(Relation table, Snapshot snapshot)
 	TableScanDesc scan;
 	HeapTuple	row;
 
-	if (has_readers())
+	if (raft_deferred_unlink_has_readers())
 		return;
 	scan = raft_beginscan(table, snapshot);
 	while ((row = heap_getnext(scan, ForwardScanDirection)) != NULL)

@@ -29,6 +29,12 @@ extern void raft_deferred_unlink_request(void);
 extern void raft_deferred_unlink_release(void);
 
 /*
+ * Returns true if another session needs the files of dropped or rewritten relations to be kept,
+ * that is, has called raft_deferred_unlink_request().  Never waits.
+ */
+extern bool raft_deferred_unlink_has_readers(void);
+
+/*
  * Returns true if the applier has been asked to look for old relation files that it can unlink.  It
  * should then call raft_deferred_unlink_perform(), which clears the request.
  */

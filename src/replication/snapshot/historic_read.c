@@ -25,6 +25,7 @@
 #include "storage/lmgr.h"
 #include "util/forced_settings.h"
 #include "util/pg_private.h"
+#include "util/table_storage.h"
 #include "util/threshold.h"
 #include "utils/inval.h"
 #include "utils/rel.h"
@@ -180,6 +181,7 @@ raft_historic_scan_begin(Oid table)
 	RaftHistoricScan *scan = palloc0(sizeof(RaftHistoricScan));
 
 	scan->table = table_open(table, AccessShareLock);
+	raft_storage_check_complete(scan->table);
 	scan->is_heap = scan->table->rd_tableam == GetHeapamTableAmRoutine();
 	scan->scan = table_beginscan_strat(scan->table, snapshot, 0, NULL, true, false);
 	scan->slot = MakeSingleTupleTableSlot(RelationGetDescr(scan->table),

@@ -17,6 +17,7 @@
 #include "pgstat.h"
 #include "replication/order/apply_state.h"
 #include "replication/snapshot/deferred_unlink.h"
+#include "replication/snapshot/discarded_tables.h"
 #include "replication/snapshot/install.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/source_connection.h"
@@ -192,6 +193,7 @@ fetch_snapshot(RaftGroup *group, const RaftSnapshotRequest *request)
 	raft_injection_point("snapshot_requested");
 	raft_applying_acquire(group);
 	raft_deferred_unlink_track_new_files(group);
+	raft_discard_dropped_tables(group, source);
 	index = raft_install(group, source, request);
 	raft_applying_release(group);
 	raft_remote_close();

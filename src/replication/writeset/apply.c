@@ -512,6 +512,22 @@ write_row(Target *target, RaftDecoder *decoder)
 }
 
 /*
+ * Passes over the next row of a table whose rows this node has discarded (apply/discard.c).  Returns
+ * false if the table has no more rows in this segment.
+ */
+static bool
+skip_row(Target *target, RaftDecoder *decoder)
+{
+	RaftRowOperation operation;
+
+	/* A slot that was created meanwhile would silently miss the row. */
+	if (raft_has_logical_slot())
+		raft_storage_check_complete(target->table);
+	return raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,
+						   target->unchanged);
+}
+
+/*
  * Applies the rows that follow a table header, except for the updates and deletions that are
  * postponed until a scan of the table; end_rows() handles these.  No batched insertion is left on
  * return.  Returns the number of rows.
@@ -524,11 +540,12 @@ static int
 write_rows(Target *target, RaftDecoder *decoder)
 {
 	MemoryContext old_context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
+	bool		is_discarded = raft_storage_is_discarded(target->table->rd_rel);
 	int			n = 0;
 
 	raft_assert(GetUserId() == target->table->rd_rel->relowner && raft_is_restricted_read_only());
 	target->decoder = decoder;
-	for (; write_row(target, decoder); n++)
+	for (; is_discarded ? skip_row(target, decoder) : write_row(target, decoder); n++)
 	{
 		if (raft_reaches(target->n_batched, BATCH_ROWS) || target->calls_functions)
 			insert_batch(target, 0);
@@ -677,6 +694,8 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 		if (!decoder->has_events)
 			raft_storage_log_truncate(list_make1_oid(decoded->oid), 0);
 		raft_indexes_provide(table);
+		if (list_member_oid(targets->doomed, decoded->oid))
+			raft_storage_mark_discarded(table, true);
 
 		/*
 		 * Building the indexes has changed the settings, so put those of the table header back

@@ -77,6 +77,17 @@ raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segmen
 	return true;
 }
 
+bool
+raft_segment_find(const uint8 *data, Size size, RaftSegmentType type, RaftSegment *segment)
+{
+	for (Size offset = 0; raft_segment_next((const char *) data, size, &offset, segment);)
+	{
+		if (segment->type == type)
+			return true;
+	}
+	return false;
+}
+
 RaftChunkHead
 raft_segment_chunks(const RaftSegment *segment)
 {

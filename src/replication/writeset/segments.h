@@ -84,6 +84,13 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_INDEX_SETTINGS = 'B',
 
 	/*
+	 * The tables that the transaction has dropped or truncated, or whose files it has given to
+	 * other tables: for each, its OID (4 bytes), and whether its old rows are gone (1).  This
+	 * segment is never in a chunk, and only serves an applier that looks ahead (apply/discard.c).
+	 */
+	RAFT_SEGMENT_OLD_TABLES = 'V',
+
+	/*
 	 * Says that the transaction's segments are in earlier entries, its chunks (raft/wire/chunk.h).
 	 */
 	RAFT_SEGMENT_CHUNKS = 'P'
@@ -93,7 +100,8 @@ typedef enum RaftSegmentType
 #define raft_segment_leaves_tables(type) \
 	((type) == RAFT_SEGMENT_SEQUENCE || (type) == RAFT_SEGMENT_REQUEST || \
 	 (type) == RAFT_SEGMENT_NEXT_XID || (type) == RAFT_SEGMENT_LOGICAL || \
-	 (type) == RAFT_SEGMENT_ORIGIN || (type) == RAFT_SEGMENT_PADDING)
+	 (type) == RAFT_SEGMENT_ORIGIN || (type) == RAFT_SEGMENT_PADDING || \
+	 (type) == RAFT_SEGMENT_OLD_TABLES)
 
 /* Returns true if an entry that begins with such a segment is a step of two-phase commit. */
 #define raft_segment_is_two_phase(type) \
@@ -155,6 +163,9 @@ extern void raft_segment_read_header(const char *header, RaftSegment *segment);
  * the end of the data.  Raises ERROR XX001 if the data end within the segment.
  */
 extern bool raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segment);
+
+/* Reads the first segment of this type in an entry's data, or returns false if there is none. */
+extern bool raft_segment_find(const uint8 *data, Size size, RaftSegmentType type, RaftSegment *segment);
 
 /*
  * Decodes a segment of type RAFT_SEGMENT_CHUNKS, which identifies the chunks that hold a

@@ -111,6 +111,9 @@ typedef struct RaftTargets
 	 */
 	void		(*build_indexes) (void *arg);
 	void	   *build_arg;
+
+	/* Set by the caller: OIDs of tables that a later entry drops or truncates (apply/discard.c). */
+	const List *doomed;
 } RaftTargets;
 
 /*

@@ -82,6 +82,19 @@ sub stop  { my ($self, $name) = @_; return $self->set($name, 1); }
 sub fill  { my ($self, $name) = @_; return $self->set($name, 2); }
 sub go_on { my ($self, $name) = @_; return $self->set($name, 0); }
 
+# Lets the files of the cluster's database grow by this many kilobytes, and by what they give up.
+sub leave_room
+{
+	my ($self, $name, $kilobytes) = @_;
+	my $cluster = $self->{cluster};
+	my $oid =
+	  $cluster->value($name, 'SELECT oid FROM pg_database WHERE datname = current_database()');
+	my $bytes = 0;
+
+	$bytes += -s $_ || 0 foreach glob $cluster->node($name)->data_dir . "/base/$oid/*";
+	return $self->set($name, int($bytes / 1024) + $kilobytes);
+}
+
 # Makes the disk report that this many megabytes are free.
 sub leave_free { my ($self, $name, $megabytes) = @_; return $self->set($name, -$megabytes); }
 

@@ -7,12 +7,15 @@
  * process, begins with two 32-bit numbers.  While the first is 1, processes that sync
  * WAL files wait; the second is the number of waiting processes.  While the first is 2, files
  * of tables cannot grow.  While it is -n, statvfs() reports n MB as free.
+ * While it is n > 2, the files in the directory of a database cannot grow beyond n kB together,
+ * and statvfs() reports nothing as free, so that the log does not take what is left.
  * Without the file there is no effect.
  *
  *-------------------------------------------------------------------------
  */
 #define _GNU_SOURCE
 
+#include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -103,12 +106,39 @@ fsync(int fd)
 	return real(fd);
 }
 
+/* Returns the kilobytes of all files in the directory of this open file. */
+static off_t
+used_beside(int fd)
+{
+	char		link[64];
+	char		path[4096] = "";
+	off_t		bytes = 0;
+	struct stat file;
+	DIR		   *directory;
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	if (readlink(link, path, sizeof(path) - 1) <= 0)
+		abort();
+	*strrchr(path, '/') = '\0';
+	if ((directory = opendir(path)) == NULL)
+		return 0;
+	for (struct dirent *entry; (entry = readdir(directory)) != NULL;)
+	{
+		if (fstatat(dirfd(directory), entry->d_name, &file, 0) == 0 && S_ISREG(file.st_mode))
+			bytes += file.st_size;
+	}
+	closedir(directory);
+	return bytes / 1024;
+}
+
 static int
 has_room(int fd, off_t offset)
 {
+	int32_t		state = find_disk() != NULL ? find_disk()->state : 0;
 	struct stat file;
 
-	if (disk_of(fd, IS_FULL, "/base/") == NULL || fstat(fd, &file) != 0 || offset < file.st_size)
+	if (state < IS_FULL || disk_of(fd, state, "/base/") == NULL || fstat(fd, &file) != 0 ||
+		offset < file.st_size || (state > IS_FULL && used_beside(fd) < state))
 		return 1;
 	errno = ENOSPC;
 	return 0;
@@ -154,5 +184,7 @@ statvfs(const char *path, struct statvfs *result)
 		return -1;
 	if (state < 0)
 		result->f_bavail = -state * 1024 * 1024 / result->f_frsize;
+	else if (state > IS_FULL)
+		result->f_bavail = 0;
 	return 0;
 }

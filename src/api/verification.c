@@ -34,6 +34,7 @@ RAFT_SQL_FUNCTION(raft_sql_own_checksums);
 RAFT_SQL_FUNCTION(raft_sql_ask_facts);
 RAFT_SQL_FUNCTION(raft_sql_ask_findings);
 RAFT_SQL_FUNCTION(raft_sql_ask_templates);
+RAFT_SQL_FUNCTION(raft_sql_locales);
 RAFT_SQL_FUNCTION(raft_sql_files_preload_library);
 RAFT_SQL_FUNCTION(raft_sql_why_waiting);
 RAFT_SQL_FUNCTION(raft_sql_is_node);
@@ -124,6 +125,13 @@ Datum
 raft_sql_ask_templates(PG_FUNCTION_ARGS)
 {
 	return ask_by_name(fcinfo, raft_ask_templates);
+}
+
+/* raft.locales(names) says which of these locales, and of those that the system lists, can be loaded. */
+Datum
+raft_sql_locales(PG_FUNCTION_ARGS)
+{
+	return ask_by_name(fcinfo, raft_list_locales);
 }
 
 /* raft.files_preload_library() returns true if the configuration files have raft_pg preloaded. */

@@ -27,6 +27,12 @@ CREATE FUNCTION raft.files_preload_library() RETURNS boolean
 COMMENT ON FUNCTION raft.files_preload_library()
     IS 'true if shared_preload_libraries lists raft_pg in the configuration files';
 
+CREATE FUNCTION raft.locales(names text[], OUT locale text, OUT is_installed boolean)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'raft_sql_locales' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.locales(text[])
+    IS 'the locales that this server lists, and the named ones; and whether it can load each';
+
 CREATE FUNCTION raft.is_local_setting(name text) RETURNS boolean
     LANGUAGE sql IMMUTABLE
     RETURN lower(name) LIKE ANY (ARRAY[
@@ -93,7 +99,7 @@ CREATE FUNCTION raft.conceal_secret(name text, value text) RETURNS text
 COMMENT ON FUNCTION raft.conceal_secret(text, text)
     IS 'the value of a setting, or a checksum if its name or its value suggests a secret';
 
--- raft_check() compares the kinds "setting", "file setting", "authentication", "collation",
+-- raft_check() compares the kinds "setting", "file setting", "authentication", "collation", "locales",
 -- "tablespace", "shared archive" and "free groups" between the members, and asks the database of each
 -- "group" and "open template".  The other kinds are findings as they are.
 CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
@@ -227,6 +233,15 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     SELECT 'setting', 'template1', lower(replace(concat_ws('/', pg_encoding_to_char(encoding),
                                                            datcollate, datctype), '-', ''))
         FROM pg_database WHERE datname = 'template1' AND current_setting('raft_pg.databases') = '*'
+    UNION ALL
+    -- The C library ignores the spelling of the encoding, as in de_DE.UTF-8 and de_DE.utf8.
+    SELECT 'locales', NULL, ARRAY(
+        SELECT DISTINCT concat(split_part(locale, '.', 1),
+                               lower(replace(substring(locale FROM '[.].*'), '-', '')))
+            FROM raft.locales(ARRAY(
+                SELECT unnest(ARRAY[collcollate, collctype]) FROM pg_collation WHERE collprovider = 'c'
+                UNION SELECT unnest(ARRAY[datcollate, datctype]) FROM pg_database))
+            WHERE is_installed)::text
     UNION ALL
     SELECT 'collation', name, actual FROM collations WHERE actual IS NOT NULL
     UNION ALL
@@ -422,6 +437,21 @@ CREATE FUNCTION raft.own_findings(OUT node text, OUT problem text, OUT object te
             WHERE u.kind = 'tablespace' AND NOT EXISTS (
                 SELECT FROM facts f WHERE (f.node, f.kind, f.name) = (n.node, u.kind, u.name))
         UNION ALL
+        -- any member can become the leader, and then accepts what needs one of its locales
+        SELECT f.node, 'missing locale', min(l.name COLLATE "C"),
+               format('It lacks %s of the locales that other members have.', count(DISTINCT l.name))
+            FROM facts f, LATERAL (SELECT unnest(value::text[]) FROM facts WHERE kind = 'locales'
+                                   EXCEPT SELECT unnest(f.value::text[])) l(name)
+            WHERE f.kind = 'locales' GROUP BY f.node
+        UNION ALL
+        -- reported once for a server, by its main group
+        SELECT name, 'no member', NULL, 'It is in raft_pg.members, but not in the group.'
+            FROM string_to_table(current_setting('raft_pg.members', true), ',') item,
+                substring(btrim(item, E' \t"') FROM '^[^=:]*') name
+            WHERE raft.is_main() AND name NOT IN (SELECT node FROM members)
+                AND current_setting('raft_pg.node', true) =
+                    (SELECT node FROM members WHERE is_self AND role IS NOT NULL)
+        UNION ALL
         SELECT f.node, f.kind, f.name, 'Another node has a slot of this name, with other LSNs.'
             FROM facts f WHERE f.kind = 'logical slot' AND EXISTS (
                 SELECT FROM facts o WHERE (o.kind, o.name) = (f.kind, f.name) AND o.node <> f.node)
@@ -514,6 +544,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT sev
                problem IN ('unreachable', 'setting', 'pending restart', 'unapplied setting',
                            'tablespace', 'replication slot', 'lagging slot', 'shared archive', 'local role',
                            'missing preload', 'failing archiver', 'template', 'no room', 'refused login',
+                           'missing locale', 'no member',
                            'authentication', 'local database', 'closed database', 'missing privileges')
                    AND object IS DISTINCT FROM 'locale' AS of_server
             FROM (TABLE own UNION ALL SELECT * FROM raft.ask_findings(ARRAY(
@@ -529,7 +560,10 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT sev
             (2, 'no leader', 'Bring back a majority of the voters. If they are lost, see raft_recover().'),
             (3, 'incomplete database', 'Start the servers that are away; see the logs of the others. '
                 || 'If a voter that it needs is lost, call raft_recover() in it.'),
-            (4, 'unreachable', 'Start its server or mend the connection, or replace the node.'),
+            (4, 'unreachable', 'Start its server or mend the connection, or replace the node. If it '
+                || 'has moved, correct raft_pg.members.'),
+            (4, 'no member', 'Start its server, whose raft_state() says why it does not join; or take it '
+                || 'out of that setting.'),
             (4, 'failed snapshot', 'Remove the cause; the node tries again by itself.'),
             (4, 'change in doubt', 'Bring back a majority for that database. If it is gone, call '
                 || 'raft.finish_prepared().'),
@@ -556,6 +590,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT database text, OUT node text, OUT sev
             (12, 'setting', 'Give all servers the same value.'),
             (12, 'unapplied setting', 'Remove the cause and reload there, or set another value.'),
             (12, 'pending restart', 'Restart the servers, one at a time.'),
+            (13, 'missing locale', 'Install the same locales on all servers, and restart these.'),
             (13, 'collation', 'Install the same version of the collation library on all servers.'),
             (14, 'changed collation', 'On the leader, REINDEX and then refresh its version.'),
             (15, 'tablespace', 'Create the tablespace on that server.'),

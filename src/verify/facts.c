@@ -10,15 +10,19 @@
  */
 #include "postgres.h"
 
+#include <locale.h>
+
 #include "access/relation.h"
 #include "access/tableam.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
+#include "common/string.h"
 #include "membership/members.h"
 #include "miscadmin.h"
 #include "server/net/ask.h"
 #include "server/net/peer.h"
+#include "storage/fd.h"
 #include "storage/lmgr.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -78,6 +82,21 @@ put_answer(ReturnSetInfo *result, const RaftAnswer *answer, const char **failure
 }
 
 /*
+ * Returns a connection string for the given database of a member's server.  A node that is alone may
+ * have no address, and with an empty string libpq's defaults would choose the server and the database.
+ */
+static char *
+conninfo_of(const RaftGroupMember *member, const char *database)
+{
+	const char *conninfo = member->conninfo;
+
+	if (conninfo[0] == '\0')
+		conninfo = raft_conninfo_combine(raft_conninfo_own_location(),
+										 raft_node_name[0] != '\0' ? raft_member_options : "");
+	return raft_conninfo_for_database(conninfo, database);
+}
+
+/*
  * Sends a query for facts to the named members, and adds the answers to the result.  It is executed in
  * the given database of their servers, or in that of their nodes if that is NULL.  A failure becomes a
  * fact of the kind "failure".
@@ -104,7 +123,7 @@ ask_for_facts(ReturnSetInfo *result, const Datum *names, int n_names, const char
 		if (k == n_names)
 			continue;
 		if (database != NULL)
-			members[i].conninfo = raft_conninfo_for_database(members[i].conninfo, database);
+			members[i].conninfo = conninfo_of(&members[i], database);
 		answers[n++] = (RaftAnswer) {members[i].name, members[i].conninfo,.query = query};
 	}
 	raft_ask_members(answers, n, node.node, FACTS_TIMEOUT_MS);
@@ -147,7 +166,7 @@ prepare_question(const char *name)
 	if (InSecurityRestrictedOperation() || !has_privs_of_role(GetOuterUserId(), ROLE_PG_MONITOR) ||
 		raft_database_aclcheck(database, GetOuterUserId(), ACL_CONNECT) != ACLCHECK_OK)
 		return (RaftAnswer) {.name = name,.error = "The caller needs pg_monitor, and CONNECT there."};
-	return (RaftAnswer) {.name = name,.conninfo = self->conninfo,.query = FINDINGS};
+	return (RaftAnswer) {.name = name,.conninfo = conninfo_of(self, name),.query = FINDINGS};
 }
 
 /*
@@ -169,6 +188,41 @@ raft_ask_findings(ReturnSetInfo *result, const Datum *names, int n_names)
 			put_answer(result, &answers[i],
 					   (const char *[]) {answers[i].name, NULL, "not checked", NULL, answers[i].error});
 	}
+}
+
+/* Adds a row with a locale's name, and whether this process can load it, as it must for a collation. */
+static void
+put_locale(ReturnSetInfo *result, const char *name)
+{
+	locale_t	locale = newlocale(LC_COLLATE_MASK | LC_CTYPE_MASK, name, (locale_t) 0);
+
+	tuplestore_putvalues(result->setResult, result->setDesc,
+						 (Datum[]) {CStringGetTextDatum(name), BoolGetDatum(locale != (locale_t) 0)},
+						 (bool[]) {false, false});
+	if (locale != (locale_t) 0)
+		freelocale(locale);
+}
+
+/*
+ * The C library has no function that lists its locales, so we call the program "locale", as
+ * pg_import_system_collations() does.  That can be missing, and does not look into LOCPATH.  If it
+ * cannot be started, raft_check() must still answer.
+ */
+void
+raft_list_locales(ReturnSetInfo *result, const Datum *names, int n_names)
+{
+	FILE	   *program = OpenPipeStream("locale -a 2>/dev/null", "r");
+	char		line[NAMEDATALEN * 2];
+
+	while (program != NULL && fgets(line, sizeof(line), program) != NULL)
+	{
+		if (pg_strip_crlf(line) > 0 && pg_is_ascii(line))
+			put_locale(result, line);
+	}
+	if (program != NULL)
+		(void) ClosePipeStream(program);
+	for (int i = 0; i < n_names; i++)
+		put_locale(result, TextDatumGetCString(names[i]));
 }
 
 bool

@@ -146,6 +146,9 @@ extern void raft_ask_templates(ReturnSetInfo *result, const Datum *names, int n_
  */
 extern void raft_ask_findings(ReturnSetInfo *result, const Datum *names, int n_names);
 
+/* Adds a row (name, can it be loaded?) for each locale that this server lists, and each of "names". */
+extern void raft_list_locales(ReturnSetInfo *result, const Datum *names, int n_names);
+
 /*
  * Returns true if the table has a row, or if it is locked so that we cannot look.  This is for
  * monitoring, which must neither wait for a lock nor keep one.

@@ -79,11 +79,11 @@ raft_listed_members(void)
 	initStringInfo(&json);
 	foreach_ptr(char, item, items)
 	{
-		char	   *name = pnstrdup(item, strcspn(item, "=:"));
-		char	   *address = item[strlen(name)] == '=' ? item + strlen(name) + 1 : item;
-		char	   *uri = psprintf("postgresql://%s", address);
+		char	   *name;
+		char	   *uri = raft_split_listed_member(item, &name);
+		char	   *address;
 
-		if (address[0] == '\0' || address[0] == ':' || strpbrk(address, "/?@=") != NULL)
+		if (uri == NULL)
 			ereport(ERROR,
 					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 					 errmsg("item \"%s\" of \"raft_pg.members\" is not [name=]host[:port]", item)));

@@ -191,6 +191,12 @@ extern char *raft_checked_conninfo(const char *node, const char *conninfo);
 extern void raft_alter_node(RaftGroup *group, const char *name, const char *conninfo, uint8 kind,
 							RaftTime deadline);
 
+/*
+ * On the leader, gives each member the address that raft_pg.members has for it, if it answers there and
+ * no longer at its own.  Does nothing on other nodes.
+ */
+extern void raft_store_listed_addresses(void);
+
 /* On the leader, removes the member with this name, and waits until the change is complete. */
 extern void raft_remove_node(RaftGroup *group, const char *name, RaftTime deadline);
 

@@ -1,12 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * nodes.c
- *	  Configuration changes on the leader, for raft_alter_node() and raft_remove_node().
+ *	  Configuration changes on the leader, for raft_alter_node() and raft_remove_node(), and for
+ *	  members that have moved.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
+#include "membership/members.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "server/net/peer.h"
@@ -22,10 +24,18 @@ raft_checked_conninfo(const char *node, const char *conninfo)
 	return raft_conninfo_normalize(conninfo, false);
 }
 
-/*
- * Raises an ERROR unless a server's answer to the query IDENTITY_OF_OTHER says that it is the node
- * answer->name of this group.  This verifies a member's new connection string.
- */
+/* Returns true if an answer to IDENTITY_OF_OTHER comes from the node answer->name of this group. */
+static bool
+is_from_member(RaftGroup *group, const RaftAnswer *answer)
+{
+	const char *node = answer->error == NULL ? raft_answer_value(answer, 0, 0) : NULL;
+	const char *group_id = answer->error == NULL ? raft_answer_value(answer, 0, 1) : NULL;
+
+	return node != NULL && group_id != NULL && strcmp(node, answer->name) == 0 &&
+		strcmp(group_id, raft_group_id_text(group->group_id)) == 0;
+}
+
+/* Raises an ERROR unless is_from_member().  This verifies a member's new connection string. */
 static void
 check_identity(RaftGroup *group, const RaftAnswer *answer)
 {
@@ -36,8 +46,7 @@ check_identity(RaftGroup *group, const RaftAnswer *answer)
 	raft_check_answer(answer, psprintf("the database at \"%s\"", answer->conninfo));
 	node = raft_answer_value(answer, 0, 0);
 	group_id = raft_answer_value(answer, 0, 1);
-	if (node == NULL || group_id == NULL || strcmp(node, answer->name) != 0 ||
-		strcmp(group_id, own_id) != 0)
+	if (!is_from_member(group, answer))
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("connection string does not lead to node \"%s\"", answer->name),
@@ -70,6 +79,26 @@ raft_remove_node(RaftGroup *group, const char *name, RaftTime deadline)
 }
 
 /*
+ * Returns the connection string "given", completed from that of the member with this name: by each
+ * option for access that it does not set, such as sslmode, and by the location if it has none at all.
+ */
+static char *
+complete_conninfo(RaftGroup *group, const char *name, const char *given)
+{
+	RaftGroupMember *members;
+
+	for (int i = raft_group_get_members(group, &members) - 1; i >= 0; i--)
+	{
+		const char *former = members[i].conninfo;
+
+		if (strcmp(members[i].name, name) == 0)
+			return raft_conninfo_combine(raft_conninfo_normalize(given, true)[0] ? given : former,
+										 psprintf("%s %s", former, given));
+	}
+	return pstrdup(given);
+}
+
+/*
  * Changes a member's kind or connection string, after checking that a new string leads to that
  * member.
  */
@@ -83,9 +112,59 @@ raft_alter_node(RaftGroup *group, const char *name, const char *conninfo, uint8 
 	{
 		RaftAnswer	answer = {.name = name,.query = IDENTITY_OF_OTHER};
 
+		conninfo = complete_conninfo(group, name, raft_checked_conninfo(name, conninfo));
 		answer.conninfo = request.conninfo = raft_checked_conninfo(name, conninfo);
 		raft_ask_members(&answer, 1, group->node_name, raft_connect_timeout_ms);
 		check_identity(group, &answer);
 	}
 	change_and_wait(group, &request, deadline);
+}
+
+/*
+ * Returns true if the connection string leads to this member.  An open stream shows that even if the
+ * member is too busy to answer a query.
+ */
+static bool
+leads_to_member(RaftGroup *group, const RaftGroupMember *member, const char *conninfo)
+{
+	RaftAnswer	answer = {.name = member->name,.conninfo = conninfo,.query = IDENTITY_OF_OTHER};
+	RaftGroupLinks *links = palloc(sizeof(RaftGroupLinks));
+
+	raft_group_get_links(group, links);
+	for (const RaftLinkStats *link = links->of; link < links->of + links->n; link++)
+	{
+		if (link->id == member->id && link->link == RAFT_LINK_STREAMING &&
+			link->conninfo_hash == RAFT_CONNINFO_HASH(conninfo))
+			return true;
+	}
+	raft_ask_members(&answer, 1, group->node_name, raft_connect_timeout_ms);
+	return is_from_member(group, &answer);
+}
+
+/*
+ * The streams have found such a member already (raft_node_locate_members()), but all other connections
+ * use the configuration.  An address that works is kept, so neither a mistake in the list nor an
+ * outdated one undoes raft_alter_node().
+ */
+void
+raft_store_listed_addresses(void)
+{
+	RaftGroup  *group = raft_my_group();
+	RaftGroupMember *members;
+
+	if (group == NULL || raft_group_role(group) != RAFT_LEADER)
+		return;
+	for (int i = raft_group_get_members(group, &members) - 1; i >= 0; i--)
+	{
+		const char *name = members[i].name;
+		const char *listed = raft_conninfo_as_listed(name, members[i].conninfo);
+		RaftMemberRequest request = {.kind = RAFT_MEMBER_ALTER,.name = name,.conninfo = listed};
+
+		if (listed == members[i].conninfo || !leads_to_member(group, &members[i], listed) ||
+			leads_to_member(group, &members[i], members[i].conninfo))
+			continue;
+		raft_change_members(group, &request, 1, raft_deadline_in(raft_wait_timeout_ms));
+		ereport(LOG,
+				(errmsg("Raft node \"%s\" has moved to \"%s\"", name, raft_conninfo_host(listed))));
+	}
 }

@@ -27,6 +27,7 @@
 #include "replication/order/position.h"
 #include "server/group/startstop.h"
 #include "server/log/log.h"
+#include "server/net/peer.h"
 #include "server/tables/applied.h"
 #include "session/preconditions.h"
 #include "util/assert.h"
@@ -176,7 +177,8 @@ report_majority(const Survivor *self, const RaftGroupMember *members, const bool
 /*
  * Asks all n members for their group ids and the ends of their logs (LOG_OF_OTHER), and stores the
  * results in answers[].  This node's own address is included: if this database is a restored
- * backup, the original may answer there.  Does nothing for a group of one that has no address.
+ * backup, the original may answer there.  A member that does not answer may have moved, so it is also
+ * asked at its address in raft_pg.members.  Does nothing for a group of one that has no address.
  */
 static void
 ask_members(const Survivor *self, const RaftGroupMember *members, int n, RaftAnswer *answers)
@@ -191,6 +193,16 @@ ask_members(const Survivor *self, const RaftGroupMember *members, int n, RaftAns
 	}
 	if (members[0].conninfo[0] != '\0') /* a group of one may have no address */
 		raft_ask_members(answers, n, self->row.node, raft_connect_timeout_ms);
+	for (int i = 0; i < n; i++)
+	{
+		RaftAnswer	listed = {.name = members[i].name,.query = query};
+
+		listed.conninfo = raft_conninfo_as_listed(members[i].name, members[i].conninfo);
+		if (answers[i].error == NULL || listed.conninfo == members[i].conninfo)
+			continue;
+		raft_ask_members(&listed, 1, self->row.node, raft_connect_timeout_ms);
+		answers[i] = listed;
+	}
 }
 
 /*
@@ -221,7 +233,7 @@ check_others(Survivor *self)
 		bool		is_original = is_self && !self->log.is_clone;
 
 		if (is_here || is_original)
-			self->conninfo = members[i].conninfo;
+			self->conninfo = is_here ? pstrdup(answers[i].conninfo) : members[i].conninfo;
 		runs[i] = is_original || (!is_here && id != NULL && strcmp(id, own_id) == 0);
 		if (!runs[i] && !is_self)
 			appendStringInfo(&lost, "%s\"%s\" (%s)", lost.len > 0 ? ", " : "", members[i].name,

@@ -14,7 +14,8 @@
  *	otherwise								it says why it waits, and asks again
  *
  * A database that has data is left alone.  There an administrator's raft_start() begins a group of
- * one, which the other starters then find and join.
+ * one, which the other starters then find and join.  On a leader, the starter stores the addresses of
+ * members that have moved.
  *
  * The answers may be outdated, so safety does not rest on them.  A founder's vote and log do not
  * count until all founders have agreed on each other's log ids (worker/formation.c), and no member
@@ -256,8 +257,10 @@ attempt(const char *database)
 		raft_create_database(database);
 
 	/* A node may still be alone because the others cannot log in. */
-	if (has_node && raft_database_is_alone(oid))
-		(void) raft_prepare_role(raft_listed_conninfo());
+	if (has_node && raft_database_is_alone(oid) && raft_prepare_role(raft_listed_conninfo()))
+		return false;
+	if (has_node && raft_shared->starter_is_done)
+		raft_store_listed_addresses();
 	if (raft_shared->starter_is_done || oid != MyDatabaseId)
 		return true;
 	raft_describe_listed(NULL, &wanted, &members);

@@ -494,6 +494,7 @@ execute_role(RaftNode *node, const RaftAction *action)
 	{
 		node->successor = 0;
 		raft_node_lead_formation(node);
+		raft_node_check_addresses(node);
 	}
 	if (action->u.role.from != to)
 	{

@@ -246,6 +246,7 @@ note_opened(void *arg, RaftNodeId peer)
 	RaftNode   *node = arg;
 
 	raft_log_note_met(node->writer, peer);
+	raft_node_check_addresses(node);
 }
 
 /*

@@ -20,14 +20,15 @@
 #include "common/hashfn.h"
 #include "libpq-fe.h"
 #include "raft/wire/confchange.h"
+#include "server/group/status.h"
+#include "server/group/workers.h"
 #include "util/injection_point.h"
 #include "worker/node.h"
 
 /* Returns a hash, never 0, of the part of a member's connection string that names its server. */
 static uint64
-identify_server(const RaftMemberInfo *member)
+identify_server(const char *text)
 {
-	char	   *text = pnstrdup(member->conninfo, member->conninfo_size);
 	PQconninfoOption *options = PQconninfoParse(text, NULL);
 
 	/* The string may be invalid here, if a server with a newer libpq has checked it. */
@@ -37,6 +38,38 @@ identify_server(const RaftMemberInfo *member)
 
 	PQconninfoFree(options);
 	return hash_bytes_extended((const unsigned char *) text, strlen(text), 0) | 1;
+}
+
+/*
+ * The listed address also identifies a member's server, because the groups of a server store a new
+ * address one after the other.  Only a member whose log is known is looked for there: a stream to any
+ * other would be accepted without a proof.
+ */
+void
+raft_node_locate_members(RaftNode *node)
+{
+	const RaftGroupConfig *active = raft_node_config(node, node->config_index);
+	RaftGroupMember *members;
+	int			n = node->n_members == 0 ? 0 :
+		raft_group_decode_members(active->data, active->size, &members);
+
+	node->differs_from_list = false;
+	for (int i = 0; i < n; i++)
+	{
+		const char *listed = members[i].log_id == 0 ? members[i].conninfo :
+			raft_conninfo_as_listed(members[i].name, members[i].conninfo);
+
+		node->members[i].server = identify_server(listed);
+		node->differs_from_list |= listed != members[i].conninfo;
+		raft_peers_set_listed(node->peers, members[i].id, listed);
+	}
+}
+
+void
+raft_node_check_addresses(RaftNode *node)
+{
+	if (node->role == RAFT_LEADER && node->differs_from_list)
+		raft_starter_request();
 }
 
 /* --- whose messages are accepted --- */
@@ -132,7 +165,6 @@ raft_node_take_members(RaftNode *node, RaftIndex index, const RaftConfig *config
 				*member = before[k];
 		}
 		member->id = members[i].id;
-		member->server = identify_server(&members[i]);
 		member->log_id = members[i].log_id;
 		member->is_witness = (members[i].flags & RAFT_MEMBER_WITNESS) != 0;
 		if (member->id == node->id)
@@ -145,6 +177,7 @@ raft_node_take_members(RaftNode *node, RaftIndex index, const RaftConfig *config
 	for (uint32 i = 0; i < config->n_members; i++)
 		node->is_joint |= (config->members[i].flags & RAFT_MEMBER_OUTGOING) != 0;
 	node->config_index = index;
+	raft_node_locate_members(node);
 }
 
 /*

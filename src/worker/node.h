@@ -287,6 +287,7 @@ typedef struct RaftNode
 	bool		is_changing;	/* the active configuration has a member that is yet to join or to
 								 * leave */
 	bool		is_joint;		/* the active configuration is a joint configuration */
+	bool		differs_from_list;	/* raft_pg.members has another address for one of its members */
 	RaftNodeMember members[RAFT_MAX_MEMBERS];
 	int			n_members;
 
@@ -459,6 +460,18 @@ extern void raft_node_take_members(RaftNode *node, RaftIndex index, const RaftCo
  * about its proposal of their log IDs.  Call this when the node becomes leader.
  */
 extern void raft_node_lead_formation(RaftNode *node);
+
+/*
+ * Tells the outgoing streams where raft_pg.members says that the members are.  Call this when the
+ * active configuration or the settings have changed.
+ */
+extern void raft_node_locate_members(RaftNode *node);
+
+/*
+ * On a leader whose configuration differs from raft_pg.members, lets a starter find out whether a member
+ * has moved.  Call this when the node becomes leader, and when it has opened a stream.
+ */
+extern void raft_node_check_addresses(RaftNode *node);
 
 /*
  * While the group is being formed: on a leader that has heard from all members, proposes a

@@ -95,6 +95,7 @@ reload_settings(RaftNode *node)
 	update_settings(node);
 
 	/* the administrator may have fixed what kept us from connecting to a peer, so retry at once */
+	raft_node_locate_members(node);
 	raft_peers_reconnect_now(node->peers);
 }
 

@@ -163,7 +163,6 @@ ok(voters(qw(a b c d)), 'a fourth server votes in both databases');
 perform('Add a node', steps => [3], 'the new server' => 'd');
 is(balance('d') . ' ' . second('d'), '90 7', 'it has the rows of both');
 perform('Allow new servers to join');
-perform('Change an address');
 
 my $moved = $cluster->node('d');
 $moved->stop;

@@ -9,6 +9,7 @@
 #define RAFT_GROUP_LINK_STATS_H
 
 #include "raft_pg.h"
+#include "common/hashfn.h"
 #include "datatype/timestamp.h"
 
 /* The state of the connection to a peer. */
@@ -44,5 +45,8 @@ typedef struct RaftLinkStats
 	uint64		conninfo_hash;
 	char		address[64];
 } RaftLinkStats;
+
+/* Computes RaftLinkStats.conninfo_hash. */
+#define RAFT_CONNINFO_HASH(text)	hash_bytes_extended((const uint8 *) (text), strlen(text), 0)
 
 #endif							/* RAFT_GROUP_LINK_STATS_H */

@@ -50,6 +50,13 @@ raft_starter_launch(const char *name)
 	return handle;
 }
 
+void
+raft_starter_request(void)
+{
+	raft_shared->must_run_starters = true;
+	raft_launcher_wake();
+}
+
 RaftTime
 raft_starter_manage(void)
 {
@@ -71,8 +78,9 @@ raft_starter_manage(void)
 		handle = NULL;
 		next += raft_shared->starter_is_done;
 	}
-	if (loaded != PgReloadTime)
+	if (loaded != PgReloadTime || raft_shared->must_run_starters)
 	{
+		raft_shared->must_run_starters = false;
 		loaded = PgReloadTime;
 		next = raft_node_name[0] && raft_members_list[0] && raft_databases[0] ? 0 : -1;
 		if (next < 0 && (raft_node_name[0] || raft_members_list[0]))

@@ -46,6 +46,9 @@ extern BackgroundWorkerHandle *raft_starter_launch(const char *name);
 /* Sets the launcher's latch. */
 extern void raft_launcher_wake(void);
 
+/* Makes the launcher run the starters again, as it does after a reload. */
+extern void raft_starter_request(void);
+
 /* Flags for raft_worker_run(). */
 #define RAFT_RUN_RESTARTS			0x01	/* after SIGTERM, exit with code 1 instead of 0 */
 #define RAFT_RUN_BYPASS_ALLOWCONN	0x02	/* enter a database that allows no connections */

@@ -287,6 +287,59 @@ raft_conninfo_for_database(const char *conninfo, const char *name)
 }
 
 char *
+raft_split_listed_member(const char *item, char **name)
+{
+	const char *address;
+
+	*name = pnstrdup(item, strcspn(item, "=:"));
+	address = item[strlen(*name)] == '=' ? item + strlen(*name) + 1 : item;
+	if (address[0] == '\0' || address[0] == ':' || strpbrk(address, "/?@=") != NULL)
+		return NULL;
+	return psprintf("postgresql://%s", address);
+}
+
+/* Returns the address that raft_pg.members has for this name, as a URI; NULL if it has no valid one. */
+static char *
+listed_address(const char *name)
+{
+	List	   *items;
+
+	(void) SplitGUCList(pstrdup(raft_members_list), ',', &items);
+	foreach_ptr(char, item, items)
+	{
+		char	   *its_name;
+		char	   *uri = raft_split_listed_member(item, &its_name);
+
+		if (uri != NULL && strcmp(its_name, name) == 0 && raft_conninfo_host(uri) != NULL)
+			return uri;
+	}
+	return NULL;
+}
+
+const char *
+raft_conninfo_as_listed(const char *name, const char *conninfo)
+{
+	char	   *uri = listed_address(name);
+	char	   *host = raft_conninfo_host(conninfo);
+	PQconninfoOption *options;
+	const char *database;
+	char	   *moved = NULL;
+
+	if (uri == NULL || host == NULL || strcmp(host, raft_conninfo_host(uri)) == 0 ||
+		(options = PQconninfoParse(conninfo, NULL)) == NULL)
+		return conninfo;
+	database = option_value(options, "dbname");
+	if (database != NULL && raft_database_is_listed(database))
+	{
+		moved = raft_conninfo_combine(psprintf("port=5432 %s", raft_conninfo_normalize(uri, true)),
+									  conninfo);
+		moved = raft_conninfo_for_database(moved, database);
+	}
+	PQconninfoFree(options);
+	return moved != NULL && strlen(moved) <= RAFT_MAX_CONNINFO ? moved : conninfo;
+}
+
+char *
 raft_conninfo_own_location(void)
 {
 	char	   *directories = pstrdup(Unix_socket_directories);

@@ -240,6 +240,21 @@ has_called_too_early(const RaftLink *link, const RaftStreamError *failure)
 		 (link->lacked_proof && strcmp(failure->sqlstate, "42501") == 0));
 }
 
+/* Returns the next source that has another connection string than the one in use, or else that one. */
+static RaftConninfoSource
+next_source(const RaftLink *link)
+{
+	for (int i = 1; i < RAFT_CONNINFO_SOURCES; i++)
+	{
+		int			source = (link->source + i) % RAFT_CONNINFO_SOURCES;
+		const char *conninfo = link->conninfos[source];
+
+		if (conninfo[0] != '\0' && strcmp(conninfo, link->conninfos[link->source]) != 0)
+			return (RaftConninfoSource) source;
+	}
+	return link->source;
+}
+
 /*
  * Closes the link's connection after a failure, records the failure, and schedules the next
  * attempt to connect.  "refused" is true if the peer's server was reached, but rejected the login
@@ -270,13 +285,16 @@ raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failu
 		(void) raft_log_throttle_end(&link->trouble);
 	}
 	if (!was_open)
+	{
+		RaftConninfoSource next = next_source(link);
+
 		/* Look up the host name again next time: the host may have moved, as containers do. */
 		link->addresses_expire = now;
-	if (link->conn != NULL && !was_open)
-		link->address++;		/* try the host's next address in the next attempt */
-	if (!was_open && link->conninfos[1 - link->source][0] != '\0')
-		/* The peer has a second connection string, so use that in the next attempt. */
-		link->source = (RaftConninfoSource) (1 - link->source);
+
+		/* When each connection string has had its turn, go on to the next address of their hosts. */
+		link->address += next <= link->source;
+		link->source = next;
+	}
 	close_link(link);
 	back_off(link, now, refused && same && !raft_stream_error_is_transient(failure) ?
 			 MAX_REFUSED_BACKOFF_MS : MAX_BACKOFF_MS);
@@ -527,7 +545,7 @@ raft_link_set_conninfo(RaftLink *link, RaftConninfoSource source, const char *co
 	strlcpy(link->conninfos[source], conninfo, sizeof(link->conninfos[source]));
 
 	/*
-	 * Do not switch to a connection string that the peer has reported, if we have one in use.
+	 * Do not switch to a connection string that is not the configuration's, if we have one in use.
 	 * raft_link_end_attempt() switches after a failure.
 	 */
 	if (source != RAFT_CONNINFO_CONFIGURED && link->conninfos[link->source][0] != '\0')

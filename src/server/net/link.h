@@ -15,12 +15,8 @@
 #include "util/log_throttle.h"
 #include "raft/wire/greeting.h"
 
-#include "common/hashfn.h"
 #include "libpq-fe.h"
 #include "lib/stringinfo.h"
-
-/* Computes RaftLinkStats.conninfo_hash. */
-#define RAFT_CONNINFO_HASH(text)	hash_bytes_extended((const uint8 *) (text), strlen(text), 0)
 
 /* Facts about this node that it sends to a peer whenever it opens a stream. */
 typedef struct RaftSelf
@@ -38,10 +34,13 @@ typedef struct RaftSelf
 typedef enum RaftConninfoSource
 {
 	RAFT_CONNINFO_CONFIGURED,	/* from this node's configuration of the group */
+	RAFT_CONNINFO_LISTED,		/* the same, but with the address in raft_pg.members */
 
 	/* Sent by the peer when it opened a stream to us; the peer may know a newer configuration. */
 	RAFT_CONNINFO_REPORTED
 } RaftConninfoSource;
+
+#define RAFT_CONNINFO_SOURCES	(RAFT_CONNINFO_REPORTED + 1)
 
 /*
  * The outgoing stream to one peer, and the attempts to open it.
@@ -69,7 +68,7 @@ typedef struct RaftLink
 	char		name[RAFT_MAX_NODE_NAME + 1];
 
 	/* The peer's connection strings, indexed by RaftConninfoSource; "" = none. */
-	char		conninfos[2][RAFT_MAX_CONNINFO + 1];
+	char		conninfos[RAFT_CONNINFO_SOURCES][RAFT_MAX_CONNINFO + 1];
 	RaftConninfoSource source;	/* which element of "conninfos" is in use */
 	const RaftSelf *self;
 
@@ -82,7 +81,7 @@ typedef struct RaftLink
 
 	/*
 	 * Selects the address to connect to, addresses.address[address % addresses.n]. Incremented
-	 * after a failed attempt.
+	 * when an attempt has failed with each connection string.
 	 */
 	uint32		address;
 	int			lookup;			/* descriptor of a running host name lookup; -1 = none */
@@ -153,9 +152,8 @@ extern void raft_link_init(RaftLink *link, const RaftSelf *self, RaftNodeId id);
 
 /*
  * Stores the peer's connection string from this source.  A changed string from the configuration
- * is used at once: the link reconnects, unless it already uses an equal string.  A string that the
- * peer has reported is used only if there is no other, or after an attempt with the other one has
- * failed.
+ * is used at once: the link reconnects, unless it already uses an equal string.  One from another
+ * source is used only if there is no other, or after an attempt with another one has failed.
  */
 extern void raft_link_set_conninfo(RaftLink *link, RaftConninfoSource source, const char *conninfo,
 								   RaftTime now);

@@ -223,6 +223,15 @@ raft_peers_configure(RaftPeers *peers, const RaftMemberInfo *members, uint32 n_m
 }
 
 void
+raft_peers_set_listed(RaftPeers *peers, RaftNodeId id, const char *conninfo)
+{
+	RaftLink   *link = find_link(peers, id);
+
+	if (link != NULL && !link->guest)
+		raft_link_set_conninfo(link, RAFT_CONNINFO_LISTED, conninfo, raft_now());
+}
+
+void
 raft_peers_set_position(RaftPeers *peers, RaftIndex last, RaftTerm term)
 {
 	peers->self.introduction.last = last;

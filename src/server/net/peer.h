@@ -152,6 +152,9 @@ extern RaftPeers *raft_peers_create(const RaftPeersInit *init);
  */
 extern void raft_peers_configure(RaftPeers *peers, const RaftMemberInfo *members, uint32 n_members);
 
+/* Gives the link to a member a connection string to try if the one of the configuration fails. */
+extern void raft_peers_set_listed(RaftPeers *peers, RaftNodeId id, const char *conninfo);
+
 /*
  * Stores this node's last log index and current term, which it reports to a peer whenever it opens
  * a stream.
@@ -238,6 +241,19 @@ extern char *raft_conninfo_normalize(const char *conninfo, bool location_only);
  * raft_check_conninfo().
  */
 extern char *raft_conninfo_combine(const char *location, const char *access);
+
+/*
+ * Splits an item [name=]host[:port] of raft_pg.members.  Sets *name, which defaults to the host, and
+ * returns the address as a URI that is not checked yet.  Returns NULL if the item has another form.
+ */
+extern char *raft_split_listed_member(const char *item, char **name);
+
+/*
+ * Returns a member's connection string with the host and port that raft_pg.members has for its name.
+ * Returns the very pointer "conninfo" if these are the same, or if the settings do not list that member
+ * or its database.  A wrong setting raises no error, so that the node worker can call this.
+ */
+extern const char *raft_conninfo_as_listed(const char *name, const char *conninfo);
 
 /*
  * Returns a palloc'd connection string with the host, port and dbname at which this database can

@@ -132,6 +132,7 @@ sub localize
 		s/\bsudo (-u postgres )?//g;
 		s/(ROLE |all +|PGUSER=)postgres\b/$1$user/g;
 		s/~postgres/~/g;
+		s/\bdb(?=[123]\b)/10.0.0./g;
 		s{(?=/etc/|/var/lib/|/mnt/)}{$root/$name}g;
 		s{pgbackrest \K}{--config=$root/$name/etc/pgbackrest/pgbackrest.conf }g;
 		s/(raft_pg\.node[ =]+'|node-)a/$1$name/g;

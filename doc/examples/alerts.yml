@@ -1,4 +1,5 @@
 # Alerts for raft_pg, on the metrics of sql_exporter.yml.  Scrape them every 15 s or more often.
+# https://example.org/raft_pg is a placeholder: replace it by the address of your copy of the manual.
 
 groups:
   - name: raft_pg
@@ -18,6 +19,7 @@ groups:
         annotations:
           summary: '{{ $labels.database }}: No node takes writes'
           description: See pg_stat_raft_cluster on any node that is up.
+          runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftnoleader
 
       - alert: RaftNobodyCanTakeOver
         expr: sql_raft_successors{col="ready"} == 0 and on (group_id, node) raft:reporting
@@ -26,6 +28,7 @@ groups:
         annotations:
           summary: '{{ $labels.database }}: No member could take over from {{ $labels.node }}'
           description: See raft_check() there.
+          runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftnobodycantakeover
 
       - alert: RaftMemberCannotTakeOver
         expr: |
@@ -36,6 +39,7 @@ groups:
         annotations:
           summary: '{{ $labels.database }}: A voter could not take over from {{ $labels.node }}'
           description: See raft_check() there.
+          runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftmembercannottakeover
 
       - alert: RaftSlowTakeover
         expr: sql_raft_takeover{col="seconds"} > 10 and on (group_id, node) raft:reporting
@@ -44,6 +48,7 @@ groups:
         annotations:
           summary: '{{ $labels.database }}: Node {{ $labels.node }} would need long to take over'
           description: It is behind with the log or with its indexes. See raft_check().
+          runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftslowtakeover
 
       - alert: RaftLogNearlyFull
         expr: |
@@ -54,6 +59,7 @@ groups:
         annotations:
           summary: '{{ $labels.database }}: The log of node {{ $labels.node }} is nearly full'
           description: See log_held_by in pg_stat_raft there.
+          runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftlognearlyfull
 
       - alert: RaftRepair
         expr: increase(sql_raft_events{col="repairs"}[1h]) > 0
@@ -61,6 +67,7 @@ groups:
         annotations:
           summary: '{{ $labels.database }}: Node {{ $labels.node }} was stuck, and has taken a snapshot'
           description: See pg_stat_raft_history there, and find the cause.
+          runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftrepair
 
       # Allow more time if a consumer runs only now and then.  RaftCheck reports a lost slot.
       - alert: RaftConsumerStalled
@@ -73,6 +80,7 @@ groups:
         annotations:
           summary: '{{ $labels.database }}: The consumer of slot {{ $labels.slot }} confirms nothing'
           description: Every node keeps WAL for it. Start the consumer, or drop the slot.
+          runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftconsumerstalled
 
       # Leave out what you accept, as in {problem!="unlogged rows"}.
       - alert: RaftCheck
@@ -83,3 +91,4 @@ groups:
         annotations:
           summary: '{{ or $labels.datname "A server" }}: {{ $labels.problem }}'
           description: See raft_check() in the main database.
+          runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftcheck

@@ -61,16 +61,13 @@ sub addresses_become
 	my ($name, $addresses, $property) = @_;
 	my $query = q{SELECT string_agg(regexp_replace(conninfo,
 		'.*host=(\S+) port=(\d+) sslmode=verify-full .*', '\1:\2'), ' ' ORDER BY node) FROM raft.members};
+	my $both = sub {
+		join '; ', map { $cluster->value($name, $query, dbname => $_) // '' } qw(postgres app);
+	};
 
-	foreach my $database (qw(postgres app))
-	{
-		$cluster->in_database($database,
-			sub { $cluster->becomes([$name], $query, "@$addresses", "$property, in $database") });
-	}
-	return;
+	$cluster->wait_until($property, sub { $both->() eq "@$addresses; @$addresses" });
+	return is($both->(), "@$addresses; @$addresses", $property);
 }
-
-sub errors { return (perform('Wait for all members', 'any node' => 'a'))[0]; }
 
 # A test: raft_check() comes to report no error.
 sub all_work
@@ -151,24 +148,28 @@ is(run($_, 'SELECT count(*) FROM item'), 301, "$_ has all rows") foreach @all;
 
 my $restored = $cluster->node('a');
 
-$restored->backup('nightly');
-$cluster->halt(@all);
-foreach my $list (qw(corrected outdated))
+# Restores the backup at 127.0.0.1, with this address in the list, and recovers.  Returns the database
+# in which raft_check() then finds the rows of a new unlogged table.
+sub restore
 {
-	$cluster->halt('a');
+	my ($listed) = @_;
+
+	$cluster->halt(@all);
 	RaftDirectory::replace($restored, $restored->backup_dir . '/nightly');
 	move(a => '127.0.0.1');
-	list(['a'], $list eq 'corrected' ? at(a => '127.0.0.1') : $addresses[0], @addresses[ 1, 2 ]);
+	list(['a'], $listed, @addresses[ 1, 2 ]);
 	run('a', 'SELECT raft_recover(accept_loss => true)', 'postgres');
-	addresses_become('a', [ at(a => '127.0.0.1') ], 'a recovered node gets its listed address')
-	  if $list eq 'corrected';
 	$cluster->on_leader('CREATE UNLOGGED TABLE cache AS SELECT 1', 'a');
-	is( run('a', q{SELECT database FROM raft_check() WHERE problem = 'unlogged rows'}, 'postgres'),
-		'app',
-		"after a restore, raft_check() asks the right database if the list is $list");
+	return run('a', q{SELECT database FROM raft_check() WHERE problem = 'unlogged rows'},
+		'postgres');
 }
+
+$restored->backup('nightly');
+is(restore($addresses[0]), 'app', 'a recovered node without an address checks the right database');
+is(restore(at(a => '127.0.0.1')), 'app', 'a recovered node checks it at its listed address');
+addresses_become('a', [ at(a => '127.0.0.1') ], 'a recovered node keeps its options');
 like(
-	errors(),
+	(perform('Wait for all members', 'any node' => 'a'))[0],
 	qr/^\|b\|error\|no member\|.*\n\|c\|error\|no member\|/m,
 	'the wait for all members includes listed servers that have not joined');
 

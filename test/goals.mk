@@ -29,8 +29,9 @@
 #   make deb                      build packages for Debian in build/, and check them with lintian
 #   make check-deb                install them in a private view of this machine, and adopt a
 #                                 database as the manual says; needs root
-#   make check-compose            check the example's Compose file; needs Docker Compose, but no
-#                                 Docker engine
+#   make check-containers [PARTS='image compose kubernetes']
+#                                 follow the manual's pages on containers while clients write and
+#                                 servers fail; needs Docker, and a cluster that has no other use
 #   make dist                     put the last commit into an archive for PGXN, in build/
 #   make indent PG_SOURCE=/tree   lay out the C files with the pgindent of that source tree
 #   make installcheck             run the SQL tests in a running server that preloads raft_pg
@@ -52,7 +53,7 @@
 
 own_goals = help check check-quick \
 	check-long torture soak differential check-versions pg-suites apps deb \
-	check-deb check-compose dist indent demo unit ladder simulate mutants bench scripts coverage fuzz explore
+	check-deb check-containers dist indent demo unit ladder simulate mutants bench scripts coverage fuzz explore
 
 # PGXS also defines "check", but only to say that it is not supported.
 ifneq (,$(filter check,$(MAKECMDGOALS)))
@@ -90,8 +91,8 @@ deb:
 check-deb: deb
 	@$(here)/test/debian/run
 
-check-compose:
-	@$(here)/test/compose
+check-containers:
+	@$(here)/test/containers
 
 dist: archive = raft_pg-$(shell sed -n 's/^    "version": "\(.*\)",$$/\1/p' $(here)/META.json)
 dist:

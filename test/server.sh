@@ -22,6 +22,15 @@ die()
     exit 1
 }
 
+# block task step [number]: prints that block of code of the manual's step, by default the first.
+block()
+{
+    awk -v task="## $1" -v step="$2." -v wanted="${3:-1}" '/^## / { heading = $0 }
+        /^[0-9]\. / { current = $1 }
+        heading == task && current == step && /^ *```/ { inside = !inside; n += inside; next }
+        inside && n == wanted { print substr($0, 4) }' "$top"/doc/tasks/*.md | grep .
+}
+
 # The major version that the distribution's "postgresql" package depends on.
 distribution_version()
 {

@@ -1,4 +1,4 @@
-# Every job runs as root in a fresh Debian, where the Makefile's goals install what they need.
+# All jobs but "containers" run as root in a fresh Debian, where the Makefile's goals install what they need.
 name: tests
 
 on:
@@ -114,6 +114,23 @@ jobs:
         with:
           name: logs-long-${{ strategy.job-index }}
           path: /tmp/raft_pg-*/**/*.log
+
+  # The runner has Docker, kubectl, kind and psql.
+  containers:
+    name: make check-containers
+    if: github.event.schedule == '17 1 * * *' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: kind create cluster --config test/kind.yaml --wait 5m
+      - run: make check-containers
+      - name: Keep the logs
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-containers
+          path: /tmp/raft_pg-*/*.log
 
   # A minor release can add a column to a catalog, or store something new in one.
   pg-suites:

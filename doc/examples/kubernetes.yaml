@@ -12,8 +12,8 @@ spec:
   selector: {app: db}
   ports: [{name: postgresql, port: 5432}]
 ---
-# For applications.  Any ready pod will do, since followers relay.  A request to cancel a statement
-# must reach the same pod as the session.
+# For drivers that take only one host.  Any ready pod will do, since followers relay.  A request to
+# cancel a statement must reach the same pod as the session.
 apiVersion: v1
 kind: Service
 metadata:

@@ -8,7 +8,7 @@ ARG POSTGRES_TAG=15-bookworm
 FROM postgres:$POSTGRES_TAG AS build
 RUN apt-get update && \
     apt-get install -y --no-install-recommends \
-        build-essential libpq-dev "postgresql-server-dev-$PG_MAJOR=$PG_VERSION"
+        build-essential libicu-dev libpq-dev "postgresql-server-dev-$PG_MAJOR=$PG_VERSION"
 WORKDIR /source
 COPY Makefile raft_pg.control ./
 COPY src src

@@ -19,7 +19,7 @@ set -Eeo pipefail
 # The official entry point, from PATH.  When it is sourced, it only defines its functions.
 source docker-entrypoint.sh
 
-SCRIPTS=${RAFT_INITDB_DIRECTORY:-/docker-entrypoint-initdb.d}
+SCRIPTS=/docker-entrypoint-initdb.d
 PENDING='init scripts pending'
 STARTED='init scripts started'
 STATE="coalesce(pg_catalog.shobj_description(pg_catalog.to_regrole('raft'), 'pg_authid'), '')"
@@ -115,7 +115,7 @@ run_init_scripts()
 {
     local state
 
-    while kill -0 $$ 2>/dev/null; do
+    while true; do
         state=$(sql <<<"SELECT $STATE, current_setting('transaction_read_only')" 2>/dev/null) ||
             state="$PENDING|on"
         [ "${state%|*}" = "$PENDING" ] || return 0

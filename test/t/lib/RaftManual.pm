@@ -349,7 +349,8 @@ sub perform
 # other scripts.
 sub not_executed
 {
-	my $others = join '', grep { /^use RaftManual;/m } map { slurp_file($_) }
+	my $others = join '', slurp_file("$top/test/containers"),
+	  grep { /^use RaftManual;/m } map { slurp_file($_) }
 	  grep { !m{/\Q$FindBin::RealScript\E$} } glob "$top/test/t/*.pl";
 	my @missed;
 

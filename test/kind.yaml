@@ -1,0 +1,4 @@
+# The cluster for "make check-containers": kind create cluster --config test/kind.yaml
+kind: Cluster
+apiVersion: kind.x-k8s.io/v1alpha4
+nodes: [{role: control-plane}, {role: worker}, {role: worker}, {role: worker}]

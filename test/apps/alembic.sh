@@ -42,6 +42,11 @@ END
     as_user sed -i 's|^sqlalchemy.url = .*|sqlalchemy.url = postgresql://|' alembic.ini
     as_user sed -i 's|^target_metadata = None|from model import Base; target_metadata = Base.metadata|' \
         migrations/env.py
+
+    # Without the manual's filter, the first migration would drop the tables of schema raft.
+    filter=$(grep -o 'include_name=[^`]*' "$top/doc/tasks/applications.md")
+    as_user sed -i "s|connection=connection,|& include_schemas=True, $filter,|" migrations/env.py
+    grep -q include_name migrations/env.py
     migrate posts
 }
 

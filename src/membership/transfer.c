@@ -11,6 +11,7 @@
  */
 #include "postgres.h"
 
+#include "access/xact.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
@@ -20,8 +21,10 @@
 #include "server/group/shared.h"
 #include "server/proposal/propose.h"
 #include "session/preconditions.h"
+#include "session/statement_errors.h"
 #include "session/termination.h"
 #include "storage/ipc.h"
+#include "util/pg_private.h"
 #include "utils/builtins.h"
 
 /* --- who is to lead --- */
@@ -176,6 +179,12 @@ hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 	bool		was_draining;
 	long		timeout;
 
+	/*
+	 * CREATE INDEX CONCURRENTLY would wait for our snapshot, while the drain waits for that
+	 * statement.  In a transaction block, later statements might use the index with that snapshot.
+	 */
+	if (!IsTransactionBlock() && raft_statement_depth() <= 1)
+		raft_let_index_builds_pass();
 	if (!raft_transfer_request(group, successor))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
@@ -296,7 +305,7 @@ raft_give_up_leadership(RaftGroup *group)
 	/* The transfer must neither wait for this session, nor terminate it. */
 	raft_drain_leave();
 	raft_client_protect_result();
-	(void) transfer_to(group, NULL, raft_deadline_in(raft_wait_timeout_ms));
+	(void) transfer_to(group, NULL, WHILE_CATCHING_UP);
 }
 
 /*

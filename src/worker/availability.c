@@ -11,6 +11,9 @@
  *	  the followers have reported it if they have the same trouble.
  *	- A follower remains unavailable for a while after its trouble is over.
  *
+ * A server that would refuse logins, because it cannot know the current roles, is unavailable too.  That
+ * needs neither delay: it counts on all nodes after an election timeout, and only while it lasts.
+ *
  * The postmaster, the data directory and the WAL directory are tested once for the whole server:
  * whichever node worker first finds such a test due runs it, and all take the result.  No process has
  * that duty, so the tests go on if any of them exits or hangs.  The directories of a database can fail
@@ -72,6 +75,9 @@
  * computation of SetMultiXactIdLimit(), whose result is private to multixact.c.
  */
 #define MULTIXACT_STOP_AGE	((MaxMultiXactId >> 1) - 3000000)
+
+/* The reason that we publish if raft_server_lacks_roles(). */
+#define LACKS_ROLES			"the server is cut off from the Raft group that replicates the roles"
 
 /*
  * Appends a probe (a periodic test of the postmaster or of a directory) to state->probes, and
@@ -331,6 +337,13 @@ find_trouble(RaftAvailability *state)
 	return trouble;
 }
 
+/* Returns true if the server has lacked the current roles for longer than an election would explain. */
+static bool
+refuses_logins(const RaftAvailability *state)
+{
+	return state->without_roles > 1 + raft_election_timeout_ms / CHECK_MS;
+}
+
 /*
  * Checks once whether this server could serve clients, and updates node->status.unavailable and the
  * counters in *state.  Logs when the server becomes unavailable, and when it is available again.
@@ -341,6 +354,8 @@ check(RaftNode *node, RaftAvailability *state)
 	const char *trouble = find_trouble(state);
 	char	   *published = node->status.unavailable;
 
+	state->without_roles = raft_shared->roles_database != MyDatabaseId && raft_server_lacks_roles() ?
+		state->without_roles + 1 : 0;
 	state->failed = trouble != NULL ? state->failed + 1 : 0;
 	state->passed = trouble != NULL ? 0 : state->passed + 1;
 	if (state->recovery == 0 || state->passed >= 2 * LONGEST_RECOVERY)
@@ -356,6 +371,8 @@ check(RaftNode *node, RaftAvailability *state)
 		state->next_recovery = Min(2 * state->recovery, LONGEST_RECOVERY);
 	}
 
+	if (trouble == NULL && refuses_logins(state) && (published[0] == '\0' || state->passed >= state->recovery))
+		trouble = LACKS_ROLES;
 	if (trouble != NULL)
 	{
 		if (published[0] == '\0')
@@ -364,12 +381,13 @@ check(RaftNode *node, RaftAvailability *state)
 					 errdetail("It leaves the leadership to a member that can, if there is one.")));
 		strlcpy(published, trouble, sizeof(node->status.unavailable));
 	}
-	else if (published[0] != '\0' && state->passed >= state->recovery)
+	else if (published[0] != '\0' &&
+			 (strcmp(published, LACKS_ROLES) == 0 ? !refuses_logins(state) : state->passed >= state->recovery))
 	{
 		ereport(LOG, (errmsg("Raft node \"%s\" can serve clients again", node->name)));
 		published[0] = '\0';
 	}
-	node->status.is_recovering = trouble == NULL;
+	node->status.is_recovering = trouble == NULL && !refuses_logins(state);
 }
 
 bool
@@ -384,6 +402,6 @@ raft_node_is_unavailable(RaftNode *node)
 		check(node, state);
 	}
 	if (node->role == RAFT_LEADER)
-		return state->failed >= LEADER_DELAY;
+		return state->failed >= LEADER_DELAY || refuses_logins(state);
 	return node->status.unavailable[0] != '\0';
 }

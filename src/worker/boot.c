@@ -69,6 +69,7 @@ raft_node_settings(RaftNode *node)
 	settings.max_inflight = MAX_INFLIGHT;
 	settings.disk_timeout = (RaftTime) raft_disk_timeout_ms * 1000;
 	settings.priority = node->priority;
+	settings.urgent_priority = raft_urgent_priority(node->lasting_priority);
 	settings.drains = raft_drain_timeout_ms > 0;
 	settings.lease = raft_lease_reads ? settings.election_timeout : 0;
 	settings.batch_delay = raft_batch_delay();

@@ -134,6 +134,7 @@ typedef struct RaftAvailability
 								 * available again */
 	int			next_recovery;	/* the value that "recovery" gets when this node next becomes
 								 * unavailable as the leader */
+	int64		without_roles;	/* consecutive checks at which raft_server_lacks_roles() */
 	uint32		multixact_age;	/* age of the oldest multixact, when last read */
 	bool		told_core;		/* we last reported this server to the core as unavailable */
 } RaftAvailability;

@@ -29,6 +29,7 @@
 #include "server/group/priority.h"
 #include "server/group/shared.h"
 #include "server/net/inbox.h"
+#include "utils/timestamp.h"
 #include "worker/node.h"
 
 /* How long an exiting leader waits at most for its last message to its successor to be sent. */
@@ -45,6 +46,9 @@
 
 /* For how many election timeouts the other groups wait for the main group to get a leader. */
 #define FOLLOW_TIMEOUTS		2
+
+/* In an urgent transfer, this fraction of an election timeout takes the place of raft_pg.drain_timeout. */
+#define URGENT_DRAINS_PER_TIMEOUT	4
 
 /* How often a server that has work left looks at its groups while a leader is being chosen. */
 #define CHOOSING_INTERVAL_US	5000
@@ -155,6 +159,15 @@ raft_node_priority(RaftNode *node)
 
 /* --- requested or planned --- */
 
+/* Returns true if the group belongs on the server of this peer (0 = none), and not on ours. */
+static bool
+is_urgent(RaftNode *node, RaftNodeId id)
+{
+	const RaftPeerStatus *peer = raft_group_find_peer(&node->status, id);
+
+	return peer != NULL && peer->priority >= raft_urgent_priority(node->lasting_priority);
+}
+
 /*
  * Returns true if clients must not be held for this peer, because it has not applied
  * node->transfer_goal.  Until it has tried, it does not know that an entry takes long, fails, or
@@ -224,6 +237,18 @@ find_successor(RaftNode *node, uint32 wanted)
 			best = peer;
 	}
 	return best == NULL ? 0 : best->id;
+}
+
+/*
+ * Returns the member to which the core plans to hand over, or 0.  If that is urgent, another one of the
+ * same class may be better, since the core does not know who could take our other groups.
+ */
+static RaftNodeId
+find_planned(RaftNode *node)
+{
+	RaftNodeId	best = is_urgent(node, node->published.planned) ? find_successor(node, RAFT_ANY_SUCCESSOR) : 0;
+
+	return is_urgent(node, best) ? best : node->published.planned;
 }
 
 /*
@@ -334,9 +359,14 @@ continue_interim(RaftNode *node, RaftGroup *main_group, RaftNodeId followed)
 static bool
 drain(RaftNode *node, const RaftPeerStatus *peer)
 {
+	RaftTime	timeout = (RaftTime) raft_drain_timeout_ms * 1000;
+
+	/* While the groups are apart, some clients are refused, and others wait with their locks. */
+	if (node->group->is_leaving_urgently)
+		timeout = Min(timeout, raft_election_timeout() / URGENT_DRAINS_PER_TIMEOUT);
 	if (node->drain_began == 0)
 		node->drain_began = node->now;
-	node->drain_at = raft_drain_advance(node->group, node->drain_began, node->now);
+	node->drain_at = raft_drain_advance(node->group, node->drain_began, node->now, timeout);
 	if (node->drain_at == node->now)
 	{
 		/* The phase has changed, perhaps to let clients commit again for another group's sake. */
@@ -369,6 +399,9 @@ advance(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
 		raft_server_of(&node->status, id);
 	RaftReadiness readiness = RAFT_MAY_DRAIN;
 
+	node->group->is_leaving_urgently = server != 0 &&
+		(node->group->is_leaving_urgently || raft_main_group(node->group)->is_leaving_urgently ||
+		 is_urgent(node, node->published.planned));
 	if (server == 0 || permitted < RAFT_MAY_DRAIN)
 		end_drain(node);
 	else if (drain(node, peer))
@@ -379,6 +412,26 @@ advance(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
 	node->status.readiness = readiness;
 	if (Min(readiness, permitted) == RAFT_MAY_HAND_OVER)
 		begin_transfer(node, id);
+}
+
+/*
+ * Publishes since when a pending transfer has had to wait for a peer's indexes.  Sessions then leave
+ * the peers no further ones to build (replication/commit/new_keys.c), or the wait might never end.
+ */
+static void
+watch_builds(RaftNode *node, bool is_pending, RaftNodeId wanted)
+{
+	pg_atomic_uint64 *since = &node->group->awaits_builds_since;
+
+	if (!is_pending && pg_atomic_read_u64(since) != 0)
+		pg_atomic_write_u64(since, 0);
+	if (!is_pending || pg_atomic_read_u64(since) != 0 || find_successor(node, wanted) != 0)
+		return;
+	for (int i = 0; i < node->status.n_peers; i++)
+	{
+		if (raft_peer_readiness(&node->status.peers[i]) == RAFT_PEER_CATCHING_UP)
+			pg_atomic_write_u64(since, GetCurrentTimestamp());
+	}
 }
 
 /*
@@ -402,17 +455,19 @@ raft_node_hand_over(RaftNode *node)
 		answer(node, wanted);
 	else if (node->transfer_goal == 0 && raft_max_replay_lag_ms != 0)
 		node->transfer_goal = raft_group_visible(node->group);
+	watch_builds(node, node->role == RAFT_LEADER && node->interim_until == 0 && (wanted != 0 || followed != 0),
+				 followed != 0 ? followed : wanted);
 	if (node->role == RAFT_LEADER && node->successor != 0)
 		return;					/* a transfer is running: keep the drain in force until its outcome
 								 * is known */
 
 	if (node->interim_until != 0)
 		continue_interim(node, main_group, followed);
-	else if ((id = find_successor(node, followed)) != 0)
+	else if (!is_urgent(node, node->published.planned) && (id = find_successor(node, followed)) != 0)
 		advance(node, id, permitted);
 	else
 	{
-		if ((id = find_successor(node, wanted)) != 0 || (id = node->published.planned) != 0)
+		if ((id = find_successor(node, wanted)) != 0 || (id = find_planned(node)) != 0)
 			permitted = raft_others_readiness(node->group, raft_server_of(&node->status, id),
 											  wanted != RAFT_ANY_SUCCESSOR && raft_node_is_voter(node),
 											  NULL);

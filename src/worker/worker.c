@@ -57,8 +57,9 @@ update_settings(RaftNode *node)
 /*
  * Updates node->lasting_priority if this node's priority has changed because of the server's other groups
  * (raft_group_priority()).  The priority depends on their contact with a quorum, which ends without
- * an event, so we poll once per heartbeat.  A lower priority counts only after it has lasted for an
- * election timeout, so that a mere election in another group does not move our leadership.
+ * an event, so we poll once per heartbeat.  A lower priority counts only after it has lasted for half an
+ * election timeout, so that a mere election in another group does not slow down a failover.  But a
+ * server that no longer leads the main group must not attract the others.
  */
 static void
 watch_lasting_priority(RaftNode *node)
@@ -71,7 +72,8 @@ watch_lasting_priority(RaftNode *node)
 	priority = raft_group_priority(node->group);
 	if (priority >= node->lasting_priority)
 		node->priority_held = node->now;
-	if (priority > node->lasting_priority || node->now - node->priority_held >= raft_election_timeout())
+	if (node->now - node->priority_held >= raft_election_timeout() / 2 || priority > node->lasting_priority ||
+		raft_priority_is_preferred(node->lasting_priority))
 		node->lasting_priority = priority;
 }
 
@@ -80,9 +82,10 @@ static void
 watch_priority(RaftNode *node)
 {
 	uint32		before = node->priority;
+	uint32		lasting_before = node->lasting_priority;
 
 	watch_lasting_priority(node);
-	if ((node->priority = raft_node_priority(node)) != before)
+	if ((node->priority = raft_node_priority(node)) != before || node->lasting_priority != lasting_before)
 		update_settings(node);
 }
 

@@ -85,9 +85,35 @@ transfer_by_priority(Sim *sim)
 			  preferred);
 }
 
+/* With an urgent priority it leads within two election timeouts, unless that priority ends at once. */
+static void
+transfer_by_urgent_priority(Sim *sim)
+{
+	RaftTime	timeout = sim->settings.core.election_timeout;
+	RaftNodeId	leader;
+	RaftNodeId	preferred;
+
+	sim->settings.core.urgent_priority = 1;
+	cluster_init(sim, 3);
+	leader = cluster_one_leader(sim);
+	preferred = cluster_nth(sim, leader, 1);
+	cluster_one(sim, cluster_number(1), 3, true);
+	prefer(sim, preferred);
+	cluster_sleep(sim, timeout / 10);
+	node_step(sim, &sim->nodes[preferred],
+			  &(RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &sim->settings.core});
+	cluster_sleep(sim, T);
+	sim_check(sim, cluster_one_leader(sim) == leader, "a priority of a moment has moved the leadership");
+	prefer(sim, preferred);
+	cluster_sleep(sim, 2 * timeout);
+	sim_check(sim, sim->nodes[preferred].status.role == RAFT_LEADER,
+			  "node %u does not lead, though its priority is urgent", preferred);
+}
+
 const SimTest lesson_transfer_tests[] = {
 	{"transfer_in_a_group", "lesson", 0, 0, transfer_in_a_group},
 	{"transfer_before_a_stop", "lesson", 0, 0, transfer_before_a_stop},
 	{"transfer_by_priority", "lesson", 0, 0, transfer_by_priority},
+	{"transfer_by_urgent_priority", "lesson", 0, 0, transfer_by_urgent_priority},
 	{0}
 };

@@ -5,7 +5,8 @@
 # the same.  Transaction ids and sequences only advance.  No transaction that was prepared in two
 # groups is split: see RaftManager.pm.
 #
-# Each round begins with slow builds of random indexes and a change of leader.  An eager autovacuum,
+# Each round begins by stalling or ending one worker of one group, during which ordinary roles must
+# write.  Then come slow builds of random indexes and a change of leader.  An eager autovacuum,
 # updates, REINDEX and VACUUM run beside the faults, and every member's indexes are compared with their
 # tables.
 # With INDEX_WORKERS=1, index workers get every row, and are killed too: see RaftIndexWorkers.pm.

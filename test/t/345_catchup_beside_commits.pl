@@ -57,7 +57,8 @@ $cluster->catch_up;
 
 # --- a deposed leader needs a snapshot ---
 
-# This transaction locks no table for which the snapshot would wait.
+# This transaction locks no table for which the snapshot would wait.  Its node notices late that it is cut off.
+$cluster->execute($old, $_) foreach q{ALTER SYSTEM SET raft_pg.election_timeout = '60s'}, 'SELECT pg_reload_conf()';
 $stop->set('commit_pending', 'wait');
 my $waiting = begin('CREATE FUNCTION app.lost() RETURNS int RETURN 1');
 $stop->wait_reached('commit_pending');
@@ -78,6 +79,7 @@ my $error = $waiting->answer->{error};
 is( "@$error{qw(V C M)}",
 	'FATAL 08007 the outcome of the transaction is unknown',
 	'it does not become next in the commit order');
+$cluster->execute($old, $_) foreach 'ALTER SYSTEM RESET ALL', 'SELECT pg_reload_conf()';
 ok($cluster->wait_same_state, 'the node catches up');
 is( $cluster->value(
 		$old, "SELECT index > $index AND to_regproc('app.lost') IS NULL FROM raft.installed"),

@@ -348,6 +348,8 @@ typedef struct RaftSettings
 	RaftTime	disk_timeout;	/* a leader whose write takes longer steps down, if a peer's has
 								 * not; 0 = never */
 	uint32_t	priority;		/* a leader hands over to a member with a higher priority */
+	uint32_t	urgent_priority;	/* leader: a member with at least this priority has only a
+									 * short probation; 0 = none has */
 	RaftTime	lease;			/* leader: followers vote for no other node for this long, so that
 								 * reads cost no messages; 0 = no leases; <= election_timeout */
 	RaftTime	batch_delay;	/* leader: collects entries this long for batched peers */

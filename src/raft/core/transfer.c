@@ -74,6 +74,7 @@ find_successor(const RaftCore *core, RaftHealth health)
  * a peer that cannot win.  But nothing is lost by leaving at once if we serve no client: we are
  * stuck, or have not even applied what earlier leaders committed.  If we are unavailable, the host
  * has waited already; but a peer that has just started needs a moment to find the same trouble.
+ * An urgent priority must last only long enough to tell it from news that has yet to reach us.
  */
 static RaftTime
 probation(const RaftCore *core, const RaftProgress *progress)
@@ -81,11 +82,12 @@ probation(const RaftCore *core, const RaftProgress *progress)
 	RaftTime	timeout = core->settings.election_timeout <<
 		raft_min(progress->failures, MAX_DOUBLED);
 
-	if (health_of_self(core) == RAFT_UNAVAILABLE)
-		return timeout;
-	if (health_is_better(core, progress) && (core->stuck || core->visible < core->first_of_term))
+	if (health_of_self(core) != RAFT_UNAVAILABLE && health_is_better(core, progress) &&
+		(core->stuck || core->visible < core->first_of_term))
 		return timeout - core->settings.election_timeout;
-	return PROBATION * timeout;
+	if (core->settings.urgent_priority != 0 && progress->priority >= core->settings.urgent_priority)
+		return timeout / 2;
+	return health_of_self(core) == RAFT_UNAVAILABLE ? timeout : PROBATION * timeout;
 }
 
 /* Is this peer preferred for its health or priority, past its probation, and ready? */

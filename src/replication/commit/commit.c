@@ -307,6 +307,24 @@ end_wait(RaftGroup *group, const char *reason)
 }
 
 /*
+ * Returns true if a commit that needs a majority should stop waiting, because the others have probably
+ * elected a leader that this node cannot hear.  *since is 0, or when we first found no contact.  Contact
+ * lasts for one election timeout, so the client is free to go to that leader within three.
+ */
+static bool
+stays_cut_off(RaftGroup *group, bool needs_quorum, RaftTime *since)
+{
+	RaftLeadership leadership;
+
+	raft_group_get_leadership(group, &leadership);
+	if (!needs_quorum || leadership.has_quorum)
+		*since = 0;
+	else if (*since == 0)
+		*since = raft_now();
+	return *since != 0 && raft_now() >= *since + raft_election_timeout() * 3 / 2;
+}
+
+/*
  * Waits until the transaction's entry is committed and the transaction is next in the commit order.
  * On return the session has the exclusive right to commit, and *applied is the applied position
  * after its commit. Raises an error if the entry will never be committed, or if the wait must be
@@ -323,6 +341,7 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 	long		look_ms = RAFT_WAIT_EVENT_LOOK_MS;
 	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
 	RaftTime	give_up = 0;
+	RaftTime	cut_off_at = 0;
 	RaftIndex	index;
 	RaftCommitStatus status;
 
@@ -343,6 +362,9 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 			end_wait(group, "Raft was stopped in this database.");
 		if (needs_quorum && raft_order_is_stalled(group))
 			end_wait(group, "Too few members have room in their logs: see pg_stat_raft_cluster.");
+
+		if (stays_cut_off(group, needs_quorum, &cut_off_at))
+			end_wait(group, "This node has lost its majority, and hears of no other leader.");
 
 		/*
 		 * All databases share the roles, so a group without a leader must not keep them locked.

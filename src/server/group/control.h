@@ -60,7 +60,7 @@ extern void raft_drain_note_decided(RaftGroup *group, const char *gid);
 extern void raft_drain_forget_prepared(RaftGroup *group);
 extern bool raft_drain_has_prepared(RaftGroup *group);
 extern void raft_drain_await_login(Oid database, bool is_superuser);
-extern RaftTime raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now);
+extern RaftTime raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now, RaftTime timeout);
 extern void raft_drain_end(RaftGroup *group);
 
 /* --- shutdown of the server --- */

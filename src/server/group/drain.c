@@ -340,14 +340,13 @@ set_phase(RaftGroup *group, Phase phase)
 /*
  * Begins or continues the drain that started at "began".  Returns 0 if the node can hand over now.
  * Otherwise returns the time at which to call this again, unless a session wakes the node worker
- * earlier.  Each transaction gets the whole of raft_pg.drain_timeout, counted from its own start or
+ * earlier.  Each transaction gets the whole "timeout", in microseconds, from its own start or
  * from that of the drain, whichever is later.  So does each decision, but none is awaited for
  * more than twice that after the drain's start.
  */
 RaftTime
-raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now)
+raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now, RaftTime timeout)
 {
-	RaftTime	timeout = (RaftTime) raft_drain_timeout_ms * 1000;
 	RaftTime	again = PG_UINT64_MAX;
 	Phase		phase = PHASE_HOLDING;
 

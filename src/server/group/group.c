@@ -137,6 +137,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->flush_wanted, 0);
 	pg_atomic_init_u64(&group->roles_overdue, 0);
 	pg_atomic_init_u64(&group->awaited, 0);
+	pg_atomic_init_u64(&group->awaits_builds_since, 0);
 	pg_atomic_init_u64(&group->contact, 0);
 	pg_atomic_init_u64(&group->due, PG_UINT64_MAX);
 	ConditionVariableInit(&group->state_cv);

@@ -393,6 +393,9 @@ typedef struct RaftGroup
 								 * transfer */
 	RaftDrain  *drain;			/* open transactions, for a planned change of leader */
 	volatile bool has_destination;	/* if false, RaftGroupStatus.destination need not be read */
+	volatile bool is_leaving_urgently;	/* that move brings the server's groups together again */
+	pg_atomic_uint64 awaits_builds_since;	/* TimestampTz from which a transfer has waited for
+											 * indexes; 0 = none does */
 	RaftReadState *reads;		/* state of linearizable reads */
 	RaftApplying *applying;		/* which worker applies entries, and its failures */
 	RaftParallel *parallel;		/* the transaction of the parallel applier */

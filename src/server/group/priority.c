@@ -1,18 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * priority.c
- *	  Computes a node's priority as a leader, so that one server tends to lead all its groups.
+ *	  Computes a node's priority as a leader, so that one server leads all its groups.
  *
- * Each group elects its own leader, but clients expect one server to have all their databases.  The
- * core hands the leadership over to a member with a higher priority, so we derive a node's priority
- * from the server's other groups.  One group is the main group.  Every other group prefers the
- * server that leads the main group, and the main group avoids a server that could not lead one of
- * the others.
+ * Each group elects its own leader, but clients expect one server to have all their databases.  One
+ * group is the main group.  The rule is that the main group belongs on a server that could lead all
+ * others, and that these belong where the main group is led.  The class of a node's priority says
+ * whether its group belongs on its server.  A leader hands over to a member of a higher class after half
+ * an election timeout (RaftSettings.urgent_priority).  Members report their priorities in their own
+ * group's messages, so this works even if the leader's server has lost sight of the main group.
  *
- * The main group never moves to a server merely because the others are led there, so two groups
- * cannot chase each other.  We read the other groups without their lock: a value that is wrong for
- * a moment does no harm, since the core acts only on a priority that has lasted for ten election
- * timeouts.
+ * The main group never leaves a server that could lead the others, so two groups cannot chase each
+ * other.  We read the other groups without their lock: a value that is wrong for a moment does no harm.
  *
  * Priorities mend what has gone apart.  worker/transfer.c keeps the groups together in the first
  * place, in a failover and in a switchover.
@@ -33,10 +32,9 @@
  */
 typedef enum PriorityClass
 {
-	CLASS_AVOIDED,				/* this server could not lead one of its other groups */
+	CLASS_AVOIDED,				/* in the main group: this server could not lead all others */
 	CLASS_ORDINARY,
-	CLASS_PREFERRED				/* this server leads the main group, whose leader all its other
-								 * groups follow (see precedes()) */
+	CLASS_PREFERRED				/* in another group: this server leads the main group */
 } PriorityClass;
 
 /* Servers that could not serve more logical slots than this are equally bad leaders. */
@@ -105,10 +103,18 @@ raft_main_group(RaftGroup *group)
 	return first != NULL && precedes(first, group) ? first : group;
 }
 
+/* Returns true if this server's node of the group is in touch with a majority, or with a leader. */
+static bool
+has_quorum(const RaftLeadership *leadership)
+{
+	/* An interim leader shows no quorum, although it has one. */
+	return leadership->has_quorum || (leadership->role == RAFT_LEADER && !leadership->stale);
+}
+
 /*
- * Returns true if this server's node of the group could not take over from the group's leader.
- * Returns false for a group of one, and for one that is being formed, joined or dropped; none of
- * that is a reason to move the leaders of the server's other groups.
+ * Returns true if this server's node of the group could not take over from the group's leader now, or if
+ * it leads and is of no use.  Returns false for a group of one, and for one that is being formed, joined
+ * or dropped; none of that is a reason to move the leaders of the server's other groups.
  */
 static bool
 cannot_lead(RaftGroup *group)
@@ -126,11 +132,27 @@ cannot_lead(RaftGroup *group)
 		return group->state == RAFT_GROUP_FAILED;
 	raft_group_get_status(group, status);
 	raft_group_get_leadership(group, &leadership);
+	return status->term != 0 && self->log_id != 0 &&
+		(!raft_member_may_lead(self->flags) || !has_quorum(&leadership) ||
+		 status->health > (leadership.role == RAFT_LEADER ? RAFT_LAGGING : RAFT_HEALTHY));
+}
 
-	/* An interim leader shows no quorum, although it has one. */
-	leadership.has_quorum |= leadership.role == RAFT_LEADER && !leadership.stale;
-	return status->term != 0 && (!raft_member_may_lead(self->flags) || !leadership.has_quorum ||
-								 status->health >= RAFT_LAGGING);
+/* Judges as await_governing() in session/stale_login.c does, but reads no catalog, and does not wait. */
+bool
+raft_server_lacks_roles(void)
+{
+	Oid			database = raft_shared->roles_database;
+	RaftGroup  *group = OidIsValid(database) ? raft_group_find_unlocked(database) : NULL;
+	RaftLeadership leadership;
+	RaftGroupStatus status;
+
+	if (group == NULL)
+		return OidIsValid(database) && raft_shared->has_stopped_node;
+	raft_group_get_leadership(group, &leadership);
+	if (leadership.is_current || raft_group_is_adopting(group))
+		return false;
+	raft_group_get_status(group, &status);
+	return !has_quorum(&leadership) || status.health == RAFT_STUCK;
 }
 
 /*
@@ -147,11 +169,6 @@ summarize_groups(bool is_main)
 		return raft_shared->summary;
 	foreach_group(group)
 	{
-		if (group->state != RAFT_GROUP_FREE && cannot_lead(group))
-		{
-			summary.n_unable++;
-			summary.unable = group;
-		}
 		summary.n_unserved += raft_group_n_unserved(group);
 		summary.leads |= raft_group_role(group) == RAFT_LEADER;
 	}
@@ -159,6 +176,25 @@ summarize_groups(bool is_main)
 	pg_atomic_write_u64(&raft_shared->summary_expires,
 						raft_deadline_in(2 * raft_heartbeat_interval_ms));
 	return summary;
+}
+
+/* Returns the class of this server's node in the group. */
+static PriorityClass
+class_of(RaftGroup *group, RaftGroup *main_group)
+{
+	RaftLeadership leadership;
+
+	if (group != main_group)
+	{
+		raft_group_get_leadership(main_group, &leadership);
+		return leadership.is_leader ? CLASS_PREFERRED : CLASS_ORDINARY;
+	}
+	foreach_group(other)
+	{
+		if (other != group && other->state != RAFT_GROUP_FREE && cannot_lead(other))
+			return CLASS_AVOIDED;
+	}
+	return raft_shared->has_stopped_node ? CLASS_AVOIDED : CLASS_ORDINARY;
 }
 
 /*
@@ -174,17 +210,12 @@ summarize_groups(bool is_main)
 uint32
 raft_group_priority(RaftGroup *group)
 {
-	PriorityClass class = raft_shared->has_stopped_node ? CLASS_AVOIDED : CLASS_ORDINARY;
 	RaftGroup  *main_group = raft_main_group(group);
 	RaftGroupsSummary summary = summarize_groups(main_group == group);
 	bool		leads = summary.leads || raft_group_role(group) == RAFT_LEADER;
 
-	if (summary.n_unable > (summary.unable == group ? 1 : 0))
-		class = CLASS_AVOIDED;
-	if (main_group != group && raft_group_role(main_group) == RAFT_LEADER)
-		class = CLASS_PREFERRED;
 	Assert(raft_priority <= RAFT_MAX_PRIORITY);
-	return class * CLASS_WEIGHT +
+	return class_of(group, main_group) * CLASS_WEIGHT +
 		(MAX_UNSERVED - Min(summary.n_unserved, MAX_UNSERVED)) * SLOT_WEIGHT +
 		CAUGHT_UP_WEIGHT + raft_priority * 2 + leads;
 }
@@ -235,6 +266,18 @@ raft_successor_priority(RaftGroup *main_group, uint32 priority)
 	if (is_incomplete)
 		return CLASS_AVOIDED * CLASS_WEIGHT + priority % CLASS_WEIGHT - CAUGHT_UP_WEIGHT;
 	return is_behind ? priority - CAUGHT_UP_WEIGHT : priority;
+}
+
+uint32
+raft_urgent_priority(uint32 priority)
+{
+	return (priority / CLASS_WEIGHT + 1) * CLASS_WEIGHT;
+}
+
+bool
+raft_priority_is_preferred(uint32 priority)
+{
+	return priority / CLASS_WEIGHT == CLASS_PREFERRED;
 }
 
 int

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * priority.h
- *	  Computes a node's priority as a leader, so that one server tends to lead all its groups.
+ *	  Computes a node's priority as a leader, so that one server leads all its groups.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,6 +18,18 @@ extern uint32 raft_group_priority(RaftGroup *group);
  * group chooses a new leader.  It is lower if this server could not lead all other groups at once.
  */
 extern uint32 raft_successor_priority(RaftGroup *main_group, uint32 priority);
+
+/* Returns the lowest priority of a member on whose server the group belongs more than with this one. */
+extern uint32 raft_urgent_priority(uint32 priority);
+
+/* Returns true if a priority says that its server leads the main group, which is another one. */
+extern bool raft_priority_is_preferred(uint32 priority);
+
+/*
+ * Returns true if this server could not find out whether its roles are current, because their group is
+ * stopped, stuck or without a leader here.  As a leader of any database, it would refuse ordinary logins.
+ */
+extern bool raft_server_lacks_roles(void);
 
 /* Extracts the value of raft_pg.priority from a result of raft_group_priority(). */
 extern int	raft_configured_priority(uint64 priority);

@@ -57,8 +57,6 @@ typedef struct RaftSharedProbe
 typedef struct RaftGroupsSummary
 {
 	bool		leads;			/* the server leads some group */
-	int			n_unable;		/* how many groups it could not lead */
-	RaftGroup  *unable;			/* one of those, or NULL */
 	uint32		n_unserved;		/* how many logical slots of its groups it could not serve */
 } RaftGroupsSummary;
 

@@ -32,6 +32,7 @@ use RaftIndexes;
 use RaftIndexWorkers;
 use RaftLoad;
 use RaftManager;
+use RaftStalls;
 use Test::More;
 use Time::HiRes qw(sleep);
 
@@ -46,6 +47,7 @@ my $log_mb  = $ENV{RAFT_LONG} ? 16    : 4;
 my @servers = qw(a b c d e);
 my $cluster;
 my $managers;
+my $stalls;
 my @members;
 my %history;
 my %noted;
@@ -106,7 +108,8 @@ sub choose_round
 		settings  => \%settings,
 		members   => [ sort(choose_members($operation)) ],
 		faults    => [ choose_faults() ],
-		away      => (shuffle @members)[0]);
+		away      => (shuffle @members)[0],
+		stall     => [ rand() < 0.7 ? undef : (shuffle @members)[0], RaftStalls::choose() ]);
 }
 
 # Returns those of these members that stay, and to which the round gives no snapshot.  With a small
@@ -377,6 +380,19 @@ sub run_round
 	return @repairs;
 }
 
+# A test: clients go on while one worker of one group is struck, on this server or else on the leader.
+sub stall_worker
+{
+	my ($name, @fault) = @_;
+
+	$cluster->catch_up;
+	$name //= $cluster->wait_leader;
+	note "on $name: @fault";
+	$stalls->strike($name, @fault);
+	ok($stalls->await_writes, 'ordinary roles write although one worker has failed');
+	return $stalls->end;
+}
+
 sub check_round
 {
 	my ($load, $counters, $killer) = @_;
@@ -432,6 +448,7 @@ sub start
 		AS 'INSERT INTO public.commands SELECT $1, $2 WHERE length($2) < 1000'});
 	$cluster->create_writes;
 	$managers = RaftManager->new($cluster);
+	$stalls   = RaftStalls->new($cluster);
 	return RaftCounters::create($cluster);
 }
 
@@ -452,6 +469,7 @@ sub endure
 	  && $cluster->define(RaftIndexWorkers::create())
 	  && RaftIndexWorkers->start($cluster, 2);
 	$managers->start($number);
+	stall_worker(@{ $round{stall} });
 	begin_builds();
 
 	# In every other round, check the builds before a snapshot or a REINDEX can hide their faults.
@@ -464,11 +482,9 @@ sub endure
 	$round{before}->() if $round{before};
 	my @repairs = run_round(\%round);
 
-	# A leader that is to leave or to be repaired finds no successor while all keep rebuilding slow
-	# indexes.
-	note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
 	finish_repair($round{away}, @repairs) if $round{operation} eq 'repair';
 	my $settled = ok(settle(@{ $round{members} }), $what);
+	note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
 	@members = @{ $round{members} };
 	return $settled && check_round($load, $counters, $killer);
 }

@@ -1,0 +1,132 @@
+# Whatever happens to one worker of one group, some server soon leads all groups and admits ordinary
+# roles.  A leader finds a successor while indexes are built all the time, and lets a COMMIT go if it has
+# lost its majority.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftDatabases;
+use RaftStalls;
+use Test::More;
+
+my $cluster = RaftDatabases->new;
+my $leader  = $cluster->start;
+my $stalls  = RaftStalls->new($cluster);
+
+# --- a node worker that hangs ---
+
+my $former = $leader;
+$stalls->strike($former, 'postgres', 'raft_pg node', 'stall');
+ok($leader = $stalls->await_writes,
+	'ordinary roles write again while the main group hangs on the leader')
+  or die;
+$cluster->becomes(
+	[$leader],
+	"SELECT count(*) FROM raft_check() WHERE node = '$former' AND detail ~ 'replicates the roles'",
+	1,
+	'raft_check() says that this server could admit no clients');
+$stalls->end;
+$cluster->becomes(
+	[ $cluster->names ],
+	q{SELECT count(*) FROM raft_cluster WHERE state = 'running'},
+	3, 'that ends with the stall');
+
+$stalls->strike($leader, 'app', 'raft_pg node', 'stall');
+ok($leader = $stalls->await_writes, 'the main group leaves a server on which another one hangs')
+  or die;
+$stalls->end;
+
+# --- a COMMIT without a majority ---
+
+$cluster->catch_up;
+$cluster->settle;
+$leader = $cluster->leader;
+my $client = $cluster->client($leader, user => 'shopper', ordinary => 1);
+$client->run('BEGIN', 'INSERT INTO purchase DEFAULT VALUES');
+$cluster->pause($_) foreach $cluster->others($leader);
+my $error = $client->query('COMMIT')->{error};
+$cluster->resume($_) foreach $cluster->others($leader);
+like(
+	"$error->{C} $error->{D}",
+	qr/^08007 This node has lost its majority/,
+	'a leader without a majority does not keep a COMMIT waiting');
+
+# --- a node that is stopped: ten election timeouts, or a drain, would now exceed our patience ---
+
+$cluster->configure([ $cluster->names ], election_timeout => '10s', drain_timeout => '10min');
+$cluster->becomes(
+	[ $cluster->names ],
+	'SHOW raft_pg.election_timeout',
+	'10s', 'the timeout is longer');
+$leader = $stalls->await_writes;
+$cluster->catch_up;
+$client = $cluster->client($leader, user => 'shopper', ordinary => 1);
+$client->run('BEGIN', 'INSERT INTO purchase DEFAULT VALUES');
+$stalls->strike($leader, 'postgres', 'raft_pg node', 'stop');
+ok($leader = $stalls->await_writes,
+	'a group follows the main group without a long probation or drain')
+  or die;
+$stalls->end;
+
+# --- index builds ---
+
+$cluster->define(
+	q{CREATE FUNCTION slow(id int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$BEGIN
+		PERFORM pg_sleep(0.003) FROM pg_stat_get_activity(pg_backend_pid()) WHERE backend_type ~ '^raft_pg';
+		RETURN id; END$$;
+	CREATE TABLE item AS SELECT generate_series(1, 300) id; CREATE INDEX ON item (slow(id));
+	CREATE TABLE other AS TABLE item});
+$cluster->settle;
+$leader = $cluster->leader;
+
+# Begins a switchover, and returns its session once that waits.
+sub begin_switchover
+{
+	my $operator = $cluster->client($leader);
+	my $pid      = $operator->value('SELECT pg_backend_pid()');
+
+	$operator->send_query('SELECT raft_transfer_leadership()');
+	$cluster->wait_until(
+		'the switchover',
+		sub {
+			$cluster->value($leader,
+				"SELECT 1 FROM pg_stat_activity WHERE pid = $pid AND wait_event_type = 'Extension'");
+		});
+	return $operator;
+}
+
+my $job = $cluster->client($leader, ordinary => 1);
+$job->run('REINDEX TABLE item');
+my $operator = begin_switchover();
+my %outcomes;
+$cluster->wait_until(
+	'the end of the job',
+	sub {
+		my $outcome = RaftClient::code_of($job->query('REINDEX TABLE item'));
+		$outcomes{$outcome} = 1;
+		$outcome =~ /57P01|lost/;
+	});
+ok($outcomes{'57P01'} || $outcomes{lost}, 'a leader finds a successor under endless REINDEX')
+  or die;
+ok($outcomes{40001}, 'the job is told to retry what would keep the successor busy');
+is(RaftDatabases::describe($operator->answer), 'ok', 'that switchover succeeds');
+
+# The session of the build is not held back, and the switchover waits for a transaction without a snapshot.
+$cluster->catch_up;
+$cluster->settle;
+$leader = $cluster->leader;
+$cluster->becomes(
+	[ $cluster->names ],
+	'SELECT count(*) FROM raft.indexes WHERE is_unbuilt',
+	0, 'all indexes are built');
+$client = $cluster->client($leader, user => 'shopper', ordinary => 1);
+$client->run('BEGIN', 'SELECT 1');
+$operator = begin_switchover();
+is($cluster->outcome($leader, 'CREATE INDEX CONCURRENTLY ON other (id)'),
+	'ok', 'CREATE INDEX CONCURRENTLY does not wait for the session of a switchover');
+$client->run('COMMIT');
+is(RaftDatabases::describe($operator->answer), 'ok', 'the switchover follows');
+
+done_testing();

@@ -239,7 +239,7 @@ receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 	if (!is_streaming)
 		return (standard.walrcv_receive) (conn, buffer, wait_fd);
 	if (before_truncate != InvalidXLogRecPtr)
-		raft_events_after_truncate(before_truncate);
+		raft_events_after_truncate(InvalidOid, before_truncate);
 	length = raft_batch_receive(standard.walrcv_receive, conn, buffer, wait_fd);
 	before_truncate =
 		raft_received_type(*buffer, length) == LOGICAL_REP_MSG_TRUNCATE ? GetXLogInsertRecPtr() : InvalidXLogRecPtr;

@@ -158,8 +158,11 @@ $cluster->client($leader)
 $plain->execute(plain =>
 	  'TRUNCATE tree RESTART IDENTITY; TRUNCATE small; TRUNCATE bare; INSERT INTO tree VALUES (1)');
 $cluster->becomes([ $cluster->names ], 'TABLE tree', 1, 'the subscription applies each TRUNCATE');
-$cluster->client($leader)
-  ->run('TRUNCATE bare CASCADE', 'BEGIN; SAVEPOINT s; TRUNCATE bare; ROLLBACK TO s; COMMIT');
+$cluster->client($leader)->run(
+	q{CREATE FUNCTION clear() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN TRUNCATE fresh; RETURN NULL; END'},
+	'CREATE TRIGGER clear BEFORE TRUNCATE ON bare EXECUTE FUNCTION clear()',
+	'TRUNCATE bare CASCADE',
+	'BEGIN; SAVEPOINT s; TRUNCATE bare; ROLLBACK TO s; COMMIT');
 my $all = lines(events('peek'));
 like(
 	$all,

@@ -203,11 +203,15 @@ find_truncate(Oid table, XLogRecPtr since)
 }
 
 void
-raft_events_after_truncate(XLogRecPtr since)
+raft_events_after_truncate(Oid table, XLogRecPtr since)
 {
-	if (raft_keeps_events() && XactLastRecEnd > since && raft_is_replicating_session() &&
-		(state.truncates == NIL || ((RaftLogicalRecord *) llast(state.truncates))->lsn < since))
-		find_truncate(InvalidOid, since);
+	foreach_ptr(const RaftLogicalRecord, known, state.truncates)
+	{
+		if (known->lsn >= since && (!OidIsValid(table) || list_member_oid(known->tables, table)))
+			return;
+	}
+	if (raft_keeps_events() && XactLastRecEnd > since && raft_is_replicating_session())
+		find_truncate(table, since);
 }
 
 /* Other kinds of table have a capture trigger, or no event, and the latter must not cost a flush. */
@@ -223,7 +227,7 @@ raft_events_utility(const RaftUtility *call)
 		Oid			table = RangeVarGetRelid(name, NoLock, true);
 
 		if (get_rel_relkind(table) == RELKIND_PARTITIONED_TABLE && raft_is_replicated(table))
-			raft_events_after_truncate(since);
+			raft_events_after_truncate(table, since);
 	}
 }
 

@@ -128,6 +128,7 @@ typedef struct RaftFeedReader
 	XLogRecPtr	position;		/* of the message that is being written */
 	RaftMarker	marker;			/* the last one that was read */
 	bool		skips;			/* the current record is a commit that the consumer must not see */
+	uint32		n_padding;		/* so many entries up to "done" are padding */
 	RaftIndex	passed;			/* the highest entry whose commit was decoded */
 	List	   *points;			/* to which the slot can advance later, oldest first */
 } RaftFeedReader;

@@ -122,7 +122,10 @@ raft_reader_next(RaftFeedReader *reader)
 	if (is_new && marker->events == RAFT_EVENTS_MESSAGE && reader->write != NULL)
 		raft_plugin_show_message();
 	if (is_new)
+	{
 		reader->done = marker->last;
+		reader->n_padding = marker->events == RAFT_EVENTS_PADDING ? reader->n_padding + 1 : 0;
+	}
 	if (kind == RAFT_WAL_RUNNING_XACTS)
 		raft_reader_advance_slot(reader);
 	return RAFT_READ_RECORD;

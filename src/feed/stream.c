@@ -74,11 +74,21 @@ put_message(void)
 	stream.unsent += stream.message.len;
 }
 
+/*
+ * Returns the position below which nothing more will be sent.  The events of the next transaction may lie
+ * within padding, and pgcopydb skips a transaction that begins below a keepalive.
+ */
+static XLogRecPtr
+sent_position(void)
+{
+	return raft_position_of(stream.reader.done - stream.reader.n_padding);
+}
+
 /* Tells the consumer the position up to which it has everything, even if we had nothing for it. */
 static void
 send_keepalive(bool wants_reply)
 {
-	stream.announced = raft_position_of(stream.reader.done);
+	stream.announced = sent_position();
 	resetStringInfo(&stream.message);
 	pq_sendbyte(&stream.message, 'k');
 	pq_sendint64(&stream.message, stream.announced);
@@ -208,7 +218,7 @@ attend_socket(void)
 		stream.now = GetCurrentTimestamp();
 		receive_messages();
 		check_timeout();
-		stream.progress.sent = raft_position_of(stream.reader.done);
+		stream.progress.sent = sent_position();
 		raft_report_sender_progress(&stream.progress);
 		if (!stream.is_gone && pq_flush_if_writable() != 0)
 			stream.is_ended = stream.is_gone = true;
@@ -275,6 +285,8 @@ send_data(RaftFeedReader *reader, StringInfo data, TransactionId xid, bool is_la
  * Proposes the consumer's position if that is worth an entry, and advances the slot to what the
  * group has stored.  Only the last call waits for the majority.  If an entry is lost, the next one
  * makes up for it.
+ *
+ * If the log ends with padding whose transaction was withdrawn, our entry also lets sent_position() pass it.
  */
 static void
 store_position(bool is_last)
@@ -287,7 +299,7 @@ store_position(bool is_last)
 	if ((stored = raft_feed_find(NameStr(feed->name))) == NULL || stored->created != feed->created)
 		elog(ERROR, "replication slot \"%s\" was dropped while in use", NameStr(feed->name));
 	*feed = *stored;
-	if (is_last ? flushed > feed->confirmed : raft_index_at(flushed) > feed->reached)
+	if (is_last ? flushed > feed->confirmed : raft_index_at(flushed) > feed->reached || stream.reader.n_padding > 0)
 	{
 		RaftProposalResult result =
 			raft_feed_propose(feed, RAFT_FEED_ADVANCE, flushed,
@@ -315,7 +327,7 @@ still_leads(RaftTerm term)
 static void
 await_entries(RaftFeedReader *reader)
 {
-	XLogRecPtr	sent = raft_position_of(reader->done);
+	XLogRecPtr	sent = sent_position();
 
 	stream.progress.has_caught_up = true;
 	if (stream.announced < sent)

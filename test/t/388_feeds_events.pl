@@ -9,6 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftConsumer;
 use RaftDatabases;
 use RaftEvents;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
@@ -181,6 +182,31 @@ $consumer->read_until($end);
 $consumer->stop;
 $consumer->start(all => $consumer->{positions}[0]);
 like(($consumer->read_until($end))[0], qr/sz: 0/, "a stream continues after a message's position");
+$consumer->stop;
+events('get');
+
+# --- a keepalive between a large transaction and its padding ---
+
+my $inject = RaftInjection->new($cluster, $leader);
+my $large  = writer();
+$consumer->start('all');
+$inject->set('commit_is_next', 'wait');
+$large->send_query('INSERT INTO small SELECT generate_series(1, 9000)');
+$inject->wait_reached('commit_is_next');
+my $held = $cluster->state($leader)->{last_index};
+ok( $cluster->wait_until('an entry', sub { $cluster->state($leader)->{last_index} > $held }),
+	'a sender that has read padding makes sure that another entry follows');
+$consumer->ping;
+$inject->clear('commit_is_next');
+$large->answer;
+my ($kind, $position, $announced) = ('k', 0, 0);
+
+while ($kind eq 'k')
+{
+	$announced = $position;
+	($kind, $position) = unpack 'a Q>', ($consumer->receive)[1];
+}
+ok($announced && $position > $announced, 'no transaction begins below an earlier keepalive');
 $consumer->stop;
 events('get');
 

@@ -108,6 +108,13 @@ execute_prepared(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	run->has_defined = true;
 }
 
+/* Only tells the readers of the group's slots that a later transaction may use this entry's positions. */
+static void
+execute_padding(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	run->events = RAFT_EVENTS_PADDING;
+}
+
 static void
 refuse_unknown(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
@@ -131,7 +138,7 @@ static const RaftKind kinds[] = {
 	{RAFT_ENTRY_GROUPED, raft_skip_prepare, raft_transaction_execute, NULL},
 	{RAFT_ENTRY_CHUNK, NULL, raft_chunks_track, NULL},
 	{RAFT_ENTRY_RELEASE, NULL, raft_chunks_track, NULL},
-	{RAFT_ENTRY_PADDING, NULL, NULL, NULL},
+	{RAFT_ENTRY_PADDING, NULL, execute_padding, NULL},
 	{RAFT_ENTRY_SKIP, NULL, raft_skip_execute, NULL},
 	{RAFT_ENTRY_ADD_TABLE, NULL, execute_add_table, NULL},
 	{RAFT_ENTRY_REMOVE_TABLE, NULL, execute_remove_table, NULL},

@@ -17,6 +17,7 @@
 typedef enum RaftEventsKind
 {
 	RAFT_EVENTS_NONE,			/* the entries concern only raft_pg itself */
+	RAFT_EVENTS_PADDING,		/* the entry is a RAFT_ENTRY_PADDING */
 	RAFT_EVENTS_MESSAGE,		/* the entry is a RAFT_ENTRY_MESSAGE */
 	RAFT_EVENTS_AS_LOGGED,
 	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which this one lacks */

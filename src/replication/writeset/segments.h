@@ -53,7 +53,7 @@ typedef enum RaftSegmentType
 	 */
 	RAFT_SEGMENT_ORIGIN = 'O',
 
-	/* With wal_level = logical: the number of RAFT_ENTRY_PADDING before its commit (events.h). */
+	/* With wal_level = logical: the number of RAFT_ENTRY_PADDING before its commit (padding.h). */
 	RAFT_SEGMENT_PADDING = 'N',
 
 	/* What the transaction has vacuumed, analyzed or reindexed (apply/tasks.h). */

@@ -24,6 +24,7 @@
 #include "access/xlog.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"
+#include "port/pg_bswap.h"
 #include "replication/logicalproto.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
@@ -42,6 +43,9 @@
 /* The sizes of a keepalive, which ends with its request for a reply, and of XLogData's header. */
 #define KEEPALIVE_SIZE		18
 #define HEADER_SIZE			25
+
+/* A worker that never runs out of messages reports its progress to the publisher this often. */
+#define FEEDBACK_MS			1000
 
 /* A copy of what walrcv_receive() has returned. */
 typedef struct Message
@@ -62,6 +66,9 @@ static struct
 
 /* The number of COMMIT messages that were withheld from the open transaction. */
 static int	n_withheld = 0;
+
+/* True if the last message that PostgreSQL got was a COMMIT. */
+static bool has_passed_commit = false;
 
 /* True once a batch has given up waiting for a lock.  This worker then commits nothing more. */
 static bool has_timed_out = false;
@@ -276,11 +283,37 @@ withhold(const Message *message, walrcv_receive_fn receive, WalReceiverConn *con
 	return true;
 }
 
+/*
+ * Returns true, and stores a keepalive without a position in *buffer, if the worker should report its progress.
+ *
+ * LogicalRepApplyLoop() does so only at a keepalive, or when no message has arrived.  The publisher's keepalives
+ * wait behind a full socket, which we can take longer than wal_sender_timeout to apply singly.
+ */
+static bool
+make_keepalive(char **buffer)
+{
+	static char keepalive[KEEPALIVE_SIZE + 1] = {'k'};
+	static RaftTime due = 0;
+	uint64		time;
+
+	if (!has_passed_commit || n_withheld > 0 || raft_now() < due)
+		return false;
+	due = raft_deadline_in(FEEDBACK_MS);
+	time = pg_hton64(GetCurrentTimestamp());
+	memcpy(keepalive + 1 + sizeof(XLogRecPtr), &time, sizeof(time));
+	*buffer = keepalive;
+	return true;
+}
+
 int
 raft_batch_receive(walrcv_receive_fn receive, WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
 	Message    *message;
+	bool		is_keepalive = make_keepalive(buffer);
 
+	has_passed_commit = false;
+	if (is_keepalive)
+		return KEEPALIVE_SIZE;
 	if (ahead.n_taken == list_length(ahead.messages))
 	{
 		int			length;
@@ -301,6 +334,7 @@ raft_batch_receive(walrcv_receive_fn receive, WalReceiverConn *conn, char **buff
 		message = list_nth(ahead.messages, ahead.n_taken++);
 	while (withhold(message, receive, conn));
 	raft_assert(n_withheld == 0 || raft_received_type(message->data, message->length) != 0);
+	has_passed_commit = raft_received_type(message->data, message->length) == LOGICAL_REP_MSG_COMMIT;
 	*buffer = message->data;
 	return message->length;
 }

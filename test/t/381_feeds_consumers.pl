@@ -401,6 +401,7 @@ sub idle_consumer
 	my $idle = consumer($leader, @_);
 	my $pid  = $idle->value('SELECT pg_backend_pid()');
 
+	$idle->{replies} = 1;
 	$idle->start('late');
 	$idle->read_until(now());
 	return $idle, $pid;

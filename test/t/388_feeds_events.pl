@@ -201,9 +201,9 @@ $inject->clear('commit_is_next');
 $large->answer;
 my ($kind, $position, $announced) = ('k', 0, 0);
 
-while ($kind eq 'k')
+while ($kind eq 'k' || !$position)
 {
-	$announced = $position;
+	$announced = $position if $kind eq 'k';
 	($kind, $position) = unpack 'a Q>', ($consumer->receive)[1];
 }
 ok($announced && $position > $announced, 'no transaction begins below an earlier keepalive');

@@ -277,6 +277,26 @@ $cluster->becomes(
 	'a table catches up in batches, and gets each row once');
 await(q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
 
+# --- feedback ---
+
+# The publisher sends no keepalive within a backlog that it reads from its WAL.
+lead('ALTER SUBSCRIPTION news DISABLE');
+await($disabled);
+commit('INSERT INTO gate VALUES (1)');
+my $first_end = $publisher->run('SELECT pg_current_wal_lsn()');
+commit(map { "INSERT INTO gate VALUES (1, 'SELECT $_')" } 'pg_sleep(1.1)',
+	'pg_advisory_xact_lock(4)');
+$client->query('SELECT pg_advisory_lock(4)');
+lead('ALTER SUBSCRIPTION news ENABLE');
+ok( $cluster->wait_until(
+		'feedback',
+		sub {
+			$publisher->run(
+				"SELECT count(*) FROM pg_stat_replication WHERE write_lsn > '$first_end'");
+		}),
+	'the publisher hears from a worker that is applying a backlog singly');
+$client->query('SELECT pg_advisory_unlock(4)');
+
 # --- a crash ---
 
 # The gate's transaction has committed when the first row waits.

@@ -51,7 +51,7 @@ sub start
 }
 
 # Returns the messages up to this position, and then the error or "lost" if the stream ends earlier.
-# Their positions are in {positions}.
+# Their positions are in {positions}.  If {replies} is set, answers the keepalives that ask for it.
 sub read_until
 {
 	my ($self, $position) = @_;
@@ -68,7 +68,8 @@ sub read_until
 			push @lines,                  substr($body, 25);
 			push @{ $self->{positions} }, text($at);
 		}
-		return @lines if $at >= number($position);
+		$self->confirm('0/0') if $self->{replies} && $body =~ /^k.*\x01\z/s;
+		return @lines         if $at >= number($position);
 	}
 	return @lines, 'lost';
 }

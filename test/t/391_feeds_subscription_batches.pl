@@ -282,7 +282,7 @@ await(q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
 # The publisher sends no keepalive within a backlog that it reads from its WAL.
 lead('ALTER SUBSCRIPTION news DISABLE');
 await($disabled);
-commit('INSERT INTO gate VALUES (1)');
+commit(q{INSERT INTO gate VALUES (1, 'SELECT 1')});
 my $first_end = $publisher->run('SELECT pg_current_wal_lsn()');
 commit(map { "INSERT INTO gate VALUES (1, 'SELECT $_')" } 'pg_sleep(1.1)',
 	'pg_advisory_xact_lock(4)');

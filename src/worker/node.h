@@ -135,9 +135,12 @@ typedef struct RaftAvailability
 	int			next_recovery;	/* the value that "recovery" gets when this node next becomes
 								 * unavailable as the leader */
 	int64		without_roles;	/* consecutive checks at which raft_server_lacks_roles() */
+	bool		has_slow_log;	/* since the last check, we have stepped down for RAFT_SLOW_LOG */
 	uint32		multixact_age;	/* age of the oldest multixact, when last read */
 	bool		told_core;		/* we last reported this server to the core as unavailable */
 } RaftAvailability;
+
+#define RAFT_SLOW_LOG	"this node could not write its log in time"
 
 typedef struct RaftNode
 {

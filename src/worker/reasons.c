@@ -64,6 +64,7 @@ campaign_reason(RaftNode *node, const RaftEvent *event, RaftRole from)
 					milliseconds_since(node, node->published.leader_contact));
 }
 
+/* Returns why this leader steps down.  If that is its disk, also tells availability.c. */
 static char *
 step_down_reason(RaftNode *node, const RaftEvent *event, RaftTerm term)
 {
@@ -80,7 +81,8 @@ step_down_reason(RaftNode *node, const RaftEvent *event, RaftTerm term)
 	if (node->now >= status->quorum_contact + raft_election_timeout())
 		return psprintf("no majority has answered for %llu ms",
 						milliseconds_since(node, status->quorum_contact));
-	return "this node could not write its log in time";
+	node->availability.has_slow_log = true;
+	return RAFT_SLOW_LOG;
 }
 
 void

@@ -15,7 +15,7 @@ my $cluster = RaftDatabases->new;
 my $leader  = $cluster->start;
 my $stalls  = RaftStalls->new($cluster);
 
-# --- a node worker that hangs ---
+# --- a worker that hangs ---
 
 my $former = $leader;
 $stalls->strike($former, 'postgres', 'raft_pg node', 'stall');
@@ -35,6 +35,14 @@ $cluster->becomes(
 
 $stalls->strike($leader, 'app', 'raft_pg node', 'stall');
 ok($leader = $stalls->await_writes, 'the main group leaves a server on which another one hangs')
+  or die;
+$stalls->end;
+
+$cluster->catch_up;
+$cluster->settle;
+$stalls->strike($cluster->leader, 'app', 'raft_pg flusher', 'stall');
+ok($stalls->await_writes,
+	'the main group leaves a server on which another one cannot flush its log')
   or die;
 $stalls->end;
 
@@ -92,7 +100,8 @@ sub begin_switchover
 		'the switchover',
 		sub {
 			$cluster->value($leader,
-				"SELECT 1 FROM pg_stat_activity WHERE pid = $pid AND wait_event_type = 'Extension'");
+				"SELECT 1 FROM pg_stat_activity WHERE pid = $pid AND wait_event_type = 'Extension'"
+			);
 		});
 	return $operator;
 }

@@ -95,16 +95,7 @@ ok($cluster->wait_same_state, 'then it catches up');
 
 # --- the process that waits for the disk ---
 
-sub flusher_of
-{
-	my ($name) = @_;
-	foreach my $pid (RaftCluster::children_of($cluster->node($name)->{_pid}))
-	{
-		open my $title, '<', "/proc/$pid/cmdline" or next;
-		return $pid if (<$title> // '') =~ /raft_pg flusher/;
-	}
-	return 0;
-}
+sub flusher_of { return $cluster->process_titled($_[0], 'raft_pg flusher'); }
 
 my $flusher = flusher_of($leader);
 ok($flusher, 'the flusher is a process of its own');

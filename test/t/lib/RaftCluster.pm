@@ -835,6 +835,18 @@ sub processes
 		"SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type = '$type'");
 }
 
+# Returns the PID of a node's process whose title has this text.  Flushers are in no view.
+sub process_titled
+{
+	my ($self, $name, $text) = @_;
+
+	return List::Util::first
+	{
+		(eval { slurp_file("/proc/$_/cmdline") } // '') =~ /\Q$text\E/
+	}
+	children_of($self->node($name)->{_pid});
+}
+
 sub children_of
 {
 	my ($parent) = @_;

@@ -51,13 +51,9 @@ sub strike
 {
 	my ($self, $name, $database, $type, $action) = @_;
 	my $cluster = $self->{cluster};
-	my $pid     = $cluster->wait_until(
-		"the $type of $database",
-		sub {
-			$cluster->value($name,
-				"SELECT pid FROM pg_stat_raft_processes WHERE datname = '$database' AND backend_type = '$type'"
-			);
-		}) or die;
+	my $pid     = $cluster->wait_until("the $type of $database",
+		sub { $cluster->process_titled($name, "$type: $database") })
+	  or die;
 
 	if ($action eq 'stop')
 	{

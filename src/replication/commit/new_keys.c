@@ -93,7 +93,7 @@ static void
 check_transfer(const RaftChanges *changes)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-	TimestampTz since = group != NULL ? (TimestampTz) pg_atomic_read_u64(&group->awaits_builds_since) : 0;
+	TimestampTz since = group != NULL ? raft_transfer_awaits_builds_since(group) : 0;
 	bool		found = false;
 
 	if (since == 0 || GetCurrentTransactionStartTimestamp() < since)

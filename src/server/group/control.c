@@ -87,6 +87,12 @@ raft_transfer_end(RaftGroup *group, uint32 successor)
 									 * that */
 }
 
+TimestampTz
+raft_transfer_awaits_builds_since(RaftGroup *group)
+{
+	return (TimestampTz) pg_atomic_read_u64(&group->awaits_builds_since);
+}
+
 RaftTime
 raft_shutdown_deadline(RaftGroup *group)
 {

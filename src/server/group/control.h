@@ -49,6 +49,9 @@ extern uint32 raft_transfer_wanted(RaftGroup *group);
  */
 extern void raft_transfer_end(RaftGroup *group, uint32 successor);
 
+/* Returns since when a transfer of this group has waited for its successor's indexes, or 0 if none does. */
+extern TimestampTz raft_transfer_awaits_builds_since(RaftGroup *group);
+
 /* --- the drain that precedes a transfer; drain.c describes these functions --- */
 
 extern const RaftGroupPart raft_drain_part;

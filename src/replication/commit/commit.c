@@ -309,7 +309,8 @@ end_wait(RaftGroup *group, const char *reason)
 /*
  * Returns true if a commit that needs a majority should stop waiting, because the others have probably
  * elected a leader that this node cannot hear.  *since is 0, or when we first found no contact.  Contact
- * lasts for one election timeout, so the client is free to go to that leader within three.
+ * lasts for one election timeout, so the client is free to go to that leader within three.  A node worker
+ * that is being restarted says nothing about the others, and will know the outcome.
  */
 static bool
 stays_cut_off(RaftGroup *group, bool needs_quorum, RaftTime *since)
@@ -317,7 +318,7 @@ stays_cut_off(RaftGroup *group, bool needs_quorum, RaftTime *since)
 	RaftLeadership leadership;
 
 	raft_group_get_leadership(group, &leadership);
-	if (!needs_quorum || leadership.has_quorum)
+	if (!needs_quorum || leadership.has_quorum || raft_group_worker_pid(group, RAFT_WORKER_NODE) == 0)
 		*since = 0;
 	else if (*since == 0)
 		*since = raft_now();

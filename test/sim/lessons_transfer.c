@@ -89,12 +89,14 @@ transfer_by_priority(Sim *sim)
 static void
 transfer_by_urgent_priority(Sim *sim)
 {
-	RaftTime	timeout = sim->settings.core.election_timeout;
+	RaftTime	timeout;
 	RaftNodeId	leader;
 	RaftNodeId	preferred;
 
+	cluster_prepare(sim, 3);
 	sim->settings.core.urgent_priority = 1;
-	cluster_init(sim, 3);
+	timeout = sim->settings.core.election_timeout;
+	cluster_boot(sim);
 	leader = cluster_one_leader(sim);
 	preferred = cluster_nth(sim, leader, 1);
 	cluster_one(sim, cluster_number(1), 3, true);

@@ -73,13 +73,13 @@ $cluster->wait_until(
 		$cluster->value($new, 'SELECT first_index FROM pg_stat_raft') > $index + 2;
 	});
 ok(!$waiting->is_answered, 'a COMMIT waits on a node that is cut off');
+$cluster->execute($old, $_) foreach 'ALTER SYSTEM RESET ALL', 'SELECT pg_reload_conf()';
 $cluster->proxy->reset([$old], \@others);
 $cluster->proxy->heal_all;
 my $error = $waiting->answer->{error};
 is( "@$error{qw(V C M)}",
 	'FATAL 08007 the outcome of the transaction is unknown',
 	'it does not become next in the commit order');
-$cluster->execute($old, $_) foreach 'ALTER SYSTEM RESET ALL', 'SELECT pg_reload_conf()';
 ok($cluster->wait_same_state, 'the node catches up');
 is( $cluster->value(
 		$old, "SELECT index > $index AND to_regproc('app.lost') IS NULL FROM raft.installed"),

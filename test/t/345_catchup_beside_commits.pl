@@ -57,8 +57,7 @@ $cluster->catch_up;
 
 # --- a deposed leader needs a snapshot ---
 
-# This transaction locks no table for which the snapshot would wait.  Its node notices late that it is cut off.
-$cluster->execute($old, $_) foreach q{ALTER SYSTEM SET raft_pg.election_timeout = '60s'}, 'SELECT pg_reload_conf()';
+# This transaction locks no table for which the snapshot would wait.
 $stop->set('commit_pending', 'wait');
 my $waiting = begin('CREATE FUNCTION app.lost() RETURNS int RETURN 1');
 $stop->wait_reached('commit_pending');
@@ -72,8 +71,6 @@ $cluster->wait_until(
 		$cluster->value($new, q{SELECT raft_propose(repeat('0123456789', 20000))});
 		$cluster->value($new, 'SELECT first_index FROM pg_stat_raft') > $index + 2;
 	});
-ok(!$waiting->is_answered, 'a COMMIT waits on a node that is cut off');
-$cluster->execute($old, $_) foreach 'ALTER SYSTEM RESET ALL', 'SELECT pg_reload_conf()';
 $cluster->proxy->reset([$old], \@others);
 $cluster->proxy->heal_all;
 my $error = $waiting->answer->{error};

@@ -91,6 +91,12 @@ extern bool raft_hash_add(HTAB *set, const void *key);
 extern void raft_context_leave(MemoryContext context);
 
 /*
+ * Arranges for one call of forget() when the current transaction has ended and TopTransactionContext is
+ * reset, so that it can clear pointers into that context.  Repeating this in a transaction does nothing.
+ */
+extern void raft_forget_at_xact_end(void (*forget) (void));
+
+/*
  * Copies a string like strlcpy(), but never truncates it within a multibyte character.  NULL is
  * copied as an empty string.
  */

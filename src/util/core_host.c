@@ -21,8 +21,10 @@
 #include "port/pg_crc32c.h"
 #include "storage/latch.h"
 #include "util/after_commit.h"
+#include "util/assert.h"
 #include "utils/array.h"
 #include "utils/fmgrprotos.h"
+#include "utils/memutils.h"
 
 RaftTime
 raft_now(void)
@@ -182,6 +184,34 @@ raft_context_leave(MemoryContext context)
 {
 	MemoryContextSwitchTo(MemoryContextGetParent(context));
 	MemoryContextDelete(context);
+}
+
+/* The functions that raft_forget_at_xact_end() was given in this transaction. */
+static void (*forgetting[8]) (void);
+static int	n_forgetting = 0;
+
+/* Calls these functions; a reset callback of TopTransactionContext. */
+static void
+forget_transaction(void *arg)
+{
+	while (n_forgetting > 0)
+		forgetting[--n_forgetting] ();
+}
+
+void
+raft_forget_at_xact_end(void (*forget) (void))
+{
+	static MemoryContextCallback callback = {.func = forget_transaction};
+
+	for (int i = 0; i < n_forgetting; i++)
+	{
+		if (forgetting[i] == forget)
+			return;
+	}
+	raft_assert(n_forgetting < (int) lengthof(forgetting));
+	if (n_forgetting == 0)
+		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
+	forgetting[n_forgetting++] = forget;
 }
 
 void

@@ -109,9 +109,9 @@ raft_files_set_maintenance(bool is_running)
 	return was_running;
 }
 
-/* Clears the list "copies" when the transaction ends; a reset callback of TopTransactionContext. */
+/* Clears the list "copies" when the transaction ends. */
 static void
-forget_copies(void *arg)
+forget_copies(void)
 {
 	copies = NIL;
 }
@@ -130,7 +130,6 @@ forget_copies(void *arg)
 void
 raft_files_note_altered(Oid relation)
 {
-	static MemoryContextCallback callback = {.func = forget_copies};
 	HeapTuple	old_row = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(relation));
 	HeapTuple	new_row = old_row == NULL ? NULL : raft_altered_tuple(RelationRelationId, relation);
 	Form_pg_class new;
@@ -149,8 +148,7 @@ raft_files_note_altered(Oid relation)
 	copy = palloc(sizeof(Copy));
 	*copy = (Copy) {relation, RAFT_FORM(pg_class, old_row)->relfilenode, new->relfilenode};
 	copies = lcons(copy, copies);
-	if (list_length(copies) == 1)
-		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
+	raft_forget_at_xact_end(forget_copies);
 	MemoryContextSwitchTo(context);
 }
 

@@ -131,12 +131,9 @@ static const char *recent_settings = NULL;
 
 void		(*raft_streaming_hook) (Relation table, RaftTableWrites *writes) = NULL;
 
-/*
- * Resets this file's variables when TopTransactionContext, into which they point, is reset.  "arg"
- * points to the flag that says whether this callback is registered.
- */
+/* Resets this file's variables when TopTransactionContext, into which they point, is reset. */
 static void
-forget(void *arg)
+forget(void)
 {
 	file_hash = NULL;
 	slist_init(&files);
@@ -146,19 +143,6 @@ forget(void *arg)
 	can_stream = true;
 	settings_pages = NULL;
 	recent_settings = NULL;
-	*(bool *) arg = false;
-}
-
-/* Makes sure that forget() is called at the end of the current transaction. */
-static void
-forget_at_end(void)
-{
-	static bool is_registered = false;
-	static MemoryContextCallback callback = {.func = forget,.arg = &is_registered};
-
-	if (!is_registered)
-		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
-	is_registered = true;
 }
 
 TransactionId
@@ -177,7 +161,7 @@ raft_capture_register_xid(void)
 
 	if (xid == recent_writer)
 		return;
-	forget_at_end();
+	raft_forget_at_xact_end(forget);
 	context = MemoryContextSwitchTo(TopTransactionContext);
 
 	/*
@@ -194,7 +178,7 @@ raft_capture_register_xid(void)
 void
 raft_capture_end_streaming(void)
 {
-	forget_at_end();
+	raft_forget_at_xact_end(forget);
 	can_stream = false;
 }
 

@@ -67,34 +67,22 @@ static struct
 	int64		n_sent;			/* number of leading events that have been collected */
 	int64		allocated;		/* capacity of the array */
 	List	   *truncates;		/* the RaftLogicalRecord of each TRUNCATE */
-	bool		is_registered;	/* forget() is registered for this transaction */
 }			state;
 
 /* --- while the transaction runs --- */
 
-/* Memory context callback that clears "state" at the end of the transaction. */
+/* Clears "state".  Whoever changes that must first pass this to raft_forget_at_xact_end(). */
 static void
-forget(void *arg)
+forget(void)
 {
 	memset(&state, 0, sizeof(state));
-}
-
-/* Makes sure that "state" is cleared at the end of the transaction.  Call this before changing it. */
-static void
-use_state(void)
-{
-	static MemoryContextCallback callback = {.func = forget};
-
-	if (!state.is_registered)
-		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
-	state.is_registered = true;
 }
 
 /* Allocates zeroed memory in TopTransactionContext, to which "state" can point. */
 static void *
 allocate(Size size)
 {
-	use_state();
+	raft_forget_at_xact_end(forget);
 	return MemoryContextAllocZero(TopTransactionContext, size);
 }
 

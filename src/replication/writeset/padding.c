@@ -30,31 +30,19 @@ static struct
 	int64		n_dropped;		/* rows written in tables that were then truncated or dropped */
 	int64		n_sent;			/* rows and records that were encoded for other nodes */
 	uint32		padding;		/* the result */
-	bool		is_registered;	/* forget_counts() is registered for this transaction */
 }			counts;
 
-/* Memory context callback that clears "counts" at the end of the transaction. */
+/* Clears "counts".  Whoever changes them must first pass this to raft_forget_at_xact_end(). */
 static void
-forget_counts(void *arg)
+forget_counts(void)
 {
 	memset(&counts, 0, sizeof(counts));
-}
-
-/* Makes sure that forget_counts() will be called.  Call this before changing "counts". */
-static void
-use_counts(void)
-{
-	static MemoryContextCallback callback = {.func = forget_counts};
-
-	if (!counts.is_registered)
-		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
-	counts.is_registered = true;
 }
 
 void
 raft_padding_count_event(bool is_record)
 {
-	use_counts();
+	raft_forget_at_xact_end(forget_counts);
 	counts.n_events++;
 	counts.n_records += is_record;
 }
@@ -82,7 +70,7 @@ raft_padding_before_emptying(Oid relation)
 
 	if (rows == 0 || !raft_replicates_database() || !raft_is_replicated(relation))
 		return;
-	use_counts();
+	raft_forget_at_xact_end(forget_counts);
 	counts.n_dropped += rows;
 }
 
@@ -95,7 +83,7 @@ raft_padding_has_dropped_rows(void)
 void
 raft_padding_count_sent(void)
 {
-	use_counts();
+	raft_forget_at_xact_end(forget_counts);
 	counts.n_sent++;
 }
 
@@ -116,7 +104,7 @@ raft_padding_encode(StringInfo out, bool is_empty)
 	if (is_empty && !raft_writeset_exist())
 		n_rows = 0;				/* they are local writes */
 	n_rows += counts.n_dropped;
-	use_counts();
+	raft_forget_at_xact_end(forget_counts);
 	most = Max(counts.n_sent, Max(counts.n_events, n_rows + counts.n_records));
 	counts.padding = (most + 2) / raft_threshold(RAFT_EVENTS_PER_ENTRY);
 	if (!raft_crosses(RAFT_EVENTS_PER_ENTRY, counts.padding > 0) && (!is_empty || n_rows == 0))

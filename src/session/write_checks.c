@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * write_checks.c
- *	  Decides whether this process may write a table or a large object now.
+ *	  Decides whether this process may write a table or a large object, or build an index, now.
  *
  * hooks.c calls us for each table that a query, COPY or TRUNCATE is about to write.
  *
@@ -9,17 +9,26 @@
  */
 #include "session/write_checks.h"
 
+#include "access/htup_details.h"
+#include "catalog/pg_index.h"
 #include "catalog/pg_largeobject.h"
 #include "command/execute/scope.h"
+#include "miscadmin.h"
+#include "replication/catalog/entry.h"
+#include "replication/catalog/files.h"
+#include "replication/commit/fence.h"
 #include "replication/commit/request.h"
 #include "replication/commit/sequence_use.h"
 #include "replication/ddl/ddl_statements.h"
+#include "replication/indexes/build.h"
 #include "replication/writeset/capture.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
+#include "server/group/control.h"
 #include "server/tables/node.h"
 #include "session/read_only.h"
+#include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/lsyscache.h"
 
@@ -74,14 +83,40 @@ raft_check_write(Oid relation, bool only_inserts)
 }
 
 /*
- * DDL is exempt.  It may have given a table its indexes or its parent only after the rows, and its
- * statements have passed raft_check_write().
+ * Raises ERROR 40001 if the transaction would give the followers a long index build, although a transfer
+ * of the leadership was already waiting for their builds when it began.  Otherwise that wait might never
+ * end.  Holding the transaction back instead would keep its locks.
+ */
+static void
+check_transfer(const RaftChanges *changes)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	TimestampTz since = group != NULL ? raft_transfer_awaits_builds_since(group) : 0;
+	bool		found = false;
+
+	if (since == 0 || GetCurrentTransactionStartTimestamp() < since)
+		return;
+	foreach_ptr(const RaftFileChange, file, changes->relations)
+		found |= file->new != NULL && (file->is_rebuilt || file->holder != file->oid) && raft_index_may_be_slow(file->oid);
+	foreach_ptr(const RaftChange, change, changes->rows)
+		found |= change->catalog->oid == IndexRelationId && change->is_new && !change->is_canceled &&
+		RAFT_FORM(pg_index, change->row)->indisvalid && raft_index_may_be_slow(RAFT_FORM(pg_index, change->row)->indexrelid);
+	if (found)
+		raft_refuse_transaction("It builds an index, while the leader waits for its successor to finish the earlier ones.");
+}
+
+/*
+ * DDL is exempt from the check of the rows.  It may have given a table its indexes or its parent only
+ * after the rows, and its statements have passed raft_check_write().
  */
 void
 raft_check_writes_xact_event(XactEvent event)
 {
 	slist_iter	item;
 
+	if (event == XACT_EVENT_PRE_COMMIT && raft_catalog_changes() != NULL &&
+		raft_max_replay_lag_ms != 0 && !raft_is_worker())
+		check_transfer(raft_catalog_changes());
 	if ((event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE) ||
 		!raft_writeset_exist() || raft_changes_definitions())
 		return;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * write_checks.h
- *	  Decides whether this process may write a table or a large object now.
+ *	  Decides whether this process may write a table or a large object, or build an index, now.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,7 +23,9 @@ extern void raft_check_write(Oid relation, bool only_inserts);
 
 /*
  * Transaction callback that raises ERROR 55000 if the write set has rows of a table that only commands
- * may write.  Subscriptions and functions in C write without a call of raft_check_write().
+ * may write.  Subscriptions and functions in C write without a call of raft_check_write().  Raises ERROR
+ * 40001 if the transaction would keep a switchover waiting for yet another index build.  Must follow
+ * raft_catalog_xact_event().
  */
 extern void raft_check_writes_xact_event(XactEvent event);
 

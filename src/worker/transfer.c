@@ -416,7 +416,7 @@ advance(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
 
 /*
  * Publishes since when a pending transfer has had to wait for a peer's indexes.  Sessions then leave
- * the peers no further ones to build (replication/commit/new_keys.c), or the wait might never end.
+ * the peers no further ones to build (session/write_checks.c), or the wait might never end.
  */
 static void
 watch_builds(RaftNode *node, bool is_pending, RaftNodeId wanted)

@@ -12,32 +12,22 @@
  * Nothing but speed depends on this, so the wait is limited.  An applier that still lacks the index
  * builds it when it needs it, and lags meanwhile (writeset/search_index.c).
  *
- * A switchover waits for the followers' builds too.  This file also keeps sessions from prolonging
- * that wait for ever.
- *
  *-------------------------------------------------------------------------
  */
 #include "replication/commit/new_keys.h"
 
 #include "access/htup_details.h"
-#include "catalog/catalog.h"
-#include "catalog/index.h"
 #include "miscadmin.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/files.h"
-#include "replication/commit/fence.h"
 #include "replication/indexes/build.h"
-#include "replication/indexes/search_path.h"
 #include "server/group/control.h"
 #include "server/group/group.h"
 #include "server/group/status.h"
 #include "server/proposal/waiting.h"
-#include "storage/bufmgr.h"
 #include "storage/proc.h"
 #include "util/after_commit.h"
 #include "util/catalog_rows.h"
-#include "util/threshold.h"
-#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/timestamp.h"
 
@@ -65,46 +55,9 @@ is_large_key(const FormData_pg_index *index)
 	table = RelationIdGetRelation(index->indrelid);
 	is_large = RELKIND_HAS_STORAGE(table->rd_rel->relkind) && RelationIsPermanent(table) &&
 		table->rd_createSubid == InvalidSubTransactionId && !raft_has_new_file(table) &&
-		raft_exceeds(RelationGetNumberOfBlocks(table), RAFT_QUICK_PAGES);
+		raft_index_table_is_large(table);
 	RelationClose(table);
 	return is_large;
-}
-
-/* Returns true if this relation is an index that followers may be unable to build at once. */
-static bool
-is_slow_to_build(Oid oid)
-{
-	Relation	table;
-	BlockNumber pages;
-
-	if (get_rel_relkind(oid) != RELKIND_INDEX)
-		return false;
-	table = RelationIdGetRelation(IndexGetRelation(oid, false));
-	pages = RelationIsPermanent(table) && !IsToastRelation(table) ? RelationGetNumberOfBlocks(table) : 0;
-	RelationClose(table);
-	return raft_exceeds(pages, RAFT_QUICK_PAGES) || (pages > 0 && raft_index_calls_functions(oid, NULL));
-}
-
-/*
- * Raises ERROR 40001 if the transaction would give the followers such an index, although a transfer of the
- * leadership was already waiting for them when it began.  Holding it back instead would keep its locks.
- */
-static void
-check_transfer(const RaftChanges *changes)
-{
-	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-	TimestampTz since = group != NULL ? raft_transfer_awaits_builds_since(group) : 0;
-	bool		found = false;
-
-	if (since == 0 || GetCurrentTransactionStartTimestamp() < since)
-		return;
-	foreach_ptr(const RaftFileChange, file, changes->relations)
-		found |= file->new != NULL && (file->is_rebuilt || file->holder != file->oid) && is_slow_to_build(file->oid);
-	foreach_ptr(const RaftChange, change, changes->rows)
-		found |= change->catalog->oid == IndexRelationId && change->is_new && !change->is_canceled &&
-		RAFT_FORM(pg_index, change->row)->indisvalid && is_slow_to_build(RAFT_FORM(pg_index, change->row)->indexrelid);
-	if (found)
-		raft_refuse_transaction("It builds an index, while the leader waits for its successor to finish the earlier ones.");
 }
 
 void
@@ -116,7 +69,6 @@ raft_new_keys_xact_event(XactEvent event)
 	if (event != XACT_EVENT_PRE_COMMIT || raft_catalog_changes() == NULL ||
 		raft_max_replay_lag_ms == 0 || raft_is_worker())
 		return;
-	check_transfer(raft_catalog_changes());
 	foreach_ptr(const RaftChange, change, raft_catalog_changes()->rows)
 		has_new_key |= change->catalog->oid == IndexRelationId && change->is_new &&
 		is_large_key(RAFT_FORM(pg_index, change->row));

@@ -12,10 +12,7 @@
 
 #include "access/xact.h"
 
-/*
- * Notes whether the transaction has such an index.  Raises ERROR 40001 if it would keep a switchover waiting
- * for yet another build.  Must follow raft_catalog_xact_event().
- */
+/* Notes whether the transaction has such an index.  Must follow raft_catalog_xact_event(). */
 extern void raft_new_keys_xact_event(XactEvent event);
 
 /*

@@ -299,6 +299,29 @@ raft_index_provide_now(Relation table, Oid index)
 	return try_build(table, index, 0, true);
 }
 
+bool
+raft_index_table_is_large(Relation table)
+{
+	return raft_exceeds(RelationGetNumberOfBlocks(table), RAFT_QUICK_PAGES);
+}
+
+/* A function can use up the applier's time for indexes on a table of any size. */
+bool
+raft_index_may_be_slow(Oid oid)
+{
+	Relation	table;
+	bool		is_slow;
+
+	if (get_rel_relkind(oid) != RELKIND_INDEX)
+		return false;
+	table = RelationIdGetRelation(IndexGetRelation(oid, false));
+	is_slow = RelationIsPermanent(table) && !IsToastRelation(table) &&
+		(raft_index_table_is_large(table) ||
+		 (RelationGetNumberOfBlocks(table) > 0 && raft_index_calls_functions(oid, NULL)));
+	RelationClose(table);
+	return is_slow;
+}
+
 void
 raft_index_provide(Relation table, Oid oid)
 {
@@ -312,7 +335,7 @@ raft_index_provide(Relation table, Oid oid)
 		(void) try_build(table, oid, 0, can_wait);
 	else if (pages == 0)
 		(void) try_build(table, oid, raft_index_function_timeout_ms, true);
-	else if (!raft_is_applier() || raft_exceeds(pages, RAFT_QUICK_PAGES) || !raft_index_spend(0))
+	else if (!raft_is_applier() || raft_index_table_is_large(table) || !raft_index_spend(0))
 		raft_unbuilt_begin(oid);
 	else
 	{

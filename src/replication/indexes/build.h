@@ -67,6 +67,15 @@ extern void raft_index_report_start(Oid table, Oid index, int command);
  */
 extern bool raft_index_can_wait(Relation index);
 
+/* Returns true if the applier leaves all indexes of this table to the maintenance worker, if it can. */
+extern bool raft_index_table_is_large(Relation table);
+
+/*
+ * Returns true if the relation "oid" is an index that raft_index_provide() is likely to leave unbuilt in
+ * a follower's applier.  The caller must have locked its table.
+ */
+extern bool raft_index_may_be_slow(Oid oid);
+
 /*
  * Makes sure that an index which no query uses yet becomes valid on this node, now or later.
  * Either builds the index at once, or marks it as unbuilt, for the maintenance worker to build.

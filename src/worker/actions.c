@@ -592,6 +592,7 @@ execute(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 		case RAFT_ACTION_ROLE:
 			execute_role(node, action);
 			raft_node_explain_role(node, event, action);
+			node->availability.has_slow_log |= raft_node_steps_down_for_its_log(node, event, action);
 			break;
 		case RAFT_ACTION_PEER_LOST:
 			execute_peer_lost(node, action);

@@ -346,20 +346,14 @@ refuses_logins(const RaftAvailability *state)
 	return state->without_roles > 1 + raft_election_timeout_ms / CHECK_MS;
 }
 
-/*
- * Checks once whether this server could serve clients, and updates node->status.unavailable and the
- * counters in *state.  Logs when the server becomes unavailable, and when it is available again.
- */
+/* Counts a check that has found trouble or not, and adjusts the time that a recovery takes. */
 static void
-check(RaftNode *node, RaftAvailability *state)
+count_check(RaftAvailability *state, bool has_trouble, bool is_leader)
 {
-	const char *trouble = find_trouble(state);
-	char	   *published = node->status.unavailable;
-
 	state->without_roles = raft_shared->roles_database != MyDatabaseId && raft_server_lacks_roles() ?
 		state->without_roles + 1 : 0;
-	state->failed = trouble != NULL ? state->failed + 1 : 0;
-	state->passed = trouble != NULL ? 0 : state->passed + 1;
+	state->failed = has_trouble ? state->failed + 1 : 0;
+	state->passed = has_trouble ? 0 : state->passed + 1;
 	if (state->recovery == 0 || state->passed >= 2 * LONGEST_RECOVERY)
 		state->recovery = state->next_recovery = FIRST_RECOVERY;
 
@@ -367,28 +361,43 @@ check(RaftNode *node, RaftAvailability *state)
 	 * Double the recovery time with each failure as the leader.  The clients may be the cause of
 	 * the problem, which would then return as soon as this node leads again.
 	 */
-	if (node->role == RAFT_LEADER && state->failed == LEADER_DELAY)
+	if (is_leader && state->failed == LEADER_DELAY)
 	{
 		state->recovery = state->next_recovery;
 		state->next_recovery = Min(2 * state->recovery, LONGEST_RECOVERY);
 	}
+}
 
-	if (trouble == NULL && refuses_logins(state) && (published[0] == '\0' || state->passed >= state->recovery))
-		trouble = LACKS_ROLES;
-	if (trouble != NULL)
-	{
-		if (published[0] == '\0')
-			ereport(WARNING,
-					(errmsg("Raft node \"%s\" cannot serve clients: %s", node->name, trouble),
-					 errdetail("It leaves the leadership to a member that can, if there is one.")));
-		strlcpy(published, trouble, sizeof(node->status.unavailable));
-	}
-	else if (published[0] != '\0' &&
-			 (strcmp(published, LACKS_ROLES) == 0 ? !refuses_logins(state) : state->passed >= state->recovery))
-	{
+/* Sets node->status.unavailable (NULL = available), and logs when that begins or ends. */
+static void
+publish_reason(RaftNode *node, const char *reason)
+{
+	char	   *published = node->status.unavailable;
+
+	if (reason != NULL && published[0] == '\0')
+		ereport(WARNING,
+				(errmsg("Raft node \"%s\" cannot serve clients: %s", node->name, reason),
+				 errdetail("It leaves the leadership to a member that can, if there is one.")));
+	if (reason == NULL && published[0] != '\0')
 		ereport(LOG, (errmsg("Raft node \"%s\" can serve clients again", node->name)));
-		published[0] = '\0';
-	}
+	raft_copy_text(published, sizeof(node->status.unavailable), reason);
+}
+
+/*
+ * Checks once whether this server could serve clients, and publishes the result.  A reason other than
+ * LACKS_ROLES stays published for the time of the recovery.
+ */
+static void
+check(RaftNode *node, RaftAvailability *state)
+{
+	const char *trouble = find_trouble(state);
+	const char *published = node->status.unavailable;
+
+	count_check(state, trouble != NULL, node->role == RAFT_LEADER);
+	if (trouble != NULL)
+		publish_reason(node, trouble);
+	else if (published[0] == '\0' || strcmp(published, LACKS_ROLES) == 0 || state->passed >= state->recovery)
+		publish_reason(node, refuses_logins(state) ? LACKS_ROLES : NULL);
 	node->status.is_recovering = trouble == NULL && !refuses_logins(state);
 }
 

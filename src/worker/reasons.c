@@ -64,7 +64,7 @@ campaign_reason(RaftNode *node, const RaftEvent *event, RaftRole from)
 					milliseconds_since(node, node->published.leader_contact));
 }
 
-/* Returns why this leader steps down.  If that is its disk, also tells availability.c. */
+/* Returns why this leader steps down. */
 static char *
 step_down_reason(RaftNode *node, const RaftEvent *event, RaftTerm term)
 {
@@ -81,8 +81,14 @@ step_down_reason(RaftNode *node, const RaftEvent *event, RaftTerm term)
 	if (node->now >= status->quorum_contact + raft_election_timeout())
 		return psprintf("no majority has answered for %llu ms",
 						milliseconds_since(node, status->quorum_contact));
-	node->availability.has_slow_log = true;
 	return RAFT_SLOW_LOG;
+}
+
+bool
+raft_node_steps_down_for_its_log(RaftNode *node, const RaftEvent *event, const RaftAction *action)
+{
+	return action->u.role.from == RAFT_LEADER && action->u.role.to != RAFT_LEADER &&
+		strcmp(step_down_reason(node, event, action->u.role.term), RAFT_SLOW_LOG) == 0;
 }
 
 void

@@ -39,6 +39,7 @@ health_measure(RaftCore *core)
 	core->replay = !behind ? (RaftReplay) {0} : (RaftReplay) {
 		.goal = ready,
 		.due = core->now + core->settings.max_replay_lag,
+		.advanced = core->now,
 		.was_late = core->replay.goal != 0 && core->now >= core->replay.due
 	};
 }
@@ -54,6 +55,13 @@ health_of_self(const RaftCore *core)
 	if (core->replay.was_late || (core->replay.goal != 0 && core->now >= core->replay.due))
 		return RAFT_LAGGING;
 	return core->settings.max_replay_lag != 0 ? core->indexes : RAFT_HEALTHY;
+}
+
+/* Returns true if entries have waited for an election timeout, and this node has applied none of them. */
+bool
+health_has_halted(const RaftCore *core)
+{
+	return core->replay.goal != 0 && core->now >= core->replay.advanced + core->settings.election_timeout;
 }
 
 /* Returns when this node begins to lag, unless it applies more; RAFT_NEVER = it does not. */

@@ -156,6 +156,7 @@ typedef struct RaftReplay
 {
 	RaftIndex	goal;			/* the round ends when this entry is applied: > visible */
 	RaftTime	due;			/* the node lags if that has not happened by then */
+	RaftTime	advanced;		/* when the round began, or an entry was last applied */
 	bool		was_late;		/* the previous round took too long */
 } RaftReplay;
 
@@ -396,6 +397,7 @@ extern void transfer_receive(RaftCore *core, const RaftMessage *message);
 /* --- health.c --- */
 extern void health_measure(RaftCore *core);
 extern RaftHealth health_of_self(const RaftCore *core);
+extern bool health_has_halted(const RaftCore *core);
 extern RaftTime health_deadline(const RaftCore *core);
 extern bool health_is_better(const RaftCore *core, const RaftProgress *progress);
 extern bool health_has_better_peer(const RaftCore *core, const RaftProgress *progress);

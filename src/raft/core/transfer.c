@@ -74,6 +74,7 @@ find_successor(const RaftCore *core, RaftHealth health)
  * a peer that cannot win.  But nothing is lost by leaving at once if we serve no client: we are
  * stuck, or have not even applied what earlier leaders committed.  If we are unavailable, the host
  * has waited already; but a peer that has just started needs a moment to find the same trouble.
+ * If we have stopped applying, no commit passes either, but a short stall must not end all sessions.
  * An urgent priority must last only long enough to tell it from news that has yet to reach us.
  */
 static RaftTime
@@ -87,7 +88,10 @@ probation(const RaftCore *core, const RaftProgress *progress)
 		return timeout - core->settings.election_timeout;
 	if (core->settings.urgent_priority != 0 && progress->priority >= core->settings.urgent_priority)
 		return timeout / 2;
-	return health_of_self(core) == RAFT_UNAVAILABLE ? timeout : PROBATION * timeout;
+	if (health_of_self(core) == RAFT_UNAVAILABLE ||
+		(health_has_halted(core) && health_is_better(core, progress)))
+		return timeout;
+	return PROBATION * timeout;
 }
 
 /* Is this peer preferred for its health or priority, past its probation, and ready? */

@@ -33,14 +33,12 @@ sub new
 	return bless { cluster => $cluster }, $class;
 }
 
-# Returns a random database, type of worker and action, as strike() takes them.  A leader whose applier
-# hangs is given ten election timeouts, so only long runs wait for that.
+# Returns a random database, type of worker and action, as strike() takes them.
 sub choose
 {
 	my @faults = (
 		(map { [ 'raft_pg node', $_ ] } qw(stall stall kill stop)),
-		(   map { [ "raft_pg $_", 'kill' ], $ENV{RAFT_LONG} ? [ "raft_pg $_", 'stall' ] : () }
-			  qw(applier flusher)));
+		(map { [ "raft_pg $_", 'kill' ], [ "raft_pg $_", 'stall' ] } qw(applier flusher)));
 
 	return (qw(postgres app))[ rand 2 ], @{ $faults[ rand @faults ] };
 }

@@ -181,19 +181,46 @@ health_moves_the_lead(Sim *sim)
 			  "a new leader that lags leads on");
 }
 
-/* A transfer fails open transactions, so a leader that has served waits whether its lag lasts. */
-static void
-health_spares_a_serving_leader(Sim *sim)
+/* Returns a leader that has served clients, and whose next n entries are committed. */
+static Solo
+lead_with_backlog(Sim *sim, int n)
 {
 	Solo		solo = lead(sim);
 
 	apply(&solo, 5, false);
-	solo_propose(&solo, 1);
+	for (int i = 0; i < n; i++)
+		solo_propose(&solo, 1);
 	solo_durable(&solo);
-	sim_check(sim, !hands_over_within(&solo, 10 * SOLO_TIMEOUT, 6, RAFT_HEALTHY),
-			  "it hands over too soon");
-	sim_check(sim, hands_over_within(&solo, 2 * MAX_LAG, 6, RAFT_HEALTHY),
+	return solo;
+}
+
+/* A transfer fails open transactions, so a leader that has served waits whether its lag lasts. */
+static void
+health_spares_a_serving_leader(Sim *sim)
+{
+	Solo		solo = lead_with_backlog(sim, 25);
+
+	for (RaftIndex visible = 6; visible < 26; visible++)
+	{
+		sim_check(sim, !hands_over_within(&solo, SOLO_TIMEOUT / 2, 30, RAFT_HEALTHY),
+				  "it hands over too soon");
+		apply(&solo, visible, false);
+	}
+	sim_check(sim, hands_over_within(&solo, 2 * MAX_LAG, 30, RAFT_HEALTHY),
 			  "it lags, and leads for ever");
+}
+
+/* A leader that applies nothing commits nothing for its clients, so it is not spared for long. */
+static void
+health_moves_a_halted_leader(Sim *sim)
+{
+	Solo		solo = lead_with_backlog(sim, 1);
+
+	sim_check(sim, !hands_over_within(&solo, 5 * T, 5, RAFT_HEALTHY),
+			  "to a peer that has not applied the entry either");
+	sim_check(sim, !hands_over_within(&solo, SOLO_TIMEOUT - MS, 6, RAFT_HEALTHY),
+			  "it hands over too soon");
+	sim_check(sim, hands_over_within(&solo, 2 * MAX_LAG, 6, RAFT_HEALTHY), "it leads on");
 }
 
 /* A leader that cannot serve clients hands over to a healthy peer, although that has applied less. */
@@ -506,6 +533,7 @@ const SimTest health_tests[] = {
 	{"health_defers_campaign", "unit", 0, 1, health_defers_campaign},
 	{"health_moves_the_lead", "unit", 0, 1, health_moves_the_lead},
 	{"health_spares_a_serving_leader", "unit", 0, 1, health_spares_a_serving_leader},
+	{"health_moves_a_halted_leader", "unit", 0, 1, health_moves_a_halted_leader},
 	{"health_moves_an_unavailable_leader", "unit", 0, 1, health_moves_an_unavailable_leader},
 	{"health_guards_transfers", "unit", 0, 1, health_guards_transfers},
 	{"health_spares_a_starting_leader", "unit", 0, 1, health_spares_a_starting_leader},

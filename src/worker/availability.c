@@ -330,7 +330,10 @@ find_trouble(RaftAvailability *state)
 	int			error = run_probes(state);
 	const char *trouble = state->has_slow_log ? RAFT_SLOW_LOG : wraparound_trouble(state);
 
-	/* Otherwise the group would at once return to this server, which may still lead the main group. */
+	/*
+	 * Otherwise the group would at once return to this server, which may still lead the main
+	 * group.
+	 */
 	state->has_slow_log = false;
 	for (int i = 0; i < list_length(state->probes) && trouble == NULL; i++)
 		trouble = probe_trouble(state, list_nth(state->probes, i));

@@ -46,6 +46,15 @@ ok($stalls->await_writes,
   or die;
 $stalls->end;
 
+# A leader's applier has only the entries that no session commits.
+$cluster->catch_up;
+$cluster->settle;
+$former = $cluster->leader;
+$stalls->strike($former, 'app', 'raft_pg applier', 'stall');
+$cluster->value($former, q{SELECT raft_propose_async('for the applier')});
+ok($leader = $stalls->await_writes, 'all groups leave a server on which an applier hangs') or die;
+$stalls->end;
+
 # --- a COMMIT without a majority ---
 
 $cluster->catch_up;

@@ -57,7 +57,10 @@ $cluster->catch_up;
 
 # --- a deposed leader needs a snapshot ---
 
-# This transaction locks no table for which the snapshot would wait.
+# This transaction locks no table for which the snapshot would wait.  Its node notices late that it
+# is cut off, and would give the session ten such timeouts to end.
+$cluster->execute($old, $_)
+  foreach q{ALTER SYSTEM SET raft_pg.election_timeout = '60s'}, 'SELECT pg_reload_conf()';
 $stop->set('commit_pending', 'wait');
 my $waiting = begin('CREATE FUNCTION app.lost() RETURNS int RETURN 1');
 $stop->wait_reached('commit_pending');
@@ -71,12 +74,15 @@ $cluster->wait_until(
 		$cluster->value($new, q{SELECT raft_propose(repeat('0123456789', 20000))});
 		$cluster->value($new, 'SELECT first_index FROM pg_stat_raft') > $index + 2;
 	});
+ok(!$waiting->is_answered, 'the COMMIT still waits');
 $cluster->proxy->reset([$old], \@others);
 $cluster->proxy->heal_all;
 my $error = $waiting->answer->{error};
 is( "@$error{qw(V C M)}",
 	'FATAL 08007 the outcome of the transaction is unknown',
 	'it does not become next in the commit order');
+like($error->{D}, qr/needs a snapshot/, 'it and the snapshot do not wait for each other');
+$cluster->execute($old, $_) foreach 'ALTER SYSTEM RESET ALL', 'SELECT pg_reload_conf()';
 ok($cluster->wait_same_state, 'the node catches up');
 is( $cluster->value(
 		$old, "SELECT index > $index AND to_regproc('app.lost') IS NULL FROM raft.installed"),

@@ -42,6 +42,7 @@
 #include "replication/commit/synchronous_commit.h"
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/update.h"
+#include "replication/order/apply_state.h"
 #include "replication/order/position.h"
 #include "replication/order/order_shmem.h"
 #include "replication/roles/prepared.h"
@@ -366,6 +367,11 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 
 		if (stays_cut_off(group, needs_quorum, &cut_off_at))
 			end_wait(group, "This node has lost its majority, and hears of no other leader.");
+
+		/* The snapshot waits for our commit lock, and the log will not tell us the outcome before. */
+		if (needs_quorum && raft_group_role(group) != RAFT_LEADER &&
+			raft_applying_worker(group) == RAFT_WORKER_SNAPSHOT)
+			end_wait(group, "This node no longer leads, and needs a snapshot from another node.");
 
 		/*
 		 * All databases share the roles, so a group without a leader must not keep them locked.

@@ -38,7 +38,7 @@ sub choose
 {
 	my @faults = (
 		(map { [ 'raft_pg node', $_ ] } qw(stall stall kill stop)),
-		(map { [ "raft_pg $_", 'kill' ], [ "raft_pg $_", 'stall' ] } qw(applier flusher)));
+		(map { [ "raft_pg $_",   'kill' ], [ "raft_pg $_", 'stall' ] } qw(applier flusher)));
 
 	return (qw(postgres app))[ rand 2 ], @{ $faults[ rand @faults ] };
 }

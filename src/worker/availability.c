@@ -33,6 +33,8 @@
 #include "libpq/pqcomm.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
+#include "server/group/shared.h"
+#include "server/group/status.h"
 #include "util/pg_private.h"
 #include "utils/varlena.h"
 #include "worker/node.h"
@@ -323,12 +325,34 @@ wraparound_trouble(RaftAvailability *state)
 		"the server assigns no MultiXactIds, to avoid wraparound";
 }
 
+/*
+ * Returns a reason if this node leads the main group, but logins have long been waiting for its reconciler
+ * to read raft.databases in this term (raft_await_databases()); otherwise NULL.
+ */
+static const char *
+reconciler_trouble(RaftNode *node, RaftAvailability *state)
+{
+	RaftGroup  *group = node->group;
+	RaftLeadership leadership;
+	bool		is_late;
+
+	raft_group_get_leadership(group, &leadership);
+	is_late = raft_replicates_server() && strcmp(group->database_name, RAFT_MAIN_DATABASE) == 0 &&
+		leadership.is_current && !raft_group_starting(group) && !raft_group_is_adopting(group) &&
+		raft_shared->differences.term != raft_group_term(group);
+	state->unreconciled = is_late ? state->unreconciled + 1 : 0;
+	return state->unreconciled >= PROBE_TIMEOUT ? "the reconciler does not answer" : NULL;
+}
+
 /* Runs the probes, and returns the first reason why clients could not be served now, or NULL. */
 static const char *
-find_trouble(RaftAvailability *state)
+find_trouble(RaftNode *node, RaftAvailability *state)
 {
 	int			error = run_probes(state);
-	const char *trouble = state->has_slow_log ? RAFT_SLOW_LOG : wraparound_trouble(state);
+	const char *trouble = reconciler_trouble(node, state);
+
+	if (trouble == NULL)
+		trouble = state->has_slow_log ? RAFT_SLOW_LOG : wraparound_trouble(state);
 
 	/*
 	 * Otherwise the group would at once return to this server, which may still lead the main
@@ -393,7 +417,7 @@ publish_reason(RaftNode *node, const char *reason)
 static void
 check(RaftNode *node, RaftAvailability *state)
 {
-	const char *trouble = find_trouble(state);
+	const char *trouble = find_trouble(node, state);
 	const char *published = node->status.unavailable;
 
 	count_check(state, trouble != NULL, node->role == RAFT_LEADER);

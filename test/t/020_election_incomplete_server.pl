@@ -1,0 +1,38 @@
+# The leadership does not settle on a server whose reconciler hangs, nor on one that lacks a database.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftDatabases;
+use RaftStalls;
+use Test::More;
+
+my $cluster = RaftDatabases->new;
+my $leader  = $cluster->start;
+my $stalls  = RaftStalls->new($cluster);
+my ($one, $two) = $cluster->others($leader);
+
+$stalls->strike($one, 'postgres', 'raft_pg reconciler', 'stall');
+$cluster->value($leader, "SELECT raft_transfer_leadership('$one')");
+ok( $cluster->wait_until(
+		'a leader that admits clients',
+		sub {
+			grep { $cluster->value($_, 'SELECT raft_is_leader() OR NULL', user => 'shopper', dbname => 'postgres') }
+			  $cluster->names;
+		}),
+	'a leader whose reconciler hangs hands over') or die;
+$stalls->end;
+
+$cluster->settle;
+$leader = $cluster->leader;
+($one, $two) = $cluster->others($leader);
+$cluster->outcome($one, 'CREATE DATABASE twin', options => '-c raft_pg.local_databases=on');
+$cluster->configure([$one], priority => 200);
+is($cluster->outcome($leader, 'CREATE DATABASE twin'), 'ok', 'the preferred server cannot join a database');
+$stalls->strike($leader, 'app', 'raft_pg node', 'stop');
+is($stalls->await_writes, $two, 'the groups go to the server that has all databases');
+$stalls->end;
+
+done_testing();

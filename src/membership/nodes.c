@@ -14,8 +14,12 @@
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
 
-/* The query that asks a database which node of which group it is. */
-#define IDENTITY_OF_OTHER	"SELECT node, group_id FROM " RAFT_SCHEMA ".report()"
+/*
+ * The query that asks a database which node of which group it is.  A node that has failed counts as
+ * stopped, because a clone of a member knows that member's name and group too.
+ */
+#define IDENTITY_OF_OTHER \
+	"SELECT node, CASE WHEN state <> 'failed' THEN group_id END FROM " RAFT_SCHEMA ".report()"
 
 char *
 raft_checked_conninfo(const char *node, const char *conninfo)

@@ -133,6 +133,22 @@ addresses_become(
 	[ @addresses[ 0, 1 ], "localhost:$port" ],
 	'a member gets no address at which another node answers');
 
+my $original = RaftDirectory::replace($cluster->node('c'),
+	RaftDirectory::copy($cluster->node('c')->data_dir, "$tls/clone"));
+$addresses[1] = at(b => '127.0.0.2');
+move(c => '127.0.0.3');
+$cluster->node('c')->start;
+$cluster->in_database(postgres =>
+	  sub { $cluster->becomes(['c'], 'SELECT state FROM raft_state()', 'failed', 'a clone fails') });
+move(b => '127.0.0.2');
+list([qw(a b)], @addresses[ 0, 1 ], at(c => '127.0.0.3'));
+addresses_become(
+	'a',
+	[ @addresses[ 0, 1 ], "localhost:$port" ],
+	'a member gets no address at which a clone of it answers');
+$cluster->halt('c');
+RaftDirectory::put_back($cluster->node('c'), $original);
+
 # --- all members move ---
 
 @addresses = map { at($_, '127.0.0.4') } @all;

@@ -134,9 +134,11 @@ raft_request_admission(const RaftJoinOptions *wanted, const RaftNodeRow *origina
  * (own_place_of_caller), except that its client address replaces the host if it has connected by
  * TCP.  The other options are copied from this node's connection string (own_conninfo), since
  * members usually connect to each other in the same way.
+ *
+ * An address in raft_pg.members takes precedence, because the server's certificate is for that one.
  */
-static char *
-place_of_caller(const char *own_place_of_caller, const char *own_conninfo)
+static const char *
+place_of_caller(const char *node, const char *own_place_of_caller, const char *own_conninfo)
 {
 	LOCAL_FCINFO(call, 0);
 	const char *place = own_place_of_caller;
@@ -147,7 +149,7 @@ place_of_caller(const char *own_place_of_caller, const char *own_conninfo)
 	if (!call->isnull)			/* a TCP client; libpq uses the last "host" */
 		place = psprintf("%s host=%s", place,
 						 TextDatumGetCString(DirectFunctionCall1(network_host, address)));
-	return raft_conninfo_combine(place, own_conninfo);
+	return raft_conninfo_as_listed(node, raft_conninfo_combine(place, own_conninfo));
 }
 
 /*
@@ -305,7 +307,7 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 		n = 2;
 	}
 	if (joining->conninfo == NULL)
-		joining->conninfo = place_of_caller(joining->place, own_conninfo);
+		joining->conninfo = place_of_caller(joining->node, joining->place, own_conninfo);
 	joining->conninfo = raft_checked_conninfo(joining->node, joining->conninfo);
 	version = check_way_back(joining->node, joining->conninfo, joining->number, joining->is_known);
 	check_major_version(joining, version);

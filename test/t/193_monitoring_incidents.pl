@@ -28,6 +28,30 @@ sub finds
 	return like((perform('Writes fail', 'any node' => $name))[0], $pattern, $property);
 }
 
+# Returns the advice in the first line of the manual's table that fits the findings of this node.  Each
+# of its alternatives names some problems, or quotes a text, or does both.
+sub advice
+{
+	my ($name) = @_;
+	my $found = (perform('Writes fail', 'any node' => $name))[0];
+
+	foreach my $line (RaftManual::section('Writes fail') =~ /^\| (.*) \|$/mg)
+	{
+		my ($condition, $advice) = split / \| /, $line;
+
+		foreach (split /, or /, $condition)
+		{
+			my @problems = /`(.*?)`/g;
+			my ($text) = /"(.*?)"/;
+
+			return $advice
+			  if (!@problems || grep { $found =~ /\|$_\|/ } @problems)
+			  && (!$text || index($found, $text) >= 0);
+		}
+	}
+	return '';
+}
+
 # Each server finds locales in its data directory, and its program "locale" lists some of them.
 my $programs = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 append_to_file("$programs/locale", "#!/bin/sh\nls locales | grep listed\n");
@@ -95,6 +119,8 @@ $cluster->slots_become([ $cluster->names ], '', 'the slot is dropped on all serv
 # --- a lost majority ---
 
 $cluster->halt($behind);
+$cluster->node($ahead)->safe_psql('postgres',
+	q{SELECT pg_create_physical_replication_slot('standby', true);} . 'SELECT pg_switch_wal(); CHECKPOINT;' x 4);
 $cluster->on_leader('INSERT INTO item VALUES (301)', $leader, $ahead);
 $cluster->halt($leader, $ahead);
 
@@ -106,6 +132,8 @@ $cluster->becomes(
 	[ $ahead, $behind ],
 	'SELECT last_term > 0 FROM pg_stat_raft',
 	't', 'the survivors run');
+finds($ahead, qr/\|lagging slot\|standby\|/, 'one of them also has a slot that lags');
+like(advice($ahead), qr/There is no leader/, 'the table leads to the lost majority all the same');
 
 my ($furthest) = map { $_->[0] } sort { $b->[1] <=> $a->[1] || $b->[2] <=> $a->[2] }
   map { [ split /\|/, (perform('There is no leader', 'every survivor' => $_))[0] ] } $behind,

@@ -94,7 +94,7 @@ $cluster->define(
 		PERFORM pg_sleep(0.003) FROM pg_stat_get_activity(pg_backend_pid()) WHERE backend_type ~ '^raft_pg';
 		RETURN id; END$$;
 	CREATE TABLE item AS SELECT generate_series(1, 300) id; CREATE INDEX ON item (slow(id));
-	CREATE TABLE other AS TABLE item});
+	CREATE TABLE other AS TABLE item; CREATE INDEX plain ON other (id)});
 $cluster->settle;
 $leader = $cluster->leader;
 
@@ -118,17 +118,19 @@ sub begin_switchover
 my $job = $cluster->client($leader, ordinary => 1);
 $job->run('REINDEX TABLE item');
 my $operator = begin_switchover();
-my %outcomes;
+my (%outcomes, $plain);
 $cluster->wait_until(
 	'the end of the job',
 	sub {
 		my $outcome = RaftClient::code_of($job->query('REINDEX TABLE item'));
+		$plain //= $cluster->outcome($leader, 'REINDEX INDEX plain') if $outcome eq '40001';
 		$outcomes{$outcome} = 1;
 		$outcome =~ /57P01|lost/;
 	});
 ok($outcomes{'57P01'} || $outcomes{lost}, 'a leader finds a successor under endless REINDEX')
   or die;
 ok($outcomes{40001}, 'the job is told to retry what would keep the successor busy');
+isnt($plain, 'ok', 'so is one with a small table, whose index may take long all the same');
 is(RaftDatabases::describe($operator->answer), 'ok', 'that switchover succeeds');
 
 # The session of the build is not held back, and the switchover waits for a transaction without a snapshot.

@@ -305,19 +305,17 @@ raft_index_table_is_large(Relation table)
 	return raft_exceeds(RelationGetNumberOfBlocks(table), RAFT_QUICK_PAGES);
 }
 
-/* A function can use up the applier's time for indexes on a table of any size. */
+/* The applier's time for indexes can run out on a table of any size. */
 bool
 raft_index_may_be_slow(Oid oid)
 {
 	Relation	table;
 	bool		is_slow;
 
-	if (get_rel_relkind(oid) != RELKIND_INDEX)
+	if (get_rel_relkind(oid) != RELKIND_INDEX || get_rel_persistence(oid) != RELPERSISTENCE_PERMANENT)
 		return false;
 	table = RelationIdGetRelation(IndexGetRelation(oid, false));
-	is_slow = RelationIsPermanent(table) && !IsToastRelation(table) &&
-		(raft_index_table_is_large(table) ||
-		 (RelationGetNumberOfBlocks(table) > 0 && raft_index_calls_functions(oid, NULL)));
+	is_slow = !IsToastRelation(table) && RelationGetNumberOfBlocks(table) > 0;
 	RelationClose(table);
 	return is_slow;
 }

@@ -71,7 +71,7 @@ extern bool raft_index_can_wait(Relation index);
 extern bool raft_index_table_is_large(Relation table);
 
 /*
- * Returns true if the relation "oid" is an index that raft_index_provide() is likely to leave unbuilt in
+ * Returns true if the relation "oid" is an index that raft_index_provide() might leave unbuilt in
  * a follower's applier.  The caller must have locked its table.
  */
 extern bool raft_index_may_be_slow(Oid oid);

@@ -137,7 +137,7 @@ raft_request_admission(const RaftJoinOptions *wanted, const RaftNodeRow *origina
  *
  * An address in raft_pg.members takes precedence, because the server's certificate is for that one.
  */
-static const char *
+static char *
 place_of_caller(const char *node, const char *own_place_of_caller, const char *own_conninfo)
 {
 	LOCAL_FCINFO(call, 0);
@@ -149,7 +149,7 @@ place_of_caller(const char *node, const char *own_place_of_caller, const char *o
 	if (!call->isnull)			/* a TCP client; libpq uses the last "host" */
 		place = psprintf("%s host=%s", place,
 						 TextDatumGetCString(DirectFunctionCall1(network_host, address)));
-	return raft_conninfo_as_listed(node, raft_conninfo_combine(place, own_conninfo));
+	return pstrdup(raft_conninfo_as_listed(node, raft_conninfo_combine(place, own_conninfo)));
 }
 
 /*

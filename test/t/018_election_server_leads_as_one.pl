@@ -94,7 +94,7 @@ $cluster->define(
 		PERFORM pg_sleep(0.003) FROM pg_stat_get_activity(pg_backend_pid()) WHERE backend_type ~ '^raft_pg';
 		RETURN id; END$$;
 	CREATE TABLE item AS SELECT generate_series(1, 300) id; CREATE INDEX ON item (slow(id));
-	CREATE TABLE other AS TABLE item; CREATE INDEX plain ON other (id)});
+	CREATE TABLE other AS TABLE item});
 $cluster->settle;
 $leader = $cluster->leader;
 
@@ -123,7 +123,7 @@ $cluster->wait_until(
 	'the end of the job',
 	sub {
 		my $outcome = RaftClient::code_of($job->query('REINDEX TABLE item'));
-		$plain //= $cluster->outcome($leader, 'REINDEX INDEX plain') if $outcome eq '40001';
+		$plain //= $cluster->outcome($leader, 'CREATE INDEX ON other (id)') if $outcome eq '40001';
 		$outcomes{$outcome} = 1;
 		$outcome =~ /57P01|lost/;
 	});

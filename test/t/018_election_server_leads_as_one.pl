@@ -79,11 +79,11 @@ $cluster->becomes(
 	'10s', 'the timeout is longer');
 $leader = $stalls->await_writes;
 $cluster->catch_up;
-$client = $cluster->client($leader, user => 'shopper', ordinary => 1);
-$client->run('BEGIN', 'INSERT INTO purchase DEFAULT VALUES');
-$stalls->strike($leader, 'postgres', 'raft_pg node', 'stop');
+$client = $cluster->client($leader, user => 'shopper', ordinary => 1, dbname => 'postgres');
+$client->run('BEGIN', 'SELECT 1');
+$stalls->strike($leader, 'app', 'raft_pg node', 'stop');
 ok($leader = $stalls->await_writes,
-	'a group follows the main group without a long probation or drain')
+	'the main group follows another one without a long probation or drain')
   or die;
 $stalls->end;
 

@@ -30,7 +30,7 @@ $cluster->configure([$preferred], priority => 200);
 
 # These builds alone outlast the probation of the preferred server.
 my @outcomes;
-foreach (1 .. 8)
+foreach (1 .. 16)
 {
 	push @outcomes, $cluster->error($cluster->wait_leader, 'CREATE INDEX ON item (slow(id))');
 	$cluster->catch_up;

@@ -9,10 +9,10 @@ use RaftDatabases;
 use RaftStalls;
 use Test::More;
 
-my $cluster = RaftDatabases->new;
+my $cluster = RaftDatabases->new(nodes => [qw(a b c d)]);
 my $leader  = $cluster->start;
 my $stalls  = RaftStalls->new($cluster);
-my ($one, $two) = $cluster->others($leader);
+my ($one) = $cluster->others($leader);
 
 $stalls->strike($one, 'postgres', 'raft_pg reconciler', 'stall');
 $cluster->value($leader, "SELECT raft_transfer_leadership('$one')");
@@ -27,12 +27,13 @@ $stalls->end;
 
 $cluster->settle;
 $leader = $cluster->leader;
-($one, $two) = $cluster->others($leader);
+($one) = $cluster->others($leader);
 $cluster->outcome($one, 'CREATE DATABASE twin', options => '-c raft_pg.local_databases=on');
 $cluster->configure([$one], priority => 200);
 is($cluster->outcome($leader, 'CREATE DATABASE twin'), 'ok', 'the preferred server cannot join a database');
-$stalls->strike($leader, 'app', 'raft_pg node', 'stop');
-is($stalls->await_writes, $two, 'the groups go to the server that has all databases');
+$stalls->strike($leader, 'twin', 'raft_pg node', 'stop');
+my $successor = $cluster->wait_until('a successor', sub { my $now = $stalls->await_writes; $now ne $leader && $now });
+ok($successor && $successor ne $one, 'the groups go to a server that has all databases');
 $stalls->end;
 
 done_testing();

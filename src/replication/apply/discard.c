@@ -5,9 +5,9 @@
  *
  * If a table has filled a follower's disk, its DROP TABLE waits in the log behind rows that the
  * follower cannot store.  So an applier that fails for lack of room looks ahead in the committed
- * log.  It empties each table that is "doomed" there at once (snapshot/discarded_tables.c), and passes
- * over its rows (writeset/apply.c) until the entry arrives that takes the table's file away.  The node
- * needs nothing but its own log for that, so the loss of other members cannot leave it incomplete.
+ * log.  If a table is dropped or truncated there, it empties it at once (snapshot/discarded_tables.c),
+ * and passes over its rows (writeset/apply.c) until it reaches that entry.  The node needs nothing but
+ * its own log for that, so the loss of other members cannot leave it incomplete.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,43 +25,44 @@
 #include "util/table_storage.h"
 #include "utils/lsyscache.h"
 
-/* What the entries ahead of the applier do to one table. */
-typedef struct Fate
+/* A table that an entry ahead of the applier lists in its RAFT_SEGMENT_OLD_TABLES. */
+typedef struct OldTable
 {
-	Oid			table;
+	Oid			oid;
 	RaftIndex	emptied_at;		/* the last entry that drops or truncates it; 0 = none */
-	bool		is_final;		/* true if later entries must not change emptied_at */
-} Fate;
+	bool		has_given_file; /* true once an entry gives its file to another table; later
+								 * entries then do not change emptied_at */
+} OldTable;
 
-static List *fates = NIL;		/* the result of the last search, in TopMemoryContext */
+static List *old_tables = NIL;	/* the result of the last search, in TopMemoryContext */
 
 /* --- the applier --- */
 
-/* Returns the Fate of a table, which is added to "fates" if necessary. */
-static Fate *
-fate_of(Oid table)
+/* Returns the element of "old_tables" for this OID, which is added if necessary. */
+static OldTable *
+enter_old_table(Oid oid)
 {
 	MemoryContext context;
 
-	foreach_ptr(Fate, fate, fates)
+	foreach_ptr(OldTable, table, old_tables)
 	{
-		if (fate->table == table)
-			return fate;
+		if (table->oid == oid)
+			return table;
 	}
 	context = MemoryContextSwitchTo(TopMemoryContext);
-	fates = lappend(fates, palloc0(sizeof(Fate)));
+	old_tables = lappend(old_tables, palloc0(sizeof(OldTable)));
 	MemoryContextSwitchTo(context);
-	((Fate *) llast(fates))->table = table;
-	return llast(fates);
+	((OldTable *) llast(old_tables))->oid = oid;
+	return llast(old_tables);
 }
 
 /*
- * Adds the tables in an entry's RAFT_SEGMENT_OLD_TABLES to "fates".  This is a callback of
+ * Adds the tables in an entry's RAFT_SEGMENT_OLD_TABLES to "old_tables".  This is a callback of
  * raft_log_visit(), whose argument is the Applier.
  *
  * If a table gives its file to another one, as with pg_repack, its rows outlive a later DROP.  An entry
- * dooms nothing if it may have no effect, because of its request id or raft_skip(), or if a session of
- * this node may have committed it already.
+ * does not count as emptying a table if it may have no effect, because of its request id or raft_skip(),
+ * or if a session of this node may have committed it already.
  */
 static void
 note_old_tables(void *arg, RaftIndex index, const RaftEntry *entry)
@@ -78,23 +79,23 @@ note_old_tables(void *arg, RaftIndex index, const RaftEntry *entry)
 	in = (StringInfoData) {.data = unconstify(char *, segment.data),.len = (int) segment.size};
 	while (in.cursor < in.len)
 	{
-		Fate	   *fate = fate_of(pq_getmsgint(&in, sizeof(Oid)));
+		OldTable   *table = enter_old_table(pq_getmsgint(&in, sizeof(Oid)));
 
-		fate->is_final |= !pq_getmsgbyte(&in);
-		if (is_certain && !fate->is_final)
-			fate->emptied_at = index;
+		table->has_given_file |= !pq_getmsgbyte(&in);
+		if (is_certain && !table->has_given_file)
+			table->emptied_at = index;
 	}
 }
 
-/* Replaces "fates" by what the committed entries say that this node has not applied. */
+/* Replaces "old_tables" by what the committed entries say that this node has not applied. */
 static void
 look_ahead(const Applier *applier)
 {
 	RaftIndex	seen = raft_applied_last(&(RaftApplied) {.index = applier->applied,.ahead = applier->state.ahead});
 	RaftIndex	last = raft_group_ready(applier->group);
 
-	list_free_deep(fates);
-	fates = NIL;
+	list_free_deep(old_tables);
+	old_tables = NIL;
 	raft_session_begin();
 	raft_decisions_look(applier->decisions, applier->reader, applier->applied,
 						Min(last, raft_applying_skips_end(applier->group)));
@@ -105,7 +106,7 @@ look_ahead(const Applier *applier)
 }
 
 void
-raft_discard_doomed_tables(const Applier *applier)
+raft_discard_tables_ahead(const Applier *applier)
 {
 	MemoryContext context = CurrentMemoryContext;
 
@@ -113,18 +114,18 @@ raft_discard_doomed_tables(const Applier *applier)
 		return;
 	look_ahead(applier);
 	MemoryContextSwitchTo(context);
-	raft_discard_tables(raft_discard_doomed_after(applier->applied));
+	raft_discard_tables(raft_discard_emptied_after(applier->applied));
 }
 
 List *
-raft_discard_doomed_after(RaftIndex index)
+raft_discard_emptied_after(RaftIndex index)
 {
 	List	   *tables = NIL;
 
-	foreach_ptr(const Fate, fate, fates)
+	foreach_ptr(const OldTable, table, old_tables)
 	{
-		if (fate->emptied_at > index)
-			tables = lappend_oid(tables, fate->table);
+		if (table->emptied_at > index)
+			tables = lappend_oid(tables, table->oid);
 	}
 	return tables;
 }

@@ -17,13 +17,13 @@
  * Looks for tables that committed entries are going to drop or truncate, and empties them now.  The
  * applier calls this outside a transaction, before it retries an entry for which it had no room.
  */
-extern void raft_discard_doomed_tables(const Applier *applier);
+extern void raft_discard_tables_ahead(const Applier *applier);
 
 /*
  * Returns the OIDs of the tables that the last such search has found to be dropped or truncated after
  * the entry at "index".
  */
-extern List *raft_discard_doomed_after(RaftIndex index);
+extern List *raft_discard_emptied_after(RaftIndex index);
 
 /*
  * These raise ERROR 40001 if a query that has just been started, or a COPY TO that is about to be,

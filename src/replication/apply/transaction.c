@@ -245,7 +245,7 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 		raft_position_check_aborted(index, item->xid);
 	reset_unlogged_once(&item->entry);
 	run->events = RAFT_EVENTS_AS_LOGGED;
-	run->targets.doomed = raft_discard_doomed_after(index);
+	run->targets.emptied_later = raft_discard_emptied_after(index);
 
 	/* Raise the stack limit: the leader's session may have had a higher max_stack_depth. */
 	raft_stack_extend(true);

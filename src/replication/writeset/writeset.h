@@ -113,7 +113,7 @@ typedef struct RaftTargets
 	void	   *build_arg;
 
 	/* Set by the caller: OIDs of tables that a later entry drops or truncates (apply/discard.c). */
-	const List *doomed;
+	const List *emptied_later;
 } RaftTargets;
 
 /*

@@ -97,6 +97,8 @@ is( join(' ',
 	'28P01 28000 28000',
 	'a relay that is up to date denies a wrong password, an unknown role, and what pg_hba.conf rejects'
 );
+is(login($survivors[0], qw(hired missing)),
+	'28000', 'it also denies what pg_hba.conf rejects for a database that does not exist');
 
 # --- a failover to a server that lacks the last changes of roles ---
 

@@ -167,10 +167,12 @@ sub insert
 }
 
 # The first follower has no room left when the second one gets stuck, and so never receives the DROP.
+# But it has the entry that makes the rows of "copy" outlive that table.
 $disk->go_on($leader);
 set('wait_timeout', '1s', $leader);
-$cluster->define(grow('event'));
+$cluster->define('CREATE TABLE copy (id int, pad text); ' . grow('copy') . '; ' . grow('event'));
 $disk->leave_room($followers[0], 0);
+run($leader, $_) foreach grow('event'), q{SELECT swap_files('packed', 'copy')};
 $cluster->wait_until(
 	'the first log to be full',
 	sub {
@@ -181,7 +183,7 @@ $cluster->wait_until(
 $disk->leave_room($followers[1], 0);
 foreach my $kilobytes (900, 30, 1) { 1 while insert($kilobytes) }
 like(error($leader, $orders), qr/^53400/, 'writes fail once the logs of stuck followers are full');
-is(error($leader, 'SET raft_pg.wait_timeout = 0; DROP TABLE event'),
+is(error($leader, 'SET raft_pg.wait_timeout = 0; DROP TABLE event, copy'),
 	'', 'DROP TABLE finds room in full logs');
 set('wait_timeout', '80s', $leader);
 recovers('it frees the disks, also of a follower whose log lacks it');

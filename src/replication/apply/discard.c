@@ -16,7 +16,6 @@
 #include "access/relation.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_inherits.h"
-#include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/apply/kinds.h"
 #include "replication/order/apply_state.h"
@@ -68,21 +67,15 @@ static void
 note_old_tables(void *arg, RaftIndex index, const RaftEntry *entry)
 {
 	const Applier *applier = arg;
-	RaftSegment segment;
-	StringInfoData in;
-	bool		is_certain;
 
-	if (!raft_segment_find(entry->data, entry->size, RAFT_SEGMENT_OLD_TABLES, &segment))
-		return;
-	is_certain = entry->data[0] != RAFT_SEGMENT_REQUEST && entry->origin.node != applier->group->node_id &&
-		raft_decisions_find(applier->decisions, index) == 0;
-	in = (StringInfoData) {.data = unconstify(char *, segment.data),.len = (int) segment.size};
-	while (in.cursor < in.len)
+	foreach_oid(oid, raft_entry_old_tables(entry, false))
+		enter_old_table(oid)->has_given_file = true;
+	foreach_oid(oid, raft_entry_old_tables(entry, true))
 	{
-		OldTable   *table = enter_old_table(pq_getmsgint(&in, sizeof(Oid)));
+		OldTable   *table = enter_old_table(oid);
 
-		table->has_given_file |= !pq_getmsgbyte(&in);
-		if (is_certain && !table->has_given_file)
+		if (!table->has_given_file && entry->data[0] != RAFT_SEGMENT_REQUEST &&
+			entry->origin.node != applier->group->node_id && raft_decisions_find(applier->decisions, index) == 0)
 			table->emptied_at = index;
 	}
 }

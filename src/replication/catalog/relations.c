@@ -33,7 +33,6 @@
 #include "server/tables/task_rows.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
-#include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
@@ -306,11 +305,12 @@ take_file(RaftRelations *relations, Change *change, HeapTuple row)
 		raft_report_corrupted("a relation that cannot have the file that it names");
 	holder->frees_file = false;
 	row = copy_local_columns(row, old_row);
+	if (raft_storage_is_discarded(old) && holder != change) /* see raft_discard_dropped_tables() */
+		raft_catalog_report_difference("pg_class",
+									   psprintf("Table \"%s\" gets the file of table \"%s\", whose rows this node has discarded.",
+												NameStr(form->relname), NameStr(old->relname)));
 	if (raft_storage_is_discarded(old))
-	{
-		raft_assert(holder == change);	/* see note_old_tables() in apply/discard.c */
 		RAFT_FORM(pg_class, row)->relrewrite = RAFT_DISCARDED;
-	}
 	change->has_new_file = old->reltablespace != form->reltablespace;
 	if (change->has_new_file)
 		move_file(RAFT_FORM(pg_class, row), holder->oid);

@@ -19,6 +19,8 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/heap.h"
+#include "libpq/pqformat.h"
+#include "miscadmin.h"
 #include "replication/order/position.h"
 #include "replication/order/twophase_hooks.h"
 #include "replication/snapshot/deferred_unlink.h"
@@ -26,6 +28,8 @@
 #include "replication/snapshot/source.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/replicated_tables.h"
+#include "replication/writeset/segments.h"
+#include "server/log/log.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
@@ -81,6 +85,26 @@ with_table(Oid oid, void (*function) (Relation))
 	CommitTransactionCommand();
 }
 
+List *
+raft_entry_old_tables(const RaftEntry *entry, bool are_gone)
+{
+	List	   *tables = NIL;
+	RaftSegment segment;
+	StringInfoData in;
+
+	if (!raft_segment_find(entry->data, entry->size, RAFT_SEGMENT_OLD_TABLES, &segment))
+		return NIL;
+	in = (StringInfoData) {.data = unconstify(char *, segment.data),.len = (int) segment.size};
+	while (in.cursor < in.len)
+	{
+		Oid			table = pq_getmsgint(&in, sizeof(Oid));
+
+		if ((pq_getmsgbyte(&in) != 0) == are_gone)
+			tables = lappend_oid(tables, table);
+	}
+	return tables;
+}
+
 /* Logical decoding would even skip the earlier rows of a marked table, because of its relrewrite. */
 bool
 raft_may_discard(const char *apply_function)
@@ -104,8 +128,22 @@ raft_discard_tables(const List *tables)
 }
 
 /*
- * The source cannot tell whether a dropped table has given its file to another one.  This node would then
- * need a snapshot after all.  So we do this only if a majority has the source's state without us.
+ * Removes the tables that an entry makes give their files to others from a list of OIDs.  This is a
+ * callback of raft_log_visit(), whose argument points to that list.
+ */
+static void
+spare_given_files(void *arg, RaftIndex index, const RaftEntry *entry)
+{
+	List	  **tables = arg;
+
+	foreach_oid(table, raft_entry_old_tables(entry, false))
+		* tables = list_delete_oid(*tables, table);
+}
+
+/*
+ * The source cannot tell whether a dropped table has given its file to another one, as with pg_repack.
+ * Our own log can, if it has that entry.  So the majority that has committed the entry keeps the rows, and
+ * only a node that lacks it may need a snapshot after all (take_file() in catalog/relations.c).
  */
 void
 raft_discard_dropped_tables(RaftGroup *group, const RaftGroupMember *source)
@@ -114,7 +152,10 @@ raft_discard_dropped_tables(RaftGroup *group, const RaftGroupMember *source)
 	RaftApplierStatus applier;
 	RaftSourceState *state;
 	RaftApplied applied;
+	RaftLogReader *reader;
 	RaftIndex	least;
+	RaftIndex	seen;
+	RaftIndex	ready;
 	List	   *tables;
 
 	raft_group_get_applier(group, &applier);
@@ -128,11 +169,18 @@ raft_discard_dropped_tables(RaftGroup *group, const RaftGroupMember *source)
 	(void) raft_position_read(&applied, &least);
 	state = raft_source_take(group, source, Max(least, raft_group_visible(group)));
 	raft_source_release();
+	reader = raft_log_reader_create(group->log, group->log_file);
+	ready = raft_group_ready(group);
+	seen = applied.index;
+	while (seen < ready && (seen = raft_log_visit(reader, seen + 1, ready, RAFT_ENTRY_TRANSACTION,
+												  spare_given_files, &tables)) != 0)
+		CHECK_FOR_INTERRUPTS();
+	raft_log_reader_free(reader);
 	PopActiveSnapshot();
 	CommitTransactionCommand();
 	MemoryContextSwitchTo(context);
 	foreach_ptr(const RaftSnapshotItem, item, state->items)
 		tables = list_delete_oid(tables, item->oid);
-	if (raft_group_ready(group) < state->applied.index && raft_may_discard(applied.function))
+	if (ready < state->applied.index && raft_may_discard(applied.function))
 		raft_discard_tables(tables);
 }

@@ -14,6 +14,12 @@
 #include "server/group/status.h"
 
 /*
+ * Returns OIDs from a transaction's RAFT_SEGMENT_OLD_TABLES: those of the tables whose old rows are gone
+ * if "are_gone" is true, and otherwise those of the tables that have given their files to others.
+ */
+extern List *raft_entry_old_tables(const RaftEntry *entry, bool are_gone);
+
+/*
  * Returns false if this node must keep all rows, because a logical slot or the apply function
  * (NULL = none) may still read them.
  */

@@ -24,6 +24,7 @@
 #include "storage/ipc.h"
 #include "storage/standby.h"
 #include "util/pg_private.h"
+#include "util/table_storage.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
@@ -224,6 +225,9 @@ find_source(const RaftFeed *feed)
  * Creates the slot for a feed, if possible as a copy, which need not wait for transactions.  A lost
  * feed gets one too, or its consumer would miss it in pg_replication_slots, and start anew
  * unnoticed.
+ *
+ * Does nothing while the applier passes over the rows of a table (apply/discard.c), since a slot would
+ * make it stop at the next of them.
  */
 static void
 create_slot(const RaftFeed *feed)
@@ -235,6 +239,8 @@ create_slot(const RaftFeed *feed)
 	if (raft_my_group() == NULL)
 		return;					/* the node may just have dropped its slots for good */
 	publish_unserved(NULL);		/* a new slot can take as long as any transaction of the server */
+	if (raft_storage_any_discarded())
+		return;
 	if (source != NULL && !feed->is_lost)
 	{
 		int			level = raft_plugin_allow();

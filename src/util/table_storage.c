@@ -36,6 +36,7 @@
 #include "pgstat.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
+#include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "util/table_storage.h"
@@ -177,6 +178,16 @@ raft_storage_mark_discarded(Relation table, bool is_discarded)
 	CacheInvalidateRelcache(table);
 	(void) GetCurrentCommandId(true);
 	CommandCounterIncrement();
+}
+
+bool
+raft_storage_any_discarded(void)
+{
+	ScanKeyData key;
+
+	ScanKeyInit(&key, Anum_pg_class_relrewrite, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(RAFT_DISCARDED));
+	return raft_catalog_scan(RelationRelationId, InvalidOid, &key, 1, NULL) != NIL;
 }
 
 /* A standby gives the same SQLSTATE to a query whose table the primary has dropped. */

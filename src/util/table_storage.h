@@ -65,6 +65,9 @@ extern void raft_storage_renew(Relation table);
  */
 extern void raft_storage_mark_discarded(Relation table, bool is_discarded);
 
+/* Returns true if some table of this database has the mark RAFT_DISCARDED.  This reads all of pg_class. */
+extern bool raft_storage_any_discarded(void);
+
 /* Raises ERROR 40001 if the table has the mark RAFT_DISCARDED. */
 extern void raft_storage_check_complete(Relation table);
 

@@ -154,6 +154,21 @@ is($cluster->value($watched, 'SELECT count(*) FROM event'),
 run($watched, q{SELECT pg_drop_replication_slot('audit')});
 recovers('that node catches up once the slot is dropped');
 
+my $slots = 'SELECT count(*) FROM pg_replication_slots';
+
+$cluster->define('CREATE ROLE feed LOGIN REPLICATION; ' . grow('event'));
+set('replication_roles', 'feed', $cluster->names);
+overflow(grow('event'));
+is( error(
+		$leader, q{SELECT pg_create_logical_replication_slot('late', 'pgoutput')}, user => 'feed'),
+	'',
+	'the group creates a slot while its followers are stuck');
+run($leader, $_) foreach grow('event'), 'TRUNCATE event';
+recovers('a slot that the group creates meanwhile does not stop the followers');
+$cluster->becomes(\@followers, $slots, 1, 'they get that slot afterwards');
+error($leader, q{SELECT pg_drop_replication_slot('late')}, user => 'feed');
+$cluster->becomes(\@followers, $slots, 0, 'they drop it with the leader');
+
 # --- the followers' logs are full, too ---
 
 my $writer = $cluster->client($leader);

@@ -694,7 +694,7 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 		if (!decoder->has_events)
 			raft_storage_log_truncate(list_make1_oid(decoded->oid), 0);
 		raft_indexes_provide(table);
-		if (list_member_oid(targets->emptied_later, decoded->oid))
+		if (list_member_oid(targets->emptied_later, decoded->oid) && !raft_has_logical_slot())
 			raft_storage_mark_discarded(table, true);
 
 		/*

@@ -94,7 +94,7 @@ $cluster->define(
 		PERFORM pg_sleep(0.003) FROM pg_stat_get_activity(pg_backend_pid()) WHERE backend_type ~ '^raft_pg';
 		RETURN id; END$$;
 	CREATE TABLE item AS SELECT generate_series(1, 300) id; CREATE INDEX ON item (slow(id));
-	CREATE TABLE other AS TABLE item});
+	CREATE TABLE other AS SELECT generate_series(1, 10000) id});
 $cluster->settle;
 $leader = $cluster->leader;
 

@@ -305,19 +305,19 @@ raft_index_table_is_large(Relation table)
 	return raft_exceeds(RelationGetNumberOfBlocks(table), RAFT_QUICK_PAGES);
 }
 
-/* The applier's time for indexes can run out on a table of any size. */
+/* The applier's time for indexes runs out much earlier with GIN or HNSW, and with a function at any size. */
 bool
 raft_index_may_be_slow(Oid oid)
 {
 	Relation	table;
-	bool		is_slow;
+	BlockNumber pages;
 
 	if (get_rel_relkind(oid) != RELKIND_INDEX || get_rel_persistence(oid) != RELPERSISTENCE_PERMANENT)
 		return false;
 	table = RelationIdGetRelation(IndexGetRelation(oid, false));
-	is_slow = !IsToastRelation(table) && RelationGetNumberOfBlocks(table) > 0;
+	pages = IsToastRelation(table) ? 0 : RelationGetNumberOfBlocks(table);
 	RelationClose(table);
-	return is_slow;
+	return raft_exceeds(pages, RAFT_QUICK_PAGES / 128) || (pages > 0 && raft_index_calls_functions(oid, NULL));
 }
 
 void

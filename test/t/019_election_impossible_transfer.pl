@@ -25,7 +25,8 @@ $cluster->define(
 		PERFORM pg_sleep(0.003) FROM pg_stat_get_activity(pg_backend_pid()) WHERE backend_type ~ '^raft_pg';
 		RETURN id; END$$;
 	CREATE TABLE item AS SELECT generate_series(1, 300) id});
-is($cluster->error($preferred, 'SELECT raft_leave()', dbname => 'third'), '', 'a server leaves one group');
+is($cluster->error($preferred, 'SELECT raft_leave()', dbname => 'third'),
+	'', 'a server leaves one group');
 $cluster->configure([$preferred], priority => 200);
 
 # These builds alone outlast the probation of the preferred server.

@@ -139,7 +139,8 @@ $addresses[1] = at(b => '127.0.0.2');
 move(c => '127.0.0.3');
 $cluster->node('c')->start;
 $cluster->in_database(postgres =>
-	  sub { $cluster->becomes(['c'], 'SELECT state FROM raft_state()', 'failed', 'a clone fails') });
+	  sub { $cluster->becomes(['c'], 'SELECT state FROM raft_state()', 'failed', 'a clone fails') }
+);
 move(b => '127.0.0.2');
 list([qw(a b)], @addresses[ 0, 1 ], at(c => '127.0.0.3'));
 addresses_become(
@@ -195,13 +196,16 @@ $cluster->empty('b');
 $cluster->configure(['b'], node => '');
 list([qw(a b)], at(a => '127.0.0.1'), at(b => 'localhost'), $addresses[2]);
 run('a', 'GRANT EXECUTE ON FUNCTION raft.admit TO raft', 'postgres');
-$cluster->node('b')->append_conf('postgresql.conf',
+$cluster->node('b')
+  ->append_conf('postgresql.conf',
 	"ssl = on\nssl_cert_file = '$tls/server.crt'\nssl_key_file = '$tls/server.key'");
 $cluster->node('b')->restart;
 run('b', $_, 'postgres')
   foreach 'CREATE EXTENSION raft_pg',
   q{CREATE ROLE raft LOGIN REPLICATION BYPASSRLS PASSWORD 'it''s secret' IN ROLE pg_read_all_data},
-  "SELECT raft_join('b', 'postgresql://raft\@" . at(a => '127.0.0.1') . "/postgres', kind => 'witness')";
+  "SELECT raft_join('b', 'postgresql://raft\@"
+  . at(a => '127.0.0.1')
+  . "/postgres', kind => 'witness')";
 is( run('a', q{SELECT host FROM raft_cluster WHERE node = 'b'}, 'postgres'),
 	at(b => 'localhost'),
 	'a server that joins by a call gets its listed address');

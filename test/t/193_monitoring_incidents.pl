@@ -120,7 +120,8 @@ $cluster->slots_become([ $cluster->names ], '', 'the slot is dropped on all serv
 
 $cluster->halt($behind);
 $cluster->node($ahead)->safe_psql('postgres',
-	q{SELECT pg_create_physical_replication_slot('standby', true);} . 'SELECT pg_switch_wal(); CHECKPOINT;' x 4);
+		q{SELECT pg_create_physical_replication_slot('standby', true);}
+	  . 'SELECT pg_switch_wal(); CHECKPOINT;' x 4);
 $cluster->on_leader('INSERT INTO item VALUES (301)', $leader, $ahead);
 $cluster->halt($leader, $ahead);
 

@@ -317,7 +317,7 @@ raft_index_may_be_slow(Oid oid)
 	table = RelationIdGetRelation(IndexGetRelation(oid, false));
 	pages = IsToastRelation(table) ? 0 : RelationGetNumberOfBlocks(table);
 	RelationClose(table);
-	return raft_exceeds(pages, RAFT_QUICK_PAGES / 128) || (pages > 0 && raft_index_calls_functions(oid, NULL));
+	return pages > RAFT_QUICK_PAGES / 128 || (pages > 0 && raft_index_calls_functions(oid, NULL));
 }
 
 void

@@ -137,7 +137,9 @@ spare_given_files(void *arg, RaftIndex index, const RaftEntry *entry)
 	List	  **tables = arg;
 
 	foreach_oid(table, raft_entry_old_tables(entry, false))
-		* tables = list_delete_oid(*tables, table);
+	{
+		*tables = list_delete_oid(*tables, table);
+	}
 }
 
 /*

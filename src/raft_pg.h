@@ -10,6 +10,7 @@
 
 #include "postgres.h"
 #include "fmgr.h"
+#include "lib/stringinfo.h"
 #include "utils/hsearch.h"
 #include "utils/memutils.h"
 
@@ -101,6 +102,9 @@ extern void raft_forget_at_xact_end(void (*forget) (void));
  * copied as an empty string.
  */
 extern void raft_copy_text(char *to, Size size, const char *from);
+
+/* Appends keyword=value to a connection string, quoted for libpq if necessary. */
+extern void raft_append_conninfo_option(StringInfo text, const char *keyword, const char *value);
 
 /* Loops over a list of HeapTuple. */
 #define foreach_tuple(tuple, list)	foreach_ptr(HeapTupleData, tuple, list)

@@ -25,6 +25,7 @@
 #include "miscadmin.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/order/position.h"
+#include "server/group/database_label.h"
 #include "server/group/startstop.h"
 #include "server/log/log.h"
 #include "server/net/peer.h"
@@ -422,6 +423,14 @@ has_log(void)
 		raft_log_exists();
 }
 
+/* Like has_log(), but returns false for the log that a new database has from its template. */
+static bool
+has_own_log(void)
+{
+	return has_log() && (raft_database_has_label(MyDatabaseId) ||
+						 raft_database_label(MyDatabaseId).state != RAFT_DATABASE_CREATING);
+}
+
 /*
  * A database that was about to be dropped is recovered too: the reconciler cancels that drop.  One
  * that is alone without a log is about to begin its group.
@@ -431,7 +440,7 @@ raft_recover_database(RaftCall *call)
 {
 	Survivor	self;
 
-	if (has_log() && !raft_database_is_empty(MyDatabaseId))
+	if (has_own_log() && !raft_database_is_empty(MyDatabaseId))
 	{
 		examine(&self, true);
 		if (call->acts)
@@ -518,7 +527,7 @@ raft_confirm_database(RaftCall *call)
 {
 	RaftLogSummary log;
 
-	if (!has_log() || raft_database_awaits_drop(MyDatabaseId))
+	if (!has_own_log() || raft_database_awaits_drop(MyDatabaseId))
 		return;
 	raft_node_row_lock();
 	raft_log_summarize(&log);

@@ -147,10 +147,15 @@ CREATE FUNCTION raft.database_id(name name) RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_database_id' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.database_id(name) IS 'id in the label of a database, or 0; called by members';
 
+CREATE FUNCTION raft.keeps_database(id bigint) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'raft_sql_keeps_database' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.keeps_database(bigint)
+    IS 'true if this server has a database of raft.databases and is not dropping it; called by members';
+
 CREATE FUNCTION raft.awaits_drop(name name) RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_awaits_drop' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.awaits_drop(name)
-    IS 'true if this server has stopped the node of a database to drop it; called by members';
+    IS 'true if this server has stopped the node of a database to drop it';
 
 CREATE FUNCTION raft.role_problem() RETURNS text
     AS 'MODULE_PATHNAME', 'raft_sql_role_problem' LANGUAGE c;

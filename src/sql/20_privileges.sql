@@ -49,7 +49,7 @@ GRANT EXECUTE ON FUNCTION raft.origin_create, raft.origin_advance, raft.origin_d
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.standing, raft.database_id, raft.admit_known, raft.witness_settings,
-                          raft.awaits_drop
+                          raft.keeps_database, raft.awaits_drop
     TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.findings(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),

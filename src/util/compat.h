@@ -89,6 +89,13 @@ typedef RelFileNode RaftRelFile;
 #define raft_guc_variables(n)	(*(n) = GetNumConfigOptions(), get_guc_variables())
 #endif
 
+/* Returns the LocalPgBackendStatus with a number from 1 to pgstat_fetch_stat_numbackends(). */
+#if PG_VERSION_NUM >= 160000
+#define raft_backend_status(number)	pgstat_get_local_beentry_by_index(number)
+#else
+#define raft_backend_status(number)	pgstat_fetch_stat_local_beentry(number)
+#endif
+
 /* The value of rd_backend for a relation that is not temporary. */
 #if PG_VERSION_NUM >= 170000
 #define RAFT_NO_BACKEND		INVALID_PROC_NUMBER

@@ -222,6 +222,29 @@ raft_copy_text(char *to, Size size, const char *from)
 	strlcpy(to, from, pg_mbcliplen(from, strlen(from), size - 1) + 1);
 }
 
+void
+raft_append_conninfo_option(StringInfo text, const char *keyword, const char *value)
+{
+	if (text->len > 0)
+		appendStringInfoChar(text, ' ');
+	appendStringInfo(text, "%s=", keyword);
+
+	/* Omit the quotes if the value needs none, since the string is shown to users. */
+	if (value[0] != '\0' && value[strcspn(value, " \t\n\r\v\f'\\=")] == '\0')
+	{
+		appendStringInfoString(text, value);
+		return;
+	}
+	appendStringInfoChar(text, '\'');
+	for (const char *c = value; *c != '\0'; c++)
+	{
+		if (*c == '\'' || *c == '\\')
+			appendStringInfoChar(text, '\\');
+		appendStringInfoChar(text, *c);
+	}
+	appendStringInfoChar(text, '\'');
+}
+
 List *
 raft_blocking_pids(int pid)
 {

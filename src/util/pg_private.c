@@ -256,6 +256,26 @@ raft_database_of_process(int pid)
 }
 
 /*
+ * Changes PGPROC.databaseId of other processes.
+ *
+ * Relies on a process itself going by MyDatabaseId.  Only other processes read this field, in order to count
+ * sessions, to compute xmin horizons, and in FastPathTransferRelationLocks().
+ */
+void
+raft_set_database_of_processes(const int *pids, int n, Oid from, Oid to)
+{
+	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
+	for (int i = 0; i < n; i++)
+	{
+		PGPROC	   *process = BackendPidGetProcWithLock(pids[i]);
+
+		if (process != NULL && process->databaseId == from)
+			process->databaseId = to;
+	}
+	LWLockRelease(ProcArrayLock);
+}
+
+/*
  * Evicts the session user's memberships from PostgreSQL's cache.
  *
  * Relies on roles_is_member_of(), which caches its result for one role only, so that a question

@@ -79,6 +79,12 @@ extern void raft_hide_database_at_commit(void);
 extern Oid	raft_database_of_process(int pid);
 
 /*
+ * Makes those of n processes that seem to be in database "from" seem to be in "to", which hides them from
+ * CountOtherDBBackends() if that is InvalidOid.  No other process may work in their database meanwhile.
+ */
+extern void raft_set_database_of_processes(const int *pids, int n, Oid from, Oid to);
+
+/*
  * Makes SHOW, pg_settings and reloads use *configured for this setting of context PGC_POSTMASTER, so
  * that the caller can change the variable by which PostgreSQL sizes its shared memory.
  */

@@ -115,13 +115,8 @@ mark_outcome_unknown(void *arg)
 static ErrorContextCallback unknown_outcome = {.callback = mark_outcome_unknown};
 static bool saved_exit_on_error;
 
-/*
- * Makes all errors from now on FATAL, with SQLSTATE 08007, which says that the transaction's
- * outcome is unknown, until end_unknown_outcome() is called.  On a single server, only a lost
- * connection means that.  After an ERROR, drivers and transaction managers assume a rollback.
- */
-static void
-begin_unknown_outcome(void)
+void
+raft_commit_begin_unknown_outcome(void)
 {
 	unknown_outcome.previous = error_context_stack;
 	error_context_stack = &unknown_outcome;
@@ -129,13 +124,8 @@ begin_unknown_outcome(void)
 	ExitOnAnyError = true;
 }
 
-/*
- * Stops changing the SQLSTATE of errors to 08007 (outcome unknown). Called once it is certain
- * whether the transaction takes effect. Does nothing unless begin_unknown_outcome() has installed
- * the topmost error context callback.
- */
-static void
-end_unknown_outcome(void)
+void
+raft_commit_end_unknown_outcome(void)
 {
 	if (error_context_stack != &unknown_outcome)
 		return;
@@ -150,7 +140,7 @@ static void
 refuse(const char *detail)
 {
 	raft_assert(pending_group == NULL || entry_state != ENTRY_QUEUED);
-	end_unknown_outcome();
+	raft_commit_end_unknown_outcome();
 	raft_refuse_transaction(detail);
 }
 
@@ -270,7 +260,7 @@ report_void(RaftGroup *group)
 {
 	RaftProposalResult result = leave_slot(group);
 
-	end_unknown_outcome();
+	raft_commit_end_unknown_outcome();
 	if (result.outcome == RAFT_OUTCOME_LOG_FULL || result.outcome == RAFT_OUTCOME_NOT_LEADER)
 		raft_proposal_check(group, &result);
 	refuse("Another node is the leader now.");
@@ -288,7 +278,7 @@ end_wait(RaftGroup *group, const char *reason)
 {
 	if (leave_slot(group).outcome == RAFT_OUTCOME_NO_LEADER)
 	{
-		end_unknown_outcome();
+		raft_commit_end_unknown_outcome();
 		CHECK_FOR_INTERRUPTS();
 		raft_check_quorum_room(group);
 		refuse(reason);
@@ -435,7 +425,7 @@ propose(RaftGroup *group, const StringInfoData *entry, uint32 padding)
 		 */
 		before_shmem_exit(leave_at_exit, (Datum) 0);
 	registered = true;
-	begin_unknown_outcome();
+	raft_commit_begin_unknown_outcome();
 	raft_order_announce(group);
 }
 
@@ -497,7 +487,7 @@ store_bookkeeping(const RaftApplied *applied)
 		 * effect, rather than an unknown outcome: every applier will find the same id, and ignore
 		 * the entry.
 		 */
-		end_unknown_outcome();
+		raft_commit_end_unknown_outcome();
 		raft_xact_request_refuse(&request);
 	}
 	if (raft_changes_definitions())
@@ -522,6 +512,13 @@ commits_without_log(void)
 	return raft_writes_are_forced_local();
 }
 
+bool
+raft_commit_needs_entry(void)
+{
+	return raft_commit_has_changes() || raft_sequence_use_exists() || raft_repeated_exists() ||
+		raft_xact_request_exists() || raft_xids_need_entry();
+}
+
 /*
  * Handles XACT_EVENT_PRE_COMMIT. Proposes nothing if this process is the applier, or if the
  * transaction needs no log entry. Otherwise encodes the entry, makes the checks that can fail,
@@ -539,9 +536,7 @@ before_commit(void)
 	uint64		size;
 	List	   *altered_tables;
 
-	if (raft_is_applier() || (!raft_commit_has_changes() && !raft_sequence_use_exists() &&
-							  !raft_repeated_exists() &&
-							  !raft_xact_request_exists() && !raft_xids_need_entry()))
+	if (raft_is_applier() || !raft_commit_needs_entry())
 		return;
 	if (commits_without_log())
 		return;
@@ -635,7 +630,7 @@ raft_commit_xact_event(XactEvent event)
 				raft_chunks_discard();
 				break;
 			}
-			end_unknown_outcome();
+			raft_commit_end_unknown_outcome();
 			raft_injection_point("visible");
 			raft_order_finish(pending_group);
 			raft_injection_point("order_finished");

@@ -49,6 +49,22 @@ extern void raft_commit_before_statement(const Node *statement);
 extern RaftIndex raft_commit_propose(RaftGroup *group, const RaftCommitter *committer,
 									 const StringInfoData *entry, uint32 padding, bool has_ddl);
 
+/* Returns true if the current transaction may have to commit through the log. */
+extern bool raft_commit_needs_entry(void);
+
+/*
+ * Makes all errors from now on FATAL, with SQLSTATE 08007, which says that the transaction's
+ * outcome is unknown.  On a single server, only a lost connection means that.  After an ERROR, drivers
+ * and transaction managers assume a rollback.
+ */
+extern void raft_commit_begin_unknown_outcome(void);
+
+/*
+ * Undoes that, once it is certain whether the transaction takes effect.  Does nothing unless the first
+ * function has installed the topmost error context callback.
+ */
+extern void raft_commit_end_unknown_outcome(void);
+
 /* --- encode.c --- */
 
 /*

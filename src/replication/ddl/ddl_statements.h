@@ -11,6 +11,7 @@
 
 #include "raft_pg.h"
 
+#include "nodes/parsenodes.h"
 #include "util/utility_handler.h"
 
 /* Which definitions a utility statement is going to change, as far as its parse tree tells. */
@@ -53,5 +54,8 @@ extern void raft_ddl_utility(const RaftUtility *call);
  * they call.  The catalogs may then be in an intermediate state.
  */
 extern bool raft_ddl_is_running(void);
+
+/* Returns the name of the template of CREATE DATABASE, which may be the default one. */
+extern const char *raft_template_name(const CreatedbStmt *statement);
 
 #endif							/* RAFT_DDL_STATEMENTS_H */

@@ -31,6 +31,12 @@ extern bool raft_roles_has_password(Node *statement);
 extern void raft_roles_utility(const RaftUtility *call);
 
 /*
+ * Does the same for a query that has updated pg_database with this command id, and has finished.  Makes
+ * its changes visible to our own later commands.
+ */
+extern void raft_roles_after_update(CommandId command);
+
+/*
  * Returns true if, judging by its parse tree, the statement can change roles or properties of a
  * replicated database, so that only the leader of the current database can execute it.  Always
  * returns false in raft_pg's workers, with local writes, and during pg_upgrade.

@@ -84,6 +84,12 @@ extern void raft_prepared_report(const RaftPrepared *prepared, int elevel);
 extern void raft_prepared_before_drop(const DropdbStmt *statement);
 
 /*
+ * Settles the transactions of a database that is about to be renamed, since they are known by its name.
+ * Raises ERROR 40001 if one stays in doubt.
+ */
+extern void raft_prepared_before_rename(const char *name);
+
+/*
  * Discards the abandoned transactions of the dropped database with this id in raft.databases.  Returns
  * false if a participant does not answer.
  */

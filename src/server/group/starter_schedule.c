@@ -27,16 +27,13 @@
 #define RETRY_MS	500
 
 /*
- * Launches the starter for the database with this name, and returns its handle, or NULL if no
- * background worker slot is free.  If the database does not exist, the starter connects to
- * template1 to create it, because createdb() reads catalogs that a process without a database
- * cannot open.
+ * If the database does not exist, the starter connects to template1 to create it, because createdb()
+ * reads catalogs that a process without a database cannot open.
  */
 BackgroundWorkerHandle *
-raft_starter_launch(const char *name)
+raft_starter_launch(const char *name, Oid database)
 {
 	static RaftLogThrottle no_slot;
-	Oid			database = raft_find_database(name);
 	BackgroundWorkerHandle *handle;
 
 	handle = raft_worker_launch("raft_pg starter", "raft_starter_main", name,
@@ -95,7 +92,7 @@ raft_starter_manage(void)
 	(void) SplitGUCList(pstrdup(raft_replicates_server() ? RAFT_MAIN_DATABASE : raft_databases), ',', &names);
 	raft_shared->starter_is_done = false;
 	if (next < list_length(names))
-		handle = raft_starter_launch(list_nth(names, next));
+		handle = raft_starter_launch(list_nth(names, next), raft_find_database(list_nth(names, next)));
 	else
 		next = -1;
 	CommitTransactionCommand();

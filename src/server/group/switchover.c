@@ -56,7 +56,7 @@ raft_group_belongs_on(RaftGroup *group, const RaftGroupStatus *status, uint64 se
 {
 	return group->state == RAFT_GROUP_RUNNING &&
 		(raft_peer_on(status, server) != NULL ||
-		 (raft_node_name[0] != '\0' && raft_database_is_listed(group->database_name)));
+		 (raft_node_name[0] != '\0' && (group->can_be_renamed || raft_database_is_listed(group->database_name))));
 }
 
 /*

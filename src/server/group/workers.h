@@ -40,8 +40,11 @@ extern BackgroundWorkerHandle *raft_worker_launch(const char *type, const char *
 												  const char *database_name, Oid database,
 												  bool connects, const void *extra, Size extra_size);
 
-/* Launches a starter for the database with this name.  Returns NULL if no worker slot is free. */
-extern BackgroundWorkerHandle *raft_starter_launch(const char *name);
+/*
+ * Launches a starter for a database, or with InvalidOid one that creates a database of this name.  Returns
+ * NULL if no worker slot is free.
+ */
+extern BackgroundWorkerHandle *raft_starter_launch(const char *name, Oid database);
 
 /* Sets the launcher's latch. */
 extern void raft_launcher_wake(void);

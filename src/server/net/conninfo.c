@@ -201,30 +201,6 @@ compare_keywords(const void *a, const void *b)
 				  (*(PQconninfoOption *const *) b)->keyword);
 }
 
-/* Appends keyword='value', quoted for libpq. */
-static void
-append_option(StringInfo text, const char *keyword, const char *value)
-{
-	if (text->len > 0)
-		appendStringInfoChar(text, ' ');
-	appendStringInfo(text, "%s=", keyword);
-
-	/* Omit the quotes if the value needs none, since the string is shown to users. */
-	if (value[0] != '\0' && value[strcspn(value, " \t\n\r\v\f'\\=")] == '\0')
-	{
-		appendStringInfoString(text, value);
-		return;
-	}
-	appendStringInfoChar(text, '\'');
-	for (const char *c = value; *c != '\0'; c++)
-	{
-		if (*c == '\'' || *c == '\\')
-			appendStringInfoChar(text, '\\');
-		appendStringInfoChar(text, *c);
-	}
-	appendStringInfoChar(text, '\'');
-}
-
 /*
  * Returns a palloc'd connection string with some of the options of "conninfo": those that say
  * where the member is (host, port and so on) if "location" is true, and all others if "access" is
@@ -256,7 +232,7 @@ write_options(const char *conninfo, bool location, bool access)
 			is_one_of(sorted[i]->keyword, location_keywords, lengthof(location_keywords));
 
 		if (sorted[i]->val != NULL && (is_location ? location : access))
-			append_option(&text, sorted[i]->keyword, sorted[i]->val);
+			raft_append_conninfo_option(&text, sorted[i]->keyword, sorted[i]->val);
 	}
 	PQconninfoFree(options);
 	return text.data;
@@ -282,7 +258,7 @@ raft_conninfo_for_database(const char *conninfo, const char *name)
 
 	appendStringInfoString(text, conninfo);
 	if (conninfo[0] != '\0' && name != NULL)
-		append_option(text, "dbname", name);	/* libpq uses the last one */
+		raft_append_conninfo_option(text, "dbname", name);	/* libpq uses the last one */
 	return raft_conninfo_normalize(text->data, false);
 }
 
@@ -329,7 +305,7 @@ raft_conninfo_as_listed(const char *name, const char *conninfo)
 		(options = PQconninfoParse(conninfo, NULL)) == NULL)
 		return conninfo;
 	database = option_value(options, "dbname");
-	if (database != NULL && raft_database_is_listed(database))
+	if (database != NULL && (raft_replicates_server() || raft_database_is_listed(database)))
 	{
 		moved = raft_conninfo_combine(psprintf("port=5432 %s", raft_conninfo_normalize(uri, true)),
 									  conninfo);
@@ -348,9 +324,9 @@ raft_conninfo_own_location(void)
 	bool		has_socket = SplitDirectoriesString(directories, ',', &list) && list != NIL;
 
 	initStringInfo(&text);
-	append_option(&text, "host", has_socket ? linitial(list) : "localhost");
-	append_option(&text, "port", psprintf("%d", PostPortNumber));
-	append_option(&text, "dbname", get_database_name(MyDatabaseId));
+	raft_append_conninfo_option(&text, "host", has_socket ? linitial(list) : "localhost");
+	raft_append_conninfo_option(&text, "port", psprintf("%d", PostPortNumber));
+	raft_append_conninfo_option(&text, "dbname", get_database_name(MyDatabaseId));
 	return text.data;
 }
 

@@ -1,0 +1,89 @@
+/*-------------------------------------------------------------------------
+ *
+ * database_options.c
+ *	  IS_TEMPLATE and ALLOW_CONNECTIONS, by ALTER DATABASE or by UPDATE pg_database.
+ *
+ * ALTER DATABASE got these options only in PostgreSQL 9.5, so many tools still update the catalog.  Either
+ * way, datistemplate is replicated like the database's owner (replication/ddl/role_statements.c), and
+ * datallowconn concerns one server.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/sysattr.h"
+#include "catalog/pg_database.h"
+#include "commands/dbcommands.h"
+#include "commands/defrem.h"
+#include "provisioning/provisioning.h"
+#include "replication/ddl/role_statements.h"
+#include "util/privileges.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+
+bool
+raft_has_option(List *options, const char *name, bool value)
+{
+	foreach_node(DefElem, option, options)
+	{
+		if (strcmp(option->defname, name) == 0 && option->arg && defGetBoolean(option) == value)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Warns if a database that is to allow no connections is replicated, since CheckMyDatabase() makes no
+ * exception for members.  We cannot refuse that: tools such as Terraform do it before each DROP DATABASE.
+ */
+static void
+warn_of_closing(Oid database)
+{
+	if (raft_replicates_server() && raft_database_label(database).id != 0)
+		ereport(WARNING,
+				(errmsg("ALLOW_CONNECTIONS concerns only this server, and also keeps the other members out"),
+				 errhint("Unless you are about to drop or rename the database, use CONNECTION LIMIT 0 instead.")));
+}
+
+void
+raft_check_database_options(const AlterDatabaseStmt *statement)
+{
+	if (raft_has_option(statement->options, "allow_connections", false))
+		warn_of_closing(get_database_oid(statement->dbname, true));
+}
+
+bool
+raft_sets_database_options(const RaftPermissions *wanted)
+{
+	Bitmapset  *others;
+
+	if (wanted->relid != DatabaseRelationId || (wanted->requiredPerms & (ACL_INSERT | ACL_DELETE)) != 0 ||
+		!raft_is_replicating_session() || raft_is_restricted_read_only())
+		return false;
+	others = bms_copy(wanted->updatedCols);
+	others = bms_del_member(others, Anum_pg_database_datistemplate - FirstLowInvalidHeapAttributeNumber);
+	others = bms_del_member(others, Anum_pg_database_datallowconn - FirstLowInvalidHeapAttributeNumber);
+	return bms_is_empty(others);
+}
+
+void
+raft_databases_after_query(EState *estate)
+{
+	bool		has_written = false;
+
+	foreach_ptr(const ResultRelInfo, result, estate->es_opened_result_relations)
+		has_written |= RelationGetRelid(result->ri_RelationDesc) == DatabaseRelationId;
+	if (!has_written || !raft_is_replicating_session())
+		return;
+	raft_roles_after_update(estate->es_output_cid);
+
+	/* The query's own snapshot still sees the rows as they were. */
+	foreach_tuple(old, raft_catalog_all(DatabaseRelationId, estate->es_snapshot))
+	{
+		Oid			database = RAFT_FORM(pg_database, old)->oid;
+		HeapTuple	new = SearchSysCacheCopy1(DATABASEOID, ObjectIdGetDatum(database));
+
+		if (new != NULL && RAFT_FORM(pg_database, old)->datallowconn && !RAFT_FORM(pg_database, new)->datallowconn)
+			warn_of_closing(database);
+	}
+}

@@ -1,4 +1,4 @@
-# Default settings are enough for nine groups, and clients still get all their connections and
+# raft_pg.max_groups alone makes room for that many groups, and clients still get all their connections and
 # workers.  Reloads, crashes and physical standbys cope with what raft_pg adds to these limits.
 #
 # The long form has five servers instead of two.
@@ -20,6 +20,7 @@ my $cluster = RaftCluster->new(
 		'fsync'                    => 'off',
 		'log_min_messages'         => 'warning',
 		'max_connections'          => 15,
+		'raft_pg.max_groups'       => 9,
 		'raft_pg.election_timeout' => '4s' });
 my $node      = $cluster->node('a');
 my @databases = ('postgres', map { "db$_" } 1 .. 8);

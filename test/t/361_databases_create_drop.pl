@@ -76,8 +76,8 @@ like($cluster->outcome($leader, 'CREATE DATABASE shop', user => 'guest'),
 	qr/^42501/, 'CREATE DATABASE needs CREATEDB');
 like($cluster->outcome($follower, 'CREATE DATABASE shop'),
 	qr/^25006/, 'a follower creates no database, even for a superuser');
-like(app($leader, 'CREATE DATABASE shop IS_TEMPLATE true'),
-	qr/^0A000/, 'a template cannot be replicated');
+like(app($leader, 'CREATE DATABASE shop ALLOW_CONNECTIONS false'),
+	qr/^0A000/, 'a database that keeps the members out cannot be replicated');
 
 $cluster->outcome($leader, 'CREATE TABLE inherited AS SELECT 7 AS id', dbname => 'template1');
 is(app($follower, 'CREATE DATABASE shop OWNER boss CONNECTION LIMIT 20'),
@@ -91,13 +91,11 @@ is_deeply(
 	[ ('boss 20 7') x 3 ],
 	"all servers have its owner, its limit, and the objects of the leader's template1");
 like(app($leader, 'CREATE DATABASE shop'), qr/^42P04/, 'a name cannot be used twice');
-like(app($leader, 'ALTER DATABASE shop RENAME TO store'),
-	qr/^0A000/, 'a replicated database cannot be renamed');
 is($cluster->value($leader, q{SELECT count(*) FROM raft_check() WHERE problem ~ 'database'}),
 	0, 'raft_check() has no complaint about a replicated database');
 
 like($cluster->outcome($follower, 'ALTER DATABASE shop IS_TEMPLATE true'),
-	qr/^0A000/, 'no copy of a replicated database can become a template');
+	qr/^25006/, 'a follower cannot make its copy a template');
 
 $cluster->locally($third,
 	q{UPDATE pg_database SET datcollate = 'POSIX' WHERE datname = 'template1'});

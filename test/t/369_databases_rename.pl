@@ -1,0 +1,192 @@
+# ALTER DATABASE ... RENAME works as on one server, and no client writes into the database that used to
+# have its name: not on a server that was away, nor on a successor that is slow to follow.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftDatabases;
+use RaftInjection;
+use Test::More;
+
+my $cluster = RaftDatabases->new(
+	database => 'postgres',
+	settings => {
+		max_prepared_transactions => 2,
+		wal_level                 => 'logical',
+		'raft_pg.relay_roles'     => 'roamer' });
+my $leader = $cluster->start;
+my ($follower, $third) = $cluster->others($leader);
+my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my $swap = 'ALTER DATABASE shop RENAME TO x; ALTER DATABASE spare RENAME TO shop;
+	ALTER DATABASE x RENAME TO spare';
+
+sub owner
+{
+	my ($name, $sql, @options) = @_;
+	return $cluster->outcome($name, $sql, user => 'owner', ordinary => 1, @options);
+}
+
+# Returns the first name of the database that has this one on each server, once they have settled.
+sub origins
+{
+	my ($database) = @_;
+
+	$cluster->settle;
+	$leader = $cluster->leader;
+	($follower, $third) = $cluster->others($leader);
+	return join ' ',
+	  map { $cluster->value($_, 'SELECT min(origin) FROM item', dbname => $database) // 'none' }
+	  $cluster->names;
+}
+
+$cluster->define(
+	'CREATE ROLE owner LOGIN CREATEDB; CREATE ROLE stranger LOGIN CREATEDB;
+	CREATE ROLE roamer LOGIN IN ROLE owner');
+foreach my $database (qw(shop spare office))
+{
+	owner($leader, "CREATE DATABASE $database");
+	owner(
+		$leader,
+		"CREATE TABLE item AS SELECT '$database' AS origin, generate_series(1, 300) AS id",
+		dbname => $database);
+}
+origins('shop');
+
+# --- errors ---
+
+like(owner($leader, 'ALTER DATABASE shop RENAME TO spare'), qr/^42P04/, 'the new name must be free');
+like(owner($leader, 'ALTER DATABASE gone RENAME TO x'),     qr/^3D000/, 'the old one must exist');
+like(owner($leader, 'ALTER DATABASE shop RENAME TO x', user => 'stranger'),
+	qr/^42501/, 'only the owner renames a database');
+like(owner($follower, 'ALTER DATABASE shop RENAME TO x'), qr/^25006/, 'a follower renames none');
+like(owner($leader, 'ALTER DATABASE shop RENAME TO x', dbname => 'shop'),
+	qr/^0A000/, 'the current database cannot be renamed');
+like(owner($leader, "BEGIN; ALTER DATABASE shop RENAME TO x; PREPARE TRANSACTION 'p'"),
+	qr/^0A000/, 'a rename cannot be prepared');
+like(owner($leader, 'ALTER DATABASE shop RENAME TO x; DELETE FROM item', dbname => 'office'),
+	qr/^0A000/, 'outside the main database, a rename cannot commit with rows');
+
+# These wait side by side.
+my $user = $cluster->client($follower, user => 'roamer', dbname => 'shop');
+owner($leader, "BEGIN; INSERT INTO item VALUES ('spare'); PREPARE TRANSACTION 'p'",
+	dbname => 'spare');
+my $copier = $cluster->client($leader, user => 'owner');
+$copier->send_query('CREATE DATABASE x TEMPLATE spare');
+like(owner($leader, 'ALTER DATABASE shop RENAME TO x'),
+	qr/^55006/, 'a database with a relayed session is in use');
+like(RaftDatabases::describe($copier->answer),
+	qr/^55006/, 'so is one with a prepared transaction');
+owner($leader, "ROLLBACK PREPARED 'p'", dbname => 'spare');
+$user->close;
+
+# --- the ordinary case ---
+
+is(owner($leader, "BEGIN; $swap; ROLLBACK"), 'ok', 'a swap can be rolled back');
+is(owner($leader, "BEGIN; SAVEPOINT s; $swap; ROLLBACK TO s; COMMIT", dbname => 'office'),
+	'ok', 'also to a savepoint');
+is(origins('shop'), 'shop shop shop', 'then nothing has changed');
+
+$cluster->value($leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
+	dbname => 'shop');
+my $reader = $cluster->client($follower, user => 'owner', dbname => 'shop', ordinary => 1);
+is(owner($third, $swap, user => 'roamer'), 'ok', 'two databases change names, through a relay');
+is( $cluster->value(
+		$third, q{INSERT INTO item VALUES ('spare') RETURNING (SELECT min(origin) FROM item)},
+		user   => 'roamer',
+		dbname => 'shop'),
+	'spare',
+	'a relayed client gets the new one at once');
+is(origins('shop'), 'spare spare spare', 'all servers follow');
+is($reader->value('SELECT min(origin) FROM item'), 'shop', 'a reader keeps its session, as on a standby');
+$cluster->becomes(
+	[ $cluster->names ],
+	q{SELECT database FROM pg_replication_slots WHERE slot_name = 'feed'},
+	'spare', 'a slot stays with its database');
+$cluster->make_leader($follower);
+origins('shop');
+like(
+	RaftDatabases::describe($reader->query(q{INSERT INTO item VALUES ('lost')})),
+	qr/^57P01.*renamed/,
+	'that reader is ended before it writes');
+
+my $odd = qq{It's a "b"};
+is(owner($leader, q{ALTER DATABASE spare RENAME TO "It's a ""b"""}, dbname => 'office'),
+	'ok', 'a session of another database renames one');
+is(origins($odd), 'shop shop shop', 'with any name');
+is( owner(
+		$leader,
+		q{ALTER DATABASE "It's a ""b""" RENAME TO spare},
+		dbname => 'template1'),
+	'ok',
+	'so does one of a database that is not replicated');
+origins('spare');
+$cluster->becomes([$leader], q{SELECT count(*) FROM raft_check() c WHERE c::text ~ 'shop|spare'},
+	0, 'raft_check() has no complaint');
+
+# --- the leadership moves during the transaction ---
+
+my $renamer = $cluster->client($leader, user => 'owner', dbname => 'template1');
+$renamer->run('BEGIN', 'ALTER DATABASE shop RENAME TO x');
+$cluster->value($leader, 'SELECT raft_transfer_leadership()');
+like(RaftDatabases::describe($renamer->query('COMMIT')),
+	qr/^40001/, 'a rename fails if its database may have got clients on another leader');
+origins('shop');
+
+# --- a successor that is slow to follow ---
+
+$stop{$_}->set('renames_repeated', 'wait') foreach $follower, $third;
+is(owner($leader, $swap), 'ok', 'a swap does not wait for the followers');
+$stop{$_}->wait_reached('renames_repeated') foreach $follower, $third;
+my $former = $leader;
+$cluster->kill9($former);
+$leader = $cluster->wait_leader($follower, $third);
+like(owner($leader, 'DELETE FROM item', dbname => 'shop'),
+	qr/^57P03/, 'a successor admits no client before it has the new names');
+$stop{$_}->clear('renames_repeated') foreach $follower, $third;
+$cluster->settle($follower, $third);
+$leader = $cluster->leader;
+
+# --- a server that was away ---
+
+owner($leader, 'DROP DATABASE office');
+is(owner($leader, 'ALTER DATABASE spare RENAME TO office'),
+	'ok', 'a database takes the name of one that was just dropped');
+owner($leader, 'CREATE DATABASE spare');
+owner($leader, q{CREATE TABLE item AS SELECT 'new' AS origin}, dbname => 'spare');
+$cluster->start_again($former);
+is( join(', ', map { origins($_) } qw(shop office spare)),
+	'shop shop shop, spare spare spare, new new new',
+	'a server that was away gets all names right');
+
+# --- an interrupted commit ---
+
+$stop{$leader}->set('names_decided', 'error');
+like(owner($leader, $swap, dbname => 'office'),
+	qr/^08007/, 'after the decision, an error says that the outcome is unknown');
+$stop{$leader}->clear('names_decided');
+is(origins('shop'), 'new new new', 'the leader follows the decision too');
+
+# --- a local database has the new name ---
+
+$cluster->outcome($third, 'CREATE DATABASE twin', options => '-c raft_pg.local_databases=on');
+is(owner($leader, 'ALTER DATABASE office RENAME TO twin'),
+	'ok', "a follower's local database does not prevent a rename");
+$cluster->becomes(
+	[$leader],
+	q{SELECT string_agg(node, ' ') FROM raft_check() WHERE object = 'twin' AND detail ~ 'another database'},
+	$third,
+	'raft_check() reports that');
+$cluster->outcome($third, 'DROP DATABASE twin', options => '-c default_transaction_read_only=off',
+	dbname => 'template1');
+is(origins('twin'), 'spare spare spare', 'the follower takes the name when it is free');
+
+# --- a server that joins ---
+
+$cluster->empty($third);
+$cluster->start_again($third);
+$cluster->wait_members($cluster->names);
+is(origins('twin'), 'spare spare spare', 'an emptied server gets the databases by their new names');
+
+done_testing();

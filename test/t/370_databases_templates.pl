@@ -1,0 +1,170 @@
+# CREATE DATABASE copies a replicated template as on one server.  The original goes on undisturbed, and the
+# copy inherits nothing of its node.  IS_TEMPLATE is replicated, also if it is set by UPDATE.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftDatabases;
+use RaftInjection;
+use Test::More;
+
+my $cluster = RaftDatabases->new(database => 'postgres', settings => { wal_level => 'logical' });
+my $leader  = $cluster->start;
+my $stop    = RaftInjection->new($cluster, $leader);
+my $request = q{SET raft_pg.request_id = '00000000-0000-0000-0000-000000000001'};
+my $flag    = q{SELECT datistemplate FROM pg_database WHERE datname = 'model'};
+
+sub owner
+{
+	my ($sql, @options) = @_;
+	return $cluster->outcome($leader, $sql, user => 'owner', ordinary => 1, @options);
+}
+
+sub value_in { my ($database, $sql) = @_; return $cluster->value($leader, $sql, dbname => $database); }
+
+# Returns the value of a query on each server, when that has caught up.
+sub everywhere
+{
+	my ($database, $query) = @_;
+
+	$cluster->settle;
+	$leader = $cluster->leader;
+	return join ' ', map {
+		$cluster->value($_, "DO \$\$BEGIN PERFORM raft_barrier(); END\$\$; $query", dbname => $database)
+		  // 'none'
+	} $cluster->names;
+}
+
+$cluster->define('CREATE ROLE owner LOGIN CREATEDB; CREATE ROLE signup LOGIN CREATEDB');
+owner('CREATE DATABASE model');
+owner(
+	q{CREATE TABLE item (id serial PRIMARY KEY, name text); CREATE INDEX ON item (lower(name));
+	INSERT INTO item (name) SELECT g FROM generate_series(1, 300) g; GRANT ALL ON item TO signup;
+	CREATE UNLOGGED TABLE cache AS SELECT 7 AS n; CREATE VIEW health AS SELECT raft_is_leader()},
+	dbname => 'model');
+owner("$request; UPDATE item SET name = 'first' WHERE id = 1", dbname => 'model');
+value_in('model', q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')});
+value_in('model',
+	q{SELECT pg_replication_origin_create('source'), pg_replication_origin_advance('source', '1/1')});
+$cluster->settle;
+my $term = value_in('model', 'SELECT term FROM raft_state()');
+
+# --- errors ---
+
+like(owner('CREATE DATABASE x TEMPLATE model', user => 'signup'),
+	qr/^42501/, 'only the owner copies a database that is no template');
+like(
+	$cluster->outcome(
+		$leader,
+		'CREATE DATABASE x TEMPLATE model',
+		options => '-c raft_pg.local_databases=on'),
+	qr/^0A000/,
+	'a local database cannot be such a copy');
+like(owner('CREATE DATABASE x TEMPLATE model ENCODING latin1'),
+	qr/^22023/, 'the copy must have the same encoding');
+my $user = $cluster->client($leader, user => 'owner', dbname => 'model');
+like(owner('CREATE DATABASE x TEMPLATE model'), qr/^55006: source/, 'the template must be unused');
+
+# --- the copy ---
+
+is(RaftDatabases::describe($user->query('CREATE DATABASE staging TEMPLATE model STRATEGY file_copy')),
+	'ok', "except by the statement's own session");
+$user->close;
+foreach my $database (qw(model staging))
+{
+	is( value_in(
+			$database,
+			"INSERT INTO item (name) VALUES ('$database') RETURNING concat_ws(' ', id, (TABLE cache), (TABLE health))"
+		),
+		'301 7 t',
+		"$database has the position of the sequence, the unlogged row, and a view on the extension");
+	is( everywhere($database, 'SELECT count(*) || max(name) FILTER (WHERE id > 300) FROM item'),
+		join(' ', ("301$database") x 3),
+		"$database has its own rows on all servers");
+}
+is(value_in('model', 'SELECT term FROM raft_state()'), $term, 'the original has kept its leader');
+is( value_in(
+		'staging',
+		'SELECT (SELECT count(*) FROM raft.feeds) + (SELECT count(*) FROM raft.origins)'),
+	0,
+	'the copy has no slot, and no progress of an origin');
+is(owner("$request; DELETE FROM item WHERE id = 1", dbname => 'staging'),
+	'ok', 'the request ids of the original do not count there');
+is(value_in('staging', 'SELECT bool_and(equal) FROM raft_verify()'), 't', 'its members are equal');
+
+my @copiers = map { $cluster->client($leader, user => 'owner') } 1 .. 3;
+$copiers[$_]->send_query("CREATE DATABASE tenant$_ TEMPLATE model") foreach 0 .. 2;
+is(join(' ', map { RaftDatabases::describe($_->answer) } @copiers),
+	'ok ok ok', 'several sessions copy one template');
+owner("DROP DATABASE tenant$_") foreach 0 .. 2;
+
+$stop->set('template_counted', 'error');
+isnt(owner('CREATE DATABASE x TEMPLATE model'), 'ok', 'a copy can fail');
+$stop->clear('template_counted');
+is(value_in('model', q{SELECT raft_propose('for the applier') > 0}),
+	't', 'the workers of the template come back');
+is( value_in(
+		'postgres',
+		q{SELECT count(*) FROM pg_stat_raft_processes WHERE datname = 'model' AND backend_type = 'raft_pg node'}
+	),
+	1,
+	'its node worker is no longer hidden');
+
+# --- IS_TEMPLATE ---
+
+is(owner('ALTER DATABASE model IS_TEMPLATE true'), 'ok',    'a database becomes a template');
+is(everywhere('model', $flag),                     't t t', 'on all servers');
+like(owner('DROP DATABASE model'), qr/^42809/, 'then it cannot be dropped');
+foreach my $where ([ 'postgres', 'f' ], [ 'model', 't' ], [ 'staging', 'f' ], [ 'postgres', 't' ])
+{
+	my ($database, $value) = @$where;
+
+	value_in($database, "UPDATE pg_database SET datistemplate = '$value' WHERE datname = 'model'");
+	is(everywhere('model', $flag), "$value $value $value", "UPDATE pg_database in $database sets the flag");
+}
+like(
+	$cluster->outcome(
+		$leader, q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'},
+		dbname => 'template1'),
+	qr/^55000/,
+	'like ALTER DATABASE, it needs a replicated database');
+like(
+	$cluster->outcome(
+		$leader, q{UPDATE pg_database SET datistemplate = false, datconnlimit = 1 WHERE datname = 'model'}),
+	qr/^0A000/,
+	'other columns stay refused');
+like(
+	$cluster->client($leader)
+	  ->notices_of(q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'staging'; ROLLBACK}),
+	qr/only this server/,
+	'datallowconn gets the warning of ALTER DATABASE');
+
+# --- template1, and a failover in the middle of a copy ---
+
+is( $cluster->outcome(
+		$leader, 'ALTER DATABASE template1 RENAME TO original; ALTER DATABASE staging RENAME TO template1'),
+	'ok',
+	'a replicated database takes the place of template1');
+$cluster->outcome($leader, 'ALTER DATABASE template1 IS_TEMPLATE true');
+$cluster->settle;
+$stop->set('template_forgotten', 'wait');
+$cluster->client($leader, user => 'signup')->send_query('CREATE DATABASE tenant');
+$stop->kill_server('template_forgotten');
+$stop->clear('template_forgotten');
+my $former = $leader;
+$cluster->settle($cluster->others($former));
+$leader = $cluster->leader;
+is(owner('CREATE DATABASE tenant', user => 'signup'), 'ok', 'an interrupted copy is repeated on the successor');
+$cluster->start_again($former);
+is(everywhere('tenant', 'SELECT count(*) FROM item'), '300 300 300', 'it has the rows of that template1');
+
+$cluster->outcome($leader, $_)
+  foreach 'ALTER DATABASE template1 IS_TEMPLATE false', 'DROP DATABASE template1';
+$cluster->becomes(
+	[ $cluster->others($former) ],
+	q{SELECT oid FROM pg_database WHERE datname = 'template1'},
+	1, 'without it, the servers that had to make way get their own back');
+
+done_testing();

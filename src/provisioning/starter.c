@@ -234,22 +234,23 @@ found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool h
  * Does the next thing that the database needs: creates the database, the extension or the role, or
  * founds or joins the group.  Must be called in a transaction.  Returns true if this process should
  * exit, and false if the function should be called again.  Raises an ERROR, which gives the reason,
- * if the step is not possible yet.
+ * if the step is not possible yet.  Sets *has_advanced if the next step can follow at once.
  *
  * While the database does not exist, the starter is connected to template1.  It never waits there,
  * since CREATE DATABASE could not copy template1 meanwhile.  It exits, and the launcher starts
  * another starter in the new database.
  */
 static bool
-attempt(const char *database)
+attempt(const char *database, bool *has_advanced)
 {
 	RaftNodeRow wanted = {0};
 	RaftGivenMembers members = {0};
 	Oid			oid = get_database_oid(database, true);
 	bool		has_node = false;
 
-	if (raft_database_label(MyDatabaseId).id != 0 && raft_replicates_server() &&
-		!raft_database_awaits_adoption(MyDatabaseId))
+	*has_advanced = raft_database_label(MyDatabaseId).id != 0 && raft_replicates_server() &&
+		!raft_database_awaits_adoption(MyDatabaseId);
+	if (*has_advanced)
 		return raft_follow_main_group();
 	raft_shared->starter_is_done = raft_node_name[0] == '\0' || !raft_database_is_listed(database) ||
 		(oid == MyDatabaseId && is_settled(&has_node));
@@ -310,15 +311,20 @@ starter_body(void *database)
 	volatile bool is_finished = false;
 
 	SetConfigOption("search_path", "pg_catalog, pg_temp", PGC_SUSET, PGC_S_OVERRIDE);
-	for (volatile int delay_ms = FIRST_DELAY_MS;; delay_ms = Min(delay_ms * 2, LONGEST_DELAY_MS))
+	for (volatile int delay_ms = FIRST_DELAY_MS;;)
 	{
+		volatile bool must_wait = true;
+
 		PG_TRY();
 		{
+			bool		has_advanced;
+
 			StartTransactionCommand();
 			PushActiveSnapshot(GetTransactionSnapshot());
-			is_finished = attempt(database);
+			is_finished = attempt(database, &has_advanced);
 			PopActiveSnapshot();
 			CommitTransactionCommand();
+			must_wait = !has_advanced;
 		}
 		PG_CATCH();
 		{
@@ -328,7 +334,11 @@ starter_body(void *database)
 		PG_END_TRY();
 		if (is_finished)
 			break;
-		raft_wait_latch(delay_ms, raft_wait_event("RaftAskMembers"));
+		if (must_wait)
+		{
+			raft_wait_latch(delay_ms, raft_wait_event("RaftAskMembers"));
+			delay_ms = Min(delay_ms * 2, LONGEST_DELAY_MS);
+		}
 		raft_worker_end_if_asked();
 		raft_handle_interrupts();
 	}

@@ -43,7 +43,7 @@ sub origins
 
 $cluster->define(
 	'CREATE ROLE owner LOGIN CREATEDB; CREATE ROLE stranger LOGIN CREATEDB;
-	CREATE ROLE roamer LOGIN IN ROLE owner');
+	CREATE ROLE roamer LOGIN CREATEDB IN ROLE owner');
 foreach my $database (qw(shop spare office))
 {
 	owner($leader, "CREATE DATABASE $database");

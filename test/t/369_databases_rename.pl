@@ -15,6 +15,7 @@ my $cluster = RaftDatabases->new(
 	settings => {
 		max_prepared_transactions => 2,
 		wal_level                 => 'logical',
+		'raft_pg.replication_roles' => 'consumer',
 		'raft_pg.relay_roles'     => 'roamer' });
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
@@ -43,7 +44,7 @@ sub origins
 
 $cluster->define(
 	'CREATE ROLE owner LOGIN CREATEDB; CREATE ROLE stranger LOGIN CREATEDB;
-	CREATE ROLE roamer LOGIN CREATEDB IN ROLE owner');
+	CREATE ROLE roamer LOGIN CREATEDB IN ROLE owner; CREATE ROLE consumer LOGIN REPLICATION');
 foreach my $database (qw(shop spare office))
 {
 	owner($leader, "CREATE DATABASE $database");
@@ -89,7 +90,7 @@ is(owner($leader, "BEGIN; SAVEPOINT s; $swap; ROLLBACK TO s; COMMIT", dbname => 
 is(origins('shop'), 'shop shop shop', 'then nothing has changed');
 
 $cluster->value($leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
-	dbname => 'shop');
+	user => 'consumer', dbname => 'shop');
 my $reader = $cluster->client($follower, user => 'owner', dbname => 'shop', ordinary => 1);
 is(owner($third, $swap, user => 'roamer'), 'ok', 'two databases change names, through a relay');
 is( $cluster->value(
@@ -132,6 +133,7 @@ $renamer->run('BEGIN', 'ALTER DATABASE shop RENAME TO x');
 $cluster->value($leader, 'SELECT raft_transfer_leadership()');
 like(RaftDatabases::describe($renamer->query('COMMIT')),
 	qr/^40001/, 'a rename fails if its database may have got clients on another leader');
+$renamer->close;
 origins('shop');
 
 # --- a successor that is slow to follow ---
@@ -170,7 +172,8 @@ is(origins('shop'), 'new new new', 'the leader follows the decision too');
 
 # --- a local database has the new name ---
 
-$cluster->outcome($third, 'CREATE DATABASE twin', options => '-c raft_pg.local_databases=on');
+is($cluster->outcome($third, 'CREATE DATABASE twin', options => '-c raft_pg.local_databases=on'),
+	'ok', 'a follower has a local database');
 is(owner($leader, 'ALTER DATABASE office RENAME TO twin'),
 	'ok', "a follower's local database does not prevent a rename");
 $cluster->becomes(
@@ -187,6 +190,7 @@ is(origins('twin'), 'spare spare spare', 'the follower takes the name when it is
 $cluster->empty($third);
 $cluster->start_again($third);
 $cluster->wait_members($cluster->names);
-is(origins('twin'), 'spare spare spare', 'an emptied server gets the databases by their new names');
+ok($cluster->wait_until('the copy', sub { origins('twin') eq 'spare spare spare' }),
+	'an emptied server gets the databases by their new names');
 
 done_testing();

@@ -10,7 +10,7 @@ use RaftDatabases;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftDatabases->new(database => 'postgres', settings => { wal_level => 'logical' });
+my $cluster = RaftDatabases->new(database => 'postgres', settings => { wal_level => 'logical', 'raft_pg.replication_roles' => 'consumer' });
 my $leader  = $cluster->start;
 my $stop    = RaftInjection->new($cluster, $leader);
 my $request = q{SET raft_pg.request_id = '00000000-0000-0000-0000-000000000001'};
@@ -37,7 +37,8 @@ sub everywhere
 	} $cluster->names;
 }
 
-$cluster->define('CREATE ROLE owner LOGIN CREATEDB; CREATE ROLE signup LOGIN CREATEDB');
+$cluster->define('CREATE ROLE owner LOGIN CREATEDB; CREATE ROLE signup LOGIN CREATEDB;
+	CREATE ROLE consumer LOGIN REPLICATION');
 owner('CREATE DATABASE model');
 owner(
 	q{CREATE TABLE item (id serial PRIMARY KEY, name text); CREATE INDEX ON item (lower(name));
@@ -45,7 +46,8 @@ owner(
 	CREATE UNLOGGED TABLE cache AS SELECT 7 AS n; CREATE VIEW health AS SELECT raft_is_leader()},
 	dbname => 'model');
 owner("$request; UPDATE item SET name = 'first' WHERE id = 1", dbname => 'model');
-value_in('model', q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')});
+$cluster->value($leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
+	user => 'consumer', dbname => 'model');
 value_in('model',
 	q{SELECT pg_replication_origin_create('source'), pg_replication_origin_advance('source', '1/1')});
 $cluster->settle;
@@ -85,11 +87,9 @@ foreach my $database (qw(model staging))
 		"$database has its own rows on all servers");
 }
 is(value_in('model', 'SELECT term FROM raft_state()'), $term, 'the original has kept its leader');
-is( value_in(
-		'staging',
-		'SELECT (SELECT count(*) FROM raft.feeds) + (SELECT count(*) FROM raft.origins)'),
-	0,
-	'the copy has no slot, and no progress of an origin');
+is( join(' ', map { value_in($_, 'SELECT (SELECT count(*) FROM raft.feeds) + (SELECT count(*) FROM raft.origins)') } qw(model staging)),
+	'2 0',
+	'only the original has its slot, and the progress of its origin');
 is(owner("$request; DELETE FROM item WHERE id = 1", dbname => 'staging'),
 	'ok', 'the request ids of the original do not count there');
 is(value_in('staging', 'SELECT bool_and(equal) FROM raft_verify()'), 't', 'its members are equal');

@@ -146,6 +146,11 @@ $cluster->kill9($former);
 $leader = $cluster->wait_leader($follower, $third);
 like(owner($leader, 'DELETE FROM item', dbname => 'shop'),
 	qr/^57P03/, 'a successor admits no client before it has the new names');
+like(
+	$cluster->outcome(
+		$leader, q{SET raft_pg.wait_timeout = '1s'; SET lock_timeout = '5s'; COMMENT ON DATABASE shop IS 'mine'}),
+	qr/^57P03/,
+	'nor does it alter a database by its old name');
 $stop{$_}->clear('renames_repeated') foreach $follower, $third;
 $cluster->settle($follower, $third);
 $leader = $cluster->leader;

@@ -81,7 +81,7 @@ foreach my $database (qw(model staging))
 			"INSERT INTO item (name) VALUES ('$database') RETURNING concat_ws(' ', id, (TABLE cache), (TABLE health))"
 		),
 		'301 7 t',
-		"$database has the position of the sequence, the unlogged row, and a view on the extension");
+		'each has the position of the sequence, the unlogged row, and a view on the extension');
 	is( everywhere($database, 'SELECT count(*) || max(name) FILTER (WHERE id > 300) FROM item'),
 		join(' ', ("301$database") x 3),
 		"$database has its own rows on all servers");
@@ -122,7 +122,7 @@ foreach my $where ([ 'postgres', 'f' ], [ 'model', 't' ], [ 'staging', 'f' ], [ 
 	my ($database, $value) = @$where;
 
 	value_in($database, "UPDATE pg_database SET datistemplate = '$value' WHERE datname = 'model'");
-	is(everywhere('model', $flag), "$value $value $value", "UPDATE pg_database in $database sets the flag");
+	is(everywhere('model', $flag), "$value $value $value", 'UPDATE pg_database sets the flag, from any replicated database');
 }
 like(
 	$cluster->outcome(

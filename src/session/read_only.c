@@ -64,6 +64,7 @@
 #include "tcop/pquery.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
+#include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
@@ -342,6 +343,17 @@ compare_with_role(bool writes_object)
 	return set_transaction(read_only && !is_superuser, is_superuser, writes_object);
 }
 
+/* Has this session's login confirmed if it is about to write on a leader. */
+static void
+confirm_login(void)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	if (group != NULL && raft_group_role(group) == RAFT_LEADER && raft_group_has_caught_up(group) &&
+		!raft_writes_are_local())
+		raft_login_confirm_for_write();
+}
+
 /*
  * Makes compare_with_role() check the current transaction again, if we have made it read-only.
  * Called when the transaction is about to write, since the node may have become a ready leader in
@@ -353,11 +365,7 @@ compare_with_role(bool writes_object)
 static void
 reconsider(void)
 {
-	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-
-	if (group != NULL && raft_group_role(group) == RAFT_LEADER && raft_group_has_caught_up(group) &&
-		!raft_writes_are_local())
-		raft_login_confirm_for_write();
+	confirm_login();
 	if (is_forced && raft_my_lxid() == compared &&
 		set_config_option("transaction_read_only", "on", PGC_USERSET, PGC_S_OVERRIDE,
 						  GUC_ACTION_SET, true, 0, false) > 0)
@@ -419,6 +427,14 @@ raft_read_only_after_query(void)
 {
 	if (is_client)
 		raft_fence_note();
+}
+
+void
+raft_read_only_before_call(Oid function)
+{
+	if (is_client && !XactReadOnly &&
+		(function == F_NEXTVAL || function == F_SETVAL_REGCLASS_INT8 || function == F_SETVAL_REGCLASS_INT8_BOOL))
+		confirm_login();
 }
 
 /*

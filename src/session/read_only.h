@@ -44,6 +44,9 @@ extern void raft_read_only_after_query(void);
 extern void raft_read_only_utility(const RaftUtility *call);
 extern void raft_read_only_xact_event(XactEvent event);
 
+/* Has the login confirmed before a function changes a sequence, which a mere SELECT can do. */
+extern void raft_read_only_before_call(Oid function);
+
 /*
  * Like PreventCommandIfReadOnly(), but raises no error if the transaction is read-only merely
  * because this node does not lead.  This is for SQL functions that also work on a follower.

@@ -50,7 +50,8 @@ foreach my $database (qw(shop spare office))
 	owner($leader, "CREATE DATABASE $database");
 	owner(
 		$leader,
-		"CREATE TABLE item AS SELECT '$database' AS origin, generate_series(1, 300) AS id",
+		"CREATE TABLE item AS SELECT '$database' AS origin, generate_series(1, 300) AS id;
+		CREATE SEQUENCE counter",
 		dbname => $database);
 }
 origins('shop');
@@ -92,6 +93,8 @@ is(origins('shop'), 'shop shop shop', 'then nothing has changed');
 $cluster->value($leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
 	user => 'consumer', dbname => 'shop');
 my $reader = $cluster->client($follower, user => 'owner', dbname => 'shop', ordinary => 1);
+my $counter  = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
+my $proposer = $cluster->client($follower, dbname => 'shop');
 is(owner($third, $swap, user => 'roamer'), 'ok', 'two databases change names, through a relay');
 is( $cluster->value(
 		$third, q{INSERT INTO item VALUES ('spare') RETURNING (SELECT min(origin) FROM item)},
@@ -105,12 +108,16 @@ $cluster->becomes(
 	[ $cluster->names ],
 	q{SELECT database FROM pg_replication_slots WHERE slot_name = 'feed'},
 	'spare', 'a slot stays with its database');
+like(RaftDatabases::describe($proposer->query(q{SELECT raft_propose('lost')})),
+	qr/^57P01.*renamed/, 'a follower passes on no command to the database that used to have the name');
 $cluster->make_leader($follower);
 origins('shop');
 like(
 	RaftDatabases::describe($reader->query(q{INSERT INTO item VALUES ('lost')})),
 	qr/^57P01.*renamed/,
 	'that reader is ended before it writes');
+like(RaftDatabases::describe($counter->query(q{SELECT setval('counter', 7)})),
+	qr/^57P01.*renamed/, 'or changes a sequence');
 
 my $odd = qq{It's a "b"};
 is(owner($leader, q{ALTER DATABASE spare RENAME TO "It's a ""b"""}, dbname => 'office'),
@@ -189,6 +196,26 @@ $cluster->becomes(
 $cluster->outcome($third, 'DROP DATABASE twin', options => '-c default_transaction_read_only=off',
 	dbname => 'template1');
 is(origins('twin'), 'spare spare spare', 'the follower takes the name when it is free');
+
+# --- the main group has no leader ---
+
+my $admin = $cluster->client($follower, dbname => 'twin');
+owner($leader, 'ALTER DATABASE twin RENAME TO x');
+origins('x');
+$cluster->value($_, 'SELECT raft_stop()') foreach $follower, $third;
+$cluster->value($leader, 'SELECT raft_stop()');
+$cluster->wait_until(
+	'another leader',
+	sub {
+		$cluster->outcome($leader, "SELECT raft_transfer_leadership('$follower')", dbname => 'x');
+		$admin->value('SELECT raft_is_leader()') eq 't';
+	});
+like(RaftDatabases::describe($admin->query(q{INSERT INTO item VALUES ('lost')})),
+	qr/^57P01.*renamed/, "a superuser's older session is ended even while the main group has no leader");
+$cluster->value($_, 'SELECT raft_start()') foreach $cluster->names;
+origins('x');
+owner($leader, 'ALTER DATABASE x RENAME TO twin');
+origins('twin');
 
 # --- a server that joins ---
 

@@ -17,6 +17,7 @@
 #include "server/proposal/propose.h"
 #include "server/tables/requests.h"
 #include "session/preconditions.h"
+#include "session/stale_login.h"
 #include "session/statement_errors.h"
 #include "util/injection_point.h"
 
@@ -42,6 +43,7 @@ raft_propose_applied(const char *function, RaftNewEntry entry, long timeout_ms)
 	RaftGroup  *group = raft_require_proposer(function);
 	RaftProposalResult result;
 
+	raft_login_confirm_name(timeout_ms);
 	raft_propose(group, entry.kind, entry.data, entry.size, RAFT_WAIT_APPLIED | RAFT_WAIT_FORWARDED,
 				 timeout_ms, &result);
 	if (result.outcome == RAFT_OUTCOME_FAILED && result.interrupted == NULL)
@@ -101,8 +103,11 @@ raft_propose_async(RaftNewEntry entry)
 	RaftProposalResult result = {.outcome = RAFT_OUTCOME_NOT_LEADER};
 
 	if (raft_group_role(group) == RAFT_LEADER)
+	{
+		raft_login_confirm_name(raft_wait_timeout_ms);
 		raft_propose(group, entry.kind, entry.data, entry.size,
 					 RAFT_WAIT_PLACED, raft_wait_timeout_ms, &result);
+	}
 	if (result.outcome != RAFT_OUTCOME_NOT_LEADER && result.outcome != RAFT_OUTCOME_NO_LEADER)
 		raft_proposal_check(group, &result);
 	if (result.outcome == RAFT_OUTCOME_PLACED)

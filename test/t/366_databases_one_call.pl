@@ -168,6 +168,10 @@ RaftDirectory::replace($moved, $backup);
 $moved->set_standby_mode;
 $moved->start;
 $moved->promote;
+$cluster->define('ALTER DATABASE wiki RENAME TO other');
+like($cluster->outcome('c', $join),
+	qr/^55000.*renamed/, 'a backup that has missed a rename cannot join');
+$cluster->define('ALTER DATABASE other RENAME TO wiki');
 interrupt('c', $join);
 is($cluster->outcome('c', $join), 'ok', "a join is repeated after $_")
   foreach 'a crash', 'its success';

@@ -3,7 +3,8 @@
 # log has wrapped.  Meanwhile servers are killed at random moments, with all of their processes.
 # After each round all acknowledged commands and transactions are there once, and all members hold
 # the same.  Transaction ids and sequences only advance.  No transaction that was prepared in two
-# groups is split: see RaftManager.pm.
+# groups is split: see RaftManager.pm.  Two more databases swap their names and are copied, while clients
+# write them: see RaftSwaps.pm.
 #
 # Each round begins by stalling or ending one worker of one group, during which ordinary roles must
 # write.  Then come slow builds of random indexes and a change of leader.  An eager autovacuum,

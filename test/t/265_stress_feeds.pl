@@ -5,7 +5,7 @@
 # The group's subscription also commits in batches, and meets conflicts, which a client skips.
 #
 # The short form has a repair and a replacement, each after a partition.  "make torture TESTS=265"
-# has ROUNDS of all kinds, from SEED on, or goes on for MINUTES.
+# has ROUNDS of all kinds, from SEED on, or goes on for MINUTES.  It also swaps and copies databases.
 
 use strict;
 use warnings;
@@ -64,7 +64,7 @@ sub run_round
 
 sub run_rounds
 {
-	RaftTorture::start();
+	RaftTorture::start(no_swaps => !$ENV{RAFT_LONG});
 	$feeds   = RaftFeeds->new($cluster, qw(commands writes transfers));
 	$batches = RaftBatches->new($feeds);
 	push @RaftTorture::tables, @RaftFeeds::indexed;

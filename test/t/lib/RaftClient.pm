@@ -32,8 +32,8 @@ use Time::HiRes qw(time);
 # tcp (instead of the Unix socket), from (our own address), minor (version of the protocol), packet
 # (further names and values of the startup packet), behind (bytes to send together with it), timeout
 # (seconds to wait for each answer).  If the connection fails, returns undef and sets
-# $RaftClient::error.
-our $error;
+# $RaftClient::error, and $RaftClient::detail if the server has sent one.
+our ($error, $detail);
 
 sub connect
 {
@@ -88,7 +88,7 @@ sub finish
 		if ($type eq 'E')
 		{
 			my $fields = parse_error($body);
-			$error = "$fields->{C}: $fields->{M}";
+			($error, $detail) = ("$fields->{C}: $fields->{M}", $fields->{D});
 			return undef;
 		}
 		if ($type eq 'R' && unpack('N', $body) != 0)

@@ -33,6 +33,7 @@ use RaftIndexWorkers;
 use RaftLoad;
 use RaftManager;
 use RaftStalls;
+use RaftSwaps;
 use Test::More;
 use Time::HiRes qw(sleep);
 
@@ -48,6 +49,7 @@ my @servers = qw(a b c d e);
 my $cluster;
 my $managers;
 my $stalls;
+my $swaps;
 my @members;
 my %history;
 my %noted;
@@ -400,6 +402,7 @@ sub check_round
 	return
 		 ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
 	  && ok($managers->stop, 'so do transaction managers, and they can decide all that is prepared')
+	  && (!$swaps || ok($swaps->stop, 'databases can still be written, copied and swapped'))
 	  && is($counters->check, '', 'transaction ids and sequences have only advanced')
 	  && do
 	{
@@ -410,6 +413,7 @@ sub check_round
 	  }
 	  && RaftLoad::check($cluster, \%history)
 	  && $managers->check
+	  && (!$swaps || $swaps->check)
 	  && is($cluster->differences($cluster->wait_leader), '', 'so do they by their checksums')
 	  && is(RaftIndexes::damage($cluster, catalogs => 1),
 		'', "every valid index has exactly its table's rows")
@@ -428,16 +432,18 @@ sub create_cluster
 		%options,
 		spares   => [qw(d e)],
 		settings => {
-			%RaftIndexes::eager_autovacuum,
+			%RaftIndexes::eager_autovacuum, %RaftSwaps::settings,
 			max_prepared_transactions => 30,
 			%{ $options{settings} // {} } });
 	@members = $cluster->names;
 	return $cluster;
 }
 
-# Starts the group, and creates the tables of the load.
+# Starts the group, and creates the tables of the load.  With "no_swaps", no databases are swapped or copied.
 sub start
 {
+	my (%options) = @_;
+
 	Thresholds::share(File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir()) . '/thresholds');
 	RaftIndexWorkers::lower_thresholds();
 	$cluster->start;
@@ -449,6 +455,7 @@ sub start
 	$cluster->create_writes;
 	$managers = RaftManager->new($cluster);
 	$stalls   = RaftStalls->new($cluster);
+	$swaps    = RaftSwaps->new($cluster) if !$options{no_swaps};
 	return RaftCounters::create($cluster);
 }
 
@@ -469,6 +476,7 @@ sub endure
 	  && $cluster->define(RaftIndexWorkers::create())
 	  && RaftIndexWorkers->start($cluster, 2);
 	$managers->start($number);
+	$swaps->start($number) if $swaps;
 	stall_worker(@{ $round{stall} });
 	begin_builds();
 
@@ -493,6 +501,7 @@ sub endure
 sub check_the_checks
 {
 	$managers->check_the_check;
+	$swaps->check_the_check                        if $swaps;
 	RaftIndexWorkers::check_kills(@killed_workers) if $RaftIndexWorkers::is_on;
 	return RaftIndexes::check_the_check($cluster, $cluster->others($cluster->wait_leader));
 }

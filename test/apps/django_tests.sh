@@ -1,4 +1,5 @@
-# Django's test runner, which creates a database of its own, migrates it, and drops it.
+# Django's test runner, which creates a database of its own, migrates it, and drops it.  With --parallel,
+# it makes a copy of that for each process.
 
 packages='python3-django python3-psycopg2'
 
@@ -27,12 +28,15 @@ END
 before_failover()
 {
     manage test cases --noinput
-    manage test cases --noinput --keepdb
+    manage test cases --noinput --parallel 2
+    manage test cases --noinput --parallel 2 --keepdb
+    expect databases 'app postgres test_app test_app_1 test_app_2' "$(databases "$leader" | xargs)"
 }
 
 after_failover()
 {
-    expect 'users in the kept database' 0 "$(admin_sql "$leader" 'SELECT count(*) FROM auth_user' test_app)"
-    manage test cases --noinput     # drops the kept database first
+    expect 'users in a kept copy' 0 "$(admin_sql "$leader" 'SELECT count(*) FROM auth_user' test_app_2)"
+    manage test cases --noinput --parallel 2 --keepdb
+    manage test cases --noinput --parallel 2        # drops the kept databases first
     expect databases 'app postgres' "$(databases "$leader" | xargs)"
 }

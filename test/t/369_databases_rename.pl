@@ -13,10 +13,10 @@ use Test::More;
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
 	settings => {
-		max_prepared_transactions => 2,
-		wal_level                 => 'logical',
+		max_prepared_transactions   => 2,
+		wal_level                   => 'logical',
 		'raft_pg.replication_roles' => 'consumer',
-		'raft_pg.relay_roles'     => 'roamer' });
+		'raft_pg.relay_roles'       => 'roamer' });
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
 my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
@@ -58,8 +58,9 @@ origins('shop');
 
 # --- errors ---
 
-like(owner($leader, 'ALTER DATABASE shop RENAME TO spare'), qr/^42P04/, 'the new name must be free');
-like(owner($leader, 'ALTER DATABASE gone RENAME TO x'),     qr/^3D000/, 'the old one must exist');
+like(owner($leader, 'ALTER DATABASE shop RENAME TO spare'), qr/^42P04/,
+	'the new name must be free');
+like(owner($leader, 'ALTER DATABASE gone RENAME TO x'), qr/^3D000/, 'the old one must exist');
 like(owner($leader, 'ALTER DATABASE shop RENAME TO x', user => 'stranger'),
 	qr/^42501/, 'only the owner renames a database');
 like(owner($follower, 'ALTER DATABASE shop RENAME TO x'), qr/^25006/, 'a follower renames none');
@@ -72,14 +73,15 @@ like(owner($leader, 'ALTER DATABASE shop RENAME TO x; DELETE FROM item', dbname 
 
 # These wait side by side.
 my $user = $cluster->client($follower, user => 'roamer', dbname => 'shop');
-owner($leader, "BEGIN; INSERT INTO item VALUES ('spare'); PREPARE TRANSACTION 'p'",
+owner(
+	$leader,
+	"BEGIN; INSERT INTO item VALUES ('spare'); PREPARE TRANSACTION 'p'",
 	dbname => 'spare');
 my $copier = $cluster->client($leader, user => 'owner');
 $copier->send_query('CREATE DATABASE x TEMPLATE spare');
 like(owner($leader, 'ALTER DATABASE shop RENAME TO x'),
 	qr/^55006/, 'a database with a relayed session is in use');
-like(RaftDatabases::describe($copier->answer),
-	qr/^55006/, 'so is one with a prepared transaction');
+like(RaftDatabases::describe($copier->answer), qr/^55006/, 'so is one with a prepared transaction');
 owner($leader, "ROLLBACK PREPARED 'p'", dbname => 'spare');
 $user->close;
 
@@ -90,9 +92,11 @@ is(owner($leader, "BEGIN; SAVEPOINT s; $swap; ROLLBACK TO s; COMMIT", dbname => 
 	'ok', 'also to a savepoint');
 is(origins('shop'), 'shop shop shop', 'then nothing has changed');
 
-$cluster->value($leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
-	user => 'consumer', dbname => 'shop');
-my $reader = $cluster->client($follower, user => 'owner', dbname => 'shop', ordinary => 1);
+$cluster->value(
+	$leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
+	user   => 'consumer',
+	dbname => 'shop');
+my $reader   = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
 my $counter  = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
 my $proposer = $cluster->client($follower, dbname => 'shop');
 is(owner($third, $swap, user => 'roamer'), 'ok', 'two databases change names, through a relay');
@@ -103,19 +107,19 @@ is( $cluster->value(
 	'spare',
 	'a relayed client gets the new one at once');
 is(origins('shop'), 'spare spare spare', 'all servers follow');
-is($reader->value('SELECT min(origin) FROM item'), 'shop', 'a reader keeps its session, as on a standby');
+is($reader->value('SELECT min(origin) FROM item'),
+	'shop', 'a reader keeps its session, as on a standby');
 $cluster->becomes(
 	[ $cluster->names ],
 	q{SELECT database FROM pg_replication_slots WHERE slot_name = 'feed'},
 	'spare', 'a slot stays with its database');
 like(RaftDatabases::describe($proposer->query(q{SELECT raft_propose('lost')})),
-	qr/^57P01.*renamed/, 'a follower passes on no command to the database that used to have the name');
+	qr/^57P01.*renamed/,
+	'a follower passes on no command to the database that used to have the name');
 $cluster->make_leader($follower);
 origins('shop');
-like(
-	RaftDatabases::describe($reader->query(q{INSERT INTO item VALUES ('lost')})),
-	qr/^57P01.*renamed/,
-	'that reader is ended before it writes');
+like(RaftDatabases::describe($reader->query(q{INSERT INTO item VALUES ('lost')})),
+	qr/^57P01.*renamed/, 'that reader is ended before it writes');
 like(RaftDatabases::describe($counter->query(q{SELECT setval('counter', 7)})),
 	qr/^57P01.*renamed/, 'or changes a sequence');
 
@@ -123,12 +127,8 @@ my $odd = qq{It's a "b"};
 is(owner($leader, q{ALTER DATABASE spare RENAME TO "It's a ""b"""}, dbname => 'office'),
 	'ok', 'a session of another database renames one');
 is(origins($odd), 'shop shop shop', 'with any name');
-is( owner(
-		$leader,
-		q{ALTER DATABASE "It's a ""b""" RENAME TO spare},
-		dbname => 'template1'),
-	'ok',
-	'so does one of a database that is not replicated');
+is(owner($leader, q{ALTER DATABASE "It's a ""b""" RENAME TO spare}, dbname => 'template1'),
+	'ok', 'so does one of a database that is not replicated');
 origins('spare');
 $cluster->becomes([$leader], q{SELECT count(*) FROM raft_check() c WHERE c::text ~ 'shop|spare'},
 	0, 'raft_check() has no complaint');
@@ -155,7 +155,9 @@ like(owner($leader, 'DELETE FROM item', dbname => 'shop'),
 	qr/^57P03/, 'a successor admits no client before it has the new names');
 like(
 	$cluster->outcome(
-		$leader, q{SET raft_pg.wait_timeout = '1s'; SET lock_timeout = '5s'; COMMENT ON DATABASE shop IS 'mine'}),
+		$leader,
+		q{SET raft_pg.wait_timeout = '1s'; SET lock_timeout = '5s'; COMMENT ON DATABASE shop IS 'mine'}
+	),
 	qr/^57P03/,
 	'nor does it alter a database by its old name');
 $stop{$_}->clear('renames_repeated') foreach $follower, $third;
@@ -193,8 +195,10 @@ $cluster->becomes(
 	q{SELECT string_agg(node, ' ') FROM raft_check() WHERE object = 'twin' AND detail ~ 'another database'},
 	$third,
 	'raft_check() reports that');
-$cluster->outcome($third, 'DROP DATABASE twin', options => '-c default_transaction_read_only=off',
-	dbname => 'template1');
+$cluster->outcome(
+	$third, 'DROP DATABASE twin',
+	options => '-c default_transaction_read_only=off',
+	dbname  => 'template1');
 is(origins('twin'), 'spare spare spare', 'the follower takes the name when it is free');
 
 # --- the main group has no leader ---
@@ -211,7 +215,8 @@ $cluster->wait_until(
 		$admin->value('SELECT raft_is_leader()') eq 't';
 	});
 like(RaftDatabases::describe($admin->query(q{INSERT INTO item VALUES ('lost')})),
-	qr/^57P01.*renamed/, "a superuser's older session is ended even while the main group has no leader");
+	qr/^57P01.*renamed/,
+	"a superuser's older session is ended even while the main group has no leader");
 $cluster->value($_, 'SELECT raft_start()') foreach $cluster->names;
 origins('x');
 owner($leader, 'ALTER DATABASE x RENAME TO twin');

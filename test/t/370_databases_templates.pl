@@ -10,7 +10,9 @@ use RaftDatabases;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftDatabases->new(database => 'postgres', settings => { wal_level => 'logical', 'raft_pg.replication_roles' => 'consumer' });
+my $cluster = RaftDatabases->new(
+	database => 'postgres',
+	settings => { wal_level => 'logical', 'raft_pg.replication_roles' => 'consumer' });
 my $leader  = $cluster->start;
 my $stop    = RaftInjection->new($cluster, $leader);
 my $request = q{SET raft_pg.request_id = '00000000-0000-0000-0000-000000000001'};
@@ -22,7 +24,11 @@ sub owner
 	return $cluster->outcome($leader, $sql, user => 'owner', ordinary => 1, @options);
 }
 
-sub value_in { my ($database, $sql) = @_; return $cluster->value($leader, $sql, dbname => $database); }
+sub value_in
+{
+	my ($database, $sql) = @_;
+	return $cluster->value($leader, $sql, dbname => $database);
+}
 
 # Returns the value of a query on each server, when that has caught up.
 sub everywhere
@@ -32,12 +38,16 @@ sub everywhere
 	$cluster->settle;
 	$leader = $cluster->leader;
 	return join ' ', map {
-		$cluster->value($_, "DO \$\$BEGIN PERFORM raft_barrier(); END\$\$; $query", dbname => $database)
+		$cluster->value(
+			$_,
+			"DO \$\$BEGIN PERFORM raft_barrier(); END\$\$; $query",
+			dbname => $database)
 		  // 'none'
 	} $cluster->names;
 }
 
-$cluster->define('CREATE ROLE owner LOGIN CREATEDB; CREATE ROLE signup LOGIN CREATEDB;
+$cluster->define(
+	'CREATE ROLE owner LOGIN CREATEDB; CREATE ROLE signup LOGIN CREATEDB;
 	CREATE ROLE consumer LOGIN REPLICATION');
 owner('CREATE DATABASE model');
 owner(
@@ -46,10 +56,13 @@ owner(
 	CREATE UNLOGGED TABLE cache AS SELECT 7 AS n; CREATE VIEW health AS SELECT raft_is_leader()},
 	dbname => 'model');
 owner("$request; UPDATE item SET name = 'first' WHERE id = 1", dbname => 'model');
-$cluster->value($leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
-	user => 'consumer', dbname => 'model');
+$cluster->value(
+	$leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
+	user   => 'consumer',
+	dbname => 'model');
 value_in('model',
-	q{SELECT pg_replication_origin_create('source'), pg_replication_origin_advance('source', '1/1')});
+	q{SELECT pg_replication_origin_create('source'), pg_replication_origin_advance('source', '1/1')}
+);
 $cluster->settle;
 my $term = value_in('model', 'SELECT term FROM raft_state()');
 
@@ -71,8 +84,10 @@ like(owner('CREATE DATABASE x TEMPLATE model'), qr/^55006: source/, 'the templat
 
 # --- the copy ---
 
-is(RaftDatabases::describe($user->query('CREATE DATABASE staging TEMPLATE model STRATEGY file_copy')),
-	'ok', "except by the statement's own session");
+is( RaftDatabases::describe(
+		$user->query('CREATE DATABASE staging TEMPLATE model STRATEGY file_copy')),
+	'ok',
+	"except by the statement's own session");
 $user->close;
 foreach my $database (qw(model staging))
 {
@@ -87,7 +102,12 @@ foreach my $database (qw(model staging))
 		"$database has its own rows on all servers");
 }
 is(value_in('model', 'SELECT term FROM raft_state()'), $term, 'the original has kept its leader');
-is( join(' ', map { value_in($_, 'SELECT (SELECT count(*) FROM raft.feeds) + (SELECT count(*) FROM raft.origins)') } qw(model staging)),
+is( join(
+		' ',
+		map {
+			value_in($_,
+				'SELECT (SELECT count(*) FROM raft.feeds) + (SELECT count(*) FROM raft.origins)')
+		} qw(model staging)),
 	'2 0',
 	'only the original has its slot, and the progress of its origin');
 is(owner("$request; DELETE FROM item WHERE id = 1", dbname => 'staging'),
@@ -122,29 +142,34 @@ foreach my $where ([ 'postgres', 'f' ], [ 'model', 't' ], [ 'staging', 'f' ], [ 
 	my ($database, $value) = @$where;
 
 	value_in($database, "UPDATE pg_database SET datistemplate = '$value' WHERE datname = 'model'");
-	is(everywhere('model', $flag), "$value $value $value", 'UPDATE pg_database sets the flag, from any replicated database');
+	is( everywhere('model', $flag),
+		"$value $value $value",
+		'UPDATE pg_database sets the flag, from any replicated database');
 }
 like(
 	$cluster->outcome(
-		$leader, q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'},
+		$leader,
+		q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'},
 		dbname => 'template1'),
 	qr/^55000/,
 	'like ALTER DATABASE, it needs a replicated database');
 like(
 	$cluster->outcome(
-		$leader, q{UPDATE pg_database SET datistemplate = false, datconnlimit = 1 WHERE datname = 'model'}),
+		$leader,
+		q{UPDATE pg_database SET datistemplate = false, datconnlimit = 1 WHERE datname = 'model'}),
 	qr/^0A000/,
 	'other columns stay refused');
 like(
-	$cluster->client($leader)
-	  ->notices_of(q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'staging'; ROLLBACK}),
+	$cluster->client($leader)->notices_of(
+		q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'staging'; ROLLBACK}),
 	qr/only this server/,
 	'datallowconn gets the warning of ALTER DATABASE');
 
 # --- template1, and a failover in the middle of a copy ---
 
 is( $cluster->outcome(
-		$leader, 'ALTER DATABASE template1 RENAME TO original; ALTER DATABASE staging RENAME TO template1'),
+		$leader,
+		'ALTER DATABASE template1 RENAME TO original; ALTER DATABASE staging RENAME TO template1'),
 	'ok',
 	'a replicated database takes the place of template1');
 $cluster->outcome($leader, 'ALTER DATABASE template1 IS_TEMPLATE true');
@@ -156,9 +181,11 @@ $stop->clear('template_forgotten');
 my $former = $leader;
 $cluster->settle($cluster->others($former));
 $leader = $cluster->leader;
-is(owner('CREATE DATABASE tenant', user => 'signup'), 'ok', 'an interrupted copy is repeated on the successor');
+is(owner('CREATE DATABASE tenant', user => 'signup'),
+	'ok', 'an interrupted copy is repeated on the successor');
 $cluster->start_again($former);
-is(everywhere('tenant', 'SELECT count(*) FROM item'), '300 300 300', 'it has the rows of that template1');
+is(everywhere('tenant', 'SELECT count(*) FROM item'),
+	'300 300 300', 'it has the rows of that template1');
 
 $cluster->outcome($leader, $_)
   foreach 'ALTER DATABASE template1 IS_TEMPLATE false', 'DROP DATABASE template1';

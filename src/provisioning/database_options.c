@@ -15,8 +15,11 @@
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
 #include "commands/defrem.h"
+#include "miscadmin.h"
 #include "provisioning/provisioning.h"
+#include "replication/commit/fence.h"
 #include "replication/ddl/role_statements.h"
+#include "server/group/startstop.h"
 #include "util/privileges.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -70,12 +73,14 @@ void
 raft_databases_after_query(EState *estate)
 {
 	bool		has_written = false;
+	RaftGroup  *group;
 
 	foreach_ptr(const ResultRelInfo, result, estate->es_opened_result_relations)
 		has_written |= RelationGetRelid(result->ri_RelationDesc) == DatabaseRelationId;
 	if (!has_written || !raft_is_replicating_session())
 		return;
-	raft_roles_after_update(estate->es_output_cid);
+	group = raft_group_find(MyDatabaseId);
+	CommandCounterIncrement();
 
 	/* The query's own snapshot still sees the rows as they were. */
 	foreach_tuple(old, raft_catalog_all(DatabaseRelationId, estate->es_snapshot))
@@ -83,7 +88,12 @@ raft_databases_after_query(EState *estate)
 		Oid			database = RAFT_FORM(pg_database, old)->oid;
 		HeapTuple	new = SearchSysCacheCopy1(DATABASEOID, ObjectIdGetDatum(database));
 
-		if (new != NULL && RAFT_FORM(pg_database, old)->datallowconn && !RAFT_FORM(pg_database, new)->datallowconn)
+		if (new == NULL || !raft_database_is_replicated(database))
+			continue;
+		if (RAFT_FORM(pg_database, old)->datistemplate != RAFT_FORM(pg_database, new)->datistemplate && group != NULL)
+			raft_refuse_on_follower(group);
+		if (RAFT_FORM(pg_database, old)->datallowconn && !RAFT_FORM(pg_database, new)->datallowconn)
 			warn_of_closing(database);
 	}
+	raft_roles_after_update(estate->es_output_cid);
 }

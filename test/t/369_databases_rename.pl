@@ -230,4 +230,13 @@ $cluster->wait_members($cluster->names);
 ok($cluster->wait_until('the copy', sub { origins('twin') eq 'spare spare spare' }),
 	'an emptied server gets the databases by their new names');
 
+# --- a server that is removed follows no rename ---
+
+my $reconciler = $cluster->process_titled($leader, 'raft_pg reconciler: postgres');
+kill 'STOP', $reconciler;
+$cluster->value($leader, "SELECT raft_remove_node('$third')");
+like(owner($leader, 'ALTER DATABASE twin RENAME TO x'),
+	qr/^40001/, 'a database is not renamed while a removed server votes in it');
+kill 'CONT', $reconciler;
+
 done_testing();

@@ -155,6 +155,11 @@ like(
 	'like ALTER DATABASE, it needs a replicated database');
 like(
 	$cluster->outcome(
+		($cluster->others($leader))[0], q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'}),
+	qr/^25006/,
+	'and the leader');
+like(
+	$cluster->outcome(
 		$leader,
 		q{UPDATE pg_database SET datistemplate = false, datconnlimit = 1 WHERE datname = 'model'}),
 	qr/^0A000/,

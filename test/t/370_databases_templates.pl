@@ -66,6 +66,9 @@ value_in('model',
 $cluster->settle;
 my $term = value_in('model', 'SELECT term FROM raft_state()');
 
+is(value_in('postgres', 'SHOW raft_pg.max_groups'), 33,
+	'by default there is room for 32 databases');
+
 # --- errors ---
 
 like(owner('CREATE DATABASE x TEMPLATE model', user => 'signup'),
@@ -155,7 +158,8 @@ like(
 	'like ALTER DATABASE, it needs a replicated database');
 like(
 	$cluster->outcome(
-		($cluster->others($leader))[0], q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'}),
+		($cluster->others($leader))[0],
+		q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'}),
 	qr/^25006/,
 	'and the leader');
 like(

@@ -46,12 +46,13 @@ our $patience = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 90;    # seconds
 our $is_logical = ($ENV{RAFT_WAL_LEVEL} // '') eq 'logical';
 
 # What differs from raft_pg's defaults, unless a subclass replaces it by the option "presets".  Some
-# scripts hold appliers on purpose, and no snapshot may hide a fault.
+# scripts hold appliers on purpose, and no snapshot may hide a fault.  Servers with fewer groups start sooner.
 our %presets = (
 	'log_min_messages'           => 'debug1',
 	'raft_pg.election_timeout'   => '400ms',
 	'raft_pg.heartbeat_interval' => '80ms',
 	'raft_pg.local_databases'    => 'on',
+	'raft_pg.max_groups'         => 9,
 	'raft_pg.max_replay_lag'     => 0,
 	'raft_pg.repair_delay'       => -1);
 

@@ -20,9 +20,12 @@ foreach my $database (qw(first app third))
 }
 my ($preferred) = $cluster->others($cluster->wait_leader);
 
+# Followers leave such an index unbuilt, but too briefly to lower their priority in the main group.
 $cluster->define(
-	q{CREATE FUNCTION slow(id int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$BEGIN
-		PERFORM pg_sleep(0.003) FROM pg_stat_get_activity(pg_backend_pid()) WHERE backend_type ~ '^raft_pg';
+	q{CREATE FUNCTION slow(id int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$
+		DECLARE kind text := (SELECT backend_type FROM pg_stat_get_activity(pg_backend_pid()));
+		BEGIN ASSERT kind <> 'raft_pg applier';
+		PERFORM pg_sleep(0.25) WHERE id = 1 AND kind = 'raft_pg maintenance';
 		RETURN id; END$$;
 	CREATE TABLE item AS SELECT generate_series(1, 300) id});
 is($cluster->error($preferred, 'SELECT raft_leave()', dbname => 'third'),
@@ -31,7 +34,7 @@ $cluster->configure([$preferred], priority => 200);
 
 # These builds alone outlast the probation of the preferred server.
 my @outcomes;
-foreach (1 .. 16)
+foreach (1 .. 40)
 {
 	push @outcomes, $cluster->error($cluster->wait_leader, 'CREATE INDEX ON item (slow(id))');
 	$cluster->catch_up;

@@ -32,9 +32,10 @@ is($cluster->error($preferred, 'SELECT raft_leave()', dbname => 'third'),
 	'', 'a server leaves one group');
 $cluster->configure([$preferred], priority => 200);
 
-# These builds alone outlast the probation of the preferred server.
+# No view shows when the probation of ten election timeouts is over, and builds would restart it.
+sleep 12;
 my @outcomes;
-foreach (1 .. 40)
+foreach (1 .. 3)
 {
 	push @outcomes, $cluster->error($cluster->wait_leader, 'CREATE INDEX ON item (slow(id))');
 	$cluster->catch_up;

@@ -10,7 +10,11 @@ use RaftListed;
 use Test::More;
 
 my $cluster = RaftListed->new(
-	settings => { 'raft_pg.databases' => 'first, app, third', 'raft_pg.max_replay_lag' => '1s' });
+	settings => {
+		'raft_pg.databases'        => 'first, app, third',
+		'raft_pg.election_timeout' => '3s',
+		'raft_pg.max_log_size'     => '64MB',
+		'raft_pg.max_replay_lag'   => '1s' });
 
 $cluster->start_servers;
 foreach my $database (qw(first app third))
@@ -20,24 +24,20 @@ foreach my $database (qw(first app third))
 }
 my ($preferred) = $cluster->others($cluster->wait_leader);
 
-# Followers leave such an index unbuilt, but too briefly to lower their priority in the main group.
+# Followers leave an index of this table unbuilt, but too briefly to lower their priority in the main group.
 $cluster->define(
-	q{CREATE FUNCTION slow(id int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$
-		DECLARE kind text := (SELECT backend_type FROM pg_stat_get_activity(pg_backend_pid()));
-		BEGIN ASSERT kind <> 'raft_pg applier';
-		PERFORM pg_sleep(0.25) WHERE id = 1 AND kind = 'raft_pg maintenance';
-		RETURN id; END$$;
-	CREATE TABLE item AS SELECT generate_series(1, 300) id});
+	'CREATE TABLE item WITH (fillfactor = 10) AS SELECT generate_series(1, 100000) id');
 is($cluster->error($preferred, 'SELECT raft_leave()', dbname => 'third'),
 	'', 'a server leaves one group');
 $cluster->configure([$preferred], priority => 200);
 
 # No view shows when the probation of ten election timeouts is over, and builds would restart it.
-sleep 12;
+$cluster->catch_up;
+sleep 34;
 my @outcomes;
 foreach (1 .. 3)
 {
-	push @outcomes, $cluster->error($cluster->wait_leader, 'CREATE INDEX ON item (slow(id))');
+	push @outcomes, $cluster->error($cluster->wait_leader, 'CREATE INDEX ON item (id)');
 	$cluster->catch_up;
 	$cluster->wait_until(
 		'the builds',

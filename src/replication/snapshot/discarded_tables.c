@@ -128,8 +128,8 @@ raft_discard_tables(const List *tables)
 }
 
 /*
- * Removes the tables that an entry makes give their files to others from a list of OIDs.  This is a
- * callback of raft_log_visit(), whose argument points to that list.
+ * Removes a table from a list of OIDs if this log entry moves its file to another table, as pg_repack does.
+ * This is a callback of raft_log_visit(), whose argument points to that list.
  */
 static void
 spare_given_files(void *arg, RaftIndex index, const RaftEntry *entry)

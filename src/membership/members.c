@@ -372,17 +372,11 @@ raft_describe_member(const char *name, Datum json, const char *cluster_name,
 RaftGroupMember *
 raft_main_member(RaftGroup *main_group, const char *name, Oid database)
 {
-	RaftGroupMember *members;
+	RaftGroupMember *member = raft_member_by_name(main_group, name);
 
-	/* If a name occurs twice, the later member is replacing the earlier one. */
-	for (int i = raft_group_get_members(main_group, &members) - 1; i >= 0; i--)
-	{
-		if (strcmp(members[i].name, name) != 0)
-			continue;
-		members[i].flags = raft_member_goal(members[i].flags);
-		members[i].conninfo =
-			raft_conninfo_for_database(members[i].conninfo, get_database_name(database));
-		return &members[i];
-	}
-	return NULL;
+	if (member == NULL)
+		return NULL;
+	member->flags = raft_member_goal(member->flags);
+	member->conninfo = raft_conninfo_for_database(member->conninfo, get_database_name(database));
+	return member;
 }

@@ -9,6 +9,7 @@
 
 #include "access/genam.h"
 #include "access/table.h"
+#include "access/xact.h"
 #include "catalog/catalog.h"
 #include "catalog/indexing.h"
 #include "catalog/pg_database.h"
@@ -16,6 +17,7 @@
 #include "catalog/pg_shdepend.h"
 #include "catalog/pg_subscription.h"
 #include "miscadmin.h"
+#include "storage/lmgr.h"
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -82,6 +84,18 @@ raft_catalog_update(Oid catalog, HeapTuple row)
 
 	CatalogTupleUpdate(relation, &row->t_self, row);
 	table_close(relation, RowExclusiveLock);
+}
+
+void
+raft_catalog_update_locked(Oid catalog, HeapTuple row)
+{
+	Relation	relation = table_open(catalog, RowExclusiveLock);
+	ItemPointerData tid = row->t_self;
+
+	CatalogTupleUpdate(relation, &tid, row);
+	UnlockTuple(relation, &tid, InplaceUpdateTupleLock);
+	table_close(relation, NoLock);
+	CommandCounterIncrement();
 }
 
 /*

@@ -58,6 +58,12 @@ extern Datum raft_catalog_value(Oid catalog, HeapTuple row, AttrNumber column);
 extern void raft_catalog_update(Oid catalog, HeapTuple row);
 
 /*
+ * Does the same for a row from SearchSysCacheLockedCopy1(), releases its tuple lock, and makes the change
+ * visible.  In pg_class and pg_database, heap_update() requires that lock, which keeps out in-place updates.
+ */
+extern void raft_catalog_update_locked(Oid catalog, HeapTuple row);
+
+/*
  * Returns the current rows of pg_depend (Form_pg_depend) whose referenced object is this object or
  * one of its columns.
  */

@@ -409,7 +409,7 @@ advance(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
 	node->state_changed |= server != node->status.destination || readiness != node->status.readiness;
 	node->status.destination = server;
 	node->group->has_destination = server != 0;
-	node->group->is_held_back = server != 0 && permitted == RAFT_PEER_UNABLE;
+	node->group->is_destination_unable = server != 0 && permitted == RAFT_PEER_UNABLE;
 	node->status.readiness = readiness;
 	if (Min(readiness, permitted) == RAFT_MAY_HAND_OVER)
 		begin_transfer(node, id);
@@ -457,7 +457,7 @@ raft_node_hand_over(RaftNode *node)
 	else if (node->transfer_goal == 0 && raft_max_replay_lag_ms != 0)
 		node->transfer_goal = raft_group_visible(node->group);
 	watch_builds(node, node->role == RAFT_LEADER && node->interim_until == 0 &&
-				 (wanted != 0 || (followed != 0 && !main_group->is_held_back)),
+				 (wanted != 0 || (followed != 0 && !main_group->is_destination_unable)),
 				 followed != 0 ? followed : wanted);
 	if (node->role == RAFT_LEADER && node->successor != 0)
 		return;					/* a transfer is running: keep the drain in force until its outcome

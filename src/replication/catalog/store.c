@@ -453,25 +453,6 @@ raft_store_insert(RaftStore *store, const RaftRow *sent)
 /* --- finishing, once all rows are written --- */
 
 /*
- * Updates the catalog row at row->t_self, releases its tuple lock, and makes the change visible.
- *
- * The caller must hold InplaceUpdateTupleLock on the row, for example from
- * SearchSysCacheLockedCopy1().  In pg_class and pg_database, heap_update() requires that lock,
- * which keeps out concurrent in-place updates.
- */
-static void
-update_locked(Oid catalog, HeapTuple row)
-{
-	Relation	relation = table_open(catalog, RowExclusiveLock);
-	ItemPointerData tid = row->t_self;
-
-	CatalogTupleUpdate(relation, &tid, row);
-	UnlockTuple(relation, &tid, InplaceUpdateTupleLock);
-	table_close(relation, NoLock);
-	CommandCounterIncrement();
-}
-
-/*
  * Updates an inserted row so that its constants have the bytes that are valid on this node (see
  * constants.c).  This must wait until all new rows are visible, because it needs the definitions
  * of the constants' types.  We look the row up again, since raft_attribute_versions_finish() may
@@ -488,7 +469,7 @@ rebuild_constants(RaftRow *row)
 	rebuilt->t_self = current->t_self;
 	LockTuple(relation, &rebuilt->t_self, InplaceUpdateTupleLock);
 	table_close(relation, NoLock);
-	update_locked(row->catalog->oid, rebuilt);
+	raft_catalog_update_locked(row->catalog->oid, rebuilt);
 }
 
 /*
@@ -508,7 +489,7 @@ set_flag(Oid catalog, int cache, Oid oid, Size flag)
 	{
 		row = SearchSysCacheLockedCopy1(cache, ObjectIdGetDatum(oid));
 		((bool *) GETSTRUCT(row))[flag] = true;
-		update_locked(catalog, row);
+		raft_catalog_update_locked(catalog, row);
 	}
 	heap_freetuple(row);
 }

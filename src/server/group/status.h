@@ -132,6 +132,12 @@ extern int	raft_group_decode_members(const uint8 *data, uint32 size, RaftGroupMe
 extern const RaftGroupMember *raft_group_find_member(const RaftGroupMember *members, int n,
 													 RaftNodeId id);
 
+/*
+ * Returns the group's member with this name; NULL if there is none.  If the name occurs twice, that is the
+ * later member, which is replacing the earlier one.
+ */
+extern RaftGroupMember *raft_member_by_name(RaftGroup *group, const char *name);
+
 /* Returns true if the node with this id was a member, and its removal is committed. */
 extern bool raft_group_has_removed(RaftGroup *group, RaftNodeId id);
 

@@ -15,6 +15,7 @@
 #include "replication/writeset/xids.h"
 #include "server/group/status.h"
 #include "server/tables/node.h"
+#include "session/stale_login.h"
 #include "utils/builtins.h"
 
 RAFT_SQL_FUNCTION(raft_sql_emit_message);
@@ -44,6 +45,7 @@ propose_message(RaftGroup *group, const text *prefix, const bytea *content)
 		warn_undelivered("It exceeds \"raft_pg.max_command_size\", and is not transactional.");
 	else
 	{
+		raft_login_confirm_name(raft_wait_timeout_ms);
 		initStringInfo(&data);
 		appendBinaryStringInfo(&data, text_to_cstring(prefix), VARSIZE_ANY_EXHDR(prefix) + 1);
 		appendBinaryStringInfo(&data, VARDATA_ANY(content), VARSIZE_ANY_EXHDR(content));

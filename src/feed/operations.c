@@ -16,6 +16,7 @@
 #include "replication/apply/blockers.h"
 #include "server/group/status.h"
 #include "server/proposal/read.h"
+#include "session/stale_login.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
 #include "utils/builtins.h"
@@ -39,6 +40,7 @@ begin_operation(void)
 	if (MyReplicationSlot != NULL)
 		ReplicationSlotRelease();
 	raft_require_leader(group, deadline);
+	raft_login_confirm_name(raft_wait_timeout_ms);
 	(void) raft_read_barrier_with_locks(group, deadline, raft_check_not_blocking_applier);
 }
 

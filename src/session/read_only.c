@@ -50,6 +50,7 @@
 #include "executor/executor.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
+#include "replication/commit/commit.h"
 #include "replication/commit/fence.h"
 #include "replication/writeset/replicated_tables.h"
 #include "server/group/database_label.h"
@@ -618,19 +619,20 @@ raft_read_only_before_large_object(bool is_write)
 
 /*
  * Transaction callback that fails the commit of a transaction which has written tables that only
- * the leader may write, if this node has lost the leadership since, even if it leads again.
+ * the leader may write, if this node has lost the leadership since, even if it leads again.  It also
+ * confirms the login of a session whose entry comes from functions alone, such as a logical message.
  */
 void
 raft_read_only_xact_event(XactEvent event)
 {
-	if (written == NIL)
-		return;
 	if (event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE)
 	{
 		written = NIL;			/* freed with TopTransactionContext */
 		return;
 	}
-	if (!must_be_read_only(MyDatabaseId, GetSessionUserId()) && is_same_leadership())
+	if (is_client && written == NIL && raft_commit_needs_entry())
+		confirm_login();
+	if (written == NIL || (!must_be_read_only(MyDatabaseId, GetSessionUserId()) && is_same_leadership()))
 		return;
 	foreach_oid(table, written)
 	{

@@ -29,6 +29,7 @@
 #include "server/group/status.h"
 #include "server/proposal/read.h"
 #include "server/tables/role_keys.h"
+#include "session/stale_login.h"
 #include "session/termination.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
@@ -230,6 +231,7 @@ decide(const char *gid, bool commits)
 		group = raft_group_require_data(name_of(noted));
 		row = find_on_leader(group, gid, &since);
 	}
+	raft_login_confirm_name(raft_wait_timeout_ms);
 	check_may_decide(gid, row);
 	is_serializable = commits && !row->is_original &&
 		(row->flags & RAFT_IN_DOUBT_SERIALIZABLE) != 0;

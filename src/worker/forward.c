@@ -105,7 +105,8 @@ raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason)
 /*
  * Returns false if this node, as the leader, must ignore a message with forwarded commands for now.
  * Like the leader's own proposals, they have to wait until the members' log IDs are in the
- * configuration, and until the logs have room for them.
+ * configuration, and until the logs have room for them.  They also wait while the database is copied as a
+ * template: the applier is locked out, so they would cost this node its leadership.
  */
 bool
 raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message)
@@ -114,6 +115,8 @@ raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message)
 
 	if (node->role != RAFT_LEADER)
 		return true;
+	if (pg_atomic_read_u32(&node->group->n_copies) > 0)
+		return false;
 	for (uint32 i = 0; i < message->n_entries; i++)
 		bytes += RAFT_RECORD_HEADER + message->entries[i].size;
 	return node->identified && !raft_node_awaits_room(node, message->entries[0].kind, bytes);

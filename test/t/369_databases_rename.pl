@@ -51,7 +51,7 @@ foreach my $database (qw(shop spare office))
 	owner(
 		$leader,
 		"CREATE TABLE item AS SELECT '$database' AS origin, generate_series(1, 300) AS id;
-		CREATE SEQUENCE counter",
+		CREATE SEQUENCE counter; GRANT ALL ON counter TO consumer",
 		dbname => $database);
 }
 origins('shop');
@@ -97,8 +97,12 @@ $cluster->value(
 	user   => 'consumer',
 	dbname => 'shop');
 my $reader   = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
-my $counter  = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
 my $proposer = $cluster->client($follower, dbname => 'shop');
+my %writers =
+  map { $_ => $cluster->client($follower, user => 'consumer', dbname => 'shop', ordinary => 1) }
+  q{SELECT setval('counter', 7)}, q{SELECT pg_logical_emit_message(true, 'lost', '')},
+  q{SELECT pg_logical_emit_message(false, 'lost', '')}, q{SELECT pg_drop_replication_slot('feed')},
+  q{COMMIT PREPARED 'p'};
 is(owner($third, $swap, user => 'roamer'), 'ok', 'two databases change names, through a relay');
 is( $cluster->value(
 		$third, q{INSERT INTO item VALUES ('spare') RETURNING (SELECT min(origin) FROM item)},
@@ -120,8 +124,8 @@ $cluster->make_leader($follower);
 origins('shop');
 like(RaftDatabases::describe($reader->query(q{INSERT INTO item VALUES ('lost')})),
 	qr/^57P01.*renamed/, 'that reader is ended before it writes');
-like(RaftDatabases::describe($counter->query(q{SELECT setval('counter', 7)})),
-	qr/^57P01.*renamed/, 'or changes a sequence');
+like(RaftDatabases::describe($writers{$_}->query($_)), qr/has been renamed/, "or before $_")
+  foreach sort keys %writers;
 
 my $odd = qq{It's a "b"};
 is(owner($leader, q{ALTER DATABASE spare RENAME TO "It's a ""b"""}, dbname => 'office'),
@@ -203,11 +207,13 @@ is(origins('twin'), 'spare spare spare', 'the follower takes the name when it is
 
 # --- the main group has no leader ---
 
-my $admin = $cluster->client($follower, dbname => 'twin');
 owner($leader, 'ALTER DATABASE twin RENAME TO x');
 origins('x');
+my $admin = $cluster->client($follower, dbname => 'x');
 $cluster->value($_, 'SELECT raft_stop()') foreach $follower, $third;
 $cluster->value($leader, 'SELECT raft_stop()');
+is($cluster->outcome($leader, q{INSERT INTO item VALUES ('spare')}, dbname => 'x'),
+	'ok', "a superuser writes without the main group while the database keeps its leader");
 $cluster->wait_until(
 	'another leader',
 	sub {
@@ -215,8 +221,8 @@ $cluster->wait_until(
 		$admin->value('SELECT raft_is_leader()') eq 't';
 	});
 like(RaftDatabases::describe($admin->query(q{INSERT INTO item VALUES ('lost')})),
-	qr/^57P01.*renamed/,
-	"a superuser's older session is ended even while the main group has no leader");
+	qr/^57P03/, 'but not on a successor, which may have missed a rename');
+$admin->close;
 $cluster->value($_, 'SELECT raft_start()') foreach $cluster->names;
 origins('x');
 owner($leader, 'ALTER DATABASE x RENAME TO twin');

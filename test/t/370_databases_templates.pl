@@ -6,6 +6,7 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use RaftInjection;
 use Test::More;
@@ -123,6 +124,22 @@ is(join(' ', map { RaftDatabases::describe($_->answer) } @copiers),
 	'ok ok ok', 'several sessions copy one template');
 owner("DROP DATABASE tenant$_") foreach 0 .. 2;
 
+my $proposer = $cluster->client(($cluster->others($leader))[0], dbname => 'model');
+my $last     = q{SELECT last_index FROM pg_sleep(0.5), raft_state()};
+my $watcher  = $cluster->client(($cluster->others($leader))[1], dbname => 'model');
+
+$stop->set('template_counted', 'wait');
+$copiers[0]->send_query('CREATE DATABASE tenant TEMPLATE model');
+$stop->wait_reached('template_counted') or die;
+my $before = $watcher->value($last);
+$proposer->send_query(q{SELECT raft_propose('during the copy')});
+is($watcher->value($last), $before, "a follower's command waits for the end of a copy");
+$stop->clear('template_counted');
+is(join(' ', map { RaftDatabases::describe($_->answer) } $copiers[0], $proposer),
+	'ok ok', 'then both succeed');
+$_->close foreach $proposer, $watcher;
+owner('DROP DATABASE tenant');
+
 $stop->set('template_counted', 'error');
 isnt(owner('CREATE DATABASE x TEMPLATE model'), 'ok', 'a copy can fail');
 $stop->clear('template_counted');
@@ -174,6 +191,53 @@ like(
 	qr/only this server/,
 	'datallowconn gets the warning of ALTER DATABASE');
 
+# --- a successor has yet to build one index of the template, and to rebuild another ---
+
+my @survivors = $cluster->others($leader);
+
+sub gates
+{
+	my ($n) = @_;
+	return map { $cluster->node($_)->data_dir . "/gate$n" } @survivors;
+}
+
+value_in(
+	'model', q{CREATE FUNCTION gate(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
+		ASSERT (pg_stat_get_activity(pg_backend_pid())).backend_type <> 'raft_pg applier';
+		WHILE (pg_stat_file('gate' || i, true)).size IS NOT NULL LOOP PERFORM pg_sleep(0.02); END LOOP;
+		RETURN i;
+	END $$;
+	CREATE TABLE one AS SELECT 1 AS n; CREATE TABLE two AS SELECT 2 AS n});
+value_in('model', 'CREATE INDEX rebuilt ON two (gate(n))');
+
+my $valid =
+  q{SELECT count(*) FROM pg_index WHERE indisvalid AND indexrelid::regclass::text ~ 'built'};
+
+$cluster->wait_until('the first index', sub { everywhere('model', $valid) eq '1 1 1' });
+append_to_file($_, '') foreach gates(1), gates(2);
+value_in('model', $_) foreach 'CREATE INDEX unbuilt ON one (gate(n))', 'REINDEX INDEX rebuilt';
+everywhere('model', 'SELECT 1');
+my $former = $leader;
+$cluster->kill9($former);
+$cluster->settle(@survivors);
+$leader = $cluster->leader;
+
+my $copier = $cluster->client($leader, user => 'owner', options => '-c raft_pg.wait_timeout=1s');
+
+like(
+	RaftDatabases::describe($copier->query('CREATE DATABASE indexed TEMPLATE model')),
+	qr/^40001.*not complete/,
+	'a template is not copied while its leader lacks an index');
+unlink gates(1);
+is(owner('CREATE DATABASE indexed TEMPLATE model'), 'ok', 'the statement waits for that');
+is(value_in('indexed', q{SELECT count(*) FROM raft.maintenance WHERE task = 'reindex'}),
+	1, 'the copy inherits a REINDEX that is still to be done');
+unlink gates(2);
+$cluster->start_again($former);
+ok($cluster->wait_until('all indexes', sub { everywhere('indexed', $valid) eq '2 2 2' }),
+	'all its members get the indexes');
+$stop = RaftInjection->new($cluster, $leader);
+
 # --- template1, and a failover in the middle of a copy ---
 
 is( $cluster->outcome(
@@ -187,7 +251,7 @@ $stop->set('template_forgotten', 'wait');
 $cluster->client($leader, user => 'signup')->send_query('CREATE DATABASE tenant');
 $stop->kill_server('template_forgotten');
 $stop->clear('template_forgotten');
-my $former = $leader;
+$former = $leader;
 $cluster->settle($cluster->others($former));
 $leader = $cluster->leader;
 is(owner('CREATE DATABASE tenant', user => 'signup'),

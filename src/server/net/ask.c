@@ -19,7 +19,9 @@
 
 #include <netdb.h>
 
+#include "access/xact.h"
 #include "miscadmin.h"
+#include "server/group/database_label.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
 #include "server/net/ask.h"
@@ -51,6 +53,7 @@ typedef struct Question
 typedef struct Asking
 {
 	const char *self_name;
+	int64		database_id;	/* of the current database in raft.databases; 0 = none */
 	WaitEventSet *set;
 	int			n;
 	Question	questions[RAFT_MAX_MEMBERS];
@@ -164,7 +167,7 @@ connect_member(Asking *asking, Question *question)
 	RaftAddresses *known = &question->addresses;
 	const char *address = known->n > 0 ? known->address[question->address] : NULL;
 	const char *error = raft_connect_start(&question->conn, question->answer->conninfo, address,
-										   asking->self_name, question->answer->name);
+										   asking->self_name, question->answer->name, asking->database_id);
 
 	if (error != NULL)
 	{
@@ -517,6 +520,8 @@ raft_ask_members(RaftAnswer *answers, int n, const char *self_name, int timeout_
 	Assert(n <= RAFT_MAX_MEMBERS);
 	asking->self_name = self_name;
 	asking->n = n;
+	if (IsTransactionState() && OidIsValid(MyDatabaseId))
+		asking->database_id = raft_database_label(MyDatabaseId).id;
 	for (int i = 0; i < n; i++)
 	{
 		asking->questions[i].answer = &answers[i];

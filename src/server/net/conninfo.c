@@ -53,7 +53,8 @@ static const char *const location_keywords[] = {
  */
 #define SESSION_OPTIONS \
 	"-c search_path= -c lock_timeout=%d -c client_min_messages=warning -c role=none" \
-	" -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=5 -c tcp_keepalives_count=3"
+	" -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=5 -c tcp_keepalives_count=3" \
+	" -c " RAFT_DATABASE_ID_OPTION "=" INT64_FORMAT
 
 /*
  * Default libpq options that detect a dead connection.  We set tcp_user_timeout because after a
@@ -385,7 +386,7 @@ raft_conninfo_host_name(const char *conninfo, char *name, Size size)
  */
 const char *
 raft_connect_start(PGconn **conn, const char *conninfo, const char *address, const char *self_name,
-				   const char *peer_name)
+				   const char *peer_name, int64 database_id)
 {
 	const char *keywords[lengthof(liveness_options) + 7];
 	const char *values[lengthof(keywords)];
@@ -396,7 +397,7 @@ raft_connect_start(PGconn **conn, const char *conninfo, const char *address, con
 	/* Write the arrow in ASCII: the server replaces other characters in application_name. */
 	snprintf(application_name, sizeof(application_name), RAFT_APPLICATION_NAME "%s -> %s",
 			 self_name, peer_name);
-	snprintf(options, sizeof(options), SESSION_OPTIONS, raft_connect_timeout_ms);
+	snprintf(options, sizeof(options), SESSION_OPTIONS, raft_connect_timeout_ms, database_id);
 
 #define PARAM(keyword, value)	(keywords[n] = (keyword), values[n] = (value), n++)
 	for (int i = 0; i < (int) lengthof(liveness_options); i++)

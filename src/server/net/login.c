@@ -23,7 +23,9 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "replication/walsender.h"
+#include "server/group/database_label.h"
 #include "server/group/shared.h"
+#include "server/net/link.h"
 #include "server/net/peer.h"
 #include "storage/ipc.h"
 #include "util/forced_settings.h"
@@ -178,6 +180,32 @@ raft_login_authenticated(const Port *port)
 	raft_force_settings(raft_unrestricted_settings, PGC_S_SESSION);
 	raft_force_settings(raft_standard_sql_settings, PGC_S_SESSION);
 	raft_force_settings(member_settings, PGC_S_SESSION);
+}
+
+/*
+ * A member knows a database by its own name for it, which is wrong while only one of the two servers has
+ * repeated a rename.  It could then remove a node of another group, or join that.  A stream needs no
+ * such check, since it names its group.
+ *
+ * InitPostgres() commits after it has locked the database and applied the client's options.
+ */
+void
+raft_login_check_database(XactEvent event)
+{
+	const char *option;
+	int64		meant;
+	int64		found;
+
+	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || !OidIsValid(MyDatabaseId) ||
+		(option = GetConfigOption(RAFT_DATABASE_ID_OPTION, true, false)) == NULL)
+		return;
+	meant = strtoi64(option, NULL, 10);
+	found = meant != 0 ? raft_database_label(MyDatabaseId).id : 0;
+	if (found != 0 && found != meant)
+		ereport(FATAL,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("another database has this name on this server"),
+				 errhint("A server has yet to repeat a rename or a drop.  Try again.")));
 }
 
 /*

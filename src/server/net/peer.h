@@ -14,6 +14,8 @@
 #define RAFT_PEER_H
 
 #include "raft_pg.h"
+
+#include "access/xact.h"
 #include "server/group/link_stats.h"
 #include "storage/latch.h"
 
@@ -76,6 +78,12 @@ extern bool raft_database_may_be_missing(const char *name);
  * because this node was stopped on purpose, as for DROP DATABASE, or if that has already happened.
  */
 extern void raft_login_filter_log(ErrorData *edata);
+
+/*
+ * Transaction callback that ends the login of another member with FATAL 57P03, if that has meant a
+ * different row of raft.databases than that of the current database.
+ */
+extern void raft_login_check_database(XactEvent event);
 
 /*
  * Called when LookupExplicitNamespace() has found a schema.  Raises an ERROR if another member's

@@ -115,7 +115,7 @@ raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message)
 
 	if (node->role != RAFT_LEADER)
 		return true;
-	if (pg_atomic_read_u32(&node->group->n_copies) > 0)
+	if (raft_group_is_copied(node->group))
 		return false;
 	for (uint32 i = 0; i < message->n_entries; i++)
 		bytes += RAFT_RECORD_HEADER + message->entries[i].size;

@@ -51,7 +51,7 @@ foreach my $database (qw(shop spare office))
 	owner(
 		$leader,
 		"CREATE TABLE item AS SELECT '$database' AS origin, generate_series(1, 300) AS id;
-		CREATE SEQUENCE counter; GRANT ALL ON counter TO consumer",
+		CREATE SEQUENCE counter",
 		dbname => $database);
 }
 origins('shop');
@@ -99,7 +99,7 @@ $cluster->value(
 my $reader   = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
 my $proposer = $cluster->client($follower, dbname => 'shop');
 my %writers =
-  map { $_ => $cluster->client($follower, user => 'consumer', dbname => 'shop', ordinary => 1) }
+  map { $_ => $cluster->client($follower, dbname => 'shop', ordinary => 1) }
   q{SELECT setval('counter', 7)}, q{SELECT pg_logical_emit_message(true, 'lost', '')},
   q{SELECT pg_logical_emit_message(false, 'lost', '')}, q{SELECT pg_drop_replication_slot('feed')},
   q{COMMIT PREPARED 'p'};

@@ -13,7 +13,7 @@ use Test::More;
 
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
-	settings => { wal_level => 'logical', 'raft_pg.replication_roles' => 'consumer' });
+	settings => { wal_level => 'logical', 'raft_pg.replication_roles' => 'consumer', 'raft_pg.index_function_timeout' => 0 });
 my $leader  = $cluster->start;
 my $stop    = RaftInjection->new($cluster, $leader);
 my $request = q{SET raft_pg.request_id = '00000000-0000-0000-0000-000000000001'};
@@ -215,7 +215,11 @@ my $valid =
 
 $cluster->wait_until('the first index', sub { everywhere('model', $valid) eq '1 1 1' });
 append_to_file($_, '') foreach gates(1), gates(2);
-value_in('model', $_) foreach 'CREATE INDEX unbuilt ON one (gate(n))', 'REINDEX INDEX rebuilt';
+value_in('model', 'CREATE INDEX unbuilt ON one (gate(n))');
+$cluster->becomes(\@survivors,
+	q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance' AND wait_event = 'PgSleep'},
+	1, 'the followers begin to build an index');
+value_in('model', 'REINDEX INDEX rebuilt');
 everywhere('model', 'SELECT 1');
 my $former = $leader;
 $cluster->kill9($former);

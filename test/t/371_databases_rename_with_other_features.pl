@@ -15,6 +15,7 @@ use Test::More;
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
 	spares   => ['publisher'],
+	reuse_sessions => 0,
 	settings => { wal_retrieve_retry_interval => '100ms' });
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
@@ -103,7 +104,10 @@ $granter->value(q{SET raft_pg.wait_timeout = '1s'});
 $stop{$leader}->set('prepared', 'wait');
 $granter->send_query('GRANT CREATE ON DATABASE spare TO guest');
 $stop{$leader}->wait_reached('prepared') or die;
-@paused = map { $cluster->process_titled($_, 'raft_pg node: spare') } $follower, $third;
+@paused = map {
+	$cluster->value($_,
+		q{SELECT pid FROM pg_stat_raft_processes WHERE backend_type = 'raft_pg node' AND datname = 'spare'})
+} $follower, $third;
 kill 'STOP', @paused;
 $stop{$leader}->clear('prepared');
 $granter->answer;

@@ -135,6 +135,16 @@ is( value_in(
 	1,
 	'its node worker is no longer hidden');
 
+my $copier = $cluster->client($leader, user => 'owner');
+$stop->set('template_forgotten', 'error');
+$copier->send_query('CREATE DATABASE retried TEMPLATE model');
+$cluster->wait_until('the error',
+	sub { $cluster->value($leader, q{SELECT raft.why_waiting('retried') ~ 'template_forgotten'}) eq 't' });
+$stop->clear('template_forgotten');
+is(RaftDatabases::describe($copier->answer),
+	'ok', 'after an error, the starter removes what is left of the node of the template');
+owner('DROP DATABASE retried');
+
 # --- IS_TEMPLATE ---
 
 is(owner('ALTER DATABASE model IS_TEMPLATE true'), 'ok',    'a database becomes a template');

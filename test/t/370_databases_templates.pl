@@ -118,10 +118,37 @@ is(owner("$request; DELETE FROM item WHERE id = 1", dbname => 'staging'),
 is(value_in('staging', 'SELECT bool_and(equal) FROM raft_verify()'), 't', 'its members are equal');
 
 my @copiers = map { $cluster->client($leader, user => 'owner') } 1 .. 3;
-$copiers[$_]->send_query("CREATE DATABASE tenant$_ TEMPLATE model") foreach 0 .. 2;
+my @pids = map { $_->value('SELECT pg_backend_pid()') } @copiers;
+
+# Waits until the statement of one of these sessions, which contains this text, waits or has ended.
+sub await_copier
+{
+	my ($n, $text) = @_;
+
+	return $cluster->wait_until('the wait of a copy', sub {
+		$cluster->value($leader, "SELECT 1 FROM pg_stat_activity WHERE pid = $pids[$n]
+			AND query ~ '$text' AND wait_event_type IN ('Lock', 'Extension', 'Client')") });
+}
+
+$stop->set('template_hidden', "wait $pids[0]");
+$copiers[0]->send_query('CREATE DATABASE tenant0 TEMPLATE model');
+$stop->wait_reached('template_hidden');
+$copiers[$_]->send_query("CREATE DATABASE tenant$_ TEMPLATE model") foreach 1 .. 2;
+await_copier(1, 'tenant1');
+$stop->clear('template_hidden');
 is(join(' ', map { RaftDatabases::describe($_->answer) } @copiers),
 	'ok ok ok', 'several sessions copy one template');
 owner("DROP DATABASE tenant$_") foreach 0 .. 2;
+
+# After a rename, a starter stores the new name in the configuration.
+$stop->set('database_members_change', 'wait');
+owner('ALTER DATABASE model RENAME TO former');
+$stop->wait_reached('database_members_change');
+$copiers[0]->send_query('CREATE DATABASE tenant TEMPLATE former');
+await_copier(0, 'former');
+$stop->clear('database_members_change');
+is(RaftDatabases::describe($copiers[0]->answer), 'ok', 'a database is copied right after its rename');
+owner($_) foreach 'DROP DATABASE tenant', 'ALTER DATABASE former RENAME TO model';
 
 $stop->set('template_counted', 'error');
 isnt(owner('CREATE DATABASE x TEMPLATE model'), 'ok', 'a copy can fail');

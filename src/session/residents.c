@@ -45,6 +45,7 @@
 #include "server/group/startstop.h"
 #include "server/group/workers.h"
 #include "server/net/shutdown.h"
+#include "session/stale_login.h"
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
 #include "storage/shmem.h"
@@ -278,8 +279,13 @@ raft_residents_xact_event(XactEvent event)
 		!is_resident(MyBgworkerEntry))
 		return;
 	take_slot();
+
+	/* The workers of subscriptions connect by OID.  Others may have meant the name. */
+	if (OidIsValid(MyDatabaseId) && raft_database_is_replicated(MyDatabaseId) && !IsLogicalWorker())
+		raft_login_note_worker();
 	if (!begin_work())
 		await_leadership();
+	raft_login_confirm_name(raft_wait_timeout_ms);
 }
 
 /* --- in the launcher --- */

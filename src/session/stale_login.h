@@ -18,6 +18,7 @@ extern const char *raft_await_roles(Oid database, Oid user, RaftTime deadline);
 extern const char *raft_await_databases(const char *name, RaftTime deadline);
 extern const char *raft_await_database_name(const char *name, RaftTime deadline);
 extern void raft_login_note_name(Oid database);
+extern void raft_login_note_worker(void);
 extern bool raft_roles_have_leader(void);
 pg_noreturn extern void raft_report_outdated(int elevel, const char *reason);
 

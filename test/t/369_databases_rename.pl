@@ -6,13 +6,17 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use File::Basename qw(dirname);
 use RaftDatabases;
 use RaftInjection;
+use RaftPreload;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
 	settings => {
+		shared_preload_libraries => 'raft_pg, resident',
+		dynamic_library_path => '$libdir:' . dirname(RaftPreload::compile_module('resident')),
 		max_prepared_transactions   => 2,
 		wal_level                   => 'logical',
 		'raft_pg.replication_roles' => 'consumer',
@@ -20,6 +24,7 @@ my $cluster = RaftDatabases->new(
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
 my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my $resident = q{FROM pg_stat_activity WHERE backend_type = 'resident'};
 my $swap = 'ALTER DATABASE shop RENAME TO x; ALTER DATABASE spare RENAME TO shop;
 	ALTER DATABASE x RENAME TO spare';
 
@@ -40,6 +45,16 @@ sub origins
 	return join ' ',
 	  map { $cluster->value($_, 'SELECT min(origin) FROM item', dbname => $database) // 'none' }
 	  $cluster->names;
+}
+
+# Waits until the worker of resident.c is in this database.  Each question has its own connection,
+# without which PostgreSQL 15's postmaster can overlook that a worker is to be restarted.
+sub resides_in
+{
+	my ($name, $database) = @_;
+
+	return $cluster->wait_until("a worker in $database",
+		sub { ($cluster->value($name, "SELECT datname $resident", timeout => 20) // '') eq $database });
 }
 
 $cluster->define(
@@ -96,6 +111,12 @@ $cluster->value(
 	$leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
 	user   => 'consumer',
 	dbname => 'shop');
+$cluster->node($follower)->append_conf('postgresql.conf', 'resident.database = shop');
+$cluster->node($follower)->reload;
+$cluster->wait_until('the setting',
+	sub { $cluster->value($follower, q{SELECT current_setting('resident.database', true)}) });
+$cluster->value($follower, "SELECT pg_terminate_backend(pid) $resident");
+resides_in($follower, 'shop');
 my $reader   = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
 my $counter  = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
 my $proposer = $cluster->client($follower, dbname => 'shop');
@@ -122,6 +143,8 @@ like(RaftDatabases::describe($reader->query(q{INSERT INTO item VALUES ('lost')})
 	qr/^57P01.*renamed/, 'that reader is ended before it writes');
 like(RaftDatabases::describe($counter->query(q{SELECT setval('counter', 7)})),
 	qr/^57P01.*renamed/, 'or changes a sequence');
+ok(resides_in($leader, 'shop'), "another extension's worker begins in the database that has its name now");
+$cluster->value($leader, "SELECT pg_terminate_backend(pid) $resident");
 
 my $odd = qq{It's a "b"};
 is(owner($leader, q{ALTER DATABASE spare RENAME TO "It's a ""b"""}, dbname => 'office'),

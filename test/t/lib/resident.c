@@ -16,6 +16,7 @@
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "storage/latch.h"
+#include "utils/guc.h"
 #include "utils/snapmgr.h"
 
 PG_MODULE_MAGIC;
@@ -39,9 +40,11 @@ idle(void)
 void
 resident_main(Datum arg)
 {
+	const char *database = GetConfigOption("resident.database", true, false);
+
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	BackgroundWorkerUnblockSignals();
-	BackgroundWorkerInitializeConnection("postgres", NULL, 0);
+	BackgroundWorkerInitializeConnection(database != NULL ? database : "postgres", NULL, 0);
 
 	StartTransactionCommand();
 	SPI_connect();

@@ -38,6 +38,7 @@
 #include "server/tables/node.h"
 #include "session/linearizable_reads.h"
 #include "session/replan.h"
+#include "session/stale_login.h"
 #include "session/statement_errors.h"
 #include "storage/sinval.h"
 #include "tcop/pquery.h"
@@ -231,6 +232,7 @@ catch_up(RaftGroup *group, PlannedStmt *planned, bool is_first)
 
 	is_unlocked = false;
 	(void) raft_read_barrier_with_locks(group, deadline, check);
+	raft_login_confirm_name_for_read(raft_wait_timeout_ms);
 	ddl = push_snapshot(group);
 	if (!can_replan && ddl > visible_before)
 		refuse_plan();

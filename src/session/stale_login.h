@@ -28,6 +28,7 @@ extern const char *raft_login_note_verifier(void);
 extern void raft_login_note_unconfirmed(Oid user);
 extern bool raft_login_confirm(Oid user);
 extern void raft_login_confirm_name(long timeout_ms);
+extern void raft_login_confirm_name_for_read(long timeout_ms);
 extern void raft_login_confirm_for_write(void);
 
 #endif							/* RAFT_SESSION_STALE_LOGIN_H */

@@ -120,6 +120,9 @@ resides_in($follower, 'shop');
 my $reader   = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
 my $counter  = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
 my $proposer = $cluster->client($follower, dbname => 'shop');
+my $exact = $cluster->client($follower, user => 'owner', dbname => 'shop', ordinary => 1);
+$exact->run('SET raft_pg.linearizable_reads = on', 'SELECT FROM item');
+my $waiter = $cluster->client($follower, dbname => 'shop');
 is(owner($third, $swap, user => 'roamer'), 'ok', 'two databases change names, through a relay');
 is( $cluster->value(
 		$third, q{INSERT INTO item VALUES ('spare') RETURNING (SELECT min(origin) FROM item)},
@@ -137,6 +140,10 @@ $cluster->becomes(
 like(RaftDatabases::describe($proposer->query(q{SELECT raft_propose('lost')})),
 	qr/^57P01.*renamed/,
 	'a follower passes on no command to the database that used to have the name');
+like(RaftDatabases::describe($exact->query('SELECT FROM item')),
+	qr/^57P01.*renamed/, 'nor does it serve a linearizable read there');
+like(RaftDatabases::describe($waiter->query('SELECT raft_barrier()')),
+	qr/^57P01.*renamed/, 'or a barrier');
 $cluster->make_leader($follower);
 origins('shop');
 like(RaftDatabases::describe($reader->query(q{INSERT INTO item VALUES ('lost')})),

@@ -13,6 +13,7 @@
 #include "server/group/status.h"
 #include "server/proposal/read.h"
 #include "session/preconditions.h"
+#include "session/stale_login.h"
 
 /*
  * Waits until this node has applied the entry at "index".  A caller of raft_propose_async() passes
@@ -51,6 +52,7 @@ raft_barrier(long timeout_ms)
 {
 	RaftTime	deadline = raft_deadline_in(timeout_ms);
 	RaftGroup  *group;
+	RaftIndex	index;
 
 	raft_check_not_applier("raft_barrier()");
 	if (IsolationUsesXactSnapshot() && IsInTransactionBlock(true))
@@ -68,5 +70,7 @@ raft_barrier(long timeout_ms)
 	 */
 	if (!raft_writes_are_forced_local())
 		raft_group_await_adopted(group, deadline);
-	return raft_read_barrier_with_locks(group, deadline, raft_check_not_blocking_applier);
+	index = raft_read_barrier_with_locks(group, deadline, raft_check_not_blocking_applier);
+	raft_login_confirm_name_for_read(timeout_ms);
+	return index;
 }

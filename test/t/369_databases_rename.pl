@@ -208,10 +208,18 @@ is( join(', ', map { origins($_) } qw(shop office spare)),
 
 # --- an interrupted commit ---
 
+my %early = map { $_ => $cluster->client($leader, dbname => $_) } qw(postgres template1);
+$stop{$leader}->set('renames_repeated', 'error');
 $stop{$leader}->set('names_decided', 'error');
 like(owner($leader, $swap, dbname => 'office'),
 	qr/^08007/, 'after the decision, an error says that the outcome is unknown');
-$stop{$leader}->clear('names_decided');
+$early{template1}->run(q{SET raft_pg.wait_timeout = '1s'});
+like(RaftDatabases::describe($early{template1}->query('ALTER DATABASE shop OWNER TO stranger')),
+	qr/^57P03/, 'until it has followed, no database gets an owner by its old name');
+like(RaftDatabases::describe($early{postgres}->query(q{UPDATE pg_database SET datistemplate = true WHERE datname = 'shop'})),
+	qr/^57P03/, 'or becomes a template');
+$_->close foreach values %early;
+$stop{$leader}->clear('names_decided', 'renames_repeated');
 is(origins('shop'), 'new new new', 'the leader follows the decision too');
 
 # --- a local database has the new name ---

@@ -220,6 +220,8 @@ is( $cluster->outcome(
 	'a replicated database takes the place of template1');
 $cluster->outcome($leader, 'ALTER DATABASE template1 IS_TEMPLATE true');
 $cluster->settle;
+owner('CREATE DATABASE counted TEMPLATE model');
+my $last = value_in('counted', 'INSERT INTO item DEFAULT VALUES RETURNING id');
 $stop->set('template_forgotten', 'wait');
 $cluster->client($leader, user => 'signup')->send_query('CREATE DATABASE tenant');
 $stop->kill_server('template_forgotten');
@@ -232,6 +234,8 @@ is(owner('CREATE DATABASE tenant', user => 'signup'),
 $cluster->start_again($former);
 is(everywhere('tenant', 'SELECT count(*) FROM item'),
 	'300 300 300', 'it has the rows of that template1');
+is(everywhere('counted', "SELECT last_value >= $last FROM item_id_seq"),
+	't t t', 'the crash has not set back the sequence of an earlier copy');
 
 $cluster->outcome($leader, $_)
   foreach 'ALTER DATABASE template1 IS_TEMPLATE false', 'DROP DATABASE template1';

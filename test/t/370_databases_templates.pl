@@ -118,16 +118,20 @@ is(owner("$request; DELETE FROM item WHERE id = 1", dbname => 'staging'),
 is(value_in('staging', 'SELECT bool_and(equal) FROM raft_verify()'), 't', 'its members are equal');
 
 my @copiers = map { $cluster->client($leader, user => 'owner') } 1 .. 3;
-my @pids = map { $_->value('SELECT pg_backend_pid()') } @copiers;
+my @pids    = map { $_->value('SELECT pg_backend_pid()') } @copiers;
 
 # Waits until the statement of one of these sessions, which contains this text, waits or has ended.
 sub await_copier
 {
 	my ($n, $text) = @_;
 
-	return $cluster->wait_until('the wait of a copy', sub {
-		$cluster->value($leader, "SELECT 1 FROM pg_stat_activity WHERE pid = $pids[$n]
-			AND query ~ '$text' AND wait_event_type IN ('Lock', 'Extension', 'Client')") });
+	return $cluster->wait_until(
+		'the wait of a copy',
+		sub {
+			$cluster->value(
+				$leader, "SELECT 1 FROM pg_stat_activity WHERE pid = $pids[$n]
+			AND query ~ '$text' AND wait_event_type IN ('Lock', 'Extension', 'Client')");
+		});
 }
 
 $stop->set('template_hidden', "wait $pids[0]");
@@ -147,7 +151,8 @@ $stop->wait_reached('database_members_change');
 $copiers[0]->send_query('CREATE DATABASE tenant TEMPLATE former');
 await_copier(0, 'former');
 $stop->clear('database_members_change');
-is(RaftDatabases::describe($copiers[0]->answer), 'ok', 'a database is copied right after its rename');
+is(RaftDatabases::describe($copiers[0]->answer),
+	'ok', 'a database is copied right after its rename');
 owner($_) foreach 'DROP DATABASE tenant', 'ALTER DATABASE former RENAME TO model';
 
 $stop->set('template_counted', 'error');
@@ -165,8 +170,12 @@ is( value_in(
 my $copier = $cluster->client($leader, user => 'owner');
 $stop->set('template_forgotten', 'error');
 $copier->send_query('CREATE DATABASE retried TEMPLATE model');
-$cluster->wait_until('the error',
-	sub { $cluster->value($leader, q{SELECT raft.why_waiting('retried') ~ 'template_forgotten'}) eq 't' });
+$cluster->wait_until(
+	'the error',
+	sub {
+		$cluster->value($leader, q{SELECT raft.why_waiting('retried') ~ 'template_forgotten'}) eq
+		  't';
+	});
 $stop->clear('template_forgotten');
 is(RaftDatabases::describe($copier->answer),
 	'ok', 'after an error, the starter removes what is left of the node of the template');

@@ -110,6 +110,13 @@ is(owner($leader, "BEGIN; SAVEPOINT s; $swap; ROLLBACK TO s; COMMIT", dbname => 
 	'ok', 'also to a savepoint');
 is(origins('shop'), 'shop shop shop', 'then nothing has changed');
 
+my $undoer = $cluster->client($leader, user => 'owner');
+$undoer->run('BEGIN; SAVEPOINT s; ALTER DATABASE shop RENAME TO x; ROLLBACK TO s');
+owner($leader, 'ALTER DATABASE shop RENAME TO y');
+$undoer->run('ALTER DATABASE y RENAME TO shop; COMMIT');
+$undoer->close;
+is(origins('shop'), 'shop shop shop', 'after that, the transaction can undo the rename of another');
+
 $cluster->value(
 	$leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
 	user   => 'consumer',

@@ -42,7 +42,7 @@ raft_has_option(List *options, const char *name, bool value)
 static void
 warn_of_closing(Oid database)
 {
-	if (raft_replicates_server() && raft_database_label(database).id != 0)
+	if (raft_replicates_server() && (raft_database_label(database).id != 0 || raft_database_is_member(database)))
 		ereport(WARNING,
 				(errmsg("ALLOW_CONNECTIONS concerns only this server, and also keeps the other members out"),
 				 errhint("Unless you are about to drop or rename the database, use CONNECTION LIMIT 0 instead.")));

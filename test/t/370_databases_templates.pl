@@ -216,9 +216,9 @@ like(
 	'other columns stay refused');
 like(
 	$cluster->client($leader)->notices_of(
-		q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'staging'; ROLLBACK}),
+		q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'postgres'; ROLLBACK}),
 	qr/only this server/,
-	'datallowconn gets the warning of ALTER DATABASE');
+	'datallowconn gets the warning of ALTER DATABASE, also for the main database');
 
 # --- template1, and a failover in the middle of a copy ---
 

@@ -18,6 +18,7 @@ extern const char *raft_await_roles(Oid database, Oid user, RaftTime deadline);
 extern const char *raft_await_databases(const char *name, RaftTime deadline);
 extern const char *raft_await_database_name(const char *name, RaftTime deadline);
 extern void raft_login_note_name(Oid database, RaftTerm term);
+extern void raft_login_note_worker(void);
 extern bool raft_roles_have_leader(void);
 pg_noreturn extern void raft_report_outdated(int elevel, const char *reason);
 
@@ -27,6 +28,7 @@ extern const char *raft_login_note_verifier(void);
 extern void raft_login_note_unconfirmed(Oid user);
 extern bool raft_login_confirm(Oid user);
 extern void raft_login_confirm_name(long timeout_ms);
+extern void raft_login_confirm_name_for_read(long timeout_ms);
 extern void raft_login_confirm_for_write(void);
 
 #endif							/* RAFT_SESSION_STALE_LOGIN_H */

@@ -6,21 +6,26 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use File::Basename qw(dirname);
 use RaftDatabases;
 use RaftInjection;
+use RaftPreload;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
 	settings => {
-		max_prepared_transactions   => 2,
-		wal_level                   => 'logical',
+		shared_preload_libraries  => 'raft_pg, resident',
+		dynamic_library_path      => '$libdir:' . dirname(RaftPreload::compile_module('resident')),
+		max_prepared_transactions => 2,
+		wal_level                 => 'logical',
 		'raft_pg.replication_roles' => 'consumer',
 		'raft_pg.relay_roles'       => 'roamer' });
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
-my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
-my $swap = 'ALTER DATABASE shop RENAME TO x; ALTER DATABASE spare RENAME TO shop;
+my %stop     = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my $resident = q{FROM pg_stat_activity WHERE backend_type = 'resident'};
+my $swap     = 'ALTER DATABASE shop RENAME TO x; ALTER DATABASE spare RENAME TO shop;
 	ALTER DATABASE x RENAME TO spare';
 
 sub owner
@@ -40,6 +45,19 @@ sub origins
 	return join ' ',
 	  map { $cluster->value($_, 'SELECT min(origin) FROM item', dbname => $database) // 'none' }
 	  $cluster->names;
+}
+
+# Waits until the worker of resident.c is in this database.  Each question has its own connection,
+# without which PostgreSQL 15's postmaster can overlook that a worker is to be restarted.
+sub resides_in
+{
+	my ($name, $database) = @_;
+
+	return $cluster->wait_until(
+		"a worker in $database",
+		sub {
+			($cluster->value($name, "SELECT datname $resident", timeout => 20) // '') eq $database;
+		});
 }
 
 $cluster->define(
@@ -92,10 +110,23 @@ is(owner($leader, "BEGIN; SAVEPOINT s; $swap; ROLLBACK TO s; COMMIT", dbname => 
 	'ok', 'also to a savepoint');
 is(origins('shop'), 'shop shop shop', 'then nothing has changed');
 
+my $undoer = $cluster->client($leader, user => 'owner');
+$undoer->run('BEGIN; SAVEPOINT s; ALTER DATABASE shop RENAME TO x; ROLLBACK TO s');
+owner($leader, 'ALTER DATABASE shop RENAME TO y');
+$undoer->run('ALTER DATABASE y RENAME TO shop; COMMIT');
+$undoer->close;
+is(origins('shop'), 'shop shop shop', 'after that, the transaction can undo the rename of another');
+
 $cluster->value(
 	$leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
 	user   => 'consumer',
 	dbname => 'shop');
+$cluster->node($follower)->append_conf('postgresql.conf', 'resident.database = shop');
+$cluster->node($follower)->reload;
+$cluster->wait_until('the setting',
+	sub { $cluster->value($follower, q{SELECT current_setting('resident.database', true)}) });
+$cluster->value($follower, "SELECT pg_terminate_backend(pid) $resident");
+resides_in($follower, 'shop');
 my $reader   = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
 my $proposer = $cluster->client($follower, dbname => 'shop');
 my %writers =
@@ -103,6 +134,9 @@ my %writers =
   q{SELECT setval('counter', 7)}, q{SELECT pg_logical_emit_message(true, 'lost', '')},
   q{SELECT pg_logical_emit_message(false, 'lost', '')}, q{SELECT pg_drop_replication_slot('feed')},
   q{COMMIT PREPARED 'p'};
+my $exact = $cluster->client($follower, user => 'owner', dbname => 'shop', ordinary => 1);
+$exact->run('SET raft_pg.linearizable_reads = on', 'SELECT FROM item');
+my $waiter = $cluster->client($follower, dbname => 'shop');
 is(owner($third, $swap, user => 'roamer'), 'ok', 'two databases change names, through a relay');
 is( $cluster->value(
 		$third, q{INSERT INTO item VALUES ('spare') RETURNING (SELECT min(origin) FROM item)},
@@ -120,12 +154,19 @@ $cluster->becomes(
 like(RaftDatabases::describe($proposer->query(q{SELECT raft_propose('lost')})),
 	qr/^57P01.*renamed/,
 	'a follower passes on no command to the database that used to have the name');
+like(RaftDatabases::describe($exact->query('SELECT FROM item')),
+	qr/^57P01.*renamed/, 'nor does it serve a linearizable read there');
+like(RaftDatabases::describe($waiter->query('SELECT raft_barrier()')),
+	qr/^57P01.*renamed/, 'or a barrier');
 $cluster->make_leader($follower);
 origins('shop');
 like(RaftDatabases::describe($reader->query(q{INSERT INTO item VALUES ('lost')})),
 	qr/^57P01.*renamed/, 'that reader is ended before it writes');
 like(RaftDatabases::describe($writers{$_}->query($_)), qr/has been renamed/, "or before $_")
   foreach sort keys %writers;
+ok(resides_in($leader, 'shop'),
+	"another extension's worker begins in the database that has its name now");
+$cluster->value($leader, "SELECT pg_terminate_backend(pid) $resident");
 
 my $odd = qq{It's a "b"};
 is(owner($leader, q{ALTER DATABASE spare RENAME TO "It's a ""b"""}, dbname => 'office'),
@@ -134,7 +175,8 @@ is(origins($odd), 'shop shop shop', 'with any name');
 is(owner($leader, q{ALTER DATABASE "It's a ""b""" RENAME TO spare}, dbname => 'template1'),
 	'ok', 'so does one of a database that is not replicated');
 origins('spare');
-$cluster->becomes([$leader], q{SELECT count(*) FROM raft_check() c WHERE c::text ~ 'shop|spare'},
+$cluster->becomes([$leader],
+	q{SELECT count(*) FROM raft_check() c WHERE c::text ~ 'shop|spare' AND c::text !~ 'resident'},
 	0, 'raft_check() has no complaint');
 
 # --- the leadership moves during the transaction ---
@@ -182,10 +224,22 @@ is( join(', ', map { origins($_) } qw(shop office spare)),
 
 # --- an interrupted commit ---
 
-$stop{$leader}->set('names_decided', 'error');
+my %early = map { $_ => $cluster->client($leader, dbname => $_) } qw(postgres template1);
+$stop{$leader}->set('renames_repeated', 'error');
+$stop{$leader}->set('names_decided',    'error');
 like(owner($leader, $swap, dbname => 'office'),
 	qr/^08007/, 'after the decision, an error says that the outcome is unknown');
-$stop{$leader}->clear('names_decided');
+$early{template1}->run(q{SET raft_pg.wait_timeout = '1s'});
+like(RaftDatabases::describe($early{template1}->query('ALTER DATABASE shop OWNER TO stranger')),
+	qr/^57P03/, 'until it has followed, no database gets an owner by its old name');
+like(
+	RaftDatabases::describe(
+		$early{postgres}
+		  ->query(q{UPDATE pg_database SET datistemplate = true WHERE datname = 'shop'})),
+	qr/^57P03/,
+	'or becomes a template');
+$_->close foreach values %early;
+$stop{$leader}->clear('names_decided', 'renames_repeated');
 is(origins('shop'), 'new new new', 'the leader follows the decision too');
 
 # --- a local database has the new name ---

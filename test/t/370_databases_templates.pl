@@ -13,7 +13,10 @@ use Test::More;
 
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
-	settings => { wal_level => 'logical', 'raft_pg.replication_roles' => 'consumer', 'raft_pg.index_function_timeout' => 0 });
+	settings => {
+		wal_level                        => 'logical',
+		'raft_pg.replication_roles'      => 'consumer',
+		'raft_pg.index_function_timeout' => 0 });
 my $leader  = $cluster->start;
 my $stop    = RaftInjection->new($cluster, $leader);
 my $request = q{SET raft_pg.request_id = '00000000-0000-0000-0000-000000000001'};
@@ -119,7 +122,28 @@ is(owner("$request; DELETE FROM item WHERE id = 1", dbname => 'staging'),
 is(value_in('staging', 'SELECT bool_and(equal) FROM raft_verify()'), 't', 'its members are equal');
 
 my @copiers = map { $cluster->client($leader, user => 'owner') } 1 .. 3;
-$copiers[$_]->send_query("CREATE DATABASE tenant$_ TEMPLATE model") foreach 0 .. 2;
+my @pids    = map { $_->value('SELECT pg_backend_pid()') } @copiers;
+
+# Waits until the statement of one of these sessions, which contains this text, waits or has ended.
+sub await_copier
+{
+	my ($n, $text) = @_;
+
+	return $cluster->wait_until(
+		'the wait of a copy',
+		sub {
+			$cluster->value(
+				$leader, "SELECT 1 FROM pg_stat_activity WHERE pid = $pids[$n]
+			AND query ~ '$text' AND wait_event_type IN ('Lock', 'Extension', 'Client')");
+		});
+}
+
+$stop->set('template_hidden', "wait $pids[0]");
+$copiers[0]->send_query('CREATE DATABASE tenant0 TEMPLATE model');
+$stop->wait_reached('template_hidden');
+$copiers[$_]->send_query("CREATE DATABASE tenant$_ TEMPLATE model") foreach 1 .. 2;
+await_copier(1, 'tenant1');
+$stop->clear('template_hidden');
 is(join(' ', map { RaftDatabases::describe($_->answer) } @copiers),
 	'ok ok ok', 'several sessions copy one template');
 owner("DROP DATABASE tenant$_") foreach 0 .. 2;
@@ -140,6 +164,17 @@ is(join(' ', map { RaftDatabases::describe($_->answer) } $copiers[0], $proposer)
 $_->close foreach $proposer, $watcher;
 owner('DROP DATABASE tenant');
 
+# After a rename, a starter stores the new name in the configuration.
+$stop->set('database_members_change', 'wait');
+owner('ALTER DATABASE model RENAME TO former');
+$stop->wait_reached('database_members_change');
+$copiers[0]->send_query('CREATE DATABASE tenant TEMPLATE former');
+await_copier(0, 'former');
+$stop->clear('database_members_change');
+is(RaftDatabases::describe($copiers[0]->answer),
+	'ok', 'a database is copied right after its rename');
+owner($_) foreach 'DROP DATABASE tenant', 'ALTER DATABASE former RENAME TO model';
+
 $stop->set('template_counted', 'error');
 isnt(owner('CREATE DATABASE x TEMPLATE model'), 'ok', 'a copy can fail');
 $stop->clear('template_counted');
@@ -151,6 +186,20 @@ is( value_in(
 	),
 	1,
 	'its node worker is no longer hidden');
+
+my $copier = $cluster->client($leader, user => 'owner');
+$stop->set('template_forgotten', 'error');
+$copier->send_query('CREATE DATABASE retried TEMPLATE model');
+$cluster->wait_until(
+	'the error',
+	sub {
+		$cluster->value($leader, q{SELECT raft.why_waiting('retried') ~ 'template_forgotten'}) eq
+		  't';
+	});
+$stop->clear('template_forgotten');
+is(RaftDatabases::describe($copier->answer),
+	'ok', 'after an error, the starter removes what is left of the node of the template');
+owner('DROP DATABASE retried');
 
 # --- IS_TEMPLATE ---
 
@@ -187,9 +236,9 @@ like(
 	'other columns stay refused');
 like(
 	$cluster->client($leader)->notices_of(
-		q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'staging'; ROLLBACK}),
+		q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'postgres'; ROLLBACK}),
 	qr/only this server/,
-	'datallowconn gets the warning of ALTER DATABASE');
+	'datallowconn gets the warning of ALTER DATABASE, also for the main database');
 
 # --- a successor has yet to build one index of the template, and to rebuild another ---
 
@@ -216,9 +265,11 @@ my $valid =
 $cluster->wait_until('the first index', sub { everywhere('model', $valid) eq '1 1 1' });
 append_to_file($_, '') foreach gates(1), gates(2);
 value_in('model', 'CREATE INDEX unbuilt ON one (gate(n))');
-$cluster->becomes(\@survivors,
+$cluster->becomes(
+	\@survivors,
 	q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance' AND wait_event = 'PgSleep'},
-	1, 'the followers begin to build an index');
+	1,
+	'the followers begin to build an index');
 value_in('model', 'REINDEX INDEX rebuilt');
 everywhere('model', 'SELECT 1');
 my $former = $leader;
@@ -251,6 +302,8 @@ is( $cluster->outcome(
 	'a replicated database takes the place of template1');
 $cluster->outcome($leader, 'ALTER DATABASE template1 IS_TEMPLATE true');
 $cluster->settle;
+owner('CREATE DATABASE counted TEMPLATE model');
+my $last = value_in('counted', 'INSERT INTO item DEFAULT VALUES RETURNING id');
 $stop->set('template_forgotten', 'wait');
 $cluster->client($leader, user => 'signup')->send_query('CREATE DATABASE tenant');
 $stop->kill_server('template_forgotten');
@@ -263,6 +316,8 @@ is(owner('CREATE DATABASE tenant', user => 'signup'),
 $cluster->start_again($former);
 is(everywhere('tenant', 'SELECT count(*) FROM item'),
 	'300 300 300', 'it has the rows of that template1');
+is(everywhere('counted', "SELECT last_value >= $last FROM item_id_seq"),
+	't t t', 'the crash has not set back the sequence of an earlier copy');
 
 $cluster->outcome($leader, $_)
   foreach 'ALTER DATABASE template1 IS_TEMPLATE false', 'DROP DATABASE template1';

@@ -13,10 +13,10 @@ use RaftPublisher;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
-	database => 'postgres',
-	spares   => ['publisher'],
+	database       => 'postgres',
+	spares         => ['publisher'],
 	reuse_sessions => 0,
-	settings => { wal_retrieve_retry_interval => '100ms' });
+	settings       => { wal_retrieve_retry_interval => '100ms' });
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
 my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
@@ -59,11 +59,14 @@ foreach my $node (map { $cluster->node($_) } $cluster->names)
 	$node->append_conf('pg_hba.conf', "local shop guest reject\n$rules");
 	$node->reload;
 }
-$cluster->wait_until('the reload', sub { admin('SELECT', user => 'guest', dbname => 'shop') ne 'ok' });
+$cluster->wait_until('the reload',
+	sub { admin('SELECT', user => 'guest', dbname => 'shop') ne 'ok' });
 owner($swap);
 is(origin(), 'spare', 'two databases have swapped their names');
-like(admin('SELECT', user => 'guest', dbname => 'shop'),
-	qr/pg_hba.conf rejects/, 'a line of pg_hba.conf stays with the name, as on one server');
+like(
+	admin('SELECT', user => 'guest', dbname => 'shop'),
+	qr/pg_hba.conf rejects/,
+	'a line of pg_hba.conf stays with the name, as on one server');
 is(admin('SELECT', user => 'guest', dbname => 'spare'), 'ok', 'it does not follow the database');
 
 # --- a subscription ---
@@ -106,14 +109,17 @@ $granter->send_query('GRANT CREATE ON DATABASE spare TO guest');
 $stop{$leader}->wait_reached('prepared') or die;
 @paused = map {
 	$cluster->value($_,
-		q{SELECT pid FROM pg_stat_raft_processes WHERE backend_type = 'raft_pg node' AND datname = 'spare'})
+		q{SELECT pid FROM pg_stat_raft_processes WHERE backend_type = 'raft_pg node' AND datname = 'spare'}
+	)
 } $follower, $third;
 kill 'STOP', @paused;
 $stop{$leader}->clear('prepared');
 $granter->answer;
 $granter->close;
-like(owner('ALTER DATABASE shop RENAME TO x'),
-	qr/^40001.*in doubt/, 'a database keeps its name while its change of another one is in doubt');
+like(
+	owner('ALTER DATABASE shop RENAME TO x'),
+	qr/^40001.*in doubt/,
+	'a database keeps its name while its change of another one is in doubt');
 kill 'CONT', splice @paused;
 $cluster->becomes(
 	[ $cluster->names ],
@@ -138,8 +144,10 @@ is(origin(), 'spare', 'that member follows');
 
 # --- crashes ---
 
-foreach my $case ([ 'names_written', 'postgres', 'spare', 'before the decision renames nothing' ],
-	[ 'names_decided', 'template1', 'shop', 'after the decision renames both databases everywhere' ])
+foreach my $case (
+	[ 'names_written', 'postgres', 'spare', 'before the decision renames nothing' ],
+	[   'names_decided', 'template1', 'shop',
+		'after the decision renames both databases everywhere' ])
 {
 	my ($point, $database, $expected, $name) = @$case;
 	my $renamer = $cluster->client($leader, user => 'owner', dbname => $database);
@@ -163,7 +171,7 @@ $cluster->set_names($third);
 $cluster->start_again($third);
 is($cluster->outcome($third, 'SELECT raft_recover(accept_loss => true)'),
 	'ok', 'a server is recovered in the middle of a swap');
-is(origin(), 'spare', 'it completes the swap');
+is(origin(), 'spare',                                                    'it completes the swap');
 is(owner("INSERT INTO origin VALUES ('spare')", dbname => 'shop'), 'ok', 'and takes writes');
 
 done_testing();

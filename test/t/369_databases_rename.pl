@@ -229,15 +229,15 @@ $stop{$leader}->set('renames_repeated', 'error');
 $stop{$leader}->set('names_decided',    'error');
 like(owner($leader, $swap, dbname => 'office'),
 	qr/^08007/, 'after the decision, an error says that the outcome is unknown');
-$early{template1}->run(q{SET raft_pg.wait_timeout = '1s'});
-like(RaftDatabases::describe($early{template1}->query('ALTER DATABASE shop OWNER TO stranger')),
-	qr/^57P03/, 'until it has followed, no database gets an owner by its old name');
 like(
 	RaftDatabases::describe(
 		$early{postgres}
 		  ->query(q{UPDATE pg_database SET datistemplate = true WHERE datname = 'shop'})),
 	qr/^57P03/,
-	'or becomes a template');
+	'until it has followed, no database becomes a template by its old name');
+$early{template1}->run(q{SET raft_pg.wait_timeout = '1s'});
+like(RaftDatabases::describe($early{template1}->query('ALTER DATABASE shop OWNER TO stranger')),
+	qr/^57P03/, 'or gets an owner');
 $_->close foreach values %early;
 $stop{$leader}->clear('names_decided', 'renames_repeated');
 is(origins('shop'), 'new new new', 'the leader follows the decision too');

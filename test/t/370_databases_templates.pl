@@ -302,6 +302,7 @@ is( $cluster->outcome(
 	'a replicated database takes the place of template1');
 $cluster->outcome($leader, 'ALTER DATABASE template1 IS_TEMPLATE true');
 $cluster->settle;
+value_in('model', q{SELECT setval('item_id_seq', 400), nextval('item_id_seq')});    # log_cnt is 32
 owner('CREATE DATABASE counted TEMPLATE model');
 my $last = value_in('counted', 'INSERT INTO item DEFAULT VALUES RETURNING id');
 $stop->set('template_forgotten', 'wait');

@@ -263,14 +263,8 @@ my $valid =
   q{SELECT count(*) FROM pg_index WHERE indisvalid AND indexrelid::regclass::text ~ 'built'};
 
 $cluster->wait_until('the first index', sub { everywhere('model', $valid) eq '1 1 1' });
-append_to_file($_, '') foreach gates(1), gates(2);
+append_to_file($_, '') foreach gates(1);
 value_in('model', 'CREATE INDEX unbuilt ON one (gate(n))');
-$cluster->becomes(
-	\@survivors,
-	q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance' AND wait_event = 'PgSleep'},
-	1,
-	'the followers begin to build an index');
-value_in('model', 'REINDEX INDEX rebuilt');
 everywhere('model', 'SELECT 1');
 my $former = $leader;
 $cluster->kill9($former);
@@ -284,9 +278,21 @@ like(
 	qr/^40001.*not complete/,
 	'a template is not copied while its leader lacks an index');
 unlink gates(1);
-is(owner('CREATE DATABASE indexed TEMPLATE model'), 'ok', 'the statement waits for that');
+is(owner('CREATE DATABASE indexed TEMPLATE model'), 'ok', 'the statement waits for that') or die;
+owner('DROP DATABASE indexed');
+$cluster->start_again($former);
+$cluster->wait_until('the second index', sub { everywhere('model', $valid) eq '2 2 2' });
+
+@survivors = $cluster->others($former = $leader);
+append_to_file($_, '') foreach gates(2);
+value_in('model', 'REINDEX INDEX rebuilt');
+everywhere('model', 'SELECT 1');
+$cluster->kill9($former);
+$cluster->settle(@survivors);
+$leader = $cluster->leader;
+owner('CREATE DATABASE indexed TEMPLATE model');
 is(value_in('indexed', q{SELECT count(*) FROM raft.maintenance WHERE task = 'reindex'}),
-	1, 'the copy inherits a REINDEX that is still to be done');
+	1, 'a copy inherits a REINDEX that is still to be done');
 unlink gates(2);
 $cluster->start_again($former);
 ok($cluster->wait_until('all indexes', sub { everywhere('indexed', $valid) eq '2 2 2' }),

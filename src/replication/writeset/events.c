@@ -22,6 +22,7 @@
 
 #include "access/heapam_xlog.h"
 #include "access/table.h"
+#include "catalog/catalog.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_constraint.h"
 #include "libpq/pqformat.h"

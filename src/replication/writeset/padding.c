@@ -12,6 +12,7 @@
 #include "replication/writeset/padding.h"
 
 #include "access/transam.h"
+#include "catalog/catalog.h"
 #include "libpq/pqformat.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/replicated_tables.h"

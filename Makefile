@@ -44,6 +44,16 @@ PG_CFLAGS = -std=gnu11 -pthread -fvisibility=hidden -Wall -Wextra -Wno-unused-pa
 SHLIB_LINK_INTERNAL = $(libpq)
 SHLIB_LINK = -pthread $(filter -lssl -lcrypto,$(LIBS))
 
+# Returns the options if the compiler and the linker can make a library with them, and else nothing.
+if_supported = $(shell file=$$(mktemp) && echo 'int probe(void) { return 0; }' | \
+	$(CC) -Werror $(1) -shared -fPIC -x c -o "$$file" - >/dev/null 2>&1 && echo $(1); rm -f "$$file")
+
+# A commit passes through many small functions, and often calls the server.  These options save processor
+# time there, but make each link slow.  So WITHOUT_LTO=1 suits development.
+ifndef WITHOUT_LTO
+PG_CFLAGS += $(or $(call if_supported,-flto=auto),$(call if_supported,-flto)) $(call if_supported,-fno-plt)
+endif
+
 # Counts the executed lines for gcov (test/coverage).
 ifdef RAFT_COVERAGE
 PG_CFLAGS += -O0 --coverage -fprofile-update=atomic -fdata-sections

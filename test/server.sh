@@ -198,7 +198,7 @@ as_user()
             CCACHE_NOHASHDIR=1 CCACHE_SLOPPINESS=include_file_ctime,include_file_mtime)
     fi
     "${drop[@]}" env -i PATH="${path#:}" HOME="$work" LANG=C.UTF-8 LC_ALL=C.UTF-8 TZ=UTC \
-        ${COVERAGE:+RAFT_COVERAGE=1} "${cache[@]}" "$@"
+        ${COVERAGE:+RAFT_COVERAGE=1} ${WITHOUT_LTO:+WITHOUT_LTO=1} "${cache[@]}" "$@"
 }
 
 # Lets ccache keep objects between runs, in a directory that only the server's user can write.

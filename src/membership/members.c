@@ -228,7 +228,7 @@ raft_members_group_id(const RaftGivenMembers *members, const char *cluster_name,
 bytea *
 raft_members_bootstrap(const RaftGivenMembers *members)
 {
-	RaftMemberInfo info[RAFT_MAX_MEMBERS];
+	RaftMemberInfo info[RAFT_MAX_MEMBERS] = {{0}};
 	bytea	   *bootstrap = palloc(VARHDRSZ + RAFT_MAX_CONFIG_BYTES);
 	size_t		size;
 

@@ -183,5 +183,6 @@ raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		.id = id,.index = index,.sqlstate = item->sqlstate,.message = item->message,
 		.kept_until = now + raft_request_retention(item->request)
 	};
-	raft_request_store(&request, now);
+	raft_request_store(&request);
+	raft_requests_delete_expired(now, 1);
 }

@@ -15,6 +15,7 @@
 #include "replication/commit/request.h"
 
 #include "access/xact.h"
+#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/commit/fence.h"
 #include "replication/roles/prepared.h"
@@ -31,6 +32,9 @@ static uint8 head[RAFT_REQUEST_HEAD];
 
 /* When the current transaction first set raft_pg.request_id, or 0 if it has not. */
 static RaftTime set_at = 0;
+
+/* Has raft_xact_request_store_early() stored the id? */
+static bool is_stored = false;
 
 /* Has a statement of the current transaction tried to write a table, even with no rows? */
 static bool has_tried_writing = false;
@@ -159,15 +163,37 @@ raft_xact_request_check(void)
 	PopActiveSnapshot();
 }
 
-bool
-raft_xact_request_store(const RaftApplied *applied, RaftRequest *request)
+uint32
+raft_xact_request_hash(void)
 {
-	return !has_request() || raft_request_begin(head, applied->index, applied->clock, request);
+	return raft_xact_request_exists() ? hash_bytes(head, UUID_LEN) | 1 : 0;
+}
+
+/*
+ * No other entry of the commit group has this id, so their order does not matter.  But a row that has
+ * expired must be deleted, which only one process at a time may do.
+ */
+void
+raft_xact_request_store_early(RaftIndex index, uint64 now)
+{
+	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */
+	is_stored = raft_request_begin_if_new(head, index, now);
+	PopActiveSnapshot();
+}
+
+bool
+raft_xact_request_store(RaftIndex index, uint64 now, int n_requests, RaftRequest *request)
+{
+	if (has_request() && !is_stored && !raft_request_begin(head, index, now, request))
+		return false;
+	raft_requests_delete_expired(now, n_requests);
+	return true;
 }
 
 void
 raft_xact_request_forget(void)
 {
 	set_at = 0;
+	is_stored = false;
 	has_tried_writing = false;
 }

@@ -53,13 +53,21 @@ extern void raft_xact_request_prepend(StringInfo entry);
  */
 extern void raft_xact_request_check(void);
 
+/* After raft_xact_request_prepend(), returns a hash of the request id, or 0 if there is none. */
+extern uint32 raft_xact_request_hash(void);
+
 /*
- * Inserts raft_pg.request_id into raft.requests, with the log index in *applied and an expiry time
- * computed from its timestamp.  Returns true if it has done so, or if no request id is set.  If the
- * id already has a row that has not expired, returns false and sets *request to the result of that
- * earlier request.  Call this when the transaction is next in the commit order.
+ * Inserts the request id into raft.requests, unless it has a row there.  "index" and "now" are the position
+ * and the clock of the transaction's entry.  Call this when all entries before its commit group are visible.
  */
-extern bool raft_xact_request_store(const RaftApplied *applied, RaftRequest *request);
+extern void raft_xact_request_store_early(RaftIndex index, uint64 now);
+
+/*
+ * With the right to commit, does what that has left undone, and deletes the expired rows that are due
+ * for n_requests new ones.  Returns true, also if no request id is set.  If the id already has a row that
+ * has not expired, returns false and sets *request to the result of that earlier request.
+ */
+extern bool raft_xact_request_store(RaftIndex index, uint64 now, int n_requests, RaftRequest *request);
 
 /*
  * Raises the ERROR for a transaction whose raft_pg.request_id is already in raft.requests. *request

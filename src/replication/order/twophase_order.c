@@ -83,9 +83,9 @@ raft_twophase_order_try_commit(RaftCommitOrder *order, uint32_t session)
 static void
 pass_on_right(RaftCommitOrder *order)
 {
-	for (uint32_t i = 0; i < order->end; i++)
+	foreach_unblocked(i, order)
 		if (order->pending[i].twophase.is_sharing)
-			order->committing = (int) i;
+		order->committing = i;
 }
 
 /* --- waiting for the applier --- */
@@ -103,7 +103,7 @@ void
 raft_twophase_order_committed(RaftCommitOrder *order, RaftIndex ready,
 							  RaftTerm (*term_at) (void *log, RaftIndex index), void *log)
 {
-	for (uint32_t i = 0; i < order->end; i++)
+	foreach_placed(i, order)
 	{
 		RaftPendingCommit *pending = &order->pending[i];
 
@@ -119,9 +119,9 @@ raft_twophase_order_limit(const RaftCommitOrder *order)
 {
 	RaftIndex	limit = order->ready;
 
-	for (uint32_t i = 0; i < order->end; i++)
+	foreach_placed(i, order)
 		if (order->pending[i].twophase.limit != 0 && order->pending[i].twophase.limit < limit)
-			limit = order->pending[i].twophase.limit;
+		limit = order->pending[i].twophase.limit;
 	return limit;
 }
 

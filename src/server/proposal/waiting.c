@@ -1,28 +1,52 @@
 /*-------------------------------------------------------------------------
  *
  * waiting.c
- *	  What each session of this server is waiting for in Raft.
+ *	  What each session of this server is waiting for in Raft, and a cheap way to sleep meanwhile.
  *
  * There is one entry per backend, which only that backend writes.  No lock is needed:
  * "changes" is odd during a write, and a reader that sees it change tries again.
+ *
+ * Waking a process by its latch takes a signal, and on its side epoll_wait() and read().  A semaphore
+ * needs one cheap system call on each side.  We need our own, because PGSemaphoreLock() has no timeout,
+ * and does not return for a signal.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
+#ifdef __GLIBC__
+#if __GLIBC_PREREQ(2, 30)
+#define HAS_SEM_CLOCKWAIT
+#include <semaphore.h>
+#include <time.h>
+#endif
+#endif
+
 #include "miscadmin.h"
 #include "port/atomics.h"
 #include "server/proposal/waiting.h"
 #include "storage/ipc.h"
+#include "storage/pmsignal.h"
 #include "storage/shmem.h"
+#include "util/injection_point.h"
 #include "utils/timestamp.h"
+#include "utils/wait_event.h"
 
 #define WAITING_NAME		"raft_pg_waiting"
+
+/*
+ * A wait uses the semaphore for this long, and then the latch.  A signal that arrives just before
+ * sem_clockwait() does not interrupt it, so this also limits how late that is noticed.
+ */
+#define SEMAPHORE_MS		200
 
 typedef struct Entry
 {
 	pg_atomic_uint32 changes;
 	RaftWaiting waiting;
+#ifdef HAS_SEM_CLOCKWAIT
+	sem_t		semaphore;
+#endif
 } Entry;
 
 static Entry *entries = NULL;
@@ -49,7 +73,13 @@ raft_waiting_shmem_startup(void)
 		return;
 	MemSet(entries, 0, entries_size());
 	for (int i = 0; i < MaxBackends; i++)
+	{
 		pg_atomic_init_u32(&entries[i].changes, 0);
+#ifdef HAS_SEM_CLOCKWAIT
+		if (sem_init(&entries[i].semaphore, 1, 0) != 0)
+			elog(FATAL, "sem_init failed: %m");
+#endif
+	}
 }
 
 static void
@@ -111,6 +141,52 @@ raft_waiting_look(long timeout, long *look_ms)
 
 	*look_ms = Min(look * 2, RAFT_WAIT_EVENT_LOOK_MAX_MS);
 	return look == 0 || (timeout >= 0 && timeout < look) ? timeout : look;
+}
+
+/* Sleeps on this backend's semaphore and returns true, unless its wait has lasted too long for that. */
+static bool
+sleep_on_semaphore(long timeout_ms, uint32 wait_event)
+{
+#ifdef HAS_SEM_CLOCKWAIT
+	Entry	   *entry = &entries[raft_my_backend_slot()];
+	int64		nanoseconds = Min(timeout_ms, SEMAPHORE_MS) * INT64CONST(1000000);
+	struct timespec until;
+
+	if (TimestampDifferenceExceeds(entry->waiting.since, GetCurrentTimestamp(), SEMAPHORE_MS) &&
+		!raft_injected("keep_semaphore"))
+		return false;
+	clock_gettime(CLOCK_MONOTONIC, &until);
+	nanoseconds += until.tv_nsec;
+	until.tv_sec += nanoseconds / 1000000000;
+	until.tv_nsec = nanoseconds % 1000000000;
+	pgstat_report_wait_start(wait_event);
+	(void) sem_clockwait(&entry->semaphore, CLOCK_MONOTONIC, &until);
+	pgstat_report_wait_end();
+	ResetLatch(MyLatch);
+	if (!PostmasterIsAlive())
+		proc_exit(1);
+	return true;
+#else
+	return false;
+#endif
+}
+
+void
+raft_waiting_sleep(long timeout_ms, uint32 wait_event)
+{
+	Assert(timeout_ms >= 0);
+	if (!sleep_on_semaphore(timeout_ms, wait_event))
+		raft_wait_latch(timeout_ms, wait_event);
+}
+
+/* Neither call enters the kernel unless the process sleeps in that way. */
+void
+raft_waiting_wake(int slot, Latch *latch)
+{
+	SetLatch(latch);
+#ifdef HAS_SEM_CLOCKWAIT
+	(void) sem_post(&entries[slot].semaphore);
+#endif
 }
 
 bool

@@ -11,6 +11,7 @@
 
 #include "raft_pg.h"
 #include "datatype/timestamp.h"
+#include "storage/latch.h"
 
 typedef enum RaftWaitingFor
 {
@@ -72,6 +73,16 @@ extern void raft_waiting_end(void);
  * limit.
  */
 extern long raft_waiting_look(long timeout, long *look_ms);
+
+/*
+ * Sleeps for at most timeout_ms, after raft_waiting_begin(), and exits if the postmaster has died.
+ * raft_waiting_wake() and a signal end the sleep, while a mere SetLatch() may not.  It can also end for no
+ * reason.
+ */
+extern void raft_waiting_sleep(long timeout_ms, uint32 wait_event);
+
+/* Ends the current or next raft_waiting_sleep() of the backend that has this slot and this latch. */
+extern void raft_waiting_wake(int slot, Latch *latch);
 
 /*
  * Copies to *waiting what the backend with number "slot" (0 to MaxBackends - 1) waits for.

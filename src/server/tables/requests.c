@@ -7,8 +7,9 @@
  * Therefore a result expires by the clock that the log's entries carry, not by the server's.  When
  * an expired row is actually deleted does not matter.
  *
- * The table is written in the order of the log, so never by two processes at once: by the applier,
- * and by sessions that commit a transaction.  Such a transaction may be SERIALIZABLE and must not
+ * The table is written in the order of the log: by the applier, and by sessions that commit a
+ * transaction.  Those of one commit group may insert their rows at the same time, since their ids differ,
+ * but two processes never delete at once.  Such a transaction may be SERIALIZABLE and must not
  * fail any more, so the table is read with SnapshotSelf, for which PostgreSQL checks no conflicts.
  *
  *-------------------------------------------------------------------------
@@ -123,7 +124,7 @@ raft_requests_reset(void)
 }
 
 void
-raft_request_store(const RaftRequest *request, uint64 now)
+raft_request_store(const RaftRequest *request)
 {
 	Relation	relation = raft_table_open(&raft_requests_table, RowExclusiveLock);
 	Datum		values[REQUEST_COLUMNS] = {0};
@@ -139,22 +140,51 @@ raft_request_store(const RaftRequest *request, uint64 now)
 	}
 	values[REQUEST_KEPT_UNTIL] = UInt64GetDatum(request->kept_until);
 	raft_table_insert(relation, values, nulls);
-	raft_old_rows_delete(&old_rows, relation, index_on_time(relation), now, MAX_DELETED);
 	CommandCounterIncrement();
 	table_close(relation, NoLock);
+}
+
+void
+raft_requests_delete_expired(uint64 now, int n_new)
+{
+	Relation	relation;
+
+	if (n_new == 0)
+		return;
+	relation = raft_table_open(&raft_requests_table, RowExclusiveLock);
+	raft_old_rows_delete(&old_rows, relation, index_on_time(relation), now, n_new * MAX_DELETED);
+	CommandCounterIncrement();
+	table_close(relation, NoLock);
+}
+
+/* Returns the row that says that the transaction with this request header has taken effect. */
+static RaftRequest
+success_of(const uint8 *head, RaftIndex index, uint64 now)
+{
+	RaftRequest request = {.index = index,.kept_until = now + raft_request_retention(head)};
+
+	memcpy(request.id.data, head, UUID_LEN);
+	return request;
 }
 
 bool
 raft_request_begin(const uint8 *head, RaftIndex index, uint64 now, RaftRequest *request)
 {
-	pg_uuid_t	id;
+	RaftRequest success = success_of(head, index, now);
 
-	memcpy(id.data, head, UUID_LEN);
-	if (raft_request_find(&id, now, request))
+	if (raft_request_find(&success.id, now, request))
 		return false;
-	*request = (RaftRequest) {
-		.id = id,.index = index,.kept_until = now + raft_request_retention(head)
-	};
-	raft_request_store(request, now);
+	raft_request_store(&success);
+	return true;
+}
+
+bool
+raft_request_begin_if_new(const uint8 *head, RaftIndex index, uint64 now)
+{
+	RaftRequest success = success_of(head, index, now);
+
+	if (raft_request_peek(&success.id, &(RaftRequest) {0}))
+		return false;
+	raft_request_store(&success);
 	return true;
 }

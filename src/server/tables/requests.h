@@ -37,11 +37,14 @@ extern bool raft_request_find(const pg_uuid_t *id, uint64 now, RaftRequest *requ
  */
 extern bool raft_request_peek(const pg_uuid_t *id, RaftRequest *request);
 
+/* Stores the result of a request.  raft_requests_delete_expired() must be called for it, too. */
+extern void raft_request_store(const RaftRequest *request);
+
 /*
- * Stores the result of a request, and deletes a few results that have expired at "now", the time
- * that the current log entry carries.
+ * Deletes a few results for each of n_new new ones, if they have expired at "now", the time that the
+ * current log entry carries.
  */
-extern void raft_request_store(const RaftRequest *request, uint64 now);
+extern void raft_requests_delete_expired(uint64 now, int n_new);
 
 /*
  * Records that a transaction with a request id takes effect at this index.  "head" is the request
@@ -52,6 +55,9 @@ extern void raft_request_store(const RaftRequest *request, uint64 now);
  */
 extern bool raft_request_begin(const uint8 *head, RaftIndex index, uint64 now,
 							   RaftRequest *request);
+
+/* Does the same and returns true, unless the id has a row, even an expired one.  Deletes nothing. */
+extern bool raft_request_begin_if_new(const uint8 *head, RaftIndex index, uint64 now);
 
 /*
  * Resets this process's record of how far it has deleted expired rows of raft.requests, so that the

@@ -238,7 +238,7 @@ snapshot_ends_orphans(Sim *sim)
 	raft_fence_depose(order);
 	raft_pending_withdraw(order, 1, true);
 	raft_commit_order_installed(order, 20);
-	sim_check(sim, order->orphans == 0 && order->end == 0 && order->visible == 20,
+	sim_check(sim, order->orphans == 0 && order->first_placed == RAFT_NEXT_NONE && order->visible == 20,
 			  "an orphan remains");
 }
 
@@ -334,7 +334,7 @@ snapshot_keeps_later_commits(Sim *sim)
 	sim_check(sim, order->visible == 7 && raft_commit_order_applier_end(order) == 8,
 			  "entry 8 is not left to the applier");
 	raft_pending_withdraw(order, 0, true);
-	sim_check(sim, order->orphans == 0 && order->end == 0, "a covered entry becomes an orphan");
+	sim_check(sim, order->orphans == 0 && order->first_placed == RAFT_NEXT_NONE, "a covered entry becomes an orphan");
 }
 
 /* The log stores a session's xid only with the very entry that the session waits for. */

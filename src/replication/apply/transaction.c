@@ -40,6 +40,24 @@
 #include "server/tables/requests.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
+#include "util/threshold.h"
+#include "utils/catcache.h"
+
+/* After so many entries with DDL, forget_dropped_objects() empties the catalog caches. */
+#define DDL_PER_CACHE_RESET		256
+
+/*
+ * Counts an entry with DDL, and now and then empties the catalog caches.  SearchCatCacheMiss() keeps a
+ * negative entry for each object that was looked for in vain, and nothing else removes those of dropped ones.
+ */
+static void
+forget_dropped_objects(void)
+{
+	static uint64 n_entries = 0;
+
+	if (raft_crosses(DDL_PER_CACHE_RESET, ++n_entries % raft_threshold(DDL_PER_CACHE_RESET) == 0))
+		ResetCatalogCaches();
+}
 
 /*
  * Stores the transaction's raft_pg.request_id, which this segment carries, in raft.requests.
@@ -53,6 +71,7 @@ begin_request(const RaftSegment *segment, RaftIndex index, const RaftEntry *entr
 
 	if (segment->size != RAFT_REQUEST_HEAD)
 		raft_report_damaged_entry(index, "It has no valid request id.");
+	raft_requests_delete_expired(entry->clock, 1);
 	return raft_request_begin((const uint8 *) segment->data, index, entry->clock, &request);
 }
 
@@ -254,7 +273,10 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 	else
 		raft_segments_apply(run, &segments, index);
 	if (run->has_defined)
+	{
 		raft_defined_store(index);
+		forget_dropped_objects();
+	}
 	if (segments.chunks != NULL)
 		pfree(segments.chunks->records.data);
 	raft_stack_extend(false);

@@ -306,7 +306,7 @@ allow_backlogs()
 measure_ceilings()
 {
     local name node writer others database
-    local names="${sleeping_works[*]} ${costly_works[*]%%|*} ${ceilings_works[*]%%|*} instructions"
+    local names="turns ${sleeping_works[*]} ${costly_works[*]%%|*} ${ceilings_works[*]%%|*} instructions"
 
     for name in ${CEILINGS#1}; do
         [[ " $names " = *" $name "* ]] || die "CEILINGS must be 1, or some of: $names"
@@ -314,6 +314,7 @@ measure_ceilings()
     for node in a b c; do
         drop_database $node upsert
     done
+    for_chosen measure_turns turns
     for_chosen measure_sleeping "${sleeping_works[@]}"
     for_chosen allow_backlogs "${costly_works[@]}" "${ceilings_works[@]}"
     for_chosen measure_costly "${costly_works[@]}"

@@ -182,9 +182,11 @@ bool
 raft_request_begin_if_new(const uint8 *head, RaftIndex index, uint64 now)
 {
 	RaftRequest success = success_of(head, index, now);
+	Relation	relation = raft_table_open(&raft_requests_table, RowExclusiveLock);
+	bool		is_new = find_row(relation, &success.id, &(RaftRequest) {0}) == NULL;
 
-	if (raft_request_peek(&success.id, &(RaftRequest) {0}))
-		return false;
-	raft_request_store(&success);
-	return true;
+	table_close(relation, NoLock);
+	if (is_new)
+		raft_request_store(&success);
+	return is_new;
 }

@@ -16,15 +16,18 @@
  */
 #include "postgres.h"
 
+#include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/indexing.h"
+#include "catalog/pg_index.h"
 #include "raft/wire/request.h"
 #include "server/tables/failures.h"
 #include "server/tables/old_rows.h"
 #include "server/tables/requests.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
+#include "utils/syscache.h"
 
 /* Columns of raft.requests (raft_requests_table). */
 enum
@@ -101,15 +104,19 @@ raft_request_find(const pg_uuid_t *id, uint64 now, RaftRequest *request)
 	return tuple != NULL;
 }
 
-/* Returns the OID of the index on kept_until: the table's only index besides the primary key. */
+/*
+ * Returns the OID of the index on kept_until.  REINDEX CONCURRENTLY may have given the table invalid
+ * copies of that index and of the primary key.
+ */
 static Oid
 index_on_time(Relation relation)
 {
-	Oid			primary_key = raft_primary_key(relation);
-
 	foreach_oid(index, RelationGetIndexList(relation))
 	{
-		if (index != primary_key)
+		HeapTuple	row = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
+		Form_pg_index form = row == NULL ? NULL : (Form_pg_index) GETSTRUCT(row);
+
+		if (form != NULL && form->indisvalid && form->indkey.values[0] == REQUEST_KEPT_UNTIL + 1)
 			return index;
 	}
 	ereport(ERROR,

@@ -84,8 +84,10 @@ static void
 pass_on_right(RaftCommitOrder *order)
 {
 	foreach_unblocked(i, order)
+	{
 		if (order->pending[i].twophase.is_sharing)
-		order->committing = i;
+			order->committing = i;
+	}
 }
 
 /* --- waiting for the applier --- */
@@ -120,8 +122,10 @@ raft_twophase_order_limit(const RaftCommitOrder *order)
 	RaftIndex	limit = order->ready;
 
 	foreach_placed(i, order)
+	{
 		if (order->pending[i].twophase.limit != 0 && order->pending[i].twophase.limit < limit)
-		limit = order->pending[i].twophase.limit;
+			limit = order->pending[i].twophase.limit;
+	}
 	return limit;
 }
 

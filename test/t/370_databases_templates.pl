@@ -283,14 +283,15 @@ owner('DROP DATABASE indexed');
 $cluster->start_again($former);
 $cluster->wait_until('the second index', sub { everywhere('model', $valid) eq '2 2 2' });
 
+# A REINDEX that has begun would hold up the copy, so this one waits behind an ANALYZE.
 @survivors = $cluster->others($former = $leader);
 append_to_file($_, '') foreach gates(2);
-value_in('model', 'REINDEX INDEX rebuilt');
+value_in('model', $_) foreach 'ANALYZE two', 'REINDEX INDEX rebuilt';
 everywhere('model', 'SELECT 1');
 $cluster->kill9($former);
 $cluster->settle(@survivors);
 $leader = $cluster->leader;
-owner('CREATE DATABASE indexed TEMPLATE model');
+owner('CREATE DATABASE indexed TEMPLATE model') eq 'ok' or die;
 is(value_in('indexed', q{SELECT count(*) FROM raft.maintenance WHERE task = 'reindex'}),
 	1, 'a copy inherits a REINDEX that is still to be done');
 unlink gates(2);

@@ -257,7 +257,7 @@ value_in(
 		RETURN i;
 	END $$;
 	CREATE TABLE one AS SELECT 1 AS n; CREATE TABLE two AS SELECT 2 AS n});
-value_in('model', 'CREATE INDEX rebuilt ON two (gate(n))');
+value_in('model', 'CREATE INDEX built ON two (gate(n))');
 
 my $valid =
   q{SELECT count(*) FROM pg_index WHERE indisvalid AND indexrelid::regclass::text ~ 'built'};
@@ -283,10 +283,10 @@ owner('DROP DATABASE indexed');
 $cluster->start_again($former);
 $cluster->wait_until('the second index', sub { everywhere('model', $valid) eq '2 2 2' });
 
-# A REINDEX that has begun would hold up the copy, so this one waits behind an ANALYZE.
+# On the followers, the REINDEX waits behind an ANALYZE that has to call gate().
 @survivors = $cluster->others($former = $leader);
 append_to_file($_, '') foreach gates(2);
-value_in('model', $_) foreach 'ANALYZE two', 'REINDEX INDEX rebuilt';
+value_in('model', $_) foreach 'ANALYZE two', 'REINDEX INDEX item_pkey';
 everywhere('model', 'SELECT 1');
 $cluster->kill9($former);
 $cluster->settle(@survivors);

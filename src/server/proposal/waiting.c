@@ -179,7 +179,10 @@ raft_waiting_sleep(long timeout_ms, uint32 wait_event)
 		raft_wait_latch(timeout_ms, wait_event);
 }
 
-/* Neither call enters the kernel unless the process sleeps in that way. */
+/*
+ * We do not know whether the process sleeps on its latch or on its semaphore, so we set both.  The one on
+ * which it does not sleep costs no system call.
+ */
 void
 raft_waiting_wake(int slot, Latch *latch)
 {

@@ -59,7 +59,11 @@ ok($cluster->wait_applied($index), 'a command proposed an hour earlier is applie
 $clock->set(0);
 
 $cluster->node($_)->stop('immediate') foreach $other, $leader;
-ok( $cluster->wait_until('the leader to be missed', sub { !$cluster->state($follower)->{leader} }),
+
+# While it is a follower, it may still hand a command to the dead leader, whose outcome is unknown.
+ok( $cluster->wait_until(
+		'the leader to be given up',
+		sub { ($cluster->state($follower)->{role} // '') =~ /candidate/ }),
 	'one node is left alone');
 is( answer_with_clock_set_back($follower, q{SELECT raft_propose('in vain'::text, '3s')})
 	  ->{error}{C},

@@ -9,8 +9,10 @@ use RaftPreload;
 use Test::More;
 
 my $library = RaftPreload::compile_module('wraparound');
-my $cluster =
-  RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s', log_connections => 'on' });
+
+# The limits that this library sets are not the true ones, so any VACUUM would lift them.
+my $cluster = RaftCluster->new(settings =>
+	  { 'raft_pg.election_timeout' => '2s', log_connections => 'on', autovacuum => 'off' });
 my $first = $cluster->start;
 
 sub wait_for

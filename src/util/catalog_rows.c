@@ -18,6 +18,7 @@
 #include "catalog/pg_subscription.h"
 #include "miscadmin.h"
 #include "storage/lmgr.h"
+#include "storage/lock.h"
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -170,4 +171,13 @@ raft_find_database(const char *name)
 				CStringGetDatum(name));
 	rows = raft_catalog_scan(DatabaseRelationId, index, &key, 1, NULL);
 	return rows == NIL ? InvalidOid : RAFT_FORM(pg_database, (HeapTuple) linitial(rows))->oid;
+}
+
+bool
+raft_try_lock_shared_object(Oid catalog, Oid object, uint16 sub_id, LOCKMODE mode)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, catalog, object, sub_id);
+	return LockAcquire(&tag, mode, false, true) != LOCKACQUIRE_NOT_AVAIL;
 }

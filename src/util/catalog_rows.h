@@ -22,6 +22,12 @@
 #define RAFT_FORM(catalog, tuple)	((Form_##catalog) GETSTRUCT(tuple))
 
 /*
+ * Locks an object of a shared catalog until the transaction ends, or returns false if that would wait.
+ * Unlike LockSharedObject(), this does not process invalidation messages.
+ */
+extern bool raft_try_lock_shared_object(Oid catalog, Oid object, uint16 sub_id, LOCKMODE mode);
+
+/*
  * Returns a list of copies (HeapTuple) of the catalog's rows that match the scan keys, or of all
  * its rows if there are no keys.  "index" is the OID of the index to use, or InvalidOid for a
  * sequential scan.  As for systable_beginscan(), a NULL snapshot stands for the catalog snapshot.

@@ -145,10 +145,7 @@ raft_unused_role_mark(Oid role)
 static bool
 try_lock(Oid role, uint16 sub_id)
 {
-	LOCKTAG		tag;
-
-	SET_LOCKTAG_OBJECT(tag, InvalidOid, AuthIdRelationId, role, sub_id);
-	return LockAcquire(&tag, AccessExclusiveLock, false, true) != LOCKACQUIRE_NOT_AVAIL;
+	return raft_try_lock_shared_object(AuthIdRelationId, role, sub_id, AccessExclusiveLock);
 }
 
 /* Returns true if a role has members, settings, or any dependent object other than a parameter. */

@@ -853,7 +853,7 @@ encode_file(RaftTableWrites *writes, const RaftRowEvent *events, int64 n, Output
 	table = is_locked ? RelationIdGetRelation(oid) : try_table_open(oid, AccessShareLock);
 	if (table == NULL)
 		return;
-	raft_assert(CheckRelationLockedByMe(table, AccessShareLock, true));
+	Assert(CheckRelationLockedByMe(table, AccessShareLock, true));
 	if (table->rd_rel->relfilenode == writes->file.file)
 	{
 		if (n > 0)

@@ -25,6 +25,7 @@
 #include "server/tables/failures.h"
 #include "server/tables/old_rows.h"
 #include "server/tables/requests.h"
+#include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/syscache.h"
@@ -114,7 +115,7 @@ index_on_time(Relation relation)
 	foreach_oid(index, RelationGetIndexList(relation))
 	{
 		HeapTuple	row = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
-		Form_pg_index form = row == NULL ? NULL : (Form_pg_index) GETSTRUCT(row);
+		Form_pg_index form = row == NULL ? NULL : RAFT_FORM(pg_index, row);
 
 		if (form != NULL && form->indisvalid && form->indkey.values[0] == REQUEST_KEPT_UNTIL + 1)
 			return index;

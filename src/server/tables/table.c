@@ -233,13 +233,40 @@ static const RaftTable *const all_tables[] = {
 	&raft_settings_table, &raft_databases_table, &raft_in_doubt_table,
 };
 
+/* The result of own_schema(), or InvalidOid if it must be looked up. */
+static Oid	cached_schema = InvalidOid;
+
+/* Clears cached_schema.  This is the syscache invalidation callback for pg_namespace. */
+static void
+forget_schema(Datum arg, RaftSysCacheId cache, uint32 hash)
+{
+	cached_schema = InvalidOid;
+}
+
+/*
+ * Returns the OID of the extension's schema, or InvalidOid if there is none.  It is cached because each
+ * statement that writes needs it, and a lookup by name is slow.
+ */
+static Oid
+own_schema(void)
+{
+	static bool is_registered = false;
+
+	if (!is_registered)
+		CacheRegisterSyscacheCallback(NAMESPACEOID, forget_schema, (Datum) 0);
+	is_registered = true;
+	if (!OidIsValid(cached_schema))
+		cached_schema = get_namespace_oid(RAFT_SCHEMA, true);
+	return cached_schema;
+}
+
 const RaftTable *
 raft_table_find(Oid relation)
 {
 	Oid			schema = get_rel_namespace(relation);
 	const char *name;
 
-	if (!OidIsValid(schema) || schema != get_namespace_oid(RAFT_SCHEMA, true))
+	if (!OidIsValid(schema) || schema != own_schema())
 		return NULL;
 	name = get_rel_name(relation);
 	for (int i = 0; name != NULL && i < (int) lengthof(all_tables); i++)

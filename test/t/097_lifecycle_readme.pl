@@ -79,7 +79,7 @@ foreach my $name (@names)
 		qr/^0$/, "$name drops a database");
 }
 
-# On a busy machine, a server may still be joining when another one has finished its drop.
+# On a busy machine, a server may still be joining when another one has finished its drop: see test/excuses.
 my $too_late = qr/^.*database (?:"brief"|\d+) does not exist.*\n/m;
 is(alarms($_) =~ s/$too_late//gr, '', "DROP DATABASE logs nothing alarming on $_") foreach @names;
 

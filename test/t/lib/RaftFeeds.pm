@@ -242,7 +242,7 @@ sub is_copy_stuck
 	  $log =~ /could not drop replication slot ("pg_\w+") on publisher: (?:$unanswered)/g;
 }
 
-# Waits until both subscriptions have copied all tables.  Repeats a stuck copy, as the manual says.
+# Waits until both subscriptions have copied all tables.  Repeats a stuck copy: see test/excuses.
 sub await_copies
 {
 	my ($self) = @_;

@@ -58,7 +58,7 @@ my $never     = 9**9**9;
 
 # The errors that faults can cause: a broken connection, a server that does not lead or does not serve
 # yet, a database in use, a full disk.
-my $excused = qr/^(08...|25006|40001|53100|55006|57P0[123])$/;
+my $caused_by_faults = qr/^(08...|25006|40001|53100|55006|57P0[123])$/;
 
 sub now   { return clock_gettime(CLOCK_MONOTONIC); }
 sub other { return $origin_of{blue} + $origin_of{green} - $_[0]; }
@@ -115,7 +115,7 @@ sub judge
 	my $error = $result->{error};
 
 	$self->complain("$what has failed with $error->{C}: $error->{M}")
-	  if $error && $error->{C} !~ $excused;
+	  if $error && $error->{C} !~ $caused_by_faults;
 	return $result->{committed} ? 'ok' : RaftLoad::verdict($result);
 }
 

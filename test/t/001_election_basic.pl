@@ -1,5 +1,8 @@
 # Elections among three servers: there is one leader, a new one if it dies, and none without
 # a majority.
+#
+# Not the README's set-up, because it tests the plain Raft interface: commands, in a group from
+# raft_start().
 
 use strict;
 use warnings;

@@ -2,6 +2,8 @@
 # lost.
 #
 # The long form repeats the losses, under more load.
+#
+# Not the README's set-up, because it joins a witness by raft_join(), and checks commands.
 
 use strict;
 use warnings;
@@ -9,6 +11,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftExtra;
 use RaftLoad;
 use RaftShorthand qw(error_of);
 use Test::More;
@@ -59,6 +62,8 @@ is( $cluster->value(
 		'w', q{SELECT string_agg(node || ' ' || kind, ', ' ORDER BY node) FROM raft_cluster}),
 	'a voter, b voter, w witness',
 	'the views show it');
+
+end_unless_extra();
 
 # --- any one of them is lost ---
 

@@ -3,6 +3,9 @@
 #
 # The long form adds a long drain, a witness, a database that is stopped everywhere, and failovers by
 # a freeze, a partition and a restart, with and without priorities.
+#
+# Not the README's set-up, because it gives each database's group other members and priorities, by
+# hand.
 
 use strict;
 use warnings;
@@ -11,6 +14,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use JSON::XS ();
 use RaftCluster;
+use RaftExtra;
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -265,6 +269,8 @@ if ($ENV{RAFT_LONG})
 	switch_over($leader, 'billing', $next);
 	ok($leader = common_leader($next), 'a switchover waits for a long drain of the main group');
 }
+
+end_unless_extra();
 
 # --- a failover in which different servers win the elections ---
 

@@ -1,5 +1,7 @@
 # The preferred server has left the group of a listed database, so the transfer to it stays pending.  That must not keep the
 # other databases from building indexes.
+#
+# Not the README's set-up, because only the groups of listed databases can have different members.
 
 use strict;
 use warnings;

@@ -1,6 +1,9 @@
 # The capacity of the log is limited, and entries that are not applied cannot be dropped.  When the
 # log is full, proposals are refused with a clear error and the leader keeps leading.  They succeed
 # again once entries are applied.
+#
+# Not the README's set-up, because it tests the plain Raft interface: commands, in a group from
+# raft_start().
 
 use strict;
 use warnings;

@@ -2,6 +2,9 @@
 # violation, because the kernel keeps data that was written but not synced.  A hanging disk does.
 #
 # Needs a real file system: test/run does not put its servers into memory.
+#
+# Not the README's set-up, because a group of one has no other member whose disk could confirm a
+# write.
 
 use strict;
 use warnings;

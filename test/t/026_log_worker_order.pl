@@ -1,6 +1,9 @@
 # Guarantees that the host's processes must give to the algorithm, with an order of events that is
 # forced by injection points: waiting messages are handled before an expired deadline, entries are
 # sent as they are in the log, and only committed entries are applied.
+#
+# Not the README's set-up, because it steps through the messages of a single group, which other
+# groups would disturb.
 
 use strict;
 use warnings;

@@ -1,5 +1,7 @@
 # src/server/log by itself, against a model in memory (test/unit/host).  The long form has more
 # seeds.
+#
+# Not the README's set-up, because it needs only one server, and no group.
 
 use strict;
 use warnings;

@@ -1,6 +1,8 @@
 # The log grows while a member is away, so that the member needs no snapshot, and gives the room back
 # afterwards.  It stops growing at raft_pg.max_log_size, and before the disk is full.
 # The long form lets it grow further.
+#
+# Not the README's set-up, because it measures a small log that only its own commands fill.
 
 use strict;
 use warnings;
@@ -9,6 +11,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftExtra;
 use RaftInjection;
 use RaftShorthand qw(log_of);
 use Test::More;
@@ -118,6 +121,8 @@ ok($cluster->wait_same_state, 'the member is back, and all have the same state')
 is(snapshots(), $snapshots, 'it has needed no snapshot');
 $cluster->becomes([ $cluster->names ],
 	$megabytes, 64, 'the logs give the room back, without writes');
+
+end_unless_extra();
 
 # --- the limits ---
 

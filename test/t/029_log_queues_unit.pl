@@ -1,5 +1,7 @@
 # What processes hand to each other in shared memory, each module by itself, against models in
 # memory (test/unit/host).
+#
+# Not the README's set-up, because it needs only one server, and no group.
 
 use strict;
 use warnings;

@@ -1,5 +1,8 @@
 # kill -9 of the leader, of a follower, and of all three servers under load.  Afterwards every
 # server has each acknowledged command once, at the index that the client was told.
+#
+# Not the README's set-up, because it tests the plain Raft interface: commands, in a group from
+# raft_start().
 
 use strict;
 use warnings;

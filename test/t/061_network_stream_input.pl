@@ -1,6 +1,9 @@
 # Only callers that belong to the group may open streams and send messages, which must be
 # well-formed.  Anything else ends that stream with an error that gives the reason, and has no other
 # effect.
+#
+# Not the README's set-up, because it forges the streams of a group from raft_start(), as a
+# superuser can.
 
 use strict;
 use warnings;

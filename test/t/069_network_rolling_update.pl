@@ -11,6 +11,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use File::Basename;
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection ();    # only the trial version has injection points here
 use RaftLoad;
 use Test::More;
@@ -261,6 +262,8 @@ is( everywhere('SELECT count(*) FROM done'),
 	'each node has all transactions');
 RaftLoad::check($cluster, $history);
 is(everywhere($snapshot), $snapshots, 'no node has needed a snapshot');
+
+end_unless_extra();
 
 # --- the COMMIT of an update meets a reader, or its server dies ---
 

@@ -1,4 +1,7 @@
 # raft_leave() and DROP DATABASE while the workers are running, and their rollback.
+#
+# Not the README's set-up, because raft_leave() and this DROP DATABASE are for a group from
+# raft_start().
 
 use strict;
 use warnings;

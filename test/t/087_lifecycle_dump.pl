@@ -1,6 +1,8 @@
 # A dump of a database with a group contains the extension and the tables changed by commands, but
 # not the node, so the restored database starts a new group, whose log begins at 1.  A publication
 # FOR ALL TABLES does not include the group's tables.
+#
+# Not the README's set-up, because it dumps and starts groups of the plain Raft interface.
 
 use strict;
 use warnings;

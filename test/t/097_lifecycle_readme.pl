@@ -1,5 +1,8 @@
 # "Three servers and a failover" of README.md, as printed, on servers as Debian's package leaves them.
 # They are restarted at the same time, and none logs anything alarming until one is killed.
+#
+# Not the README's set-up, because it follows the README's own text, on servers that have nothing
+# else.
 
 use strict;
 use warnings;

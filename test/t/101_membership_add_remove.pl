@@ -1,5 +1,7 @@
 # Members come and go while clients propose: a fourth joins, one is removed, then the leader;
 # addresses change.
+#
+# Not the README's set-up, because it changes members by SQL, not by raft_pg.members.
 
 use strict;
 use warnings;

@@ -2,6 +2,9 @@
 # the source of a group that is formed at once.  Empty servers and promoted base backups join it.
 #
 # In the long form the application writes more often.
+#
+# Not the README's set-up, because it tests the other way to begin: raft_start() in a database that
+# has data.
 
 use strict;
 use warnings;
@@ -12,6 +15,7 @@ use List::Util qw(min);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftDump;
+use RaftExtra;
 use RaftLoad;
 use RaftManual;
 use RaftShorthand qw(run error);
@@ -164,6 +168,8 @@ ok(adopter_waits('without the log'), 'a transaction that began without the log i
 run('a', q{INSERT INTO early VALUES ('logged')});
 is(run('a', q{SELECT count(*) FROM raft.log WHERE position('logged' IN command) > 0}),
 	1, 'while later ones commit through the log');
+
+end_unless_extra();
 
 # --- empty servers join ---
 

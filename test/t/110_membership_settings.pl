@@ -1,6 +1,8 @@
 # Nodes start from settings: empty servers found a group, replace their former selves and join as
 # further members.  What must not start says why, and starts when the mistake is corrected.  A server
 # with data is adopted.
+#
+# Not the README's set-up, because it begins with wrong settings, and a list of databases.
 
 use strict;
 use warnings;
@@ -8,6 +10,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
+use RaftExtra;
 use RaftListed;
 use RaftShorthand qw(run log_of);
 use Test::More;
@@ -169,6 +172,8 @@ like(
 	$cluster->client($leader, user => 'raft')->query("SELECT raft.$admit")->{error}{M},
 	qr/is running on another server/,
 	"the members' role cannot have a running member replaced");
+
+end_unless_extra();
 
 # --- a learner is replaced by a learner; a removed node stays out ---
 

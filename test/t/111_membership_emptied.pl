@@ -4,6 +4,9 @@
 #
 # The short form has one combination each for one, two and three emptied servers, in which one
 # server starts late; the long form has all of them, and its members need their password.
+#
+# Not the README's set-up, because it empties servers many times, for which one listed database is
+# faster.
 
 use strict;
 use warnings;

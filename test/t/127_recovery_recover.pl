@@ -1,5 +1,8 @@
 # raft_recover() keeps exactly what is visible after recovery to a target, and otherwise the whole
 # log.
+#
+# Not the README's set-up, because it recovers a single group from raft_start(); 364 recovers a
+# whole server.
 
 use strict;
 use warnings;

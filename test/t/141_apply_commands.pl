@@ -1,5 +1,8 @@
 # The applier: a slow or failing state machine on one node does not delay the others, no command is
 # skipped, and an error that is the command's own fault is its result on every node.
+#
+# Not the README's set-up, because it tests the plain Raft interface: commands, in a group from
+# raft_start().
 
 use strict;
 use warnings;

@@ -1,5 +1,8 @@
 # Commands write the tables that raft_add_command_table() has named, on every node alike.  DDL on
 # such a table or on the apply function has the same effect on all nodes, and stops no COMMIT.
+#
+# Not the README's set-up, because it tests the plain Raft interface: commands, in a group from
+# raft_start().
 
 use strict;
 use warnings;

@@ -1,5 +1,8 @@
 # A worker that is woken while it waits for something else does not go to sleep afterwards.
 # PostgreSQL resets a process's latch when that waits for a lock or for I/O; this script uses locks.
+#
+# Not the README's set-up, because it locks what the workers of a single group need, and no other
+# event may wake them.
 
 use strict;
 use warnings;

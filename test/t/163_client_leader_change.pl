@@ -1,5 +1,8 @@
 # Applications are told when the leader changes: by a notification, and by a function that is
 # called on becoming and on ceasing to be leader.
+#
+# Not the README's set-up, because it tests the plain Raft interface: commands, in a group from
+# raft_start().
 
 use strict;
 use warnings;

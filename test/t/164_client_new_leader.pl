@@ -1,5 +1,8 @@
 # A new leader whose applier is behind: clients that look for the leader do not find it until its
 # tables have what earlier leaders committed, except for superusers, who may have to help.
+#
+# Not the README's set-up, because it holds an applier in a command, which back pressure and repairs
+# would end.
 
 use strict;
 use warnings;

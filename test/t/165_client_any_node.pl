@@ -1,6 +1,9 @@
 # Clients can propose and read on any node.  A follower passes commands to the leader, whichever
 # node that is by then, and each is applied once.  raft_barrier() and raft_pg.linearizable_reads
 # make a follower's tables as recent as the leader's.  The long form has more rounds of faults.
+#
+# Not the README's set-up, because it tests the plain Raft interface: commands, in a group from
+# raft_start().
 
 use strict;
 use warnings;

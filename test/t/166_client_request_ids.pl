@@ -12,6 +12,7 @@ use POSIX ();
 use PostgreSQL::Test::Utils;
 use RaftClient;
 use RaftCluster;
+use RaftExtra;
 use RaftInjection;
 use Test::More;
 use Time::HiRes qw(sleep);
@@ -175,6 +176,8 @@ foreach my $point (@steps)
 			"\"$point\", $how: $status, on all nodes");
 	}
 }
+
+end_unless_extra();
 
 # --- applications that do as the manual says ---
 

@@ -9,6 +9,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection;
 use Test::More;
 
@@ -166,6 +167,8 @@ is(writes($early{$leader}{$_}),
   foreach qw(dropped fired);
 is(writes($early{$leader}{steady}),
 	'ok', "an unchanged role writes in a session from the follower's time");
+
+end_unless_extra();
 
 # --- a server that has missed changes of databases comes to lead ---
 

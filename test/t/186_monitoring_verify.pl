@@ -8,6 +8,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftExtra;
 use RaftLoad;
 use RaftInjection;
 use Test::More;
@@ -126,6 +127,8 @@ is( verify('NOT equal'),
 	'what most nodes have is right, not what the leader has');
 run_on($leader, 'SELECT raft_repair()');
 $cluster->make_leader($leader);
+
+end_unless_extra();
 
 # --- a table of a role that wants to be superuser ---
 

@@ -10,6 +10,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftExtra;
 use RaftManual;
 use Test::More;
 
@@ -129,6 +130,8 @@ edit($_, 'pg_hba.conf') foreach $cluster->names;
 edit($odd, 'pg_ident.conf', 'staff ann app');
 reports("$odd authentication pg_ident.conf", 'a map of user names is compared, too');
 edit($odd, 'pg_ident.conf');
+
+end_unless_extra();
 
 # --- settings ---
 

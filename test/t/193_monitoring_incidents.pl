@@ -8,6 +8,7 @@ use File::Path qw(make_path);
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
+use RaftExtra;
 use RaftManual;
 use RaftShorthand qw(run);
 use RaftSlots;
@@ -98,6 +99,8 @@ SKIP:
 	install_locale('hidden.utf8', $ahead);
 	finds($leader, qr/\A\z/, 'a locale that all members have is not reported');
 }
+
+end_unless_extra();
 
 # --- a forgotten slot ---
 

@@ -7,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftExtra;
 use RaftInjection;
 use RaftLoad;
 use Test::More;
@@ -299,6 +300,8 @@ is( leader_does(
 	0,
 	'a rollback with the locks of many partitions does not make the next commit send all sequences'
 );
+
+end_unless_extra();
 
 # --- a position that moves back is in log order ---
 

@@ -9,6 +9,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftDisk;
+use RaftExtra;
 use RaftLoad;
 use RaftInjection;
 use Test::More;
@@ -111,6 +112,8 @@ foreach my $name ($leader, $other)
 	$cluster->node($name)->reload;
 }
 ok($cluster->wait_same_state, 'it catches up');
+
+end_unless_extra();
 
 # --- readers ---
 

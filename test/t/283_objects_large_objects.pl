@@ -9,6 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use File::Basename qw(dirname);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftExtra;
 use RaftPreload;
 use Test::More;
 
@@ -276,6 +277,8 @@ same(
 	'CREATE TEMP TABLE t (id int) ON COMMIT DROP; INSERT INTO t VALUES (1)',
 	'EXPLAIN ANALYZE CREATE TEMP TABLE t AS SELECT 1',
 	'DISCARD TEMP');
+
+end_unless_extra();
 
 # --- one node alone, and its repair ---
 

@@ -12,6 +12,7 @@ use File::Path     qw(make_path);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftDump;
+use RaftExtra;
 use RaftPreload;
 use RaftShorthand qw(everywhere);
 use Test::More;
@@ -323,6 +324,8 @@ foreach my $name (qw(a b))
 	$reader->close;
 }
 lead('a');
+
+end_unless_extra();
 
 # --- what a member lacks ---
 

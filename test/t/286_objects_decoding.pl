@@ -11,6 +11,7 @@ use lib "$FindBin::RealBin/lib";
 use IPC::Run;
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftExtra;
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -364,6 +365,8 @@ cmp_ok(
 	'nor do updates, while a follower has yet to build the key');
 is(scalar(() = events($follower) =~ /wide: UPDATE/g), 100, 'and they are updates');
 events($leader);
+
+end_unless_extra();
 
 # --- deletions keep their old keys ---
 

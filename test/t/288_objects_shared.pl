@@ -7,6 +7,7 @@ use warnings;
 
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection;
 use Test::More;
 
@@ -141,6 +142,8 @@ like(ask($leader, $_->[0], $_->[1]), qr/^$_->[2] /, "$_->[1] is refused in $_->[
   [ 'template1', 'ALTER DATABASE app OWNER TO nobody',               '42704' ],
   [ 'template1', 'BEGIN; ALTER DATABASE app OWNER TO team',          '25001' ],
   [ 'postgres',  'REVOKE CONNECT ON DATABASE app FROM raft',         '55006' ];
+
+end_unless_extra();
 
 # --- pg_dumpall ---
 

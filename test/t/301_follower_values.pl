@@ -7,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftExtra;
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -387,6 +388,8 @@ same(
 	  UNION SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'books'::regclass
 	  UNION SELECT pg_get_indexdef('books_a_idx'::regclass) UNION SELECT pg_get_viewdef('shelf')
 	  ORDER BY 1});
+
+end_unless_extra();
 
 # --- snapshots ---
 

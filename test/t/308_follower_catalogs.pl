@@ -9,6 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCatalogs;
 use RaftCluster;
+use RaftExtra;
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -339,6 +340,8 @@ lead(
 	'ALTER TYPE inmost ALTER ATTRIBUTE n TYPE text; ALTER DOMAIN circular SET DEFAULT NULL::circular'
 );
 same('the search for values of a changed type ends, although a domain depends on itself');
+
+end_unless_extra();
 
 # --- defaults that are stored once, for the rows of one file ---
 

@@ -9,6 +9,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
+use RaftExtra;
 use RaftShorthand qw(everywhere);
 use Test::More;
 
@@ -81,6 +82,8 @@ is( after(
 		q{SELECT string_agg(seen::text, ' ' ORDER BY seen) FROM tag WHERE name = 'a'}),
 	'{1,9} {2,9}',
 	'followers update each of two duplicates once, although their checksums are equal');
+
+end_unless_extra();
 
 # --- an index whose function reads a table that is replaced ---
 

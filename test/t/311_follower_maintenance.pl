@@ -7,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftExtra;
 use RaftInjection;
 use RaftManual;
 use Test::More;
@@ -111,6 +112,8 @@ is(faults_of('item_n'), '', 'an index has the rows that were updated at each ste
 is($reader->value('SELECT count(*) FROM item WHERE gate(n) = 1'),
 	1, 'a transaction that is older than the build finds its rows');
 $reader->close;
+
+end_unless_extra();
 
 # --- REINDEX ---
 

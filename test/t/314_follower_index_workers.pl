@@ -9,6 +9,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection;
 use Test::More;
 
@@ -215,6 +216,8 @@ $cluster->catch_up;
 my $staging = on_follower(q{SELECT 'staging'::regclass::oid});
 ok(!$cluster->node($follower)->log_contains(qr/table $staging without index workers/),
 	'a TRUNCATE after an INSERT does not lock the workers out');
+
+end_unless_extra();
 
 # --- other appliers ---
 

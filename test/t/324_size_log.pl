@@ -7,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftExtra;
 use RaftInjection;
 use RaftShorthand qw(run set);
 use Test::More;
@@ -139,6 +140,8 @@ write_others(2500);
 $points->clear('chunks_sent');
 is($client->answer->{error}{C}, '53400', 'the last entry is refused if the chunks were released');
 arrives(0, 'so that no node needs them');
+
+end_unless_extra();
 
 # --- members whose logs are smaller than the leader's ---
 

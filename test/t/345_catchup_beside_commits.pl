@@ -7,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftExtra;
 use RaftInjection;
 use Test::More;
 
@@ -88,6 +89,8 @@ is( $cluster->value(
 		$old, "SELECT index > $index AND to_regproc('app.lost') IS NULL FROM raft.installed"),
 	't',
 	'by a snapshot, without that transaction');
+
+end_unless_extra();
 
 # --- the applier learns of a snapshot before the node worker ---
 

@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use File::Basename qw(dirname);
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection;
 use RaftPreload;
 use Test::More;
@@ -209,6 +210,8 @@ like(
 $stop{$_}->clear('renames_repeated') foreach $follower, $third;
 $cluster->settle($follower, $third);
 $leader = $cluster->leader;
+
+end_unless_extra();
 
 # --- a server that was away ---
 

@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection;
 use Test::More;
 
@@ -239,6 +240,8 @@ like(
 		q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'postgres'; ROLLBACK}),
 	qr/only this server/,
 	'datallowconn gets the warning of ALTER DATABASE, also for the main database');
+
+end_unless_extra();
 
 # --- a successor has yet to build one index of the template, and to rebuild another ---
 

@@ -9,6 +9,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftConsumer;
+use RaftExtra;
 use RaftSlots;
 use Test::More;
 
@@ -186,6 +187,8 @@ $cluster->execute($leader, $_) foreach 'SELECT raft_stop()', $drop, 'SELECT raft
 $cluster->settle;
 is($cluster->changes(get => 'live'), '',
 	'a node creates a missing slot before it applies an entry');
+
+end_unless_extra();
 
 # --- recovery without the library ---
 

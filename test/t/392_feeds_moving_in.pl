@@ -8,6 +8,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
+use RaftExtra;
 use RaftManual;
 use RaftDatabases;    # second, for its password file
 use RaftPublisher;
@@ -170,6 +171,8 @@ finds(
 is(attempts(), 3, 'that is not repeated either');
 limit_log('64MB');
 $cluster->becomes(\@all, 'SELECT count(*) FROM large', 12000, 'with a larger log, it arrives');
+
+end_unless_extra();
 
 # --- a slot that keeps much WAL ---
 

@@ -6,6 +6,7 @@ use warnings;
 
 use RaftCatalogs;
 use RaftDatabases;
+use RaftExtra;
 use RaftShorthand qw(everywhere log_of);
 use Test::More;
 
@@ -405,6 +406,8 @@ $cluster->becomes(
 	[ $cluster->names ],
 	q{SELECT pg_has_role('newcomer', 'joe', 'member')},
 	't', 'all nodes have the new role');
+
+end_unless_extra();
 
 # --- one transaction has locked a type, of which another has written a value ---
 

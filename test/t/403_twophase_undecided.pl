@@ -7,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftClock;
+use RaftExtra;
 use RaftShorthand qw(configure error everywhere log_of);
 use RaftSlots;
 use Test::More;
@@ -107,6 +108,8 @@ is( error(
 	),
 	'',
 	'the decisions release the locks that the applier has kept');
+
+end_unless_extra();
 
 # --- slots, repairs and commands, with holders ---
 

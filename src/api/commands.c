@@ -14,11 +14,11 @@
 #include "api/row.h"
 #include "command/propose/commands.h"
 #include "miscadmin.h"
-#include "replication/roles/prepared.h"
+#include "replication/roles/cross_group.h"
 #include "session/preconditions.h"
 #include "session/read_only.h"
 
-RAFT_SQL_FUNCTION(raft_sql_finish_prepared);
+RAFT_SQL_FUNCTION(raft_sql_finish_cross_group_change);
 RAFT_SQL_FUNCTION(raft_sql_propose);
 RAFT_SQL_FUNCTION(raft_sql_propose_async);
 RAFT_SQL_FUNCTION(raft_sql_resolve_request);
@@ -207,11 +207,11 @@ raft_sql_barrier(PG_FUNCTION_ARGS)
 	PG_RETURN_INT64((int64) raft_barrier(timeout_arg(fcinfo, 0)));
 }
 
-/* raft.finish_prepared() commits or discards the changes in raft.prepared. */
+/* raft.finish_cross_group_change() commits or discards the changes in raft.cross_group_changes. */
 Datum
-raft_sql_finish_prepared(PG_FUNCTION_ARGS)
+raft_sql_finish_cross_group_change(PG_FUNCTION_ARGS)
 {
-	(void) raft_require_proposer("raft.finish_prepared()");
-	raft_prepared_finish(MyDatabaseId, PG_GETARG_UUID_P(0)->data, PG_GETARG_BOOL(1));
+	(void) raft_require_proposer("raft.finish_cross_group_change()");
+	raft_cross_group_finish(MyDatabaseId, PG_GETARG_UUID_P(0)->data, PG_GETARG_BOOL(1));
 	PG_RETURN_VOID();
 }

@@ -15,9 +15,9 @@
 #include "provisioning/provisioning.h"
 #include "replication/ddl/libraries.h"
 #include "replication/ddl/local_statements.h"
-#include "replication/roles/prepared.h"
+#include "replication/roles/cross_group.h"
 #include "replication/roles/roles.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "server/tables/table.h"
 #include "session/preconditions.h"
 #include "util/catalog_rows.h"
@@ -251,7 +251,7 @@ raft_sql_role_digests(PG_FUNCTION_ARGS)
 	ReturnSetInfo *result = begin_result(fcinfo);
 
 	/* The server that has made a prepared change may show it before the others do. */
-	if (!raft_database_is_replicated(MyDatabaseId) || raft_prepared_exist())
+	if (!raft_database_is_replicated(MyDatabaseId) || raft_cross_group_exist())
 		return (Datum) 0;
 	foreach_ptr(RaftRecord, record, raft_roles_comparable(GetActiveSnapshot()))
 	{

@@ -3,7 +3,7 @@
  * functions.c
  *	  Replacements of pg_create_logical_replication_slot() and the other SQL functions for slots.
  *
- * The planner calls these for every role (writeset/builtin_functions.c).  They work on feeds for a
+ * The planner calls these for every role (builtins/builtin_functions.c).  They work on feeds for a
  * role that sees positions, and otherwise call the original.
  *
  *-------------------------------------------------------------------------
@@ -14,7 +14,7 @@
 #include "catalog/pg_type.h"
 #include "funcapi.h"
 #include "nodes/makefuncs.h"
-#include "replication/writeset/xids.h"
+#include "replication/builtins/builtin_functions.h"
 #include "session/termination.h"
 #include "utils/array.h"
 #include "utils/builtins.h"

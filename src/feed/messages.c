@@ -11,8 +11,8 @@
  */
 #include "feed/internal.h"
 
+#include "replication/builtins/builtin_functions.h"
 #include "replication/writeset/events.h"
-#include "replication/writeset/xids.h"
 #include "server/group/status.h"
 #include "server/tables/node.h"
 #include "session/stale_login.h"

@@ -35,7 +35,7 @@
 #include "replication/slot.h"
 #include "replication/walreceiver.h"
 #include "replication/writeset/events.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"

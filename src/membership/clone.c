@@ -29,7 +29,7 @@
 #include "catalog/pg_statistic_ext_data.h"
 #include "membership/membership.h"
 #include "miscadmin.h"
-#include "replication/order/position.h"
+#include "replication/order/applied_index.h"
 #include "server/group/startstop.h"
 #include "server/log/log.h"
 #include "server/tables/applied.h"
@@ -224,11 +224,11 @@ raft_clone_keep_state(const RaftNodeRow *stored)
 	raft_log_summarize(&log);
 
 	/*
-	 * Store the complete applied position in raft.applied.  Until now that table could lag,
-	 * because a transaction that ran on the original counts as applied by its committed xid, which
-	 * the old log records.  The new log will not have those xids.
+	 * Store the complete applied index in raft.applied.  Until now that table could lag, because a
+	 * transaction that ran on the original counts as applied by its committed xid, which the old
+	 * log records.  The new log will not have those xids.
 	 */
-	raft_applied_store(raft_position_read(&applied, NULL), &applied);
+	raft_applied_store(raft_applied_index_read(&applied, NULL), &applied);
 	raft_assert(!stored->is_witness && stored->adoption == RAFT_ADOPTION_NONE && applied.index != 0);
 	(void) raft_installed_read(&installed);
 	if (!raft_configuration_read(&installed.configuration))

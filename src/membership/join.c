@@ -27,7 +27,7 @@
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/group/database_label.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "server/log/log.h"
 #include "server/net/environment.h"
 #include "server/net/inbox.h"

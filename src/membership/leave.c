@@ -24,6 +24,7 @@
 #include "replication/catalog/subscription_hooks.h"
 #include "replication/order/twophase_hooks.h"
 #include "server/group/database_label.h"
+#include "server/group/node_label.h"
 #include "server/group/startstop.h"
 #include "server/proposal/read.h"
 #include "server/tables/role_keys.h"

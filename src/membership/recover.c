@@ -24,8 +24,9 @@
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "replication/catalog/upgrade.h"
-#include "replication/order/position.h"
+#include "replication/order/applied_index.h"
 #include "server/group/database_label.h"
+#include "server/group/node_label.h"
 #include "server/group/startstop.h"
 #include "server/log/log.h"
 #include "server/net/peer.h"
@@ -81,7 +82,7 @@ read_position(Survivor *self)
 	RaftApplied applied;
 	RaftLogReader *reader;
 
-	(void) raft_position_read(&applied, NULL);
+	(void) raft_applied_index_read(&applied, NULL);
 	raft_log_summarize(&self->log);
 	self->applied = Max(applied.index, 1);	/* entry 1 has no effects, so it counts as applied */
 	self->last = Max(self->log.last, self->applied);	/* a snapshot may be ahead of the log */

@@ -15,8 +15,8 @@
 #include "membership/remote.h"
 #include "membership/standing.h"
 #include "miscadmin.h"
+#include "server/group/node_label.h"
 #include "server/tables/preexisting_data.h"
-#include "server/group/startstop.h"
 #include "utils/timestamp.h"
 #include "worker/founders.h"
 

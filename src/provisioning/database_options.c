@@ -19,7 +19,7 @@
 #include "provisioning/provisioning.h"
 #include "replication/commit/fence.h"
 #include "replication/ddl/role_statements.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "util/privileges.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"

@@ -42,7 +42,7 @@
 #include "replication/logicallauncher.h"
 #include "replication/logicalworker.h"
 #include "replication/commit/fence.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "server/group/workers.h"
 #include "server/net/shutdown.h"
 #include "session/stale_login.h"

@@ -97,7 +97,7 @@ check_transfer(const RaftChanges *changes)
 	if (since == 0 || GetCurrentTransactionStartTimestamp() < since)
 		return;
 	foreach_ptr(const RaftFileChange, file, changes->relations)
-		found |= file->new != NULL && (file->is_rebuilt || file->holder != file->oid) && raft_index_may_be_slow(file->oid);
+		found |= file->new != NULL && (file->is_rebuilt || file->file_source != file->oid) && raft_index_may_be_slow(file->oid);
 	foreach_ptr(const RaftChange, change, changes->rows)
 		found |= change->catalog->oid == IndexRelationId && change->is_new && !change->is_canceled &&
 		RAFT_FORM(pg_index, change->row)->indisvalid && raft_index_may_be_slow(RAFT_FORM(pg_index, change->row)->indexrelid);

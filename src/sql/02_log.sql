@@ -24,7 +24,7 @@ COMMENT ON COLUMN raft.log.kind
        '(of a large write set), release (of chunks), abort (of a request), set-apply, skip, '
        'add-table, remove-table, verify, feed (see raft.feeds), padding (before a transaction with many '
        'events for slots), message (for slots), '
-       'prepare or finish (see raft.prepared); "unknown" and its '
+       'prepare or finish (see raft.cross_group_changes); "unknown" and its '
        'number for what only a newer version executes';
 COMMENT ON COLUMN raft.log.node_id
     IS 'node whose session proposed the entry; 0 for the leader itself';

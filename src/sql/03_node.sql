@@ -201,7 +201,7 @@ COMMENT ON COLUMN raft.requests.kept_until
     IS 'the result is valid until raft.applied.clock reaches this value; the row may be deleted '
        'afterwards';
 
-CREATE TABLE raft.prepared (
+CREATE TABLE raft.cross_group_changes (
     request_id   uuid NOT NULL,
     coordinator  uuid NOT NULL,
     database     name NOT NULL,
@@ -211,23 +211,23 @@ CREATE TABLE raft.prepared (
     objects      text NOT NULL,
     records      bytea NOT NULL
 );
-COMMENT ON TABLE raft.prepared
+COMMENT ON TABLE raft.cross_group_changes
     IS 'changes of roles or of this database that await the commit of a transaction in another '
        'group';
-COMMENT ON COLUMN raft.prepared.request_id IS 'id of the transaction in raft.requests of that group';
-COMMENT ON COLUMN raft.prepared.coordinator IS 'id of that group';
-COMMENT ON COLUMN raft.prepared.database IS 'name of that group''s database';
-COMMENT ON COLUMN raft.prepared.database_id IS 'id of that database in raft.databases, or 0';
-COMMENT ON COLUMN raft.prepared.prepared IS 'when the transaction began to commit';
-COMMENT ON COLUMN raft.prepared.is_abandoned
+COMMENT ON COLUMN raft.cross_group_changes.request_id IS 'id of the transaction in raft.requests of that group';
+COMMENT ON COLUMN raft.cross_group_changes.coordinator IS 'id of that group';
+COMMENT ON COLUMN raft.cross_group_changes.database IS 'name of that group''s database';
+COMMENT ON COLUMN raft.cross_group_changes.database_id IS 'id of that database in raft.databases, or 0';
+COMMENT ON COLUMN raft.cross_group_changes.prepared IS 'when the transaction began to commit';
+COMMENT ON COLUMN raft.cross_group_changes.is_abandoned
     IS 'true if its COMMIT has ended with an error; that group may still commit it';
-COMMENT ON COLUMN raft.prepared.objects IS 'the changed objects, in words';
-COMMENT ON COLUMN raft.prepared.records IS 'the new state of the changed objects';
+COMMENT ON COLUMN raft.cross_group_changes.objects IS 'the changed objects, in words';
+COMMENT ON COLUMN raft.cross_group_changes.records IS 'the new state of the changed objects';
 
-CREATE FUNCTION raft.finish_prepared(request_id uuid, commits boolean) RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_finish_prepared' LANGUAGE c STRICT;
-COMMENT ON FUNCTION raft.finish_prepared(uuid, boolean)
-    IS 'commits or discards the changes in raft.prepared, if the group that decides that is gone';
+CREATE FUNCTION raft.finish_cross_group_change(request_id uuid, commits boolean) RETURNS void
+    AS 'MODULE_PATHNAME', 'raft_sql_finish_cross_group_change' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.finish_cross_group_change(uuid, boolean)
+    IS 'commits or discards the changes in raft.cross_group_changes, if the group that decides that is gone';
 
 CREATE TABLE raft.roles (
     name name NOT NULL PRIMARY KEY
@@ -287,7 +287,7 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON ra
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE ON raft.failures
     EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.prepared
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.cross_group_changes
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.requests
     EXECUTE FUNCTION raft.refuse_change();
@@ -300,7 +300,7 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON ra
 ALTER TABLE raft.node ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.applied ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.failures ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.prepared ENABLE ALWAYS TRIGGER refuse_change;
+ALTER TABLE raft.cross_group_changes ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.requests ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.roles ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.skips ENABLE ALWAYS TRIGGER refuse_change;

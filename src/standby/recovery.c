@@ -3,7 +3,7 @@
  * recovery.c
  *	  Replacements of pg_is_in_recovery(), pg_current_wal_lsn() and the like.
  *
- * The planner calls these for every role and on every node (writeset/builtin_functions.c).  They
+ * The planner calls these for every role and on every node (builtins/builtin_functions.c).  They
  * decide at each call whether to describe the node or the server, so no cached plan depends on that.
  *
  * The role that counts is the one of SET ROLE, GetOuterUserId().  Monitoring tools call these
@@ -16,9 +16,9 @@
 #include "access/xlog.h"
 #include "catalog/pg_proc.h"
 #include "miscadmin.h"
-#include "replication/order/position.h"
+#include "replication/builtins/builtin_functions.h"
+#include "replication/order/applied_index.h"
 #include "replication/slot.h"
-#include "replication/writeset/xids.h"
 #include "server/group/status.h"
 #include "server/log/reader.h"
 #include "session/read_only.h"
@@ -163,7 +163,7 @@ get_progress(void)
 		RaftApplied applied;
 		RaftIndex	upper_bound;
 
-		(void) raft_position_read(&applied, &upper_bound);
+		(void) raft_applied_index_read(&applied, &upper_bound);
 		applier.visible = applied.index;
 		status.commit = Max(status.commit, raft_applied_last(&applied));
 		status.durable = Max(status.durable, applied.index);

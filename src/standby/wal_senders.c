@@ -15,7 +15,7 @@
 #include "catalog/pg_authid.h"
 #include "executor/tuptable.h"
 #include "miscadmin.h"
-#include "replication/writeset/xids.h"
+#include "replication/builtins/builtin_functions.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
 #include "storage/procarray.h"

@@ -13,7 +13,7 @@
 #include "twophase/internal.h"
 
 #include "catalog/namespace.h"
-#include "server/tables/guard.h"
+#include "server/tables/protection.h"
 #include "server/tables/table.h"
 #include "utils/lsyscache.h"
 

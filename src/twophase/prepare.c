@@ -31,7 +31,7 @@
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/update.h"
 #include "replication/origin.h"
-#include "replication/roles/prepared.h"
+#include "replication/roles/cross_group.h"
 #include "replication/writeset/capture.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "server/group/control.h"
@@ -217,7 +217,7 @@ encode(const char *gid)
 								 (raft_changes_definitions() ? RAFT_IN_DOUBT_DDL : 0) |
 								 (has_new_files() ? RAFT_IN_DOUBT_FILES : 0));
 	(void) raft_commit_encode(entry, raft_catalog_changes());
-	refuse_if(raft_prepared_request_id() != NULL,
+	refuse_if(raft_cross_group_request_id() != NULL,
 			  "changed roles or databases of another Raft group");
 	locks = raft_held_locks();
 	raft_held_locks_encode(&entry->data, locks);

@@ -19,7 +19,7 @@
 #include "replication/apply/pause.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/ddl/libraries.h"
-#include "replication/order/position.h"
+#include "replication/order/applied_index.h"
 #include "replication/snapshot/historic_read.h"
 #include "server/tables/applied.h"
 #include "util/catalog_rows.h"
@@ -189,7 +189,7 @@ check_snapshot(RaftIndex index)
 	RaftApplied applied;
 	RaftIndex	seen;
 
-	(void) raft_position_read(&applied, NULL);
+	(void) raft_applied_index_read(&applied, NULL);
 	seen = raft_applied_last(&applied);
 	if (seen != index)
 		ereport(ERROR,
@@ -278,11 +278,11 @@ progress(const Sequence *sequence, const FormData_pg_sequence_data *value)
 static void
 put_sequences(ReturnSetInfo *result, RaftGroup *group, const State *state)
 {
-	RaftPositions *positions = raft_positions_read(group, state->index);
+	RaftSequencePositions *positions = raft_sequence_positions_read(group, state->index);
 
 	foreach_ptr(const Sequence, sequence, state->sequences)
 	{
-		const FormData_pg_sequence_data *committed = raft_positions_find(positions, sequence->oid);
+		const FormData_pg_sequence_data *committed = raft_sequence_positions_find(positions, sequence->oid);
 		Row			row = begin_row(state, psprintf("position of %s", sequence->name));
 
 		set_checksum(&row, 0);

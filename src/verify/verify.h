@@ -52,20 +52,20 @@ extern void raft_expect_checksums(const uint8 *group_id, const char *node, uint6
  */
 extern void raft_own_checksums(ReturnSetInfo *result, RaftTerm term, int timeout_ms, uint64 buckets);
 
-/* --- positions.c --- */
+/* --- sequence_positions.c --- */
 
-/* The last position that the Raft log has recorded for each sequence; private to positions.c. */
-typedef struct RaftPositions RaftPositions;
+/* The last position that the Raft log has recorded for each sequence; private to sequence_positions.c. */
+typedef struct RaftSequencePositions RaftSequencePositions;
 
 /*
  * Returns the last position of each sequence that the recent transactions in this node's log have
  * recorded, up to the committed entry at "index".
  */
-extern RaftPositions *raft_positions_read(RaftGroup *group, RaftIndex index);
+extern RaftSequencePositions *raft_sequence_positions_read(RaftGroup *group, RaftIndex index);
 
 /* Returns the last committed position of a sequence, or NULL if the log does not tell for certain. */
-extern const FormData_pg_sequence_data *raft_positions_find(const RaftPositions *positions,
-															Oid sequence);
+extern const FormData_pg_sequence_data *raft_sequence_positions_find(const RaftSequencePositions *positions,
+																	 Oid sequence);
 
 /* --- table_checksum.c --- */
 

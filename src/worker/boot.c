@@ -16,11 +16,11 @@
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "replication/catalog/upgrade.h"
+#include "replication/order/applied_index.h"
 #include "replication/order/apply_state.h"
-#include "replication/order/position.h"
 #include "replication/order/order_shmem.h"
+#include "server/group/node_label.h"
 #include "server/group/shared.h"
-#include "server/group/startstop.h"
 #include "server/net/environment.h"
 #include "server/tables/applied.h"
 #include "server/tables/node.h"
@@ -173,7 +173,7 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		log = relation_open(row->log_relation, AccessShareLock);
 		row->log_file = raft_rel_file(log);
 		relation_close(log, AccessShareLock);
-		(void) raft_position_read(&applied, &upper_bound);
+		(void) raft_applied_index_read(&applied, &upper_bound);
 		row->applied = Max(applied.index, visible);
 		keep_base(&row->base);
 

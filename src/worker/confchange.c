@@ -14,6 +14,7 @@
 #include "access/xact.h"
 #include "raft/wire/confchange.h"
 #include "replication/apply/kinds.h"
+#include "server/group/node_label.h"
 #include "server/group/startstop.h"
 #include "server/proposal/confchange.h"
 #include "server/tables/node.h"

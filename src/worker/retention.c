@@ -59,7 +59,7 @@ note_confirmed(RaftNode *node, RaftNodeId id, RaftIndex index)
  * node itself is returned, unless it has applied all committed entries.
  */
 static const RaftConfirmed *
-find_holder(RaftNode *node, bool kept_for_others)
+find_laggard(RaftNode *node, bool kept_for_others)
 {
 	const RaftStatus *status = &node->published;
 	const RaftConfirmed *own = note_confirmed(node, node->id, status->applied);
@@ -158,16 +158,16 @@ raft_node_watch_log(RaftNode *node)
 	uint64		percent = out->log_bytes * 100 / Max(out->log_capacity, 1);
 	bool		many_terms = raft_node_has_many_terms(node);
 	bool		kept_for_others = percent <= RAFT_LOG_HOLD_PERCENT && !many_terms;
-	const RaftConfirmed *holder = find_holder(node, kept_for_others);
+	const RaftConfirmed *laggard = find_laggard(node, kept_for_others);
 	bool		crowded = out->log_bytes >= raft_node_history_bytes(node) || many_terms;
 
 	memset(&out->retention, 0, sizeof(out->retention));
-	if (crowded && holder != NULL)
+	if (crowded && laggard != NULL)
 	{
-		out->retention.by = holder->id;
+		out->retention.by = laggard->id;
 		/* if a member has not confirmed anything to this leader, we do not know what it lacks */
-		out->retention.from = holder->index == 0 ? 0 : holder->index + 1;
-		out->retention.since = GetCurrentTimestamp() - (TimestampTz) (node->now - holder->since);
+		out->retention.from = laggard->index == 0 ? 0 : laggard->index + 1;
+		out->retention.since = GetCurrentTimestamp() - (TimestampTz) (node->now - laggard->since);
 	}
 	else if (crowded && node->published.role != RAFT_LEADER)
 		out->retention.from = node->published.floor + 1;

@@ -96,7 +96,7 @@ sub roles
 	my $leader = $servers->admin($servers->leader, 'postgres');
 
 	$servers->cluster->wait_until('prepared changes',
-		sub { !$leader->value('SELECT count(*) FROM raft.prepared') })
+		sub { !$leader->value('SELECT count(*) FROM raft.cross_group_changes') })
 	  or found(applier => 'a change of roles stays in doubt');
 	$servers->admin($_, 'postgres')->value("SELECT raft_barrier('$RaftCluster::patience s')")
 	  foreach $servers->followers;

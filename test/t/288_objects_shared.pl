@@ -345,7 +345,7 @@ foreach my $case (
 	$stop{$leader}->set($point, 'error');
 	ask($leader, 'app', migration("at_$point"));
 	$stop{$leader}->clear($point);
-	await($leader, 'postgres', 'SELECT count(*) = 0 FROM raft.prepared');
+	await($leader, 'postgres', 'SELECT count(*) = 0 FROM raft.cross_group_changes');
 	all_show($pattern, "a migration that fails $when effect");
 }
 
@@ -367,7 +367,7 @@ sub crash_at
 }
 
 crash_at('prepared', 'undone',
-	sub { await($leader, 'postgres', 'SELECT count(*) = 0 FROM raft.prepared') });
+	sub { await($leader, 'postgres', 'SELECT count(*) = 0 FROM raft.cross_group_changes') });
 all_show(without('undone'),
 	'a new leader discards the roles of a migration that has not committed');
 
@@ -379,7 +379,7 @@ crash_at(
 	'kept',
 	sub {
 		ask($follower, 'postgres', "SELECT raft_repair('$leader')");
-		is(ask($follower, 'postgres', 'SELECT count(*) FROM raft.prepared'),
+		is(ask($follower, 'postgres', 'SELECT count(*) FROM raft.cross_group_changes'),
 			1, 'a change stays prepared through a failover and a snapshot');
 		execute('postgres', "ALTER ROLE reader PASSWORD '$newest'");
 	});
@@ -401,8 +401,10 @@ like(
 	ask($leader, 'postgres', 'CREATE ROLE doubted'),
 	qr/^40001 .*in doubt/,
 	'a role does not change while the outcome of its last change is unknown');
-execute('postgres', 'SELECT raft.finish_prepared(request_id, true) FROM raft.prepared');
-is(ask($leader, 'postgres', 'GRANT doubted TO reader'), '', 'raft.finish_prepared() decides it');
+execute('postgres',
+	'SELECT raft.finish_cross_group_change(request_id, true) FROM raft.cross_group_changes');
+is(ask($leader, 'postgres', 'GRANT doubted TO reader'),
+	'', 'raft.finish_cross_group_change() decides it');
 like(ask($leader, 'postgres', 'ALTER DATABASE app RESET ALL'),
 	qr/^40001 /, 'a database whose group this server does not lead cannot be changed');
 

@@ -12,7 +12,7 @@ use Test::More;
 my $cluster = RaftDatabases->new(simplified => 1);
 my $leader  = $cluster->start;
 my $stop    = RaftInjection->new($cluster, $leader);
-my $doubts  = q{SELECT count(*) FROM raft.prepared};
+my $doubts  = q{SELECT count(*) FROM raft.cross_group_changes};
 my @paused;
 
 END { kill 'CONT', @paused; }
@@ -163,8 +163,10 @@ like("@{$session->{notices}}", qr/in doubt/,
 	'a forced drop warns of a change that may have committed');
 is($cluster->value($leader, $doubts),
 	1, 'a change that may have committed is not discarded with its database');
-is(run('SELECT raft.finish_prepared(request_id, true) FROM raft.prepared', user => 'boss'),
-	'ok', 'a superuser whose own role is in doubt can decide the change');
+is( run('SELECT raft.finish_cross_group_change(request_id, true) FROM raft.cross_group_changes',
+		user => 'boss'),
+	'ok',
+	'a superuser whose own role is in doubt can decide the change');
 $cluster->becomes(\@others, $limits, 'ann4 dev8',
 	'a change in doubt takes effect beside those that have overtaken it');
 

@@ -28,7 +28,7 @@
 #include "nodes/parsenodes.h"
 #include "replication/writeset/replicated_tables.h"
 #include "server/proposal/outcome.h"
-#include "server/tables/guard.h"
+#include "server/tables/protection.h"
 #include "server/tables/registered_tables.h"
 #include "server/tables/table.h"
 #include "storage/lmgr.h"

@@ -21,7 +21,7 @@
 #include "replication/order/order_shmem.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/replicated_tables.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
 #include "server/tables/node.h"

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * applier.h
- *	  The state of the applier's main loop, shared by applier.c and retry.c.
+ *	  The state of the applier's main loop, shared by applier.c, progress.c and retry.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -46,8 +46,8 @@ typedef struct Applier
 	RaftTime	store_at;		/* when the applier is to update raft.applied for entries that took
 								 * effect without such an update; 0 = none is scheduled */
 	UnflushedCommit oldest;		/* a commit of the applier, not necessarily its latest, whose flush
-								 * check_durable() awaits before it advances durable_applied; index
-								 * 0 = all are flushed */
+								 * raft_applier_check_durable() awaits before it advances
+								 * durable_applied; index 0 = all are flushed */
 	UnflushedCommit newest;
 	bool		suspended;		/* is the applier waiting for the snapshot worker to finish
 								 * installing a Raft snapshot? */
@@ -100,5 +100,47 @@ extern void raft_retry_end(Applier *applier);
  * applier is noticed just like one that raises an error. "arg" is the Applier.
  */
 extern void raft_retry_at_exit(int code, Datum arg);
+
+/* --- progress.c --- */
+
+/*
+ * Records in the shared commit order that all entries up to "index" are visible, and lifts the
+ * write fence if that has become possible. Returns the index of the last entry that the applier may
+ * execute now.
+ */
+extern RaftIndex raft_applier_publish_applied(Applier *applier, RaftIndex index);
+
+/*
+ * Announces the entries that the applier has just applied: publishes the counters of pg_stat_raft
+ * and the new visible index, asks for the maintenance worker if the entries have left work for it,
+ * and reports each entry's result to the local session that proposed it, if any, in log order.
+ */
+extern void raft_applier_publish_batch(Applier *applier, const RaftBatch *batch);
+
+/*
+ * Records that the applier has just committed an update of raft.applied: cancels the timer for such
+ * an update, and saves the commit's LSN, so that raft_applier_check_durable() can tell when it is flushed.
+ */
+extern void raft_applier_remember_commit(Applier *applier);
+
+/*
+ * Records that entries of this total size have taken effect without an update of raft.applied, and
+ * starts the timer for that update unless it is already running.
+ */
+extern void raft_applier_remember_unstored(Applier *applier, uint64 bytes);
+
+/*
+ * Advances group->durable_applied, the index up to which applied entries survive a crash, if the
+ * commit record of applier->oldest has been flushed. If that of applier->newest, the applier's
+ * latest commit, has been flushed too, advances up to there, and wakes the node worker, which may
+ * now drop entries from the log.
+ */
+extern void raft_applier_check_durable(Applier *applier);
+
+/*
+ * Copies the rows of raft.cross_group_changes to shared memory, for the sessions of other databases.  They rely
+ * on this being done before the entries are announced as visible.
+ */
+extern void raft_applier_publish_cross_group(Applier *applier);
 
 #endif							/* RAFT_APPLY_APPLIER_H */

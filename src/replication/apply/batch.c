@@ -24,13 +24,13 @@
 #include "postmaster/interrupt.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/parallel.h"
+#include "replication/builtins/xids.h"
 #include "replication/index_workers/index_workers.h"
 #include "replication/indexes/insert.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/pressure.h"
 #include "replication/writeset/events.h"
-#include "replication/writeset/xids.h"
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
@@ -388,7 +388,7 @@ try_without_subtransactions(RaftBatch *batch, RaftIndex stored, RaftApplyState *
  * Applies one or more entries from the start of the batch, and sets batch->n_applied. If the
  * parallel applier has been working on the first entry, lets that worker commit it. Otherwise, or
  * if that worker fails, applies the entries in a transaction of this process.  Even entries without
- * effects need one, to update raft.applied: raft_position_read() finds the entries that sessions
+ * effects need one, to update raft.applied: raft_applied_index_read() finds the entries that sessions
  * have committed only if no other entry lies between them and the stored index.
  */
 static void

@@ -16,7 +16,7 @@
 #include "replication/apply/alignment.h"
 #include "replication/apply/pause.h"
 #include "replication/ddl/unlogged_tables.h"
-#include "replication/roles/prepared.h"
+#include "replication/roles/cross_group.h"
 #include "server/group/database_label.h"
 #include "server/tables/applied.h"
 #include "util/injection_point.h"
@@ -104,7 +104,7 @@ pause_for_checksums(RaftGroup *group, RaftIndex index, const RaftBatchEntry *ite
 static void
 execute_prepared(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
-	raft_prepared_apply(&item->entry);
+	raft_cross_group_apply(&item->entry);
 	run->has_defined = true;
 }
 

@@ -8,7 +8,7 @@
  * one of max_worker_processes.  It also truncates the Raft log's file (server/log/size.c), which is
  * all that it does on a witness.
  * After pg_upgrade, the leader's maintenance worker gives all members the leader's OIDs
- * (alignment.c).  It also finishes a two-phase commit whose session has failed (roles/prepared.c).
+ * (alignment.c).  It also finishes a two-phase commit whose session has failed (roles/cross_group.c).
  *
  * The launcher starts the worker on request, and the worker exits when it has nothing left to do.
  *
@@ -26,7 +26,7 @@
 #include "replication/indexes/function_settings.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/indexes/watchdog.h"
-#include "replication/roles/prepared.h"
+#include "replication/roles/cross_group.h"
 #include "server/group/workers.h"
 #include "server/log/log.h"
 #include "storage/ipc.h"
@@ -86,8 +86,8 @@ settle_prepared(const void *arg, const ErrorData *failure)
 {
 	raft_injection_point("settling");
 	raft_session_begin();
-	foreach_ptr(const RaftPrepared, prepared, raft_prepared_settle(MyDatabaseId))
-		raft_prepared_report(prepared, ERROR);
+	foreach_ptr(const RaftCrossGroupChange, prepared, raft_cross_group_settle(MyDatabaseId))
+		raft_cross_group_report(prepared, ERROR);
 	raft_session_commit();
 }
 

@@ -31,7 +31,7 @@
 #include "replication/apply/apply.h"
 #include "replication/ddl/local_statements.h"
 #include "replication/walsender.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "server/group/status.h"
 #include "server/log/log.h"
 #include "server/tables/table.h"

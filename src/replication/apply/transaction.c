@@ -21,12 +21,13 @@
 #include "replication/apply/discard.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/tasks.h"
+#include "replication/builtins/xids.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/refresh.h"
 #include "replication/ddl/unlogged_tables.h"
 #include "replication/index_workers/index_workers.h"
 #include "replication/indexes/creators.h"
-#include "replication/order/position.h"
+#include "replication/order/applied_index.h"
 #include "replication/order/pressure.h"
 #include "replication/order/twophase_hooks.h"
 #include "replication/roles/roles.h"
@@ -35,7 +36,6 @@
 #include "replication/writeset/padding.h"
 #include "replication/writeset/prefetch.h"
 #include "replication/writeset/sequences.h"
-#include "replication/writeset/xids.h"
 #include "server/tables/applied.h"
 #include "server/tables/requests.h"
 #include "util/assert.h"
@@ -261,7 +261,7 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 	RaftSegments segments = {.entry = &item->entry};
 
 	if (item->xid != 0)
-		raft_position_check_aborted(index, item->xid);
+		raft_applied_index_check_aborted(index, item->xid);
 	reset_unlogged_once(&item->entry);
 	run->events = RAFT_EVENTS_AS_LOGGED;
 	run->targets.emptied_later = raft_discard_emptied_after(index);

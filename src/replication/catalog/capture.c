@@ -97,7 +97,7 @@ check_conversion(RaftChanges *changes, Form_pg_attribute old)
 		return;
 	foreach_ptr(const RaftFileChange, change, changes->relations)
 	{
-		if (change->oid == old->attrelid && change->holder != change->oid)
+		if (change->oid == old->attrelid && change->file_source != change->oid)
 			return;
 	}
 	ereport(raft_changes_refuse(changes),
@@ -187,7 +187,7 @@ decide_replication(RaftChanges *changes)
 	/* If catalog rows give a table an empty file, its indexes are built last (relations.c). */
 	foreach_ptr(const RaftFileChange, change, captured != NULL ? changes->relations : NIL)
 	{
-		if (!OidIsValid(change->holder))
+		if (!OidIsValid(change->file_source))
 			raft_capture_defer_indexes((RaftFile) {change->oid, change->file});
 	}
 

@@ -41,7 +41,7 @@
 #include "replication/writeset/capture.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
-#include "server/tables/guard.h"
+#include "server/tables/protection.h"
 #include "server/tables/registered_tables.h"
 #include "server/tables/table.h"
 #include "storage/lmgr.h"
@@ -230,7 +230,7 @@ is_copy(const RaftFileChange *change)
 
 /*
  * Decides whether a table or materialized view that has a new file here keeps its old file on
- * other nodes.  If so, sets change->holder to the table's OID.
+ * other nodes.  If so, sets change->file_source to the table's OID.
  *
  * A table of initdb or of raft_pg keeps its file.  A user's table does so if the new file is an
  * unchanged copy of the old one, as after VACUUM FULL, with three exceptions in which all rows
@@ -246,14 +246,14 @@ decide_table(Relations *relations, RaftFileChange *change)
 		return;
 	if (change->oid < FirstNormalObjectId ||
 		NEW_FORM(change)->relnamespace == relations->raft_schema)
-		change->holder = change->oid;	/* a table of initdb or of raft_pg, whose rows are not
-										 * replicated */
+		change->file_source = change->oid;	/* a table of initdb or of raft_pg, whose rows are not
+											 * replicated */
 	else if (is_copy(change))
 	{
 		change->is_resent = raft_relation_is_written(change->oid) ||
 			OLD_FORM(change)->relnatts != NEW_FORM(change)->relnatts ||
 			OLD_FORM(change)->reltoastrelid != NEW_FORM(change)->reltoastrelid;
-		change->holder = change->is_resent ? InvalidOid : change->oid;
+		change->file_source = change->is_resent ? InvalidOid : change->oid;
 	}
 }
 
@@ -330,7 +330,7 @@ is_sent_whole(const RaftFileChange *table)
 
 /*
  * Decides whether an index or a TOAST table that has a new file here keeps its old file on other
- * nodes, and if so sets change->holder to the relation's own OID.  The relation gets an empty file
+ * nodes, and if so sets change->file_source to the relation's own OID.  The relation gets an empty file
  * instead if the old file is not usable (may_keep_file()), if its table gets an empty file, or if
  * it is an index that other nodes must rebuild (must_rebuild()).
  *
@@ -344,7 +344,7 @@ decide_index_or_toast(Relations *relations, RaftFileChange *change, Oid table)
 
 	if (!may_keep_file(change))
 		return;
-	if (whole != NULL && !OidIsValid(whole->holder))
+	if (whole != NULL && !OidIsValid(whole->file_source))
 	{
 		/* Have a function's index built last, so that its table can go first (table_order.c). */
 		change->is_rebuilt = NEW_FORM(change)->relkind == RELKIND_INDEX && is_sent_whole(whole) &&
@@ -359,14 +359,14 @@ decide_index_or_toast(Relations *relations, RaftFileChange *change, Oid table)
 	if (change->is_rebuilt)
 		raft_creator_record(change->oid);
 	else
-		change->holder = change->oid;
+		change->file_source = change->oid;
 }
 
 /*
  * If the relation's current file existed before the transaction, as its own file or as that of
- * another relation, sets change->holder to the OID of the relation that had the file then.  Other
+ * another relation, sets change->file_source to the OID of the relation that had the file then.  Other
  * nodes will hand over their file in the same way.  The exception is a file that has changed hands
- * while the transaction wrote rows to both relations; then change->holder stays invalid, and all
+ * while the transaction wrote rows to both relations; then change->file_source stays invalid, and all
  * rows are sent.
  *
  * If the relation's TOAST table has a RaftFileChange, also stores the relation's OID in its field
@@ -376,26 +376,26 @@ static void
 take_old_file(Relations *relations, RaftFileChange *change)
 {
 	Form_pg_class form = NEW_FORM(change);
-	RaftFileChange *holder = find(relations->by_old_file, form->reltablespace, change->file);
+	RaftFileChange *file_source = find(relations->by_old_file, form->reltablespace, change->file);
 	RaftFileChange *toast = find(relations->by_oid, form->reltoastrelid, 0);
 
 	if (toast != NULL)
 		toast->table = change->oid;
 	if (change->old != NULL && !OidIsValid(change->file))
-		change->holder = change->oid;	/* relfilenode is 0: a mapped catalog, or no storage */
-	if (holder == NULL)
+		change->file_source = change->oid;	/* relfilenode is 0: a mapped catalog, or no storage */
+	if (file_source == NULL)
 		return;
 
 	/*
 	 * If the file has passed from one relation to another, and the transaction has written rows to
 	 * both, we could not tell which row versions in the file were written under which of the two.
-	 * Then leave change->holder invalid, so that other nodes get an empty file and all rows.
+	 * Then leave change->file_source invalid, so that other nodes get an empty file and all rows.
 	 */
-	if (holder != change && raft_relation_is_written(change->oid) &&
-		raft_relation_is_written(holder->oid))
+	if (file_source != change && raft_relation_is_written(change->oid) &&
+		raft_relation_is_written(file_source->oid))
 		return;
-	change->holder = holder->oid;
-	holder->is_taken = holder != change;
+	change->file_source = file_source->oid;
+	file_source->is_taken = file_source != change;
 }
 
 /*
@@ -418,13 +418,13 @@ exchange_with_predecessor(Relations *relations, RaftFileChange *change)
 		return;
 	foreach_ptr(RaftFileChange, other, relations->all)
 	{
-		if (other->old != NULL && other->new != NULL && other->holder == other->oid &&
+		if (other->old != NULL && other->new != NULL && other->file_source == other->oid &&
 			namestrcmp(&OLD_FORM(other)->relname, NameStr(NEW_FORM(change)->relname)) == 0 &&
 			IndexGetRelation(other->oid, true) == IndexGetRelation(change->oid, false) &&
 			!get_index_isvalid(other->oid) && !raft_is_unbuilt(other->oid))
 		{
-			change->holder = other->oid;
-			other->holder = change->oid;
+			change->file_source = other->oid;
+			other->file_source = change->oid;
 			change->is_reindexed = raft_index_can_rebuild(change->oid);
 		}
 	}
@@ -491,7 +491,7 @@ typedef enum Pass
 
 /*
  * Performs one pass of raft_files_decide() for a relation that exists after the transaction.  The
- * passes decide whose old file the relation gets on other nodes (change->holder).  The last pass
+ * passes decide whose old file the relation gets on other nodes (change->file_source).  The last pass
  * refuses forbidden changes in schema "raft", and stores the decision in relfilenode of the
  * pg_class row that is sent.
  */
@@ -499,7 +499,7 @@ static void
 decide(Relations *relations, RaftFileChange *change, Pass pass)
 {
 	char		kind = NEW_FORM(change)->relkind;
-	bool		is_open = !OidIsValid(change->holder);
+	bool		is_open = !OidIsValid(change->file_source);
 
 	if (pass == PASS_OLD_FILES)
 		take_old_file(relations, change);
@@ -516,7 +516,7 @@ decide(Relations *relations, RaftFileChange *change, Pass pass)
 	{
 		check_schema(relations, change);
 		check_own_table(relations, change);
-		NEW_FORM(change)->relfilenode = change->holder;
+		NEW_FORM(change)->relfilenode = change->file_source;
 	}
 }
 
@@ -551,7 +551,7 @@ raft_files_decide(RaftChanges *changes, List *classes)
 static bool
 is_emptied(const RaftFileChange *change, char kind)
 {
-	return change->new != NULL && !OidIsValid(change->holder) && NEW_FORM(change)->relkind == kind;
+	return change->new != NULL && !OidIsValid(change->file_source) && NEW_FORM(change)->relkind == kind;
 }
 
 /*
@@ -597,10 +597,10 @@ raft_files_rows_to_send(const RaftChanges *changes, List *classes)
 
 	foreach_ptr(const RaftFileChange, change, changes->relations)
 		has_rows |= change->new == NULL || !change->new->is_canceled || change->is_rebuilt ||
-		(OidIsValid(change->holder) && change->holder != change->oid);
+		(OidIsValid(change->file_source) && change->file_source != change->oid);
 	foreach_ptr(const RaftFileChange, change, has_rows ? changes->relations : NIL)
 	{
-		if (change->old != NULL && change->new != NULL && change->holder != change->oid)
+		if (change->old != NULL && change->new != NULL && change->file_source != change->oid)
 			change->old->is_canceled = change->new->is_canceled = false;
 	}
 	foreach_ptr(RaftChange, row, classes)
@@ -671,9 +671,9 @@ raft_files_need_contents(List *relations, bool sends)
 
 	foreach_ptr(const RaftFileChange, change, relations)
 	{
-		if (sends && change->new != NULL && OidIsValid(change->holder) &&
-			change->holder != change->oid && RELKIND_HAS_TABLE_AM(NEW_FORM(change)->relkind))
-			raft_uncaptured_follow_file(change->holder, change->oid);
+		if (sends && change->new != NULL && OidIsValid(change->file_source) &&
+			change->file_source != change->oid && RELKIND_HAS_TABLE_AM(NEW_FORM(change)->relkind))
+			raft_uncaptured_follow_file(change->file_source, change->oid);
 		if (is_emptied(change, RELKIND_SEQUENCE) ?
 			NEW_FORM(change)->relpersistence != RELPERSISTENCE_PERMANENT :
 			!(is_emptied(change, RELKIND_RELATION) || is_emptied(change, RELKIND_MATVIEW)) ||

@@ -24,7 +24,7 @@ typedef struct RaftFileChange
 								 * dropped the relation */
 	Oid			file;			/* the relation's current relfilenode on this node; 0 if it was
 								 * dropped */
-	Oid			holder;			/* OID of the relation whose old file this relation gets on other
+	Oid			file_source;	/* OID of the relation whose old file this relation gets on other
 								 * nodes: its own OID if it keeps its file, InvalidOid if it gets a
 								 * new, empty file */
 	Oid			table;			/* for a TOAST table, the table to which it belongs, if that

@@ -33,8 +33,8 @@
 #include "catalog/pg_index.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "replication/builtins/builtin_functions.h"
 #include "replication/catalog/temporary_objects.h"
-#include "replication/writeset/xids.h"
 #include "server/tables/index_rows.h"
 #include "server/tables/table.h"
 #include "storage/lmgr.h"
@@ -655,7 +655,7 @@ raft_merge_end(RaftMerge *merge)
 
 	/*
 	 * Each node decides for itself whether it replaces built-in functions such as
-	 * pg_current_xact_id() by raft_pg's (writeset/xids.h), so undo any change that the other
+	 * pg_current_xact_id() by raft_pg's (builtins/xids.h), so undo any change that the other
 	 * node's catalog rows have made to that choice.
 	 */
 	raft_builtins_replace(replaces_xids);

@@ -59,7 +59,7 @@ is_only_refreshed(const RaftFileChange *change, StringInfo out, List **replaced)
 	Form_pg_class old = RAFT_FORM(pg_class, expected);
 	Form_pg_class new = RAFT_FORM(pg_class, change->new->row);
 
-	if (new->relkind == RELKIND_MATVIEW && !OidIsValid(change->holder) &&
+	if (new->relkind == RELKIND_MATVIEW && !OidIsValid(change->file_source) &&
 		OidIsValid(old->reltoastrelid) == OidIsValid(new->reltoastrelid))
 	{
 		if (old->reltoastrelid != new->reltoastrelid)
@@ -71,7 +71,7 @@ is_only_refreshed(const RaftFileChange *change, StringInfo out, List **replaced)
 		pq_sendint32(out, new->reltoastrelid);
 		pq_sendint32(out, index_of(new->reltoastrelid));
 	}
-	return (!OidIsValid(change->holder) || change->holder == change->oid) &&
+	return (!OidIsValid(change->file_source) || change->file_source == change->oid) &&
 		raft_rows_are_equal(change->new->catalog, expected, change->new->row);
 }
 

@@ -61,7 +61,7 @@ typedef struct Change
 	char		kind;			/* the relation's relkind after the change; 0 if it is dropped */
 	bool		has_new_file;	/* true if we have created a file for the relation: an empty one,
 								 * or a copy in another tablespace */
-	Oid			holder;			/* OID of the relation whose old file this relation gets, often its
+	Oid			file_source;	/* OID of the relation whose old file this relation gets, often its
 								 * own; InvalidOid if it starts empty or has no storage */
 
 	/* The remaining fields are used only for indexes. */
@@ -118,7 +118,7 @@ enter(RaftRelations *relations, Oid oid)
 	{
 		MemoryContext context = MemoryContextSwitchTo(relations->context);
 
-		*change = (Change) {.oid = oid,.holder = oid};
+		*change = (Change) {.oid = oid,.file_source = oid};
 		relations->changes = lappend(relations->changes, change);
 		MemoryContextSwitchTo(context);
 	}
@@ -130,17 +130,17 @@ enter(RaftRelations *relations, Oid oid)
  * it is unchanged.  Returns InvalidOid if it starts empty.
  */
 static Oid
-holder_of(RaftRelations *relations, Oid oid)
+file_source_of(RaftRelations *relations, Oid oid)
 {
 	const Change *change = hash_search(relations->by_oid, &oid, HASH_FIND, NULL);
 
-	return change != NULL ? change->holder : oid;
+	return change != NULL ? change->file_source : oid;
 }
 
 bool
 raft_relations_is_emptied(RaftRelations *relations, Oid relation)
 {
-	return !OidIsValid(holder_of(relations, relation));
+	return !OidIsValid(file_source_of(relations, relation));
 }
 
 /*
@@ -230,16 +230,16 @@ create_file(Form_pg_class form)
 }
 
 /*
- * Copies the file of relation "holder" to a new file in the tablespace that a new row of pg_class
+ * Copies the file of relation "file_source" to a new file in the tablespace that a new row of pg_class
  * names, and sets relfilenode in that row.  The old file is dropped at the commit.
  *
  * We use the heap's relation_copy_data callback also for indexes, since it copies the blocks of
  * all forks without interpreting them.
  */
 static void
-move_file(Form_pg_class form, Oid holder)
+move_file(Form_pg_class form, Oid file_source)
 {
-	Relation	relation = relation_open(holder, AccessExclusiveLock);
+	Relation	relation = relation_open(file_source, AccessExclusiveLock);
 	RaftRelFile file = choose_file(form);
 
 	GetHeapamTableAmRoutine()->relation_copy_data(relation, &file);
@@ -268,44 +268,45 @@ copy_local_columns(HeapTuple row, HeapTuple from)
  * Sets change->indexed for an index to the OID of the table that the index's file covers
  * completely, or to InvalidOid if the file is that of an invalid index.  Also sets
  * change->is_of_toast (the index is in pg_toast) and change->checks_xmin (its indcheckxmin).  All
- * three come from the old catalog rows of the index that had the file before (change->holder).
+ * three come from the old catalog rows of the index that had the file before (change->file_source).
  */
 static void
 find_indexed_table(Change *change)
 {
-	HeapTuple	row = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(change->holder));
+	HeapTuple	row = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(change->file_source));
 	Form_pg_index index = row == NULL ? NULL : RAFT_FORM(pg_index, row);
 
-	change->is_of_toast = IsToastNamespace(get_rel_namespace(change->holder));
+	change->is_of_toast = IsToastNamespace(get_rel_namespace(change->file_source));
 	change->indexed = index != NULL && index->indisvalid ? index->indrelid : InvalidOid;
 	change->checks_xmin = index != NULL && index->indcheckxmin;
 }
 
 /*
- * Lets a relation take over the old file of the relation with OID change->holder, often itself.
+ * Lets a relation take over the old file of the relation with OID change->file_source, often itself.
  * Returns a copy of the received pg_class row "row" whose relfilenode is that file, or a new copy
- * of the file if the tablespace has changed.  Raises ERROR XX001 unless the holder's old pg_class
+ * of the file if the tablespace has changed.  Raises ERROR XX001 unless that relation's old pg_class
  * row has been deleted and has the same relkind and relpersistence as "row", and no other relation
  * has taken its file.
  *
- * The result also gets the other local columns of the holder's old row, such as relpages and
+ * The result also gets the other local columns of that relation's old row, such as relpages and
  * relfrozenxid.  We read these here rather than when we delete that row, because VACUUM can update
  * them in place up to the deletion.
  */
 static HeapTuple
 take_file(RaftRelations *relations, Change *change, HeapTuple row)
 {
-	Change	   *holder = enter(relations, change->holder);
-	HeapTuple	old_row = raft_catalog_object(RelationRelationId, change->holder, NULL);
+	Change	   *file_source = enter(relations, change->file_source);
+	HeapTuple	old_row = raft_catalog_object(RelationRelationId, change->file_source, NULL);
 	Form_pg_class form = RAFT_FORM(pg_class, row);
 	Form_pg_class old = old_row == NULL ? NULL : RAFT_FORM(pg_class, old_row);
 
-	if (!holder->frees_file || old == NULL || old->relkind != form->relkind ||
+	if (!file_source->frees_file || old == NULL || old->relkind != form->relkind ||
 		old->relpersistence != form->relpersistence)
 		raft_report_corrupted("a relation that cannot have the file that it names");
-	holder->frees_file = false;
+	file_source->frees_file = false;
 	row = copy_local_columns(row, old_row);
-	if (raft_storage_is_discarded(old) && holder != change) /* see raft_discard_dropped_tables() */
+	if (raft_storage_is_discarded(old) && file_source != change)	/* see
+																	 * raft_discard_dropped_tables() */
 		raft_catalog_report_difference("pg_class",
 									   psprintf("Table \"%s\" gets the file of table \"%s\", whose rows this node has discarded.",
 												NameStr(form->relname), NameStr(old->relname)));
@@ -313,7 +314,7 @@ take_file(RaftRelations *relations, Change *change, HeapTuple row)
 		RAFT_FORM(pg_class, row)->relrewrite = RAFT_DISCARDED;
 	change->has_new_file = old->reltablespace != form->reltablespace;
 	if (change->has_new_file)
-		move_file(RAFT_FORM(pg_class, row), holder->oid);
+		move_file(RAFT_FORM(pg_class, row), file_source->oid);
 	if (form->relkind == RELKIND_INDEX)
 		find_indexed_table(change);
 	return row;
@@ -346,14 +347,14 @@ raft_relations_complete_class(RaftRelations *relations, HeapTuple sent, HeapTupl
 	change->is_inserted = true;
 	change->kind = form->relkind;
 	change->is_of_toast = IsToastNamespace(form->relnamespace);
-	change->holder = IsCatalogRelationOid(form->oid) ? form->oid :
+	change->file_source = IsCatalogRelationOid(form->oid) ? form->oid :
 		has_storage ? form->relfilenode : InvalidOid;
 	form->relfilenode = InvalidOid;
 	form->reltuples = -1;
 	if (IsCatalogRelationOid(form->oid) ||
 		(!has_storage && old != NULL && change->old_kind == form->relkind))
 		row = copy_local_columns(row, old);
-	else if (OidIsValid(change->holder))
+	else if (OidIsValid(change->file_source))
 		row = take_file(relations, change, row);
 	else if (has_storage)
 	{
@@ -406,13 +407,13 @@ raft_relations_drop(RaftRelations *relations)
 static void
 set_flags(RaftRelations *relations, Change *change, Form_pg_index index, bool is_valid)
 {
-	Oid			table_holder = holder_of(relations, index->indrelid);
-	bool		is_complete = OidIsValid(change->indexed) && change->indexed == table_holder;
+	Oid			table_file_source = file_source_of(relations, index->indrelid);
+	bool		is_complete = OidIsValid(change->indexed) && change->indexed == table_file_source;
 	bool		was_unbuilt = list_member_oid(relations->unbuilt, change->oid);
 
 	change->has_flags = true;
-	if (was_unbuilt && is_valid && !is_complete && change->holder == change->oid &&
-		table_holder == index->indrelid)
+	if (was_unbuilt && is_valid && !is_complete && change->file_source == change->oid &&
+		table_file_source == index->indrelid)
 		return;					/* the maintenance worker is still to build the index */
 	change->ends_unbuilt = was_unbuilt;
 	change->needs_build = is_valid && !is_complete;
@@ -604,9 +605,9 @@ prepare_file(RaftRelations *relations, Change *change)
 	/* With wal_level = minimal, the commit syncs a file only if the relcache knows it as new. */
 	if (change->has_new_file)
 		raft_assume_new_file(relation);
-	if (change->kind == RELKIND_SEQUENCE && !OidIsValid(change->holder))
+	if (change->kind == RELKIND_SEQUENCE && !OidIsValid(change->file_source))
 		raft_sequence_initialize(relation);
-	if (RELKIND_HAS_TABLE_AM(change->kind) && change->holder != change->oid)
+	if (RELKIND_HAS_TABLE_AM(change->kind) && change->file_source != change->oid)
 	{
 		foreach_oid(index, RelationGetIndexList(relation))
 			enter(relations, index)->kind = RELKIND_INDEX;
@@ -631,9 +632,9 @@ prepare_index(RaftRelations *relations, Change *change)
 		raft_unbuilt_end(change->oid);
 
 	/* A file that awaits its rebuild can pass to a new index, as in ALTER COLUMN TYPE. */
-	if (OidIsValid(change->holder) && change->holder != change->oid &&
-		(raft_task_exists(RAFT_TASK_REINDEX, change->holder, false) ||
-		 raft_task_exists(RAFT_TASK_REINDEX, change->holder, true)))
+	if (OidIsValid(change->file_source) && change->file_source != change->oid &&
+		(raft_task_exists(RAFT_TASK_REINDEX, change->file_source, false) ||
+		 raft_task_exists(RAFT_TASK_REINDEX, change->file_source, true)))
 		raft_task_add(RAFT_TASK_REINDEX, change->oid, NULL);
 	if (change->needs_build && IsToastNamespace(get_rel_namespace(change->oid)))
 		build(relations, change);

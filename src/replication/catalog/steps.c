@@ -77,7 +77,7 @@ is_streamable(const RaftChanges *changes)
 
 	foreach_ptr(RaftFileChange, change, changes->relations)
 	{
-		bool		has_other_file = change->old == NULL ? OidIsValid(change->holder) :
+		bool		has_other_file = change->old == NULL ? OidIsValid(change->file_source) :
 			change->file != RAFT_FORM(pg_class, change->old->row)->relfilenode;
 
 		if (change->new != NULL && has_other_file &&

@@ -36,7 +36,7 @@
 #include "catalog/pg_namespace.h"
 #include "commands/seclabel.h"
 #include "executor/spi.h"
-#include "replication/order/position.h"
+#include "replication/order/applied_index.h"
 #include "replication/order/twophase_hooks.h"
 #include "replication/writeset/replicated_tables.h"
 #include "server/group/status.h"
@@ -125,7 +125,7 @@ raft_upgrade_confirm(bool is_upgraded)
 	if (raft_replicates_database())
 	{
 		raft_force_local_writes(true);
-		(void) raft_position_read(&applied, NULL);
+		(void) raft_applied_index_read(&applied, NULL);
 		write_label(UPGRADED, Max(applied.index, 1));
 	}
 	SPI_connect();

@@ -8,6 +8,7 @@
 #include "replication/commit/commit.h"
 
 #include "replication/apply/alignment.h"
+#include "replication/builtins/xids.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/commit/chunks.h"
@@ -24,7 +25,6 @@
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/padding.h"
 #include "replication/writeset/writeset.h"
-#include "replication/writeset/xids.h"
 
 RaftGroup *
 raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)

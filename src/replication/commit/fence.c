@@ -22,12 +22,13 @@
 #include "access/xact.h"
 #include "catalog/namespace.h"
 #include "miscadmin.h"
+#include "replication/builtins/builtin_functions.h"
+#include "replication/builtins/xids.h"
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/role_statements.h"
 #include "replication/order/order_shmem.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/writeset.h"
-#include "replication/writeset/xids.h"
 #include "server/group/status.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/waiting.h"
@@ -203,7 +204,7 @@ raft_fence_await(RaftGroup *group)
  * this node's election, which could be lower than ids that earlier leaders have returned.
  *
  * That can happen in two ways.  First, the planner replaces the calls of those functions that have
- * a planner support function (writeset/builtin_functions.c), so a call of the original comes from
+ * a planner support function (builtins/builtin_functions.c), so a call of the original comes from
  * an outdated plan.  Second, a function may return an MVCC snapshot from before the election, whose
  * xmax is below the ids of earlier leaders.
  */

@@ -8,7 +8,7 @@
  * raft.requests atomically with the transaction's effects, and an entry whose id is already stored
  * there has no effect.
  *
- * A transaction that spans groups gets an id from roles/prepared.c, by which the other groups ask.
+ * A transaction that spans groups gets an id from roles/cross_group.c, by which the other groups ask.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,8 +18,8 @@
 #include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/commit/fence.h"
-#include "replication/roles/prepared.h"
-#include "server/group/startstop.h"
+#include "replication/roles/cross_group.h"
+#include "server/group/node_label.h"
 #include "server/proposal/outcome.h"
 #include "utils/fmgrprotos.h"
 #include "utils/snapmgr.h"
@@ -55,7 +55,7 @@ raft_xact_request_at_set(void)
 static bool
 has_request(void)
 {
-	return raft_request_id[0] != '\0' || raft_prepared_request_id() != NULL;
+	return raft_request_id[0] != '\0' || raft_cross_group_request_id() != NULL;
 }
 
 /* Returns the value of raft_pg.request_id as a UUID. */
@@ -75,7 +75,7 @@ current_id(void)
 bool
 raft_xact_request_exists(void)
 {
-	if (raft_prepared_request_id() != NULL)
+	if (raft_cross_group_request_id() != NULL)
 		return true;
 	return has_request() && set_at != 0 &&
 		(IsTransactionBlock() || has_tried_writing ||
@@ -90,8 +90,8 @@ raft_xact_request_prepend(StringInfo entry)
 
 	if (!has_request())
 		return;
-	if (raft_prepared_request_id() != NULL)
-		raft_request_head(head, raft_prepared_request_id()->data, RAFT_PREPARED_RETENTION);
+	if (raft_cross_group_request_id() != NULL)
+		raft_request_head(head, raft_cross_group_request_id()->data, RAFT_CROSS_GROUP_RETENTION);
 	else
 		raft_request_head(head, current_id()->data, (uint64) raft_request_retention_s * USECS_PER_SEC);
 	initStringInfo(&both);
@@ -103,7 +103,7 @@ raft_xact_request_prepend(StringInfo entry)
 void
 raft_xact_request_refuse(const RaftRequest *request)
 {
-	if (raft_prepared_request_id() != NULL)
+	if (raft_cross_group_request_id() != NULL)
 		raft_refuse_transaction("The leader of another Raft group that it needs has changed.");
 	if (request->sqlstate == 0)
 		ereport(ERROR,

@@ -15,7 +15,7 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
-#include "replication/roles/prepared.h"
+#include "replication/roles/cross_group.h"
 #include "replication/slot.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
@@ -124,7 +124,7 @@ give_up(void)
 
 /*
  * In another group, the entry that commits the transaction's changes is among those that are ready,
- * unless raft_prepared_after_transaction() has given up waiting for it.
+ * unless raft_cross_group_after_transaction() has given up waiting for it.
  */
 void
 raft_synchronous_commit_await_followers(const List *other_databases)
@@ -136,7 +136,7 @@ raft_synchronous_commit_await_followers(const List *other_databases)
 	raft_waiting_begin(RAFT_WAITING_REMOTE_APPLY, awaited);
 	is_shown = await_majority(MyDatabaseId, awaited);
 	foreach_oid(database, other_databases)
-		is_shown = is_shown && !raft_is_prepared_in(database) && await_majority(database, 0);
+		is_shown = is_shown && !raft_cross_group_is_prepared_in(database) && await_majority(database, 0);
 	if (!is_shown)
 		give_up();
 	ConditionVariableCancelSleep();

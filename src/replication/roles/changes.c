@@ -27,7 +27,7 @@
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
 #include "server/group/group.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/datum.h"

@@ -27,7 +27,7 @@
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
 #include "server/group/group.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "server/group/status.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"

@@ -30,10 +30,10 @@
 #include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/order/apply_state.h"
+#include "replication/roles/cross_group.h"
 #include "replication/roles/describe.h"
-#include "replication/roles/prepared.h"
 #include "replication/roles/store.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "server/tables/group_roles.h"
 #include "server/tables/role_keys.h"
 #include "storage/lmgr.h"
@@ -200,7 +200,7 @@ raft_unused_roles_drop(void)
 		/* Keep a role that a statement has put into use again, or that a prepared change needs. */
 		role = raft_describe_role(form->objoid, NULL);
 		if (role == NULL || raft_record_has(role, RAFT_OPTION_LOGIN) ||
-			raft_role_is_listed(role->name, NULL) || raft_prepared_need_role(role->value))
+			raft_role_is_listed(role->name, NULL) || raft_cross_group_need_role(role->value))
 			continue;
 		if (raft_unused_role_drop(form->objoid))
 			raft_unused_roles_note();	/* it may have been the last member of another role */

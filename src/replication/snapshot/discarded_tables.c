@@ -21,7 +21,7 @@
 #include "catalog/heap.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
-#include "replication/order/position.h"
+#include "replication/order/applied_index.h"
 #include "replication/order/twophase_hooks.h"
 #include "replication/snapshot/deferred_unlink.h"
 #include "replication/snapshot/items.h"
@@ -168,7 +168,7 @@ raft_discard_dropped_tables(RaftGroup *group, const RaftGroupMember *source)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	MemoryContextSwitchTo(context);
 	tables = raft_replicated_tables();
-	(void) raft_position_read(&applied, &least);
+	(void) raft_applied_index_read(&applied, &least);
 	state = raft_source_take(group, source, Max(least, raft_group_visible(group)));
 	raft_source_release();
 	reader = raft_log_reader_create(group->log, group->log_file);

@@ -23,8 +23,8 @@
 #include "pgstat.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt_indexes.h"
+#include "replication/order/applied_index.h"
 #include "replication/order/commit_locks.h"
-#include "replication/order/position.h"
 #include "replication/order/twophase_hooks.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/items.h"
@@ -36,7 +36,7 @@
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
 #include "replication/writeset/replicated_tables.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "server/tables/node.h"
 #include "server/tables/preexisting_data.h"
 #include "server/tables/skips.h"
@@ -407,7 +407,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	lock_commits_out(group);
-	stored = raft_position_read(&before, &least);
+	stored = raft_applied_index_read(&before, &least);
 	least = Max(request->least, Max(least, raft_group_visible(group)));
 
 	/*

@@ -5,7 +5,7 @@
  *	  Raft snapshot.
  *
  * The snapshot consists of what one read-only transaction sees from its call of
- * raft.snapshot_position() on (see historic_read.c).  raft_position_read() works out up to which
+ * raft.snapshot_position() on (see historic_read.c).  raft_applied_index_read() works out up to which
  * entry of the log that transaction sees the effects, so neither the applier nor any session has
  * to pause meanwhile.
  *
@@ -20,16 +20,16 @@
 #include "funcapi.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "replication/builtins/xids.h"
 #include "replication/catalog/merge.h"
+#include "replication/order/applied_index.h"
 #include "replication/order/apply_state.h"
-#include "replication/order/position.h"
 #include "replication/roles/roles.h"
 #include "replication/roles/member_roles.h"
 #include "replication/snapshot/historic_read.h"
 #include "replication/snapshot/table_rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/writeset/layout.h"
-#include "replication/writeset/xids.h"
 #include "server/log/log.h"
 #include "server/tables/applied.h"
 #include "server/tables/large_object_rows.h"
@@ -232,7 +232,7 @@ await_applied(RaftGroup *group, RaftIndex least, long timeout_ms)
 	{
 		long		remaining_ms;
 
-		(void) raft_position_read(&applied, &upper_bound);
+		(void) raft_applied_index_read(&applied, &upper_bound);
 		if (applied.index >= least)
 			break;
 		remaining_ms = raft_remaining_ms(deadline);
@@ -327,7 +327,7 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 
 	check_role();
 	raft_historic_transaction();
-	(void) raft_position_read(&applied, NULL);
+	(void) raft_applied_index_read(&applied, NULL);
 	if (!raft_configuration_read(&configuration))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

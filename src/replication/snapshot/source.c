@@ -11,7 +11,7 @@
 #include "replication/snapshot/source.h"
 
 #include "libpq/crypt.h"
-#include "replication/order/position.h"
+#include "replication/order/applied_index.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/member_roles.h"
 #include "replication/roles/roles.h"
@@ -138,7 +138,7 @@ check_same_definitions(const RaftGroupMember *source)
 	RaftApplied applied;
 	RaftIndex	last;
 
-	(void) raft_position_read(&applied, &last);
+	(void) raft_applied_index_read(&applied, &last);
 	if (applied.index == 0 || raft_remote_number(row, 0, 0) != raft_defined_read() ||
 		has_executed_skipped(last))
 		ereport(ERROR,

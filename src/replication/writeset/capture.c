@@ -625,10 +625,10 @@ raft_capture_defer_indexes(RaftFile file)
 }
 
 void
-raft_capture_follow_file(Oid holder, Oid table)
+raft_capture_follow_file(Oid file_source, Oid table)
 {
 	Relation	relation = table_open(table, AccessShareLock);
-	RaftTableWrites *writes = find((RaftFile) {holder, relation->rd_rel->relfilenode});
+	RaftTableWrites *writes = find((RaftFile) {file_source, relation->rd_rel->relfilenode});
 
 	if (writes != NULL)
 		writes->new_table = table;

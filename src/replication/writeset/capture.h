@@ -269,11 +269,11 @@ extern bool raft_capture_is_replaced(RaftFile file);
 extern void raft_capture_defer_indexes(RaftFile file);
 
 /*
- * Records that the current file of "table" belonged to relation "holder" earlier in this
+ * Records that the current file of "table" belonged to relation "file_source" earlier in this
  * transaction.  The row versions that were captured in that file, if any, are then sent as rows of
  * "table".
  */
-extern void raft_capture_follow_file(Oid holder, Oid table);
+extern void raft_capture_follow_file(Oid file_source, Oid table);
 
 /*
  * Returns the highest xid among the (sub)transactions that have contributed to the write set and

@@ -278,7 +278,7 @@ put_field(const RaftWriter *writer, const RaftCodec *codec, Datum value)
  * that were added later.  Both are sent as nulls.
  *
  * If a field has changed its type since the value was made, the value is "outdated" and must not
- * be read.  We then send no fields, only a marker (a head of 0) that makes the receiver's copy
+ * be read.  We then send no fields, only a mark (a head of 0) that makes the receiver's copy
  * unreadable too.
  */
 void

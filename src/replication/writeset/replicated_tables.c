@@ -68,7 +68,7 @@ raft_is_capture(Oid function)
 
 /*
  * Recognizes a row-level capture trigger without reading a catalog.  No SQL statement creates an
- * internal trigger that has a condition, and ddl/trigger_guard.c refuses to rename ours.  So an
+ * internal trigger that has a condition, and ddl/trigger_protection.c refuses to rename ours.  So an
  * internal row-level trigger with a condition is ours if its name begins with NAME_PREFIX.
  */
 bool

@@ -48,11 +48,11 @@ extern bool raft_relation_is_written(Oid relation);
 extern List *raft_uncaptured_catalogs(void);
 
 /*
- * Records that the current file of "table" belonged to relation "holder" earlier in this
+ * Records that the current file of "table" belonged to relation "file_source" earlier in this
  * transaction, so that the rows written in that file, captured or not, are sent as rows of
  * "table".
  */
-extern void raft_uncaptured_follow_file(Oid holder, Oid table);
+extern void raft_uncaptured_follow_file(Oid file_source, Oid table);
 
 /*
  * Returns true if the transaction may have written permanent data that its log entry will not

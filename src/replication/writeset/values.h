@@ -22,12 +22,12 @@
  */
 typedef struct RaftCodec RaftCodec;
 
-/* A marker that is sent in place of a column's value. */
+/* A mark that is sent in place of a column's value. */
 typedef enum RaftMark
 {
 	RAFT_MARK_NULL,				/* the value is null */
 	RAFT_MARK_UNCHANGED,		/* an update has left the value as it was */
-	RAFT_MARK_VALUE				/* not a marker: an actual value was sent */
+	RAFT_MARK_VALUE				/* not a mark: an actual value was sent */
 } RaftMark;
 
 /* --- codecs --- */
@@ -67,14 +67,14 @@ extern void raft_check_partition_key(Oid table);
 
 /*
  * raft_value_send() appends a column's value, which must not be null.  raft_mark_send() appends a
- * marker in place of a value.  Both encodings are self-delimiting.
+ * mark in place of a value.  Both encodings are self-delimiting.
  */
 extern void raft_value_send(const RaftCodec *codec, Datum value, StringInfo out);
 extern void raft_mark_send(RaftMark mark, StringInfo out);
 
 /*
  * Reads what raft_value_send() or raft_mark_send() has appended, and advances *next.  Returns the
- * marker; if that is RAFT_MARK_VALUE, *value is set, and does not point into the input.
+ * mark; if that is RAFT_MARK_VALUE, *value is set, and does not point into the input.
  */
 extern RaftMark raft_value_receive(const RaftCodec *codec, const char **next, const char *end,
 								   Datum *value);

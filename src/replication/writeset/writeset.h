@@ -87,10 +87,10 @@ typedef struct RaftTargets
 	 */
 	MemoryContext context;
 
-	List	   *open;			/* the open tables (struct Target of apply.c) */
+	List	   *open;			/* the open tables (struct RaftTarget of apply.c) */
 
 	/* The table whose rows continue in the next segment; NULL if there is none. */
-	struct Target *continued;
+	struct RaftTarget *continued;
 
 	/*
 	 * Set by the caller if the transaction is so large that it was sent in chunks.  Rows are then

@@ -11,8 +11,8 @@
  *
  * But most crashes are not the group's fault, as when the kernel kills a client's backend for lack
  * of memory.  The postmaster then sends SIGQUIT to all other processes.  So each process of a group
- * creates a marker file, which it removes when it exits or gets that signal.  Only a process that
- * has crashed leaves its marker behind, and a note without a marker is dropped.
+ * creates a flag file, which it removes when it exits or gets that signal.  Only a process that
+ * has crashed leaves its flag file behind, and a note without a flag file is dropped.
  *
  * The files are in a directory that base backups skip.  If they are lost, only the number of
  * crashes is forgotten.
@@ -41,7 +41,7 @@
  * Name of the file that each process of a group keeps in PG_STAT_TMP_DIR, and leaves behind only if
  * it crashes.  Formatted with the database's OID and the pid.
  */
-#define MARKER_NAME		"raft_pg_process.%u.%d"
+#define FLAG_FILE_NAME		"raft_pg_process.%u.%d"
 
 /*
  * A group is restarted at once after up to this many consecutive crashes of the server that it may
@@ -64,33 +64,33 @@ typedef struct StartNote
 static StartNote *notes = NULL;
 static int	n_notes = 0;
 
-/* --- markers, in the processes of a group --- */
+/* --- flag files, in the processes of a group --- */
 
-static char own_marker[MAXPGPATH];
+static char own_flag_file[MAXPGPATH];
 
 /*
- * Exit callback: removes the marker file, whose presence after a restart would mean that this
+ * Exit callback: removes the flag file, whose presence after a restart would mean that this
  * process has crashed.  It runs at every orderly exit, including FATAL errors.
  */
 static void
-remove_marker(int code, Datum arg)
+remove_flag_file(int code, Datum arg)
 {
-	(void) unlink(own_marker);
+	(void) unlink(own_flag_file);
 }
 
 /*
- * Handles SIGQUIT like SignalHandlerForCrashExit(), after removing this process's marker file, so
+ * Handles SIGQUIT like SignalHandlerForCrashExit(), after removing this process's flag file, so
  * that this process is not taken for the one that crashed.
  */
 static void
 handle_sigquit(SIGNAL_ARGS)
 {
-	(void) unlink(own_marker);
+	(void) unlink(own_flag_file);
 	_exit(2);
 }
 
 /*
- * Creates a marker file for this process, which is removed at exit or on SIGQUIT, and so remains
+ * Creates a flag file for this process, which is removed at exit or on SIGQUIT, and so remains
  * only if this process crashes.  If the file cannot be created, as on a full disk, a crash of this
  * process is not counted.
  */
@@ -99,23 +99,23 @@ raft_crashloop_enter(Oid database)
 {
 	int			file;
 
-	if (own_marker[0] != '\0')
+	if (own_flag_file[0] != '\0')
 		return;
-	snprintf(own_marker, sizeof(own_marker), PG_STAT_TMP_DIR "/" MARKER_NAME, database, MyProcPid);
-	on_proc_exit(remove_marker, (Datum) 0);
+	snprintf(own_flag_file, sizeof(own_flag_file), PG_STAT_TMP_DIR "/" FLAG_FILE_NAME, database, MyProcPid);
+	on_proc_exit(remove_flag_file, (Datum) 0);
 	pqsignal(SIGQUIT, handle_sigquit);
-	if ((file = BasicOpenFile(own_marker, O_WRONLY | O_CREAT)) >= 0)
+	if ((file = BasicOpenFile(own_flag_file, O_WRONLY | O_CREAT)) >= 0)
 		close(file);
 }
 
 /* --- notes, in the launcher --- */
 
 /*
- * Removes the marker files that crashed processes of groups have left behind, and returns the OIDs
+ * Removes the flag files that crashed processes of groups have left behind, and returns the OIDs
  * of those processes' databases.
  */
 static List *
-collect_markers(void)
+collect_flag_files(void)
 {
 	DIR		   *directory = AllocateDir(PG_STAT_TMP_DIR);
 	struct dirent *entry;
@@ -125,7 +125,7 @@ collect_markers(void)
 
 	while ((entry = ReadDirExtended(directory, PG_STAT_TMP_DIR, LOG)) != NULL)
 	{
-		if (sscanf(entry->d_name, MARKER_NAME, &database, &pid) != 2)
+		if (sscanf(entry->d_name, FLAG_FILE_NAME, &database, &pid) != 2)
 			continue;
 		databases = lappend_oid(databases, database);
 		(void) unlink(psprintf(PG_STAT_TMP_DIR "/%s", entry->d_name));
@@ -170,7 +170,7 @@ same_postmaster(TimestampTz start_time)
 void
 raft_crashloop_load(void)
 {
-	List	   *crashed = collect_markers();
+	List	   *crashed = collect_flag_files();
 	FILE	   *file;
 	TimestampTz start_time;
 	StartNote	note;

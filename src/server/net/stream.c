@@ -35,7 +35,7 @@
 #undef ENABLE_GSS
 
 #include "server/group/database_label.h"
-#include "server/group/startstop.h"
+#include "server/group/node_label.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
 #include "server/net/peer.h"

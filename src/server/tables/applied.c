@@ -8,7 +8,7 @@
  * effects of the entries, which is why each entry takes effect exactly once.  We update the row
  * directly, at a quarter of the cost of an UPDATE through SPI, and find it by its TID, so the table
  * needs no index. Sessions do not update the row when they commit: see
- * replication/order/position.c.
+ * replication/order/applied_index.c.
  *
  *-------------------------------------------------------------------------
  */

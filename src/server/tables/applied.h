@@ -25,7 +25,7 @@ typedef struct RaftApplied
 	uint64		ahead;			/* bitmap: bit n is set if entry index + 1 + n is applied too; the
 								 * bit counts only if that entry's term equals "term" */
 	uint64		next_xid;		/* a 64-bit xid higher than all xids that leaders have committed
-								 * (writeset/xids.h) */
+								 * (builtins/xids.h) */
 	uint64		xid_epochs;		/* epochs added to this server's 64-bit xids when SQL shows them,
 								 * so that they exceed next_xid */
 	RaftIndex	oldest_chunk;	/* index of the oldest chunk that entries not yet applied may still
@@ -34,7 +34,7 @@ typedef struct RaftApplied
 
 /*
  * These read the row of raft.applied, as the transaction or the given MVCC snapshot sees it.  The
- * row may not cover entries that this node's sessions have committed; raft_position_read() includes
+ * row may not cover entries that this node's sessions have committed; raft_applied_index_read() includes
  * those.
  */
 extern void raft_applied_read(RaftApplied *applied);

@@ -136,7 +136,7 @@ const RaftTable raft_roles_table = {"roles", RAFT_DELETE_NOBODY, COLUMNS(
 	{"name", NAMEOID, RAFT_NOT_NULL}
 )};
 
-const RaftTable raft_prepared_table = {"prepared", RAFT_DELETE_NOBODY, COLUMNS(
+const RaftTable raft_cross_group_table = {"cross_group_changes", RAFT_DELETE_NOBODY, COLUMNS(
 	{"request_id", UUIDOID, RAFT_NOT_NULL},
 	{"coordinator", UUIDOID, RAFT_NOT_NULL},
 	{"database", NAMEOID, RAFT_NOT_NULL},
@@ -226,7 +226,7 @@ const RaftTable raft_skips_table = {"skips", RAFT_DELETE_NOBODY, COLUMNS(
 
 static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_registered_table,
-	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_prepared_table,
+	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_cross_group_table,
 	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table,
 	&raft_confirmations_table, &raft_origins_table, &raft_feeds_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,

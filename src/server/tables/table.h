@@ -4,7 +4,7 @@
  *	  The extension's own tables, as this version of the library knows them.
  *
  * We read and write them directly rather than by SQL, because a trigger or rule that a user has
- * added to them must not run with a superuser's privileges.  guard.c prevents users from changing
+ * added to them must not run with a superuser's privileges.  protection.c prevents users from changing
  * or locking them.  A trigger (raft.refuse_change) refuses changes too; it also sees TRUNCATE, and
  * works even if the library is not preloaded.
  *
@@ -75,7 +75,7 @@ extern const RaftTable raft_applied_table;
 extern const RaftTable raft_configuration_table;
 extern const RaftTable raft_databases_table;
 extern const RaftTable raft_defined_table;
-extern const RaftTable raft_prepared_table;
+extern const RaftTable raft_cross_group_table;
 extern const RaftTable raft_failures_table;
 extern const RaftTable raft_feeds_table;
 extern const RaftTable raft_in_doubt_table;

@@ -54,7 +54,7 @@ is_ahead(const Server *server, RaftIndex index)
 {
 	const Entry *entry = &server->log[index];
 
-	/* raft_position_check_aborted() finds the holder that an orphan has committed */
+	/* raft_applied_index_check_aborted() finds the holder that an orphan has committed */
 	if (entry->xid != 0 && entry->transaction->kind == RAFT_PENDING_HOLDER &&
 		database_state(&server->database, entry->xid) == COMMITTED)
 		return true;
@@ -75,7 +75,10 @@ is_blocked(World *world, Server *server, RaftIndex index)
 {
 	const Transaction *transaction = still_to_do(world, server, index);
 
-	/* raft_position_check_aborted() waits for the entry's xid; for COMMIT, its rows do that here */
+	/*
+	 * raft_applied_index_check_aborted() waits for the entry's xid; for COMMIT, its rows do that
+	 * here
+	 */
 	if (transaction != NULL && transaction->kind != RAFT_PENDING_COMMIT &&
 		database_state(&server->database, server->log[index].xid) == RUNNING)
 		return true;

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * positions.c
+ * sequence_positions.c
  *	  Finds the last committed position of each sequence in the Raft log, for raft_verify().
  *
  * No table stores these positions, because that would cost every commit a write.  But log entries
@@ -35,7 +35,7 @@ typedef struct Position
 	FormData_pg_sequence_data value;
 } Position;
 
-struct RaftPositions
+struct RaftSequencePositions
 {
 	HTAB	   *table;			/* hash table of Position, by sequence */
 	RaftIndex	doubtful;		/* last log index that may have sequence positions that we could
@@ -51,7 +51,7 @@ struct RaftPositions
  * request id.
  */
 static bool
-has_taken_effect(const RaftPositions *positions, RaftIndex index, const RaftSegment *first)
+has_taken_effect(const RaftSequencePositions *positions, RaftIndex index, const RaftSegment *first)
 {
 	RaftRequest request;
 
@@ -71,7 +71,7 @@ has_taken_effect(const RaftPositions *positions, RaftIndex index, const RaftSegm
 static void
 visit(void *arg, RaftIndex index, const RaftEntry *entry)
 {
-	RaftPositions *positions = arg;
+	RaftSequencePositions *positions = arg;
 	RaftSegment segment;
 	Size		offset = 0;
 	bool		counts = false;
@@ -98,10 +98,10 @@ visit(void *arg, RaftIndex index, const RaftEntry *entry)
  * Scans the transactions in this node's log up to "index", going back at most MAX_ENTRIES, and
  * returns the last position of each sequence that they mention.
  */
-RaftPositions *
-raft_positions_read(RaftGroup *group, RaftIndex index)
+RaftSequencePositions *
+raft_sequence_positions_read(RaftGroup *group, RaftIndex index)
 {
-	RaftPositions *positions = palloc0(sizeof(RaftPositions));
+	RaftSequencePositions *positions = palloc0(sizeof(RaftSequencePositions));
 	RaftLogReader *reader = raft_log_reader_create(group->log, group->log_file);
 	MemoryContext scratch = raft_context_create("raft_pg positions");
 	RaftIndex	next;
@@ -129,7 +129,7 @@ raft_positions_read(RaftGroup *group, RaftIndex index)
 }
 
 const FormData_pg_sequence_data *
-raft_positions_find(const RaftPositions *positions, Oid sequence)
+raft_sequence_positions_find(const RaftSequencePositions *positions, Oid sequence)
 {
 	const Position *position = hash_search(positions->table, &sequence, HASH_FIND, NULL);
 

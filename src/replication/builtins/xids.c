@@ -19,12 +19,13 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/writeset/xids.h"
+#include "replication/builtins/xids.h"
 
 #include "access/xact.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
+#include "replication/builtins/builtin_functions.h"
 #include "server/tables/node.h"
 #include "util/assert.h"
 #include "util/pg_private.h"

@@ -1,13 +1,13 @@
 /*-------------------------------------------------------------------------
  *
- * trigger_guard.h
+ * trigger_protection.h
  *	  Keeps DDL from dropping or disabling the capture triggers, which record the writes to
  *	  replicated tables.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_DDL_TRIGGER_GUARD_H
-#define RAFT_DDL_TRIGGER_GUARD_H
+#ifndef RAFT_DDL_TRIGGER_PROTECTION_H
+#define RAFT_DDL_TRIGGER_PROTECTION_H
 
 #include "raft_pg.h"
 
@@ -31,4 +31,4 @@ extern void raft_triggers_utility(const RaftUtility *call);
 extern void raft_triggers_object_access(ObjectAccessType access, Oid class_id, Oid object_id,
 										const void *arg);
 
-#endif							/* RAFT_DDL_TRIGGER_GUARD_H */
+#endif							/* RAFT_DDL_TRIGGER_PROTECTION_H */

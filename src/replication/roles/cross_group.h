@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
- * prepared.h
+ * cross_group.h
  *	  Two-phase commit for a transaction that changes shared objects of another Raft group.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_ROLES_PREPARED_H
-#define RAFT_ROLES_PREPARED_H
+#ifndef RAFT_ROLES_CROSS_GROUP_H
+#define RAFT_ROLES_CROSS_GROUP_H
 
 #include "raft_pg.h"
 
@@ -19,7 +19,7 @@
  * How long the coordinator remembers a transaction's outcome, in microseconds: ten years.  An
  * outcome that was forgotten while a participant still needs it would read as "aborted".
  */
-#define RAFT_PREPARED_RETENTION		UINT64CONST(315576000000000)
+#define RAFT_CROSS_GROUP_RETENTION		UINT64CONST(315576000000000)
 
 /* --- in the session --- */
 
@@ -32,105 +32,105 @@ extern RaftTerm raft_participant_await(Oid database, long timeout_ms);
 /*
  * Makes these records (RaftRecord) durable in the group of another database, where they take effect
  * if and only if the current transaction commits.  The caller must hold raft_roles_lock(), and must
- * have got "term" from raft_participant_await() and called raft_prepared_check() under that lock,
+ * have got "term" from raft_participant_await() and called raft_cross_group_check() under that lock,
  * before it made the records.
  */
-extern void raft_prepare(Oid database, RaftTerm term, const List *records);
+extern void raft_cross_group_prepare(Oid database, RaftTerm term, const List *records);
 
 /*
- * Commits what raft_prepare() has stored, for a session whose own database has no group, and waits
+ * Commits what raft_cross_group_prepare() has stored, for a session whose own database has no group, and waits
  * until this node has applied it.  Raises FATAL 08007 if the outcome is unknown, as COMMIT does.
  */
-extern void raft_prepared_commit(Oid database, RaftTerm term);
+extern void raft_cross_group_commit(Oid database, RaftTerm term);
 
-/* Returns the request id of the current transaction if it has called raft_prepare(), else NULL. */
-extern const pg_uuid_t *raft_prepared_request_id(void);
+/* Returns the request id of the current transaction if it has called raft_cross_group_prepare(), else NULL. */
+extern const pg_uuid_t *raft_cross_group_request_id(void);
 
 /*
  * Tells the participants how the transaction has ended, and returns the OIDs of their databases.
  * Call this after the transaction has released its locks.  Raises no error.
  */
-extern List *raft_prepared_after_transaction(bool is_commit);
+extern List *raft_cross_group_after_transaction(bool is_commit);
 
 /*
  * Returns true if the database's group still holds prepared changes of this session's latest
  * transaction that had participants.  It allocates no memory, so it may run after the commit.
  */
-extern bool raft_is_prepared_in(Oid database);
+extern bool raft_cross_group_is_prepared_in(Oid database);
 
 /* --- after a failure --- */
 
 /*
  * If this server leads the database's group, waits for the transactions that it has prepared to end,
  * and commits or discards their changes as the coordinators say.  InvalidOid means all databases.
- * Returns a RaftPrepared for each that stays in doubt, because one of the groups does not answer.
+ * Returns a RaftCrossGroupChange for each that stays in doubt, because one of the groups does not answer.
  */
-extern List *raft_prepared_settle(Oid database);
+extern List *raft_cross_group_settle(Oid database);
 
 /*
  * Raises ERROR 40001 if these changes, or the drops and renames in "records", conflict with one of the
- * transactions that raft_prepared_settle() has returned.
+ * transactions that raft_cross_group_settle() has returned.
  */
-extern void raft_prepared_check(const List *in_doubt, const RaftRoleChanges *changes,
-								const List *records);
+extern void raft_cross_group_check(const List *in_doubt, const RaftRoleChanges *changes,
+								   const List *records);
 
 /* Reports that a transaction is in doubt, with SQLSTATE 40001. */
-extern void raft_prepared_report(const RaftPrepared *prepared, int elevel);
+extern void raft_cross_group_report(const RaftCrossGroupChange *prepared, int elevel);
 
 /*
  * Settles the transactions of a database that is about to be dropped, since only it knows their
  * outcome.  For one that would stay in doubt, raises ERROR 40001, or with FORCE a WARNING.
  */
-extern void raft_prepared_before_drop(const DropdbStmt *statement);
+extern void raft_cross_group_before_drop(const DropdbStmt *statement);
 
 /*
  * Settles the transactions of a database that is about to be renamed, since they are known by its name.
  * Raises ERROR 40001 if one stays in doubt.
  */
-extern void raft_prepared_before_rename(const char *name);
+extern void raft_cross_group_before_rename(const char *name);
 
 /*
  * Discards the abandoned transactions of the dropped database with this id in raft.databases.  Returns
  * false if a participant does not answer.
  */
-extern bool raft_prepared_discard(int64 database_id);
+extern bool raft_cross_group_discard(int64 database_id);
 
 /* Commits or discards the changes that the database's group has prepared under this request id. */
-extern void raft_prepared_finish(Oid database, const uint8 *id, bool commits);
+extern void raft_cross_group_finish(Oid database, const uint8 *id, bool commits);
 
-/* --- the table raft.prepared (prepared_rows.c) --- */
+/* --- the table raft.cross_group_changes (cross_group_rows.c) --- */
 
 /* What a RAFT_ENTRY_FINISH says about a transaction. */
 typedef enum RaftFinishKind
 {
 	RAFT_FINISH_ABORTED,
 	RAFT_FINISH_COMMITTED,
-	RAFT_FINISH_ABANDONED		/* see RaftPrepared.is_abandoned; the row stays */
+	RAFT_FINISH_ABANDONED		/* see RaftCrossGroupChange.is_abandoned; the row stays */
 } RaftFinishKind;
 
-/* Returns a RaftPrepared for each row in this database, or in all databases for InvalidOid. */
-extern List *raft_prepared_list(Oid database);
+/* Returns a RaftCrossGroupChange for each row in this database, or in all databases for InvalidOid. */
+extern List *raft_cross_group_list(Oid database);
 
 /*
  * Returns true if the transaction changes or refers to the role with this name or key, and rarely
- * otherwise.  raft_prepared_need_role() asks that of all rows in the current database.
+ * otherwise.  raft_cross_group_need_role() asks that of all rows in the current database.
  */
-extern bool raft_prepared_has_role(const RaftPrepared *prepared, const char *name);
-extern bool raft_prepared_need_role(const char *name);
+extern bool raft_cross_group_has_role(const RaftCrossGroupChange *prepared, const char *name);
+extern bool raft_cross_group_need_role(const char *name);
 
 /*
  * Waits until this node has applied the outcome of the participant's present rows that concern a login
  * of "user" (InvalidOid = of anybody) to "database".  Returns false at the deadline.
  */
-extern bool raft_prepared_await(Oid participant, Oid database, Oid user, RaftTime deadline);
+extern bool raft_cross_group_await(Oid participant, Oid database, Oid user, RaftTime deadline);
 
 /* Returns true if the table has a row, according to the transaction's MVCC snapshot. */
-extern bool raft_prepared_exist(void);
+extern bool raft_cross_group_exist(void);
 
-/* For the applier: copies the rows to shared memory, where raft_prepared_list() finds them. */
-extern void raft_prepared_publish(RaftGroup *group);
+/* For the applier: copies the rows to shared memory, where raft_cross_group_list() finds them. */
+extern void raft_cross_group_publish(RaftGroup *group);
 
 /* Applies an entry of kind RAFT_ENTRY_PREPARE or RAFT_ENTRY_FINISH. */
-extern void raft_prepared_apply(const RaftEntry *entry);
+extern void raft_cross_group_apply(const RaftEntry *entry);
 
-#endif							/* RAFT_ROLES_PREPARED_H */
+#endif							/* RAFT_ROLES_CROSS_GROUP_H */

@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
- * prepared_rows.c
- *	  The participant's side of the two-phase commit in prepared.c: the table raft.prepared.
+ * cross_group_rows.c
+ *	  The participant's side of the two-phase commit in cross_group.c: the table raft.cross_group_changes.
  *
  * Only the applier writes the table.  Sessions of other databases cannot read it, so the applier also
  * keeps a summary of each row in shared memory.
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/roles/prepared.h"
+#include "replication/roles/cross_group.h"
 
 #include "access/table.h"
 #include "catalog/indexing.h"
@@ -28,7 +28,7 @@
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
-/* Columns of raft.prepared (raft_prepared_table). */
+/* Columns of raft.cross_group_changes (raft_cross_group_table). */
 enum
 {
 	COLUMN_ID, COLUMN_COORDINATOR, COLUMN_DATABASE, COLUMN_DATABASE_ID, COLUMN_PREPARED,
@@ -45,9 +45,9 @@ records_of(const Datum *values)
 }
 
 bool
-raft_prepared_exist(void)
+raft_cross_group_exist(void)
 {
-	return raft_table_read_row(&raft_prepared_table, (Datum[N_COLUMNS]) {0});
+	return raft_table_read_row(&raft_cross_group_table, (Datum[N_COLUMNS]) {0});
 }
 
 /* --- shared memory --- */
@@ -57,7 +57,7 @@ raft_prepared_exist(void)
  * PostgreSQL's bloomfilter.c needs at least 1 MB.
  */
 static int
-filter_position(const RaftPrepared *prepared, const char *name, uint8 *mask)
+filter_position(const RaftCrossGroupChange *prepared, const char *name, uint8 *mask)
 {
 	uint32		hash = string_hash(name, NAMEDATALEN);
 
@@ -67,7 +67,7 @@ filter_position(const RaftPrepared *prepared, const char *name, uint8 *mask)
 
 /* Adds a role's name or key to the Bloom filter. */
 static void
-add_role(RaftPrepared *prepared, const char *name)
+add_role(RaftCrossGroupChange *prepared, const char *name)
 {
 	uint8		mask;
 	int			position = filter_position(prepared, name, &mask);
@@ -76,7 +76,7 @@ add_role(RaftPrepared *prepared, const char *name)
 }
 
 bool
-raft_prepared_has_role(const RaftPrepared *prepared, const char *name)
+raft_cross_group_has_role(const RaftCrossGroupChange *prepared, const char *name)
 {
 	uint8		mask;
 	int			position = filter_position(prepared, name, &mask);
@@ -85,18 +85,18 @@ raft_prepared_has_role(const RaftPrepared *prepared, const char *name)
 }
 
 bool
-raft_prepared_need_role(const char *name)
+raft_cross_group_need_role(const char *name)
 {
 	bool		is_needed = false;
 
-	foreach_ptr(const RaftPrepared, prepared, raft_prepared_list(MyDatabaseId))
-		is_needed |= raft_prepared_has_role(prepared, name);
+	foreach_ptr(const RaftCrossGroupChange, prepared, raft_cross_group_list(MyDatabaseId))
+		is_needed |= raft_cross_group_has_role(prepared, name);
 	return is_needed;
 }
 
 /* Makes *prepared describe the row with these values, but keeps the objects that it has already. */
 static void
-summarize(RaftPrepared *prepared, const Datum *values)
+summarize(RaftCrossGroupChange *prepared, const Datum *values)
 {
 	prepared->participant = MyDatabaseId;
 	memcpy(prepared->id, DatumGetPointer(values[COLUMN_ID]), UUID_LEN);
@@ -122,10 +122,10 @@ summarize(RaftPrepared *prepared, const Datum *values)
 
 /* If there are too many rows, the last element has the objects of all that remain. */
 void
-raft_prepared_publish(RaftGroup *group)
+raft_cross_group_publish(RaftGroup *group)
 {
-	Relation	table = raft_table_open(&raft_prepared_table, AccessShareLock);
-	RaftPrepared *rows = palloc0(sizeof(group->prepared));
+	Relation	table = raft_table_open(&raft_cross_group_table, AccessShareLock);
+	RaftCrossGroupChange *rows = palloc0(sizeof(group->prepared));
 	bool		has_abandoned = false;
 	int			n = 0;
 
@@ -135,8 +135,8 @@ raft_prepared_publish(RaftGroup *group)
 		Datum		values[N_COLUMNS];
 		bool		nulls[N_COLUMNS];
 
-		raft_table_deform(&raft_prepared_table, table, tuple, values, nulls);
-		n = Min(n + 1, RAFT_MAX_PREPARED);
+		raft_table_deform(&raft_cross_group_table, table, tuple, values, nulls);
+		n = Min(n + 1, RAFT_MAX_CROSS_GROUP);
 		summarize(&rows[n - 1], values);
 		has_abandoned |= rows[n - 1].is_abandoned;
 	}
@@ -144,7 +144,7 @@ raft_prepared_publish(RaftGroup *group)
 	table_close(table, AccessShareLock);
 
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
-	memcpy(group->prepared, rows, n * sizeof(RaftPrepared));
+	memcpy(group->prepared, rows, n * sizeof(RaftCrossGroupChange));
 	group->n_prepared = n;
 	LWLockRelease(raft_shared->lock);
 
@@ -156,7 +156,7 @@ raft_prepared_publish(RaftGroup *group)
 }
 
 List *
-raft_prepared_list(Oid database)
+raft_cross_group_list(Oid database)
 {
 	List	   *list = NIL;
 
@@ -166,7 +166,7 @@ raft_prepared_list(Oid database)
 	foreach_group(group)
 	{
 		for (int i = 0; i < group->n_prepared && (!OidIsValid(database) || group->database == database); i++)
-			list = lappend(list, memcpy(palloc(sizeof(RaftPrepared)), &group->prepared[i], sizeof(RaftPrepared)));
+			list = lappend(list, memcpy(palloc(sizeof(RaftCrossGroupChange)), &group->prepared[i], sizeof(RaftCrossGroupChange)));
 	}
 	LWLockRelease(raft_shared->lock);
 	return list;
@@ -180,7 +180,7 @@ raft_prepared_list(Oid database)
  * replicated property of a database can keep a superuser out.
  */
 static bool
-concerns_login(const RaftPrepared *prepared, Oid database, Oid user)
+concerns_login(const RaftCrossGroupChange *prepared, Oid database, Oid user)
 {
 	bool		found = prepared->n_changed > (int) lengthof(prepared->changed);
 
@@ -194,21 +194,21 @@ concerns_login(const RaftPrepared *prepared, Oid database, Oid user)
 
 /* Returns true if the participant still has this transaction's row, and it is not abandoned. */
 static bool
-is_unfinished(const RaftPrepared *prepared)
+is_unfinished(const RaftCrossGroupChange *prepared)
 {
 	bool		found = false;
 
-	foreach_ptr(const RaftPrepared, row, raft_prepared_list(prepared->participant))
+	foreach_ptr(const RaftCrossGroupChange, row, raft_cross_group_list(prepared->participant))
 		found |= memcmp(row->id, prepared->id, UUID_LEN) == 0 && !row->is_abandoned;
 	return found;
 }
 
 bool
-raft_prepared_await(Oid participant, Oid database, Oid user, RaftTime deadline)
+raft_cross_group_await(Oid participant, Oid database, Oid user, RaftTime deadline)
 {
 	RaftGroup  *group = raft_group_find(participant);
 
-	foreach_ptr(const RaftPrepared, prepared, raft_prepared_list(participant))
+	foreach_ptr(const RaftCrossGroupChange, prepared, raft_cross_group_list(participant))
 	{
 		if (!concerns_login(prepared, database, user))
 			continue;
@@ -243,7 +243,7 @@ name_objects(const List *records)
 }
 
 /*
- * Stores the rest of a RAFT_ENTRY_PREPARE, as raft_prepare() has encoded it, unless its records were
+ * Stores the rest of a RAFT_ENTRY_PREPARE, as raft_cross_group_prepare() has encoded it, unless its records were
  * made in an earlier term than the entry's, and so may be outdated.
  *
  * Another row may have the same objects.  The proposer has not seen it under raft_roles_lock(), so that
@@ -279,7 +279,7 @@ apply_finish(Relation table, const char *id, RaftFinishKind kind)
 		Datum		values[N_COLUMNS];
 		bool		nulls[N_COLUMNS];
 
-		raft_table_deform(&raft_prepared_table, table, tuple, values, nulls);
+		raft_table_deform(&raft_cross_group_table, table, tuple, values, nulls);
 		if (memcmp(DatumGetPointer(values[COLUMN_ID]), id, UUID_LEN) != 0)
 			continue;
 		if (kind == RAFT_FINISH_ABANDONED)
@@ -295,11 +295,11 @@ apply_finish(Relation table, const char *id, RaftFinishKind kind)
 }
 
 void
-raft_prepared_apply(const RaftEntry *entry)
+raft_cross_group_apply(const RaftEntry *entry)
 {
 	StringInfoData in = {.data = (char *) unconstify(uint8 *, entry->data),.len = entry->size};
 	const char *id = pq_getmsgbytes(&in, UUID_LEN);
-	Relation	table = raft_table_open(&raft_prepared_table, RowExclusiveLock);
+	Relation	table = raft_table_open(&raft_cross_group_table, RowExclusiveLock);
 
 	raft_assert(raft_is_applier());
 	PushActiveSnapshot(GetTransactionSnapshot());	/* access to TOAST needs a snapshot */

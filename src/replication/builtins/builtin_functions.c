@@ -15,7 +15,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/writeset/xids.h"
+#include "replication/builtins/builtin_functions.h"
 
 #include "access/htup_details.h"
 #include "access/xact.h"
@@ -30,6 +30,7 @@
 #include "nodes/pathnodes.h"
 #include "nodes/supportnodes.h"
 #include "parser/parsetree.h"
+#include "replication/builtins/xids.h"
 #include "replication/writeset/events.h"
 #include "server/tables/node.h"
 #include "util/catalog_rows.h"

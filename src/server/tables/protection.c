@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * guard.c
+ * protection.c
  *	  Protects the extension's objects against changes.
  *
  * The workers look up the tables by name and rely on their columns.  A renamed table, an added
@@ -32,7 +32,7 @@
 #include "miscadmin.h"
 #include "nodes/nodeFuncs.h"
 #include "rewrite/rewriteHandler.h"
-#include "server/tables/guard.h"
+#include "server/tables/protection.h"
 #include "server/tables/table.h"
 #include "util/catalog_rows.h"
 #include "utils/guc.h"
@@ -179,8 +179,8 @@ check_altered(Oid class_id, Oid object_id, const ObjectAccessPostAlter *alter)
 }
 
 void
-raft_guard_object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
-						 const void *arg)
+raft_protection_object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
+							  const void *arg)
 {
 	if (access == OAT_POST_CREATE)
 		check_created(class_id, object_id, sub_id, arg);
@@ -214,7 +214,7 @@ is_change(const RaftPermissions *wanted, const RaftTable *table)
  * DELETE that the table's definition allows (RaftDeleter) is permitted.
  */
 bool
-raft_guard_permits(const RaftPermissions *wanted, bool complain)
+raft_protection_permits(const RaftPermissions *wanted, bool complain)
 {
 	const RaftTable *table = raft_table_find(wanted->relid);
 
@@ -340,7 +340,7 @@ check_statement(Node *statement)
 }
 
 void
-raft_guard_utility(const RaftUtility *call)
+raft_protection_utility(const RaftUtility *call)
 {
 	bool		before = drops_extension;
 

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * trigger_guard.c
+ * trigger_protection.c
  *	  Keeps DDL from dropping or disabling the capture triggers, which record the writes to
  *	  replicated tables.
  *
@@ -14,7 +14,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/ddl/trigger_guard.h"
+#include "replication/ddl/trigger_protection.h"
 
 #include "access/htup_details.h"
 #include "access/xact.h"

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
- * position.c
- *	  Determines the applied position: which log entries have taken effect in this node's tables,
+ * applied_index.c
+ *	  Determines the applied index: which log entries have taken effect in this node's tables,
  *	  including entries that were committed by their own sessions.
  *
  * A session commits its entry without updating raft.applied.  An update would make each commit
@@ -12,7 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/order/position.h"
+#include "replication/order/applied_index.h"
 
 #include "access/relation.h"
 #include "access/xlog.h"
@@ -36,7 +36,7 @@
  * record.
  */
 void
-raft_position_log_xid(bool has_written_rows)
+raft_applied_index_log_xid(bool has_written_rows)
 {
 	if (has_written_rows && XactLastRecEnd != InvalidXLogRecPtr)
 		return;
@@ -76,7 +76,7 @@ has_committed(RaftIndex index, uint64 xid, bool *is_exact)
 }
 
 /*
- * Examines the log entry at "index", and advances the applied position *applied to include it if a
+ * Examines the log entry at "index", and advances the applied index *applied to include it if a
  * local session has committed the entry and the MVCC snapshot sees that commit. Returns true if the
  * caller must go on to the next entry; returns false if this entry is not in the log, or no later
  * one can have taken effect.
@@ -154,7 +154,7 @@ add_entries(RaftRelFile file, Snapshot snapshot, RaftApplied *applied, RaftIndex
  * damaged entry cannot keep it from installing the Raft snapshot that would replace that entry.
  */
 RaftIndex
-raft_position_read(RaftApplied *applied, RaftIndex *upper_bound)
+raft_applied_index_read(RaftApplied *applied, RaftIndex *upper_bound)
 {
 	Relation	log = relation_open(raft_log_find_relation(), AccessShareLock);
 	Snapshot	snapshot = RegisterSnapshot(GetTransactionSnapshot());
@@ -182,7 +182,7 @@ raft_position_read(RaftApplied *applied, RaftIndex *upper_bound)
  * nothing of that session.
  */
 void
-raft_position_check_aborted(RaftIndex index, uint64 xid)
+raft_applied_index_check_aborted(RaftIndex index, uint64 xid)
 {
 	if (!has_committed(index, xid, NULL))
 		XactLockTableWait((TransactionId) xid, NULL, NULL, XLTW_None);

@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
- * guard.h
+ * protection.h
  *	  Protects the extension's objects against changes.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_GUARD_H
-#define RAFT_GUARD_H
+#ifndef RAFT_PROTECTION_H
+#define RAFT_PROTECTION_H
 
 #include "raft_pg.h"
 
@@ -23,14 +23,14 @@ extern bool raft_extension_is_being_dropped(void);
 
 /*
  * These refuse to alter, write or lock an object of the extension.  hooks.c calls them from
- * object_access_hook, from ExecutorCheckPerms_hook, and as a utility handler.  raft_guard_permits()
+ * object_access_hook, from ExecutorCheckPerms_hook, and as a utility handler.  raft_protection_permits()
  * returns false for a refused write, or raises an ERROR if "complain" is set; the other two raise
  * an ERROR.
  */
-extern void raft_guard_object_access(ObjectAccessType access, Oid class_id, Oid object_id,
-									 int sub_id, const void *arg);
-extern bool raft_guard_permits(const RaftPermissions *wanted, bool complain);
-extern void raft_guard_utility(const RaftUtility *call);
+extern void raft_protection_object_access(ObjectAccessType access, Oid class_id, Oid object_id,
+										  int sub_id, const void *arg);
+extern bool raft_protection_permits(const RaftPermissions *wanted, bool complain);
+extern void raft_protection_utility(const RaftUtility *call);
 
 /* --- restoring a dump --- */
 
@@ -47,4 +47,4 @@ extern bool raft_is_restoring(void);
  */
 extern void raft_restore_utility(const RaftUtility *call);
 
-#endif							/* RAFT_GUARD_H */
+#endif							/* RAFT_PROTECTION_H */

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * prepared.c
+ * cross_group.c
  *	  Two-phase commit for a transaction that changes shared objects of another Raft group.
  *
  * One log alone orders the changes of each shared object: the roles belong to the group that
@@ -9,7 +9,7 @@
  * objects it has changed is a participant.  The server must lead all of them.
  *
  *	1	The session proposes RAFT_ENTRY_PREPARE to each participant, with the records of the
- *		changed objects and a new request id.  All nodes store that in raft.prepared.
+ *		changed objects and a new request id.  All nodes store that in raft.cross_group_changes.
  *	2	The transaction commits in its own group, under that request id.  This is the decision.
  *	3	The session proposes RAFT_ENTRY_FINISH to each participant, whose nodes now apply the
  *		records.  On the session's server that changes nothing, since the transaction has done it.
@@ -30,7 +30,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/roles/prepared.h"
+#include "replication/roles/cross_group.h"
 
 #include "commands/dbcommands.h"
 #include "libpq/pqformat.h"
@@ -39,8 +39,8 @@
 #include "replication/order/order_shmem.h"
 #include "replication/roles/roles.h"
 #include "server/group/database_label.h"
+#include "server/group/node_label.h"
 #include "server/group/shared.h"
-#include "server/group/startstop.h"
 #include "server/group/status.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/propose.h"
@@ -67,7 +67,7 @@ static List *participants = NIL;
 static pg_uuid_t request_id;
 
 bool
-raft_is_prepared_in(Oid database)
+raft_cross_group_is_prepared_in(Oid database)
 {
 	RaftGroup  *group = raft_group_find(database);
 	bool		found = false;
@@ -117,7 +117,7 @@ try_finish(Oid database, const uint8 *id, bool commits)
 }
 
 void
-raft_prepared_finish(Oid database, const uint8 *id, bool commits)
+raft_cross_group_finish(Oid database, const uint8 *id, bool commits)
 {
 	if (!try_finish(database, id, commits))
 		report_unavailable(database, "It does not commit entries at present.");
@@ -128,7 +128,7 @@ raft_prepared_finish(Oid database, const uint8 *id, bool commits)
  * the coordinator's answer.  Only if the coordinator's database "is_dropped" can we do without one.
  */
 static bool
-decide(const RaftPrepared *prepared, RaftOutcome outcome, bool is_dropped)
+decide(const RaftCrossGroupChange *prepared, RaftOutcome outcome, bool is_dropped)
 {
 	if (is_dropped)
 		raft_assert(prepared->is_abandoned && outcome != RAFT_OUTCOME_APPLIED);
@@ -139,14 +139,14 @@ decide(const RaftPrepared *prepared, RaftOutcome outcome, bool is_dropped)
 
 /* Finishes a transaction as its coordinator says.  Returns false if it stays in doubt. */
 static bool
-settle(const RaftPrepared *prepared)
+settle(const RaftCrossGroupChange *prepared)
 {
 	RaftOutcome outcome = RAFT_OUTCOME_STOPPED;
 	uint8		head[RAFT_REQUEST_HEAD];
 
 	/* The question would abort our own transaction. */
 	raft_assert(participants == NIL || memcmp(prepared->id, request_id.data, UUID_LEN) != 0);
-	raft_request_head(head, prepared->id, RAFT_PREPARED_RETENTION);
+	raft_request_head(head, prepared->id, RAFT_CROSS_GROUP_RETENTION);
 	foreach_oid(database, raft_replicated_databases())
 	{
 		RaftGroup  *group = raft_group_find(database);
@@ -165,19 +165,19 @@ settle(const RaftPrepared *prepared)
 }
 
 List *
-raft_prepared_settle(Oid database)
+raft_cross_group_settle(Oid database)
 {
 	List	   *in_doubt = NIL;
 	List	   *ended;
 
-	if (raft_prepared_list(database) == NIL)
+	if (raft_cross_group_list(database) == NIL)
 		return NIL;
 
 	/* Asking for the outcome would abort a transaction that is still committing, so wait for it. */
 	raft_roles_lock(false);
-	ended = raft_prepared_list(database);
+	ended = raft_cross_group_list(database);
 	raft_roles_unlock();
-	foreach_ptr(RaftPrepared, prepared, ended)
+	foreach_ptr(RaftCrossGroupChange, prepared, ended)
 	{
 		RaftGroup  *group = raft_group_find(prepared->participant);
 
@@ -187,13 +187,13 @@ raft_prepared_settle(Oid database)
 	AcceptInvalidationMessages();
 
 	/* Shared memory may have had no room for further rows. */
-	if (list_length(ended) >= RAFT_MAX_PREPARED)
-		return raft_prepared_list(database);
+	if (list_length(ended) >= RAFT_MAX_CROSS_GROUP)
+		return raft_cross_group_list(database);
 	return in_doubt;
 }
 
 void
-raft_prepared_report(const RaftPrepared *prepared, int elevel)
+raft_cross_group_report(const RaftCrossGroupChange *prepared, int elevel)
 {
 	ereport(elevel,
 			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
@@ -211,34 +211,34 @@ raft_prepared_report(const RaftPrepared *prepared, int elevel)
  * it must not change at all, lest both transactions together form a cycle of memberships.
  */
 void
-raft_prepared_check(const List *in_doubt, const RaftRoleChanges *changes, const List *records)
+raft_cross_group_check(const List *in_doubt, const RaftRoleChanges *changes, const List *records)
 {
-	foreach_ptr(const RaftPrepared, prepared, in_doubt)
+	foreach_ptr(const RaftCrossGroupChange, prepared, in_doubt)
 	{
 		bool		conflicts = prepared->has_database &&
 			list_member_oid(changes->databases, prepared->participant);
 
 		foreach_ptr(const RaftRecord, record, records)
-			conflicts |= raft_prepared_has_role(prepared, record->name) ||
-			(record->kind == RAFT_RECORD_RENAME && raft_prepared_has_role(prepared, record->value));
+			conflicts |= raft_cross_group_has_role(prepared, record->name) ||
+			(record->kind == RAFT_RECORD_RENAME && raft_cross_group_has_role(prepared, record->value));
 		foreach_oid(role, prepared->has_roles ? changes->roles : NIL)
 		{
 			const char *name = OidIsValid(role) ? GetUserNameFromId(role, true) : RAFT_NO_ROLE;
 
-			conflicts |= name != NULL && raft_prepared_has_role(prepared, name);
+			conflicts |= name != NULL && raft_cross_group_has_role(prepared, name);
 		}
 		if (conflicts)
-			raft_prepared_report(prepared, ERROR);
+			raft_cross_group_report(prepared, ERROR);
 	}
 }
 
-/* Returns those of these transactions (RaftPrepared) that have run in the named database. */
+/* Returns those of these transactions (RaftCrossGroupChange) that have run in the named database. */
 static List *
 coordinated_by(List *transactions, const char *name)
 {
 	List	   *result = NIL;
 
-	foreach_ptr(RaftPrepared, prepared, transactions)
+	foreach_ptr(RaftCrossGroupChange, prepared, transactions)
 	{
 		if (namestrcmp(&prepared->database, name) == 0)
 			result = lappend(result, prepared);
@@ -247,35 +247,35 @@ coordinated_by(List *transactions, const char *name)
 }
 
 void
-raft_prepared_before_drop(const DropdbStmt *statement)
+raft_cross_group_before_drop(const DropdbStmt *statement)
 {
-	if (coordinated_by(raft_prepared_list(InvalidOid), statement->dbname) == NIL)
+	if (coordinated_by(raft_cross_group_list(InvalidOid), statement->dbname) == NIL)
 		return;
-	foreach_ptr(const RaftPrepared, prepared,
-				coordinated_by(raft_prepared_settle(InvalidOid), statement->dbname))
+	foreach_ptr(const RaftCrossGroupChange, prepared,
+				coordinated_by(raft_cross_group_settle(InvalidOid), statement->dbname))
 	{
 		/* The grammar has no other option than FORCE. */
 		if (!prepared->is_abandoned || prepared->database_id == 0)
-			raft_prepared_report(prepared, statement->options != NIL ? WARNING : ERROR);
+			raft_cross_group_report(prepared, statement->options != NIL ? WARNING : ERROR);
 	}
 }
 
 void
-raft_prepared_before_rename(const char *name)
+raft_cross_group_before_rename(const char *name)
 {
-	if (coordinated_by(raft_prepared_list(InvalidOid), name) != NIL)
-		(void) raft_prepared_settle(InvalidOid);
-	foreach_ptr(const RaftPrepared, prepared, coordinated_by(raft_prepared_list(InvalidOid), name))
-		raft_prepared_report(prepared, ERROR);
+	if (coordinated_by(raft_cross_group_list(InvalidOid), name) != NIL)
+		(void) raft_cross_group_settle(InvalidOid);
+	foreach_ptr(const RaftCrossGroupChange, prepared, coordinated_by(raft_cross_group_list(InvalidOid), name))
+		raft_cross_group_report(prepared, ERROR);
 }
 
 bool
-raft_prepared_discard(int64 database_id)
+raft_cross_group_discard(int64 database_id)
 {
 	bool		is_done = true;
 
 	raft_assert(database_id != 0);
-	foreach_ptr(const RaftPrepared, prepared, raft_prepared_list(InvalidOid))
+	foreach_ptr(const RaftCrossGroupChange, prepared, raft_cross_group_list(InvalidOid))
 	{
 		if (prepared->database_id == database_id && prepared->is_abandoned)
 			is_done &= decide(prepared, RAFT_OUTCOME_STOPPED, true);
@@ -312,7 +312,7 @@ raft_participant_await(Oid database, long timeout_ms)
 }
 
 void
-raft_prepare(Oid database, RaftTerm term, const List *records)
+raft_cross_group_prepare(Oid database, RaftTerm term, const List *records)
 {
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 	StringInfo	encoded = raft_records_encode(records);
@@ -326,10 +326,10 @@ raft_prepare(Oid database, RaftTerm term, const List *records)
 	/* Sessions that have waited for the lock must not each leave a transaction in doubt. */
 	if (coordinator == NULL || raft_group_role(coordinator) != RAFT_LEADER)
 		report_unavailable(deciding, "This server does not lead it.");
-	foreach_ptr(const RaftPrepared, prepared, raft_prepared_list(database))
+	foreach_ptr(const RaftCrossGroupChange, prepared, raft_cross_group_list(database))
 	{
 		if (memcmp(prepared->coordinator, coordinator->group_id, UUID_LEN) == 0)
-			raft_prepared_report(prepared, ERROR);
+			raft_cross_group_report(prepared, ERROR);
 	}
 	if (raft_request_id[0] != '\0')
 		ereport(ERROR,
@@ -355,14 +355,14 @@ raft_prepare(Oid database, RaftTerm term, const List *records)
 				 errhint("Make the change in database \"%s\".", get_database_name(database))));
 	if (propose(database, RAFT_ENTRY_PREPARE, entry->data, entry->len) != RAFT_OUTCOME_APPLIED)
 		report_unavailable(database, "It does not commit entries at present.");
-	if (!raft_is_prepared_in(database))
+	if (!raft_cross_group_is_prepared_in(database))
 		report_unavailable(database, "Its leader has changed.");
 	raft_injection_point("prepared");
 }
 
 /* In a later term, another leader may have discarded the changes before our entry. */
 void
-raft_prepared_commit(Oid database, RaftTerm term)
+raft_cross_group_commit(Oid database, RaftTerm term)
 {
 	Finish		finish = {.kind = RAFT_FINISH_COMMITTED};
 	RaftProposalResult result;
@@ -384,7 +384,7 @@ raft_prepared_commit(Oid database, RaftTerm term)
 }
 
 const pg_uuid_t *
-raft_prepared_request_id(void)
+raft_cross_group_request_id(void)
 {
 	return participants == NIL ? NULL : &request_id;
 }
@@ -409,7 +409,7 @@ announce(RaftGroup *group, Oid database, bool is_commit)
 							  RAFT_WAIT_PLACED, RAFT_SERIAL_OF_NOBODY) != RAFT_PUT_QUEUED)
 		raft_group_want_maintenance(group);
 	raft_group_wake_node(group);
-	while (is_commit && raft_is_prepared_in(database) && raft_remaining_ms(deadline) != 0 &&
+	while (is_commit && raft_cross_group_is_prepared_in(database) && raft_remaining_ms(deadline) != 0 &&
 		   raft_sleep_after_commit(&group->applied_cv, raft_remaining_ms(deadline),
 								   RAFT_COMMIT_WAIT_ROLES))
 		;
@@ -421,7 +421,7 @@ announce(RaftGroup *group, Oid database, bool is_commit)
  * the maintenance worker, which can wait for the outcome.
  */
 List *
-raft_prepared_after_transaction(bool is_commit)
+raft_cross_group_after_transaction(bool is_commit)
 {
 	List	   *databases = participants;
 
@@ -432,7 +432,7 @@ raft_prepared_after_transaction(bool is_commit)
 
 		if (group != NULL)
 			announce(group, database, is_commit);
-		if (group != NULL && raft_is_prepared_in(database))
+		if (group != NULL && raft_cross_group_is_prepared_in(database))
 			raft_group_want_maintenance(group);
 	}
 	return databases;

@@ -15,7 +15,7 @@ use Test::More;
 # Use a long timeout, so that a slow machine does not look like a lost leader.
 my $cluster =
   RaftCluster->new(reuse_sessions => 1, settings => { 'raft_pg.election_timeout' => '1s' });
-my $leader  = $cluster->start;
+my $leader = $cluster->start;
 ok($leader, 'three servers elect a leader');
 
 my $term = $cluster->state($leader)->{term};
@@ -32,8 +32,8 @@ foreach my $name ($cluster->names)
 my ($away) = $cluster->others($leader);
 ok($cluster->kill9($away), 'a follower dies');
 $cluster->start_again($away);
-is($cluster->wait_leader,          $leader, 'it returns to the same leader');
-is($cluster->state($away)->{term}, $term,   'and to the same term');
+is($cluster->wait_leader,          $leader, 'a follower that returns finds the same leader');
+is($cluster->state($away)->{term}, $term,   'a follower that returns causes no new term');
 
 # If only the connection to the leader breaks, its followers keep following it.  Long heartbeat
 # intervals give a slow machine the time to send one before two are missing.
@@ -81,7 +81,7 @@ ok($next, 'the others elect another');
 cmp_ok($cluster->state($next)->{term}, '>', $term, 'in a higher term');
 $cluster->start_again($leader);
 ok($cluster->wait_leader, 'the old leader returns and all agree on one');
-is($cluster->state($leader)->{role}, 'follower', 'it follows');
+is($cluster->state($leader)->{role}, 'follower', 'an old leader that returns is a follower');
 
 # Check quorum: an isolated leader must step down.
 $leader = $cluster->wait_leader;
@@ -90,12 +90,13 @@ ok( $cluster->wait_until(
 		'the lone leader to step down',
 		sub { ($cluster->state($leader)->{role} // 'leader') ne 'leader' }),
 	'a leader without a majority steps down');
-ok(!$cluster->state($leader)->{has_quorum}, 'and says that it has no quorum');
+ok(!$cluster->state($leader)->{has_quorum},
+	'a leader without a majority says that it has no quorum');
 
 $cluster->start_again(($cluster->others($leader))[0]);
 ok($cluster->wait_leader($leader, ($cluster->others($leader))[0]), 'two of three elect one');
 $cluster->start_again(($cluster->others($leader))[1]);
-ok($cluster->wait_leader,     'and the third joins them');
+ok($cluster->wait_leader,     'the third node joins the two that have elected a leader');
 ok($cluster->wait_same_state, 'all hold the same in the end');
 
 done_testing();

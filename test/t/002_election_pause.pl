@@ -24,7 +24,7 @@ $cluster->pause($follower);
 sleep 10 * $election_timeout;
 ok($load->wait_progress(50), 'a follower stands still: the others continue');
 $cluster->resume($follower);
-ok($cluster->wait_leader,    'it continues and follows');
+ok($cluster->wait_leader,    'a follower that was paused follows the leader again');
 ok($load->wait_progress(50), 'commands are acknowledged');
 
 $leader = $cluster->wait_leader;
@@ -36,7 +36,8 @@ ok($next,                    'the leader stands still: the others elect another'
 ok($load->wait_progress(50), 'who acknowledges commands');
 $cluster->resume($leader);
 ok($cluster->wait_leader, 'the old leader continues, and all agree on one');
-cmp_ok($cluster->state($leader)->{term}, '>', $term, 'it has learnt the higher term');
+cmp_ok($cluster->state($leader)->{term},
+	'>', $term, 'a leader that was paused learns the higher term');
 ok($load->wait_progress(50), 'commands are acknowledged');
 
 my $history = $load->stop;

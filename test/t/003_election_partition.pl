@@ -74,7 +74,7 @@ foreach my $kind (qw(cut reset))
 			0, "$name never applies what the minority took");
 		is( $cluster->value($name, "SELECT count(*) FROM commands WHERE command = 'patient $kind'"),
 			1,
-			'and once what was proposed again');
+			"$name applies a command once that was proposed again after the partition");
 	}
 }
 
@@ -84,7 +84,8 @@ my ($deaf, $other) = $cluster->others($leader);
 $proxy->command('cut', $leader, $deaf);
 ok($load->wait_progress(50), 'a follower that cannot hear the leader does not stop the others');
 $proxy->heal_all;
-ok($cluster->wait_leader, 'it is heard again');
+ok($cluster->wait_leader,
+	'a follower that could not hear the leader follows again after the healing');
 
 # If every node is isolated, none may lead.
 $proxy->reset([$leader], [ $deaf, $other ]);
@@ -96,7 +97,7 @@ ok( $cluster->wait_until(
 		}),
 	'with every link cut nobody leads');
 $proxy->heal_all;
-ok($cluster->wait_leader,    'and one does after the healing');
+ok($cluster->wait_leader,    'a leader is elected after all links have healed');
 ok($load->wait_progress(50), 'commands are acknowledged');
 
 my $history = $load->stop;
@@ -123,7 +124,8 @@ ok( $cluster->wait_until(
 	'alone, it compares the tables');
 ok($cluster->wait_leader(@majority), 'the others elect another');
 $proxy->heal_all;
-is($verifier->answer->{error}{C},
-	'40001', 'it learns that its entry was replaced, although nobody proposes anything');
+is($verifier->answer->{error}{C}, '40001',
+	'a session of a cut-off leader learns that its entry was replaced, although nobody proposes anything'
+);
 
 done_testing();

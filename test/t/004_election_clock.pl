@@ -72,7 +72,7 @@ is( answer_with_clock_set_back($follower, q{SELECT raft_propose('in vain'::text,
 
 $clock->run(sub { $cluster->start_again($leader, $other) });
 ok($cluster->wait_leader,     'the group comes together again');
-ok($cluster->wait_same_state, 'and holds the same');
+ok($cluster->wait_same_state, 'all nodes hold the same state after the clock was set back');
 
 # --- request ids ---
 
@@ -154,7 +154,7 @@ $open->query(opening(5));
 $clock->set(0);
 $cluster->value($leader, q{SELECT raft_wait(1000000000, NULL, '1100ms')});
 is(code($open, 'COMMIT'), '54000', 'a jump back gives a transaction no more time');
-cmp_ok(command(4), '>', $index, 'and ids expire all the same');
+cmp_ok(command(4), '>', $index, 'request ids expire although the clock jumps back');
 $cluster->catch_up;
 my %kept = map { $cluster->value($_, 'SELECT array_agg(r ORDER BY r) FROM raft.requests r') => 1 }
   $cluster->names;

@@ -54,18 +54,19 @@ kill 'STOP', $worker;
 my $successor = wait_successor($term, $cluster->others($leader));
 is( $client->value($leadership),
 	'f f none none f',
-	'its node worker stands still: once another leads, it does not say so any more');
+	'a leader whose node worker is stopped does not claim to lead once another does');
 ok( $cluster->wait_until(
 		'the state "stale"',
 		sub { $client->value('SELECT state FROM raft_state()') eq 'stale' }),
-	'its state says that the figures are old');
+	'the state of a node whose worker is stopped is "stale"');
 is($client->value('SELECT state FROM pg_stat_raft'), 'stale', 'in both places');
 is($client->value('SELECT role FROM raft_state()'),
-	'leader', 'and the role is the last one that was known');
+	'leader', 'a stale node shows the last role that was known');
 is($cluster->value($successor, 'SELECT raft_is_leader()'), 't', 'the successor leads on');
 kill 'CONT', $worker;
-ok($cluster->wait_leader, 'it continues: all follow one leader');
-is($client->value('SELECT state FROM raft_state()'), 'running', 'and its figures are new');
+ok($cluster->wait_leader, "all follow one leader once the old leader's worker continues");
+is($client->value('SELECT state FROM raft_state()'),
+	'running', 'the state is "running" again once the node worker continues');
 
 # --- a follower's node worker is stopped ---
 
@@ -82,7 +83,7 @@ ok( $cluster->wait_until(
 		}),
 	'a follower whose worker stands still knows no leader after a while');
 kill 'CONT', $worker;
-ok($cluster->wait_leader, 'it continues: all follow one leader');
+ok($cluster->wait_leader, "all follow one leader once a follower's worker continues");
 
 # --- the whole server is stopped, and its sessions continue first ---
 

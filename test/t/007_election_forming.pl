@@ -48,7 +48,7 @@ sub wait_for_third
 	like(
 		$refused->{error}{H},
 		qr/All members have to be running and reachable once/,
-		'and what to do');
+		'the error of a group that is not formed yet says what to do');
 	never_led('without the third', qw(a b));
 	return;
 }
@@ -89,16 +89,17 @@ sub group_is_formed
 	$cluster->start_groups('c');
 	my $leader = $cluster->wait_leader;
 	ok($leader, 'with the third a leader is elected');
-	isnt($leader, 'b', 'it is one that can hear all');
+	isnt($leader, 'b', 'the first leader is a node that can hear all others');
 	$cluster->set_apply;
-	ok($cluster->wait_same_state, 'and the group takes commands');
+	ok($cluster->wait_same_state, 'a newly formed group takes commands');
 
 	# A node that c has refused while it started says so until it has connected again.
 	# The leader may also warn that its followers, whose link is cut, could not replace it.
 	my $warning = qr/no other member could take over: [^;]*no majority without the leader\./;
-	ok(says('a', qr/^($warning)?$/),       'a has no trouble, except with the link that is cut');
-	ok(says('b', qr/^$/),                  'b has no trouble');
-	ok(says('c', qr/^(node "b" [^;]*)?$/), 'nor has c, except with the link that is cut');
+	ok(says('a', qr/^($warning)?$/), 'a has no trouble, except with the link that is cut');
+	ok(says('b', qr/^$/),            'b has no trouble');
+	ok(says('c', qr/^(node "b" [^;]*)?$/),
+		'c reports no trouble, except with the link that is cut');
 	is( $cluster->value(
 			'b',
 			"SELECT count(*) FROM raft.peers p JOIN raft.members m USING (node_id) WHERE m.node = 'c'"
@@ -113,8 +114,8 @@ sub group_is_formed
 
 	$cluster->node('c')->stop;
 	ok($cluster->wait_leader(qw(a b)), 'now two of three elect a leader');
-	ok($cluster->on_leader(q{SELECT raft_propose('acknowledged'::text)}, qw(a b)),
-		'and take commands');
+	ok( $cluster->on_leader(q{SELECT raft_propose('acknowledged'::text)}, qw(a b)),
+		'two of three nodes take commands once the group is formed');
 	$cluster->node('a')->stop;
 	return;
 }
@@ -127,12 +128,14 @@ sub one_member_loses_its_log
 	$cluster->start_groups('c');
 	ok( says('c', qr/group was formed with another log of node "c"/),
 		'a member that never met c keeps it from creating another log');
-	is($cluster->value('b', 'SELECT count(*) FROM raft.peers'), 1, 'it does not note the new one');
+	is($cluster->value('b', 'SELECT count(*) FROM raft.peers'),
+		1, 'a member does not record the new log of a node that has lost its first one');
 	never_led('with an empty log', 'c');
 
 	$cluster->node('a')->start;
-	ok($cluster->wait_leader(qw(a b)),     'the two that have their logs elect a leader');
-	ok($cluster->wait_same_state(qw(a b)), 'and hold the same');
+	ok($cluster->wait_leader(qw(a b)), 'the two that have their logs elect a leader');
+	ok($cluster->wait_same_state(qw(a b)),
+		'the two nodes that have their logs hold the same state');
 	is($cluster->value('b', q{SELECT count(*) FROM commands WHERE command = 'acknowledged'}),
 		1, 'with what was acknowledged');
 	return;

@@ -40,7 +40,8 @@ ok( $cluster->wait_until(
 		}),
 	'the first leader is about to name the logs');
 is(configurations($_), 0, "$_ does not know them yet") foreach $cluster->names;
-ok($points{$first}->kill_server('name_logs'), 'its server is killed');
+ok($points{$first}->kill_server('name_logs'),
+	"the first leader's server is killed while the group is being formed");
 $points{$_}->clear('name_logs') foreach $cluster->names;
 my @others = $cluster->others($first);
 ok( $cluster->wait_until(
@@ -51,13 +52,13 @@ ok( $cluster->wait_until(
 		}),
 	'the others wait for it');
 $cluster->start_again($first);
-ok($cluster->wait_leader,     'it is back: a leader is elected');
-ok($cluster->set_apply,       'and takes commands');
+ok($cluster->wait_leader,     'a leader is elected when the first leader is back');
+ok($cluster->set_apply,       'a group whose formation was interrupted takes commands');
 ok($cluster->wait_same_state, 'all hold the same');
 is(configurations($_), 1, "$_ knows the logs") foreach $cluster->names;
 ok($cluster->kill9($first), 'the first one is killed again');
 my $leader = $cluster->wait_leader(@others);
-ok($leader, 'and now the others continue');
+ok($leader, 'the others continue without the first leader once the group is formed');
 $cluster->start_again($first);
 ok($cluster->wait_leader, 'all are there');
 

@@ -47,17 +47,18 @@ my ($next, $third) = $cluster->others($leader);
 # --- what is refused ---
 
 like(error_of($leader, "SELECT raft_transfer_leadership('nobody')"),
-	qr/^42704/, 'not to a stranger');
+	qr/^42704/, 'leadership cannot be transferred to a name that is no member');
 $cluster->node($third)->stop('fast');
 like(
 	error_of($leader, "SELECT raft_transfer_leadership('$third', '2s')"),
 	qr/^57014 .*Node "$third" does not answer/,
-	'nor to a node that is down, when that is not back within the timeout');
+	'a transfer to a node that stays down ends at its timeout');
 is($cluster->state($leader)->{role}, 'leader', 'the leader has not stopped leading');
 $cluster->node($third)->start;
 like($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$third')") // 'nobody',
 	qr/^$third$/, 'the wait ends when the node is there');
-is($cluster->wait_leader, $third, 'and it leads');
+is($cluster->wait_leader, $third,
+	'a node that returns in time gets the leadership that was to be transferred');
 
 # --- without timeouts ---
 
@@ -81,8 +82,8 @@ foreach my $successor ($cluster->others($leader))
 	$leader = $successor;
 }
 $next = $cluster->value($leader, 'SELECT leader FROM raft_transfer_leadership()');
-ok($next && $next ne $leader, 'without a name, some other node leads');
-ok($load->wait_progress($progress),  'clients continue');
+ok($next && $next ne $leader,       'without a name, some other node leads');
+ok($load->wait_progress($progress), 'clients continue');
 
 $leader = $next;
 $cluster->node($leader)->stop('fast');
@@ -103,12 +104,13 @@ ok( $cluster->wait_until(
 		sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }),
 	'the node with the highest priority leads');
 $cluster->node($preferred)->stop('fast');
-ok($load->wait_progress($progress), 'it is stopped, and clients continue');
+ok($load->wait_progress($progress),
+	'clients continue when the node with the highest priority is stopped');
 $cluster->node($preferred)->start;
 ok( $cluster->wait_until(
 		"$preferred to lead",
 		sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }),
-	'and leads again when it is back');
+	'the node with the highest priority leads again when it is back');
 ok($load->wait_progress($progress), 'clients continue');
 
 $cluster->node($preferred)->stop('smart');

@@ -47,15 +47,16 @@ ok( $cluster->wait_until(
 is( $cluster->value(
 		'w', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}),
 	0,
-	'it has no applier');
+	'a witness has no applier');
 my $error = error_of('w', "SELECT raft_propose('x'::text)");
-is($error->{C}, '55000', 'it takes no commands');
-like($error->{D}, qr/has no data/, 'and says why');
+is($error->{C}, '55000', 'a witness takes no commands');
+like($error->{D}, qr/has no data/, 'a witness that refuses a command says that it has no data');
 is(error_of('w', 'SELECT raft_wait(1)')->{C},
 	'55000', 'nobody can wait there for an entry to be applied');
-is(error_of('w', q{SELECT raft_recover(true)})->{C}, '55000', 'it cannot continue alone');
+is(error_of('w', q{SELECT raft_recover(true)})->{C},
+	'55000', 'a witness cannot continue alone by raft_recover()');
 $error = error_of($leader, q{SELECT raft_alter_node('w', kind => 'voter')});
-is($error->{C}, '0A000', 'it cannot become a node with data');
+is($error->{C}, '0A000', 'a witness cannot become a node with data');
 is(error_of($leader, q{SELECT raft_alter_node('w')})->{M},
 	undef, 'a witness can be altered without naming its kind');
 is( $cluster->value(
@@ -77,7 +78,8 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 2 : 1))
 		ok($cluster->kill9($victim),    "$victim is killed");
 		ok($load->wait_progress($some), 'commands continue without it');
 		$cluster->start_again($victim);
-		ok($leader = $cluster->wait_leader, 'it is back');
+		ok($leader = $cluster->wait_leader,
+			'the group has a leader after a lost node has returned');
 	}
 }
 
@@ -89,10 +91,12 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 1))
 
 	ok($cluster->kill9($behind),    "$behind is away");
 	ok($load->wait_progress($many), 'commands continue');
-	ok($cluster->kill9($leader),    "then $leader, which has them, is lost");
+	ok($cluster->kill9($leader),
+		"$leader, which alone of the data nodes has the last entries, is killed");
 	$cluster->start_again($behind);
 	ok($load->wait_progress($some), "$behind leads on: the witness has brought it what it lacked");
-	is(($cluster->state($behind)->{role} // ''), 'leader', 'and no witness leads');
+	is(($cluster->state($behind)->{role} // ''),
+		'leader', 'the data node that was behind leads, and not the witness');
 	$cluster->start_again($leader);
 	ok($leader = $cluster->wait_leader, 'both are back');
 }
@@ -118,8 +122,8 @@ ok( $cluster->wait_until(
 			} 'a', 'b';
 		}),
 	'a command stops both nodes');
-ok( $cluster->value($leader, "SELECT raft_skip($poison)"),
-	'it is skipped without asking the witness, which executes nothing');
+ok($cluster->value($leader, "SELECT raft_skip($poison)"),
+	'a command is skipped without asking the witness, which executes nothing');
 
 # --- while entries are dropped that it lacks ---
 
@@ -140,11 +144,11 @@ ok( $cluster->wait_until(
 			($cluster->state('w')->{last_index} // 0) ==
 			  ($cluster->state($leader)->{last_index} // -1);
 		}),
-	'it follows again');
-ok($cluster->kill9(other($leader)),       'and replaces a node that is lost');
+	'a witness that was away follows again');
+ok($cluster->kill9(other($leader)),       'a data node is killed after the witness has returned');
 ok($cluster->propose($leader, 'without'), 'commands continue');
 $cluster->start_again(other($leader));
-ok($leader = $cluster->wait_leader, 'it is back');
+ok($leader = $cluster->wait_leader, 'the group has a leader after that data node has returned');
 
 $cluster->node('w')->append_conf('postgresql.conf', q{raft_pg.max_log_size = '2MB'});
 $cluster->node('w')->reload;
@@ -160,7 +164,7 @@ $cluster->becomes([$leader], q{SELECT kind FROM raft.members WHERE node = 'x' AN
 	'witness', 'a second witness joins');
 is(error_of($leader, q{SELECT raft_remove_node('w')})->{M}, undef, 'the first one is removed');
 ok( $cluster->wait_until('it to stop', sub { ($cluster->state('w')->{state} // '') eq 'removed' }),
-	'and stops');
+	'a witness that is removed stops');
 ok($cluster->kill9(other($leader)),    'a node is lost');
 ok($cluster->propose($leader, 'last'), 'commands continue with the new witness');
 $cluster->on_leader("SELECT raft_alter_node('" . other($leader) . "', kind => 'learner')", $leader);

@@ -15,7 +15,7 @@ use Test::More;
 use constant HANGS => 0;
 
 my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
-my $first = do { local $ENV{LD_PRELOAD} = RaftPreload::compile('trouble'); $cluster->start };
+my $first   = do { local $ENV{LD_PRELOAD} = RaftPreload::compile('trouble'); $cluster->start };
 my ($second, $third) = $cluster->others($first);
 
 # Replaces the troubles of a node's disks: {part of a path => errno}.
@@ -61,15 +61,17 @@ ok( wait_for(
 			AND detail ~ 'could not write to directory "pg_tblspc/.*": No space left on device'}),
 	'raft_check() names each member with a full disk, and the directory');
 is( $cluster->value(
-		$first, q{SELECT string_agg(state || ' ' || can_take_over, ', ') FROM pg_stat_raft_replication}),
+		$first,
+		q{SELECT string_agg(state || ' ' || can_take_over, ', ') FROM pg_stat_raft_replication}),
 	'unavailable false, unavailable false',
 	'the leader knows that no follower could take over');
-ok($cluster->on_leader('DROP TABLE junk', $first), 'it still takes statements that make room');
+ok($cluster->on_leader('DROP TABLE junk', $first),
+	'a leader with a full disk and no successor still takes statements that make room');
 
 # --- one of them recovers ---
 
 trouble($second, 'idle.disk' => HANGS);
-ok( wait_for($second, 'SELECT raft_is_leader()'),
+ok(wait_for($second, 'SELECT raft_is_leader()'),
 	'the first member with room takes over, although a tablespace hangs that it does not use');
 is($cluster->state($second)->{term}, $term + 1, 'the leadership has moved only once');
 like(
@@ -86,13 +88,13 @@ ok(wait_for($first, q{SELECT reason ~ 'directory "base/\d+": Read-only' FROM raf
 	'a member notices that the directory of its database is read-only');
 trouble($first, 'pg_wal/pgsql_tmp' => EIO);
 ok(wait_for($first, q{SELECT reason ~ 'directory "pg_wal": Input/output' FROM raft_state()}),
-	'and errors of the WAL directory');
+	'a member notices errors of its WAL directory');
 ok(wait_for($third, 'SELECT raft_is_leader()'),
 	'a leader whose disk hangs hands over to the healthy member');
 like(
 	$cluster->state($second)->{reason},
 	qr/the disk of directory "pg_tblspc.*" does not answer/,
-	'and says why');
+	'a node whose disk hangs names the directory in its state');
 is($cluster->state($third)->{term}, $term + 2, 'the unavailable member has not led in between');
 ok($cluster->on_leader('INSERT INTO item VALUES (2)', $third), 'clients write again');
 

@@ -82,7 +82,10 @@ $cluster->value($next, 'SELECT stop_xids()');
 is($cluster->client($next)->query('INSERT INTO item VALUES (3)')->{error}{C},
 	'54000', 'a leader at the stop limit refuses writes');
 my $last = successor($cluster->others($next));
-like(last_reason($next), qr/assigns no transaction IDs/, 'and hands over');
+like(
+	last_reason($next),
+	qr/assigns no transaction IDs/,
+	'a leader that assigns no transaction ids hands over');
 $cluster->node($next)->wait_for_log(qr/(could not note the progress|FATAL).*wraparound/);
 ok( !$cluster->node($next)->log_contains(qr/FATAL.*wraparound/),
 	'a server that assigns no transaction ids keeps its streams');
@@ -106,6 +109,6 @@ my %silent = map { $_ => 1 } $log =~ /\[(\d+)\].* connection received: /g;
 
 ok(%silent, 'the connections of clients are logged');
 delete @silent{ $log =~ /\[(\d+)\].*(?: connection authorized: |FATAL: )/g };
-cmp_ok(keys %silent, '<', 3, 'those of the probes are not');
+cmp_ok(keys %silent, '<', 3, 'the connections of the probes are not logged');
 
 done_testing();

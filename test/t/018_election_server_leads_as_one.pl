@@ -31,7 +31,7 @@ $stalls->end;
 $cluster->becomes(
 	[ $cluster->names ],
 	q{SELECT count(*) FROM raft_cluster WHERE state = 'running'},
-	3, 'that ends with the stall');
+	3, 'all members are running again when the stall ends');
 
 $stalls->strike($leader, 'app', 'raft_pg node', 'stall');
 ok($leader = $stalls->await_writes, 'the main group leaves a server on which another one hangs')
@@ -130,8 +130,10 @@ $cluster->wait_until(
 ok($outcomes{'57P01'} || $outcomes{lost}, 'a leader finds a successor under endless REINDEX')
   or die;
 ok($outcomes{40001}, 'the job is told to retry what would keep the successor busy');
-isnt($plain, 'ok', 'so is one with a small table, whose index may take long all the same');
-is(RaftDatabases::describe($operator->answer), 'ok', 'that switchover succeeds');
+isnt($plain, 'ok',
+	'a job on a small table is told to retry too, since its index may take long all the same');
+is(RaftDatabases::describe($operator->answer),
+	'ok', 'a switchover succeeds beside a job that keeps building indexes');
 
 # The session of the build is not held back, and the switchover waits for a transaction without a snapshot.
 $cluster->catch_up;

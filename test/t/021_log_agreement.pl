@@ -21,7 +21,7 @@ my $client = $cluster->client($leader);
 
 my @indexes = map { $client->value("SELECT raft_propose('command $_'::text)") } 1 .. 20;
 is_deeply(\@indexes, [ sort { $a <=> $b } @indexes ], 'indexes grow in the order of proposals');
-is(scalar(keys %{ { map { $_ => 1 } @indexes } }), 20, 'and no index is given twice');
+is(scalar(keys %{ { map { $_ => 1 } @indexes } }), 20, 'no two proposals get the same index');
 is( $client->value(
 		"SELECT string_agg(index || convert_from(command, 'UTF8'), ',' ORDER BY index)
 		FROM commands"
@@ -45,7 +45,7 @@ ok($cluster->wait_applied($index),
 is($cluster->value($follower, "SELECT length(command) FROM commands WHERE index = $index"),
 	200000, 'whole');
 $index = $client->value("SELECT raft_propose(''::bytea)");
-ok($cluster->wait_applied($index), 'so is an empty one');
+ok($cluster->wait_applied($index), 'an empty command is applied');
 
 # --- the log can be read ---
 
@@ -65,7 +65,8 @@ is($result->{error}{C},
 	'25001', 'a proposal inside a transaction block is refused: it cannot be rolled back');
 $client->query('ROLLBACK');
 $result = $client->query("SELECT raft_propose('x'::text); SELECT 1");
-is($result->{error}{C}, '25001', 'so is one among several statements sent at once');
+is($result->{error}{C},
+	'25001', 'a proposal among several statements that are sent at once is refused');
 
 # --- asynchronous ---
 
@@ -94,7 +95,7 @@ $result = $client->query("SELECT raft_propose('once'::text)");
 is($result->{error}{C}, '23505', 'the same one again violates a constraint: its proposer is told');
 ok($index = $client->value("SELECT raft_propose('twice'::text)"),
 	'the next one is applied all the same');
-ok($cluster->wait_applied($index), 'and the followers continue past the failure');
+ok($cluster->wait_applied($index), 'the followers continue past a command that has failed');
 foreach my $name ($cluster->names)
 {
 	is( $cluster->value(

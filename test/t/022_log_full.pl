@@ -52,13 +52,13 @@ is($result->{error}{C},
 	'53400', "after $accepted commands the log is full, and the next is refused")
   or diag(explain($result));
 like($result->{error}{M}, qr/log/, 'with a message that says why');
-ok($result->{error}{H}, 'and a hint');
+ok($result->{error}{H}, 'the error for a full log has a hint');
 is($cluster->wait_leader,            $leader, 'the leader keeps leading: heartbeats need no room');
 is($cluster->state($leader)->{term}, $term,   'in the same term');
 
 $blocker->query('ROLLBACK');
-ok($cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }),
-	'they can be applied: proposals are accepted again');
+ok( $cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }),
+	'proposals are accepted again once the entries of a full log can be applied');
 ok($cluster->wait_same_state, 'all three hold the same');
 
 # A member that is away gets three quarters of the log.  One that is joining gets more, because it
@@ -66,15 +66,19 @@ ok($cluster->wait_same_state, 'all three hold the same');
 $cluster->start_spares('d');
 $cluster->wait_until(
 	'an empty log',
-	sub { $cluster->value($leader, 'SELECT raft_compact() > last_index FROM raft_state()') eq 't' });
+	sub { $cluster->value($leader, 'SELECT raft_compact() > last_index FROM raft_state()') eq 't' }
+);
 my $joining = RaftInjection->new($cluster, 'd');
 $joining->set('opening', 'wait');
 $cluster->node('d')->safe_psql('postgres', $cluster->join_statement('d', $leader));
 $joining->wait_reached('opening');
 my $joined = $cluster->state($leader)->{last_index};
 $client->query($large) foreach 1 .. 17;    # 82 percent
-cmp_ok($cluster->value($leader, 'SELECT first_index FROM pg_stat_raft'),
-	'<=', $joined + 1, 'the log keeps more than three quarters for a member that is joining');
+cmp_ok(
+	$cluster->value($leader, 'SELECT first_index FROM pg_stat_raft'),
+	'<=',
+	$joined + 1,
+	'the log keeps more than three quarters for a member that is joining');
 $joining->clear('opening');
 
 done_testing();

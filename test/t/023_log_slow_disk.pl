@@ -61,7 +61,7 @@ foreach my $round (1 .. 3)
 		'nothing is acknowledged');
 	is($cluster->state($leader)->{role}, 'leader', 'the leader leads on');
 	$disk->go_on($leader);
-	ok(!$client->answer->{error}, 'then the command is applied');
+	ok(!$client->answer->{error}, 'a command is applied when the slow disk has written it');
 }
 is($cluster->state($leader)->{term}, $term, 'all in one term');
 
@@ -82,16 +82,16 @@ $disk->stop($follower);
 my $index = $cluster->propose($leader, 'without this follower');
 ok($index,                       "a follower's disk stands still: the others continue");
 ok($disk->wait_stuck($follower), 'while it waits for its disk');
-ok(wait_heartbeats($leader),     'it answers heartbeats');
+ok(wait_heartbeats($leader),     'a follower that waits for its disk answers heartbeats');
 cmp_ok($cluster->state($follower)->{applied_index},
-	'<', $index, 'but applies nothing that is not on its disk');
+	'<', $index, 'a follower applies nothing that is not on its disk');
 is( $cluster->value(
 		$leader,
 		"SELECT match_index < $index FROM pg_stat_raft_replication WHERE node = '$follower'"),
 	't',
-	'nor does it acknowledge it');
+	'a follower acknowledges nothing that is not on its disk');
 $disk->go_on($follower);
-ok($cluster->wait_same_state, 'then it catches up');
+ok($cluster->wait_same_state, 'a follower catches up when its disk continues');
 
 # --- the process that waits for the disk ---
 
@@ -105,7 +105,7 @@ ok( $cluster->wait_until(
 		sub { my $pid = flusher_of($leader); $pid && $pid != $flusher }),
 	'terminated, it comes again');
 ok($cluster->on_leader(q{SELECT raft_propose('with the new one'::text)}),
-	'and the group continues');
+	'the group continues after a flusher was terminated');
 is($cluster->state($leader)->{term}, $term, 'all of it in one term');
 ok($cluster->wait_same_state, 'all three hold the same');
 
@@ -121,16 +121,19 @@ $client->send_query("SELECT raft_propose('on a stuck disk'::text)");
 my $next = $cluster->wait_leader($follower, $other);
 ok($next && $next ne $leader,
 	'a disk that is stuck for longer than raft_pg.disk_timeout: another node leads');
-ok($cluster->propose($next, 'with the new leader'), 'and takes commands');
+ok($cluster->propose($next, 'with the new leader'),
+	'the successor of a leader with a stuck disk takes commands');
 isnt($cluster->state($leader)->{role}, 'leader', 'the old leader has given up');
 $disk->go_on($leader);
 my $answer = $client->answer;
-like($answer->{error}{C} // 'none', qr/^(?:none|08007|40001)$/, 'its proposer learns what is true');
+like($answer->{error}{C} // 'none',
+	qr/^(?:none|08007|40001)$/, 'a proposer on a leader with a stuck disk gets no false answer');
 ok($cluster->wait_same_state, 'with its disk back it follows');
 is( $cluster->value($next, q{SELECT count(*) FROM commands WHERE command = 'on a stuck disk'}) > 0
 	? 'none'
 	: '40001',
 	$answer->{error}{C} // 'none',
-	'as the state shows') if ($answer->{error}{C} // '') ne '08007';
+	'the answer to that proposer agrees with what the group has applied'
+) if ($answer->{error}{C} // '') ne '08007';
 
 done_testing();

@@ -61,7 +61,10 @@ like(
 	error_of($leader),
 	qr/entries of so many terms/,
 	"after $elections elections no other can be won: the leader says so");
-like(log_of($leader), qr/WARNING:  the Raft log contains entries of so many terms/, 'and its log');
+like(
+	log_of($leader),
+	qr/WARNING:  the Raft log contains entries of so many terms/,
+	'the server log warns that the Raft log has entries of too many terms');
 $cluster->release_appliers($leader, $other);
 ok($cluster->propose($leader, 'as ever'), 'the leader leads on');
 $cluster->start_again($away);
@@ -70,8 +73,11 @@ ok( $cluster->wait_until(
 		sub {
 			!grep { error_of($_) ne '' } $cluster->names;
 		}),
-	'they are applied: entries are dropped, and all is well');
-like(log_of($leader), qr/LOG:  Raft log has room for another leader again/, 'as the log says');
+	'entries of many terms are dropped once they are applied');
+like(
+	log_of($leader),
+	qr/LOG:  Raft log has room for another leader again/,
+	'the server log says that there is room for another leader again');
 ok($cluster->wait_same_state, 'all three hold the same');
 
 # --- no byte is left ---
@@ -100,7 +106,7 @@ foreach my $name ($leader, $other)
 		),
 		"$name says so in its state");
 	my $warnings = () = log_of($name) =~ /WARNING:  the Raft log has no room for the first entry/g;
-	is($warnings, 1, 'and once in its log');
+	is($warnings, 1, "$name warns once in its server log that it has no room");
 	like(
 		log_of($name),
 		qr/cannot become leader until entries are dropped\.  Node "$name" itself has not applied the entries/,
@@ -131,12 +137,19 @@ foreach my $name ($leader, $other)
 {
 	is($cluster->state($name)->{term}, $term, "$name has not campaigned");
 	ok( $cluster->wait_until("the worker of $name", sub { node_worker($name) == $workers{$name} }),
-		'its worker lives');
-	unlike(log_of($name), qr/FATAL:  \d+ bytes do not fit/, 'and none has ended for want of room');
-	like(error_of($name), qr/no room for the first entry/, 'its state says why');
+		"the node worker of $name survives the lack of room");
+	unlike(
+		log_of($name),
+		qr/FATAL:  \d+ bytes do not fit/,
+		"no worker of $name has ended for want of room");
+	like(
+		error_of($name),
+		qr/no room for the first entry/,
+		"the state of $name says that a new leader's first entry has no room");
 }
 
 $cluster->release_appliers($leader, $other);
-ok($cluster->wait_leader($leader, $other), 'they are applied: there is room for a leader again');
+ok($cluster->wait_leader($leader, $other),
+	'a leader is elected again once entries are applied and dropped');
 
 done_testing();

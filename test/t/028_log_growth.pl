@@ -113,12 +113,12 @@ ok($stop->kill_server('log_truncating'), 'a server dies before its log is trunca
 $stop->set('log_truncated', 'wait');
 $stop->clear('log_truncating');
 $cluster->start_again($other);
-ok($stop->kill_server('log_truncated'), 'and again just after that');
+ok($stop->kill_server('log_truncated'), 'a server is killed just after its log was truncated');
 $stop->clear('log_truncated');
 $cluster->start_again($other);
 
 ok($cluster->wait_same_state, 'the member is back, and all have the same state');
-is(snapshots(), $snapshots, 'it has needed no snapshot');
+is(snapshots(), $snapshots, 'a member that was away while the log grew needs no snapshot');
 $cluster->becomes([ $cluster->names ],
 	$megabytes, 64, 'the logs give the room back, without writes');
 
@@ -135,7 +135,10 @@ like(
 	log_of($leader),
 	qr/WARNING: +the Raft log cannot grow: its disk has \d+ MB free/,
 	'the server log says why');
-like(log_of($leader), qr/WARNING: +dropping entries .* which a member lacks/, 'and what follows');
+like(
+	log_of($leader),
+	qr/WARNING: +dropping entries .* which a member lacks/,
+	'the server log warns when entries are dropped that a member lacks');
 
 configure('max_wal_size',         '1GB');
 configure('raft_pg.max_log_size', '8MB');

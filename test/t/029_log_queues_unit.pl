@@ -30,9 +30,10 @@ $module->value(
 	STRICT LANGUAGE c AS 'raft_pg', 'raft_test_pace'});
 is($module->value('SELECT hold(2000, 2000, 8)'),
 	1500, 'with a slow disk, a batch waits for clients for a part of a flush');
-is($module->value('SELECT hold(900000, 900000, 8)'), 50000, 'but never for long');
-is($module->value('SELECT hold(2000, 2000, 1)'),     0,     'and not for a single client');
-is($module->value('SELECT hold(200, 900000, 8)'),    0,     'one long flush is no slow disk');
+is($module->value('SELECT hold(900000, 900000, 8)'),
+	50000, 'a batch never waits long for clients, however slow the disk is');
+is($module->value('SELECT hold(2000, 2000, 1)'),  0, 'a batch does not wait for a single client');
+is($module->value('SELECT hold(200, 900000, 8)'), 0, 'one long flush is no slow disk');
 
 $module->value(
 	q{CREATE FUNCTION is_autovacuum(int) RETURNS bool LANGUAGE c AS 'raft_pg', 'raft_test_is_autovacuum';

@@ -25,17 +25,18 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 4 : 1))
 	ok($cluster->kill9($leader), "round $round: the leader dies, and its processes with it");
 	ok($load->wait_progress(50), 'the other two continue');
 	$cluster->start_again($leader);
-	ok($cluster->wait_leader, 'it rejoins');
+	ok($cluster->wait_leader, 'a killed node rejoins the group');
 
 	my ($follower) = $cluster->others($cluster->wait_leader);
 	ok($cluster->kill9($follower), "round $round: a follower dies");
 	ok($load->wait_progress(50),   'the other two continue');
 	$cluster->start_again($follower);
-	ok($load->wait_progress(50), 'and all three after its return');
+	ok($load->wait_progress(50), 'clients continue after a killed node has returned');
 
 	ok($cluster->kill9($cluster->names), "round $round: all three die");
 	$cluster->start_again($cluster->names);
-	ok($load->wait_progress(50), 'they come back and continue');
+	ok($load->wait_progress(50),
+		'clients continue after all three servers were killed and restarted');
 }
 
 my $history = $load->stop;

@@ -24,7 +24,7 @@ foreach my $mode (qw(fast immediate))
 	ok($leader,
 		"all servers were stopped ($mode) and started: the group is there, without a raft_start()");
 	ok($cluster->wait_same_state, 'all three hold the same');
-	is($cluster->digest('a'), $digest, 'and nothing was lost or applied twice');
+	is($cluster->digest('a'), $digest, 'a restart loses no command, and applies none twice');
 }
 
 # When a process crashes, PostgreSQL resets its shared memory and runs crash recovery.
@@ -36,7 +36,8 @@ ok( $cluster->wait_until(
 		'the server to recover',
 		sub { !RaftCluster::alive($pid) && $cluster->wait_leader }),
 	'a backend of the leader was killed: the server recovers and the group is there again');
-ok($cluster->on_leader("SELECT raft_propose('after the backend'::text)"), 'it takes commands');
+ok( $cluster->on_leader("SELECT raft_propose('after the backend'::text)"),
+	'the group takes commands after a backend of the leader was killed');
 
 foreach my $worker (qw(node applier))
 {
@@ -52,7 +53,7 @@ foreach my $worker (qw(node applier))
 					"SELECT pid FROM pg_stat_activity WHERE backend_type ILIKE 'raft%$worker%'");
 				return $other && $other != $pid;
 			}),
-		'it was terminated: another takes its place');
+		'a terminated worker is replaced');
 	ok($cluster->on_leader("SELECT raft_propose('after the $worker'::text)"),
 		'the group takes commands');
 }

@@ -77,7 +77,7 @@ ok( $cluster->wait_until(
 		sub { ($cluster->state('a')->{role} // '') eq 'leader' },
 		timeout => 15),
 	'raft_start() ends it');
-is(error(), '', 'and nothing is told of it any more');
+is(error(), '', 'raft_state() no longer reports a crash loop that raft_start() has ended');
 ok(crash(), 'a crash after that');
 ok($cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }),
 	'counts from one again');

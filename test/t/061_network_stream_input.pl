@@ -89,7 +89,7 @@ foreach my $case (@calls)
 	my $error = RaftFrame::open_stream($superuser, call(%$change), introduction());
 
 	is($error->{C}, $sqlstate, "a stream from $who is refused");
-	like($error->{M}, $message, 'and the message says why');
+	like($error->{M}, $message, 'the refusal of a stream says why');
 	$versions //= $error->{D};
 }
 like(
@@ -134,7 +134,7 @@ foreach my $case (@callers)
 	my $error = RaftFrame::open_stream($superuser, call(), introduction(%$change));
 
 	is($error->{C}, $sqlstate, "a stream from $who is refused");
-	like($error->{M}, $message, 'and the message says why');
+	like($error->{M}, $message, 'the refusal of a stream says why');
 }
 
 my @introductions = (
@@ -177,7 +177,7 @@ $courier->close;
 $courier =
   $cluster->client($victim, user => 'courier', options => '-c default_transaction_read_only=off');
 $result = $courier->query($_)
-  and is($result->{error}{C}, '42501', "but not: $_")
+  and is($result->{error}{C}, '42501', "a role that may only open streams is refused: $_")
   foreach 'TABLE raft.node', 'TABLE raft.peers', 'TABLE raft.confirmations', 'TABLE raft.log',
   'TABLE raft.applied',     'TABLE raft.failures', 'TABLE raft.skips',
   'DELETE FROM raft.peers', 'SELECT raft.stat()',  'SELECT raft.member_list()',
@@ -192,9 +192,9 @@ $result = RaftFrame::open_stream($superuser, call(), introduction());
 is($result->{C}, '55P03', 'a call that meets a lock ends after raft_pg.connect_timeout');
 $locker->query('ROLLBACK');
 $result = $cluster->client($victim, user => 'guest')->query("SELECT raft_propose('x'::text)");
-is($result->{error}{C}, '42501', 'nor propose');
+is($result->{error}{C}, '42501', 'a role without privileges cannot propose');
 $result = $cluster->client($victim, user => 'guest')->query('SELECT * FROM raft_state()');
-is($result->{error}{C}, '42501', 'nor read the state');
+is($result->{error}{C}, '42501', 'a role without privileges cannot read the state');
 $cluster->define('GRANT pg_monitor TO guest');
 $result = $cluster->client($victim, user => 'guest')->query('SELECT * FROM raft_state()');
 ok(!$result->{error}, 'a monitor may read the state');
@@ -233,18 +233,18 @@ my $record = RaftFrame::record(index => 1, term => $term, data => 'x');
 
 my $client = open_stream();
 ok($client,                                         'a member may open a stream');
-ok($client->send_raw(RaftFrame::copy_data($right)), 'and send a message');
+ok($client->send_raw(RaftFrame::copy_data($right)), 'a member may send a message on its stream');
 ok( $cluster->wait_until(
 		'the message to be read',
 		sub {
 			$cluster->value($victim,
 				"SELECT incoming FROM pg_stat_raft_replication WHERE node = '$away'") eq 't';
 		}),
-	'which is taken');
+	'a well-formed message of a member is taken');
 $client->send_message('c', '');
 my ($type) = $client->receive;
 is($type,                               'c', 'the end of a stream is confirmed');
-is(scalar @{ $client->answer->{rows} }, 0,   'and the session continues');
+is(scalar @{ $client->answer->{rows} }, 0,   'a session continues after its stream has ended');
 is($client->value('SELECT 7'),          7,   'with queries');
 
 my $flipped = $right;
@@ -352,7 +352,7 @@ foreach (1 .. 60)
 	substr($bytes, 5 + int(rand(length($bytes) - 5)), 1) = chr(int(rand 256)) foreach 1 .. 3;
 	$refused++ if verdict($bytes) eq '08P01';
 }
-cmp_ok($refused, '>=', 58, "of 60 messages damaged at random $refused end their stream");
+cmp_ok($refused, '>=', 58, "$refused of 60 messages that were damaged at random end their stream");
 
 # --- the group is unaffected ---
 
@@ -363,6 +363,6 @@ $cluster->start_again($away);
 $cluster->set_names(qw(a b c));
 ok($cluster->wait_leader, 'the member that was away returns');
 ok($cluster->on_leader("SELECT raft_propose('after all that'::text)"), 'the group takes commands');
-ok($cluster->wait_same_state, 'and all three hold the same');
+ok($cluster->wait_same_state, 'all nodes hold the same state after hostile streams');
 
 done_testing();

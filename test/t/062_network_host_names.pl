@@ -53,14 +53,15 @@ delete $ENV{LD_PRELOAD};
 $cluster->create_state;
 $cluster->start_groups;
 ok($cluster->wait_leader, 'three servers that know each other by name form a group');
-ok($cluster->set_apply,   'which takes commands');
+ok($cluster->set_apply,   'a group whose members have host names takes commands');
 write_names('raft-c' => '0');
 $cluster->node($_)->safe_psql('postgres', 'SELECT raft_stop()') foreach qw(a b);
 $cluster->start_groups(qw(a b));
 ok($cluster->wait_leader(qw(a b)),
 	'one name of three cannot be resolved any more: the others elect a leader');
 ok($cluster->on_leader(q{SELECT raft_propose('of two'::text)}, qw(a b)), 'who takes commands');
-is(link_of('a', 'b', 'link'), 'streaming', 'of two addresses, the one that answers is found');
+is(link_of('a', 'b', 'link'),
+	'streaming', 'a host name with two addresses leads to the one that answers');
 my $leader = $cluster->wait_leader(qw(a b));
 my $term   = $cluster->state($leader)->{term};
 
@@ -90,7 +91,7 @@ like(link_of('a', 'c', 'last_error'), qr/127\.0\.0\.3/, 'an address that has fai
 
 write_names('raft-c' => '0 127.0.0.1');
 ok($cluster->wait_leader,     'once the name exists the third follows');
-ok($cluster->wait_same_state, 'and holds the same');
+ok($cluster->wait_same_state, 'a member whose name did not resolve at first gets the same state');
 
 # --- a name service that does not answer for longer than this test runs ---
 
@@ -115,14 +116,14 @@ ok( $cluster->wait_until(
 		'the follower', sub { ($cluster->state($follower)->{leader} // '') eq $leader }),
 	'meanwhile the node follows the leader');
 my $index = $cluster->propose($leader, 'during the lookup');
-ok($cluster->wait_applied($index), 'and gets its commands');
+ok($cluster->wait_applied($index), 'a follower gets commands while a name lookup hangs');
 ok( $cluster->wait_until(
 		'the error',
 		sub {
 			link_of($follower, $other, 'last_error') =~
 			  /^looking up host name "raft-$other" takes longer/;
 		}),
-	'its status tells what it waits for');
+	'the status of a link says that it waits for a name lookup');
 is($cluster->state($leader)->{term}, $term, 'all in one term');
 
 $cluster->node($follower)->safe_psql('postgres', 'CREATE DATABASE passing');
@@ -134,7 +135,7 @@ ok( $cluster->wait_until(
 	'the group is stopped and started in spite of it');
 ok($cluster->wait_until('the lookup', sub { link_of($follower, $other, 'link') eq 'resolving' }),
 	'once more');
-ok($cluster->node($follower)->stop('fast'), 'and the server is shut down');
+ok($cluster->node($follower)->stop('fast'), 'a server shuts down while a name lookup hangs');
 
 # --- who has been blocked by the lookups ---
 

@@ -46,7 +46,10 @@ foreach my $case (@refused)
 
 	is($error->{C}, '42501', "$option is refused");
 	like($error->{M} // '', $message, 'the message says what');
-	like($error->{D} // '', $detail ? qr/$detail/ : qr/shown to its readers/, 'and the detail why');
+	like(
+		$error->{D} // '',
+		$detail ? qr/$detail/ : qr/shown to its readers/,
+		'the refusal of a secret in a connection string has a detail that says why');
 	is(scalar(grep { /hush/ } map { $_ // '' } @$error{qw(M D H)}), 0, 'without telling it');
 }
 is(start_with('replication=database')->{C},
@@ -56,6 +59,6 @@ is($cluster->value('a', 'SELECT count(*) FROM raft.node'), 0, 'nothing was store
 is_deeply(start_with('coming_option=open'), {}, 'a later option that is neither is taken');
 is( $cluster->value('a', 'SELECT conninfo FROM raft.members'),
 	'coming_option=open host=/nowhere',
-	'and shown');
+	'an unknown option that is no secret is shown in raft.members');
 
 done_testing();

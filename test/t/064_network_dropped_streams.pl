@@ -156,7 +156,8 @@ foreach my $way (sort keys %ways)
 			}),
 		'another stream asks for the place of one that stands still');
 	kill 'CONT', $pid;
-	is(($newer->receive)[0], 'd', "and gets it, when the connection of the first $way");
+	is(($newer->receive)[0],
+		'd', "a new stream takes the place of a silent one when the connection of that $way");
 	$newer->close;
 }
 
@@ -178,7 +179,7 @@ cmp_ok(
 foreach my $wrong (qr/Bad file descriptor/, qr/ XX\d\d\d /, qr/PANIC|was terminated by signal/)
 {
 	my @wrong = grep { /$wrong/ } @said;
-	is(scalar @wrong, 0, "and has nothing like $wrong")
+	is(scalar @wrong, 0, "the server log has nothing like $wrong about dropped streams")
 	  or diag(join "\n", @wrong[ 0 .. ($#wrong > 5 ? 5 : $#wrong) ]);
 }
 
@@ -186,7 +187,7 @@ foreach my $wrong (qr/Bad file descriptor/, qr/ XX\d\d\d /, qr/PANIC|was termina
 # response to the call, the error for a replaced stream, and here also log messages.  Its own socket
 # is still open then.
 cmp_ok(scalar(grep { /was replaced by a newer one/ } @said),
-	'>=', 2, 'those that were replaced are told so');
+	'>=', 2, 'a stream that was replaced is told so');
 my @written = grep { /could not send data to client/ } @said;
 is(scalar(grep { !/ 08\d\d\d .*(?:Broken pipe|reset by peer)/ } @written),
 	0, 'nothing is written to a socket that the server itself has closed')
@@ -194,7 +195,7 @@ is(scalar(grep { !/ 08\d\d\d .*(?:Broken pipe|reset by peer)/ } @written),
 
 $cluster->start_again('b');
 ok($cluster->wait_leader, 'the member returns');
-ok($cluster->on_leader(q{SELECT raft_propose('after all that'::text)}),
-	'and the group takes commands');
+ok( $cluster->on_leader(q{SELECT raft_propose('after all that'::text)}),
+	'the group takes commands after its streams were dropped');
 
 done_testing();

@@ -20,8 +20,8 @@ use constant ATTEMPTS => 16;
 
 my $cluster = RaftCluster->new(
 	no_observers => 1,
-	nodes    => [qw(a b)],
-	settings => { 'log_min_messages' => 'warning', 'log_line_prefix' => '%m [%p] %e %u: ' });
+	nodes        => [qw(a b)],
+	settings     => { 'log_min_messages' => 'warning', 'log_line_prefix' => '%m [%p] %e %u: ' });
 my ($dialler, $refusing) = map { $cluster->node($_) } qw(a b);
 my $passfile = PostgreSQL::Test::Utils::tempdir() . '/passfile';
 append_to_file($passfile, "*:*:*:*:wrong\n");
@@ -103,14 +103,17 @@ sub goes_on
 	$dialler->reload;
 	ok($cluster->wait_until('the stream', sub { link_to_b('link') eq 'streaming' }),
 		"$sqlstate: once it is let in, the node has its stream");
-	is(link_to_b('next_attempt IS NULL'), 't', 'and plans no attempt');
+	is(link_to_b('next_attempt IS NULL'),
+		't', 'a node that has its stream plans no further attempt to connect');
 	ok( $cluster->wait_until(
 			'the end of the trouble',
 			sub { lines($dialler, $from->{a}, 'stream to Raft node "b" is open') == 1 }),
-		'its own log has one line for the end');
+		'the connecting node logs one line when its stream is open again');
 	my @begin = lines($dialler, $from->{a}, 'could not open stream to Raft node "b"');
-	is(scalar @begin, 1, 'and one for the beginning') or diag(join "\n", @begin);
-	unlike($begin[0] // '', qr/$sqlstate|\.c:\d/, 'which is in plain words');
+	is(scalar @begin, 1, 'the connecting node logs one line when its stream is first refused')
+	  or diag(join "\n", @begin);
+	unlike($begin[0] // '',
+		qr/$sqlstate|\.c:\d/, 'the line about a refused stream is in plain words');
 	return;
 }
 
@@ -140,7 +143,7 @@ foreach my $case (@lasting)
 	my ($waits, $from) = planned($sqlstate);
 	like(link_to_b('last_error'), qr/FATAL: $reason/, 'the view tells the reason');
 	cmp_ok($waits->[-1], '>=', 19.9, 'the next attempt would be far ahead');
-	cmp_ok($waits->[-1], '<=', 60.1, 'but within a minute');
+	cmp_ok($waits->[-1], '<=', 60.1, 'the next attempt to connect is at most a minute ahead');
 	$mend->();
 	goes_on($sqlstate, $from);
 }

@@ -61,8 +61,9 @@ foreach my $round (1 .. $rounds)
 	$progress++ if $cluster->wait_applied($cluster->state($leader)->{last_index}, $follower);
 }
 is($refused, 0, 'large commands are applied');
-is($progress, 3 * $rounds,
-	'and small ones, also while a peer reads nothing, which then catches up');
+is( $progress,
+	3 * $rounds,
+	'small commands are applied while a peer reads nothing, and that peer then catches up');
 is($cluster->wait_leader, $leader,   'under the same leader');
 is(connects(),            $connects, 'over the same streams');
 

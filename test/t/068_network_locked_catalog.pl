@@ -64,9 +64,9 @@ ok( $cluster->wait_until(
 		sub { (about('replication', $held, 'match_index') || 0) >= $index }),
 	'the stream of the member whose row is held is still read');
 cmp_ok(about('peers', $held, 'acknowledged'), '<', $index, 'nothing is noted of it');
-is(connects(), $connects, 'and it is still the same stream');
+is(connects(), $connects, 'a locked row of raft.peers does not end the stream');
 $client->query('ROLLBACK');
-ok(noted($held, $index), 'until the row is free');
+ok(noted($held, $index), 'the progress of a member is noted once its row is free');
 
 # --- a new stream ---
 
@@ -83,7 +83,7 @@ ok( $cluster->wait_until(
 	'a stream that cannot be noted is refused: by what and by whom');
 $client->query('ROLLBACK');
 ok($cluster->wait_until('the stream', sub { about('replication', $held, 'incoming') eq 't' }),
-	'and taken once the row is free');
+	'a refused stream is taken once its row is free');
 
 # --- a start ---
 
@@ -94,6 +94,7 @@ $cluster->node($held)->safe_psql('postgres', 'SELECT raft_start()');
 ok( $cluster->wait_until('the start', sub { ($cluster->state($held)->{state} // '') eq 'running' }),
 	'a node starts while others hold locks on its tables');
 $_->query('ROLLBACK') foreach $client, $other;
-ok($cluster->wait_same_state, 'and the members agree');
+ok($cluster->wait_same_state,
+	'the members agree after a node has started beside locks on its tables');
 
 done_testing();

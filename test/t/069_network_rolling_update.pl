@@ -18,9 +18,9 @@ use Test::More;
 
 my $next_bin = $ENV{NEXT_BIN} or BAIL_OUT('NEXT_BIN is not set: run this with test/run');
 my $cluster  = RaftDatabases->new(
-	simplified => 1,
-	nodes      => [qw(a b c w)],
-	settings   => {
+	database => 'postgres',
+	nodes    => [qw(a b c w)],
+	settings => {
 		max_prepared_transactions => 1,
 		'raft_pg.max_log_size'    => '16MB',
 		map { ("raft_pg.$_" => '60s') } qw(connect_timeout drain_timeout wait_timeout) });
@@ -156,7 +156,8 @@ ok($load->wait_progress(5), 'a leader with the new library commits on the old ta
 $cluster->define(q{SELECT raft_alter_system('temp_buffers', '5MB')});
 is($cluster->outcome('b', 'CREATE DATABASE shop'), 'ok', 'mixed libraries create a database');
 all_run(@shop);
-is(everywhere($sql_version, @shop), '1.0 1.0 1.0', 'that database has the old SQL version');
+is(everywhere($sql_version, @shop),
+	'1.0 1.0 1.0', 'a database that mixed libraries create has the old SQL version');
 my @disturbed = $ENV{RAFT_LONG} ? qw(blocked crashed) : ();
 $cluster->outcome('b', "CREATE DATABASE $_") && all_run(dbname => $_) foreach @disturbed;
 

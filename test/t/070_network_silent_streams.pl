@@ -73,6 +73,6 @@ ok(wait_for_log($deaf, qq{stream of Raft node "$other" has gone silent}),
 kill 'CONT', @stopped;
 
 ok($cluster->on_leader(q{SELECT raft_propose('afterwards'::text)}), 'the group takes commands');
-ok($cluster->wait_same_state,                                       'and all nodes have the same');
+ok($cluster->wait_same_state, 'all nodes hold the same state after silent streams');
 
 done_testing();

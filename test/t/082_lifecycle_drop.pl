@@ -23,7 +23,7 @@ my $client = $cluster->client($follower);
 $client->query('SELECT raft_stop()');
 $client->query('BEGIN');
 ok(!$client->query('SELECT raft_leave()')->{error}, 'a stopped node leaves in a transaction');
-ok(!$client->query('ROLLBACK')->{error},            'and is rolled back');
+ok(!$client->query('ROLLBACK')->{error},            'raft_leave() can be rolled back');
 $client->query('SELECT raft_start()');
 ok($cluster->on_leader("SELECT raft_propose('after the rollback'::text)"),
 	'the group takes commands');
@@ -36,10 +36,10 @@ $client->close;
 ok( $cluster->wait_until(
 		'its workers to end',
 		sub { ($cluster->value($follower, $workers) // 1) == 0 }),
-	'its workers end');
+	'the workers of a node that leaves end');
 ok($cluster->wait_leader($leader, $third), 'the others continue');
 ok($cluster->on_leader("SELECT raft_propose('without the third'::text)", $leader, $third),
-	'and take commands');
+	'the others take commands after a node has left');
 
 # --- a database with a group ---
 
@@ -50,7 +50,7 @@ $node->safe_psql('postgres', 'CREATE DATABASE other');
 my %early = map { $_ => $cluster->client($third, dbname => 'other') } qw(creator bystander);
 $early{$_}->query("CREATE TABLE $_ (id int PRIMARY KEY); DELETE FROM $_") foreach keys %early;
 $early{creator}->query('BEGIN; CREATE EXTENSION raft_pg; DELETE FROM creator; ROLLBACK');
-ok(!$early{creator}->query('DELETE FROM creator')->{error},
+ok( !$early{creator}->query('DELETE FROM creator')->{error},
 	'a session writes after its CREATE EXTENSION was rolled back');
 $early{creator}->query('CREATE EXTENSION raft_pg');
 $node->safe_psql('other', 'SELECT raft_start()');
@@ -62,7 +62,7 @@ ok( $cluster->wait_until(
 		}),
 	'a second database runs a group of its own');
 ok($cluster->value($third, "SELECT raft_propose('x'::text)", dbname => 'other'),
-	'which takes commands');
+	'the group of a second database takes commands');
 $cluster->value($third, 'SELECT raft_barrier()', dbname => 'other');
 foreach my $name (sort keys %early)
 {
@@ -70,13 +70,14 @@ foreach my $name (sort keys %early)
 	my $before  = $early{$name}->value($entries);
 
 	$early{$name}->query("CREATE TABLE later_$name (id int)");
-	cmp_ok($early{$name}->value($entries), '>', $before, 'an earlier session notices the extension');
+	cmp_ok($early{$name}->value($entries), '>', $before,
+		'an earlier session notices the extension');
 	$early{$name}->close;
 }
 my $out = $node->psql('postgres', 'DROP DATABASE other', on_error_die => 0);
 is($out, 0, 'DROP DATABASE works while its workers run');
 is($cluster->value($third, "SELECT count(*) FROM pg_database WHERE datname = 'other'"),
-	0, 'it is gone');
+	0, 'a database with a running group of one can be dropped');
 $node->restart;
 ok($cluster->wait_leader($leader, $third),     'the first group lives through all of it');
 ok($cluster->wait_same_state($leader, $third), 'unharmed');

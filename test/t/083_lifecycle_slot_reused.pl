@@ -56,7 +56,7 @@ ok( $cluster->wait_until(
 			($cluster->value('a', 'SELECT applied_index FROM raft_state()', dbname => 'second')
 				  // 0) >= 2;
 		}),
-	'and runs');
+	'a group runs in the slot that another group has had');
 kill 'CONT', @pids;
 
 foreach my $who (sort keys %client)

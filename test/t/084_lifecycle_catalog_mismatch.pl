@@ -114,13 +114,14 @@ foreach my $name (sort keys %reason)
 {
 	ok($node->poll_query_until($name, q{SELECT state = 'failed' FROM raft_state()}),
 		"$name: the group has failed");
-	like($node->safe_psql($name, 'SELECT reason FROM raft_state()'), $reason{$name},
-		'and says why');
+	like($node->safe_psql($name, 'SELECT reason FROM raft_state()'),
+		$reason{$name},
+		"$name: a group whose tables do not match the library says why it has failed");
 	is($node->safe_psql($name, 'SELECT applied_index > 0 FROM raft.applied'),
 		't', 'what it has applied stays');
 }
 ok($cluster->wait_leader,              'another group of the server runs');
-ok($cluster->propose('a', 'unharmed'), 'and takes commands');
+ok($cluster->propose('a', 'unharmed'), 'a group takes commands beside others that have failed');
 
 ($code, $out, $error) = $node->psql('node', 'SELECT raft_stop()');
 like($error, qr/does not match this version of raft_pg/, 'a function that would write refuses');

@@ -84,7 +84,7 @@ ok( $cluster->wait_until(
 	'another group says that it finds no background worker slot');
 $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->wait_until('the places', sub { node_worker() eq '' });
-ok(leads('second', timeout => 40), 'and starts as soon as there are some');
+ok(leads('second', timeout => 40), 'a group starts as soon as there are background worker slots');
 is(value_in('second', 'SELECT reason FROM raft_state()'), '', 'without that error');
 $node->safe_psql('second', 'SELECT raft_stop()');
 $node->safe_psql('first',  'SELECT raft_start()');
@@ -173,11 +173,11 @@ $node->safe_psql('first', 'SELECT raft_start()');
 ok(leads('first'), 'started again');
 ok( $cluster->wait_until(
 		'the command', sub { value_in('first', 'SELECT count(*) FROM applied') eq '1' }),
-	'it applies the command');
+	"a restarted launcher's group applies commands");
 $node->stop;
 my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile);
 unlike($log, qr/FATAL: .*raft_pg/,   'no end of a worker was fatal');
-unlike($log, qr/ERROR: .*canceling/, 'and the cancel in it is no error to report');
+unlike($log, qr/ERROR: .*canceling/, 'the cancel of an ending worker is not logged as an error');
 
 # --- the file that records starts cannot be written ---
 

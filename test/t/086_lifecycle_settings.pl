@@ -50,8 +50,11 @@ like(
 my $bytes =
   $cluster->value('a', q{SELECT allocated_size FROM pg_shmem_allocations WHERE name = 'raft_pg'});
 my $rings = 4 * (2048 + 3 * 512) * 1024;
-cmp_ok($bytes, '>', $rings,                       'shared memory has the rings and inboxes');
-cmp_ok($bytes, '<', $rings + 4 * 2 * 1024 * 1024, 'and less than 2 MB a group besides');
+cmp_ok($bytes, '>', $rings, 'shared memory has the rings and inboxes');
+cmp_ok(
+	$bytes, '<',
+	$rings + 4 * 2 * 1024 * 1024,
+	'a group needs less than 2 MB of shared memory beside its rings and inboxes');
 
 # --- members ---
 
@@ -85,7 +88,7 @@ ok( $cluster->wait_until('the failure', sub { ($cluster->state('a')->{state} // 
 like(
 	$cluster->state('a')->{reason},
 	qr/has 3 members, but this server allows only 2/,
-	'and says why');
+	'a group with more members than the server allows says so');
 $node->append_conf('postgresql.conf', 'raft_pg.max_members = 3');
 $node->restart;
 ok($cluster->wait_until('the start', sub { ($cluster->state('a')->{state} // '') eq 'running' }),

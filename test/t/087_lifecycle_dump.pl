@@ -42,16 +42,18 @@ $from->safe_psql(
 
 $from->safe_psql('app', 'SELECT raft_start()');
 ok(leads('a'), 'a group starts in a database whose tables are all published');
-ok(app('a', q{SELECT raft_add_command_table('orders')}), 'that is told what commands write');
+ok( app('a', q{SELECT raft_add_command_table('orders')}),
+	'a table of a published database can be given to commands');
 ok(app('a', q{SELECT raft_set_apply('apply_order(bigint, bytea)')}), 'takes an apply function');
 foreach my $what (qw(apples pears))
 {
-	ok(app('a', "SELECT raft_propose('$what'::text)"), 'and commands');
+	ok( app('a', "SELECT raft_propose('$what'::text)"),
+		'a group in a published database takes commands');
 }
 is( $cluster->client('a', dbname => 'app')->query(q{SELECT raft_propose('nothing'::text)})
 	  ->{error}{C},
 	'23502',
-	'and keeps failures');
+	'a group in a published database reports a failed command');
 is(app('a', 'SELECT count(*) FROM raft.failures'), 1, 'in its table');
 ok( $cluster->wait_until(
 		'the applied index in the table',
@@ -60,7 +62,7 @@ ok( $cluster->wait_until(
 				'SELECT applied_index = (SELECT last_index FROM raft_state()) FROM raft.applied')
 			  eq 't';
 		}),
-	'and how far it is');
+	'a group in a published database records how far it has applied');
 ok( app('a', q{SELECT count(*) > 0 FROM pg_logical_slot_get_binary_changes('changes', NULL, NULL,
 		'proto_version', '1', 'publication_names', 'everything')}) eq 't',
 	'whatever was changed can be decoded');
@@ -75,31 +77,33 @@ command_ok(
 	'the dump can be restored where raft_pg is preloaded');
 is(app('b', q{SELECT string_agg(what, ',' ORDER BY id) FROM orders}),
 	'apples,pears', 'with what the commands have done');
-is(app('b', q{SELECT state FROM raft_state()}), 'not started', 'but without a node');
+is(app('b', q{SELECT state FROM raft_state()}), 'not started', 'a restored database has no node');
 is( app('b',
 		q{SELECT (SELECT count(*) FROM raft.node) + (SELECT count(*) FROM raft.log)
 		+ (SELECT count(*) FROM raft.peers)
 	+ (SELECT count(*) FROM raft.failures) + (SELECT applied_index FROM raft.applied)}),
 	0,
-	'and without anything of its log');
+	'a restored database has nothing of the dumped log');
 is(app('b', q{SELECT count(*) FROM pg_shseclabel WHERE provider = 'raft_pg'}),
 	0, "the node's label in a dump is ignored");
 $to->restart;
 ok( $cluster->wait_until(
 		'the state', sub { app('b', q{SELECT state FROM raft_state()}) eq 'not started' }),
 	'a restart starts nothing in a restored database');
-is(app('b', 'SELECT count(*) FROM raft.node'), 0, 'and makes no node');
+is(app('b', 'SELECT count(*) FROM raft.node'), 0, 'a restart makes no node of a restored database');
 
 $to->safe_psql('app', 'SELECT raft_start()');
 ok(leads('b'), 'raft_start() makes it a new group');
-is(app('b', 'SELECT count(*) FROM raft.tables'), 0, 'that has yet to be told what commands write');
+is(app('b', 'SELECT count(*) FROM raft.tables'),
+	0, 'a new group in a restored database has no command tables yet');
 ok(app('b', q{SELECT raft_add_command_table('orders')}), 'is told');
-ok(app('b', q{SELECT raft_set_apply('apply_order(bigint, bytea)')}),
-	'that takes an apply function');
+ok( app('b', q{SELECT raft_set_apply('apply_order(bigint, bytea)')}),
+	'a new group in a restored database takes an apply function');
 my $error =
   $cluster->client('b', dbname => 'app')->query(q{SELECT raft_propose('plums'::text)})->{error}
   // {};
 is($error->{C}, '23505',
-	'whose rows are numbered by the index: it begins at 1 again, and that is no secret');
+	'the log of a restored database begins at 1 again, so rows that are keyed by the index collide'
+);
 
 done_testing();

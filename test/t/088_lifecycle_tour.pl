@@ -102,7 +102,11 @@ sub follow
 		{
 			is($err,                         '', "$dbname: $statement");
 			is((split /\n/, plain($out))[0], (split /\n/, plain($answer))[0], 'with these columns');
-			cmp_ok(scalar(split /\n/, $out), '>=', scalar(split /\n/, $answer), 'and as many rows');
+			cmp_ok(
+				scalar(split /\n/, $out),
+				'>=',
+				scalar(split /\n/, $answer),
+				'a query of the tour returns as many rows as the manual shows');
 		}
 	}
 	return;
@@ -133,7 +137,7 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 		}
 		is($cluster->node($name)->psql($dbname, $sql, stderr => \$err),
 			0, "$dbname: the first step on $name");
-		unlike($err, qr/ERROR/, 'as it stands in the reference');
+		unlike($err, qr/ERROR/, 'a step of the tour runs as it is printed');
 	}
 
 	my $leader;
@@ -161,7 +165,7 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 			WHERE usename = 'raft' AND ssl},
 			dbname => $dbname),
 		0 + ($dbname eq 'tls' ? 2 : 0),
-		'by the connections that were meant');
+		'the streams use TLS exactly where the tour asks for it');
 	follow($leader, $dbname, $leader, $on_leader);
 	my ($another) = $cluster->others($leader);
 	follow($another, $dbname, $leader, $on_another);

@@ -32,7 +32,8 @@ $cluster->wait_until(
 	});
 kill 'CONT', $worker;
 
-is($client->answer->{error}{C}, undef,      'an update waits until the group has started again');
-is($client->value('SELECT n FROM item'), 1, 'and is committed');
+is($client->answer->{error}{C}, undef, 'an update waits until the group has started again');
+is($client->value('SELECT n FROM item'),
+	1, 'an update that has waited for its group to start is committed');
 
 done_testing();

@@ -32,7 +32,7 @@ sub is_plain
 		0,
 		"$who keeps nothing of raft_pg");
 	is(error($name, q{INSERT INTO item (word) VALUES ('own')}, user => 'app'),
-		'', 'and is writable');
+		'', 'a database that has left is writable');
 	is(RaftManual::words($cluster, $name), 'x y z own', 'with its rows');
 	return;
 }
@@ -57,7 +57,8 @@ foreach my $options ([ 'postgres', '--clean' ], [ 'template1', '--clean', '--cre
 		$db eq 'postgres' ? qr/^$/ : qr/cannot drop .* node of a Raft group/,
 		"pg_restore @options cannot take the leader out of its group");
 	$cluster->catch_up;
-	is(RaftManual::words($cluster, $stopped), 'x y z', 'so what it restores is replicated');
+	is(RaftManual::words($cluster, $stopped),
+		'x y z', 'what pg_restore restores on the leader is replicated');
 }
 
 # --- other drops ---
@@ -81,7 +82,7 @@ like(
 		$cluster->wait_leader($cluster->others($stopped)),
 		'DROP EXTENSION plpgsql, raft_pg CASCADE'),
 	$refused,
-	'nor as replicated DDL');
+	'DROP EXTENSION is refused in a member, also as part of replicated DDL');
 like(error($stopped, q{SECURITY LABEL FOR raft_pg ON DATABASE postgres IS 'stopped alone'}),
 	qr/^0A000/, 'the label cannot be forged');
 run($stopped, 'CREATE DATABASE owned; SET raft_pg.local_writes = on; CREATE ROLE boss SUPERUSER');
@@ -137,7 +138,7 @@ foreach my $role (qw(leader follower))
 	$cluster->define('CREATE SCHEMA own; CREATE TABLE own.history (state pg_stat_raft[])');
 	like(error($name, 'SELECT raft_leave()'), qr/^2BP01/, "a column keeps a $role from leaving");
 	is(run($leader, "SELECT kind FROM raft.members WHERE node = '$name'"),
-		'voter', 'and it remains a member');
+		'voter', 'a node that could not leave remains a member');
 	like(
 		($cluster->node($name)->psql('postgres', 'SELECT raft_leave(cascade => true)'))[2],
 		qr/\A.*NOTICE: +drop cascades to column state.*\z/,
@@ -150,7 +151,7 @@ foreach my $role (qw(leader follower))
 ok($cluster->on_leader('DELETE FROM item'), 'the rest of a group of two continues');
 run($leader, 'SELECT raft_stop()');
 is(error($leader, 'DROP EXTENSION raft_pg CASCADE'),
-	'', 'and can drop the extension, since it is alone');
+	'', 'the last member of a group can drop the extension');
 
 # --- a dump becomes a plain database, or a new group ---
 
@@ -168,7 +169,8 @@ run($cut,
 	  . "', overwrite => true)");
 ok( RaftManual::wait_voters($cluster, $leader, $cut),
 	'a node joins a group that was started from a dump');
-is(RaftManual::words($cluster, $cut), 'x y z new', 'and gets the restored rows');
+is(RaftManual::words($cluster, $cut),
+	'x y z new', 'a node that joins a group from a dump gets the restored rows');
 
 # --- a stream that notes its peer's progress does not deadlock with raft_leave() ---
 
@@ -190,7 +192,8 @@ $leaving->send_query('SELECT raft_leave()');
 $cluster->becomes([$leader], 'SELECT count(*) FROM pg_locks WHERE NOT granted',
 	1, 'raft_leave() waits for it');
 $injection->clear('peers_locked');
-is($leaving->answer->{error}{M}, undef, 'and then succeeds');
+is($leaving->answer->{error}{M},
+	undef, 'raft_leave() succeeds when the transaction that it waits for has ended');
 unlike(slurp_file($cluster->node($leader)->logfile), qr/deadlock/, 'without a deadlock');
 
 done_testing();

@@ -191,7 +191,8 @@ sub check_aligned
 	everywhere(q{SELECT relrewrite <> 0 FROM pg_class WHERE oid = 'raft.applied'::regclass},
 		't', 'logical decoding still skips the tables of raft_pg');
 	is(RaftCatalogs::difference($cluster), '', 'the catalogs stay the same');
-	is($cluster->differences($first),      '', 'and so do the rows');
+	is($cluster->differences($first),
+		'', 'the rows stay the same on all nodes during a rolling upgrade');
 	ok($load->wait_progress(3), 'the clients go on');
 	return;
 }
@@ -207,11 +208,13 @@ if ($is_major)
 		error_of('newer', "$join)"),
 		qr/^55000 node "newer" cannot join with another major version/,
 		'an empty server of the new version cannot join');
-	is(error_of('newer', "$join, kind => 'witness')"), '', 'except as a witness');
+	is(error_of('newer', "$join, kind => 'witness')"),
+		'', 'an empty server of the new version can join as a witness');
 	$cluster->becomes(
 		[$third], "SELECT max(major_version) FROM raft.peers",
 		$version, 'the leader knows its version');
-	ok($cluster->define('CREATE TABLE app.witnessed ()'), 'which does not keep DDL from working');
+	ok( $cluster->define('CREATE TABLE app.witnessed ()'),
+		'a witness of another version does not keep DDL from working');
 	$cluster->on_leader(q{SELECT raft_remove_node('newer')});
 	$cluster->node('newer')->stop;
 }
@@ -234,25 +237,25 @@ $cluster->define('DROP FUNCTION app.fussy CASCADE');
 upgrade($first);
 ok($load->wait_progress(3), 'the others continue');
 ok($cluster->on_leader('CREATE TABLE app.missed AS SELECT 1 AS id', $second, $third),
-	'also with DDL, since they cannot know why a member is away');
+	'the others take DDL while a member is away for its upgrade');
 $cluster->node($first)->start;
 like(error_of($first, q{INSERT INTO app.item VALUES (0, 'too early')}),
 	qr/^(25006|55000)/, 'the new server takes no write that it could not replicate');
 ok( comes_true($first, q{SELECT state = 'failed' FROM raft_state()}),
-	'it does not take the place of the old one by itself');
+	'an upgraded server does not take the place of the old one by itself');
 like(
 	$cluster->state($first)->{reason},
 	qr/this clone of the Raft log was written by another server: .*system identifier/,
-	'and says why');
+	'an upgraded server says that its log was written by another server');
 like(
 	error_of($first, q{SELECT raft_propose('x'::text)}),
 	qr/upgraded by pg_upgrade.*raft_confirm_identity/,
-	'and what to do');
+	'the error on an upgraded server names raft_confirm_identity()');
 confirm($first);
 ok($cluster->wait_leader, 'vouched for, it is the node');
 ok( comes_true(
 		$first, q{SELECT apply_error LIKE '%during pg_upgrade of this node' FROM pg_stat_raft}),
-	'it stops at the DDL, whose OIDs are not its own');
+	'an upgraded node stops at DDL that it has missed, whose OIDs are not its own');
 ok($load->wait_progress(3), 'the clients go on');
 $cluster->node($first)->append_conf('postgresql.conf', q{raft_pg.repair_delay = 0});
 $cluster->node($first)->reload;

@@ -121,8 +121,9 @@ my @once = perform('Commit exactly once', python => $application);
 is($once[1], 'committed',   'a follower knows the outcome');
 is($once[2], '1 2 1 23514', 'the loop repeats only what is lost, and could succeed');
 is(run($cluster->wait_leader, 'SELECT array_agg(id ORDER BY id) FROM account'),
-	'{1,2,3,4,5}', 'and commits it');
-is((perform('Read current data on a follower'))[1], 110, 'and reads the result');
+	'{1,2,3,4,5}', "the manual's retry loop commits each transaction once");
+is((perform('Read current data on a follower'))[1],
+	110, "the manual's way to read on a follower shows current data");
 perform('React to a change of leader');
 $cluster->make_leader('a');
 perform('Connect to any node', steps => [1]);
@@ -139,20 +140,22 @@ perform('Prefer a server as leader', 'that node' => 'b');
 
 like((perform('Watch a group'))[1], qr/^b\|leader\|running/m, 'the monitor sees the leader');
 is((perform('Check that a failover is safe'))[0], '', 'nothing that a failover would lose');
-is((perform('Compare the nodes'))[0],             '', 'and no difference');
+is((perform('Compare the nodes'))[0],
+	'', "the manual's comparison of the nodes finds no difference");
 
 perform('Set an apply function');
 $cluster->catch_up;
 like(run('c', 'SET raft_pg.local_writes = on; DELETE FROM shop.orders RETURNING what'),
 	qr/apples/, 'a command is applied');
 like((perform('Repair a node', 'that node' => 'c'))[0], qr/^rows of shop.orders\|c\|/, 'c differs');
-is(run('c', 'SELECT count(*) FROM shop.orders'), 1, 'until it is repaired');
+is(run('c', 'SELECT count(*) FROM shop.orders'),
+	1, "a node that differs has the rows after the manual's repair");
 
 run('b', q{SELECT raft_propose_async(repeat('[', 100000))});
 comes_true($_, 'SELECT apply_error_index IS NOT NULL FROM pg_stat_raft') foreach $cluster->names;
 my @skip = perform('Skip a command', 'any node' => 'c', 'the same node' => 'c');
 like($skip[0], qr/stack depth/, 'a command stops the appliers');
-like($skip[2], qr/\|57000\|/,   'and is skipped');
+like($skip[2], qr/\|57000\|/,   "the manual's steps skip a command that stops the appliers");
 ok($cluster->catch_up, 'all nodes continue');
 
 # --- operations.md and upgrade.md ---
@@ -161,7 +164,7 @@ perform('Let a member be away for longer');
 set_up('d', list(qw(a b c d)), '');
 ok(voters(qw(a b c d)), 'a fourth server votes in both databases');
 perform('Add a node', steps => [3], 'the new server' => 'd');
-is(balance('d') . ' ' . second('d'), '90 7', 'it has the rows of both');
+is(balance('d') . ' ' . second('d'), '90 7', 'a fourth server has the rows of both databases');
 perform('Allow new servers to join');
 
 my $moved = $cluster->node('d');

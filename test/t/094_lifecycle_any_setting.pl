@@ -179,7 +179,8 @@ sql($leader, qq{
 	CREATE TABLE small (id int); CREATE INDEX deep ON small (($deep)); INSERT INTO small VALUES (1)});
 ok(has_index(session($follower), 'sorted_on_disk'),
 	'a follower builds an index in temporary files');
-ok(has_index(session($follower), 'deep'), 'and one that needs more stack than the default allows');
+ok(has_index(session($follower), 'deep'),
+	'a follower builds an index that needs more stack than the default allows');
 
 # A repair that needs the definitions, too.
 sub repair
@@ -195,7 +196,8 @@ sub repair
 
 is(repair(session($follower)), '', 'a follower takes a snapshot');
 ok(has_index(session($follower), 'sorted_on_disk'), 'with the index');
-is($cluster->differences($leader), '', 'and the nodes are equal');
+is($cluster->differences($leader),
+	'', 'the nodes are equal after index builds under unusual settings');
 
 $cluster->node($other)->append_conf('postgresql.conf', 'intervalstyle = iso_8601');
 $cluster->node($other)->reload;
@@ -222,14 +224,14 @@ $cluster->node($follower)->restart;
 ok($cluster->wait_leader, 'members connect after everything was revoked from PUBLIC');
 is(repair(session($follower)), '', 'take a snapshot');
 ok(has_index(session($follower), 'sorted_on_disk'), 'build indexes');
-is($cluster->differences($leader), '', 'and are equal');
+is($cluster->differences($leader), '', 'the nodes are equal under unusual settings');
 is( sql($follower, q{SELECT concat(has_function_privilege('shop', 'lower(text)', 'execute'),
 			has_database_privilege('shop', 'postgres', 'connect'),
 			has_function_privilege('raft', 'pg_read_file(text)', 'execute'))}),
 	'fff',
 	'the privileges are gone for others, and the members have gained none');
 like(error_of(session($leader), q{ALTER ROLE raft VALID UNTIL '2999-01-01'}),
-	qr/^55006 /, 'their role cannot be set to expire');
+	qr/^55006 /, "the members' role cannot be set to expire");
 
 # --- connections and background workers ---
 

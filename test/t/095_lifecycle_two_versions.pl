@@ -59,7 +59,8 @@ sub check_equal
 		$expected, "$_ reads the same values")
 	  foreach qw(b c);
 	is(RaftCatalogs::difference($cluster), '', 'the catalogs are the same');
-	is($cluster->differences('a'),         '', 'and raft_verify() agrees');
+	is($cluster->differences('a'),
+		'', 'raft_verify() finds no difference between two major versions');
 	return;
 }
 

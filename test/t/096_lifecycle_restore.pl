@@ -69,13 +69,13 @@ is( run($owner, q{DROP SCHEMA public CASCADE; CREATE SCHEMA public;
 like(
 	run($owner, 'SELECT raft_stop()'),
 	qr/permission denied/,
-	'which gives no power over the group');
+	'a grant on everything in schema public gives no power over the group');
 unlike(sql($owner, map { ('-c', $_) } '\d', '\dt', '\dv', '\d book'),
 	qr/raft/, 'psql lists nothing');
 is( run($owner, q{SELECT (SELECT count(*) FROM information_schema.triggers)
 		+ (SELECT count(*) FROM information_schema.columns WHERE table_schema || table_name ~ 'raft')}),
 	0,
-	'nor does the information schema');
+	"the information schema lists none of raft_pg's objects");
 like(run(at($follower), "SELECT leader FROM pg_catalog.raft_transfer_leadership('$leader')"),
 	qr/^$leader$/, 'a function of the same name does not disturb a call between nodes');
 
@@ -101,7 +101,7 @@ sub restores
 	  : output('pg_restore', '-d', at($leader, $user), @options, $file);
 	is($errors, '', "$user restores format $format with @options into the running group");
 	$cluster->catch_up;
-	is(contents(at($follower)), $before, 'and the follower has all of it');
+	is(contents(at($follower)), $before, 'a follower has all that was restored on the leader');
 	return;
 }
 
@@ -150,14 +150,15 @@ output('pg_dump', '-f', $file, '-d', at($follower));
 system_or_bail('sed', '-i.all', '/EXTENSION.* raft_pg/d', $file);
 is(sql(at('other', undef, 'plain'), '-o', '/dev/null', '-f', $file),
 	'', 'the rest can be restored without the extension');
-is(contents(at('other', undef, 'plain')), $all, 'and nothing is lost');
+is(contents(at('other', undef, 'plain')), $all, 'a restore without the extension loses no data');
 
 run(at('other'), $_) foreach 'CREATE EXTENSION raft_pg', 'SELECT raft_start()';
 $cluster->wait_until('a group of one', sub { run(at('other'), 'SELECT raft_is_leader()') eq 't' });
 is(sql(at('other'), '-o', '/dev/null', '-f', "$file.all"), '', 'a new group takes the whole dump');
 output('pg_dump', '-Fc', '-f', $file, '-d', at('other'));
-is(output('pg_restore', '--clean', '-1', '-d', at('other'), $file), '',   'and its own');
-is(contents(at('other')),                                           $all, 'nothing is lost');
-is(run(at('other'), 'SELECT raft_is_leader()'), 't', 'even a group of one outlives --clean');
+is(output('pg_restore', '--clean', '-1', '-d', at('other'), $file),
+	'', 'a new group takes its own dump with --clean');
+is(contents(at('other')),                       $all, 'nothing is lost');
+is(run(at('other'), 'SELECT raft_is_leader()'), 't',  'even a group of one outlives --clean');
 
 done_testing();

@@ -15,8 +15,8 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	no_observers => 1,
-	spares   => ['laptop'],
-	settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
+	spares       => ['laptop'],
+	settings     => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
 my $leader = RaftManual::start($cluster);
 my ($follower) = $cluster->others($leader);
 
@@ -85,7 +85,8 @@ foreach my $name ($leader, $follower)
 	is(use_copy($name, 'My copy'), '4|pg_trgm plpgsql', '... and gives a plain, writable copy');
 }
 is(RaftManual::words($cluster, $leader), 'x y z', 'the original has not changed');
-is_deeply(error_of($leader, 'CREATE DATABASE db' . length($_) . " TEMPLATE $_"), {}, "TEMPLATE $_ works")
+is_deeply(error_of($leader, 'CREATE DATABASE db' . length($_) . " TEMPLATE $_"),
+	{}, "TEMPLATE $_ works")
   foreach '"My copy"', 'default';
 
 $cluster->value($follower, 'SELECT raft_stop()');
@@ -102,7 +103,8 @@ is(shell($leader, "createdb test; $dump postgres | $load test"),
 	'', "the owner's schema dump loads into the owner's test database");
 is(use_copy($leader, 'test'), '1|pg_trgm plpgsql', '... which is a plain one');
 is_deeply(error_of($leader, 'CREATE EXTENSION IF NOT EXISTS "raft_pg"', dbname => 'test'),
-	{}, "so does the line that Rails' schema.rb has for it");
+	{},
+	"the line that Rails' schema.rb has for the extension loads into the owner's test database");
 is(error_of($leader, 'CREATE EXTENSION raft_pg', dbname => 'test')->{C},
 	'42501', 'without IF NOT EXISTS, the owner is told that only superusers create the extension');
 

@@ -28,14 +28,17 @@ sub voters
 
 is(error_of($leader, "SELECT raft_remove_node('nobody')")->{C}, '42704', 'nobody has this name');
 is(error_of($leader, "BEGIN; SELECT raft_remove_node('$third')")->{C},
-	'25001', 'not in a transaction block');
+	'25001', 'raft_remove_node() is refused in a transaction block');
 my $error =
   error_of($leader, "SELECT raft_alter_node('$third', '" . $cluster->conninfo($follower) . "')");
 like(
 	$error->{M},
 	qr/does not lead to node "$third"/,
 	'an address that leads to another node is refused');
-like($error->{D}, qr/is node "$follower"/, 'which is named');
+like(
+	$error->{D},
+	qr/is node "$follower"/,
+	'the refusal of an address names the node that it leads to');
 is($cluster->state($leader)->{change}, undef, 'nothing has changed');
 
 # --- a fourth ---
@@ -46,7 +49,7 @@ $cluster->start_spares('d');
 $cluster->define('CREATE ROLE courier LOGIN REPLICATION');
 (my $join_to = $cluster->conninfo($follower)) =~ s/user=\S+/user=courier/;
 $error = error_of('d', "SELECT raft_join('d', '$join_to')");
-is($error->{C}, '42501', 'not everybody may add a member');
+is($error->{C}, '42501', 'adding a member needs a privilege');
 like($error->{H}, qr/GRANT EXECUTE ON FUNCTION raft.admit/, 'the hint says who may');
 $cluster->define('GRANT EXECUTE ON FUNCTION raft.admit TO courier');
 $error = error_of('d', "SELECT raft_join('$third', '$join_to')");
@@ -64,7 +67,7 @@ ok( $cluster->wait_until(
 		sub {
 			!grep { defined $cluster->state($_)->{change} } $cluster->names;
 		}),
-	'and nothing is waited for any more');
+	'no change is pending after a server has joined');
 ok($load->wait_progress(20), 'clients continue');
 is($cluster->value('d', 'SELECT log_id FROM raft.node'),
 	undef, 'the number of its log cannot be used again');
@@ -73,9 +76,9 @@ is($cluster->value('d', 'SELECT log_id FROM raft.node'),
 
 is(error_of($leader, "SELECT raft_alter_node('d', kind => 'learner')")->{M},
 	undef, 'a voter becomes a learner');
-is(voters($leader), 'a b c', 'which does not vote');
+is(voters($leader), 'a b c', 'a learner is not among the voters');
 $cluster->node('d')->stop;
-ok($load->wait_progress(20), 'it is away, and misses something');
+ok($load->wait_progress(20), 'clients continue while a learner is away');
 ok( $cluster->wait_until(
 		'the leader to see that',
 		sub {
@@ -84,11 +87,17 @@ ok( $cluster->wait_until(
 				q{SELECT flush_lag > 2 * current_setting('raft_pg.election_timeout')::interval
 				FROM pg_stat_raft_replication WHERE node = 'd'}) eq 't';
 		}),
-	'which the leader sees');
+	'the leader sees that a learner lags');
 $error = error_of($leader, "SELECT raft_alter_node('d', kind => 'voter', timeout => '1s')");
-is($error->{C}, '57014', 'it cannot vote before it has caught up: the wait ends at its timeout');
-like($error->{D}, qr/node "d" joins and lacks \d+ entries/,  'and says what it was for');
-like($cluster->state($leader)->{change}, qr/node "d" joins/, 'so does the state');
+is($error->{C}, '57014', 'the promotion of a learner that has not caught up ends at its timeout');
+like(
+	$error->{D},
+	qr/node "d" joins and lacks \d+ entries/,
+	'the error of that promotion says how many entries the learner lacks');
+like(
+	$cluster->state($leader)->{change},
+	qr/node "d" joins/,
+	'raft_state() shows a pending promotion');
 $cluster->node('d')->start;
 ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }),
 	'the change continues without that session');
@@ -96,20 +105,23 @@ ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }),
 # --- one leaves ---
 
 is(error_of($leader, "SELECT raft_remove_node('$third')")->{M}, undef, 'a follower is removed');
-is(voters($leader), join(' ', grep { $_ ne $third } qw(a b c d)),      'it is no member any more');
+is( voters($leader),
+	join(' ', grep { $_ ne $third } qw(a b c d)),
+	'a removed follower is no member any more');
 ok( $cluster->wait_until(
 		'it to stop', sub { ($cluster->state($third)->{state} // '') eq 'removed' }),
-	'it stops by itself, and says why');
+	'a removed node stops by itself, and says why');
 $error = error_of($third, 'SELECT raft_start()');
-is($error->{C}, '55000', 'it cannot be started again');
+is($error->{C}, '55000', 'a removed node cannot be started again');
 like($error->{H}, qr/Join again/, 'the hint says how it comes back');
 is( error_of($third, "SELECT raft_propose('x'::text)")->{M},
 	qq(node "$third" was removed from its Raft group),
-	'its clients are told so, too');
+	'the clients of a removed node are told that it was removed');
 $cluster->node($third)->restart;
-is($cluster->state($third)->{state}, 'removed', 'it stays so after a restart of the server');
+is($cluster->state($third)->{state},
+	'removed', 'a removed node stays removed after a restart of its server');
 my ($code, $out, $stderr) = $cluster->node($third)->psql('postgres', 'SELECT raft_leave()');
-is($stderr, '', 'and can leave without a warning');
+is($stderr, '', 'a removed node can leave without a warning');
 $cluster->set_names(grep { $_ ne $third } qw(a b c d));
 ok($load->wait_progress(20), 'clients continue');
 

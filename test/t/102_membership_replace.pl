@@ -102,9 +102,11 @@ $cluster->set_names(qw(a b d));
 ok($cluster->wait_leader, 'the one that was away hears a leader that it has never heard of');
 my $leader = $cluster->wait_leader;
 my ($other) = grep { $_ ne $leader && $_ ne 'd' } $cluster->names;
-ok($cluster->wait_applied($cluster->state($leader)->{last_index}, 'd'), 'it catches up');
+ok( $cluster->wait_applied($cluster->state($leader)->{last_index}, 'd'),
+	'a node that was away catches up with a leader that it has never heard of');
 $cluster->node($other)->stop;
-ok($load->wait_progress($progress), 'and a majority needs it now');
+ok($load->wait_progress($progress),
+	'clients continue when the majority needs the node that was away');
 $cluster->node($other)->start;
 
 # --- one by one ---

@@ -82,7 +82,7 @@ foreach my $case (
 	like(
 		$answer->{M},
 		qr/has not proved that it is a member of this Raft group/,
-		'for what it has not proved');
+		'a caller without proof of its membership is told so');
 	is(join(' ', map { $_ // '' } @$answer{qw(M D H)}) =~ /\Q$proof\E/ ? 1 : 0,
 		0, 'without telling it');
 }
@@ -96,7 +96,7 @@ is($peer->calls, 0, 'nobody was dialled for them');
 is( $cluster->value(
 		$asleep, "SELECT string_agg(incoming_error, ' ') FROM pg_stat_raft_replication"),
 	undef,
-	'and no member is blamed for them');
+	'no member is blamed for the streams of strangers');
 
 # --- who has the proof ---
 
@@ -126,13 +126,15 @@ sub append
 				records       => "@records")));
 }
 my @last = @$before{qw(last_index term)};
-ok(append(@last, $last[0]), 'it sends a heartbeat of a later term');
+ok(append(@last, $last[0]),
+	"an unknown member that knows this node's log can send a heartbeat of a later term");
 my $introduction = $peer->accept_stream;
-is($introduction->{recipient},     'd',    'and is dialled where it says that it is, by its name');
-is($introduction->{recipient_log}, 4711,   'by one who knows its log');
-is($introduction->{log},           $proof, 'and is the node that it has called');
+is($introduction->{recipient},
+	'd', 'an unknown member is dialled at the address that it gives, by its name');
+is($introduction->{recipient_log}, 4711,   "the call to an unknown member names that member's log");
+is($introduction->{log},           $proof, "the call to an unknown member proves the caller's log");
 ok($cluster->wait_until('the term', sub { $cluster->state($asleep)->{term} == $term }),
-	'it is followed');
+	'a node takes the later term of an unknown member');
 
 my $reply;
 ok( $cluster->wait_until(
@@ -142,8 +144,11 @@ ok( $cluster->wait_until(
 			$reply = $peer->receive_frame(1);
 			return $reply && $reply->{type} == RaftFrame::ACCEPTED;
 		}),
-	'its heartbeats are answered');
-is_deeply([ @$reply{qw(from to term)} ], [ $id{$asleep}, 77, $term ], 'to itself, in its term');
+	'the heartbeats of an unknown member are answered');
+is_deeply(
+	[ @$reply{qw(from to term)} ],
+	[ $id{$asleep}, 77, $term ],
+	'the answer to a heartbeat has the right sender, recipient and term');
 
 # It has an entry to give as well.
 my $next   = $last[0] + 1;
@@ -171,8 +176,9 @@ my ($taken, $moved) = introduce(
 	call          => RaftFrame::call($group, $leader, $asleep));
 ok($taken->{hello}, 'a member comes back from another place than the configuration has');
 $introduction = $home->accept_stream;
-is($introduction->{recipient},     $leader,        'and is found there');
-is($introduction->{recipient_log}, $log_of_leader, 'by its log');
+is($introduction->{recipient}, $leader, 'a member that has moved is dialled at its new address');
+is($introduction->{recipient_log},
+	$log_of_leader, "the call to a member that has moved names that member's log");
 
 # --- its configurations ---
 
@@ -216,10 +222,11 @@ ok( configure(
 			log   => 815,
 			flags => 4,
 			place => $learner->conninfo }),
-	'it sends a configuration with itself and another new node, but without the former members');
+	'an unknown leader can send a configuration without the former members');
 $introduction = $learner->accept_stream;
-is($introduction->{recipient},     'e', 'the new node is dialled');
-is($introduction->{recipient_log}, 815, 'by its log');
+is($introduction->{recipient}, 'e', 'the new node is dialled');
+is($introduction->{recipient_log},
+	815, "the call to a node of a new configuration names that node's log");
 ok($cluster->wait_until('both streams', sub { members() eq 'd streaming, e streaming' }),
 	'both are peers now, and the former ones are not');
 ok($peer->is_open && !$peer->calls, 'the stream to the guest is still the same');
@@ -227,8 +234,9 @@ ok($peer->is_open && !$peer->calls, 'the stream to the guest is still the same')
 my $elsewhere = RaftPeer->new;
 ok( configure(\%self_member, { %guest_member, place => $elsewhere->conninfo }),
 	'the next one is without the other node, and has a new place for the guest');
-is($elsewhere->accept_stream->{recipient}, 'd', 'which is dialled there');
-ok(!$peer->is_open, 'and no longer here');
+is($elsewhere->accept_stream->{recipient},
+	'd', 'a member is dialled at the address that the next configuration gives it');
+ok(!$peer->is_open, "the stream to a member's old address is closed");
 ok($cluster->wait_until('the end of the stream', sub { !$learner->is_open }),
 	'the stream to the one that was removed ends');
 
@@ -265,7 +273,8 @@ $caller->send_raw(
 			last          => 100,
 			term          => $term,
 			recipient_log => $proof)));
-ok($stop->wait_reached('judging_removal'), 'and is not found in the newest configuration');
+ok($stop->wait_reached('judging_removal'),
+	'a caller that the newest configuration lacks is checked for its removal');
 my $undone = $term++;
 append($index, $undone, $index + 1,
 	RaftFrame::record(index => $index + 1, term => $term, data => 'in its place'));

@@ -31,17 +31,17 @@ ok( $cluster->wait_until(
 						$leader, "SELECT min(node_id) FROM raft.members WHERE node = '$_'"))
 			} $cluster->names;
 		}),
-	'it joins under its old name, and nobody else has it any more');
+	'a node that has lost its data joins under its old name');
 is($cluster->value($lost, 'SELECT node_id FROM raft.node'),
-	4, "it is another member than before, when it was number $id");
+	4, "a node that rejoins gets another id than its former $id");
 my $history = $load->stop;
-ok($cluster->wait_same_state, 'it has got all that the others have');
+ok($cluster->wait_same_state, 'a node that rejoins gets all that the others have');
 RaftLoad::check($cluster, $history);
 
 # It counts: the group continues without another one.
 ok($cluster->kill9($other),               'another node is killed');
 ok($cluster->wait_leader($leader, $lost), 'the two others have a leader');
 ok($cluster->on_leader("SELECT raft_propose('with the new one'::text)", $leader, $lost),
-	'and take commands');
+	'a node that has rejoined counts for the majority');
 
 done_testing();

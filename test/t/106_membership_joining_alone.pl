@@ -25,7 +25,7 @@ my $proof = $cluster->value('d', 'SELECT log_id FROM raft.node');
 $cluster->node($_)->stop('immediate') foreach qw(a b);
 $stop->clear('opening');
 ok($cluster->wait_until('it to run', sub { ($cluster->state('d')->{state} // '') eq 'running' }),
-	'it runs, and nobody has sent it anything');
+	'a joining node runs before anybody has sent it anything');
 
 sub call_as
 {
@@ -54,12 +54,12 @@ like(
 like(
 	call_as('a', 1, recipient_log => $proof)->{M},
 	qr/different log/,
-	'so is one that has not the log of that member');
+	'a joining node refuses a caller that lacks the log of the member that it names');
 ok(call_as('x', 9, recipient_log => $proof)->{hello},
 	'a caller that knows the log of this node may have joined later');
 
 # Longer than any election timeout.
 sleep 2;
-is($cluster->state('d')->{state}, 'running', 'it waits for its leader');
+is($cluster->state('d')->{state}, 'running', 'a joining node keeps waiting for its leader');
 
 done_testing();

@@ -55,10 +55,12 @@ foreach my $step (split /\n/, $steps)
 		$node->port,
 		"$_ passes it by after " . ($step =~ s/[;(].*//r)) foreach 'app', scalar getpwuid($<);
 }
-ok(RaftManual::wait_voters($cluster, $cluster->names), 'it takes the place of the lost one');
+ok( RaftManual::wait_voters($cluster, $cluster->names),
+	'a replacement takes the place of the lost voter');
 is(RaftManual::words($cluster, $lost), 'x y z', 'with the rows');
 run($lost, "SELECT raft_transfer_leadership('$lost'); SELECT raft_barrier()");
-is(error($lost, 'UPDATE item SET word = word', user => 'app'), '', 'and is writable when it leads');
+is(error($lost, 'UPDATE item SET word = word', user => 'app'),
+	'', 'a replacement is writable when it leads');
 
 # --- joining with rows ---
 
@@ -69,7 +71,7 @@ is($open->query(q{INSERT INTO item (word) VALUES ('lost')})->{error}{C},
 	'25006', 'a listed database that has left takes no write of an open transaction');
 $open->close;
 like(error($lost, 'BEGIN READ WRITE; DELETE FROM item', user => 'app'),
-	qr/^25006/, 'nor of one that insists');
+	qr/^25006/, 'a listed database that has left refuses a write after BEGIN READ WRITE');
 
 my $join = "raft_join('$lost', '" . $cluster->conninfo($leader) . "'";
 RaftManual::wait_voters($cluster, $leader, $follower);
@@ -91,7 +93,7 @@ run($lost,
 $stop->clear('snapshot_requested');
 ok(refuses_rows($lost), 'rows that are written after the call stop the snapshot');
 is(run($lost, 'TABLE own; SET raft_pg.local_writes = on; DROP TABLE own'),
-	'late', 'and are still there');
+	'late', 'local rows that stop a snapshot are still there');
 ok(RaftManual::wait_voters($cluster, qw(a b c)), 'without them it joins');
 
 done_testing();

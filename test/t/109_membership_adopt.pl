@@ -101,7 +101,8 @@ is(start_member($_), '', "$_ starts while the first one is down") foreach qw(a c
 $cluster->node('b')->start;
 ok(says($_, qr/cannot be formed: nodes "b" and "c" both have data/), "$_ refuses to form the group")
   foreach $cluster->names;
-is(run('c', q{SELECT to_regnamespace('other')}), 'other', 'and nothing is lost');
+is(run('c', q{SELECT to_regnamespace('other')}),
+	'other', 'a database with objects that refuses to form a group loses nothing');
 
 run('b', q{INSERT INTO old VALUES ('meanwhile')});
 leave('c');
@@ -149,19 +150,23 @@ run('a', q{BEGIN; INSERT INTO early VALUES ('prepared'); PREPARE TRANSACTION 'p'
 
 run('a', q{SELECT raft_start('a')});
 ok(adopter_waits('DDL that began before'), 'raft_start() returns, and the adopter waits for DDL');
-like($cluster->state('a')->{reason}, qr/is being adopted/, 'which raft_state() says');
+like(
+	$cluster->state('a')->{reason},
+	qr/is being adopted/,
+	'raft_state() says that the database is being adopted');
 ok($load->wait_progress(5), 'the application continues');
 is($cluster->client('a', user => 'app')->{parameters}{default_transaction_read_only},
-	'off', 'and a new client finds a writable server');
+	'off', 'a new client finds a writable server during an adoption');
 run('a', 'CREATE TABLE meanwhile (n int PRIMARY KEY)');
 ok(commits($ddl) && commits($holder) && !$index->answer->{error}, 'earlier DDL succeeds');
 
 ok(adopter_waits('writers'), 'the adopter waits for earlier writers');
 is(run('a', q{SELECT count(*) FROM pg_trigger WHERE tgrelid = 'early'::regclass}),
 	4, 'without needing their tables for itself');
-is($writer->value(q{INSERT INTO late VALUES ('before') RETURNING 1}), 1, 'they write on');
+is($writer->value(q{INSERT INTO late VALUES ('before') RETURNING 1}),
+	1, 'open transactions write on during an adoption');
 my $straddler = session(q{BEGIN; SAVEPOINT s; DELETE FROM meanwhile; ROLLBACK TO s});
-ok(commits($writer), 'and commit');
+ok(commits($writer), 'open transactions commit during an adoption');
 run('a', q{COMMIT PREPARED 'p'});
 
 ok(adopter_waits('without the log'), 'a transaction that began without the log is awaited');
@@ -178,14 +183,15 @@ my @batches = map { [ 25 * $_ + 2 .. min(25 * $_ + 26, 300) ] } 0 .. 11;
 run('a', join ';', map { 'DROP TABLE many_' . join ', many_', @$_ } @batches);
 run('b', 'CREATE FUNCTION own() RETURNS int RETURN 1');
 like(error('b', join_call('b')), qr/^55R05 .* has function own\(\)/, 'an object is data, too');
-is(run('a', 'SELECT count(*) FROM raft.members'), 1, 'and such a server is not admitted');
+is(run('a', 'SELECT count(*) FROM raft.members'),
+	1, 'a server whose database has an object is not admitted');
 run('b', join_call('b', ', overwrite => true'));
 ok( comes_true(
 		'a', q{SELECT count(*) > 0 FROM pg_stat_activity
 			WHERE query ~ 'offer_snapshot' AND wait_event_type = 'Extension'}),
 	'no snapshot is served before that transaction has ended');
 $straddler->value(q{INSERT INTO meanwhile VALUES (1) RETURNING 1});
-ok(commits($straddler), 'it commits');
+ok(commits($straddler), 'a transaction that began before the adoption commits');
 run('c', join_call('c'));
 ok(RaftManual::wait_voters($cluster, qw(a b c)), 'two servers join');
 $load->wait_progress(5);
@@ -198,7 +204,7 @@ run('a',
 $cluster->catch_up;
 is(same('a', $_), '', "$_ has everything, with a table larger than the log") foreach qw(b c);
 is(join("\n", RaftLoad::violations($cluster, 'c', $history, 'SELECT id, word FROM item')),
-	'', 'and each acknowledged row');
+	'', 'a node that joins an adopted database has each acknowledged row');
 
 # --- promoted base backups ---
 
@@ -231,12 +237,13 @@ like(
 	qr/clone of a member of another Raft group/,
 	'a clone does not join another group');
 run('d', join_call('d'));
-ok(RaftManual::wait_voters($cluster, qw(a b c d)), 'it joins its own as a new member');
-is(same('a', 'd'), '', 'and catches up');
+ok(RaftManual::wait_voters($cluster, qw(a b c d)), 'a clone joins its own group as a new member');
+is(same('a', 'd'), '', 'a clone that has joined catches up');
 is(snapshots('d'), 0,  'without a snapshot');
 $cluster->node('d')->restart;
 run('a', q{SELECT raft_transfer_leadership('d')});
-ok($cluster->on_leader(q{INSERT INTO early VALUES ('led by d')}, 'd'), 'it can lead');
+ok($cluster->on_leader(q{INSERT INTO early VALUES ('led by d')}, 'd'),
+	'a clone that has joined can lead');
 
 run('d', join ';', map { "UPDATE large SET n = -n WHERE n % 10 = $_" } 0 .. 9);
 ok( $cluster->wait_until(
@@ -249,7 +256,7 @@ ok( $cluster->wait_until(
 	'the log drops what the backup lacks');
 run(standby('e'), 'SELECT pg_promote(); ' . join_call('e'));
 ok($cluster->wait_applied($cluster->state('d')->{commit_index}, 'e'), 'another clone joins');
-is(snapshots('e') . same('d', 'e'), '1', 'by a snapshot');
+is(snapshots('e') . same('d', 'e'), '1', 'an outdated clone joins by a snapshot');
 $cluster->node('e')->stop;
 
 run(promoted('f'), 'SET raft_pg.local_writes = on; DELETE FROM early');

@@ -45,9 +45,12 @@ foreach my $case (
 like(
 	($cluster->node('a')->psql('postgres', q{ALTER SYSTEM SET raft_pg.members = 'a b'}))[2],
 	qr/List syntax is invalid/,
-	'so is what is no list');
+	'a value of raft_pg.members that is no list is refused');
 $cluster->configure(['a'], members => $cluster->list(@abc), member_options => 'password=x');
-logs('a', qr/cannot start yet: .* contains a password/, 'and a password');
+logs(
+	'a',
+	qr/cannot start yet: .* contains a password/,
+	'a password in raft_pg.members keeps the node from starting');
 is(run('a', q{SELECT count(*) FROM pg_roles WHERE rolname = 'raft'}, 'postgres'),
 	0, 'no role is created meanwhile');
 
@@ -88,10 +91,11 @@ $cluster->start_again('b');
 ok($cluster->waits($_, qr/^waiting for node "c", which cannot be reached: .*refused/),
 	"$_ waits for the third server")
   foreach qw(a b);
-is(run('a', 'SHOW transaction_read_only'), 'on', 'and is read-only');
+is(run('a', 'SHOW transaction_read_only'),
+	'on', 'a server that waits for the other founders is read-only');
 $cluster->start_again('c');
 ok( $cluster->waits('a', qr/node "c", which has another "raft_pg.node" or other "raft_pg.members"/),
-	'which must have the same members');
+	'a founder waits while another has different members');
 is(scalar(() = log_of('a') =~ /cannot start yet: waiting for node "c", which has another/g),
 	1, 'a reason is logged once');
 $cluster->configure(['c'], members => $cluster->list(qw(c b a)));
@@ -107,7 +111,7 @@ like(
 	qr/FATAL: +password authentication failed/,
 	'a follower logs the wrong password of somebody who poses as a member');
 is(run('b', q{SELECT rolsuper, rolpassword ~ '^SCRAM' FROM pg_authid WHERE rolname = 'raft'}),
-	'f|t', 'their role has a password, and is no superuser');
+	'f|t', "the members' role has a password, and is no superuser");
 unlike(log_of('a'), qr/s secret/, 'the password is not logged');
 $cluster->becomes(\@abc,
 	q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg starter'},
@@ -119,11 +123,12 @@ $cluster->make_leader('a');
 run('c', 'SELECT raft_leave()');
 $cluster->node('c')->restart;
 logs('c', qr/database "app" has left its group/, 'a node that has left stays out');
-is(run('c', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}), 0, 'and plain');
+is(run('c', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}),
+	0, 'a node that has left has no extension');
 is(run('c', 'SELECT count(*) FROM pg_shseclabel'),
 	0, 'a node that has left keeps no security label');
 run('c', 'DROP DATABASE app (FORCE); SELECT pg_reload_conf()', 'postgres');
-ok($cluster->wait_members(@abc), 'until its database is dropped');
+ok($cluster->wait_members(@abc), 'a node that has left joins again once its database is dropped');
 $cluster->define('CREATE TABLE item AS SELECT generate_series(1, 10) AS id');
 
 # --- a second server with a member's name ---
@@ -134,8 +139,8 @@ $cluster->start_again('d');
 ok($cluster->waits('d', qr/^node "c" is running on another server/),
 	'a second server with the name of a member waits');
 $cluster->halt('c');
-ok($cluster->waits('d', qr/^could not connect from the leader to node "c"/),
-	'also while that is down');
+ok( $cluster->waits('d', qr/^could not connect from the leader to node "c"/),
+	'a second server with the name of a member also waits while that member is down');
 $cluster->start_again('c');
 ok($cluster->wait_members(@abc) && $cluster->id('c') == $id, 'the member stays');
 
@@ -148,7 +153,7 @@ my $by_hand = "SELECT raft_join('d', '" . $cluster->node('a')->connstr('app') =~
 like(
 	($cluster->node('d')->psql('app', $by_hand))[2],
 	qr/is not in "raft_pg.members"/,
-	'not from a superuser either');
+	'the leader admits no unlisted name, not even from a superuser');
 $cluster->configure(\@abc, members => $cluster->list(qw(a b c d)));
 ok($cluster->wait_members(qw(a b c d)), 'a fourth node joins after a reload');
 is(rows('d'), 10, 'with the rows');
@@ -182,13 +187,14 @@ $id = $cluster->id('d');
 $cluster->empty('d');
 $cluster->start_again('d');
 $cluster->becomes(['d'], 'SELECT count(*) FROM item', 10, 'an emptied learner comes back');
-$cluster->becomes(['a'],
-	qq{SELECT concat(kind, change, node_id > $id) FROM raft.members WHERE node = 'd'},
-	'learnert', 'as a new learner');
+$cluster->becomes(
+	['a'],      qq{SELECT concat(kind, change, node_id > $id) FROM raft.members WHERE node = 'd'},
+	'learnert', 'an emptied learner comes back as a learner with a new id');
 $cluster->on_leader(q{SELECT raft_remove_node('d')});
-$cluster->becomes(['d'], 'SELECT state FROM raft_state()', 'removed', 'it is removed');
+$cluster->becomes(['d'], 'SELECT state FROM raft_state()',
+	'removed', 'a learner that is no longer listed is removed');
 $cluster->node('d')->restart;
-ok($cluster->wait_members(@abc), 'and a restart does not bring it back');
+ok($cluster->wait_members(@abc), 'a restart does not bring a removed learner back');
 is($cluster->state('d')->{state}, 'removed', 'though it is listed');
 
 # --- a database with objects ---
@@ -209,8 +215,9 @@ logs(
 	'd',
 	qr/does not start from settings, because database "app" has table/,
 	'a database with objects does not join');
-is(rows('d'),                                                                1, 'and keeps them');
-is(run('d', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}), 0, 'and gets nothing');
+is(rows('d'), 1, 'a database with objects that does not join keeps them');
+is(run('d', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}),
+	0, 'a database with objects that does not join gets no extension');
 
 run('d', 'CREATE EXTENSION raft_pg');
 is($cluster->client('d')->query('SELECT raft_start()')->{error}{C},
@@ -239,7 +246,7 @@ RaftListed::write_password_file();
 $cluster->configure(['d'], members => $cluster->list(qw(a b d)));
 $cluster->start_again(qw(a b));
 ok($cluster->wait_members(qw(a b d)), 'the listed servers join once the mistakes are corrected');
-is(rows('a'), 2, 'they get the rows of the adopted database');
+is(rows('a'), 2, 'the listed servers get the rows of an adopted database');
 
 my $locale = q{SELECT to_jsonb(d) - '{oid, datfrozenxid, datminmxid, datacl}'::text[]
 	FROM pg_database d WHERE datname = 'app'};
@@ -261,6 +268,6 @@ ok($cluster->wait_members('a'),
 	'a founder starts anew with a corrected list, here as a group of one');
 $cluster->configure([qw(a b)], members => $cluster->list(qw(a b)));
 $cluster->start_again('b');
-ok($cluster->wait_members(qw(a b)), 'which grows with the list');
+ok($cluster->wait_members(qw(a b)), 'a group of one grows with raft_pg.members');
 
 done_testing();

@@ -45,11 +45,11 @@ $cluster->empty('c');
 my $opening = start_held('c', 'opening');
 ok($opening->wait_reached('opening'), 'a server that is emptied during the formation founds again');
 $_->clear('name_logs') foreach @naming[ 0, 1 ];
-ok($cluster->on_leader('CREATE TABLE item AS SELECT 1 AS id', qw(a b)),
-	'but the group is formed with its former log');
+ok( $cluster->on_leader('CREATE TABLE item AS SELECT 1 AS id', qw(a b)),
+	'a group is formed although a founder was emptied during the formation');
 $opening->clear('opening');
-ok($cluster->wait_members(@abc), 'so it joins instead');
-cmp_ok($cluster->id('c'), '>', 3, 'as a new member');
+ok($cluster->wait_members(@abc), 'a founder that was emptied during the formation joins the group');
+cmp_ok($cluster->id('c'), '>', 3, 'a founder that was emptied during the formation gets a new id');
 
 # --- the combinations ---
 
@@ -92,7 +92,8 @@ foreach my $combination ($ENV{RAFT_LONG} ? glob '{i,a,e,x}' x 3 : qw(iae aee eex
 			ok($cluster->waits($name, qr/(?!.*node "($unasked)")$reason.*$others/),
 				'an emptied server waits, and founds no group')
 			  or diag("$combination: $name");
-			is($cluster->value($name, 'SHOW transaction_read_only'), 'on', 'and takes no writes');
+			is($cluster->value($name, 'SHOW transaction_read_only'),
+				'on', 'an emptied server that waits takes no writes');
 		}
 		$cluster->start_again(@$absent, @$late);
 	}
@@ -111,12 +112,13 @@ foreach my $combination ($ENV{RAFT_LONG} ? glob '{i,a,e,x}' x 3 : qw(iae aee eex
 	}
 
 	ok($cluster->wait_members(@abc), "$combination: in the end there are three members");
-	is(rows('a'), 0, 'of a new group, since nothing is left of the old one') if @$emptied == 3;
+	is(rows('a'), 0, 'three emptied servers form a new group, since nothing is left of the old one')
+	  if @$emptied == 3;
 	foreach my $name (@$emptied == 3 ? () : @$emptied)
 	{
 		is(rows($name), 1, "$name has the data");
 		next if @$emptied == 2;
-		cmp_ok($cluster->id($name), '>', $id{c}, 'and a new id');
+		cmp_ok($cluster->id($name), '>', $id{c}, 'an emptied server gets a new id');
 		is($cluster->value($name, 'SELECT group_id FROM raft.node'), $group, 'in the same group');
 	}
 	$cluster->halt(@abc);

@@ -56,7 +56,7 @@ $cluster->start_again('a');
 ok($cluster->wait_members(@abc),
 	'the leader is emptied, crashes as it joins, and is emptied again');
 cmp_ok($cluster->id('a'), '>=', 6, 'no id was used twice');
-is(rows('a'), 1, 'it has the data');
+is(rows('a'), 1, 'a node whose join was interrupted has the data');
 
 # --- a witness ---
 
@@ -65,7 +65,8 @@ $cluster->start_again('d');
 $cluster->waits('d', qr/is not in "raft_pg.members" of the leader/);
 is(run('d', q{SELECT node_id FROM raft_start('d')}),
 	4, 'raft_start() with only a name takes the listed members, and begins no group of one');
-$cluster->becomes(['d'], 'SELECT state FROM raft_state()', 'not started', 'and is undone');
+$cluster->becomes(['d'], 'SELECT state FROM raft_state()',
+	'not started', 'a raft_start() that cannot form its group is undone');
 
 $cluster->configure(['d'], node => '');
 $cluster->becomes(['d'], q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'starter'},
@@ -107,7 +108,9 @@ ok( $cluster->wait_members(@abc) && $cluster->wait_until(
 		'the second group',
 		sub { $cluster->value('c', 'SELECT raft_barrier()', dbname => 'other') }),
 	'an emptied server joins both groups');
-is(run('c', $group, 'other'), run('a', $group, 'other'), 'and founds none');
+is( run('c', $group, 'other'),
+	run('a', $group, 'other'),
+	'an emptied server founds no second group in another database');
 is(run('c', 'SELECT raft.is_main()'), 't', 'the first listed database governs the roles');
 
 # --- an old backup ---
@@ -119,7 +122,7 @@ $cluster->start_again(@abc);
 ok( $cluster->waits(
 		$_, qr/^the group exists, but has no leader: waiting for node "c", which is a member/),
 	"$_ founds no group beside a restored backup") foreach qw(a b);
-is(rows('c'), 1, 'which keeps its data');
+is(rows('c'), 1, 'a restored backup keeps its data beside empty servers');
 
 # --- five members ---
 
@@ -131,7 +134,8 @@ $cluster->define('CREATE TABLE item AS SELECT 1 AS id');
 my @lost = ($cluster->wait_leader, ($cluster->others($cluster->wait_leader))[0]);
 $cluster->empty(@lost);
 $cluster->start_again(@lost);
-ok($cluster->wait_members(@five),    'its leader and another one are emptied at once');
+ok($cluster->wait_members(@five),
+	'a group of five recovers when its leader and another node are emptied at once');
 ok($cluster->id($_) > 5 && rows($_), 'a new member has the data') foreach @lost;
 
 if ($ENV{RAFT_LONG})

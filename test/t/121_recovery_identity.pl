@@ -60,7 +60,7 @@ ok( $cluster->wait_until(
 like(
 	state_of($promoted, 'reason'),
 	qr/this clone of the Raft log was written by another server: .* timeline 1; .* timeline 2/,
-	'and says why');
+	'a promoted clone says that its log is of another timeline');
 $promoted->stop;
 
 # --- a restored clone, recognized because its log is a different file ---
@@ -73,10 +73,13 @@ ok( $cluster->wait_until(
 		'the restored clone to be refused',
 		sub { state_of($restored, 'state') eq 'failed' }),
 	'a restored clone does not start under the old identity, while the original runs');
-like(state_of($restored, 'reason'), qr/copied or restored from a backup/, 'and says why');
+like(
+	state_of($restored, 'reason'),
+	qr/copied or restored from a backup/,
+	'a restored clone says that it was copied or restored');
 is($cluster->wait_leader,            $leader, 'the group keeps its leader');
-is($cluster->state($leader)->{term}, $term,   'and its term');
-ok($cluster->propose($leader, 'with the original'), 'and takes commands');
+is($cluster->state($leader)->{term}, $term,   "a clone does not change the group's term");
+ok($cluster->propose($leader, 'with the original'), 'the group takes commands beside a clone');
 ok($cluster->wait_same_state,                       'on all three');
 
 # --- two servers act as one node, and the other member that has acknowledged commands is lost ---
@@ -101,7 +104,8 @@ ok($cluster->wait_leader($copied, $partner), 'the original and one more are left
 ok($cluster->on_leader("SELECT raft_propose('acknowledged by two $_'::text)", $copied, $partner),
 	'a command is acknowledged')
   foreach 1 .. 3;
-ok($cluster->wait_same_state($copied, $partner), 'by both');
+ok( $cluster->wait_same_state($copied, $partner),
+	'both running members have an acknowledged command');
 my $before = $cluster->digest($copied);
 ok($cluster->kill9($partner), 'the other one that has acknowledged dies');
 $cluster->start_again($away);
@@ -110,13 +114,15 @@ $restored->restart;
 $restored->safe_psql('postgres', 'SELECT raft_start()');
 ok( $cluster->wait_until("$away to refuse the clone", \&is_refused),
 	'the member that knows less does not listen to the clone');
-ok($cluster->wait_leader($copied, $away),     'but elects a leader with the original');
-ok($cluster->wait_same_state($copied, $away), 'and they hold the same');
+ok($cluster->wait_leader($copied, $away),
+	'a member that refuses a clone elects a leader with the original');
+ok($cluster->wait_same_state($copied, $away),
+	'a member that has refused a clone holds the same state as the original');
 is($cluster->digest($away),      $before,  'nothing acknowledged is lost');
 is(state_of($restored, 'state'), 'failed', 'the refused clone has stopped');
 $cluster->start_again($partner);
 ok($cluster->wait_leader,     'the dead one returns');
-ok($cluster->wait_same_state, 'and all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes hold the same state after a clone has run');
 $restored->stop;
 
 # --- another database of the same server ---
@@ -139,7 +145,7 @@ ok( $cluster->wait_until(
 like(
 	$cluster->value($copied, 'SELECT reason FROM raft_state()', dbname => 'twin') // '',
 	qr/written by another server: The log was last written in the database with OID/,
-	'and says why');
+	'a copy of a database says that its log is of another database');
 ok($cluster->wait_leader, 'while the original does');
 
 done_testing();

@@ -50,21 +50,22 @@ ok(is_refused(), 'the other member does not let one begin anew that has lost its
 is( $cluster->value(
 		$_, q{SELECT count(*) FROM pg_stat_raft WHERE leaderships > 0 OR leader IS NOT NULL}),
 	0,
-	"so $_ knows no leader") foreach $away, $forgetful;
+	"$_ knows no leader beside a member that has lost its log") foreach $away, $forgetful;
 
 $cluster->locally($away, 'DELETE FROM raft.peers');
 $cluster->node($forgetful)->restart;
 ok(is_refused(),
-	'nor does it when a superuser has it forget what it has met: the configuration names the log');
+	'a member with a new log is refused even after raft.peers was emptied, because the configuration names the log'
+);
 
 $cluster->node($forgetful)->stop('fast');
 RaftDirectory::put_back($cluster->node($forgetful), $own);
 RaftDirectory::set_back($cluster->node($forgetful), $image);
 $cluster->node($forgetful)->start;
 ok($cluster->wait_leader($away, $forgetful),
-	'its disk is set back: the two that do not know the commands elect a leader');
-ok($cluster->on_leader("SELECT raft_propose('instead'::text)", $away, $forgetful),
-	'which takes others');
+	'two members that lack the commands elect a leader after a disk was set back');
+ok( $cluster->on_leader("SELECT raft_propose('instead'::text)", $away, $forgetful),
+	'the leader of the members that lack the commands takes new ones');
 
 my $node = $cluster->node($leader);
 my $log  = -s $node->logfile;
@@ -78,7 +79,7 @@ ok( $cluster->wait_until(
 like(
 	$cluster->state($leader)->{reason} // '',
 	qr/Raft consistency check failed.*Assertion/,
-	'and says why');
+	'a node that finds committed entries replaced reports a failed consistency check');
 like(
 	PostgreSQL::Test::Utils::slurp_file($node->logfile, $log),
 	qr/HINT:  A member was probably set back.*the last leader first/,
@@ -86,10 +87,10 @@ like(
 is( $node->safe_psql(
 		'postgres', q{SELECT count(*) FROM commands WHERE command LIKE 'acknowledged%'}),
 	3,
-	'its server still holds the commands');
+	'a node that has failed its consistency check still holds the commands');
 unlike(PostgreSQL::Test::Utils::slurp_file($node->logfile, $log),
-	qr/PANIC|reinitializing/, 'and has not gone down');
+	qr/PANIC|reinitializing/, 'a failed consistency check does not crash the server');
 is((split /\n/, PostgreSQL::Test::Utils::slurp_file($node->data_dir . '/postmaster.pid'))[0],
-	$postmaster, 'nor been started anew');
+	$postmaster, 'a failed consistency check does not restart the postmaster');
 
 done_testing();

@@ -38,8 +38,10 @@ sub recognised
 
 	ok($cluster->wait_until("the refusal of $what", sub { state_of('state') eq 'failed' }),
 		"$what does not start as the node");
-	like(state_of('reason'), qr/^this clone of the Raft log cannot act as its node: $why/,
-		'and says why');
+	like(
+		state_of('reason'),
+		qr/^this clone of the Raft log cannot act as its node: $why/,
+		'a clone that does not start says why');
 	return;
 }
 
@@ -72,14 +74,15 @@ sub lose_all_but
 					  // '') =~ /is not accepting streams/;
 			}),
 		'the member that knows less finds nobody to vote with');
-	is($cluster->value($away, 'SELECT leaderships FROM pg_stat_raft'), 0, 'so it does not lead');
+	is($cluster->value($away, 'SELECT leaderships FROM pg_stat_raft'),
+		0, 'a member that could only vote with a clone does not lead');
 
 	$cluster->start_again($leader);
 	$leader = $cluster->wait_leader($away, $leader);
 	ok($leader, 'the two originals elect a leader');
 	($away) = $cluster->others($leader, $copied);
 	ok($cluster->wait_same_state($away, $leader), 'with the same state');
-	is($cluster->digest($leader), $before, 'and nothing acknowledged is lost');
+	is($cluster->digest($leader), $before, 'no acknowledged command is lost beside a clone');
 	return $kept;
 }
 
@@ -93,7 +96,8 @@ sub put_back
 	$leader = $cluster->wait_leader;
 	ok($leader, 'the original directory is taken back');
 	($away) = $cluster->others($leader, $copied);
-	ok($cluster->wait_same_state, 'and all three hold the same');
+	ok($cluster->wait_same_state,
+		'all nodes hold the same state after the original directory is back');
 	return;
 }
 
@@ -120,7 +124,7 @@ RaftDirectory::set_back($node, $kept);
 $node->start;
 $leader = $cluster->wait_leader;
 ok($leader,                   'the newest state is taken back');
-ok($cluster->wait_same_state, 'and all three hold the same');
+ok($cluster->wait_same_state, 'all nodes hold the same state after the newest copy is back');
 
 # --- a clone of the stopped server's directory ---
 
@@ -163,8 +167,9 @@ recognised('what was vouched for and rolled back');
 $node->safe_psql('postgres', 'SELECT raft_confirm_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_leader, 'vouched for, it is the node');
-ok($cluster->on_leader(q{SELECT raft_propose('after the move'::text)}), 'and takes part');
-ok($cluster->wait_same_state,                                           'all three hold the same');
+ok( $cluster->on_leader(q{SELECT raft_propose('after the move'::text)}),
+	'a moved node takes part once its identity is confirmed');
+ok($cluster->wait_same_state, 'all three hold the same');
 is( $cluster->value(
 		$copied, 'SELECT count(*) FROM raft.confirmations WHERE confirmed_by = current_user'),
 	1,

@@ -39,8 +39,9 @@ sub newest_again
 	RaftDirectory::set_back($node, $image);
 	$node->start;
 	$leader = $cluster->wait_leader;
-	ok($leader,                   'with its newest state the node is taken back');
-	ok($cluster->wait_same_state, 'and all three hold the same');
+	ok($leader, 'with its newest state the node is taken back');
+	ok($cluster->wait_same_state,
+		"all nodes hold the same state after a node's newest state is back");
 	return;
 }
 
@@ -83,7 +84,7 @@ foreach (1 .. 4)
 		'a node starts while another one is away');
 }
 $cluster->start_again($other);
-ok($cluster->wait_leader, 'which knows it all the same when it is back');
+ok($cluster->wait_leader, 'a member that was away accepts a node that has started meanwhile');
 my $boot = $cluster->value($set_back, 'SELECT boot_count FROM pg_stat_raft');
 ok( $cluster->wait_until(
 		'the others to have met its last start',
@@ -93,7 +94,7 @@ ok( $cluster->wait_until(
 						"SELECT boot_count FROM raft.peers WHERE node_id = $node_id") // 0) != $boot
 			} $cluster->others($set_back);
 		}),
-	'they have met its last start');
+	"the members have recorded a node's last start");
 
 # --- set back to a state after the same start ---
 

@@ -30,7 +30,7 @@ like(
 	'refused while a majority runs');
 $cluster->node($behind)->stop;
 ok($cluster->propose($leader, 'the others have this one'), 'a command that one node does not get');
-ok($cluster->wait_same_state($leader, $ahead, $dead),      'but the others');
+ok($cluster->wait_same_state($leader, $ahead, $dead),      'all nodes but one get a command');
 ok($cluster->kill9($leader, $dead),                        'two others are lost');
 $cluster->node($behind)->start;
 ok( $cluster->wait_until(
@@ -46,16 +46,16 @@ like(
 	'refused where something is missing');
 my $error = force($ahead, '');
 like($error->{M}, qr/data may be lost/, 'refused without a confirmation');
-like($error->{D}, qr/"$leader"/,        'which names the lost members');
+like($error->{D}, qr/"$leader"/,        'the refusal of raft_recover() names the lost members');
 my $digest = $cluster->digest($ahead);
 is(force($ahead, 'accept_loss => true')->{M}, undef, 'the one that is ahead continues alone');
-ok($cluster->wait_leader($ahead), 'it leads');
+ok($cluster->wait_leader($ahead), 'a survivor leads after raft_recover()');
 is($cluster->digest($ahead), $digest, 'with all its data');
-ok($cluster->propose($ahead, 'alone'), 'and takes commands');
+ok($cluster->propose($ahead, 'alone'), 'a survivor takes commands after raft_recover()');
 is($cluster->value($ahead, "SELECT string_agg(node, ' ') FROM raft.members"),
 	$ahead, 'nobody else is a member');
 $cluster->node($ahead)->restart;
-ok($cluster->wait_leader($ahead), 'also after a restart');
+ok($cluster->wait_leader($ahead), 'a survivor leads alone after a restart, too');
 
 # --- the others come back: to the former group ---
 
@@ -65,8 +65,9 @@ ok($other, 'the former members, which are a majority again, have their own group
 ok($cluster->propose($other, 'in the former group'), 'with its own commands');
 is( $cluster->value($ahead, "SELECT count(*) FROM commands WHERE command = 'in the former group'"),
 	0,
-	'which do not get into the new one');
-is($cluster->state($ahead)->{role}, 'leader', 'whose leader is not disturbed');
+	'the commands of the former group do not get into the recovered one');
+is($cluster->state($ahead)->{role},
+	'leader', "the former group does not disturb the recovered group's leader");
 
 # --- and join the new one ---
 
@@ -80,6 +81,7 @@ ok( $cluster->wait_until(
 				  // 0) == 2;
 		}),
 	'one of them joins the new group');
-ok($cluster->wait_same_state($ahead, $behind), 'and gets all that it has');
+ok($cluster->wait_same_state($ahead, $behind),
+	'a former member that joins the recovered group gets all that it has');
 
 done_testing();

@@ -30,16 +30,16 @@ ok( $cluster->wait_until(
 	'the restored clone does not act as the node');
 is($node->safe_psql('postgres', 'SELECT kept FROM raft_recover(accept_loss => true)'),
 	'log', 'a base backup keeps its log');
-ok($cluster->wait_leader($saved), 'it leads a group of its own');
+ok($cluster->wait_leader($saved), 'a restored base backup leads a group of its own');
 is($cluster->digest($saved), $digest, 'with the state of the backup');
-ok($cluster->propose($saved, 'after the restore'), 'which takes commands');
+ok( $cluster->propose($saved, 'after the restore'),
+	'the group of a restored base backup takes commands');
 
 # a new server, where a lost one was
 my $new = $cluster->node($other);
 $new->start;
 $cluster->create_anew($other);
-$new->safe_psql('postgres',
-	"SELECT raft_join('$other', '" . $cluster->conninfo($saved) . "')");
+$new->safe_psql('postgres', "SELECT raft_join('$other', '" . $cluster->conninfo($saved) . "')");
 ok( $cluster->wait_until(
 		'two voters',
 		sub {
@@ -48,6 +48,7 @@ ok( $cluster->wait_until(
 				  // 0) == 2;
 		}),
 	'another server joins');
-ok($cluster->wait_same_state($saved, $other), 'and has the same state');
+ok($cluster->wait_same_state($saved, $other),
+	'a server that joins a restored backup gets the same state');
 
 done_testing();

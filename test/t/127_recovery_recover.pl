@@ -79,7 +79,7 @@ like(
 like(
 	error('p', 'SELECT raft_confirm_identity()'),
 	qr/^55000 .*recovered to a target/,
-	'nor does it continue as the node');
+	'a backup that was recovered to a target cannot continue as its node');
 $cluster->node($_)->stop('immediate') foreach $leader, $third;
 
 # --- a leader's backup, beside a survivor that is further ahead ---
@@ -102,7 +102,7 @@ is($early{p}->query('UPDATE item SET word = word')->{error},
 	undef, 'the session from before can write');
 $p->stop('immediate');
 $p->start;
-is(words('p'), 'x y z archived new', 'nor after a crash, which discards nothing more');
+is(words('p'), 'x y z archived new', 'a crash after raft_recover() discards nothing more');
 
 # --- a follower's backup, restarted without the settings of its recovery ---
 
@@ -120,12 +120,12 @@ $q->stop;
 like(RaftManual::follow($cluster, $follower, 'When a majority is lost'),
 	qr/^log\|\d+\|0$/, 'a survivor keeps its log');
 $holder->close;
-is(words($follower), 'later', 'and applies the transactions that were acknowledged');
+is(words($follower), 'later', 'a survivor applies the transactions that were acknowledged');
 is(error($follower, 'INSERT INTO item (n) VALUES (1)'), '', 'with their DDL');
 
 like(RaftManual::follow($cluster, 'r', 'Restore'),
-	qr/^log\|\d+\|0$/, 'so does a recovery without a target');
-is(words('r'), 'later', 'which loses nothing that was archived');
+	qr/^log\|\d+\|0$/, 'a recovery without a target keeps the log');
+is(words('r'), 'later', 'a recovery without a target loses nothing that was archived');
 $r->stop;
 
 # --- the group grows again, although the backup runs at another address ---
@@ -134,7 +134,9 @@ RaftManual::follow($cluster, 'p', 'Allow new servers to join');
 RaftManual::follow($cluster, $follower, 'Join in place of the present data', 'p');
 $cluster->{nodes}{$leader} = $p;
 ok(RaftManual::wait_voters($cluster, $leader, $follower), 'a former member joins the restored one');
-is(words($follower), 'x y z archived new', 'and gets the rows back');
+is( words($follower),
+	'x y z archived new',
+	'a former member that joins a restored backup gets the rows back');
 like(
 	error('p', 'DROP EXTENSION raft_pg CASCADE'),
 	qr/^55000 cannot drop/,

@@ -89,8 +89,10 @@ $cluster->on_leader(q{INSERT INTO item (word) VALUES ('incremental')});
 $cluster->catch_up;
 perform('Take backups', steps => [2], 'every server' => sub { @backed_up });
 is(run('a', 'SHOW data_checksums'), 'on', 'pages have checksums');
-unlike(slurp_file("$directory/node-$_-backup.log"), qr/invalid page/, "which are right on $_")
-  foreach @backed_up;
+unlike(
+	slurp_file("$directory/node-$_-backup.log"),
+	qr/invalid page/,
+	"pgBackRest finds the page checksums right on $_") foreach @backed_up;
 
 # --- fail over, and make a mistake ---
 
@@ -122,7 +124,8 @@ $cluster->node($chosen)->start;
 $cluster->becomes(
 	[$chosen], 'SELECT pg_get_wal_replay_pause_state()',
 	'paused',  'the recovery reaches its target');
-is((perform('Restore to a point in time', steps => [3], @chosen))[0], 'paused', 'as the page says');
+is((perform('Restore to a point in time', steps => [3], @chosen))[0],
+	'paused', 'a recovery pauses at its target, as the manual says');
 is(words($chosen), $wanted, 'with the commits of both leaders, and without the mistake');
 like((perform('Restore to a point in time', steps => [4], @chosen))[0],
 	qr/^visible\|/m, 'the new group keeps that');
@@ -153,7 +156,7 @@ perform(
 	},
 	'every server' => sub { $ENV{RAFT_LONG} ? @archived : $dead });
 is(words($_),                      "$wanted restored", "$_ has the rows") foreach $cluster->names;
-is($cluster->differences($chosen), '',                 'and the nodes are equal');
+is($cluster->differences($chosen), '', 'the nodes are equal after a restore with pgBackRest');
 
 $cluster->crash($chosen);
 ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('again')}, $cluster->others($chosen)),

@@ -25,13 +25,15 @@ $slow_client->query('BEGIN');
 $slow_client->query('LOCK TABLE commands');
 my $index;
 $index = $cluster->propose($leader, "while blocked $_") foreach 1 .. 10;
-ok($index,                                          'one node cannot apply: the leader continues');
-ok($cluster->wait_applied($index, $leader, $other), 'and so does the third');
+ok($index, 'one node cannot apply: the leader continues');
+ok( $cluster->wait_applied($index, $leader, $other),
+	'the third node continues while one cannot apply');
 ok( $cluster->wait_until(
 		'the commit index of the blocked node',
 		sub { ($cluster->state($slow)->{commit_index} // 0) >= $index }),
 	'the blocked node takes part in the agreement');
-cmp_ok($cluster->state($slow)->{applied_index}, '<', $index, 'and says that it has not applied it');
+cmp_ok($cluster->state($slow)->{applied_index},
+	'<', $index, 'a blocked node does not claim to have applied a command');
 $slow_client->query('COMMIT');
 ok($cluster->wait_same_state, 'once it is free it catches up');
 
@@ -48,7 +50,7 @@ ok( $cluster->wait_until(
 			) == 1;
 		}),
 	'the leader cannot apply: the command is committed and applied elsewhere');
-is($cluster->state($leader)->{role}, 'leader', 'and the leader leads on');
+is($cluster->state($leader)->{role}, 'leader', 'a leader that cannot apply keeps leading');
 $leader_client->query('ROLLBACK');
 ok(!$waiting->answer->{error}, 'the proposer has its answer once the leader has applied it');
 
@@ -65,10 +67,11 @@ $index = $cluster->propose($leader, 'with a broken function');
 ok( $cluster->wait_until(
 		'the status of the applier', sub { apply_error($slow) =~ /apply_command/ }),
 	'a node with a broken function says so in its status');
-cmp_ok($cluster->state($slow)->{applied_index}, '<', $index, 'and waits');
+cmp_ok($cluster->state($slow)->{applied_index},
+	'<', $index, 'a node with a broken apply function waits at the command');
 $cluster->mend_apply($slow);
 ok($cluster->wait_same_state, 'once it is back the node continues where it was');
-is(apply_error($slow), '', 'and its status is clear');
+is(apply_error($slow), '', "a node's apply error disappears with its cause");
 
 $cluster->define(
 	q{
@@ -92,9 +95,9 @@ $index = $cluster->propose($leader, 'on a full disk');
 ok($index, 'an error of one machine does not concern the proposer');
 ok( $cluster->wait_until(
 		'the status of the applier', sub { apply_error($slow) =~ /no space left/ }),
-	'that node says so in its status');
+	'a node shows an error of its own machine in its status');
 $cluster->locally($slow, 'UPDATE disk SET is_full = false');
-ok($cluster->wait_same_state, 'and applies the command once it can');
+ok($cluster->wait_same_state, 'a node applies a command once the error of its machine is gone');
 
 # --- errors of the command: they are its result on every node ---
 
@@ -114,7 +117,7 @@ is($cluster->value($_, $failures), $expected, "on $_ as on the leader") foreach 
 my $message = $client->query("SELECT raft_propose('verbose'::text)")->{error}{M};
 ok(utf8::decode($message),
 	'a message that is too long for its place is cut between two characters');
-is($message, "\x{e9}" x 127, 'as late as can be');
+is($message, "\x{e9}" x 127, 'a long error message is cut as late as possible');
 
 # --- a worker that dies while applying ---
 
@@ -122,7 +125,7 @@ my $pid =
   $cluster->value($slow, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'");
 kill 'TERM', $pid;
 ok($cluster->propose($leader, 'while the applier is away'), 'the applier of a node was terminated');
-ok($cluster->wait_same_state,                               'its successor continues where it was');
+ok($cluster->wait_same_state, 'a new applier continues where the terminated one was');
 is($cluster->state($leader)->{term}, $term, 'all of it in one term');
 
 done_testing();

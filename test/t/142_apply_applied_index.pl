@@ -42,14 +42,15 @@ ok( $cluster->wait_until(
 				  // $pid) != $pid;
 		}),
 	'the applier is started anew');
-cmp_ok($stored + 600, '<', $shown, 'it has to continue far behind what was shown');
-ok($cluster->wait_until('its start', sub { (figures())[1] > $stored }), 'and does so');
-cmp_ok((figures())[0], '>=', $shown, 'its successor does not show less');
+cmp_ok($stored + 600, '<', $shown, 'the stored applied index is far behind the one that was shown');
+ok( $cluster->wait_until('its start', sub { (figures())[1] > $stored }),
+	'a new applier continues from the stored applied index');
+cmp_ok((figures())[0], '>=', $shown, 'a new applier does not show a lower applied index');
 $stop->clear('store_late');
-ok($cluster->propose('a', 'one more'), 'and continues');
+ok($cluster->propose('a', 'one more'), 'a new applier applies further commands');
 ok( $cluster->wait_until(
 		'the last command',
 		sub { my ($applied, $durable) = figures(); $durable >= $shown }),
-	'and stores');
+	'a new applier stores its applied index');
 
 done_testing();

@@ -140,7 +140,7 @@ foreach my $mode ('plain', 'careful')
 			),
 			"$what: the batch is tried again");
 		like(sql('SELECT apply_error FROM pg_stat_raft') // '',
-			$message{$kind}, 'and the view says why')
+			$message{$kind}, 'pg_stat_raft says why a batch is tried again')
 		  if $kind =~ /^5/;
 		is( sql(qq{SELECT count(*) FROM commands CROSS JOIN raft.applied
 			WHERE index > applied_index}
@@ -181,7 +181,8 @@ ok(!$node->log_contains(qr/raft_pg applier.* exited with exit code [^0]/),
 $node->stop;
 $node->start;
 $cluster->wait_leader;
-ok($cluster->propose('a', 'after a restart'), 'and continues after a restart of the server');
+ok($cluster->propose('a', 'after a restart'),
+	'the applier continues after a restart of the server');
 my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile);
 unlike(
 	$log,

@@ -79,18 +79,20 @@ ok(blocked('table public.commands', $pid),
 ok( error_like(
 		qr/^the applier waits for a lock on table public\.commands, blocked by process $pid, since 20/
 	),
-	'and so does raft_state()');
+	'raft_state() says which lock and process the applier waits for');
 $client->query('COMMIT');
 ok($cluster->wait_applied($index, 'a'), 'a setting of -1 waits until it is released');
 is(sql('SELECT apply_blocked_on IS NULL AND apply_blocked_by IS NULL FROM pg_stat_raft'),
-	't', 'then nothing is said');
-is($cluster->state('a')->{reason}, undef, 'nor by raft_state()');
+	't', 'pg_stat_raft shows no blocker once the lock is released');
+is($cluster->state('a')->{reason}, undef,
+	'raft_state() shows no blocker once the lock is released');
 
 ($client, $pid) = holder('UPDATE counter SET n = n');
 $index = propose('waits for a row');
 ok(blocked('a row of table public.counter', $pid), 'a row: its table is told');
 $client->close;
-ok($cluster->wait_applied($index, 'a'), 'and the command is applied once the row is free');
+ok($cluster->wait_applied($index, 'a'),
+	'a command is applied once the row that it waits for is free');
 
 # --- the blocking process is ended ---
 
@@ -101,29 +103,34 @@ $client->send_query('SELECT pg_sleep(600)');
 $index = propose('waits for a query');
 set_delay('200ms');
 is($client->answer->{error}{C}, '40001', 'a superuser who is busy is canceled');
-ok($cluster->wait_applied($index, 'a'), 'and the command is applied');
-is($client->query('ROLLBACK; SELECT 1')->{error}, undef, 'its session lives on');
+ok($cluster->wait_applied($index, 'a'), 'a command is applied after its blocker was canceled');
+is($client->query('ROLLBACK; SELECT 1')->{error},
+	undef, 'the session of a canceled blocker lives on');
 
 ($client, $pid) = holder('LOCK TABLE commands');
 $index = propose('waits for an idle one');
 ok($cluster->wait_applied($index, 'a'), 'a session that is idle in its transaction is got rid of');
 like($client->query('SELECT 1')->{error}{C} // 'gone',
-	qr/^(40001|gone)$/, 'its session was terminated');
+	qr/^(40001|gone)$/, 'a blocker that is idle in its transaction is terminated');
 
 # A member's session gets an ordinary cancel, which has no effect on it while it is idle.
 $client = $cluster->client('a', application_name => 'raft_pg: test');
 $pid    = $client->value('BEGIN; LOCK TABLE commands; SELECT pg_backend_pid()');
-ok($cluster->wait_applied(propose('waits for a member'), 'a'), 'so is one that ignores a cancel');
+ok( $cluster->wait_applied(propose('waits for a member'), 'a'),
+	'a blocker that ignores a cancel is terminated');
 my $said = slurp_file($log, $position);
 like(
 	$said,
 	qr/LOG:  canceling process $pid, which blocks the Raft applier/,
 	'the log says who was canceled');
-like($said, qr/LOG:  terminating process $pid, which blocks the Raft applier/, 'and terminated');
+like(
+	$said,
+	qr/LOG:  terminating process $pid, which blocks the Raft applier/,
+	'the server log names a blocker that was terminated');
 like(
 	$said,
 	qr/DETAIL:  The Raft applier .* has waited longer .* for a lock on relation \d+ of database \d+/,
-	'and why');
+	'the server log says why a blocker was terminated');
 
 # A statement that holds a lock needed by its own command blocks itself.
 my $own    = $cluster->client('a', options => '-c raft_pg.local_writes=on');
@@ -132,8 +139,11 @@ my $answer = $own->query(
 	SELECT raft_propose('waits for its proposer'::text) FROM held}
 );
 is($answer->{error}{C}, '08007', 'a statement that waits for itself is ended, too');
-like($answer->{error}{D} // '', qr/committed at index \d+/, 'and told that its command stands');
-ok($cluster->wait_same_state('a'), 'which is applied');
+like(
+	$answer->{error}{D} // '',
+	qr/committed at index \d+/,
+	'a proposer that blocks its own command is told that the command is committed');
+ok($cluster->wait_same_state('a'), 'a command that its own proposer has blocked is applied');
 is(sql(q{SELECT count(*) FROM commands WHERE command = 'waits for its proposer'}), 1, 'once');
 $own->close;
 
@@ -148,7 +158,8 @@ $cluster->wait_until('the queue',
 $index = propose('waits in a queue');
 ok($cluster->wait_applied($index, 'a'),
 	'who only stands in the queue before the applier is canceled, too');
-is($reader->query('SELECT 1')->{error}, undef, 'and not who does not stand in its way');
+is($reader->query('SELECT 1')->{error},
+	undef, 'a session that does not block the applier is not canceled');
 $_->close foreach $reader, $waiter;
 
 # --- a blocker that cannot be ended: a transaction that only this node has prepared ---
@@ -156,14 +167,15 @@ $_->close foreach $reader, $waiter;
 ($client) = holder('SET LOCAL raft_pg.local_writes = on; LOCK TABLE commands');
 $client->query(q{PREPARE TRANSACTION 'p'});
 $index = propose('waits for a prepared transaction');
-ok(blocked('table public.commands', 0),               'a prepared transaction has no process');
-ok(error_like(qr/blocked by a prepared transaction/), 'and raft_state() says what it is');
+ok(blocked('table public.commands', 0), 'a prepared transaction has no process');
+ok(error_like(qr/blocked by a prepared transaction/),
+	'raft_state() says that a prepared transaction blocks the applier');
 ok( $cluster->wait_until(
 		'the log',
 		sub { slurp_file($log, $position) =~ /a prepared transaction blocks the Raft applier/ }),
 	'the log says so');
 $client->query(q{COMMIT PREPARED 'p'});
-ok($cluster->wait_applied($index, 'a'), 'it is waited for');
+ok($cluster->wait_applied($index, 'a'), 'the applier waits for a prepared transaction');
 is(sql('SELECT apply_retries FROM pg_stat_raft'), 0, 'the applier has kept its place all the time');
 
 # --- an anti-wraparound autovacuum, which PostgreSQL does not cancel for a lock ---
@@ -200,13 +212,14 @@ ok( $cluster->wait_until(
 		'the deadlock check',
 		sub { slurp_file($log, $position) =~ /still waiting for ShareLock/ }),
 	'PostgreSQL has looked who is in the way');
-is(vacuums(), $pid, 'and left it alone');
+is(vacuums(), $pid, 'the applier leaves autovacuum alone for a while');
 set_delay('200ms');
 ok($cluster->wait_applied($index, 'a'), 'raft_pg.max_apply_delay ends it');
 like(
 	slurp_file($log, $position),
 	qr/LOG:  canceling process $pid, which blocks the Raft applier/,
 	'the log says so');
-ok($cluster->wait_until('autovacuum again', \&vacuums), 'and PostgreSQL begins it again');
+ok($cluster->wait_until('autovacuum again', \&vacuums),
+	'PostgreSQL restarts an autovacuum that has given way to the applier');
 
 done_testing();

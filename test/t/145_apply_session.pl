@@ -91,7 +91,7 @@ ok($cluster->wait_until('the reload', sub { setting('work_mem') eq '77MB' }),
 	'the configuration file was read again');
 is( join(' ', map { setting($_) } @names),
 	join(' ', map { $meaning{$_}[1] } @names),
-	'and has changed none of them');
+	"a reload changes none of the applier's forced settings");
 
 my $pid =
   $cluster->value('a', q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
@@ -117,11 +117,11 @@ sub advisory_locks
 
 is(propose('do SELECT pg_advisory_lock(1), pg_try_advisory_lock_shared(2)')->{error},
 	undef, 'a command takes locks of the session');
-is(advisory_locks(), 0, 'they end with it');
+is(advisory_locks(), 0, 'the session locks of a command end with it');
 is( propose(q{do DO $$ BEGIN PERFORM pg_advisory_lock(3); RAISE division_by_zero; END $$})
 	  ->{error}{C},
 	'22012', 'a command that fails does, too');
-is(advisory_locks(), 0, 'they end with it');
+is(advisory_locks(), 0, 'the session locks of a command that fails end with it');
 foreach my $command (
 	'PREPARE p AS SELECT 1',
 	'LISTEN anybody',
@@ -147,9 +147,9 @@ ok( $cluster->wait_until(
 			);
 			return advisory_locks() == 1;
 		}),
-	'they end when this server fails in the middle, too');
+	'the session locks of a command end when this server fails in the middle of it');
 $other->close;
-is(propose('work_mem')->{error}, undef, 'and the command is tried again');
+is(propose('work_mem')->{error}, undef, 'a command is tried again after an error of this server');
 is(advisory_locks(),             0,     'leaving nothing');
 
 done_testing();

@@ -40,13 +40,16 @@ ok( $cluster->wait_until(
 	),
 	'the applier reports what it has done');
 cmp_ok(sql(q{SELECT idx_tup_read FROM pg_stat_user_indexes WHERE relname = 'failures'}),
-	'<', 200 * 5, 'it does not search among the deleted ones, although a session still sees them');
+	'<', 200 * 5,
+	'the applier does not search among deleted failures, although a session still sees them');
 $reader->query('COMMIT');
 
 my $holder = $cluster->client('a');
 $holder->query($_) foreach 'BEGIN', 'DELETE FROM raft.failures WHERE number = 203';
 is(fail_times(5), join(' ', 203, 206 .. 1205), 'a row that a session has locked holds up nobody');
 $holder->query('ROLLBACK');
-is(fail_times(1), join(' ', 207 .. 1206), 'and is deleted once it is free');
+is( fail_times(1),
+	join(' ', 207 .. 1206),
+	'an old failure that a session had locked is deleted once it is free');
 
 done_testing();

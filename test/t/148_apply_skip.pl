@@ -124,19 +124,21 @@ async('fails');
 my $last = async('at last');
 
 my $error = error_of($leader, "SELECT raft_skip($poison)", user => 'app');
-is($error->{C}, '42501', 'it is skipped by superusers, whatever was granted');
+is($error->{C}, '42501', 'only superusers can skip a command, whatever was granted');
 $error = error_of($leader, "SELECT raft_skip($last + 1000)");
 is( "$error->{C} $error->{M}",
 	'55000 entry ' . ($last + 1000) . ' is not committed',
-	'not what is not committed');
+	'an entry that is not committed cannot be skipped');
 $error = error_of($leader, 'SELECT raft_skip(' . ($poison - 1) . ')');
 is( "$error->{C} $error->{M}",
 	'55000 entry ' . ($poison - 1) . ' is applied already',
-	'nor what is applied');
+	'an entry that is applied cannot be skipped');
 $error = error_of($leader, "SELECT raft_skip($after)");
-is("$error->{C} $error->{D}", "55000 It is stuck at entry $poison.", 'nor what has not been tried');
+is( "$error->{C} $error->{D}",
+	"55000 It is stuck at entry $poison.",
+	'an entry that has not been tried cannot be skipped');
 $error = error_of($leader, "BEGIN; SELECT raft_skip($poison)");
-is($error->{C}, '25001', 'nor in a transaction block');
+is($error->{C}, '25001', 'raft_skip() is refused in a transaction block');
 
 # the appliers do not retry by themselves here, so the decision must wake them
 my $decided = $cluster->value($other, "SELECT raft_skip($poison)") // 0;
@@ -146,23 +148,23 @@ my $answer = $client->answer;
 is($answer->{error}{C}, '57000', 'the proposer of the command is notified that it was skipped');
 is( $answer->{error}{M},
 	"the command was skipped by the decision of the group at index $decided",
-	'by which entry');
+	'the proposer of a skipped command is told which entry has decided that');
 $stop->{$_}->clear('no_retry') foreach @members;
 ok($cluster->wait_same_state, 'all continue, at once, and hold the same');
 my ($fails) = $last - 1;
 is( failures($poison, @members),
 	"$poison 1 57000 the command was skipped by the decision of the group at index $decided; $fails 2 P0001 its own fault",
-	'it is a failure in the same words everywhere; another one keeps its own');
-is(skips(@members), "$poison $decided f", 'and every node knows by which entry');
-is(count_of($leader, 'deep'), 0, 'it has no effects');
+	'a skipped command has the same failure on all nodes, and another failed one keeps its own');
+is(skips(@members), "$poison $decided f", 'every node knows which entry has skipped a command');
+is(count_of($leader, 'deep'), 0, 'a skipped command has no effects');
 is(count_of($leader, $_), 1, "\"$_\" is applied once") foreach 'after it', 'at last';
 is( $cluster->value(
 		$leader,
 		"SELECT kind || ' ' || convert_from(command, 'UTF8') FROM raft.log WHERE index = $decided"),
 	"skip $poison",
 	'the log shows the decision');
-is($cluster->value($leader, 'SELECT apply_error FROM pg_stat_raft'), undef,
-	'and the error is gone');
+is($cluster->value($leader, 'SELECT apply_error FROM pg_stat_raft'),
+	undef, 'the apply error is gone after a skip');
 
 # --- a command that never ends ---
 
@@ -207,7 +209,8 @@ ok( $cluster->wait_until(
 			!grep { ($cluster->state($_)->{applied_index} // 0) <= $endless } @members;
 		}),
 	'canceled, no applier begins it again');
-ok(!$client->answer->{error}, 'and the caller that skipped it is notified');
+ok(!$client->answer->{error},
+	'the caller of raft_skip() is notified when a running command was canceled');
 
 # --- one member is down, another one is killed meanwhile ---
 
@@ -225,13 +228,13 @@ $error = error_of($leader, "SELECT raft_skip($poison)");
 is($error->{C}, '55000', 'a member that cannot be asked may have executed it');
 is( $error->{M},
 	qq{node "$third" does not say whether it has applied entry $poison},
-	'so the command is not skipped');
+	'a command is not skipped while a member cannot be asked');
 $decided = $cluster->value($leader, "SELECT raft_skip($poison, force => true)");
-ok($decided,                                   'unless the caller wants it all the same');
-ok($cluster->wait_same_state($leader, $other), 'those that are up continue');
+ok($decided, 'with force, a command is skipped although a member cannot be asked');
+ok($cluster->wait_same_state($leader, $other), 'the running members continue after a forced skip');
 ok($cluster->kill9($other),                    'one of them is killed again');
 $cluster->start_again($third, $other);
-ok($cluster->wait_same_state, 'and all hold the same when they are back');
+ok($cluster->wait_same_state, 'all nodes hold the same state after a forced skip and a crash');
 is( failures($poison, @members),
 	"$poison 4 57000 the command was skipped by the decision of the group at index $decided",
 	'with the same failure');
@@ -250,10 +253,11 @@ foreach my $force ('false', 'true')
 	$error = error_of($third, "SELECT raft_skip($poison, force => $force)");
 	is( "$error->{C} $error->{M}",
 		qq{55000 the leader, node "$leader", is not stuck at entry $poison},
-		"it is not skipped while the others are executing it (force => $force)");
+		"a command is not skipped while the others are executing it (force => $force)");
 }
 $cluster->locally($_, 'DELETE FROM busy; DELETE FROM trouble') foreach @members;
-ok($cluster->wait_same_state, 'they have, and so does that member once the cause is removed');
+ok($cluster->wait_same_state,
+	'a stuck member applies what the others have, once the cause is removed');
 
 # --- a command that one member can apply ---
 
@@ -266,14 +270,14 @@ foreach my $force ('false', 'true')
 	$error = error_of($leader, "SELECT raft_skip($poison, force => $force)");
 	is( "$error->{C} $error->{M}",
 		qq{55000 node "$third" has applied entry $poison already},
-		"it is not skipped (force => $force)");
+		"a command that a member has applied is not skipped (force => $force)");
 }
 
 # while it cannot be asked
 $cluster->node($third)->stop;
 $cluster->wait_leader($leader, $other);
 $decided = $cluster->value($leader, "SELECT raft_skip($poison, force => true)");
-ok($decided, 'that member is down, and the caller wants it skipped all the same');
+ok($decided, 'with force, a command is skipped while a member that has applied it is down');
 ok($cluster->wait_same_state($leader, $other), 'the others continue');
 $cluster->node($third)->start;
 wait_stuck($decided, $third);
@@ -284,10 +288,11 @@ like(
 $error = error_of($third, "SELECT raft_skip_undone($poison)", user => 'app');
 is($error->{C}, '42501', 'only a superuser vouches');
 $error = error_of($third, 'SELECT raft_skip_undone(' . ($poison + 1) . ')');
-is($error->{C}, '55000', 'for what has stopped it');
+is($error->{C}, '55000', 'a node accepts a confirmation only for the entry that has stopped it');
 $cluster->locally($third,
 	"BEGIN; DELETE FROM commands WHERE index = $poison; SELECT raft_skip_undone($poison); COMMIT");
-ok($cluster->wait_same_state, 'its effects are taken back by hand: all hold the same');
+ok($cluster->wait_same_state,
+	'all nodes hold the same state after the effects of a skipped command were taken back by hand');
 is($cluster->value($third, "SELECT executed FROM raft.skips WHERE index = $poison"),
 	't', 'the node remembers');
 is($cluster->value($leader, "SELECT executed FROM raft.skips WHERE index = $poison"),

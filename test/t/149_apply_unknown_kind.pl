@@ -25,7 +25,7 @@ $stop->set('set_apply_unknown', 'on');
 ok($cluster->on_leader(q{SELECT raft_propose('before'::text)}), 'a command of a known kind');
 ok( $cluster->on_leader(
 		q{SELECT raft_set_apply('public.apply_command(bigint, bytea)'::regprocedure)}),
-	'and an entry of a kind that one server does not know');
+	'the group commits an entry of a kind that one server does not know');
 my $at = $cluster->value($leader, q{SELECT max(index) FROM raft.log WHERE kind = 'set-apply'});
 $cluster->on_leader(qq{SELECT raft_propose('behind $_'::text)}) foreach 1 .. 3;
 
@@ -33,9 +33,9 @@ my $message = "entry $at is of kind 4, which this version of raft_pg does not su
 ok( $cluster->wait_until(
 		'the applier to stop',
 		sub { ($cluster->value($old, 'SELECT apply_error_index FROM pg_stat_raft') // 0) == $at }),
-	'its applier stops there');
-is($cluster->value($old, 'SELECT apply_error FROM pg_stat_raft'), $message,
-	'and the view says why');
+	'an applier stops at an entry of an unknown kind');
+is($cluster->value($old, 'SELECT apply_error FROM pg_stat_raft'),
+	$message, "pg_stat_raft says that the entry's kind is unknown");
 ok( $cluster->node($old)
 	  ->log_contains('HINT:  Update the raft_pg library on this server and restart it.'),
 	'the log says what to do');
@@ -44,11 +44,11 @@ is($cluster->value($old, 'SELECT applied_index FROM pg_stat_raft'),
 is($cluster->value($old, q{SELECT count(*) FROM commands WHERE command = 'before'}),
 	1, 'everything before it is');
 my $error = $cluster->client($old)->query("SELECT raft_skip($at)")->{error} // {};
-ok($error->{C}, 'it is not skipped');
+ok($error->{C}, 'an entry of an unknown kind cannot be skipped');
 
 # With two of three members left, nothing can be committed without this node.
 $cluster->node($leader)->stop('immediate');
-ok($cluster->wait_leader($old, $third), 'it votes');
+ok($cluster->wait_leader($old, $third), 'a node that cannot apply an entry votes');
 my $behind;
 ok( $cluster->wait_until(
 		'a proposal',
@@ -56,13 +56,13 @@ ok( $cluster->wait_until(
 			$behind = $cluster->value($cluster->wait_leader($old, $third),
 				q{SELECT index FROM raft_propose_async('behind it'::text)});
 		}),
-	'and takes part in deciding');
+	'a node that cannot apply an entry counts for the majority');
 ok( $cluster->wait_until(
 		'the entry to be committed',
 		sub { ($cluster->value($old, 'SELECT commit_index FROM pg_stat_raft') // 0) >= $behind }),
-	'and replicates');
+	'a node that cannot apply an entry receives later ones');
 is($cluster->value($old, "SELECT kind FROM raft.log WHERE index = $behind"),
-	'command', 'and serves its log');
+	'command', 'a node that cannot apply an entry shows its log');
 is($cluster->value($old, 'SELECT applied_index FROM pg_stat_raft'),
 	$at - 1, 'still without applying anything');
 
@@ -71,6 +71,7 @@ $stop->clear('set_apply_unknown');
 $cluster->node($old)->restart;
 $cluster->start_again($leader);
 ok($cluster->wait_same_state, 'once its library knows the kind, it holds what the others hold');
-is($cluster->value($old, 'SELECT apply_error FROM pg_stat_raft'), undef, 'and the error is gone');
+is($cluster->value($old, 'SELECT apply_error FROM pg_stat_raft'),
+	undef, "the apply error is gone once the library knows the entry's kind");
 
 done_testing();

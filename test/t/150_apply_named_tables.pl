@@ -47,7 +47,7 @@ my %failures = map {
 } $cluster->names;
 is( join(' | ', keys %failures),
 	'20 55R01 55R01 1 a command cannot write table "public.audit", which raft_add_command_table() has not named',
-	'for this reason');
+	'a command fails on every node if it writes a table that is not reserved for commands');
 
 # --- named ---
 

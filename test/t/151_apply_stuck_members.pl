@@ -63,11 +63,11 @@ comes_true(
 comes_true(
 	$one,
 	q{SELECT state = 'stuck' AND replay_lag_entries = 1 AND replay_lag > '0' FROM pg_stat_raft},
-	'so does the node itself');
+	'a stuck node shows that in its own pg_stat_raft');
 comes_true(
 	$leader, qq{SELECT bool_and((state, replay_lag_entries, can_take_over) =
 	CASE node WHEN '$one' THEN ('stuck'::text, 1::bigint, false) ELSE ('running'::text, 0::bigint, true) END)
-	FROM pg_stat_raft_replication}, 'and the leader, which knows who could take over');
+	FROM pg_stat_raft_replication}, 'the leader shows a stuck node, and who could take over');
 comes_true($leader, 'SELECT reason IS NULL FROM raft_state()', 'one successor is enough');
 
 my $transfer = $cluster->client($leader);
@@ -77,7 +77,7 @@ is(error($leader, q{INSERT INTO item (word) VALUES ('a')}),
 like(
 	$transfer->answer->{error}{D},
 	qr/Node "$one" is stuck at entry \d+/,
-	'which ends with the reason');
+	'a transfer to a stuck node fails with that reason');
 
 # --- two stuck followers ---
 
@@ -95,15 +95,18 @@ $rows++
   until ($result = $writer->query("INSERT INTO filler VALUES ($rows, repeat('x', 50000))"))->{error}
   || $result->{lost};
 is($result->{error}{C}, '53400', 'when their logs are full, a writer gets a definite error');
-like($result->{error}{D}, qr/Node "$one" is stuck at entry/, 'that names the cause');
+like(
+	$result->{error}{D},
+	qr/Node "$one" is stuck at entry/,
+	'the error for full logs names the stuck node');
 like(
 	error($leader, $_->[0]),
 	qr/^53400 the Raft logs of the other members are full/,
-	"so does $_->[1]")
+	"$_->[1] gets a definite error when the other logs are full")
   foreach [ q{INSERT INTO filler VALUES (-1, repeat('x', 2000000))}, 'a transaction in chunks' ],
   [ q{SELECT raft_propose(repeat('x', 60000))}, 'a command' ];
 like(error($one, q{SELECT raft_propose(repeat('x', 60000), '60s')}),
-	qr/^53400/, 'and a forwarded one');
+	qr/^53400/, 'a forwarded command gets a definite error when the other logs are full');
 comes_true(
 	$leader,
 	'SELECT last_index = commit_index FROM raft_state()',
@@ -130,8 +133,10 @@ comes_true($_,
 	q{SELECT repairs = 1 AND state = 'running' AND apply_error IS NULL FROM pg_stat_raft},
 	"$_ counts it")
   foreach $one, $two;
-logs($one, qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snapshot.*\n.*differs/,
-	'and logs why');
+logs(
+	$one,
+	qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snapshot.*\n.*differs/,
+	'a node that repairs itself logs why');
 comes_true($leader, 'SELECT reason IS NULL FROM raft_state()', 'the warning ends');
 
 my $tablespace = q{SET allow_in_place_tablespaces = on; CREATE TABLESPACE late LOCATION ''};
@@ -143,7 +148,7 @@ like(
 	qr/tablespace "late"/,
 	'raft_repair() gets its turn, and says why');
 run($one, $tablespace);
-ok($cluster->catch_up, 'until the cause is gone');
+ok($cluster->catch_up, 'a node catches up once the cause of its failed repairs is gone');
 
 run($leader, q{CREATE FUNCTION fatal(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN
 	IF (SELECT backend_type FROM pg_stat_activity WHERE pid = pg_backend_pid()) = ''raft_pg applier'' AND $1 = 1
@@ -234,6 +239,6 @@ ok( $cluster->on_leader(q{INSERT INTO item (word, note) VALUES ('last', 'x')}, $
 	'a new leader does not wait for its readers, even if followers would for ever');
 $leader = $cluster->wait_leader($one, $two);
 my $outcome = $readers{$leader}->query('SELECT 1');
-ok($outcome->{error} || $outcome->{lost}, 'it has ended them');
+ok($outcome->{error} || $outcome->{lost}, 'a new leader ends the readers that block its applier');
 
 done_testing();

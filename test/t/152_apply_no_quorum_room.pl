@@ -69,8 +69,8 @@ ok( $cluster->wait_until(
 		'the error', sub { error($healthy, q{INSERT INTO item (word) VALUES ('c')}) =~ /^53400/ }),
 	'a new leader whose first entry no quorum can store names that cause');
 set('repair_delay', 0, $stuck);
-ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('d')}, $healthy),
-	'until the stuck member is repaired');
+ok( $cluster->on_leader(q{INSERT INTO item (word) VALUES ('d')}, $healthy),
+	'writes succeed again once the stuck member is repaired');
 $cluster->start_again($leader);
 $cluster->catch_up;
 is(RaftManual::words($cluster, $_), 'x y z x b d', "$_ has what was acknowledged")

@@ -123,7 +123,8 @@ like(
 		q{BEGIN READ ONLY; SELECT raft.snapshot_position(); SELECT raft.stored_rows('runaway')}),
 	qr/^40001/,
 	'a node that has discarded rows gives no snapshot');
-is(error($followers[0], 'TABLE orders', user => 'reader'), '', 'its other tables can be read');
+is(error($followers[0], 'TABLE orders', user => 'reader'),
+	'', 'the other tables of a node that has discarded rows can be read');
 
 $inject{$_}->clear(qw(table_discarded applier_iteration)) foreach @followers;
 $disk->run(sub { $cluster->start_again($followers[1]) });
@@ -165,9 +166,10 @@ is( error(
 	'the group creates a slot while its followers are stuck');
 run($leader, $_) foreach grow('event'), 'TRUNCATE event';
 recovers('a slot that the group creates meanwhile does not stop the followers');
-$cluster->becomes(\@followers, $slots, 1, 'they get that slot afterwards');
+$cluster->becomes(\@followers, $slots, 1,
+	'followers that were stuck get the slot that was created meanwhile');
 error($leader, q{SELECT pg_drop_replication_slot('late')}, user => 'feed');
-$cluster->becomes(\@followers, $slots, 0, 'they drop it with the leader');
+$cluster->becomes(\@followers, $slots, 0, 'followers that were stuck drop a slot with the leader');
 
 # --- the followers' logs are full, too ---
 
@@ -202,6 +204,9 @@ is(error($leader, 'SET raft_pg.wait_timeout = 0; DROP TABLE event, copy'),
 	'', 'DROP TABLE finds room in full logs');
 set('wait_timeout', '80s', $leader);
 recovers('it frees the disks, also of a follower whose log lacks it');
-like($cluster->repairs, qr/node "$followers[0]"/, 'that follower has asked another member');
+like(
+	$cluster->repairs,
+	qr/node "$followers[0]"/,
+	'a follower that repairs itself has asked another member');
 
 done_testing();

@@ -163,7 +163,7 @@ foreach my $stage (qw(committed applied))
 	like(
 		$answer->{error}{D} // '',
 		qr/^It was applied at index \d+/,
-		'and the proposer hears that it is applied');
+		'the proposer of an interrupted command hears that it is applied');
 }
 
 # --- committed, but the applier cannot proceed ---
@@ -176,7 +176,10 @@ like(
 	$answer->{error}{D} // '',
 	qr/^It is committed at index \d+ .* cannot continue: .*apply_command/,
 	'the detail says why');
-unlike(join(' ', values %{ $answer->{error} }), qr/will be applied/, 'and promises nothing');
+unlike(
+	join(' ', values %{ $answer->{error} }),
+	qr/will be applied/,
+	'an error with an unknown outcome does not promise that the command will be applied');
 
 my $slow = $cluster->client('a');
 $cluster->break_apply('a');
@@ -193,10 +196,10 @@ $stop->clear('left');
 like(
 	$slow->answer->{error}{M},
 	qr/is committed/,
-	'its session says so even after the group has gone');
+	'a session reports its command as committed even after the group has stopped');
 $cluster->mend_apply('a');
 $cluster->start_groups('a');
-is(count_of('slow'), 1, 'and it is applied after the next start');
+is(count_of('slow'), 1, 'a committed command is applied after the next start of the group');
 
 # --- a statement that fails after it has proposed a command ---
 
@@ -263,7 +266,7 @@ fails_behind(
 			});
 		$stop->clear('take');
 	});
-is(count_of('never'), 0, 'which is in no log');
+is(count_of('never'), 0, 'a command that was refused is in no log');
 
 fails_behind(
 	'termination',
@@ -288,7 +291,7 @@ foreach my $statement (q{SELECT raft_propose('refused'::text)},
 	my $client = $cluster->client('a');
 	is($client->query($statement)->{error}{C}, '23514', "the command's own error: $statement");
 	is($client->query('SELECT 1 / (random() * 0)::int')->{error}{C},
-		'22012', 'and the next statement has nothing to do with it');
+		'22012', "a command's error does not affect the next statement");
 	$client->close;
 }
 

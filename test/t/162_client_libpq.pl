@@ -60,8 +60,9 @@ sub code
 # --- connections ---
 
 is(found('read-write'), $leader, 'psql finds the leader among three servers');
-isnt(found('read-only'), $leader, 'and a follower to read from');
-is(found('read-write', scalar getpwuid $<), $leader, 'so does a superuser');
+isnt(found('read-only'), $leader, 'psql finds a follower to read from');
+is(found('read-write', scalar getpwuid $<),
+	$leader, 'a superuser finds the leader among three servers');
 
 my ($follower, $third) = $cluster->others($leader);
 my $here  = app($leader);
@@ -69,7 +70,8 @@ my $there = app($follower);
 my $admin = $cluster->client($follower);
 is(default_of($here),  'off', 'the leader reports its sessions as writable');
 is(default_of($there), 'on',  'a follower reports them as read-only');
-is(default_of(app($follower, dbname => 'other')), 'off', 'but not in a database without a group');
+is(default_of(app($follower, dbname => 'other')),
+	'off', "a database without a group is not read-only on a follower's server");
 is(default_of(app($follower, options => '-c default_transaction_read_only=off')),
 	'on', 'a session that sets it itself is told the same');
 $cluster->value($leader, 'ALTER ROLE app SET default_transaction_read_only = on');
@@ -79,14 +81,16 @@ $cluster->value($leader, 'ALTER ROLE app RESET default_transaction_read_only');
 # --- what sessions of a follower may do ---
 
 is(code($there, q{INSERT INTO scratch VALUES ('x')}), '25006', 'an ordinary session cannot write');
-is(code($there, 'SELECT count(*) FROM scratch'),      '',      'but read');
+is(code($there, 'SELECT count(*) FROM scratch'), '', 'an ordinary session can read on a follower');
 unlike($there->query(q{SELECT raft_propose('from a follower'::text)})->{error}{M} // '',
-	qr/read-only/, 'and a call of raft_propose() is not refused because it is read-only');
+	qr/read-only/, 'raft_propose() on a follower is not refused as read-only');
 is(code($there, 'SET default_transaction_read_only = off'), '', 'a session may override it');
-is(code($there, q{INSERT INTO scratch VALUES ('x')}), '25006',  'but write no replicated table');
-is(code($there, 'TRUNCATE commands'),                 '25006',  'in any way');
+is(code($there, q{INSERT INTO scratch VALUES ('x')}),
+	'25006', 'a session that overrides read-only mode writes no replicated table on a follower');
+is(code($there, 'TRUNCATE commands'),                             '25006', 'in any way');
 is(code($there, 'RESET default_transaction_read_only; SELECT 1'), '', 'when it takes that back');
-is(code($there, q{INSERT INTO scratch VALUES ('x')}),             '25006', 'it is as before');
+is(code($there, q{INSERT INTO scratch VALUES ('x')}),
+	'25006', "a follower's session is read-only again after it takes its override back");
 is($admin->value('SHOW transaction_read_only'),
 	'on', 'drivers that ask by SHOW get the same answer as a superuser');
 is(code($admin, q{INSERT INTO scratch VALUES ('x')}), '25006', 'who cannot write either');
@@ -98,16 +102,18 @@ is(code($writer, q{BEGIN; INSERT INTO scratch VALUES ('late')}),
 	'', 'a session of the leader writes');
 is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$follower')"),
 	$follower, 'another node becomes leader');
-is($cluster->wait_leader,   $follower, 'and all know it');
+is($cluster->wait_leader,   $follower, 'all nodes know the new leader after a switchover');
 is(code($writer, 'COMMIT'), '25006',   'the session can no longer commit');
 $cluster->catch_up;
-is($cluster->value($leader, 'SELECT count(*) FROM scratch'), 0, 'and has no effect');
+is($cluster->value($leader, 'SELECT count(*) FROM scratch'),
+	0, 'a transaction that a switchover has overtaken has no effect');
 
 is(code($there, q{INSERT INTO scratch VALUES ('y')}),
 	'', 'sessions of the new leader can write, without a new connection');
-is(default_of($there),                               'off',   'and are told so');
-is(code($here, q{INSERT INTO scratch VALUES ('y')}), '25006', 'those of the former one cannot');
-is(default_of($here),                                'on',    'and are told so, too');
+is(default_of($there), 'off', 'sessions of the new leader are told that they can write');
+is(code($here, q{INSERT INTO scratch VALUES ('y')}),
+	'25006', 'sessions of the former leader cannot write');
+is(default_of($here), 'on', 'sessions of the former leader are told that they are read-only');
 is(code($here, q{BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO scratch VALUES ('y')}),
 	'25006', 'at any isolation level');
 is(found('read-write'), $follower, 'psql finds the new leader');
@@ -135,11 +141,11 @@ ok($cluster->kill9($follower), 'the leader dies');
 ok($cluster->wait_until('pgbench to find a leader', sub { bench(5) }),
 	'pgbench finds the next one');
 my $next = $cluster->wait_leader($leader, $third);
-is(found('read-write'), $next, 'so does psql');
+is(found('read-write'), $next, 'psql finds the next leader after a failover');
 $cluster->start_again($follower);
 is(default_of(app($follower)),
 	'on', 'a server that comes back reports its sessions as read-only at once');
-is($cluster->wait_leader, $next, 'it follows');
+is($cluster->wait_leader, $next, 'a former leader that comes back follows');
 
 # --- nodes that are stopped, and marks of others ---
 
@@ -148,14 +154,14 @@ ok( $cluster->wait_until(
 		'the node to stop',
 		sub { ($cluster->state($follower)->{state} // '') eq 'stopped' }),
 	'a node is stopped');
-is(default_of(app($follower)), 'on', 'its database remains read-only');
+is(default_of(app($follower)), 'on', 'the database of a stopped node remains read-only');
 $there = app($follower);
 my $refusal;
 $cluster->wait_until('its workers to exit',
 	sub { ($refusal = code($there, q{INSERT INTO scratch VALUES ('z')})) ne '55000' });
 is($refusal, '25006', 'a stopped node refuses a write as read-only');
 $cluster->value($follower, 'SELECT raft_start()');
-is($cluster->wait_leader, $next, 'it is started again');
+is($cluster->wait_leader, $next, 'a stopped node that is started again follows the leader');
 $cluster->value(
 	$follower, q{SET check_function_bodies = off; SELECT set_config('search_path', '', false);
 	SECURITY LABEL FOR raft_pg ON DATABASE other IS 'autostart'});

@@ -81,18 +81,19 @@ is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$next'
 	$next, 'another node becomes leader');
 is( notified($client{$next}, sub { $_[0]{is_leader} }),
 	"raft_leader $next $next leads in a term",
-	'its sessions are notified');
+	'the sessions of a new leader are notified');
 is( notified($client{$leader}, sub { ($_[0]{leader} // '') eq $next }),
 	"raft_leader $leader $next follows in a term",
-	'so are those of the former leader');
+	'the sessions of the former leader are notified');
 is( notified($client{$third}, sub { ($_[0]{leader} // '') eq $next }),
 	"raft_leader $third $next follows in a term",
-	'and of the others');
+	'the sessions of the other followers are notified of a new leader');
 ok($cluster->wait_until('the function', sub { told($next) =~ /true$/ }),
 	'a function is called on the new leader');
-ok($cluster->wait_until('the function', sub { told($leader) =~ /false$/ }),
-	'and on the former one');
-is($cluster->value($next, 'SELECT DISTINCT who FROM told'), 'app', 'as its owner');
+ok( $cluster->wait_until('the function', sub { told($leader) =~ /false$/ }),
+	'raft_pg.on_leader_change is called on the former leader');
+is($cluster->value($next, 'SELECT DISTINCT who FROM told'),
+	'app', 'raft_pg.on_leader_change runs as its owner');
 
 # --- a function that fails, and one that does not end ---
 
@@ -109,8 +110,8 @@ ok( $cluster->wait_until(
 		sub { slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/ }),
 	'where the function fails');
 $cluster->locally($third, 'INSERT INTO ready VALUES (1)');
-ok($cluster->wait_until('the function', sub { told($third) =~ /true$/ }),
-	'it is called again until it succeeds');
+ok( $cluster->wait_until('the function', sub { told($third) =~ /true$/ }),
+	'raft_pg.on_leader_change is called again until it succeeds');
 my $errors = () = slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/g;
 is($errors, 1, 'the error is logged once');
 
@@ -131,11 +132,12 @@ ok( $cluster->wait_until(
 	'where the function does not end');
 my $calls = $cluster->value($leader, 'SELECT count(*) FROM told');
 is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$next')"),
-	$next, 'until another one leads');
+	$next, 'leadership can be transferred while raft_pg.on_leader_change does not end');
 ok( $cluster->wait_until(
 		'the function', sub { $cluster->value($leader, 'SELECT count(*) FROM told') > $calls }),
-	'then it is told so');
-like(told($leader), qr/false$/, 'and nothing else');
+	'raft_pg.on_leader_change is called again when its node has ceased to lead');
+like(told($leader), qr/false$/,
+	'the last call of raft_pg.on_leader_change says that the node does not lead');
 
 # --- a leader that dies ---
 
@@ -146,14 +148,13 @@ is( notified($client{$new}, sub { $_[0]{is_leader} && $_[0]{leader} eq $new }),
 	"raft_leader $new $new leads in a term",
 	'the sessions of the next one are notified');
 ok($cluster->wait_until('the members', sub { live($new) !~ /\b$next\b/ }),
-	'it hears the dead one no longer');
+	'a new leader no longer counts the dead one as alive');
 $cluster->start_again($next);
 ok( $cluster->wait_until('the function', sub { told($next) eq 'false' }),
 	'the function is called on the dead one when it is back');
 ok($cluster->kill9($cluster->others($new)), 'both others die');
 ok( $cluster->wait_until(
-		'the quorum',
-		sub { $cluster->value($new, 'SELECT has_quorum FROM raft_state()') eq 'f' }),
+		'the quorum', sub { $cluster->value($new, 'SELECT has_quorum FROM raft_state()') eq 'f' }),
 	'there is no quorum any more');
 
 done_testing();

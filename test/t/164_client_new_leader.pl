@@ -72,7 +72,8 @@ $cluster->hold_appliers($next);
 ok($cluster->propose($leader, 'committed'), 'a command is committed');
 ok(transfer($leader, $next),                'a node that has not applied it becomes leader');
 
-is($cluster->value($next, 'SELECT raft_is_leader()'), 't', 'it leads');
+is($cluster->value($next, 'SELECT raft_is_leader()'),
+	't', 'raft_is_leader() is true on a new leader that has yet to apply');
 
 # Superusers do not wait, so three of their logins in a row overtake that of an application.
 ok( $cluster->wait_until(
@@ -85,15 +86,24 @@ ok( $cluster->wait_until(
 			return $login->finish && $waits;
 		}),
 	'a login gives it a moment to catch up');
-like(found('app'), qr/read-only/, 'but clients that look for the leader are not sent there');
-is($session->value('SHOW transaction_read_only'),         'on',  'its sessions remain read-only');
-is($session->{parameters}{default_transaction_read_only}, 'on',  'and are told so');
-is(found($superuser),                                     $next, 'superusers are sent there');
+like(found('app'), qr/read-only/,
+	'clients that look for the leader are not sent to one that has yet to apply');
+is($session->value('SHOW transaction_read_only'),
+	'on', 'the sessions of a leader that has yet to apply remain read-only');
+is($session->{parameters}{default_transaction_read_only},
+	'on', 'the sessions of a leader that has yet to apply are told that they are read-only');
+is(found($superuser), $next, 'superusers are sent there');
 $writer->query(q{SET raft_pg.wait_timeout = '100ms'});
 my $error = error_of($writer, q{INSERT INTO notes VALUES ('by hand')});
 is($error->{C}, '40001', 'who insists on writing a replicated table is refused after a wait');
-like($error->{D}, qr/still has to apply/,    'and told why');
-like($error->{H}, qr/Retry the transaction/, 'and what helps');
+like(
+	$error->{D},
+	qr/still has to apply/,
+	'a write on a leader that has yet to apply is told why it is refused');
+like(
+	$error->{H},
+	qr/Retry the transaction/,
+	'the refusal by a leader that has yet to apply advises a retry');
 ok( $cluster->wait_until(
 		'the notifier',
 		sub {
@@ -105,11 +115,11 @@ ok( $cluster->wait_until(
 		}),
 	'the function that must learn of the new leader');
 is($cluster->value($next, 'SELECT count(*) FROM told WHERE is_leader'), 0, 'is not called yet');
-ok(drops_database($next), 'and nobody else has to wait until it is');
+ok(drops_database($next), 'DROP DATABASE need not wait for a new leader to apply');
 
 ok(transfer($next, $third), 'a healthy node can take over');
 ok($cluster->wait_until('the leader to be found', sub { found('app') eq $third }),
-	'so that clients find a leader');
+	'clients find the healthy node that has taken over');
 ok(transfer($third, $next), 'the other one leads again');
 
 # --- it catches up ---
@@ -134,10 +144,12 @@ ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next })
 $stop->clear('comparing');
 is($early->answer->{rows}[0][0],
 	1, 'a session that can write sees what was committed, even if it began before');
-is($waiting->answer->{rows}[0][0], 1, 'so does the one that has waited');
+is($waiting->answer->{rows}[0][0],
+	1, 'a write that has waited for a new leader sees what was committed');
 is($session->value('SELECT count(*) FROM commands'),
-	1, 'and clients read there what they knew to be committed');
-is(error_of($session, q{INSERT INTO notes VALUES ('by hand')})->{C}, undef, 'they may write');
+	1, 'clients read on a new leader what they knew to be committed');
+is(error_of($session, q{INSERT INTO notes VALUES ('by hand')})->{C},
+	undef, 'clients may write once the new leader has applied');
 ok( $cluster->wait_until(
 		'the function', sub { $cluster->value($next, 'SELECT min(rows) FROM told WHERE is_leader') }
 	),
@@ -158,11 +170,11 @@ ok( $cluster->wait_until(
 	'where the function is missing');
 ok(drops_database($leader), 'nobody has to wait for that, either');
 $cluster->secretly($leader, 'ALTER FUNCTION told_later(boolean, bigint) RENAME TO tell');
-ok(transfer($leader, $next), 'and hands back');
+ok(transfer($leader, $next), 'a new leader can hand the leadership back');
 ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }),
 	'the first one can be written again');
 $error = error_of($session, 'COMMIT');
-is($error->{C}, '25006', 'but what was written before cannot be committed');
+is($error->{C}, '25006', 'a transaction that wrote under an earlier leadership cannot commit');
 like(
 	$error->{D},
 	qr/another one may have done so meanwhile/,

@@ -33,7 +33,8 @@ sub count_of
 
 my $index = sql($follower, q{SELECT raft_propose('from a follower'::text)});
 ok($index, 'a follower takes a command');
-is(count_of($follower, 'from a follower'), 1, 'and has applied it when it answers');
+is(count_of($follower, 'from a follower'),
+	1, 'a follower has applied a command when it answers its proposer');
 is( sql($leader,   "SELECT node_id FROM raft.log WHERE index = $index"),
 	sql($follower, 'SELECT node_id FROM raft.node'),
 	'the log says where it comes from');
@@ -41,8 +42,9 @@ my $error =
   $cluster->client($follower)->query(q{SELECT raft_alter_system('work_mem', '5MB')})->{error};
 is($error->{C}, '25006', 'a follower refuses a call that it cannot pass on');
 like($error->{D}, qr/"$leader"/,           'the error names the leader');
-like($error->{H}, qr/host=\S+ .*port=\d+/, 'and its address');
-unlike($error->{H}, qr/user=|sslmode=/, 'but not how the members log in there');
+like($error->{H}, qr/host=\S+ .*port=\d+/, "a follower's refusal gives the leader's address");
+unlike($error->{H}, qr/user=|sslmode=/,
+	"a follower's refusal does not tell how the members log in");
 ok(sql($follower, q{SELECT raft_set_apply('apply_command')}), 'other entries are passed on, too');
 
 my $load = RaftLoad->start($cluster, names => [ $follower, $other ], clients => 4);
@@ -96,7 +98,7 @@ $index = sql($follower, "SELECT raft_propose('once'::text, request_id => '$id')"
 ok($cluster->kill9($leader), 'the leader dies after a request');
 is(sql($other, "SELECT raft_propose('once'::text, request_id => '$id')"),
 	$index, 'a retry elsewhere gets the first index');
-is(count_of($other, 'once'), 1, 'it was applied once');
+is(count_of($other, 'once'), 1, 'a command that is retried on another node is applied once');
 is(sql($follower, "SELECT raft_resolve_request('$id')"),
 	'committed', 'the node that took the first attempt knows its outcome');
 $cluster->start_again($leader);
@@ -124,7 +126,7 @@ ok( $cluster->wait_until(
 		}),
 	'who wants to read what is committed waits');
 $blocker->query('ROLLBACK');
-ok($reader->answer->{rows}, 'until it is applied');
+ok($reader->answer->{rows}, 'a linearizable read returns once what is committed is applied');
 is($reader->query(q{SELECT count(*) FROM commands WHERE command = 'new'})->{rows}[0][0],
 	1, 'the next statement sees it');
 is($automatic->answer->{rows}[0][0],
@@ -155,6 +157,7 @@ $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);
 is($cluster->client($follower)->query("SELECT raft_remove_node('$follower')")->{error},
 	undef, 'a follower can have itself removed');
-is(sql($leader, 'SELECT count(*) FROM raft.members'), 2, 'and is gone');
+is(sql($leader, 'SELECT count(*) FROM raft.members'),
+	2, 'a follower that has removed itself is no member any more');
 
 done_testing();

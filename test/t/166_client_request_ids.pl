@@ -11,13 +11,13 @@ use lib "$FindBin::RealBin/lib";
 use POSIX ();
 use PostgreSQL::Test::Utils;
 use RaftClient;
-use RaftCluster;
+use RaftDatabases;
 use RaftExtra;
 use RaftInjection;
 use Test::More;
 use Time::HiRes qw(sleep);
 
-my $cluster = RaftCluster->new(reuse_sessions => 1);
+my $cluster = RaftDatabases->new(database => 'postgres');
 my $leader  = $cluster->start;
 my @names   = $cluster->names;
 my %points  = map { $_ => RaftInjection->new($cluster, $_) } @names;
@@ -90,8 +90,8 @@ $points{$leader}->clear('commit_pending');
 my @results = map { $_->answer } @clients;
 is( join(' ', sort map { $_->{error} ? $_->{error}{C} : 'committed' } @results),
 	'55R03 committed',
-	'of two sessions with the same id, one commits, and the other learns of it');
-is(count_everywhere('twice'), 1, 'and each node has its effects once');
+	'two sessions with the same request id: one commits, and the other learns of it');
+is(count_everywhere('twice'), 1, 'each node has the effects of a repeated request id once');
 
 # The session that is refused uses its sequence after the other's entry is in the log, so that no
 # entry with an effect has the position of that sequence.
@@ -117,9 +117,10 @@ is( $cluster->value((grep { $_ ne $leader } @names)[0], "SELECT raft_resolve_req
 	'aborted',
 	'a transaction that is not in the log yet is reported as aborted');
 $points{$leader}->clear('commit_pending');
-is(($client->answer->{error} // {})->{C}, '55R04',   'and fails');
-is(count_everywhere('late'),              0,         'without an effect on any node');
-is(status_everywhere($request),           'aborted', 'which all nodes know');
+is(($client->answer->{error} // {})->{C},
+	'55R04', 'a transaction that was reported as aborted cannot commit');
+is(count_everywhere('late'),    0,         'without an effect on any node');
+is(status_everywhere($request), 'aborted', 'all nodes know that a resolved request is aborted');
 
 # The node steps down before it gets the entry, and knows no other leader.
 $points{$leader}->set('commit_pending', 'wait');
@@ -165,11 +166,7 @@ foreach my $point (@steps)
 				$status = $cluster->value($other, "SELECT raft_resolve_request('$request', '5 s')");
 			});
 		$points{$leader}->clear($point);
-		if ($how eq 'crash')
-		{
-			$cluster->start_again($leader);
-			$cluster->start_groups($leader);
-		}
+		$cluster->start_again($leader) if $how eq 'crash';
 		$client->close;
 		is( status_everywhere($request) . ' ' . count_everywhere("$point $how"),
 			$status eq 'committed' ? 'committed 1' : 'aborted 0',
@@ -305,7 +302,9 @@ $cluster->node($_)
   ->safe_psql('postgres', q{ALTER SYSTEM RESET raft_pg.request_retention; SELECT pg_reload_conf()})
   foreach @names;
 
-@applications = start_paying('faults', $ENV{RAFT_LONG} ? 0 : 0.005,
+@applications = start_paying(
+	'faults',
+	$ENV{RAFT_LONG} ? 0 : 0.005,
 	('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE') x ($ENV{RAFT_LONG} ? 2 : 1));
 my $sessions =
   q{FROM pg_stat_activity WHERE query LIKE '%payment%' AND state = 'active' AND pid <> pg_backend_pid()};

@@ -18,8 +18,8 @@ my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.election_timeout' => '2s',
 		shared_preload_libraries   => 'raft_pg, resident',
-		dynamic_library_path       => '$libdir:'
-		  . dirname(RaftPreload::compile_module('resident')) });
+		dynamic_library_path       => '$libdir:' . dirname(RaftPreload::compile_module('resident'))
+	});
 my $leader = $cluster->start;
 my ($next, $third) = $cluster->others($leader);
 my $worker = q{FROM pg_stat_activity WHERE backend_type = 'resident'};
@@ -39,7 +39,7 @@ sub works { return becomes($_[0], 'pid IN (TABLE started)'); }
 ok(waits($next) && waits($third), 'workers that ran before the group began wait on the followers');
 ok(becomes($next, 'backend_xmin IS NULL'), 'without holding back VACUUM');
 ok(becomes($next, q{pid NOT IN (SELECT pid FROM pg_locks WHERE locktype <> 'virtualxid')}),
-	'and without locks');
+	'a worker that waits on a follower holds no locks');
 
 my $supervisor = q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'supervisor'};
 my %supervisor = map { $_ => $cluster->value($_, $supervisor) } $cluster->names;
@@ -47,25 +47,27 @@ my %supervisor = map { $_ => $cluster->value($_, $supervisor) } $cluster->names;
 $cluster->value($leader, 'CREATE TABLE started (pid int)');
 $cluster->value($leader, "SELECT raft_transfer_leadership('$next')");
 ok(works($next),   'the worker of a new leader writes');
-ok(waits($leader), 'that of the former one is started again, and waits');
-ok(becomes($next, "($supervisor) <> $supervisor{$next}"),
+ok(waits($leader), 'the worker of a former leader is started again, and waits');
+ok( becomes($next, "($supervisor) <> $supervisor{$next}"),
 	'a worker without a database is started again on a new leader');
-is($cluster->value($third, $supervisor), $supervisor{$third}, 'but not on a follower');
+is($cluster->value($third, $supervisor),
+	$supervisor{$third}, 'a worker without a database is not started again on a follower');
 $cluster->value($next, "SELECT raft_transfer_leadership('$leader')");
-ok(works($leader), 'until its node leads again');
+ok(works($leader), 'a worker works again when its node leads again');
 
 my $pid = $cluster->value($third, "SELECT pid $worker");
 $cluster->value($third, "SELECT pg_terminate_backend($pid)");
-ok(becomes($third, "pid <> $pid"),                        'a worker that waits can be terminated');
-ok(waits($third) && $cluster->node($third)->stop('fast'), 'and does not delay a shutdown');
+ok(becomes($third, "pid <> $pid"), 'a worker that waits can be terminated');
+ok( waits($third) && $cluster->node($third)->stop('fast'),
+	'a worker that waits does not delay a shutdown');
 $cluster->node($third)->start;
-ok(waits($third), 'it waits after a restart of the server');
+ok(waits($third), "a follower's worker waits after a restart of the server");
 is($cluster->value($leader, 'SELECT count(*) FROM started'), 2, 'one start for each leadership');
 
 $cluster->value($third, 'SELECT raft_stop()');
-ok(waits($third), 'it waits while its node is stopped');
+ok(waits($third), 'a worker waits while its node is stopped');
 $cluster->value($third, 'SELECT raft_leave()');
-ok(works($third), 'and works when the database has left the group');
+ok(works($third), 'a worker works when its database has left the group');
 
 unlike(
 	slurp_file($cluster->node($_)->logfile),

@@ -93,9 +93,10 @@ my $streams   = q{SELECT array_agg(pid ORDER BY pid) FROM pg_stat_activity
 	WHERE backend_type = 'client backend' AND application_name LIKE 'raft\_pg%->%'};
 my $streams_before = $cluster->value($old, $streams);
 
-is(code($promoted{listens}, 'LISTEN jobs'),        '25006', 'a follower refuses LISTEN');
-is(code(admin($next),       'LISTEN jobs'),        '25006', 'to superusers, too');
-is(code($promoted{reads},   'LISTEN raft_leader'), '',      'except for changes of the leader');
+is(code($promoted{listens}, 'LISTEN jobs'), '25006', 'a follower refuses LISTEN');
+is(code(admin($next),     'LISTEN jobs'), '25006', 'a follower refuses LISTEN to superusers, too');
+is(code($promoted{reads}, 'LISTEN raft_leader'),
+	'', 'a follower allows LISTEN for changes of the leader');
 
 $ends{'a running query'}->send_query('SELECT pg_sleep(600)');
 $points->set('commit_is_next', 'wait');
@@ -110,9 +111,9 @@ $points->clear('commit_is_next');
 is_deeply($committer->answer, { rows => [], committed => 1 }, 'a COMMIT gets its whole answer');
 is(closed($committer), '57P01', 'before its session is closed');
 is(code($stays{$_}),   '',      "$_ stays open") foreach sort keys %stays;
-is(code($caller),      '',      "so does the caller's");
+is(code($caller),      '',      'the session that has asked for a switchover stays open');
 ok(defined $streams_before && $cluster->value($old, $streams) eq $streams_before,
-	"and the members' streams");
+	"the members' streams stay open through a switchover");
 
 # --- sessions that were opened to a follower, which has led since ---
 
@@ -121,11 +122,12 @@ $promoted{writes}->value('INSERT INTO item VALUES (3)');
 $promoted{locks}->value('SELECT pg_advisory_lock(7)');
 $promoted{listens}->value('LISTEN jobs');
 $caller = admin($leader, 'SELECT pg_advisory_lock(8)');
-is(transfer($third, $caller), $third,  'a caller with an advisory lock gets its answer');
-is(closed($caller),           '57P01', 'and is closed afterwards');
-is(closed($promoted{$_}),     '57P01', "a session of a promoted follower is closed if it $_")
+is(transfer($third, $caller), $third, 'a caller with an advisory lock gets its answer');
+is(closed($caller),       '57P01', 'a caller with an advisory lock is closed after its switchover');
+is(closed($promoted{$_}), '57P01', "a session of a promoted follower is closed if it $_")
   foreach qw(writes locks listens);
-is($promoted{reads}->query('SELECT')->{error}, undef, 'but not if it only reads');
+is($promoted{reads}->query('SELECT')->{error},
+	undef, 'a session of a promoted follower stays open if it only reads');
 
 # --- the node leads again before the launcher has noticed anything ---
 
@@ -138,7 +140,7 @@ like(
 	qr/no longer leads/,
 	'a session of an earlier leadership executes no further statement');
 kill 'CONT', $launcher;
-is(closed($idle), '57P01', 'and an idle one is closed');
+is(closed($idle), '57P01', 'an idle session of an earlier leadership is closed');
 
 # --- other ends of a leadership ---
 
@@ -155,7 +157,7 @@ foreach my $signal (qw(STOP TERM))
 
 	$idle = app($leader);
 	kill $signal, $pid;
-	is(closed($idle), '57P01', "so does one whose node worker gets SIG$signal");
+	is(closed($idle), '57P01', "a leader whose node worker gets SIG$signal closes its sessions");
 	kill 'CONT', $pid;
 	settle();
 }
@@ -173,13 +175,13 @@ like(
 	'with a hint at how to get to raft_start()');
 is(code($caller, 'SELECT raft_start()'), '', 'the caller can start it again');
 settle();
-is(code($reader, 'SELECT FROM item'), '', 'and then the read succeeds');
+is(code($reader, 'SELECT FROM item'), '', 'a read succeeds after its node was started again');
 
 $old = $leader;
 ($idle, $caller) = (app($old), admin($old));
-is(code($caller, "SELECT raft_remove_node('$old')"), '',      'a leader removes itself');
-is(closed($idle),                                    '57P01', 'and closes its sessions');
-is(code($caller),                                    '',      "except the caller's");
+is(code($caller, "SELECT raft_remove_node('$old')"), '', 'a leader removes itself');
+is(closed($idle), '57P01', 'a leader that removes itself closes its sessions');
+is(code($caller), '',      "a leader that removes itself keeps the caller's session");
 $cluster->wait_until('it to stop', sub { $cluster->state($old)->{state} ne 'running' });
 is(code(app($old, 'SET raft_pg.linearizable_reads = on'), 'SELECT FROM item'),
 	'55000', 'a linearizable read fails on a removed node');
@@ -187,13 +189,13 @@ is(code(app($old, 'SET raft_pg.linearizable_reads = on'), 'SELECT FROM item'),
 settle($cluster->others($old));
 ($idle, $caller) = (app($leader), admin($leader));
 is(code($caller, 'SELECT raft_leave()'), '',      'a leader leaves');
-is(closed($idle),                        '57P01', 'and closes its sessions');
-is(code($caller),                        '',      "except the caller's");
+is(closed($idle),                        '57P01', 'a leader that leaves closes its sessions');
+is(code($caller),                        '', "a leader that leaves keeps the caller's session");
 
 my ($last) = $cluster->others($old, $leader);
 settle($last);
 $caller = admin($last);
 is(code($caller, 'DROP EXTENSION raft_pg CASCADE'), '', 'the last node drops the extension');
-is(code($caller),                                   '', 'and the session stays open');
+is(code($caller), '', 'the session that drops the extension of the last node stays open');
 
 done_testing();

@@ -71,9 +71,10 @@ sub login { return $cluster->client(@_) ? '' : $RaftClient::error; }
 my $both = [ $follower, $leader ];
 is(found($both, "user=$admin replication=$_"), $leader, "replication=$_ finds the leader")
   foreach qw(database true);
-is(found($both, 'user=trusted target_session_attrs=primary'), $leader, 'so does "primary"');
+is(found($both, 'user=trusted target_session_attrs=primary'),
+	$leader, 'target_session_attrs=primary finds the leader');
 is(found([ $leader, $follower ], 'user=trusted target_session_attrs=standby'),
-	$follower, 'and "standby" a follower');
+	$follower, 'target_session_attrs=standby finds a follower');
 is(found($both, q{user=trusted options='-c default_transaction_read_only=off'}),
 	$leader, 'an option of the connection does not hide the leader');
 $cluster->on_leader('ALTER DATABASE postgres SET default_transaction_read_only = off');
@@ -112,13 +113,14 @@ like(
 	'a wrong password is still called that');
 like(login($leader, user => 'nobody'), qr/^28000/, "the leader's refusal is final");
 like(login($follower, user => 'nobody', dbname => 'template1'),
-	qr/^28000/, 'as is that for a database without a group');
+	qr/^28000/, 'the refusal of a login to a database without a group is final');
 
 # --- a new server ---
 
 $cluster->start_spares(qw(new witness));
 passes_over('new', 'a server that has not joined yet');
-like(login('new', dbname => 'missing'), qr/^57P03/, 'and over one that lacks the database');
+like(login('new', dbname => 'missing'),
+	qr/^57P03/, 'libpq is told to pass over a server that lacks the database');
 
 my $join = "'" . $cluster->conninfo($leader) . "'";
 $points = RaftInjection->new($cluster, 'new');
@@ -128,11 +130,11 @@ $cluster->node('new')
 $cluster->node('new')->safe_psql('postgres', "SELECT raft_join('new', $join)");
 $points->wait_reached('snapshot_copied');
 passes_over('new', 'a joining node');
-like(login('new', user => 'reader'), qr/^57P03.*joining/, 'which admits no reader');
-is(login('new'), '', 'but administrators');
+like(login('new', user => 'reader'), qr/^57P03.*joining/, 'a joining node admits no reader');
+is(login('new'), '', 'a joining node admits administrators');
 $points->clear('snapshot_copied');
 ok($cluster->wait_until('it to join', sub { login('new', user => 'trusted') eq '' }),
-	'and everybody once it has the data');
+	'a node that has joined admits everybody');
 
 $cluster->node('witness')
   ->safe_psql('postgres', "CREATE ROLE reader LOGIN; CREATE ROLE monitor LOGIN IN ROLE pg_monitor");
@@ -140,8 +142,8 @@ $cluster->node('witness')
   ->safe_psql('postgres', "SELECT raft_join('witness', $join, kind => 'witness')");
 $cluster->wait_leader($leader, 'witness');
 passes_over('witness', 'a witness');
-like(login('witness', user => 'reader'), qr/^57P03.*witness/, 'which admits no reader');
-is(login('witness', user => 'monitor'), '', 'but monitoring');
+like(login('witness', user => 'reader'), qr/^57P03.*witness/, 'a witness admits no reader');
+is(login('witness', user => 'monitor'), '', 'a witness admits monitoring');
 
 # --- queries that block the applier ---
 

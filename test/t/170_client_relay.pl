@@ -1,4 +1,7 @@
 # A session that a follower relays works like one that is made to the leader.
+#
+# Not the README's set-up, because it gives the servers their own pg_hba.conf and certificates
+# before the group begins.
 
 use strict;
 use warnings;
@@ -108,17 +111,18 @@ sub psql
 
 my $client = relayed();
 is($cluster->runs_on($client), $leader, 'a follower relays a member of a listed role');
-is($client->value(q{INSERT INTO item VALUES (1) RETURNING id}), 1, 'which can write');
+is($client->value(q{INSERT INTO item VALUES (1) RETURNING id}), 1, 'a relayed session can write');
 is($cluster->runs_on(relayed(user => 'reader')), $follower, 'other roles reach the node itself');
-is($cluster->runs_on(relayed(user => undef)),    $follower, 'and superusers');
+is($cluster->runs_on(relayed(user => undef)),    $follower, 'superusers are not relayed');
 is($cluster->runs_on(relayed(user => 'feed', replication => 'database')),
-	$follower, 'and replication connections');
+	$follower, 'replication connections of an unlisted role are not relayed');
 is($cluster->runs_on(relayed(user => 'feed', application_name => 'raft_pg: x -> y')),
-	$follower, 'and members');
-is($cluster->runs_on(relayed(options => $_)), $follower, "and clients with the option $_")
+	$follower, 'the connections of members are not relayed');
+is($cluster->runs_on(relayed(options => $_)),
+	$follower, "clients with the option $_ are not relayed")
   foreach '-c raft_pg.local_session=on', '-c work_mem=1MB --RAFT_PG.local-session=1';
 is($cluster->runs_on(relayed(packet => [ 'raft_pg.local_session', 'true' ])),
-	$follower, 'or that parameter');
+	$follower, 'clients with the parameter raft_pg.local_session are not relayed');
 is($cluster->runs_on(relayed(dbname => 'template1')), $follower, 'other databases are not relayed');
 
 # --- the login ---
@@ -136,7 +140,9 @@ my ($through, $direct) = map { open_at($_, %startup) // die $RaftClient::error }
 is_deeply($through->{parameters}, $direct->{parameters}, 'the same parameters are reported');
 is_deeply($through->query($describe), $direct->query($describe),
 	'user, address and settings match');
-is($through->value('SELECT inet_client_port()'), $through->{socket}->sockport, 'and the port');
+is( $through->value('SELECT inet_client_port()'),
+	$through->{socket}->sockport,
+	"a relayed session shows the client's own port");
 is($through->value(q{SELECT current_setting('work_mem') || host(inet_client_addr())}),
 	'7MB127.0.0.5', 'with those of ALTER ROLE');
 is(length $through->{key}, length $direct->{key}, 'the cancel key has the usual length');
@@ -166,7 +172,8 @@ tls.sendall(sized(b'\0\3\0\0user\0app\0database\0postgres\0\0')
             + b'Q' + sized(b"SELECT length('%s')\0" % (b'x' * 12345)) + b'X' + sized(b''))
 print(tls.makefile('rb').read())
 END
-	like($output, qr/12345C/, 'also if it waits in the buffer of TLS');
+	like($output, qr/12345C/,
+		'a query that comes with the login is relayed even if it waits in the buffer of TLS');
 }
 
 is( psql(pass => 'SELECT session_user, inet_server_port()'),
@@ -201,7 +208,8 @@ $cluster->define(
 	ALTER ROLE feed SET role = 'reader'});
 my $warned = RaftClient->begin($cluster->node($follower), user => 'feed');
 $warned->{notices} = [];
-like(join('', @{ $warned->finish->{notices} }), qr/C42501\0/, 'and so do its warnings');
+like(join('', @{ $warned->finish->{notices} }),
+	qr/C42501\0/, "the leader's warnings at login reach a relayed client");
 
 foreach my $full ($leader, $follower)
 {
@@ -351,7 +359,7 @@ is( $cluster->value(
 	'the follower shows the relay, without a snapshot, a transaction or a lock');
 my $before = $switches->();
 $cluster->define('INSERT INTO item VALUES (2)') foreach 1 .. 5;
-is($switches->(), $before, 'it sleeps while the group works');
+is($switches->(), $before, 'an idle relay sleeps while the group works');
 
 $cluster->node($follower)->safe_psql(
 	'template1', q{ALTER SYSTEM SET idle_session_timeout = '300ms';
@@ -363,8 +371,9 @@ $cluster->node($follower)->safe_psql(
 	SELECT pg_sleep(1.1)},
 	connstr => $cluster->node($follower)->connstr('template1')
 	  . ' options=--idle_session_timeout=0');
-isnt($switches->(), $before, 'it handles barriers and invalidations');
-is($_->value('SELECT 1'), 1, "and outlives the follower's timeouts") foreach $client, $late;
+isnt($switches->(), $before, 'an idle relay handles barriers and invalidations');
+is($_->value('SELECT 1'), 1, "an idle relay outlives the follower's timeouts")
+  foreach $client, $late;
 
 ok( $cluster->wait_until('the end of the relay', sub { !kill 0, $deaf_relay }),
 	'a relay ends with its session, although its client does not read');

@@ -1,4 +1,7 @@
 # No client becomes another role through a relay; relayed sessions wait for a leader, and end with it.
+#
+# Not the README's set-up, because it forges logins with roles of its own, and holds appliers, which
+# back pressure and repairs would end.
 
 use strict;
 use warnings;
@@ -127,7 +130,7 @@ foreach my $packet (
 
 my $client = app($follower);
 is($cluster->runs_on($client), $leader, 'the session is relayed');
-is(code($client, $_),          '42501', "it is refused $_")
+is(code($client, $_),          '42501', "a relayed session is refused $_")
   foreach "SET SESSION AUTHORIZATION \"$admin\"", "SET ROLE \"$admin\"", 'SET ROLE boss';
 foreach my $reset ('RESET SESSION AUTHORIZATION', 'RESET ROLE', 'DISCARD ALL')
 {
@@ -159,12 +162,17 @@ sub forge
 is( who(forge($leader, 'feed', $log_id, 'boss')),
 	'boss boss off boss',
 	'a member can ask for a role');
-is(who(forge($leader,   'app',  $log_id, 'boss')), '42501', "but not without a member's role");
-is(who(forge($follower, 'app',  $log_id, 'boss')), '42501', 'nor through a follower');
-is(who(forge($leader,   'feed', $_,      'boss')), '42501', 'nor without the proof')
+is(who(forge($leader, 'app', $log_id, 'boss')),
+	'42501', "a request to relay is refused without a member's role");
+is(who(forge($follower, 'app', $log_id, 'boss')),
+	'42501', 'a request to relay is refused through a follower');
+is(who(forge($leader, 'feed', $_, 'boss')),
+	'42501', 'a request to relay is refused without the proof of membership')
   foreach 0, $log_id - 1;
-is(who(forge($leader, 'feed', $log_id, $admin)), '28000', 'nor for a role that is not relayed');
-is(who(forge($leader, 'feed', $log_id, 'boss', dbname => $_)), '42501', "nor in database $_")
+is(who(forge($leader, 'feed', $log_id, $admin)),
+	'28000', 'a request to relay is refused for a role that is not relayed');
+is(who(forge($leader, 'feed', $log_id, 'boss', dbname => $_)),
+	'42501', "a request to relay is refused in database $_")
   foreach 'template1', 'missing';
 is(who(forge($leader, 'feed', $log_id, 'boss', replication => 'database')),
 	'28000', "a member cannot ask for a WAL sender of a role that has no slots of the group");
@@ -241,7 +249,7 @@ $cluster->on_leader(q{ALTER ROLE safe VALID UNTIL '2000-01-01'});
 like(
 	with_password('old'),
 	qr/password authentication failed/,
-	'but not once it has expired on the leader');
+	'a password that has expired on the leader fails through a follower');
 configure($leader, 'raft_pg.relay_timeout', '80s');
 is_deeply(
 	$cluster->client($leader)->query(
@@ -251,7 +259,7 @@ is_deeply(
 	'changes of roles do not wait again for a follower that was too late');
 is(who(app($follower, user => 'late')), '57P03', 'a follower that lacks a new role answers 57P03');
 is(who(app($follower, user => 'bob')),
-	'57P03', 'it answers 57P03 also if pg_hba.conf needs the new role');
+	'57P03', 'a follower answers 57P03 if pg_hba.conf needs a role that it lacks');
 is($cluster->runs_on(app($follower)),
 	$leader, 'a lagging follower relays roles that have not changed');
 
@@ -261,12 +269,15 @@ my %login =
   map { $_ => RaftClient->begin($cluster->node($follower), user => $_) } qw(ann fresh eve mallory);
 $login{$_}->receive foreach qw(eve mallory);
 $cluster->on_leader(q{ALTER ROLE safe PASSWORD 'new' VALID UNTIL 'infinity'});
-like(with_password('old'), qr/password authentication failed/, 'nor once the leader has a new one');
+like(
+	with_password('old'),
+	qr/password authentication failed/,
+	'an old password fails through a lagging follower once the leader has a new one');
 $cluster->on_leader('REVOKE apps FROM boss');
 is(who(app($follower, user => 'boss')), '28000', 'the leader decides who is relayed');
 $cluster->release_appliers($follower);
 $cluster->catch_up;
-is(with_password('new'), "1\n", 'which works when the follower has it');
+is(with_password('new'), "1\n", 'a new password works through a follower that has caught up');
 $login{$_}->send_message('p', "old\0") foreach qw(eve mallory);
 is(who($login{ann}->finish),
 	'57P03', 'a revoked membership counts at once, although the follower lags');
@@ -299,7 +310,8 @@ $mover->send_query("SELECT raft_transfer_leadership('$third')");
 $cluster->becomes([$follower], 'SELECT leader FROM raft_state()', $third, 'the leadership moves');
 $points->clear('commit_is_next');
 is_deeply($committer->answer, { rows => [], committed => 1 }, 'the answer to a commit arrives');
-is($_->answer->{error}{C}, '57P01', "and then the former leader's farewell")
+is($_->answer->{error}{C},
+	'57P01', "a relayed session gets the former leader's 57P01 after the answer to its commit")
   foreach $committer, $idle;
 ($leader, $third) = ($third, $leader);
 is($cluster->runs_on(app($follower)), $leader, 'a new session goes to the new leader');
@@ -327,7 +339,7 @@ is(join(' ', $err =~ /aborted in command (\d+)/g),
 like(
 	$out,
 	qr/actually processed: ${\ app($follower)->value('SELECT count(*) FROM load')}$/m,
-	'and was told of each of its commits');
+	'each relayed client was told of each of its commits');
 
 # --- a leader that hangs ---
 
@@ -340,12 +352,16 @@ kill 'INT', split ' ',
 my @waiting = map { begin($_) } $follower, $third;
 is_deeply($client->answer, { rows => [], lost => 1 },
 	'a session of a hanging leader gets no error');
-ok(!$client->{socket}, 'but is closed');
+ok(!$client->{socket}, 'a relayed session of a hanging leader is closed');
 my $next = $cluster->wait_leader($follower, $third);
 is($cluster->runs_on($_->finish), $next, 'a connection during the election gets to the winner')
   foreach @waiting;
-is(code($_, 'INSERT INTO item VALUES (2)'),         '',    'and can write')  foreach @waiting;
-is($_->{parameters}{default_transaction_read_only}, 'off', 'as it was told') foreach @waiting;
+is(code($_, 'INSERT INTO item VALUES (2)'),
+	'', 'a session that was relayed during an election can write')
+  foreach @waiting;
+is($_->{parameters}{default_transaction_read_only},
+	'off', 'a session that was relayed during an election is told that it can write')
+  foreach @waiting;
 $cluster->resume($leader);
 $leader = $cluster->wait_leader;
 ($follower, $third) = $cluster->others($leader);
@@ -371,7 +387,7 @@ $client = app($third);
 $cluster->value($third, 'SELECT raft_stop()');
 $client->answer;
 ok(!$client->{socket}, 'a node that is stopped closes the sessions that it relays');
-is(who(app($third)), '57P03', 'and takes no others');
+is(who(app($third)), '57P03', 'a stopped node relays no new sessions');
 $cluster->value($third, 'SELECT raft_start()');
 $leader = $cluster->wait_leader;
 ($follower, $third) = $cluster->others($leader);
@@ -409,8 +425,8 @@ $points->wait_reached('commit_is_next');
 $cluster->crash($leader);
 is_deeply($client->answer, { rows => [], lost => 1 },
 	'a leader dies in a commit: no error arrives');
-ok(!$client->{socket}, 'but the session ends');
+ok(!$client->{socket}, 'a relayed session ends when its leader dies in a commit');
 is(app($follower)->value('SELECT count(*) FROM item'),
-	4, 'and the next one finds that it committed');
+	4, 'the next relayed session finds that the interrupted commit has succeeded');
 
 done_testing();

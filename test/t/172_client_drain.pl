@@ -1,4 +1,6 @@
 # A planned change of leader lets open transactions finish, and closes sessions between transactions.
+#
+# Not the README's set-up, because it follows the manual's other way, "Form a group of three".
 
 use strict;
 use warnings;
@@ -124,11 +126,11 @@ is(code($called->answer), '', 'a procedure is not interrupted between its transa
 my $answer = $caller->answer;
 settle();
 is($answer->{rows}[0][0], $leader, 'a follower can ask for it, and need not name the successor');
-isnt($leader, $old, 'which leads although a monitoring session is in a transaction');
+isnt($leader, $old, 'a switchover succeeds although a monitoring session is in a transaction');
 $answer = $held->answer;
 is(code($answer), '57P01', 'a held session is closed');
 ok(!$answer->{committed}, 'before its transaction has begun');
-is(code($idle->answer),              '57P01', 'so is an idle one');
+is(code($idle->answer),              '57P01', 'an idle session is closed by a switchover');
 is(notes('open|short|first|second'), 7,       'the new leader has all that was committed');
 like(
 	RaftManual::as_member($cluster, $leader, "SELECT raft.transfer_for_member(NULL, NULL, $_)"),
@@ -146,7 +148,7 @@ foreach my $where ([ $old, 'the leader' ], [ $third, 'a follower' ])
 	$held   = held();
 	$cluster->value($where->[0], "SELECT pg_cancel_backend($caller->{pid})");
 	is(code($caller->answer), '57014', "a transfer is canceled on $where->[1]");
-	is(code($held->answer),   '',      'and the held session continues');
+	is(code($held->answer),   '',      'a held session continues when the transfer is canceled');
 }
 like(
 	ask($old, "SELECT raft_transfer_leadership('$next', '1s')")->answer->{error}{D},
@@ -167,7 +169,7 @@ is(code($held->answer),          '', 'the drain ends if the successor is lost');
 is(code($open->query('COMMIT')), '', 'the open transaction has outlasted all that');
 
 $cluster->proxy->heal_all;
-is(code($caller->answer), '', 'and the transfer succeeds when the successor is back');
+is(code($caller->answer), '', 'a transfer succeeds when its successor is back');
 settle();
 
 # The successor stops when the drain is almost over, so that it is asked to campaign in vain.
@@ -199,7 +201,7 @@ $held   = held();
 $open->value('COMMIT');
 is(code($held->answer), '', 'clients continue until the successor has applied what was drained');
 $locker->close;
-is(code($caller->answer), '', 'then it takes over');
+is(code($caller->answer), '', 'the successor takes over once it has applied what was drained');
 configure($old, 'raft_pg.max_replay_lag', '0');
 settle();
 
@@ -340,7 +342,10 @@ settle();
 is( join(' ', $err =~ /aborted in command (\d+)/g),
 	'0 0 0 0 0 0 0 0',
 	'each client of pgbench is closed before a BEGIN') or diag $err;
-like($out, qr/actually processed: ${\ notes('load')}$/m, 'and was told of each of its commits');
+like(
+	$out,
+	qr/actually processed: ${\ notes('load')}$/m,
+	'each client of pgbench was told of each of its commits');
 
 # --- other planned changes of leader ---
 
@@ -364,7 +369,7 @@ sub drains
 
 ($next) = $cluster->others($leader);
 drains('a hand-over by priority', sub { configure($next, 'raft_pg.priority', 200) });
-is($leader, $next, 'and the preferred node leads');
+is($leader, $next, 'the preferred node leads after a drain');
 configure($next, 'raft_pg.priority', 100);
 
 drains('the removal of the leader', sub { ask($old, "SELECT raft_remove_node('$old')") });

@@ -14,8 +14,8 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
-	simplified => 1,
-	settings   => {
+	database => 'postgres',
+	settings => {
 		'raft_pg.election_timeout' => '3s',
 		'raft_pg.relay_roles'      => 'relayed',
 		'raft_pg.relay_timeout'    => '500ms' });
@@ -99,7 +99,7 @@ is( join(' ',
 	'a relay that is up to date denies a wrong password, an unknown role, and what pg_hba.conf rejects'
 );
 is(login($survivors[0], qw(hired missing)),
-	'28000', 'it also denies what pg_hba.conf rejects for a database that does not exist');
+	'28000', 'a relay denies what pg_hba.conf rejects for a database that does not exist');
 
 # --- a failover to a server that lacks the last changes of roles ---
 

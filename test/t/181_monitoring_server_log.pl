@@ -88,17 +88,18 @@ mark();
 $cluster->node($stopped)->safe_psql('postgres', 'SELECT raft_stop()');
 ok(wait_failures($leader, $stopped, 6),
 	'a member is stopped: the others try to reach it again and again');
-is(ask_for_stream($stopped), 30, 'it refuses every stream');
-few($stopped, $of_error,                20, 'its log gets a few lines');
-few($leader,  qr/Raft node "$stopped"/, 3,  'and so does that of the leader');
+is(ask_for_stream($stopped), 30, 'a stopped member refuses every stream');
+few($stopped, $of_error, 20, 'a stopped member logs only a few lines about refused streams');
+few($leader, qr/Raft node "$stopped"/, 3,
+	'the leader logs only a few lines about a stopped member');
 like(
 	(lines($leader, qr/CONTEXT: /))[0] // '',
 	qr/Raft node "$leader" in database "postgres", group [0-9a-f]{32}/,
-	'which name node, database and group');
+	"a worker's log lines name node, database and group");
 
 mark();
 $cluster->node($stopped)->safe_psql('postgres', 'SELECT raft_start()');
-ok($cluster->wait_leader, 'it is started again');
+ok($cluster->wait_leader, 'the group has a leader after the stopped member is started again');
 ok( $cluster->wait_until(
 		'the end of the trouble',
 		sub { lines($leader, qr/stream to Raft node "$stopped" is open/) }),
@@ -114,7 +115,7 @@ $cluster->define(
 mark();
 is(ask_for_stream($other, user => 'plain'),
 	30, 'a role that may not open streams is refused every time');
-few($other, $of_error, 4, 'which the log says once');
+few($other, $of_error, 4, 'the repeated refusal of a role is logged only a few times');
 
 # --- an applier that cannot proceed ---
 
@@ -125,10 +126,10 @@ ok( $cluster->wait_until(
 		'retries',
 		sub { ($cluster->value($other, 'SELECT apply_retries FROM pg_stat_raft') // 0) >= 6 }),
 	'an applier fails again and again');
-few($other, $of_error, 6, 'which the log says once');
+few($other, $of_error, 6, 'the repeated failure of an applier is logged only a few times');
 $cluster->mend_apply($other);
-ok($cluster->wait_same_state,                 'it continues');
-ok(lines($other, qr/LOG: .*applier resumed/), 'and so says the log');
+ok($cluster->wait_same_state,                 'an applier that has failed repeatedly continues');
+ok(lines($other, qr/LOG: .*applier resumed/), 'the server log says that the applier has resumed');
 
 # --- a member that is refused ---
 
@@ -136,7 +137,8 @@ mark();
 RaftDirectory::change_encoding($cluster, $stopped);
 ok(wait_failures($stopped, $leader, 6),
 	'a member with another encoding tries to reach the others again and again');
-few($leader,  qr/ (?:ERROR|FATAL): /,  4, 'their logs get a few errors');
-few($stopped, qr/Raft node "$leader"/, 4, 'and so does its own');
+few($leader, qr/ (?:ERROR|FATAL): /,
+	4, 'the members log only a few errors about one with another encoding');
+few($stopped, qr/Raft node "$leader"/, 4, 'a member with another encoding logs only a few errors');
 
 done_testing();

@@ -47,7 +47,7 @@ ok($cluster->propose($leader, 'while it is away'), 'a member is away');
 wait_peer(
 	$leader, $away,
 	'flush_lag_entries = 1 AND flush_lag > interval $$0$$ AND last_error IS NOT NULL',
-	'it lags by one entry, for some time, and the reason is there');
+	'the leader shows the flush lag and the error of a member that is away');
 
 my $term = $cluster->state($leader)->{term};
 $cluster->node($leader)->stop;
@@ -90,11 +90,11 @@ ok($cluster->wait_same_state, 'the member is back');
 wait_peer(
 	$leader, $away,
 	'last_error IS NULL AND flush_lag_entries IS NOT NULL',
-	'its error is gone from the view');
+	"a member's error disappears from the view when it is back");
 
 $cluster->node($away)->stop;
 is(propose_until(sub { $cluster->value($leader, "$held > 1") })->{error},
-	undef, 'it goes away again');
+	undef, 'commands succeed while an absent member holds the log back');
 is($cluster->value($leader, "$held > 1"), $away, 'now the leader knows what it lacks');
 
 # Only an applier can fill the log: what is kept for the absent member is dropped on the way.
@@ -116,9 +116,15 @@ like(
 my @warnings = slurp_file($cluster->node($leader)->logfile, $from) =~ /WARNING: +(.*Raft log.*)/g;
 is(scalar @warnings, 3, 'the server log has three warnings about room')
   or diag(join "\n", @warnings);
-like($warnings[0] // '', qr/dropping entries .* which a member lacks/, 'for the absent member');
-like($warnings[1] // '', qr/Raft log is 7\d% full/,                    'at 75 percent');
-like($warnings[2] // '', qr/Raft log is 9\d% full/,                    'and at 90');
+like(
+	$warnings[0] // '',
+	qr/dropping entries .* which a member lacks/,
+	'the first warning about room says that entries are dropped which a member lacks');
+like($warnings[1] // '', qr/Raft log is 7\d% full/, 'at 75 percent');
+like(
+	$warnings[2] // '',
+	qr/Raft log is 9\d% full/,
+	'the server log warns when the Raft log is 90 percent full');
 is($cluster->value($leader, "$held > 1"), $leader, 'the view says the same');
 $blocker->query('ROLLBACK');
 ok($cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }),
@@ -129,7 +135,7 @@ ok( $cluster->wait_until(
 			$client->query($large);
 			slurp_file($cluster->node($leader)->logfile, $from) =~ /LOG: +Raft log has room again/;
 		}),
-	'and the log says so');
+	'the server log says when the Raft log has room again');
 $cluster->node($away)->start;
 ok($cluster->wait_same_state, 'the member is back');
 
@@ -140,13 +146,14 @@ $leader = $cluster->wait_leader;
 ok($cluster->wait_until('its streams', sub { !defined $cluster->state($other)->{reason} }),
 	'a member has no trouble');
 $cluster->break_apply($other);
-ok($cluster->propose($leader, 'with a broken function'), 'its apply function is broken');
+ok($cluster->propose($leader, 'with a broken function'),
+	"a command is committed although one member's apply function is broken");
 ok( $cluster->wait_until(
 		'the error', sub { ($cluster->state($other)->{reason} // '') =~ /applier.*apply_command/ }),
 	'raft_state() says why it cannot continue');
 $cluster->mend_apply($other);
 ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{reason} }),
-	'and nothing once it can');
+	'raft_state() gives no reason once the node can continue');
 
 # --- a member that is refused ---
 
@@ -158,18 +165,21 @@ ok( $cluster->wait_until(
 			  /node "\w" refuses this node: .+; node "\w" refuses this node: .+/;
 		}),
 	'a member that is refused says by whom and why');
-like($cluster->state($away)->{reason}, qr/"$_" refuses/, "by $_") foreach $leader, $other;
+like(
+	$cluster->state($away)->{reason},
+	qr/"$_" refuses/,
+	"a member that is refused names $_ as refusing it") foreach $leader, $other;
 ok($cluster->wait_until('no quorum', sub { !$cluster->state($away)->{has_quorum} }),
-	'it has no quorum');
+	'a member that all refuse has no quorum');
 wait_peer(
 	$away, $leader,
 	'refused_since IS NOT NULL AND last_error IS NOT NULL',
-	'its view says since when');
+	'a member that is refused shows since when');
 wait_peer(
 	$leader, $away,
 	'incoming_error IS NOT NULL AND incoming_error_time IS NOT NULL AND NOT incoming',
-	'those who refuse it say so, too');
+	'the members that refuse another one show that, too');
 is(peer($leader, $other, 'incoming_error IS NULL AND refused_since IS NULL'),
-	't', 'of this one alone');
+	't', 'a refusal is shown only for the member that it concerns');
 
 done_testing();

@@ -67,7 +67,7 @@ foreach my $name ($cluster->names)
 		3,
 		'all reachable, running, without a reason for anything else');
 	is(scalar(grep { $_->{match_index} == $view->{$leader}{commit_index} } values %$view),
-		3, 'and the same match');
+		3, 'raft_cluster shows the same match index for all members');
 }
 
 # --- stopped by raft_stop() ---
@@ -80,15 +80,15 @@ my $view = wait_view(
 	sub { ($_[0]{$away}{flush_lag_entries} // 0) == 1 });
 is( "$view->{$away}{state} $view->{$away}{reachable}",
 	'stopped 1',
-	'and that it was stopped on purpose');
-is($view->{$away}{role}, undef, 'so that it has no role');
-isnt($view->{$away}{flush_lag}, undef, 'its lag is given as a time, too');
+	'raft_cluster shows that a member was stopped on purpose');
+is($view->{$away}{role}, undef, 'raft_cluster shows no role for a stopped member');
+isnt($view->{$away}{flush_lag}, undef, 'raft_cluster shows the lag of a stopped member as a time');
 $view = view($away);
 is( "$view->{$leader}{role} $view->{$leader}{state} $view->{$away}{state}",
 	'leader running stopped',
-	'it can itself be asked about the others');
+	'a stopped member shows the others in raft_cluster');
 $cluster->node($away)->safe_psql('postgres', 'SELECT raft_start()');
-ok($cluster->wait_same_state, 'it is started again');
+ok($cluster->wait_same_state, 'a stopped member catches up when it is started again');
 
 # --- a node worker that is stopped ---
 
@@ -99,9 +99,12 @@ $view = wait_view(
 	$leader,
 	'a node worker stands still: its state is stale',
 	sub { ($_[0]{$away}{state} // '') eq 'stale' });
-like($view->{$away}{reason}, qr/does not respond/, 'and the reason says so');
+like(
+	$view->{$away}{reason},
+	qr/does not respond/,
+	'raft_cluster says that a member does not respond');
 kill 'CONT', $worker;
-ok($cluster->wait_leader, 'it continues');
+ok($cluster->wait_leader, 'the group has a leader after that member continues');
 $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
 
@@ -118,15 +121,18 @@ $client->query(q{SET statement_timeout = '500ms'});
 is($client->query('SELECT * FROM pg_stat_raft_cluster')->{error}{C},
 	'57014', 'the wait for a member can be cancelled')
   foreach 1 .. 3;
-is($open->(), $before, 'and leaves no connection behind');
+is($open->(), $before, 'a canceled query of raft_cluster leaves no connection behind');
 $view = view($other);
 is( "$view->{$away}{state} $view->{$away}{reachable}",
 	'unreachable 0',
 	'a paused server is unreachable');
-like($view->{$away}{reason}, qr/no answer within \d+ ms/, 'as it did not answer in time');
+like(
+	$view->{$away}{reason},
+	qr/no answer within \d+ ms/,
+	'raft_cluster says that a paused server has not answered in time');
 is($view->{$leader}{role}, 'leader', 'while the others have been asked at the same time');
 $cluster->resume($away);
-ok($cluster->wait_leader, 'it continues');
+ok($cluster->wait_leader, 'the group has a leader after the paused server continues');
 $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
 
@@ -138,10 +144,13 @@ $view = wait_view(
 	$other,
 	'what it lacks is told by the leader',
 	sub { ($_[0]{$away}{flush_lag_entries} // 0) == 1 });
-is("$view->{$away}{state} $view->{$away}{reachable}", 'unreachable 0', 'it is unreachable');
-like($view->{$away}{reason}, qr/connect/, 'and the reason is that of the connection');
+is( "$view->{$away}{state} $view->{$away}{reachable}",
+	'unreachable 0',
+	'raft_cluster shows a server that is down as unreachable');
+like($view->{$away}{reason},
+	qr/connect/, 'raft_cluster gives the connection error of a server that is down');
 $cluster->node($away)->start;
-ok($cluster->wait_same_state, 'it is back');
+ok($cluster->wait_same_state, 'a server that was down catches up');
 
 my $host_width = $cluster->value($other, 'SELECT max(length(host)) FROM raft_cluster');
 ok( !grep({ length() - $host_width > 100 } split /\n/,
@@ -176,7 +185,7 @@ has_history(
 has_history(
 	[$other],
 	qr/^new leader $other: leader "$leader" hands over/m,
-	'and so does the new one');
+	'the history of a new leader says that the old one has handed over');
 has_history([$away], qr/^new leader $other: $/m, 'a third node has seen it win');
 
 $cluster->node($away)->safe_psql('postgres', "SELECT raft_repair('$other')");
@@ -209,7 +218,8 @@ $view = wait_view(
 	$other,
 	'a member has another encoding: the reason says who refuses it',
 	sub { ($_[0]{$away}{reason} // '') =~ /node "$leader" refuses this node: / });
-is("$view->{$away}{state} " . ($view->{$away}{has_quorum} ? 1 : 0),
-	'running 0', 'it runs, and has no quorum');
+is( "$view->{$away}{state} " . ($view->{$away}{has_quorum} ? 1 : 0),
+	'running 0',
+	'raft_cluster shows a node that is left alone as running without a quorum');
 
 done_testing();

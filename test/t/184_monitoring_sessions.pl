@@ -91,10 +91,10 @@ wait_row($leader, $pid,
 my ($reader, $reader_pid) =
   waiter($leader, 'SELECT raft_wait((SELECT last_index FROM raft_state()))');
 wait_row($leader, $reader_pid, "waiting_for = 'applier' AND index IS NOT NULL",
-	'RaftApplied', 'and so does one that waits for the entry');
+	'RaftApplied', 'a session that waits for an entry is shown as waiting for the applier');
 $holder->query('COMMIT');
-ok(!$client->answer->{error}, 'until it is applied');
-ok(!$reader->answer->{error}, 'for both');
+ok(!$client->answer->{error}, "a proposer's wait for the applier ends when its command is applied");
+ok(!$reader->answer->{error}, "a reader's wait for the applier ends when the entry is applied");
 
 # --- a quorum ---
 
@@ -103,7 +103,7 @@ kill 'STOP', $worker{$_} foreach @others;
 wait_row($leader, $pid, "waiting_for = 'quorum' AND index IS NOT NULL AND term = $term",
 	'RaftProposalQuorum', 'a proposer waits for a quorum');
 kill 'CONT', $worker{$_} foreach @others;
-ok(!$client->answer->{error}, 'until there is one');
+ok(!$client->answer->{error}, "a proposer's wait for a quorum ends when there is one");
 
 # --- a place in the log ---
 
@@ -117,8 +117,11 @@ is($error->{C}, '57P03', 'one that has waited in vain may try again');
 like(
 	$error->{M},
 	qr/node worker of this server did not take the command/,
-	'and is told that it is this server');
-like($error->{D}, qr/not appended.*PID $worker{$leader}/, 'and which process');
+	"a proposer is told that this server's node worker has not taken its command");
+like(
+	$error->{D},
+	qr/not appended.*PID $worker{$leader}/,
+	'a proposer is told which process has not taken its command');
 kill 'CONT', $worker{$leader};
 ok(!$client->answer->{error}, 'the other gets its place');
 
@@ -135,8 +138,12 @@ wait_row($leader, $pid, "waiting_for = 'leader'", 'RaftLeader', 'a proposer wait
 $error =
   $cluster->client($leader)->query(q{SELECT raft_propose('in vain'::text, '200 ms')})->{error};
 is($error->{C}, '57P03', 'one that has waited in vain may try again');
-like($error->{M}, qr/no leader took the command/, 'and is told that there is no leader');
-like($error->{D}, qr/Node "$_": \S+/,             "and why $_ is not there") foreach @others;
+like(
+	$error->{M},
+	qr/no leader took the command/,
+	'a proposer is told that no leader has taken its command');
+like($error->{D}, qr/Node "$_": \S+/, "a proposer without a leader is told why $_ is not there")
+  foreach @others;
 $cluster->value($leader, "SELECT pg_terminate_backend($pid)");
 ok( $cluster->wait_until(
 		'the end of the session',

@@ -24,11 +24,12 @@ $stop->set('reading', "wait $pid");
 $reader->send_query('SELECT commit_index, last_index FROM pg_stat_raft');
 is($stop->wait_reached('reading'), $pid, 'a reader is stopped in the middle');
 $index = $cluster->value($leader, "SELECT raft_propose('$_'::text)") foreach 1 .. 20;
-is($cluster->state($leader)->{term}, $term, 'its node keeps leading');
+is($cluster->state($leader)->{term},
+	$term, 'a node keeps leading while a reader of its status is stopped');
 $stop->clear('reading');
 my $row = $reader->answer->{rows}[0];
 cmp_ok($row->[0], '>=', $index,    'what was overwritten while it was read is read again');
-cmp_ok($row->[1], '>=', $row->[0], 'its figures belong together');
+cmp_ok($row->[1], '>=', $row->[0], 'the figures of one read of the status belong together');
 
 # stop a writer
 my $node = q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'};
@@ -38,7 +39,8 @@ $stop->set('publishing', "wait $pid");
 is($stop->wait_reached('publishing'), $pid, 'a node worker is stopped in the middle');
 $row = $reader->query('SELECT commit_index, last_index FROM pg_stat_raft')->{rows}[0];
 cmp_ok($row->[0], '>=', $index, 'readers get the last version that is whole');
-is($reader->value('SELECT count(*) FROM raft.members'), 3, 'and the members');
+is($reader->value('SELECT count(*) FROM raft.members'),
+	3, 'readers get the members while their writer is stopped');
 $stop->clear('publishing');
 $cluster->wait_leader;
 ok($cluster->on_leader(q{SELECT raft_propose('behind the writer'::text)}), 'the group continues');

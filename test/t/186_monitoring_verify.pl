@@ -7,17 +7,19 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use RaftCluster;
+use RaftDatabases;
 use RaftExtra;
 use RaftLoad;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(reuse_sessions => 1);
+my $cluster = RaftDatabases->new(database => 'postgres');
 my $leader  = $cluster->start;
 my ($changed, $third) = $cluster->others($leader);
 my $stop   = RaftInjection->new($cluster, $third);
 my $client = $cluster->client($leader);
+
+$cluster->set_apply;
 
 # Returns the rows that match, as "table node equal error"; on the leader unless another node is
 # given.
@@ -85,7 +87,7 @@ is( verify('NOT equal', $_),
 run_on($changed, q{DELETE FROM commands WHERE index = (SELECT min(index) FROM commands)});
 is( verify('NOT equal'),
 	"public.commands $changed f\npublic.prices $changed f",
-	'so is one that was deleted');
+	'raft_verify() finds a row that was deleted by hand');
 
 my $last_verify = q{SELECT max(index) FROM raft.log WHERE kind = 'verify'};
 
@@ -163,7 +165,7 @@ $stop->clear('paused');
 is( join(' ', @{ $client->answer->{rows}[0] }),
 	"$third could not see the state of this node at index "
 	  . $cluster->value($leader, $last_verify),
-	'and what it sees then is not taken for the right state');
+	'raft_verify() does not judge a member that could not see the state at the chosen index');
 
 # --- members that do not answer ---
 
@@ -198,7 +200,7 @@ $opening->clear('opening');
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'the members hold the same');
 is(verify('equal IS NOT true'),
-	'', 'also that one, which has gone past these entries without a pause');
+	'', 'raft_verify() finds a member equal that has passed its entries without a pause');
 RaftLoad::check($cluster, $history);
 
 done_testing();

@@ -46,7 +46,9 @@ is( run($leader, q{SELECT string_agg(DISTINCT object, ', ') FROM raft_verify()
 
 run($leader, q{BEGIN; SELECT nextval('free'), nextval('down'); ROLLBACK});
 run($copy,   'SELECT raft_repair()');
-is(differing(), '', 'so is one made by a snapshot, and sequences may be ahead');
+is(differing(), '',
+	'raft_check() finds no difference in a node that a snapshot has made, although sequences may be ahead'
+);
 
 my $session = $cluster->client($leader);
 $session->query(
@@ -64,7 +66,8 @@ run($leader,
 	CREATE INDEX fussy ON item (fussy(id))});
 $cluster->becomes([$odd], q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fussy'::regclass},
 	'f', 'one node cannot build an index');
-is(differing(), '', 'that is no difference') if $ENV{RAFT_LONG};
+is(differing(), '', 'raft_check() does not take an unbuilt index for a difference')
+  if $ENV{RAFT_LONG};
 is(RaftCatalogs::difference($cluster, $ENV{RAFT_LONG} ? () : ($leader, $odd)),
 	'', 'the comparison in SQL finds none');
 
@@ -131,7 +134,7 @@ $cluster->secretly($odd, join ";\n", map { $_->[0] } @in_catalogs);
 my %found = map { $_ => 1 } split /\n/, differing();
 ok(delete $found{"$odd $_"}, "a difference in $_ is found")
   foreach 'catalogs', map { @$_[ 1 .. $#$_ ] } @in_rows, @in_catalogs;
-is(join("\n", sort keys %found), '', 'and no other');
+is(join("\n", sort keys %found), '', 'raft_check() finds only the planted differences');
 run($odd, 'SELECT raft_repair()');
 is(differing(), '', 'a repair removes them all');
 
@@ -199,7 +202,10 @@ SKIP:
 	$cluster->secretly(
 		$odd, qq{CREATE COLLATION aged FROM "$name"; CREATE TABLE words (word text COLLATE aged);
 		UPDATE pg_collation SET collversion = '0' WHERE collname = 'aged'});
-	like(findings($leader), qr/$odd changed collation public.aged/, 'so is a changed collation');
+	like(
+		findings($leader),
+		qr/$odd changed collation public.aged/,
+		'raft_check() reports a changed collation');
 }
 
 my $reading = 'CREATE OR REPLACE FUNCTION raft.files_preload_library() RETURNS boolean RETURN';
@@ -216,7 +222,7 @@ run($leader, 'INSERT INTO app.parted VALUES (1, 1)');
 ok($cluster->wait_until('the finding', sub { (findings($leader) // '') =~ /$odd stuck/ }),
 	'a member that is stuck');
 $cluster->node($copy)->stop;
-like(findings($leader), qr/$copy unreachable/, 'and one that is away');
+like(findings($leader), qr/$copy unreachable/, 'raft_check() reports a member that is away');
 is( $cluster->value(
 		$leader, q{SELECT string_agg(DISTINCT problem || ' ' || severity, ', ') FROM raft_check()
 		WHERE problem IN ('stuck', 'unreachable', 'replication slot')}),
@@ -224,6 +230,6 @@ is( $cluster->value(
 	'only what keeps a member from working is an error');
 $cluster->node($leader)->stop;
 ok($cluster->wait_until('the finding', sub { (findings($odd) // '') =~ /^no leader/ }),
-	'it also answers without a majority');
+	'raft_check() answers without a majority');
 
 done_testing();

@@ -50,7 +50,7 @@ $reader->query('BEGIN; SELECT FROM item');
 run($leader, 'ALTER TABLE item ADD note text');
 reports($leader, "$odd lag", 'a member whose applier waits for a reader lags');
 $reader->query('COMMIT');
-reports($leader, '', 'until the reader has ended');
+reports($leader, '', 'raft_check() reports no lag once the reader has ended');
 
 $cluster->proxy->cut([$odd], [$leader]);
 ok( $cluster->wait_until(
@@ -61,7 +61,7 @@ ok( $cluster->wait_until(
 		}),
 	'a member that answers but does not hear from the leader is cut off');
 $cluster->proxy->heal_all;
-reports($leader, '', 'until the network is whole');
+reports($leader, '', 'raft_check() reports nobody as cut off once the network is whole');
 
 foreach my $fault ([ reset => 'refused' ], [ cut => 'silent' ])
 {
@@ -76,7 +76,7 @@ run($odd, 'SELECT raft_stop()');
 reports($leader, "$odd not running", 'a member that was stopped is not running');
 successors(0, 'a follower cannot take over while the other one is stopped');
 $cluster->start_groups($odd);
-reports($leader, '', 'until it is started');
+reports($leader, '', 'raft_check() reports nothing once the stopped follower is started');
 
 SKIP:
 {
@@ -96,7 +96,7 @@ SKIP:
 	reports($leader, "$odd collation public.mine", 'a collation of another version is reported');
 	run($leader, 'DROP TABLE words');
 	$cluster->catch_up or die "$odd cannot drop the table";
-	reports($leader, '', 'as long as it is in use');
+	reports($leader, '', 'raft_check() does not report a collation that is no longer in use');
 }
 
 run($leader, "SELECT raft_remove_node('$odd')");

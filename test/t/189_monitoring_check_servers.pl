@@ -2,6 +2,9 @@
 # and settings.  The members' role is no superuser, and no secret leaves its server.
 #
 # The long form asks every node for each finding; the short form does that for two findings.
+#
+# Not the README's set-up, because it needs local databases, and a second group that it starts by
+# hand.
 
 use strict;
 use warnings;
@@ -82,9 +85,9 @@ run($leader, 'DROP DATABASE billing (FORCE)');
 
 # The manual's "app" is "postgres" in these tests, so another database of initdb stands in for that.
 $cluster->node($odd)->safe_psql('template1', 'ALTER DATABASE template1 IS_TEMPLATE false');
-reports('', 'nor an empty database of initdb');
+reports('', 'raft_check() does not report an empty database of initdb');
 run($odd, 'CREATE TABLE forgotten (id int)');
-reports("$odd local database template1", 'until it has a table');
+reports("$odd local database template1", 'raft_check() reports template1 once it has a table');
 run($odd, 'ALTER DATABASE template1 IS_TEMPLATE true');
 
 # --- pg_hba.conf ---
@@ -115,7 +118,7 @@ SKIP:
 	like(
 		detail('pg_hba.conf'),
 		qr/ldapserver=new .*ldapbindpasswd=\(hidden\).*ldapserver=old/,
-		'so do the options');
+		'raft_check() compares the options of pg_hba.conf, and hides their secrets');
 }
 $cluster->node($odd)
   ->append_conf('postgresql.auto.conf',
@@ -124,7 +127,7 @@ $cluster->node($odd)->reload;
 my $secrets =
   q{SELECT count(*) FILTER (WHERE value ~ 'sesame|open"') FROM raft.facts() HAVING count(*) > 0};
 is(RaftManual::as_member($cluster, $odd, $secrets), 0, 'role raft learns no secret');
-is(ask($odd, $secrets),                             0, 'nor does role monitor');
+is(ask($odd, $secrets), 0, 'a monitoring role learns no secret from raft_check()');
 edit($_, 'pg_hba.conf') foreach $cluster->names;
 
 edit($odd, 'pg_ident.conf', 'staff ann app');
@@ -186,6 +189,6 @@ is( $cluster->client($odd, user => 'monitor', options => '-c work_mem=4MB')
 	'... even if the caller overrides it');
 edit($_, 'postgresql.conf', map { "$_ = '$differing{$_}'" } keys %differing)
   foreach $leader, $third;
-reports('', 'until all servers have it');
+reports('', 'raft_check() reports no difference once all servers have the setting');
 
 done_testing();

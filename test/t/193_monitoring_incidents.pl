@@ -116,7 +116,7 @@ $cluster->wait_until(
 	});
 finds($ahead, qr/\|$leader\|warning\|lagging slot\|feed\|/, 'a forgotten slot is found');
 is((perform('A slot was forgotten', 'the node of the finding' => $leader))[0],
-	'feed|raft_pg|postgres', 'it is shown as a slot of the group');
+	'feed|raft_pg|postgres', "the manual's query shows a forgotten slot as one of the group");
 $cluster->slots_become([ $cluster->names ], '', 'the slot is dropped on all servers');
 
 # --- a lost majority ---
@@ -145,6 +145,7 @@ my ($furthest) = map { $_->[0] } sort { $b->[1] <=> $a->[1] || $b->[2] <=> $a->[
 is($furthest, $ahead, 'the query finds the survivor that is furthest ahead');
 perform('When a majority is lost', 'the survivor that is furthest ahead' => $furthest);
 $cluster->on_leader('INSERT INTO item VALUES (302)', $furthest);
-is(run($furthest, 'SELECT count(*) FROM item'), 302, 'it continues with all rows');
+is(run($furthest, 'SELECT count(*) FROM item'),
+	302, "the survivor that the manual's query finds continues with all rows");
 
 done_testing();

@@ -6,15 +6,19 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use RaftCluster;
+use RaftDatabases;
 use RaftLoad;
 use Test::More;
 use Time::HiRes qw(sleep);
 
 my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 12 : 3);
-my $cluster = RaftCluster->new(settings => { 'raft_pg.max_replay_lag' => '1s' });
-my $leader  = $cluster->start;
+my $cluster = RaftDatabases->new(
+	database       => 'postgres',
+	reuse_sessions => 0,
+	settings       => { 'raft_pg.max_replay_lag' => '1s' });
+my $leader = $cluster->start;
 
+$cluster->set_apply;
 $cluster->on_leader(
 	q{CREATE TABLE counter (id int PRIMARY KEY, n int NOT NULL);
 	CREATE TABLE done (command text PRIMARY KEY);

@@ -110,7 +110,8 @@ SKIP:
 	is($notifier->query('COMMIT')->{error}{C}, '54000',
 		'if the NOTIFY queue is full, a transaction with notifications fails before it is in the log'
 	);
-	is($notifier->query('INSERT INTO item VALUES (1001)')->{error}{C}, undef, 'and others do not');
+	is($notifier->query('INSERT INTO item VALUES (1001)')->{error}{C},
+		undef, 'a full NOTIFY queue does not fail transactions without notifications');
 	$_->close foreach $listener, $notifier;
 }
 

@@ -84,7 +84,7 @@ ok( $cluster->wait_until(
 		sub {
 			defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 1 RETURNING n');
 		}),
-	'and its rows can be changed');
+	'the rows of a transaction with an unknown outcome can be changed');
 
 # --- a transaction that was given up, and one that waits behind it ---
 
@@ -110,7 +110,7 @@ ok( $cluster->wait_until(
 		sub {
 			defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 2 RETURNING n');
 		}),
-	'and writes continue');
+	'writes continue after a commit has given up its wait');
 $cluster->wait_same_state;
 
 # --- a transaction that was given up, and cannot be executed yet, while others have only their COMMIT left ---
@@ -135,7 +135,8 @@ $cluster->wait_until('the check to wait',
 $cluster->value($leader, "SELECT pg_cancel_backend($unique_pid)");
 is(RaftClient::ended_with($unique->answer),
 	'08007', 'a transaction is canceled while another one checks at COMMIT whether it is unique');
-is($checks->answer->{error}{C}, '40001', 'which does not rely on that');
+is($checks->answer->{error}{C},
+	'40001', 'a check of uniqueness at COMMIT does not rely on a canceled transaction');
 $cluster->value($leader, "SELECT pg_cancel_backend($pid)");
 is(RaftClient::ended_with($first->answer),
 	'08007', 'a transaction is canceled while it waits in the commit order');
@@ -148,7 +149,7 @@ is($idle->answer->{error}{M}, undef, 'others commit after it');
 is( $cluster->value(
 		$leader, q{SELECT string_agg(n::text, ' ' ORDER BY id) FROM item WHERE id IN (1, 3)}),
 	'7 8',
-	'and both are there');
+	'both of these transactions have taken effect');
 
 # --- a session that the applier waits for, and that waits for one that commits after the applier ---
 
@@ -165,8 +166,9 @@ $committer->send_query('COMMIT');
 is($holder->answer->{error}{C}, '40001',
 	'a session gives up if the applier waits for it, and it waits for a commit that waits for the applier'
 );
-is($committer->answer->{error}{C},                              undef, 'the commit succeeds');
-is($cluster->value($leader, 'SELECT n FROM item WHERE id = 3'), 5,     'and its changes are there');
+is($committer->answer->{error}{C}, undef, 'the commit succeeds');
+is($cluster->value($leader, 'SELECT n FROM item WHERE id = 3'),
+	5, 'the changes of an interrupted commit that has succeeded are there');
 
 # --- the applier ends again and again ---
 
@@ -188,6 +190,6 @@ ok($load->wait_progress(20), 'sessions commit without the applier');
 my $history = $load->stop;
 my %failed =
   map { ("$_->{verdict} $_->{detail}" => 1) } grep { $_->{verdict} ne 'ok' } values %$history;
-is(join(', ', sort keys %failed), '', 'and none of them fails because it ends');
+is(join(', ', sort keys %failed), '', 'no commit fails because the applier ends');
 
 done_testing();

@@ -93,7 +93,7 @@ $client->query($_) foreach 'ALTER TABLE filled SET UNLOGGED', 'INSERT INTO fille
 is($client->query('ALTER TABLE filled SET LOGGED')->{error}{M},
 	undef, 'a large table can become logged');
 is($client->query(q{UPDATE filled SET text = text || 'y'})->{error}{M},
-	undef, 'and changed as a whole');
+	undef, 'a large table can be changed as a whole');
 found(0);
 is($cluster->differences($leader), '', 'all tables are equal');
 
@@ -107,7 +107,7 @@ ok( $cluster->wait_until(
 		'a part', sub { $cluster->value($follower, 'SELECT oldest_chunk FROM raft.applied') > 0 }),
 	'a follower has a part');
 is($cluster->client($follower)->query('SELECT raft_repair()')->{error}{M},
-	undef, 'and gets a snapshot of the state');
+	undef, 'a follower that has a part of a large transaction gets a snapshot');
 $points{$leader}->clear('chunk_placed');
 is($large->answer->{error}{M}, undef, 'the transaction commits');
 is(found($id),                 300,   'on that node, too');
@@ -189,6 +189,6 @@ do { $written++ if !$writer->query("INSERT INTO other VALUES ($written)")->{erro
   while !$client->is_answered;
 is($client->answer->{error}{M},                          undef,    'are changed');
 is($usual->value($leader, 'SELECT count(*) FROM other'), $written, 'while others commit');
-is($usual->differences($leader),                         '',       'and all tables are equal');
+is($usual->differences($leader), '', 'all tables are equal after large transactions');
 
 done_testing();

@@ -53,7 +53,7 @@ sub begin
 							"SELECT wait_event FROM pg_stat_activity WHERE pid = $pid") // ''
 					) eq $event;
 				}),
-			"as $event");
+			"a first write waits with the wait event $event");
 	}
 	return $pid;
 }
@@ -102,7 +102,7 @@ my $pid = begin(
 	'INSERT INTO item VALUES (8)',
 	'write fence', 'RaftCommitFence');
 $cluster->value($leader, "SELECT pg_cancel_backend($pid)");
-is(code_of($late->answer), '57014', 'it can be canceled');
+is(code_of($late->answer), '57014', 'the wait at the write fence can be canceled');
 
 my %statement = (
 	insert    => 'INSERT INTO item VALUES (2)',
@@ -118,11 +118,12 @@ is(code_of($client{$_}->answer),
 	'none', "$statement{$_} is executed as soon as the leader is ready")
   foreach sort grep { $_ ne 'app' } keys %statement;
 is(code_of($client{app_block}->query('COMMIT')),
-	'none', 'also in a transaction that has read before');
-is(code_of($client{app}->answer), 'none', 'and one that waits for its row');
+	'none', 'a transaction that has read before its wait at the write fence commits');
+is(code_of($client{app}->answer),
+	'none', 'a write succeeds that has waited for the row of another one at the write fence');
 is( $cluster->value($leader, q{SELECT string_agg(id || ':' || n, ' ' ORDER BY id) FROM item}),
 	'1:11 2:0 3:0 7:1',
-	'they have found what was committed before, and their effects are there');
+	'writes that have waited at the write fence find what was committed before, and take effect');
 is(code_of($client{chosen}->query('INSERT INTO item VALUES (9)')),
 	'25006', 'who has asked for a read-only transaction has one');
 
@@ -134,7 +135,8 @@ begin($leader, $client, 'INSERT INTO old VALUES (1)', 'write fence', 'RaftCommit
 $points{$leader}->clear('applier_iteration');
 is(code_of($client->answer),
 	'57014', 'a session that keeps the leader from becoming ready is canceled');
-is(code_of($client->query('INSERT INTO old VALUES (1)')), 'none', 'and can retry its statement');
+is(code_of($client->query('INSERT INTO old VALUES (1)')),
+	'none', 'a session that was canceled for a new leader can retry its statement');
 
 # --- transaction ids are not shown before they are beyond those of the former leader ---
 
@@ -147,7 +149,8 @@ cmp_ok(
 	'>',
 	$cluster->value($leader, 'SELECT id FROM outbox'),
 	'the id is then a later one');
-is(code_of($ids{txid_current_snapshot}->answer), '40001', 'and an older snapshot is refused');
+is(code_of($ids{txid_current_snapshot}->answer),
+	'40001', 'a new leader refuses to show a snapshot from before its leadership');
 
 # --- a snapshot that lacks the last entry of another leader, but not a later transaction of this node ---
 
@@ -175,7 +178,7 @@ begin($leader, $client, 'INSERT INTO item VALUES (5)', 'write fence', 'RaftCommi
 transfer($leader, $next);
 my $error = $client->answer->{error};
 is($error->{C}, '25006', 'a waiting session is sent to another leader');
-like($error->{D}, qr/"$next"/, 'by its name');
+like($error->{D}, qr/"$next"/, 'a session at the write fence is told the name of the new leader');
 is(code_of($client->query('DELETE FROM item')),
 	'25006', 'a transaction that begins to write on another node is refused at once');
 $points{$leader}->clear('applier_iteration');
@@ -210,7 +213,8 @@ $first->send_query('INSERT INTO item VALUES (11)');
 $points{$leader}->wait_reached('commit_is_next');
 begin($leader, $second, 'INSERT INTO item VALUES (12)', 'commit order', 'RaftCommitOrder');
 $points{$leader}->clear('commit_is_next');
-is(code_of($_->answer), 'none', 'it is committed') foreach $first, $second;
+is(code_of($_->answer), 'none', 'a commit succeeds after the counters were reset')
+  foreach $first, $second;
 my $bytes = $cluster->value($leader,
 	"SELECT sum(length(command)) FROM raft.log WHERE index > $last AND kind LIKE '%transaction'");
 is_deeply(
@@ -225,12 +229,13 @@ $points{$leader}->clear('commit_is_next');
 ok( $cluster->wait_until(
 		'its changes', sub { $cluster->value($leader, 'SELECT 1 FROM item WHERE id = 13') }),
 	'the applier takes its place');
-is_deeply(counters(), [ 2, 1, 1, $bytes ], 'which is counted as well');
+is_deeply(counters(), [ 2, 1, 1, $bytes ], 'a commit that the applier completes is counted');
 
 $cluster->pause($_) foreach $cluster->others($leader);
 begin($leader, $second, 'INSERT INTO item VALUES (14)', 'quorum', 'RaftCommitQuorum');
 $cluster->resume($_) foreach $cluster->others($leader);
-like(code_of($second->answer), qr/^(?:none|40001|08007)$/, 'until the others are back');
+like(code_of($second->answer),
+	qr/^(?:none|40001|08007)$/, 'a commit without a majority ends when the others are back');
 
 # --- no leader ---
 

@@ -7,16 +7,21 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
-use RaftCluster;
+use RaftDatabases;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { autovacuum => 'off' });
-my $leader  = $cluster->start;
-my %points  = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
-my $row     = q{SELECT concat_ws(' ', applied_index, ctid) FROM raft.applied};
-my $stored  = 'SELECT applied_index = (SELECT last_index FROM raft_state()) FROM raft.applied';
-my $round   = 0;
+my $cluster = RaftDatabases->new(
+	database       => 'postgres',
+	reuse_sessions => 0,
+	settings       => { autovacuum => 'off' });
+my $leader = $cluster->start;
+my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my $row    = q{SELECT concat_ws(' ', applied_index, ctid) FROM raft.applied};
+my $stored = 'SELECT applied_index = (SELECT last_index FROM raft_state()) FROM raft.applied';
+my $round  = 0;
+
+$cluster->set_apply;
 
 # without a key, so that nothing else keeps a row from coming twice
 $cluster->on_leader('CREATE TABLE item (round int); CREATE SEQUENCE counter');
@@ -44,8 +49,10 @@ sub all_have
 
 	$points{$leader}->clear('store_late');
 	$cluster->catch_up or return fail($what);
-	return $cluster->becomes([ $cluster->names ],
-		"SELECT count(*) FROM item WHERE round = $round", $n, $what);
+	return $cluster->becomes(
+		[ $cluster->names ],
+		"SELECT count(*) FROM item WHERE round = $round",
+		$n, $what);
 }
 
 # --- without faults ---
@@ -56,19 +63,21 @@ insert(20);
 is($cluster->value($leader, $row), $before, 'commits do not update the row');
 cmp_ok(
 	$cluster->value($leader, 'SELECT raft_compact()'),
-	'<=', (split ' ', $before)[0] + 1,
+	'<=',
+	(split ' ', $before)[0] + 1,
 	'the log keeps their entries meanwhile');
 $points{$leader}->clear('store_late');
 insert(1);
 $cluster->becomes([$leader], $stored, 't', 'the applier updates it by itself');
 insert(1);
-$cluster->becomes([$leader], $stored, 't', 'also after a single commit');
+$cluster->becomes([$leader], $stored, 't',
+	'the applier stores its applied index after a single commit');
 
 $points{$leader}->set('committed', 'error');
 insert(1);
 $cluster->becomes([$leader], 'SELECT apply_retries > 4 FROM pg_stat_raft', 't', 'the update fails');
 is($cluster->value($leader, 'SELECT state FROM pg_stat_raft'),
-	'running', 'that does not make the node stuck');
+	'running', 'a failed update of raft.applied does not make the node stuck');
 $points{$leader}->clear('committed');
 
 # --- restarts ---
@@ -88,9 +97,10 @@ is($cluster->value($leader, 'SELECT apply_retries FROM pg_stat_raft'),
 begin_round();
 insert(5);
 $cluster->value($leader,
-	q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type ~ 'raft_pg applier'});
+	q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type ~ 'raft_pg applier'}
+);
 $cluster->on_leader(q{SELECT raft_propose('for the next applier'::text)});
-all_have(5, 'nor after a restart of the applier');
+all_have(5, "a restarted applier does not apply a session's commits again");
 
 # Before the second nextval() of a session, PostgreSQL writes no WAL.
 begin_round();
@@ -114,13 +124,15 @@ $client = $cluster->client($leader);
 $points{$leader}->set('commit_is_next', 'wait');
 $client->send_query("INSERT INTO item VALUES ($round)");
 $points{$leader}->wait_reached('commit_is_next');
-$cluster->node($leader)->safe_psql('postgres', $_) foreach 'SELECT raft_stop()', 'SELECT raft_start()';
+$cluster->node($leader)->safe_psql('postgres', $_)
+  foreach 'SELECT raft_stop()', 'SELECT raft_start()';
 $cluster->becomes(
 	[$leader], q{SELECT count(*) FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted},
-	1, 'after a restart of the group, the applier waits for a session that is committing');
+	1,         'after a restart of the group, the applier waits for a session that is committing');
 $points{$leader}->clear('commit_is_next');
 $client->answer;
-all_have(1, 'and does not apply its entry again');
+all_have(1,
+	'the applier does not apply the entry of a session that was committing during a restart');
 
 # --- PostgreSQL has forgotten the xid ---
 
@@ -128,14 +140,18 @@ begin_round();
 my $installed = $cluster->value($leader, 'SELECT applied_index FROM raft.applied');
 insert(5);
 $cluster->node($leader)->stop;
-command_ok([ 'pg_resetwal', '--epoch=2', $cluster->node($leader)->data_dir ], 'xids become too old');
+command_ok([ 'pg_resetwal', '--epoch=2', $cluster->node($leader)->data_dir ],
+	'xids become too old');
 $cluster->node($leader)->append_conf('postgresql.conf', 'raft_pg.repair_delay = 0');
 my $from = -s $cluster->node($leader)->logfile;
 $cluster->node($leader)->start;
-ok( $cluster->node($leader)->wait_for_log(qr/could not determine whether entry \d+ has taken/, $from),
+ok( $cluster->node($leader)
+	  ->wait_for_log(qr/could not determine whether entry \d+ has taken/, $from),
 	'the node does not guess');
-$cluster->becomes([$leader], "SELECT index > $installed FROM raft.installed",
-	't', 'and a snapshot repairs it');
-all_have(5, 'without a row too many');
+$cluster->becomes(
+	[$leader], "SELECT index > $installed FROM raft.installed",
+	't',       'a snapshot repairs a node that cannot tell its applied index');
+all_have(5, 'that repair leaves no row too many');
+like($cluster->repairs, qr/\A.*\n.*could not determine whether.*\z/, 'there was no other repair');
 
 done_testing();

@@ -204,7 +204,10 @@ is(join("\n", log_of($leader) =~ /PANIC.*|AbortTransaction while.*/g),
 
 # A wait that promises nothing also ends when the node worker exits, which may notice the death first.
 $outcomes->{$_} =~ s/^done$/no answer/ foreach keys %limited;
-is_deeply($outcomes, { map { $_ => 'no answer' } keys %$waits }, 'their clients get no answer');
+is_deeply(
+	$outcomes,
+	{ map { $_ => 'no answer' } keys %$waits },
+	'clients get no answer to COMMIT when their postmaster dies');
 $cluster->start_again($leader);
 check_committed('killed');
 

@@ -58,7 +58,7 @@ is( $cluster->value(
 		user    => 'shop',
 		options => '-c synchronous_commit=local'),
 	101,
-	'it holds up no transaction that does not ask for the standby');
+	'an absent standby holds up no transaction that does not ask for it');
 is( $cluster->value(
 		$leader, q{SELECT count(*) FROM raft_check() WHERE object = 'synchronous_standby_names'}),
 	2,

@@ -2,6 +2,9 @@
 # in another.  The long form has all combinations around a savepoint, more damaged copies and more
 # random transactions.
 # Corrupts indexes.
+#
+# Not the README's set-up, because it encodes in one database and applies in another, on a single
+# server.
 
 use strict;
 use warnings;
@@ -190,7 +193,7 @@ unsent('nothing is changed', 'SELECT count(*) FROM t');
 my $calls = q{SELECT coalesce(pg_stat_get_xact_function_calls('raft.note_write'::regproc), 0)};
 sql('one', 'BEGIN', q{SET LOCAL track_functions = 'all'});
 is(sql('one', 'INSERT INTO t VALUES (2, 200)', 'UPDATE t SET y = 0', 'DELETE FROM t', $calls),
-	0, "these statements do without the stored condition of the capture triggers");
+	0, 'INSERT, UPDATE and DELETE do not evaluate the stored condition of the capture triggers');
 is(sql('one', q{COPY t (id) FROM PROGRAM 'echo 1'}, $calls), 1, 'COPY evaluates it');
 sql('one', 'ROLLBACK');
 
@@ -538,7 +541,7 @@ differs(
 differs('the table is missing', qr/table with OID \d+ does not exist/, $update, 'DROP TABLE t');
 is( failure_to_apply($update, 'ALTER TABLE t RENAME TO other', 'ALTER TABLE other SET SCHEMA test'),
 	'  ',
-	'its name and its schema do not matter');
+	'a write set applies whatever the name and the schema of its table');
 
 my $other = RaftClient->connect($node, dbname => 'two');
 $other->query('BEGIN');
@@ -678,7 +681,7 @@ cmp_ok(
 	length(same('without a key, a row can become equal to the next one', $shift)) / 2,
 	'<',
 	1.2 * $count * length $filler,
-	'and what does not change is sent once');
+	'a row that does not change is sent only once');
 sql('two',
 	'WITH old AS (DELETE FROM heap RETURNING *) INSERT INTO heap SELECT * FROM old ORDER BY n % 7');
 same('also if the rows are in another order on this node', $shift, 'INSERT INTO heap VALUES (2)');
@@ -702,7 +705,8 @@ repeat('UPDATE heap SET wide = wide || id') foreach 1 .. 2;
 sql('two', 'CREATE EXTENSION amcheck SCHEMA test');
 is(failure('two', q{SELECT test.bt_index_parent_check('heap_pkey', true, true)}),
 	'  ', 'after large updates an index is intact, and has all rows');
-like(failure('two', 'INSERT INTO heap VALUES (4000)'), qr/^23505/, 'and refuses their keys');
+like(failure('two', 'INSERT INTO heap VALUES (4000)'),
+	qr/^23505/, 'an index refuses the keys of rows that large updates have written');
 like(
 	duplicates(changes_of('UPDATE heap SET n = 1 WHERE id = 2'), 'CREATE UNIQUE INDEX ON heap (n)'),
 	qr/duplicate key/,
@@ -776,7 +780,7 @@ is(join(' ', grep { $_ ne 'XX001' && $_ ne 'RAFT0' } @cut),
 	'', 'whatever is cut off is noticed, except whole rows');
 like($states, qr/"XX001"/, 'damaged bytes are refused');
 unlike($states, qr/"XX000/, 'always for a reason that we know');
-is(sql('two', q{SELECT test.contents('%')}), $before, 'and the server lives');
+is(sql('two', q{SELECT test.contents('%')}), $before, 'the server survives damaged write sets');
 note($states);
 
 # --- random transactions ---
@@ -898,6 +902,7 @@ my $summary = sql('one',
 	q{SELECT concat_ws(' ', count(changes), count(DISTINCT contents), sum(length(changes)), (SELECT last_value FROM test.errors)) FROM test.runs}
 );
 note("transactions with changes, different contents, bytes, errors: $summary");
-cmp_ok((split ' ', $summary)[1], '>', $seeds / 4, 'and they do many different things');
+cmp_ok((split ' ', $summary)[1],
+	'>', $seeds / 4, 'the random transactions do many different things');
 
 done_testing();

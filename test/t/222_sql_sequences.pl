@@ -1,5 +1,7 @@
 # Sequences: no value that a committed transaction took is given out again, whichever node leads.
 # The long form has one more member, more clients and more rounds of faults under load.
+#
+# Not the README's set-up, because a server must join at a chosen moment, by raft_join().
 
 use strict;
 use warnings;
@@ -283,9 +285,9 @@ leader_does(
 	'ROLLBACK', 'INSERT INTO turns DEFAULT VALUES');
 lead_on();
 is(leader_does(q{SELECT nextval('renamed') || ' ' || nextval('f1')}),
-	'13 1', 'also if it renames the sequence; RESTART wins');
+	'13 1', 'a commit that renames a sequence covers its fetched values, and RESTART wins');
 is(leader_does(q{SELECT min(nextval('more' || i)) FROM generate_series(1, 150) i}),
-	2, 'and any number of sequences');
+	2, 'a commit covers the fetched values of any number of sequences');
 
 leader_does(
 	q{DO $$ BEGIN FOR i IN 1..150 LOOP EXECUTE 'CREATE UNLOGGED TABLE part' || i || '()'; END LOOP; END $$},
@@ -318,7 +320,7 @@ ok( $cluster->wait_until(
 			$cluster->value($leader,
 				q{SELECT count(*) FROM pg_locks WHERE relation <= 32 AND NOT granted});
 		}),
-	'its COMMIT waits for one that has read an older position');
+	'the COMMIT that moves a sequence back waits for one that has read an older position');
 $stop->clear('commit_pending');
 $_->answer foreach $early, $late;
 continues('which does not overtake it', 'raced', 11);
@@ -337,7 +339,8 @@ my $result = $keeper->query('INSERT INTO cached DEFAULT VALUES RETURNING id');
 is($result->{error} ? $result->{error}{M} : '',
 	'', 'a session does not use the values that it kept when another node has led since');
 is($taker->query('COMMIT')->{error}{C},
-	'40001', 'nor does it commit one that it took before, even without an xid');
+	'40001',
+	'a value that was taken under an earlier leadership cannot be committed, even without an xid');
 
 # --- differences between the nodes ---
 
@@ -405,7 +408,7 @@ foreach my $user ('clerk', undef)
 	{
 		is(on_follower($user, "SELECT $call"), '25006', "$who cannot call $call on a follower");
 		is(on_follower($user, 'CREATE TEMP SEQUENCE own', "SELECT $call"),
-			'25006', 'nor with a temporary sequence');
+			'25006', 'a temporary sequence does not let a follower advance a replicated one');
 	}
 	is( on_follower(
 			$user,
@@ -414,9 +417,9 @@ foreach my $user ('clerk', undef)
 			'CREATE TEMP SEQUENCE other',
 			q{SELECT setval('other', 5)}),
 		'',
-		'which works there');
+		'temporary sequences work on a follower');
 	is(on_follower($user, 'CREATE TEMP TABLE own AS SELECT * FROM pg_sequences'),
-		'', 'as does reading the others');
+		'', 'a follower can read pg_sequences');
 }
 is($cluster->value($follower, 'SELECT last_value FROM serials_id_seq'),
 	$position, 'setval() was refused before it had an effect');
@@ -428,9 +431,10 @@ my $last = leader_does('INSERT INTO falling DEFAULT VALUES RETURNING id');
 my $free = leader_does(q{SELECT setval('free', 1000)});
 leader_does('CREATE TABLE commanded (id serial)', q{SELECT raft_add_command_table('commanded')});
 continues('a new leader skips values that may have been given out', 'falling', $last - 2 * 33);
-is(leader_does(q{SELECT nextval('free')}), $free + 33, 'also of a sequence without a table');
+is(leader_does(q{SELECT nextval('free')}),
+	$free + 33, 'a new leader continues a sequence that belongs to no table');
 is(leader_does('SELECT last_value FROM commanded_id_seq'),
-	1, 'but not of one from which commands take values on every node');
+	1, 'a new leader does not advance a sequence from which commands take values on every node');
 $last = leader_does('INSERT INTO cycling DEFAULT VALUES RETURNING id');
 continues('but never the rest of a sequence', 'cycling', $last % 9 + 1);
 
@@ -449,7 +453,8 @@ $last = leader_does('SELECT last_value FROM serials_id_seq');
 lead_on('d');
 cmp_ok(leader_does('INSERT INTO serials DEFAULT VALUES RETURNING id'),
 	'>', $last, 'a new member gets the sequences with its snapshot');
-cmp_ok(leader_does(q{SELECT nextval('free')}), '>', $free + 33, 'also those without a table');
+cmp_ok(leader_does(q{SELECT nextval('free')}),
+	'>', $free + 33, 'a new member gets the sequences that belong to no table');
 
 # --- load ---
 

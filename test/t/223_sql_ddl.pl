@@ -19,8 +19,8 @@ my $cluster = RaftCluster->new(
 	nodes    => $ENV{RAFT_LONG} ? [qw(a b c)] : [qw(a b)],
 	settings => {
 		'raft_pg.election_timeout' => '2s',
-		dynamic_library_path       => dirname(RaftPreload::compile_module('employer'))
-		  . ':$libdir' });
+		dynamic_library_path       => dirname(RaftPreload::compile_module('employer')) . ':$libdir'
+	});
 my $leader     = $cluster->start;
 my @names      = $cluster->names;
 my ($follower) = grep { $_ ne $leader } @names;
@@ -310,7 +310,7 @@ is( $cluster->value(
 		q{SELECT string_agg(DISTINCT tgenabled::text, '') FROM pg_trigger WHERE tgname LIKE 'raft_capture%'}
 	),
 	'A',
-	"those that note changes are not, on $_") foreach @names;
+	"capture triggers stay enabled on $_") foreach @names;
 same(
 	'a view of a temporary table',
 	'CREATE TEMP TABLE draft (a int)',
@@ -458,7 +458,7 @@ same(
 	'INSERT INTO loaded VALUES (1), (2), (3)',
 	'ALTER TABLE loaded SET LOGGED',
 	'DELETE FROM loaded WHERE id = 3');
-is(rows_of($follower, 'loaded'), 2, 'then all nodes have them');
+is(rows_of($follower, 'loaded'), 2, 'all nodes have the rows of a table that has become logged');
 
 # event triggers
 same(
@@ -500,7 +500,8 @@ like(
 	  ->psql('postgres', 'ALTER TABLE app.item ADD COLUMN other int', on_error_stop => 1),
 	qr/^3$/,
 	'a follower does not define anything');
-is(RaftDump::difference($cluster, $leader, $follower, 'app'), '', 'and nothing remains of it');
+is(RaftDump::difference($cluster, $leader, $follower, 'app'),
+	'', 'nothing remains of DDL that a follower has refused');
 
 # a background worker of another extension
 run(q{CREATE FUNCTION public.employer_execute(text) RETURNS text STRICT LANGUAGE c AS 'employer'});
@@ -513,12 +514,12 @@ my $set = q{SELECT public.employer_execute($$SELECT setval('app.numbered_id_seq'
 like(
 	$cluster->value($follower, $set),
 	qr/cannot execute setval/,
-	'it cannot set a sequence on a follower');
-is($cluster->value($leader, $set), '', 'but on the leader');
+	'a background worker cannot set a sequence on a follower');
+is($cluster->value($leader, $set), '', 'a background worker can set a sequence on the leader');
 ok( $cluster->wait_until(
 		'the position',
 		sub { $cluster->value($follower, 'SELECT last_value FROM app.numbered_id_seq') == 100 }),
-	'and so on all nodes');
+	'all nodes get the position that a background worker has set');
 
 is( $cluster->node($leader)->safe_psql(
 		'template1',

@@ -242,6 +242,6 @@ my $index = $cluster->value($leader, 'SELECT applied_index FROM raft_state()');
 ok($cluster->wait_applied($index), 'all nodes have applied everything');
 is(RaftDump::difference($cluster, $leader, $_, 'app'), '', "the same definitions and rows on $_")
   foreach @others;
-is($cluster->differences($leader), '', 'and the same checksums');
+is($cluster->differences($leader), '', 'raft_verify() finds no difference after all statements');
 
 done_testing();

@@ -55,7 +55,8 @@ is(seen('SELECT count(*) FROM app.salary'), 2, 'no node empties the table of the
 
 is(run('GRANT TRUNCATE ON app.monday TO bob; SET ROLE bob; TRUNCATE app.monday'),
 	'', 'a partition is emptied in the same way');
-is(seen('SELECT count(*) FROM app.day'), 0, 'and nothing of it remains on another node');
+is(seen('SELECT count(*) FROM app.day'),
+	0, 'no row of an emptied partition remains on another node');
 
 is(run(q{ALTER TABLE mine OWNER TO bob; DROP TABLE mine}), '', 'a table is dropped');
 is(run(q{CREATE SCHEMA bobs AUTHORIZATION bob; CREATE TABLE bobs.t (id int PRIMARY KEY)}),
@@ -64,7 +65,8 @@ is(run('SET client_min_messages = warning; DROP OWNED BY bob CASCADE'),
 	'', 'all that the role owns is dropped');
 is(run('CREATE SCHEMA bobs; CREATE TABLE bobs.t (id int PRIMARY KEY)'),
 	'', 'a schema with that name is created again');
-is(run('INSERT INTO app.salary VALUES (3)'), '', 'and the group continues');
+is(run('INSERT INTO app.salary VALUES (3)'),
+	'', 'the group takes writes after a schema was created again');
 is( seen(
 		q{SELECT count(*) || ' ' || coalesce(to_regclass('bobs.t')::text, 'none') FROM app.salary}),
 	'3 bobs.t',

@@ -66,7 +66,7 @@ is( run('CREATE TYPE pg_temp.x AS (id int)',
 		'CREATE TYPE x AS (id int)',
 		'DROP TYPE x'),
 	'',
-	'so can a temporary and a permanent composite type');
+	'a temporary and a permanent composite type can be dropped');
 
 # --- a role without privileges ---
 
@@ -99,9 +99,10 @@ is( run('CREATE SCHEMA audit', 'CREATE UNLOGGED TABLE audit.log (tag text)',
 	'',
 	'event triggers write a row before and after each statement');
 my $before = last_index();
-is(by_nobody(@idle) . last_index(), $before, 'that is no effect of the statement');
+is(by_nobody(@idle) . last_index(),
+	$before, 'the rows of an event trigger do not make a statement without effect an entry');
 is(by_alice('CREATE TABLE audited (id int)', 'GRANT SELECT ON audited TO PUBLIC'),
-	'', 'nor does it hide one');
+	'', "the rows of an event trigger do not hide a statement's effect");
 run('DROP SCHEMA audit CASCADE');
 
 is( by_alice(
@@ -195,7 +196,7 @@ is( by_alice(
 		'CREATE TEMP TABLE hidden AS TABLE opened',
 		'CREATE FUNCTION copied(hidden.a%TYPE) RETURNS int RETURN 1'),
 	'',
-	'so is the type of an argument');
+	'the type of an argument can be copied from a temporary table');
 like(run($_), qr/schema of raft_pg are not replicated/, "refused: $_")
   foreach 'CREATE TABLE raft.mine (id int)', 'ALTER TABLE u SET SCHEMA raft';
 is( run('CLUSTER pg_description USING pg_description_o_c_o_index',
@@ -266,7 +267,7 @@ is( by_alice(
 		"CREATE OR REPLACE FUNCTION ddl() $function 'BEGIN CREATE TABLE IF NOT EXISTS app.side (); RETURN 0; END'",
 		'INSERT INTO i VALUES (4, 4)'),
 	'',
-	'and on every node');
+	'an index function that executes DDL works on every node');
 is( by_alice(
 		'CREATE TEXT SEARCH CONFIGURATION pg_temp.c (COPY = simple)',
 		q{SET default_text_search_config = 'pg_temp.c'},

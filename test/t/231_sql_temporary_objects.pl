@@ -104,14 +104,16 @@ is(entries(), $logged, 'temporary objects of all kinds make no entry');
 is( run('REVOKE ALL ON FUNCTION scraps FROM PUBLIC', 'CREATE VIEW further AS TABLE last')
 	  . entries(),
 	$logged,
-	'nor does another session that uses them');
+	'statements on what depends on temporary objects make no entry');
 is($cluster->value($follower, "SELECT raft_repair('$leader') IS NOT NULL"),
 	't', 'a snapshot is possible meanwhile');
-is($cluster->value($follower, $bound), 0,  'and leaves them out');
-is($cluster->differences($leader),     '', 'so does raft_verify()');
+is($cluster->value($follower, $bound), 0,
+	'a snapshot leaves out what depends on temporary objects');
+is($cluster->differences($leader), '',
+	'raft_verify() leaves out what depends on temporary objects');
 $logged = entries();
 $session->value('DISCARD TEMP');
-is(entries(), $logged, 'they are dropped without an entry');
+is(entries(), $logged, 'objects that depend on temporary ones are dropped without an entry');
 
 $session->value("CREATE TABLE before (); $temporary; ALTER TABLE item ADD note text");
 same('a transaction that also defines something permanent sends only that');
@@ -121,8 +123,8 @@ $session->value("DISCARD TEMP; ALTER TABLE item DROP note; $temporary");
 $logged = entries();
 $session->close;
 ok($cluster->wait_until('the drop', sub { $cluster->value($leader, $bound) == 0 }),
-	'they go with their session');
-is(entries(), $logged, 'also without an entry');
+	'objects that depend on temporary ones go with their session');
+is(entries(), $logged, 'the end of a session with such objects makes no entry');
 
 # --- nothing replicated depends on them ---
 
@@ -196,7 +198,7 @@ foreach (
 	$session = session_with($follower, "CREATE $local");
 	is(eval { $definer->value($change); '' } // $@, '', "the leader executes $change");
 	catch_up();
-	ok(!lives($session), "which ends a follower's session with $local");
+	ok(!lives($session), "the leader's DDL ends a follower's session with $local");
 	$definer->value("DROP $kind IF EXISTS x CASCADE");
 }
 $definer->close;
@@ -233,7 +235,8 @@ is($bystander->value('TABLE kept'), 1, 'other sessions have kept their temporary
 $session = session_with($follower, 'CREATE TEMP TABLE t ()');
 run(map { "CREATE TABLE many_$_ (t text)" } 1 .. 20);
 catch_up();
-ok(lives($session), 'by themselves, the OIDs of the leader and of a follower do not meet');
+ok(lives($session),
+	"the OIDs of the leader and of a follower's temporary objects do not meet by themselves");
 
 # --- a former leader ---
 
@@ -246,10 +249,11 @@ catch_up();
 ok(lives($session), "a new leader avoids the OIDs of the former one's temporary objects");
 run('DROP TABLE many_1');
 same('it drops a table on which one of them depends');
-ok(!lives($session), 'which ends that session');
+ok(!lives($session), 'a session is ended whose temporary object has an OID that the leader uses');
 ok(!lives($owner),   'a session with objects in a permanent schema yields to any DDL');
-is($cluster->value($follower, $bound), 0, 'which are gone');
-is($bystander->value('TABLE kept'),    1, 'other sessions stay');
+is($cluster->value($follower, $bound),
+	0, 'the objects of a session that has yielded to DDL are gone');
+is($bystander->value('TABLE kept'), 1, 'other sessions stay');
 
 # A crash leaves temporary objects without a session.
 $session = session_with($follower, 'CREATE TEMP TABLE t (); CREATE TEMP VIEW v AS TABLE many_2');

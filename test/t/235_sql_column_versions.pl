@@ -96,9 +96,9 @@ both_say(
 	'a view has composite constants',
 	'TABLE constant',
 	'("{""(1,a)""}","[""(1,a)"",)") {["(2,b)",)}');
-both_say('so has a function', 'SELECT second()', 'defaultbody');
-both_say('and a partition', q{SELECT (p).y FROM sliced WHERE p = '(6,domain)'::pair}, 'domain');
-both_say('and a fast default', 'SELECT (p).y, pp[1].y FROM item WHERE id = 1', 'old old');
+both_say('so has a function',  'SELECT second()', 'defaultbody');
+both_say('and a partition',    q{SELECT (p).y FROM sliced WHERE p = '(6,domain)'::pair}, 'domain');
+both_say('and a fast default', 'SELECT (p).y, pp[1].y FROM item WHERE id = 1',           'old old');
 both_say(
 	'no node has a version from the WAL of another',
 	q{SELECT count(*) FROM pg_attribute, pg_options_to_table(attoptions)
@@ -138,8 +138,8 @@ SKIP:
 		END $$},
 		'DELETE FROM stale WHERE id = 2');
 	both_say('a stored value stays outdated', 'SELECT c FROM stale WHERE id = 1', $outdated);
-	both_say('but not its neighbors', 'SELECT count(*), max(c[1].m) FILTER (WHERE id = 3) FROM stale',
-		'2 4');
+	both_say('but not its neighbors',
+		'SELECT count(*), max(c[1].m) FILTER (WHERE id = 3) FROM stale', '2 4');
 }
 
 # The usual way to change a type that columns have.  Their rows of pg_attribute end as they began.
@@ -233,12 +233,15 @@ is( sql('b',
 	'',
 	'the new leader adds and converts columns');
 both_say('and evaluates defaults', 'SELECT (p).y, pp[1].y FROM item WHERE id = 2', 'old old');
-like(sql('b', q{UPDATE item SET p = '(0,bad)'}), qr/violates check/, 'and constraints');
+like(
+	sql('b', q{UPDATE item SET p = '(0,bad)'}),
+	qr/violates check/,
+	'constraints hold for a composite type that was altered');
 both_say('fast defaults survive', 'SELECT (f.p).y, (q).y FROM fast f, faster', 'fast faster');
 run('ALTER TYPE nest ADD ATTRIBUTE late int');
 both_say('a constant lacks a new field', 'SELECT n FROM constant', qr/,\)$/);
-is(RaftCatalogs::difference($cluster), '', 'the catalogs are equal');
-is(sql($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has needed no repair")
+is(RaftCatalogs::difference($cluster),          '', 'the catalogs are equal');
+is(sql($_, 'SELECT repairs FROM pg_stat_raft'), 0,  "$_ has needed no repair")
   foreach $cluster->names;
 
 # --- snapshots ---

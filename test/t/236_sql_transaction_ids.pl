@@ -1,4 +1,7 @@
 # Transaction ids never go back, whichever node leads; other databases and standbys do not suffer.
+#
+# Not the README's set-up, because a server must join at a chosen moment, by raft_join(), and then
+# leave.
 
 use strict;
 use warnings;
@@ -144,7 +147,8 @@ cmp_ok(elsewhere('c', 'SELECT txid_current()'), '>', 20_000,
 	'a follower keeps its counter in step');
 lead_on('b');
 is_beyond('ids and snapshots continue, although an old transaction runs in another database');
-cmp_ok(as_clerk('b', 'SELECT txid_current()'), '>', $unsent, 'also after one that wrote nothing');
+cmp_ok(as_clerk('b', 'SELECT txid_current()'),
+	'>', $unsent, 'transaction ids do not go back after one that wrote nothing');
 is($old->query('COMMIT')->{error},                    undef, 'the old transaction commits');
 is(on_standby('template1', 'SELECT sum(n) FROM own'), 3,     'a standby follows');
 
@@ -154,7 +158,7 @@ $cluster->crash('c');
 $cluster->start_again('c');
 lead_on('c');
 is_beyond('they continue on a node that has crashed');
-cmp_ok(as_clerk('c', 'SELECT txid_current()'), '<', 30_000, 'and few ids are skipped');
+cmp_ok(as_clerk('c', 'SELECT txid_current()'), '<', 30_000, 'a failover skips few transaction ids');
 
 # --- a database that is several epochs old ---
 
@@ -173,11 +177,12 @@ my $planned = $cluster->client('d', user => 'clerk');
 $planned->query('PREPARE seen AS SELECT txid_snapshot_xmin(txid_current_snapshot()); EXECUTE seen');
 lead_on('d');
 is_beyond('they continue on a node that has only a snapshot, and is several epochs behind');
-cmp_ok($planned->query('EXECUTE seen')->{rows}[0][0], '>', 3 << 32, 'also in an older plan');
+cmp_ok($planned->query('EXECUTE seen')->{rows}[0][0],
+	'>', 3 << 32, 'a plan from before a failover sees the higher transaction ids');
 $cluster->node('d')->safe_psql('postgres', "COPY outbox (body) FROM STDIN;\ncopied\n\\.\n");
 is( as_clerk('d', q{SELECT xact > '12884901888' AND xact::xid = xmin FROM outbox WHERE body > ''}),
 	't',
-	'and in a default of COPY; the id still matches xmin');
+	'a default of COPY sees the higher transaction ids, which still match xmin');
 is( as_clerk(
 		'd', q{
 		SELECT concat_ws(' ', txid_current_if_assigned() IS NULL, inlined() = txid_current(),
@@ -189,7 +194,7 @@ is( as_clerk(
 		'd', 'SELECT id >= txid_snapshot_xmax(s) FROM txid_current() id, txid_current_snapshot() s'
 	),
 	't',
-	'they can be called in FROM');
+	'the functions for transaction ids can be called in FROM');
 cmp_ok(elsewhere('d', 'SELECT txid_current()'), '<', 10_000, 'other databases have not aged');
 is($cluster->differences($leader), '', 'raft_verify() finds no difference');
 
@@ -200,12 +205,13 @@ store_ids(1);
 is( on_standby(
 		'postgres', 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox'),
 	't',
-	'and on its standby');
+	"a node's standby sees transaction ids that agree with its snapshots");
 $standby->stop('fast', fail_ok => 1);
 
 my (undef, undef, $warning) = $cluster->node('d')->psql('postgres', 'SELECT raft_leave()');
 like($warning, qr/ids in this database go back.*pg_resetwal --epoch=/s, 'a node that leaves warns');
-like(as_clerk('d', 'SELECT txid_current()'), qr/^\d+$/, 'and has the built-in functions again');
+like(as_clerk('d', 'SELECT txid_current()'),
+	qr/^\d+$/, 'a node that has left has the built-in functions again');
 $cluster->set_names(qw(a b c));
 
 # --- 2^31 transactions after an election ---

@@ -45,14 +45,14 @@ like(
 like(
 	answer($all, 'ALTER TABLE pg_seclabel RENAME TO pg_novelty'),
 	qr/^0A000 .*"pg_novelty"/,
-	'so would a new catalog');
+	'a new system catalog would be noticed');
 
 is( answer('SELECT relname FROM catalogs WHERE classes IS NULL AND NOT relisshared'),
 	'pg_largeobject pg_largeobject_metadata pg_statistic pg_statistic_ext_data',
-	"of a database's catalogs, only large objects and statistics are left out");
+	"only large objects and statistics are left out of a database's catalogs");
 is( answer('SELECT relname FROM catalogs WHERE classes IS NOT NULL AND relisshared'),
 	'pg_shdepend pg_subscription',
-	"of the server's, only dependencies and subscriptions are sent as rows");
+	'only dependencies and subscriptions of the shared catalogs are sent as rows');
 
 # dbid and subdbid are always this database.  refobjid has no foreign key, as its catalog varies.
 # A subscription has the same OID on all nodes.

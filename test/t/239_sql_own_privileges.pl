@@ -55,7 +55,8 @@ my $initial = $cluster->node('b')->safe_psql('postgres', $privileges);
 
 is($cluster->node('a')->safe_psql('postgres', $privileges),
 	$initial, 'default privileges that are older than the extension grant nothing of it');
-unlike($initial, qr/\|report\|/, 'nor does a snapshot bring such grants');
+unlike($initial, qr/\|report\|/,
+	"a snapshot brings no grants on the extension's objects from default privileges");
 
 # --- the functions that PUBLIC may execute ---
 
@@ -67,14 +68,14 @@ is( outcome(
 			EXECUTE FUNCTION suppress_redundant_updates_trigger();
 		INSERT INTO own VALUES (1); UPDATE own SET id = 2}),
 	'42501',
-	'nor can the condition of another trigger');
+	"the condition of a user's trigger cannot note a write");
 
 my $client = $cluster->client($leader, user => 'report');
 my ($function, $table) =
   @{ $client->query(q{SELECT 'raft.note_write'::regproc::oid, 'ledger'::regclass::oid})->{rows}[0]
   };
 $client->send_message('F', pack('N n n N/a N N n', $function, 0, 3, $table, -1, -1, 0));
-is($client->answer->{error}{C}, '42501', 'nor a call by the fast-path protocol');
+is($client->answer->{error}{C}, '42501', 'a call by the fast-path protocol cannot note a write');
 
 is( $cluster->value(
 		$leader, q{SELECT count(*) FROM pg_proc WHERE pronamespace = 'raft'::regnamespace
@@ -125,7 +126,7 @@ is(outcome('analyst', $_), '42501', "pg_read_all_data does not allow $_")
   'CREATE TEMP VIEW entries AS TABLE raft.log; TABLE entries';
 is(outcome('member', 'TABLE raft.log'), 'ok', 'with BYPASSRLS it does');
 $cluster->on_leader('GRANT SELECT ON raft.log TO analyst');
-is(outcome('analyst', 'TABLE raft.log'), 'ok', 'and with a grant on the table');
+is(outcome('analyst', 'TABLE raft.log'), 'ok', 'a role with a grant on raft.log can read it');
 $cluster->on_leader('REVOKE SELECT ON raft.log FROM analyst');
 
 # --- a script that hardens the database ---

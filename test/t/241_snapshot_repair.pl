@@ -6,14 +6,18 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use RaftCluster;
+use RaftDatabases;
 use RaftShorthand qw(error_of);
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => [qw(a b)]);
-my $leader  = $cluster->start;
+my $cluster = RaftDatabases->new(
+	database       => 'postgres',
+	reuse_sessions => 0,
+	nodes          => [qw(a b)]);
+my $leader = $cluster->start;
 my ($other) = $cluster->others($leader);
 
+$cluster->set_apply;
 sub sql { my ($name, $sql, %options) = @_; return $cluster->value($name, $sql, %options); }
 sub run_on { my ($name, $sql) = @_; $cluster->node($name)->safe_psql('postgres', $sql); return; }
 
@@ -79,7 +83,7 @@ my $before = sql($other, $oids);
 
 repair('rows are copied into tables that are there');
 is(contents($other), contents($leader), 'the same in all of them');
-is(sql($other, $oids),                    $before,  'which are the same tables as before');
+is(sql($other, $oids),                    $before,  'the tables keep their OIDs through a repair');
 is(sql($other, 'SELECT * FROM turnover'), 12502500, 'a view shows the new rows');
 is(sql($other, q{SELECT has_table_privilege('clerk', '"Shop".orders', 'SELECT')}),
 	't', 'privileges are as they were');
@@ -97,7 +101,7 @@ is( sql($other,
 		q{SELECT concat_ws(' ', index = (SELECT applied_index FROM raft.applied), source) FROM raft.installed}
 	),
 	"t $leader",
-	'it is noted what was installed, and from where');
+	'raft.installed says what was installed, and from where');
 
 run_on($leader, q{ALTER SEQUENCE "Shop".customers_id_seq INCREMENT 10 RESTART 1000});
 repair('a sequence that has been set');
@@ -112,7 +116,7 @@ $cluster->secretly(
 	ALTER TABLE "Shop".customers ADD note text;
 	CREATE TABLE early PARTITION OF events FOR VALUES FROM ('1990-01-01') TO ('2000-01-01')});
 repair('tables of commands that are missing or defined in another way are replaced');
-is(contents($other), contents($leader), 'and are the same');
+is(contents($other), contents($leader), 'both nodes have the same contents after a repair');
 
 # --- values that name objects ---
 
@@ -120,7 +124,8 @@ $cluster->define(
 	q{CREATE TABLE naming AS SELECT 'clerk'::regrole AS who, 'events'::regclass AS what});
 ok($cluster->add_command_table('naming'), 'a table with OIDs of roles and relations is named');
 repair('such a table is copied');
-is(sql($other, 'SELECT naming FROM naming'), '(clerk,events)', 'its values name the same objects');
+is(sql($other, 'SELECT naming FROM naming'),
+	'(clerk,events)', 'OIDs of roles and relations name the same objects after a snapshot');
 
 # --- a table that is locked on the source ---
 
@@ -144,23 +149,23 @@ ok($cluster->wait_same_state, 'commands fail on both nodes');
 run_on($other, 'DELETE FROM raft.failures');
 repair('failures are part of the state');
 is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}),
-	'3 3', 'as on the source');
+	'3 3', "a snapshot brings the source's rows of raft.failures");
 is(error_of($leader, q{SELECT raft_propose('fails'::text)})->{M},
 	'as asked', 'another command fails');
 ok($cluster->wait_same_state, 'after all of this, commands are applied everywhere');
 is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}),
-	'4 4', 'and counted from there on');
+	'4 4', 'failures are numbered on from those of a snapshot');
 
 # --- a leader can be repaired by a follower ---
 
 $cluster->locally($leader, 'DELETE FROM commands');
 ok(sql($leader, 'SELECT raft_repair()'), 'a leader gets a snapshot of a follower');
-ok($cluster->wait_same_state,            'and holds the same');
+ok($cluster->wait_same_state, 'a leader holds the same state after a snapshot of a follower');
 my $error = error_of($leader, q{SELECT raft_repair('nobody')});
-is($error->{C}, '42704', 'of members only');
+is($error->{C}, '42704', 'only a member can be the source of a repair');
 $error = error_of($leader, "SELECT raft_repair('$leader')");
-is($error->{C}, '42704', 'and not of itself');
+is($error->{C}, '42704', 'a node cannot be the source of its own repair');
 $error = error_of($leader, 'BEGIN; SELECT raft_repair()');
-is($error->{C}, '25001', 'nor in a transaction block');
+is($error->{C}, '25001', 'raft_repair() is refused in a transaction block');
 
 done_testing();

@@ -1,6 +1,9 @@
 # Whatever happens while a node gets a snapshot of another member's state, it has the old state or
 # the new one, and can read the old one until then; and however often it is repaired under load,
 # each command is applied once.  The long form has more rows, kills and repairs.
+#
+# Not the README's set-up, because it starts its servers on a disk that can fail, and repairs them
+# many times by hand.
 
 use strict;
 use warnings;
@@ -90,7 +93,8 @@ is(sql($other, 'SELECT count(*) FROM commands'),
 $truncating->answer;
 $cluster->client($leader)->query('SELECT raft_repair()');
 $cluster->make_leader($leader);
-ok($cluster->wait_same_state, 'and the source can be repaired by it');
+ok($cluster->wait_same_state,
+	'the source of a snapshot can be repaired by the node that has received it');
 
 # Its applier stands still, while the other one continues.
 my $holder = $cluster->client($leader);
@@ -111,7 +115,7 @@ foreach my $name ($leader, $other)
 	$cluster->node($name)->safe_psql('postgres', 'ALTER SYSTEM RESET ALL');
 	$cluster->node($name)->reload;
 }
-ok($cluster->wait_same_state, 'it catches up');
+ok($cluster->wait_same_state, 'a source that had applied too little catches up');
 
 end_unless_extra();
 
@@ -140,11 +144,14 @@ $stop->clear('snapshot_copied');
 my $error = $client->answer->{error} // {};
 is($error->{M},              'injection point "snapshot_commit"', 'an error at the last moment');
 is($cluster->digest($other), $spoiled,                            'leaves the old state');
-is(progress($other, 'last_error'), 'injection point "snapshot_commit"', 'and is shown');
+is( progress($other, 'last_error'),
+	'injection point "snapshot_commit"',
+	'the error of a failed snapshot is shown');
 ok($cluster->propose($leader, 'continues'), 'commands are applied to it');
 $stop->clear('snapshot_commit');
 repaired('the next attempt succeeds');
-is(progress($other, 'last_error'), '', 'and the error is gone');
+is(progress($other, 'last_error'),
+	'', 'the error of a failed snapshot disappears after the next one');
 is(@{ $old->query('SELECT FROM commands')->{rows} },
 	$rows + 5, 'an older transaction sees the new rows');
 $old->close;
@@ -154,7 +161,7 @@ $reader->query('BEGIN');
 $reader->query('SELECT FROM commands');
 spoil();
 repaired('a session that keeps reading is ended after raft_pg.max_apply_delay');
-ok($reader->query('SELECT 1')->{lost}, 'like anybody who keeps commands from being applied');
+ok($reader->query('SELECT 1')->{lost}, 'a reader that blocks a snapshot is ended');
 
 $reader = $cluster->client($other);
 $reader->query('SET raft_pg.local_writes = on; SET deadlock_timeout = 3600000');

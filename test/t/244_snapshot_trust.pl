@@ -26,7 +26,7 @@ my $stop = RaftInjection->new($cluster, $other);
 $stop->set('snapshot_copied', 'wait');
 my $client = $cluster->client($other);
 $client->send_query('SELECT raft_repair()');
-ok($stop->wait_reached('snapshot_copied'), 'its rows are copied');
+ok($stop->wait_reached('snapshot_copied'), 'the rows of a hostile source are copied');
 $cluster->node($leader)->safe_psql(
 	'postgres', q{
 	SET ROLE owner;
@@ -61,6 +61,7 @@ $cluster->define(
 is(repair()->{M}, undef, 'a table whose owner has functions is copied');
 $cluster->wait_until('the index',
 	sub { run($other, 'SELECT bool_and(indisvalid) FROM pg_index') eq 't' });
-is(run($other, $is_superuser), 'f', 'and an index built without our privileges');
+is(run($other, $is_superuser),
+	'f', "an index of a snapshot is built without a superuser's privileges");
 
 done_testing();

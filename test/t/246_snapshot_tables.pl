@@ -20,13 +20,14 @@ ok( $cluster->wait_until(
 		'the row', sub { ($cluster->value($other, 'SELECT count(*) FROM item') // '') eq '1' }),
 	'a follower has the row');
 $cluster->node($other)->safe_psql('postgres', 'SELECT raft_repair()');
-is($cluster->value($other, 'SELECT word FROM item'), 'one', 'and has it after a snapshot');
+is($cluster->value($other, 'SELECT word FROM item'),
+	'one', 'a follower keeps its row through a snapshot');
 $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$other')");
 ok( $cluster->wait_until(
 		'it can be written',
 		sub { defined $cluster->value($other, q{INSERT INTO item VALUES (2, 'two') RETURNING id}) }
 	),
-	'it leads');
+	'a repaired follower can lead and write');
 
 foreach my $name ($cluster->names)
 {

@@ -62,12 +62,12 @@ my $spoil = 'GRANT EXECUTE ON FUNCTION raft_stop, pg_ls_logdir TO eve;
   qw(TABLES SEQUENCES FUNCTIONS TYPES SCHEMAS);
 $cluster->secretly($follower, "$spoil GRANT ALL ON other.single_id_seq TO eve");
 run($follower, 'SELECT raft_repair()');
-same($follower, 'it removes what only this node had granted');
+same($follower, 'a snapshot removes what only this node had granted');
 
 run('c', $spoil);
 run('c', "SELECT raft_join('c', '" . $cluster->conninfo($leader) . "', overwrite => true)");
 $cluster->set_names(qw(a b c));
 $cluster->catch_up;
-same('c', 'and so does joining');
+same('c', "a node that joins gets the group's privileges");
 
 done_testing();

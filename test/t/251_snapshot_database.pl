@@ -173,7 +173,8 @@ ok( $cluster->wait_until(
 		sub { $cluster->value($follower, 'SELECT count(*) FROM pg_locks WHERE NOT granted') }),
 	'the commit waits for a reader of a dropped table');
 $reader->query('COMMIT');
-is($repair->answer->{error}, undef, 'then the snapshot is installed');
+is($repair->answer->{error},
+	undef, 'a snapshot is installed when the reader of a dropped table has ended');
 same($follower, 'a repair');
 is($reader->query('TABLE stale')->{rows}->@*, 1, 'a materialized view has the rows of the source');
 is( run($follower,
@@ -209,7 +210,7 @@ ok( $cluster->wait_until(
 			$cluster->value('c',
 				q{INSERT INTO "Odd ""one""".shelf (word) VALUES ('last') RETURNING id});
 		}),
-	'it writes a table of an extension, with a new value of its sequence');
+	'a repaired node writes a table of an extension, with a new value of its sequence');
 run('c', 'INSERT INTO again VALUES (1); SET ROLE alice; ALTER EXTENSION shelf UPDATE');
 same($follower, 'under the new leader');
 

@@ -492,9 +492,9 @@ is( run('c', q{INSERT INTO priced VALUES (4) RETURNING gross, tableoid::regclass
 	"8.0|priced_low\n6",
 	'the copy computes generated columns');
 like($cluster->client('c')->query('INSERT INTO priced VALUES (20)')->{error}{C},
-	qr/23514/, 'and enforces checks');
+	qr/23514/, 'a table from a snapshot enforces its checks');
 like($cluster->client('c')->query('INSERT INTO sorted VALUES (1)')->{error}{M},
-	qr/sorted_z/, "and asks the indexes in the source's order");
+	qr/sorted_z/, "a table from a snapshot checks its indexes in the source's order");
 is( run('c', 'INSERT INTO worded VALUES (2) RETURNING moods, place, two, page::text'),
 	'{glad}|numbers|(1,2)|<?xml version="1.0" encoding="UTF-8"?><a/>',
 	'constants are as they were stored');

@@ -114,7 +114,7 @@ like(
 like(
 	apply_twice(RaftHistory->start($cluster, clients => 0, round => 0)->take_part, $leader),
 	qr/saw an element twice/,
-	'and a double apply');
+	'the checker finds a command that was applied twice');
 
 my $round = $seed;
 while (run_round($round++))

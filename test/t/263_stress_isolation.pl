@@ -160,7 +160,7 @@ foreach my $anomaly (@anomalies)
 # of a follower, a COMMIT of unknown outcome that has taken effect, and one that has not.
 is( join("\n",
 		RaftIsolation->new(split /\n/,
-			<<'END')->violations), '', 'and nothing in a history that is as promised');
+			<<'END')->violations), '', 'the checker finds nothing in a history that is as promised');
 1 rr ok 10 20 s1 r:lx: a:ly:11
 2 rr ok 10 20 s2 r:ly: a:lx:21 r:lx:21
 3 rc ok 10 40 s3 r:lx: r:lx:21 a:lx:31 a:lx:32

@@ -1,5 +1,8 @@
 # Roles, and the owner, privileges and settings of the database, are the same on all nodes.  What a
 # single server has of its own never stops it, and never locks the members out.
+#
+# Not the README's set-up, because it changes the role as which the members connect, and joins a
+# server that has roles of its own.
 
 use strict;
 use warnings;
@@ -70,7 +73,7 @@ sub observe
 	  // die "$name: $RaftClient::error";
 	my $result = $observers{$name}->query($sql);
 
-	return text_of($result) if !$result->{error} && !$result->{lost};
+	return text_of($result)            if !$result->{error} && !$result->{lost};
 	note("$name: $result->{error}{M}") if $result->{error};
 	delete $observers{$name};
 	return undef;
@@ -192,7 +195,7 @@ $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
 
 is_same('a new group begins with the roles of its source');
-is(sql('c', q{SELECT to_regrole('only_c')}), 'only_c', 'and the other members keep their own');
+is(sql('c', q{SELECT to_regrole('only_c')}), 'only_c', 'the other members keep their own roles');
 
 # --- statements ---
 
@@ -209,7 +212,7 @@ replicates(
 	  ALTER ROLE "r owners" IN DATABASE postgres SET jit = off;
 	  GRANT SET ON PARAMETER track_functions, my.own TO "r app" WITH GRANT OPTION;
 	  GRANT ALTER SYSTEM ON PARAMETER track_functions TO PUBLIC},
-	'and the same settings and privileges on parameters');
+	'roles have the same settings and privileges on parameters on all nodes');
 replicates(
 	q{ALTER ROLE CURRENT_USER PASSWORD 'more clear text';
 	  GRANT "r owners" TO "r early" WITH ADMIN OPTION; GRANT SET ON PARAMETER my.own TO "r early"},
@@ -248,7 +251,8 @@ is(sql($follower, q{SELECT count(*) FROM pg_roles WHERE rolname ~ '^r (one|two|u
 
 # The role that owns something at the end has the name of the one that did at the start.
 sql($leader, q{CREATE ROLE "r heir"; CREATE ROLE "r old" IN ROLE "r owners"});
-foreach my $part ('DROP OWNED BY "r old"', 'REASSIGN OWNED BY "r old" TO "r heir"; DROP OWNED BY "r old"')
+foreach
+  my $part ('DROP OWNED BY "r old"', 'REASSIGN OWNED BY "r old" TO "r heir"; DROP OWNED BY "r old"')
 {
 	my $own = q{SET ROLE "r old"; CREATE TABLE owned (n int); SELECT lo_from_bytea(7, 'old');
 		SELECT lo_create(8); GRANT SELECT ON LARGE OBJECT 7 TO "r app"; RESET ROLE;
@@ -262,9 +266,9 @@ foreach my $part ('DROP OWNED BY "r old"', 'REASSIGN OWNED BY "r old" TO "r heir
 		  CREATE TABLE anew (); SELECT lo_from_bytea(6, 'new'); RESET ROLE; GRANT INSERT ON t TO "r old"},
 		"a role is dropped and created again in one transaction, after $part");
 	is($cluster->differences($leader), '', 'with the same catalogs and large objects');
-	is(sql($follower, q{SELECT rolname FROM pg_roles WHERE rolname ~ 'dropped'}), '', 'and no other role');
-	replicates(
-		'DROP OWNED BY "r old", "r heir"; DROP POLICY old ON t; SELECT lo_unlink(9)',
+	is(sql($follower, q{SELECT rolname FROM pg_roles WHERE rolname ~ 'dropped'}),
+		'', 'a role that was created and dropped does not appear on a follower');
+	replicates('DROP OWNED BY "r old", "r heir"; DROP POLICY old ON t; SELECT lo_unlink(9)',
 		'all of which can be dropped');
 }
 replicates(
@@ -291,7 +295,7 @@ is(sql($leader, $last), $index, 'statements without an effect stay out of the lo
 like(error_of($follower, q{ALTER ROLE "r app" PASSWORD 'refused clear text'}),
 	qr/leader/, 'a follower refuses role statements, even from a superuser');
 like(error_of($follower, 'ALTER DATABASE postgres SET jit = off'),
-	qr/leader/, 'and statements about the database');
+	qr/leader/, 'a follower refuses statements about the database');
 foreach my $name ($leader, $follower)
 {
 	like(
@@ -299,7 +303,10 @@ foreach my $name ($leader, $follower)
 		qr/^55000 cannot change roles in this database .*statement in database "postgres"/,
 		'another database refuses role statements, with a hint');
 }
-like(error_of($leader, $_, dbname => 'other'), qr/^55000 cannot change/, "and $_")
+like(
+	error_of($leader, $_, dbname => 'other'),
+	qr/^55000 cannot change/,
+	"another database refuses $_")
   foreach 'ALTER DATABASE postgres SET jit = off', 'REASSIGN OWNED BY "r owners" TO "r app"',
   'DROP OWNED BY "r app"', 'GRANT SET ON PARAMETER jit TO "r app"';
 is( error_of(
@@ -309,14 +316,15 @@ is( error_of(
 	'other databases are the matter of each server');
 is(sql($leader, q{SELECT count(*) FROM raft.log WHERE position('clear text' IN command) > 0}),
 	0, 'the Raft log has no password');
-unlike(server_log($_), qr/clear text/, "nor has the server log of $_") foreach $cluster->names;
+unlike(server_log($_), qr/clear text/, "the server log of $_ has no password")
+  foreach $cluster->names;
 
 like(
 	error_of($leader, $_),
 	qr/^55006 the members of the Raft group could no longer connect as role "member"/,
 	"the members are not locked out by $_")
   foreach 'DROP ROLE member', 'ALTER ROLE member RENAME TO x', 'ALTER ROLE member NOLOGIN',
-  'ALTER ROLE member NOREPLICATION',                 q{ALTER ROLE member VALID UNTIL '2001-01-01'},
+  'ALTER ROLE member NOREPLICATION', q{ALTER ROLE member VALID UNTIL '2001-01-01'},
   'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC; REVOKE CONNECT ON DATABASE postgres FROM member';
 
 end_unless_extra();
@@ -341,7 +349,7 @@ replicates('DROP ROLE keeper', 'a role that a follower cannot drop does not stop
 is( sql($follower, q{SELECT rolcanlogin, rolpassword, pg_has_role(oid, 'pg_monitor', 'member')
 		FROM pg_authid WHERE rolname = 'keeper'}),
 	'f||f',
-	'but is disabled there');
+	'a role that a follower cannot drop is disabled there');
 
 sql($leader, 'ALTER ROLE "r owners" INHERIT');
 sql($leader, qq{$local CREATE ROLE own_team IN ROLE "r owners"; CREATE ROLE own_reader;
@@ -351,14 +359,15 @@ replicates(
 	'SELECT lo_create(1)',
 	'a large object can belong to a role that only the leader has',
 	user => 'own_writer');
-replicates('SELECT lo_unlink(1); DROP ROLE own_writer', 'which goes after its last object');
+replicates('SELECT lo_unlink(1); DROP ROLE own_writer',
+	'a disabled role goes after its last object');
 is(sql($follower, q{SELECT to_regrole('own_writer')}), '', 'on every node');
 replicates(
 	'CREATE TABLE by_own (); GRANT SELECT ON by_own TO own_reader',
 	'DDL can use roles that only the leader has',
 	user => 'own_admin');
 is(sql($follower, q{SELECT rolcanlogin, rolpassword FROM pg_authid WHERE rolname = 'own_admin'}),
-	'f|', 'whose stand-ins cannot log in');
+	'f|', 'a stand-in for a local role cannot log in');
 is( sql($leader,
 		q{SELECT object FROM raft_check() WHERE problem = 'local role' AND object ~ '^own'}),
 	'own_admin',
@@ -381,10 +390,10 @@ set_election_timeout(10_000);
 is_same('a node that joins gets the roles, and the properties of a database of another name');
 is( sql('d', q{SELECT count(*) FROM pg_roles WHERE rolname IN ('boot', 'helper') AND rolcanlogin}),
 	2,
-	'it keeps its administrators');
+	'a server that joins keeps its administrators');
 replicates('ALTER ROLE member SET jit = off', 'the role of the members can be altered');
-ok($cluster->node('d')->psql('renamed', 'SELECT', connstr => conninfo('d')) == 0,
-	'and keeps the password by which they reach that server');
+ok( $cluster->node('d')->psql('renamed', 'SELECT', connstr => conninfo('d')) == 0,
+	'a server that joins keeps the password by which the members reach it');
 
 sql($leader, q{SELECT raft_transfer_leadership('d')});
 $cluster->wait_until('d to lead',
@@ -420,7 +429,7 @@ catch_up();
 sql($leader, 'INSERT INTO by_own DEFAULT VALUES');
 catch_up();
 sql('d',     "$local DELETE FROM by_own");
-sql($leader, 'DELETE FROM by_own');    # stops d
+sql($leader, 'DELETE FROM by_own');          # stops d
 sql($leader, q{DROP ROLE "r gone"; ALTER ROLE "r early" RENAME TO "r late";
 	ALTER ROLE "r app" PASSWORD 'third'; ALTER DATABASE postgres RESET ALL;
 	ALTER ROLE ALL RESET ALL});
@@ -428,8 +437,8 @@ isnt(sql('d', $digests), sql($leader, $digests), 'the digests show roles that di
 sql('d', "SELECT raft_repair('$leader')");
 is_same('a snapshot, taken with that password, drops, renames and alters roles');
 is(sql('d', q{SELECT count(*) FROM pg_roles WHERE rolname = 'only_d'}),
-	1, 'but leaves those of the server');
-is($cluster->differences($leader), '', 'which raft_verify() does not compare');
+	1, 'a repair leaves the roles that only this server has');
+is($cluster->differences($leader), '', 'raft_verify() does not compare local roles');
 
 # --- a second replicated database on a server ---
 
@@ -498,8 +507,10 @@ is( sql($second_follower, q{SELECT datdba::regrole, relowner::regrole FROM pg_da
 	'a second group uses the roles, and replicates its own database');
 
 sql($_, 'SELECT raft_stop()') foreach qw(a b c);
-like(error_of($second, 'CREATE ROLE nope', dbname => 'other'),
-	qr/^40001 .*"postgres"/, 'a stopped group still governs');
+like(
+	error_of($second, 'CREATE ROLE nope', dbname => 'other'),
+	qr/^40001 .*"postgres"/,
+	'a stopped group still governs');
 sql($_,               'SELECT raft_leave()') foreach qw(a b c);
 sql($second,          'CREATE ROLE heir',      dbname => 'other');
 sql($second_follower, 'SELECT raft_barrier()', dbname => 'other');

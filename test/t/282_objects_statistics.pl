@@ -5,11 +5,13 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use RaftCluster;
+use RaftDatabases;
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	settings => {
+my $cluster = RaftDatabases->new(
+	database       => 'postgres',
+	reuse_sessions => 0,
+	settings       => {
 		'autovacuum_naptime'             => '1d',
 		'deadlock_timeout'               => '100ms',
 		'raft_pg.max_apply_delay'        => '1h',
@@ -141,7 +143,7 @@ is( on( $follower,
 	'autovacuum knows what the applier has written');
 forget();
 is(on($follower, q{SELECT reltuples FROM pg_class WHERE oid = 'app.empty'::regclass}),
-	-1, 'but leaves an empty table alone');
+	-1, 'a follower does not analyze an empty table');
 on($follower, 'SELECT raft_repair()');
 becomes('so does one that has installed a snapshot', $follower, $analyzed, $all);
 

@@ -8,14 +8,17 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use File::Basename qw(dirname);
 use PostgreSQL::Test::Utils;
-use RaftCluster;
+use RaftDatabases;
 use RaftExtra;
 use RaftPreload;
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	settings => {
+my $cluster = RaftDatabases->new(
+	database       => 'postgres',
+	reuse_sessions => 0,
+	settings       => {
 		'raft_pg.election_timeout' => 3000,
+		'raft_pg.max_replay_lag'   => 0,       # a node whose applier is stopped must get the lead
 		max_prepared_transactions  => 1,
 		autovacuum                 => 'off',
 		dynamic_library_path => dirname(RaftPreload::compile_module('uncaptured')) . ':$libdir' });
@@ -194,7 +197,7 @@ foreach my $call ('lo_create(0)', q{lo_put(1, 0, 'x')}, 'lo_unlink(1)')
 	like(run_on($client{$follower}, "SELECT $call"), qr/^25006/, "a follower refuses $call");
 }
 is(send_create($cluster->client($follower, user => 'app'), 21)->answer->{error}{C},
-	'25006', 'also by the fast-path protocol');
+	'25006', 'a follower refuses to create a large object by the fast-path protocol');
 
 # --- tables that are written without the executor ---
 
@@ -245,7 +248,8 @@ like(run_on($client{$follower}, q{SELECT uncaptured_write('small', NULL, 52, NUL
 my $work = q{SELECT in_worker('INSERT INTO small VALUES (%d); SELECT lo_from_bytea(%1$d, ''w'')')};
 $client{$follower}->value(sprintf $work, 61);
 same('a background worker writes like a session', sprintf $work, 60);
-is(value('SELECT array_agg(id ORDER BY id) FROM small'), '{51,60}', 'but only on the leader');
+is(value('SELECT array_agg(id ORDER BY id) FROM small'),
+	'{51,60}', 'a write without the executor takes effect only if it is made on the leader');
 
 # --- catalogs ---
 
@@ -256,13 +260,15 @@ like(run_on($client{$follower}, "BEGIN READ WRITE; $rename; COMMIT"),
 	qr/^25006/, 'a follower refuses UPDATE of a catalog');
 run_on($client{$follower}, 'ROLLBACK');
 same('the leader replicates it', $rename);
-is($client{$follower}->value('SELECT count(remark) > 0 FROM big'), 't', 'and caches notice it');
+is($client{$follower}->value('SELECT count(remark) > 0 FROM big'),
+	't', 'the caches of a follower notice a direct update of a catalog');
 same(
 	'and so a write of a catalog by C code',
 	q{COMMENT ON TABLE small IS 'gone'},
 	q{SELECT uncaptured_write('pg_description', ctid, NULL, NULL) FROM pg_description
 		WHERE objoid = 'small'::regclass AND classoid = 'pg_class'::regclass});
-is($client{$follower}->value($comment), undef, 'which has removed a comment');
+is($client{$follower}->value($comment),
+	undef, 'a direct change of a catalog removes a comment on a follower');
 same('and the import of collations', 'CREATE SCHEMA c', q{SELECT pg_import_system_collations('c')});
 is($cluster->differences($leader), '', 'the catalogs are equal');
 same('these collations can be dropped', 'DROP SCHEMA c CASCADE');
@@ -291,7 +297,7 @@ is( run_on(
 		'COMMIT'),
 	'',
 	'raft_pg.local_writes allows writes of large objects, even on a follower');
-isnt(state_of($follower), state_of($leader), 'for that node alone');
+isnt(state_of($follower), state_of($leader), 'a local write of a large object stays on its node');
 value('GRANT SELECT ON LARGE OBJECT 3 TO "o""dd=,"');
 $client{$follower}->value('SELECT raft_repair()');
 same('a snapshot contains the objects with their owners, privileges and comments');
@@ -323,9 +329,12 @@ ok( $cluster->wait_until(
 		sub { value(q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for ~ 'fence'}) }),
 	'on a new leader, a call waits at the write fence');
 kill 'CONT', $applier;
-is($waiting->answer->{error}{C}, '23505', 'and then finds the objects of the former leader');
+is($waiting->answer->{error}{C},
+	'23505',
+	'a call that has waited at the write fence finds the large objects of the former leader');
 is(send_create($waiting, 41)->answer->{error}, undef, 'the same session creates another one');
-cmp_ok(value('SELECT lo_create(0)'), '>', $removed, 'not even the OID of a removed one is reused');
+cmp_ok(value('SELECT lo_create(0)'),
+	'>', $removed, 'a new leader does not reuse the OID of a removed large object');
 same('the former leader follows');
 
 done_testing();

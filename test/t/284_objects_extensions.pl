@@ -10,18 +10,20 @@ use File::Basename qw(dirname);
 use File::Copy     qw(cp);
 use File::Path     qw(make_path);
 use PostgreSQL::Test::Utils;
-use RaftCluster;
+use RaftDatabases;
 use RaftDump;
 use RaftExtra;
 use RaftPreload;
 use RaftShorthand qw(everywhere);
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	settings => {
+my $cluster = RaftDatabases->new(
+	database       => 'postgres',
+	reuse_sessions => 0,
+	settings       => {
 		'raft_pg.election_timeout' => '2s',
-		dynamic_library_path       => dirname(RaftPreload::compile_module('definer'))
-		  . ':$libdir' });
+		dynamic_library_path       => dirname(RaftPreload::compile_module('definer')) . ':$libdir' }
+);
 
 # Gives a node an installation of its own, of symbolic links; returns its two directories.  The
 # server finds them relative to its real executable.

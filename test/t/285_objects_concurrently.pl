@@ -7,15 +7,15 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCatalogs;
-use RaftCluster;
+use RaftDatabases;
 use RaftDump;
 use RaftInjection;
 use RaftShorthand qw(everywhere);
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	reuse_sessions => 1,
-	settings       => { 'raft_pg.election_timeout' => '1s', 'allow_in_place_tablespaces' => 'on' });
+my $cluster = RaftDatabases->new(
+	database => 'postgres',
+	settings => { 'raft_pg.election_timeout' => '1s', 'allow_in_place_tablespaces' => 'on' });
 my $leader = $cluster->start;
 my $client;
 
@@ -289,7 +289,7 @@ is( everywhere(
 		q{SET LOCAL enable_seqscan = off;
 		  SELECT count(*) FROM story WHERE to_tsvector('words', line) @@ 'cat'}),
 	1,
-	'likewise after a text search configuration was altered');
+	'a rebuilt index uses a text search configuration as it was altered');
 is(code_of($other->query('REINDEX INDEX large_shifted')), '', 'a follower can rebuild its own');
 is(RaftCatalogs::difference($cluster),                    '', 'the catalogs are still the same');
 

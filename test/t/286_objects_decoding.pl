@@ -10,22 +10,26 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use IPC::Run;
 use PostgreSQL::Test::Utils;
-use RaftCluster;
+use RaftDatabases;
 use RaftExtra;
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	spares   => ['plain'],
-	settings => {
+my $cluster = RaftDatabases->new(
+	database       => 'postgres',
+	reuse_sessions => 0,
+	spares         => ['plain'],
+	settings       => {
 		'wal_level'                => 'logical',
-		'fsync'                    => 'off',
 		'autovacuum'               => 'off',
 		'raft_pg.election_timeout' => '3s',
 		'raft_pg.max_command_size' => '64kB' });
 my $leader = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);
 my @servers = ($cluster->names, 'plain');
+$cluster->set_apply;
 my %readers;    # the sessions of events()
+$cluster->node('plain')->append_conf('postgresql.conf', "raft_pg.databases = ''");
+$cluster->configure(['plain'], node => '', members => '');
 $cluster->node('plain')->start;
 
 sub run
@@ -240,7 +244,8 @@ $cluster->catch_up;
 my $concurrent = events($leader);
 cmp_ok(scalar(() = $concurrent =~ /^COMMIT/mg), '>=', 240,
 	'concurrent transactions have committed');
-ok(events($_) eq $concurrent, 'they have the same bounds and order on a follower')
+ok(events($_) eq $concurrent,
+	'concurrent transactions have the same bounds and order on a follower')
   foreach $follower, $other;
 
 # The leader crashes among commits, some of which its applier must then repeat.
@@ -257,8 +262,9 @@ $cluster->start_again($leader);
 $cluster->make_leader($leader);
 $cluster->catch_up;
 $concurrent = events($leader);
-ok(events($_) eq $concurrent && $concurrent ne '', 'also if the leader has crashed among them')
-  foreach $follower, $other;
+ok( events($_) eq $concurrent && $concurrent ne '',
+	'concurrent transactions have the same bounds and order after a crash of the leader among them'
+) foreach $follower, $other;
 
 # --- exceptions ---
 
@@ -362,8 +368,9 @@ cmp_ok(
 	),
 	'<',
 	50,
-	'nor do updates, while a follower has yet to build the key');
-is(scalar(() = events($follower) =~ /wide: UPDATE/g), 100, 'and they are updates');
+	'updates do not cost a scan each while a follower has yet to build the key');
+is(scalar(() = events($follower) =~ /wide: UPDATE/g),
+	100, 'updates of a key are decoded as updates on a follower');
 events($leader);
 
 end_unless_extra();
@@ -404,7 +411,8 @@ foreach my $case (
 both('ALTER TABLE rekeyed ADD PRIMARY KEY (id)', 'app');
 same(
 	'other DDL after a deletion does not replace the table',
-	'BEGIN; DELETE FROM rekeyed; ALTER TABLE rekeyed SET (fillfactor = 90), ALTER id SET DEFAULT 1; COMMIT');
+	'BEGIN; DELETE FROM rekeyed; ALTER TABLE rekeyed SET (fillfactor = 90), ALTER id SET DEFAULT 1; COMMIT'
+);
 
 both(
 	q{CREATE TABLE keyed (id varchar(10) NOT NULL, n int) PARTITION BY LIST (n);
@@ -421,9 +429,9 @@ like(
 		q{BEGIN; DELETE FROM keyed WHERE n = 3; REINDEX TABLE keyed_all;
 		ALTER TABLE keyed ALTER id TYPE text; COMMIT}),
 	qr/\ABEGIN\ntable public.keyed_all: DELETE: id\[text\]:'3' n\[integer\]:3\z/,
-	'also if the type of the key changes without a rewrite');
+	"a deletion has its key if the key's type changes without a rewrite");
 is(run($follower, q{SET enable_seqscan = off; SELECT n FROM keyed WHERE id = 'two'}),
-	2, 'and such an index is built afterwards');
+	2, 'the index of a key whose type has changed is built afterwards');
 like(
 	on_followers(
 		q{BEGIN; SAVEPOINT s; DELETE FROM keyed; ROLLBACK TO s; INSERT INTO keyed VALUES ('a', 10);
@@ -461,7 +469,7 @@ run($leader,
 	q{SELECT format('REVOKE EXECUTE ON FUNCTION %s FROM PUBLIC', oid::regprocedure) FROM pg_proc
 		WHERE proname = 'pg_logical_emit_message' \gexec});
 is($cluster->client($leader, user => 'app')->query($_)->{error}{C},
-	'42501', 'it needs the privilege on the built-in function')
+	'42501', 'a logical message needs the privilege on the built-in function')
   foreach $emit, q{SELECT raft.emit_text(true, 'outbox', 'refused', false)};
 
 # --- snapshots ---
@@ -479,7 +487,7 @@ $cluster->becomes([$follower], 'SELECT (index > 1)::int FROM raft.installed',
 like(
 	events($follower),
 	qr/\ABEGIN\ntable [^\n]*: TRUNCATE[^\n]*\n(table public[^\n]*INSERT[^\n]*\n)+COMMIT/,
-	'it shows one TRUNCATE and then the rows, and nothing of the tables of raft_pg');
+	'a snapshot is decoded as one TRUNCATE and then the rows, without the tables of raft_pg');
 
 # --- members with different levels ---
 
@@ -499,7 +507,7 @@ like(events($follower), qr/price: TRUNCATE/, 'while that leads, others show the 
 like(
 	slurp_file($cluster->node($follower)->logfile),
 	qr/WARNING: .*shows only the net effect/,
-	'and warn of that');
+	'a follower warns that a leader without logical WAL sends only the net effect');
 
 is($cluster->differences($other), '', 'all nodes have the same rows and definitions');
 

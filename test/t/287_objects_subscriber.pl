@@ -65,7 +65,7 @@ is( $cluster->value(
 perform('Subscribe from another server');
 keeps_up('a plain server subscribes to all tables');
 $cluster->becomes(['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
-	't', 'and ends its copy');
+	't', 'a plain subscriber ends its first copy');
 
 perform('Read the changes with pg_recvlogical', steps => [ 1, 2 ]);
 $cluster->catch_up;
@@ -107,8 +107,9 @@ $cluster->becomes(['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscri
 $cluster->make_leader('a');
 $cluster->catch_up;
 $cluster->node('b')->safe_psql('postgres', 'SELECT raft_repair()');
-$cluster->becomes(['b'], 'SELECT (index > 1)::int FROM raft.installed',
-	1, 'its node installs a snapshot');
+$cluster->becomes(
+	['b'], 'SELECT (index > 1)::int FROM raft.installed',
+	1,     "the publisher's node installs a snapshot");
 keeps_up('which replaces the rows of the subscriber, in spite of their foreign key');
 $cluster->on_leader('TRUNCATE item CASCADE');
 keeps_up('and so does TRUNCATE');
@@ -122,6 +123,7 @@ $cluster->make_leader('b');
 is($cluster->value('b', $slots), 0, 'raft_check() has nothing against a logical slot');
 $cluster->node('a')
   ->safe_psql('postgres', q{SELECT pg_create_logical_replication_slot('mirror', 'pgoutput')});
-is($cluster->value('b', $slots), 2, 'unless two nodes have one of the same name');
+is($cluster->value('b', $slots),
+	2, 'raft_check() reports two nodes that have a logical slot of the same name');
 
 done_testing();

@@ -12,9 +12,9 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
-	simplified => 1,
-	spares     => ['plain'],
-	settings   => {
+	database => 'postgres',
+	spares   => ['plain'],
+	settings => {
 		'raft_pg.relay_roles'        => 'admin',
 		'raft_pg.heartbeat_interval' => '50ms' });
 my @databases = qw(postgres app);

@@ -16,8 +16,8 @@ use Test::More;
 my %libraries =
   (a => 'neighbor, raft_pg', b => 'raft_pg, neighbor', c => 'raft_pg, neighbor, pg_prewarm');
 my $cluster = RaftDatabases->new(
-	simplified => 1,
-	settings   => {
+	database => 'postgres',
+	settings => {
 		'raft_pg.election_timeout' => '5s',
 		max_prepared_transactions  => 2,
 		dynamic_library_path       => '$libdir:' . dirname(RaftPreload::compile_module('neighbor'))

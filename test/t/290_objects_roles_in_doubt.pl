@@ -9,7 +9,7 @@ use RaftDatabases;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftDatabases->new(simplified => 1);
+my $cluster = RaftDatabases->new(database => 'postgres');
 my $leader  = $cluster->start;
 my $stop    = RaftInjection->new($cluster, $leader);
 my $doubts  = q{SELECT count(*) FROM raft.cross_group_changes};

@@ -277,7 +277,7 @@ my $nothing = qq{$traces WHERE NOT pg_stat_have_stats('subscription', 0, $oid)
 $cluster->becomes(
 	[ $leader, $other ],
 	"$nothing AND NOT EXISTS (SELECT FROM raft.origins WHERE is_subscription)",
-	'0 0 0', 'it leaves no row, origin, worker or statistics');
+	'0 0 0', 'a dropped subscription leaves no row, origin, worker or statistics');
 $cluster->in_database(
 	'postgres',
 	sub {
@@ -285,7 +285,8 @@ $cluster->in_database(
 		$cluster->start_again($away);
 		is($cluster->settle, '',
 			'a server that has missed DROP SUBSCRIPTION follows DROP DATABASE');
-		$cluster->becomes([$away], $nothing, '0 0 0', 'and keeps nothing of the subscription');
+		$cluster->becomes([$away], $nothing, '0 0 0',
+			'a server that has missed DROP SUBSCRIPTION keeps nothing of it');
 	});
 
 done_testing();

@@ -113,7 +113,8 @@ $cluster->becomes(['c'],
 	'SELECT concat(subenabled, subslotname, pid) FROM pg_subscription, pg_stat_subscription',
 	'f', 'a node that has left does not use the slot of the group');
 $cluster->execute('c', 'DROP SUBSCRIPTION news');
-$publisher->arrives('payment', 'nor does it drop that slot');
+$publisher->arrives('payment',
+	"a node that has left does not drop the publisher's slot of the group");
 
 $cluster->halt(qw(a c));
 $cluster->set_names('b');
@@ -122,7 +123,8 @@ $cluster->wait_until('the recovery',
 ok( $cluster->node('b')->wait_for_log(qr/"news" does not continue by itself after raft_recover/),
 	'after raft_recover(), a subscription does not silently pass over what was lost');
 $cluster->execute('b', 'ALTER SUBSCRIPTION news ENABLE');
-$publisher->arrives('payment', 'it continues when it is enabled again');
+$publisher->arrives('payment',
+	'a subscription continues when it is enabled again after raft_recover()');
 
 # --- pg_upgrade of the last member, which gives the subscription another OID ---
 

@@ -1,5 +1,8 @@
 # Values arrive as the leader has stored them, by the log and by a snapshot, and the roles in them
 # get the OIDs of each node.
+#
+# Not the README's set-up, because it needs a database without a node, in which raft_start() is
+# refused.
 
 use strict;
 use warnings;
@@ -199,7 +202,7 @@ run('DROP ROLE gone_2, gone_3');
 is(differences(), '', 'raft_verify() takes all that for equal');
 run(q{DELETE FROM audit WHERE who::text ~ '^\d' OR acl IS NOT NULL});
 is(on_follower('SELECT who FROM audit WHERE who IS NOT NULL'),
-	'gone_1', 'and such rows are found without a key');
+	'gone_1', 'rows with the OIDs of dropped roles are found without a key');
 
 # An update leaves the leader's number on the follower, and the next one must replace that very row.
 run('CREATE TABLE registry (who regrole PRIMARY KEY, n int)',
@@ -357,7 +360,7 @@ run('CREATE TYPE growing AS (n int)',
 	'CREATE TABLE by_growing0 PARTITION OF by_growing FOR VALUES WITH (MODULUS 1, REMAINDER 0)',
 	'ALTER TYPE growing ADD ATTRIBUTE who regrole');
 is(error_of(q{INSERT INTO by_growing VALUES ('(1,alice)')}),
-	'0A000', 'nor if the type of the key gets a role later');
+	'0A000', 'a partition key whose type gets a role later is refused');
 run('DROP TABLE by_growing', q{CREATE TABLE converted AS SELECT 'alice'::regrole AS who});
 is(error_of('ALTER TABLE converted ALTER who TYPE oid'),
 	'0A000', "a conversion must not expose each node's own OID of a role");
@@ -397,10 +400,10 @@ run(q{INSERT INTO audit VALUES (4000000000, 'only_here', 'only_here=r/alice')});
 is(on_follower('SELECT * FROM raft.installed'), $installed, 'the follower has needed no snapshot');
 on_follower('SELECT raft_repair()');
 is(on_follower($_->[1]), run($_->[1]), "after a snapshot: $_->[0]") foreach @comparisons;
-is(differences(),        '',           'and raft_verify() agrees');
+is(differences(),        '',           "raft_verify() finds roles' OIDs equal after a snapshot");
 
 $cluster->locally($follower, q{UPDATE audit SET who = 'alice' WHERE who = 'gone_1'::regrole});
-like(differences(), qr/audit/, 'but not if a value names another role');
+like(differences(), qr/audit/, 'raft_verify() finds a value that names another role');
 
 run('ALTER SCHEMA public RENAME TO former; CREATE SCHEMA public');
 on_follower('SELECT raft_repair()');
@@ -421,6 +424,6 @@ foreach my $table (qw(keyed hashed numbered))
 		"a new leader finds each duplicate in $table");
 }
 run('INSERT INTO linked TABLE marks');
-is(error_of('DELETE FROM keyed'), '23503', 'and the rows that a foreign key needs');
+is(error_of('DELETE FROM keyed'), '23503', 'a new leader finds the rows that a foreign key needs');
 
 done_testing();

@@ -131,7 +131,7 @@ $cluster->node($leader)->psql('postgres', 'CREATE UNIQUE INDEX CONCURRENTLY once
 done('a table with an invalid index is rewritten',
 	'ALTER TABLE small ALTER s TYPE bigint USING id');
 is(on_follower(q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'app.once'::regclass}),
-	't', 'which makes the index valid on the follower');
+	't', 'an index that the leader has made valid is valid on the follower');
 
 # --- validation ---
 

@@ -386,7 +386,8 @@ holds(
 	q{SELECT tgenabled FROM pg_trigger WHERE tgname = 't'},                     'D');
 
 is(RaftDump::difference($cluster, $leader, $follower, 'public'), '', 'the dumps are equal');
-is($cluster->differences($leader),                               '', 'and so are the checksums');
+is($cluster->differences($leader),
+	'', 'raft_verify() finds no difference after rows were written in any order');
 is($observer->value('SELECT count(*) FROM raft.installed WHERE index > 1'),
 	0, 'no snapshot has covered up a difference');
 

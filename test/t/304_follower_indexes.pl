@@ -299,7 +299,7 @@ find_leader;
 like(
 	run('INSERT INTO t VALUES (102, 101)'),
 	qr/^55000 cannot write table "t" until index "t_f" is built/,
-	'as the leader, that node refuses writes to the table');
+	'a leader refuses writes to a table whose index it cannot build');
 
 foreach my $statement (
 	'CREATE TABLE t_other (id int REFERENCES t)',

@@ -109,14 +109,16 @@ sub compare
 	$cluster->catch_up or BAIL_OUT($cluster->value($follower, 'SELECT reason FROM raft_state()'));
 	is($cluster->differences($leader), '', $what);
 	is($cluster->value($follower, 'SELECT apply_retries FROM pg_stat_raft'),
-		0, 'and its applier has met no error');
+		0, "the follower's applier meets no error in concurrent DDL");
 	return;
 }
 
 # --- pairs ---
 
-is(pair('DROP TABLE item', 'DROP TABLE IF EXISTS item'), '2 waits',        'a wait is noticed');
-is(pair(('CREATE TABLE IF NOT EXISTS t ()') x 2),        '2 waits, 23505', 'and so is an error');
+is(pair('DROP TABLE item', 'DROP TABLE IF EXISTS item'), '2 waits', 'a wait is noticed');
+is( pair(('CREATE TABLE IF NOT EXISTS t ()') x 2),
+	'2 waits, 23505',
+	'the check of concurrent DDL notices an error');
 
 my @pairs = (
 	[ 'CREATE VIEW v AS TABLE item',      'CREATE TABLE item (z text)' ],

@@ -122,7 +122,7 @@ must(
 keys_are(
 	'sample_formats',
 	q{01.03.2025|P1D|0.333|\000\000\000\001|'cat':1},
-	'so it is with formats and text search');
+	"index keys use the writer's settings for formats and text search");
 must('DROP INDEX sample_formats',
 	q{SET LOCAL bytea_output = escape; INSERT INTO sample VALUES (2, 'def')});
 keys_are('sample_text', 'abc def', '... also for a built-in cast');
@@ -422,11 +422,13 @@ $cluster->becomes(
 	'the builder gives up on each, too, and raft_check() tells');
 
 $cluster->client($victim)->value('SELECT raft_repair()');
-$cluster->becomes([$victim], $invalid, $given_up, 'they stop neither a snapshot nor other builds');
+$cluster->becomes([$victim], $invalid, $given_up,
+	'indexes that cannot be built stop neither a snapshot nor other builds');
 
 $cluster->on_leader("SELECT raft_transfer_leadership('$victim')");
-$cluster->becomes([$victim], q{SELECT current_setting('transaction_read_only')},
-	'off', 'that node can lead');
+$cluster->becomes(
+	[$victim], q{SELECT current_setting('transaction_read_only')},
+	'off',     'a node with indexes that cannot be built can lead');
 reconnect;
 is(run('INSERT INTO bulk VALUES (0)'), '', '... and write a table without its index');
 like(

@@ -1,5 +1,7 @@
 # A follower stores the leader's catalog rows, but keeps what is local to its server, and does what
 # PostgreSQL does beside writing such rows: files, hints, locks and invalidations.
+#
+# Not the README's set-up, because it needs a local database, and two nodes are enough.
 
 use strict;
 use warnings;
@@ -110,7 +112,8 @@ lead("CREATE UNLOGGED TABLE hinted (n int); $parts",
 	'DROP INDEX hinted_n; DROP TABLE heir; DROP TRIGGER t ON hinted; DROP RULE r ON hinted');
 is(follow('VACUUM ANALYZE hinted', $hints), 'f f f f', "a follower's VACUUM clears its hints");
 lead($parts);
-is(follow($hints), 't t t t', 'and they are set when there is something to find again');
+is(follow($hints), 't t t t',
+	'a follower sets its hints in pg_class again when there is something to find');
 
 # --- toasted values ---
 
@@ -123,7 +126,8 @@ lead(
 	EXECUTE format('CREATE VIEW wide AS SELECT %L::text', noise(20000)); END $$});
 is(follow($body), lead($body), 'values that are stored out of line arrive');
 lead('ALTER FUNCTION long STABLE');
-is(follow($body), lead($body), 'and stay when another column changes');
+is(follow($body), lead($body),
+	'values that are stored out of line stay when another column changes');
 lead('DROP FUNCTION long; DROP VIEW wide');
 
 # --- roles and tablespaces ---
@@ -171,9 +175,11 @@ foreach my $space (qw(fast pg_default))
 {
 	$logged = logged();
 	lead("ALTER TABLE item SET TABLESPACE $space; ALTER INDEX item_pkey SET TABLESPACE $space");
-	cmp_ok(logged() - $logged, '<', 2000, "nor does SET TABLESPACE $space");
-	like(file_of($_), $space eq 'fast' ? qr/^pg_tblspc/ : qr/^base/, "which moves $_")
-	  foreach qw(item item_pkey);
+	cmp_ok(logged() - $logged, '<', 2000, "SET TABLESPACE $space sends no rows");
+	like(
+		file_of($_),
+		$space eq 'fast' ? qr/^pg_tblspc/ : qr/^base/,
+		"SET TABLESPACE moves $_ on a follower") foreach qw(item item_pkey);
 }
 is(follow('SELECT count(*) FROM item'), 1000, 'the rows are still there');
 lead(
@@ -203,7 +209,8 @@ lead(
 		WHERE (c.relname, o.relname) IN (('one', 'other'), ('other', 'one'))});
 is(follow('SELECT (TABLE one) || $$ $$ || (TABLE other)'), '2 1', 'two tables swap their files');
 lead('DROP TABLE other');
-is(follow('CHECKPOINT', 'TABLE one'), 2, 'and the right one is removed');
+is(follow('CHECKPOINT', 'TABLE one'),
+	2, 'the right file is removed after two tables have swapped theirs');
 
 # --- TOAST tables ---
 
@@ -221,14 +228,15 @@ foreach (
 	'TRUNCATE toasted; INSERT INTO toasted VALUES (1, noise(9000))')
 {
 	lead($_);
-	is(follow($text), $md5, "its values outlast $_");
+	is(follow($text), $md5, "the values in a new TOAST table outlast $_");
 }
 lead('VACUUM FULL ' . lead(class('toasted', 'reltoastrelid::regclass')));
-is(follow($text),                        $md5, 'and VACUUM FULL of the TOAST table alone');
-is(follow('VACUUM FULL toasted', $text), $md5, "and the follower's own VACUUM FULL");
+is(follow($text), $md5, 'the values in a TOAST table outlast VACUUM FULL of that table alone');
+is(follow('VACUUM FULL toasted', $text),
+	$md5, "the values in a TOAST table outlast a follower's own VACUUM FULL");
 lead('ALTER TABLE toasted DROP t');
 is(follower_error('VACUUM FULL toasted'),
-	'25006', 'which is refused if it would drop the TOAST table');
+	'25006', "a follower's own VACUUM FULL is refused if it would drop the TOAST table");
 is(follower_error('REINDEX (TABLESPACE fast) TABLE CONCURRENTLY toasted'),
 	'25006', 'a follower refuses to move an index by REINDEX CONCURRENTLY');
 lead('VACUUM FULL toasted');
@@ -248,7 +256,9 @@ my $forks =
 is(follow(sprintf $forks, $_), join(' ', ('utrue') x 5), "all parts of $_ have init forks")
   foreach qw(loose firm);
 lead('ALTER TABLE firm SET LOGGED');
-is(follow(sprintf $forks, 'firm'), join(' ', ('pfalse') x 5), 'and lose them when it is logged');
+is( follow(sprintf $forks, 'firm'),
+	join(' ', ('pfalse') x 5),
+	'all parts of a table lose their init forks when it becomes logged');
 
 lead(
 	'CREATE SEQUENCE fresh START 5; CREATE SEQUENCE moved; CREATE SEQUENCE altered',
@@ -257,7 +267,8 @@ lead(
 is(follow('SELECT (last_value, is_called) FROM fresh'), '(5,f)', 'a new sequence is at its start');
 is(follow('SELECT (last_value, is_called) FROM moved'),
 	'(500,f)', 'one with a new file has its position');
-cmp_ok(follow('SELECT last_value FROM altered'), '>=', 70, 'also if the statement has set none');
+cmp_ok(follow('SELECT last_value FROM altered'),
+	'>=', 70, 'a sequence with a new file has its position even if the statement has set none');
 
 # --- locks ---
 
@@ -270,7 +281,8 @@ lead(
 ok(follow('SELECT true'), 'DDL that lets readers in does not wait for one on a follower');
 lead('ALTER TABLE item DROP n');
 ok(waiting(), 'other DDL does');
-is($reader->value('SELECT count(n) FROM item'), 500, 'which keeps the old definition');
+is($reader->value('SELECT count(n) FROM item'),
+	500, 'a reader on a follower keeps the old definition while DDL waits for it');
 $reader->value('COMMIT');
 
 lead(
@@ -306,13 +318,16 @@ follow($visible);
 lead('ALTER POLICY p ON item USING (id < 2)');
 is(follow($visible), 1, 'a prepared statement obeys a new policy');
 lead('ALTER DOMAIN digit ADD CHECK (VALUE < 10)');
-is(follower_error('EXECUTE digit'), '23514', 'and a new constraint of a domain');
+is(follower_error('EXECUTE digit'),
+	'23514', 'a prepared statement on a follower obeys a new constraint of a domain');
 lead('CREATE OR REPLACE FUNCTION answer() RETURNS int RETURN 2');
-is(follow('EXECUTE answer'), 2, 'it calls a new function');
+is(follow('EXECUTE answer'), 2, 'a prepared statement on a follower calls a new function');
 lead('ALTER TABLE whole DETACH PARTITION part');
-is(follow('EXECUTE parts'), 0, 'and leaves out a detached partition');
+is(follow('EXECUTE parts'), 0,
+	'a prepared statement on a follower leaves out a detached partition');
 lead('REVOKE SELECT ON item FROM bob');
-is(follower_error($visible), '42501', 'it loses a revoked privilege');
+is(follower_error($visible),
+	'42501', 'a prepared statement on a follower loses a revoked privilege');
 
 # --- statistics of the follower ---
 
@@ -325,15 +340,15 @@ lead(
 $statistics = sprintf $statistics, lead(class('measured', 'oid'));
 is(follow('ANALYZE measured', $statistics), '{1,2,3,4}2', 'a follower has statistics of its own');
 lead('ALTER TABLE measured RENAME c TO e; ALTER STATISTICS cd SET STATISTICS 5');
-is(follow($statistics), '{1,2,3,4}2', 'which outlast harmless changes');
+is(follow($statistics), '{1,2,3,4}2', "a follower's statistics outlast harmless changes");
 lead('ALTER TABLE measured ALTER a TYPE text');
-is(follow($statistics), '{2,3,4}1', 'those of a column go when it changes its type');
+is(follow($statistics), '{2,3,4}1', 'the statistics of a column go when it changes its type');
 is(follow(q{SELECT count(*) FROM measured WHERE a = '1' AND b = 1}),
-	8, 'so that the planner survives');
+	8, "the planner of a follower survives a column's change of type");
 lead('ALTER TABLE measured DROP d');
-is(follow($statistics), '{2,3}0', 'or is dropped');
+is(follow($statistics), '{2,3}0', 'the statistics of a column go when it is dropped');
 lead('DROP TABLE measured');
-is(follow($statistics), '{}0', 'and all go with the table');
+is(follow($statistics), '{}0', 'all statistics go with their table');
 
 lead('CREATE TYPE inmost AS (n int)', 'CREATE DOMAIN circular AS inmost');
 lead(
@@ -353,11 +368,11 @@ foreach my $rewriter (\&lead, \&follow)
 	$rewriter->('VACUUM FULL late');
 	lead('ALTER TABLE late RENAME n TO m', 'ALTER TABLE late ALTER v TYPE text');
 	is(follow('SELECT late FROM late'),
-		'(1,7,x)', 'they stay if only one node has rewritten the table');
+		'(1,7,x)', 'stored defaults stay if only one node has rewritten the table');
 }
 lead('TRUNCATE late',
 	'ALTER TABLE late ADD z int DEFAULT 1; INSERT INTO late VALUES (2, NULL, NULL, NULL)');
-is(follow('SELECT late FROM late'), '(2,,,)', 'and replace no null');
+is(follow('SELECT late FROM late'), '(2,,,)', 'stored defaults replace no null');
 
 # --- no function of a user runs ---
 
@@ -384,7 +399,10 @@ lead(
 	'DROP FUNCTION on_ddl, loud CASCADE');
 follow();
 like(slurp_file($cluster->node($leader)->logfile), qr/called by DDL/, "DDL calls users' functions");
-unlike(slurp_file($cluster->node($follower)->logfile), qr/called by DDL/, 'but none on a follower');
+unlike(
+	slurp_file($cluster->node($follower)->logfile),
+	qr/called by DDL/,
+	"DDL calls no user's function on a follower");
 
 if ($cluster->node($leader)->pg_version >= 17)
 {
@@ -454,6 +472,7 @@ $cluster->crash($follower);
 $cluster->start_again($follower);
 $client{$follower} = $cluster->client($follower);
 ok(follow($sound), 'after a crash of the follower, the indexes of an empty table are sound');
-is(follow('SELECT last_value FROM newest_id_seq'), 1, 'and so is its sequence');
+is(follow('SELECT last_value FROM newest_id_seq'),
+	1, 'the sequence of an empty table is sound after a crash of the follower');
 
 done_testing();

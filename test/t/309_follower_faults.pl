@@ -157,7 +157,7 @@ foreach ($ENV{RAFT_LONG} ? @differences : @differences[ 0, 2, 4 ])
 $cluster->node($_)->safe_psql('postgres', q{CREATE TABLESPACE late LOCATION ''})
   foreach $cluster->others($follower);
 run('CREATE TABLE late () TABLESPACE late');
-stops('42704', 'it also stops if it lacks a tablespace');
+stops('42704', 'a follower stops if it lacks a tablespace');
 on_follower(q{CREATE TABLESPACE late LOCATION ''});
 same('until that is created');
 

@@ -14,8 +14,8 @@ use RaftShorthand qw(everywhere);
 use Test::More;
 
 my $cluster = RaftDatabases->new(
-	simplified => 1,
-	settings   => {
+	database => 'postgres',
+	settings => {
 		autovacuum                 => 'off',
 		wal_level                  => 'replica',
 		'raft_pg.election_timeout' => '5s',

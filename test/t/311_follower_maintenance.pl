@@ -6,18 +6,19 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use RaftCluster;
+use RaftManual;    # before RaftDatabases, whose password file is to count
+use RaftDatabases;
 use RaftExtra;
 use RaftInjection;
-use RaftManual;
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	reuse_sessions => 1,
-	settings       => {
-		'wal_level'                      => 'logical',
-		'raft_pg.election_timeout'       => '3s',
-		'raft_pg.max_apply_delay'        => '1h',
+my $cluster = RaftDatabases->new(
+	database => 'postgres',
+	settings => {
+		'wal_level'                => 'logical',
+		'raft_pg.election_timeout' => '3s',
+		'raft_pg.max_replay_lag'   => 0,           # a node with unbuilt indexes must get the lead
+		'raft_pg.max_apply_delay'  => '1h',
 		'raft_pg.index_function_timeout' => 0 });
 my $leader = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);

@@ -111,7 +111,7 @@ $cluster->wait_until(
 is($cluster->value($leader, $kept),
 	1, 'a subscription deletes no row that a prepared transaction has locked');
 $cluster->execute($leader, q{COMMIT PREPARED 'lock'});
-arrives('locked', 'it does so after the decision');
+arrives('locked', 'a subscription deletes a locked row once the prepared transaction is decided');
 
 # --- sequences and commands ---
 

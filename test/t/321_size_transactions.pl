@@ -78,7 +78,8 @@ like(
 	qr/^(?:53100 not enough disk space|53400 the Raft log is full|54000 transaction is too large)/,
 	'without room for its chunks, COMMIT fails');
 $cluster->on_leader('INSERT INTO small VALUES (-1)');
-is(on_all('SELECT oldest_chunk FROM raft.applied'), alike(0), 'and its chunks are released');
+is(on_all('SELECT oldest_chunk FROM raft.applied'),
+	alike(0), 'the chunks of a COMMIT that fails for lack of room are released');
 
 $leader = $cluster->wait_leader;
 $client = $cluster->client($leader, timeout => 100 * $scale);
@@ -125,7 +126,7 @@ $cluster->wait_until(
 is($cluster->client($leader)->query('INSERT INTO small VALUES (1)')->{error}{M},
 	undef, 'while followers cannot apply, chunks do not hold up other transactions');
 $_->query('COMMIT') foreach @readers;
-is($client->answer->{error}{M}, undef, 'and the large one commits');
+is($client->answer->{error}{M}, undef, 'a large transaction commits while followers cannot apply');
 
 # --- statements and savepoints ---
 
@@ -151,7 +152,8 @@ foreach my $case (
 		12 * $loops,
 		"DDL that $what does not read all earlier rows again");
 	run('COMMIT');
-	is(on_all('SELECT count(*) FROM bag'), alike($loops), 'and they arrive once');
+	is(on_all('SELECT count(*) FROM bag'),
+		alike($loops), 'the rows of a large transaction arrive once');
 }
 
 my $many = q{SELECT -i, repeat('x', 1000) FROM generate_series(1, 10) i};

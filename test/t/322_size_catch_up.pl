@@ -118,7 +118,7 @@ sub catches_up
 	$stop->clear('snapshot_copied');
 	is($client->answer->{error}{M}, undef, "$what succeeds");
 	my $last = $cluster->state($leader)->{commit_index};
-	ok( comes_true('c', "SELECT applied_index >= $last FROM raft_state()"),
+	ok(comes_true('c', "SELECT applied_index >= $last FROM raft_state()"),
 		"$what: the node catches up, while writes go on");
 	sql('INSERT INTO enough DEFAULT VALUES');
 	is($writer->answer->{error}{M}, undef, "$what: no write fails");
@@ -163,7 +163,7 @@ ok( comes_true(
 		$leader,
 		"SELECT NOT EXISTS (TABLE raft.deferred_unlinks) AND coalesce((pg_stat_file('$file', true)).size, 0) = 0"
 	),
-	'then the file is deleted');
+	'a file whose deletion was deferred is deleted after the snapshot');
 
 # --- more tables than locks ---
 
@@ -200,7 +200,7 @@ ok( $cluster->wait_until(
 		}),
 	'a later reader waits for the commit, although it has all in its caches');
 $stop->clear('snapshot_commit');
-is($late->answer->{rows}[0][0], 2,     'and then finds the new table');
+is($late->answer->{rows}[0][0], 2, 'a reader that has waited for a snapshot finds the new table');
 is($repair->answer->{error}{M}, undef, 'the repair succeeds');
 all_equal('many tables');
 

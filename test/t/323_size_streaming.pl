@@ -7,14 +7,14 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use RaftCluster;
+use RaftDatabases;
 use RaftInjection;
 use RaftShorthand qw(log_of);
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	reuse_sessions => 1,
-	settings       => {
+my $cluster = RaftDatabases->new(
+	database => 'postgres',
+	settings => {
 		wal_level                  => 'replica',    # 325 has "logical"
 		deadlock_timeout           => '200ms',
 		'raft_pg.election_timeout' => '1s',
@@ -85,14 +85,14 @@ is( $cluster->value(
 	'1 0',
 	'a follower shows their rows, but none that were streamed');
 run('ANALYZE item', 'COMMIT');
-is(outcome('SELECT count(*) FROM item'), 5000, 'it commits');
+is(outcome('SELECT count(*) FROM item'), 5000, 'a streamed transaction commits');
 is(xmins('item'),                        $xid, 'in the transaction that the follower had begun');
 ok( $cluster->wait_until(
 		'statistics',
 		sub {
 			$cluster->value($follower, q{SELECT count(*) FROM pg_stats WHERE tablename = 'item'});
 		}),
-	'which passes its ANALYZE on');
+	'a streamed transaction passes its ANALYZE on to the followers');
 
 $xid = begin(
 	'UPDATE item SET number = -number',
@@ -103,7 +103,7 @@ $xid = begin(
 	'UPDATE item SET flag = true');
 run('COMMIT');
 is(outcome('SELECT count(*) FROM item WHERE flag'), 2500, 'rows can change several times');
-is(xmins('item'),                                   $xid, 'and all of that is streamed');
+is(xmins('item'), $xid, 'repeated changes of rows are all streamed');
 
 $xid = begin('TRUNCATE item RESTART IDENTITY', fill('item'));
 run('COMMIT');
@@ -153,8 +153,9 @@ $client->send_query('COMMIT');
 $stop->wait_reached('commit_pending');
 $cluster->value($leader, "SELECT raft_resolve_request('$id')");
 $stop->clear('commit_pending');
-ok($client->answer->{error}, 'its request is resolved at the last moment');
-is(outcome('SELECT count(*) FROM bag'), 1,  'then it has no effect');
+ok($client->answer->{error},
+	'a streamed transaction fails if its request is resolved at the last moment');
+is(outcome('SELECT count(*) FROM bag'), 1,  'a streamed transaction that has failed has no effect');
 is($cluster->differences($leader),      '', 'the catalogs are alike, too');
 
 # --- migrations ---
@@ -388,7 +389,8 @@ $cluster->crash($former);
 ok(worker_ends(), 'the next leader ends the worker');
 $cluster->start_again($former);
 $client = $cluster->client($leader = $cluster->wait_leader);
-is(outcome('SELECT count(*) FROM item'), 0,  'and nothing remains');
-is($cluster->differences($leader),       '', 'in the catalogs either');
+is(outcome('SELECT count(*) FROM item'),
+	0, 'nothing remains of a streamed transaction whose leader has failed');
+is($cluster->differences($leader), '', 'in the catalogs either');
 
 done_testing();

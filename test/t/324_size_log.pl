@@ -1,5 +1,8 @@
 # The log is the only place that stores the chunks of a large transaction.  It keeps them through
 # crashes, compaction and snapshots, but not at the price of stopping other writers.
+#
+# Not the README's set-up, because a server and a clone must join at a chosen moment, by
+# raft_join().
 
 use strict;
 use warnings;
@@ -100,11 +103,12 @@ run($two,
 );
 write_others(50);
 $cluster->catch_up;
-ok(compacts_to($one, $first), 'also after a crash');
-ok(compacts_to($two, $first), 'and with another applier');
+ok(compacts_to($one, $first), 'the log keeps the first open chunk after a crash');
+ok(compacts_to($two, $first), 'the log keeps the first open chunk under another applier');
 is(error('COMMIT'), 'none', 'the transaction commits');
 arrives(300, 'on all nodes');
-ok(compacts_to($leader, $cluster->state($leader)->{last_index} + 1), 'then the log can drop it');
+ok(compacts_to($leader, $cluster->state($leader)->{last_index} + 1),
+	'the log can drop a chunk once it is released');
 
 # --- too large, or too slow ---
 
@@ -114,7 +118,7 @@ like(
 	"$error->{C} $error->{M} $error->{H}",
 	qr/^54000 transaction is too large.*"raft_pg.max_log_size"/,
 	'a transaction that exceeds half of the log is refused');
-arrives(0, 'and has no effect');
+arrives(0, 'a transaction that was refused for its size has no effect');
 is(error('BEGIN; ' . insert(3000)),
 	'54000', 'the statement that exceeds it fails, before any COMMIT');
 error('ROLLBACK');
@@ -122,14 +126,15 @@ error('ROLLBACK');
 begin();
 is(write_others(5000), 0,
 	'an idle transaction does not keep others from writing more than the log');
-is(error(insert(300) . '; COMMIT'), 'none', 'it can go on, and commit');
+is(error(insert(300) . '; COMMIT'),
+	'none', 'an idle transaction whose chunks were released can go on, and commit');
 arrives(600, 'with all its rows');
 
 begin();
 write_others(1400);
 is(error(q{SELECT lo_from_bytea(0, convert_to(repeat('x', 700000), 'UTF8')); COMMIT}),
 	'none', 'one whose chunks could not be kept until the end of its COMMIT sends them again');
-arrives(300, 'and they arrive once');
+arrives(300, 'chunks that are sent again arrive once');
 
 my $points = RaftInjection->new($cluster, $leader);
 begin();
@@ -139,7 +144,7 @@ $points->wait_reached('chunks_sent');
 write_others(2500);
 $points->clear('chunks_sent');
 is($client->answer->{error}{C}, '53400', 'the last entry is refused if the chunks were released');
-arrives(0, 'so that no node needs them');
+arrives(0, 'no node applies chunks that were released');
 
 end_unless_extra();
 
@@ -153,13 +158,13 @@ $cluster->becomes(
 	1 << 20, 'two members get smaller logs');
 $id++;
 is(error(insert(1500)), '54000', 'a transaction that no majority can store is refused');
-is(write_others(2000),  0,       'and does not stop the group');
+is(write_others(2000),  0, 'a transaction that no majority can store does not stop the group');
 
 set('wait_timeout', '30s', $leader);
 set('max_log_size', '4MB', $two);
 set('repair_delay', '1s',  $one);
 is(error(insert(1500)), 'none', 'a single member with too small a log does not prevent it');
-arrives(1500, 'and gets it by a snapshot');
+arrives(1500, 'a member with too small a log gets a large transaction by a snapshot');
 set('repair_delay', -1,    $one);
 set('max_log_size', '4MB', $one);
 
@@ -186,8 +191,9 @@ $cluster->becomes(
 	'SELECT first_index FROM pg_stat_raft',
 	$first, 'the logs of a returning member, a new one and a clone begin with the open chunks');
 $cluster->catch_up;
-is(error('COMMIT'), 'none', 'which does not disturb the transaction');
-arrives(300, 'they apply it');
+is(error('COMMIT'), 'none',
+	'returning and new members do not disturb a transaction with open chunks');
+arrives(300, 'returning and new members apply a transaction that had open chunks');
 is($cluster->differences($leader), '', 'all nodes are alike');
 
 # --- the tables of a node are ahead of its log when the others are lost ---
@@ -207,11 +213,12 @@ $cluster->becomes([$one], 'SELECT count(*) FROM other', $rows, 'a node installs 
 $cluster->node($one)->restart;
 $cluster->becomes(
 	[$one], q{SELECT state = 'running' AND NOT EXISTS (TABLE raft.log) FROM raft_state()},
-	't',    'it starts although its log has yet to reach the snapshot');
+	't',    'a node starts although its log has yet to reach its snapshot');
 run($one, 'SELECT raft_recover(true)');
 $cluster->set_names($one);
 $cluster->on_leader('INSERT INTO other VALUES (NULL)');
-is(run($one, 'SELECT count(*) FROM other'), $rows + 1, 'it can continue alone');
+is(run($one, 'SELECT count(*) FROM other'),
+	$rows + 1, 'a node whose log has yet to reach its snapshot can continue alone');
 arrives(0, 'without the open transaction');
 
 done_testing();

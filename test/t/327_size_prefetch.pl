@@ -172,9 +172,9 @@ restart('replica', 'b');
 # --- when it prefetches ---
 
 run('UPDATE automatic SET email = md5(email) WHERE id % 20 = 0');
-ok(announced('automatic'), 'by default, a follower that reads from its disk begins to prefetch');
+ok(announced('automatic'), 'a follower that reads from its disk begins to prefetch by default');
 run(($window) x 4, 'DELETE FROM disabled WHERE id = 2');
-is(announced('disabled'), 0, 'by default, a follower stops prefetching when its data is cached');
+is(announced('disabled'), 0, 'a follower stops prefetching by default when its data is cached');
 set_prefetch('off');
 run('UPDATE disabled SET email = md5(email) WHERE id % 20 = 0');
 is(announced('disabled'), 0, 'with raft_pg.prefetch = off, a follower does not prefetch');

@@ -43,6 +43,7 @@ my ($first, $before) = migrate();
 my ($last,  $after)  = migrate();
 
 is($last, $first, 'one process has applied all migrations');
-cmp_ok($after - $before, '<', 10000, 'its caches have not grown');
+cmp_ok($after - $before,
+	'<', 10000, "the applier's caches do not grow with the number of migrations");
 
 done_testing();

@@ -90,13 +90,15 @@ foreach my $point (qw(snapshot_copied snapshot_commit snapshot_committed))
 	$stop->clear($point);
 	$cluster->start_again('c');
 	is($cluster->value('c', $own_oids =~ s/, / || '|' || /gr . q{ || ' ' || (TABLE own40)}),
-		"$before 40", 'it has its old state')
+		"$before 40", 'a server that is killed during its first snapshot has its old state')
 	  if $point eq 'snapshot_copied';
 }
 $cluster->set_names(qw(a b c));
 $cluster->catch_up;
-is(RaftCatalogs::difference($cluster), '', 'it has joined, with the catalogs of the group');
-is(run('c', 'SELECT node FROM raft.node'), 'c', 'and is still itself');
+is(RaftCatalogs::difference($cluster),
+	'', 'a server joins with the catalogs of the group after it was killed');
+is(run('c', 'SELECT node FROM raft.node'),
+	'c', 'a server keeps its own name through its first snapshot');
 is(run('c', q{SELECT count(*) FROM pg_class WHERE relpersistence = 't'}),
 	0, 'temporary objects of the source were left out');
 is(run('c', 'SELECT count(*) FROM pg_statistic WHERE starelid >= 16384 AND stawidth < 4'),
@@ -117,7 +119,7 @@ is( $session->value('EXECUTE one(1)'),
 	'glad item mood 32000',
 	'a prepared statement survives a repair');
 is($session->value("SELECT ${type}::regtype"),
-	'mood', 'and so does an OID that a client has cached');
+	'mood', 'an OID that a client has cached survives a repair');
 is(run('c', 'SELECT count(*) FROM scratch'), 0, 'an unlogged table is empty, as after a crash');
 
 # --- a source that has not built an index, and has linearizable reads by default ---
@@ -141,7 +143,8 @@ $cluster->define('DROP TABLE account; ALTER DATABASE postgres RESET ALL');
 run($leader, q{SELECT raft_transfer_leadership('c')});
 ok($cluster->define(q{ALTER TABLE item ADD later int; INSERT INTO item (m) VALUES ('sad')}),
 	'the node leads and defines');
-is(RaftCatalogs::difference($cluster),              '', 'all have the same catalogs');
-is(run('a', 'SELECT count(DISTINCT id) FROM item'), 2,  'and its rows');
+is(RaftCatalogs::difference($cluster), '', 'all have the same catalogs');
+is(run('a', 'SELECT count(DISTINCT id) FROM item'),
+	2, "a node has the group's rows after the first snapshots");
 
 done_testing();

@@ -49,10 +49,11 @@ cmp_ok($cluster->value($leader, 'SELECT first_index FROM pg_stat_raft'),
 	'>', 20, 'what it lacks is gone');
 
 $cluster->start_again($away);
-ok($cluster->wait_same_state, 'it is back, and has the state of the others');
-ok($cluster->value($away, 'SELECT count(*) FROM raft.installed'), 'by a snapshot');
+ok($cluster->wait_same_state, 'a member whose entries were dropped gets the state of the others');
+ok( $cluster->value($away, 'SELECT count(*) FROM raft.installed'),
+	'a member whose entries were dropped installs a snapshot');
 is(fill_logs(2), 0, 'commands continue');
-ok($cluster->wait_same_state, 'and it follows');
+ok($cluster->wait_same_state, 'a member follows the log after its snapshot');
 
 # The same with many small commands.  Returns the number of batches that failed; a batch has been
 # applied when its last command has.
@@ -75,14 +76,14 @@ sub propose_many
 }
 
 my $batches = $ENV{RAFT_LONG} ? 200 : 2;
-ok($cluster->kill9($away), 'it goes away again');
+ok($cluster->kill9($away), 'the member is killed while the log moves on');
 my $before = $cluster->value($leader, 'SELECT count(*) FROM commands');
 is(propose_many($batches), 0, $batches * 1000 . ' commands go through without it');
 is( $cluster->value($leader, 'SELECT count(*) FROM commands') - $before,
 	$batches * 1000,
 	'each is there');
 $cluster->start_again($away);
-ok($cluster->wait_same_state, 'it is back, and has the state of the others');
+ok($cluster->wait_same_state, 'a member gets the state of the others after a second absence');
 
 # A snapshot does not wait for a log that stands still.
 my $stop = RaftInjection->new($cluster, $away);
@@ -90,20 +91,21 @@ $stop->set('iteration', 'wait');
 $stop->wait_reached('iteration');
 ok($cluster->propose($leader, 'not in its log'), 'a command does not reach the log of a member');
 is($cluster->client($away)->query("SELECT raft_repair('$leader')")->{error},
-	undef, 'which gets a snapshot with it');
+	undef, 'a member gets a snapshot with a command that its log lacks');
 $stop->clear('iteration');
-ok($cluster->wait_same_state, 'and follows');
+ok($cluster->wait_same_state, 'a member follows after a snapshot that is ahead of its log');
 
 # The server dies when the snapshot is committed and the log does not know of it: it continues
 # behind the snapshot all the same.
-ok($cluster->kill9($away), 'it goes away again');
+ok($cluster->kill9($away), 'the member is killed before the logs wrap once more');
 is(fill_logs(4), 0, 'the logs wrap once more');
 $stop->set('snapshot_committed', 'crash');
 $cluster->start_again($away);
 ok($stop->wait_reached('snapshot_committed'),
-	'its server dies right after the commit of the next snapshot');
+	'a server dies right after the commit of its snapshot');
 $stop->clear('snapshot_committed');
-ok($cluster->wait_same_state, 'and it follows again');
+ok($cluster->wait_same_state,
+	'a server follows again that died right after the commit of its snapshot');
 like(
 	PostgreSQL::Test::Utils::slurp_file($cluster->node($away)->logfile),
 	qr/is running in term \d+ with an empty log that begins at entry (?!1\b)\d+/,
@@ -122,6 +124,6 @@ ok( $cluster->wait_until(
 		}),
 	'a new server joins, with nothing but the extension');
 is(fill_logs(1), 0, 'commands continue');
-ok($cluster->wait_same_state, 'it has the state of the others');
+ok($cluster->wait_same_state, 'a member has the state of the others after all its snapshots');
 
 done_testing();

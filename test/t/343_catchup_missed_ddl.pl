@@ -33,7 +33,7 @@ sub same
 	my ($what, @names) = @_;
 	ok($cluster->wait_same_state($leader, $_), "$what: $_ has applied everything")
 	  && is(RaftCatalogs::difference($cluster, $leader, $_), '', "$what: $_ has the same catalogs")
-	  && is(RaftDump::difference($cluster, $leader, $_), '', "$what: $_ has the same rows")
+	  && is(RaftDump::difference($cluster, $leader, $_),     '', "$what: $_ has the same rows")
 	  foreach @names;
 	return;
 }
@@ -197,7 +197,7 @@ secretly(
 );
 isnt(RaftDump::difference($cluster, $leader, $away),
 	'', 'a superuser changes definitions on one node');
-is(repair()->{M}, undef, 'it is repaired');
+is(repair()->{M}, undef, 'a node whose definitions were changed by hand is repaired');
 same('after the repair', $away);
 
 # --- it can lead ---
@@ -206,14 +206,14 @@ $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership(
 ($leader, $away) = ($away, $leader);
 ok( $cluster->wait_until(
 		'it to lead', sub { run($leader, 'INSERT INTO item (id) VALUES (1000)') eq '' }),
-	'it leads');
+	'a repaired node can lead');
 is( run($leader,
 		'DROP INDEX item_s',
 		'ALTER TABLE item DROP s',
 		'INSERT INTO single VALUES (3)',
 		'INSERT INTO late.item VALUES (2)'),
 	'',
-	'and defines');
+	'a repaired node can execute DDL as the leader');
 same('under the new leader', $away, $other);
 
 done_testing();

@@ -190,11 +190,9 @@ $first->safe_psql('postgres',  'SELECT raft_stop(); SELECT raft_leave()');
 $first->safe_psql('template1', 'DROP DATABASE postgres WITH (FORCE); CREATE DATABASE postgres');
 $leader = $cluster->wait_leader(qw(b c));
 my $offset = -s $first->logfile;
-sql("CREATE EXTENSION raft_pg; SELECT raft_join('a', '"
-	  . $cluster->conninfo($leader) . "')",
-	'a');
+sql("CREATE EXTENSION raft_pg; SELECT raft_join('a', '" . $cluster->conninfo($leader) . "')", 'a');
 ok($cluster->wait_same_state, 'a server replaces the first member at its address');
 unlike(PostgreSQL::Test::Utils::slurp_file($first->logfile, $offset),
-	qr/offer_snapshot/, 'and does not ask itself for a snapshot');
+	qr/offer_snapshot/, "a server at a former member's address does not ask itself for a snapshot");
 
 done_testing();

@@ -6,17 +6,21 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use RaftCluster;
+use RaftDatabases;
 use RaftExtra;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	proxy    => 1,
-	settings => { 'raft_pg.max_log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
+my $cluster = RaftDatabases->new(
+	database       => 'postgres',
+	reuse_sessions => 0,
+	proxy          => 1,
+	settings       => { 'raft_pg.max_log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
 my $old    = $cluster->start;
 my @others = $cluster->others($old);
 my $stop   = RaftInjection->new($cluster, $old);
+
+$cluster->set_apply;
 
 sub begin
 {
@@ -52,7 +56,8 @@ like(pop(@writers)->answer->{error}{C} // '',
 	qr/^(40P01)?$/, 'one that has locked only a sequence may lose a deadlock with it');
 is(join('', map { $_->answer->{error}{M} // '' } $repair, @writers),
 	'', 'commits wait for the repair of their leader');
-is($cluster->differences($old), '', 'and are on all nodes');
+is($cluster->differences($old),
+	'', 'commits that have waited for the repair of their leader are on all nodes');
 $cluster->on_leader("SELECT raft_alter_node('$_', kind => 'voter')") foreach @others;
 $cluster->catch_up;
 
@@ -81,14 +86,14 @@ $cluster->proxy->heal_all;
 my $error = $waiting->answer->{error};
 is( "@$error{qw(V C M)}",
 	'FATAL 08007 the outcome of the transaction is unknown',
-	'it does not become next in the commit order');
-like($error->{D}, qr/needs a snapshot/, 'it and the snapshot do not wait for each other');
+	'a COMMIT on a node that needs a snapshot does not become next in the commit order');
+like($error->{D}, qr/needs a snapshot/, 'a COMMIT and a snapshot do not wait for each other');
 $cluster->execute($old, $_) foreach 'ALTER SYSTEM RESET ALL', 'SELECT pg_reload_conf()';
 ok($cluster->wait_same_state, 'the node catches up');
 is( $cluster->value(
 		$old, "SELECT index > $index AND to_regproc('app.lost') IS NULL FROM raft.installed"),
 	't',
-	'by a snapshot, without that transaction');
+	'a node catches up by a snapshot, without the transaction that was lost');
 
 end_unless_extra();
 

@@ -70,7 +70,8 @@ fill(
 my $verifier = q{SELECT rolpassword FROM pg_authid WHERE rolname = 'shop'};
 my %verifier = map { $_ => run($_, $verifier) } qw(b c);
 ok(stays_out('c', 'database "second"'), 'a server with another database founds no group unasked');
-like(insert('c', 0), qr/^25006/, 'it takes no writes before raft_start()');
+like(insert('c', 0),
+	qr/^25006/, 'a server with another database takes no writes before raft_start()');
 like(
 	$cluster->error('c', 'CREATE EXTENSION raft_pg; SELECT raft_start()', dbname => 'second'),
 	qr/^55000 the first Raft group/,
@@ -89,7 +90,7 @@ ok(servers(qw(a c)), 'an empty server joins both databases');
 ok( stays_out('b', 'role "shop"') && run('b', $verifier) eq $verifier{b},
 	'a server with a role of its own does not join, and keeps the role');
 run('b', 'DROP ROLE shop; SELECT pg_reload_conf()');
-ok(servers(@abc), 'it joins when the role is dropped');
+ok(servers(@abc), 'a server joins when its own role is dropped');
 is( scalar(
 		() =
 		  (perform('From one server to three', steps => [3], 'the existing server' => 'c'))[0] =~
@@ -97,7 +98,7 @@ is( scalar(
 	3,
 	'the manual shows three voters');
 is(items('b') . run('b', $verifier),
-	"{1}$verifier{c}", 'it has the rows and passwords of the adopted server');
+	"{1}$verifier{c}", 'a server that joins has the rows and passwords of the adopted one');
 
 run($cluster->leader, 'CREATE ROLE maiden; ALTER ROLE maiden RENAME TO married');
 servers(@abc);
@@ -130,7 +131,7 @@ $cluster->empty(qw(a c));
 $cluster->start_again('c');
 perform('When a majority is lost', 'the survivor that is furthest ahead' => 'b');
 ok(servers(qw(b c)), 'an emptied server joins the survivor in both databases');
-is(items('c'), '{1,2}', "it gets the survivor's rows");
+is(items('c'), '{1,2}', "an emptied server gets the survivor's rows");
 
 # --- a base backup ---
 
@@ -139,8 +140,8 @@ RaftDirectory::replace($cluster->node('a'), $cluster->node('a')->backup_dir . '/
 $cluster->start_again(qw(a b));
 perform('Restore', 'that server' => 'a');
 ok(servers(qw(a b)), 'an emptied server joins a restored backup in both databases');
-is(items('b'),                                 '{1}', "it gets the backup's rows");
-is($cluster->error($cluster->wait_leader, $_), '',    "the restored servers execute $_")
+is(items('b'), '{1}', 'an emptied server gets the rows of a restored backup');
+is($cluster->error($cluster->wait_leader, $_), '', "the restored servers execute $_")
   foreach 'CREATE DATABASE third', 'DROP DATABASE second (FORCE)';
 
 # --- a dump ---

@@ -10,7 +10,7 @@ use RaftDatabases;
 use RaftInjection;
 use Test::More;
 
-my $cluster      = RaftDatabases->new(simplified => 1);
+my $cluster      = RaftDatabases->new(database => 'postgres');
 my $leader       = $cluster->start;
 my @followers    = $cluster->others($leader);
 my $stop         = RaftInjection->new($cluster, $leader);
@@ -92,7 +92,7 @@ $dropping->answer;
 $cluster->settle;
 ok( !grep({ $cluster->node($_)->log_contains(qr/database \S+ does not exist/, $offset{$_}) }
 		keys %offset),
-	'neither server logs an error if a member calls a database that has just been dropped');
+	'no server logs an error if a member calls a database that has just been dropped');
 
 # --- after an interrupted CREATE DATABASE ---
 

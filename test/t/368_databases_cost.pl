@@ -69,7 +69,7 @@ is( $cluster->outcome(
 		$leader, q{SELECT raft_propose(repeat('x', 1 << 20)) FROM generate_series(1, 15)}),
 	'ok',
 	'a new log that cannot grow takes more of the largest entries than it can hold');
-is($cluster->value($leader, $megabytes), 8, 'it leaves the last room of the disk to WAL');
+is($cluster->value($leader, $megabytes), 8, 'a new log leaves the last room of the disk to WAL');
 $disk->go_on($_) foreach $leader, $one;
 $cluster->becomes([ $leader, $one ], $megabytes, 64, 'with room, it grows to the usual size');
 

@@ -100,7 +100,8 @@ my $copier = $cluster->client($leader, user => 'owner');
 $copier->send_query('CREATE DATABASE x TEMPLATE spare');
 like(owner($leader, 'ALTER DATABASE shop RENAME TO x'),
 	qr/^55006/, 'a database with a relayed session is in use');
-like(RaftDatabases::describe($copier->answer), qr/^55006/, 'so is one with a prepared transaction');
+like(RaftDatabases::describe($copier->answer),
+	qr/^55006/, 'a database with a prepared transaction is in use');
 owner($leader, "ROLLBACK PREPARED 'p'", dbname => 'spare');
 $user->close;
 
@@ -108,8 +109,8 @@ $user->close;
 
 is(owner($leader, "BEGIN; $swap; ROLLBACK"), 'ok', 'a swap can be rolled back');
 is(owner($leader, "BEGIN; SAVEPOINT s; $swap; ROLLBACK TO s; COMMIT", dbname => 'office'),
-	'ok', 'also to a savepoint');
-is(origins('shop'), 'shop shop shop', 'then nothing has changed');
+	'ok', 'a swap of names can be rolled back to a savepoint');
+is(origins('shop'), 'shop shop shop', 'a swap that was rolled back changes nothing');
 
 my $undoer = $cluster->client($leader, user => 'owner');
 $undoer->run('BEGIN; SAVEPOINT s; ALTER DATABASE shop RENAME TO x; ROLLBACK TO s');
@@ -156,15 +157,19 @@ like(RaftDatabases::describe($proposer->query(q{SELECT raft_propose('lost')})),
 	qr/^57P01.*renamed/,
 	'a follower passes on no command to the database that used to have the name');
 like(RaftDatabases::describe($exact->query('SELECT FROM item')),
-	qr/^57P01.*renamed/, 'nor does it serve a linearizable read there');
+	qr/^57P01.*renamed/,
+	'a follower serves no linearizable read in the database that used to have the name');
 like(RaftDatabases::describe($waiter->query('SELECT raft_barrier()')),
-	qr/^57P01.*renamed/, 'or a barrier');
+	qr/^57P01.*renamed/, 'a follower serves no barrier in the database that used to have the name');
 $cluster->make_leader($follower);
 origins('shop');
 like(RaftDatabases::describe($reader->query(q{INSERT INTO item VALUES ('lost')})),
-	qr/^57P01.*renamed/, 'that reader is ended before it writes');
-like(RaftDatabases::describe($writers{$_}->query($_)), qr/has been renamed/, "or before $_")
-  foreach sort keys %writers;
+	qr/^57P01.*renamed/,
+	'a session of a database that has lost its name is ended before it writes');
+like(
+	RaftDatabases::describe($writers{$_}->query($_)),
+	qr/has been renamed/,
+	"a session of a database that has lost its name is ended before $_") foreach sort keys %writers;
 ok(resides_in($leader, 'shop'),
 	"another extension's worker begins in the database that has its name now");
 $cluster->value($leader, "SELECT pg_terminate_backend(pid) $resident");
@@ -174,7 +179,7 @@ is(owner($leader, q{ALTER DATABASE spare RENAME TO "It's a ""b"""}, dbname => 'o
 	'ok', 'a session of another database renames one');
 is(origins($odd), 'shop shop shop', 'with any name');
 is(owner($leader, q{ALTER DATABASE "It's a ""b""" RENAME TO spare}, dbname => 'template1'),
-	'ok', 'so does one of a database that is not replicated');
+	'ok', 'a session of a database that is not replicated can rename one that is');
 origins('spare');
 $cluster->becomes([$leader],
 	q{SELECT count(*) FROM raft_check() c WHERE c::text ~ 'shop|spare' AND c::text !~ 'resident'},
@@ -206,7 +211,7 @@ like(
 		q{SET raft_pg.wait_timeout = '1s'; SET lock_timeout = '5s'; COMMENT ON DATABASE shop IS 'mine'}
 	),
 	qr/^57P03/,
-	'nor does it alter a database by its old name');
+	'a successor alters no database by its old name');
 $stop{$_}->clear('renames_repeated') foreach $follower, $third;
 $cluster->settle($follower, $third);
 $leader = $cluster->leader;
@@ -237,10 +242,10 @@ like(
 		$early{postgres}
 		  ->query(q{UPDATE pg_database SET datistemplate = true WHERE datname = 'shop'})),
 	qr/^57P03/,
-	'until it has followed, no database becomes a template by its old name');
+	'no database becomes a template by its old name while a rename is pending');
 $early{template1}->run(q{SET raft_pg.wait_timeout = '1s'});
 like(RaftDatabases::describe($early{template1}->query('ALTER DATABASE shop OWNER TO stranger')),
-	qr/^57P03/, 'or gets an owner');
+	qr/^57P03/, 'no database gets an owner by its old name while a rename is pending');
 $_->close foreach values %early;
 $stop{$leader}->clear('names_decided', 'renames_repeated');
 is(origins('shop'), 'new new new', 'the leader follows the decision too');
@@ -277,8 +282,9 @@ $cluster->wait_until(
 		$cluster->outcome($leader, "SELECT raft_transfer_leadership('$follower')", dbname => 'x');
 		$admin->value('SELECT raft_is_leader()') eq 't';
 	});
-like(RaftDatabases::describe($admin->query(q{INSERT INTO item VALUES ('lost')})),
-	qr/^57P03/, 'but not on a successor, which may have missed a rename');
+like(RaftDatabases::describe($admin->query(q{INSERT INTO item VALUES ('lost')})), qr/^57P03/,
+	'a superuser cannot write without the main group on a successor, which may have missed a rename'
+);
 $admin->close;
 $cluster->value($_, 'SELECT raft_start()') foreach $cluster->names;
 origins('x');

@@ -71,8 +71,8 @@ value_in('model',
 $cluster->settle;
 my $term = value_in('model', 'SELECT term FROM raft_state()');
 
-is(value_in('postgres', 'SHOW raft_pg.max_groups'), 33,
-	'by default there is room for 32 databases');
+is(value_in('postgres', 'SHOW raft_pg.max_groups'),
+	33, 'the default of raft_pg.max_groups has room for 32 databases');
 
 # --- errors ---
 
@@ -95,7 +95,7 @@ like(owner('CREATE DATABASE x TEMPLATE model'), qr/^55006: source/, 'the templat
 is( RaftDatabases::describe(
 		$user->query('CREATE DATABASE staging TEMPLATE model STRATEGY file_copy')),
 	'ok',
-	"except by the statement's own session");
+	'the session of CREATE DATABASE may itself use the template');
 $user->close;
 foreach my $database (qw(model staging))
 {
@@ -120,7 +120,8 @@ is( join(
 	'only the original has its slot, and the progress of its origin');
 is(owner("$request; DELETE FROM item WHERE id = 1", dbname => 'staging'),
 	'ok', 'the request ids of the original do not count there');
-is(value_in('staging', 'SELECT bool_and(equal) FROM raft_verify()'), 't', 'its members are equal');
+is(value_in('staging', 'SELECT bool_and(equal) FROM raft_verify()'),
+	't', 'the members of a copy are equal');
 
 my @copiers = map { $cluster->client($leader, user => 'owner') } 1 .. 3;
 my @pids    = map { $_->value('SELECT pg_backend_pid()') } @copiers;
@@ -161,7 +162,7 @@ $proposer->send_query(q{SELECT raft_propose('during the copy')});
 is($watcher->value($last), $before, "a follower's command waits for the end of a copy");
 $stop->clear('template_counted');
 is(join(' ', map { RaftDatabases::describe($_->answer) } $copiers[0], $proposer),
-	'ok ok', 'then both succeed');
+	'ok ok', 'a copy and a command that has waited for it both succeed');
 $_->close foreach $proposer, $watcher;
 owner('DROP DATABASE tenant');
 
@@ -186,7 +187,7 @@ is( value_in(
 		q{SELECT count(*) FROM pg_stat_raft_processes WHERE datname = 'model' AND backend_type = 'raft_pg node'}
 	),
 	1,
-	'its node worker is no longer hidden');
+	'the node worker of a template is no longer hidden after the copy');
 
 my $copier = $cluster->client($leader, user => 'owner');
 $stop->set('template_forgotten', 'error');
@@ -206,7 +207,8 @@ owner('DROP DATABASE retried');
 
 is(owner('ALTER DATABASE model IS_TEMPLATE true'), 'ok',    'a database becomes a template');
 is(everywhere('model', $flag),                     't t t', 'on all servers');
-like(owner('DROP DATABASE model'), qr/^42809/, 'then it cannot be dropped');
+like(owner('DROP DATABASE model'),
+	qr/^42809/, 'a database that is marked as a template cannot be dropped');
 foreach my $where ([ 'postgres', 'f' ], [ 'model', 't' ], [ 'staging', 'f' ], [ 'postgres', 't' ])
 {
 	my ($database, $value) = @$where;
@@ -222,13 +224,13 @@ like(
 		q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'},
 		dbname => 'template1'),
 	qr/^55000/,
-	'like ALTER DATABASE, it needs a replicated database');
+	'an UPDATE of pg_database needs a replicated database, as ALTER DATABASE does');
 like(
 	$cluster->outcome(
 		($cluster->others($leader))[0],
 		q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'}),
 	qr/^25006/,
-	'and the leader');
+	'an UPDATE of pg_database needs the leader');
 like(
 	$cluster->outcome(
 		$leader,
@@ -326,7 +328,7 @@ is(owner('CREATE DATABASE tenant', user => 'signup'),
 	'ok', 'an interrupted copy is repeated on the successor');
 $cluster->start_again($former);
 is(everywhere('tenant', 'SELECT count(*) FROM item'),
-	'300 300 300', 'it has the rows of that template1');
+	'300 300 300', 'a copy that was repeated on the successor has the rows of template1');
 is(everywhere('counted', "SELECT last_value >= $last FROM item_id_seq"),
 	't t t', 'the crash has not set back the sequence of an earlier copy');
 

@@ -67,7 +67,8 @@ like(
 	admin('SELECT', user => 'guest', dbname => 'shop'),
 	qr/pg_hba.conf rejects/,
 	'a line of pg_hba.conf stays with the name, as on one server');
-is(admin('SELECT', user => 'guest', dbname => 'spare'), 'ok', 'it does not follow the database');
+is(admin('SELECT', user => 'guest', dbname => 'spare'),
+	'ok', 'a line of pg_hba.conf does not follow a renamed database');
 
 # --- a subscription ---
 
@@ -80,10 +81,12 @@ admin('CREATE SUBSCRIPTION news ' . $publisher->source, dbname => 'shop');
 $cluster->in_database('shop', sub { $publisher->arrives('payment', 'a subscription works') });
 like(owner($swap), qr/^55006/, "a subscription's worker keeps its database in use");
 admin('ALTER SUBSCRIPTION news DISABLE', dbname => 'shop');
-$cluster->becomes([$leader], $workers, 0, 'until it is disabled');
+$cluster->becomes([$leader], $workers, 0,
+	"a subscription's worker ends when the subscription is disabled");
 $publisher->insert('payment');
 is(owner($swap), 'ok', 'a database with a disabled subscription is renamed');
-is(owner('CREATE DATABASE staging TEMPLATE spare'), 'ok', 'and copied');
+is(owner('CREATE DATABASE staging TEMPLATE spare'),
+	'ok', 'a database with a disabled subscription can be copied');
 is( $cluster->value(
 		$leader,
 		q{SELECT (SELECT count(*) FROM pg_subscription_rel) + (SELECT count(*) FROM raft.origins)},
@@ -124,7 +127,7 @@ kill 'CONT', splice @paused;
 $cluster->becomes(
 	[ $cluster->names ],
 	q{SELECT has_database_privilege('guest', 'spare', 'CREATE')},
-	't', 'that change then takes effect');
+	't', 'a change that was in doubt during a rename takes effect');
 origin();
 
 # --- a member calls the leader by a name that it has yet to give up ---
@@ -140,7 +143,7 @@ like(
 	"a member's call does not reach the group that has its name now");
 kill 'CONT', splice @paused;
 $admin->close;
-is(origin(), 'spare', 'that member follows');
+is(origin(), 'spare', 'a member whose call was refused follows the rename');
 
 # --- crashes ---
 
@@ -171,7 +174,8 @@ $cluster->set_names($third);
 $cluster->start_again($third);
 is($cluster->outcome($third, 'SELECT raft_recover(accept_loss => true)'),
 	'ok', 'a server is recovered in the middle of a swap');
-is(origin(), 'spare',                                                    'it completes the swap');
-is(owner("INSERT INTO origin VALUES ('spare')", dbname => 'shop'), 'ok', 'and takes writes');
+is(origin(), 'spare', 'a server that is recovered in the middle of a swap completes it');
+is(owner("INSERT INTO origin VALUES ('spare')", dbname => 'shop'),
+	'ok', 'a server that is recovered in the middle of a swap takes writes');
 
 done_testing();

@@ -166,7 +166,8 @@ foreach (
 
 is(lsn_warnings() . lsn_warnings(dbname => 'postgres') . lsn_warnings(user => 'feed'),
 	'110', "a session is warned once that the server's LSN says nothing about a consumer");
-ok(!$cluster->node($leader)->log_contains('cannot be compared'), 'that warning is not logged');
+ok( !$cluster->node($leader)->log_contains('cannot be compared'),
+	"the warning about the server's LSN is not logged");
 
 my $mover = consumer($first, user => 'mover');
 is($mover->start('stream'), 'ok', 'a listed superuser can stream without REPLICATION');
@@ -557,7 +558,7 @@ is(RaftDatabases::describe($dropper->answer), 'ok',
 	'a drop succeeds if the next leader commits it');
 $cluster->settle;
 $leader = $cluster->leader;
-slots_become('', 'these drops leave no slot on any node');
+slots_become('', 'interrupted drops leave no slot on any node');
 
 my @many = map { consumer($leader) } 1 .. 8;
 is(scalar @many,                   8,  'relays use up none of max_wal_senders');

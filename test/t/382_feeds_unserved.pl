@@ -58,7 +58,9 @@ ok( $cluster->wait_until(
 		'another leader', sub { ($cluster->is_settled(@all) || $first) ne $first }),
 	'a leader that cannot serve a slot hands over all its groups by itself');
 $cluster->configure([$first], election_timeout => '3s');
-is($cluster->changes(get => 'live'), "@{[1 .. 200]}", 'its successor delivers all changes');
+is( $cluster->changes(get => 'live'),
+	"@{[1 .. 200]}",
+	'the successor of a leader that cannot serve a slot delivers all changes');
 $cluster->check_finds('', 'the finding ends when the consumer has caught up');
 $cluster->create_slot('dead');
 $cluster->insert(201);
@@ -227,6 +229,6 @@ is($consumer->start('live') . $cluster->outcome($leader, 'DROP EXTENSION raft_pg
 $node->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
 $node->restart;
 $cluster->slots_become([$leader], 'live:lost', 'the slots are lost with the extension');
-is($cluster->outcome($leader, $drop), 'ok', 'they can be dropped without the library');
+is($cluster->outcome($leader, $drop), 'ok', 'lost slots can be dropped without the library');
 
 done_testing();

@@ -119,7 +119,7 @@ $cluster->check_finds(
 $cluster->node($second)->append_conf('postgresql.conf', 'wal_level = logical');
 $cluster->node($second)->restart;
 $cluster->check_finds("$second unserved slot live It lacks.*",
-	'it gets its slot after the restart');
+	'a node gets its slot after a restart with wal_level = logical');
 $cluster->configure([$second], priority => 200);
 $cluster->halt($first);
 ok( $cluster->wait_until(
@@ -243,7 +243,8 @@ $node->append_conf('postgresql.conf', 'wal_level = replica');
 SKIP:
 {
 	skip 'logical slots need only wal_level = replica', 1 if $plain->pg_version->major >= 19;
-	ok(!$node->start(fail_ok => 1), 'as any server, a node with slots refuses a lower wal_level');
+	ok(!$node->start(fail_ok => 1),
+		'a node with slots refuses a lower wal_level, as any server does');
 }
 $node->append_conf('postgresql.conf', 'wal_level = logical');
 $node->start;

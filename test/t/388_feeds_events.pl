@@ -137,8 +137,10 @@ is(lines(events('peek')),
 	$beats, 'a message that is not transactional comes at once, and only once');
 like(writer()->notices_of(emit(q{repeat('x', 300000)})),
 	qr/max_command_size/, 'the sender is warned if it is too large');
-like(writer($first)->notices_of(emit(q{'lost'})), qr/on the leader/,
-	'or if its node does not lead');
+like(
+	writer($first)->notices_of(emit(q{'lost'})),
+	qr/on the leader/,
+	'the sender of a message is warned if its node does not lead');
 
 my $hurried = writer();
 $hurried->run(q{SET statement_timeout = '50ms'});
@@ -224,7 +226,8 @@ like(
 	qr/have the same position/,
 	'the consumer is warned if a command has too many changes');
 my @many = about(many => events('get'));
-is(RaftEvents::disorder(@many[ 0 .. 4092 ]) . ($many[-1][0] - $many[4092][0]) . ' of ' . @many,
-	'0 of 4100', 'it gets them all, and their positions do not begin again');
+is( RaftEvents::disorder(@many[ 0 .. 4092 ]) . ($many[-1][0] - $many[4092][0]) . ' of ' . @many,
+	'0 of 4100',
+	'a consumer gets all changes of a large command, and their positions do not begin again');
 
 done_testing();

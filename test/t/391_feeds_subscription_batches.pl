@@ -127,7 +127,7 @@ start_afresh();
 
 backlog(undef, rows(150));
 arrives('a backlog arrives');
-cmp_ok(commits_of(150), '<', 75, 'its transactions share commits');
+cmp_ok(commits_of(150), '<', 75, 'the transactions of a subscription share commits');
 
 $publisher->run(q{SELECT pg_replication_origin_create('elsewhere')});
 backlog(
@@ -141,7 +141,8 @@ backlog(
 	rows(5), 'TRUNCATE gate; ' . join('', rows(1)),
 	rows(5));
 arrives('streamed transactions can come between batches');
-is(value('SELECT count(*) FROM other'), 600, 'they are applied once, too');
+is(value('SELECT count(*) FROM other'),
+	600, 'the transactions of a second subscription are applied once, too');
 is(value("SELECT count(DISTINCT xact) FROM item WHERE id IN ($last - 6, $last - 5)"),
 	2, 'a batch ends before a TRUNCATE');
 
@@ -191,7 +192,7 @@ sub fail_and_skip
 
 	is(scalar @more, 0, 'an error names no LSN within a batch');
 	is(value("SELECT count(*) FROM item WHERE id > $last - 40"),
-		20, 'it disables the subscription only when all earlier transactions are committed');
+		20, 'an error disables a subscription only when all earlier transactions are committed');
 	cmp_ok(failed_batches(), '<=', 1, 'the batch is repeated one by one');
 	$lsn // die 'no error names an LSN';
 	lead(
@@ -218,7 +219,7 @@ my $once =
 start_afresh();
 backlog(undef, rows(50, $once));
 arrives('transactions that only fail together are applied one by one');
-is(failed_batches(), 1, 'that takes one new worker');
+is(failed_batches(), 1, 'an undone batch takes one new worker');
 
 start_afresh();
 my $client = $cluster->client($leader);

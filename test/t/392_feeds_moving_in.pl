@@ -151,7 +151,7 @@ finds(
 	qr/^$leader news The first copy of table public.large is too large .*raft_pg.max_log_size/,
 	'raft_check() names a first copy that is too large, and the remedy');
 $publisher->arrives('small', 'the other tables go on');
-is(attempts(), 1, 'that copy is not repeated');
+is(attempts(), 1, 'a copy that is too large for the log is not repeated');
 ok($cluster->wait_until('the slot to go', sub { $publisher->slots eq 'news' }),
 	'the publisher keeps no WAL for it');
 lead('ALTER SUBSCRIPTION news ENABLE');
@@ -159,7 +159,7 @@ ok($cluster->wait_until('another attempt', sub { attempts() == 2 }),
 	'ALTER SUBSCRIPTION has it tried once more');
 limit_log('64MB');
 $cluster->becomes(\@all, 'SELECT count(*) FROM large', 6000, 'with a larger log, it succeeds');
-finds('stalled subscription', qr/^$/, 'and is no longer reported');
+finds('stalled subscription', qr/^$/, 'a copy that has succeeded is no longer reported as stalled');
 
 await(q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
 limit_log('8MB');
@@ -168,7 +168,7 @@ finds(
 	'stalled subscription',
 	qr/^$leader news A transaction of its publisher is too large/,
 	'raft_check() also names a transaction that is too large');
-is(attempts(), 3, 'that is not repeated either');
+is(attempts(), 3, 'a transaction that is too large for the log is not repeated');
 limit_log('64MB');
 $cluster->becomes(\@all, 'SELECT count(*) FROM large', 12000, 'with a larger log, it arrives');
 
@@ -192,6 +192,6 @@ $cluster->wait_until(
 finds(
 	'lagging slot',
 	qr/^$follower idle It keeps more WAL than max_wal_size, which is 32MB\. Let its consumer.*\z/,
-	'it reports one that keeps more than max_wal_size, once');
+	'raft_check() reports a slot that keeps more WAL than max_wal_size, once');
 
 done_testing();

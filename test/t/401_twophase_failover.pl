@@ -182,10 +182,10 @@ is_deeply(
 my @racers = map { session() } 1 .. 6;
 is( race(\@racers, ("BEGIN; PREPARE TRANSACTION 'raced'") x 3),
 	'42710 42710 ok',
-	'of sessions that prepare the same gid, one succeeds');
+	'only one of the sessions that prepare the same gid succeeds');
 is( race(\@racers, map { "$_ PREPARED 'raced'" } (qw(COMMIT ROLLBACK)) x 2),
 	'42704 42704 42704 ok',
-	'of sessions that decide the same gid, one succeeds');
+	'only one of the sessions that decide the same gid succeeds');
 prepare("filler$_", '') foreach 1 .. $room - 4;
 is( race(\@racers, map { "BEGIN; PREPARE TRANSACTION 'filler0$_'" } 1 .. 6),
 	'53200 53200 53200 ok ok ok',
@@ -217,7 +217,8 @@ blocked('SET LOCAL deadlock_timeout = 1; DROP ROLE expired', $main);
 passes("BEGIN; SELECT lo_create(0); PREPARE TRANSACTION 'branch2'",
 	'a DROP ROLE that waits for one prepared transaction lets another be prepared');
 commit(qw(branch1 branch2));
-is(RaftClient::code_of($main->answer), '', 'that DROP ROLE ends after their decisions');
+is(RaftClient::code_of($main->answer),
+	'', 'a DROP ROLE ends after the prepared transactions that it waits for are decided');
 
 # Any MVCC snapshot of this session would wait for the decision of "writer".
 my $reporter = session();

@@ -65,7 +65,10 @@ $cluster->lead('b');
 # --- a leader without room ---
 
 is(error(b => 'INSERT INTO other VALUES (1)'), '', 'a leader without room writes other tables');
-like(log_of('b'), qr/"rows": "max_prepared_transactions" \(0\)/, 'its log names the setting');
+like(
+	log_of('b'),
+	qr/"rows": "max_prepared_transactions" \(0\)/,
+	'a leader without room for a prepared transaction names the setting in its log');
 is($cluster->value(b => $items), 1, 'a leader without room shows no prepared rows');
 waits(b => 'INSERT INTO item VALUES (2)', 'a leader without room protects prepared rows');
 waits(b => $_,                            "on a leader without room, $_ waits")
@@ -99,7 +102,9 @@ $cluster->becomes(
 is($cluster->changes(get => 'changes'), 1,  'a slot delivers no undecided transaction');
 is(error(b => 'SELECT raft_repair()'),  '', 'a leader without room is repaired');
 $cluster->lead('b');
-waits(b => 'INSERT INTO item VALUES (2)', 'it keeps the locks again after the repair');
+waits(
+	b => 'INSERT INTO item VALUES (2)',
+	'a leader without room keeps the locks of a prepared transaction after a repair');
 is(error(b => $_), '', "a leader without room executes $_")
   foreach q{COMMIT PREPARED 'ddl'}, q{ROLLBACK PREPARED 'late'}, q{COMMIT PREPARED 'rows'};
 is( error(

@@ -62,7 +62,8 @@ $points->wait_reached('holder_preparing');
 round() foreach 1 .. 2;
 is($errors, '', 'a session that does not come to its flush does not stop the others');
 $points->clear('holder_preparing');
-is(RaftClient::code_of($late->answer), '', 'that session prepares its transaction later');
+is(RaftClient::code_of($late->answer),
+	'', 'a session that was late for its flush prepares its transaction');
 
 send_round();
 $_->answer foreach @clients;

@@ -138,7 +138,8 @@ $dropper->send_query('BEGIN; DROP ROLE doomed');
 await(q{SELECT 1 FROM pg_locks WHERE classid = 'pg_authid'::regclass AND NOT granted});
 commit('advisory');
 await('INSERT INTO other VALUES (0) RETURNING 1') foreach 1, 2;
-ok(!$dropper->is_answered, 'nor its lock on a role');
+ok(!$dropper->is_answered,
+	'no session gets the lock of a prepared transaction on a role when a key is built');
 $cluster->client($leader)->run(q{COMMIT PREPARED 'role'});
 $dropper->close;
 is(RaftClient::code_of($locker->answer),
@@ -222,7 +223,8 @@ prepare(disable =>
 prepare(insert => 'INSERT INTO keyless VALUES (-1)');
 ok(lead(($cluster->others($leader))[0]),
 	'a new leader takes writes although two prepared transactions block each other');
-is(error($leader, q{ROLLBACK PREPARED 'disable'}) . commit('insert'), '', 'it decides both');
+is(error($leader, q{ROLLBACK PREPARED 'disable'}) . commit('insert'),
+	'', 'a new leader decides two prepared transactions that block each other');
 
 # --- a holder that leaves a key unbuilt ---
 
@@ -237,7 +239,7 @@ commit('reload');
 like(error($leader, q{SET lock_timeout = '60s'; INSERT INTO reloaded VALUES (1)}),
 	qr/^23505/, 'the keys of a table that a prepared transaction has reloaded get built');
 $cluster->becomes([$leader], 'SELECT count(*) FROM raft.deferred_unlinks',
-	0, 'its old files are removed');
+	0, 'the old files of a table that a prepared transaction has reloaded are removed');
 
 # --- the only source of a snapshot ---
 
@@ -276,10 +278,10 @@ unlike(
 	log_of($leader),
 	qr/longer than "raft_pg.max_apply_delay"/,
 	'a reader that has got such a lock meanwhile does not hold up the writers');
-ok(gets_snapshot('ALTER TABLE item ADD size text', 'TABLE item', 'restarts'),
-	'nor does it after a restart of the leader');
-ok(gets_snapshot('INSERT INTO item VALUES (0)', 'TRUNCATE item'),
-	'nor does DDL that waits for a prepared row');
+ok( gets_snapshot('ALTER TABLE item ADD size text', 'TABLE item', 'restarts'),
+	'prepared DDL does not block a snapshot after a restart of the leader');
+ok( gets_snapshot('INSERT INTO item VALUES (0)', 'TRUNCATE item'),
+	'DDL that waits for a prepared row does not block a snapshot');
 is(everywhere('SELECT count(*) - count(color || size) FROM item'), 204, 'all nodes have the DDL');
 is($cluster->differences($leader), '', 'all nodes have the same rows');
 

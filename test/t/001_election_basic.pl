@@ -19,7 +19,7 @@ my $leader = $cluster->start;
 ok($leader, 'three servers elect a leader');
 
 my $term = $cluster->state($leader)->{term};
-cmp_ok($term, '>=', 1, 'in a term of its own');
+cmp_ok($term, '>=', 1, 'the first leader has a term of at least 1');
 foreach my $name ($cluster->names)
 {
 	is($cluster->value($name, 'SELECT raft_leader()'), $leader, "$name knows the leader");
@@ -78,7 +78,7 @@ ok($cluster->kill9($leader), 'the leader dies');
 my @left = $cluster->others($leader);
 my $next = $cluster->wait_leader(@left);
 ok($next, 'the others elect another');
-cmp_ok($cluster->state($next)->{term}, '>', $term, 'in a higher term');
+cmp_ok($cluster->state($next)->{term}, '>', $term, 'a successor has a higher term');
 $cluster->start_again($leader);
 ok($cluster->wait_leader, 'the old leader returns and all agree on one');
 is($cluster->state($leader)->{role}, 'follower', 'an old leader that returns is a follower');

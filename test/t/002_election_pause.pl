@@ -33,7 +33,7 @@ $cluster->pause($leader);
 sleep 10 * $election_timeout;
 my $next = $cluster->wait_leader($cluster->others($leader));
 ok($next,                    'the leader stands still: the others elect another');
-ok($load->wait_progress(50), 'who acknowledges commands');
+ok($load->wait_progress(50), 'the successor of a paused leader acknowledges commands');
 $cluster->resume($leader);
 ok($cluster->wait_leader, 'the old leader continues, and all agree on one');
 cmp_ok($cluster->state($leader)->{term},

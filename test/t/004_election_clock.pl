@@ -158,7 +158,7 @@ cmp_ok(command(4), '>', $index, 'request ids expire although the clock jumps bac
 $cluster->catch_up;
 my %kept = map { $cluster->value($_, 'SELECT array_agg(r ORDER BY r) FROM raft.requests r') => 1 }
   $cluster->names;
-is(scalar keys %kept, 1, 'at the same time on all nodes');
+is(scalar keys %kept, 1, 'request ids expire at the same time on all nodes');
 
 # --- sessions of a former leader ---
 

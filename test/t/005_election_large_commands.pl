@@ -51,8 +51,8 @@ kill 'KILL', @burners;
 waitpid $_, 0 foreach @burners;
 
 is($refused,                         0,       'all commands are applied');
-is($cluster->wait_leader,            $leader, 'under the same leader');
-is($cluster->state($leader)->{term}, $term,   'in one term');
+is($cluster->wait_leader,            $leader, 'large commands cause no change of leader');
+is($cluster->state($leader)->{term}, $term,   'large commands cause no new term');
 ok($cluster->wait_same_state, 'all three hold the same');
 
 done_testing();

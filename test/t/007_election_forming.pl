@@ -137,7 +137,7 @@ sub one_member_loses_its_log
 	ok($cluster->wait_same_state(qw(a b)),
 		'the two nodes that have their logs hold the same state');
 	is($cluster->value('b', q{SELECT count(*) FROM commands WHERE command = 'acknowledged'}),
-		1, 'with what was acknowledged');
+		1, 'the two remaining nodes have what was acknowledged');
 	return;
 }
 

@@ -66,7 +66,7 @@ is($cluster->wait_leader, $third,
 my $progress = $ENV{RAFT_LONG} ? 50 : 8;
 my $load     = RaftLoad->start($cluster, clients => $ENV{RAFT_LONG} ? 4 : 2);
 set('raft_pg.election_timeout', '10min');
-ok($load->wait_progress($progress), 'clients propose');
+ok($load->wait_progress($progress), 'clients propose before the transfers');
 set('raft_pg.heartbeat_interval', '1min');
 
 $leader = $third;
@@ -77,13 +77,13 @@ foreach my $successor ($cluster->others($leader))
 	  $client->query("SELECT leader, term FROM raft_transfer_leadership('$successor')")->{rows}[0];
 	$client->close;
 	is($row->[0],                           $successor, "$leader hands over to $successor");
-	is($cluster->state($successor)->{term}, $row->[1],  'in the term that was returned');
-	ok($load->wait_progress($progress), 'clients continue');
+	is($cluster->state($successor)->{term}, $row->[1],  'the successor leads in the term that raft_transfer_leadership() has returned');
+	ok($load->wait_progress($progress), 'clients continue after a transfer to a named node');
 	$leader = $successor;
 }
 $next = $cluster->value($leader, 'SELECT leader FROM raft_transfer_leadership()');
 ok($next && $next ne $leader,       'without a name, some other node leads');
-ok($load->wait_progress($progress), 'clients continue');
+ok($load->wait_progress($progress), 'clients continue after a transfer without a name');
 
 $leader = $next;
 $cluster->node($leader)->stop('fast');
@@ -111,7 +111,7 @@ ok( $cluster->wait_until(
 		"$preferred to lead",
 		sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }),
 	'the node with the highest priority leads again when it is back');
-ok($load->wait_progress($progress), 'clients continue');
+ok($load->wait_progress($progress), 'clients continue after the preferred node has returned');
 
 $cluster->node($preferred)->stop('smart');
 ok($load->wait_progress($progress),

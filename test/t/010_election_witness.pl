@@ -74,7 +74,7 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 2 : 1))
 {
 	foreach my $victim ('w', $leader, other($leader))
 	{
-		ok($load->wait_progress($some), 'clients propose');
+		ok($load->wait_progress($some), 'clients propose in a group with a witness');
 		ok($cluster->kill9($victim),    "$victim is killed");
 		ok($load->wait_progress($some), 'commands continue without it');
 		$cluster->start_again($victim);
@@ -90,7 +90,7 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 1))
 	my $behind = other($leader);
 
 	ok($cluster->kill9($behind),    "$behind is away");
-	ok($load->wait_progress($many), 'commands continue');
+	ok($load->wait_progress($many), 'commands continue while a data node is away');
 	ok($cluster->kill9($leader),
 		"$leader, which alone of the data nodes has the last entries, is killed");
 	$cluster->start_again($behind);
@@ -137,7 +137,7 @@ my $first = $cluster->value($leader, 'SELECT first_index FROM pg_stat_raft');
 cmp_ok(
 	$first, '>',
 	$cluster->value($leader, 'SELECT min(index) FROM commands'),
-	'while the logs of the others wrap');
+	'the logs of the data nodes wrap while the witness is away');
 ok( $cluster->wait_until(
 		'w to follow',
 		sub {
@@ -146,7 +146,7 @@ ok( $cluster->wait_until(
 		}),
 	'a witness that was away follows again');
 ok($cluster->kill9(other($leader)),       'a data node is killed after the witness has returned');
-ok($cluster->propose($leader, 'without'), 'commands continue');
+ok($cluster->propose($leader, 'without'), 'commands continue with one data node and the witness');
 $cluster->start_again(other($leader));
 ok($leader = $cluster->wait_leader, 'the group has a leader after that data node has returned');
 

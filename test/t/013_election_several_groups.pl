@@ -385,7 +385,7 @@ moved("(billing: $together; )?postgres: $together", 'the main group leaves by on
 $cluster->wait_until('an update of the row that it lacks',
 	sub { ask(common_leader(), 'billing', 'UPDATE invoice SET id = 2 RETURNING id') });
 ask($preferred, 'billing', 'SELECT raft_start()');
-stays('they do not return while it is stuck, despite its priority');
+stays('the groups do not return to a server that is stuck, despite its priority');
 
 foreach my $round (1 .. ($ENV{RAFT_LONG} ? 4 : 0))
 {

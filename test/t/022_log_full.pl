@@ -30,7 +30,7 @@ my $result;
 foreach (1 .. 60)
 {
 	ok($cluster->wait_until('room', sub { $result = $client->query($large); !$result->{error} }),
-		'room again')
+		'the log has room before it is filled')
 	  if ($result = $client->query($large))->{error};
 }
 ok(!$result->{error},         'three times the capacity goes through while all members are there');
@@ -51,10 +51,10 @@ while ($accepted < 100)
 is($result->{error}{C},
 	'53400', "after $accepted commands the log is full, and the next is refused")
   or diag(explain($result));
-like($result->{error}{M}, qr/log/, 'with a message that says why');
+like($result->{error}{M}, qr/log/, 'the error for a full log names the log');
 ok($result->{error}{H}, 'the error for a full log has a hint');
 is($cluster->wait_leader,            $leader, 'the leader keeps leading: heartbeats need no room');
-is($cluster->state($leader)->{term}, $term,   'in the same term');
+is($cluster->state($leader)->{term}, $term,   'a full log causes no new term');
 
 $blocker->query('ROLLBACK');
 ok( $cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }),

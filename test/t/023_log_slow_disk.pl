@@ -81,7 +81,7 @@ ok(!$client->answer->{error}, 'the first is applied');
 $disk->stop($follower);
 my $index = $cluster->propose($leader, 'without this follower');
 ok($index,                       "a follower's disk stands still: the others continue");
-ok($disk->wait_stuck($follower), 'while it waits for its disk');
+ok($disk->wait_stuck($follower), "a follower's disk is seen to be stuck");
 ok(wait_heartbeats($leader),     'a follower that waits for its disk answers heartbeats');
 cmp_ok($cluster->state($follower)->{applied_index},
 	'<', $index, 'a follower applies nothing that is not on its disk');
@@ -128,7 +128,7 @@ $disk->go_on($leader);
 my $answer = $client->answer;
 like($answer->{error}{C} // 'none',
 	qr/^(?:none|08007|40001)$/, 'a proposer on a leader with a stuck disk gets no false answer');
-ok($cluster->wait_same_state, 'with its disk back it follows');
+ok($cluster->wait_same_state, 'a leader whose disk was stuck follows when it is back');
 is( $cluster->value($next, q{SELECT count(*) FROM commands WHERE command = 'on a stuck disk'}) > 0
 	? 'none'
 	: '40001',

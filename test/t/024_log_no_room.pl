@@ -110,7 +110,7 @@ foreach my $name ($leader, $other)
 	like(
 		log_of($name),
 		qr/cannot become leader until entries are dropped\.  Node "$name" itself has not applied the entries/,
-		'with the reason');
+		'the warning about a lack of room gives the reason');
 }
 is($cluster->state($leader)->{role}, 'leader', 'the leader leads on');
 

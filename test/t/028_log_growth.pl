@@ -157,6 +157,6 @@ $cluster->becomes([$other], $megabytes, 8, 'a log gives back an extension that h
 
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'the member is back again');
-is(snapshots(), $snapshots + 1, 'this time with a snapshot');
+is(snapshots(), $snapshots + 1, 'a member that lacks dropped entries gets a snapshot');
 
 done_testing();

@@ -69,6 +69,6 @@ is( $cluster->value(
 	'after raft_stop() and a restart the group does not run');
 $cluster->start_groups($stopped);
 ok($cluster->wait_leader,     'raft_start() with the same members lets it rejoin');
-ok($cluster->wait_same_state, 'with what it has missed');
+ok($cluster->wait_same_state, 'a node that rejoins gets what it has missed');
 
 done_testing();

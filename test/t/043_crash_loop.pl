@@ -41,7 +41,7 @@ sub crash
 
 foreach my $round (1 .. 2)
 {
-	ok(crash(), "crash $round");
+	ok(crash(), "the server recovers from crash $round");
 	ok( $cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }),
 		'a crash now and then may have any cause: the group is started at once');
 }
@@ -49,7 +49,7 @@ foreach my $round (1 .. 2)
 my @pauses;
 foreach my $round (3 .. 4)
 {
-	ok(crash(), "crash $round");
+	ok(crash(), "the server recovers from further crash $round");
 	ok( $cluster->wait_until(
 			'the pause',
 			sub {
@@ -57,7 +57,7 @@ foreach my $round (3 .. 4)
 				  $1;
 			}),
 		'from the third in a row on there is a pause, and raft_state() tells of it');
-	is(worker(),                      0,          'in which no worker runs');
+	is(worker(),                      0,          'no worker runs in the pause of a crash loop');
 	is($cluster->state('a')->{state}, 'starting', 'the group is about to start');
 }
 cmp_ok($pauses[1], '>', $pauses[0], 'the pauses grow');
@@ -100,7 +100,7 @@ foreach my $round (1 .. 4)
 }
 ok($cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }),
 	'a server that was killed from outside starts its group');
-unlike(error(), qr/crashed/, 'without a pause');
+unlike(error(), qr/crashed/, 'a server that was killed from outside starts without a pause');
 ok($cluster->propose('a', 'after all of that'), 'the group takes commands');
 
 done_testing();

@@ -245,7 +245,7 @@ $client->send_message('c', '');
 my ($type) = $client->receive;
 is($type,                               'c', 'the end of a stream is confirmed');
 is(scalar @{ $client->answer->{rows} }, 0,   'a session continues after its stream has ended');
-is($client->value('SELECT 7'),          7,   'with queries');
+is($client->value('SELECT 7'),          7,   'a session answers queries after its stream has ended');
 
 my $flipped = $right;
 substr($flipped, 50, 1) ^= "\x01";
@@ -357,7 +357,7 @@ cmp_ok($refused, '>=', 58, "$refused of 60 messages that were damaged at random 
 # --- the group is unaffected ---
 
 is($cluster->state($leader)->{role}, 'leader', 'the leader still leads');
-is($cluster->state($victim)->{term}, $term,    'in the same term');
+is($cluster->state($victim)->{term}, $term,    'hostile streams cause no new term');
 ok(!$cluster->node($victim)->log_contains('was terminated by signal|PANIC'), 'no process crashed');
 $cluster->start_again($away);
 $cluster->set_names(qw(a b c));

@@ -59,7 +59,7 @@ $cluster->node($_)->safe_psql('postgres', 'SELECT raft_stop()') foreach qw(a b);
 $cluster->start_groups(qw(a b));
 ok($cluster->wait_leader(qw(a b)),
 	'one name of three cannot be resolved any more: the others elect a leader');
-ok($cluster->on_leader(q{SELECT raft_propose('of two'::text)}, qw(a b)), 'who takes commands');
+ok($cluster->on_leader(q{SELECT raft_propose('of two'::text)}, qw(a b)), 'two members take commands while the name of the third does not resolve');
 is(link_of('a', 'b', 'link'),
 	'streaming', 'a host name with two addresses leads to the one that answers');
 my $leader = $cluster->wait_leader(qw(a b));
@@ -76,7 +76,7 @@ foreach my $name (qw(a b))
 		"$name tells what is wrong with the third");
 }
 ok($cluster->propose($leader, "without c $_"), 'commands continue') foreach 1 .. 3;
-is($cluster->state($leader)->{term}, $term, 'in one term');
+is($cluster->state($leader)->{term}, $term, 'a lookup that hangs causes no new term');
 
 # One attempt may be under way when the address changes.  The one after it must use the new address.
 write_names('raft-c' => '0 127.0.0.2');
@@ -134,7 +134,7 @@ ok( $cluster->wait_until(
 		'the follower', sub { ($cluster->state($follower)->{leader} // '') eq $leader }),
 	'the group is stopped and started in spite of it');
 ok($cluster->wait_until('the lookup', sub { link_of($follower, $other, 'link') eq 'resolving' }),
-	'once more');
+	'a second name lookup hangs');
 ok($cluster->node($follower)->stop('fast'), 'a server shuts down while a name lookup hangs');
 
 # --- who has been blocked by the lookups ---

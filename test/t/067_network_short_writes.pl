@@ -64,7 +64,7 @@ is($refused, 0, 'large commands are applied');
 is( $progress,
 	3 * $rounds,
 	'small commands are applied while a peer reads nothing, and that peer then catches up');
-is($cluster->wait_leader, $leader,   'under the same leader');
+is($cluster->wait_leader, $leader,   'short writes cause no change of leader');
 is(connects(),            $connects, 'over the same streams');
 
 my $history = $load->stop;

@@ -27,8 +27,8 @@ foreach my $call (
 	'SELECT raft_is_leader()')
 {
 	$result = $client->query($call);
-	is($result->{error}{C}, '55000', "$call: refused");
-	like($result->{error}{H} // '', qr/shared_preload_libraries/, 'with the setting in the hint');
+	is($result->{error}{C}, '55000', "$call is refused without the preloaded library");
+	like($result->{error}{H} // '', qr/shared_preload_libraries/, 'the hint names shared_preload_libraries');
 }
 ok($client->query('SELECT * FROM raft.log')->{rows},   'the table of the log exists');
 ok(!$client->query('DROP EXTENSION raft_pg')->{error}, 'the extension can be dropped');

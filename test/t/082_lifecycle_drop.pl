@@ -27,7 +27,7 @@ ok(!$client->query('ROLLBACK')->{error},            'raft_leave() can be rolled 
 $client->query('SELECT raft_start()');
 ok($cluster->on_leader("SELECT raft_propose('after the rollback'::text)"),
 	'the group takes commands');
-ok($cluster->wait_same_state, 'on all three');
+ok($cluster->wait_same_state, 'all three nodes have the first commands');
 
 # --- a drop that is committed ---
 

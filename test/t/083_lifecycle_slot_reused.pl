@@ -63,7 +63,7 @@ foreach my $who (sort keys %client)
 {
 	my $error = $client{$who}->answer->{error} // {};
 	is($error->{C}, '55000', "the $who is told that its group was stopped");
-	like($error->{M} // '', qr/was stopped in this database/, 'in so many words');
+	like($error->{M} // '', qr/was stopped in this database/, 'the error says that the group was stopped in this database');
 }
 is( $cluster->value(
 		'a',

@@ -118,14 +118,14 @@ foreach my $name (sort keys %reason)
 		$reason{$name},
 		"$name: a group whose tables do not match the library says why it has failed");
 	is($node->safe_psql($name, 'SELECT applied_index > 0 FROM raft.applied'),
-		't', 'what it has applied stays');
+		't', 'a group that has failed keeps what it has applied');
 }
 ok($cluster->wait_leader,              'another group of the server runs');
 ok($cluster->propose('a', 'unharmed'), 'a group takes commands beside others that have failed');
 
 ($code, $out, $error) = $node->psql('node', 'SELECT raft_stop()');
 like($error, qr/does not match this version of raft_pg/, 'a function that would write refuses');
-like($error, qr/HINT:.*ALTER EXTENSION raft_pg UPDATE/,  'with what to do');
+like($error, qr/HINT:.*ALTER EXTENSION raft_pg UPDATE/,  'the refusal advises ALTER EXTENSION raft_pg UPDATE');
 
 # --- the end ---
 

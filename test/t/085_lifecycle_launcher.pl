@@ -85,7 +85,7 @@ ok( $cluster->wait_until(
 $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->wait_until('the places', sub { node_worker() eq '' });
 ok(leads('second', timeout => 40), 'a group starts as soon as there are background worker slots');
-is(value_in('second', 'SELECT reason FROM raft_state()'), '', 'without that error');
+is(value_in('second', 'SELECT reason FROM raft_state()'), '', 'a group that has got its worker slots no longer reports their lack');
 $node->safe_psql('second', 'SELECT raft_stop()');
 $node->safe_psql('first',  'SELECT raft_start()');
 ok(leads('first'), 'the first group runs again');
@@ -170,7 +170,7 @@ ok( $cluster->wait_until(
 	'raft_stop() ends the workers all the same');
 $holder->query('COMMIT');
 $node->safe_psql('first', 'SELECT raft_start()');
-ok(leads('first'), 'started again');
+ok(leads('first'), 'a stopped group leads when it is started again');
 ok( $cluster->wait_until(
 		'the command', sub { value_in('first', 'SELECT count(*) FROM applied') eq '1' }),
 	"a restarted launcher's group applies commands");

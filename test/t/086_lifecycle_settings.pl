@@ -67,7 +67,7 @@ my $json    = sub {
 my $error =
   $cluster->client('a')->query(q{SELECT raft_start('a', '} . $json->(qw(a b c d)) . q{')})->{error};
 is($error->{C}, '53400', 'more members than the server is set up for are refused');
-like($error->{H}, qr/raft_pg.max_members/, 'with the setting in the hint');
+like($error->{H}, qr/raft_pg.max_members/, 'the hint for too many members names raft_pg.max_members');
 
 # The members are three databases of this server.
 $members{$_} = $node->connstr($_ eq 'a' ? 'postgres' : $_) =~ s/'//gr foreach qw(a b c);
@@ -84,7 +84,7 @@ ok($cluster->wait_until('the start', sub { ($cluster->state('a')->{state} // '')
 $node->append_conf('postgresql.conf', 'raft_pg.max_members = 2');
 $node->restart;
 ok( $cluster->wait_until('the failure', sub { ($cluster->state('a')->{state} // '') eq 'failed' }),
-	'with places for two the group fails');
+	'a group of three fails with raft_pg.max_members = 2');
 like(
 	$cluster->state('a')->{reason},
 	qr/has 3 members, but this server allows only 2/,
@@ -92,6 +92,6 @@ like(
 $node->append_conf('postgresql.conf', 'raft_pg.max_members = 3');
 $node->restart;
 ok($cluster->wait_until('the start', sub { ($cluster->state('a')->{state} // '') eq 'running' }),
-	'with three it runs again');
+	'a group of three runs again with raft_pg.max_members = 3');
 
 done_testing();

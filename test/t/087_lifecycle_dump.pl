@@ -54,7 +54,7 @@ is( $cluster->client('a', dbname => 'app')->query(q{SELECT raft_propose('nothing
 	  ->{error}{C},
 	'23502',
 	'a group in a published database reports a failed command');
-is(app('a', 'SELECT count(*) FROM raft.failures'), 1, 'in its table');
+is(app('a', 'SELECT count(*) FROM raft.failures'), 1, 'raft.failures has the failed command of a published database');
 ok( $cluster->wait_until(
 		'the applied index in the table',
 		sub {
@@ -76,7 +76,7 @@ command_ok(
 		$to->connstr('postgres') ],
 	'the dump can be restored where raft_pg is preloaded');
 is(app('b', q{SELECT string_agg(what, ',' ORDER BY id) FROM orders}),
-	'apples,pears', 'with what the commands have done');
+	'apples,pears', 'a restored database has what the commands have done');
 is(app('b', q{SELECT state FROM raft_state()}), 'not started', 'a restored database has no node');
 is( app('b',
 		q{SELECT (SELECT count(*) FROM raft.node) + (SELECT count(*) FROM raft.log)
@@ -96,7 +96,7 @@ $to->safe_psql('app', 'SELECT raft_start()');
 ok(leads('b'), 'raft_start() makes it a new group');
 is(app('b', 'SELECT count(*) FROM raft.tables'),
 	0, 'a new group in a restored database has no command tables yet');
-ok(app('b', q{SELECT raft_add_command_table('orders')}), 'is told');
+ok(app('b', q{SELECT raft_add_command_table('orders')}), 'a table of a restored database can be given to commands');
 ok( app('b', q{SELECT raft_set_apply('apply_order(bigint, bytea)')}),
 	'a new group in a restored database takes an apply function');
 my $error =

@@ -33,7 +33,7 @@ sub is_plain
 		"$who keeps nothing of raft_pg");
 	is(error($name, q{INSERT INTO item (word) VALUES ('own')}, user => 'app'),
 		'', 'a database that has left is writable');
-	is(RaftManual::words($cluster, $name), 'x y z own', 'with its rows');
+	is(RaftManual::words($cluster, $name), 'x y z own', 'a database that has left keeps its rows');
 	return;
 }
 
@@ -194,6 +194,6 @@ $cluster->becomes([$leader], 'SELECT count(*) FROM pg_locks WHERE NOT granted',
 $injection->clear('peers_locked');
 is($leaving->answer->{error}{M},
 	undef, 'raft_leave() succeeds when the transaction that it waits for has ended');
-unlike(slurp_file($cluster->node($leader)->logfile), qr/deadlock/, 'without a deadlock');
+unlike(slurp_file($cluster->node($leader)->logfile), qr/deadlock/, 'raft_leave() causes no deadlock');
 
 done_testing();

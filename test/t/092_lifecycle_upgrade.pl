@@ -331,7 +331,7 @@ sub check_mixed
 		'', "$other gets rows from the other version");
 	everywhere($state, $cluster->value($name, $state) // 'an error',
 		'all members have the results');
-	is($cluster->differences($name), '', 'raft_verify() agrees');
+	is($cluster->differences($name), '', 'raft_verify() finds no difference after the upgrade');
 	return;
 }
 
@@ -374,7 +374,7 @@ check_aligned('after the last upgrade');
 my $history = $load->stop;
 $cluster->node($_)->restart foreach $cluster->names;
 ok($cluster->wait_leader,     'the upgraded group starts again by itself');
-ok($cluster->wait_same_state, 'with the same state on all three');
+ok($cluster->wait_same_state, 'all three upgraded nodes have the same state');
 RaftLoad::check($cluster, $history);
 everywhere(q{SELECT current_setting('server_version_num')::int / 10000},
 	$version, 'all have the new version');

@@ -147,7 +147,7 @@ perform('Set an apply function');
 $cluster->catch_up;
 like(run('c', 'SET raft_pg.local_writes = on; DELETE FROM shop.orders RETURNING what'),
 	qr/apples/, 'a command is applied');
-like((perform('Repair a node', 'that node' => 'c'))[0], qr/^rows of shop.orders\|c\|/, 'c differs');
+like((perform('Repair a node', 'that node' => 'c'))[0], qr/^rows of shop.orders\|c\|/, "the manual's query finds the node that differs");
 is(run('c', 'SELECT count(*) FROM shop.orders'),
 	1, "a node that differs has the rows after the manual's repair");
 
@@ -182,7 +182,7 @@ ok( $cluster->wait_until(
 		'no rows', sub { (perform('Wait for all members', 'any node' => 'a'))[0] eq '' }),
 	'the wait for all members ends when they run again');
 like((perform('Upgrade raft_pg or a minor version', 'that node' => 'd'))[0],
-	qr/^b\|\d+$/m, 'with a common protocol');
+	qr/^b\|\d+$/m, "the manual's query shows the protocol that all members speak");
 perform('Upgrade the C library or ICU');
 perform('Leave the group', 'that node' => 'd');
 ok(voters(qw(a b c)), 'a server leaves the groups of both databases');

@@ -118,7 +118,7 @@ run(at($leader),
 restores($superuser, 'c', '--clean', '--if-exists') if $ENV{RAFT_LONG};
 restores($superuser, 'p', '--clean');
 is($cluster->differences($leader), '',                                       'the nodes are equal');
-is(run($owner, q{INSERT INTO shelf (label) VALUES ('low') RETURNING id}), 2, 'sequences continue');
+is(run($owner, q{INSERT INTO shelf (label) VALUES ('low') RETURNING id}), 2, 'sequences continue after a restore');
 like(run(at($leader), 'DROP EXTENSION raft_pg'), qr/cannot drop/, 'a drop by hand is refused');
 
 # --- tables of commands ---
@@ -159,6 +159,6 @@ output('pg_dump', '-Fc', '-f', $file, '-d', at('other'));
 is(output('pg_restore', '--clean', '-1', '-d', at('other'), $file),
 	'', 'a new group takes its own dump with --clean');
 is(contents(at('other')),                       $all, 'nothing is lost');
-is(run(at('other'), 'SELECT raft_is_leader()'), 't',  'even a group of one outlives --clean');
+is(run(at('other'), 'SELECT raft_is_leader()'), 't',  'a group of one outlives pg_restore --clean');
 
 done_testing();

@@ -44,7 +44,7 @@ is($cluster->state($leader)->{change}, undef, 'nothing has changed');
 # --- a fourth ---
 
 my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
-ok($load->wait_progress(20), 'clients propose');
+ok($load->wait_progress(20), 'clients propose before the members change');
 $cluster->start_spares('d');
 $cluster->define('CREATE ROLE courier LOGIN REPLICATION');
 (my $join_to = $cluster->conninfo($follower)) =~ s/user=\S+/user=courier/;
@@ -68,7 +68,7 @@ ok( $cluster->wait_until(
 			!grep { defined $cluster->state($_)->{change} } $cluster->names;
 		}),
 	'no change is pending after a server has joined');
-ok($load->wait_progress(20), 'clients continue');
+ok($load->wait_progress(20), 'clients continue after a server has joined');
 is($cluster->value('d', 'SELECT log_id FROM raft.node'),
 	undef, 'the number of its log cannot be used again');
 
@@ -123,7 +123,7 @@ is($cluster->state($third)->{state},
 my ($code, $out, $stderr) = $cluster->node($third)->psql('postgres', 'SELECT raft_leave()');
 is($stderr, '', 'a removed node can leave without a warning');
 $cluster->set_names(grep { $_ ne $third } qw(a b c d));
-ok($load->wait_progress(20), 'clients continue');
+ok($load->wait_progress(20), 'clients continue after a follower was removed');
 
 # --- the leader leaves ---
 
@@ -136,7 +136,7 @@ ok($leader, 'another one is elected');
 ok( $cluster->wait_until(
 		'it to stop', sub { ($cluster->state($former)->{state} // '') eq 'removed' }),
 	'the former one stops');
-ok($load->wait_progress(20), 'clients continue');
+ok($load->wait_progress(20), 'clients continue after the leader was removed');
 
 # --- all the commands ---
 

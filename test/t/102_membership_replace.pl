@@ -24,7 +24,7 @@ my $load     = RaftLoad->start(
 	$cluster,
 	names => [qw(a b c d e f)],
 	$ENV{RAFT_LONG} ? (clients => 2) : (clients => 1, pause => 0.1));
-ok($load->wait_progress($progress), 'clients propose');
+ok($load->wait_progress($progress), 'clients propose before the members are replaced');
 
 # Waits until these nodes agree that the group has these voters, and no change is in progress.
 sub have_voters
@@ -84,7 +84,7 @@ sub is_removed
 replace_by(qw(d e f));
 ok(have_voters([qw(d e f)], qw(d e f)), 'three nodes are replaced by three others, in one step');
 ok(is_removed($_),                      "$_ has stopped") foreach qw(a b c);
-ok($load->wait_progress($progress),     'clients continue');
+ok($load->wait_progress($progress),     'clients continue after members were replaced');
 
 # --- one is away while the others are replaced ---
 
@@ -96,7 +96,7 @@ replace_by(qw(a b));
 ok(have_voters([qw(a b)], qw(a b d)), 'two members are replaced while the third is away');
 ok(is_removed($_), "$_ has stopped") foreach qw(e f);
 $cluster->node($_)->stop foreach qw(e f);
-ok($load->wait_progress($progress), 'clients continue');
+ok($load->wait_progress($progress), 'clients continue after further members were replaced');
 $cluster->node('d')->start;
 $cluster->set_names(qw(a b d));
 ok($cluster->wait_leader, 'the one that was away hears a leader that it has never heard of');
@@ -121,11 +121,11 @@ foreach my $pair (@pairs)
 
 	@members = ((grep { $_ ne $old } @members), $new);
 	join_group($new);
-	ok(have_voters([ @members, $old ], @members, $old), "$new joins");
+	ok(have_voters([ @members, $old ], @members, $old), "$new joins as a voter");
 	$cluster->node($old)->stop                              if $old eq 'd';
 	$cluster->set_names(grep { $_ ne 'd' } $cluster->names) if $old eq 'd';
 	$cluster->on_leader("SELECT raft_remove_node('$old')");
-	ok(have_voters(\@members, @members), "$old leaves");
+	ok(have_voters(\@members, @members), "$old is no voter after its removal");
 }
 ok($load->wait_progress($progress), 'clients continue');
 $cluster->node('d')->start;

@@ -25,7 +25,7 @@ sub dies_at
 	my $wanted = join ' ', sort @members;
 	my @living = grep { $_ ne $dead } @members;
 
-	ok($load->wait_progress(10), 'clients propose');
+	ok($load->wait_progress(10), 'clients propose before the leader dies in a change of members');
 	$points{$dead}->set($point, 'wait');
 	my $client = $cluster->client($sql =~ /raft_join\('(\w+)'/ ? $1 : $dead);
 	$client->send_query($sql);
@@ -43,7 +43,7 @@ sub dies_at
 				} @living;
 			}),
 		'the new leader completes the change');
-	ok($load->wait_progress(10), 'clients continue');
+	ok($load->wait_progress(10), 'clients continue after a new leader has completed a change of members');
 	$cluster->start_again($dead);
 	$cluster->set_names(@members);
 	return $dead;
@@ -55,7 +55,7 @@ my ($goes) = grep { $_ ne $cluster->wait_leader } qw(a b c);
 dies_at('leave_joint', "SELECT raft_remove_node('$goes')", grep { $_ ne $goes } qw(a b c d));
 ok( $cluster->wait_until(
 		'it to stop', sub { ($cluster->state($goes)->{state} // '') eq 'removed' }),
-	'who was removed has stopped');
+	'a node stops whose removal a new leader has completed');
 $leader = $cluster->wait_leader;
 dies_at(
 	'leave_joint',

@@ -84,7 +84,7 @@ foreach my $case (
 		qr/has not proved that it is a member of this Raft group/,
 		'a caller without proof of its membership is told so');
 	is(join(' ', map { $_ // '' } @$answer{qw(M D H)}) =~ /\Q$proof\E/ ? 1 : 0,
-		0, 'without telling it');
+		0, 'the refusal of a caller does not reveal the proof of membership');
 }
 my $begin = time;
 introduce(recipient_log => $proof ^ 1) foreach 1 .. 3;

@@ -16,7 +16,7 @@ my $load = RaftLoad->start($cluster, clients => 2);
 my $list = q{SELECT string_agg(node || ' ' || node_id || coalesce(' ' || change, ''), ', '
 	ORDER BY node, node_id) FROM raft.members};
 
-ok($load->wait_progress(20), 'clients propose');
+ok($load->wait_progress(20), 'clients propose before a node loses its data');
 $cluster->create_anew($lost);
 ok($load->wait_progress(20), 'one node has lost its data; clients continue');
 my ($id) = $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$lost'");

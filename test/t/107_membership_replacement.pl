@@ -57,7 +57,7 @@ foreach my $step (split /\n/, $steps)
 }
 ok( RaftManual::wait_voters($cluster, $cluster->names),
 	'a replacement takes the place of the lost voter');
-is(RaftManual::words($cluster, $lost), 'x y z', 'with the rows');
+is(RaftManual::words($cluster, $lost), 'x y z', "a replacement gets the group's rows");
 run($lost, "SELECT raft_transfer_leadership('$lost'); SELECT raft_barrier()");
 is(error($lost, 'UPDATE item SET word = word', user => 'app'),
 	'', 'a replacement is writable when it leads');
@@ -94,6 +94,6 @@ $stop->clear('snapshot_requested');
 ok(refuses_rows($lost), 'rows that are written after the call stop the snapshot');
 is(run($lost, 'TABLE own; SET raft_pg.local_writes = on; DROP TABLE own'),
 	'late', 'local rows that stop a snapshot are still there');
-ok(RaftManual::wait_voters($cluster, qw(a b c)), 'without them it joins');
+ok(RaftManual::wait_voters($cluster, qw(a b c)), 'a database joins once its local rows are gone');
 
 done_testing();

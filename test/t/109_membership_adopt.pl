@@ -162,7 +162,7 @@ ok(commits($ddl) && commits($holder) && !$index->answer->{error}, 'earlier DDL s
 
 ok(adopter_waits('writers'), 'the adopter waits for earlier writers');
 is(run('a', q{SELECT count(*) FROM pg_trigger WHERE tgrelid = 'early'::regclass}),
-	4, 'without needing their tables for itself');
+	4, 'the adopter adds capture triggers without locking out earlier writers');
 is($writer->value(q{INSERT INTO late VALUES ('before') RETURNING 1}),
 	1, 'open transactions write on during an adoption');
 my $straddler = session(q{BEGIN; SAVEPOINT s; DELETE FROM meanwhile; ROLLBACK TO s});
@@ -172,7 +172,7 @@ run('a', q{COMMIT PREPARED 'p'});
 ok(adopter_waits('without the log'), 'a transaction that began without the log is awaited');
 run('a', q{INSERT INTO early VALUES ('logged')});
 is(run('a', q{SELECT count(*) FROM raft.log WHERE position('logged' IN command) > 0}),
-	1, 'while later ones commit through the log');
+	1, 'later transactions commit through the log while the adopter waits');
 
 end_unless_extra();
 
@@ -239,7 +239,7 @@ like(
 run('d', join_call('d'));
 ok(RaftManual::wait_voters($cluster, qw(a b c d)), 'a clone joins its own group as a new member');
 is(same('a', 'd'), '', 'a clone that has joined catches up');
-is(snapshots('d'), 0,  'without a snapshot');
+is(snapshots('d'), 0,  'a recent clone joins without a snapshot');
 $cluster->node('d')->restart;
 run('a', q{SELECT raft_transfer_leadership('d')});
 ok($cluster->on_leader(q{INSERT INTO early VALUES ('led by d')}, 'd'),

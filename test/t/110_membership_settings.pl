@@ -156,7 +156,7 @@ like(
 	'the leader admits no unlisted name, not even from a superuser');
 $cluster->configure(\@abc, members => $cluster->list(qw(a b c d)));
 ok($cluster->wait_members(qw(a b c d)), 'a fourth node joins after a reload');
-is(rows('d'), 10, 'with the rows');
+is(rows('d'), 10, 'a fourth node gets the rows');
 
 # --- who may call what a starter calls ---
 

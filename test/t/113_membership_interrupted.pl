@@ -70,7 +70,7 @@ $cluster->becomes(['d'], 'SELECT state FROM raft_state()',
 
 $cluster->configure(['d'], node => '');
 $cluster->becomes(['d'], q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'starter'},
-	0, 'without a name the starter ends');
+	0, 'the starter ends when raft_pg.node is unset');
 $cluster->configure(\@abc, members => $cluster->list(@abc, 'd'));
 my $place = 'host=127.0.0.1 dbname=app user=raft port=';
 $cluster->on_leader('GRANT EXECUTE ON FUNCTION raft.admit TO raft');
@@ -85,7 +85,7 @@ $cluster->empty('d');
 $cluster->configure(['d'], node => 'd');
 $cluster->start_again('d');
 $cluster->becomes(['a'], $witness, 'witness' . ($id + 1), 'emptied, it comes back as a witness');
-is(rows('d'), undef, 'without the data');
+is(rows('d'), undef, 'a witness has no rows');
 $cluster->on_leader(q{SELECT raft_remove_node('d')}, @abc);
 $cluster->empty('d');
 

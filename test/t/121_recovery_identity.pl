@@ -80,7 +80,7 @@ like(
 is($cluster->wait_leader,            $leader, 'the group keeps its leader');
 is($cluster->state($leader)->{term}, $term,   "a clone does not change the group's term");
 ok($cluster->propose($leader, 'with the original'), 'the group takes commands beside a clone');
-ok($cluster->wait_same_state,                       'on all three');
+ok($cluster->wait_same_state,                       'all three nodes have the commands that were proposed beside a clone');
 
 # --- two servers act as one node, and the other member that has acknowledged commands is lost ---
 
@@ -146,6 +146,6 @@ like(
 	$cluster->value($copied, 'SELECT reason FROM raft_state()', dbname => 'twin') // '',
 	qr/written by another server: The log was last written in the database with OID/,
 	'a copy of a database says that its log is of another database');
-ok($cluster->wait_leader, 'while the original does');
+ok($cluster->wait_leader, 'the original runs on beside a copy of its database');
 
 done_testing();

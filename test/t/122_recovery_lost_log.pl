@@ -83,7 +83,7 @@ like(
 like(
 	PostgreSQL::Test::Utils::slurp_file($node->logfile, $log),
 	qr/HINT:  A member was probably set back.*the last leader first/,
-	'with a hint where to look');
+	'the log of a failed consistency check has a hint where to look');
 is( $node->safe_psql(
 		'postgres', q{SELECT count(*) FROM commands WHERE command LIKE 'acknowledged%'}),
 	3,

@@ -81,7 +81,7 @@ sub lose_all_but
 	$leader = $cluster->wait_leader($away, $leader);
 	ok($leader, 'the two originals elect a leader');
 	($away) = $cluster->others($leader, $copied);
-	ok($cluster->wait_same_state($away, $leader), 'with the same state');
+	ok($cluster->wait_same_state($away, $leader), 'the two originals have the same state');
 	is($cluster->digest($leader), $before, 'no acknowledged command is lost beside a clone');
 	return $kept;
 }

@@ -50,7 +50,7 @@ like($error->{D}, qr/"$leader"/,        'the refusal of raft_recover() names the
 my $digest = $cluster->digest($ahead);
 is(force($ahead, 'accept_loss => true')->{M}, undef, 'the one that is ahead continues alone');
 ok($cluster->wait_leader($ahead), 'a survivor leads after raft_recover()');
-is($cluster->digest($ahead), $digest, 'with all its data');
+is($cluster->digest($ahead), $digest, 'a survivor keeps all its data through raft_recover()');
 ok($cluster->propose($ahead, 'alone'), 'a survivor takes commands after raft_recover()');
 is($cluster->value($ahead, "SELECT string_agg(node, ' ') FROM raft.members"),
 	$ahead, 'nobody else is a member');
@@ -62,7 +62,7 @@ ok($cluster->wait_leader($ahead), 'a survivor leads alone after a restart, too')
 $cluster->start_again($leader, $dead);
 my $other = $cluster->wait_leader($leader, $dead, $behind);
 ok($other, 'the former members, which are a majority again, have their own group');
-ok($cluster->propose($other, 'in the former group'), 'with its own commands');
+ok($cluster->propose($other, 'in the former group'), 'the former members take commands in their own group');
 is( $cluster->value($ahead, "SELECT count(*) FROM commands WHERE command = 'in the former group'"),
 	0,
 	'the commands of the former group do not get into the recovered one');

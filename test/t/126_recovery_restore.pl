@@ -31,7 +31,7 @@ ok( $cluster->wait_until(
 is($node->safe_psql('postgres', 'SELECT kept FROM raft_recover(accept_loss => true)'),
 	'log', 'a base backup keeps its log');
 ok($cluster->wait_leader($saved), 'a restored base backup leads a group of its own');
-is($cluster->digest($saved), $digest, 'with the state of the backup');
+is($cluster->digest($saved), $digest, 'a restored base backup has the state of the backup');
 ok( $cluster->propose($saved, 'after the restore'),
 	'the group of a restored base backup takes commands');
 

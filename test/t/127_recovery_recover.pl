@@ -121,7 +121,7 @@ like(RaftManual::follow($cluster, $follower, 'When a majority is lost'),
 	qr/^log\|\d+\|0$/, 'a survivor keeps its log');
 $holder->close;
 is(words($follower), 'later', 'a survivor applies the transactions that were acknowledged');
-is(error($follower, 'INSERT INTO item (n) VALUES (1)'), '', 'with their DDL');
+is(error($follower, 'INSERT INTO item (n) VALUES (1)'), '', 'a survivor applies the DDL that was acknowledged');
 
 like(RaftManual::follow($cluster, 'r', 'Restore'),
 	qr/^log\|\d+\|0$/, 'a recovery without a target keeps the log');
@@ -148,6 +148,6 @@ $cluster->node($follower)->stop('immediate');
 $session->value('SELECT raft_stop()');
 is($session->value('SELECT kept FROM raft_recover(true)'),
 	'log', 'a stopped node recovers, and an earlier target no longer counts');
-is(words('p'), 'x y z archived new', 'with all its rows');
+is(words('p'), 'x y z archived new', 'a stopped node keeps all its rows through raft_recover()');
 
 done_testing();

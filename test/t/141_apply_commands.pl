@@ -35,7 +35,7 @@ ok( $cluster->wait_until(
 cmp_ok($cluster->state($slow)->{applied_index},
 	'<', $index, 'a blocked node does not claim to have applied a command');
 $slow_client->query('COMMIT');
-ok($cluster->wait_same_state, 'once it is free it catches up');
+ok($cluster->wait_same_state, 'a blocked node catches up once it is free');
 
 my $leader_client = $cluster->client($leader);
 $leader_client->query('BEGIN');
@@ -105,14 +105,14 @@ my $client = $cluster->client($leader);
 my $result = $client->query("SELECT raft_propose('wrong'::text)");
 is($result->{error}{C},
 	'23514', 'a command that fails by its own fault: the proposer gets the error');
-is($result->{error}{M}, 'wrong command', 'with its message');
+is($result->{error}{M}, 'wrong command', 'the proposer of a failed command gets its message');
 ok($cluster->propose($leader, 'right'), 'the next command is applied');
 ok($cluster->wait_same_state,           'all three hold the same');
 my $failures = q{SELECT string_agg(index || ' ' || term || ' ' || sqlstate || ' ' || message, ', ')
 	FROM raft.failures};
 my $expected = $cluster->value($leader, $failures);
 like($expected, qr/^\d+ \d+ 23514 wrong command$/, 'the failure is recorded');
-is($cluster->value($_, $failures), $expected, "on $_ as on the leader") foreach $slow, $other;
+is($cluster->value($_, $failures), $expected, "$_ records a failed command as the leader does") foreach $slow, $other;
 
 my $message = $client->query("SELECT raft_propose('verbose'::text)")->{error}{M};
 ok(utf8::decode($message),

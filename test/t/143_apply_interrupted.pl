@@ -187,6 +187,6 @@ my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile);
 unlike(
 	$log,
 	qr/unexpected state|is no longer in the log of this node|transaction is open/,
-	'without a confused transaction');
+	'interrupts of the applier leave no transaction in a wrong state');
 
 done_testing();

@@ -106,7 +106,7 @@ ok( $cluster->wait_until(
 	'another applier has come');
 is( join(' ', map { setting($_) } @names),
 	join(' ', map { $meaning{$_}[1] } @names),
-	'with the same');
+	'a new applier has the same forced settings');
 
 # --- leftovers ---
 
@@ -128,7 +128,7 @@ foreach my $command (
 	'CREATE TEMP TABLE t ()',
 	'SET ROLE pg_monitor')
 {
-	isnt(propose("do $command")->{error}, undef, "refused: $command");
+	isnt(propose("do $command")->{error}, undef, "a command is refused for $command");
 }
 
 my $other = $cluster->client('a');
@@ -150,6 +150,6 @@ ok( $cluster->wait_until(
 	'the session locks of a command end when this server fails in the middle of it');
 $other->close;
 is(propose('work_mem')->{error}, undef, 'a command is tried again after an error of this server');
-is(advisory_locks(),             0,     'leaving nothing');
+is(advisory_locks(),             0,     'a command that is tried again leaves no session lock');
 
 done_testing();

@@ -237,8 +237,8 @@ $cluster->start_again($third, $other);
 ok($cluster->wait_same_state, 'all nodes hold the same state after a forced skip and a crash');
 is( failures($poison, @members),
 	"$poison 4 57000 the command was skipped by the decision of the group at index $decided",
-	'with the same failure');
-is(count_of($third, 'after that'), 1, 'what came after it is applied once');
+	'all nodes record the same failure for a command that was skipped with force');
+is(count_of($third, 'after that'), 1, 'the command after a skipped one is applied once');
 
 # --- a command that only one member cannot apply ---
 
@@ -286,7 +286,7 @@ like(
 	qr/entry $decided skips entry $poison, which this node has executed/,
 	'the member that has executed it stops at the decision, and says why');
 $error = error_of($third, "SELECT raft_skip_undone($poison)", user => 'app');
-is($error->{C}, '42501', 'only a superuser vouches');
+is($error->{C}, '42501', 'only a superuser can confirm that a skipped command was undone');
 $error = error_of($third, 'SELECT raft_skip_undone(' . ($poison + 1) . ')');
 is($error->{C}, '55000', 'a node accepts a confirmation only for the entry that has stopped it');
 $cluster->locally($third,
@@ -296,6 +296,6 @@ ok($cluster->wait_same_state,
 is($cluster->value($third, "SELECT executed FROM raft.skips WHERE index = $poison"),
 	't', 'the node remembers');
 is($cluster->value($leader, "SELECT executed FROM raft.skips WHERE index = $poison"),
-	'f', 'what it was like elsewhere');
+	'f', 'raft.skips shows that the other nodes have not executed the command');
 
 done_testing();

@@ -87,13 +87,13 @@ unlike($there->query(q{SELECT raft_propose('from a follower'::text)})->{error}{M
 is(code($there, 'SET default_transaction_read_only = off'), '', 'a session may override it');
 is(code($there, q{INSERT INTO scratch VALUES ('x')}),
 	'25006', 'a session that overrides read-only mode writes no replicated table on a follower');
-is(code($there, 'TRUNCATE commands'),                             '25006', 'in any way');
-is(code($there, 'RESET default_transaction_read_only; SELECT 1'), '', 'when it takes that back');
+is(code($there, 'TRUNCATE commands'),                             '25006', 'a session that overrides read-only mode cannot truncate on a follower');
+is(code($there, 'RESET default_transaction_read_only; SELECT 1'), '', 'a session on a follower can take its override of read-only mode back');
 is(code($there, q{INSERT INTO scratch VALUES ('x')}),
 	'25006', "a follower's session is read-only again after it takes its override back");
 is($admin->value('SHOW transaction_read_only'),
 	'on', 'drivers that ask by SHOW get the same answer as a superuser');
-is(code($admin, q{INSERT INTO scratch VALUES ('x')}), '25006', 'who cannot write either');
+is(code($admin, q{INSERT INTO scratch VALUES ('x')}), '25006', 'a superuser cannot write on a follower');
 
 # --- another leader ---
 
@@ -115,7 +115,7 @@ is(code($here, q{INSERT INTO scratch VALUES ('y')}),
 	'25006', 'sessions of the former leader cannot write');
 is(default_of($here), 'on', 'sessions of the former leader are told that they are read-only');
 is(code($here, q{BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO scratch VALUES ('y')}),
-	'25006', 'at any isolation level');
+	'25006', 'a session of the former leader cannot write at any isolation level');
 is(found('read-write'), $follower, 'psql finds the new leader');
 
 # --- a leader that dies under load ---

@@ -108,7 +108,7 @@ is($cluster->value($next, "SELECT leader FROM raft_transfer_leadership('$third')
 ok( $cluster->wait_until(
 		'the error',
 		sub { slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/ }),
-	'where the function fails');
+	'the error of raft_pg.on_leader_change is logged');
 $cluster->locally($third, 'INSERT INTO ready VALUES (1)');
 ok( $cluster->wait_until('the function', sub { told($third) =~ /true$/ }),
 	'raft_pg.on_leader_change is called again until it succeeds');
@@ -129,7 +129,7 @@ ok( $cluster->wait_until(
 			$cluster->value($leader,
 				q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'});
 		}),
-	'where the function does not end');
+	'raft_pg.on_leader_change is running and does not end');
 my $calls = $cluster->value($leader, 'SELECT count(*) FROM told');
 is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$next')"),
 	$next, 'leadership can be transferred while raft_pg.on_leader_change does not end');

@@ -167,7 +167,7 @@ ok( $cluster->wait_until(
 			slurp_file($cluster->node($leader)->logfile) =~
 			  /function public.tell\(boolean, bigint\) does not exist/;
 		}),
-	'where the function is missing');
+	'a missing function of raft_pg.on_leader_change is logged');
 ok(drops_database($leader), 'nobody has to wait for that, either');
 $cluster->secretly($leader, 'ALTER FUNCTION told_later(boolean, bigint) RENAME TO tell');
 ok(transfer($leader, $next), 'a new leader can hand the leadership back');

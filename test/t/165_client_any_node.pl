@@ -59,10 +59,10 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 1))
 				grep { ($cluster->state($_)->{role} // '') eq 'leader' } $cluster->others($leader);
 			}),
 		'the leader is cut off, and another one leads');
-	ok($load->wait_progress(50), 'clients continue');
+	ok($load->wait_progress(50), 'clients continue after their leader was cut off');
 	$cluster->proxy->heal([$leader], [ $cluster->others($leader) ]);
 	ok($cluster->kill9($cluster->wait_leader), 'the next one is killed');
-	ok($load->wait_progress(50),               'clients continue');
+	ok($load->wait_progress(50),               'clients continue after their leader was killed');
 	$cluster->start_again(grep { !defined $cluster->state($_)->{role} } $cluster->names);
 }
 my $history = $load->stop;

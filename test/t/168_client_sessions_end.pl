@@ -109,7 +109,7 @@ is(transfer($next, $caller), $next,   'the caller of a transfer gets its answer'
 is(closed($ends{$_}),        '57P01', "the former leader closes $_") foreach sort keys %ends;
 $points->clear('commit_is_next');
 is_deeply($committer->answer, { rows => [], committed => 1 }, 'a COMMIT gets its whole answer');
-is(closed($committer), '57P01', 'before its session is closed');
+is(closed($committer), '57P01', 'a session is closed after its COMMIT has got its answer');
 is(code($stays{$_}),   '',      "$_ stays open") foreach sort keys %stays;
 is(code($caller),      '',      'the session that has asked for a switchover stays open');
 ok(defined $streams_before && $cluster->value($old, $streams) eq $streams_before,

@@ -144,7 +144,7 @@ is( $through->value('SELECT inet_client_port()'),
 	$through->{socket}->sockport,
 	"a relayed session shows the client's own port");
 is($through->value(q{SELECT current_setting('work_mem') || host(inet_client_addr())}),
-	'7MB127.0.0.5', 'with those of ALTER ROLE');
+	'7MB127.0.0.5', 'a relayed session has the settings of ALTER ROLE');
 is(length $through->{key}, length $direct->{key}, 'the cancel key has the usual length');
 $through->query('SELECT 4711 / 0');
 like(

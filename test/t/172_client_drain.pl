@@ -129,7 +129,7 @@ is($answer->{rows}[0][0], $leader, 'a follower can ask for it, and need not name
 isnt($leader, $old, 'a switchover succeeds although a monitoring session is in a transaction');
 $answer = $held->answer;
 is(code($answer), '57P01', 'a held session is closed');
-ok(!$answer->{committed}, 'before its transaction has begun');
+ok(!$answer->{committed}, 'a held session is closed before its transaction has begun');
 is(code($idle->answer),              '57P01', 'an idle session is closed by a switchover');
 is(notes('open|short|first|second'), 7,       'the new leader has all that was committed');
 like(
@@ -318,7 +318,7 @@ is(code(ask($old, 'SELECT raft_transfer_leadership()')->answer),
 	'', 'a transfer does not wait for longer than raft_pg.drain_timeout');
 settle();
 is(code($open->answer), '57P01', 'the transaction is ended then');
-is(notes('late'),       0,       'without effect');
+is(notes('late'),       0,       'a transaction that outlasts the drain has no effect');
 configure($old, 'raft_pg.drain_timeout', '1h');
 
 # --- under load ---

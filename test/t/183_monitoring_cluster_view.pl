@@ -50,7 +50,7 @@ foreach my $name ($cluster->names)
 		});
 	is( join(' ', map { $view->{$_}{role} } $cluster->names),
 		join(' ', map { $_ eq $leader ? 'leader' : 'follower' } $cluster->names),
-		'with one leader');
+		'raft_cluster shows one leader');
 	is( join(' ',
 			sort
 			  keys %{ { map { $view->{$_}{version} => 1, $view->{$_}{term} => 1 } $cluster->names }
@@ -142,7 +142,7 @@ $cluster->node($away)->stop;
 ok($cluster->propose($leader, 'while it is down'), 'a server is down');
 $view = wait_view(
 	$other,
-	'what it lacks is told by the leader',
+	'the leader tells what a stopped member lacks',
 	sub { ($_[0]{$away}{flush_lag_entries} // 0) == 1 });
 is( "$view->{$away}{state} $view->{$away}{reachable}",
 	'unreachable 0',

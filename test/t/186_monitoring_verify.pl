@@ -44,7 +44,7 @@ ok( $cluster->define(
 	'there is another table');
 
 my $load = RaftLoad->start($cluster);
-ok($load->wait_progress(20), 'clients propose');
+ok($load->wait_progress(20), 'clients propose while the nodes are compared');
 
 # Holds the session of one member until that member could have applied later entries, and returns
 # whether all members are equal nevertheless.
@@ -149,7 +149,7 @@ $cluster->node($leader)->safe_psql(
 	CREATE INDEX ON prices ((length(item) + harmless(1)))});
 is(verify('equal IS NOT true'), '', 'a table with an index of its owner is compared');
 is($cluster->value($leader, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'mallory'}),
-	'f', 'without executing its functions as superuser');
+	'f', "raft_verify() executes no function of a table's owner as superuser");
 $cluster->define('DROP FUNCTION harmless CASCADE');
 
 # --- a session that does not take its snapshot ---

@@ -129,14 +129,14 @@ $points{$leader}->clear('chunk_placed');
 like($client->answer->{error}{C}, qr/^(?:40001|55000|57P03)$/,
 	'Raft is stopped between the chunks');
 $cluster->start_groups($leader);
-is(found($id), 0, 'nothing remains');
+is(found($id), 0, 'nothing remains of a large transaction that has failed');
 
 ($client, $id) = begin('chunk_placed');
 $cluster->value($leader, q{SELECT raft_transfer_leadership()});
 $cluster->wait_until('another leader', sub { $cluster->wait_leader ne $leader });
 $points{$leader}->clear('chunk_placed');
 like($client->answer->{error}{C}, qr/^(?:40001|25006)$/, 'another node leads between the chunks');
-is(found($id), 0, 'nothing remains');
+is(found($id), 0, 'nothing remains of a large transaction whose leader changes between its chunks');
 
 # --- crashes, and a session that cannot finish ---
 
@@ -187,8 +187,8 @@ my $written = 0;
 $client->send_query(q{UPDATE item SET text = text || 'y'});
 do { $written++ if !$writer->query("INSERT INTO other VALUES ($written)")->{error} }
   while !$client->is_answered;
-is($client->answer->{error}{M},                          undef,    'are changed');
-is($usual->value($leader, 'SELECT count(*) FROM other'), $written, 'while others commit');
+is($client->answer->{error}{M},                          undef,    'all rows of a large table can be updated');
+is($usual->value($leader, 'SELECT count(*) FROM other'), $written, 'other transactions commit beside a large one');
 is($usual->differences($leader), '', 'all tables are equal after large transactions');
 
 done_testing();

@@ -79,7 +79,7 @@ run($definer, 'VACUUM s.shrinking');
 is($definer->value(q{SELECT pg_relation_size('s.shrinking')}),
 	0, 'VACUUM cuts off what a subtransaction has written');
 run($writer, 'COMMIT');
-same('and its transaction commits');
+same('a transaction commits after VACUUM has cut off what its subtransaction wrote');
 
 # --- followers collect entries: here for longer than this test takes ---
 

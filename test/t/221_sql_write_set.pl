@@ -176,7 +176,7 @@ same(
 	'DELETE FROM t WHERE id = 980',
 	q{INSERT INTO t VALUES (980, 980, 'again', 1)});
 same(
-	'and deleted again',
+	'a row is deleted, inserted and deleted again',
 	'DELETE FROM t WHERE id = 980',
 	q{INSERT INTO t VALUES (980, 980, 'again', 1)},
 	'DELETE FROM t WHERE id = 980');
@@ -391,7 +391,7 @@ same(
 	q{UPDATE parts SET region = 'b' WHERE id IN (2, 8)},
 	'UPDATE parts SET x = -x');
 same(
-	'and back',
+	'a row moves to another partition and back',
 	q{UPDATE parts SET region = 'b' WHERE id = 4},
 	q{UPDATE parts SET region = 'a' WHERE id = 4});
 same('TRUNCATE of all partitions', 'TRUNCATE parts', q{INSERT INTO parts VALUES (1, 'a', 1)});
@@ -602,10 +602,10 @@ define('CREATE TABLE line (n int PRIMARY KEY DEFERRABLE, what text)');
 repeat(q{INSERT INTO line SELECT i, 'line ' || i FROM generate_series(1, 9) i});
 same('the values of a deferrable key move along', 'UPDATE line SET n = n + 1');
 same(
-	'it has duplicates if its trigger does not fire',
+	'a deferrable key has duplicates if its trigger does not fire',
 	'SET LOCAL session_replication_role = replica',
 	'UPDATE line SET n = 2 WHERE n < 5');
-same('of which the right one is found', q{DELETE FROM line WHERE what = 'line 2'});
+same('the right one of two rows with the same key is found', q{DELETE FROM line WHERE what = 'line 2'});
 
 repeat(@rows);
 sql('two',
@@ -625,7 +625,7 @@ define('CREATE TABLE bag (x int, y text, z json)', 'CREATE TABLE bare ()');
 same('the whole row can be the key',
 	q{INSERT INTO bag SELECT i % 5, nullif(i % 3, 0), '{}' FROM generate_series(1, 50) i});
 same(
-	'also of equal rows',
+	'some of several equal rows without a key are changed',
 	'DELETE FROM bag WHERE ctid IN (SELECT min(ctid) FROM bag GROUP BY x, y)',
 	'UPDATE bag SET y = x, x = NULL WHERE x > 2',
 	'UPDATE bag SET x = 9 WHERE x IS NULL AND random() < 0.5');
@@ -684,10 +684,10 @@ cmp_ok(
 	'a row that does not change is sent only once');
 sql('two',
 	'WITH old AS (DELETE FROM heap RETURNING *) INSERT INTO heap SELECT * FROM old ORDER BY n % 7');
-same('also if the rows are in another order on this node', $shift, 'INSERT INTO heap VALUES (2)');
+same('rows without a key are found although they are in another order on this node', $shift, 'INSERT INTO heap VALUES (2)');
 define('DELETE FROM heap WHERE n > 50', 'CREATE UNIQUE INDEX ON heap ((-n))');
 same(
-	'or if a unique index is in the way',
+	'rows without a key are found although a unique index is in the way',
 	'UPDATE heap SET n = n + 100 WHERE n % 2 = 0',
 	q{UPDATE heap SET wide = 'x'});
 

@@ -107,11 +107,11 @@ continues('one that goes down',
 continues('one that begins again',
 	'cycling', 3, 'INSERT INTO cycling SELECT FROM generate_series(1, 11)');
 continues(
-	'and does so between two transactions',
+	'a sequence that begins again between two transactions',
 	'cycling', 2,
 	'INSERT INTO cycling SELECT FROM generate_series(1, 3)',
 	'INSERT INTO cycling SELECT FROM generate_series(1, 4)');
-continues('and nearly comes back to where it was',
+continues('a sequence that begins again, and nearly comes back to where it was',
 	'cycling', 1, 'INSERT INTO cycling SELECT FROM generate_series(1, 7)');
 leader_does('INSERT INTO parts (part) SELECT 1 FROM generate_series(1, 3)');
 lead_on();
@@ -139,7 +139,7 @@ continues(
 	'INSERT INTO serials DEFAULT VALUES');
 continues('setval(), without any change of a row',
 	'serials', 1001, q{SELECT setval('serials_id_seq', 1000)});
-continues('also backwards', 'serials', 501, q{SELECT setval('serials_id_seq', 500)});
+continues('setval() to a lower value', 'serials', 501, q{SELECT setval('serials_id_seq', 500)});
 
 # --- whatever takes the value ---
 
@@ -323,7 +323,7 @@ ok( $cluster->wait_until(
 	'the COMMIT that moves a sequence back waits for one that has read an older position');
 $stop->clear('commit_pending');
 $_->answer foreach $early, $late;
-continues('which does not overtake it', 'raced', 11);
+continues('a sequence that one commit moves back while another has read its older position', 'raced', 11);
 
 # --- values that a session keeps ---
 
@@ -376,12 +376,12 @@ stops_with(
 	'a node notices a sequence that ends earlier here',
 	qr/sequence "späte" is not defined as on the other nodes/);
 $cluster->value($follower, 'SELECT raft_repair()');
-goes_on('and continues after a repair');
+goes_on('a follower whose sequence was defined otherwise continues after a repair');
 $cluster->secretly($follower, 'DROP SEQUENCE "späte" CASCADE');
 leader_does('INSERT INTO late DEFAULT VALUES');
-stops_with('it notices one that it lacks', qr/sequence with OID \d+ does not exist/);
+stops_with('a follower stops at a sequence that it lacks', qr/sequence with OID \d+ does not exist/);
 $cluster->value($follower, 'SELECT raft_repair()');
-goes_on('and gets it back');
+goes_on('a follower gets a missing sequence back by a repair');
 
 # --- followers ---
 
@@ -436,7 +436,7 @@ is(leader_does(q{SELECT nextval('free')}),
 is(leader_does('SELECT last_value FROM commanded_id_seq'),
 	1, 'a new leader does not advance a sequence from which commands take values on every node');
 $last = leader_does('INSERT INTO cycling DEFAULT VALUES RETURNING id');
-continues('but never the rest of a sequence', 'cycling', $last % 9 + 1);
+continues('a cycling sequence, of which a new leader does not skip the rest', 'cycling', $last % 9 + 1);
 
 # --- a new member ---
 

@@ -167,7 +167,7 @@ same(
 	q{INSERT INTO log VALUES (3, '2026-02-06')});
 compare_dumps('partitions');
 same(
-	'and another one detached',
+	'a partition is detached',
 	'ALTER TABLE log DETACH PARTITION log_1',
 	q{INSERT INTO log_1 VALUES (4, '2027-01-01')});
 same(
@@ -182,7 +182,7 @@ same(
 	'a table without a key',
 	'CREATE TABLE keyless (x int, j json, f float)',
 	q{INSERT INTO keyless SELECT i % 3, '{"a": 1}', NULL FROM generate_series(1, 10) i});
-same('its rows are changed', 'UPDATE keyless SET x = 7 WHERE x = 1');
+same('the rows of a table without a key are changed', 'UPDATE keyless SET x = 7 WHERE x = 1');
 same(
 	'a replica identity',
 	'ALTER TABLE keyless REPLICA IDENTITY FULL',
@@ -200,7 +200,7 @@ same(
 	'CREATE TRIGGER a_part BEFORE INSERT ON source FOR EACH ROW EXECUTE FUNCTION part()',
 	'CREATE TRIGGER b_part AFTER UPDATE ON source FOR EACH ROW EXECUTE FUNCTION part()');
 same(
-	'and no row of the statement is lost',
+	'no row is lost of a statement whose triggers execute DDL',
 	'INSERT INTO source SELECT generate_series(1, 5)',
 	'UPDATE source SET id = id + 10',
 	'DROP TABLE part_0');
@@ -235,7 +235,7 @@ same(
 	'DROP EVENT TRIGGER define',
 	'INSERT INTO defined VALUES (1)');
 compare_dumps('what triggers have defined');
-same('which can be dropped', 'DROP VIEW watched', 'DROP TABLE defined');
+same('objects that triggers have defined can be dropped', 'DROP VIEW watched', 'DROP TABLE defined');
 same(
 	'a cast',
 	q{CREATE FUNCTION mood_number(mood) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 1 $$},
@@ -281,9 +281,9 @@ same(
 	'CREATE TABLE app.own (id int PRIMARY KEY)',
 	'RESET ROLE',
 	'INSERT INTO task VALUES (2)');
-same('and is dropped', 'DROP OWNED BY clerk');
+same('the objects of a role are dropped by DROP OWNED', 'DROP OWNED BY clerk');
 same(
-	'so is a policy for the role',
+	'the policies of a role are dropped by DROP OWNED',
 	'CREATE TABLE secret (id int PRIMARY KEY)',
 	'CREATE POLICY p ON secret TO clerk USING (true)',
 	'DROP OWNED BY clerk',
@@ -336,16 +336,16 @@ is( $cluster->value(
 	'f',
 	"an invalid index, on $_") foreach @names;
 alone(
-	'it can be dropped',
+	'an invalid index can be dropped',
 	q{COMMENT ON INDEX app.item_strict_ccnew IS 'left'; DROP INDEX CONCURRENTLY app.item_strict_ccnew}
 );
 alone(
-	'it fails again',
+	'REINDEX CONCURRENTLY fails again',
 	q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict},
 	qr/it fails/);
 alone('what it leaves becomes valid', 'REINDEX TABLE app.item');
 compare_dumps('rebuilt indexes');
-same('and is dropped',      'DROP INDEX item_strict_ccnew');
+same('the index that a failed REINDEX CONCURRENTLY has left is dropped',      'DROP INDEX item_strict_ccnew');
 same('an index is dropped', 'DROP INDEX item_strict');
 same('tables are dropped', 'DROP TABLE many_1, many_2', 'DROP TABLE log CASCADE',
 	'DROP VIEW short');
@@ -452,7 +452,7 @@ same(
 	'CREATE UNLOGGED TABLE public.cache AS SELECT 1');
 is(rows_of($leader, 'loaded') . rows_of($follower, 'loaded'), '20', 'only the leader has its rows');
 same(
-	'and logged again',
+	'an unlogged table becomes logged again',
 	'TRUNCATE loaded',
 	'ALTER TABLE loaded ADD UNIQUE (id)',
 	'INSERT INTO loaded VALUES (1), (2), (3)',
@@ -485,7 +485,7 @@ same(
 	q{CREATE FOREIGN TABLE app.far (id int) SERVER loop OPTIONS (table_name 'first')},
 	'IMPORT FOREIGN SCHEMA public LIMIT TO (loaded, cache) FROM SERVER loop INTO app');
 compare_dumps('foreign tables');
-same('which go with their server', 'DROP SERVER loop CASCADE');
+same('foreign tables are dropped with their server', 'DROP SERVER loop CASCADE');
 
 # followers
 like(

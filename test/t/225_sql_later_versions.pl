@@ -135,7 +135,7 @@ if ($version >= '19devel')
 		'DELETE FROM day WHERE d IN (8, 80)',
 		'INSERT INTO day VALUES (1000, 8)');
 	same(
-		'and merged again',
+		'split partitions are merged again',
 		'DELETE FROM day WHERE d = 9',
 		'ALTER TABLE day MERGE PARTITIONS (day_1, day_2) INTO day_all',
 		'UPDATE day SET id = id + 1 WHERE d IN (10, 90)',

@@ -55,7 +55,7 @@ is($cluster->value($_, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'bob'}),
   foreach @names;
 is(by_bob("$evil \$\$ BEGIN $escape RETURN true; END \$\$"),
 	'', 'a function that needs to change the role');
-is(by_bob($_), '', 'it can, as on one server: ' . substr($_, 0, 15))
+is(by_bob($_), '', 'a role can do this as on one server: ' . substr($_, 0, 15))
   foreach q{CREATE FUNCTION h(a d[] DEFAULT '{1}') RETURNS int LANGUAGE sql AS 'SELECT 1'},
   q{CREATE TABLE u (id int PRIMARY KEY, a d[] DEFAULT '{1}')};
 
@@ -85,7 +85,7 @@ by_bob('DROP FUNCTION f');
 
 # who is connected
 is(by_bob('CREATE TABLE listed (who name) PARTITION BY LIST (who)'), '', 'a partitioned table');
-is(by_bob($_),                                                       '', "accepted: $_")
+is(by_bob($_),                                                       '', "an ordinary role may execute $_")
   foreach 'ALTER TABLE t OWNER TO SESSION_USER', 'ALTER FUNCTION evil OWNER TO SESSION_USER',
   'REASSIGN OWNED BY SESSION_USER TO clerk',
   'REASSIGN OWNED BY clerk TO SESSION_USER',

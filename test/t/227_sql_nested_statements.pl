@@ -70,7 +70,7 @@ is(run('INSERT INTO app.salary VALUES (3)'),
 is( seen(
 		q{SELECT count(*) || ' ' || coalesce(to_regclass('bobs.t')::text, 'none') FROM app.salary}),
 	'3 bobs.t',
-	'with the new schema');
+	'the new schema has the rows, and the old table is gone from it');
 
 run(q{
 	CREATE DOMAIN app.past AS timestamptz;

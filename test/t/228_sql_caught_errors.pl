@@ -123,7 +123,7 @@ foreach my $case (@cases)
 	note "$locks locks, $allocations allocations";
 	$all_locks += $locks;
 	ok($allocations > 0, "$statement, after $prelude: each lock and allocation fails once");
-	same_rows('and the nodes have the same rows');
+	same_rows('the nodes have the same rows after caught errors');
 }
 
 cmp_ok($all_locks, '>', 0, 'there were locks among them');
@@ -156,7 +156,7 @@ $holder->query($_)
 sql('DROP TABLE undone');
 is($holder->query('COMMIT')->{error},
 	undef, 'a transaction commits after the table of its undone write was dropped');
-same_rows('and all nodes have its other row');
+same_rows('all nodes have the other row of a transaction whose write was undone');
 
 RaftDefinitions::compare($cluster, $leader, 'all definitions and rows');
 is($cluster->value($follower, 'SELECT count(*) FROM raft.installed WHERE index > 1'),

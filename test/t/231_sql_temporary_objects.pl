@@ -118,7 +118,7 @@ is(entries(), $logged, 'objects that depend on temporary ones are dropped withou
 $session->value("CREATE TABLE before (); $temporary; ALTER TABLE item ADD note text");
 same('a transaction that also defines something permanent sends only that');
 $session->value('DROP TABLE before, scrap CASCADE');
-same('so does one that drops both kinds');
+same('a statement that drops temporary and permanent objects sends only the latter');
 $session->value("DISCARD TEMP; ALTER TABLE item DROP note; $temporary");
 $logged = entries();
 $session->close;
@@ -153,7 +153,7 @@ my @needs = (
 push @needs, 'CREATE OR REPLACE VIEW lasting AS SELECT pg_temp.one() a' if $version < '19devel';
 run('CREATE FUNCTION lasting() RETURNS int RETURN 1; CREATE VIEW lasting AS SELECT 1 a',
 	'CREATE TEXT SEARCH CONFIGURATION lasting (COPY = english)');
-like(run($one, $_), qr/^0A000 .*(temporary|cannot depend)/, "refused: $_") foreach @needs;
+like(run($one, $_), qr/^0A000 .*(temporary|cannot depend)/, "a permanent object that would depend on a temporary one is refused: $_") foreach @needs;
 is(run($one, $needs[0], 'ALTER TABLE item DROP d'), '', 'only the state at COMMIT counts');
 
 $session = session_with(
@@ -225,7 +225,7 @@ foreach my $create ('TABLE o (id serial PRIMARY KEY, t text)', 'TYPE o AS (a int
 	my $oid = $session->value(
 		$kind eq 'SCHEMA' ? 'SELECT pg_my_temp_schema()' : q{SELECT 't_id_seq'::regclass::oid});
 	is(run("SELECT set_next_oid($oid); CREATE $create"), '', "$create gets a follower's OID");
-	same('and has it on both nodes');
+	same("an object that gets the OID of a follower's temporary one is on both nodes");
 	ok(!lives($session), 'the session that had it is ended');
 	is(lives(session_with($follower, 'CREATE TEMP TABLE t ()')), 1, 'another takes its place');
 	run("DROP $kind o");
@@ -248,7 +248,7 @@ run(map { "CREATE TABLE more_$_ (t text)" } 1 .. 20);
 catch_up();
 ok(lives($session), "a new leader avoids the OIDs of the former one's temporary objects");
 run('DROP TABLE many_1');
-same('it drops a table on which one of them depends');
+same('a new leader drops a table on which a temporary object of the former one depends');
 ok(!lives($session), 'a session is ended whose temporary object has an OID that the leader uses');
 ok(!lives($owner),   'a session with objects in a permanent schema yields to any DDL');
 is($cluster->value($follower, $bound),

@@ -96,9 +96,9 @@ both_say(
 	'a view has composite constants',
 	'TABLE constant',
 	'("{""(1,a)""}","[""(1,a)"",)") {["(2,b)",)}');
-both_say('so has a function',  'SELECT second()', 'defaultbody');
-both_say('and a partition',    q{SELECT (p).y FROM sliced WHERE p = '(6,domain)'::pair}, 'domain');
-both_say('and a fast default', 'SELECT (p).y, pp[1].y FROM item WHERE id = 1',           'old old');
+both_say('a function has composite constants',  'SELECT second()', 'defaultbody');
+both_say('the bound of a partition has a composite constant',    q{SELECT (p).y FROM sliced WHERE p = '(6,domain)'::pair}, 'domain');
+both_say('a fast default has composite constants', 'SELECT (p).y, pp[1].y FROM item WHERE id = 1',           'old old');
 both_say(
 	'no node has a version from the WAL of another',
 	q{SELECT count(*) FROM pg_attribute, pg_options_to_table(attoptions)
@@ -138,7 +138,7 @@ SKIP:
 		END $$},
 		'DELETE FROM stale WHERE id = 2');
 	both_say('a stored value stays outdated', 'SELECT c FROM stale WHERE id = 1', $outdated);
-	both_say('but not its neighbors',
+	both_say('the neighbors of an outdated value stay readable',
 		'SELECT count(*), max(c[1].m) FILTER (WHERE id = 3) FROM stale', '2 4');
 }
 
@@ -155,7 +155,7 @@ run('ALTER TABLE detour ALTER analyzed TYPE text, ALTER added TYPE text;
 		ALTER added TYPE inner_one USING added::inner_one');
 both_say('no statistics keep values of a type that has changed',
 	q{SELECT count(*) FROM detour WHERE analyzed = '{(2000000000)}'::inner_one[]}, 9);
-both_say('nor does a fast default',
+both_say('no fast default survives a type that has changed',
 	q{SELECT count(*) FROM pg_attribute WHERE attrelid = 'detour'::regclass AND atthasmissing}, 0);
 
 # A server without versions allows this, and then must not read the constant, even for a snapshot.
@@ -232,7 +232,7 @@ is( sql('b',
 		'INSERT INTO item (id) VALUES (2)'),
 	'',
 	'the new leader adds and converts columns');
-both_say('and evaluates defaults', 'SELECT (p).y, pp[1].y FROM item WHERE id = 2', 'old old');
+both_say('a new leader evaluates composite defaults', 'SELECT (p).y, pp[1].y FROM item WHERE id = 2', 'old old');
 like(
 	sql('b', q{UPDATE item SET p = '(0,bad)'}),
 	qr/violates check/,

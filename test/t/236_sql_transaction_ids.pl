@@ -157,7 +157,7 @@ $cluster->catch_up;
 $cluster->crash('c');
 $cluster->start_again('c');
 lead_on('c');
-is_beyond('they continue on a node that has crashed');
+is_beyond('transaction ids continue on a node that has crashed');
 cmp_ok(as_clerk('c', 'SELECT txid_current()'), '<', 30_000, 'a failover skips few transaction ids');
 
 # --- a database that is several epochs old ---
@@ -176,7 +176,7 @@ $cluster->set_names(qw(a b c d));
 my $planned = $cluster->client('d', user => 'clerk');
 $planned->query('PREPARE seen AS SELECT txid_snapshot_xmin(txid_current_snapshot()); EXECUTE seen');
 lead_on('d');
-is_beyond('they continue on a node that has only a snapshot, and is several epochs behind');
+is_beyond('transaction ids continue on a node that has only a snapshot, and is several epochs behind');
 cmp_ok($planned->query('EXECUTE seen')->{rows}[0][0],
 	'>', 3 << 32, 'a plan from before a failover sees the higher transaction ids');
 $cluster->node('d')->safe_psql('postgres', "COPY outbox (body) FROM STDIN;\ncopied\n\\.\n");
@@ -200,7 +200,7 @@ is($cluster->differences($leader), '', 'raft_verify() finds no difference');
 
 store_ids(1);
 lead_on('b');
-is_beyond('they continue on the next leader');
+is_beyond('transaction ids continue on the next leader');
 store_ids(1);
 is( on_standby(
 		'postgres', 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox'),
@@ -232,6 +232,6 @@ is( as_clerk(
 lead_on('c');
 is_beyond('a follower passes that distance, too');
 cmp_ok(elsewhere('c', 'SELECT max(age(datfrozenxid)) FROM pg_database'),
-	'<', 100_000, 'without coming closer to wraparound');
+	'<', 100_000, 'added epochs bring no server closer to wraparound');
 
 done_testing();

@@ -195,7 +195,7 @@ foreach my $point ($ENV{RAFT_LONG} ? qw(snapshot_rows snapshot_copied) : (),
 		$point eq 'snapshot_committed'       ? 'the new state' : 'the old state',
 		"killed at $point");
 	$cluster->wait_leader;
-	repaired('and repaired again');
+	repaired('a node is repaired after it was killed in a snapshot');
 }
 
 # --- the source ends ---

@@ -192,13 +192,13 @@ run($leader, 'DROP SCHEMA public CASCADE; DROP EXTENSION plpgsql CASCADE');
 $cluster->catch_up;
 $cluster->secretly('c', 'CREATE SCHEMA public; CREATE EXTENSION plpgsql');
 is(repair('c'), '', 'the source has neither schema public nor PL/pgSQL');
-same('c', 'without them');
+same('c', 'a snapshot of a source without schema public and PL/pgSQL');
 
 run($leader, 'CREATE SCHEMA public AUTHORIZATION alice; CREATE TABLE again (id int)');
 $cluster->catch_up;
 $cluster->secretly('c', 'DROP SCHEMA public CASCADE');
 is(repair('c'), '', 'the source has another schema public');
-same('c', 'with it');
+same('c', 'a snapshot of a source with another schema public');
 
 # --- the node can lead ---
 

@@ -210,7 +210,7 @@ sub run_round
 	return
 		 is($counters->check, '', 'transaction ids and sequences have only advanced')
 	  && is($history->audit,                  '', 'all nodes contain the same')
-	  && is($history->check("round-$number"), '', 'and the transactions were isolated')
+	  && is($history->check("round-$number"), '', 'the transactions were isolated')
 	  && $cluster->check_repairs;
 }
 

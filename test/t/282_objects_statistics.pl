@@ -70,7 +70,7 @@ on( $leader,
 my $all = 'event event_1 newer plain rest summary';
 becomes('all tables, also those that the transaction creates or renames',
 	$follower, $analyzed, $all);
-becomes('then the worker exits', $follower, $workers, 0);
+becomes('the maintenance worker exits when it has analyzed all tables', $follower, $workers, 0);
 
 # --- users' functions ---
 
@@ -102,7 +102,7 @@ on($leader, 'UPDATE app.slow SET n = 4');
 becomes('the applier continues meanwhile', $follower, 'SELECT n FROM app.slow', 4);
 on($leader, 'ALTER TABLE app.slow ADD m int DEFAULT 5');
 becomes('the worker yields to its DDL', $follower, 'SELECT m FROM app.slow', 5);
-becomes('and then tries again',         $follower, $analyzed, $all =~ s/rest/rest slow/r . ' tail');
+becomes('the maintenance worker tries again after it has yielded to DDL',         $follower, $analyzed, $all =~ s/rest/rest slow/r . ' tail');
 my $counters =
 	"SELECT pg_stat_have_stats('relation', oid, "
   . on($leader, q{SELECT 'app.slow'::regclass::oid})
@@ -145,6 +145,6 @@ forget();
 is(on($follower, q{SELECT reltuples FROM pg_class WHERE oid = 'app.empty'::regclass}),
 	-1, 'a follower does not analyze an empty table');
 on($follower, 'SELECT raft_repair()');
-becomes('so does one that has installed a snapshot', $follower, $analyzed, $all);
+becomes('a follower analyzes its tables after a snapshot', $follower, $analyzed, $all);
 
 done_testing();

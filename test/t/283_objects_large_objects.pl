@@ -104,7 +104,7 @@ same('every way to create a large object is replicated',
 	"SELECT lo_create(1), lo_creat(-1), lo_from_bytea(2, noise(9000)), lo_import('$file')");
 $cluster->node($leader)
   ->safe_psql('postgres', "\\lo_import '$file' 'a comment'", extra_params => [ '-U', 'app' ]);
-same('so is the fast-path protocol');
+same('large objects are replicated that come by the fast-path protocol');
 is( $client{$follower}->value(
 		q{SELECT length(lo_get(oid)) FROM pg_largeobject_metadata WHERE lomowner = 'app'::regrole}),
 	24000,
@@ -153,7 +153,7 @@ run('BEGIN');
 my $before = value($fetched);
 run(q{SELECT lo_put(3, 100000, 'little')}, q{COMMENT ON LARGE OBJECT 3 IS 'cut'});
 cmp_ok(value($fetched) - $before, '<', 20, 'a small write does not read the whole catalog');
-same('and is replicated', 'COMMIT');
+same('a small write of a large object is replicated', 'COMMIT');
 
 run('BEGIN', q{SELECT lo_put(3, 200000, 'long ago')});
 run_on($cluster->client($leader), ('SELECT pg_switch_wal()', 'CHECKPOINT') x 2);
@@ -263,13 +263,13 @@ same('the leader replicates it', $rename);
 is($client{$follower}->value('SELECT count(remark) > 0 FROM big'),
 	't', 'the caches of a follower notice a direct update of a catalog');
 same(
-	'and so a write of a catalog by C code',
+	'a write of a catalog by C code is replicated',
 	q{COMMENT ON TABLE small IS 'gone'},
 	q{SELECT uncaptured_write('pg_description', ctid, NULL, NULL) FROM pg_description
 		WHERE objoid = 'small'::regclass AND classoid = 'pg_class'::regclass});
 is($client{$follower}->value($comment),
 	undef, 'a direct change of a catalog removes a comment on a follower');
-same('and the import of collations', 'CREATE SCHEMA c', q{SELECT pg_import_system_collations('c')});
+same('the import of collations is replicated', 'CREATE SCHEMA c', q{SELECT pg_import_system_collations('c')});
 is($cluster->differences($leader), '', 'the catalogs are equal');
 same('these collations can be dropped', 'DROP SCHEMA c CASCADE');
 same(

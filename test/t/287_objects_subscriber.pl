@@ -110,9 +110,9 @@ $cluster->node('b')->safe_psql('postgres', 'SELECT raft_repair()');
 $cluster->becomes(
 	['b'], 'SELECT (index > 1)::int FROM raft.installed',
 	1,     "the publisher's node installs a snapshot");
-keeps_up('which replaces the rows of the subscriber, in spite of their foreign key');
+keeps_up('a snapshot replaces the rows of the subscriber, in spite of their foreign key');
 $cluster->on_leader('TRUNCATE item CASCADE');
-keeps_up('and so does TRUNCATE');
+keeps_up('TRUNCATE reaches the subscriber, in spite of its foreign key');
 my $errors =
   $cluster->node('plain')->pg_version >= '19devel' ? 'sync_table_error_count' : 'sync_error_count';
 is($cluster->value('plain', "SELECT $errors FROM pg_stat_subscription_stats"),

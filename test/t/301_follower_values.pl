@@ -212,7 +212,7 @@ run('CREATE TABLE registry (who regrole PRIMARY KEY, n int)',
 	'UPDATE registry SET n = 2 WHERE who IN (SELECT who FROM registry ORDER BY who DESC OFFSET 2)
 		OR who = (SELECT max(who::oid) FROM registry)');
 same(
-	'they can be a key, whatever numbers the nodes have for dropped roles',
+	'the OIDs of roles can be a key, whatever numbers the nodes have for dropped roles',
 	q{SELECT regexp_replace(who::text, '^\d+', '#'), n FROM registry ORDER BY 1, 2});
 
 run(q{CREATE TYPE grant_of AS (who regrole, acl aclitem[])},
@@ -330,11 +330,11 @@ foreach my $table (qw(ranged hashed numbered))
 		map { "SELECT count(*) FROM $table WHERE k = $_ AND k::int8 = ${_}::int8" } @marks);
 }
 same(
-	'also if it asks a partition',
+	'a query finds the same rows if it asks a partition',
 	'SET LOCAL constraint_exclusion = on;' . join ' UNION ALL ',
 	map { "SELECT count(*) FROM ranged1 WHERE k = $_" } @marks);
 same(
-	'or sorts, groups and joins them',
+	'a query that sorts, groups and joins such rows finds the same',
 	q{SET LOCAL enable_partitionwise_join = on; SET LOCAL enable_partitionwise_aggregate = on;
 	  SELECT array_agg(k) = (SELECT array_agg(k ORDER BY k) FROM marks)
 	  FROM (SELECT k FROM ranged JOIN ranged r USING (k) GROUP BY k ORDER BY k) sorted});
@@ -365,7 +365,7 @@ run('DROP TABLE by_growing', q{CREATE TABLE converted AS SELECT 'alice'::regrole
 is(error_of('ALTER TABLE converted ALTER who TYPE oid'),
 	'0A000', "a conversion must not expose each node's own OID of a role");
 run('ALTER TABLE converted ALTER who TYPE oid USING who::int8');
-same("but one that rewrites the table gives the leader's", 'TABLE converted');
+same("a conversion that rewrites the table gives the leader's", 'TABLE converted');
 
 my $node = $cluster->node($leader);
 $node->safe_psql('template1', "CREATE DATABASE older");

@@ -37,7 +37,7 @@ sub on_follower
 # These functions fail wherever my.key is not set, so a follower that calls one stops.
 is(run('CREATE ROLE alice', 'CREATE SCHEMA app AUTHORIZATION alice'), '', 'alice has a schema');
 done(
-	'and functions that work only in her session',
+	'alice has functions that work only in her session',
 	map {
 			"CREATE FUNCTION $_ LANGUAGE plpgsql AS "
 		  . q{'BEGIN RETURN v + 0 * current_setting(''my.key'')::int; END'}
@@ -215,7 +215,7 @@ done(
 	q{CREATE TABLE sliced1 PARTITION OF sliced FOR VALUES IN (true) PARTITION BY LIST (n)},
 	'CREATE INDEX ON sliced ((n + fixed(1)))');
 done(
-	'also records, and any number of calls',
+	'partition keys may call functions that return records, and any number of them',
 	q{CREATE FUNCTION wrapped(v anyelement) RETURNS record IMMUTABLE LANGUAGE plpgsql
 		AS 'BEGIN RETURN ROW(v, fixed(0)); END'},
 	q{CREATE TABLE records (n int, a bool GENERATED ALWAYS AS
@@ -247,7 +247,7 @@ foreach my $statement (
 	);
 	is($keyed->query($statement)->{error}{M}, undef, "with cached calls: $statement");
 }
-done('they are dropped', 'DROP TABLE sliced, sliced2, folds');
+done('tables whose partition keys call functions are dropped', 'DROP TABLE sliced, sliced2, folds');
 same('folded calls');
 
 # --- bounds, and constants of domains ---

@@ -246,7 +246,7 @@ holds(
 		FROM noise r',
 	'(1,2)22');
 holds(
-	"it runs in the client's session",
+	"a materialized view is filled in the client's session",
 	'SET SESSION AUTHORIZATION alice; CREATE MATERIALIZED VIEW who AS SELECT session_user::text;
 	 RESET SESSION AUTHORIZATION',
 	rows('who'),

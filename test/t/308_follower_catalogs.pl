@@ -93,7 +93,7 @@ is(logged(), $logged, 'other databases and tablespaces make no entry');
 lead('VACUUM FULL pg_class, pg_attribute, pg_proc, pg_shdepend', 'REINDEX SYSTEM postgres');
 cmp_ok(logged() - $logged, '<', 100, 'new files of catalogs send only the request to vacuum them');
 follow('VACUUM FULL pg_class, pg_type, pg_description');
-same('and the catalogs count as equal');
+same('the catalogs count as equal after VACUUM FULL on one node');
 
 my $own =
   class('item', 'relfilenode, relpages, reltuples, relallvisible, relfrozenxid, relminmxid');
@@ -448,7 +448,7 @@ is( lead(
 	't',
 	'the new leader can use unlogged tables and sequences');
 lead('ALTER TABLE late RENAME m TO n; ALTER TABLE item ADD more text; DROP TABLE placed, archive');
-same('and the former one follows its DDL');
+same('a former leader follows the DDL of the new one');
 ok(follow($sound) && lead($sound), 'all indexes are sound');
 
 # PostgreSQL empties the first file of a dropped relation, and removes it at the next checkpoint.

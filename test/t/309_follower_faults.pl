@@ -104,7 +104,7 @@ is( on_follower(
 	"1|\\x6f6c64|\n1",
 	'an error in the middle of the entry leaves the old state');
 $points->clear('catalog_rows_stored');
-same('and the same applier can try again');
+same('the applier can try again after an error in the middle of an entry');
 
 # GRANT takes no lock, so VACUUM can update the row in place after the applier has read it.
 $points->set('catalog_row_found', 'wait');
@@ -151,7 +151,7 @@ foreach ($ENV{RAFT_LONG} ? @differences : @differences[ 0, 2, 4 ])
 	run($statement);
 	stops('55R02', "a follower stops if it has $what");
 	on_follower('SELECT raft_repair()');
-	same('and a snapshot repairs it');
+	same('a snapshot repairs a follower whose catalogs differ');
 }
 
 $cluster->node($_)->safe_psql('postgres', q{CREATE TABLESPACE late LOCATION ''})

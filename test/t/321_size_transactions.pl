@@ -204,6 +204,6 @@ run("DO \$\$ BEGIN FOR i IN 1 .. $loops LOOP
 is(on_all(q{SELECT pg_relation_size('raft.defined') / current_setting('block_size')::int}),
 	alike(1), 'an entry with many statements is recorded once');
 is($cluster->differences($leader),             '',       'all nodes are alike');
-is(on_all('SELECT repairs FROM pg_stat_raft'), alike(0), 'without a repair');
+is(on_all('SELECT repairs FROM pg_stat_raft'), alike(0), 'large transactions need no repair');
 
 done_testing();

@@ -106,7 +106,7 @@ $cluster->catch_up;
 ok(compacts_to($one, $first), 'the log keeps the first open chunk after a crash');
 ok(compacts_to($two, $first), 'the log keeps the first open chunk under another applier');
 is(error('COMMIT'), 'none', 'the transaction commits');
-arrives(300, 'on all nodes');
+arrives(300, 'a transaction with open chunks arrives on all nodes');
 ok(compacts_to($leader, $cluster->state($leader)->{last_index} + 1),
 	'the log can drop a chunk once it is released');
 
@@ -128,7 +128,7 @@ is(write_others(5000), 0,
 	'an idle transaction does not keep others from writing more than the log');
 is(error(insert(300) . '; COMMIT'),
 	'none', 'an idle transaction whose chunks were released can go on, and commit');
-arrives(600, 'with all its rows');
+arrives(600, 'a transaction whose chunks were released arrives with all its rows');
 
 begin();
 write_others(1400);
@@ -219,6 +219,6 @@ $cluster->set_names($one);
 $cluster->on_leader('INSERT INTO other VALUES (NULL)');
 is(run($one, 'SELECT count(*) FROM other'),
 	$rows + 1, 'a node whose log has yet to reach its snapshot can continue alone');
-arrives(0, 'without the open transaction');
+arrives(0, 'a node that continues alone lacks the open transaction');
 
 done_testing();

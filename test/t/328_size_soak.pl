@@ -185,7 +185,7 @@ foreach my $round (1 .. $rounds)
 foreach my $what (sort keys %series)
 {
 	note "$what: @{$series{$what}}";
-	cmp_ok(growth(@{ $series{$what} }), '<=', $tolerance{ $what =~ s/:.*//r }, "level $what");
+	cmp_ok(growth(@{ $series{$what} }), '<=', $tolerance{ $what =~ s/:.*//r }, "$what stays level");
 }
 is($cluster->value($leader, 'SELECT bool_and(equal IS TRUE) FROM raft_verify()', dbname => $_),
 	't', "all nodes have the same database $_")

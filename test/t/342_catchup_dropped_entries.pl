@@ -46,13 +46,13 @@ foreach my $name ($leader, $other)
 		$size, "the log of $name has not grown");
 }
 cmp_ok($cluster->value($leader, 'SELECT first_index FROM pg_stat_raft'),
-	'>', 20, 'what it lacks is gone');
+	'>', 20, 'the entries that an absent member lacks are dropped');
 
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'a member whose entries were dropped gets the state of the others');
 ok( $cluster->value($away, 'SELECT count(*) FROM raft.installed'),
 	'a member whose entries were dropped installs a snapshot');
-is(fill_logs(2), 0, 'commands continue');
+is(fill_logs(2), 0, 'commands continue after a member has installed a snapshot');
 ok($cluster->wait_same_state, 'a member follows the log after its snapshot');
 
 # The same with many small commands.  Returns the number of batches that failed; a batch has been
@@ -123,7 +123,7 @@ ok( $cluster->wait_until(
 			  'voter';
 		}),
 	'a new server joins, with nothing but the extension');
-is(fill_logs(1), 0, 'commands continue');
+is(fill_logs(1), 0, 'commands continue after a new server has joined');
 ok($cluster->wait_same_state, 'a member has the state of the others after all its snapshots');
 
 done_testing();

@@ -117,7 +117,7 @@ miss(
 	'INSERT INTO item (id, n) SELECT i, i FROM generate_series(1, 100) i',
 	q{SELECT setval('counter', 77)});
 ok($cluster->wait_same_state,                                     'the member gets a snapshot');
-ok($cluster->value($away, 'SELECT count(*) FROM raft.installed'), 'from another one');
+ok($cluster->value($away, 'SELECT count(*) FROM raft.installed'), 'a member that has missed DDL installs a snapshot from another one');
 is(oid($away, 'app.item'), $before, 'tables stay if nothing else has changed');
 is($cluster->value($away, 'TABLE app.counted'), 1, 'a materialized view is not refreshed');
 is($cluster->value($away, 'SELECT last_value FROM app.counter'), 77,
@@ -187,7 +187,7 @@ is($cluster->value($away, q{SELECT to_regnamespace('own')}),
 	undef, 'what only this node had is gone');
 is(run($leader, 'ALTER FUNCTION half(int) RENAME TO part'),
 	'', 'the function is altered on the leader');
-same('and there', $away);
+same('a function that is altered on the leader is altered on the member that was away', $away);
 
 # --- definitions that a superuser has changed on one node ---
 

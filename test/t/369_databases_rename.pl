@@ -177,7 +177,7 @@ $cluster->value($leader, "SELECT pg_terminate_backend(pid) $resident");
 my $odd = qq{It's a "b"};
 is(owner($leader, q{ALTER DATABASE spare RENAME TO "It's a ""b"""}, dbname => 'office'),
 	'ok', 'a session of another database renames one');
-is(origins($odd), 'shop shop shop', 'with any name');
+is(origins($odd), 'shop shop shop', 'a database can be renamed to any name');
 is(owner($leader, q{ALTER DATABASE "It's a ""b""" RENAME TO spare}, dbname => 'template1'),
 	'ok', 'a session of a database that is not replicated can rename one that is');
 origins('spare');

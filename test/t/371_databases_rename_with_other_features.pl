@@ -99,7 +99,7 @@ $cluster->make_leader($follower);
 origin();
 admin('ALTER SUBSCRIPTION news ENABLE', dbname => 'spare');
 $cluster->in_database('spare',
-	sub { $publisher->arrives('payment', 'it continues under the new name, on another leader') });
+	sub { $publisher->arrives('payment', "a subscription continues under its database's new name, on another leader") });
 admin('DROP SUBSCRIPTION news', dbname => 'spare');
 
 # --- a change of roles is in doubt, and only the renamed database knows its outcome ---

@@ -133,7 +133,7 @@ $publisher->run(q{SELECT pg_replication_origin_create('elsewhere')});
 backlog(
 	undef,    q{SELECT pg_replication_origin_session_setup('elsewhere')},
 	rows(20), 'SELECT pg_replication_origin_session_reset()');
-arrives('so do transactions that have an origin on the publisher');
+arrives('transactions that have an origin on the publisher arrive');
 
 my $large = 'INSERT INTO other SELECT generate_series(1, 600)';
 backlog(

@@ -3,7 +3,7 @@
  * capture.c
  *	  Records the TIDs of the rows that a transaction writes in replicated tables.
  *
- * Only TIDs are recorded.  At commit, encode.c reads the headers of these tuples to see what has
+ * Only TIDs are recorded.  At commit, encode_rows.c reads the headers of these tuples to see what has
  * become of them, and PostgreSQL knows which subtransactions have aborted.  So nothing has to be
  * undone here when a subtransaction aborts.
  *

@@ -5,7 +5,7 @@
  *
  * With wal_level = logical, other nodes repeat a transaction's changes one by one, so that their
  * WAL decodes as the leader's does.  We call each such change an "event".  This file lists the
- * events, and encode.c reads their tuples at commit.  A large transaction sends them earlier, in
+ * events, and encode_rows.c reads their tuples at commit.  A large transaction sends them earlier, in
  * portions (commit/streaming.c), but keeps the whole list, in case it has to begin again.
  *
  * An event is either a change of a row, or a "logical record": a WAL record that changes no row

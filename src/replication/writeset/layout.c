@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * layout.c
- *	  Caches what encode.c needs to know about each table.
+ *	  Caches what encode_rows.c needs to know about each table.
  *
  * A table's "layout" (RaftLayout) has its key, and the names and codecs of its columns.  Looking
  * these up takes longer than encoding a few rows.  An invalidation of a cached table, or of any

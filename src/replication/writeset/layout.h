@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * layout.h
- *	  Caches what encode.c needs to know about each table.
+ *	  Caches what encode_rows.c needs to know about each table.
  *
  *-------------------------------------------------------------------------
  */

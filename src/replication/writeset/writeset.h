@@ -87,7 +87,7 @@ typedef struct RaftTargets
 	 */
 	MemoryContext context;
 
-	List	   *open;			/* the open tables (struct RaftTarget of apply.c) */
+	List	   *open;			/* the open tables (RaftTarget of apply.h) */
 
 	/* The table whose rows continue in the next segment; NULL if there is none. */
 	struct RaftTarget *continued;

@@ -17,7 +17,7 @@
 #                                 see is consistent
 #   make soak [MINUTES=60]        a mixed load with changes of leader: memory, file descriptors and
 #                                 raft_pg's tables stay level
-#   make differential [TRANSACTIONS=10000 SEED= WITHOUT= SCRIPT= DENSE= INDEX_WORKERS= WAL_LEVEL= JOBS=1]
+#   make differential [TRANSACTIONS=10000 SEED= WITHOUT= SCRIPT= DENSE= FEATURES= JOBS=1]
 #                                 random transactions do on a group what they do on a plain server
 #   make check-versions [PG_VERSIONS='15 16 17 18 19' PG_SOURCES='/tree ..' ASSERTIONS=no]
 #                                 make check EXTRA=1 and pg_upgrade on servers built from source
@@ -74,7 +74,7 @@ soak:
 	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS=_soak MINUTES='$(or $(MINUTES),60)' $(here)/test/run
 
 differential:
-	@PG_CONFIG='$(PG_CONFIG)' ONLY=differential JOBS='$(or $(JOBS),1)' TRANSACTIONS='$(TRANSACTIONS)' SEED='$(SEED)' WITHOUT='$(WITHOUT)' SCRIPT='$(SCRIPT)' DENSE='$(DENSE)' WAL_LEVEL='$(WAL_LEVEL)' $(here)/test/run
+	@PG_CONFIG='$(PG_CONFIG)' ONLY=differential JOBS='$(or $(JOBS),1)' TRANSACTIONS='$(TRANSACTIONS)' SEED='$(SEED)' WITHOUT='$(WITHOUT)' SCRIPT='$(SCRIPT)' DENSE='$(DENSE)' FEATURES='$(FEATURES)' $(here)/test/run
 
 check-versions:
 	@$(here)/test/versions

@@ -89,7 +89,6 @@ jobs:
           - torture
           - torture TESTS=torture INDEX_WORKERS=1
           - differential
-          - differential INDEX_WORKERS=1
           - mutants
           - apps
           - explore

@@ -33,7 +33,7 @@ WITH schemas AS (SELECT oid, CASE oid WHEN pg_my_temp_schema() THEN 'pg_temp.'
 		WHEN 11 THEN '' ELSE quote_ident(nspname) || '.' END AS prefix FROM pg_namespace
 	WHERE nspname <> 'raft' AND (nspname !~ '^pg_(temp|toast)' OR oid = pg_my_temp_schema())),
 relations AS (SELECT c.oid, relname, relkind, relpersistence, relispartition, relispopulated,
-		relowner, prefix || quote_ident(relname) AS name
+		relowner, relrowsecurity, prefix || quote_ident(relname) AS name
 	FROM pg_class c JOIN schemas s ON s.oid = relnamespace
 	WHERE c.oid BETWEEN $1 AND $2 AND (prefix <> '' OR $1 = 0)),
 objects (oid, part, fields) AS (
@@ -43,6 +43,7 @@ objects (oid, part, fields) AS (
 		'key', CASE relkind WHEN 'p' THEN (SELECT partstrat::text FROM pg_partitioned_table
 			WHERE partrelid = oid) END,
 		'indexed', (SELECT indrelid::text FROM pg_index WHERE indexrelid = oid),
+		'secured', relrowsecurity::int::text,
 		'unqualified', quote_ident(relname),
 		'parent', (SELECT min(inhparent)::text FROM pg_inherits WHERE inhrelid = oid)]::text[]
 	FROM relations
@@ -138,7 +139,7 @@ sub relation
 {
 	my ($kinds, $persistences) = @_;
 	my @all = grep {
-			 $_->{bare} !~ /^(h|slow_|journal$)/
+			 $_->{bare} !~ /^(h|slow_|journal|indexed\d|decision$)/
 		  && index($kinds,                $_->{kind}) >= 0
 		  && index($persistences // 'pu', $_->{persistence}) >= 0
 	} objects('relation');

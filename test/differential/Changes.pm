@@ -217,6 +217,24 @@ sub flag
 		'DELETE FROM public.journal');
 }
 
+# Statements that leave nothing behind but their events, which may be thousands.
+sub fleeting
+{
+	my $name = new_name('t');
+	my $rows = 'SELECT generate_series(10000, ' . pick(10_002, 10_300, 15_000) . ')';
+	my $old  = table('p')->{name};
+
+	return join ' \; ',
+	  chance(50)
+	  ? ("INSERT INTO $old (id) $rows", "DELETE FROM $old WHERE id >= 10000")
+	  : ("CREATE TABLE $name (id int)", "INSERT INTO $name $rows", "DROP TABLE $name CASCADE");
+}
+
+# These matter only to slots.
+our @events = (
+	[ fleeting => 3, \&fleeting ],
+	[ message  => 2, sub { 'SELECT pg_logical_emit_message(true, $$p$$, $$later$$) IS NULL' } ]);
+
 our @productions = (
 	[ insert          => 40, \&insert ],
 	[ load            => 5,  \&load ],

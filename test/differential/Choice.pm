@@ -23,7 +23,7 @@ use List::Util qw(pairs sum);
 our @EXPORT = qw(between chance maybe pick some one_of attempt allowed need);
 
 my $state = 1;
-my %off;
+our %off;
 my $nothing = [];
 
 # Begins the choices of a seed, without the parts of the grammar that have these names.

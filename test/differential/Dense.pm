@@ -27,7 +27,7 @@ use warnings;
 
 use Choice;
 use Prepared;
-use RaftIndexWorkers;
+use RaftFeatures;
 
 # Positions run from 2 to $last, so that flipping the lowest bit swaps neighbors.
 my $last      = 601;
@@ -250,13 +250,24 @@ sub create
 	push @lines, "CREATE INDEX ON $name " . deal(\@indexes) foreach 1 .. pick(0, 1, 1, 2, 2, 3);
 	push @lines,
 	  map { "CREATE INDEX ON $name $_" } grep { /USING (sp)?gi/ && "@lines" !~ /\Q$_/ } @indexes
-	  if $RaftIndexWorkers::is_on;
+	  if RaftFeatures::has('index workers');
 	run($_)
 	  foreach join(' \; ', @lines),
 	  "INSERT INTO $name SELECT $list, 0 FROM generate_series(-600, -1) id, LATERAL (SELECT id) s (c0)",
 	  fill($table, 2, $last), "DELETE FROM $name WHERE id < 0";
 	vacuum($name);
 	return $table;
+}
+
+# Lets a backlog of transactions arrive by subscription, perhaps while a member crashes.
+sub arrivals
+{
+	run($_)
+	  foreach '-- subscribe' . maybe(50, ', streaming') . maybe(50, ', by the root'),
+	  '-- pause the subscription';
+	run('-- publisher: ' . change()) foreach 1 .. 8;
+	run('-- crash ' . between(0, 2)) if allowed('crash') && chance(20);
+	return;
 }
 
 # Runs some transactions on two new tables, of which one has a unique or exclusion index.
@@ -267,6 +278,7 @@ sub round
 
 	@tables = (create("t${number}0", ''), create("t${number}1", deal(\@keys)));
 	run('-- small entries') if $is_small;
+	arrivals()              if RaftFeatures::has('subscription');
 	foreach (1 .. $per_round)
 	{
 		chance(25) ? block() : run(change());

@@ -48,7 +48,8 @@ sub storable_types
 sub own_type
 {
 	my @types =
-	  grep { $_->{name} !~ /^pg_temp\./ && $_->{bare} !~ /^_*(dn|journal)/ } objects('type');
+	  grep { $_->{name} !~ /^pg_temp\./ && $_->{bare} !~ /^_*(dn|journal|indexed\d|decision$)/ }
+	  objects('type');
 	my $kind = pick(qw(d d d e c c r m));
 	my $type = pick(grep { $_->{kind} eq $kind } @types);
 
@@ -182,7 +183,7 @@ sub key
 my %noise = (
 	float8 => ['random()'],
 	int4   => [ 'pg_backend_pid()', "current_setting('port')::int" ],
-	int8   => ['mod(txid_current(), 1000000)'],    # the column may become an int4
+	int8   => ['mod(txid_current(), 1000000)'],                      # the column may become an int4
 	text   =>
 	  [ 'md5(random()::text)', "coalesce(inet_server_addr()::text, current_setting('port'))" ],
 	timestamptz => [ 'now()', 'clock_timestamp()', 'statement_timestamp()' ],

@@ -30,11 +30,14 @@ use Functions;
 use List::Util qw(first);
 use Objects;
 use Prepared;
+use RaftFeatures;
 use RaftIndexes;
+use Situations;
 use Tables;
 use Values;
 
 my ($trial, @changes, @definitions);
+our $is_publishing;
 
 my $default_privileges =
   'ALTER DEFAULT PRIVILEGES FOR ROLE CURRENT_USER, alice, bob IN SCHEMA public, app';
@@ -79,6 +82,8 @@ my $keeps_catalog = qr/^(INSERT|UPDATE|DELETE|SELECT(?!.*\ INTO\ )|MERGE|WITH|CO
 sub run
 {
 	my ($line) = @_;
+
+	return $trial->run("-- publisher: $line") if $is_publishing;
 	my $succeeded = $trial->run($line);
 
 	Catalog::changed($trial->plain_client)
@@ -113,10 +118,12 @@ sub definition { return one_of(@definitions); }
 
 sub statements
 {
-	my $tables = grep { $_->{kind} =~ /[rp]/ } objects('relation');
+	my $tables = grep { $_->{kind} =~ /[rp]/ && $_->{bare} !~ /^(indexed|decision|journal_)/ }
+	  objects('relation');
 
-	return Tables::plain()                                   if $tables < 3;
-	return 'DROP TABLE ' . table('put')->{name} . ' CASCADE' if $tables > 12 && chance(20);
+	return one_of(50 => \&change, 2 => \&setting, 1 => \&user) if $is_publishing;
+	return Tables::plain()                                     if $tables < 3;
+	return 'DROP TABLE ' . table('put')->{name} . ' CASCADE'   if $tables > 12 && chance(20);
 	return one_of(50 => \&change, 38 => \&definition, 7 => \&setting, 3 => \&user);
 }
 
@@ -172,7 +179,9 @@ sub end_block
 {
 	my ($percent) = @_;
 
-	return prepare_across(Prepared::events()) if allowed('prepared') && chance(15);
+	run(Situations::neighbor_action()) if RaftFeatures::has('neighbor') && chance(30);
+	return prepare_across($Situations::is_hurried || $trial->{drain} ? () : Prepared::events())
+	  if allowed('prepared') && chance(15);
 	return run(chance($percent) ? 'COMMIT' : 'ROLLBACK');
 }
 
@@ -233,15 +242,24 @@ sub disturbance
 		3  => sub { need(allowed('crash')) && '-- crash ' . pick(0, 1, 2) });
 }
 
-# A transaction in which DDL and many rows alternate, mostly on a table that is made for it.
+# A transaction in which DDL and many rows alternate, mostly on a table that is made for it.  The
+# argument, if any, is called when its first step is being streamed.
 sub migration
 {
+	my ($middle) = @_;
 	local $Catalog::favorite = 't0' . between(1, 1_000_000);
 	my $table = "public.$Catalog::favorite";
 
 	run($_)
 	  foreach "CREATE TABLE $table (id int PRIMARY KEY, c01 int UNIQUE, c02 text)",
 	  "INSERT INTO $table SELECT i, i, i FROM generate_series(10, 200) i", 'BEGIN';
+	if ($middle)
+	{
+		run($_)
+		  foreach "ALTER TABLE $table ADD c03 int", "UPDATE $table SET c03 = id",
+		  ('-- await streaming') x 5;
+		$middle->();
+	}
 	foreach (0 .. between(1, 3))
 	{
 		foreach my $part ((\&migration_step) x between(1, 2), \&Changes::backfill)
@@ -257,7 +275,7 @@ sub migration
 	run($_) foreach chance(40) ? attempt(\&migration_step) : ();
 	run('-- end the parallel applier') if chance(30);         # so the applier does it all
 	end_block(95);
-	run('-- compare');
+	run('-- compare')                if !$Situations::is_hurried;
 	run("DROP TABLE $table CASCADE") if chance(60);
 	return;
 }
@@ -305,9 +323,28 @@ sub transaction
 	return block()     if chance(45);
 	my @lines;
 
-	@lines = attempt(sub { one_of(12 => \&lines, 1 => \&outside_blocks) }) until @lines;
+	if (allowed('prepared') && chance(8))
+	{
+		run($_) foreach 'BEGIN', attempt(\&lines);
+		return prepare_across();
+	}
+	@lines =
+	  attempt(sub { one_of(12 => \&lines, 1 => $is_publishing ? \&lines : \&outside_blocks) })
+	  until @lines;
 	run($_) foreach @lines;
 	return;
+}
+
+# Runs so many transactions in this session of the publisher.  PostgreSQL would publish no DDL.
+sub on_publisher
+{
+	my ($client, $count) = @_;
+	local $is_publishing = 1;
+	local @Choice::off{ 'prepared', 'second session', 'migration' } = (1) x 3;
+
+	Catalog::changed($client);
+	transaction() foreach 1 .. $count;
+	return Catalog::changed($trial->plain_client);
 }
 
 sub begin_session
@@ -357,6 +394,10 @@ sub racing_transaction
 {
 	my $either = sub { one_of(1 => \&change, 2 => \&definition) };
 
+	my $gid = "'r" . @{ $trial->{lines} } . "'";
+
+	return ('BEGIN', $either->(), $either->(), "PREPARE TRANSACTION $gid", "COMMIT PREPARED $gid")
+	  if allowed('prepared') && chance(20);
 	return one_of(
 		4 => $either,
 		4 => sub { ('BEGIN', $either->(), $either->(), 'COMMIT') },
@@ -373,7 +414,7 @@ sub race
 {
 	foreach my $racer (1 .. 3)
 	{
-		run("-- racer $racer: $_") foreach map { attempt(\&racing_transaction) } 1 .. 8;
+		foreach (1 .. 8) { run("-- racer $racer: $_") foreach attempt(\&racing_transaction) }
 	}
 	run('-- race' . maybe(allowed('crash') ? 50 : 0, ', crash ' . pick(0, 0, 1, 2)));
 	return;
@@ -402,23 +443,34 @@ sub random_script
 	my ($in, %options) = @_;
 
 	begin($in, $options{seed}, @{ $options{without} // [] });
-	@changes     = weighted(@Changes::productions);
+	Situations::begin($trial);
+	@changes = weighted(@Changes::productions,
+		RaftFeatures::has('slots') && allowed('situations') ? @Changes::events : ());
 	@definitions = weighted(@Tables::productions, @Objects::productions, @Functions::productions);
 	$Changes::loads_much =
 	  ($options{seed} % 4 == 3 || !allowed('usual entries')) && allowed('small entries');
 	run('-- small entries') if $Changes::loads_much;
 	run($_) foreach Functions::steady(), Functions::fickle();
+
 	foreach my $n (1 .. $options{transactions})
 	{
 		transaction();
 		$Trial::counts{transactions}++;
 		run('-- compare') if $n % 20 == 0 && $n < $options{transactions};    # Trial does at the end
 		event()           if chance(3);
-		slow_builds($options{seed})
-		  if $n == 1 + 7 * $options{seed} % $options{transactions} && allowed('slow builds');
+		allowed('situations') ? Situations::during_slow_builds() : slow_builds($options{seed})
+		  if $n == 1 + 7 * $options{seed} % $options{transactions}
+		  && RaftFeatures::has('slow builds');
+		next                    if !allowed('situations');
+		Situations::interlude() if chance(15);
+		Situations::situation() if $n % 33 == 15;
 	}
-	run($_) foreach 'BEGIN', 'SELECT public.note(0, $$prepared$$)';
-	prepare_across(@{ $options{events} // [] });
+	if (allowed('prepared at the end'))
+	{
+		run($_) foreach 'BEGIN', 'SELECT public.note(0, $$prepared$$)';
+		prepare_across(@{ $options{events} // [] });
+	}
+	else { run("-- $_") foreach @{ $options{events} // [] }; begin_session() }
 	race() if allowed('race');
 	return;
 }

@@ -16,6 +16,7 @@ use utf8;
 use Catalog;
 use Choice;
 use Expressions;
+use RaftFeatures;
 use Tables;
 use Values;
 
@@ -212,11 +213,12 @@ sub schema
 sub policy
 {
 	my $table = table()->{name};
+	my $seen  = RaftFeatures::has('row security') ? 'NOT public.seen(id) OR ' : '';
 
 	return (
 		'CREATE POLICY '
 		  . new_name('p')
-		  . " ON $table USING (id % 2 = 0 OR "
+		  . " ON $table USING (${seen}id % 2 = 0 OR "
 		  . condition('id') . ')',
 		"ALTER TABLE $table ENABLE ROW LEVEL SECURITY" . maybe(50, ', FORCE ROW LEVEL SECURITY'));
 }

@@ -26,6 +26,9 @@ use Choice;
 # What only a group refuses: see doc/concepts/prepared-transactions.md.
 my $refusal = qr/^cannot PREPARE .* (of another Raft group|of the group)$/;
 
+# What it refuses during a transfer: see "When a member is ready" in doc/concepts/leadership.md.
+my $long_build = qr/^It builds an index, while the leader waits for its successor/;
+
 # --- running lines ---
 
 sub undecided
@@ -46,34 +49,38 @@ sub blocks_readers
 	  ->value(q{SELECT count(*) FROM pg_locks WHERE pid IS NULL AND mode = 'AccessExclusiveLock'});
 }
 
-# Is this an error that the wider locks of a new leader may cause?
+# Is this an error that the wider locks of a new leader may cause, or a key that it has yet to build?
 sub is_guarded
 {
 	my ($trial, $outcome) = @_;
 
 	return
-		 $trial->{taken_over}
+		 ($trial->{taken_over} || $trial->{lacks_index})
 	  && ($outcome->{C} eq '55P03' || $outcome->{M} =~ /due to a prepared transaction/)
 	  && ++$Trial::counts{'stopped by wider locks'};
 }
 
-# Ends a session's block by COMMIT or PREPARE TRANSACTION, and returns whether that has succeeded.
-# The group goes first, so that the plain server can follow if it refuses.
+# Runs a line that may end a session's transaction, such as PREPARE TRANSACTION, and returns whether it has
+# succeeded.  The group goes first, so that the plain server can follow if it refuses.
 sub end_block
 {
 	my ($trial, $sql, $session) = @_;
 	my ($plain, $group) = $trial->clients($session);
 	my $got = Trial::ask($group, $sql);
 
-	if ($got->{M} =~ $refusal || is_guarded($trial, $got))
+	if (   $got->{M} =~ $refusal
+		|| is_guarded($trial, $got)
+		|| $trial->{drain} && ($got->{D} // '') =~ $long_build)
 	{
+		$trial->diverge if $sql =~ /CONCURRENTLY|COMMIT; /;    # a part may have committed
 		Trial::ask($plain, 'ROLLBACK');
+		$trial->{sequences}->expect_noise;
 		return 0;
 	}
 	my $expected = Trial::ask($plain, $sql);
 
 	$trial->{undecided}{ $sql =~ s/.* '|'//gr } = ++$Trial::counts{prepared}
-	  if grep { /^PREPARE/ } map { @{ $_->{results} // [] } } $expected, $got;
+	  if grep { /^PREPARE TRANSACTION/ } map { @{ $_->{results} // [] } } $expected, $got;
 	return $trial->same_outcome($expected, $got);
 }
 
@@ -84,6 +91,7 @@ sub decide
 
 	$trial->statement("$verb PREPARED '$gid'", $session) or return 0;
 	delete $trial->{undecided}{$gid};
+	$trial->{sequences}->expect_noise               if $verb ne 'COMMIT';
 	$trial->{slots}->end_step($trial->{taken_over}) if $trial->{slots};
 	return 1                                        if !$trial->{taken_over};
 	$Trial::counts{'decided by a later leader'}++;
@@ -105,17 +113,20 @@ sub commit_all
 	return;
 }
 
-# Rolls back what a script has left after a finding.
+# Rolls back what a script has left after a finding, or a race after a crash.
 sub clean_up
 {
 	my ($trial) = @_;
 	my $servers = $trial->{servers};
 
-	foreach my $gid (undecided($trial))
+	delete $trial->{undecided};
+	foreach my $name ('plain', $servers->leader)
 	{
-		delete $trial->{undecided}{$gid};
-		eval { $servers->attempt($_, "ROLLBACK PREPARED '$gid'") }
-		  foreach 'plain', $servers->leader;
+		eval {
+			$servers->attempt($name, "ROLLBACK PREPARED '$_->[0]'")
+			  foreach @{ $servers->admin($name)->query('SELECT gid FROM pg_prepared_xacts')->{rows}
+			  };
+		};
 	}
 	return;
 }
@@ -149,6 +160,13 @@ sub events
 	} 1 .. pick(0, 1, 1, 2);
 }
 
+# Returns a statement that commits this transaction, or rolls it back.
+sub decision
+{
+	my ($gid) = @_;
+	return (chance(75) ? 'COMMIT' : 'ROLLBACK') . " PREPARED '$gid'";
+}
+
 # Prepares the open block, and decides it after these events.  Around them, the second session commits
 # or prepares what $statements returns, and repeats statements of the block, which should have to wait.
 # $run runs a line.
@@ -174,7 +192,7 @@ sub across
 	}
 	while (my @gids = undecided($trial))
 	{
-		my $decision = (chance(80) ? 'COMMIT' : 'ROLLBACK') . " PREPARED '" . pick(@gids) . "'";
+		my $decision = decision(pick(@gids));
 
 		# The session's user need not be the owner.
 		$run->($decision) or $run->('RESET SESSION AUTHORIZATION') && $run->($decision) or last;

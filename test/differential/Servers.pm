@@ -12,10 +12,14 @@ package Servers;
 use strict;
 use warnings;
 
-use File::Spec ();
+use File::Basename qw(dirname);
+use File::Spec     ();
+use Checks;
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftFeeds;
 use RaftIndexes;
+use RaftPreload;
 use Thresholds;
 use Time::HiRes qw(time);
 
@@ -30,29 +34,42 @@ my %counters = (
 
 my $directory = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 
-# The arguments are further settings of all four servers.
+# Options: wal_level (that of the plain server), has_neighbor (the plain server loads that library).  Until
+# set_up(), the members have the same wal_level, and no neighbor.
 sub new
 {
-	my ($class, %settings) = @_;
+	my ($class, %options) = @_;
+	my $wal_level = $options{wal_level} // ($RaftCluster::is_logical ? 'logical' : 'replica');
+	my %settings  = $wal_level eq 'logical' ? RaftFeeds::settings() : ();
+
+	$settings{dynamic_library_path} =
+	  '$libdir:' . dirname(File::Spec->rel2abs(RaftPreload::compile_module('neighbor')))
+	  if $options{has_neighbor};
 	my ($major) = `pg_config --version` =~ /(\d+)/;
 	my $cluster = RaftDatabases->new(
 		spares   => ['plain'],
 		settings => {
 			%RaftIndexes::eager_autovacuum,
 			%settings,
-			'fsync'                     => 'off',
-			'full_page_writes'          => 'off',
-			'log_line_prefix'           => '%m [%p] %b: ',
-			'log_min_error_statement'   => 'panic',
-			'log_min_messages'          => 'warning',
-			'max_locks_per_transaction' => 256,
-			'max_prepared_transactions' => 20,
-			'shared_buffers'            => '64MB',
+			'fsync'                       => 'off',
+			'full_page_writes'            => 'off',
+			'log_line_prefix'             => '%m [%p] %b: ',
+			'log_min_error_statement'     => 'panic',
+			'log_min_messages'            => 'warning',
+			'max_locks_per_transaction'   => 256,
+			'max_prepared_transactions'   => 20,
+			'shared_buffers'              => '64MB',
+			'wal_retrieve_retry_interval' => '200ms',
 			$major < 19 ? (escape_string_warning => 'off') : () });
 
 	# The plain server's answers decide how a script goes on, so nothing may disturb it.
-	$cluster->node('plain')
-	  ->append_conf('postgresql.conf', "shared_preload_libraries = ''\nautovacuum = off");
+	$cluster->node('plain')->append_conf('postgresql.conf',
+			"autovacuum = off\nshared_preload_libraries = '"
+		  . ($options{has_neighbor} ? 'neighbor' : '')
+		  . "'");
+	append_to_file("$directory/set_up",  '');
+	append_to_file("$_/postgresql.conf", "include '$directory/set_up'\n")
+	  foreach map { ($_, "$_.empty") } map { $cluster->node($_)->data_dir } $cluster->names;
 
 	foreach my $name (sort keys %counters)
 	{
@@ -66,7 +83,11 @@ sub new
 
 	# otherwise glibc returns memory after each statement, and the next one faults it in again
 	@ENV{qw(MALLOC_TRIM_THRESHOLD_ MALLOC_MMAP_THRESHOLD_)} = (32 << 20) x 2;
-	my $self = bless { cluster => $cluster }, $class;
+	my $self = bless {
+		cluster   => $cluster,
+		wal_level => $wal_level,
+		libraries => 'raft_pg',
+		elections => 0 }, $class;
 
 	$cluster->node('plain')->start;
 	$self->admin('plain', 'postgres')->value('CREATE DATABASE app');
@@ -77,6 +98,20 @@ sub cluster   { my ($self) = @_; return $self->{cluster}; }
 sub leader    { my ($self) = @_; return $self->{leader}; }
 sub members   { my ($self) = @_; return $self->{cluster}->names; }
 sub followers { my ($self) = @_; return $self->{cluster}->others($self->{leader}); }
+
+sub wal_level { my ($self) = @_; return $self->{wal_level}; }
+
+# Chooses the members' wal_level and preloaded libraries.  Returns true if that takes a rebuild().
+sub set_up
+{
+	my ($self, $wal_level, $libraries) = @_;
+
+	return 0 if $wal_level eq $self->{wal_level} && $libraries eq $self->{libraries};
+	@$self{qw(wal_level libraries)} = ($wal_level, $libraries);
+	append_to_file("$directory/set_up",
+		"wal_level = $wal_level\nshared_preload_libraries = '$libraries'\n");
+	return 1;
+}
 
 # A new RaftClient.
 sub client
@@ -93,9 +128,48 @@ sub admin
 {
 	my ($self, $name, $database) = @_;
 
-	$database //= 'app';
+	$database //= $self->{cluster}->database;
 	return $self->{admin}{$name}{$database} //=
 	  $self->client($name, dbname => $database, options => $fixed_settings);
+}
+
+# Closes the fuzzer's own sessions in a database of these servers.  The killer of index workers may have
+# inherited their sockets.
+sub close_sessions
+{
+	my ($self, $database, @names) = @_;
+
+	foreach my $name (@names)
+	{
+		delete $self->{admin}{$name}{$database};
+		$self->admin($name, 'postgres')->value(
+			"SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+			WHERE datname = '$database' AND backend_type = 'client backend' AND usename <> 'raft'");
+	}
+	%{ $self->{cluster}{observers} } = ();
+	return;
+}
+
+# Executes a statement about databases.  Repeats it while sessions that were closed are still there.
+sub insist
+{
+	my ($self, $name, $sql) = @_;
+	my $result;
+
+	$self->{cluster}->wait_until(
+		$sql,
+		sub {
+			RaftClient::code_of($result = $self->admin($name, 'postgres')->query($sql)) ne '55006';
+		});
+	Checks::found(databases => error_of($result) . " on $name", $sql, $result->{error}{D} // ())
+	  if error_of($result);
+	return;
+}
+
+sub lacks_index
+{
+	my ($self, $name) = @_;
+	return $self->admin($name)->value('SELECT count(*) FROM raft.indexes WHERE is_unbuilt');
 }
 
 # Returns the parts of the grammar that this build of PostgreSQL cannot run.
@@ -161,21 +235,32 @@ sub rebuild
 
 	if ($self->{leader})
 	{
-		delete $self->{admin};
+		$self->close_sessions('app', 'plain');
+		delete @$self{qw(admin slot)};
 		$self->{cluster}->empty($self->members);
 		$self->admin('plain', 'postgres')->value($_)
 		  foreach 'DROP DATABASE app WITH (FORCE)', $drop_roles, 'CREATE DATABASE app';
 	}
+	$self->{is_draining} = 0;
 	$self->set_small_entries(0);
 	return $self->with_elections(sub { $self->{cluster}->start });
 }
 
-# A superuser finds a leader before that has applied all entries and advanced its transaction ids.
 sub await_leader
 {
 	my ($self, $name) = @_;
 
 	$self->{leader} = $name;
+	$self->{elections}++;
+	return $self->await_writes;
+}
+
+# A superuser finds a leader before that has applied all entries and advanced its transaction ids.
+sub await_writes
+{
+	my ($self) = @_;
+	my $name = $self->{leader};
+
 	return $self->{cluster}->wait_until(
 		"$name to take writes",
 		sub {
@@ -198,13 +283,16 @@ sub attempt
 	return error_of($self->admin($name)->query($sql));
 }
 
-# Gives all members the settings that with_elections() and set_small_entries() ask for.
+# Gives all members the settings that with_elections(), set_small_entries() and drain() ask for.
 sub update_settings
 {
 	my ($self) = @_;
 
 	return $self->{cluster}->deviate(
-		$self->{keeps_leader}      ? (election_timeout => '60s') : (),
+		$self->{keeps_leader} ? (election_timeout => '60s') : (),
+		$self->{is_draining}  ? (drain_timeout    => '10min')
+		: $ENV{RAFT_LONG}     ? (drain_timeout    => '1s')
+		: (),
 		$self->{has_small_entries} ? (max_command_size => '1kB') : ());
 }
 
@@ -223,7 +311,7 @@ sub renew_slot
 {
 	my ($self) = @_;
 
-	return               if $self->admin('plain')->value('SHOW wal_level') ne 'logical';
+	return               if $self->{wal_level} ne 'logical';
 	$self->{slot}->close if $self->{slot};
 	$self->{slot} = $self->client(($self->followers)[0]);
 	return $self->{slot}->value(
@@ -266,6 +354,47 @@ sub transfer
 		  ->query("SELECT raft_transfer_leadership('$name', '$RaftCluster::patience s')"));
 
 	return sub { $error || !$self->await_leader($name) && 'it takes no writes' };
+}
+
+# Begins a transfer, and keeps it from ending by an open transaction.  Returns when the leader holds back a
+# session that has ended a long transaction.  Returns that as "held", and a function that ends the transfer.
+sub drain
+{
+	my ($self, $name) = @_;
+	my $leader = $self->{leader};
+
+	# New sessions have the new setting only once the postmaster has it.
+	$self->{is_draining} = 1;
+	$self->update_settings;
+	$self->{cluster}->wait_until('the reload',
+		sub { $self->client($leader)->value('SHOW raft_pg.drain_timeout') eq '10min' });
+	my ($open, $held) = map { $self->client($leader, ordinary => 1) } 1, 2;
+	my $caller = $self->client($leader, dbname => 'postgres');
+	my $pid    = $held->value('SELECT pg_backend_pid()');
+	my $sleep  = 'SELECT pg_sleep(0.45)';
+
+	$open->run('BEGIN', 'SELECT');
+	$held->send_query($sleep);
+	$caller->send_query("SELECT raft_transfer_leadership('$name', '10 min')");
+	$self->{cluster}->wait_until(
+		'the drain',
+		sub {
+			$held->answer, $held->send_query($sleep) if $held->is_answered;
+			$caller->is_answered
+			  || $self->admin($leader)
+			  ->value(
+				"SELECT count(*) FROM pg_stat_activity WHERE pid = $pid AND wait_event_type = 'Extension'"
+			  );
+		}) or Checks::found(applier => 'a drain does not begin');
+	return {
+		held => $held,
+		end  => sub {
+			$open->query('COMMIT');
+			$self->{is_draining} = 0;
+			$self->update_settings;
+			error_of($caller->answer) || !$self->await_leader($name) && 'it takes no writes';
+		}
+	};
 }
 
 sub repair

@@ -27,7 +27,11 @@ our $effort = 20_000;
 sub replay
 {
 	my ($servers, $lines, %options) = @_;
-	return Trial::try($servers, sub { $_[0]->run($_) foreach @$lines }, %options);
+	my @rest = grep { !/^-- with / } @$lines;
+
+	return Trial::try(
+		$servers, sub { $_[0]->run($_) foreach @rest },
+		%options, with => [ map { /^-- with (.*)/ } @$lines ]);
 }
 
 # The names that the grammar has given.
@@ -109,7 +113,9 @@ sub shrink
 
 	$improves->($_->($finding))
 	  foreach without(qr/^-- threshold/), \&related, without(qr/^-- race/), without(qr/slow_/),
-	  without(qr/^-- (transfer|repair|join|crash)/), \&without_blocks, \&related,
+	  without(qr/^-- (transfer|repair|join|crash|drain|hand)/),
+	  without(qr/^-- (publisher|subscribe|pause)/), without(qr/^-- (copy|rename)/),
+	  \&without_blocks, \&related,
 	  without(qr/^(SET|RESET)/), without(qr/^(CREATE ROLE|GRANT|ALTER DEFAULT)/),
 	  without(qr/journal/),      without(qr/^(INSERT|UPDATE|DELETE|MERGE|SELECT)/);
 

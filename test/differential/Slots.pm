@@ -20,7 +20,7 @@ use warnings;
 
 use Checks;
 use RaftEvents;
-use Thresholds;
+use RaftFeatures;
 
 my $identifier = qr/(?:"[^"]*")++|\w++/;
 my $table_name = qr/$identifier\.$identifier/;
@@ -30,21 +30,7 @@ my $column     = qr/ ($identifier)\[(?:"[^"]*"|[^"])*?\]:(B?(?:'[^']*')++|\S+)/;
 my $list_tables = q{SELECT c.oid::regclass, c.oid, concat(c.xmin,
 		ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum),
 		ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid ORDER BY indexrelid)), relpersistence
-	FROM pg_class c WHERE c.oid >= 16384 AND relkind = 'r' AND relpersistence <> 't'};
-
-# Runs a seed's script with slots, and returns the finding, if any.  It ends with a transfer, so that a
-# former follower delivers the rest.  With a lower MAX_SCANNED_PAGES, that would show net effects.
-sub try_seed
-{
-	my ($servers, $script, %options) = @_;
-
-	$options{events} = [ @{ $options{events} // [] }, 'transfer 1' ];
-	return scalar Trial::try(
-		$servers, sub { $_[0]->run('-- slots'); $script->($_[0], %options) },
-		without_pg_dump => $options{without_pg_dump},
-		thresholds      =>
-		  [ Thresholds::lines($options{seed}, 'MAX_SCANNED_PAGES', @{ $options{without} }) ]);
-}
+	FROM pg_class c WHERE c.oid >= 16384 AND relkind IN ('r', 'p') AND relpersistence <> 't'};
 
 # Creates the role and the slot, on the plain server and in the group.
 sub new
@@ -158,8 +144,23 @@ sub end_step
 	  map { $_->[0] } map { $self->ask($_, q{SELECT pg_current_wal_lsn() - '0/0'}) } 'plain',
 	  $servers->leader;
 	push @{ $self->{steps} },
-	  { begin => $self->{last} // \%now, end => \%now, is_taken_over => $is_taken_over };
+	  { begin         => $self->{last} // \%now,
+		end           => \%now,
+		is_taken_over => $is_taken_over,
+		%{ delete $self->{step} // {} } };
 	$self->{last} = \%now;
+	return;
+}
+
+# Says that in this step the group may commit several transactions of a subscription as one.
+sub expect_batches { my ($self) = @_; return $self->{step}{has_batches} = 1; }
+
+# Notes states of the group during this step.
+sub note_states
+{
+	my ($self, @states) = @_;
+
+	$self->{step}{states}{$_} = 1 foreach @states;
 	return;
 }
 
@@ -290,8 +291,13 @@ sub compare_step
 		  && $after->{$table}
 		  && $before->{$table}{version} eq $after->{$table}{version};
 	};
-	my %lines = map { $_ => numbered($step->{$_} // [], $is_exact) } qw(plain group);
+	my %lines = map {
+		my @transactions = @{ $step->{$_} // [] };
+		$_ => numbered($step->{has_batches} ? [ [ map { @$_ } @transactions ] ] : \@transactions,
+			$is_exact)
+	} qw(plain group);
 
+	RaftFeatures::met('slots', sort keys %{ $step->{states} }) if $step->{group};
 	$Trial::counts{ $is_own ? 'events of the same leader' : 'events of an earlier leader' } +=
 	  @{ $lines{plain} };
 	compare_balances($step, grep { $after->{$_}{is_logged} && !$is_exact->($_) } sort keys %$after);

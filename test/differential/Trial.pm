@@ -17,12 +17,18 @@ use strict;
 use warnings;
 
 use Checks;
+use Copies;
 use Encode qw(encode);
+use Overlaps;
 use Prepared;
+use Race;
+use RaftFeatures;
 use RaftIndexes;
 use RaftIndexWorkers;
 use RaftInjection;
+use Sequences;
 use Slots;
+use Subscription;
 use Thresholds;
 use Time::HiRes ();
 
@@ -34,26 +40,28 @@ my $error_of_a_row = qr/^(22|23|27|44|54|P0|42501)/;
 # Whether an index fails like this depends on its dead entries: see "Noise" in README.md.
 our $cannot_compare = 'could not identify a comparison function';
 
-# The internal errors that concurrent DDL also causes on a plain server.
-my $error_of_a_race =
-  qr/^(tuple concurrently|cache lookup failed|could not (open relation|find tuple)|attempted to lock)/;
-
-my $begin_session = q{SET search_path = app, public; SET app.tenant = 'a'};
+our $begin_session = q{SET search_path = app, public; SET app.tenant = 'a'};
 
 our %counts;    # of lines that have succeeded and failed, transactions, and each event
+our @kills;     # what the killers of index workers have recorded
+
+# Beside the features, this can be in the option "with".
+our $logical = 'wal_level logical';
 
 # Has $script run its lines in empty databases, and makes all checks.  Returns a finding (see
 # Checks.pm) with the "lines" up to it, or nothing.  Options: without_pg_dump, thresholds (the first
-# lines).
+# lines), with (features).
 sub try
 {
 	my ($servers, $script, %options) = @_;
-	my $self = bless { %options, servers => $servers, lines => [] }, __PACKAGE__;
+	my $self = bless { %options, servers => $servers, sequences => Sequences->new($servers) },
+	  __PACKAGE__;
 
+	$self->{lines} = [ map { "-- with $_" } @{ $self->{with} //= [] } ];
 	my $passed = eval {
 		$self->prepare;
 		$self->run($_) foreach @{ $options{thresholds} // [] };
-		RaftIndexWorkers::lower_thresholds();
+		$self->begin_features;
 		eval { $script->($self); 1 }
 		  or $self->{has_diverged}
 		  or die $@;
@@ -66,8 +74,12 @@ sub try
 	$self->disconnect;
 	Prepared::clean_up($self);
 	my $slots = delete $self->{slots};
+	eval { $self->end_drain };
 	eval { $self->end_event };
 	eval { $slots->drop } if $slots;
+	eval { Copies::drop($self) };
+	eval { $_->unsubscribe } foreach delete $self->{subscription} // ();
+	push @kills, $self->{killer}->finish if $self->{killer};
 	$servers->{has_passed} = $passed;
 	return                                         if $passed;
 	$finding = Checks::finding(fuzzer => $finding) if ref $finding ne 'HASH';
@@ -80,6 +92,15 @@ sub try
 	return { %$finding, lines => $self->{lines}, failed => $self->{failed} };
 }
 
+# Returns the wal_level and the preloaded libraries for a script with these features.
+sub set_up
+{
+	my %has = map { $_ => 1 } @_;
+
+	return ($has{slots} || $has{$logical} || $RaftCluster::is_logical ? 'logical' : 'replica',
+		$has{neighbor} ? 'neighbor, raft_pg' : 'raft_pg');
+}
+
 # Whatever the last script has left, this one begins with a healthy group.  If that script has passed,
 # the appliers must also be able to drop its objects.  Only a role may stay: a follower disables one
 # that it cannot drop because something local depends on it.
@@ -88,10 +109,14 @@ sub prepare
 	my ($self) = @_;
 	my $servers = $self->{servers};
 
-	if (!$servers->leader || !eval { !$servers->wipe && !$self->note_snapshots && !$self->compare })
+	RaftFeatures::set();
+	my $is_clean =
+	  $servers->leader && eval { !$servers->wipe && !$self->note_snapshots && !$self->compare };
+
+	die { %{$@}, text => "in the clean-up after the last script: $@->{text}" }
+	  if !$is_clean && $servers->{has_passed} && ref $@ eq 'HASH' && $@->{text} !~ /disabled role/;
+	if ($servers->set_up(set_up(@{ $self->{with} })) || !$is_clean)
 	{
-		die { %{$@}, text => "in the clean-up after the last script: $@->{text}" }
-		  if $servers->{has_passed} && ref $@ eq 'HASH' && $@->{text} !~ /disabled role/;
 		$servers->rebuild;
 		$servers->news($_) foreach $servers->members;
 		$self->note_snapshots;
@@ -99,6 +124,20 @@ sub prepare
 	$servers->set_small_entries(0);
 	$servers->renew_slot;
 	Thresholds::restore();
+	return;
+}
+
+sub begin_features
+{
+	my ($self) = @_;
+	my $servers = $self->{servers};
+
+	RaftFeatures::set(grep { $_ ne $logical } @{ $self->{with} });
+	RaftIndexWorkers::lower_thresholds();
+	$self->{killer} = RaftIndexWorkers->start($servers->cluster, 0)
+	  if RaftFeatures::has('index workers');
+	$self->{subscription} = Subscription->new($self) if RaftFeatures::has('subscription');
+	$self->{slots}        = Slots->new($servers)     if RaftFeatures::has('slots');
 	return;
 }
 
@@ -119,14 +158,28 @@ sub finish
 	my $servers = $self->{servers};
 
 	$self->statement('ROLLBACK') if $self->in_transaction && !$self->{only_group};
-	Prepared::commit_all($self);
-	$self->disconnect;
-	$self->compare;
-	$self->read_slots;
-	Checks::definitions($servers, $self->{only_group}) if !$self->{without_pg_dump};
+	$self->conclude;
 	Checks::catalogs($servers);
 	Checks::indexes($servers, catalogs => 1);
 	Checks::verify($servers);
+	return;
+}
+
+# Ends all that is going on, and compares the servers.
+sub conclude
+{
+	my ($self) = @_;
+
+	$self->{subscription}->await if $self->{subscription} && !$self->{only_group};
+	Prepared::commit_all($self);
+	$self->disconnect;
+	$self->{subscription}->unsubscribe if $self->{subscription};
+	$self->end_drain;
+	$self->compare;
+	$self->read_slots;
+	$self->{servers}->cluster->settle if $self->{copy};    # all members have followed its renames
+	Copies::drop($self);
+	Checks::definitions($self->{servers}, $self->{only_group}) if !$self->{without_pg_dump};
 	return;
 }
 
@@ -141,10 +194,27 @@ sub compare
 	Checks::snapshots($self->{servers}, $self->{snapshots});
 	Prepared::compare($self);
 	return if $self->{unlogged} || Prepared::blocks_readers($self);
-	Checks::indexes($self->{servers});
+
+	# A new leader may not finish an index before the decision.
+	Checks::indexes($self->{servers})
+	  if !$self->{taken_over} || !$self->{servers}->lacks_index($self->{servers}->leader);
 	Checks::rows($self->{servers}, $self->{only_group});
-	$self->read_slots if $self->{slots} && $self->{slots}->is_due;
+	$self->{sequences}->compare if $self->compare_sequences;
+
+	# Some reads show the leader's own events.
+	$self->read_slots if $self->{slots} && ($self->{slots}->is_due || ++$self->{compares} % 4 == 0);
 	return;
+}
+
+# Compares the leader's sequences, and returns true, unless a transaction is open or prepared.
+sub compare_sequences
+{
+	my ($self) = @_;
+
+	return 0 if !$Sequences::is_on || $self->{only_group} || Prepared::undecided($self);
+	return 0 if $self->{sessions}{first} && $self->in_transaction;
+	$self->{sequences}->end_step;
+	return 1;
 }
 
 sub read_slots
@@ -190,6 +260,23 @@ sub disconnect
 	return;
 }
 
+# Is something going on that keeps "app" from being copied or renamed?
+sub is_busy
+{
+	my ($self) = @_;
+	return $self->in_transaction || Prepared::undecided($self) || $self->{event} || $self->{drain};
+}
+
+# Ends the script's sessions, and closes all others in "app" on these servers.
+sub vacate
+{
+	my ($self, @names) = @_;
+
+	$self->disconnect;
+	delete $self->{slots}{sessions} if $self->{slots};
+	return $self->{servers}->close_sessions('app', @names);
+}
+
 sub submit
 {
 	my ($client, $sql) = @_;
@@ -203,6 +290,7 @@ sub outcome
 {
 	my ($client) = @_;
 	my ($error, @results);
+	local $client->{notices} = [];
 
 	while (my ($type, $body) = $client->receive)
 	{
@@ -212,7 +300,11 @@ sub outcome
 		  if $type eq 'D';
 		next if $type ne 'Z';
 		$client->{status} = $body;
-		return $error // { C => '00000', M => 'success', results => [ sort @results ] };
+		return $error // {
+			C       => '00000',
+			M       => 'success',
+			results => [ sort @results ],
+			notices => "@{ $client->{notices} }" };
 	}
 	$client->{lost} = 1;
 	return $error // { C => '08006', M => 'no answer' };
@@ -241,6 +333,7 @@ sub same_outcome
 
 	$self->diverge
 	  if $plain->{C} ne $group->{C} && grep { $_->{M} =~ /^$cannot_compare/ } $plain, $group;
+	$self->{sequences}->expect_noise if $plain->{C} ne '00000';
 	if ($plain->{C} ne $group->{C} && grep { $_->{C} !~ $error_of_a_row } $plain, $group)
 	{
 		Checks::logs($self->{servers});
@@ -251,7 +344,14 @@ sub same_outcome
 	my ($expected, $got) = map { join "\n", @{ $_->{results} // [] } } $plain, $group;
 	Checks::found(outcome => 'other results', "plain: $expected", "group: $got")
 	  if $expected ne $got;
-	return $plain->{C} eq '00000';
+	return 0 if $plain->{C} ne '00000';
+
+	# How many the script's own functions begin can depend on the plan.
+	Checks::found(outcome => 'only in the group, another library hears of a subtransaction')
+	  if $group->{notices} =~ /hears of subtransaction/
+	  && $plain->{notices} !~ /hears of subtransaction/;
+	Overlaps::count_notices($self, $group->{notices});
+	return 1;
 }
 
 sub statement
@@ -287,7 +387,14 @@ sub try_meanwhile
 		$counts{'stopped by a prepared transaction'}++;
 		return undef;
 	}
-	my $got = $try->($group, $by_a_row || $self->{taken_over} ? 100 : 10_000);
+
+	# The builder of a key may be waiting for the first session, or for a prepared transaction.
+	local $self->{lacks_index} =
+		 $self->{has_slow_indexes}
+	  && ($self->in_transaction || Prepared::undecided($self))
+	  && $self->{servers}->lacks_index($self->{servers}->leader);
+	my $got =
+	  $try->($group, $by_a_row || $self->{taken_over} || $self->{lacks_index} ? 100 : 60_000);
 
 	return undef if $got->{C} eq '55P03' && $by_a_row || Prepared::is_guarded($self, $got);
 	return $self->same_outcome($expected, $got);
@@ -302,6 +409,7 @@ sub meanwhile
 	if (!defined $succeeded)
 	{
 		$_->query('ROLLBACK') foreach $self->clients('second');
+		$self->{sequences}->expect_noise;
 		return 0;
 	}
 	$counts{'succeeded in a second session'}++ if $succeeded;
@@ -313,65 +421,6 @@ sub meanwhile
 	# The first session notices such DDL when it next takes a lock, which raft_pg may do earlier.
 	$self->statement(q{SELECT pg_relation_size('pg_transform') IS NULL});
 	return $succeeded;
-}
-
-# Reads so many answers of a session in a race.  None may be an internal error of raft_pg.
-sub read_answers
-{
-	my ($self, $client, $count) = @_;
-
-	foreach my $outcome (map { outcome($client) } 1 .. $count)
-	{
-		$counts{'succeeded in a race'}++ if $outcome->{C} eq '00000';
-		next if $outcome->{C} !~ /^(XX|08|..R)/ || $outcome->{M} =~ $error_of_a_race;
-		Checks::logs($self->{servers});
-		Checks::found(outcome => "in a race: $outcome->{C} $outcome->{M}");
-	}
-	return;
-}
-
-# Sends the lines of all racing sessions to the leader at once.  The plain server cannot follow,
-# since their order is left to chance.  A member may crash when the first session is half done.
-sub race
-{
-	my ($self, $victim) = @_;
-	my $servers  = $self->{servers};
-	my @sessions = map { +{ lines => $_ } } grep { defined } @{ delete $self->{racers} // [] };
-
-	Prepared::commit_all($self);
-	$self->disconnect;
-	$self->compare;
-	$self->read_slots;
-	Checks::definitions($servers) if !$self->{without_pg_dump};
-	$self->{only_group} = ++$counts{race};
-	foreach my $session (@sessions)
-	{
-		$session->{client} = $servers->client($servers->leader);
-		$session->{client}->value("$begin_session; SET deadlock_timeout = 20");
-		$session->{left} = @{ $session->{lines} };
-	}
-
-	# one whose long answer nobody reads would keep its locks
-	foreach my $n (0 .. $#sessions)
-	{
-		$sessions[$n]{client}{beside} = [ map { $_->{client} } @sessions[ $n + 1 .. $#sessions ] ];
-	}
-	foreach my $session (@sessions)
-	{
-		submit($session->{client}, $_) foreach @{ $session->{lines} }, 'ROLLBACK';
-	}
-	if (defined $victim && @sessions)
-	{
-		my $half = int($sessions[0]{left} / 2);
-
-		$self->read_answers($sessions[0]{client}, $half);
-		$sessions[0]{left} -= $half;
-		$self->crash($victim);
-		return if $victim == 0;
-	}
-	$self->read_answers($_->{client}, $_->{left} + 1) foreach @sessions;
-	$_->{client}->query('DISCARD ALL') foreach @sessions;
-	return;
 }
 
 # Runs a statement such as VACUUM on the followers, once they have caught up.
@@ -476,7 +525,7 @@ sub crash_in_transaction
 	my ($self, $number) = @_;
 
 	# crash() would await a running snapshot, which may be waiting for this transaction's locks.
-	return 0                               if $self->{event};
+	return 0                               if $self->{event} || $self->{drain};
 	$self->{streamed}{with}{'a crash'} = 1 if $self->{streamed};
 	$self->crash($number);
 	return 1 if $number != 0;
@@ -515,6 +564,7 @@ sub leave_leader
 	$self->end_event if Prepared::undecided($self);
 	$self->empty_unlogged;
 	$self->disconnect;
+	$self->{sequences}->expect_noise;
 	$self->{taken_over} = Prepared::undecided($self);
 	return;
 }
@@ -527,6 +577,7 @@ sub crash
 	my $name    = ($servers->leader, $servers->followers)[$number];
 
 	$self->end_event;
+	$self->{sequences}->expect_noise;
 	my $error = $servers->crash($name);
 	Checks::found(applier => "after a crash, $error") if $error;
 	$self->{snapshots}{$name} =~ s/^\d+/0/;
@@ -544,7 +595,8 @@ sub begin_event
 	$self->leave_leader if $event eq 'transfer';
 	$at_once ? $self->end_event : $self->compare;
 	Checks::catalogs($servers, $name)    # last chance
-	  if $event ne 'transfer' && !Prepared::blocks_readers($self);
+	  if $event ne 'transfer' && !$at_once && !Prepared::blocks_readers($self);
+	$self->{sequences}->expect_noise;
 	$self->{event} = [ $event, $name, $servers->$method($name) ];
 	$counts{$event}++;
 	return;
@@ -555,7 +607,6 @@ sub end_event
 	my ($self) = @_;
 	my ($event, $name, $await) = @{ delete $self->{event} // return };
 
-	Prepared::commit_all($self) if $event ne 'transfer' && Prepared::blocks_readers($self);
 	my $error = $await->();
 
 	Checks::found($event eq 'transfer' ? 'applier' : 'snapshot', "a $event fails: $error")
@@ -564,7 +615,45 @@ sub end_event
 	$self->note_snapshots($name);
 
 	# Until the slot has passed the snapshot, this member would not stay the leader.
-	$self->{slots}->pass_snapshot($name, $self->{only_group}) if $self->{slots};
+	return if !$self->{slots};
+	Prepared::commit_all($self)
+	  if Prepared::blocks_readers($self);    # the output of a row type needs a lock
+	return $self->{slots}->pass_snapshot($name, $self->{only_group});
+}
+
+# Waits until the event's snapshot has begun, or has ended unseen.  Only the counts depend on that.
+sub await_snapshot
+{
+	my ($self) = @_;
+
+	foreach (1 .. ($self->{event} ? 150 : 0))
+	{
+		last if Overlaps::is_sending_snapshot($self);
+		Time::HiRes::sleep(0.02);
+	}
+	return;
+}
+
+sub begin_drain
+{
+	my ($self, $number) = @_;
+
+	$self->end_event;
+	$self->{drain} = $self->{servers}->drain(($self->{servers}->followers)[ $number - 1 ]);
+	$counts{drain}++;
+	return;
+}
+
+sub end_drain
+{
+	my ($self) = @_;
+	my $drain = delete $self->{drain} // return;
+
+	my $finding = !eval { $self->leave_leader; 1 } && $@;
+	my $error   = $drain->{end}->();
+
+	die $finding                                                         if $finding;
+	Checks::found(applier => "a transfer fails after its drain: $error") if $error;
 	return;
 }
 
@@ -576,61 +665,105 @@ sub run_sql
 	return Prepared::end_block($self, $line, 'first') if $line =~ /^PREPARE TRANSACTION/;
 	return Prepared::decide($self, $1, $2)            if $line =~ /^(\w+) PREPARED '(\w+)'$/;
 	Prepared::commit_all($self) if $line !~ /^RESET/;    # shrinking has taken the decision
+	return Prepared::end_block($self, $line, 'first') if $self->{drain};
 	return $self->statement($line);
+}
+
+# Runs a line that begins with "--", other than those of further sessions.  Returns false if it must be skipped.
+sub run_command
+{
+	my ($self, $line) = @_;
+	my $servers = $self->{servers};
+
+	$self->await_streaming if $line eq '-- await streaming';
+	$servers->attempt(($servers->followers)[0],
+		"SELECT pg_terminate_backend(pid) $parallel_applier")
+	  if $line eq '-- end the parallel applier' && !$self->{event};
+	Copies::rename_database($self) if $line eq '-- rename';
+	return $self->crash_in_transaction($1)
+	  if $self->in_transaction && $line =~ /^-- crash ([012])$/;
+	return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
+	$self->compare if $line eq '-- compare';
+	$servers->set_small_entries($1 eq 'small') if $line =~ /^-- (small|usual) entries$/;
+	$self->on_followers($1)                    if $line =~ /^-- followers: (.*)/;
+	Race::run($self, $1)                       if $line =~ /^-- race(?:, crash ([012]))?$/;
+	Thresholds::lower($1, $2)                  if $line =~ /^-- threshold (\S+) (\S+)$/;
+	Copies::copy($self, $1)                    if $line =~ /^-- copy(, swap)?$/;
+	$self->start_reader($1)                    if $line =~ /^-- reader of (\w+)$/;
+	$self->hold($1)                            if $line =~ /^-- hold (\w+)$/;
+	$self->release                             if $line eq '-- release';
+	$self->await_snapshot                      if $line eq '-- await the snapshot';
+	RaftIndexes::await_second_build($servers->cluster,
+		($servers->leader, $servers->followers)[ $1 // 0 ])
+	  if $line =~ /^-- await the builder(?: of ([12]))?$/;
+
+	if (my ($point) = $line =~ /^-- await (\w+)$/)
+	{
+		$_->wait_reached($point) foreach @{ $self->{held}{$point} // [] };
+	}
+	if (   $self->{subscription}
+		&& $line =~ /^-- (pause the subscription|subscribe)/
+		&& !$self->is_busy)
+	{
+		$line =~ /pause/
+		  ? $self->{subscription}->pause('group')
+		  : $self->{subscription}->subscribe($line);
+	}
+	$self->run_event($line) if $line =~ /^-- (hand over|(transfer|repair|join|crash|drain) \d)/;
+	return 1;
+}
+
+sub run_event
+{
+	my ($self, $line) = @_;
+	my ($event, $number, $at_once, $goes_on) = $line =~ /^-- (\w+) (\w+)( at once)?( &)?$/;
+
+	$self->stop_consumer if $line =~ /^-- (transfer [12]|crash 0|hand over)$/;
+	$self->end_drain;
+	return                             if $event eq 'hand';
+	return $self->begin_drain($number) if $event eq 'drain';
+	if ($event eq 'crash')
+	{
+		$self->leave_leader if $number == 0;
+		return $self->crash($number);
+	}
+	$self->begin_event($event, $number, $at_once);
+	$event eq 'transfer' ? $self->end_event : $self->compare if !$goes_on;
+	return;
 }
 
 # Runs a line of a script (see README.md); returns whether it has succeeded.
 sub run
 {
 	my ($self, $line) = @_;
+	my $subscription = $self->{subscription};
 
 	push @{ $self->{lines} }, $line;
-	return $self->meanwhile($2, $1) if $line =~ /^-- meanwhile(?:, as (\w+))?: (.*)/;
 	return push @{ $self->{racers}[$1] }, $2 if $line =~ /^-- racer (\d): (.*)/;
-	if ($line =~ /^--/)
-	{
-		$self->await_streaming if $line eq '-- await streaming';
-		$self->{servers}->attempt(($self->{servers}->followers)[0],
-			"SELECT pg_terminate_backend(pid) $parallel_applier")
-		  if $line eq '-- end the parallel applier' && !$self->{event};
-		return $self->crash_in_transaction($1)
-		  if $self->in_transaction && $line =~ /^-- crash ([012])$/;
-		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
-		$self->compare if $line eq '-- compare';
-		$self->stop_consumer                            if $line =~ /^-- (transfer [12]|crash 0)$/;
-		$self->{slots} //= Slots->new($self->{servers}) if $line eq '-- slots';
-		$self->{servers}->set_small_entries($1 eq 'small') if $line =~ /^-- (small|usual) entries$/;
-		$self->on_followers($1)                            if $line =~ /^-- followers: (.*)/;
-		$self->race($1)           if $line =~ /^-- race(?:, crash ([012]))?$/;
-		Thresholds::lower($1, $2) if $line =~ /^-- threshold (\S+) (\S+)$/;
-		$self->start_reader($1)   if $line =~ /^-- reader of (\w+)$/;
-		$self->hold($1)           if $line =~ /^-- hold (\w+)$/;
-		$self->release            if $line eq '-- release';
-		RaftIndexes::await_second_build($self->{servers}->cluster,
-			($self->{servers}->leader, $self->{servers}->followers)[ $1 // 0 ])
-		  if $line =~ /^-- await the builder(?: of ([12]))?$/;
+	return $subscription && $subscription->run("$1") if $line =~ /^-- publisher: (.*)/;
 
-		if (my ($point) = $line =~ /^-- await (\w+)$/)
-		{
-			$_->wait_reached($point) foreach @{ $self->{held}{$point} // [] };
-		}
-		if (my ($number) = $line =~ /^-- transfer ([12]) at once$/)
-		{
-			$self->begin_event('transfer', $number, 1);
-			$self->end_event;
-		}
-		if (my ($number) = $line =~ /^-- crash ([012])$/)
-		{
-			$self->leave_leader if $number == 0;
-			$self->crash($number);
-		}
-		if (my ($event, $number, $goes_on) = $line =~ /^-- (transfer|repair|join) ([12])( &)?$/)
-		{
-			$self->begin_event($event, $number);
-			$event eq 'transfer' ? $self->end_event : $self->compare if !$goes_on;
-		}
-		return 1;
-	}
+	# Only these events overlap with the arrival of transactions, since they make no checks.
+	my $overlaps =
+	  $line =~ /^-- (crash \d|transfer \d at once|hand over)$/ && !$self->in_transaction;
+	if ($subscription) { $overlaps ? $subscription->send_backlog : $subscription->await }
+	Overlaps::look($self);
+	$self->{slots}->note_states(@{ $self->{states} // [] }) if $self->{slots};
+	my $succeeded = $self->run_line($line);
+
+	Overlaps::after_line($self, $line, $succeeded);
+	$self->{sequences}->expect_noise if $line =~ /ROLLBACK|EXCEPTION/;
+	$self->compare_sequences         if !$overlaps;
+	return $succeeded;
+}
+
+sub run_line
+{
+	my ($self, $line) = @_;
+
+	return Prepared::decide($self, "$1", "$2", 'second')
+	  if $line =~ /^-- meanwhile: (\w+) PREPARED '(\w+)'$/;
+	return $self->meanwhile($2, $1)  if $line =~ /^-- meanwhile(?:, as (\w+))?: (.*)/;
+	return $self->run_command($line) if $line =~ /^--/;
 
 	my $succeeded = $self->run_sql($line);
 	$self->{failed}{ $#{ $self->{lines} } } = 1 if !$succeeded;

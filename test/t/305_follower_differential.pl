@@ -2,9 +2,10 @@
 #
 # The long form (RAFT_LONG) runs RAFT_TRANSACTIONS transactions, with the seeds from RAFT_SEED on,
 # or the script in the file RAFT_SCRIPT.  Of RAFT_JOBS that share the seeds, it is number RAFT_JOB.
-# It also tests the fuzzer itself further: the shrinking, and four more checks that must fail.
-# It adds the scenarios, and fails unless every threshold has been crossed.
-# With RAFT_DENSE, it runs only dense scripts.  For RAFT_INDEX_WORKERS, see RaftIndexWorkers.pm.
+# Each seed chooses its features (RaftFeatures.pm).  The long form also tests the fuzzer itself further: the
+# shrinking, and more checks that must fail.  From 500 transactions on, it fails unless every threshold has been
+# crossed, and from 2,000 for each job unless every feature has met every state.  With RAFT_DENSE,
+# it runs only dense scripts.
 
 use strict;
 use warnings;
@@ -14,16 +15,15 @@ use lib "$FindBin::RealBin/lib", "$FindBin::RealBin/../differential";
 use Dense;
 use Encode qw(decode encode);
 use Grammar;
-use List::Util qw(min);
+use List::Util qw(min uniq);
 use POSIX      qw(ceil);
 use PostgreSQL::Test::Utils;
-use RaftFeeds;
+use RaftFeatures;
 use RaftIndexWorkers;
 use RaftInjection;
 use Scenarios;
 use Servers;
 use Shrink;
-use Slots;
 use Test::More;
 use Thresholds;
 use Trial;
@@ -32,19 +32,22 @@ my $per_seed = 100;
 my $first    = $ENV{RAFT_LONG} ? $ENV{RAFT_SEED}         || time   : 1;
 my $count    = $ENV{RAFT_LONG} ? $ENV{RAFT_TRANSACTIONS} || 10_000 : 100;
 my ($job, $jobs) = map { $_ // 1 } @ENV{qw(RAFT_JOB RAFT_JOBS)};
-my @without = split /,/, $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT} || '';
-my $servers = Servers->new($RaftCluster::is_logical ? RaftFeeds::settings() : ());
+my @without     = split /,/, $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT} || '';
+my $only_dense  = $ENV{RAFT_LONG} && $ENV{RAFT_DENSE};
+my $is_complete = $ENV{RAFT_LONG} && !@without && !$only_dense && $count / $jobs >= 2000;
+my $servers     = Servers->new($ENV{RAFT_LONG} ? (wal_level => 'logical', has_neighbor => 1) : ());
 my %shrunk;
-my $killer = $RaftIndexWorkers::is_on && RaftIndexWorkers->start($servers->cluster, 0);
 
-# These would keep rows from the index workers.  Only the scenarios lower them then.
-push @without, map { "RAFT_POOL_$_" } qw(TABLES INDEXES SETTINGS) if $killer;
-
+$Overlaps::is_on = $Sequences::is_on = $ENV{RAFT_LONG};
 push @without, $servers->unsupported;
 
 # To save events, the short form prepares transactions only at the end of its script.  It leaves GIN and
 # GiST to the dense script.
-push @without, 'prepared', 'gin and gist' if !$ENV{RAFT_LONG};
+if (!$ENV{RAFT_LONG})
+{
+	push @without, 'prepared', 'gin and gist', 'situations';
+	RaftFeatures::force('slow builds', $RaftCluster::is_logical ? 'slots' : (), '-all');
+}
 
 # Keeps a finding's script beside the servers' logs, and returns it.
 sub keep
@@ -80,46 +83,47 @@ if ($ENV{RAFT_LONG} && $ENV{RAFT_SCRIPT})
 	exit;
 }
 
-# Runs a script with the thresholds of its seed, or those in "lowered".  Returns the finding, if any.
+# Returns the features of a seed.  Without slots, only some seeds have wal_level = logical.
+sub features_of
+{
+	my ($seed) = @_;
+
+	return (grep { RaftFeatures::is_in_seed($_, $seed) } @RaftFeatures::features),
+	  $ENV{RAFT_LONG} && $seed % 4 == 0 ? $Trial::logical : ();
+}
+
+# Runs a script with the features of its seed or those in "with", and with the thresholds of its seed or those
+# in "lowered".  Returns the finding, if any.
 sub try_seed
 {
 	my ($script, %options) = @_;
+	my @with = $options{with} ? @{ $options{with} } : features_of($options{seed});
+	my %has  = map { $_ => 1 } @with;
+	my @off  = @without;
 
-	# Beside a slot of the group no follower applies batches, so every third seed has none.
-	return Slots::try_seed($servers, $script, %options, without => \@without)
-	  if $RaftCluster::is_logical
-	  && $options{seed} % 3
-	  && !$options{lowered}
-	  && !grep { $_ eq 'slots' } @without;
+	push @off, 'prepared', 'prepared at the end' if $ENV{RAFT_LONG} && !$has{prepared};
+	push @off, 'policy' if $ENV{RAFT_LONG} && !$has{'row security'};
+
+	# These would keep rows from the index workers, or have followers show net effects.
+	push @off, qw(HAND_OVER_US START_WAIT_MS SERIAL_MS),
+	  map { "RAFT_POOL_$_" } qw(TABLES INDEXES SETTINGS)
+	  if $has{'index workers'};
+	push @off, 'MAX_SCANNED_PAGES' if $has{slots};
+
+	# A former follower is to deliver the rest.
+	$options{events} = [ @{ $options{events} // [] }, $has{slots} ? 'transfer 1' : () ];
 	return scalar Trial::try(
 		$servers,
-		sub { $script->($_[0], %options, without => \@without) },
+		sub { $script->($_[0], %options, without => \@off) },
+		with            => \@with,
 		without_pg_dump => $options{without_pg_dump},
 		thresholds      => [
 			$options{lowered}
 			? Thresholds::lines_for(@{ $options{lowered} })
-			: Thresholds::lines($options{seed}, @without) ]);
+			: Thresholds::lines($options{seed}, @off) ]);
 }
 
-my @thresholds = Thresholds::names($servers->admin('plain')->value('SHOW wal_level'));
-
-sub uncrossed
-{
-	return grep { !Thresholds::crossings($_) } @thresholds;
-}
-
-sub note_crossings
-{
-	note('ran with ', scalar(() = $killer->finish), ' killed index workers') if $killer;
-	note('crossed ',  join ', ', map { "$_: " . Thresholds::crossings($_) } @thresholds);
-	return note(
-		sprintf 'crossed %d of %d thresholds%s',
-		@thresholds - uncrossed(),
-		scalar @thresholds,
-		join '', map { ", not $_" } uncrossed());
-}
-
-# --- index workers ---
+# --- the scripts ---
 
 # Changes tables with all kinds of indexes.
 sub indexed_script
@@ -135,53 +139,91 @@ sub indexed_script
 	return;
 }
 
-if ($killer)
-{
-	# It goes on at least until some workers have been killed at work.
-	my $is_due =
-	  sub { $_[0] * 1000 < $count || $_[0] < 20 * $jobs && RaftIndexWorkers::interruptions() < 5 };
-
-	for (my $n = $job - 1; $is_due->($n); $n += $jobs)
-	{
-		my $seed = $first + $n;
-
-		passes(try_seed(\&indexed_script, seed => $seed),
-			"with seed $seed, all kinds of indexes have their tables' rows");
-	}
-	RaftIndexWorkers::check_kills($killer->lines);
-	RaftIndexes::check_the_check($servers->cluster, ($servers->followers)[0]);
-	$servers->rebuild;
-	$servers->news($_) foreach $servers->members;
-}
-
-# --- dense scripts ---
-
-my $only_dense     = $ENV{RAFT_LONG} && $ENV{RAFT_DENSE};
-my $dense_count    = $only_dense     ? $count : $ENV{RAFT_LONG} ? $count / 10 : 40;
-my $first_dense    = $ENV{RAFT_LONG} ? $first : 3;    # soon changes a row that it has just written
+my $dense_count    = $only_dense ? $count : $ENV{RAFT_LONG} ? $count / 10 : 40;
 my $per_dense_seed = min(200, ceil($dense_count / $jobs));
+my $has_workers    = RaftFeatures::is_possible('index workers') && !$only_dense;
+my @events         = $ENV{RAFT_LONG} ? () : qw(transfer repair join crash);
+my %counts         = map { $_ => {} } qw(dense indexed random);
 
-sub note_counts
+# Runs the script of this kind and seed.
+sub run_seed
 {
-	return note('ran ', join ', ', map { "$_: $Trial::counts{$_}" } sort keys %Trial::counts);
+	my ($kind, $seed, %options) = @_;
+	my %scripts =
+	  (dense => \&Dense::script, indexed => \&indexed_script, random => \&Grammar::random_script);
+	my $begin = time;
+	local *Trial::counts = $counts{$kind};
+
+	%options = (transactions => $per_dense_seed, without_pg_dump => 1)        if $kind eq 'dense';
+	%options = (with         => [ uniq 'index workers', features_of($seed) ]) if $kind eq 'indexed';
+
+	# A seed's script depends on the server's version, so the short one makes up for missing events.
+	$options{events} = [ map { "$_ 1" } @events ] if $kind eq 'random';
+	my $finding = try_seed($scripts{$kind}, seed => $seed, transactions => $per_seed, %options);
+
+	note("$kind seed $seed, ", time - $begin, ' s, with ', join ', ', features_of($seed));
+	return passes($finding,
+		$ENV{RAFT_LONG}
+		? "the $kind script of seed $seed does the same on the group"
+		: $kind eq 'dense' ? 'a dense script does the same on the group'
+		: 'a random script does the same on the group');
 }
 
-for (my $n = $job - 1; $n * $per_dense_seed < $dense_count; $n += $jobs)
+# Returns this job's scripts of a kind, so many in all, each with its place in the run, from 0 to 1.
+sub share
 {
-	my %options =
-	  (seed => $first_dense + $n, transactions => $per_dense_seed, without_pg_dump => 1);
+	my ($kind, $seed, $total) = @_;
 
-	passes(try_seed(\&Dense::script, %options),
-		"the dense script of seed $options{seed} does the same on the group");
+	return
+	  map { [ ($_ + 0.5) / ceil($total), $kind, $seed + $_ ] }
+	  grep { $_ % $jobs == $job - 1 } 0 .. ceil($total) - 1;
 }
-note_counts();
-is($Trial::counts{failed}, undef, 'all lines of dense scripts succeed');
+
+# Seed 3 soon changes a row that it has just written.
+my @scripts =
+  sort { $a->[0] <=> $b->[0] }
+  share(dense   => $ENV{RAFT_LONG} ? $first : 3, $dense_count / $per_dense_seed),
+  share(random  => $first, $only_dense  ? 0                  : $count / $per_seed),
+  share(indexed => $first, $has_workers ? int($count / 1000) : 0);
+
+# Another wal_level or library takes new servers.  So of the next scripts, those that need the same go together.
+while (my @next = splice @scripts, 0, 12)
+{
+	my %set_up = map { $_ => join ' ', Trial::set_up(features_of($_->[2])) } @next;
+
+	run_seed(@$_[ 1, 2 ]) foreach sort { $set_up{$a} cmp $set_up{$b} } @next;
+}
+
+# Whether a pair meets is left to chance, so up to 40 short scripts follow that have a feature which is missing one.
+foreach my $n (0 .. ($is_complete ? 39 : -1))
+{
+	my @features = map { s{/.*}{}r } RaftFeatures::missing_pairs({}) or last;
+	my $seed     = $first + $count + $job + $n * $jobs;
+
+	run_seed(random => $seed, transactions => 20, with => [ uniq @features, features_of($seed) ]);
+}
+if ($is_complete && $has_workers)
+{
+	for (my $n = 0; $n < 20 && RaftIndexWorkers::interruptions() < 5; $n++)
+	{
+		run_seed(indexed => $first + $count + $job + $n * $jobs);
+	}
+	RaftIndexWorkers::check_kills(@Trial::kills);
+}
+foreach my $kind (grep { %{ $counts{$_} } } sort keys %counts)
+{
+	note("ran $kind scripts: ",
+		join ', ', map { "$_: $counts{$kind}{$_}" } sort keys %{ $counts{$kind} });
+}
+RaftFeatures::check_pairs(is_long => $is_complete) if $ENV{RAFT_LONG};
+is($counts{dense}{failed}, undef, 'all lines of dense scripts succeed');
 if ($only_dense)
 {
-	note_crossings();
 	done_testing();
 	exit;
 }
+cmp_ok($counts{random}{succeeded}, '>', 2 * $counts{random}{failed}, 'most lines succeed');
+ok($counts{random}{$_}, "there was a $_") foreach @events ? (@events, 'race') : ();
 
 # --- each check can fail ---
 
@@ -195,7 +237,8 @@ sub sabotage
 			my ($trial) = @_;
 
 			$trial->run($_)
-			  foreach 'CREATE TABLE t (id int)', 'INSERT INTO t VALUES (1)', '-- compare';
+			  foreach 'CREATE TABLE t (id int)', 'INSERT INTO t VALUES (1)', 'CREATE SEQUENCE q',
+			  q{SELECT setval('q', 3)}, '-- compare';
 			my $name = $server eq 'follower' ? ($servers->followers)[0] : $server;
 			if ($name eq 'plain')
 			{
@@ -236,6 +279,14 @@ if ($ENV{RAFT_LONG})
 		qr/^indexes: .*rows without their entries: 1/s,
 		'an index that lacks a row is found');
 	like(
+		sabotage('plain', q{SELECT nextval('q')}, q{SELECT nextval('q') IS NULL}),
+		qr/^sequences: a position differs from the plain/,
+		'so is another position of a sequence');
+	like(
+		sabotage('follower', q{INSERT INTO t SELECT 2 WHERE setval('q', 1) = 0}),
+		qr/^sequences: a sequence has gone back/,
+		'so is a follower that would hand out a value again');
+	like(
 		sabotage('follower', 'ALTER TABLE t ALTER id SET DEFAULT 1'),
 		qr/^dumps: definitions differ within/,
 		'so is a definition of one follower');
@@ -258,10 +309,13 @@ if ($ENV{RAFT_LONG})
 			1 ]);
 	is_deeply([ Shrink::lines_of(Shrink::script(Shrink::shrink($servers, $long))) ],
 		\@needed, 'a failure shrinks to a script of the lines that it needs');
+	RaftIndexes::check_the_check($servers->cluster, ($servers->followers)[0]) if $is_complete;
+	$servers->rebuild;
+	$servers->news($_) foreach $servers->members;
 	$servers->cluster->repairs;    # the follower without its table may have begun one
 }
 
-# --- the scripts ---
+# --- edge values and scenarios ---
 
 my @refused;
 passes(
@@ -272,48 +326,47 @@ passes(
 	'the edge values of every type are stored, found and copied');
 is(encode('UTF-8', join "\n", @refused), '', 'PostgreSQL accepts all of them');
 
-my @events = $ENV{RAFT_LONG} ? () : qw(transfer repair join crash);
-%Trial::counts = ();
-for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
+my @thresholds = uniq map { Thresholds::names($_) } $servers->wal_level,
+  $ENV{RAFT_LONG} && !$RaftCluster::is_logical ? qw(replica logical) : ();
+
+sub uncrossed
 {
-	my $seed    = $first + $n;
-	my %options = (seed => $seed, transactions => $per_seed);
-
-	# A seed's script depends on the server's version, so the last one makes up for missing events.
-	$options{events} = [ map { "$_ 1" } grep { !$Trial::counts{$_} } @events ]
-	  if ($n + 1) * $per_seed >= $count;
-	passes(
-		try_seed(\&Grammar::random_script, %options),
-		$ENV{RAFT_LONG}
-		? "seed $seed does the same on the group"
-		: 'a random script does the same on the group');
+	return grep { !Thresholds::crossings($_) } @_;
 }
-note_counts();
-cmp_ok($Trial::counts{succeeded}, '>', 2 * $Trial::counts{failed}, 'most lines succeed');
-ok($Trial::counts{$_}, "there was a $_") foreach @events ? (@events, 'race') : ();
 
-# Some crossings depend on timing, and one low threshold can hide another.  So the scenarios get
-# several tries, in turn with all thresholds lowered and with only those that are still missing.
-if ($ENV{RAFT_LONG} && !$ENV{RAFT_WITHOUT})
+# Some crossings depend on timing, and one low threshold can hide another.  So with each wal_level the scenarios
+# get several tries, in turn with all thresholds lowered and with only those that are still missing.
+if ($ENV{RAFT_LONG} && !$ENV{RAFT_WITHOUT} && $count >= 500)
 {
 	%Trial::counts = ();
-	Choice::begin($first);    # allows all thresholds
-	foreach my $n (0 .. 3)
+	foreach my $level ($RaftCluster::is_logical ? () : 'replica', 'logical')
 	{
-		my $seed = $first + $job - 1 + $n * $jobs;
+		my @names = Thresholds::names($level);
 
-		passes(
-			try_seed(
-				\&Scenarios::script,
-				seed    => $seed,
-				lowered => [ $n % 2 ? uncrossed() : @thresholds ]),
-			"the scenarios of seed $seed do the same on the group");
-		last if !uncrossed();
+		foreach my $n (0 .. 3)
+		{
+			my $seed = $first + $job - 1 + $n * $jobs;
+
+			Choice::begin($first);    # allows all thresholds
+			passes(
+				try_seed(
+					\&Scenarios::script,
+					seed    => $seed,
+					with    => [ $level eq 'logical' ? $Trial::logical   : () ],
+					lowered => [ $n % 2              ? uncrossed(@names) : @names ]),
+				"with wal_level = $level, the scenarios of seed $seed do the same on the group");
+			last if !uncrossed(@names);
+		}
 	}
-	is($Trial::counts{failed}, undef, 'all lines of the scenarios succeed');
-	is(join(' ', uncrossed()), '',    'every threshold has been crossed');
+	is($Trial::counts{failed},            undef, 'all lines of the scenarios succeed');
+	is(join(' ', uncrossed(@thresholds)), '',    'every threshold has been crossed');
 }
-note_crossings();
+note('crossed ', join ', ', map { "$_: " . Thresholds::crossings($_) } @thresholds);
+note(
+	sprintf 'crossed %d of %d thresholds%s',
+	@thresholds - uncrossed(@thresholds),
+	scalar @thresholds,
+	join '', map { ", not $_" } uncrossed(@thresholds));
 
 # This comes last, because the group would have to be formed again after it.
 like(

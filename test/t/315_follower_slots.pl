@@ -1,6 +1,6 @@
 # Across changes of leader, a slot of the group delivers what a slot of one plain server does, for the
 # fuzzer's scripts: see ../differential/README.md.  For more of them, run
-# "make differential WAL_LEVEL=logical".
+# "make differential FEATURES=slots".
 
 use strict;
 use warnings;
@@ -10,25 +10,27 @@ use lib "$FindBin::RealBin/lib", "$FindBin::RealBin/../differential";
 use Dense;
 use Encode qw(encode);
 use Grammar;
-use RaftFeeds;
 use RaftInjection;
 use Servers;
-use Slots;
 use Test::More;
+use Thresholds;
 use Trial;
 
-my $servers = Servers->new(RaftFeeds::settings());
+my $servers = Servers->new(wal_level => 'logical');
 
-# Returns what a script has found; '' = nothing.
+# Returns what a script has found; '' = nothing.  It ends with a transfer, so that a former follower delivers
+# the rest.  With a lower MAX_SCANNED_PAGES, that would show net effects.
 sub finding
 {
 	my ($script, %options) = @_;
-	my $finding = Slots::try_seed(
-		$servers, $script,
-		seed            => 3,
-		without         => [ 'slow builds', 'prepared', 'gin and gist', $servers->unsupported ],
+	my @without = ('situations', 'prepared', 'gin and gist', $servers->unsupported);
+	my @events  = (@{ $options{events} // [] }, 'transfer 1');
+	my $finding = Trial::try(
+		$servers,
+		sub { $script->($_[0], %options, seed => 3, without => \@without, events => \@events) },
+		with            => ['slots'],
 		without_pg_dump => 1,
-		%options);
+		thresholds      => [ Thresholds::lines(3, 'MAX_SCANNED_PAGES', @without) ]);
 
 	return $finding ? encode('UTF-8', "$finding->{check}: $finding->{text}") : '';
 }

@@ -31,6 +31,7 @@ use File::Basename qw(dirname);
 use lib dirname(__FILE__) . '/../../differential';
 use List::Util qw(shuffle);
 use PostgreSQL::Test::Utils;
+use RaftFeatures;
 use RaftIndexes;
 use Test::More;
 use Thresholds;
@@ -40,7 +41,7 @@ our $is_on = $ENV{RAFT_INDEX_WORKERS};
 
 sub lower_thresholds
 {
-	return if !$is_on;
+	return if !$is_on && !RaftFeatures::has('index workers');
 	Thresholds::lower(@$_)
 	  foreach [ HAND_OVER_US => 0 ], [ START_WAIT_MS => 2000 ], [ SERIAL_MS => 0 ];
 	return;

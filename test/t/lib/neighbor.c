@@ -5,7 +5,7 @@
  *
  * It takes five relcache callbacks, and has a permanent worker that may start on a standby.  The
  * setting neighbor.action says what it does at the end of a transaction.  It counts the
- * subtransactions that it hears of.
+ * subtransactions that it hears of, and tells the client of these and of its writes.
  *
  *-------------------------------------------------------------------------
  */
@@ -48,6 +48,7 @@ is_action(const char *name)
 static void
 insert(bool by_sql)
 {
+	elog(NOTICE, "the neighbor writes");
 	PushActiveSnapshot(GetTransactionSnapshot());
 	if (by_sql)
 	{
@@ -89,7 +90,7 @@ static void
 subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent, void *arg)
 {
 	if (event == SUBXACT_EVENT_START_SUB)
-		n_subtransactions++;
+		elog(NOTICE, "the neighbor hears of subtransaction %d", ++n_subtransactions);
 }
 
 /* Writes when a table is dropped.  For ON COMMIT DROP, that is after all pre-commit callbacks. */

@@ -1,0 +1,243 @@
+
+=pod
+
+=head1 NAME
+
+Subscription - lets transactions arrive by subscription, on the plain server and in the group
+
+=head1 DESCRIPTION
+
+The publisher is the database "source" of the plain server, which begins as a copy of "app".  See
+"Subscriptions" in README.md.
+
+=cut
+
+package Subscription;
+
+use strict;
+use warnings;
+
+use Checks;
+use Overlaps;
+use Prepared;
+use RaftFeatures;
+use Time::HiRes qw(sleep time);
+
+# The settings of the database would reach only those workers that start later.
+my $create_owner = join '; ', 'CREATE ROLE subscriber LOGIN SUPERUSER',
+  map { "ALTER ROLE subscriber SET $_" } 'DateStyle = ISO', 'extra_float_digits = 3',
+  'array_nulls = on', 'xmloption = content';
+
+# Identifies rows by all columns if their table has no key, unless some are noise.  PostgreSQL hashes
+# OIDs, so each subscriber must choose the partitions "h" itself.
+my $publish = <<'END';
+SET LOCAL session_replication_role = replica;
+DO $$DECLARE command text; BEGIN
+	FOR command IN SELECT format('ALTER TABLE %s REPLICA IDENTITY %s', c.oid::regclass, CASE
+			WHEN EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attname ~ '^[nl]')
+				OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate)
+			THEN 'DEFAULT' ELSE 'FULL' END)
+		FROM pg_class c WHERE c.oid >= 16384 AND relkind IN ('r', 'p') AND relpersistence = 'p'
+	LOOP EXECUTE command; END LOOP;
+	EXECUTE format('CREATE PUBLICATION everything FOR ALL TABLES WITH (publish_via_partition_root = %s)',
+		(VIA_ROOT OR EXISTS (SELECT FROM pg_class WHERE relispartition AND relname ~ '^h'))::text);
+END$$
+END
+
+# Creates the subscriptions' owner, and a table whose rows show how far they have come.
+sub new
+{
+	my ($class, $trial) = @_;
+	my $servers = $trial->{servers};
+
+	$servers->admin($_)->value("$create_owner; CREATE TABLE public.journal_marks (id int)")
+	  foreach 'plain', $servers->leader;
+	return bless { trial => $trial, servers => $servers, mark => 0 }, $class;
+}
+
+# Is there a subscription that no error has stopped?
+sub is_running { my ($self) = @_; return $self->{is_running}; }
+
+# Returns the session in which the script's transactions run on the publisher.
+sub client { my ($self) = @_; return $self->{client}; }
+
+# Executes SQL on the plain server or on the leader, without event triggers.
+sub execute
+{
+	my ($self, $side, $sql) = @_;
+	my $servers = $self->{servers};
+
+	return $servers->admin($side eq 'plain' ? $side : $servers->leader)
+	  ->value("SET LOCAL session_replication_role = replica; SET LOCAL ROLE subscriber; $sql");
+}
+
+# Makes a new publisher, and subscribes to it.  The argument may name "streaming" and "the root".
+sub subscribe
+{
+	my ($self, $options) = @_;
+	my $servers   = $self->{servers};
+	my $streaming = $options =~ /streaming/ ? 'on' : 'off';
+	my $place     = $servers->cluster->node('plain')->connstr . ' user=' . getpwuid $<;
+
+	$self->unsubscribe;
+	$self->{trial}->vacate('plain');
+	$servers->insist('plain', 'CREATE DATABASE source TEMPLATE app');
+	$self->{exists} = 1;
+	my $source = $servers->admin('plain', 'source');
+
+	$source->value($publish =~ s/VIA_ROOT/$options =~ m{root} ? 'true' : 'false'/er);
+	foreach my $side (qw(plain group))
+	{
+		$source->value("SELECT pg_create_logical_replication_slot('to_$side', 'pgoutput')");
+		$self->execute(
+			$side, "CREATE SUBSCRIPTION inflow CONNECTION '$place dbname=source
+				options=-clogical_decoding_work_mem=64kB' PUBLICATION everything
+			WITH (create_slot = off, slot_name = to_$side, copy_data = off, disable_on_error,
+				streaming = $streaming)");
+	}
+	$self->{client} = $servers->client('plain', dbname => 'source');
+	$self->{client}->value($Trial::begin_session);
+	return $self->{is_running} = 1;
+}
+
+# Drops the subscriptions and the publisher, if there are any.
+sub unsubscribe
+{
+	my ($self)  = @_;
+	my $servers = $self->{servers};
+	my $drop    = 'ALTER SUBSCRIPTION inflow DISABLE; '
+	  . 'ALTER SUBSCRIPTION inflow SET (slot_name = NONE); DROP SUBSCRIPTION inflow';
+
+	return if !delete $self->{exists};
+	delete @$self{qw(client is_running is_paused is_behind committed)};
+	$self->execute(plain => $drop);
+
+	# After a finding the group may not answer, but the plain server must be ready for the next script.
+	my $error = eval { $self->execute(group => $drop); 1 } ? undef : $@;
+	$servers->cluster->halt($servers->members) if $error;
+	delete $servers->{admin}{plain}{source};
+	$servers->insist('plain', 'DROP DATABASE source WITH (FORCE)');
+	Checks::found(subscription => $error) if $error;
+	return;
+}
+
+# Disables the subscriptions of these sides until send_backlog().
+sub pause
+{
+	my ($self, @sides) = @_;
+
+	return if !$self->{is_running};
+	$self->execute($_, 'ALTER SUBSCRIPTION inflow DISABLE') foreach @sides;
+	$self->{is_paused}{$_} = 1 foreach @sides;
+	return;
+}
+
+# Could the publisher's open transaction have to wait on a subscriber?  Then the servers might take turns
+# differently.  Unlogged tables count too, since they may be emptied at any time.
+sub would_wait
+{
+	my ($self) = @_;
+	my ($trial, $servers) = @$self{qw(trial servers)};
+
+	return 1
+	  if ($trial->in_transaction || Prepared::undecided($trial))
+	  && $servers->lacks_index($servers->leader);
+
+	# The copy has the OIDs of its template.
+	return $servers->admin('plain')->value(
+		q{WITH locks AS (SELECT relation, datname, mode FROM pg_locks JOIN pg_database d ON d.oid = database)
+		SELECT count(*) FROM locks JOIN pg_class c ON c.oid = relation
+		WHERE datname = 'source' AND mode <> 'AccessShareLock' AND c.oid >= 16384 AND relkind <> 'S'
+			AND (relpersistence = 'u' OR relation IN (SELECT relation FROM locks WHERE datname = 'app'))});
+}
+
+# Runs a line on the publisher, and returns whether it has succeeded.  Each transaction is a block, so
+# that it can be rolled back if it would have to wait.
+sub run
+{
+	my ($self, $sql) = @_;
+	my $client    = $self->{client} // return 0;
+	my $is_single = ($client->{status} // 'I') eq 'I' && $sql !~ /^BEGIN/;
+
+	Trial::ask($client, 'BEGIN') if $is_single;
+	my $succeeded = $sql eq 'COMMIT' || Trial::ask($client, $sql)->{C} eq '00000';
+
+	return $succeeded if !$is_single && $sql ne 'COMMIT';
+	$succeeded &&= Trial::ask($client, 'SET CONSTRAINTS ALL IMMEDIATE')->{C} eq '00000';
+	my $end = $succeeded && !$self->would_wait ? 'COMMIT' : 'ROLLBACK';
+
+	$self->{committed}++ if "@{ Trial::ask($client, $end)->{results} // [] }" eq 'COMMIT';
+	return $succeeded;
+}
+
+# Marks the end of what the publisher has committed, and enables the paused subscriptions.
+sub send_backlog
+{
+	my ($self) = @_;
+
+	return if !$self->{is_running};
+	if (my $count = delete $self->{committed})
+	{
+		$self->{is_behind} += $count;
+		$self->{servers}->admin('plain', 'source')
+		  ->value('INSERT INTO public.journal_marks VALUES (' . ++$self->{mark} . ')');
+	}
+	$self->execute($_, 'ALTER SUBSCRIPTION inflow ENABLE')
+	  foreach sort keys %{ delete $self->{is_paused} // {} };
+	return;
+}
+
+# Waits until a subscription has "applied" the last mark, has "failed", or "waits" on the plain server.
+sub outcome
+{
+	my ($self, $name) = @_;
+	my $deadline = time + $RaftCluster::patience;
+	my $waits    = $name eq 'plain' ? 'EXISTS (SELECT FROM pg_locks WHERE NOT granted)' : 'false';
+
+	while (time < $deadline)
+	{
+		my $outcome = $self->{servers}->admin($name)->value(
+			"SELECT CASE WHEN $self->{mark} IN (TABLE public.journal_marks) THEN 'applied'
+				WHEN NOT subenabled THEN 'failed' WHEN $waits THEN 'waits' END
+			FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = 'app'");
+
+		return $outcome if $outcome;
+		sleep 0.01;
+	}
+	return 'stalled';
+}
+
+# Waits until both subscriptions have applied everything, or an error has stopped both.
+sub await
+{
+	my ($self) = @_;
+	my ($trial, $servers) = @$self{qw(trial servers)};
+
+	$self->send_backlog;
+	my $count = delete $self->{is_behind} // return;
+	my $plain = $self->outcome('plain');
+
+	$trial->diverge if $plain eq 'waits';    # in a trigger, which would_wait() cannot foresee
+	my $group = $self->outcome($servers->leader);
+
+	$trial->{slots}->expect_batches if $trial->{slots};
+	$trial->{sequences}->expect_noise;
+	$self->{is_running} = $plain eq 'applied';
+	my $errors = $servers->news('plain');
+
+	if ($plain ne $group)
+	{
+		$errors .= $servers->news($servers->leader);
+		$trial->diverge if $errors =~ /$Trial::cannot_compare/;
+		Checks::found(
+			subscription => "it has $plain on the plain server, but $group in the group",
+			$errors =~ /logical replication .*worker: (ERROR: .*)/g);
+	}
+	$Trial::counts{"subscriptions that have $plain"}++;
+	return if $plain ne 'applied';
+	$Trial::counts{'transactions that have arrived'} += $count;
+	Overlaps::look($trial);
+	return Overlaps::count($trial, 'subscription');
+}
+
+1;

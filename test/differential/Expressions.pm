@@ -163,7 +163,8 @@ sub condition
 		});
 }
 
-# What an index or a partition key can have: a column, or an expression that is truly immutable.
+# What an index or a partition key can have: a column, or an expression that is truly immutable.  For
+# functions that only claim to be, see test/excuses.
 sub key
 {
 	my ($column) = @_;

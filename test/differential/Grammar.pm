@@ -446,7 +446,8 @@ sub random_script
 	Situations::begin($trial);
 	@changes = weighted(@Changes::productions,
 		RaftFeatures::has('slots') && allowed('situations') ? @Changes::events : ());
-	@definitions = weighted(@Tables::productions, @Objects::productions, @Functions::productions);
+	@definitions = weighted(@Tables::productions, @Objects::productions, @Functions::productions,
+		allowed('situations') ? @Objects::passing_role : ());
 	$Changes::loads_much =
 	  ($options{seed} % 4 == 3 || !allowed('usual entries')) && allowed('small entries');
 	run('-- small entries') if $Changes::loads_much;

@@ -295,6 +295,9 @@ sub direct_change
 		q{UPDATE pg_proc SET procost = procost + 1 WHERE proname = 'note'});
 }
 
+# A role that comes and goes.  Its drop must be ordered with all that might name it.
+our @passing_role = [ 'passing role' => 2, sub { ('CREATE ROLE dave', 'DROP ROLE dave') } ];
+
 our @productions = (
 	[ domain              => 5, \&domain ],
 	[ 'alter domain'      => 3, \&alter_domain ],

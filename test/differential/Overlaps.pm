@@ -47,6 +47,14 @@ sub is_sending_snapshot
 	  && anywhere($trial, 'SELECT FROM pg_stat_progress_raft_snapshot WHERE pid > 0');
 }
 
+sub is_building_slowly
+{
+	my ($trial) = @_;
+	return anywhere(
+		$trial, q{SELECT FROM pg_stat_progress_create_index JOIN pg_stat_activity USING (pid)
+		WHERE wait_event = 'PgSleep'});
+}
+
 sub has_new_leader
 {
 	my ($trial) = @_;
@@ -89,10 +97,7 @@ sub look
 			  && anywhere($trial, 'SELECT FROM raft.indexes WHERE is_unbuilt') ]);
 
 	$trial->{states} = [ grep { $holds{$_} } @RaftFeatures::states ];
-	count($trial, 'slow builds')
-	  if $holds{'unbuilt index'} && anywhere(
-		$trial, q{SELECT FROM pg_stat_progress_create_index JOIN pg_stat_activity USING (pid)
-		WHERE wait_event = 'PgSleep'});
+	count($trial, 'slow builds') if $holds{'unbuilt index'} && is_building_slowly($trial);
 	return;
 }
 

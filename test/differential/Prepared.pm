@@ -164,7 +164,7 @@ sub events
 sub decision
 {
 	my ($gid) = @_;
-	return (chance(75) ? 'COMMIT' : 'ROLLBACK') . " PREPARED '$gid'";
+	return (chance(65) ? 'COMMIT' : 'ROLLBACK') . " PREPARED '$gid'";
 }
 
 # Prepares the open block, and decides it after these events.  Around them, the second session commits

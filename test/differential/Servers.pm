@@ -319,29 +319,37 @@ sub renew_slot
 	);
 }
 
-# Kills all processes of a member, whatever they are doing, and starts it again.  If it has led, any
-# member may lead afterwards.  Returns the error, if any.
-sub crash
+sub start_after_crash
 {
 	my ($self, $name) = @_;
-	my $cluster = $self->{cluster};
-	my $has_led = $name eq $self->{leader};
+	my $node   = $self->{cluster}->node($name);
+	my $offset = -s $node->logfile;
 
-	$cluster->crash($name);
-	delete $self->{admin}{$name};
+	return if $node->start(fail_ok => 1);
 
 	# PostgreSQL's recovery fails once ("File exists") if the crash has lost the abort record of a
 	# transaction that created an unlogged table.
-	my $node   = $cluster->node($name);
-	my $offset = -s $node->logfile;
-	if (!$node->start(fail_ok => 1))
-	{
-		die "$name does not start after its crash"
-		  if !$node->log_contains(qr/FATAL: .*File exists/, $offset);
-		$cluster->start_again($name);
-	}
-	return if !$has_led;
-	return !$self->with_elections(sub { $cluster->settle }) && 'the new leader takes no writes';
+	die "$name does not start after its crash"
+	  if !$node->log_contains(qr/FATAL: .*File exists/, $offset);
+	return $self->{cluster}->start_again($name);
+}
+
+# Kills all processes of a member, whatever they are doing, and starts it again.  If it has led, any
+# member may lead afterwards, but with $is_long the others elect one first.  Returns the error, if any.
+sub crash
+{
+	my ($self, $name, $is_long) = @_;
+	my $cluster = $self->{cluster};
+
+	$cluster->crash($name);
+	delete $self->{admin}{$name};
+	$self->start_after_crash($name) if !$is_long;
+	return                          if $name ne $self->{leader};
+	return !$self->with_elections(
+		sub {
+			$cluster->settle($cluster->others($name)), $self->start_after_crash($name) if $is_long;
+			$cluster->settle;
+		}) && 'the new leader takes no writes';
 }
 
 # The three events are given a follower.  They return a function that waits for the end, and returns

@@ -157,15 +157,15 @@ sub meet
 # Changes the leader, perhaps while a block is prepared or transactions arrive.
 sub new_leader
 {
-	my @events = grep { allowed(s/ .*//r) } 'crash 0',
+	my @events = grep { allowed(s/ .*//r) } 'crash 0 for long',
 	  'transfer ' . between(1, 2) . ($is_hurried ? ' at once' : '')
 	  or return;
 	my $event = $is_hurried && chance(60) ? $events[0] : pick(@events);
 
 	if (has('prepared') && chance(70))
 	{
-		run($_) foreach 'BEGIN', map { attempt($_) } \&Changes::load, chance(40) ? \&rewriting : ();
-		Grammar::prepare_across($event);
+		run($_) foreach 'BEGIN', map { attempt($_) } \&Changes::load, chance(60) ? \&rewriting : ();
+		Grammar::prepare_across($event, $is_hurried && chance(50) ? 'await the builds' : ());
 	}
 	else
 	{
@@ -216,7 +216,7 @@ sub rewriting
 		3 => Tables::alter(\&Tables::change_type),
 		1 => \&Tables::cluster,
 		1 => \&Objects::refresh,
-		2 =>
+		4 =>
 		  sub { ('TRUNCATE ' . table('p')->{name} . ' RESTART IDENTITY CASCADE', Changes::load()) }
 	);
 }
@@ -245,7 +245,7 @@ sub with_table
 
 	run($_)
 	  foreach 'RESET SESSION AUTHORIZATION',
-	  "CREATE TABLE $table (id int$key, c01 int, c02 text" . maybe(60, ', n03 bigserial') . ')',
+	  "CREATE TABLE $table (id int$key, c01 int, c02 text" . maybe(80, ', n03 bigserial') . ')',
 	  "INSERT INTO $table SELECT i, i % 9, i FROM generate_series(1, 200, 2) i";
 	run($_) foreach has('row security') ? attempt(\&Objects::policy) : ();
 	run('-- copy'), Grammar::begin_session() if has('copies') && !$trial->{copy};

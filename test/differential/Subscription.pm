@@ -207,37 +207,54 @@ sub outcome
 	return 'stalled';
 }
 
-# Waits until both subscriptions have applied everything, or an error has stopped both.
-sub await
+# Waits until both subscriptions have applied everything, or an error has stopped both.  Returns which it
+# is, and what the plain server has logged.
+sub same_outcome
 {
 	my ($self) = @_;
 	my ($trial, $servers) = @$self{qw(trial servers)};
-
-	$self->send_backlog;
-	my $count = delete $self->{is_behind} // return;
 	my $plain = $self->outcome('plain');
 
 	$trial->diverge if $plain eq 'waits';    # in a trigger, which would_wait() cannot foresee
 	my $group = $self->outcome($servers->leader);
+	my $log   = $servers->news('plain');
+
+	return ($plain, $log) if $plain eq $group;
+	$log .= $servers->news($servers->leader);
+	$trial->diverge if $log =~ /$Trial::cannot_compare/;
+	return Checks::found(
+		subscription => "it has $plain on the plain server, but $group in the group",
+		$log =~ /logical replication .*worker: (ERROR: .*)/g);
+}
+
+# Waits for the arrival of what the publisher has committed.  After an error, both subscriptions skip the
+# transaction that the plain one has named.  They stay disabled if it names none, or if that is not possible now.
+sub await
+{
+	my ($self) = @_;
+	my $trial = $self->{trial};
+
+	$self->send_backlog;
+	my $count = delete $self->{is_behind} // return;
 
 	$trial->{slots}->expect_batches if $trial->{slots};
 	$trial->{sequences}->expect_noise;
-	$self->{is_running} = $plain eq 'applied';
-	my $errors = $servers->news('plain');
+	my ($outcome, $log) = $self->same_outcome;
 
-	if ($plain ne $group)
+	while ($outcome eq 'failed' && !$trial->is_busy && $count-- > 0)
 	{
-		$errors .= $servers->news($servers->leader);
-		$trial->diverge if $errors =~ /$Trial::cannot_compare/;
-		Checks::found(
-			subscription => "it has $plain on the plain server, but $group in the group",
-			$errors =~ /logical replication .*worker: (ERROR: .*)/g);
+		my $lsn = ($log =~ m{processing remote data .* finished at (\w+/\w+)}g)[-1] // last;
+
+		$self->execute($_,
+			"ALTER SUBSCRIPTION inflow SKIP (lsn = '$lsn'); ALTER SUBSCRIPTION inflow ENABLE")
+		  foreach qw(plain group);
+		$Trial::counts{'transactions that were skipped'}++;
+		($outcome, $log) = $self->same_outcome;
 	}
-	$Trial::counts{"subscriptions that have $plain"}++;
-	return if $plain ne 'applied';
+	$self->{is_running} = $outcome eq 'applied' or return;
 	$Trial::counts{'transactions that have arrived'} += $count;
 	Overlaps::look($trial);
-	return Overlaps::count($trial, 'subscription');
+	return $count && Overlaps::count($trial, 'subscription');
 }
 
 1;

@@ -363,7 +363,8 @@ sub property
 }
 
 # The production of an ALTER TABLE with this part, and sometimes with a second one.  TRIGGER ALL stays
-# alone: a plain server refuses it to an ordinary role if the second part adds an internal trigger.
+# alone: a plain server refuses it to an ordinary role if the second part adds an internal trigger, and a
+# group does not: see test/excuses.
 sub alter
 {
 	my ($part) = @_;

@@ -219,7 +219,9 @@ like(
 
 # --- the update ---
 
-my $stop = RaftInjection->new($cluster, 'b');
+my $stop      = RaftInjection->new($cluster, 'b');
+my $later     = $cluster->client('b');
+my $later_pid = $later->value('SELECT pg_backend_pid()');
 
 $cluster->catch_up;
 $reader{$_}->query("BEGIN; SELECT FROM $_") foreach @read;
@@ -237,9 +239,18 @@ foreach my $relation (@read)
 }
 $stop->wait_reached('update_encoded');
 ok($cluster->propose('a', 'earlier'), 'a command commits while the update has locked raft.applied');
+my $waits = q{SELECT wait_event_type IN ('Lock', 'Extension') FROM pg_stat_activity WHERE pid =};
+$stop->set('iteration', 'wait');
 $stop->clear('update_encoded');
+shows('b', "$waits $pid", qr/t/);
+$later->send_query(
+	q{BEGIN; SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true); COMMIT});
+shows('b', "$waits $later_pid", qr/t/);
+$stop->clear('iteration');
 is(RaftDatabases::describe($session->answer), 'ok', 'the update commits after that command');
-is(everywhere($sql_version), '1.1 1.1 1.1',         'one statement updates all nodes with data');
+is(RaftDatabases::describe($later->answer),
+	'ok', 'and does not deadlock with a later commit that has a request id');
+is(everywhere($sql_version), '1.1 1.1 1.1', 'one statement updates all nodes with data');
 is(everywhere('SELECT bool_and(trial) FROM raft.members'), 't t t', 'the update replaces a view');
 is(everywhere('SELECT trial FROM raft.applied'), '0 0 0', 'a node\'s own row gets a new default');
 my $index = $cluster->value('a', 'SELECT raft.trial()');

@@ -17,10 +17,14 @@
 #include "access/xact.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
+#include "replication/apply/blockers.h"
 #include "replication/commit/fence.h"
+#include "replication/order/apply_state.h"
 #include "replication/roles/cross_group.h"
 #include "server/group/node_label.h"
 #include "server/proposal/outcome.h"
+#include "server/tables/table.h"
+#include "storage/lmgr.h"
 #include "utils/fmgrprotos.h"
 #include "utils/snapmgr.h"
 
@@ -32,6 +36,9 @@ static uint8 head[RAFT_REQUEST_HEAD];
 
 /* When the current transaction first set raft_pg.request_id, or 0 if it has not. */
 static RaftTime set_at = 0;
+
+/* The OID of raft.requests once raft_xact_request_check() has locked it; else InvalidOid. */
+static Oid	locked_table = InvalidOid;
 
 /* Has raft_xact_request_store_early() stored the id? */
 static bool is_stored = false;
@@ -142,6 +149,8 @@ raft_xact_request_check(void)
 {
 	RaftRequest request;
 
+	if (has_request())
+		locked_table = raft_table_lock(&raft_requests_table, RowExclusiveLock);
 	if (raft_request_id[0] == '\0')
 		return;
 
@@ -161,6 +170,19 @@ raft_xact_request_check(void)
 	if (raft_request_peek(current_id(), &request))
 		raft_xact_request_refuse(&request);
 	PopActiveSnapshot();
+}
+
+/* raft_is_blocking_applier() is slow, so we ask it only if the applier is slow, too. */
+void
+raft_xact_request_unblock_applier(RaftGroup *group)
+{
+	RaftTime	since = OidIsValid(locked_table) ? raft_applying_since(group) : 0;
+
+	if (since == 0 || raft_now() < since + (RaftTime) raft_heartbeat_interval_ms * 1000 ||
+		!raft_is_blocking_applier(group))
+		return;
+	UnlockRelationOid(locked_table, RowExclusiveLock);
+	LockRelationOid(locked_table, RowExclusiveLock);
 }
 
 uint32
@@ -194,6 +216,7 @@ void
 raft_xact_request_forget(void)
 {
 	set_at = 0;
+	locked_table = InvalidOid;
 	is_stored = false;
 	has_tried_writing = false;
 }

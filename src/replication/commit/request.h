@@ -16,6 +16,7 @@
 #include "lib/stringinfo.h"
 #include "raft/wire/request.h"
 #include "replication/writeset/segments.h"
+#include "server/group/group.h"
 #include "server/tables/applied.h"
 #include "server/tables/requests.h"
 
@@ -50,8 +51,18 @@ extern void raft_xact_request_prepend(StringInfo entry);
  * transaction, or longer ago than raft_pg.request_retention, or raft.requests already has the id.
  * An earlier entry that is not applied yet may have the same id, so raft_xact_request_store()
  * checks raft.requests again.
+ *
+ * Also locks raft.requests for writing.  Once the commit is pending, a wait for that lock would hold up all
+ * later commits, and PostgreSQL would not detect the deadlock if one of those had the lock.
  */
 extern void raft_xact_request_check(void);
+
+/*
+ * If the applier waits for this session, releases that lock and takes it again, behind those who wait for it.
+ * To store the id of an earlier command, the applier may have queued behind a REINDEX or VACUUM FULL that
+ * waits for us.  Call this while the commit waits.
+ */
+extern void raft_xact_request_unblock_applier(RaftGroup *group);
 
 /* After raft_xact_request_prepend(), returns a hash of the request id, or 0 if there is none. */
 extern uint32 raft_xact_request_hash(void);

@@ -22,6 +22,7 @@
 #include "catalog/pg_class.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "replication/order/commit_locks.h"
 #include "replication/order/twophase_hooks.h"
 #include "replication/snapshot/locks.h"
 #include "server/group/group.h"
@@ -177,6 +178,9 @@ raft_update_weaken_locks(void)
 			   LockRelease(&tag, AccessExclusiveLock, false))
 			tables = list_append_unique_oid(tables, table);
 	}
+
+	/* A later commit would lock raft.requests and wait for us, while raft_update_lock() waits for it. */
+	raft_commit_locks_acquire(0, RAFT_COMMIT_LOCKS_ALL);
 	return tables;
 }
 

@@ -56,13 +56,7 @@ extern void raft_requests_delete_expired(uint64 now, int n_new);
 extern bool raft_request_begin(const uint8 *head, RaftIndex index, uint64 now,
 							   RaftRequest *request);
 
-/*
- * Does the same and returns true, unless the id has a row, even an expired one.  Deletes nothing.
- *
- * In either case, locks the table for writing until the transaction ends.  A session must not wait for
- * that lock while it has the right to commit: it could be queued behind a REINDEX that waits for another
- * session of its commit group, and PostgreSQL would not detect that deadlock.
- */
+/* Does the same and returns true, unless the id has a row, even an expired one.  Deletes nothing. */
 extern bool raft_request_begin_if_new(const uint8 *head, RaftIndex index, uint64 now);
 
 /*

@@ -394,12 +394,11 @@ index_mismatch(Relation relation)
 }
 
 /*
- * Looks up one of our tables by name, locks it, and returns its OID.  Installing a Raft snapshot
- * may give the table another OID while we wait for the lock, so we look again if invalidation
- * messages have arrived, as RangeVarGetRelid() does.
+ * Installing a Raft snapshot may give the table another OID while we wait for the lock, so we look
+ * again if invalidation messages have arrived, as RangeVarGetRelid() does.
  */
-static Oid
-lock_table(const RaftTable *table, LOCKMODE mode)
+Oid
+raft_table_lock(const RaftTable *table, LOCKMODE mode)
 {
 	for (;;)
 	{
@@ -432,7 +431,7 @@ lock_table(const RaftTable *table, LOCKMODE mode)
 static Relation
 open_table(const RaftTable *table, LOCKMODE mode, bool exactly)
 {
-	Relation	relation = table_open(lock_table(table, mode), NoLock);
+	Relation	relation = table_open(raft_table_lock(table, mode), NoLock);
 	char	   *mismatch = table_mismatch(table, relation, exactly);
 
 	if (mismatch == NULL && exactly)

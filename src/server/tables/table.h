@@ -95,6 +95,9 @@ extern const RaftTable raft_skips_table;
 /* Maximum number of columns of these tables. */
 #define RAFT_TABLE_MAX_COLUMNS	14
 
+/* Looks up one of our tables by name, locks it, and returns its OID. */
+extern Oid	raft_table_lock(const RaftTable *table, LOCKMODE mode);
+
 /*
  * Opens and locks one of our tables.  Raises ERROR 55000 if its columns are not those that the
  * library knows.  For reading (AccessShareLock), it may have more columns, from a later version of

@@ -439,9 +439,3 @@ stop_servers()
         kill -KILL "$pid" 2>/dev/null || true
     done
 }
-
-# may_differ suite/test: may this test of PostgreSQL have another result beside a group?
-may_differ()
-{
-    grep -qE "^$1(@$pg_major)?[[:space:]]" "$top/test/suites/differences"
-}

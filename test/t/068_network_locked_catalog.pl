@@ -85,6 +85,21 @@ $client->query('ROLLBACK');
 ok($cluster->wait_until('the stream', sub { about('replication', $held, 'incoming') eq 't' }),
 	'a refused stream is taken once its row is free');
 
+($client) = holder($leader,
+	"DELETE FROM raft.peers WHERE node_id = (SELECT node_id FROM raft.members WHERE node = '$held')"
+);
+$cluster->node($held)->restart;
+$cluster->wait_until(
+	'the stream to wait',
+	sub {
+		$cluster->value($leader,
+			q{SELECT 1 FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted});
+	});
+$client->query('COMMIT');
+$cluster->wait_until('the stream', sub { about('replication', $held, 'incoming') eq 't' });
+ok( !$cluster->node($leader)->log_contains('tuple concurrently'),
+	'a stream is not refused because its row has changed meanwhile');
+
 # --- a start ---
 
 ($client) = holder($held, 'CREATE TABLE referring (index bigint REFERENCES raft.failures)');

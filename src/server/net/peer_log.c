@@ -181,7 +181,10 @@ raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 	peer.start_seen = now;
 	peer.major_version = (int) caller->intro.major_version;
 	peer.upgraded_at = caller->intro.upgraded_at;
-	(void) raft_peer_row_store(&peer, false);
+
+	/* The backend of the node's previous stream may just have noted its progress: check that, too. */
+	if (!raft_peer_row_store(&peer, false))
+		raft_accept_peer_log(caller, naming);
 
 	/*
 	 * Let the commit wait only for this server's disk: members must be able to connect while a

@@ -98,12 +98,12 @@ raft_peers_lock(bool nowait)
 }
 
 /*
- * Tries to lock a row of raft.peers for an update.  Returns false if the row is locked or has
- * changed. Sets *holder to the pid that has locked it, or to 0 if that is unknown, as for a
+ * Tries to lock a row of raft.peers for an update.  Returns false if the row has changed, or if it is
+ * locked and we are not to wait.  Sets *holder to the pid that has locked it, or to 0 if that is unknown, as for a
  * prepared transaction or a subtransaction.
  */
 static bool
-try_lock_row(Relation relation, ItemPointerData tid, int *holder)
+try_lock_row(Relation relation, ItemPointerData tid, LockWaitPolicy policy, int *holder)
 {
 	TupleTableSlot *slot = table_slot_create(relation, NULL);
 	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
@@ -111,7 +111,7 @@ try_lock_row(Relation relation, ItemPointerData tid, int *holder)
 	TM_Result	result;
 
 	result = table_tuple_lock(relation, &tid, snapshot, slot, GetCurrentCommandId(true),
-							  LockTupleNoKeyExclusive, LockWaitSkip, 0, &failure);
+							  LockTupleNoKeyExclusive, policy, 0, &failure);
 	*holder = 0;
 	if (result == TM_WouldBlock && TransactionIdIsNormal(failure.xmax))
 		*holder = BackendXidGetPid(failure.xmax);
@@ -181,16 +181,15 @@ raft_peer_row_store(const RaftPeerRow *row, bool nowait)
 	int			holder = 0;
 	ErrorContextCallback locked = {error_context_stack, lock_error_context, &holder};
 	Relation	relation = raft_table_open(&raft_peers_table, RowExclusiveLock);
-	bool		locked_row = !ItemPointerIsValid(&row->tid) ||
-		try_lock_row(relation, row->tid, &holder);
-	bool		stored = locked_row || !nowait;
+	bool		stored = !ItemPointerIsValid(&row->tid) ||
+		try_lock_row(relation, row->tid, LockWaitSkip, &holder);
 
+	error_context_stack = &locked;
+	if (!stored && !nowait)
+		stored = try_lock_row(relation, row->tid, LockWaitBlock, &holder);
 	if (stored)
-	{
-		error_context_stack = &locked;
 		write_row(relation, row);
-		error_context_stack = locked.previous;
-	}
+	error_context_stack = locked.previous;
 	table_close(relation, NoLock);
 	return stored;
 }

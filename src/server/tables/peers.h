@@ -56,8 +56,8 @@ extern bool raft_peer_row_read(RaftNodeId node_id, RaftPeerRow *row);
 
 /*
  * Updates the row of raft.peers at row->tid, or inserts a row if that TID is invalid, and returns
- * true.  If the row is locked or has changed since it was read, returns false with nowait.  Without
- * nowait, waits for the lock, and raises an ERROR if the row has changed.
+ * true.  Returns false if the row has changed since it was read.  If it is locked, returns false
+ * with nowait, and otherwise waits for the lock.
  */
 extern bool raft_peer_row_store(const RaftPeerRow *row, bool nowait);
 

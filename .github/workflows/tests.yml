@@ -87,7 +87,7 @@ jobs:
         goal:
           - check-long
           - torture
-          - torture TESTS=torture INDEX_WORKERS=1
+          - torture TESTS=torture FEATURES=all
           - differential
           - mutants
           - apps

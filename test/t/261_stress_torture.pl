@@ -2,32 +2,30 @@
 # leadership is transferred, servers are restarted one after the other, a member is away until the
 # log has wrapped.  Meanwhile servers are killed at random moments, with all of their processes.
 # After each round all acknowledged commands and transactions are there once, and all members hold
-# the same.  Transaction ids and sequences only advance.  No transaction that was prepared in two
-# groups is split: see RaftManager.pm.  Two more databases swap their names and are copied, while clients
-# write them: see RaftSwaps.pm.
+# the same.  Transaction ids and sequences only advance.
 #
 # Each round begins by stalling or ending one worker of one group, during which ordinary roles must
-# write.  Then come slow builds of random indexes and a change of leader.  An eager autovacuum,
-# updates, REINDEX and VACUUM run beside the faults, and every member's indexes are compared with their
-# tables.
-# With INDEX_WORKERS=1, index workers get every row, and are killed too: see RaftIndexWorkers.pm.
+# write.  Then come random indexes and a change of leader.  An eager autovacuum, updates, REINDEX and
+# VACUUM run beside the faults, and every member's indexes are compared with their tables.
 #
-# "make check" runs a few rounds, "make torture ROUNDS=50" many of them, with busier clients and a
-# larger log.  SEED is the number of the first round, and decides on everything that is chosen at
-# random; only the moments at which it happens are not exactly the same again.
+# The short form has two rounds, with slow builds, prepared transactions, and databases that are swapped
+# and copied.  In the long form (RAFT_LONG) the seed chooses among all features, and each round also has
+# migrations, a switchover, and faults of links, processes and disks: see "The torture" in ../README.md.
 
 use strict;
 use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use RaftFeatures;
 use RaftTorture;
 use Test::More;
 
-RaftTorture::create_cluster();
-RaftTorture::start();
-RaftTorture::check_the_checks()
-  if RaftTorture::each_round(
-	sub { RaftTorture::endure(RaftTorture::choose_round($_[0], @RaftTorture::operations)) });
+RaftFeatures::force('slow builds', 'prepared', 'copies', '-all') if !$ENV{RAFT_LONG};
+RaftTorture::run(
+	$ENV{RAFT_LONG}
+	? ( operations => sub { @RaftTorture::operations, 'repair' },
+		faults     => sub { RaftFaults::choose($_[0], 3) })
+	: (operations => sub { @RaftTorture::operations }));
 
 done_testing();

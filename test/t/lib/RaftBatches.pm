@@ -69,10 +69,10 @@ sub burst
 # Returns the servers' logs, each from its offset in the hash on, and advances these.
 sub read_logs
 {
-	my ($self, $offsets) = @_;
+	my ($cluster, $offsets) = @_;
 	my $text = '';
 
-	foreach my $file (grep { -e } map { $_->logfile } values %{ $self->{cluster}{nodes} })
+	foreach my $file (grep { -e } map { $_->logfile } values %{ $cluster->{nodes} })
 	{
 		my $more = slurp_file($file, $offsets->{$file} //= 0);
 
@@ -98,7 +98,7 @@ sub resolve
 {
 	my ($self, $session) = @_;
 	my $named = $self->{named} =
-	  max($self->{named}, named_lsns($self->read_logs($self->{offsets} //= {})));
+	  max($self->{named}, named_lsns(read_logs($self->{cluster}, $self->{offsets} //= {})));
 	my $lsn    = RaftFeeds::lsn($named);
 	my $result = $session->query(
 		"SELECT CASE
@@ -179,7 +179,7 @@ sub check_coverage
 	my ($self) = @_;
 	my $feeds  = $self->{feeds};
 	my $failed = sub {
-		scalar(() = $self->read_logs({}) =~
+		scalar(() = read_logs($self->{cluster}, {}) =~
 			  /ERROR: .*burst.*\n(?:.*\n){0,9}?.*CONTEXT: +applying several/g);
 	};
 	my $batches = 'SELECT count(*) FROM burst GROUP BY xact HAVING count(*) > 1 ORDER BY 1';

@@ -28,6 +28,9 @@ server, to which the group subscribes.  Both schemas go from the group to three 
 Each transaction adds to a table without a key, so that a gap and a repeat both leave a trace.  The
 last two consumers also notice a wrong order, since each update and delete names its whole old row.
 
+The slots and the first client exist only with the feature "slots" of RaftFeatures, and the group's
+subscription and the second client only with "subscription".
+
 =cut
 
 package RaftFeeds;
@@ -40,6 +43,7 @@ use List::Util qw(head);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftEvents;
+use RaftFeatures;
 use Test::More;
 use Time::HiRes qw(sleep);
 
@@ -56,18 +60,30 @@ sub settings
 	return (wal_level => 'logical', max_wal_senders => 10, 'raft_pg.replication_roles' => 'feed');
 }
 
+sub has_slots  { return RaftFeatures::has('slots'); }
+sub subscribes { return RaftFeatures::has('subscription'); }
+
+# Returns the places of session() that have a subscription.
+sub subscribers { return (subscribes() ? 'leader' : (), has_slots() ? 'mirror' : ()); }
+
+# Returns the place and the table from which a row reaches all receivers.
+sub source { return subscribes() ? qw(publisher inflow.ledger) : qw(leader own.ledger); }
+
 # --- setting up ---
 
+# The table "bulk" is partitioned, and published under its own name.
 sub create_schema
 {
 	my ($schema) = @_;
 
 	return "CREATE SCHEMA $schema; CREATE TABLE $schema.ledger (id bigserial, note text);
 		CREATE TABLE $schema.stock (id int PRIMARY KEY, amount int);
-		CREATE TABLE $schema.bulk (id int, note text);
+		CREATE TABLE $schema.bulk (id int, note text) PARTITION BY RANGE (id);
+		CREATE TABLE $schema.bulk_part PARTITION OF $schema.bulk DEFAULT;
 		CREATE TABLE $schema.tally (id int, amount int);
 		ALTER TABLE $schema.stock REPLICA IDENTITY FULL;
 		ALTER TABLE $schema.bulk REPLICA IDENTITY FULL;
+		ALTER TABLE $schema.bulk_part REPLICA IDENTITY FULL;
 		ALTER TABLE $schema.tally REPLICA IDENTITY FULL;";
 }
 
@@ -77,7 +93,8 @@ sub create_publications
 	my (@tables) = @_;
 
 	return
-	  sprintf 'CREATE PUBLICATION ledgers FOR TABLE %s; CREATE PUBLICATION others FOR TABLE %s',
+	  sprintf
+	  'CREATE PUBLICATION ledgers FOR TABLE %s; CREATE PUBLICATION others FOR TABLE %s WITH (publish_via_partition_root)',
 	  join(', ', grep { /ledger/ } @tables), join(', ', grep { !/ledger/ } @tables);
 }
 
@@ -118,25 +135,31 @@ sub new
 		plain   => $plain,
 		inflow  => \@inflow,
 		tables  => \@tables,
-		map { $_ => "$directory/$_" } qw(stop stream late begun warehouse) }, $class;
+		map { $_ => "$directory/$_" } qw(stop stream late begun warehouse messages) }, $class;
 	my $schemas = create_schema('own') . create_schema('inflow');
 
-	append_to_file($self->{$_}, '') foreach qw(stream late begun warehouse);
+	append_to_file($self->{$_}, '') foreach qw(stream late begun warehouse messages);
 	$plain->start_servers;
 	$plain->execute('plain', $_)
 	  foreach 'CREATE DATABASE mirror',
-	  create_schema('inflow') . create_publications(@inflow), create_slot('inflow', 'pgoutput');
+	  create_schema('inflow') . create_publications(@inflow),
+	  subscribes() ? create_slot('inflow', 'pgoutput') : ();
 	$cluster->define('CREATE ROLE feed LOGIN REPLICATION IN ROLE pg_read_all_data');
 	$cluster->define($schemas . create_publications(@tables));
-	$self->ask(feed => create_slot($_, $_ eq 'mirror' ? 'pgoutput' : 'test_decoding'))
-	  foreach qw(mirror stream late);
-	$self->ask(mirror => "CREATE TABLE $_ (" . $self->columns($_, ' text') . ')') foreach @more;
-	$self->ask(mirror => $_) foreach $schemas, create_subscription('mirror', $self->conninfo);
-	$self->ask(leader => create_subscription('inflow', $plain->conninfo('plain')));
+
+	if (has_slots())
+	{
+		$self->ask(feed => create_slot($_, $_ eq 'mirror' ? 'pgoutput' : 'test_decoding'))
+		  foreach qw(mirror stream late);
+		$self->ask(mirror => "CREATE TABLE $_ (" . $self->columns($_, ' text') . ')') foreach @more;
+		$self->ask(mirror => $_) foreach $schemas, create_subscription('mirror', $self->conninfo);
+	}
+	$self->ask(leader => create_subscription('inflow', $plain->conninfo('plain'))) if subscribes();
 	$self->await_copies or die 'the subscriptions do not start';
 	$self->ask($_->[0] => "INSERT INTO $_->[1].tally SELECT generate_series(1, $tallies), 0")
 	  foreach [qw(leader own)], [qw(publisher inflow)];
-	$self->await(leader => 'SELECT FROM inflow.tally') or die 'the subscription does not go on';
+	die 'the subscription does not go on'
+	  if subscribes() && !$self->await(leader => 'SELECT FROM inflow.tally');
 	return $self;
 }
 
@@ -203,16 +226,17 @@ sub columns
 	return join ', ',
 	  map { $_ . $suffix }
 	  $self->ask(leader =>
-		  "SELECT attname FROM pg_attribute WHERE attrelid = '$table'::regclass AND attnum > 0 ORDER BY attnum"
+		  "SELECT attname FROM pg_attribute WHERE attrelid = '$table'::regclass AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
 	  );
 }
 
-# Has both subscriptions begin to copy their ledgers again.
+# Has the subscriptions begin to copy their ledgers again.
 sub copy_again
 {
 	my ($self) = @_;
-	my @both =
-	  ([ qw(mirror mirror), 'own.ledger, inflow.ledger' ], [qw(leader inflow inflow.ledger)]);
+	my @both = (
+		has_slots()  ? [ qw(mirror mirror), 'own.ledger, inflow.ledger' ] : (),
+		subscribes() ? [qw(leader inflow inflow.ledger)]                  : ());
 
 	foreach (@both)
 	{
@@ -242,7 +266,7 @@ sub is_copy_stuck
 	  $log =~ /could not drop replication slot ("pg_\w+") on publisher: (?:$unanswered)/g;
 }
 
-# Waits until both subscriptions have copied all tables.  Repeats a stuck copy: see test/excuses.
+# Waits until the subscriptions have copied all tables.  Repeats a stuck copy: see test/excuses.
 sub await_copies
 {
 	my ($self) = @_;
@@ -251,7 +275,7 @@ sub await_copies
 	return $self->{cluster}->wait_until(
 		'the copies of all tables',
 		sub {
-			return 1 if !grep { $self->ask($_, $unfinished) } qw(leader mirror);
+			return 1 if !grep { $self->ask($_, $unfinished) } subscribers();
 			return 0 if !$self->is_copy_stuck;
 			note 'a copy has lost its slot, and begins again';
 			$self->copy_again;
@@ -299,6 +323,20 @@ sub any_server
 	return $names[ rand @names ];
 }
 
+# Emits a message that is not transactional.  It is due if no warning comes, and the session can still commit.
+sub emit
+{
+	my ($self, $session, $text) = @_;
+	local $session->{notices} = [];
+
+	return
+	  if $session->errors("SELECT pg_logical_emit_message(false, 'writer', '$text')")
+	  || @{ $session->{notices} };
+	append_to_file($self->{messages}, "$text\n")
+	  if $session->query("INSERT INTO own.ledger (note) VALUES ('$text')")->{committed};
+	return;
+}
+
 # Main loop of a writer.
 sub write_schema
 {
@@ -316,6 +354,8 @@ sub write_schema
 		$session = undef
 		  if $session
 		  && RaftClient::code_of($session->query(transaction($schema, ++$serial, $n_bulk)));
+		$self->emit($session, "$$-$serial-message")
+		  if $session && $schema eq 'own' && $ENV{RAFT_LONG} && rand() < 0.05;
 		sleep($ENV{RAFT_LONG} ? 0.04 : 0.1);
 	}
 	return;
@@ -421,14 +461,16 @@ sub start
 
 	unlink $self->{stop};
 	$self->{starts}++;
-	$self->ask(leader => 'ALTER SUBSCRIPTION inflow SET (disable_on_error = on)');
+	$self->ask(leader => 'ALTER SUBSCRIPTION inflow SET (disable_on_error = on)') if subscribes();
 	@$self{qw(parent files sessions)} = ($$, [], {});
-	foreach my $schema (qw(own inflow))
-	{
-		$self->spawn(sub { $self->write_schema($schema) });
-	}
+	$self->spawn(sub { $self->write_schema('inflow') }) if subscribes();
+	return                                              if !has_slots();
+	$self->spawn(sub { $self->write_schema('own') });
 	return $self->spawn(sub { $self->consume(@_) });
 }
+
+# Returns a number that grows when the consumer of the slot "stream" gets something.
+sub consumed { my ($self) = @_; return -s $self->{stream} || 0; }
 
 # --- checks ---
 
@@ -471,7 +513,10 @@ sub replay
 			push @rows, "position $1 after $position" if $1 <= $position;
 			$position = $1;
 		}
-		my ($name, $verb, $tuples) = $line =~ /^table (\S+): (\w+):(.*)/ or next;
+		my ($name, $verb, $tuples) = $line =~ /^table ([^:]+): (\w+):(.*)/ or next;
+
+		# Rows come with their partition's name, but a TRUNCATE must name the table itself, first.
+		$name = $verb eq 'TRUNCATE' ? $name =~ s/,.*//r : $name =~ s/_part$//r;
 		my $table  = $tables{$name} or next;
 		my @tuples = map { join ' ', $name, /\]:'?([^' ]+)/g } split /new-tuple:/, $tuples;
 
@@ -533,19 +578,18 @@ sub await
 	return $self->{cluster}->wait_until("$place: $sql", sub { scalar $self->ask($place, $sql) });
 }
 
-# Waits until a last row of the publisher has come through the group to the mirror, and all tables
-# have been copied.
+# Waits until all tables have been copied, and a last row has reached all subscribers.
 sub await_subscribers
 {
 	my ($self) = @_;
+	my ($source, $ledger) = source();
 
-	$self->ask(mirror => "ALTER SUBSCRIPTION mirror CONNECTION '" . $self->conninfo . q{'});
+	$self->ask(mirror => "ALTER SUBSCRIPTION mirror CONNECTION '" . $self->conninfo . q{'})
+	  if has_slots();
 	$self->await_copies or return 0;
-	my ($id) =
-	  $self->ask(publisher => q{INSERT INTO inflow.ledger (note) VALUES ('last') RETURNING id});
-	$self->await($_, "SELECT FROM inflow.ledger WHERE id = $id")
-	  or return 0
-	  foreach qw(leader mirror);
+	my ($id) = $self->ask($source => "INSERT INTO $ledger (note) VALUES ('last') RETURNING id");
+
+	$self->await($_, "SELECT FROM $ledger WHERE id = $id") or return 0 foreach subscribers();
 	return 1;
 }
 
@@ -580,18 +624,21 @@ sub check
 
 	$errors{s{\w+/\w+|\d+}{N}gr}++ foreach $self->finish;
 	note "the consumer got $errors{$_} times: $_" foreach sort keys %errors;
-	return
-		 ok($self->await_subscribers, 'the subscriptions into and out of the group catch up')
-	  && is($self->subscriber_difference('leader'), '', 'the group has the rows of its publisher')
-	  && is($self->subscriber_difference('mirror'), '', 'a subscriber has the rows of the group')
+	ok($self->await_subscribers, 'the subscriptions into and out of the group catch up')
+	  or return 0;
+	is($self->subscriber_difference('leader'), '', 'the group has the rows of its publisher')
+	  or return 0
+	  if subscribes();
+	return !has_slots()
+	  || is($self->subscriber_difference('mirror'), '', 'a subscriber has the rows of the group')
 	  && ok($self->await_confirmations, 'the slots advance to the end of the log')
 	  && is($self->consumer_difference($self->stored('stream')),
 		'', 'a consumer that stores its position gets each change once')
 	  && is($self->warehouse_difference, '', "the event with a key's highest position is its last");
 }
 
-# Reads the slot "late" to its end, and returns how that consumer's rows differ from the group's.  It
-# peeks and then advances, since an answer can get lost.
+# Reads the slot "late" to its end, and returns how that consumer's rows and messages differ from the group's.
+# It peeks and then advances, since an answer can get lost.
 sub check_late_consumer
 {
 	my ($self) = @_;
@@ -605,21 +652,27 @@ sub check_late_consumer
 	$self->ask(
 		feed => "SELECT pg_replication_slot_advance('late', '$lsn') FROM pg_replication_slots
 		WHERE slot_name = 'late' AND confirmed_flush_lsn < '$lsn'");
-	return $self->consumer_difference($self->stored('late'));
+	my @lines = $self->stored('late');
+	my %heard = map { /^message: .*content:(.*)/ ? ($1 => 1) : () } @lines;
+
+	return $self->consumer_difference(@lines)
+	  || join "\n", map { "missing: the message $_" } head 10,
+	  grep { !$heard{$_} } $self->stored('messages');
 }
 
-# Proves that the checks can fail: each receiver loses the publisher's last transaction, and gets it
+# Proves that the checks can fail: each receiver loses the last transaction, and gets it
 # twice.  They stay damaged.
 sub check_the_check
 {
 	my ($self) = @_;
-	my ($id)   = $self->ask(publisher => 'SELECT max(id) FROM inflow.ledger');
-	my $row    = "FROM inflow.ledger WHERE id = $id";
+	my ($source, $ledger) = source();
+	my ($id) = $self->ask($source => "SELECT max(id) FROM $ledger");
+	my $row = "FROM $ledger WHERE id = $id";
 
-	$self->ask(leader => 'ALTER TABLE inflow.ledger REPLICA IDENTITY FULL');
-	foreach my $receiver (qw(consumer mirror leader))
+	$self->ask(leader => "ALTER TABLE $ledger REPLICA IDENTITY FULL");
+	foreach my $receiver (has_slots() ? 'consumer' : (), reverse subscribers())
 	{
-		foreach ([ repeat => 'surplus', 2, "INSERT INTO inflow.ledger SELECT * $row" ],
+		foreach ([ repeat => 'surplus', 2, "INSERT INTO $ledger SELECT * $row" ],
 			[ gap => 'missing', 0, "DELETE $row" ])
 		{
 			my ($fault, $verdict, $copies, $sql) = @$_;
@@ -629,7 +682,7 @@ sub check_the_check
 				? $self->consumer_difference(
 					map { ($_) x (/:$id note\S+'last'/ ? $copies : 1) } $self->stored('stream'))
 				: $self->subscriber_difference($receiver),
-				"$verdict: inflow.ledger $id last",
+				"$verdict: $ledger $id last",
 				"the checker finds a planted $fault at the $receiver");
 		}
 	}

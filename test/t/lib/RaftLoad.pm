@@ -79,6 +79,22 @@ sub start
 	return $self;
 }
 
+# Starts only one client, which follows the leader as this role, and inserts rows with this statement.
+sub start_writer
+{
+	my ($class, $cluster, $user, $statement) = @_;
+
+	return RaftLoad::start(
+		$class, $cluster,
+		clients   => 1,
+		names     => [ sort keys %{ $cluster->{nodes} } ],
+		suits     => 'SELECT raft_is_leader()',
+		timeout   => 3,
+		pause     => 0.05,
+		user      => $user,
+		statement => $statement);
+}
+
 # Runs a client's main loop in a new process.  Passes it the name of a file for its results, and
 # returns that name.
 sub spawn
@@ -272,6 +288,19 @@ sub violations
 	}
 	push @found, "$name: $_ was never proposed" foreach sort grep { /^\d+\.\d+-/ } keys %seen;
 	return @found;
+}
+
+# Ends the client of start_writer() after some more rows, and adds its results to the history.  Returns the
+# violations of all members.
+sub check_writer
+{
+	my ($self, $history, $query) = @_;
+	my $cluster = $self->{cluster};
+	my @found   = $self->wait_progress(2) ? () : 'the client does not get on';
+
+	%$history = (%$history, %{ $self->stop });
+	$cluster->catch_up;
+	return @found, map { violations($cluster, $_, $history, $query) } $cluster->names;
 }
 
 # Asserts that there are no violations on any node, and that the check itself detects a missing, a

@@ -116,7 +116,8 @@ sub prepare
 }
 
 # Commits or rolls back a branch, and returns true if that is acknowledged.  An error must ask for a
-# retry, unless an earlier attempt may have ended the branch.
+# retry, unless an earlier attempt may have ended the branch.  Drivers take 57P01 for final, so a session
+# may end with that only when its postmaster has died.
 sub decide
 {
 	my ($self, $database, $name) = @_;
@@ -126,7 +127,9 @@ sub decide
 	my $usual  = $self->{attempts}{$database}{$name}++ ? qr/^(08|42704)/ : qr/^08/;
 
 	$self->record("violation $verb PREPARED of $name in $database: $code $result->{error}{M}")
-	  if $code && !$result->{lost} && $code !~ $usual;
+	  if $result->{lost}
+	  ? $ENV{RAFT_LONG} && $code eq '57P01' && $result->{error}{M} !~ /postmaster/
+	  : $code && $code !~ $usual;
 	$self->{ended}{$database}{$name} = "$verb PREPARED" if !$code;
 	return !$code;
 }
@@ -176,7 +179,7 @@ sub begin_transfer
 }
 
 # Main loop of a manager.  It pauses between the phases, so that most faults find a prepared branch.  In
-# the long form, it often takes seconds to repeat a decision, as real ones do.
+# the long form, it sometimes takes seconds for a decision, and often to repeat one, as real ones do.
 sub manage
 {
 	my ($self, $prefix) = @_;
@@ -187,6 +190,7 @@ sub manage
 	{
 		my $name = $self->begin_transfer($prefix, 1 + int rand 100, rand() < 0.9);
 
+		sleep rand 10 if $ENV{RAFT_LONG} && $name && rand() < 0.02;
 		next
 		  if $name
 		  && all { sleep rand($ENV{RAFT_LONG} ? 0.03 : 0.2); $self->decide($_, $name) }

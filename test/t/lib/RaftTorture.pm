@@ -7,14 +7,14 @@ RaftTorture - rounds of an administrator's operations under load, while servers 
 
 =head1 SYNOPSIS
 
-  my $cluster = RaftTorture::create_cluster();
-  RaftTorture::start();
-  RaftTorture::each_round(
-    sub { RaftTorture::endure(RaftTorture::choose_round($_[0], @RaftTorture::operations)) });
+  RaftTorture::run(
+    operations => sub { @RaftTorture::operations },
+    faults     => sub { RaftFaults::choose($_[0], 3) });
 
 =head1 DESCRIPTION
 
-The script 261_stress_torture says what a round does, and what must hold after it.
+The script 261_stress_torture says what a round does, and what must hold after it.  RaftFeatures chooses
+the clients.  Features that need settings of the servers are chosen for the whole run, by its first seed.
 
 =cut
 
@@ -24,14 +24,22 @@ use strict;
 use warnings;
 
 use File::Spec ();
-use List::Util qw(shuffle);
+use List::Util qw(all head shuffle);
+use PostgreSQL::Test::Utils;
+use RaftBatches;
 use RaftCounters;
 use RaftDatabases;
 use RaftFaults;
+use RaftFeatures;
+use RaftFeeds;
 use RaftIndexes;
 use RaftIndexWorkers;
 use RaftLoad;
 use RaftManager;
+use RaftMigrations;
+use RaftNeighbor;
+use RaftOverlaps;
+use RaftPolicies;
 use RaftStalls;
 use RaftSwaps;
 use Test::More;
@@ -40,35 +48,26 @@ use Time::HiRes qw(sleep);
 our @operations = ('join or leave', 'replace', 'lose a disk', 'transfer', 'restart', 'away');
 
 # The tables that get random indexes in each round, as RaftIndexes::migration() takes them.
-our @tables =
+my @tables =
   ([qw(writes name id::int hashtext(name))], [qw(transfers name hashtext(name) amount)]);
 
-my $pause   = $ENV{RAFT_LONG} ? 0.005 : 0.05;
-my $log_mb  = $ENV{RAFT_LONG} ? 16    : 4;
+my $is_long = $ENV{RAFT_LONG};
+my $seed    = $ENV{RAFT_SEED} || ($is_long ? time : 1);
+my $pause   = $is_long ? 0.005 : 0.05;
+my $log_mb  = $is_long ? 16    : 4;
 my @servers = qw(a b c d e);
-my $cluster;
-my $managers;
-my $stalls;
-my $swaps;
+my ($cluster, $managers, $stalls, $swaps, $feeds, $batches, $faults);
 my @members;
+my @serving;    # the members that have had no snapshot since the late consumer has last read
+my %has_run;    # the features that some round has had
 my %history;
 my %noted;
+my %log_offsets;
 my @killed_workers;
 
+sub has { my ($feature) = @_; return RaftFeatures::has($feature); }
+
 # --- choices: everything random is here ---
-
-# Calls a function with the number of each round, and returns false as soon as that does.  MINUTES
-# counts only without ROUNDS.
-sub each_round
-{
-	my ($run)   = @_;
-	my $number  = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? time : 1);
-	my $minutes = $ENV{RAFT_LONG} && !$ENV{RAFT_ROUNDS} && $ENV{RAFT_MINUTES};
-	my $left    = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 50 : 2);
-
-	do { $run->($number++) or return 0 } while $minutes ? time < $^T + 60 * $minutes : --$left;
-	return 1;
-}
 
 # Members of the group at the end of the round.
 sub choose_members
@@ -102,8 +101,8 @@ sub choose_round
 	my $operation = $choices[ rand @choices ];
 	my %settings  = RaftFaults::settings($number);
 
-	# By default, the log wraps only after 12 GB.
-	$settings{max_log_size} = "${log_mb}MB" if $operation eq 'away' || %settings;
+	# By default, the log wraps only after 12 GB.  If it is small, no member is sure to keep serving a slot.
+	$settings{max_log_size} = "${log_mb}MB" if $operation eq 'away' || %settings && !has('slots');
 	return (
 		number    => $number,
 		operation => $operation,
@@ -111,7 +110,8 @@ sub choose_round
 		members   => [ sort(choose_members($operation)) ],
 		faults    => [ choose_faults() ],
 		away      => (shuffle @members)[0],
-		stall     => [ rand() < 0.7 ? undef : (shuffle @members)[0], RaftStalls::choose() ]);
+		stall     => [ rand() < 0.7 ? undef : (shuffle @members)[0], RaftStalls::choose() ],
+		builds    => $is_long ? [ 1 + rand(rand() < 0.4 ? 25 : 6), rand 0.7 ] : [ 2, 0.1 ]);
 }
 
 # Returns those of these members that stay, and to which the round gives no snapshot.  With a small
@@ -133,19 +133,29 @@ sub running
 	return grep { $cluster->node($_)->{_pid} } @_;
 }
 
-# A group may have crashed its server several times in a row: it starts without the pause that
-# follows that.
+# Starts servers again.  Their groups must start by themselves.  Only after several kills in a row, which
+# look like crashes of a group, we end the pause that follows those, as the manual says.
 sub start_again
 {
 	my (@names) = @_;
+	my $query =
+	  q{SELECT CASE WHEN reason ~ 'the server has crashed' THEN 'paused' ELSE 'starting' END
+		FROM raft_state(), raft.node WHERE removed_at IS NULL AND NOT EXISTS (SELECT FROM pg_stat_raft_processes
+			WHERE backend_type = 'raft_pg node' AND datname = current_database())};
 
 	$cluster->start_again(@names);
-	foreach my $database (qw(postgres app))
+	foreach my $name (@names)
 	{
-		$cluster->value(
-			$_,
-			'SELECT raft_start() FROM raft.node WHERE removed_at IS NULL',
-			dbname => $database) foreach @names;
+		my $has_started = sub {
+			my $state = $cluster->value($name, $query) // return 1;
+
+			$cluster->value($name, 'SELECT raft_start()') if $state eq 'paused';
+			return 0;
+		};
+
+		$cluster->in_database($_,
+			sub { $cluster->wait_until("the node of $name in $_", $has_started) })
+		  foreach qw(postgres app);
 	}
 	return;
 }
@@ -270,15 +280,17 @@ sub settle
 
 # --- indexes ---
 
-# Has the followers begin slow builds, and lets one of them lead, while clients write the tables.  That
-# takes a failover, since a switchover would wait for the builds.
+# Has the followers begin builds, which may take so many seconds, and lets one of them lead, while clients
+# write the tables.  That takes a failover, since a switchover would wait for the builds.
 sub begin_builds
 {
-	my ($seconds, $delay) = $ENV{RAFT_LONG} ? (1 + rand 6, rand 0.7) : (2, 0.1);
+	my ($seconds, $delay) = @_;
+	my $is_slow = has('slow builds');
 
 	$cluster->on_leader($_)
-	  foreach RaftIndexes::migration($seconds, @tables), join '; ', $RaftIndexes::drop,
-	  @RaftIndexes::create;
+	  foreach RaftIndexes::migration($is_slow ? $seconds : 0, @tables), join '; ',
+	  $RaftIndexes::drop,
+	  @RaftIndexes::create, $is_slow ? () : $RaftIndexes::update;
 	sleep $delay;
 	my $old = $cluster->wait_leader;
 
@@ -359,7 +371,7 @@ sub finish_repair
 }
 
 # Runs the operation and its faults.  Returns the session that waits for a repair, if any.
-sub run_round
+sub operate
 {
 	my ($round) = @_;
 	my @faults  = @{ $round->{faults} };
@@ -395,57 +407,237 @@ sub stall_worker
 	return $stalls->end;
 }
 
+# Tries a switchover, and returns true if it succeeds.  A transaction makes its drain last for a while.
+sub try_switchover
+{
+	my $leader = $cluster->wait_leader or return 0;
+	my ($idler, $reader) =
+	  map { $cluster->client($leader, ordinary => 1, application_name => "long $_") // return 0 }
+	  qw(idler reader);
+
+	$idler->query('BEGIN; SELECT');
+	$reader->send_query('SELECT pg_sleep(0.5)');
+	my $call =
+	  $cluster->in_database('postgres',
+		sub { begin_call($leader, 'SELECT raft_transfer_leadership()') })
+	  or return 0;
+
+	until ($call->is_answered)
+	{
+		last
+		  if $cluster->value($leader,
+			"SELECT 1 FROM pg_stat_activity WHERE $RaftOverlaps::is_held");
+		$reader->send_query('SELECT pg_sleep(0.5)') if $reader->is_answered && $reader->answer;
+		sleep 0.1;
+	}
+	sleep 1 + rand 2 if !$call->is_answered;
+	$_->close foreach $idler, $reader;
+	return finish_calls($call);
+}
+
+# --- the clients of a round ---
+
+# Starts the clients that the round's features call for, and returns those that are new objects.
+sub start_clients
+{
+	my ($number) = @_;
+	my %clients;
+
+	$clients{counters} = RaftCounters->start($cluster);
+	Thresholds::restore();
+	if (has('index workers'))
+	{
+		local $RaftIndexWorkers::is_on = 1;
+		RaftIndexWorkers::lower_thresholds();
+		$cluster->define(RaftIndexWorkers::create());
+		$clients{killer} = RaftIndexWorkers->start($cluster, 2);
+	}
+	$managers->start($number) if has('prepared');
+	$swaps->start($number)    if has('copies');
+	$clients{'row security'} = RaftPolicies->start($cluster) if has('row security');
+	$clients{neighbor}       = RaftNeighbor->start($cluster) if has('neighbor');
+	return %clients if !$is_long;
+
+	my %progress = (
+		'index workers' => sub { Thresholds::crossings('HAND_OVER_US') },
+		$feeds ? (slots => sub { $feeds->consumed }) : ());
+
+	foreach my $feature (grep { $clients{$_} } 'row security', 'neighbor')
+	{
+		$progress{$feature} = sub { $clients{$feature}->acknowledged };
+	}
+	return %clients, overlaps => RaftOverlaps->start($cluster, %progress);
+}
+
+# Starts migrations on the tables that this round's clients write.
+sub start_migrations
+{
+	my %tables_of = (
+		'index workers' => 'indexed1',
+		'slots'         => 'own.tally',
+		'subscription'  => 'inflow.tally',
+		'prepared'      => 'transfers',
+		'row security'  => 'secrets',
+		'neighbor'      => 'calls');
+
+	return RaftMigrations->start($cluster, 'writes',
+		@tables_of{ grep { has($_) } sort keys %tables_of });
+}
+
+# --- checks ---
+
+# Returns the new lines of the servers' logs that no fault of ours explains.
+sub alarms
+{
+	my $log = RaftBatches::read_logs($cluster, \%log_offsets);
+
+	return join "\n", head 10,
+	  $log =~
+	  /^(.*(?:PANIC: |TRAP: |terminated by signal (?:4|6|7|8|11):|\] XX\d+ .*(?:ERROR|FATAL): ).*)/mg;
+}
+
+# Ends the clients of start_clients(), and tests what they can tell by themselves.
+sub check_clients
+{
+	my (%clients) = @_;
+
+	$clients{overlaps}->count if $clients{overlaps};
+	return (!$clients{migrations} || $clients{migrations}->check)
+	  && (!has('prepared')
+		|| ok($managers->stop,
+			'so do transaction managers, and they can decide all that is prepared'))
+	  && (!has('copies') || ok($swaps->stop, 'databases can still be written, copied and swapped'))
+	  && is($clients{counters}->check, '', 'transaction ids and sequences have only advanced')
+	  && all { $_->check } grep { $_ } @clients{ 'row security', 'neighbor' };
+}
+
 sub check_round
 {
-	my ($load, $counters, $killer) = @_;
+	my ($load, %clients) = @_;
 
 	return
 		 ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
-	  && ok($managers->stop, 'so do transaction managers, and they can decide all that is prepared')
-	  && (!$swaps || ok($swaps->stop, 'databases can still be written, copied and swapped'))
-	  && is($counters->check, '', 'transaction ids and sequences have only advanced')
+	  && check_clients(%clients)
 	  && do
 	{
-		push @killed_workers, $killer->finish if $killer;
+		push @killed_workers, $clients{killer}->finish if $clients{killer};
 		end_builds();
 		%history = (%history, %{ $load->stop });
 		ok($cluster->wait_same_state, 'the members hold the same');
 	  }
 	  && RaftLoad::check($cluster, \%history)
-	  && $managers->check
-	  && (!$swaps || $swaps->check)
+	  && (!has('prepared') || $managers->check)
+	  && (!has('copies')   || $swaps->check)
 	  && is($cluster->differences($cluster->wait_leader), '', 'so do they by their checksums')
 	  && is(RaftIndexes::damage($cluster, catalogs => 1),
 		'', "every valid index has exactly its table's rows")
 	  && $cluster->check_repairs
-	  && ok($cluster->define(RaftIndexes::drop_indexes(@tables)), 'the new indexes can be dropped');
+	  && ok($cluster->define(RaftIndexes::drop_indexes(@tables)), 'the new indexes can be dropped')
+	  && (!$batches || $batches->check)
+	  && (!$feeds   || $feeds->check)
+	  && (!$is_long
+		|| is(alarms(), '', 'no server has crashed by itself, or had an internal error'));
+}
+
+sub check_late_consumer
+{
+	@serving = $cluster->names;
+	return is($feeds->check_late_consumer, '', 'a consumer that was away gets each change once');
+}
+
+# The last tests, which show that the checks can fail.  They damage a member.
+sub check_the_checks
+{
+	check_late_consumer()                          if has('slots');
+	$batches->check_coverage                       if $batches;
+	$feeds->check_the_check                        if $feeds;
+	$managers->check_the_check                     if $has_run{prepared};
+	$swaps->check_the_check                        if $has_run{copies};
+	RaftPolicies::check_the_check($cluster)        if $has_run{'row security'};
+	RaftIndexWorkers::check_kills(@killed_workers) if $has_run{'index workers'};
+	return RaftIndexes::check_the_check($cluster, $cluster->others($cluster->wait_leader));
 }
 
 # --- the whole run ---
 
-# Returns the cluster.  The options are those of RaftDatabases.
+# Runs a round of choose_round(), and returns true if its tests have passed.  It may also have "steps" for
+# RaftFaults.
+sub endure
+{
+	my (%round) = @_;
+	my $number  = $round{number};
+	my $what    = "round $number: $round{operation}, then @{$round{members}}";
+
+	return 0 if has('slots') && !spared(\%round, @serving) && !check_late_consumer();
+	@serving = spared(\%round, @serving);
+	$feeds->start if $feeds;
+	my $load = RaftLoad->start($cluster, clients => 3, names => \@servers, pause => $pause);
+
+	note "$what; killed: " . join ', ', map { "@{$_->{victims}}" } @{ $round{faults} };
+	$cluster->deviate(%{ $round{settings} });
+	my %clients = start_clients($number);
+
+	stall_worker(@{ $round{stall} });
+	begin_builds(@{ $round{builds} });
+
+	# In every other round, check the builds before a snapshot, a rewrite or a REINDEX can hide their faults.
+	is(end_builds() && RaftIndexes::damage($cluster),
+		'', 'an index that was built beside updates has every row')
+	  if $number % 2;
+	$managers->leave_undecided($number) if $number % 2 == 0 && has('prepared');
+	my $maintainer = RaftIndexes->start($cluster);
+
+	$clients{migrations} = start_migrations() if $is_long;
+	my $switch_over = sub {
+		ok($cluster->wait_until('a switchover', \&try_switchover),
+			'the leader finds a successor under load');
+	};
+
+	$switch_over->() if $is_long && $number % 4 < 2;
+	$load->wait_progress(10);
+	$feeds->tolerate_errors                              if $batches;
+	$batches->start                                      if $batches;
+	$feeds->copy_again                                   if $feeds && $number % 2;
+	$faults->strike("round $number", @{ $round{steps} }) if $faults;
+	my @repairs = operate(\%round);
+
+	finish_repair($round{away}, @repairs) if $round{operation} eq 'repair';
+	my $settled = ok(settle(@{ $round{members} }), $what);
+
+	$switch_over->() if $is_long && $number % 4 >= 2 && $settled;
+	note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
+	@members = @{ $round{members} };
+	return $settled && check_round($load, %clients);
+}
+
+# Creates the servers, with the settings that the run's features need.
 sub create_cluster
 {
 	my (%options) = @_;
 
+	RaftFeatures::force(map { RaftFeatures::is_in_seed($_, $seed) ? $_ : "-$_" }
+		  qw(slots subscription neighbor));
+	RaftFeatures::choose($seed);
 	$cluster = RaftDatabases->new(
 		%options,
 		spares   => [qw(d e)],
 		settings => {
 			%RaftIndexes::eager_autovacuum, %RaftSwaps::settings,
 			max_prepared_transactions => 30,
-			%{ $options{settings} // {} } });
-	@members = $cluster->names;
-	return $cluster;
+			log_line_prefix           => '%m [%p] %e %q%a ',
+			has('slots')    ? RaftFeeds::settings()         : (),
+			has('neighbor') ? RaftNeighbor::settings($seed) : (),
+
+			# A new leader's subscription is to be at work while that still builds indexes.
+			has('subscription') ? (wal_retrieve_retry_interval => '500ms') : () });
+	@serving = @members = $cluster->names;
+	return;
 }
 
-# Starts the group, and creates the tables of the load.  With "no_swaps", no databases are swapped or copied.
+# Starts the group, and creates the tables of the load.
 sub start
 {
-	my (%options) = @_;
-
 	Thresholds::share(File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir()) . '/thresholds');
-	RaftIndexWorkers::lower_thresholds();
 	$cluster->start;
 	$cluster->set_apply;
 	$cluster->define(
@@ -455,55 +647,70 @@ sub start
 	$cluster->create_writes;
 	$managers = RaftManager->new($cluster);
 	$stalls   = RaftStalls->new($cluster);
-	$swaps    = RaftSwaps->new($cluster) if !$options{no_swaps};
-	return RaftCounters::create($cluster);
+	$swaps    = RaftSwaps->new($cluster) if RaftFeatures::is_possible('copies');
+	RaftCounters::create($cluster);
+	RaftMigrations::create($cluster)            if $is_long;
+	RaftNeighbor::create($cluster)              if has('neighbor');
+	RaftPolicies::create($cluster, 'transfers') if RaftFeatures::is_possible('row security');
+	return                                      if !has('slots') && !has('subscription');
+
+	$feeds   = RaftFeeds->new($cluster, qw(commands writes transfers));
+	$batches = RaftBatches->new($feeds) if has('subscription');
+	push @tables, @RaftFeeds::indexed;
+	return;
 }
 
-# Runs a round of choose_round(), and returns true if its tests have passed.  It may also have a
-# function "before", which is called under load, before the operation.
-sub endure
+# Runs a round with the features of its number.  If pairs are given, it is made so that they can meet.
+sub run_round
 {
-	my (%round) = @_;
-	my $number  = $round{number};
-	my $load    = RaftLoad->start($cluster, clients => 3, names => \@servers, pause => $pause);
-	my $what    = "round $number: $round{operation}, then @{$round{members}}";
+	my ($options, $number, @pairs) = @_;
+	my @features =
+	  RaftFeatures::set(grep { RaftFeatures::is_in_seed($_, $number) || "@pairs" =~ m{$_/} }
+		  @RaftFeatures::features);
+	my %round =
+	  choose_round($number, "@pairs" =~ /snapshot/ ? 'repair' : $options->{operations}->($number));
 
-	note "$what; killed: " . join ', ', map { "@{$_->{victims}}" } @{ $round{faults} };
-	$cluster->deviate(%{ $round{settings} });
-	my $counters = RaftCounters->start($cluster);
-	my $killer =
-		 $RaftIndexWorkers::is_on
-	  && $cluster->define(RaftIndexWorkers::create())
-	  && RaftIndexWorkers->start($cluster, 2);
-	$managers->start($number);
-	$swaps->start($number) if $swaps;
-	stall_worker(@{ $round{stall} });
-	begin_builds();
-
-	# In every other round, check the builds before a snapshot or a REINDEX can hide their faults.
-	is(end_builds() && RaftIndexes::damage($cluster),
-		'', 'an index that was built beside updates has every row')
-	  if $number % 2;
-	$managers->leave_undecided($number) if $number % 2 == 0;
-	my $maintainer = RaftIndexes->start($cluster);
-	$load->wait_progress(10);
-	$round{before}->() if $round{before};
-	my @repairs = run_round(\%round);
-
-	finish_repair($round{away}, @repairs) if $round{operation} eq 'repair';
-	my $settled = ok(settle(@{ $round{members} }), $what);
-	note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
-	@members = @{ $round{members} };
-	return $settled && check_round($load, $counters, $killer);
+	note "round $number has ", join(', ', @features) || 'no feature';
+	$has_run{$_}      = 1 foreach @features;
+	$round{builds}[0] = 40 if "@pairs" =~ /slow builds|unbuilt/;
+	$round{steps}     = [ $faults ? $options->{faults}->($cluster) : () ];
+	return endure(%round);
 }
 
-# The last tests, which show that the checks can fail.  They damage a member.
-sub check_the_checks
+# Runs ROUNDS from SEED on, or else goes on for MINUTES.  Returns true if all have passed.  After 20 of either,
+# each feature must have met each state, for which up to ten more rounds are added.
+sub run_rounds
 {
-	$managers->check_the_check;
-	$swaps->check_the_check                        if $swaps;
-	RaftIndexWorkers::check_kills(@killed_workers) if $RaftIndexWorkers::is_on;
-	return RaftIndexes::check_the_check($cluster, $cluster->others($cluster->wait_leader));
+	my ($options) = @_;
+	my $number    = $seed;
+	my $minutes   = $is_long && !$ENV{RAFT_ROUNDS} && $ENV{RAFT_MINUTES};
+	my $left      = $ENV{RAFT_ROUNDS} || ($is_long ? 50 : 2);
+	my $needs_all = $is_long && ($minutes || $left) >= 20;
+
+	do { run_round($options, $number++) or return 0 }
+	  while $minutes ? time < $^T + 60 * $minutes : --$left;
+	foreach (1 .. ($needs_all ? 10 : 0))
+	{
+		my @pairs = RaftFeatures::missing_pairs({}) or last;
+
+		note "still apart: ", join ', ', @pairs;
+		run_round($options, $number += 2 - $number % 2, @pairs) or return 0;
+	}
+	RaftFeatures::check_pairs(is_long => $needs_all) if $is_long;
+	return 1;
+}
+
+# Runs the torture.  The options are functions: "operations" returns those among which the round with a
+# given number chooses; "faults", if any, returns a round's steps for RaftFaults, given the cluster.
+sub run
+{
+	my (%options) = @_;
+	my $main = sub { start(); run_rounds(\%options) && check_the_checks() };
+
+	create_cluster(proxy => !!$options{faults});
+	return $main->() if !$options{faults};
+	$faults = RaftFaults->new($cluster);
+	return $faults->disk->run($main);
 }
 
 1;

@@ -12,7 +12,7 @@
 #   make unit [TEST=]             run the unit tests of the core, the codecs and the commit order
 #   make check-long [TESTS=]      run the long forms of tests that walk through crashes, failures
 #                                 and random steps
-#   make torture [ROUNDS=50 MINUTES=30 SEED= INDEX_WORKERS= JOBS=1]
+#   make torture [ROUNDS=50 MINUTES=30 SEED= FEATURES= JOBS=1]
 #                                 faults of all kinds under load: nothing is lost, and what clients
 #                                 see is consistent
 #   make soak [MINUTES=60]        a mixed load with changes of leader: memory, file descriptors and
@@ -43,6 +43,9 @@
 #   make simulate SEEDS=1000000   simulate groups with random faults, one per seed
 #   make mutants [MUTANT=]        put back old bugs of the algorithm and the servers: tests must
 #                                 find each
+#   make random-mutants [MUTANT= MINUTES=10 SEED=]
+#                                 count how many bugs that people have found the torture and the
+#                                 fuzzer find alone
 #   make fuzz [SECONDS=60]        feed random bytes to the decoders and to a core
 #   make explore [SECONDS=600]    try every order of events: searches of all kinds to small depths,
 #                                 then one as deep as the time allows
@@ -53,7 +56,7 @@
 
 own_goals = help check check-quick \
 	check-long torture soak differential check-versions pg-suites apps deb \
-	check-deb check-containers dist indent demo unit ladder simulate mutants bench scripts coverage fuzz explore
+	check-deb check-containers dist indent demo unit ladder simulate mutants random-mutants bench scripts coverage fuzz explore
 
 # PGXS also defines "check", but only to say that it is not supported.
 ifneq (,$(filter check,$(MAKECMDGOALS)))
@@ -127,6 +130,9 @@ mutants:
 	@if [ -z '$(mutant)' ] || [ -e '$(here)/test/mutants/server/$(mutant).patch' ]; then \
 		PG_CONFIG='$(PG_CONFIG)' ONLY=mutants MUTANT='$(mutant)' $(here)/test/run; \
 	fi
+
+random-mutants:
+	@PG_CONFIG='$(PG_CONFIG)' ONLY=random MUTANT='$(mutant)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
 
 coverage:
 	@PG_CONFIG='$(PG_CONFIG)' $(here)/test/coverage/run

@@ -40,6 +40,9 @@ sub waits
 	return like(error($name, "SET lock_timeout = '20ms'; $sql"), qr/^55P03/, $test);
 }
 
+like(error(a => 'SET LOCAL ROLE pg_read_all_data; TABLE raft.in_doubt'),
+	qr/^42501/, 'pg_read_all_data is not enough for the rows of prepared transactions');
+
 # --- a switchover ---
 
 my ($long, $manager, $idle) = map { $cluster->client('a', ordinary => 1) } 1 .. 3;

@@ -1,0 +1,83 @@
+# random.sh
+#     The stage "random" of test/run, which sources this file.  It gives each mutant of found_by_hand, or
+#     those that MUTANT names, to the torture and the fuzzer, which run side by side for MINUTES (default 10).
+
+random_scripts="261_stress_torture 305_follower_differential"
+
+# random_finding mutant: prints the first check that has failed with this bug, if any.  A script that dies
+# or hangs has found nothing.  Nor do the fuzzer's scenarios count, which were written by hand.
+random_finding()
+{
+    {
+        sed -n 's/^not ok [0-9]* - /the torture: /p' "$work/tap/261_stress_torture.$1.log"
+        sed -n '/scenario/d; /seed/s/^not ok [0-9]* - /the fuzzer: /p' "$work/tap/305_follower_differential.$1.log"
+        grep -aho 'raft_pg assertion .*' "$work"/tap/*."$1"/tmp_check/log/*.log
+    } 2>/dev/null | head -n 1
+}
+
+# end_script pid: ends the script that prove_script runs in this subshell, by way of its "timeout".
+end_script()
+{
+    local child
+
+    for child in $(cat "/proc/$1/task/$1/children" 2>/dev/null); do
+        if [ "$(cat "/proc/$child/comm")" = timeout ]; then kill "$child"; else end_script "$child"; fi
+    done 2>/dev/null
+}
+
+# run_at_random mutant: runs both scripts with the installed library, until a check fails or the time is up.
+# Sets "finding", and "ended" to the number of scripts that have ended by themselves.
+run_at_random()
+{
+    local deadline=$((SECONDS + 60 * ${MINUTES:-10})) script pid pids=
+    local LONG=1 MINUTES=1000 ROUNDS= TRANSACTIONS=100000
+
+    for script in $random_scripts; do
+        # one run of the torture is to have all features; the fuzzer has many seeds
+        FEATURES=${FEATURES:-$([[ $script != *torture ]] || echo all)} prove_script "$script" "$1" &
+        pids+=" $!"
+    done
+    finding=
+    while [ -z "$finding" ] && [ "$SECONDS" -lt "$deadline" ] && [ -n "$(jobs -r)" ]; do
+        sleep 2
+        finding=$(random_finding "$1")
+    done
+    ended=0
+    for pid in $pids; do
+        [ -e "/proc/$pid" ] || ended=$((ended + 1))
+        end_script "$pid"
+    done
+    wait
+    stop_servers
+    rm -rf "$work"/tap/*."$1"/tmp_check/t_*_data
+}
+
+# A mutant that is not found is no failure, since the figure is the result.  A finding without a bug is.
+random_mutants()
+{
+    local names mutant begin=$SECONDS finding ended found=0 tried=0 SEED=${SEED:-$(date +%s)} EXTRA=1
+
+    names=${MUTANT:-$(awk '/^[A-Z]/ { print $1 }' "$source/test/mutants/found_by_hand")}
+    names=$(applicable_mutants $names) || exit 1
+    prepare_scripts
+    prepare_injection_points "$copt" || { show "$work/build.log" 60; die "the build has failed"; }
+    run_at_random none
+    if [ -n "$finding" ] || [ "$ended" != 0 ]; then
+        result "without a bug, SEED=$SEED: ${finding:-a script has died}" 0 1 $((SECONDS - begin))
+        return
+    fi
+    result "without a bug, SEED=$SEED finds nothing" 1 0 $((SECONDS - begin))
+
+    for mutant in $names; do
+        patch_servers "$mutant" || die "$mutant.patch no longer applies; see test/mutants/README.md"
+        build_injection_points >>"$work/build.log" 2>&1 || die "$mutant.patch does not compile"
+        begin=$SECONDS
+        run_at_random "$mutant"
+        patch_servers "$mutant" --reverse || die "could not revert $mutant.patch"
+        tried=$((tried + 1))
+        [ -z "$finding" ] || found=$((found + 1))
+        [ -n "$finding" ] || [ "$ended" = 0 ] || finding="NOT FOUND, but a script has died"
+        printf '   %-32s %4d s  %s\n' "$mutant" $((SECONDS - begin)) "${finding:-NOT FOUND}"
+    done
+    echo "   the random tests have found $found of $tried"
+}

@@ -16,7 +16,7 @@ RaftIndexWorkers - hands every row over to index workers, and kills them at work
 
 =head1 DESCRIPTION
 
-This is what INDEX_WORKERS=1 adds to the fuzzer and to the torture run.  Three tables have an index of
+This is what the feature "index workers" adds to the fuzzer and to the torture.  Three tables have an index of
 each access method between them, and their autovacuum is eager and often slow.
 
 =cut
@@ -37,11 +37,9 @@ use Test::More;
 use Thresholds;
 use Time::HiRes qw(sleep);
 
-our $is_on = $ENV{RAFT_INDEX_WORKERS};
-
 sub lower_thresholds
 {
-	return if !$is_on && !RaftFeatures::has('index workers');
+	return if !RaftFeatures::has('index workers');
 	Thresholds::lower(@$_)
 	  foreach [ HAND_OVER_US => 0 ], [ START_WAIT_MS => 2000 ], [ SERIAL_MS => 0 ];
 	return;

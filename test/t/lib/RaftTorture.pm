@@ -447,7 +447,6 @@ sub start_clients
 	Thresholds::restore();
 	if (has('index workers'))
 	{
-		local $RaftIndexWorkers::is_on = 1;
 		RaftIndexWorkers::lower_thresholds();
 		$cluster->define(RaftIndexWorkers::create());
 		$clients{killer} = RaftIndexWorkers->start($cluster, 2);

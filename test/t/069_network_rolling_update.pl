@@ -249,7 +249,7 @@ shows('b', "$waits $later_pid", qr/t/);
 $stop->clear('iteration');
 is(RaftDatabases::describe($session->answer), 'ok', 'the update commits after that command');
 is(RaftDatabases::describe($later->answer),
-	'ok', 'and does not deadlock with a later commit that has a request id');
+	'ok', 'the update does not deadlock with a later commit that has a request id');
 is(everywhere($sql_version), '1.1 1.1 1.1', 'one statement updates all nodes with data');
 is(everywhere('SELECT bool_and(trial) FROM raft.members'), 't t t', 'the update replaces a view');
 is(everywhere('SELECT trial FROM raft.applied'), '0 0 0', 'a node\'s own row gets a new default');

@@ -225,7 +225,8 @@ sub fleeting
 	my $old  = table('p')->{name};
 
 	return join ' \; ',
-	  chance(50)
+	  !allowed('fleeting tables')
+	  || chance(50)
 	  ? ("INSERT INTO $old (id) $rows", "DELETE FROM $old WHERE id >= 10000")
 	  : ("CREATE TABLE $name (id int)", "INSERT INTO $name $rows", "DROP TABLE $name CASCADE");
 }

@@ -335,14 +335,15 @@ sub transaction
 	return;
 }
 
-# Runs so many transactions in this session of the publisher.  PostgreSQL would publish no DDL.
+# Runs an insertion and so many transactions in this session of the publisher.  PostgreSQL would publish no DDL.
 sub on_publisher
 {
 	my ($client, $count) = @_;
 	local $is_publishing = 1;
-	local @Choice::off{ 'prepared', 'second session', 'migration' } = (1) x 3;
+	local @Choice::off{ 'prepared', 'second session', 'migration', 'fleeting tables' } = (1) x 4;
 
 	Catalog::changed($client);
+	run($_) foreach attempt(sub { Changes::insert(table('p')) });
 	transaction() foreach 1 .. $count;
 	return Catalog::changed($trial->plain_client);
 }

@@ -49,13 +49,13 @@ sub blocks_readers
 	  ->value(q{SELECT count(*) FROM pg_locks WHERE pid IS NULL AND mode = 'AccessExclusiveLock'});
 }
 
-# Is this an error that the wider locks of a new leader may cause, or a key that it has yet to build?
+# Is this an error that the wider locks of a new leader may cause, or a wait that Trial::may_wait() expects?
 sub is_guarded
 {
 	my ($trial, $outcome) = @_;
 
 	return
-		 ($trial->{taken_over} || $trial->{lacks_index})
+		 ($trial->{taken_over} || $trial->{may_wait})
 	  && ($outcome->{C} eq '55P03' || $outcome->{M} =~ /due to a prepared transaction/)
 	  && ++$Trial::counts{'stopped by wider locks'};
 }

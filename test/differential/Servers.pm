@@ -437,6 +437,9 @@ sub await_join
 		sub {
 			$error =
 			  $cluster->value($name, 'SELECT last_error FROM pg_stat_progress_raft_snapshot');
+
+			# If a prepared transaction has locked a table on the leader, the next attempt asks a follower.
+			undef $error if $error && $error =~ /lock timeout/;
 			$error || $cluster->value(
 				$name, q{SELECT count(*) FROM raft.members, raft.installed
 				WHERE node = (raft_state()).node AND kind = 'voter' AND change IS NULL}

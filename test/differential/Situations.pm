@@ -74,7 +74,7 @@ sub subscribe
 	return Grammar::begin_session();
 }
 
-# Lets some transactions arrive.  If they have had to wait for each other, the group applies them in batches.
+# Lets some transactions arrive.  After a pause, the group applies them in batches.
 sub arrivals
 {
 	my $subscription = $trial->{subscription} // return;
@@ -82,6 +82,10 @@ sub arrivals
 	subscribe()                      if !$subscription->is_running;
 	return                           if !$subscription->is_running;
 	run('-- pause the subscription') if chance(50);
+
+	# An open or prepared transaction has most likely locked that table.
+	local $Catalog::favorite =
+	  $trial->in_transaction || Prepared::undecided($trial) ? '' : $Catalog::favorite;
 	Grammar::on_publisher($subscription->client, pick(1, 3, 8));
 	return;
 }
@@ -243,9 +247,11 @@ sub with_table
 	my $table = "public.$Catalog::favorite";
 	my $key   = pick('', ' PRIMARY KEY');
 
+	run('-- compare') if $trial->is_busy;    # with a snapshot
 	run($_)
 	  foreach 'RESET SESSION AUTHORIZATION',
-	  "CREATE TABLE $table (id int$key, c01 int, c02 text" . maybe(80, ', n03 bigserial') . ')',
+	  "CREATE TABLE $table (id int$key, c01 int, c02 text"
+	  . maybe($key ? 90 : 40, ', n03 bigserial') . ')',
 	  "INSERT INTO $table SELECT i, i % 9, i FROM generate_series(1, 200, 2) i";
 	run($_) foreach has('row security') ? attempt(\&Objects::policy) : ();
 	run('-- copy'), Grammar::begin_session() if has('copies') && !$trial->{copy};

@@ -386,23 +386,30 @@ sub try_meanwhile
 		$counts{'stopped by a prepared transaction'}++;
 		return undef;
 	}
-
-	# The builder of a key may be waiting for the first session, or for a prepared transaction.
-	local $self->{lacks_index} =
-		 $self->{has_slow_indexes}
-	  && ($self->in_transaction || Prepared::undecided($self))
-	  && $self->{servers}->lacks_index($self->{servers}->leader);
-	my $got =
-	  $try->($group, $by_a_row || $self->{taken_over} || $self->{lacks_index} ? 100 : 60_000);
+	my $got = $try->($group, $by_a_row || $self->{taken_over} || $self->{may_wait} ? 100 : 60_000);
 
 	return undef if $got->{C} eq '55P03' && $by_a_row || Prepared::is_guarded($self, $got);
 	return $self->same_outcome($expected, $got);
+}
+
+# May the second session have to wait only in the group?  The drop of a role waits for prepared DDL, and a key's
+# builder for open transactions: see prepared-transactions.md and indexes.md in doc/concepts.
+sub may_wait
+{
+	my ($self, $sql) = @_;
+
+	return 1 if $sql =~ /DROP ROLE/ && Prepared::undecided($self);
+	return
+		 $self->{has_slow_indexes}
+	  && ($self->in_transaction || Prepared::undecided($self))
+	  && $self->{servers}->lacks_index($self->{servers}->leader);
 }
 
 # Has the second session commit these statements, or prepare them if there is a gid.
 sub meanwhile
 {
 	my ($self, $sql, $gid) = @_;
+	local $self->{may_wait} = $self->may_wait($sql);
 	my $succeeded = $self->{unlogged} ? undef : $self->try_meanwhile($sql);
 
 	if (!defined $succeeded)

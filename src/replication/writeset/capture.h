@@ -127,8 +127,8 @@ typedef struct RaftTableWrites
 	bool		is_out_of_order;
 
 	/*
-	 * True once encode_rows.c has handled the first of the file's collected events, by sending either
-	 * that event or the net effect of them all.
+	 * True once encode_rows.c has handled the first of the file's collected events, by sending
+	 * either that event or the net effect of them all.
 	 */
 	bool		is_sent;
 

@@ -161,12 +161,14 @@ sub run_seed
 	$options{events} = [ map { "$_ 1" } @events ] if $kind eq 'random';
 	my $finding = try_seed($scripts{$kind}, seed => $seed, transactions => $per_seed, %options);
 
-	note("$kind seed $seed, ", time - $begin, ' s, with ', join ', ', features_of($seed));
+	note(
+		"$kind seed $seed, ",
+		time - $begin,
+		' s, with ', join ', ', $options{with} ? @{ $options{with} } : features_of($seed));
 	return passes($finding,
-		$ENV{RAFT_LONG}
-		? "the $kind script of seed $seed does the same on the group"
+		  $ENV{RAFT_LONG}  ? "the $kind script of seed $seed does the same on the group"
 		: $kind eq 'dense' ? 'a dense script does the same on the group'
-		: 'a random script does the same on the group');
+		:                    'a random script does the same on the group');
 }
 
 # Returns this job's scripts of a kind, so many in all, each with its place in the run, from 0 to 1.
@@ -174,8 +176,7 @@ sub share
 {
 	my ($kind, $seed, $total) = @_;
 
-	return
-	  map { [ ($_ + 0.5) / ceil($total), $kind, $seed + $_ ] }
+	return map { [ ($_ + 0.5) / ceil($total), $kind, $seed + $_ ] }
 	  grep { $_ % $jobs == $job - 1 } 0 .. ceil($total) - 1;
 }
 
@@ -194,11 +195,17 @@ while (my @next = splice @scripts, 0, 12)
 	run_seed(@$_[ 1, 2 ]) foreach sort { $set_up{$a} cmp $set_up{$b} } @next;
 }
 
+# Without slow builds, no index is unbuilt for long enough.
+my %impossible =
+  map { ("$_/unbuilt index" => !RaftFeatures::is_possible('slow builds')) } @RaftFeatures::features;
+
 # Whether a pair meets is left to chance, so up to 40 short scripts follow that have a feature which is missing one.
 foreach my $n (0 .. ($is_complete ? 39 : -1))
 {
-	my @features = map { s{/.*}{}r } RaftFeatures::missing_pairs({}) or last;
-	my $seed     = $first + $count + $job + $n * $jobs;
+	my @features =
+	  map { s{/.*}{}r, /unbuilt/ ? 'slow builds' : () } RaftFeatures::missing_pairs(\%impossible)
+	  or last;
+	my $seed = $first + $count + $job + $n * $jobs;
 
 	run_seed(random => $seed, transactions => 20, with => [ uniq @features, features_of($seed) ]);
 }
@@ -215,7 +222,7 @@ foreach my $kind (grep { %{ $counts{$_} } } sort keys %counts)
 	note("ran $kind scripts: ",
 		join ', ', map { "$_: $counts{$kind}{$_}" } sort keys %{ $counts{$kind} });
 }
-RaftFeatures::check_pairs(is_long => $is_complete) if $ENV{RAFT_LONG};
+RaftFeatures::check_pairs(is_long => $is_complete, impossible => \%impossible) if $ENV{RAFT_LONG};
 is($counts{dense}{failed}, undef, 'all lines of dense scripts succeed');
 if ($only_dense)
 {

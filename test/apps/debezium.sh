@@ -3,27 +3,11 @@
 
 . "$here/consumer.bash"
 . "$here/haproxy.bash"
-packages='default-jdk-headless maven haproxy'
+. "$here/maven.bash"
+packages+=' haproxy'
 version=3.7.1.Final
 rate=50
 STOCK=1000                      # rows of the table that gets incremental snapshots
-
-# Debezium needs slf4j-api 2.0, but Maven would choose the 1.7 of another dependency.
-fetch_debezium()
-{
-    local library group artifact release
-
-    {
-        echo '<project><modelVersion>4.0.0</modelVersion>'
-        echo '<groupId>test</groupId><artifactId>consumer</artifactId><version>1</version><dependencies>'
-        for library in org.slf4j:slf4j-{api,simple}:2.0.17 io.debezium:debezium-{embedded,connector-postgres}:$version; do
-            IFS=: read -r group artifact release <<<"$library"
-            echo "<dependency><groupId>$group</groupId><artifactId>$artifact</artifactId><version>$release</version></dependency>"
-        done
-        echo '</dependencies></project>'
-    } | write pom.xml
-    mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies -DoutputDirectory=jars
-}
 
 start_consumer()
 {
@@ -41,9 +25,10 @@ received()
     events event | sort -u
 }
 
+# Debezium needs slf4j-api 2.0, but Maven would choose the 1.7 of another dependency.
 create_consumer()
 {
-    fetch_debezium
+    fetch_jars org.slf4j:slf4j-{api,simple}:2.0.17 io.debezium:debezium-{embedded,connector-postgres}:$version
     start_haproxy /on-marked-down/d
     owner_sql "CREATE TABLE stock AS SELECT generate_series(1, $STOCK) AS id; ALTER TABLE stock ADD PRIMARY KEY (id);
         CREATE TABLE signals (id text PRIMARY KEY, type text NOT NULL, data text);

@@ -10,8 +10,7 @@ EXAMPLES='MyExample|AQuery|WithLibPqDriver|WithPgxStdlibDriver'
 
 set_up()
 {
-    [[ $(go version 2>&1) =~ go1\.([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge 21 ] ||
-        die 'pgtestdb needs Go 1.21 or later in PATH'
+    need_go 21
     ! (: </dev/tcp/localhost/5433) 2>/dev/null || die 'pgtestdb needs port 5433 of localhost, which is in use'
     go mod init example
     go get -t "$MODULE@$version"

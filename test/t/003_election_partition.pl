@@ -37,8 +37,10 @@ foreach my $kind (qw(cut reset))
 
 	my $next = $cluster->wait_leader(@majority);
 	ok($next, "$kind: the majority elects another");
-	cmp_ok($cluster->state($next)->{term}, '>', $term, 'the leader of the majority has a higher term');
-	ok($cluster->propose($next, "majority $kind"), 'the leader of the majority acknowledges commands');
+	cmp_ok($cluster->state($next)->{term},
+		'>', $term, 'the leader of the majority has a higher term');
+	ok( $cluster->propose($next, "majority $kind"),
+		'the leader of the majority acknowledges commands');
 	ok( $cluster->wait_until(
 			'the minority leader to step down',
 			sub { ($cluster->state($leader)->{role} // 'leader') ne 'leader' }),

@@ -59,7 +59,8 @@ ok( $cluster->wait_until(
 		'the state "stale"',
 		sub { $client->value('SELECT state FROM raft_state()') eq 'stale' }),
 	'the state of a node whose worker is stopped is "stale"');
-is($client->value('SELECT state FROM pg_stat_raft'), 'stale', 'pg_stat_raft shows a node whose worker is stopped as stale');
+is($client->value('SELECT state FROM pg_stat_raft'),
+	'stale', 'pg_stat_raft shows a node whose worker is stopped as stale');
 is($client->value('SELECT role FROM raft_state()'),
 	'leader', 'a stale node shows the last role that was known');
 is($cluster->value($successor, 'SELECT raft_is_leader()'), 't', 'the successor leads on');

@@ -76,8 +76,9 @@ foreach my $successor ($cluster->others($leader))
 	my $row =
 	  $client->query("SELECT leader, term FROM raft_transfer_leadership('$successor')")->{rows}[0];
 	$client->close;
-	is($row->[0],                           $successor, "$leader hands over to $successor");
-	is($cluster->state($successor)->{term}, $row->[1],  'the successor leads in the term that raft_transfer_leadership() has returned');
+	is($row->[0], $successor, "$leader hands over to $successor");
+	is($cluster->state($successor)->{term},
+		$row->[1], 'the successor leads in the term that raft_transfer_leadership() has returned');
 	ok($load->wait_progress($progress), 'clients continue after a transfer to a named node');
 	$leader = $successor;
 }

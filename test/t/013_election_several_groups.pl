@@ -416,9 +416,9 @@ if ($ENV{RAFT_LONG})
 	$cluster->node($preferred)->safe_psql('billing', 'SELECT raft_leave()');
 	$cluster->node($preferred)
 	  ->safe_psql('template1', 'DROP DATABASE billing (FORCE); CREATE DATABASE billing');
-	$cluster->node($preferred)->safe_psql('billing',
-		"CREATE EXTENSION raft_pg; SELECT raft_join('w', '$member', kind => 'witness')"
-	);
+	$cluster->node($preferred)
+	  ->safe_psql('billing',
+		"CREATE EXTENSION raft_pg; SELECT raft_join('w', '$member', kind => 'witness')");
 	ok(common_leader($cluster->others($preferred)), 'the groups leave a server with a witness');
 	moved("(billing: $together; )?postgres: $together", '... by one transfer');
 	stays('... and stay away');

@@ -84,7 +84,8 @@ $points{$follower}->set('iteration', 'fatal');
 $points{$follower}->wait_reached('iteration');
 $cluster->node($next)->stop('fast');
 $points{$follower}->clear('iteration');
-is($cluster->wait_leader($leader, $follower), $leader, 'a leader that was cut off leads again after its tail was replaced');
+is($cluster->wait_leader($leader, $follower),
+	$leader, 'a leader that was cut off leads again after its tail was replaced');
 $cluster->wait_until('its first entry',
 	sub { broken($follower) || ($cluster->state($leader)->{commit_index} // 0) > $last });
 is(broken($follower), 0, 'the first entry that it sends is the one of its log');

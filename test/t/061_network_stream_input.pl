@@ -245,7 +245,7 @@ $client->send_message('c', '');
 my ($type) = $client->receive;
 is($type,                               'c', 'the end of a stream is confirmed');
 is(scalar @{ $client->answer->{rows} }, 0,   'a session continues after its stream has ended');
-is($client->value('SELECT 7'),          7,   'a session answers queries after its stream has ended');
+is($client->value('SELECT 7'),          7, 'a session answers queries after its stream has ended');
 
 my $flipped = $right;
 substr($flipped, 50, 1) ^= "\x01";

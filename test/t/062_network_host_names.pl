@@ -59,7 +59,8 @@ $cluster->node($_)->safe_psql('postgres', 'SELECT raft_stop()') foreach qw(a b);
 $cluster->start_groups(qw(a b));
 ok($cluster->wait_leader(qw(a b)),
 	'one name of three cannot be resolved any more: the others elect a leader');
-ok($cluster->on_leader(q{SELECT raft_propose('of two'::text)}, qw(a b)), 'two members take commands while the name of the third does not resolve');
+ok( $cluster->on_leader(q{SELECT raft_propose('of two'::text)}, qw(a b)),
+	'two members take commands while the name of the third does not resolve');
 is(link_of('a', 'b', 'link'),
 	'streaming', 'a host name with two addresses leads to the one that answers');
 my $leader = $cluster->wait_leader(qw(a b));

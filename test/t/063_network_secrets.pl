@@ -50,7 +50,8 @@ foreach my $case (@refused)
 		$error->{D} // '',
 		$detail ? qr/$detail/ : qr/shown to its readers/,
 		'the refusal of a secret in a connection string has a detail that says why');
-	is(scalar(grep { /hush/ } map { $_ // '' } @$error{qw(M D H)}), 0, 'the refusal of a secret does not repeat it');
+	is(scalar(grep { /hush/ } map { $_ // '' } @$error{qw(M D H)}),
+		0, 'the refusal of a secret does not repeat it');
 }
 is(start_with('replication=database')->{C},
 	'22023', 'what raft_pg sets itself is refused for that reason');

@@ -73,7 +73,8 @@ is( scalar(
 
 $locker->query('ROLLBACK');
 ok($cluster->wait_leader, 'once the lock is gone all three follow one leader');
-ok($cluster->on_leader(q{SELECT raft_propose('after the lock'::text)}), 'the group takes commands once the lock that blocked its streams is gone');
+ok( $cluster->on_leader(q{SELECT raft_propose('after the lock'::text)}),
+	'the group takes commands once the lock that blocked its streams is gone');
 ok($cluster->wait_same_state, 'all nodes hold the same state after their streams were blocked');
 
 done_testing();

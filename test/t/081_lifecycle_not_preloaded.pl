@@ -28,7 +28,8 @@ foreach my $call (
 {
 	$result = $client->query($call);
 	is($result->{error}{C}, '55000', "$call is refused without the preloaded library");
-	like($result->{error}{H} // '', qr/shared_preload_libraries/, 'the hint names shared_preload_libraries');
+	like($result->{error}{H} // '',
+		qr/shared_preload_libraries/, 'the hint names shared_preload_libraries');
 }
 ok($client->query('SELECT * FROM raft.log')->{rows},   'the table of the log exists');
 ok(!$client->query('DROP EXTENSION raft_pg')->{error}, 'the extension can be dropped');

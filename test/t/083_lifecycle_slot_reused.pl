@@ -63,7 +63,10 @@ foreach my $who (sort keys %client)
 {
 	my $error = $client{$who}->answer->{error} // {};
 	is($error->{C}, '55000', "the $who is told that its group was stopped");
-	like($error->{M} // '', qr/was stopped in this database/, 'the error says that the group was stopped in this database');
+	like(
+		$error->{M} // '',
+		qr/was stopped in this database/,
+		'the error says that the group was stopped in this database');
 }
 is( $cluster->value(
 		'a',

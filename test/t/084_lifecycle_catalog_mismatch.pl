@@ -125,7 +125,10 @@ ok($cluster->propose('a', 'unharmed'), 'a group takes commands beside others tha
 
 ($code, $out, $error) = $node->psql('node', 'SELECT raft_stop()');
 like($error, qr/does not match this version of raft_pg/, 'a function that would write refuses');
-like($error, qr/HINT:.*ALTER EXTENSION raft_pg UPDATE/,  'the refusal advises ALTER EXTENSION raft_pg UPDATE');
+like(
+	$error,
+	qr/HINT:.*ALTER EXTENSION raft_pg UPDATE/,
+	'the refusal advises ALTER EXTENSION raft_pg UPDATE');
 
 # --- the end ---
 

@@ -67,7 +67,8 @@ my $json    = sub {
 my $error =
   $cluster->client('a')->query(q{SELECT raft_start('a', '} . $json->(qw(a b c d)) . q{')})->{error};
 is($error->{C}, '53400', 'more members than the server is set up for are refused');
-like($error->{H}, qr/raft_pg.max_members/, 'the hint for too many members names raft_pg.max_members');
+like($error->{H}, qr/raft_pg.max_members/,
+	'the hint for too many members names raft_pg.max_members');
 
 # The members are three databases of this server.
 $members{$_} = $node->connstr($_ eq 'a' ? 'postgres' : $_) =~ s/'//gr foreach qw(a b c);

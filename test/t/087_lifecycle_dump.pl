@@ -54,7 +54,8 @@ is( $cluster->client('a', dbname => 'app')->query(q{SELECT raft_propose('nothing
 	  ->{error}{C},
 	'23502',
 	'a group in a published database reports a failed command');
-is(app('a', 'SELECT count(*) FROM raft.failures'), 1, 'raft.failures has the failed command of a published database');
+is(app('a', 'SELECT count(*) FROM raft.failures'),
+	1, 'raft.failures has the failed command of a published database');
 ok( $cluster->wait_until(
 		'the applied index in the table',
 		sub {
@@ -96,7 +97,8 @@ $to->safe_psql('app', 'SELECT raft_start()');
 ok(leads('b'), 'raft_start() makes it a new group');
 is(app('b', 'SELECT count(*) FROM raft.tables'),
 	0, 'a new group in a restored database has no command tables yet');
-ok(app('b', q{SELECT raft_add_command_table('orders')}), 'a table of a restored database can be given to commands');
+ok( app('b', q{SELECT raft_add_command_table('orders')}),
+	'a table of a restored database can be given to commands');
 ok( app('b', q{SELECT raft_set_apply('apply_order(bigint, bytea)')}),
 	'a new group in a restored database takes an apply function');
 my $error =

@@ -100,8 +100,10 @@ sub follow
 		}
 		else
 		{
-			is($err,                         '', "$dbname: $statement");
-			is((split /\n/, plain($out))[0], (split /\n/, plain($answer))[0], 'a query of the tour returns the columns that the manual shows');
+			is($err, '', "$dbname: $statement");
+			is( (split /\n/, plain($out))[0],
+				(split /\n/, plain($answer))[0],
+				'a query of the tour returns the columns that the manual shows');
 			cmp_ok(
 				scalar(split /\n/, $out),
 				'>=',

@@ -194,6 +194,7 @@ $cluster->becomes([$leader], 'SELECT count(*) FROM pg_locks WHERE NOT granted',
 $injection->clear('peers_locked');
 is($leaving->answer->{error}{M},
 	undef, 'raft_leave() succeeds when the transaction that it waits for has ended');
-unlike(slurp_file($cluster->node($leader)->logfile), qr/deadlock/, 'raft_leave() causes no deadlock');
+unlike(slurp_file($cluster->node($leader)->logfile),
+	qr/deadlock/, 'raft_leave() causes no deadlock');
 
 done_testing();

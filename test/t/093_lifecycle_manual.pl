@@ -147,7 +147,10 @@ perform('Set an apply function');
 $cluster->catch_up;
 like(run('c', 'SET raft_pg.local_writes = on; DELETE FROM shop.orders RETURNING what'),
 	qr/apples/, 'a command is applied');
-like((perform('Repair a node', 'that node' => 'c'))[0], qr/^rows of shop.orders\|c\|/, "the manual's query finds the node that differs");
+like(
+	(perform('Repair a node', 'that node' => 'c'))[0],
+	qr/^rows of shop.orders\|c\|/,
+	"the manual's query finds the node that differs");
 is(run('c', 'SELECT count(*) FROM shop.orders'),
 	1, "a node that differs has the rows after the manual's repair");
 

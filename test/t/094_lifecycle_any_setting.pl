@@ -195,7 +195,8 @@ sub repair
 }
 
 is(repair(session($follower)), '', 'a follower takes a snapshot');
-ok(has_index(session($follower), 'sorted_on_disk'), 'a follower has its index after a snapshot under unusual settings');
+ok(has_index(session($follower), 'sorted_on_disk'),
+	'a follower has its index after a snapshot under unusual settings');
 is($cluster->differences($leader),
 	'', 'the nodes are equal after index builds under unusual settings');
 
@@ -223,7 +224,8 @@ $cluster->catch_up;
 $cluster->node($follower)->restart;
 ok($cluster->wait_leader, 'members connect after everything was revoked from PUBLIC');
 is(repair(session($follower)), '', 'take a snapshot');
-ok(has_index(session($follower), 'sorted_on_disk'), 'the nodes build indexes under unusual settings');
+ok( has_index(session($follower), 'sorted_on_disk'),
+	'the nodes build indexes under unusual settings');
 is($cluster->differences($leader), '', 'the nodes are equal under unusual settings');
 is( sql($follower, q{SELECT concat(has_function_privilege('shop', 'lower(text)', 'execute'),
 			has_database_privilege('shop', 'postgres', 'connect'),

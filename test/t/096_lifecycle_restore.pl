@@ -117,8 +117,9 @@ run(at($leader),
 );
 restores($superuser, 'c', '--clean', '--if-exists') if $ENV{RAFT_LONG};
 restores($superuser, 'p', '--clean');
-is($cluster->differences($leader), '',                                       'the nodes are equal');
-is(run($owner, q{INSERT INTO shelf (label) VALUES ('low') RETURNING id}), 2, 'sequences continue after a restore');
+is($cluster->differences($leader), '', 'the nodes are equal');
+is(run($owner, q{INSERT INTO shelf (label) VALUES ('low') RETURNING id}),
+	2, 'sequences continue after a restore');
 like(run(at($leader), 'DROP EXTENSION raft_pg'), qr/cannot drop/, 'a drop by hand is refused');
 
 # --- tables of commands ---

@@ -14,7 +14,7 @@ my $cluster = RaftCluster->new(nodes => [qw(a b c)], spares => [qw(d)]);
 my $leader  = $cluster->start;
 $cluster->start_spares('d');
 my %points = map { $_ => RaftInjection->new($cluster, $_) } qw(a b c d);
-my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
+my $load   = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
 
 # Begins a change, and kills the leader at this injection point; the others must have these members
 # then.
@@ -43,7 +43,8 @@ sub dies_at
 				} @living;
 			}),
 		'the new leader completes the change');
-	ok($load->wait_progress(10), 'clients continue after a new leader has completed a change of members');
+	ok($load->wait_progress(10),
+		'clients continue after a new leader has completed a change of members');
 	$cluster->start_again($dead);
 	$cluster->set_names(@members);
 	return $dead;

@@ -119,7 +119,8 @@ foreach my $combination ($ENV{RAFT_LONG} ? glob '{i,a,e,x}' x 3 : qw(iae aee eex
 		is(rows($name), 1, "$name has the data");
 		next if @$emptied == 2;
 		cmp_ok($cluster->id($name), '>', $id{c}, 'an emptied server gets a new id');
-		is($cluster->value($name, 'SELECT group_id FROM raft.node'), $group, 'an emptied server comes back to the same group');
+		is($cluster->value($name, 'SELECT group_id FROM raft.node'),
+			$group, 'an emptied server comes back to the same group');
 	}
 	$cluster->halt(@abc);
 	RaftDirectory::put_back($cluster->node($_), $kept{$_}) foreach @$emptied;

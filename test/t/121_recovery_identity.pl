@@ -80,7 +80,8 @@ like(
 is($cluster->wait_leader,            $leader, 'the group keeps its leader');
 is($cluster->state($leader)->{term}, $term,   "a clone does not change the group's term");
 ok($cluster->propose($leader, 'with the original'), 'the group takes commands beside a clone');
-ok($cluster->wait_same_state,                       'all three nodes have the commands that were proposed beside a clone');
+ok($cluster->wait_same_state,
+	'all three nodes have the commands that were proposed beside a clone');
 
 # --- two servers act as one node, and the other member that has acknowledged commands is lost ---
 

@@ -62,7 +62,8 @@ ok($cluster->wait_leader($ahead), 'a survivor leads alone after a restart, too')
 $cluster->start_again($leader, $dead);
 my $other = $cluster->wait_leader($leader, $dead, $behind);
 ok($other, 'the former members, which are a majority again, have their own group');
-ok($cluster->propose($other, 'in the former group'), 'the former members take commands in their own group');
+ok( $cluster->propose($other, 'in the former group'),
+	'the former members take commands in their own group');
 is( $cluster->value($ahead, "SELECT count(*) FROM commands WHERE command = 'in the former group'"),
 	0,
 	'the commands of the former group do not get into the recovered one');

@@ -121,7 +121,8 @@ like(RaftManual::follow($cluster, $follower, 'When a majority is lost'),
 	qr/^log\|\d+\|0$/, 'a survivor keeps its log');
 $holder->close;
 is(words($follower), 'later', 'a survivor applies the transactions that were acknowledged');
-is(error($follower, 'INSERT INTO item (n) VALUES (1)'), '', 'a survivor applies the DDL that was acknowledged');
+is(error($follower, 'INSERT INTO item (n) VALUES (1)'),
+	'', 'a survivor applies the DDL that was acknowledged');
 
 like(RaftManual::follow($cluster, 'r', 'Restore'),
 	qr/^log\|\d+\|0$/, 'a recovery without a target keeps the log');

@@ -112,7 +112,8 @@ my $failures = q{SELECT string_agg(index || ' ' || term || ' ' || sqlstate || ' 
 	FROM raft.failures};
 my $expected = $cluster->value($leader, $failures);
 like($expected, qr/^\d+ \d+ 23514 wrong command$/, 'the failure is recorded');
-is($cluster->value($_, $failures), $expected, "$_ records a failed command as the leader does") foreach $slow, $other;
+is($cluster->value($_, $failures), $expected, "$_ records a failed command as the leader does")
+  foreach $slow, $other;
 
 my $message = $client->query("SELECT raft_propose('verbose'::text)")->{error}{M};
 ok(utf8::decode($message),

@@ -87,13 +87,16 @@ unlike($there->query(q{SELECT raft_propose('from a follower'::text)})->{error}{M
 is(code($there, 'SET default_transaction_read_only = off'), '', 'a session may override it');
 is(code($there, q{INSERT INTO scratch VALUES ('x')}),
 	'25006', 'a session that overrides read-only mode writes no replicated table on a follower');
-is(code($there, 'TRUNCATE commands'),                             '25006', 'a session that overrides read-only mode cannot truncate on a follower');
-is(code($there, 'RESET default_transaction_read_only; SELECT 1'), '', 'a session on a follower can take its override of read-only mode back');
+is(code($there, 'TRUNCATE commands'),
+	'25006', 'a session that overrides read-only mode cannot truncate on a follower');
+is(code($there, 'RESET default_transaction_read_only; SELECT 1'),
+	'', 'a session on a follower can take its override of read-only mode back');
 is(code($there, q{INSERT INTO scratch VALUES ('x')}),
 	'25006', "a follower's session is read-only again after it takes its override back");
 is($admin->value('SHOW transaction_read_only'),
 	'on', 'drivers that ask by SHOW get the same answer as a superuser');
-is(code($admin, q{INSERT INTO scratch VALUES ('x')}), '25006', 'a superuser cannot write on a follower');
+is(code($admin, q{INSERT INTO scratch VALUES ('x')}),
+	'25006', 'a superuser cannot write on a follower');
 
 # --- another leader ---
 

@@ -119,7 +119,8 @@ is( $cluster->value((grep { $_ ne $leader } @names)[0], "SELECT raft_resolve_req
 $points{$leader}->clear('commit_pending');
 is(($client->answer->{error} // {})->{C},
 	'55R04', 'a transaction that was reported as aborted cannot commit');
-is(count_everywhere('late'),    0,         'a transaction that was reported as aborted has no effect on any node');
+is(count_everywhere('late'),
+	0, 'a transaction that was reported as aborted has no effect on any node');
 is(status_everywhere($request), 'aborted', 'all nodes know that a resolved request is aborted');
 
 # The node steps down before it gets the entry, and knows no other leader.

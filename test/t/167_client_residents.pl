@@ -37,7 +37,8 @@ sub waits { return becomes($_[0], q{wait_event_type = 'Extension'}); }
 sub works { return becomes($_[0], 'pid IN (TABLE started)'); }
 
 ok(waits($next) && waits($third), 'workers that ran before the group began wait on the followers');
-ok(becomes($next, 'backend_xmin IS NULL'), 'a worker that waits on a follower does not hold back VACUUM');
+ok(becomes($next, 'backend_xmin IS NULL'),
+	'a worker that waits on a follower does not hold back VACUUM');
 ok(becomes($next, q{pid NOT IN (SELECT pid FROM pg_locks WHERE locktype <> 'virtualxid')}),
 	'a worker that waits on a follower holds no locks');
 

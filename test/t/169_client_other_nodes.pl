@@ -148,8 +148,8 @@ is(login('witness', user => 'monitor'), '', 'a witness admits monitoring');
 # --- queries that block the applier ---
 
 my %conflicts = (
-	'a query is canceled'                  => [ 'ERROR', 'SELECT pg_sleep(600)' ],
-	'an idle transaction is terminated'    => ['FATAL'],
+	'a query is canceled'                              => [ 'ERROR', 'SELECT pg_sleep(600)' ],
+	'an idle transaction is terminated'                => ['FATAL'],
 	'a query that would catch the error is terminated' =>
 	  [ 'FATAL', q{DO 'BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN OTHERS THEN END'} ]);
 foreach my $what (sort keys %conflicts)
@@ -160,7 +160,8 @@ foreach my $what (sort keys %conflicts)
 	$client->value('BEGIN; SELECT FROM item');
 	$client->send_query($sql) if $sql;
 	$cluster->on_leader('TRUNCATE item');
-	is(join(' ', @{ $client->answer->{error} }{qw(S C)}), "$level 40001", "on a follower, $what with 40001");
+	is(join(' ', @{ $client->answer->{error} }{qw(S C)}),
+		"$level 40001", "on a follower, $what with 40001");
 	$cluster->catch_up;
 }
 

@@ -95,7 +95,8 @@ wait_peer(
 $cluster->node($away)->stop;
 is(propose_until(sub { $cluster->value($leader, "$held > 1") })->{error},
 	undef, 'commands succeed while an absent member holds the log back');
-is($cluster->value($leader, "$held > 1"), $away, 'the leader knows which member holds its log back');
+is($cluster->value($leader, "$held > 1"), $away,
+	'the leader knows which member holds its log back');
 
 # Only an applier can fill the log: what is kept for the absent member is dropped on the way.
 $cluster->wait_until(
@@ -120,7 +121,10 @@ like(
 	$warnings[0] // '',
 	qr/dropping entries .* which a member lacks/,
 	'the first warning about room says that entries are dropped which a member lacks');
-like($warnings[1] // '', qr/Raft log is 7\d% full/, 'the server log warns when the Raft log is 75 percent full');
+like(
+	$warnings[1] // '',
+	qr/Raft log is 7\d% full/,
+	'the server log warns when the Raft log is 75 percent full');
 like(
 	$warnings[2] // '',
 	qr/Raft log is 9\d% full/,

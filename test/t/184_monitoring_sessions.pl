@@ -78,7 +78,8 @@ sub wait_row
 my $term = $cluster->state($leader)->{term};
 set_election_timeout('60s');
 my %worker = map { $_ => worker($_) } $cluster->names;
-is($cluster->value($leader, 'SELECT count(*) FROM pg_stat_raft_sessions'), 0, 'pg_stat_raft_sessions is empty while nobody waits');
+is($cluster->value($leader, 'SELECT count(*) FROM pg_stat_raft_sessions'),
+	0, 'pg_stat_raft_sessions is empty while nobody waits');
 
 # --- the applier ---
 

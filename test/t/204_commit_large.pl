@@ -187,8 +187,9 @@ my $written = 0;
 $client->send_query(q{UPDATE item SET text = text || 'y'});
 do { $written++ if !$writer->query("INSERT INTO other VALUES ($written)")->{error} }
   while !$client->is_answered;
-is($client->answer->{error}{M},                          undef,    'all rows of a large table can be updated');
-is($usual->value($leader, 'SELECT count(*) FROM other'), $written, 'other transactions commit beside a large one');
+is($client->answer->{error}{M}, undef, 'all rows of a large table can be updated');
+is($usual->value($leader, 'SELECT count(*) FROM other'),
+	$written, 'other transactions commit beside a large one');
 is($usual->differences($leader), '', 'all tables are equal after large transactions');
 
 done_testing();

@@ -86,7 +86,8 @@ my %client =
   map { $_ => $cluster->client(($cluster->others($leader))[0], /^app/ ? (user => 'app') : ()) }
   qw(insert update copy truncate app app_block chosen wrote);
 change_leader('INSERT INTO item VALUES (1), (7)');
-ok(!$client{$_}->query('BEGIN')->{error}, "session $_ begins a transaction") foreach qw(app_block wrote);
+ok(!$client{$_}->query('BEGIN')->{error}, "session $_ begins a transaction")
+  foreach qw(app_block wrote);
 $client{app_block}->query('SELECT count(*) FROM item');
 $client{chosen}->query('BEGIN READ ONLY');
 $client{wrote}->query('INSERT INTO own VALUES (1)');

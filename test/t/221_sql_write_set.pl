@@ -605,7 +605,8 @@ same(
 	'a deferrable key has duplicates if its trigger does not fire',
 	'SET LOCAL session_replication_role = replica',
 	'UPDATE line SET n = 2 WHERE n < 5');
-same('the right one of two rows with the same key is found', q{DELETE FROM line WHERE what = 'line 2'});
+same('the right one of two rows with the same key is found',
+	q{DELETE FROM line WHERE what = 'line 2'});
 
 repeat(@rows);
 sql('two',
@@ -684,7 +685,8 @@ cmp_ok(
 	'a row that does not change is sent only once');
 sql('two',
 	'WITH old AS (DELETE FROM heap RETURNING *) INSERT INTO heap SELECT * FROM old ORDER BY n % 7');
-same('rows without a key are found although they are in another order on this node', $shift, 'INSERT INTO heap VALUES (2)');
+same('rows without a key are found although they are in another order on this node',
+	$shift, 'INSERT INTO heap VALUES (2)');
 define('DELETE FROM heap WHERE n > 50', 'CREATE UNIQUE INDEX ON heap ((-n))');
 same(
 	'rows without a key are found although a unique index is in the way',

@@ -323,7 +323,8 @@ ok( $cluster->wait_until(
 	'the COMMIT that moves a sequence back waits for one that has read an older position');
 $stop->clear('commit_pending');
 $_->answer foreach $early, $late;
-continues('a sequence that one commit moves back while another has read its older position', 'raced', 11);
+continues('a sequence that one commit moves back while another has read its older position',
+	'raced', 11);
 
 # --- values that a session keeps ---
 
@@ -379,7 +380,8 @@ $cluster->value($follower, 'SELECT raft_repair()');
 goes_on('a follower whose sequence was defined otherwise continues after a repair');
 $cluster->secretly($follower, 'DROP SEQUENCE "späte" CASCADE');
 leader_does('INSERT INTO late DEFAULT VALUES');
-stops_with('a follower stops at a sequence that it lacks', qr/sequence with OID \d+ does not exist/);
+stops_with('a follower stops at a sequence that it lacks',
+	qr/sequence with OID \d+ does not exist/);
 $cluster->value($follower, 'SELECT raft_repair()');
 goes_on('a follower gets a missing sequence back by a repair');
 
@@ -436,7 +438,8 @@ is(leader_does(q{SELECT nextval('free')}),
 is(leader_does('SELECT last_value FROM commanded_id_seq'),
 	1, 'a new leader does not advance a sequence from which commands take values on every node');
 $last = leader_does('INSERT INTO cycling DEFAULT VALUES RETURNING id');
-continues('a cycling sequence, of which a new leader does not skip the rest', 'cycling', $last % 9 + 1);
+continues('a cycling sequence, of which a new leader does not skip the rest',
+	'cycling', $last % 9 + 1);
 
 # --- a new member ---
 

@@ -235,7 +235,8 @@ same(
 	'DROP EVENT TRIGGER define',
 	'INSERT INTO defined VALUES (1)');
 compare_dumps('what triggers have defined');
-same('objects that triggers have defined can be dropped', 'DROP VIEW watched', 'DROP TABLE defined');
+same('objects that triggers have defined can be dropped', 'DROP VIEW watched',
+	'DROP TABLE defined');
 same(
 	'a cast',
 	q{CREATE FUNCTION mood_number(mood) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 1 $$},
@@ -345,7 +346,8 @@ alone(
 	qr/it fails/);
 alone('what it leaves becomes valid', 'REINDEX TABLE app.item');
 compare_dumps('rebuilt indexes');
-same('the index that a failed REINDEX CONCURRENTLY has left is dropped',      'DROP INDEX item_strict_ccnew');
+same('the index that a failed REINDEX CONCURRENTLY has left is dropped',
+	'DROP INDEX item_strict_ccnew');
 same('an index is dropped', 'DROP INDEX item_strict');
 same('tables are dropped', 'DROP TABLE many_1, many_2', 'DROP TABLE log CASCADE',
 	'DROP VIEW short');

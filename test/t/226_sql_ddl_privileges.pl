@@ -85,7 +85,7 @@ by_bob('DROP FUNCTION f');
 
 # who is connected
 is(by_bob('CREATE TABLE listed (who name) PARTITION BY LIST (who)'), '', 'a partitioned table');
-is(by_bob($_),                                                       '', "an ordinary role may execute $_")
+is(by_bob($_), '', "an ordinary role may execute $_")
   foreach 'ALTER TABLE t OWNER TO SESSION_USER', 'ALTER FUNCTION evil OWNER TO SESSION_USER',
   'REASSIGN OWNED BY SESSION_USER TO clerk',
   'REASSIGN OWNED BY clerk TO SESSION_USER',

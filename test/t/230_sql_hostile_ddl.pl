@@ -139,7 +139,10 @@ is( $cluster->value(
 	'the capture triggers stay enabled');
 my $capture = $cluster->value($leader,
 	q{SELECT min(tgname::text) FROM pg_trigger WHERE tgrelid = 'app.t'::regclass});
-like(by_alice(sprintf $_, $capture), qr/cannot change an internal trigger/, "a change of a capture trigger is refused: $_")
+like(
+	by_alice(sprintf $_, $capture),
+	qr/cannot change an internal trigger/,
+	"a change of a capture trigger is refused: $_")
   foreach 'ALTER TRIGGER %s ON t DEPENDS ON EXTENSION plpgsql', 'DROP TRIGGER %s ON t',
   'ALTER TRIGGER %s ON t RENAME TO mine', 'ALTER TABLE t DISABLE TRIGGER %s',
   q{COMMENT ON TRIGGER %s ON t IS 'x'};
@@ -197,8 +200,11 @@ is( by_alice(
 		'CREATE FUNCTION copied(hidden.a%TYPE) RETURNS int RETURN 1'),
 	'',
 	'the type of an argument can be copied from a temporary table');
-like(run($_), qr/schema of raft_pg are not replicated/, "DDL in the schema of raft_pg is refused: $_")
-  foreach 'CREATE TABLE raft.mine (id int)', 'ALTER TABLE u SET SCHEMA raft';
+like(
+	run($_),
+	qr/schema of raft_pg are not replicated/,
+	"DDL in the schema of raft_pg is refused: $_"
+) foreach 'CREATE TABLE raft.mine (id int)', 'ALTER TABLE u SET SCHEMA raft';
 is( run('CLUSTER pg_description USING pg_description_o_c_o_index',
 		'SET allow_system_table_mods = on',
 		'CREATE SCHEMA pg_mine',

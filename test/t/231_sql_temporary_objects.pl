@@ -153,7 +153,10 @@ my @needs = (
 push @needs, 'CREATE OR REPLACE VIEW lasting AS SELECT pg_temp.one() a' if $version < '19devel';
 run('CREATE FUNCTION lasting() RETURNS int RETURN 1; CREATE VIEW lasting AS SELECT 1 a',
 	'CREATE TEXT SEARCH CONFIGURATION lasting (COPY = english)');
-like(run($one, $_), qr/^0A000 .*(temporary|cannot depend)/, "a permanent object that would depend on a temporary one is refused: $_") foreach @needs;
+like(
+	run($one, $_),
+	qr/^0A000 .*(temporary|cannot depend)/,
+	"a permanent object that would depend on a temporary one is refused: $_") foreach @needs;
 is(run($one, $needs[0], 'ALTER TABLE item DROP d'), '', 'only the state at COMMIT counts');
 
 $session = session_with(

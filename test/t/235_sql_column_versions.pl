@@ -96,9 +96,15 @@ both_say(
 	'a view has composite constants',
 	'TABLE constant',
 	'("{""(1,a)""}","[""(1,a)"",)") {["(2,b)",)}');
-both_say('a function has composite constants',  'SELECT second()', 'defaultbody');
-both_say('the bound of a partition has a composite constant',    q{SELECT (p).y FROM sliced WHERE p = '(6,domain)'::pair}, 'domain');
-both_say('a fast default has composite constants', 'SELECT (p).y, pp[1].y FROM item WHERE id = 1',           'old old');
+both_say('a function has composite constants', 'SELECT second()', 'defaultbody');
+both_say(
+	'the bound of a partition has a composite constant',
+	q{SELECT (p).y FROM sliced WHERE p = '(6,domain)'::pair},
+	'domain');
+both_say(
+	'a fast default has composite constants',
+	'SELECT (p).y, pp[1].y FROM item WHERE id = 1',
+	'old old');
 both_say(
 	'no node has a version from the WAL of another',
 	q{SELECT count(*) FROM pg_attribute, pg_options_to_table(attoptions)
@@ -138,8 +144,10 @@ SKIP:
 		END $$},
 		'DELETE FROM stale WHERE id = 2');
 	both_say('a stored value stays outdated', 'SELECT c FROM stale WHERE id = 1', $outdated);
-	both_say('the neighbors of an outdated value stay readable',
-		'SELECT count(*), max(c[1].m) FILTER (WHERE id = 3) FROM stale', '2 4');
+	both_say(
+		'the neighbors of an outdated value stay readable',
+		'SELECT count(*), max(c[1].m) FILTER (WHERE id = 3) FROM stale',
+		'2 4');
 }
 
 # The usual way to change a type that columns have.  Their rows of pg_attribute end as they began.
@@ -232,7 +240,10 @@ is( sql('b',
 		'INSERT INTO item (id) VALUES (2)'),
 	'',
 	'the new leader adds and converts columns');
-both_say('a new leader evaluates composite defaults', 'SELECT (p).y, pp[1].y FROM item WHERE id = 2', 'old old');
+both_say(
+	'a new leader evaluates composite defaults',
+	'SELECT (p).y, pp[1].y FROM item WHERE id = 2',
+	'old old');
 like(
 	sql('b', q{UPDATE item SET p = '(0,bad)'}),
 	qr/violates check/,

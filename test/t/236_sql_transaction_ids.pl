@@ -176,7 +176,8 @@ $cluster->set_names(qw(a b c d));
 my $planned = $cluster->client('d', user => 'clerk');
 $planned->query('PREPARE seen AS SELECT txid_snapshot_xmin(txid_current_snapshot()); EXECUTE seen');
 lead_on('d');
-is_beyond('transaction ids continue on a node that has only a snapshot, and is several epochs behind');
+is_beyond(
+	'transaction ids continue on a node that has only a snapshot, and is several epochs behind');
 cmp_ok($planned->query('EXECUTE seen')->{rows}[0][0],
 	'>', 3 << 32, 'a plan from before a failover sees the higher transaction ids');
 $cluster->node('d')->safe_psql('postgres', "COPY outbox (body) FROM STDIN;\ncopied\n\\.\n");

@@ -124,7 +124,8 @@ is( $cluster->value(
 is(outcome('analyst', $_), '42501', "pg_read_all_data does not allow $_")
   foreach 'TABLE raft.log', 'COPY raft.log TO STDOUT',
   'CREATE TEMP VIEW entries AS TABLE raft.log; TABLE entries';
-is(outcome('member', 'TABLE raft.log'), 'ok', 'a member of pg_read_all_data with BYPASSRLS can read raft.log');
+is(outcome('member', 'TABLE raft.log'),
+	'ok', 'a member of pg_read_all_data with BYPASSRLS can read raft.log');
 $cluster->on_leader('GRANT SELECT ON raft.log TO analyst');
 is(outcome('analyst', 'TABLE raft.log'), 'ok', 'a role with a grant on raft.log can read it');
 $cluster->on_leader('REVOKE SELECT ON raft.log FROM analyst');

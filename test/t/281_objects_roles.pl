@@ -265,7 +265,8 @@ foreach
 		qq{$part; DROP ROLE "r old"; CREATE ROLE "r old" IN ROLE "r owners"; SET ROLE "r old";
 		  CREATE TABLE anew (); SELECT lo_from_bytea(6, 'new'); RESET ROLE; GRANT INSERT ON t TO "r old"},
 		"a role is dropped and created again in one transaction, after $part");
-	is($cluster->differences($leader), '', 'all nodes have the same catalogs and large objects after a role was created again');
+	is($cluster->differences($leader),
+		'', 'all nodes have the same catalogs and large objects after a role was created again');
 	is(sql($follower, q{SELECT rolname FROM pg_roles WHERE rolname ~ 'dropped'}),
 		'', 'a role that was created and dropped does not appear on a follower');
 	replicates('DROP OWNED BY "r old", "r heir"; DROP POLICY old ON t; SELECT lo_unlink(9)',
@@ -361,7 +362,8 @@ replicates(
 	user => 'own_writer');
 replicates('SELECT lo_unlink(1); DROP ROLE own_writer',
 	'a disabled role goes after its last object');
-is(sql($follower, q{SELECT to_regrole('own_writer')}), '', 'a dropped role is gone from every node');
+is(sql($follower, q{SELECT to_regrole('own_writer')}), '',
+	'a dropped role is gone from every node');
 replicates(
 	'CREATE TABLE by_own (); GRANT SELECT ON by_own TO own_reader',
 	'DDL can use roles that only the leader has',

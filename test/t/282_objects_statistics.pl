@@ -102,7 +102,8 @@ on($leader, 'UPDATE app.slow SET n = 4');
 becomes('the applier continues meanwhile', $follower, 'SELECT n FROM app.slow', 4);
 on($leader, 'ALTER TABLE app.slow ADD m int DEFAULT 5');
 becomes('the worker yields to its DDL', $follower, 'SELECT m FROM app.slow', 5);
-becomes('the maintenance worker tries again after it has yielded to DDL',         $follower, $analyzed, $all =~ s/rest/rest slow/r . ' tail');
+becomes('the maintenance worker tries again after it has yielded to DDL',
+	$follower, $analyzed, $all =~ s/rest/rest slow/r . ' tail');
 my $counters =
 	"SELECT pg_stat_have_stats('relation', oid, "
   . on($leader, q{SELECT 'app.slow'::regclass::oid})

@@ -269,7 +269,10 @@ same(
 		WHERE objoid = 'small'::regclass AND classoid = 'pg_class'::regclass});
 is($client{$follower}->value($comment),
 	undef, 'a direct change of a catalog removes a comment on a follower');
-same('the import of collations is replicated', 'CREATE SCHEMA c', q{SELECT pg_import_system_collations('c')});
+same(
+	'the import of collations is replicated',
+	'CREATE SCHEMA c',
+	q{SELECT pg_import_system_collations('c')});
 is($cluster->differences($leader), '', 'the catalogs are equal');
 same('these collations can be dropped', 'DROP SCHEMA c CASCADE');
 same(

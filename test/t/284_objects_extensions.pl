@@ -194,7 +194,8 @@ like(rows_of('own.item'), qr/^4 \w+$/,        "... and the leader's rows, once")
 like(rows_of('own.late'), qr/^1 \w+$/,        '... also under a deferred constraint');
 is(everywhere('SELECT last_value >= 500 FROM own.counter'), 't', "... and the leader's positions");
 
-is(run("INSERT INTO outside VALUES (3); ALTER EXTENSION tiny UPDATE TO '2'"), '', 'an extension is updated');
+is(run("INSERT INTO outside VALUES (3); ALTER EXTENSION tiny UPDATE TO '2'"),
+	'', 'an extension is updated');
 like(rows_of('own.item'), qr/^4 \w+$/, '... that computes a column');
 like(rows_of('outside'),  qr/^3 \w+$/, '... and writes a table of the application');
 run("ALTER EXTENSION tiny UPDATE TO '3'; DELETE FROM own.item WHERE id = 2");

@@ -405,7 +405,8 @@ is(everywhere('SELECT count(*) FROM whole'), 2,                '... and hidden')
 run('INSERT INTO u VALUES (102, 200, $$x$$)', 'CREATE UNIQUE INDEX CONCURRENTLY ON u (b)');
 $cluster->catch_up;
 ($follower) = $cluster->others($leader);
-is(code_of($cluster->client($follower)->query('SELECT raft_repair()')), '', 'a follower installs a snapshot after a canceled DETACH');
+is(code_of($cluster->client($follower)->query('SELECT raft_repair()')),
+	'', 'a follower installs a snapshot after a canceled DETACH');
 is(partitions, 'p2 pending, p3', '... keeps a partition pending');
 run('CREATE INDEX ON u (b)');
 is(indexes('u'), 'u_a, u_b_idx invalid, u_b_idx1', '... and contains an invalid index');

@@ -391,6 +391,7 @@ $cluster->start_again($former);
 $client = $cluster->client($leader = $cluster->wait_leader);
 is(outcome('SELECT count(*) FROM item'),
 	0, 'nothing remains of a streamed transaction whose leader has failed');
-is($cluster->differences($leader), '', 'nothing remains in the catalogs of a streamed transaction whose leader has failed');
+is($cluster->differences($leader),
+	'', 'nothing remains in the catalogs of a streamed transaction whose leader has failed');
 
 done_testing();

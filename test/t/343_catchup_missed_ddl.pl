@@ -116,8 +116,9 @@ miss(
 	'only rows',
 	'INSERT INTO item (id, n) SELECT i, i FROM generate_series(1, 100) i',
 	q{SELECT setval('counter', 77)});
-ok($cluster->wait_same_state,                                     'the member gets a snapshot');
-ok($cluster->value($away, 'SELECT count(*) FROM raft.installed'), 'a member that has missed DDL installs a snapshot from another one');
+ok($cluster->wait_same_state, 'the member gets a snapshot');
+ok( $cluster->value($away, 'SELECT count(*) FROM raft.installed'),
+	'a member that has missed DDL installs a snapshot from another one');
 is(oid($away, 'app.item'), $before, 'tables stay if nothing else has changed');
 is($cluster->value($away, 'TABLE app.counted'), 1, 'a materialized view is not refreshed');
 is($cluster->value($away, 'SELECT last_value FROM app.counter'), 77,

@@ -205,8 +205,8 @@ owner('DROP DATABASE retried');
 
 # --- IS_TEMPLATE ---
 
-is(owner('ALTER DATABASE model IS_TEMPLATE true'), 'ok',    'a database becomes a template');
-is(everywhere('model', $flag),                     't t t', 'all servers know that a database is a template');
+is(owner('ALTER DATABASE model IS_TEMPLATE true'), 'ok', 'a database becomes a template');
+is(everywhere('model', $flag), 't t t', 'all servers know that a database is a template');
 like(owner('DROP DATABASE model'),
 	qr/^42809/, 'a database that is marked as a template cannot be dropped');
 foreach my $where ([ 'postgres', 'f' ], [ 'model', 't' ], [ 'staging', 'f' ], [ 'postgres', 't' ])

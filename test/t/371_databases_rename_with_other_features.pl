@@ -98,8 +98,12 @@ origin();
 $cluster->make_leader($follower);
 origin();
 admin('ALTER SUBSCRIPTION news ENABLE', dbname => 'spare');
-$cluster->in_database('spare',
-	sub { $publisher->arrives('payment', "a subscription continues under its database's new name, on another leader") });
+$cluster->in_database(
+	'spare',
+	sub {
+		$publisher->arrives('payment',
+			"a subscription continues under its database's new name, on another leader");
+	});
 admin('DROP SUBSCRIPTION news', dbname => 'spare');
 
 # --- a change of roles is in doubt, and only the renamed database knows its outcome ---

@@ -179,7 +179,10 @@ raft_update_weaken_locks(void)
 			tables = list_append_unique_oid(tables, table);
 	}
 
-	/* A later commit would lock raft.requests and wait for us, while raft_update_lock() waits for it. */
+	/*
+	 * A later commit would lock raft.requests and wait for us, while raft_update_lock() waits for
+	 * it.
+	 */
 	raft_commit_locks_acquire(0, RAFT_COMMIT_LOCKS_ALL);
 	return tables;
 }

@@ -99,8 +99,8 @@ raft_peers_lock(bool nowait)
 
 /*
  * Tries to lock a row of raft.peers for an update.  Returns false if the row has changed, or if it is
- * locked and we are not to wait.  Sets *holder to the pid that has locked it, or to 0 if that is unknown, as for a
- * prepared transaction or a subtransaction.
+ * locked and we are not to wait.  Sets *holder to the pid that has locked it, or to 0 if that is
+ * unknown, as for a prepared transaction or a subtransaction.
  */
 static bool
 try_lock_row(Relation relation, ItemPointerData tid, LockWaitPolicy policy, int *holder)

@@ -85,8 +85,8 @@ CREATE FUNCTION raft.snapshot_contents(with_catalogs boolean,
             WHERE c.oid >= 16384 AND CASE
                 WHEN s.nspname = 'raft'
                     THEN c.relname IN ('defined', 'failures', 'requests', 'settings', 'skips',
-                                       'tables', 'prepared', 'databases', 'origins', 'feeds',
-                                       'in_doubt')
+                                       'tables', 'cross_group_changes', 'databases', 'origins',
+                                       'feeds', 'in_doubt')
                         OR c.relname = 'indexes' AND with_catalogs
                 WHEN c.relkind = 'S' THEN c.relpersistence <> 't'
                 ELSE c.relkind IN ('r', 'm') AND c.relpersistence = 'p' AND c.relispopulated END)

@@ -168,4 +168,11 @@ is($error->{C}, '42704', 'a node cannot be the source of its own repair');
 $error = error_of($leader, 'BEGIN; SELECT raft_repair()');
 is($error->{C}, '25001', 'raft_repair() is refused in a transaction block');
 
+is( $cluster->value(
+		$cluster->wait_leader, q{SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class
+		WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r'
+		  AND oid NOT IN (SELECT relation FROM raft.snapshot_contents(true))}),
+	'applied configuration confirmations deferred_unlinks installed log maintenance node peers roles',
+	"a snapshot copies all of raft_pg's tables but those that describe one node");
+
 done_testing();

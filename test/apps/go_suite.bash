@@ -43,7 +43,7 @@ run_suite()
         cat package.out >>"$2.out"
         sed -nE "s#^ *--- (PASS|FAIL|SKIP): (\S+) .*#$package:\2 \1#p" package.out
         grep -qxE 'PASS|FAIL' package.out || echo "$package:unfinished FAIL"
-    done | sort >"$2.results"
+    done | sed -E "s#$dir/[A-Za-z]+[0-9]+/#TEMPORARY/#" | sort >"$2.results"
 }
 
 # Prints "test plain relayed" for each test whose results differ.

@@ -119,7 +119,7 @@ encode_file(RaftTableWrites *writes, const RaftRowEvent *events, int64 n, RaftOu
 	table = is_locked ? RelationIdGetRelation(oid) : try_table_open(oid, AccessShareLock);
 	if (table == NULL)
 		return;
-	Assert(CheckRelationLockedByMe(table, AccessShareLock, true));
+	raft_assert(CheckRelationLockedByMe(table, AccessShareLock, true));
 	if (table->rd_rel->relfilenode == writes->file.file)
 	{
 		if (n > 0)

@@ -655,7 +655,7 @@ raft_merge_end(RaftMerge *merge)
 
 	/*
 	 * Each node decides for itself whether it replaces built-in functions such as
-	 * pg_current_xact_id() by raft_pg's (builtins/xids.h), so undo any change that the other
+	 * pg_current_xact_id() by raft_pg's (builtin_functions.h), so undo any change that the other
 	 * node's catalog rows have made to that choice.
 	 */
 	raft_builtins_replace(replaces_xids);

@@ -112,7 +112,7 @@ relabel_array(Datum value, Oid element)
  * Deforms a catalog row, and removes the two node-specific values that otherwise replicated
  * columns can contain: the WAL position that recent minor releases keep in pg_attribute.attoptions
  * (constants.h), and pg_proc.prosupport of the built-in functions, such as pg_current_xact_id(),
- * that each node may replace (builtins/xids.h).
+ * that each node may replace (builtin_functions.h).
  */
 static void
 deform(const RaftCatalog *catalog, HeapTuple tuple, Values *row)

@@ -504,7 +504,7 @@ sub check_clients
 	return (!$clients{migrations} || $clients{migrations}->check)
 	  && (!has('prepared')
 		|| ok($managers->stop,
-			'so do transaction managers, and they can decide all that is prepared'))
+			'transaction managers continue, and can decide all that is prepared'))
 	  && (!has('copies') || ok($swaps->stop, 'databases can still be written, copied and swapped'))
 	  && is($clients{counters}->check, '', 'transaction ids and sequences have only advanced')
 	  && all { $_->check } grep { $_ } @clients{ 'row security', 'neighbor' };
@@ -527,7 +527,7 @@ sub check_round
 	  && RaftLoad::check($cluster, \%history)
 	  && (!has('prepared') || $managers->check)
 	  && (!has('copies')   || $swaps->check)
-	  && is($cluster->differences($cluster->wait_leader), '', 'so do they by their checksums')
+	  && is($cluster->differences($cluster->wait_leader), '', 'raft_verify() finds no difference')
 	  && is(RaftIndexes::damage($cluster, catalogs => 1),
 		'', "every valid index has exactly its table's rows")
 	  && $cluster->check_repairs

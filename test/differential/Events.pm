@@ -254,7 +254,7 @@ sub end_drain
 	my $drain = delete $self->{drain} // return;
 
 	my $finding = !eval { $self->leave_leader; 1 } && $@;
-	my $error   = $drain->{end}->();
+	my $error   = $self->{servers}->end_drain($drain);
 
 	die $finding                                                         if $finding;
 	Checks::found(applier => "a transfer fails after its drain: $error") if $error;

@@ -88,7 +88,7 @@ sub look
 
 	delete $trial->{has_rewritten} if !$is_open && !Prepared::undecided($trial);
 	my %holds = map { $_->[0] => $_->[1] } (
-		[ 'drain'              => $trial->{drain} && !$trial->{drain}{held}->is_answered ],
+		[ 'drain'              => $trial->{drain} && $trial->{drain}->is_holding ],
 		[ 'new leader'         => has_new_leader($trial) ],
 		[ 'rewrite'            => $trial->{has_rewritten} ],
 		[ 'streamed migration' => $is_open && $trial->{streamed} && $trial->{streamed}{xids} ],

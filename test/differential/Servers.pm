@@ -17,6 +17,7 @@ use File::Spec     ();
 use Checks;
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftDrain;
 use RaftFeeds;
 use RaftIndexes;
 use RaftPreload;
@@ -364,8 +365,7 @@ sub transfer
 	return sub { $error || !$self->await_leader($name) && 'it takes no writes' };
 }
 
-# Begins a transfer, and keeps it from ending by an open transaction.  Returns when the leader holds back a
-# session that has ended a long transaction.  Returns that as "held", and a function that ends the transfer.
+# Returns a RaftDrain for a transfer to this follower, which lasts until end_drain().
 sub drain
 {
 	my ($self, $name) = @_;
@@ -376,33 +376,21 @@ sub drain
 	$self->update_settings;
 	$self->{cluster}->wait_until('the reload',
 		sub { $self->client($leader)->value('SHOW raft_pg.drain_timeout') eq '10min' });
-	my ($open, $held) = map { $self->client($leader, ordinary => 1) } 1, 2;
-	my $caller = $self->client($leader, dbname => 'postgres');
-	my $pid    = $held->value('SELECT pg_backend_pid()');
-	my $sleep  = 'SELECT pg_sleep(0.45)';
+	$self->{successor} = $name;
+	return RaftDrain->begin($self->{cluster}, $leader,
+		"raft_transfer_leadership('$name', '10 min')")
+	  // Checks::found(applier => 'a drain does not begin');
+}
 
-	$open->run('BEGIN', 'SELECT');
-	$held->send_query($sleep);
-	$caller->send_query("SELECT raft_transfer_leadership('$name', '10 min')");
-	$self->{cluster}->wait_until(
-		'the drain',
-		sub {
-			$held->answer, $held->send_query($sleep) if $held->is_answered;
-			$caller->is_answered
-			  || $self->admin($leader)
-			  ->value(
-				"SELECT count(*) FROM pg_stat_activity WHERE pid = $pid AND wait_event_type = 'Extension'"
-			  );
-		}) or Checks::found(applier => 'a drain does not begin');
-	return {
-		held => $held,
-		end  => sub {
-			$open->query('COMMIT');
-			$self->{is_draining} = 0;
-			$self->update_settings;
-			error_of($caller->answer) || !$self->await_leader($name) && 'it takes no writes';
-		}
-	};
+# Lets that transfer finish, and returns the error, if any.
+sub end_drain
+{
+	my ($self, $drain) = @_;
+
+	$self->{is_draining} = 0;
+	$self->update_settings;
+	return error_of($drain->end)
+	  || !$self->await_leader($self->{successor}) && 'it takes no writes';
 }
 
 sub repair

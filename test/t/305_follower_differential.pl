@@ -229,8 +229,13 @@ if ($only_dense)
 	done_testing();
 	exit;
 }
-cmp_ok($counts{random}{succeeded}, '>', 2 * $counts{random}{failed}, 'most lines succeed');
-ok($counts{random}{$_}, "there was a $_") foreach @events ? (@events, 'race') : ();
+cmp_ok(
+	$counts{random}{succeeded},
+	'>',
+	2 * $counts{random}{failed},
+	'most lines of random scripts succeed');
+ok($counts{random}{$_}, "the random scripts have had a $_")
+  foreach @events ? (@events, 'race') : ();
 
 # --- each check can fail ---
 
@@ -246,16 +251,19 @@ sub sabotage
 			$trial->run($_)
 			  foreach 'CREATE TABLE t (id int)', 'INSERT INTO t VALUES (1)', 'CREATE SEQUENCE q',
 			  q{SELECT setval('q', 3)}, '-- compare';
-			my $name = $server eq 'follower' ? ($servers->followers)[0] : $server;
+			my $name =
+			  { follower => ($servers->followers)[0], leader => $servers->leader }->{$server}
+			  // $server;
 			if ($name eq 'plain')
 			{
 				$servers->admin($name)->value("SET LOCAL search_path = public; $sql");
 			}
-			elsif ($sql =~ /^SELECT/) { $servers->admin($name)->value($sql) }
+			elsif ($sql =~ /^SELECT/ || $server eq 'leader') { $servers->admin($name)->value($sql) }
 			elsif ($sql =~ /^INSERT/) { $servers->cluster->locally($name, $sql) }
 			else                      { $servers->cluster->secretly($name, $sql) }
 			$trial->run($_) foreach @lines;
-		});
+		},
+		with => [ "@lines" =~ /-- subscribe/ ? 'subscription' : () ]);
 
 	return $finding ? "$finding->{check}: $finding->{text}" : 'nothing';
 }
@@ -263,19 +271,19 @@ sub sabotage
 like(
 	sabotage('plain', 'ALTER TABLE t ADD UNIQUE (id)', 'INSERT INTO t VALUES (1)'),
 	qr/^outcome: 23505 /,
-	'an error of only one server is found');
+	'the fuzzer finds an error that only one server raises');
 like(
 	sabotage('plain', 'DELETE FROM t', 'DELETE FROM t'),
 	qr/^outcome: other results/,
-	'so is another result');
+	'the fuzzer finds a result that differs from that of the plain server');
 like(
 	sabotage('plain', 'UPDATE t SET id = 2'),
 	qr/^dumps: rows differ from the plain/,
-	'so is a row that only the group has');
+	'the fuzzer finds a row that only the group has');
 like(
 	sabotage('follower', 'INSERT INTO t VALUES (1)'),
 	qr/^dumps: rows differ within/,
-	'so is a row that a follower has twice');
+	'the fuzzer finds a row that a follower has twice');
 
 if ($ENV{RAFT_LONG})
 {
@@ -284,27 +292,39 @@ if ($ENV{RAFT_LONG})
 			'follower', q{CREATE INDEX i ON t (id) WHERE id > 1;
 			UPDATE pg_index SET indpred = NULL WHERE indexrelid = 'i'::regclass}),
 		qr/^indexes: .*rows without their entries: 1/s,
-		'an index that lacks a row is found');
+		'the fuzzer finds an index that lacks a row');
 	like(
 		sabotage('plain', q{SELECT nextval('q')}, q{SELECT nextval('q') IS NULL}),
 		qr/^sequences: a position differs from the plain/,
-		'so is another position of a sequence');
+		'the fuzzer finds a sequence whose position differs from that on the plain server');
 	like(
 		sabotage('follower', q{INSERT INTO t SELECT 2 WHERE setval('q', 1) = 0}),
 		qr/^sequences: a sequence has gone back/,
-		'so is a follower that would hand out a value again');
+		'the fuzzer finds a follower that would hand out a value of a sequence again');
 	like(
 		sabotage('follower', 'ALTER TABLE t ALTER id SET DEFAULT 1'),
 		qr/^dumps: definitions differ within/,
-		'so is a definition of one follower');
+		'the fuzzer finds a definition that only one follower has');
+	like(
+		sabotage(
+			'leader',
+			'ALTER TABLE public.t ADD CHECK (id < 2)',
+			'-- subscribe',
+			'-- publisher: INSERT INTO t VALUES (2)'),
+		qr/^subscription: it has applied on the plain server, but failed in the group/,
+		'the fuzzer finds a subscription that stops only in the group');
+	like(
+		sabotage('leader', 'CREATE DATABASE sample', '-- copy'),
+		qr/^databases: .*already exists/,
+		'the fuzzer finds a copy of the database that fails only in the group');
 	like(
 		sabotage('follower', 'SELECT raft_repair()'),
 		qr/^snapshot: .* unasked/,
-		'so is a snapshot that the script has not asked for');
+		'the fuzzer finds a snapshot that the script has not asked for');
 	like(
 		sabotage('follower', 'DROP TABLE t', 'INSERT INTO t VALUES (2)'),
 		qr/^applier: ERROR/,
-		'so is an error of an applier');
+		'the fuzzer finds an error of an applier');
 
 	my @needed = ('CREATE TABLE t1 (c text)', q{INSERT INTO t1 SELECT current_setting('port')});
 	my $long   = Shrink::replay(
@@ -331,7 +351,7 @@ passes(
 		sub { @refused = Grammar::edge_script($_[0], without => \@without) },
 		thresholds => [ Thresholds::lines_for('ROWS_PER_READ') ]),
 	'the edge values of every type are stored, found and copied');
-is(encode('UTF-8', join "\n", @refused), '', 'PostgreSQL accepts all of them');
+is(encode('UTF-8', join "\n", @refused), '', 'the plain server accepts all edge values');
 
 my @thresholds = uniq map { Thresholds::names($_) } $servers->wal_level,
   $ENV{RAFT_LONG} && !$RaftCluster::is_logical ? qw(replica logical) : ();
@@ -379,6 +399,6 @@ note(
 like(
 	sabotage('follower', q{UPDATE pg_type SET typdelim = ';' WHERE typname = 't'}),
 	qr/^catalogs: they differ.*pg_type/s,
-	'a catalog row that pg_dump does not show is found');
+	'the fuzzer finds a differing catalog row that pg_dump does not show');
 
 done_testing();

@@ -54,8 +54,10 @@ is(finding(\&Grammar::random_script, transactions => 50, events => [ 'crash 0', 
 	'', 'a slot delivers a random script with migrations, through a crash and a repair');
 cmp_ok($Trial::counts{'events of an earlier leader'},
 	'>', 1000, 'the fuzzer has compared events from before a change of leader');
-ok($Trial::counts{'transactions that a consumer has resumed'}, 'also after a stop within them');
-ok($Trial::counts{'decided by a later leader'}, 'and a transaction that was prepared before one');
+ok( $Trial::counts{'transactions that a consumer has resumed'},
+	'a consumer has resumed within transactions after a change of leader');
+ok($Trial::counts{'decided by a later leader'},
+	'a transaction was prepared before a change of leader, and decided after it');
 like(
 	finding(planted('plain')),
 	qr/^slots: .*\nonly plain: 2: UPDATE public.t id=1$/,

@@ -123,7 +123,7 @@ sub work
 	my ($session, $turn, $named_before) = (undef, 0, -1);
 
 	@$self{qw(suits timeout)} = ('SELECT raft_is_leader()', 3);
-	while (!-e $self->{stop} && getppid == $self->{parent})
+	while ($self->goes_on)
 	{
 		if ($turn++ % 10 == 0)
 		{
@@ -145,7 +145,7 @@ sub start
 	my ($self) = @_;
 
 	unlink $self->{stop};
-	@$self{qw(parent files)} = ($$, []);
+	$self->{files} = [];
 	return $self->spawn(sub { $self->work });
 }
 

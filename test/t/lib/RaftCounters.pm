@@ -37,7 +37,8 @@ use Time::HiRes qw(sleep);
 my $FETCH = q{BEGIN;
 	SELECT min(n), max(n) FROM (SELECT nextval('tickets_n_seq') n FROM generate_series(1, 50)) s;
 	ROLLBACK};
-my $USE_IDS = q{DO $$ BEGIN FOR i IN 1..200 LOOP PERFORM txid_current(); ROLLBACK; END LOOP; END $$};
+my $USE_IDS =
+  q{DO $$ BEGIN FOR i IN 1..200 LOOP PERFORM txid_current(); ROLLBACK; END LOOP; END $$};
 
 sub create
 {
@@ -80,9 +81,9 @@ sub turn
 sub client
 {
 	my ($self, $me, $file, @names) = @_;
-	my ($connection, $turn, $parent) = (undef, 0, getppid);
+	my ($connection, $turn) = (undef, 0);
 
-	while (!-e $self->{stop} && getppid == $parent)
+	while ($self->goes_on)
 	{
 		$connection //= $self->connect_to($names[ $turn++ % @names ], $me);
 		if (my @numbers = $connection ? turn($connection) : ())
@@ -107,8 +108,8 @@ sub violations
 
 	foreach my $i (1 .. $#lines)
 	{
-		my (undef, undef, $last, $old_xact, $old_xmin, $old_xmax) = split ' ', $lines[ $i - 1 ];
-		my (undef, $first, undef, $xact, $xmin, $xmax) = split ' ', $lines[$i];
+		my (undef, undef,  $last, $old_xact, $old_xmin, $old_xmax) = split ' ', $lines[ $i - 1 ];
+		my (undef, $first, undef, $xact,     $xmin,     $xmax)     = split ' ', $lines[$i];
 		my $where = "from \"$lines[$i - 1]\" to \"$lines[$i]\"";
 
 		push @found, "the sequence goes back $where" if $first <= $last;
@@ -139,9 +140,10 @@ sub check_the_check
 		'id'       => 'ok 51 99 800 801 801',
 		'snapshot' => 'ok 51 99 801 700 801');
 
-	like(violations('ok 1 50 800 790 795', $faults{$_}), qr/^the $_ goes back[^\n]*$/,
-		"the checker finds that the $_ goes back")
-	  foreach sort keys %faults;
+	like(
+		violations('ok 1 50 800 790 795', $faults{$_}),
+		qr/^the $_ goes back[^\n]*$/,
+		"the checker finds that the $_ goes back") foreach sort keys %faults;
 	return;
 }
 

@@ -312,8 +312,6 @@ sub transaction
 	  : (), rand() < 0.95 ? 'COMMIT' : 'ROLLBACK';
 }
 
-sub goes_on { my ($self) = @_; return !-e $self->{stop} && getppid == $self->{parent}; }
-
 # Returns any server, which need not be a member.
 sub any_server
 {
@@ -462,7 +460,7 @@ sub start
 	unlink $self->{stop};
 	$self->{starts}++;
 	$self->ask(leader => 'ALTER SUBSCRIPTION inflow SET (disable_on_error = on)') if subscribes();
-	@$self{qw(parent files sessions)} = ($$, [], {});
+	@$self{qw(files sessions)} = ([], {});
 	$self->spawn(sub { $self->write_schema('inflow') }) if subscribes();
 	return                                              if !has_slots();
 	$self->spawn(sub { $self->write_schema('own') });
@@ -482,7 +480,8 @@ sub tolerate_errors
 	my $state = q{SELECT subenabled FROM pg_subscription WHERE subname = 'inflow'};
 
 	$self->ask(leader => 'ALTER SUBSCRIPTION inflow SET (disable_on_error = off)');
-	return is(join('', $self->ask(leader => $state)), 't', 'the subscription has had no error')
+	return is(join('', $self->ask(leader => $state)),
+		't', "changes of leader and unbuilt indexes cause no error in the group's subscription")
 	  || $self->ask(leader => 'ALTER SUBSCRIPTION inflow ENABLE');
 }
 

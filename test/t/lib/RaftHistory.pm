@@ -88,12 +88,12 @@ END
 sub client
 {
 	my ($self, $me, $file, @names) = @_;
-	my ($parent, $serial) = (getppid, 0);
+	my $serial = 0;
 
 	($self->{number}) = $me =~ /(\d+)$/;
 	srand($self->{round} * 100 + $self->{number});
 	$self->record_to($file);
-	while (!-e $self->{stop} && getppid == $parent)
+	while ($self->goes_on)
 	{
 		my $value     = $self->{number} * 1_000_000 + ++$serial;
 		my $id        = rand() < 0.6 && sprintf '%08x-0000-4000-8000-%012x', $self->{round}, $value;

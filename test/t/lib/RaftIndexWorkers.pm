@@ -102,10 +102,10 @@ sub start
 sub client
 {
 	my ($self, $me, undef, @names) = @_;
-	my ($connection, $turn, $parent) = (undef, 0, getppid);
+	my ($connection, $turn) = (undef, 0);
 
 	srand;
-	until (-e $self->{stop} || getppid != $parent)
+	while ($self->goes_on)
 	{
 		sleep 0.1;
 		$connection ||= $self->connect_to($names[ $turn++ % @names ], $me) or next;
@@ -140,10 +140,9 @@ sub workers
 sub kill_workers
 {
 	my ($self, $file) = @_;
-	my $parent = getppid;
 	my %seen;
 
-	until (-e $self->{stop} || getppid != $parent)
+	while ($self->goes_on)
 	{
 		my @workers = grep { $seen{$_}++ } $self->workers;
 

@@ -207,12 +207,12 @@ sub start
 sub client
 {
 	my ($self, $me, $file, @names) = @_;
-	my ($connection, $turn, $parent) = (undef, 0, getppid);
+	my ($connection, $turn) = (undef, 0);
 	my @commands =
 	  ('REINDEX TABLE', 'REINDEX TABLE CONCURRENTLY', 'VACUUM', 'VACUUM FREEZE ANALYZE');
 	my @tables = qw(writes writes slow_first slow_second);
 
-	while (!-e $self->{stop} && getppid == $parent)
+	while ($self->goes_on)
 	{
 		sleep 0.1;
 		$connection //= $self->connect_to($names[ $turn++ % @names ], $me) or next;

@@ -101,7 +101,9 @@ sub spawn
 {
 	my ($self, $main) = @_;
 	my $file = PostgreSQL::Test::Utils::tempdir() . '/history';
-	my $pid  = fork // die "fork: $!";
+
+	$self->{parent} = $$;
+	my $pid = fork // die "fork: $!";
 
 	if ($pid == 0)
 	{
@@ -113,6 +115,9 @@ sub spawn
 	push @{ $self->{pids} },  $pid;
 	return $file;
 }
+
+# In a process of spawn(), returns true until finish() is called, or the script has died.
+sub goes_on { my ($self) = @_; return !-e $self->{stop} && getppid == $self->{parent}; }
 
 # Main loop of the writer.  It does not wait long for an answer: its leader may be cut off or paused.
 sub write_rows
@@ -146,8 +151,8 @@ sub connect_to
 # Main loop of a client.
 sub client
 {
-	my ($self,       $me,     $file, @names)  = @_;
-	my ($connection, $serial, $turn, $parent) = (undef, 0, 0, getppid);
+	my ($self, $me, $file, @names) = @_;
+	my ($connection, $serial, $turn) = (undef, 0, 0);
 
 	# While no server accepts anything, try less and less often: each attempt starts a backend.
 	my $failures = 0;
@@ -156,7 +161,7 @@ sub client
 	open my $history, '>>', $file or die "$file: $!";
 	$history->autoflush(1);
 
-	while (!-e $self->{stop} && getppid == $parent)
+	while ($self->goes_on)
 	{
 		$connection //= $self->connect_to($names[ $turn++ % @names ], $me);
 		if (!$connection)
@@ -344,7 +349,7 @@ sub check_the_check
 		qr/never proposed/,
 		'the check sees a phantom');
 	is($after->("DELETE FROM commands WHERE command = '9.9-9'"),
-		'', 'and is content again once the state is put back');
+		'', 'the check finds nothing once the state is put back');
 	like(
 		$after->("DELETE FROM writes WHERE name = '$row'"),
 		qr/\Q$row\E was acknowledged at \d+ and is not there/,
@@ -352,7 +357,7 @@ sub check_the_check
 	isnt(
 		$cluster->digest($name),
 		$cluster->digest($cluster->others($name)),
-		'and so does the digest');
+		'the digest shows a row of the writer removed by hand');
 	return;
 }
 
@@ -369,7 +374,7 @@ sub endure
 		my $leader = $self->{cluster}->wait_leader or last;
 		$faults[ $round % @faults ]->($leader);
 	}
-	ok($self->wait_progress(100), 'and in the end');
+	ok($self->wait_progress(100), "after the last round: $what");
 	my $history = $self->stop;
 	$verdicts{"$_->{verdict} $_->{detail}"}++ foreach values %$history;
 	note("$_: $verdicts{$_}") foreach sort keys %verdicts;

@@ -183,10 +183,9 @@ sub begin_transfer
 sub manage
 {
 	my ($self, $prefix) = @_;
-	my $parent = getppid;
 
 	srand $$;
-	while (!-e $self->{stop} && getppid == $parent)
+	while ($self->goes_on)
 	{
 		my $name = $self->begin_transfer($prefix, 1 + int rand 100, rand() < 0.9);
 
@@ -196,8 +195,7 @@ sub manage
 		  && all { sleep rand($ENV{RAFT_LONG} ? 0.03 : 0.2); $self->decide($_, $name) }
 		  shuffle @databases;
 		sleep 2 + rand 8 if $ENV{RAFT_LONG} && $name && rand() < 0.5;
-		do { sleep 0.4 }
-		  until $self->recover_all($prefix) || -e $self->{stop} || getppid != $parent;
+		do { sleep 0.4 } until $self->recover_all($prefix) || !$self->goes_on;
 	}
 	return $self->{cluster}->wait_until('recovery', sub { $self->recover_all($prefix) });
 }

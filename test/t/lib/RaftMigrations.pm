@@ -121,10 +121,10 @@ sub turn
 sub client
 {
 	my ($self, $me, $file, @names) = @_;
-	my ($turn, $parent) = (0, getppid);
+	my $turn = 0;
 
 	$self->{file} = $file;
-	while (!-e $self->{stop} && getppid == $parent)
+	while ($self->goes_on)
 	{
 		sleep 0.1;
 		$self->{session} //= $self->connect_to($names[ $turn++ % @names ], $me) or next;

@@ -25,18 +25,16 @@ use warnings;
 
 use parent 'RaftLoad';
 use PostgreSQL::Test::Utils;
+use RaftDrain;
 use RaftFeatures;
 use Time::HiRes qw(sleep);
-
-# A drain holds back a session that has just ended a long transaction, and nothing else makes this one wait.
-our $is_held = q{application_name = 'long reader' AND wait_event_type = 'Extension'};
 
 # What shows each state or feature on a server.  A snapshot locks the tables, so those come last.
 my @signs = (
 	{   'snapshot'   => 'pg_stat_progress_raft_snapshot WHERE pid IS NOT NULL',
 		'new leader' =>
 		  q{pg_stat_raft WHERE role = 'leader' AND role_since > now() - interval '2s'},
-		'drain' => "pg_stat_activity WHERE $is_held",
+		'drain' => $RaftDrain::sign,
 		(   map { $_ => "pg_stat_activity WHERE application_name ~ '$_'" } 'streamed migration',
 			'rewrite'),
 		'slow builds' =>
@@ -72,11 +70,10 @@ sub look_at
 sub watch
 {
 	my ($self, $file, %progress) = @_;
-	my $parent = getppid;
-	my %done   = map { $_ => $progress{$_}->() } keys %progress;
+	my %done = map { $_ => $progress{$_}->() } keys %progress;
 	my (%before, %counted);
 
-	while (!-e $self->{stop} && getppid == $parent)
+	while ($self->goes_on)
 	{
 		my %now = map { $_ => 1 } map { $self->look_at($_) } keys %{ $self->{cluster}{nodes} };
 		my %was = %done;

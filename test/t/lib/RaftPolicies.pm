@@ -71,11 +71,10 @@ sub start
 	my ($class, $cluster) = @_;
 	my $self = $class->start_writer($cluster, 'clerk',
 		q{INSERT INTO secrets (name) VALUES ('%s') RETURNING id});
-	my $parent = $$;
 
 	$self->spawn(
 		sub {
-			while (!-e $self->{stop} && getppid == $parent)
+			while ($self->goes_on)
 			{
 				my ($name) = shuffle keys %{ $cluster->{nodes} };
 

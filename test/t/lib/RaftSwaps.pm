@@ -338,17 +338,15 @@ sub administer
 
 # --- a round ---
 
-sub goes_on { my ($self) = @_; return !-e $self->{stop} && getppid == $self->{parent}; }
-
 # Starts the owner and the writers, with an empty history.
 sub start
 {
 	my ($self, $round) = @_;
 	my $directory = PostgreSQL::Test::Utils::tempdir();
 
-	@$self{qw(round parent stop history)} = ($round, $$, "$directory/stop", "$directory/history");
-	$self->{files}                        = [ $self->{history} ];
-	$self->{first}                        = $self->{blue};
+	@$self{qw(round stop history)} = ($round, "$directory/stop", "$directory/history");
+	$self->{files}                 = [ $self->{history} ];
+	$self->{first}                 = $self->{blue};
 	foreach my $main (qw(administer write_notes), $ENV{RAFT_LONG} ? 'write_notes' : ())
 	{
 		$self->spawn(sub { srand $$; $self->{history} = $_[0]; $self->$main });
@@ -549,7 +547,7 @@ sub check_the_check
 	return like(
 		join("\n", $self->violations($member)),
 		qr/^\w: a copy of \w+ is stale: it lacks $$-\d+$/m,
-		'and a planted stale copy');
+		'the check finds a planted stale copy of a database');
 }
 
 1;

@@ -38,6 +38,7 @@ use RaftLoad;
 use RaftManager;
 use RaftMigrations;
 use RaftNeighbor;
+use RaftOperations qw(@servers);
 use RaftOverlaps;
 use RaftPolicies;
 use RaftStalls;
@@ -54,14 +55,11 @@ my @tables =
 my $is_long = $ENV{RAFT_LONG};
 my $seed    = $ENV{RAFT_SEED} || ($is_long ? time : 1);
 my $pause   = $is_long ? 0.005 : 0.05;
-my $log_mb  = $is_long ? 16    : 4;
-my @servers = qw(a b c d e);
 my ($cluster, $managers, $stalls, $swaps, $feeds, $batches, $faults);
 my @members;
 my @serving;    # the members that have had no snapshot since the late consumer has last read
 my %has_run;    # the features that some round has had
 my %history;
-my %noted;
 my %log_offsets;
 my @killed_workers;
 
@@ -102,7 +100,8 @@ sub choose_round
 	my %settings  = RaftFaults::settings($number);
 
 	# By default, the log wraps only after 12 GB.  If it is small, no member is sure to keep serving a slot.
-	$settings{max_log_size} = "${log_mb}MB" if $operation eq 'away' || %settings && !has('slots');
+	$settings{max_log_size} = "${RaftOperations::log_mb}MB"
+	  if $operation eq 'away' || %settings && !has('slots');
 	return (
 		number    => $number,
 		operation => $operation,
@@ -123,159 +122,6 @@ sub spared
 
 	return if $round->{settings}{max_log_size};
 	return grep { $_ ne $victim && "@{$round->{members}}" =~ $_ } @names;
-}
-
-# --- servers ---
-
-# Returns those of these servers that run.  A spare one is first started when it is to join.
-sub running
-{
-	return grep { $cluster->node($_)->{_pid} } @_;
-}
-
-# Starts servers again.  Their groups must start by themselves.  Only after several kills in a row, which
-# look like crashes of a group, we end the pause that follows those, as the manual says.
-sub start_again
-{
-	my (@names) = @_;
-	my $query =
-	  q{SELECT CASE WHEN reason ~ 'the server has crashed' THEN 'paused' ELSE 'starting' END
-		FROM raft_state(), raft.node WHERE removed_at IS NULL AND NOT EXISTS (SELECT FROM pg_stat_raft_processes
-			WHERE backend_type = 'raft_pg node' AND datname = current_database())};
-
-	$cluster->start_again(@names);
-	foreach my $name (@names)
-	{
-		my $has_started = sub {
-			my $state = $cluster->value($name, $query) // return 1;
-
-			$cluster->value($name, 'SELECT raft_start()') if $state eq 'paused';
-			return 0;
-		};
-
-		$cluster->in_database($_,
-			sub { $cluster->wait_until("the node of $name in $_", $has_started) })
-		  foreach qw(postgres app);
-	}
-	return;
-}
-
-sub crash
-{
-	my ($fault) = @_;
-	my @victims = running(@{ $fault->{victims} });
-
-	sleep $fault->{after};
-	$cluster->crash(@victims);
-	sleep $fault->{down};
-	start_again(@victims);
-	return;
-}
-
-# Stops a server in the regular way, and kills others before that is complete, perhaps also that
-# one.
-sub restart
-{
-	my ($name, $fault) = @_;
-	my %is_victim = map { $_ => 1 } running(@{ $fault ? $fault->{victims} : [] });
-
-	kill 'INT', $cluster->node($name)->{_pid};
-	if ($fault)
-	{
-		sleep $fault->{after} / 5;
-		$cluster->crash(keys %is_victim);
-	}
-	$cluster->node($name)->stop('fast', fail_ok => 1) if !$is_victim{$name};
-	start_again(sort(keys %{ { %is_victim, $name => 1 } }));
-	return;
-}
-
-# --- members ---
-
-# The server that leads, if any, and the members that it knows.
-sub find_leader
-{
-	foreach my $name (@servers)
-	{
-		my $state = $cluster->state($name);
-		return $name if ($state->{role} // '') eq 'leader' && $state->{has_quorum};
-	}
-	return undef;
-}
-
-sub voters
-{
-	my ($leader) = @_;
-	return $cluster->value($leader,
-		q{SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE change IS NULL}) // '';
-}
-
-# Sends a statement without waiting for it; returns the session, or nothing if the server is down.
-sub begin_call
-{
-	my ($name, $sql) = @_;
-	my $client = $cluster->client($name) or return;
-
-	$client->send_query($sql);
-	return $client;
-}
-
-# Starts these servers on empty disks.  They join by themselves, if raft_pg.members lists them.
-sub start_empty
-{
-	my (@names) = @_;
-
-	$cluster->empty(@names);
-	return $cluster->start_again(@names);
-}
-
-# Waits for the statements of these sessions, notes new errors, and returns true if there were none.
-sub finish_calls
-{
-	my @failed = grep { $_->{error} || $_->{lost} } map { $_->answer } @_;
-
-	note $_
-	  foreach grep { !$noted{$_}++ }
-	  map { "$_->{C} $_->{M}: " . ($_->{D} // '') } map { $_->{error} // () } @failed;
-	return !@failed;
-}
-
-# Begins to remove the members other than these, and returns the sessions that wait for that.  It does
-# so while the new ones catch up, so one joint configuration can replace several.
-sub begin_removals
-{
-	my ($leader, @names) = @_;
-	my %leaving = map { $_ => 1 } split ' ',
-	  $cluster->value($leader, q{SELECT string_agg(node, ' ') FROM raft.members}) // '';
-
-	return if grep { !delete $leaving{$_} } @names;    # one has not joined yet
-	return map { begin_call($leader, "SELECT raft_remove_node('$_', '15s')") } sort keys %leaving;
-}
-
-# Retries what a crash has interrupted, as an administrator does.
-sub finish_removals
-{
-	my (@names) = @_;
-
-	%noted = ();
-	return $cluster->wait_until(
-		"the members @names",
-		sub {
-			my $leader = find_leader() or return 0;
-			return 1 if voters($leader) eq "@names" && !defined $cluster->state($leader)->{change};
-			finish_calls(begin_removals($leader, @names));
-			return 0;
-		});
-}
-
-# Waits until these servers are the members of the main group, and the other group has followed.
-sub settle
-{
-	my (@names) = @_;
-
-	return $cluster->in_database('postgres',
-		sub { finish_removals(@names) && $cluster->wait_members(@names) })
-	  && $cluster->wait_members(@names);
 }
 
 # --- indexes ---
@@ -309,91 +155,6 @@ sub end_builds
 
 # --- one round ---
 
-# Begins to change the members, or the leader; returns the sessions that wait for it.
-sub begin_change
-{
-	my ($round) = @_;
-	my @wanted  = @{ $round->{members} };
-	my @new     = grep { "@members" !~ $_ } @wanted;
-
-	$cluster->configure(\@servers, members => $cluster->list(@wanted)) if "@wanted" ne "@members";
-	start_empty($round->{operation} eq 'lose a disk' ? $round->{away} : @new);
-
-	# The faults are to strike the removals too, which cannot begin before this.
-	$cluster->wait_until(
-		"@new to be admitted",
-		sub {
-			!grep { !$cluster->id($_) } @new;
-		}) if $round->{operation} eq 'replace';
-	my $leader = find_leader() or return;
-
-	return $round->{operation} eq 'transfer'
-	  ? begin_call($leader, 'SELECT raft_transfer_leadership()')
-	  : begin_removals($leader, @wanted);
-}
-
-# Proposes commands that leave nothing behind, until the other members have dropped entries that this
-# stopped one lacks.
-sub wrap_log
-{
-	my ($away) = @_;
-	my @others = $cluster->others($away);
-	my $lacked = $cluster->state($cluster->wait_leader(@others))->{last_index} + 1;
-
-	return $cluster->wait_until(
-		'the log to wrap',
-		sub {
-			my $leader = find_leader() or return 0;
-
-			$cluster->value($leader, q{SELECT raft_propose(repeat('x', 200000), '2s')})
-			  foreach 1 .. $log_mb;
-			return !
-			  grep { ($cluster->value($_, 'SELECT first_index FROM pg_stat_raft') // 0) <= $lacked }
-			  @others;
-		});
-}
-
-sub begin_repair { my ($name) = @_; return begin_call($name, 'SELECT raft_repair()'); }
-
-# Waits for the session of begin_repair(), if any, and repairs again if faults have prevented that.
-sub finish_repair
-{
-	my ($name, @calls) = @_;
-
-	return ok(
-		$cluster->wait_until(
-			"the repair of $name",
-			sub {
-				@calls = begin_repair($name) if !@calls;
-				return @calls && finish_calls(splice @calls);
-			}),
-		'a member is repaired');
-}
-
-# Runs the operation and its faults.  Returns the session that waits for a repair, if any.
-sub operate
-{
-	my ($round) = @_;
-	my @faults  = @{ $round->{faults} };
-	my @changes = $cluster->in_database('postgres', sub { begin_change($round) });
-
-	if ($round->{operation} eq 'restart')
-	{
-		restart($_, shift @faults) foreach @members;
-	}
-	elsif ($round->{operation} eq 'away')
-	{
-		$cluster->node($round->{away})->stop;
-		ok(wrap_log($round->{away}), 'the log wraps while a member is away');
-		start_again($round->{away});
-	}
-	my @repairs = $round->{operation} eq 'repair' ? begin_repair($round->{away}) : ();
-
-	crash($_) foreach @faults;
-	$_->close foreach @changes;
-	return @repairs;
-}
-
 # A test: clients go on while one worker of one group is struck, on this server or else on the leader.
 sub stall_worker
 {
@@ -405,34 +166,6 @@ sub stall_worker
 	$stalls->strike($name, @fault);
 	ok($stalls->await_writes, 'ordinary roles write although one worker has failed');
 	return $stalls->end;
-}
-
-# Tries a switchover, and returns true if it succeeds.  A transaction makes its drain last for a while.
-sub try_switchover
-{
-	my $leader = $cluster->wait_leader or return 0;
-	my ($idler, $reader) =
-	  map { $cluster->client($leader, ordinary => 1, application_name => "long $_") // return 0 }
-	  qw(idler reader);
-
-	$idler->query('BEGIN; SELECT');
-	$reader->send_query('SELECT pg_sleep(0.5)');
-	my $call =
-	  $cluster->in_database('postgres',
-		sub { begin_call($leader, 'SELECT raft_transfer_leadership()') })
-	  or return 0;
-
-	until ($call->is_answered)
-	{
-		last
-		  if $cluster->value($leader,
-			"SELECT 1 FROM pg_stat_activity WHERE $RaftOverlaps::is_held");
-		$reader->send_query('SELECT pg_sleep(0.5)') if $reader->is_answered && $reader->answer;
-		sleep 0.1;
-	}
-	sleep 1 + rand 2 if !$call->is_answered;
-	$_->close foreach $idler, $reader;
-	return finish_calls($call);
 }
 
 # --- the clients of a round ---
@@ -503,8 +236,8 @@ sub check_clients
 	$clients{overlaps}->count if $clients{overlaps};
 	return (!$clients{migrations} || $clients{migrations}->check)
 	  && (!has('prepared')
-		|| ok($managers->stop,
-			'transaction managers continue, and can decide all that is prepared'))
+		|| ok($managers->stop, 'transaction managers continue, and can decide all that is prepared')
+	  )
 	  && (!has('copies') || ok($swaps->stop, 'databases can still be written, copied and swapped'))
 	  && is($clients{counters}->check, '', 'transaction ids and sequences have only advanced')
 	  && all { $_->check } grep { $_ } @clients{ 'row security', 'neighbor' };
@@ -514,15 +247,16 @@ sub check_round
 {
 	my ($load, %clients) = @_;
 
-	return
-		 ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
+	return ok(
+		$cluster->wait_leader && $load->wait_progress(10),
+		'commands and transactions commit again after the faults')
 	  && check_clients(%clients)
 	  && do
 	{
 		push @killed_workers, $clients{killer}->finish if $clients{killer};
 		end_builds();
 		%history = (%history, %{ $load->stop });
-		ok($cluster->wait_same_state, 'the members hold the same');
+		ok($cluster->wait_same_state, 'all members have the same commands and rows');
 	  }
 	  && RaftLoad::check($cluster, \%history)
 	  && (!has('prepared') || $managers->check)
@@ -531,7 +265,9 @@ sub check_round
 	  && is(RaftIndexes::damage($cluster, catalogs => 1),
 		'', "every valid index has exactly its table's rows")
 	  && $cluster->check_repairs
-	  && ok($cluster->define(RaftIndexes::drop_indexes(@tables)), 'the new indexes can be dropped')
+	  && ok(
+		$cluster->define(RaftIndexes::drop_indexes(@tables)),
+		"the random indexes of a round can be dropped")
 	  && (!$batches || $batches->check)
 	  && (!$feeds   || $feeds->check)
 	  && (!$is_long
@@ -588,7 +324,7 @@ sub endure
 
 	$clients{migrations} = start_migrations() if $is_long;
 	my $switch_over = sub {
-		ok($cluster->wait_until('a switchover', \&try_switchover),
+		ok($cluster->wait_until('a switchover', \&RaftOperations::try_switchover),
 			'the leader finds a successor under load');
 	};
 
@@ -598,10 +334,8 @@ sub endure
 	$batches->start                                      if $batches;
 	$feeds->copy_again                                   if $feeds && $number % 2;
 	$faults->strike("round $number", @{ $round{steps} }) if $faults;
-	my @repairs = operate(\%round);
-
-	finish_repair($round{away}, @repairs) if $round{operation} eq 'repair';
-	my $settled = ok(settle(@{ $round{members} }), $what);
+	RaftOperations::operate(\%round);
+	my $settled = ok(RaftOperations::settle(@{ $round{members} }), "the group settles after $what");
 
 	$switch_over->() if $is_long && $number % 4 >= 2 && $settled;
 	note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
@@ -629,6 +363,7 @@ sub create_cluster
 
 			# A new leader's subscription is to be at work while that still builds indexes.
 			has('subscription') ? (wal_retrieve_retry_interval => '500ms') : () });
+	RaftOperations::use_cluster($cluster);
 	@serving = @members = $cluster->names;
 	return;
 }

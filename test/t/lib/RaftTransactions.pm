@@ -98,7 +98,6 @@ sub start
 sub client
 {
 	my ($self, $me, $file, @names) = @_;
-	my $parent = getppid;
 
 	($self->{number}) = $me =~ /(\d+)$/;
 	srand($self->{round} * 100 + $self->{number});
@@ -110,7 +109,7 @@ sub client
 
 	my $is_reader = $self->{number} <= @names;
 	@names = $names[ $self->{number} - 1 ] if $is_reader;
-	while (!-e $self->{stop} && getppid == $parent)
+	while ($self->goes_on)
 	{
 		if    (!$self->connect_to($names[ rand @names ])) { sleep 0.05; }
 		elsif ($is_reader || rand() < 0.1)                { $self->observe('snapshot', \&look); }

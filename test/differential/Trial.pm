@@ -345,10 +345,9 @@ sub same_outcome
 	  if $expected ne $got;
 	return 0 if $plain->{C} ne '00000';
 
-	# How many the script's own functions begin can depend on the plan.
-	Checks::found(outcome => 'only in the group, another library hears of a subtransaction')
-	  if $group->{notices} =~ /hears of subtransaction/
-	  && $plain->{notices} !~ /hears of subtransaction/;
+	# Whether the script's own functions begin one depends on plans and caches.
+	Checks::found(outcome => 'another library hears of a subtransaction of raft_pg')
+	  if $group->{notices} =~ m{hears of subtransaction \d+ of \S*/raft_pg\.so};
 	Overlaps::count_notices($self, $group->{notices});
 	return 1;
 }

@@ -5,11 +5,16 @@
  *
  * It takes five relcache callbacks, and has a permanent worker that may start on a standby.  The
  * setting neighbor.action says what it does at the end of a transaction.  It counts the
- * subtransactions that it hears of, and tells the client of these and of its writes.
+ * subtransactions that it hears of, and tells the client who has begun them, and of its own writes.
  *
  *-------------------------------------------------------------------------
  */
+#define _GNU_SOURCE				/* for dladdr() */
+
 #include "postgres.h"
+
+#include <dlfcn.h>
+#include <execinfo.h>
 
 #include "access/heapam.h"
 #include "access/xact.h"
@@ -86,11 +91,29 @@ xact_event(XactEvent event, void *arg)
 		(void) LockAcquire(&tag, ShareLock, false, false);
 }
 
+/* Returns the file of the nearest other library on the call stack. */
+static const char *
+calling_library(void)
+{
+	void	   *frames[20];
+	int			n = backtrace(frames, lengthof(frames));
+	Dl_info		info;
+
+	for (int i = 0; i < n; i++)
+	{
+		if (dladdr(frames[i], &info) && strstr(basename(info.dli_fname), ".so") &&
+			strcmp(basename(info.dli_fname), "neighbor.so") != 0)
+			return info.dli_fname;
+	}
+	return "the server";
+}
+
 static void
 subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent, void *arg)
 {
 	if (event == SUBXACT_EVENT_START_SUB)
-		elog(NOTICE, "the neighbor hears of subtransaction %d", ++n_subtransactions);
+		elog(NOTICE, "the neighbor hears of subtransaction %d of %s", ++n_subtransactions,
+			 calling_library());
 }
 
 /* Writes when a table is dropped.  For ON COMMIT DROP, that is after all pre-commit callbacks. */

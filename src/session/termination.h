@@ -40,7 +40,7 @@ extern void raft_client_before_command(void);
 
 /*
  * For emit_log_hook: changes FATAL 57P01 to 08006 if the session ends with its node's leadership,
- * and the database has prepared transactions.  Only then does a transaction manager try again.
+ * and max_prepared_transactions is not 0.  Only then does a transaction manager try again.
  */
 extern void raft_client_filter_error(ErrorData *edata);
 

@@ -143,4 +143,11 @@ $cluster->execute(c => "COMMIT PREPARED '$_'") foreach qw(locker t7);
 is(everywhere($items) . $cluster->differences('c'),
 	'1 2 4 5 6 7', 'all nodes have what was committed');
 
+my $waiting = $cluster->client('c', ordinary => 1);
+
+$waiting->run('BEGIN; INSERT INTO item VALUES (8)', q{PREPARE TRANSACTION 'stopped'});
+$cluster->execute(c => 'SELECT raft_stop()');
+is($waiting->query(q{COMMIT PREPARED 'stopped'})->{error}{C},
+	'08006', 'after raft_stop(), a late decision fails so that a transaction manager retries');
+
 done_testing();

@@ -61,7 +61,6 @@ extern void raft_drain_leave(void);
 extern void raft_drain_note_prepared(RaftGroup *group, const char *gid, bool is_new);
 extern void raft_drain_note_decided(RaftGroup *group, const char *gid);
 extern void raft_drain_forget_prepared(RaftGroup *group);
-extern bool raft_drain_has_prepared(RaftGroup *group);
 extern void raft_drain_await_login(Oid database, bool is_superuser);
 extern RaftTime raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now, RaftTime timeout);
 extern void raft_drain_end(RaftGroup *group);

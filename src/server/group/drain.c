@@ -310,18 +310,6 @@ raft_drain_forget_prepared(RaftGroup *group)
 	}
 }
 
-/* Returns true if this leader has an undecided transaction, or had one when it last led. */
-bool
-raft_drain_has_prepared(RaftGroup *group)
-{
-	for (int i = MaxBackends; i < N_ENTRIES; i++)
-	{
-		if (pg_atomic_read_u64(&group->drain->entries[i].since) != 0)
-			return true;
-	}
-	return false;
-}
-
 /* --- in the node worker --- */
 
 /*

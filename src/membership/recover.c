@@ -77,7 +77,7 @@ keep_config(void *arg, RaftIndex index, const RaftEntry *entry)
  * log, and the newest configuration.
  */
 static void
-read_position(Survivor *self)
+read_log_state(Survivor *self)
 {
 	RaftApplied applied;
 	RaftLogReader *reader;
@@ -382,13 +382,13 @@ examine(Survivor *self, bool covers_server)
 				 self->row.is_witness ? errdetail("Node \"%s\" is a witness.", self->row.node) :
 				 errhint("After restoring a dump, start a new group with raft_start().")));
 	raft_node_check_removed(&self->row);
-	read_position(self);
+	read_log_state(self);
 	self->is_alone = covers_server && continues_alone(self);
 	self->lost = self->is_alone ? "" : check_others(self);
 }
 
 /*
- * Stops the node, stores the new group of one, and starts the node at commit.  The log position is
+ * Stops the node, stores the new group of one, and starts the node at commit.  The log's state is
  * read a second time, because the node may have advanced until it was stopped.
  */
 static void
@@ -400,7 +400,7 @@ recover(Survivor *self)
 	else
 	{
 		raft_group_stop_for_drop(MyDatabaseId);
-		read_position(self);
+		read_log_state(self);
 		close_gap();
 		store_new_group(self);
 		raft_upgrade_confirm(self->log.is_upgraded);

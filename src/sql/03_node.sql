@@ -89,7 +89,7 @@ CREATE TABLE raft.configuration (
 );
 COMMENT ON TABLE raft.configuration
     IS 'newest configuration of the group that this node has applied; at most one row';
-COMMENT ON COLUMN raft.configuration.index IS 'position of its entry in the log';
+COMMENT ON COLUMN raft.configuration.index IS 'index of its entry in the log';
 COMMENT ON COLUMN raft.configuration.payload
     IS 'the members, as in that entry; raft.members shows the active configuration';
 
@@ -99,7 +99,7 @@ CREATE TABLE raft.defined (
 COMMENT ON TABLE raft.defined
     IS 'last entry with DDL for replicated tables or schemas; at most one row';
 COMMENT ON COLUMN raft.defined.index
-    IS 'position of that entry in the log; a node of another major version can give a snapshot '
+    IS 'index of that entry in the log; a node of another major version can give a snapshot '
        'only if it has the same';
 
 CREATE TABLE raft.indexes (
@@ -155,7 +155,7 @@ COMMENT ON COLUMN raft.installed.term IS 'term of that entry';
 COMMENT ON COLUMN raft.installed.clock
     IS 'microseconds that the group had run before that entry, by monotonic clocks';
 COMMENT ON COLUMN raft.installed.configuration_index
-    IS 'position of the configuration that is active at that index';
+    IS 'index of the configuration that is active at that index';
 COMMENT ON COLUMN raft.installed.configuration IS 'the members, as in that entry';
 COMMENT ON COLUMN raft.installed.source_term IS 'term of the source of the snapshot, at that time';
 COMMENT ON COLUMN raft.installed.source IS 'name of that node';
@@ -172,7 +172,7 @@ CREATE TABLE raft.failures (
 ALTER TABLE raft.failures ALTER message SET STATISTICS 0;
 COMMENT ON TABLE raft.failures
     IS 'the newest 1000 commands whose result is an error; rows may be deleted at any time';
-COMMENT ON COLUMN raft.failures.index IS 'position of the command in the log';
+COMMENT ON COLUMN raft.failures.index IS 'index of the command in the log';
 COMMENT ON COLUMN raft.failures.number
     IS 'sequence number of the failure, counted from the beginning of the log';
 COMMENT ON COLUMN raft.failures.term IS 'term of its entry';
@@ -194,7 +194,7 @@ COMMENT ON TABLE raft.requests
     IS 'results of commands and transactions that have a request id: another one with the same id '
        'has no effect';
 COMMENT ON COLUMN raft.requests.request_id IS 'id that the application gave';
-COMMENT ON COLUMN raft.requests.index IS 'position of the command or transaction in the log';
+COMMENT ON COLUMN raft.requests.index IS 'index of the command or transaction in the log';
 COMMENT ON COLUMN raft.requests.sqlstate IS 'error code; null if it has succeeded';
 COMMENT ON COLUMN raft.requests.message IS 'primary message of that error, its first 4096 bytes';
 COMMENT ON COLUMN raft.requests.kept_until
@@ -244,9 +244,9 @@ CREATE TABLE raft.skips (
 );
 COMMENT ON TABLE raft.skips
     IS 'commands and transactions that the group decided not to execute; they have no effects here';
-COMMENT ON COLUMN raft.skips.index IS 'position of the command in the log';
+COMMENT ON COLUMN raft.skips.index IS 'index of the command in the log';
 COMMENT ON COLUMN raft.skips.decided_at
-    IS 'position of the entry with the decision made by raft_skip()';
+    IS 'index of the entry with the decision made by raft_skip()';
 COMMENT ON COLUMN raft.skips.executed
     IS 'true if this node had executed the command before it learned of the decision, and '
        'raft_skip_undone() confirmed that its effects have been undone';
@@ -263,7 +263,7 @@ COMMENT ON TABLE raft.tables
     IS 'tables that commands may write, as named by raft_add_command_table()';
 COMMENT ON COLUMN raft.tables.schema_name IS 'schema of the table';
 COMMENT ON COLUMN raft.tables.table_name IS 'name of the table; its partitions belong to it';
-COMMENT ON COLUMN raft.tables.added_at IS 'position in the log of the entry that named it';
+COMMENT ON COLUMN raft.tables.added_at IS 'index in the log of the entry that named it';
 
 -- raft_pg writes these tables without SQL, and so without firing triggers: any change
 -- that fires this one comes from a user.

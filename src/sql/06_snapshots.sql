@@ -20,22 +20,22 @@ CREATE FUNCTION raft.offer_snapshot(lowest integer, highest integer, group_id uu
 COMMENT ON FUNCTION raft.offer_snapshot(integer, integer, uuid, text, bigint, integer)
     IS 'waits until another member can take a snapshot of this node, and returns the format';
 
-CREATE FUNCTION raft.snapshot_position(OUT index bigint, OUT term bigint, OUT clock bigint,
+CREATE FUNCTION raft.begin_snapshot(OUT index bigint, OUT term bigint, OUT clock bigint,
                                        OUT failures bigint, OUT apply_function text,
                                        OUT configuration_index bigint, OUT configuration bytea,
                                        OUT source_term bigint, OUT ahead bigint,
                                        OUT next_xid bigint, OUT next_oid oid,
                                        OUT oldest_chunk bigint)
-    AS 'MODULE_PATHNAME', 'raft_sql_snapshot_position' LANGUAGE c;
-COMMENT ON FUNCTION raft.snapshot_position()
+    AS 'MODULE_PATHNAME', 'raft_sql_begin_snapshot' LANGUAGE c;
+COMMENT ON FUNCTION raft.begin_snapshot()
     IS 'makes the rest of the transaction see the database as it is now, whatever DDL follows; '
-       'returns its position in the log, and what the group replicates outside of tables';
+       'returns its index in the log, and what the group replicates outside of tables';
 
-CREATE FUNCTION raft.log_position(group_id uuid, wanted bigint, OUT index bigint, OUT term bigint,
+CREATE FUNCTION raft.log_base(group_id uuid, wanted bigint, OUT index bigint, OUT term bigint,
                                   OUT clock bigint, OUT configuration_index bigint,
                                   OUT configuration bytea, OUT source_term bigint)
-    AS 'MODULE_PATHNAME', 'raft_sql_log_position' LANGUAGE c;
-COMMENT ON FUNCTION raft.log_position(uuid, bigint)
+    AS 'MODULE_PATHNAME', 'raft_sql_log_base' LANGUAGE c;
+COMMENT ON FUNCTION raft.log_base(uuid, bigint)
     IS 'an entry after which the log of another member can begin, and the configuration active '
        'there; 0 means the last entry that was dropped from the log of this node';
 

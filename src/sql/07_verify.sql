@@ -141,5 +141,5 @@ CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min',
         ORDER BY table_name, object, place
     $$;
 COMMENT ON FUNCTION @extschema@.raft_verify(interval, boolean)
-    IS 'compares what is replicated on all members, at one position in the log, and on request '
+    IS 'compares what is replicated on all members, at one index in the log, and on request '
        'checks their indexes; on any node';

@@ -20,7 +20,7 @@ CREATE FUNCTION @extschema@.raft_propose_async(command bytea, request_id uuid DE
                                                OUT is_leader boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_propose_async' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_propose_async(bytea, uuid)
-    IS 'proposes a command and returns its position in the log of the leader without waiting for '
+    IS 'proposes a command and returns its index in the log of the leader without waiting for '
        'the other nodes';
 
 CREATE FUNCTION @extschema@.raft_propose_async(command text, request_id uuid DEFAULT NULL,
@@ -84,7 +84,7 @@ CREATE FUNCTION @extschema@.raft_repair(source text DEFAULT NULL) RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_repair' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_repair(text)
     IS 'replaces the replicated state of this node by a snapshot of another member, and returns '
-       'its position in the log; for superusers';
+       'its index in the log; for superusers';
 
 CREATE FUNCTION @extschema@.raft_skip(index bigint, force boolean DEFAULT false,
                                       timeout interval DEFAULT NULL)

@@ -6,7 +6,7 @@ CREATE FUNCTION @extschema@.raft_state(OUT node text, OUT role text, OUT term bi
                                        OUT has_quorum boolean, OUT state text, OUT reason text,
                                        OUT change text)
     AS 'MODULE_PATHNAME', 'raft_sql_state' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_state() IS 'role, term, leader and positions of this node';
+COMMENT ON FUNCTION @extschema@.raft_state() IS 'role, term, leader and log indexes of this node';
 
 CREATE FUNCTION @extschema@.raft_is_leader() RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_is_leader' LANGUAGE c;
@@ -272,10 +272,10 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.waiting_for
        'before; index: until a unique or exclusion index of its table is built on this node; '
        'replay lag: at COMMIT, for its turn while followers cannot keep up';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.index
-    IS 'position of the command in the log, of the transaction, or of the entry that raft_wait() '
+    IS 'index of the command in the log, of the transaction, or of the entry that raft_wait() '
        'waits for';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.term
-    IS 'term in which the command got its position';
+    IS 'term in which the command got its index';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.since
     IS 'when the wait began; for a command, the whole wait from the queue to the applier';
 
@@ -325,7 +325,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.phase
     IS 'connecting, waiting for the source, defining tables, copying rows, building indexes or '
        'installing; known to the receiving node only, like the figures that follow';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.index
-    IS 'position of the snapshot in the log: it contains the effects of all entries up to there';
+    IS 'index of the snapshot in the log: it contains the effects of all entries up to there';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.tables_done
     IS 'tables whose rows are copied';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.tables_total

@@ -53,7 +53,7 @@ GRANT EXECUTE ON FUNCTION raft.standing, raft.database_id, raft.admit_known, raf
     TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.findings(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
-                          raft.snapshot_position(), raft.log_position(uuid, bigint),
+                          raft.begin_snapshot(), raft.log_base(uuid, bigint),
                           raft.snapshot_roles(), raft.large_object_roles(oid),
                           raft.snapshot_contents(boolean),
                           raft.stored_rows(regclass), raft.is_valid(oid),

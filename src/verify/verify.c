@@ -111,7 +111,7 @@ expect_checksums(RaftGroup *group, uint64 number, Others *others)
 
 /*
  * Proposes the log entry at which all appliers pause for raft_verify(), with "number" as its
- * payload, and returns its term.  We wait only until the entry has a position in the log.  Waiting
+ * payload, and returns its term.  We wait only until the entry has an index in the log.  Waiting
  * until it is applied is pointless, because the applier pauses there for this session.
  */
 static RaftTerm

@@ -298,7 +298,7 @@ create_peers(RaftNode *node, const RaftNodeOrigin *row, const RaftLogRecovery *r
 	init.removed = note_removed;
 	init.arg = node;
 	node->peers = raft_peers_create(&init);
-	raft_peers_set_position(node->peers, recovery->boot.last, recovery->boot.term);
+	raft_peers_set_last_entry(node->peers, recovery->boot.last, recovery->boot.term);
 }
 
 static RaftNode *

@@ -127,7 +127,7 @@ raft_node_publish(RaftNode *node)
 	out->remote_applied = Max(out->remote_applied, status->remote_applied);
 	if (status->awaited > raft_group_awaited(group))
 		raft_group_await_remote_apply(group, status->awaited);
-	raft_peers_set_position(node->peers, status->last, status->term);
+	raft_peers_set_last_entry(node->peers, status->last, status->term);
 	out->leader_contact = (status->leader_contact == 0) ? 0
 		: GetCurrentTimestamp() - (TimestampTz) (node->now - status->leader_contact);
 	out->log_capacity = raft_log_capacity(node->writer);

@@ -120,7 +120,7 @@ like(error($followers[0], 'COPY runaway TO STDOUT', user => 'reader'),
 like(
 	error(
 		$followers[0],
-		q{BEGIN READ ONLY; SELECT raft.snapshot_position(); SELECT raft.stored_rows('runaway')}),
+		q{BEGIN READ ONLY; SELECT raft.begin_snapshot(); SELECT raft.stored_rows('runaway')}),
 	qr/^40001/,
 	'a node that has discarded rows gives no snapshot');
 is(error($followers[0], 'TABLE orders', user => 'reader'),

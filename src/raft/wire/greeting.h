@@ -33,7 +33,7 @@
 
 #define RAFT_MAX_INTRODUCTION	(16 * 1024)
 #define RAFT_HELLO_BYTES		2
-#define RAFT_POSITION_BYTES		8
+#define RAFT_PROGRESS_BYTES		8
 #define RAFT_KEEPALIVE			'k'
 
 /* Not NUL-terminated. */

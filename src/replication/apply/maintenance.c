@@ -86,8 +86,8 @@ settle_prepared(const void *arg, const ErrorData *failure)
 {
 	raft_injection_point("settling");
 	raft_session_begin();
-	foreach_ptr(const RaftCrossGroupChange, prepared, raft_cross_group_settle(MyDatabaseId))
-		raft_cross_group_report(prepared, ERROR);
+	foreach_ptr(const RaftCrossGroupChange, change, raft_cross_group_settle(MyDatabaseId))
+		raft_cross_group_report(change, ERROR);
 	raft_session_commit();
 }
 

@@ -433,7 +433,7 @@ let_members_connect(const Applying *applying)
 static void
 apply(const Applying *applying, const List *records)
 {
-	raft_other_logs_await(of_kind(records, RAFT_RECORD_POSITION));
+	raft_other_logs_await(of_kind(records, RAFT_RECORD_LOG_INDEX));
 	if (applying->governs)
 	{
 		drop_roles(applying, of_kind(records, RAFT_RECORD_DROP));

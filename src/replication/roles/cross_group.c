@@ -73,8 +73,8 @@ raft_cross_group_is_prepared_in(Oid database)
 	bool		found = false;
 
 	LWLockAcquire(raft_shared->lock, LW_SHARED);
-	for (int i = 0; group != NULL && i < group->n_prepared; i++)
-		found |= memcmp(group->prepared[i].id, request_id.data, UUID_LEN) == 0;
+	for (int i = 0; group != NULL && i < group->n_cross_group; i++)
+		found |= memcmp(group->cross_group[i].id, request_id.data, UUID_LEN) == 0;
 	LWLockRelease(raft_shared->lock);
 	return found;
 }
@@ -128,31 +128,31 @@ raft_cross_group_finish(Oid database, const uint8 *id, bool commits)
  * the coordinator's answer.  Only if the coordinator's database "is_dropped" can we do without one.
  */
 static bool
-decide(const RaftCrossGroupChange *prepared, RaftOutcome outcome, bool is_dropped)
+decide(const RaftCrossGroupChange *change, RaftOutcome outcome, bool is_dropped)
 {
 	if (is_dropped)
-		raft_assert(prepared->is_abandoned && outcome != RAFT_OUTCOME_APPLIED);
+		raft_assert(change->is_abandoned && outcome != RAFT_OUTCOME_APPLIED);
 	else
 		raft_assert(outcome == RAFT_OUTCOME_APPLIED || outcome == RAFT_OUTCOME_FAILED);
-	return try_finish(prepared->participant, prepared->id, outcome == RAFT_OUTCOME_APPLIED);
+	return try_finish(change->participant, change->id, outcome == RAFT_OUTCOME_APPLIED);
 }
 
 /* Finishes a transaction as its coordinator says.  Returns false if it stays in doubt. */
 static bool
-settle(const RaftCrossGroupChange *prepared)
+settle(const RaftCrossGroupChange *change)
 {
 	RaftOutcome outcome = RAFT_OUTCOME_STOPPED;
 	uint8		head[RAFT_REQUEST_HEAD];
 
 	/* The question would abort our own transaction. */
-	raft_assert(participants == NIL || memcmp(prepared->id, request_id.data, UUID_LEN) != 0);
-	raft_request_head(head, prepared->id, RAFT_CROSS_GROUP_RETENTION);
+	raft_assert(participants == NIL || memcmp(change->id, request_id.data, UUID_LEN) != 0);
+	raft_request_head(head, change->id, RAFT_CROSS_GROUP_RETENTION);
 	foreach_oid(database, raft_replicated_databases())
 	{
 		RaftGroup  *group = raft_group_find(database);
 		RaftApplierStatus applier;
 
-		if (group == NULL || memcmp(group->group_id, prepared->coordinator, UUID_LEN) != 0)
+		if (group == NULL || memcmp(group->group_id, change->coordinator, UUID_LEN) != 0)
 			continue;
 
 		/* An applier that keeps failing would not get to our question. */
@@ -161,7 +161,7 @@ settle(const RaftCrossGroupChange *prepared)
 			outcome = propose(database, RAFT_ENTRY_ABORT, head, sizeof(head));
 	}
 	return (outcome == RAFT_OUTCOME_APPLIED || outcome == RAFT_OUTCOME_FAILED) &&
-		decide(prepared, outcome, false);
+		decide(change, outcome, false);
 }
 
 List *
@@ -177,12 +177,12 @@ raft_cross_group_settle(Oid database)
 	raft_roles_lock(false);
 	ended = raft_cross_group_list(database);
 	raft_roles_unlock();
-	foreach_ptr(RaftCrossGroupChange, prepared, ended)
+	foreach_ptr(RaftCrossGroupChange, change, ended)
 	{
-		RaftGroup  *group = raft_group_find(prepared->participant);
+		RaftGroup  *group = raft_group_find(change->participant);
 
-		if (group != NULL && raft_group_role(group) == RAFT_LEADER && !settle(prepared))
-			in_doubt = lappend(in_doubt, prepared);
+		if (group != NULL && raft_group_role(group) == RAFT_LEADER && !settle(change))
+			in_doubt = lappend(in_doubt, change);
 	}
 	AcceptInvalidationMessages();
 
@@ -193,14 +193,14 @@ raft_cross_group_settle(Oid database)
 }
 
 void
-raft_cross_group_report(const RaftCrossGroupChange *prepared, int elevel)
+raft_cross_group_report(const RaftCrossGroupChange *change, int elevel)
 {
 	ereport(elevel,
 			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 			 errmsg("a change of roles or of database \"%s\" is in doubt",
-					get_database_name(prepared->participant)),
+					get_database_name(change->participant)),
 			 errdetail("Only the Raft group of database \"%s\" knows whether it has committed, and does not answer.",
-					   NameStr(prepared->database)),
+					   NameStr(change->database)),
 			 errhint("Retry when that group has a leader, or see raft_check().")));
 }
 
@@ -213,22 +213,22 @@ raft_cross_group_report(const RaftCrossGroupChange *prepared, int elevel)
 void
 raft_cross_group_check(const List *in_doubt, const RaftRoleChanges *changes, const List *records)
 {
-	foreach_ptr(const RaftCrossGroupChange, prepared, in_doubt)
+	foreach_ptr(const RaftCrossGroupChange, change, in_doubt)
 	{
-		bool		conflicts = prepared->has_database &&
-			list_member_oid(changes->databases, prepared->participant);
+		bool		conflicts = change->has_database &&
+			list_member_oid(changes->databases, change->participant);
 
 		foreach_ptr(const RaftRecord, record, records)
-			conflicts |= raft_cross_group_has_role(prepared, record->name) ||
-			(record->kind == RAFT_RECORD_RENAME && raft_cross_group_has_role(prepared, record->value));
-		foreach_oid(role, prepared->has_roles ? changes->roles : NIL)
+			conflicts |= raft_cross_group_has_role(change, record->name) ||
+			(record->kind == RAFT_RECORD_RENAME && raft_cross_group_has_role(change, record->value));
+		foreach_oid(role, change->has_roles ? changes->roles : NIL)
 		{
 			const char *name = OidIsValid(role) ? GetUserNameFromId(role, true) : RAFT_NO_ROLE;
 
-			conflicts |= name != NULL && raft_cross_group_has_role(prepared, name);
+			conflicts |= name != NULL && raft_cross_group_has_role(change, name);
 		}
 		if (conflicts)
-			raft_cross_group_report(prepared, ERROR);
+			raft_cross_group_report(change, ERROR);
 	}
 }
 
@@ -238,10 +238,10 @@ coordinated_by(List *transactions, const char *name)
 {
 	List	   *result = NIL;
 
-	foreach_ptr(RaftCrossGroupChange, prepared, transactions)
+	foreach_ptr(RaftCrossGroupChange, change, transactions)
 	{
-		if (namestrcmp(&prepared->database, name) == 0)
-			result = lappend(result, prepared);
+		if (namestrcmp(&change->database, name) == 0)
+			result = lappend(result, change);
 	}
 	return result;
 }
@@ -251,12 +251,12 @@ raft_cross_group_before_drop(const DropdbStmt *statement)
 {
 	if (coordinated_by(raft_cross_group_list(InvalidOid), statement->dbname) == NIL)
 		return;
-	foreach_ptr(const RaftCrossGroupChange, prepared,
+	foreach_ptr(const RaftCrossGroupChange, change,
 				coordinated_by(raft_cross_group_settle(InvalidOid), statement->dbname))
 	{
 		/* The grammar has no other option than FORCE. */
-		if (!prepared->is_abandoned || prepared->database_id == 0)
-			raft_cross_group_report(prepared, statement->options != NIL ? WARNING : ERROR);
+		if (!change->is_abandoned || change->database_id == 0)
+			raft_cross_group_report(change, statement->options != NIL ? WARNING : ERROR);
 	}
 }
 
@@ -265,8 +265,8 @@ raft_cross_group_before_rename(const char *name)
 {
 	if (coordinated_by(raft_cross_group_list(InvalidOid), name) != NIL)
 		(void) raft_cross_group_settle(InvalidOid);
-	foreach_ptr(const RaftCrossGroupChange, prepared, coordinated_by(raft_cross_group_list(InvalidOid), name))
-		raft_cross_group_report(prepared, ERROR);
+	foreach_ptr(const RaftCrossGroupChange, change, coordinated_by(raft_cross_group_list(InvalidOid), name))
+		raft_cross_group_report(change, ERROR);
 }
 
 bool
@@ -275,10 +275,10 @@ raft_cross_group_discard(int64 database_id)
 	bool		is_done = true;
 
 	raft_assert(database_id != 0);
-	foreach_ptr(const RaftCrossGroupChange, prepared, raft_cross_group_list(InvalidOid))
+	foreach_ptr(const RaftCrossGroupChange, change, raft_cross_group_list(InvalidOid))
 	{
-		if (prepared->database_id == database_id && prepared->is_abandoned)
-			is_done &= decide(prepared, RAFT_OUTCOME_STOPPED, true);
+		if (change->database_id == database_id && change->is_abandoned)
+			is_done &= decide(change, RAFT_OUTCOME_STOPPED, true);
 	}
 	return is_done;
 }
@@ -326,10 +326,10 @@ raft_cross_group_prepare(Oid database, RaftTerm term, const List *records)
 	/* Sessions that have waited for the lock must not each leave a transaction in doubt. */
 	if (coordinator == NULL || raft_group_role(coordinator) != RAFT_LEADER)
 		report_unavailable(deciding, "This server does not lead it.");
-	foreach_ptr(const RaftCrossGroupChange, prepared, raft_cross_group_list(database))
+	foreach_ptr(const RaftCrossGroupChange, change, raft_cross_group_list(database))
 	{
-		if (memcmp(prepared->coordinator, coordinator->group_id, UUID_LEN) == 0)
-			raft_cross_group_report(prepared, ERROR);
+		if (memcmp(change->coordinator, coordinator->group_id, UUID_LEN) == 0)
+			raft_cross_group_report(change, ERROR);
 	}
 	if (raft_request_id[0] != '\0')
 		ereport(ERROR,

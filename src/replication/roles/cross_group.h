@@ -75,7 +75,7 @@ extern void raft_cross_group_check(const List *in_doubt, const RaftRoleChanges *
 								   const List *records);
 
 /* Reports that a transaction is in doubt, with SQLSTATE 40001. */
-extern void raft_cross_group_report(const RaftCrossGroupChange *prepared, int elevel);
+extern void raft_cross_group_report(const RaftCrossGroupChange *change, int elevel);
 
 /*
  * Settles the transactions of a database that is about to be dropped, since only it knows their
@@ -115,7 +115,7 @@ extern List *raft_cross_group_list(Oid database);
  * Returns true if the transaction changes or refers to the role with this name or key, and rarely
  * otherwise.  raft_cross_group_need_role() asks that of all rows in the current database.
  */
-extern bool raft_cross_group_has_role(const RaftCrossGroupChange *prepared, const char *name);
+extern bool raft_cross_group_has_role(const RaftCrossGroupChange *change, const char *name);
 extern bool raft_cross_group_need_role(const char *name);
 
 /*

@@ -57,31 +57,31 @@ raft_cross_group_exist(void)
  * PostgreSQL's bloomfilter.c needs at least 1 MB.
  */
 static int
-filter_position(const RaftCrossGroupChange *prepared, const char *name, uint8 *mask)
+filter_position(const RaftCrossGroupChange *change, const char *name, uint8 *mask)
 {
 	uint32		hash = string_hash(name, NAMEDATALEN);
 
 	*mask = 1 << (hash & 7) | 1 << (hash >> 3 & 7) | 1 << (hash >> 6 & 7);
-	return (hash >> 9) % sizeof(prepared->roles);
+	return (hash >> 9) % sizeof(change->roles);
 }
 
 /* Adds a role's name or key to the Bloom filter. */
 static void
-add_role(RaftCrossGroupChange *prepared, const char *name)
+add_role(RaftCrossGroupChange *change, const char *name)
 {
 	uint8		mask;
-	int			position = filter_position(prepared, name, &mask);
+	int			position = filter_position(change, name, &mask);
 
-	prepared->roles[position] |= mask;
+	change->roles[position] |= mask;
 }
 
 bool
-raft_cross_group_has_role(const RaftCrossGroupChange *prepared, const char *name)
+raft_cross_group_has_role(const RaftCrossGroupChange *change, const char *name)
 {
 	uint8		mask;
-	int			position = filter_position(prepared, name, &mask);
+	int			position = filter_position(change, name, &mask);
 
-	return (prepared->roles[position] & mask) == mask;
+	return (change->roles[position] & mask) == mask;
 }
 
 bool
@@ -89,34 +89,34 @@ raft_cross_group_need_role(const char *name)
 {
 	bool		is_needed = false;
 
-	foreach_ptr(const RaftCrossGroupChange, prepared, raft_cross_group_list(MyDatabaseId))
-		is_needed |= raft_cross_group_has_role(prepared, name);
+	foreach_ptr(const RaftCrossGroupChange, change, raft_cross_group_list(MyDatabaseId))
+		is_needed |= raft_cross_group_has_role(change, name);
 	return is_needed;
 }
 
-/* Makes *prepared describe the row with these values, but keeps the objects that it has already. */
+/* Makes *change describe the row with these values, but keeps the objects that it has already. */
 static void
-summarize(RaftCrossGroupChange *prepared, const Datum *values)
+summarize(RaftCrossGroupChange *change, const Datum *values)
 {
-	prepared->participant = MyDatabaseId;
-	memcpy(prepared->id, DatumGetPointer(values[COLUMN_ID]), UUID_LEN);
-	memcpy(prepared->coordinator, DatumGetPointer(values[COLUMN_COORDINATOR]), UUID_LEN);
-	prepared->database = *DatumGetName(values[COLUMN_DATABASE]);
-	prepared->database_id = DatumGetInt64(values[COLUMN_DATABASE_ID]);
-	prepared->is_abandoned = DatumGetBool(values[COLUMN_IS_ABANDONED]);
+	change->participant = MyDatabaseId;
+	memcpy(change->id, DatumGetPointer(values[COLUMN_ID]), UUID_LEN);
+	memcpy(change->coordinator, DatumGetPointer(values[COLUMN_COORDINATOR]), UUID_LEN);
+	change->database = *DatumGetName(values[COLUMN_DATABASE]);
+	change->database_id = DatumGetInt64(values[COLUMN_DATABASE_ID]);
+	change->is_abandoned = DatumGetBool(values[COLUMN_IS_ABANDONED]);
 	foreach_ptr(const RaftRecord, record, records_of(values))
 	{
 		Oid			role = record->kind == RAFT_RECORD_ROLE || record->kind == RAFT_RECORD_RENAME ||
 			record->kind == RAFT_RECORD_DROP ? get_role_oid(record->name, true) : InvalidOid;
 
-		if (OidIsValid(role) && !prepared->is_abandoned &&
-			!raft_exceeds((Size) ++prepared->n_changed, lengthof(prepared->changed)))
-			prepared->changed[prepared->n_changed - 1] = role;
-		prepared->has_database |= record->kind == RAFT_RECORD_DATABASE;
-		prepared->has_roles |= record->kind == RAFT_RECORD_ROLE || record->kind == RAFT_RECORD_DROP;
-		add_role(prepared, record->name);
+		if (OidIsValid(role) && !change->is_abandoned &&
+			!raft_exceeds((Size) ++change->n_changed, lengthof(change->changed)))
+			change->changed[change->n_changed - 1] = role;
+		change->has_database |= record->kind == RAFT_RECORD_DATABASE;
+		change->has_roles |= record->kind == RAFT_RECORD_ROLE || record->kind == RAFT_RECORD_DROP;
+		add_role(change, record->name);
 		if (record->value[0] != '\0')
-			add_role(prepared, record->value);
+			add_role(change, record->value);
 	}
 }
 
@@ -125,7 +125,7 @@ void
 raft_cross_group_publish(RaftGroup *group)
 {
 	Relation	table = raft_table_open(&raft_cross_group_table, AccessShareLock);
-	RaftCrossGroupChange *rows = palloc0(sizeof(group->prepared));
+	RaftCrossGroupChange *rows = palloc0(sizeof(group->cross_group));
 	bool		has_abandoned = false;
 	int			n = 0;
 
@@ -144,8 +144,8 @@ raft_cross_group_publish(RaftGroup *group)
 	table_close(table, AccessShareLock);
 
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
-	memcpy(group->prepared, rows, n * sizeof(RaftCrossGroupChange));
-	group->n_prepared = n;
+	memcpy(group->cross_group, rows, n * sizeof(RaftCrossGroupChange));
+	group->n_cross_group = n;
 	LWLockRelease(raft_shared->lock);
 
 	/* One of these workers must finish what a session has abandoned. */
@@ -165,8 +165,8 @@ raft_cross_group_list(Oid database)
 	LWLockAcquire(raft_shared->lock, LW_SHARED);
 	foreach_group(group)
 	{
-		for (int i = 0; i < group->n_prepared && (!OidIsValid(database) || group->database == database); i++)
-			list = lappend(list, memcpy(palloc(sizeof(RaftCrossGroupChange)), &group->prepared[i], sizeof(RaftCrossGroupChange)));
+		for (int i = 0; i < group->n_cross_group && (!OidIsValid(database) || group->database == database); i++)
+			list = lappend(list, memcpy(palloc(sizeof(RaftCrossGroupChange)), &group->cross_group[i], sizeof(RaftCrossGroupChange)));
 	}
 	LWLockRelease(raft_shared->lock);
 	return list;
@@ -180,26 +180,26 @@ raft_cross_group_list(Oid database)
  * replicated property of a database can keep a superuser out.
  */
 static bool
-concerns_login(const RaftCrossGroupChange *prepared, Oid database, Oid user)
+concerns_login(const RaftCrossGroupChange *change, Oid database, Oid user)
 {
-	bool		found = prepared->n_changed > (int) lengthof(prepared->changed);
+	bool		found = change->n_changed > (int) lengthof(change->changed);
 
-	if (!prepared->is_abandoned)
+	if (!change->is_abandoned)
 		found |= !OidIsValid(user) ||
-			(prepared->has_database && prepared->participant == database && !superuser_arg(user));
-	for (int i = 0; i < prepared->n_changed && !found; i++)
-		found = is_member_of_role_nosuper(user, prepared->changed[i]);
+			(change->has_database && change->participant == database && !superuser_arg(user));
+	for (int i = 0; i < change->n_changed && !found; i++)
+		found = is_member_of_role_nosuper(user, change->changed[i]);
 	return found;
 }
 
 /* Returns true if the participant still has this transaction's row, and it is not abandoned. */
 static bool
-is_unfinished(const RaftCrossGroupChange *prepared)
+is_unfinished(const RaftCrossGroupChange *change)
 {
 	bool		found = false;
 
-	foreach_ptr(const RaftCrossGroupChange, row, raft_cross_group_list(prepared->participant))
-		found |= memcmp(row->id, prepared->id, UUID_LEN) == 0 && !row->is_abandoned;
+	foreach_ptr(const RaftCrossGroupChange, row, raft_cross_group_list(change->participant))
+		found |= memcmp(row->id, change->id, UUID_LEN) == 0 && !row->is_abandoned;
 	return found;
 }
 
@@ -208,15 +208,15 @@ raft_cross_group_await(Oid participant, Oid database, Oid user, RaftTime deadlin
 {
 	RaftGroup  *group = raft_group_find(participant);
 
-	foreach_ptr(const RaftCrossGroupChange, prepared, raft_cross_group_list(participant))
+	foreach_ptr(const RaftCrossGroupChange, change, raft_cross_group_list(participant))
 	{
-		if (!concerns_login(prepared, database, user))
+		if (!concerns_login(change, database, user))
 			continue;
-		while (group != NULL && is_unfinished(prepared) && raft_remaining_ms(deadline) != 0)
+		while (group != NULL && is_unfinished(change) && raft_remaining_ms(deadline) != 0)
 			ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline),
 										raft_wait_event("RaftRoles"));
 		ConditionVariableCancelSleep();
-		if (is_unfinished(prepared) || raft_group_find(participant) == NULL)
+		if (is_unfinished(change) || raft_group_find(participant) == NULL)
 			return false;
 	}
 	return true;

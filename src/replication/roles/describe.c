@@ -5,7 +5,7 @@
  *	  records (records.h).
  *
  * We scan the catalogs with the caller's MVCC snapshot instead of using the syscaches, because a
- * Raft snapshot must show the roles as they were at its position in the log.
+ * Raft snapshot must show the roles as they were at its index in the log.
  *
  *-------------------------------------------------------------------------
  */

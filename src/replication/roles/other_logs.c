@@ -7,7 +7,7 @@
  * (role_keys.c).  Only the governing group changes roles.
  *
  * No other group may be ahead of the governing one.  So whatever it sends with the key of a role
- * has the governing group's position, and the receiver waits until it has applied that much.
+ * has the governing group's log index, and the receiver waits until it has applied that much.
  *
  * The governing group may be ahead of the others, since it can install a Raft snapshot, and since a
  * dropped database never catches up.  A role that it drops may then still own objects here, or an
@@ -57,7 +57,7 @@
 /* The governing group's database, if the current transaction may leave a role unused. */
 static Oid	to_notify = InvalidOid;
 
-/* --- positions --- */
+/* --- indexes --- */
 
 /* Returns the group that governs the roles, or NULL if it is stopped or is that of this database. */
 static RaftGroup *
@@ -77,24 +77,24 @@ raft_other_logs_describe(List *records, Oid database)
 
 	if (index == 0)
 		return records;
-	return lappend(records, raft_record_make(RAFT_RECORD_POSITION, raft_group_id_text(group->group_id),
+	return lappend(records, raft_record_make(RAFT_RECORD_LOG_INDEX, raft_group_id_text(group->group_id),
 											 psprintf(UINT64_FORMAT, (uint64) index)));
 }
 
 /*
- * Returns true if this node of the group has yet to reach its position in the list, or is starting
+ * Returns true if this node of the group has yet to reach its log index in the list, or is starting
  * and does not know its id.  A node that is stopped or has failed is not waited for.
  */
 static bool
-is_behind(RaftGroup *group, const List *positions)
+is_behind(RaftGroup *group, const List *indexes)
 {
 	if (group == NULL || group->is_witness || group->state == RAFT_GROUP_FAILED)
 		return false;
-	foreach_ptr(const RaftRecord, position, positions)
+	foreach_ptr(const RaftRecord, index, indexes)
 	{
 		if (group->node_id == 0 ||
-			(strcmp(position->name, raft_group_id_text(group->group_id)) == 0 &&
-			 raft_group_visible(group) < strtou64(position->value, NULL, 10)))
+			(strcmp(index->name, raft_group_id_text(group->group_id)) == 0 &&
+			 raft_group_visible(group) < strtou64(index->value, NULL, 10)))
 			return true;
 	}
 	return false;
@@ -102,12 +102,12 @@ is_behind(RaftGroup *group, const List *positions)
 
 /* If the other applier needs one of our locks, the launcher cancels us (apply/blockers.c). */
 void
-raft_other_logs_await(const List *positions)
+raft_other_logs_await(const List *indexes)
 {
 	RaftGroup  *group = awaited_by(MyDatabaseId);
 	Oid			database = group == NULL ? InvalidOid : group->database;
 
-	for (; is_behind(group, positions); group = raft_group_find(database))
+	for (; is_behind(group, indexes); group = raft_group_find(database))
 		ConditionVariableSleep(&group->applied_cv, raft_wait_event("RaftOtherGroup"));
 	ConditionVariableCancelSleep();
 	LockSharedObject(AuthIdRelationId, InvalidOid, ALL_ROLES, AccessShareLock);

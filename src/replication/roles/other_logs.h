@@ -13,16 +13,16 @@
 #include "nodes/pg_list.h"
 
 /*
- * Appends to "records", which are meant for the group of "database", a RAFT_RECORD_POSITION if
+ * Appends to "records", which are meant for the group of "database", a RAFT_RECORD_LOG_INDEX if
  * another group governs the roles.  Returns the extended list.
  */
 extern List *raft_other_logs_describe(List *records, Oid database);
 
 /*
  * Waits until this server has applied other logs as far as these records of kind
- * RAFT_RECORD_POSITION say, and keeps it from dropping roles until the transaction ends.
+ * RAFT_RECORD_LOG_INDEX say, and keeps it from dropping roles until the transaction ends.
  */
-extern void raft_other_logs_await(const List *positions);
+extern void raft_other_logs_await(const List *indexes);
 
 /*
  * Returns the role with this key.  If there is none, returns InvalidOid, and keeps the workers of

@@ -153,7 +153,7 @@ is_part(RaftRecordKind kind)
 		case RAFT_RECORD_RENAME:
 		case RAFT_RECORD_DROP:
 		case RAFT_RECORD_DATABASE:
-		case RAFT_RECORD_POSITION:
+		case RAFT_RECORD_LOG_INDEX:
 			return false;
 		case RAFT_RECORD_PASSWORD:
 		case RAFT_RECORD_VALID_UNTIL:

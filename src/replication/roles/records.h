@@ -37,8 +37,8 @@ typedef enum RaftRecordKind
 	RAFT_RECORD_DROP = 'X',		/* a dropped role; "name" is its name */
 	RAFT_RECORD_DATABASE = 'D', /* the replicated database; "name" is its owner's key, and
 								 * "options" may have RAFT_OPTION_NO_ACL and RAFT_OPTION_TEMPLATE */
-	RAFT_RECORD_POSITION = 'W', /* the receiver must first apply the log of the group with the id
-								 * "name" up to the index "value" (other_logs.c) */
+	RAFT_RECORD_LOG_INDEX = 'W',	/* the receiver must first apply the log of the group with the
+									 * id "name" up to the index "value" (other_logs.c) */
 
 	/*
 	 * Each of the remaining kinds describes one property of a role or of the database, and is

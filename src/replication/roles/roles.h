@@ -31,7 +31,7 @@ extern void raft_roles_list_all(void);
 /*
  * Keeps other transactions of this server from committing the rename or drop of a role until this
  * transaction ends.  Call this at the commit, before encoding the name of a role, so that the name
- * is still right at the entry's position in the log.
+ * is still right at the entry's index in the log.
  */
 extern void raft_role_names_lock(void);
 
@@ -73,7 +73,7 @@ extern List *raft_roles_export_changes(const RaftRoleChanges *changes, Oid datab
  * Returns a record of kind RAFT_RECORD_STAND_IN for each of the given roles (OIDs) that is not
  * listed in raft.roles as replicated, and for the roles that these refer to, for example by
  * membership.  From such a record, a node that lacks the role creates it without LOGIN.  If
- * another group governs the roles, its position is included, even if "roles" is NIL.
+ * another group governs the roles, its log index is included, even if "roles" is NIL.
  */
 extern List *raft_roles_stand_ins(const List *roles);
 

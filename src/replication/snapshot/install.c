@@ -328,9 +328,9 @@ publish_size(RaftIndex index, List *items)
  * snapshot's index.
  *
  * The chunks that such a transaction has already sent exist only in the log, so our log must
- * restart before the oldest of them, at state->installed.index.  We fail if that position is before
+ * restart before the oldest of them, at state->installed.index.  We fail if that entry is before
  * "least", the index that the requester needs, and our log has not reached "least" either.  We also
- * fail if that position has another term than the snapshot.  The chunks of unfinished transactions
+ * fail if that entry has another term than the snapshot.  The chunks of unfinished transactions
  * all belong to one term, so this means that the source has just installed a snapshot itself, and
  * has yet to restart its log.
  */
@@ -460,7 +460,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 /* --- a witness --- */
 
 /*
- * Makes the log of a witness continue at the position where the source's log begins.
+ * Makes the log of a witness continue at the index where the source's log begins.
  *
  * A witness, a member with a log but no data, that joins, or that was away while entries were
  * dropped, lacks the beginning of the log.  It has no data to which those entries would apply, so
@@ -469,12 +469,12 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
  * a node with data.
  */
 RaftIndex
-raft_install_position(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
+raft_install_base(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 {
 	RaftInstalled installed = {.source = source->name};
 
 	raft_assert(group->is_witness);
-	raft_source_log_position(group, 0, &installed);
+	raft_source_log_base(group, 0, &installed);
 	if (installed.index < least)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

@@ -23,11 +23,11 @@ extern RaftIndex raft_install(RaftGroup *group, const RaftGroupMember *source,
 
 /*
  * Installs the equivalent of a Raft snapshot on a witness, a member that has a log but no data:
- * stores and commits only the position after which the source's log begins, so that the witness's
- * log continues there.  Returns the index of that position.  Raises ERROR 55000 instead if the
+ * stores and commits only the entry after which the source's log begins, so that the witness's
+ * log continues there.  Returns the index of that entry.  Raises ERROR 55000 instead if the
  * index is less than "least".
  */
-extern RaftIndex raft_install_position(RaftGroup *group, const RaftGroupMember *source,
-									   RaftIndex least);
+extern RaftIndex raft_install_base(RaftGroup *group, const RaftGroupMember *source,
+								   RaftIndex least);
 
 #endif							/* RAFT_SNAPSHOT_INSTALL_H */

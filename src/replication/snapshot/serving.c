@@ -5,7 +5,7 @@
  *	  Raft snapshot.
  *
  * The snapshot consists of what one read-only transaction sees from its call of
- * raft.snapshot_position() on (see historic_read.c).  raft_applied_index_read() works out up to which
+ * raft.begin_snapshot() on (see historic_read.c).  raft_applied_index_read() works out up to which
  * entry of the log that transaction sees the effects, so neither the applier nor any session has
  * to pause meanwhile.
  *
@@ -47,13 +47,13 @@
 #include "utils/uuid.h"
 
 RAFT_SQL_FUNCTION(raft_sql_offer_snapshot);
-RAFT_SQL_FUNCTION(raft_sql_snapshot_position);
+RAFT_SQL_FUNCTION(raft_sql_begin_snapshot);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_roles);
 RAFT_SQL_FUNCTION(raft_sql_large_object_roles);
 RAFT_SQL_FUNCTION(raft_sql_sequence_value);
 RAFT_SQL_FUNCTION(raft_sql_stored_rows);
 RAFT_SQL_FUNCTION(raft_sql_catalog_rows);
-RAFT_SQL_FUNCTION(raft_sql_log_position);
+RAFT_SQL_FUNCTION(raft_sql_log_base);
 
 /* --- snapshots in progress --- */
 
@@ -282,14 +282,14 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 	PG_RETURN_INT32(format);
 }
 
-/* --- raft.snapshot_position() --- */
+/* --- raft.begin_snapshot() --- */
 
-/* The result columns of raft.snapshot_position(). */
+/* The result columns of raft.begin_snapshot(). */
 enum
 {
-	POSITION_INDEX, POSITION_TERM, POSITION_CLOCK, POSITION_FAILURES, POSITION_FUNCTION,
-	POSITION_CONFIG_INDEX, POSITION_CONFIG, POSITION_SOURCE_TERM, POSITION_AHEAD, POSITION_NEXT_XID,
-	POSITION_NEXT_OID, POSITION_OLDEST_CHUNK, POSITION_COLUMNS
+	BEGIN_INDEX, BEGIN_TERM, BEGIN_CLOCK, BEGIN_FAILURES, BEGIN_FUNCTION,
+	BEGIN_CONFIG_INDEX, BEGIN_CONFIG, BEGIN_SOURCE_TERM, BEGIN_AHEAD, BEGIN_NEXT_XID,
+	BEGIN_NEXT_OID, BEGIN_OLDEST_CHUNK, BEGIN_COLUMNS
 };
 
 /*
@@ -311,19 +311,19 @@ known_term(RaftGroup *group, const RaftApplied *applied)
 }
 
 /*
- * SQL function raft.snapshot_position(): fixes the state that the rest of this transaction sees,
- * which is the content of a Raft snapshot, and returns the position of that state in the log.  The
+ * SQL function raft.begin_snapshot(): fixes the state that the rest of this transaction sees,
+ * which is the content of a Raft snapshot, and returns the index of that state in the log.  The
  * row also has the other contents of raft.applied, the configuration, and the counters of
  * transaction ids and OIDs.
  */
 Datum
-raft_sql_snapshot_position(PG_FUNCTION_ARGS)
+raft_sql_begin_snapshot(PG_FUNCTION_ARGS)
 {
 	RaftGroup  *group = raft_group_require();
 	RaftApplied applied;
 	RaftConfiguration configuration;
-	Datum		values[POSITION_COLUMNS];
-	bool		nulls[POSITION_COLUMNS] = {false};
+	Datum		values[BEGIN_COLUMNS];
+	bool		nulls[BEGIN_COLUMNS] = {false};
 
 	check_role();
 	raft_historic_transaction();
@@ -334,22 +334,22 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 				 errmsg("this node has not applied any entry of the log yet")));
 	set_index(applied.index);
 
-	values[POSITION_INDEX] = Int64GetDatum((int64) applied.index);
-	values[POSITION_TERM] = Int64GetDatum((int64) applied.term);
-	values[POSITION_CLOCK] = Int64GetDatum((int64) applied.clock);
-	values[POSITION_AHEAD] = Int64GetDatum((int64) applied.ahead);
-	values[POSITION_NEXT_XID] = UInt64GetDatum(raft_xids_bound(&applied));
-	values[POSITION_NEXT_OID] = ObjectIdGetDatum(raft_next_oid());
-	values[POSITION_OLDEST_CHUNK] = Int64GetDatum((int64) applied.oldest_chunk);
-	values[POSITION_FAILURES] = Int64GetDatum((int64) applied.failures);
-	nulls[POSITION_FUNCTION] = applied.function == NULL;
+	values[BEGIN_INDEX] = Int64GetDatum((int64) applied.index);
+	values[BEGIN_TERM] = Int64GetDatum((int64) applied.term);
+	values[BEGIN_CLOCK] = Int64GetDatum((int64) applied.clock);
+	values[BEGIN_AHEAD] = Int64GetDatum((int64) applied.ahead);
+	values[BEGIN_NEXT_XID] = UInt64GetDatum(raft_xids_bound(&applied));
+	values[BEGIN_NEXT_OID] = ObjectIdGetDatum(raft_next_oid());
+	values[BEGIN_OLDEST_CHUNK] = Int64GetDatum((int64) applied.oldest_chunk);
+	values[BEGIN_FAILURES] = Int64GetDatum((int64) applied.failures);
+	nulls[BEGIN_FUNCTION] = applied.function == NULL;
 	if (applied.function != NULL)
-		values[POSITION_FUNCTION] = CStringGetTextDatum(applied.function);
-	values[POSITION_CONFIG_INDEX] = Int64GetDatum((int64) configuration.index);
-	values[POSITION_CONFIG] =
+		values[BEGIN_FUNCTION] = CStringGetTextDatum(applied.function);
+	values[BEGIN_CONFIG_INDEX] = Int64GetDatum((int64) configuration.index);
+	values[BEGIN_CONFIG] =
 		PointerGetDatum(cstring_to_text_with_len((const char *) configuration.data,
 												 configuration.size));
-	values[POSITION_SOURCE_TERM] = Int64GetDatum((int64) known_term(group, &applied));
+	values[BEGIN_SOURCE_TERM] = Int64GetDatum((int64) known_term(group, &applied));
 	return raft_result_row(fcinfo, values, nulls);
 }
 
@@ -552,23 +552,23 @@ raft_sql_catalog_rows(PG_FUNCTION_ARGS)
 	SRF_RETURN_DONE(call);
 }
 
-/* --- raft.log_position() --- */
+/* --- raft.log_base() --- */
 
-/* The result columns of raft.log_position(). */
+/* The result columns of raft.log_base(). */
 enum
 {
 	LOG_INDEX, LOG_TERM, LOG_CLOCK, LOG_CONFIG_INDEX, LOG_CONFIG, LOG_SOURCE_TERM, LOG_COLUMNS
 };
 
 /*
- * SQL function raft.log_position(): returns the index, term and clock of a log entry and the
+ * SQL function raft.log_base(): returns the index, term and clock of a log entry and the
  * configuration in effect there, so that another node's log can begin after that entry.  The
  * arguments are the group's id and the entry's index; 0 means the last entry that was dropped from
  * this node's log, or the first entry if none was.  Raises an error if the log does not have that
- * position.  See raft_log_read_base().
+ * index.  See raft_log_read_base().
  */
 Datum
-raft_sql_log_position(PG_FUNCTION_ARGS)
+raft_sql_log_base(PG_FUNCTION_ARGS)
 {
 	RaftGroup  *group;
 	RaftLogBase base;
@@ -582,7 +582,7 @@ raft_sql_log_position(PG_FUNCTION_ARGS)
 	if (!superuser() && !has_rolreplication(GetUserId()))
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-				 errmsg("permission denied to read the position of the log"),
+				 errmsg("permission denied to read the base of the log"),
 				 errdetail("Only superusers and roles with REPLICATION may do so.")));
 	group = raft_group_require();
 	raft_group_check_id(group, PG_GETARG_UUID_P(0)->data);

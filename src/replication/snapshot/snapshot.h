@@ -47,7 +47,7 @@ typedef enum RaftSnapshotPhase
 	RAFT_SNAPSHOT_DEFINING,		/* copying the rows of the catalogs */
 	RAFT_SNAPSHOT_COPYING,		/* copying the rows of the tables */
 	RAFT_SNAPSHOT_INDEXING,		/* building indexes */
-	RAFT_SNAPSHOT_INSTALLING	/* storing the Raft snapshot's log position, waiting for readers of
+	RAFT_SNAPSHOT_INSTALLING	/* storing the Raft snapshot's log index, waiting for readers of
 								 * the old tables, and committing */
 } RaftSnapshotPhase;
 

@@ -2,7 +2,7 @@
  *
  * source.c
  *	  The queries with which the snapshot worker begins and ends a read-only transaction on the
- *	  source of a Raft snapshot, and fetches the source's log position and roles.
+ *	  source of a Raft snapshot, and fetches the source's log index and roles.
  *
  * The SQL functions that we call on the source are in serving.c.
  *
@@ -44,17 +44,17 @@ await_offer(RaftGroup *group, RaftIndex applied)
 }
 
 /*
- * The columns that describe a position in the source's log.  parse_position() expects them at the
+ * The columns that describe an entry of the source's log.  parse_base() expects them at the
  * beginning of a result row, in this order.
  */
-#define POSITION_COLUMNS	"index, term, clock, configuration_index, configuration, source_term"
+#define BASE_COLUMNS	"index, term, clock, configuration_index, configuration, source_term"
 
 /*
- * Fills *installed from a row that begins with POSITION_COLUMNS.  installed->source_term is only
+ * Fills *installed from a row that begins with BASE_COLUMNS.  installed->source_term is only
  * ever raised, because this function may be called twice for one Raft snapshot.
  */
 static void
-parse_position(PGresult *row, RaftInstalled *installed)
+parse_base(PGresult *row, RaftInstalled *installed)
 {
 	size_t		size;
 
@@ -69,17 +69,17 @@ parse_position(PGresult *row, RaftInstalled *installed)
 }
 
 /*
- * Calls raft.snapshot_position(), which fixes the MVCC snapshot on the source, and stores the
+ * Calls raft.begin_snapshot(), which fixes the MVCC snapshot on the source, and stores the
  * result in *installed and *applied.  Also advances our OID counter to the source's.
  */
 static void
-read_position(RaftInstalled *installed, RaftApplied *applied)
+begin_snapshot(RaftInstalled *installed, RaftApplied *applied)
 {
-	PGresult   *row = raft_remote_query("SELECT " POSITION_COLUMNS ", failures, apply_function,"
+	PGresult   *row = raft_remote_query("SELECT " BASE_COLUMNS ", failures, apply_function,"
 										" ahead, next_xid, next_oid, oldest_chunk"
-										" FROM " RAFT_SCHEMA ".snapshot_position()");
+										" FROM " RAFT_SCHEMA ".begin_snapshot()");
 
-	parse_position(row, installed);
+	parse_base(row, installed);
 	*applied = (RaftApplied) {
 		.index = installed->index,.term = installed->term,.clock = installed->clock,
 		.failures = raft_remote_number(row, 0, 6),.function = raft_remote_value(row, 0, 7),
@@ -92,15 +92,15 @@ read_position(RaftInstalled *installed, RaftApplied *applied)
 }
 
 void
-raft_source_log_position(RaftGroup *group, RaftIndex index, RaftInstalled *installed)
+raft_source_log_base(RaftGroup *group, RaftIndex index, RaftInstalled *installed)
 {
 	Datum		group_id = DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id));
-	char	   *query = psprintf("SELECT " POSITION_COLUMNS " FROM %s.log_position(%s, %llu)",
+	char	   *query = psprintf("SELECT " BASE_COLUMNS " FROM %s.log_base(%s, %llu)",
 								 RAFT_SCHEMA, quote_literal_cstr(DatumGetCString(group_id)),
 								 (unsigned long long) index);
 	PGresult   *row = raft_remote_query(query);
 
-	parse_position(row, installed);
+	parse_base(row, installed);
 	PQclear(row);
 }
 
@@ -166,10 +166,10 @@ raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex leas
 	 */
 	PQclear(raft_remote_query(psprintf("BEGIN READ ONLY; SET LOCAL lock_timeout = %d",
 									   raft_snapshot_timeout_ms / 4 * 3)));
-	read_position(&state->installed, &state->applied);
+	begin_snapshot(&state->installed, &state->applied);
 	state->configuration = state->installed.configuration;
 	if (state->applied.oldest_chunk != 0)
-		raft_source_log_position(group, state->applied.oldest_chunk - 1, &state->installed);
+		raft_source_log_base(group, state->applied.oldest_chunk - 1, &state->installed);
 	state->has_catalogs = raft_remote_has_same_version();
 	if (!state->has_catalogs)
 		check_same_definitions(source);

@@ -2,7 +2,7 @@
  *
  * source.h
  *	  The queries with which the snapshot worker begins and ends a read-only transaction on the
- *	  source of a Raft snapshot, and fetches the source's log position and roles.
+ *	  source of a Raft snapshot, and fetches the source's log index and roles.
  *
  *-------------------------------------------------------------------------
  */
@@ -41,10 +41,10 @@ extern RaftSourceState *raft_source_take(RaftGroup *group, const RaftGroupMember
 
 /*
  * Fetches the index, term, clock value and group configuration of the source's log entry "index"
- * into *installed, so that our log can begin after that entry.  Index 0 means the position where
+ * into *installed, so that our log can begin after that entry.  Index 0 means the index where
  * the source's log begins.
  */
-extern void raft_source_log_position(RaftGroup *group, RaftIndex index, RaftInstalled *installed);
+extern void raft_source_log_base(RaftGroup *group, RaftIndex index, RaftInstalled *installed);
 
 /*
  * Creates and alters roles so that they match the source's, and copies the database's owner,

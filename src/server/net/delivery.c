@@ -129,7 +129,7 @@ raft_stream_message_length(RaftStream *stream, Size least, Size most)
 
 	if (type == 'd')
 	{
-		if ((length < 4 + least && length != 4 + 1 && length != 4 + RAFT_POSITION_BYTES) ||
+		if ((length < 4 + least && length != 4 + 1 && length != 4 + RAFT_PROGRESS_BYTES) ||
 			length > 4 + most)
 			raft_stream_violation(stream,
 								  psprintf("The message's length word is %u; %zu to %zu are allowed.",
@@ -211,7 +211,7 @@ raft_stream_deliver(RaftStream *stream)
 			continue;
 		}
 
-		if (size == RAFT_POSITION_BYTES)
+		if (size == RAFT_PROGRESS_BYTES)
 		{
 			/* Believe no more than we know to be committed: a wrong number would stop the sender. */
 			stream->marks.acknowledged = Max(stream->marks.acknowledged,

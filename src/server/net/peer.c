@@ -232,7 +232,7 @@ raft_peers_set_listed(RaftPeers *peers, RaftNodeId id, const char *conninfo)
 }
 
 void
-raft_peers_set_position(RaftPeers *peers, RaftIndex last, RaftTerm term)
+raft_peers_set_last_entry(RaftPeers *peers, RaftIndex last, RaftTerm term)
 {
 	peers->self.introduction.last = last;
 	peers->self.introduction.term = term;

@@ -167,7 +167,7 @@ extern void raft_peers_set_listed(RaftPeers *peers, RaftNodeId id, const char *c
  * Stores this node's last log index and current term, which it reports to a peer whenever it opens
  * a stream.
  */
-extern void raft_peers_set_position(RaftPeers *peers, RaftIndex last, RaftTerm term);
+extern void raft_peers_set_last_entry(RaftPeers *peers, RaftIndex last, RaftTerm term);
 
 /*
  * Schedules an immediate attempt to connect to each member whose link is waiting after a failure.

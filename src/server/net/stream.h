@@ -68,7 +68,7 @@ typedef enum RaftDelivery
 /*
  * Returns the length, including the header, of the protocol message at stream->start.  Raises
  * ERROR 08P01 unless it is an empty CopyDone or Terminate, or a CopyData with either "least" to
- * "most" bytes of contents or those of a keepalive or a position.
+ * "most" bytes of contents or those of a keepalive or a report of progress.
  */
 extern uint32 raft_stream_message_length(RaftStream *stream, Size least, Size most);
 

@@ -27,13 +27,12 @@ my $large  = "SELECT raft_propose(convert_to(repeat('0123456789', 20000), 'UTF8'
 # While all members are up, compaction keeps up with many times the capacity.
 my $client = $cluster->client($leader);
 my $result;
-foreach (1 .. 60)
-{
-	ok($cluster->wait_until('room', sub { $result = $client->query($large); !$result->{error} }),
-		'the log has room before it is filled')
-	  if ($result = $client->query($large))->{error};
-}
-ok(!$result->{error},         'three times the capacity goes through while all members are there');
+
+# A command is refused while a slow machine has yet to flush what its applier has done.
+@RaftCluster::planted = '53400';
+my $propose = sub { RaftClient::code_of($client->query($large)) };
+is(scalar(grep { $cluster->retry('a large command', $propose) } 1 .. 60),
+	60, 'three times the capacity of the log goes through while all members are there');
 ok($cluster->wait_same_state, 'all three hold the same');
 
 # Commands are appended and committed, but cannot be applied: entries stay until they are.
@@ -57,7 +56,7 @@ is($cluster->wait_leader,            $leader, 'the leader keeps leading: heartbe
 is($cluster->state($leader)->{term}, $term,   'a full log causes no new term');
 
 $blocker->query('ROLLBACK');
-ok( $cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }),
+ok($cluster->retry('a large command', $propose),
 	'proposals are accepted again once the entries of a full log can be applied');
 ok($cluster->wait_same_state, 'all three hold the same');
 

@@ -45,8 +45,8 @@ sub have_voters
 sub join_group
 {
 	my ($name) = @_;
-	return $cluster->wait_until("$name to be admitted",
-		sub { $cluster->value($name, $cluster->join_statement($name, ($cluster->names)[0])) });
+	return $cluster->retry("$name to be admitted",
+		sub { $cluster->attempt($name, $cluster->join_statement($name, ($cluster->names)[0])) });
 }
 
 # Begins to replace all running members by new ones, in one joint configuration.  For that, the new

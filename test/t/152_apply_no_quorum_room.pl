@@ -60,6 +60,8 @@ $cluster->resume($healthy);
 
 # --- the leader fails ---
 
+@RaftCluster::planted = '53400';
+
 ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('b')}),
 	'writes go on when the member is back');
 $cluster->wait_until('a healthy leader', sub { ($leader = $cluster->wait_leader) ne $stuck });

@@ -25,7 +25,7 @@ sub session
 		sub { $cluster->client($name, user => 'shop') });
 }
 
-# Lets each session commit a row, and looks for it on a follower.  Returns false if a write failed.
+# Lets each session commit a row, and looks for it on a follower.  Returns false if the leader has changed.
 sub write_and_read
 {
 	my ($writers, $readers) = @_;
@@ -38,7 +38,9 @@ sub write_and_read
 	foreach my $writer (@$writers)
 	{
 		my $result = $writer->answer;
-		return 0 if RaftClient::code_of($result) ne '';
+		my $code   = RaftClient::code_of($result);
+
+		return RaftCluster::is_explained($code) ? 0 : die $result->{error}{M} if $code ne '';
 
 		my ($row, $lsn) = @{ $result->{rows}[0] };
 		my $reader   = $readers->[ $checked++ % @$readers ];

@@ -291,9 +291,8 @@ set(q{'work_mem', NULL});
 
 run($third, 'SELECT raft_stop()', 'billing');
 reports('billing not checked', 'a group that cannot be asked is reported', on => $third);
-$cluster->wait_until(
-	'the REVOKE',
-	sub { !error($leader, 'REVOKE CONNECT ON DATABASE billing FROM PUBLIC', dbname => 'billing') });
+$cluster->in_database(billing =>
+	  sub { $cluster->on_leader('REVOKE CONNECT ON DATABASE billing FROM PUBLIC', $leader) });
 reports('billing not checked', 'a caller without CONNECT learns nothing of a database');
 
 # --- raft_verify() ---

@@ -77,7 +77,10 @@ like(
 	"$error->{C} $error->{M}",
 	qr/^(?:53100 not enough disk space|53400 the Raft log is full|54000 transaction is too large)/,
 	'without room for its chunks, COMMIT fails');
-$cluster->on_leader('INSERT INTO small VALUES (-1)');
+{
+	local @RaftCluster::planted = '53400';                   # until the log has grown
+	$cluster->on_leader('INSERT INTO small VALUES (-1)');
+}
 is(on_all('SELECT oldest_chunk FROM raft.applied'),
 	alike(0), 'the chunks of a COMMIT that fails for lack of room are released');
 

@@ -560,13 +560,22 @@ sub wait_until
 	return 0;
 }
 
-# A test: waits until the query has this value on all these nodes.
+# A test: the condition comes to be true.
+sub eventually
+{
+	my ($self, $property, $condition) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+	return ok($self->wait_until($property, $condition), $property);
+}
+
+# A test: waits until the query has this value on a node, or on all nodes of an array.
 sub becomes
 {
 	my ($self, $names, $query, $expected, $name) = @_;
 	my $values;
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
 
+	$names = [$names] if !ref $names;
 	$self->wait_until(
 		$name,
 		sub {
@@ -574,6 +583,32 @@ sub becomes
 			return !grep { $_ ne $expected } @$values;
 		});
 	return is_deeply($values, [ ($expected) x @$names ], $name);
+}
+
+# Waits until a query on this node returns true or a number other than 0, and returns that.
+sub wait_for
+{
+	my ($self, $name, $query, @options) = @_;
+	return $self->wait_until("\"$query\" on $name",
+		sub { ($self->value($name, $query, @options) // '') =~ s/^f$//r });
+}
+
+# Waits until a column of this node's raft_state() has a value, or matches a pattern.
+sub wait_state
+{
+	my ($self, $name, $column, $wanted) = @_;
+	my $pattern = ref $wanted ? $wanted : qr/^\Q$wanted\E\z/;
+
+	return $self->wait_until("the $column of $name to be $wanted",
+		sub { ($self->state($name)->{$column} // '') =~ $pattern });
+}
+
+# Waits until this node's server log, from an offset on, matches a pattern.
+sub wait_logged
+{
+	my ($self, $name, $pattern, $offset) = @_;
+	return $self->wait_until("$name to log $pattern",
+		sub { slurp_file($self->node($name)->logfile, $offset) =~ $pattern });
 }
 
 sub report
@@ -718,25 +753,69 @@ sub propose
 	return $self->value($name, "SELECT raft_propose('$command'::text)");
 }
 
-# Runs a statement on the current leader, and retries until it succeeds.
+# What a lost connection or a change of leader explains: see doc/reference/errors.md.  The last is
+# the error of a switchover that an election has overtaken.
+my $interruption = qr/^(lost|08006|08007|25006|40001|57P01|57P03|55000 .* over the leadership)/;
+
+# The SQLSTATEs of further errors that a script has caused on purpose, for as long as they may occur.
+our @planted;
+
+# Returns true if a client may try again after this outcome of error().
+sub is_explained
+{
+	my ($outcome) = @_;
+	return $outcome =~ $interruption || grep { $outcome =~ /^$_/ } @planted;
+}
+
+# Calls a function that returns an outcome like error(), until is_explained() does not apply.
+# Returns true if the function has succeeded.  Any other error fails the script, as a timeout does.
+sub retry
+{
+	my ($self, $what, $attempt) = @_;
+	my ($outcome, %seen);
+
+	$self->wait_until(
+		$what,
+		sub {
+			$outcome = $attempt->();
+			note("$what: $outcome") if $outcome && !$seen{$outcome}++;
+			return !is_explained($outcome);
+		});
+	diag("gave up waiting: $what: $outcome") if $outcome;
+	return !$outcome;
+}
+
+# Like error(), but a login that fails is an outcome, too.
+sub attempt
+{
+	my ($self, $name, $sql, %options) = @_;
+	no warnings 'once';
+	my $client = $self->client($name, %options)
+	  or return $RaftClient::error =~ /^(\w{5}): (.*)/ ? "$1 $2" : 'lost';
+	my $result = $client->query($sql);
+
+	$client->close;
+	return $result->{error} ? "@{ $result->{error} }{qw(C M)}" : $result->{lost} ? 'lost' : '';
+}
+
+# Runs a statement on the current leader of these nodes (default: all), by retry().
 sub on_leader
 {
 	my ($self, $sql, @names) = @_;
 	@names = $self->names if !@names;
 
-	return $self->wait_until(
+	return $self->retry(
 		"\"$sql\" on the leader of @names",
 		sub {
+			my $outcome = 'lost: none of them leads';
+
 			foreach my $name (@names)
 			{
 				next if ($self->state($name)->{role} // '') ne 'leader';
-				my $client = $self->client($name) or next;
-				my $result = $client->query($sql);
-				$client->close;
-				return 1 if !$result->{error} && !$result->{lost};
-				diag("$name: $result->{error}{C}: $result->{error}{M}") if $result->{error};
+				$outcome = $self->attempt($name, $sql);
+				last if !is_explained($outcome);
 			}
-			return 0;
+			return $outcome;
 		});
 }
 
@@ -834,6 +913,14 @@ sub processes
 	return split ' ',
 	  $self->value($name,
 		"SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type = '$type'");
+}
+
+# Returns the PID of a worker, such as "node" or "applier", on a server with one group; 0 = none.
+sub worker
+{
+	my ($self, $name, $kind) = @_;
+	return $self->value($name,
+		"SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg $kind'") // 0;
 }
 
 # Returns the PID of a node's process whose title has this text.  Flushers are in no view.

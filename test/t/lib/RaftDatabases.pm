@@ -65,14 +65,17 @@ sub start
 	$self->wait_members($self->names) or die 'the main group was not formed';
 	return $self->wait_leader if $database eq 'postgres';
 
-	# On a busy machine, the leader may change during the statement.
-	$self->wait_until(
-		"the database $database",
+	# On a busy machine, the leader may change during the statement, which may have succeeded.
+	my $attempts = 0;
+
+	$self->retry(
+		"CREATE DATABASE $database",
 		sub {
-			Test::More::note('CREATE DATABASE: ',
-				$self->outcome($self->wait_leader, "CREATE DATABASE $database"));
-			return $self->settle;
-		}) or die 'the database was not created';
+			return '' if $attempts++ && $self->settle;
+			return $self->attempt($self->wait_leader, "CREATE DATABASE $database");
+		})
+	  && $self->settle
+	  or die 'the database was not created';
 	return $self->leader;
 }
 

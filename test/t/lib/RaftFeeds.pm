@@ -197,25 +197,28 @@ sub kept_session
 	return $session->query('SELECT 1 WHERE raft_is_leader()')->{rows}[0] && $session;
 }
 
-# Executes SQL at a place of session() until it succeeds, and returns the first column.
+# Executes SQL at a place of session(), by RaftCluster::retry(), and returns the first column.
 sub ask
 {
 	my ($self, $place, $sql) = @_;
-	my %noted;
-	my $rows = $self->{cluster}->wait_until(
+	my $result;
+
+	$self->{cluster}->retry(
 		"$place: $sql",
 		sub {
-			my $session = $self->kept_session($place) // $self->session($place) // return 0;
-			my $result  = $session->query($sql);
+			my $session = $self->kept_session($place) // $self->session($place) // return 'lost';
 
-			note "$place: $result->{error}{M}"
-			  if $result->{error} && !$noted{ $result->{error}{M} }++;
-			return 0 if RaftClient::code_of($result);
+			$result = $session->query($sql);
+			return 'lost' if $result->{lost} && !$result->{error};
+
+			# After a lost connection, its backend may still have the slot.
+			return "@{ $result->{error} }{qw(C M)}" =~ s/^(?=55006 .* slot .* is active)/lost: /r
+			  if $result->{error};
 			$self->{sessions}{$place} = $session;
-			return $result->{rows};
+			return '';
 		}) or die "no answer at the $place";
 
-	return map { $_->[0] } @$rows;
+	return map { $_->[0] } @{ $result->{rows} };
 }
 
 # Returns the list of a table's columns, each with this suffix.

@@ -373,6 +373,7 @@ sub start
 {
 	Thresholds::share(File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir()) . '/thresholds');
 	$cluster->start;
+	@RaftCluster::planted = qw(40P01 53400);    # DDL beside the clients, and small logs
 	$cluster->set_apply;
 	$cluster->define(
 		q{

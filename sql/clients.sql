@@ -48,15 +48,9 @@ SELECT raft_stop();
 \c -
 SET SESSION AUTHORIZATION regress_app;
 SHOW transaction_read_only;
-DO $$ BEGIN
-    FOR i IN 1 .. 600 LOOP
-        BEGIN
-            INSERT INTO own VALUES ('while it is stopped');
-        EXCEPTION WHEN object_not_in_prerequisite_state THEN
-            PERFORM pg_sleep(0.1);    -- "Raft is not running", until its workers have exited
-        END;
-    END LOOP;
-END $$;
+\set VERBOSITY sqlstate
+INSERT INTO own VALUES ('while it is stopped');
+\set VERBOSITY default
 \c -
 SELECT word FROM own;
 

@@ -152,17 +152,16 @@ is($cluster->wait_leader, $next, 'a former leader that comes back follows');
 
 # --- nodes that are stopped, and marks of others ---
 
+my $worker = $cluster->worker($follower, 'node');
+kill 'STOP', $worker;
 $cluster->value($follower, 'SELECT raft_stop()');
-ok( $cluster->wait_until(
-		'the node to stop',
-		sub { ($cluster->state($follower)->{state} // '') eq 'stopped' }),
-	'a node is stopped');
+is(code(app($follower), q{INSERT INTO scratch VALUES ('z')}),
+	'25006', 'a node whose workers are still exiting refuses a write as read-only');
+kill 'CONT', $worker;
+$cluster->wait_until('its exit', sub { !RaftCluster::alive($worker) });
 is(default_of(app($follower)), 'on', 'the database of a stopped node remains read-only');
-$there = app($follower);
-my $refusal;
-$cluster->wait_until('its workers to exit',
-	sub { ($refusal = code($there, q{INSERT INTO scratch VALUES ('z')})) ne '55000' });
-is($refusal, '25006', 'a stopped node refuses a write as read-only');
+is(code(app($follower), q{INSERT INTO scratch VALUES ('z')}),
+	'25006', 'a stopped node refuses a write as read-only');
 $cluster->value($follower, 'SELECT raft_start()');
 is($cluster->wait_leader, $next, 'a stopped node that is started again follows the leader');
 $cluster->value(

@@ -250,7 +250,7 @@ is(code_of($client->query('INSERT INTO item VALUES (20)')),
 $first = $cluster->client($leader);
 begin($leader, $first, 'INSERT INTO item VALUES (21)', 'write fence', 'RaftCommitFence');
 $cluster->value($leader, 'SELECT raft_stop()');
-is(code_of($first->answer), '55000', 'nobody waits for a group that is stopped');
+is(code_of($first->answer), '25006', 'nobody waits for a group that is stopped');
 $cluster->resume($_) foreach $cluster->others($leader);
 
 done_testing();

@@ -191,6 +191,12 @@ raft_fence_await(RaftGroup *group)
 	if (raft_fence_holds_writers(group) && my_xid() == 0)
 		advertise_and_await_lifted(group);
 	fence = raft_order_fence(group);
+
+	/* A node whose workers are still exiting gives the SQLSTATE of one that has stopped. */
+	if (fence == RAFT_FENCE_RAISED && raft_my_group() == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot write on a Raft node that is stopping")));
 	if (fence == RAFT_FENCE_RAISED)
 		refuse_fenced(group);
 	if ((my_xid() != 0 && my_xid() < fence) ||

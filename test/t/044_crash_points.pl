@@ -58,7 +58,6 @@ foreach my $step (@walk)
 	$cluster->crash(@victims);
 	$points{ $victims[0] }->clear($point);
 	$cluster->start_again(@victims);
-	$cluster->start_groups(@victims);               # without the pause after several crashes
 	ok($reached && $cluster->wait_leader && $load->wait_progress(10), "\"$point\": @roles");
 }
 

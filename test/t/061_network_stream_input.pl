@@ -330,29 +330,27 @@ foreach my $case (@hostile)
 }
 
 # A peer that dies in the middle of a message, at every possible length.
-my $whole  = RaftFrame::copy_data($right);
-my $opened = 0;
-foreach my $length (1 .. length($whole) - 1)
+my $whole   = RaftFrame::copy_data($right);
+my $refused = 0;
+foreach my $length (grep { $_ <= 12 || $_ % 8 == 0 } 1 .. length($whole) - 1)
 {
-	next if $length > 12 && $length % 8;
-	my $peer = open_stream() or next;
-	$opened++;
+	my $peer = open_stream() or $refused++, next;
+
 	$peer->send_raw(substr($whole, 0, $length));
 	$peer->close;
 }
-cmp_ok($opened, '>', 20,
-	'a stream may end in the middle of a message, and be opened again at once');
+is($refused, 0, 'a stream may end in the middle of a message, and be opened again at once');
 
 # Randomly damaged messages, reproducible from a seed.
 srand(20240607);
-my $refused = 0;
+$refused = 0;
 foreach (1 .. 60)
 {
 	my $bytes = RaftFrame::copy_data(RaftFrame::frame(%right, n_entries => 1, records => $record));
 	substr($bytes, 5 + int(rand(length($bytes) - 5)), 1) = chr(int(rand 256)) foreach 1 .. 3;
 	$refused++ if verdict($bytes) eq '08P01';
 }
-cmp_ok($refused, '>=', 58, "$refused of 60 messages that were damaged at random end their stream");
+is($refused, 60, 'each message that is damaged at random ends its stream');
 
 # --- the group is unaffected ---
 

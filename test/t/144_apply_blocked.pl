@@ -53,14 +53,10 @@ sub holder
 sub blocked
 {
 	my ($on, $by) = @_;
-	return $cluster->wait_until(
-		"the applier to be blocked on $on",
-		sub {
-			sql(qq{SELECT apply_blocked_on = '$on' AND apply_blocked_by = '{$by}'
-			AND apply_blocked_since BETWEEN pg_postmaster_start_time() AND clock_timestamp()
-				FROM pg_stat_raft}
-			) // '' eq 't';
-		});
+	return $cluster->wait_for(
+		'a', qq{SELECT apply_blocked_on = '$on' AND apply_blocked_by = '{$by}'
+		AND apply_blocked_since BETWEEN pg_postmaster_start_time() AND clock_timestamp() FROM pg_stat_raft}
+	);
 }
 
 sub error_like

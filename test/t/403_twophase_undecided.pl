@@ -143,10 +143,25 @@ $cluster->execute(c => "COMMIT PREPARED '$_'") foreach qw(locker t7);
 is(everywhere($items) . $cluster->differences('c'),
 	'1 2 4 5 6 7', 'all nodes have what was committed');
 
+# --- other ends of a leadership ---
+
+# An idle session does not reload its settings, so only to the launcher does the leadership seem to expire.
+configure(c => 'raft_pg.election_timeout', '1min');
 my $waiting = $cluster->client('c', ordinary => 1);
+my $worker  = $cluster->value(
+	c => q{SELECT pid FROM pg_stat_raft_processes
+	WHERE backend_type = 'raft_pg node' AND datname = 'app'});
 
 $waiting->run('BEGIN; INSERT INTO item VALUES (8)', q{PREPARE TRANSACTION 'stopped'});
-$cluster->execute(c => 'SELECT raft_stop()');
+kill 'STOP', $worker;
+configure(c => 'raft_pg.election_timeout', '2s');
+is($waiting->answer->{error}{C},
+	'08006', 'a session that has not seen the leadership expire also ends with 08006');
+kill 'CONT', $worker;
+
+$cluster->lead('a');
+$waiting = $cluster->client('a', ordinary => 1);
+$cluster->execute(a => 'SELECT raft_stop()');
 is($waiting->query(q{COMMIT PREPARED 'stopped'})->{error}{C},
 	'08006', 'after raft_stop(), a late decision fails so that a transaction manager retries');
 

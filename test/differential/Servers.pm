@@ -426,7 +426,7 @@ sub await_join
 			$error =
 			  $cluster->value($name, 'SELECT last_error FROM pg_stat_progress_raft_snapshot');
 
-			# If a prepared transaction has locked a table on the leader, the next attempt asks a follower.
+			# A prepared transaction may have locked a table on the leader: see test/excuses.
 			undef $error if $error && $error =~ /lock timeout/;
 			$error || $cluster->value(
 				$name, q{SELECT count(*) FROM raft.members, raft.installed

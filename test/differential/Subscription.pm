@@ -88,12 +88,15 @@ sub subscribe
 	$source->value($publish =~ s/VIA_ROOT/$options =~ m{root} ? 'true' : 'false'/er);
 	foreach my $side (qw(plain group))
 	{
+		# An asynchronous commit can be visible before pg_current_wal_lsn() and slots have reached it.
+		my $flushes = $side eq 'plain' ? ', synchronous_commit = local' : '';
+
 		$source->value("SELECT pg_create_logical_replication_slot('to_$side', 'pgoutput')");
 		$self->execute(
 			$side, "CREATE SUBSCRIPTION inflow CONNECTION '$place dbname=source
 				options=-clogical_decoding_work_mem=64kB' PUBLICATION everything
 			WITH (create_slot = off, slot_name = to_$side, copy_data = off, disable_on_error,
-				streaming = $streaming)");
+				streaming = $streaming$flushes)");
 	}
 	$self->{client} = $servers->client('plain', dbname => 'source');
 	$self->{client}->value($Trial::begin_session);

@@ -30,6 +30,8 @@ $cluster->define(
 	GRANT ALL ON decision, item TO app;
 	CREATE FUNCTION subtransactions() RETURNS int LANGUAGE c AS 'neighbor';
 	CREATE FUNCTION take_callbacks() RETURNS void LANGUAGE c AS 'neighbor'});
+is($cluster->value('a', q{SELECT count(*) FROM raft_check() WHERE problem = 'extension files'}),
+	0, 'raft_check() finds a library by dynamic_library_path');
 
 # Waits for a row of pg_stat_activity.  Each question has its own connection: PostgreSQL 15's
 # postmaster can overlook until the next one that a worker is to be restarted.

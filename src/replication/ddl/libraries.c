@@ -42,7 +42,7 @@ typedef enum NeedKind
 {
 	NEED_VERSION,				/* the member's pg_available_extension_versions must list the
 								 * extension's new version */
-	NEED_LIBRARY,				/* a shared library must be installed in the member's pkglibdir */
+	NEED_LIBRARY,				/* a shared library must be installed on the member's server */
 	NEED_PRELOAD				/* the member's shared_preload_libraries must list a library */
 } NeedKind;
 
@@ -100,7 +100,17 @@ library_name(const char *path)
 bool
 raft_has_library(const char *name)
 {
-	return access(psprintf("%s/%s%s", pkglib_path, library_name(name), DLSUFFIX), R_OK) == 0;
+	char	   *path = psprintf("$libdir:%s:", Dynamic_library_path);
+
+	for (char *end; (end = strchr(path, ':')) != NULL; path = end + 1)
+	{
+		*end = '\0';
+		if (strncmp(path, "$libdir", strlen("$libdir")) == 0)
+			path = psprintf("%s%s", pkglib_path, path + strlen("$libdir"));
+		if (access(psprintf("%s/%s%s", path, library_name(name), DLSUFFIX), R_OK) == 0)
+			return true;
+	}
+	return false;
 }
 
 bool

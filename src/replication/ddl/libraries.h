@@ -20,7 +20,7 @@
  */
 extern void raft_libraries_require(const RaftChanges *changes);
 
-/* Returns true if this server has a readable shared library of this name in its pkglibdir. */
+/* Returns true if this server can read a library of this name in its pkglibdir or dynamic_library_path. */
 extern bool raft_has_library(const char *name);
 
 /* Returns true if a value of shared_preload_libraries has a library of this name, in any directory. */

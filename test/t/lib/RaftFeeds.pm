@@ -618,6 +618,20 @@ sub await_confirmations
 		});
 }
 
+# Returns true unless this role is told of an LSN below the slots' confirmed ones, without a warning.  It might
+# wait for subscribers to reach that.
+sub is_warned_or_ahead
+{
+	my ($self, $role) = @_;
+	my ($confirmed) =
+	  $self->ask(feed => 'SELECT max(confirmed_flush_lsn) FROM pg_replication_slots');
+	my $session = $self->{cluster}->client($self->{cluster}->wait_leader, user => $role);
+	local $session->{notices} = [];
+
+	return $session->value("SELECT pg_current_wal_lsn() >= '$confirmed'") eq 't'
+	  || @{ $session->{notices} };
+}
+
 # Ends the clients, and tests the rows of all but the late consumer.  Nobody else may be writing.
 sub check
 {
@@ -634,6 +648,11 @@ sub check
 	return !has_slots()
 	  || is($self->subscriber_difference('mirror'), '', 'a subscriber has the rows of the group')
 	  && ok($self->await_confirmations, 'the slots advance to the end of the log')
+	  && (
+		!$ENV{RAFT_LONG}
+		|| ok(
+			!grep({ !$self->is_warned_or_ahead($_) } undef, 'feed'),
+			'no role is misled about how far consumers have come'))
 	  && is($self->consumer_difference($self->stored('stream')),
 		'', 'a consumer that stores its position gets each change once')
 	  && is($self->warehouse_difference, '', "the event with a key's highest position is its last");

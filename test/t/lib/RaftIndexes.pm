@@ -96,6 +96,18 @@ my $define_late =
 		END IF;
 		RETURN key; END$$};
 
+# Returns SQL that indexes the column "id" of a table.  Followers take so many seconds for each build.
+sub slow_index
+{
+	my ($table, $seconds, $unique) = @_;
+
+	return q{CREATE OR REPLACE FUNCTION public.slow(id int, seconds float8) RETURNS int IMMUTABLE
+		LANGUAGE plpgsql AS $$BEGIN
+			PERFORM pg_sleep(seconds) FROM pg_stat_get_activity(pg_backend_pid())
+				WHERE id = 1 AND backend_type IN ('raft_pg applier', 'raft_pg maintenance');
+			RETURN id; END$$;} . "CREATE @{[ $unique // '' ]} INDEX ON $table (public.slow(id, $seconds))";
+}
+
 # Returns statements that create a few indexes on a table.  The first may be slow until $end.
 sub random_indexes
 {

@@ -46,6 +46,9 @@ sub verdict
 
 my $loads = 0;
 
+# If this is true, every third session waits until its commits are applied by a majority.
+our $varies_commits;
+
 # Options: clients (how many), names (nodes to propose on), pause (seconds that a client waits after
 # each command).  At full speed, clients would take the processors from everything that is to happen
 # meanwhile.  user: the role of the clients.
@@ -107,6 +110,7 @@ sub spawn
 
 	if ($pid == 0)
 	{
+		srand if $varies_commits;
 		my $done = eval { $main->($file); 1; };
 		print STDERR "load client: $@" if !$done;
 		POSIX::_exit($done ? 0 : 1);
@@ -141,8 +145,10 @@ sub connect_to
 		application_name => "load $me",
 		user             => $self->{user},
 		timeout          => $self->{timeout} // 15) or return undef;
+	my $commits =
+	  $varies_commits && rand() < 1 / 3 ? 'SET synchronous_commit = remote_apply; ' : '';
 	my $result =
-	  $connection->query("SET raft_pg.wait_timeout = '4s'; " . ($self->{suits} // ''));
+	  $connection->query("SET raft_pg.wait_timeout = '4s'; $commits" . ($self->{suits} // ''));
 
 	return undef if $result->{lost} || $self->{suits} && ($result->{rows}[0][0] // '') ne 't';
 	return $connection;

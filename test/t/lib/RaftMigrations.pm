@@ -35,6 +35,8 @@ use Time::HiRes qw(sleep);
 # A broken connection, a server that does not lead, a conflict, a lock timeout, a full disk or log.
 my $caused_by_faults = qr/^(lost|08...|25006|40001|40P01|55P03|53100|53400|54000|57P0[123])$/;
 
+my $roles = 'DROP ROLE IF EXISTS newcomer; CREATE ROLE newcomer';
+
 sub create
 {
 	my ($cluster) = @_;
@@ -74,7 +76,6 @@ sub migration
 	my $rewrite =
 	  "ALTER TABLE $table ADD filler float DEFAULT random(); ALTER TABLE $table DROP filler;"
 	  . announce('rewrite');
-	my $roles = 'DROP ROLE IF EXISTS newcomer; CREATE ROLE newcomer';
 
 	return join '; ', 'BEGIN',
 	  rand() < 0.3 ? 'TRUNCATE numbered RESTART IDENTITY' : (),
@@ -127,8 +128,16 @@ sub client
 	while ($self->goes_on)
 	{
 		sleep 0.1;
-		$self->{session} //= $self->connect_to($names[ $turn++ % @names ], $me) or next;
+		$self->{session} //= $self->connect_to($names[ ++$turn % @names ], $me) or next;
 		delete $self->{session} if !$self->turn;
+
+		# The main group changes its roles itself.
+		local $self->{session} =
+		  rand() < 0.3
+		  && $self->{cluster}
+		  ->in_database(postgres => sub { $self->connect_to($names[ $turn % @names ], $me) })
+		  or next;
+		$self->execute($roles);
 	}
 	return;
 }

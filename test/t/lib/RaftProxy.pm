@@ -30,6 +30,12 @@ use Socket;
 
 use constant CHUNK => 65536;
 
+sub listener
+{
+	return IO::Socket::INET->new(LocalAddr => '127.0.0.1', Listen => 64, Blocking => 0)
+	  || die "could not listen: $!";
+}
+
 # targets maps each server's name to the path of its Unix socket.
 sub new
 {
@@ -39,10 +45,7 @@ sub new
 
 	foreach my $name (sort keys %targets)
 	{
-		$listeners{$name} = IO::Socket::INET->new(
-			LocalAddr => '127.0.0.1',
-			Listen    => 64,
-			Blocking  => 0) or die "could not listen: $!";
+		$listeners{$name} = listener();
 		$self->{ports}{$name} = $listeners{$name}->sockport;
 	}
 
@@ -81,6 +84,13 @@ sub reset { my ($self, $one, $other) = @_; return $self->between('reset', $one, 
 
 sub heal_all { my ($self) = @_; return $self->command('heal_all', '-', '-'); }
 
+# Gives a server another port, and returns that.  Open connections stay.
+sub move
+{
+	my ($self, $name) = @_;
+	return $self->{ports}{$name} = 0 + $self->command('move', $name, '-');
+}
+
 # Affects one direction only: connections from the first server to the second.
 sub command
 {
@@ -89,8 +99,7 @@ sub command
 
 	print $control "$verb $from $to\n";
 	my $answer = <$control>;
-	die "the proxy is gone" if !defined $answer;
-	return;
+	return $answer // die "the proxy is gone";
 }
 
 sub between
@@ -151,8 +160,7 @@ sub serve
 			{
 				my $line = <$control>;
 				return if !defined $line;
-				obey($line, \%state, \%ends);
-				print $control "ok\n";
+				print $control obey($line, \%state, \%ends, $listeners) // 'ok', "\n";
 				next;
 			}
 			my ($to) = grep { $listeners->{$_} == $socket } keys %$listeners;
@@ -290,9 +298,10 @@ sub drop
 
 sub obey
 {
-	my ($line, $state, $ends) = @_;
+	my ($line, $state, $ends, $listeners) = @_;
 	my ($verb, $from, $to) = split ' ', $line;
 
+	return ($listeners->{$from} = listener())->sockport if $verb eq 'move';
 	if    ($verb eq 'heal_all') { %$state = (); }
 	elsif ($verb eq 'heal')     { delete $state->{"$from $to"}; }
 	else                        { $state->{"$from $to"} = $verb; }
@@ -303,7 +312,7 @@ sub obey
 
 		drop($_, $ends) foreach @broken;
 	}
-	return;
+	return undef;
 }
 
 1;

@@ -32,6 +32,7 @@ use RaftDatabases;
 use RaftFaults;
 use RaftFeatures;
 use RaftFeeds;
+use RaftIncidents;
 use RaftIndexes;
 use RaftIndexWorkers;
 use RaftLoad;
@@ -271,7 +272,8 @@ sub check_round
 	  && (!$batches || $batches->check)
 	  && (!$feeds   || $feeds->check)
 	  && (!$is_long
-		|| is(alarms(), '', 'no server has crashed by itself, or had an internal error'));
+		|| is(alarms(), '', 'no server has crashed by itself, or had an internal error')
+		&& RaftIncidents::check_health('a round'));
 }
 
 sub check_late_consumer
@@ -294,6 +296,17 @@ sub check_the_checks
 }
 
 # --- the whole run ---
+
+# Runs some incidents beside two clients, and returns true if their tests have passed.
+sub endure_incidents
+{
+	my $load   = RaftLoad->start($cluster, clients => 1, names => \@servers, pause => 0.1);
+	my $passed = RaftIncidents::endure();
+
+	%history = (%history, %{ $load->stop });
+	return $passed
+	  && is(alarms(), '', 'no server crashes by itself in an incident, or has an internal error');
+}
 
 # Runs a round of choose_round(), and returns true if its tests have passed.  It may also have "steps" for
 # RaftFaults.
@@ -358,6 +371,7 @@ sub create_cluster
 			%RaftIndexes::eager_autovacuum, %RaftSwaps::settings,
 			max_prepared_transactions => 30,
 			log_line_prefix           => '%m [%p] %e %q%a ',
+			$is_long        ? %RaftIncidents::settings      : (),
 			has('slots')    ? RaftFeeds::settings()         : (),
 			has('neighbor') ? RaftNeighbor::settings($seed) : (),
 
@@ -384,8 +398,9 @@ sub start
 	$stalls   = RaftStalls->new($cluster);
 	$swaps    = RaftSwaps->new($cluster) if RaftFeatures::is_possible('copies');
 	RaftCounters::create($cluster);
-	RaftMigrations::create($cluster)            if $is_long;
-	RaftNeighbor::create($cluster)              if has('neighbor');
+	RaftIncidents::create($cluster, $stalls, $faults->disk) if $is_long;
+	RaftMigrations::create($cluster)                        if $is_long;
+	RaftNeighbor::create($cluster)                          if has('neighbor');
 	RaftPolicies::create($cluster, 'transfers') if RaftFeatures::is_possible('row security');
 	return                                      if !has('slots') && !has('subscription');
 
@@ -409,7 +424,7 @@ sub run_round
 	$has_run{$_}      = 1 foreach @features;
 	$round{builds}[0] = 40 if "@pairs" =~ /slow builds|unbuilt/;
 	$round{steps}     = [ $faults ? $options->{faults}->($cluster) : () ];
-	return endure(%round);
+	return (!$is_long || endure_incidents()) && endure(%round);
 }
 
 # Runs ROUNDS from SEED on, or else goes on for MINUTES.  Returns true if all have passed.  After 20 of either,
@@ -442,6 +457,8 @@ sub run
 	my (%options) = @_;
 	my $main = sub { start(); run_rounds(\%options) && check_the_checks() };
 
+	$RaftLoad::varies_commits = $is_long;
+	local %ENV = (%ENV, $is_long ? %RaftIncidents::environment : ());
 	create_cluster(proxy => !!$options{faults});
 	return $main->() if !$options{faults};
 	$faults = RaftFaults->new($cluster);

@@ -32,14 +32,15 @@ sub await
 	return $cluster->wait_until($sql, sub { $cluster->value($leader, $sql) });
 }
 
-# A test: the leader comes to have the publisher's rows, and no subscription is disabled.
+# A test: the leader comes to have the publisher's rows, and their subscription is not disabled.
 sub arrives
 {
 	my ($table, $name) = @_;
-	my $sent = $publisher->run("SELECT sum(id) FROM $table");
+	my $sent   = $publisher->run("SELECT sum(id) FROM $table");
+	my $failed = "$disabled AND subname = '" . ($tables{$table} ? $table : 'others') . q{'};
 
-	await("SELECT 1 FROM $table HAVING sum(id) = $sent OR ($disabled) > 0");
-	return is($cluster->value($leader, "SELECT sum(id) FROM $table HAVING ($disabled) = 0"),
+	await("SELECT 1 FROM $table HAVING sum(id) = $sent OR ($failed) > 0");
+	return is($cluster->value($leader, "SELECT sum(id) FROM $table HAVING ($failed) = 0"),
 		$sent, $name);
 }
 

@@ -408,22 +408,24 @@ sub idle_consumer
 	return $idle, $pid;
 }
 
-# Returns true if the sender answers a ping between the next two rows that it sends.
+# Returns true if the sender answers three pings in turn between the next two rows that it sends.  It
+# would answer one in any case, just before the second row.
 sub answers_between_rows
 {
 	my $reader = consumer($leader);
 	my $seen   = '';
 
 	$reader->start('late');
-	while ($seen !~ /w.*w/ && $reader->{socket})
+	$reader->ping;
+	while ($seen !~ /w.*w/)
 	{
-		my (undef, $body) = $reader->receive(timeout => 0.01);
+		my (undef, $body) = $reader->receive or last;
 
-		$reader->ping if !$body;
-		$seen .= $1   if $body && $body =~ /^(k|w(?=.*item: INSERT))/s;
+		$reader->ping if $body =~ /^k/;
+		$seen .= $1 if $body =~ /^(k|w(?=.*item: INSERT))/s;
 	}
 	$reader->close;
-	return $seen =~ /wk+w/;
+	return $seen =~ /wk{3,}w/;
 }
 
 $cluster->define('CREATE TABLE big AS SELECT generate_series(1, 100000) AS v');

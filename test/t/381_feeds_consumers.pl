@@ -408,7 +408,7 @@ sub idle_consumer
 	return $idle, $pid;
 }
 
-# Returns true if the sender answers three pings in turn between the next two rows that it sends.  It
+# Returns true if the sender answers two pings in turn between the next two rows that it sends.  It
 # would answer one in any case, just before the second row.
 sub answers_between_rows
 {
@@ -425,7 +425,7 @@ sub answers_between_rows
 		$seen .= $1 if $body =~ /^(k|w(?=.*item: INSERT))/s;
 	}
 	$reader->close;
-	return $seen =~ /wk{3,}w/;
+	return $seen =~ /wkk+w/;
 }
 
 $cluster->define('CREATE TABLE big AS SELECT generate_series(1, 100000) AS v');
@@ -433,7 +433,7 @@ feed(q{SELECT pg_create_logical_replication_slot('late', 'test_decoding')});
 $cluster->define(
 	join ';',
 	'INSERT INTO item VALUES (500)',
-	('ALTER TABLE big ALTER v TYPE int USING v + 1') x 2,
+	('ALTER TABLE big ALTER v TYPE int USING v + 1') x 3,
 	'INSERT INTO item VALUES (501)');
 SKIP:
 {

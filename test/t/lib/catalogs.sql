@@ -104,9 +104,10 @@ SELECT format('SELECT %L || %s FROM (SELECT %s FROM %I WHERE %s %s) r',
                   'AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database())' END)
     FROM printed GROUP BY relname \gexec
 
--- A hint may be set without a reason, but must be set if there is one.
+-- A hint may be set without a reason, but must be set if there is one.  For VACUUM, an index that is
+-- not ready is none.
 SELECT DISTINCT format('pg_class %s lacks %s', oid, hint)
-    FROM pg_class JOIN (SELECT indrelid, 'relhasindex' FROM pg_index
+    FROM pg_class JOIN (SELECT indrelid, 'relhasindex' FROM pg_index WHERE indisready
                         UNION ALL SELECT ev_class, 'relhasrules' FROM pg_rewrite
                         UNION ALL SELECT tgrelid, 'relhastriggers' FROM pg_trigger
                         UNION ALL SELECT inhparent, 'relhassubclass' FROM pg_inherits) h (id, hint)

@@ -19,9 +19,12 @@ use warnings;
 
 use Checks;
 use Overlaps;
+use PostgreSQL::Test::Utils;
 use Prepared;
 use RaftFeatures;
 use Time::HiRes qw(sleep time);
+
+my $failed_at = qr{processing remote data .* finished at (\w+/\w+)};
 
 # The settings of the database would reach only those workers that start later.
 my $create_owner = join '; ', 'CREATE ROLE subscriber LOGIN SUPERUSER',
@@ -190,6 +193,27 @@ sub send_backlog
 	return;
 }
 
+# Makes the subscription of this side skip a transaction, and enables it.
+sub skip
+{
+	my ($self, $side, $lsn) = @_;
+	return $self->execute($side,
+		"ALTER SUBSCRIPTION inflow SKIP (lsn = '$lsn'); ALTER SUBSCRIPTION inflow ENABLE");
+}
+
+# Repeats a skip that a server has forgotten, and returns true if there was one.  A transaction that has
+# found no rows does not advance the origin.  So it comes again, and PostgreSQL then clears the skip-LSN.
+sub skip_again
+{
+	my ($self, $name) = @_;
+	my $log = slurp_file($self->{servers}->cluster->node($name)->logfile);
+	my $lsn = ($log =~ /$failed_at/g)[-1] // return 0;
+
+	return 0 if $log !~ /did not match skip-LSN $lsn\./ || $self->{skipped_again}{"$name $lsn"}++;
+	$self->skip($name, $lsn);
+	return 1;
+}
+
 # Waits until a subscription has "applied" the last mark, has "failed", or "waits" on the plain server.
 sub outcome
 {
@@ -204,7 +228,7 @@ sub outcome
 				WHEN NOT subenabled THEN 'failed' WHEN $waits THEN 'waits' END
 			FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = 'app'");
 
-		return $outcome if $outcome;
+		return $outcome if $outcome && !($outcome eq 'failed' && $self->skip_again($name));
 		sleep 0.01;
 	}
 	return 'stalled';
@@ -246,11 +270,9 @@ sub await
 
 	while ($outcome eq 'failed' && !$trial->is_busy && $count-- > 0)
 	{
-		my $lsn = ($log =~ m{processing remote data .* finished at (\w+/\w+)}g)[-1] // last;
+		my $lsn = ($log =~ /$failed_at/g)[-1] // last;
 
-		$self->execute($_,
-			"ALTER SUBSCRIPTION inflow SKIP (lsn = '$lsn'); ALTER SUBSCRIPTION inflow ENABLE")
-		  foreach qw(plain group);
+		$self->skip($_, $lsn) foreach qw(plain group);
 		$Trial::counts{'transactions that were skipped'}++;
 		($outcome, $log) = $self->same_outcome;
 	}

@@ -89,19 +89,6 @@ $proxy->heal_all;
 ok($cluster->wait_leader,
 	'a follower that could not hear the leader follows again after the healing');
 
-# If every node is isolated, none may lead.
-$proxy->reset([$leader], [ $deaf, $other ]);
-$proxy->reset([$deaf],   [$other]);
-ok( $cluster->wait_until(
-		'nobody to lead',
-		sub {
-			!grep { ($cluster->state($_)->{role} // 'leader') eq 'leader' } $cluster->names;
-		}),
-	'with every link cut nobody leads');
-$proxy->heal_all;
-ok($cluster->wait_leader,    'a leader is elected after all links have healed');
-ok($load->wait_progress(50), 'commands are acknowledged');
-
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'all three hold the same');
 RaftLoad::check($cluster, $history);

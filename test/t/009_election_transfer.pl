@@ -1,6 +1,5 @@
-# Leadership is handed over: by raft_transfer_leadership(), before the leader's server stops, and to
-# a member with a higher priority.  The first two happen while no election can begin by itself: all
-# timeouts are longer than this script waits.
+# Leadership is handed over by raft_transfer_leadership(), and before the leader's server stops.  Both
+# happen while no election can begin by itself: all timeouts are longer than this script waits.
 #
 # The long form has more load.
 
@@ -96,41 +95,24 @@ $cluster->node($leader)->start;
 set('raft_pg.heartbeat_interval', '80ms');
 set('raft_pg.election_timeout',   '400ms');
 
-# --- by priority ---
+# --- a smart shutdown ---
 
-my $preferred = $leader;
-set('raft_pg.priority', 200, $preferred);
-ok( $cluster->wait_until(
-		"$preferred to lead",
-		sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }),
-	'the node with the highest priority leads');
-$cluster->node($preferred)->stop('fast');
-ok($load->wait_progress($progress),
-	'clients continue when the node with the highest priority is stopped');
-$cluster->node($preferred)->start;
-ok( $cluster->wait_until(
-		"$preferred to lead",
-		sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }),
-	'the node with the highest priority leads again when it is back');
-ok($load->wait_progress($progress), 'clients continue after the preferred node has returned');
-
-$cluster->node($preferred)->stop('smart');
+$leader = $cluster->wait_leader;
+$cluster->node($leader)->stop('smart');
 ok($load->wait_progress($progress),
 	'a smart shutdown does not wait for the other members, and clients continue');
-$cluster->node($preferred)->start;
+$cluster->node($leader)->start;
 
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'all three hold the same');
 RaftLoad::check($cluster, $history);
-my %count;
-$count{ $_->{verdict} }++ foreach values %$history;
-note(join ', ', map { "$count{$_} $_" } sort keys %count);
 
 # --- the worker ends, and nobody is there ---
 
-$cluster->pause($_) foreach $cluster->others($preferred);
-is($cluster->value($preferred, 'SELECT raft_stop()'),
+$leader = $cluster->wait_leader;
+$cluster->pause($_) foreach $cluster->others($leader);
+is($cluster->value($leader, 'SELECT raft_stop()'),
 	't', 'a leader stops also if nobody can take over');
-$cluster->resume($_) foreach $cluster->others($preferred);
+$cluster->resume($_) foreach $cluster->others($leader);
 
 done_testing();

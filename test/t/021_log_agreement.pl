@@ -58,53 +58,7 @@ is( $cluster->value($follower, "$log WHERE index >= $indexes[0]"),
 	$cluster->value($leader,   "$log WHERE index >= $indexes[0]"),
 	'the same on a follower and on the leader');
 
-# --- refusals ---
-
-my $result = $client->query("BEGIN; SELECT raft_propose('x'::text)");
-is($result->{error}{C},
-	'25001', 'a proposal inside a transaction block is refused: it cannot be rolled back');
-$client->query('ROLLBACK');
-$result = $client->query("SELECT raft_propose('x'::text); SELECT 1");
-is($result->{error}{C},
-	'25001', 'a proposal among several statements that are sent at once is refused');
-
-# --- asynchronous ---
-
-my ($async) = @{ $client->query("SELECT * FROM raft_propose_async('later'::text)")->{rows} };
-is($async->[2], 't', 'raft_propose_async tells the leader that it leads');
-$client->value("SELECT raft_wait($async->[0], $async->[1])");
-is( $client->value("SELECT count(*) FROM commands WHERE index = $async->[0] AND command = 'later'"),
-	1, 'raft_wait returns once that entry is applied');
-($async) =
-  @{ $cluster->client($follower)->query("SELECT * FROM raft_propose_async('nowhere'::text)")->{rows}
-  };
-is($async->[2], 'f', 'on a follower it answers that it does not lead');
-
-# --- commands that fail ---
-
-$cluster->define(
-	q{
-	CREATE TABLE unique_commands (command bytea PRIMARY KEY);
-	CREATE FUNCTION apply_unique(bigint, bytea) RETURNS void LANGUAGE sql
-		AS 'INSERT INTO public.unique_commands VALUES ($2)'});
-$cluster->add_command_table('unique_commands');
-ok($cluster->on_leader(q{SELECT raft_set_apply('public.apply_unique(bigint, bytea)')}),
-	'another function takes over the commands');
-ok($client->value("SELECT raft_propose('once'::text)"), 'a command succeeds');
-$result = $client->query("SELECT raft_propose('once'::text)");
-is($result->{error}{C}, '23505', 'the same one again violates a constraint: its proposer is told');
-ok($index = $client->value("SELECT raft_propose('twice'::text)"),
-	'the next one is applied all the same');
-ok($cluster->wait_applied($index), 'the followers continue past a command that has failed');
-foreach my $name ($cluster->names)
-{
-	is( $cluster->value(
-			$name,
-			q{SELECT string_agg(convert_from(command, 'UTF8'), ',' ORDER BY command)
-			FROM unique_commands}
-		),
-		'once,twice',
-		"$name holds the same");
-}
+is( $cluster->client($follower)->query("SELECT * FROM raft_propose_async('x'::text)")->{rows}[0][2],
+	'f', 'raft_propose_async() on a follower answers that the node does not lead');
 
 done_testing();

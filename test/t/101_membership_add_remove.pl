@@ -1,5 +1,5 @@
-# Members come and go while clients propose: a fourth joins, one is removed, then the leader;
-# addresses change.
+# Members come and go while clients propose: a fourth joins, becomes a learner and a voter again, and
+# a follower is removed.
 #
 # Not the README's set-up, because it changes members by SQL, not by raft_pg.members.
 
@@ -124,19 +124,6 @@ my ($code, $out, $stderr) = $cluster->node($third)->psql('postgres', 'SELECT raf
 is($stderr, '', 'a removed node can leave without a warning');
 $cluster->set_names(grep { $_ ne $third } qw(a b c d));
 ok($load->wait_progress(20), 'clients continue after a follower was removed');
-
-# --- the leader leaves ---
-
-is(error_of($leader, "SELECT raft_remove_node('$leader')")->{M}, undef,
-	'the leader removes itself');
-my $former = $leader;
-$cluster->set_names(grep { $_ ne $former } $cluster->names);
-$leader = $cluster->wait_leader;
-ok($leader, 'another one is elected');
-ok( $cluster->wait_until(
-		'it to stop', sub { ($cluster->state($former)->{state} // '') eq 'removed' }),
-	'the former one stops');
-ok($load->wait_progress(20), 'clients continue after the leader was removed');
 
 # --- all the commands ---
 

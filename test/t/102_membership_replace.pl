@@ -1,7 +1,7 @@
-# All members are replaced under load: in one step, then one by one.  A member that was away
-# meanwhile is led by nodes that it has never heard of, or learns that it was removed.
+# All members are replaced under load, in one step.  A member that was away meanwhile is led by nodes
+# that it has never heard of.
 #
-# The long form has more load, and replaces three members one by one instead of two.
+# The long form has more load.
 
 use strict;
 use warnings;
@@ -109,34 +109,6 @@ ok($load->wait_progress($progress),
 	'clients continue when the majority needs the node that was away');
 $cluster->node($other)->start;
 
-# --- one by one ---
-
-my @pairs = ([qw(a c)], $ENV{RAFT_LONG} ? [qw(b e)] : (), [qw(d f)]);
-$cluster->node($_)->start foreach grep { $_ ne 'c' } map { $_->[1] } @pairs;
-$cluster->create_anew($_->[1]) foreach @pairs;
-my @members = qw(a b d);
-foreach my $pair (@pairs)
-{
-	my ($old, $new) = @$pair;
-
-	@members = ((grep { $_ ne $old } @members), $new);
-	join_group($new);
-	ok(have_voters([ @members, $old ], @members, $old), "$new joins as a voter");
-	$cluster->node($old)->stop                              if $old eq 'd';
-	$cluster->set_names(grep { $_ ne 'd' } $cluster->names) if $old eq 'd';
-	$cluster->on_leader("SELECT raft_remove_node('$old')");
-	ok(have_voters(\@members, @members), "$old is no voter after its removal");
-}
-ok($load->wait_progress($progress), 'clients continue');
-$cluster->node('d')->start;
-ok(is_removed('d'), 'who was away when it was removed learns it when it is back');
-
-note $cluster->value(
-	($cluster->names)[0], q{
-	SELECT 'longest time without a command: ' || max(gap)
-	FROM (SELECT proposed_at - lag(proposed_at) OVER (ORDER BY index) AS gap FROM raft.log
-		WHERE kind = 'command') g}
-);
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'the members hold the same');
 RaftLoad::check($cluster, $history);

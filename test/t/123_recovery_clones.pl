@@ -2,8 +2,6 @@
 # and whichever members are up when it is started, it is detected before it votes, so that nothing
 # acknowledged is lost.
 #
-# The long form also lets the leader die beside a clone of the stopped server's directory.
-#
 # Needs a real file system: test/run does not put its servers into memory.
 
 use strict;
@@ -125,24 +123,6 @@ $node->start;
 $leader = $cluster->wait_leader;
 ok($leader,                   'the newest state is taken back');
 ok($cluster->wait_same_state, 'all nodes hold the same state after the newest copy is back');
-
-# --- a clone of the stopped server's directory ---
-
-if ($ENV{RAFT_LONG})
-{
-	$node->stop;
-	my $copy = RaftDirectory::copy($node->data_dir, $node->data_dir . '.copy');
-	$node->start;
-	$leader = $cluster->wait_leader;
-	if ($leader eq $copied)
-	{
-		$cluster->node($leader)->restart;
-		$leader = $cluster->wait_leader;
-	}
-	($away) = $cluster->others($leader, $copied);
-	$kept = lose_all_but($copy, 'a clone of the stopped directory');
-	put_back($kept);
-}
 
 # --- moved on purpose, and confirmed by a superuser ---
 

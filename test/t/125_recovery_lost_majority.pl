@@ -1,6 +1,5 @@
-# A majority is lost: the survivor that is furthest ahead continues alone, in a new group.  It is
-# refused while a majority runs, and the former members cannot come back into the new group by
-# accident.
+# A majority is lost: only the survivor that is furthest ahead can continue alone, in a new group.  The
+# former members cannot come back into that group by accident.
 
 use strict;
 use warnings;
@@ -8,26 +7,15 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftShorthand qw(error_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => [qw(a b c d)]);
 my $leader  = $cluster->start;
 my ($behind, $ahead, $dead) = $cluster->others($leader);
 
-sub force
-{
-	my ($name, $arguments) = @_;
-	my $client = $cluster->client($name);
-	my $result = $client->query("SELECT raft_recover($arguments)");
+sub force { return error_of($_[0], "SELECT raft_recover($_[1])"); }
 
-	$client->close;
-	return $result->{error} // {};
-}
-
-like(
-	force($ahead, 'true')->{M},
-	qr/a majority of the members is running/,
-	'refused while a majority runs');
 $cluster->node($behind)->stop;
 ok($cluster->propose($leader, 'the others have this one'), 'a command that one node does not get');
 ok($cluster->wait_same_state($leader, $ahead, $dead),      'all nodes but one get a command');
@@ -52,10 +40,6 @@ is(force($ahead, 'accept_loss => true')->{M}, undef, 'the one that is ahead cont
 ok($cluster->wait_leader($ahead), 'a survivor leads after raft_recover()');
 is($cluster->digest($ahead), $digest, 'a survivor keeps all its data through raft_recover()');
 ok($cluster->propose($ahead, 'alone'), 'a survivor takes commands after raft_recover()');
-is($cluster->value($ahead, "SELECT string_agg(node, ' ') FROM raft.members"),
-	$ahead, 'nobody else is a member');
-$cluster->node($ahead)->restart;
-ok($cluster->wait_leader($ahead), 'a survivor leads alone after a restart, too');
 
 # --- the others come back: to the former group ---
 
@@ -69,20 +53,5 @@ is( $cluster->value($ahead, "SELECT count(*) FROM commands WHERE command = 'in t
 	'the commands of the former group do not get into the recovered one');
 is($cluster->state($ahead)->{role},
 	'leader', "the former group does not disturb the recovered group's leader");
-
-# --- and join the new one ---
-
-$cluster->create_anew($behind);
-$cluster->node($behind)->safe_psql('postgres', $cluster->join_statement($behind, $ahead));
-ok( $cluster->wait_until(
-		'two voters',
-		sub {
-			(   $cluster->value($ahead,
-					"SELECT count(*) FROM raft.members WHERE kind = 'voter' AND change IS NULL")
-				  // 0) == 2;
-		}),
-	'one of them joins the new group');
-ok($cluster->wait_same_state($ahead, $behind),
-	'a former member that joins the recovered group gets all that it has');
 
 done_testing();

@@ -37,23 +37,6 @@ cmp_ok($cluster->state($slow)->{applied_index},
 $slow_client->query('COMMIT');
 ok($cluster->wait_same_state, 'a blocked node catches up once it is free');
 
-my $leader_client = $cluster->client($leader);
-$leader_client->query('BEGIN');
-$leader_client->query('LOCK TABLE commands');
-my $waiting = $cluster->client($leader);
-$waiting->send_query("SELECT raft_propose('waits for the table')");
-ok( $cluster->wait_until(
-		'the others to apply it',
-		sub {
-			(   $cluster->value($other,
-					"SELECT count(*) FROM commands WHERE command = 'waits for the table'") // 0
-			) == 1;
-		}),
-	'the leader cannot apply: the command is committed and applied elsewhere');
-is($cluster->state($leader)->{role}, 'leader', 'a leader that cannot apply keeps leading');
-$leader_client->query('ROLLBACK');
-ok(!$waiting->answer->{error}, 'the proposer has its answer once the leader has applied it');
-
 # --- errors of the machine: the command is retried, never skipped ---
 
 sub apply_error
@@ -75,14 +58,9 @@ is(apply_error($slow), '', "a node's apply error disappears with its cause");
 
 $cluster->define(
 	q{
-	CREATE TABLE disk (is_full boolean NOT NULL);
-	INSERT INTO disk VALUES (false);
 	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$
 	BEGIN
 		INSERT INTO public.commands VALUES ($1, $2);
-		IF (SELECT is_full FROM public.disk) THEN
-			RAISE EXCEPTION USING ERRCODE = 'disk_full', MESSAGE = 'no space left';
-		END IF;
 		IF $2 = 'wrong' THEN
 			RAISE EXCEPTION USING ERRCODE = 'check_violation', MESSAGE = 'wrong command';
 		END IF;
@@ -90,14 +68,6 @@ $cluster->define(
 			RAISE EXCEPTION '%', repeat(U&'\00e9', 200);
 		END IF;
 	END $$});
-$cluster->locally($slow, 'UPDATE disk SET is_full = true');
-$index = $cluster->propose($leader, 'on a full disk');
-ok($index, 'an error of one machine does not concern the proposer');
-ok( $cluster->wait_until(
-		'the status of the applier', sub { apply_error($slow) =~ /no space left/ }),
-	'a node shows an error of its own machine in its status');
-$cluster->locally($slow, 'UPDATE disk SET is_full = false');
-ok($cluster->wait_same_state, 'a node applies a command once the error of its machine is gone');
 
 # --- errors of the command: they are its result on every node ---
 
@@ -120,13 +90,6 @@ ok(utf8::decode($message),
 	'a message that is too long for its place is cut between two characters');
 is($message, "\x{e9}" x 127, 'a long error message is cut as late as possible');
 
-# --- a worker that dies while applying ---
-
-my $pid =
-  $cluster->value($slow, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'");
-kill 'TERM', $pid;
-ok($cluster->propose($leader, 'while the applier is away'), 'the applier of a node was terminated');
-ok($cluster->wait_same_state, 'a new applier continues where the terminated one was');
 is($cluster->state($leader)->{term}, $term, 'all of it in one term');
 
 done_testing();

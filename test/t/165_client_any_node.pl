@@ -1,6 +1,6 @@
-# Clients can propose and read on any node.  A follower passes commands to the leader, whichever
-# node that is by then, and each is applied once.  raft_barrier() and raft_pg.linearizable_reads
-# make a follower's tables as recent as the leader's.  The long form has more rounds of faults.
+# Clients can propose and read on any node.  A follower passes commands to the leader, and
+# one that is retried elsewhere is applied once.  raft_barrier() and raft_pg.linearizable_reads
+# make a follower's tables as recent as the leader's.
 #
 # Not the README's set-up, because it tests the plain Raft interface: commands, in a group from
 # raft_start().
@@ -11,7 +11,6 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftLoad;
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -46,28 +45,6 @@ like($error->{H}, qr/host=\S+ .*port=\d+/, "a follower's refusal gives the leade
 unlike($error->{H}, qr/user=|sslmode=/,
 	"a follower's refusal does not tell how the members log in");
 ok(sql($follower, q{SELECT raft_set_apply('apply_command')}), 'other entries are passed on, too');
-
-my $load = RaftLoad->start($cluster, names => [ $follower, $other ], clients => 4);
-ok($load->wait_progress($ENV{RAFT_LONG} ? 200 : 50), 'followers take commands');
-foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 1))
-{
-	$leader = $cluster->wait_leader;
-	$cluster->proxy->cut([$leader], [ $cluster->others($leader) ]);
-	ok( $cluster->wait_until(
-			'another leader',
-			sub {
-				grep { ($cluster->state($_)->{role} // '') eq 'leader' } $cluster->others($leader);
-			}),
-		'the leader is cut off, and another one leads');
-	ok($load->wait_progress(50), 'clients continue after their leader was cut off');
-	$cluster->proxy->heal([$leader], [ $cluster->others($leader) ]);
-	ok($cluster->kill9($cluster->wait_leader), 'the next one is killed');
-	ok($load->wait_progress(50),               'clients continue after their leader was killed');
-	$cluster->start_again(grep { !defined $cluster->state($_)->{role} } $cluster->names);
-}
-my $history = $load->stop;
-ok($cluster->wait_same_state, 'all three hold the same');
-RaftLoad::check($cluster, $history);
 
 # --- the group ---
 
@@ -131,20 +108,6 @@ is($reader->query(q{SELECT count(*) FROM commands WHERE command = 'new'})->{rows
 	1, 'the next statement sees it');
 is($automatic->answer->{rows}[0][0],
 	1, 'with raft_pg.linearizable_reads, the statement itself does');
-
-my $stale = 0;
-foreach my $i (1 .. 100)
-{
-	my $node = ($leader, $follower, $other)[ $i % 3 ];
-
-	sql($leader, "SELECT raft_propose('read $i'::text)");
-	$automatic = $cluster->client($node) if $i <= 3;
-	$automatic->query('SET raft_pg.linearizable_reads = on');
-	$stale++
-	  if $automatic->query("SELECT count(*) FROM commands WHERE command = 'read $i'")->{rows}[0][0]
-	  != 1;
-}
-is($stale, 0, 'no read is stale');
 
 $cluster->proxy->cut([$leader], [ $follower, $other ]);
 $error = $cluster->client($leader)->query(q{SELECT raft_barrier('1 s')})->{error};

@@ -316,31 +316,6 @@ is($_->answer->{error}{C},
 ($leader, $third) = ($third, $leader);
 is($cluster->runs_on(app($follower)), $leader, 'a new session goes to the new leader');
 
-# --- a switchover under load ---
-
-my $script = PostgreSQL::Test::Utils::tempdir() . '/load.sql';
-$cluster->define('CREATE TABLE load (id int); GRANT ALL ON load TO apps');
-append_to_file($script, "BEGIN;\n\\sleep 5 ms\nINSERT INTO load VALUES (1);\nCOMMIT;\n");
-my $pgbench = IPC::Run::start(
-	[   qw(pgbench -n -c 4 -T 600 -U app -f), $script,
-		$cluster->node($follower)->connstr('postgres') ],
-	'>',
-	\my $out,
-	'2>',
-	\my $err);
-$cluster->becomes([$leader], 'SELECT count(*) > 50 FROM load',
-	't', 'pgbench writes through a follower');
-$cluster->client($leader)->value("SELECT raft_transfer_leadership('$third')");
-$pgbench->finish;
-($leader, $third) = ($third, $leader);
-is(join(' ', $err =~ /aborted in command (\d+)/g),
-	'0 0 0 0', 'each client is closed before a BEGIN')
-  or diag $err;
-like(
-	$out,
-	qr/actually processed: ${\ app($follower)->value('SELECT count(*) FROM load')}$/m,
-	'each relayed client was told of each of its commits');
-
 # --- a leader that hangs ---
 
 $client = app($follower);

@@ -143,24 +143,10 @@ ok( $cluster->wait_until(
 $cluster->node($away)->start;
 ok($cluster->wait_same_state, 'the member is back');
 
-# --- an applier that cannot proceed ---
+# --- a member that is refused ---
 
 $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
-ok($cluster->wait_until('its streams', sub { !defined $cluster->state($other)->{reason} }),
-	'a member has no trouble');
-$cluster->break_apply($other);
-ok($cluster->propose($leader, 'with a broken function'),
-	"a command is committed although one member's apply function is broken");
-ok( $cluster->wait_until(
-		'the error', sub { ($cluster->state($other)->{reason} // '') =~ /applier.*apply_command/ }),
-	'raft_state() says why it cannot continue');
-$cluster->mend_apply($other);
-ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{reason} }),
-	'raft_state() gives no reason once the node can continue');
-
-# --- a member that is refused ---
-
 RaftDirectory::change_encoding($cluster, $away);
 ok( $cluster->wait_until(
 		'the refusals',

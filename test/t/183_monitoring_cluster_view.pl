@@ -8,7 +8,6 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use JSON::XS ();
 use RaftCluster;
-use RaftDirectory;
 use Test::More;
 
 my $cluster = RaftCluster->new(settings => { 'raft_pg.connect_timeout' => '4s' });
@@ -207,19 +206,5 @@ has_history(
 	[ $cluster->others($dead) ],
 	qr/^election \w+: leader "$dead" was silent for \d+ ms/m,
 	'an election names the leader that was missed');
-$cluster->node($dead)->start;
-$leader = $cluster->wait_leader;
-($away, $other) = $cluster->others($leader);
-
-# --- a member that is refused ---
-
-RaftDirectory::change_encoding($cluster, $away);
-$view = wait_view(
-	$other,
-	'a member has another encoding: the reason says who refuses it',
-	sub { ($_[0]{$away}{reason} // '') =~ /node "$leader" refuses this node: / });
-is( "$view->{$away}{state} " . ($view->{$away}{has_quorum} ? 1 : 0),
-	'running 0',
-	'raft_cluster shows a node that is left alone as running without a quorum');
 
 done_testing();

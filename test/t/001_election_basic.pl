@@ -50,14 +50,9 @@ sub new_streams
 {
 	my ($ended) = @_;
 
-	return $cluster->wait_until(
-		'both streams to the leader',
-		sub {
-			$cluster->value(
-				$leader,
-				"SELECT array_agg(pid) FROM pg_stat_activity
+	return $cluster->wait_for(
+		$leader, "SELECT array_agg(pid) FROM pg_stat_activity
 				WHERE query LIKE 'Raft stream of %' AND pid <> ALL ('$ended') HAVING count(*) = 2");
-		});
 }
 
 my $streams = new_streams('{}');
@@ -86,10 +81,8 @@ is($cluster->state($leader)->{role}, 'follower', 'an old leader that returns is 
 # Check quorum: an isolated leader must step down.
 $leader = $cluster->wait_leader;
 ok($cluster->kill9($cluster->others($leader)), 'both followers die');
-ok( $cluster->wait_until(
-		'the lone leader to step down',
-		sub { ($cluster->state($leader)->{role} // 'leader') ne 'leader' }),
-	'a leader without a majority steps down');
+$cluster->eventually('a leader without a majority steps down',
+	sub { ($cluster->state($leader)->{role} // 'leader') ne 'leader' });
 ok(!$cluster->state($leader)->{has_quorum},
 	'a leader without a majority says that it has no quorum');
 

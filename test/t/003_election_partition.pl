@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftLoad;
+use RaftShorthand qw(configure);
 use Test::More;
 
 my $cluster = RaftCluster->new(proxy => 1);
@@ -41,10 +42,8 @@ foreach my $kind (qw(cut reset))
 		'>', $term, 'the leader of the majority has a higher term');
 	ok( $cluster->propose($next, "majority $kind"),
 		'the leader of the majority acknowledges commands');
-	ok( $cluster->wait_until(
-			'the minority leader to step down',
-			sub { ($cluster->state($leader)->{role} // 'leader') ne 'leader' }),
-		'the old leader steps down');
+	$cluster->eventually('the old leader steps down',
+		sub { ($cluster->state($leader)->{role} // 'leader') ne 'leader' });
 	ok($load->wait_progress(50), 'commands are acknowledged');
 
 	if ($kind eq 'cut')
@@ -97,19 +96,13 @@ RaftLoad::check($cluster, $history);
 # old leader must not step down before it has the entry.
 $leader = $cluster->wait_leader;
 my @majority = $cluster->others($leader);
-$cluster->value($leader, q{ALTER SYSTEM SET raft_pg.election_timeout = '60s'});
-$cluster->value($leader, 'SELECT pg_reload_conf()');
-ok( $cluster->wait_until('the setting',
-		sub { ($cluster->value($leader, 'SHOW raft_pg.election_timeout') // '') eq '1min' })
-	  && $cluster->propose($leader, 'last'),
-	'a leader is patient');
+configure($leader, 'raft_pg.election_timeout', '1min');
+$cluster->propose($leader, 'last') or die;
 $proxy->reset([$leader], \@majority);
 $cluster->value($leader, "SELECT raft_propose_async('lost $_'::text)") foreach 1, 2;
 my $verifier = $cluster->client($leader);
 $verifier->send_query(q{SELECT * FROM raft_verify('30s')});
-ok( $cluster->wait_until(
-		'the entry',
-		sub { $cluster->value($leader, q{SELECT count(*) FROM raft.log WHERE kind = 'verify'}) }),
+ok($cluster->wait_for($leader, q{SELECT count(*) FROM raft.log WHERE kind = 'verify'}),
 	'alone, it compares the tables');
 ok($cluster->wait_leader(@majority), 'the others elect another');
 $proxy->heal_all;

@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftClock;
 use RaftCluster;
+use RaftShorthand qw(configure);
 use Test::More;
 
 my $clock   = RaftClock->new;
@@ -29,13 +30,9 @@ sub answer_with_clock_set_back
 	my $client = $cluster->client($name, application_name => 'waits');
 
 	$client->send_query($query);
-	$cluster->wait_until(
-		"\"$query\" to wait",
-		sub {
-			$cluster->value(
-				$name, q{SELECT count(*) FROM pg_stat_activity
+	$cluster->wait_for(
+		$name, q{SELECT count(*) FROM pg_stat_activity
 			WHERE application_name = 'waits' AND state = 'active' AND wait_event_type = 'Extension'});
-		});
 	$clock->set(-3600);
 	my $answer = $client->answer;
 	$clock->set(0);
@@ -61,10 +58,7 @@ $clock->set(0);
 $cluster->node($_)->stop('immediate') foreach $other, $leader;
 
 # While it is a follower, it may still hand a command to the dead leader, whose outcome is unknown.
-ok( $cluster->wait_until(
-		'the leader to be given up',
-		sub { ($cluster->state($follower)->{role} // '') =~ /candidate/ }),
-	'one node is left alone');
+ok($cluster->wait_state($follower, role => qr/candidate/), 'one node is left alone');
 is( answer_with_clock_set_back($follower, q{SELECT raft_propose('in vain'::text, '3s')})
 	  ->{error}{C},
 	'57P03',
@@ -91,20 +85,6 @@ sub command
 	  ->value(q{SELECT raft_propose('once'::text, request_id => } . id(@_) . ')');
 }
 
-sub set
-{
-	my ($name, $value) = @_;
-
-	$cluster->node($_)
-	  ->safe_psql('postgres', "ALTER SYSTEM SET raft_pg.$name = '$value'; SELECT pg_reload_conf()")
-	  foreach $cluster->names;
-	return $cluster->wait_until(
-		$name,
-		sub {
-			!grep { $cluster->client($_)->value("SHOW raft_pg.$name") ne $value } $cluster->names;
-		});
-}
-
 sub transfer
 {
 	my ($next) = $cluster->others($leader);
@@ -113,7 +93,7 @@ sub transfer
 	return $leader = $cluster->wait_leader;
 }
 
-set(election_timeout => '2s');
+configure($_, 'raft_pg.election_timeout', '2s') foreach $cluster->names;
 $cluster->on_leader('CREATE TABLE paid (id serial PRIMARY KEY); CREATE ROLE app LOGIN');
 $cluster->catch_up;
 $leader = $cluster->wait_leader;
@@ -147,7 +127,7 @@ foreach my $event (
 		"ids outlast a jump ahead, $event->[0]");
 }
 
-set(request_retention => '1s');
+configure($_, 'raft_pg.request_retention', '1s') foreach $cluster->names;
 $index = command(4);
 $open  = $cluster->client($leader);
 $open->query(opening(5));
@@ -165,7 +145,7 @@ is(scalar keys %kept, 1, 'request ids expire at the same time on all nodes');
 my $session = $cluster->client($leader, user => 'app', ordinary => 1);
 $clock->set(-3600);
 transfer();
-ok($cluster->wait_until('its end', sub { $session->query('SELECT 1')->{lost} }),
-	'a session is ended although it seems to be from the future');
+$cluster->eventually('a session is ended although it seems to be from the future',
+	sub { $session->query('SELECT 1')->{lost} });
 
 done_testing();

@@ -17,13 +17,6 @@ my $leadership =
   q{SELECT concat_ws(' ', raft_is_leader(), has_quorum, coalesce(raft_leader(), 'none'),
 	coalesce(leader, 'none'), (SELECT bool_or(is_leader) FROM raft.members)) FROM raft_state()};
 
-sub worker
-{
-	my ($name) = @_;
-	return $cluster->value($name,
-		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
-}
-
 # Waits until one of these nodes leads in a higher term, without querying the other nodes.
 sub wait_successor
 {
@@ -46,7 +39,7 @@ sub wait_successor
 # --- only the leader's node worker is stopped ---
 
 my $term   = $cluster->state($leader)->{term};
-my $worker = worker($leader);
+my $worker = $cluster->worker($leader, 'node');
 my $client = $cluster->client($leader);
 is($client->value($leadership), "t t $leader $leader t", 'the leader says that it leads');
 
@@ -55,10 +48,9 @@ my $successor = wait_successor($term, $cluster->others($leader));
 is( $client->value($leadership),
 	'f f none none f',
 	'a leader whose node worker is stopped does not claim to lead once another does');
-ok( $cluster->wait_until(
-		'the state "stale"',
-		sub { $client->value('SELECT state FROM raft_state()') eq 'stale' }),
-	'the state of a node whose worker is stopped is "stale"');
+$cluster->eventually(
+	'the state of a node whose worker is stopped is "stale"',
+	sub { $client->value('SELECT state FROM raft_state()') eq 'stale' });
 is($client->value('SELECT state FROM pg_stat_raft'),
 	'stale', 'pg_stat_raft shows a node whose worker is stopped as stale');
 is($client->value('SELECT role FROM raft_state()'),
@@ -73,16 +65,14 @@ is($client->value('SELECT state FROM raft_state()'),
 
 $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
-$worker = worker($follower);
+$worker = $cluster->worker($follower, 'node');
 $client = $cluster->client($follower);
 kill 'STOP', $worker;
-ok( $cluster->wait_until(
-		'the follower to know no leader',
-		sub {
-			$client->value('SELECT raft_leader() IS NULL AND NOT has_quorum FROM raft_state()') eq
-			  't';
-		}),
-	'a follower whose worker stands still knows no leader after a while');
+$cluster->eventually(
+	'a follower whose worker stands still knows no leader after a while',
+	sub {
+		$client->value('SELECT raft_leader() IS NULL AND NOT has_quorum FROM raft_state()') eq 't';
+	});
 kill 'CONT', $worker;
 ok($cluster->wait_leader, "all follow one leader once a follower's worker continues");
 
@@ -90,7 +80,7 @@ ok($cluster->wait_leader, "all follow one leader once a follower's worker contin
 
 $leader = $cluster->wait_leader;
 $term   = $cluster->state($leader)->{term};
-$worker = worker($leader);
+$worker = $cluster->worker($leader, 'node');
 $client = $cluster->client($leader);
 $client->value($leadership);
 $cluster->pause($leader);

@@ -24,21 +24,14 @@ sub never_led
 	return;
 }
 
-sub says
-{
-	my ($name, $pattern) = @_;
-	return $cluster->wait_until("$name to say $pattern",
-		sub { ($cluster->state($name)->{reason} // '') =~ $pattern });
-}
-
 # Checks what a and b, and a client of a, are told while they wait for c.
 sub wait_for_third
 {
 	my ($why) = @_;
 
-	ok(says($_, qr/^the group is being formed: node "c" $why/),
-		"two of three have met: $_ says that the group is being formed, and who is awaited")
-	  foreach qw(a b);
+	ok( $cluster->wait_state($_, reason => qr/^the group is being formed: node "c" $why/),
+		"two of three have met: $_ says that the group is being formed, and who is awaited"
+	) foreach qw(a b);
 	my $refused = $cluster->client('a')->query(q{SELECT raft_propose('too early'::text, '1s')});
 	is($refused->{error}{C}, '57P03', 'nobody takes a command');
 	like(
@@ -70,16 +63,14 @@ sub one_member_is_down
 
 sub one_member_is_created_anew
 {
-	my $met = $cluster->wait_until('a to meet b',
-		sub { $cluster->value('a', 'SELECT log_id FROM raft.peers') });
+	my $met = $cluster->wait_for('a', 'SELECT log_id FROM raft.peers');
 
 	is($cluster->value('a', 'SELECT count(*) FROM raft.peers'), 1, 'a has met b');
 	$cluster->create_anew('b');
 	$cluster->start_groups('b');
-	ok( $cluster->wait_until(
-			'a to take b',
-			sub { ($cluster->value('a', 'SELECT log_id FROM raft.peers') // $met) ne $met }),
-		'b is created anew, before it held anything: a takes its new log for its log');
+	$cluster->eventually(
+		'b is created anew, before it held anything: a takes its new log for its log',
+		sub { ($cluster->value('a', 'SELECT log_id FROM raft.peers') // $met) ne $met });
 	return;
 }
 
@@ -96,9 +87,10 @@ sub group_is_formed
 	# A node that c has refused while it started says so until it has connected again.
 	# The leader may also warn that its followers, whose link is cut, could not replace it.
 	my $warning = qr/no other member could take over: [^;]*no majority without the leader\./;
-	ok(says('a', qr/^($warning)?$/), 'a has no trouble, except with the link that is cut');
-	ok(says('b', qr/^$/),            'b has no trouble');
-	ok(says('c', qr/^(node "b" [^;]*)?$/),
+	ok( $cluster->wait_state('a', reason => qr/^($warning)?$/),
+		'a has no trouble, except with the link that is cut');
+	ok($cluster->wait_state('b', reason => qr/^$/), 'b has no trouble');
+	ok( $cluster->wait_state('c', reason => qr/^(node "b" [^;]*)?$/),
 		'c reports no trouble, except with the link that is cut');
 	is( $cluster->value(
 			'b',
@@ -126,7 +118,7 @@ sub one_member_loses_its_log
 	$cluster->create_anew('c');
 	$cluster->proxy->heal_all;
 	$cluster->start_groups('c');
-	ok( says('c', qr/group was formed with another log of node "c"/),
+	ok($cluster->wait_state('c', reason => qr/group was formed with another log of node "c"/),
 		'a member that never met c keeps it from creating another log');
 	is($cluster->value('b', 'SELECT count(*) FROM raft.peers'),
 		1, 'a member does not record the new log of a node that has lost its first one');

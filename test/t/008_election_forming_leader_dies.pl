@@ -32,25 +32,23 @@ foreach my $name ($cluster->names)
 }
 $cluster->start_groups;
 my $first;
-ok( $cluster->wait_until(
-		'a leader about to name the logs',
-		sub {
-			($first) = grep { -s "$points{$_}{directory}/name_logs.reached" } $cluster->names;
-			$first;
-		}),
-	'the first leader is about to name the logs');
+$cluster->eventually(
+	'the first leader is about to name the logs',
+	sub {
+		($first) = grep { -s "$points{$_}{directory}/name_logs.reached" } $cluster->names;
+		$first;
+	});
 is(configurations($_), 0, "$_ does not know them yet") foreach $cluster->names;
 ok($points{$first}->kill_server('name_logs'),
 	"the first leader's server is killed while the group is being formed");
 $points{$_}->clear('name_logs') foreach $cluster->names;
 my @others = $cluster->others($first);
-ok( $cluster->wait_until(
-		'the others to tell',
-		sub {
-			2 == grep { ($cluster->state($_)->{reason} // '') =~ /being formed: node "$first" / }
-			  @others;
-		}),
-	'the others wait for it');
+$cluster->eventually(
+	'the others wait for it',
+	sub {
+		2 == grep { ($cluster->state($_)->{reason} // '') =~ /being formed: node "$first" / }
+		  @others;
+	});
 $cluster->start_again($first);
 ok($cluster->wait_leader,     'a leader is elected when the first leader is back');
 ok($cluster->set_apply,       'a group whose formation was interrupted takes commands');

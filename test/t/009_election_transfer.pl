@@ -10,46 +10,21 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftLoad;
+use RaftShorthand qw(configure error_of);
 use Test::More;
 
 my $cluster = RaftCluster->new(no_observers => 1, settings => { 'raft_pg.max_replay_lag' => '1s' });
 my $leader  = $cluster->start;
 
-# Changes a setting of these servers, in all of their processes.
-sub set
-{
-	my ($name, $value, @servers) = @_;
-
-	foreach my $server (@servers ? @servers : $cluster->names)
-	{
-		my $node = $cluster->node($server);
-		$node->safe_psql('postgres', "ALTER SYSTEM SET $name = '$value'");
-		$node->reload;
-		$cluster->wait_until("$name = $value",
-			sub { ($cluster->value($server, "SHOW $name") // '') eq $value });
-	}
-	return;
-}
-
-sub error_of
-{
-	my ($name, $sql) = @_;
-	my $client = $cluster->client($name);
-	my $error  = $client->query($sql)->{error} // { C => 'none', M => '', D => '' };
-
-	$client->close;
-	return join ' ', map { $error->{$_} // '' } qw(C M D);
-}
-
 my ($next, $third) = $cluster->others($leader);
 
 # --- what is refused ---
 
-like(error_of($leader, "SELECT raft_transfer_leadership('nobody')"),
-	qr/^42704/, 'leadership cannot be transferred to a name that is no member');
+is(error_of($leader, "SELECT raft_transfer_leadership('nobody')")->{C},
+	'42704', 'leadership cannot be transferred to a name that is no member');
 $cluster->node($third)->stop('fast');
 like(
-	error_of($leader, "SELECT raft_transfer_leadership('$third', '2s')"),
+	join(' ', @{ error_of($leader, "SELECT raft_transfer_leadership('$third', '2s')") }{qw(C D)}),
 	qr/^57014 .*Node "$third" does not answer/,
 	'a transfer to a node that stays down ends at its timeout');
 is($cluster->state($leader)->{role}, 'leader', 'the leader has not stopped leading');
@@ -64,9 +39,9 @@ is($cluster->wait_leader, $third,
 # in this order: each heartbeat gives the others a new election timeout
 my $progress = $ENV{RAFT_LONG} ? 50 : 8;
 my $load     = RaftLoad->start($cluster, clients => $ENV{RAFT_LONG} ? 4 : 2);
-set('raft_pg.election_timeout', '10min');
+configure($_, 'raft_pg.election_timeout', '10min') foreach $cluster->names;
 ok($load->wait_progress($progress), 'clients propose before the transfers');
-set('raft_pg.heartbeat_interval', '1min');
+configure($_, 'raft_pg.heartbeat_interval', '1min') foreach $cluster->names;
 
 $leader = $third;
 foreach my $successor ($cluster->others($leader))
@@ -92,8 +67,8 @@ $next = $cluster->wait_leader($cluster->others($leader));
 ok($next, 'since another node leads, though no election has timed out');
 
 $cluster->node($leader)->start;
-set('raft_pg.heartbeat_interval', '80ms');
-set('raft_pg.election_timeout',   '400ms');
+configure($_, 'raft_pg.heartbeat_interval', '80ms')  foreach $cluster->names;
+configure($_, 'raft_pg.election_timeout',   '400ms') foreach $cluster->names;
 
 # --- a smart shutdown ---
 

@@ -33,14 +33,9 @@ $cluster->node('w')->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
 $cluster->node('w')
   ->safe_psql('postgres',
 	"SELECT raft_join('w', '" . $cluster->conninfo($leader) . "', kind => 'witness')");
-ok( $cluster->wait_until(
-		'w to vote',
-		sub {
-			(   $cluster->value($leader,
-					q{SELECT kind FROM raft.members WHERE node = 'w' AND change IS NULL}) // ''
-			) eq 'witness';
-		}),
-	'a database with nothing but the extension joins as a witness');
+$cluster->becomes(
+	$leader,   q{SELECT kind FROM raft.members WHERE node = 'w' AND change IS NULL},
+	'witness', 'a database with nothing but the extension joins as a witness');
 
 # --- what it does not do ---
 
@@ -114,14 +109,13 @@ $cluster->define(
 		IF command = 'poison' THEN RAISE internal_error; END IF;
 		INSERT INTO public.commands VALUES (index, command); END $$});
 my $poison = $cluster->value($leader, q{SELECT index FROM raft_propose_async('poison'::text)});
-ok( $cluster->wait_until(
-		'both to be stuck',
-		sub {
-			!grep {
-				($cluster->value($_, 'SELECT apply_error_index FROM pg_stat_raft') // 0) != $poison
-			} 'a', 'b';
-		}),
-	'a command stops both nodes');
+$cluster->eventually(
+	'a command stops both nodes',
+	sub {
+		!grep {
+			($cluster->value($_, 'SELECT apply_error_index FROM pg_stat_raft') // 0) != $poison
+		} 'a', 'b';
+	});
 ok($cluster->value($leader, "SELECT raft_skip($poison)"),
 	'a command is skipped without asking the witness, which executes nothing');
 
@@ -138,13 +132,11 @@ cmp_ok(
 	$first, '>',
 	$cluster->value($leader, 'SELECT min(index) FROM commands'),
 	'the logs of the data nodes wrap while the witness is away');
-ok( $cluster->wait_until(
-		'w to follow',
-		sub {
-			($cluster->state('w')->{last_index} // 0) ==
-			  ($cluster->state($leader)->{last_index} // -1);
-		}),
-	'a witness that was away follows again');
+$cluster->eventually(
+	'a witness that was away follows again',
+	sub {
+		($cluster->state('w')->{last_index} // 0) == ($cluster->state($leader)->{last_index} // -1);
+	});
 ok($cluster->kill9(other($leader)),       'a data node is killed after the witness has returned');
 ok($cluster->propose($leader, 'without'), 'commands continue with one data node and the witness');
 $cluster->start_again(other($leader));
@@ -152,7 +144,7 @@ ok($leader = $cluster->wait_leader, 'the group has a leader after that data node
 
 $cluster->node('w')->append_conf('postgresql.conf', q{raft_pg.max_log_size = '2MB'});
 $cluster->node('w')->reload;
-$cluster->becomes(['w'], q{SELECT pg_relation_size('raft.log') / 1024 / 1024},
+$cluster->becomes('w', q{SELECT pg_relation_size('raft.log') / 1024 / 1024},
 	2, 'a witness truncates its log, too');
 
 # --- another witness takes its place ---
@@ -160,13 +152,12 @@ $cluster->becomes(['w'], q{SELECT pg_relation_size('raft.log') / 1024 / 1024},
 $cluster->node('x')->start;
 $cluster->node('x')->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
 $cluster->execute('x', $cluster->join_statement('x', $leader, 'witness'));
-$cluster->becomes([$leader], q{SELECT kind FROM raft.members WHERE node = 'x' AND change IS NULL},
+$cluster->becomes($leader, q{SELECT kind FROM raft.members WHERE node = 'x' AND change IS NULL},
 	'witness', 'a second witness joins');
 is(error_of($leader, q{SELECT raft_remove_node('w')})->{M}, undef, 'the first one is removed');
-ok( $cluster->wait_until('it to stop', sub { ($cluster->state('w')->{state} // '') eq 'removed' }),
-	'a witness that is removed stops');
-ok($cluster->kill9(other($leader)),    'a node is lost');
-ok($cluster->propose($leader, 'last'), 'commands continue with the new witness');
+ok($cluster->wait_state('w', state => 'removed'), 'a witness that is removed stops');
+ok($cluster->kill9(other($leader)),               'a node is lost');
+ok($cluster->propose($leader, 'last'),            'commands continue with the new witness');
 $cluster->on_leader("SELECT raft_alter_node('" . other($leader) . "', kind => 'learner')", $leader);
 is(error_of($leader, "SELECT raft_remove_node('$leader')")->{C},
 	'55000', 'a group in which only a witness votes is refused');
@@ -174,7 +165,7 @@ is(error_of($leader, "SELECT raft_remove_node('$leader')")->{C},
 # raft_leave() would give an applier four election timeouts.
 $cluster->node('x')->append_conf('postgresql.conf', q{raft_pg.election_timeout = '1min'});
 $cluster->node('x')->reload;
-$cluster->becomes(['x'], 'SHOW raft_pg.election_timeout', '1min', 'a witness takes a new timeout');
+$cluster->becomes('x', 'SHOW raft_pg.election_timeout', '1min', 'a witness takes a new timeout');
 is($cluster->node('x')->psql('postgres', q{SET statement_timeout = '1min'; SELECT raft_leave()}),
 	0, 'a witness leaves without waiting to apply anything');
 

@@ -29,12 +29,6 @@ sub trouble
 	return;
 }
 
-sub wait_for
-{
-	my ($name, $sql) = @_;
-	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
-}
-
 foreach my $name ($cluster->names)
 {
 	foreach my $space (qw(busy idle))
@@ -56,7 +50,7 @@ trouble($_, 'busy.disk' => ENOSPC) foreach $first, $third;
 trouble($second, 'busy.disk' => ENOSPC, 'idle.disk' => HANGS);
 is($cluster->client($first)->query('INSERT INTO item VALUES (1)')->{error}{C},
 	'53100', 'the leader cannot write');
-ok( wait_for(
+ok( $cluster->wait_for(
 		$third, q{SELECT count(*) = 3 FROM raft_check() WHERE problem = 'unavailable'
 			AND detail ~ 'could not write to directory "pg_tblspc/.*": No space left on device'}),
 	'raft_check() names each member with a full disk, and the directory');
@@ -71,7 +65,7 @@ ok($cluster->on_leader('DROP TABLE junk', $first),
 # --- one of them recovers ---
 
 trouble($second, 'idle.disk' => HANGS);
-ok(wait_for($second, 'SELECT raft_is_leader()'),
+ok($cluster->wait_for($second, 'SELECT raft_is_leader()'),
 	'the first member with room takes over, although a tablespace hangs that it does not use');
 is($cluster->state($second)->{term}, $term + 1, 'the leadership has moved only once');
 like(
@@ -84,12 +78,14 @@ like(
 trouble($third);
 trouble($first,  '/base/'    => EROFS);
 trouble($second, 'busy.disk' => HANGS);
-ok(wait_for($first, q{SELECT reason ~ 'directory "base/\d+": Read-only' FROM raft_state()}),
+ok( $cluster->wait_for(
+		$first, q{SELECT reason ~ 'directory "base/\d+": Read-only' FROM raft_state()}),
 	'a member notices that the directory of its database is read-only');
 trouble($first, 'pg_wal/pgsql_tmp' => EIO);
-ok(wait_for($first, q{SELECT reason ~ 'directory "pg_wal": Input/output' FROM raft_state()}),
+ok( $cluster->wait_for(
+		$first, q{SELECT reason ~ 'directory "pg_wal": Input/output' FROM raft_state()}),
 	'a member notices errors of its WAL directory');
-ok(wait_for($third, 'SELECT raft_is_leader()'),
+ok( $cluster->wait_for($third, 'SELECT raft_is_leader()'),
 	'a leader whose disk hangs hands over to the healthy member');
 like(
 	$cluster->state($second)->{reason},

@@ -15,12 +15,6 @@ my $cluster = RaftCluster->new(settings =>
 	  { 'raft_pg.election_timeout' => '2s', log_connections => 'on', autovacuum => 'off' });
 my $first = $cluster->start;
 
-sub wait_for
-{
-	my ($name, $sql) = @_;
-	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
-}
-
 sub postmaster { my ($name) = @_; return $cluster->node($name)->{_pid}; }
 
 sub last_reason
@@ -99,7 +93,7 @@ $client->query('SELECT leave_multixacts(1)');
 is($client->query($lock)->{error}, undef, 'the last multixact is created');
 $client->query('ROLLBACK');
 is($client->query($lock)->{error}{C}, '54000', 'the next one is refused');
-ok(wait_for($last, q{SELECT reason ~ 'assigns no MultiXactIds' FROM raft_state()}),
+ok($cluster->wait_for($last, q{SELECT reason ~ 'assigns no MultiXactIds' FROM raft_state()}),
 	'the node notices that, too');
 
 # --- the server log ---

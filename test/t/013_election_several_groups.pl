@@ -227,13 +227,12 @@ sub transfer
 			ask($leader, 'billing',
 				q{SELECT 1 FROM pg_stat_raft_replication WHERE link <> 'streaming'});
 		});
-	ok( $cluster->wait_until(
-			'a call that times out only because of the stopped node',
-			sub {
-				transfer($leader, "'$unready', '500 ms'")->{error}{D} =~
-				  /not ready in database "billing"/;
-			}),
-		'a switchover waits for the successor in all databases, and names one that is not ready');
+	$cluster->eventually(
+		'a switchover waits for the successor in all databases, and names one that is not ready',
+		sub {
+			transfer($leader, "'$unready', '500 ms'")->{error}{D} =~
+			  /not ready in database "billing"/;
+		});
 	ok(leads($leader, 'postgres'), 'a switchover that has timed out has moved no group');
 	is(transfer($leader, '')->{rows}[0][0],
 		$ready, 'a switchover without a name chooses a server that is ready in all databases');
@@ -316,13 +315,12 @@ set_priority($two, 100);
 		$result->{warnings},
 		qr/does not lead database "postgres"/,
 		'a switchover warns of a group that has not followed');
-	ok( $cluster->wait_until(
-			'a write',
-			sub {
-				ask($other,  'billing', "SELECT raft_transfer_leadership('$alias{$leader}')");
-				ask($leader, 'billing', 'UPDATE invoice SET id = 1 RETURNING id');
-			}),
-		'a new leader takes writes although the main group has no leader');
+	$cluster->eventually(
+		'a new leader takes writes although the main group has no leader',
+		sub {
+			ask($other,  'billing', "SELECT raft_transfer_leadership('$alias{$leader}')");
+			ask($leader, 'billing', 'UPDATE invoice SET id = 1 RETURNING id');
+		});
 	ask($other, 'postgres', 'SELECT raft_start()');
 }
 $cluster->start_again($dead);

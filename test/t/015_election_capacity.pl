@@ -44,8 +44,7 @@ sub all_work
 {
 	foreach my $database (@databases)
 	{
-		$cluster->wait_until("the group of $database",
-			sub { $cluster->value('a', q{SELECT raft_barrier('1 s')}, dbname => $database) })
+		$cluster->wait_for('a', q{SELECT raft_barrier('1 s')}, dbname => $database)
 		  or return 0;
 	}
 	return 1;

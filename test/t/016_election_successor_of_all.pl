@@ -43,9 +43,7 @@ sub catch_up
 {
 	my ($name, @databases) = @_;
 
-	$cluster->wait_until("$name to catch up",
-		sub { $cluster->value($name, 'SELECT raft_barrier()', dbname => $_) })
-	  foreach @databases;
+	$cluster->wait_for($name, 'SELECT raft_barrier()', dbname => $_) foreach @databases;
 	return;
 }
 
@@ -56,8 +54,8 @@ $inject->set('committing',
 $cluster->write_row($first, 'shop');
 $inject->wait_reached('committing');
 is(successor_of($first), $ready, 'a server with a backlog in one database does not succeed') or die;
-ok( $cluster->wait_until('a write', sub { $cluster->write_row($ready, 'shop') }),
-	'the database with the backlog takes writes on the successor');
+$cluster->eventually('the database with the backlog takes writes on the successor',
+	sub { $cluster->write_row($ready, 'shop') });
 $inject->clear('committing');
 
 $cluster->start_again($first);

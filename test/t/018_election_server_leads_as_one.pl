@@ -23,7 +23,7 @@ ok($leader = $stalls->await_writes,
 	'ordinary roles write again while the main group hangs on the leader')
   or die;
 $cluster->becomes(
-	[$leader],
+	$leader,
 	"SELECT count(*) FROM raft_check() WHERE node = '$former' AND detail ~ 'replicates the roles'",
 	1,
 	'raft_check() says that this server could admit no clients');
@@ -105,13 +105,8 @@ sub begin_switchover
 	my $pid      = $operator->value('SELECT pg_backend_pid()');
 
 	$operator->send_query('SELECT raft_transfer_leadership()');
-	$cluster->wait_until(
-		'the switchover',
-		sub {
-			$cluster->value($leader,
-				"SELECT 1 FROM pg_stat_activity WHERE pid = $pid AND wait_event_type = 'Extension'"
-			);
-		});
+	$cluster->wait_for($leader,
+		"SELECT 1 FROM pg_stat_activity WHERE pid = $pid AND wait_event_type = 'Extension'");
 	return $operator;
 }
 

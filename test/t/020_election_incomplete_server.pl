@@ -16,17 +16,16 @@ my ($one)   = $cluster->others($leader);
 
 $stalls->strike($one, 'postgres', 'raft_pg reconciler', 'stall');
 $cluster->value($leader, "SELECT raft_transfer_leadership('$one')");
-ok( $cluster->wait_until(
-		'a leader that admits clients',
-		sub {
-			grep {
-				$cluster->value(
-					$_, 'SELECT raft_is_leader() OR NULL',
-					user   => 'shopper',
-					dbname => 'postgres')
-			} $cluster->names;
-		}),
-	'a leader whose reconciler hangs hands over') or die;
+$cluster->eventually(
+	'a leader whose reconciler hangs hands over',
+	sub {
+		grep {
+			$cluster->value(
+				$_, 'SELECT raft_is_leader() OR NULL',
+				user   => 'shopper',
+				dbname => 'postgres')
+		} $cluster->names;
+	}) or die;
 $stalls->end;
 
 $cluster->settle;

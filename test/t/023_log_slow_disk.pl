@@ -11,6 +11,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftDisk;
+use RaftShorthand qw(configure);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -100,10 +101,12 @@ sub flusher_of { return $cluster->process_titled($_[0], 'raft_pg flusher'); }
 my $flusher = flusher_of($leader);
 ok($flusher, 'the flusher is a process of its own');
 kill 'TERM', $flusher;
-ok( $cluster->wait_until(
-		'another flusher',
-		sub { my $pid = flusher_of($leader); $pid && $pid != $flusher }),
-	'terminated, it comes again');
+$cluster->eventually(
+	'terminated, it comes again',
+	sub {
+		my $pid = flusher_of($leader);
+		$pid && $pid != $flusher;
+	});
 ok($cluster->on_leader(q{SELECT raft_propose('with the new one'::text)}),
 	'the group continues after a flusher was terminated');
 is($cluster->state($leader)->{term}, $term, 'all of it in one term');
@@ -111,11 +114,7 @@ ok($cluster->wait_same_state, 'all three hold the same');
 
 # --- a disk that is stuck for good ---
 
-$cluster->node($_)->safe_psql('postgres', q{ALTER SYSTEM SET raft_pg.disk_timeout = '500ms'})
-  foreach $cluster->names;
-$cluster->node($_)->safe_psql('postgres', 'SELECT pg_reload_conf()') foreach $cluster->names;
-$cluster->wait_until('the setting',
-	sub { $cluster->value($leader, 'SHOW raft_pg.disk_timeout') eq '500ms' });
+configure($_, 'raft_pg.disk_timeout', '500ms') foreach $cluster->names;
 $disk->stop($leader);
 $client->send_query("SELECT raft_propose('on a stuck disk'::text)");
 my $next = $cluster->wait_leader($follower, $other);

@@ -28,13 +28,6 @@ my $client;
 
 sub error_of { my ($name) = @_; return $cluster->state($name)->{reason} // ''; }
 
-sub node_worker
-{
-	my ($name) = @_;
-	return $cluster->value($name,
-		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'}) // 0;
-}
-
 # Entries stay in the log until they are applied: keeps these nodes from that.
 sub block_appliers
 {
@@ -68,12 +61,11 @@ like(
 $cluster->release_appliers($leader, $other);
 ok($cluster->propose($leader, 'as ever'), 'the leader leads on');
 $cluster->start_again($away);
-ok( $cluster->wait_until(
-		'entries to be dropped',
-		sub {
-			!grep { error_of($_) ne '' } $cluster->names;
-		}),
-	'entries of many terms are dropped once they are applied');
+$cluster->eventually(
+	'entries of many terms are dropped once they are applied',
+	sub {
+		!grep { error_of($_) ne '' } $cluster->names;
+	});
 like(
 	log_of($leader),
 	qr/LOG:  Raft log has room for another leader again/,
@@ -101,10 +93,8 @@ foreach my $size (40000, 1000, 0)
 }
 foreach my $name ($leader, $other)
 {
-	ok( $cluster->wait_until(
-			'the state', sub { error_of($name) =~ /no room for the first entry of another leader/ }
-		),
-		"$name says so in its state");
+	$cluster->eventually("$name says so in its state",
+		sub { error_of($name) =~ /no room for the first entry of another leader/ });
 	my $warnings = () = log_of($name) =~ /WARNING:  the Raft log has no room for the first entry/g;
 	is($warnings, 1, "$name warns once in its server log that it has no room");
 	like(
@@ -117,17 +107,16 @@ is($cluster->state($leader)->{role}, 'leader', 'the leader leads on');
 # When its node worker is restarted it is a follower without a leader, and must not start an
 # election.
 my $term = $cluster->state($leader)->{term};
-my $pid  = node_worker($leader);
+my $pid  = $cluster->worker($leader, 'node');
 kill 'TERM', $pid;
-ok( $cluster->wait_until(
-		'another worker',
-		sub {
-			my $new        = node_worker($leader);
-			my $iterations = $cluster->value($leader, 'SELECT iterations FROM pg_stat_raft') // 0;
-			return $new && $new != $pid && $iterations > 0;
-		}),
-	'the worker of the leader is started anew');
-my %workers = map { $_ => node_worker($_) } $leader, $other;
+$cluster->eventually(
+	'the worker of the leader is started anew',
+	sub {
+		my $new        = $cluster->worker($leader, 'node');
+		my $iterations = $cluster->value($leader, 'SELECT iterations FROM pg_stat_raft') // 0;
+		return $new && $new != $pid && $iterations > 0;
+	});
+my %workers = map { $_ => $cluster->worker($_, 'node') } $leader, $other;
 
 # This would succeed if there could be an election.
 is( $cluster->client($leader)->query("SELECT raft_propose('nobody leads'::text, '5 s')")
@@ -136,8 +125,9 @@ is( $cluster->client($leader)->query("SELECT raft_propose('nobody leads'::text, 
 foreach my $name ($leader, $other)
 {
 	is($cluster->state($name)->{term}, $term, "$name has not campaigned");
-	ok( $cluster->wait_until("the worker of $name", sub { node_worker($name) == $workers{$name} }),
-		"the node worker of $name survives the lack of room");
+	$cluster->eventually(
+		"the node worker of $name survives the lack of room",
+		sub { $cluster->worker($name, 'node') == $workers{$name} });
 	unlike(
 		log_of($name),
 		qr/FATAL:  \d+ bytes do not fit/,

@@ -12,7 +12,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
-use RaftShorthand qw(log_of);
+use RaftShorthand qw(log_of set);
 use Test::More;
 
 my $cluster = RaftCluster->new(proxy => 1);
@@ -40,14 +40,14 @@ is(follows($held), $followed, 'a node that was held follows its leader as before
 # --- a leader that is cut off ---
 
 # It must remain the leader for a while, and append one entry more than the others have.
-set_timeout('100s', $leader);
+set('election_timeout', '100s', $leader);
 pass_iteration($leader, 'iteration');
 $cluster->wait_until('replication', sub { replicating($leader) == 2 });
 $cluster->proxy->cut([$leader], [ $held, $other ]);
 my $first = $cluster->value($leader, q{SELECT index FROM raft_propose_async('lost 1'::text)});
 my $next  = $cluster->wait_leader($held, $other);
 $cluster->wait_until('their commit', sub { commit_is_last($held) && commit_is_last($other) });
-set_timeout('100s', $held, $other);
+set('election_timeout', '100s', $held, $other);
 my $last = $cluster->state($next)->{last_index};
 
 for my $i ($first + 1 .. $last + 1)
@@ -75,7 +75,7 @@ $cluster->wait_until(
 		my $state = $cluster->state($leader);
 		($state->{last_index} // 0) == $last && ($state->{leader} // '') eq $next;
 	});
-set_timeout('400ms', $leader);
+set('election_timeout', '400ms', $leader);
 
 # The other follower must not remember its leader, or it would refuse its vote.  So its worker fails
 # at every iteration until the leader is gone; its election timeout is still long.
@@ -94,18 +94,6 @@ ok($cluster->on_leader(q{SELECT raft_propose('the end'::text)}), 'the group cont
 ok($cluster->wait_same_state,                                    'all nodes hold the same');
 
 done_testing();
-
-sub set_timeout
-{
-	my ($timeout, @names) = @_;
-
-	foreach my $name (@names)
-	{
-		$cluster->value($name, "ALTER SYSTEM SET raft_pg.election_timeout = '$timeout'");
-		$cluster->value($name, 'SELECT pg_reload_conf()');
-	}
-	return;
-}
 
 # Waits until the node worker or the applier has completed an iteration that began after this call.
 sub pass_iteration

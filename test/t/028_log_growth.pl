@@ -13,7 +13,7 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftExtra;
 use RaftInjection;
-use RaftShorthand qw(log_of);
+use RaftShorthand qw(log_of configure);
 use Test::More;
 
 my $cluster = RaftCluster->new(settings =>
@@ -41,20 +41,6 @@ sub write_log
 		return $result->{error}{M} // 'connection lost' if $result->{error} || $result->{lost};
 	}
 	return '';
-}
-
-sub configure
-{
-	my ($setting, $value) = @_;
-
-	foreach my $name ($leader, $other)
-	{
-		$cluster->node($name)->append_conf('postgresql.conf', "$setting = '$value'");
-		$cluster->node($name)->reload;
-		$cluster->wait_until('the setting',
-			sub { ($cluster->value($name, "SHOW $setting") // '') eq $value });
-	}
-	return;
 }
 
 sub restart_other
@@ -98,8 +84,7 @@ $cluster->node($other)->stop;
 restart_other();
 SKIP:
 {
-	my $pid = $cluster->value($other,
-		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+	my $pid = $cluster->worker($other, 'node');
 	skip 'the kernel does not count the reads of a process', 1 if !-r "/proc/$pid/io";
 	my ($read) = slurp_file("/proc/$pid/io") =~ /rchar: (\d+)/;
 	cmp_ok($read / 1024 / 1024, '<', 90, 'a start does not read all of a long log');
@@ -127,7 +112,7 @@ end_unless_extra();
 # --- the limits ---
 
 $cluster->make_leader($leader);
-configure('max_wal_size', '2147483647MB');
+configure($_, 'max_wal_size', '2147483647MB') foreach $leader, $other;
 $cluster->node($away)->stop;
 is(write_log(70), '', 'commands go on although the disk has no room for a longer log');
 is($cluster->value($_, $megabytes), 64, "the log of $_ has not grown") foreach $leader, $other;
@@ -140,20 +125,19 @@ like(
 	qr/WARNING: +dropping entries .* which a member lacks/,
 	'the server log warns when entries are dropped that a member lacks');
 
-configure('max_wal_size',         '1GB');
-configure('raft_pg.max_log_size', '8MB');
+configure($_, 'max_wal_size',         '1GB') foreach $leader, $other;
+configure($_, 'raft_pg.max_log_size', '8MB') foreach $leader, $other;
 is(write_log(10), '', 'commands go on with a lower raft_pg.max_log_size');
 $cluster->becomes([ $leader, $other ], $megabytes, 8, 'the logs shrink to it');
 
 $stop->set('log_extending', 'wait');
-configure('raft_pg.max_log_size', '12MB');
+configure($_, 'raft_pg.max_log_size', '12MB') foreach $leader, $other;
 $stop->wait_reached('log_extending');
-configure('raft_pg.max_log_size', '8MB');
-$cluster->wait_until('the lower limit',
-	sub { $cluster->value($other, 'SELECT 1 FROM pg_stat_raft WHERE log_capacity <= 8 << 20') });
+configure($_, 'raft_pg.max_log_size', '8MB') foreach $leader, $other;
+$cluster->wait_for($other, 'SELECT 1 FROM pg_stat_raft WHERE log_capacity <= 8 << 20');
 $stop->clear('log_extending');
 $cluster->on_leader(q{SELECT raft_propose('flushed after the extension')}, $leader, $other);
-$cluster->becomes([$other], $megabytes, 8, 'a log gives back an extension that has come too late');
+$cluster->becomes($other, $megabytes, 8, 'a log gives back an extension that has come too late');
 
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'the member is back again');

@@ -27,8 +27,7 @@ $client->send_query(q{SELECT raft_start('a')});
 $points->wait_reached('opening');
 $disk->fill('a');
 $points->clear('opening');
-ok( $cluster->wait_until(
-		'the error', sub { ($cluster->state('a')->{reason} // '') =~ /No space left/ }),
+ok( $cluster->wait_state('a', reason => qr/No space left/),
 	'a node says that it has no room for its log');
 $disk->go_on('a');
 $client->answer;

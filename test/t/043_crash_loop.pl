@@ -16,12 +16,8 @@ $cluster->start_servers;
 $cluster->create_state;
 $node->safe_psql('postgres', 'SELECT raft_start()');
 
-sub worker
-{
-	return $cluster->value('a',
-		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'}) // 0;
-}
-sub error { return $cluster->state('a')->{reason} // ''; }
+sub worker { return $cluster->worker('a', 'node'); }
+sub error  { return $cluster->state('a')->{reason} // ''; }
 
 # Kills the node worker soon after its start, as a bug might, or else a client's backend.  Waits until
 # the server accepts connections again.
@@ -36,13 +32,13 @@ sub crash
 
 	# a crash terminates every backend
 	$cluster->wait_until('the crash', sub { $backend->query('SELECT 1')->{lost} });
-	return $cluster->wait_until('the server', sub { $cluster->value('a', 'SELECT 1') });
+	return $cluster->wait_for('a', 'SELECT 1');
 }
 
 foreach my $round (1 .. 2)
 {
 	ok(crash(), "the server recovers from crash $round");
-	ok( $cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }),
+	ok($cluster->wait_state('a', role => 'leader'),
 		'a crash now and then may have any cause: the group is started at once');
 }
 
@@ -50,13 +46,11 @@ my @pauses;
 foreach my $round (3 .. 4)
 {
 	ok(crash(), "the server recovers from further crash $round");
-	ok( $cluster->wait_until(
-			'the pause',
-			sub {
-				error() =~ /the server has crashed $round times.*delay of (\d+) s/ && push @pauses,
-				  $1;
-			}),
-		'from the third in a row on there is a pause, and raft_state() tells of it');
+	$cluster->eventually(
+		'from the third in a row on there is a pause, and raft_state() tells of it',
+		sub {
+			error() =~ /the server has crashed $round times.*delay of (\d+) s/ && push @pauses, $1;
+		});
 	is(worker(),                      0,          'no worker runs in the pause of a crash loop');
 	is($cluster->state('a')->{state}, 'starting', 'the group is about to start');
 }
@@ -78,9 +72,8 @@ ok( $cluster->wait_until(
 		timeout => 15),
 	'raft_start() ends it');
 is(error(), '', 'raft_state() no longer reports a crash loop that raft_start() has ended');
-ok(crash(), 'a crash after that');
-ok($cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }),
-	'counts from one again');
+ok(crash(),                                     'a crash after that');
+ok($cluster->wait_state('a', role => 'leader'), 'counts from one again');
 
 # --- not the group's fault ---
 
@@ -98,7 +91,7 @@ foreach my $round (1 .. 4)
 	$cluster->start_again('a');
 	$cluster->wait_until('the worker', \&worker);
 }
-ok($cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }),
+ok($cluster->wait_state('a', role => 'leader'),
 	'a server that was killed from outside starts its group');
 unlike(error(), qr/crashed/, 'a server that was killed from outside starts without a pause');
 ok($cluster->propose('a', 'after all of that'), 'the group takes commands');

@@ -234,13 +234,8 @@ my $record = RaftFrame::record(index => 1, term => $term, data => 'x');
 my $client = open_stream();
 ok($client,                                         'a member may open a stream');
 ok($client->send_raw(RaftFrame::copy_data($right)), 'a member may send a message on its stream');
-ok( $cluster->wait_until(
-		'the message to be read',
-		sub {
-			$cluster->value($victim,
-				"SELECT incoming FROM pg_stat_raft_replication WHERE node = '$away'") eq 't';
-		}),
-	'a well-formed message of a member is taken');
+$cluster->becomes($victim, "SELECT incoming FROM pg_stat_raft_replication WHERE node = '$away'",
+	't', 'a well-formed message of a member is taken');
 $client->send_message('c', '');
 my ($type) = $client->receive;
 is($type,                               'c', 'the end of a stream is confirmed');

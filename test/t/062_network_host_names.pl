@@ -68,13 +68,12 @@ my $term   = $cluster->state($leader)->{term};
 
 foreach my $name (qw(a b))
 {
-	ok( $cluster->wait_until(
-			"the error on $name",
-			sub {
-				link_of($name, 'c', 'last_error') =~
-				  /^could not translate host name "raft-c" to address: .*not known/;
-			}),
-		"$name tells what is wrong with the third");
+	$cluster->eventually(
+		"$name tells what is wrong with the third",
+		sub {
+			link_of($name, 'c', 'last_error') =~
+			  /^could not translate host name "raft-c" to address: .*not known/;
+		});
 }
 ok($cluster->propose($leader, "without c $_"), 'commands continue') foreach 1 .. 3;
 is($cluster->state($leader)->{term}, $term, 'a lookup that hangs causes no new term');
@@ -111,31 +110,27 @@ is($cluster->value($follower, "SELECT state FROM raft_cluster WHERE node = '$lea
 write_names(%working, "raft-$other" => '3600000 127.0.0.1');
 $cluster->node($follower)->safe_psql('postgres', 'SELECT raft_stop()');
 $cluster->start_groups($follower);
-ok($cluster->wait_until('the lookup', sub { link_of($follower, $other, 'link') eq 'resolving' }),
-	'a lookup takes long');
-ok( $cluster->wait_until(
-		'the follower', sub { ($cluster->state($follower)->{leader} // '') eq $leader }),
-	'meanwhile the node follows the leader');
+$cluster->eventually('a lookup takes long',
+	sub { link_of($follower, $other, 'link') eq 'resolving' });
+ok($cluster->wait_state($follower, leader => $leader), 'meanwhile the node follows the leader');
 my $index = $cluster->propose($leader, 'during the lookup');
 ok($cluster->wait_applied($index), 'a follower gets commands while a name lookup hangs');
-ok( $cluster->wait_until(
-		'the error',
-		sub {
-			link_of($follower, $other, 'last_error') =~
-			  /^looking up host name "raft-$other" takes longer/;
-		}),
-	'the status of a link says that it waits for a name lookup');
+$cluster->eventually(
+	'the status of a link says that it waits for a name lookup',
+	sub {
+		link_of($follower, $other, 'last_error') =~
+		  /^looking up host name "raft-$other" takes longer/;
+	});
 is($cluster->state($leader)->{term}, $term, 'all in one term');
 
 $cluster->node($follower)->safe_psql('postgres', 'CREATE DATABASE passing');
 $cluster->node($follower)->safe_psql('postgres', 'DROP DATABASE passing');
 $cluster->node($follower)->safe_psql('postgres', 'SELECT raft_stop()');
 $cluster->start_groups($follower);
-ok( $cluster->wait_until(
-		'the follower', sub { ($cluster->state($follower)->{leader} // '') eq $leader }),
+ok( $cluster->wait_state($follower, leader => $leader),
 	'the group is stopped and started in spite of it');
-ok($cluster->wait_until('the lookup', sub { link_of($follower, $other, 'link') eq 'resolving' }),
-	'a second name lookup hangs');
+$cluster->eventually('a second name lookup hangs',
+	sub { link_of($follower, $other, 'link') eq 'resolving' });
 ok($cluster->node($follower)->stop('fast'), 'a server shuts down while a name lookup hangs');
 
 # --- who has been blocked by the lookups ---

@@ -134,7 +134,7 @@ sub streams
 		WHERE application_name = 'raft_pg: test'}
 	) // '';
 }
-ok($cluster->wait_until('the streams to end', sub { streams() eq '' }), 'the streams end');
+$cluster->eventually('the streams end', sub { streams() eq '' });
 foreach my $way (sort keys %ways)
 {
 	my $client = streaming();
@@ -145,15 +145,10 @@ foreach my $way (sort keys %ways)
 	$newer->send_query("CALL raft.stream($call)");
 	$newer->receive;
 	$newer->send_raw(RaftFrame::copy_data($introduction));
-	ok( $cluster->wait_until(
-			'the newer stream to wait',
-			sub {
-				(   $cluster->value(
-						'a',
-						qq{SELECT count(*) FROM pg_stat_activity
+	$cluster->becomes(
+		'a', qq{SELECT count(*) FROM pg_stat_activity
 						WHERE application_name = 'raft_pg: test'
-				AND pid <> $pid AND wait_event_type = 'Extension'}) // 0) == 1;
-			}),
+				AND pid <> $pid AND wait_event_type = 'Extension'}, 1,
 		'another stream asks for the place of one that stands still');
 	kill 'CONT', $pid;
 	is(($newer->receive)[0],
@@ -161,16 +156,9 @@ foreach my $way (sort keys %ways)
 	$newer->close;
 }
 
-ok( $cluster->wait_until(
-		'the streams to end',
-		sub {
-			(   $cluster->value(
-					'a',
-					q{SELECT count(*) FROM pg_stat_activity
-					WHERE application_name = 'raft_pg: test'}
-				) // 1) == 0;
-		}),
-	'all of them end');
+$cluster->becomes(
+	'a', q{SELECT count(*) FROM pg_stat_activity
+					WHERE application_name = 'raft_pg: test'}, 0, 'all of them end');
 
 my @said = split /\n/, slurp_file($node->logfile, $from);
 cmp_ok(

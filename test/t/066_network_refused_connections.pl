@@ -101,14 +101,13 @@ sub goes_on
 	# An administrator who does not want to wait can reload the configuration.
 	$stop->clear('impatient');
 	$dialler->reload;
-	ok($cluster->wait_until('the stream', sub { link_to_b('link') eq 'streaming' }),
-		"$sqlstate: once it is let in, the node has its stream");
+	$cluster->eventually("$sqlstate: once it is let in, the node has its stream",
+		sub { link_to_b('link') eq 'streaming' });
 	is(link_to_b('next_attempt IS NULL'),
 		't', 'a node that has its stream plans no further attempt to connect');
-	ok( $cluster->wait_until(
-			'the end of the trouble',
-			sub { lines($dialler, $from->{a}, 'stream to Raft node "b" is open') == 1 }),
-		'the connecting node logs one line when its stream is open again');
+	$cluster->eventually(
+		'the connecting node logs one line when its stream is open again',
+		sub { lines($dialler, $from->{a}, 'stream to Raft node "b" is open') == 1 });
 	my @begin = lines($dialler, $from->{a}, 'could not open stream to Raft node "b"');
 	is(scalar @begin, 1, 'the connecting node logs one line when its stream is first refused')
 	  or diag(join "\n", @begin);
@@ -138,8 +137,8 @@ foreach my $case (@lasting)
 	my ($sqlstate, $break, $mend, $reason) = @$case;
 
 	$break->();
-	ok($cluster->wait_until('the refusal', sub { !$cluster->client('b', user => 'raft') }),
-		"$sqlstate: the role is let in no more");
+	$cluster->eventually("$sqlstate: the role is let in no more",
+		sub { !$cluster->client('b', user => 'raft') });
 	my ($waits, $from) = planned($sqlstate);
 	like(link_to_b('last_error'), qr/FATAL: $reason/, 'the view tells the reason');
 	cmp_ok($waits->[-1], '>=', 19.9, 'the next attempt would be far ahead');

@@ -59,10 +59,9 @@ foreach my $round (1 .. 2)
 	ok($index && noted($free, $index), "another member's progress is noted, round $round");
 }
 $index = $cluster->propose($leader, 'read');
-ok( $cluster->wait_until(
-		'the acknowledgement',
-		sub { (about('replication', $held, 'match_index') || 0) >= $index }),
-	'the stream of the member whose row is held is still read');
+$cluster->eventually(
+	'the stream of the member whose row is held is still read',
+	sub { (about('replication', $held, 'match_index') || 0) >= $index });
 cmp_ok(about('peers', $held, 'acknowledged'), '<', $index, 'nothing is noted of it');
 is(connects(), $connects, 'a locked row of raft.peers does not end the stream');
 $client->query('ROLLBACK');
@@ -74,27 +73,23 @@ ok(noted($held, $index), 'the progress of a member is noted once its row is free
 	"DELETE FROM raft.peers WHERE node_id = (SELECT node_id FROM raft.members WHERE node = '$held')"
 );
 $cluster->node($held)->restart;
-ok( $cluster->wait_until(
-		'the refusal',
-		sub {
-			about('replication', $held, 'incoming_error') =~
-			  /^table "raft.peers" is locked \(Process $pid holds the row of this node\.\)/;
-		}),
-	'a stream that cannot be noted is refused: by what and by whom');
+$cluster->eventually(
+	'a stream that cannot be noted is refused: by what and by whom',
+	sub {
+		about('replication', $held, 'incoming_error') =~
+		  /^table "raft.peers" is locked \(Process $pid holds the row of this node\.\)/;
+	});
 $client->query('ROLLBACK');
-ok($cluster->wait_until('the stream', sub { about('replication', $held, 'incoming') eq 't' }),
-	'a refused stream is taken once its row is free');
+$cluster->eventually(
+	'a refused stream is taken once its row is free',
+	sub { about('replication', $held, 'incoming') eq 't' });
 
 ($client) = holder($leader,
 	"DELETE FROM raft.peers WHERE node_id = (SELECT node_id FROM raft.members WHERE node = '$held')"
 );
 $cluster->node($held)->restart;
-$cluster->wait_until(
-	'the stream to wait',
-	sub {
-		$cluster->value($leader,
-			q{SELECT 1 FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted});
-	});
+$cluster->wait_for($leader,
+	q{SELECT 1 FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted});
 $client->query('COMMIT');
 $cluster->wait_until('the stream', sub { about('replication', $held, 'incoming') eq 't' });
 ok( !$cluster->node($leader)->log_contains('tuple concurrently'),
@@ -106,7 +101,7 @@ ok( !$cluster->node($leader)->log_contains('tuple concurrently'),
 my ($other) = holder($held, 'REINDEX TABLE raft.peers');
 $cluster->node($held)->safe_psql('postgres', 'SELECT raft_stop()');
 $cluster->node($held)->safe_psql('postgres', 'SELECT raft_start()');
-ok( $cluster->wait_until('the start', sub { ($cluster->state($held)->{state} // '') eq 'running' }),
+ok( $cluster->wait_state($held, state => 'running'),
 	'a node starts while others hold locks on its tables');
 $_->query('ROLLBACK') foreach $client, $other;
 ok($cluster->wait_same_state,

@@ -31,14 +31,6 @@ sub backends
 		WHERE application_name = 'raft_pg: $from -> $to' AND state = 'idle'}) // '';
 }
 
-sub wait_for_log
-{
-	my ($name, $line) = @_;
-
-	return $cluster->wait_until("\"$line\" in the log of $name",
-		sub { index(slurp_file($cluster->node($name)->logfile), $line) >= 0 });
-}
-
 $cluster->wait_until('the streams',
 	sub { backends($other, $deaf) == 1 && backends($deaf, $other) == 1 });
 my @idle = backends($deaf, $other);
@@ -47,28 +39,25 @@ my @idle = backends($deaf, $other);
 @stopped = (backends($leader, $deaf), backends($other, $deaf));
 kill 'STOP', @stopped;
 $cluster->on_leader('CREATE TABLE missed ()');
-ok( $cluster->wait_until(
-		'the table', sub { $cluster->value($deaf, q{SELECT to_regclass('missed')}) }),
+ok($cluster->wait_for($deaf, q{SELECT to_regclass('missed')}),
 	"a follower whose stream from the leader has gone silent gets entries again");
-ok(wait_for_log($leader, qq{"$deaf" ended: the peer does not answer keepalives}),
+ok($cluster->wait_logged($leader, qr/"$deaf" ended: the peer does not answer keepalives/),
 	'the log says why it was replaced');
-ok( $cluster->wait_until('a new stream', sub { backends($other, $deaf) == 2 }),
-	'a silent stream between followers is replaced before an election needs it');
+$cluster->eventually('a silent stream between followers is replaced before an election needs it',
+	sub { backends($other, $deaf) == 2 });
 is_deeply([ backends($deaf, $other) ], \@idle, 'an idle one is kept meanwhile');
 
 kill 'CONT', @stopped;
-ok( $cluster->wait_until(
-		'the old backends to end',
-		sub {
-			!grep { RaftCluster::alive($_) } @stopped;
-		}),
-	'the stuck backends end when they continue');
+$cluster->eventually(
+	'the stuck backends end when they continue',
+	sub {
+		!grep { RaftCluster::alive($_) } @stopped;
+	});
 
 # The other direction: the sender falls silent, and its connection stays open.
-@stopped =
-  $cluster->value($other, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+@stopped = $cluster->worker($other, 'node');
 kill 'STOP', @stopped;
-ok(wait_for_log($deaf, qq{stream of Raft node "$other" has gone silent}),
+ok($cluster->wait_logged($deaf, qr/stream of Raft node "$other" has gone silent/),
 	'a backend does not wait forever for a silent sender');
 kill 'CONT', @stopped;
 

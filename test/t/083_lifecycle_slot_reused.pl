@@ -32,31 +32,23 @@ my %client = map { $_ => $cluster->client('a', dbname => 'first') } keys %statem
 my @pids   = map { $_->value('SELECT pg_backend_pid()') } values %client;
 
 $client{$_}->send_query($statement{$_}) foreach keys %statement;
-ok( $cluster->wait_until(
-		'both sessions to wait',
-		sub {
-			(   $cluster->value(
-					'a',
-					"SELECT count(*) FROM pg_stat_activity
+$cluster->becomes(
+	'a', "SELECT count(*) FROM pg_stat_activity
 					WHERE datname = 'first' AND wait_event_type = 'Extension'"
-					  . ' AND pid IN ('
-					  . join(', ', @pids) . ')') // 0) == 2;
-		}),
-	'one session waits for a leader, another for an entry');
+	  . ' AND pid IN ('
+	  . join(', ', @pids)
+	  . ')', 2, 'one session waits for a leader, another for an entry');
 kill 'STOP', @pids;
 
 $node->safe_psql('first', 'SELECT raft_stop()');
-ok( $cluster->wait_until(
-		'the place of the first group',
-		sub { defined $cluster->value('a', 'SELECT raft_start()', dbname => 'second') }),
-	'a group of another database gets the place');
-ok( $cluster->wait_until(
-		'the second group',
-		sub {
-			($cluster->value('a', 'SELECT applied_index FROM raft_state()', dbname => 'second')
-				  // 0) >= 2;
-		}),
-	'a group runs in the slot that another group has had');
+$cluster->eventually('a group of another database gets the place',
+	sub { defined $cluster->value('a', 'SELECT raft_start()', dbname => 'second') });
+$cluster->eventually(
+	'a group runs in the slot that another group has had',
+	sub {
+		($cluster->value('a', 'SELECT applied_index FROM raft_state()', dbname => 'second') // 0)
+		  >= 2;
+	});
 kill 'CONT', @pids;
 
 foreach my $who (sort keys %client)

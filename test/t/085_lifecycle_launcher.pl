@@ -75,13 +75,11 @@ take_slot() foreach 1 .. 5;
 $node->safe_psql('first', 'SELECT raft_start()');
 ok(leads('first'), 'a group runs');
 $node->safe_psql('second', 'SELECT raft_start()');
-ok( $cluster->wait_until(
-		'the second group to be out of places',
-		sub {
-			value_in('second', 'SELECT reason FROM raft_state()') =~
-			  /out of background worker slots/;
-		}),
-	'another group says that it finds no background worker slot');
+$cluster->eventually(
+	'another group says that it finds no background worker slot',
+	sub {
+		value_in('second', 'SELECT reason FROM raft_state()') =~ /out of background worker slots/;
+	});
 $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->wait_until('the places', sub { node_worker() eq '' });
 ok(leads('second', timeout => 40), 'a group starts as soon as there are background worker slots');
@@ -156,25 +154,21 @@ my $holder = $cluster->client('a', dbname => 'first');
 $holder->query('BEGIN');
 $holder->query('LOCK TABLE applied');
 $node->safe_psql('first', q{SELECT raft_propose_async('held'::text)});
-ok( $cluster->wait_until(
-		'the applier to wait for the lock',
-		sub { value_in('first', q{SELECT count(*) FROM pg_locks WHERE NOT granted}) eq '1' }),
-	'a command waits for a lock');
+$cluster->eventually('a command waits for a lock',
+	sub { value_in('first', q{SELECT count(*) FROM pg_locks WHERE NOT granted}) eq '1' });
 $node->safe_psql('first', 'SELECT raft_stop()');
-ok( $cluster->wait_until(
-		'the workers to end',
-		sub {
-			value_in(
-				'first', q{SELECT count(*) FROM pg_stat_activity
+$cluster->eventually(
+	'raft_stop() ends the workers all the same',
+	sub {
+		value_in(
+			'first', q{SELECT count(*) FROM pg_stat_activity
 	WHERE backend_type IN ('raft_pg node', 'raft_pg applier')}) eq '0';
-		}),
-	'raft_stop() ends the workers all the same');
+	});
 $holder->query('COMMIT');
 $node->safe_psql('first', 'SELECT raft_start()');
 ok(leads('first'), 'a stopped group leads when it is started again');
-ok( $cluster->wait_until(
-		'the command', sub { value_in('first', 'SELECT count(*) FROM applied') eq '1' }),
-	"a restarted launcher's group applies commands");
+$cluster->eventually("a restarted launcher's group applies commands",
+	sub { value_in('first', 'SELECT count(*) FROM applied') eq '1' });
 $node->stop;
 my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile);
 unlike($log, qr/FATAL: .*raft_pg/,   'no end of a worker was fatal');
@@ -202,7 +196,7 @@ $cluster->locally(
 kill 'TERM', $orphan;
 ok($node->wait_for_log(qr/database "postgres" is marked for a Raft group but has no node/),
 	'a group whose database has vanished makes room for another');
-$cluster->becomes(['a'], q{SELECT count(*) FROM pg_shseclabel WHERE label = 'autostart'},
+$cluster->becomes('a', q{SELECT count(*) FROM pg_shseclabel WHERE label = 'autostart'},
 	0, 'a database without a node loses its label');
 
 done_testing();

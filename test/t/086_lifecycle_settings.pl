@@ -30,8 +30,7 @@ like(
 	qr/WARNING:  "raft_pg.max_command_size" \(1024 kB\) is lowered to \d+ kB/,
 	'a size that the others have no room for is taken as the largest that they have');
 $node->safe_psql('postgres', 'SELECT raft_start()');
-ok($cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }),
-	'the group runs');
+ok($cluster->wait_state('a', role => 'leader'),                           'the group runs');
 ok($cluster->value('a', q{SELECT raft_propose(repeat('x', 150 * 1024))}), 'a command of that size');
 is($cluster->client('a')->query(q{SELECT raft_propose(repeat('x', 1024 * 1024))})->{error}{C},
 	'54000', 'a larger one is refused');
@@ -80,11 +79,10 @@ foreach my $name (qw(b c))
 $node->safe_psql($_ eq 'a' ? 'postgres' : $_,
 	"SELECT raft_start('$_', '" . $json->(qw(a b c)) . "')")
   foreach qw(a b c);
-ok($cluster->wait_until('the start', sub { ($cluster->state('a')->{state} // '') eq 'running' }),
-	'three are welcome');
+ok($cluster->wait_state('a', state => 'running'), 'three are welcome');
 $node->append_conf('postgresql.conf', 'raft_pg.max_members = 2');
 $node->restart;
-ok( $cluster->wait_until('the failure', sub { ($cluster->state('a')->{state} // '') eq 'failed' }),
+ok( $cluster->wait_state('a', state => 'failed'),
 	'a group of three fails with raft_pg.max_members = 2');
 like(
 	$cluster->state('a')->{reason},
@@ -92,7 +90,7 @@ like(
 	'a group with more members than the server allows says so');
 $node->append_conf('postgresql.conf', 'raft_pg.max_members = 3');
 $node->restart;
-ok($cluster->wait_until('the start', sub { ($cluster->state('a')->{state} // '') eq 'running' }),
+ok($cluster->wait_state('a', state => 'running'),
 	'a group of three runs again with raft_pg.max_members = 3');
 
 done_testing();

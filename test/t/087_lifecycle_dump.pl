@@ -56,14 +56,12 @@ is( $cluster->client('a', dbname => 'app')->query(q{SELECT raft_propose('nothing
 	'a group in a published database reports a failed command');
 is(app('a', 'SELECT count(*) FROM raft.failures'),
 	1, 'raft.failures has the failed command of a published database');
-ok( $cluster->wait_until(
-		'the applied index in the table',
-		sub {
-			app('a',
-				'SELECT applied_index = (SELECT last_index FROM raft_state()) FROM raft.applied')
-			  eq 't';
-		}),
-	'a group in a published database records how far it has applied');
+$cluster->eventually(
+	'a group in a published database records how far it has applied',
+	sub {
+		app('a', 'SELECT applied_index = (SELECT last_index FROM raft_state()) FROM raft.applied')
+		  eq 't';
+	});
 ok( app('a', q{SELECT count(*) > 0 FROM pg_logical_slot_get_binary_changes('changes', NULL, NULL,
 		'proto_version', '1', 'publication_names', 'everything')}) eq 't',
 	'whatever was changed can be decoded');
@@ -88,9 +86,8 @@ is( app('b',
 is(app('b', q{SELECT count(*) FROM pg_shseclabel WHERE provider = 'raft_pg'}),
 	0, "the node's label in a dump is ignored");
 $to->restart;
-ok( $cluster->wait_until(
-		'the state', sub { app('b', q{SELECT state FROM raft_state()}) eq 'not started' }),
-	'a restart starts nothing in a restored database');
+$cluster->eventually('a restart starts nothing in a restored database',
+	sub { app('b', q{SELECT state FROM raft_state()}) eq 'not started' });
 is(app('b', 'SELECT count(*) FROM raft.node'), 0, 'a restart makes no node of a restored database');
 
 $to->safe_psql('app', 'SELECT raft_start()');

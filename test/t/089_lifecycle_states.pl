@@ -13,7 +13,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(no_observers => 1, nodes => ['a']);
 my $node    = $cluster->node('a');
-my $seen    = 0;                                  # how much of the log has been read
+my $seen    = 0;    # how much of the log has been read
 my (%taken, %transition);
 
 # Maps "from event" to the number of the transition.
@@ -28,16 +28,14 @@ sub take
 	my ($from, $event, $oid) = @_;
 	my $number = $transition{"$from $event"} // die "no transition from $from on $event";
 
-	return $taken{$number} = ok(
-		$cluster->wait_until(
-			"transition $number",
-			sub {
-				my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile, $seen);
-				return 0 if $log !~ /group of database $oid: transition $number,/g;
-				$seen += pos $log;
-				return 1;
-			}),
-		"$from: $event");
+	return $taken{$number} = $cluster->eventually(
+		"$from: $event",
+		sub {
+			my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile, $seen);
+			return 0 if $log !~ /group of database $oid: transition $number,/g;
+			$seen += pos $log;
+			return 1;
+		});
 }
 
 $cluster->start_servers;

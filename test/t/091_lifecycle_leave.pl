@@ -100,7 +100,7 @@ like(RaftManual::as_member($cluster, $leader, q{SELECT raft.dismiss('guess')}),
 	qr/^42501/, 'the role of the members alone removes nobody');
 run($stopped, 'SELECT raft_start()');
 $cluster->on_leader("SELECT raft_remove_node('$stopped')");
-$cluster->wait_until('the removal', sub { $cluster->state($stopped)->{state} eq 'removed' });
+$cluster->wait_state($stopped, state => 'removed');
 like(error($stopped, 'DROP EXTENSION raft_pg CASCADE'),
 	$refused, 'a removed node cannot drop the extension');
 $cluster->secretly($stopped, 'CREATE VIEW mine AS SELECT raft_leader()');
@@ -118,8 +118,7 @@ $cluster->on_leader(
 	CREATE EVENT TRIGGER first ON ddl_command_start EXECUTE FUNCTION audit();
 	CREATE EVENT TRIGGER last ON ddl_command_end EXECUTE FUNCTION audit()}, $cluster->others($stopped)
 );
-$cluster->wait_until('the triggers',
-	sub { $cluster->value($cut, 'SELECT count(*) FROM pg_event_trigger') });
+$cluster->wait_for($cut, 'SELECT count(*) FROM pg_event_trigger');
 
 $cluster->set_names($cluster->others($stopped, $cut));
 $cluster->proxy->cut([$cut], [ $cluster->names ]);
@@ -189,7 +188,7 @@ run($leader, 'ANALYZE raft.node');    # so the stream will read that table again
 $leaving->value('SELECT raft_stop()');
 $writer->answer;
 $leaving->send_query('SELECT raft_leave()');
-$cluster->becomes([$leader], 'SELECT count(*) FROM pg_locks WHERE NOT granted',
+$cluster->becomes($leader, 'SELECT count(*) FROM pg_locks WHERE NOT granted',
 	1, 'raft_leave() waits for it');
 $injection->clear('peers_locked');
 is($leaving->answer->{error}{M},

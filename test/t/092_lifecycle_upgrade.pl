@@ -120,13 +120,6 @@ sub confirm
 	return;
 }
 
-sub comes_true
-{
-	my ($name, $sql) = @_;
-	return $cluster->wait_until("$sql on $name",
-		sub { ($cluster->value($name, $sql) // '') eq 't' });
-}
-
 # Returns the SQLSTATE, message, detail and hint of a statement's error; '' = it has none.
 sub error_of
 {
@@ -211,7 +204,7 @@ if ($is_major)
 	is(error_of('newer', "$join, kind => 'witness')"),
 		'', 'an empty server of the new version can join as a witness');
 	$cluster->becomes(
-		[$third], "SELECT max(major_version) FROM raft.peers",
+		$third,   "SELECT max(major_version) FROM raft.peers",
 		$version, 'the leader knows its version');
 	ok( $cluster->define('CREATE TABLE app.witnessed ()'),
 		'a witness of another version does not keep DDL from working');
@@ -241,7 +234,7 @@ ok($cluster->on_leader('CREATE TABLE app.missed AS SELECT 1 AS id', $second, $th
 $cluster->node($first)->start;
 like(error_of($first, q{INSERT INTO app.item VALUES (0, 'too early')}),
 	qr/^(25006|55000)/, 'the new server takes no write that it could not replicate');
-ok( comes_true($first, q{SELECT state = 'failed' FROM raft_state()}),
+ok( $cluster->wait_for($first, q{SELECT state = 'failed' FROM raft_state()}),
 	'an upgraded server does not take the place of the old one by itself');
 like(
 	$cluster->state($first)->{reason},
@@ -253,7 +246,7 @@ like(
 	'the error on an upgraded server names raft_confirm_identity()');
 confirm($first);
 ok($cluster->wait_leader, 'vouched for, it is the node');
-ok( comes_true(
+ok( $cluster->wait_for(
 		$first, q{SELECT apply_error LIKE '%during pg_upgrade of this node' FROM pg_stat_raft}),
 	'an upgraded node stops at DDL that it has missed, whose OIDs are not its own');
 ok($load->wait_progress(3), 'the clients go on');
@@ -262,14 +255,13 @@ $cluster->node($first)->reload;
 
 if ($is_major)
 {
-	ok( $cluster->wait_until(
-			'a snapshot to fail',
-			sub { slurp_file($cluster->node($first)->logfile) =~ /ERROR: .*major version/ }),
+	ok($cluster->wait_logged($first, qr/ERROR: .*major version/),
 		'an older member cannot repair it');
 }
 else
 {
-	ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'another member repairs it');
+	ok($cluster->wait_for($first, 'SELECT count(*) = 1 FROM app.missed'),
+		'another member repairs it');
 	wait_aligned();
 }
 
@@ -281,9 +273,10 @@ ok($load->wait_progress(3), 'the first one counts for the majority');
 $cluster->node($second)->start;
 my $files = files($second, $third);
 confirm($second);
-ok(comes_true($first, 'SELECT count(*) = 1 FROM app.missed'), 'the first one has caught up');
+ok($cluster->wait_for($first, 'SELECT count(*) = 1 FROM app.missed'),
+	'the first one has caught up');
 
-comes_true($second, q{SELECT state = 'running' FROM raft_state()});
+$cluster->wait_for($second, q{SELECT state = 'running' FROM raft_state()});
 
 # A repair and an alignment restart the applier.  Then raft_verify() asks for another try.  An
 # alignment also ends the sessions of a node that does not lead.

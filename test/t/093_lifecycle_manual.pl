@@ -28,13 +28,6 @@ sub perform { return RaftManual::perform($cluster, @_); }
 sub voters  { return RaftDatabases::wait_servers($cluster, @_); }
 sub balance { return run($_[0], 'SELECT balance FROM account WHERE id = 1'); }
 
-sub comes_true
-{
-	my ($name, $sql, @options) = @_;
-	return $cluster->wait_until($sql,
-		sub { ($cluster->value($name, $sql, @options) // '') eq 't' });
-}
-
 sub second { return run($_[0], 'TABLE item', 'second'); }
 
 # Sets a new server up like the others, with this line for the members, and further settings.
@@ -127,7 +120,8 @@ is((perform('Read current data on a follower'))[1],
 perform('React to a change of leader');
 $cluster->make_leader('a');
 perform('Connect to any node', steps => [1]);
-comes_true($_, q{SELECT current_setting('raft_pg.relay_roles') <> ''}) foreach $cluster->names;
+$cluster->wait_for($_, q{SELECT current_setting('raft_pg.relay_roles') <> ''})
+  foreach $cluster->names;
 is_deeply(
 	[ perform('Connect to any node', steps => [ 2, 3 ]) ],
 	[ map { $cluster->node($_)->port } qw(a b) ],
@@ -155,7 +149,8 @@ is(run('c', 'SELECT count(*) FROM shop.orders'),
 	1, "a node that differs has the rows after the manual's repair");
 
 run('b', q{SELECT raft_propose_async(repeat('[', 100000))});
-comes_true($_, 'SELECT apply_error_index IS NOT NULL FROM pg_stat_raft') foreach $cluster->names;
+$cluster->wait_for($_, 'SELECT apply_error_index IS NOT NULL FROM pg_stat_raft')
+  foreach $cluster->names;
 my @skip = perform('Skip a command', 'any node' => 'c', 'the same node' => 'c');
 like($skip[0], qr/stack depth/, 'a command stops the appliers');
 like($skip[2], qr/\|57000\|/,   "the manual's steps skip a command that stops the appliers");
@@ -174,16 +169,15 @@ my $moved = $cluster->node('d');
 $moved->stop;
 RaftDirectory::replace($moved, RaftDirectory::copy($moved->data_dir, $moved->data_dir . '.moved'));
 $moved->start;
-ok(comes_true('d', q{SELECT state = 'failed' FROM raft_state()}, dbname => $_),
+ok($cluster->wait_for('d', q{SELECT state = 'failed' FROM raft_state()}, dbname => $_),
 	"a moved directory does not start its node in $_")
   foreach qw(postgres second);
 like((perform('Wait for all members', 'any node' => 'a'))[0],
 	qr/^second\|d\|/m, 'the wait for all members covers other databases');
 perform('Move a data directory', 'that node' => 'd');
 ok(voters(qw(a b c d)), 'once confirmed, it is a member in both databases');
-ok( $cluster->wait_until(
-		'no rows', sub { (perform('Wait for all members', 'any node' => 'a'))[0] eq '' }),
-	'the wait for all members ends when they run again');
+$cluster->eventually('the wait for all members ends when they run again',
+	sub { (perform('Wait for all members', 'any node' => 'a'))[0] eq '' });
 like((perform('Upgrade raft_pg or a minor version', 'that node' => 'd'))[0],
 	qr/^b\|\d+$/m, "the manual's query shows the protocol that all members speak");
 perform('Upgrade the C library or ICU');

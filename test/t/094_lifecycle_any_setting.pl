@@ -202,13 +202,10 @@ is($cluster->differences($leader),
 
 $cluster->node($other)->append_conf('postgresql.conf', 'intervalstyle = iso_8601');
 $cluster->node($other)->reload;
-ok( $cluster->wait_until(
-		'the finding',
-		sub {
-			(   $cluster->value($leader,
-					q{SELECT string_agg(node || ' ' || object, ', ') FROM raft_check() WHERE problem = 'setting'}
-				) // '') eq "$other IntervalStyle";
-		}),
+$cluster->becomes(
+	$leader,
+	q{SELECT string_agg(node || ' ' || object, ', ') FROM raft_check() WHERE problem = 'setting'},
+	"$other IntervalStyle",
 	'raft_check() compares the configured settings, not the forced ones');
 
 # --- privileges ---
@@ -260,9 +257,9 @@ $cluster->borrow_index_slots($follower);
 fill_pool($follower);
 my ($admin, @reporters) = @{ $pool{$follower} };
 $writer->value('INSERT INTO small VALUES (2)');
-ok( $cluster->wait_until(
-		'a barrier', sub { error_of($admin, q{SELECT raft_barrier('2 s')}) eq '' }),
-	'a member reconnects to a full server, and is reached on its own');
+$cluster->eventually(
+	'a member reconnects to a full server, and is reached on its own',
+	sub { error_of($admin, q{SELECT raft_barrier('2 s')}) eq '' });
 
 sub workers
 {

@@ -26,15 +26,13 @@ if ($old != $new)
 	$cluster->start_servers;
 	$cluster->create_state;
 	$cluster->start_groups;
-	ok( $cluster->wait_until(
-			'the reasons',
-			sub {
-				($cluster->state('a')->{reason} // '') =~
-				  /"b" has PostgreSQL $new, and this node $old/
-				  && ($cluster->state('b')->{reason} // '') =~
-				  /"a" has PostgreSQL $old, and this node $new/;
-			}),
-		'founders of two major versions say why they form no group');
+	$cluster->eventually(
+		'founders of two major versions say why they form no group',
+		sub {
+			($cluster->state('a')->{reason} // '') =~ /"b" has PostgreSQL $new, and this node $old/
+			  && ($cluster->state('b')->{reason} // '') =~
+			  /"a" has PostgreSQL $old, and this node $new/;
+		});
 	is($cluster->value($_, 'SELECT count(*) FROM raft.installed'), 0, "$_ has installed nothing")
 	  foreach $cluster->names;
 	done_testing();

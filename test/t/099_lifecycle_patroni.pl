@@ -270,8 +270,9 @@ foreach my $sql ($table =~ /`(SELECT .*?)`/g)
 my ($timeout) = $printed =~ /(connect_timeout=\d+)/;
 $cluster->make_leader('b');
 $cluster->pause('a');
-ok($cluster->wait_until('a login', sub { run_log([ qw(psql -Xc), '', "$conninfo $timeout" ]) }),
-	"with the manual's timeout, a login gets past a frozen follower");
+$cluster->eventually(
+	"with the manual's timeout, a login gets past a frozen follower",
+	sub { run_log([ qw(psql -Xc), '', "$conninfo $timeout" ]) });
 $cluster->resume('a');
 
 $cluster->make_leader('a');

@@ -59,15 +59,14 @@ $error = error_of('d',
 like($error->{M}, qr/leads to another database/, 'the leader tries the address first');
 is(voters($leader), 'a b c', 'nothing has changed');
 $cluster->node('d')->safe_psql('postgres', "SELECT raft_join('d', '$join_to')");
-ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }),
-	'a new server joins by one call, at a follower');
+$cluster->eventually('a new server joins by one call, at a follower',
+	sub { voters($leader) eq 'a b c d' });
 $cluster->set_names(qw(a b c d));
-ok( $cluster->wait_until(
-		'the change to be complete',
-		sub {
-			!grep { defined $cluster->state($_)->{change} } $cluster->names;
-		}),
-	'no change is pending after a server has joined');
+$cluster->eventually(
+	'no change is pending after a server has joined',
+	sub {
+		!grep { defined $cluster->state($_)->{change} } $cluster->names;
+	});
 ok($load->wait_progress(20), 'clients continue after a server has joined');
 is($cluster->value('d', 'SELECT log_id FROM raft.node'),
 	undef, 'the number of its log cannot be used again');
@@ -79,15 +78,9 @@ is(error_of($leader, "SELECT raft_alter_node('d', kind => 'learner')")->{M},
 is(voters($leader), 'a b c', 'a learner is not among the voters');
 $cluster->node('d')->stop;
 ok($load->wait_progress(20), 'clients continue while a learner is away');
-ok( $cluster->wait_until(
-		'the leader to see that',
-		sub {
-			$cluster->value(
-				$leader,
-				q{SELECT flush_lag > 2 * current_setting('raft_pg.election_timeout')::interval
-				FROM pg_stat_raft_replication WHERE node = 'd'}) eq 't';
-		}),
-	'the leader sees that a learner lags');
+$cluster->becomes(
+	$leader, q{SELECT flush_lag > 2 * current_setting('raft_pg.election_timeout')::interval
+				FROM pg_stat_raft_replication WHERE node = 'd'}, 't', 'the leader sees that a learner lags');
 $error = error_of($leader, "SELECT raft_alter_node('d', kind => 'voter', timeout => '1s')");
 is($error->{C}, '57014', 'the promotion of a learner that has not caught up ends at its timeout');
 like(
@@ -99,8 +92,8 @@ like(
 	qr/node "d" joins/,
 	'raft_state() shows a pending promotion');
 $cluster->node('d')->start;
-ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }),
-	'the change continues without that session');
+$cluster->eventually('the change continues without that session',
+	sub { voters($leader) eq 'a b c d' });
 
 # --- one leaves ---
 
@@ -108,8 +101,7 @@ is(error_of($leader, "SELECT raft_remove_node('$third')")->{M}, undef, 'a follow
 is( voters($leader),
 	join(' ', grep { $_ ne $third } qw(a b c d)),
 	'a removed follower is no member any more');
-ok( $cluster->wait_until(
-		'it to stop', sub { ($cluster->state($third)->{state} // '') eq 'removed' }),
+ok($cluster->wait_state($third, state => 'removed'),
 	'a removed node stops by itself, and says why');
 $error = error_of($third, 'SELECT raft_start()');
 is($error->{C}, '55000', 'a removed node cannot be started again');

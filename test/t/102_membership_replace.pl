@@ -72,19 +72,12 @@ sub replace_by
 	return;
 }
 
-sub is_removed
-{
-	my ($name) = @_;
-	return $cluster->wait_until("$name to stop",
-		sub { ($cluster->state($name)->{state} // '') eq 'removed' });
-}
-
 # --- in one step ---
 
 replace_by(qw(d e f));
 ok(have_voters([qw(d e f)], qw(d e f)), 'three nodes are replaced by three others, in one step');
-ok(is_removed($_),                      "$_ has stopped") foreach qw(a b c);
-ok($load->wait_progress($progress),     'clients continue after members were replaced');
+ok($cluster->wait_state($_, state => 'removed'), "$_ has stopped") foreach qw(a b c);
+ok($load->wait_progress($progress),              'clients continue after members were replaced');
 
 # --- one is away while the others are replaced ---
 
@@ -94,7 +87,7 @@ ok($load->wait_progress($progress), 'one node is away; clients continue');
 $cluster->set_names(qw(e f));
 replace_by(qw(a b));
 ok(have_voters([qw(a b)], qw(a b d)), 'two members are replaced while the third is away');
-ok(is_removed($_), "$_ has stopped") foreach qw(e f);
+ok($cluster->wait_state($_, state => 'removed'), "$_ has stopped") foreach qw(e f);
 $cluster->node($_)->stop foreach qw(e f);
 ok($load->wait_progress($progress), 'clients continue after further members were replaced');
 $cluster->node('d')->start;

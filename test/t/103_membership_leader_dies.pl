@@ -32,17 +32,16 @@ sub dies_at
 	ok($points{$dead}->kill_server($point), "the leader is killed at \"$point\" of $sql");
 	$points{$dead}->clear($point);
 	ok($cluster->wait_leader(@living), 'the remaining nodes elect a new leader');
-	ok( $cluster->wait_until(
-			"the members $wanted",
-			sub {
-				!grep {
-					(   $cluster->value($_,
-							"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members") // ''
-					  ) ne $wanted
-					  || defined $cluster->state($_)->{change}
-				} @living;
-			}),
-		'the new leader completes the change');
+	$cluster->eventually(
+		'the new leader completes the change',
+		sub {
+			!grep {
+				(   $cluster->value($_,
+						"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members") // ''
+				  ) ne $wanted
+				  || defined $cluster->state($_)->{change}
+			} @living;
+		});
 	ok($load->wait_progress(10),
 		'clients continue after a new leader has completed a change of members');
 	$cluster->start_again($dead);
@@ -54,16 +53,14 @@ dies_at('enter_joint', $cluster->join_statement('d', $leader), qw(a b c d));
 ok($cluster->wait_leader, 'all four are there');
 my ($goes) = grep { $_ ne $cluster->wait_leader } qw(a b c);
 dies_at('leave_joint', "SELECT raft_remove_node('$goes')", grep { $_ ne $goes } qw(a b c d));
-ok( $cluster->wait_until(
-		'it to stop', sub { ($cluster->state($goes)->{state} // '') eq 'removed' }),
+ok( $cluster->wait_state($goes, state => 'removed'),
 	'a node stops whose removal a new leader has completed');
 $leader = $cluster->wait_leader;
 dies_at(
 	'leave_joint',
 	"SELECT raft_remove_node('$leader')",
 	grep { $_ ne $goes && $_ ne $leader } qw(a b c d));
-ok( $cluster->wait_until(
-		'it to stop', sub { ($cluster->state($leader)->{state} // '') eq 'removed' }),
+ok($cluster->wait_state($leader, state => 'removed'),
 	'a leader that dies while it is removed learns it when it is back');
 
 my $history = $load->stop;

@@ -133,18 +133,18 @@ is($introduction->{recipient},
 	'd', 'an unknown member is dialled at the address that it gives, by its name');
 is($introduction->{recipient_log}, 4711,   "the call to an unknown member names that member's log");
 is($introduction->{log},           $proof, "the call to an unknown member proves the caller's log");
-ok($cluster->wait_until('the term', sub { $cluster->state($asleep)->{term} == $term }),
-	'a node takes the later term of an unknown member');
+$cluster->eventually(
+	'a node takes the later term of an unknown member',
+	sub { $cluster->state($asleep)->{term} == $term });
 
 my $reply;
-ok( $cluster->wait_until(
-		'an answer',
-		sub {
-			append(@last, $last[0]);
-			$reply = $peer->receive_frame(1);
-			return $reply && $reply->{type} == RaftFrame::ACCEPTED;
-		}),
-	'the heartbeats of an unknown member are answered');
+$cluster->eventually(
+	'the heartbeats of an unknown member are answered',
+	sub {
+		append(@last, $last[0]);
+		$reply = $peer->receive_frame(1);
+		return $reply && $reply->{type} == RaftFrame::ACCEPTED;
+	});
 is_deeply(
 	[ @$reply{qw(from to term)} ],
 	[ $id{$asleep}, 77, $term ],
@@ -227,8 +227,9 @@ $introduction = $learner->accept_stream;
 is($introduction->{recipient}, 'e', 'the new node is dialled');
 is($introduction->{recipient_log},
 	815, "the call to a node of a new configuration names that node's log");
-ok($cluster->wait_until('both streams', sub { members() eq 'd streaming, e streaming' }),
-	'both are peers now, and the former ones are not');
+$cluster->eventually(
+	'both are peers now, and the former ones are not',
+	sub { members() eq 'd streaming, e streaming' });
 ok($peer->is_open && !$peer->calls, 'the stream to the guest is still the same');
 
 my $elsewhere = RaftPeer->new;
@@ -237,8 +238,7 @@ ok( configure(\%self_member, { %guest_member, place => $elsewhere->conninfo }),
 is($elsewhere->accept_stream->{recipient},
 	'd', 'a member is dialled at the address that the next configuration gives it');
 ok(!$peer->is_open, "the stream to a member's old address is closed");
-ok($cluster->wait_until('the end of the stream', sub { !$learner->is_open }),
-	'the stream to the one that was removed ends');
+$cluster->eventually('the stream to the one that was removed ends', sub { !$learner->is_open });
 
 # The fake peer answers no keepalives, so its own stream may have ended by now, too.
 like(members(), qr/^d \w+$/, 'one peer is left');
@@ -259,8 +259,8 @@ append(
 		data  =>
 		  RaftFrame::configuration(\%self_member, { %guest_member, place => $elsewhere->conninfo }))
 );
-ok( $cluster->wait_until('the configuration', sub { members() !~ /f/ }),
-	'the next configuration is without it, and is not committed');
+$cluster->eventually('the next configuration is without it, and is not committed',
+	sub { members() !~ /f/ });
 my $caller = $cluster->client($asleep, user => 'courier', timeout => 30);
 $caller->send_query('CALL raft.stream(' . RaftFrame::call($group, 'f', $asleep) . ')');
 is(($caller->receive)[0], 'W', 'the other node calls');

@@ -24,7 +24,7 @@ ok($stop->wait_reached('opening'), 'a node joins');
 my $proof = $cluster->value('d', 'SELECT log_id FROM raft.node');
 $cluster->node($_)->stop('immediate') foreach qw(a b);
 $stop->clear('opening');
-ok($cluster->wait_until('it to run', sub { ($cluster->state('d')->{state} // '') eq 'running' }),
+ok($cluster->wait_state('d', state => 'running'),
 	'a joining node runs before anybody has sent it anything');
 
 sub call_as

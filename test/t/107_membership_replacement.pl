@@ -18,13 +18,6 @@ my $cluster = RaftCluster->new(spares => ['d'], settings => { 'raft_pg.max_log_s
 my $leader  = RaftManual::start($cluster);
 my ($lost, $follower) = $cluster->others($leader);
 
-sub refuses_rows
-{
-	my ($name) = @_;
-	return $cluster->wait_until("$name to refuse",
-		sub { ($cluster->state($name)->{reason} // '') =~ /has table (public\.)?own/ });
-}
-
 # --- a new server at the address of a lost one ---
 
 my $node = $cluster->node($lost);
@@ -91,7 +84,8 @@ run($lost,
 	SET raft_pg.local_writes = on; CREATE TABLE own AS SELECT 'late' AS word"
 );
 $stop->clear('snapshot_requested');
-ok(refuses_rows($lost), 'rows that are written after the call stop the snapshot');
+ok( $cluster->wait_state($lost, reason => qr/has table (public\.)?own/),
+	'rows that are written after the call stop the snapshot');
 is(run($lost, 'TABLE own; SET raft_pg.local_writes = on; DROP TABLE own'),
 	'late', 'local rows that stop a snapshot are still there');
 ok(RaftManual::wait_voters($cluster, qw(a b c)), 'a database joins once its local rows are gone');

@@ -25,8 +25,9 @@ $points->wait_reached('leave_joint');
 my $last = $cluster->state($leader)->{last_index};
 $points->set('flushing', 'wait');
 $points->clear('leave_joint');
-ok($cluster->wait_until('the commit', sub { $cluster->state($leader)->{commit_index} > $last }),
-	'the last configuration is committed while the leader flushes');
+$cluster->eventually(
+	'the last configuration is committed while the leader flushes',
+	sub { $cluster->state($leader)->{commit_index} > $last });
 $points->clear('flushing');
 
 my $result = $client->answer;

@@ -36,22 +36,9 @@ my $cluster = RaftCluster->new(
 
 sub same { return RaftDump::difference($cluster, @_, 'public'); }
 
-sub comes_true
-{
-	my ($name, $sql) = @_;
-	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
-}
-
-sub says
-{
-	my ($name, $pattern) = @_;
-	return $cluster->wait_until("$name to say $pattern",
-		sub { ($cluster->state($name)->{reason} // '') =~ $pattern });
-}
-
 sub adopter_waits
 {
-	return comes_true(
+	return $cluster->wait_for(
 		'a', qq{SELECT query ~ '$_[0]' AND wait_event_type = 'Lock' FROM pg_stat_activity
 			WHERE backend_type = 'raft_pg adopter'});
 }
@@ -99,7 +86,8 @@ like(
 $cluster->node('b')->stop;
 is(start_member($_), '', "$_ starts while the first one is down") foreach qw(a c);
 $cluster->node('b')->start;
-ok(says($_, qr/cannot be formed: nodes "b" and "c" both have data/), "$_ refuses to form the group")
+ok($cluster->wait_state($_, reason => qr/cannot be formed: nodes "b" and "c" both have data/),
+	"$_ refuses to form the group")
   foreach $cluster->names;
 is(run('c', q{SELECT to_regnamespace('other')}),
 	'other', 'a database with objects that refuses to form a group loses nothing');
@@ -145,7 +133,8 @@ my $writer = session(q{BEGIN; INSERT INTO early VALUES ('before')});
 my $holder = session('BEGIN; LOCK indexed IN ROW EXCLUSIVE MODE');
 my $index  = $cluster->client('a');
 $index->send_query('CREATE INDEX CONCURRENTLY ON indexed (n)');
-comes_true('a', q{SELECT count(*) = 1 FROM pg_stat_progress_create_index WHERE lockers_total > 0});
+$cluster->wait_for('a',
+	q{SELECT count(*) = 1 FROM pg_stat_progress_create_index WHERE lockers_total > 0});
 run('a', q{BEGIN; INSERT INTO early VALUES ('prepared'); PREPARE TRANSACTION 'p'});
 
 run('a', q{SELECT raft_start('a')});
@@ -186,7 +175,7 @@ like(error('b', join_call('b')), qr/^55R05 .* has function own\(\)/, 'an object 
 is(run('a', 'SELECT count(*) FROM raft.members'),
 	1, 'a server whose database has an object is not admitted');
 run('b', join_call('b', ', overwrite => true'));
-ok( comes_true(
+ok( $cluster->wait_for(
 		'a', q{SELECT count(*) > 0 FROM pg_stat_activity
 			WHERE query ~ 'offer_snapshot' AND wait_event_type = 'Extension'}),
 	'no snapshot is served before that transaction has ended');
@@ -246,14 +235,12 @@ ok($cluster->on_leader(q{INSERT INTO early VALUES ('led by d')}, 'd'),
 	'a clone that has joined can lead');
 
 run('d', join ';', map { "UPDATE large SET n = -n WHERE n % 10 = $_" } 0 .. 9);
-ok( $cluster->wait_until(
-		'the log to move on',
-		sub {
-			run('d', 'SELECT raft_compact()');
-			run('d', q{SELECT count(*) FROM raft.log WHERE position('after the' IN command) > 0})
-			  == 0;
-		}),
-	'the log drops what the backup lacks');
+$cluster->eventually(
+	'the log drops what the backup lacks',
+	sub {
+		run('d', 'SELECT raft_compact()');
+		run('d', q{SELECT count(*) FROM raft.log WHERE position('after the' IN command) > 0}) == 0;
+	});
 run(standby('e'), 'SELECT pg_promote(); ' . join_call('e'));
 ok($cluster->wait_applied($cluster->state('d')->{commit_index}, 'e'), 'another clone joins');
 is(snapshots('e') . same('d', 'e'), '1', 'an outdated clone joins by a snapshot');

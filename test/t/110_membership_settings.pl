@@ -20,18 +20,12 @@ my @abc     = qw(a b c);
 
 sub rows { return $cluster->value($_[0], 'SELECT count(*) FROM item'); }
 
-sub logs
-{
-	my ($name, $pattern, $test) = @_;
-	return ok($cluster->wait_until("$name to log $pattern", sub { log_of($name) =~ $pattern }),
-		$test);
-}
-
 # --- bad settings ---
 
 $cluster->configure(['a'], members => '');
 $cluster->start_again('a');
-logs('a', qr/WARNING: +no Raft node starts unless .* are all set/, 'a setting is missing');
+ok($cluster->wait_logged('a', qr/WARNING: +no Raft node starts unless .* are all set/),
+	'a setting is missing');
 foreach my $case (
 	[ 'b=x, c=y',        qr/node "a" is not in the members/ ],
 	[ 'a=x, a=y',        qr/node "a" is named twice/ ],
@@ -40,16 +34,15 @@ foreach my $case (
 	[ 'a=x, b=[::1:543', qr/invalid connection string of Raft node "b"/ ])
 {
 	$cluster->configure(['a'], members => $case->[0]);
-	logs('a', qr/cannot start yet: .*$case->[1]/, "the members '$case->[0]' are refused");
+	ok($cluster->wait_logged('a', qr/cannot start yet: .*$case->[1]/),
+		"the members '$case->[0]' are refused");
 }
 like(
 	($cluster->node('a')->psql('postgres', q{ALTER SYSTEM SET raft_pg.members = 'a b'}))[2],
 	qr/List syntax is invalid/,
 	'a value of raft_pg.members that is no list is refused');
 $cluster->configure(['a'], members => $cluster->list(@abc), member_options => 'password=x');
-logs(
-	'a',
-	qr/cannot start yet: .* contains a password/,
+ok( $cluster->wait_logged('a', qr/cannot start yet: .* contains a password/),
 	'a password in raft_pg.members keeps the node from starting');
 is(run('a', q{SELECT count(*) FROM pg_roles WHERE rolname = 'raft'}, 'postgres'),
 	0, 'no role is created meanwhile');
@@ -84,7 +77,8 @@ RaftListed::write_password_file(password => 'wrong');
 ok($cluster->waits('a', qr/^waiting for node "b"/),
 	"once its mode is right, the members' role gets the password");
 member_login('a');
-logs('a', qr/FATAL: +password authentication failed/, 'a wrong password of a member is logged');
+ok($cluster->wait_logged('a', qr/FATAL: +password authentication failed/),
+	'a wrong password of a member is logged');
 RaftListed::write_password_file();
 $cluster->configure(['c'], members => $cluster->list(qw(a b c d)));
 $cluster->start_again('b');
@@ -122,7 +116,8 @@ $cluster->becomes(\@abc,
 $cluster->make_leader('a');
 run('c', 'SELECT raft_leave()');
 $cluster->node('c')->restart;
-logs('c', qr/database "app" has left its group/, 'a node that has left stays out');
+ok($cluster->wait_logged('c', qr/database "app" has left its group/),
+	'a node that has left stays out');
 is(run('c', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}),
 	0, 'a node that has left has no extension');
 is(run('c', 'SELECT count(*) FROM pg_shseclabel'),
@@ -211,9 +206,7 @@ run('d', q{CREATE TABLE item AS SELECT 1 AS id; GRANT ALL ON item TO plain;
 	REVOKE CONNECT ON DATABASE app FROM PUBLIC; GRANT CONNECT ON DATABASE app TO plain;
 	REVOKE EXECUTE ON FUNCTION current_database FROM PUBLIC});
 $cluster->configure(['d'], node => 'd', databases => 'app');
-logs(
-	'd',
-	qr/does not start from settings, because database "app" has table/,
+ok( $cluster->wait_logged('d', qr/does not start from settings, because database "app" has table/),
 	'a database with objects does not join');
 is(rows('d'), 1, 'a database with objects that does not join keeps them');
 is(run('d', q{SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg'}),

@@ -65,11 +65,11 @@ $cluster->start_again('d');
 $cluster->waits('d', qr/is not in "raft_pg.members" of the leader/);
 is(run('d', q{SELECT node_id FROM raft_start('d')}),
 	4, 'raft_start() with only a name takes the listed members, and begins no group of one');
-$cluster->becomes(['d'], 'SELECT state FROM raft_state()',
+$cluster->becomes('d', 'SELECT state FROM raft_state()',
 	'not started', 'a raft_start() that cannot form its group is undone');
 
 $cluster->configure(['d'], node => '');
-$cluster->becomes(['d'], q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'starter'},
+$cluster->becomes('d', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'starter'},
 	0, 'the starter ends when raft_pg.node is unset');
 $cluster->configure(\@abc, members => $cluster->list(@abc, 'd'));
 my $place = 'host=127.0.0.1 dbname=app user=raft port=';
@@ -80,11 +80,11 @@ run('d',
 my $witness = q{SELECT string_agg(concat(kind, change, node_id), ' ') FROM raft.members
 	WHERE node = 'd'};
 my $id = $cluster->id('d');
-$cluster->becomes(['a'], $witness, "witness$id", 'a witness joins by hand');
+$cluster->becomes('a', $witness, "witness$id", 'a witness joins by hand');
 $cluster->empty('d');
 $cluster->configure(['d'], node => 'd');
 $cluster->start_again('d');
-$cluster->becomes(['a'], $witness, 'witness' . ($id + 1), 'emptied, it comes back as a witness');
+$cluster->becomes('a', $witness, 'witness' . ($id + 1), 'emptied, it comes back as a witness');
 is(rows('d'), undef, 'a witness has no rows');
 $cluster->on_leader(q{SELECT raft_remove_node('d')}, @abc);
 $cluster->empty('d');
@@ -93,20 +93,18 @@ $cluster->empty('d');
 
 my $group = 'SELECT group_id FROM raft.node';
 $cluster->configure(\@abc, members => $cluster->list(@abc), databases => 'app, other');
-ok( $cluster->wait_until(
-		'the second group',
-		sub {
-			!grep { !$cluster->value($_, 'SELECT raft_barrier()', dbname => 'other') } @abc;
-		}),
-	'a database that is added to the list gets its group');
+$cluster->eventually(
+	'a database that is added to the list gets its group',
+	sub {
+		!grep { !$cluster->value($_, 'SELECT raft_barrier()', dbname => 'other') } @abc;
+	});
 $cluster->node('c')->stop;
 my $backup =
   RaftDirectory::copy($cluster->node('c')->data_dir, $cluster->node('c')->data_dir . '.0');
 $cluster->empty('c');
 $cluster->start_again('c');
-ok( $cluster->wait_members(@abc) && $cluster->wait_until(
-		'the second group',
-		sub { $cluster->value('c', 'SELECT raft_barrier()', dbname => 'other') }),
+ok( $cluster->wait_members(@abc)
+	  && $cluster->wait_for('c', 'SELECT raft_barrier()', dbname => 'other'),
 	'an emptied server joins both groups');
 is( run('c', $group, 'other'),
 	run('a', $group, 'other'),

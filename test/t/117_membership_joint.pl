@@ -42,13 +42,8 @@ my $requested      = $cluster->value('a', $configurations);
 $points->clear('enter_joint');
 $cluster->wait_until('the joint configuration',
 	sub { $cluster->value('c', $configurations) > $requested });
-$cluster->wait_until(
-	'the session',
-	sub {
-		$cluster->value('a',
-			"SELECT count(*) FROM pg_stat_raft_sessions WHERE pid = $pid AND waiting_for = 'members'"
-		);
-	});
+$cluster->wait_for('a',
+	"SELECT count(*) FROM pg_stat_raft_sessions WHERE pid = $pid AND waiting_for = 'members'");
 my $joint = $cluster->value('a', $configurations);
 $cluster->wait_until('its publication', sub { $cluster->state('a')->{last_index} >= $joint });
 
@@ -72,27 +67,26 @@ RaftFrame::open_stream($stream, RaftFrame::call($group, 'b', 'a'), RaftFrame::in
   ->{hello}
   or die 'the stream was refused';
 $peer->accept_stream;
-ok( $cluster->wait_until(
-		'the warning',
-		sub {
-			my $append = $peer->receive_frame(1);
-			$stream->send_raw(
-				RaftFrame::copy_data(
-					RaftFrame::frame(
-						%$append,
-						version   => RaftFrame::VERSION,
-						type      => RaftFrame::REJECTED,
-						group     => $group,
-						from      => $self{id},
-						to        => $append->{from},
-						boot      => $self{boot},
-						n_entries => 0,
-						hint      => 1,
-						hint_term => 1))) if $append;
-			return log_of('a') =~
-			  /WARNING:  Raft node "b" has lost durable log entries\n.*matches only up to 1\./;
-		}),
-	'the leader warns of a member that lacks entries which it has acknowledged');
+$cluster->eventually(
+	'the leader warns of a member that lacks entries which it has acknowledged',
+	sub {
+		my $append = $peer->receive_frame(1);
+		$stream->send_raw(
+			RaftFrame::copy_data(
+				RaftFrame::frame(
+					%$append,
+					version   => RaftFrame::VERSION,
+					type      => RaftFrame::REJECTED,
+					group     => $group,
+					from      => $self{id},
+					to        => $append->{from},
+					boot      => $self{boot},
+					n_entries => 0,
+					hint      => 1,
+					hint_term => 1))) if $append;
+		return log_of('a') =~
+		  /WARNING:  Raft node "b" has lost durable log entries\n.*matches only up to 1\./;
+	});
 
 # --- the leader stops, and continues alone ---
 

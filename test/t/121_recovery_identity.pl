@@ -43,13 +43,12 @@ $node->safe_psql('template1', 'CREATE DATABASE twin TEMPLATE postgres');
 $node->append_conf('postgresql.conf', q{shared_preload_libraries = 'raft_pg'});
 $node->restart;
 $node->safe_psql('twin', 'SELECT raft_start()');
-ok( $cluster->wait_until(
-		'the copied database to be refused',
-		sub {
-			($cluster->value($copied, 'SELECT state FROM raft_state()', dbname => 'twin') // '') eq
-			  'failed';
-		}),
-	'a clone of the database does not start under the old identity');
+$cluster->eventually(
+	'a clone of the database does not start under the old identity',
+	sub {
+		($cluster->value($copied, 'SELECT state FROM raft_state()', dbname => 'twin') // '') eq
+		  'failed';
+	});
 like(
 	$cluster->value($copied, 'SELECT reason FROM raft_state()', dbname => 'twin') // '',
 	qr/written by another server: The log was last written in the database with OID/,

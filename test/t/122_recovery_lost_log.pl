@@ -41,12 +41,8 @@ $cluster->create_anew($forgetful);
 $cluster->start_groups($forgetful);
 $cluster->node($away)->start;
 
-sub is_refused
-{
-	return $cluster->wait_until('the refusal of the new log',
-		sub { ($cluster->state($forgetful)->{reason} // '') =~ /was formed with another log/ });
-}
-ok(is_refused(), 'the other member does not let one begin anew that has lost its log');
+ok( $cluster->wait_state($forgetful, reason => qr/was formed with another log/),
+	'the other member does not let one begin anew that has lost its log');
 is( $cluster->value(
 		$_, q{SELECT count(*) FROM pg_stat_raft WHERE leaderships > 0 OR leader IS NOT NULL}),
 	0,
@@ -54,7 +50,7 @@ is( $cluster->value(
 
 $cluster->locally($away, 'DELETE FROM raft.peers');
 $cluster->node($forgetful)->restart;
-ok(is_refused(),
+ok( $cluster->wait_state($forgetful, reason => qr/was formed with another log/),
 	'a member with a new log is refused even after raft.peers was emptied, because the configuration names the log'
 );
 
@@ -72,9 +68,7 @@ my $log  = -s $node->logfile;
 $node->start;
 $cluster->locally($leader, 'DELETE FROM raft.peers');
 my $postmaster = $node->{_pid};
-ok( $cluster->wait_until(
-		'the group of the one that knows better to fail',
-		sub { ($cluster->state($leader)->{state} // '') eq 'failed' }),
+ok($cluster->wait_state($leader, state => 'failed'),
 	'the group of the one that knows better fails');
 like(
 	$cluster->state($leader)->{reason} // '',

@@ -34,8 +34,7 @@ sub recognised
 
 	$why //= qr/The node has written its log to another file/;
 
-	ok($cluster->wait_until("the refusal of $what", sub { state_of('state') eq 'failed' }),
-		"$what does not start as the node");
+	$cluster->eventually("$what does not start as the node", sub { state_of('state') eq 'failed' });
 	like(
 		state_of('reason'),
 		qr/^this clone of the Raft log cannot act as its node: $why/,
@@ -64,14 +63,13 @@ sub lose_all_but
 	my $before = $cluster->digest($leader);
 	ok($cluster->kill9($leader), 'the leader dies');
 	$cluster->start_again($away);
-	ok( $cluster->wait_until(
-			'the clone to refuse a stream',
-			sub {
-				(   $cluster->value($away,
-						"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$copied'")
-					  // '') =~ /is not accepting streams/;
-			}),
-		'the member that knows less finds nobody to vote with');
+	$cluster->eventually(
+		'the member that knows less finds nobody to vote with',
+		sub {
+			(   $cluster->value($away,
+					"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$copied'") // ''
+			) =~ /is not accepting streams/;
+		});
 	is($cluster->value($away, 'SELECT leaderships FROM pg_stat_raft'),
 		0, 'a member that could only vote with a clone does not lead');
 
@@ -166,8 +164,8 @@ recognised('a second clone');
 $node->safe_psql('postgres', 'SELECT raft_confirm_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 $cluster->becomes(
-	[$copied], q{SELECT reason ~ 'is in an older state than before' FROM raft_state()},
-	't',       'an old copy is refused even if its identity was confirmed');
+	$copied, q{SELECT reason ~ 'is in an older state than before' FROM raft_state()},
+	't',     'an old copy is refused even if its identity was confirmed');
 is(state_of('state'), 'failed', 'the refused copy has stopped');
 put_back($second);
 

@@ -23,8 +23,7 @@ sub refused
 {
 	my ($reason, $what) = @_;
 
-	$cluster->becomes([$set_back],
-		"SELECT state = 'failed' AND reason ~ '$reason' FROM raft_state()",
+	$cluster->becomes($set_back, "SELECT state = 'failed' AND reason ~ '$reason' FROM raft_state()",
 		't', "$what stops, and says why");
 	ok((grep { $cluster->node($_)->log_contains(qr/$reason/) } $cluster->others($set_back)),
 		"a member logs that it refuses $what");
@@ -86,15 +85,14 @@ foreach (1 .. 4)
 $cluster->start_again($other);
 ok($cluster->wait_leader, 'a member that was away accepts a node that has started meanwhile');
 my $boot = $cluster->value($set_back, 'SELECT boot_count FROM pg_stat_raft');
-ok( $cluster->wait_until(
-		'the others to have met its last start',
-		sub {
-			!grep {
-				(   $cluster->value($_,
-						"SELECT boot_count FROM raft.peers WHERE node_id = $node_id") // 0) != $boot
-			} $cluster->others($set_back);
-		}),
-	"the members have recorded a node's last start");
+$cluster->eventually(
+	"the members have recorded a node's last start",
+	sub {
+		!grep {
+			($cluster->value($_, "SELECT boot_count FROM raft.peers WHERE node_id = $node_id") // 0)
+			  != $boot
+		} $cluster->others($set_back);
+	});
 
 # --- set back to a state after the same start ---
 
@@ -139,7 +137,7 @@ ok($cluster->propose($leader, 'without it'), 'the two others continue');
 
 $cluster->kill9($_) foreach $cluster->names;
 $cluster->start_again($newest);
-$cluster->becomes([$newest], 'SELECT state FROM raft_state()', 'running', 'the newest node runs');
+$cluster->becomes($newest, 'SELECT state FROM raft_state()', 'running', 'the newest node runs');
 restore($_) foreach @older;
 $cluster->becomes(
 	\@older, q{SELECT state = 'failed' AND reason ~ 'raft_recover' FROM raft_state()},
@@ -152,7 +150,7 @@ is($cluster->value($_, 'SELECT state FROM raft_state()'),
 $cluster->start_again($newest);
 $cluster->node($newest)->safe_psql('postgres', 'SELECT raft_recover(accept_loss => true)');
 $cluster->becomes(
-	[$newest], 'SELECT count(*) FROM commands WHERE raft_is_leader()',
-	7,         'the newest node continues with all that was acknowledged');
+	$newest, 'SELECT count(*) FROM commands WHERE raft_is_leader()',
+	7,       'the newest node continues with all that was acknowledged');
 
 done_testing();

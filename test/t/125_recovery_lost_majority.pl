@@ -21,12 +21,11 @@ ok($cluster->propose($leader, 'the others have this one'), 'a command that one n
 ok($cluster->wait_same_state($leader, $ahead, $dead),      'all nodes but one get a command');
 ok($cluster->kill9($leader, $dead),                        'two others are lost');
 $cluster->node($behind)->start;
-ok( $cluster->wait_until(
-		'both to run',
-		sub {
-			2 == grep { ($cluster->state($_)->{state} // '') eq 'running' } $ahead, $behind;
-		}),
-	'two of four are left');
+$cluster->eventually(
+	'two of four are left',
+	sub {
+		2 == grep { ($cluster->state($_)->{state} // '') eq 'running' } $ahead, $behind;
+	});
 
 like(
 	force($behind, 'true')->{M},

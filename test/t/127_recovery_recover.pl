@@ -89,8 +89,7 @@ like(
 	qr/keeps exactly what is visible/,
 	'without consent it says what it would do');
 run('p', 'BEGIN; SELECT raft_recover(true); ROLLBACK');
-ok($cluster->wait_until('the refusal', sub { $cluster->state('p')->{state} eq 'failed' }),
-	'a call that is rolled back starts nothing');
+ok($cluster->wait_state('p', state => 'failed'), 'a call that is rolled back starts nothing');
 like(
 	run('p',
 		(RaftManual::blocks($cluster, 'p', 'Restore'))[0]

@@ -109,7 +109,7 @@ if (!$ENV{RAFT_LONG})
 $cluster->on_leader(q{ALTER TABLE item ADD n int; INSERT INTO item (word) VALUES ('failed-over')},
 	@left);
 my $chosen = $ENV{RAFT_LONG} ? $cluster->wait_leader(@left) : 'a';
-$cluster->wait_until('the rows', sub { $cluster->value($chosen, 'SELECT raft_barrier()') });
+$cluster->wait_for($chosen, 'SELECT raft_barrier()');
 $time = run($chosen, 'SELECT clock_timestamp()');
 $cluster->on_leader(q{DELETE FROM item; INSERT INTO item (word) VALUES ('mistake')}, @left);
 
@@ -122,8 +122,8 @@ $cluster->node($_)->stop('fast') foreach @left;
 perform('Restore to a point in time', steps => [2], @chosen);
 $cluster->node($chosen)->start;
 $cluster->becomes(
-	[$chosen], 'SELECT pg_get_wal_replay_pause_state()',
-	'paused',  'the recovery reaches its target');
+	$chosen,  'SELECT pg_get_wal_replay_pause_state()',
+	'paused', 'the recovery reaches its target');
 is((perform('Restore to a point in time', steps => [3], @chosen))[0],
 	'paused', 'a recovery pauses at its target, as the manual says');
 is(words($chosen), $wanted, 'with the commits of both leaders, and without the mistake');

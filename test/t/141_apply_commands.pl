@@ -28,10 +28,8 @@ $index = $cluster->propose($leader, "while blocked $_") foreach 1 .. 10;
 ok($index, 'one node cannot apply: the leader continues');
 ok( $cluster->wait_applied($index, $leader, $other),
 	'the third node continues while one cannot apply');
-ok( $cluster->wait_until(
-		'the commit index of the blocked node',
-		sub { ($cluster->state($slow)->{commit_index} // 0) >= $index }),
-	'the blocked node takes part in the agreement');
+$cluster->eventually('the blocked node takes part in the agreement',
+	sub { ($cluster->state($slow)->{commit_index} // 0) >= $index });
 cmp_ok($cluster->state($slow)->{applied_index},
 	'<', $index, 'a blocked node does not claim to have applied a command');
 $slow_client->query('COMMIT');
@@ -47,9 +45,9 @@ sub apply_error
 
 $cluster->break_apply($slow);
 $index = $cluster->propose($leader, 'with a broken function');
-ok( $cluster->wait_until(
-		'the status of the applier', sub { apply_error($slow) =~ /apply_command/ }),
-	'a node with a broken function says so in its status');
+$cluster->eventually(
+	'a node with a broken function says so in its status',
+	sub { apply_error($slow) =~ /apply_command/ });
 cmp_ok($cluster->state($slow)->{applied_index},
 	'<', $index, 'a node with a broken apply function waits at the command');
 $cluster->mend_apply($slow);

@@ -26,31 +26,31 @@ sub figures
 # lags for as long as the test needs.
 $cluster->define('CREATE TABLE numbers (n int)');
 $stop->set('store_late', 'on');
-my $pid =
-  $cluster->value('a', q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
+my $pid = $cluster->worker('a', 'applier');
 $cluster->client('a', timeout => 90)
   ->value(
 	q{DO $$ BEGIN FOR i IN 1..700 LOOP INSERT INTO numbers VALUES (i); COMMIT; END LOOP; END $$});
 $shown  = (figures())[0];
 $stored = $cluster->value('a', 'SELECT applied_index FROM raft.applied');
 kill 'TERM', $pid;
-ok( $cluster->wait_until(
-		'the end of the applier',
-		sub {
-			(   $cluster->value('a',
-					q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'})
-				  // $pid) != $pid;
-		}),
-	'the applier is started anew');
+$cluster->eventually(
+	'the applier is started anew',
+	sub {
+		(   $cluster->value('a',
+				q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}) // $pid
+		) != $pid;
+	});
 cmp_ok($stored + 600, '<', $shown, 'the stored applied index is far behind the one that was shown');
-ok( $cluster->wait_until('its start', sub { (figures())[1] > $stored }),
-	'a new applier continues from the stored applied index');
+$cluster->eventually('a new applier continues from the stored applied index',
+	sub { (figures())[1] > $stored });
 cmp_ok((figures())[0], '>=', $shown, 'a new applier does not show a lower applied index');
 $stop->clear('store_late');
 ok($cluster->propose('a', 'one more'), 'a new applier applies further commands');
-ok( $cluster->wait_until(
-		'the last command',
-		sub { my ($applied, $durable) = figures(); $durable >= $shown }),
-	'a new applier stores its applied index');
+$cluster->eventually(
+	'a new applier stores its applied index',
+	sub {
+		my ($applied, $durable) = figures();
+		$durable >= $shown;
+	});
 
 done_testing();

@@ -49,11 +49,6 @@ sub sql { return $cluster->value('a', @_) }
 # A replicated transaction would wait for the applier, which is in trouble.
 sub end_trouble { return $cluster->locally('a', 'DELETE FROM trouble') }
 
-sub applier
-{
-	return sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'");
-}
-
 # Waits until the applier is blocked by an advisory lock.
 sub wait_for_applier
 {
@@ -90,7 +85,7 @@ sub propose_together
 my %make = (
 	cancel => sub {
 		wait_for_applier(3);
-		sql('SELECT pg_cancel_backend(' . applier() . ')');
+		sql('SELECT pg_cancel_backend(' . $cluster->worker('a', 'applier') . ')');
 	},
 	deadlock => sub {
 		my ($gate, $other) = @_;
@@ -135,10 +130,8 @@ foreach my $mode ('plain', 'careful')
 		my $last   = propose_together(@commands);
 		my $before = sql("SELECT max(index) FROM commands");
 		$make{$kind}->($gate, $other);
-		ok( $cluster->wait_until(
-				'the retry', sub { (sql('SELECT apply_retries FROM pg_stat_raft') // 0) > $retries }
-			),
-			"$what: the batch is tried again");
+		$cluster->eventually("$what: the batch is tried again",
+			sub { (sql('SELECT apply_retries FROM pg_stat_raft') // 0) > $retries });
 		like(sql('SELECT apply_error FROM pg_stat_raft') // '',
 			$message{$kind}, 'pg_stat_raft says why a batch is tried again')
 		  if $kind =~ /^5/;

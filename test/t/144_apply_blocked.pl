@@ -9,6 +9,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftShorthand qw(set);
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -28,14 +29,6 @@ $node->safe_psql(
 $cluster->add_command_table('counter');
 
 sub sql { return $cluster->value('a', @_) }
-
-sub set_delay
-{
-	my ($delay) = @_;
-	$node->safe_psql('postgres', "ALTER SYSTEM SET raft_pg.max_apply_delay = '$delay'");
-	$node->reload;
-	return;
-}
 
 sub propose { return sql("SELECT index FROM raft_propose_async('$_[0]'::text)") }
 
@@ -59,21 +52,16 @@ sub blocked
 	);
 }
 
-sub error_like
-{
-	my ($pattern) = @_;
-	return $cluster->wait_until('the reason in raft_state()',
-		sub { ($cluster->state('a')->{reason} // '') =~ $pattern });
-}
-
 # --- the views during the wait ---
 
 my ($client, $pid) = holder('LOCK TABLE commands');
 my $index = propose('waits for a table');
 ok(blocked('table public.commands', $pid),
 	'a table: the view says on what, by whom and since when');
-ok( error_like(
-		qr/^the applier waits for a lock on table public\.commands, blocked by process $pid, since 20/
+ok( $cluster->wait_state(
+		'a',
+		reason =>
+		  qr/^the applier waits for a lock on table public\.commands, blocked by process $pid, since 20/
 	),
 	'raft_state() says which lock and process the applier waits for');
 $client->query('COMMIT');
@@ -97,7 +85,7 @@ my $position = -s $log;
 ($client, $pid) = holder('LOCK TABLE commands');
 $client->send_query('SELECT pg_sleep(600)');
 $index = propose('waits for a query');
-set_delay('200ms');
+set('max_apply_delay', '200ms', 'a');
 is($client->answer->{error}{C}, '40001', 'a superuser who is busy is canceled');
 ok($cluster->wait_applied($index, 'a'), 'a command is applied after its blocker was canceled');
 is($client->query('ROLLBACK; SELECT 1')->{error},
@@ -164,19 +152,17 @@ $_->close foreach $reader, $waiter;
 $client->query(q{PREPARE TRANSACTION 'p'});
 $index = propose('waits for a prepared transaction');
 ok(blocked('table public.commands', 0), 'a prepared transaction has no process');
-ok(error_like(qr/blocked by a prepared transaction/),
+ok( $cluster->wait_state('a', reason => qr/blocked by a prepared transaction/),
 	'raft_state() says that a prepared transaction blocks the applier');
-ok( $cluster->wait_until(
-		'the log',
-		sub { slurp_file($log, $position) =~ /a prepared transaction blocks the Raft applier/ }),
-	'the log says so');
+$cluster->eventually('the log says so',
+	sub { slurp_file($log, $position) =~ /a prepared transaction blocks the Raft applier/ });
 $client->query(q{COMMIT PREPARED 'p'});
 ok($cluster->wait_applied($index, 'a'), 'the applier waits for a prepared transaction');
 is(sql('SELECT apply_retries FROM pg_stat_raft'), 0, 'the applier has kept its place all the time');
 
 # --- an anti-wraparound autovacuum, which PostgreSQL does not cancel for a lock ---
 
-set_delay(-1);
+set('max_apply_delay', -1, 'a');
 $node->safe_psql('postgres', $_)
   foreach q{CREATE TABLE slow (n integer) WITH (fillfactor = 10, autovacuum_freeze_max_age = 100000,
 		autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1)},
@@ -204,12 +190,10 @@ ok( $pid = $cluster->wait_until('autovacuum', \&vacuums),
 $position = -s $log;
 $index    = propose('waits for an autovacuum');
 ok(blocked('table public.slow', $pid), 'a command that waits for it: the view says so');
-ok( $cluster->wait_until(
-		'the deadlock check',
-		sub { slurp_file($log, $position) =~ /still waiting for ShareLock/ }),
-	'PostgreSQL has looked who is in the way');
+$cluster->eventually('PostgreSQL has looked who is in the way',
+	sub { slurp_file($log, $position) =~ /still waiting for ShareLock/ });
 is(vacuums(), $pid, 'the applier leaves autovacuum alone for a while');
-set_delay('200ms');
+set('max_apply_delay', '200ms', 'a');
 ok($cluster->wait_applied($index, 'a'), 'raft_pg.max_apply_delay ends it');
 like(
 	slurp_file($log, $position),

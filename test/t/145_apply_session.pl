@@ -87,23 +87,21 @@ is(setting($_), $meaning{$_}[1], "$_ is the applier's own") foreach @names;
 $node->append_conf('postgresql.conf',
 	join('', map { "$_ = '$meaning{$_}[0]'\n" } @names) . "work_mem = '77MB'\n");
 $node->reload;
-ok($cluster->wait_until('the reload', sub { setting('work_mem') eq '77MB' }),
-	'the configuration file was read again');
+$cluster->eventually('the configuration file was read again',
+	sub { setting('work_mem') eq '77MB' });
 is( join(' ', map { setting($_) } @names),
 	join(' ', map { $meaning{$_}[1] } @names),
 	"a reload changes none of the applier's forced settings");
 
-my $pid =
-  $cluster->value('a', q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
+my $pid = $cluster->worker('a', 'applier');
 kill 'TERM', $pid;
-ok( $cluster->wait_until(
-		'another applier',
-		sub {
-			(   $cluster->value('a',
-					q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'})
-				  // $pid) != $pid;
-		}),
-	'another applier has come');
+$cluster->eventually(
+	'another applier has come',
+	sub {
+		(   $cluster->value('a',
+				q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}) // $pid
+		) != $pid;
+	});
 is( join(' ', map { setting($_) } @names),
 	join(' ', map { $meaning{$_}[1] } @names),
 	'a new applier has the same forced settings');
@@ -139,15 +137,14 @@ $cluster->value('a',
 $cluster->wait_until('both locks', sub { advisory_locks() == 3 });
 
 # The applier tries again, each time after a longer pause: the lock is gone during one of them.
-ok( $cluster->wait_until(
-		'the lock to go',
-		sub {
-			$cluster->value('a',
-				q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}
-			);
-			return advisory_locks() == 1;
-		}),
-	'the session locks of a command end when this server fails in the middle of it');
+$cluster->eventually(
+	'the session locks of a command end when this server fails in the middle of it',
+	sub {
+		$cluster->value('a',
+			q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}
+		);
+		return advisory_locks() == 1;
+	});
 $other->close;
 is(propose('work_mem')->{error}, undef, 'a command is tried again after an error of this server');
 is(advisory_locks(),             0,     'a command that is tried again leaves no session lock');

@@ -34,11 +34,8 @@ my $reader = $cluster->client('a');
 $reader->query($_)
   foreach 'BEGIN ISOLATION LEVEL REPEATABLE READ', 'SELECT count(*) FROM raft.failures';
 is(fail_times(1200), join(' ', 201 .. 1200), 'the newest 1000 failures are kept');
-ok( $cluster->wait_until(
-		'the statistics',
-		sub { sql(q{SELECT n_tup_ins FROM pg_stat_user_tables WHERE relname = 'failures'}) == 1200 }
-	),
-	'the applier reports what it has done');
+$cluster->eventually('the applier reports what it has done',
+	sub { sql(q{SELECT n_tup_ins FROM pg_stat_user_tables WHERE relname = 'failures'}) == 1200 });
 cmp_ok(sql(q{SELECT idx_tup_read FROM pg_stat_user_indexes WHERE relname = 'failures'}),
 	'<', 200 * 5,
 	'the applier does not search among deleted failures, although a session still sees them');

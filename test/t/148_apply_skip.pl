@@ -57,13 +57,11 @@ sub stuck_at
 sub wait_stuck
 {
 	my ($index, @names) = @_;
-	return ok(
-		$cluster->wait_until(
-			"entry $index to stop @names",
-			sub {
-				!grep { stuck_at($_) != $index } @names;
-			}),
-		"entry $index stops @names");
+	return $cluster->eventually(
+		"entry $index stops @names",
+		sub {
+			!grep { stuck_at($_) != $index } @names;
+		});
 }
 
 sub async
@@ -111,13 +109,12 @@ $cluster->catch_up;
 my $client = $cluster->client($leader);
 $stop->{$_}->set('no_retry', 'on') foreach @members;
 $client->send_query(q{SELECT raft_propose('deep'::text, '0')});
-ok( $cluster->wait_until(
-		'the appliers to stop',
-		sub {
-			my $at = stuck_at($leader);
-			$at && !grep { stuck_at($_) != $at } @members;
-		}),
-	'a command stops every applier');
+$cluster->eventually(
+	'a command stops every applier',
+	sub {
+		my $at = stuck_at($leader);
+		$at && !grep { stuck_at($_) != $at } @members;
+	});
 my $poison = stuck_at($leader);
 my $after  = async('after it');
 async('fails');
@@ -179,36 +176,29 @@ sub cancel_applier
 }
 
 my $endless = async('endless');
-ok( $cluster->wait_until(
-		'the appliers to be busy',
-		sub {
-			!grep {
-				(   $cluster->value(
-						$_,
-						q{SELECT wait_event FROM pg_stat_activity
+$cluster->eventually(
+	'a command never ends',
+	sub {
+		!grep {
+			(   $cluster->value(
+					$_,
+					q{SELECT wait_event FROM pg_stat_activity
 						WHERE backend_type = 'raft_pg applier'}
-					) // '') ne 'PgSleep'
-			} @members;
-		}),
-	'a command never ends');
+				) // '') ne 'PgSleep'
+		} @members;
+	});
 cancel_applier($leader);
 wait_stuck($endless, $leader);
 $client = $cluster->client($leader);
 $client->send_query("SELECT raft_skip($endless)");
-ok( $cluster->wait_until(
-		'the decision',
-		sub {
-			($cluster->value($leader, "SELECT count(*) FROM raft.log WHERE kind = 'skip'") // 0) ==
-			  2;
-		}),
-	'the group decides to skip it');
-ok( $cluster->wait_until(
-		'the appliers to be canceled',
-		sub {
-			cancel_applier(@members);
-			!grep { ($cluster->state($_)->{applied_index} // 0) <= $endless } @members;
-		}),
-	'canceled, no applier begins it again');
+$cluster->becomes($leader, "SELECT count(*) FROM raft.log WHERE kind = 'skip'",
+	2, 'the group decides to skip it');
+$cluster->eventually(
+	'canceled, no applier begins it again',
+	sub {
+		cancel_applier(@members);
+		!grep { ($cluster->state($_)->{applied_index} // 0) <= $endless } @members;
+	});
 ok(!$client->answer->{error},
 	'the caller of raft_skip() is notified when a running command was canceled');
 

@@ -30,10 +30,9 @@ my $at = $cluster->value($leader, q{SELECT max(index) FROM raft.log WHERE kind =
 $cluster->on_leader(qq{SELECT raft_propose('behind $_'::text)}) foreach 1 .. 3;
 
 my $message = "entry $at is of kind 4, which this version of raft_pg does not support";
-ok( $cluster->wait_until(
-		'the applier to stop',
-		sub { ($cluster->value($old, 'SELECT apply_error_index FROM pg_stat_raft') // 0) == $at }),
-	'an applier stops at an entry of an unknown kind');
+$cluster->becomes(
+	$old, 'SELECT apply_error_index FROM pg_stat_raft',
+	$at,  'an applier stops at an entry of an unknown kind');
 is($cluster->value($old, 'SELECT apply_error FROM pg_stat_raft'),
 	$message, "pg_stat_raft says that the entry's kind is unknown");
 ok( $cluster->node($old)
@@ -50,17 +49,14 @@ ok($error->{C}, 'an entry of an unknown kind cannot be skipped');
 $cluster->node($leader)->stop('immediate');
 ok($cluster->wait_leader($old, $third), 'a node that cannot apply an entry votes');
 my $behind;
-ok( $cluster->wait_until(
-		'a proposal',
-		sub {
-			$behind = $cluster->value($cluster->wait_leader($old, $third),
-				q{SELECT index FROM raft_propose_async('behind it'::text)});
-		}),
-	'a node that cannot apply an entry counts for the majority');
-ok( $cluster->wait_until(
-		'the entry to be committed',
-		sub { ($cluster->value($old, 'SELECT commit_index FROM pg_stat_raft') // 0) >= $behind }),
-	'a node that cannot apply an entry receives later ones');
+$cluster->eventually(
+	'a node that cannot apply an entry counts for the majority',
+	sub {
+		$behind = $cluster->value($cluster->wait_leader($old, $third),
+			q{SELECT index FROM raft_propose_async('behind it'::text)});
+	});
+$cluster->eventually('a node that cannot apply an entry receives later ones',
+	sub { ($cluster->value($old, 'SELECT commit_index FROM pg_stat_raft') // 0) >= $behind });
 is($cluster->value($old, "SELECT kind FROM raft.log WHERE index = $behind"),
 	'command', 'a node that cannot apply an entry shows its log');
 is($cluster->value($old, 'SELECT applied_index FROM pg_stat_raft'),

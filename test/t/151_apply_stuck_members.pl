@@ -21,20 +21,7 @@ my $cluster = RaftCluster->new(
 my $leader = RaftManual::start($cluster);
 my ($one, $two) = $cluster->others($leader);
 
-sub comes_true
-{
-	my ($name, $query, $what) = @_;
-	return ok($cluster->wait_until($what, sub { ($cluster->value($name, $query) // '') eq 't' }),
-		$what);
-}
-
-sub logs
-{
-	my ($name, $pattern, $what) = @_;
-	return ok(
-		$cluster->wait_until($what, sub { slurp_file($cluster->node($name)->logfile) =~ $pattern }),
-		$what);
-}
+sub comes_true { return $cluster->becomes($_[0], $_[1], 't', $_[2]); }
 
 # These nodes lose the row with this tag, and so are stuck at the transaction that deletes it.
 sub poison
@@ -86,7 +73,8 @@ comes_true(
 	$leader,
 	q{SELECT reason ~ 'no other member could take over: .* is stuck .* is stuck' FROM raft_state()},
 	'the leader warns when nobody could take over');
-logs($leader, qr/WARNING:  no other member could take over/, 'in its log, too');
+ok($cluster->wait_logged($leader, qr/WARNING:  no other member could take over/),
+	'in its log, too');
 
 set('wait_timeout', '2s', $leader);
 my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
@@ -133,9 +121,9 @@ comes_true($_,
 	q{SELECT repairs = 1 AND state = 'running' AND apply_error IS NULL FROM pg_stat_raft},
 	"$_ counts it")
   foreach $one, $two;
-logs(
-	$one,
-	qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snapshot.*\n.*differs/,
+ok( $cluster->wait_logged(
+		$one,
+		qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snapshot.*\n.*differs/),
 	'a node that repairs itself logs why');
 comes_true($leader, 'SELECT reason IS NULL FROM raft_state()', 'the warning ends');
 

@@ -28,12 +28,8 @@ $points->wait_reached('snapshot_taken');
 set('repair_delay', -1, $stuck);
 $cluster->pause($_) foreach $leader, $healthy;
 $points->clear('snapshot_taken');
-ok( $cluster->wait_until(
-		'the end of the snapshot',
-		sub {
-			$cluster->value($stuck,
-				'SELECT count(*) FROM pg_stat_progress_raft_snapshot WHERE pid IS NULL');
-		}),
+ok( $cluster->wait_for(
+		$stuck, 'SELECT count(*) FROM pg_stat_progress_raft_snapshot WHERE pid IS NULL'),
 	'a repair ends when no source is left, so that the applier can try again');
 $cluster->resume($_) foreach $leader, $healthy;
 like($cluster->state($stuck)->{reason}, qr/the last snapshot failed/, 'raft_state() says so');
@@ -67,9 +63,9 @@ ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('b')}),
 $cluster->wait_until('a healthy leader', sub { ($leader = $cluster->wait_leader) ne $stuck });
 ($healthy) = $cluster->others($leader, $stuck);
 $cluster->kill9($leader);
-ok( $cluster->wait_until(
-		'the error', sub { error($healthy, q{INSERT INTO item (word) VALUES ('c')}) =~ /^53400/ }),
-	'a new leader whose first entry no quorum can store names that cause');
+$cluster->eventually(
+	'a new leader whose first entry no quorum can store names that cause',
+	sub { error($healthy, q{INSERT INTO item (word) VALUES ('c')}) =~ /^53400/ });
 set('repair_delay', 0, $stuck);
 ok( $cluster->on_leader(q{INSERT INTO item (word) VALUES ('d')}, $healthy),
 	'writes succeed again once the stuck member is repaired');

@@ -61,7 +61,7 @@ run(q{CREATE FUNCTION define() RETURNS int LANGUAGE plpgsql
 	CREATE TABLE analyzed AS SELECT generate_series(1, 60) n;
 	CREATE STATISTICS defining ON (defining(n)) FROM analyzed});
 my $oid_query = q{SELECT to_regclass('by_autovacuum')::oid};
-my $oid       = $cluster->wait_until('autovacuum', sub { $cluster->value($leader, $oid_query) });
+my $oid       = $cluster->wait_for($leader, $oid_query);
 run('DROP TABLE analyzed');
 $cluster->catch_up;
 is($cluster->value($follower, $oid_query), $oid, 'DDL that autovacuum executes is replicated')
@@ -125,8 +125,7 @@ run(q{CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGU
 	IF encode($2, 'escape') IN ('pid ' || pg_backend_pid(), 'port ' || current_setting('port'))
 	THEN RAISE internal_error; END IF; END$$});
 $cluster->catch_up;
-my $applier = $cluster->value($follower,
-	q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
+my $applier = $cluster->worker($follower, 'applier');
 applies(
 	'an entry that fails only in its old applier process',
 	"SELECT raft_propose('pid $applier'::text)");

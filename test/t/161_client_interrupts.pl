@@ -31,7 +31,7 @@ sub count_of
 {
 	my ($command) = @_;
 
-	$cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' });
+	$cluster->wait_state('a', role => 'leader');
 
 	# When this command has been applied, so have all earlier ones.
 	$cluster->on_leader(qq{SELECT raft_propose('after $command'::text)});
@@ -186,7 +186,7 @@ $cluster->break_apply('a');
 $stop->set('left', 'wait');
 $slow->send_query(q{SELECT raft_propose('slow'::text, '0')});
 $cluster->becomes(
-	['a'],
+	'a',
 	q{SELECT count(*) FROM raft.log, raft_state() WHERE command = 'slow' AND index <= commit_index},
 	1,
 	'another such command is committed');
@@ -274,12 +274,8 @@ fails_behind(
 	'',
 	meanwhile => sub {
 		my ($pid) = @_;
-		$cluster->wait_until(
-			'pg_sleep()',
-			sub {
-				$cluster->value('a',
-					"SELECT wait_event = 'PgSleep' FROM pg_stat_activity WHERE pid = $pid") eq 't';
-			});
+		$cluster->wait_for('a',
+			"SELECT wait_event = 'PgSleep' FROM pg_stat_activity WHERE pid = $pid");
 		$cluster->value('a', "SELECT pg_terminate_backend($pid)");
 	});
 

@@ -49,13 +49,7 @@ sub app { my ($name, %options) = @_; return $cluster->client($name, user => 'app
 sub default_of { my ($client) = @_; return $client->{parameters}{default_transaction_read_only}; }
 
 # The SQLSTATE, or "" if there was no error.
-sub code
-{
-	my ($client, $sql) = @_;
-	my $result = $client->query($sql);
-
-	return $result->{lost} ? 'lost' : $result->{error} ? $result->{error}{C} : '';
-}
+sub code { return RaftClient::code_of($_[0]->query($_[1])); }
 
 # --- connections ---
 

@@ -72,8 +72,8 @@ sub live
 
 is($cluster->value($leader, 'SELECT has_quorum FROM raft_state()'), 't', 'the leader has a quorum');
 is($cluster->value($next,   'SELECT has_quorum FROM raft_state()'), 't', 'a follower knows');
-ok($cluster->wait_until('all members', sub { live($leader) eq join ' ', sort $next, $third }),
-	'the leader hears all members');
+$cluster->eventually('the leader hears all members',
+	sub { live($leader) eq join ' ', sort $next, $third });
 
 my %client = map { $_ => $cluster->client($_) } $cluster->names;
 $_->value('LISTEN raft_leader') foreach values %client;
@@ -88,10 +88,9 @@ is( notified($client{$leader}, sub { ($_[0]{leader} // '') eq $next }),
 is( notified($client{$third}, sub { ($_[0]{leader} // '') eq $next }),
 	"raft_leader $third $next follows in a term",
 	'the sessions of the other followers are notified of a new leader');
-ok($cluster->wait_until('the function', sub { told($next) =~ /true$/ }),
-	'a function is called on the new leader');
-ok( $cluster->wait_until('the function', sub { told($leader) =~ /false$/ }),
-	'raft_pg.on_leader_change is called on the former leader');
+$cluster->eventually('a function is called on the new leader', sub { told($next) =~ /true$/ });
+$cluster->eventually('raft_pg.on_leader_change is called on the former leader',
+	sub { told($leader) =~ /false$/ });
 is($cluster->value($next, 'SELECT DISTINCT who FROM told'),
 	'app', 'raft_pg.on_leader_change runs as its owner');
 
@@ -105,13 +104,11 @@ $cluster->secretly(
 );
 is($cluster->value($next, "SELECT leader FROM raft_transfer_leadership('$third')"),
 	$third, 'the third node becomes leader');
-ok( $cluster->wait_until(
-		'the error',
-		sub { slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/ }),
+ok( $cluster->wait_logged($third, qr/ERROR:  division by zero/),
 	'the error of raft_pg.on_leader_change is logged');
 $cluster->locally($third, 'INSERT INTO ready VALUES (1)');
-ok( $cluster->wait_until('the function', sub { told($third) =~ /true$/ }),
-	'raft_pg.on_leader_change is called again until it succeeds');
+$cluster->eventually('raft_pg.on_leader_change is called again until it succeeds',
+	sub { told($third) =~ /true$/ });
 my $errors = () = slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/g;
 is($errors, 1, 'the error is logged once');
 
@@ -123,19 +120,15 @@ $cluster->secretly(
 );
 is($cluster->value($third, "SELECT leader FROM raft_transfer_leadership('$leader')"),
 	$leader, 'the first node becomes leader again');
-ok( $cluster->wait_until(
-		'the function',
-		sub {
-			$cluster->value($leader,
-				q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'});
-		}),
+ok( $cluster->wait_for(
+		$leader, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}),
 	'raft_pg.on_leader_change is running and does not end');
 my $calls = $cluster->value($leader, 'SELECT count(*) FROM told');
 is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$next')"),
 	$next, 'leadership can be transferred while raft_pg.on_leader_change does not end');
-ok( $cluster->wait_until(
-		'the function', sub { $cluster->value($leader, 'SELECT count(*) FROM told') > $calls }),
-	'raft_pg.on_leader_change is called again when its node has ceased to lead');
+$cluster->eventually(
+	'raft_pg.on_leader_change is called again when its node has ceased to lead',
+	sub { $cluster->value($leader, 'SELECT count(*) FROM told') > $calls });
 like(told($leader), qr/false$/,
 	'the last call of raft_pg.on_leader_change says that the node does not lead');
 
@@ -147,14 +140,12 @@ my $new = $cluster->wait_leader($leader, $third);
 is( notified($client{$new}, sub { $_[0]{is_leader} && $_[0]{leader} eq $new }),
 	"raft_leader $new $new leads in a term",
 	'the sessions of the next one are notified');
-ok($cluster->wait_until('the members', sub { live($new) !~ /\b$next\b/ }),
-	'a new leader no longer counts the dead one as alive');
+$cluster->eventually('a new leader no longer counts the dead one as alive',
+	sub { live($new) !~ /\b$next\b/ });
 $cluster->start_again($next);
-ok( $cluster->wait_until('the function', sub { told($next) eq 'false' }),
-	'the function is called on the dead one when it is back');
+$cluster->eventually('the function is called on the dead one when it is back',
+	sub { told($next) eq 'false' });
 ok($cluster->kill9($cluster->others($new)), 'both others die');
-ok( $cluster->wait_until(
-		'the quorum', sub { $cluster->value($new, 'SELECT has_quorum FROM raft_state()') eq 'f' }),
-	'there is no quorum any more');
+$cluster->becomes($new, 'SELECT has_quorum FROM raft_state()', 'f', 'there is no quorum any more');
 
 done_testing();

@@ -76,16 +76,15 @@ is($cluster->value($next, 'SELECT raft_is_leader()'),
 	't', 'raft_is_leader() is true on a new leader that has yet to apply');
 
 # Superusers do not wait, so three of their logins in a row overtake that of an application.
-ok( $cluster->wait_until(
-		'a login to be overtaken',
-		sub {
-			my $login = RaftClient->begin($cluster->node($next), user => 'app');
+$cluster->eventually(
+	'a login gives it a moment to catch up',
+	sub {
+		my $login = RaftClient->begin($cluster->node($next), user => 'app');
 
-			$cluster->client($next) foreach 1 .. 3;
-			my $waits = !$login->is_answered;
-			return $login->finish && $waits;
-		}),
-	'a login gives it a moment to catch up');
+		$cluster->client($next) foreach 1 .. 3;
+		my $waits = !$login->is_answered;
+		return $login->finish && $waits;
+	});
 like(found('app'), qr/read-only/,
 	'clients that look for the leader are not sent to one that has yet to apply');
 is($session->value('SHOW transaction_read_only'),
@@ -104,22 +103,16 @@ like(
 	$error->{H},
 	qr/Retry the transaction/,
 	'the refusal by a leader that has yet to apply advises a retry');
-ok( $cluster->wait_until(
-		'the notifier',
-		sub {
-			(   $cluster->value(
-					$next,
-					q{SELECT wait_event_type = 'Extension' FROM pg_stat_activity
-					WHERE backend_type = 'raft_pg notifier'}
-				) // '') eq 't';
-		}),
-	'the function that must learn of the new leader');
+$cluster->becomes(
+	$next, q{SELECT wait_event_type = 'Extension' FROM pg_stat_activity
+					WHERE backend_type = 'raft_pg notifier'}, 't', 'the function that must learn of the new leader'
+);
 is($cluster->value($next, 'SELECT count(*) FROM told WHERE is_leader'), 0, 'is not called yet');
 ok(drops_database($next), 'DROP DATABASE need not wait for a new leader to apply');
 
 ok(transfer($next, $third), 'a healthy node can take over');
-ok($cluster->wait_until('the leader to be found', sub { found('app') eq $third }),
-	'clients find the healthy node that has taken over');
+$cluster->eventually('clients find the healthy node that has taken over',
+	sub { found('app') eq $third });
 ok(transfer($third, $next), 'the other one leads again');
 
 # --- it catches up ---
@@ -134,13 +127,11 @@ my $waiting = $cluster->client($next, user => 'app');
 $waiting->query('SET raft_pg.wait_timeout = 0');
 $waiting->send_query(
 	'WITH nothing AS (INSERT INTO notes SELECT WHERE false) SELECT count(*) FROM commands');
-ok( $cluster->wait_until(
-		'the writer', sub { $cluster->value($next, 'SELECT count(*) FROM pg_stat_raft_sessions') }),
+ok($cluster->wait_for($next, 'SELECT count(*) FROM pg_stat_raft_sessions'),
 	'another one, which writes, waits');
 
 $cluster->release_appliers($next);
-ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }),
-	'when the leader has caught up, it is found');
+$cluster->eventually('when the leader has caught up, it is found', sub { found('app') eq $next });
 $stop->clear('comparing');
 is($early->answer->{rows}[0][0],
 	1, 'a session that can write sees what was committed, even if it began before');
@@ -150,9 +141,7 @@ is($session->value('SELECT count(*) FROM commands'),
 	1, 'clients read on a new leader what they knew to be committed');
 is(error_of($session, q{INSERT INTO notes VALUES ('by hand')})->{C},
 	undef, 'clients may write once the new leader has applied');
-ok( $cluster->wait_until(
-		'the function', sub { $cluster->value($next, 'SELECT min(rows) FROM told WHERE is_leader') }
-	),
+ok($cluster->wait_for($next, 'SELECT min(rows) FROM told WHERE is_leader'),
 	'the function is called, and finds the command, too');
 
 # --- what an earlier leadership has written ---
@@ -161,18 +150,12 @@ is(error_of($session, q{BEGIN; INSERT INTO notes VALUES ('late')})->{C},
 	undef, 'a session writes a replicated table');
 $cluster->secretly($leader, 'ALTER FUNCTION tell(boolean, bigint) RENAME TO told_later');
 ok(transfer($next, $leader), 'another node leads');
-ok( $cluster->wait_until(
-		'the error',
-		sub {
-			slurp_file($cluster->node($leader)->logfile) =~
-			  /function public.tell\(boolean, bigint\) does not exist/;
-		}),
+ok($cluster->wait_logged($leader, qr/function public.tell\(boolean, bigint\) does not exist/),
 	'a missing function of raft_pg.on_leader_change is logged');
 ok(drops_database($leader), 'nobody has to wait for that, either');
 $cluster->secretly($leader, 'ALTER FUNCTION told_later(boolean, bigint) RENAME TO tell');
 ok(transfer($leader, $next), 'a new leader can hand the leadership back');
-ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }),
-	'the first one can be written again');
+$cluster->eventually('the first one can be written again', sub { found('app') eq $next });
 $error = error_of($session, 'COMMIT');
 is($error->{C}, '25006', 'a transaction that wrote under an earlier leadership cannot commit');
 like(
@@ -186,14 +169,13 @@ my $points = RaftInjection->new($cluster, $next);
 
 $cluster->locally($next, 'DELETE FROM told');
 $cluster->make_leader($_) foreach $leader, $next;
-$cluster->wait_until('the call',
-	sub { $cluster->value($next, 'SELECT 1 FROM told WHERE is_leader') });
+$cluster->wait_for($next, 'SELECT 1 FROM told WHERE is_leader');
 $points->set('notifier_iteration', 'wait');
 $cluster->make_leader($_) foreach $leader, $next;
 $cluster->locally($next, 'DELETE FROM told');
 $points->clear('notifier_iteration');
 $cluster->becomes(
-	[$next], 'SELECT bool_or(is_leader) FROM told',
-	't',     'a node that leads again calls the function again');
+	$next, 'SELECT bool_or(is_leader) FROM told',
+	't',   'a node that leads again calls the function again');
 
 done_testing();

@@ -20,22 +20,20 @@ my $cluster = RaftCluster->new(
 my $leader = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);
 
-sub sql { my ($name, $sql) = @_; return $cluster->value($name, $sql); }
-
 sub count_of
 {
 	my ($name, $command) = @_;
-	return sql($name, "SELECT count(*) FROM commands WHERE command = '$command'");
+	return $cluster->value($name, "SELECT count(*) FROM commands WHERE command = '$command'");
 }
 
 # --- proposals ---
 
-my $index = sql($follower, q{SELECT raft_propose('from a follower'::text)});
+my $index = $cluster->value($follower, q{SELECT raft_propose('from a follower'::text)});
 ok($index, 'a follower takes a command');
 is(count_of($follower, 'from a follower'),
 	1, 'a follower has applied a command when it answers its proposer');
-is( sql($leader,   "SELECT node_id FROM raft.log WHERE index = $index"),
-	sql($follower, 'SELECT node_id FROM raft.node'),
+is( $cluster->value($leader,   "SELECT node_id FROM raft.log WHERE index = $index"),
+	$cluster->value($follower, 'SELECT node_id FROM raft.node'),
 	'the log says where it comes from');
 my $error =
   $cluster->client($follower)->query(q{SELECT raft_alter_system('work_mem', '5MB')})->{error};
@@ -44,20 +42,21 @@ like($error->{D}, qr/"$leader"/,           'the error names the leader');
 like($error->{H}, qr/host=\S+ .*port=\d+/, "a follower's refusal gives the leader's address");
 unlike($error->{H}, qr/user=|sslmode=/,
 	"a follower's refusal does not tell how the members log in");
-ok(sql($follower, q{SELECT raft_set_apply('apply_command')}), 'other entries are passed on, too');
+ok($cluster->value($follower, q{SELECT raft_set_apply('apply_command')}),
+	'other entries are passed on, too');
 
 # --- the group ---
 
 $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);
-is(sql($follower, "SELECT leader FROM raft_transfer_leadership('$other')"),
+is($cluster->value($follower, "SELECT leader FROM raft_transfer_leadership('$other')"),
 	$other, 'the leadership is handed over from anywhere');
-sql($follower, "SELECT raft_alter_node('$leader', kind => 'learner')");
-is(sql($follower, "SELECT kind FROM raft.members WHERE node = '$leader'"),
+$cluster->value($follower, "SELECT raft_alter_node('$leader', kind => 'learner')");
+is($cluster->value($follower, "SELECT kind FROM raft.members WHERE node = '$leader'"),
 	'learner', 'the members are changed from anywhere');
 is($cluster->client($follower)->query("SELECT raft_remove_node('nobody')")->{error}{C},
 	'42704', 'errors come back');
-sql($follower, "SELECT raft_alter_node('$leader', kind => 'voter')");
+$cluster->value($follower, "SELECT raft_alter_node('$leader', kind => 'voter')");
 $cluster->define('CREATE ROLE watcher LOGIN IN ROLE pg_monitor');
 is( $cluster->value(
 		$_,
@@ -71,12 +70,12 @@ is( $cluster->value(
 $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);
 my $id = '11111111-0000-0000-0000-000000000001';
-$index = sql($follower, "SELECT raft_propose('once'::text, request_id => '$id')");
+$index = $cluster->value($follower, "SELECT raft_propose('once'::text, request_id => '$id')");
 ok($cluster->kill9($leader), 'the leader dies after a request');
-is(sql($other, "SELECT raft_propose('once'::text, request_id => '$id')"),
+is($cluster->value($other, "SELECT raft_propose('once'::text, request_id => '$id')"),
 	$index, 'a retry elsewhere gets the first index');
 is(count_of($other, 'once'), 1, 'a command that is retried on another node is applied once');
-is(sql($follower, "SELECT raft_resolve_request('$id')"),
+is($cluster->value($follower, "SELECT raft_resolve_request('$id')"),
 	'committed', 'the node that took the first attempt knows its outcome');
 $cluster->start_again($leader);
 $leader = $cluster->wait_leader;
@@ -88,20 +87,16 @@ ok($cluster->wait_same_state, 'all three hold the same');
 my $blocker = $cluster->client($follower);
 $blocker->query('BEGIN');
 $blocker->query('LOCK TABLE commands IN SHARE MODE');
-sql($leader, q{SELECT raft_propose('new'::text)});
+$cluster->value($leader, q{SELECT raft_propose('new'::text)});
 is(count_of($follower, 'new'), 0, 'a follower is behind');
 my $reader    = $cluster->client($follower);
 my $automatic = $cluster->client($follower);
 $automatic->query('SET raft_pg.linearizable_reads = on');
 $reader->send_query('SELECT raft_barrier()');
 $automatic->send_query(q{SELECT count(*) FROM commands WHERE command = 'new'});
-ok( $cluster->wait_until(
-		'both to wait',
-		sub {
-			sql($follower,
-				q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'applier'}) == 2;
-		}),
-	'who wants to read what is committed waits');
+$cluster->becomes($follower,
+	q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'applier'},
+	2, 'who wants to read what is committed waits');
 $blocker->query('ROLLBACK');
 ok($reader->answer->{rows}, 'a linearizable read returns once what is committed is applied');
 is($reader->query(q{SELECT count(*) FROM commands WHERE command = 'new'})->{rows}[0][0],
@@ -120,7 +115,7 @@ $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);
 is($cluster->client($follower)->query("SELECT raft_remove_node('$follower')")->{error},
 	undef, 'a follower can have itself removed');
-is(sql($leader, 'SELECT count(*) FROM raft.members'),
+is($cluster->value($leader, 'SELECT count(*) FROM raft.members'),
 	2, 'a follower that has removed itself is no member any more');
 
 done_testing();

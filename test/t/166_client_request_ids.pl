@@ -288,13 +288,10 @@ $cluster->node($_)
   foreach @names;
 my @applications = start_paying('calm', $ENV{RAFT_LONG} ? 0 : 0.02, ('SERIALIZABLE') x 4);
 wait_paid('calm', $ENV{RAFT_LONG} ? 500 : 200);
-ok( $cluster->wait_until(
-		'old ids to be deleted',
-		sub {
-			$cluster->value($leader,
-				q{SELECT (SELECT count(*) FROM raft.requests) < (SELECT count(*) FROM payment WHERE what LIKE 'calm%')}
-			) eq 't';
-		}),
+$cluster->becomes(
+	$leader,
+	q{SELECT (SELECT count(*) FROM raft.requests) < (SELECT count(*) FROM payment WHERE what LIKE 'calm%')},
+	't',
 	'sessions delete old ids');
 my %errors = map { $_ => 1 } map { (split ' ', $_)[ 1 .. 9 ] } finish_paying('calm', @applications);
 delete @errors{ '', '40001', '25006' };

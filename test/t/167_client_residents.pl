@@ -29,8 +29,7 @@ my $worker = q{FROM pg_stat_activity WHERE backend_type = 'resident'};
 sub becomes
 {
 	my ($name, $condition) = @_;
-	return $cluster->wait_until($condition,
-		sub { ($cluster->value($name, "SELECT $condition $worker", timeout => 20) // '') eq 't' });
+	return $cluster->wait_for($name, "SELECT $condition $worker", timeout => 20);
 }
 
 sub waits { return becomes($_[0], q{wait_event_type = 'Extension'}); }

@@ -43,13 +43,6 @@ sub closed
 # Executes a statement; returns the SQLSTATE, or "" if there was no error.
 sub code { return RaftClient::code_of($_[0]->query($_[1] // 'SELECT')) }
 
-sub worker
-{
-	my ($name, $kind) = @_;
-	return $cluster->value($name,
-		"SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg $kind'");
-}
-
 # Waits until these nodes (default: all) have a leader that can be written.
 sub settle
 {
@@ -131,7 +124,7 @@ is($promoted{reads}->query('SELECT')->{error},
 
 # --- the node leads again before the launcher has noticed anything ---
 
-my $launcher = worker($leader, 'launcher');
+my $launcher = $cluster->worker($leader, 'launcher');
 my ($busy, $idle) = map { app($leader) } 1 .. 2;
 kill 'STOP', $launcher;
 transfer($_) foreach $old, $third;
@@ -153,7 +146,7 @@ settle();
 
 foreach my $signal (qw(STOP TERM))
 {
-	my $pid = worker($leader, 'node');
+	my $pid = $cluster->worker($leader, 'node');
 
 	$idle = app($leader);
 	kill $signal, $pid;

@@ -133,8 +133,8 @@ passes_over('new', 'a joining node');
 like(login('new', user => 'reader'), qr/^57P03.*joining/, 'a joining node admits no reader');
 is(login('new'), '', 'a joining node admits administrators');
 $points->clear('snapshot_copied');
-ok($cluster->wait_until('it to join', sub { login('new', user => 'trusted') eq '' }),
-	'a node that has joined admits everybody');
+$cluster->eventually('a node that has joined admits everybody',
+	sub { login('new', user => 'trusted') eq '' });
 
 $cluster->node('witness')
   ->safe_psql('postgres', "CREATE ROLE reader LOGIN; CREATE ROLE monitor LOGIN IN ROLE pg_monitor");

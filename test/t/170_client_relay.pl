@@ -220,7 +220,7 @@ foreach my $full ($leader, $follower)
 		'53300: remaining connection slots are reserved',
 		"a relay leaves the members' connections on $full free");
 	@many = ();
-	$cluster->becomes([$full], q{SELECT count(*) FROM pg_stat_activity WHERE usename = 'reader'},
+	$cluster->becomes($full, q{SELECT count(*) FROM pg_stat_activity WHERE usename = 'reader'},
 		0, 'the other clients have gone');
 }
 
@@ -375,7 +375,7 @@ isnt($switches->(), $before, 'an idle relay handles barriers and invalidations')
 is($_->value('SELECT 1'), 1, "an idle relay outlives the follower's timeouts")
   foreach $client, $late;
 
-ok( $cluster->wait_until('the end of the relay', sub { !kill 0, $deaf_relay }),
-	'a relay ends with its session, although its client does not read');
+$cluster->eventually('a relay ends with its session, although its client does not read',
+	sub { !kill 0, $deaf_relay });
 
 done_testing();

@@ -75,8 +75,8 @@ my $sleeper = app($follower);
 
 $sleeper->send_query('SELECT pg_sleep(600)');
 $cluster->becomes(
-	[$leader], q{SELECT usename FROM pg_stat_activity WHERE wait_event = 'PgSleep'},
-	'app',     'sessions are relayed once a reload has set relay_roles');
+	$leader, q{SELECT usename FROM pg_stat_activity WHERE wait_event = 'PgSleep'},
+	'app',   'sessions are relayed once a reload has set relay_roles');
 configure($follower, 'raft_pg.relay_roles', '');
 request_cancel($sleeper->{key});
 is($sleeper->answer->{error}{C},
@@ -221,7 +221,7 @@ sub change_roles
 
 	$session->send_query($_[0]);
 	$cluster->becomes(
-		[$leader],
+		$leader,
 		qq{SELECT count(*) FROM pg_stat_activity a WHERE pid = ${\ unpack 'N', $session->{key}}
 		AND wait_event_type = 'Extension' AND NOT EXISTS (SELECT FROM pg_locks WHERE pid = a.pid)},
 		1, 'a change of roles waits for a follower after its commit, without locks');
@@ -307,7 +307,7 @@ $committer->send_query('INSERT INTO item VALUES (1)');
 $points->wait_reached('commit_is_next');
 my $mover = $cluster->client($leader);
 $mover->send_query("SELECT raft_transfer_leadership('$third')");
-$cluster->becomes([$follower], 'SELECT leader FROM raft_state()', $third, 'the leadership moves');
+$cluster->becomes($follower, 'SELECT leader FROM raft_state()', $third, 'the leadership moves');
 $points->clear('commit_is_next');
 is_deeply($committer->answer, { rows => [], committed => 1 }, 'the answer to a commit arrives');
 is($_->answer->{error}{C},
@@ -375,8 +375,7 @@ $leader = $cluster->wait_leader;
 ($follower, $third) = $cluster->others($leader);
 
 # The follower's node worker is paused, so that it still names the restarted node as the leader.
-my $worker = $cluster->value($follower,
-	q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+my $worker = $cluster->worker($follower, 'node');
 my $logged = -s $cluster->node($leader)->logfile;
 
 $points = RaftInjection->new($cluster, $leader);

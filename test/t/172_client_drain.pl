@@ -108,8 +108,7 @@ my $called = app($old);
 $failed->query('SELECT 1 / 0');
 $locker->value('BEGIN; SELECT pg_advisory_xact_lock(1)');
 $called->send_query('CALL twice()');
-$cluster->wait_until('the procedure',
-	sub { $cluster->value($old, 'SELECT count(*) FROM pg_locks WHERE NOT granted') });
+$cluster->wait_for($old, 'SELECT count(*) FROM pg_locks WHERE NOT granted');
 
 my $caller = ask($third, 'SELECT leader FROM raft_transfer_leadership()');
 my $held   = eval { held() };
@@ -175,8 +174,7 @@ settle();
 # The successor stops when the drain is almost over, so that it is asked to campaign in vain.
 $old = $leader;
 ($next) = $cluster->others($leader);
-my $worker =
-  $cluster->value($next, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+my $worker = $cluster->worker($next, 'node');
 $open   = app($old, 'BEGIN');
 $caller = ask($old, "SELECT raft_transfer_leadership('$next')");
 $held   = held();
@@ -217,13 +215,6 @@ configure($_, 'raft_pg.max_replay_lag', '1s') foreach $cluster->names;
 $old = $leader;
 ($next, $third) = $cluster->others($leader);
 
-sub shows
-{
-	my ($sql, $expected, $name) = @_;
-	return ok(
-		$cluster->wait_until($name, sub { ($cluster->value($leader, $sql) // '') eq $expected }),
-		$name);
-}
 my $ready = q{SELECT string_agg(node, ' ') FROM pg_stat_raft_replication WHERE can_take_over};
 
 $locker = $cluster->client($next);
@@ -232,9 +223,10 @@ $caller = ask($old, q{SET raft_pg.wait_timeout = '500ms'});
 $caller->answer;
 $cluster->value($old, 'CREATE UNIQUE INDEX ON keyed (gated(id))');
 $caller->send_query("SELECT raft_transfer_leadership('$next')");
-shows($ready, $third, 'a member that builds an index cannot take over');
-shows(q{SELECT string_agg(node, ' ') FROM raft_cluster WHERE takeover_time > '1 s'},
-	$next, 'raft_cluster shows that a member needs time for its index');
+$cluster->becomes($leader, $ready, $third, 'a member that builds an index cannot take over');
+$cluster->becomes(
+	$leader, q{SELECT string_agg(node, ' ') FROM raft_cluster WHERE takeover_time > '1 s'},
+	$next,   'raft_cluster shows that a member needs time for its index');
 is(code(app($old)->query($insert)), '', 'clients write while a transfer waits for an index');
 ok(!$caller->is_answered, 'a transfer waits for an index for longer than raft_pg.wait_timeout');
 is( $locker->value('SELECT phase FROM pg_stat_progress_create_index'),
@@ -244,8 +236,9 @@ $locker->close;
 $caller->answer;
 settle();
 is($leader, $next, 'the successor takes over when it has built its index');
-shows(q{SELECT count(*) FROM raft_cluster WHERE takeover_time = '0'},
-	3, 'members that have everything need no time to take over');
+$cluster->becomes(
+	$leader, q{SELECT count(*) FROM raft_cluster WHERE takeover_time = '0'},
+	3,       'members that have everything need no time to take over');
 
 # The lock stops the applier in the middle of the transaction.
 ($next, $third) = $cluster->others($leader);
@@ -254,16 +247,18 @@ $locker = $cluster->client($next);
 $locker->value('BEGIN; SET LOCAL raft_pg.local_writes = on; LOCK locked');
 $cluster->value($leader,
 	'ALTER TABLE rewritten ALTER n TYPE bigint; INSERT INTO locked DEFAULT VALUES');
-$cluster->becomes([$next], q{SELECT raft.build_time() > '0'},
+$cluster->becomes($next, q{SELECT raft.build_time() > '0'},
 	't', 'the indexes of a table count while the applier rewrites it');
 $locker->close;
 
 my @lockers = map { $cluster->client($_) } $next, $third;
 $lockers[0]->value('SELECT pg_advisory_lock(3)');
 $cluster->define('CREATE INDEX failing ON keyed (gated(id))');
-shows('SELECT node FROM raft_cluster WHERE takeover_time IS NULL',
-	$next, 'a member that cannot build an index has no takeover time');
-shows($ready, $third, 'a member that alone cannot build an index cannot take over');
+$cluster->becomes(
+	$leader, 'SELECT node FROM raft_cluster WHERE takeover_time IS NULL',
+	$next,   'a member that cannot build an index has no takeover time');
+$cluster->becomes($leader, $ready, $third,
+	'a member that alone cannot build an index cannot take over');
 $lockers[1]->value('SELECT pg_advisory_lock(3)');
 $cluster->define('CREATE INDEX failing_twice ON keyed (gated(id))');
 is(code(ask($leader, "SELECT raft_transfer_leadership('$next')")->answer),
@@ -277,8 +272,7 @@ settle();
 # The call's time is up while the successor is being asked to campaign.
 $old = $leader;
 ($next) = $cluster->others($leader);
-$worker =
-  $cluster->value($next, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+$worker = $cluster->worker($next, 'node');
 $caller = ask($old, 'SELECT');
 $caller->answer;
 kill 'STOP', $worker;

@@ -217,16 +217,8 @@ like($cluster->outcome($first, $_, @briefly),
 $cluster->start_again($leader);
 $inject{$first}->set('snapshot_taken', 'error');
 $inject{$first}->clear(@failing);
-$cluster->wait_until('a node in wiki',
-	sub { $cluster->value($first, 'SELECT raft_stop()', dbname => 'wiki') });
-$cluster->wait_until(
-	'that node to stop',
-	sub {
-		$cluster->value(
-			$first,
-			q{SELECT 1 FROM raft_state() WHERE state = 'stopped'},
-			dbname => 'wiki');
-	});
+$cluster->wait_for($first, 'SELECT raft_stop()',                                  dbname => 'wiki');
+$cluster->wait_for($first, q{SELECT 1 FROM raft_state() WHERE state = 'stopped'}, dbname => 'wiki');
 must_retry('a node without its first snapshot admits no reader, even while it asks for none' =>
 	  [ $first, 'steady', 'wiki' ]);
 $inject{$first}->clear('snapshot_taken');

@@ -100,7 +100,7 @@ is( ask($leader, 'shop',
 
 $cluster->value($leader, q{SELECT raft_propose('holds the applier')});
 $cluster->becomes(
-	[$first],
+	$first,
 	monitor(
 		"SELECT pg_last_wal_receive_lsn() > '$position' AND pg_last_wal_replay_lsn() = '$position'"
 	),
@@ -109,7 +109,7 @@ $cluster->becomes(
 is(ask($first, 'shop', $shows_commit),
 	't', 'a follower gives the time of the last commit that it has applied');
 $cluster->becomes(
-	[$leader],
+	$leader,
 	monitor(
 		q{SELECT string_agg(concat_ws(' ', application_name, state, sync_state,
 		pg_current_wal_lsn() - flush_lsn, flush_lag, pg_current_wal_lsn() - replay_lsn, replay_lag > '0.2s'),
@@ -128,7 +128,7 @@ is(ask($second, 'monitor', 'SELECT count(*) FROM pg_stat_replication'),
 $cluster->execute($first, 'CHECKPOINT');
 $cluster->crash($first);
 $cluster->start_again($first);
-$cluster->becomes([$first], monitor($shows_commit), 't',
+$cluster->becomes($first, monitor($shows_commit), 't',
 	'a follower that is held from its start still has a replay time');
 is(ask($first, 'shop', 'SELECT num_nulls(pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn())'),
 	2, 'an unlisted role cannot mistake the end of crash recovery for a replay position');
@@ -160,7 +160,7 @@ is( missed(
 my $sender = $cluster->client($leader, replication => 'database', application_name => 'feed');
 my $sent   = q{SELECT sent_lsn IS NULL FROM pg_stat_replication WHERE application_name = 'feed'};
 $sender->send_query('START_REPLICATION SLOT feed LOGICAL 0/0');
-$cluster->becomes([$leader], $sent, 'f', 'a superuser sees a WAL sender with its LSNs');
+$cluster->becomes($leader, $sent, 'f', 'a superuser sees a WAL sender with its LSNs');
 is(ask($leader, 'monitor', $sent), 't', 'a listed role sees a WAL sender without its LSNs');
 $sender->close;
 
@@ -177,12 +177,8 @@ sub begin_waiting
 	$writer->{notices} = [];
 	$writer->send_query(
 		"SET LOCAL synchronous_commit = remote_apply; INSERT INTO item VALUES ($id)");
-	return $cluster->wait_until(
-		'a wait for the followers',
-		sub {
-			$cluster->value($leader,
-				q{SELECT pid FROM pg_stat_raft_sessions s WHERE s::text ~ 'remote apply'});
-		});
+	return $cluster->wait_for($leader,
+		q{SELECT pid FROM pg_stat_raft_sessions s WHERE s::text ~ 'remote apply'});
 }
 
 $cluster->hold_appliers($second);
@@ -202,8 +198,8 @@ $admin->{notices} = [];
 $admin->send_query(
 	"SET synchronous_commit = remote_apply; ALTER DATABASE $database CONNECTION LIMIT 77");
 $cluster->becomes(
-	[$leader], "SELECT datconnlimit FROM pg_database WHERE datname = '$database'",
-	77,        'the leader shows a change of another database at once');
+	$leader, "SELECT datconnlimit FROM pg_database WHERE datname = '$database'",
+	77,      'the leader shows a change of another database at once');
 $cluster->in_database(postgres => sub { $cluster->define('CREATE TABLE later ()') });
 $cluster->execute($leader, "SELECT pg_cancel_backend($pid)");
 is(RaftClient::code_of($admin->answer), '', 'a wait for another group keeps its session');

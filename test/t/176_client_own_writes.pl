@@ -83,8 +83,9 @@ foreach my $round (1 .. $n_rounds)
 
 	$prepared->run('PREPARE ask AS SELECT pg_is_in_recovery()', 'EXECUTE ask');
 	$cluster->in_database(postgres => sub { $cluster->make_leader($next) });
-	ok($cluster->wait_until('a primary', sub { $prepared->value('EXECUTE ask') eq 'f' }),
-		'a cached plan follows a change of leader');
+	$cluster->eventually(
+		'a cached plan follows a change of leader',
+		sub { $prepared->value('EXECUTE ask') eq 'f' });
 }
 
 is($missed, 0, "a client that waits for its LSN finds each of its $checked writes");

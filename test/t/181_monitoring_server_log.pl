@@ -100,10 +100,8 @@ like(
 mark();
 $cluster->node($stopped)->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_leader, 'the group has a leader after the stopped member is started again');
-ok( $cluster->wait_until(
-		'the end of the trouble',
-		sub { lines($leader, qr/stream to Raft node "$stopped" is open/) }),
-	'the log says that the trouble is over');
+$cluster->eventually('the log says that the trouble is over',
+	sub { lines($leader, qr/stream to Raft node "$stopped" is open/) });
 
 # --- a role that lacks a privilege ---
 
@@ -122,10 +120,8 @@ few($other, $of_error, 4, 'the repeated refusal of a role is logged only a few t
 mark();
 $cluster->break_apply($other);
 $cluster->propose($leader, 'with a broken function');
-ok( $cluster->wait_until(
-		'retries',
-		sub { ($cluster->value($other, 'SELECT apply_retries FROM pg_stat_raft') // 0) >= 6 }),
-	'an applier fails again and again');
+$cluster->eventually('an applier fails again and again',
+	sub { ($cluster->value($other, 'SELECT apply_retries FROM pg_stat_raft') // 0) >= 6 });
 few($other, $of_error, 6, 'the repeated failure of an applier is logged only a few times');
 $cluster->mend_apply($other);
 ok($cluster->wait_same_state,                 'an applier that has failed repeatedly continues');

@@ -30,7 +30,7 @@ sub peer
 sub wait_peer
 {
 	my ($name, $peer, $condition, $what) = @_;
-	return ok($cluster->wait_until($what, sub { peer($name, $peer, $condition) eq 't' }), $what);
+	return $cluster->eventually($what, sub { peer($name, $peer, $condition) eq 't' });
 }
 
 # --- a member is away, and the leader is new ---
@@ -99,12 +99,7 @@ is($cluster->value($leader, "$held > 1"), $away,
 	'the leader knows which member holds its log back');
 
 # Only an applier can fill the log: what is kept for the absent member is dropped on the way.
-$cluster->wait_until(
-	'all to be applied',
-	sub {
-		$cluster->value($leader, 'SELECT durable_applied_index = last_index FROM pg_stat_raft') eq
-		  't';
-	});
+$cluster->wait_for($leader, 'SELECT durable_applied_index = last_index FROM pg_stat_raft');
 my $blocker = $cluster->client($leader);
 $blocker->query('BEGIN');
 $blocker->query('LOCK TABLE commands');
@@ -131,15 +126,13 @@ like(
 	'the server log warns when the Raft log is 90 percent full');
 is($cluster->value($leader, "$held > 1"), $leader, 'the view says the same');
 $blocker->query('ROLLBACK');
-ok($cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }),
-	'there is room again');
-ok( $cluster->wait_until(
-		'the line about it',
-		sub {
-			$client->query($large);
-			slurp_file($cluster->node($leader)->logfile, $from) =~ /LOG: +Raft log has room again/;
-		}),
-	'the server log says when the Raft log has room again');
+$cluster->eventually('there is room again', sub { !$client->query($large)->{error} });
+$cluster->eventually(
+	'the server log says when the Raft log has room again',
+	sub {
+		$client->query($large);
+		slurp_file($cluster->node($leader)->logfile, $from) =~ /LOG: +Raft log has room again/;
+	});
 $cluster->node($away)->start;
 ok($cluster->wait_same_state, 'the member is back');
 
@@ -148,19 +141,15 @@ ok($cluster->wait_same_state, 'the member is back');
 $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
 RaftDirectory::change_encoding($cluster, $away);
-ok( $cluster->wait_until(
-		'the refusals',
-		sub {
-			($cluster->state($away)->{reason} // '') =~
-			  /node "\w" refuses this node: .+; node "\w" refuses this node: .+/;
-		}),
+ok( $cluster->wait_state(
+		$away, reason => qr/node "\w" refuses this node: .+; node "\w" refuses this node: .+/),
 	'a member that is refused says by whom and why');
 like(
 	$cluster->state($away)->{reason},
 	qr/"$_" refuses/,
 	"a member that is refused names $_ as refusing it") foreach $leader, $other;
-ok($cluster->wait_until('no quorum', sub { !$cluster->state($away)->{has_quorum} }),
-	'a member that all refuse has no quorum');
+$cluster->eventually('a member that all refuse has no quorum',
+	sub { !$cluster->state($away)->{has_quorum} });
 wait_peer(
 	$away, $leader,
 	'refused_since IS NOT NULL AND last_error IS NOT NULL',

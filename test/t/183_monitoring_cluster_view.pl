@@ -91,8 +91,7 @@ ok($cluster->wait_same_state, 'a stopped member catches up when it is started ag
 
 # --- a node worker that is stopped ---
 
-my $worker =
-  $cluster->value($away, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+my $worker = $cluster->worker($away, 'node');
 kill 'STOP', $worker;
 $view = wait_view(
 	$leader,

@@ -8,30 +8,12 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftShorthand qw(set);
 use Test::More;
 
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @others  = $cluster->others($leader);
-
-sub set_election_timeout
-{
-	my ($timeout) = @_;
-
-	foreach my $node (map { $cluster->node($_) } $cluster->names)
-	{
-		$node->safe_psql('postgres', "ALTER SYSTEM SET raft_pg.election_timeout = '$timeout'");
-		$node->reload;
-	}
-	return;
-}
-
-sub worker
-{
-	my ($name) = @_;
-	return $cluster->value($name,
-		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
-}
 
 # Opens a session that runs a statement, without waiting for the answer.
 sub waiter
@@ -48,36 +30,23 @@ sub wait_row
 {
 	my ($name, $pid, $condition, $event, $what) = @_;
 
-	ok( $cluster->wait_until(
-			$what,
-			sub {
-				(   $cluster->value($name,
-						"SELECT $condition FROM pg_stat_raft_sessions WHERE pid = $pid") // ''
-				) eq 't';
-			}),
-		$what);
+	$cluster->becomes($name, "SELECT $condition FROM pg_stat_raft_sessions WHERE pid = $pid",
+		't', $what);
 	SKIP:
 	{
 		skip 'before PostgreSQL 17, extensions have one wait event for all', 1
 		  if $cluster->node($name)->pg_version < 17;
-		ok( $cluster->wait_until(
-				"$event in pg_stat_activity",
-				sub {
-					(   $cluster->value(
-							$name,
-							"SELECT wait_event_type || ' ' || wait_event FROM pg_stat_activity
-							WHERE pid = $pid"
-						) // '') eq "Extension $event";
-				}),
-			"$event in pg_stat_activity");
+		$cluster->becomes(
+			$name, "SELECT wait_event_type || ' ' || wait_event FROM pg_stat_activity
+							WHERE pid = $pid", "Extension $event", "$event in pg_stat_activity");
 	}
 	return;
 }
 
 # Use a long timeout, because processes are stopped for a while.
 my $term = $cluster->state($leader)->{term};
-set_election_timeout('60s');
-my %worker = map { $_ => worker($_) } $cluster->names;
+set('election_timeout', '60s', $cluster->names);
+my %worker = map { $_ => $cluster->worker($_, 'node') } $cluster->names;
 is($cluster->value($leader, 'SELECT count(*) FROM pg_stat_raft_sessions'),
 	0, 'pg_stat_raft_sessions is empty while nobody waits');
 
@@ -128,12 +97,10 @@ ok(!$client->answer->{error}, 'the other gets its place');
 
 # --- a leader ---
 
-set_election_timeout('400ms');
+set('election_timeout', '400ms', $cluster->names);
 $cluster->node($_)->stop foreach @others;
-ok( $cluster->wait_until(
-		'the end of the leadership',
-		sub { $cluster->state($leader)->{role} ne 'leader' }),
-	'the others are away: nobody leads');
+$cluster->eventually('the others are away: nobody leads',
+	sub { $cluster->state($leader)->{role} ne 'leader' });
 ($client, $pid) = waiter($leader, "SELECT raft_propose('for a leader'::text, '1 h')");
 wait_row($leader, $pid, "waiting_for = 'leader'", 'RaftLeader', 'a proposer waits for a leader');
 $error =
@@ -146,9 +113,8 @@ like(
 like($error->{D}, qr/Node "$_": \S+/, "a proposer without a leader is told why $_ is not there")
   foreach @others;
 $cluster->value($leader, "SELECT pg_terminate_backend($pid)");
-ok( $cluster->wait_until(
-		'the end of the session',
-		sub { $cluster->value($leader, 'SELECT count(*) FROM pg_stat_raft_sessions') eq '0' }),
-	'a session that is terminated waits no more');
+$cluster->becomes(
+	$leader, 'SELECT count(*) FROM pg_stat_raft_sessions',
+	'0',     'a session that is terminated waits no more');
 
 done_testing();

@@ -50,8 +50,7 @@ $pid = $cluster->value($leader, $node);
 $stop->set('publishing', "crash $pid");
 $stop->wait_reached('publishing');
 $stop->clear('publishing');
-$cluster->wait_until('the crashed node',
-	sub { ($cluster->state($leader)->{state} // '') eq 'running' });
+$cluster->wait_state($leader, state => 'running');
 ok($cluster->wait_same_state, 'all nodes hold the same after a crash there');
 
 done_testing();

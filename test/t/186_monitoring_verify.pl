@@ -36,8 +36,6 @@ sub verify
 	return join "\n", map { $_->[0] } @{ $result->{rows} // [] };
 }
 
-sub run_on { my ($name, $sql) = @_; $cluster->locally($name, $sql); return; }
-
 ok( $cluster->define(
 		q{CREATE TABLE prices (item text PRIMARY KEY, price numeric);
 		INSERT INTO prices VALUES ('apples', 1.20), ('pears', 2)}),
@@ -79,12 +77,13 @@ is($client->value('SELECT bool_and(equal IS true) FROM raft_verify(indexes => tr
 
 # --- by hand ---
 
-run_on($changed, q{UPDATE prices SET price = 1.21 WHERE item = 'apples'});
+$cluster->locally($changed, q{UPDATE prices SET price = 1.21 WHERE item = 'apples'});
 is( verify('NOT equal', $_),
 	"public.prices $changed f",
 	"a row that was changed by hand is found by $_"
 ) foreach $changed, $ENV{RAFT_LONG} ? ($leader, $third) : ();
-run_on($changed, q{DELETE FROM commands WHERE index = (SELECT min(index) FROM commands)});
+$cluster->locally($changed,
+	q{DELETE FROM commands WHERE index = (SELECT min(index) FROM commands)});
 is( verify('NOT equal'),
 	"public.commands $changed f\npublic.prices $changed f",
 	'raft_verify() finds a row that was deleted by hand');
@@ -112,7 +111,7 @@ my $applier = RaftInjection->new($cluster, $changed);
 $applier->set('applier_iteration', 'wait');
 $applier->wait_reached('applier_iteration');
 my $earlier = begin_verify();
-run_on($changed, 'SELECT raft_repair()');
+$cluster->locally($changed, 'SELECT raft_repair()');
 my $later = begin_verify();
 $applier->clear('applier_iteration');
 is_deeply(
@@ -123,11 +122,11 @@ is( $earlier->answer->{rows}[0][0],
 	"$changed could not read the state of this node at the requested entry",
 	'a comparison whose entry the snapshot has passed says so');
 
-run_on($leader, 'DELETE FROM prices');
+$cluster->locally($leader, 'DELETE FROM prices');
 is( verify('NOT equal'),
 	"public.prices $leader f",
 	'what most nodes have is right, not what the leader has');
-run_on($leader, 'SELECT raft_repair()');
+$cluster->locally($leader, 'SELECT raft_repair()');
 $cluster->make_leader($leader);
 
 end_unless_extra();
@@ -182,11 +181,11 @@ is( verify('equal AND table_name IS NOT NULL'),
 			map { "public.$table $_ t" } $leader, $changed
 		} qw(commands prices writes)),
 	'the others are compared');
-run_on($changed, q{INSERT INTO prices VALUES ('nuts', 3)});
+$cluster->locally($changed, q{INSERT INTO prices VALUES ('nuts', 3)});
 is( verify('NOT equal', $_),
 	"public.prices $changed f",
 	"if they differ, what the leader has is right, says $_") foreach $leader, $changed;
-run_on($changed, q{DELETE FROM prices WHERE item = 'nuts'});
+$cluster->locally($changed, q{DELETE FROM prices WHERE item = 'nuts'});
 
 my $opening = RaftInjection->new($cluster, $third);
 $opening->set('opening', 'wait');

@@ -64,7 +64,7 @@ run($leader,
 	qq{CREATE FUNCTION fussy(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
 		AS 'BEGIN RETURN \$1 / (current_setting(''port'')::int - $port); END';
 	CREATE INDEX fussy ON item (fussy(id))});
-$cluster->becomes([$odd], q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fussy'::regclass},
+$cluster->becomes($odd, q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fussy'::regclass},
 	'f', 'one node cannot build an index');
 is(differing(), '', 'raft_check() does not take an unbuilt index for a difference')
   if $ENV{RAFT_LONG};
@@ -219,8 +219,7 @@ $cluster->secretly($odd, "$reading true");
 
 $cluster->secretly($odd, 'DROP TABLE app.part_1 CASCADE');
 run($leader, 'INSERT INTO app.parted VALUES (1, 1)');
-ok($cluster->wait_until('the finding', sub { (findings($leader) // '') =~ /$odd stuck/ }),
-	'a member that is stuck');
+$cluster->eventually('a member that is stuck', sub { (findings($leader) // '') =~ /$odd stuck/ });
 $cluster->node($copy)->stop;
 like(findings($leader), qr/$copy unreachable/, 'raft_check() reports a member that is away');
 is( $cluster->value(
@@ -229,7 +228,7 @@ is( $cluster->value(
 	'replication slot warning, stuck error, unreachable error',
 	'only what keeps a member from working is an error');
 $cluster->node($leader)->stop;
-ok($cluster->wait_until('the finding', sub { (findings($odd) // '') =~ /^no leader/ }),
-	'raft_check() answers without a majority');
+$cluster->eventually('raft_check() answers without a majority',
+	sub { (findings($odd) // '') =~ /^no leader/ });
 
 done_testing();

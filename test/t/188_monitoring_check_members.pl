@@ -30,7 +30,7 @@ sub reports
 # Passes once the leader says that so many members can take over.
 sub successors
 {
-	return $cluster->becomes([$leader],
+	return $cluster->becomes($leader,
 		'SELECT count(*) FROM pg_stat_raft_replication WHERE can_take_over', @_);
 }
 
@@ -53,13 +53,12 @@ $reader->query('COMMIT');
 reports($leader, '', 'raft_check() reports no lag once the reader has ended');
 
 $cluster->proxy->cut([$odd], [$leader]);
-ok( $cluster->wait_until(
-		'the finding',
-		sub {
-			$cluster->value(($cluster->others($leader))[1],
-				qq{SELECT count(*) FROM raft_check() WHERE node = '$odd' AND problem = 'cut off'});
-		}),
-	'a member that answers but does not hear from the leader is cut off');
+$cluster->eventually(
+	'a member that answers but does not hear from the leader is cut off',
+	sub {
+		$cluster->value(($cluster->others($leader))[1],
+			qq{SELECT count(*) FROM raft_check() WHERE node = '$odd' AND problem = 'cut off'});
+	});
 $cluster->proxy->heal_all;
 reports($leader, '', 'raft_check() reports nobody as cut off once the network is whole');
 

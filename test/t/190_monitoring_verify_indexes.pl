@@ -46,8 +46,9 @@ $cluster->define(
 	CREATE TABLE holes (id int);
 	CREATE INDEX lacking ON holes (id);
 	CREATE INDEX invalid ON holes (id)}) or die 'could not create the tables';
-$cluster->becomes([$follower], 'SELECT bool_and(indisvalid) FROM pg_index',
-	't', 'the follower builds all indexes');
+$cluster->becomes(
+	$follower, 'SELECT bool_and(indisvalid) FROM pg_index',
+	't',       'the follower builds all indexes');
 $cluster->define(
 	q{SET ROLE app; SET search_path = shop; SET timezone = 'Asia/Tokyo'; SET shop.salt = 'pepper';
 	CREATE OR REPLACE FUNCTION inlined(int) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT who() || $1';
@@ -97,7 +98,7 @@ sub at_gate
 	my $query =
 	  "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND now() > query_start + '$time'";
 
-	return $cluster->wait_until('the check', sub { $cluster->value($name, $query) });
+	return $cluster->wait_for($name, $query);
 }
 
 my $gate = close_gate($follower);

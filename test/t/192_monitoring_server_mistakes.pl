@@ -131,13 +131,8 @@ reports($leader, 'true', qr/^$/, 'a template1 that is closed to PUBLIC is not re
 # --- archiving and relaying ---
 
 run($odd, q{ALTER SYSTEM SET archive_command = 'false'; SELECT pg_reload_conf()});
-$cluster->wait_until(
-	'a failure of the archiver',
-	sub {
-		$cluster->value($odd,
-			q{SELECT failed_count FROM pg_stat_archiver, pg_create_restore_point('p'), pg_switch_wal()}
-		);
-	});
+$cluster->wait_for($odd,
+	q{SELECT failed_count FROM pg_stat_archiver, pg_create_restore_point('p'), pg_switch_wal()});
 reports($leader, 'true', qr/\A$odd failing archiver .*\z/, 'a failing archiver is reported');
 run($odd, 'ALTER SYSTEM RESET archive_command');
 
@@ -251,14 +246,7 @@ is($cluster->differences($leader), '', 'a member that has its library again equa
 run($leader, 'CREATE DATABASE shop');
 $cluster->settle;
 run($_, 'SELECT raft_stop()', 'shop') foreach $odd, $third;
-$cluster->wait_until(
-	'shop to lose its leader',
-	sub {
-		$cluster->value(
-			$leader,
-			q{SELECT (role <> 'leader')::int FROM raft_state()},
-			dbname => 'shop');
-	});
+$cluster->wait_for($leader, q{SELECT (role <> 'leader')::int FROM raft_state()}, dbname => 'shop');
 run($leader, "SELECT raft_remove_node('$odd')");
 reports(
 	$leader,

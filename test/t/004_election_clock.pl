@@ -13,11 +13,8 @@ use Test::More;
 
 my $clock   = RaftClock->new;
 my $cluster = RaftCluster->new;
-$clock->run(sub { $cluster->start_servers });
-$cluster->create_state;
-$cluster->start_groups;
+$clock->run(sub { $cluster->start });
 my $leader = $cluster->wait_leader;
-$cluster->set_apply;
 my $index  = $cluster->propose($leader, 'before');
 my $before = $cluster->value($leader, q{SELECT clock_timestamp()});
 

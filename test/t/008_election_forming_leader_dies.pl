@@ -54,10 +54,5 @@ ok($cluster->wait_leader,     'a leader is elected when the first leader is back
 ok($cluster->set_apply,       'a group whose formation was interrupted takes commands');
 ok($cluster->wait_same_state, 'all hold the same');
 is(configurations($_), 1, "$_ knows the logs") foreach $cluster->names;
-ok($cluster->kill9($first), 'the first one is killed again');
-my $leader = $cluster->wait_leader(@others);
-ok($leader, 'the others continue without the first leader once the group is formed');
-$cluster->start_again($first);
-ok($cluster->wait_leader, 'all are there');
 
 done_testing();

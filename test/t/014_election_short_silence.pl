@@ -15,10 +15,7 @@ use Time::HiRes qw(sleep);
 my $cluster = RaftCluster->new(proxy => 1, settings => { 'raft_pg.relay_roles' => 'app' });
 my $disk    = RaftDisk->new($cluster);
 
-$disk->start_servers;
-$cluster->create_state;
-$cluster->start_groups;
-$cluster->wait_leader;
+$disk->start;
 $cluster->define('CREATE ROLE app LOGIN; CREATE TABLE note (); GRANT ALL ON note TO app');
 
 # The group has formed with the tests' short timeouts, to save time.

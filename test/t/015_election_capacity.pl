@@ -9,7 +9,6 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Cluster;
-use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 

@@ -10,7 +10,7 @@ use RaftDatabases;
 use RaftInjection;
 use Test::More;
 
-my $cluster  = RaftDatabases->new(simplified => 1);
+my $cluster  = RaftDatabases->new(database => 'postgres');
 my $appliers = q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'};
 
 $cluster->start;

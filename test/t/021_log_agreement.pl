@@ -1,8 +1,5 @@
 # Every command that the leader accepts is in the log of every server at the same index, and is
 # applied there once and in that order.
-#
-# Not the README's set-up, because it tests the plain Raft interface: commands, in a group from
-# raft_start().
 
 use strict;
 use warnings;

@@ -21,11 +21,7 @@ my $cluster = RaftCluster->new(
 		'raft_pg.disk_timeout'       => '10min' });
 my $disk = RaftDisk->new($cluster);
 
-$disk->start_servers;
-$cluster->create_state;
-$cluster->start_groups;
-my $leader = $cluster->wait_leader;
-$cluster->set_apply;
+my $leader = $disk->start;
 my ($follower, $other) = $cluster->others($leader);
 my $term   = $cluster->state($leader)->{term};
 my $client = $cluster->client($leader);

@@ -127,7 +127,7 @@ foreach my $name ($leader, $other)
 	is($cluster->state($name)->{term}, $term, "$name has not campaigned");
 	$cluster->eventually(
 		"the node worker of $name survives the lack of room",
-		sub { $cluster->worker($name, 'node') == $workers{$name} });
+		sub { ($cluster->worker($name, 'node') // 0) == $workers{$name} });
 	unlike(
 		log_of($name),
 		qr/FATAL:  \d+ bytes do not fit/,

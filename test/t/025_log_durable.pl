@@ -17,11 +17,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(nodes => ['a']);
 my $disk    = RaftDisk->new($cluster);
-$disk->start_servers;
-$cluster->create_state;
-$cluster->start_groups;
-$cluster->wait_leader;
-$cluster->set_apply;
+$disk->start;
 
 my $before = $cluster->value('a', q{SELECT raft_propose('on disk'::text)});
 my $client = $cluster->client('a');

@@ -16,7 +16,7 @@ $cluster->start_servers;
 $cluster->create_state;
 $node->safe_psql('postgres', 'SELECT raft_start()');
 
-sub worker { return $cluster->worker('a', 'node'); }
+sub worker { return $cluster->worker('a', 'node')  // 0; }
 sub error  { return $cluster->state('a')->{reason} // ''; }
 
 # Kills the node worker soon after its start, as a bug might, or else a client's backend.  Waits until

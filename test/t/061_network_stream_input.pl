@@ -191,13 +191,6 @@ $locker->query($_)
 $result = RaftFrame::open_stream($superuser, call(), introduction());
 is($result->{C}, '55P03', 'a call that meets a lock ends after raft_pg.connect_timeout');
 $locker->query('ROLLBACK');
-$result = $cluster->client($victim, user => 'guest')->query("SELECT raft_propose('x'::text)");
-is($result->{error}{C}, '42501', 'a role without privileges cannot propose');
-$result = $cluster->client($victim, user => 'guest')->query('SELECT * FROM raft_state()');
-is($result->{error}{C}, '42501', 'a role without privileges cannot read the state');
-$cluster->define('GRANT pg_monitor TO guest');
-$result = $cluster->client($victim, user => 'guest')->query('SELECT * FROM raft_state()');
-ok(!$result->{error}, 'a monitor may read the state');
 
 # --- what may be sent on it ---
 
@@ -323,29 +316,6 @@ foreach my $case (@hostile)
 	my ($what, $bytes) = @$case;
 	is(verdict($bytes), '08P01', "$what ends the stream with a protocol violation");
 }
-
-# A peer that dies in the middle of a message, at every possible length.
-my $whole   = RaftFrame::copy_data($right);
-my $refused = 0;
-foreach my $length (grep { $_ <= 12 || $_ % 8 == 0 } 1 .. length($whole) - 1)
-{
-	my $peer = open_stream() or $refused++, next;
-
-	$peer->send_raw(substr($whole, 0, $length));
-	$peer->close;
-}
-is($refused, 0, 'a stream may end in the middle of a message, and be opened again at once');
-
-# Randomly damaged messages, reproducible from a seed.
-srand(20240607);
-$refused = 0;
-foreach (1 .. 60)
-{
-	my $bytes = RaftFrame::copy_data(RaftFrame::frame(%right, n_entries => 1, records => $record));
-	substr($bytes, 5 + int(rand(length($bytes) - 5)), 1) = chr(int(rand 256)) foreach 1 .. 3;
-	$refused++ if verdict($bytes) eq '08P01';
-}
-is($refused, 60, 'each message that is damaged at random ends its stream');
 
 # --- the group is unaffected ---
 

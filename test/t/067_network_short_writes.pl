@@ -14,14 +14,7 @@ use Test::More;
 
 my $rounds  = $ENV{RAFT_LONG} ? 30 : 2;
 my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
-{
-	local $ENV{LD_PRELOAD} = RaftPreload::compile('socket');
-	$cluster->start_servers;
-}
-$cluster->create_state;
-$cluster->start_groups;
-my $leader = $cluster->wait_leader;
-$cluster->set_apply;
+my $leader  = do { local $ENV{LD_PRELOAD} = RaftPreload::compile('socket'); $cluster->start };
 
 # How often a node's streams were opened.
 sub connects

@@ -8,7 +8,6 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use PostgreSQL::Test::Utils;
 use RaftDirectory;
 use RaftInjection;
 use RaftListed;

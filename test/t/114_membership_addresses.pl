@@ -10,6 +10,7 @@ use PostgreSQL::Test::Utils;
 use RaftManual;    # first, so that the password file is that of RaftDatabases
 use RaftDatabases;
 use RaftDirectory;
+use RaftExtra;
 use RaftShorthand qw(run);
 use Test::More;
 
@@ -189,6 +190,8 @@ like(
 	(perform('Wait for all members', 'any node' => 'a'))[0],
 	qr/^\|b\|error\|no member\|.*\n\|c\|error\|no member\|/m,
 	'the wait for all members includes listed servers that have not joined');
+
+end_unless_extra();
 
 # --- a witness that is listed by its host name ---
 

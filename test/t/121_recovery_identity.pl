@@ -23,8 +23,11 @@ $node->start;
 $promoted->init_from_backup($node, 'copy');
 $promoted->set_standby_mode;
 $promoted->start;
-is($cluster->worker('promoted', 'node') + $cluster->worker('promoted', 'applier'),
-	0, 'a standby runs no workers');
+is( $cluster->value(
+		'promoted',
+		q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'raft_pg (node|applier)'}),
+	0,
+	'a standby runs no workers');
 $promoted->promote;
 ok( $cluster->wait_state('promoted', state => 'failed'),
 	'a promoted clone does not start under the old identity');

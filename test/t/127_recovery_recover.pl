@@ -9,8 +9,8 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftExtra;
 use RaftManual;
 use RaftShorthand qw(run error);
 use Test::More;
@@ -127,6 +127,8 @@ like(RaftManual::follow($cluster, 'r', 'Restore'),
 	qr/^log\|\d+\|0$/, 'a recovery without a target keeps the log');
 is(words('r'), 'later', 'a recovery without a target loses nothing that was archived');
 $r->stop;
+
+end_unless_extra();
 
 # --- the group grows again, although the backup runs at another address ---
 

@@ -33,13 +33,8 @@ $cluster->client('a', timeout => 90)
 $shown  = (figures())[0];
 $stored = $cluster->value('a', 'SELECT applied_index FROM raft.applied');
 kill 'TERM', $pid;
-$cluster->eventually(
-	'the applier is started anew',
-	sub {
-		(   $cluster->value('a',
-				q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}) // $pid
-		) != $pid;
-	});
+$cluster->eventually('the applier is started anew',
+	sub { ($cluster->worker('a', 'applier') // $pid) != $pid });
 cmp_ok($stored + 600, '<', $shown, 'the stored applied index is far behind the one that was shown');
 $cluster->eventually('a new applier continues from the stored applied index',
 	sub { (figures())[1] > $stored });

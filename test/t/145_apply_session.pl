@@ -7,7 +7,6 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
@@ -95,13 +94,8 @@ is( join(' ', map { setting($_) } @names),
 
 my $pid = $cluster->worker('a', 'applier');
 kill 'TERM', $pid;
-$cluster->eventually(
-	'another applier has come',
-	sub {
-		(   $cluster->value('a',
-				q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}) // $pid
-		) != $pid;
-	});
+$cluster->eventually('another applier has come',
+	sub { ($cluster->worker('a', 'applier') // $pid) != $pid });
 is( join(' ', map { setting($_) } @names),
 	join(' ', map { $meaning{$_}[1] } @names),
 	'a new applier has the same forced settings');

@@ -1,7 +1,5 @@
 # What one server accepts needs no repair of a follower, a new applier process is tried before a
 # repair, and repairs that do not help come to an end.
-#
-# Not the README's set-up, because it makes appliers fail, and counts their repairs.
 
 use strict;
 use warnings;

@@ -6,13 +6,11 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
-my $attrs   = 'target_session_attrs';
 
 $cluster->define(
 	q{
@@ -23,25 +21,10 @@ $cluster->define(
 	GRANT ALL ON scratch TO app});
 $cluster->node($_)->safe_psql('postgres', 'CREATE DATABASE other') foreach $cluster->names;
 
-# A connection string with all servers.
-sub anywhere
-{
-	my ($wanted, $user) = @_;
-	my @nodes = map { $cluster->node($_) } $cluster->names;
-
-	return
-	  sprintf 'host=%s port=%s dbname=postgres user=%s target_session_attrs=%s connect_timeout=5',
-	  join(',', map { $_->host } @nodes), join(',', map { $_->port } @nodes), $user, $wanted;
-}
-
-# The name of the node to which psql connects.
 sub found
 {
-	my ($wanted, $user) = @_;
-	my ($output, $errors) =
-	  run_command([ 'psql', '-XAtq', '-d', anywhere($wanted, $user // 'app'), '-c', 'SHOW port' ]);
-
-	return (grep { $cluster->node($_)->port eq $output } $cluster->names)[0] // $errors;
+	my ($wanted, $user) = (@_, 'app');
+	return $cluster->found_by_libpq([ $cluster->names ], "target_session_attrs=$wanted user=$user");
 }
 
 sub app { my ($name, %options) = @_; return $cluster->client($name, user => 'app', %options); }

@@ -12,6 +12,7 @@ use lib "$FindBin::RealBin/lib";
 use JSON::PP ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftExtra;
 use Test::More;
 
 my $cluster = RaftCluster->new;
@@ -93,6 +94,8 @@ $cluster->eventually('raft_pg.on_leader_change is called on the former leader',
 	sub { told($leader) =~ /false$/ });
 is($cluster->value($next, 'SELECT DISTINCT who FROM told'),
 	'app', 'raft_pg.on_leader_change runs as its owner');
+
+end_unless_extra();
 
 # --- a function that fails, and one that does not end ---
 

@@ -9,7 +9,6 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftInjection;
 use Test::More;
@@ -29,20 +28,7 @@ $cluster->define(
 		AS 'INSERT INTO public.told SELECT $1, count(*) FROM public.commands';
 	ALTER DATABASE postgres SET raft_pg.on_leader_change = 'public.tell'});
 
-# The name of the node to which psql connects if it looks for the leader, or an error.
-sub found
-{
-	my ($user) = @_;
-	my @nodes  = map { $cluster->node($_) } $cluster->names;
-	my $hosts  = sprintf 'host=%s port=%s', join(',', map { $_->host } @nodes),
-	  join(',', map { $_->port } @nodes);
-	my ($output, $errors) = run_command(
-		[   'psql', '-XAtq', '-d',
-			"$hosts dbname=postgres user=$user target_session_attrs=read-write",
-			'-c', 'SHOW port' ]);
-
-	return (grep { $cluster->node($_)->port eq $output } $cluster->names)[0] // $errors;
-}
+sub found { return $cluster->found_by_libpq([ $cluster->names ], "user=$_[0]"); }
 
 sub transfer
 {

@@ -135,6 +135,10 @@ is( join(' ', @{ $client->answer->{error} // {} }{qw(C D)}),
 	'a COMMIT on a node that has just stepped down does not invent a leader');
 $cluster->resume($_) foreach $cluster->others($leader);
 
+end_unless_extra();
+
+# --- a session or server that ends at each step of a commit ---
+
 my @steps   = qw(commit_pending taken written placed flushed ready commit_is_next visible);
 my %crashes = map { $_ => 1 } $ENV{RAFT_LONG} ? @steps : qw(commit_pending flushed commit_is_next);
 foreach my $point (@steps)
@@ -174,8 +178,6 @@ foreach my $point (@steps)
 			"\"$point\", $how: $status, on all nodes");
 	}
 }
-
-end_unless_extra();
 
 # --- applications that do as the manual says ---
 

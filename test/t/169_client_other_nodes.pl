@@ -6,7 +6,6 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftInjection;
 use Test::More;
@@ -40,17 +39,7 @@ $cluster->on_leader(
 	CREATE TABLE item (id int); GRANT ALL ON item TO PUBLIC});
 $cluster->catch_up;
 
-# Runs psql with these hosts.  Returns the name of the node that it has chosen, or its errors.
-sub found
-{
-	my ($names, $options) = @_;
-	my @nodes    = map { $cluster->node($_) } @$names;
-	my $conninfo = sprintf 'host=%s port=%s dbname=postgres target_session_attrs=read-write %s',
-	  join(',', map { $_->host } @nodes), join(',', map { $_->port } @nodes), $options;
-	my ($output, $errors) = run_command([ 'psql', '-XAtqw', '-d', $conninfo, '-c', 'SHOW port' ]);
-
-	return (grep { $cluster->node($_)->port eq $output } @$names)[0] // $errors;
-}
+sub found { return $cluster->found_by_libpq(@_); }
 
 # Checks that libpq continues with the leader: with and without a password, and for a role that
 # pg_hba.conf admits only as a member of another one.

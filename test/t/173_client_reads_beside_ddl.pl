@@ -9,9 +9,9 @@ use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
 use Test::More;
 
+# The leader must not change, and the applier must wait for the reader that holds it back.
 my $cluster = RaftDatabases->new(
-	simplified => 1,
-	settings   => { 'raft_pg.election_timeout' => '5s', 'raft_pg.max_apply_delay' => -1 });
+	settings => { 'raft_pg.election_timeout' => '5s', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;
 my ($follower) = $cluster->others($leader);
 

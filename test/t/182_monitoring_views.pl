@@ -1,9 +1,6 @@
 # The views tell the truth: a refused member shows who refuses it and why, and so does the refusing
 # one; an error disappears with its cause; a new leader does not show its peers as lacking the whole
 # log; and before the log is full, the views show which member keeps entries from being dropped.
-#
-# Not the README's set-up, because it fills a small log and breaks connections, which repairs would
-# hide.
 
 use strict;
 use warnings;

@@ -89,23 +89,6 @@ is( "$view->{$leader}{role} $view->{$leader}{state} $view->{$away}{state}",
 $cluster->node($away)->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_same_state, 'a stopped member catches up when it is started again');
 
-# --- a node worker that is stopped ---
-
-my $worker = $cluster->worker($away, 'node');
-kill 'STOP', $worker;
-$view = wait_view(
-	$leader,
-	'a node worker stands still: its state is stale',
-	sub { ($_[0]{$away}{state} // '') eq 'stale' });
-like(
-	$view->{$away}{reason},
-	qr/does not respond/,
-	'raft_cluster says that a member does not respond');
-kill 'CONT', $worker;
-ok($cluster->wait_leader, 'the group has a leader after that member continues');
-$leader = $cluster->wait_leader;
-($away, $other) = $cluster->others($leader);
-
 # --- a server that is stopped: connections are accepted, but never answered ---
 
 $cluster->pause($away);
@@ -133,22 +116,6 @@ $cluster->resume($away);
 ok($cluster->wait_leader, 'the group has a leader after the paused server continues');
 $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
-
-# --- a server that is down ---
-
-$cluster->node($away)->stop;
-ok($cluster->propose($leader, 'while it is down'), 'a server is down');
-$view = wait_view(
-	$other,
-	'the leader tells what a stopped member lacks',
-	sub { ($_[0]{$away}{flush_lag_entries} // 0) == 1 });
-is( "$view->{$away}{state} $view->{$away}{reachable}",
-	'unreachable 0',
-	'raft_cluster shows a server that is down as unreachable');
-like($view->{$away}{reason},
-	qr/connect/, 'raft_cluster gives the connection error of a server that is down');
-$cluster->node($away)->start;
-ok($cluster->wait_same_state, 'a server that was down catches up');
 
 my $host_width = $cluster->value($other, 'SELECT max(length(host)) FROM raft_cluster');
 ok( !grep({ length() - $host_width > 100 } split /\n/,

@@ -6,16 +6,16 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use PostgreSQL::Test::Utils;
+use RaftManual;    # first, so that the password file is that of RaftDatabases
 use RaftDatabases;
-use RaftManual;
 use RaftShorthand qw(run error);
 use Test::More;
 
-# As on any server, the owner of a database could not end an autovacuum worker in it.
+# As on any server, the owner of a database could not end an autovacuum worker in it.  The long
+# timeouts keep a busy machine from changing the leader, or causing findings.
 my $cluster = RaftDatabases->new(
-	simplified => 1,
-	settings   => {
+	database => 'postgres',
+	settings => {
 		'archive_mode'             => 'on',
 		'archive_command'          => 'true',
 		'autovacuum'               => 'off',

@@ -194,6 +194,20 @@ sub runs_on
 	return (grep { $self->node($_)->port == $port } $self->names)[0];
 }
 
+# Runs psql with these hosts, and further options of libpq.  Returns the name of the node that it has
+# chosen, by default as writable, or its errors.
+sub found_by_libpq
+{
+	my ($self, $names, $options) = @_;
+	my @nodes    = map { $self->node($_) } @$names;
+	my $conninfo = sprintf 'host=%s port=%s dbname=%s target_session_attrs=read-write %s',
+	  join(',', map { $_->host } @nodes), join(',', map { $_->port } @nodes), $self->database,
+	  $options;
+	my ($output, $errors) = run_command([ 'psql', '-XAtqw', '-d', $conninfo, '-c', 'SHOW port' ]);
+
+	return (grep { $self->node($_)->port eq $output } @$names)[0] // $errors;
+}
+
 # --- starting ---
 
 # The connection string by which the members connect to a node.
@@ -475,14 +489,17 @@ sub error
 {
 	my ($self, $name, $sql, %options) = @_;
 	no warnings 'once';
-	my $client = $self->client($name, %options) or die $RaftClient::error;
+	return outcome_of($self->client($name, %options) // die($RaftClient::error), $sql);
+}
+
+# The same in this session, which is then closed.
+sub outcome_of
+{
+	my ($client, $sql) = @_;
 	my $result = $client->query($sql);
 
 	$client->close;
-	return
-		$result->{error} ? "$result->{error}{C} $result->{error}{M}"
-	  : $result->{lost}  ? 'lost'
-	  :                    '';
+	return $result->{error} ? "@{ $result->{error} }{qw(C M)}" : $result->{lost} ? 'lost' : '';
 }
 
 # Returns the sessions that value() keeps during wait_until(), by node; undef at other times.
@@ -790,12 +807,10 @@ sub attempt
 {
 	my ($self, $name, $sql, %options) = @_;
 	no warnings 'once';
-	my $client = $self->client($name, %options)
-	  or return $RaftClient::error =~ /^(\w{5}): (.*)/ ? "$1 $2" : 'lost';
-	my $result = $client->query($sql);
+	my $client = $self->client($name, %options);
 
-	$client->close;
-	return $result->{error} ? "@{ $result->{error} }{qw(C M)}" : $result->{lost} ? 'lost' : '';
+	return outcome_of($client, $sql) if $client;
+	return $RaftClient::error =~ /^(\w{5}): (.*)/ ? "$1 $2" : 'lost';
 }
 
 # Runs a statement on the current leader of these nodes (default: all), by retry().
@@ -915,12 +930,12 @@ sub processes
 		"SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type = '$type'");
 }
 
-# Returns the PID of a worker, such as "node" or "applier", on a server with one group; 0 = none.
+# Returns the PID of a worker, such as "node" or "applier", on a server with one group, or undef.
 sub worker
 {
 	my ($self, $name, $kind) = @_;
 	return $self->value($name,
-		"SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg $kind'") // 0;
+		"SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg $kind'");
 }
 
 # Returns the PID of a node's process whose title has this text.  Flushers are in no view.

@@ -72,7 +72,7 @@ foreach my $name ($cluster->names)
 ok($cluster->kill9($leader), 'the leader dies');
 my @left = $cluster->others($leader);
 my $next = $cluster->wait_leader(@left);
-ok($next, 'the others elect another');
+ok($next, 'the followers of a dead leader elect a successor');
 cmp_ok($cluster->state($next)->{term}, '>', $term, 'a successor has a higher term');
 $cluster->start_again($leader);
 ok($cluster->wait_leader, 'the old leader returns and all agree on one');
@@ -87,7 +87,8 @@ ok(!$cluster->state($leader)->{has_quorum},
 	'a leader without a majority says that it has no quorum');
 
 $cluster->start_again(($cluster->others($leader))[0]);
-ok($cluster->wait_leader($leader, ($cluster->others($leader))[0]), 'two of three elect one');
+ok($cluster->wait_leader($leader, ($cluster->others($leader))[0]),
+	'two of three nodes elect a leader');
 $cluster->start_again(($cluster->others($leader))[1]);
 ok($cluster->wait_leader,     'the third node joins the two that have elected a leader');
 ok($cluster->wait_same_state, 'all hold the same in the end');

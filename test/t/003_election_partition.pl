@@ -42,7 +42,7 @@ foreach my $kind (qw(cut reset))
 		'>', $term, 'the leader of the majority has a higher term');
 	ok( $cluster->propose($next, "majority $kind"),
 		'the leader of the majority acknowledges commands');
-	$cluster->eventually('the old leader steps down',
+	$cluster->eventually('a leader in the minority steps down',
 		sub { ($cluster->state($leader)->{role} // 'leader') ne 'leader' });
 	ok($load->wait_progress(50), 'commands are acknowledged');
 
@@ -66,7 +66,8 @@ foreach my $kind (qw(cut reset))
 		is($alone->query("SELECT raft_wait($index, $its_term)")->{error}{C},
 			'40001', 'a proposer in the minority is told that another entry took its place');
 	}
-	ok($patient->answer->{rows}, 'one whose command may be passed on gets it through');
+	ok($patient->answer->{rows},
+		'a proposer in the minority who keeps waiting gets its command through the next leader');
 	ok($cluster->wait_leader,    'after the healing all agree on one leader');
 	ok($load->wait_progress(50), 'commands are acknowledged');
 	foreach my $name ($cluster->names)
@@ -103,8 +104,9 @@ $cluster->value($leader, "SELECT raft_propose_async('lost $_'::text)") foreach 1
 my $verifier = $cluster->client($leader);
 $verifier->send_query(q{SELECT * FROM raft_verify('30s')});
 ok($cluster->wait_for($leader, q{SELECT count(*) FROM raft.log WHERE kind = 'verify'}),
-	'alone, it compares the tables');
-ok($cluster->wait_leader(@majority), 'the others elect another');
+	'a leader that is cut off appends the entry of raft_verify()');
+ok($cluster->wait_leader(@majority),
+	'the majority elects a leader while raft_verify() waits on the former one');
 $proxy->heal_all;
 is($verifier->answer->{error}{C}, '40001',
 	'a session of a cut-off leader learns that its entry was replaced, although nobody proposes anything'

@@ -38,13 +38,13 @@ sub answer_with_clock_set_back
 }
 
 $clock->set(-3600);
-ok($cluster->value($leader, "SELECT clock_timestamp() < '$before'"),
-	'the servers believe the clock');
+ok( $cluster->value($leader, "SELECT clock_timestamp() < '$before'"),
+	'the servers see the clock that the test has set back');
 $clock->set(0);
 
 is( answer_with_clock_set_back($leader, q{SELECT raft_wait(1000000000, NULL, '3s')})->{rows}[0][0],
 	'f',
-	'raft_wait() ends with its timeout');
+	'raft_wait() ends with its timeout although the clock is set back');
 
 my ($follower, $other) = $cluster->others($leader);
 $clock->set(-3600);
@@ -55,11 +55,12 @@ $clock->set(0);
 $cluster->node($_)->stop('immediate') foreach $other, $leader;
 
 # While it is a follower, it may still hand a command to the dead leader, whose outcome is unknown.
-ok($cluster->wait_state($follower, role => qr/candidate/), 'one node is left alone');
+ok( $cluster->wait_state($follower, role => qr/candidate/),
+	'a node whose peers have stopped becomes a candidate');
 is( answer_with_clock_set_back($follower, q{SELECT raft_propose('in vain'::text, '3s')})
 	  ->{error}{C},
 	'57P03',
-	'raft_propose() ends with its timeout');
+	'raft_propose() ends with its timeout although the clock is set back');
 
 $clock->run(sub { $cluster->start_again($leader, $other) });
 ok($cluster->wait_leader,     'the group comes together again');
@@ -142,7 +143,7 @@ is(scalar keys %kept, 1, 'request ids expire at the same time on all nodes');
 my $session = $cluster->client($leader, user => 'app', ordinary => 1);
 $clock->set(-3600);
 transfer();
-$cluster->eventually('a session is ended although it seems to be from the future',
+$cluster->eventually('a former leader ends a session whose start seems to be in the future',
 	sub { $session->query('SELECT 1')->{lost} });
 
 done_testing();

@@ -19,7 +19,7 @@ my $leader = $cluster->start;
 my $term   = $cluster->state($leader)->{term};
 my ($result, $stdout, $stderr) =
   $cluster->node($leader)->psql('postgres', q{ALTER SYSTEM SET raft_pg.max_command_size = '2MB'});
-isnt($result, 0, 'no larger command can be allowed');
+isnt($result, 0, 'raft_pg.max_command_size cannot be raised above 1 MB');
 
 my $parent = $$;
 my @burners;

@@ -55,7 +55,8 @@ is($client->value('SELECT state FROM pg_stat_raft'),
 	'stale', 'pg_stat_raft shows a node whose worker is stopped as stale');
 is($client->value('SELECT role FROM raft_state()'),
 	'leader', 'a stale node shows the last role that was known');
-is($cluster->value($successor, 'SELECT raft_is_leader()'), 't', 'the successor leads on');
+is($cluster->value($successor, 'SELECT raft_is_leader()'),
+	't', 'raft_is_leader() is true on the successor of a stale leader');
 kill 'CONT', $worker;
 ok($cluster->wait_leader, "all follow one leader once the old leader's worker continues");
 is($client->value('SELECT state FROM raft_state()'),

@@ -33,11 +33,11 @@ sub wait_for_third
 		"two of three have met: $_ says that the group is being formed, and who is awaited"
 	) foreach qw(a b);
 	my $refused = $cluster->client('a')->query(q{SELECT raft_propose('too early'::text, '1s')});
-	is($refused->{error}{C}, '57P03', 'nobody takes a command');
+	is($refused->{error}{C}, '57P03', 'a group that is not formed yet takes no command');
 	like(
 		$refused->{error}{D},
 		qr/was not appended\.  .*[Tt]he group is being formed: node "c" /,
-		'the error says why');
+		'the error of a group that is not formed yet names the missing node');
 	like(
 		$refused->{error}{H},
 		qr/All members have to be running and reachable once/,
@@ -65,11 +65,12 @@ sub one_member_is_created_anew
 {
 	my $met = $cluster->wait_for('a', 'SELECT log_id FROM raft.peers');
 
-	is($cluster->value('a', 'SELECT count(*) FROM raft.peers'), 1, 'a has met b');
+	is($cluster->value('a', 'SELECT count(*) FROM raft.peers'),
+		1, 'a founder records the log of another one that it has met');
 	$cluster->create_anew('b');
 	$cluster->start_groups('b');
 	$cluster->eventually(
-		'b is created anew, before it held anything: a takes its new log for its log',
+		'a founder accepts the new log of one that was created anew before the group was formed',
 		sub { ($cluster->value('a', 'SELECT log_id FROM raft.peers') // $met) ne $met });
 	return;
 }
@@ -79,7 +80,7 @@ sub group_is_formed
 	$cluster->proxy->command('heal', 'c', 'a');
 	$cluster->start_groups('c');
 	my $leader = $cluster->wait_leader;
-	ok($leader, 'with the third a leader is elected');
+	ok($leader, 'a leader is elected once all three founders have met');
 	isnt($leader, 'b', 'the first leader is a node that can hear all others');
 	$cluster->set_apply;
 	ok($cluster->wait_same_state, 'a newly formed group takes commands');
@@ -97,7 +98,7 @@ sub group_is_formed
 			"SELECT count(*) FROM raft.peers p JOIN raft.members m USING (node_id) WHERE m.node = 'c'"
 		),
 		0,
-		'b has not met c');
+		'a founder has no record of one that has never connected to it');
 	is( $cluster->value(
 			'a', q{SELECT string_agg(kind, ' ' ORDER BY index) FROM raft.log
 			WHERE kind NOT IN ('no-op', 'transaction')}),
@@ -105,7 +106,8 @@ sub group_is_formed
 		'the logs were named once, before the first command');
 
 	$cluster->node('c')->stop;
-	ok($cluster->wait_leader(qw(a b)), 'now two of three elect a leader');
+	ok($cluster->wait_leader(qw(a b)),
+		'two of three nodes elect a leader once the group is formed');
 	ok( $cluster->on_leader(q{SELECT raft_propose('acknowledged'::text)}, qw(a b)),
 		'two of three nodes take commands once the group is formed');
 	$cluster->node('a')->stop;

@@ -38,13 +38,15 @@ $cluster->eventually(
 		($first) = grep { -s "$points{$_}{directory}/name_logs.reached" } $cluster->names;
 		$first;
 	});
-is(configurations($_), 0, "$_ does not know them yet") foreach $cluster->names;
+is(configurations($_), 0,
+	"$_ has no configuration with the members' logs before the first leader writes it")
+  foreach $cluster->names;
 ok($points{$first}->kill_server('name_logs'),
 	"the first leader's server is killed while the group is being formed");
 $points{$_}->clear('name_logs') foreach $cluster->names;
 my @others = $cluster->others($first);
 $cluster->eventually(
-	'the others wait for it',
+	'the other founders wait for a first leader that has died',
 	sub {
 		2 == grep { ($cluster->state($_)->{reason} // '') =~ /being formed: node "$first" / }
 		  @others;
@@ -53,6 +55,7 @@ $cluster->start_again($first);
 ok($cluster->wait_leader,     'a leader is elected when the first leader is back');
 ok($cluster->set_apply,       'a group whose formation was interrupted takes commands');
 ok($cluster->wait_same_state, 'all hold the same');
-is(configurations($_), 1, "$_ knows the logs") foreach $cluster->names;
+is(configurations($_), 1, "$_ gets the configuration with the members' logs from the next leader")
+  foreach $cluster->names;
 
 done_testing();

@@ -27,10 +27,11 @@ like(
 	join(' ', @{ error_of($leader, "SELECT raft_transfer_leadership('$third', '2s')") }{qw(C D)}),
 	qr/^57014 .*Node "$third" does not answer/,
 	'a transfer to a node that stays down ends at its timeout');
-is($cluster->state($leader)->{role}, 'leader', 'the leader has not stopped leading');
+is($cluster->state($leader)->{role}, 'leader',
+	'a leader keeps leading when its transfer times out');
 $cluster->node($third)->start;
 like($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$third')") // 'nobody',
-	qr/^$third$/, 'the wait ends when the node is there');
+	qr/^$third$/, 'a transfer succeeds once its successor has started');
 is($cluster->wait_leader, $third,
 	'a node that returns in time gets the leadership that was to be transferred');
 
@@ -64,7 +65,7 @@ $leader = $next;
 $cluster->node($leader)->stop('fast');
 ok($load->wait_progress($progress), 'the server of the leader is stopped, and clients continue');
 $next = $cluster->wait_leader($cluster->others($leader));
-ok($next, 'since another node leads, though no election has timed out');
+ok($next, 'a leader hands over when its server stops, without an election timeout');
 
 $cluster->node($leader)->start;
 configure($_, 'raft_pg.heartbeat_interval', '80ms')  foreach $cluster->names;

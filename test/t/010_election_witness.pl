@@ -46,8 +46,7 @@ is( $cluster->value(
 my $error = error_of('w', "SELECT raft_propose('x'::text)");
 is($error->{C}, '55000', 'a witness takes no commands');
 like($error->{D}, qr/has no data/, 'a witness that refuses a command says that it has no data');
-is(error_of('w', 'SELECT raft_wait(1)')->{C},
-	'55000', 'nobody can wait there for an entry to be applied');
+is(error_of('w', 'SELECT raft_wait(1)')->{C}, '55000', 'a witness refuses raft_wait()');
 is(error_of('w', q{SELECT raft_recover(true)})->{C},
 	'55000', 'a witness cannot continue alone by raft_recover()');
 $error = error_of($leader, q{SELECT raft_alter_node('w', kind => 'voter')});
@@ -57,7 +56,7 @@ is(error_of($leader, q{SELECT raft_alter_node('w')})->{M},
 is( $cluster->value(
 		'w', q{SELECT string_agg(node || ' ' || kind, ', ' ORDER BY node) FROM raft_cluster}),
 	'a voter, b voter, w witness',
-	'the views show it');
+	'raft_cluster shows the kind of a witness');
 
 end_unless_extra();
 
@@ -71,7 +70,8 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 2 : 1))
 	{
 		ok($load->wait_progress($some), 'clients propose in a group with a witness');
 		ok($cluster->kill9($victim),    "$victim is killed");
-		ok($load->wait_progress($some), 'commands continue without it');
+		ok($load->wait_progress($some),
+			'commands continue after one node of a group with a witness is killed');
 		$cluster->start_again($victim);
 		ok($leader = $cluster->wait_leader,
 			'the group has a leader after a lost node has returned');
@@ -89,11 +89,12 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 1))
 	ok($cluster->kill9($leader),
 		"$leader, which alone of the data nodes has the last entries, is killed");
 	$cluster->start_again($behind);
-	ok($load->wait_progress($some), "$behind leads on: the witness has brought it what it lacked");
+	ok($load->wait_progress($some),
+		'a data node gets the entries that it lacks from the witness, and takes commands');
 	is(($cluster->state($behind)->{role} // ''),
 		'leader', 'the data node that was behind leads, and not the witness');
 	$cluster->start_again($leader);
-	ok($leader = $cluster->wait_leader, 'both are back');
+	ok($leader = $cluster->wait_leader, 'the group has a leader when both data nodes are back');
 }
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'both nodes hold the same');
@@ -110,7 +111,7 @@ $cluster->define(
 		INSERT INTO public.commands VALUES (index, command); END $$});
 my $poison = $cluster->value($leader, q{SELECT index FROM raft_propose_async('poison'::text)});
 $cluster->eventually(
-	'a command stops both nodes',
+	'a command that always fails stops the appliers of both data nodes',
 	sub {
 		!grep {
 			($cluster->value($_, 'SELECT apply_error_index FROM pg_stat_raft') // 0) != $poison
@@ -154,7 +155,7 @@ $cluster->node('x')->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
 $cluster->execute('x', $cluster->join_statement('x', $leader, 'witness'));
 $cluster->becomes($leader, q{SELECT kind FROM raft.members WHERE node = 'x' AND change IS NULL},
 	'witness', 'a second witness joins');
-is(error_of($leader, q{SELECT raft_remove_node('w')})->{M}, undef, 'the first one is removed');
+is(error_of($leader, q{SELECT raft_remove_node('w')})->{M}, undef, 'a witness can be removed');
 ok($cluster->wait_state('w', state => 'removed'), 'a witness that is removed stops');
 ok($cluster->kill9(other($leader)),               'a node is lost');
 ok($cluster->propose($leader, 'last'),            'commands continue with the new witness');

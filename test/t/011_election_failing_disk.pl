@@ -49,7 +49,7 @@ my $term = $cluster->state($first)->{term};
 trouble($_, 'busy.disk' => ENOSPC) foreach $first, $third;
 trouble($second, 'busy.disk' => ENOSPC, 'idle.disk' => HANGS);
 is($cluster->client($first)->query('INSERT INTO item VALUES (1)')->{error}{C},
-	'53100', 'the leader cannot write');
+	'53100', 'a write fails on a leader whose tablespace is full');
 ok( $cluster->wait_for(
 		$third, q{SELECT count(*) = 3 FROM raft_check() WHERE problem = 'unavailable'
 			AND detail ~ 'could not write to directory "pg_tblspc/.*": No space left on device'}),
@@ -71,7 +71,7 @@ is($cluster->state($second)->{term}, $term + 1, 'the leadership has moved only o
 like(
 	$cluster->value($first, q{SELECT reason FROM pg_stat_raft_history WHERE event = 'transfer'}),
 	qr/No space left on device/,
-	'the history gives the reason');
+	'pg_stat_raft_history gives a full disk as the reason of a transfer');
 
 # --- a disk hangs ---
 
@@ -92,11 +92,12 @@ like(
 	qr/the disk of directory "pg_tblspc.*" does not answer/,
 	'a node whose disk hangs names the directory in its state');
 is($cluster->state($third)->{term}, $term + 2, 'the unavailable member has not led in between');
-ok($cluster->on_leader('INSERT INTO item VALUES (2)', $third), 'clients write again');
+ok( $cluster->on_leader('INSERT INTO item VALUES (2)', $third),
+	'clients write on the successor of a leader whose disk hangs');
 
 trouble($_) foreach $cluster->names;
 is(scalar(() = slurp_file($cluster->node($third)->logfile) =~ /cannot serve clients: /g),
-	1, 'lasting trouble is logged once');
+	1, 'a lasting fault of a disk is logged once');
 is($cluster->node($third)->psql('postgres', 'DROP TABLESPACE idle'),
 	0, 'the probes leave nothing in an unused tablespace');
 

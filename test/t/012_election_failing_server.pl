@@ -53,8 +53,10 @@ ok($second, 'a leader whose postmaster hangs hands over') or BAIL_OUT('no succes
 like(
 	$found,
 	qr/^unavailable: .*its server does not answer/,
-	'raft_check() tells that from a member that is down');
-is(last_reason($first), 'the postmaster does not answer', 'the history gives the reason');
+	'raft_check() tells a hanging postmaster from a member that is down');
+is( last_reason($first),
+	'the postmaster does not answer',
+	'pg_stat_raft_history gives a hanging postmaster as the reason of a transfer');
 
 # --- it cannot fork ---
 
@@ -71,7 +73,8 @@ is( last_reason($second),
 
 # --- wraparound ---
 
-ok($cluster->on_leader('INSERT INTO item VALUES (2)', $next), 'clients write again');
+ok( $cluster->on_leader('INSERT INTO item VALUES (2)', $next),
+	'clients write on the successor of a leader that cannot fork');
 $cluster->value($next, 'SELECT stop_xids()');
 is($cluster->client($next)->query('INSERT INTO item VALUES (3)')->{error}{C},
 	'54000', 'a leader at the stop limit refuses writes');
@@ -90,11 +93,11 @@ my $lock =
   'BEGIN; SELECT FROM item WHERE id = 1 FOR SHARE; SAVEPOINT s; UPDATE item SET id = 1 WHERE id = 1';
 
 $client->query('SELECT leave_multixacts(1)');
-is($client->query($lock)->{error}, undef, 'the last multixact is created');
+is($client->query($lock)->{error}, undef, 'the last multixact before the limit can be created');
 $client->query('ROLLBACK');
-is($client->query($lock)->{error}{C}, '54000', 'the next one is refused');
+is($client->query($lock)->{error}{C}, '54000', 'PostgreSQL refuses a multixact beyond the limit');
 ok($cluster->wait_for($last, q{SELECT reason ~ 'assigns no MultiXactIds' FROM raft_state()}),
-	'the node notices that, too');
+	'raft_state() reports a server that assigns no multixacts');
 
 # --- the server log ---
 

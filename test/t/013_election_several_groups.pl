@@ -184,7 +184,7 @@ foreach my $name ($cluster->names)
 }
 my $leader = common_leader();
 ok($leader, 'a new group comes to have the same leader as the first') or die;
-moved("billing: $together", '... by moving there itself');
+moved("billing: $together", 'a new group moves to the leader of the first, which stays');
 
 # --- switchovers ---
 
@@ -202,7 +202,8 @@ foreach my $database (@databases)
 	is( switch_over($leader, $database, $next),
 		'follower follower',
 		'a switchover hands over all groups before it returns');
-	is($leader = common_leader(), $next, "... to the same server, if it is called in $database");
+	is($leader = common_leader(),
+		$next, "a switchover in $database brings all groups to the same server");
 }
 
 # Asks for a switchover, and returns the result with its warnings.
@@ -397,9 +398,11 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 4 : 0))
 }
 
 ask($preferred, 'billing', 'SELECT raft_repair()');
-ok(common_leader($preferred), 'once it can lead them all, they follow its priority');
-moved("billing: $together; postgres: the other node has a higher priority",
-	'... each by one transfer');
+ok(common_leader($preferred),
+	'the groups return to the preferred server once it can lead them all');
+moved(
+	"billing: $together; postgres: the other node has a higher priority",
+	'each group returns to the preferred server by one transfer');
 
 if ($ENV{RAFT_LONG})
 {
@@ -418,8 +421,9 @@ if ($ENV{RAFT_LONG})
 	  ->safe_psql('billing',
 		"CREATE EXTENSION raft_pg; SELECT raft_join('w', '$member', kind => 'witness')");
 	ok(common_leader($cluster->others($preferred)), 'the groups leave a server with a witness');
-	moved("(billing: $together; )?postgres: $together", '... by one transfer');
-	stays('... and stay away');
+	moved("(billing: $together; )?postgres: $together",
+		'the main group leaves a server with a witness by one transfer');
+	stays('the groups stay away from a server with a witness');
 }
 
 done_testing();

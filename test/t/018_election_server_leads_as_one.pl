@@ -76,7 +76,7 @@ $cluster->configure([ $cluster->names ], election_timeout => '10s', drain_timeou
 $cluster->becomes(
 	[ $cluster->names ],
 	'SHOW raft_pg.election_timeout',
-	'10s', 'the timeout is longer');
+	'10s', 'all servers get the longer election timeout');
 $leader = $stalls->await_writes;
 $cluster->catch_up;
 $client = $cluster->client($leader, user => 'shopper', ordinary => 1, dbname => 'postgres');
@@ -144,6 +144,7 @@ $operator = begin_switchover();
 is($cluster->outcome($leader, 'CREATE INDEX CONCURRENTLY ON other (id)'),
 	'ok', 'CREATE INDEX CONCURRENTLY does not wait for the session of a switchover');
 $client->run('COMMIT');
-is(RaftDatabases::describe($operator->answer), 'ok', 'the switchover follows');
+is(RaftDatabases::describe($operator->answer),
+	'ok', 'a switchover succeeds after CREATE INDEX CONCURRENTLY');
 
 done_testing();

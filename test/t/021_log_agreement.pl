@@ -25,7 +25,7 @@ is( $client->value(
 	),
 	join(',', map { $indexes[ $_ - 1 ] . "command $_" } 1 .. 20),
 	'raft_propose returns once the command is applied on its own node');
-ok($cluster->wait_applied($indexes[-1]), 'the followers apply them too');
+ok($cluster->wait_applied($indexes[-1]), "the followers apply the leader's commands");
 ok($cluster->wait_same_state,            'all three hold the same');
 
 # --- contents ---
@@ -35,12 +35,12 @@ my $all_bytes =
 my $index = $client->value("SELECT raft_propose($all_bytes)");
 ok($cluster->wait_applied($index), 'a command of every byte value is applied');
 is($cluster->value($third, "SELECT command = $all_bytes FROM commands WHERE index = $index"),
-	't', 'unchanged');
+	't', 'each byte value reaches a follower unchanged');
 $index = $client->value("SELECT raft_propose(convert_to(repeat('0123456789', 20000), 'UTF8'))");
 ok($cluster->wait_applied($index),
 	'a command larger than a page, a batch and the socket is applied');
 is($cluster->value($follower, "SELECT length(command) FROM commands WHERE index = $index"),
-	200000, 'whole');
+	200000, 'a large command reaches a follower whole');
 $index = $client->value("SELECT raft_propose(''::bytea)");
 ok($cluster->wait_applied($index), 'an empty command is applied');
 
@@ -53,7 +53,7 @@ my $first =
 cmp_ok($first, '>=', 1, 'raft.log shows entries');
 is( $cluster->value($follower, "$log WHERE index >= $indexes[0]"),
 	$cluster->value($leader,   "$log WHERE index >= $indexes[0]"),
-	'the same on a follower and on the leader');
+	'raft.log shows the same entries on a follower and on the leader');
 
 is( $cluster->client($follower)->query("SELECT * FROM raft_propose_async('x'::text)")->{rows}[0][2],
 	'f', 'raft_propose_async() on a follower answers that the node does not lead');

@@ -48,19 +48,20 @@ foreach my $round (1 .. 3)
 	$disk->stop($leader);
 	$client->send_query("SELECT raft_propose('slow disk $round'::text)");
 	ok($disk->wait_stuck($leader), "round $round: the leader's disk stands still");
-	ok(wait_heartbeats($leader),   'heartbeats go out, and answers come in');
+	ok(wait_heartbeats($leader),   'a leader whose disk hangs sends heartbeats and gets answers');
 	is( $cluster->value(
 			$leader,
 			"SELECT count(*) FROM pg_stat_activity
 			WHERE query LIKE '%slow disk%' AND pid <> pg_backend_pid() AND state = 'active'"
 		),
 		1,
-		'nothing is acknowledged');
-	is($cluster->state($leader)->{role}, 'leader', 'the leader leads on');
+		'a leader whose disk hangs acknowledges no command');
+	is($cluster->state($leader)->{role},
+		'leader', 'a leader keeps leading while its disk hangs briefly');
 	$disk->go_on($leader);
 	ok(!$client->answer->{error}, 'a command is applied when the slow disk has written it');
 }
-is($cluster->state($leader)->{term}, $term, 'all in one term');
+is($cluster->state($leader)->{term}, $term, "a leader's slow disk causes no new term");
 
 # A command that is queued behind a stuck write has not been appended, and its timeout error says
 # so.
@@ -69,9 +70,9 @@ $client->send_query("SELECT raft_propose('first'::text)");
 $disk->wait_stuck($leader);
 my $queued = $cluster->client($leader);
 is($queued->query("SELECT raft_propose('second'::text, '100 ms')")->{error}{C},
-	'57P03', 'what comes meanwhile can still be withdrawn');
+	'57P03', 'a command that is queued behind a hanging write times out as not appended');
 $disk->go_on($leader);
-ok(!$client->answer->{error}, 'the first is applied');
+ok(!$client->answer->{error}, 'the command of a hanging write is applied when the disk continues');
 
 # --- a follower's disk ---
 
@@ -98,14 +99,15 @@ my $flusher = flusher_of($leader);
 ok($flusher, 'the flusher is a process of its own');
 kill 'TERM', $flusher;
 $cluster->eventually(
-	'terminated, it comes again',
+	'a terminated flusher is replaced',
 	sub {
 		my $pid = flusher_of($leader);
 		$pid && $pid != $flusher;
 	});
 ok($cluster->on_leader(q{SELECT raft_propose('with the new one'::text)}),
 	'the group continues after a flusher was terminated');
-is($cluster->state($leader)->{term}, $term, 'all of it in one term');
+is($cluster->state($leader)->{term},
+	$term, "neither a follower's slow disk nor a new flusher causes a new term");
 ok($cluster->wait_same_state, 'all three hold the same');
 
 # --- a disk that is stuck for good ---
@@ -118,7 +120,8 @@ ok($next && $next ne $leader,
 	'a disk that is stuck for longer than raft_pg.disk_timeout: another node leads');
 ok($cluster->propose($next, 'with the new leader'),
 	'the successor of a leader with a stuck disk takes commands');
-isnt($cluster->state($leader)->{role}, 'leader', 'the old leader has given up');
+isnt($cluster->state($leader)->{role},
+	'leader', 'a leader whose disk hangs for too long steps down');
 $disk->go_on($leader);
 my $answer = $client->answer;
 like($answer->{error}{C} // 'none',

@@ -59,7 +59,8 @@ like(
 	qr/WARNING:  the Raft log contains entries of so many terms/,
 	'the server log warns that the Raft log has entries of too many terms');
 $cluster->release_appliers($leader, $other);
-ok($cluster->propose($leader, 'as ever'), 'the leader leads on');
+ok($cluster->propose($leader, 'as ever'),
+	'a leader keeps leading although its log has no room for a successor');
 $cluster->start_again($away);
 $cluster->eventually(
 	'entries of many terms are dropped once they are applied',
@@ -93,7 +94,8 @@ foreach my $size (40000, 1000, 0)
 }
 foreach my $name ($leader, $other)
 {
-	$cluster->eventually("$name says so in its state",
+	$cluster->eventually(
+		"raft_state() on $name says that no leader's first entry has room",
 		sub { error_of($name) =~ /no room for the first entry of another leader/ });
 	my $warnings = () = log_of($name) =~ /WARNING:  the Raft log has no room for the first entry/g;
 	is($warnings, 1, "$name warns once in its server log that it has no room");
@@ -102,7 +104,8 @@ foreach my $name ($leader, $other)
 		qr/cannot become leader until entries are dropped\.  Node "$name" itself has not applied the entries/,
 		'the warning about a lack of room gives the reason');
 }
-is($cluster->state($leader)->{role}, 'leader', 'the leader leads on');
+is($cluster->state($leader)->{role},
+	'leader', 'a leader keeps leading although its log has no room for a successor');
 
 # When its node worker is restarted it is a follower without a leader, and must not start an
 # election.
@@ -119,12 +122,14 @@ $cluster->eventually(
 my %workers = map { $_ => $cluster->worker($_, 'node') } $leader, $other;
 
 # This would succeed if there could be an election.
-is( $cluster->client($leader)->query("SELECT raft_propose('nobody leads'::text, '5 s')")
+is( $cluster->client($leader)->query(
+		"SELECT raft_propose('a group whose logs have no room elects no leader'::text, '5 s')")
 	  ->{error}{C},
-	'57P03', 'nobody leads');
+	'57P03',
+	'a group whose logs have no room elects no leader');
 foreach my $name ($leader, $other)
 {
-	is($cluster->state($name)->{term}, $term, "$name has not campaigned");
+	is($cluster->state($name)->{term}, $term, "$name does not campaign while its log has no room");
 	$cluster->eventually(
 		"the node worker of $name survives the lack of room",
 		sub { ($cluster->worker($name, 'node') // 0) == $workers{$name} });

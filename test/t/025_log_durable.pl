@@ -30,11 +30,12 @@ $disk->go_on('a');
 
 cmp_ok($state->{last_index}, '>', $before, 'the entry is appended while the disk hangs');
 is($state->{commit_index}, $before, 'a write that is not flushed is not committed');
-is($answer->{error}{C},    '08007', 'nothing was acknowledged');
+is($answer->{error}{C},
+	'08007', 'a proposer whose entry is not flushed is told that the outcome is unknown');
 unlike(
 	PostgreSQL::Test::Utils::slurp_file($cluster->node('a')->logfile),
 	qr/would be reported as durable/,
-	'the node worker did not try to report it');
+	'the node worker does not try to report an unflushed write as durable');
 ok($cluster->on_leader(q{SELECT raft_propose('the end'::text)}),
 	'the group continues when the disk does');
 

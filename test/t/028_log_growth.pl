@@ -78,7 +78,8 @@ my $more = $ENV{RAFT_LONG} ? 100 : 60;
 is(write_log($more), '', 'commands go on beyond the usual size of the log');
 cmp_ok($cluster->value($_, $megabytes), '>', 40 + $more, "the log of $_ has grown")
   foreach $leader, $other;
-is($cluster->value($leader, 'SELECT log_held_by FROM pg_stat_raft'), $away, 'the leader says why');
+is($cluster->value($leader, 'SELECT log_held_by FROM pg_stat_raft'),
+	$away, 'pg_stat_raft names the member for which the log has grown');
 
 $cluster->node($other)->stop;
 restart_other();
@@ -119,7 +120,7 @@ is($cluster->value($_, $megabytes), 64, "the log of $_ has not grown") foreach $
 like(
 	log_of($leader),
 	qr/WARNING: +the Raft log cannot grow: its disk has \d+ MB free/,
-	'the server log says why');
+	'the server log says that the disk has no room for a longer Raft log');
 like(
 	log_of($leader),
 	qr/WARNING: +dropping entries .* which a member lacks/,
@@ -128,7 +129,8 @@ like(
 configure($_, 'max_wal_size',         '1GB') foreach $leader, $other;
 configure($_, 'raft_pg.max_log_size', '8MB') foreach $leader, $other;
 is(write_log(10), '', 'commands go on with a lower raft_pg.max_log_size');
-$cluster->becomes([ $leader, $other ], $megabytes, 8, 'the logs shrink to it');
+$cluster->becomes([ $leader, $other ],
+	$megabytes, 8, 'the logs shrink to a lower raft_pg.max_log_size');
 
 $stop->set('log_extending', 'wait');
 configure($_, 'raft_pg.max_log_size', '12MB') foreach $leader, $other;

@@ -23,13 +23,13 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 4 : 1))
 {
 	$leader = $cluster->wait_leader;
 	ok($cluster->kill9($leader), "round $round: the leader dies, and its processes with it");
-	ok($load->wait_progress(50), 'the other two continue');
+	ok($load->wait_progress(50), 'two nodes acknowledge commands while the third is dead');
 	$cluster->start_again($leader);
 	ok($cluster->wait_leader, 'a killed node rejoins the group');
 
 	my ($follower) = $cluster->others($cluster->wait_leader);
 	ok($cluster->kill9($follower), "round $round: a follower dies");
-	ok($load->wait_progress(50),   'the other two continue');
+	ok($load->wait_progress(50),   'two nodes acknowledge commands while the third is dead');
 	$cluster->start_again($follower);
 	ok($load->wait_progress(50), 'clients continue after a killed node has returned');
 

@@ -38,8 +38,8 @@ sub crash
 foreach my $round (1 .. 2)
 {
 	ok(crash(), "the server recovers from crash $round");
-	ok($cluster->wait_state('a', role => 'leader'),
-		'a crash now and then may have any cause: the group is started at once');
+	ok( $cluster->wait_state('a', role => 'leader'),
+		'a group starts at once after its first two crashes');
 }
 
 my @pauses;
@@ -47,33 +47,35 @@ foreach my $round (3 .. 4)
 {
 	ok(crash(), "the server recovers from further crash $round");
 	$cluster->eventually(
-		'from the third in a row on there is a pause, and raft_state() tells of it',
+		'raft_state() reports a pause from the third crash in a row on',
 		sub {
 			error() =~ /the server has crashed $round times.*delay of (\d+) s/ && push @pauses, $1;
 		});
-	is(worker(),                      0,          'no worker runs in the pause of a crash loop');
-	is($cluster->state('a')->{state}, 'starting', 'the group is about to start');
+	is(worker(), 0, 'no worker runs in the pause of a crash loop');
+	is($cluster->state('a')->{state},
+		'starting', 'the state of a group in the pause of a crash loop is "starting"');
 }
-cmp_ok($pauses[1], '>', $pauses[0], 'the pauses grow');
+cmp_ok($pauses[1], '>', $pauses[0], 'the pauses of a crash loop grow');
 like(
 	PostgreSQL::Test::Utils::slurp_file($node->logfile),
 	qr/WARNING: .*delaying the start of the Raft group of database "postgres" by $pauses[1] s/,
-	'the server log tells of it, too');
+	'the server log reports the pause of a crash loop');
 
 # --- raft_start() resets the delay ---
 
 ok(crash(), 'crash 5, after the pause has passed');
 $cluster->wait_until('the pause', sub { error() =~ /crashed 5 times/ });
-is(worker(), 0, 'the longest pause so far');
+is(worker(), 0, 'no worker runs in the pause after the fifth crash');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 ok( $cluster->wait_until(
 		'the group',
 		sub { ($cluster->state('a')->{role} // '') eq 'leader' },
 		timeout => 15),
-	'raft_start() ends it');
+	'raft_start() ends the pause of a crash loop');
 is(error(), '', 'raft_state() no longer reports a crash loop that raft_start() has ended');
-ok(crash(),                                     'a crash after that');
-ok($cluster->wait_state('a', role => 'leader'), 'counts from one again');
+ok(crash(), 'the server recovers from a crash after raft_start()');
+ok( $cluster->wait_state('a', role => 'leader'),
+	'the first crash after raft_start() causes no pause');
 
 # --- not the group's fault ---
 

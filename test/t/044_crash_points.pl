@@ -58,7 +58,8 @@ foreach my $step (@walk)
 	$cluster->crash(@victims);
 	$points{ $victims[0] }->clear($point);
 	$cluster->start_again(@victims);
-	ok($reached && $cluster->wait_leader && $load->wait_progress(10), "\"$point\": @roles");
+	ok( $reached && $cluster->wait_leader && $load->wait_progress(10),
+		"commands continue after a crash of the @roles at \"$point\"");
 }
 
 my $history = $load->stop;

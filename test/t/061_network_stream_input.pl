@@ -171,8 +171,8 @@ $superuser->query('ROLLBACK');
 $result = $cluster->client($victim, user => 'guest')->query('CALL raft.stream(' . call() . ')');
 is($result->{error}{C}, '42501', "a role without REPLICATION may not open a stream");
 my $courier = $cluster->client($victim, user => 'courier', timeout => 30);
-ok(RaftFrame::open_stream($courier, call(), introduction())->{hello},
-	'one with it may, without any grant');
+ok( RaftFrame::open_stream($courier, call(), introduction())->{hello},
+	'a role with REPLICATION may open a stream without any grant');
 $courier->close;
 $courier =
   $cluster->client($victim, user => 'courier', options => '-c default_transaction_read_only=off');

@@ -69,14 +69,14 @@ my $term   = $cluster->state($leader)->{term};
 foreach my $name (qw(a b))
 {
 	$cluster->eventually(
-		"$name tells what is wrong with the third",
+		"$name shows that the host name of a member does not resolve",
 		sub {
 			link_of($name, 'c', 'last_error') =~
 			  /^could not translate host name "raft-c" to address: .*not known/;
 		});
 }
 ok($cluster->propose($leader, "without c $_"), 'commands continue') foreach 1 .. 3;
-is($cluster->state($leader)->{term}, $term, 'a lookup that hangs causes no new term');
+is($cluster->state($leader)->{term}, $term, 'a name that does not resolve causes no new term');
 
 # One attempt may be under way when the address changes.  The one after it must use the new address.
 write_names('raft-c' => '0 127.0.0.2');
@@ -110,9 +110,11 @@ is($cluster->value($follower, "SELECT state FROM raft_cluster WHERE node = '$lea
 write_names(%working, "raft-$other" => '3600000 127.0.0.1');
 $cluster->node($follower)->safe_psql('postgres', 'SELECT raft_stop()');
 $cluster->start_groups($follower);
-$cluster->eventually('a lookup takes long',
+$cluster->eventually(
+	'a link is shown as resolving while its name lookup hangs',
 	sub { link_of($follower, $other, 'link') eq 'resolving' });
-ok($cluster->wait_state($follower, leader => $leader), 'meanwhile the node follows the leader');
+ok($cluster->wait_state($follower, leader => $leader),
+	'a node follows its leader while the lookup of another member hangs');
 my $index = $cluster->propose($leader, 'during the lookup');
 ok($cluster->wait_applied($index), 'a follower gets commands while a name lookup hangs');
 $cluster->eventually(
@@ -121,14 +123,14 @@ $cluster->eventually(
 		link_of($follower, $other, 'last_error') =~
 		  /^looking up host name "raft-$other" takes longer/;
 	});
-is($cluster->state($leader)->{term}, $term, 'all in one term');
+is($cluster->state($leader)->{term}, $term, "a follower's hanging name lookup causes no new term");
 
 $cluster->node($follower)->safe_psql('postgres', 'CREATE DATABASE passing');
 $cluster->node($follower)->safe_psql('postgres', 'DROP DATABASE passing');
 $cluster->node($follower)->safe_psql('postgres', 'SELECT raft_stop()');
 $cluster->start_groups($follower);
 ok( $cluster->wait_state($follower, leader => $leader),
-	'the group is stopped and started in spite of it');
+	'a node can be stopped and started while a name lookup hangs');
 $cluster->eventually('a second name lookup hangs',
 	sub { link_of($follower, $other, 'link') eq 'resolving' });
 ok($cluster->node($follower)->stop('fast'), 'a server shuts down while a name lookup hangs');
@@ -137,6 +139,7 @@ ok($cluster->node($follower)->stop('fast'), 'a server shuts down while a name lo
 
 my @lookups = split /\n/, PostgreSQL::Test::Utils::slurp_file("$names.log");
 cmp_ok(scalar @lookups, '>', 6, 'names were looked up');
-is(scalar(grep { !/^thread / } @lookups), 0, 'never by a process');
+is(scalar(grep { !/^thread / } @lookups),
+	0, 'names are looked up only by threads, never by a server process itself');
 
 done_testing();

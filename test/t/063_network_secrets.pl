@@ -45,7 +45,8 @@ foreach my $case (@refused)
 	my $error = start_with("$option=hush");
 
 	is($error->{C}, '42501', "$option is refused");
-	like($error->{M} // '', $message, 'the message says what');
+	like($error->{M} // '',
+		$message, 'the refusal of a secret option says which kind of option it is');
 	like(
 		$error->{D} // '',
 		$detail ? qr/$detail/ : qr/shown to its readers/,
@@ -54,10 +55,12 @@ foreach my $case (@refused)
 		0, 'the refusal of a secret does not repeat it');
 }
 is(start_with('replication=database')->{C},
-	'22023', 'what raft_pg sets itself is refused for that reason');
-is($cluster->value('a', 'SELECT count(*) FROM raft.node'), 0, 'nothing was stored');
+	'22023', 'an option that raft_pg sets itself is refused as invalid, not as secret');
+is($cluster->value('a', 'SELECT count(*) FROM raft.node'),
+	0, 'a refused raft_start() stores no node');
 
-is_deeply(start_with('coming_option=open'), {}, 'a later option that is neither is taken');
+is_deeply(start_with('coming_option=open'),
+	{}, 'an option of a later libpq is accepted if it is no secret');
 is( $cluster->value('a', 'SELECT conninfo FROM raft.members'),
 	'coming_option=open host=/nowhere',
 	'an unknown option that is no secret is shown in raft.members');

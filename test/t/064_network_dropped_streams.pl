@@ -134,7 +134,7 @@ sub streams
 		WHERE application_name = 'raft_pg: test'}
 	) // '';
 }
-$cluster->eventually('the streams end', sub { streams() eq '' });
+$cluster->eventually('the backends of dropped streams exit', sub { streams() eq '' });
 foreach my $way (sort keys %ways)
 {
 	my $client = streaming();
@@ -158,12 +158,12 @@ foreach my $way (sort keys %ways)
 
 $cluster->becomes(
 	'a', q{SELECT count(*) FROM pg_stat_activity
-					WHERE application_name = 'raft_pg: test'}, 0, 'all of them end');
+					WHERE application_name = 'raft_pg: test'}, 0, 'the backends of replaced streams exit');
 
 my @said = split /\n/, slurp_file($node->logfile, $from);
 cmp_ok(
 	scalar(grep { /the stream of Raft node "b"|could not receive data from Raft node "b"/ } @said),
-	'>=', 32, 'the log tells of those that broke');
+	'>=', 32, 'the server log reports streams that have broken');
 foreach my $wrong (qr/Bad file descriptor/, qr/ XX\d\d\d /, qr/PANIC|was terminated by signal/)
 {
 	my @wrong = grep { /$wrong/ } @said;

@@ -69,7 +69,7 @@ is( scalar(
 			) eq 'streaming'
 		} @peers),
 	0,
-	'none has a stream meanwhile');
+	'no peer has a stream to a node whose raft.peers is locked');
 
 $locker->query('ROLLBACK');
 ok($cluster->wait_leader, 'once the lock is gone all three follow one leader');

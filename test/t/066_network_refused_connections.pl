@@ -140,8 +140,12 @@ foreach my $case (@lasting)
 	$cluster->eventually("$sqlstate: the role is let in no more",
 		sub { !$cluster->client('b', user => 'raft') });
 	my ($waits, $from) = planned($sqlstate);
-	like(link_to_b('last_error'), qr/FATAL: $reason/, 'the view tells the reason');
-	cmp_ok($waits->[-1], '>=', 19.9, 'the next attempt would be far ahead');
+	like(
+		link_to_b('last_error'),
+		qr/FATAL: $reason/,
+		'pg_stat_raft_replication gives the reason of a refused login');
+	cmp_ok($waits->[-1], '>=', 19.9,
+		'after a lasting refusal, the next attempt to connect is at least 20 s ahead');
 	cmp_ok($waits->[-1], '<=', 60.1, 'the next attempt to connect is at most a minute ahead');
 	$mend->();
 	goes_on($sqlstate, $from);
@@ -152,7 +156,7 @@ foreach my $case (@lasting)
 $cluster->locally('b', 'ALTER ROLE raft NOREPLICATION CONNECTION LIMIT 0');
 my ($waits, $from) = planned('53300');
 is(scalar(grep { $_ > 7.6 } @$waits),
-	0, 'there the next attempt is never more than some seconds ahead');
+	0, 'after a temporary refusal, the next attempt to connect is a few seconds ahead');
 $cluster->locally('b', 'ALTER ROLE raft REPLICATION');
 goes_on('53300', $from);
 

@@ -58,7 +58,7 @@ is( $progress,
 	3 * $rounds,
 	'small commands are applied while a peer reads nothing, and that peer then catches up');
 is($cluster->wait_leader, $leader,   'short writes cause no change of leader');
-is(connects(),            $connects, 'over the same streams');
+is(connects(),            $connects, 'short writes break no stream');
 
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'all three hold the same');

@@ -62,7 +62,8 @@ $index = $cluster->propose($leader, 'read');
 $cluster->eventually(
 	'the stream of the member whose row is held is still read',
 	sub { (about('replication', $held, 'match_index') || 0) >= $index });
-cmp_ok(about('peers', $held, 'acknowledged'), '<', $index, 'nothing is noted of it');
+cmp_ok(about('peers', $held, 'acknowledged'),
+	'<', $index, 'the progress of a member is not recorded while its row is locked');
 is(connects(), $connects, 'a locked row of raft.peers does not end the stream');
 $client->query('ROLLBACK');
 ok(noted($held, $index), 'the progress of a member is noted once its row is free');

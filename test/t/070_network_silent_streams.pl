@@ -41,10 +41,10 @@ $cluster->on_leader('CREATE TABLE missed ()');
 ok($cluster->wait_for($deaf, q{SELECT to_regclass('missed')}),
 	"a follower whose stream from the leader has gone silent gets entries again");
 ok($cluster->wait_logged($leader, qr/"$deaf" ended: the peer does not answer keepalives/),
-	'the log says why it was replaced');
+	'the server log says why a silent stream was replaced');
 $cluster->eventually('a silent stream between followers is replaced before an election needs it',
 	sub { backends($other, $deaf) == 2 });
-is_deeply([ backends($deaf, $other) ], \@idle, 'an idle one is kept meanwhile');
+is_deeply([ backends($deaf, $other) ], \@idle, 'a stream that is merely idle is kept');
 
 kill 'CONT', @stopped;
 $cluster->eventually(

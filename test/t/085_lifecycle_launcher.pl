@@ -127,7 +127,7 @@ value_in(
 $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->wait_until('the places', sub { node_worker() eq '' });
 $node->safe_psql('first', 'SELECT raft_start()');
-ok(leads('first'), 'started again, which ends all delays');
+ok(leads('first'), "a group leads after raft_start() has ended its workers' delays");
 
 # --- the system time is set back during a delay ---
 
@@ -158,7 +158,7 @@ $cluster->eventually('a command waits for a lock',
 	sub { value_in('first', q{SELECT count(*) FROM pg_locks WHERE NOT granted}) eq '1' });
 $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->eventually(
-	'raft_stop() ends the workers all the same',
+	'raft_stop() ends an applier that waits for a lock',
 	sub {
 		value_in(
 			'first', q{SELECT count(*) FROM pg_stat_activity

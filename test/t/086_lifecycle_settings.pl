@@ -28,12 +28,13 @@ $cluster->create_state;
 like(
 	slurp_file($node->logfile),
 	qr/WARNING:  "raft_pg.max_command_size" \(1024 kB\) is lowered to \d+ kB/,
-	'a size that the others have no room for is taken as the largest that they have');
+	'a raft_pg.max_command_size that does not fit the ring is lowered, with a warning');
 $node->safe_psql('postgres', 'SELECT raft_start()');
-ok($cluster->wait_state('a', role => 'leader'),                           'the group runs');
-ok($cluster->value('a', q{SELECT raft_propose(repeat('x', 150 * 1024))}), 'a command of that size');
+ok($cluster->wait_state('a', role => 'leader'), 'the group runs');
+ok($cluster->value('a', q{SELECT raft_propose(repeat('x', 150 * 1024))}),
+	'a command within the lowered size is accepted');
 is($cluster->client('a')->query(q{SELECT raft_propose(repeat('x', 1024 * 1024))})->{error}{C},
-	'54000', 'a larger one is refused');
+	'54000', 'a command beyond the lowered size is refused');
 is( $cluster->client('a')->query(
 		q{SELECT set_config(name, 'on', false) FROM pg_settings
 		WHERE name IN ('force_parallel_mode', 'debug_parallel_query');
@@ -79,7 +80,8 @@ foreach my $name (qw(b c))
 $node->safe_psql($_ eq 'a' ? 'postgres' : $_,
 	"SELECT raft_start('$_', '" . $json->(qw(a b c)) . "')")
   foreach qw(a b c);
-ok($cluster->wait_state('a', state => 'running'), 'three are welcome');
+ok($cluster->wait_state('a', state => 'running'),
+	'a group with as many members as raft_pg.max_members starts');
 $node->append_conf('postgresql.conf', 'raft_pg.max_members = 2');
 $node->restart;
 ok( $cluster->wait_state('a', state => 'failed'),

@@ -44,7 +44,8 @@ $from->safe_psql('app', 'SELECT raft_start()');
 ok(leads('a'), 'a group starts in a database whose tables are all published');
 ok( app('a', q{SELECT raft_add_command_table('orders')}),
 	'a table of a published database can be given to commands');
-ok(app('a', q{SELECT raft_set_apply('apply_order(bigint, bytea)')}), 'takes an apply function');
+ok( app('a', q{SELECT raft_set_apply('apply_order(bigint, bytea)')}),
+	'a group in a published database takes an apply function');
 foreach my $what (qw(apples pears))
 {
 	ok( app('a', "SELECT raft_propose('$what'::text)"),
@@ -91,7 +92,7 @@ $cluster->eventually('a restart starts nothing in a restored database',
 is(app('b', 'SELECT count(*) FROM raft.node'), 0, 'a restart makes no node of a restored database');
 
 $to->safe_psql('app', 'SELECT raft_start()');
-ok(leads('b'), 'raft_start() makes it a new group');
+ok(leads('b'), 'raft_start() makes a restored database a new group');
 is(app('b', 'SELECT count(*) FROM raft.tables'),
 	0, 'a new group in a restored database has no command tables yet');
 ok( app('b', q{SELECT raft_add_command_table('orders')}),

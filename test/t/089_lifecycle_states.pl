@@ -29,7 +29,7 @@ sub take
 	my $number = $transition{"$from $event"} // die "no transition from $from on $event";
 
 	return $taken{$number} = $cluster->eventually(
-		"$from: $event",
+		"a group in state $from takes its transition on $event",
 		sub {
 			my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile, $seen);
 			return 0 if $log !~ /group of database $oid: transition $number,/g;
@@ -139,7 +139,7 @@ take('FAILED', 'STOP', $one);
 roll_back($client);
 take('STOPPING', 'DROP_OF_FAILED_UNDONE', $one);
 is($cluster->value('a', 'SELECT state FROM raft_state()', dbname => 'one'),
-	'failed', 'a failed group stays so');
+	'failed', 'a failed group stays failed when its drop is rolled back');
 
 drop_in_vain('FAILED');
 take('RESTARTING', 'DROP_OF_FAILED_UNDONE', $one);

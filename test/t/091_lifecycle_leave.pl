@@ -71,7 +71,7 @@ $cluster->catch_up;
 run($stopped, 'SELECT raft_stop()');
 foreach my $name ($leader, $cut, $stopped)
 {
-	like(error($name, $_), $refused, "$name: $_")
+	like(error($name, $_), $refused, "member $name refuses $_")
 	  foreach 'DROP EXTENSION raft_pg CASCADE', q{DO 'BEGIN DROP EXTENSION IF EXISTS raft_pg; END'},
 	  'SET raft_pg.local_writes = on; DROP EXTENSION raft_pg';
 	like(error($name, 'DROP DATABASE postgres (FORCE)', dbname => 'template1'),
@@ -126,7 +126,7 @@ like(
 	($cluster->node($cut)->psql('postgres', 'SELECT raft_leave()'))[2],
 	qr/WARNING.*without notifying/,
 	'a node that is cut off leaves with a warning');
-is_plain($cut, 'it');
+is_plain($cut, 'a node that has left while it was cut off');
 $cluster->on_leader("SELECT raft_remove_node('$cut')");
 
 foreach my $role (qw(leader follower))
@@ -142,8 +142,9 @@ foreach my $role (qw(leader follower))
 		($cluster->node($name)->psql('postgres', 'SELECT raft_leave(cascade => true)'))[2],
 		qr/\A.*NOTICE: +drop cascades to column state.*\z/,
 		"a $role leaves with cascade");
-	is_plain($name, 'it');
-	ok(RaftManual::wait_voters($cluster, $cluster->others($name)), 'the group has removed it');
+	is_plain($name, "a $role that has left");
+	ok(RaftManual::wait_voters($cluster, $cluster->others($name)),
+		'the group removes a node that leaves');
 	ok($cluster->define('SELECT state FROM own.history; DROP SCHEMA own CASCADE'),
 		'the other nodes keep what cascade has dropped');
 }
@@ -188,8 +189,9 @@ run($leader, 'ANALYZE raft.node');    # so the stream will read that table again
 $leaving->value('SELECT raft_stop()');
 $writer->answer;
 $leaving->send_query('SELECT raft_leave()');
-$cluster->becomes($leader, 'SELECT count(*) FROM pg_locks WHERE NOT granted',
-	1, 'raft_leave() waits for it');
+$cluster->becomes(
+	$leader, 'SELECT count(*) FROM pg_locks WHERE NOT granted',
+	1,       'raft_leave() waits for a stream that has locked raft.peers');
 $injection->clear('peers_locked');
 is($leaving->answer->{error}{M},
 	undef, 'raft_leave() succeeds when the transaction that it waits for has ended');

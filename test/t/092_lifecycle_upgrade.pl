@@ -205,7 +205,7 @@ if ($is_major)
 		'', 'an empty server of the new version can join as a witness');
 	$cluster->becomes(
 		$third,   "SELECT max(major_version) FROM raft.peers",
-		$version, 'the leader knows its version');
+		$version, 'the leader knows the major version of a witness');
 	ok( $cluster->define('CREATE TABLE app.witnessed ()'),
 		'a witness of another version does not keep DDL from working');
 	$cluster->on_leader(q{SELECT raft_remove_node('newer')});
@@ -228,7 +228,7 @@ $cluster->define('DROP FUNCTION app.fussy CASCADE');
 # --- the first member, while the group executes DDL ---
 
 upgrade($first);
-ok($load->wait_progress(3), 'the others continue');
+ok($load->wait_progress(3), 'two members take writes while the third is upgraded');
 ok($cluster->on_leader('CREATE TABLE app.missed AS SELECT 1 AS id', $second, $third),
 	'the others take DDL while a member is away for its upgrade');
 $cluster->node($first)->start;
@@ -245,7 +245,7 @@ like(
 	qr/upgraded by pg_upgrade.*raft_confirm_identity/,
 	'the error on an upgraded server names raft_confirm_identity()');
 confirm($first);
-ok($cluster->wait_leader, 'vouched for, it is the node');
+ok($cluster->wait_leader, 'an upgraded server acts as the node once its identity is confirmed');
 ok( $cluster->wait_for(
 		$first, q{SELECT apply_error LIKE '%during pg_upgrade of this node' FROM pg_stat_raft}),
 	'an upgraded node stops at DDL that it has missed, whose OIDs are not its own');
@@ -255,13 +255,13 @@ $cluster->node($first)->reload;
 
 if ($is_major)
 {
-	ok($cluster->wait_logged($first, qr/ERROR: .*major version/),
-		'an older member cannot repair it');
+	ok( $cluster->wait_logged($first, qr/ERROR: .*major version/),
+		'a member of the older version cannot repair an upgraded node');
 }
 else
 {
-	ok($cluster->wait_for($first, 'SELECT count(*) = 1 FROM app.missed'),
-		'another member repairs it');
+	ok( $cluster->wait_for($first, 'SELECT count(*) = 1 FROM app.missed'),
+		'an upgraded node that has missed DDL is repaired by a snapshot');
 	wait_aligned();
 }
 
@@ -269,12 +269,12 @@ else
 
 $cluster->node($second)->safe_psql('postgres', 'SELECT raft_stop()');
 upgrade($second, '--link');
-ok($load->wait_progress(3), 'the first one counts for the majority');
+ok($load->wait_progress(3), 'an upgraded member counts for the majority');
 $cluster->node($second)->start;
 my $files = files($second, $third);
 confirm($second);
-ok($cluster->wait_for($first, 'SELECT count(*) = 1 FROM app.missed'),
-	'the first one has caught up');
+ok( $cluster->wait_for($first, 'SELECT count(*) = 1 FROM app.missed'),
+	'the first upgraded member catches up once a second one is upgraded');
 
 $cluster->wait_for($second, q{SELECT state = 'running' FROM raft_state()});
 

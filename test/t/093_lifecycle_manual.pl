@@ -66,7 +66,7 @@ ok(RaftManual::wait_voters($cluster, qw(a b c)), 'three servers start from setti
 like(
 	(perform('Start three servers from settings', steps => [3]))[0],
 	qr/^running\|follower\|[abc]\|$/,
-	'one of them leads');
+	"the manual's query shows a follower that knows its leader");
 run($cluster->wait_leader, 'CREATE DATABASE second');
 voters(qw(a b c));
 run($cluster->wait_leader, 'CREATE TABLE item AS SELECT 7 AS id', 'second');
@@ -127,13 +127,14 @@ is_deeply(
 	[ map { $cluster->node($_)->port } qw(a b) ],
 	'the connection strings of a follower lead to the leader, and to the node itself');
 perform('Hand over the leadership');
-is($cluster->wait_leader, 'b', 'b takes over');
+is($cluster->wait_leader, 'b', "the manual's switchover makes the named node the leader");
 perform('Prefer a server as leader', 'that node' => 'b');
 
 # --- monitoring.md and troubleshooting.md ---
 
 like((perform('Watch a group'))[1], qr/^b\|leader\|running/m, 'the monitor sees the leader');
-is((perform('Check that a failover is safe'))[0], '', 'nothing that a failover would lose');
+is((perform('Check that a failover is safe'))[0],
+	'', "the manual's check finds nothing that a failover would lose");
 is((perform('Compare the nodes'))[0],
 	'', "the manual's comparison of the nodes finds no difference");
 
@@ -175,7 +176,8 @@ ok($cluster->wait_for('d', q{SELECT state = 'failed' FROM raft_state()}, dbname 
 like((perform('Wait for all members', 'any node' => 'a'))[0],
 	qr/^second\|d\|/m, 'the wait for all members covers other databases');
 perform('Move a data directory', 'that node' => 'd');
-ok(voters(qw(a b c d)), 'once confirmed, it is a member in both databases');
+ok(voters(qw(a b c d)),
+	'a moved server is a member in both databases once its identity is confirmed');
 $cluster->eventually('the wait for all members ends when they run again',
 	sub { (perform('Wait for all members', 'any node' => 'a'))[0] eq '' });
 like((perform('Upgrade raft_pg or a minor version', 'that node' => 'd'))[0],

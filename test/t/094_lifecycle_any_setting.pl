@@ -220,7 +220,8 @@ sql($leader, q{
 $cluster->catch_up;
 $cluster->node($follower)->restart;
 ok($cluster->wait_leader, 'members connect after everything was revoked from PUBLIC');
-is(repair(session($follower)), '', 'take a snapshot');
+is(repair(session($follower)),
+	'', 'a follower takes a snapshot after everything was revoked from PUBLIC');
 ok( has_index(session($follower), 'sorted_on_disk'),
 	'the nodes build indexes under unusual settings');
 is($cluster->differences($leader), '', 'the nodes are equal under unusual settings');
@@ -306,7 +307,8 @@ ok(has_index($admin, 'postponed'), 'the applier is restarted, and an index is bu
 
 $admin->value(
 	'SET raft_pg.local_writes = on; DELETE FROM account WHERE id = 1; RESET raft_pg.local_writes');
-is(error_of($admin, 'SELECT raft_repair()'), '', 'a snapshot is taken');
+is(error_of($admin, 'SELECT raft_repair()'),
+	'', 'a snapshot is taken while clients have all connections and workers');
 is($writer->value(q{SELECT count(*) FROM raft_cluster WHERE state = 'unreachable'}),
 	0, "the members answer each other's questions");
 

@@ -81,8 +81,10 @@ foreach my $name ($leader, $follower)
 
 	is($error->{C}, '0A000', "a node is refused as a template on $name");
 	unlike(shell($name, $createdb . ($command // 'false')),
-		qr/ERROR/, '... with a hint that works as printed');
-	is(use_copy($name, 'My copy'), '4|pg_trgm plpgsql', '... and gives a plain, writable copy');
+		qr/ERROR/, 'the hint for copying a node works as printed');
+	is( use_copy($name, 'My copy'),
+		'4|pg_trgm plpgsql',
+		'the hint for copying a node gives a plain, writable database');
 }
 is(RaftManual::words($cluster, $leader), 'x y z', 'the original has not changed');
 is_deeply(error_of($leader, 'CREATE DATABASE db' . length($_) . " TEMPLATE $_"),
@@ -101,7 +103,9 @@ my $load = 'psql -Xq -o /dev/null -v ON_ERROR_STOP=1';
 
 is(shell($leader, "createdb test; $dump postgres | $load test"),
 	'', "the owner's schema dump loads into the owner's test database");
-is(use_copy($leader, 'test'), '1|pg_trgm plpgsql', '... which is a plain one');
+is( use_copy($leader, 'test'),
+	'1|pg_trgm plpgsql',
+	'a database that is loaded from a schema dump is a plain one');
 is_deeply(error_of($leader, 'CREATE EXTENSION IF NOT EXISTS "raft_pg"', dbname => 'test'),
 	{},
 	"the line that Rails' schema.rb has for the extension loads into the owner's test database");
@@ -125,9 +129,13 @@ foreach my $i (keys @options)
 {
 	is(shell($leader, "pg_dump --schema-only --no-owner $options[$i] -f $file postgres"),
 		'', "the owner dumps with $options[$i]");
-	unlike(slurp_file($file), qr/raft/, '... a file that does not name raft_pg');
-	is(shell('laptop', "createdb test$i; $load -f $file test$i"), '', '... and loads without it');
-	is(use_copy('laptop', "test$i"), '1|pg_trgm plpgsql', '... with the other extensions');
+	unlike(slurp_file($file), qr/raft/,
+		"a schema file from the manual's options does not name raft_pg");
+	is(shell('laptop', "createdb test$i; $load -f $file test$i"),
+		'', 'a schema file loads on a server without raft_pg');
+	is( use_copy('laptop', "test$i"),
+		'1|pg_trgm plpgsql',
+		'a schema file keeps the other extensions');
 }
 
 RaftManual::perform($cluster, 'Copy the database');
@@ -135,6 +143,6 @@ is( use_copy($leader, 'staging'),
 	'4|pg_trgm plpgsql raft_pg',
 	'a superuser copies as the manual says');
 is($cluster->value($leader, 'SELECT state FROM raft_state()', dbname => 'staging'),
-	'not started', '... and the copy is no node');
+	'not started', "a superuser's copy of a database is no node");
 
 done_testing();

@@ -26,7 +26,8 @@ sub voters
 
 # --- what cannot be ---
 
-is(error_of($leader, "SELECT raft_remove_node('nobody')")->{C}, '42704', 'nobody has this name');
+is(error_of($leader, "SELECT raft_remove_node('nobody')")->{C},
+	'42704', 'raft_remove_node() refuses a name that no member has');
 is(error_of($leader, "BEGIN; SELECT raft_remove_node('$third')")->{C},
 	'25001', 'raft_remove_node() is refused in a transaction block');
 my $error =
@@ -39,7 +40,7 @@ like(
 	$error->{D},
 	qr/is node "$follower"/,
 	'the refusal of an address names the node that it leads to');
-is($cluster->state($leader)->{change}, undef, 'nothing has changed');
+is($cluster->state($leader)->{change}, undef, 'a refused change leaves the members as they were');
 
 # --- a fourth ---
 
@@ -50,14 +51,20 @@ $cluster->define('CREATE ROLE courier LOGIN REPLICATION');
 (my $join_to = $cluster->conninfo($follower)) =~ s/user=\S+/user=courier/;
 $error = error_of('d', "SELECT raft_join('d', '$join_to')");
 is($error->{C}, '42501', 'adding a member needs a privilege');
-like($error->{H}, qr/GRANT EXECUTE ON FUNCTION raft.admit/, 'the hint says who may');
+like(
+	$error->{H},
+	qr/GRANT EXECUTE ON FUNCTION raft.admit/,
+	'the refusal of a join names the privilege that it needs');
 $cluster->define('GRANT EXECUTE ON FUNCTION raft.admit TO courier');
 $error = error_of('d', "SELECT raft_join('$third', '$join_to')");
-is($error->{C}, '42710', 'a name is taken');
+is($error->{C}, '42710', 'a server cannot join under the name of a running member');
 $error = error_of('d',
 	"SELECT raft_join('d', '$join_to', conninfo => '" . $cluster->conninfo($third) . "')");
-like($error->{M}, qr/leads to another database/, 'the leader tries the address first');
-is(voters($leader), 'a b c', 'nothing has changed');
+like(
+	$error->{M},
+	qr/leads to another database/,
+	'a server cannot join with an address that leads to another database');
+is(voters($leader), 'a b c', 'a refused change leaves the members as they were');
 $cluster->node('d')->safe_psql('postgres', "SELECT raft_join('d', '$join_to')");
 $cluster->eventually('a new server joins by one call, at a follower',
 	sub { voters($leader) eq 'a b c d' });
@@ -69,7 +76,7 @@ $cluster->eventually(
 	});
 ok($load->wait_progress(20), 'clients continue after a server has joined');
 is($cluster->value('d', 'SELECT log_id FROM raft.node'),
-	undef, 'the number of its log cannot be used again');
+	undef, 'a node that has joined forgets the id that was given to its log');
 
 # --- a change that has to wait ---
 
@@ -92,7 +99,7 @@ like(
 	qr/node "d" joins/,
 	'raft_state() shows a pending promotion');
 $cluster->node('d')->start;
-$cluster->eventually('the change continues without that session',
+$cluster->eventually('a promotion completes although its caller has timed out',
 	sub { voters($leader) eq 'a b c d' });
 
 # --- one leaves ---
@@ -105,7 +112,7 @@ ok($cluster->wait_state($third, state => 'removed'),
 	'a removed node stops by itself, and says why');
 $error = error_of($third, 'SELECT raft_start()');
 is($error->{C}, '55000', 'a removed node cannot be started again');
-like($error->{H}, qr/Join again/, 'the hint says how it comes back');
+like($error->{H}, qr/Join again/, 'the error on a removed node says how it can join again');
 is( error_of($third, "SELECT raft_propose('x'::text)")->{M},
 	qq(node "$third" was removed from its Raft group),
 	'the clients of a removed node are told that it was removed');

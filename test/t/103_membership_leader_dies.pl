@@ -50,7 +50,7 @@ sub dies_at
 }
 
 dies_at('enter_joint', $cluster->join_statement('d', $leader), qw(a b c d));
-ok($cluster->wait_leader, 'all four are there');
+ok($cluster->wait_leader, 'four members follow one leader after an interrupted join');
 my ($goes) = grep { $_ ne $cluster->wait_leader } qw(a b c);
 dies_at('leave_joint', "SELECT raft_remove_node('$goes')", grep { $_ ne $goes } qw(a b c d));
 ok( $cluster->wait_state($goes, state => 'removed'),

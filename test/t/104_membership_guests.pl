@@ -88,11 +88,12 @@ foreach my $case (
 }
 my $begin = time;
 introduce(recipient_log => $proof ^ 1) foreach 1 .. 3;
-cmp_ok(time - $begin, '>=', 3 * 0.9, 'each guess costs a second');
-is($cluster->state($asleep)->{term}, $before->{term}, 'the term is what it was');
+cmp_ok(time - $begin, '>=', 3 * 0.9, "each wrong guess of a log's id costs the caller a second");
+is($cluster->state($asleep)->{term},
+	$before->{term}, 'callers without proof of membership do not change the term');
 is($cluster->value($asleep, "SELECT count(*) FROM raft.peers WHERE node_id = $self{id}"),
-	0, 'nothing was noted of them');
-is($peer->calls, 0, 'nobody was dialled for them');
+	0, 'callers without proof of membership are not recorded');
+is($peer->calls, 0, 'callers without proof of membership are not called back');
 is( $cluster->value(
 		$asleep, "SELECT string_agg(incoming_error, ' ') FROM pg_stat_raft_replication"),
 	undef,
@@ -102,7 +103,7 @@ is( $cluster->value(
 
 my $round = 1;
 my ($answer, $stream) = introduce(recipient_log => $proof);
-ok($answer->{hello}, 'who knows the log of this node is heard');
+ok($answer->{hello}, "an unknown caller that knows the id of this node's log is accepted");
 
 # An append of the guest: behind which entry, what is committed, and a record.
 sub append
@@ -157,7 +158,7 @@ my $record = RaftFrame::record(
 	term  => $term,
 	data  => 'from a leader that this node does not know');
 append(@last, $next, $record);
-ok($cluster->wait_applied($next, $asleep), 'an entry of its is applied');
+ok($cluster->wait_applied($next, $asleep), 'an entry of an unknown leader is applied');
 
 # --- a member that has moved ---
 
@@ -227,27 +228,26 @@ $introduction = $learner->accept_stream;
 is($introduction->{recipient}, 'e', 'the new node is dialled');
 is($introduction->{recipient_log},
 	815, "the call to a node of a new configuration names that node's log");
-$cluster->eventually(
-	'both are peers now, and the former ones are not',
+$cluster->eventually('a node has streams to exactly the members of its newest configuration',
 	sub { members() eq 'd streaming, e streaming' });
 ok($peer->is_open && !$peer->calls, 'the stream to the guest is still the same');
 
 my $elsewhere = RaftPeer->new;
 ok( configure(\%self_member, { %guest_member, place => $elsewhere->conninfo }),
-	'the next one is without the other node, and has a new place for the guest');
+	'a configuration is applied that removes one member and moves another');
 is($elsewhere->accept_stream->{recipient},
 	'd', 'a member is dialled at the address that the next configuration gives it');
 ok(!$peer->is_open, "the stream to a member's old address is closed");
 $cluster->eventually('the stream to the one that was removed ends', sub { !$learner->is_open });
 
 # The fake peer answers no keepalives, so its own stream may have ended by now, too.
-like(members(), qr/^d \w+$/, 'one peer is left');
+like(members(), qr/^d \w+$/, 'a removed member disappears from pg_stat_raft_replication');
 
 # --- a configuration that is undone removes nobody ---
 
 my %learner = (id => 88, name => 'f', log => 816, flags => 4, place => $learner->conninfo);
 ok(configure(\%self_member, { %guest_member, place => $elsewhere->conninfo }, \%learner),
-	'another node is a member');
+	'a configuration with a further learner is applied');
 my $stop = RaftInjection->new($cluster, $asleep);
 $stop->set('judging_removal', 'wait');
 append(
@@ -259,11 +259,11 @@ append(
 		data  =>
 		  RaftFrame::configuration(\%self_member, { %guest_member, place => $elsewhere->conninfo }))
 );
-$cluster->eventually('the next configuration is without it, and is not committed',
+$cluster->eventually('an uncommitted configuration without that learner takes effect',
 	sub { members() !~ /f/ });
 my $caller = $cluster->client($asleep, user => 'courier', timeout => 30);
 $caller->send_query('CALL raft.stream(' . RaftFrame::call($group, 'f', $asleep) . ')');
-is(($caller->receive)[0], 'W', 'the other node calls');
+is(($caller->receive)[0], 'W', 'a learner whose removal is not committed can call');
 $caller->send_raw(
 	RaftFrame::copy_data(
 		RaftFrame::introduction(
@@ -278,10 +278,10 @@ ok($stop->wait_reached('judging_removal'),
 my $undone = $term++;
 append($index, $undone, $index + 1,
 	RaftFrame::record(index => $index + 1, term => $term, data => 'in its place'));
-ok( $cluster->wait_applied($index + 1, $asleep),
-	'a later leader commits something else in its place');
+ok($cluster->wait_applied($index + 1, $asleep), 'a later leader replaces the uncommitted removal');
 $stop->clear('judging_removal');
-is(($caller->receive)[0], 'd', 'the other node is not told that it was removed');
+is(($caller->receive)[0], 'd',
+	'a learner whose removal was undone is not told that it was removed');
 
 ok(!$cluster->node($asleep)->log_contains('was terminated by signal|PANIC'), 'no process crashed');
 

@@ -171,7 +171,10 @@ end_unless_extra();
 my @batches = map { [ 25 * $_ + 2 .. min(25 * $_ + 26, 300) ] } 0 .. 11;
 run('a', join ';', map { 'DROP TABLE many_' . join ', many_', @$_ } @batches);
 run('b', 'CREATE FUNCTION own() RETURNS int RETURN 1');
-like(error('b', join_call('b')), qr/^55R05 .* has function own\(\)/, 'an object is data, too');
+like(
+	error('b', join_call('b')),
+	qr/^55R05 .* has function own\(\)/,
+	'raft_join() refuses a database that has only a function');
 is(run('a', 'SELECT count(*) FROM raft.members'),
 	1, 'a server whose database has an object is not admitted');
 run('b', join_call('b', ', overwrite => true'));
@@ -242,7 +245,8 @@ $cluster->eventually(
 		run('d', q{SELECT count(*) FROM raft.log WHERE position('after the' IN command) > 0}) == 0;
 	});
 run(standby('e'), 'SELECT pg_promote(); ' . join_call('e'));
-ok($cluster->wait_applied($cluster->state('d')->{commit_index}, 'e'), 'another clone joins');
+ok( $cluster->wait_applied($cluster->state('d')->{commit_index}, 'e'),
+	'a clone joins although the log lacks what followed its backup');
 is(snapshots('e') . same('d', 'e'), '1', 'an outdated clone joins by a snapshot');
 $cluster->node('e')->stop;
 

@@ -24,8 +24,8 @@ sub rows { return $cluster->value($_[0], 'SELECT count(*) FROM item'); }
 
 $cluster->configure(['a'], members => '');
 $cluster->start_again('a');
-ok($cluster->wait_logged('a', qr/WARNING: +no Raft node starts unless .* are all set/),
-	'a setting is missing');
+ok( $cluster->wait_logged('a', qr/WARNING: +no Raft node starts unless .* are all set/),
+	'the server warns if one of the settings for starting a node is missing');
 foreach my $case (
 	[ 'b=x, c=y',        qr/node "a" is not in the members/ ],
 	[ 'a=x, a=y',        qr/node "a" is named twice/ ],
@@ -45,7 +45,7 @@ $cluster->configure(['a'], members => $cluster->list(@abc), member_options => 'p
 ok( $cluster->wait_logged('a', qr/cannot start yet: .* contains a password/),
 	'a password in raft_pg.members keeps the node from starting');
 is(run('a', q{SELECT count(*) FROM pg_roles WHERE rolname = 'raft'}, 'postgres'),
-	0, 'no role is created meanwhile');
+	0, "a server with invalid settings does not create the members' role");
 
 # Tries to log in to a server as another member does, and returns the error.
 sub member_login
@@ -93,7 +93,8 @@ ok( $cluster->waits('a', qr/node "c", which has another "raft_pg.node" or other 
 is(scalar(() = log_of('a') =~ /cannot start yet: waiting for node "c", which has another/g),
 	1, 'a reason is logged once');
 $cluster->configure(['c'], members => $cluster->list(qw(c b a)));
-ok($cluster->wait_members(@abc), 'in any order: three empty servers found a group');
+ok($cluster->wait_members(@abc),
+	'three empty servers found a group, in whatever order they list the members');
 
 # A follower gives a client's failed login the same SQLSTATE as a member's early call.
 my ($target) = $cluster->others($cluster->wait_leader);
@@ -137,7 +138,8 @@ $cluster->halt('c');
 ok( $cluster->waits('d', qr/^could not connect from the leader to node "c"/),
 	'a second server with the name of a member also waits while that member is down');
 $cluster->start_again('c');
-ok($cluster->wait_members(@abc) && $cluster->id('c') == $id, 'the member stays');
+ok( $cluster->wait_members(@abc) && $cluster->id('c') == $id,
+	'a member keeps its id although a second server has its name');
 
 # --- a fourth node ---
 
@@ -190,7 +192,8 @@ $cluster->becomes(['d'], 'SELECT state FROM raft_state()',
 	'removed', 'a learner that is no longer listed is removed');
 $cluster->node('d')->restart;
 ok($cluster->wait_members(@abc), 'a restart does not bring a removed learner back');
-is($cluster->state('d')->{state}, 'removed', 'though it is listed');
+is($cluster->state('d')->{state},
+	'removed', 'a removed learner stays removed although it is listed');
 
 # --- a database with objects ---
 

@@ -107,7 +107,7 @@ foreach my $combination ($ENV{RAFT_LONG} ? glob '{i,a,e,x}' x 3 : qw(iae aee eex
 		like(
 			slurp_file($cluster->node($emptied->[0])->logfile),
 			qr/HINT: .*"When a majority is lost"/,
-			'the log says what to do');
+			'an emptied server without a majority logs what to do');
 		$cluster->node($survivor)->safe_psql('app', 'SELECT raft_recover(accept_loss => true)');
 	}
 

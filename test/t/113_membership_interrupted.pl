@@ -83,7 +83,10 @@ $cluster->becomes('a', $witness, "witness$id", 'a witness joins by hand');
 $cluster->empty('d');
 $cluster->configure(['d'], node => 'd');
 $cluster->start_again('d');
-$cluster->becomes('a', $witness, 'witness' . ($id + 1), 'emptied, it comes back as a witness');
+$cluster->becomes(
+	'a', $witness,
+	'witness' . ($id + 1),
+	'an emptied witness comes back as a witness');
 is(rows('d'), undef, 'a witness has no rows');
 $cluster->on_leader(q{SELECT raft_remove_node('d')}, @abc);
 $cluster->empty('d');
@@ -140,8 +143,8 @@ if ($ENV{RAFT_LONG})
 	@lost = ($cluster->others(@lost));
 	$cluster->empty(@lost);
 	$cluster->start_again(@lost);
-	ok($cluster->waits($_, qr/^the group exists, but has no leader/), 'three of five wait')
-	  foreach @lost;
+	ok( $cluster->waits($_, qr/^the group exists, but has no leader/),
+		'three emptied servers of five wait, and found no group') foreach @lost;
 }
 
 done_testing();

@@ -69,7 +69,7 @@ $node->start;
 $cluster->locally($leader, 'DELETE FROM raft.peers');
 my $postmaster = $node->{_pid};
 ok($cluster->wait_state($leader, state => 'failed'),
-	'the group of the one that knows better fails');
+	'a node that has committed entries which its new leader lacks stops with an error');
 like(
 	$cluster->state($leader)->{reason} // '',
 	qr/Raft consistency check failed.*Assertion/,

@@ -64,7 +64,7 @@ sub lose_all_but
 	ok($cluster->kill9($leader), 'the leader dies');
 	$cluster->start_again($away);
 	$cluster->eventually(
-		'the member that knows less finds nobody to vote with',
+		'a clone accepts no stream of a member that lacks acknowledged commands',
 		sub {
 			(   $cluster->value($away,
 					"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$copied'") // ''
@@ -135,16 +135,17 @@ my $hint = $cluster->client($copied)->query(q{SELECT raft_propose('x'::text)});
 like(
 	$hint->{error}{H} // '',
 	qr/call raft_confirm_identity\(\), then raft_start\(\)/,
-	'the hint tells the way');
+	'the error on a clone names raft_confirm_identity()');
 
 $refused = $cluster->client($copied)->query('SET ROLE operator; SELECT raft_confirm_identity()');
-is($refused->{error}{C}, '42501', 'only a superuser can vouch for it, whatever was granted');
+is($refused->{error}{C},
+	'42501', 'only a superuser can confirm the identity of a clone, whatever was granted');
 $node->safe_psql('postgres', 'BEGIN; SELECT raft_confirm_identity(); ROLLBACK');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 recognised('what was vouched for and rolled back');
 $node->safe_psql('postgres', 'SELECT raft_confirm_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
-ok($cluster->wait_leader, 'vouched for, it is the node');
+ok($cluster->wait_leader, 'a clone acts as the node once its identity is confirmed');
 ok( $cluster->on_leader(q{SELECT raft_propose('after the move'::text)}),
 	'a moved node takes part once its identity is confirmed');
 ok($cluster->wait_same_state, 'all three hold the same');
@@ -180,7 +181,7 @@ recognised(
 	qr/The data directory was restored from a base backup\./);
 $node->safe_psql('postgres', 'SELECT raft_confirm_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
-ok($cluster->wait_leader, 'vouched for, it is the node');
+ok($cluster->wait_leader, 'a clone acts as the node once its identity is confirmed');
 
 foreach my $tidied (0, 1)
 {
@@ -188,7 +189,9 @@ foreach my $tidied (0, 1)
 	unlink $label if $tidied;
 	$node->start;
 	ok( $cluster->wait_until('the node to run', sub { state_of('state') eq 'running' }),
-		$tidied ? 'and when the label is removed' : 'and when it starts again');
+		$tidied
+		? 'a confirmed restore starts after its backup label is removed'
+		: 'a confirmed restore starts again without another confirmation');
 }
 $node->stop;
 PostgreSQL::Test::Utils::append_to_file($label, "LABEL: of another restore\n");

@@ -22,7 +22,7 @@ ok($cluster->wait_same_state($leader, $ahead, $dead),      'all nodes but one ge
 ok($cluster->kill9($leader, $dead),                        'two others are lost');
 $cluster->node($behind)->start;
 $cluster->eventually(
-	'two of four are left',
+	'two survivors of four members run',
 	sub {
 		2 == grep { ($cluster->state($_)->{state} // '') eq 'running' } $ahead, $behind;
 	});
@@ -30,12 +30,13 @@ $cluster->eventually(
 like(
 	force($behind, 'true')->{M},
 	qr/node "$ahead" has a newer log/,
-	'refused where something is missing');
+	"raft_recover() is refused on a survivor whose log is behind another's");
 my $error = force($ahead, '');
-like($error->{M}, qr/data may be lost/, 'refused without a confirmation');
+like($error->{M}, qr/data may be lost/, 'raft_recover() is refused without accept_loss');
 like($error->{D}, qr/"$leader"/,        'the refusal of raft_recover() names the lost members');
 my $digest = $cluster->digest($ahead);
-is(force($ahead, 'accept_loss => true')->{M}, undef, 'the one that is ahead continues alone');
+is(force($ahead, 'accept_loss => true')->{M},
+	undef, 'raft_recover() succeeds on the survivor that is furthest ahead');
 ok($cluster->wait_leader($ahead), 'a survivor leads after raft_recover()');
 is($cluster->digest($ahead), $digest, 'a survivor keeps all its data through raft_recover()');
 ok($cluster->propose($ahead, 'alone'), 'a survivor takes commands after raft_recover()');

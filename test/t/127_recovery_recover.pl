@@ -87,7 +87,7 @@ $cluster->node($_)->stop('immediate') foreach $leader, $third;
 like(
 	$cluster->client('p')->query('SELECT raft_recover()')->{error}{D},
 	qr/keeps exactly what is visible/,
-	'without consent it says what it would do');
+	'without accept_loss, raft_recover() says what it would keep');
 run('p', 'BEGIN; SELECT raft_recover(true); ROLLBACK');
 ok($cluster->wait_state('p', state => 'failed'), 'a call that is rolled back starts nothing');
 like(
@@ -98,7 +98,7 @@ like(
 	'one call discards the end of the log, and the next statement can write');
 is(words('p'), 'x y z archived new', 'the DELETE is not executed');
 is($early{p}->query('UPDATE item SET word = word')->{error},
-	undef, 'the session from before can write');
+	undef, 'a session that began during the recovery can write after raft_recover()');
 $p->stop('immediate');
 $p->start;
 is(words('p'), 'x y z archived new', 'a crash after raft_recover() discards nothing more');

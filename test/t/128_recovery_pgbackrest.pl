@@ -126,9 +126,10 @@ $cluster->becomes(
 	'paused', 'the recovery reaches its target');
 is((perform('Restore to a point in time', steps => [3], @chosen))[0],
 	'paused', 'a recovery pauses at its target, as the manual says');
-is(words($chosen), $wanted, 'with the commits of both leaders, and without the mistake');
+is(words($chosen), $wanted,
+	'a restored server has the commits of both leaders, and not the mistake');
 like((perform('Restore to a point in time', steps => [4], @chosen))[0],
-	qr/^visible\|/m, 'the new group keeps that');
+	qr/^visible\|/m, "raft_recover() keeps what is visible after pgBackRest's restore");
 run($chosen, q{INSERT INTO item (word, n) VALUES ('restored', 1)});
 
 # --- rebuild ---

@@ -51,7 +51,7 @@ $cluster->eventually(
 cmp_ok($cluster->state($slow)->{applied_index},
 	'<', $index, 'a node with a broken apply function waits at the command');
 $cluster->mend_apply($slow);
-ok($cluster->wait_same_state, 'once it is back the node continues where it was');
+ok($cluster->wait_same_state, 'a node applies the command once its apply function works again');
 is(apply_error($slow), '', "a node's apply error disappears with its cause");
 
 $cluster->define(
@@ -88,6 +88,7 @@ ok(utf8::decode($message),
 	'a message that is too long for its place is cut between two characters');
 is($message, "\x{e9}" x 127, 'a long error message is cut as late as possible');
 
-is($cluster->state($leader)->{term}, $term, 'all of it in one term');
+is($cluster->state($leader)->{term},
+	$term, 'blocked appliers and failing commands cause no new term');
 
 done_testing();

@@ -139,16 +139,17 @@ foreach my $mode ('plain', 'careful')
 			WHERE index > applied_index}
 			),
 			0,
-			'nothing has effects that is not applied');
+			'a batch that is rolled back has no effects');
 		end_trouble();
 		$gate->close;
 		$other->close;
-		ok($cluster->wait_applied($last, 'a'), 'once the trouble is over it is applied');
+		ok($cluster->wait_applied($last, 'a'),
+			'a batch is applied once its transient error is gone');
 		$failed += $mode eq 'careful';
 		is( sql(qq{SELECT string_agg(convert_from(command, 'UTF8'), ' ' ORDER BY index)
 				FROM commands WHERE index > $last - } . scalar(@commands)),
 			join(' ', grep { $_ ne 'fails' } @commands),
-			'each command once, in order');
+			'each command of a retried batch is applied once, in order');
 		is(sql('SELECT count(*) FROM raft.failures'),
 			$failed, 'the failures are those of the commands');
 	}

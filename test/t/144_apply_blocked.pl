@@ -57,7 +57,7 @@ sub blocked
 my ($client, $pid) = holder('LOCK TABLE commands');
 my $index = propose('waits for a table');
 ok(blocked('table public.commands', $pid),
-	'a table: the view says on what, by whom and since when');
+	'pg_stat_raft says for which table the applier waits, behind whom and since when');
 ok( $cluster->wait_state(
 		'a',
 		reason =>
@@ -65,7 +65,8 @@ ok( $cluster->wait_state(
 	),
 	'raft_state() says which lock and process the applier waits for');
 $client->query('COMMIT');
-ok($cluster->wait_applied($index, 'a'), 'a setting of -1 waits until it is released');
+ok($cluster->wait_applied($index, 'a'),
+	'with raft_pg.max_apply_delay = -1, the applier waits until the lock is released');
 is(sql('SELECT apply_blocked_on IS NULL AND apply_blocked_by IS NULL FROM pg_stat_raft'),
 	't', 'pg_stat_raft shows no blocker once the lock is released');
 is($cluster->state('a')->{reason}, undef,
@@ -73,7 +74,8 @@ is($cluster->state('a')->{reason}, undef,
 
 ($client, $pid) = holder('UPDATE counter SET n = n');
 $index = propose('waits for a row');
-ok(blocked('a row of table public.counter', $pid), 'a row: its table is told');
+ok(blocked('a row of table public.counter', $pid),
+	'pg_stat_raft names the table of a row that the applier waits for');
 $client->close;
 ok($cluster->wait_applied($index, 'a'),
 	'a command is applied once the row that it waits for is free');
@@ -128,7 +130,8 @@ like(
 	qr/committed at index \d+/,
 	'a proposer that blocks its own command is told that the command is committed');
 ok($cluster->wait_same_state('a'), 'a command that its own proposer has blocked is applied');
-is(sql(q{SELECT count(*) FROM commands WHERE command = 'waits for its proposer'}), 1, 'once');
+is(sql(q{SELECT count(*) FROM commands WHERE command = 'waits for its proposer'}),
+	1, 'a command that its own proposer has blocked is applied only once');
 $own->close;
 
 # --- a process that is ahead of the applier in the lock's queue ---
@@ -141,7 +144,7 @@ $cluster->wait_until('the queue',
 	sub { sql('SELECT count(*) FROM pg_locks WHERE NOT granted') == 1 });
 $index = propose('waits in a queue');
 ok($cluster->wait_applied($index, 'a'),
-	'who only stands in the queue before the applier is canceled, too');
+	"a session that is ahead of the applier in a lock's queue is canceled");
 is($reader->query('SELECT 1')->{error},
 	undef, 'a session that does not block the applier is not canceled');
 $_->close foreach $reader, $waiter;
@@ -154,7 +157,7 @@ $index = propose('waits for a prepared transaction');
 ok(blocked('table public.commands', 0), 'a prepared transaction has no process');
 ok( $cluster->wait_state('a', reason => qr/blocked by a prepared transaction/),
 	'raft_state() says that a prepared transaction blocks the applier');
-$cluster->eventually('the log says so',
+$cluster->eventually('the server log names what blocks the applier',
 	sub { slurp_file($log, $position) =~ /a prepared transaction blocks the Raft applier/ });
 $client->query(q{COMMIT PREPARED 'p'});
 ok($cluster->wait_applied($index, 'a'), 'the applier waits for a prepared transaction');
@@ -189,16 +192,18 @@ ok( $pid = $cluster->wait_until('autovacuum', \&vacuums),
 	'an autovacuum is busy, to prevent wraparound');
 $position = -s $log;
 $index    = propose('waits for an autovacuum');
-ok(blocked('table public.slow', $pid), 'a command that waits for it: the view says so');
-$cluster->eventually('PostgreSQL has looked who is in the way',
+ok(blocked('table public.slow', $pid), 'pg_stat_raft names an autovacuum that blocks the applier');
+$cluster->eventually(
+	"the applier's wait for autovacuum outlasts the deadlock check",
 	sub { slurp_file($log, $position) =~ /still waiting for ShareLock/ });
 is(vacuums(), $pid, 'the applier leaves autovacuum alone for a while');
 set('max_apply_delay', '200ms', 'a');
-ok($cluster->wait_applied($index, 'a'), 'raft_pg.max_apply_delay ends it');
+ok($cluster->wait_applied($index, 'a'),
+	'raft_pg.max_apply_delay cancels an autovacuum against wraparound');
 like(
 	slurp_file($log, $position),
 	qr/LOG:  canceling process $pid, which blocks the Raft applier/,
-	'the log says so');
+	'the server log names what blocks the applier');
 ok($cluster->wait_until('autovacuum again', \&vacuums),
 	'PostgreSQL restarts an autovacuum that has given way to the applier');
 

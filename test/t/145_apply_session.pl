@@ -81,7 +81,9 @@ is( $cluster->value(
 		'a', "SELECT current_setting('transform_null_equals') || current_setting('datestyle')"),
 	'onGerman, DMY',
 	'a session of the database has its settings');
-is(setting($_), $meaning{$_}[1], "$_ is the applier's own") foreach @names;
+is(setting($_), $meaning{$_}[1],
+	"the applier has its own value of $_, whatever the database and role set")
+  foreach @names;
 
 $node->append_conf('postgresql.conf',
 	join('', map { "$_ = '$meaning{$_}[0]'\n" } @names) . "work_mem = '77MB'\n");
@@ -112,7 +114,7 @@ is(propose('do SELECT pg_advisory_lock(1), pg_try_advisory_lock_shared(2)')->{er
 is(advisory_locks(), 0, 'the session locks of a command end with it');
 is( propose(q{do DO $$ BEGIN PERFORM pg_advisory_lock(3); RAISE division_by_zero; END $$})
 	  ->{error}{C},
-	'22012', 'a command that fails does, too');
+	'22012', 'a command can fail after it has taken a session lock');
 is(advisory_locks(), 0, 'the session locks of a command that fails end with it');
 foreach my $command (
 	'PREPARE p AS SELECT 1',

@@ -139,15 +139,14 @@ is($error->{C}, '25001', 'raft_skip() is refused in a transaction block');
 
 # the appliers do not retry by themselves here, so the decision must wake them
 my $decided = $cluster->value($other, "SELECT raft_skip($poison)") // 0;
-cmp_ok($decided, '>', $last,
-	'any node can have it skipped: the decision is an entry behind them all');
+cmp_ok($decided, '>', $last, 'raft_skip() on a follower appends its decision to the log');
 my $answer = $client->answer;
 is($answer->{error}{C}, '57000', 'the proposer of the command is notified that it was skipped');
 is( $answer->{error}{M},
 	"the command was skipped by the decision of the group at index $decided",
 	'the proposer of a skipped command is told which entry has decided that');
 $stop->{$_}->clear('no_retry') foreach @members;
-ok($cluster->wait_same_state, 'all continue, at once, and hold the same');
+ok($cluster->wait_same_state, 'all appliers continue at once after a skip');
 my ($fails) = $last - 1;
 is( failures($poison, @members),
 	"$poison 1 57000 the command was skipped by the decision of the group at index $decided; $fails 2 P0001 its own fault",
@@ -191,10 +190,11 @@ cancel_applier($leader);
 wait_stuck($endless, $leader);
 $client = $cluster->client($leader);
 $client->send_query("SELECT raft_skip($endless)");
-$cluster->becomes($leader, "SELECT count(*) FROM raft.log WHERE kind = 'skip'",
-	2, 'the group decides to skip it');
+$cluster->becomes(
+	$leader, "SELECT count(*) FROM raft.log WHERE kind = 'skip'",
+	2,       'the group decides to skip a command that never ends');
 $cluster->eventually(
-	'canceled, no applier begins it again',
+	'no applier begins a skipped command again after a cancel',
 	sub {
 		cancel_applier(@members);
 		!grep { ($cluster->state($_)->{applied_index} // 0) <= $endless } @members;
@@ -215,7 +215,7 @@ $leader = $cluster->wait_leader($leader, $other);
 wait_stuck($poison, $leader, $other);
 
 $error = error_of($leader, "SELECT raft_skip($poison)");
-is($error->{C}, '55000', 'a member that cannot be asked may have executed it');
+is($error->{C}, '55000', 'raft_skip() fails with 55000 while a member cannot be asked');
 is( $error->{M},
 	qq{node "$third" does not say whether it has applied entry $poison},
 	'a command is not skipped while a member cannot be asked');
@@ -284,7 +284,7 @@ $cluster->locally($third,
 ok($cluster->wait_same_state,
 	'all nodes hold the same state after the effects of a skipped command were taken back by hand');
 is($cluster->value($third, "SELECT executed FROM raft.skips WHERE index = $poison"),
-	't', 'the node remembers');
+	't', 'raft.skips shows that a node has executed a skipped command');
 is($cluster->value($leader, "SELECT executed FROM raft.skips WHERE index = $poison"),
 	'f', 'raft.skips shows that the other nodes have not executed the command');
 

@@ -37,11 +37,11 @@ is($cluster->value($old, 'SELECT apply_error FROM pg_stat_raft'),
 	$message, "pg_stat_raft says that the entry's kind is unknown");
 ok( $cluster->node($old)
 	  ->log_contains('HINT:  Update the raft_pg library on this server and restart it.'),
-	'the log says what to do');
+	'the server log advises updating the library for an unknown kind of entry');
 is($cluster->value($old, 'SELECT applied_index FROM pg_stat_raft'),
-	$at - 1, 'nothing behind it is applied');
+	$at - 1, 'nothing after an entry of an unknown kind is applied');
 is($cluster->value($old, q{SELECT count(*) FROM commands WHERE command = 'before'}),
-	1, 'everything before it is');
+	1, 'everything before an entry of an unknown kind is applied');
 my $error = $cluster->client($old)->query("SELECT raft_skip($at)")->{error} // {};
 ok($error->{C}, 'an entry of an unknown kind cannot be skipped');
 
@@ -60,13 +60,13 @@ $cluster->eventually('a node that cannot apply an entry receives later ones',
 is($cluster->value($old, "SELECT kind FROM raft.log WHERE index = $behind"),
 	'command', 'a node that cannot apply an entry shows its log');
 is($cluster->value($old, 'SELECT applied_index FROM pg_stat_raft'),
-	$at - 1, 'still without applying anything');
+	$at - 1, 'a node does not apply the entries that it receives after one of an unknown kind');
 
 # Update the library, which requires a restart of the server.
 $stop->clear('set_apply_unknown');
 $cluster->node($old)->restart;
 $cluster->start_again($leader);
-ok($cluster->wait_same_state, 'once its library knows the kind, it holds what the others hold');
+ok($cluster->wait_same_state, "a node catches up once its library knows the entry's kind");
 is($cluster->value($old, 'SELECT apply_error FROM pg_stat_raft'),
 	undef, "the apply error is gone once the library knows the entry's kind");
 

@@ -37,7 +37,7 @@ sub async
 async($_ % 5 ? "command $_" : "audited $_") foreach 1 .. 100;
 ok($cluster->propose($leader, 'the last of them'),
 	'commands write a table that is named, some of them another one');
-ok($cluster->wait_same_state, 'every node takes the same of them for failed');
+ok($cluster->wait_same_state, 'all nodes agree on which commands have failed');
 my %failures = map {
 	$cluster->value(
 		$_,

@@ -55,7 +55,10 @@ comes_true(
 	$leader, qq{SELECT bool_and((state, replay_lag_entries, can_take_over) =
 	CASE node WHEN '$one' THEN ('stuck'::text, 1::bigint, false) ELSE ('running'::text, 0::bigint, true) END)
 	FROM pg_stat_raft_replication}, 'the leader shows a stuck node, and who could take over');
-comes_true($leader, 'SELECT reason IS NULL FROM raft_state()', 'one successor is enough');
+comes_true(
+	$leader,
+	'SELECT reason IS NULL FROM raft_state()',
+	'the leader does not warn while one member could take over');
 
 my $transfer = $cluster->client($leader);
 $transfer->send_query("SELECT raft_transfer_leadership('$one', '2s')");
@@ -74,7 +77,7 @@ comes_true(
 	q{SELECT reason ~ 'no other member could take over: .* is stuck .* is stuck' FROM raft_state()},
 	'the leader warns when nobody could take over');
 ok($cluster->wait_logged($leader, qr/WARNING:  no other member could take over/),
-	'in its log, too');
+	'the leader logs that no member could take over');
 
 set('wait_timeout', '2s', $leader);
 my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
@@ -115,17 +118,20 @@ comes_true(
 set('repair_delay', '100ms', $cluster->names);
 ok($cluster->catch_up, 'stuck nodes take a snapshot by themselves');
 is(run($one, 'SELECT count(*) FROM filler WHERE id >= 0'),
-	$rows, 'with what was acknowledged, and not what failed');
+	$rows, 'a repaired node has the acknowledged rows, and no others');
 is($cluster->differences($leader), '', 'all nodes are alike');
-comes_true($_,
+comes_true(
+	$_,
 	q{SELECT repairs = 1 AND state = 'running' AND apply_error IS NULL FROM pg_stat_raft},
-	"$_ counts it")
-  foreach $one, $two;
+	"$_ counts its repair in pg_stat_raft") foreach $one, $two;
 ok( $cluster->wait_logged(
 		$one,
 		qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snapshot.*\n.*differs/),
 	'a node that repairs itself logs why');
-comes_true($leader, 'SELECT reason IS NULL FROM raft_state()', 'the warning ends');
+comes_true(
+	$leader,
+	'SELECT reason IS NULL FROM raft_state()',
+	"the leader's warning ends when members can take over again");
 
 my $tablespace = q{SET allow_in_place_tablespaces = on; CREATE TABLESPACE late LOCATION ''};
 run($_, $tablespace) foreach $leader, $two;
@@ -134,7 +140,7 @@ comes_true($one, 'SELECT repairs >= 3 FROM pg_stat_raft', 'a snapshot that fails
 like(
 	error($one, 'SELECT raft_repair()'),
 	qr/tablespace "late"/,
-	'raft_repair() gets its turn, and says why');
+	'raft_repair() runs between automatic repairs, and says why it fails');
 run($one, $tablespace);
 ok($cluster->catch_up, 'a node catches up once the cause of its failed repairs is gone');
 
@@ -173,7 +179,7 @@ my (undef, undef, $warnings) = $cluster->node($leader)->psql('postgres', $skip);
 like(
 	$warnings,
 	qr/given up the transaction.*All of its changes are lost.*now stuck at entry/s,
-	'the documented way on says what it gives up');
+	"the manual's way to skip a transaction warns of what it gives up");
 
 # the old leader has applied more than the others, including what they have given up
 $cluster->start_again($old);
@@ -182,7 +188,8 @@ comes_true(
 	q{SELECT role = 'leader' AND apply_error ~ 'which this node has' FROM pg_stat_raft},
 	'the old leader returns, and stops at the decision');
 $cluster->wait_leader;
-like(error($leader, 'SELECT raft_repair()'), qr/^55000/, 'the others do not take its state');
+like(error($leader, 'SELECT raft_repair()'),
+	qr/^55000/, 'no node takes a snapshot of one that has applied a skipped transaction');
 run($leader, $skip);
 ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('new')}, $one, $two),
 	'the group takes writes again');

@@ -32,7 +32,10 @@ ok( $cluster->wait_for(
 		$stuck, 'SELECT count(*) FROM pg_stat_progress_raft_snapshot WHERE pid IS NULL'),
 	'a repair ends when no source is left, so that the applier can try again');
 $cluster->resume($_) foreach $leader, $healthy;
-like($cluster->state($stuck)->{reason}, qr/the last snapshot failed/, 'raft_state() says so');
+like(
+	$cluster->state($stuck)->{reason},
+	qr/the last snapshot failed/,
+	'raft_state() says that the last snapshot has failed');
 
 # --- the member with room fails ---
 

@@ -104,9 +104,10 @@ sub outcome_is
 {
 	my ($answer, $sqlstate, $count, $name) = @_;
 
-	like($answer->{error}{C} // 'none', qr/^(?:$sqlstate)$/, "$name: $sqlstate")
+	like($answer->{error}{C} // 'none', qr/^(?:$sqlstate)$/, "$name gives SQLSTATE $sqlstate")
 	  or diag(explain($answer));
-	like(count_of($answer->{command}), qr/^$count$/, "$name: $count times in the state");
+	like(count_of($answer->{command}),
+		qr/^$count$/, "after $name, the command is applied $count times");
 	return;
 }
 
@@ -152,7 +153,8 @@ outcome_is(interrupted('applied', 'stop'), '08007|none', 1, 'raft_stop() with an
 
 my $answer = interrupted('answered', 'cancel');
 outcome_is($answer, '08007', 1, 'a cancel of a command with its answer');
-like($answer->{error}{D}, qr/index \d+/, 'the error says where it is');
+like($answer->{error}{D},
+	qr/index \d+/, "the error of a canceled proposal gives the command's index");
 
 # --- applied, but the applier fails before it notifies the proposer ---
 
@@ -175,7 +177,7 @@ outcome_is($answer, '08007', 1, 'a command that the applier cannot apply for now
 like(
 	$answer->{error}{D} // '',
 	qr/^It is committed at index \d+ .* cannot continue: .*apply_command/,
-	'the detail says why');
+	"the error of a command that cannot be applied yet gives the applier's error");
 unlike(
 	join(' ', values %{ $answer->{error} }),
 	qr/will be applied/,
@@ -189,7 +191,7 @@ $cluster->becomes(
 	'a',
 	q{SELECT count(*) FROM raft.log, raft_state() WHERE command = 'slow' AND index <= commit_index},
 	1,
-	'another such command is committed');
+	'a command is committed although the applier cannot apply it');
 $cluster->value('a', 'SELECT raft_stop()');
 $stop->wait_reached('left');
 $stop->clear('left');

@@ -46,11 +46,11 @@ my $here  = app($leader);
 my $there = app($follower);
 my $admin = $cluster->client($follower);
 is(default_of($here),  'off', 'the leader reports its sessions as writable');
-is(default_of($there), 'on',  'a follower reports them as read-only');
+is(default_of($there), 'on',  'a follower reports its sessions as read-only');
 is(default_of(app($follower, dbname => 'other')),
 	'off', "a database without a group is not read-only on a follower's server");
 is(default_of(app($follower, options => '-c default_transaction_read_only=off')),
-	'on', 'a session that sets it itself is told the same');
+	'on', 'a follower reports a session as read-only although its options say otherwise');
 $cluster->value($leader, 'ALTER ROLE app SET default_transaction_read_only = on');
 is(default_of(app($leader)), 'on', 'a role can be read-only on the leader, too');
 $cluster->value($leader, 'ALTER ROLE app RESET default_transaction_read_only');
@@ -61,7 +61,8 @@ is(code($there, q{INSERT INTO scratch VALUES ('x')}), '25006', 'an ordinary sess
 is(code($there, 'SELECT count(*) FROM scratch'), '', 'an ordinary session can read on a follower');
 unlike($there->query(q{SELECT raft_propose('from a follower'::text)})->{error}{M} // '',
 	qr/read-only/, 'raft_propose() on a follower is not refused as read-only');
-is(code($there, 'SET default_transaction_read_only = off'), '', 'a session may override it');
+is(code($there, 'SET default_transaction_read_only = off'),
+	'', 'a session on a follower may set default_transaction_read_only');
 is(code($there, q{INSERT INTO scratch VALUES ('x')}),
 	'25006', 'a session that overrides read-only mode writes no replicated table on a follower');
 is(code($there, 'TRUNCATE commands'),
@@ -82,8 +83,9 @@ is(code($writer, q{BEGIN; INSERT INTO scratch VALUES ('late')}),
 	'', 'a session of the leader writes');
 is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$follower')"),
 	$follower, 'another node becomes leader');
-is($cluster->wait_leader,   $follower, 'all nodes know the new leader after a switchover');
-is(code($writer, 'COMMIT'), '25006',   'the session can no longer commit');
+is($cluster->wait_leader, $follower, 'all nodes know the new leader after a switchover');
+is(code($writer, 'COMMIT'),
+	'25006', 'a transaction that has written on a former leader cannot commit');
 $cluster->catch_up;
 is($cluster->value($leader, 'SELECT count(*) FROM scratch'),
 	0, 'a transaction that a switchover has overtaken has no effect');

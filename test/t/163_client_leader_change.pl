@@ -72,7 +72,8 @@ sub live
 # --- a leader that hands over ---
 
 is($cluster->value($leader, 'SELECT has_quorum FROM raft_state()'), 't', 'the leader has a quorum');
-is($cluster->value($next,   'SELECT has_quorum FROM raft_state()'), 't', 'a follower knows');
+is($cluster->value($next,   'SELECT has_quorum FROM raft_state()'),
+	't', 'a follower knows that the group has a quorum');
 $cluster->eventually('the leader hears all members',
 	sub { live($leader) eq join ' ', sort $next, $third });
 
@@ -89,7 +90,8 @@ is( notified($client{$leader}, sub { ($_[0]{leader} // '') eq $next }),
 is( notified($client{$third}, sub { ($_[0]{leader} // '') eq $next }),
 	"raft_leader $third $next follows in a term",
 	'the sessions of the other followers are notified of a new leader');
-$cluster->eventually('a function is called on the new leader', sub { told($next) =~ /true$/ });
+$cluster->eventually('raft_pg.on_leader_change is called on the new leader',
+	sub { told($next) =~ /true$/ });
 $cluster->eventually('raft_pg.on_leader_change is called on the former leader',
 	sub { told($leader) =~ /false$/ });
 is($cluster->value($next, 'SELECT DISTINCT who FROM told'),
@@ -142,11 +144,11 @@ ok($cluster->kill9($next), 'the leader dies');
 my $new = $cluster->wait_leader($leader, $third);
 is( notified($client{$new}, sub { $_[0]{is_leader} && $_[0]{leader} eq $new }),
 	"raft_leader $new $new leads in a term",
-	'the sessions of the next one are notified');
+	"the sessions of a dead leader's successor are notified");
 $cluster->eventually('a new leader no longer counts the dead one as alive',
 	sub { live($new) !~ /\b$next\b/ });
 $cluster->start_again($next);
-$cluster->eventually('the function is called on the dead one when it is back',
+$cluster->eventually('raft_pg.on_leader_change is called on a killed leader when it is back',
 	sub { told($next) eq 'false' });
 ok($cluster->kill9($cluster->others($new)), 'both others die');
 $cluster->becomes($new, 'SELECT has_quorum FROM raft_state()', 'f', 'there is no quorum any more');

@@ -63,7 +63,7 @@ is($cluster->value($next, 'SELECT raft_is_leader()'),
 
 # Superusers do not wait, so three of their logins in a row overtake that of an application.
 $cluster->eventually(
-	'a login gives it a moment to catch up',
+	'a login waits a moment for a new leader to catch up',
 	sub {
 		my $login = RaftClient->begin($cluster->node($next), user => 'app');
 
@@ -77,10 +77,10 @@ is($session->value('SHOW transaction_read_only'),
 	'on', 'the sessions of a leader that has yet to apply remain read-only');
 is($session->{parameters}{default_transaction_read_only},
 	'on', 'the sessions of a leader that has yet to apply are told that they are read-only');
-is(found($superuser), $next, 'superusers are sent there');
+is(found($superuser), $next, 'a superuser finds a leader that has yet to apply');
 $writer->query(q{SET raft_pg.wait_timeout = '100ms'});
 my $error = error_of($writer, q{INSERT INTO notes VALUES ('by hand')});
-is($error->{C}, '40001', 'who insists on writing a replicated table is refused after a wait');
+is($error->{C}, '40001', 'a write on a leader that has yet to apply is refused after a wait');
 like(
 	$error->{D},
 	qr/still has to apply/,
@@ -91,15 +91,16 @@ like(
 	'the refusal by a leader that has yet to apply advises a retry');
 $cluster->becomes(
 	$next, q{SELECT wait_event_type = 'Extension' FROM pg_stat_activity
-					WHERE backend_type = 'raft_pg notifier'}, 't', 'the function that must learn of the new leader'
-);
-is($cluster->value($next, 'SELECT count(*) FROM told WHERE is_leader'), 0, 'is not called yet');
+					WHERE backend_type = 'raft_pg notifier'}, 't',
+	'the notifier waits until a new leader has applied');
+is($cluster->value($next, 'SELECT count(*) FROM told WHERE is_leader'),
+	0, 'raft_pg.on_leader_change is not called before a new leader has applied');
 ok(drops_database($next), 'DROP DATABASE need not wait for a new leader to apply');
 
 ok(transfer($next, $third), 'a healthy node can take over');
 $cluster->eventually('clients find the healthy node that has taken over',
 	sub { found('app') eq $third });
-ok(transfer($third, $next), 'the other one leads again');
+ok(transfer($third, $next), 'a node that has yet to apply can become leader again');
 
 # --- it catches up ---
 
@@ -108,13 +109,14 @@ my $stop  = RaftInjection->new($cluster, $next);
 my $early = $cluster->client($next, user => 'app');
 $stop->set('comparing', 'wait ' . $early->value('SELECT pg_backend_pid()'));
 $early->send_query('SELECT count(*) FROM commands');
-ok($stop->wait_reached('comparing'), 'a session begins too early');
+ok($stop->wait_reached('comparing'),
+	'a statement takes its snapshot before the new leader has applied');
 my $waiting = $cluster->client($next, user => 'app');
 $waiting->query('SET raft_pg.wait_timeout = 0');
 $waiting->send_query(
 	'WITH nothing AS (INSERT INTO notes SELECT WHERE false) SELECT count(*) FROM commands');
 ok($cluster->wait_for($next, 'SELECT count(*) FROM pg_stat_raft_sessions'),
-	'another one, which writes, waits');
+	'a write waits until the new leader has applied');
 
 $cluster->release_appliers($next);
 $cluster->eventually('when the leader has caught up, it is found', sub { found('app') eq $next });
@@ -127,8 +129,8 @@ is($session->value('SELECT count(*) FROM commands'),
 	1, 'clients read on a new leader what they knew to be committed');
 is(error_of($session, q{INSERT INTO notes VALUES ('by hand')})->{C},
 	undef, 'clients may write once the new leader has applied');
-ok($cluster->wait_for($next, 'SELECT min(rows) FROM told WHERE is_leader'),
-	'the function is called, and finds the command, too');
+ok( $cluster->wait_for($next, 'SELECT min(rows) FROM told WHERE is_leader'),
+	'raft_pg.on_leader_change sees what earlier leaders have committed');
 
 # --- what an earlier leadership has written ---
 
@@ -138,16 +140,16 @@ $cluster->secretly($leader, 'ALTER FUNCTION tell(boolean, bigint) RENAME TO told
 ok(transfer($next, $leader), 'another node leads');
 ok($cluster->wait_logged($leader, qr/function public.tell\(boolean, bigint\) does not exist/),
 	'a missing function of raft_pg.on_leader_change is logged');
-ok(drops_database($leader), 'nobody has to wait for that, either');
+ok(drops_database($leader), 'DROP DATABASE need not wait for a failing raft_pg.on_leader_change');
 $cluster->secretly($leader, 'ALTER FUNCTION told_later(boolean, bigint) RENAME TO tell');
 ok(transfer($leader, $next), 'a new leader can hand the leadership back');
-$cluster->eventually('the first one can be written again', sub { found('app') eq $next });
+$cluster->eventually('clients find a node that leads again', sub { found('app') eq $next });
 $error = error_of($session, 'COMMIT');
 is($error->{C}, '25006', 'a transaction that wrote under an earlier leadership cannot commit');
 like(
 	$error->{D},
 	qr/another one may have done so meanwhile/,
-	'since the other one may have changed the same');
+	'the refusal of that COMMIT says that another node may have led');
 
 # --- a leader that returns before its function has learned of the change ---
 

@@ -34,7 +34,7 @@ is(count_of($follower, 'from a follower'),
 	1, 'a follower has applied a command when it answers its proposer');
 is( $cluster->value($leader,   "SELECT node_id FROM raft.log WHERE index = $index"),
 	$cluster->value($follower, 'SELECT node_id FROM raft.node'),
-	'the log says where it comes from');
+	'raft.log names the follower that has taken a command');
 my $error =
   $cluster->client($follower)->query(q{SELECT raft_alter_system('work_mem', '5MB')})->{error};
 is($error->{C}, '25006', 'a follower refuses a call that it cannot pass on');
@@ -55,7 +55,7 @@ $cluster->value($follower, "SELECT raft_alter_node('$leader', kind => 'learner')
 is($cluster->value($follower, "SELECT kind FROM raft.members WHERE node = '$leader'"),
 	'learner', 'the members are changed from anywhere');
 is($cluster->client($follower)->query("SELECT raft_remove_node('nobody')")->{error}{C},
-	'42704', 'errors come back');
+	'42704', "a follower returns the leader's error for a call that it has passed on");
 $cluster->value($follower, "SELECT raft_alter_node('$leader', kind => 'voter')");
 $cluster->define('CREATE ROLE watcher LOGIN IN ROLE pg_monitor');
 is( $cluster->value(
@@ -96,13 +96,13 @@ $reader->send_query('SELECT raft_barrier()');
 $automatic->send_query(q{SELECT count(*) FROM commands WHERE command = 'new'});
 $cluster->becomes($follower,
 	q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'applier'},
-	2, 'who wants to read what is committed waits');
+	2, "linearizable reads wait for a follower's applier");
 $blocker->query('ROLLBACK');
 ok($reader->answer->{rows}, 'a linearizable read returns once what is committed is applied');
 is($reader->query(q{SELECT count(*) FROM commands WHERE command = 'new'})->{rows}[0][0],
-	1, 'the next statement sees it');
+	1, 'the statement after raft_barrier() sees what was committed');
 is($automatic->answer->{rows}[0][0],
-	1, 'with raft_pg.linearizable_reads, the statement itself does');
+	1, 'with raft_pg.linearizable_reads, a statement sees what was committed');
 
 $cluster->proxy->cut([$leader], [ $follower, $other ]);
 $error = $cluster->client($leader)->query(q{SELECT raft_barrier('1 s')})->{error};

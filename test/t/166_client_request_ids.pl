@@ -175,7 +175,7 @@ foreach my $point (@steps)
 		$client->close;
 		is( status_everywhere($request) . ' ' . count_everywhere("$point $how"),
 			$status eq 'committed' ? 'committed 1' : 'aborted 0',
-			"\"$point\", $how: $status, on all nodes");
+			"after a $how at \"$point\", all nodes agree that the request is $status");
 	}
 }
 

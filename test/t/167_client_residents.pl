@@ -62,7 +62,8 @@ ok( waits($third) && $cluster->node($third)->stop('fast'),
 	'a worker that waits does not delay a shutdown');
 $cluster->node($third)->start;
 ok(waits($third), "a follower's worker waits after a restart of the server");
-is($cluster->value($leader, 'SELECT count(*) FROM started'), 2, 'one start for each leadership');
+is($cluster->value($leader, 'SELECT count(*) FROM started'),
+	2, "another extension's worker starts once for each leadership");
 
 $cluster->value($third, 'SELECT raft_stop()');
 ok(waits($third), 'a worker waits while its node is stopped');

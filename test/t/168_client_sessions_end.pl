@@ -157,16 +157,16 @@ foreach my $signal (qw(STOP TERM))
 
 $old = $leader;
 ($idle, $caller) = (app($old), admin($old));
-is(code($caller, 'SELECT raft_stop()'), '',      'the caller of raft_stop() gets its answer');
-is(closed($idle),                       '57P01', 'the other sessions are closed');
+is(code($caller, 'SELECT raft_stop()'), '', 'the caller of raft_stop() gets its answer');
+is(closed($idle), '57P01',                  'raft_stop() on a leader closes the other sessions');
 
 my $reader = app($old, 'SET raft_pg.linearizable_reads = on');
 is(code($reader, 'SELECT FROM item'), '55000', 'a linearizable read fails on a stopped node');
 like(
 	$reader->query('SELECT raft_start()')->{error}{H},
 	qr/SET raft_pg.linearizable_reads/,
-	'with a hint at how to get to raft_start()');
-is(code($caller, 'SELECT raft_start()'), '', 'the caller can start it again');
+	'the error of a linearizable read on a stopped node says how to call raft_start()');
+is(code($caller, 'SELECT raft_start()'), '', 'the caller of raft_stop() can start the node again');
 settle();
 is(code($reader, 'SELECT FROM item'), '', 'a read succeeds after its node was started again');
 

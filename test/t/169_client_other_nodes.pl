@@ -99,7 +99,7 @@ $cluster->catch_up;
 like(
 	found([$follower], 'user=app password=wrong'),
 	qr/password authentication failed/,
-	'a wrong password is still called that');
+	'a follower reports a wrong password as such');
 like(login($leader, user => 'nobody'), qr/^28000/, "the leader's refusal is final");
 like(login($follower, user => 'nobody', dbname => 'template1'),
 	qr/^28000/, 'the refusal of a login to a database without a group is final');

@@ -153,7 +153,8 @@ like(
 	"the leader's log names the client");
 is(relayed(tcp => 0)->value('SELECT inet_client_addr() IS NULL'),
 	't', 'a Unix socket has no address');
-is(relayed(user   => $long)->value('SELECT session_user'), $long, 'names can be long');
+is(relayed(user => $long)->value('SELECT session_user'),
+	$long, 'a role whose name has the greatest length is relayed');
 is(relayed(behind => "Q\0\0\0\x0dSELECT 7\0")->answer->{rows}[0][0],
 	7, 'a query can come with the startup packet');
 
@@ -179,7 +180,10 @@ END
 is( psql(pass => 'SELECT session_user, inet_server_port()'),
 	'safe|' . $cluster->node($leader)->port . "\n",
 	'a password works, with channel binding');
-like(psql(wrong => 'SELECT'), qr/password authentication failed/, 'a wrong one does not');
+like(
+	psql(wrong => 'SELECT'),
+	qr/password authentication failed/,
+	'a relayed login with a wrong password fails');
 is( psql(pass => 'SELECT ssl, client_dn FROM pg_stat_ssl WHERE pid = pg_backend_pid()'),
 	($tls ? 't' : 'f') . "|\n",
 	"the second leg has TLS, without showing the member's certificate");

@@ -135,7 +135,7 @@ is(code($client, $_),          '42501', "a relayed session is refused $_")
 foreach my $reset ('RESET SESSION AUTHORIZATION', 'RESET ROLE', 'DISCARD ALL')
 {
 	$client->value($reset);
-	is(who($client), $honest, "$reset leads nowhere");
+	is(who($client), $honest, "$reset gives a relayed session no other role");
 }
 $client->value(
 	q{SELECT set_config(name, 'on', false) FROM pg_settings
@@ -350,7 +350,7 @@ ok(!$client->{socket}, 'a follower that is cut off closes its sessions');
 configure($follower, 'raft_pg.relay_timeout', '200ms');
 is(who(app($follower)), '57P03', 'the wait for a leader is bounded');
 is($cluster->runs_on(app($follower, options => '-c raft_pg.local_session=on')),
-	$follower, 'readers need none');
+	$follower, 'a local session on a follower needs no leader');
 configure($follower, 'raft_pg.relay_timeout', '80s');
 $cluster->proxy->heal_all;
 $leader = $cluster->wait_leader;

@@ -117,14 +117,16 @@ is(code(app($old)->query(q{INSERT INTO note VALUES ('short')})),
 	'', 'others write while a long transaction is open');
 is(code($open{$_}->query("$insert; COMMIT")), '', "a transaction that $_ writes and commits")
   foreach sort keys %open;
-is(code($failed->query('ROLLBACK')), '', 'a failed one is rolled back by its client');
+is(code($failed->query('ROLLBACK')),
+	'', 'a client can roll back its failed transaction during a drain');
 $gone->close;
 $locker->value('COMMIT; BEGIN');
 is(code($called->answer), '', 'a procedure is not interrupted between its transactions');
 
 my $answer = $caller->answer;
 settle();
-is($answer->{rows}[0][0], $leader, 'a follower can ask for it, and need not name the successor');
+is($answer->{rows}[0][0],
+	$leader, 'a follower can ask for a switchover, and need not name the successor');
 isnt($leader, $old, 'a switchover succeeds although a monitoring session is in a transaction');
 $answer = $held->answer;
 is(code($answer), '57P01', 'a held session is closed');
@@ -164,8 +166,9 @@ $held->close;
 
 $held = held();
 $cluster->proxy->cut([$next], [ $old, $third ]);
-is(code($held->answer),          '', 'the drain ends if the successor is lost');
-is(code($open->query('COMMIT')), '', 'the open transaction has outlasted all that');
+is(code($held->answer), '', 'the drain ends if the successor is lost');
+is(code($open->query('COMMIT')),
+	'', 'an open transaction outlasts drains that end without a transfer');
 
 $cluster->proxy->heal_all;
 is(code($caller->answer), '', 'a transfer succeeds when its successor is back');
@@ -311,7 +314,7 @@ $open = app($old, 'BEGIN', q{INSERT INTO note VALUES ('late')});
 is(code(ask($old, 'SELECT raft_transfer_leadership()')->answer),
 	'', 'a transfer does not wait for longer than raft_pg.drain_timeout');
 settle();
-is(code($open->answer), '57P01', 'the transaction is ended then');
+is(code($open->answer), '57P01', 'a transaction that outlasts raft_pg.drain_timeout is ended');
 is(notes('late'),       0,       'a transaction that outlasts the drain has no effect');
 configure($old, 'raft_pg.drain_timeout', '1h');
 
@@ -352,9 +355,9 @@ sub drains
 
 	note $what;
 	ok(eval { held() },       'the change of leader drains');
-	ok(!$caller->is_answered, 'the call waits for that') if ref $caller;
-	is(code($open->query("$insert; COMMIT")), '', 'the open transaction commits');
-	is(code($caller->answer),                 '', 'the call succeeds') if ref $caller;
+	ok(!$caller->is_answered, "$what waits for the drain") if ref $caller;
+	is(code($open->query("$insert; COMMIT")), '', "an open transaction commits during $what");
+	is(code($caller->answer),                 '', "$what succeeds after the drain") if ref $caller;
 	$cluster->wait_until('another leader',
 		sub { ($cluster->state($old)->{role} // '') ne 'leader' });
 	settle($cluster->others($old));

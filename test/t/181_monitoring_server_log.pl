@@ -35,7 +35,7 @@ sub few
 	my @lines = lines($name, $pattern);
 
 	cmp_ok(scalar @lines, '<=', $most, $what) or diag(join "\n", @lines);
-	cmp_ok(scalar @lines, '>',  0,     '... but at least one');
+	cmp_ok(scalar @lines, '>',  0,     "at least one line is logged: $what");
 	return;
 }
 

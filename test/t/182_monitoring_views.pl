@@ -54,7 +54,7 @@ $leader = $cluster->wait_leader($cluster->others($away));
 cmp_ok($cluster->state($leader)->{term}, '>', $term, 'another leadership begins');
 wait_peer($leader, $other, 'flush_lag_entries = 0', 'the other member has everything');
 is(peer($leader, $away, 'flush_lag_entries IS NULL AND match_index IS NULL'),
-	't', 'what the dead one lacks is not known now, and no figure is made up');
+	't', 'a new leader shows no lag for a member that it has never heard from');
 
 # --- the log fills up ---
 
@@ -80,8 +80,8 @@ sub propose_until
 
 is(propose_until(sub { $cluster->value($leader, "$held IS NULL") })->{error},
 	undef, 'half of the log is used');
-is($cluster->value($leader, "$held IS NULL"), $away,
-	'the view says for whom; no figure is made up');
+is($cluster->value($leader, "$held IS NULL"),
+	$away, 'pg_stat_raft names the absent member that holds the log, without an index');
 $cluster->node($away)->start;
 ok($cluster->wait_same_state, 'the member is back');
 wait_peer(
@@ -121,7 +121,8 @@ like(
 	$warnings[2] // '',
 	qr/Raft log is 9\d% full/,
 	'the server log warns when the Raft log is 90 percent full');
-is($cluster->value($leader, "$held > 1"), $leader, 'the view says the same');
+is($cluster->value($leader, "$held > 1"),
+	$leader, 'pg_stat_raft names the leader itself as holding a full log');
 $blocker->query('ROLLBACK');
 $cluster->eventually('there is room again', sub { !$client->query($large)->{error} });
 $cluster->eventually(

@@ -39,7 +39,7 @@ foreach my $name ($cluster->names)
 {
 	my $view = wait_view(
 		$name,
-		"asked on $name, all is well",
+		"raft_cluster on $name shows one leader and no lag",
 		sub {
 			my ($v) = @_;
 			!grep {
@@ -55,7 +55,7 @@ foreach my $name ($cluster->names)
 			  keys %{ { map { $view->{$_}{version} => 1, $view->{$_}{term} => 1 } $cluster->names }
 			  }),
 		join(' ', sort $view->{$leader}{version}, $view->{$leader}{term}),
-		'one version and one term');
+		'raft_cluster shows one version and one term for all members');
 	is( scalar(
 			grep {
 					 $_->{reachable}
@@ -64,7 +64,7 @@ foreach my $name ($cluster->names)
 				  && $_->{has_quorum}
 			} values %$view),
 		3,
-		'all reachable, running, without a reason for anything else');
+		'raft_cluster shows healthy members as reachable and running');
 	is(scalar(grep { $_->{match_index} == $view->{$leader}{commit_index} } values %$view),
 		3, 'raft_cluster shows the same match index for all members');
 }
@@ -75,7 +75,7 @@ $cluster->node($away)->safe_psql('postgres', 'SELECT raft_stop()');
 ok($cluster->propose($leader, 'while it is stopped'), 'a member is stopped');
 my $view = wait_view(
 	$other,
-	'another says how far it lags',
+	'raft_cluster on a follower shows the lag of a stopped member',
 	sub { ($_[0]{$away}{flush_lag_entries} // 0) == 1 });
 is( "$view->{$away}{state} $view->{$away}{reachable}",
 	'stopped 1',
@@ -111,7 +111,8 @@ like(
 	$view->{$away}{reason},
 	qr/no answer within \d+ ms/,
 	'raft_cluster says that a paused server has not answered in time');
-is($view->{$leader}{role}, 'leader', 'while the others have been asked at the same time');
+is($view->{$leader}{role},
+	'leader', 'raft_cluster shows the other members while one does not answer');
 $cluster->resume($away);
 ok($cluster->wait_leader, 'the group has a leader after the paused server continues');
 $leader = $cluster->wait_leader;
@@ -151,7 +152,7 @@ has_history(
 	[$other],
 	qr/^new leader $other: leader "$leader" hands over/m,
 	'the history of a new leader says that the old one has handed over');
-has_history([$away], qr/^new leader $other: $/m, 'a third node has seen it win');
+has_history([$away], qr/^new leader $other: $/m, 'the history of a follower names the new leader');
 
 $cluster->node($away)->safe_psql('postgres', "SELECT raft_repair('$other')");
 has_history(

@@ -83,7 +83,7 @@ wait_row($leader, $pid, "waiting_for = 'append' AND index IS NULL",
 	'RaftProposalPlace', 'a proposer waits for a place in the log');
 my $error =
   $cluster->client($leader)->query(q{SELECT raft_propose('in vain'::text, '200 ms')})->{error};
-is($error->{C}, '57P03', 'one that has waited in vain may try again');
+is($error->{C}, '57P03', 'a proposal that times out before it is appended fails with 57P03');
 like(
 	$error->{M},
 	qr/node worker of this server did not take the command/,
@@ -93,7 +93,7 @@ like(
 	qr/not appended.*PID $worker{$leader}/,
 	'a proposer is told which process has not taken its command');
 kill 'CONT', $worker{$leader};
-ok(!$client->answer->{error}, 'the other gets its place');
+ok(!$client->answer->{error}, 'a proposer that keeps waiting gets its place in the log');
 
 # --- a leader ---
 
@@ -105,7 +105,7 @@ $cluster->eventually('the others are away: nobody leads',
 wait_row($leader, $pid, "waiting_for = 'leader'", 'RaftLeader', 'a proposer waits for a leader');
 $error =
   $cluster->client($leader)->query(q{SELECT raft_propose('in vain'::text, '200 ms')})->{error};
-is($error->{C}, '57P03', 'one that has waited in vain may try again');
+is($error->{C}, '57P03', 'a proposal that times out before it is appended fails with 57P03');
 like(
 	$error->{M},
 	qr/no leader took the command/,

@@ -71,7 +71,8 @@ is( verify('table_name IS NOT NULL'),
 		} qw(commands prices writes)),
 	'all members have the same at one position') foreach 1 .. ($ENV{RAFT_LONG} ? 10 : 2);
 my $all = verify('true');
-is(verify('true', $_), $all, "$_ says so, too") foreach $changed, $ENV{RAFT_LONG} ? $third : ();
+is(verify('true', $_), $all, "raft_verify() on $_ gives the same answer as on the leader")
+  foreach $changed, $ENV{RAFT_LONG} ? $third : ();
 is($client->value('SELECT bool_and(equal IS true) FROM raft_verify(indexes => true)'),
 	't', 'indexes are found intact while clients write');
 
@@ -158,8 +159,8 @@ $stop->set('paused', 'wait');
 $client->send_query('SELECT node, error FROM raft_verify() WHERE equal IS NOT true');
 ok($stop->wait_reached('paused'), 'a session is stopped when the applier has paused for it');
 my $last = $cluster->state($leader)->{last_index};
-ok($load->wait_progress(20) && $cluster->wait_applied($last, $third),
-	'the applier continues without it');
+ok( $load->wait_progress(20) && $cluster->wait_applied($last, $third),
+	'the applier does not wait for ever for the session of raft_verify()');
 $stop->clear('paused');
 is( join(' ', @{ $client->answer->{rows}[0] }),
 	"$third could not see the state of this node at index "
@@ -180,11 +181,12 @@ is( verify('equal AND table_name IS NOT NULL'),
 			my $table = $_;
 			map { "public.$table $_ t" } $leader, $changed
 		} qw(commands prices writes)),
-	'the others are compared');
+	'raft_verify() compares the other members while one is away');
 $cluster->locally($changed, q{INSERT INTO prices VALUES ('nuts', 3)});
 is( verify('NOT equal', $_),
 	"public.prices $changed f",
-	"if they differ, what the leader has is right, says $_") foreach $leader, $changed;
+	"raft_verify() on $_ takes the leader's rows as right if only two members answer"
+) foreach $leader, $changed;
 $cluster->locally($changed, q{DELETE FROM prices WHERE item = 'nuts'});
 
 my $opening = RaftInjection->new($cluster, $third);

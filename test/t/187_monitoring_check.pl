@@ -69,12 +69,13 @@ $cluster->becomes($odd, q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fu
 is(differing(), '', 'raft_check() does not take an unbuilt index for a difference')
   if $ENV{RAFT_LONG};
 is(RaftCatalogs::difference($cluster, $ENV{RAFT_LONG} ? () : ($leader, $odd)),
-	'', 'the comparison in SQL finds none');
+	'', 'the comparison of catalogs in SQL finds no difference either');
 
 run($leader,
 	q{CREATE SEQUENCE anew; SELECT setval('anew', 100); DROP SEQUENCE anew; CREATE SEQUENCE anew;
 	BEGIN; SELECT nextval('anew'); ROLLBACK});
-is(differing(), '', 'none of this is a difference, nor is an earlier sequence of the same name');
+is(differing(), '',
+	'raft_verify() takes neither local changes nor a recreated sequence for a difference');
 run($leader, 'DROP FUNCTION fussy CASCADE');
 
 run($leader, q{SELECT nextval('free'), nextval('down') FROM generate_series(1, 3)});
@@ -136,7 +137,7 @@ ok(delete $found{"$odd $_"}, "a difference in $_ is found")
   foreach 'catalogs', map { @$_[ 1 .. $#$_ ] } @in_rows, @in_catalogs;
 is(join("\n", sort keys %found), '', 'raft_check() finds only the planted differences');
 run($odd, 'SELECT raft_repair()');
-is(differing(), '', 'a repair removes them all');
+is(differing(), '', 'a repair removes all planted differences');
 
 my $stop = RaftInjection->new($cluster, $copy);
 $stop->set('catalogs', 'wait');
@@ -165,11 +166,11 @@ sub findings
 is(findings($_), "$leader unlogged rows public.scratch", "$_ knows of unlogged rows")
   foreach $leader, $odd;
 run($leader, 'DELETE FROM scratch');
-is(findings($_), '', "all is well, says $_") foreach $cluster->names;
+is(findings($_), '', "raft_check() on $_ finds nothing in a sound group") foreach $cluster->names;
 is($cluster->value($leader, q{SET timezone = 'Asia/Tokyo'; SELECT count(*) FROM raft_check()}),
-	0, 'whatever the caller has set');
+	0, "raft_check() does not report the caller's own settings");
 is($cluster->client($leader, user => 'reader')->query('SELECT * FROM raft.facts()')->{error}{C},
-	'42501', 'other roles learn nothing');
+	'42501', 'an ordinary role cannot call raft.facts()');
 
 run($leader, q{SELECT pg_create_physical_replication_slot('standby')});
 $cluster->locally($leader, q{CREATE TABLESPACE fast LOCATION ''});
@@ -219,7 +220,9 @@ $cluster->secretly($odd, "$reading true");
 
 $cluster->secretly($odd, 'DROP TABLE app.part_1 CASCADE');
 run($leader, 'INSERT INTO app.parted VALUES (1, 1)');
-$cluster->eventually('a member that is stuck', sub { (findings($leader) // '') =~ /$odd stuck/ });
+$cluster->eventually(
+	'raft_check() reports a member that is stuck',
+	sub { (findings($leader) // '') =~ /$odd stuck/ });
 $cluster->node($copy)->stop;
 like(findings($leader), qr/$copy unreachable/, 'raft_check() reports a member that is away');
 is( $cluster->value(

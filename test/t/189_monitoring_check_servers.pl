@@ -98,12 +98,13 @@ reports("$odd authentication pg_hba.conf", 'a missing rule is reported', $cluste
 like(
 	detail('pg_hba.conf'),
 	qr/^Its rule \d+ is missing, but that of node "$leader" is "host all ann 10.0.0.0 255.0.0.0 scram-sha-256"/,
-	'... and shown');
+	"raft_check() shows the rule that a member's pg_hba.conf lacks");
 edit($odd, 'pg_hba.conf', '# ann', 'host  all  ann  10.0.0.0 255.0.0.0  scram-sha-256',
 	'', $rules[1]);
-reports('', 'comments and layout do not count');
+reports('', 'raft_check() ignores comments and layout in pg_hba.conf');
 edit($odd, 'pg_hba.conf', reverse @rules);
-reports("$odd authentication pg_hba.conf", 'the order does');
+reports("$odd authentication pg_hba.conf",
+	'raft_check() reports another order of the rules in pg_hba.conf');
 
 my $ldap = 'host all all 10.0.0.0/8 ldap ldapbasedn=x ldapbinddn=y ldapbindpasswd="sesame, open"';
 edit($_, 'pg_hba.conf', "$ldap ldapserver=old") foreach $leader, $third;
@@ -158,11 +159,11 @@ reports(join('; ', map { "$odd setting $_" } sort keys %secret),
 	'secrets in settings are compared');
 is( detail($_),
 	qq{Its configuration files have "(hidden)", but those of node "$leader" have "(hidden)".},
-	"... but $_ is not shown") foreach sort keys %secret;
+	"raft_check() does not show the secret in $_") foreach sort keys %secret;
 is( RaftManual::as_member(
 		$cluster, $odd, q{SELECT count(*) FROM raft.facts() WHERE value ~ 'sesame'}),
 	0,
-	'... nor sent to other members');
+	'secrets in settings are not sent to other members');
 edit($_, 'postgresql.conf') foreach $leader, $third;
 
 my %differing = (
@@ -178,15 +179,15 @@ my %differing = (
 edit($odd, 'postgresql.conf', map { "$_ = '$differing{$_}'" } keys %differing);
 reports(
 	join('; ', map { "$odd setting $_" } sort keys %differing),
-	'any other one is',
+	'raft_check() reports any other setting that differs',
 	$cluster->names);
 is( detail('app.tenant'),
 	qq{Its configuration files have "blue", but those of node "$leader" have no value.},
-	'... with its values');
+	'raft_check() shows the values of a setting that differs');
 is( $cluster->client($odd, user => 'monitor', options => '-c work_mem=4MB')
 	  ->value(q{SELECT count(*) FROM raft_check() WHERE object = 'work_mem'}),
 	1,
-	'... even if the caller overrides it');
+	'raft_check() reports a setting even if the caller overrides it');
 edit($_, 'postgresql.conf', map { "$_ = '$differing{$_}'" } keys %differing)
   foreach $leader, $third;
 reports('', 'raft_check() reports no difference once all servers have the setting');

@@ -136,7 +136,7 @@ $cluster->becomes(
 	[ $ahead, $behind ],
 	'SELECT last_term > 0 FROM pg_stat_raft',
 	't', 'the survivors run');
-finds($ahead, qr/\|lagging slot\|standby\|/, 'one of them also has a slot that lags');
+finds($ahead, qr/\|lagging slot\|standby\|/, 'a survivor also reports its lagging slot');
 like(advice($ahead), qr/There is no leader/, 'the table leads to the lost majority all the same');
 
 my ($furthest) = map { $_->[0] } sort { $b->[1] <=> $a->[1] || $b->[2] <=> $a->[2] }

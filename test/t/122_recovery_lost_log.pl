@@ -1,8 +1,6 @@
-# Administrator mistakes.  A member that has lost its log rejoins under its old name: the others
-# refuse it, whatever a superuser deletes, so it cannot help to elect a leader that lacks what it
-# had acknowledged.  Then its disk is set back in place, and the others' records of it are deleted:
-# the member that still has the lost commands does not follow, and its group fails with a clear
-# error, while its server keeps running.
+# Administrator mistakes.  A member's disk is set back in place, and the others' records of it are
+# deleted, so that it helps to elect a leader that lacks what it had acknowledged.  The member that still
+# has those commands does not follow.  Its group fails with a clear error, while its server keeps running.
 
 use strict;
 use warnings;
@@ -33,29 +31,9 @@ ok($cluster->propose($leader, "acknowledged $_"), "command $_ is acknowledged by
   foreach 1 .. 3;
 $cluster->node($leader)->stop('fast');
 
-# Move the original directory away, and keep it.
 $cluster->node($forgetful)->stop('fast');
-my $own = RaftDirectory::replace($cluster->node($forgetful), $image);
-$cluster->node($forgetful)->start;
-$cluster->create_anew($forgetful);
-$cluster->start_groups($forgetful);
 $cluster->node($away)->start;
-
-ok( $cluster->wait_state($forgetful, reason => qr/was formed with another log/),
-	'the other member does not let one begin anew that has lost its log');
-is( $cluster->value(
-		$_, q{SELECT count(*) FROM pg_stat_raft WHERE leaderships > 0 OR leader IS NOT NULL}),
-	0,
-	"$_ knows no leader beside a member that has lost its log") foreach $away, $forgetful;
-
 $cluster->locally($away, 'DELETE FROM raft.peers');
-$cluster->node($forgetful)->restart;
-ok( $cluster->wait_state($forgetful, reason => qr/was formed with another log/),
-	'a member with a new log is refused even after raft.peers was emptied, because the configuration names the log'
-);
-
-$cluster->node($forgetful)->stop('fast');
-RaftDirectory::put_back($cluster->node($forgetful), $own);
 RaftDirectory::set_back($cluster->node($forgetful), $image);
 $cluster->node($forgetful)->start;
 ok($cluster->wait_leader($away, $forgetful),

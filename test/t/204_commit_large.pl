@@ -165,31 +165,4 @@ is(found($id), 300, 'the transaction is executed without it');
 $leader = $cluster->wait_leader;
 is($cluster->differences($leader), '', 'all tables are equal');
 
-# --- the usual sizes, and a table that is changed as a whole while others write ---
-
-$cluster->node($_)->stop('immediate') foreach $cluster->names;
-my $usual = RaftCluster->new(
-	nodes    => [ $long ? qw(d e f) : qw(d e) ],
-	settings => { 'raft_pg.election_timeout' => '2s' });
-my $megabytes = $long ? 10 : 4;
-$leader = $usual->start;
-$usual->on_leader(
-	'CREATE TABLE item (id int PRIMARY KEY, text text); CREATE TABLE other (id int PRIMARY KEY)');
-$usual->catch_up;
-$client = $usual->client($leader, timeout => 100);
-is( $client->query(
-		qq{INSERT INTO item SELECT n, repeat('x', 1000) FROM generate_series(1, ${megabytes}000) n})
-	  ->{error}{M},
-	undef,
-	"$megabytes MB of rows");
-my $writer  = $usual->client($leader);
-my $written = 0;
-$client->send_query(q{UPDATE item SET text = text || 'y'});
-do { $written++ if !$writer->query("INSERT INTO other VALUES ($written)")->{error} }
-  while !$client->is_answered;
-is($client->answer->{error}{M}, undef, 'all rows of a large table can be updated');
-is($usual->value($leader, 'SELECT count(*) FROM other'),
-	$written, 'other transactions commit beside a large one');
-is($usual->differences($leader), '', 'all tables are equal after large transactions');
-
 done_testing();

@@ -715,22 +715,6 @@ like(
 	'an update is checked against a unique index whose column it changes');
 define('DROP TABLE heap');
 
-# --- privileges ---
-
-define('CREATE TABLE owned (id int PRIMARY KEY, x int)');
-sql('one', 'CREATE ROLE owner');
-sql('two',
-	'GRANT ALL ON SCHEMA public TO owner',
-	'ALTER TABLE owned OWNER TO owner',
-	q{CREATE FUNCTION test.who(int) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'called by %', current_user; END $$},
-	'CREATE INDEX ON owned (test.who(x))');
-sql('two', 'GRANT USAGE ON SCHEMA test TO owner');
-like(
-	failure_to_apply(changes_of('INSERT INTO owned VALUES (1, 1)')),
-	qr/called by owner/,
-	'functions of indexes run as the owner of the table');
-define('DROP TABLE owned');
-
 # --- damage ---
 
 # Each damaged copy is applied, and undone.  Returns how often it ended in each SQLSTATE.

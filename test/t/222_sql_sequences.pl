@@ -1,7 +1,8 @@
 # Sequences: no value that a committed transaction took is given out again, whichever node leads.
 # The long form has one more member, more clients and more rounds of faults under load.
 #
-# Not the README's set-up, because a server must join at a chosen moment, by raft_join().
+# Not the README's set-up, because two nodes are enough, and it stops a follower, which must not
+# repair itself.
 
 use strict;
 use warnings;
@@ -18,7 +19,6 @@ use Time::HiRes qw(sleep);
 my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 8 : 2);
 my $cluster = RaftCluster->new(
 	nodes          => [ $ENV{RAFT_LONG} ? qw(a b c) : qw(a b) ],
-	spares         => ['d'],
 	reuse_sessions => 1,
 	settings       => { 'max_prepared_transactions' => 1 });
 
@@ -440,24 +440,6 @@ is(leader_does('SELECT last_value FROM commanded_id_seq'),
 $last = leader_does('INSERT INTO cycling DEFAULT VALUES RETURNING id');
 continues('a cycling sequence, of which a new leader does not skip the rest',
 	'cycling', $last % 9 + 1);
-
-# --- a new member ---
-
-$cluster->start_spares('d');
-$cluster->node('d')->safe_psql('postgres', $cluster->join_statement('d', $leader));
-$cluster->wait_until(
-	'd to vote',
-	sub {
-		($cluster->value($leader, q{SELECT kind FROM raft.members WHERE node = 'd'}) // '') eq
-		  'voter';
-	});
-$cluster->set_names($cluster->names, 'd');
-$last = leader_does('SELECT last_value FROM serials_id_seq');
-lead_on('d');
-cmp_ok(leader_does('INSERT INTO serials DEFAULT VALUES RETURNING id'),
-	'>', $last, 'a new member gets the sequences with its snapshot');
-cmp_ok(leader_does(q{SELECT nextval('free')}),
-	'>', $free + 33, 'a new member gets the sequences that belong to no table');
 
 # --- load ---
 

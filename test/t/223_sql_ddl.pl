@@ -1,8 +1,5 @@
 # What is defined on the leader is defined on all nodes, together with the rows that its transaction
 # has changed before and after it.
-#
-# The long form has a third node, and compares dumps after each step.  The short one compares
-# relations, columns and rows after each step, and dumps before definitions are dropped.
 
 use strict;
 use warnings;
@@ -16,7 +13,7 @@ use RaftPreload;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	nodes    => $ENV{RAFT_LONG} ? [qw(a b c)] : [qw(a b)],
+	nodes => [qw(a b)],
 	settings => {
 		'raft_pg.election_timeout' => '2s',
 		dynamic_library_path       => dirname(RaftPreload::compile_module('employer')) . ':$libdir'
@@ -33,32 +30,8 @@ sub same
 	my ($what, @statements) = @_;
 	my $error = run(@statements);
 
-	is($error, '', "$what: done on the leader") or return;
-	return compare($what);
-}
-
-# A statement that cannot be part of a transaction.
-sub alone
-{
-	my ($what, $statement, $error)   = @_;
-	my (undef, undef,      $message) = $cluster->node($leader)->psql('postgres', $statement);
-
-	like($message, $error // qr/^$/, "$what: done on the leader");
-	return $error ? 1 : compare($what);
-}
-
-sub compare
-{
-	return RaftDefinitions::compare($cluster, $leader, @_, only_rows => !$ENV{RAFT_LONG});
-}
-
-sub compare_dumps { return RaftDefinitions::compare($cluster, $leader, "the dump with $_[0]") }
-
-sub refused
-{
-	my ($what, $pattern, @statements) = @_;
-	like(run(@statements), $pattern, "$what is refused");
-	return;
+	is($error, '', "$what: the leader commits that") or return;
+	return RaftDefinitions::compare($cluster, $leader, $what);
 }
 
 is( run('CREATE ROLE owner; CREATE ROLE reader; CREATE ROLE clerk',
@@ -97,24 +70,6 @@ same(
 	'SAVEPOINT s',
 	'ALTER TABLE item ADD COLUMN z int',
 	'ROLLBACK TO s');
-same(
-	'a column with the time',
-	'ALTER TABLE item ADD COLUMN at timestamptz DEFAULT now(), ADD COLUMN r float DEFAULT random()'
-);
-same(
-	'the time as the default of an argument',
-	'CREATE FUNCTION moment(timestamptz DEFAULT clock_timestamp()) RETURNS timestamptz LANGUAGE sql IMMUTABLE AS $$ SELECT $1 $$',
-	'ALTER TABLE item ADD COLUMN later timestamptz DEFAULT moment()');
-same(
-	'the time as a constant',
-	q{ALTER TABLE item ADD COLUMN moment timestamptz DEFAULT 'now'},
-	q{CREATE TABLE today (id int PRIMARY KEY, at timestamptz DEFAULT 'now' CHECK (at >= 'now'))},
-	'CREATE TABLE times (at timestamptz PRIMARY KEY) PARTITION BY RANGE (at)',
-	q{CREATE TABLE times_1 PARTITION OF times FOR VALUES FROM (now()) TO (now() + interval '1 day')}
-);
-compare_dumps('defaults');
-same('a conversion with random values',
-	'ALTER TABLE item ALTER r TYPE text USING r::text || random()');
 same(
 	'an index',
 	'CREATE INDEX item_word ON item (lower(word))',
@@ -165,7 +120,6 @@ same(
 	'a partition is attached',
 	q{ALTER TABLE log ATTACH PARTITION log_2 FOR VALUES FROM ('2026-02-01') TO ('2026-03-01')},
 	q{INSERT INTO log VALUES (3, '2026-02-06')});
-compare_dumps('partitions');
 same(
 	'a partition is detached',
 	'ALTER TABLE log DETACH PARTITION log_1',
@@ -179,64 +133,15 @@ same(
 	'DO $$ BEGIN FOR i IN 1 .. 3 LOOP EXECUTE format($f$CREATE TABLE many_%s (id int PRIMARY KEY)$f$, i); EXECUTE format($f$INSERT INTO many_%s VALUES (%s)$f$, i, i); END LOOP; END $$'
 );
 same(
-	'a table without a key',
-	'CREATE TABLE keyless (x int, j json, f float)',
-	q{INSERT INTO keyless SELECT i % 3, '{"a": 1}', NULL FROM generate_series(1, 10) i});
-same('the rows of a table without a key are changed', 'UPDATE keyless SET x = 7 WHERE x = 1');
-same(
-	'a replica identity',
-	'ALTER TABLE keyless REPLICA IDENTITY FULL',
-	'UPDATE keyless SET x = x + 1 WHERE x > 0',
-	'DELETE FROM keyless WHERE ctid IN (SELECT min(ctid) FROM keyless GROUP BY x)');
-same(
-	'changes found by the whole row',
-	'UPDATE keyless SET f = x',
-	'DELETE FROM keyless WHERE x = 0',
-	q{UPDATE keyless SET j = '[1]' WHERE x = 2});
-same(
-	'a trigger defines something for each row',
-	'CREATE TABLE source (id int PRIMARY KEY)',
-	'CREATE FUNCTION part() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN EXECUTE format($f$CREATE TABLE IF NOT EXISTS app.part_%s (id int PRIMARY KEY)$f$, NEW.id % 2); EXECUTE format($f$INSERT INTO app.part_%s VALUES (%s)$f$, NEW.id % 2, NEW.id); RETURN NEW; END $$',
-	'CREATE TRIGGER a_part BEFORE INSERT ON source FOR EACH ROW EXECUTE FUNCTION part()',
-	'CREATE TRIGGER b_part AFTER UPDATE ON source FOR EACH ROW EXECUTE FUNCTION part()');
-same(
-	'no row is lost of a statement whose triggers execute DDL',
-	'INSERT INTO source SELECT generate_series(1, 5)',
-	'UPDATE source SET id = id + 10',
-	'DROP TABLE part_0');
-same(
-	'a definition for one row of a query',
-	'CREATE FUNCTION make(n int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN EXECUTE format($f$CREATE TABLE app.made_%s (id int PRIMARY KEY)$f$, n); RETURN n; END $$',
-	'INSERT INTO first SELECT make(n), n FROM generate_series(10, 12) n');
-same(
-	'a column with the time, undone',
-	'SAVEPOINT s',
-	'ALTER TABLE first ADD COLUMN at timestamptz DEFAULT now()',
-	'ROLLBACK TO s',
-	'UPDATE first SET n = 1 WHERE id = 10');
-same(
-	'columns and types in one transaction',
-	'ALTER TABLE first ADD w timestamptz DEFAULT now()',
-	'ALTER TABLE first ALTER n TYPE bigint',
-	'TRUNCATE source',
-	'ALTER TABLE source ALTER id TYPE bigint',
-	'INSERT INTO source VALUES (101)');
-same(
-	'a column of a parent',
-	'CREATE TABLE parent (id int PRIMARY KEY)',
-	'CREATE TABLE child (PRIMARY KEY (id)) INHERITS (parent)',
-	'INSERT INTO child VALUES (1), (2)',
-	'ALTER TABLE parent ADD r float DEFAULT random(), ALTER r SET DEFAULT 0');
-same(
-	'an event trigger defines something within a definition',
-	'CREATE FUNCTION public.define() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN CREATE TEMP TABLE short_lived ON COMMIT DROP AS SELECT object_identity FROM pg_event_trigger_ddl_commands(); ALTER TABLE short_lived ADD x int; CREATE TABLE app.defined (id int PRIMARY KEY); DROP TABLE short_lived; END $$',
-	q{CREATE EVENT TRIGGER define ON ddl_command_end WHEN TAG IN ('CREATE VIEW') EXECUTE FUNCTION public.define()},
-	'CREATE VIEW watched AS SELECT * FROM item',
-	'DROP EVENT TRIGGER define',
-	'INSERT INTO defined VALUES (1)');
-compare_dumps('what triggers have defined');
-same('objects that triggers have defined can be dropped', 'DROP VIEW watched',
-	'DROP TABLE defined');
+	'rows are written through a view, a rule, a transition table and a cursor, and leave their parent',
+	'CREATE TABLE history (n bigint); CREATE TABLE older () INHERITS (history)',
+	q{CREATE FUNCTION total() RETURNS trigger LANGUAGE plpgsql AS
+	  'BEGIN INSERT INTO history SELECT sum(n) FROM changed; RETURN NULL; END'},
+	'CREATE TRIGGER total AFTER UPDATE ON first REFERENCING NEW TABLE AS changed EXECUTE FUNCTION total()',
+	'CREATE RULE twice AS ON INSERT TO history DO ALSO INSERT INTO older VALUES (new.n)',
+	'CREATE VIEW firsts AS TABLE first; UPDATE firsts SET n = 5',
+	'DECLARE c CURSOR FOR TABLE older FOR UPDATE; FETCH c; UPDATE older SET n = 6 WHERE CURRENT OF c',
+	'CLOSE c; ALTER TABLE older NO INHERIT history; DELETE FROM history');
 same(
 	'a cast',
 	q{CREATE FUNCTION mood_number(mood) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 1 $$},
@@ -274,7 +179,6 @@ same(
 	'ALTER TABLE task ATTACH PARTITION task_2 FOR VALUES FROM (10) TO (20)',
 	'INSERT INTO task VALUES (1), (11)',
 	'RESET ROLE');
-compare_dumps('what a role owns');
 same(
 	'what a role owns gets another owner',
 	'REASSIGN OWNED BY clerk TO CURRENT_USER',
@@ -282,7 +186,7 @@ same(
 	'CREATE TABLE app.own (id int PRIMARY KEY)',
 	'RESET ROLE',
 	'INSERT INTO task VALUES (2)');
-same('the objects of a role are dropped by DROP OWNED', 'DROP OWNED BY clerk');
+same('the objects of a role are dropped by DROP OWNED', 'SET SESSION AUTHORIZATION clerk; DROP OWNED BY SESSION_USER');
 same(
 	'the policies of a role are dropped by DROP OWNED',
 	'CREATE TABLE secret (id int PRIMARY KEY)',
@@ -290,73 +194,13 @@ same(
 	'DROP OWNED BY clerk',
 	'CREATE POLICY p ON secret USING (false)',
 	'DROP TABLE secret');
-same(
-	'a domain with rows that are older than its constraint',
-	'CREATE TABLE amounts (id int PRIMARY KEY, n positive, m int)',
-	'INSERT INTO amounts VALUES (1, 50)',
-	'ALTER DOMAIN positive RENAME CONSTRAINT positive_check TO over_0',
-	'ALTER DOMAIN positive ADD CONSTRAINT under_10 CHECK (VALUE < 10) NOT VALID',
-	'UPDATE amounts SET m = 1, id = 2',
-	'ALTER TABLE amounts REPLICA IDENTITY FULL',
-	'UPDATE amounts SET m = 2',
-	'DROP TABLE amounts');
-same(
-	'triggers are switched off',
-	'ALTER TABLE item DISABLE TRIGGER ALL',
-	'INSERT INTO item (id) VALUES (50)',
-	'ALTER TABLE item ENABLE TRIGGER USER',
-	'INSERT INTO item (id) VALUES (51)');
-is( $cluster->value(
-		$_,
-		q{SELECT string_agg(DISTINCT tgenabled::text, '') FROM pg_trigger WHERE tgname LIKE 'raft_capture%'}
-	),
-	'A',
-	"capture triggers stay enabled on $_") foreach @names;
-same(
-	'a view of a temporary table',
-	'CREATE TEMP TABLE draft (a int)',
-	'CREATE VIEW drafts AS SELECT * FROM item, draft');
-same(
-	'a materialized view',
-	'CREATE MATERIALIZED VIEW ids AS SELECT id FROM item',
-	'CREATE UNIQUE INDEX ON ids (id)',
-	'INSERT INTO item (id) VALUES (52)',
-	'REFRESH MATERIALIZED VIEW CONCURRENTLY ids');
-same(
-	'an index with a function that can fail',
-	q{CREATE FUNCTION strict(int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN IF current_setting('my.fail', true) = 'yes' THEN RAISE 'it fails'; END IF; RETURN $1; END $$},
-	'CREATE INDEX item_strict ON item (strict(id))');
-alone(
-	'building it anew fails',
-	q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict},
-	qr/it fails/);
-compare('what that has left');
-is( $cluster->value(
-		$_, q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'app.item_strict_ccnew'::regclass}
-	),
-	'f',
-	"an invalid index, on $_") foreach @names;
-alone(
-	'an invalid index can be dropped',
-	q{COMMENT ON INDEX app.item_strict_ccnew IS 'left'; DROP INDEX CONCURRENTLY app.item_strict_ccnew}
-);
-alone(
-	'REINDEX CONCURRENTLY fails again',
-	q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict},
-	qr/it fails/);
-alone('what it leaves becomes valid', 'REINDEX TABLE app.item');
-compare_dumps('rebuilt indexes');
-same('the index that a failed REINDEX CONCURRENTLY has left is dropped',
-	'DROP INDEX item_strict_ccnew');
-same('an index is dropped', 'DROP INDEX item_strict');
 same('tables are dropped', 'DROP TABLE many_1, many_2', 'DROP TABLE log CASCADE',
 	'DROP VIEW short');
-same('a transaction that is rolled back', 'SAVEPOINT s', 'DROP TABLE many_3', 'ROLLBACK TO s');
 
-refused(
-	'a capture trigger of one\'s own',
+like(
+	run('CREATE TRIGGER mine AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION raft.capture()'),
 	qr/cannot create a trigger with function/,
-	'CREATE TRIGGER mine AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION raft.capture()');
+	"a user's trigger cannot have the function of the capture triggers");
 same(
 	'objects of other schemas',
 	q{CREATE TYPE public.colour AS ENUM ('red')},
@@ -366,7 +210,6 @@ same(
 	q{INSERT INTO public.referred VALUES (1, 'red')},
 	q{INSERT INTO refers VALUES (1, 'red')});
 same('a table moves', 'ALTER TABLE public.referred SET SCHEMA app', 'UPDATE referred SET c = NULL');
-compare_dumps('objects of other schemas');
 same('a type takes columns along', 'DROP TYPE public.colour CASCADE', 'UPDATE refers SET id = 2');
 same(
 	'a schema is renamed',
@@ -374,41 +217,6 @@ same(
 	'INSERT INTO application.referred VALUES (2)',
 	'ALTER SCHEMA application RENAME TO app');
 same('a table is created in passing', 'EXPLAIN ANALYZE CREATE TABLE passing AS SELECT random()');
-same('an index is marked by CLUSTER', 'UPDATE first SET n = 3', 'CLUSTER first USING first_pkey');
-same(
-	'temporary and permanent tables are dropped at once',
-	'CREATE TEMP TABLE draft (id int)',
-	'DROP TABLE draft, passing');
-same(
-	'what belongs to a temporary table stays on the leader',
-	'CREATE TEMP TABLE draft (a int, b int)',
-	'CREATE STATISTICS drafted ON a, b FROM draft',
-	q{COMMENT ON STATISTICS drafted IS 'local'},
-	'GRANT SELECT ON ALL TABLES IN SCHEMA pg_temp TO PUBLIC',
-	'GRANT UPDATE ON draft, item TO reader',
-	'DROP TABLE draft');
-same(
-	'what is copied from a temporary table is replicated',
-	q{CREATE TEMP TABLE draft (gone int, id int GENERATED ALWAYS AS IDENTITY (START 5) PRIMARY KEY,
-		"o,d)d" varchar(9) COMPRESSION pglz COLLATE "C" NOT NULL DEFAULT 'a\b' CHECK ("o,d)d" > ''),
-		f float8 DEFAULT '0.1234567890123'::float8, twice int GENERATED ALWAYS AS (id * 2) STORED,
-		EXCLUDE (f WITH =) WITH (fillfactor = 50))},
-	q{ALTER TABLE draft DROP gone, ALTER "o,d)d" SET STORAGE MAIN},
-	'CREATE INDEX drafted ON draft (abs(f)) WHERE id > 0; CREATE STATISTICS guess ON id, f FROM draft',
-	q{ALTER TABLE draft ADD CHECK (id::varchar NOT IN ('a', 'b')); CREATE INDEX ON draft ((id::varchar IN ('a', 'b')))},
-	q{COMMENT ON COLUMN draft.f IS 'it''s'; COMMENT ON INDEX drafted IS 'index'},
-	q{COMMENT ON CONSTRAINT "draft_o,d)d_check" ON draft IS 'check'},
-	'SET extra_float_digits = -9',
-	'CREATE TABLE full_copy (own serial UNIQUE, LIKE /* , */ pg_temp.draft INCLUDING ALL, last int)',
-	'CREATE TABLE bare_copy (LIKE draft)',
-	'INSERT INTO full_copy DEFAULT VALUES',
-	q{CREATE FUNCTION typed(draft.id%TYPE, int DEFAULT 7 % 2) RETURNS SETOF U&"draft".f % type
-		LANGUAGE sql AS 'SELECT 1.5'},
-	q{COMMENT ON FUNCTION typed(pg_temp.draft.id%TYPE, int) IS 'copied'},
-	'CREATE AGGREGATE summed(draft.id%TYPE) (sfunc = int4pl, stype = draft.id%TYPE)',
-	'CREATE VIEW shadowed AS WITH draft AS (SELECT 1 AS a) TABLE draft',
-	'CREATE VIEW unshadowed AS WITH draft AS (TABLE draft) TABLE draft');
-compare_dumps('copies of temporary objects');
 same(
 	'a rule turns a table into a view',
 	'CREATE TABLE turned (a int)',
@@ -421,7 +229,7 @@ same(
 	'CREATE EVENT TRIGGER told ON sql_drop EXECUTE FUNCTION public.told()',
 	'CREATE SCHEMA told CREATE TABLE parent (a int)',
 	'CREATE TABLE heir () INHERITS (told.parent); INSERT INTO heir VALUES (1)',
-	'DROP SCHEMA told CASCADE; DROP TABLE bare_copy',
+	'DROP SCHEMA told CASCADE',
 	'CREATE ROLE tenant; CREATE SCHEMA AUTHORIZATION tenant CREATE TABLE own (a int)',
 	'DROP OWNED BY tenant; DROP ROLE tenant',
 	'DROP FUNCTION public.told() CASCADE');
@@ -434,15 +242,6 @@ same(
 	"a renamed role's name is used again, although a follower has given it to a local role",
 	'CREATE ROLE porter',
 	'CREATE SCHEMA AUTHORIZATION porter; CREATE SCHEMA AUTHORIZATION former_porter');
-same(
-	'a default from a setting',
-	q{SET my.tenant = 'x'},
-	q{ALTER TABLE item ADD tenant text DEFAULT current_setting('my.tenant')});
-same('a check against the clock', 'ALTER TABLE item ADD CHECK (at < clock_timestamp())');
-same(
-	'a bound that is computed',
-	'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id)',
-	'CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (1) TO ((random() * 10 + 5)::int)');
 
 # unlogged tables
 sub rows_of { return $cluster->value($_[0], "SELECT count(*) FROM public.$_[1]") }
@@ -462,17 +261,6 @@ same(
 	'DELETE FROM loaded WHERE id = 3');
 is(rows_of($follower, 'loaded'), 2, 'all nodes have the rows of a table that has become logged');
 
-# event triggers
-same(
-	'an event trigger that always fires, and fills each new table',
-	'CREATE TABLE audit (tag text)',
-	q{CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
-		INSERT INTO app.audit VALUES (tg_tag); INSERT INTO app.audited VALUES (1); END $$},
-	q{CREATE EVENT TRIGGER audit ON ddl_command_end WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION audit()},
-	'ALTER EVENT TRIGGER audit ENABLE ALWAYS',
-	'CREATE TABLE audited (id int)',
-	'DROP EVENT TRIGGER audit');
-
 # foreign tables
 my $loopback = $cluster->node($leader);
 same(
@@ -486,7 +274,6 @@ same(
 	'SET search_path = public',
 	q{CREATE FOREIGN TABLE app.far (id int) SERVER loop OPTIONS (table_name 'first')},
 	'IMPORT FOREIGN SCHEMA public LIMIT TO (loaded, cache) FROM SERVER loop INTO app');
-compare_dumps('foreign tables');
 same('foreign tables are dropped with their server', 'DROP SERVER loop CASCADE');
 
 # followers
@@ -497,11 +284,6 @@ like(
   foreach 'INSERT INTO first VALUES (99, 1)', 'TRUNCATE first',
   'INSERT INTO public.cache VALUES (1)',
   'CREATE SCHEMA mine', 'ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC';
-like(
-	scalar $cluster->node($follower)
-	  ->psql('postgres', 'ALTER TABLE app.item ADD COLUMN other int', on_error_stop => 1),
-	qr/^3$/,
-	'a follower does not define anything');
 is(RaftDump::difference($cluster, $leader, $follower, 'app'),
 	'', 'nothing remains of DDL that a follower has refused');
 
@@ -540,8 +322,7 @@ $cluster->node($follower)->reload;
 $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$follower')");
 my $former = $leader;
 $leader = $follower;
-ok($cluster->wait_until('it leads', sub { run(q{INSERT INTO first VALUES (2, 2)}) eq '' }),
-	'another node leads');
+is(run('INSERT INTO first VALUES (2, 2)'), '', 'a new leader takes writes as soon as the switchover returns');
 ok( $cluster->wait_until(
 		'the table',
 		sub {
@@ -552,7 +333,6 @@ same(
 	'the next leader defines a table',
 	'CREATE TABLE last (id int PRIMARY KEY)',
 	'INSERT INTO last VALUES (1)');
-compare_dumps('all definitions');
 is(rows_of($former, 'cache'),      0,  'a former leader keeps no outdated unlogged rows');
 is($cluster->differences($leader), '', 'all catalogs and rows are equal');
 

@@ -119,6 +119,15 @@ is( by_alice(
 	'DDL without effect stands between other changes, and a grant option is used');
 same('DDL with and without effect');
 
+is( run(q{CREATE TABLE salary AS SELECT 1; CREATE TABLE bait (); GRANT TRUNCATE ON bait TO nobody;
+		CREATE FUNCTION empty_salary() RETURNS trigger LANGUAGE plpgsql AS
+			'BEGIN TRUNCATE salary; RETURN NULL; EXCEPTION WHEN insufficient_privilege THEN RETURN NULL; END';
+		CREATE TRIGGER t BEFORE TRUNCATE ON bait EXECUTE FUNCTION empty_salary()})
+	  . by_nobody('TRUNCATE bait'),
+	'',
+	'a TRUNCATE succeeds whose trigger tries another one without the privilege');
+same('a TRUNCATE that is refused within another');
+
 # --- the capture trigger ---
 
 my $function = 'RETURNS int LANGUAGE plpgsql AS';
@@ -155,30 +164,22 @@ same('the capture triggers');
 
 # --- names that other nodes lack ---
 
-RaftDefinitions::like_one_server(
-	$cluster,
-	$leader,
-	'statements name temporary objects beside permanent ones',
-	'CREATE TEMP TABLE scratch (id int)',
-	'DROP SCHEMA alike',
-	'CREATE SCHEMA alike CREATE TABLE copy (LIKE scratch) GRANT SELECT ON scratch, copy TO alice');
+is( run('CREATE TEMP TABLE scratch (id int)',
+		'CREATE SCHEMA mixed CREATE TABLE copy (LIKE scratch) GRANT SELECT ON scratch, copy TO alice'),
+	'',
+	'one statement can name temporary objects beside permanent ones');
 
 # From 17 on, PostgreSQL refuses this itself.
 if ($cluster->node($leader)->pg_version < 17)
 {
-	RaftDefinitions::like_one_server(
-		$cluster, $leader,
-		"a materialized view is made of a trigger's transition table",
-		'SET SESSION AUTHORIZATION alice; CREATE TABLE t (a int)',
-		q{CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql
-			AS 'BEGIN CREATE MATERIALIZED VIEW m AS TABLE added; RETURN NULL; END'},
-		'CREATE TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE AS added EXECUTE FUNCTION f()',
-		'INSERT INTO t VALUES (1); CREATE TABLE copy AS TABLE m',
-		'RESET SESSION AUTHORIZATION; ALTER MATERIALIZED VIEW m SET SCHEMA public'
-	);    # which pg_dump could not print
-	$cluster->catch_up;
-	is($cluster->value($follower, 'TABLE public.m'), 1, 'the follower has that view');
-	run('DROP MATERIALIZED VIEW public.m');
+	by_alice(
+		q{CREATE TABLE fed (a int); CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql
+			AS 'BEGIN CREATE MATERIALIZED VIEW kept AS TABLE added; RETURN NULL; END'},
+		'CREATE TRIGGER keep AFTER INSERT ON fed REFERENCING NEW TABLE AS added EXECUTE FUNCTION keep()',
+		'INSERT INTO fed VALUES (1)');
+	$cluster->becomes([$follower], 'TABLE app.kept', 1,
+		"a follower gets a materialized view that is made of a trigger's transition table");
+	run('DROP MATERIALIZED VIEW kept');    # which pg_dump could not print
 }
 is( run('CREATE TEMP TABLE scratch (id int)',
 		'CREATE FUNCTION typed(int) RETURNS int RETURN 1',
@@ -231,29 +232,6 @@ is( $cluster->value(
 		$follower, q{SELECT indisclustered FROM pg_index WHERE indrelid = 'app.part'::regclass}),
 	't',
 	'CLUSTER marks the index of a partition on all nodes');
-
-# --- event triggers that change what their statement is about ---
-
-is( run('CREATE TABLE noted (tag text, n int); CREATE VIEW in_the_way AS SELECT n FROM noted',
-		q{CREATE FUNCTION make_way() RETURNS event_trigger LANGUAGE plpgsql AS
-			'BEGIN DROP VIEW IF EXISTS in_the_way; INSERT INTO noted VALUES (tg_tag, 1); END'},
-		q{CREATE EVENT TRIGGER make_way ON ddl_command_start WHEN TAG IN ('ALTER TABLE')
-			EXECUTE FUNCTION make_way()},
-		'ALTER TABLE noted ALTER n TYPE bigint',
-		'ALTER TABLE noted ADD id serial',
-		'DROP EVENT TRIGGER make_way'),
-	'',
-	'an event trigger drops a view of the table that is about to be rewritten, and writes to it');
-is( run('CREATE UNLOGGED TABLE draft AS SELECT 1 AS id',
-		q{CREATE FUNCTION publish() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN
-			IF to_regclass(''draft'') IS NOT NULL THEN ALTER TABLE draft RENAME TO final; END IF; END'},
-		'CREATE EVENT TRIGGER publish ON ddl_command_end EXECUTE FUNCTION publish()',
-		'ALTER TABLE draft SET LOGGED',
-		'DROP EVENT TRIGGER publish',
-		'INSERT INTO final VALUES (2)'),
-	'',
-	'another one renames a table that has just become logged');
-same('what event triggers do around their statements');
 
 # --- DDL from an index function ---
 

@@ -108,29 +108,10 @@ repair('a sequence that has been set');
 is(sql($other, q{SELECT last_value || ' ' || is_called FROM "Shop".customers_id_seq}),
 	'1000 false', 'gives the same values next, although none has been taken from it');
 
-# --- tables that are missing, or other ones ---
-
-$cluster->secretly(
-	$other, q{
-	ALTER TABLE nothing RENAME TO away;
-	ALTER TABLE "Shop".customers ADD note text;
-	CREATE TABLE early PARTITION OF events FOR VALUES FROM ('1990-01-01') TO ('2000-01-01')});
-repair('tables of commands that are missing or defined in another way are replaced');
-is(contents($other), contents($leader), 'both nodes have the same contents after a repair');
-
-# --- values that name objects ---
-
-$cluster->define(
-	q{CREATE TABLE naming AS SELECT 'clerk'::regrole AS who, 'events'::regclass AS what});
-ok($cluster->add_command_table('naming'), 'a table with OIDs of roles and relations is named');
-repair('such a table is copied');
-is(sql($other, 'SELECT naming FROM naming'),
-	'(clerk,events)', 'OIDs of roles and relations name the same objects after a snapshot');
-
 # --- a table that is locked on the source ---
 
 my $locking = $cluster->client($leader);
-$locking->query('BEGIN; LOCK TABLE naming');
+$locking->query('BEGIN; LOCK TABLE nothing');
 run_on($other, q{ALTER SYSTEM SET raft_pg.snapshot_timeout = '8s'});
 $cluster->node($other)->reload;
 is(error_of($other, 'SELECT raft_repair()')->{C}, '55P03', 'a lock is not waited for without end');

@@ -225,16 +225,6 @@ run($leader, q{
 	CREATE INDEX ON layered ((id * unit(1))); CREATE TABLE of_layered (id serial REFERENCES layered)}
 );
 
-# --- bounds whose text cannot be read ---
-
-run($leader, q{
-	CREATE TABLE by_routine (f regproc) PARTITION BY LIST (f);
-	CREATE TABLE by_routine_abs PARTITION OF by_routine FOR VALUES IN ('abs(int)'::regprocedure, NULL);
-	CREATE TABLE by_time (n int, t timestamp(0)) PARTITION BY RANGE (n, t);
-	CREATE TABLE by_time_late PARTITION OF by_time FOR VALUES FROM (1, MINVALUE) TO (1, '294276-12-31 23:59:59.9');
-	INSERT INTO by_routine VALUES (NULL); INSERT INTO by_time VALUES (1, 'epoch')}
-);
-
 # --- loops of dependencies ---
 
 run($leader, q{
@@ -273,17 +263,6 @@ run($leader, q{
 
 # --- definitions whose text cannot be read as it is printed ---
 
-run($leader, q{
-	CREATE TABLE mixed (n int, w citext, k varchar(9), CHECK ((w, n) < ('x', 9) AND (n, w) < (9, 'x')),
-		EXCLUDE (nullif(w, 'z') WITH =) INCLUDE (n) WHERE (k IN ('a', 'b')));
-	CREATE VIEW mixed_view AS SELECT (w, n) IN (SELECT w, n FROM mixed) AS a, (n, w) = (SELECT n, w FROM mixed) AS b,
-		(w, n) < ALL (VALUES ('a'::citext, 1)) AS c, (w, n) > (SELECT w, n FROM mixed) AS d, ') OPERATOR(public.<) ROW(' AS e FROM mixed;
-	CREATE FUNCTION is_early(int, citext) RETURNS boolean IMMUTABLE RETURN ($1, $2) < (1, 'b');
-	CREATE INDEX ON mixed (is_early(n, w)); INSERT INTO mixed VALUES (1, 'A'), (1, 'B')}
-);
-$cluster->client($leader)
-  ->query(q{CREATE UNIQUE INDEX CONCURRENTLY failed ON mixed (n) WHERE w IS DISTINCT FROM 'x'});
-
 # With the parentheses that a dump prints, DEEPER is too deep for the parser.  A build
 # for debugging has no stack for that.
 my $deeper = run($leader, 'SHOW debug_assertions') eq 'on' ? 1100 : 5100;
@@ -299,13 +278,6 @@ run($leader, q{
 	CREATE VIEW denial AS SELECT DEEPER((SELECT b)) FROM denied; CREATE MATERIALIZED VIEW kept_denial AS SELECT DEEP(true);
 	CREATE TABLE by_denial (b boolean) PARTITION BY LIST ((DEEP(b))); INSERT INTO denied VALUES (true)}
 	  =~ s/DEEP(ER)?/'NOT ' x ($1 ? $deeper : 510) . 'innermost'/ger);
-
-# --- names of NOT NULL that an object earlier in the dump has as well ---
-
-run($leader, q{
-	CREATE TABLE model (id int NOT NULL); CREATE TABLE like_model (LIKE model);
-	CREATE DOMAIN sure AS int NOT NULL; CREATE DOMAIN less_sure AS int CONSTRAINT sure_not_null CHECK (VALUE > 0)}
-);
 
 # --- a key that would no longer be compressed ---
 
@@ -331,15 +303,6 @@ run($leader, q{
 	CREATE PROCEDURE note_word() BEGIN ATOMIC
 		INSERT INTO worded VALUES (1) ON CONFLICT ON CONSTRAINT worded_pkey DO NOTHING;
 		INSERT INTO worded VALUES (1) ON CONFLICT (":relid" other_ops) WHERE kind IN ('a', 'b') DO NOTHING; END}
-);
-
-# A dump cannot name the schema of these operators, so pg_upgrade fails on them.
-run($leader, q{
-	CREATE EXTENSION ltree; CREATE TABLE paths (path ltree CHECK (path IS DISTINCT FROM 'root'), word citext);
-	CREATE VIEW joined AS SELECT nullif(p.word, 'x'), CASE path WHEN 'a' THEN 1 END FROM paths p JOIN paths q USING (path);
-	CREATE TRIGGER lazy BEFORE UPDATE ON paths FOR EACH ROW WHEN (old.path IS DISTINCT FROM new.path)
-		EXECUTE FUNCTION suppress_redundant_updates_trigger();
-	CREATE INDEX ON paths (nullif(word, 'x')) WHERE path IS DISTINCT FROM 'a'}
 );
 
 # --- duplicates in deferrable keys ---

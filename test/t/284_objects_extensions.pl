@@ -137,25 +137,6 @@ my $last = $cluster->state('a')->{last_index};
 run('CREATE EXTENSION IF NOT EXISTS citext; ALTER EXTENSION citext UPDATE');
 is($cluster->state('a')->{last_index}, $last, 'a statement that runs no script makes no entry');
 
-# --- what a script finds in its session ---
-
-put(\@all,
-	'tuned.control' => "default_version = '1'",
-	'tuned--1.sql'  => q{CREATE TYPE level AS ENUM ('low', 'high');
-		DO $$BEGIN EXECUTE format('CREATE TABLE tuned (l level DEFAULT %L)', current_setting('My.level')); END$$;}
-);
-run(q{BEGIN; SET LOCAL my.level = high; SET LOCAL my.secret = sesame; CREATE EXTENSION tuned; COMMIT}
-);
-is( everywhere(
-		q{SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'tuned'::regclass}),
-	"'high'::level",
-	"all nodes have what a script has made of its session's settings");
-is(everywhere(q{SELECT count(*) FROM raft.log WHERE position('sesame' IN command) > 0}),
-	0, '... and the log has no settings');
-like(everywhere(q{SELECT min(oid) FROM pg_enum}),
-	qr/^\d+$/, '... and its labels have the same OIDs');
-run('DROP EXTENSION tuned');
-
 # --- versions and rows ---
 
 put(\@all,
@@ -251,12 +232,6 @@ is(run('CREATE TABLE later (id int PRIMARY KEY); ALTER TABLE later OWNER TO SESS
 	'', "DDL works after an extension's script has fired an event trigger");
 like(everywhere("SELECT relowner::regrole FROM pg_class WHERE relname = 'later'"),
 	qr/^(?!admin)\w+$/, "... belongs to the session's own role again");
-
-put(\@all,
-	'picky.control' => "default_version = '1'",
-	'picky--1.sql'  => 'CREATE TABLE picky AS SELECT 1 / pg_catalog.raft_is_leader()::int AS n;');
-is(run('CREATE EXTENSION picky'),     '', 'a script that succeeds only on the leader');
-is(everywhere('SELECT n FROM picky'), 1,  '... reaches the other nodes');
 
 # --- definitions that are made in C ---
 

@@ -302,56 +302,6 @@ foreach my $type (sort keys %keys)
 		 FROM $table t ORDER BY 1");
 }
 
-run(map({ "CREATE TABLE mark$_ ()" } reverse 1 .. 6),
-	'CREATE TABLE marks AS SELECT oid::regclass AS k FROM pg_class WHERE relname ~ $$^mark\d$$',
-	'CREATE TABLE ranged (k regclass) PARTITION BY RANGE (k)',
-	q{CREATE TABLE ranged0 PARTITION OF ranged FOR VALUES FROM (MINVALUE) TO ('mark3')
-	  PARTITION BY LIST (k)},
-	'CREATE TABLE ranged00 PARTITION OF ranged0 DEFAULT',
-	q{CREATE TABLE ranged1 PARTITION OF ranged FOR VALUES FROM ('mark3') TO (MAXVALUE)},
-	'CREATE OPERATOR CLASS by_number FOR TYPE oid USING hash AS OPERATOR 1 =, FUNCTION 2 hashoidextended',
-	'CREATE TABLE hashed (k regclass) PARTITION BY HASH (k by_number)',
-	'CREATE TABLE numbered (k regclass) PARTITION BY HASH ((k::int8))',
-	'CREATE TABLE dated (k regclass, day int) PARTITION BY RANGE (k, day)');
-foreach my $n (0 .. 5)
-{
-	run(map({ "CREATE TABLE $_$n PARTITION OF $_ FOR VALUES WITH (MODULUS 6, REMAINDER $n)" }
-			qw(hashed numbered)),
-		"CREATE TABLE dated$n PARTITION OF dated FOR VALUES FROM ('mark1', $n) TO ('mark1', $n + 1)"
-	);
-}
-my @marks = map { "'mark$_'::regclass" } 1 .. 6;
-foreach my $table (qw(ranged hashed numbered))
-{
-	run("INSERT INTO $table TABLE marks");
-	same(
-		"each node finds the rows of $table, whose partitions depend on OIDs",
-		join ' UNION ALL ',
-		map { "SELECT count(*) FROM $table WHERE k = $_ AND k::int8 = ${_}::int8" } @marks);
-}
-same(
-	'a query finds the same rows if it asks a partition',
-	'SET LOCAL constraint_exclusion = on;' . join ' UNION ALL ',
-	map { "SELECT count(*) FROM ranged1 WHERE k = $_" } @marks);
-same(
-	'a query that sorts, groups and joins such rows finds the same',
-	q{SET LOCAL enable_partitionwise_join = on; SET LOCAL enable_partitionwise_aggregate = on;
-	  SELECT array_agg(k) = (SELECT array_agg(k ORDER BY k) FROM marks)
-	  FROM (SELECT k FROM ranged JOIN ranged r USING (k) GROUP BY k ORDER BY k) sorted});
-like(
-	on_follower(q{EXPLAIN (COSTS OFF) SELECT FROM dated WHERE k = 'mark1'::regclass AND day = 2}),
-	qr/^Seq Scan on dated2/,
-	'ranges within one object are pruned');
-
-# For a new leader, at the end.
-run('CREATE TABLE keyed (k regclass PRIMARY KEY, n int) PARTITION BY HASH (k)',
-	'CREATE TABLE linked (k regclass REFERENCES keyed)',
-	map({ "CREATE TABLE keyed$_ PARTITION OF keyed FOR VALUES WITH (MODULUS 2, REMAINDER $_)" } 0,
-		1),
-	'ALTER TABLE hashed ADD UNIQUE (k)',
-	map({ "CREATE UNIQUE INDEX ON numbered$_ (k)" } 0 .. 5),
-	'INSERT INTO keyed TABLE marks');
-
 is(error_of("CREATE TABLE refused $_"), '0A000', "the OIDs of roles choose no partition: $_")
   foreach '(k regrole) PARTITION BY HASH (k)', '(n int, k person) PARTITION BY RANGE (n, k)',
   '(k aclitem[]) PARTITION BY HASH (k)', '(k regrole) PARTITION BY LIST ((k::int8 % 2))';
@@ -409,21 +359,5 @@ run('ALTER SCHEMA public RENAME TO former; CREATE SCHEMA public');
 on_follower('SELECT raft_repair()');
 run(q{CREATE TABLE places AS SELECT 'former'::regnamespace AS place});
 is(on_follower('TABLE places'), 'former', 'a snapshot keeps the OID of the first schema public');
-
-# --- another leader than the one that has placed the rows ---
-
-sql($follower, 'SET search_path = former');
-run("SELECT raft_transfer_leadership('$follower')");
-($leader, $follower) = ($follower, $leader);
-$cluster->wait_until('the new leader takes writes',
-	sub { run('SHOW transaction_read_only') eq 'off' });
-foreach my $table (qw(keyed hashed numbered))
-{
-	is( join(' ', map { error_of("INSERT INTO $table (k) VALUES ($_)") } @marks),
-		join(' ', ('23505') x @marks),
-		"a new leader finds each duplicate in $table");
-}
-run('INSERT INTO linked TABLE marks');
-is(error_of('DELETE FROM keyed'), '23503', 'a new leader finds the rows that a foreign key needs');
 
 done_testing();

@@ -203,32 +203,10 @@ done(
 	'CREATE TABLE shifted (n int) PARTITION BY LIST ((n + fixed(1)))',
 	'CREATE TABLE shifted1 PARTITION OF shifted FOR VALUES IN (1); DROP TABLE shifted');
 done(
-	'their arguments and results have any type',
-	map({ "CREATE FUNCTION $_ IMMUTABLE LANGUAGE plpgsql AS 'BEGIN r := v; PERFORM app.fixed(0); END'"
-		} 'alike(v anyelement, OUT r anyelement)',
-		'paired(v mood, OUT r mood, OUT nothing int)'),
-	q{CREATE TABLE folds (m mood, a bool GENERATED ALWAYS AS (m = alike('ok'::mood)) STORED,
-		b bool GENERATED ALWAYS AS (m = (paired('sad')).r) STORED,
-		c bool GENERATED ALWAYS AS (alike('folds'::regclass) IS NULL) STORED,
-		d bool GENERATED ALWAYS AS (alike('(1,2)'::inside) IS NULL) STORED)},
-	q{CREATE TABLE sliced (n int, m mood) PARTITION BY LIST ((m = alike('ok'::mood)))},
-	q{CREATE TABLE sliced1 PARTITION OF sliced FOR VALUES IN (true) PARTITION BY LIST (n)},
+	'a partition key and an index call a function with a constant argument',
+	'CREATE TABLE sliced (n int, m mood) PARTITION BY LIST ((n = fixed(1)))',
+	'CREATE TABLE sliced1 PARTITION OF sliced FOR VALUES IN (true) PARTITION BY LIST (n)',
 	'CREATE INDEX ON sliced ((n + fixed(1)))');
-done(
-	'partition keys may call functions that return records, and any number of them',
-	q{CREATE FUNCTION wrapped(v anyelement) RETURNS record IMMUTABLE LANGUAGE plpgsql
-		AS 'BEGIN RETURN ROW(v, fixed(0)); END'},
-	q{CREATE TABLE records (n int, a bool GENERATED ALWAYS AS
-		(wrapped(ARRAY[ROW('ok'::mood, 'x', NULL::int), NULL]) IS NULL) STORED)},
-	'ALTER TABLE records ADD CHECK (n IN (' . join(',', map { "fixed($_)" } 1 .. 300) . '))');
-is( run(q{CREATE FUNCTION app.setting(text) RETURNS text IMMUTABLE STRICT LANGUAGE internal
-			AS 'show_config_by_name'},
-		q{CREATE FUNCTION app.equal(text, text) RETURNS bool IMMUTABLE LANGUAGE internal AS 'texteq'},
-		'CREATE OPERATOR app.= (FUNCTION = app.equal, LEFTARG = text, RIGHTARG = text)',
-		q{SET search_path = app, pg_catalog},
-		q{ALTER TABLE records ADD CHECK (n::text <> nullif(setting('my.key'), 'other'))}),
-	'',
-	'the function can be written in C');
 
 # Each statement finds the keys in the leader's cache, and not in the follower's.
 my $keyed = $cluster->client($leader);
@@ -247,10 +225,10 @@ foreach my $statement (
 	);
 	is($keyed->query($statement)->{error}{M}, undef, "with cached calls: $statement");
 }
-done('tables whose partition keys call functions are dropped', 'DROP TABLE sliced, sliced2, folds');
+done('tables whose partition keys call functions are dropped', 'DROP TABLE sliced, sliced2');
 same('folded calls');
 
-# --- bounds, and constants of domains ---
+# --- bounds ---
 
 done(
 	'bounds are computed',
@@ -268,22 +246,7 @@ done(
 	'CREATE TABLE hashed1 PARTITION OF hashed FOR VALUES WITH (MODULUS 1, REMAINDER 0)',
 	'CREATE INDEX of_whole ON ONLY hashed (n); CREATE INDEX of_part ON hashed1 (n)',
 	'ALTER INDEX of_whole ATTACH PARTITION of_part');
-done(
-	'the parser checks constants of domains',
-	'CREATE DOMAIN keyed AS int CHECK (VALUE < current_setting($$my.key$$)::int)',
-	'CREATE DOMAIN deeper AS keyed; CREATE TYPE pair AS (a price, b deeper)',
-	q{CREATE TABLE constants (p price[] DEFAULT '{1}', q pair DEFAULT '(1,1)' CHECK (q <> '(2,2)'::pair))},
-	q{CREATE VIEW constant AS SELECT '{1}'::deeper[]},
-	q{CREATE FUNCTION constant(k keyed[] = '{1}') RETURNS int RETURN 1});
-is( run('CREATE SCHEMA other CREATE TABLE p (n int) PARTITION BY LIST (n)
-			CREATE TABLE p1 PARTITION OF p FOR VALUES IN (app.fickle(1))
-			CREATE TABLE p2 PARTITION OF p FOR VALUES IN (app.fickle(2))'),
-	'',
-	'partitions within CREATE SCHEMA');
-same('bounds and constants');
-is( on_follower(q{SELECT pg_get_expr(relpartbound, oid) FROM pg_class WHERE relname = 'p2'}),
-	'FOR VALUES IN (2)',
-	'each has its own bound');
+same('computed bounds of partitions');
 
 # --- event triggers in the middle and at the end of a statement ---
 

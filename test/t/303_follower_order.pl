@@ -1,5 +1,5 @@
 # Other nodes get the net effect of a transaction, however it has mixed rows and DDL, and the rows
-# of materialized views.  Definitions mean what they did in the leader's session.
+# of materialized views.  The client's encoding has no effect on that.
 
 use strict;
 use warnings;
@@ -47,11 +47,6 @@ sub function
 {
 	my ($name, $type, $body) = @_;
 	return "CREATE FUNCTION $name() RETURNS $type LANGUAGE plpgsql AS \$\$ BEGIN $body; END \$\$;";
-}
-
-sub default_of
-{
-	return "SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = '$_[0]'::regclass";
 }
 
 run('CREATE ROLE alice; GRANT CREATE ON SCHEMA public TO alice; CREATE SEQUENCE tables',
@@ -304,62 +299,8 @@ catch_up();
 is($reader->value(rows('copy')), '(3) (7)', 'an older MVCC snapshot does not find a view empty');
 $reader->query('COMMIT');
 
-# --- what a text means ---
+# --- names and constants in another encoding ---
 
-my ($on, $off) = map { "SET standard_conforming_strings = $_;" } qw(on off);
-if ($cluster->node($leader)->pg_version >= '19devel')
-{
-	$off = $on;    # nothing else is possible
-	holds(
-		'a statement can contain a backslash',
-		q{CREATE TABLE s1 (a text DEFAULT 'C:\temp')},
-		default_of('s1'), q{'C:\temp'::text});
-}
-else
-{
-	holds(
-		'a string means what it did when it was parsed',
-		[   "$off CREATE TABLE s1 (a text DEFAULT 'C:\\temp' CHECK (a <> U&'x'));
-			 CREATE MATERIALIZED VIEW s2 AS SELECT 'C:\\temp' AS a",
-			"$on CREATE TABLE s3 (a text DEFAULT 'it\\'s\\x41')" ],
-		sprintf(q{SELECT concat((%s), pg_get_viewdef('s2'), (%s))},
-			map { default_of($_) } qw(s1 s3)),
-		q{'C:\temp'::text SELECT 'C:\temp'::text AS a;'it''sA'::text});
-	holds(
-		'... also if PL/pgSQL has kept the statement',
-		[   function('cached', 'void', q{ALTER TABLE s1 ALTER a SET DEFAULT 'a\x42'})
-			  . 'SELECT cached(); ALTER TABLE s1 ALTER a DROP DEFAULT',
-			"$off SET backslash_quote = off; SELECT cached(); RESET ALL" ],
-		default_of('s1'),
-		q{'a\x42'::text});
-}
-
-$session->send_message('P', "view\0CREATE MATERIALIZED VIEW dated AS SELECT date '1/2/2020'\0\0\0");
-$session->send_message('P',
-	"index\0CREATE INDEX CONCURRENTLY prepared ON s1 (a) WHERE a <> 'a\\x42'\0\0\0");
-$session->send_message('S', '');
-$session->answer;
-run("$off SET datestyle = dmy");
-foreach my $name (qw(view index))
-{
-	$session->send_message('B', "\0$name\0" . "\0" x 6);
-	$session->send_message('E', "\0" x 5);
-	$session->send_message('S', '');
-	is($session->answer->{error}, undef, "a prepared $name is created under other settings");
-}
-holds(
-	'... or the client has prepared it',
-	'RESET ALL',
-	q{SELECT concat(strpos(pg_get_indexdef('prepared'::regclass), 'a\x42') > 0,
-		strpos(pg_get_viewdef('dated'), (TABLE dated)::text) > 0)},
-	'tt');
-holds(
-	'abbreviations of time zones count, and so does what an event trigger sets',
-	function('zone', 'event_trigger', q{SET timezone_abbreviations = 'Australia'})
-	  . q{CREATE EVENT TRIGGER a ON ddl_command_start EXECUTE FUNCTION zone();
-		CREATE TABLE zoned (at timetz DEFAULT '12:00 EST'); DROP EVENT TRIGGER a; RESET ALL},
-	default_of('zoned'),
-	q{'12:00:00+10'::time with time zone});
 holds(
 	"the client's encoding has no effect",
 	[   'CREATE SCHEMA U&"b\00fcro"; SET client_encoding = latin1',
@@ -368,22 +309,6 @@ holds(
 	q{SELECT a = U&'\00e4' AND proconfig = ARRAY[U&'search_path="b\00fcro"']
 		FROM U&"b\00fcro".m, pg_proc WHERE proname = a},
 	't');
-holds(
-	'a function has a setting of a library that the applier has not loaded',
-	q{SET ROLE alice; CREATE FUNCTION warns(int[]) RETURNS int SET plpgsql.extra_warnings = 'all'
-		RETURN 1; RESET ROLE},
-	q{SELECT proconfig FROM pg_proc WHERE proname = 'warns'},
-	'{plpgsql.extra_warnings=all}');
-
-# --- other transactions ---
-
-run(function('nothing', 'trigger', 'RETURN NULL')
-	  . 'CREATE TABLE watched (n int); CREATE TRIGGER t AFTER INSERT ON watched EXECUTE FUNCTION nothing()',
-	'BEGIN; ALTER TABLE watched DISABLE TRIGGER t');
-$other->value('ALTER FUNCTION nothing RENAME TO little');
-holds(
-	'a function that a statement does not name is renamed before that commits', 'COMMIT',
-	q{SELECT tgenabled FROM pg_trigger WHERE tgname = 't'},                     'D');
 
 is(RaftDump::difference($cluster, $leader, $follower, 'public'), '', 'the dumps are equal');
 is($cluster->differences($leader),

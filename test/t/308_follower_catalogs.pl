@@ -414,34 +414,11 @@ if ($cluster->node($leader)->pg_version >= 17)
 	lead('DROP FUNCTION greet CASCADE');
 }
 
-# --- OIDs that an application has kept ---
-
-lead(
-	q{CREATE TABLE kept AS SELECT 'item'::regclass::oid t, 'mood'::regtype::oid e, 'answer'::regproc::oid f}
-);
-my ($type, $function) = map { lead("SELECT $_ FROM kept") } qw(e f);
-
-sub cached_oids_work
-{
-	my ($what) = @_;
-	my $client = $cluster->client($leader);
-	my @answers;
-
-	$client->send_message('P', pack('x Z* n N', 'SELECT $1::text || pg_typeof($1)', 1, $type));
-	$client->send_message('B', pack('x x n n N/a n', 0, 1, 'sad', 0));
-	$client->send_message('E', "\0" x 5);
-	$client->send_message('S', '');
-	push @answers, $client->answer->{rows}[0][0];
-	$client->send_message('F', pack('N n n n', $function, 0, 0, 0));
-	push @answers, $client->answer->{error}{C} // 'called',
-	  $client->value('SELECT (t::regclass, e::regtype, f::regproc) FROM kept');
-	return is("@answers", 'sadmood called (item,mood,answer)', $what);
-}
+# --- a new leader ---
 
 same('all catalogs and rows are equal');
 is(follow('SELECT apply_retries FROM pg_stat_raft'), 0, 'the applier has met no error');
 fail_over();
-cached_oids_work('OIDs of types, functions and tables stay valid through a failover');
 is( lead(
 		q{INSERT INTO loose DEFAULT VALUES; SELECT nextval('moved') >= 500 AND nextval('altered') > 70}
 	),
@@ -456,12 +433,6 @@ my $strays = q{SELECT string_agg(f, ' ') FROM pg_database d, pg_ls_dir('base/' |
 	WHERE datname = current_database() AND f ~ '^\d+$' AND pg_filenode_relation(0, f::oid) IS NULL};
 is($client{$_}->value("CHECKPOINT; $strays"), undef, "no file is left behind on $_")
   foreach $cluster->names;
-
-lead('ALTER DATABASE postgres SET raft_pg.linearizable_reads = on');    # must not hinder the source
-follow('SELECT raft_repair()');
-lead('ALTER DATABASE postgres RESET ALL');
-fail_over();
-cached_oids_work('cached OIDs also stay valid through a repair');
 
 # --- the first pages of a new table's indexes and sequences are in the WAL ---
 

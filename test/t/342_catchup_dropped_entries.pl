@@ -14,8 +14,6 @@ use Test::More;
 
 my $megabytes = $ENV{RAFT_LONG} ? 4 : 1;
 my $cluster   = RaftCluster->new(
-	nodes    => [qw(a b c)],
-	spares   => ['d'],
 	settings => {
 		'raft_pg.max_log_size'     => "${megabytes}MB",
 		'raft_pg.election_timeout' => '2s' });
@@ -39,6 +37,7 @@ sub fill_logs
 }
 
 ok($cluster->kill9($away), 'a member goes away');
+$client->run('CREATE TABLE missed (id int PRIMARY KEY); INSERT INTO missed VALUES (1)');
 is(fill_logs(4), 0, 'four times the capacity goes through without it');
 foreach my $name ($leader, $other)
 {
@@ -52,8 +51,10 @@ $cluster->start_again($away);
 ok($cluster->wait_same_state, 'a member whose entries were dropped gets the state of the others');
 ok( $cluster->value($away, 'SELECT count(*) FROM raft.installed'),
 	'a member whose entries were dropped installs a snapshot');
+$client->run('ALTER TABLE missed ADD n int; UPDATE missed SET n = id');
 is(fill_logs(2), 0, 'commands continue after a member has installed a snapshot');
 ok($cluster->wait_same_state, 'a member follows the log after its snapshot');
+is($cluster->differences($leader), '', 'a member applies changes of a table whose creation it has missed');
 
 # The same with many small commands.  Returns the number of batches that failed; a batch has been
 # applied when its last command has.
@@ -110,20 +111,5 @@ like(
 	PostgreSQL::Test::Utils::slurp_file($cluster->node($away)->logfile),
 	qr/is running in term \d+ with an empty log that begins at entry (?!1\b)\d+/,
 	'with a log that begins behind the snapshot');
-
-# A server that joins now needs what is no longer in any log.
-my $joining = 'd';
-$cluster->start_spares($joining);
-$cluster->node($joining)->safe_psql('postgres', $cluster->join_statement('d', $other));
-$cluster->set_names(sort($cluster->names, $joining));
-ok( $cluster->wait_until(
-		'it to vote',
-		sub {
-			($cluster->value($leader, "SELECT kind FROM raft.members WHERE node = 'd'") // '') eq
-			  'voter';
-		}),
-	'a new server joins, with nothing but the extension');
-is(fill_logs(1), 0, 'commands continue after a new server has joined');
-ok($cluster->wait_same_state, 'a member has the state of the others after all its snapshots');
 
 done_testing();

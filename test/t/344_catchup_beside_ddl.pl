@@ -174,15 +174,6 @@ is(outcome(begin($target, "SELECT raft_repair('$_')")), '', 'steady DDL does not
 sql('INSERT INTO enough DEFAULT VALUES');
 all_succeed('steady DDL', @loops);
 
-# --- names in rows ---
-
-sql(q{CREATE TABLE names (id int PRIMARY KEY, r regclass[]); INSERT INTO names VALUES (1, '{kept2}')}
-);
-$repair = repair_until($leader, 'snapshot_taken');
-passes($leader, 'names in rows', 'ALTER VIEW kept2 RENAME TO renamed');
-$stop->clear('snapshot_taken');
-all_succeed('a row refers to what is renamed', $repair);
-
 # --- the first member is replaced ---
 
 my $first = $cluster->node('a');

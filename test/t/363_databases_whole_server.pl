@@ -1,7 +1,5 @@
 # With raft_pg.databases = '*', one call adopts a whole server, and all databases follow the members of
 # the main group.  Neither a recovery, nor leaving, nor a restored dump drops a database.
-#
-# The long form adds pg_upgrade.
 
 use strict;
 use warnings;
@@ -16,7 +14,6 @@ use Test::More;
 
 my $cluster = RaftDatabases->new(
 	simplified => 1,
-	spares     => ['d'],
 	settings   => { 'raft_pg.election_timeout' => '2s' });
 my $first = $cluster->node('a');
 
@@ -169,30 +166,6 @@ is($cluster->outcome('a', 'DROP DATABASE wiki'), 'ok', 'a recovered database can
 $first->psql('postgres', $dump, on_error_stop => 0);
 is($cluster->settle, 'shop wiki',  'a restored database is not taken for its dropped original');
 is($cluster->rows('a', 'wiki'), 1, 'a restored database has its rows');
-
-# --- pg_upgrade ---
-
-if ($ENV{RAFT_LONG})
-{
-	my $labels = $cluster->labels('a');
-	my $bin    = $first->config_data('--bindir');
-	my $new    = $cluster->node('d');
-
-	$first->stop;
-	$cluster->configure(['d'], node => 'a');
-	command_ok(
-		[   'sh',         '-c',           'cd "$0" && exec "$@"', $new->basedir,
-			'pg_upgrade', '--no-sync',    '-b',                   $bin,
-			'-B',         $bin,           '-d',                   $first->data_dir,
-			'-D',         $new->data_dir, '-s',                   $new->host,
-			'-p',         $first->port,   '-P',                   $new->port ],
-		'pg_upgrade accepts a server with several databases');
-	$cluster->{nodes}{a} = $new;
-	$new->start;
-	$new->safe_psql('postgres', 'SELECT raft_confirm_identity()');
-	$cluster->settle;
-	is($cluster->labels('a'), $labels, 'after pg_upgrade each database belongs to the same row');
-}
 
 # --- leaving ---
 

@@ -14,8 +14,7 @@ use Time::HiRes qw(sleep);
 my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 12 : 3);
 my $cluster = RaftDatabases->new(
 	database       => 'postgres',
-	reuse_sessions => 0,
-	settings       => { 'raft_pg.max_replay_lag' => '1s' });
+	reuse_sessions => 0);
 my $leader = $cluster->start;
 
 $cluster->set_apply;

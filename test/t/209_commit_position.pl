@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection;
 use Test::More;
 
@@ -133,6 +134,8 @@ $points{$leader}->clear('commit_is_next');
 $client->answer;
 all_have(1,
 	'the applier does not apply the entry of a session that was committing during a restart');
+
+end_unless_extra();
 
 # --- PostgreSQL has forgotten the xid ---
 

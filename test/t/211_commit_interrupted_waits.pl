@@ -6,6 +6,7 @@ use strict;
 use warnings;
 
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection;
 use RaftShorthand qw(configure everywhere log_of);
 use Test::More;
@@ -159,21 +160,6 @@ sub check_committed
 
 my %limited = map { $_ => 'done' } qw(key relay roles);
 
-foreach my $case ([qw(cancel warned)], [ 'terminate', 'no answer' ])
-{
-	my ($action, $unlimited) = @$case;
-	my $waits = start_waits($action);
-
-	$cluster->value($leader, "SELECT pg_${action}_backend($pid{$_})") foreach values %$waits;
-	is_deeply(
-		outcomes($waits),
-		{ %limited, map { $_ => $unlimited } qw(apply prepare standby) },
-		"$action: no client hears of a failure, or of a success that was not ensured");
-	release();
-	configure($leader, synchronous_standby_names => '');
-	check_committed($action);
-}
-
 # Here a majority has applied all that either group has committed, but that does not include the role.
 my $client = hold_change_of_roles('early', 'remote_apply');
 
@@ -210,5 +196,22 @@ is_deeply(
 	'clients get no answer to COMMIT when their postmaster dies');
 $cluster->start_again($leader);
 check_committed('killed');
+
+end_unless_extra();
+
+foreach my $case ([qw(cancel warned)], [ 'terminate', 'no answer' ])
+{
+	my ($action, $unlimited) = @$case;
+	my $waits = start_waits($action);
+
+	$cluster->value($leader, "SELECT pg_${action}_backend($pid{$_})") foreach values %$waits;
+	is_deeply(
+		outcomes($waits),
+		{ %limited, map { $_ => $unlimited } qw(apply prepare standby) },
+		"$action: no client hears of a failure, or of a success that was not ensured");
+	release();
+	configure($leader, synchronous_standby_names => '');
+	check_committed($action);
+}
 
 done_testing();

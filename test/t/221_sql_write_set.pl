@@ -13,6 +13,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftClient;
 use RaftCluster;
+use RaftExtra;
 use RaftInjection;
 use Test::More;
 
@@ -549,6 +550,8 @@ $other->query('SELECT * FROM t FOR KEY SHARE');
 is(failure_to_apply($update, q{SET LOCAL lock_timeout = '5s'}),
 	'  ', 'an update that changes no key waits for no key share lock');
 $other->close;
+
+end_unless_extra();
 
 # --- keys ---
 

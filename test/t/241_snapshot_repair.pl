@@ -7,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
+use RaftExtra;
 use RaftShorthand qw(error_of);
 use Test::More;
 
@@ -108,6 +109,15 @@ repair('a sequence that has been set');
 is(sql($other, q{SELECT last_value || ' ' || is_called FROM "Shop".customers_id_seq}),
 	'1000 false', 'gives the same values next, although none has been taken from it');
 
+is( $cluster->value(
+		$cluster->wait_leader, q{SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class
+		WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r'
+		  AND oid NOT IN (SELECT relation FROM raft.snapshot_contents(true))}),
+	'applied configuration confirmations deferred_unlinks installed log maintenance node peers roles',
+	"a snapshot copies all of raft_pg's tables but those that describe one node");
+
+end_unless_extra();
+
 # --- a table that is locked on the source ---
 
 my $locking = $cluster->client($leader);
@@ -148,12 +158,5 @@ $error = error_of($leader, "SELECT raft_repair('$leader')");
 is($error->{C}, '42704', 'a node cannot be the source of its own repair');
 $error = error_of($leader, 'BEGIN; SELECT raft_repair()');
 is($error->{C}, '25001', 'raft_repair() is refused in a transaction block');
-
-is( $cluster->value(
-		$cluster->wait_leader, q{SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class
-		WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r'
-		  AND oid NOT IN (SELECT relation FROM raft.snapshot_contents(true))}),
-	'applied configuration confirmations deferred_unlinks installed log maintenance node peers roles',
-	"a snapshot copies all of raft_pg's tables but those that describe one node");
 
 done_testing();

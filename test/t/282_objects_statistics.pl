@@ -6,6 +6,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
+use RaftExtra;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
@@ -71,6 +72,8 @@ my $all = 'event event_1 newer plain rest summary';
 becomes('all tables, also those that the transaction creates or renames',
 	$follower, $analyzed, $all);
 becomes('the maintenance worker exits when it has analyzed all tables', $follower, $workers, 0);
+
+end_unless_extra();
 
 # --- users' functions ---
 

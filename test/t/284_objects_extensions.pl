@@ -247,21 +247,10 @@ is( run(q{CREATE EXTENSION definer; CREATE TABLE packed (id int PRIMARY KEY, not
 	'',
 	'an extension that writes the catalogs itself');
 
-# The second round follows a change of leader, and is led by a node that has been repaired.
-foreach my $name (qw(a b))
+# Tests definitions in C and in a hook while this node leads.
+sub check_definer
 {
-	if ($name eq 'b')
-	{
-		is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has needed no repair")
-		  foreach @all;
-
-		# The planner calls this function, and so locks a table, as the hook of pg_hint_plan does.
-		run(q{CREATE FUNCTION source() RETURNS text IMMUTABLE RETURN (SELECT min('a') FROM mail)});
-		$cluster->catch_up;
-		like($cluster->value('b', 'SELECT raft_repair(source())'),
-			qr/^\d+$/, 'raft_repair() does not wait for what its own planning has locked');
-		lead('b');
-	}
+	my ($name) = @_;
 
 	is(run("SELECT define_table('in_c_$name')"), '', "$name: a function creates a table");
 	is(run("LOAD '+in_hook_$name'"),             '', "$name: a hook creates a table");
@@ -300,10 +289,22 @@ foreach my $name (qw(a b))
 	run("INSERT INTO in_c_$name VALUES (0); SELECT invalidate('mail')");
 	is($told->(), 't', '... unless the extension asks for that');
 	$reader->close;
+	return;
 }
-lead('a');
+check_definer('a');
 
 end_unless_extra();
+
+is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has needed no repair") foreach @all;
+
+# The planner calls this function, and so locks a table, as the hook of pg_hint_plan does.
+run(q{CREATE FUNCTION source() RETURNS text IMMUTABLE RETURN (SELECT min('a') FROM mail)});
+$cluster->catch_up;
+like($cluster->value('b', 'SELECT raft_repair(source())'),
+	qr/^\d+$/, 'raft_repair() does not wait for what its own planning has locked');
+lead('b');
+check_definer('b');
+lead('a');
 
 # --- what a member lacks ---
 

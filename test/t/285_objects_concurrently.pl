@@ -9,6 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCatalogs;
 use RaftDatabases;
 use RaftDump;
+use RaftExtra;
 use RaftInjection;
 use RaftShorthand qw(everywhere);
 use Test::More;
@@ -148,6 +149,34 @@ is(indexes('"Own"'), '"It"', '... creates one index');
 my ($follower) = $cluster->others($leader);
 my $other = $cluster->client($follower);
 isnt(code_of($other->query('CREATE INDEX CONCURRENTLY ON t (a)')), '', 'a follower refuses it');
+
+is( run(q{CREATE TABLE top (id int PRIMARY KEY) PARTITION BY HASH (id);
+		  CREATE TABLE whole PARTITION OF top FOR VALUES WITH (MODULUS 1, REMAINDER 0)
+			PARTITION BY RANGE (id);
+		  CREATE TABLE p1 PARTITION OF whole FOR VALUES FROM (0) TO (10);
+		  CREATE TABLE p2 PARTITION OF whole FOR VALUES FROM (10) TO (20) PARTITION BY LIST (id);
+		  CREATE TABLE p21 PARTITION OF p2 DEFAULT;
+		  CREATE TABLE p3 PARTITION OF whole FOR VALUES FROM (20) TO (30);
+		  INSERT INTO whole VALUES (1), (11), (21)}),
+	'',
+	'partitions');
+$blocker = blocker('TABLE whole');
+($session, $pid) = begin_waiting('ALTER TABLE whole DETACH PARTITION p1 CONCURRENTLY');
+is(run('INSERT INTO whole VALUES (22)'), '', 'writers continue while a partition is detached');
+$blocker->close;
+is(code_of($session->answer), '', '... until it is a table');
+run('INSERT INTO p1 VALUES (2)');
+is(partitions,                            'p2, p3', '... on all nodes');
+is(everywhere('SELECT count(*) FROM p1'), 2,        '... which is still replicated');
+
+unlike(
+	everywhere(
+		q{SELECT pg_get_constraintdef(oid) FROM pg_constraint
+		  WHERE conrelid = 'p1'::regclass AND contype = 'c'}),
+	qr/ <> /,
+	'... and whose constraint names the hash parent by the same OID everywhere');
+
+end_unless_extra();
 
 # --- errors ---
 
@@ -367,33 +396,7 @@ like(
 	'... and fails, rather than make an invalid index on the parent');
 run('DROP TABLE tree');
 
-# --- partitions ---
-
-is( run(q{CREATE TABLE top (id int PRIMARY KEY) PARTITION BY HASH (id);
-		  CREATE TABLE whole PARTITION OF top FOR VALUES WITH (MODULUS 1, REMAINDER 0)
-			PARTITION BY RANGE (id);
-		  CREATE TABLE p1 PARTITION OF whole FOR VALUES FROM (0) TO (10);
-		  CREATE TABLE p2 PARTITION OF whole FOR VALUES FROM (10) TO (20) PARTITION BY LIST (id);
-		  CREATE TABLE p21 PARTITION OF p2 DEFAULT;
-		  CREATE TABLE p3 PARTITION OF whole FOR VALUES FROM (20) TO (30);
-		  INSERT INTO whole VALUES (1), (11), (21)}),
-	'',
-	'partitions');
-$blocker = blocker('TABLE whole');
-($session, $pid) = begin_waiting('ALTER TABLE whole DETACH PARTITION p1 CONCURRENTLY');
-is(run('INSERT INTO whole VALUES (22)'), '', 'writers continue while a partition is detached');
-$blocker->close;
-is(code_of($session->answer), '', '... until it is a table');
-run('INSERT INTO p1 VALUES (2)');
-is(partitions,                            'p2, p3', '... on all nodes');
-is(everywhere('SELECT count(*) FROM p1'), 2,        '... which is still replicated');
-
-unlike(
-	everywhere(
-		q{SELECT pg_get_constraintdef(oid) FROM pg_constraint
-		  WHERE conrelid = 'p1'::regclass AND contype = 'c'}),
-	qr/ <> /,
-	'... and whose constraint names the hash parent by the same OID everywhere');
+# --- a partition whose detachment is canceled ---
 
 $blocker = blocker('TABLE whole');
 like(cancel(begin_waiting('ALTER TABLE whole DETACH PARTITION p2 CONCURRENTLY')),

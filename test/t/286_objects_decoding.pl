@@ -230,42 +230,6 @@ same('a change of the publication',
 	q{INSERT INTO loose VALUES (7); UPDATE loose SET a = 8 WHERE a = 7});
 both(q{ALTER PUBLICATION everything SET (publish = 'insert, update, delete, truncate')});
 
-# Followers find many entries at once, and the leader many commits.
-my $script = PostgreSQL::Test::Utils::tempdir . '/script';
-append_to_file($script,
-	'INSERT INTO person VALUES (-1 - (random() * 20)::int) ON CONFLICT (id) DO UPDATE SET note = random();'
-	  . 'DELETE FROM person WHERE id = (SELECT -1 - (random() * 20)::int)'
-	  . "\n");
-$cluster->node($follower)->stop;
-run_log(
-	[ qw(pgbench -n -c 6 -t 40 -U app -f), $script, $cluster->node($leader)->connstr('postgres') ]);
-$cluster->start_again($follower);
-$cluster->catch_up;
-my $concurrent = events($leader);
-cmp_ok(scalar(() = $concurrent =~ /^COMMIT/mg), '>=', 240,
-	'concurrent transactions have committed');
-ok(events($_) eq $concurrent,
-	'concurrent transactions have the same bounds and order on a follower')
-  foreach $follower, $other;
-
-# The leader crashes among commits, some of which its applier must then repeat.
-run($_, 'CHECKPOINT') foreach $cluster->names;    # for the positions of the slots
-my $position = $cluster->state($leader)->{commit_index};
-my $load     = IPC::Run::start(
-	[ qw(pgbench -n -c 6 -T 600 -U app -f), $script, $cluster->node($leader)->connstr('postgres') ],
-	'&>',
-	\my $output);
-$cluster->wait_until('commits', sub { $cluster->state($leader)->{commit_index} > $position + 100 });
-$cluster->crash($leader);
-$load->finish;
-$cluster->start_again($leader);
-$cluster->make_leader($leader);
-$cluster->catch_up;
-$concurrent = events($leader);
-ok( events($_) eq $concurrent && $concurrent ne '',
-	'concurrent transactions have the same bounds and order after a crash of the leader among them'
-) foreach $follower, $other;
-
 # --- exceptions ---
 
 is( on_followers(
@@ -317,6 +281,51 @@ $cluster->becomes(
 	q{SELECT string_agg(kept[1], ' ' ORDER BY kept) FROM pair WHERE changed[1] ~ '^n'},
 	'first second third',
 	'a net effect among events keeps unchanged values, in whatever order the rows are');
+
+end_unless_extra();
+
+# --- concurrent transactions ---
+
+$cluster->catch_up;
+events($_) foreach $cluster->names;
+
+# Followers find many entries at once, and the leader many commits.
+my $script = PostgreSQL::Test::Utils::tempdir . '/script';
+append_to_file($script,
+	'INSERT INTO person VALUES (-1 - (random() * 20)::int) ON CONFLICT (id) DO UPDATE SET note = random();'
+	  . 'DELETE FROM person WHERE id = (SELECT -1 - (random() * 20)::int)'
+	  . "\n");
+$cluster->node($follower)->stop;
+run_log(
+	[ qw(pgbench -n -c 6 -t 40 -U app -f), $script, $cluster->node($leader)->connstr('postgres') ]);
+$cluster->start_again($follower);
+$cluster->catch_up;
+my $concurrent = events($leader);
+cmp_ok(scalar(() = $concurrent =~ /^COMMIT/mg), '>=', 240,
+	'concurrent transactions have committed');
+ok(events($_) eq $concurrent,
+	'concurrent transactions have the same bounds and order on a follower')
+  foreach $follower, $other;
+
+# The leader crashes among commits, some of which its applier must then repeat.
+run($_, 'CHECKPOINT') foreach $cluster->names;    # for the positions of the slots
+my $position = $cluster->state($leader)->{commit_index};
+my $load     = IPC::Run::start(
+	[ qw(pgbench -n -c 6 -T 600 -U app -f), $script, $cluster->node($leader)->connstr('postgres') ],
+	'&>',
+	\my $output);
+$cluster->wait_until('commits', sub { $cluster->state($leader)->{commit_index} > $position + 100 });
+$cluster->crash($leader);
+$load->finish;
+$cluster->start_again($leader);
+$cluster->make_leader($leader);
+$cluster->catch_up;
+$concurrent = events($leader);
+ok( events($_) eq $concurrent && $concurrent ne '',
+	'concurrent transactions have the same bounds and order after a crash of the leader among them'
+) foreach $follower, $other;
+
+# --- keys that a follower has yet to build ---
 
 both(
 	q{CREATE TABLE twins AS SELECT i / 2 AS n FROM generate_series(0, 99) i;
@@ -372,8 +381,6 @@ cmp_ok(
 is(scalar(() = events($follower) =~ /wide: UPDATE/g),
 	100, 'updates of a key are decoded as updates on a follower');
 events($leader);
-
-end_unless_extra();
 
 # --- deletions keep their old keys ---
 

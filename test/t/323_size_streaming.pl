@@ -8,6 +8,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection;
 use RaftShorthand qw(log_of);
 use Test::More;
@@ -202,40 +203,6 @@ is_kept($xid, 'a migration with DDL, rows and savepoints is applied while it run
 is($cluster->differences($leader), '', 'a streamed migration leaves equal catalogs');
 
 my $fill = 'UPDATE item SET region = 3 - region';
-$reader->query('BEGIN; TABLE obsolete');
-$xid = begin('DROP TABLE obsolete', $fill);
-run('COMMIT');
-ok( worker_locks(q{NOT granted AND waitstart < now() - interval '400 ms'}),
-	'the commit of a migration waits for the readers of a table that it has dropped early');
-$cluster->value($follower, $_)
-  foreach 'ALTER SYSTEM SET raft_pg.max_apply_delay = 100', 'SELECT pg_reload_conf()';
-is_kept($xid, 'such a reader is canceled after max_apply_delay, and the work is kept');
-$cluster->value($follower, $_)
-  foreach 'ALTER SYSTEM RESET raft_pg.max_apply_delay', 'SELECT pg_reload_conf()';
-
-$reader = $cluster->client($follower);
-$reader->query('SET deadlock_timeout = 100000; BEGIN; TABLE region');
-$xid = begin('ALTER TABLE item ADD a int; ALTER TABLE region ADD a int', $fill);
-run('COMMIT');
-worker_locks('NOT granted');
-$reader->query('SET deadlock_timeout = 500; SELECT FROM item LIMIT 1');
-$reader->query('ROLLBACK');
-is_kept($xid, 'a deadlock with a reader at the commit does not lose the work of a migration');
-
-$xid = begin('ALTER TABLE item DROP a', $fill);
-worker_locks(q{relation = 'item'::regclass AND mode = 'RowExclusiveLock'});
-$reader->value('BEGIN READ WRITE; CREATE TEMP VIEW late AS SELECT a FROM item; COMMIT');
-run('COMMIT');
-is_kept($xid, 'a temporary view on a follower does not stop a migration');
-is($cluster->value($follower, q{SELECT count(*) FROM pg_class WHERE relname = 'late'}),
-	0, 'a temporary view is dropped if it was created after its column was dropped early');
-
-begin('ALTER TABLE item ADD b int; SAVEPOINT undone; ALTER TABLE item ADD c int', $fill);
-run('ROLLBACK TO undone');
-worker_ends();
-$xid = begin('UPDATE item SET b = id');
-run('COMMIT');
-is_kept($xid, 'streaming begins again after ROLLBACK TO has undone streamed DDL and rows');
 
 run('RESET ROLE');
 run('CREATE TEMP TABLE t (); CREATE FUNCTION lasting(int, int) RETURNS bool RETURN true',
@@ -282,6 +249,85 @@ $cluster->execute($leader, 'CREATE TYPE meanwhile AS ENUM ()');
 run('COMMIT');
 is(outcome('SELECT 1'), 1, 'a migration arrives although another session has committed DDL');
 isnt(xmins('item'), $xid, 'what a migration has streamed is void after the DDL of another session');
+
+# --- an index is built meanwhile ---
+
+my $is_valid = q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fickle_key'::regclass};
+
+sub let_fail
+{
+	$cluster->value($follower, $_)
+	  foreach "ALTER SYSTEM SET geqo_seed = $_[0]", 'SELECT pg_reload_conf()';
+	return;
+}
+
+let_fail(1);
+run('TRUNCATE bag',
+	'INSERT INTO bag VALUES (0, 0)',
+	q{CREATE FUNCTION fickle(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+		AS $$BEGIN RETURN $1 / (1 - current_setting('geqo' || '_seed')::int); END$$},
+	'CREATE UNIQUE INDEX fickle_key ON bag (fickle(id))');
+$cluster->catch_up;
+is($cluster->value($follower, $is_valid), 'f', 'a follower has not built a unique index');
+
+# Another attempt to build the index cancels the parallel applier, which then may never be seen.
+my $node   = $cluster->node($follower);
+my $offset = -s $node->logfile;
+run('BEGIN', fill('bag'));
+$cluster->wait_until(
+	'the parallel applier',
+	sub {
+		$cluster->value($follower, "SELECT backend_xid $worker")
+		  || $node->log_contains(qr/will be applied only after its commit/, $offset);
+	});
+let_fail(0);
+$cluster->wait_until('the index', sub { $cluster->value($follower, $is_valid) eq 't' });
+run('COMMIT');
+outcome('SELECT');
+is( $cluster->client($follower)
+	  ->value('SET enable_seqscan = off; SELECT count(*) FROM bag WHERE fickle(id) >= 0'),
+	5001, 'if it does so meanwhile, the index gets the rows that were streamed');
+
+end_unless_extra();
+
+# --- migrations beside readers, and without a net effect ---
+
+run('DROP INDEX fickle_key', 'SET ROLE deployer');
+$reader->query('BEGIN; TABLE obsolete');
+$xid = begin('DROP TABLE obsolete', $fill);
+run('COMMIT');
+ok( worker_locks(q{NOT granted AND waitstart < now() - interval '400 ms'}),
+	'the commit of a migration waits for the readers of a table that it has dropped early');
+$cluster->value($follower, $_)
+  foreach 'ALTER SYSTEM SET raft_pg.max_apply_delay = 100', 'SELECT pg_reload_conf()';
+is_kept($xid, 'such a reader is canceled after max_apply_delay, and the work is kept');
+$cluster->value($follower, $_)
+  foreach 'ALTER SYSTEM RESET raft_pg.max_apply_delay', 'SELECT pg_reload_conf()';
+
+$reader = $cluster->client($follower);
+$reader->query('SET deadlock_timeout = 100000; BEGIN; TABLE region');
+$xid = begin('ALTER TABLE item ADD a int; ALTER TABLE region ADD a int', $fill);
+run('COMMIT');
+worker_locks('NOT granted');
+$reader->query('SET deadlock_timeout = 500; SELECT FROM item LIMIT 1');
+$reader->query('ROLLBACK');
+is_kept($xid, 'a deadlock with a reader at the commit does not lose the work of a migration');
+
+$xid = begin('ALTER TABLE item DROP a', $fill);
+worker_locks(q{relation = 'item'::regclass AND mode = 'RowExclusiveLock'});
+$reader->value('BEGIN READ WRITE; CREATE TEMP VIEW late AS SELECT a FROM item; COMMIT');
+run('COMMIT');
+is_kept($xid, 'a temporary view on a follower does not stop a migration');
+is($cluster->value($follower, q{SELECT count(*) FROM pg_class WHERE relname = 'late'}),
+	0, 'a temporary view is dropped if it was created after its column was dropped early');
+
+begin('ALTER TABLE item ADD b int; SAVEPOINT undone; ALTER TABLE item ADD c int', $fill);
+run('ROLLBACK TO undone');
+worker_ends();
+$xid = begin('UPDATE item SET b = id');
+run('COMMIT');
+is_kept($xid, 'streaming begins again after ROLLBACK TO has undone streamed DDL and rows');
+run('RESET ROLE');
 
 run('CREATE TRIGGER idle BEFORE UPDATE ON item FOR EACH ROW
 	EXECUTE FUNCTION suppress_redundant_updates_trigger()');
@@ -339,44 +385,6 @@ foreach my $case (
 	is(outcome('SELECT count(*) FROM bag'), 5000, "the rows arrive once if the worker $what");
 	$stop->clear('parallel_committing');
 }
-
-# --- an index is built meanwhile ---
-
-my $is_valid = q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fickle_key'::regclass};
-
-sub let_fail
-{
-	$cluster->value($follower, $_)
-	  foreach "ALTER SYSTEM SET geqo_seed = $_[0]", 'SELECT pg_reload_conf()';
-	return;
-}
-
-let_fail(1);
-run('TRUNCATE bag',
-	'INSERT INTO bag VALUES (0, 0)',
-	q{CREATE FUNCTION fickle(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
-		AS $$BEGIN RETURN $1 / (1 - current_setting('geqo' || '_seed')::int); END$$},
-	'CREATE UNIQUE INDEX fickle_key ON bag (fickle(id))');
-$cluster->catch_up;
-is($cluster->value($follower, $is_valid), 'f', 'a follower has not built a unique index');
-
-# Another attempt to build the index cancels the parallel applier, which then may never be seen.
-my $node   = $cluster->node($follower);
-my $offset = -s $node->logfile;
-run('BEGIN', fill('bag'));
-$cluster->wait_until(
-	'the parallel applier',
-	sub {
-		$cluster->value($follower, "SELECT backend_xid $worker")
-		  || $node->log_contains(qr/will be applied only after its commit/, $offset);
-	});
-let_fail(0);
-$cluster->wait_until('the index', sub { $cluster->value($follower, $is_valid) eq 't' });
-run('COMMIT');
-outcome('SELECT');
-is( $cluster->client($follower)
-	  ->value('SET enable_seqscan = off; SELECT count(*) FROM bag WHERE fickle(id) >= 0'),
-	5001, 'if it does so meanwhile, the index gets the rows that were streamed');
 
 # --- the leader fails ---
 

@@ -123,6 +123,50 @@ is(owner("$request; DELETE FROM item WHERE id = 1", dbname => 'staging'),
 is(value_in('staging', 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', 'the members of a copy are equal');
 
+# --- IS_TEMPLATE ---
+
+is(owner('ALTER DATABASE model IS_TEMPLATE true'), 'ok', 'a database becomes a template');
+is(everywhere('model', $flag), 't t t', 'all servers know that a database is a template');
+like(owner('DROP DATABASE model'),
+	qr/^42809/, 'a database that is marked as a template cannot be dropped');
+foreach my $where ([ 'postgres', 'f' ], [ 'model', 't' ], [ 'staging', 'f' ], [ 'postgres', 't' ])
+{
+	my ($database, $value) = @$where;
+
+	value_in($database, "UPDATE pg_database SET datistemplate = '$value' WHERE datname = 'model'");
+	is( everywhere('model', $flag),
+		"$value $value $value",
+		'UPDATE pg_database sets the flag, from any replicated database');
+}
+like(
+	$cluster->outcome(
+		$leader,
+		q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'},
+		dbname => 'template1'),
+	qr/^55000/,
+	'an UPDATE of pg_database needs a replicated database, as ALTER DATABASE does');
+like(
+	$cluster->outcome(
+		($cluster->others($leader))[0],
+		q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'}),
+	qr/^25006/,
+	'an UPDATE of pg_database needs the leader');
+like(
+	$cluster->outcome(
+		$leader,
+		q{UPDATE pg_database SET datistemplate = false, datconnlimit = 1 WHERE datname = 'model'}),
+	qr/^0A000/,
+	'other columns stay refused');
+like(
+	$cluster->client($leader)->notices_of(
+		q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'postgres'; ROLLBACK}),
+	qr/only this server/,
+	'datallowconn gets the warning of ALTER DATABASE, also for the main database');
+
+end_unless_extra();
+
+# --- copies beside other work, and copies that fail ---
+
 my @copiers = map { $cluster->client($leader, user => 'owner') } 1 .. 3;
 my @pids    = map { $_->value('SELECT pg_backend_pid()') } @copiers;
 
@@ -203,48 +247,6 @@ is(RaftDatabases::describe($copier->answer),
 	'ok', 'after an error, the starter removes what is left of the node of the template');
 owner('DROP DATABASE retried');
 
-# --- IS_TEMPLATE ---
-
-is(owner('ALTER DATABASE model IS_TEMPLATE true'), 'ok', 'a database becomes a template');
-is(everywhere('model', $flag), 't t t', 'all servers know that a database is a template');
-like(owner('DROP DATABASE model'),
-	qr/^42809/, 'a database that is marked as a template cannot be dropped');
-foreach my $where ([ 'postgres', 'f' ], [ 'model', 't' ], [ 'staging', 'f' ], [ 'postgres', 't' ])
-{
-	my ($database, $value) = @$where;
-
-	value_in($database, "UPDATE pg_database SET datistemplate = '$value' WHERE datname = 'model'");
-	is( everywhere('model', $flag),
-		"$value $value $value",
-		'UPDATE pg_database sets the flag, from any replicated database');
-}
-like(
-	$cluster->outcome(
-		$leader,
-		q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'},
-		dbname => 'template1'),
-	qr/^55000/,
-	'an UPDATE of pg_database needs a replicated database, as ALTER DATABASE does');
-like(
-	$cluster->outcome(
-		($cluster->others($leader))[0],
-		q{UPDATE pg_database SET datistemplate = false WHERE datname = 'model'}),
-	qr/^25006/,
-	'an UPDATE of pg_database needs the leader');
-like(
-	$cluster->outcome(
-		$leader,
-		q{UPDATE pg_database SET datistemplate = false, datconnlimit = 1 WHERE datname = 'model'}),
-	qr/^0A000/,
-	'other columns stay refused');
-like(
-	$cluster->client($leader)->notices_of(
-		q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'postgres'; ROLLBACK}),
-	qr/only this server/,
-	'datallowconn gets the warning of ALTER DATABASE, also for the main database');
-
-end_unless_extra();
-
 # --- a successor has yet to build one index of the template, and to rebuild another ---
 
 my @survivors = $cluster->others($leader);
@@ -276,7 +278,7 @@ $cluster->kill9($former);
 $cluster->settle(@survivors);
 $leader = $cluster->leader;
 
-my $copier = $cluster->client($leader, user => 'owner', options => '-c raft_pg.wait_timeout=1s');
+$copier = $cluster->client($leader, user => 'owner', options => '-c raft_pg.wait_timeout=1s');
 
 like(
 	RaftDatabases::describe($copier->query('CREATE DATABASE indexed TEMPLATE model')),
@@ -316,7 +318,7 @@ $cluster->outcome($leader, 'ALTER DATABASE template1 IS_TEMPLATE true');
 $cluster->settle;
 value_in('model', q{SELECT setval('item_id_seq', 400), nextval('item_id_seq')});    # log_cnt is 32
 owner('CREATE DATABASE counted TEMPLATE model');
-my $last = value_in('counted', 'INSERT INTO item DEFAULT VALUES RETURNING id');
+my $highest = value_in('counted', 'INSERT INTO item DEFAULT VALUES RETURNING id');
 $stop->set('template_forgotten', 'wait');
 $cluster->client($leader, user => 'signup')->send_query('CREATE DATABASE tenant');
 $stop->kill_server('template_forgotten');
@@ -329,7 +331,7 @@ is(owner('CREATE DATABASE tenant', user => 'signup'),
 $cluster->start_again($former);
 is(everywhere('tenant', 'SELECT count(*) FROM item'),
 	'300 300 300', 'a copy that was repeated on the successor has the rows of template1');
-is(everywhere('counted', "SELECT last_value >= $last FROM item_id_seq"),
+is(everywhere('counted', "SELECT last_value >= $highest FROM item_id_seq"),
 	't t t', 'the crash has not set back the sequence of an earlier copy');
 
 $cluster->outcome($leader, $_)

@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection;
 use RaftPublisher;
 use Test::More;
@@ -259,25 +260,6 @@ lead(
 	'ALTER SUBSCRIPTION news ENABLE',
 	'ALTER SUBSCRIPTION news REFRESH PUBLICATION WITH (copy_data = off)');
 
-# --- a table's first copy ---
-
-# While the copy waits, the apply worker passes these transactions, and the table's must catch up.
-$publisher->run(
-	q{CREATE TABLE later AS SELECT 0 AS id, 'SELECT pg_advisory_xact_lock(2)' AS action});
-$client->query('SELECT pg_advisory_lock(2)');
-lead('ALTER SUBSCRIPTION news REFRESH PUBLICATION');
-await($is_waiting);
-commit(map { "INSERT INTO later VALUES ($_); " . join '', rows(1) } 1 .. 100);
-arrives('other tables go on during a first copy');
-$client->query('SELECT pg_advisory_unlock(2)');
-commit(map { "INSERT INTO later VALUES ($_); " . join '', rows(1) } 101 .. 200);
-$cluster->becomes(
-	[ $cluster->names ],
-	q{SELECT concat_ws(' ', count(*), count(DISTINCT id), count(DISTINCT xact) FILTER (WHERE id <= 100) < 100) FROM later},
-	'201 201 t',
-	'a table catches up in batches, and gets each row once');
-await(q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
-
 # --- feedback ---
 
 # The publisher sends no keepalive within a backlog that it reads from its WAL.
@@ -297,6 +279,27 @@ ok( $cluster->wait_until(
 		}),
 	'the publisher hears from a worker that is applying a backlog singly');
 $client->query('SELECT pg_advisory_unlock(4)');
+
+end_unless_extra();
+
+# --- a table's first copy ---
+
+# While the copy waits, the apply worker passes these transactions, and the table's must catch up.
+$publisher->run(
+	q{CREATE TABLE later AS SELECT 0 AS id, 'SELECT pg_advisory_xact_lock(2)' AS action});
+$client->query('SELECT pg_advisory_lock(2)');
+lead('ALTER SUBSCRIPTION news REFRESH PUBLICATION');
+await($is_waiting);
+commit(map { "INSERT INTO later VALUES ($_); " . join '', rows(1) } 1 .. 100);
+arrives('other tables go on during a first copy');
+$client->query('SELECT pg_advisory_unlock(2)');
+commit(map { "INSERT INTO later VALUES ($_); " . join '', rows(1) } 101 .. 200);
+$cluster->becomes(
+	[ $cluster->names ],
+	q{SELECT concat_ws(' ', count(*), count(DISTINCT id), count(DISTINCT xact) FILTER (WHERE id <= 100) < 100) FROM later},
+	'201 201 t',
+	'a table catches up in batches, and gets each row once');
+await(q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
 
 # --- a crash ---
 

@@ -154,6 +154,9 @@ $publisher->arrives('small', 'the other tables go on');
 is(attempts(), 1, 'a copy that is too large for the log is not repeated');
 ok($cluster->wait_until('the slot to go', sub { $publisher->slots eq 'news' }),
 	'the publisher keeps no WAL for it');
+
+end_unless_extra();
+
 lead('ALTER SUBSCRIPTION news ENABLE');
 ok($cluster->wait_until('another attempt', sub { attempts() == 2 }),
 	'ALTER SUBSCRIPTION has it tried once more');
@@ -171,8 +174,6 @@ finds(
 is(attempts(), 3, 'a transaction that is too large for the log is not repeated');
 limit_log('64MB');
 $cluster->becomes(\@all, 'SELECT count(*) FROM large', 12000, 'with a larger log, it arrives');
-
-end_unless_extra();
 
 # --- a slot that keeps much WAL ---
 

@@ -74,6 +74,9 @@ like(
 	'a leader without room for a prepared transaction names the setting in its log');
 is($cluster->value(b => $items), 1, 'a leader without room shows no prepared rows');
 waits(b => 'INSERT INTO item VALUES (2)', 'a leader without room protects prepared rows');
+
+end_unless_extra();
+
 waits(b => $_,                            "on a leader without room, $_ waits")
   foreach q{COPY item FROM PROGRAM 'echo 2'}, 'TRUNCATE item',
   'TABLE altered', 'CREATE TABLE created ()';
@@ -116,8 +119,6 @@ is( error(
 	),
 	'',
 	'the decisions release the locks that the applier has kept');
-
-end_unless_extra();
 
 # --- slots, repairs and commands, with holders ---
 

@@ -6,6 +6,7 @@ use warnings;
 
 use File::Basename qw(dirname);
 use RaftDatabases;
+use RaftExtra;
 use RaftIndexes;
 use RaftPreload;
 use RaftShorthand qw(error everywhere log_of);
@@ -57,6 +58,15 @@ sub follow
 	$cluster->settle(@_);
 	$leader = $cluster->leader;
 	return await('INSERT INTO other VALUES (0) RETURNING 1');
+}
+
+# Makes this server the leader of all groups.
+sub lead
+{
+	my ($name) = @_;
+
+	$cluster->in_database(postgres => sub { $cluster->make_leader($name) });
+	return follow();
 }
 
 # gate() waits while a session of its server has the advisory lock.  With a page for each row, the
@@ -187,45 +197,6 @@ like(
 $cluster->start_again($former);
 $cluster->settle;
 
-# --- a holder whose locks would be wider than the client's ---
-
-sub lead
-{
-	my ($name) = @_;
-
-	$cluster->in_database(postgres => sub { $cluster->make_leader($name) });
-	return follow();
-}
-
-# Only this node has the index ready for insertions, when its build is canceled.
-my ($gate, $indexer) = map { session() } 1, 2;
-
-$pid = $indexer->value('SELECT pg_backend_pid()');
-$gate->run('SELECT pg_advisory_lock(1)');
-$indexer->send_query('CREATE INDEX CONCURRENTLY canceled ON item (gate(id))');
-await("SELECT 1 FROM pg_stat_activity WHERE pid = $pid AND wait_event = 'PgSleep'");
-prepare("item$_" => "INSERT INTO item VALUES (-$_)") foreach 1, 2;
-$gate->close;
-await(
-	q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity, pg_index
-	WHERE query ~ '^CREATE INDEX' AND indexrelid = 'canceled'::regclass AND indisready});
-$indexer->answer;
-$former = $leader;
-lead($_) foreach ($cluster->others($former))[0], $former;
-is(briefly('INSERT INTO item SELECT max(id) + 1 FROM item'),
-	'',
-	'an index that a canceled build has left does not widen the locks of prepared transactions');
-commit(qw(item1 item2));
-
-# The applier locks the table for this, and the client has not.
-prepare(disable =>
-	  q{UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'keyless_id_idx'::regclass});
-prepare(insert => 'INSERT INTO keyless VALUES (-1)');
-ok(lead(($cluster->others($leader))[0]),
-	'a new leader takes writes although two prepared transactions block each other');
-is(error($leader, q{ROLLBACK PREPARED 'disable'}) . commit('insert'),
-	'', 'a new leader decides two prepared transactions that block each other');
-
 # --- a holder that leaves a key unbuilt ---
 
 session()->run(
@@ -278,10 +249,45 @@ unlike(
 	log_of($leader),
 	qr/longer than "raft_pg.max_apply_delay"/,
 	'a reader that has got such a lock meanwhile does not hold up the writers');
+
+end_unless_extra();
+
 ok( gets_snapshot('ALTER TABLE item ADD size text', 'TABLE item', 'restarts'),
 	'prepared DDL does not block a snapshot after a restart of the leader');
 ok( gets_snapshot('INSERT INTO item VALUES (0)', 'TRUNCATE item'),
 	'DDL that waits for a prepared row does not block a snapshot');
+
+# --- a holder whose locks would be wider than the client's ---
+
+# Only this node has the index ready for insertions, when its build is canceled.
+my ($gate, $indexer) = map { session() } 1, 2;
+
+$pid = $indexer->value('SELECT pg_backend_pid()');
+$gate->run('SELECT pg_advisory_lock(1)');
+$indexer->send_query('CREATE INDEX CONCURRENTLY canceled ON item (gate(id))');
+await("SELECT 1 FROM pg_stat_activity WHERE pid = $pid AND wait_event = 'PgSleep'");
+prepare("item$_" => "INSERT INTO item VALUES (-$_)") foreach 1, 2;
+$gate->close;
+await(
+	q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity, pg_index
+	WHERE query ~ '^CREATE INDEX' AND indexrelid = 'canceled'::regclass AND indisready});
+$indexer->answer;
+$former = $leader;
+lead($_) foreach ($cluster->others($former))[0], $former;
+is(briefly('INSERT INTO item SELECT max(id) + 1 FROM item'),
+	'',
+	'an index that a canceled build has left does not widen the locks of prepared transactions');
+commit(qw(item1 item2));
+
+# The applier locks the table for this, and the client has not.
+prepare(disable =>
+	  q{UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'keyless_id_idx'::regclass});
+prepare(insert => 'INSERT INTO keyless VALUES (-1)');
+ok(lead(($cluster->others($leader))[0]),
+	'a new leader takes writes although two prepared transactions block each other');
+is(error($leader, q{ROLLBACK PREPARED 'disable'}) . commit('insert'),
+	'', 'a new leader decides two prepared transactions that block each other');
+
 is(everywhere('SELECT count(*) - count(color || size) FROM item'), 204, 'all nodes have the DDL');
 is($cluster->differences($leader), '', 'all nodes have the same rows');
 

@@ -9,14 +9,12 @@ use RaftDatabases;
 use Test::More;
 
 # The leader admits 3 s of work at once, and takes a follower for stopped only after 16 s.
-# Index workers would not sleep in slowly().
+# Index workers would not sleep in slowly(), and a session must be able to hold up an applier.
 my $cluster = RaftDatabases->new(
-	simplified => 1,
 	settings   => {
 		'autovacuum'                => 'off',
 		'raft_pg.election_timeout'  => '5s',
 		'raft_pg.max_index_workers' => 0,
-		'raft_pg.max_log_size'      => '64MB',
 		'raft_pg.max_apply_delay'   => -1,
 		'raft_pg.max_replay_lag'    => '8s' });
 my $leader    = $cluster->start;

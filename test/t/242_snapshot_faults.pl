@@ -277,18 +277,13 @@ repaired('with more space, the snapshot is installed');
 
 my $load = RaftLoad->start($cluster, clients => $ENV{RAFT_LONG} ? 4 : 2);
 $load->wait_progress(20);
-my ($repairs, $rounds) = (0, $ENV{RAFT_LONG} ? 10 : 4);
-foreach my $round (1 .. $rounds)
+foreach my $round (1 .. ($ENV{RAFT_LONG} ? 10 : 4))
 {
-	my $name   = ($leader, $other)[ $round % 2 ];
-	my $answer = $cluster->client($name)->query('SELECT raft_repair()');
-
-	diag("$name: $answer->{error}{C} $answer->{error}{M}") if $answer->{error};
-	$repairs += !$answer->{error};
+	is($cluster->error(($leader, $other)[ $round % 2 ], 'SELECT raft_repair()'),
+		'', 'a node is repaired while clients propose commands');
 	$load->wait_progress($ENV{RAFT_LONG} ? 20 : 5);
 }
 my $history = $load->stop;
-cmp_ok($repairs, '>=', $rounds - 2, 'nodes are repaired while clients propose commands');
 ok($cluster->wait_same_state, 'both nodes hold the same');
 RaftLoad::check($cluster, $history);
 

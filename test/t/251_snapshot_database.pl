@@ -204,13 +204,8 @@ same('c', 'a snapshot of a source with another schema public');
 
 run($leader, q{SELECT raft_transfer_leadership('c')});
 ($leader, $follower) = ('c', $leader);
-ok( $cluster->wait_until(
-		'it to lead',
-		sub {
-			$cluster->value('c',
-				q{INSERT INTO "Odd ""one""".shelf (word) VALUES ('last') RETURNING id});
-		}),
-	'a repaired node writes a table of an extension, with a new value of its sequence');
+is($cluster->error('c', q{INSERT INTO "Odd ""one""".shelf (word) VALUES ('last')}),
+	'', 'a repaired node writes a table of an extension, with a new value of its sequence');
 run('c', 'INSERT INTO again VALUES (1); SET ROLE alice; ALTER EXTENSION shelf UPDATE');
 same($follower, 'under the new leader');
 

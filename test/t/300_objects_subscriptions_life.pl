@@ -118,8 +118,8 @@ $publisher->arrives('payment',
 
 $cluster->halt(qw(a c));
 $cluster->set_names('b');
-$cluster->wait_until('the recovery',
-	sub { $cluster->outcome('b', 'SELECT raft_recover(accept_loss => true)') eq 'ok' });
+await('b', 'SELECT NOT has_quorum FROM raft_state()');
+$cluster->execute('b', 'SELECT raft_recover(accept_loss => true)');
 ok( $cluster->node('b')->wait_for_log(qr/"news" does not continue by itself after raft_recover/),
 	'after raft_recover(), a subscription does not silently pass over what was lost');
 $cluster->execute('b', 'ALTER SUBSCRIPTION news ENABLE');

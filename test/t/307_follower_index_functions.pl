@@ -262,8 +262,7 @@ must(
 	q{CREATE TABLE label (name text); INSERT INTO label VALUES ('new'); INSERT INTO parcel VALUES (1)}
 );
 keys_are('parcel_label', 'new',
-	'a function finds the rows of a table that its transaction has created')
-  if !$RaftCluster::is_logical;    # see doc/concepts/indexes.md
+	'a function finds the rows of a table that its transaction has created');
 must('DROP TABLE parcel');
 
 must(

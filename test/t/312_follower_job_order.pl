@@ -10,12 +10,15 @@ use RaftPreload;
 use RaftShorthand qw(log_of);
 use Test::More;
 
+# With one database, a server has one maintenance worker.  Its builds may hang for as long as the script
+# likes, and the leader must not wait for them.
 my $cluster = RaftDatabases->new(
-	simplified => 1,
+	database => 'postgres',
 	settings   => {
 		'autovacuum'                     => 'off',
 		'deadlock_timeout'               => '100ms',
-		'raft_pg.election_timeout'       => '3s',
+		'raft_pg.election_timeout' => '3s',
+'raft_pg.max_replay_lag' => 0,
 		'raft_pg.index_function_timeout' => 0 });
 my $leader = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);

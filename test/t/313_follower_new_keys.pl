@@ -8,15 +8,14 @@ use RaftDatabases;
 use RaftIndexes;
 use Test::More;
 
-# The wait for followers is limited by a multiple of max_replay_lag.
+# No wait may end by itself.  That for followers is limited by a multiple of max_replay_lag.
 my $cluster = RaftDatabases->new(
-	simplified => 1,
+	database => 'postgres',
 	settings   => {
 		'autovacuum'                     => 'off',
 		'wal_level'                      => 'replica',
 		'raft_pg.drain_timeout'          => '5min',
 		'raft_pg.election_timeout'       => '5s',
-		'raft_pg.max_log_size'           => '64MB',
 		'raft_pg.max_replay_lag'         => '1min',
 		'raft_pg.index_function_timeout' => 0 });
 my $leader = $cluster->start;

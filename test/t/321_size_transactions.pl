@@ -55,14 +55,6 @@ run('CREATE TABLE wide (id int PRIMARY KEY, text text)',
 	'INSERT INTO small VALUES (0)');
 $cluster->catch_up;
 
-# Give the log its usual size.  After a full disk it does not grow again at once, and a new log would be
-# too small for the transactions that follow.
-run("CREATE TABLE filler AS SELECT repeat('x', 1000) FROM generate_series(1, 16000)",
-	'DROP TABLE filler');
-$cluster->wait_until('the usual size of the log',
-	sub { on_all(q{SELECT pg_relation_size('raft.log') >= 64 << 20}) eq alike('t') })
-  or die;
-
 # --- a full disk at COMMIT: either raft.applied or the log is the first that cannot grow ---
 
 run('BEGIN',

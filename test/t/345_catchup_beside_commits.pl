@@ -52,6 +52,8 @@ $cluster->wait_until(
 	});
 is(scalar(grep { $_->is_answered } @writers), 0, 'nothing commits beside a snapshot');
 $stop->clear('snapshot_taken');
+
+# See test/excuses.
 like(pop(@writers)->answer->{error}{C} // '',
 	qr/^(40P01)?$/, 'one that has locked only a sequence may lose a deadlock with it');
 is(join('', map { $_->answer->{error}{M} // '' } $repair, @writers),

@@ -9,8 +9,10 @@ use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
 use Test::More;
 
+# The script prepares a transaction, creates slots, relays sessions, and reaches the limit of groups.
+# The leader must not change.
 my $cluster = RaftDatabases->new(
-	simplified => 1,
+	database => 'postgres',
 	settings   => {
 		max_prepared_transactions  => 1,
 		wal_level                  => 'logical',

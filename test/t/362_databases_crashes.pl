@@ -24,7 +24,7 @@ my %steps = (
 	]);
 
 my $cluster =
-  RaftDatabases->new(simplified => 1, settings => { 'raft_pg.connect_timeout' => '2s' });
+  RaftDatabases->new(database => 'postgres');
 my $current = 0;    # the id of the database "shop" that has last taken a write
 my $written = 0;    # the number of these writes
 my %ended;          # the ids of earlier ones
@@ -58,15 +58,11 @@ sub exists_on
 sub provide
 {
 	my ($wanted, @names) = @_;
+	return if exists_on(@names) == $wanted;
+	my $answer = $cluster->outcome($cluster->leader, ($wanted ? 'CREATE' : 'DROP') . ' DATABASE shop');
 
-	return $cluster->wait_until(
-		'the database to be created or dropped',
-		sub {
-			return 1 if exists_on(@names) == $wanted;
-			note $cluster->outcome($cluster->leader,
-				($wanted ? 'CREATE' : 'DROP') . ' DATABASE shop');
-			return 0;
-		});
+	die "without a fault, the answer is $answer" if $answer ne 'ok' || exists_on(@names) != $wanted;
+	return;
 }
 
 # Notes if the database contradicts the client's answer, or has lost a write.

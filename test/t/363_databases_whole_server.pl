@@ -12,9 +12,7 @@ use RaftDirectory;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftDatabases->new(
-	simplified => 1,
-	settings   => { 'raft_pg.election_timeout' => '2s' });
+my $cluster = RaftDatabases->new(database => 'postgres');
 my $first = $cluster->node('a');
 
 sub members_become

@@ -13,10 +13,7 @@ use RaftDatabases;
 use RaftShorthand qw(run);
 use Test::More;
 
-my $cluster = RaftDatabases->new(
-	simplified     => 1,
-	reuse_sessions => 0,
-	settings       => { 'raft_pg.max_log_size' => '8MB' });
+my $cluster = RaftDatabases->new(database => 'postgres', reuse_sessions => 0);
 my @abc = qw(a b c);
 
 sub perform { return RaftManual::perform($cluster, @_); }

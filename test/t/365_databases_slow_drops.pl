@@ -102,7 +102,6 @@ foreach my $option ('WITH (FORCE)', 'without FORCE')
 	$stop->set('database_drop_ends', 'wait');
 	dev('CREATE DATABASE test');
 	$stop->clear('database_requested');
-	$cluster->value($leader, q{SELECT raft.keeps_database(0)});    # wakes the reconciler
 	$stop->wait_reached('database_drop_ends');
 	$dropping->send_query('DROP DATABASE IF EXISTS test ' . $option =~ s/without.*//r);
 	$cluster->wait_until(

@@ -157,7 +157,8 @@ foreach my $point (@points)
 		my $found   = nodes_with($result->{id});
 		my $allowed = $state eq 'none' ? '3' : $state =~ /^(?:08007|lost)$/ ? '[03]' : '0';
 
-		like($found, qr/^$allowed$/, "\"$point\", $how: $state, on $found nodes");
+		like($found, qr/^$allowed$/,
+			"$how at \"$point\": the nodes have the row as the client was told ($state)");
 		is(RaftClient::ended_with($result),
 			'08007', "\"$point\", $how: an unknown outcome ends the session")
 		  if $state eq '08007';

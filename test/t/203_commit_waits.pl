@@ -93,17 +93,18 @@ my ($first, $pid, $second) =
   begin_commits_without_majority('UPDATE item SET code = 20 WHERE id = 2',
 	'INSERT INTO part VALUES (1, 2)');    # locks the same row, which is allowed
 $cluster->value($leader, "SELECT pg_terminate_backend($pid)");
-is(RaftClient::ended_with($first->answer), '08007', 'the first one ends without a result');
+is(RaftClient::ended_with($first->answer),
+	'08007', 'a session that is terminated while it waits for a majority has an unknown outcome');
 $cluster->wait_until('the end of the leadership',
 	sub { $cluster->state($leader)->{role} ne 'leader' });
 is($cluster->client($leader)->query('UPDATE item SET n = 1 WHERE id = 3')->{error}{C},
-	'57P03', 'meanwhile nobody is told to retry a transaction on a node that does not lead');
+	'57P03', 'nobody is told to retry a transaction on a node that has lost its majority');
 $cluster->resume($_) foreach others();
 my $result = $second->answer;
 like(
 	$result->{error} ? $result->{error}{C} : 'committed',
 	qr/^(?:08007|40001|committed)$/,
-	'the second one does not wait for ever');
+	'a commit behind one that was given up does not wait for ever');
 $leader = $cluster->wait_leader;
 ok( $cluster->wait_until(
 		'a write',
@@ -143,13 +144,13 @@ is(RaftClient::ended_with($first->answer),
 $idle->send_query('COMMIT');
 waits($idle_pid);
 is($busy->query('UPDATE item SET n = 9 WHERE id = 3')->{error}{C},
-	'40001', 'nobody can build on the rows that it will change');
+	'40001', 'nobody can build on the rows that a canceled commit will change');
 kill 'CONT', $applier;
-is($idle->answer->{error}{M}, undef, 'others commit after it');
+is($idle->answer->{error}{M}, undef, 'other sessions commit after a canceled one');
 is( $cluster->value(
 		$leader, q{SELECT string_agg(n::text, ' ' ORDER BY id) FROM item WHERE id IN (1, 3)}),
 	'7 8',
-	'both of these transactions have taken effect');
+	'a canceled commit and the one behind it both take effect');
 
 # --- a session that the applier waits for, and that waits for one that commits after the applier ---
 
@@ -166,7 +167,8 @@ $committer->send_query('COMMIT');
 is($holder->answer->{error}{C}, '40001',
 	'a session gives up if the applier waits for it, and it waits for a commit that waits for the applier'
 );
-is($committer->answer->{error}{C}, undef, 'the commit succeeds');
+is($committer->answer->{error}{C},
+	undef, 'a commit succeeds after the session that held up the applier has given up');
 is($cluster->value($leader, 'SELECT n FROM item WHERE id = 3'),
 	5, 'the changes of an interrupted commit that has succeeded are there');
 

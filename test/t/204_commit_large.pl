@@ -85,8 +85,9 @@ foreach my $level ('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE')
 	$client->value($_)
 	  foreach "BEGIN ISOLATION LEVEL $level", 'SELECT count(*) FROM item',
 	  'INSERT INTO item ' . rows(++$serial, $hundreds);
-	is($client->query('COMMIT')->{error}{M}, undef, "a $level transaction of ${hundreds}00 kB");
-	is(found($serial),                       100 * $hundreds, 'is on every node');
+	is($client->query('COMMIT')->{error}{M},
+		undef, "a $level transaction of ${hundreds}00 kB commits");
+	is(found($serial), 100 * $hundreds, "every node has the rows of a large $level transaction");
 }
 my $client = $cluster->client($leader);
 $client->query($_) foreach 'ALTER TABLE filled SET UNLOGGED', 'INSERT INTO filled ' . rows(1, 30);
@@ -95,22 +96,23 @@ is($client->query('ALTER TABLE filled SET LOGGED')->{error}{M},
 is($client->query(q{UPDATE filled SET text = text || 'y'})->{error}{M},
 	undef, 'a large table can be changed as a whole');
 found(0);
-is($cluster->differences($leader), '', 'all tables are equal');
+is($cluster->differences($leader), '', 'all tables are equal after large transactions');
 
 # --- between the chunks ---
 
 my ($large, $id) = begin('chunk_placed');
 is($cluster->client($leader)->query('INSERT INTO item VALUES (0, 1)')->{error}{M},
-	undef, 'others can commit between the chunks');
+	undef, 'others can commit between the chunks of a large transaction');
 my ($follower) = $cluster->others($leader);
 ok( $cluster->wait_until(
 		'a part', sub { $cluster->value($follower, 'SELECT oldest_chunk FROM raft.applied') > 0 }),
-	'a follower has a part');
+	'a follower has chunks of a transaction that has not committed');
 is($cluster->client($follower)->query('SELECT raft_repair()')->{error}{M},
 	undef, 'a follower that has a part of a large transaction gets a snapshot');
 $points{$leader}->clear('chunk_placed');
-is($large->answer->{error}{M}, undef, 'the transaction commits');
-is(found($id),                 300,   'on that node, too');
+is($large->answer->{error}{M},
+	undef, 'a large transaction commits although a follower was repaired between its chunks');
+is(found($id), 300, 'a follower that was repaired between the chunks gets all rows');
 
 foreach my $how (qw(cancel terminate))
 {
@@ -118,16 +120,17 @@ foreach my $how (qw(cancel terminate))
 
 	$cluster->value($leader, "SELECT pg_${how}_backend($pid)");
 	$points{$leader}->clear('chunk_placed');
-	is($client->answer->{error}{C}, $how eq 'cancel' ? '57014' : '57P01',
-		"$how between the chunks");
-	is(found($id), 0, 'has an ordinary error, and nothing remains');
+	is( $client->answer->{error}{C},
+		$how eq 'cancel' ? '57014' : '57P01',
+		"pg_${how}_backend() between the chunks causes an ordinary error");
+	is(found($id), 0, "nothing remains after pg_${how}_backend() between the chunks");
 }
 
 ($client, $id) = begin('chunk_placed');
 $cluster->value($leader, 'SELECT raft_stop()');
 $points{$leader}->clear('chunk_placed');
-like($client->answer->{error}{C}, qr/^(?:40001|55000|57P03)$/,
-	'Raft is stopped between the chunks');
+like($client->answer->{error}{C},
+	qr/^(?:40001|55000|57P03)$/, 'a transaction fails if Raft is stopped between its chunks');
 $cluster->start_groups($leader);
 is(found($id), 0, 'nothing remains of a large transaction that has failed');
 
@@ -135,7 +138,8 @@ is(found($id), 0, 'nothing remains of a large transaction that has failed');
 $cluster->value($leader, q{SELECT raft_transfer_leadership()});
 $cluster->wait_until('another leader', sub { $cluster->wait_leader ne $leader });
 $points{$leader}->clear('chunk_placed');
-like($client->answer->{error}{C}, qr/^(?:40001|25006)$/, 'another node leads between the chunks');
+like($client->answer->{error}{C},
+	qr/^(?:40001|25006)$/, 'a transaction fails if the leader changes between its chunks');
 is(found($id), 0, 'nothing remains of a large transaction whose leader changes between its chunks');
 
 # --- crashes, and a session that cannot finish ---
@@ -158,11 +162,12 @@ foreach my $point (qw(chunk_placed placed commit_is_next),
 
 ($client, $id) = begin('commit_is_next', action => 'error');
 is(RaftClient::ended_with($client->answer),
-	'08007', 'a session fails after its last entry was committed');
+	'08007', 'the outcome is unknown if a session fails after its last chunk was committed');
 $points{$leader}->clear('commit_is_next');
-is(found($id), 300, 'the transaction is executed without it');
+is(found($id), 300, 'the applier executes a large transaction whose session has failed');
 
 $leader = $cluster->wait_leader;
-is($cluster->differences($leader), '', 'all tables are equal');
+is($cluster->differences($leader),
+	'', 'all tables are equal after large transactions have met faults');
 
 done_testing();

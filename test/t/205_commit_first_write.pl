@@ -96,7 +96,8 @@ is(code_of($client{wrote}->query('INSERT INTO item VALUES (9)')), '40001',
 );
 
 my $late = $cluster->client($leader, options => '-c raft_pg.wait_timeout=100ms');
-is(code_of($late->query('INSERT INTO item VALUES (9)')), '40001', 'the wait has a limit');
+is(code_of($late->query('INSERT INTO item VALUES (9)')),
+	'40001', 'the wait at the write fence ends after raft_pg.wait_timeout');
 my $pid = begin(
 	$leader,
 	$late = $cluster->client($leader),
@@ -149,7 +150,7 @@ cmp_ok(
 	$ids{txid_current}->answer->{rows}[0][0],
 	'>',
 	$cluster->value($leader, 'SELECT id FROM outbox'),
-	'the id is then a later one');
+	"a new leader's first transaction id is beyond those of the former leader");
 is(code_of($ids{txid_current_snapshot}->answer),
 	'40001', 'a new leader refuses to show a snapshot from before its leadership');
 
@@ -168,7 +169,7 @@ $cluster->wait_until('the entry',
 $cluster->wait_until('the write fence',
 	sub { !$cluster->client($leader)->query('UPDATE item SET n = n WHERE id = 1')->{error} });
 is(code_of($client->query('INSERT INTO old VALUES (3)')),
-	'40001', 'a SERIALIZABLE one cannot write then');
+	'40001', 'a SERIALIZABLE transaction that began before its leader was ready cannot write');
 
 # --- another leader ---
 
@@ -206,7 +207,7 @@ is( $cluster->value(
 		SELECT min(connects) FROM pg_stat_raft_replication}),
 	0,
 	'raft_stat_reset() resets the counters of the links');
-is_deeply(counters(), [ 0, 0, 0, 0 ], 'the counters are reset');
+is_deeply(counters(), [ 0, 0, 0, 0 ], 'raft_stat_reset() resets the counters of commits');
 
 my ($first, $second) = map { $cluster->client($leader) } 1 .. 2;
 $points{$leader}->set('commit_is_next', 'wait ' . $first->value('SELECT pg_backend_pid()'));
@@ -221,15 +222,15 @@ my $bytes = $cluster->value($leader,
 is_deeply(
 	counters(),
 	[ 2, 1, 0, $bytes ],
-	'two transactions, of which one had to wait for the other');
+	'pg_stat_raft counts two commits, and one wait in the commit order');
 
 $points{$leader}->set('commit_is_next', 'error');
 is(RaftClient::ended_with($first->query('INSERT INTO item VALUES (13)')),
-	'08007', 'a session gives up');
+	'08007', 'a session that fails in the commit order ends with an unknown outcome');
 $points{$leader}->clear('commit_is_next');
 ok( $cluster->wait_until(
 		'its changes', sub { $cluster->value($leader, 'SELECT 1 FROM item WHERE id = 13') }),
-	'the applier takes its place');
+	'the applier completes the commit of a session that has failed');
 is_deeply(counters(), [ 2, 1, 1, $bytes ], 'a commit that the applier completes is counted');
 
 $cluster->pause($_) foreach $cluster->others($leader);

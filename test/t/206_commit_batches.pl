@@ -66,7 +66,7 @@ foreach my $change (
 	is($definer->query("ALTER TYPE s.$change")->{error},
 		undef, "ALTER TYPE $change waits for no writer, as on one server");
 	run($writer, 'COMMIT');
-	same('the rows arrive');
+	same("rows that were written beside ALTER TYPE $change arrive");
 }
 
 # the rollback gives up the lock, so that the pages which the transaction has noted can be cut off

@@ -120,7 +120,8 @@ $cluster->becomes(
 slow_down($_, 0) foreach $slow, $other;
 kill 'CONT', @appliers;
 $cluster->catch_up;
-is($cluster->differences($leader), '', 'all nodes are alike');
+is($cluster->differences($leader),
+	'', 'all nodes have the same rows after commits were slowed down');
 
 # --- a switchover beside a batch job, whose last transaction in each drain takes followers 0.7 s ---
 

@@ -61,22 +61,25 @@ sub all_have
 begin_round();
 my $before = $cluster->value($leader, $row);
 insert(20);
-is($cluster->value($leader, $row), $before, 'commits do not update the row');
+is($cluster->value($leader, $row), $before, 'commits of sessions do not update raft.applied');
 cmp_ok(
 	$cluster->value($leader, 'SELECT raft_compact()'),
 	'<=',
 	(split ' ', $before)[0] + 1,
-	'the log keeps their entries meanwhile');
+	'the log keeps the entries that raft.applied does not cover yet');
 $points{$leader}->clear('store_late');
 insert(1);
-$cluster->becomes([$leader], $stored, 't', 'the applier updates it by itself');
+$cluster->becomes([$leader], $stored, 't',
+	'the applier updates raft.applied after commits of sessions');
 insert(1);
 $cluster->becomes([$leader], $stored, 't',
 	'the applier stores its applied index after a single commit');
 
 $points{$leader}->set('committed', 'error');
 insert(1);
-$cluster->becomes([$leader], 'SELECT apply_retries > 4 FROM pg_stat_raft', 't', 'the update fails');
+$cluster->becomes(
+	[$leader], 'SELECT apply_retries > 4 FROM pg_stat_raft',
+	't',       'the applier retries a failed update of raft.applied');
 is($cluster->value($leader, 'SELECT state FROM pg_stat_raft'),
 	'running', 'a failed update of raft.applied does not make the node stuck');
 $points{$leader}->clear('committed');
@@ -93,7 +96,7 @@ $cluster->crash($leader);
 $cluster->start_again($leader);
 all_have(5, 'after a crash, what has committed is not applied again');
 is($cluster->value($leader, 'SELECT apply_retries FROM pg_stat_raft'),
-	0, 'the applier does not even try');
+	0, 'after a crash, the applier does not even try what has committed');
 
 begin_round();
 insert(5);
@@ -116,7 +119,7 @@ $points{$leader}->clear('commit_is_next');
 $cluster->start_again($leader);
 is($cluster->value($leader, "SELECT pg_catalog.txid_status($xid)"),
 	'aborted', 'the xid in an entry is not used again, even if its transaction wrote nothing');
-all_have(0, 'the group goes on');
+all_have(0, 'the group goes on after a crash in a commit that wrote no WAL');
 
 # --- a session that the commit order no longer knows ---
 
@@ -143,18 +146,22 @@ begin_round();
 my $installed = $cluster->value($leader, 'SELECT applied_index FROM raft.applied');
 insert(5);
 $cluster->node($leader)->stop;
-command_ok([ 'pg_resetwal', '--epoch=2', $cluster->node($leader)->data_dir ],
-	'xids become too old');
+command_ok(
+	[ 'pg_resetwal', '--epoch=2', $cluster->node($leader)->data_dir ],
+	"pg_resetwal makes a leader's xids too old to look up");
 $cluster->node($leader)->append_conf('postgresql.conf', 'raft_pg.repair_delay = 0');
 my $from = -s $cluster->node($leader)->logfile;
 $cluster->node($leader)->start;
 ok( $cluster->node($leader)
 	  ->wait_for_log(qr/could not determine whether entry \d+ has taken/, $from),
-	'the node does not guess');
+	'a node does not guess whether an entry with a forgotten xid has taken effect');
 $cluster->becomes(
 	[$leader], "SELECT index > $installed FROM raft.installed",
 	't',       'a snapshot repairs a node that cannot tell its applied index');
-all_have(5, 'that repair leaves no row too many');
-like($cluster->repairs, qr/\A.*\n.*could not determine whether.*\z/, 'there was no other repair');
+all_have(5, 'the repair of a node that has forgotten its xids leaves no row too many');
+like(
+	$cluster->repairs,
+	qr/\A.*\n.*could not determine whether.*\z/,
+	'only the forgotten xids have caused a repair');
 
 done_testing();

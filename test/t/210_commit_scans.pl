@@ -11,7 +11,7 @@ use Test::More;
 # The leader admits 3 s of work at once, and takes a follower for stopped only after 16 s.
 # Index workers would not sleep in slowly(), and a session must be able to hold up an applier.
 my $cluster = RaftDatabases->new(
-	settings   => {
+	settings => {
 		'autovacuum'                => 'off',
 		'raft_pg.election_timeout'  => '5s',
 		'raft_pg.max_index_workers' => 0,

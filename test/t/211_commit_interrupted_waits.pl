@@ -176,7 +176,7 @@ release();
 $cluster->becomes(
 	[ $cluster->names ],
 	"SELECT to_regrole('early')",
-	'early', 'the role is committed');
+	'early', 'a role is committed although its session was terminated after the commit');
 
 my $waits = start_waits('killed');
 

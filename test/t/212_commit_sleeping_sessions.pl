@@ -54,7 +54,8 @@ foreach my $way (qw(semaphore latch))
 	is($cluster->outcome($leader, 'DROP DATABASE own'), 'ok',
 		"$way: a barrier reaches the session");
 	$points{$_}->clear('flushing') foreach $cluster->names;
-	is(RaftDatabases::describe($client->answer), 'ok', "$way: it then commits");
+	is(RaftDatabases::describe($client->answer),
+		'ok', "$way: a session commits after it has absorbed a barrier");
 
 	my $first    = hold_turn();
 	my %sleepers = map { $_ => sleeper($way) } qw(cancel terminate);

@@ -24,7 +24,7 @@ $cluster->wait_same_state;
 $points->set('written', "fatal $worker");
 is($client->errors('COMMIT'),
 	'', 'COMMIT succeeds if the node worker exits just after writing its entry');
-is($points->wait_reached('written'), $worker, 'the node worker has exited there');
+is($points->wait_reached('written'), $worker, 'the node worker has exited at the injection point');
 $cluster->catch_up;
 is($cluster->value('a', 'SELECT count(*) FROM item'), 100, 'the transaction is applied once');
 

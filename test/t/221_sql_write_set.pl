@@ -117,14 +117,16 @@ sub same
 		diag($error);
 		return '';
 	}
-	is(sql('two', q{SELECT test.contents('%')}), sql('one', q{SELECT test.contents('%')}), $what);
+	is( sql('two', q{SELECT test.contents('%')}),
+		sql('one', q{SELECT test.contents('%')}),
+		"a write set has the same effect elsewhere: $what");
 	return $changes;
 }
 
 sub unsent
 {
 	my ($what, @statements) = @_;
-	is(repeat(@statements), '', $what);
+	is(repeat(@statements), '', "there is no write set if $what");
 	return;
 }
 
@@ -166,9 +168,12 @@ sql('one', 'SELECT raft_start()', 'SELECT raft_barrier()');    # it commits the 
 define('CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE DEFERRABLE, x text, y int)');
 
 same('rows are inserted', q{INSERT INTO t SELECT i, i, 'x' || i, i FROM generate_series(1, 20) i});
-same('updated',       'UPDATE t SET y = y + 1 WHERE id < 5', q{UPDATE t SET x = NULL WHERE id = 3});
-same('deleted',       'DELETE FROM t WHERE id IN (2, 4)');
-same('a key changes', 'UPDATE t SET id = 100 WHERE id = 5');
+same(
+	'rows are updated',
+	'UPDATE t SET y = y + 1 WHERE id < 5',
+	q{UPDATE t SET x = NULL WHERE id = 3});
+same('rows are deleted',            'DELETE FROM t WHERE id IN (2, 4)');
+same('a key changes',               'UPDATE t SET id = 100 WHERE id = 5');
 same('keys move between rows',      'UPDATE t SET id = id + 1000', 'UPDATE t SET id = 2000 - id');
 same('unique values are exchanged', 'UPDATE t SET u = 21 - u', q{UPDATE t SET y = 0 WHERE u = 1});
 same('unique values move along',    'UPDATE t SET u = u + 1');
@@ -195,7 +200,8 @@ my $calls = q{SELECT coalesce(pg_stat_get_xact_function_calls('raft.note_write':
 sql('one', 'BEGIN', q{SET LOCAL track_functions = 'all'});
 is(sql('one', 'INSERT INTO t VALUES (2, 200)', 'UPDATE t SET y = 0', 'DELETE FROM t', $calls),
 	0, 'INSERT, UPDATE and DELETE do not evaluate the stored condition of the capture triggers');
-is(sql('one', q{COPY t (id) FROM PROGRAM 'echo 1'}, $calls), 1, 'COPY evaluates it');
+is(sql('one', q{COPY t (id) FROM PROGRAM 'echo 1'}, $calls),
+	1, 'COPY evaluates the stored condition of the capture triggers');
 sql('one', 'ROLLBACK');
 
 apply(
@@ -274,7 +280,7 @@ same(
 	'UPDATE partial SET active = false WHERE id = 2',
 	'UPDATE partial SET active = true WHERE id = 1');
 same(
-	'by the value of an expression, too',
+	"a row takes a later one's place in an index on an expression",
 	q{UPDATE partial SET x = 'c' WHERE id = 2},
 	q{UPDATE partial SET x = 'b' WHERE id = 1});
 
@@ -298,37 +304,38 @@ same('WITH',
 my $many = q{INSERT INTO t SELECT i, i, repeat('x', 100), i FROM generate_series(1, 1000) i};
 same('TRUNCATE', 'TRUNCATE t');
 same(
-	'followed by rows',
+	'TRUNCATE is followed by rows',
 	'INSERT INTO t VALUES (1, 1)',
 	'TRUNCATE t',
 	q{INSERT INTO t SELECT i, i FROM generate_series(1, 9) i},
 	'DELETE FROM t WHERE id = 3');
 same(
-	'undone', 'UPDATE t SET y = 1 WHERE id = 1',
+	'TRUNCATE is undone',
+	'UPDATE t SET y = 1 WHERE id = 1',
 	'SAVEPOINT s', 'TRUNCATE t', $many,
 	'ROLLBACK TO s',
 	'UPDATE t SET y = 2 WHERE id IN (2, 4)');
 same(
-	'undone, and repeated',
+	'TRUNCATE is undone, and repeated',
 	'DELETE FROM t WHERE id = 1',
-	'SAVEPOINT s', $many . ' ON CONFLICT (id) DO NOTHING',
-	'TRUNCATE t',  'ROLLBACK TO s',
-	'TRUNCATE t',  'INSERT INTO t VALUES (4, 4)');
-same('twice, which empties the same file',
+	'SAVEPOINT s',
+	$many . ' ON CONFLICT (id) DO NOTHING',
+	'TRUNCATE t',
+	'ROLLBACK TO s',
+	'TRUNCATE t',
+	'INSERT INTO t VALUES (4, 4)');
+same('a second TRUNCATE empties the same file',
 	'TRUNCATE t', $many, 'TRUNCATE t', 'INSERT INTO t VALUES (5, 5)');
 same(
-	'in a savepoint that is released',
-	'SAVEPOINT s',
-	'TRUNCATE t',
-	'INSERT INTO t VALUES (6, 6)',
-	'RELEASE s',
-	'UPDATE t SET y = 6');
+	'TRUNCATE in a savepoint that is released',
+	'SAVEPOINT s', 'TRUNCATE t', 'INSERT INTO t VALUES (6, 6)',
+	'RELEASE s',   'UPDATE t SET y = 6');
 same(
 	'COPY with FREEZE',
 	'TRUNCATE t',
 	q{COPY t FROM PROGRAM 'printf "50\\t50\\tcopied\\t1\\n51\\t51\\t\\\\N\\t2\\n"' WITH (FREEZE)},
 	'DELETE FROM t WHERE id = 50');
-unsent('rewriting it alone changes nothing', 'CLUSTER t USING t_pkey');
+unsent('a table is only rewritten', 'CLUSTER t USING t_pkey');
 
 # --- what follows from a change ---
 
@@ -344,13 +351,13 @@ same(
 	map { "INSERT INTO $_ SELECT i, i FROM generate_series(1, 9) i" } 'cascading',
 	'nulled', 'defaulted');
 same(
-	'their actions',
+	'the actions of foreign keys',
 	'DELETE FROM defaulted WHERE id = 4',
 	'DELETE FROM parent WHERE id IN (2, 3)',
 	'UPDATE parent SET id = 10 WHERE id = 4',
 	'SET CONSTRAINTS ALL IMMEDIATE');
 same(
-	'TRUNCATE of all of them',
+	'TRUNCATE cascades along foreign keys',
 	'TRUNCATE parent CASCADE',
 	'INSERT INTO parent VALUES (1, 1)',
 	'INSERT INTO nulled VALUES (1, 1)');
@@ -373,7 +380,7 @@ define(
 	'ALTER TABLE busy ENABLE ALWAYS TRIGGER z_last');
 same('triggers change rows before we hear of them',
 	'INSERT INTO busy SELECT i, 0 FROM generate_series(1, 5) i');
-same('of the same statement, too', 'UPDATE busy SET x = x + 10');
+same('triggers change rows of their own statement', 'UPDATE busy SET x = x + 10');
 
 # --- partitions ---
 
@@ -387,7 +394,7 @@ same('partitions',
 	q{INSERT INTO parts SELECT i, CASE WHEN i % 2 = 0 THEN 'a' ELSE 'b' END, i FROM generate_series(1, 10) i}
 );
 same(
-	'rows move between them',
+	'rows move between partitions',
 	q{UPDATE parts SET region = 'a', x = 0 WHERE id < 4},
 	q{UPDATE parts SET region = 'b' WHERE id IN (2, 8)},
 	'UPDATE parts SET x = -x');
@@ -470,23 +477,29 @@ my $long_value = q{(SELECT string_agg(md5(i::text), '') FROM generate_series(1, 
 define('CREATE TABLE long (id text PRIMARY KEY, a text, b text, n int)',
 	'ALTER TABLE long ALTER a SET STORAGE external');
 same(
-	'values that are stored elsewhere',
+	'values in TOAST',
 	"INSERT INTO long VALUES ('1', $long_value, repeat('x', 100000), 1), ('2', $long_value, $long_value, 1)",
 	"INSERT INTO long VALUES (left($long_value, 2500), 'a', 'b', 1)");
-cmp_ok(length(same('unchanged ones', 'UPDATE long SET n = 2', 'UPDATE long SET n = 3')),
-	'<', 20000, 'are not sent');
+cmp_ok(
+	length(
+		same('values in TOAST stay unchanged', 'UPDATE long SET n = 2', 'UPDATE long SET n = 3')),
+	'<', 20000,
+	'unchanged values in TOAST are not sent');
 same(
-	'changed ones',
+	'values in TOAST change',
 	"UPDATE long SET a = a || 'x', b = n::text WHERE id = '1'",
 	q{UPDATE long SET id = '3' WHERE id = '2'});
-same('a key that is stored elsewhere', 'DELETE FROM long WHERE length(id) > 10');
+same('a key in TOAST', 'DELETE FROM long WHERE length(id) > 10');
 
 # --- differences between the nodes ---
 
 sub differs
 {
 	my ($what, $message, $changes, @difference) = @_;
-	like(failure_to_apply($changes, @difference), qr/^55R02 .*$message/, $what);
+	like(
+		failure_to_apply($changes, @difference),
+		qr/^55R02 .*$message/,
+		"a write set is refused if $what");
 	return;
 }
 
@@ -571,13 +584,13 @@ sub cost
 
 my $filler = 'x' x 200;
 foreach my $case (
-	[ 'no index',                 0, 0, 'SELECT' ],
-	[ 'a unique index',           1, 1, 'CREATE UNIQUE INDEX ON keyed (x, id)' ],
-	[ 'one with nulls',           0, 1, 'CREATE UNIQUE INDEX ON keyed (n)' ],
-	[ 'a partial one',            0, 0, 'CREATE UNIQUE INDEX ON keyed (id) WHERE id > 5' ],
-	[ 'one of an expression',     0, 0, 'CREATE UNIQUE INDEX ON keyed ((-id))' ],
-	[ 'an index that is no key',  0, 1, 'CREATE INDEX ON keyed (id, (-id))' ],
-	[ 'a hash index',             0, 1, 'CREATE INDEX ON keyed USING hash (id)' ],
+	[ 'no index',                        0, 0, 'SELECT' ],
+	[ 'a unique index',                  1, 1, 'CREATE UNIQUE INDEX ON keyed (x, id)' ],
+	[ 'a unique index with nulls',       0, 1, 'CREATE UNIQUE INDEX ON keyed (n)' ],
+	[ 'a partial unique index',          0, 0, 'CREATE UNIQUE INDEX ON keyed (id) WHERE id > 5' ],
+	[ 'a unique index on an expression', 0, 0, 'CREATE UNIQUE INDEX ON keyed ((-id))' ],
+	[ 'an index that is no key',         0, 1, 'CREATE INDEX ON keyed (id, (-id))' ],
+	[ 'a hash index',                    0, 1, 'CREATE INDEX ON keyed USING hash (id)' ],
 	[ 'a deferrable primary key', 0, 1, 'ALTER TABLE keyed ADD PRIMARY KEY (id) DEFERRABLE' ],
 	map {
 		[   "REPLICA IDENTITY $_",
@@ -637,7 +650,7 @@ repeat(
 	"INSERT INTO bag SELECT 7, $long_value || n, to_json($long_value) FROM generate_series(1, 3) n",
 	'INSERT INTO bare SELECT FROM generate_series(1, 3)');
 same(
-	'of values in TOAST, and of no columns',
+	'rows without a key have values in TOAST, or no columns',
 	q{UPDATE bag SET x = 8 WHERE x = 7 AND y LIKE '%2'},
 	q{DELETE FROM bag WHERE x = 7 AND y LIKE '%3'},
 	'DELETE FROM bare WHERE ctid = (SELECT min(ctid) FROM bare)');
@@ -652,7 +665,7 @@ define(
 	q{INSERT INTO alike SELECT n, f, 4294967295, '(x)', '{NULL}' FROM unnest('{1.0, 1.00}'::numeric[]) n, unnest('{0, -0}'::float8[]) f},
 	'UPDATE alike SET a[1] = 1',
 	'ALTER TYPE place ADD ATTRIBUTE zip text');
-same('even if they are stored otherwise than their input function would, or equal to others',
+same('a value is recognized although it equals others, or no input function would store it so',
 	q{DELETE FROM alike WHERE n::text = '1.00' AND f::text = '-0'});
 
 define('CREATE TABLE heap (flag bool, z json)');
@@ -766,9 +779,9 @@ my $states = sql('two', "SELECT test.damage('\\x$rich', $passes, $stride)");
 my $before = sql('two', q{SELECT test.contents('%')});
 my @cut    = $states =~ /"cut (\w+)"/g;
 is(join(' ', grep { $_ ne 'XX001' && $_ ne 'RAFT0' } @cut),
-	'', 'whatever is cut off is noticed, except whole rows');
-like($states, qr/"XX001"/, 'damaged bytes are refused');
-unlike($states, qr/"XX000/, 'always for a reason that we know');
+	'', 'a truncated write set is refused, unless it ends with a whole row');
+like($states, qr/"XX001"/, 'a damaged write set is refused');
+unlike($states, qr/"XX000/, 'no damaged write set causes an internal error');
 is(sql('two', q{SELECT test.contents('%')}), $before, 'the server survives damaged write sets');
 note($states);
 

@@ -91,7 +91,7 @@ sub continues
 	leader_does(@statements) if @statements;
 	lead_on();
 	is(eval { leader_does("INSERT INTO $table DEFAULT VALUES RETURNING id") } // $@,
-		$expected, $what);
+		$expected, "a new leader continues a sequence: $what");
 	return;
 }
 
@@ -102,9 +102,9 @@ continues('GENERATED ALWAYS AS IDENTITY',
 	'identities', 4, 'INSERT INTO identities SELECT FROM generate_series(1, 3)');
 continues('a sequence that two tables use',
 	'others', 4, 'INSERT INTO ones SELECT FROM generate_series(1, 3)');
-continues('one that goes down',
+continues('a sequence that goes down',
 	'falling', -7, 'INSERT INTO falling SELECT FROM generate_series(1, 3)');
-continues('one that begins again',
+continues('a sequence that begins again',
 	'cycling', 3, 'INSERT INTO cycling SELECT FROM generate_series(1, 11)');
 continues(
 	'a sequence that begins again between two transactions',
@@ -116,7 +116,7 @@ continues('a sequence that begins again, and nearly comes back to where it was',
 leader_does('INSERT INTO parts (part) SELECT 1 FROM generate_series(1, 3)');
 lead_on();
 is(eval { leader_does('INSERT INTO parts (part) VALUES (1) RETURNING id') } // $@,
-	4, 'a partitioned table');
+	4, 'a new leader continues the sequence of a partitioned table');
 
 # --- TRUNCATE .. RESTART IDENTITY, setval() ---
 
@@ -145,9 +145,9 @@ continues('setval() to a lower value', 'serials', 501, q{SELECT setval('serials_
 
 # Each case has a sequence of its own: "s" in its statements.  One change of the leader serves all.
 my @uses = (
-	[ 'a bare SELECT',          2, '', q{SELECT nextval('s')} ],
-	[ 'one that then reads it', 2, '', q{SELECT nextval('s'), currval('s')} ],
-	[ 'a DO block',             2, '', q{DO $$ DECLARE n int := nextval('s'); BEGIN END $$} ],
+	[ 'a bare SELECT',                      2, '', q{SELECT nextval('s')} ],
+	[ 'a SELECT that also calls currval()', 2, '', q{SELECT nextval('s'), currval('s')} ],
+	[ 'a DO block', 2, '', q{DO $$ DECLARE n int := nextval('s'); BEGIN END $$} ],
 	[   'each transaction of a procedure',
 		4,
 		'',
@@ -195,12 +195,15 @@ my @uses = (
 		'BEGIN',
 		q{SELECT setval('s', 3)},
 		'ALTER SEQUENCE s AS int', 'COMMIT' ],
-	[   'but not raft_pg.local_writes',
+	[   'nothing that was taken with raft_pg.local_writes',
 		1, '',
 		'SET raft_pg.local_writes = on',
 		q{SELECT nextval('s'), setval('s', 9)} ],
-	[ 'nor an unlogged sequence', 1, '', 'ALTER SEQUENCE s SET UNLOGGED', q{SELECT nextval('s')} ],
-	[   'until it is logged',
+	[   'nothing that an unlogged sequence has given',
+		1, '',
+		'ALTER SEQUENCE s SET UNLOGGED',
+		q{SELECT nextval('s')} ],
+	[   'an unlogged sequence that becomes logged',
 		2, '',
 		'ALTER SEQUENCE s SET UNLOGGED',
 		q{SELECT nextval('s')},
@@ -252,7 +255,7 @@ my @fetches = (
 	[ 'CACHE',         'CACHE 10',          'BEGIN', q{SELECT nextval('s')} ],
 	[ 'a short cycle', 'MAXVALUE 12 CYCLE', 'BEGIN', $ten ],
 	[ 'a statement that fails', '', q{SELECT 1 / (10 - nextval('s')) FROM generate_series(1, 10)} ],
-	[   'the same in a savepoint',
+	[   'a statement that fails in a savepoint',
 		'', 'BEGIN', 'SAVEPOINT p', q{SELECT 1 / (10 - nextval('s')) FROM generate_series(1, 10)} ],
 	[   'a session that ends',
 		'',
@@ -271,8 +274,10 @@ foreach my $i (0 .. $#fetches)
 leader_does('INSERT INTO turns DEFAULT VALUES');
 $_->close foreach @fetchers;
 lead_on();
-is(next_value('f0'),  11, 'the next commit covers ROLLBACK');
-is(next_value("f$_"), 11, "the next commit covers $fetches[$_][0]") foreach 1 .. $#fetches;
+is(next_value('f0'), 11,
+	'the next commit covers the values that a rolled back transaction has taken');
+is(next_value("f$_"), 11, "the next commit covers the values of $fetches[$_][0]")
+  foreach 1 .. $#fetches;
 
 leader_does('BEGIN', q{SELECT nextval('f0'), nextval('f1'), nextval('f2')},
 	'ROLLBACK', 'ALTER SEQUENCE f0 RENAME TO renamed; ALTER SEQUENCE f1 RESTART; DROP SEQUENCE f2');
@@ -424,7 +429,7 @@ foreach my $user ('clerk', undef)
 		'', 'a follower can read pg_sequences');
 }
 is($cluster->value($follower, 'SELECT last_value FROM serials_id_seq'),
-	$position, 'setval() was refused before it had an effect');
+	$position, 'a follower refuses setval() before it has an effect');
 
 # --- the gap ---
 

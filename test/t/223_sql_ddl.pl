@@ -13,7 +13,7 @@ use RaftPreload;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	nodes => [qw(a b)],
+	nodes    => [qw(a b)],
 	settings => {
 		'raft_pg.election_timeout' => '2s',
 		dynamic_library_path       => dirname(RaftPreload::compile_module('employer')) . ':$libdir'
@@ -42,16 +42,16 @@ is( run('CREATE ROLE owner; CREATE ROLE reader; CREATE ROLE clerk',
 		'INSERT INTO app.first VALUES (1, 1)'),
 	'',
 	'a schema is created and filled at once');
-same('a table',
+same('a table is created',
 	'CREATE TABLE item (id int PRIMARY KEY, word text DEFAULT $$x$$ CHECK (word <> $$$$))');
 same(
-	'rows, a column, and rows',
+	'rows are written before and after a column is added',
 	q{INSERT INTO item VALUES (1, 'one'), (2, 'two')},
 	'ALTER TABLE item ADD COLUMN n int NOT NULL DEFAULT 7',
 	'UPDATE item SET n = 8 WHERE id = 2',
 	'INSERT INTO item VALUES (3, $$three$$, 9)');
 same(
-	'another type, in the middle of changes',
+	'a column gets another type between changes of rows',
 	'UPDATE item SET n = n + 1',
 	'ALTER TABLE item ALTER n TYPE bigint',
 	'UPDATE item SET n = n * 2 WHERE id < 3',
@@ -71,16 +71,16 @@ same(
 	'ALTER TABLE item ADD COLUMN z int',
 	'ROLLBACK TO s');
 same(
-	'an index',
+	'indexes are created',
 	'CREATE INDEX item_word ON item (lower(word))',
 	'CREATE UNIQUE INDEX ON item (word, id)');
 same(
-	'types',
+	'types are created and used',
 	q{CREATE TYPE mood AS ENUM ('sad', 'happy')},
 	'CREATE DOMAIN positive AS int CHECK (VALUE > 0)',
 	'CREATE TYPE pair AS (a int, b positive)',
 	'ALTER TABLE item ADD m mood, ADD p pair');
-same('a value of an enum', q{ALTER TYPE mood ADD VALUE 'calm' BEFORE 'happy'});
+same('an enum gets a value', q{ALTER TYPE mood ADD VALUE 'calm' BEFORE 'happy'});
 same(
 	'functions, a view and a trigger',
 	'CREATE FUNCTION twice(int) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 2 * $1 $$',
@@ -89,7 +89,7 @@ same(
 	'CREATE VIEW short AS SELECT id, twice(id) FROM item',
 	'INSERT INTO item (id) VALUES (5)');
 same(
-	'what goes with an extension',
+	'objects depend on an extension',
 	'ALTER INDEX item_word DEPENDS ON EXTENSION plpgsql',
 	'ALTER FUNCTION twice(int) DEPENDS ON EXTENSION plpgsql');
 same(
@@ -104,13 +104,13 @@ same(
 	'INSERT INTO part VALUES (1, 1), (2, 2)',
 	'DELETE FROM item WHERE id = 1');
 same(
-	'another name',
+	'a table and a column are renamed between changes of rows',
 	'INSERT INTO part VALUES (3, 2)',
 	'ALTER TABLE part RENAME TO piece',
 	'INSERT INTO piece VALUES (4, 2)',
 	'ALTER TABLE piece RENAME COLUMN item TO of');
 same(
-	'partitions',
+	'partitions are created and filled',
 	'CREATE TABLE log (id int, day date, PRIMARY KEY (id, day)) PARTITION BY RANGE (day)',
 	q{CREATE TABLE log_1 PARTITION OF log FOR VALUES FROM ('2026-01-01') TO ('2026-02-01')},
 	q{INSERT INTO log VALUES (1, '2026-01-05')},
@@ -186,7 +186,9 @@ same(
 	'CREATE TABLE app.own (id int PRIMARY KEY)',
 	'RESET ROLE',
 	'INSERT INTO task VALUES (2)');
-same('the objects of a role are dropped by DROP OWNED', 'SET SESSION AUTHORIZATION clerk; DROP OWNED BY SESSION_USER');
+same(
+	'the objects of a role are dropped by DROP OWNED',
+	'SET SESSION AUTHORIZATION clerk; DROP OWNED BY SESSION_USER');
 same(
 	'the policies of a role are dropped by DROP OWNED',
 	'CREATE TABLE secret (id int PRIMARY KEY)',
@@ -209,7 +211,10 @@ same(
 	'CREATE TABLE refers (LIKE public.referred, x int DEFAULT public.one() REFERENCES public.referred)',
 	q{INSERT INTO public.referred VALUES (1, 'red')},
 	q{INSERT INTO refers VALUES (1, 'red')});
-same('a table moves', 'ALTER TABLE public.referred SET SCHEMA app', 'UPDATE referred SET c = NULL');
+same(
+	'a table moves to another schema',
+	'ALTER TABLE public.referred SET SCHEMA app',
+	'UPDATE referred SET c = NULL');
 same('a type takes columns along', 'DROP TYPE public.colour CASCADE', 'UPDATE refers SET id = 2');
 same(
 	'a schema is renamed',
@@ -251,7 +256,8 @@ same(
 	'INSERT INTO loaded VALUES (1), (1)',
 	'ALTER TABLE loaded SET UNLOGGED',
 	'CREATE UNLOGGED TABLE public.cache AS SELECT 1');
-is(rows_of($leader, 'loaded') . rows_of($follower, 'loaded'), '20', 'only the leader has its rows');
+is(rows_of($leader, 'loaded') . rows_of($follower, 'loaded'),
+	'20', 'only the leader has the rows of a table that has become unlogged');
 same(
 	'an unlogged table becomes logged again',
 	'TRUNCATE loaded',
@@ -322,13 +328,14 @@ $cluster->node($follower)->reload;
 $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$follower')");
 my $former = $leader;
 $leader = $follower;
-is(run('INSERT INTO first VALUES (2, 2)'), '', 'a new leader takes writes as soon as the switchover returns');
+is(run('INSERT INTO first VALUES (2, 2)'),
+	'', 'a new leader takes writes as soon as the switchover returns');
 ok( $cluster->wait_until(
 		'the table',
 		sub {
 			!grep { !$cluster->value($_, q{SELECT to_regclass('app.led')}) } @names;
 		}),
-	'what the function defines is on all nodes');
+	'what raft_pg.on_leader_change defines is on all nodes');
 same(
 	'the next leader defines a table',
 	'CREATE TABLE last (id int PRIMARY KEY)',

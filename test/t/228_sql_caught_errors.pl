@@ -126,7 +126,7 @@ foreach my $case (@cases)
 	same_rows('the nodes have the same rows after caught errors');
 }
 
-cmp_ok($all_locks, '>', 0, 'there were locks among them');
+cmp_ok($all_locks, '>', 0, 'some of the caught errors were those of locks');
 
 my $holder = $cluster->client($leader);
 $holder->query('BEGIN; CREATE TABLE app.late ()');
@@ -146,7 +146,7 @@ sql('SET client_min_messages = error; VACUUM (FULL, SKIP_LOCKED) item');
 $holder->query('COMMIT');
 is(sql(q{SELECT count(*) FROM item WHERE note = 'cursor'}),
 	1, 'a row of a cursor that fails later is committed');
-same_rows('on all nodes: its table cannot be rewritten meanwhile');
+same_rows('all nodes have the row of a cursor that fails later, despite VACUUM FULL');
 
 # ROLLBACK TO releases the lock on a table, but the notes of its rows remain.
 sql('CREATE TABLE undone (n int)');

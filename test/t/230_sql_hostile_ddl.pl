@@ -37,7 +37,7 @@ is( run('CREATE ROLE alice; CREATE ROLE nobody',
 		'GRANT SELECT ON u TO PUBLIC; GRANT ALL ON FUNCTION f TO PUBLIC; GRANT ALL ON TYPE e TO PUBLIC'
 	),
 	'',
-	'alice has objects');
+	'an ordinary role creates a table, a function and a type');
 
 # --- objects with internal parts ---
 
@@ -159,13 +159,14 @@ is( by_alice(
 		"CREATE FUNCTION strip() $function 'BEGIN DROP TRIGGER $capture ON app.t; RETURN 1; EXCEPTION WHEN OTHERS THEN RETURN 1; END'",
 		'CREATE MATERIALIZED VIEW m AS SELECT strip()'),
 	'',
-	'a function within other DDL tries to drop one');
+	'a function within other DDL tries to drop a capture trigger');
 same('the capture triggers');
 
 # --- names that other nodes lack ---
 
 is( run('CREATE TEMP TABLE scratch (id int)',
-		'CREATE SCHEMA mixed CREATE TABLE copy (LIKE scratch) GRANT SELECT ON scratch, copy TO alice'),
+		'CREATE SCHEMA mixed CREATE TABLE copy (LIKE scratch) GRANT SELECT ON scratch, copy TO alice'
+	),
 	'',
 	'one statement can name temporary objects beside permanent ones');
 
@@ -177,8 +178,8 @@ if ($cluster->node($leader)->pg_version < 17)
 			AS 'BEGIN CREATE MATERIALIZED VIEW kept AS TABLE added; RETURN NULL; END'},
 		'CREATE TRIGGER keep AFTER INSERT ON fed REFERENCING NEW TABLE AS added EXECUTE FUNCTION keep()',
 		'INSERT INTO fed VALUES (1)');
-	$cluster->becomes([$follower], 'TABLE app.kept', 1,
-		"a follower gets a materialized view that is made of a trigger's transition table");
+	$cluster->becomes([$follower], 'TABLE app.kept',
+		1, "a follower gets a materialized view that is made of a trigger's transition table");
 	run('DROP MATERIALIZED VIEW kept');    # which pg_dump could not print
 }
 is( run('CREATE TEMP TABLE scratch (id int)',
@@ -195,7 +196,7 @@ is( run('CREATE TEMP TABLE scratch (id int)',
 		'CREATE TABLE copied (LIKE hidden)'),
 	'',
 	'types are copied from temporary tables, even from a schema that the role cannot use');
-same('the copies');
+same('columns are copied from temporary tables');
 is( by_alice(
 		'CREATE TEMP TABLE hidden AS TABLE opened',
 		'CREATE FUNCTION copied(hidden.a%TYPE) RETURNS int RETURN 1'),

@@ -65,7 +65,7 @@ is( run('CREATE ROLE reader; CREATE TABLE item (id int, n int)',
 		'CREATE FOREIGN DATA WRAPPER none; CREATE SERVER nowhere FOREIGN DATA WRAPPER none',
 		"CREATE FUNCTION set_next_oid(oid) RETURNS void LANGUAGE c AS '$meddle'"),
 	'',
-	'there are permanent objects');
+	'the permanent objects of this script are created');
 
 # --- they stay on their node ---
 
@@ -106,7 +106,7 @@ is( run('REVOKE ALL ON FUNCTION scraps FROM PUBLIC', 'CREATE VIEW further AS TAB
 	$logged,
 	'statements on what depends on temporary objects make no entry');
 is($cluster->value($follower, "SELECT raft_repair('$leader') IS NOT NULL"),
-	't', 'a snapshot is possible meanwhile');
+	't', 'a snapshot is possible while the source has temporary objects');
 is($cluster->value($follower, $bound), 0,
 	'a snapshot leaves out what depends on temporary objects');
 is($cluster->differences($leader), '',
@@ -157,7 +157,8 @@ like(
 	run($one, $_),
 	qr/^0A000 .*(temporary|cannot depend)/,
 	"a permanent object that would depend on a temporary one is refused: $_") foreach @needs;
-is(run($one, $needs[0], 'ALTER TABLE item DROP d'), '', 'only the state at COMMIT counts');
+is(run($one, $needs[0], 'ALTER TABLE item DROP d'),
+	'', 'a dependency on a temporary object is allowed if it is gone by the COMMIT');
 
 $session = session_with(
 	$leader, "$one; CREATE FUNCTION bound() RETURNS int RETURN pg_temp.one();
@@ -167,7 +168,7 @@ is($session->query($_)->{error}{C},
   foreach 'CREATE OR REPLACE FUNCTION bound() RETURNS int RETURN 1',
   'ALTER DOMAIN bound DROP DEFAULT', 'CREATE OR REPLACE VIEW seen AS SELECT 1 AS bound';
 $session->value('DISCARD TEMP');
-same('nothing is left of all that');
+same('refused dependencies on temporary objects leave equal catalogs');
 
 # --- they yield to the leader's DDL ---
 
@@ -212,7 +213,7 @@ $session = session_with($follower, 'CREATE TEMP VIEW v AS SELECT id FROM item');
 run(q{CREATE INDEX ON item (id); COMMENT ON TABLE item IS 'x'; GRANT SELECT ON item TO reader;
 	ALTER TABLE item ADD CHECK (id > 0); TRUNCATE item});
 catch_up();
-ok(lives($session), 'DDL that changes no column of its table does not');
+ok(lives($session), "DDL that changes no column spares a follower's temporary view of the table");
 
 run('CREATE ROLE brief');
 $session = session_with($follower, 'SET LOCAL ROLE brief; CREATE TEMP TABLE t ()');
@@ -229,8 +230,10 @@ foreach my $create ('TABLE o (id serial PRIMARY KEY, t text)', 'TYPE o AS (a int
 		$kind eq 'SCHEMA' ? 'SELECT pg_my_temp_schema()' : q{SELECT 't_id_seq'::regclass::oid});
 	is(run("SELECT set_next_oid($oid); CREATE $create"), '', "$create gets a follower's OID");
 	same("an object that gets the OID of a follower's temporary one is on both nodes");
-	ok(!lives($session), 'the session that had it is ended');
-	is(lives(session_with($follower, 'CREATE TEMP TABLE t ()')), 1, 'another takes its place');
+	ok(!lives($session),
+		"a session is ended if the leader gives its temporary object's OID to another");
+	is(lives(session_with($follower, 'CREATE TEMP TABLE t ()')),
+		1, 'a new session on that follower can create a temporary table');
 	run("DROP $kind o");
 }
 is($bystander->value('TABLE kept'), 1, 'other sessions have kept their temporary tables');
@@ -256,7 +259,8 @@ ok(!lives($session), 'a session is ended whose temporary object has an OID that 
 ok(!lives($owner),   'a session with objects in a permanent schema yields to any DDL');
 is($cluster->value($follower, $bound),
 	0, 'the objects of a session that has yielded to DDL are gone');
-is($bystander->value('TABLE kept'), 1, 'other sessions stay');
+is($bystander->value('TABLE kept'),
+	1, "the former leader's sessions stay if their temporary tables are in nobody's way");
 
 # A crash leaves temporary objects without a session.
 $session = session_with($follower, 'CREATE TEMP TABLE t (); CREATE TEMP VIEW v AS TABLE many_2');
@@ -265,7 +269,7 @@ $session->value('CHECKPOINT');
 $cluster->crash($follower);
 $cluster->start_again($follower);
 $cluster->on_leader("SELECT set_next_oid($oid); CREATE TABLE o (); DROP TABLE many_2");
-same('what a crash has left yields, too');
+same("temporary objects that a crash has left yield to the leader's DDL");
 
 is($cluster->value($_, $dangling), '', "no dependency dangles on $_") foreach $cluster->names;
 is($cluster->value($follower, 'SELECT apply_retries FROM pg_stat_raft'),

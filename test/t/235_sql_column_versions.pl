@@ -133,7 +133,9 @@ SKIP:
 	sql('b', q{DECLARE kept CURSOR WITH HOLD FOR SELECT '(1,2)'::changing});
 	run('ALTER TYPE changing ALTER ATTRIBUTE n TYPE text');
 	$cluster->catch_up;
-	like(sql('b', 'FETCH kept'), $outdated, "a follower's own values become outdated");
+	like(sql('b', 'FETCH kept'),
+		$outdated,
+		"a composite value in a follower's cursor becomes outdated when its type changes");
 
 	run(q{DO $$
 		DECLARE old changing[] := '{"(1,2)"}';
@@ -220,7 +222,7 @@ overtake(
 			sub { run('SELECT count(*) FROM pg_locks WHERE NOT granted') });
 	});
 is($renamer->answer->{error}{M}, undef, 'a role is renamed while a writer commits its name');
-both_say('the value follows it', 'TABLE owners', 'anne');
+both_say('a regrole value follows a rename that overtakes its commit', 'TABLE owners', 'anne');
 
 # --- the node with the shorter WAL leads ---
 
@@ -265,6 +267,7 @@ foreach my $name (qw(a b))
 	is(sql($name, $_->[1]), $before{ $_->[1] }, "afterwards on $name: $_->[0]")
 	  foreach @expectations;
 }
-is($cluster->differences($leader), '', 'the nodes are alike');
+is($cluster->differences($leader),
+	'', 'the nodes have the same rows and definitions after their snapshots');
 
 done_testing();

@@ -149,8 +149,10 @@ lead_on('b');
 is_beyond('ids and snapshots continue, although an old transaction runs in another database');
 cmp_ok(as_clerk('b', 'SELECT txid_current()'),
 	'>', $unsent, 'transaction ids do not go back after one that wrote nothing');
-is($old->query('COMMIT')->{error},                    undef, 'the old transaction commits');
-is(on_standby('template1', 'SELECT sum(n) FROM own'), 3,     'a standby follows');
+is($old->query('COMMIT')->{error},
+	undef, 'a transaction of another database commits after the ids have jumped');
+is(on_standby('template1', 'SELECT sum(n) FROM own'),
+	3, "a member's standby replays the jump of its transaction ids");
 
 store_ids(3000);
 $cluster->catch_up;
@@ -190,13 +192,14 @@ is( as_clerk(
 						 pg_current_xact_id_if_assigned()::text = txid_current()::text,
 						 txid_status(txid_current()), (SELECT pg_xact_status(max(xact)) FROM outbox))}),
 	't t t in progress committed',
-	'all functions agree');
+	'all functions for transaction ids agree on the higher ids');
 is( as_clerk(
 		'd', 'SELECT id >= txid_snapshot_xmax(s) FROM txid_current() id, txid_current_snapshot() s'
 	),
 	't',
 	'the functions for transaction ids can be called in FROM');
-cmp_ok(elsewhere('d', 'SELECT txid_current()'), '<', 10_000, 'other databases have not aged');
+cmp_ok(elsewhere('d', 'SELECT txid_current()'),
+	'<', 10_000, "the ids of a server's other databases do not jump");
 is($cluster->differences($leader), '', 'raft_verify() finds no difference');
 
 store_ids(1);
@@ -210,7 +213,10 @@ is( on_standby(
 $standby->stop('fast', fail_ok => 1);
 
 my (undef, undef, $warning) = $cluster->node('d')->psql('postgres', 'SELECT raft_leave()');
-like($warning, qr/ids in this database go back.*pg_resetwal --epoch=/s, 'a node that leaves warns');
+like(
+	$warning,
+	qr/ids in this database go back.*pg_resetwal --epoch=/s,
+	'a node that leaves warns that its transaction ids go back');
 like(as_clerk('d', 'SELECT txid_current()'),
 	qr/^\d+$/, 'a node that has left has the built-in functions again');
 $cluster->set_names(qw(a b c));
@@ -231,7 +237,7 @@ is( as_clerk(
 	undef,
 	'SERIALIZABLE works 2^31 transactions after the election');
 lead_on('c');
-is_beyond('a follower passes that distance, too');
+is_beyond('transaction ids continue on a follower after 2^31 transactions of the leader');
 cmp_ok(elsewhere('c', 'SELECT max(age(datfrozenxid)) FROM pg_database'),
 	'<', 100_000, 'added epochs bring no server closer to wraparound');
 

@@ -66,7 +66,10 @@ my $must_be_mapped = q{
 is(answer(q{SELECT name FROM columns WHERE class = 'mapped'}),
 	answer($must_be_mapped),
 	'exactly the columns that have privileges or refer to a shared catalog are mapped');
-like(answer($must_be_mapped), qr/pg_class.relacl .*pg_policy.polroles/, 'there are such columns');
+like(
+	answer($must_be_mapped),
+	qr/pg_class.relacl .*pg_policy.polroles/,
+	'the search for columns that must be mapped finds some');
 
 is( answer(
 		q{SELECT name FROM columns WHERE class <> 'local'

@@ -120,7 +120,7 @@ is( $cluster->value(
 		  AND attrelid IN (SELECT oid FROM pg_class WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r')}
 	) // '',
 	'',
-	'pg_stats has none of that data');
+	"pg_stats has no statistics of raft_pg's columns with users' data");
 is(outcome('analyst', $_), '42501', "pg_read_all_data does not allow $_")
   foreach 'TABLE raft.log', 'COPY raft.log TO STDOUT',
   'CREATE TEMP VIEW entries AS TABLE raft.log; TABLE entries';

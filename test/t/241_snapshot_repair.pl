@@ -67,8 +67,8 @@ sub contents
 
 run_on($leader, $definitions);
 run_on($leader, $rows);
-ok($cluster->add_command_table($_), "$_ is named") foreach @tables;
-ok($cluster->wait_same_state,       'the other node knows');
+ok($cluster->add_command_table($_), "$_ becomes a table of commands") foreach @tables;
+ok($cluster->wait_same_state,       'the other node knows the tables of commands');
 $cluster->locally($other, q{INSERT INTO "Shop".customers ("Name") VALUES ('of this node alone')});
 $cluster->define(
 	q{
@@ -82,22 +82,23 @@ my $oids =
   q{SELECT string_agg(oid::text, ' ' ORDER BY oid) FROM pg_class WHERE relkind IN ('r', 'p', 'i') AND relnamespace <> 'pg_toast'::regnamespace};
 my $before = sql($other, $oids);
 
-repair('rows are copied into tables that are there');
-is(contents($other), contents($leader), 'the same in all of them');
-is(sql($other, $oids),                    $before,  'the tables keep their OIDs through a repair');
-is(sql($other, 'SELECT * FROM turnover'), 12502500, 'a view shows the new rows');
+repair('a follower with a row too many is repaired');
+is(contents($other), contents($leader), 'a repair copies the rows of tables of every kind');
+is(sql($other, $oids), $before, 'the tables keep their OIDs through a repair');
+is(sql($other, 'SELECT * FROM turnover'),
+	12502500, 'a view shows the rows that a repair has copied');
 is(sql($other, q{SELECT has_table_privilege('clerk', '"Shop".orders', 'SELECT')}),
-	't', 'privileges are as they were');
+	't', 'a table keeps its privileges through a repair');
 is( sql($other, q{SELECT count(*) FROM "Shop".orders WHERE price > 4900 AND left(large, 9) > $$$$}),
 	1,
-	'a partial index has the new rows');
+	'a partial index has the rows that a repair has copied');
 is( sql($other,
 		q{SELECT c.last_value >= 100 AND o.last_value >= 5000
 		FROM "Shop".customers_id_seq c, "Shop".orders_id_seq o}),
 	't',
-	'sequences continue behind the rows');
+	'after a repair, sequences are beyond the copied rows');
 is(sql($other, q{SELECT count(*) FROM pg_class WHERE relname = 'orders' AND relhasindex}),
-	1, 'nothing is left behind');
+	1, 'a repair leaves no second copy of a table');
 is( sql($other,
 		q{SELECT concat_ws(' ', index = (SELECT applied_index FROM raft.applied), source) FROM raft.installed}
 	),
@@ -105,9 +106,10 @@ is( sql($other,
 	'raft.installed says what was installed, and from where');
 
 run_on($leader, q{ALTER SEQUENCE "Shop".customers_id_seq INCREMENT 10 RESTART 1000});
-repair('a sequence that has been set');
+repair('a follower is repaired after a sequence was restarted');
 is(sql($other, q{SELECT last_value || ' ' || is_called FROM "Shop".customers_id_seq}),
-	'1000 false', 'gives the same values next, although none has been taken from it');
+	'1000 false',
+	'a repair copies the position of a sequence that has not been used since its restart');
 
 is( $cluster->value(
 		$cluster->wait_leader, q{SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class
@@ -124,7 +126,8 @@ my $locking = $cluster->client($leader);
 $locking->query('BEGIN; LOCK TABLE nothing');
 run_on($other, q{ALTER SYSTEM SET raft_pg.snapshot_timeout = '8s'});
 $cluster->node($other)->reload;
-is(error_of($other, 'SELECT raft_repair()')->{C}, '55P03', 'a lock is not waited for without end');
+is(error_of($other, 'SELECT raft_repair()')->{C},
+	'55P03', 'a repair does not wait without end for a lock on its source');
 $locking->query('COMMIT');
 run_on($other, 'ALTER SYSTEM RESET raft_pg.snapshot_timeout');
 $cluster->node($other)->reload;
@@ -138,12 +141,12 @@ $cluster->define(
 $cluster->client($leader)->query(q{SELECT raft_propose('fails'::text)}) foreach 1 .. 3;
 ok($cluster->wait_same_state, 'commands fail on both nodes');
 run_on($other, 'DELETE FROM raft.failures');
-repair('failures are part of the state');
+repair('a follower that lacks the failures of commands is repaired');
 is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}),
 	'3 3', "a snapshot brings the source's rows of raft.failures");
 is(error_of($leader, q{SELECT raft_propose('fails'::text)})->{M},
-	'as asked', 'another command fails');
-ok($cluster->wait_same_state, 'after all of this, commands are applied everywhere');
+	'as asked', 'a command fails with its own error after a repair');
+ok($cluster->wait_same_state, 'commands are applied everywhere after several repairs');
 is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}),
 	'4 4', 'failures are numbered on from those of a snapshot');
 

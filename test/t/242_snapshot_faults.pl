@@ -89,7 +89,7 @@ $cluster->wait_until(
 $stop->clear('snapshot_taken');
 $client->answer;
 is(sql($other, 'SELECT count(*) FROM commands'),
-	$rows + 3, 'what is truncated there afterwards is in the snapshot');
+	$rows + 3, 'a snapshot has the rows that its source truncates meanwhile');
 $truncating->answer;
 $cluster->client($leader)->query('SELECT raft_repair()');
 $cluster->make_leader($leader);
@@ -128,8 +128,9 @@ $old->query('SELECT 1');
 $stop->set('snapshot_commit', 'error');
 $stop->set('snapshot_copied', 'wait');
 $client = start_repair();
-ok($stop->wait_reached('snapshot_copied'), 'all rows are copied');
-is($cluster->digest($other), $spoiled, 'the old ones can be read meanwhile');
+ok($stop->wait_reached('snapshot_copied'), 'a snapshot copies all rows before its commit');
+is($cluster->digest($other), $spoiled,
+	"a node's old rows can be read while it installs a snapshot");
 is( progress(
 		$other,
 		q{concat_ws(' ', direction, node, phase, tables_done = nullif(tables_total, 0), bytes_done < bytes_total, elapsed > '0')}
@@ -139,21 +140,24 @@ is( progress(
 ) || diag(progress($other, 'pg_stat_progress_raft_snapshot::text'));
 is( progress($leader, q{concat_ws(' ', direction, node)}),
 	"sending $other",
-	'the one of the source, who gets a snapshot');
+	'the progress view of the source names the node that gets the snapshot');
 $stop->clear('snapshot_copied');
 my $error = $client->answer->{error} // {};
-is($error->{M},              'injection point "snapshot_commit"', 'an error at the last moment');
-is($cluster->digest($other), $spoiled,                            'leaves the old state');
+is( $error->{M},
+	'injection point "snapshot_commit"',
+	'raft_repair() reports an error just before the commit of its snapshot');
+is($cluster->digest($other),
+	$spoiled, 'a snapshot that fails just before its commit leaves the old state');
 is( progress($other, 'last_error'),
 	'injection point "snapshot_commit"',
 	'the error of a failed snapshot is shown');
-ok($cluster->propose($leader, 'continues'), 'commands are applied to it');
+ok($cluster->propose($leader, 'continues'), 'commands go on after a failed snapshot');
 $stop->clear('snapshot_commit');
-repaired('the next attempt succeeds');
+repaired('a repair succeeds after a failed one');
 is(progress($other, 'last_error'),
 	'', 'the error of a failed snapshot disappears after the next one');
 is(@{ $old->query('SELECT FROM commands')->{rows} },
-	$rows + 5, 'an older transaction sees the new rows');
+	$rows + 5, 'a transaction that is older than a snapshot sees its rows');
 $old->close;
 
 my $reader = $cluster->client($other);
@@ -193,7 +197,7 @@ foreach my $point ($ENV{RAFT_LONG} ? qw(snapshot_rows snapshot_copied) : (),
 	$cluster->wait_until('the server to come back', sub { defined $cluster->digest($other) });
 	is( $cluster->digest($other) eq $spoiled ? 'the old state' : 'the new state',
 		$point eq 'snapshot_committed'       ? 'the new state' : 'the old state',
-		"killed at $point");
+		"a node that is killed at $point has one whole state");
 	$cluster->wait_leader;
 	repaired('a node is repaired after it was killed in a snapshot');
 }
@@ -213,8 +217,9 @@ $stop->wait_reached('snapshot_rows');
 $cluster->kill9($leader);
 $stop->clear('snapshot_rows');
 $error = $client->answer->{error} // {};
-is($error->{C},              '08006',  'the source is killed');
-is($cluster->digest($other), $spoiled, 'the old state is there');
+is($error->{C}, '08006', 'a repair fails if its source is killed');
+is($cluster->digest($other),
+	$spoiled, 'a node keeps its old state if the source of its snapshot is killed');
 $cluster->start_again($leader);
 $cluster->wait_leader;
 
@@ -259,7 +264,7 @@ foreach my $end (
 	$stop->clear('snapshot_rows');
 	ok($cluster->wait_until('the snapshot worker to end', sub { snapshot_workers() eq '0' }),
 		"$what ends the snapshot worker, too");
-	is($cluster->digest($other), $spoiled, 'the old state is there');
+	is($cluster->digest($other), $spoiled, "a node keeps its old state if $what ends its repair");
 	$cluster->start_groups($other);
 	$cluster->wait_leader;
 }
@@ -268,9 +273,10 @@ foreach my $end (
 
 $disk->fill($other);
 $error = start_repair()->answer->{error} // {};
-is($error->{C}, '53100', 'the disk is full');
+is($error->{C}, '53100', 'a repair fails on a full disk');
 $disk->go_on($other);
-is($cluster->digest($other), $spoiled, 'the old state is there');
+is($cluster->digest($other),
+	$spoiled, 'a node keeps its old state if its disk fills up during a snapshot');
 repaired('with more space, the snapshot is installed');
 
 # --- under load ---
@@ -284,7 +290,7 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 10 : 4))
 	$load->wait_progress($ENV{RAFT_LONG} ? 20 : 5);
 }
 my $history = $load->stop;
-ok($cluster->wait_same_state, 'both nodes hold the same');
+ok($cluster->wait_same_state, 'both nodes hold the same after repairs under load');
 RaftLoad::check($cluster, $history);
 
 done_testing();

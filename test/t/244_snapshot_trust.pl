@@ -34,6 +34,6 @@ $cluster->node($leader)->safe_psql(
 	CREATE VIEW numbered_id_seq AS SELECT 1::bigint AS last_value, trap() AS is_called});
 $stop->clear('snapshot_copied');
 is($client->answer->{error},
-	undef, 'a view that its owner puts in the place of the sequence is not read');
+	undef, 'a snapshot does not read a view that its owner has put in the place of a sequence');
 
 done_testing();

@@ -118,7 +118,9 @@ sub same
 		sub { $cluster->observe($name, 'SELECT 1 FROM pg_index HAVING bool_and(indisvalid)') });
 	is(RaftCatalogs::difference($cluster, $leader, $name), '', "$what: the catalogs are equal");
 	is(RaftDump::difference($cluster, $leader, $name),     '', "$what: pg_dump shows the same");
-	is(run($name, $hidden), run($leader, $hidden), "$what: so do the rows that it leaves out");
+	is( run($name,   $hidden),
+		run($leader, $hidden),
+		"$what: the rows that pg_dump leaves out are equal");
 	return;
 }
 
@@ -156,10 +158,12 @@ $repair->send_query('SELECT raft_repair()');
 $stop->wait_reached('snapshot_copied');
 my $reader = $cluster->client($follower);
 is($reader->query('TABLE extra.shown')->{rows}[0][0],
-	'old', 'what is dropped can be read meanwhile');
+	'old', 'a view that a snapshot drops can be read until its commit');
 $stop->clear('snapshot_copied');
-like($repair->answer->{error}{M}, qr/snapshot_commit/, 'an error at the last moment');
-is($reader->query('TABLE extra.shown')->{rows}[0][0], 'old', 'leaves it there');
+like($repair->answer->{error}{M},
+	qr/snapshot_commit/, 'a snapshot that drops objects fails just before its commit');
+is($reader->query('TABLE extra.shown')->{rows}[0][0],
+	'old', 'a failed snapshot leaves the objects that it would have dropped');
 $stop->clear('snapshot_commit');
 
 # A reader that is let in after the drop must have ended before the files are deleted.
@@ -183,7 +187,10 @@ is( run($follower,
 	'sequences that no column uses have their positions');
 
 my $logs = join '', map { slurp_file($cluster->node($_)->logfile) } qw(a b c);
-unlike($logs, qr/LOG:  an event trigger fires in raft_pg snapshot/, 'no event trigger has fired');
+unlike(
+	$logs,
+	qr/LOG:  an event trigger fires in raft_pg snapshot/,
+	'a snapshot fires no event trigger');
 unlike($logs, qr/LOG:  spy runs as (?!alice)/, 'a function of an index has run only as its owner');
 
 # --- what initdb has created ---
@@ -191,13 +198,13 @@ unlike($logs, qr/LOG:  spy runs as (?!alice)/, 'a function of an index has run o
 run($leader, 'DROP SCHEMA public CASCADE; DROP EXTENSION plpgsql CASCADE');
 $cluster->catch_up;
 $cluster->secretly('c', 'CREATE SCHEMA public; CREATE EXTENSION plpgsql');
-is(repair('c'), '', 'the source has neither schema public nor PL/pgSQL');
+is(repair('c'), '', 'a node is repaired from a source without schema public and PL/pgSQL');
 same('c', 'a snapshot of a source without schema public and PL/pgSQL');
 
 run($leader, 'CREATE SCHEMA public AUTHORIZATION alice; CREATE TABLE again (id int)');
 $cluster->catch_up;
 $cluster->secretly('c', 'DROP SCHEMA public CASCADE');
-is(repair('c'), '', 'the source has another schema public');
+is(repair('c'), '', 'a node is repaired from a source with another schema public');
 same('c', 'a snapshot of a source with another schema public');
 
 # --- the node can lead ---

@@ -361,7 +361,7 @@ sub same
 	$cluster->wait_until('the indexes to be built',
 		sub { $cluster->observe($name, $invalid) eq $cluster->observe($leader, $invalid) });
 	is(RaftCatalogs::difference($cluster, $leader, $name), '', "$what: the catalogs are equal");
-	is(RaftDump::difference($cluster, $leader, $name),     '', "$what: so are the dumps");
+	is(RaftDump::difference($cluster, $leader, $name),     '', "$what: the dumps are equal");
 	return;
 }
 
@@ -392,8 +392,9 @@ is( run('c', q{TABLE information_schema.extra; TABLE pg_mine.kept;
 is(run('c', q{SET enable_seqscan = off; SELECT n FROM numbers WHERE is_even(n); TABLE own}),
 	"2\n2", 'functions in a loop have their bodies and defaults');
 is(run('c', 'SET enable_seqscan = off; SELECT id FROM keyed_2 WHERE plus(id) = 2'),
-	1, 'an index has the values of such a function');
-is(run('c', 'TABLE worded_view ORDER BY 1'), "1|y|z|t|t\n3|Three||t|f", 'a stored query runs');
+	1, 'after a snapshot, an index has the values of a function that reads another table');
+is(run('c', 'TABLE worded_view ORDER BY 1'),
+	"1|y|z|t|t\n3|Three||t|f", 'a view with each kind of OID runs after a snapshot');
 is( run('c',
 		q{SELECT obj_description('pg_class'::regclass), obj_description('upper(text)'::regprocedure),
 		col_description('information_schema.tables'::regclass, 3), proleakproof, procost,
@@ -408,7 +409,7 @@ unlike(
 	'a volatile function of a superuser has not run as one');
 
 my $error = $cluster->client($follower)->query(q{SELECT raft_repair('c')})->{error};
-is($error->{M}, undef, 'a node that has all of this is repaired');
+is($error->{M}, undef, 'a node with definitions that no dump could restore is repaired');
 same($follower, 'a copy of a copy');
 
 # --- PostgreSQL's objects are put back, and a view is too deep for max_stack_depth ---
@@ -453,14 +454,14 @@ $cluster->wait_until('c to take writes',
 is( run('c', q{INSERT INTO priced VALUES (4) RETURNING gross, tableoid::regclass;
 		INSERT INTO selfish VALUES (5) RETURNING next}),
 	"8.0|priced_low\n6",
-	'the copy computes generated columns');
+	'a leader that was made by a snapshot computes generated columns');
 like($cluster->client('c')->query('INSERT INTO priced VALUES (20)')->{error}{C},
 	qr/23514/, 'a table from a snapshot enforces its checks');
 like($cluster->client('c')->query('INSERT INTO sorted VALUES (1)')->{error}{M},
 	qr/sorted_z/, "a table from a snapshot checks its indexes in the source's order");
 is( run('c', 'INSERT INTO worded VALUES (2) RETURNING moods, place, two, page::text'),
 	'{glad}|numbers|(1,2)|<?xml version="1.0" encoding="UTF-8"?><a/>',
-	'constants are as they were stored');
+	'constants in defaults are as they were stored, after a snapshot');
 same('c', 'after writes on the copy');
 
 done_testing();

@@ -43,10 +43,10 @@ sub run_round
 	my $leader = $cluster->wait_leader;
 	ok($leader && $history->wait_progress(100), "$what: clients continue") or return 0;
 	$history->finish;
-	ok($history->audit(@servers), 'afterwards every node can be read') or return 0;
-	return
-		 is($history->check("round-$number"), '', 'what they saw is linearizable')
-	  && is($cluster->differences($cluster->wait_leader), '', 'all three hold the same')
+	ok($history->audit(@servers), 'every node can be read after the faults') or return 0;
+	return is($history->check("round-$number"), '', 'what the clients saw is linearizable')
+	  && is($cluster->differences($cluster->wait_leader),
+		'', 'all three nodes hold the same after the faults')
 	  && $cluster->check_repairs;
 }
 

@@ -56,8 +56,12 @@ foreach my $round ($seed .. $seed + $rounds - 1)
 			"round $round: database $database agrees with the client's answer ($answer)");
 		delete $rows{$database} if !$exists{$database};
 		next                    if !$exists{$database};
-		is($cluster->outcome($cluster->leader, 'CREATE TABLE IF NOT EXISTS item (); INSERT INTO item DEFAULT VALUES', dbname => $database),
-			'ok', "round $round: database $database takes a write");
+		is( $cluster->outcome(
+				$cluster->leader,
+				'CREATE TABLE IF NOT EXISTS item (); INSERT INTO item DEFAULT VALUES',
+				dbname => $database),
+			'ok',
+			"round $round: database $database takes a write");
 		$rows{$database}++;
 		is_deeply(
 			[ grep { ($cluster->rows($_, $database) // 0) < $rows{$database} } $cluster->names ],

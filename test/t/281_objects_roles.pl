@@ -195,7 +195,8 @@ $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
 
 is_same('a new group begins with the roles of its source');
-is(sql('c', q{SELECT to_regrole('only_c')}), 'only_c', 'the other members keep their own roles');
+is(sql('c', q{SELECT to_regrole('only_c')}),
+	'only_c', 'the other founders of a group keep their own roles');
 
 # --- statements ---
 
@@ -269,8 +270,9 @@ foreach
 		'', 'all nodes have the same catalogs and large objects after a role was created again');
 	is(sql($follower, q{SELECT rolname FROM pg_roles WHERE rolname ~ 'dropped'}),
 		'', 'a role that was created and dropped does not appear on a follower');
-	replicates('DROP OWNED BY "r old", "r heir"; DROP POLICY old ON t; SELECT lo_unlink(9)',
-		'all of which can be dropped');
+	replicates(
+		'DROP OWNED BY "r old", "r heir"; DROP POLICY old ON t; SELECT lo_unlink(9)',
+		'all that a role owns after it was created again can be dropped');
 }
 replicates(
 	q{GRANT SELECT ON t TO "r old"; GRANT UPDATE ON t TO "r heir"; ALTER ROLE "r old" RENAME TO "r x";
@@ -373,7 +375,7 @@ is(sql($follower, q{SELECT rolcanlogin, rolpassword FROM pg_authid WHERE rolname
 is( sql($leader,
 		q{SELECT object FROM raft_check() WHERE problem = 'local role' AND object ~ '^own'}),
 	'own_admin',
-	'raft_check() reports that');
+	'raft_check() reports a role that only the leader has');
 
 # --- a server joins, with its own administrator and its own password for the members ---
 
@@ -408,7 +410,7 @@ $cluster->wait_until("$leader to lead",
 sql($leader, 'GRANT pg_monitor TO helper');
 catch_up();
 is(sql('d', 'SELECT current_user', user => 'helper'),
-	'helper', 'whom its stand-in does not lock out');
+	'helper', "a server's own administrator is not locked out by its stand-in");
 sql($leader, 'ALTER ROLE helper LOGIN');
 sql('d',     "$local CREATE ROLE only_d");
 
@@ -437,7 +439,7 @@ sql($leader, q{DROP ROLE "r gone"; ALTER ROLE "r early" RENAME TO "r late";
 	ALTER ROLE ALL RESET ALL});
 isnt(sql('d', $digests), sql($leader, $digests), 'the digests show roles that differ');
 sql('d', "SELECT raft_repair('$leader')");
-is_same('a snapshot, taken with that password, drops, renames and alters roles');
+is_same("a snapshot drops, renames and alters roles, also with the members' new password");
 is(sql('d', q{SELECT count(*) FROM pg_roles WHERE rolname = 'only_d'}),
 	1, 'a repair leaves the roles that only this server has');
 is($cluster->differences($leader), '', 'raft_verify() does not compare local roles');
@@ -512,7 +514,7 @@ sql($_, 'SELECT raft_stop()') foreach qw(a b c);
 like(
 	error_of($second, 'CREATE ROLE nope', dbname => 'other'),
 	qr/^40001 .*"postgres"/,
-	'a stopped group still governs');
+	'a stopped main group still governs the roles');
 sql($_,               'SELECT raft_leave()') foreach qw(a b c);
 sql($second,          'CREATE ROLE heir',      dbname => 'other');
 sql($second_follower, 'SELECT raft_barrier()', dbname => 'other');

@@ -54,7 +54,8 @@ on($leader, 'SET ROLE keeper; ANALYZE app.event');
 becomes("$_ analyzes a partitioned table after the leader", $_, $analyzed, 'event event_1')
   foreach $follower, $other;
 on($leader, 'VACUUM ANALYZE app.plain');
-becomes('VACUUM ANALYZE counts, too', $follower, $analyzed, 'event event_1 plain');
+becomes("a follower analyzes a table after the leader's VACUUM ANALYZE",
+	$follower, $analyzed, 'event event_1 plain');
 
 my $index = last_index();
 on($leader, 'SET ROLE stranger; SET client_min_messages = error; VACUUM ANALYZE; ANALYZE app.rest');
@@ -69,7 +70,7 @@ on( $leader,
 	CREATE TABLE app.new AS SELECT 1 AS id; ANALYZE app.new; ALTER TABLE app.new RENAME TO newer; COMMIT'
 );
 my $all = 'event event_1 newer plain rest summary';
-becomes('all tables, also those that the transaction creates or renames',
+becomes('a follower repeats an ANALYZE of all tables, also of new and renamed ones',
 	$follower, $analyzed, $all);
 becomes('the maintenance worker exits when it has analyzed all tables', $follower, $workers, 0);
 
@@ -94,27 +95,34 @@ on( $leader, q{
 	CREATE STATISTICS app.slow_watch ON (app.watch(n)) FROM app.slow;
 	CREATE TABLE app.tail AS SELECT 3 AS n;
 	ANALYZE app.hostile, app.tail});
-becomes('an error concerns only its table', $follower, $analyzed, "$all tail");
+becomes('a failed ANALYZE on a follower concerns only its table', $follower, $analyzed,
+	"$all tail");
 my $log = PostgreSQL::Test::Utils::slurp_file($cluster->node($follower)->logfile);
-is(join(' ', $log =~ /LOG:.*watched as (\w+)/g), 'keeper', 'an expression runs as the owner');
-like($log, qr/cannot set parameter "role"/, 'who cannot become the user of the worker');
+is(join(' ', $log =~ /LOG:.*watched as (\w+)/g),
+	'keeper', "a follower's ANALYZE evaluates an expression as the table's owner");
+like(
+	$log,
+	qr/cannot set parameter "role"/,
+	"a function that a follower's ANALYZE calls cannot change its role");
 
 on($leader, 'ANALYZE app.slow');
-becomes('ANALYZE can take long', $follower, "$workers AND wait_event = 'PgSleep'", 1);
+becomes(
+	'the maintenance worker is held in an ANALYZE', $follower,
+	"$workers AND wait_event = 'PgSleep'",          1);
 on($leader, 'UPDATE app.slow SET n = 4');
-becomes('the applier continues meanwhile', $follower, 'SELECT n FROM app.slow', 4);
+becomes('the applier continues during a long ANALYZE', $follower, 'SELECT n FROM app.slow', 4);
 on($leader, 'ALTER TABLE app.slow ADD m int DEFAULT 5');
-becomes('the worker yields to its DDL', $follower, 'SELECT m FROM app.slow', 5);
+becomes("a follower's ANALYZE yields to the leader's DDL", $follower, 'SELECT m FROM app.slow', 5);
 becomes('the maintenance worker tries again after it has yielded to DDL',
 	$follower, $analyzed, $all =~ s/rest/rest slow/r . ' tail');
 my $counters =
 	"SELECT pg_stat_have_stats('relation', oid, "
   . on($leader, q{SELECT 'app.slow'::regclass::oid})
   . ') FROM pg_database WHERE datname = current_database()';
-becomes('a follower counts what happens to a table', $follower, $counters, 't');
-becomes('the worker exits',                          $follower, $workers,  0);
+becomes('a follower counts what happens to a table',           $follower, $counters, 't');
+becomes('the maintenance worker exits after its last ANALYZE', $follower, $workers,  0);
 on($leader, 'DROP TABLE app.hostile, app.slow, app.tail');
-becomes("a dropped table's counters go", $follower, $counters, 'f');
+becomes('a follower forgets the counters of a dropped table', $follower, $counters, 'f');
 
 # --- what a node has missed ---
 
@@ -135,7 +143,7 @@ on($follower,
 );
 on($leader,   'ANALYZE app.plain');
 on($follower, 'SELECT raft_barrier()');
-becomes('the worker does all its tasks',
+becomes('the maintenance worker does its tasks after the applier was replaced',
 	$follower, "SELECT ($analyzed) ~ 'plain' AND ($workers) = 0", 't');
 is(on($follower, $analyzed), 'plain', 'an applier that replaces another analyzes nothing unasked');
 $cluster->node($follower)->restart;

@@ -108,7 +108,7 @@ same('large objects are replicated that come by the fast-path protocol');
 is( $client{$follower}->value(
 		q{SELECT length(lo_get(oid)) FROM pg_largeobject_metadata WHERE lomowner = 'app'::regrole}),
 	24000,
-	'a follower has the bytes, and the owner');
+	'a follower has the bytes and the owner of an imported large object');
 
 # A small catalog is scanned.  In a large one, the WAL says where to look.
 foreach my $size ('small', 'large')
@@ -144,7 +144,7 @@ foreach my $size ('small', 'large')
 		"$size catalog: objects are removed",
 		'SELECT lo_unlink(10), lo_unlink(11)',
 		'DROP OWNED BY "o""dd=,"');
-	same('an object of many pages', 'SELECT lo_from_bytea(3, noise(1500000))')
+	same('a large object of many pages is replicated', 'SELECT lo_from_bytea(3, noise(1500000))')
 	  if $size eq 'small';
 }
 
@@ -160,18 +160,18 @@ run_on($cluster->client($leader), ('SELECT pg_switch_wal()', 'CHECKPOINT') x 2);
 same('a write is found after a checkpoint has removed its WAL', 'COMMIT');
 
 same(
-	'track_counts makes no difference',
+	'a large object is replicated although track_counts is off',
 	'SET track_counts = off',
 	q{SELECT lo_put(3, 0, 'uncounted')},
 	'RESET track_counts');
 same('a query that makes a table can make large objects',
 	q{CREATE TABLE doc AS SELECT lo_from_bytea(0, 'body') AS body FROM generate_series(1, 3)});
 same(
-	'lo_manage() removes them on all nodes',
+	'lo_manage() removes large objects on all nodes',
 	'CREATE EXTENSION lo',
 	'CREATE TRIGGER manage BEFORE DELETE ON doc FOR EACH ROW EXECUTE FUNCTION lo_manage(body)',
 	'DELETE FROM doc');
-same('the default of a new column makes them',
+same('large objects that the default of a new column creates are replicated',
 	'ALTER TABLE small ADD body oid DEFAULT lo_create(0)');
 same(
 	'a prepared transaction changes a large object on all nodes',
@@ -205,12 +205,14 @@ foreach my $table ('small', 'big')
 {
 	my $write = "SELECT uncaptured_write('$table'";
 
-	same("$table table: rows that C code inserts",
+	same(
+		"$table table: rows that C code inserts are replicated",
 		"$write, NULL, -i, 'new') FROM generate_series(1, 9) i");
-	same("$table table: rows that it updates and deletes",
+	same(
+		"$table table: updates and deletions by C code are replicated",
 		"$write, ctid, nullif(id, -2), 'changed') FROM $table WHERE id IN (-1, -2)");
 	same(
-		"$table table: among other writes, savepoints and DDL",
+		"$table table: writes by C code mix with others, savepoints and DDL",
 		'BEGIN',
 		'SAVEPOINT s',
 		"INSERT INTO $table VALUES (-20)",
@@ -228,7 +230,7 @@ foreach my $table ('small', 'big')
 		'COMMIT');
 }
 same(
-	'while a statement that writes the table executes DDL',
+	'writes by C code are replicated within a statement that also executes DDL',
 	q{CREATE FUNCTION meddle(id int) RETURNS text LANGUAGE plpgsql AS $$BEGIN
 		PERFORM uncaptured_write('small', NULL, id + 100, 'inner');
 		COMMENT ON FUNCTION meddle IS 'cut';
@@ -237,13 +239,13 @@ same(
 	END$$},
 	'INSERT INTO small SELECT i, meddle(i) FROM generate_series(1, 4) i');
 same(
-	'after TRUNCATE',
+	'writes by C code are replicated after TRUNCATE',
 	'BEGIN',
 	'INSERT INTO small VALUES (50)',
 	'TRUNCATE small',
 	q{SELECT uncaptured_write('small', NULL, 51, NULL)}, 'COMMIT');
 like(run_on($client{$follower}, q{SELECT uncaptured_write('small', NULL, 52, NULL)}),
-	qr/^25006/, 'a follower does not commit such a write');
+	qr/^25006/, 'a follower does not commit a write by C code');
 
 my $work = q{SELECT in_worker('INSERT INTO small VALUES (%d); SELECT lo_from_bytea(%1$d, ''w'')')};
 $client{$follower}->value(sprintf $work, 61);
@@ -259,7 +261,7 @@ my $rename =
 like(run_on($client{$follower}, "BEGIN READ WRITE; $rename; COMMIT"),
 	qr/^25006/, 'a follower refuses UPDATE of a catalog');
 run_on($client{$follower}, 'ROLLBACK');
-same('the leader replicates it', $rename);
+same('the leader replicates an UPDATE of a catalog', $rename);
 is($client{$follower}->value('SELECT count(remark) > 0 FROM big'),
 	't', 'the caches of a follower notice a direct update of a catalog');
 same(
@@ -274,7 +276,7 @@ same(
 	'CREATE SCHEMA c',
 	q{SELECT pg_import_system_collations('c')});
 is($cluster->differences($leader), '', 'the catalogs are equal');
-same('these collations can be dropped', 'DROP SCHEMA c CASCADE');
+same('imported collations can be dropped', 'DROP SCHEMA c CASCADE');
 same(
 	'what is local by nature is possible',
 	q{SELECT pg_replication_origin_create('origin')},
@@ -305,7 +307,7 @@ value('GRANT SELECT ON LARGE OBJECT 3 TO "o""dd=,"');
 $client{$follower}->value('SELECT raft_repair()');
 same('a snapshot contains the objects with their owners, privileges and comments');
 same(
-	'what a transaction has written before that setting is replicated',
+	'what a transaction writes before it sets raft_pg.local_writes is replicated',
 	'BEGIN',
 	q{SELECT lo_put(3, 0, 'before')},
 	'SET LOCAL raft_pg.local_writes = on', 'COMMIT');
@@ -319,7 +321,7 @@ like(run($_), qr/^55000 cannot replicate writes/, "without capture triggers, $_ 
 # --- a new leader ---
 
 my $removed = value('SELECT max(lo_create(0)) FROM generate_series(1, 200)');
-same('an object is removed', "SELECT lo_unlink($removed)");
+same('a removed large object is gone from all nodes', "SELECT lo_unlink($removed)");
 my $waiting = $cluster->client($follower, user => 'app');
 my $applier = $client{$follower}
   ->value(q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
@@ -335,9 +337,10 @@ kill 'CONT', $applier;
 is($waiting->answer->{error}{C},
 	'23505',
 	'a call that has waited at the write fence finds the large objects of the former leader');
-is(send_create($waiting, 41)->answer->{error}, undef, 'the same session creates another one');
+is(send_create($waiting, 41)->answer->{error},
+	undef, 'a session creates a large object after its wait at the write fence');
 cmp_ok(value('SELECT lo_create(0)'),
 	'>', $removed, 'a new leader does not reuse the OID of a removed large object');
-same('the former leader follows');
+same('a former leader gets the large objects of the new one');
 
 done_testing();

@@ -106,7 +106,7 @@ sub extension
 is( run(q{CREATE ROLE owner; CREATE ROLE admin SUPERUSER; CREATE SCHEMA "Odd one";
 		  GRANT CREATE ON DATABASE postgres TO owner; GRANT ALL ON SCHEMA public TO owner}),
 	'',
-	'roles and a schema');
+	'the roles and the schema of this script are created');
 
 # --- contrib ---
 
@@ -114,24 +114,35 @@ is( run(q{SET ROLE owner; CREATE EXTENSION citext; CREATE TABLE mail (address ci
 		  INSERT INTO mail VALUES ('A@b'); RESET ROLE}),
 	'',
 	'an ordinary role creates a trusted extension, and uses it in the same transaction');
-like(extension('citext'), qr/^[\d.]+ public owner$/, '... which it owns on all nodes');
-is(everywhere("SELECT address FROM mail WHERE address = 'a\@B'"), 'A@b', '... with the rows');
-like(run('SET ROLE owner; CREATE EXTENSION dblink'), qr/^42501/, '... but no other extension');
+like(
+	extension('citext'),
+	qr/^[\d.]+ public owner$/,
+	'an ordinary role owns its trusted extension on all nodes');
+is(everywhere("SELECT address FROM mail WHERE address = 'a\@B'"),
+	'A@b', "all nodes have the rows that were written with a new extension's type");
+like(run('SET ROLE owner; CREATE EXTENSION dblink'),
+	qr/^42501/, 'an ordinary role cannot create an untrusted extension');
 
 run(q{CREATE EXTENSION earthdistance SCHEMA "Odd one" CASCADE});
-like(extension('cube'), qr/^[\d.]+ "Odd one" \w+$/, 'CASCADE creates what is required');
+like(
+	extension('cube'),
+	qr/^[\d.]+ "Odd one" \w+$/,
+	'CREATE EXTENSION CASCADE creates what is required on all nodes');
 run(    q{CREATE EXTENSION pg_trgm VERSION '1.3'; ALTER EXTENSION pg_trgm UPDATE TO '1.5';}
 	  . q{ALTER EXTENSION pg_trgm SET SCHEMA "Odd one"; ALTER EXTENSION pg_trgm ADD TABLE mail});
-like(extension('pg_trgm'), qr/^1\.5 "Odd one" \w+$/, 'UPDATE and SET SCHEMA');
+like(
+	extension('pg_trgm'),
+	qr/^1\.5 "Odd one" \w+$/,
+	'ALTER EXTENSION UPDATE and SET SCHEMA reach all nodes');
 my $is_member = "SELECT count(*) FROM pg_depend WHERE objid = 'mail'::regclass AND deptype = 'e'";
-is(everywhere($is_member), 1, 'ADD');
+is(everywhere($is_member), 1, 'ALTER EXTENSION ADD reaches all nodes');
 run('ALTER EXTENSION pg_trgm DROP TABLE mail');
-is(everywhere($is_member), 0, 'DROP of a member');
+is(everywhere($is_member), 0, 'ALTER EXTENSION DROP reaches all nodes');
 run('CREATE EXTENSION dblink; DROP EXTENSION dblink, pg_trgm, cube CASCADE');
 run(q{BEGIN; SAVEPOINT s; CREATE EXTENSION hstore; ROLLBACK TO s; CREATE EXTENSION ltree; COMMIT});
 is( everywhere(q{SELECT string_agg(extname, ' ' ORDER BY extname) FROM pg_extension}),
 	'citext ltree plpgsql raft_pg',
-	'DROP EXTENSION, and ROLLBACK TO');
+	'no node has an extension that was dropped or rolled back');
 
 my $last = $cluster->state('a')->{last_index};
 run('CREATE EXTENSION IF NOT EXISTS citext; ALTER EXTENSION citext UPDATE');
@@ -168,19 +179,26 @@ put([ 'b', 'c' ],
 is( run(q{CREATE TABLE outside (value float8 PRIMARY KEY); INSERT INTO outside VALUES (2);
 		  CREATE EXTENSION tiny CASCADE; INSERT INTO own.item DEFAULT VALUES}),
 	'',
-	'an extension with tables, whose default version differs between the nodes');
-like(extension('tiny'),   qr/^1 own \w+$/,    "... has the leader's version");
-like(extension('base'),   qr/^1 public \w+$/, '... as has the one that it requires');
-like(rows_of('own.item'), qr/^4 \w+$/,        "... and the leader's rows, once");
-like(rows_of('own.late'), qr/^1 \w+$/,        '... also under a deferred constraint');
-is(everywhere('SELECT last_value >= 500 FROM own.counter'), 't', "... and the leader's positions");
+	'an extension with tables is created although its default version differs between the nodes');
+like(extension('tiny'), qr/^1 own \w+$/, "all nodes have the leader's version of an extension");
+like(
+	extension('base'),
+	qr/^1 public \w+$/,
+	"all nodes have the leader's version of a required extension");
+like(rows_of('own.item'), qr/^4 \w+$/, "all nodes have the rows of an extension's script once");
+like(rows_of('own.late'), qr/^1 \w+$/,
+	"all nodes have a script's rows under a deferred constraint");
+is(everywhere('SELECT last_value >= 500 FROM own.counter'),
+	't', 'all nodes have the position that a script has given a sequence');
 
 is(run("INSERT INTO outside VALUES (3); ALTER EXTENSION tiny UPDATE TO '2'"),
 	'', 'an extension is updated');
-like(rows_of('own.item'), qr/^4 \w+$/, '... that computes a column');
-like(rows_of('outside'),  qr/^3 \w+$/, '... and writes a table of the application');
+like(rows_of('own.item'), qr/^4 \w+$/, 'all nodes have the column that an update script computes');
+like(rows_of('outside'), qr/^3 \w+$/,
+	'all nodes have what an update script writes into another table');
 run("ALTER EXTENSION tiny UPDATE TO '3'; DELETE FROM own.item WHERE id = 2");
-like(rows_of('own.item'), qr/^3 \w+$/, '... or rows that the transaction then changes');
+like(rows_of('own.item'), qr/^3 \w+$/,
+	"an update script's rows can be changed in the same transaction");
 
 put(\@all,
 	'blobs.control' => "default_version = '1'",
@@ -190,8 +208,10 @@ put(\@all,
 		SELECT lo_put(7000, 3, random()::text::bytea);});
 is(run(q{SELECT lo_from_bytea(7000, 'old'), lo_create(7001); CREATE EXTENSION blobs}),
 	'', 'a script creates, writes and removes large objects');
-like(rows_of('pg_largeobject'), qr/^3 \w+$/, "... and all nodes have the leader's pages");
-like(rows_of('(SELECT oid FROM pg_largeobject_metadata)'), qr/^3 \w+$/, '... and no other objects');
+like(rows_of('pg_largeobject'), qr/^3 \w+$/,
+	"all nodes have the pages of a script's large objects");
+like(rows_of('(SELECT oid FROM pg_largeobject_metadata)'),
+	qr/^3 \w+$/, 'no node has a large object that a script has removed');
 
 # --- roles and event triggers ---
 
@@ -219,19 +239,21 @@ is( everywhere(
 		q{SELECT string_agg(relowner::regrole::text, ' ' ORDER BY relname)
 		  FROM pg_class WHERE relname LIKE 'of\_s%'}),
 	'scripted admin',
-	'... with the same owners on all nodes');
+	"a script's tables have the same owners on all nodes");
 like(everywhere(q{SELECT md5(rolpassword) FROM pg_authid WHERE rolname = 'scripted'}),
-	qr/^\w{32}$/, '... and the same password');
-like(rows_of('seen'), qr/^1 \w+$/, '... where the event trigger has taken effect once');
+	qr/^\w{32}$/, "a script's role has the same password on all nodes");
+like(rows_of('seen'), qr/^1 \w+$/, "a script's own event trigger takes effect once");
 put(\@all, 'plain.control' => "default_version = '1'", 'plain--1.sql' => 'CREATE TABLE plain ();');
 is(run('CREATE EXTENSION plain'), '', 'an event trigger fires within a script, and after it');
-like(rows_of('seen'), qr/^4 \w+$/, '... once for each statement');
-is(everywhere("SELECT obj_description('seen'::regclass)"), 'seen', '... with its DDL');
+like(rows_of('seen'), qr/^4 \w+$/,
+	'an event trigger takes effect once for each statement of a script');
+is(everywhere("SELECT obj_description('seen'::regclass)"),
+	'seen', 'all nodes have the DDL of an event trigger for CREATE EXTENSION');
 run('ALTER EVENT TRIGGER see DISABLE');
 is(run('CREATE TABLE later (id int PRIMARY KEY); ALTER TABLE later OWNER TO SESSION_USER'),
 	'', "DDL works after an extension's script has fired an event trigger");
 like(everywhere("SELECT relowner::regrole FROM pg_class WHERE relname = 'later'"),
-	qr/^(?!admin)\w+$/, "... belongs to the session's own role again");
+	qr/^(?!admin)\w+$/, "a script's SET ROLE does not outlast it");
 
 # --- definitions that are made in C ---
 
@@ -245,7 +267,7 @@ put(\@all,
 is( run(q{CREATE EXTENSION definer; CREATE TABLE packed (id int PRIMARY KEY, note text);
 		  ALTER TABLE packed ALTER note SET STORAGE EXTERNAL}),
 	'',
-	'an extension that writes the catalogs itself');
+	'an extension is created that writes the catalogs itself');
 
 # Tests definitions in C and in a hook while this node leads.
 sub check_definer
@@ -275,7 +297,7 @@ sub check_definer
 				qq{SET enable_seqscan = off;
 				   SELECT sum(id) FROM packed WHERE id > 0 AND note = repeat('$name$end', 5000)}),
 			43,
-			'... and has its rows, long values and index on all nodes');
+			'a table with swapped files has its rows, long values and index on all nodes');
 	}
 
 	my $reader = $cluster->client('c');
@@ -287,7 +309,7 @@ sub check_definer
 	run("INSERT INTO in_c_$name VALUES (0)");
 	is($told->(), 'f', "$name: a write invalidates nothing on a follower");
 	run("INSERT INTO in_c_$name VALUES (0); SELECT invalidate('mail')");
-	is($told->(), 't', '... unless the extension asks for that');
+	is($told->(), 't', 'an invalidation that an extension sends reaches a follower');
 	$reader->close;
 	return;
 }
@@ -295,7 +317,8 @@ check_definer('a');
 
 end_unless_extra();
 
-is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has needed no repair") foreach @all;
+is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has needed no repair")
+  foreach @all;
 
 # The planner calls this function, and so locks a table, as the hook of pg_hint_plan does.
 run(q{CREATE FUNCTION source() RETURNS text IMMUTABLE RETURN (SELECT min('a') FROM mail)});
@@ -312,28 +335,34 @@ put([ 'a', 'b' ], 'rare.control' => "default_version = '1'", 'rare--1.sql' => 'S
 like(
 	run('CREATE EXTENSION rare'),
 	qr/^55000 .*"rare" is not available .* Install version "1" of .* node "c"\.$/,
-	'refused if a member lacks the files');
+	'CREATE EXTENSION is refused if a member lacks the files');
 put(['a'], 'tiny--3--4.sql' => 'SELECT 1;');
 like(
 	run("ALTER EXTENSION tiny UPDATE TO '4'"),
 	qr/^55000 .*"[bc]" lacks the files of version "4"/,
-	'... or an update');
+	"an extension's update is refused if a member lacks its script");
 unlink glob "$installed{b}{libraries}/hstore.*";
-like(run('CREATE EXTENSION hstore'), qr/^55000 .*"b" lacks library "hstore"/, '... or a library');
+like(
+	run('CREATE EXTENSION hstore'),
+	qr/^55000 .*"b" lacks library "hstore"/,
+	'CREATE EXTENSION is refused if a member lacks the library');
 like(
 	run('CREATE EXTENSION pg_stat_statements'),
 	qr/^55000 .* Add "pg_stat_statements" to "shared_preload_libraries" on node "[bc]"/,
-	'... or does not preload it');
+	'CREATE EXTENSION is refused if a member does not preload the library');
 
 $cluster->node('c')->stop;
-is(run('CREATE EXTENSION rare'), '', 'a member that is down does not count');
+is(run('CREATE EXTENSION rare'), '', 'CREATE EXTENSION ignores a member that is down');
 $cluster->node('c')->start;
-like(extension('rare'), qr/^1 public \w+$/, '... and needs no script to follow');
+like(
+	extension('rare'),
+	qr/^1 public \w+$/,
+	'a member gets an extension although it lacks the script');
 is( $cluster->value(
 		'a', q{SELECT node FROM raft_check() WHERE problem = 'extension files' AND object ~ 'rare'}
 	),
 	'c',
-	'... but raft_check() says what it lacks');
+	'raft_check() reports a member that lacks the files of an extension');
 
 # --- raft_pg itself ---
 

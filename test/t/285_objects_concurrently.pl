@@ -116,21 +116,23 @@ my $blocker = blocker('SELECT 1');
 my ($session, $pid) =
   begin_waiting("CREATE UNIQUE INDEX CONCURRENTLY ON t (a) WHERE b IN ('x', 'y')");
 is(run("INSERT INTO t VALUES (101, 101, 'x')"), '', 'writers continue while an index is built');
-is(indexes('t'), 't_a_idx invalid',                 '... which all nodes know meanwhile');
+is( indexes('t'),
+	't_a_idx invalid',
+	'all nodes know an index as invalid during its concurrent build');
 $blocker->close;
-is(code_of($session->answer), '',        '... until it is complete');
-is(indexes('t'),              't_a_idx', '... and valid');
+is(code_of($session->answer), '', 'CREATE INDEX CONCURRENTLY ends when its blocker does');
+is(indexes('t'), 't_a_idx',       'an index is valid on all nodes after its concurrent build');
 is( everywhere(
 		"SET LOCAL enable_seqscan = off; SELECT count(*) FROM t WHERE a > 0 AND b IN ('x', 'y')"),
 	101,
-	'... with all rows');
+	'an index has the rows that were written during its concurrent build');
 
 $blocker = blocker('TABLE t');
 ($session, $pid) = begin_waiting('DROP INDEX CONCURRENTLY t_a_idx');
 is(run("INSERT INTO t VALUES (102, 102, 'x')"), '', 'writers continue while an index is dropped');
 $blocker->close;
-is(code_of($session->answer), '', '... until it is gone');
-is(indexes('t'),              '', '... on all nodes');
+is(code_of($session->answer), '', 'DROP INDEX CONCURRENTLY ends when its blocker does');
+is(indexes('t'),              '', 'DROP INDEX CONCURRENTLY drops the index on all nodes');
 
 is( run('SET ROLE owner',
 		'CREATE TABLE "Own" (a int)',
@@ -141,14 +143,16 @@ is( run('SET ROLE owner',
 		'CREATE INDEX CONCURRENTLY scratch_a ON scratch (a)',
 		'DROP INDEX CONCURRENTLY scratch_a'),
 	'',
-	'an ordinary role, with nothing to do, and on a temporary table');
-like(run('CREATE INDEX CONCURRENTLY ON t (a)'), qr/^42501/, "... but not on another's table");
+	'CONCURRENTLY works for an ordinary role, without an effect, and on a temporary table');
+like(run('CREATE INDEX CONCURRENTLY ON t (a)'),
+	qr/^42501/, "only a table's owner can index it concurrently");
 run('RESET ROLE');
-is(indexes('"Own"'), '"It"', '... creates one index');
+is(indexes('"Own"'), '"It"', 'CREATE INDEX CONCURRENTLY IF NOT EXISTS creates one index');
 
 my ($follower) = $cluster->others($leader);
 my $other = $cluster->client($follower);
-isnt(code_of($other->query('CREATE INDEX CONCURRENTLY ON t (a)')), '', 'a follower refuses it');
+isnt(code_of($other->query('CREATE INDEX CONCURRENTLY ON t (a)')),
+	'', 'a follower refuses CREATE INDEX CONCURRENTLY');
 
 is( run(q{CREATE TABLE top (id int PRIMARY KEY) PARTITION BY HASH (id);
 		  CREATE TABLE whole PARTITION OF top FOR VALUES WITH (MODULUS 1, REMAINDER 0)
@@ -159,39 +163,40 @@ is( run(q{CREATE TABLE top (id int PRIMARY KEY) PARTITION BY HASH (id);
 		  CREATE TABLE p3 PARTITION OF whole FOR VALUES FROM (20) TO (30);
 		  INSERT INTO whole VALUES (1), (11), (21)}),
 	'',
-	'partitions');
+	'nested partitions are created');
 $blocker = blocker('TABLE whole');
 ($session, $pid) = begin_waiting('ALTER TABLE whole DETACH PARTITION p1 CONCURRENTLY');
 is(run('INSERT INTO whole VALUES (22)'), '', 'writers continue while a partition is detached');
 $blocker->close;
-is(code_of($session->answer), '', '... until it is a table');
+is(code_of($session->answer), '', 'DETACH CONCURRENTLY ends when its blocker does');
 run('INSERT INTO p1 VALUES (2)');
-is(partitions,                            'p2, p3', '... on all nodes');
-is(everywhere('SELECT count(*) FROM p1'), 2,        '... which is still replicated');
+is(partitions, 'p2, p3', 'DETACH CONCURRENTLY detaches the partition on all nodes');
+is(everywhere('SELECT count(*) FROM p1'), 2, 'a detached partition is still replicated');
 
 unlike(
 	everywhere(
 		q{SELECT pg_get_constraintdef(oid) FROM pg_constraint
 		  WHERE conrelid = 'p1'::regclass AND contype = 'c'}),
 	qr/ <> /,
-	'... and whose constraint names the hash parent by the same OID everywhere');
+	'a detached partition has the same constraint on all nodes');
 
 end_unless_extra();
 
 # --- errors ---
 
 run('UPDATE t SET a = 1 WHERE id = 2');
-like(run('CREATE UNIQUE INDEX CONCURRENTLY ON t (a)'), qr/^23505/, 'a unique violation');
+like(run('CREATE UNIQUE INDEX CONCURRENTLY ON t (a)'),
+	qr/^23505/, 'a concurrent build fails at a duplicate');
 like(run('CREATE INDEX CONCURRENTLY t_div ON t ((1 / (a - 3)))'),
-	qr/^22012/, 'a failing expression');
+	qr/^22012/, 'a concurrent build fails at an error of its expression');
 is( run('CREATE INDEX ON t (a)',
 		"COMMENT ON INDEX t_a_idx IS 'kept'",
 		'ALTER TABLE t ADD c timestamptz DEFAULT now()'),
 	'',
-	'... and more DDL');
+	'DDL works on a table with invalid indexes');
 is( indexes('t'),
 	't_a_idx invalid, t_a_idx1, t_div invalid',
-	'... leave the same indexes everywhere');
+	'failed concurrent builds leave the same indexes on all nodes');
 
 $cluster->catch_up;
 my $reader = $cluster->client($follower);
@@ -199,13 +204,15 @@ $reader->value('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
 run('DELETE FROM t WHERE id IN (2, 3)');
 $cluster->catch_up;
 like(code_of($other->query('REINDEX INDEX t_a_idx')),
-	qr/^(25006|55000|57P03)/, 'a follower cannot make one valid');
-is(run('REINDEX INDEX t_a_idx', 'REINDEX INDEX CONCURRENTLY t_div'), '', 'REINDEX on the leader');
-is(indexes('t'), 't_a_idx, t_a_idx1, t_div', '... makes it valid on all nodes');
+	qr/^(25006|55000|57P03)/, 'a follower cannot make an invalid index valid');
+is(run('REINDEX INDEX t_a_idx', 'REINDEX INDEX CONCURRENTLY t_div'),
+	'', 'the leader reindexes invalid indexes');
+is(indexes('t'), 't_a_idx, t_a_idx1, t_div', 'REINDEX makes an invalid index valid on all nodes');
 is($reader->value('SET enable_seqscan = off; SELECT count(*) FROM t WHERE a = 1'),
-	2, '... while an old transaction on a follower still finds the deleted rows');
+	2, 'an old transaction on a follower finds deleted rows after REINDEX');
 $reader->close;
-is(run('ALTER TABLE t ADD UNIQUE USING INDEX t_a_idx'), '', '... so that a constraint can use it');
+is(run('ALTER TABLE t ADD UNIQUE USING INDEX t_a_idx'),
+	'', 'a constraint can use an index that REINDEX has made valid');
 
 new_table('e');
 foreach my $statement ('TRUNCATE e', 'VACUUM FULL e')
@@ -233,7 +240,7 @@ is( run('CREATE EXTENSION amcheck',
 		  FROM generate_series(1, 5000) i},
 		'CREATE INDEX large_hash ON large (hash)'),
 	'',
-	'a table of 200 kB');
+	'a table of 200 kB is created');
 
 # Has the index of this name all rows on the follower?
 sub is_complete
@@ -258,14 +265,15 @@ foreach my $statement (
 
 	$reader = $cluster->client($follower);
 	$reader->value('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
-	is(run($statement), '', $statement);
+	is(run($statement), '', "the leader executes $statement");
 	cmp_ok(
 		everywhere("SELECT coalesce(sum(length(command)), 0) FROM raft.log WHERE index > $before"),
-		'<', 30000, '... sends no rows');
+		'<', 30000, "$statement sends no rows");
 	is($reader->value(q{SELECT count(*) || ' ' || sum(length(toasted)) FROM large}),
-		'5000 9000', "... and a follower's older transaction finds them all");
+		'5000 9000', "a follower's older transaction finds all rows after $statement");
 	$reader->close;
-	is(is_complete('large_pkey') . is_complete('large_hash'), 11, '... as do its indexes');
+	is(is_complete('large_pkey') . is_complete('large_hash'),
+		11, "a follower's indexes have all rows after $statement");
 }
 is(RaftCatalogs::difference($cluster), '', 'all nodes have the same catalogs');
 
@@ -277,13 +285,17 @@ foreach my $wait ('REPEATABLE READ; SELECT 1', 'READ COMMITTED; LOCK large IN AC
 	$blocker->value("BEGIN ISOLATION LEVEL $wait");
 	($session) = begin_waiting('REINDEX INDEX CONCURRENTLY large_hash');
 	run('INSERT INTO large VALUES (' . ++$id . q{, 'during')});
-	like(indexes('large'), qr/^large_hash, large_hash_cc(new|old) invalid$/,
-		'REINDEX CONCURRENTLY');
-	is(is_complete('large_hash'), 1, "... leaves the follower's index valid meanwhile");
+	like(
+		indexes('large'),
+		qr/^large_hash, large_hash_cc(new|old) invalid$/,
+		'all nodes know the second index of a waiting REINDEX CONCURRENTLY');
+	is(is_complete('large_hash'), 1, "a follower's index stays valid during REINDEX CONCURRENTLY");
 	$blocker->close;
-	is(code_of($session->answer) . indexes('large'), 'large_hash', '... and in the end');
+	is(code_of($session->answer) . indexes('large'),
+		'large_hash', 'REINDEX CONCURRENTLY leaves one valid index on all nodes');
 }
-is(is_complete('large_hash'), 1, '... with all rows');
+is(is_complete('large_hash'),
+	1, "a follower's index has the rows that were written during REINDEX CONCURRENTLY");
 
 # --- an index whose function was replaced ---
 
@@ -304,10 +316,10 @@ foreach my $statement (
 	$cluster->becomes(
 		[ $cluster->names ],
 		q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'large_shifted'::regclass},
-		't', '... leaves it valid');
+		't', "an index with a replaced function is valid after $statement");
 	is( everywhere('SET LOCAL enable_seqscan = off; SELECT id FROM large WHERE shifted(id) = 10'),
 		10 - $shift,
-		'... and every node finds the right row through it');
+		"every node indexes by the replaced function after $statement");
 }
 run('CREATE TEXT SEARCH CONFIGURATION words (COPY = simple)',
 	q{CREATE TABLE story AS SELECT 'cats' AS line},
@@ -319,35 +331,40 @@ is( everywhere(
 		  SELECT count(*) FROM story WHERE to_tsvector('words', line) @@ 'cat'}),
 	1,
 	'a rebuilt index uses a text search configuration as it was altered');
-is(code_of($other->query('REINDEX INDEX large_shifted')), '', 'a follower can rebuild its own');
-is(RaftCatalogs::difference($cluster),                    '', 'the catalogs are still the same');
+is(code_of($other->query('REINDEX INDEX large_shifted')),
+	'', 'a follower can rebuild its own valid index');
+is(RaftCatalogs::difference($cluster), '', "a follower's own REINDEX leaves the catalogs equal");
 
 # --- a cancel, a failover and a crash halfway ---
 
 new_table('u');
 $blocker = blocker('SELECT 1');
 like(cancel(begin_waiting('CREATE UNIQUE INDEX CONCURRENTLY u_a ON u (a)')),
-	qr/^57014/, 'a cancel when the index is ready');
+	qr/^57014/, 'a concurrent build can be canceled when its index is ready');
 $blocker->close;
 hand_over;
-is(run('INSERT INTO u VALUES (101, 1)'), '',            '... the next leader accepts a duplicate');
-is(everywhere('SELECT count(*) FROM u'), 101,           '... which the former one applies');
-is(indexes('u'),                         'u_a invalid', '... and the index is invalid everywhere');
+is(run('INSERT INTO u VALUES (101, 1)'),
+	'', 'the next leader accepts a duplicate in an index whose build was canceled');
+is(everywhere('SELECT count(*) FROM u'),
+	101, 'the former leader applies a duplicate in an index whose build it has canceled');
+is(indexes('u'), 'u_a invalid', 'an index whose build was canceled is invalid on all nodes');
 run('DELETE FROM u WHERE id = 101', 'REINDEX TABLE u');
-is(indexes('u'), 'u_a', '... until REINDEX');
+is(indexes('u'), 'u_a', "the next leader's REINDEX makes a canceled index valid on all nodes");
 
 $blocker = blocker('SELECT 1');
 ($session, $pid) = begin_waiting('CREATE UNIQUE INDEX CONCURRENTLY u_id ON u (id)');
 hand_over;
 $blocker->close;
 isnt(code_of($session->answer), '', 'a deposed leader does not complete an index');
-is(indexes('u'),                        'u_a, u_id invalid', '... which stays invalid everywhere');
-is(run('DROP INDEX CONCURRENTLY u_id'), '',                  '... and can be dropped');
+is(indexes('u'), 'u_a, u_id invalid', 'the index of a deposed leader stays invalid on all nodes');
+is(run('DROP INDEX CONCURRENTLY u_id'), '', 'the index of a deposed leader can be dropped');
 
 $blocker = blocker('TABLE u');
-like(cancel(begin_waiting('DROP INDEX CONCURRENTLY u_a')), qr/^57014/, 'a cancel of DROP INDEX');
+like(cancel(begin_waiting('DROP INDEX CONCURRENTLY u_a')),
+	qr/^57014/, 'DROP INDEX CONCURRENTLY can be canceled');
 $blocker->close;
-is(indexes('u'), 'u_a invalid', '... leaves it invalid everywhere');
+is(indexes('u'), 'u_a invalid',
+	'a canceled DROP INDEX CONCURRENTLY leaves the index invalid on all nodes');
 run('DROP INDEX u_a');
 
 my $old = $leader;
@@ -360,7 +377,7 @@ is( run('INSERT INTO u VALUES (101, 1)',
 	'',
 	'after a crash during the build, the next leader has the name');
 $cluster->start_again($old);
-is(indexes('u'), 'u_a invalid', '... as has the former one');
+is(indexes('u'), 'u_a invalid', 'an index is invalid on all nodes after a crash during its build');
 run('DELETE FROM u WHERE id = 101', 'DROP INDEX u_a');
 
 # The session fails when its last entry is committed already.
@@ -370,9 +387,10 @@ $blocker = blocker('SELECT 1');
 $stop->set('commit_is_next', "error $pid");
 $blocker->close;
 is(RaftClient::ended_with($session->answer),
-	'08007', 'the outcome of the last transaction is unknown');
+	'08007', 'the outcome is unknown if a concurrent build fails in its last commit');
 $stop->clear('commit_is_next');
-is(indexes('u'), 'u_a', '... and the appliers complete the index');
+is(indexes('u'), 'u_a',
+	'the appliers complete an index whose session has failed in its last commit');
 
 # The leader's own applier leaves an index unbuilt, while DDL that needs it waits for a lock.
 run(q{CREATE FUNCTION picky(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
@@ -383,36 +401,41 @@ run(q{CREATE FUNCTION picky(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ 
 	  CREATE INDEX leaf_picky ON leaf (picky(a))});
 $blocker = blocker('LOCK ONLY tree IN ROW EXCLUSIVE MODE');
 $client->send_query('CREATE INDEX ON tree (picky(a))');
-$cluster->becomes([$leader], 'SELECT count(*) FROM pg_locks WHERE NOT granted', 1, 'DDL waits');
+$cluster->becomes(
+	[$leader], 'SELECT count(*) FROM pg_locks WHERE NOT granted',
+	1,         'CREATE INDEX on a partitioned table waits for a lock');
 $session = $cluster->client($leader);
 $stop->set('commit_is_next', 'error ' . $session->value('SELECT pg_backend_pid()'));
 $session->query('INSERT INTO leaf VALUES (1)');
 $stop->clear('commit_is_next');
-is(indexes('leaf'), 'leaf_picky invalid', '... while an index becomes unbuilt');
+is( indexes('leaf'),
+	'leaf_picky invalid',
+	"the leader's applier leaves an index unbuilt if its function fails");
 $blocker->close;
 like(
 	code_of($client->answer),
 	qr/^(55000|40P01) cannot index table "leaf"/,
-	'... and fails, rather than make an invalid index on the parent');
+	"CREATE INDEX on a parent fails if a partition's index has become unbuilt");
 run('DROP TABLE tree');
 
 # --- a partition whose detachment is canceled ---
 
 $blocker = blocker('TABLE whole');
 like(cancel(begin_waiting('ALTER TABLE whole DETACH PARTITION p2 CONCURRENTLY')),
-	qr/^57014/, 'a cancel of DETACH');
+	qr/^57014/, 'DETACH CONCURRENTLY can be canceled');
 $blocker->close;
-is(partitions,                               'p2 pending, p3', '... leaves it pending everywhere');
-is(everywhere('SELECT count(*) FROM whole'), 2,                '... and hidden');
+is(partitions, 'p2 pending, p3', 'a canceled DETACH is pending on all nodes');
+is(everywhere('SELECT count(*) FROM whole'),
+	2, 'all nodes hide the rows of a partition whose DETACH is pending');
 
 run('INSERT INTO u VALUES (102, 200, $$x$$)', 'CREATE UNIQUE INDEX CONCURRENTLY ON u (b)');
 $cluster->catch_up;
 ($follower) = $cluster->others($leader);
 is(code_of($cluster->client($follower)->query('SELECT raft_repair()')),
 	'', 'a follower installs a snapshot after a canceled DETACH');
-is(partitions, 'p2 pending, p3', '... keeps a partition pending');
+is(partitions, 'p2 pending, p3', 'a snapshot keeps the DETACH of a partition pending');
 run('CREATE INDEX ON u (b)');
-is(indexes('u'), 'u_a, u_b_idx invalid, u_b_idx1', '... and contains an invalid index');
+is(indexes('u'), 'u_a, u_b_idx invalid, u_b_idx1', 'a snapshot keeps an index invalid');
 
 hand_over;
 ($follower) = $cluster->others($leader);
@@ -422,8 +445,8 @@ is( run('BEGIN; INSERT INTO p2 VALUES (12); ALTER TABLE whole DETACH PARTITION p
 	),
 	'',
 	'the next leader finalizes the partition');
-is(partitions,                  'p3', '... on all nodes');
-is($blocker->value('SELECT 1'), 1,    '... without ending old transactions there');
+is(partitions,                  'p3', 'DETACH FINALIZE detaches the partition on all nodes');
+is($blocker->value('SELECT 1'), 1,    'DETACH FINALIZE ends no old transaction on a follower');
 $blocker->close;
 like(
 	everywhere(
@@ -431,7 +454,7 @@ like(
 				', ' ORDER BY conrelid::regclass::text), '')
 				  FROM pg_constraint WHERE contype = 'c' AND conrelid > 0}),
 	qr/^[\w, ]*$/,
-	'... with the same constraints');
+	'all nodes have the same constraints after DETACH FINALIZE');
 
 # --- an owner without privileges on the schema ---
 

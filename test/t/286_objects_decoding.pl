@@ -121,7 +121,7 @@ run($_,
 # --- the same events ---
 
 same(
-	'both forms of an outbox, and tables in their order', q{
+	'all nodes decode both forms of an outbox, and tables in their order', q{
 	BEGIN;
 	INSERT INTO person VALUES (1, 'a'), (2, 'b');
 	INSERT INTO outbox VALUES (1, 'first');
@@ -133,7 +133,7 @@ same(
 	SELECT pg_logical_emit_message(true, 'alone', 'third'::bytea)});
 
 same(
-	'what a savepoint or a rollback undoes is left out', q{
+	'no node decodes what a savepoint or a rollback undoes', q{
 	BEGIN;
 	SAVEPOINT s; INSERT INTO outbox VALUES (1, 'undone'); TRUNCATE loose;
 	SELECT pg_logical_emit_message(true, 'outbox', 'undone'); ROLLBACK TO s;
@@ -143,7 +143,7 @@ same(
 	BEGIN; SELECT pg_logical_emit_message(true, 'outbox', 'undone'); ROLLBACK});
 
 same(
-	'updates are updates, also of keys, of unique columns, of nothing, and several of one row', q{
+	'all nodes decode updates as such, also of keys, of nothing, and several of one row', q{
 	UPDATE person SET email = 'd' WHERE id = 1;
 	UPDATE person SET id = 10 WHERE id = 1;
 	UPDATE person SET note = note WHERE id = 2;
@@ -156,7 +156,7 @@ same(
 	COMMIT});
 
 same(
-	'a deferrable key, and a table without one', q{
+	'all nodes decode the changes of a table with a deferrable key, and of one without a key', q{
 	INSERT INTO seat VALUES (1, 'x'), (2, 'y');
 	UPDATE seat SET place = 3 - place;
 	BEGIN;
@@ -166,7 +166,7 @@ same(
 	WITH gone AS (DELETE FROM loose WHERE b = 'c') DELETE FROM loose WHERE b <> 'c'});
 
 same(
-	'TOAST, changed and unchanged', q{
+	'all nodes decode changed and unchanged values in TOAST', q{
 	BEGIN;
 	INSERT INTO person VALUES (5, 'g', repeat('long', 5000));
 	UPDATE person SET email = 'h' WHERE id = 5;
@@ -175,13 +175,13 @@ same(
 	UPDATE person SET id = 6 WHERE id = 5});
 
 same(
-	'partitions, COPY, and a trigger that writes its own table', qq{
+	'all nodes decode partitions, COPY, and a trigger that writes its own table', qq{
 	COPY part FROM STDIN;\n1\ta\n101\tb\n2\tc\n102\td\n\\.
 	UPDATE part SET id = id + 110 WHERE id = 1;
 	INSERT INTO price VALUES (1, true), (2, true), (3, true)});
 
 same(
-	'TRUNCATE is one event, in its place', q{
+	'all nodes decode TRUNCATE as one event, in its place', q{
 	BEGIN;
 	INSERT INTO outbox VALUES (3, 'before');
 	TRUNCATE person RESTART IDENTITY CASCADE;
@@ -192,7 +192,7 @@ same(
 
 my $last = $ENV{RAFT_LONG} ? 6000 : 2000;
 same(
-	'a transaction in chunks', qq{
+	'all nodes decode a transaction in chunks', qq{
 	BEGIN;
 	INSERT INTO person SELECT i, md5(i::text) FROM generate_series(100, $last) i;
 	SELECT pg_logical_emit_message(true, 'large', repeat('m', 300000));
@@ -201,7 +201,7 @@ same(
 	COMMIT});
 
 same(
-	'DDL: a new table, a new column, a rewrite', q{
+	'all nodes decode the rows around a new table, a new column and a rewrite', q{
 	CREATE TABLE fresh AS SELECT 1 AS id;
 	BEGIN;
 	ALTER TABLE outbox ADD size int NOT NULL DEFAULT 0;
@@ -211,7 +211,7 @@ same(
 	UPDATE outbox SET size = 2 WHERE id = 1});
 
 same(
-	'REPLICA IDENTITY of an index, and of a whole row with TOAST; SET NULL; AFTER triggers', q{
+	'all nodes decode other replica identities, SET NULL, and what AFTER triggers write', q{
 	CREATE TABLE tag (name text PRIMARY KEY, code int NOT NULL UNIQUE, body text,
 		owner int REFERENCES person ON DELETE SET NULL);
 	ALTER TABLE tag ALTER body SET STORAGE EXTERNAL, ALTER name SET STORAGE EXTERNAL,
@@ -226,7 +226,7 @@ same(
 	UPDATE tag SET owner = 101 WHERE code = 2; DELETE FROM tag WHERE code = 3});
 
 both(q{ALTER PUBLICATION everything SET (publish = 'update')});
-same('a change of the publication',
+same('all nodes obey a change of the publication',
 	q{INSERT INTO loose VALUES (7); UPDATE loose SET a = 8 WHERE a = 7});
 both(q{ALTER PUBLICATION everything SET (publish = 'insert, update, delete, truncate')});
 
@@ -467,11 +467,11 @@ events($_) foreach $leader, $follower;
 # --- messages ---
 
 run($leader, q{SELECT pg_logical_emit_message(false, 'local', 'heartbeat')}, 'app');
-like(events($leader), qr/heartbeat/, 'a message that is not transactional stays on its node');
-is(events($follower), '', 'alone');
+like(events($leader), qr/heartbeat/, 'the leader decodes its message that is not transactional');
+is(events($follower), '', 'a follower decodes no message that is not transactional');
 my $emit = q{SELECT pg_logical_emit_message(true, 'outbox', 'refused')};
 is($cluster->client($follower, user => 'app')->query($emit)->{error}{C},
-	'25006', 'a follower refuses a transactional one');
+	'25006', 'a follower refuses a transactional message');
 run($leader,
 	q{SELECT format('REVOKE EXECUTE ON FUNCTION %s FROM PUBLIC', oid::regprocedure) FROM pg_proc
 		WHERE proname = 'pg_logical_emit_message' \gexec});
@@ -510,7 +510,10 @@ is(run($leader, q{SELECT node FROM raft_check() WHERE object = 'wal_level'}),
 $cluster->make_leader($other);
 events($follower);
 $cluster->on_leader('TRUNCATE price');
-like(events($follower), qr/price: TRUNCATE/, 'while that leads, others show the net effect');
+like(
+	events($follower),
+	qr/price: TRUNCATE/,
+	'followers decode the net effect while a node without logical WAL leads');
 like(
 	slurp_file($cluster->node($follower)->logfile),
 	qr/WARNING: .*shows only the net effect/,

@@ -101,8 +101,9 @@ $cluster->execute('plain',
 	  . $cluster->node('b')->connstr('postgres')
 	  . '$$ PUBLICATION everything');
 keeps_up('the slot of an unlisted role works on its node');
-$cluster->becomes(['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
-	't', 'the copy from that node ends');
+$cluster->becomes(
+	['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
+	't',       "a subscriber ends its first copy from a node's own slot");
 
 $cluster->make_leader('a');
 $cluster->catch_up;

@@ -404,7 +404,7 @@ like(
 execute('postgres',
 	'SELECT raft.finish_cross_group_change(request_id, true) FROM raft.cross_group_changes');
 is(ask($leader, 'postgres', 'GRANT doubted TO reader'),
-	'', 'raft.finish_cross_group_change() decides it');
+	'', 'raft.finish_cross_group_change() decides a change of roles that is in doubt');
 like(ask($leader, 'postgres', 'ALTER DATABASE app RESET ALL'),
 	qr/^40001 /, 'a database whose group this server does not lead cannot be changed');
 

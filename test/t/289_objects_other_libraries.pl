@@ -55,7 +55,8 @@ foreach my $leader (qw(a b))
 	$app->run('TRUNCATE item, decision');
 	like($commit->('fail', 'INSERT INTO item VALUES (0)'),
 		qr/^P0001/, "$order: an error in a pre-commit callback keeps its SQLSTATE");
-	is(everywhere('SELECT count(*) FROM item'), 0, "$order: no node commits after such an error");
+	is(everywhere('SELECT count(*) FROM item'),
+		0, "$order: no node commits after an error in a pre-commit callback");
 
 	foreach my $write ('INSERT INTO item VALUES (1)', 'SELECT')
 	{

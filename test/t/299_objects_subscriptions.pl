@@ -75,11 +75,11 @@ add_table('payment');
 like(
 	$cluster->error($leader, "CREATE SUBSCRIPTION news $source WITH (two_phase)"),
 	qr/^0A000 .*"two_phase"/,
-	'two_phase is refused');
+	'a subscription with two_phase is refused');
 like($cluster->error(follower(), "CREATE SUBSCRIPTION news $source"),
 	qr/^25006/, 'a follower creates no subscription');
 unlike(slurp_file($cluster->node(follower())->logfile),
-	qr/STATEMENT:.*sesame/, 'the refusal does not log the password');
+	qr/STATEMENT:.*sesame/, 'a refused CREATE SUBSCRIPTION does not log its password');
 lead("CREATE SUBSCRIPTION news $source WITH (disable_on_error, streaming = "
 	  . ($is_15 ? 'on)' : 'parallel, password_required = off)'));
 await($all_ready);
@@ -99,7 +99,7 @@ like(
 	$cluster->error($leader, 'REASSIGN OWNED BY shop TO CURRENT_USER', dbname => 'postgres')
 	  . $cluster->value($leader, 'SELECT subowner::regrole FROM pg_subscription'),
 	qr/^${refusal}shop$/s,
-	'another database cannot change it on one server');
+	"another database cannot change a subscription's owner on one server");
 like(
 	$cluster->error($leader, 'DROP SUBSCRIPTION news', options => '-c raft_pg.local_writes=on')
 	  . $publisher->slots,

@@ -50,7 +50,7 @@ sub same
 	my ($what, $query) = @_;
 
 	push @comparisons, [ $what, $query ];
-	is(on_follower($query), run($query), $what);
+	is(on_follower($query), run($query), "a follower answers as the leader does: $what");
 	return;
 }
 
@@ -131,14 +131,14 @@ foreach my $i (0 .. $#parts)
 my $nested = 'SELECT nested::text FROM nested ORDER BY 1';
 same('enums, arrays, composite values, ranges and multiranges, in each other', $nested);
 is(on_follower('SELECT count(*) FROM nested WHERE NOT nested *= nested::text::nested'),
-	0, "have the bytes that the node's own input functions give them");
+	0, "nested values have the bytes that a follower's input functions would give them");
 
 run('ALTER TYPE inner_part DROP ATTRIBUTE gone, ADD ATTRIBUTE late mood',
 	q{ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'},
 	'DELETE FROM nested WHERE ctid IN (SELECT min(ctid) FROM nested GROUP BY nested::text)',
 	'INSERT INTO nested TABLE nested',
 	q{INSERT INTO nested (c14) VALUES ('(z,,,,fine)')});
-same('are found without a key after their types have changed', $nested);
+same('nested values are found without a key after their types have changed', $nested);
 
 # --- large values ---
 
@@ -181,7 +181,7 @@ run('CREATE TABLE audit (what regclass, who regrole, acl aclitem)',
 	'DROP TABLE staging, gone',
 	q{DELETE FROM audit WHERE ctid = '(0,1)'});
 same(
-	'one to a temporary, dropped or unknown object keeps its number',
+	'a reference to a temporary, dropped or unknown object keeps its number',
 	'SELECT what, what::oid FROM audit WHERE what IS NOT NULL ORDER BY 2');
 
 # --- roles, whose OIDs differ ---
@@ -199,7 +199,7 @@ run(q{INSERT INTO audit VALUES (NULL, 'only_here', 'only_here=r/alice')},
 like(on_follower('SELECT who, acl FROM audit WHERE acl IS NOT NULL'),
 	qr{^(\d+)\|\1=r/alice$}, "a role that only the leader's server has is a number");
 run('DROP ROLE gone_2, gone_3');
-is(differences(), '', 'raft_verify() takes all that for equal');
+is(differences(), '', 'raft_verify() takes the OIDs of dropped and local roles for equal');
 run(q{DELETE FROM audit WHERE who::text ~ '^\d' OR acl IS NOT NULL});
 is(on_follower('SELECT who FROM audit WHERE who IS NOT NULL'),
 	'gone_1', 'rows with the OIDs of dropped roles are found without a key');
@@ -277,7 +277,7 @@ is( on_follower(
 		q{SELECT array_agg(s ORDER BY s) = enum_range(NULL::shade) FROM unnest(enum_range(NULL::shade)) s}
 	),
 	't',
-	'... in which they compare');
+	'a follower compares the labels of an enum in their order');
 
 my $tables = q{SELECT oid FROM pg_class WHERE relname ~ '^(odd|checked|audit|registry|pg_am)$'};
 my %keys   = (
@@ -315,7 +315,7 @@ run('DROP TABLE by_growing', q{CREATE TABLE converted AS SELECT 'alice'::regrole
 is(error_of('ALTER TABLE converted ALTER who TYPE oid'),
 	'0A000', "a conversion must not expose each node's own OID of a role");
 run('ALTER TABLE converted ALTER who TYPE oid USING who::int8');
-same("a conversion that rewrites the table gives the leader's", 'TABLE converted');
+same("a conversion that rewrites the table gives the leader's OID of a role", 'TABLE converted');
 
 my $node = $cluster->node($leader);
 $node->safe_psql('template1', "CREATE DATABASE older");
@@ -324,7 +324,7 @@ $node->safe_psql('older',
 like(
 	($node->psql('older', 'SELECT raft_start()'))[2],
 	qr/cannot replicate table "t" because of its partition key/,
-	'raft_start() refuses such a table');
+	'raft_start() refuses a table that is partitioned by regrole');
 
 # --- constants in DDL ---
 

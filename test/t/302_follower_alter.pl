@@ -48,7 +48,7 @@ done(
 # --- defaults ---
 
 done(
-	'tables with rows',
+	'tables with rows are created',
 	'CREATE TABLE t (id int PRIMARY KEY, v text)',
 	'CREATE TABLE "Odd child" (own int) INHERITS (t)',
 	'CREATE UNLOGGED TABLE loose () INHERITS (t)',
@@ -57,7 +57,7 @@ done(
 my $file   = q{SELECT pg_relation_filenode('app.t')};
 my $before = on_follower($file);
 done(
-	'get columns whose default is stored once',
+	'tables get columns whose default is stored once',
 	q{CREATE TYPE mood AS ENUM ('sad', 'ok')},
 	'CREATE DOMAIN inherited AS int DEFAULT steady(3)',
 	q{ALTER TABLE t ADD at timestamptz NOT NULL DEFAULT statement_timestamp(),
@@ -69,7 +69,8 @@ done(
 	q{DO $$BEGIN ALTER TABLE t ADD undone int DEFAULT steady(4); END$$},
 	'ALTER TABLE t ADD IF NOT EXISTS undone int DEFAULT steady(5), ADD COLUMN last int');
 same('stored defaults');
-is(on_follower($file), $before, 'the follower has not written the rows again');
+is(on_follower($file), $before,
+	'a follower does not rewrite a table for a default that is stored once');
 
 done(
 	'a column without a default is added to a row type that is in use',
@@ -104,7 +105,7 @@ done(
 	'CREATE INDEX ON draft ((id + fixed(2)))',
 	'CREATE TABLE fair (LIKE draft INCLUDING ALL); DROP TABLE draft');
 same('copied expressions');
-done('that table is dropped', 'DROP TABLE fair');
+done('a table with constant calls in its expressions is dropped', 'DROP TABLE fair');
 
 # --- conversions ---
 
@@ -122,10 +123,11 @@ done(
 same('conversions');
 $before = on_follower($file);
 done(
-	'a conversion that keeps the stored values',
+	'a column is converted without a rewrite',
 	'CREATE DOMAIN pg_temp.words AS text',
 	'ALTER TABLE t ALTER f TYPE text USING f::pg_temp.words');
-is(on_follower($file), $before, 'keeps them on the follower, too');
+is(on_follower($file), $before,
+	'a follower does not rewrite a table for a conversion that keeps its values');
 
 $cluster->node($leader)->psql('postgres', 'CREATE UNIQUE INDEX CONCURRENTLY once ON app.small (s)');
 done('a table with an invalid index is rewritten',
@@ -136,7 +138,7 @@ is(on_follower(q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'app.once'::
 # --- validation ---
 
 done(
-	'tables and a domain without constraints',
+	'tables and a domain are created without constraints',
 	'CREATE DOMAIN amount AS int; CREATE DOMAIN price AS amount',
 	'CREATE TABLE checked (id int, n price); INSERT INTO checked VALUES (1, 1)',
 	'CREATE TABLE below () INHERITS (checked); INSERT INTO below VALUES (2, 2)',
@@ -163,7 +165,7 @@ write_locally(
 # PostgreSQL 19 cannot read a null in a NOT NULL column, so we will find these rows by their writer.
 my $writer = on_follower('SELECT xmin FROM ONLY app.checked WHERE id = 9');
 done(
-	'get constraints and partitions',
+	'tables whose rows differ on the follower get constraints and partitions',
 	'ALTER TABLE checked ADD CHECK (steady(id) > 0), ALTER id SET NOT NULL',
 	'ALTER TABLE checked ADD CONSTRAINT late CHECK (fickle(n) > 0) NOT VALID',
 	'ALTER TABLE checked VALIDATE CONSTRAINT late',
@@ -189,7 +191,7 @@ write_locally(
 same('constraints');
 
 done(
-	'a statement that validates rows and moves them',
+	'one statement validates rows and moves them',
 	'CREATE TABLE moved (id int); INSERT INTO moved VALUES (1)',
 	'ALTER TABLE moved SET UNLOGGED, ADD CHECK (steady(id) > 0)',
 	'ALTER TABLE moved SET LOGGED, ADD CHECK (steady(id) > 0)');
@@ -284,7 +286,7 @@ is( run('CREATE DOMAIN positive AS int CHECK (VALUE > 0)',
 			INSERT INTO app.commanded VALUES (convert_from($2, 'UTF8')::int);
 			UPDATE app.commanded SET d = d + 1; RETURN ''; END$$}),
 	'',
-	'a table for commands');
+	'a table for commands is created');
 $cluster->node($leader)->psql(
 	'postgres', q{SELECT raft_add_command_table('app.commanded');
 	SELECT raft_set_apply('app.apply(bigint, bytea)');
@@ -299,7 +301,7 @@ like(
 	"the leader's rows cannot replace those of commands, which it may have yet to execute: $_"
 ) foreach 'ADD r float8 DEFAULT random()', 'ALTER d TYPE bigint';
 
-same('in the end');
+same('commands have written a table with a domain');
 is($cluster->value($follower, 'SELECT count(*) FROM raft.installed WHERE index > 1'),
 	0, 'the follower has needed no snapshot');
 

@@ -37,7 +37,7 @@ sub holds
 
 	catch_up();
 	is($errors . join('|', map { $_->value($query) // 'NULL' } $other, $observer),
-		"$expected|$expected", $what);
+		"$expected|$expected", "both nodes have the right result: $what");
 	return;
 }
 
@@ -76,7 +76,10 @@ holds(
 	    DELETE FROM phoenix',
 	rows('phoenix'),
 	'(1,2)');
-holds('... or truncated', 'TRUNCATE phoenix', rows('phoenix'), '(1,2)');
+holds(
+	'a trigger inserts the key that its statement has truncated',
+	'TRUNCATE phoenix',
+	rows('phoenix'), '(1,2)');
 holds(
 	'a function changes the rows that its statement has written so far, also in a savepoint',
 	'CREATE TABLE growing (n int);' . function(
@@ -122,7 +125,7 @@ holds(
 	rows('growing'),
 	'');
 holds(
-	'an index expression updates it, with DDL that fails or is undone',
+	'an index expression updates the row that is being stored, with DDL that is undone',
 	[   'CREATE TABLE eager (n int PRIMARY KEY, seen int); INSERT INTO eager VALUES (0, 0)',
 		function(
 			'meddle', 'void',
@@ -148,7 +151,7 @@ my $unique = "$keyless; DELETE FROM k WHERE n = 1; CREATE UNIQUE INDEX k_id ON k
 foreach (
 	[   'a key is created after its duplicates are deleted',                      $keyless,
 		'DELETE FROM k WHERE n IN (2, 3, 4); ALTER TABLE k ADD PRIMARY KEY (id)', '(1,1)' ],
-	[   '... or updated',
+	[   'a key is created after its duplicates are updated',
 		$keyless,
 		'UPDATE k SET id = n WHERE n > 1; ALTER TABLE k ADD PRIMARY KEY (id); UPDATE k SET n = 0 WHERE id = 2',
 		'(1,1) (2,0) (3,3) (4,4)' ],
@@ -156,28 +159,28 @@ foreach (
 		$unique,
 		'UPDATE k SET id = 7 WHERE n = 4; DELETE FROM k WHERE n = 3; ALTER TABLE k ALTER id SET NOT NULL',
 		'(1,2) (7,4)' ],
-	[   '... and the replica identity', $unique,
+	[   'a unique column becomes NOT NULL, and the replica identity', $unique,
 		'DELETE FROM k WHERE n = 4; UPDATE k SET id = 7 WHERE n = 3;
 		 ALTER TABLE k ALTER id SET NOT NULL, REPLICA IDENTITY USING INDEX k_id', '(1,2) (7,3)' ],
 	[   'a key is dropped',
 		$keyed,
 		'UPDATE k SET n = 5 WHERE id = 2; ALTER TABLE k DROP CONSTRAINT k_pkey; UPDATE k SET id = 1 WHERE id = 3',
 		'(1,1) (1,3) (2,5)' ],
-	[   'its column is dropped',
+	[   'the column of a key is dropped',
 		$keyed,
 		'DELETE FROM k WHERE id = 2; UPDATE k SET n = 4 WHERE id = 3; ALTER TABLE k DROP id',
 		'(1) (4)' ],
-	[   'it moves to another column',
+	[   'a key moves to another column',
 		$keyed,
 		'DELETE FROM k WHERE id = 2; ALTER TABLE k DROP CONSTRAINT k_pkey, ADD PRIMARY KEY (n)',
 		'(1,1) (3,3)' ],
-	[   '... with the name of the old one', $keyed,
+	[   'a key moves to a new column with the name of the old one', $keyed,
 		'DELETE FROM k WHERE id = 1; ALTER TABLE k DROP id, ADD id int; UPDATE k SET id = n + 1;
 		 ALTER TABLE k ADD PRIMARY KEY (id)', '(1,2) (3,4)' ],
-	[   'its index is built anew',
+	[   'the index of a key is built anew',
 		$keyed, 'UPDATE k SET id = 9 WHERE id = 1; REINDEX TABLE k; DELETE FROM k WHERE id = 2',
 		'(3,3) (9,1)' ],
-	[   'it gets another type without a rewrite',
+	[   'a key gets another type without a rewrite',
 		q{CREATE TABLE k (id varchar(3) PRIMARY KEY); INSERT INTO k VALUES ('a'), ('b')},
 		q{DELETE FROM k WHERE id = 'a'; ALTER TABLE k ALTER id TYPE text; UPDATE k SET id = 'long'},
 		'(long)' ],
@@ -188,7 +191,7 @@ foreach (
 	[   'two columns swap their names', $keyed,
 		'UPDATE k SET n = 0 WHERE id = 1; ALTER TABLE k RENAME id TO x; ALTER TABLE k RENAME n TO id;
 		 ALTER TABLE k RENAME x TO n; DELETE FROM k WHERE id = 3', '(1,0) (2,1)' ],
-	[   'two tables do',
+	[   'two tables swap their names',
 		"$keyed; CREATE TABLE k2 (LIKE k INCLUDING ALL); INSERT INTO k2 VALUES (8, 8)",
 		'DELETE FROM k; UPDATE k2 SET n = 9; ALTER TABLE k RENAME TO k3; ALTER TABLE k2 RENAME TO k;
 		 ALTER TABLE k3 RENAME TO k2; INSERT INTO k VALUES (1, 1)', '(1,1) (8,9)' ],
@@ -197,7 +200,7 @@ foreach (
 	[   'a rewrite is undone', $keyed,
 		'BEGIN; DELETE FROM k WHERE id = 1; SAVEPOINT s; ALTER TABLE k ALTER n TYPE text; DELETE FROM k;
 		 ROLLBACK TO s; UPDATE k SET n = 4 WHERE id = 2; COMMIT', '(2,4) (3,3)' ],
-	[   'the second of two is', $keyed,
+	[   'the second of two rewrites is undone', $keyed,
 		'BEGIN; ALTER TABLE k ALTER n TYPE bigint USING n * 2; SAVEPOINT s; TRUNCATE k;
 		 ALTER TABLE k ALTER n TYPE text; ROLLBACK TO s; DELETE FROM k WHERE id = 2; COMMIT',
 		'(1,2) (3,6)' ],
@@ -208,7 +211,7 @@ foreach (
 	[   'CLUSTER comes between changes, and after a rewrite', $keyed,
 		'DELETE FROM k WHERE id = 1; CLUSTER k USING k_pkey; ALTER TABLE k ALTER n TYPE int USING -n;
 		 CLUSTER k; DELETE FROM k WHERE id = 2', '(3,-3)' ],
-	[   'CLUSTER alone does, and is undone once', $keyed,
+	[   'CLUSTER comes between changes, and is undone once', $keyed,
 		'BEGIN; DELETE FROM k WHERE id = 1; SAVEPOINT s; CLUSTER k USING k_pkey; ROLLBACK TO s;
 		 UPDATE k SET n = 5 WHERE id = 2; CLUSTER k USING k_pkey; DELETE FROM k WHERE id = 3; COMMIT',
 		'(2,5)' ],
@@ -269,13 +272,14 @@ holds(
 		'REFRESH MATERIALIZED VIEW CONCURRENTLY copy' ],
 	rows('copy'),
 	'() (2) (3)');
-is($reader->value(rows('copy')), '(1)', '... which keeps its rows');
+is($reader->value(rows('copy')),
+	'(1)', 'a reader on a follower keeps its rows through REFRESH CONCURRENTLY');
 $reader->query('COMMIT');
 like($reader->query('BEGIN READ WRITE; REFRESH MATERIALIZED VIEW CONCURRENTLY copy')->{error}{C},
-	qr/^25006/, 'a follower refuses it');
+	qr/^25006/, 'a follower refuses REFRESH CONCURRENTLY');
 $reader->query('ROLLBACK');
 holds(
-	'both forms mix with DDL and savepoints',
+	'REFRESH with and without CONCURRENTLY mixes with DDL and savepoints',
 	'BEGIN; DELETE FROM source WHERE n IS NULL; REFRESH MATERIALIZED VIEW copy;
 	 UPDATE source SET n = 4 WHERE n = 2; REFRESH MATERIALIZED VIEW CONCURRENTLY copy; SELECT ddl();
 	 UPDATE source SET n = 5 WHERE n = 4; REFRESH MATERIALIZED VIEW CONCURRENTLY copy;

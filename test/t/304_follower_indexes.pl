@@ -76,7 +76,7 @@ sub all_built
 		q{SELECT count(bt_index_parent_check(c.oid, true)) >= 0 FROM pg_class c
 		  WHERE relkind = 'i' AND relam = 403 AND relnamespace = 'public'::regnamespace},
 		't',
-		'... with all rows');
+		"$name: each B-tree has all rows");
 }
 
 sub new_table
@@ -95,7 +95,7 @@ is( run('CREATE EXTENSION amcheck',
 		   END \$\$},
 		new_table('other')),
 	'',
-	'a function that can wait or fail on one node');
+	'a function is created that can wait or fail on one node');
 
 # --- settings ---
 
@@ -120,12 +120,16 @@ is( run(q{CREATE SCHEMA shop; CREATE SCHEMA lib; CREATE SCHEMA decoy; CREATE ROL
 		q{BEGIN; SET LOCAL search_path = shop, lib; INSERT INTO item VALUES (1, 'Green Tea');
 		  SET LOCAL search_path = decoy; COMMIT}),
 	'',
-	'index functions that rely on the search path');
+	'indexes are created whose functions rely on the search path');
 $cluster->catch_up;
 my $by_slug = q{SET LOCAL enable_seqscan = off; SET LOCAL search_path = shop, lib;
 				SELECT string_agg(id::text, ' ') FROM item WHERE slug(name) = 'greentea'};
-$cluster->becomes(\@followers, $by_slug, 1, '... get that of the writing statement on followers');
-unlike(log_of($followers[0]), qr/is invalid on this node/, '... at once');
+$cluster->becomes(\@followers, $by_slug, 1,
+	'index functions on followers get the search path of the writing statement');
+unlike(
+	log_of($followers[0]),
+	qr/is invalid on this node/,
+	"no index becomes invalid on a follower for lack of the writer's search path");
 
 is( run(q{BEGIN; SET LOCAL ROLE writer; SET LOCAL search_path = evil, shop, lib;
 		  CREATE FUNCTION squeeze(text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
@@ -136,7 +140,10 @@ is( run(q{BEGIN; SET LOCAL ROLE writer; SET LOCAL search_path = evil, shop, lib;
 	'',
 	'a writer puts its own function first in the path');
 $cluster->catch_up;
-unlike(log_of($_), qr/LOG: +evil is/, "... which $_ does not run") foreach @followers;
+unlike(
+	log_of($_),
+	qr/LOG: +evil is/,
+	"$_ does not run the function that a writer has put first in the path") foreach @followers;
 
 run('ALTER SCHEMA lib RENAME TO library');
 $cluster->becomes(
@@ -154,8 +161,8 @@ is( run(q{CREATE FUNCTION hungry(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql A
 		q{SET maintenance_work_mem = '200MB'; CREATE INDEX ON big (hungry(a));
 		  RESET maintenance_work_mem}),
 	'',
-	"an index that needs its creator's memory");
-invalid_on(\@followers, '', '... gets it on followers');
+	"an index is created that needs its creator's maintenance_work_mem");
+invalid_on(\@followers, '', "followers build an index with its creator's maintenance_work_mem");
 
 is( run(q{SET search_path = lib;
 		  CREATE FUNCTION minus(float8, float8) RETURNS float8 IMMUTABLE RETURN $1 - $2;
@@ -166,8 +173,8 @@ is( run(q{SET search_path = lib;
 		  INSERT INTO spans SELECT span(i, i + 1) FROM generate_series(1, 600) i;
 		  RESET search_path}),
 	'',
-	'a range type whose function relies on the search path');
-invalid_on(\@followers, '', '... gets it on followers');
+	'a range type is indexed whose function relies on the search path');
+invalid_on(\@followers, '', "a range type's function gets the search path on followers");
 
 # Only the leader forgets the dead entry.
 is( run(q{CREATE TABLE unordered (j json[]); CREATE INDEX ON unordered (j);
@@ -178,7 +185,7 @@ is( run(q{CREATE TABLE unordered (j json[]); CREATE INDEX ON unordered (j);
 	'',
 	'an index on a type without an order takes one row');
 $cluster->becomes(\@followers, 'TABLE unordered',
-	'{2}', '... also on followers that have a dead one');
+	'{2}', 'followers store a row in an index without an order, beside a dead entry');
 run('DROP TABLE unordered');
 
 run(q{CREATE TABLE twice (id int NOT NULL, what text);
@@ -192,16 +199,20 @@ $cluster->catch_up;
 $cluster->client($followers[0])->value('SELECT raft_repair()');
 if ($builds_without_path)
 {
-	like(run('REINDEX INDEX shop.item_slug_idx'), qr/^42883/, 'an index that REINDEX cannot build');
-	invalid_on([ $followers[0] ], 'item_slug_idx', '... is unbuilt after a snapshot');
+	like(run('REINDEX INDEX shop.item_slug_idx'),
+		qr/^42883/, 'REINDEX cannot build an index whose function relies on the search path');
+	invalid_on([ $followers[0] ],
+		'item_slug_idx', 'an index that REINDEX cannot build is unbuilt after a snapshot');
 	run('ALTER FUNCTION shop.slug SET search_path = lib');
 }
-invalid_on([ $followers[0] ], '', 'a snapshot builds all these indexes');
+invalid_on([ $followers[0] ],
+	'', "a snapshot builds the indexes that rely on their creator's settings");
 $cluster->client($followers[0])->value('SELECT raft_repair()') foreach 1 .. 2;
-invalid_on([ $followers[0] ], '', '... also if the last snapshot had the same index');
-$cluster->becomes([ $followers[0] ], $by_slug, 1, "... with their creator's search path");
+invalid_on([ $followers[0] ], '', 'a snapshot builds an index that the last snapshot had, too');
+$cluster->becomes([ $followers[0] ],
+	$by_slug, 1, "a snapshot builds indexes with their creator's search path");
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
-	't', '... which does not stay in effect');
+	't', "the search path of a snapshot's index build does not affect its rows");
 run('DROP TABLE big');
 
 is( run(q{CREATE TABLE twins (a int); CREATE UNIQUE INDEX twin_1 ON twins (a);
@@ -215,9 +226,10 @@ is( run(q{CREATE TABLE twins (a int); CREATE UNIQUE INDEX twin_1 ON twins (a);
 		'ALTER TABLE family ATTACH PARTITION twins DEFAULT',
 		'DROP INDEX twin_1'),
 	'',
-	'statements that choose among indexes, or copy them');
+	'the leader executes statements that choose among indexes, or copy them');
 $cluster->catch_up or BAIL_OUT('a node does not apply');
-is(RaftCatalogs::difference($cluster), '', '... choose the same on all nodes');
+is(RaftCatalogs::difference($cluster),
+	'', 'statements that choose among equal indexes choose the same on all nodes');
 
 my $reader = $cluster->client($followers[0]);
 run(new_table('dead'));
@@ -236,7 +248,8 @@ run('CREATE TABLE lone (a int)', 'CREATE UNIQUE INDEX lone_f ON lone ((a + f(0))
 $cluster->catch_up;
 hold($FAIL, $followers[0]);
 run('INSERT INTO lone VALUES (1)', 'DELETE FROM lone');
-invalid_on([ $followers[0] ], 'lone_f', "a table's only index is unbuilt");
+invalid_on([ $followers[0] ],
+	'lone_f', "a table's only index becomes unbuilt where its function fails");
 my $lone =
   q{SELECT concat(relhasindex, pg_relation_size(oid)) FROM pg_class WHERE relname = 'lone'};
 $cluster->wait_until(
@@ -246,8 +259,9 @@ $cluster->wait_until(
 		$cluster->value($followers[0], $lone) eq 'f0';
 	});
 release;
-invalid_on([ $followers[0] ], '', '... and is built after VACUUM has emptied the table');
-is($cluster->value($followers[0], $lone), 't0', '... so that writers find it again');
+invalid_on([ $followers[0] ], '', 'an unbuilt index is built after VACUUM has emptied its table');
+is($cluster->value($followers[0], $lone),
+	't0', "building a table's only index sets relhasindex again");
 run('DROP TABLE lone');
 
 run(new_table('t'),
@@ -259,37 +273,47 @@ run(new_table('t'),
 	  CREATE TABLE forest (LIKE t) PARTITION BY LIST (id);
 	  CREATE TABLE t_child (id int REFERENCES t);
 	  CREATE MATERIALIZED VIEW seen AS SELECT a FROM leaf; CREATE INDEX seen_f ON seen (f(a))});
-all_built('indexes with a function');
+all_built('all nodes build indexes with a function');
 hold($FAIL, $followers[0]);
 run('INSERT INTO t VALUES (101, 101)');
 invalid_on([ $followers[0] ], 't_f t_g', 'indexes that fail on one node are invalid there');
-invalid_on([ $followers[1] ], '',        '... and only there');
-$cluster->becomes(\@followers, 'SELECT count(*) FROM t', 101, '... the row is stored');
+invalid_on([ $followers[1] ], '', 'an index that fails on one follower is valid on the other');
+$cluster->becomes(\@followers, 'SELECT count(*) FROM t',
+	101, 'a follower stores a row whose index function fails');
 $cluster->becomes(
 	[$leader],
 	q{SELECT string_agg(node || ' ' || detail, ', ') FROM raft_check() WHERE object = 'public.t_f'},
 	"$followers[0] Its build has failed: not here",
-	'... raft_check() reports it');
+	'raft_check() reports an index whose build fails on a follower');
 like(
 	log_of($followers[0]),
 	qr/index "public.t_f" is invalid on this node/,
-	'... and so does the server log');
+	'the server log reports an index that has become invalid');
 is($cluster->value($followers[0], 'SELECT apply_retries FROM pg_stat_raft'),
-	0, '... without an error of the applier');
+	0, 'a failing index function is no error of the applier');
 
 run('INSERT INTO leaf VALUES (1, 1)',
 	'REFRESH MATERIALIZED VIEW seen',
 	'CREATE INDEX tree_f ON ONLY tree (f(a))');
-invalid_on([ $followers[0] ], 'leaf_f leaf_g leaf_h seen_f t_f t_g tree_f', 'more of them');
+invalid_on(
+	[ $followers[0] ],
+	'leaf_f leaf_g leaf_h seen_f t_f t_g tree_f',
+	'indexes of partitions and materialized views become invalid where they fail');
 
 sub dump_error
 {
 	my @options = @_;
 	return eval { RaftDump::dumped($cluster->node($followers[0]), @options); '' } // $@;
 }
-like(dump_error(), qr/cannot dump table "t" until index "t_.+" is built/, 'pg_dump fails there');
-like(dump_error('-t', 'seen'), qr/cannot dump table "seen"/, '... also for a materialized view');
-is(dump_error('-t', 'other'), '', '... but not for another table');
+like(
+	dump_error(),
+	qr/cannot dump table "t" until index "t_.+" is built/,
+	'pg_dump fails on a node that cannot build an index');
+like(
+	dump_error('-t', 'seen'),
+	qr/cannot dump table "seen"/,
+	'pg_dump fails for a materialized view with an unbuilt index');
+is(dump_error('-t', 'other'), '', 'pg_dump dumps a table whose own indexes are built');
 
 my $first  = $leader;
 my $keeper = $cluster->client($first);
@@ -313,33 +337,43 @@ foreach my $statement (
 	'CLUSTER leaf USING leaf_f',
 	'REINDEX TABLE CONCURRENTLY leaf')
 {
-	like(run($statement), qr/^55000 cannot \w+ table "\w+" until index/, "... and $statement");
+	like(
+		run($statement),
+		qr/^55000 cannot \w+ table "\w+" until index/,
+		"a leader with unbuilt indexes refuses $statement");
 }
-like(run('REINDEX INDEX t_f'), qr/not here/, '... REINDEX shows the cause');
+like(run('REINDEX INDEX t_f'), qr/not here/, 'REINDEX shows why an index cannot be built');
 is( run('ALTER TABLE t ADD b int DEFAULT 1 CHECK (b > 0)',
 		'CREATE TABLE t_like (LIKE t INCLUDING INDEXES)',
 		'ALTER INDEX t_g RENAME TO t_g_ccnew',
 		'DROP INDEX leaf_g'),
 	'',
-	'other DDL works, and can drop such an index');
-invalid_on([$first], 'tree_f', '... and the others stay valid for the group');
+	'a leader with unbuilt indexes executes other DDL, and can drop one');
+invalid_on([$first], 'tree_f', "a leader's unbuilt indexes stay valid on other nodes");
 
 my $blocker = $cluster->client($leader);
 $blocker->value('BEGIN; TABLE leaf');
 $client->send_query('DROP INDEX CONCURRENTLY leaf_h');
-$cluster->becomes([$first], $invalid, 'leaf_h tree_f', 'DROP INDEX CONCURRENTLY makes one invalid');
+$cluster->becomes(
+	[$first], $invalid,
+	'leaf_h tree_f',
+	"DROP INDEX CONCURRENTLY makes a leader's unbuilt index invalid on other nodes");
 $blocker->close;
-is(code_of($client->answer), '', '... and drops it');
+is(code_of($client->answer), '', "DROP INDEX CONCURRENTLY drops a leader's unbuilt index");
 run('DROP INDEX tree_f');
 run('DROP TABLE pointer');
 $cluster->catch_up;
 ok($keeper->query('SELECT')->{lost}, 'a session ends if its temporary view blocks DDL');
-unlike(log_of($first), qr/is stuck at entry/, '... and the former leader needs no snapshot');
+unlike(
+	log_of($first),
+	qr/is stuck at entry/,
+	'a temporary view that blocks DDL does not make a former leader stuck');
 $cluster->client($first)->value('SELECT raft_repair()');
-invalid_on([$first], '', '... and its snapshot has these indexes as valid ones');
+invalid_on([$first], '', "a snapshot has the source's unbuilt indexes as valid ones");
 release;
 all_built('the indexes are rebuilt when the cause is gone');
-like(run('INSERT INTO t VALUES (102, 101)'), qr/^23505/, '... and enforced');
+like(run('INSERT INTO t VALUES (102, 101)'),
+	qr/^23505/, 'a unique index is enforced once it is rebuilt');
 run('DROP TABLE t, t_child, t_like, tree CASCADE');
 $cluster->becomes(
 	[ $cluster->names ],
@@ -355,20 +389,23 @@ run(new_table('slow'),      new_table('keyless', 'id int NOT NULL, a int'),
 	  INSERT INTO whole SELECT i, i FROM generate_series(1, 100) i;
 	  CREATE TABLE p2 (LIKE whole); INSERT INTO p2 VALUES (1001, 1)},
 	new_table('words', 'id int, a varchar(10)'));
-all_built('small tables');
+all_built('all nodes build the indexes of small tables');
 hold($WAIT, @followers);
-is(run('CREATE UNIQUE INDEX slow_f ON slow (f(a))'), '', 'an index that takes long on followers');
-invalid_on(\@followers, 'slow_f', '... does not hold up their appliers');
-$cluster->becomes(\@followers, $builder_waits, 1, '... and is built beside them');
+is(run('CREATE UNIQUE INDEX slow_f ON slow (f(a))'),
+	'', 'an index is created that takes long on followers');
+invalid_on(\@followers, 'slow_f', 'a long index build does not hold up the appliers');
+$cluster->becomes(\@followers, $builder_waits, 1,
+	'the maintenance worker takes over a long index build');
 my $dumper = $cluster->client($followers[0]);
 $dumper->value(q{SET statement_timeout = '200ms'; SET application_name = pg_dump});
-like(code_of($dumper->query('SET row_security = off')), qr/^57014/, '... for which pg_dump waits');
+like(code_of($dumper->query('SET row_security = off')),
+	qr/^57014/, 'pg_dump on a follower waits for an index build');
 $dumper->close;
 run('INSERT INTO slow VALUES (101, 101)',
 	'UPDATE slow SET a = -a WHERE id < 10',
 	'DELETE FROM slow WHERE id = 50');
 $cluster->becomes(\@followers, 'SELECT sum(a) FROM slow',
-	5011, '... which write its table meanwhile');
+	5011, 'appliers write a table while its index is being built');
 
 # The first index takes all the time that the applier has for this transaction.
 is( run(q{CREATE INDEX keyless_f ON keyless (f(a));
@@ -381,12 +418,12 @@ is( run(q{CREATE INDEX keyless_f ON keyless (f(a));
 		  CREATE INDEX words_gone ON words (id, a);
 		  ALTER TABLE rewritten ALTER id TYPE bigint}),
 	'',
-	'constraints, partitions and a rewrite');
+	'one transaction creates a slow index, constraints and partitions, and rewrites a table');
 invalid_on(
 	\@followers,
 	'keyless_a keyless_a_excl keyless_f keyless_pkey p1_pkey p2_pkey rewritten_f slow_f'
 	  . ' words_a words_gone words_id',
-	'... leave their indexes to the builder, too');
+	"after a slow index, the applier leaves a transaction's other indexes unbuilt");
 is( run('CREATE TABLE child (id int REFERENCES keyless, w int REFERENCES whole)',
 		'ALTER TABLE keyless ADD UNIQUE USING INDEX keyless_a',
 		'ALTER TABLE keyless REPLICA IDENTITY USING INDEX keyless_pkey, CLUSTER ON keyless_a',
@@ -396,7 +433,7 @@ is( run('CREATE TABLE child (id int REFERENCES keyless, w int REFERENCES whole)'
 		'DROP INDEX CONCURRENTLY words_gone',
 		'UPDATE keyless SET a = 0 WHERE id = 1'),
 	'',
-	'DDL that needs these indexes, or drops them');
+	'the leader executes DDL that needs or drops indexes which followers lack');
 
 # Logical decoding of the UPDATE needs the table's keys.
 my $unbuilt =
@@ -404,34 +441,39 @@ my $unbuilt =
 invalid_on(
 	\@followers,
 	"$unbuilt p1_pkey p2_pkey rewritten_f slow_f",
-	'... is applied without them');
+	'followers apply DDL without the unbuilt indexes that it needs');
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', 'raft_verify() finds no difference');
-is(run('ALTER TABLE slow ADD b int'), '', 'DDL on the table that is being indexed');
-$cluster->becomes(\@followers, 'SELECT count(b) FROM slow', 0, '... does not wait for the builder');
+is(run('ALTER TABLE slow ADD b int'),
+	'', 'the leader alters a table that followers are still indexing');
+$cluster->becomes(\@followers, 'SELECT count(b) FROM slow',
+	0, "DDL on a follower does not wait for the build of its table's index");
 
 # --- a failover, and a crash ---
 
-$cluster->becomes(\@followers, $builder_waits, 1, 'the builders are still at work');
+$cluster->becomes(\@followers, $builder_waits, 1,
+	'a long index build goes on after DDL on its table');
 my $old = $leader;
 run('CREATE TEMP TABLE orphan () INHERITS (twins_copy)');
 $cluster->crash($old);
 find_leader(@followers);
-$cluster->becomes([$leader], q{SELECT current_setting('transaction_read_only')},
-	'off', 'a new leader');
+$cluster->becomes(
+	[$leader], q{SELECT current_setting('transaction_read_only')},
+	'off',     'a node with unbuilt indexes becomes a writable leader');
 $client = $cluster->client($leader);
-is(run('INSERT INTO other VALUES (1000, 1)'), '', '... takes writes to other tables');
+is(run('INSERT INTO other VALUES (1000, 1)'),
+	'', 'a leader with unbuilt indexes takes writes to other tables');
 is( run("SET lock_timeout = 10", 'INSERT INTO slow VALUES (200, 20)', 'RESET lock_timeout'),
 	'55P03 cannot write table "slow" until index "slow_f" is built on this node',
-	'... but not to one that lacks a unique index');
+	'a leader takes no writes to a table whose unique index is unbuilt');
 
 my @writers = map { $cluster->client($leader) } 1 .. 3;
 $writers[0]->send_query('INSERT INTO slow VALUES (200, 20)');
 $writers[1]->send_query('INSERT INTO slow VALUES (200, 21) ON CONFLICT (f(a)) DO UPDATE SET b = 1');
 $writers[2]->send_query('ALTER TABLE slow CLUSTER ON slow_f');
-$cluster->becomes([$leader],
-	q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'},
-	3, '... where writers and DDL wait');
+$cluster->becomes(
+	[$leader], q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'},
+	3,         "writers and DDL wait for a leader's unbuilt unique index");
 
 my ($last) = grep { $_ ne $leader && $_ ne $old } $cluster->names;
 run('ALTER TABLE twins_copy ADD b int');
@@ -440,9 +482,11 @@ $cluster->catch_up;
 unlike(log_of($old), qr/is stuck at entry/, 'a temporary table that a crash left blocks no DDL');
 $cluster->crash($last);
 release;
-like(code_of($writers[0]->answer), qr/^23505/, '... until the index rejects a duplicate');
-is(code_of($writers[1]->answer), '', '... or finds it for ON CONFLICT');
-is(code_of($writers[2]->answer), '', '... and the DDL finds it valid');
+like(code_of($writers[0]->answer),
+	qr/^23505/, 'a writer that has waited for a unique index fails at its duplicate');
+is(code_of($writers[1]->answer),
+	'', 'ON CONFLICT finds its row in an index for which it has waited');
+is(code_of($writers[2]->answer), '', 'DDL that has waited for an index finds it valid');
 $cluster->start_again($last);
 all_built('all indexes are built in the end, also after a crash');
 find_leader;
@@ -451,6 +495,6 @@ is(RaftDump::difference($cluster, $leader, $_, 'public'), '', "$_ has the same d
 $cluster->becomes(
 	[ $cluster->names ],
 	q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance'},
-	0, 'the workers have ended');
+	0, 'the maintenance workers end when all indexes are built');
 
 done_testing();

@@ -85,7 +85,8 @@ sub alike
 
 	$round++;
 	my $story = play('plain', @steps);
-	is(play($leader, @steps), $story, "$what (" . ($story || 'nobody waits') . ')');
+	is(play($leader, @steps),
+		$story, "as on a plain server: $what (" . ($story || 'nobody waits') . ')');
 	return $story;
 }
 
@@ -115,7 +116,8 @@ sub compare
 
 # --- pairs ---
 
-is(pair('DROP TABLE item', 'DROP TABLE IF EXISTS item'), '2 waits', 'a wait is noticed');
+is(pair('DROP TABLE item', 'DROP TABLE IF EXISTS item'),
+	'2 waits', 'the check of concurrent DDL notices a wait');
 is( pair(('CREATE TABLE IF NOT EXISTS t ()') x 2),
 	'2 waits, 23505',
 	'the check of concurrent DDL notices an error');
@@ -230,7 +232,7 @@ like(
 		2 => q{SET LOCAL deadlock_timeout = '10ms'; ALTER TABLE item ADD b int},
 		map({ ($_ => 'COMMIT') } 1, 2)),
 	qr/40P01/,
-	'a deadlock is noticed');
+	'the check of concurrent DDL notices a deadlock');
 compare('the follower has the same catalogs');
 
 my $roles = q{SELECT string_agg(concat_ws(' ', to_jsonb(r) - 'oid',
@@ -255,7 +257,7 @@ $observer->value($_)
   'DROP TABLE shirt', 'CREATE TABLE shirt (s size PRIMARY KEY)',
   q{INSERT INTO shirt VALUES ('large')};
 $reader->value('COMMIT');
-compare('each can use what the one before it has defined');
+compare("each transaction of a follower's batch can use what the one before it has defined");
 
 # --- the stack ---
 

@@ -106,7 +106,7 @@ is( $cluster->value(
 			  SELECT string_agg((SELECT string_agg(id::text, ',') FROM visit WHERE hour_of(at) = h), ' ')
 			  FROM unnest('{04,07,08,11}'::text[]) h}),
 	'3 7 8 1',
-	"on $_, each row has the one with which it was written") foreach $cluster->names;
+	"on $_, each row is indexed in the time zone in which it was written") foreach $cluster->names;
 
 must(
 	function(
@@ -125,7 +125,7 @@ keys_are(
 	"index keys use the writer's settings for formats and text search");
 must('DROP INDEX sample_formats',
 	q{SET LOCAL bytea_output = escape; INSERT INTO sample VALUES (2, 'def')});
-keys_are('sample_text', 'abc def', '... also for a built-in cast');
+keys_are('sample_text', 'abc def', "a built-in cast in an index gets the writer's settings");
 
 # IST is +02 by default.  Each table has one index, since it gets the settings that any of them needs.
 must(
@@ -134,8 +134,8 @@ must(
 	q{CREATE INDEX zoned_hour ON zoned (repeat('h', date_part('hour', at AT TIME ZONE 'IST')::int))},
 	qq{SET LOCAL extra_float_digits = -12; SET LOCAL timezone_abbreviations = 'India';
 	   INSERT INTO joined VALUES ('a', 1 / 3.0); INSERT INTO zoned VALUES ($midnight)});
-keys_are('joined_text', 'a0.333', '... for the cast within ||');
-keys_are('zoned_hour',  'hhhhh',  '... and for AT TIME ZONE');
+keys_are('joined_text', 'a0.333', "the cast within || in an index gets the writer's settings");
+keys_are('zoned_hour',  'hhhhh',  "AT TIME ZONE in an index gets the writer's abbreviations");
 
 # Any role may create a function with the name of one that another role's index calls.
 must(
@@ -182,7 +182,7 @@ foreach my $tenant ('x', undef, 'y')
 }
 keys_are($_, '1x 2none 3y', "$_ gets each session's custom setting, or none")
   foreach qw(doc_tag doc_tenant);
-keys_are('pick_any', 'none x y', '... even if the name is computed');
+keys_are('pick_any', 'none x y', 'an index function gets a custom setting whose name it computes');
 is( $cluster->value(
 		$leader,
 		q{SELECT bool_or(position('app.tenant=y' IN command) > 0)
@@ -198,14 +198,16 @@ must(
 	q{SET timezone = 13; SET app.label = 'c'},
 	'CREATE INDEX CONCURRENTLY built_concurrently ON built (label(at))');
 keys_are('built_plain',        '12p', "a build gets the creator's settings");
-keys_are('built_concurrently', '13c', '... also with CONCURRENTLY');
+keys_are('built_concurrently', '13c', "a concurrent build gets the creator's settings");
 must(q{SET timezone = 14; SET app.label = 'r'; ALTER TABLE built ADD id serial});
-keys_are('built_plain', '14r', '... and a rewrite those of ALTER TABLE');
+keys_are('built_plain', '14r', 'a rewrite builds indexes with the settings of its ALTER TABLE');
 must('CREATE TABLE late (at timestamptz)', "INSERT INTO late VALUES ($midnight)");
 reconnect;
-like(run('CREATE INDEX CONCURRENTLY late_label ON late (label(at))'), qr/^42704/, 'a build fails');
+like(run('CREATE INDEX CONCURRENTLY late_label ON late (label(at))'),
+	qr/^42704/, 'a concurrent build fails without the setting that its function needs');
 must(q{SET timezone = 10; SET app.label = 'v'}, 'REINDEX INDEX late_label');
-keys_are('late_label', '10v', '... and followers get the settings of the REINDEX that mends it');
+keys_are('late_label', '10v',
+	'followers get the settings of the REINDEX that mends an invalid index');
 
 # It takes followers too long, so they leave the index to their builders.
 must(
@@ -214,7 +216,10 @@ must(
 	"SET timezone = 11; TRUNCATE loaded;
 	 INSERT INTO loaded SELECT ${midnight}::timestamptz + i * interval '1 h' FROM generate_series(0, 4) i"
 );
-keys_are('loaded_lazy', '11 12 13 14 15', '... and a long load those of the writer');
+keys_are(
+	'loaded_lazy',
+	'11 12 13 14 15',
+	"an index that a long load leaves unbuilt gets the writer's settings");
 
 # The followers have no such schema.
 reconnect;
@@ -227,7 +232,7 @@ keys_are('visit_hour', $hour, 'a value that followers refuse does not hold them 
 like(
 	log_of($followers[0]),
 	qr/WARNING: +functions of indexes do not get the leader's value of "default_text_search_config"/,
-	'... and they say so');
+	'followers warn of a setting whose value they refuse');
 
 must(
 	'RESET ROLE',
@@ -270,7 +275,7 @@ must(
 	function('above(int)', q{coalesce((SELECT name FROM public.node WHERE id = $1), '-')}),
 	'CREATE INDEX node_above ON node (above(parent))',
 	q{INSERT INTO node VALUES (1, 'root', 1); INSERT INTO node VALUES (2, 'leaf', 1)});
-keys_are('node_above', '- root', '... and the earlier rows of its own');
+keys_are('node_above', '- root', 'an index function finds the earlier rows of its own table');
 
 my $count_of = q{SET LOCAL enable_seqscan = off; SELECT count(*) FROM item WHERE name_of(kind) = };
 must(
@@ -278,7 +283,8 @@ must(
 	q{INSERT INTO item VALUES (2); UPDATE kind SET name = 'seed' WHERE id = 2;
 	  INSERT INTO kind SELECT i, 'other' FROM generate_series(10, 3000) i});
 $cluster->catch_up;
-is($cluster->value($_, "$count_of 'nut'"), 3001, "large transactions keep that order on $_")
+is($cluster->value($_, "$count_of 'nut'"),
+	3001, "an index function finds a large transaction's earlier rows on $_")
   foreach @followers;
 
 # The repaired node has other rows in the table that is copied later.
@@ -289,14 +295,15 @@ must(
 $cluster->catch_up;
 $cluster->locally($followers[0], q{UPDATE kind SET name = 'wrong'});
 $cluster->client($followers[0])->value('SELECT raft_repair()');
-keys_are('item_kind',   'fruit', 'after a snapshot, it finds the rows of all tables');
-keys_are('built_plain', '14r',   "... and has the settings of the source's build");
+keys_are('item_kind', 'fruit', 'after a snapshot, an index function finds the rows of all tables');
+keys_are('built_plain', '14r',
+	"a snapshot builds an index with the settings of the source's build");
 is( $cluster->value(
 		$followers[0], q{SELECT encode(decode(replace(data, ' ', ''), 'hex'), 'escape')
 						 FROM bt_page_items('old_at', 1)}) =~ /(0\d [\d.-]+)/
 	  && $1,
 	"0$offset{$followers[0]} 01.03.2025",
-	'... or else the defaults of the server and the database');
+	"a snapshot builds an index older than the group with the server's and database's defaults");
 
 # --- expressions that give something else when the index is built again ---
 
@@ -333,7 +340,7 @@ must(
 	'REINDEX TABLE scratch');
 ok($cluster->catch_up, "followers call no function for an unlogged table's index");
 is($cluster->client($other)->query('SELECT raft_repair()')->{error}{M},
-	undef, '... nor does a snapshot');
+	undef, "a snapshot calls no function for an unlogged table's index");
 must('DROP TABLE scratch');
 
 my $index = q{CREATE UNIQUE INDEX word_key ON word (to_tsvector('public.exact', t))};
@@ -407,18 +414,23 @@ must(
 	'INSERT INTO slow SELECT generate_series(1, 20)');
 ok($cluster->catch_up, 'functions that hang do not stop the applier');
 my $given_up = 'bulk_sleeps sought_waits spans_gap stuck_catches stuck_exits stuck_lies';
-is($cluster->value($victim, $invalid), $given_up, '... but cost their indexes, unlike a slow one');
-is($cluster->value($bystander, $invalid), '',     '... on that node alone');
-unlike(log_of($victim), qr/"raft_pg applier" .* exit code 1/, '... and none can end the process');
+is($cluster->value($victim, $invalid),
+	$given_up, 'functions that hang cost their indexes, unlike a slow one');
+is($cluster->value($bystander, $invalid),
+	'', 'a function that hangs on one follower costs no index on the other');
+unlike(
+	log_of($victim),
+	qr/"raft_pg applier" .* exit code 1/,
+	"no index function can end the applier's process");
 like(
 	log_of($victim),
 	qr/index "public.stuck_catches" is invalid on this node.*\n.*did not return within/,
-	'... as its log says');
+	'the server log names an index whose function hangs');
 $cluster->becomes(
 	[$leader],
 	qq{SELECT count(*) FROM raft_check() WHERE node = '$victim' AND detail ~ 'did not return within'},
 	6,
-	'the builder gives up on each, too, and raft_check() tells');
+	'raft_check() reports each index whose build was given up because it hangs');
 
 $cluster->client($victim)->value('SELECT raft_repair()');
 $cluster->becomes([$victim], $invalid, $given_up,
@@ -429,11 +441,12 @@ $cluster->becomes(
 	[$victim], q{SELECT current_setting('transaction_read_only')},
 	'off',     'a node with indexes that cannot be built can lead');
 reconnect;
-is(run('INSERT INTO bulk VALUES (0)'), '', '... and write a table without its index');
+is(run('INSERT INTO bulk VALUES (0)'),
+	'', 'a leader writes a table whose plain index it cannot build');
 like(
 	run('INSERT INTO stuck VALUES (2)'),
 	qr/^55000 cannot write table "stuck" until index "stuck_catches" is built/,
-	'... unless that is unique');
+	'a leader writes no table whose unique index it cannot build');
 $holder->close;
 $cluster->becomes([$victim], $invalid, '', 'the indexes are built when the cause is gone');
 is($cluster->differences($leader), '', 'all nodes have the same rows');

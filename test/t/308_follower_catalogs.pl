@@ -149,7 +149,7 @@ is( follow(
 		WHERE spcname = 'fast' AND pg_relation_filepath(pg_class.oid) ~ ('^pg_tblspc/' || t.oid)
 			AND relname !~ 'toast'}),
 	'archive_1 placed placed_pkey',
-	'the files lie in that tablespace');
+	'a follower puts files into its tablespace of the same name');
 is(follower_error('BEGIN READ WRITE; SET LOCAL raft_pg.local_writes = on; DROP ROLE bob'),
 	'2BP01', 'the follower knows what depends on a role');
 $client{$follower}->value('ROLLBACK');
@@ -181,7 +181,8 @@ foreach my $space (qw(fast pg_default))
 		$space eq 'fast' ? qr/^pg_tblspc/ : qr/^base/,
 		"SET TABLESPACE moves $_ on a follower") foreach qw(item item_pkey);
 }
-is(follow('SELECT count(*) FROM item'), 1000, 'the rows are still there');
+is(follow('SELECT count(*) FROM item'),
+	1000, 'a follower keeps the rows of a table that has moved between tablespaces');
 lead(
 	'DELETE FROM item WHERE id % 2 = 0; ALTER TABLE item SET TABLESPACE fast;
 	UPDATE item SET n = 0 WHERE id < 9; ALTER TABLE placed SET TABLESPACE pg_default');
@@ -240,8 +241,9 @@ is(follower_error('VACUUM FULL toasted'),
 is(follower_error('REINDEX (TABLESPACE fast) TABLE CONCURRENTLY toasted'),
 	'25006', 'a follower refuses to move an index by REINDEX CONCURRENTLY');
 lead('VACUUM FULL toasted');
-is(follow(class('toasted', 'reltoastrelid')), 0, "the leader's drops it on both nodes");
-same('catalogs and rows are equal after all that');
+is(follow(class('toasted', 'reltoastrelid')),
+	0, "the leader's VACUUM FULL drops a needless TOAST table on both nodes");
+same('catalogs and rows are equal after tables have got new files');
 
 # --- unlogged relations and sequences ---
 
@@ -266,7 +268,7 @@ lead(
 	'ALTER SEQUENCE moved RESTART 500; ALTER SEQUENCE altered AS int INCREMENT 2');
 is(follow('SELECT (last_value, is_called) FROM fresh'), '(5,f)', 'a new sequence is at its start');
 is(follow('SELECT (last_value, is_called) FROM moved'),
-	'(500,f)', 'one with a new file has its position');
+	'(500,f)', 'a restarted sequence has its position on a follower');
 cmp_ok(follow('SELECT last_value FROM altered'),
 	'>=', 70, 'a sequence with a new file has its position even if the statement has set none');
 
@@ -280,7 +282,7 @@ lead(
 	'VACUUM FULL item');
 ok(follow('SELECT true'), 'DDL that lets readers in does not wait for one on a follower');
 lead('ALTER TABLE item DROP n');
-ok(waiting(), 'other DDL does');
+ok(waiting(), 'DDL that keeps readers out waits for one on a follower');
 is($reader->value('SELECT count(n) FROM item'),
 	500, 'a reader on a follower keeps the old definition while DDL waits for it');
 $reader->value('COMMIT');

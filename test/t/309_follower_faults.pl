@@ -86,7 +86,8 @@ foreach my $point ('catalog_rows_stored', $ENV{RAFT_LONG} ? 'committing' : (), '
 	$points->clear($point);
 	$cluster->start_again($follower);
 	same("a follower that crashes at \"$point\" has the whole entry afterwards");
-	is(on_follower($usable), '5|0|1|t', 'with sound indexes, sequences and unlogged tables');
+	is(on_follower($usable), '5|0|1|t',
+		"indexes, sequences and unlogged tables are sound after a crash at $point");
 	run('DROP SCHEMA s CASCADE; DROP OWNED BY owner; DROP ROLE owner');
 }
 
@@ -159,7 +160,7 @@ $cluster->node($_)->safe_psql('postgres', q{CREATE TABLESPACE late LOCATION ''})
 run('CREATE TABLE late () TABLESPACE late');
 stops('42704', 'a follower stops if it lacks a tablespace');
 on_follower(q{CREATE TABLESPACE late LOCATION ''});
-same('until that is created');
+same('a follower continues when the tablespace that it lacks is created');
 
 like(
 	($cluster->node($_)->psql('postgres', 'SET raft_pg.local_writes = on; CREATE TABLE own ()'))[2],
@@ -203,10 +204,10 @@ my $states = $cluster->locally($follower, "SELECT damage('$entry', $step)");
 
 note $states;
 like($states, qr/"whole RAFT0"/, 'a stopped node can apply an entry by hand');
-like($states, qr/"XX001"/,       'damaged bytes are refused');
-unlike($states, qr/"XX000/, 'always for a reason that we know');
+like($states, qr/"XX001"/,       'a damaged entry with catalog rows is refused');
+unlike($states, qr/"XX000/, 'no damaged entry with catalog rows causes an internal error');
 on_follower('SELECT raft_start()');
-same('the server lives, and nothing is left of the attempts');
+same('damaged entries with catalog rows leave nothing behind');
 unlike(
 	slurp_file($cluster->node($follower)->logfile),
 	qr/terminated by signal|TRAP/,

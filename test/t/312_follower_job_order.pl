@@ -14,11 +14,11 @@ use Test::More;
 # likes, and the leader must not wait for them.
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
-	settings   => {
+	settings => {
 		'autovacuum'                     => 'off',
 		'deadlock_timeout'               => '100ms',
-		'raft_pg.election_timeout' => '3s',
-'raft_pg.max_replay_lag' => 0,
+		'raft_pg.election_timeout'       => '3s',
+		'raft_pg.max_replay_lag'         => 0,
 		'raft_pg.index_function_timeout' => 0 });
 my $leader = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);

@@ -11,7 +11,7 @@ use Test::More;
 # No wait may end by itself.  That for followers is limited by a multiple of max_replay_lag.
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
-	settings   => {
+	settings => {
 		'autovacuum'                     => 'off',
 		'wal_level'                      => 'replica',
 		'raft_pg.drain_timeout'          => '5min',
@@ -97,7 +97,8 @@ $owner->value('SET raft_pg.keep_session = off');    # or a switchover would igno
 waits_for_follower('CREATE UNIQUE INDEX ON account (a)');
 is($writer->query("SELECT raft_transfer_leadership('$other', timeout => '1 min')")->{error},
 	undef, 'a switchover does not wait for a session that waits for the index of a third node');
-is($owner->answer->{error}, undef, 'a switchover lets that session report its commit');
+is($owner->answer->{error},
+	undef, 'a switchover lets a session that waits for an index report its commit');
 $holder->value('COMMIT');
 
 done_testing();

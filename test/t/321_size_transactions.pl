@@ -103,7 +103,7 @@ cmp_ok(
 	peak_bytes($processes{$_}) - $before{$_},
 	'<',
 	(14 << 20) + 32 * $rows,
-	"the $_ needs no memory for them") foreach sort keys %processes;
+	"the $_ needs no memory for the rows of a large transaction") foreach sort keys %processes;
 is(on_all('SELECT count(*) FROM pg_ls_tmpdir()'), alike(0), 'no temporary file remains');
 
 # --- members that are busy ---

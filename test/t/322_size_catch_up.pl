@@ -157,7 +157,8 @@ is($client->query($_)->{error}{M}, undef, "does not wait for a snapshot: $_")
   'VACUUM FULL pg_class, pg_index, raft.applied', 'ALTER TABLE seen RENAME TO dropped';
 ok(-s $cluster->node($leader)->data_dir . "/$file", 'the file of a dropped table is kept');
 $stop->clear('snapshot_begun');
-is($repair->answer->{error}{M}, undef, 'the snapshot succeeds');
+is($repair->answer->{error}{M},
+	undef, 'a snapshot succeeds although its source drops and rewrites tables meanwhile');
 all_equal('after DDL');
 ok( comes_true(
 		$leader,
@@ -180,15 +181,16 @@ $repair = hold_snapshot('SELECT raft_repair()');
 cmp_ok(sql(q{SELECT count(*) FROM pg_locks}, $_), '<', 100, "node $_ holds no lock for each table")
   foreach $leader, 'c';
 my $reader = $cluster->client('c');
-is($reader->value('BEGIN; SELECT v FROM t1'), 1, 'a replaced table can be read meanwhile');
+is($reader->value('BEGIN; SELECT v FROM t1'),
+	1, 'a table can be read while a snapshot with more tables than locks replaces it');
 my $late = $cluster->client('c');
 $late->query(q{SET log_lock_waits = on; SET deadlock_timeout = '10ms'});
 $late->query('PREPARE second AS SELECT v FROM t2; EXECUTE second');
 my $pid = $late->value('SELECT pg_backend_pid()');
 $stop->set('snapshot_commit', 'wait');
 $stop->clear('snapshot_copied');
-ok(comes_true('c', q{SELECT count(*) = 1 FROM pg_locks WHERE NOT granted}),
-	'the commit waits for its reader');
+ok( comes_true('c', q{SELECT count(*) = 1 FROM pg_locks WHERE NOT granted}),
+	'a snapshot with more tables than locks waits for a reader before its commit');
 $reader->query('COMMIT');
 $stop->wait_reached('snapshot_commit');
 $late->send_query('EXECUTE second');
@@ -201,7 +203,7 @@ ok( $cluster->wait_until(
 	'a later reader waits for the commit, although it has all in its caches');
 $stop->clear('snapshot_commit');
 is($late->answer->{rows}[0][0], 2, 'a reader that has waited for a snapshot finds the new table');
-is($repair->answer->{error}{M}, undef, 'the repair succeeds');
+is($repair->answer->{error}{M}, undef, 'a repair succeeds with more tables than locks');
 all_equal('many tables');
 
 done_testing();

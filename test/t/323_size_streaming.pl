@@ -84,10 +84,10 @@ $cluster->catch_up;
 is( $cluster->value(
 		$follower, 'SELECT (SELECT count(*) FROM other) || $$ $$ || count(*) FROM item'),
 	'1 0',
-	'a follower shows their rows, but none that were streamed');
+	'a follower shows the rows of other commits, but none that are only streamed');
 run('ANALYZE item', 'COMMIT');
 is(outcome('SELECT count(*) FROM item'), 5000, 'a streamed transaction commits');
-is(xmins('item'),                        $xid, 'in the transaction that the follower had begun');
+is(xmins('item'), $xid, 'a follower commits streamed rows in the transaction that it had begun');
 ok( $cluster->wait_until(
 		'statistics',
 		sub {
@@ -103,13 +103,14 @@ $xid = begin(
 	'DELETE FROM item WHERE id % 2 = 0',
 	'UPDATE item SET flag = true');
 run('COMMIT');
-is(outcome('SELECT count(*) FROM item WHERE flag'), 2500, 'rows can change several times');
+is(outcome('SELECT count(*) FROM item WHERE flag'),
+	2500, 'a streamed transaction can change rows several times');
 is(xmins('item'), $xid, 'repeated changes of rows are all streamed');
 
 $xid = begin('TRUNCATE item RESTART IDENTITY', fill('item'));
 run('COMMIT');
-is(outcome('SELECT count(*) FROM item'), 5000, 'a table is emptied and filled');
-is(xmins('item'),                        $xid, 'likewise');
+is(outcome('SELECT count(*) FROM item'), 5000, 'a streamed transaction can empty and fill a table');
+is(xmins('item'),                        $xid, 'the rows that follow a TRUNCATE are streamed');
 
 run(q{CREATE FUNCTION reuse(int) RETURNS bool LANGUAGE sql
 		AS 'INSERT INTO item VALUES (-$1, $1) RETURNING false'},
@@ -119,7 +120,10 @@ run(q{CREATE FUNCTION reuse(int) RETURNS bool LANGUAGE sql
 	'DROP TRIGGER a ON item');
 is(outcome('SELECT count(*) FROM item'),
 	10001, 'a unique value is taken again before the trigger has noted that it is free');
-unlike(log_of($follower), qr/contains a duplicate/, 'no follower takes that value for a duplicate');
+unlike(
+	log_of($follower),
+	qr/contains a duplicate/,
+	'no follower takes a unique value that is freed and reused for a duplicate');
 
 # --- what was streamed is void ---
 
@@ -136,15 +140,16 @@ ok( $cluster->wait_until('the release',
 	'after ROLLBACK TO, the follower gives up the rows at once');
 $cluster->client($leader)->query('INSERT INTO item VALUES (1, 1)');
 run(fill('bag'), 'COMMIT');
-is(outcome('SELECT count(*) FROM item'), 1, 'others can take their keys');
+is(outcome('SELECT count(*) FROM item'),
+	1, 'other sessions can take the keys of streamed rows that were rolled back');
 
 begin('DELETE FROM item', fill('item'));
 run('ALTER TABLE item RENAME flag TO mark', 'UPDATE item SET mark = true WHERE id < 10', 'COMMIT');
-is(outcome('SELECT count(mark) FROM item'), 9, 'DDL can follow');
+is(outcome('SELECT count(mark) FROM item'), 9, 'DDL can follow streamed rows');
 
 begin('TRUNCATE bag', fill('bag'));
 run('TRUNCATE bag', 'INSERT INTO bag VALUES (1, 1)', 'COMMIT');
-is(outcome('SELECT count(*) FROM bag'), 1, 'the table can be emptied again');
+is(outcome('SELECT count(*) FROM bag'), 1, 'a table can be emptied after its rows were streamed');
 
 my $id   = '00000000-0000-0000-0000-000000000001';
 my $stop = RaftInjection->new($cluster, $leader);
@@ -157,7 +162,7 @@ $stop->clear('commit_pending');
 ok($client->answer->{error},
 	'a streamed transaction fails if its request is resolved at the last moment');
 is(outcome('SELECT count(*) FROM bag'), 1,  'a streamed transaction that has failed has no effect');
-is($cluster->differences($leader),      '', 'the catalogs are alike, too');
+is($cluster->differences($leader),      '', 'the catalogs are equal after streamed transactions');
 
 # --- migrations ---
 
@@ -232,7 +237,7 @@ foreach my $case (
 }
 is( $client->errors('BEGIN; ALTER TABLE bag ADD t t', $fill) . $client->query('COMMIT')->{error}{C},
 	'0A000',
-	'only its commit refuses such a state');
+	'only its commit refuses a migration that cannot be replicated');
 
 begin('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; GRANT SELECT ON item TO clerk', $fill);
 is( $cluster->client($leader)->query('ALTER ROLE clerk RENAME TO teller; CREATE ROLE clerk')
@@ -286,7 +291,7 @@ run('COMMIT');
 outcome('SELECT');
 is( $cluster->client($follower)
 	  ->value('SET enable_seqscan = off; SELECT count(*) FROM bag WHERE fickle(id) >= 0'),
-	5001, 'if it does so meanwhile, the index gets the rows that were streamed');
+	5001, 'an index that is built during a streamed transaction gets its rows');
 
 end_unless_extra();
 
@@ -300,7 +305,7 @@ ok( worker_locks(q{NOT granted AND waitstart < now() - interval '400 ms'}),
 	'the commit of a migration waits for the readers of a table that it has dropped early');
 $cluster->value($follower, $_)
   foreach 'ALTER SYSTEM SET raft_pg.max_apply_delay = 100', 'SELECT pg_reload_conf()';
-is_kept($xid, 'such a reader is canceled after max_apply_delay, and the work is kept');
+is_kept($xid, 'a reader that blocks a streamed migration is canceled, and the work is kept');
 $cluster->value($follower, $_)
   foreach 'ALTER SYSTEM RESET raft_pg.max_apply_delay', 'SELECT pg_reload_conf()';
 
@@ -382,7 +387,8 @@ foreach my $case (
 	begin(fill('bag'));
 	$action->();
 	run('COMMIT');
-	is(outcome('SELECT count(*) FROM bag'), 5000, "the rows arrive once if the worker $what");
+	is(outcome('SELECT count(*) FROM bag'),
+		5000, "streamed rows arrive once if the parallel applier $what");
 	$stop->clear('parallel_committing');
 }
 
@@ -394,7 +400,7 @@ is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has needed no
 begin('ALTER TABLE item ADD lost int', fill('item'));
 my $former = $leader;
 $cluster->crash($former);
-ok(worker_ends(), 'the next leader ends the worker');
+ok(worker_ends(), "a new leader ends the parallel applier of its predecessor's transaction");
 $cluster->start_again($former);
 $client = $cluster->client($leader = $cluster->wait_leader);
 is(outcome('SELECT count(*) FROM item'),

@@ -105,7 +105,8 @@ write_others(50);
 $cluster->catch_up;
 ok(compacts_to($one, $first), 'the log keeps the first open chunk after a crash');
 ok(compacts_to($two, $first), 'the log keeps the first open chunk under another applier');
-is(error('COMMIT'), 'none', 'the transaction commits');
+is(error('COMMIT'), 'none',
+	'a transaction commits although followers have restarted since its first chunk');
 arrives(300, 'a transaction with open chunks arrives on all nodes');
 ok(compacts_to($leader, $cluster->state($leader)->{last_index} + 1),
 	'the log can drop a chunk once it is released');
@@ -120,7 +121,7 @@ like(
 	'a transaction that exceeds half of the log is refused');
 arrives(0, 'a transaction that was refused for its size has no effect');
 is(error('BEGIN; ' . insert(3000)),
-	'54000', 'the statement that exceeds it fails, before any COMMIT');
+	'54000', 'a statement that exceeds half of the log fails before any COMMIT');
 error('ROLLBACK');
 
 begin();
@@ -133,7 +134,8 @@ arrives(600, 'a transaction whose chunks were released arrives with all its rows
 begin();
 write_others(1400);
 is(error(q{SELECT lo_from_bytea(0, convert_to(repeat('x', 700000), 'UTF8')); COMMIT}),
-	'none', 'one whose chunks could not be kept until the end of its COMMIT sends them again');
+	'none',
+	'a transaction whose chunks could not be kept until the end of its COMMIT sends them again');
 arrives(300, 'chunks that are sent again arrive once');
 
 my $points = RaftInjection->new($cluster, $leader);
@@ -163,7 +165,8 @@ is(write_others(2000),  0, 'a transaction that no majority can store does not st
 set('wait_timeout', '30s', $leader);
 set('max_log_size', '4MB', $two);
 set('repair_delay', '1s',  $one);
-is(error(insert(1500)), 'none', 'a single member with too small a log does not prevent it');
+is(error(insert(1500)),
+	'none', 'a single member with too small a log does not prevent a large transaction');
 arrives(1500, 'a member with too small a log gets a large transaction by a snapshot');
 set('repair_delay', -1,    $one);
 set('max_log_size', '4MB', $one);

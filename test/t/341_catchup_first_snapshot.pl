@@ -56,8 +56,8 @@ isnt(run('b', $own_oids), run('a', $own_oids), 'the founders have different OIDs
 run('a', 'SELECT ' . $cluster->start_call('a', $members));
 my $leader = $cluster->wait_leader;
 $cluster->catch_up;
-is(RaftCatalogs::difference($cluster), '',     'the group has formed with equal catalogs');
-is(run('b', $own_files),               $files, 'the node has kept its files, and its toasted row');
+is(RaftCatalogs::difference($cluster), '', 'the group has formed with equal catalogs');
+is(run('b', $own_files), $files, 'a founder keeps the files and the toasted row of its own tables');
 ok($session->query('SELECT 1')->{lost}, 'a session that knew the old OIDs was ended');
 
 # --- a node with objects of its own joins ---
@@ -111,7 +111,9 @@ my $query =
 $session = $cluster->client('c');
 my $type = $session->value(q{SELECT 'mood'::regtype::oid});
 $session->query("PREPARE one(int) AS $query; SET plan_cache_mode = force_generic_plan");
-is($session->value('EXECUTE one(1)'), 'glad item mood 32000', 'OIDs in rows mean the same here');
+is( $session->value('EXECUTE one(1)'),
+	'glad item mood 32000',
+	'OIDs in rows mean the same on a server that has joined');
 $cluster->locally('c', q{UPDATE item SET m = 'sad'; INSERT INTO scratch VALUES (2)});
 $cluster->secretly('c', 'ALTER TABLE item ENABLE ROW LEVEL SECURITY');
 run('c', 'SELECT raft_repair()');
@@ -135,15 +137,17 @@ $cluster->define(
 my $is_valid = q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'by_key'::regclass};
 is(run($follower, "VACUUM account; $is_valid"), 'f', 'a follower cannot build an index');
 run('c', "SET raft_pg.linearizable_reads = off; SELECT raft_repair('$follower')");
-$cluster->becomes(['c'], $is_valid, 't', 'a node that it has repaired builds that index');
+$cluster->becomes(['c'], $is_valid, 't',
+	'a node builds an index that the source of its snapshot cannot build');
 $cluster->define('DROP TABLE account; ALTER DATABASE postgres RESET ALL');
 
 # --- it leads ---
 
 run($leader, q{SELECT raft_transfer_leadership('c')});
-ok($cluster->define(q{ALTER TABLE item ADD later int; INSERT INTO item (m) VALUES ('sad')}),
-	'the node leads and defines');
-is(RaftCatalogs::difference($cluster), '', 'all have the same catalogs');
+ok( $cluster->define(q{ALTER TABLE item ADD later int; INSERT INTO item (m) VALUES ('sad')}),
+	'a server that has joined with objects of its own leads, and executes DDL');
+is(RaftCatalogs::difference($cluster),
+	'', 'all nodes have the same catalogs after the DDL of a server that has joined');
 is(run('a', 'SELECT count(DISTINCT id) FROM item'),
 	2, "a node has the group's rows after the first snapshots");
 

@@ -38,7 +38,7 @@ sub fill_logs
 
 ok($cluster->kill9($away), 'a member goes away');
 $client->run('CREATE TABLE missed (id int PRIMARY KEY); INSERT INTO missed VALUES (1)');
-is(fill_logs(4), 0, 'four times the capacity goes through without it');
+is(fill_logs(4), 0, 'the log takes four times its capacity while a member is away');
 foreach my $name ($leader, $other)
 {
 	is($cluster->value($name, q{SELECT pg_relation_size('raft.log')}),
@@ -54,7 +54,8 @@ ok( $cluster->value($away, 'SELECT count(*) FROM raft.installed'),
 $client->run('ALTER TABLE missed ADD n int; UPDATE missed SET n = id');
 is(fill_logs(2), 0, 'commands continue after a member has installed a snapshot');
 ok($cluster->wait_same_state, 'a member follows the log after its snapshot');
-is($cluster->differences($leader), '', 'a member applies changes of a table whose creation it has missed');
+is($cluster->differences($leader),
+	'', 'a member applies changes of a table whose creation it has missed');
 
 # The same with many small commands.  Returns the number of batches that failed; a batch has been
 # applied when its last command has.
@@ -79,10 +80,10 @@ sub propose_many
 my $batches = $ENV{RAFT_LONG} ? 200 : 2;
 ok($cluster->kill9($away), 'the member is killed while the log moves on');
 my $before = $cluster->value($leader, 'SELECT count(*) FROM commands');
-is(propose_many($batches), 0, $batches * 1000 . ' commands go through without it');
+is(propose_many($batches), 0, $batches * 1000 . ' commands go through while a member is away');
 is( $cluster->value($leader, 'SELECT count(*) FROM commands') - $before,
 	$batches * 1000,
-	'each is there');
+	'the leader applies each command while a member is away');
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'a member gets the state of the others after a second absence');
 
@@ -110,6 +111,6 @@ ok($cluster->wait_same_state,
 like(
 	PostgreSQL::Test::Utils::slurp_file($cluster->node($away)->logfile),
 	qr/is running in term \d+ with an empty log that begins at entry (?!1\b)\d+/,
-	'with a log that begins behind the snapshot');
+	'after that crash, the log begins behind the snapshot');
 
 done_testing();

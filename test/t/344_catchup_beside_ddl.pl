@@ -140,7 +140,8 @@ all_succeed('tables are locked in the opposite order', $repair, $open);
 sql(qq{INSERT INTO typed VALUES (1, 'm$n')});
 $open->query(qq{BEGIN; ALTER TYPE mood RENAME VALUE 'm$n' TO 'last'});
 $repair = repair_until($leader, 'snapshot_taken');
-is($open->query('COMMIT')->{error}, undef, 'earlier DDL commits meanwhile');
+is($open->query('COMMIT')->{error},
+	undef, 'DDL from before a snapshot commits while that is copied');
 $stop->clear('snapshot_taken');
 all_succeed('a label was renamed before, and is committed meanwhile', $repair);
 
@@ -156,9 +157,9 @@ $repair = repair_until($follower, 'snapshot_taken');
 like(
 	outcome(begin($follower, "SELECT raft_repair('$target')")),
 	qr/installing a snapshot itself/,
-	'the second one is refused, before each waits for the locks of the other');
+	'a node that is installing a snapshot refuses to be the source of another');
 $stop->clear('snapshot_taken');
-all_succeed('the first one', $repair);
+all_succeed('two nodes ask each other for snapshots', $repair);
 
 # --- DDL without a pause ---
 

@@ -55,7 +55,8 @@ $stop->clear('snapshot_taken');
 
 # See test/excuses.
 like(pop(@writers)->answer->{error}{C} // '',
-	qr/^(40P01)?$/, 'one that has locked only a sequence may lose a deadlock with it');
+	qr/^(40P01)?$/,
+	'a commit that has locked only a sequence succeeds, or loses a deadlock with the repair');
 is(join('', map { $_->answer->{error}{M} // '' } $repair, @writers),
 	'', 'commits wait for the repair of their leader');
 is($cluster->differences($old),
@@ -82,7 +83,7 @@ $cluster->wait_until(
 		$cluster->value($new, q{SELECT raft_propose(repeat('0123456789', 20000))});
 		$cluster->value($new, 'SELECT first_index FROM pg_stat_raft') > $index + 2;
 	});
-ok(!$waiting->is_answered, 'the COMMIT still waits');
+ok(!$waiting->is_answered, 'a COMMIT on a leader that is cut off waits until the link is back');
 $cluster->proxy->reset([$old], \@others);
 $cluster->proxy->heal_all;
 my $error = $waiting->answer->{error};
@@ -91,7 +92,7 @@ is( "@$error{qw(V C M)}",
 	'a COMMIT on a node that needs a snapshot does not become next in the commit order');
 like($error->{D}, qr/needs a snapshot/, 'a COMMIT and a snapshot do not wait for each other');
 $cluster->execute($old, $_) foreach 'ALTER SYSTEM RESET ALL', 'SELECT pg_reload_conf()';
-ok($cluster->wait_same_state, 'the node catches up');
+ok($cluster->wait_same_state, 'a deposed leader catches up after its COMMIT has given up');
 is( $cluster->value(
 		$old, "SELECT index > $index AND to_regproc('app.lost') IS NULL FROM raft.installed"),
 	't',
@@ -110,11 +111,12 @@ $index = $cluster->propose($new, 'only in the snapshot');
 begin("SELECT raft_repair('$new')")->answer;
 $cluster->wait_applied($index, $old);
 is($cluster->value($old, "SELECT $_->[1] FROM $_->[0] WHERE node = '$old'"),
-	't', "$_->[0]: $_->[1]")
+	't', "right after a snapshot, $_->[0] has $_->[1]")
   foreach [ 'raft_state()', 'commit_index BETWEEN applied_index AND last_index' ],
   [ 'pg_stat_raft', 'least(commit_index, durable_index) BETWEEN applied_index AND last_index' ],
   [ 'pg_stat_raft_cluster', 'commit_index >= applied_index' ];
 $stop->clear('ready');
-ok($cluster->wait_same_state, 'the node worker follows');
+ok($cluster->wait_same_state,
+	'the node worker follows a snapshot of which the applier has learnt first');
 
 done_testing();

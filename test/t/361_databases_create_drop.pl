@@ -13,7 +13,7 @@ use Test::More;
 # The leader must not change.
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
-	settings   => {
+	settings => {
 		max_prepared_transactions  => 1,
 		wal_level                  => 'logical',
 		'raft_pg.relay_roles'      => 'app',
@@ -91,7 +91,7 @@ is_deeply(
 		'shop', q{SELECT concat_ws(' ', datdba::regrole, datconnlimit, id)
 		FROM pg_database, inherited WHERE datname = 'shop'}),
 	[ ('boss 20 7') x 3 ],
-	"all servers have its owner, its limit, and the objects of the leader's template1");
+	"all servers have a new database's owner and limit, and the objects of the leader's template1");
 like(app($leader, 'CREATE DATABASE shop'), qr/^42P04/, 'a name cannot be used twice');
 is($cluster->value($leader, q{SELECT count(*) FROM raft_check() WHERE problem ~ 'database'}),
 	0, 'raft_check() has no complaint about a replicated database');
@@ -125,12 +125,12 @@ is(app($leader, "CREATE DATABASE $quoted TEMPLATE model", dbname => 'shop'),
 is_deeply(
 	everywhere($odd, q{SELECT getdatabaseencoding() || min(w) FROM word}),
 	[ ($icu && !$rules ? 'LATIN1a' : 'LATIN1B') x 3 ],
-	'all servers have its encoding, its locale and its rows');
+	'all servers have the encoding, the locale and the rows of a local template');
 
 like(
 	app($leader, 'CREATE DATABASE third'),
 	qr/^53400.*raft_pg.max_groups/,
-	'beyond the limit, the error names the setting');
+	'the error for one database too many names raft_pg.max_groups');
 is($cluster->value($leader, q{SELECT count(*) FROM pg_database WHERE datname = 'third'}),
 	0, 'a refused database leaves nothing behind');
 

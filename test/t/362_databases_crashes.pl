@@ -23,8 +23,7 @@ my %steps = (
 		qw(0:requested 0:row_dropping 1:drop_begins 1:drop_ends 0:drop_begins 0:drop_ends 0:row_dropped)
 	]);
 
-my $cluster =
-  RaftDatabases->new(database => 'postgres');
+my $cluster = RaftDatabases->new(database => 'postgres');
 my $current = 0;    # the id of the database "shop" that has last taken a write
 my $written = 0;    # the number of these writes
 my %ended;          # the ids of earlier ones
@@ -59,7 +58,8 @@ sub provide
 {
 	my ($wanted, @names) = @_;
 	return if exists_on(@names) == $wanted;
-	my $answer = $cluster->outcome($cluster->leader, ($wanted ? 'CREATE' : 'DROP') . ' DATABASE shop');
+	my $answer =
+	  $cluster->outcome($cluster->leader, ($wanted ? 'CREATE' : 'DROP') . ' DATABASE shop');
 
 	die "without a fault, the answer is $answer" if $answer ne 'ok' || exists_on(@names) != $wanted;
 	return;

@@ -13,7 +13,7 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftDatabases->new(database => 'postgres');
-my $first = $cluster->node('a');
+my $first   = $cluster->node('a');
 
 sub members_become
 {

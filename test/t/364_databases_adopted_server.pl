@@ -14,7 +14,7 @@ use RaftShorthand qw(run);
 use Test::More;
 
 my $cluster = RaftDatabases->new(database => 'postgres', reuse_sessions => 0);
-my @abc = qw(a b c);
+my @abc     = qw(a b c);
 
 sub perform { return RaftManual::perform($cluster, @_); }
 sub servers { return $cluster->wait_servers(@_); }
@@ -75,7 +75,7 @@ like(
 	'an adoption must begin in the main database');
 run('c', 'CREATE SCHEMA raft', 'second');
 perform('From one server to three', steps => [2], 'the existing server' => 'c');
-is(insert('c', 1), '', 'after one raft_start(), its other database takes writes at once');
+is(insert('c', 1), '', "after one raft_start(), a server's other database takes writes at once");
 $cluster->becomes(['a'], 'SELECT name FROM raft.databases',
 	'second', 'the group knows a database that cannot be adopted yet, so its name is taken');
 like(
@@ -107,7 +107,8 @@ my ($dump) = run_command([ 'pg_dumpall', '-d', $cluster->node('a')->connstr ]);
 my $node = $cluster->node('b');
 RaftDirectory::upgrade($node);
 $node->start;
-is(insert($cluster->wait_leader(qw(a c)), 2), '', 'the other servers take writes meanwhile');
+is(insert($cluster->wait_leader(qw(a c)), 2),
+	'', 'the other servers take writes while one is upgraded');
 
 foreach my $dbname (qw(postgres second))
 {

@@ -71,7 +71,8 @@ is( $cluster->outcome(
 	'a new log that cannot grow takes more of the largest entries than it can hold');
 is($cluster->value($leader, $megabytes), 8, 'a new log leaves the last room of the disk to WAL');
 $disk->go_on($_) foreach $leader, $one;
-$cluster->becomes([ $leader, $one ], $megabytes, 64, 'with room, it grows to the usual size');
+$cluster->becomes([ $leader, $one ],
+	$megabytes, 64, 'with room on the disk, a new log grows to the usual size');
 
 # --- failures ---
 

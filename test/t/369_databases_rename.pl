@@ -77,12 +77,14 @@ origins('shop');
 
 # --- errors ---
 
-like(owner($leader, 'ALTER DATABASE shop RENAME TO spare'), qr/^42P04/,
-	'the new name must be free');
-like(owner($leader, 'ALTER DATABASE gone RENAME TO x'), qr/^3D000/, 'the old one must exist');
+like(owner($leader, 'ALTER DATABASE shop RENAME TO spare'),
+	qr/^42P04/, 'a database cannot be renamed to a name in use');
+like(owner($leader, 'ALTER DATABASE gone RENAME TO x'),
+	qr/^3D000/, 'a missing database cannot be renamed');
 like(owner($leader, 'ALTER DATABASE shop RENAME TO x', user => 'stranger'),
 	qr/^42501/, 'only the owner renames a database');
-like(owner($follower, 'ALTER DATABASE shop RENAME TO x'), qr/^25006/, 'a follower renames none');
+like(owner($follower, 'ALTER DATABASE shop RENAME TO x'),
+	qr/^25006/, 'a follower renames no database');
 like(owner($leader, 'ALTER DATABASE shop RENAME TO x', dbname => 'shop'),
 	qr/^0A000/, 'the current database cannot be renamed');
 like(owner($leader, "BEGIN; ALTER DATABASE shop RENAME TO x; PREPARE TRANSACTION 'p'"),
@@ -117,7 +119,9 @@ $undoer->run('BEGIN; SAVEPOINT s; ALTER DATABASE shop RENAME TO x; ROLLBACK TO s
 owner($leader, 'ALTER DATABASE shop RENAME TO y');
 $undoer->run('ALTER DATABASE y RENAME TO shop; COMMIT');
 $undoer->close;
-is(origins('shop'), 'shop shop shop', 'after that, the transaction can undo the rename of another');
+is( origins('shop'),
+	'shop shop shop',
+	"a transaction that has rolled back its rename can undo another session's");
 
 $cluster->value(
 	$leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
@@ -145,10 +149,10 @@ is( $cluster->value(
 		user   => 'roamer',
 		dbname => 'shop'),
 	'spare',
-	'a relayed client gets the new one at once');
-is(origins('shop'), 'spare spare spare', 'all servers follow');
+	'a relayed client gets the database that has a name now, at once');
+is(origins('shop'), 'spare spare spare', 'all servers follow a swap of names');
 is($reader->value('SELECT min(origin) FROM item'),
-	'shop', 'a reader keeps its session, as on a standby');
+	'shop', "a follower's reader keeps its session through a rename, as on a standby");
 $cluster->becomes(
 	[ $cluster->names ],
 	q{SELECT database FROM pg_replication_slots WHERE slot_name = 'feed'},
@@ -183,7 +187,7 @@ is(owner($leader, q{ALTER DATABASE "It's a ""b""" RENAME TO spare}, dbname => 't
 origins('spare');
 $cluster->becomes([$leader],
 	q{SELECT count(*) FROM raft_check() c WHERE c::text ~ 'shop|spare' AND c::text !~ 'resident'},
-	0, 'raft_check() has no complaint');
+	0, 'raft_check() has no complaint about renamed databases');
 
 # --- the leadership moves during the transaction ---
 
@@ -248,7 +252,8 @@ like(RaftDatabases::describe($early{template1}->query('ALTER DATABASE shop OWNER
 	qr/^57P03/, 'no database gets an owner by its old name while a rename is pending');
 $_->close foreach values %early;
 $stop{$leader}->clear('names_decided', 'renames_repeated');
-is(origins('shop'), 'new new new', 'the leader follows the decision too');
+is(origins('shop'), 'new new new',
+	'a leader follows a rename whose session has failed after the decision');
 
 # --- a local database has the new name ---
 
@@ -260,7 +265,7 @@ $cluster->becomes(
 	[$leader],
 	q{SELECT string_agg(node, ' ') FROM raft_check() WHERE object = 'twin' AND detail ~ 'another database'},
 	$third,
-	'raft_check() reports that');
+	"raft_check() reports a follower whose local database has a replicated one's name");
 $cluster->outcome(
 	$third, 'DROP DATABASE twin',
 	options => '-c default_transaction_read_only=off',

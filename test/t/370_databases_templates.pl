@@ -84,7 +84,7 @@ like(
 		'CREATE DATABASE x TEMPLATE model',
 		options => '-c raft_pg.local_databases=on'),
 	qr/^0A000/,
-	'a local database cannot be such a copy');
+	'a local database cannot be the copy of a replicated one');
 like(owner('CREATE DATABASE x TEMPLATE model ENCODING latin1'),
 	qr/^22023/, 'the copy must have the same encoding');
 my $user = $cluster->client($leader, user => 'owner', dbname => 'model');
@@ -104,12 +104,14 @@ foreach my $database (qw(model staging))
 			"INSERT INTO item (name) VALUES ('$database') RETURNING concat_ws(' ', id, (TABLE cache), (TABLE health))"
 		),
 		'301 7 t',
-		'each has the position of the sequence, the unlogged row, and a view on the extension');
+		"a template and its copy have the sequence's position, the unlogged row, and a view on the extension"
+	);
 	is( everywhere($database, 'SELECT count(*) || max(name) FILTER (WHERE id > 300) FROM item'),
 		join(' ', ("301$database") x 3),
 		"$database has its own rows on all servers");
 }
-is(value_in('model', 'SELECT term FROM raft_state()'), $term, 'the original has kept its leader');
+is(value_in('model', 'SELECT term FROM raft_state()'),
+	$term, 'a template keeps its leader while it is copied');
 is( join(
 		' ',
 		map {
@@ -117,9 +119,9 @@ is( join(
 				'SELECT (SELECT count(*) FROM raft.feeds) + (SELECT count(*) FROM raft.origins)')
 		} qw(model staging)),
 	'2 0',
-	'only the original has its slot, and the progress of its origin');
+	"a copy has neither the template's slot nor the progress of its origin");
 is(owner("$request; DELETE FROM item WHERE id = 1", dbname => 'staging'),
-	'ok', 'the request ids of the original do not count there');
+	'ok', 'the request ids of a template do not count in its copy');
 is(value_in('staging', 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', 'the members of a copy are equal');
 
@@ -156,7 +158,7 @@ like(
 		$leader,
 		q{UPDATE pg_database SET datistemplate = false, datconnlimit = 1 WHERE datname = 'model'}),
 	qr/^0A000/,
-	'other columns stay refused');
+	'an UPDATE of other columns of pg_database is refused');
 like(
 	$cluster->client($leader)->notices_of(
 		q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'postgres'; ROLLBACK}),
@@ -222,10 +224,11 @@ is(RaftDatabases::describe($copiers[0]->answer),
 owner($_) foreach 'DROP DATABASE tenant', 'ALTER DATABASE former RENAME TO model';
 
 $stop->set('template_counted', 'error');
-isnt(owner('CREATE DATABASE x TEMPLATE model'), 'ok', 'a copy can fail');
+isnt(owner('CREATE DATABASE x TEMPLATE model'),
+	'ok', 'CREATE DATABASE fails at an error while it copies a template');
 $stop->clear('template_counted');
 is(value_in('model', q{SELECT raft_propose('for the applier') > 0}),
-	't', 'the workers of the template come back');
+	't', 'the workers of a template come back after a failed copy');
 is( value_in(
 		'postgres',
 		q{SELECT count(*) FROM pg_stat_raft_processes WHERE datname = 'model' AND backend_type = 'raft_pg node'}
@@ -285,7 +288,9 @@ like(
 	qr/^40001.*not complete/,
 	'a template is not copied while its leader lacks an index');
 unlink gates(1);
-is(owner('CREATE DATABASE indexed TEMPLATE model'), 'ok', 'the statement waits for that') or die;
+is(owner('CREATE DATABASE indexed TEMPLATE model'),
+	'ok', "CREATE DATABASE waits until the leader has built the template's index")
+  or die;
 owner('DROP DATABASE indexed');
 $cluster->start_again($former);
 $cluster->wait_until('the second index', sub { everywhere('model', $valid) eq '2 2 2' });
@@ -303,8 +308,8 @@ is(value_in('indexed', q{SELECT count(*) FROM raft.maintenance WHERE task = 'rei
 	1, 'a copy inherits a REINDEX that is still to be done');
 unlink gates(2);
 $cluster->start_again($former);
-ok($cluster->wait_until('all indexes', sub { everywhere('indexed', $valid) eq '2 2 2' }),
-	'all its members get the indexes');
+ok( $cluster->wait_until('all indexes', sub { everywhere('indexed', $valid) eq '2 2 2' }),
+	'all members of a copy get the indexes that the template had yet to rebuild');
 $stop = RaftInjection->new($cluster, $leader);
 
 # --- template1, and a failover in the middle of a copy ---
@@ -339,6 +344,6 @@ $cluster->outcome($leader, $_)
 $cluster->becomes(
 	[ $cluster->others($former) ],
 	q{SELECT oid FROM pg_database WHERE datname = 'template1'},
-	1, 'without it, the servers that had to make way get their own back');
+	1, 'servers get their own template1 back when the replicated one is dropped');
 
 done_testing();

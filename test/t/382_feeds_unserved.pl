@@ -65,7 +65,8 @@ $cluster->check_finds('', 'the finding ends when the consumer has caught up');
 $cluster->create_slot('dead');
 $cluster->insert(201);
 $cluster->lead($first);
-is($cluster->changes(get => 'live'), '201', 'the node then serves the slot again');
+is($cluster->changes(get => 'live'),
+	'201', 'a node serves a slot again once the consumer has passed what it lacks');
 
 # --- max_slot_wal_keep_size ---
 
@@ -159,7 +160,7 @@ SKIP:
 			q{SELECT count(*) FROM pg_logical_slot_get_changes('live', NULL, NULL) WHERE data ~ ':-1$'}
 		),
 		1,
-		'the next leader has what that consumer has not confirmed');
+		'the next leader has what a connected consumer has not confirmed');
 	$cluster->as_consumer(q{SELECT pg_drop_replication_slot('gone')});
 	$cluster->define('DELETE FROM item WHERE id = -1');
 	$cluster->changes(get => 'live');
@@ -182,7 +183,8 @@ $cluster->slots_become([$leader], 'live:lost', 'a slot of the former group keeps
 $cluster->as_consumer($drop);
 $cluster->create_slot('live');
 $cluster->insert(204);
-is($cluster->changes(get => 'live'), '204', 'the new group can use the name again');
+is($cluster->changes(get => 'live'),
+	'204', 'a recovered group can use the name of a lost slot again');
 
 # The node lacks its slot, as after pg_upgrade.  Its next term begins with an entry.
 $cluster->execute($leader, $_) foreach 'SELECT raft_stop()', $drop, 'SELECT raft_start()';
@@ -206,7 +208,8 @@ is($cluster->value($leader, 'SELECT count(*) FROM item'),
 $node->append_conf('postgresql.conf', q{shared_preload_libraries = 'raft_pg'});
 $node->restart;
 $cluster->settle;
-is($cluster->changes(peek => 'live'), '205', 'with the library, the slot then continues');
+is($cluster->changes(peek => 'live'),
+	'205', 'a slot continues after a crash recovery without the library');
 
 # --- uninstalling ---
 

@@ -69,7 +69,8 @@ $_->close foreach $writer, $creator;
 $cluster->insert(++$last);
 $cluster->lead($first);
 is($cluster->changes(peek => 'live') . $cluster->differences($first),
-	$last, 'a follower then has that transaction, and serves the slot');
+	$last,
+	'a follower has the transaction that was streamed beside its first slot, and serves that');
 $cluster->define('DROP TABLE large');
 
 # --- what else keeps a node from serving ---
@@ -185,7 +186,7 @@ $cluster->execute('plain',
 $cluster->execute('plain', join ';', map { "ALTER SUBSCRIPTION s$_ ENABLE" } 1 .. 4);
 subscriber_follows('four subscriptions copy three tables each');
 $cluster->becomes(['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
-	't', 'all their tables get ready');
+	't', 'the tables of four subscriptions get ready');
 $cluster->slots_become(\@all, 'live s1 s2 s3 s4', 'the copies leave no slots');
 ok( !$plain->log_contains('slots are in use|max_wal_senders'),
 	'the default limits suffice for four subscriptions');
@@ -205,8 +206,8 @@ $cluster->insert(++$last);
 $cluster->lead($leader);
 is( $cluster->changes(get => 'live'),
 	"@{[$last - 1, $last]}",
-	'a slot continues across that alignment');
-subscriber_follows('subscriptions continue across that alignment');
+	'a slot continues when upgraded nodes align their OIDs');
+subscriber_follows('subscriptions continue when upgraded nodes align their OIDs');
 $cluster->halt('plain');
 $cluster->as_consumer(q{SELECT pg_drop_replication_slot('s' || i) FROM generate_series(1, 4) i});
 

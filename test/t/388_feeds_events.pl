@@ -122,7 +122,8 @@ is( scalar(
 my ($had, $again) = map { [ about(loose => @$_) ] } @stream[ 1, 2 ];
 ok(lines(@$had) ne lines(@$again), 'two followers can delete rows in different orders');
 my %deleted = map { $_->[1] => 1 } RaftEvents::resume([ @$had[ 0 .. 499 ] ], $again);
-is(scalar keys %deleted, 1000, 'a consumer that resumes on the other one misses none of them');
+is(scalar keys %deleted,
+	1000, 'a consumer misses no deletion if it resumes on a node with another order of rows');
 
 # --- messages that are not transactional ---
 
@@ -136,7 +137,7 @@ my $beats = join "\n", 'message: transactional: 0 prefix: beat, sz: 6 content:un
 is(lines(events('peek')),
 	$beats, 'a message that is not transactional comes at once, and only once');
 like(writer()->notices_of(emit(q{repeat('x', 300000)})),
-	qr/max_command_size/, 'the sender is warned if it is too large');
+	qr/max_command_size/, 'the sender of a message is warned if it is too large for the log');
 like(
 	writer($first)->notices_of(emit(q{'lost'})),
 	qr/on the leader/,
@@ -170,7 +171,7 @@ my $all = lines(events('peek'));
 like(
 	$all,
 	qr/\ntable public.tree, .*leaf.*: TRUNCATE: restart_seqs\ntable public.small: TRUNCATE/,
-	'the leader shows them with the partitioned table and the options');
+	"the leader decodes a subscription's TRUNCATE with the partitioned table and the options");
 is( join(' ', $all =~ /^table public.bare: TRUNCATE: (.*)/mg),
 	'(no-flags) cascade',
 	'a table without partitions has its TRUNCATE, too');

@@ -194,7 +194,7 @@ sub fail_and_skip
 	is(scalar @more, 0, 'an error names no LSN within a batch');
 	is(value("SELECT count(*) FROM item WHERE id > $last - 40"),
 		20, 'an error disables a subscription only when all earlier transactions are committed');
-	cmp_ok(failed_batches(), '<=', 1, 'the batch is repeated one by one');
+	cmp_ok(failed_batches(), '<=', 1, 'the transactions of a failed batch are repeated one by one');
 	$lsn // die 'no error names an LSN';
 	lead(
 		"SELECT pg_replication_origin_advance('pg_' || oid, pg_lsn '$lsn' + 1) FROM pg_subscription",

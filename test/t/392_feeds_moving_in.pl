@@ -66,10 +66,14 @@ lead('DROP SUBSCRIPTION xa', 'SELECT raft_start()');
 finds(
 	'incomplete database',
 	qr/^a second .*subscription "xb" has option "two_phase"/m,
-	'raft_check() names such a subscription in another database');
-like(logs(), qr/cannot start yet: .*"xb".*\n.*HINT: .* subscription/, 'the log says what to do');
+	'raft_check() names a subscription with two_phase in another database');
+like(
+	logs(),
+	qr/cannot start yet: .*"xb".*\n.*HINT: .* subscription/,
+	'the server log says how to adopt a database whose subscription has two_phase');
 $cluster->node('a')->safe_psql('second', 'DROP SUBSCRIPTION xb');
-ok($cluster->wait_servers(@all), 'without it, that database is adopted');
+ok($cluster->wait_servers(@all),
+	'a database is adopted once its subscription with two_phase is dropped');
 $leader = $cluster->wait_leader;
 
 # --- from a hosted server ---
@@ -150,18 +154,19 @@ finds(
 	'stalled subscription',
 	qr/^$leader news The first copy of table public.large is too large .*raft_pg.max_log_size/,
 	'raft_check() names a first copy that is too large, and the remedy');
-$publisher->arrives('small', 'the other tables go on');
+$publisher->arrives('small', 'other tables go on beside a first copy that is too large');
 is(attempts(), 1, 'a copy that is too large for the log is not repeated');
-ok($cluster->wait_until('the slot to go', sub { $publisher->slots eq 'news' }),
-	'the publisher keeps no WAL for it');
+ok( $cluster->wait_until('the slot to go', sub { $publisher->slots eq 'news' }),
+	'the publisher keeps no WAL for a first copy that is too large');
 
 end_unless_extra();
 
 lead('ALTER SUBSCRIPTION news ENABLE');
-ok($cluster->wait_until('another attempt', sub { attempts() == 2 }),
-	'ALTER SUBSCRIPTION has it tried once more');
+ok( $cluster->wait_until('another attempt', sub { attempts() == 2 }),
+	'ALTER SUBSCRIPTION has a first copy that was too large tried once more');
 limit_log('64MB');
-$cluster->becomes(\@all, 'SELECT count(*) FROM large', 6000, 'with a larger log, it succeeds');
+$cluster->becomes(\@all, 'SELECT count(*) FROM large',
+	6000, 'a first copy that was too large succeeds with a larger log');
 finds('stalled subscription', qr/^$/, 'a copy that has succeeded is no longer reported as stalled');
 
 await(q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
@@ -173,7 +178,8 @@ finds(
 	'raft_check() also names a transaction that is too large');
 is(attempts(), 3, 'a transaction that is too large for the log is not repeated');
 limit_log('64MB');
-$cluster->becomes(\@all, 'SELECT count(*) FROM large', 12000, 'with a larger log, it arrives');
+$cluster->becomes(\@all, 'SELECT count(*) FROM large',
+	12000, 'a transaction that was too large arrives with a larger log');
 
 # --- a slot that keeps much WAL ---
 

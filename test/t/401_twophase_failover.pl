@@ -302,7 +302,7 @@ $cluster->crash($former);
 reconnect($cluster->others($former));
 is($joe->value($list), $listed, 'a new leader lists the same transactions, owners and times');
 is(join("\n", log_of($leader) =~ /(could not restore.*)/g),
-	'', 'a new leader restores each of them');
+	'', 'a new leader restores each prepared transaction');
 is($joe->value('SELECT sum(v) + count(*) FROM item'), 200, 'prepared changes stay invisible');
 is($admin->value($system_locks), $locked, 'restored DDL locks the same catalogs as before');
 is( $admin->errors(
@@ -339,7 +339,8 @@ waits($_->[1], "after a failover, $_->[0] stays locked")
 like(code($joe, 'SET LOCAL lock_timeout = 5; INSERT INTO ticket VALUES (1)'),
 	qr/55P03|40001/, 'a row read FOR UPDATE cannot be referenced');
 is(code($joe, 'SELECT FROM seat WHERE id = 1 FOR UPDATE NOWAIT'),
-	'55P03', 'NOWAIT fails at a guard');
+	'55P03',
+	'after a failover, NOWAIT fails at a row that a prepared transaction has read FOR UPDATE');
 passes('UPDATE item SET v = 100 WHERE id = 3',
 	'a row is free if its change was rolled back to a savepoint');
 passes(
@@ -355,7 +356,7 @@ is(code($joe, "BEGIN; $serializable; $_"),
   foreach 'SELECT FROM duty', 'INSERT INTO duty VALUES (0)', 'COPY duty TO STDOUT';
 my $early = session();
 is($early->errors("BEGIN; $serializable; SELECT FROM item"),
-	'', 'SERIALIZABLE can use other tables');
+	'', 'SERIALIZABLE can use the tables that no restored transaction has used');
 
 # --- decisions ---
 
@@ -372,7 +373,7 @@ my %waiters =
   map { $_ => blocked("UPDATE $_ SET v = v + 1 WHERE id = 1 RETURNING v") } qw(item coded job);
 my $indexer = blocked('CREATE INDEX CONCURRENTLY ON bulk (length(body))');
 is(commit(reverse sort keys %transactions, keys %definitions),
-	'', 'a new leader commits them in any order');
+	'', 'a new leader commits prepared transactions in any order');
 $cluster->client($leader, dbname => 'postgres')->run("COMMIT PREPARED 'role'");
 is($waiters{ $_->[0] }->answer->{rows}[0][0], 2, "an UPDATE that has waited finds the row $_->[1]")
   foreach [ item => 'with its new value' ], [ coded => 'with a new unique value' ],
@@ -381,7 +382,7 @@ is(code($early, 'UPDATE duty SET v = 1 + (SELECT sum(v) FROM duty) WHERE id = 2'
 	'40001', 'a SERIALIZABLE snapshot from before the commit cannot cause write skew');
 is(RaftClient::code_of($indexer->answer), '', 'CREATE INDEX CONCURRENTLY ends after the decision');
 passes("$serializable; DELETE FROM duty; DELETE FROM seat",
-	'the guards end with their transactions');
+	'the wider locks of restored transactions end with their decisions');
 is(code($joe, 'INSERT INTO slow VALUES (1)'),
 	'23505', 'a unique index that was slow to build is enforced');
 is($joe->value(q{SELECT nextval('restarted') || ' ' || nextval('born_id_seq')}),

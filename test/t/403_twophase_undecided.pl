@@ -77,13 +77,13 @@ waits(b => 'INSERT INTO item VALUES (2)', 'a leader without room protects prepar
 
 end_unless_extra();
 
-waits(b => $_,                            "on a leader without room, $_ waits")
+waits(b => $_, "on a leader without room, $_ waits")
   foreach q{COPY item FROM PROGRAM 'echo 2'}, 'TRUNCATE item',
   'TABLE altered', 'CREATE TABLE created ()';
 ok($cluster->propose(b => 'command'), 'a leader without room applies commands');
 waits(
 	b => 'SELECT pg_advisory_lock(7)',
-	'the advisory lock of a prepared transaction outlasts them');
+	'the advisory lock of a prepared transaction outlasts a command');
 $cluster->execute(
 	b => q{SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
 	WHERE backend_type = 'raft_pg applier' AND datname = 'app'});
@@ -130,7 +130,8 @@ $cluster->halt('a');
 $cluster->start_again('a');
 $cluster->lead('c');
 $cluster->execute(c => q{COMMIT PREPARED 't5'});
-is($cluster->changes(get => 'changes'), '2 4 6 5', 'after a failover, a slot delivers each once');
+is($cluster->changes(get => 'changes'),
+	'2 4 6 5', 'after a failover, a slot delivers each prepared transaction once');
 
 is(error(a => 'SELECT raft_repair()'), '', 'a follower is repaired from a node with holders');
 is(error(c => 'SELECT raft_repair()'), '', 'a leader with holders is repaired');
@@ -139,7 +140,9 @@ waits(c => 'INSERT INTO item VALUES (7)', 'a repaired leader protects prepared r
 prepare(c => locker => 'LOCK commands');
 ok($cluster->propose(c => 'blocked'),
 	'a prepared lock on a command table does not stop the applier');
-waits(c => 'TABLE commands', 'the transaction has that lock again afterwards');
+waits(
+	c => 'TABLE commands',
+	'a prepared transaction has its lock on a command table again after a command');
 $cluster->execute(c => "COMMIT PREPARED '$_'") foreach qw(locker t7);
 is(everywhere($items) . $cluster->differences('c'),
 	'1 2 4 5 6 7', 'all nodes have what was committed');

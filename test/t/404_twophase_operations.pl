@@ -37,7 +37,8 @@ $cluster->in_main(a => 'CREATE DATABASE shop');
 $cluster->settle;
 $cluster->in_database(
 	shop => sub { prepare(a => sale => 'CREATE TABLE sale ()'); $cluster->catch_up });
-like($cluster->in_main(a => 'DROP DATABASE shop'), $refused, 'DROP DATABASE is refused');
+like($cluster->in_main(a => 'DROP DATABASE shop'),
+	$refused, 'a database with a prepared transaction is not dropped');
 $cluster->outcome(a => 'SELECT raft_stop()', @shop);
 $cluster->outcome(b => 'SELECT raft_stop()', @shop);
 $cluster->in_database(postgres => sub { $cluster->make_leader('c') });
@@ -81,8 +82,9 @@ $cluster->lead('b');
 
 my $label = q{SELECT split_part(label, ' ', 1) FROM pg_seclabel WHERE provider = 'raft_pg'};
 
-is($cluster->value(b => $label), 'upgraded',   'the OIDs are not aligned while DDL is prepared');
-is(error(b => q{ROLLBACK PREPARED 'ddl'}), '', 'an upgraded leader rolls that DDL back');
+is($cluster->value(b => $label), 'upgraded', 'the OIDs are not aligned while DDL is prepared');
+is(error(b => q{ROLLBACK PREPARED 'ddl'}),
+	'', 'an upgraded leader rolls back prepared DDL that has the old OIDs');
 foreach my $name ($ENV{OLD_BIN} ? qw(a c) : ())
 {
 	$cluster->catch_up;
@@ -103,7 +105,8 @@ my $operator = $cluster->client('a', dbname => 'postgres');
 is($operator->errors('SELECT raft_leave()'), '', 'a leader with a holder leaves');
 ok($cluster->node('a')->log_contains('WARNING: .* copy of prepared transaction "t3"'),
 	'raft_leave() warns of each prepared transaction');
-is($cluster->value(a => "SELECT ($items) || ($gids)"), '1 2', 'a server that has left has none');
+is($cluster->value(a => "SELECT ($items) || ($gids)"),
+	'1 2', 'a server that has left has no prepared transactions');
 $cluster->halt('a');
 $cluster->settle(qw(b c));
 

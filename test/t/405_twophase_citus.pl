@@ -126,7 +126,7 @@ $coordinator->on_leader($recover);
 $leader = $coordinator->wait_leader;
 is( $worker->value('d', $items),
 	$coordinator->value($leader, $items),
-	'once that outcome is known, recovery gives the worker the same');
+	"recovery gives the worker the coordinator's outcome once that is known");
 
 # --- a failover ---
 

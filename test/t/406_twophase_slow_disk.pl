@@ -52,7 +52,7 @@ sub round
 }
 
 round();
-is($errors, '', 'all statements succeed');
+is($errors, '', 'eight clients prepare and decide transactions on a slow disk');
 
 my $late = $cluster->client($leader, user => 'joe');
 

@@ -158,7 +158,8 @@ is(RaftClient::code_of($writer->answer),
 	'', 'a table takes writes once its key is built, before the decisions');
 is(briefly('INSERT INTO slow VALUES (0)') . briefly('INSERT INTO account VALUES (0)'),
 	'55P0355P03', 'a new key has the row of a prepared transaction');
-is(commit(qw(signup late pay2 keyless)),      '',      'the new leader commits them');
+is(commit(qw(signup late pay2 keyless)),
+	'', 'a new leader commits the transactions that were prepared before its keys were built');
 is(briefly('INSERT INTO account VALUES (0)'), '23505', 'the key refuses the committed row again');
 $cluster->start_again($former);
 $cluster->settle;
@@ -238,7 +239,8 @@ sub gets_snapshot
 	  or return 0;
 	follow($leader, $away);
 	is(briefly($waiting), '55P03', 'after a snapshot, a prepared transaction has its locks again');
-	is(commit('migration'), '',    'the two nodes commit it');
+	is(commit('migration'), '',
+		'two nodes commit a prepared transaction after one of them has got a snapshot');
 	$cluster->start_again($lost);
 	return follow();
 }
@@ -248,7 +250,8 @@ ok( gets_snapshot('ALTER TABLE item ADD color text', 'BEGIN; TABLE item'),
 unlike(
 	log_of($leader),
 	qr/longer than "raft_pg.max_apply_delay"/,
-	'a reader that has got such a lock meanwhile does not hold up the writers');
+	"a reader that got a prepared transaction's lock during a snapshot does not hold up the writers"
+);
 
 end_unless_extra();
 

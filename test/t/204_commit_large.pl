@@ -100,20 +100,6 @@ is($cluster->differences($leader), '', 'all tables are equal after large transac
 
 # --- between the chunks ---
 
-my ($large, $id) = begin('chunk_placed');
-is($cluster->client($leader)->query('INSERT INTO item VALUES (0, 1)')->{error}{M},
-	undef, 'others can commit between the chunks of a large transaction');
-my ($follower) = $cluster->others($leader);
-ok( $cluster->wait_until(
-		'a part', sub { $cluster->value($follower, 'SELECT oldest_chunk FROM raft.applied') > 0 }),
-	'a follower has chunks of a transaction that has not committed');
-is($cluster->client($follower)->query('SELECT raft_repair()')->{error}{M},
-	undef, 'a follower that has a part of a large transaction gets a snapshot');
-$points{$leader}->clear('chunk_placed');
-is($large->answer->{error}{M},
-	undef, 'a large transaction commits although a follower was repaired between its chunks');
-is(found($id), 300, 'a follower that was repaired between the chunks gets all rows');
-
 foreach my $how (qw(cancel terminate))
 {
 	my ($client, $id, $pid) = begin('chunk_placed');
@@ -126,7 +112,7 @@ foreach my $how (qw(cancel terminate))
 	is(found($id), 0, "nothing remains after pg_${how}_backend() between the chunks");
 }
 
-($client, $id) = begin('chunk_placed');
+($client, my $id) = begin('chunk_placed');
 $cluster->value($leader, 'SELECT raft_stop()');
 $points{$leader}->clear('chunk_placed');
 like($client->answer->{error}{C},

@@ -25,13 +25,6 @@ my @followers = $cluster->others($leader);
 $cluster->on_leader(
 	'CREATE ROLE shop LOGIN; CREATE TABLE payment (id int); GRANT ALL ON payment TO shop');
 
-sub wait_for_value
-{
-	my ($name, $sql, $wanted) = @_;
-	return $cluster->wait_until("$sql = $wanted on $name",
-		sub { ($cluster->value($name, $sql) // '') eq $wanted });
-}
-
 # --- synchronous standbys ---
 
 $node->append_conf('pg_hba.conf',     'local replication all trust');
@@ -88,11 +81,11 @@ is($cluster->differences($leader), '', 'all nodes have the same rows');
 # a terminated session would wait two election timeouts for its outcome, but none can come any more
 $node->append_conf('postgresql.conf', q{raft_pg.election_timeout = '10min'});
 $node->reload;
-wait_for_value($leader, 'SHOW raft_pg.election_timeout', '10min');
+$cluster->wait_for($leader, q{SELECT current_setting('raft_pg.election_timeout') = '10min'});
 $disk->stop($_) foreach @followers;
 $client = $cluster->client($leader, user => 'shop', options => '-c raft_pg.wait_timeout=0');
 $client->send_query('INSERT INTO payment VALUES (201)');
-wait_for_value($leader, 'SELECT waiting_for FROM pg_stat_raft_sessions', 'quorum');
+$cluster->wait_for($leader, q{SELECT waiting_for = 'quorum' FROM pg_stat_raft_sessions});
 $node->stop('fast');
 is($client->answer->{error}{C}, '08007', 'a shutdown does not wait for such a COMMIT');
 $disk->go_on($_) foreach @followers;

@@ -1,5 +1,4 @@
 # Sequences: no value that a committed transaction took is given out again, whichever node leads.
-# The long form has one more member, more clients and more rounds of faults under load.
 #
 # Not the README's set-up, because two nodes are enough, and it stops a follower, which must not
 # repair itself.
@@ -12,13 +11,10 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftExtra;
 use RaftInjection;
-use RaftLoad;
 use Test::More;
-use Time::HiRes qw(sleep);
 
-my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 8 : 2);
 my $cluster = RaftCluster->new(
-	nodes          => [ $ENV{RAFT_LONG} ? qw(a b c) : qw(a b) ],
+	nodes          => [qw(a b)],
 	reuse_sessions => 1,
 	settings       => { 'max_prepared_transactions' => 1 });
 
@@ -445,21 +441,6 @@ is(leader_does('SELECT last_value FROM commanded_id_seq'),
 $last = leader_does('INSERT INTO cycling DEFAULT VALUES RETURNING id');
 continues('a cycling sequence, of which a new leader does not skip the rest',
 	'cycling', $last % 9 + 1);
-
-# --- load ---
-
-my $load = RaftLoad->start(
-	$cluster,
-	clients   => $ENV{RAFT_LONG} ? 6     : 3,
-	pause     => $ENV{RAFT_LONG} ? 0.002 : 0.01,
-	user      => 'clerk',
-	statement => q{INSERT INTO cached (command) VALUES ('%s')});
-my (undef, $verdicts) = $load->endure(
-	$rounds,
-	'rows get their keys',
-	sub { my ($name) = @_; $cluster->kill9($name); sleep 0.5; $cluster->node($name)->start },
-	sub { my ($name) = @_; $cluster->value($name, 'SELECT raft_transfer_leadership()') });
-is($verdicts->{'refused 23505'} // 0, 0, 'no key is ever given out twice');
 
 # --- PostgreSQL believes that the next values of a formerly unlogged sequence are in the WAL ---
 

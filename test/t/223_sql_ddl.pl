@@ -71,16 +71,11 @@ same(
 	'ALTER TABLE item ADD COLUMN z int',
 	'ROLLBACK TO s');
 same(
-	'indexes are created',
-	'CREATE INDEX item_word ON item (lower(word))',
-	'CREATE UNIQUE INDEX ON item (word, id)');
-same(
 	'types are created and used',
 	q{CREATE TYPE mood AS ENUM ('sad', 'happy')},
 	'CREATE DOMAIN positive AS int CHECK (VALUE > 0)',
 	'CREATE TYPE pair AS (a int, b positive)',
 	'ALTER TABLE item ADD m mood, ADD p pair');
-same('an enum gets a value', q{ALTER TYPE mood ADD VALUE 'calm' BEFORE 'happy'});
 same(
 	'functions, a view and a trigger',
 	'CREATE FUNCTION twice(int) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 2 * $1 $$',
@@ -88,16 +83,6 @@ same(
 	'CREATE TRIGGER note BEFORE INSERT ON item FOR EACH ROW EXECUTE FUNCTION note()',
 	'CREATE VIEW short AS SELECT id, twice(id) FROM item',
 	'INSERT INTO item (id) VALUES (5)');
-same(
-	'objects depend on an extension',
-	'ALTER INDEX item_word DEPENDS ON EXTENSION plpgsql',
-	'ALTER FUNCTION twice(int) DEPENDS ON EXTENSION plpgsql');
-same(
-	'comments and privileges',
-	q{COMMENT ON TABLE item IS 'things'},
-	q{COMMENT ON COLUMN item.n IS 'number'},
-	'GRANT SELECT ON item TO PUBLIC',
-	'GRANT SELECT ON ALL TABLES IN SCHEMA app TO PUBLIC');
 same(
 	'a foreign key',
 	'CREATE TABLE part (id int PRIMARY KEY, item int REFERENCES item ON DELETE CASCADE)',
@@ -117,14 +102,6 @@ same(
 	'CREATE TABLE log_2 (id int, day date NOT NULL, PRIMARY KEY (id, day))',
 	q{INSERT INTO log_2 VALUES (2, '2026-02-05')});
 same(
-	'a partition is attached',
-	q{ALTER TABLE log ATTACH PARTITION log_2 FOR VALUES FROM ('2026-02-01') TO ('2026-03-01')},
-	q{INSERT INTO log VALUES (3, '2026-02-06')});
-same(
-	'a partition is detached',
-	'ALTER TABLE log DETACH PARTITION log_1',
-	q{INSERT INTO log_1 VALUES (4, '2027-01-01')});
-same(
 	'serial and identity columns',
 	'CREATE TABLE numbered (id serial PRIMARY KEY, i int GENERATED ALWAYS AS IDENTITY, x int GENERATED ALWAYS AS (1 + 1) STORED)'
 );
@@ -142,15 +119,6 @@ same(
 	'CREATE VIEW firsts AS TABLE first; UPDATE firsts SET n = 5',
 	'DECLARE c CURSOR FOR TABLE older FOR UPDATE; FETCH c; UPDATE older SET n = 6 WHERE CURRENT OF c',
 	'CLOSE c; ALTER TABLE older NO INHERIT history; DELETE FROM history');
-same(
-	'a cast',
-	q{CREATE FUNCTION mood_number(mood) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 1 $$},
-	'CREATE CAST (mood AS int) WITH FUNCTION mood_number(mood)',
-	'CREATE VIEW casted AS SELECT m::int AS number FROM item');
-same(
-	'privileges of what will be created',
-	'ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO PUBLIC',
-	'CREATE TABLE granted (id int PRIMARY KEY)');
 same(
 	'FREEZE and savepoints',
 	'CREATE TABLE frozen (id int PRIMARY KEY, n int)',

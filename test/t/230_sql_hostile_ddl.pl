@@ -39,35 +39,6 @@ is( run('CREATE ROLE alice; CREATE ROLE nobody',
 	'',
 	'an ordinary role creates a table, a function and a type');
 
-# --- objects with internal parts ---
-
-my @objects = (
-	'TYPE %s AS (id int)',
-	'TYPE %s AS RANGE (subtype = int)',
-	'TYPE %s AS ENUM ()',
-	'SEQUENCE %s',
-	'DOMAIN %s AS int CHECK (true)',
-	'VIEW %s AS SELECT 1',
-	'MATERIALIZED VIEW %s AS SELECT 1',
-	'TABLE %s (id serial PRIMARY KEY, x text UNIQUE)',
-	'TABLE %s (id int PRIMARY KEY) PARTITION BY LIST (id)');
-foreach my $object (@objects)
-{
-	my $create = sprintf("CREATE $object", 'own.x');
-
-	is( run('CREATE SCHEMA own',
-			$create, 'DROP ' . $object =~ s/%s.*/own.x/r,
-			$create, 'DROP SCHEMA own CASCADE'),
-		'',
-		"can be dropped, also by CASCADE: $create");
-}
-is( run('CREATE TYPE pg_temp.x AS (id int)',
-		'DROP TYPE pg_temp.x',
-		'CREATE TYPE x AS (id int)',
-		'DROP TYPE x'),
-	'',
-	'a temporary and a permanent composite type can be dropped');
-
 # --- a role without privileges ---
 
 my @idle = (

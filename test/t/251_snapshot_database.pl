@@ -1,5 +1,5 @@
 # A snapshot makes a replicated database equal to the source's, whether it was empty or had other
-# objects.  The members' role is no superuser.
+# objects or privileges.  The members' role is no superuser.
 
 use strict;
 use warnings;
@@ -41,7 +41,8 @@ foreach my $file (keys %files)
 foreach my $name (qw(a b c))
 {
 	$cluster->node($name)->start;
-	run($name, 'CREATE EXTENSION raft_pg; CREATE ROLE alice;
+	run($name, "CREATE ROLE only_$name") if $name ne 'a';    # so that the others get other OIDs
+	run($name, 'CREATE EXTENSION raft_pg; CREATE ROLE alice; CREATE ROLE "b o=b";
 		CREATE ROLE member LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data');
 }
 run($_, 'SELECT ' . $cluster->start_call($_, as_member($cluster->members))) foreach qw(a b);
@@ -72,8 +73,9 @@ run($leader, q{
 	CREATE SEQUENCE used; SELECT setval('used', 41); CREATE SEQUENCE restarted; ALTER SEQUENCE restarted RESTART 5000;
 	CREATE PUBLICATION some_rows FOR TABLE parent WHERE (id > 1);
 	ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO alice;
-
-	SET ROLE alice; SET search_path = "Odd ""one""";
+	GRANT SELECT ON child TO alice WITH GRANT OPTION; GRANT SELECT (rolname) ON pg_authid TO alice;
+	GRANT EXECUTE ON FUNCTION raft_barrier, pg_ls_waldir TO alice; REVOKE USAGE ON TYPE child FROM PUBLIC;
+	SET ROLE alice; GRANT SELECT ON child TO "b o=b"; SET search_path = "Odd ""one""";
 	CREATE EXTENSION shelf VERSION '1';
 	DELETE FROM shelf WHERE word = 'goes'; INSERT INTO shelf (word) VALUES ('comes');
 	REVOKE EXECUTE ON FUNCTION shelved FROM PUBLIC;
@@ -147,6 +149,8 @@ $cluster->secretly(
 	CREATE ACCESS METHOD pile TYPE TABLE HANDLER heap_tableam_handler;
 	CREATE EVENT TRIGGER dropping ON sql_drop EXECUTE FUNCTION tell(); ALTER EVENT TRIGGER dropping ENABLE REPLICA;
 	ALTER DEFAULT PRIVILEGES GRANT ALL ON SEQUENCES TO alice; COMMENT ON SCHEMA public IS NULL;
+	GRANT EXECUTE ON FUNCTION raft_stop, pg_ls_logdir TO alice; REVOKE EXECUTE ON FUNCTION pg_sleep FROM PUBLIC;
+	ALTER SCHEMA public OWNER TO alice; GRANT ALL ON used TO alice;
 	REFRESH MATERIALIZED VIEW stale; REFRESH MATERIALIZED VIEW unfilled; ALTER SEQUENCE restarted RESTART}
 );
 

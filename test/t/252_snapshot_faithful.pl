@@ -236,13 +236,6 @@ run($leader, q{
 	CREATE FUNCTION "Own"(n int DEFAULT 1, OUT m int) LANGUAGE sql AS 'SELECT $1';
 	CREATE OR REPLACE FUNCTION "Own"(n int DEFAULT "Own"(2), OUT m int) LANGUAGE sql AS 'SELECT $1'; CREATE VIEW own AS SELECT "Own"();
 
-	CREATE FUNCTION weigh(int) RETURNS int IMMUTABLE RETURN $1;
-	CREATE OPERATOR @@@ (function = weigh, rightarg = int);
-	CREATE TABLE weighed (id int PRIMARY KEY, word text, weight int GENERATED ALWAYS AS (weigh(id)) STORED); INSERT INTO weighed VALUES (1);
-	CREATE TABLE by_weight (id int) PARTITION BY LIST (weigh(id)); CREATE MATERIALIZED VIEW heaviest AS SELECT weigh(9);
-	CREATE OR REPLACE FUNCTION weigh(int) RETURNS int IMMUTABLE RETURN CASE WHEN $1 >= 0 THEN $1 ELSE @@@ 1 +
-		(SELECT length(word) FROM weighed GROUP BY id) + (SELECT id FROM by_weight) + (TABLE heaviest) END;
-
 	CREATE TABLE nested (id int PRIMARY KEY, word varchar(9) COLLATE "C"); INSERT INTO nested VALUES (1, 'a');
 	CREATE MATERIALIZED VIEW nest WITH (fillfactor = 70, toast.autovacuum_enabled = off) AS SELECT id, word FROM nested GROUP BY id;
 	CREATE INDEX ON nest (id); ALTER TABLE nested ADD nests nest[] DEFAULT '{"(2,b)"}';

@@ -26,20 +26,9 @@ sub points   { return RaftInjection->new($cluster, $leader); }
 sub follower { return ($cluster->others($leader))[0]; }
 sub lead     { $cluster->execute($leader, $_) foreach @_; return; }
 
-sub await
-{
-	my ($sql) = @_;
-	return $cluster->wait_until($sql, sub { ($cluster->value($leader, $sql) // '') eq 't' });
-}
+sub await { return $cluster->wait_for($leader, @_); }
 
-sub switch_to
-{
-	my ($name) = @_;
-
-	$cluster->in_database('postgres', sub { $cluster->make_leader($name) });
-	$cluster->settle;
-	return $leader = $cluster->leader;
-}
+sub switch_to { return $leader = $cluster->lead(@_); }
 
 # Kills the leader at an injection point, and starts it again when another node leads.
 sub crash_at

@@ -22,18 +22,12 @@ my $progress =
   q{SELECT remote_lsn FROM pg_replication_origin_status, pg_subscription WHERE external_id = 'pg_' || oid};
 my $idle = q{CONNECTION '' PUBLICATION p WITH (connect = off, slot_name = NONE)};
 
-sub await
-{
-	my ($name, $sql) = @_;
-	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
-}
-
 sub disable
 {
 	my ($name) = @_;
 
 	$cluster->execute($name, 'ALTER SUBSCRIPTION news DISABLE');
-	await($name, 'SELECT count(pid) = 0 FROM pg_stat_subscription');
+	$cluster->wait_for($name, 'SELECT count(pid) = 0 FROM pg_stat_subscription');
 	return $cluster->value($name, $progress) // die 'no progress';
 }
 
@@ -45,9 +39,9 @@ sub upgrade
 
 	RaftDirectory::upgrade($node);
 	$node->start;
-	await($name, q{SELECT state = 'failed' FROM raft_state()});
+	$cluster->wait_for($name, q{SELECT state = 'failed' FROM raft_state()});
 	$cluster->execute($name, 'SELECT raft_confirm_identity()');
-	return await($name, q{SELECT label ~ '^aligned' FROM pg_seclabel});
+	return $cluster->wait_for($name, q{SELECT label ~ '^aligned' FROM pg_seclabel});
 }
 
 # --- adoption ---
@@ -57,7 +51,7 @@ $cluster->configure(['a'], databases => '', node => '');
 $cluster->start_again('a');
 $cluster->execute('a', $_)
   foreach 'CREATE TABLE payment (id int)', 'CREATE SUBSCRIPTION news ' . $publisher->source;
-await('a', q{SELECT srsubstate = 'r' FROM pg_subscription_rel});
+$cluster->wait_for('a', q{SELECT srsubstate = 'r' FROM pg_subscription_rel});
 $publisher->arrives('payment', 'a server without a group subscribes', 'a');
 $cluster->node('a')->stop;
 $cluster->configure(['a'], databases => '*', node => 'a');
@@ -118,7 +112,7 @@ $publisher->arrives('payment',
 
 $cluster->halt(qw(a c));
 $cluster->set_names('b');
-await('b', 'SELECT NOT has_quorum FROM raft_state()');
+$cluster->wait_for('b', 'SELECT NOT has_quorum FROM raft_state()');
 $cluster->execute('b', 'SELECT raft_recover(accept_loss => true)');
 ok( $cluster->node('b')->wait_for_log(qr/"news" does not continue by itself after raft_recover/),
 	'after raft_recover(), a subscription does not silently pass over what was lost');

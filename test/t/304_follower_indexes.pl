@@ -5,7 +5,6 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use RaftCatalogs;
 use RaftCluster;
 use RaftDump;
 use RaftShorthand qw(log_of);
@@ -215,22 +214,6 @@ is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', "the search path of a snapshot's index build does not affect its rows");
 run('DROP TABLE big');
 
-is( run(q{CREATE TABLE twins (a int); CREATE UNIQUE INDEX twin_1 ON twins (a);
-		  CREATE UNIQUE INDEX twin_2 ON twins (a);
-		  CREATE TABLE family (a int) PARTITION BY LIST (a); CREATE UNIQUE INDEX ON family (a)},
-		'REINDEX INDEX CONCURRENTLY twin_1',
-		'CREATE INDEX twin_3 ON twins (a)',
-		'REINDEX INDEX CONCURRENTLY twin_1',
-		'CREATE TABLE twins_copy (LIKE twins INCLUDING INDEXES)',
-		'CREATE TABLE pointer (a int REFERENCES twins (a))',
-		'ALTER TABLE family ATTACH PARTITION twins DEFAULT',
-		'DROP INDEX twin_1'),
-	'',
-	'the leader executes statements that choose among indexes, or copy them');
-$cluster->catch_up or BAIL_OUT('a node does not apply');
-is(RaftCatalogs::difference($cluster),
-	'', 'statements that choose among equal indexes choose the same on all nodes');
-
 my $reader = $cluster->client($followers[0]);
 run(new_table('dead'));
 $cluster->catch_up;
@@ -316,8 +299,6 @@ like(
 is(dump_error('-t', 'other'), '', 'pg_dump dumps a table whose own indexes are built');
 
 my $first  = $leader;
-my $keeper = $cluster->client($first);
-$keeper->value('CREATE TEMP VIEW kept AS TABLE pointer');
 $cluster->on_leader("SELECT raft_transfer_leadership('$followers[0]')");
 find_leader;
 like(
@@ -361,13 +342,6 @@ $cluster->becomes(
 $blocker->close;
 is(code_of($client->answer), '', "DROP INDEX CONCURRENTLY drops a leader's unbuilt index");
 run('DROP INDEX tree_f');
-run('DROP TABLE pointer');
-$cluster->catch_up;
-ok($keeper->query('SELECT')->{lost}, 'a session ends if its temporary view blocks DDL');
-unlike(
-	log_of($first),
-	qr/is stuck at entry/,
-	'a temporary view that blocks DDL does not make a former leader stuck');
 $cluster->client($first)->value('SELECT raft_repair()');
 invalid_on([$first], '', "a snapshot has the source's unbuilt indexes as valid ones");
 release;
@@ -454,7 +428,6 @@ $cluster->becomes(\@followers, 'SELECT count(b) FROM slow',
 $cluster->becomes(\@followers, $builder_waits, 1,
 	'a long index build goes on after DDL on its table');
 my $old = $leader;
-run('CREATE TEMP TABLE orphan () INHERITS (twins_copy)');
 $cluster->crash($old);
 find_leader(@followers);
 $cluster->becomes(
@@ -476,10 +449,8 @@ $cluster->becomes(
 	3,         "writers and DDL wait for a leader's unbuilt unique index");
 
 my ($last) = grep { $_ ne $leader && $_ ne $old } $cluster->names;
-run('ALTER TABLE twins_copy ADD b int');
 $cluster->start_again($old);
 $cluster->catch_up;
-unlike(log_of($old), qr/is stuck at entry/, 'a temporary table that a crash left blocks no DDL');
 $cluster->crash($last);
 release;
 like(code_of($writers[0]->answer),

@@ -48,15 +48,9 @@ sub lead
 sub close_gate { return $holder->value("SELECT pg_advisory_lock($_[0])") }
 sub open_gate  { return $holder->value("SELECT pg_advisory_unlock($_[0])") }
 
-sub await_value
-{
-	my ($name, $sql) = @_;
-	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
-}
-
 sub await_gate
 {
-	return await_value(
+	return $cluster->wait_for(
 		$follower, qq{SELECT true FROM pg_locks JOIN pg_stat_activity USING (pid)
 		WHERE locktype = 'advisory' AND objid = $_[0] AND NOT granted
 		  AND backend_type <> 'raft_pg applier'});
@@ -67,7 +61,7 @@ sub faults_of
 {
 	my ($index) = @_;
 
-	await_value($follower, "SELECT indisvalid FROM pg_index WHERE indexrelid = '$index'::regclass");
+	$cluster->wait_for($follower, "SELECT indisvalid FROM pg_index WHERE indexrelid = '$index'::regclass");
 	my $error = $holder->query("SELECT bt_index_check('$index', true)")->{error};
 	return $error ? $error->{M} : '';
 }
@@ -125,7 +119,7 @@ sub file_of { return $cluster->value($_[1] // $follower, "SELECT pg_relation_fil
 sub await_tasks
 {
 	$cluster->catch_up;
-	await_value($_, 'SELECT NOT EXISTS (SELECT FROM raft.maintenance WHERE error IS NULL)')
+	$cluster->wait_for($_, 'SELECT NOT EXISTS (SELECT FROM raft.maintenance WHERE error IS NULL)')
 	  foreach $cluster->names;
 	return;
 }
@@ -164,7 +158,7 @@ is( $cluster->value($leader, "$findings AND node = '$follower'"),
 	'raft_check() shows a rebuild that is under way');
 $writer->value('SET raft_pg.local_writes = on; BEGIN; UPDATE stock SET id = -500 WHERE id = 500');
 $points->clear('rebuild_filled');
-await_value($follower, q{SELECT true FROM pg_locks WHERE locktype = 'virtualxid' AND NOT granted});
+$cluster->wait_for($follower, q{SELECT true FROM pg_locks WHERE locktype = 'virtualxid' AND NOT granted});
 lead('UPDATE stock SET id = -4 WHERE id = 4');
 is($holder->value('SELECT count(*) FROM stock WHERE id = -4'),
 	1, 'the applier continues while a rebuild waits for a long transaction');
@@ -199,7 +193,7 @@ is($holder->value('SET LOCAL enable_seqscan = off; SELECT count(*) FROM reading 
 $writer = $cluster->client($follower);
 $writer->value('BEGIN; SELECT pg_current_xact_id()');
 lead('REINDEX INDEX shelf_pkey');
-await_value($follower,
+$cluster->wait_for($follower,
 	'SELECT NOT EXISTS (TABLE raft.maintenance) OR EXISTS (SELECT FROM pg_locks WHERE NOT granted)'
 );
 like($holder->value('EXPLAIN (FORMAT json) SELECT n FROM stock WHERE id = -2'),
@@ -229,10 +223,10 @@ $points->set('rebuild_locking', 'wait');
 lead('REINDEX INDEX shelf_pkey');
 $points->wait_reached('rebuild_locking');
 $holder->send_query('SELECT raft_stop()');
-await_value($follower, 'SELECT term IS NULL FROM raft_state()');
+$cluster->wait_for($follower, 'SELECT term IS NULL FROM raft_state()');
 $points->clear('rebuild_locking');
 $holder->answer;
-await_value($follower,
+$cluster->wait_for($follower,
 	q{SELECT count(*) = 0 FROM pg_stat_activity WHERE backend_type ~ 'raft_pg maintenance'});
 ok(!$holder->query('SELECT')->{lost}, 'stopping a node during a rebuild does not crash its server');
 $holder->value('SELECT raft_start()');

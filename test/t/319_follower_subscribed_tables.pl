@@ -26,11 +26,7 @@ my %tables =
   (keyed => ['keyed'], searched => ['searched'], others => [qw(later locked numbered reserved)]);
 my $disabled = 'SELECT count(*) FROM pg_subscription WHERE NOT subenabled';
 
-sub await
-{
-	my ($sql) = @_;
-	return $cluster->wait_until($sql, sub { $cluster->value($leader, $sql) });
-}
+sub await { return $cluster->wait_for($leader, @_); }
 
 # A test: the leader comes to have the publisher's rows, and their subscription is not disabled.
 sub arrives

@@ -55,29 +55,6 @@ run('CREATE TABLE wide (id int PRIMARY KEY, text text)',
 	'INSERT INTO small VALUES (0)');
 $cluster->catch_up;
 
-# --- a full disk at COMMIT: either raft.applied or the log is the first that cannot grow ---
-
-run('BEGIN',
-	'REINDEX TABLE wide; COMMENT ON TABLE wide IS $$w$$',    # so that nothing is streamed
-	"INSERT INTO wide SELECT i, repeat('x', 1000) FROM generate_series(1, 50000) i");
-$disk->fill($leader);
-my $error = $client->query('COMMIT')->{error};
-$disk->go_on($leader);
-
-# If it is the log, the leader may refuse a chunk before or after it has released the earlier ones.
-like(
-	"$error->{C} $error->{M}",
-	qr/^(?:53100 not enough disk space|53400 the Raft log is full|54000 transaction is too large)/,
-	'without room for its chunks, COMMIT fails');
-{
-	local @RaftCluster::planted = '53400';                   # until the log has grown
-	$cluster->on_leader('INSERT INTO small VALUES (-1)');
-}
-is(on_all('SELECT oldest_chunk FROM raft.applied'),
-	alike(0), 'the chunks of a COMMIT that fails for lack of room are released');
-
-$leader = $cluster->wait_leader;
-$client = $cluster->client($leader, timeout => 100 * $scale);
 my ($follower) = $cluster->others($leader);
 
 # --- memory ---
@@ -200,5 +177,26 @@ is(on_all(q{SELECT pg_relation_size('raft.defined') / current_setting('block_siz
 	alike(1), 'an entry with many statements is recorded once');
 is($cluster->differences($leader),             '',       'all nodes are alike');
 is(on_all('SELECT repairs FROM pg_stat_raft'), alike(0), 'large transactions need no repair');
+
+# --- a full disk at COMMIT: either raft.applied or the log is the first that cannot grow ---
+
+run('BEGIN',
+	'REINDEX TABLE wide; COMMENT ON TABLE wide IS $$w$$',    # so that nothing is streamed
+	"INSERT INTO wide SELECT i, repeat('x', 1000) FROM generate_series(20001, 70000) i");
+$disk->fill($leader);
+my $error = $client->query('COMMIT')->{error};
+$disk->go_on($leader);
+
+# If it is the log, the leader may refuse a chunk before or after it has released the earlier ones.
+like(
+	"$error->{C} $error->{M}",
+	qr/^(?:53100 not enough disk space|53400 the Raft log is full|54000 transaction is too large)/,
+	'without room for its chunks, COMMIT fails');
+{
+	local @RaftCluster::planted = '53400';                   # until the log has grown
+	$cluster->on_leader('INSERT INTO small VALUES (-1)');
+}
+is(on_all('SELECT oldest_chunk FROM raft.applied'),
+	alike(0), 'the chunks of a COMMIT that fails for lack of room are released');
 
 done_testing();

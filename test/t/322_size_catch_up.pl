@@ -36,12 +36,6 @@ sub begin
 	return $client;
 }
 
-sub comes_true
-{
-	my ($name, $sql) = @_;
-	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
-}
-
 # Since the last call.
 sub snapshots
 {
@@ -118,7 +112,7 @@ sub catches_up
 	$stop->clear('snapshot_copied');
 	is($client->answer->{error}{M}, undef, "$what succeeds");
 	my $last = $cluster->state($leader)->{commit_index};
-	ok(comes_true('c', "SELECT applied_index >= $last FROM raft_state()"),
+	ok($cluster->wait_for('c', "SELECT applied_index >= $last FROM raft_state()"),
 		"$what: the node catches up, while writes go on");
 	sql('INSERT INTO enough DEFAULT VALUES');
 	is($writer->answer->{error}{M}, undef, "$what: no write fails");
@@ -160,7 +154,7 @@ $stop->clear('snapshot_begun');
 is($repair->answer->{error}{M},
 	undef, 'a snapshot succeeds although its source drops and rewrites tables meanwhile');
 all_equal('after DDL');
-ok( comes_true(
+ok( $cluster->wait_for(
 		$leader,
 		"SELECT NOT EXISTS (TABLE raft.deferred_unlinks) AND coalesce((pg_stat_file('$file', true)).size, 0) = 0"
 	),
@@ -189,7 +183,7 @@ $late->query('PREPARE second AS SELECT v FROM t2; EXECUTE second');
 my $pid = $late->value('SELECT pg_backend_pid()');
 $stop->set('snapshot_commit', 'wait');
 $stop->clear('snapshot_copied');
-ok( comes_true('c', q{SELECT count(*) = 1 FROM pg_locks WHERE NOT granted}),
+ok( $cluster->wait_for('c', q{SELECT count(*) = 1 FROM pg_locks WHERE NOT granted}),
 	'a snapshot with more tables than locks waits for a reader before its commit');
 $reader->query('COMMIT');
 $stop->wait_reached('snapshot_commit');

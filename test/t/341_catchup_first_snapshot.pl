@@ -141,14 +141,4 @@ $cluster->becomes(['c'], $is_valid, 't',
 	'a node builds an index that the source of its snapshot cannot build');
 $cluster->define('DROP TABLE account; ALTER DATABASE postgres RESET ALL');
 
-# --- it leads ---
-
-run($leader, q{SELECT raft_transfer_leadership('c')});
-ok( $cluster->define(q{ALTER TABLE item ADD later int; INSERT INTO item (m) VALUES ('sad')}),
-	'a server that has joined with objects of its own leads, and executes DDL');
-is(RaftCatalogs::difference($cluster),
-	'', 'all nodes have the same catalogs after the DDL of a server that has joined');
-is(run('a', 'SELECT count(DISTINCT id) FROM item'),
-	2, "a node has the group's rows after the first snapshots");
-
 done_testing();

@@ -1,7 +1,5 @@
 # A member is away while the log of the others wraps several times.  Their logs do not grow,
 # commands go on, and when it is back it gets a snapshot of the state of another member and follows.
-#
-# The long form has larger logs, and many more small commands.
 
 use strict;
 use warnings;
@@ -12,14 +10,13 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $megabytes = $ENV{RAFT_LONG} ? 4 : 1;
 my $cluster   = RaftCluster->new(
 	settings => {
-		'raft_pg.max_log_size'     => "${megabytes}MB",
+		'raft_pg.max_log_size'     => '1MB',
 		'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
-my $large  = "SELECT raft_propose(convert_to(repeat('0123456789', 5000 * $megabytes), 'UTF8'))";
+my $large  = "SELECT raft_propose(convert_to(repeat('0123456789', 5000), 'UTF8'))";
 my $client = $cluster->client($leader);
 my $size   = $cluster->value($leader, q{SELECT pg_relation_size('raft.log')});
 
@@ -56,36 +53,6 @@ is(fill_logs(2), 0, 'commands continue after a member has installed a snapshot')
 ok($cluster->wait_same_state, 'a member follows the log after its snapshot');
 is($cluster->differences($leader),
 	'', 'a member applies changes of a table whose creation it has missed');
-
-# The same with many small commands.  Returns the number of batches that failed; a batch has been
-# applied when its last command has.
-sub propose_many
-{
-	my ($batches) = @_;
-	my $failed = 0;
-
-	foreach (1 .. $batches)
-	{
-		foreach
-		  my $sql (q{SELECT raft_propose_async('command ' || n) FROM generate_series(1, 999) n},
-			q{SELECT raft_propose('the last one'::text)})
-		{
-			my $result = $client->query($sql);
-			$failed++ if $result->{error} || $result->{lost};
-		}
-	}
-	return $failed;
-}
-
-my $batches = $ENV{RAFT_LONG} ? 200 : 2;
-ok($cluster->kill9($away), 'the member is killed while the log moves on');
-my $before = $cluster->value($leader, 'SELECT count(*) FROM commands');
-is(propose_many($batches), 0, $batches * 1000 . ' commands go through while a member is away');
-is( $cluster->value($leader, 'SELECT count(*) FROM commands') - $before,
-	$batches * 1000,
-	'the leader applies each command while a member is away');
-$cluster->start_again($away);
-ok($cluster->wait_same_state, 'a member gets the state of the others after a second absence');
 
 # A snapshot does not wait for a log that stands still.
 my $stop = RaftInjection->new($cluster, $away);

@@ -102,6 +102,9 @@ foreach my $option ('WITH (FORCE)', 'without FORCE')
 	$stop->set('database_drop_ends', 'wait');
 	dev('CREATE DATABASE test');
 	$stop->clear('database_requested');
+
+	# The planted error has come just before the statement would wake the reconciler.
+	$cluster->value($leader, q{SELECT raft.keeps_database(0)});
 	$stop->wait_reached('database_drop_ends');
 	$dropping->send_query('DROP DATABASE IF EXISTS test ' . $option =~ s/without.*//r);
 	$cluster->wait_until(

@@ -42,14 +42,7 @@ $cluster->define(
 sub feed { return $cluster->client($leader, user => 'feed'); }
 sub writer { return $cluster->client($_[0] // $leader, user => 'writer', ordinary => 1); }
 
-sub lead
-{
-	my ($name) = @_;
-
-	$cluster->in_database(postgres => sub { $cluster->make_leader($name) });
-	$cluster->settle;
-	return $leader = $cluster->leader;
-}
+sub lead { return $leader = $cluster->lead(@_); }
 
 # Returns the slot's events on the leader, as RaftEvents takes them.
 sub events

@@ -33,11 +33,7 @@ sub lead    { $cluster->execute($leader, $_) foreach @_; return; }
 sub value   { return $cluster->value($leader, $_[0]); }
 sub new_log { return slurp_file($cluster->node($leader)->logfile, $offset); }
 
-sub await
-{
-	my ($sql) = @_;
-	return $cluster->wait_until($sql, sub { (value($sql) // '') eq 't' });
-}
+sub await { return $cluster->wait_for($leader, @_); }
 
 # Returns transactions of one row each (default: one), with this action.
 sub rows

@@ -27,11 +27,7 @@ my $leader    = 'a';
 sub lead { $cluster->execute($leader, $_) foreach @_; return; }
 sub logs { return slurp_file($cluster->node($leader)->logfile); }
 
-sub await
-{
-	my ($sql) = @_;
-	return $cluster->wait_until($sql, sub { ($cluster->value($leader, $sql) // '') eq 't' });
-}
+sub await { return $cluster->wait_for($leader, @_); }
 
 # A test: waits until what raft_check() says about this problem matches the pattern.
 sub finds

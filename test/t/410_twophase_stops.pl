@@ -38,11 +38,7 @@ sub commit
 	return join '', map { error($leader, "COMMIT PREPARED '$_'") } @_;
 }
 
-sub await
-{
-	my ($sql) = @_;
-	return $cluster->wait_until($sql, sub { $cluster->value($leader, $sql) });
-}
+sub await { return $cluster->wait_for($leader, @_); }
 
 sub await_valid
 {
@@ -60,14 +56,7 @@ sub follow
 	return await('INSERT INTO other VALUES (0) RETURNING 1');
 }
 
-# Makes this server the leader of all groups.
-sub lead
-{
-	my ($name) = @_;
-
-	$cluster->in_database(postgres => sub { $cluster->make_leader($name) });
-	return follow();
-}
+sub lead { $cluster->lead(@_); return follow(); }
 
 # gate() waits while a session of its server has the advisory lock.  With a page for each row, the
 # tables are so large that followers build their indexes in the background.

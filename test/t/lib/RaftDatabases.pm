@@ -193,6 +193,16 @@ sub wait_servers
 # The leader at the end of the last settle().
 sub leader { my ($self) = @_; return $self->{leader}; }
 
+# Makes this server the leader of all groups, and returns leader().
+sub lead
+{
+	my ($self, $name) = @_;
+
+	$self->in_database(postgres => sub { $self->make_leader($name) });
+	$self->settle;
+	return $self->leader;
+}
+
 # Tries to commit a row in a database of this server.  Returns the database's id if that succeeds.
 sub write_row
 {

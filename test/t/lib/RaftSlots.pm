@@ -91,15 +91,6 @@ sub changes
 		FROM pg_logical_slot_${verb}_changes('$slot', NULL, NULL)});
 }
 
-# Makes this server the leader of all groups.
-sub lead
-{
-	my ($self, $name) = @_;
-
-	$self->in_database(postgres => sub { $self->make_leader($name) });
-	return $self->settle;
-}
-
 # Executes SQL in the database "postgres" of a server, and describes how that has ended.
 sub in_main
 {

@@ -42,8 +42,7 @@ sub nodes_with
 		});
 	foreach my $name ($cluster->names)
 	{
-		$cluster->wait_until("it on $name",
-			sub { $cluster->value($name, "SELECT 1 FROM item WHERE id = -$serial") })
+		$cluster->wait_for($name, "SELECT 1 FROM item WHERE id = -$serial")
 		  or return "$name is behind";
 	}
 	return scalar grep { $cluster->value($_, "SELECT 1 FROM item WHERE id = $id") } $cluster->names;

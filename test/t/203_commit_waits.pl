@@ -79,12 +79,11 @@ is(RaftClient::ended_with($client->answer),
 $cluster->resume($_) foreach others();
 $cluster->start_groups($leader);
 $leader = $cluster->wait_leader;
-ok( $cluster->wait_until(
-		'a write',
-		sub {
-			defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 1 RETURNING n');
-		}),
-	'the rows of a transaction with an unknown outcome can be changed');
+$cluster->eventually(
+	'the rows of a transaction with an unknown outcome can be changed',
+	sub {
+		defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 1 RETURNING n');
+	});
 
 # --- a transaction that was given up, and one that waits behind it ---
 
@@ -106,12 +105,11 @@ like(
 	qr/^(?:08007|40001|committed)$/,
 	'a commit behind one that was given up does not wait for ever');
 $leader = $cluster->wait_leader;
-ok( $cluster->wait_until(
-		'a write',
-		sub {
-			defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 2 RETURNING n');
-		}),
-	'writes continue after a commit has given up its wait');
+$cluster->eventually(
+	'writes continue after a commit has given up its wait',
+	sub {
+		defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 2 RETURNING n');
+	});
 $cluster->wait_same_state;
 
 # --- a transaction that was given up, and cannot be executed yet, while others have only their COMMIT left ---
@@ -131,8 +129,7 @@ my $checks     = $cluster->client($leader);
 my $checks_pid = $checks->value('SELECT pg_backend_pid()');
 $checks->value($_) foreach 'BEGIN', 'INSERT INTO deferred VALUES (2, 5)';
 $checks->send_query('COMMIT');
-$cluster->wait_until('the check to wait',
-	sub { $cluster->value($leader, "SELECT cardinality(pg_blocking_pids($checks_pid))") });
+$cluster->wait_for($leader, "SELECT cardinality(pg_blocking_pids($checks_pid))");
 $cluster->value($leader, "SELECT pg_cancel_backend($unique_pid)");
 is(RaftClient::ended_with($unique->answer),
 	'08007', 'a transaction is canceled while another one checks at COMMIT whether it is unique');
@@ -160,8 +157,7 @@ my $holder_pid = $holder->value('SELECT pg_backend_pid()');
 $committer->value($_) foreach 'BEGIN', 'UPDATE item SET n = 5 WHERE id = 3';
 $holder->value($_)    foreach 'BEGIN', 'LOCK TABLE commands';
 $holder->send_query('UPDATE item SET n = 6 WHERE id = 3');
-$cluster->wait_until('it to wait for the row',
-	sub { $cluster->value($leader, "SELECT cardinality(pg_blocking_pids($holder_pid))") });
+$cluster->wait_for($leader, "SELECT cardinality(pg_blocking_pids($holder_pid))");
 $cluster->value($leader, q{SELECT raft_propose_async('before the commit')});
 $committer->send_query('COMMIT');
 is($holder->answer->{error}{C}, '40001',

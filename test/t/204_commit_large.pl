@@ -50,8 +50,7 @@ sub found
 		});
 	foreach my $name ($cluster->names)
 	{
-		$cluster->wait_until("it on $name",
-			sub { $cluster->value($name, "SELECT 1 FROM item WHERE id = $after") })
+		$cluster->wait_for($name, "SELECT 1 FROM item WHERE id = $after")
 		  or return "$name is behind";
 		$cluster->wait_until("no chunks on $name",
 			sub { $cluster->value($name, 'SELECT oldest_chunk FROM raft.applied') eq '0' })

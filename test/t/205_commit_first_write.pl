@@ -34,26 +34,24 @@ sub begin
 	my $pid = $client->value('SELECT pg_backend_pid()');
 
 	$client->send_query($statement);
-	ok( $cluster->wait_until(
-			"$statement waits",
-			sub {
-				(   $cluster->value($name,
-						"SELECT waiting_for FROM pg_stat_raft_sessions WHERE pid = $pid") // ''
-				) eq $what;
-			}),
-		"$statement waits: $what");
+	$cluster->eventually(
+		"$statement waits: $what",
+		sub {
+			(   $cluster->value($name,
+					"SELECT waiting_for FROM pg_stat_raft_sessions WHERE pid = $pid") // ''
+			) eq $what;
+		});
 	SKIP:
 	{
 		skip 'before PostgreSQL 17, extensions have one wait event for all', 1
 		  if $cluster->node($name)->pg_version < 17;
-		ok( $cluster->wait_until(
-				$event,
-				sub {
-					(   $cluster->value($name,
-							"SELECT wait_event FROM pg_stat_activity WHERE pid = $pid") // ''
-					) eq $event;
-				}),
-			"a first write waits with the wait event $event");
+		$cluster->eventually(
+			"a first write waits with the wait event $event",
+			sub {
+				(   $cluster->value($name,
+						"SELECT wait_event FROM pg_stat_activity WHERE pid = $pid") // ''
+				) eq $event;
+			});
 	}
 	return $pid;
 }
@@ -164,8 +162,7 @@ $client->query('BEGIN ISOLATION LEVEL SERIALIZABLE');
 is($client->value('SELECT count(*) FROM old WHERE id = 2'),
 	0, 'a transaction reads before the leader is ready');
 $points{$leader}->clear('committing');
-$cluster->wait_until('the entry',
-	sub { $cluster->value($leader, 'SELECT 1 FROM old WHERE id = 2') });
+$cluster->wait_for($leader, 'SELECT 1 FROM old WHERE id = 2');
 $cluster->wait_until('the write fence',
 	sub { !$cluster->client($leader)->query('UPDATE item SET n = n WHERE id = 1')->{error} });
 is(code_of($client->query('INSERT INTO old VALUES (3)')),
@@ -228,8 +225,7 @@ $points{$leader}->set('commit_is_next', 'error');
 is(RaftClient::ended_with($first->query('INSERT INTO item VALUES (13)')),
 	'08007', 'a session that fails in the commit order ends with an unknown outcome');
 $points{$leader}->clear('commit_is_next');
-ok( $cluster->wait_until(
-		'its changes', sub { $cluster->value($leader, 'SELECT 1 FROM item WHERE id = 13') }),
+ok( $cluster->wait_for($leader, 'SELECT 1 FROM item WHERE id = 13'),
 	'the applier completes the commit of a session that has failed');
 is_deeply(counters(), [ 2, 1, 1, $bytes ], 'a commit that the applier completes is counted');
 

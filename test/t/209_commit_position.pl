@@ -32,7 +32,7 @@ sub begin_round
 {
 	$cluster->catch_up;
 	$leader = $cluster->wait_leader;
-	$cluster->wait_until('the row', sub { $cluster->value($leader, $stored) eq 't' });
+	$cluster->wait_for($leader, $stored);
 	$points{$leader}->set('store_late', 'on');
 	$round++;
 	return;

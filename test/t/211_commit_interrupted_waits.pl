@@ -56,14 +56,10 @@ sub await_sleep
 {
 	my ($client) = @_;
 
-	$cluster->wait_until(
-		'a wait after the commit',
-		sub {
-			$cluster->value(
-				$leader, "SELECT count(*) FROM pg_stat_activity
+	$cluster->wait_for(
+		$leader, "SELECT count(*) FROM pg_stat_activity
 				WHERE pid = $pid{$client} AND state = 'active' AND backend_xid IS NULL
 				AND (wait_event_type = 'Extension' OR wait_event = 'SyncRep')");
-		});
 	return $client;
 }
 

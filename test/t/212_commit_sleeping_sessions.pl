@@ -21,13 +21,9 @@ sub sleeper
 
 	$client->{pid} = $client->value('SET raft_pg.wait_timeout = 0; SELECT pg_backend_pid()');
 	$client->send_query("INSERT INTO item SELECT '$_[0]' FROM generate_series(1, 100)");
-	$cluster->wait_until(
-		'its wait',
-		sub {
-			$cluster->value(
-				$leader, "SELECT true FROM pg_stat_activity
+	$cluster->wait_for(
+		$leader, "SELECT true FROM pg_stat_activity
 				WHERE pid = $client->{pid} AND wait_event_type = 'Extension' AND backend_xid IS NOT NULL");
-		});
 	return $client;
 }
 
@@ -77,8 +73,9 @@ foreach my $way (qw(semaphore latch))
 	$points{$leader}->set('iteration', 'wait');
 	$points{$leader}->wait_reached('iteration');
 	kill 'KILL', $cluster->node($leader)->{_pid};
-	ok($cluster->wait_until('its end', sub { !RaftCluster::alive($client->{pid}) }),
-		"$way: the session ends with its postmaster");
+	$cluster->eventually(
+		"$way: the session ends with its postmaster",
+		sub { !RaftCluster::alive($client->{pid}) });
 	$points{$_}->clear(qw(commit_is_next iteration keep_semaphore)) foreach $cluster->names;
 	$cluster->kill9($leader);
 	$cluster->start_again($leader);

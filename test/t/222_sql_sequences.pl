@@ -315,12 +315,8 @@ $stop->set('commit_pending', 'wait');
 $early->send_query(q{SELECT nextval('raced_id_seq')});
 $stop->wait_reached('commit_pending');
 $late->send_query(q{SELECT setval('raced_id_seq', 10)});
-ok( $cluster->wait_until(
-		'setval() to wait',
-		sub {
-			$cluster->value($leader,
-				q{SELECT count(*) FROM pg_locks WHERE relation <= 32 AND NOT granted});
-		}),
+ok( $cluster->wait_for(
+		$leader, q{SELECT count(*) FROM pg_locks WHERE relation <= 32 AND NOT granted}),
 	'the COMMIT that moves a sequence back waits for one that has read an older position');
 $stop->clear('commit_pending');
 $_->answer foreach $early, $late;
@@ -351,24 +347,18 @@ my ($follower) = $cluster->others($leader);
 sub stops_with
 {
 	my ($what, $message) = @_;
-	return ok(
-		$cluster->wait_until(
-			$what,
-			sub {
-				($cluster->value($follower, 'SELECT apply_error FROM pg_stat_raft') // '') =~
-				  $message;
-			}),
-		$what);
+	return $cluster->eventually(
+		$what,
+		sub {
+			($cluster->value($follower, 'SELECT apply_error FROM pg_stat_raft') // '') =~ $message;
+		});
 }
 
 sub goes_on
 {
 	my ($what) = @_;
 	my $last = leader_does('INSERT INTO late DEFAULT VALUES RETURNING id');
-	return ok(
-		$cluster->wait_until(
-			$what, sub { $cluster->value($follower, "SELECT 1 FROM late WHERE id = $last") }),
-		$what);
+	return ok($cluster->wait_for($follower, "SELECT 1 FROM late WHERE id = $last"), $what);
 }
 
 $cluster->value($follower, 'SELECT raft_barrier()');

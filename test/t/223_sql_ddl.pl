@@ -274,10 +274,8 @@ like(
 	qr/cannot execute setval/,
 	'a background worker cannot set a sequence on a follower');
 is($cluster->value($leader, $set), '', 'a background worker can set a sequence on the leader');
-ok( $cluster->wait_until(
-		'the position',
-		sub { $cluster->value($follower, 'SELECT last_value FROM app.numbered_id_seq') == 100 }),
-	'all nodes get the position that a background worker has set');
+$cluster->eventually('all nodes get the position that a background worker has set',
+	sub { $cluster->value($follower, 'SELECT last_value FROM app.numbered_id_seq') == 100 });
 
 is( $cluster->node($leader)->safe_psql(
 		'template1',
@@ -298,12 +296,11 @@ my $former = $leader;
 $leader = $follower;
 is(run('INSERT INTO first VALUES (2, 2)'),
 	'', 'a new leader takes writes as soon as the switchover returns');
-ok( $cluster->wait_until(
-		'the table',
-		sub {
-			!grep { !$cluster->value($_, q{SELECT to_regclass('app.led')}) } @names;
-		}),
-	'what raft_pg.on_leader_change defines is on all nodes');
+$cluster->eventually(
+	'what raft_pg.on_leader_change defines is on all nodes',
+	sub {
+		!grep { !$cluster->value($_, q{SELECT to_regclass('app.led')}) } @names;
+	});
 same(
 	'the next leader defines a table',
 	'CREATE TABLE last (id int PRIMARY KEY)',

@@ -175,14 +175,13 @@ if ($version >= 17)
 	$client{$_}->query(
 		q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'}
 	) foreach $cluster->names;
-	ok( $cluster->wait_until(
-			'the streams',
-			sub {
-				my $streams = q{SELECT count(*) FROM pg_stat_raft_replication, raft_state() s
+	$cluster->eventually(
+		'a trigger that notes logins in a replicated table does not keep the members apart',
+		sub {
+			my $streams = q{SELECT count(*) FROM pg_stat_raft_replication, raft_state() s
 					WHERE link = 'streaming' AND incoming AND s.has_quorum};
-				!grep { $client{$_}->value($streams) != 2 } $cluster->names;
-			}),
-		'a trigger that notes logins in a replicated table does not keep the members apart');
+			!grep { $client{$_}->value($streams) != 2 } $cluster->names;
+		});
 }
 
 done_testing();

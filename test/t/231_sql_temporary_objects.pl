@@ -122,8 +122,8 @@ same('a statement that drops temporary and permanent objects sends only the latt
 $session->value("DISCARD TEMP; ALTER TABLE item DROP note; $temporary");
 $logged = entries();
 $session->close;
-ok($cluster->wait_until('the drop', sub { $cluster->value($leader, $bound) == 0 }),
-	'objects that depend on temporary ones go with their session');
+$cluster->eventually('objects that depend on temporary ones go with their session',
+	sub { $cluster->value($leader, $bound) == 0 });
 is(entries(), $logged, 'the end of a session with such objects makes no entry');
 
 # --- nothing replicated depends on them ---

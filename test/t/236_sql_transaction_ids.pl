@@ -169,10 +169,7 @@ skip_on('a', 'epochs', 3);
 store_ids(1);
 $cluster->start_spares('d');
 $cluster->node('d')->safe_psql('postgres', $cluster->join_statement('d', 'a'));
-$cluster->wait_until(
-	'd to vote',
-	sub { $cluster->value('a', q{SELECT 1 FROM raft.members WHERE node = 'd' AND kind = 'voter'}) }
-);
+$cluster->wait_for('a', q{SELECT 1 FROM raft.members WHERE node = 'd' AND kind = 'voter'});
 $cluster->set_names(qw(a b c d));
 
 my $planned = $cluster->client('d', user => 'clerk');

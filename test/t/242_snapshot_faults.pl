@@ -262,8 +262,7 @@ foreach my $end (
 	sql($other, sprintf $statement, $pid);
 	$client->answer;
 	$stop->clear('snapshot_rows');
-	ok($cluster->wait_until('the snapshot worker to end', sub { snapshot_workers() eq '0' }),
-		"$what ends the snapshot worker, too");
+	$cluster->eventually("$what ends the snapshot worker, too", sub { snapshot_workers() eq '0' });
 	is($cluster->digest($other), $spoiled, "a node keeps its old state if $what ends its repair");
 	$cluster->start_groups($other);
 	$cluster->wait_leader;

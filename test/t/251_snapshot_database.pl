@@ -96,13 +96,10 @@ run($leader,
 my ($holder, $detaching) = map { $cluster->client($leader) } 1 .. 2;
 $holder->query('BEGIN; TABLE whole');
 $detaching->send_query('ALTER TABLE whole DETACH PARTITION part CONCURRENTLY');
-ok( $cluster->wait_until(
-		'DETACH to wait',
-		sub {
-			$cluster->value($leader,
-				'SELECT pg_cancel_backend(pid) FROM pg_locks, pg_inherits WHERE NOT granted AND inhdetachpending'
-			);
-		}),
+ok( $cluster->wait_for(
+		$leader,
+		'SELECT pg_cancel_backend(pid) FROM pg_locks, pg_inherits WHERE NOT granted AND inhdetachpending'
+	),
 	'the source has a partition whose detach is pending');
 $detaching->answer;
 $holder->query('COMMIT');
@@ -176,9 +173,7 @@ $repair->send_query('SELECT raft_repair()');
 $stop->wait_reached('snapshot_copied');
 $reader->query('BEGIN; TABLE extra.item');
 $stop->clear('snapshot_copied');
-ok( $cluster->wait_until(
-		'the snapshot to wait',
-		sub { $cluster->value($follower, 'SELECT count(*) FROM pg_locks WHERE NOT granted') }),
+ok($cluster->wait_for($follower, 'SELECT count(*) FROM pg_locks WHERE NOT granted'),
 	'the commit waits for a reader of a dropped table');
 $reader->query('COMMIT');
 is($repair->answer->{error},

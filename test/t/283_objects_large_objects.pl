@@ -329,10 +329,8 @@ kill 'STOP', $applier;
 run('SELECT lo_create(40)');
 lead($follower);
 send_create($waiting, 40);
-ok( $cluster->wait_until(
-		'the write fence',
-		sub { value(q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for ~ 'fence'}) }),
-	'on a new leader, a call waits at the write fence');
+$cluster->eventually('on a new leader, a call waits at the write fence',
+	sub { value(q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for ~ 'fence'}) });
 kill 'CONT', $applier;
 is($waiting->answer->{error}{C},
 	'23505',

@@ -78,15 +78,9 @@ sub begin_waiting
 	my $pid     = $session->value('SELECT pg_backend_pid()');
 
 	$session->send_query($_[0]);
-	$cluster->wait_until(
-		'its wait',
-		sub {
-			$cluster->value(
-				$leader,
-				"SELECT count(*) FROM pg_locks
-				 WHERE pid = $pid AND locktype = 'virtualxid' AND NOT granted"
-			);
-		}) or BAIL_OUT('it does not wait');
+	$cluster->wait_for(
+		$leader, "SELECT count(*) FROM pg_locks
+				 WHERE pid = $pid AND locktype = 'virtualxid' AND NOT granted") or BAIL_OUT('it does not wait');
 	return ($session, $pid);
 }
 

@@ -110,8 +110,7 @@ is(run(q{SET lock_timeout = '1min'; ALTER ROLE ann LOGIN}),
 	'ok', 'a COMMIT without a majority gives way to a change of another role')
   or die;
 $session->answer;
-$cluster->wait_until('the change to be abandoned',
-	sub { $cluster->value($leader, "$doubts WHERE is_abandoned") });
+$cluster->wait_for($leader, "$doubts WHERE is_abandoned");
 like(
 	finding('change in doubt'),
 	qr/role "dev".*database "sick"/,

@@ -298,7 +298,7 @@ like(
 	'pg_dump fails for a materialized view with an unbuilt index');
 is(dump_error('-t', 'other'), '', 'pg_dump dumps a table whose own indexes are built');
 
-my $first  = $leader;
+my $first = $leader;
 $cluster->on_leader("SELECT raft_transfer_leadership('$followers[0]')");
 find_leader;
 like(

@@ -249,8 +249,7 @@ $observer->value(q{RESET search_path; CREATE TABLE gate (); CREATE TYPE size AS 
 $cluster->catch_up;
 $reader->value('BEGIN; TABLE gate');
 $observer->value('TRUNCATE gate');
-$cluster->wait_until('the applier to wait',
-	sub { $cluster->value($follower, 'SELECT count(*) FROM pg_locks WHERE NOT granted') });
+$cluster->wait_for($follower, 'SELECT count(*) FROM pg_locks WHERE NOT granted');
 $observer->value($_)
   foreach q{ALTER TYPE size ADD VALUE 'large'}, q{CREATE TABLE shirt (s size DEFAULT 'large')},
   'INSERT INTO shirt DEFAULT VALUES', 'ALTER TABLE shirt ADD n serial', 'UPDATE shirt SET n = 2',

@@ -402,9 +402,9 @@ my ($victim, $bystander) = @followers;
 my $holder = $cluster->client($victim);
 $holder->value('SELECT pg_advisory_lock(1)');
 must('BEGIN', 'INSERT INTO bulk SELECT generate_series(1, 3000)');
-ok( $cluster->wait_until(
-		'its error', sub { log_of($victim) =~ /will be applied only after its commit/ }),
-	'a function that hangs ends the parallel applier') if !$RaftCluster::is_logical;
+$cluster->eventually('a function that hangs ends the parallel applier',
+	sub { log_of($victim) =~ /will be applied only after its commit/ })
+  if !$RaftCluster::is_logical;
 must('COMMIT');
 $cluster->catch_up;
 must(

@@ -64,8 +64,7 @@ sub fail_over
 
 sub waiting
 {
-	return $cluster->wait_until('a process of the follower to wait',
-		sub { $cluster->value($follower, 'SELECT count(*) FROM pg_locks WHERE NOT granted') });
+	return $cluster->wait_for($follower, 'SELECT count(*) FROM pg_locks WHERE NOT granted');
 }
 
 # Roles and tablespaces get other OIDs on the follower.

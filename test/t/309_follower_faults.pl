@@ -95,8 +95,7 @@ run($tables);
 $cluster->catch_up;
 $points->set('catalog_rows_stored', 'error');
 run($migration);
-$cluster->wait_until('some attempts',
-	sub { $cluster->value($follower, 'SELECT apply_retries > 1 FROM pg_stat_raft') eq 't' });
+$cluster->wait_for($follower, 'SELECT apply_retries > 1 FROM pg_stat_raft');
 
 # A query on both tables could deadlock with the next attempt, as with the migration on one server.
 is( on_follower(
@@ -124,11 +123,7 @@ sub stops
 	my ($sqlstate, $what) = @_;
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
 
-	$cluster->wait_until(
-		'the error',
-		sub {
-			$cluster->value($follower, 'SELECT apply_error IS NOT NULL FROM pg_stat_raft') eq 't';
-		});
+	$cluster->wait_for($follower, 'SELECT apply_error IS NOT NULL FROM pg_stat_raft');
 	my ($logged) =
 	  slurp_file($cluster->node($follower)->logfile) =~ /.*(?:ERROR|WARNING):  (\w{5}): /s;
 	return is($logged, $sqlstate, $what);

@@ -61,7 +61,8 @@ sub faults_of
 {
 	my ($index) = @_;
 
-	$cluster->wait_for($follower, "SELECT indisvalid FROM pg_index WHERE indexrelid = '$index'::regclass");
+	$cluster->wait_for($follower,
+		"SELECT indisvalid FROM pg_index WHERE indexrelid = '$index'::regclass");
 	my $error = $holder->query("SELECT bt_index_check('$index', true)")->{error};
 	return $error ? $error->{M} : '';
 }
@@ -158,7 +159,8 @@ is( $cluster->value($leader, "$findings AND node = '$follower'"),
 	'raft_check() shows a rebuild that is under way');
 $writer->value('SET raft_pg.local_writes = on; BEGIN; UPDATE stock SET id = -500 WHERE id = 500');
 $points->clear('rebuild_filled');
-$cluster->wait_for($follower, q{SELECT true FROM pg_locks WHERE locktype = 'virtualxid' AND NOT granted});
+$cluster->wait_for($follower,
+	q{SELECT true FROM pg_locks WHERE locktype = 'virtualxid' AND NOT granted});
 lead('UPDATE stock SET id = -4 WHERE id = 4');
 is($holder->value('SELECT count(*) FROM stock WHERE id = -4'),
 	1, 'the applier continues while a rebuild waits for a long transaction');

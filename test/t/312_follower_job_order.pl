@@ -51,8 +51,7 @@ sub await_event
 {
 	my ($event) = @_;
 
-	return $cluster->wait_until("a wait for $event",
-		sub { $cluster->value($follower, "SELECT 1 $worker AND wait_event ~ '$event'") });
+	return $cluster->wait_for($follower, "SELECT 1 $worker AND wait_event ~ '$event'");
 }
 
 sub is_built

@@ -242,18 +242,15 @@ is_complete('changed', 'a large transaction has all its index entries');
 
 my $main = $cluster->client($leader, dbname => 'postgres');
 $main->run('CREATE TABLE item (i serial); CREATE INDEX ON item (costly(i))');
-ok( $cluster->wait_until(
-		'all workers', sub { $joe->run(rows('item')); on_follower("SELECT count(*) $workers") == 3 }
-	),
-	'one busy database gets all workers that the limit allows');
-ok( $cluster->wait_until(
-		'a share',
-		sub {
-			$_->run(rows('item', 30)) foreach $joe, $main;
-			on_follower("SELECT count(DISTINCT application_name) = 2 AND count(*) <= 3 $workers")
-			  eq 't';
-		}),
-	'two busy databases share the limit of the server');
+$cluster->eventually('one busy database gets all workers that the limit allows',
+	sub { $joe->run(rows('item')); on_follower("SELECT count(*) $workers") == 3 });
+$cluster->eventually(
+	'two busy databases share the limit of the server',
+	sub {
+		$_->run(rows('item', 30)) foreach $joe, $main;
+		on_follower("SELECT count(DISTINCT application_name) = 2 AND count(*) <= 3 $workers") eq
+		  't';
+	});
 is(on_follower('SELECT apply_retries FROM pg_stat_raft'),
 	0, 'no failure of a worker has counted as one of the applier');
 

@@ -188,13 +188,12 @@ ok( $cluster->wait_for('c', q{SELECT count(*) = 1 FROM pg_locks WHERE NOT grante
 $reader->query('COMMIT');
 $stop->wait_reached('snapshot_commit');
 $late->send_query('EXECUTE second');
-ok( $cluster->wait_until(
-		'a reader to wait',
-		sub {
-			PostgreSQL::Test::Utils::slurp_file($cluster->node('c')->logfile) =~
-			  /process $pid still waiting/;
-		}),
-	'a later reader waits for the commit, although it has all in its caches');
+$cluster->eventually(
+	'a later reader waits for the commit, although it has all in its caches',
+	sub {
+		PostgreSQL::Test::Utils::slurp_file($cluster->node('c')->logfile) =~
+		  /process $pid still waiting/;
+	});
 $stop->clear('snapshot_commit');
 is($late->answer->{rows}[0][0], 2, 'a reader that has waited for a snapshot finds the new table');
 is($repair->answer->{error}{M}, undef, 'a repair succeeds with more tables than locks');

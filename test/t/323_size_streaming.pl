@@ -33,8 +33,7 @@ sub fill { return "INSERT INTO $_[0] SELECT i, i FROM generate_series(1, 5000) i
 sub begin
 {
 	run('BEGIN', @_);
-	return $cluster->wait_until('the parallel applier',
-		sub { $cluster->value($follower, "SELECT backend_xid $worker") });
+	return $cluster->wait_for($follower, "SELECT backend_xid $worker");
 }
 
 sub worker_ends
@@ -88,11 +87,7 @@ is( $cluster->value(
 run('ANALYZE item', 'COMMIT');
 is(outcome('SELECT count(*) FROM item'), 5000, 'a streamed transaction commits');
 is(xmins('item'), $xid, 'a follower commits streamed rows in the transaction that it had begun');
-ok( $cluster->wait_until(
-		'statistics',
-		sub {
-			$cluster->value($follower, q{SELECT count(*) FROM pg_stats WHERE tablename = 'item'});
-		}),
+ok($cluster->wait_for($follower, q{SELECT count(*) FROM pg_stats WHERE tablename = 'item'}),
 	'a streamed transaction passes its ANALYZE on to the followers');
 
 $xid = begin(
@@ -181,7 +176,7 @@ sub worker_locks
 {
 	my $query = "SELECT count(*) FROM pg_locks WHERE pid = (SELECT pid $worker) AND $_[0]";
 
-	return $cluster->wait_until("a lock with $_[0]", sub { $cluster->value($follower, $query) });
+	return $cluster->wait_for($follower, $query);
 }
 
 run('CREATE ROLE deployer; CREATE ROLE clerk; GRANT ALL ON SCHEMA public TO deployer',
@@ -286,7 +281,7 @@ $cluster->wait_until(
 		  || $node->log_contains(qr/will be applied only after its commit/, $offset);
 	});
 let_fail(0);
-$cluster->wait_until('the index', sub { $cluster->value($follower, $is_valid) eq 't' });
+$cluster->wait_for($follower, $is_valid);
 run('COMMIT');
 outcome('SELECT');
 is( $cluster->client($follower)

@@ -59,7 +59,7 @@ sub begin
 	$id++;
 	$cluster->wait_until('no open chunks', sub { $cluster->value($leader, $oldest) eq '0' });
 	$client->value($_) foreach 'BEGIN', insert(300);
-	return $cluster->wait_until('its chunks', sub { $cluster->value($leader, $oldest) });
+	return $cluster->wait_for($leader, $oldest);
 }
 
 # Drops all that this node's log may drop.  Returns true if it then begins at this index.

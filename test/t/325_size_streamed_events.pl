@@ -44,8 +44,7 @@ sub stream
 {
 	worker_ends();
 	run(@_);
-	$xid = $cluster->wait_until('the parallel applier',
-		sub { $cluster->value($follower, "SELECT backend_xid $worker") })
+	$xid = $cluster->wait_for($follower, "SELECT backend_xid $worker")
 	  or die 'the transaction is not streamed';
 	return;
 }
@@ -118,8 +117,7 @@ same(commit('INSERT INTO outbox VALUES (1)'),
 	'committed', 'a streamed TRUNCATE is one event, between the old rows and the new ones');
 
 stream('BEGIN', 'ALTER TABLE item ADD region int', $change, 'UPDATE item SET region = 1');
-$cluster->wait_until('the other parallel applier',
-	sub { $cluster->value($other, "SELECT pg_terminate_backend(pid) $worker") });
+$cluster->wait_for($other, "SELECT pg_terminate_backend(pid) $worker");
 same(
 	commit(
 		'ALTER TABLE item ALTER region SET NOT NULL; ALTER TABLE item RENAME region TO area',

@@ -157,8 +157,7 @@ $cluster->define(
 	ALTER TABLE parted ATTACH PARTITION part DEFAULT;
 	ALTER TABLE toasted ALTER body SET STORAGE EXTERNAL;
 	UPDATE toasted SET body = repeat(email, 100) WHERE id % 10 = 0});
-$cluster->wait_until('the indexes',
-	sub { $cluster->value('b', 'SELECT bool_and(indisvalid) FROM pg_index') eq 't' });
+$cluster->wait_for('b', 'SELECT bool_and(indisvalid) FROM pg_index');
 $cluster->execute('b', 'REINDEX SCHEMA public');    # for the fill factor
 %blocks = map { @$_ } @{
 	$cluster->client('b')->query(
@@ -251,8 +250,8 @@ unlike(
 my $locker = $cluster->client('b');
 $locker->value('BEGIN; REINDEX INDEX locked_2');
 backlog('INSERT INTO other VALUES (1)', "DELETE FROM locked WHERE $some", $window);
-ok($cluster->wait_until('the error', sub { errors('relation \d+ is locked') }),
-	'prefetching does not wait for the lock of an index');
+$cluster->eventually('prefetching does not wait for the lock of an index',
+	sub { errors('relation \d+ is locked') });
 $locker->value('ROLLBACK');
 $cluster->catch_up;
 

@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster   = RaftCluster->new(
+my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.max_log_size'     => '1MB',
 		'raft_pg.election_timeout' => '2s' });

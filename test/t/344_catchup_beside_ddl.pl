@@ -70,8 +70,7 @@ sub passes
 
 sub wait_blocked
 {
-	return $cluster->wait_until('the snapshot to wait',
-		sub { $cluster->value($leader, 'SELECT count(*) FROM pg_locks WHERE NOT granted') });
+	return $cluster->wait_for($leader, 'SELECT count(*) FROM pg_locks WHERE NOT granted');
 }
 
 sub all_succeed

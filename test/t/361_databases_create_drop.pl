@@ -214,10 +214,8 @@ is($cluster->outcome($leader, 'DROP DATABASE twin'), 'ok', 'a stuck database can
 is($cluster->settle, 'shop', 'dropped databases are gone from all servers');
 is($cluster->value($third, 'TABLE mine', dbname => 'twin'),
 	5, 'a database that only has the same name is neither overwritten nor dropped');
-ok( $cluster->wait_until(
-		'the local database to be writable',
-		sub { app($third, 'CREATE SCHEMA s', dbname => 'twin', @unrelayed) eq 'ok' }),
-	'a local database takes writes again when its name is free');
+$cluster->eventually('a local database takes writes again when its name is free',
+	sub { app($third, 'CREATE SCHEMA s', dbname => 'twin', @unrelayed) eq 'ok' });
 
 # --- disallowing connections before a drop, as Terraform does ---
 

@@ -21,14 +21,11 @@ sub members_become
 	my $query =
 	  q{SELECT string_agg(concat(node, ' ', kind, change), ', ' ORDER BY node) FROM raft.members};
 
-	return ok(
-		$cluster->wait_until(
-			$name,
-			sub {
-				!grep { ($cluster->value('a', $query, dbname => $_) // '') ne $expected }
-				  qw(shop wiki);
-			}),
-		$name);
+	return $cluster->eventually(
+		$name,
+		sub {
+			!grep { ($cluster->value('a', $query, dbname => $_) // '') ne $expected } qw(shop wiki);
+		});
 }
 
 # --- adoption ---
@@ -79,7 +76,7 @@ foreach my $hold ([qw(postgres iteration)], [qw(shop opened)])
 {
 	my $query = qq{SELECT pid FROM pg_stat_activity
 		WHERE application_name = 'raft_pg node: $hold->[0]'};
-	my $pid = $cluster->wait_until('a node worker', sub { $cluster->value('b', $query) });
+	my $pid = $cluster->wait_for('b', $query);
 
 	$starts->set($hold->[1], "wait $pid");
 }

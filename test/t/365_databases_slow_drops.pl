@@ -28,12 +28,8 @@ sub wait_event
 {
 	my ($name, $pattern) = @_;
 
-	return $cluster->wait_until(
-		"$pattern on $name",
-		sub {
-			$cluster->value($name,
-				"SELECT count(*) FROM pg_stat_activity WHERE wait_event ~ '$pattern'");
-		});
+	return $cluster->wait_for($name,
+		"SELECT count(*) FROM pg_stat_activity WHERE wait_event ~ '$pattern'");
 }
 
 $cluster->execute($leader, 'CREATE ROLE dev LOGIN CREATEDB; CREATE ROLE guest');
@@ -107,13 +103,9 @@ foreach my $option ('WITH (FORCE)', 'without FORCE')
 	$cluster->value($leader, q{SELECT raft.keeps_database(0)});
 	$stop->wait_reached('database_drop_ends');
 	$dropping->send_query('DROP DATABASE IF EXISTS test ' . $option =~ s/without.*//r);
-	$cluster->wait_until(
-		'the statement to wait',
-		sub {
-			$cluster->value($leader,
-				q{SELECT count(*) FROM pg_stat_activity WHERE usename = 'dev' AND wait_event_type IN ('Lock', 'Extension')}
-			);
-		});
+	$cluster->wait_for($leader,
+		q{SELECT count(*) FROM pg_stat_activity WHERE usename = 'dev' AND wait_event_type IN ('Lock', 'Extension')}
+	);
 	$stop->clear('database_drop_ends');
 	is(RaftDatabases::describe($dropping->answer),
 		'ok', "DROP DATABASE IF EXISTS $option succeeds after a failed CREATE DATABASE");

@@ -130,9 +130,9 @@ interrupt('c', 'SELECT raft_confirm_identity()');
 is($cluster->outcome('c', 'SELECT raft_confirm_identity()'),
 	'ok', "a confirmation is repeated after $_")
   foreach 'a crash', 'its success';
-ok( $cluster->wait_until(
-		'all nodes', sub { in_all('c', 'SELECT has_quorum FROM raft_state()') eq 't t t' }),
-	'one raft_confirm_identity() starts the nodes of all databases');
+$cluster->eventually(
+	'one raft_confirm_identity() starts the nodes of all databases',
+	sub { in_all('c', 'SELECT has_quorum FROM raft_state()') eq 't t t' });
 
 # --- leaving ---
 

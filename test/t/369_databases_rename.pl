@@ -129,8 +129,7 @@ $cluster->value(
 	dbname => 'shop');
 $cluster->node($follower)->append_conf('postgresql.conf', 'resident.database = shop');
 $cluster->node($follower)->reload;
-$cluster->wait_until('the setting',
-	sub { $cluster->value($follower, q{SELECT current_setting('resident.database', true)}) });
+$cluster->wait_for($follower, q{SELECT current_setting('resident.database', true)});
 $cluster->value($follower, "SELECT pg_terminate_backend(pid) $resident");
 resides_in($follower, 'shop');
 my $reader   = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
@@ -301,8 +300,9 @@ origins('twin');
 $cluster->empty($third);
 $cluster->start_again($third);
 $cluster->wait_members($cluster->names);
-ok($cluster->wait_until('the copy', sub { origins('twin') eq 'spare spare spare' }),
-	'an emptied server gets the databases by their new names');
+$cluster->eventually(
+	'an emptied server gets the databases by their new names',
+	sub { origins('twin') eq 'spare spare spare' });
 
 # --- a server that is removed follows no rename ---
 

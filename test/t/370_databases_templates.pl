@@ -177,13 +177,9 @@ sub await_copier
 {
 	my ($n, $text) = @_;
 
-	return $cluster->wait_until(
-		'the wait of a copy',
-		sub {
-			$cluster->value(
-				$leader, "SELECT 1 FROM pg_stat_activity WHERE pid = $pids[$n]
+	return $cluster->wait_for(
+		$leader, "SELECT 1 FROM pg_stat_activity WHERE pid = $pids[$n]
 			AND query ~ '$text' AND wait_event_type IN ('Lock', 'Extension', 'Client')");
-		});
 }
 
 $stop->set('template_hidden', "wait $pids[0]");
@@ -239,12 +235,7 @@ is( value_in(
 my $copier = $cluster->client($leader, user => 'owner');
 $stop->set('template_forgotten', 'error');
 $copier->send_query('CREATE DATABASE retried TEMPLATE model');
-$cluster->wait_until(
-	'the error',
-	sub {
-		$cluster->value($leader, q{SELECT raft.why_waiting('retried') ~ 'template_forgotten'}) eq
-		  't';
-	});
+$cluster->wait_for($leader, q{SELECT raft.why_waiting('retried') ~ 'template_forgotten'});
 $stop->clear('template_forgotten');
 is(RaftDatabases::describe($copier->answer),
 	'ok', 'after an error, the starter removes what is left of the node of the template');
@@ -308,8 +299,8 @@ is(value_in('indexed', q{SELECT count(*) FROM raft.maintenance WHERE task = 'rei
 	1, 'a copy inherits a REINDEX that is still to be done');
 unlink gates(2);
 $cluster->start_again($former);
-ok( $cluster->wait_until('all indexes', sub { everywhere('indexed', $valid) eq '2 2 2' }),
-	'all members of a copy get the indexes that the template had yet to rebuild');
+$cluster->eventually('all members of a copy get the indexes that the template had yet to rebuild',
+	sub { everywhere('indexed', $valid) eq '2 2 2' });
 $stop = RaftInjection->new($cluster, $leader);
 
 # --- template1, and a failover in the middle of a copy ---

@@ -317,25 +317,23 @@ like(outcome(session(), "SELECT pg_replication_slot_advance('polled', '$before')
 	qr/^55000/, 'a slot cannot go back');
 
 my %wal = map { $_ => $cluster->value($_, 'SELECT pg_current_wal_lsn()') } $cluster->names;
-ok( $cluster->wait_until(
-		'the slots of all nodes',
-		sub {
-			my $end = insert();
-			$consumer->confirm($end);
-			feed("SELECT pg_replication_slot_advance('polled', '$end')");
-			!grep { $cluster->value($_, "SELECT restart_lsn >= '$wal{$_}' $slot") ne 't' }
-			  keys %wal;
-		}),
-	'all nodes let go of the WAL that a consumer has confirmed');
-ok( $cluster->wait_until(
-		'no lag',
-		sub {
-			$consumer->confirm(now());
-			feed(
-				q{SELECT pg_current_wal_lsn() - confirmed_flush_lsn FROM pg_replication_slots WHERE active}
-			) == 0;
-		}),
-	'the lag of a connected consumer falls to zero');
+$cluster->eventually(
+	'all nodes let go of the WAL that a consumer has confirmed',
+	sub {
+		my $end = insert();
+		$consumer->confirm($end);
+		feed("SELECT pg_replication_slot_advance('polled', '$end')");
+		!grep { $cluster->value($_, "SELECT restart_lsn >= '$wal{$_}' $slot") ne 't' }
+		  keys %wal;
+	});
+$cluster->eventually(
+	'the lag of a connected consumer falls to zero',
+	sub {
+		$consumer->confirm(now());
+		feed(
+			q{SELECT pg_current_wal_lsn() - confirmed_flush_lsn FROM pg_replication_slots WHERE active}
+		) == 0;
+	});
 
 my $silent = consumer($first, options => '-c wal_sender_timeout=200ms');
 $silent->start('used');
@@ -494,13 +492,9 @@ sub waiting_drop
 	$session->run('CREATE_REPLICATION_SLOT late LOGICAL test_decoding NOEXPORT_SNAPSHOT');
 	my ($obstacle) = idle_consumer();
 	$session->send_query('DROP_REPLICATION_SLOT late WAIT');
-	$cluster->wait_until(
-		'the drop',
-		sub {
-			$cluster->value($leader,
-				"SELECT raft_barrier() FROM pg_stat_activity WHERE pid = $pid AND wait_event_type = 'Extension'"
-			);
-		});
+	$cluster->wait_for($leader,
+		"SELECT raft_barrier() FROM pg_stat_activity WHERE pid = $pid AND wait_event_type = 'Extension'"
+	);
 	return $session, $obstacle;
 }
 

@@ -54,9 +54,8 @@ like(($consumer->read_until('0/1'))[0], qr/^55000/, 'a stream gets that error be
 $consumer->close;
 
 $cluster->configure([$first], election_timeout => '500ms');    # to save time
-ok( $cluster->wait_until(
-		'another leader', sub { ($cluster->is_settled(@all) || $first) ne $first }),
-	'a leader that cannot serve a slot hands over all its groups by itself');
+$cluster->eventually('a leader that cannot serve a slot hands over all its groups by itself',
+	sub { ($cluster->is_settled(@all) || $first) ne $first });
 $cluster->configure([$first], election_timeout => '3s');
 is( $cluster->changes(get => 'live'),
 	"@{[1 .. 200]}",

@@ -123,9 +123,9 @@ $cluster->check_finds("$second unserved slot live It lacks.*",
 	'a node gets its slot after a restart with wal_level = logical');
 $cluster->configure([$second], priority => 200);
 $cluster->halt($first);
-ok( $cluster->wait_until(
-		'the successor', sub { $cluster->is_settled($leader, $second) eq $leader }),
-	'a failover prefers a node that can serve the slot to one with a higher priority');
+$cluster->eventually(
+	'a failover prefers a node that can serve the slot to one with a higher priority',
+	sub { $cluster->is_settled($leader, $second) eq $leader });
 $cluster->configure([$second], priority => 100);
 $cluster->start_again($first);
 $cluster->settle;

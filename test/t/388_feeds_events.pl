@@ -190,8 +190,8 @@ $inject->set('commit_is_next', 'wait');
 $large->send_query('INSERT INTO small SELECT generate_series(1, 9000)');
 $inject->wait_reached('commit_is_next');
 my $held = $cluster->state($leader)->{last_index};
-ok( $cluster->wait_until('an entry', sub { $cluster->state($leader)->{last_index} > $held }),
-	'a sender that has read padding makes sure that another entry follows');
+$cluster->eventually('a sender that has read padding makes sure that another entry follows',
+	sub { $cluster->state($leader)->{last_index} > $held });
 $consumer->ping;
 $inject->clear('commit_is_next');
 $large->answer;

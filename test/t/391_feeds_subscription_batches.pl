@@ -204,10 +204,8 @@ foreach ([ 'a conflict', 'INSERT INTO item VALUES (0)' ],
 {
 	my @arguments = @$_;
 
-	ok( $cluster->wait_until(
-			'a failed batch',
-			sub { fail_and_skip(@arguments) && failed_batches() }),
-		"$arguments[0] undoes a batch");
+	$cluster->eventually("$arguments[0] undoes a batch",
+		sub { fail_and_skip(@arguments) && failed_batches() });
 }
 
 # This fails the second time in a transaction, as if the lock table were full.
@@ -267,13 +265,11 @@ commit(map { "INSERT INTO gate VALUES (1, 'SELECT $_')" } 'pg_sleep(1.1)',
 	'pg_advisory_xact_lock(4)');
 $client->query('SELECT pg_advisory_lock(4)');
 lead('ALTER SUBSCRIPTION news ENABLE');
-ok( $cluster->wait_until(
-		'feedback',
-		sub {
-			$publisher->run(
-				"SELECT count(*) FROM pg_stat_replication WHERE write_lsn > '$first_end'");
-		}),
-	'the publisher hears from a worker that is applying a backlog singly');
+$cluster->eventually(
+	'the publisher hears from a worker that is applying a backlog singly',
+	sub {
+		$publisher->run("SELECT count(*) FROM pg_stat_replication WHERE write_lsn > '$first_end'");
+	});
 $client->query('SELECT pg_advisory_unlock(4)');
 
 end_unless_extra();

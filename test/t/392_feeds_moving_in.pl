@@ -152,14 +152,14 @@ finds(
 	'raft_check() names a first copy that is too large, and the remedy');
 $publisher->arrives('small', 'other tables go on beside a first copy that is too large');
 is(attempts(), 1, 'a copy that is too large for the log is not repeated');
-ok( $cluster->wait_until('the slot to go', sub { $publisher->slots eq 'news' }),
-	'the publisher keeps no WAL for a first copy that is too large');
+$cluster->eventually('the publisher keeps no WAL for a first copy that is too large',
+	sub { $publisher->slots eq 'news' });
 
 end_unless_extra();
 
 lead('ALTER SUBSCRIPTION news ENABLE');
-ok( $cluster->wait_until('another attempt', sub { attempts() == 2 }),
-	'ALTER SUBSCRIPTION has a first copy that was too large tried once more');
+$cluster->eventually('ALTER SUBSCRIPTION has a first copy that was too large tried once more',
+	sub { attempts() == 2 });
 limit_log('64MB');
 $cluster->becomes(\@all, 'SELECT count(*) FROM large',
 	6000, 'a first copy that was too large succeeds with a larger log');

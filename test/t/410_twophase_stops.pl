@@ -223,8 +223,7 @@ sub gets_snapshot
 	await(q{SELECT 1 FROM pg_locks WHERE relation = 'item'::regclass AND NOT granted});
 	$cluster->crash($lost, $restarts ? $leader : ());
 	$cluster->start_again($_) foreach $away, $restarts ? $leader : ();
-	$cluster->wait_until('a snapshot',
-		sub { $cluster->value($away, 'SELECT 1 FROM raft.in_doubt') })
+	$cluster->wait_for($away, 'SELECT 1 FROM raft.in_doubt')
 	  or return 0;
 	follow($leader, $away);
 	is(briefly($waiting), '55P03', 'after a snapshot, a prepared transaction has its locks again');

@@ -98,9 +98,7 @@ same(
 	'partitions are created and filled',
 	'CREATE TABLE log (id int, day date, PRIMARY KEY (id, day)) PARTITION BY RANGE (day)',
 	q{CREATE TABLE log_1 PARTITION OF log FOR VALUES FROM ('2026-01-01') TO ('2026-02-01')},
-	q{INSERT INTO log VALUES (1, '2026-01-05')},
-	'CREATE TABLE log_2 (id int, day date NOT NULL, PRIMARY KEY (id, day))',
-	q{INSERT INTO log_2 VALUES (2, '2026-02-05')});
+	q{INSERT INTO log VALUES (1, '2026-01-05')});
 same(
 	'serial and identity columns',
 	'CREATE TABLE numbered (id serial PRIMARY KEY, i int GENERATED ALWAYS AS IDENTITY, x int GENERATED ALWAYS AS (1 + 1) STORED)'

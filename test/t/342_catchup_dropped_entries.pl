@@ -78,6 +78,6 @@ ok($cluster->wait_same_state,
 like(
 	PostgreSQL::Test::Utils::slurp_file($cluster->node($away)->logfile),
 	qr/is running in term \d+ with an empty log that begins at entry (?!1\b)\d+/,
-	'after that crash, the log begins behind the snapshot');
+	'after a crash right behind its snapshot, a log begins there');
 
 done_testing();

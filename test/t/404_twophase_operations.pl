@@ -137,7 +137,7 @@ SKIP:
 	skip 'an emptied server has the old version', 1 if $ENV{OLD_BIN};
 	$cluster->lead('b');
 	$cluster->empty('a');
-	$cluster->configure(['a'], snapshot_timeout => '5s');    # then it turns to the follower
+	$cluster->configure(['a'], snapshot_timeout => '5s');    # see test/excuses
 	$cluster->start_again('a');
 	$cluster->wait_members(qw(a b c));
 	is($cluster->value(a => $gids),

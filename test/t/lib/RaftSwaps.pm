@@ -370,15 +370,6 @@ sub stop
 
 	$self->finish;
 	$self->{blue} = ($self->events('swap'))[-1]{blue};
-
-	# A session that begins before its server has the last names stays in the other database.
-	my $is_blue = "SELECT raft_barrier() > 0 AND datconnlimit = $self->{blue} FROM pg_database
-		WHERE datname = 'blue'";
-	foreach my $name ($cluster->names)
-	{
-		$goes_on &&= $cluster->wait_until("the last swap on $name",
-			sub { ($cluster->value($name, $is_blue, dbname => 'postgres') // '') eq 't' });
-	}
 	$cluster->settle;    # a session that a follower admits before the last swap stays in the other database
 	return $goes_on && all {
 		$cluster->in_database($_, sub { $cluster->wait_members($cluster->names) })

@@ -92,6 +92,14 @@ run(q{CREATE DOMAIN mine AS text CHECK (VALUE = current_setting('app.tenant'))},
 	'CREATE OR REPLACE FUNCTION tax(int) RETURNS int IMMUTABLE RETURN $1 * 25 / 100');
 same('no domain is checked, and no column is generated again', 'SELECT * FROM checked, seen');
 
+run(q{CREATE FUNCTION rate() RETURNS int IMMUTABLE LANGUAGE plpgsql
+		AS $$BEGIN RAISE LOG 'rate() is called'; RETURN 2; END$$},
+	'CREATE TABLE rated (id int PRIMARY KEY, due int GENERATED ALWAYS AS (id * rate()) STORED)',
+	'INSERT INTO rated SELECT generate_series(1, 300)',
+	'UPDATE rated SET id = -id WHERE id < 9');
+ok($cluster->catch_up && !$cluster->node($follower)->log_contains(qr/rate\(\) is called/),
+	"a follower calls no function of a generated column when it updates the table's key");
+
 # --- values with parts ---
 
 run(q{CREATE TYPE mood AS ENUM ('sad', 'ok', '')},

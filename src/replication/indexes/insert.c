@@ -316,7 +316,13 @@ raft_index_insert(ResultRelInfo *table, EState *estate, TupleTableSlot *row, boo
 				  TU_UpdateIndexes which)
 {
 	Relation	index = table->ri_IndexRelationDescs[0];
+	IndexInfo  *info = table->ri_IndexRelationInfo[0];
 
+	/*
+	 * Fill the cache of index_unchanged_by_update().  That would plan the expressions of generated
+	 * columns, and so call users' functions, which may fail on this node.
+	 */
+	info->ii_CheckedUnchanged = info->ii_IndexUnchanged = true;
 	if (raft_insert_index_tuples(table, row, estate, is_update, which) != NIL &&
 		index->rd_index->indimmediate)
 		(void) raft_index_check_duplicates(index->rd_id, recheck, &(Recheck) {table, estate, row});

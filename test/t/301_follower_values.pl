@@ -94,11 +94,12 @@ same('no domain is checked, and no column is generated again', 'SELECT * FROM ch
 
 run(q{CREATE FUNCTION rate() RETURNS int IMMUTABLE LANGUAGE plpgsql
 		AS $$BEGIN RAISE LOG 'rate() is called'; RETURN 2; END$$},
-	'CREATE TABLE rated (id int PRIMARY KEY, due int GENERATED ALWAYS AS (id * rate()) STORED)',
+	'CREATE TABLE rated (id int PRIMARY KEY, net int, due int GENERATED ALWAYS AS (net * rate()) STORED)',
+	'CREATE INDEX ON rated (net)',
 	'INSERT INTO rated SELECT generate_series(1, 300)',
-	'UPDATE rated SET id = -id WHERE id < 9');
+	'UPDATE rated SET net = 1 WHERE id < 9');
 ok($cluster->catch_up && !$cluster->node($follower)->log_contains(qr/rate\(\) is called/),
-	"a follower calls no function of a generated column when it updates the table's key");
+	"a follower calls no function of a generated column when it updates an index");
 
 # --- values with parts ---
 

@@ -25,6 +25,7 @@
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
+#include "replication/slot.h"
 #include "storage/latch.h"
 #include "storage/lock.h"
 #include "tcop/tcopprot.h"
@@ -111,7 +112,8 @@ calling_library(void)
 static void
 subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent, void *arg)
 {
-	if (event == SUBXACT_EVENT_START_SUB)
+	/* Logical decoding begins one for each transaction, as on one server. */
+	if (event == SUBXACT_EVENT_START_SUB && MyReplicationSlot == NULL)
 		elog(NOTICE, "the neighbor hears of subtransaction %d of %s", ++n_subtransactions,
 			 calling_library());
 }

@@ -1,9 +1,6 @@
 # Clients can propose and read on any node.  A follower passes commands to the leader, and
 # one that is retried elsewhere is applied once.  raft_barrier() and raft_pg.linearizable_reads
 # make a follower's tables as recent as the leader's.
-#
-# Not the README's set-up, because it tests the plain Raft interface: commands, in a group from
-# raft_start().
 
 use strict;
 use warnings;

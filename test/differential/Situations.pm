@@ -123,7 +123,8 @@ my %uses = (
 	'index workers' => sub {
 		meanwhile($_) foreach (sub { seeded(\&RaftIndexWorkers::change) }) x 2;
 	},
-	'slots'        => sub { meanwhile(pick(\&message, \&Grammar::change)) },
+	'slots' =>
+	  sub { meanwhile(pick(\&message, \&Grammar::change, \&Changes::fleeting, \&Changes::empty)) },
 	'subscription' => \&arrivals,
 	'row security' => \&under_policy,
 	'neighbor'     => sub { meanwhile(\&Grammar::change, neighbor_action()) foreach 1, 2 },

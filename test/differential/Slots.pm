@@ -122,7 +122,12 @@ sub resume
 	my $fault   = RaftEvents::disorder(@events)
 	  || !$differs && RaftEvents::disorder(@had, @events[ @had .. $#events ]);
 
-	Checks::found(slots => 'positions do not grow', $fault)      if $fault;
+	my %line_at = map { @$_ } @had;
+	my ($twin) = grep { ($line_at{ $_->[0] } // $_->[1]) ne $_->[1] } @events;
+
+	Checks::found(slots => 'positions do not grow', $fault) if $fault;
+	Checks::found(slots => 'two events have one position', "@$twin", $line_at{ $twin->[0] })
+	  if $twin;
 	$Trial::counts{'transactions that a consumer has resumed'}++ if @had;
 	return RaftEvents::resume(\@had, \@events);
 }

@@ -10,7 +10,7 @@
 #
 # The short form has two rounds, with slow builds, prepared transactions, and databases that are swapped
 # and copied.  In the long form (RAFT_LONG) the seed chooses among all features, and each round also has
-# migrations, a switchover, and faults of links, processes and disks: see "The torture" in ../README.md.
+# incidents, migrations, a switchover, and faults of links, processes and disks: see "The torture" in ../README.md.
 
 use strict;
 use warnings;

@@ -64,18 +64,20 @@ sub leader
 }
 
 # Lets ten election timeouts, a drain or a function's wait take longer than a test waits.  Three election
-# timeouts, which the manual promises, do not.
+# timeouts, which the manual promises, do not.  Returns the leader.
 sub lengthen_timeouts
 {
 	my $timeout = int($RaftCluster::patience / 9) + 1;
 
+	leader();
 	$cluster->deviate(election_timeout => "${timeout}s", drain_timeout => '1h', wait_timeout => 0);
-	return $cluster->wait_until(
+	$cluster->wait_until(
 		'the reload',
 		sub {
 			all { ($cluster->value($_, 'SHOW raft_pg.drain_timeout') // '') eq '1h' }
 			  $cluster->names;
 		});
+	return leader();
 }
 
 # --- raft_check() ---
@@ -121,13 +123,11 @@ sub lose_node
 {
 	my ($database) = @_;
 
-	lengthen_timeouts();
-	my $victim = leader();
+	my $victim = lengthen_timeouts();
 
 	$stalls->strike($victim, $database, 'raft_pg node', rand() < 0.5 ? 'stall' : 'stop');
-	my $leader = $stalls->await_writes;
-	my $is_reported =
-	  $leader
+	my $leader      = $stalls->await_writes;
+	my $is_reported = $leader
 	  && $cluster->wait_until('a finding',
 		sub { findings($leader, "node = '$victim' AND severity = 'error'") });
 
@@ -140,8 +140,7 @@ sub lose_node
 # The leader is cut off, or its followers freeze, while transactions are open.
 sub lose_majority
 {
-	lengthen_timeouts();
-	my $leader = leader();
+	my $leader = lengthen_timeouts();
 	my @others = $cluster->others($leader);
 	my @clients =
 	  map { $cluster->client($leader, ordinary => 1, timeout => $RaftCluster::patience) } 1, 2;
@@ -187,8 +186,7 @@ sub switch_over_beside_jobs
 	my @rebuilds = ('REINDEX TABLE rebuilt', 'ALTER TABLE rebuilt ALTER id TYPE int USING id + 0');
 
 	$cluster->define(RaftIndexes::slow_index('rebuilt', 1));
-	lengthen_timeouts();
-	my $leader = leader();
+	my $leader = lengthen_timeouts();
 	my @jobs =
 	  map { RaftLoad->start_writer($cluster, 'deputy', "$_ -- %s") } $rebuilds[ rand @rebuilds ],
 	  'REINDEX INDEX CONCURRENTLY small_pkey';

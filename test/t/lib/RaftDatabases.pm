@@ -35,22 +35,15 @@ use PostgreSQL::Test::Utils ();
 use Test::More              ();
 use Test2::API              ();
 
-# Options, beside those of RaftCluster: database (instead of "app"; with "postgres", none is created),
-# simplified (not the README's set-up, but the presets of RaftListed, no passwords, and "postgres").
+# Options, beside those of RaftCluster: database (instead of "app"; with "postgres", none is created).
 sub new
 {
 	my ($class, %options) = @_;
-	my %presets =
-	  $options{simplified} ? (%RaftListed::presets, 'raft_pg.local_databases' => 'off') : ();
-	my $self = $class->SUPER::new(
-		presets        => { %presets, 'raft_pg.databases' => '*' },
-		trust          => $options{simplified},
-		reuse_sessions => 1,
-		%options);
+	my $self =
+	  $class->SUPER::new(presets => { 'raft_pg.databases' => '*' }, reuse_sessions => 1, %options);
 
-	$self->{database} = $options{database} // ($options{simplified} ? 'postgres' : 'app');
-	Test2::API::test2_stack()->top->follow_up(sub { $self->check_repairs })
-	  if !$options{simplified};
+	$self->{database} = $options{database} // 'app';
+	Test2::API::test2_stack()->top->follow_up(sub { $self->check_repairs });
 	return $self;
 }
 

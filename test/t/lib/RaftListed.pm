@@ -31,7 +31,7 @@ use File::Spec ();
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
 
-our %presets = (
+my %presets = (
 	%RaftCluster::presets,
 	'fsync'                      => 'off',
 	'log_min_messages'           => 'warning',

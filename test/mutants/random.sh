@@ -1,8 +1,12 @@
 # random.sh
 #     The stage "random" of test/run, which sources this file.  It gives each mutant of found_by_hand, or
-#     those that MUTANT names, to the torture and the fuzzer, which run side by side for MINUTES (default 10).
+#     those that MUTANT names, to the torture or the fuzzer, for up to MINUTES (default 10).
 
-random_scripts="261_stress_torture 305_follower_differential"
+# random_finder mutant: prints which of the two found_by_hand names for this bug; "-" = neither can find it.
+random_finder()
+{
+    awk -v name="$1" '$1 == name { print $2 }' "$source/test/mutants/found_by_hand"
+}
 
 # random_finding mutant: prints the first check that has failed with this bug, if any.  A script that dies
 # or hangs has found nothing.  Nor do the fuzzer's scenarios count, which were written by hand.
@@ -25,14 +29,15 @@ end_script()
     done 2>/dev/null
 }
 
-# run_at_random mutant: runs both scripts with the installed library, until a check fails or the time is up.
+# run_at_random mutant: runs the script for this bug, or else both, until a check fails or the time is up.
 # Sets "finding", and "ended" to the number of scripts that have ended by themselves.
 run_at_random()
 {
     local deadline=$((SECONDS + 60 * ${MINUTES:-10})) script pid pids=
     local LONG=1 MINUTES=1000 ROUNDS= TRANSACTIONS=100000
 
-    for script in $random_scripts; do
+    for script in 261_stress_torture 305_follower_differential; do
+        case $(random_finder "$1"):$script in fuzzer:261* | torture:305*) continue ;; esac
         # one run of the torture is to have all features; the fuzzer has many seeds
         FEATURES=${FEATURES:-$([[ $script != *torture ]] || echo all)} prove_script "$script" "$1" &
         pids+=" $!"
@@ -69,12 +74,16 @@ random_mutants()
     result "without a bug, SEED=$SEED finds nothing" 1 0 $((SECONDS - begin))
 
     for mutant in $names; do
+        tried=$((tried + 1))
+        if [ -z "${MUTANT:-}" ] && [ "$(random_finder "$mutant")" = - ]; then
+            printf '   %-32s         NOT FOUND: nothing leads there\n' "$mutant"
+            continue
+        fi
         patch_servers "$mutant" || die "$mutant.patch no longer applies; see test/mutants/README.md"
         build_injection_points >>"$work/build.log" 2>&1 || die "$mutant.patch does not compile"
         begin=$SECONDS
         run_at_random "$mutant"
         patch_servers "$mutant" --reverse || die "could not revert $mutant.patch"
-        tried=$((tried + 1))
         [ -z "$finding" ] || found=$((found + 1))
         [ -n "$finding" ] || [ "$ended" = 0 ] || finding="NOT FOUND, but a script has died"
         printf '   %-32s %4d s  %s\n' "$mutant" $((SECONDS - begin)) "${finding:-NOT FOUND}"

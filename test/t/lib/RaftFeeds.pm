@@ -519,6 +519,7 @@ sub replay
 
 		# Rows come with their partition's name, but a TRUNCATE must name the table itself, first.
 		$name = $verb eq 'TRUNCATE' ? $name =~ s/,.*//r : $name =~ s/_part$//r;
+		push @rows, "TRUNCATE of only $name" if $name =~ /_part$/;
 		my $table  = $tables{$name} or next;
 		my @tuples = map { join ' ', $name, /\]:'?([^' ]+)/g } split /new-tuple:/, $tuples;
 

@@ -353,7 +353,11 @@ sub endure
 	$switch_over->() if $is_long && $number % 4 >= 2 && $settled;
 	note scalar(grep { !/UPDATE/ } $maintainer->finish), ' times REINDEX or VACUUM';
 	@members = @{ $round{members} };
-	return $settled && check_round($load, %clients);
+	return 0 if !$settled || !check_round($load, %clients);
+
+	# In a long run, the late consumer also reads after 1, 2, 4 and so on rounds.
+	my $n = $is_long && has('slots') && $feeds->{starts};
+	return !$n || $n & ($n - 1) || check_late_consumer();
 }
 
 # Creates the servers, with the settings that the run's features need.

@@ -16,6 +16,7 @@
 #include "twophase/internal.h"
 
 #include "access/parallel.h"
+#include "access/relation.h"
 #include "catalog/catalog.h"
 #include "catalog/namespace.h"
 #include "catalog/partition.h"
@@ -27,6 +28,7 @@
 #include "replication/logicalworker.h"
 #include "replication/order/order_shmem.h"
 #include "replication/writeset/capture.h"
+#include "replication/writeset/identity.h"
 #include "server/proposal/read.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
@@ -117,18 +119,33 @@ add_for_lock(List *guards, int flags, Oid table, LOCKMODE mode)
 	return guards;
 }
 
+/* Returns true if the table still exists, and its rows are found by all of their columns. */
+static bool
+is_keyless(Oid oid)
+{
+	Relation	table = try_relation_open(oid, AccessShareLock);
+	bool		is_unique;
+
+	if (table == NULL)
+		return false;
+	(void) raft_identity_columns(table, &is_unique);
+	relation_close(table, AccessShareLock);
+	return !is_unique;
+}
+
 /*
  * Returns true if the client may have updated a row of this table that the holder has not updated.
  *
  * A write set leaves out an update that changes nothing, and has a deletion and an insertion for
  * one that changes a key.  The first row would not be locked, and who waits for the second would
  * find it gone.  That also holds for a row that has left its partition, which PostgreSQL counts as
- * deleted.
+ * deleted.  Without a key, the holder may have updated its own new row instead of an equal old one.
  */
 static bool
 lacks_updates(int flags, const RaftWrittenTable *table)
 {
 	return raft_count_updates(table->oid) != table->n_updates ||
+		(table->n_updates > 0 && is_keyless(table->oid)) ||
 		((flags & RAFT_IN_DOUBT_MOVES) != 0 && get_rel_relispartition(table->oid) &&
 		 raft_write_counts(table->oid).rows != table->n_updates);
 }

@@ -102,7 +102,6 @@ $joe->run(
 	CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
 	CREATE TRIGGER skip BEFORE DELETE ON skipped FOR EACH ROW EXECUTE FUNCTION skip();
 	CREATE TABLE token AS SELECT 1 AS v FROM generate_series(1, 4);
-	CREATE TABLE ranked AS SELECT generate_series(1, 200) AS place; CREATE INDEX ON ranked (place);
 	CREATE TABLE job (id int, state int, v int, PRIMARY KEY (id, state)) PARTITION BY LIST (state);
 	CREATE TABLE job0 PARTITION OF job FOR VALUES IN (0); CREATE TABLE job1 PARTITION OF job DEFAULT;
 	INSERT INTO job SELECT generate_series(1, 200), 0, 0;
@@ -256,7 +255,6 @@ my %transactions = (
 	duty   => "$serializable; UPDATE duty SET v = 1 + (SELECT sum(v) FROM duty) WHERE id = 1",
 	token1 => "DELETE FROM token WHERE $one_token",
 	token2 => "UPDATE token SET v = 2 WHERE $one_token",
-	shift  => 'UPDATE ranked SET place = place + 1',
 	typed  => 'UPDATE typed SET v = 1',
 	reload =>
 	  'TRUNCATE reloaded RESTART IDENTITY; INSERT INTO reloaded SELECT generate_series(1, 3)');
@@ -331,7 +329,6 @@ waits($_->[1], "after a failover, $_->[0] stays locked")
 	[ 'a row whose update changed nothing', 'DELETE FROM mutex WHERE id = 1' ],
 	[ 'a row that ON CONFLICT left alone',  'DELETE FROM upserted WHERE id = 1' ],
 	[ 'a row that a trigger skipped',       'UPDATE skipped SET v = 1 WHERE id = 1' ],
-	[ 'a row that equals an updated one',   'DELETE FROM ranked WHERE place = 100' ],
 	[ 'the table of LOCK TABLE',            'INSERT INTO report VALUES (0)' ],
 	[ 'the definition of a written table',  'ALTER TABLE child ADD x int' ],
 	[ 'an altered table',                   'SELECT FROM altered' ],

@@ -75,6 +75,20 @@ like(
 is($cluster->value(b => $items), 1, 'a leader without room shows no prepared rows');
 waits(b => 'INSERT INTO item VALUES (2)', 'a leader without room protects prepared rows');
 
+# --- a table without a key ---
+
+# The other rows keep a search from simply taking the next tuple, and a hash index returns the newest first.
+$cluster->define(
+	'CREATE TABLE ranked AS SELECT i / 2 + i % 2 * 1000 AS place FROM generate_series(2, 401) i;
+	CREATE INDEX ON ranked USING hash (place)');
+$cluster->lead('a');
+prepare(a => shift => 'UPDATE ranked SET place = place + 1 WHERE place < 1000');
+$cluster->lead('c');
+waits(
+	c => 'DELETE FROM ranked WHERE place = 100',
+	'a new leader keeps an updated row locked, although a new version of another row equals it');
+$cluster->execute(c => q{COMMIT PREPARED 'shift'});
+
 end_unless_extra();
 
 waits(b => $_, "on a leader without room, $_ waits")

@@ -23,6 +23,9 @@ $clock->run(sub { $cluster->start });
 $cluster->lead('a');
 $cluster->set_apply;
 $cluster->define('CREATE TABLE other (id int); CREATE TABLE altered (id int)');
+$cluster->define(
+	'CREATE TABLE ranked AS SELECT i / 2 + i % 2 * 1000 AS place FROM generate_series(2, 401) i;
+	CREATE INDEX ON ranked USING hash (place)');
 $cluster->create_slot('changes');
 
 sub prepare
@@ -57,12 +60,22 @@ is($manager->errors(q{COMMIT PREPARED 'drained'}),
 	'', 'a drain waits for a slow decision, and lets it pass');
 prepare(a => rows => 'INSERT INTO item VALUES (2); SELECT pg_advisory_xact_lock(7)');
 prepare(a => ddl  => 'ALTER TABLE altered ADD word text; CREATE TABLE created ()');
+prepare(a => shift => 'UPDATE ranked SET place = place + 1 WHERE place < 1000');
 configure($_, 'raft_pg.drain_timeout', '100ms') foreach $cluster->names;
 is(RaftClient::code_of($operator->answer), '',
 	'undecided transactions do not prevent a switchover');
 is(join(' ', map { $_->query(q{COMMIT PREPARED 'late'})->{error}{C} } $long, $idle),
 	'08006 08006', 'in any session, a late decision fails so that a transaction manager retries');
 $_->close foreach $long, $manager, $idle, $operator;
+
+# --- a table without a key ---
+
+# The other rows keep a search from simply taking the next tuple, and a hash index returns the newest first.
+$cluster->lead('c');
+waits(
+	c => 'DELETE FROM ranked WHERE place = 100',
+	'a new leader keeps an updated row locked, although a new version of another row equals it');
+$cluster->execute(c => q{ROLLBACK PREPARED 'shift'});
 $cluster->lead('b');
 
 # --- a leader without room ---
@@ -74,20 +87,6 @@ like(
 	'a leader without room for a prepared transaction names the setting in its log');
 is($cluster->value(b => $items), 1, 'a leader without room shows no prepared rows');
 waits(b => 'INSERT INTO item VALUES (2)', 'a leader without room protects prepared rows');
-
-# --- a table without a key ---
-
-# The other rows keep a search from simply taking the next tuple, and a hash index returns the newest first.
-$cluster->define(
-	'CREATE TABLE ranked AS SELECT i / 2 + i % 2 * 1000 AS place FROM generate_series(2, 401) i;
-	CREATE INDEX ON ranked USING hash (place)');
-$cluster->lead('a');
-prepare(a => shift => 'UPDATE ranked SET place = place + 1 WHERE place < 1000');
-$cluster->lead('c');
-waits(
-	c => 'DELETE FROM ranked WHERE place = 100',
-	'a new leader keeps an updated row locked, although a new version of another row equals it');
-$cluster->execute(c => q{COMMIT PREPARED 'shift'});
 
 end_unless_extra();
 

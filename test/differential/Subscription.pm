@@ -197,20 +197,25 @@ sub send_backlog
 sub skip
 {
 	my ($self, $side, $lsn) = @_;
+
+	$self->{skips}{"$side $lsn"}++;
 	return $self->execute($side,
 		"ALTER SUBSCRIPTION inflow SKIP (lsn = '$lsn'); ALTER SUBSCRIPTION inflow ENABLE");
 }
 
 # Repeats a skip that a server has forgotten, and returns true if there was one.  A transaction that has
 # found no rows does not advance the origin.  So it comes again, and PostgreSQL then clears the skip-LSN.
+# The repeated skip may in turn replace that of a later transaction.
 sub skip_again
 {
 	my ($self, $name) = @_;
-	my $log = slurp_file($self->{servers}->cluster->node($name)->logfile);
-	my $lsn = ($log =~ /$failed_at/g)[-1] // return 0;
+	my $side  = $name eq 'plain' ? $name : 'group';
+	my $log   = slurp_file($self->{servers}->cluster->node($name)->logfile);
+	my $lsn   = ($log =~ /$failed_at/g)[-1] // return 0;
+	my $skips = $self->{skips}{"$side $lsn"};
 
-	return 0 if $log !~ /did not match skip-LSN $lsn\./ || $self->{skipped_again}{"$name $lsn"}++;
-	$self->skip($name, $lsn);
+	return 0 if !$skips || $skips > 5 || $log !~ /skip-LSN of subscription "inflow" cleared/;
+	$self->skip($side, $lsn);
 	return 1;
 }
 

@@ -241,6 +241,8 @@ sub copy_again
 		has_slots()  ? [ qw(mirror mirror), 'own.ledger, inflow.ledger' ] : (),
 		subscribes() ? [qw(leader inflow inflow.ledger)]                  : ());
 
+	# RaftBatches disables the subscription while it skips a conflict.
+	local @RaftCluster::planted = (@RaftCluster::planted, '55000 .* for disabled subscriptions');
 	foreach (@both)
 	{
 		my ($place, $name, $tables) = @$_;

@@ -83,7 +83,7 @@ sub lengthen_timeouts
 # --- raft_check() ---
 
 # Returns the findings on this server, or those that meet a condition.  The late consumer of RaftFeeds
-# is meant to lose some members.
+# is meant to lag, and to lose some members.
 sub findings
 {
 	my ($name, $condition) = @_;
@@ -91,7 +91,8 @@ sub findings
 	return $cluster->value(
 		$name,
 		"SELECT concat(string_agg(concat_ws(' ', database, node, problem, object, detail), chr(10)))
-		FROM raft_check() WHERE problem <> 'unserved slot' AND " . ($condition // 'true'));
+		FROM raft_check() WHERE problem <> 'unserved slot' AND (problem, object) <> ('lagging slot', 'late')
+		AND " . ($condition // 'true'));
 }
 
 # A test: raft_check() comes to find nothing, and all members have their listed addresses and their options.

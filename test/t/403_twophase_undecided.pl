@@ -177,9 +177,10 @@ is($waiting->answer->{error}{C},
 kill 'CONT', $worker;
 
 $cluster->lead('a');
+$cluster->on_leader(q{COMMIT PREPARED 'stopped'});
 $waiting = $cluster->client('a', ordinary => 1);
 $cluster->execute(a => 'SELECT raft_stop()');
 is($waiting->query(q{COMMIT PREPARED 'stopped'})->{error}{C},
-	'08006', 'after raft_stop(), a late decision fails so that a transaction manager retries');
+	'08006', 'a node that stops ends sessions with 08006, even if it knows of nothing to decide');
 
 done_testing();

@@ -98,7 +98,7 @@ run(q{CREATE FUNCTION rate() RETURNS int IMMUTABLE LANGUAGE plpgsql
 	'CREATE INDEX ON rated (net)',
 	'INSERT INTO rated SELECT generate_series(1, 300)',
 	'UPDATE rated SET net = 1 WHERE id < 9');
-ok($cluster->catch_up && !$cluster->node($follower)->log_contains(qr/rate\(\) is called/),
+ok( $cluster->catch_up && !$cluster->node($follower)->log_contains(qr/rate\(\) is called/),
 	"a follower calls no function of a generated column when it updates an index");
 
 # --- values with parts ---

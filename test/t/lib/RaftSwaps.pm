@@ -370,7 +370,8 @@ sub stop
 
 	$self->finish;
 	$self->{blue} = ($self->events('swap'))[-1]{blue};
-	$cluster->settle;    # a session that a follower admits before the last swap stays in the other database
+	$cluster
+	  ->settle;  # a session that a follower admits before the last swap stays in the other database
 	return $goes_on && all {
 		$cluster->in_database($_, sub { $cluster->wait_members($cluster->names) })
 	} @names, 'sample';

@@ -16,7 +16,7 @@ CREATE TABLE raft.log (
     command     bytea
 ) USING raft_log;
 COMMENT ON TABLE raft.log IS 'entries of the Raft log of this node, committed or not';
-COMMENT ON COLUMN raft.log.index IS 'index in the log, from 1';
+COMMENT ON COLUMN raft.log.index IS 'number of the entry: the first is 1, and each has the next';
 COMMENT ON COLUMN raft.log.term IS 'term of the leader that appended the entry to its log';
 COMMENT ON COLUMN raft.log.kind
     IS 'no-op, configuration, command, request (a command with a request id), transaction (its '

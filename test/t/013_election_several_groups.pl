@@ -10,8 +10,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use JSON::XS ();
 use RaftCluster;
 use RaftExtra;

@@ -7,8 +7,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
 use RaftShorthand qw(log_of);
@@ -60,7 +58,7 @@ like(
 	'the server log warns that the Raft log has entries of too many terms');
 $cluster->release_appliers($leader, $other);
 ok($cluster->propose($leader, 'as ever'),
-	'a leader keeps leading although its log has no room for a successor');
+	'a leader takes commands although its log has no room for a successor');
 $cluster->start_again($away);
 $cluster->eventually(
 	'entries of many terms are dropped once they are applied',

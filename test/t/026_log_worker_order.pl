@@ -8,8 +8,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
 use RaftShorthand qw(log_of set);

@@ -10,8 +10,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftLoad;
 use RaftInjection;

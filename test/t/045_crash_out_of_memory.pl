@@ -5,8 +5,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftLoad;
 use RaftInjection;
@@ -31,7 +29,7 @@ my %fail =
 my $cluster = RaftCluster->new;
 $cluster->start;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
-my $load = RaftLoad->start($cluster, clients => 3);
+my $load   = RaftLoad->start($cluster, clients => 3);
 
 $load->wait_progress(20);
 
@@ -88,7 +86,7 @@ foreach my $name ($cluster->names)
 {
 	my $workers = join ' ',
 	  sort map { title($_) =~ /raft_pg (\w+)/ ? $1 : () }
-	  RaftCluster::children_of($cluster->node($name)->{_pid});
+	  RaftProcesses::children_of($cluster->node($name)->{_pid});
 	is($workers, 'applier flusher launcher node', "$name has each of its workers once");
 }
 

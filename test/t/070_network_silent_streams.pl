@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
@@ -50,7 +48,7 @@ kill 'CONT', @stopped;
 $cluster->eventually(
 	'the stuck backends end when they continue',
 	sub {
-		!grep { RaftCluster::alive($_) } @stopped;
+		!grep { RaftProcesses::alive($_) } @stopped;
 	});
 
 # The other direction: the sender falls silent, and its connection stays open.

@@ -8,10 +8,8 @@ use strict;
 use warnings;
 
 use File::Path qw(remove_tree);
-use FindBin;
-use lib "$FindBin::RealBin/lib";
-use IPC::Run ();
-use JSON::XS ();
+use IPC::Run   ();
+use JSON::XS   ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftDatabases;

@@ -6,7 +6,6 @@ use warnings;
 
 use File::Path qw(remove_tree);
 use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftDebian;
 use RaftManual;
 use Test::More;

@@ -9,8 +9,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use List::Util qw(min);
 use PostgreSQL::Test::Utils;
 use RaftCluster;

@@ -11,8 +11,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
 use RaftInjection;

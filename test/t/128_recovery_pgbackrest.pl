@@ -8,7 +8,6 @@ use warnings;
 
 use File::Path qw(remove_tree);
 use FindBin;
-use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftManual;

@@ -6,8 +6,6 @@ use warnings;
 
 use File::Path qw(remove_tree);
 use File::Spec ();
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftManual;
 use RaftDatabases;    # after RaftManual, for its password file
@@ -23,7 +21,7 @@ if ((`pg_config --version` =~ /(\d+)/)[0] > 15 && `barman --version` =~ /^3\.4\.
 
 my $directory = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 my $cluster   = RaftDatabases->new;
-my $time;             # to restore to
+my $time;    # to restore to
 
 # In place of /etc/barman.conf, and of an ssh to another machine.
 append_to_file("$directory/barman.conf", <<"END");

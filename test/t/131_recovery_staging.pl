@@ -8,8 +8,6 @@ use strict;
 use warnings;
 
 use File::Path qw(remove_tree);
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftManual;
 use RaftDatabases;    # after RaftManual, for its password file

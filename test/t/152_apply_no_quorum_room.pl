@@ -3,8 +3,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftInjection;
 use RaftManual;
@@ -93,7 +91,7 @@ $cluster->locally($stuck, 'INSERT INTO trap VALUES (1)');
 $cluster->catch_up;
 $cluster->define('DROP TABLE trap');
 $points->clear('snapshot_requested');
-$cluster->wait_until('the end of the snapshot worker', sub { !RaftCluster::alive($worker) });
+$cluster->wait_until('the end of the snapshot worker', sub { !RaftProcesses::alive($worker) });
 ok( !$cluster->node($stuck)->log_contains(qr/installed a snapshot/, $offset),
 	'a repair is canceled if the applier has meanwhile passed the entry by itself');
 

@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftManual;    # first, so that the password file of RaftDatabases counts
 use RaftDatabases;
 use RaftDisk;

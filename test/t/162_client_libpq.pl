@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
@@ -116,7 +114,7 @@ $cluster->value($follower, 'SELECT raft_stop()');
 is(code(app($follower), q{INSERT INTO scratch VALUES ('z')}),
 	'25006', 'a node whose workers are still exiting refuses a write as read-only');
 kill 'CONT', $worker;
-$cluster->wait_until('its exit', sub { !RaftCluster::alive($worker) });
+$cluster->wait_until('its exit', sub { !RaftProcesses::alive($worker) });
 is(default_of(app($follower)), 'on', 'the database of a stopped node remains read-only');
 is(code(app($follower), q{INSERT INTO scratch VALUES ('z')}),
 	'25006', 'a stopped node refuses a write as read-only');

@@ -7,8 +7,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use JSON::PP ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;

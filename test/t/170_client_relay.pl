@@ -6,8 +6,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use IO::Socket::INET;
 use IPC::Run ();
 use PostgreSQL::Test::Utils;

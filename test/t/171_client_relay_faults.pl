@@ -6,8 +6,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use Digest::SHA qw(sha256_hex);
 use IPC::Run    ();
 use IO::Socket::UNIX;

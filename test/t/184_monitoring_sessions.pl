@@ -5,8 +5,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftShorthand qw(set);
 use Test::More;
@@ -105,7 +103,7 @@ $cluster->eventually('the others are away: nobody leads',
 wait_row($leader, $pid, "waiting_for = 'leader'", 'RaftLeader', 'a proposer waits for a leader');
 $error =
   $cluster->client($leader)->query(q{SELECT raft_propose('in vain'::text, '200 ms')})->{error};
-is($error->{C}, '57P03', 'a proposal that times out before it is appended fails with 57P03');
+is($error->{C}, '57P03', 'a proposal that times out without a leader fails with 57P03');
 like(
 	$error->{M},
 	qr/no leader took the command/,

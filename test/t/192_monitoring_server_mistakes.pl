@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftManual;    # first, so that the password file is that of RaftDatabases
 use RaftDatabases;
 use RaftShorthand qw(run error);

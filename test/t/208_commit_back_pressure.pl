@@ -3,8 +3,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use List::Util qw(max min);
 use RaftCluster;
 use Test::More;

@@ -75,7 +75,7 @@ foreach my $way (qw(semaphore latch))
 	kill 'KILL', $cluster->node($leader)->{_pid};
 	$cluster->eventually(
 		"$way: the session ends with its postmaster",
-		sub { !RaftCluster::alive($client->{pid}) });
+		sub { !RaftProcesses::alive($client->{pid}) });
 	$points{$_}->clear(qw(commit_is_next iteration keep_semaphore)) foreach $cluster->names;
 	$cluster->kill9($leader);
 	$cluster->start_again($leader);

@@ -9,8 +9,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftClient;
 use RaftCluster;
 use RaftExtra;

@@ -5,7 +5,6 @@ use strict;
 use warnings;
 
 use FindBin;
-use lib "$FindBin::RealBin/lib";
 use List::Util qw(uniq);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
@@ -36,8 +35,10 @@ sub judge
 	my ($name, $what, @places) = @_;
 
 	$cluster->wait_same_state or BAIL_OUT("$what: a node cannot apply it");
-	$cluster->wait_until('the builder',
-		sub { $cluster->value($name, 'SELECT count(*) FROM raft.indexes WHERE is_unbuilt') eq '0' });
+	$cluster->wait_until(
+		'the builder',
+		sub { $cluster->value($name, 'SELECT count(*) FROM raft.indexes WHERE is_unbuilt') eq '0' }
+	);
 	my $log = slurp_file($cluster->node($name)->logfile, $read{$name} //= 0);
 	$read{$name} += length $log;
 	my @lines = uniq sort $log =~ /LOG:  probe (\[.*)/g;
@@ -102,8 +103,7 @@ RaftDefinitions::compare($cluster, $leader, 'after replay');
 sql($follower, 'SELECT raft_repair()');
 judge($follower, 'in a repair', @stored);
 sql('c',
-	sprintf(q{CREATE EXTENSION raft_pg; SELECT raft_join('c', '%s')},
-		$cluster->conninfo($leader)));
+	sprintf(q{CREATE EXTENSION raft_pg; SELECT raft_join('c', '%s')}, $cluster->conninfo($leader)));
 $cluster->set_names(qw(a b c));
 judge('c', 'in a join', @stored);
 unlike(

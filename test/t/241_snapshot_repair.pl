@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
 use RaftExtra;
 use RaftShorthand qw(error_of);

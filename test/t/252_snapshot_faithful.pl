@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use RaftCatalogs;
 use RaftCluster;

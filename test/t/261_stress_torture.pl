@@ -15,8 +15,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftFeatures;
 use RaftTorture;
 use Test::More;

@@ -12,8 +12,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftCounters;
 use RaftDatabases;
 use RaftFaults;

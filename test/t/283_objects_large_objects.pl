@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use File::Basename qw(dirname);
 use PostgreSQL::Test::Utils;
 use RaftDatabases;

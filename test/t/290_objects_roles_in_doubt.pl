@@ -103,7 +103,7 @@ $session = hold_commit('sick', 'prepared',
 @paused = grep {
 	(eval { slurp_file("/proc/$_/cmdline") } // '') =~ /raft_pg node: sick/
   }
-  map { RaftCluster::children_of($cluster->node($_)->{_pid}) } $cluster->others($leader);
+  map { RaftProcesses::children_of($cluster->node($_)->{_pid}) } $cluster->others($leader);
 kill 'STOP', @paused;
 $stop->clear('prepared');
 is(run(q{SET lock_timeout = '1min'; ALTER ROLE ann LOGIN}),

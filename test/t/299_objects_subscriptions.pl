@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use RaftInjection;
@@ -174,7 +172,7 @@ points()->set('commit_is_next',      'fatal ' . points()->wait_reached('table_ca
 points()->set('catalog_rows_stored', 'wait');
 $publisher->insert('orphan');
 points()->clear('table_caught_up');
-$cluster->wait_until('the apply worker to end', sub { !RaftCluster::alive($worker) });
+$cluster->wait_until('the apply worker to end', sub { !RaftProcesses::alive($worker) });
 points()->clear(qw(commit_is_next catalog_rows_stored));
 $publisher->arrives('orphan', "no change is skipped while the state of its table is unknown");
 await($all_ready);

@@ -11,7 +11,7 @@ use strict;
 use warnings;
 
 use FindBin;
-use lib "$FindBin::RealBin/lib", "$FindBin::RealBin/../differential";
+use lib "$FindBin::RealBin/../differential";
 use Dense;
 use Encode qw(decode encode);
 use Grammar;

@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftManual;    # before RaftDatabases, whose password file is to count
 use RaftDatabases;
 use RaftExtra;

@@ -3,8 +3,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
 use RaftPreload;
 use RaftShorthand qw(log_of);

@@ -6,7 +6,7 @@ use strict;
 use warnings;
 
 use FindBin;
-use lib "$FindBin::RealBin/lib", "$FindBin::RealBin/../differential";
+use lib "$FindBin::RealBin/../differential";
 use Dense;
 use Encode qw(encode);
 use Grammar;

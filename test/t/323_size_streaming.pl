@@ -5,12 +5,10 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftDatabases;
 use RaftExtra;
 use RaftInjection;
-use RaftShorthand qw(log_of);
+use RaftShorthand qw(configure log_of);
 use Test::More;
 
 my $cluster = RaftDatabases->new(
@@ -254,12 +252,7 @@ isnt(xmins('item'), $xid, 'what a migration has streamed is void after the DDL o
 
 my $is_valid = q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fickle_key'::regclass};
 
-sub let_fail
-{
-	$cluster->value($follower, $_)
-	  foreach "ALTER SYSTEM SET geqo_seed = $_[0]", 'SELECT pg_reload_conf()';
-	return;
-}
+sub let_fail { return configure($follower, geqo_seed => $_[0]); }
 
 let_fail(1);
 run('TRUNCATE bag',

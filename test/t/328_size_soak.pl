@@ -9,8 +9,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use IPC::Run   ();
 use List::Util qw(max uniq);
 use PostgreSQL::Test::Utils;
@@ -93,7 +91,7 @@ sub measure_processes
 			OR query ^@ 'Raft stream') AND datname IS DISTINCT FROM 'passing' GROUP BY 1})->{rows};
 	my $postmaster = $cluster->node($name)->{_pid};
 	my @flushers =
-	  grep { read_proc($_, 'cmdline') =~ /flusher/ } RaftCluster::children_of($postmaster);
+	  grep { read_proc($_, 'cmdline') =~ /flusher/ } RaftProcesses::children_of($postmaster);
 
 	foreach my $row (@$rows, [ 'postmaster', $postmaster ], [ 'raft_pg flusher', "@flushers" ])
 	{

@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use RaftDirectory;
@@ -85,7 +83,7 @@ my $late = $starts->wait_reached('opened');
 $starts->clear('iteration');
 $cluster->node('b')->wait_for_log(qr/has seen a newer state of this node/);
 $starts->clear('opened');
-$cluster->wait_until('that worker to end', sub { !RaftCluster::alive($late) });
+$cluster->wait_until('that worker to end', sub { !RaftProcesses::alive($late) });
 ok( $cluster->node('b')->poll_query_until(
 		'shop', q{SELECT state = 'failed' AND reason ~ 'raft_recover' FROM raft_state()}),
 	'a server that the main group finds set back stops in all databases');

@@ -5,8 +5,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use File::Copy ();
 use RaftDatabases;
 use RaftDirectory;

@@ -5,8 +5,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftDirectory;
 use RaftSlots;
 use Test::More;

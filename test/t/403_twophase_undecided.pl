@@ -4,8 +4,6 @@
 use strict;
 use warnings;
 
-use FindBin;
-use lib "$FindBin::RealBin/lib";
 use RaftClock;
 use RaftExtra;
 use RaftShorthand qw(configure error everywhere log_of);
@@ -23,6 +21,8 @@ $clock->run(sub { $cluster->start });
 $cluster->lead('a');
 $cluster->set_apply;
 $cluster->define('CREATE TABLE other (id int); CREATE TABLE altered (id int)');
+
+# The rows above 1000 keep a search from simply taking the next tuple, and a hash index returns the newest first.
 $cluster->define(
 	'CREATE TABLE ranked AS SELECT i / 2 + i % 2 * 1000 AS place FROM generate_series(2, 401) i;
 	CREATE INDEX ON ranked USING hash (place)');
@@ -70,7 +70,6 @@ $_->close foreach $long, $manager, $idle, $operator;
 
 # --- a table without a key ---
 
-# The other rows keep a search from simply taking the next tuple, and a hash index returns the newest first.
 $cluster->lead('c');
 waits(
 	c => 'DELETE FROM ranked WHERE place = 100',

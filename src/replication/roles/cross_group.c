@@ -213,22 +213,22 @@ raft_cross_group_report(const RaftCrossGroupChange *change, int elevel)
 void
 raft_cross_group_check(const List *in_doubt, const RaftRoleChanges *changes, const List *records)
 {
-	foreach_ptr(const RaftCrossGroupChange, change, in_doubt)
+	foreach_ptr(const RaftCrossGroupChange, prepared, in_doubt)
 	{
-		bool		conflicts = change->has_database &&
-			list_member_oid(changes->databases, change->participant);
+		bool		conflicts = prepared->has_database &&
+			list_member_oid(changes->databases, prepared->participant);
 
 		foreach_ptr(const RaftRecord, record, records)
-			conflicts |= raft_cross_group_has_role(change, record->name) ||
-			(record->kind == RAFT_RECORD_RENAME && raft_cross_group_has_role(change, record->value));
-		foreach_oid(role, change->has_roles ? changes->roles : NIL)
+			conflicts |= raft_cross_group_has_role(prepared, record->name) ||
+			(record->kind == RAFT_RECORD_RENAME && raft_cross_group_has_role(prepared, record->value));
+		foreach_oid(role, prepared->has_roles ? changes->roles : NIL)
 		{
 			const char *name = OidIsValid(role) ? GetUserNameFromId(role, true) : RAFT_NO_ROLE;
 
-			conflicts |= name != NULL && raft_cross_group_has_role(change, name);
+			conflicts |= name != NULL && raft_cross_group_has_role(prepared, name);
 		}
 		if (conflicts)
-			raft_cross_group_report(change, ERROR);
+			raft_cross_group_report(prepared, ERROR);
 	}
 }
 

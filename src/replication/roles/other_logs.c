@@ -57,7 +57,7 @@
 /* The governing group's database, if the current transaction may leave a role unused. */
 static Oid	to_notify = InvalidOid;
 
-/* --- indexes --- */
+/* --- log indexes --- */
 
 /* Returns the group that governs the roles, or NULL if it is stopped or is that of this database. */
 static RaftGroup *
@@ -86,15 +86,15 @@ raft_other_logs_describe(List *records, Oid database)
  * and does not know its id.  A node that is stopped or has failed is not waited for.
  */
 static bool
-is_behind(RaftGroup *group, const List *indexes)
+is_behind(RaftGroup *group, const List *log_indexes)
 {
 	if (group == NULL || group->is_witness || group->state == RAFT_GROUP_FAILED)
 		return false;
-	foreach_ptr(const RaftRecord, index, indexes)
+	foreach_ptr(const RaftRecord, record, log_indexes)
 	{
 		if (group->node_id == 0 ||
-			(strcmp(index->name, raft_group_id_text(group->group_id)) == 0 &&
-			 raft_group_visible(group) < strtou64(index->value, NULL, 10)))
+			(strcmp(record->name, raft_group_id_text(group->group_id)) == 0 &&
+			 raft_group_visible(group) < strtou64(record->value, NULL, 10)))
 			return true;
 	}
 	return false;
@@ -102,12 +102,12 @@ is_behind(RaftGroup *group, const List *indexes)
 
 /* If the other applier needs one of our locks, the launcher cancels us (apply/blockers.c). */
 void
-raft_other_logs_await(const List *indexes)
+raft_other_logs_await(const List *log_indexes)
 {
 	RaftGroup  *group = awaited_by(MyDatabaseId);
 	Oid			database = group == NULL ? InvalidOid : group->database;
 
-	for (; is_behind(group, indexes); group = raft_group_find(database))
+	for (; is_behind(group, log_indexes); group = raft_group_find(database))
 		ConditionVariableSleep(&group->applied_cv, raft_wait_event("RaftOtherGroup"));
 	ConditionVariableCancelSleep();
 	LockSharedObject(AuthIdRelationId, InvalidOid, ALL_ROLES, AccessShareLock);

@@ -22,7 +22,7 @@ extern List *raft_other_logs_describe(List *records, Oid database);
  * Waits until this server has applied other logs as far as these records of kind
  * RAFT_RECORD_LOG_INDEX say, and keeps it from dropping roles until the transaction ends.
  */
-extern void raft_other_logs_await(const List *indexes);
+extern void raft_other_logs_await(const List *log_indexes);
 
 /*
  * Returns the role with this key.  If there is none, returns InvalidOid, and keeps the workers of

@@ -287,9 +287,9 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 /* The result columns of raft.begin_snapshot(). */
 enum
 {
-	BEGIN_INDEX, BEGIN_TERM, BEGIN_CLOCK, BEGIN_FAILURES, BEGIN_FUNCTION,
-	BEGIN_CONFIG_INDEX, BEGIN_CONFIG, BEGIN_SOURCE_TERM, BEGIN_AHEAD, BEGIN_NEXT_XID,
-	BEGIN_NEXT_OID, BEGIN_OLDEST_CHUNK, BEGIN_COLUMNS
+	COLUMN_INDEX, COLUMN_TERM, COLUMN_CLOCK, COLUMN_FAILURES, COLUMN_FUNCTION,
+	COLUMN_CONFIG_INDEX, COLUMN_CONFIG, COLUMN_SOURCE_TERM, COLUMN_AHEAD, COLUMN_NEXT_XID,
+	COLUMN_NEXT_OID, COLUMN_OLDEST_CHUNK, N_COLUMNS
 };
 
 /*
@@ -322,8 +322,8 @@ raft_sql_begin_snapshot(PG_FUNCTION_ARGS)
 	RaftGroup  *group = raft_group_require();
 	RaftApplied applied;
 	RaftConfiguration configuration;
-	Datum		values[BEGIN_COLUMNS];
-	bool		nulls[BEGIN_COLUMNS] = {false};
+	Datum		values[N_COLUMNS];
+	bool		nulls[N_COLUMNS] = {false};
 
 	check_role();
 	raft_historic_transaction();
@@ -334,22 +334,22 @@ raft_sql_begin_snapshot(PG_FUNCTION_ARGS)
 				 errmsg("this node has not applied any entry of the log yet")));
 	set_index(applied.index);
 
-	values[BEGIN_INDEX] = Int64GetDatum((int64) applied.index);
-	values[BEGIN_TERM] = Int64GetDatum((int64) applied.term);
-	values[BEGIN_CLOCK] = Int64GetDatum((int64) applied.clock);
-	values[BEGIN_AHEAD] = Int64GetDatum((int64) applied.ahead);
-	values[BEGIN_NEXT_XID] = UInt64GetDatum(raft_xids_bound(&applied));
-	values[BEGIN_NEXT_OID] = ObjectIdGetDatum(raft_next_oid());
-	values[BEGIN_OLDEST_CHUNK] = Int64GetDatum((int64) applied.oldest_chunk);
-	values[BEGIN_FAILURES] = Int64GetDatum((int64) applied.failures);
-	nulls[BEGIN_FUNCTION] = applied.function == NULL;
+	values[COLUMN_INDEX] = Int64GetDatum((int64) applied.index);
+	values[COLUMN_TERM] = Int64GetDatum((int64) applied.term);
+	values[COLUMN_CLOCK] = Int64GetDatum((int64) applied.clock);
+	values[COLUMN_AHEAD] = Int64GetDatum((int64) applied.ahead);
+	values[COLUMN_NEXT_XID] = UInt64GetDatum(raft_xids_bound(&applied));
+	values[COLUMN_NEXT_OID] = ObjectIdGetDatum(raft_next_oid());
+	values[COLUMN_OLDEST_CHUNK] = Int64GetDatum((int64) applied.oldest_chunk);
+	values[COLUMN_FAILURES] = Int64GetDatum((int64) applied.failures);
+	nulls[COLUMN_FUNCTION] = applied.function == NULL;
 	if (applied.function != NULL)
-		values[BEGIN_FUNCTION] = CStringGetTextDatum(applied.function);
-	values[BEGIN_CONFIG_INDEX] = Int64GetDatum((int64) configuration.index);
-	values[BEGIN_CONFIG] =
+		values[COLUMN_FUNCTION] = CStringGetTextDatum(applied.function);
+	values[COLUMN_CONFIG_INDEX] = Int64GetDatum((int64) configuration.index);
+	values[COLUMN_CONFIG] =
 		PointerGetDatum(cstring_to_text_with_len((const char *) configuration.data,
 												 configuration.size));
-	values[BEGIN_SOURCE_TERM] = Int64GetDatum((int64) known_term(group, &applied));
+	values[COLUMN_SOURCE_TERM] = Int64GetDatum((int64) known_term(group, &applied));
 	return raft_result_row(fcinfo, values, nulls);
 }
 

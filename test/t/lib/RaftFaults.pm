@@ -69,7 +69,7 @@ sub start_again
 sub stop_process
 {
 	my ($self, $name) = @_;
-	my @processes = RaftCluster::children_of($self->{cluster}->node($name)->{_pid});
+	my @processes = RaftProcesses::children_of($self->{cluster}->node($name)->{_pid});
 
 	$self->{stopped}{$name} = $processes[ rand @processes ];
 	kill 'STOP', $self->{stopped}{$name};

@@ -68,13 +68,13 @@ sub kill_server
 	my ($self, $point) = @_;
 	my $held       = $self->wait_reached($point) or return 0;
 	my $postmaster = $self->{cluster}->node($self->{name})->{_pid};
-	my @processes  = ($postmaster, RaftCluster::children_of($postmaster));
+	my @processes  = ($postmaster, RaftProcesses::children_of($postmaster));
 
 	kill 'KILL', $postmaster, $held;
 	return $self->{cluster}->wait_until(
 		'its end',
 		sub {
-			!grep { RaftCluster::alive($_) } @processes;
+			!grep { RaftProcesses::alive($_) } @processes;
 		}) && $self->{cluster}->kill9($self->{name});
 }
 

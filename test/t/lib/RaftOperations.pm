@@ -42,7 +42,7 @@ sub running
 
 # Starts servers again.  Their groups must start by themselves.  Only after several kills in a row, which
 # look like crashes of a group, we end the pause that follows those, as the manual says.
-sub start_again
+sub start_with_groups
 {
 	my (@names) = @_;
 	my $query =
@@ -75,7 +75,7 @@ sub crash
 	sleep $fault->{after};
 	$cluster->crash(@victims);
 	sleep $fault->{down};
-	start_again(@victims);
+	start_with_groups(@victims);
 	return;
 }
 
@@ -93,7 +93,7 @@ sub restart
 		$cluster->crash(keys %is_victim);
 	}
 	$cluster->node($name)->stop('fast', fail_ok => 1) if !$is_victim{$name};
-	start_again(sort(keys %{ { %is_victim, $name => 1 } }));
+	start_with_groups(sort(keys %{ { %is_victim, $name => 1 } }));
 	return;
 }
 
@@ -270,7 +270,7 @@ sub operate
 	{
 		$cluster->node($round->{away})->stop;
 		ok(wrap_log($round->{away}), 'the log wraps while a member is away');
-		start_again($round->{away});
+		start_with_groups($round->{away});
 	}
 	my @repairs = $round->{operation} eq 'repair' ? begin_repair($round->{away}) : ();
 

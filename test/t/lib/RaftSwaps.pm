@@ -370,8 +370,9 @@ sub stop
 
 	$self->finish;
 	$self->{blue} = ($self->events('swap'))[-1]{blue};
-	$cluster
-	  ->settle;  # a session that a follower admits before the last swap stays in the other database
+
+	# A session that a follower admits before the last swap would stay in the other database.
+	$cluster->settle;
 	return $goes_on && all {
 		$cluster->in_database($_, sub { $cluster->wait_members($cluster->names) })
 	} @names, 'sample';

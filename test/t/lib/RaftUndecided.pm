@@ -53,7 +53,7 @@ my %events = (
 		rand() < 0.5 ? $cluster->proxy->cut([$leader], \@others) : $cluster->kill9($leader);
 		$meanwhile->(@others);
 		$cluster->proxy->heal_all;
-		RaftOperations::start_again($leader) if !RaftOperations::running($leader);
+		RaftOperations::start_with_groups($leader) if !RaftOperations::running($leader);
 	},
 
 	# There is no majority until the follower that was away has a snapshot.
@@ -66,9 +66,9 @@ my %events = (
 		RaftOperations::wrap_log($away);
 		$cluster->crash($lost);
 		$cluster->wait_until('the loss of the majority', sub { !RaftOperations::find_leader() });
-		RaftOperations::start_again($away);
+		RaftOperations::start_with_groups($away);
 		$meanwhile->($leader, $away);
-		RaftOperations::start_again($lost);
+		RaftOperations::start_with_groups($lost);
 	});
 
 # Returns a query for a checksum of a table's rows.  It also tells whether the sequence would repeat an id.

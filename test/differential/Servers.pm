@@ -167,10 +167,15 @@ sub insist
 	return;
 }
 
+# Has this member yet to build an index?  With "only_keys", those that enforce nothing do not count.
 sub lacks_index
 {
-	my ($self, $name) = @_;
-	return $self->admin($name)->value('SELECT count(*) FROM raft.indexes WHERE is_unbuilt');
+	my ($self, $name, %options) = @_;
+	my $keys = 'AND index IN (SELECT indexrelid FROM pg_index WHERE indisunique OR indisexclusion)';
+
+	return $self->admin($name)
+	  ->value(
+		'SELECT count(*) FROM raft.indexes WHERE is_unbuilt ' . ($options{only_keys} ? $keys : ''));
 }
 
 # Returns the parts of the grammar that this build of PostgreSQL cannot run.
@@ -207,6 +212,20 @@ sub news
 	seek $log, 0, 1;
 	local $/;
 	return <$log> // '';
+}
+
+# Has this assertion of PostgreSQL failed on some server since the last call?  Then all sessions are new.
+sub has_crashed_by
+{
+	my ($self, $assertion) = @_;
+	my $known = $self->{failed_assertions} // 0;
+
+	$self->{failed_assertions} = grep { /\Q$assertion/ }
+	  map { slurp_file($self->{cluster}->node($_)->logfile) =~ /^TRAP: .*/mg } 'plain',
+	  $self->members;
+	return 0 if $self->{failed_assertions} <= $known;
+	delete $self->{admin};
+	return 1;
 }
 
 my $own_roles  = q{FROM pg_roles WHERE oid >= 16384 AND rolname <> 'raft'};

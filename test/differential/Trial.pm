@@ -39,6 +39,9 @@ my $error_of_a_row = qr/^(22|23|27|44|54|P0|42501)/;
 # Whether an index fails like this depends on its dead entries: see "Noise" in README.md.
 our $cannot_compare = 'could not identify a comparison function';
 
+# An assertion of logical decoding that fails without raft_pg, too: see the same section.
+my $reused_tuple_id = 'ent->cmin == change->data.tuplecid.cmin';
+
 our $begin_session = q{SET search_path = app, public; SET app.tenant = 'a'};
 
 our %counts;    # of lines that have succeeded and failed, transactions, and each event
@@ -67,7 +70,8 @@ sub try
 		$self->finish;
 		1;
 	};
-	my $finding = $@;
+	my $finding  = $@;
+	my $is_noise = !$passed && $servers->has_crashed_by($reused_tuple_id);
 
 	$self->release;
 	$self->disconnect;
@@ -83,7 +87,7 @@ sub try
 	return                                         if $passed;
 	$finding = Checks::finding(fuzzer => $finding) if ref $finding ne 'HASH';
 
-	if ($finding->{text} =~ /is invalid on this node .*$cannot_compare/s)
+	if ($is_noise || $finding->{text} =~ /is invalid on this node .*$cannot_compare/s)
 	{
 		$counts{'scripts ended by noise'}++;
 		return;
@@ -391,17 +395,17 @@ sub try_meanwhile
 	return $self->same_outcome($expected, $got);
 }
 
-# May the second session have to wait only in the group?  The drop of a role waits for prepared DDL, and a key's
-# builder for open transactions: see prepared-transactions.md and indexes.md in doc/concepts.
+# May the second session have to wait only in the group?  The drop of a role waits for prepared DDL, and writes or DDL
+# for a builder, which waits for open transactions: see prepared-transactions.md and indexes.md in doc/concepts.
 sub may_wait
 {
 	my ($self, $sql) = @_;
 
-	return 1 if $sql =~ /DROP ROLE/ && Prepared::undecided($self);
-	return
-		 $self->{has_slow_indexes}
-	  && ($self->in_transaction || Prepared::undecided($self))
-	  && $self->{servers}->lacks_index($self->{servers}->leader);
+	return 1 if $sql =~ /DROP ROLE/                                  && Prepared::undecided($self);
+	return 0 if !$self->{has_slow_indexes} || !$self->in_transaction && !Prepared::undecided($self);
+	return $self->{servers}->lacks_index($self->{servers}->leader,
+		only_keys => $sql !~
+		  /\b(ALTER|CLUSTER|CREATE|DROP|REFRESH|REINDEX|TRUNCATE|LOCK|ANALYZE)\b/);
 }
 
 # Has the second session commit these statements, or prepare them if there is a gid.

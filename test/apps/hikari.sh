@@ -144,6 +144,15 @@ outcomes()
     awk "/^order .* ($1)/ { print \$2 }" service.out | sort
 }
 
+# Prints the orders that lack their item, or that disagree with what the service was told.
+faults()
+{
+    owner_sql 'SELECT id FROM orders' | sort >stored
+    owner_sql 'SELECT id FROM item' | sort | comm -23 stored - | sed 's/^/incomplete /'
+    outcomes acknowledged | comm -23 - stored | sed 's/^/missing /'
+    outcomes 'acknowledged|failed in commit' | comm -13 - stored | sed 's/^/unexpected /'
+}
+
 after_restart()
 {
     catch_up
@@ -151,10 +160,9 @@ after_restart()
     touch stop
     wait_for 'end of the service' has_printed service stopped $WORKERS
     rm background               # nothing is left to kill
-    owner_sql 'SELECT id FROM orders' | sort >stored
-    diff stored <(owner_sql 'SELECT id FROM item' | sort)
-    expect 'orders that were acknowledged and are missing' '' "$(outcomes acknowledged | comm -23 - stored)"
-    expect 'orders that were never committed' '' "$(outcomes 'acknowledged|failed in commit' | comm -13 - stored)"
+    expect faults '' "$(faults)"
+    owner_sql "DELETE FROM item WHERE id = '0.0'; UPDATE orders SET id = 'planted' WHERE id = '0.0'"
+    expect 'faults that were planted' 'incomplete missing unexpected' "$(faults | cut -d ' ' -f 1 | sort | xargs)"
     expect 'orders that were sent to a follower' '' "$(outcomes 'with 25006')"
 }
 

@@ -186,6 +186,17 @@ has_nothing_prepared()
     [ "$(admin_sql "$leader" 'SELECT count(*) FROM pg_prepared_xacts' "$1")" = 0 ]
 }
 
+# faults_in database: prints where it disagrees with the outcomes that the manager has reported.
+faults_in()
+{
+    sed -n 's/^committed //p' manager.out | sort >committed
+    admin_sql "$leader" 'SELECT id FROM transfer' "$1" | sort >stored
+    comm -23 committed stored | sed 's/^/missing /'
+    comm -13 committed stored | sed 's/^/unexpected /'
+    admin_sql "$leader" "SELECT 'unbalanced ' || id FROM account a
+        WHERE abs(balance) <> (SELECT count(*) FROM transfer WHERE account = a.id)" "$1" 2>&1
+}
+
 after_restart()
 {
     local database decision
@@ -200,11 +211,11 @@ after_restart()
     expect 'heuristic outcomes' '' "$(grep ^heuristic manager.out)"
     for database in app bank; do
         wait_for "recovery of $database" has_nothing_prepared $database
-        diff <(sed -n 's/^committed //p' manager.out | sort) \
-            <(admin_sql "$leader" 'SELECT id FROM transfer' $database | sort)
-        expect "wrong balances in $database" '' "$(admin_sql "$leader" 'SELECT id FROM account a
-            WHERE abs(balance) <> (SELECT count(*) FROM transfer WHERE account = a.id)' $database 2>&1)"
+        expect "faults in $database" '' "$(faults_in $database)"
     done
+    admin_sql "$leader" "DELETE FROM transfer WHERE id = (SELECT min(id) FROM transfer);
+        INSERT INTO transfer VALUES ('planted')" bank
+    expect 'faults that were planted' 'missing unbalanced unexpected' "$(faults_in bank | cut -d ' ' -f 1 | sort | xargs)"
     for decision in commit rollback; do
         has_printed manager "recovered by $decision" 1 || die "the recovery manager has made no $decision"
     done

@@ -63,6 +63,24 @@ $cluster->catch_up;
 is($cluster->value($follower, $oid_query), $oid, 'DDL that autovacuum executes is replicated')
   or $cluster->execute($follower, 'SELECT raft_repair()');
 
+# ANALYZE updates the row of a parent that has lost its children.  Here that row is far from the catalog's end.
+my $grow_catalog = 'UPDATE pg_class SET relpages = relpages; ' x 40;
+
+run('CREATE TABLE parent (n int); CREATE TABLE child () INHERITS (parent)',
+	"BEGIN; SAVEPOINT s; $grow_catalog ROLLBACK TO s; CREATE TABLE at_the_end (); COMMIT",
+	'DROP TABLE child; INSERT INTO parent SELECT generate_series(1, 60)');
+$cluster->wait_until(
+	'an ANALYZE of the parent',
+	sub {
+		slurp_file($cluster->node($leader)->logfile) =~ /raft_pg assertion/
+		  || $cluster->value($leader,
+			q{SELECT count(*) FROM pg_class WHERE relname = 'parent' AND NOT relhassubclass});
+	});
+unlike(
+	slurp_file($cluster->node($leader)->logfile),
+	qr/raft_pg assertion/,
+	'autovacuum finds its change in a large catalog without reading WAL');
+
 # --- DDL ---
 
 applies(

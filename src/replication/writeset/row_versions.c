@@ -121,12 +121,17 @@ raft_versions_forget(void)
  * Returns true if reading these ranges of WAL is cheaper than reading n_blocks pages of a
  * relation.  Returns false if some of the WAL is gone: a checkpoint removes old segments even if
  * they contain records of a running transaction.
+ *
+ * An autovacuum worker can change a catalog, but must not read WAL: since PostgreSQL 18, WALRead()
+ * counts that in pg_stat_io, and pgstat_tracks_io_op() has no such counter for these workers.
  */
 static bool
 is_worth_reading(const List *ranges, BlockNumber n_blocks)
 {
 	uint64		cost = raft_threshold(FLUSH_COST) / (XLogNeedsFlush(XactLastRecEnd) ? 1 : 8);
 
+	if (MyBackendType == B_AUTOVAC_WORKER)
+		return false;
 	foreach_ptr(const WalRange, range, ranges)
 	{
 		XLogSegNo	segment;
@@ -197,6 +202,7 @@ find_blocks(const List *ranges, Relation table, List **blocks)
 	XLogReaderState *reader = XLogReaderAllocate(wal_segment_size, NULL, &raft_local_wal, NULL);
 	volatile bool found = false;
 
+	raft_assert(MyBackendType != B_AUTOVAC_WORKER);
 	if (reader == NULL)
 		return false;
 	PG_TRY();

@@ -62,6 +62,10 @@ sub drop
 sub ask
 {
 	my ($self, $name, $sql) = @_;
+
+	# A node ends its sessions when it stops leading.
+	delete $self->{sessions} if ($self->{election} // 0) != $self->{servers}{elections};
+	$self->{election} = $self->{servers}{elections};
 	my $session = $self->{sessions}{$name} //= $self->{servers}
 	  ->client($name, user => 'feed', ordinary => 1, options => $Servers::fixed_settings);
 	my $result = $session->query($sql);
@@ -144,7 +148,6 @@ sub end_step
 			map { $_->[0] => { oid => $_->[1], version => $_->[2], is_logged => $_->[3] eq 'p' } }
 			  @{ $servers->admin('plain')->query($list_tables)->{rows} } });
 
-	delete $self->{sessions} if $self->{last} && $self->{last}{term} != $now{term};
 	@now{qw(plain group)} =
 	  map { $_->[0] } map { $self->ask($_, q{SELECT pg_current_wal_lsn() - '0/0'}) } 'plain',
 	  $servers->leader;

@@ -186,8 +186,9 @@ moved("billing: $together", 'a new group moves to the leader of the first, which
 
 # --- switchovers ---
 
-# The groups wait for each other only for a time that depends on this.
-configure('election_timeout = 10s');
+# The groups wait for each other only for a time that depends on this.  One that was left behind would also
+# follow after half of it.
+configure('election_timeout = 2min');
 all_catch_up();
 $leader = common_leader();
 is(ask($leader, 'billing', 'SELECT max(priority) FROM pg_stat_raft_replication'),

@@ -63,12 +63,13 @@ $cluster->catch_up;
 is($cluster->value($follower, $oid_query), $oid, 'DDL that autovacuum executes is replicated')
   or $cluster->execute($follower, 'SELECT raft_repair()');
 
-# ANALYZE updates the row of a parent that has lost its children.  Here that row is far from the catalog's end.
+# ANALYZE updates the row of a parent that has lost its children.  Here that row is far from the catalog's end,
+# and the worker has committed for another table before, so that it knows where its WAL begins.
 my $grow_catalog = 'UPDATE pg_class SET relpages = relpages; ' x 40;
 
-run('CREATE TABLE parent (n int); CREATE TABLE child () INHERITS (parent)',
+run('CREATE TABLE first (n int); CREATE TABLE parent (n int); CREATE TABLE child () INHERITS (parent)',
 	"BEGIN; SAVEPOINT s; $grow_catalog ROLLBACK TO s; CREATE TABLE at_the_end (); COMMIT",
-	'DROP TABLE child; INSERT INTO parent SELECT generate_series(1, 60)');
+	'DROP TABLE child; INSERT INTO first SELECT generate_series(1, 60); INSERT INTO parent TABLE first');
 $cluster->wait_until(
 	'an ANALYZE of the parent',
 	sub {

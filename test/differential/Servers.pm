@@ -151,6 +151,19 @@ sub close_sessions
 	return;
 }
 
+# Ends the sessions on the plain server and the leader whose statements have outlasted their client's patience.
+sub end_slow_statements
+{
+	my ($self) = @_;
+
+	$self->admin($_)->value(
+		"SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
+		WHERE state = 'active' AND backend_type = 'client backend' AND usename <> 'raft'
+			AND query_start < now() - interval '$RaftCluster::patience s' / 2"
+	) foreach 'plain', $self->leader;
+	return;
+}
+
 # Executes a statement about databases.  Repeats it while sessions that were closed are still there.
 sub insist
 {

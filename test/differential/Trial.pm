@@ -334,6 +334,8 @@ sub same_outcome
 {
 	my ($self, $plain, $group) = @_;
 
+	# Otherwise two timeouts would pass for the same outcome, and only one statement might still commit.
+	$self->{servers}->end_slow_statements, $self->diverge if $plain->{M} eq 'no answer';
 	$self->diverge
 	  if $plain->{C} ne $group->{C} && grep { $_->{M} =~ /^$cannot_compare/ } $plain, $group;
 	$self->{sequences}->expect_noise if $plain->{C} ne '00000';

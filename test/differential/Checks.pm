@@ -200,11 +200,11 @@ sub same_lines
 # With $only_group, this and definitions() leave the plain server out.
 sub rows
 {
-	my ($servers, $only_group) = @_;
+	my ($servers, $only_group, $is_repeated) = @_;
 	my $leader = $servers->leader;
 	my $query  = join ' UNION ALL ', $other_rows,
 	  $servers->admin($only_group ? $leader : 'plain')->value($make_query) // ();
-	my %rows;
+	my (%rows, $has_failed);
 
 	# the planner loads the expressions of indexes, whose functions may need this path
 	my $path = $servers->admin($leader)->value(
@@ -216,6 +216,14 @@ sub rows
 	{
 		my $result = $servers->admin($name)->answer;
 		$rows{$name} = $result->{error} ? [ [ all => $result->{error}{M} ] ] : $result->{rows};
+		$has_failed ||= RaftClient::code_of($result) eq '42804';
+	}
+
+	# ALTER TABLE can break an index whose expression makes a row of that table.  Only new sessions notice.
+	if ($has_failed && !$is_repeated)
+	{
+		delete $servers->{admin};
+		return rows($servers, $only_group, 1);
 	}
 
 	my $without = sub {

@@ -224,6 +224,9 @@ sub alarms
 {
 	my $log = RaftBatches::read_logs($cluster, \%log_offsets);
 
+	# This happens without raft_pg, too: spgprocesspending() follows a redirection to a tuple that the same
+	# VACUUM has already made a placeholder.
+	$log =~ s/ERROR:  unexpected SPGiST tuple state: 3\n.*CONTEXT:  while vacuuming index//g;
 	return join "\n", head 10,
 	  $log =~
 	  /^(.*(?:PANIC: |TRAP: |terminated by signal (?:4|6|7|8|11):|\] XX\d+ .*(?:ERROR|FATAL): ).*)/mg;

@@ -148,7 +148,7 @@ outcomes()
 faults()
 {
     owner_sql 'SELECT id FROM orders' | sort >stored
-    owner_sql 'SELECT id FROM item' | sort | comm -23 stored - | sed 's/^/incomplete /'
+    owner_sql 'SELECT id FROM item' | sort | comm -3 stored - | sed 's/^/incomplete /'
     outcomes acknowledged | comm -23 - stored | sed 's/^/missing /'
     outcomes 'acknowledged|failed in commit' | comm -13 - stored | sed 's/^/unexpected /'
 }

@@ -403,11 +403,13 @@ sub may_wait
 {
 	my ($self, $sql) = @_;
 
-	return 1 if $sql =~ /DROP ROLE/                                  && Prepared::undecided($self);
-	return 0 if !$self->{has_slow_indexes} || !$self->in_transaction && !Prepared::undecided($self);
-	return $self->{servers}->lacks_index($self->{servers}->leader,
-		only_keys => $sql !~
-		  /\b(ALTER|CLUSTER|CREATE|DROP|REFRESH|REINDEX|TRUNCATE|LOCK|ANALYZE)\b/);
+	return 1 if $sql =~ /DROP ROLE/ && Prepared::undecided($self);
+
+	my $is_open = $self->in_transaction || Prepared::undecided($self);
+	my $is_ddl  = $sql =~ /\b(ALTER|CLUSTER|CREATE|DROP|REFRESH|REINDEX|TRUNCATE|LOCK|ANALYZE)\b/;
+
+	return 0 if !$self->{has_slow_indexes} || !$is_open;
+	return $self->{servers}->lacks_index($self->{servers}->leader, only_keys => !$is_ddl);
 }
 
 # Has the second session commit these statements, or prepare them if there is a gid.

@@ -425,9 +425,12 @@ restore(const void *gid, const ErrorData *failure)
 	raft_prepare_as_user(OidIsValid(owner) ? owner : GetUserId(), gid);
 }
 
-/* Calls restore() and returns true.  After an error, logs a warning and returns false. */
+/*
+ * Calls restore() and returns true.  After an error, logs a warning and returns false.  If that was
+ * the cancel that follows unblock_applier(), its own message would blame a user.
+ */
 static bool
-try_restore(const char *gid)
+try_restore(RaftGroup *group, const char *gid)
 {
 	ErrorData  *error;
 
@@ -438,6 +441,8 @@ try_restore(const char *gid)
 	if (error == NULL)
 		return true;
 	raft_inserter_forget();
+	if (error->sqlerrcode == ERRCODE_QUERY_CANCELED && pg_atomic_read_u32(&group->twophase->must_release))
+		error->message = pstrdup("another prepared transaction has a conflicting lock");
 	ereport(WARNING,
 			(errcode(error->sqlerrcode),
 			 errmsg("could not restore the row locks of prepared transaction \"%s\": %s", gid,
@@ -479,7 +484,7 @@ restore_all(RaftGroup *group, const List *rows, const List *keyless)
 	{
 		pg_atomic_write_u32(&group->twophase->has_holders, true);
 		if (!TransactionIdIsValid(row->holder) &&
-			(was_blocked || list_member_ptr(keyless, row) || !try_restore(row->gid)))
+			(was_blocked || list_member_ptr(keyless, row) || !try_restore(group, row->gid)))
 			without_holder = lappend(without_holder, row);
 		pg_atomic_write_u32(&group->twophase->must_release, false);
 		has_guards |= !row->is_original;

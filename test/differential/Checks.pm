@@ -50,6 +50,10 @@ sub logs
 		{
 			my ($error, $rest) = ($1, $2);
 
+			next
+			  if $servers->{has_shared_ddl}
+			  && $error =~
+			  /transaction has a conflicting lock|^ERROR: +canceling statement due to user/;
 			found(applier => "$error on $name", $rest =~ /applier: ((?:DETAIL|CONTEXT): .*)/g);
 		}
 

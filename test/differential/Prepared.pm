@@ -49,6 +49,17 @@ sub blocks_readers
 	  ->value(q{SELECT count(*) FROM pg_locks WHERE pid IS NULL AND mode = 'AccessExclusiveLock'});
 }
 
+# Have two undecided transactions both indexed a table, or the like?  A new leader may then warn that it cannot
+# prepare both: see doc/concepts/prepared-transactions.md.
+sub share_ddl
+{
+	my ($trial) = @_;
+
+	return $trial->{servers}->admin('plain')->value(
+		q{SELECT 1 FROM pg_locks WHERE pid IS NULL AND locktype = 'relation' AND mode = 'ShareLock'
+		GROUP BY database, relation HAVING count(*) > 1});
+}
+
 # Is this an error that the wider locks of a new leader may cause, or a wait that Trial::may_wait() expects?
 sub is_guarded
 {
@@ -81,6 +92,7 @@ sub end_block
 
 	$trial->{undecided}{ $sql =~ s/.* '|'//gr } = ++$Trial::counts{prepared}
 	  if grep { /^PREPARE TRANSACTION/ } map { @{ $_->{results} // [] } } $expected, $got;
+	$trial->{servers}{has_shared_ddl} ||= undecided($trial) > 1 && share_ddl($trial);
 	return $trial->same_outcome($expected, $got);
 }
 

@@ -124,6 +124,7 @@ sub prepare
 		$servers->news($_) foreach $servers->members;
 		$self->note_snapshots;
 	}
+	delete $servers->{has_shared_ddl};
 	$servers->set_small_entries(0);
 	$servers->renew_slot;
 	Thresholds::restore();

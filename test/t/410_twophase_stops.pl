@@ -276,6 +276,10 @@ prepare(disable =>
 prepare(insert => 'INSERT INTO keyless VALUES (-1)');
 ok(lead(($cluster->others($leader))[0]),
 	'a new leader takes writes although two prepared transactions block each other');
+like(
+	log_of($leader),
+	qr/could not restore the row locks .*: another prepared transaction has a conflicting lock/,
+	'the warning about two prepared transactions that block each other gives that reason');
 is(error($leader, q{ROLLBACK PREPARED 'disable'}) . commit('insert'),
 	'', 'a new leader decides two prepared transactions that block each other');
 

@@ -6,8 +6,10 @@ use warnings;
 
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftExtra;
 use Test::More;
 
+# Not the README's set-up, because no automatic repair may hide that the follower is stuck.
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
 	settings => { autovacuum_naptime => 1, fsync => 'off', 'raft_pg.election_timeout' => '2s' });
@@ -81,6 +83,8 @@ unlike(
 	slurp_file($cluster->node($leader)->logfile),
 	qr/raft_pg assertion/,
 	'autovacuum finds its change in a large catalog without reading WAL');
+
+end_unless_extra();
 
 # --- DDL ---
 

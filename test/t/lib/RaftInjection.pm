@@ -61,7 +61,7 @@ sub wait_reached
 		sub { -s $path && PostgreSQL::Test::Utils::slurp_file($path) =~ /^(\d+)\n/ ? $1 : 0 });
 }
 
-# Kills the server of which a process has reached this injection point, as RaftCluster::kill9()
+# Kills the server of which a process has reached this injection point, as RaftProcesses::kill9()
 # does.  A process that is held does not notice by itself that its postmaster has died.
 sub kill_server
 {

@@ -43,7 +43,7 @@
 #   make simulate SEEDS=1000000   simulate groups with random faults, one per seed
 #   make mutants [MUTANT=]        put back old bugs of the algorithm and the servers: tests must
 #                                 find each
-#   make random-mutants [MUTANT= MINUTES=10 SEED=]
+#   make random-mutants [MUTANT= MINUTES=10 SEED= JOBS=1]
 #                                 count how many bugs that people have found the torture and the
 #                                 fuzzer find alone
 #   make fuzz [SECONDS=60]        feed random bytes to the decoders and to a core
@@ -132,7 +132,7 @@ mutants:
 	fi
 
 random-mutants:
-	@PG_CONFIG='$(PG_CONFIG)' ONLY=random MUTANT='$(mutant)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
+	@PG_CONFIG='$(PG_CONFIG)' ONLY=random JOBS='$(or $(JOBS),1)' MUTANT='$(mutant)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
 
 coverage:
 	@PG_CONFIG='$(PG_CONFIG)' $(here)/test/coverage/run

@@ -1,6 +1,7 @@
 # random.sh
 #     The stage "random" of test/run, which sources this file.  It gives each mutant of found_by_hand, or
-#     those that MUTANT names, to the torture or the fuzzer, for up to MINUTES (default 10).
+#     those that MUTANT names, to the torture or the fuzzer, for up to MINUTES (default 10).  JOBS of them
+#     run side by side.
 
 # random_finder mutant: prints which of the two found_by_hand names for this bug; "-" = neither can find it.
 random_finder()
@@ -33,7 +34,7 @@ end_script()
 # Sets "finding", and "ended" to the number of scripts that have ended by themselves.
 run_at_random()
 {
-    local deadline=$((SECONDS + 60 * ${MINUTES:-10})) script pid pids=
+    local deadline=$((SECONDS + 60 * ${MINUTES:-10})) script run pid pids=
     local LONG=1 MINUTES=1000 ROUNDS= TRANSACTIONS=100000
 
     for script in 261_stress_torture 305_follower_differential; do
@@ -53,40 +54,65 @@ run_at_random()
         end_script "$pid"
     done
     wait
-    stop_servers
-    rm -rf "$work"/tap/*."$1"/tmp_check/t_*_data
+    for run in "$work"/tap/*."$1"; do
+        work=$run stop_servers
+        rm -rf "$run"/tmp_check/t_*_data
+    done
 }
 
-# A mutant that is not found is no failure, since the figure is the result.  A finding without a bug is.
+# install_mutant name: installs the library with this bug in a copy of the server, $work/name.
+install_mutant()
+{
+    cp -al "$work/stop" "$work/$1"
+    patch_servers "$1" || die "$1.patch no longer applies; see test/mutants/README.md"
+    stop_bin=$work/$1${stop_bin#"$work/stop"} build_injection_points >>"$work/build.log" 2>&1 ||
+        die "$1.patch does not compile"
+    patch_servers "$1" --reverse || die "could not revert $1.patch"
+}
+
+# try_mutant name: runs the random tests on that copy, and prints a line with the outcome.
+try_mutant()
+{
+    local begin=$SECONDS finding ended
+
+    stop_bin=$work/$1${stop_bin#"$work/stop"} run_at_random "$1"
+    [ -n "$finding" ] || [ "$ended" = 0 ] || finding="NOT FOUND, but a script has died"
+    printf '   %-32s %4d s  %s\n' "$1" $((SECONDS - begin)) "${finding:-NOT FOUND}" | tee -a "$work/outcomes"
+}
+
+# Tests that the random tests find nothing without a bug, since otherwise their findings prove nothing.
+try_without_bug()
+{
+    local begin=$SECONDS finding ended
+
+    run_at_random none
+    if [ -n "$finding" ] || [ "$ended" != 0 ]; then
+        result "without a bug, SEED=$SEED: ${finding:-a script has died}" 0 1 $((SECONDS - begin))
+    else
+        result "without a bug, SEED=$SEED finds nothing" 1 0 $((SECONDS - begin))
+    fi
+}
+
+# A mutant that is not found is no failure, since the figure is the result.
 random_mutants()
 {
-    local names mutant begin=$SECONDS finding ended found=0 tried=0 SEED=${SEED:-$(date +%s)} EXTRA=1
+    local names mutant SEED=${SEED:-$(date +%s)} EXTRA=1
 
     names=${MUTANT:-$(awk '/^[A-Z]/ { print $1 }' "$source/test/mutants/found_by_hand")}
     names=$(applicable_mutants $names) || exit 1
     prepare_scripts
     prepare_injection_points "$copt" || { show "$work/build.log" 60; die "the build has failed"; }
-    run_at_random none
-    if [ -n "$finding" ] || [ "$ended" != 0 ]; then
-        result "without a bug, SEED=$SEED: ${finding:-a script has died}" 0 1 $((SECONDS - begin))
-        return
-    fi
-    result "without a bug, SEED=$SEED finds nothing" 1 0 $((SECONDS - begin))
-
+    : >"$work/outcomes"
     for mutant in $names; do
-        tried=$((tried + 1))
         if [ -z "${MUTANT:-}" ] && [ "$(random_finder "$mutant")" = - ]; then
             printf '   %-32s         NOT FOUND: nothing leads there\n' "$mutant"
             continue
         fi
-        patch_servers "$mutant" || die "$mutant.patch no longer applies; see test/mutants/README.md"
-        build_injection_points >>"$work/build.log" 2>&1 || die "$mutant.patch does not compile"
-        begin=$SECONDS
-        run_at_random "$mutant"
-        patch_servers "$mutant" --reverse || die "could not revert $mutant.patch"
-        [ -z "$finding" ] || found=$((found + 1))
-        [ -n "$finding" ] || [ "$ended" = 0 ] || finding="NOT FOUND, but a script has died"
-        printf '   %-32s %4d s  %s\n' "$mutant" $((SECONDS - begin)) "${finding:-NOT FOUND}"
+        [ "$(jobs -rp | wc -l)" -lt "$JOBS" ] || wait -n
+        install_mutant "$mutant"
+        try_mutant "$mutant" &
     done
-    echo "   the random tests have found $found of $tried"
+    wait
+    echo "   the random tests have found $(grep -cv 'NOT FOUND' "$work/outcomes") of $(wc -w <<<"$names")"
+    try_without_bug
 }

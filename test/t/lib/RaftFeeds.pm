@@ -448,7 +448,7 @@ sub consume
 	while ($self->goes_on)
 	{
 		my $left  = rand(rand() < 0.3 ? 200000 : 5000);
-		my $error = $self->stream($self->any_server, sub { $self->goes_on && $left-- > 0 });
+		my $error = $self->stream($self->any_server, sub { $self->is_wanted && $left-- > 0 });
 
 		append_to_file($errors, "$error\n") if $error;
 		sleep 0.2;

@@ -28,15 +28,19 @@ use warnings;
 use File::Path qw(make_path remove_tree);
 use List::Util qw(all head shuffle);
 use PostgreSQL::Test::Utils;
+use RaftBatches;
+use RaftConsumer;
 use RaftDrain;
+use RaftFeatures;
 use RaftIndexes;
 use RaftLoad;
 use RaftOperations qw(@servers);
 use RaftUndecided;
 use Test::More;
+use Time::HiRes qw(sleep);
 
 my ($cluster, $stalls, $disk);
-my (@deck, $deals);
+my (@deck,    $deals,  $restores);
 
 # A member must keep these options, wherever it moves.
 our %settings = ('raft_pg.member_options' => 'user=raft sslmode=disable');
@@ -202,6 +206,129 @@ sub switch_over_beside_jobs
 	  && $cluster->define(RaftIndexes::drop_indexes(['rebuilt'], ['small']));
 }
 
+# Sends a command, and keeps its backend from running while the leader is to hand over.  Returns how both end.
+sub switch_over_beside
+{
+	my ($command, @login) = @_;
+	my $leader  = leader();
+	my $caller  = $cluster->client($leader, dbname => 'postgres');
+	my $session = $cluster->client($leader, ordinary => 1, @login);
+	my $pid     = $session->value('SELECT pg_backend_pid()');
+
+	$disk->stop($_) foreach $cluster->others($leader);
+	$session->send_query($command);
+	$cluster->wait_for($leader,
+		"SELECT count(*) FROM pg_stat_get_activity($pid) WHERE wait_event_type ~ 'Extension|Lock'");
+	kill 'STOP', $pid;
+	$disk->go_on($_) foreach $cluster->others($leader);
+	$caller->send_query('SELECT raft_transfer_leadership()');
+	sleep 1 + rand;
+	kill 'CONT', $pid;
+	return map { RaftDatabases::describe($_->answer) . ", with $command" } $session, $caller;
+}
+
+# Each kind of command that needs a majority is slow during a switchover.
+sub switch_over_beside_commands
+{
+	my @sender   = (user => 'feed', replication => 'database');
+	my @commands = (
+		[ 'INSERT INTO purchase DEFAULT VALUES', user => 'shopper' ],
+		['ALTER ROLE shopper CONNECTION LIMIT 40'],
+		[q{SELECT raft_propose(repeat('x', 2000))}]);
+
+	push @commands, [ 'CREATE_REPLICATION_SLOT brief LOGICAL pgoutput', @sender ],
+	  [ 'DROP_REPLICATION_SLOT brief', @sender ]
+	  if RaftFeatures::has('slots');
+	lengthen_timeouts();
+	return is(join("\n", grep { !/^ok/ } map { switch_over_beside(@$_) } @commands),
+		'', 'a switchover lets each command finish that has begun');
+}
+
+# Connects to the slots that only the script reads.  Returns the sessions when all slots are in use.
+sub use_all_slots
+{
+	my ($leader) = @_;
+	my %consumers =
+	  map { $_ => RaftConsumer->new($cluster, $leader) }
+	  RaftFeatures::has('slots') ? qw(stream late) : ();
+
+	$consumers{$_}->start($_) foreach keys %consumers;
+	$cluster->wait_for($leader, 'SELECT count(*) = 0 FROM pg_replication_slots WHERE NOT active');
+	return values %consumers;
+}
+
+# All servers get each timeout that is off by default, and take a checkpoint when it has passed.
+sub enable_timeouts
+{
+	my @consumers = use_all_slots(lengthen_timeouts());
+	my @admins    = map { $cluster->client($_, timeout => $RaftCluster::patience) } $cluster->names;
+	my @timeouts  = split ' ',
+	  $admins[0]->value(
+		q{SELECT string_agg(name, ' ') FROM pg_settings WHERE name ~ '^\w+_timeout$' AND boot_val = '0'}
+	  );
+	my $workers = q{SELECT string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity
+		WHERE backend_type ~ '^raft_pg (node|applier|keeper|launcher|reconciler)'};
+	my $alter = sub {
+		$_->run((map { "ALTER SYSTEM SET $_ = $_[0]" } @timeouts), 'SELECT pg_reload_conf()')
+		  foreach @admins;
+	};
+	my @before = map { $_->value($workers) } @admins;
+
+	RaftBatches::read_logs($cluster, \my %offsets);
+	$_->errors(map { "SET $_ = 0" } @timeouts) foreach @admins;
+	$alter->(q{'3s'});
+	sleep 5;
+	$_->run('CHECKPOINT') foreach @admins;
+	$alter->('DEFAULT');
+	$_->close foreach @consumers;
+	return is_deeply(
+		[   (map { $_->value($workers) } @admins),
+			RaftBatches::read_logs($cluster, \%offsets) =~ /(invalidating .*)/g ],
+		\@before,
+		"PostgreSQL's timeouts end no worker, and no slot that is in use");
+}
+
+# Starts a base backup of this member on a server that can reach neither the members nor the publisher.
+sub start_backup
+{
+	my ($name) = @_;
+	my $source = $cluster->node($name);
+	my $server = PostgreSQL::Test::Cluster->new('restored' . ++$restores);
+	local $ENV{PGPASSFILE} = '/nonexistent';
+
+	$source->backup('latest');
+	$server->init_from_backup($source, 'latest');
+	remove_tree($source->backup_dir . '/latest', $server->data_dir . '/pg_hba.conf');
+	$server->append_conf('pg_hba.conf',     "local all all trust\nhost all all 127.0.0.1/32 trust");
+	$server->append_conf('postgresql.conf', 'max_logical_replication_workers = 0');
+	$server->start;
+	return $server;
+}
+
+# A backup of any member is recovered elsewhere, as a group of its own.
+sub restore_backup
+{
+	my $last = $cluster->value(leader(), 'SELECT coalesce(max(id), 0) FROM writes');
+	my $rows = "SELECT concat(sum(hashtext(id || name))) FROM writes WHERE id <= $last";
+	my $listed =
+	  q{SELECT concat(string_agg(problem, ', ' ORDER BY problem)) FROM raft_check() WHERE database = 'app'};
+	my $wanted = $cluster->value(leader(), $rows);
+	my $server = start_backup(shuffle $cluster->names);
+
+	$server->safe_psql(postgres => 'SELECT raft_recover(accept_loss => true)');
+	$server->poll_query_until(app => 'SELECT raft_is_leader()');
+	my $got      = $server->safe_psql(app => "INSERT INTO purchase DEFAULT VALUES; $rows");
+	my $is_alike = $cluster->wait_until('the same findings',
+		sub { $server->safe_psql(postgres => $listed) eq $server->safe_psql(app => $listed) });
+
+	$server->stop('immediate');
+	remove_tree($server->data_dir);
+	return is($got, $wanted,
+		'a recovered backup has the rows that were committed before it, and takes writes')
+	  && ok($is_alike,
+		"the check of a recovered server has the findings of its database's own check");
+}
+
 # A table outgrows a follower's disk.  This is in "postgres", since commands and slots keep a node stuck.
 sub outgrow_disk
 {
@@ -291,6 +418,9 @@ our %incidents = (
 	'a move to listed addresses'              => sub { move(0) },
 	'a move by raft_alter_node()'             => sub { move(1) },
 	'a switchover beside jobs'                => \&switch_over_beside_jobs,
+	'switchovers beside slow commands'        => \&switch_over_beside_commands,
+	'short timeouts of PostgreSQL'            => \&enable_timeouts,
+	'the recovery of a backup'                => \&restore_backup,
 	'a full disk'                             => sub { in_main(\&outgrow_disk) },
 	'changes to the leader alone'             => \&favor_leader,
 	'changes to the roles of the group'       => \&weaken_roles,

@@ -49,6 +49,10 @@ my $loads = 0;
 # If this is true, every third session waits until its commits are applied by a majority.
 our $varies_commits;
 
+# If this is set, clients pause the longer, the further the number of runnable processes exceeds it.  Twenty clients
+# would otherwise leave a snapshot or a check only a twentieth of a small machine.
+our $most_runnable;
+
 # Options: clients (how many), names (nodes to propose on), pause (seconds that a client waits after
 # each command).  At full speed, clients would take the processors from everything that is to happen
 # meanwhile.  user: the role of the clients.
@@ -121,7 +125,18 @@ sub spawn
 }
 
 # In a process of spawn(), returns true until finish() is called, or the script has died.
-sub goes_on { my ($self) = @_; return !-e $self->{stop} && getppid == $self->{parent}; }
+sub is_wanted { my ($self) = @_; return !-e $self->{stop} && getppid == $self->{parent}; }
+
+# The same before a client's next turn, which waits a little if the machine is overloaded.
+sub goes_on
+{
+	my ($self) = @_;
+	my $excess =
+	  $most_runnable && slurp_file('/proc/loadavg') =~ m{(\d+)/} ? $1 / $most_runnable - 1 : 0;
+
+	sleep rand $excess if $excess > 0;
+	return $self->is_wanted;
+}
 
 # Main loop of the writer.  It does not wait long for an answer: its leader may be cut off or paused.
 sub write_rows

@@ -73,7 +73,7 @@ sub watch
 	my %done = map { $_ => $progress{$_}->() } keys %progress;
 	my (%before, %counted);
 
-	while ($self->goes_on)
+	while ($self->is_wanted)
 	{
 		my %now = map { $_ => 1 } map { $self->look_at($_) } keys %{ $self->{cluster}{nodes} };
 		my %was = %done;

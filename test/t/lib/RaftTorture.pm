@@ -465,6 +465,7 @@ sub run
 	my $main = sub { start(); run_rounds(\%options) && check_the_checks() };
 
 	$RaftLoad::varies_commits = $is_long;
+	$RaftLoad::most_runnable  = $is_long && 4 * `nproc`;
 	local %ENV = (%ENV, $is_long ? %RaftIncidents::environment : ());
 	create_cluster(proxy => !!$options{faults});
 	return $main->() if !$options{faults};

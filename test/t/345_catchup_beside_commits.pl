@@ -30,7 +30,8 @@ sub begin
 
 $cluster->node($old)
   ->safe_psql('postgres',
-	q{CREATE SCHEMA app; CREATE TABLE app.item (id int PRIMARY KEY); CREATE SEQUENCE app.n});
+	q{CREATE SCHEMA app; CREATE TABLE app.item (id int PRIMARY KEY); CREATE SEQUENCE app.n;
+	CREATE VIEW app.items AS TABLE app.item; CREATE UNLOGGED TABLE app.cache (id int)});
 
 # --- a leader is repaired ---
 
@@ -40,8 +41,9 @@ $stop->set('snapshot_taken', 'wait');
 my $repair = begin('SELECT raft_repair()');
 $stop->wait_reached('snapshot_taken');
 my @writers = map { begin($_) } 'INSERT INTO app.item VALUES (1)', 'ALTER TABLE app.item ADD n int',
-  q{BEGIN; SET LOCAL raft_pg.request_id = '00000000-0000-0000-0000-000000000001'; COMMIT};
-push @writers, begin(q{SELECT nextval('app.n')});
+  q{BEGIN; SET LOCAL raft_pg.request_id = '00000000-0000-0000-0000-000000000001'; COMMIT},
+  q{SELECT nextval('app.n')}, 'INSERT INTO app.items VALUES (2)',
+  'INSERT INTO app.cache VALUES (3); INSERT INTO app.item VALUES (3)';
 $cluster->wait_until(
 	'the writers to wait, or to be through',
 	sub {
@@ -50,11 +52,6 @@ $cluster->wait_until(
 	});
 is(scalar(grep { $_->is_answered } @writers), 0, 'nothing commits beside a snapshot');
 $stop->clear('snapshot_taken');
-
-# See test/excuses.
-like(pop(@writers)->answer->{error}{C} // '',
-	qr/^(40P01)?$/,
-	'a commit that has locked only a sequence succeeds, or loses a deadlock with the repair');
 is(join('', map { $_->answer->{error}{M} // '' } $repair, @writers),
 	'', 'commits wait for the repair of their leader');
 is($cluster->differences($old),

@@ -13,6 +13,7 @@
 #include "replication/snapshot/install.h"
 
 #include "access/table.h"
+#include "access/transam.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/partition.h"
@@ -43,6 +44,7 @@
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
+#include "util/catalog_rows.h"
 #include "util/injection_point.h"
 #include "util/table_storage.h"
 #include "utils/fmgrprotos.h"
@@ -279,23 +281,48 @@ lock_with_ancestors(Oid table)
 }
 
 /*
+ * Returns the OIDs of the relations that a writer may lock, in the order in which a statement does so:
+ * views come first, and sequences last.  If they are too many for the lock table, returns only the
+ * replicated tables, or else none.
+ */
+static List *
+writable_relations(void)
+{
+	List	   *tables = raft_replicated_tables();
+	List	   *all = list_copy(tables);
+
+	foreach_tuple(tuple, raft_catalog_all(RelationRelationId, NULL))
+	{
+		Form_pg_class form = RAFT_FORM(pg_class, tuple);
+
+		if (form->oid < FirstNormalObjectId || form->relpersistence == RELPERSISTENCE_TEMP)
+			continue;
+		if (form->relkind == RELKIND_SEQUENCE)
+			all = lappend_oid(all, form->oid);
+		else if (form->relkind == RELKIND_VIEW || form->relkind == RELKIND_FOREIGN_TABLE ||
+				 (form->relkind == RELKIND_RELATION && form->relpersistence == RELPERSISTENCE_UNLOGGED))
+			all = lcons_oid(form->oid, all);
+	}
+	if (raft_locks_fit(list_length(all)))
+		return all;
+	return raft_locks_fit(list_length(tables)) ? tables : NIL;
+}
+
+/*
  * Waits for the sessions that are committing replicated transactions, and blocks further ones
  * until our transaction ends.  Also waits for and blocks DDL.  Finally replaces the active MVCC
  * snapshot with one that sees those commits.
  *
- * On a leader we lock the replicated tables before we block commits.  Otherwise a writer could wait
- * at its commit for us, while it holds a table lock that we need.  If the tables are too many to
+ * On a leader we lock whatever can be written before we block commits.  Otherwise a writer could wait
+ * for us, while it holds a lock that replace_contents() needs.  If the relations are too many to
  * lock, we rely on the launcher to terminate such sessions.
  */
 static void
 lock_commits_out(RaftGroup *group)
 {
-	List	   *tables;
-
 	raft_ddl_exclude();
-	tables = raft_group_role(group) == RAFT_LEADER ? raft_replicated_tables() : NIL;
-	foreach_oid(table, raft_locks_fit(list_length(tables)) ? tables : NIL)
-		lock_with_ancestors(table);
+	foreach_oid(relation, raft_group_role(group) == RAFT_LEADER ? writable_relations() : NIL)
+		lock_with_ancestors(relation);
 	raft_commit_locks_acquire(0, RAFT_COMMIT_LOCKS_ALL);
 
 	/* Take a new MVCC snapshot, which sees the commits for which we have waited. */

@@ -28,8 +28,8 @@ sub begin
 	return $client;
 }
 
-$cluster->node($old)
-  ->safe_psql('postgres',
+$cluster->node($old)->safe_psql(
+	'postgres',
 	q{CREATE SCHEMA app; CREATE TABLE app.item (id int PRIMARY KEY); CREATE SEQUENCE app.n;
 	CREATE VIEW app.items AS TABLE app.item; CREATE UNLOGGED TABLE app.cache (id int)});
 

@@ -30,7 +30,7 @@ use parent 'RaftLoad';
 use List::Util qw(max);
 use PostgreSQL::Test::Utils;
 use RaftClient;
-use RaftFeeds;
+use RaftConsumer;
 use Test::More;
 use Time::HiRes qw(sleep);
 
@@ -99,7 +99,7 @@ sub resolve
 	my ($self, $session) = @_;
 	my $named = $self->{named} =
 	  max($self->{named}, named_lsns(read_logs($self->{cluster}, $self->{offsets} //= {})));
-	my $lsn    = RaftFeeds::lsn($named);
+	my $lsn    = RaftConsumer::text($named);
 	my $result = $session->query(
 		"SELECT CASE
 		WHEN remote_lsn > '$lsn' THEN CASE WHEN NOT subenabled THEN 'ALTER SUBSCRIPTION inflow ENABLE' END

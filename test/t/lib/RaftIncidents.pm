@@ -193,8 +193,9 @@ sub switch_over_beside_jobs
 	$cluster->define(RaftIndexes::slow_index('rebuilt', 1));
 	my $leader = lengthen_timeouts();
 	my @jobs =
-	  map { RaftLoad->start_writer($cluster, 'deputy', "$_ -- %s") } $rebuilds[ rand @rebuilds ],
-	  'REINDEX INDEX CONCURRENTLY small_pkey';
+	  map {
+		RaftLoad->start_writer($cluster, 'deputy', "$_ -- %s", timeout => $RaftCluster::patience)
+	  } $rebuilds[ rand @rebuilds ], 'REINDEX INDEX CONCURRENTLY small_pkey';
 
 	$_->wait_progress(1) foreach @jobs;
 	my $drain   = RaftDrain->begin($cluster, $leader, 'raft_transfer_leadership()', 'app');
@@ -431,10 +432,10 @@ our %incidents = (
 		in_main(sub { RaftUndecided::across($cluster, 'snapshot') });
 	});
 
-# Runs some incidents, and returns true if their tests have passed.  The first two calls have all of them.
+# Runs some incidents, and returns true if their tests have passed.  The first call has all of them.
 sub endure
 {
-	foreach (1 .. (++$deals <= 2 ? (1 + keys %incidents) / 2 : 2))
+	foreach (1 .. ($deals++ ? 2 : keys %incidents))
 	{
 		@deck = shuffle sort keys %incidents if !@deck;
 		my $name = shift @deck;

@@ -89,7 +89,7 @@ sub start
 # Starts only one client, which follows the leader as this role, and inserts rows with this statement.
 sub start_writer
 {
-	my ($class, $cluster, $user, $statement) = @_;
+	my ($class, $cluster, $user, $statement, %options) = @_;
 
 	return RaftLoad::start(
 		$class, $cluster,
@@ -99,7 +99,8 @@ sub start_writer
 		timeout   => 3,
 		pause     => 0.05,
 		user      => $user,
-		statement => $statement);
+		statement => $statement,
+		%options);
 }
 
 # Runs a client's main loop in a new process.  Passes it the name of a file for its results, and

@@ -245,7 +245,8 @@ $later->send_query(
 	q{BEGIN; SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true); COMMIT});
 shows('b', "$waits $later_pid", qr/t/);
 $stop->clear('iteration');
-is(RaftDatabases::describe($session->answer), 'ok', 'the update commits after that command');
+is(RaftDatabases::describe($session->answer),
+	'ok', 'the update commits after a command that was proposed meanwhile');
 is(RaftDatabases::describe($later->answer),
 	'ok', 'the update does not deadlock with a later commit that has a request id');
 is(everywhere($sql_version), '1.1 1.1 1.1', 'one statement updates all nodes with data');
@@ -342,7 +343,7 @@ all_run();
 is( everywhere($settings),
 	join(' ', ('default,written') x 3),
 	'with the new library, a snapshot gives its old tables the new columns');
-is($cluster->differences('b'), '', 'no node differs after that snapshot');
+is($cluster->differences('b'), '', 'no node differs after a snapshot of the new version');
 
 if ($ENV{RAFT_LONG})
 {

@@ -65,7 +65,7 @@ is(error($leader, q{INSERT INTO item (word) VALUES ('a')}),
 like(
 	$transfer->answer->{error}{D},
 	qr/Node "$one" is stuck at entry \d+/,
-	'a transfer to a stuck node fails with that reason');
+	'a transfer to a stuck node fails, and says why');
 
 # --- two stuck followers ---
 

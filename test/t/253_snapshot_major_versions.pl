@@ -133,6 +133,7 @@ like($expected, qr/^1400 200 48000 \w+$/, 'REFRESH gives both major versions the
 $cluster->locally($newer, 'DELETE FROM item WHERE id > 100');
 is(error($newer, $repair), '', 'the same definitions allow a snapshot from another major version');
 is(everywhere($rows), $expected, 'a snapshot from another major version brings lost rows back');
-is($cluster->differences($leader), '', 'no node differs after REFRESH and that snapshot');
+is($cluster->differences($leader),
+	'', 'no node differs after a snapshot from another major version');
 
 done_testing();

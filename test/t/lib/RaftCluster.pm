@@ -56,13 +56,14 @@ our %presets = (
 
 my @clusters;
 
-# On request, stop at the first failure: with an old bug (test/mutants), the rest might hang.
+# On request, stop at the first failure: with an old bug (test/mutants), the rest might hang.  A random test
+# goes on to say what it has found, and is then ended from outside.
 Test2::API::test2_stack()->top->listen(
 	sub {
 		my ($hub, $event) = @_;
 		my $assertion = $event->facet_data->{assert};
 		exit 1 if $assertion && !$assertion->{pass};
-	}) if $ENV{RAFT_FAIL_FAST};
+	}) if $ENV{RAFT_FAIL_FAST} && !$ENV{RAFT_LONG};
 
 # Options: nodes (names of the first members), spares (names of further servers, which can join
 # later), proxy (connect the servers through RaftProxy), hosts (host names to use with the proxy:

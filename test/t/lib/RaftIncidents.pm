@@ -207,7 +207,7 @@ sub switch_over_beside_jobs
 	  && $cluster->define(RaftIndexes::drop_indexes(['rebuilt'], ['small']));
 }
 
-# Sends a command, and keeps its backend from running while the leader is to hand over.  Returns how both end.
+# Sends a command, and keeps its backend from running while the leader is to hand over.  Returns what is wrong.
 sub switch_over_beside
 {
 	my ($command, @login) = @_;
@@ -224,8 +224,11 @@ sub switch_over_beside
 	$disk->go_on($_) foreach $cluster->others($leader);
 	$caller->send_query('SELECT raft_transfer_leadership()');
 	sleep 1 + rand;
+	my @early = grep { $cluster->state($_)->{role} eq 'leader' } $cluster->others($leader);
+
 	kill 'CONT', $pid;
-	return map { RaftDatabases::describe($_->answer) . ", with $command" } $session, $caller;
+	return map { "$_, with $command" } (map { "$_ leads too early" } @early),
+	  grep { $_ ne 'ok' } map { RaftDatabases::describe($_->answer) } $session, $caller;
 }
 
 # Each kind of command that needs a majority is slow during a switchover.
@@ -241,7 +244,7 @@ sub switch_over_beside_commands
 	  [ 'DROP_REPLICATION_SLOT brief', @sender ]
 	  if RaftFeatures::has('slots');
 	lengthen_timeouts();
-	return is(join("\n", grep { !/^ok/ } map { switch_over_beside(@$_) } @commands),
+	return is(join("\n", map { switch_over_beside(@$_) } @commands),
 		'', 'a switchover lets each command finish that has begun');
 }
 

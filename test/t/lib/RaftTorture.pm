@@ -382,6 +382,9 @@ sub create_cluster
 			has('slots')    ? RaftFeeds::settings()         : (),
 			has('neighbor') ? RaftNeighbor::settings($seed) : (),
 
+			# To start a worker every second, in six databases of each server, took a third of the processors' time.
+			$is_long ? (autovacuum_naptime => 3) : (),
+
 			# A new leader's subscription is to be at work while that still builds indexes.
 			has('subscription') ? (wal_retrieve_retry_interval => '500ms') : () });
 	RaftOperations::use_cluster($cluster);

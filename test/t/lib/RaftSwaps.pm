@@ -288,7 +288,8 @@ sub inspect_copy
 	return $origin && { origin => $origin, notes => \@notes };
 }
 
-# Records a CREATE DATABASE that has just ended, with what it has left.  Returns true if that is a copy.
+# Records a CREATE DATABASE that has just ended, with what it has left.  Returns true if that is a copy, and it or
+# an earlier one has been acknowledged.
 sub record_copy
 {
 	my ($self, %copy) = @_;
@@ -297,10 +298,11 @@ sub record_copy
 	  or die "a copy is unavailable after the outcome \"$copy{verdict}\"";
 
 	$self->record('copy', %copy, %$found, end => $end // now());
-	return !!%$found;
+	$self->{has_copied} ||= $copy{verdict} eq 'ok';
+	return %$found && $self->{has_copied};
 }
 
-# Drops the last copy, and tries to make another.  Returns true if there is one.
+# Drops the last copy, and tries to make another.  Returns what record_copy() does, or false.
 sub copy
 {
 	my ($self) = @_;

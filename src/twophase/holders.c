@@ -246,7 +246,13 @@ raft_holder_release(const RaftInDoubt *row)
 		return;
 	prepared = raft_prepared_xact_find(row->gid);
 	if (prepared != NULL && prepared->xid == row->holder)
+	{
+		LOCKTAG		tag = raft_gid_lock_tag(row->gid);
+
+		/* Wait for the session that has prepared it, but not for one that decides it. */
+		(void) LockAcquire(&tag, AccessShareLock, false, false);
 		FinishPreparedTransaction(row->gid, false);
+	}
 	raft_injection_point("holder_released");
 }
 

@@ -49,8 +49,8 @@
 static RaftGroup *preparing_in = NULL;
 
 /*
- * The locks that we need until the holder exists, but that it must not inherit.  They are session
- * locks, which an abort releases by itself.
+ * The locks that we need until others may finish the holder, but that it must not inherit.  They are
+ * session locks, which an abort releases by itself.
  */
 static List *session_locks;
 
@@ -81,6 +81,18 @@ lock_for_session(LOCKTAG tag, LOCKMODE mode)
 	(void) LockAcquire(&tag, mode, true, false);
 	session_locks = raft_held_locks_add(session_locks, &tag, mode);
 	MemoryContextSwitchTo(context);
+}
+
+/*
+ * Releases the session locks after PREPARE TRANSACTION; a callback of TopTransactionContext.  No other
+ * callback follows PostPrepare_Twophase(), before which LockGXact() says that the holder "is busy".
+ * With synchronous_commit = remote_apply, that can be long after XACT_EVENT_PREPARE.
+ */
+static void
+release_session_locks(void *arg)
+{
+	foreach_ptr(const RaftHeldLock, lock, session_locks)
+		(void) LockRelease(&lock->tag, lock->mode, true);
 }
 
 /* --- checks --- */
@@ -238,6 +250,7 @@ become_holder(const char *gid, const List *locks)
 		ereport(ERROR, (errmsg("the group has skipped the entry of PREPARE TRANSACTION")));
 	PopActiveSnapshot();
 	lock_for_session(raft_preparing_lock_tag(), RowExclusiveLock);
+	lock_for_session(raft_gid_lock_tag(gid), AccessExclusiveLock);
 	raft_held_locks_release_ordering(locks);
 	raft_injection_point("holder_preparing");
 }
@@ -275,6 +288,7 @@ raft_twophase_prepare(const char *gid)
 void
 raft_twophase_prepare_end(const char *gid, bool is_prepared)
 {
+	static MemoryContextCallback callback = {.func = release_session_locks};
 	RaftGroup  *group = preparing_in;
 
 	if (group == NULL)
@@ -286,6 +300,5 @@ raft_twophase_prepare_end(const char *gid, bool is_prepared)
 	pg_atomic_write_u32(&group->twophase->has_holders, true);
 	raft_drain_note_prepared(group, gid, true);
 	raft_set_last_commit_end(GetFlushRecPtr(NULL)); /* for synchronous standbys */
-	foreach_ptr(const RaftHeldLock, lock, session_locks)
-		(void) LockRelease(&lock->tag, lock->mode, true);
+	MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
 }

@@ -202,6 +202,60 @@ like(error($leader, q{SET lock_timeout = '60s'; INSERT INTO reloaded VALUES (1)}
 $cluster->becomes([$leader], 'SELECT count(*) FROM raft.deferred_unlinks',
 	0, 'the old files of a table that a prepared transaction has reloaded are removed');
 
+# --- a PREPARE TRANSACTION that has not returned yet ---
+
+# Stops the followers' appliers, and returns them after a session that waits for them in its PREPARE, and its PID.
+sub prepare_slowly
+{
+	$cluster->catch_up;
+	my @appliers = map { $cluster->process_titled($_, 'applier: app') } $cluster->others($leader);
+	my $session  = session();
+	my $pid = $session->run('SET synchronous_commit = remote_apply', 'SELECT pg_backend_pid()');
+
+	kill 'STOP', @appliers;
+	$session->send_query(q{BEGIN; INSERT INTO other VALUES (1); PREPARE TRANSACTION 'slow'});
+	await(q{SELECT count(*) FROM pg_locks WHERE pid IS NULL});
+	await("SELECT wait_event_type = 'Extension' FROM pg_stat_get_activity($pid)");
+	return ($session, $pid, @appliers);
+}
+
+# Returns true if a process of this server waits for that session, and false if it fails instead.
+sub waits_for_prepare
+{
+	my ($name) = @_;
+	my $waiters = q{SELECT count(*) FROM pg_locks WHERE locktype = 'object' AND NOT granted};
+
+	$cluster->wait_until('a wait',
+		sub { log_of($name) =~ /is busy/ || $cluster->value($name, $waiters) });
+	return log_of($name) !~ /is busy/;
+}
+
+foreach my $verb (qw(ROLLBACK COMMIT))
+{
+	my ($preparer, undef, @appliers) = prepare_slowly();
+	my $decider = session();
+
+	$decider->send_query("$verb PREPARED 'slow'");
+	my $goes_on = waits_for_prepare($leader) && !briefly('INSERT INTO other VALUES (2)');
+
+	kill 'CONT', @appliers;
+	ok($goes_on, "$verb PREPARED waits for a PREPARE that has not returned, while others commit");
+	is(join('', map { RaftClient::code_of($_->answer) } $preparer, $decider),
+		'', "a PREPARE and the $verb PREPARED that has waited for it both succeed");
+}
+
+my ($preparer, $preparer_pid, @appliers) = prepare_slowly();
+
+kill 'STOP', $preparer_pid;
+kill 'CONT', @appliers;
+$cluster->value($leader, 'SELECT raft_transfer_leadership()', dbname => 'postgres');
+my $has_waited = waits_for_prepare($leader);
+
+kill 'CONT', $preparer_pid;
+ok($has_waited, "a former leader's applier waits for a PREPARE that has not returned");
+follow();
+is(commit('slow'), '', 'the next leader commits a transaction whose PREPARE has not returned');
+
 # --- the only source of a snapshot ---
 
 # Lets a follower return that needs a snapshot, while the other is down.  Before that, prepares a

@@ -189,6 +189,7 @@ sub move
 sub switch_over_beside_jobs
 {
 	my @rebuilds = ('REINDEX TABLE rebuilt', 'ALTER TABLE rebuilt ALTER id TYPE int USING id + 0');
+	local $RaftLoad::most_runnable = 0;
 
 	$cluster->define(RaftIndexes::slow_index('rebuilt', 1));
 	my $leader = lengthen_timeouts();

@@ -38,7 +38,16 @@ $cluster->node($old)->safe_psql(
 # It would hand over first if another member could lead.
 $cluster->on_leader("SELECT raft_alter_node('$_', kind => 'learner')") foreach @others;
 $stop->set('snapshot_taken', 'wait');
+my $open = $cluster->client($old);
+$open->run('BEGIN; INSERT INTO app.item VALUES (4)');
 my $repair = begin('SELECT raft_repair()');
+$cluster->wait_for($old,
+	q{SELECT count(*) FROM pg_locks WHERE relation = 'app.item'::regclass AND NOT granted});
+is( $open->errors(
+		q{SET lock_timeout = 100; INSERT INTO app.items VALUES (5); INSERT INTO app.cache VALUES (5); COMMIT}
+	),
+	'',
+	'a transaction for which a repair waits can write further relations');
 $stop->wait_reached('snapshot_taken');
 my @writers = map { begin($_) } 'INSERT INTO app.item VALUES (1)', 'ALTER TABLE app.item ADD n int',
   q{BEGIN; SET LOCAL raft_pg.request_id = '00000000-0000-0000-0000-000000000001'; COMMIT},

@@ -248,6 +248,7 @@ my ($preparer, $preparer_pid, @appliers) = prepare_slowly();
 
 kill 'STOP', $preparer_pid;
 kill 'CONT', @appliers;
+$cluster->catch_up;
 $cluster->value($leader, 'SELECT raft_transfer_leadership()', dbname => 'postgres');
 my $has_waited = waits_for_prepare($leader);
 

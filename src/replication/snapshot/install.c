@@ -55,6 +55,9 @@
 /* await_log() stops waiting if no new entry has arrived for this many milliseconds. */
 #define LOG_PATIENCE_MS		5000
 
+/* lock_together() gives way to writers this many times. */
+#define LOCK_ATTEMPTS		10
+
 /* --- copying tables and sequences --- */
 
 /*
@@ -281,9 +284,8 @@ lock_with_ancestors(Oid table)
 }
 
 /*
- * Returns the OIDs of the relations that a writer may lock, in the order in which a statement does so:
- * views come first, and sequences last.  If they are too many for the lock table, returns only the
- * replicated tables, or else none.
+ * Returns the OIDs of the relations that a writer may lock, with views and partitioned tables first.  If
+ * they are too many for the lock table, returns only the replicated tables, or else none.
  */
 static List *
 writable_relations(void)
@@ -297,15 +299,40 @@ writable_relations(void)
 
 		if (form->oid < FirstNormalObjectId || form->relpersistence == RELPERSISTENCE_TEMP)
 			continue;
-		if (form->relkind == RELKIND_SEQUENCE)
-			all = lappend_oid(all, form->oid);
-		else if (form->relkind == RELKIND_VIEW || form->relkind == RELKIND_FOREIGN_TABLE ||
-				 (form->relkind == RELKIND_RELATION && form->relpersistence == RELPERSISTENCE_UNLOGGED))
+		if (form->relkind == RELKIND_VIEW || form->relkind == RELKIND_PARTITIONED_TABLE)
 			all = lcons_oid(form->oid, all);
+		else if (form->relkind == RELKIND_SEQUENCE || form->relkind == RELKIND_FOREIGN_TABLE ||
+				 (form->relkind == RELKIND_RELATION && form->relpersistence == RELPERSISTENCE_UNLOGGED))
+			all = lappend_oid(all, form->oid);
 	}
 	if (raft_locks_fit(list_length(all)))
 		return all;
 	return raft_locks_fit(list_length(tables)) ? tables : NIL;
+}
+
+/*
+ * Locks these relations against writers.  A writer for which we wait may go on to any other of them, so
+ * we give up our locks before we wait.  Busy writers might never leave them all alone, so after
+ * LOCK_ATTEMPTS we risk a deadlock.
+ */
+static void
+lock_together(const List *relations)
+{
+	for (int attempt = 0; attempt < LOCK_ATTEMPTS; attempt++)
+	{
+		int			n = 0;
+
+		while (n < list_length(relations) && ConditionalLockRelationOid(list_nth_oid(relations, n), ExclusiveLock))
+			n++;
+		if (n == list_length(relations))
+			break;
+		for (int i = 0; i < n; i++)
+			UnlockRelationOid(list_nth_oid(relations, i), ExclusiveLock);
+		LockRelationOid(list_nth_oid(relations, n), ExclusiveLock);
+		UnlockRelationOid(list_nth_oid(relations, n), ExclusiveLock);
+	}
+	foreach_oid(relation, relations)
+		lock_with_ancestors(relation);
 }
 
 /*
@@ -321,8 +348,8 @@ static void
 lock_commits_out(RaftGroup *group)
 {
 	raft_ddl_exclude();
-	foreach_oid(relation, raft_group_role(group) == RAFT_LEADER ? writable_relations() : NIL)
-		lock_with_ancestors(relation);
+	if (raft_group_role(group) == RAFT_LEADER)
+		lock_together(writable_relations());
 	raft_commit_locks_acquire(0, RAFT_COMMIT_LOCKS_ALL);
 
 	/* Take a new MVCC snapshot, which sees the commits for which we have waited. */

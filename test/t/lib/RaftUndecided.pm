@@ -114,7 +114,7 @@ sub violations_meanwhile
 	  if !$cluster->on_leader('INSERT INTO other DEFAULT VALUES', @names);
 	my $leader = $cluster->wait_leader(@names);
 
-	sleep rand 6;
+	sleep 3 + rand 5;
 	return map { "$_->{table} takes no more writes" }
 	  grep { $_->{was_writable} && !is_writable($leader, $_->{table}) } @$prepared;
 }
@@ -159,7 +159,7 @@ sub across
 		} @tables);
 	$cluster->on_leader(
 		join '; ',
-		RaftIndexes::slow_index('slow', 3, 'UNIQUE'),
+		(RaftIndexes::slow_index('slow', 3, 'UNIQUE')) x 2,   # for the applier, and for the builder
 		map { sprintf "CREATE $index{$_}", $_ } @tables);
 	my $leader   = $cluster->wait_leader;
 	my @prepared = map { prepare($leader, $_) } @tables;

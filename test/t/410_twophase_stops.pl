@@ -230,8 +230,10 @@ sub waits_for_prepare
 	return log_of($name) !~ /is busy/;
 }
 
-foreach my $verb (qw(ROLLBACK COMMIT))
+# Returns true if a decision waits for such a session, others commit meanwhile, and then both succeed.
+sub decide_early
 {
+	my ($verb) = @_;
 	my ($preparer, undef, @appliers) = prepare_slowly();
 	my $decider = session();
 
@@ -239,10 +241,13 @@ foreach my $verb (qw(ROLLBACK COMMIT))
 	my $goes_on = waits_for_prepare($leader) && !briefly('INSERT INTO other VALUES (2)');
 
 	kill 'CONT', @appliers;
-	ok($goes_on, "$verb PREPARED waits for a PREPARE that has not returned, while others commit");
-	is(join('', map { RaftClient::code_of($_->answer) } $preparer, $decider),
-		'', "a PREPARE and the $verb PREPARED that has waited for it both succeed");
+	return $goes_on && !grep { RaftClient::code_of($_->answer) } $preparer, $decider;
 }
+
+ok(decide_early('ROLLBACK'),
+	'ROLLBACK PREPARED waits for a PREPARE that has not returned, while others commit');
+ok(decide_early('COMMIT'),
+	'COMMIT PREPARED waits for a PREPARE that has not returned, while others commit');
 
 my ($preparer, $preparer_pid, @appliers) = prepare_slowly();
 

@@ -304,7 +304,7 @@ sub start_backup
 	$source->backup('latest');
 	$server->init_from_backup($source, 'latest');
 	remove_tree($source->backup_dir . '/latest', $server->data_dir . '/pg_hba.conf');
-	$server->append_conf('pg_hba.conf',     "local all all trust\nhost all raft 127.0.0.1/32 trust");
+	$server->append_conf('pg_hba.conf', "local all all trust\nhost all raft 127.0.0.1/32 trust");
 	$server->append_conf('postgresql.conf', 'max_logical_replication_workers = 0');
 	$server->start;
 	return $server;

@@ -31,7 +31,7 @@ use Test::More;
 use Thresholds;
 use Time::HiRes qw(sleep);
 
-my @tables  = map { "undecided$_" } 1 .. 12;
+my @tables  = map { "undecided$_" } 1 .. 20;
 my @indexes = ('UNIQUE INDEX ON %s (id)', 'INDEX ON %s (id)', 'INDEX ON %s USING hash (id)');
 my @steps   = (
 	'INSERT INTO %1$s (amount) SELECT generate_series(1, 20)',
@@ -93,10 +93,9 @@ sub prepare
 	my $session = $cluster->client($leader, ordinary => 1);
 	my %after   = (ROLLBACK => $session->value(summary($table)));
 	my ($verb)  = shuffle qw(COMMIT ROLLBACK);
+	my @chosen  = (head(1 + int rand 1.6, shuffle @steps), rand() < 0.7 ? $steps[0] : ());
 
-	$after{COMMIT} =
-	  $session->run('BEGIN', (map { sprintf $_, $table } head 1 + int rand 1.6, shuffle @steps),
-		summary($table));
+	$after{COMMIT} = $session->run('BEGIN', (map { sprintf $_, $table } @chosen), summary($table));
 	$session->run("PREPARE TRANSACTION '$table'");
 	return {
 		table    => $table,

@@ -108,7 +108,7 @@ random_mutants()
             printf '   %-32s         NOT FOUND: nothing leads there\n' "$mutant"
             continue
         fi
-        [ "$(jobs -rp | wc -l)" -lt "$JOBS" ] || wait -n
+        while [ "$(jobs -rp | wc -l)" -ge "$JOBS" ]; do wait -n; done
         install_mutant "$mutant"
         try_mutant "$mutant" &
     done

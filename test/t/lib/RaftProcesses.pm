@@ -21,7 +21,9 @@ sub kill9
 {
 	my ($self, @names) = @_;
 	my %postmaster = map { $_ => $self->node($_)->{_pid} } @names;
-	my @processes  = (values %postmaster, map { children_of($_) } values %postmaster);
+
+	kill 'STOP', values %postmaster;    # a child that we miss could keep the server from starting
+	my @processes = (values %postmaster, map { children_of($_) } values %postmaster);
 
 	$self->node($_)->kill9 foreach @names;
 	my $ended = $self->wait_until(

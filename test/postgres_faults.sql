@@ -1,0 +1,32 @@
+-- The random tests tolerate three errors as faults of PostgreSQL itself.  This script raises each without raft_pg.
+-- Give it to psql on a throw-away server with wal_level = logical and max_prepared_transactions > 0.  Tried on 18.6.
+
+-- "unexpected SPGiST tuple state: 3" (t/lib/RaftTorture.pm).  A transaction in another database is older than
+-- the redirections, so VACUUM follows them.  But it does not keep VACUUM from removing them.
+\connect template1
+BEGIN; SELECT txid_current(); PREPARE TRANSACTION 'old';
+\connect postgres
+CREATE TABLE word (id int, word text);
+CREATE INDEX ON word USING spgist (word) WITH (fillfactor = 100);
+SELECT format('INSERT INTO word SELECT i, rpad(%s || md5(i::text), 1500) FROM generate_series(1, 300) i', n),
+	'DELETE FROM word WHERE id % 3 = 0', 'VACUUM (INDEX_CLEANUP on) word' FROM generate_series(1, 25) n \gexec
+
+-- 42804, but only in a new session (differential/Checks.pm)
+CREATE TABLE pair (a int, b int);
+CREATE FUNCTION one(anyelement) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 1; END';
+CREATE INDEX ON word ((id + one(ROW(1, 1)::pair)));
+SELECT count(*) FROM word;
+ALTER TABLE pair ALTER b TYPE text;
+SELECT count(*) FROM word;
+\connect template1
+ROLLBACK PREPARED 'old';
+\connect postgres
+SELECT count(*) FROM word;
+
+-- With assertions, a crash in ReorderBufferBuildTupleCidHash() (differential/Trial.pm)
+SELECT FROM pg_create_logical_replication_slot('slot', 'test_decoding', temporary => true);
+DO $$BEGIN FOR i IN 1..400 LOOP BEGIN
+	EXECUTE format('ALTER TABLE pair ADD c%s int; CREATE TABLE t%1$s (a int)', i);
+	IF i % 5 <> 0 THEN RAISE 'undone'; END IF;
+EXCEPTION WHEN raise_exception THEN END; END LOOP; END$$;
+SELECT count(*) FROM pg_logical_slot_get_changes('slot', NULL, NULL);

@@ -29,7 +29,6 @@ use RaftIndexes;
 use RaftOperations;
 use Test::More;
 use Thresholds;
-use Time::HiRes qw(sleep);
 
 my @tables  = map { "undecided$_" } 1 .. 20;
 my @indexes = ('UNIQUE INDEX ON %s (id)', 'INDEX ON %s (id)', 'INDEX ON %s USING hash (id)');
@@ -104,7 +103,8 @@ sub prepare
 		summary  => $after{$verb} };
 }
 
-# Returns what is wrong while only these members are there.  The builder of a key may wait for a decision.
+# Returns what is wrong while only these members are there.  The writers of a table with a new key may wait
+# for a decision, but the key's build does so only behind DDL.
 sub violations_meanwhile
 {
 	my ($prepared, @names) = @_;
@@ -112,10 +112,14 @@ sub violations_meanwhile
 	return 'the group takes no writes'
 	  if !$cluster->on_leader('INSERT INTO other DEFAULT VALUES', @names);
 	my $leader = $cluster->wait_leader(@names);
+	my @open   = grep { $_->{was_writable} } @$prepared;
+	my $tables = join ',', map { $_->{table} } @open;
 
-	sleep 3 + rand 5;
+	$cluster->wait_for(
+		$leader, "SELECT 1 FROM pg_index WHERE indrelid = ANY ('{$tables}'::regclass[])
+		AND indisunique AND NOT indisvalid HAVING count(*) = 0") or return 'a key is not built';
 	return map { "$_->{table} takes no more writes" }
-	  grep { $_->{was_writable} && !is_writable($leader, $_->{table}) } @$prepared;
+	  grep { !$_->{has_key} && !is_writable($leader, $_->{table}) } @open;
 }
 
 # Decides a transaction, first in its own session as a transaction manager would.  Returns what is wrong.
@@ -163,8 +167,8 @@ sub across
 	my $leader   = $cluster->wait_leader;
 	my @prepared = map { prepare($leader, $_) } @tables;
 
-	$_->{was_writable} = $index{ $_->{table} } !~ /UNIQUE/ && is_writable($leader, $_->{table})
-	  foreach @prepared;
+	$_->{has_key}      = $index{ $_->{table} } =~ /UNIQUE/ foreach @prepared;
+	$_->{was_writable} = is_writable($leader, $_->{table}) foreach @prepared;
 	$events{$event}->($leader, sub { push @found, violations_meanwhile(\@prepared, @_) });
 	push @found, map { decide($_) } @prepared;
 	$cluster->catch_up;

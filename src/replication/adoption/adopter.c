@@ -66,7 +66,7 @@ commit(void)
  * "activity" is shown in pg_stat_activity meanwhile.
  */
 static void
-await_holders(RaftAdoptionLock which, const char *activity)
+await_lockers(RaftAdoptionLock which, const char *activity)
 {
 	begin(activity);
 	raft_adoption_await(which);
@@ -125,7 +125,7 @@ capture_all_tables(void)
 {
 	List	   *tables;
 
-	await_holders(RAFT_EARLIER_DDL, "waiting for DDL that began before raft_start()");
+	await_lockers(RAFT_EARLIER_DDL, "waiting for DDL that began before raft_start()");
 	begin("listing tables");
 	MemoryContextSwitchTo(TopMemoryContext);
 	tables = raft_tables_to_replicate();
@@ -262,7 +262,7 @@ adopter_body(void *arg)
 		raft_injection_point("adoption_prepared");
 		enter_stage(RAFT_ADOPTION_FINISHING);
 	}
-	await_holders(RAFT_LOCAL_WRITER, "waiting for transactions that commit without the log");
+	await_lockers(RAFT_LOCAL_WRITER, "waiting for transactions that commit without the log");
 	enter_stage(RAFT_ADOPTION_NONE);
 	raft_assert(!XLogNeedsFlush(XactLastCommitEnd));
 	raft_group_set_adopting(group, false);

@@ -29,10 +29,10 @@
 
 /*
  * The modes for the adoption's locks (RaftAdoptionLock). Transactions that the adopter must wait
- * for hold HOLDER_MODE, which does not conflict with itself. The adopter waits for the holders of
- * modes that conflict with WAITER_MODE, which includes HOLDER_MODE.
+ * for hold LOCKER_MODE, which does not conflict with itself. The adopter waits for the holders of
+ * modes that conflict with WAITER_MODE, which includes LOCKER_MODE.
  */
-#define HOLDER_MODE		RowExclusiveLock
+#define LOCKER_MODE		RowExclusiveLock
 #define WAITER_MODE		ShareLock
 
 /*
@@ -71,7 +71,7 @@ hold(RaftAdoptionLock which, bool for_session)
 	ResourceOwner owner = CurrentResourceOwner;
 
 	CurrentResourceOwner = TopTransactionResourceOwner;
-	(void) LockAcquire(&tag, HOLDER_MODE, for_session, false);
+	(void) LockAcquire(&tag, LOCKER_MODE, for_session, false);
 	CurrentResourceOwner = owner;
 	AcceptInvalidationMessages();
 }
@@ -178,7 +178,7 @@ execute_holding(const RaftUtility *call, RaftAdoptionLock which)
 	raft_utility_next(call);
 	may_continue = false;
 	hold(which, false);
-	(void) LockRelease(&tag, HOLDER_MODE, true);
+	(void) LockRelease(&tag, LOCKER_MODE, true);
 }
 
 /*

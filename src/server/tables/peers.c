@@ -45,16 +45,16 @@ enum
 
 /*
  * Error context callback: if lock_timeout has expired, replaces the message by one that names
- * raft.peers.  "holder" points to the pid of the process that has locked the row, or to 0.
+ * raft.peers.  "locker" points to the pid of the process that has locked the row, or to 0.
  */
 static void
-lock_error_context(void *holder)
+lock_error_context(void *locker)
 {
 	if (geterrcode() != ERRCODE_LOCK_NOT_AVAILABLE)
 		return;
 	errmsg("table \"%s.peers\" is locked", RAFT_SCHEMA);
-	if (*(int *) holder != 0)
-		errdetail("Process %d holds the row of this node.", *(int *) holder);
+	if (*(int *) locker != 0)
+		errdetail("Process %d holds the row of this node.", *(int *) locker);
 	else
 		errdetail("A stream must be recorded in this table before it is accepted.");
 }
@@ -80,8 +80,8 @@ lock_extension(bool nowait)
 bool
 raft_peers_lock(bool nowait)
 {
-	int			holder = 0;
-	ErrorContextCallback locked = {error_context_stack, lock_error_context, &holder};
+	int			locker = 0;
+	ErrorContextCallback locked = {error_context_stack, lock_error_context, &locker};
 	Oid			table;
 
 	if (!lock_extension(nowait))
@@ -99,11 +99,11 @@ raft_peers_lock(bool nowait)
 
 /*
  * Tries to lock a row of raft.peers for an update.  Returns false if the row has changed, or if it is
- * locked and we are not to wait.  Sets *holder to the pid that has locked it, or to 0 if that is
+ * locked and we are not to wait.  Sets *locker to the pid that has locked it, or to 0 if that is
  * unknown, as for a prepared transaction or a subtransaction.
  */
 static bool
-try_lock_row(Relation relation, ItemPointerData tid, LockWaitPolicy policy, int *holder)
+try_lock_row(Relation relation, ItemPointerData tid, LockWaitPolicy policy, int *locker)
 {
 	TupleTableSlot *slot = table_slot_create(relation, NULL);
 	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
@@ -112,9 +112,9 @@ try_lock_row(Relation relation, ItemPointerData tid, LockWaitPolicy policy, int 
 
 	result = table_tuple_lock(relation, &tid, snapshot, slot, GetCurrentCommandId(true),
 							  LockTupleNoKeyExclusive, policy, 0, &failure);
-	*holder = 0;
+	*locker = 0;
 	if (result == TM_WouldBlock && TransactionIdIsNormal(failure.xmax))
-		*holder = BackendXidGetPid(failure.xmax);
+		*locker = BackendXidGetPid(failure.xmax);
 	UnregisterSnapshot(snapshot);
 	ExecDropSingleTupleTableSlot(slot);
 	return result == TM_Ok;
@@ -178,15 +178,15 @@ write_row(Relation relation, const RaftPeerRow *row)
 bool
 raft_peer_row_store(const RaftPeerRow *row, bool nowait)
 {
-	int			holder = 0;
-	ErrorContextCallback locked = {error_context_stack, lock_error_context, &holder};
+	int			locker = 0;
+	ErrorContextCallback locked = {error_context_stack, lock_error_context, &locker};
 	Relation	relation = raft_table_open(&raft_peers_table, RowExclusiveLock);
 	bool		stored = !ItemPointerIsValid(&row->tid) ||
-		try_lock_row(relation, row->tid, LockWaitSkip, &holder);
+		try_lock_row(relation, row->tid, LockWaitSkip, &locker);
 
 	error_context_stack = &locked;
 	if (!stored && !nowait)
-		stored = try_lock_row(relation, row->tid, LockWaitBlock, &holder);
+		stored = try_lock_row(relation, row->tid, LockWaitBlock, &locker);
 	if (stored)
 		write_row(relation, row);
 	error_context_stack = locked.previous;

@@ -208,7 +208,7 @@ sub rows
 	my $leader = $servers->leader;
 	my $query  = join ' UNION ALL ', $other_rows,
 	  $servers->admin($only_group ? $leader : 'plain')->value($make_query) // ();
-	my (%rows, $has_failed);
+	my (%rows, %errors);
 
 	# the planner loads the expressions of indexes, whose functions may need this path
 	my $path = $servers->admin($leader)->value(
@@ -219,17 +219,19 @@ sub rows
 	foreach my $name ('plain', $servers->members)
 	{
 		my $result = $servers->admin($name)->answer;
-		$rows{$name} = $result->{error} ? [ [ all => $result->{error}{M} ] ] : $result->{rows};
-		$has_failed ||= RaftClient::code_of($result) eq '42804';
+		$rows{$name}   = $result->{error} ? [ [ all => $result->{error}{M} ] ] : $result->{rows};
+		$errors{$name} = RaftClient::code_of($result);
 	}
 
 	# ALTER TABLE can break an index whose expression makes a row of that table.  Only new sessions notice.
-	if ($has_failed && !$is_repeated)
+	if (!$is_repeated && grep { $_ eq '42804' } values %errors)
 	{
 		delete $servers->{admin};
 		return rows($servers, $only_group, 1);
 	}
 
+	no warnings 'once';
+	$Trial::counts{ 'comparisons of ' . ($errors{$leader} ? 'errors instead of rows' : 'rows') }++;
 	my $without = sub {
 		my ($name, $scope) = @_;
 		($name, [ map { $_->[1] } grep { $_->[0] ne $scope } @{ $rows{$name} } ]);

@@ -188,7 +188,8 @@ sub begin_event
 	Checks::catalogs($servers, $name)    # last chance
 	  if $event ne 'transfer' && !$at_once && !Prepared::blocks_readers($self);
 	$self->{sequences}->expect_noise;
-	$self->{event} = [ $event, $name, $servers->$method($name) ];
+	$servers->{has_blocked_readers} = Prepared::blocks_readers($self);
+	$self->{event}                  = [ $event, $name, $servers->$method($name) ];
 	$Trial::counts{$event}++;
 	return;
 }

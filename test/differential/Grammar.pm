@@ -379,7 +379,7 @@ sub slow_builds
 {
 	my ($seed) = @_;
 
-	# A transfer waits for the builds.  So seed 1, which "make check" runs, crashes the leader.
+	# A transfer waits for the builds.  So seed 1, which the short form runs, crashes the leader.
 	my $event = ('transfer 1 at once', 'crash 0', 'transfer 2 at once', 'crash 1')[ $seed % 4 ];
 
 	run($_) foreach '-- compare', 'RESET SESSION AUTHORIZATION', @RaftIndexes::create;

@@ -50,7 +50,7 @@ sub blocks_readers
 }
 
 # Have two undecided transactions both indexed a table, or the like?  A new leader may then warn that it cannot
-# prepare both: see doc/concepts/prepared-transactions.md.
+# prepare both: see test/excuses.
 sub share_ddl
 {
 	my ($trial) = @_;
@@ -92,7 +92,8 @@ sub end_block
 
 	$trial->{undecided}{ $sql =~ s/.* '|'//gr } = ++$Trial::counts{prepared}
 	  if grep { /^PREPARE TRANSACTION/ } map { @{ $_->{results} // [] } } $expected, $got;
-	$trial->{servers}{has_shared_ddl} ||= undecided($trial) > 1 && share_ddl($trial);
+	$trial->{servers}{has_blocked_readers} ||= blocks_readers($trial);
+	$trial->{servers}{has_shared_ddl}      ||= undecided($trial) > 1 && share_ddl($trial);
 	return $trial->same_outcome($expected, $got);
 }
 

@@ -459,7 +459,7 @@ sub await_join
 			  $cluster->value($name, 'SELECT last_error FROM pg_stat_progress_raft_snapshot');
 
 			# A prepared transaction may have locked a table on the leader: see test/excuses.
-			undef $error if $error && $error =~ /lock timeout/;
+			undef $error if $error && $error =~ /lock timeout/ && $self->{has_blocked_readers};
 			$error || $cluster->value(
 				$name, q{SELECT count(*) FROM raft.members, raft.installed
 				WHERE node = (raft_state()).node AND kind = 'voter' AND change IS NULL}
@@ -484,10 +484,14 @@ ALTER DATABASE app RESET ALL;
 $drop_roles
 END
 
+# Returns the error of the plain server, if any.  One that only the group has is a finding.
 sub wipe
 {
 	my ($self) = @_;
-	my $error = $self->attempt('plain', $wipe) || $self->attempt($self->{leader}, $wipe);
+	my $error = $self->attempt('plain', $wipe);
+
+	Checks::found(outcome => "only the group cannot drop everything: $_")
+	  foreach $error ? () : $self->attempt($self->{leader}, $wipe) || ();
 
 	# without autovacuum, the catalogs would grow for ever
 	$self->attempt('plain', 'VACUUM') if ++$self->{wipes} % 5 == 0;

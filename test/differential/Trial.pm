@@ -87,6 +87,7 @@ sub try
 	return                                         if $passed;
 	$finding = Checks::finding(fuzzer => $finding) if ref $finding ne 'HASH';
 
+	# A follower has other dead entries than the leader: see test/excuses.
 	if ($is_noise || $finding->{text} =~ /is invalid on this node .*$cannot_compare/s)
 	{
 		$counts{'scripts ended by noise'}++;

@@ -34,7 +34,7 @@ why_not_found()
     elif ! sed -n 's/^not ok [0-9]* - //p' "$run.log" | grep -qxF "$assertion"; then
         echo "this assertion did not fail: $assertion"
     elif [ -z "$(patch_field "$1" Crash)" ]; then
-        grep -hE '^TRAP: |terminated by signal (4|6|7|8|11):' "$run"/tmp_check/log/*.log
+        crashes "$2.$1"
     fi
 }
 

@@ -2,7 +2,7 @@
 # proposal to the answer: on the leader and on a follower.  What was acknowledged is there once,
 # what was refused is nowhere, everything else is there once or not at all.
 #
-# "make check" tries some of the steps, "make check-long" all of them on both servers, and on both
+# The short form tries some of the steps, "make check-long" all of them on both servers, and on both
 # at once.
 #
 # Needs a real file system: test/run does not put its servers into memory.

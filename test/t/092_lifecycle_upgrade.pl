@@ -335,7 +335,8 @@ if ($is_major)
 else
 {
 	wait_aligned();
-	is(files($second, $third), $files, 'the alignment keeps the files');
+	is(files($second, $third),
+		$files, 'aligning the catalogs after an upgrade keeps the files of tables');
 	check_aligned('after one member was upgraded');
 }
 
@@ -360,7 +361,8 @@ $cluster->node($_)->start foreach @last;
 $files = files($cluster->names);
 confirm($_) foreach @last;
 wait_aligned();
-is(files($cluster->names), $files, 'the alignment keeps the files');
+is(files($cluster->names),
+	$files, 'aligning the catalogs after an upgrade keeps the files of tables');
 check_aligned('after the last upgrade');
 
 my $history = $load->stop;

@@ -81,7 +81,7 @@ is(propose_until(sub { $cluster->value($leader, "$held IS NULL") })->{error},
 is($cluster->value($leader, "$held IS NULL"),
 	$away, 'pg_stat_raft names the absent member that holds the log, without an index');
 $cluster->node($away)->start;
-ok($cluster->wait_same_state, 'the member is back');
+ok($cluster->wait_same_state, 'a member that has held the log back catches up after its restart');
 wait_peer(
 	$leader, $away,
 	'last_error IS NULL AND flush_lag_entries IS NOT NULL',
@@ -130,7 +130,7 @@ $cluster->eventually(
 		slurp_file($cluster->node($leader)->logfile, $from) =~ /LOG: +Raft log has room again/;
 	});
 $cluster->node($away)->start;
-ok($cluster->wait_same_state, 'the member is back');
+ok($cluster->wait_same_state, 'a member whose entries were dropped catches up after its restart');
 
 # --- a member that is refused ---
 

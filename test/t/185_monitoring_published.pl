@@ -36,7 +36,7 @@ $pid = $cluster->value($leader, $node);
 $stop->set('publishing', "wait $pid");
 is($stop->wait_reached('publishing'), $pid, 'a node worker is stopped in the middle');
 $row = $reader->query('SELECT commit_index, last_index FROM pg_stat_raft')->{rows}[0];
-cmp_ok($row->[0], '>=', $index, 'readers get the last version that is whole');
+cmp_ok($row->[0], '>=', $index, "readers of a node's status get its last complete version");
 is($reader->value('SELECT count(*) FROM raft.members'),
 	3, 'readers get the members while their writer is stopped');
 $stop->clear('publishing');

@@ -5,7 +5,7 @@
 # and what a client was told about a COMMIT must be true on every node.  Transaction ids and
 # sequences only advance.
 #
-# "make check" runs one round, "make torture TESTS=263 MINUTES=30" as many as that time allows, with
+# The short form runs one round, "make torture TESTS=263 MINUTES=30" as many as that time allows, with
 # busier clients in a database of their own.  SEED is the number of the first round, and decides on
 # the faults and the settings.
 

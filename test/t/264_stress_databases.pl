@@ -2,7 +2,7 @@
 # After each round all servers have the same databases, every answer was true, and each database has
 # the rows that it has acknowledged.
 #
-# "make check" runs one round, "make torture ROUNDS=50" many.  SEED is the number of the first one.
+# The short form runs one round, "make torture ROUNDS=50" many.  SEED is the number of the first one.
 
 use strict;
 use warnings;

@@ -6,6 +6,8 @@
 # shrinking, and more checks that must fail.  From 500 transactions on, it fails unless every threshold has been
 # crossed, and from 2,000 for each job unless every feature has met every state.  With RAFT_DENSE,
 # it runs only dense scripts.
+#
+# Expects crashes by an assertion in PostgreSQL's logical decoding.  Checks::logs() finds all others.
 
 use strict;
 use warnings;
@@ -385,8 +387,8 @@ if ($ENV{RAFT_LONG} && !$ENV{RAFT_WITHOUT} && $count >= 500)
 			last if !uncrossed(@names);
 		}
 	}
-	is($Trial::counts{failed},            undef, 'all lines of the scenarios succeed');
-	is(join(' ', uncrossed(@thresholds)), '',    'every threshold has been crossed');
+	is($Trial::counts{failed}, undef, 'all statements of the scenarios for thresholds succeed');
+	is(join(' ', uncrossed(@thresholds)), '', 'every threshold has been crossed');
 }
 note('crossed ', join ', ', map { "$_: " . Thresholds::crossings($_) } @thresholds);
 note(

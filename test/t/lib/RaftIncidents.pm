@@ -95,7 +95,7 @@ sub findings
 	return $cluster->value(
 		$name,
 		"SELECT concat(string_agg(concat_ws(' ', database, node, problem, object, detail), chr(10)))
-		FROM raft_check() WHERE problem <> 'unserved slot' AND (problem, object) <> ('lagging slot', 'late')
+		FROM raft_check() WHERE (problem NOT IN ('unserved slot', 'lagging slot') OR object <> 'late')
 		AND " . ($condition // 'true'));
 }
 
@@ -200,7 +200,7 @@ sub switch_over_beside_jobs
 
 	$_->wait_progress(1) foreach @jobs;
 	my $drain   = RaftDrain->begin($cluster, $leader, 'raft_transfer_leadership()', 'app');
-	my $is_done = $drain && RaftOperations::succeeded($drain->end);
+	my $is_done = $drain && RaftOperations::succeeded(switchover => $drain->end);
 
 	$_->finish foreach @jobs;
 	$cluster->deviate;

@@ -54,10 +54,12 @@ sub start_with_groups
 	foreach my $name (@names)
 	{
 		my $has_started = sub {
-			my $state = $cluster->value($name, $query) // return 1;
+			my $state = $cluster->value($name, "SELECT coalesce(($query), 'started')");
 
+			# A server that is joining or has left may lack the database, or the extension in it.
+			return $cluster->attempt($name, $query) =~ /^(3D000|42883|42P01|57P03)/ if !$state;
 			$cluster->value($name, 'SELECT raft_start()') if $state eq 'paused';
-			return 0;
+			return $state eq 'started';
 		};
 
 		$cluster->in_database($_,
@@ -136,21 +138,28 @@ sub start_empty
 	return $cluster->start_again(@names);
 }
 
-# Notes the new errors among these results, and returns true if there is none at all.
+# What the faults of a round can do to each kind of call, beside what they do to any statement.
+my %interrupted = (
+	removal =>
+	  qr/^(42704|55006|57014)/,    # an earlier call has done it or is doing it; a member is down
+	repair     => qr/^(08001|55006)/,    # the source is down, or is installing a snapshot itself
+	switchover => qr/^(08001|55006)/);
+
+# Returns true if these results of a kind of call have no error.  One that no fault explains fails the script.
 sub succeeded
 {
-	my @failed = grep { $_->{error} || $_->{lost} } @_;
+	my ($kind, @results) = @_;
+	my @failed = grep { $_->{error} || $_->{lost} } @results;
+	local @RaftCluster::planted;
 
-	note $_
-	  foreach grep { !$noted{$_}++ }
-	  map { "$_->{C} $_->{M}: " . ($_->{D} // '') } map { $_->{error} // () } @failed;
+	foreach my $error (
+		grep { !$noted{$_}++ }
+		map { "$_->{C} $_->{M}: " . ($_->{D} // '') } map { $_->{error} // () } @failed)
+	{
+		ok( RaftCluster::is_explained($error) || scalar($error =~ $interrupted{$kind}),
+			"the planted faults explain why a $kind has failed with $error");
+	}
 	return !@failed;
-}
-
-# Waits for the statements of these sessions, and returns true if all succeed.
-sub finish_calls
-{
-	return succeeded(map { $_->answer } @_);
 }
 
 # Begins to remove the members other than these, and returns the sessions that wait for that.  It does
@@ -176,7 +185,7 @@ sub finish_removals
 		sub {
 			my $leader = find_leader() or return 0;
 			return 1 if voters($leader) eq "@names" && !defined $cluster->state($leader)->{change};
-			finish_calls(begin_removals($leader, @names));
+			succeeded(removal => map { $_->answer } begin_removals($leader, @names));
 			return 0;
 		});
 }
@@ -250,7 +259,7 @@ sub finish_repair
 			"the repair of $name",
 			sub {
 				@calls = begin_repair($name) if !@calls;
-				return @calls && finish_calls(splice @calls);
+				return @calls && succeeded(repair => map { $_->answer } splice @calls);
 			}),
 		'a repair succeeds, although servers are killed');
 }
@@ -287,7 +296,7 @@ sub try_switchover
 	my $drain  = RaftDrain->begin($cluster, $leader, 'raft_transfer_leadership()') or return 0;
 
 	sleep 1 + rand 2 if $drain->is_holding;
-	return succeeded($drain->end);
+	return succeeded(switchover => $drain->end);
 }
 
 1;

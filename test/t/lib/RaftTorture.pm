@@ -274,9 +274,8 @@ sub check_round
 		"the random indexes of a round can be dropped")
 	  && (!$batches || $batches->check)
 	  && (!$feeds   || $feeds->check)
-	  && (!$is_long
-		|| is(alarms(), '', 'no server has crashed by itself, or had an internal error')
-		&& RaftIncidents::check_health('a round'));
+	  && is(alarms(), '', 'no server has crashed by itself, or had an internal error')
+	  && (!$is_long || RaftIncidents::check_health('a round'));
 }
 
 sub check_late_consumer

@@ -143,6 +143,34 @@ like(ask($leader, $_->[0], $_->[1]), qr/^$_->[2] /, "$_->[1] is refused in $_->[
   [ 'template1', 'BEGIN; ALTER DATABASE app OWNER TO team',          '25001' ],
   [ 'postgres',  'REVOKE CONNECT ON DATABASE app FROM raft',         '55006' ];
 
+# --- two appliers create the same role ---
+
+# Returns the pid of the follower's applier of this database.
+sub applier_of
+{
+	return ask($follower, 'postgres',
+		"SELECT pid FROM pg_stat_activity WHERE application_name = 'raft_pg applier: $_[0]'");
+}
+
+my $creator = $cluster->client($leader, dbname => 'app');
+
+catch_up($follower, 'app');
+$stop{$leader}->set('decided', 'wait');
+$stop{$follower}->set('before_invalidations', 'wait ' . applier_of('app'));
+$creator->send_query('CREATE ROLE twin LOGIN; GRANT SELECT ON page TO twin');
+$stop{$follower}->wait_reached('before_invalidations');
+catch_up($follower, 'postgres');
+$stop{$leader}->clear('decided');
+$creator->answer;
+await(
+	$follower, 'postgres', "SELECT pg_blocking_pids(@{[ applier_of('postgres') ]}) <> '{}'
+	OR pg_read_file('@{[ $cluster->node($follower)->logfile ]}') ~ 'ERROR: +duplicate key'");
+$stop{$follower}->clear('before_invalidations');
+all_show(qr/twin=r/, 'all servers have a role that two appliers were creating');
+ok( !$cluster->node($follower)->log_contains('ERROR: +duplicate key'),
+	'an applier finds the role that the applier of another group is just committing');
+execute('app', 'DROP OWNED BY twin; DROP ROLE twin');
+
 end_unless_extra();
 
 # --- pg_dumpall ---
@@ -202,9 +230,7 @@ like(
 sub while_held
 {
 	my ($database, $code) = @_;
-	my $pid = ask(
-		$follower, 'postgres', "SELECT pid FROM pg_stat_activity
-		WHERE application_name = 'raft_pg applier: $database'");
+	my $pid = applier_of($database);
 
 	$stop{$follower}->set('applier_iteration', "wait $pid");
 	kill 'HUP', $pid;

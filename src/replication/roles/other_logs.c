@@ -38,6 +38,7 @@
 #include "server/tables/role_keys.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
@@ -114,12 +115,18 @@ raft_other_logs_await(const List *log_indexes)
 	raft_unused_roles_note();
 }
 
+/*
+ * CommitTransaction() makes a new role visible to scans before it sends the invalidations.  So the
+ * syscache, which our callers use next, may still say that there is no such role.  Then we wait for
+ * the lock as well, which the creator releases only afterwards.
+ */
 Oid
 raft_role_find_or_reserve(const char *key)
 {
 	Oid			role = raft_role_by_key(key, NULL);
+	const char *name = GetUserNameFromId(role, true);
 
-	if (OidIsValid(role))
+	if (name != NULL && get_role_oid(name, true) == role)
 		return role;
 	LockSharedObject(AuthIdRelationId, InvalidOid,
 					 ALL_ROLES + 1 + string_hash(key, NAMEDATALEN) % KEY_LOCKS, ExclusiveLock);

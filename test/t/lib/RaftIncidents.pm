@@ -252,7 +252,12 @@ sub switch_over_beside_commands
 # Connects to the slots that only the script reads.  Returns the sessions when all slots are in use.
 sub use_all_slots
 {
-	my ($leader) = @_;
+	# A leader that has joined since a consumer has last read hands over, but only after ten election timeouts.
+	$cluster->wait_until(
+		'a leader that can serve all slots',
+		sub { $cluster->value(leader(), 'SELECT 1 FROM raft.unserved_slots() HAVING count(*) = 0') }
+	);
+	my $leader = lengthen_timeouts();
 	my %consumers =
 	  map { $_ => RaftConsumer->new($cluster, $leader) }
 	  RaftFeatures::has('slots') ? qw(stream late) : ();
@@ -265,7 +270,7 @@ sub use_all_slots
 # All servers get each timeout that is off by default, and take a checkpoint when it has passed.
 sub enable_timeouts
 {
-	my @consumers = use_all_slots(lengthen_timeouts());
+	my @consumers = use_all_slots();
 	my @admins    = map { $cluster->client($_, timeout => $RaftCluster::patience) } $cluster->names;
 	my @timeouts  = split ' ',
 	  $admins[0]->value(

@@ -487,11 +487,11 @@ END
 # Returns the error of the plain server, if any.  One that only the group has is a finding.
 sub wipe
 {
-	my ($self) = @_;
-	my $error = $self->attempt('plain', $wipe);
+	my ($self)   = @_;
+	my $error    = $self->attempt('plain', $wipe);
+	my $in_group = !$error && $self->attempt($self->{leader}, $wipe);
 
-	Checks::found(outcome => "only the group cannot drop everything: $_")
-	  foreach $error ? () : $self->attempt($self->{leader}, $wipe) || ();
+	Checks::found(outcome => "only the group cannot drop everything: $in_group") if $in_group;
 
 	# without autovacuum, the catalogs would grow for ever
 	$self->attempt('plain', 'VACUUM') if ++$self->{wipes} % 5 == 0;

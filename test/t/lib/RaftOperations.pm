@@ -138,11 +138,11 @@ sub start_empty
 	return $cluster->start_again(@names);
 }
 
-# What the faults of a round can do to each kind of call, beside what they do to any statement.
+# What the faults of a round can do to each kind of call, beside what they do to any statement.  A member is down
+# (08001, 57014), or an earlier call is still at work (55006) or has done the job (42704).
 my %interrupted = (
-	removal =>
-	  qr/^(42704|55006|57014)/,    # an earlier call has done it or is doing it; a member is down
-	repair     => qr/^(08001|55006)/,    # the source is down, or is installing a snapshot itself
+	removal    => qr/^(42704|55006|57014)/,
+	repair     => qr/^(08001|55006)/,
 	switchover => qr/^(08001|55006)/);
 
 # Returns true if these results of a kind of call have no error.  One that no fault explains fails the script.

@@ -212,8 +212,10 @@ sub ask
 			$result = $session->query($sql);
 			return 'lost' if $result->{lost} && !$result->{error};
 
-			# After a lost connection, its backend may still have the slot.
-			return "@{ $result->{error} }{qw(C M)}" =~ s/^(?=55006 .* slot .* is active)/lost: /r
+			# After a lost connection, its backend may still have the slot.  And a leader that has had a snapshot
+			# since the late consumer has last read must first hand over, as the error's hint says.
+			return "@{ $result->{error} }{qw(C M)}" =~
+			  s/^(?=55006 .* slot .* is active|55000 .* slot "late" needs)/lost: /r
 			  if $result->{error};
 			$self->{sessions}{$place} = $session;
 			return '';

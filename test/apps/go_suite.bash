@@ -1,5 +1,5 @@
-# The steps for the test suite of a Go module.  It runs on a plain server, and after the failover through
-# a follower.  Each test must have the plain server's result, except those in the file "differences".
+# The steps for the test suite of a Go module.  After the failover, it runs through a follower, and meanwhile on a
+# plain server.  Each test must have the plain server's result, except those in the file "differences".
 #
 # Its file sets "module", "version", "go_minor", and "at_least", the number of tests that must pass.  It defines
 #     configure_server node       changes the files in that data directory
@@ -39,10 +39,10 @@ run_suite()
     for program in $(find suite -type f -name tests | sort); do
         package=$(dirname "${program#suite/}")
         (cd "suite/$package" && as_user TMPDIR="$dir" "${variables[@]}" ./tests -test.v -test.parallel 1 -test.timeout 10m) \
-            >package.out 2>&1 || true
-        cat package.out >>"$2.out"
-        sed -nE "s#^ *--- (PASS|FAIL|SKIP): (\S+) .*#$package:\2 \1#p" package.out
-        grep -qxE 'PASS|FAIL' package.out || echo "$package:unfinished FAIL"
+            >"$2.package" 2>&1 || true
+        cat "$2.package" >>"$2.out"
+        sed -nE "s#^ *--- (PASS|FAIL|SKIP): (\S+) .*#$package:\2 \1#p" "$2.package"
+        grep -qxE 'PASS|FAIL' "$2.package" || echo "$package:unfinished FAIL"
     done | sed -E "s#$dir/[A-Za-z]+[0-9]+/#TEMPORARY/#" | sort >"$2.results"
 }
 
@@ -69,10 +69,6 @@ set_up()
     prepare_database plain
     prepare_database "$leader"
     catch_up
-    run_suite plain plain
-    expect 'tests that fail on a plain server' '' "$(grep 'FAIL$' plain.results)"
-    [ "$(grep -c 'PASS$' plain.results)" -ge "$at_least" ] || die 'too many tests were skipped'
-    as_user pg_ctl -s -w -D plain stop
 }
 
 # Sets "follower" to a running one, and checks that it relays the suite's sessions.
@@ -92,8 +88,16 @@ before_failover()
 
 after_failover()
 {
+    local plain
+
     choose_follower
+    run_suite plain plain &
+    plain=$!
     run_suite "$follower" relayed
+    wait "$plain"
+    as_user pg_ctl -s -w -D plain stop
+    expect 'tests that fail on a plain server' '' "$(grep 'FAIL$' plain.results)"
+    [ "$(grep -c 'PASS$' plain.results)" -ge "$at_least" ] || die 'too many tests were skipped'
     diff <(awk -v app="$app" '$1 == app { print $2, $3, $4 }' "$here/differences" | sort) <(differences) ||
         die "the differences from the plain server are not the stored ones: see $dir/relayed.out"
     printf '%d passed, %d differ as stored … ' "$(grep -c 'PASS$' relayed.results)" "$(differences | wc -l)" >&3

@@ -1,5 +1,6 @@
--- The random tests tolerate three errors as faults of PostgreSQL itself.  This script raises each without raft_pg.
+-- The random tests tolerate five errors as faults of PostgreSQL itself.  This script raises each without raft_pg.
 -- Give it to psql on a throw-away server with wal_level = logical and max_prepared_transactions > 0.  Tried on 18.6.
+-- The last three paragraphs crash the server, so each needs a psql of its own.
 
 -- "unexpected SPGiST tuple state: 3" (t/lib/RaftTorture.pm).  A transaction in another database is older than
 -- the redirections, so VACUUM follows them.  But it does not keep VACUUM from removing them.
@@ -30,3 +31,17 @@ DO $$BEGIN FOR i IN 1..400 LOOP BEGIN
 	IF i % 5 <> 0 THEN RAISE 'undone'; END IF;
 EXCEPTION WHEN raise_exception THEN END; END LOOP; END$$;
 SELECT count(*) FROM pg_logical_slot_get_changes('slot', NULL, NULL);
+
+-- Since 18, with assertions, a crash in lookup_type_cache() (differential/Servers.pm)
+CREATE FUNCTION catch(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+	AS 'BEGIN PERFORM 1 / 0; EXCEPTION WHEN division_by_zero THEN RETURN $1; END';
+CREATE DOMAIN positive AS int CHECK (VALUE > catch(0));
+SELECT 1::positive;
+
+-- "File exists" in the recovery from a crash that loses an abort record (differential/Servers.pm).  The server ends.
+SELECT pid AS writer FROM pg_stat_activity WHERE backend_type = 'walwriter' \gset
+\set stop 'kill -STOP ' :writer
+\set kill 'kill -KILL ' :writer
+COPY (SELECT WHERE false) TO PROGRAM :'stop';
+BEGIN; CREATE UNLOGGED TABLE undone (); SELECT pg_switch_wal(); ROLLBACK;
+COPY (SELECT WHERE false) TO PROGRAM :'kill';

@@ -66,7 +66,7 @@ sub is_guarded
 	my ($trial, $outcome) = @_;
 
 	return
-		 ($trial->{taken_over} || $trial->{may_wait})
+		 ($trial->{taken_over} || $trial->{may_wait} && $outcome->{M} =~ $trial->{may_wait})
 	  && ($outcome->{C} eq '55P03' || $outcome->{M} =~ /due to a prepared transaction/)
 	  && ++$Trial::counts{'stopped by wider locks'};
 }

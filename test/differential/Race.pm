@@ -13,11 +13,20 @@ use strict;
 use warnings;
 
 use Checks;
+use PostgreSQL::Test::Utils qw(slurp_file);
 use Prepared;
 
 # The internal errors that concurrent DDL also causes on a plain server.
 my $error_of_a_race =
   qr/^(tuple concurrently|cache lookup failed|could not (open relation|find tuple)|attempted to lock)/;
+
+# Has a function of raft_pg raised this error?  Some of its messages are PostgreSQL's.
+sub is_ours
+{
+	my ($error) = @_;
+
+	return grep { -e && slurp_file($_) =~ /^$error->{R}\(/m } glob "src/{,*/,*/*/}$error->{F}";
+}
 
 # Reads so many answers of a session in a race.  None may be an internal error of raft_pg.
 sub read_answers
@@ -27,7 +36,8 @@ sub read_answers
 	foreach my $outcome (map { Trial::outcome($client) } 1 .. $count)
 	{
 		$Trial::counts{'succeeded in a race'}++ if $outcome->{C} eq '00000';
-		next if $outcome->{C} !~ /^(XX|08|..R)/ || $outcome->{M} =~ $error_of_a_race;
+		next if $outcome->{C} !~ /^(XX|08|..R)/;
+		next if $outcome->{M} =~ $error_of_a_race && !is_ours($outcome);
 		Checks::logs($trial->{servers});
 		Checks::found(outcome => "in a race: $outcome->{C} $outcome->{M}");
 	}

@@ -399,19 +399,21 @@ sub try_meanwhile
 	return $self->same_outcome($expected, $got);
 }
 
-# May the second session have to wait only in the group?  The drop of a role waits for prepared DDL, and writes or DDL
-# for a builder, which waits for open transactions: see prepared-transactions.md and indexes.md in doc/concepts.
+# If the second session may have to wait only in the group, returns a pattern for the message of its timeout.  The
+# drop of a role waits for prepared DDL.  Writes wait for an unbuilt key, and only DDL also for the locks of a builder,
+# which waits for open transactions.  See prepared-transactions.md and indexes.md in doc/concepts.
 sub may_wait
 {
 	my ($self, $sql) = @_;
 
-	return 1 if $sql =~ /DROP ROLE/ && Prepared::undecided($self);
+	return qr/./ if $sql =~ /DROP ROLE/ && Prepared::undecided($self);
 
 	my $is_open = $self->in_transaction || Prepared::undecided($self);
 	my $is_ddl  = $sql =~ /\b(ALTER|CLUSTER|CREATE|DROP|REFRESH|REINDEX|TRUNCATE|LOCK|ANALYZE)\b/;
 
 	return 0 if !$self->{has_slow_indexes} || !$is_open;
-	return $self->{servers}->lacks_index($self->{servers}->leader, only_keys => !$is_ddl);
+	return 0 if !$self->{servers}->lacks_index($self->{servers}->leader, only_keys => !$is_ddl);
+	return $is_ddl ? qr/is built on this node|lock timeout/ : qr/is built on this node/;
 }
 
 # Has the second session commit these statements, or prepare them if there is a gid.

@@ -362,7 +362,7 @@ $files = files($cluster->names);
 confirm($_) foreach @last;
 wait_aligned();
 is(files($cluster->names),
-	$files, 'aligning the catalogs after an upgrade keeps the files of tables');
+	$files, 'when the last member is upgraded, all still have the same files for their tables');
 check_aligned('after the last upgrade');
 
 my $history = $load->stop;

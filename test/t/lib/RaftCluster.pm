@@ -566,7 +566,8 @@ sub propose
 # the error of a switchover that an election has overtaken.
 my $interruption = qr/^(lost|08006|08007|25006|40001|57P01|57P03|55000 .* over the leadership)/;
 
-# The SQLSTATEs of further errors that a script has caused on purpose, for as long as they may occur.
+# Further errors that a script has caused on purpose, for as long as they may occur: SQLSTATEs, or patterns for
+# the beginning of an outcome.
 our @planted;
 
 # Returns true if a client may try again after this outcome of error().

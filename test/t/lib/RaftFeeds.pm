@@ -204,19 +204,18 @@ sub ask
 	my ($self, $place, $sql) = @_;
 	my $result;
 
+	# After a lost connection, its backend may still have the slot.  And a leader that has had a snapshot
+	# since the late consumer has last read must first hand over, as the error's hint says.
+	local @RaftCluster::planted =
+	  (@RaftCluster::planted, '55006 .* slot .* is active', '55000 .* slot "late" needs');
 	$self->{cluster}->retry(
 		"$place: $sql",
 		sub {
 			my $session = $self->kept_session($place) // $self->session($place) // return 'lost';
 
 			$result = $session->query($sql);
-			return 'lost' if $result->{lost} && !$result->{error};
-
-			# After a lost connection, its backend may still have the slot.  And a leader that has had a snapshot
-			# since the late consumer has last read must first hand over, as the error's hint says.
-			return "@{ $result->{error} }{qw(C M)}" =~
-			  s/^(?=55006 .* slot .* is active|55000 .* slot "late" needs)/lost: /r
-			  if $result->{error};
+			return 'lost'                           if $result->{lost} && !$result->{error};
+			return "@{ $result->{error} }{qw(C M)}" if $result->{error};
 			$self->{sessions}{$place} = $session;
 			return '';
 		}) or die "no answer at the $place";

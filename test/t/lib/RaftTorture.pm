@@ -228,8 +228,7 @@ sub alarms
 	# VACUUM has already made a placeholder.
 	$log =~ s/ERROR:  unexpected SPGiST tuple state: 3\n.*CONTEXT:  while vacuuming index//g;
 	return join "\n", head 10,
-	  $log =~
-	  /^(.*(?:PANIC: |TRAP: |terminated by signal (?:4|6|7|8|11):|\] XX\d+ .*(?:ERROR|FATAL): ).*)/mg;
+	  $log =~ /^(.*(?:PANIC: |$ENV{RAFT_CRASH_PATTERN}|\] XX\d+ .*(?:ERROR|FATAL): ).*)/mg;
 }
 
 # Ends the clients of start_clients(), and tests what they can tell by themselves.

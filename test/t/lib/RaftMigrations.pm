@@ -26,7 +26,7 @@ use strict;
 use warnings;
 
 use parent 'RaftLoad';
-use List::Util qw(head shuffle);
+use List::Util qw(all head shuffle);
 use PostgreSQL::Test::Utils;
 use RaftFeatures;
 use Test::More;
@@ -96,17 +96,24 @@ sub execute
 	return undef;
 }
 
-# Decides what is prepared, and runs another migration.  Returns false after an error.  RaftManager
-# rolls the last one back, since it takes the identifier for one of its own.
+# Commits or rolls back the migrations that are prepared.  Returns false after an error.
+sub decide
+{
+	my ($self, $verb) = @_;
+	my $listed = $self->execute(q{SELECT gid FROM pg_prepared_xacts WHERE gid LIKE 'migration%'})
+	  or return 0;
+
+	return all { $self->execute("$verb PREPARED '$_->[0]'", '42704') } @{ $listed->{rows} };
+}
+
+# Decides what is prepared, and runs another migration.  Returns false after an error.
 sub turn
 {
 	my ($self)   = @_;
 	my $prepares = RaftFeatures::has('prepared') && rand() < 0.4;
 	my $verb     = rand() < 0.7 ? 'COMMIT' : 'ROLLBACK';
-	my $listed   = $self->execute(q{SELECT gid FROM pg_prepared_xacts WHERE gid LIKE 'migration%'})
-	  or return 0;
 
-	$self->execute("$verb PREPARED '$_->[0]'", '42704') or return 0 foreach @{ $listed->{rows} };
+	$self->decide($verb) or return 0;
 	sleep rand 1.5;
 	$self->execute($self->migration(!$prepares)) or return 0;
 	$self->execute(
@@ -139,7 +146,14 @@ sub client
 		  or next;
 		$self->execute($roles);
 	}
-	return;
+
+	# As on one server, a prepared rewrite would keep the other clients from its table.
+	return $self->{cluster}->wait_until(
+		'the decision about the last migration',
+		sub {
+			($self->{session} = $self->connect_to($names[ ++$turn % @names ], $me))
+			  && $self->decide('ROLLBACK');
+		});
 }
 
 # A test, which ends the client.

@@ -133,6 +133,7 @@ sub begin_builds
 {
 	my ($seconds, $delay) = @_;
 	my $is_slow = has('slow builds');
+	local @RaftCluster::planted = (@RaftCluster::planted, '40P01');  # clients lock in another order
 
 	$cluster->on_leader($_)
 	  foreach RaftIndexes::migration($is_slow ? $seconds : 0, @tables), join '; ',
@@ -324,6 +325,7 @@ sub endure
 
 	note "$what; killed: " . join ', ', map { "@{$_->{victims}}" } @{ $round{faults} };
 	$cluster->deviate(%{ $round{settings} });
+	@RaftCluster::planted = $round{settings}{max_log_size} ? '53400' : ();
 	my %clients = start_clients($number);
 
 	stall_worker(@{ $round{stall} });
@@ -395,7 +397,6 @@ sub start
 {
 	Thresholds::share(File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir()) . '/thresholds');
 	$cluster->start;
-	@RaftCluster::planted = qw(40P01 53400);    # DDL beside the clients, and small logs
 	$cluster->set_apply;
 	$cluster->define(
 		q{

@@ -26,8 +26,16 @@ my $identifier = qr/(?:"[^"]*")++|\w++/;
 my $table_name = qr/$identifier\.$identifier/;
 my $column     = qr/ ($identifier)\[(?:"[^"]*"|[^"])*?\]:(B?(?:'[^']*')++|\S+)/;
 
+# Returns the fields and labels of all types that the values of table c can contain.
+my $list_types = q{WITH RECURSIVE contained (oid) AS (SELECT c.reltype UNION
+		SELECT part FROM contained JOIN pg_type USING (oid), unnest(typelem || ARRAY(SELECT atttypid
+			FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0) || typbasetype) part WHERE part >= 16384)
+	SELECT concat(ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0 ORDER BY attnum),
+		ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = contained.oid ORDER BY 1))
+	FROM contained JOIN pg_type USING (oid) ORDER BY oid};
+
 # Returns each table's name, its OID, something that DDL and TRUNCATE change, and its persistence.
-my $list_tables = q{SELECT c.oid::regclass, c.oid, concat(c.xmin,
+my $list_tables = qq{SELECT c.oid::regclass, c.oid, concat(c.xmin, ARRAY($list_types),
 		ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum),
 		ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid ORDER BY indexrelid)), relpersistence
 	FROM pg_class c WHERE c.oid >= 16384 AND relkind IN ('r', 'p') AND relpersistence <> 't'};

@@ -165,8 +165,11 @@ sub run_seed
 
 	note(
 		"$kind seed $seed, ",
+		$kind eq 'random' ? ($counts{random}{transactions} // 0) . ' transactions so far, ' : '',
 		time - $begin,
-		' s, with ', join ', ', $options{with} ? @{ $options{with} } : features_of($seed));
+		' s, with ',
+		join ', ',
+		$options{with} ? @{ $options{with} } : features_of($seed));
 	return passes($finding,
 		  $ENV{RAFT_LONG}  ? "the $kind script of seed $seed does the same on the group"
 		: $kind eq 'dense' ? 'a dense script does the same on the group'

@@ -314,6 +314,24 @@ is($_->answer->{error}{C},
 ($leader, $third) = ($third, $leader);
 is($cluster->runs_on(app($follower)), $leader, 'a new session goes to the new leader');
 
+# --- a leader that is slow, as when all clients connect at once ---
+
+configure($leader,   'pre_auth_delay',          '1s');
+configure($follower, 'raft_pg.connect_timeout', '300ms');
+is(who(app($follower)),
+	$honest, 'a relay waits for a leader whose logins take longer than connect_timeout');
+configure($follower, 'raft_pg.relay_timeout',   '200ms');
+configure($follower, 'raft_pg.connect_timeout', '2s');
+configure($leader,   'pre_auth_delay',          '0');
+
+my ($postmaster) = slurp_file($cluster->node($leader)->data_dir . '/postmaster.pid') =~ /(\d+)/;
+kill 'STOP', $postmaster;
+is(who(app($follower)), '57P03', 'relay_timeout ends the wait for a leader that answers no login');
+kill 'CONT', $postmaster;
+configure($follower, 'raft_pg.relay_timeout', '80s');
+$leader = $cluster->wait_leader;
+($follower, $third) = $cluster->others($leader);
+
 # --- a leader that hangs ---
 
 $client = app($follower);

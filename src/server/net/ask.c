@@ -456,12 +456,25 @@ wait_once(Asking *asking, long timeout_ms, uint32 wait_event)
 	return true;
 }
 
-/* Starts all queries and waits for them.  Those not done after timeout_ms are marked as failed. */
+/* Marks the unfinished queries as failed, except those whose caller extends the timeout. */
+static void
+time_out(Asking *asking, int timeout_ms)
+{
+	for (int i = 0; i < asking->n; i++)
+	{
+		const RaftAnswer *answer = asking->questions[i].answer;
+
+		if (asking->questions[i].state != ASK_DONE &&
+			!(answer->extends_timeout != NULL && answer->extends_timeout(answer->arg)))
+			failed(&asking->questions[i], psprintf("no answer within %d ms", timeout_ms));
+	}
+}
+
+/* Starts all queries, and waits until each is done or has timed out. */
 static void
 ask_until(Asking *asking, int timeout_ms)
 {
 	RaftTime	deadline = raft_now() + (RaftTime) timeout_ms * 1000;
-	RaftTime	now;
 
 	for (int i = 0; i < asking->n; i++)
 	{
@@ -474,14 +487,12 @@ ask_until(Asking *asking, int timeout_ms)
 		else
 			begin(asking, question);
 	}
-	while ((now = raft_now()) < deadline &&
-		   wait_once(asking, (long) ((deadline - now + 999) / 1000),
-					 raft_wait_event("RaftAskMembers")))
-		;
-	for (int i = 0; i < asking->n; i++)
+	while (wait_once(asking, raft_remaining_ms(deadline), raft_wait_event("RaftAskMembers")))
 	{
-		if (asking->questions[i].state != ASK_DONE)
-			failed(&asking->questions[i], psprintf("no answer within %d ms", timeout_ms));
+		if (raft_now() < deadline)
+			continue;
+		time_out(asking, timeout_ms);
+		deadline += (RaftTime) timeout_ms * 1000;
 	}
 }
 

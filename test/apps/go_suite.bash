@@ -10,7 +10,7 @@
 packages=openssl
 
 # Builds a program for each package whose tests take a server from the environment.  They run in a copy
-# of the sources, for their files.
+# of the sources, for their files.  With -trimpath, Go's cache also serves a copy in another directory.
 build_suite()
 {
     local package
@@ -20,7 +20,7 @@ build_suite()
     go mod download "$module@$version"
     cp -r --no-preserve=mode "$(go list -m -f '{{.Dir}}' "$module@$version")" suite
     for package in $(grep -rl --include='*_test.go' 'Getenv("PG[A-Z]*_TEST_' suite | xargs dirname | sort -u); do
-        go -C "$package" test -c -vet=off -o tests
+        go -C "$package" test -c -vet=off -trimpath -o tests
     done
     [ -z "$server_user" ] || chown -R "$server_user" suite
 }

@@ -34,8 +34,10 @@ my $list_types = q{WITH RECURSIVE contained (oid) AS (SELECT c.reltype UNION
 		ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = contained.oid ORDER BY 1))
 	FROM contained JOIN pg_type USING (oid) ORDER BY oid};
 
-# Returns each table's name, its OID, something that DDL and TRUNCATE change, and its persistence.
-my $list_tables = qq{SELECT c.oid::regclass, c.oid, concat(c.xmin, ARRAY($list_types),
+# Returns each table's name, its OID, something that DDL and TRUNCATE change, and its persistence.  Other joins
+# than nested loops would read all of pg_type for each table.
+my $list_tables = qq{SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off;
+	SELECT c.oid::regclass, c.oid, concat(c.xmin, ARRAY($list_types),
 		ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum),
 		ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid ORDER BY indexrelid)), relpersistence
 	FROM pg_class c WHERE c.oid >= 16384 AND relkind IN ('r', 'p') AND relpersistence <> 't'};

@@ -323,11 +323,13 @@ sub ask
 	return outcome($client);
 }
 
-# Ends the script, because the plain server can no longer be compared.
+# Ends the script, because the plain server can no longer be compared.  The second session has yet to decide
+# what is prepared, so it leaves its transaction block.
 sub diverge
 {
 	my ($self) = @_;
 
+	$_->query('ROLLBACK') foreach grep { !$_->{lost} } @{ $self->{sessions}{second} // [] };
 	$self->{only_group} = $self->{has_diverged} = ++$counts{'scripts ended by noise'};
 	die "the servers have diverged\n";
 }

@@ -129,15 +129,19 @@ sub by_value
 		map { 'CREATE TABLE ' . new_qualified_name($letter) . " PARTITION OF $name $_" } @bounds);
 }
 
-# Can a value of this type contain a role?  A group refuses hash and range partitions by those.
-sub has_roles
+# Can a value of this type contain one of a base type whose name matches this pattern?
+sub contains
 {
-	my ($type) = @_;
+	my ($type, $pattern) = @_;
 
-	return scalar grep { has_roles(type_of($_)) } Values::fields($type) if $type->{kind} eq 'c';
-	return has_roles(Values::inner($type))                              if $type->{inner};
-	return $type->{bare} =~ /^(regrole|regdatabase|aclitem)$/;
+	return scalar grep { contains(type_of($_), $pattern) } Values::fields($type)
+	  if $type->{kind} eq 'c';
+	return contains(Values::inner($type), $pattern) if $type->{inner};
+	return $type->{bare} =~ $pattern;
 }
+
+# A group refuses hash and range partitions by such a type.
+sub has_roles { return contains($_[0], qr/^(regrole|regdatabase|aclitem)$/); }
 
 # The plain server has other OIDs, and so other hashes: see "Noise" in README.md.
 sub partitioned_by_value
@@ -273,7 +277,13 @@ sub change_type
 	my ($type, $declaration) =
 	  chance(30) ? (type_of($column), type_of($column)->{name}) : any_type();
 	my $using = expression($type, 'steady|fickle|writer|temporary', columns($table, 'ic'));
-	return "ALTER $column->{name} TYPE "
+
+	# The default would become the number of an object, which each server has chosen for itself.
+	my $shows_oid = contains(type_of($column), qr/^reg/) && contains($type, qr/^(int[48]|oid)$/);
+
+	return
+		($shows_oid ? "ALTER $column->{name} DROP DEFAULT, " : '')
+	  . "ALTER $column->{name} TYPE "
 	  . pick(
 		'text',
 		"$declaration USING $column->{name}::text::$type->{name}",

@@ -389,7 +389,7 @@ sub try_meanwhile
 
 	if ($expected->{C} eq '55P03')
 	{
-		return undef if !Prepared::undecided($self);
+		return undef if !Prepared::undecided($self) || Prepared::has_lost_lock($self, $expected);
 		Checks::found(outcome => 'only the plain server waits for a prepared transaction')
 		  if $try->($group, 1)->{C} eq '00000';
 		$counts{'stopped by a prepared transaction'}++;
@@ -530,6 +530,7 @@ sub run
 	if ($subscription) { $overlaps ? $subscription->send_backlog : $subscription->await }
 	Overlaps::look($self);
 	$self->{slots}->note_states(@{ $self->{states} // [] }) if $self->{slots};
+	Prepared::note_line($self, $line);
 	my $succeeded = $self->run_line($line);
 
 	Overlaps::after_line($self, $line, $succeeded);

@@ -458,7 +458,7 @@ wait_once(Asking *asking, long timeout_ms, uint32 wait_event)
 
 /* Marks the unfinished queries as failed, except those whose caller extends the timeout. */
 static void
-time_out(Asking *asking, int timeout_ms)
+time_out(Asking *asking, long waited_ms)
 {
 	for (int i = 0; i < asking->n; i++)
 	{
@@ -466,7 +466,7 @@ time_out(Asking *asking, int timeout_ms)
 
 		if (asking->questions[i].state != ASK_DONE &&
 			!(answer->extends_timeout != NULL && answer->extends_timeout(answer->arg)))
-			failed(&asking->questions[i], psprintf("no answer within %d ms", timeout_ms));
+			failed(&asking->questions[i], psprintf("no answer within %ld ms", waited_ms));
 	}
 }
 
@@ -474,7 +474,8 @@ time_out(Asking *asking, int timeout_ms)
 static void
 ask_until(Asking *asking, int timeout_ms)
 {
-	RaftTime	deadline = raft_now() + (RaftTime) timeout_ms * 1000;
+	RaftTime	start = raft_now();
+	RaftTime	deadline = start + (RaftTime) timeout_ms * 1000;
 
 	for (int i = 0; i < asking->n; i++)
 	{
@@ -491,7 +492,7 @@ ask_until(Asking *asking, int timeout_ms)
 	{
 		if (raft_now() < deadline)
 			continue;
-		time_out(asking, timeout_ms);
+		time_out(asking, (long) ((deadline - start) / 1000));
 		deadline += (RaftTime) timeout_ms * 1000;
 	}
 }

@@ -56,9 +56,9 @@ typedef struct RaftAnswer
 /*
  * Connects to the n members in "answers" in parallel, sends each its query, and stores the rows or
  * the error in its RaftAnswer.  Returns when all have answered or failed; a member that has not
- * answered timeout_ms after the call began has failed.  self_name, this node's name, goes into
- * application_name.  The wait can be interrupted; after an ERROR, the connections still in use are
- * closed.
+ * answered timeout_ms after the call began has failed, unless extends_timeout says otherwise.
+ * self_name, this node's name, goes into application_name.  The wait can be interrupted; after an
+ * ERROR, the connections still in use are closed.
  *
  * This blocks, so the node worker must not call it once it is running Raft.
  */

@@ -30,7 +30,7 @@ my @servers = $cluster->names;
 sub run_round
 {
 	my ($number) = @_;
-	my $leases   = $number % 2 == 0;
+	my $leases   = $number % 2;
 	my $what     = "round $number" . ($leases ? ', with leases' : '');
 
 	srand $number;

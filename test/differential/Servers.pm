@@ -468,6 +468,18 @@ sub await_join
 	return $error;
 }
 
+# Does a follower have temporary objects that refer to a role?
+sub has_orphans
+{
+	my ($self) = @_;
+
+	return grep {
+		$self->admin($_)->value(
+			q{SELECT count(*) FROM pg_shdepend JOIN pg_database d ON d.oid = dbid, pg_identify_object(classid, objid, 0)
+			WHERE datname = current_database() AND schema ^@ 'pg_temp'})
+	} $self->followers;
+}
+
 # Drops what a script can make.  Much cheaper than rebuild(), but needs a group that works.
 my $wipe = <<"END";
 DO \$\$DECLARE command text; BEGIN

@@ -106,19 +106,20 @@ sub set_up
 }
 
 # Whatever the last script has left, this one begins with a healthy group.  If that script has passed,
-# the appliers must also be able to drop its objects.  Only a role may stay: a follower disables one
-# that it cannot drop because something local depends on it.
+# the appliers must also be able to drop its objects.  But a follower only disables a role whose temporary
+# objects a crash has left there (doc/concepts/roles.md).
 sub prepare
 {
 	my ($self) = @_;
 	my $servers = $self->{servers};
 
 	RaftFeatures::set();
-	my $is_clean =
-	  $servers->leader && eval { !$servers->wipe && !$self->note_snapshots && !$self->compare };
+	my $is_clean = $servers->leader && eval {
+		!$servers->has_orphans && !$servers->wipe && !$self->note_snapshots && !$self->compare;
+	};
 
 	die { %{$@}, text => "in the clean-up after the last script: $@->{text}" }
-	  if !$is_clean && $servers->{has_passed} && ref $@ eq 'HASH' && $@->{text} !~ /disabled role/;
+	  if !$is_clean && $servers->{has_passed} && ref $@ eq 'HASH';
 	if ($servers->set_up(set_up(@{ $self->{with} })) || !$is_clean)
 	{
 		$servers->rebuild;

@@ -5,7 +5,6 @@ use strict;
 use warnings;
 
 use RaftDatabases;
-use RaftExtra;
 use RaftIndexes;
 use RaftPublisher;
 use RaftShorthand qw(everywhere log_of);
@@ -110,8 +109,6 @@ is($cluster->value($leader, $kept),
 	1, 'a subscription deletes no row that a prepared transaction has locked');
 $cluster->execute($leader, q{COMMIT PREPARED 'lock'});
 arrives('locked', 'a subscription deletes a locked row once the prepared transaction is decided');
-
-end_unless_extra();
 
 # --- sequences and commands ---
 

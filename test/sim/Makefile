@@ -89,9 +89,10 @@ $(OUT)/order_%.o: $(HERE)/order/%.c | $(OUT)
 $(RULES): $(OUT)/order_%.o: $(TOP)/src/replication/order/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
+# Optimizing these would take longer than running them.
 $(OUT)/unit/%.o: $(TOP)/test/unit/%.c
 	@mkdir -p $(@D)
-	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
+	@$(CC) $(FLAGS) -O0 -MMD -MP -MT $@ -c -o $@ $<
 
 $(OUT)/core_%.o: $(TOP)/src/raft/core/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<

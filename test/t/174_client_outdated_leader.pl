@@ -143,8 +143,10 @@ must_retry(
 is(login($leader, 'watcher', 'postgres'), 'ok', 'a leader with old roles admits monitoring');
 
 my $boss = $cluster->client($leader, user => 'boss', dbname => 'shop');
-$boss->query('SELECT raft_barrier(); SET raft_pg.wait_timeout = 100');
-is(writes($boss), '57P03', 'a leader with old roles admits a superuser, who cannot write yet');
+like(
+	RaftDatabases::describe($boss->query("SET LOCAL raft_pg.wait_timeout = '5s'; $write")),
+	qr/^57P03: .* current roles/,
+	'a leader with old roles admits a superuser, who cannot write yet');
 
 my %slow          = map { $_ => begin_login($leader, 'ann', 'shop', $_) } qw(old new);
 my $slow_at_relay = begin_login($other, qw(ann shop new));

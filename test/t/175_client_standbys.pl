@@ -5,6 +5,7 @@ use strict;
 use warnings;
 
 use RaftDatabases;
+use RaftExtra;
 use Test::More;
 
 # Held appliers must not slow down the leader, nor a busy machine depose it.
@@ -71,6 +72,8 @@ is($prepared->value('EXECUTE ask') . $prepared->run('SET ROLE shop', 'EXECUTE as
 $cluster->define('REVOKE EXECUTE ON FUNCTION pg_is_wal_replay_paused FROM PUBLIC');
 like($cluster->outcome($first, 'SELECT pg_is_wal_replay_paused()', user => 'shop'),
 	qr/^42501/, 'the privileges of a replaced function still count');
+
+end_unless_extra();
 
 # --- positions and lag ---
 

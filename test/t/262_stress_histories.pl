@@ -4,14 +4,15 @@
 # happened at once, between its call and its answer: nothing is lost or applied twice, and no read
 # is stale.
 #
-# "make check" runs two rounds, "make torture MINUTES=30" as many as that time allows, with busier
-# clients in a database of their own.  SEED is the number of the first round, and decides on the
-# faults and the settings.
+# "make check" runs one round, with EXTRA=1 two, and "make torture MINUTES=30" as many as that time
+# allows, with busier clients in a database of their own.  SEED is the number of the first round, and
+# decides on the faults and the settings.
 
 use strict;
 use warnings;
 
 use RaftDatabases;
+use RaftExtra;
 use RaftFaults;
 use RaftHistory;
 use Test::More;
@@ -29,7 +30,7 @@ my @servers = $cluster->names;
 sub run_round
 {
 	my ($number) = @_;
-	my $leases   = $number % 2 == 0;
+	my $leases   = $number % 2;
 	my $what     = "round $number" . ($leases ? ', with leases' : '');
 
 	srand $number;
@@ -117,6 +118,7 @@ like(
 my $round = $seed;
 while (run_round($round++))
 {
+	end_unless_extra();
 	last if $ENV{RAFT_LONG} ? time > $end : $round == $seed + 2;
 }
 

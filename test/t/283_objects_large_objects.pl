@@ -251,6 +251,8 @@ same('a background worker writes like a session', sprintf $work, 60);
 is(value('SELECT array_agg(id ORDER BY id) FROM small'),
 	'{51,60}', 'a write without the executor takes effect only if it is made on the leader');
 
+end_unless_extra();
+
 # --- catalogs ---
 
 my $comment = q{SELECT obj_description('small'::regclass)};
@@ -286,8 +288,6 @@ same(
 	'CREATE TEMP TABLE t (id int) ON COMMIT DROP; INSERT INTO t VALUES (1)',
 	'EXPLAIN ANALYZE CREATE TEMP TABLE t AS SELECT 1',
 	'DISCARD TEMP');
-
-end_unless_extra();
 
 # --- one node alone, and its repair ---
 

@@ -5,6 +5,7 @@ use strict;
 use warnings;
 
 use RaftDatabases;
+use RaftExtra;
 use RaftIndexes;
 use RaftPublisher;
 use RaftShorthand qw(everywhere log_of);
@@ -109,6 +110,8 @@ is($cluster->value($leader, $kept),
 	1, 'a subscription deletes no row that a prepared transaction has locked');
 $cluster->execute($leader, q{COMMIT PREPARED 'lock'});
 arrives('locked', 'a subscription deletes a locked row once the prepared transaction is decided');
+
+end_unless_extra();
 
 # --- sequences and commands ---
 

@@ -50,9 +50,7 @@ static Side client;
 static Side leader;
 static struct
 {
-	Oid			database;
-	RaftGroup  *group;
-	const RaftGroupMember *target;	/* the leader to which we relay */
+	RaftRelayTarget target;
 	bool		has_ended;		/* the leader has closed the connection, but bytes are left */
 	RaftTime	deadline;		/* when to give up, because the session has ended or "target" has
 								 * ceased to be the leader; otherwise 0 */
@@ -159,6 +157,13 @@ flush(Side *from, Side *to)
 	return n >= 0;
 }
 
+bool
+raft_relay_target_leads(const RaftRelayTarget *target)
+{
+	return raft_group_find(target->database) == target->group &&
+		raft_group_leader(target->group) == target->member->id;
+}
+
 /*
  * Resets our latch, handles interrupts, and arranges for the latch to be set at the next change of
  * the group's state.  If the session has ended there, or the node to which we relay is no longer
@@ -173,9 +178,8 @@ handle_latch(void)
 	ResetLatch(MyLatch);
 	ConditionVariableCancelSleep();
 	raft_handle_interrupts();
-	ConditionVariablePrepareToSleep(&relay.group->state_cv);
-	if (!relay.has_ended && raft_group_find(relay.database) == relay.group &&
-		raft_group_leader(relay.group) == relay.target->id)
+	ConditionVariablePrepareToSleep(&relay.target.group->state_cv);
+	if (!relay.has_ended && raft_relay_target_leads(&relay.target))
 		relay.deadline = 0;
 	else if (relay.deadline == 0)
 		relay.deadline = raft_deadline_in(raft_connect_timeout_ms);
@@ -304,16 +308,13 @@ raft_relay_copy_bytes(const StringInfoData *cancel)
 	if (!leader.is_closed && !relay.has_ended)
 		ereport(LOG,
 				(errmsg("closing a relayed session because node \"%s\" no longer leads the Raft group",
-						relay.target->name)));
+						relay.target.member->name)));
 }
 
 void
-raft_relay_begin(RaftGroup *group, Oid database, const RaftGroupMember *target, PGconn *conn,
-				 const StringInfoData *request)
+raft_relay_begin(const RaftRelayTarget *target, PGconn *conn, const StringInfoData *request)
 {
-	relay.group = group;
-	relay.database = database;
-	relay.target = target;
+	relay.target = *target;
 	relay.deadline = 0;
 	leader = (Side) {.conn = conn};
 	client = (Side) {.is_closed = true,.end = Min(request->len, RAFT_RELAY_BYTES)};

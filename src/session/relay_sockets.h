@@ -18,12 +18,22 @@
  */
 #define RAFT_RELAY_BYTES	65536
 
+/* The leader to which a session is relayed. */
+typedef struct RaftRelayTarget
+{
+	RaftGroup  *group;
+	Oid			database;		/* of that group, whose shared memory another one may take */
+	const RaftGroupMember *member;
+} RaftRelayTarget;
+
+/* Returns true if the target's group still exists, and this node knows the target as its leader. */
+extern bool raft_relay_target_leads(const RaftRelayTarget *target);
+
 /*
- * Begins to use "conn", a new connection to "target", which leads the group of this database.
- * "request" is the first message for it.  Nothing is read from the client yet.
+ * Begins to use "conn", a new connection to "target".  "request" is the first message for it.
+ * Nothing is read from the client yet.
  */
-extern void raft_relay_begin(RaftGroup *group, Oid database, const RaftGroupMember *target,
-							 PGconn *conn, const StringInfoData *request);
+extern void raft_relay_begin(const RaftRelayTarget *target, PGconn *conn, const StringInfoData *request);
 
 /*
  * Reads the next protocol message from the leader into "message", and returns its type byte.

@@ -465,7 +465,7 @@ time_out(Asking *asking, long waited_ms)
 		const RaftAnswer *answer = asking->questions[i].answer;
 
 		if (asking->questions[i].state != ASK_DONE &&
-			!(answer->extends_timeout != NULL && answer->extends_timeout(answer->arg)))
+			!(answer->extends_timeout != NULL && answer->extends_timeout(answer->extends_timeout_arg)))
 			failed(&asking->questions[i], psprintf("no answer within %ld ms", waited_ms));
 	}
 }

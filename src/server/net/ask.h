@@ -27,9 +27,9 @@ typedef struct RaftAnswer
 	/* true = after a successful query, leave the connection open in "connection" */
 	bool		keep;
 
-	/* Unless NULL, called with "arg" when the timeout expires; true = wait as long again. */
+	/* Unless NULL, called when the timeout expires; true = wait as long again. */
 	bool		(*extends_timeout) (const void *arg);
-	const void *arg;
+	const void *extends_timeout_arg;
 
 	/* The remaining fields are set by raft_ask_members(), in the caller's memory context. */
 	bool		reached;		/* a session was opened; the query may still have failed */

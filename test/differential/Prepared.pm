@@ -60,24 +60,24 @@ sub share_ddl
 		GROUP BY database, relation HAVING count(*) > 1});
 }
 
-# Is this an error that the wider locks of a new leader may cause, or a wait that Trial::may_wait() expects?
+# Is this an error that the wider locks of a new leader may cause, or a wait that Trial::allowed_timeout() names?
 sub is_guarded
 {
 	my ($trial, $outcome) = @_;
 
-	return
-		 ($trial->{taken_over} || $trial->{may_wait} && $outcome->{M} =~ $trial->{may_wait})
+	return ( $trial->{taken_over}
+		  || $trial->{allowed_timeout} && $outcome->{M} =~ $trial->{allowed_timeout})
 	  && ($outcome->{C} eq '55P03' || $outcome->{M} =~ /due to a prepared transaction/)
 	  && ++$Trial::counts{'stopped by wider locks'};
 }
 
-# Notes, before a line runs, whether a transaction that is open or undecided may have set statistics by hand.
+# Notes, after a line has run, whether a transaction that is open or undecided may have set statistics by hand.
 sub note_line
 {
-	my ($trial, $line) = @_;
+	my ($trial, $line, $succeeded) = @_;
 
-	$trial->{has_set_statistics} = $line =~ /UPDATE pg_class SET reltuples/
-	  || $trial->{has_set_statistics} && (undecided($trial) || $trial->in_transaction);
+	$trial->{has_set_statistics} ||= $succeeded && $line =~ /UPDATE pg_class SET reltuples/;
+	$trial->{has_set_statistics} &&= undecided($trial) || $trial->in_transaction;
 	return;
 }
 

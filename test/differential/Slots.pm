@@ -26,8 +26,8 @@ my $identifier = qr/(?:"[^"]*")++|\w++/;
 my $table_name = qr/$identifier\.$identifier/;
 my $column     = qr/ ($identifier)\[(?:"[^"]*"|[^"])*?\]:(B?(?:'[^']*')++|\S+)/;
 
-# Returns the fields and labels of all types that the values of table c can contain.  Followers show the final
-# ones: see test/excuses.
+# Returns the fields and labels of the types in table c, also within arrays, composites and domains.  Followers show
+# the final ones: see test/excuses.
 my $list_types = q{WITH RECURSIVE contained (oid) AS (SELECT c.reltype UNION
 		SELECT part FROM contained JOIN pg_type USING (oid), unnest(typelem || ARRAY(SELECT atttypid
 			FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0) || typbasetype) part WHERE part >= 16384)

@@ -396,7 +396,8 @@ sub try_meanwhile
 		$counts{'stopped by a prepared transaction'}++;
 		return undef;
 	}
-	my $got = $try->($group, $by_a_row || $self->{taken_over} || $self->{may_wait} ? 100 : 60_000);
+	my $got =
+	  $try->($group, $by_a_row || $self->{taken_over} || $self->{allowed_timeout} ? 100 : 60_000);
 
 	return undef if $got->{C} eq '55P03' && $by_a_row || Prepared::is_guarded($self, $got);
 	return $self->same_outcome($expected, $got);
@@ -405,7 +406,7 @@ sub try_meanwhile
 # If the second session may have to wait only in the group, returns a pattern for the message of its timeout.  The
 # drop of a role waits for prepared DDL.  Writes wait for an unbuilt key, and only DDL also for the locks of a builder,
 # which waits for open transactions.  See prepared-transactions.md and indexes.md in doc/concepts.
-sub may_wait
+sub allowed_timeout
 {
 	my ($self, $sql) = @_;
 
@@ -423,7 +424,7 @@ sub may_wait
 sub meanwhile
 {
 	my ($self, $sql, $gid) = @_;
-	local $self->{may_wait} = $self->may_wait($sql);
+	local $self->{allowed_timeout} = $self->allowed_timeout($sql);
 	my $succeeded = $self->{unlogged} ? undef : $self->try_meanwhile($sql);
 
 	if (!defined $succeeded)
@@ -531,9 +532,9 @@ sub run
 	if ($subscription) { $overlaps ? $subscription->send_backlog : $subscription->await }
 	Overlaps::look($self);
 	$self->{slots}->note_states(@{ $self->{states} // [] }) if $self->{slots};
-	Prepared::note_line($self, $line);
 	my $succeeded = $self->run_line($line);
 
+	Prepared::note_line($self, $line, $succeeded);
 	Overlaps::after_line($self, $line, $succeeded);
 	$self->{sequences}->expect_noise if $line =~ /ROLLBACK|EXCEPTION/;
 	$self->compare_sequences         if !$overlaps;

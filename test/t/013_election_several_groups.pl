@@ -205,6 +205,8 @@ foreach my $database (@databases)
 		$next, "a switchover in $database brings all groups to the same server");
 }
 
+end_unless_extra();
+
 # Asks for a switchover, and returns the result with its warnings.
 sub transfer
 {
@@ -268,8 +270,6 @@ if ($ENV{RAFT_LONG})
 	switch_over($leader, 'billing', $next);
 	ok($leader = common_leader($next), 'a switchover waits for a long drain of the main group');
 }
-
-end_unless_extra();
 
 # --- a failover in which different servers win the elections ---
 

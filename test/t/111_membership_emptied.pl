@@ -13,6 +13,7 @@ use warnings;
 
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
+use RaftExtra;
 use RaftInjection;
 use RaftListed;
 use Test::More;
@@ -60,7 +61,7 @@ $cluster->node($_)->stop foreach @abc;
 RaftDirectory::copy($data{$_}, "$data{$_}.image") foreach @abc;
 
 # i: intact and running; a: intact and absent; e: emptied and started; x: emptied and absent.
-foreach my $combination ($ENV{RAFT_LONG} ? glob '{i,a,e,x}' x 3 : qw(iae aee eex))
+foreach my $combination ($ENV{RAFT_LONG} ? glob '{i,a,e,x}' x 3 : qw(aee iae eex))
 {
 	my (%of, %kind);
 
@@ -122,6 +123,7 @@ foreach my $combination ($ENV{RAFT_LONG} ? glob '{i,a,e,x}' x 3 : qw(iae aee eex
 	}
 	$cluster->halt(@abc);
 	RaftDirectory::put_back($cluster->node($_), $kept{$_}) foreach @$emptied;
+	end_unless_extra();
 }
 
 done_testing();

@@ -116,6 +116,8 @@ must_retry(
 	'a relay with old roles does not call a new password wrong' =>
 	  [ $survivors[0], qw(ann shop new) ]);
 
+end_unless_extra();
+
 my %early;
 foreach my $name (@survivors)
 {
@@ -167,8 +169,6 @@ is(writes($early{$leader}{$_}),
   foreach qw(dropped fired);
 is(writes($early{$leader}{steady}),
 	'ok', "an unchanged role writes in a session from the follower's time");
-
-end_unless_extra();
 
 # --- a server that has missed changes of databases comes to lead ---
 

@@ -7,6 +7,7 @@ use warnings;
 use RaftConsumer;
 use RaftDatabases;
 use RaftEvents;
+use RaftExtra;
 use RaftInjection;
 use Test::More;
 
@@ -203,6 +204,8 @@ while ($kind eq 'k' || !$position)
 ok($announced && $position > $announced, 'no transaction begins below an earlier keepalive');
 $consumer->stop;
 events('get');
+
+end_unless_extra();
 
 # --- a command, whose changes nobody can count in advance ---
 

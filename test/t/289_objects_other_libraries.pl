@@ -30,6 +30,11 @@ $cluster->define(
 	CREATE FUNCTION take_callbacks() RETURNS void LANGUAGE c AS 'neighbor'});
 is($cluster->value('a', q{SELECT count(*) FROM raft_check() WHERE problem = 'extension files'}),
 	0, 'raft_check() finds a library by dynamic_library_path');
+my $is_missing = $cluster->error($cluster->wait_leader,
+	q{CREATE FUNCTION pg_temp.subtransactions() RETURNS int LANGUAGE c AS '$libdir/neighbor'});
+is( $cluster->value('a', q{SELECT raft.has_library('$libdir/neighbor', false)}),
+	$is_missing ? 'f' : 't',
+	'a library counts as installed only where PostgreSQL looks for it');
 
 # Waits for a row of pg_stat_activity.  Each question has its own connection: PostgreSQL 15's
 # postmaster can overlook until the next one that a worker is to be restarted.

@@ -97,10 +97,21 @@ library_name(const char *path)
 	return name;
 }
 
+/* Returns true if load_external_function() looks for this library in dynamic_library_path. */
+static bool
+is_searched_for(const char *name)
+{
+#if PG_VERSION_NUM >= 180000
+	if (strncmp(name, "$libdir/", strlen("$libdir/")) == 0)
+		name += strlen("$libdir/");
+#endif
+	return first_dir_separator(name) == NULL;
+}
+
 bool
 raft_has_library(const char *name)
 {
-	char	   *path = psprintf("$libdir:%s:", Dynamic_library_path);
+	char	   *path = psprintf("%s:", is_searched_for(name) ? Dynamic_library_path : "$libdir");
 
 	for (char *end; (end = strchr(path, ':')) != NULL; path = end + 1)
 	{
@@ -135,8 +146,8 @@ raft_preloads_library(const char *name)
 }
 
 /*
- * Returns the names (String) of the shared libraries that an extension uses.  These are the
- * libraries of its functions, and the library with the extension's own name if this server
+ * Returns the shared libraries (String) that an extension uses.  These are the
+ * libraries of its functions, as pg_proc.probin names them, and the library with the extension's own name if this server
  * preloads it, since that library may provide only hooks.
  */
 static List *
@@ -154,8 +165,7 @@ libraries_of(const RaftExtension *extension)
 			raft_catalog_value(ProcedureRelationId, row, Anum_pg_proc_probin);
 
 		if (path != (Datum) 0)
-			libraries = list_append_unique(libraries,
-										   makeString(library_name(TextDatumGetCString(path))));
+			libraries = list_append_unique(libraries, makeString(TextDatumGetCString(path)));
 	}
 	return libraries;
 }
@@ -175,7 +185,7 @@ add_need(List *needs, NeedKind kind, const RaftExtension *extension, const char 
 /*
  * Returns the requirements (Need) of these extensions.  Each extension needs the files of its
  * version.  In addition, other members must have each library of the extension that this server
- * has in pkglibdir, and must preload each one that this server preloads.
+ * has, and must preload each one that this server preloads.
  */
 static List *
 list_needs(const List *extensions)
@@ -187,10 +197,10 @@ list_needs(const List *extensions)
 		needs = add_need(needs, NEED_VERSION, extension, NULL);
 		foreach_ptr(String, file, libraries_of(extension))
 		{
-			const char *name = strVal(file);
+			const char *name = library_name(strVal(file));
 
-			if (raft_has_library(name))
-				needs = add_need(needs, NEED_LIBRARY, extension, name);
+			if (raft_has_library(strVal(file)))
+				needs = add_need(needs, NEED_LIBRARY, extension, strVal(file));
 			if (raft_preloads_library(name))
 				needs = add_need(needs, NEED_PRELOAD, extension, name);
 		}
@@ -243,7 +253,7 @@ refuse(const Need *need, const char *member)
 			 need->kind == NEED_VERSION ?
 			 errdetail("Node \"%s\" lacks the files of version \"%s\".", member, extension->version) :
 			 need->kind == NEED_LIBRARY ?
-			 errdetail("Node \"%s\" lacks library \"%s\".", member, need->library) :
+			 errdetail("Node \"%s\" lacks library \"%s\".", member, library_name(need->library)) :
 			 errdetail("Node \"%s\" does not preload library \"%s\", as this node does.",
 					   member, need->library),
 			 need->kind == NEED_PRELOAD ?

@@ -20,7 +20,10 @@
  */
 extern void raft_libraries_require(const RaftChanges *changes);
 
-/* Returns true if this server can read a library of this name in its pkglibdir or dynamic_library_path. */
+/*
+ * Returns true if this server can read a library, which is named as in pg_proc.probin.  Looks in
+ * dynamic_library_path if PostgreSQL would, and otherwise only in pkglibdir.
+ */
 extern bool raft_has_library(const char *name);
 
 /* Returns true if a value of shared_preload_libraries has a library of this name, in any directory. */

@@ -4,11 +4,15 @@
 use strict;
 use warnings;
 
+use FindBin;
+use lib "$FindBin::RealBin/../differential";
 use RaftDatabases;
 use RaftExtra;
 use RaftInjection;
 use Test::More;
+use Thresholds;
 
+Thresholds::share(PostgreSQL::Test::Utils::tempdir_short() . '/thresholds');
 my $cluster = RaftDatabases->new(
 	database       => 'postgres',
 	reuse_sessions => 0,
@@ -67,6 +71,27 @@ is($cluster->differences($old),
 	'', 'commits that have waited for the repair of their leader are on all nodes');
 $cluster->on_leader("SELECT raft_alter_node('$_', kind => 'voter')") foreach @others;
 $cluster->catch_up;
+
+# --- a follower has an index to build, and too many relations to keep them locked ---
+
+my $held      = RaftInjection->new($cluster, $others[0]);
+my $repairing = $cluster->client($others[0]);
+
+Thresholds::lower($_, 0) foreach qw(most_locks RAFT_QUICK_PAGES BUDGET_MS);
+$held->set($_, 'wait')   foreach qw(settling snapshot_defining);
+$cluster->define('CREATE INDEX late ON app.item (n)');
+$held->wait_reached('settling');
+$repairing->send_query('SELECT raft_repair()');
+$held->wait_reached('snapshot_defining');
+$held->clear('settling');
+$cluster->wait_for(
+	$others[0],
+	q{SELECT 1 FROM pg_locks WHERE NOT granted
+	UNION SELECT 1 FROM pg_index WHERE indexrelid = 'app.late'::regclass AND indisready});
+$held->clear('snapshot_defining');
+is(RaftDatabases::describe($repairing->answer),
+	'ok', 'an index build does not fail a snapshot that has unlocked its tables');
+Thresholds::restore();
 
 # --- a deposed leader needs a snapshot ---
 

@@ -20,6 +20,8 @@
 #include "replication/apply/schedule.h"
 
 #include "miscadmin.h"
+#include "replication/apply/apply.h"
+#include "replication/snapshot/locks.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
 #include "util/assert.h"
@@ -184,6 +186,18 @@ raft_jobs_reset_waiting(RaftGroup *group)
 	pg_memory_barrier();		/* pairs with the commit before raft_maintenance_request() */
 }
 
+/*
+ * Waits while a Raft snapshot is being installed, and then makes the next one wait; a
+ * RaftMaintenanceStep.  The lock belongs to the session, because a job can have several transactions.
+ */
+static void
+exclude_snapshots(const void *arg, const ErrorData *failure)
+{
+	raft_session_begin();
+	raft_locks_acquire_maintenance(true);
+	raft_session_commit();
+}
+
 ErrorData *
 raft_job_attempt(RaftGroup *group, RaftJob job, RaftMaintenanceStep step, const void *arg,
 				 const ErrorData *failure)
@@ -204,7 +218,10 @@ raft_job_attempt(RaftGroup *group, RaftJob job, RaftMaintenanceStep step, const 
 	raft_group_set_maintaining(group, job.priority);
 	enable_timeout_every(timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), TICK_MS),
 						 TICK_MS);
-	error = raft_maintenance_attempt(step, arg, failure);
+	error = raft_maintenance_attempt(exclude_snapshots, NULL, NULL);
+	if (error == NULL)
+		error = raft_maintenance_attempt(step, arg, failure);
+	LockReleaseSession(DEFAULT_LOCKMETHOD);
 	disable_timeout(timer, false);
 	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);
 	QueryCancelPending = false;

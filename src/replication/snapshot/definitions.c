@@ -37,6 +37,7 @@
 #include "server/tables/task_rows.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
+#include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
@@ -115,6 +116,7 @@ raft_definitions_copy(RaftDefinitions *definitions)
 	StringInfoData batch;
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_DEFINING);
+	raft_injection_point("snapshot_defining");
 	raft_remote_copy("SELECT " RAFT_SCHEMA ".catalog_rows()");
 	while (raft_remote_copy_row(&batch, 1))
 		raft_merge_add(merge, batch.data, Max(batch.len, 0));

@@ -337,7 +337,7 @@ lock_together(const List *relations)
 
 /*
  * Waits for the sessions that are committing replicated transactions, and blocks further ones
- * until our transaction ends.  Also waits for and blocks DDL.  Finally replaces the active MVCC
+ * until our transaction ends.  Also waits for and blocks DDL and maintenance.  Finally replaces the active MVCC
  * snapshot with one that sees those commits.
  *
  * On a leader we lock whatever can be written before we block commits.  Otherwise a writer could wait
@@ -348,6 +348,7 @@ static void
 lock_commits_out(RaftGroup *group)
 {
 	raft_ddl_exclude();
+	raft_locks_acquire_maintenance(false);
 	if (raft_group_role(group) == RAFT_LEADER)
 		lock_together(writable_relations());
 	raft_commit_locks_acquire(0, RAFT_COMMIT_LOCKS_ALL);

@@ -96,6 +96,14 @@ raft_ddl_lock_begin(void)
 
 /* --- releasing locks before the commit --- */
 
+void
+raft_locks_acquire_maintenance(bool for_session)
+{
+	LOCKTAG		tag = raft_snapshot_lock_tag(RAFT_LOCK_MAINTENANCE);
+
+	(void) LockAcquire(&tag, ExclusiveLock, for_session, false);
+}
+
 /*
  * Returns true if n locks fill at most a third of the shared lock table.  The rest is left for
  * other sessions, and for the locks that the snapshot worker takes while it installs one more

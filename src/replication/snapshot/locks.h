@@ -20,7 +20,8 @@ typedef enum RaftSnapshotLock
 {
 	RAFT_LOCK_DDL = 1,			/* shared by DDL; conflicts with installing a Raft snapshot */
 	RAFT_LOCK_DELETING,			/* held by a commit that unlinks files; see deferred_unlink.c */
-	RAFT_LOCK_READING			/* held by a session that needs old files; see deferred_unlink.c */
+	RAFT_LOCK_READING,			/* held by a session that needs old files; see deferred_unlink.c */
+	RAFT_LOCK_MAINTENANCE		/* held during a job of the maintenance worker, or an installation */
 } RaftSnapshotLock;
 
 /* Returns the tag of the given heavyweight lock in the current database, for LockAcquire(). */
@@ -41,6 +42,13 @@ extern void raft_ddl_exclude(void);
 
 /* Undoes one call of raft_ddl_exclude().  The caller must not have changed any catalog since. */
 extern void raft_ddl_readmit(void);
+
+/*
+ * Takes the lock by which the maintenance worker's jobs and the installation of a Raft snapshot take
+ * turns, for the session or else for the transaction.  Take it before any lock on a user's table.
+ * Both update pg_class, pg_index and pg_statistic, and a snapshot may not keep the tables locked.
+ */
+extern void raft_locks_acquire_maintenance(bool for_session);
 
 /*
  * Returns true if n locks fill at most a third of the shared lock table, which is the limit beyond

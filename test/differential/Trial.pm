@@ -240,14 +240,17 @@ sub stop_consumer
 
 # --- the client ---
 
-# The two clients of a session: of the plain server, and of the leader.
+# The two clients of a session: of the plain server, and of the leader.  The latter waits longer, since
+# lowered thresholds can make a commit send each kilobyte in a round trip of its own.
 sub clients
 {
 	my ($self, $session) = @_;
 	my $servers = $self->{servers};
 
-	return @{ $self->{sessions}{$session} //=
-		  [ map { $servers->client($_) } 'plain', $servers->leader ] };
+	return @{
+		$self->{sessions}{$session} //= [
+			$servers->client('plain'),
+			$servers->client($servers->leader, timeout => 5 * $RaftCluster::patience) ] };
 }
 
 sub plain_client   { my ($self) = @_; return ($self->clients('first'))[0]; }

@@ -134,20 +134,23 @@ is_keyless(Oid oid)
 }
 
 /*
- * Returns true if the client may have updated a row of this table that the holder has not updated.
+ * Returns true if the client may have changed a row of this table that the holder has not changed alike.
  *
  * A write set leaves out an update that changes nothing, and has a deletion and an insertion for
  * one that changes a key.  The first row would not be locked, and who waits for the second would
  * find it gone.  That also holds for a row that has left its partition, which PostgreSQL counts as
- * deleted.  Without a key, the holder may have updated its own new row instead of an equal old one.
+ * deleted.  Without a key, the holder may have updated or deleted its own new row instead of an equal old one.
  */
 static bool
-lacks_updates(int flags, const RaftWrittenTable *table)
+lacks_row_locks(int flags, const RaftWrittenTable *table)
 {
+	RaftWriteCounts counts = raft_write_counts(table->oid);
+	bool		replaces_rows = table->n_updates > 0 || (counts.deleted > 0 && counts.deleted < counts.rows);
+
 	return raft_count_updates(table->oid) != table->n_updates ||
-		(table->n_updates > 0 && is_keyless(table->oid)) ||
+		(replaces_rows && is_keyless(table->oid)) ||
 		((flags & RAFT_IN_DOUBT_MOVES) != 0 && get_rel_relispartition(table->oid) &&
-		 raft_write_counts(table->oid).rows != table->n_updates);
+		 counts.rows != table->n_updates);
 }
 
 List *
@@ -162,7 +165,7 @@ raft_guards_choose(int flags, const List *locks, const List *tables, bool is_app
 	}
 	foreach_ptr(const RaftWrittenTable, table, tables)
 	{
-		if (!is_applied || lacks_updates(flags, table))
+		if (!is_applied || lacks_row_locks(flags, table))
 			guards = add_for_update(guards, table->oid);
 		if (!is_applied)
 			guards = add_guard(guards, table->oid, GUARD_WRITE);

@@ -205,6 +205,7 @@ typedef struct RaftWriteCounts
 {
 	int64		rows;			/* rows inserted, updated or deleted since the last TRUNCATE */
 	int64		versions;		/* row versions created or ended: an update counts twice */
+	int64		deleted;		/* how many of "rows" were deleted */
 } RaftWriteCounts;
 
 /* Returns how many rows of a relation the current transaction has written, by its statistics. */

@@ -59,6 +59,7 @@ raft_write_counts(Oid relation)
 	{
 		counts.rows += level->tuples_inserted + level->tuples_updated + level->tuples_deleted;
 		counts.versions += level->tuples_updated;
+		counts.deleted += level->tuples_deleted;
 	}
 	counts.versions += counts.rows;
 	return counts;

@@ -25,7 +25,8 @@ $cluster->define('CREATE TABLE other (id int); CREATE TABLE altered (id int)');
 # The rows above 1000 keep a search from simply taking the next tuple, and a hash index returns the newest first.
 $cluster->define(
 	'CREATE TABLE ranked AS SELECT i / 2 + i % 2 * 1000 AS place FROM generate_series(2, 401) i;
-	CREATE INDEX ON ranked USING hash (place)');
+	CREATE INDEX ON ranked USING hash (place); CREATE TABLE reloaded (LIKE ranked INCLUDING INDEXES);
+	INSERT INTO reloaded TABLE ranked');
 $cluster->create_slot('changes');
 
 sub prepare
@@ -61,6 +62,8 @@ is($manager->errors(q{COMMIT PREPARED 'drained'}),
 prepare(a => rows  => 'INSERT INTO item VALUES (2); SELECT pg_advisory_xact_lock(7)');
 prepare(a => ddl   => 'ALTER TABLE altered ADD word text; CREATE TABLE created ()');
 prepare(a => shift => 'UPDATE ranked SET place = place + 1 WHERE place < 1000');
+prepare(a => reload =>
+	  'WITH old AS (DELETE FROM reloaded WHERE place = 100) INSERT INTO reloaded VALUES (100)');
 configure($_, 'raft_pg.drain_timeout', '100ms') foreach $cluster->names;
 is(RaftClient::code_of($operator->answer), '',
 	'undecided transactions do not prevent a switchover');
@@ -74,7 +77,24 @@ $cluster->lead('c');
 waits(
 	c => 'DELETE FROM ranked WHERE place = 100',
 	'a new leader keeps an updated row locked, although a new version of another row equals it');
-$cluster->execute(c => q{ROLLBACK PREPARED 'shift'});
+waits(
+	c => 'DELETE FROM reloaded WHERE place = 100',
+	'a new leader keeps a deleted row locked, although an inserted row equals it');
+$cluster->execute(c => "ROLLBACK PREPARED '$_'") foreach qw(shift reload);
+
+# --- a decision that waits for a lock ---
+
+my ($locker, $decider) = map { $cluster->client('c') } 1, 2;
+
+prepare(c => defining => 'CREATE TABLE awaited ()');
+$locker->run('BEGIN; ALTER TABLE raft.defined OWNER TO pg_database_owner');
+$decider->send_query(q{COMMIT PREPARED 'defining'});
+$cluster->wait_for(c => 'SELECT count(*) FROM pg_locks WHERE NOT granted');
+is( error(c => q{SET raft_pg.wait_timeout = '20s'; INSERT INTO other VALUES (0)})
+	  . $locker->errors('ROLLBACK')
+	  . RaftClient::code_of($decider->answer),
+	'',
+	'a decision that waits for raft.defined holds up no other commit');
 $cluster->lead('b');
 
 # --- a leader without room ---

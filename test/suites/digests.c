@@ -36,7 +36,7 @@ PG_MODULE_MAGIC;
 
 /*
  * The test attribute_version stores forged, unreadable composite values here, and then changes
- * pg_attribute directly.  Followers differ: see "Known faults" in doc/concepts/limits.md.
+ * pg_attribute directly.  Followers differ: see test/excuses.
  */
 #define FORGED_TABLE	"rowold_tbl"
 

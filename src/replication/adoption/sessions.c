@@ -6,7 +6,7 @@
  * A transaction decides before its first write, and keeps to that decision.  Otherwise its entry
  * would contain only some of its changes, and only those would be replayed after a crash.  A
  * transaction that "stays local", that is, commits without an entry, holds a heavyweight lock in a
- * mode that conflicts with no other session.  The adopter waits for the holders of that lock with
+ * mode that conflicts with no other session.  The adopter waits for the owners of that lock with
  * WaitForLockers(), without ever requesting the lock.
  *
  *-------------------------------------------------------------------------
@@ -29,7 +29,7 @@
 
 /*
  * The modes for the adoption's locks (RaftAdoptionLock). Transactions that the adopter must wait
- * for hold LOCKER_MODE, which does not conflict with itself. The adopter waits for the holders of
+ * for hold LOCKER_MODE, which does not conflict with itself. The adopter waits for the owners of
  * modes that conflict with WAITER_MODE, which includes LOCKER_MODE.
  */
 #define LOCKER_MODE		RowExclusiveLock
@@ -117,7 +117,7 @@ has_to_decide(void)
  * (RAFT_ADOPTION_PREPARING). Does nothing if has_to_decide() is false, as in raft_pg's workers.
  *
  * Such a transaction holds the lock RAFT_LOCAL_WRITER, and the adopter commits the next stage
- * before it waits for the holders of that lock. So we check the stage again after taking the lock:
+ * before it waits for the owners of that lock. So we check the stage again after taking the lock:
  * either we see the new stage, or the adopter sees our lock.
  */
 void
@@ -163,7 +163,7 @@ raft_adoption_before_call(Oid function)
 /* --- statements and transactions --- */
 
 /*
- * Executes a DDL statement while holding the lock "which", for whose holders the adopter waits, at
+ * Executes a DDL statement while holding the lock "which", for whose owners the adopter waits, at
  * session level, so that the lock survives any commits within the statement. Afterwards, the
  * statement's last transaction keeps the lock until it ends. An abort releases session-level locks,
  * too, so errors need no cleanup.

@@ -68,7 +68,7 @@ struct RaftReadState
 
 /*
  * The first and the longest interval, in milliseconds, after which a waiting session checks its
- * locks.  PostgreSQL does not tell the holder of a lock that another process waits for it.
+ * locks.  PostgreSQL does not tell a process that another one waits for its lock.
  */
 #define FIRST_LOCK_CHECK_MS	5
 #define MAX_LOCK_CHECK_MS	100

@@ -102,6 +102,13 @@ sub followers { my ($self) = @_; return $self->{cluster}->others($self->{leader}
 
 sub wal_level { my ($self) = @_; return $self->{wal_level}; }
 
+# Has the group been started, and not been halted after a finding?
+sub is_running
+{
+	my ($self) = @_;
+	return $self->{leader} && $self->{cluster}->node($self->{leader})->{_pid};
+}
+
 # Chooses the members' wal_level and preloaded libraries.  Returns true if that takes a rebuild().
 sub set_up
 {

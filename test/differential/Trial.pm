@@ -114,7 +114,7 @@ sub prepare
 	my $servers = $self->{servers};
 
 	RaftFeatures::set();
-	my $is_clean = $servers->leader && eval {
+	my $is_clean = $servers->is_running && eval {
 		!$servers->has_orphans && !$servers->wipe && !$self->note_snapshots && !$self->compare;
 	};
 

@@ -134,12 +134,13 @@ is_keyless(Oid oid)
 }
 
 /*
- * Returns true if the client may have changed a row of this table that the holder has not changed alike.
+ * Returns true if the client may have changed a row of this table that the holder has not locked.
  *
  * A write set leaves out an update that changes nothing, and has a deletion and an insertion for
  * one that changes a key.  The first row would not be locked, and who waits for the second would
  * find it gone.  That also holds for a row that has left its partition, which PostgreSQL counts as
- * deleted.  Without a key, the holder may have updated or deleted its own new row instead of an equal old one.
+ * deleted.  Without a key, the holder may have updated or deleted its own new row instead of an
+ * equal old one.
  */
 static bool
 lacks_row_locks(int flags, const RaftWrittenTable *table)

@@ -163,14 +163,14 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 	{
 		committer.kind = RAFT_PENDING_HOLDER;
 		committer.transaction = raft_full_xid(row->holder);
+		if (resolution == RAFT_COMMITS_DDL)
+			(void) raft_table_lock(&raft_defined_table, RowExclusiveLock);	/* for after_ddl() */
 	}
 	else if (resolution == RAFT_COMMITS_DDL && raft_upgraded_at() != 0)
 		ereport(ERROR,
 				(errmsg("cannot commit DDL that was prepared during pg_upgrade of this node"),
 				 errhint("Hand the leadership to a member that is not upgraded yet, or roll it back.")));
 	raft_twophase_encode_decision(entry, row->gid, resolution);
-	if (resolution == RAFT_COMMITS_DDL)
-		(void) raft_table_lock(&raft_defined_table, RowExclusiveLock);	/* for after_ddl() */
 	(void) raft_sequences_encode(entry, NIL, NIL, false, has_ddl);	/* only for its lock */
 	raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
 	index = raft_commit_propose(group, &committer, entry, commits ? row->padding : 0, has_ddl);

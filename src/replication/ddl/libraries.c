@@ -146,9 +146,9 @@ raft_preloads_library(const char *name)
 }
 
 /*
- * Returns the shared libraries (String) that an extension uses.  These are the
- * libraries of its functions, as pg_proc.probin names them, and the library with the extension's own name if this server
- * preloads it, since that library may provide only hooks.
+ * Returns the shared libraries (String) that an extension uses.  These are the libraries of its
+ * functions, as pg_proc.probin names them, and the library with the extension's own name if this
+ * server preloads it, since that library may provide only hooks.
  */
 static List *
 libraries_of(const RaftExtension *extension)

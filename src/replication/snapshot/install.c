@@ -337,8 +337,8 @@ lock_together(const List *relations)
 
 /*
  * Waits for the sessions that are committing replicated transactions, and blocks further ones
- * until our transaction ends.  Also waits for and blocks DDL and maintenance.  Finally replaces the active MVCC
- * snapshot with one that sees those commits.
+ * until our transaction ends.  Also waits for and blocks DDL and maintenance.  Finally replaces the
+ * active MVCC snapshot with one that sees those commits.
  *
  * On a leader we lock whatever can be written before we block commits.  Otherwise a writer could wait
  * for us, while it holds a lock that replace_contents() needs.  If the relations are too many to

@@ -46,7 +46,7 @@ extern void raft_ddl_readmit(void);
 /*
  * Takes the lock by which the maintenance worker's jobs and the installation of a Raft snapshot take
  * turns, for the session or else for the transaction.  Take it before any lock on a user's table.
- * Both update pg_class, pg_index and pg_statistic, and a snapshot may not keep the tables locked.
+ * Both update pg_class, pg_index and pg_statistic, and a snapshot cannot keep many tables locked.
  */
 extern void raft_locks_acquire_maintenance(bool for_session);
 

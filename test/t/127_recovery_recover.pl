@@ -8,7 +8,6 @@ use strict;
 use warnings;
 
 use RaftCluster;
-use RaftExtra;
 use RaftManual;
 use RaftShorthand qw(run error);
 use Test::More;
@@ -125,8 +124,6 @@ like(RaftManual::follow($cluster, 'r', 'Restore'),
 	qr/^log\|\d+\|0$/, 'a recovery without a target keeps the log');
 is(words('r'), 'later', 'a recovery without a target loses nothing that was archived');
 $r->stop;
-
-end_unless_extra();
 
 # --- the group grows again, although the backup runs at another address ---
 

@@ -10,7 +10,6 @@ use IO::Socket::INET;
 use IPC::Run ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
-use RaftExtra;
 use Test::More;
 
 my $tls = check_pg_config('#define USE_OPENSSL 1');
@@ -347,8 +346,6 @@ is_deeply($through->answer, $direct->answer,
 	'a client that has closed its direction gets its answer');
 
 $client->value("SELECT pg_terminate_backend($deaf_pid)");
-
-end_unless_extra();
 
 # --- an idle relay ---
 

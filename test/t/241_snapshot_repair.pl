@@ -5,7 +5,6 @@ use strict;
 use warnings;
 
 use RaftDatabases;
-use RaftExtra;
 use RaftShorthand qw(error_of);
 use Test::More;
 
@@ -115,8 +114,6 @@ is( $cluster->value(
 		  AND oid NOT IN (SELECT relation FROM raft.snapshot_contents(true))}),
 	'applied configuration confirmations deferred_unlinks installed log maintenance node peers roles',
 	"a snapshot copies all of raft_pg's tables but those that describe one node");
-
-end_unless_extra();
 
 # --- a table that is locked on the source ---
 

@@ -9,7 +9,6 @@ use warnings;
 
 use PostgreSQL::Test::Utils;
 use RaftCluster;
-use RaftExtra;
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -329,8 +328,6 @@ like(
   foreach 'DROP ROLE member', 'ALTER ROLE member RENAME TO x', 'ALTER ROLE member NOLOGIN',
   'ALTER ROLE member NOREPLICATION', q{ALTER ROLE member VALID UNTIL '2001-01-01'},
   'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC; REVOKE CONNECT ON DATABASE postgres FROM member';
-
-end_unless_extra();
 
 # --- roles that only one server has ---
 

@@ -148,7 +148,7 @@ lacks_row_locks(int flags, const RaftWrittenTable *table)
 	RaftWriteCounts counts = raft_write_counts(table->oid);
 	bool		replaces_rows = table->n_updates > 0 || (counts.deleted > 0 && counts.deleted < counts.rows);
 
-	return raft_count_updates(table->oid) != table->n_updates ||
+	return raft_count_updates(counts) != table->n_updates ||
 		(replaces_rows && is_keyless(table->oid)) ||
 		((flags & RAFT_IN_DOUBT_MOVES) != 0 && get_rel_relispartition(table->oid) &&
 		 counts.rows != table->n_updates);

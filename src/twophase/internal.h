@@ -149,9 +149,6 @@ extern void raft_held_locks_release_ordering(const List *locks);
 /* Releases the transaction's locks on system catalogs. */
 extern void raft_held_locks_release_catalogs(void);
 
-/* Returns how often the current transaction has updated a row of this table. */
-extern int64 raft_count_updates(Oid table);
-
 /* --- guards.c --- */
 
 /* Returns the flags that say how the current transaction has locked rows. */

@@ -163,14 +163,6 @@ kind_of(const RaftHeldLock *lock)
 	}
 }
 
-int64
-raft_count_updates(Oid table)
-{
-	RaftWriteCounts counts = raft_write_counts(table);
-
-	return counts.versions - counts.rows;
-}
-
 void
 raft_held_locks_encode(StringInfo out, const List *locks)
 {
@@ -199,7 +191,7 @@ raft_held_locks_encode(StringInfo out, const List *locks)
 			continue;
 		pq_sendint8(out, RECORD_TABLE);
 		pq_sendint32(out, table);
-		pq_sendint64(out, raft_count_updates(table));
+		pq_sendint64(out, raft_count_updates(raft_write_counts(table)));
 	}
 	raft_segment_end(out, begin);
 }

@@ -208,6 +208,13 @@ typedef struct RaftWriteCounts
 	int64		deleted;		/* how many of "rows" were deleted */
 } RaftWriteCounts;
 
+/* Returns how many of the written rows were updated. */
+static inline int64
+raft_count_updates(RaftWriteCounts counts)
+{
+	return counts.versions - counts.rows;
+}
+
 /* Returns how many rows of a relation the current transaction has written, by its statistics. */
 extern RaftWriteCounts raft_write_counts(Oid relation);
 

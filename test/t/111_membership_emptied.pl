@@ -2,8 +2,8 @@
 # emptied server comes back as a new member if a majority has its data, and otherwise waits.  It never
 # takes its former id, and never founds a second group.
 #
-# The short form has one combination each for one, two and three emptied servers, in which one
-# server starts late; the long form has all of them, and its members need their password.
+# make check empties two servers, and EXTRA=1 also one and three, while one server starts late.  The
+# long form has all combinations, and its members need their password.
 #
 # Not the README's set-up, because it empties servers many times, for which one listed database is
 # faster.

@@ -220,20 +220,6 @@ like(
 my $stop      = RaftInjection->new($cluster, 'b');
 my $later     = $cluster->client('b');
 my $later_pid = $later->value('SELECT pg_backend_pid()');
-my $waits = q{SELECT wait_event_type IN ('Lock', 'Extension') FROM pg_stat_activity WHERE pid =};
-
-# A witness may ask this just when the update's entry is committed, and its session needs the table.
-$stop->set('iteration', 'wait');
-$stop->wait_reached('iteration');
-$later->send_query('SELECT * FROM raft.witness_settings()');
-shows('b', "$waits $later_pid", qr/t/);
-is( $session->value(
-		"SELECT count(*) FROM pg_locks WHERE pid = $later_pid AND relation = 'raft.settings'::regclass"
-	),
-	0,
-	"a witness's question does not lock raft.settings while it waits for the log");
-$stop->clear('iteration');
-$later->answer;
 
 $cluster->catch_up;
 $reader{$_}->query("BEGIN; SELECT FROM $_") foreach @read;
@@ -251,13 +237,22 @@ foreach my $relation (@read)
 }
 $stop->wait_reached('update_encoded');
 ok($cluster->propose('a', 'earlier'), 'a command commits while the update has locked raft.applied');
+my $waits = q{SELECT wait_event_type IN ('Lock', 'Extension') FROM pg_stat_activity WHERE pid =};
 $stop->set('iteration', 'wait');
 $stop->clear('update_encoded');
 shows('b', "$waits $pid", qr/t/);
 $later->send_query(
 	q{BEGIN; SELECT set_config('raft_pg.request_id', gen_random_uuid()::text, true); COMMIT});
 shows('b', "$waits $later_pid", qr/t/);
+
+# A witness's question locks raft.settings, and then waits at a barrier, as this session does.
+my $asking = $reader{ $read[0] };
+$asking->query('BEGIN; SELECT FROM raft.settings');
 $stop->clear('iteration');
+shows('b', "SELECT wait_event FROM pg_stat_activity WHERE pid = $pid", qr/relation/);
+like(RaftDatabases::describe($asking->query('SELECT raft_barrier()')),
+	qr/^40001/, 'a barrier fails if the COMMIT of ALTER EXTENSION needs a lock of its transaction');
+$asking->query('ROLLBACK');
 is(RaftDatabases::describe($session->answer),
 	'ok', 'the update commits after a command that was proposed meanwhile');
 is(RaftDatabases::describe($later->answer),

@@ -173,7 +173,7 @@ bool
 raft_is_blocking_applier(RaftGroup *group)
 {
 	MemoryContext context = raft_context_enter("raft_pg blockers");
-	List	   *pids = applying_pids(group);
+	List	   *pids = lappend_int(applying_pids(group), raft_order_committing_pid(group));
 	bool		found = false;
 	TimestampTz since;
 

@@ -33,8 +33,9 @@ extern bool raft_applier_waits(RaftGroup *group, RaftLockWait *wait);
 
 /*
  * The first function returns true if the applier waits for a lock of this session, directly or
- * through other lock waits.  The second raises ERROR 40001 in that case; it is for a session that
- * waits for the applier in order to read.
+ * through other lock waits.  A session with the right to commit counts as the applier of its own
+ * entry, and must not call this.  The second function raises ERROR 40001 in that case; it is for a
+ * session that waits for the applier in order to read.
  */
 extern bool raft_is_blocking_applier(RaftGroup *group);
 extern void raft_check_not_blocking_applier(RaftGroup *group);

@@ -131,7 +131,8 @@ lock_for_script(RaftGroup *group)
 
 /*
  * Takes back the locks that raft_update_weaken_locks() has given up.  All later commits wait for
- * us now, so a reader that has come in between must not keep us forever.  If we give up, the
+ * us now, so a reader that has come in between must not keep us forever.  One that waits for our
+ * entry at a read barrier fails in raft_check_not_blocking_applier().  If we give up on another, the
  * applier executes our entry, and apply/blockers.c ends that reader.
  */
 void

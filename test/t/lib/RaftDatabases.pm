@@ -56,6 +56,7 @@ sub start
 
 	$self->start_servers;
 	$self->wait_members($self->names) or die 'the main group was not formed';
+	$self->hash_password_once if $ENV{RAFT_WITHOUT_EXTRA};
 	return $self->wait_leader if $database eq 'postgres';
 
 	# On a busy machine, the leader may change during the statement, which may have succeeded.

@@ -27,7 +27,9 @@ use strict;
 use warnings;
 
 use parent 'RaftCluster';
-use File::Spec ();
+use Digest::SHA  qw(hmac_sha256 sha256);
+use File::Spec   ();
+use MIME::Base64 qw(encode_base64);
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
 
@@ -40,7 +42,8 @@ my %presets = (
 	'raft_pg.heartbeat_interval' => '200ms',
 	'raft_pg.max_log_size'       => '2MB');
 
-my $outside = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
+my $password = "it's secret";
+my $outside  = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 
 $ENV{PGPASSFILE} = "$outside/pgpass";
 write_password_file();
@@ -49,12 +52,24 @@ append_to_file("$outside/deviations", '');
 # Writes the password file of all servers, by default with the right password and mode.
 sub write_password_file
 {
-	my %options = (password => "it's secret", mode => 0600, @_);
+	my %options = (password => $password, mode => 0600, @_);
 
 	append_to_file("$outside/new", "*:*:*:raft:$options{password}\n");
 	chmod $options{mode}, "$outside/new";
 	rename "$outside/new", $ENV{PGPASSFILE} or die "rename: $!";
 	return;
+}
+
+# Stores the members' password as with scram_iterations = 1, which PostgreSQL 15 lacks (RFC 5802, section 3).
+# With 4096 iterations, their logins take a sixth of a short script's processor time.
+sub hash_password_once
+{
+	my ($self) = @_;
+	my $salted = hmac_sha256("salt\0\0\0\1", $password);
+	my @keys   = (sha256(hmac_sha256('Client Key', $salted)), hmac_sha256('Server Key', $salted));
+
+	return $self->define(sprintf q{ALTER ROLE raft PASSWORD 'SCRAM-SHA-256$1:%s$%s:%s'},
+		map { encode_base64($_, '') } 'salt', @keys);
 }
 
 sub new

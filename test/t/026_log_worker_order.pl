@@ -37,11 +37,13 @@ is(follows($held), $followed, 'a node that was held follows its leader as before
 
 # --- a leader that is cut off ---
 
-# It must remain the leader for a while, and append one entry more than the others have.
-set('election_timeout', '100s', $leader);
-pass_iteration($leader, 'iteration');
+# It must remain the leader for a while, and append one entry more than the others have.  They must not
+# elect another while it is held.
+set('election_timeout', '100s', $held, $other, $leader);
+pass_iteration($_, 'iteration') foreach $held, $other, $leader;
 $cluster->wait_until('replication', sub { replicating($leader) == 2 });
 $cluster->proxy->cut([$leader], [ $held, $other ]);
+set('election_timeout', '400ms', $held, $other);
 my $first = $cluster->value($leader, q{SELECT index FROM raft_propose_async('lost 1'::text)});
 my $next  = $cluster->wait_leader($held, $other);
 $cluster->wait_until('their commit', sub { commit_is_last($held) && commit_is_last($other) });

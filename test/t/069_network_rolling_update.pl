@@ -249,7 +249,8 @@ shows('b', "$waits $later_pid", qr/t/);
 my $asking = $reader{ $read[0] };
 $asking->query('BEGIN; SELECT FROM raft.settings');
 $stop->clear('iteration');
-shows('b', "SELECT wait_event FROM pg_stat_activity WHERE pid = $pid", qr/relation/);
+shows('b', "SELECT relation::regclass FROM pg_locks WHERE pid = $pid AND NOT granted",
+	qr/settings/);
 like(RaftDatabases::describe($asking->query('SELECT raft_barrier()')),
 	qr/^40001/, 'a barrier fails if the COMMIT of ALTER EXTENSION needs a lock of its transaction');
 $asking->query('ROLLBACK');

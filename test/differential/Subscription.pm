@@ -157,8 +157,21 @@ sub would_wait
 			AND (relpersistence = 'u' OR relation IN (SELECT relation FROM locks WHERE datname = 'app'))});
 }
 
+# Has the publisher's open transaction written a table whose name the subscribers have given to a new one?  That is not
+# subscribed, but PostgreSQL's logicalrep_rel_open() notices only in a new worker.
+sub writes_replaced_table
+{
+	my ($self) = @_;
+	my $written = $self->{servers}->admin('plain', 'source')->value(
+		q{SELECT string_agg(format('to_regclass(%L)::oid <> %s', oid::regclass, oid), ' OR ') FROM pg_class
+		WHERE relkind IN ('r', 'p') AND oid IN (SELECT relation FROM pg_locks JOIN pg_database d ON d.oid = database
+			WHERE datname = 'source' AND mode <> 'AccessShareLock')});
+
+	return $written && $self->{servers}->admin('plain')->value("SELECT ($written)::int");
+}
+
 # Runs a line on the publisher, and returns whether it has succeeded.  Each transaction is a block, so
-# that it can be rolled back if it would have to wait.
+# that it can be rolled back if two plain subscribers might differ afterwards.
 sub run
 {
 	my ($self, $sql) = @_;
@@ -170,7 +183,8 @@ sub run
 
 	return $succeeded if !$is_single && $sql ne 'COMMIT';
 	$succeeded &&= Trial::ask($client, 'SET CONSTRAINTS ALL IMMEDIATE')->{C} eq '00000';
-	my $end = $succeeded && !$self->would_wait ? 'COMMIT' : 'ROLLBACK';
+	my $end =
+	  $succeeded && !$self->would_wait && !$self->writes_replaced_table ? 'COMMIT' : 'ROLLBACK';
 
 	$self->{committed}++ if "@{ Trial::ask($client, $end)->{results} // [] }" eq 'COMMIT';
 	return $succeeded;

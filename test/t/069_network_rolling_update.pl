@@ -249,8 +249,9 @@ shows('b', "$waits $later_pid", qr/t/);
 my $asking = $reader{ $read[0] };
 $asking->query('BEGIN; SELECT FROM raft.settings');
 $stop->clear('iteration');
-shows('b', "SELECT relation::regclass FROM pg_locks WHERE pid = $pid AND NOT granted",
-	qr/settings/);
+$cluster->becomes(
+	['b'],           "SELECT relation::regclass FROM pg_locks WHERE pid = $pid AND NOT granted",
+	'raft.settings', 'the update takes its locks back once earlier entries are applied');
 like(RaftDatabases::describe($asking->query('SELECT raft_barrier()')),
 	qr/^40001/, 'a barrier fails if the COMMIT of ALTER EXTENSION needs a lock of its transaction');
 $asking->query('ROLLBACK');

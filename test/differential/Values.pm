@@ -121,12 +121,16 @@ my %edges = (
 		'<!DOCTYPE a><a/>' ],
 	oid8 => [qw(0 18446744073709551615)]);
 
-# Types without an input function: PostgreSQL computes their values.  @samples makes it do so.
+# Types without an input function: PostgreSQL computes their values.  @samples makes it do so.  Other statistics
+# depend on autovacuum.
+my $sample =
+  q{pg_statistic_ext_data JOIN pg_statistic_ext e ON e.oid = stxoid AND stxname = 'sample'};
+my $shown    = q{pg_stats_ext WHERE statistics_name = 'sample'};
 my %computed = (
 	pg_node_tree    => [ \q{(SELECT ev_qual FROM pg_rewrite WHERE rulename = 'pg_settings_u')} ],
-	pg_ndistinct    => [ \'(SELECT n_distinct FROM pg_stats_ext LIMIT 1)' ],
-	pg_dependencies => [ \'(SELECT dependencies FROM pg_stats_ext LIMIT 1)' ],
-	pg_mcv_list     => [ \'(SELECT stxdmcv FROM pg_statistic_ext_data LIMIT 1)' ]);
+	pg_ndistinct    => [ \"(SELECT n_distinct FROM $shown)" ],
+	pg_dependencies => [ \"(SELECT dependencies FROM $shown)" ],
+	pg_mcv_list     => [ \"(SELECT stxdmcv FROM $sample)" ]);
 our @samples = (
 	'CREATE TABLE sample AS SELECT id % 3 AS id, id % 3 AS c FROM generate_series(1, 30) id',
 	'CREATE STATISTICS sample ON id, c FROM sample',

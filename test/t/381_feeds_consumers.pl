@@ -446,8 +446,10 @@ $cluster->becomes(
 $hurried->close;
 $cluster->wait_until('the sender to end',
 	sub { !$cluster->value($leader, 'SELECT count(active_pid) FROM pg_replication_slots') });
-feed(q{SELECT pg_replication_slot_advance('late', pg_current_wal_lsn())});
 
+# A new slot has nothing to decode, so its sender has not asked for a reply yet when it is stopped.
+feed(q{SELECT pg_drop_replication_slot('late')});
+feed(q{SELECT pg_create_logical_replication_slot('late', 'test_decoding')});
 my ($idle, $sender) = idle_consumer(options => '-c wal_sender_timeout=2s');
 kill 'STOP', $sender;
 sleep 3;

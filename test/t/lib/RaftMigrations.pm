@@ -32,8 +32,8 @@ use RaftFeatures;
 use Test::More;
 use Time::HiRes qw(sleep);
 
-# A broken connection, a server that does not lead, a conflict, a lock timeout, a full disk or log.
-my $caused_by_faults = qr/^(lost|08...|25006|40001|40P01|55P03|53100|53400|54000|57P0[123])$/;
+# A broken connection, a server that does not lead, a conflict, a lock timeout.
+my $caused_by_faults = qr/^(lost|08...|25006|40001|40P01|55P03|57P0[123])$/;
 
 my $roles = 'DROP ROLE IF EXISTS newcomer; CREATE ROLE newcomer';
 
@@ -87,12 +87,12 @@ sub migration
 # Returns the result of a statement, or undef after an error.
 sub execute
 {
-	my ($self, $sql, $also_expected) = @_;
+	my ($self, $sql, @also_expected) = @_;
 	my $result = $self->{session}->query($sql);
 	my $code   = RaftClient::code_of($result) or return $result;
 
 	append_to_file($self->{file}, "$code $result->{error}{M}, in: " . $sql =~ s/\s+/ /gr . "\n")
-	  if $code !~ $caused_by_faults && $code ne ($also_expected // '');
+	  if $code !~ $caused_by_faults && all { $_ ne $code } @RaftCluster::planted, @also_expected;
 	return undef;
 }
 

@@ -203,9 +203,14 @@ sub start_clients
 	return %clients, overlaps => RaftOverlaps->start($cluster, %progress);
 }
 
-# Starts migrations on the tables that this round's clients write.
+# Starts migrations on the tables that this round's clients write.  They may lack room only if the round has a
+# small log, or fills a disk.
 sub start_migrations
 {
+	my (%round) = @_;
+	my $fills = grep { $_->{what} =~ /^fill/ } map { @{ $_->{faults} } } @{ $round{steps} };
+	local @RaftCluster::planted =
+	  ($round{settings}{max_log_size} ? qw(53400 54000) : (), $fills ? qw(53100 53400) : ());
 	my %tables_of = (
 		'index workers' => 'indexed1',
 		'slots'         => 'own.tally',
@@ -338,7 +343,7 @@ sub endure
 	$managers->leave_undecided($number) if $number % 2 == 0 && has('prepared');
 	my $maintainer = RaftIndexes->start($cluster);
 
-	$clients{migrations} = start_migrations() if $is_long;
+	$clients{migrations} = start_migrations(%round) if $is_long;
 	my $switch_over = sub {
 		ok($cluster->wait_until('a switchover', \&RaftOperations::try_switchover),
 			'the leader finds a successor under load');

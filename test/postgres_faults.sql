@@ -1,4 +1,4 @@
--- The random tests tolerate five errors as faults of PostgreSQL itself.  This script raises each without raft_pg.
+-- The random tests tolerate six faults of PostgreSQL itself.  This script shows each without raft_pg.
 -- Give it to psql on a throw-away server with wal_level = logical and max_prepared_transactions > 0.  Tried on 18.6.
 -- The last three paragraphs crash the server, so each needs a psql of its own.
 
@@ -23,6 +23,23 @@ SELECT count(*) FROM word;
 ROLLBACK PREPARED 'old';
 \connect postgres
 SELECT count(*) FROM word;
+
+-- A table that is not subscribed gets row 2 from the old worker, but not row 3 (differential/Subscription.pm)
+CREATE DATABASE subscriber;
+CREATE TABLE item (id int); CREATE PUBLICATION item FOR TABLE item;
+SELECT format('host=%s port=%s user=%s dbname=postgres', :'HOST', :PORT, user) AS publisher
+	FROM pg_create_logical_replication_slot('item', 'pgoutput') \gset
+INSERT INTO item VALUES (1);
+\connect subscriber
+CREATE TABLE item (id int);
+CREATE SUBSCRIPTION item CONNECTION :'publisher' PUBLICATION item WITH (create_slot = off, copy_data = off);
+SELECT pg_sleep(10); ALTER TABLE item RENAME TO former; CREATE TABLE item (id int);
+\connect postgres
+INSERT INTO item VALUES (2); SELECT pg_sleep(2), pg_terminate_backend(pid, 5000) FROM pg_stat_subscription;
+INSERT INTO item VALUES (3); SELECT pg_sleep(10);
+\connect subscriber
+TABLE item;
+\connect postgres
 
 -- With assertions, a crash in ReorderBufferBuildTupleCidHash() (differential/Trial.pm)
 SELECT FROM pg_create_logical_replication_slot('slot', 'test_decoding', temporary => true);

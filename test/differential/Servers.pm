@@ -48,10 +48,12 @@ sub new
 	  if $options{has_neighbor};
 	my ($major) = `pg_config --version` =~ /(\d+)/;
 	my $cluster = RaftDatabases->new(
-		spares   => ['plain'],
-		settings => {
+		spares      => ['plain'],
+		fast_logins => 1,
+		settings    => {
 			%RaftIndexes::eager_autovacuum,
 			%settings,
+			'autovacuum_naptime'          => $ENV{RAFT_JOBS} // 1,    # as often in a slower script
 			'fsync'                       => 'off',
 			'full_page_writes'            => 'off',
 			'log_line_prefix'             => '%m [%p] %b: ',

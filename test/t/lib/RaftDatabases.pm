@@ -35,14 +35,16 @@ use PostgreSQL::Test::Utils ();
 use Test::More              ();
 use Test2::API              ();
 
-# Options, beside those of RaftCluster: database (instead of "app"; with "postgres", none is created).
+# Options, beside those of RaftCluster: database (instead of "app"; with "postgres", none is created),
+# fast_logins (see hash_password_once(); the default only in a plain "make check").
 sub new
 {
 	my ($class, %options) = @_;
 	my $self =
 	  $class->SUPER::new(presets => { 'raft_pg.databases' => '*' }, reuse_sessions => 1, %options);
 
-	$self->{database} = $options{database} // 'app';
+	$self->{database}    = $options{database}    // 'app';
+	$self->{fast_logins} = $options{fast_logins} // $ENV{RAFT_WITHOUT_EXTRA};
 	Test2::API::test2_stack()->top->follow_up(sub { $self->check_repairs });
 	return $self;
 }
@@ -56,7 +58,7 @@ sub start
 
 	$self->start_servers;
 	$self->wait_members($self->names) or die 'the main group was not formed';
-	$self->hash_password_once if $ENV{RAFT_WITHOUT_EXTRA};
+	$self->hash_password_once if $self->{fast_logins};
 	return $self->wait_leader if $database eq 'postgres';
 
 	# On a busy machine, the leader may change during the statement, which may have succeeded.

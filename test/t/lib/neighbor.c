@@ -9,12 +9,13 @@
  *
  *-------------------------------------------------------------------------
  */
-#define _GNU_SOURCE				/* for dladdr() */
+#define _GNU_SOURCE				/* for _dl_find_object() */
 
 #include "postgres.h"
 
 #include <dlfcn.h>
 #include <execinfo.h>
+#include <link.h>
 
 #include "access/heapam.h"
 #include "access/xact.h"
@@ -92,19 +93,20 @@ xact_event(XactEvent event, void *arg)
 		(void) LockAcquire(&tag, ShareLock, false, false);
 }
 
-/* Returns the file of the nearest other library on the call stack. */
+/* Returns the file of the nearest other library on the call stack.  dladdr() is too slow for that. */
 static const char *
 calling_library(void)
 {
 	void	   *frames[20];
 	int			n = backtrace(frames, lengthof(frames));
-	Dl_info		info;
+	struct dl_find_object object;
 
 	for (int i = 0; i < n; i++)
 	{
-		if (dladdr(frames[i], &info) && strstr(basename(info.dli_fname), ".so") &&
-			strcmp(basename(info.dli_fname), "neighbor.so") != 0)
-			return info.dli_fname;
+		const char *file = _dl_find_object(frames[i], &object) ? "" : object.dlfo_link_map->l_name;
+
+		if (strstr(basename(file), ".so") && strcmp(basename(file), "neighbor.so") != 0)
+			return file;
 	}
 	return "the server";
 }

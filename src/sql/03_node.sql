@@ -246,9 +246,9 @@ COMMENT ON TABLE raft.skips
     IS 'commands and transactions that the group decided not to execute; they have no effects here';
 COMMENT ON COLUMN raft.skips.index IS 'index of the command in the log';
 COMMENT ON COLUMN raft.skips.decided_at
-    IS 'index of the entry with the decision made by raft_skip()';
+    IS 'index of the skip entry that raft_skip() has appended';
 COMMENT ON COLUMN raft.skips.executed
-    IS 'true if this node had executed the command before it learned of the decision, and '
+    IS 'true if this node had executed the command before it learned of the skip entry, and '
        'raft_skip_undone() confirmed that its effects have been undone';
 COMMENT ON COLUMN raft.skips.noted_at
     IS 'when this node skipped the command, or when that was confirmed';

@@ -109,7 +109,7 @@ raft_sequence_positions_read(RaftGroup *group, RaftIndex index)
 
 	positions->table = raft_hash_create("raft_pg positions", 64, sizeof(Oid), sizeof(Position),
 										CurrentMemoryContext);
-	positions->last_skip = raft_skips_last_decision();
+	positions->last_skip = raft_skips_last_entry();
 	raft_log_reader_range(reader, &next, &last, NULL);
 	next = Max(next, index - Min(index, MAX_ENTRIES));
 	while (next <= index)

@@ -64,7 +64,7 @@ ok($cluster->wait_same_state, 'a member follows after a snapshot that is ahead o
 
 # The server dies when the snapshot is committed and the log does not know of it: it continues
 # behind the snapshot all the same.
-ok($cluster->kill9($away), 'the member is killed before the logs wrap once more');
+ok($cluster->kill9($away), 'a member is killed, so that it will need another snapshot');
 is(fill_logs(4), 0, 'the logs wrap once more');
 $stop->set('snapshot_committed', 'crash');
 $cluster->start_again($away);

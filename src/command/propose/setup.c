@@ -5,7 +5,7 @@
  *	  raft_remove_command_table().
  *
  * Each of these functions proposes a log entry with the name of a function or table, so that every
- * node makes the change at the same position in the log.  We check the object before that, because
+ * node makes the change at the same index of the log.  We check the object before that, because
  * only here is the user known.  The applier checks it again, since DDL may precede the entry.
  *
  *-------------------------------------------------------------------------

@@ -7,8 +7,8 @@
  * An applier is "stuck" at an entry that keeps failing with a transient error.  The decision to
  * skip that entry is itself an entry in the log.  It comes too late for a member that has already
  * executed the command, so we first ask all members how far they are.  If a member executes the
- * command after it was asked, but before it learns of the decision, its applier stops at the
- * decision (see replication/apply/README.md).
+ * command after it was asked, but before it learns of the skip entry, its applier stops at that
+ * entry (see replication/apply/README.md).
  *
  * Skipping a command that other nodes can execute would thus stop those nodes.  One faulty node
  * must not be able to cause that, so the leader has to be stuck at the same entry, whoever the
@@ -138,7 +138,7 @@ check_member(const RaftAnswer *answer, RaftIndex index, bool force)
 						answer->name, (unsigned long long) index),
 				 answer->error ? errdetail("It cannot be asked: %s", answer->error) :
 				 errdetail("Its group does not run, or its server is another one."),
-				 errhint("Bring it back.  With force => true the command is skipped all the same; should that node have executed it, it will stop when it learns of the decision.")));
+				 errhint("Bring it back.  With force => true the command is skipped all the same; should that node have executed it, it will stop when it learns of the skip entry.")));
 }
 
 /*
@@ -218,12 +218,12 @@ errdetail_loss(void)
 }
 
 /*
- * Waits until this node has applied "decision", the log entry that says to skip the entry at index
- * "skipped", and returns 0.  If the applier fails at another entry before the decision, returns
+ * Waits until this node has applied "proposal", the log entry that says to skip the entry at index
+ * "skipped", and returns 0.  If the applier fails at another entry before that one, returns
  * that entry's index.  Raises an ERROR at the deadline, or if the entry was executed after all.
  */
 static RaftIndex
-await_decision(RaftGroup *group, RaftIndex skipped, RaftProposalResult *decision, RaftTime deadline)
+await_skip_entry(RaftGroup *group, RaftIndex skipped, RaftProposalResult *proposal, RaftTime deadline)
 {
 	uint32		wait_event = raft_wait_event("RaftProposalApplier");
 	RaftApplierStatus applier;
@@ -232,13 +232,13 @@ await_decision(RaftGroup *group, RaftIndex skipped, RaftProposalResult *decision
 	for (;;)
 	{
 		raft_group_get_applier(group, &applier);
-		if (applier.visible >= decision->index ||
-			(applier.error_index > skipped && applier.error_index < decision->index))
+		if (applier.visible >= proposal->index ||
+			(applier.error_index > skipped && applier.error_index < proposal->index))
 			break;
 		if (raft_remaining_ms(deadline) == 0 || !raft_group_is_running(group))
 		{
-			decision->outcome = RAFT_OUTCOME_UNKNOWN;
-			raft_proposal_check(group, decision);
+			proposal->outcome = RAFT_OUTCOME_UNKNOWN;
+			raft_proposal_check(group, proposal);
 		}
 		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline), wait_event);
 	}
@@ -255,7 +255,7 @@ await_decision(RaftGroup *group, RaftIndex skipped, RaftProposalResult *decision
 				 errmsg("entry %llu was applied before this node could skip it",
 						(unsigned long long) skipped),
 				 errhint("See pg_stat_raft_cluster.")));
-	return applier.visible >= decision->index ? 0 : applier.error_index;
+	return applier.visible >= proposal->index ? 0 : applier.error_index;
 }
 
 /*
@@ -270,7 +270,7 @@ raft_skip(RaftIndex index, bool force, long timeout_ms)
 	bool		is_transaction = check_stuck(group, index);
 	RaftTime	deadline = raft_deadline_in(timeout_ms);
 	char	   *target = psprintf(UINT64_FORMAT, index);
-	RaftProposalResult decision;
+	RaftProposalResult proposal;
 	RaftIndex	next;
 
 	check_members(index, raft_require_known_leader(group, deadline), force || is_transaction);
@@ -282,10 +282,10 @@ raft_skip(RaftIndex index, bool force, long timeout_ms)
 				 errhint("Remove the cause of the error, or bring back a member that has applied it.  To give it up, call this function with force => true.")));
 
 	raft_propose(group, RAFT_ENTRY_SKIP, target, strlen(target),
-				 RAFT_WAIT_PLACED | RAFT_WAIT_FORWARDED, timeout_ms, &decision);
-	raft_proposal_check(group, &decision);
-	raft_statement_proposed(decision.index);
-	next = await_decision(group, index, &decision, deadline);
+				 RAFT_WAIT_PLACED | RAFT_WAIT_FORWARDED, timeout_ms, &proposal);
+	raft_proposal_check(group, &proposal);
+	raft_statement_proposed(proposal.index);
+	next = await_skip_entry(group, index, &proposal, deadline);
 	if (is_transaction)
 		ereport(WARNING,
 				(errmsg("the group has given up the transaction at index %llu",
@@ -295,7 +295,7 @@ raft_skip(RaftIndex index, bool force, long timeout_ms)
 		ereport(WARNING,
 				(errmsg("the applier is now stuck at entry %llu", (unsigned long long) next),
 				 errhint("See \"pg_stat_raft\".\"apply_error\".")));
-	return decision.index;
+	return proposal.index;
 }
 
 /* --- raft_skip_undone() --- */

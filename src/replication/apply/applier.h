@@ -23,7 +23,7 @@ typedef struct Applier
 {
 	RaftGroup  *group;
 	RaftLogReader *reader;		/* reads the Raft log; NULL until load_state() has run */
-	RaftDecisions *decisions;	/* cache of the committed raft_skip() entries, each of which tells
+	RaftSkipCache *skips;		/* cache of the committed raft_skip() entries, each of which tells
 								 * the applier to skip an earlier entry */
 	RaftBatch  *batch;			/* the entries being applied in the current transaction, or NULL */
 	bool		loaded;			/* has load_state() read raft.applied? Cleared after an error, and

@@ -45,22 +45,22 @@ extern void raft_session_discard(void);
 #define RAFT_ERRCODE_SKIPPED	ERRCODE_OPERATOR_INTERVENTION
 
 /*
- * A cache of the "decisions" found in the log so far.  A decision is an entry of kind
+ * A cache of the skip entries found in the log so far.  Such an entry is of kind
  * RAFT_ENTRY_SKIP, made by raft_skip(); it tells all nodes not to execute an earlier entry.
  */
-typedef struct RaftDecisions RaftDecisions;
+typedef struct RaftSkipCache RaftSkipCache;
 
-/* Creates an empty cache of raft_skip() entries ("decisions"), allocated in "context". */
-extern RaftDecisions *raft_decisions_create(MemoryContext context);
+/* Creates an empty cache of raft_skip() entries, allocated in "context". */
+extern RaftSkipCache *raft_skip_cache_create(MemoryContext context);
 
 /*
- * Updates the cache of raft_skip() entries ("decisions"): drops those up to index "applied", and
+ * Updates the cache of raft_skip() entries: drops those up to index "applied", and
  * adds those that the log has up to index "last", which the caller must know to be committed. Reads
  * only the part of the log that it has not searched yet, and raises an ERROR if an entry is
  * missing. Must be called in a transaction.
  */
-extern void raft_decisions_look(RaftDecisions *decisions, RaftLogReader *reader,
-								RaftIndex applied, RaftIndex last);
+extern void raft_skip_cache_look(RaftSkipCache *skips, RaftLogReader *reader,
+								 RaftIndex applied, RaftIndex last);
 
 /*
  * Searches the log after index "ready" (the last entry known to be committed) and up to "last" for
@@ -68,17 +68,17 @@ extern void raft_decisions_look(RaftDecisions *decisions, RaftLogReader *reader,
  * would skip, or 0 if there is none. The applier cannot yet tell whether to execute the entry at
  * the returned index.
  */
-extern RaftIndex raft_decisions_first_undecided(RaftLogReader *reader, RaftIndex applied,
-												RaftIndex ready, RaftIndex last);
+extern RaftIndex raft_skip_first_undecided(RaftLogReader *reader, RaftIndex applied,
+										   RaftIndex ready, RaftIndex last);
 
 /* Returns true if the log has already been searched for raft_skip() entries up to index "last". */
-extern bool raft_decisions_complete(const RaftDecisions *decisions, RaftIndex last);
+extern bool raft_skip_cache_complete(const RaftSkipCache *skips, RaftIndex last);
 
 /*
  * Returns the index of the first cached raft_skip() entry that skips the entry at "index", or 0 if
  * there is none.
  */
-extern RaftIndex raft_decisions_find(const RaftDecisions *decisions, RaftIndex index);
+extern RaftIndex raft_skip_cache_find(const RaftSkipCache *skips, RaftIndex index);
 
 /*
  * Returns the index of the entry that this RAFT_ENTRY_SKIP entry skips. Raises an ERROR if the
@@ -161,14 +161,14 @@ extern void raft_batch_set_function(RaftApplyState *state, char *function);
 
 /*
  * Reads the entries for one transaction of the applier (a "batch") from the log, starting at index
- * "first" and ending at "last" or earlier. Entries that a raft_skip() entry in "decisions" skips
+ * "first" and ending at "last" or earlier. Entries that a raft_skip() entry in the cache skips
  * are marked as skipped. A batch never ends in the middle of a commit group, so this returns NULL
  * if "last" is before the end of the first commit group.
  *
  * Raises an ERROR if an entry is missing or damaged. Must be called in a transaction. The entries'
  * data stay valid until the next call.
  */
-extern RaftBatch *raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
+extern RaftBatch *raft_batch_read(RaftLogReader *reader, const RaftSkipCache *skips,
 								  RaftIndex first, RaftIndex last);
 
 /* Returns the number of entries in the batch's first commit group; 1 for an ungrouped entry. */

@@ -97,7 +97,7 @@ empty_records(void)
  * Raises an ERROR for a damaged record.
  */
 static RaftBatch *
-decode_batch(StringInfo records, const RaftDecisions *decisions, RaftIndex first, RaftIndex end)
+decode_batch(StringInfo records, const RaftSkipCache *skips, RaftIndex first, RaftIndex end)
 {
 	RaftBatch  *batch = palloc0(sizeof(RaftBatch));
 	Size		offset = 0;
@@ -121,7 +121,7 @@ decode_batch(StringInfo records, const RaftDecisions *decisions, RaftIndex first
 		batch->entries[i].xid = raft_record_xid((const uint8 *) records->data + offset);
 		kind = raft_kind_find(batch->entries[i].entry.kind);
 		if (kind->prepare)
-			kind->prepare(index, &batch->entries[i], decisions);
+			kind->prepare(index, &batch->entries[i], skips);
 		offset += length;
 	}
 	while (!raft_batch_can_end(batch, batch->n))
@@ -130,7 +130,7 @@ decode_batch(StringInfo records, const RaftDecisions *decisions, RaftIndex first
 }
 
 RaftBatch *
-raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
+raft_batch_read(RaftLogReader *reader, const RaftSkipCache *skips,
 				RaftIndex first, RaftIndex last)
 {
 	StringInfo	records = empty_records();
@@ -146,7 +146,7 @@ raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 				 errmsg("entry %llu is no longer in the log of this node",
 						(unsigned long long) first),
 				 errdetail("The next entry to apply must not be compacted before it is applied.")));
-	batch = decode_batch(records, decisions, first, end);
+	batch = decode_batch(records, skips, first, end);
 
 	/*
 	 * A whole commit group always fits within the size limits of one read. So if the read has

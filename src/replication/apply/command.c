@@ -136,17 +136,17 @@ StaticAssertDecl(RAFT_REQUEST_ID == UUID_LEN, "the id of a request is a UUID");
  * Splits off the header with the request id (the UUID that identifies repeated proposals of one
  * command) from an entry that has just been read; raises an ERROR if the entry is too short.
  * Afterwards item->request points to that header, and item->entry holds only the command. Also sets
- * item->skipped_by if a raft_skip() entry in "decisions" skips the entry.
+ * item->skipped_by if a raft_skip() entry in the cache skips the entry.
  */
 void
-raft_request_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions)
+raft_request_prepare(RaftIndex index, RaftBatchEntry *item, const RaftSkipCache *skips)
 {
 	if (item->entry.size < RAFT_REQUEST_HEAD)
 		raft_report_damaged_entry(index, "It has no request id.");
 	item->request = item->entry.data;
 	item->entry.data += RAFT_REQUEST_HEAD;
 	item->entry.size -= RAFT_REQUEST_HEAD;
-	raft_skip_prepare(index, item, decisions);
+	raft_skip_prepare(index, item, skips);
 }
 
 /*

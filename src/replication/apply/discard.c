@@ -75,7 +75,7 @@ note_old_tables(void *arg, RaftIndex index, const RaftEntry *entry)
 		OldTable   *table = enter_old_table(oid);
 
 		if (!table->has_given_file && entry->data[0] != RAFT_SEGMENT_REQUEST &&
-			entry->origin.node != applier->group->node_id && raft_decisions_find(applier->decisions, index) == 0)
+			entry->origin.node != applier->group->node_id && raft_skip_cache_find(applier->skips, index) == 0)
 			table->emptied_at = index;
 	}
 }
@@ -90,8 +90,8 @@ look_ahead(const Applier *applier)
 	list_free_deep(old_tables);
 	old_tables = NIL;
 	raft_session_begin();
-	raft_decisions_look(applier->decisions, applier->reader, applier->applied,
-						Min(last, raft_applying_skips_end(applier->group)));
+	raft_skip_cache_look(applier->skips, applier->reader, applier->applied,
+						 Min(last, raft_applying_skips_end(applier->group)));
 	while (seen < last && (seen = raft_log_visit(applier->reader, seen + 1, last, RAFT_ENTRY_TRANSACTION,
 												 note_old_tables, unconstify(Applier *, applier))) != 0)
 		CHECK_FOR_INTERRUPTS();

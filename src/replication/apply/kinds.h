@@ -59,9 +59,9 @@ typedef struct RaftKind
 
 	/*
 	 * Called when the entry has been read from the log. Splits off any header, and sets
-	 * item->skipped_by if a raft_skip() entry in "decisions" skips the entry. May be NULL.
+	 * item->skipped_by if a raft_skip() entry in the cache skips the entry. May be NULL.
 	 */
-	void		(*prepare) (RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions);
+	void		(*prepare) (RaftIndex index, RaftBatchEntry *item, const RaftSkipCache *skips);
 	/* Applies the entry, in the applier's current transaction. NULL if there is nothing to do. */
 	void		(*execute) (RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
@@ -123,10 +123,10 @@ extern void raft_command_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEn
 /*
  * Makes item->request point to the header at the start of the entry's data, which has the UUID that
  * identifies repeated proposals of a command, and advances the data past that header. Sets
- * item->skipped_by if a raft_skip() entry in "decisions" skips the entry.
+ * item->skipped_by if a raft_skip() entry in the cache skips the entry.
  */
 extern void raft_request_prepare(RaftIndex index, RaftBatchEntry *item,
-								 const RaftDecisions *decisions);
+								 const RaftSkipCache *skips);
 
 /*
  * Executes a command with a request id (a UUID that identifies repeated proposals), or an entry of
@@ -138,11 +138,11 @@ extern void raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEn
 /* --- skip.c --- */
 
 /*
- * Sets item->skipped_by to the index of the raft_skip() entry in "decisions" that skips the entry
+ * Sets item->skipped_by to the index of the raft_skip() entry in "skips" that skips the entry
  * at "index", or to 0 if there is none.
  */
 extern void raft_skip_prepare(RaftIndex index, RaftBatchEntry *item,
-							  const RaftDecisions *decisions);
+							  const RaftSkipCache *skips);
 
 /* Records, instead of executing the entry, that it was skipped: in raft.failures and raft.skips. */
 extern void raft_skip_record(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);

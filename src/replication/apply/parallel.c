@@ -379,7 +379,7 @@ apply_entry(RaftIndex index, RaftIndex stored)
 	RaftLogReader *log = raft_log_reader_create(my_group->log, my_group->log_file);
 	RaftBatchEntry *item;
 
-	run.batch = raft_batch_read(log, raft_decisions_create(CurrentMemoryContext), index, index);
+	run.batch = raft_batch_read(log, raft_skip_cache_create(CurrentMemoryContext), index, index);
 	item = &run.batch->entries[0];
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_transaction_execute(&run, index, item);

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * skip.c
- *	  Finds and executes the group's decisions to skip a command or transaction (raft_skip()).
+ *	  Finds and executes the entries by which the group skips a command or transaction (raft_skip()).
  *
- * A "decision" is an entry of kind RAFT_ENTRY_SKIP, which comes later in the log than the entry
- * that it skips.  So before the applier executes an entry, it looks ahead for decisions in the
- * committed part of the log.  The node worker publishes the index of the last decision
+ * A skip entry, of kind RAFT_ENTRY_SKIP, comes later in the log than the entry that it skips.
+ * So before the applier executes an entry, it looks ahead for skip entries in the committed part
+ * of the log.  The node worker publishes the index of the last one
  * (raft_applying_skips_end()), so the applier looks ahead only up to that index, and not at all if
  * there is none.
  *
@@ -18,27 +18,27 @@
 #include "server/tables/skips.h"
 #include "util/assert.h"
 
-typedef struct Decision
+typedef struct SkipEntry
 {
 	RaftIndex	index;			/* log index of the entry to skip */
 	RaftIndex	decided_at;
-} Decision;
+} SkipEntry;
 
-struct RaftDecisions
+struct RaftSkipCache
 {
 	MemoryContext context;
 	RaftIndex	seen;			/* the log has been searched for raft_skip() entries up to this
 								 * index */
-	List	   *list;			/* a Decision for each raft_skip() entry found, in log order */
+	List	   *list;			/* a SkipEntry for each raft_skip() entry found, in log order */
 };
 
-RaftDecisions *
-raft_decisions_create(MemoryContext context)
+RaftSkipCache *
+raft_skip_cache_create(MemoryContext context)
 {
-	RaftDecisions *decisions = MemoryContextAllocZero(context, sizeof(RaftDecisions));
+	RaftSkipCache *skips = MemoryContextAllocZero(context, sizeof(RaftSkipCache));
 
-	decisions->context = context;
-	return decisions;
+	skips->context = context;
+	return skips;
 }
 
 RaftIndex
@@ -57,61 +57,61 @@ raft_skip_target(const RaftEntry *entry)
 	if (index == 0 || *end != '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("invalid index in a decision to skip a command")));
+				 errmsg("invalid index in a skip entry")));
 	return (RaftIndex) index;
 }
 
 /*
  * raft_log_visit() callback that adds the RAFT_ENTRY_SKIP entry at index "decided_at" to the
- * RaftDecisions in "arg".
+ * RaftSkipCache in "arg".
  */
 static void
-add_decision(void *arg, RaftIndex decided_at, const RaftEntry *entry)
+add_skip_entry(void *arg, RaftIndex decided_at, const RaftEntry *entry)
 {
-	RaftDecisions *decisions = arg;
+	RaftSkipCache *skips = arg;
 	RaftIndex	index = raft_skip_target(entry);
-	MemoryContext old_context = MemoryContextSwitchTo(decisions->context);
-	Decision   *decision = palloc(sizeof(Decision));
+	MemoryContext old_context = MemoryContextSwitchTo(skips->context);
+	SkipEntry  *skip = palloc(sizeof(SkipEntry));
 
-	decision->index = index;
-	decision->decided_at = decided_at;
-	decisions->list = lappend(decisions->list, decision);
-	decisions->seen = decided_at;
+	skip->index = index;
+	skip->decided_at = decided_at;
+	skips->list = lappend(skips->list, skip);
+	skips->seen = decided_at;
 	MemoryContextSwitchTo(old_context);
 }
 
 /*
- * Searches one more portion of the log for raft_skip() entries, from decisions->seen + 1 up to
- * "last" at most, and adds them to "decisions". Returns false if no entry could be read.
+ * Searches one more portion of the log for raft_skip() entries, from skips->seen + 1 up to
+ * "last" at most, and adds them to "skips". Returns false if no entry could be read.
  */
 static bool
-read_more(RaftDecisions *decisions, RaftLogReader *reader, RaftIndex last)
+read_more(RaftSkipCache *skips, RaftLogReader *reader, RaftIndex last)
 {
-	RaftIndex	end = raft_log_visit(reader, decisions->seen + 1, last, RAFT_ENTRY_SKIP, add_decision,
-									 decisions);
+	RaftIndex	end = raft_log_visit(reader, skips->seen + 1, last, RAFT_ENTRY_SKIP, add_skip_entry,
+									 skips);
 
-	decisions->seen = Max(decisions->seen, end);
+	skips->seen = Max(skips->seen, end);
 	return end != 0;
 }
 
 void
-raft_decisions_look(RaftDecisions *decisions, RaftLogReader *reader, RaftIndex applied,
-					RaftIndex last)
+raft_skip_cache_look(RaftSkipCache *skips, RaftLogReader *reader, RaftIndex applied,
+					 RaftIndex last)
 {
-	decisions->seen = Max(decisions->seen, applied);
-	while (decisions->list != NIL &&
-		   ((Decision *) linitial(decisions->list))->decided_at <= applied)
+	skips->seen = Max(skips->seen, applied);
+	while (skips->list != NIL &&
+		   ((SkipEntry *) linitial(skips->list))->decided_at <= applied)
 	{
-		pfree(linitial(decisions->list));
-		decisions->list = list_delete_first(decisions->list);
+		pfree(linitial(skips->list));
+		skips->list = list_delete_first(skips->list);
 	}
-	while (decisions->seen < last)
+	while (skips->seen < last)
 	{
-		if (!read_more(decisions, reader, last))
+		if (!read_more(skips, reader, last))
 			ereport(ERROR,
 					(errcode(ERRCODE_DATA_CORRUPTED),
 					 errmsg("entry %llu is not in the log of this node",
-							(unsigned long long) (decisions->seen + 1))));
+							(unsigned long long) (skips->seen + 1))));
 		CHECK_FOR_INTERRUPTS();
 	}
 }
@@ -125,17 +125,17 @@ raft_decisions_look(RaftDecisions *decisions, RaftLogReader *reader, RaftIndex a
  * the target now.
  */
 RaftIndex
-raft_decisions_first_undecided(RaftLogReader *reader, RaftIndex applied, RaftIndex ready,
-							   RaftIndex last)
+raft_skip_first_undecided(RaftLogReader *reader, RaftIndex applied, RaftIndex ready,
+						  RaftIndex last)
 {
-	RaftDecisions pending = {.context = CurrentMemoryContext,.seen = ready};
+	RaftSkipCache pending = {.context = CurrentMemoryContext,.seen = ready};
 	RaftIndex	first = 0;
 
 	while (pending.seen < last && read_more(&pending, reader, last))
 		CHECK_FOR_INTERRUPTS();
-	foreach_ptr(const Decision, decision, pending.list)
+	foreach_ptr(const SkipEntry, skip, pending.list)
 	{
-		RaftIndex	index = decision->index;
+		RaftIndex	index = skip->index;
 
 		if (index > applied && index <= ready && (first == 0 || index < first))
 			first = index;
@@ -144,9 +144,9 @@ raft_decisions_first_undecided(RaftLogReader *reader, RaftIndex applied, RaftInd
 }
 
 bool
-raft_decisions_complete(const RaftDecisions *decisions, RaftIndex last)
+raft_skip_cache_complete(const RaftSkipCache *skips, RaftIndex last)
 {
-	return decisions->seen >= last;
+	return skips->seen >= last;
 }
 
 /*
@@ -155,20 +155,20 @@ raft_decisions_complete(const RaftDecisions *decisions, RaftIndex last)
  * later one in its log also has the first.
  */
 RaftIndex
-raft_decisions_find(const RaftDecisions *decisions, RaftIndex index)
+raft_skip_cache_find(const RaftSkipCache *skips, RaftIndex index)
 {
-	foreach_ptr(const Decision, decision, decisions->list)
+	foreach_ptr(const SkipEntry, skip, skips->list)
 	{
-		if (decision->index == index)
-			return decision->decided_at;
+		if (skip->index == index)
+			return skip->decided_at;
 	}
 	return 0;
 }
 
 void
-raft_skip_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions)
+raft_skip_prepare(RaftIndex index, RaftBatchEntry *item, const RaftSkipCache *skips)
 {
-	item->skipped_by = raft_decisions_find(decisions, index);
+	item->skipped_by = raft_skip_cache_find(skips, index);
 }
 
 /*

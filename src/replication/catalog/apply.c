@@ -372,7 +372,7 @@ check_dependency(const RaftRow *row)
 
 	if (catalog != NULL && catalog->has_objects &&
 		raft_catalog_rows(catalog->oid, catalog->index, 1, dependency->refobjid,
-						  SnapshotSelf) == NIL && raft_skips_last_decision() != 0)
+						  SnapshotSelf) == NIL && raft_skips_last_entry() != 0)
 		raft_catalog_report_difference(catalog->name,
 									   psprintf("The row with OID %u is missing, and a new object depends on it.",
 												dependency->refobjid));

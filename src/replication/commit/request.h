@@ -68,8 +68,8 @@ extern void raft_xact_request_unblock_applier(RaftGroup *group);
 extern uint32 raft_xact_request_hash(void);
 
 /*
- * Inserts the request id into raft.requests, unless it has a row there.  "index" and "now" are the position
- * and the clock of the transaction's entry.  Call this when all entries before its commit group are visible.
+ * Inserts the request id into raft.requests, unless it has a row there.  "index" and "now" are the log
+ * index and clock of the transaction's entry.  Call this when all entries before its commit group are visible.
  */
 extern void raft_xact_request_store_early(RaftIndex index, uint64 now);
 

@@ -139,7 +139,7 @@ add_entries(RaftRelFile file, Snapshot snapshot, RaftApplied *applied, RaftIndex
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("entry %llu is no longer in the log of this node",
 						(unsigned long long) index),
-				 errdetail("Without it, the position of this transaction's snapshot is unknown.")));
+				 errdetail("Without it, the applied index of this transaction's snapshot is unknown.")));
 	if (index < first || !is_exact)
 		*upper_bound = last;
 	raft_log_reader_free(reader);

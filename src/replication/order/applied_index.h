@@ -16,9 +16,9 @@
  * raft.applied, plus the later entries whose sessions' transactions are visible to the snapshot.
  * Returns the index that is stored in the row itself, which raft_applied_store() needs.
  *
- * The position is unknown if the log has dropped those later entries, or if pg_xact no longer has
+ * The applied index is unknown if the log has dropped those later entries, or if pg_xact no longer has
  * the status of their transactions.  If upper_bound is NULL, that raises an ERROR.  Otherwise
- * *applied is then only a lower bound.  Whether or not the position is known, *upper_bound is set
+ * *applied is then only a lower bound.  Whether or not it is known, *upper_bound is set
  * to an index after which no entry has taken effect.
  */
 extern RaftIndex raft_applied_index_read(RaftApplied *applied, RaftIndex *upper_bound);

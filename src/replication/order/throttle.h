@@ -9,7 +9,7 @@
  *
  * The "cost" of a transaction is the time that the follower is expected to need for it.
  * Transactions of similar cost share a queue, so that a cheap one never waits behind a costly one.
- * A position in a queue is the total cost of all transactions that have entered it before.
+ * A queue position is the total cost of all transactions that have entered it before.
  *
  * This module is plain C without PostgreSQL.  Costs and times are in microseconds.
  *

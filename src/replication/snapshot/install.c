@@ -469,7 +469,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	 * Require the source to have applied the last raft_skip() that we know of.  Otherwise it might
 	 * have executed an entry that the group has decided to skip.
 	 */
-	least = Max(least, raft_skips_last_decision());
+	least = Max(least, raft_skips_last_entry());
 	state = raft_source_take(group, source, least);
 	index = state->applied.index;
 	raft_assert(index >= least);

@@ -318,14 +318,14 @@ is_skipped(const RaftSearch *search, TupleTableSlot *row)
 /*
  * Returns true if a stored row's columns outside the key have the checksum that the leader's had.
  *
- * Any checksum will do between a transaction that raft_skip() has given up and that decision.  The
+ * Any checksum will do between a transaction that raft_skip() has given up and its skip entry.  The
  * entries there were made from rows that had its changes, and should not be lost with it.
  */
 static bool
 has_checksum(const RaftSearch *search, TupleTableSlot *row, uint32 wanted)
 {
 	uint32		checksum = 0;
-	RaftIndex	decision;
+	RaftIndex	skip_entry;
 
 	slot_getallattrs(row);
 	for (int i = 0; i < search->sent->n; i++)
@@ -337,7 +337,7 @@ has_checksum(const RaftSearch *search, TupleTableSlot *row, uint32 wanted)
 										   row->tts_isnull[column->index]);
 	}
 	return checksum == wanted ||
-		((decision = raft_skips_last_decision()) != 0 && decision > raft_group_visible(raft_worker_group()));
+		((skip_entry = raft_skips_last_entry()) != 0 && skip_entry > raft_group_visible(raft_worker_group()));
 }
 
 /*

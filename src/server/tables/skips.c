@@ -77,7 +77,7 @@ last_decision_up_to(RaftIndex limit)
 }
 
 RaftIndex
-raft_skips_last_decision(void)
+raft_skips_last_entry(void)
 {
 	return last_decision_up_to(PG_UINT64_MAX);
 }

@@ -25,7 +25,7 @@ extern bool raft_skips_contain(RaftIndex index);
  * Returns the index of the newest log entry whose decision to skip a command is recorded in
  * raft.skips (column decided_at); 0 = none.
  */
-extern RaftIndex raft_skips_last_decision(void);
+extern RaftIndex raft_skips_last_entry(void);
 
 /*
  * Returns true if raft.skips records that this node has skipped a command as the log entry at index

@@ -14,7 +14,6 @@
  */
 #include "twophase/internal.h"
 
-#include "replication/apply/alignment.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/commit/commit.h"
 #include "replication/commit/fence.h"
@@ -124,6 +123,16 @@ check_may_decide(const char *gid, const RaftInDoubt *row)
 	is_retryable = true;
 }
 
+/* Locks the tables that after_ddl() opens, while other commits do not wait for this one yet. */
+static void
+before_ddl(const RaftInDoubt *row)
+{
+	if ((row->flags & RAFT_IN_DOUBT_DDL) != 0)
+		(void) raft_table_lock(&raft_defined_table, RowExclusiveLock);
+	if (!row->is_original)
+		(void) raft_table_lock(&raft_indexes_table, RowExclusiveLock);
+}
+
 /*
  * Does what follows a commit with DDL or new files, and what the holder could not do in advance.
  * It would have kept the only row of raft.defined locked.
@@ -163,13 +172,15 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 	{
 		committer.kind = RAFT_PENDING_HOLDER;
 		committer.transaction = raft_full_xid(row->holder);
-		if (resolution == RAFT_COMMITS_DDL)
-			(void) raft_table_lock(&raft_defined_table, RowExclusiveLock);	/* for after_ddl() */
+		if (has_ddl)
+			before_ddl(row);
 	}
 	else if (resolution == RAFT_COMMITS_DDL && raft_upgraded_at() != 0)
 		ereport(ERROR,
 				(errmsg("cannot commit DDL that was prepared during pg_upgrade of this node"),
 				 errhint("Hand the leadership to a member that is not upgraded yet, or roll it back.")));
+	if (committer.kind == RAFT_PENDING_DECISION)
+		(void) raft_table_lock(&raft_in_doubt_table, RowExclusiveLock); /* we look there afterwards */
 	raft_twophase_encode_decision(entry, row->gid, resolution);
 	(void) raft_sequences_encode(entry, NIL, NIL, false, has_ddl);	/* only for its lock */
 	raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
@@ -244,7 +255,7 @@ decide(const char *gid, bool commits)
 	if (is_serializable)
 		raft_guards_after_serializable(group);
 	if ((row->flags & RAFT_IN_DOUBT_DDL) != 0)
-		raft_alignment_request(group);	/* it may have been put off for this transaction */
+		raft_group_want_maintenance(group); /* an alignment may have been put off for it */
 	raft_drain_note_decided(group, gid);
 	error_context_stack->previous = retryable.previous; /* that of commit.c stays on top */
 }

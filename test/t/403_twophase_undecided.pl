@@ -12,7 +12,7 @@ use Test::More;
 
 # With this timeout, a drain that holds the wrong statement never ends.
 my $cluster =
-  RaftSlots->new(settings => { max_prepared_transactions => 5, 'raft_pg.drain_timeout' => '1h' });
+  RaftSlots->new(settings => { max_prepared_transactions => 6, 'raft_pg.drain_timeout' => '1h' });
 my $clock = RaftClock->new;
 my $items = q{SELECT string_agg(id::text, ' ' ORDER BY id) FROM item};
 
@@ -61,6 +61,7 @@ is($manager->errors(q{COMMIT PREPARED 'drained'}),
 	'', 'a drain waits for a slow decision, and lets it pass');
 prepare(a => rows  => 'INSERT INTO item VALUES (2); SELECT pg_advisory_xact_lock(7)');
 prepare(a => ddl   => 'ALTER TABLE altered ADD word text; CREATE TABLE created ()');
+prepare(a => indexes => 'CREATE TABLE taken_over ()');
 prepare(a => shift => 'UPDATE ranked SET place = place + 1 WHERE place < 1000');
 prepare(a => reload =>
 	  'WITH old AS (DELETE FROM reloaded WHERE place = 100) INSERT INTO reloaded VALUES (100)');
@@ -84,17 +85,25 @@ $cluster->execute(c => "ROLLBACK PREPARED '$_'") foreach qw(shift reload);
 
 # --- a decision that waits for a lock ---
 
-my ($locker, $decider) = map { $cluster->client('c') } 1, 2;
+my ($locker, $decider, $writer) = map { $cluster->client('c') } 1 .. 3;
 
-prepare(c => defining => 'CREATE TABLE awaited ()');
-$locker->run('BEGIN; ALTER TABLE raft.defined OWNER TO pg_database_owner');
-$decider->send_query(q{COMMIT PREPARED 'defining'});
-$cluster->wait_for(c => 'SELECT count(*) FROM pg_locks WHERE NOT granted');
-is( error(c => q{SET raft_pg.wait_timeout = '20s'; INSERT INTO other VALUES (0)})
-	  . $locker->errors('ROLLBACK')
-	  . RaftClient::code_of($decider->answer),
-	'',
-	'a decision that waits for raft.defined holds up no other commit');
+# Each gid names a table that the decision needs: "indexes" only because its transaction was taken over.
+prepare(c => defined => 'CREATE TABLE awaited ()');
+foreach (
+	[ defined => 'a decision that waits for raft.defined holds up no other commit' ],
+	[ indexes => 'a decision that waits for raft.indexes holds up no other commit' ])
+{
+	my ($table, $test) = @$_;
+
+	$writer->run(q{SET raft_pg.wait_timeout = '20s'; BEGIN; INSERT INTO other VALUES (0)});
+	$locker->run("BEGIN; ALTER TABLE raft.$table OWNER TO pg_database_owner");
+	$decider->send_query("COMMIT PREPARED '$table'");
+	$cluster->wait_for(c => 'SELECT count(*) FROM pg_locks WHERE NOT granted');
+	is( $writer->errors('COMMIT')
+		  . $locker->errors('ROLLBACK')
+		  . RaftClient::code_of($decider->answer),
+		'', $test);
+}
 $cluster->lead('b');
 
 # --- a leader without room ---

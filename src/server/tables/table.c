@@ -393,6 +393,22 @@ index_mismatch(Relation relation)
 	return mismatch;
 }
 
+bool		raft_tables_need_prior_lock = false;
+
+/*
+ * Asserts the rule of raft_tables_need_prior_lock.  This only writes to the server log, since the
+ * lock will probably be granted at once, and an error would end the session in its commit.
+ */
+static void
+check_prior_lock(const RaftTable *table, Oid oid)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_RELATION(tag, MyDatabaseId, oid);
+	if (raft_tables_need_prior_lock && !raft_lock_is_held(&tag, RowExclusiveLock))
+		elog(LOG, "raft_pg assertion \"raft.%s is locked before the commit\" failed", table->name);
+}
+
 /*
  * Installing a Raft snapshot may give the table another OID while we wait for the lock, so we look
  * again if invalidation messages have arrived, as RangeVarGetRelid() does.
@@ -405,6 +421,7 @@ raft_table_lock(const RaftTable *table, LOCKMODE mode)
 		uint64		seen = SharedInvalidMessageCounter;
 		Oid			oid = get_relname_relid(table->name, get_namespace_oid(RAFT_SCHEMA, true));
 
+		check_prior_lock(table, oid);
 		if (OidIsValid(oid))
 			LockRelationOid(oid, mode);
 		else

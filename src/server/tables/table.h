@@ -95,6 +95,12 @@ extern const RaftTable raft_skips_table;
 /* Maximum number of columns of these tables. */
 #define RAFT_TABLE_MAX_COLUMNS	14
 
+/*
+ * True while this session has the right to commit.  All later commits would share its wait for a lock, so it
+ * may then open only those of our tables on which it has a RowExclusiveLock, which also keeps REINDEX out.
+ */
+extern bool raft_tables_need_prior_lock;
+
 /* Looks up one of our tables by name, locks it, and returns its OID. */
 extern Oid	raft_table_lock(const RaftTable *table, LOCKMODE mode);
 

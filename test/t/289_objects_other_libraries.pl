@@ -6,6 +6,7 @@ use strict;
 use warnings;
 
 use File::Basename qw(dirname);
+use File::Spec     ();
 use RaftDatabases;
 use RaftPreload;
 use RaftShorthand qw(everywhere);
@@ -13,23 +14,23 @@ use Test::More;
 
 my %libraries =
   (a => 'neighbor, raft_pg', b => 'raft_pg, neighbor', c => 'raft_pg, neighbor, pg_prewarm');
-my $cluster = RaftDatabases->new(
+my $directory = File::Spec->rel2abs(dirname(RaftPreload::compile_module('neighbor')));
+my $cluster   = RaftDatabases->new(
 	database => 'postgres',
 	settings => {
 		'raft_pg.election_timeout' => '5s',
 		max_prepared_transactions  => 2,
-		dynamic_library_path       => '$libdir:' . dirname(RaftPreload::compile_module('neighbor'))
-	});
+		dynamic_library_path       => "\$libdir:$directory" });
 $cluster->node($_)->append_conf('postgresql.conf', "shared_preload_libraries = '$libraries{$_}'")
   foreach $cluster->names;
 $cluster->start;
 $cluster->define(
-	q{CREATE ROLE app LOGIN; CREATE TABLE decision (id int); CREATE TABLE item (id int);
+	qq{CREATE ROLE app LOGIN; CREATE TABLE decision (id int); CREATE TABLE item (id int);
 	GRANT ALL ON decision, item TO app;
 	CREATE FUNCTION subtransactions() RETURNS int LANGUAGE c AS 'neighbor';
-	CREATE FUNCTION take_callbacks() RETURNS void LANGUAGE c AS 'neighbor'});
+	CREATE FUNCTION take_callbacks() RETURNS void LANGUAGE c AS '$directory/neighbor'});
 is($cluster->value('a', q{SELECT count(*) FROM raft_check() WHERE problem = 'extension files'}),
-	0, 'raft_check() finds a library by dynamic_library_path');
+	0, 'raft_check() finds a library by dynamic_library_path, or by its whole path');
 my $is_missing = $cluster->error($cluster->wait_leader,
 	q{CREATE FUNCTION pg_temp.subtransactions() RETURNS int LANGUAGE c AS '$libdir/neighbor'});
 is( $cluster->value('a', q{SELECT raft.has_library('$libdir/neighbor', false)}),

@@ -111,7 +111,8 @@ is_searched_for(const char *name)
 bool
 raft_has_library(const char *name)
 {
-	char	   *path = psprintf("%s:", is_searched_for(name) ? Dynamic_library_path : "$libdir");
+	char	   *path = is_searched_for(name) ? psprintf("%s:", Dynamic_library_path) :
+		psprintf("%.*s:", (int) (last_dir_separator(name) - name), name);
 
 	for (char *end; (end = strchr(path, ':')) != NULL; path = end + 1)
 	{

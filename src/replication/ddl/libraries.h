@@ -22,7 +22,7 @@ extern void raft_libraries_require(const RaftChanges *changes);
 
 /*
  * Returns true if this server can read a library, which is named as in pg_proc.probin.  Looks in
- * dynamic_library_path if PostgreSQL would, and otherwise only in pkglibdir.
+ * dynamic_library_path if PostgreSQL would, and otherwise in the directory that the name has.
  */
 extern bool raft_has_library(const char *name);
 

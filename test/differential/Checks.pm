@@ -50,7 +50,7 @@ sub logs
 		{
 			my ($error, $rest) = ($1, $2);
 
-			next
+			next    # see test/excuses
 			  if $servers->{has_shared_ddl}
 			  && $error =~
 			  /transaction has a conflicting lock|^ERROR: +canceling statement due to user/;

@@ -107,7 +107,7 @@ sub set_up
 
 # Whatever the last script has left, this one begins with a healthy group.  If that script has passed,
 # the appliers must also be able to drop its objects.  But a follower only disables a role whose temporary
-# objects a crash has left there (doc/concepts/roles.md).
+# objects a crash has left there: see test/excuses.
 sub prepare
 {
 	my ($self) = @_;

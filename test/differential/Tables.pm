@@ -124,9 +124,10 @@ sub by_value
 	my ($strategy, $declaration, $letter, @bounds) = @_;
 	my ($name, $column) = (new_qualified_name('t'), new_name('c'));
 
-	return (
-		"CREATE TABLE $name (id int, $column $declaration) PARTITION BY $strategy ($column)",
-		map { 'CREATE TABLE ' . new_qualified_name($letter) . " PARTITION OF $name $_" } @bounds);
+	# DROP SCHEMA must not take one of the partitions "h", whose rows differ on the plain server.
+	my $part = sub { $letter eq 'h' ? 'app.' . new_name('h') : new_qualified_name($letter) };
+	return ("CREATE TABLE $name (id int, $column $declaration) PARTITION BY $strategy ($column)",
+		map { 'CREATE TABLE ' . $part->() . " PARTITION OF $name $_" } @bounds);
 }
 
 # Can a value of this type contain one of a base type whose name matches this pattern?

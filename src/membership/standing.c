@@ -20,12 +20,26 @@
 #include "utils/timestamp.h"
 #include "worker/founders.h"
 
+/*
+ * Like raft_members_now(), but never returns the configuration from before the group was formed to
+ * a node that has joined later.  Its log may begin there, and the starter would take it for a founder.
+ */
+static int
+known_members(const RaftNodeRow *row, RaftGroupMember **members)
+{
+	int			n = raft_members_now(row, members);
+
+	return n > 0 && (*members)[0].log_id != 0 ? n :
+		raft_group_decode_members((const uint8 *) VARDATA(row->bootstrap),
+								  VARSIZE(row->bootstrap) - VARHDRSZ, members);
+}
+
 bool
 raft_node_is_formed(const RaftNodeRow *row)
 {
 	RaftGroupMember *members;
 
-	return row->log_id != 0 || (raft_members_now(row, &members) > 0 && members[0].log_id != 0) ||
+	return row->log_id != 0 || (known_members(row, &members) > 0 && members[0].log_id != 0) ||
 		strcmp(raft_founder_describe(row), "formed") == 0;
 }
 
@@ -46,7 +60,7 @@ raft_standing(const char *member, RaftNodeRow *row, uint64 *log_id)
 	{
 		const char *state = !raft_node_is_formed(row) ? "forming" : leadership.has_quorum ? "working" : "formed";
 
-		for (int i = raft_members_now(row, &members) - 1; i >= 0 && *log_id == 0; i--)
+		for (int i = known_members(row, &members) - 1; i >= 0 && *log_id == 0; i--)
 			*log_id = strcmp(members[i].name, member) == 0 ? members[i].log_id : 0;
 		return state;
 	}

@@ -71,9 +71,13 @@ $cluster->becomes('d', q{SELECT count(*) FROM pg_stat_activity WHERE backend_typ
 $cluster->configure(\@abc, members => $cluster->list(@abc, 'd'));
 my $place = 'host=127.0.0.1 dbname=app user=raft port=';
 $cluster->on_leader('GRANT EXECUTE ON FUNCTION raft.admit TO raft');
-run('d',
-	sprintf q{SELECT raft_join('d', '%s', kind => 'witness')},
-	$place . $cluster->node('a')->port);
+$cluster->make_leader('b');    # its log still has the first configuration, without ids of logs
+(my $joining = RaftInjection->new($cluster, 'd'))->set('iteration', 'wait');
+run('d', "SELECT raft_join('d', '$place@{[ $cluster->node('b')->port ]}', kind => 'witness')");
+$joining->wait_reached('iteration');
+is(run('d', q{SELECT state FROM raft.standing('d')}),
+	'formed', 'a node that has joined does not take itself for a founder, whose log may be discarded');
+$joining->clear('iteration');
 my $witness = q{SELECT string_agg(concat(kind, change, node_id), ' ') FROM raft.members
 	WHERE node = 'd'};
 my $id = $cluster->id('d');

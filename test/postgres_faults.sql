@@ -1,6 +1,12 @@
--- The random tests tolerate six faults of PostgreSQL itself.  This script shows each without raft_pg.
+-- The random tests tolerate seven faults of PostgreSQL itself.  This script shows each without raft_pg.
 -- Give it to psql on a throw-away server with wal_level = logical and max_prepared_transactions > 0.  Tried on 18.6.
 -- The last three paragraphs crash the server, so each needs a psql of its own.
+
+-- "tuple concurrently updated" (t/lib/RaftFeeds.pm), from the second of two sessions.
+CREATE SUBSCRIPTION twice CONNECTION '' PUBLICATION one WITH (connect = false, slot_name = NONE);
+BEGIN; ALTER SUBSCRIPTION twice DISABLE;
+\! psql -c 'ALTER SUBSCRIPTION twice SET PUBLICATION two WITH (refresh = false)' postgres & sleep 1
+COMMIT;
 
 -- "unexpected SPGiST tuple state: 3" (t/lib/RaftTorture.pm).  A transaction in another database is older than
 -- the redirections, so VACUUM follows them.  But it does not keep VACUUM from removing them.

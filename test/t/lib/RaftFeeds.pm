@@ -243,8 +243,9 @@ sub copy_again
 		has_slots()  ? [ qw(mirror mirror), 'own.ledger, inflow.ledger' ] : (),
 		subscribes() ? [qw(leader inflow inflow.ledger)]                  : ());
 
-	# RaftBatches disables the subscription while it skips a conflict.
-	local @RaftCluster::planted = (@RaftCluster::planted, '55000 .* for disabled subscriptions');
+	# RaftBatches disables the subscription while it skips a conflict.  PostgreSQL may fail one of two ALTERs.
+	local @RaftCluster::planted = (@RaftCluster::planted,
+		'55000 .* for disabled subscriptions', 'XX000 tuple concurrently updated');
 	foreach (@both)
 	{
 		my ($place, $name, $tables) = @$_;

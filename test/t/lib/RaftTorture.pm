@@ -233,6 +233,9 @@ sub alarms
 	# This happens without raft_pg, too: spgprocesspending() follows a redirection to a tuple that the same
 	# VACUUM has already made a placeholder.
 	$log =~ s/ERROR:  unexpected SPGiST tuple state: 3\n.*CONTEXT:  while vacuuming index//g;
+
+	# So does this: AlterSubscription() reads the row before it waits for another client's lock.
+	$log =~ s/ERROR:  tuple concurrently updated\n.*STATEMENT:  ALTER SUBSCRIPTION//g;
 	return join "\n", head 10,
 	  $log =~ /^(.*(?:PANIC: |$ENV{RAFT_CRASH_PATTERN}|\] XX\d+ .*(?:ERROR|FATAL): ).*)/mg;
 }

@@ -279,7 +279,6 @@ raft_twophase_prepare(const char *gid)
 	session_locks = NIL;
 	reserve(group, gid);
 	locks = encode(gid);
-	(void) raft_table_lock(&raft_in_doubt_table, RowExclusiveLock); /* for become_holder() */
 	committer = raft_fence_committer(group);
 	committer.kind = RAFT_PENDING_PREPARE;
 	(void) raft_commit_propose(group, &committer, &raft_chunks_stream()->data, 0, false);

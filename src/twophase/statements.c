@@ -179,8 +179,6 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 		ereport(ERROR,
 				(errmsg("cannot commit DDL that was prepared during pg_upgrade of this node"),
 				 errhint("Hand the leadership to a member that is not upgraded yet, or roll it back.")));
-	if (committer.kind == RAFT_PENDING_DECISION)
-		(void) raft_table_lock(&raft_in_doubt_table, RowExclusiveLock); /* we look there afterwards */
 	raft_twophase_encode_decision(entry, row->gid, resolution);
 	(void) raft_sequences_encode(entry, NIL, NIL, false, has_ddl);	/* only for its lock */
 	raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);

@@ -398,6 +398,9 @@ bool		raft_tables_need_prior_lock = false;
 /*
  * Asserts the rule of raft_tables_need_prior_lock.  This only writes to the server log, since the
  * lock will probably be granted at once, and an error would end the session in its commit.
+ *
+ * raft.in_doubt is exempt.  An earlier lock would queue behind a REINDEX that waits for a holder's
+ * decision, whereas the launcher cancels that REINDEX when the applier writes the table before us.
  */
 static void
 check_prior_lock(const RaftTable *table, Oid oid)
@@ -405,7 +408,8 @@ check_prior_lock(const RaftTable *table, Oid oid)
 	LOCKTAG		tag;
 
 	SET_LOCKTAG_RELATION(tag, MyDatabaseId, oid);
-	if (raft_tables_need_prior_lock && !raft_lock_is_held(&tag, RowExclusiveLock))
+	if (raft_tables_need_prior_lock && table != &raft_in_doubt_table &&
+		!raft_lock_is_held(&tag, RowExclusiveLock))
 		elog(LOG, "raft_pg assertion \"raft.%s is locked before the commit\" failed", table->name);
 }
 

@@ -125,7 +125,7 @@ check_may_decide(const char *gid, const RaftInDoubt *row)
 
 /* Locks the tables that after_ddl() opens, while other commits do not wait for this one yet. */
 static void
-before_ddl(const RaftInDoubt *row)
+lock_for_after_ddl(const RaftInDoubt *row)
 {
 	if ((row->flags & RAFT_IN_DOUBT_DDL) != 0)
 		(void) raft_table_lock(&raft_defined_table, RowExclusiveLock);
@@ -173,7 +173,7 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 		committer.kind = RAFT_PENDING_HOLDER;
 		committer.transaction = raft_full_xid(row->holder);
 		if (has_ddl)
-			before_ddl(row);
+			lock_for_after_ddl(row);
 	}
 	else if (resolution == RAFT_COMMITS_DDL && raft_upgraded_at() != 0)
 		ereport(ERROR,

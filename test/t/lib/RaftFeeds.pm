@@ -244,18 +244,16 @@ sub copy_again
 		subscribes() ? [qw(leader inflow inflow.ledger)]                  : ());
 
 	# RaftBatches disables the subscription while it skips a conflict.  PostgreSQL may fail one of two ALTERs.
-	local @RaftCluster::planted = (@RaftCluster::planted,
-		'55000 .* for disabled subscriptions', 'XX000 tuple concurrently updated');
-	foreach (@both)
-	{
-		my ($place, $name, $tables) = @$_;
+	my $subscribe = sub {
+		local @RaftCluster::planted = (@RaftCluster::planted,
+			'55000 .* for disabled subscriptions', 'XX000 tuple concurrently updated');
+		$self->ask($_->[0] => "ALTER SUBSCRIPTION $_->[1] SET PUBLICATION $_[0]") foreach @both;
+	};
 
-		$self->ask($place => $_)
-		  foreach "ALTER SUBSCRIPTION $name SET PUBLICATION others", "TRUNCATE $tables";
-	}
+	$subscribe->('others');
+	$self->ask($_->[0] => "TRUNCATE $_->[2]") foreach @both;
 	$self->{log_offset} = -s $self->{plain}->node('plain')->logfile;
-	$self->ask($_->[0] => "ALTER SUBSCRIPTION $_->[1] SET PUBLICATION ledgers, others")
-	  foreach @both;
+	$subscribe->('ledgers, others');
 	return;
 }
 

@@ -7,8 +7,8 @@
  * The worker then takes its position from raft.origins, and ends when the fence is raised again.
  * It confirms a transaction to the publisher only after its commit, and so after a majority has it.
  *
- * These workers have no hooks, but they reach the publisher through WalReceiverFunctions.  We wrap
- * some of those.
+ * These workers have no hooks, but they reach the publisher through the functions of
+ * libpqwalreceiver.  We wrap some of those.
  *
  * Nor can a worker wait for an unbuilt index when it comes to a row.  So it waits before it begins,
  * and ends if another index becomes unbuilt.  Its successor then waits for that one.
@@ -315,22 +315,18 @@ start_streaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 void
 raft_subscription_use_slots(const char *subscription)
 {
-	static WalReceiverFunctionsType ours;
+	WalReceiverFunctionsType *ours;
 
 	slot_system_id = raft_origin_read(subscription, true, InvalidOid)->system_id;
-	if (WalReceiverFunctions == &ours)
-		return;
-	load_file("libpqwalreceiver", false);
-	ours = standard = *WalReceiverFunctions;
-	ours.walrcv_exec = execute;
+	ours = raft_own_walreceiver_functions(&standard);
+	ours->walrcv_exec = execute;
 	if (IsLogicalWorker())
 	{
-		ours.walrcv_create_slot = create_slot;
-		ours.walrcv_startstreaming = start_streaming;
-		ours.walrcv_receive = receive;
-		ours.walrcv_endstreaming = end_streaming;
+		ours->walrcv_create_slot = create_slot;
+		ours->walrcv_startstreaming = start_streaming;
+		ours->walrcv_receive = receive;
+		ours->walrcv_endstreaming = end_streaming;
 	}
-	WalReceiverFunctions = &ours;
 }
 
 /* --- transactions --- */

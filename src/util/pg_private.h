@@ -398,6 +398,13 @@ extern bool raft_subscription_omit_commit(void);
 /* Sends SIGTERM to the workers of a subscription, and does not wait for their end. */
 extern void raft_terminate_subscription_workers(Oid subscription);
 
+/*
+ * Returns the functions by which this process talks to a publisher, as a copy in which the caller may
+ * replace some.  The first call stores the original ones in *standard.
+ */
+struct WalReceiverFunctionsType;
+extern struct WalReceiverFunctionsType *raft_own_walreceiver_functions(struct WalReceiverFunctionsType *standard);
+
 /* --- replication slots and WAL senders: pg_private_slots.c --- */
 
 /* Drops the slot that this process has acquired. */

@@ -11,6 +11,7 @@
 
 #include "catalog/pg_subscription_rel.h"
 #include "postmaster/bgworker.h"
+#include "replication/walreceiver.h"
 #include "replication/worker_internal.h"
 #include "storage/lwlock.h"
 #include "storage/proc.h"
@@ -47,4 +48,22 @@ raft_terminate_subscription_workers(Oid subscription)
 	foreach_ptr(LogicalRepWorker, worker, raft_running_logicalrep_workers(subscription))
 		(void) kill(worker->proc->pid, SIGTERM);
 	LWLockRelease(LogicalRepWorkerLock);
+}
+
+/*
+ * Relies on the macros walrcv_*(), which read WalReceiverFunctions at each call, and on _PG_init() of
+ * libpqwalreceiver, which sets it.
+ */
+WalReceiverFunctionsType *
+raft_own_walreceiver_functions(WalReceiverFunctionsType *standard)
+{
+	static WalReceiverFunctionsType ours;
+
+	if (WalReceiverFunctions != &ours)
+	{
+		load_file("libpqwalreceiver", false);
+		ours = *standard = *WalReceiverFunctions;
+		WalReceiverFunctions = &ours;
+	}
+	return &ours;
 }

@@ -1,4 +1,5 @@
-# Three servers and a witness get the library of the trial version (test/trial) one at a time under
+# Three servers and a witness begin with the last release, or in a plain "make check" with these sources.
+# They get the library of the trial version (test/trial) one at a time under
 # load, and one ALTER EXTENSION completes the update.  No transaction that has begun fails, and no
 # node needs a snapshot.  Until that statement a server can go back; afterwards the old library
 # refuses to run.  Servers join before and after the update.  A database is created before it, and
@@ -8,6 +9,7 @@ use strict;
 use warnings;
 
 use File::Basename;
+use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use RaftExtra;
 use RaftInjection ();    # only the trial version has injection points here
@@ -27,6 +29,9 @@ my @shop        = (dbname => 'shop');
 my $update      = 'ALTER EXTENSION raft_pg UPDATE';
 my $sql_version = q{SELECT extversion FROM pg_extension WHERE extname = 'raft_pg'};
 my $snapshot    = 'SELECT coalesce(max(index), 0) FROM raft.installed';
+my $notes       = q{SELECT string_agg(note, ',' ORDER BY note) FROM raft.trial_notes};
+my $decoded     = q{SELECT count(*) FROM pg_class
+	WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r' AND relrewrite = 0};
 
 $cluster->start;
 $cluster->configure([ $cluster->names ], election_timeout => '15s');
@@ -206,6 +211,11 @@ all_run();
 $cluster->execute('b', q{BEGIN; PREPARE TRANSACTION 'open'});
 like(refusal('b', $update), qr/^55006/, 'the update is refused while a transaction is prepared');
 $cluster->execute('b', q{ROLLBACK PREPARED 'open'});
+my ($script) = glob((run_command([ "$next_bin/pg_config", '--sharedir' ]))[0] . '/extension/raft_pg--*--1.1.sql');
+rename $script, "$script.whole" or die "$script: $!";
+append_to_file($script, "-- forgets the new tables\n");
+like(refusal('b', $update), qr/^42P01/, 'the leader refuses an update that lacks a table of its version');
+rename "$script.whole", $script or die "$script: $!";
 like(refusal('c', $update),          qr/^25006/, 'a follower refuses the update');
 like(refusal('b', "BEGIN; $update"), qr/^25001/, 'the update is refused in a transaction block');
 like(
@@ -266,6 +276,10 @@ my $index = $cluster->value('a', 'SELECT raft.trial()');
 is( everywhere('SELECT trial FROM raft.applied'),
 	"$index $index $index",
 	'the new function proposes a new kind of entry, which fills a new column on each node');
+is(everywhere('SELECT index FROM raft.trial_entries'), "$index $index $index", 'each node writes a new table');
+$cluster->define(q{SELECT raft.trial_note('first')});
+is(everywhere($notes), 'first first first', 'a new replicated table has what the leader has written');
+is(everywhere($decoded), '0 0 0', 'logical decoding skips the new tables on each node');
 ok( shows('w', "SELECT commit_index >= $index FROM raft_state()", qr/t/),
 	'a witness stores that entry, although it has the old SQL version');
 $cluster->define(q{SELECT raft_alter_system('work_mem', '6MB')});
@@ -348,11 +362,23 @@ my $offset = -s $cluster->node('c')->logfile;
 start_with('c', $old);
 ok($cluster->node('c')->wait_for_log($unsupported, $offset),
 	'an empty server with the old library refuses a snapshot of the new version');
+$cluster->node('c')->append_conf('postgresql.conf', "wal_level = logical\nwal_keep_size = 1GB");
 start_with('c', $new);
 all_run();
 is( everywhere($settings),
 	join(' ', ('default,written') x 3),
 	'with the new library, a snapshot gives its old tables the new columns');
+$cluster->define(q{SELECT raft.trial_note('second')});
+is(everywhere($notes), join(' ', ('first,second') x 3), 'a snapshot brings a new replicated table, with its rows');
+$index = $cluster->value('b', 'SELECT raft.trial()');
+is( everywhere("SET LOCAL enable_seqscan = off; SELECT count(*) FROM raft.trial_entries WHERE index = $index"),
+	'1 1 1', 'a snapshot brings a new table that each node writes, with its index');
+is(everywhere($decoded), '0 0 0', 'logical decoding skips the new tables after a snapshot');
+my @wal = sort grep { m{/[0-9A-F]{24}$} } glob $cluster->node('c')->data_dir . '/pg_wal/*';
+my $truncated = join ' ', (run_command([ qw(pg_waldump -r Heap), @wal[ 0, -1 ] ]))[0] =~ /TRUNCATE.*relids(.*)/g;
+is( $cluster->value('c', "SELECT string_agg(relname, ' ') FROM pg_class
+		WHERE relname IN ('done', 'trial_notes') AND '$truncated' ~ ('\\m' || oid || '\\M')"),
+	'done', 'a snapshot tells logical decoding that it has emptied the users\' tables, but not a new one of raft_pg');
 is($cluster->differences('b'), '', 'no node differs after a snapshot of the new version');
 
 if ($ENV{RAFT_LONG})

@@ -9,10 +9,31 @@ ALTER TABLE raft.requests ADD COLUMN trial text;
 -- replicated tables
 ALTER TABLE raft.settings ADD COLUMN trial text DEFAULT 'default';
 ALTER TABLE raft.databases ADD COLUMN trial text;
+
+-- a new table that each node writes for itself, and a new replicated one
+CREATE TABLE raft.trial_entries (index bigint NOT NULL PRIMARY KEY);
+CREATE TABLE raft.trial_notes (note text COLLATE "C" NOT NULL PRIMARY KEY);
+COMMENT ON TABLE raft.trial_entries IS 'entries of the new kind that this node has executed';
+COMMENT ON TABLE raft.trial_notes IS 'arguments of raft.trial_note()';
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.trial_entries
+    EXECUTE FUNCTION raft.refuse_change();
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.trial_notes
+    EXECUTE FUNCTION raft.refuse_change();
+ALTER TABLE raft.trial_entries ENABLE ALWAYS TRIGGER refuse_change;
+ALTER TABLE raft.trial_notes ENABLE ALWAYS TRIGGER refuse_change;
 SELECT raft.hide_own_tables();
+
+-- Snapshots contain the replicated one.  A real update would write out the new definition.
+DO $$ BEGIN
+    EXECUTE replace(pg_get_functiondef('raft.snapshot_contents'::regproc), $s$'in_doubt'$s$,
+                    $s$'in_doubt', 'trial_notes'$s$);
+END $$;
 
 CREATE FUNCTION raft.trial() RETURNS bigint AS 'MODULE_PATHNAME', 'raft_sql_trial' LANGUAGE c;
 COMMENT ON FUNCTION raft.trial() IS 'proposes an entry of a new kind, and returns its index';
-REVOKE ALL ON FUNCTION raft.trial() FROM PUBLIC;
+CREATE FUNCTION raft.trial_note(text) RETURNS void
+    AS 'MODULE_PATHNAME', 'raft_sql_trial_note' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.trial_note(text) IS 'inserts a row into raft.trial_notes';
+REVOKE ALL ON FUNCTION raft.trial(), raft.trial_note(text) FROM PUBLIC;
 
 CREATE OR REPLACE VIEW raft.members AS SELECT *, true AS trial FROM raft.member_list();

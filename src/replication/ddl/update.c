@@ -11,8 +11,8 @@
  *
  * Second, the script may lock tables, such as raft.applied and raft.requests, that are written when
  * an entry takes effect.  Our COMMIT waits for all earlier entries, so it must not hold these locks
- * meanwhile.  Others then use the old definitions, which is harmless: a script may add columns, but
- * cannot rewrite these tables (check_own_table() in catalog/files.c).
+ * meanwhile.  Others then use the old definitions, which is harmless: a script may add columns and
+ * tables, but cannot rewrite a table (check_own_table() in catalog/files.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -213,8 +213,10 @@ raft_update_utility(const RaftUtility *call)
 		updating_xid = GetTopFullTransactionId();
 	}
 	raft_utility_next(call);
+
+	/* Other nodes would refuse the entry if a table is not as the library expects, and so stop. */
 	if (is_update)
-		(void) raft_sql_version();
+		raft_tables_check();
 
 	/* Keep only the locks that the script has taken, too. */
 	foreach_oid(relation, relations)

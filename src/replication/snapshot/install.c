@@ -41,6 +41,7 @@
 #include "server/tables/node.h"
 #include "server/tables/preexisting_data.h"
 #include "server/tables/skips.h"
+#include "server/tables/table.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
@@ -127,7 +128,7 @@ log_truncation(const List *items)
 
 	foreach_ptr(const RaftSnapshotItem, item, items)
 	{
-		if (item->kind != RELKIND_RELATION || item->is_internal ||
+		if (item->kind != RELKIND_RELATION || raft_table_find(item->oid) != NULL ||
 			get_rel_persistence(item->oid) != RELPERSISTENCE_PERMANENT)
 			continue;
 		tables = lappend_oid(tables, item->oid);

@@ -38,13 +38,14 @@
 
 RAFT_SQL_FUNCTION(raft_refuse_change);
 
-const char *const raft_library_version = "1.0rc2";
+const char *const raft_library_version = "1.0rc3";
 
 const char *const raft_sql_versions[] = {"1.0"};
 const int	raft_newest_sql_version = lengthof(raft_sql_versions) - 1;
 
 /* Expands a list of RaftColumn initializers to the fields n_columns and columns of a RaftTable. */
-#define COLUMNS(...)	lengthof(((RaftColumn[]) {__VA_ARGS__})), (const RaftColumn[]) {__VA_ARGS__}
+#define COLUMNS(...) \
+	.n_columns = lengthof(((RaftColumn[]) {__VA_ARGS__})), .columns = (const RaftColumn[]) {__VA_ARGS__}
 
 const RaftTable raft_node_table = {"node", RAFT_DELETE_NOBODY, COLUMNS(
 	{"node", TEXTOID, RAFT_NOT_NULL},
@@ -293,7 +294,12 @@ raft_table_oids(void)
 	List	   *oids = NIL;
 
 	for (int i = 0; i < (int) lengthof(all_tables); i++)
-		oids = lappend_oid(oids, get_relname_relid(all_tables[i]->name, schema));
+	{
+		Oid			oid = get_relname_relid(all_tables[i]->name, schema);
+
+		if (OidIsValid(oid))
+			oids = lappend_oid(oids, oid);
+	}
 	return oids;
 }
 
@@ -480,9 +486,13 @@ raft_table_open(const RaftTable *table, LOCKMODE mode)
 void
 raft_tables_check(void)
 {
-	(void) raft_sql_version();
+	int			version = raft_sql_version();
+
 	for (int i = 0; i < (int) lengthof(all_tables); i++)
-		table_close(open_table(all_tables[i], AccessShareLock, true), AccessShareLock);
+	{
+		if (all_tables[i]->since <= version)
+			table_close(open_table(all_tables[i], AccessShareLock, true), AccessShareLock);
+	}
 }
 
 /* --- tuples --- */

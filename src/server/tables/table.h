@@ -68,6 +68,8 @@ typedef struct RaftTable
 	RaftDeleter deleter;		/* must agree with the table's triggers in the SQL script */
 	int			n_columns;
 	const RaftColumn *columns;
+	int			since;			/* position in raft_sql_versions of the version that creates it;
+								 * only a database with that version or a later one may open it */
 } RaftTable;
 
 extern const RaftTable raft_node_table;
@@ -114,12 +116,12 @@ extern Oid	raft_table_lock(const RaftTable *table, LOCKMODE mode);
 extern Relation raft_table_open(const RaftTable *table, LOCKMODE mode);
 
 /*
- * Raises an ERROR if one of the extension's tables is missing, or (55000) if its columns or indexes
- * or the SQL version are not as this library expects.  Takes only AccessShareLock on the tables.
+ * Raises an ERROR if a table of this database's SQL version is missing, or (55000) if its columns or
+ * indexes or that version are not as this library expects.  Takes only AccessShareLock on the tables.
  */
 extern void raft_tables_check(void);
 
-/* Returns the OIDs of all these tables, without locking them. */
+/* Returns the OIDs of those of our tables that this database has, without locking them. */
 extern List *raft_table_oids(void);
 
 /* Returns the definition of the table with this OID, or NULL if it is not one of our tables. */

@@ -331,6 +331,23 @@ prepare_trial()
         stop_bin=$next_bin build_injection_points -C "$tree" "$@"
 }
 
+# prepare_release [make variable=value...]: builds and installs the last release in $work/release.
+# That is the first commit that CHANGELOG.md names.
+prepare_release()
+{
+    local tree=$work/release-source release_bin=$work/release${bin#"$work/server"} commit
+
+    commit=$(sed -n 's/^It is commit `\([0-9a-f]*\)`.*/\1/p' "$top/CHANGELOG.md" | head -n 1)
+    install_packages git
+    git -C "$top" cat-file -e "$commit^{commit}" ||
+        die "this clone lacks the last release, commit \"$commit\": try git fetch --unshallow"
+    cp -al "$work/server" "$work/release"
+    as_user mkdir "$tree"
+    git -C "$top" archive "$commit" Makefile raft_pg.control src | as_user tar -x -C "$tree" &&
+        as_user CCACHE_DEPEND=1 make -s -C "$tree" -j "$(nproc)" PG_CONFIG="$pg_config" "$@" all </dev/null &&
+        as_user make -s -C "$tree" PG_CONFIG="$release_bin/pg_config" "$@" install </dev/null
+}
+
 # prepare_old_server [make variable=value...]: does the same as prepare_server for OLD_PG_CONFIG, in
 # $work/old; sets "old_bin" to its program directory.
 prepare_old_server()

@@ -12,6 +12,7 @@
 
 extern const SimTest codec_tests[];
 extern const SimTest greeting_tests[];
+extern const SimTest released_tests[];
 extern const SimTest core_tests[];
 extern const SimTest membership_tests[];
 extern const SimTest confchange_tests[];
@@ -28,7 +29,7 @@ extern const SimTest order_rules[];
 extern const SimTest throttle_tests[];
 
 #define UNIT_SUITES \
-	codec_tests, greeting_tests, core_tests, membership_tests, \
+	codec_tests, greeting_tests, released_tests, core_tests, membership_tests, \
 	confchange_tests, snapshot_tests, transfer_tests, witness_tests, health_tests, \
 	remote_apply_tests, batching_tests, read_tests, forward_tests, lesson_core_tests, order_rules, throttle_tests
 

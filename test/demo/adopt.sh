@@ -21,6 +21,7 @@ bank()
 }
 
 scale=${SCALE:-5}
+copy_patience=$((300 + 5 * scale))
 step 'Only a has data: an ordinary database, with four clients of pgbench'
 start_server a
 sql a 'CREATE ROLE bank LOGIN' postgres
@@ -61,26 +62,42 @@ holds "the clients write again $(seconds_since "$begin") after the shutdown bega
 
 step 'The empty servers b and c join by themselves, while the clients continue'
 begin=$(milliseconds)
-PATIENCE=300 wait_for 'three voters' have_voters
+PATIENCE=$copy_patience wait_for 'three voters' have_voters
+joined=$(seconds_since "$begin")
 wait_for_more 200
 show_states
 [ ! -e "$work/failures" ] || fails "a client has failed: $(cat "$work/failures")"
-holds "both have all data and vote after $(seconds_since "$begin"); no transaction has failed"
+holds "both have all data and vote after $joined; no transaction has failed"
 
 step 'Kill the original server with SIGKILL, in the middle'
 leader=a
+begin=$(milliseconds)
 kill_leader
 wait_for 'new leader' have_leader b c
+wait_for_more 1
+holds "the clients have found $leader, and write again after $(seconds_since "$begin")"
 wait_for_more 200
-holds "the clients have found $leader, and continue: $(count_acknowledged) transactions"
 
-step 'Count what b and c have, without a'
+if [ -n "${REPLACE:-}" ]; then
+    step 'Its disk is lost, too: an empty server with the same settings takes its place'
+    wait_dead a
+    rm -rf "$work/a" "$work/failures"
+    create_server a || fails 'initdb failed'
+    set_up_member a "$work/a"
+    begin=$(milliseconds)
+    start_server a
+    PATIENCE=$copy_patience wait_for 'three voters' have_voters
+    [ ! -e "$work/failures" ] || fails "a client has failed: $(cat "$work/failures")"
+    holds "a has all data and votes after $(seconds_since "$begin"); no transaction has failed"
+fi
+
+step "Count what b and c have$([ -n "${REPLACE:-}" ] && echo ', and the new a' || echo ', without a')"
 touch "$work/closed"
 wait $client || true
 rm "$work/closed"
 sort "$work/acknowledged" >"$work/expected"
 [ -z "$(uniq -d "$work/expected")" ] || fails 'a number was given out twice'
-for node in b c; do
+for node in b c ${REPLACE:+a}; do
     sql $node 'SELECT raft_barrier()' >/dev/null
     sql $node 'SELECT number FROM pgbench_history' | sort >"$work/found"
     [ -z "$(comm -23 "$work/expected" "$work/found")" ] || fails "transactions are missing on $node"
@@ -92,6 +109,6 @@ for node in b c; do
     note "$node: $accounts accounts, $(wc -l <"$work/found") transactions, and the books balance"
 done
 holds "each of the $(count_acknowledged) that were acknowledged is there"
-start_server a
+[ -n "${REPLACE:-}" ] || start_server a
 wait_for 'common leader' have_leader a b c
 holds 'a is back, as a follower'

@@ -15,9 +15,9 @@ sub steps { return RaftManual::section($_[0]) =~ /^```\w+\n(.*?)^```/msg; }
 
 # --- a group of one ---
 
-my $install = readme('Install');
-my ($virtualenv, $installcheck, $psql) = $install =~ /^\$ (.*)/mg;
-my $statements = join '', $install =~ /^=# (.*\n)/mg;
+my $tour = readme('Plain Raft');
+my ($virtualenv, $installcheck, $psql) = $tour =~ /^\$ (.*)/mg;
+my $statements = join '', $tour =~ /^=# (.*\n)/mg;
 
 # Other stages run all of the SQL tests.
 my $output = shell('a', $virtualenv, <<"END");

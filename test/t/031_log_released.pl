@@ -70,7 +70,6 @@ sub effects
 }
 
 $live->safe_psql('postgres', slurp_file("$released/workload.sql"));
-my $expected = effects($live);
 
 # Leave today's log and its description beside the servers' logs, for a release that changes a format.
 my $today = "$ENV{TESTLOGDIR}/log";
@@ -86,13 +85,17 @@ is("$description\n", slurp_file("$released/log.txt"), 'the pages of the released
 
 SKIP:
 {
-	skip 'the stored entries have catalog rows of PostgreSQL 15', 2 if $replay->pg_version->major != 15;
+	skip 'the stored entries have catalog rows of PostgreSQL 15', 3 if $replay->pg_version->major != 15;
 	$cluster->execute('replay', 'SELECT raft_stop()');
 	my $last = $cluster->value('replay', 'SELECT continue_log(4000000001)');
 
 	$cluster->execute('replay', 'SELECT raft_start()');
 	$cluster->becomes(['replay'], "SELECT applied_index > $last FROM raft_state()", 't', 'the applier accepts each released entry');
-	is_deeply(effects($replay), $expected, 'the released entries have the effects of their statements');
+
+	# Both nodes now have a new leadership behind them, which leaves a gap in sequences.
+	$live->start;
+	$cluster->becomes([ $cluster->names ], 'SHOW in_hot_standby', 'off', 'both nodes take writes');
+	is_deeply(effects($replay), effects($live), 'the released entries have the effects of their statements');
 }
 
 done_testing();

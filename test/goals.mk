@@ -29,6 +29,10 @@
 #   make deb                      build packages for Debian in build/, and check them with lintian
 #   make check-deb                install them in a private view of this machine, and adopt a
 #                                 database as the manual says; needs root
+#   make rpm                      build RPMs in build/, and check them with rpmlint
+#   make check-arm                cross-compile for ARM; run unit tests and simulator under QEMU
+#   make site                     build the manual as a site with a search, in build/site
+#   make check-site               test its links, code and search in Chromium
 #   make check-containers [PARTS='image compose kubernetes']
 #                                 follow the manual's pages on containers while clients write and
 #                                 servers fail; needs Docker, and a cluster that has no other use
@@ -55,7 +59,7 @@
 #                                 OUTAGE=1, BUSY=1, CEILINGS=1, DELAYS=1, CHART=file.svg
 
 own_goals = help check check-quick \
-	check-long torture soak differential check-versions pg-suites apps deb \
+	check-long torture soak differential check-versions pg-suites apps deb rpm check-arm site check-site \
 	check-deb check-containers dist indent demo unit ladder simulate mutants random-mutants bench scripts coverage fuzz explore
 
 # PGXS also defines "check", but only to say that it is not supported.
@@ -93,6 +97,18 @@ deb:
 
 check-deb: deb
 	@$(here)/test/debian/run
+
+rpm:
+	@PG_CONFIG='$(PG_CONFIG)' $(here)/rpm/build
+
+check-arm:
+	@$(here)/tools/arm
+
+site:
+	@$(here)/tools/site/run
+
+check-site:
+	@$(here)/tools/site/run check
 
 check-containers:
 	@$(here)/test/containers

@@ -1,4 +1,4 @@
-# All jobs but "containers" run as root in a fresh Debian, where the Makefile's goals install what they need.
+# All jobs but "containers" and "publish" run as root in a fresh Debian, where the Makefile's goals install what they need.
 name: tests
 
 on:
@@ -22,9 +22,14 @@ env:
 
 jobs:
   check:
-    name: make check EXTRA=1, on Debian's server
+    name: make check EXTRA=1, on Debian's server and ${{ matrix.runner }}
     if: github.event_name != 'schedule'
-    runs-on: ubuntu-latest
+    # ARM orders memory accesses less strictly than x86, so a missing barrier may show only there.
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
     # The tests kill postmasters, so an init process must reap the orphans.  They keep their data
     # in /dev/shm only if it allows programs.
     container: { image: 'debian:12', options: '--init --tmpfs /dev/shm:rw,exec,size=8g' }
@@ -37,7 +42,7 @@ jobs:
         if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-check
+          name: logs-check-${{ matrix.runner }}
           path: /tmp/raft_pg-*/**/*.log
 
   versions:
@@ -78,16 +83,76 @@ jobs:
       - run: sh -c "$BOOTSTRAP gcc libc6-dev perl postgresql-server-dev-15"
       - run: make indent CHECK=1 PG_SOURCE=postgres
 
-  long:
+  packages:
     name: make ${{ matrix.goal }}
+    if: github.event_name != 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        goal: [deb, rpm]
+    runs-on: ubuntu-latest
+    container: debian:12
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: sh -c "$BOOTSTRAP"
+      - run: make ${{ matrix.goal }}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.goal }}
+          path: build/*.${{ matrix.goal }}
+
+  site:
+    name: make check-site
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-latest
+    container: { image: 'debian:12', options: '--init' }
+    timeout-minutes: 30
+    permissions:
+      contents: read
+      pages: read
+    steps:
+      - uses: actions/checkout@v4
+      - run: sh -c "$BOOTSTRAP"
+      - name: Ask GitHub for the site's address
+        id: pages
+        if: github.ref == 'refs/heads/main'
+        uses: actions/configure-pages@v5
+      - run: make check-site
+        env:
+          SITE_URL: ${{ steps.pages.outputs.base_url }}
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: build/site
+
+  publish:
+    name: Publish the site
+    needs: site
+    if: github.ref == 'refs/heads/main'
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    permissions:
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - id: deploy
+        uses: actions/deploy-pages@v4
+
+  long:
+    name: make ${{ matrix.goal }}, on ${{ matrix.runner }}
     if: github.event.schedule == '17 1 * * *' || github.event_name == 'workflow_dispatch'
     strategy:
       fail-fast: false
       matrix:
+        runner: [ubuntu-latest]
         goal:
           - check-long
-          - torture
-          - torture TESTS=torture FEATURES=all
+          - torture                               # each round mixes the features that its seed chooses
+          - torture TESTS=torture FEATURES=all    # all features at once
+          - soak
           - differential
           - mutants
           - apps
@@ -95,7 +160,9 @@ jobs:
           - fuzz SECONDS=600
           - simulate SEEDS=100000
           - check-versions PARTS=upgrade
-    runs-on: ubuntu-latest
+        include:
+          - { runner: ubuntu-24.04-arm, goal: torture TESTS=torture FEATURES=all }
+    runs-on: ${{ matrix.runner }}
     container: { image: 'debian:12', options: '--init --tmpfs /dev/shm:rw,exec,size=8g' }
     timeout-minutes: 300
     steps:

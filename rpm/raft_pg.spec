@@ -9,7 +9,7 @@
 %global sversion 1.0.0-rc3
 
 Name:           %{sname}_%{pgmajorversion}
-Version:        1.0~rc3
+Version:        1.0.0~rc3
 Release:        1%{?dist}
 Summary:        High availability by Raft consensus for PostgreSQL %{pgmajorversion}
 License:        PostgreSQL
@@ -53,5 +53,5 @@ export QA_RPATHS=0x0002
 %{pginstdir}/share/extension/%{sname}--*.sql
 
 %changelog
-* Sun Jan 03 2027 The raft_pg authors - 1.0~rc3-1
+* Sun Jan 03 2027 The raft_pg authors - 1.0.0~rc3-1
 - Third release candidate: see CHANGELOG.md.

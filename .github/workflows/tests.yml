@@ -33,10 +33,14 @@ jobs:
     # The tests kill postmasters, so an init process must reap the orphans.  They keep their data
     # in /dev/shm only if it allows programs.
     container: { image: 'debian:12', options: '--init --tmpfs /dev/shm:rw,exec,size=8g' }
-    timeout-minutes: 45
+    timeout-minutes: 75
     steps:
+      # The test of updates builds the last release, so it needs a clone with the history.
+      - run: sh -c "$BOOTSTRAP git ca-certificates"
       - uses: actions/checkout@v4
-      - run: sh -c "$BOOTSTRAP"
+        with:
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$PWD"
       - run: make check EXTRA=1
       - name: Keep the logs
         if: failure()

@@ -1,4 +1,8 @@
--- The statements whose entries are in log.gz.  Never change them: see README.md.
+-- The statements whose entries are in the stored logs.  Never change them: see README.md.
+
+-- No entry may name the bootstrap superuser, which is called after whoever runs the tests.
+CREATE ROLE admin SUPERUSER;
+SET SESSION AUTHORIZATION admin;
 
 CREATE ROLE shop LOGIN REPLICATION CONNECTION LIMIT 7;
 CREATE ROLE clerk IN ROLE shop;
@@ -6,7 +10,7 @@ ALTER ROLE clerk SET work_mem = '7MB';
 GRANT ALL ON SCHEMA public TO shop;
 SELECT raft_alter_system('temp_buffers', '7MB');
 SET ROLE shop;
-SELECT pg_create_logical_replication_slot('feed', 'pgoutput');
+SELECT pg_create_logical_replication_slot('feed', 'pgoutput') WHERE current_setting('wal_level') = 'logical';
 
 -- definitions, and values of each form
 CREATE TYPE state AS ENUM ('open', 'paid');

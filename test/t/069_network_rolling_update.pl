@@ -23,6 +23,7 @@ my $cluster  = RaftDatabases->new(
 	settings => {
 		max_prepared_transactions => 1,
 		'raft_pg.max_log_size'    => '16MB',
+		'raft_pg.relay_roles'     => 'relayed',
 		map { ("raft_pg.$_" => '60s') } qw(connect_timeout drain_timeout wait_timeout) });
 my @data        = qw(a b c);
 my @shop        = (dbname => 'shop');
@@ -127,13 +128,17 @@ package Application
 all_run();
 $cluster->set_apply;
 $cluster->define(
-	q{CREATE ROLE app LOGIN; CREATE TABLE done (name text PRIMARY KEY); GRANT ALL ON done TO app;
+	q{CREATE ROLE app LOGIN; CREATE ROLE relayed LOGIN; ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO app;
+	CREATE TABLE done (name text PRIMARY KEY); GRANT ALL ON done TO app;
 	SELECT raft_alter_system('work_mem', '5MB')});
 $cluster->empty('c');
 start_with('c', $new);
 all_run();
 is(everywhere($sql_version),
 	'1.0 1.0 1.0', 'a server that joins gets the group\'s older SQL version');
+is($cluster->outcome('b', q{SELECT raft_repair('c')}), 'ok', 'the old library installs a snapshot from the new one');
+is($cluster->differences('a'), '', 'both libraries compute the same checksums');
+is($cluster->runs_on($cluster->client('c', user => 'relayed')), 'a', 'the new library relays a session to the old one');
 
 my $snapshots = everywhere($snapshot);
 my $commands  = RaftLoad->start($cluster, clients => 1, writer => 0);
@@ -156,13 +161,15 @@ $cluster->becomes(
 ok($load->wait_progress(5), 'a leader with the old library commits with new followers');
 $cluster->make_leader('b');
 ok($load->wait_progress(5), 'a leader with the new library commits on the old tables');
+is($cluster->runs_on($cluster->client('a', user => 'relayed')), 'b', 'the old library relays a session to the new one');
 $cluster->define(q{SELECT raft_alter_system('temp_buffers', '5MB')});
 is($cluster->outcome('b', 'CREATE DATABASE shop'), 'ok', 'mixed libraries create a database');
 all_run(@shop);
 is(everywhere($sql_version, @shop),
 	'1.0 1.0 1.0', 'a database that mixed libraries create has the old SQL version');
 my @disturbed = $ENV{RAFT_LONG} ? qw(blocked crashed) : ();
-$cluster->outcome('b', "CREATE DATABASE $_") && all_run(dbname => $_) foreach @disturbed;
+$cluster->outcome('b', "CREATE DATABASE $_") && all_run(dbname => $_)
+  foreach @disturbed, $ENV{RAFT_WITHOUT_EXTRA} ? () : 'late';
 
 start_with('a', $new);
 all_run();
@@ -280,6 +287,7 @@ is(everywhere('SELECT index FROM raft.trial_entries'), "$index $index $index", '
 $cluster->define(q{SELECT raft.trial_note('first')});
 is(everywhere($notes), 'first first first', 'a new replicated table has what the leader has written');
 is(everywhere($decoded), '0 0 0', 'logical decoding skips the new tables on each node');
+is(everywhere(q{SELECT has_table_privilege('app', 'raft.trial_notes', 'SELECT')}), 'f f f', 'default privileges do not reach a new table');
 ok( shows('w', "SELECT commit_index >= $index FROM raft_state()", qr/t/),
 	'a witness stores that entry, although it has the old SQL version');
 $cluster->define(q{SELECT raft_alter_system('work_mem', '6MB')});
@@ -329,6 +337,26 @@ if (@disturbed)
 	is(everywhere($sql_version, @$crashed), '1.1 1.1 1.1', 'an update survives a failover');
 	$cluster->make_leader('b');
 }
+
+# --- a follower that is stuck before the update gets it by a snapshot ---
+
+$cluster->configure(['c'], repair_delay => -1);
+$cluster->in_database(
+	'late',
+	sub {
+		my @late = (dbname => 'late');
+
+		$cluster->outcome('b', 'CREATE TABLE lost AS SELECT 1 AS n', @late);
+		shows('c', 'SELECT n FROM lost', qr/1/, @late);
+		$cluster->locally('c', 'DELETE FROM lost');
+		$cluster->outcome('b', $_, @late) foreach 'UPDATE lost SET n = 2', $update, q{SELECT raft.trial_note('late')};
+		shows('c', 'SELECT apply_error FROM pg_stat_raft', qr/./, @late);
+		is($cluster->value('c', $sql_version, @late), '1.0', 'a stuck follower keeps the old SQL version');
+		$cluster->outcome('c', 'SELECT raft_repair()', @late);
+		is(everywhere($notes, @late), 'late late late', 'a repair brings the tables of an update');
+		is($cluster->differences('b'), '', 'no node differs after that repair');
+	});
+$cluster->outcome('b', 'DROP DATABASE late WITH (FORCE)');
 
 # --- a server goes back too late: after one update, and during that of another database ---
 

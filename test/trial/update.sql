@@ -23,6 +23,22 @@ ALTER TABLE raft.trial_entries ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.trial_notes ENABLE ALWAYS TRIGGER refuse_change;
 SELECT raft.hide_own_tables();
 
+-- ALTER DEFAULT PRIVILEGES may have granted something on them.
+DO $$
+DECLARE
+    statement text;
+BEGIN
+    FOR statement IN
+        SELECT format('REVOKE ALL ON %s FROM %s', c.oid::regclass,
+                      CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END)
+            FROM pg_class c, aclexplode(relacl)
+            WHERE c.oid IN ('raft.trial_entries'::regclass, 'raft.trial_notes'::regclass) AND grantee <> relowner
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END
+$$;
+
 -- Snapshots contain the replicated one.  A real update would write out the new definition.
 DO $$ BEGIN
     EXECUTE replace(pg_get_functiondef('raft.snapshot_contents'::regproc), $s$'in_doubt'$s$,

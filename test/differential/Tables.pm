@@ -126,7 +126,8 @@ sub by_value
 
 	# DROP SCHEMA must not take one of the partitions "h", whose rows differ on the plain server.
 	my $part = sub { $letter eq 'h' ? 'app.' . new_name('h') : new_qualified_name($letter) };
-	return ("CREATE TABLE $name (id int, $column $declaration) PARTITION BY $strategy ($column)",
+	return (
+		"CREATE TABLE $name (id int, $column $declaration) PARTITION BY $strategy ($column)",
 		map { 'CREATE TABLE ' . $part->() . " PARTITION OF $name $_" } @bounds);
 }
 

@@ -32,7 +32,8 @@ sub start
 		CREATE FUNCTION continue_log(oid) RETURNS bigint LANGUAGE c AS 'raft_pg', 'raft_test_continue_log';
 		CREATE FUNCTION next_oid(oid) RETURNS oid LANGUAGE c AS 'raft_pg', 'raft_test_next_oid'});
 	$cluster->execute($name, "SELECT $_")
-	  foreach qw[raft_start() raft_barrier() raft_stop() raft_start() raft_barrier() next_oid(100000)];
+	  foreach
+	  qw[raft_start() raft_barrier() raft_stop() raft_start() raft_barrier() next_oid(100000)];
 	return $cluster->node($name);
 }
 
@@ -62,7 +63,8 @@ sub effects
 		SELECT table_name FROM raft.tables; SELECT gid, owner FROM pg_prepared_xacts});
 
 	die "pg_dump: $errors" if $errors ne '';
-	return [ sort grep { !/^(\\(un)?restrict|SECURITY LABEL FOR raft_pg) / } split /\n/, "$dump\n$rest" ];
+	return [ sort grep { !/^(\\(un)?restrict|SECURITY LABEL FOR raft_pg) / } split /\n/,
+		"$dump\n$rest" ];
 }
 
 foreach my $level (qw(replica logical))
@@ -74,7 +76,7 @@ foreach my $level (qw(replica logical))
 		settings => {
 			'wal_level'                 => $level,
 			'max_prepared_transactions' => 3,
-			'raft_pg.keep_session'      => 'on',        # for those that call raft_stop()
+			'raft_pg.keep_session'      => 'on',     # for those that call raft_stop()
 			'raft_pg.replication_roles' => 'shop' });
 	my ($live, $replay) = map { start($_) } $cluster->names;
 	my $log = $live->data_dir . '/' . log_path('live');

@@ -1,6 +1,6 @@
 # Three servers and a witness begin with the last release, or in a plain "make check" with these sources.
-# They get the library of the trial version (test/trial) one at a time under
-# load, and one ALTER EXTENSION completes the update.  No transaction that has begun fails, and no
+# They get the library of the trial version (test/trial) one at a time under load, and one
+# ALTER EXTENSION completes the update, which adds columns and tables.  No transaction that has begun fails, and no
 # node needs a snapshot.  Until that statement a server can go back; afterwards the old library
 # refuses to run.  Servers join before and after the update.  A database is created before it, and
 # in the long form also after it.  That form also disturbs the COMMIT of the update.
@@ -136,9 +136,11 @@ start_with('c', $new);
 all_run();
 is(everywhere($sql_version),
 	'1.0 1.0 1.0', 'a server that joins gets the group\'s older SQL version');
-is($cluster->outcome('b', q{SELECT raft_repair('c')}), 'ok', 'the old library installs a snapshot from the new one');
+is($cluster->outcome('b', q{SELECT raft_repair('c')}),
+	'ok', 'the old library installs a snapshot from the new one');
 is($cluster->differences('a'), '', 'both libraries compute the same checksums');
-is($cluster->runs_on($cluster->client('c', user => 'relayed')), 'a', 'the new library relays a session to the old one');
+is($cluster->runs_on($cluster->client('c', user => 'relayed')),
+	'a', 'the new library relays a session to the old one');
 
 my $snapshots = everywhere($snapshot);
 my $commands  = RaftLoad->start($cluster, clients => 1, writer => 0);
@@ -161,7 +163,8 @@ $cluster->becomes(
 ok($load->wait_progress(5), 'a leader with the old library commits with new followers');
 $cluster->make_leader('b');
 ok($load->wait_progress(5), 'a leader with the new library commits on the old tables');
-is($cluster->runs_on($cluster->client('a', user => 'relayed')), 'b', 'the old library relays a session to the new one');
+is($cluster->runs_on($cluster->client('a', user => 'relayed')),
+	'b', 'the old library relays a session to the new one');
 $cluster->define(q{SELECT raft_alter_system('temp_buffers', '5MB')});
 is($cluster->outcome('b', 'CREATE DATABASE shop'), 'ok', 'mixed libraries create a database');
 all_run(@shop);
@@ -218,10 +221,12 @@ all_run();
 $cluster->execute('b', q{BEGIN; PREPARE TRANSACTION 'open'});
 like(refusal('b', $update), qr/^55006/, 'the update is refused while a transaction is prepared');
 $cluster->execute('b', q{ROLLBACK PREPARED 'open'});
-my ($script) = glob((run_command([ "$next_bin/pg_config", '--sharedir' ]))[0] . '/extension/raft_pg--*--1.1.sql');
+my ($script) = glob(
+	(run_command([ "$next_bin/pg_config", '--sharedir' ]))[0] . '/extension/raft_pg--*--1.1.sql');
 rename $script, "$script.whole" or die "$script: $!";
 append_to_file($script, "-- forgets the new tables\n");
-like(refusal('b', $update), qr/^42P01/, 'the leader refuses an update that lacks a table of its version');
+like(refusal('b', $update),
+	qr/^42P01/, 'the leader refuses an update that lacks a table of its version');
 rename "$script.whole", $script or die "$script: $!";
 like(refusal('c', $update),          qr/^25006/, 'a follower refuses the update');
 like(refusal('b', "BEGIN; $update"), qr/^25001/, 'the update is refused in a transaction block');
@@ -283,11 +288,16 @@ my $index = $cluster->value('a', 'SELECT raft.trial()');
 is( everywhere('SELECT trial FROM raft.applied'),
 	"$index $index $index",
 	'the new function proposes a new kind of entry, which fills a new column on each node');
-is(everywhere('SELECT index FROM raft.trial_entries'), "$index $index $index", 'each node writes a new table');
+is( everywhere('SELECT index FROM raft.trial_entries'),
+	"$index $index $index",
+	'each node writes a new table');
 $cluster->define(q{SELECT raft.trial_note('first')});
-is(everywhere($notes), 'first first first', 'a new replicated table has what the leader has written');
+is( everywhere($notes),
+	'first first first',
+	'a new replicated table has what the leader has written');
 is(everywhere($decoded), '0 0 0', 'logical decoding skips the new tables on each node');
-is(everywhere(q{SELECT has_table_privilege('app', 'raft.trial_notes', 'SELECT')}), 'f f f', 'default privileges do not reach a new table');
+is(everywhere(q{SELECT has_table_privilege('app', 'raft.trial_notes', 'SELECT')}),
+	'f f f', 'default privileges do not reach a new table');
 ok( shows('w', "SELECT commit_index >= $index FROM raft_state()", qr/t/),
 	'a witness stores that entry, although it has the old SQL version');
 $cluster->define(q{SELECT raft_alter_system('work_mem', '6MB')});
@@ -349,12 +359,14 @@ $cluster->in_database(
 		$cluster->outcome('b', 'CREATE TABLE lost AS SELECT 1 AS n', @late);
 		shows('c', 'SELECT n FROM lost', qr/1/, @late);
 		$cluster->locally('c', 'DELETE FROM lost');
-		$cluster->outcome('b', $_, @late) foreach 'UPDATE lost SET n = 2', $update, q{SELECT raft.trial_note('late')};
+		$cluster->outcome('b', $_, @late)
+		  foreach 'UPDATE lost SET n = 2', $update, q{SELECT raft.trial_note('late')};
 		shows('c', 'SELECT apply_error FROM pg_stat_raft', qr/./, @late);
-		is($cluster->value('c', $sql_version, @late), '1.0', 'a stuck follower keeps the old SQL version');
+		is($cluster->value('c', $sql_version, @late),
+			'1.0', 'a stuck follower keeps the old SQL version');
 		$cluster->outcome('c', 'SELECT raft_repair()', @late);
-		is(everywhere($notes, @late), 'late late late', 'a repair brings the tables of an update');
-		is($cluster->differences('b'), '', 'no node differs after that repair');
+		is(everywhere($notes, @late),  'late late late', 'a repair brings the tables of an update');
+		is($cluster->differences('b'), '',               'no node differs after that repair');
 	});
 $cluster->outcome('b', 'DROP DATABASE late WITH (FORCE)');
 
@@ -397,16 +409,25 @@ is( everywhere($settings),
 	join(' ', ('default,written') x 3),
 	'with the new library, a snapshot gives its old tables the new columns');
 $cluster->define(q{SELECT raft.trial_note('second')});
-is(everywhere($notes), join(' ', ('first,second') x 3), 'a snapshot brings a new replicated table, with its rows');
+is( everywhere($notes),
+	join(' ', ('first,second') x 3),
+	'a snapshot brings a new replicated table, with its rows');
 $index = $cluster->value('b', 'SELECT raft.trial()');
-is( everywhere("SET LOCAL enable_seqscan = off; SELECT count(*) FROM raft.trial_entries WHERE index = $index"),
-	'1 1 1', 'a snapshot brings a new table that each node writes, with its index');
+is( everywhere(
+		"SET LOCAL enable_seqscan = off; SELECT count(*) FROM raft.trial_entries WHERE index = $index"
+	),
+	'1 1 1',
+	'a snapshot brings a new table that each node writes, with its index');
 is(everywhere($decoded), '0 0 0', 'logical decoding skips the new tables after a snapshot');
-my @wal = sort grep { m{/[0-9A-F]{24}$} } glob $cluster->node('c')->data_dir . '/pg_wal/*';
-my $truncated = join ' ', (run_command([ qw(pg_waldump -r Heap), @wal[ 0, -1 ] ]))[0] =~ /TRUNCATE.*relids(.*)/g;
-is( $cluster->value('c', "SELECT string_agg(relname, ' ') FROM pg_class
+my @wal       = sort grep { m{/[0-9A-F]{24}$} } glob $cluster->node('c')->data_dir . '/pg_wal/*';
+my $truncated = join ' ',
+  (run_command([ qw(pg_waldump -r Heap), @wal[ 0, -1 ] ]))[0] =~ /TRUNCATE.*relids(.*)/g;
+is( $cluster->value(
+		'c', "SELECT string_agg(relname, ' ') FROM pg_class
 		WHERE relname IN ('done', 'trial_notes') AND '$truncated' ~ ('\\m' || oid || '\\M')"),
-	'done', 'a snapshot tells logical decoding that it has emptied the users\' tables, but not a new one of raft_pg');
+	'done',
+	'a snapshot tells logical decoding that it has emptied the users\' tables, but not a new one of raft_pg'
+);
 is($cluster->differences('b'), '', 'no node differs after a snapshot of the new version');
 
 if ($ENV{RAFT_LONG})

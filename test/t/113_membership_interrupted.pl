@@ -76,7 +76,8 @@ $cluster->make_leader('b');    # its log still has the first configuration, with
 run('d', "SELECT raft_join('d', '$place@{[ $cluster->node('b')->port ]}', kind => 'witness')");
 $joining->wait_reached('iteration');
 is(run('d', q{SELECT state FROM raft.standing('d')}),
-	'formed', 'a node that has joined does not take itself for a founder, whose log may be discarded');
+	'formed',
+	'a node that has joined does not take itself for a founder, whose log may be discarded');
 $joining->clear('iteration');
 my $witness = q{SELECT string_agg(concat(kind, change, node_id), ' ') FROM raft.members
 	WHERE node = 'd'};

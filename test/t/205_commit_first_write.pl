@@ -231,7 +231,8 @@ $cluster->pause($_) foreach $cluster->others($leader);
 begin($leader, $second, 'INSERT INTO item VALUES (14)', 'quorum', 'RaftCommitQuorum');
 $cluster->resume($_) foreach $cluster->others($leader);
 like(code_of($second->answer),
-	qr/^(?:none|40001|08007)$/, 'when the majority is back, a waiting COMMIT succeeds, or gets 40001 or 08007');
+	qr/^(?:none|40001|08007)$/,
+	'when the majority is back, a waiting COMMIT succeeds, or gets 40001 or 08007');
 
 # --- no leader ---
 

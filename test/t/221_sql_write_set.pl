@@ -196,8 +196,10 @@ unsent('nothing is changed', 'SELECT count(*) FROM t');
 
 my $calls = q{SELECT coalesce(pg_stat_get_xact_function_calls('raft.note_write'::regproc), 0)};
 sql('one', 'BEGIN', q{SET LOCAL track_functions = 'all'});
-is(sql('one', 'INSERT INTO t VALUES (2, 200)', 'UPDATE t SET y = 0', 'DELETE FROM t', $calls),
-	0, 'INSERT, UPDATE and DELETE do not call raft.note_write(), the WHEN clause of the capture triggers');
+is( sql('one', 'INSERT INTO t VALUES (2, 200)', 'UPDATE t SET y = 0', 'DELETE FROM t', $calls),
+	0,
+	'INSERT, UPDATE and DELETE do not call raft.note_write(), the WHEN clause of the capture triggers'
+);
 is(sql('one', q{COPY t (id) FROM PROGRAM 'echo 1'}, $calls),
 	1, 'COPY calls raft.note_write(), the WHEN clause of the capture triggers');
 sql('one', 'ROLLBACK');

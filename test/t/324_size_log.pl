@@ -143,7 +143,8 @@ $client->send_query('COMMIT');
 $points->wait_reached('chunks_sent');
 write_others(2500);
 $points->clear('chunks_sent');
-is($client->answer->{error}{C}, '53400', 'COMMIT fails with 53400 if the log has given up its chunks');
+is($client->answer->{error}{C},
+	'53400', 'COMMIT fails with 53400 if the log has given up its chunks');
 arrives(0, 'no node applies chunks that were released');
 
 end_unless_extra();

@@ -59,10 +59,10 @@ $long->run('SELECT pg_sleep(0.5)', q{PREPARE TRANSACTION 'late'});
 $cluster->execute(a => 'SELECT pg_sleep(1)');
 is($manager->errors(q{COMMIT PREPARED 'drained'}),
 	'', 'a drain waits for a slow decision, and lets it pass');
-prepare(a => rows  => 'INSERT INTO item VALUES (2); SELECT pg_advisory_xact_lock(7)');
-prepare(a => ddl   => 'ALTER TABLE altered ADD word text; CREATE TABLE created ()');
+prepare(a => rows    => 'INSERT INTO item VALUES (2); SELECT pg_advisory_xact_lock(7)');
+prepare(a => ddl     => 'ALTER TABLE altered ADD word text; CREATE TABLE created ()');
 prepare(a => indexes => 'CREATE TABLE taken_over ()');
-prepare(a => shift => 'UPDATE ranked SET place = place + 1 WHERE place < 1000');
+prepare(a => shift   => 'UPDATE ranked SET place = place + 1 WHERE place < 1000');
 prepare(a => reload =>
 	  'WITH old AS (DELETE FROM reloaded WHERE place = 100) INSERT INTO reloaded VALUES (100)');
 configure($_, 'raft_pg.drain_timeout', '100ms') foreach $cluster->names;

@@ -245,8 +245,10 @@ sub copy_again
 
 	# RaftBatches disables the subscription while it skips a conflict.  PostgreSQL may fail one of two ALTERs.
 	my $subscribe = sub {
-		local @RaftCluster::planted = (@RaftCluster::planted,
-			'55000 .* for disabled subscriptions', 'XX000 tuple concurrently updated');
+		local @RaftCluster::planted = (
+			@RaftCluster::planted,
+			'55000 .* for disabled subscriptions',
+			'XX000 tuple concurrently updated');
 		$self->ask($_->[0] => "ALTER SUBSCRIPTION $_->[1] SET PUBLICATION $_[0]") foreach @both;
 	};
 

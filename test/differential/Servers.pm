@@ -53,8 +53,9 @@ sub new
 		settings    => {
 			%RaftIndexes::eager_autovacuum,
 			%settings,
-			'autovacuum_naptime' => $ENV{RAFT_JOBS}
-			  // 1,    # longer where several runs share the machine
+
+			# longer where several runs share the machine
+			'autovacuum_naptime'          => $ENV{RAFT_JOBS} // 1,
 			'fsync'                       => 'off',
 			'full_page_writes'            => 'off',
 			'log_line_prefix'             => '%m [%p] %b: ',

@@ -82,7 +82,8 @@ foreach my $name (sort keys %update)
 
 # --- an update that would reach all members ---
 
-foreach my $case ([ node => 55000 ], [ node_type => '0A000' ], [ unlogged => '0A000' ])
+# node_bytes leaves the definition as it is, but rewrites the table.
+foreach my $case ((map { [ $_ => 55000 ] } qw(node node_type unlogged)), [ node_bytes => '0A000' ])
 {
 	my ($name, $code) = @$case;
 

@@ -1,6 +1,6 @@
--- The random tests tolerate seven faults of PostgreSQL itself.  This script shows each without raft_pg.
+-- The tests tolerate eight faults of PostgreSQL itself.  This script shows each without raft_pg.
 -- Give it to psql on a throw-away server with wal_level = logical and max_prepared_transactions > 0.  Tried on 18.6.
--- The last three paragraphs crash the server, so each needs a psql of its own.
+-- The last four paragraphs crash the server, so each needs a psql of its own.
 
 -- "tuple concurrently updated" (t/lib/RaftFeeds.pm), from the second of two sessions.
 CREATE SUBSCRIPTION twice CONNECTION '' PUBLICATION one WITH (connect = false, slot_name = NONE);
@@ -67,4 +67,20 @@ SELECT pid AS writer FROM pg_stat_activity WHERE backend_type = 'walwriter' \gse
 \set kill 'kill -KILL ' :writer
 COPY (SELECT WHERE false) TO PROGRAM :'stop';
 BEGIN; CREATE UNLOGGED TABLE undone (); SELECT pg_switch_wal(); ROLLBACK;
+COPY (SELECT WHERE false) TO PROGRAM :'kill';
+
+-- Since 16, with assertions, a crash in ProcKill() after the postmaster's death (run).  The apply worker exits a second
+-- time while it waits for its parallel worker, and so skips LockReleaseAll().  The server ends.
+ALTER SYSTEM SET debug_logical_replication_streaming = immediate; SELECT pg_reload_conf();
+CREATE DATABASE slow; CREATE TABLE streamed (); CREATE PUBLICATION streamed FOR TABLE streamed;
+SELECT format('host=%s port=%s user=%s dbname=postgres', :'HOST', :PORT, user) AS publisher
+	FROM pg_create_logical_replication_slot('streamed', 'pgoutput') \gset
+\connect slow
+CREATE TABLE streamed (n text DEFAULT pg_sleep(60));
+CREATE SUBSCRIPTION streamed CONNECTION :'publisher' PUBLICATION streamed
+	WITH (create_slot = off, copy_data = off, streaming = parallel);
+\connect postgres
+SELECT pg_sleep(10); INSERT INTO streamed DEFAULT VALUES; SELECT pg_sleep(2);
+SELECT format('kill -STOP %s; kill -KILL $(head -n 1 postmaster.pid); sleep 2; kill -KILL %1$s', pid) AS kill
+	FROM pg_stat_activity WHERE backend_type = 'logical replication parallel worker' \gset
 COPY (SELECT WHERE false) TO PROGRAM :'kill';

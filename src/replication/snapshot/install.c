@@ -80,7 +80,7 @@ copy_table(const RaftSnapshotItem *item, bool is_new)
 		pgstat_count_truncate(table);
 	else
 	{
-		if (!item->is_internal)
+		if (!item->is_existing_internal)
 			raft_invalid_switch_off(table);
 		raft_storage_renew(table);
 	}
@@ -88,7 +88,7 @@ copy_table(const RaftSnapshotItem *item, bool is_new)
 	raft_rows_copy(table, item);
 	raft_assert(!CheckRelationLockedByMe(table, AccessExclusiveLock, false));
 	raft_injection_point("snapshot_rows");
-	if (item->is_internal)
+	if (item->is_existing_internal)
 		raft_storage_index(table);
 	else if (!is_new)
 	{
@@ -151,7 +151,7 @@ copy_items(const RaftSourceState *state)
 	foreach_ptr(const RaftSnapshotItem, item, state->items)
 	{
 		if (raft_item_has_rows(item))
-			copy_table(item, state->has_catalogs && !item->is_internal);
+			copy_table(item, state->has_catalogs && !item->is_existing_internal);
 		else if (item->kind == RELKIND_SEQUENCE)
 			copy_sequence(item, state->has_catalogs);
 		raft_locks_release_early();
@@ -245,7 +245,7 @@ lock_readers_out(const RaftSourceState *state, const RaftDefinitions *definition
 {
 	foreach_ptr(const RaftSnapshotItem, item, state->items)
 	{
-		if (!item->is_internal && (state->has_catalogs || raft_locks_are_too_many()))
+		if (!item->is_existing_internal && (state->has_catalogs || raft_locks_are_too_many()))
 			continue;
 		raft_locks_exclude(item->oid);
 		if (raft_item_has_rows(item))

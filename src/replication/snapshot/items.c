@@ -49,7 +49,7 @@ read_item(const PGresult *rows, int row)
 	item->schema = raft_remote_value(rows, row, ITEM_SCHEMA);
 	item->name = raft_remote_value(rows, row, ITEM_NAME);
 	item->oid = (Oid) raft_remote_number(rows, row, ITEM_OID);
-	item->is_internal = raft_table_find(find_by_name(item)) != NULL;
+	item->is_existing_internal = raft_table_find(find_by_name(item)) != NULL;
 	item->bytes = raft_remote_number(rows, row, ITEM_BYTES);
 	item->last_value = strtoi64(PQgetvalue(rows, row, ITEM_LAST_VALUE), NULL, 10);
 	item->is_called = PQgetvalue(rows, row, ITEM_IS_CALLED)[0] == 't';

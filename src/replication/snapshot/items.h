@@ -23,9 +23,9 @@ typedef struct RaftSnapshotItem
 	char	   *schema;
 	char	   *name;
 	Oid			oid;			/* the relation's OID on the source */
-	bool		is_internal;	/* true for one of raft_pg's internal tables that this node has
-								 * already; one that an update has added on the source is created
-								 * and filled like a user's table */
+	bool		is_existing_internal;	/* true for one of raft_pg's internal tables that this node
+										 * has already; one that an update has added on the source
+										 * is created and filled like a user's table */
 	uint64		bytes;			/* size on the source's disk, including TOAST */
 	int64		last_value;		/* for a sequence, its last_value on the source */
 	bool		is_called;		/* for a sequence, whether last_value has been used */

@@ -331,12 +331,13 @@ prepare_trial()
         stop_bin=$next_bin build_injection_points -C "$tree" "$@"
 }
 
-# prepare_release [make variable=value...]: builds and installs the last release in $work/release.
-# That is the first commit that CHANGELOG.md names.
+# prepare_release [make variable=value...]: builds and installs the last release in $work/release; sets
+# "release_bin" to its programs.  The release is the first commit that CHANGELOG.md names.
 prepare_release()
 {
-    local tree=$work/release-source release_bin=$work/release${bin#"$work/server"} commit
+    local tree=$work/release-source commit
 
+    release_bin=$work/release${bin#"$work/server"}
     commit=$(sed -n 's/^It is commit `\([0-9a-f]*\)`.*/\1/p' "$top/CHANGELOG.md" | head -n 1)
     install_packages git
     git -C "$top" cat-file -e "$commit^{commit}" ||

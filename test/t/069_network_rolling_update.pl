@@ -1,9 +1,10 @@
 # Three servers and a witness begin with the last release, or in a plain "make check" with these sources.
 # They get the library of the trial version (test/trial) one at a time under load, and one
-# ALTER EXTENSION completes the update, which adds columns and tables.  No transaction that has begun fails, and no
-# node needs a snapshot.  Until that statement a server can go back; afterwards the old library
-# refuses to run.  Servers join before and after the update.  A database is created before it, and
-# in the long form also after it.  That form also disturbs the COMMIT of the update.
+# ALTER EXTENSION completes the update, which adds columns and tables.  No transaction that has begun fails, and the
+# update costs no snapshot.  Until that statement a server can go back; afterwards the old library
+# refuses to run.  Nodes join and are repaired on purpose, before and after the update, and at last one goes through
+# pg_upgrade.  A database is created before the update, and in the long form also after it.  That form also disturbs
+# the COMMIT of the update.
 
 use strict;
 use warnings;
@@ -11,6 +12,7 @@ use warnings;
 use File::Basename;
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftDirectory;
 use RaftExtra;
 use RaftInjection ();    # only the trial version has injection points here
 use RaftLoad;
@@ -31,7 +33,7 @@ my $update      = 'ALTER EXTENSION raft_pg UPDATE';
 my $sql_version = q{SELECT extversion FROM pg_extension WHERE extname = 'raft_pg'};
 my $snapshot    = 'SELECT coalesce(max(index), 0) FROM raft.installed';
 my $notes       = q{SELECT string_agg(note, ',' ORDER BY note) FROM raft.trial_notes};
-my $decoded     = q{SELECT count(*) FROM pg_class
+my $not_hidden  = q{SELECT count(*) FROM pg_class
 	WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r' AND relrewrite = 0};
 
 $cluster->start;
@@ -171,8 +173,7 @@ all_run(@shop);
 is(everywhere($sql_version, @shop),
 	'1.0 1.0 1.0', 'a database that mixed libraries create has the old SQL version');
 my @disturbed = $ENV{RAFT_LONG} ? qw(blocked crashed) : ();
-$cluster->outcome('b', "CREATE DATABASE $_") && all_run(dbname => $_)
-  foreach @disturbed, $ENV{RAFT_WITHOUT_EXTRA} ? () : 'late';
+$cluster->outcome('b', "CREATE DATABASE $_") && all_run(dbname => $_) foreach @disturbed, 'late';
 
 start_with('a', $new);
 all_run();
@@ -295,7 +296,7 @@ $cluster->define(q{SELECT raft.trial_note('first')});
 is( everywhere($notes),
 	'first first first',
 	'a new replicated table has what the leader has written');
-is(everywhere($decoded), '0 0 0', 'logical decoding skips the new tables on each node');
+is(everywhere($not_hidden), '0 0 0', 'logical decoding skips the new tables on each node');
 is(everywhere(q{SELECT has_table_privilege('app', 'raft.trial_notes', 'SELECT')}),
 	'f f f', 'default privileges do not reach a new table');
 ok( shows('w', "SELECT commit_index >= $index FROM raft_state()", qr/t/),
@@ -315,6 +316,49 @@ is( everywhere('SELECT count(*) FROM done'),
 	'each node has all transactions');
 RaftLoad::check($cluster, $history);
 is(everywhere($snapshot), $snapshots, 'no node has needed a snapshot');
+
+# --- a follower that is stuck before the update gets it by a snapshot ---
+
+# Returns the OIDs in the TRUNCATE records of a server's WAL, as a list for SQL.  With wal_level = logical,
+# a snapshot writes such a record, from which logical decoding learns that the old rows are gone.
+sub truncated_in_wal
+{
+	my ($name) = @_;
+	my @wal    = sort grep { m{/[0-9A-F]{24}$} } glob $cluster->node($name)->data_dir . '/pg_wal/*';
+	my ($records) = run_command([ qw(pg_waldump -r Heap), @wal[ 0, -1 ] ]);
+
+	return join ', ', map { /\d+/g } $records =~ /TRUNCATE.*relids(.*)/g;
+}
+
+$cluster->node('c')->append_conf('postgresql.conf', "wal_level = logical\nwal_keep_size = 1GB");
+start_with('c', $new);
+all_run(dbname => 'late');
+$cluster->configure(['c'], repair_delay => -1);
+$cluster->in_database(
+	'late',
+	sub {
+		my @late = (dbname => 'late');
+
+		$cluster->outcome('b', 'CREATE TABLE lost AS SELECT 1 AS n', @late);
+		shows('c', 'SELECT n FROM lost', qr/1/, @late);
+		$cluster->locally('c', 'DELETE FROM lost');
+		$cluster->outcome('b', $_, @late)
+		  foreach 'UPDATE lost SET n = 2', $update, q{SELECT raft.trial_note('late')};
+		shows('c', 'SELECT apply_error FROM pg_stat_raft', qr/./, @late);
+		is($cluster->value('c', $sql_version, @late),
+			'1.0', 'a stuck follower keeps the old SQL version');
+		$cluster->outcome('c', 'SELECT raft_repair()', @late);
+		is(everywhere($notes, @late),  'late late late', 'a repair brings the tables of an update');
+		is($cluster->differences('b'), '',               'no node differs after that repair');
+
+		my $truncated = truncated_in_wal('c');
+		is( $cluster->value(
+				'c', "SELECT string_agg(relname, ' ') FROM pg_class WHERE oid IN ($truncated)",
+				@late),
+			'lost',
+			'a snapshot reports the tables of users as truncated, but not a new one of raft_pg');
+	});
+$cluster->outcome('b', 'DROP DATABASE late WITH (FORCE)');
 
 end_unless_extra();
 
@@ -348,28 +392,6 @@ if (@disturbed)
 	$cluster->make_leader('b');
 }
 
-# --- a follower that is stuck before the update gets it by a snapshot ---
-
-$cluster->configure(['c'], repair_delay => -1);
-$cluster->in_database(
-	'late',
-	sub {
-		my @late = (dbname => 'late');
-
-		$cluster->outcome('b', 'CREATE TABLE lost AS SELECT 1 AS n', @late);
-		shows('c', 'SELECT n FROM lost', qr/1/, @late);
-		$cluster->locally('c', 'DELETE FROM lost');
-		$cluster->outcome('b', $_, @late)
-		  foreach 'UPDATE lost SET n = 2', $update, q{SELECT raft.trial_note('late')};
-		shows('c', 'SELECT apply_error FROM pg_stat_raft', qr/./, @late);
-		is($cluster->value('c', $sql_version, @late),
-			'1.0', 'a stuck follower keeps the old SQL version');
-		$cluster->outcome('c', 'SELECT raft_repair()', @late);
-		is(everywhere($notes, @late),  'late late late', 'a repair brings the tables of an update');
-		is($cluster->differences('b'), '',               'no node differs after that repair');
-	});
-$cluster->outcome('b', 'DROP DATABASE late WITH (FORCE)');
-
 # --- a server goes back too late: after one update, and during that of another database ---
 
 all_run(@shop);
@@ -402,7 +424,6 @@ my $offset = -s $cluster->node('c')->logfile;
 start_with('c', $old);
 ok($cluster->node('c')->wait_for_log($unsupported, $offset),
 	'an empty server with the old library refuses a snapshot of the new version');
-$cluster->node('c')->append_conf('postgresql.conf', "wal_level = logical\nwal_keep_size = 1GB");
 start_with('c', $new);
 all_run();
 is( everywhere($settings),
@@ -418,21 +439,34 @@ is( everywhere(
 	),
 	'1 1 1',
 	'a snapshot brings a new table that each node writes, with its index');
-is(everywhere($decoded), '0 0 0', 'logical decoding skips the new tables after a snapshot');
-my @wal       = sort grep { m{/[0-9A-F]{24}$} } glob $cluster->node('c')->data_dir . '/pg_wal/*';
-my $truncated = join ' ',
-  (run_command([ qw(pg_waldump -r Heap), @wal[ 0, -1 ] ]))[0] =~ /TRUNCATE.*relids(.*)/g;
-is( $cluster->value(
-		'c', "SELECT string_agg(relname, ' ') FROM pg_class
-		WHERE relname IN ('done', 'trial_notes') AND '$truncated' ~ ('\\m' || oid || '\\M')"),
-	'done',
-	'a snapshot tells logical decoding that it has emptied the users\' tables, but not a new one of raft_pg'
-);
-is($cluster->differences('b'), '', 'no node differs after a snapshot of the new version');
+is(everywhere($not_hidden),    '0 0 0', 'logical decoding skips the new tables after a snapshot');
+is($cluster->differences('b'), '',      'no node differs after a snapshot of the new version');
+
+# --- pg_upgrade of an updated server ---
+
+{
+	local $ENV{PATH} = "$next_bin:$ENV{PATH}";
+	RaftDirectory::upgrade($cluster->node('c'));
+}
+$offset = -s $cluster->node('c')->logfile;
+start_with('c', $new);
+$cluster->outcome('c', 'SELECT raft_confirm_identity()');
+$cluster->becomes(
+	\@data,    q{SELECT split_part(label, ' ', 1) FROM pg_seclabel WHERE provider = 'raft_pg'},
+	'aligned', 'the OIDs are aligned after pg_upgrade of an updated server');
+ok( !$cluster->node('c')->log_contains('drop these data', $offset),
+	'the server log does not advise dropping the data of an upgraded member');
+$cluster->make_leader('c');
+$cluster->define(q{SELECT raft.trial_note('third')});
+is( everywhere($notes),
+	join(' ', ('first,second,third') x 3),
+	'a new table keeps its rows through pg_upgrade, and takes more');
+is(everywhere($not_hidden),    '0 0 0', 'logical decoding skips the new tables after pg_upgrade');
+is($cluster->differences('c'), '',      'no node differs after pg_upgrade of an updated server');
 
 if ($ENV{RAFT_LONG})
 {
-	$cluster->outcome('b', 'CREATE DATABASE shop');
+	$cluster->outcome('c', 'CREATE DATABASE shop');
 	is(everywhere($sql_version, @shop),
 		'1.1 1.1 1.1', 'a new database now gets the new SQL version');
 }

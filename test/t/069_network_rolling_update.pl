@@ -131,6 +131,7 @@ all_run();
 $cluster->set_apply;
 $cluster->define(
 	q{CREATE ROLE app LOGIN; CREATE ROLE relayed LOGIN; ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO app;
+	ALTER DEFAULT PRIVILEGES GRANT EXECUTE ON FUNCTIONS TO app;
 	CREATE TABLE done (name text PRIMARY KEY); GRANT ALL ON done TO app;
 	SELECT raft_alter_system('work_mem', '5MB')});
 $cluster->empty('c');
@@ -299,6 +300,8 @@ is( everywhere($notes),
 is(everywhere($not_hidden), '0 0 0', 'logical decoding skips the new tables on each node');
 is(everywhere(q{SELECT has_table_privilege('app', 'raft.trial_notes', 'SELECT')}),
 	'f f f', 'default privileges do not reach a new table');
+is(everywhere(q{SELECT has_function_privilege('app', 'raft.trial()', 'EXECUTE')}),
+	'f f f', 'default privileges do not reach a new function');
 ok( shows('w', "SELECT commit_index >= $index FROM raft_state()", qr/t/),
 	'a witness stores that entry, although it has the old SQL version');
 $cluster->define(q{SELECT raft_alter_system('work_mem', '6MB')});

@@ -23,22 +23,6 @@ ALTER TABLE raft.trial_entries ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.trial_notes ENABLE ALWAYS TRIGGER refuse_change;
 SELECT raft.hide_own_tables();
 
--- ALTER DEFAULT PRIVILEGES may have granted something on them.
-DO $$
-DECLARE
-    statement text;
-BEGIN
-    FOR statement IN
-        SELECT format('REVOKE ALL ON %s FROM %s', c.oid::regclass,
-                      CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END)
-            FROM pg_class c, aclexplode(relacl)
-            WHERE c.oid IN ('raft.trial_entries'::regclass, 'raft.trial_notes'::regclass) AND grantee <> relowner
-    LOOP
-        EXECUTE statement;
-    END LOOP;
-END
-$$;
-
 -- Snapshots contain the replicated one.  A real update would write out the new definition.
 DO $$ BEGIN
     EXECUTE replace(pg_get_functiondef('raft.snapshot_contents'::regproc), $s$'in_doubt'$s$,
@@ -53,3 +37,23 @@ COMMENT ON FUNCTION raft.trial_note(text) IS 'inserts a row into raft.trial_note
 REVOKE ALL ON FUNCTION raft.trial(), raft.trial_note(text) FROM PUBLIC;
 
 CREATE OR REPLACE VIEW raft.members AS SELECT *, true AS trial FROM raft.member_list();
+
+-- ALTER DEFAULT PRIVILEGES may have granted something on the new tables and functions.
+DO $$
+DECLARE
+    statement text;
+BEGIN
+    FOR statement IN
+        SELECT format('REVOKE ALL ON %s FROM %s', object,
+                      CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END)
+            FROM (SELECT 'TABLE ' || oid::regclass, relowner, relacl FROM pg_class
+                      WHERE oid IN ('raft.trial_entries'::regclass, 'raft.trial_notes'::regclass)
+                  UNION ALL SELECT 'FUNCTION ' || oid::regprocedure, proowner, proacl FROM pg_proc
+                      WHERE oid IN ('raft.trial'::regproc, 'raft.trial_note'::regproc)
+                 ) o(object, owner, acl), aclexplode(acl)
+            WHERE grantee <> owner
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END
+$$;

@@ -7,6 +7,7 @@ use warnings;
 use PostgreSQL::Test::Utils;
 use RaftConsumer;
 use RaftDatabases;
+use RaftDrain;
 use Test::More;
 
 my $cluster = RaftDatabases->new(
@@ -517,19 +518,11 @@ my $begins = begins();
 $cluster->configure([$leader], drain_timeout => '60s');
 ($dropper, $idle) = waiting_drop();
 my $successor = ($cluster->others($leader))[0];
-my $operator  = $cluster->client($leader, dbname => 'postgres');
-$watcher = $cluster->client($leader);
-$operator->send_query("SELECT raft_transfer_leadership('$successor')");
-$cluster->wait_until(
-	'the switchover',
-	sub {
-		$watcher->value(
-			q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^SELECT raft_transfer' AND wait_event_type = 'Extension'}
-		);
-	});
-$idle->close;
+my $drain     = RaftDrain->begin($cluster, $leader, "raft_transfer_leadership('$successor')");
+
+# Once only the drop holds the drain up, give the leader time to end its session by mistake.
+$drain->end(sub { $dropper->is_ready('read', 2); $idle->close; });
 is(RaftDatabases::describe($dropper->answer), 'ok', 'a switchover waits for a drop');
-$operator->answer;
 $cluster->settle;
 $leader = $cluster->leader;
 is(begins(), $begins // 'some', 'BEGIN has the same position on all nodes');

@@ -54,12 +54,13 @@ sub begin
 # Is the leader still draining?
 sub is_holding { my ($self) = @_; return !$self->{reader}->is_answered; }
 
-# Commits the open transaction, and returns the result of the call.
+# Commits the open transaction, runs the code if there is any, and returns the result of the call.
 sub end
 {
-	my ($self) = @_;
+	my ($self, $code) = @_;
 
 	$self->{idler}->query('COMMIT');
+	$code->() if $code;
 	return $self->{caller}->answer;
 }
 

@@ -1,4 +1,4 @@
--- The tests tolerate eight faults of PostgreSQL itself.  This script shows each without raft_pg.
+-- The tests tolerate nine faults of PostgreSQL itself.  This script shows each without raft_pg.
 -- Give it to psql on a throw-away server with wal_level = logical and max_prepared_transactions > 0.  Tried on 18.6.
 -- The last four paragraphs crash the server, so each needs a psql of its own.
 
@@ -7,6 +7,12 @@ CREATE SUBSCRIPTION twice CONNECTION '' PUBLICATION one WITH (connect = false, s
 BEGIN; ALTER SUBSCRIPTION twice DISABLE;
 \! psql -c 'ALTER SUBSCRIPTION twice SET PUBLICATION two WITH (refresh = false)' postgres & sleep 1
 COMMIT;
+
+-- On 19beta3, "could not extend file" from a query, if the disk is filled just before it (t/155_apply_full_disk.pl).
+-- heap_page_prune_opt() creates the visibility map, whose size the last statement shows.
+CREATE TABLE unread (n int); INSERT INTO unread SELECT generate_series(1, 1000);
+SELECT count(*) FROM unread;
+SELECT pg_relation_size('unread', 'vm');
 
 -- "unexpected SPGiST tuple state: 3" (t/lib/RaftTorture.pm).  A transaction in another database is older than
 -- the redirections, so VACUUM follows them.  But it does not keep VACUUM from removing them.

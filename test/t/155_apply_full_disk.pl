@@ -139,7 +139,9 @@ recovers('that leader has the same rows');
 my $retries = 'SELECT apply_retries FROM pg_stat_raft';
 my $watched = $followers[0];
 
+# On a full disk, PostgreSQL 19 can only read a table that has a visibility map: see postgres_faults.sql.
 $cluster->define(grow('event'));
+run($watched, 'VACUUM event');
 run($watched, q{SELECT pg_create_logical_replication_slot('audit', 'pgoutput')});
 overflow(grow('event'));
 run($leader, 'TRUNCATE event');

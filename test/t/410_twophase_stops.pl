@@ -277,13 +277,17 @@ sub gets_snapshot
 	session()->run(($rows, 'TRUNCATE filler') x 20);
 	prepare(migration => $prepared);
 
+	my $index  = $cluster->state($leader)->{commit_index};
 	my $waiter = session();
 
 	$waiter->send_query($waiting);
 	await(q{SELECT 1 FROM pg_locks WHERE relation = 'item'::regclass AND NOT granted});
 	$cluster->crash($lost, $restarts ? $leader : ());
 	$cluster->start_again($_) foreach $away, $restarts ? $leader : ();
-	$cluster->wait_for($away, 'SELECT 1 FROM raft.in_doubt')
+
+	# The crash may have brought back the row of an earlier transaction.
+	$cluster->wait_for($away,
+		"SELECT 1 FROM raft.in_doubt, raft_state() WHERE applied_index >= $index")
 	  or return 0;
 	follow($leader, $away);
 	is(briefly($waiting), '55P03', 'after a snapshot, a prepared transaction has its locks again');

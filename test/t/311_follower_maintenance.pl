@@ -107,11 +107,36 @@ is($reader->value('SELECT count(*) FROM item WHERE gate(n) = 1'),
 	1, 'a transaction that is older than the build finds its rows');
 $reader->close;
 
+# --- the worker is ended between two transactions of a job ---
+
+my $points       = RaftInjection->new($cluster, $follower);
+my $object_locks = q{SELECT count(*) FROM pg_locks
+	WHERE classid = 'pg_class'::regclass AND mode = 'ExclusiveLock'};
+
+sub await_exit
+{
+	return $cluster->wait_for($follower,
+		"SELECT count(*) = 0 FROM pg_stat_activity WHERE backend_type = 'raft_pg $_[0]'");
+}
+
+$points->set('snapshots_excluded', 'wait');
+close_gate(-1);
+lead('CREATE INDEX ON earlier (gate(n))');
+$points->wait_reached('snapshots_excluded');
+open_gate(-1);
+is($holder->value($object_locks), 1, 'a job keeps snapshots out between its transactions');
+$holder->send_query('SELECT raft_stop()');
+await_exit('node');
+$points->clear('snapshots_excluded');
+await_exit('maintenance');
+$holder->answer;
+is($holder->value($object_locks), 0, 'a worker that ends between two transactions leaves no lock');
+$holder->value('SELECT raft_start()');
+$cluster->catch_up;
+
 end_unless_extra();
 
 # --- REINDEX ---
-
-my $points = RaftInjection->new($cluster, $follower);
 
 sub file_of { return $cluster->value($_[1] // $follower, "SELECT pg_relation_filenode('$_[0]')") }
 

@@ -25,6 +25,7 @@
 #include "storage/ipc.h"
 #include "storage/proc.h"
 #include "util/assert.h"
+#include "util/injection_point.h"
 #include "util/threshold.h"
 #include "utils/snapmgr.h"
 #include "utils/timeout.h"
@@ -196,6 +197,7 @@ exclude_snapshots(const void *arg, const ErrorData *failure)
 	raft_session_begin();
 	raft_locks_acquire_maintenance(true);
 	raft_session_commit();
+	raft_injection_point("snapshots_excluded");
 }
 
 ErrorData *

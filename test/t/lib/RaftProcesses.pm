@@ -14,34 +14,30 @@ use warnings;
 
 use List::Util ();
 use PostgreSQL::Test::Utils;
-use Time::HiRes qw(sleep time);
 
 # Kills only the postmasters with SIGKILL, like a crash; their children must exit by themselves.
 sub kill9
 {
 	my ($self, @names) = @_;
-	my %postmaster = map { $_ => $self->node($_)->{_pid} } @names;
+	my @nodes       = map { $self->node($_) } @names;
+	my @postmasters = map { $_->{_pid} } @nodes;
 
-	kill 'STOP', values %postmaster;    # a child that we miss could keep the server from starting
-	my @processes = (values %postmaster, map { children_of($_) } values %postmaster);
+	kill 'STOP', @postmasters;    # a child that we miss could keep the server from starting
+	my @processes = (@postmasters, map { children_of($_) } @postmasters);
 
-	$self->node($_)->kill9 foreach @names;
+	$_->kill9 foreach @nodes;
 	my $ended = $self->wait_until(
 		"the processes of @names to end",
 		sub {
 			!grep { alive($_) } @processes;
 		});
 
-	# if nobody reaps orphans, the postmaster remains as a zombie, which keeps its lock files valid
-	foreach my $name (@names)
+	# A server does not start while the PID in its lock files exists (CreateLockFile()).  That may be
+	# a zombie, if nobody reaps orphans, or by then a process of another server.
+	foreach my $node ($ended ? @nodes : ())
 	{
-		my $node     = $self->node($name);
-		my $deadline = time + 1;
-
-		sleep 0.01 while -e "/proc/$postmaster{$name}" && time < $deadline;
 		unlink $node->data_dir . '/postmaster.pid',
-		  $node->host . '/.s.PGSQL.' . $node->port . '.lock'
-		  if $ended && -e "/proc/$postmaster{$name}";
+		  $node->host . '/.s.PGSQL.' . $node->port . '.lock';
 	}
 	return $ended;
 }

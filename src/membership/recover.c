@@ -534,13 +534,10 @@ raft_confirm_database(RaftCall *call)
 	raft_log_summarize(&log);
 	if (log.is_clone)
 		confirm(&log, call->acts);
-	call->must_start = log.is_clone || !raft_database_is_member(MyDatabaseId);
+	call->must_start = log.is_clone || !raft_database_is_labeled_here(MyDatabaseId);
 }
 
-/*
- * Confirms all clones of this server, and starts them together at commit.  After pg_upgrade, a
- * database that got its new label before the main one would seem to govern the roles.
- */
+/* Confirms all clones of this server, and starts them together at commit. */
 static void
 confirm_all_databases(void)
 {

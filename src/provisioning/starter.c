@@ -187,10 +187,6 @@ is_settled(bool *has_node)
 			raft_group_find(MyDatabaseId) == NULL || raft_find_user_object() != NULL;
 	if (raft_database_awaits_adoption(MyDatabaseId) || (data = raft_find_data()) == NULL)
 		return false;
-
-	/* After pg_upgrade the label names the old server, but the data are a member's, and must stay. */
-	if (raft_database_has_label(MyDatabaseId) && raft_replicates_database())
-		return true;
 	ereport(LOG,
 			(errmsg("Raft node \"%s\" does not start from settings, because database \"%s\" has %s",
 					raft_node_name, get_database_name(MyDatabaseId), data),

@@ -2,7 +2,7 @@
 # They get the library of the trial version (test/trial) one at a time under load, and one
 # ALTER EXTENSION completes the update, which adds columns and tables.  No transaction that has begun fails, and the
 # update costs no snapshot.  Until that statement a server can go back; afterwards the old library
-# refuses to run.  Nodes join and are repaired on purpose, before and after the update, and at last one goes through
+# refuses to run.  Nodes join and are repaired on purpose, before and after the update, and at last two go through
 # pg_upgrade.  A database is created before the update, and in the long form also after it.  That form also disturbs
 # the COMMIT of the update.
 
@@ -447,18 +447,22 @@ is($cluster->differences('b'), '',      'no node differs after a snapshot of the
 
 # --- pg_upgrade of an updated server ---
 
+foreach my $name (qw(w c))
 {
-	local $ENV{PATH} = "$next_bin:$ENV{PATH}";
-	RaftDirectory::upgrade($cluster->node('c'));
+	{
+		local $ENV{PATH} = "$next_bin:$ENV{PATH}";
+		RaftDirectory::upgrade($cluster->node($name));
+	}
+	$offset = -s $cluster->node($name)->logfile;
+	start_with($name, $new);
+	$cluster->outcome($name, 'SELECT raft_confirm_identity()');
+	$cluster->wait_for($name, q{SELECT state = 'running' FROM raft_state()});
+	ok(!$cluster->node($name)->log_contains('drop these data', $offset),
+		"the server log does not advise dropping the data of upgraded member $name");
 }
-$offset = -s $cluster->node('c')->logfile;
-start_with('c', $new);
-$cluster->outcome('c', 'SELECT raft_confirm_identity()');
 $cluster->becomes(
 	\@data,    q{SELECT split_part(label, ' ', 1) FROM pg_seclabel WHERE provider = 'raft_pg'},
 	'aligned', 'the OIDs are aligned after pg_upgrade of an updated server');
-ok( !$cluster->node('c')->log_contains('drop these data', $offset),
-	'the server log does not advise dropping the data of an upgraded member');
 $cluster->make_leader('c');
 $cluster->define(q{SELECT raft.trial_note('third')});
 is( everywhere($notes),

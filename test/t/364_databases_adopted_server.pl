@@ -6,6 +6,7 @@ use warnings;
 
 use PostgreSQL::Test::Utils;
 use RaftDirectory;
+use RaftExtra;
 use RaftManual;
 use RaftDatabases;
 use RaftShorthand qw(run);
@@ -112,6 +113,23 @@ foreach my $dbname (qw(postgres second))
 {
 	$node->poll_query_until($dbname, q{SELECT state = 'failed' FROM raft_state()}) or die;
 }
+foreach my $statement (
+	'CREATE ROLE stray',
+	q{ALTER ROLE shop PASSWORD 'stray'},
+	q{ALTER DATABASE second SET work_mem = '1MB'},
+	'REVOKE TEMP ON DATABASE second FROM shop',
+	'DROP ROLE married')
+{
+	like($cluster->error('b', "BEGIN READ WRITE; $statement; COMMIT", dbname => $_),
+		qr/^(25006|55000)/, "until it is confirmed, an upgraded server refuses $statement in $_")
+	  foreach qw(postgres second template1);
+}
+like(
+	$cluster->error('b', q{ALTER SYSTEM SET shared_preload_libraries = ''}),
+	qr/^22023 cannot remove raft_pg/,
+	'an upgraded server does not let ALTER SYSTEM unload raft_pg');
+is(run('b', q{SELECT count(*) FROM raft_check() WHERE problem = 'local database'}),
+	0, 'raft_check() does not call the databases of an upgraded server local');
 perform('Upgrade to another major version', 'that node' => 'b');
 foreach my $dbname (qw(postgres second))
 {
@@ -120,6 +138,8 @@ foreach my $dbname (qw(postgres second))
 ok(servers(@abc), 'the upgraded server is a member in both databases');
 is(run('b', q{SELECT label FROM pg_shseclabel WHERE objoid = 'married'::regrole}),
 	'maiden', 'a renamed role keeps its key through pg_upgrade');
+
+end_unless_extra();
 
 # --- a lost majority ---
 

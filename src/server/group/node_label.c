@@ -258,12 +258,27 @@ raft_database_has_label(Oid database)
 }
 
 bool
-raft_database_is_member(Oid database)
+raft_database_is_labeled_here(Oid database)
 {
 	char	   *label = get_label(database);
 
 	return label != NULL && (label_has_word(label, format_label(LABEL_AUTOSTART, database, false)) ||
 							 label_has_word(label, format_label(LABEL_STOPPED, database, false)));
+}
+
+/*
+ * After pg_upgrade the label still has the old server's system identifier.  It counts all the same, since
+ * the roles and data are the group's, but not while pg_upgrade is still restoring them.
+ */
+bool
+raft_database_is_member(Oid database)
+{
+	char	   *label;
+
+	if (IsBinaryUpgrade)
+		return raft_database_is_labeled_here(database);
+	label = get_label(database);
+	return label != NULL && (label_has_word(label, LABEL_AUTOSTART) || label_has_word(label, LABEL_STOPPED));
 }
 
 static bool

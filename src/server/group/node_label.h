@@ -52,10 +52,14 @@ extern bool raft_starts_from_settings(Oid database);
 extern bool raft_database_has_label(Oid database);
 
 /*
- * Returns true if the database's security label says that it has a node, running or not.  Can be
- * called during authentication.
+ * Returns true if the database's security label says that it has a node, running or not.  That includes
+ * a clone, such as the result of pg_upgrade, that awaits raft_confirm_identity().  Can be called during
+ * authentication.
  */
 extern bool raft_database_is_member(Oid database);
+
+/* Like raft_database_is_member(), but returns false if the label is still the one from before pg_upgrade. */
+extern bool raft_database_is_labeled_here(Oid database);
 
 /* Returns true if the database's security label says that its node is not to be started. */
 extern bool raft_database_is_stopped(Oid database);

@@ -457,7 +457,7 @@ foreach my $name (qw(w c))
 	start_with($name, $new);
 	$cluster->outcome($name, 'SELECT raft_confirm_identity()');
 	$cluster->wait_for($name, q{SELECT state = 'running' FROM raft_state()});
-	ok(!$cluster->node($name)->log_contains('drop these data', $offset),
+	ok( !$cluster->node($name)->log_contains('drop these data', $offset),
 		"the server log does not advise dropping the data of upgraded member $name");
 }
 $cluster->becomes(

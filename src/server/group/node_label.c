@@ -495,7 +495,7 @@ raft_autostart_note_replicated(bool is_replicated)
 {
 	int			highest;
 
-	set_own_rank(NO_RANK);		/* drop any rank that pg_upgrade brought along in the label */
+	set_own_rank(NO_RANK);		/* drop the rank of an earlier node, if its label has remained */
 	(void) find_ranks(&highest);
 	if (is_replicated)
 		set_own_rank(highest + 1);

@@ -138,6 +138,21 @@ sub start_empty
 	return $cluster->start_again(@names);
 }
 
+# Empties a member's disk once all members vote in all databases, as the manual demands.  A new database can have
+# only two voters, and would lose its majority for good.  $swaps is the RaftSwaps that creates databases, if any.
+sub lose_disk
+{
+	my ($name, $swaps) = @_;
+	my $lock  = $swaps && $swaps->lock_copies;
+	my $query = q{SELECT raft_is_leader()
+		AND NOT EXISTS (SELECT FROM raft_check() WHERE problem = 'incomplete database')};
+	my $is_complete = sub { ($cluster->value(find_leader() // (return 0), $query) // '') eq 't' };
+
+	$cluster->in_database('postgres',
+		sub { $cluster->wait_until('all members to vote in all databases', $is_complete) });
+	return start_empty($name);
+}
+
 # What the faults of a round can do to each kind of call, beside what they do to any statement.  A member is down
 # (08001, 57014), or an earlier call is still at work (55006) or has done the job (42704).
 my %interrupted = (
@@ -211,7 +226,8 @@ sub begin_change
 	my @new     = grep { "@members" !~ $_ } @wanted;
 
 	$cluster->configure(\@servers, members => $cluster->list(@wanted)) if "@wanted" ne "@members";
-	start_empty($round->{operation} eq 'lose a disk' ? $round->{away} : @new);
+	lose_disk(@$round{qw(away swaps)}) if $round->{operation} eq 'lose a disk';
+	start_empty(@new);
 
 	# The faults are to strike the removals too, which cannot begin before this.
 	$cluster->wait_until(

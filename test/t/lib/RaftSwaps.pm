@@ -44,6 +44,7 @@ use strict;
 use warnings;
 
 use parent 'RaftLoad';
+use Fcntl      qw(:flock);
 use JSON::XS   ();
 use List::Util qw(all first head shuffle);
 use PostgreSQL::Test::Utils;
@@ -302,11 +303,22 @@ sub record_copy
 	return %$found && $self->{has_copied};
 }
 
+# Waits for the end of the current copy, and returns a handle.  No other copy begins until that is closed.
+sub lock_copies
+{
+	my ($self) = @_;
+
+	open my $lock, '>', "$self->{stop}.lock" or die "$self->{stop}.lock: $!";
+	flock $lock, LOCK_EX or die "$self->{stop}.lock: $!";
+	return $lock;
+}
+
 # Drops the last copy, and tries to make another.  Returns what record_copy() does, or false.
 sub copy
 {
 	my ($self) = @_;
-	my $name = $names[ rand @names ];
+	my $name   = $names[ rand @names ];
+	my $lock   = $self->lock_copies;
 
 	$self->insist('postgres', 'DROP DATABASE IF EXISTS sample WITH (FORCE)');
 	my $session = $self->find_leader((qw(app postgres))[ rand 2 ]) or return 0;

@@ -358,7 +358,7 @@ sub endure
 	$batches->start                                      if $batches;
 	$feeds->copy_again                                   if $feeds && $number % 2;
 	$faults->strike("round $number", @{ $round{steps} }) if $faults;
-	RaftOperations::operate(\%round);
+	RaftOperations::operate({ %round, swaps => has('copies') && $swaps });
 	my $settled = ok(RaftOperations::settle(@{ $round{members} }), "the group settles after $what");
 
 	$switch_over->() if $is_long && $number % 4 >= 2 && $settled;

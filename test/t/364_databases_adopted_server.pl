@@ -113,6 +113,7 @@ foreach my $dbname (qw(postgres second))
 {
 	$node->poll_query_until($dbname, q{SELECT state = 'failed' FROM raft_state()}) or die;
 }
+my @not_refused;
 foreach my $statement (
 	'CREATE ROLE stray',
 	q{ALTER ROLE shop PASSWORD 'stray'},
@@ -120,10 +121,13 @@ foreach my $statement (
 	'REVOKE TEMP ON DATABASE second FROM shop',
 	'DROP ROLE married')
 {
-	like($cluster->error('b', "BEGIN READ WRITE; $statement; COMMIT", dbname => $_),
-		qr/^(25006|55000)/, "until it is confirmed, an upgraded server refuses $statement in $_")
-	  foreach qw(postgres second template1);
+	push @not_refused, map { "$statement in $_" } grep {
+		$cluster->error('b', "BEGIN READ WRITE; $statement; COMMIT", dbname => $_) !~
+		  /^(25006|55000)/
+	} qw(postgres second template1);
 }
+is(join("\n", @not_refused),
+	'', 'until it is confirmed, an upgraded server changes no role and no database');
 like(
 	$cluster->error('b', q{ALTER SYSTEM SET shared_preload_libraries = ''}),
 	qr/^22023 cannot remove raft_pg/,

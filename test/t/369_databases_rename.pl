@@ -252,6 +252,18 @@ $stop{$leader}->clear('names_decided', 'renames_repeated');
 is(origins('shop'), 'new new new',
 	'a leader follows a rename whose session has failed after the decision');
 
+my $swapper = $cluster->client($leader, user => 'owner');
+$stop{$leader}->set('names_to_write', 'wait');
+$swapper->send_query($swap);
+$stop{$leader}->wait_reached('names_to_write');
+$cluster->value($leader, 'SELECT raft_stop()');
+$stop{$leader}->clear('names_to_write');
+like(RaftDatabases::describe($swapper->answer),
+	qr/^40001/, "a rename can be retried if the main group's node is stopped before its commit");
+$swapper->close;
+$cluster->value($leader, 'SELECT raft_start()');
+is(origins('shop'), 'new new new', 'a rename that was refused for a stopped node changes nothing');
+
 # --- a local database has the new name ---
 
 is($cluster->outcome($third, 'CREATE DATABASE twin', options => '-c raft_pg.local_databases=on'),

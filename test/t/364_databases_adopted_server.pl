@@ -132,8 +132,9 @@ like(
 	$cluster->error('b', q{ALTER SYSTEM SET shared_preload_libraries = ''}),
 	qr/^22023 cannot remove raft_pg/,
 	'an upgraded server does not let ALTER SYSTEM unload raft_pg');
-is(run('b', q{SELECT count(*) FROM raft_check() WHERE problem = 'local database'}),
-	0, 'raft_check() does not call the databases of an upgraded server local');
+is(run('b', q{SELECT count(*) FROM raft_check() WHERE problem = 'local database'}, $_),
+	0, "raft_check() in $_ does not call the databases of an upgraded server local")
+  foreach qw(postgres second);
 perform('Upgrade to another major version', 'that node' => 'b');
 foreach my $dbname (qw(postgres second))
 {

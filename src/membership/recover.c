@@ -534,7 +534,7 @@ raft_confirm_database(RaftCall *call)
 	raft_log_summarize(&log);
 	if (log.is_clone)
 		confirm(&log, call->acts);
-	call->must_start = log.is_clone || !raft_database_is_labeled_here(MyDatabaseId);
+	call->must_start = log.is_clone || !raft_database_label_is_current(MyDatabaseId);
 }
 
 /* Confirms all clones of this server, and starts them together at commit. */

@@ -121,10 +121,12 @@ foreach my $statement (
 	'REVOKE TEMP ON DATABASE second FROM shop',
 	'DROP ROLE married')
 {
-	push @not_refused, map { "$statement in $_" } grep {
-		$cluster->error('b', "BEGIN READ WRITE; $statement; COMMIT", dbname => $_) !~
-		  /^(25006|55000)/
-	} qw(postgres second template1);
+	foreach my $dbname (qw(postgres second template1))
+	{
+		my $error = $cluster->error('b', "BEGIN READ WRITE; $statement; COMMIT", dbname => $dbname);
+
+		push @not_refused, "$statement in $dbname" if $error !~ /^(25006|55000)/;
+	}
 }
 is(join("\n", @not_refused),
 	'', 'until it is confirmed, an upgraded server changes no role and no database');

@@ -252,6 +252,8 @@ $stop{$leader}->clear('names_decided', 'renames_repeated');
 is(origins('shop'), 'new new new',
 	'a leader follows a rename whose session has failed after the decision');
 
+# --- the main group's node is stopped during the transaction ---
+
 my $swapper = $cluster->client($leader, user => 'owner');
 $stop{$leader}->set('names_to_write', 'wait');
 $swapper->send_query($swap);

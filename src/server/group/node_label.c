@@ -258,7 +258,7 @@ raft_database_has_label(Oid database)
 }
 
 bool
-raft_database_is_labeled_here(Oid database)
+raft_database_label_is_current(Oid database)
 {
 	char	   *label = get_label(database);
 
@@ -276,7 +276,7 @@ raft_database_is_member(Oid database)
 	char	   *label;
 
 	if (IsBinaryUpgrade)
-		return raft_database_is_labeled_here(database);
+		return raft_database_label_is_current(database);
 	label = get_label(database);
 	return label != NULL && (label_has_word(label, LABEL_AUTOSTART) || label_has_word(label, LABEL_STOPPED));
 }

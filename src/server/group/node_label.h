@@ -59,7 +59,7 @@ extern bool raft_database_has_label(Oid database);
 extern bool raft_database_is_member(Oid database);
 
 /* Like raft_database_is_member(), but returns false if the label is still the one from before pg_upgrade. */
-extern bool raft_database_is_labeled_here(Oid database);
+extern bool raft_database_label_is_current(Oid database);
 
 /* Returns true if the database's security label says that its node is not to be started. */
 extern bool raft_database_is_stopped(Oid database);

@@ -225,11 +225,13 @@ $inject{$first}->clear('snapshot_taken');
 execute($first, 'SELECT raft_start()', dbname => 'wiki');
 is(final_login($first, 'steady', 'wiki'), 'ok', 'a node admits readers after its first snapshot');
 
-my ($follower) = $cluster->others($cluster->wait_leader);
-execute($follower, 'CREATE DATABASE reports', options => '-c raft_pg.local_databases=on');
-execute($follower, 'CREATE TABLE item (); CREATE EXTENSION raft_pg', dbname => 'reports');
+# A leader that has lacked a database may be about to hand over, so choose one that has not.
+$cluster->settle;
+$cluster->make_leader($other);
+execute($first, 'CREATE DATABASE reports', options => '-c raft_pg.local_databases=on');
+execute($first, 'CREATE TABLE item (); CREATE EXTENSION raft_pg', dbname => 'reports');
 like(
-	$cluster->outcome($follower, 'SELECT raft_start()', dbname => 'reports'),
+	$cluster->outcome($first, 'SELECT raft_start()', dbname => 'reports'),
 	qr/^25006: cannot adopt/,
 	'a follower adopts no database, since the others would never join it');
 

@@ -129,12 +129,14 @@ raft_feed_propose(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr positi
 	return result;
 }
 
+/* Finds the group first: if the node stops during the wait, raft_group_require() would hide the outcome. */
 RaftIndex
 raft_feed_change(const RaftFeed *feed, RaftFeedAction action, XLogRecPtr position)
 {
+	RaftGroup  *group = raft_group_require();
 	RaftProposalResult result = raft_feed_propose(feed, action, position, RAFT_WAIT_APPLIED);
 
-	raft_proposal_check(raft_group_require(), &result);
+	raft_proposal_check(group, &result);
 	return result.index;
 }
 

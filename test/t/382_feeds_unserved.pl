@@ -192,6 +192,27 @@ is($cluster->changes(get => 'live'), '',
 
 end_unless_extra();
 
+# --- a node that is stopped ---
+
+my $stopper  = $cluster->client($leader);
+my $advancer = $cluster->client($leader, user => 'feed');
+my $applier  = $stopper->value(
+	q{SELECT pid FROM pg_stat_activity WHERE application_name = 'raft_pg applier: app'});
+
+# The entry of the advance is committed, but the applier does not get to it.
+$cluster->define(q{SELECT pg_logical_emit_message(true, 'beat', '')});
+kill 'STOP', $applier;
+$advancer->send_query(q{SELECT pg_replication_slot_advance('live', pg_current_wal_lsn())});
+$cluster->wait_for($leader, 'SELECT commit_index > applied_index FROM raft_state()');
+$stopper->send_query('SELECT raft_stop()');
+like(RaftDatabases::describe($advancer->answer),
+	qr/^08007/, "a slot's advance is not reported as failed if the node stops before applying it");
+kill 'CONT', $applier;
+$stopper->answer;
+$_->close foreach $stopper, $advancer;
+$cluster->execute($leader, 'SELECT raft_start()');
+$cluster->settle;
+
 # --- recovery without the library ---
 
 my $node = $cluster->node($leader);

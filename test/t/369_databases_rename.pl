@@ -302,6 +302,8 @@ like(RaftDatabases::describe($admin->query(q{INSERT INTO item VALUES ('lost')}))
 	'a superuser cannot write without the main group on a successor, which may have missed a rename'
 );
 $admin->close;
+like($cluster->outcome($third, 'ALTER DATABASE postgres RENAME TO z', dbname => 'template1'),
+	qr/^0A000/, 'the main database keeps its name, even while its node is stopped');
 $cluster->value($_, 'SELECT raft_start()') foreach $cluster->names;
 origins('x');
 owner($leader, 'ALTER DATABASE x RENAME TO twin');

@@ -379,8 +379,10 @@ sub slow_builds
 {
 	my ($seed) = @_;
 
-	# A transfer waits for the builds.  So seed 1, which the short form runs, crashes the leader.
-	my $event = ('transfer 1 at once', 'crash 0', 'transfer 2 at once', 'crash 1')[ $seed % 4 ];
+	# A transfer waits for the builds.  So seed 1, which the short form runs, crashes the leader.  If
+	# that came back at once, it would lead again, because only it has the indexes.
+	my $event =
+	  ('transfer 1 at once', 'crash 0 for long', 'transfer 2 at once', 'crash 1')[ $seed % 4 ];
 
 	run($_) foreach '-- compare', 'RESET SESSION AUTHORIZATION', @RaftIndexes::create;
 	run("-- $event") if allowed($event =~ s/ .*//r);

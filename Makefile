@@ -97,6 +97,20 @@ $(OBJS): | $(object_directories)
 $(object_directories):
 	@mkdir -p $@
 
+# PostgreSQL's headers include those of the libraries with which it was built, but its packages do not
+# always depend on them.  Name all that are missing, instead of failing in the middle of the build.
+needed_headers = 'postgres.h PostgreSQL' 'libpq-fe.h libpq' \
+	$(if $(filter openssl,$(with_ssl)),'openssl/ssl.h OpenSSL') $(if $(filter yes,$(with_icu)),'unicode/ucol.h ICU')
+
+.PHONY: headers-exist
+$(OBJS): | headers-exist
+headers-exist:
+	@command -v $(firstword $(CC)) >/dev/null || { echo 'The C compiler $(CC) is missing.' >&2; exit 1; }
+	@status=0; for needed in $(needed_headers); do set -- $$needed; \
+		echo "#include <$$1>" | $(CC) $(CPPFLAGS) -E -x c - >/dev/null 2>&1 || { status=1; \
+			echo "The header $$1 is missing or unusable: install the development files of $$2." >&2; }; \
+	done; exit $$status
+
 clean: $(if $(own_goals),clean-simulator)
 
 # Check that the server preloads raft_pg and has no group, unless pg_regress starts a temporary one.

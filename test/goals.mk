@@ -21,6 +21,9 @@
 #                                 random transactions do on a group what they do on a plain server
 #   make check-versions [PG_VERSIONS='15 16 17 18 19' PG_SOURCES='/tree ..' ASSERTIONS=no]
 #                                 make check EXTRA=1 and pg_upgrade on servers built from source
+#   make check-systems [SYSTEMS='bookworm trixie testing' USERS= COMMANDS= MIRROR=]
+#                                 run README's commands in minimal systems, as root and as an
+#                                 ordinary user; needs root
 #   make pg-suites [PG_SOURCE=/tree]
 #                                 run PostgreSQL's own tests on three servers whose leader changes
 #                                 after each, and compare all tables and catalogs
@@ -60,7 +63,7 @@
 
 own_goals = help check check-quick \
 	check-long torture soak differential check-versions pg-suites apps deb rpm check-arm site check-site \
-	check-deb check-containers dist indent demo unit ladder simulate mutants random-mutants bench scripts coverage fuzz explore
+	check-deb check-systems check-containers dist indent demo unit ladder simulate mutants random-mutants bench scripts coverage fuzz explore
 
 # PGXS also defines "check", but only to say that it is not supported.
 ifneq (,$(filter check,$(MAKECMDGOALS)))
@@ -85,6 +88,9 @@ differential:
 
 check-versions:
 	@$(here)/test/versions
+
+check-systems:
+	@$(here)/test/systems
 
 pg-suites:
 	@PG_CONFIG='$(PG_CONFIG)' PG_SOURCE='$(PG_SOURCE)' SUITES='$(SUITES)' PARTS='$(PARTS)' PARALLEL='$(PARALLEL)' $(here)/test/suites/run

@@ -73,33 +73,65 @@ find_server()
     return 1
 }
 
-# Prints the missing packages, one per line.
+# has_header file macro: succeeds if the compiler finds this header of a library, or if the server was
+# built without the library.  The server's pg_config.h defines the macro if it was built with it.
+has_header()
+{
+    # shellcheck disable=SC2046
+    ! grep -q "^#define $2 " "$("$PG_CONFIG" --includedir-server)/pg_config.h" ||
+        gcc $("$PG_CONFIG" --cppflags) -E -x c - <<<"#include <$1>" >/dev/null 2>&1
+}
+
+# missing_packages [tests]: prints a line for each thing that is missing, with Debian's packages for
+# it, a colon, and what it is.
 missing_packages()
 {
     local version
 
-    command -v make >/dev/null || echo make
-    command -v gcc >/dev/null || echo gcc
-    [ -e /usr/include/stdio.h ] || echo libc6-dev
-    if ! find_server; then
+    command -v make >/dev/null || echo 'make: GNU make'
+    command -v gcc >/dev/null || echo 'gcc: the compiler gcc'
+    [ -e /usr/include/stdio.h ] || echo "libc6-dev: the C library's headers"
+    if find_server; then
+        has_header openssl/ssl.h USE_OPENSSL || echo "libssl-dev: OpenSSL's headers"
+        has_header unicode/ucol.h USE_ICU || echo "libicu-dev: ICU's headers"
+    else
+        # Until apt has fetched its lists, we don't know the version.
         version=$(distribution_version)
-        version=${version:-15}
-        printf '%s\n' "postgresql-$version" "postgresql-server-dev-$version" libpq-dev
+        echo "postgresql${version:+-$version}: PostgreSQL 15 or later (or set PG_CONFIG to its pg_config)"
+        echo "postgresql-server-dev-${version:-all}: its server headers, PGXS and pg_regress"
+        echo "libpq-dev: the headers of libpq and OpenSSL"
+        echo "libicu-dev: ICU's headers, if PostgreSQL uses ICU"
     fi
     if [ "${1:-}" = tests ]; then
-        perl -MIPC::Run -MTest::More -e 1 2>/dev/null || echo libipc-run-perl
-        perl -MJSON::XS -e 1 2>/dev/null || echo libjson-xs-perl
-        command -v ccache >/dev/null || echo ccache
-        command -v patch >/dev/null || echo patch
-        command -v openssl >/dev/null || echo openssl
-        command -v pgbackrest >/dev/null || echo pgbackrest
-        command -v barman >/dev/null || echo barman
+        perl -MIPC::Run -MTest::More -e 1 2>/dev/null || echo "libipc-run-perl: Perl, with IPC::Run and Test::More"
+        perl -MJSON::XS -e 1 2>/dev/null || echo "libjson-xs-perl: Perl's JSON::XS"
+        command -v ccache >/dev/null || echo 'ccache: the program ccache'
+        command -v patch >/dev/null || echo 'patch: the program patch'
+        command -v openssl >/dev/null || echo 'openssl: the program openssl'
+        command -v pgbackrest >/dev/null || echo 'pgbackrest: pgBackRest'
+        command -v barman >/dev/null || echo 'barman: Barman'
         PATH=/usr/local/bin:/usr/bin:/bin python3 -c 'import psycopg' 2>/dev/null ||
-            echo python3-psycopg
+            echo 'python3-psycopg: Python 3, with psycopg 3'
     fi
     if [ "$(id -u)" = 0 ]; then
-        command -v setpriv >/dev/null || echo util-linux
+        command -v setpriv >/dev/null || echo 'util-linux: the program setpriv'
     fi
+}
+
+# Prints the names of the packages in this output of missing_packages, on one line.
+package_names()
+{
+    cut -d : -f 1 <<<"$1" | xargs
+}
+
+# Ends the script unless we can install what is missing, which is given as missing_packages prints it.
+require_apt()
+{
+    command -v apt-get >/dev/null || die "install the following, and try again:
+$(sed 's/^\([^:]*\): \(.*\)/    \2; Debian has it in \1/' <<<"$1")"
+    [ "$(id -u)" = 0 ] || die "packages are missing.  Run this as root, or install them:
+    sudo apt-get update
+    sudo apt-get install --no-install-recommends $(package_names "$1")"
 }
 
 # need_packages [tests]: installs missing packages if that is possible.
@@ -111,22 +143,17 @@ need_packages()
     [ "${PG_CONFIG:-pg_config}" = pg_config ] || complete_server "$PG_CONFIG" ||
         die "$PG_CONFIG does not lead to a server with its headers and test programs"
 
-    missing=$(missing_packages "$@" | xargs)
+    missing=$(missing_packages "$@")
     if [ -z "$missing" ]; then
         find_server
         return
     fi
+    require_apt "$missing"
 
-    if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
-        die "these packages are missing: $missing
-Install them (apt-get install $missing), or run this as root."
-    fi
-
-    echo "installing packages: $missing"
+    # Ask again after the update, which may be the first to tell the distribution's version.
     apt-get update -q >"$work/apt.log" 2>&1 || true
-
-    # Before the first update the distribution's version may have been unknown.
-    missing=$(missing_packages "$@" | xargs)
+    missing=$(package_names "$(missing_packages "$@")")
+    echo "installing packages: $missing"
 
     # Install only the programs, without creating and starting a cluster.
     mkdir -p "${conf%/*}"
@@ -140,7 +167,7 @@ Install them (apt-get install $missing), or run this as root."
     fi
     rm -f "$conf"
 
-    missing=$(missing_packages "$@" | xargs)
+    missing=$(package_names "$(missing_packages "$@")")
     [ -z "$missing" ] || die "still missing after the installation: $missing"
     find_server
 }
@@ -156,8 +183,7 @@ install_packages()
             missing="$missing $package"
     done
     [ -n "$missing" ] || return 0
-    [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || die "these packages of Debian are missing:$missing
-Install them (apt-get install --no-install-recommends$missing), or run this as root."
+    require_apt "${missing# }: the tools of this goal"
 
     echo "installing packages:$missing"
     apt-get update -q >"$work/apt.log" 2>&1

@@ -1,4 +1,4 @@
-# All jobs but "containers" and "publish" run as root in a fresh Debian, where the Makefile's goals install what they need.
+# All jobs but "containers" and "publish" run as root in a fresh Debian or Ubuntu, where the Makefile's goals install what they need.
 name: tests
 
 on:
@@ -7,7 +7,7 @@ on:
   pull_request:
   schedule:
     - cron: '17 1 * * *'    # nightly: the long runs
-    - cron: '43 3 * * 0'    # weekly: PostgreSQL's own suites
+    - cron: '43 3 * * 0'    # weekly: PostgreSQL's own suites, and the systems, which change without us
   workflow_dispatch:        # by hand: everything
 
 permissions:
@@ -48,6 +48,38 @@ jobs:
         with:
           name: logs-check-${{ matrix.runner }}
           path: /tmp/raft_pg-*/**/*.log
+
+  systems:
+    name: README's commands on ${{ matrix.system }}, as ${{ matrix.user }}
+    if: github.event_name != 'schedule' || github.event.schedule == '43 3 * * 0'
+    strategy:
+      fail-fast: false
+      matrix:
+        # Debian 12, 13 and testing; Ubuntu 24.04 and 26.04.  Ubuntu 22.04 has only PostgreSQL 14.
+        system: [bookworm, trixie, testing, noble, resolute]
+        user: [root, ordinary]
+        # The container only runs mmdebstrap, which needs the keys of the distribution's archive.
+        include:
+          - { system: bookworm, image: 'debian:13' }
+          - { system: trixie, image: 'debian:13' }
+          - { system: testing, image: 'debian:testing' }
+          - { system: noble, image: 'ubuntu:24.04' }
+          - { system: resolute, image: 'ubuntu:26.04' }
+    runs-on: ubuntu-latest
+    container: { image: '${{ matrix.image }}', options: '--init --privileged' }
+    timeout-minutes: 75
+    steps:
+      - uses: actions/checkout@v4
+      - run: sh -c "$BOOTSTRAP"
+      - run: make check-systems SYSTEMS=${{ matrix.system }} USERS=${{ matrix.user }}
+      - name: Keep the logs
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.system }}-${{ matrix.user }}
+          path: |
+            build/systems/*.log
+            build/systems/*/tmp/raft_pg-*/tap/**/*.log
 
   versions:
     name: PostgreSQL ${{ matrix.version }}, assertions ${{ matrix.assertions }}

@@ -58,10 +58,11 @@ sub lead
 		qr/^$name$/m, "the client finds $name as the leader of $database");
 }
 
+unlike($tour, qr/\d+.main/, 'the steps name no version, because each Debian has another one');
 ok(everywhere('pg_createcluster 15 main --start'), 'each machine has an empty server');
 foreach my $name (@names)
 {
-	append_to_file(localize($name, $_), localize($name, $files{$_})) foreach keys %files;
+	append_to_file(glob(localize($name, $_)), localize($name, $files{$_})) foreach keys %files;
 }
 ok(everywhere($commands), 'the commands for each server succeed');
 RaftDebian::forms_group();

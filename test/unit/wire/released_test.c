@@ -18,7 +18,7 @@
 #define TEXT(text)	{(const uint8_t *) text, sizeof(text) - 1}
 #define MESSAGE(kind)	.type = RAFT_MSG_##kind, .from = 1, .to = 2, .boot = 3, .term = 40, .round = 5
 
-static const uint8_t group[RAFT_GROUP_ID_BYTES] = "a released group";
+static const uint8_t group[RAFT_GROUP_ID_BYTES + 1] = "a released group";
 
 static const RaftEntry entry = {.term = 40,.clock = 21,.wall_clock = 22,.origin = {1, 23, 24},
 .kind = RAFT_ENTRY_COMMAND,.size = 4,.data = (const uint8_t *) "data"};

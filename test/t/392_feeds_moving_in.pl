@@ -1,10 +1,12 @@
 # Moving into a group stalls nowhere without a word.  Adoption refuses a subscription with two_phase.
-# The manual's way from a hosted server works as printed.  What is too large for the log is tried once,
-# and raft_check() names it, as it does a slot that keeps much WAL.
+# The manual's way from a hosted server works as printed, and loses no row of jobs that go on writing and
+# creating partitions.  What is too large for the log is tried once, and raft_check()
+# names it, as it does a slot that keeps much WAL.
 
 use strict;
 use warnings;
 
+use IPC::Run ();
 use PostgreSQL::Test::Utils;
 use RaftExtra;
 use RaftManual;
@@ -72,51 +74,161 @@ $leader = $cluster->wait_leader;
 
 # --- from a hosted server ---
 
+my $shell_directory = PostgreSQL::Test::Utils::tempdir();
+
+# Pastes commands into a shell, which goes on after an error, and returns what they print.  The
+# operator's default database is not the main one.
+sub paste
+{
+	my ($node, $code) = @_;
+	local @ENV{qw(PGHOST PGPORT PGDATABASE)} = ($node->host, $node->port, 'second');
+
+	IPC::Run::run([ 'bash', '-c', "cd '$shell_directory'; $code" ], \undef, '>&', \my $output);
+	return $output;
+}
+
+# Executes steps of the manual, and returns their output.
 sub perform
 {
 	my ($title, @steps) = @_;
 	my $address = 'host=' . $old->host . ' port=' . $old->port;
 
-	return RaftManual::perform(
+	return join "\n",
+	  RaftManual::perform(
 		$cluster, $title,
 		steps            => \@steps,
+		printed_names    => 1,
 		'the old server' => 'publisher',
+		executors        => { sh => \&paste },
 		adapt            => sub { $_[1] =~ s/host=old\.example\.com/$address/r });
+}
+
+# Calls a method of the cluster in the database that is moved.
+sub in_app
+{
+	my ($method, @arguments) = @_;
+	return $cluster->in_database('app', sub { $cluster->$method(@arguments) });
+}
+
+# Jobs that nobody has stopped, one of which has the owner's role.  Each writes in the session that it
+# had before and in a new one, and counts the commits.
+my ($acknowledged, %sessions) = (0);
+
+sub run_jobs
+{
+	foreach my $user (qw(shop admin))
+	{
+		my $fresh = in_app('client', 'publisher', user => $user);
+
+		foreach my $session (grep { $_ } $sessions{$user}, $fresh)
+		{
+			my $result = $session->query(
+				'BEGIN READ WRITE; INSERT INTO public.event (month) SELECT max(month) FROM public.event; COMMIT'
+			);
+			$acknowledged++ if RaftDatabases::describe($result) eq 'ok';
+		}
+		$sessions{$user} = $fresh;
+	}
+	return;
+}
+
+sub add_partition
+{
+	my ($month) = @_;
+	my $create = "CREATE TABLE event_$month PARTITION OF event FOR VALUES IN ($month)";
+
+	$old->safe_psql('app', "SET ROLE admin; $create; INSERT INTO event (month) VALUES ($month)");
+	$acknowledged++;
+	return $create;
 }
 
 $publisher->run(
 	q{DROP PUBLICATION everything; CREATE ROLE admin LOGIN REPLICATION IN ROLE pg_signal_backend;
-	CREATE ROLE shop LOGIN; ALTER DATABASE postgres OWNER TO admin; SET ROLE admin;
+	CREATE ROLE shop LOGIN; ALTER ROLE shop SET search_path = "Odd one", public});
+$publisher->run('CREATE DATABASE app OWNER admin');
+$old->safe_psql(
+	'app', q{ALTER DATABASE app SET TimeZone = 'Asia/Tokyo';
+	ALTER ROLE shop IN DATABASE app SET work_mem = '7MB'; SET ROLE admin;
 	CREATE TABLE item (id serial PRIMARY KEY); CREATE SCHEMA "Odd one";
 	CREATE TABLE "Odd one".note (id int GENERATED ALWAYS AS IDENTITY, item int REFERENCES item);
-	CREATE SEQUENCE unused START 7; GRANT ALL ON item, item_id_seq TO shop;
+	CREATE TABLE event (id serial, month int, at timestamptz DEFAULT now(), PRIMARY KEY (id, month))
+		PARTITION BY LIST (month);
+	CREATE SEQUENCE unused START 7; GRANT ALL ON event, event_id_seq TO shop;
 	INSERT INTO item SELECT FROM generate_series(1, 300); INSERT INTO "Odd one".note (item) TABLE item;
-	RESET ROLE});
+	CREATE UNLOGGED TABLE cache AS SELECT 1 AS id; SELECT lo_from_bytea(4711, 'picture');
+	CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM item;
+	CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.at = clock_timestamp(); RETURN NEW; END';
+	CREATE TRIGGER stamp BEFORE INSERT ON event FOR EACH ROW EXECUTE FUNCTION stamp();
+	ALTER TABLE item ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY});
+add_partition(1);
 lead('CREATE ROLE admin; CREATE ROLE shop LOGIN');
-$publisher->run('ALTER TABLE item ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY');
-is( join('', sort split /\n/, join "\n", perform('Copy the hosted database', 1)),
-	'"Odd one".note|no keyitem|row security',
-	'the manual finds a table without a key, and one whose rows a policy would hide');
-$publisher->run(
-	'ALTER TABLE "Odd one".note REPLICA IDENTITY FULL;
+is( join(', ', sort split /\n/, perform('Copy the hosted database', 1)),
+	'"Odd one".note|no key, 1|large objects, cache|unlogged, item|row security, total|materialized view',
+	'the manual finds all that a subscription could not carry');
+$old->safe_psql(
+	'app', 'ALTER TABLE "Odd one".note REPLICA IDENTITY FULL;
 	ALTER TABLE item DISABLE ROW LEVEL SECURITY, NO FORCE ROW LEVEL SECURITY');
-perform('Copy the hosted database', 2 .. 4);
-await(q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
-is(join('', perform('Copy the hosted database', 5)), '', 'all tables are copied');
+perform('Copy the hosted database', 2);
+add_partition(2);    # the group gets this one with the schema, but it is not published
+unlike(perform('Copy the hosted database', 3, 4),
+	qr/error/i, 'the steps in a shell work whatever its default database is');
+run_jobs();
+in_app('wait_for', $leader, q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
+is(perform('Copy the hosted database', 5), '', 'all tables are copied');
+is( in_app(
+		'value', $leader,
+		q{SELECT concat_ws(' ', current_setting('TimeZone'), current_setting('work_mem'),
+		current_setting('search_path'))}, user => 'shop'),
+	'Asia/Tokyo 7MB "Odd one", public',
+	'the group has the settings of the database and of the roles');
 
-my $forgotten = $cluster->client('publisher', user => 'shop');
-$forgotten->query('BEGIN; INSERT INTO item DEFAULT VALUES; COMMIT;' x 100);
-perform('Cut over to the group', 1 .. 4);
-ok( $forgotten->query('SELECT')->{lost}
-	  && $cluster->error('publisher', 'INSERT INTO item DEFAULT VALUES', user => 'shop') =~
-	  /^25006/,
-	'after the cutover, the old server takes no writes');
-is( $cluster->value(
-		$leader, q{SELECT concat_ws(' ', count(*), nextval('item_id_seq'),
-		nextval('"Odd one".note_id_seq'), nextval('unused')) FROM item}),
-	'400 401 301 7',
-	'the group has all rows, and continues the sequences');
+my $create = add_partition(3);
+like(
+	perform('Cut over to the group', 1),
+	qr/^> CREATE TABLE public.event_3 /m,
+	'the cutover shows a partition that is missing in the group');
+like(
+	perform('Cut over to the group', 4),
+	qr/relation "public.event_3" does not exist/,
+	'rows are not left out silently if the operator overlooks that partition');
+in_app('execute', $leader, $create);
+
+foreach my $step (2 .. 5)
+{
+	run_jobs();
+	unlike(perform('Cut over to the group', $step),
+		qr/error/i, "step $step of the cutover reports no error");
+}
+run_jobs();
+is( perform('Cut over to the group', 6),
+	"all tables are equal\n",
+	'the cutover ends with a comparison');
+run_jobs();
+is_deeply([ grep { $_ } values %sessions ], [], 'after the cutover, the old server admits no job');
+in_app('becomes', \@all, 'SELECT count(*) FROM event', $acknowledged,
+	'all servers have each row that a job has committed with BEGIN READ WRITE, also in new partitions'
+);
+is( in_app(
+		'value', $leader,
+		q{SELECT concat_ws(' ', nextval('item_id_seq'), nextval('"Odd one".note_id_seq'),
+		nextval('unused'), (TABLE cache), (TABLE total), encode(lo_get(4711), 'escape'))}),
+	'301 301 7 1 300 picture',
+	'the group continues the sequences, and has unlogged rows, materialized views and large objects'
+);
 is($publisher->slots, '', 'no slot remains on the old server');
+
+my ($open, $unlock) =
+  RaftManual::section('Go back to the old server', 1) =~ /`((?:ALTER|DROP) .*?)`/g;
+$publisher->run("SET ROLE admin; $open; RESET ROLE");
+in_app('execute', $leader, q{UPDATE event_2 SET at = at + '1 ms'; SELECT lo_put(4711, 0, 'm')});
+$old->safe_psql('app', 'SET ROLE admin; CREATE TABLE late ()');
+is( join(', ',
+		perform('Cut over to the group', 6) =~ /^(?:< )?((?<=< )[^|]+|all tables are equal)/mg),
+	'"Odd one".note_id_seq, public.event_2, public.item_id_seq, public.late, public.unused, large objects',
+	'the comparison names each table, sequence and large object that differs');
+$publisher->run($open);
+is($old->psql('app', "SET ROLE admin; $unlock; INSERT INTO item DEFAULT VALUES"),
+	0, 'the old server takes writes again if one goes back');
 
 # --- too large for the log ---
 
@@ -136,7 +248,6 @@ sub attempts
 }
 
 my $fill = q{INSERT INTO large SELECT repeat(md5(i::text), 30) FROM generate_series(1, 6000) i};
-$old->safe_psql('template1', 'ALTER DATABASE postgres RESET ALL');
 $old->safe_psql(
 	'postgres',
 	"CREATE TABLE large (filler text); $fill; CREATE TABLE small AS SELECT 1 AS id;

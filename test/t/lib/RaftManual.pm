@@ -14,7 +14,8 @@ RaftManual - executes the tasks in doc/ as printed
 =head1 DESCRIPTION
 
 A task is a section of numbered steps, and is named by its heading.  Each step begins in bold with
-where to do it and as which role.  The manual's database "app" is "postgres" here.
+where to do it and as which role.  The manual's database "app" is "postgres" here, unless a script
+asks for the printed names.
 
 A step can have blocks of SQL, settings (conf), shell commands (sh) and Python, and as text, lines
 of pg_hba.conf or .pgpass, or a connection string.
@@ -125,12 +126,13 @@ sub words
 # The text of the section with this heading, with its code not indented.
 sub section
 {
-	my ($title) = @_;
-	my @pages   = map { slurp_file($_) } glob "$top/doc/*/*.md";
-	my @found   = map { /^## \Q$title\E\n(.*?)(?=^## |\z)/ms } @pages;
+	my ($title, $printed_names) = @_;
+	my @pages = map { slurp_file($_) } glob "$top/doc/*/*.md";
+	my @found = map { /^## \Q$title\E\n(.*?)(?=^## |\z)/ms } @pages;
 
 	die "the manual needs exactly one section \"$title\"" if @found != 1;
-	return $found[0] =~ s/^   //mgr =~ s/\bapp\b/postgres/gr;
+	$found[0] =~ s/\bapp\b/postgres/g if !$printed_names;
+	return $found[0] =~ s/^   //mgr;
 }
 
 # The blocks of code of a task, for this node and, if it joins, a member.
@@ -214,7 +216,7 @@ sub do_sql
 	my ($node, $code, $step) = @_;
 
 	return execute($step, with_secret($code), qw(psql -XAtq -v ON_ERROR_STOP=1 -U),
-		$step->{role}, '-d', $node->connstr('postgres'));
+		$step->{role}, '-d', $node->connstr($step->{database} // 'postgres'));
 }
 
 # A server that is not running starts with these settings.
@@ -308,7 +310,8 @@ sub executor
 # Executes the blocks of each step, where and as whom it says; one that fails is a failed test.
 # Options: steps (the numbers of those to do, if not all), python (code that calls what a block
 # defines), adapt (a function that gets a node's name and a block, and returns the block with what
-# else differs in the test), executors ({language => function}, in place of those above), and further
+# else differs in the test), executors ({language => function}, in place of those above), printed_names
+# ("app" is a database of its own, and SQL runs in the database that its step names), and further
 # places, each with a name or a function that returns names.  Returns the output of each block of
 # SQL, connection string and Python program, on the last node.
 sub perform
@@ -316,12 +319,14 @@ sub perform
 	my ($cluster, $title, %options) = @_;
 	my @outputs;
 
-	foreach my $text (grep { /^```/m } split /^(?=\d+\. )/m, section($title))
+	foreach
+	  my $text (grep { /^```/m } split /^(?=\d+\. )/m, section($title, $options{printed_names}))
 	{
 		my ($number, $place, $as) = $text =~ s/\s+/ /gr =~ /^(\d+)\. \*\*On ([^,*]*)(.*?)\*\*/
 		  or die "a step of \"$title\" does not say where to do it";
 		my $role = $as =~ /as `(\w+)`/ ? $1 : getpwuid($<);
 
+		($options{database}) = $as =~ /in `(\w+)`/ if $options{printed_names};
 		next if $options{steps} && !grep { $_ == $number } @{ $options{steps} };
 		foreach my $block (pairs $text =~ /$fenced/g)
 		{

@@ -146,6 +146,21 @@ check_prepared(void)
 }
 
 /*
+ * If this node is the last member, waits until it has applied its log, and raises an ERROR after
+ * raft_pg.wait_timeout.  The log goes away with the extension, and may hold the only copy of
+ * acknowledged transactions, for example right after raft_recover() on a follower that was behind.
+ * We don't wait for a stopped node, so raft_stop() is the way out if an entry can never be applied.
+ */
+static void
+apply_remaining_entries(void)
+{
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+
+	if (group != NULL && raft_group_is_running(group) && raft_database_is_alone(MyDatabaseId))
+		(void) raft_read_barrier(group, raft_deadline_in(raft_wait_timeout_ms));
+}
+
+/*
  * Stops the node, removes the database's security label, and drops the extension.  With "cascade",
  * that includes the user's objects that depend on it.
  */
@@ -220,8 +235,12 @@ raft_leave_database(RaftCall *call)
 		check_dependents();
 	if (call->acts)
 		leave(call->cascade, NULL);
-	else if (!call->cascade)
-		check_prepared();
+	else
+	{
+		apply_remaining_entries();
+		if (!call->cascade)
+			check_prepared();
+	}
 }
 
 void

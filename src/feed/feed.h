@@ -29,6 +29,13 @@ extern void raft_feed_mark(RaftIndex first, RaftIndex last, RaftEventsKind event
 						   TransactionId xid, uint32 padding);
 
 /*
+ * Writes a WAL record that adds "amount" to the reasons for which this node may decode the (sub)transaction
+ * "xid" differently from others, unless the database has no slot of a feed.  Each message and TRUNCATE record
+ * counts as one reason by itself, and -1 cancels that.  See replication/writeset/divergence.c.
+ */
+extern void raft_feed_count_divergence(TransactionId xid, int32 amount);
+
+/*
  * Starts or wakes the keeper if the database has feeds or their slots, and gives it time to create
  * those that are missing.  For the applier, outside a transaction.
  */

@@ -7,7 +7,7 @@
  *
  * 		end of entry i - p - 1  <  events of entry i  <  commit of entry i  <  end of entry i
  *
- * Those of events differ between nodes.  The others are the same everywhere.
+ * All nodes give the same positions, except to the events of a transaction that they may decode differently.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,6 +20,7 @@
 #include "replication/writeset/row_versions.h"
 #include "server/proposal/propose.h"
 #include "standby/standby.h"
+#include "utils/hsearch.h"
 
 /* --- entries.c --- */
 
@@ -128,10 +129,15 @@ typedef struct RaftFeedReader
 	XLogRecPtr	position;		/* of the message that is being written */
 	RaftMarker	marker;			/* the last one that was read */
 	bool		skips;			/* the current record is a commit that the consumer must not see */
+	bool		is_divergent;	/* it commits what other nodes may decode differently */
+	HTAB	   *divergences;	/* the running transactions for which that holds so far */
 	uint32		n_padding;		/* so many entries up to "done" are padding */
 	RaftIndex	passed;			/* the highest entry whose commit was decoded */
 	List	   *points;			/* to which the slot can advance later, oldest first */
 } RaftFeedReader;
+
+/* Updates "is_divergent" and "divergences" for the record that the reader has just read (markers.c). */
+extern void raft_marker_track_divergence(RaftFeedReader *reader);
 
 typedef enum RaftReadResult
 {

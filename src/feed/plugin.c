@@ -34,15 +34,20 @@ static RaftNodeId node_id;
 static OutputPluginCallbacks plugin;	/* the consumer's */
 static ReorderBufferTXN shown;	/* what that gets in place of the current transaction */
 static uint64 n_events;			/* of that transaction, so far */
+static uint32 node_bits;		/* the lowest bits of their positions; 0 unless it is divergent */
 
 /* --- callbacks --- */
 
 /*
  * Returns the position of the next event, and makes it that of the output.
  *
- * Debezium resumes inside a transaction, after the event with the position that it has stored, and
- * otherwise repeats the transaction.  Nodes can differ in the order of events, so the lowest bits say
- * which node has decoded this one.
+ * The position follows from the event's number, so an event that comes again after a failover has the
+ * position that it had before, and a sink can recognize it.
+ *
+ * But Debezium resumes inside a transaction, after the event with the position that it has stored.  It
+ * would miss an event if that position named a later one here.  So if we may decode the transaction
+ * differently from other nodes, we put our node's id into the lowest bits.  Debezium then does not find
+ * its position, and repeats the transaction.
  *
  * Nobody can reserve positions for the rows that a command will write.  If there are too many, the last
  * position is used again.
@@ -59,7 +64,7 @@ next_position(void)
 				(errmsg("the remaining changes of the transaction that ends at %X/%X have the same position",
 						LSN_FORMAT_ARGS(shown.end_lsn))));
 	reader->position = raft_position_of(reader->done - reader->marker.padding) +
-		RAFT_ID_MODULUS * Min(n_events, last) + node_id % RAFT_ID_MODULUS;
+		RAFT_ID_MODULUS * Min(n_events, last) + node_bits;
 	return reader->position;
 }
 
@@ -124,7 +129,7 @@ shut_down(LogicalDecodingContext *context)
 /*
  * Makes DecodeCommit() forget a transaction that is not for the consumer, without replaying it.
  *
- * An applier commits without the leader's replication origin, so we pass on one that stands for
+ * If an applier has committed without the leader's replication origin, we pass on one that stands for
  * any.  A subscriber with origin = none would otherwise get its own changes back after a failover.
  */
 static bool
@@ -132,7 +137,7 @@ is_filtered(LogicalDecodingContext *context, uint16 origin)
 {
 	if (context->write != write_message || reader->skips)
 		return true;
-	if (reader->marker.events == RAFT_EVENTS_WITH_ORIGIN &&
+	if (origin == 0 && reader->marker.events == RAFT_EVENTS_WITH_ORIGIN &&
 		XLogRecGetXid(context->reader) == reader->marker.xid)
 		origin = DoNotReplicateId;
 	return plugin.filter_by_origin_cb != NULL && plugin.filter_by_origin_cb(context, origin);
@@ -141,14 +146,18 @@ is_filtered(LogicalDecodingContext *context, uint16 origin)
 /*
  * Begins a transaction.  Like its commit, that has the same position on all nodes.  pgcopydb replaces
  * the messages that it gets again by their positions, and would keep a BEGIN whose commit is gone.
+ *
+ * A plugin that asks for the rows of rewrites also gets those of our own tables, which differ on each node.
  */
 static void
 show_begin(LogicalDecodingContext *context, ReorderBufferTXN *transaction)
 {
 	raft_assert(transaction->xid == reader->marker.xid && reader->marker.first == reader->done + 1);
+	raft_assert(node_id % RAFT_ID_MODULUS != 0);
 	n_events = 0;
+	node_bits = reader->is_divergent || context->options.receive_rewrites ? node_id % RAFT_ID_MODULUS : 0;
 	shown = *transaction;
-	shown.first_lsn = reader->position = next_position() - node_id % RAFT_ID_MODULUS;
+	shown.first_lsn = reader->position = next_position() - node_bits;
 	shown.end_lsn = raft_position_of(reader->marker.last);
 	shown.final_lsn = shown.end_lsn - RAFT_COMMIT_BYTES;
 	plugin.begin_cb(context, &shown);

@@ -104,6 +104,7 @@ raft_reader_next(RaftFeedReader *reader)
 	if (decoded >= reader->end)
 		return reader->done < reader->visible ? RAFT_READ_GAP : RAFT_READ_END;
 	kind = raft_marker_read(wal, &reader->marker);
+	raft_marker_track_divergence(reader);
 	if (commits_entries(reader, kind))
 	{
 		if (reader->passed <= reader->feed.reached && marker->last > reader->feed.reached)
@@ -155,6 +156,7 @@ raft_reader_run(RaftFeedReader *reader, void (*body) (RaftFeedReader *reader))
 	raft_reader_extend(reader, 0);
 	reader->context = reader->write != NULL ? raft_plugin_start(reader) :
 		CreateDecodingContext(InvalidXLogRecPtr, NIL, true, &raft_local_wal, NULL, NULL, NULL);
+	reader->divergences = NULL;
 	XLogBeginRead(reader->context->reader, MyReplicationSlot->data.restart_lsn);
 	InvalidateSystemCaches();
 	PG_TRY();

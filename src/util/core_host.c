@@ -187,7 +187,7 @@ raft_context_leave(MemoryContext context)
 }
 
 /* The functions that raft_forget_at_xact_end() was given in this transaction. */
-static void (*forgetting[8]) (void);
+static void (*forgetting[12]) (void);
 static int	n_forgetting = 0;
 
 /* Calls these functions; a reset callback of TopTransactionContext. */

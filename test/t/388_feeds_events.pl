@@ -1,5 +1,6 @@
 # A slot of the group delivers what a plain server's would, and a position names one event: in a
-# transaction of any size, and on every node.
+# transaction of any size, and on every node.  An event that comes again has the same position, unless
+# the nodes may decode its transaction differently.
 
 use strict;
 use warnings;
@@ -116,6 +117,94 @@ ok(lines(@$had) ne lines(@$again), 'two followers can delete rows in different o
 my %deleted = map { $_->[1] => 1 } RaftEvents::resume([ @$had[ 0 .. 499 ] ], $again);
 is(scalar keys %deleted,
 	1000, 'a consumer misses no deletion if it resumes on a node with another order of rows');
+
+# --- which positions are the same on the next leader ---
+
+$cluster->define(
+	q{CREATE FUNCTION emit_in_c(boolean, text, text, boolean) RETURNS pg_lsn LANGUAGE internal
+		AS 'pg_logical_emit_message_text';
+	SET LOCAL ROLE writer;
+	CREATE TABLE outbox (id int PRIMARY KEY); CREATE TABLE audit (id int); CREATE TABLE watched (id int);
+	CREATE TABLE audited (id int); CREATE TABLE cleared (id int); CREATE TABLE doomed (id int);
+	CREATE TABLE renamed (id int); CREATE TABLE indexed (id int); CREATE TABLE empty (id int) PARTITION BY LIST (id);
+	CREATE FUNCTION note() RETURNS boolean LANGUAGE sql AS 'INSERT INTO audit VALUES (0) RETURNING false';
+	CREATE FUNCTION noting() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM note(); RETURN new; END';
+	CREATE TRIGGER a BEFORE INSERT ON audited FOR EACH ROW EXECUTE FUNCTION noting();
+	CREATE TRIGGER "A" AFTER INSERT ON watched FOR EACH ROW WHEN (note()) EXECUTE FUNCTION noting();
+	CREATE TRIGGER a AFTER TRUNCATE ON empty EXECUTE FUNCTION noting()});
+
+my $message = q{SELECT pg_logical_emit_message(true, 'outbox', 'paid')};
+my %alike   = (
+	'one row'               => 'INSERT INTO outbox VALUES (0)',
+	'a large transaction'   => 'INSERT INTO outbox SELECT generate_series(1, 9000)',
+	'updates and deletions' =>
+	  'UPDATE outbox SET id = -id WHERE id < 99; DELETE FROM outbox WHERE id % 7 = 1',
+	'a row that is deleted' =>
+	  'INSERT INTO outbox VALUES (10000); DELETE FROM outbox WHERE id = 10000',
+	'rows of a trigger'      => 'INSERT INTO audited VALUES (1), (2)',
+	'TRUNCATE'               => 'TRUNCATE cleared; INSERT INTO cleared VALUES (1)',
+	'rows after DDL'         => 'ALTER TABLE audit ADD note text; INSERT INTO audit VALUES (1)',
+	'a prepared transaction' =>
+	  "BEGIN; INSERT INTO audit VALUES (2); $message; PREPARE TRANSACTION 'x'",
+	'messages beside savepoints' =>
+	  "BEGIN; $message; SAVEPOINT a; INSERT INTO audit VALUES (3); $message; RELEASE a; INSERT INTO audit VALUES (4);
+		SAVEPOINT b; $message; TRUNCATE cleared; ROLLBACK TO b; COMMIT");
+my $rows      = 'INSERT INTO audit VALUES (5), (6)';
+my %different = (
+	'a message of C code'         => "SELECT emit_in_c(true, 'outbox', 'paid', false); $rows",
+	'a new table'                 => "CREATE TABLE newborn AS SELECT 1 id; $rows",
+	'a new table that is emptied' =>
+	  "CREATE TABLE stillborn AS SELECT 1 id; DELETE FROM stillborn; $rows",
+	'a new table that becomes unlogged' =>
+	  "CREATE TABLE fleeting AS SELECT 1 id; ALTER TABLE fleeting SET UNLOGGED; $rows",
+	'rows before TRUNCATE' => "INSERT INTO cleared VALUES (2); TRUNCATE cleared; $rows",
+	'rows before DROP'     => "INSERT INTO doomed VALUES (1); DROP TABLE doomed; $rows",
+	'rows before a rename' =>
+	  'INSERT INTO renamed VALUES (1); ALTER TABLE renamed RENAME id TO key',
+	'a net effect' =>
+	  "INSERT INTO indexed VALUES (1), (1); DELETE FROM indexed; CREATE UNIQUE INDEX ON indexed (id); $rows",
+	"rows of a trigger's condition"           => 'INSERT INTO watched VALUES (1)',
+	'rows of an AFTER TRUNCATE trigger'       => 'TRUNCATE empty',
+	'a prepared transaction with a new table' =>
+	  "BEGIN; CREATE TABLE unborn AS SELECT 1 id; $rows; PREPARE TRANSACTION 'x'");
+
+my $known = 0;
+
+# Commits a transaction, and returns its events.
+sub commit_and_peek
+{
+	my ($sql) = @_;
+
+	writer()->run($sql, $sql =~ /PREPARE/ ? q{COMMIT PREPARED 'x'} : ());
+	my @all   = events('peek');
+	my @range = ($known .. $#all);
+	$known = @all;
+	return [ @all[@range] ];
+}
+
+my @names = ((sort keys %alike), (sort keys %different));
+my %had   = map { $_ => commit_and_peek($alike{$_} // $different{$_}) } @names;
+lead($first);
+my %line_at = map { @$_ } events('peek');
+lead($second);
+events('get');
+
+# Returns the names of the transactions for one of whose events the function is true.
+sub having
+{
+	my ($test, %transactions) = @_;
+
+	return join '; ', grep {
+		grep { $test->(@$_) }
+		  @{ $had{$_} }
+	} sort keys %transactions;
+}
+
+is(join('; ', grep { !@{ $had{$_} } } @names), '', 'each of these transactions has events');
+is(having(sub { ($line_at{ $_[0] } // '') ne $_[1] }, %alike),
+	'', 'the next leader repeats each event with the position that it had before');
+is(having(sub { $line_at{ $_[0] } }, %different),
+	'', 'the next leader uses other positions for what it may decode differently');
 
 # --- messages that are not transactional ---
 

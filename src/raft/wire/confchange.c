@@ -122,11 +122,11 @@ is_same(const RaftMemberInfo *a, const RaftMemberInfo *b)
 		memcmp(a->conninfo, b->conninfo, a->conninfo_size) == 0;
 }
 
-/* Returns an id that was never used, and differs from those of the members modulo RAFT_ID_MODULUS. */
+/* Returns an id that was never used, and differs from 0 and those of the members modulo RAFT_ID_MODULUS. */
 static RaftNodeId
 assign_id(RaftMembers *members)
 {
-	uint32_t	used = 0;
+	uint32_t	used = 1;
 
 	for (uint32_t i = 0; i < members->n; i++)
 		used |= 1U << members->item[i].id % RAFT_ID_MODULUS;

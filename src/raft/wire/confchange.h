@@ -24,8 +24,8 @@
 #include "raft/wire/config.h"
 
 /*
- * The ids of a configuration's members differ modulo this number.  So four bits of a position are enough
- * to say which member has decoded an event (feed/plugin.c).
+ * The ids of a configuration's members differ modulo this number, and none is a multiple of it.  So four bits
+ * of a position are enough to say which member has decoded an event, with 0 for any (feed/plugin.c).
  */
 #define RAFT_ID_MODULUS		(RAFT_MAX_MEMBERS + 1)
 

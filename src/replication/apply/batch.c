@@ -30,6 +30,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/pressure.h"
+#include "replication/writeset/divergence.h"
 #include "replication/writeset/events.h"
 #include "storage/proc.h"
 #include "util/assert.h"
@@ -229,6 +230,8 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	raft_applied_store(stored, &run->applied);
 	if (n == 1 && !raft_is_command(last))
 		events = run->events;
+	else
+		raft_divergence_mark(); /* each node executes a command with its own plans */
 	raft_feed_hooks.mark(run->batch->first, run->applied.index, events, GetTopTransactionId(),
 						 n == 1 ? run->padding : 0);
 }

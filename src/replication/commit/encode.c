@@ -21,6 +21,7 @@
 #include "replication/order/commit_locks.h"
 #include "replication/order/pressure.h"
 #include "replication/origin.h"
+#include "replication/writeset/divergence.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/padding.h"
@@ -43,7 +44,10 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 	raft_writeset_encode(stream);
 	raft_large_objects_encode(stream);
 	if (raft_keeps_events())
+	{
+		raft_divergence_check_written();
 		raft_padding_encode(&stream->data, raft_chunks_size() == 0);
+	}
 	if (raft_chunks_size() > 0 || raft_sequence_use_exists() || raft_catalog_needs_entry())
 	{
 		group = raft_group_require_data("COMMIT");

@@ -30,6 +30,7 @@
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/writeset/apply.h"
 #include "replication/writeset/decode.h"
+#include "replication/writeset/divergence.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/prefetch.h"
 #include "replication/writeset/search.h"
@@ -430,6 +431,8 @@ write_row(RaftTarget *target, RaftDecoder *decoder)
 	if (decoder->has_events &&
 		(raft_search_postponed(target->search) > 0 || !OidIsValid(raft_search_index(target->search))))
 		end_unindexed(target, operation);
+	if (raft_search_postponed(target->search) > 0)
+		raft_divergence_mark(); /* the scan will change these rows in the order of our heap */
 	if (raft_search_is_full(target->search))
 		raft_target_change_postponed(target);
 	return true;

@@ -15,6 +15,7 @@
 #include "mb/pg_wchar.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/bytes.h"
+#include "replication/writeset/divergence.h"
 #include "replication/writeset/encode.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
@@ -96,7 +97,7 @@ raft_output_is_full(const RaftOutput *output)
  *
  * Nothing is sent if the table was dropped, or has another file by now.  (A replicated table that
  * was rewritten is sent as a whole instead; see catalog/files.h.) Large objects are left to
- * large_objects.c.
+ * large_objects.c.  This node's slots still deliver the events that we leave out.
  *
  * If we still hold the lock that begin_write() in capture.c took, we do not lock the table again,
  * which would cost more than encoding a row.
@@ -117,6 +118,8 @@ encode_file(RaftTableWrites *writes, const RaftRowEvent *events, int64 n, RaftOu
 		raft_output_begin_segment(output);
 	}
 	table = is_locked ? RelationIdGetRelation(oid) : try_table_open(oid, AccessShareLock);
+	if (n > 0 && (table == NULL || table->rd_rel->relfilenode != writes->file.file))
+		raft_divergence_mark();
 	if (table == NULL)
 		return;
 	raft_assert(CheckRelationLockedByMe(table, AccessShareLock, true));
@@ -218,6 +221,8 @@ raft_writeset_encode(RaftStream *stream)
 	files = raft_tables_in_order();
 	events = raft_keeps_events() ? raft_events_collect(&n, true) : NULL;
 	n_first = raft_count_first_events(files, events, n);
+	if (n_first > 0)
+		raft_divergence_mark();
 	encode_event_subset(events, n_first, WITHOUT_FUNCTIONS, &output);
 	encode_files(files, true, &output);
 	encode_event_subset(events, n_first, WITH_FUNCTIONS, &output);

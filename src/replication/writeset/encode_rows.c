@@ -39,6 +39,7 @@
 #include "miscadmin.h"
 #include "replication/order/pressure.h"
 #include "replication/writeset/bytes.h"
+#include "replication/writeset/divergence.h"
 #include "replication/writeset/encode.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/layout.h"
@@ -669,6 +670,14 @@ encode_table(Relation table, RaftTableWrites *writes, RaftOutput *output, bool o
 		send_old(&source);
 		send_new(&source);
 	}
+
+	/*
+	 * Our own WAL has each single change, even of rows that are gone again, or that a REFRESH has
+	 * replaced.
+	 */
+	if (raft_keeps_events() && (source.has_rows || writes->as_net_effect || raft_is_current_xid(writes->replaced)) &&
+		(raft_count_decoded_rows(RelationGetRelid(table)) > 0 || table->rd_rel->relkind == RELKIND_MATVIEW))
+		raft_divergence_mark();
 	if (!source.has_rows && source.is_emptied)
 		send_table_header(&source);
 	end_source(&source);

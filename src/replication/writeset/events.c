@@ -30,6 +30,7 @@
 #include "replication/message.h"
 #include "replication/slot.h"
 #include "replication/writeset/bytes.h"
+#include "replication/writeset/divergence.h"
 #include "replication/writeset/identity.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/padding.h"
@@ -39,6 +40,7 @@
 #include "replication/writeset/writeset.h"
 #include "server/tables/node.h"
 #include "storage/lmgr.h"
+#include "tcop/utility.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
 #include "util/table_storage.h"
@@ -68,6 +70,8 @@ static struct
 	int64		n_sent;			/* number of leading events that have been collected */
 	int64		allocated;		/* capacity of the array */
 	List	   *truncates;		/* the RaftLogicalRecord of each TRUNCATE */
+	XLogRecPtr	last_lsn;		/* XactLastRecEnd when the last event was appended */
+	CommandId	last_command;	/* the command that was running then */
 }			state;
 
 /* --- while the transaction runs --- */
@@ -87,6 +91,13 @@ allocate(Size size)
 	return MemoryContextAllocZero(TopTransactionContext, size);
 }
 
+/* Returns the id of the innermost command that is running. */
+static CommandId
+running_command(void)
+{
+	return ActiveSnapshotSet() ? GetActiveSnapshot()->curcid : FirstCommandId;
+}
+
 /*
  * Appends an event of the current (sub)transaction, and returns it with invalid TIDs.  Pass
  * "writes" for the change of a row, or else "record".
@@ -103,6 +114,10 @@ append(RaftTableWrites *writes, RaftLogicalRecord *record)
 		state.allocated = allocated;
 	}
 	raft_padding_count_event(record != NULL);
+	if (record != NULL)
+		raft_divergence_note_record();
+	state.last_lsn = XactLastRecEnd;
+	state.last_command = running_command();
 	state.events[state.n] =
 		(RaftRowEvent) {.xid = GetCurrentTransactionId(),.writes = writes,.record = record};
 	return &state.events[state.n++];
@@ -140,6 +155,8 @@ append_truncate(const xl_heap_truncate *truncate, XLogRecPtr lsn)
 		if (earlier->lsn == lsn)
 			return;
 	}
+	if (state.last_lsn > lsn)
+		raft_divergence_mark(); /* an AFTER TRUNCATE trigger has already added events */
 	record = allocate(sizeof(RaftLogicalRecord));
 	record->lsn = lsn;
 	record->flags = truncate->flags;
@@ -210,6 +227,8 @@ raft_events_utility(const RaftUtility *call)
 	const TruncateStmt *statement = (const TruncateStmt *) call->planned->utilityStmt;
 	XLogRecPtr	since = IsA(statement, TruncateStmt) && !RecoveryInProgress() ? GetXLogInsertRecPtr() : 0;
 
+	if (state.n > 0 && GetCommandLogLevel((Node *) statement) == LOGSTMT_DDL)
+		raft_divergence_note_later_ddl();
 	raft_utility_next(call);
 	foreach_node(RangeVar, name, since != 0 && raft_keeps_events() ? statement->relations : NIL)
 	{
@@ -270,7 +289,7 @@ record_identity(Relation table, RaftTableWrites *writes)
 void
 raft_events_add_write(Relation table, RaftTableWrites *writes, ItemPointer old, ItemPointer new)
 {
-	CommandId	command = ActiveSnapshotSet() ? GetActiveSnapshot()->curcid : FirstCommandId;
+	CommandId	command = running_command();
 	RaftRowEvent *event;
 
 	if (old == NULL && new == NULL)
@@ -278,6 +297,8 @@ raft_events_add_write(Relation table, RaftTableWrites *writes, ItemPointer old, 
 	if (old != NULL && raft_has_replica_identity(table))
 		record_identity(table, writes);
 	writes->is_out_of_order |= command < writes->ahead_command;
+	if (command < state.last_command)
+		raft_divergence_check_nested(table, writes->calls_functions);
 	if (raft_uncaptured_exist(table))
 		writes->ahead_command = command;
 	if (writes->end_event <= state.n_sent)
@@ -377,8 +398,13 @@ raft_events_collect(int64 *n, bool is_commit)
 		bool		has_old = ItemPointerIsValid(&event->old);
 		bool		has_new = ItemPointerIsValid(&event->new);
 
-		if (!raft_is_current_xid(event->xid) || (writes != NULL && i < writes->first_event))
+		if (!raft_is_current_xid(event->xid))
 			continue;
+		if (writes != NULL && i < writes->first_event)
+		{
+			raft_divergence_mark();
+			continue;
+		}
 		if (writes != NULL)
 		{
 			writes->n_versions += has_old + has_new;
@@ -481,6 +507,8 @@ raft_logical_record_encode(const RaftLogicalRecord *record, StringInfo out)
 	{
 		if (raft_is_replicated(table))
 			pq_sendint32(out, table);
+		else
+			raft_divergence_mark();
 	}
 	raft_segment_end(out, begin);
 }
@@ -499,11 +527,15 @@ raft_logical_record_apply(const RaftSegment *segment)
 		const char *prefix = pq_getmsgrawstring(&in);
 
 		(void) raft_log_message(prefix, in.data + in.cursor, in.len - in.cursor);
+		raft_divergence_note_record();
 		return;
 	}
 	while (in.cursor < in.len)
 		tables = lappend_oid(tables, pq_getmsgint(&in, sizeof(Oid)));
+	if (tables == NIL)
+		return;
 	raft_storage_log_truncate(tables, flags);
+	raft_divergence_note_record();
 }
 
 bool

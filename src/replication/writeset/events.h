@@ -76,7 +76,8 @@ extern void raft_events_add_write(Relation table, RaftTableWrites *writes, ItemP
  * Appends an event for a TRUNCATE of this table (InvalidOid = any) that began when the WAL had reached
  * "since", unless a capture trigger has done that.  A partitioned table has no such trigger, and need not
  * have a partition that has one.
- * raft_events_utility() is the utility handler that calls this for a statement.
+ * raft_events_utility() is the utility handler that calls this for a statement.  It also notes DDL that follows
+ * an event.
  */
 extern void raft_events_after_truncate(Oid table, XLogRecPtr since);
 extern void raft_events_utility(const RaftUtility *call);

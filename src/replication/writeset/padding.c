@@ -48,9 +48,8 @@ raft_padding_count_event(bool is_record)
 	counts.n_records += is_record;
 }
 
-/* Returns the rows that the transaction has written in a relation, if logical decoding shows them. */
-static int64
-count_decoded_rows(Oid oid)
+int64
+raft_count_decoded_rows(Oid oid)
 {
 	int64		rows = oid < FirstNormalObjectId ? 0 : raft_write_counts(oid).rows;
 	Relation	table = rows == 0 ? NULL : RelationIdGetRelation(oid);
@@ -67,7 +66,7 @@ count_decoded_rows(Oid oid)
 void
 raft_padding_before_emptying(Oid relation)
 {
-	int64		rows = raft_keeps_events() && raft_is_replicating_session() ? count_decoded_rows(relation) : 0;
+	int64		rows = raft_keeps_events() && raft_is_replicating_session() ? raft_count_decoded_rows(relation) : 0;
 
 	if (rows == 0 || !raft_replicates_database() || !raft_is_replicated(relation))
 		return;
@@ -101,7 +100,7 @@ raft_padding_encode(StringInfo out, bool is_empty)
 	int			begin;
 
 	foreach_oid(table, raft_written_relations())
-		n_rows += count_decoded_rows(table);
+		n_rows += raft_count_decoded_rows(table);
 	if (is_empty && !raft_writeset_exist())
 		n_rows = 0;				/* they are local writes */
 	n_rows += counts.n_dropped;

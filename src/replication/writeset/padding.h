@@ -18,6 +18,9 @@
 /* Counts an event of this node, which is the change of a row or a RaftLogicalRecord. */
 extern void raft_padding_count_event(bool is_record);
 
+/* Returns how many rows the transaction has written in a relation, or 0 if logical decoding hides them. */
+extern int64 raft_count_decoded_rows(Oid oid);
+
 /*
  * Call this before a relation is truncated or dropped, when PostgreSQL forgets how many of its rows the
  * transaction has written.  raft_padding_has_dropped_rows() returns true if a slot delivers such rows.

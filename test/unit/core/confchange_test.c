@@ -217,7 +217,7 @@ change_any_to_any(Sim *sim)
 	}
 }
 
-/* However often a member is replaced, its id differs from the others' modulo RAFT_ID_MODULUS. */
+/* However often a member is replaced, its id differs from 0 and from the others' modulo RAFT_ID_MODULUS. */
 static void
 ids_keep_apart(Sim *sim)
 {
@@ -232,7 +232,7 @@ ids_keep_apart(Sim *sim)
 		sim_check(sim, raft_confchange_begin(&members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED,
 				  "the request is refused");
 		id = next.item[2].id;
-		sim_check(sim, id > members.highest_id && id % RAFT_ID_MODULUS != 1 && id % RAFT_ID_MODULUS != 3,
+		sim_check(sim, id > members.highest_id && id % RAFT_ID_MODULUS > 1 && id % RAFT_ID_MODULUS != 3,
 				  "a new member gets id %u", id);
 		members.highest_id = next.highest_id;
 	}

@@ -1,0 +1,123 @@
+/*-------------------------------------------------------------------------
+ *
+ * divergence.c
+ *	  Marks the transactions that this node may decode differently from the other nodes.
+ *
+ * A slot of the group numbers the events of a transaction, and derives their positions from these
+ * numbers.  A consumer such as Debezium resumes after the position that it has stored.  So a position
+ * must name the same event on all nodes, or else the consumer would skip an event that it never got.
+ *
+ * Normally every node's WAL has exactly the events of the write set, in that order.  A node whose WAL
+ * may not says so in a WAL record, and its slots then use positions that no other node has
+ * (feed/plugin.c).  We call such a transaction "divergent".  For example, the leader has decoded each
+ * change of a table for which it sends only the net effect.  Or a follower without an index deletes rows
+ * in the order of its own heap.  The mark concerns only this node, and is not in the log.
+ *
+ * Any C function can write a logical message without our knowledge.  So for messages, and likewise for
+ * TRUNCATE records, we turn the rule around: each one makes its transaction divergent, unless we note
+ * that the write set has it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/divergence.h"
+
+#include "catalog/pg_trigger.h"
+#include "commands/trigger.h"
+#include "replication/apply/kinds.h"
+#include "replication/catalog/entry.h"
+#include "replication/writeset/events.h"
+#include "replication/writeset/padding.h"
+#include "replication/writeset/replicated_tables.h"
+#include "replication/writeset/uncaptured_writes.h"
+#include "util/pg_private.h"
+
+/* True once the current transaction is marked. */
+static bool is_marked = false;
+
+/* True once it has executed DDL after an event.  Other nodes apply the DDL first. */
+static bool has_later_ddl = false;
+
+/* Clears the flags.  Whoever sets one must first pass this to raft_forget_at_xact_end(). */
+static void
+forget_flags(void)
+{
+	is_marked = has_later_ddl = false;
+}
+
+void
+raft_divergence_mark(void)
+{
+	if (is_marked || !raft_keeps_events())
+		return;
+	raft_forget_at_xact_end(forget_flags);
+	raft_feed_hooks.count_divergence(GetTopTransactionId(), 1);
+	is_marked = true;
+}
+
+/*
+ * The note also keeps a message in its place.  logicalmsg_decode() gives a message the LSN at which its
+ * record ends.  If the next record were a change of another subtransaction, the two would have the same
+ * LSN, and ReorderBufferIterTXNNext() could return either first.
+ */
+void
+raft_divergence_note_record(void)
+{
+	if (raft_keeps_events())
+		raft_feed_hooks.count_divergence(GetCurrentTransactionId(), -1);
+}
+
+/*
+ * ExecInsert() and its relatives store a row, insert its index entries, and then evaluate the conditions
+ * of its AFTER triggers, ours among them.  If a function in one of these steps writes another table, that
+ * row is the later one in the WAL, but the earlier one among our events.  Far more often, the nested
+ * command is that of a BEFORE trigger, and all is in order.
+ */
+void
+raft_divergence_check_nested(Relation table, bool index_calls_functions)
+{
+	bool		calls_functions = index_calls_functions;
+
+	for (int i = 0; !is_marked && table->trigdesc != NULL && i < table->trigdesc->numtriggers; i++)
+	{
+		const Trigger *trigger = &table->trigdesc->triggers[i];
+
+		calls_functions |= !trigger->tgisinternal && TRIGGER_FOR_AFTER(trigger->tgtype) &&
+			trigger->tgqual != NULL && strstr(trigger->tgqual, "{FUNCEXPR") != NULL;
+	}
+	if (calls_functions)
+		raft_divergence_mark();
+}
+
+void
+raft_divergence_note_later_ddl(void)
+{
+	raft_forget_at_xact_end(forget_flags);
+	has_later_ddl = true;
+}
+
+/* Returns true if the transaction may have written this table while it was logged, but it no longer is. */
+static bool
+may_have_become_unlogged(Oid oid)
+{
+	Relation	table = raft_relation_is_written(RelationRelationId) ? RelationIdGetRelation(oid) : NULL;
+	bool		result;
+
+	if (table == NULL)
+		return false;
+	result = table->rd_rel->relpersistence == RELPERSISTENCE_UNLOGGED && raft_has_new_file(table);
+	RelationClose(table);
+	return result;
+}
+
+void
+raft_divergence_check_written(void)
+{
+	if (raft_padding_has_dropped_rows() || raft_local_writes_toggled() ||
+		(has_later_ddl && raft_catalog_changes() != NULL))
+		raft_divergence_mark();
+	foreach_oid(table, raft_written_relations())
+	{
+		if (raft_count_decoded_rows(table) > 0 ? !raft_is_replicated(table) : may_have_become_unlogged(table))
+			raft_divergence_mark();
+	}
+}

@@ -1,0 +1,43 @@
+/*-------------------------------------------------------------------------
+ *
+ * divergence.h
+ *	  Marks the transactions that this node may decode differently from the other nodes.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WRITESET_DIVERGENCE_H
+#define RAFT_WRITESET_DIVERGENCE_H
+
+#include "raft_pg.h"
+
+#include "utils/relcache.h"
+
+/*
+ * Marks the current transaction as divergent: this node's WAL may have other events for it than the write
+ * set, or have them in another order.  A rollback to a savepoint does not remove the mark.  Does nothing
+ * unless wal_level is "logical".
+ */
+extern void raft_divergence_mark(void);
+
+/*
+ * Says that the message or TRUNCATE record which the current subtransaction has written to the WAL is also
+ * in the write set.  Call this exactly once for each such record, on every node.
+ */
+extern void raft_divergence_note_record(void);
+
+/*
+ * Marks the transaction if the capture trigger may have seen the current row of this table too late.  Call
+ * this if a nested command has added an event since the row's own command began.
+ */
+extern void raft_divergence_check_nested(Relation table, bool index_calls_functions);
+
+/* Says that the transaction executes DDL after it has added an event. */
+extern void raft_divergence_note_later_ddl(void);
+
+/*
+ * Marks the transaction if it has written rows that no write set can contain, or that other nodes decode under
+ * later definitions.  Called at its commit.
+ */
+extern void raft_divergence_check_written(void);
+
+#endif							/* RAFT_WRITESET_DIVERGENCE_H */

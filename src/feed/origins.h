@@ -12,6 +12,7 @@
 
 #include "access/xlogdefs.h"
 #include "nodes/pg_list.h"
+#include "replication/writeset/segments.h"
 #include "storage/itemptr.h"
 
 /* A row of raft.origins, whose comments describe the columns. */
@@ -73,5 +74,18 @@ extern void raft_origins_before_call(Oid function);
  * an origin and an xid.  Raises FATAL 40001 if the group has progress that the session lacks.
  */
 extern void raft_origins_before_commit(void);
+
+/* --- commit_origins.c --- */
+
+/* Appends the RAFT_SEGMENT_ORIGIN for the session's origin, which must be set. */
+extern void raft_origin_encode(StringInfo out);
+
+/*
+ * Makes the applier's transaction commit with the origin in this segment, if this server has that origin or
+ * can create it.  Raises an ERROR if the segment is damaged.  raft_origin_end_apply() must be called at
+ * the end of each transaction.
+ */
+extern void raft_origin_begin_apply(const RaftSegment *segment);
+extern void raft_origin_end_apply(bool is_commit);
 
 #endif							/* RAFT_FEED_ORIGINS_H */

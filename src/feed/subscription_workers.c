@@ -65,10 +65,23 @@ static bool is_streaming = false;
 /* True if a batch of this worker was undone. */
 static bool has_lost_batch = false;
 
+/*
+ * An apply worker raises an ERROR of its own when one of its parallel apply workers ends, whatever the
+ * reason.  So we leave it a note, which raft_subscriptions_xact_event() finds before the subscription is
+ * disabled.
+ */
+void
+raft_subscription_excuse_exit(void)
+{
+	if (!raft_subscription_worker().has_own_origin)
+		raft_worker_failure_set(RAFT_FAILED_PARALLEL);
+}
+
 /* Ends this worker.  An ERROR would let disable_on_error blame the subscription. */
 static void
 end_worker(const char *detail)
 {
+	raft_subscription_excuse_exit();
 	ereport(FATAL,
 			(errcode(ERRCODE_ADMIN_SHUTDOWN),
 			 errmsg("terminating logical replication worker, which the Raft leader will start again"),
@@ -166,6 +179,7 @@ end_if_indexing(Datum arg, Oid relation)
 	if (group == NULL || raft_group_index_state(group) == seen_indexes ||
 		raft_group_index_health(group) != RAFT_INDEXING)
 		return;
+	raft_subscription_excuse_exit();
 	ProcDiePending = InterruptPending = true;
 	if (IsTransactionState())
 		CHECK_FOR_INTERRUPTS();
@@ -225,6 +239,22 @@ execute(WalReceiverConn *conn, const char *query, const int n_types, const Oid *
 }
 
 /*
+ * Raises an ERROR if a message of this type begins to prepare a transaction, which a worker cannot do for
+ * the group.  check_options() refuses the option two_phase, but a slot that was created with two-phase
+ * decoding uses it whatever its subscriber asks for (CreateDecodingContext()).
+ */
+static void
+check_not_two_phase(int type)
+{
+	if (type == LOGICAL_REP_MSG_BEGIN_PREPARE || type == LOGICAL_REP_MSG_STREAM_PREPARE)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("a subscription of a replicated database cannot use a replication slot with \"two_phase\""),
+				 errdetail("The publisher has sent a transaction that is only prepared."),
+				 errhint("Disable the subscription.  Copy its slot on the publisher with pg_copy_logical_replication_slot(), which turns two-phase decoding off, and drop the original.  Then set \"slot_name\" to the copy, and enable the subscription.")));
+}
+
+/*
  * Receives a message.  A long copy that can no longer commit ends here, to begin again early.
  *
  * apply_handle_truncate() calls no hook, so we take note of a TRUNCATE when the next message is due.
@@ -234,6 +264,7 @@ receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
 	static XLogRecPtr before_truncate = InvalidXLogRecPtr;
 	int			length;
+	int			type;
 
 	check_fence();
 	if (!is_streaming)
@@ -241,8 +272,9 @@ receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 	if (before_truncate != InvalidXLogRecPtr)
 		raft_events_after_truncate(InvalidOid, before_truncate);
 	length = raft_batch_receive(standard.walrcv_receive, conn, buffer, wait_fd);
-	before_truncate =
-		raft_received_type(*buffer, length) == LOGICAL_REP_MSG_TRUNCATE ? GetXLogInsertRecPtr() : InvalidXLogRecPtr;
+	type = raft_received_type(*buffer, length);
+	check_not_two_phase(type);
+	before_truncate = type == LOGICAL_REP_MSG_TRUNCATE ? GetXLogInsertRecPtr() : InvalidXLogRecPtr;
 	return length;
 }
 
@@ -369,6 +401,8 @@ begin_work(void)
 	check_fence();
 	if (raft_worker_failure() == RAFT_FAILED_TOO_LARGE)
 		proc_exit(0);
+	if (me.has_own_origin && raft_worker_failure() == RAFT_FAILED_PARALLEL)
+		raft_worker_failure_set(RAFT_NO_FAILURE);
 	name = get_subscription_name(me.subscription, false);
 	raft_subscription_use_slots(name);
 	origin = raft_origin_read(name, true, me.table);
@@ -420,6 +454,8 @@ raft_subscriptions_xact_event(XactEvent event)
 	}
 	if (event == XACT_EVENT_COMMIT && first_fence != 0)
 		(void) raft_batch_end(true);
+	if (event == XACT_EVENT_COMMIT || event == XACT_EVENT_ABORT)
+		raft_origin_end_apply(event == XACT_EVENT_COMMIT);
 	if (event != XACT_EVENT_PRE_COMMIT || proc_exit_inprogress)
 		return;
 
@@ -432,6 +468,8 @@ raft_subscriptions_xact_event(XactEvent event)
 	{
 		check_fence();
 		check_indexes();
+		if (raft_worker_failure() == RAFT_FAILED_PARALLEL)
+			end_worker("A parallel apply worker had to end, through no fault of the subscription.");
 		raft_batch_before_commit();
 	}
 	if (raft_origin_is_set() && TransactionIdIsValid(GetTopTransactionIdIfAny()))

@@ -300,5 +300,6 @@ drop_database(Oid database)
 }
 
 const RaftSubscriptionHooks raft_subscription_callbacks = {
-	follow_catalogs, raft_origins_restore, check_adoption, adopt, leave, drop_database
+	follow_catalogs, raft_origins_restore, check_adoption, adopt, leave, drop_database,
+	raft_origin_encode, raft_origin_begin_apply
 };

@@ -49,6 +49,12 @@ extern void raft_subscriptions_utility(const RaftUtility *call);
 extern void raft_subscription_use_slots(const char *subscription);
 
 /*
+ * Call this before a worker ends with FATAL for a reason that must not count for disable_on_error.  It
+ * cannot fail.
+ */
+extern void raft_subscription_excuse_exit(void);
+
+/*
  * These are transaction callbacks for any process.  The first must run before a new worker waits
  * for this node to lead, and the second after that, but before the write set is complete.
  */
@@ -79,6 +85,8 @@ typedef enum RaftWorkerFailure
 {
 	RAFT_NO_FAILURE,			/* or in a way that needs no attention */
 	RAFT_FAILED_BATCH,			/* a batch was undone, and no worker has begun to repeat it */
+	RAFT_FAILED_PARALLEL,		/* we have ended a parallel apply worker of the running apply
+								 * worker */
 	RAFT_FAILED_LARGE_COPY,		/* a first copy was too large for the log; its slot still exists */
 	RAFT_FAILED_TOO_LARGE		/* that, or a transaction, was too large; nothing remains to do */
 } RaftWorkerFailure;

@@ -22,6 +22,7 @@
 #include "catalog/partition.h"
 #include "catalog/pg_class.h"
 #include "executor/executor.h"
+#include "feed/subscriptions.h"
 #include "replication/commit/fence.h"
 #include "replication/ddl/ddl_statements.h"
 #include "replication/indexes/writers.h"
@@ -266,6 +267,8 @@ may_exist(uint64 guarded_at)
 static void
 report_conflict(void)
 {
+	if (IsLogicalWorker())
+		raft_subscription_excuse_exit();
 	ereport(IsLogicalWorker() ? FATAL : ERROR,
 			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 			 errmsg("could not serialize access due to a prepared transaction"),

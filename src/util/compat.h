@@ -662,13 +662,15 @@ raft_clustered_table(Node *statement)
 #define ERRCODE_SNAPSHOT_TOO_OLD	MAKE_SQLSTATE('7', '2', '0', '0', '0')
 #endif
 
-/* The replication origin of this session, and the remote LSN that its commit will record. */
+/* The replication origin of this session, and the remote LSN and time that its commit will record. */
 #if PG_VERSION_NUM >= 190000
 #define raft_session_origin			(replorigin_xact_state.origin)
 #define raft_session_origin_lsn		(replorigin_xact_state.origin_lsn)
+#define raft_session_origin_time	(replorigin_xact_state.origin_timestamp)
 #else
 #define raft_session_origin			replorigin_session_origin
 #define raft_session_origin_lsn		replorigin_session_origin_lsn
+#define raft_session_origin_time	replorigin_session_origin_timestamp
 #endif
 #define raft_origin_is_set() (raft_session_origin != 0 && raft_session_origin != DoNotReplicateId)
 

@@ -18,6 +18,7 @@
  */
 #include "postgres.h"
 
+#include "access/commit_ts.h"
 #include "access/xact.h"
 #include "miscadmin.h"
 #include "portability/instr_time.h"
@@ -25,6 +26,7 @@
 #include "replication/apply/kinds.h"
 #include "replication/apply/parallel.h"
 #include "replication/builtins/xids.h"
+#include "replication/catalog/subscription_hooks.h"
 #include "replication/index_workers/index_workers.h"
 #include "replication/indexes/insert.h"
 #include "replication/order/apply_state.h"
@@ -228,6 +230,12 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	if (run->next_xid != 0)
 		raft_xids_follow(run->next_xid);
 	raft_applied_store(stored, &run->applied);
+	if (run->origin.size > 0)
+	{
+		raft_assert(n == 1);
+		raft_index_workers_forbid();
+		raft_subscription_hooks->apply_origin(&run->origin);
+	}
 	if (n == 1 && !raft_is_command(last))
 		events = run->events;
 	else
@@ -264,13 +272,28 @@ may_be_decoded(void)
 }
 
 /*
+ * Returns true if we may have to commit this entry with a replication origin, and therefore by itself.  The
+ * segments of a large transaction are in its chunks, and we do not read those ahead.
+ */
+static bool
+may_have_origin(const RaftBatchEntry *item)
+{
+	const RaftEntry *entry = &item->entry;
+	RaftSegment segment;
+
+	return track_commit_timestamp && raft_is_transaction(entry->kind) && item->skipped_by == 0 &&
+		(raft_segment_find(entry->data, entry->size, RAFT_SEGMENT_ORIGIN, &segment) ||
+		 raft_segment_find(entry->data, entry->size, RAFT_SEGMENT_CHUNKS, &segment));
+}
+
+/*
  * Applies entries from the start of the batch and updates raft.applied, in one transaction, which
  * it commits. "stored" is the index that raft.applied holds beforehand. With "careful", each
  * command runs in a subtransaction.
  *
  * Stops before the end of the batch, though only at the end of a commit group: after DDL, after an
- * entry whose RaftKind has a "committed" callback, after MAX_MILLISECONDS, or, with "careful",
- * after MAX_CAREFUL_COMMANDS commands.
+ * entry whose RaftKind has a "committed" callback, before and after one with a replication origin, after
+ * MAX_MILLISECONDS, or, with "careful", after MAX_CAREFUL_COMMANDS commands.
  */
 static void
 apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, bool careful)
@@ -304,7 +327,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 		if (!raft_batch_can_end(batch, ++i))
 			continue;
 		if (raft_kind_find(batch->entries[i - 1].entry.kind)->committed || run.has_defined ||
-			is_decoded)
+			is_decoded || run.origin.size > 0 || (i < batch->n && may_have_origin(&batch->entries[i])))
 			break;
 
 		INSTR_TIME_SET_CURRENT(elapsed);

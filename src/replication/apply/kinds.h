@@ -20,7 +20,7 @@ typedef enum RaftEventsKind
 	RAFT_EVENTS_PADDING,		/* the entry is a RAFT_ENTRY_PADDING */
 	RAFT_EVENTS_MESSAGE,		/* the entry is a RAFT_ENTRY_MESSAGE */
 	RAFT_EVENTS_AS_LOGGED,
-	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which this one lacks */
+	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which ours may lack */
 } RaftEventsKind;
 
 /*
@@ -39,6 +39,7 @@ typedef struct RaftBatchRun
 								 * applier commits at the end of that entry's commit group */
 	RaftEventsKind events;		/* what the last transaction's entry means to a consumer */
 	uint32		padding;		/* from its RAFT_SEGMENT_PADDING */
+	RaftSegment origin;			/* its RAFT_SEGMENT_ORIGIN, if we commit with that; else empty */
 	uint64		next_xid;		/* highest next xid that these entries report from a leader, not
 								 * counting this node's current term as leader; passed to
 								 * raft_xids_follow(); 0 = none */

@@ -15,6 +15,7 @@
  */
 #include "postgres.h"
 
+#include "access/commit_ts.h"
 #include "miscadmin.h"
 #include "raft/wire/request.h"
 #include "replication/apply/alignment.h"
@@ -192,6 +193,8 @@ raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index)
 				break;
 			case RAFT_SEGMENT_ORIGIN:
 				run->events = RAFT_EVENTS_WITH_ORIGIN;
+				if (track_commit_timestamp)
+					run->origin = segment;
 				break;
 			case RAFT_SEGMENT_PADDING:
 				run->padding = raft_padding_decode(&segment);

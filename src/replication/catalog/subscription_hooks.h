@@ -10,6 +10,8 @@
 
 #include "raft_pg.h"
 
+#include "replication/writeset/segments.h"
+
 /* Each callback runs in the caller's transaction. */
 typedef struct RaftSubscriptionHooks
 {
@@ -33,6 +35,12 @@ typedef struct RaftSubscriptionHooks
 
 	/* This server's copy of a database, which is not the current one, is about to be dropped. */
 	void		(*drop_database) (Oid database);
+
+	/* A session commits with a replication origin.  Appends the RAFT_SEGMENT_ORIGIN to its entry. */
+	void		(*encode_origin) (StringInfo out);
+
+	/* The applier is about to commit the entry that has this RAFT_SEGMENT_ORIGIN, and no other. */
+	void		(*apply_origin) (const RaftSegment *segment);
 } RaftSubscriptionHooks;
 
 extern const RaftSubscriptionHooks *raft_subscription_hooks;

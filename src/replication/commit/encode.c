@@ -7,9 +7,11 @@
  */
 #include "replication/commit/commit.h"
 
+#include "access/commit_ts.h"
 #include "replication/apply/alignment.h"
 #include "replication/builtins/xids.h"
 #include "replication/catalog/entry.h"
+#include "replication/catalog/subscription_hooks.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/commit/chunks.h"
 #include "replication/commit/repeated_maintenance.h"
@@ -66,8 +68,8 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 		raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
 	if (raft_chunks_size() > 0 || raft_xids_need_entry())
 		raft_xids_encode(group, &stream->data);
-	if (raft_keeps_events() && raft_origin_is_set() && raft_chunks_size() > 0)
-		raft_segment_append(&stream->data, RAFT_SEGMENT_ORIGIN, "", 1);
+	if ((raft_keeps_events() || track_commit_timestamp) && raft_origin_is_set() && raft_chunks_size() > 0)
+		raft_subscription_hooks->encode_origin(&stream->data);
 	return group;
 }
 

@@ -15,6 +15,7 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "replication/logicalworker.h"
 #include "replication/roles/cross_group.h"
 #include "replication/slot.h"
 #include "replication/syncrep.h"
@@ -23,6 +24,7 @@
 #include "server/group/status.h"
 #include "server/proposal/waiting.h"
 #include "util/after_commit.h"
+#include "util/pg_private.h"
 
 /* The entry that a majority must apply before this COMMIT returns; 0 = none. */
 static RaftIndex awaited = 0;
@@ -69,6 +71,14 @@ raft_synchronous_commit_visible(RaftIndex index)
 	if (synchronous_commit > SYNCHRONOUS_COMMIT_OFF && raft_keeps_events() && has_local_slot())
 		XLogFlush(XactLastCommitEnd);	/* a slot reads only flushed WAL */
 	await_synchronous_standbys();
+
+	/*
+	 * A subscription's worker confirms a transaction to its publisher once XactLastCommitEnd is
+	 * flushed (get_flush_position()).  The log has already made this one durable, so instead of
+	 * paying for a second flush, we name an LSN that is flushed.
+	 */
+	if (synchronous_commit > SYNCHRONOUS_COMMIT_OFF && IsLogicalWorker())
+		raft_set_last_commit_end(Min(XactLastCommitEnd, GetFlushRecPtr(NULL)));
 
 	/* Our workers may be the ones that replace a lost member, so they must not wait for it. */
 	if (synchronous_commit == SYNCHRONOUS_COMMIT_REMOTE_APPLY && !raft_is_worker())

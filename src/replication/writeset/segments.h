@@ -49,7 +49,8 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_NEXT_XID = 'Z',	/* the leader's next transaction id: see xids.h */
 
 	/*
-	 * With wal_level = logical: the transaction has a replication origin.  Its one byte is unused.
+	 * With wal_level = logical or track_commit_timestamp: the transaction's replication origin
+	 * (feed/commit_origins.c).  Such an entry never shares a commit group.
 	 */
 	RAFT_SEGMENT_ORIGIN = 'O',
 

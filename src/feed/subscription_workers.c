@@ -66,9 +66,9 @@ static bool is_streaming = false;
 static bool has_lost_batch = false;
 
 /*
- * An apply worker raises an ERROR of its own when one of its parallel apply workers ends, whatever the
- * reason.  So we leave it a note, which raft_subscriptions_xact_event() finds before the subscription is
- * disabled.
+ * In a parallel apply worker, leaves a note for its apply worker.  That one raises an ERROR of its own when
+ * we end, whatever the reason (ProcessParallelApplyMessage()).  raft_subscriptions_xact_event() then finds
+ * the note before the subscription is disabled.
  */
 void
 raft_subscription_excuse_exit(void)

@@ -83,7 +83,6 @@ typedef struct RaftFeedHooks
 	const RaftKind *message_kind;
 	void		(*mark) (RaftIndex first, RaftIndex last, RaftEventsKind events, TransactionId xid,
 						 uint32 padding);
-	void		(*count_divergence) (TransactionId xid, int32 amount);
 	void		(*check_keeper) (RaftGroup *group);
 	void		(*drop_local_slots) (void);
 	bool		(*database_has_consumer) (Oid database);

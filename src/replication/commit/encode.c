@@ -47,7 +47,7 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 	raft_large_objects_encode(stream);
 	if (raft_keeps_events())
 	{
-		raft_divergence_check_written();
+		raft_divergence_check_written(raft_catalog_changes() != NULL);
 		raft_padding_encode(&stream->data, raft_chunks_size() == 0);
 	}
 	if (raft_chunks_size() > 0 || raft_sequence_use_exists() || raft_catalog_needs_entry())

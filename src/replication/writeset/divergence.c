@@ -23,13 +23,13 @@
 
 #include "catalog/pg_trigger.h"
 #include "commands/trigger.h"
-#include "replication/apply/kinds.h"
-#include "replication/catalog/entry.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/padding.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "util/pg_private.h"
+
+void		(*raft_divergence_hook) (TransactionId xid, int32 amount) = NULL;
 
 /* True once the current transaction is marked. */
 static bool is_marked = false;
@@ -50,7 +50,7 @@ raft_divergence_mark(void)
 	if (is_marked || !raft_keeps_events())
 		return;
 	raft_forget_at_xact_end(forget_flags);
-	raft_feed_hooks.count_divergence(GetTopTransactionId(), 1);
+	raft_divergence_hook(GetTopTransactionId(), 1);
 	is_marked = true;
 }
 
@@ -63,7 +63,7 @@ void
 raft_divergence_note_record(void)
 {
 	if (raft_keeps_events())
-		raft_feed_hooks.count_divergence(GetCurrentTransactionId(), -1);
+		raft_divergence_hook(GetCurrentTransactionId(), -1);
 }
 
 /*
@@ -110,10 +110,9 @@ may_have_become_unlogged(Oid oid)
 }
 
 void
-raft_divergence_check_written(void)
+raft_divergence_check_written(bool has_catalog_rows)
 {
-	if (raft_padding_has_dropped_rows() || raft_local_writes_toggled() ||
-		(has_later_ddl && raft_catalog_changes() != NULL))
+	if (raft_padding_has_dropped_rows() || raft_local_writes_toggled() || (has_later_ddl && has_catalog_rows))
 		raft_divergence_mark();
 	foreach_oid(table, raft_written_relations())
 	{

@@ -12,6 +12,9 @@
 
 #include "utils/relcache.h"
 
+/* hooks.c sets this to raft_feed_count_divergence(), which writes our marks and notes to the WAL. */
+extern void (*raft_divergence_hook) (TransactionId xid, int32 amount);
+
 /*
  * Marks the current transaction as divergent: this node's WAL may have other events for it than the write
  * set, or have them in another order.  A rollback to a savepoint does not remove the mark.  Does nothing
@@ -36,8 +39,8 @@ extern void raft_divergence_note_later_ddl(void);
 
 /*
  * Marks the transaction if it has written rows that no write set can contain, or that other nodes decode under
- * later definitions.  Called at its commit.
+ * later definitions.  Called at its commit.  "has_catalog_rows" says whether it sends DDL.
  */
-extern void raft_divergence_check_written(void);
+extern void raft_divergence_check_written(bool has_catalog_rows);
 
 #endif							/* RAFT_WRITESET_DIVERGENCE_H */

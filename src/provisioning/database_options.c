@@ -1,11 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * database_options.c
- *	  IS_TEMPLATE and ALLOW_CONNECTIONS, by ALTER DATABASE or by UPDATE pg_database.
+ *	  IS_TEMPLATE and ALLOW_CONNECTIONS, if they are set by UPDATE pg_database.
  *
  * ALTER DATABASE got these options only in PostgreSQL 9.5, so many tools still update the catalog.  Either
- * way, datistemplate is replicated like the database's owner (replication/ddl/role_statements.c), and
- * datallowconn concerns one server.
+ * way, they are replicated like the database's owner (replication/ddl/role_statements.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -13,8 +12,6 @@
 
 #include "access/sysattr.h"
 #include "catalog/pg_database.h"
-#include "commands/dbcommands.h"
-#include "commands/defrem.h"
 #include "miscadmin.h"
 #include "provisioning/provisioning.h"
 #include "replication/commit/fence.h"
@@ -23,37 +20,6 @@
 #include "util/privileges.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
-
-bool
-raft_has_option(List *options, const char *name, bool value)
-{
-	foreach_node(DefElem, option, options)
-	{
-		if (strcmp(option->defname, name) == 0 && option->arg && defGetBoolean(option) == value)
-			return true;
-	}
-	return false;
-}
-
-/*
- * Warns if a database that is to allow no connections is replicated, since CheckMyDatabase() makes no
- * exception for members.  We cannot refuse that: tools such as Terraform do it before each DROP DATABASE.
- */
-static void
-warn_of_closing(Oid database)
-{
-	if (raft_replicates_server() && (raft_database_label(database).id != 0 || raft_database_is_member(database)))
-		ereport(WARNING,
-				(errmsg("ALLOW_CONNECTIONS concerns only this server, and also keeps the other members out"),
-				 errhint("Unless you are about to drop or rename the database, use CONNECTION LIMIT 0 instead.")));
-}
-
-void
-raft_check_database_options(const AlterDatabaseStmt *statement)
-{
-	if (raft_has_option(statement->options, "allow_connections", false))
-		warn_of_closing(get_database_oid(statement->dbname, true));
-}
 
 bool
 raft_sets_database_options(const RaftPermissions *wanted)
@@ -90,10 +56,10 @@ raft_databases_after_query(EState *estate)
 
 		if (new == NULL || !raft_database_is_replicated(database))
 			continue;
-		if (RAFT_FORM(pg_database, old)->datistemplate != RAFT_FORM(pg_database, new)->datistemplate && group != NULL)
+		if (group != NULL &&
+			(RAFT_FORM(pg_database, old)->datistemplate != RAFT_FORM(pg_database, new)->datistemplate ||
+			 RAFT_FORM(pg_database, old)->datallowconn != RAFT_FORM(pg_database, new)->datallowconn))
 			raft_refuse_on_follower(group);
-		if (RAFT_FORM(pg_database, old)->datallowconn && !RAFT_FORM(pg_database, new)->datallowconn)
-			warn_of_closing(database);
 	}
 	raft_roles_after_update(estate->es_output_cid);
 }

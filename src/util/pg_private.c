@@ -21,6 +21,7 @@
 #include "access/xlog.h"
 #include "access/xloginsert.h"
 #include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
 #include "catalog/pg_type.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
@@ -38,6 +39,7 @@
 #include "utils/pgstat_internal.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 #if PG_VERSION_NUM >= 160000
 #include "utils/guc_hooks.h"
 #endif
@@ -180,6 +182,9 @@ raft_at_ready_for_query(void (*callback) (void))
 /* True between raft_skip_connection_limits() and raft_skip_connection_limits_end(). */
 static bool skips_connection_limits = false;
 
+/* The database whose row raft_skip_connection_limits() has changed in the syscache, or InvalidOid. */
+static Oid	opened_database = InvalidOid;
+
 /*
  * Exempts this session from the connection limits, by posing as a WAL sender during the login.
  *
@@ -187,10 +192,23 @@ static bool skips_connection_limits = false;
  * releases of February 2025 check their limits only if AmRegularBackendProcess().  A WAL sender is
  * the kind of process that they exempt and otherwise treat like a session.  CountDBConnections()
  * goes by a field of PGPROC instead, which stays changed, so that we use up no limit of the clients.
+ *
+ * CheckMyDatabase() lets only background workers override datallowconn.  But it reads that column from
+ * the syscache, which is private to this process, so we change it there.  If the row is invalidated
+ * before that check, the login fails as it would without us, and the member tries again.
  */
 void
-raft_skip_connection_limits(void)
+raft_skip_connection_limits(Oid closed_database)
 {
+	HeapTuple	row = OidIsValid(closed_database) ?
+		SearchSysCache1(DATABASEOID, ObjectIdGetDatum(closed_database)) : NULL;
+
+	if (row != NULL)
+	{
+		((Form_pg_database) GETSTRUCT(row))->datallowconn = true;
+		ReleaseSysCache(row);
+		opened_database = closed_database;
+	}
 	skips_connection_limits = true;
 	MyBackendType = B_WAL_SENDER;
 #if PG_VERSION_NUM >= 190000
@@ -214,6 +232,8 @@ raft_skip_connection_limits_end(void)
 	skips_connection_limits = false;
 	MyBackendType = B_BACKEND;
 	MyBEEntry->st_backendType = B_BACKEND;
+	if (OidIsValid(opened_database))
+		SysCacheInvalidate(DATABASEOID, GetSysCacheHashValue1(DATABASEOID, ObjectIdGetDatum(opened_database)));
 }
 
 /* True after raft_hide_database(). */

@@ -61,10 +61,13 @@ extern void raft_register_last_xact_callback(XactCallback callback);
 
 /*
  * Exempts this session from the reserved connections and from the CONNECTION LIMIT of its role and
- * its database.  Call the first function from ClientAuthentication_hook.  Call the second at the
- * end of each transaction, so that it undoes the first when InitPostgres() commits.
+ * its database.  If "closed_database" is valid, the session may also enter that database, although it
+ * has ALLOW_CONNECTIONS false; its row in pg_database must have no value in the TOAST table.
+ *
+ * Call the first function from ClientAuthentication_hook.  Call the second at the end of each
+ * transaction, so that it undoes the first when InitPostgres() commits.
  */
-extern void raft_skip_connection_limits(void);
+extern void raft_skip_connection_limits(Oid closed_database);
 extern void raft_skip_connection_limits_end(void);
 
 /*

@@ -106,7 +106,7 @@ raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason)
  * Returns false if this node, as the leader, must ignore a message with forwarded commands for now.
  * Like the leader's own proposals, they have to wait until the members' log IDs are in the
  * configuration, and until the logs have room for them.  They also wait while the database is copied as a
- * template: the applier is locked out, so they would cost this node its leadership.
+ * template, like the sessions of one server, because the applier is locked out.
  */
 bool
 raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message)

@@ -53,11 +53,17 @@ raft_node_observe_applier(RaftNode *node)
 	RaftIndex	oldest_chunk;
 	bool		stuck;
 	bool		unavailable;
-	bool		starting = raft_group_starting(node->group);
+	bool		starting;
 	RaftHealth	indexes;
 
 	if (node->group->is_witness)
 		return;
+
+	/*
+	 * While the database is copied as a template, the applier is locked out on purpose.  The core
+	 * must not take that for lag and hand over, so we tell it the same as when we prepare to lead.
+	 */
+	starting = raft_group_starting(node->group) || raft_group_is_copied(node->group);
 	durable = raft_group_durable_applied(node->group);
 	visible = raft_group_visible(node->group);
 

@@ -4,7 +4,8 @@
 # After each round all acknowledged commands and transactions are there once, and all members hold
 # the same.  Transaction ids and sequences only advance.
 #
-# Each round begins by stalling or ending one worker of one group, during which ordinary roles must
+# Before any fault of a round, an ordinary owner copies, closes, renames and grants, and no leader may change.
+# The faults begin with stalling or ending one worker of one group, during which ordinary roles must
 # write.  Then come random indexes and a change of leader.  An eager autovacuum, updates, REINDEX and
 # VACUUM run beside the faults, and every member's indexes are compared with their tables.
 #

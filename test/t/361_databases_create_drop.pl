@@ -76,8 +76,6 @@ like($cluster->outcome($leader, 'CREATE DATABASE shop', user => 'guest'),
 	qr/^42501/, 'CREATE DATABASE needs CREATEDB');
 like($cluster->outcome($follower, 'CREATE DATABASE shop'),
 	qr/^25006/, 'a follower creates no database, even for a superuser');
-like(app($leader, 'CREATE DATABASE shop ALLOW_CONNECTIONS false'),
-	qr/^0A000/, 'a database that keeps the members out cannot be replicated');
 
 $cluster->outcome($leader, 'CREATE TABLE inherited AS SELECT 7 AS id', dbname => 'template1');
 is(app($follower, 'CREATE DATABASE shop OWNER boss CONNECTION LIMIT 20'),
@@ -217,17 +215,10 @@ $cluster->eventually('a local database takes writes again when its name is free'
 
 # --- disallowing connections before a drop, as Terraform does ---
 
-my $owner = $cluster->client($leader, user => 'app');
-$owner->{notices} = [];
-$owner->value('ALTER DATABASE shop ALLOW_CONNECTIONS false');
-like("@{$owner->{notices}}", qr/other members/, 'disallowing connections gives a warning');
-is( $cluster->value(
-		$follower, q{SELECT node || object FROM raft_check() WHERE problem = 'closed database'}),
-	"${leader}shop",
-	'raft_check() reports a database that allows no connections');
+app($leader, 'ALTER DATABASE shop ALLOW_CONNECTIONS false');
 $admin->query(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'shop'});
 is(app($leader, 'DROP DATABASE shop'),
 	'ok', 'a database is dropped after all its sessions were ended and locked out');
-is($cluster->settle, '', 'a database that was closed on one server is dropped on all');
+is($cluster->settle, '', 'a closed database is dropped on all servers');
 
 done_testing();

@@ -157,11 +157,37 @@ like(
 		q{UPDATE pg_database SET datistemplate = false, datconnlimit = 1 WHERE datname = 'model'}),
 	qr/^0A000/,
 	'an UPDATE of other columns of pg_database is refused');
-like(
-	$cluster->client($leader)->notices_of(
-		q{BEGIN; UPDATE pg_database SET datallowconn = false WHERE datname = 'postgres'; ROLLBACK}),
-	qr/only this server/,
-	'datallowconn gets the warning of ALTER DATABASE, also for the main database');
+
+# --- an owner's work holds up nothing else, and moves no leader (372 has more) ---
+
+my ($renamer, $cloner, $granter) = map { $cluster->client($leader, user => 'owner') } 1 .. 3;
+my $waits = q{SELECT string_agg(wait_event, ' ' ORDER BY wait_event) FROM pg_stat_activity
+	WHERE usename = 'owner' AND wait_event_type IN ('Lock', 'Extension')};
+
+$renamer->run('BEGIN', 'ALTER DATABASE staging RENAME TO clone');
+is( owner(
+		q{SET lock_timeout = '10s'; ALTER DATABASE model RENAME TO other; ALTER DATABASE other RENAME TO model}
+	),
+	'ok',
+	'an open rename does not hold up the rename of another database');
+
+# The copy has to wait for its name.  Its template is closed meanwhile, before the applier is back.
+$cloner->send_query('CREATE DATABASE clone TEMPLATE model');
+$cluster->wait_for($leader, "SELECT ($waits) = 'transactionid'");
+$granter->send_query(
+	'GRANT CREATE ON DATABASE model TO signup; ALTER DATABASE model ALLOW_CONNECTIONS false');
+$cluster->wait_for($leader, "SELECT ($waits) ~ ' '");
+is(value_in('postgres', $waits), 'object transactionid', 'a GRANT waits for the lock of a copy');
+$renamer->run('COMMIT');
+is(join(' ', map { RaftDatabases::describe($_->answer) =~ s/:.*//r } $cloner, $granter),
+	'23505 ok', 'the GRANT succeeds when the copy has ended');
+owner('ALTER DATABASE clone RENAME TO staging');
+is(owner('CREATE DATABASE closed TEMPLATE model ALLOW_CONNECTIONS false'),
+	'ok', 'the other members can copy a database that allows no connections');
+is(owner('ALTER DATABASE model ALLOW_CONNECTIONS true'),
+	'ok', 'the applier of a closed template comes back after a copy');
+owner('DROP DATABASE closed');
+is(value_in('model', 'SELECT term FROM raft_state()'), $term, 'none of this has moved the leader');
 
 end_unless_extra();
 

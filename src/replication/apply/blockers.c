@@ -9,7 +9,9 @@
  * does not help, terminated.
  *
  * On a new leader, blockers are canceled without that delay.  No session can write until the node
- * has applied what earlier leaders committed, and no reader is worth such an outage.
+ * has applied what earlier leaders committed, and no reader is worth such an outage.  The same holds for
+ * a leader that has an orphan, once its applier is so late that it would soon hand over: any client could
+ * otherwise end all sessions of the server with a canceled COMMIT and a lock.
  *
  * The applier cannot end its blockers itself: it sleeps in the lock manager, and giving up the wait
  * would cost it its place in the lock's queue.  Nor can the node worker, which must never wait for
@@ -74,8 +76,8 @@ typedef struct Blocker
 typedef enum Reason
 {
 	REASON_DELAY,				/* the applier has waited for raft_pg.max_apply_delay */
-	REASON_NEW_LEADER,			/* a new leader cannot accept writes until its applier has caught
-								 * up */
+	REASON_NEW_LEADER,			/* a new leader, or one with an orphan, cannot accept writes until
+								 * its applier has caught up */
 	REASON_DEADLOCK				/* the process itself waits for the applier, directly or through
 								 * lock waits */
 } Reason;
@@ -217,6 +219,14 @@ is_preparing_to_lead(RaftGroup *group)
 		(!raft_group_has_caught_up(group) || raft_group_starting(group));
 }
 
+/* Returns true if this node leads, and has begun to lag because its applier has not committed an orphan. */
+static bool
+is_late_with_orphan(RaftGroup *group, const Watch *watch)
+{
+	return raft_group_role(group) == RAFT_LEADER && raft_order_has_orphan(group) && raft_max_replay_lag_ms != 0 &&
+		raft_now() >= watch->batch + (RaftTime) raft_max_replay_lag_ms * 1000;
+}
+
 /*
  * Returns the interval, in microseconds, between checks for processes that block the applier, when
  * no index is being built. It is raft_pg.max_apply_delay (WATCH_MS if that is disabled), but at
@@ -354,7 +364,7 @@ report(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *me
 			 errdetail("The Raft applier of database %u, process %d, would deadlock with that process over a lock on %s.",
 					   group->database, applier_pid(group), text.data) :
 			 reason == REASON_NEW_LEADER ?
-			 errdetail("The Raft applier of database %u, process %d, needs a lock on %s before this new leader can take writes.",
+			 errdetail("The Raft applier of database %u, process %d, needs a lock on %s before this leader can take writes.",
 					   group->database, applier_pid(group), text.data) :
 			 errdetail("The Raft applier of database %u, process %d, has waited longer than \"raft_pg.max_apply_delay\" (%d ms) for a lock on %s.",
 					   group->database, applier_pid(group), raft_max_apply_delay_ms, text.data),
@@ -538,7 +548,7 @@ check_wait(RaftGroup *group, Watch *watch)
 	cancel_waiting(group, watch, &wait);
 	if (raft_max_apply_delay_ms >= 0 && watch->waited >= (RaftTime) raft_max_apply_delay_ms * 1000)
 		end_blockers(group, watch, &wait, REASON_DELAY);
-	else if (is_preparing_to_lead(group))
+	else if (is_preparing_to_lead(group) || is_late_with_orphan(group, watch))
 		end_blockers(group, watch, &wait, REASON_NEW_LEADER);
 }
 

@@ -11,6 +11,7 @@
 
 #include "raft_pg.h"
 
+#include "access/xact.h"
 #include "lib/stringinfo.h"
 #include "util/utility_handler.h"
 
@@ -48,6 +49,12 @@ extern bool raft_roles_needs_leader(Node *statement);
  * must send these changes to other nodes.
  */
 extern bool raft_roles_are_changed(void);
+
+/*
+ * Transaction callback: before the commit, waits until no other database whose properties the transaction
+ * has changed is being copied, and keeps copies out from then on.  Must precede raft_roles_encode().
+ */
+extern void raft_roles_xact_event(XactEvent event);
 
 /*
  * Appends the segments that describe the transaction's changes of roles and of this database's

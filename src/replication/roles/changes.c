@@ -290,7 +290,7 @@ privileges_differ(HeapTuple old, HeapTuple new)
 }
 
 /*
- * Adds to changes->databases the databases whose owner, connection limit, privileges or IS_TEMPLATE the
+ * Adds to changes->databases the databases whose owner, options or privileges the
  * statement has changed in pg_database.
  */
 static void
@@ -304,7 +304,8 @@ find_databases(Difference *difference, RaftRoleChanges *changes)
 		Form_pg_database is = new == NULL ? NULL : RAFT_FORM(pg_database, new);
 
 		if (is != NULL && (is->datdba != was->datdba || is->datconnlimit != was->datconnlimit ||
-						   is->datistemplate != was->datistemplate || privileges_differ(old, new)))
+						   is->datistemplate != was->datistemplate || is->datallowconn != was->datallowconn ||
+						   privileges_differ(old, new)))
 			note_object(changes, DatabaseRelationId, is->oid);
 	}
 }

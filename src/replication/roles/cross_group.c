@@ -32,6 +32,7 @@
  */
 #include "replication/roles/cross_group.h"
 
+#include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
@@ -44,6 +45,7 @@
 #include "server/group/status.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/propose.h"
+#include "storage/lmgr.h"
 #include "util/after_commit.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
@@ -309,6 +311,44 @@ raft_participant_await(Oid database, long timeout_ms)
 									raft_wait_event("RaftCommitFence"));
 	}
 	report_unavailable(database, "It replicates what the transaction changes, and this server is not ready to lead it.");
+}
+
+/* Returns the database's group if that should have an applier and has none, or else NULL. */
+static RaftGroup *
+group_without_applier(Oid database)
+{
+	RaftGroup  *group = raft_group_find(database);
+
+	return group != NULL && !group->is_witness && raft_group_worker_pid(group, RAFT_WORKER_APPLIER) == 0 ?
+		group : NULL;
+}
+
+/*
+ * A copy ends the applier, and the next one needs a lock on the database in InitPostgres().  Our lock could
+ * keep it out, or that of a session which waits for ours, while we wait for it to apply an entry.  The
+ * deadlock detector would not see that cycle.  So we let the applier go first.
+ */
+void
+raft_participant_lock(Oid database, LOCKMODE mode)
+{
+	for (;;)
+	{
+		RaftTime	deadline;
+		RaftGroup  *group;
+
+		LockSharedObject(DatabaseRelationId, database, 0, mode);
+		if (group_without_applier(database) == NULL)
+			return;
+		UnlockSharedObject(DatabaseRelationId, database, 0, mode);
+		deadline = raft_deadline_in(raft_wait_timeout_ms);
+		while ((group = group_without_applier(database)) != NULL && !raft_group_is_copied(group))
+		{
+			if (ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline),
+											raft_wait_event("RaftDatabase")))
+				report_unavailable(database, "Its applier is not running.");
+		}
+		ConditionVariableCancelSleep();
+	}
 }
 
 void

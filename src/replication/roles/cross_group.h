@@ -13,6 +13,7 @@
 #include "nodes/parsenodes.h"
 #include "replication/roles/changes.h"
 #include "server/group/group.h"
+#include "storage/lockdefs.h"
 #include "utils/uuid.h"
 
 /*
@@ -28,6 +29,13 @@
  * leaders, and returns the term.  Raises ERROR 40001 after the timeout.
  */
 extern RaftTerm raft_participant_await(Oid database, long timeout_ms);
+
+/*
+ * Locks another database until the transaction ends, at a moment when its applier is connected to it.
+ * Whoever gives the database's log an entry takes RowExclusiveLock, as a login does, and so waits for a
+ * copy.  Raises ERROR 40001 if the applier stays away for raft_pg.wait_timeout although there is no copy.
+ */
+extern void raft_participant_lock(Oid database, LOCKMODE mode);
 
 /*
  * Makes these records (RaftRecord) durable in the group of another database, where they take effect

@@ -340,6 +340,7 @@ raft_describe_database(Oid database, Snapshot snapshot)
 	raft_record_add(record, RAFT_RECORD_LIMIT, "", psprintf("%d", form->datconnlimit));
 	raft_record_set(record, RAFT_OPTION_NO_ACL, acl == NULL);
 	raft_record_set(record, RAFT_OPTION_TEMPLATE, form->datistemplate);
+	raft_record_set(record, RAFT_OPTION_CLOSED, !form->datallowconn);
 	if (acl == NULL)
 		acl = acldefault(OBJECT_DATABASE, form->datdba);
 	for (int i = 0; i < ACL_NUM(acl); i++)

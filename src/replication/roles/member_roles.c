@@ -110,12 +110,14 @@ raft_role_may_copy(Oid role)
  * Returns a sentence for errdetail() that says why the members could not connect to the database
  * as the given role, or NULL if it exists, has LOGIN, has not expired, and is a superuser or has
  * REPLICATION and CONNECT.  Pass is_changed if the role has just been altered; a finite VALID UNTIL
- * in the future then counts as a problem, too.
+ * in the future then counts as a problem, too.  For ALLOW_CONNECTIONS, see find_closed_database() in
+ * server/net/login.c.
  */
 static const char *
 login_problem(Oid role, Oid database, bool is_changed)
 {
 	HeapTuple	row = SearchSysCacheCopy1(AUTHOID, ObjectIdGetDatum(role));
+	HeapTuple	database_row = raft_catalog_object(DatabaseRelationId, database, NULL);
 	Form_pg_authid form;
 	Datum		until;
 	bool		isnull;
@@ -130,6 +132,8 @@ login_problem(Oid role, Oid database, bool is_changed)
 		return "Its password would have expired.";
 	if (!isnull && is_changed && !TIMESTAMP_IS_NOEND(DatumGetTimestampTz(until)))
 		return "Its password would expire one day.";
+	if (database_row != NULL && !RAFT_FORM(pg_database, database_row)->datallowconn && HeapTupleHasExternal(database_row))
+		return "A database that allows no connections cannot have privileges for so many roles.";
 	if (form->rolsuper)
 		return NULL;
 	if (!form->rolreplication)

@@ -36,7 +36,8 @@ typedef enum RaftRecordKind
 	RAFT_RECORD_RENAME = 'M',	/* a renamed role; "name" is its old name, "value" the new one */
 	RAFT_RECORD_DROP = 'X',		/* a dropped role; "name" is its name */
 	RAFT_RECORD_DATABASE = 'D', /* the replicated database; "name" is its owner's key, and
-								 * "options" may have RAFT_OPTION_NO_ACL and RAFT_OPTION_TEMPLATE */
+								 * "options" may have RAFT_OPTION_NO_ACL, RAFT_OPTION_TEMPLATE and
+								 * RAFT_OPTION_CLOSED */
 	RAFT_RECORD_LOG_INDEX = 'W',	/* the receiver must first apply the log of the group with the
 									 * id "name" up to the index "value" (other_logs.c) */
 
@@ -92,6 +93,7 @@ typedef enum RaftRecordOption
 	RAFT_OPTION_CHANGED = 'c',	/* on a password: the sending transaction has changed it, so the
 								 * receiver takes it even for the role as which members connect */
 	RAFT_OPTION_TEMPLATE = 't', /* on the database: datistemplate */
+	RAFT_OPTION_CLOSED = 'x',	/* on the database: datallowconn is false */
 	RAFT_OPTION_NO_ACL = 'n'	/* on the database: datacl is null (default privileges) */
 } RaftRecordOption;
 

@@ -124,6 +124,7 @@ raft_group_attach(Oid database, RaftWorkerKind kind)
 	slot = (int) (group - raft_shared->groups);
 	before_shmem_exit(detach_worker, Int32GetDatum(slot * RAFT_WORKER_KINDS + (int) kind));
 	raft_crashloop_enter(database);
+	ConditionVariableBroadcast(&group->state_cv);
 	return group;
 }
 

@@ -54,12 +54,11 @@ extern void raft_starter_request(void);
 
 /* Flags for raft_worker_run(). */
 #define RAFT_RUN_RESTARTS			0x01	/* after SIGTERM, exit with code 1 instead of 0 */
-#define RAFT_RUN_BYPASS_ALLOWCONN	0x02	/* enter a database that allows no connections */
-#define RAFT_RUN_KEEP_SQL_SETTINGS	0x04	/* do not force raft_standard_sql_settings */
+#define RAFT_RUN_KEEP_SQL_SETTINGS	0x02	/* do not force raft_standard_sql_settings */
 
 /*
  * Sets up signal handlers, connects to the database (to none for InvalidOid), and calls body(arg).
- * If the worker gets SIGTERM, it exits without a message.
+ * The database need not allow connections.  If the worker gets SIGTERM, it exits without a message.
  */
 extern void raft_worker_run(Oid database, int flags, void (*body) (void *arg), void *arg);
 

@@ -6,7 +6,7 @@
  *
  * A member's session is an ordinary backend.  We give the server more backends than max_connections
  * says, keep all clients, superusers too, to the configured number, and exempt members from the
- * limits that PostgreSQL checks.  WAL senders have slots of their own, but max_wal_senders may be 0
+ * limits that PostgreSQL checks, including ALLOW_CONNECTIONS.  WAL senders have slots of their own, but max_wal_senders may be 0
  * or used up by others.
  *
  *-------------------------------------------------------------------------
@@ -17,6 +17,7 @@
 #undef ENABLE_GSS
 
 #include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
 #include "catalog/pg_namespace.h"
 #include "commands/extension.h"
 #include "libpq/libpq-be.h"
@@ -28,6 +29,8 @@
 #include "server/net/link.h"
 #include "server/net/peer.h"
 #include "storage/ipc.h"
+#include "util/catalog_rows.h"
+#include "util/catch_errors.h"
 #include "util/forced_settings.h"
 #include "util/pg_private.h"
 #include "utils/acl.h"
@@ -156,6 +159,60 @@ raft_login_filter_log(ErrorData *edata)
 		edata->output_to_server = false;
 }
 
+/*
+ * Waits until InitPostgres() could lock a member's database, or raises FATAL 57P03 after
+ * raft_pg.connect_timeout.
+ *
+ * A copy of the database keeps logins out, and so does a transaction that has renamed it, for as long as
+ * the database's owner likes.  By then the member has given up and connected again, so without a timeout
+ * its abandoned backends would use up all connections.
+ */
+static void
+await_unlocked(const Port *port)
+{
+	Oid			database = raft_find_database(port->database_name);
+	RaftGroup  *group = OidIsValid(database) ? raft_group_find(database) : NULL;
+	LOCKTAG		tag;
+
+	if (group == NULL)
+		return;
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, DatabaseRelationId, database, 0);
+	if (!raft_lock_within(&tag, RowExclusiveLock, 0))
+	{
+		/* Cover this attempt, the member's pause before the next one, and an election after that. */
+		raft_group_set_locked_until(group, raft_deadline_in(raft_connect_timeout_ms + RAFT_LINK_MAX_BACKOFF_MS) +
+									3 * raft_election_timeout());
+		if (!raft_lock_within(&tag, RowExclusiveLock, raft_connect_timeout_ms))
+			ereport(FATAL,
+					(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+					 errmsg("database \"%s\" is being copied, dropped or renamed on this server",
+							port->database_name)));
+	}
+
+	/* The name may belong to another database by now, so leave the locking to InitPostgres(). */
+	(void) LockRelease(&tag, RowExclusiveLock, false);
+}
+
+/*
+ * Returns the OID of the database for a login if that has ALLOW_CONNECTIONS false, or else InvalidOid.
+ *
+ * We cannot read a TOAST table before the session has a database.  So we pass over a row that needs one,
+ * which raft_check_member_roles() does not allow for a replicated database.
+ */
+static Oid
+find_closed_database(const Port *port)
+{
+	foreach_tuple(row, raft_catalog_all(DatabaseRelationId, NULL))
+	{
+		Form_pg_database form = RAFT_FORM(pg_database, row);
+
+		if (!form->datallowconn && form->oid != Template0DbOid &&
+			strcmp(NameStr(form->datname), port->database_name) == 0 && !HeapTupleHasExternal(row))
+			return form->oid;
+	}
+	return InvalidOid;
+}
+
 void
 raft_login_authenticated(const Port *port)
 {
@@ -170,7 +227,8 @@ raft_login_authenticated(const Port *port)
 	}
 	if (strcmp(port->database_name, "template1") == 0)
 		check_admitted_everywhere(port);
-	raft_skip_connection_limits();
+	await_unlocked(port);
+	raft_skip_connection_limits(find_closed_database(port));
 	raft_hide_database();
 
 	/*

@@ -41,6 +41,7 @@ use RaftMigrations;
 use RaftNeighbor;
 use RaftOperations qw(@servers);
 use RaftOverlaps;
+use RaftOwner;
 use RaftPolicies;
 use RaftStalls;
 use RaftSwaps;
@@ -56,7 +57,7 @@ my @tables =
 my $is_long = $ENV{RAFT_LONG};
 my $seed    = $ENV{RAFT_SEED} || ($is_long ? time : 1);
 my $pause   = $is_long ? 0.005 : 0.05;
-my ($cluster, $managers, $stalls, $swaps, $feeds, $batches, $faults);
+my ($cluster, $managers, $stalls, $swaps, $owner, $feeds, $batches, $faults);
 my @members;
 my @serving;    # the members that have had no snapshot since the late consumer has last read
 my %has_run;    # the features that some round has had
@@ -168,6 +169,21 @@ sub stall_worker
 	$stalls->strike($name, @fault);
 	ok($stalls->await_writes, 'ordinary roles write although one worker has failed');
 	return $stalls->end;
+}
+
+# Tests that an ordinary owner's work on his databases changes no leader.  This needs the default timeouts,
+# since the short ones are meant to cause elections.  A leader that cannot serve a slot has to go first.
+sub watch_owner
+{
+	$cluster->deviate;
+	$cluster->wait_until(
+		'a leader that can serve all slots',
+		sub {
+			$cluster->catch_up && $cluster->settle;
+			$cluster->value($cluster->leader,
+				'SELECT 1 FROM raft.unserved_slots() HAVING count(*) = 0');
+		});
+	return $owner->check;
 }
 
 # --- the clients of a round ---
@@ -332,6 +348,7 @@ sub endure
 	my $load = RaftLoad->start($cluster, clients => 3, names => \@servers, pause => $pause);
 
 	note "$what; killed: " . join ', ', map { "@{$_->{victims}}" } @{ $round{faults} };
+	return 0 if ($is_long || has('copies') && $number % 2) && !watch_owner();
 	$cluster->deviate(%{ $round{settings} });
 	@RaftCluster::planted = $round{settings}{max_log_size} ? '53400' : ();
 	my %clients = start_clients($number);
@@ -414,6 +431,7 @@ sub start
 	$managers = RaftManager->new($cluster);
 	$stalls   = RaftStalls->new($cluster);
 	$swaps    = RaftSwaps->new($cluster) if RaftFeatures::is_possible('copies');
+	$owner    = RaftOwner->new($cluster);
 	RaftCounters::create($cluster);
 	RaftIncidents::create($cluster, $stalls, $faults->disk) if $is_long;
 	RaftMigrations::create($cluster)                        if $is_long;

@@ -25,6 +25,7 @@
 #include "session/statement_errors.h"
 
 #include "commands/trigger.h"
+#include "session/growth.h"
 
 /* The nesting depth of the statements being executed: 0 = none, 1 = a top-level statement. */
 static int	depth = 0;
@@ -146,13 +147,14 @@ raise_again(MemoryContext context)
 /*
  * Error context callback that changes the SQLSTATE to 08007 and adds a detail, if the session is
  * terminated by SIGTERM or transaction_timeout after the current statement has proposed a command.
- * Other errors are left to raise_again().
+ * Other errors are left to raise_again(), except for a cancel because of a full disk.
  */
 static void
 explain_end(void *arg)
 {
 	int			code = geterrcode();
 
+	raft_growth_explain_cancel();
 	if (n_proposed == 0 ||
 		(code != ERRCODE_ADMIN_SHUTDOWN && code != RAFT_ERRCODE_TRANSACTION_TIMEOUT))
 		return;
@@ -210,6 +212,8 @@ fire_deferred(void)
 			enter_statement(&callback); \
 			call; \
 			at_its_end(); \
+			if (depth == 1) \
+				raft_growth_end(); \
 			depth--; \
 		} \
 		PG_CATCH(); \

@@ -27,6 +27,7 @@
 #include "replication/writeset/writeset.h"
 #include "server/group/control.h"
 #include "server/tables/node.h"
+#include "session/growth.h"
 #include "session/read_only.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
@@ -136,4 +137,5 @@ raft_check_large_object_write(void)
 		raft_scope_check_large_object();
 	raft_read_only_before_large_object(true);
 	check_not_read_only(LargeObjectRelationId);
+	raft_growth_begin(RAFT_RESERVE_LAST);	/* lo_unlink() comes here, too */
 }

@@ -758,4 +758,9 @@ raft_clustered_table(Node *statement)
 #define RaftSysCacheId int
 #endif
 
+/* PostgreSQL 19 has renamed this flag of RequestCheckpoint(). */
+#if PG_VERSION_NUM < 190000
+#define CHECKPOINT_FAST	CHECKPOINT_IMMEDIATE
+#endif
+
 #endif							/* RAFT_COMPAT_H */

@@ -21,6 +21,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
 #include "common/file_perm.h"
 #include "common/file_utils.h"
 #include "common/ip.h"
@@ -29,6 +31,7 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "storage/fd.h"
+#include "util/disk_reserve.h"
 #include "util/thread.h"
 
 /*
@@ -45,7 +48,7 @@
 
 /*
  * Writes a block to a new file in the probe's directory.  Returns 0 or an errno, which is ENOSPC if
- * the disk is nearly full.
+ * the disk is nearly full, or so low on room for WAL that sessions could add no data.
  *
  * The file is unlinked at once, so nothing is left behind if the process is killed.  Until then
  * PG_TEMP_FILE_PREFIX hides it from pg_basebackup, pg_rewind and pg_checksums.  Only fsync() shows
@@ -78,6 +81,8 @@ write_block(const RaftProbe *probe)
 	error = ok ? 0 : errno;
 	if (ok && fstatvfs(fd, &disk) == 0 && disk.f_blocks > 0 &&
 		(uint64) disk.f_bavail * disk.f_frsize < MIN_FREE_BYTES)
+		error = ENOSPC;
+	if (ok && strcmp(probe->path, XLOGDIR) == 0 && raft_disk_is_low(RAFT_RESERVE_GROWTH, probe->wal_position))
 		error = ENOSPC;
 	close(fd);
 	return error;
@@ -203,6 +208,7 @@ raft_probe_start(RaftProbe *probe)
 
 	Assert(!probe->running);
 	probe->sync = enableFsync;
+	probe->wal_position = GetXLogInsertRecPtr();
 	probe->running = true;
 	if ((error = raft_thread_start(run_probe, probe)) != 0)
 		probe->running = false;

@@ -75,6 +75,14 @@ like($largest,  qr/^runaway\|/m,             'the manual finds the table');
 recovers('DROP TABLE frees the disks of stuck followers');
 RaftManual::perform($cluster, 'A disk is full', steps => [5]);
 
+# --- all disks are nearly full (156 lets them fill up) ---
+
+$cluster->define("CREATE TABLE runaway $columns; " . grow('runaway'));
+$disk->leave_free($_, 10) foreach $cluster->names;
+like(error($leader, $orders), qr/^53100/, 'a leader refuses rows while it still has room for WAL');
+is(error($leader, 'DROP TABLE runaway'), '', 'DROP TABLE works on such a leader');
+recovers('followers that are as full apply that');
+
 # --- tables that the followers cannot even create ---
 
 overflow("CREATE TABLE runaway $columns; " . grow('runaway'),

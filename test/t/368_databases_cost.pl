@@ -64,7 +64,7 @@ cmp_ok($cluster->value($_, q{SELECT pg_database_size('app')}),
 
 # --- the log grows ---
 
-$disk->leave_free($_, 20) foreach $leader, $one;
+$disk->leave_room($_, 100_000) foreach $leader, $one;
 is( $cluster->outcome(
 		$leader, q{SELECT raft_propose(repeat('x', 1 << 20)) FROM generate_series(1, 15)}),
 	'ok',

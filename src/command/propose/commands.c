@@ -12,6 +12,7 @@
 #include "postgres.h"
 
 #include "command/propose/commands.h"
+#include "miscadmin.h"
 #include "raft/wire/request.h"
 #include "server/log/log.h"
 #include "server/proposal/propose.h"
@@ -19,6 +20,8 @@
 #include "session/preconditions.h"
 #include "session/stale_login.h"
 #include "session/statement_errors.h"
+#include "session/termination.h"
+#include "util/disk_reserve.h"
 #include "util/injection_point.h"
 
 void
@@ -85,6 +88,12 @@ raft_command_entry(struct varlena *command, const pg_uuid_t *request_id)
 	Size		size = VARSIZE_ANY_EXHDR(command);
 	char	   *data;
 
+	/*
+	 * The apply function may write tables, and a DROP TABLE could not pass a command that has no
+	 * room.
+	 */
+	if (raft_leading_term(MyDatabaseId) != 0)
+		raft_disk_require(RAFT_RESERVE_GROWTH);
 	if (request_id == NULL)
 		return (RaftNewEntry) {RAFT_ENTRY_COMMAND, VARDATA_ANY(command), size};
 	raft_check_command_size(size + RAFT_REQUEST_HEAD);

@@ -32,6 +32,7 @@
 #include "replication/writeset/capture.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
+#include "server/tables/table.h"
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "util/table_storage.h"
@@ -72,6 +73,7 @@ static void
 begin_target(RaftTarget *target, Relation table)
 {
 	target->table = table;
+	target->is_ours = raft_table_find(RelationGetRelid(table)) != NULL;
 	target->context = CurrentMemoryContext;
 	target->estate = CreateExecutorState();
 	target->estate->es_snapshot = GetActiveSnapshot();

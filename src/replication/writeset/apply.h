@@ -22,6 +22,7 @@
 typedef struct RaftTarget
 {
 	Relation	table;
+	bool		is_ours;		/* it is one of the tables of raft_pg */
 
 	/*
 	 * The settings on which the table's indexes depend, as the leader's session had them and as

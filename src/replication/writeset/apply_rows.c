@@ -38,6 +38,7 @@
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
+#include "util/disk_reserve.h"
 #include "util/privileges.h"
 #include "util/table_storage.h"
 #include "util/threshold.h"
@@ -391,6 +392,17 @@ end_unindexed(RaftTarget *target, RaftRowOperation operation)
 }
 
 /*
+ * Raises ERROR 53100 if the disk is too low for another row of this table.  Our own tables are exempt: they
+ * are small, and DROP DATABASE needs a row of raft.databases.
+ */
+static void
+require_room(const RaftTarget *target)
+{
+	if (!target->is_ours)
+		raft_disk_require(RAFT_RESERVE_LAST);
+}
+
+/*
  * Decodes the next row of the current table and applies it.  An insertion is usually just added to
  * the batch of rows to insert, and an update or deletion may be postponed until a scan of the
  * table.  Returns false if the table has no more rows in this segment.
@@ -404,6 +416,7 @@ write_row(RaftTarget *target, RaftDecoder *decoder)
 	raft_prefetch(decoder, RelationGetRelid(target->table));
 	if (is_copied || raft_decode_is_next(decoder, RAFT_ROW_INSERTED))
 	{
+		require_room(target);
 		raft_target_change_postponed(target);
 		add_to_batch(target, decoder);
 
@@ -425,6 +438,7 @@ write_row(RaftTarget *target, RaftDecoder *decoder)
 		return false;
 	if (operation == RAFT_ROW_SUCCESSOR)
 		raft_report_corrupted("a successor without a deleted row");
+	require_room(target);
 	change_row(target, operation);
 	if (operation == RAFT_ROW_DELETED && raft_decode_is_next(decoder, RAFT_ROW_SUCCESSOR))
 		add_to_batch(target, decoder);

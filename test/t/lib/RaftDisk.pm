@@ -98,6 +98,23 @@ sub leave_room
 # Makes the disk report that this many megabytes are free.
 sub leave_free { my ($self, $name, $megabytes) = @_; return $self->set($name, -$megabytes); }
 
+# Returns the megabytes of a server's WAL and databases.
+sub used
+{
+	my ($self, $name) = @_;
+	my $directory = $self->{cluster}->node($name)->data_dir;
+	my $bytes     = 0;
+
+	$bytes += -s $_ || 0 foreach glob "$directory/base/*/* $directory/pg_wal/0*";
+	return int($bytes / 1024 / 1024);
+}
+
+# Makes the disk report what these files leave of so many megabytes.  They can still grow beyond that.
+sub resize {
+	my ($self, $name, $megabytes) = @_;
+	return $self->set($name, -1_000_000 - $megabytes);
+}
+
 # Waits until a process is waiting for the disk.
 sub wait_stuck
 {

@@ -8,7 +8,8 @@
  * WAL files wait; the second is the number of waiting processes.  While the first is 2, files
  * of tables cannot grow.  While it is -n, statvfs() reports n MB as free.
  * While it is n > 2, the files in the directory of a database cannot grow beyond n kB together,
- * and statvfs() reports nothing as free, so that the log does not take what is left.
+ * and statvfs() reports nothing as free, except for pg_wal, so that the log does not take what is left.
+ * While it is -n - SIZED, statvfs() reports what the WAL and the databases leave of a disk of n MB.
  * Without the file there is no effect.
  *
  *-------------------------------------------------------------------------
@@ -34,6 +35,8 @@ enum
 {
 	STANDS_STILL = 1, IS_FULL
 };
+
+#define SIZED	1000000
 
 typedef struct Disk
 {
@@ -171,7 +174,31 @@ posix_fallocate(int fd, off_t offset, off_t size)
 	return has_room(fd, offset) ? real(fd, offset, size) : ENOSPC;
 }
 
-/* The snapshot worker calls this in a signal handler, though not for the first time. */
+/* Returns the bytes of all files in and below a directory.  opendir() is not safe in a signal handler. */
+static int64_t
+used_below(int parent, const char *name)
+{
+	_Alignas(struct dirent64) char entries[4096];
+	int			directory = openat(parent, name, O_RDONLY | O_DIRECTORY);
+	int64_t		bytes = 0;
+	ssize_t		length;
+	struct stat file;
+
+	while (directory >= 0 && (length = getdents64(directory, entries, sizeof(entries))) > 0)
+	{
+		for (struct dirent64 *entry = (void *) entries; (char *) entry < entries + length;
+			 entry = (void *) ((char *) entry + entry->d_reclen))
+		{
+			if (entry->d_name[0] != '.' && fstatat(directory, entry->d_name, &file, 0) == 0)
+				bytes += S_ISDIR(file.st_mode) ? used_below(directory, entry->d_name) : file.st_size;
+		}
+	}
+	if (directory >= 0)
+		close(directory);
+	return bytes;
+}
+
+/* Timers call this in a signal handler, though not for the first time. */
 int
 statvfs(const char *path, struct statvfs *result)
 {
@@ -182,9 +209,15 @@ statvfs(const char *path, struct statvfs *result)
 		real = (int (*) (const char *, struct statvfs *)) dlsym(RTLD_NEXT, "statvfs");
 	if (real(path, result) != 0)
 		return -1;
-	if (state < 0)
+	if (state < -SIZED)
+	{
+		int64_t		left = (-state - SIZED) * 1024 * 1024 - used_below(AT_FDCWD, "base") - used_below(AT_FDCWD, "pg_wal");
+
+		result->f_bavail = left > 0 ? left / result->f_frsize : 0;
+	}
+	else if (state < 0)
 		result->f_bavail = -state * 1024 * 1024 / result->f_frsize;
-	else if (state > IS_FULL)
+	else if (state > IS_FULL && strcmp(path, "pg_wal") != 0)
 		result->f_bavail = 0;
 	return 0;
 }

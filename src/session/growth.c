@@ -1,0 +1,125 @@
+/*-------------------------------------------------------------------------
+ *
+ * growth.c
+ *	  Refuses statements that would use up the disk's reserve for WAL.
+ *
+ * See util/disk_reserve.c for the reason.  One statement can fill any disk, and PostgreSQL has no hook
+ * for the extension of a file.  So while a statement that writes is running, a timer looks at the disk, and
+ * cancels the statement as statement_timeout would.  We then give that error the SQLSTATE of a full disk.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/xlog.h"
+#include "miscadmin.h"
+#include "replication/logicalworker.h"
+#include "replication/writeset/writeset.h"
+#include "server/group/shared.h"
+#include "session/growth.h"
+#include "session/statement_errors.h"
+#include "tcop/pquery.h"
+#include "util/execution.h"
+#include "utils/timeout.h"
+#include "utils/timestamp.h"
+
+/* Our timer; MAX_TIMEOUTS until it is registered.  After an error, PostgresMain() disables it. */
+static TimeoutId timer = MAX_TIMEOUTS;
+
+/* These are valid while the timer is active. */
+static volatile RaftDiskReserve watched_reserve;
+static volatile XLogRecPtr start_position;	/* the WAL's insert position when the timer was enabled */
+static volatile sig_atomic_t has_canceled;
+
+/* True during a commit, which the timer can outlive in a procedure or in CREATE INDEX CONCURRENTLY. */
+static volatile sig_atomic_t is_committing = false;
+
+/* Returns true if the timer is watching the current statement. */
+static bool
+is_watching(void)
+{
+	return timer != MAX_TIMEOUTS && get_timeout_active(timer);
+}
+
+/*
+ * Timeout handler: cancels the statement if the disk is low.  GetXLogInsertRecPtr() takes a spinlock, so we
+ * go by our own last WAL record instead.
+ */
+static void
+check_disk(void)
+{
+	if (!is_committing && IsTransactionState() && raft_statement_depth() > 0 &&
+		raft_disk_is_low(watched_reserve, Max(start_position, ProcLastRecPtr)))
+		has_canceled = QueryCancelPending = InterruptPending = true;
+}
+
+/* Returns true if the client's statement is DROP or TRUNCATE, whose triggers may write an audit table. */
+static bool
+is_making_room(void)
+{
+	return ActivePortal != NULL &&
+		(ActivePortal->commandTag == CMDTAG_TRUNCATE_TABLE ||
+		 strncmp(GetCommandTagName(ActivePortal->commandTag), "DROP ", strlen("DROP ")) == 0);
+}
+
+/* All databases of a member are concerned, since a local one can fill the disk, too. */
+void
+raft_growth_begin(RaftDiskReserve reserve)
+{
+	if (raft_is_applier())
+		raft_disk_require(RAFT_RESERVE_LAST);
+	if (raft_is_worker() || raft_shared->main_group == NULL || is_making_room())
+		return;
+	raft_disk_require(reserve);
+	if (is_watching())
+	{
+		watched_reserve = Max(watched_reserve, reserve);
+		return;
+	}
+	if (timer == MAX_TIMEOUTS)
+		timer = RegisterTimeout(USER_TIMEOUT, check_disk);
+	watched_reserve = reserve;
+	start_position = GetXLogInsertRecPtr();
+	has_canceled = false;
+	enable_timeout_every(timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), RAFT_RESERVE_INTERVAL_MS),
+						 RAFT_RESERVE_INTERVAL_MS);
+}
+
+void
+raft_growth_end(void)
+{
+	if (!is_watching())
+		return;
+	disable_timeout(timer, false);
+	if (has_canceled)
+	{
+		QueryCancelPending = false;
+		ereport(ERROR, (raft_errdisk_is_low()));
+	}
+}
+
+void
+raft_growth_explain_cancel(void)
+{
+	if (geterrcode() != ERRCODE_QUERY_CANCELED || !is_watching() || !has_canceled)
+		return;
+
+	/* An EXCEPTION block may catch the error, and must not be canceled in turn. */
+	disable_timeout(timer, false);
+	QueryCancelPending = false;
+	(void) raft_errdisk_is_low();
+}
+
+void
+raft_growth_xact_event(XactEvent event)
+{
+	is_committing = event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE;
+	if (is_committing && (has_canceled || raft_statement_depth() == 0))
+		raft_growth_end();
+	else if (event == XACT_EVENT_ABORT && is_watching())
+		disable_timeout(timer, false);
+
+	/* A subscription writes its rows without a statement. */
+	if (is_committing && IsLogicalWorker() && raft_writeset_exist())
+		raft_disk_require(RAFT_RESERVE_GROWTH);
+}

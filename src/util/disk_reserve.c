@@ -1,0 +1,97 @@
+/*-------------------------------------------------------------------------
+ *
+ * disk_reserve.c
+ *	  Keeps room for WAL on a disk that the tables are filling.
+ *
+ * If a table cannot be extended, its statement fails.  But if there is no room for the next WAL segment,
+ * XLogWrite() ends the server with a PANIC, and it does not start again.  The members of a group have the
+ * same data, and often equal disks, so that would happen to all of them at once.  Then no leader would be
+ * left on which to drop the table.
+ *
+ * So we stop the growth a little earlier.  Sessions stop before appliers do, so that the followers can
+ * still apply what the leader has committed.  What we cannot refuse, such as the WAL of the Raft log or
+ * of VACUUM, goes into segments that our checkpoints let PostgreSQL recycle.
+ *
+ * We do nothing if pg_wal has a file system of its own, since the tables then take no room from it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "postmaster/bgwriter.h"
+#include "util/disk_reserve.h"
+
+/* This fraction of a reserve must be free space, which DROP TABLE and a checkpoint need for other files. */
+#define FREE_SHARE	4
+
+/*
+ * Segments that RemoveOldXlogFiles() has recycled count as room.  Otherwise a server whose WAL has once
+ * grown into the reserve would never take writes again, since only writing uses these segments up.
+ */
+bool
+raft_disk_is_low(RaftDiskReserve reserve, XLogRecPtr position)
+{
+	uint64		wanted = (uint64) reserve * wal_segment_size;
+	char		path[MAXPGPATH];
+	struct statvfs disk;
+	struct stat wal;
+	struct stat data;
+	uint64		available;
+	XLogSegNo	segment;
+
+	if (statvfs(XLOGDIR, &disk) != 0 || disk.f_blocks == 0)
+		return false;
+	available = (uint64) disk.f_bavail * disk.f_frsize;
+	if (available >= wanted || stat(XLOGDIR, &wal) != 0 || stat(".", &data) != 0 || wal.st_dev != data.st_dev)
+		return false;
+	if (available < wanted / FREE_SHARE)
+		return true;
+
+	/* Recycled segments have consecutive numbers, so look for the last one that we need. */
+	XLByteToSeg(position, segment, wal_segment_size);
+	XLogFilePath(path, GetWALInsertionTimeLine(), segment + reserve - available / wal_segment_size,
+				 wal_segment_size);
+	return stat(path, &wal) != 0;
+}
+
+int
+raft_errdisk_is_low(void)
+{
+	errcode(ERRCODE_DISK_FULL);
+	errmsg("could not write: No space left on device, except for the reserve for WAL");
+	errdetail("The server would stop if it had no room for the next WAL segment.");
+	errhint("Enlarge the disk, or make room with DROP TABLE or TRUNCATE.");
+	return 0;
+}
+
+void
+raft_disk_require(RaftDiskReserve reserve)
+{
+	static RaftDiskReserve found = RAFT_RESERVE_LAST;
+	static RaftTime found_until = 0;
+
+	if (reserve <= found && raft_now() < found_until)
+		return;
+	if (raft_disk_is_low(reserve, GetXLogInsertRecPtr()))
+		ereport(ERROR, (raft_errdisk_is_low()));
+	found = reserve;
+	found_until = raft_deadline_in(RAFT_RESERVE_INTERVAL_MS);
+}
+
+/* By itself, PostgreSQL lets the WAL grow to max_wal_size, whether the disk has room for that or not. */
+void
+raft_disk_recycle_wal(XLogRecPtr position)
+{
+	static XLogSegNo checked = 0;
+
+	if (XLByteInSeg(position, checked, wal_segment_size))
+		return;
+	XLByteToSeg(position, checked, wal_segment_size);
+	if (raft_disk_is_low(RAFT_RESERVE_CHECKPOINT, position))
+		RequestCheckpoint(CHECKPOINT_FAST);
+}

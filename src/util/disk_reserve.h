@@ -1,0 +1,39 @@
+/*-------------------------------------------------------------------------
+ *
+ * disk_reserve.h
+ *	  Keeps room for WAL on a disk that the tables are filling.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_DISK_RESERVE_H
+#define RAFT_DISK_RESERVE_H
+
+#include "access/xlogdefs.h"
+
+/* How many WAL segments must still fit.  As the disk fills up, these limits are reached in this order. */
+typedef enum RaftDiskReserve
+{
+	RAFT_RESERVE_CHECKPOINT = 6,	/* below this, we ask for checkpoints */
+	RAFT_RESERVE_GROWTH = 4,	/* sessions add no data, and the server should not lead */
+	RAFT_RESERVE_LAST = 2		/* no rows are written, not even by the applier or by DELETE */
+} RaftDiskReserve;
+
+/* For how long the result of a look at the disk is trusted. */
+#define RAFT_RESERVE_INTERVAL_MS	20
+
+/*
+ * Returns true if the disk has less room than this reserve.  "position" is a recent insert position of
+ * the WAL.  This takes no lock and allocates no memory, so a signal handler or a thread may call it.
+ */
+extern bool raft_disk_is_low(RaftDiskReserve reserve, XLogRecPtr position);
+
+/* Raises ERROR 53100 if the disk has less room than this reserve.  Cheap enough to call for each row. */
+extern void raft_disk_require(RaftDiskReserve reserve);
+
+/* Gives the error that is being reported the SQLSTATE and the texts of that error. */
+extern int	raft_errdisk_is_low(void);
+
+/* Asks for a checkpoint if the WAL has entered a new segment since the last call, and the disk is low. */
+extern void raft_disk_recycle_wal(XLogRecPtr position);
+
+#endif							/* RAFT_DISK_RESERVE_H */

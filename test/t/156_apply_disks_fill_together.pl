@@ -1,0 +1,105 @@
+# Three equal disks fill up while the WAL is still growing.  Growth is refused before a server could run out
+# of room for WAL, and DROP TABLE and TRUNCATE still work on the leader.
+
+use strict;
+use warnings;
+
+use RaftDatabases;
+use RaftDisk;
+use Test::More;
+
+my $cluster = RaftDatabases->new;
+my $disk    = RaftDisk->new($cluster);
+my $leader  = $disk->start;
+my $rows    = q{SELECT repeat(md5(i::text), 30) FROM generate_series(1, %d) i};    # 1 kB each
+my %size;
+
+# Executes a statement as an ordinary role, on the server that leads, and returns the outcome.
+sub owner
+{
+	my ($sql) = @_;
+
+	return $cluster->wait_until(
+		'a leader',
+		sub {
+			my $outcome =
+			  $cluster->outcome($cluster->wait_leader, $sql, user => 'owner', ordinary => 1);
+			return $outcome !~ /^(lost|57P0|08|25006|40001)/ && $outcome;
+		});
+}
+
+# Leaves each server this many megabytes.
+sub leave
+{
+	my ($megabytes) = @_;
+
+	$cluster->catch_up;
+	$disk->resize($_, $size{$_} = $disk->used($_) + $megabytes) foreach $cluster->names;
+	return;
+}
+
+sub overfull
+{
+	return join ' ', grep { $disk->used($_) > $size{$_} } $cluster->names;
+}
+
+$cluster->define(
+	q{CREATE ROLE owner LOGIN CREATEDB; GRANT CREATE ON SCHEMA public TO owner;
+	CREATE TABLE audit (what text); GRANT ALL ON audit TO owner;
+	CREATE FUNCTION note_drop() RETURNS event_trigger LANGUAGE plpgsql
+		AS 'BEGIN INSERT INTO public.audit VALUES (tg_tag); END';
+	CREATE EVENT TRIGGER note_drop ON sql_drop EXECUTE FUNCTION note_drop()});
+owner('CREATE TABLE runaway (pad text); CREATE TABLE orders (id int)');
+
+# --- many transactions ---
+
+foreach my $remedy ('TRUNCATE runaway', 'DROP TABLE runaway')
+{
+	my $outcome = 'ok';
+
+	leave(110);
+	$outcome = owner('INSERT INTO runaway ' . sprintf $rows, 2000)
+	  while $outcome eq 'ok' && !overfull();
+	like($outcome, qr/^53100/, 'a table that keeps growing gets 53100');
+	$cluster->catch_up;
+	is(overfull(), '', 'no server has run out of room, and the followers have applied everything');
+	is(owner($remedy), 'ok', "$remedy works on the leader");
+	$cluster->eventually(
+		"the group takes writes again after $remedy",
+		sub { owner('INSERT INTO orders VALUES (1)') eq 'ok' });
+}
+
+# --- one statement ---
+
+leave(90);
+owner('CREATE UNLOGGED TABLE cache (pad text)');
+like(owner('INSERT INTO cache ' . sprintf $rows, 400_000),
+	qr/^53100/, 'a single INSERT is stopped while it runs');
+is(owner('DROP TABLE cache'), 'ok', 'its table can be dropped');
+like(owner('CREATE TABLE large AS ' . sprintf $rows, 400_000),
+	qr/^53100/, 'CREATE TABLE AS is stopped while it runs');
+is( owner(
+			'DO $$BEGIN CREATE TABLE large AS '
+		  . sprintf($rows, 400_000)
+		  . '; EXCEPTION WHEN disk_full THEN PERFORM pg_sleep(0.1); END$$'),
+	'ok',
+	'an EXCEPTION block can catch that error');
+
+# --- a follower with a smaller disk ---
+
+$disk->go_on($_) foreach $cluster->names;
+$cluster->settle;
+$leader = $cluster->leader;
+my ($small) = $cluster->others($leader);
+
+owner('CREATE TABLE runaway (pad text)');
+$cluster->catch_up;
+$disk->resize($small, $disk->used($small) + 20);
+owner('INSERT INTO runaway ' . sprintf $rows, 2000) foreach 1 .. 15;
+$cluster->becomes(
+	[$leader], "SELECT state FROM raft_cluster WHERE node = '$small'",
+	'stuck',   "a follower's applier stops short of the reserve");
+owner('DROP TABLE runaway');
+ok($cluster->catch_up, 'that follower catches up when the table is dropped');
+
+done_testing();

@@ -219,12 +219,12 @@ is_preparing_to_lead(RaftGroup *group)
 		(!raft_group_has_caught_up(group) || raft_group_starting(group));
 }
 
-/* Returns true if this node leads, and has begun to lag because its applier has not committed an orphan. */
+/* Returns true if this node leads, but has begun to lag, and takes no writes until an orphan is applied. */
 static bool
 is_late_with_orphan(RaftGroup *group, const Watch *watch)
 {
-	return raft_group_role(group) == RAFT_LEADER && raft_order_has_orphan(group) && raft_max_replay_lag_ms != 0 &&
-		raft_now() >= watch->batch + (RaftTime) raft_max_replay_lag_ms * 1000;
+	return raft_group_role(group) == RAFT_LEADER && raft_order_fence(group) == RAFT_FENCE_RAISED &&
+		raft_max_replay_lag_ms != 0 && raft_now() >= watch->batch + (RaftTime) raft_max_replay_lag_ms * 1000;
 }
 
 /*

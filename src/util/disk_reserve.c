@@ -26,8 +26,11 @@
 #include "postmaster/bgwriter.h"
 #include "util/disk_reserve.h"
 
-/* This fraction of a reserve must be free space, which DROP TABLE and a checkpoint need for other files. */
-#define FREE_SHARE	4
+/*
+ * Recycled segments make up at most this many bytes of a reserve.  The rest must be free space, because
+ * DROP TABLE and checkpoints write other files, too, and a follower may have a segment more than its leader.
+ */
+#define MAX_RECYCLED	((uint64) wal_segment_size * 3 / 2)
 
 /*
  * Segments that RemoveOldXlogFiles() has recycled count as room.  Otherwise a server whose WAL has once
@@ -49,7 +52,7 @@ raft_disk_is_low(RaftDiskReserve reserve, XLogRecPtr position)
 	available = (uint64) disk.f_bavail * disk.f_frsize;
 	if (available >= wanted || stat(XLOGDIR, &wal) != 0 || stat(".", &data) != 0 || wal.st_dev != data.st_dev)
 		return false;
-	if (available < wanted / FREE_SHARE)
+	if (available < wanted - MAX_RECYCLED)
 		return true;
 
 	/* Recycled segments have consecutive numbers, so look for the last one that we need. */

@@ -6,7 +6,7 @@
  * A system call on a hung disk cannot be interrupted, and a hung postmaster starts no background
  * worker.  So each run of a probe is a thread of the node worker, which only looks whether it has
  * ended (availability.c).  Of PostgreSQL, the threads call only functions that libpq shares with
- * the backend, and read only variables that never change.
+ * the backend or that just return a variable, and read only variables that never change.
  *
  *-------------------------------------------------------------------------
  */

@@ -6,8 +6,8 @@
  *
  * A member's session is an ordinary backend.  We give the server more backends than max_connections
  * says, keep all clients, superusers too, to the configured number, and exempt members from the
- * limits that PostgreSQL checks, including ALLOW_CONNECTIONS.  WAL senders have slots of their own, but max_wal_senders may be 0
- * or used up by others.
+ * limits that PostgreSQL checks, including ALLOW_CONNECTIONS.  WAL senders have slots of their own, but
+ * max_wal_senders may be 0 or used up by others.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,6 +25,7 @@
 #include "postmaster/postmaster.h"
 #include "replication/walsender.h"
 #include "server/group/database_label.h"
+#include "server/group/priority.h"
 #include "server/group/shared.h"
 #include "server/net/link.h"
 #include "server/net/peer.h"
@@ -179,9 +180,13 @@ await_unlocked(const Port *port)
 	SET_LOCKTAG_OBJECT(tag, InvalidOid, DatabaseRelationId, database, 0);
 	if (!raft_lock_within(&tag, RowExclusiveLock, 0))
 	{
-		/* Cover this attempt, the member's pause before the next one, and an election after that. */
-		raft_group_set_locked_until(group, raft_deadline_in(raft_connect_timeout_ms + RAFT_LINK_MAX_BACKOFF_MS) +
-									3 * raft_election_timeout());
+		/*
+		 * If the other groups are led here, they should stay (cannot_lead() in group/priority.c).
+		 * Allow for this attempt, the member's pause before the next one, and an election.
+		 */
+		if (raft_group_role(raft_main_group(group)) == RAFT_LEADER)
+			raft_group_set_locked_until(group, raft_deadline_in(raft_connect_timeout_ms + RAFT_LINK_MAX_BACKOFF_MS) +
+										3 * raft_election_timeout());
 		if (!raft_lock_within(&tag, RowExclusiveLock, raft_connect_timeout_ms))
 			ereport(FATAL,
 					(errcode(ERRCODE_CANNOT_CONNECT_NOW),

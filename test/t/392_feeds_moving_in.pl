@@ -1,7 +1,7 @@
 # Moving into a group stalls nowhere without a word.  Adoption refuses a subscription with two_phase.
 # The manual's way from a hosted server works as printed, and loses no row of jobs that go on writing and
-# creating partitions.  What is too large for the log is tried once, and raft_check()
-# names it, as it does a slot that keeps much WAL.
+# creating partitions.  What is too large for the log is tried once, and raft_check() names it, as it
+# does a slot that keeps much WAL.
 
 use strict;
 use warnings;

@@ -52,10 +52,19 @@ arrives('a large transaction arrives');
 # Nothing but the WAL writer, or the next entry of the log, would flush the commit record.
 my $writer =
   $cluster->value($leader, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'});
-my $idle =
-  "SELECT true FROM pg_stat_activity WHERE pid = $writer AND wait_event ~* 'WalWriterMain'";
-$cluster->wait_for($leader, $idle);
-kill STOP => $writer;
+my $idle = "SELECT wait_event ~* 'WalWriterMain' IS TRUE FROM pg_stat_activity WHERE pid = $writer";
+
+# If we stopped it at work, it could keep WALWriteLock.
+$cluster->wait_until(
+	'the WAL writer to stop while it is idle',
+	sub {
+		kill STOP => $writer;
+		return 0 if slurp_file("/proc/$writer/stat") !~ /\) T /;
+		return 1 if $cluster->value($leader, $idle) eq 't';
+		kill CONT => $writer;
+		$cluster->wait_for($leader, $idle);
+		return 0;
+	});
 my $end =
   $publisher->run('UPDATE item SET version = 1 WHERE id = 1 RETURNING pg_current_wal_insert_lsn()');
 $cluster->eventually(

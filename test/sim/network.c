@@ -315,5 +315,7 @@ network_deliver(Sim *sim, const SimEvent *event)
 		trace_message(sim, "recv", &message);
 	step.u.receive.message = &message;
 	step.u.receive.room = node_room(node, &message);
+	step.u.receive.sender_is_down =
+		net->refused[node->id][event->peer] && !net->enabled[node->id][event->peer];
 	node_step(sim, node, &step);
 }

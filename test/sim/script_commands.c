@@ -31,6 +31,7 @@
  *		cut A->B | A-B			lose messages sent from now on, in one direction or both
  *		join A->B | A-B | all
  *		unreachable A B			tell A that its connection to B broke
+ *		refuse A B				the same, and B refuses A's connections until "join A->B"
  *		state					print one line per server
  *		flight					print the messages in transit
  *
@@ -486,6 +487,18 @@ do_unreachable(char **words)
 	});
 }
 
+static void
+do_refuse(char **words)
+{
+	Network    *net = &script.sim->network;
+	RaftNodeId	from = node_of(words[1]);
+	RaftNodeId	to = node_of(words[2]);
+
+	net->enabled[from][to] = false;
+	net->refused[from][to] = true;
+	do_unreachable(words);
+}
+
 /* Prints an entry as its term and its contents, such as "2:x". */
 static void
 say_entry(const LogEntry *entry)
@@ -565,7 +578,7 @@ static const struct
 	{"flush", do_flush}, {"durable", do_durable}, {"settle", do_settle}, {"elect", do_elect},
 	{"propose", do_propose}, {"crash", do_crash}, {"restart", do_restart}, {"disk", do_disk},
 	{"compact", do_compact}, {"install", do_install}, {"report", do_report},
-	{"cut", do_cut}, {"join", do_join}, {"unreachable", do_unreachable},
+	{"cut", do_cut}, {"join", do_join}, {"unreachable", do_unreachable}, {"refuse", do_refuse},
 	{"state", do_state}, {"flight", do_flight}
 };
 

@@ -252,6 +252,14 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	election_reset_timer(core);
 	election_defer(core, message->append.defer);
 
+	/*
+	 * Messages from the leader travel on another connection than ours to it.  So we may read the last
+	 * heartbeat of a killed leader after we have heard that our connection broke.  As long as it
+	 * accepts no new connection, we give the leader only the short timeout.
+	 */
+	if (core->event->u.receive.sender_is_down)
+		election_leader_unreachable(core);
+
 	if (previous + 1 >= core->trail.first &&
 		(previous > core->trail.last ||
 		 trail_term_at(&core->trail, previous) != message->append.previous_term))

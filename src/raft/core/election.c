@@ -257,7 +257,7 @@ election_wrote(RaftCore *core)
 }
 
 /*
- * The connection to our leader broke.  Campaign soon, unless the leader is heard again.
+ * The connection to our leader broke or was refused.  Campaign soon, unless it is heard again.
  * But keep refusing other candidates until the leader has been silent for two heartbeats,
  * because a connection can break while the node at the other end is well.
  */

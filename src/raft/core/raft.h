@@ -387,7 +387,8 @@ typedef enum RaftEventType
 	RAFT_EVENT_APPLIED,			/* the applier's progress; never on a witness */
 	RAFT_EVENT_COMPACTED,		/* entries up to this index were dropped; all are durably applied */
 	RAFT_EVENT_INSTALLED,		/* a snapshot of another node was installed durably */
-	RAFT_EVENT_PEER_UNREACHABLE,	/* the connection to a peer broke; not for lost messages */
+	RAFT_EVENT_PEER_UNREACHABLE,	/* the connection to a peer broke or was refused; not for lost
+									 * messages */
 	RAFT_EVENT_SETTINGS,		/* the settings have changed */
 	RAFT_EVENT_RESIGN,			/* this node is about to stop: a leader hands over at once */
 	RAFT_EVENT_TRANSFER,		/* transfer leadership to a peer; 0 = to the best one */
@@ -433,6 +434,8 @@ typedef struct RaftEvent
 								 * what a truncation frees */
 			uint64_t	unreached;	/* with an APPEND: raft_node_bit() of each member that our
 									 * messages would not reach now */
+			bool		sender_is_down; /* with an APPEND: our connection to the sender has broken
+										 * or was refused, and no new one is open yet */
 		}			receive;
 		struct
 		{

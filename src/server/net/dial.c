@@ -320,6 +320,7 @@ begin_streaming(RaftLink *link, RaftTime now)
 {
 	link->stats.link = RAFT_LINK_STREAMING;
 	link->opened = true;
+	link->is_down = false;
 	link->clone_since = 0;
 	link->stats.connects++;
 	link->stats.conninfo_hash = RAFT_CONNINFO_HASH(link->conninfos[link->source]);

@@ -328,6 +328,14 @@ raft_peer_is_reached(RaftPeers *peers, RaftNodeId id)
 	return link != NULL && link->stats.link == RAFT_LINK_STREAMING;
 }
 
+bool
+raft_peer_is_down(RaftPeers *peers, RaftNodeId id)
+{
+	const RaftLink *link = find_link(peers, id);
+
+	return link != NULL && link->is_down;
+}
+
 uint64
 raft_peers_unreached(RaftPeers *peers)
 {

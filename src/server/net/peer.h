@@ -122,7 +122,7 @@ typedef struct RaftPeersInit
 
 	/*
 	 * Callbacks, which only raft_peers_wait() calls: "opened" when a stream to the peer has been
-	 * opened, and "unreachable" when an open stream has ended.
+	 * opened, and "unreachable" when an open stream has ended or the first attempt has failed.
 	 */
 	void		(*opened) (void *arg, RaftNodeId peer);
 	void		(*unreachable) (void *arg, RaftNodeId peer);
@@ -195,6 +195,12 @@ extern void raft_peers_flush(RaftPeers *peers);
 
 /* Returns true if this node's outgoing stream to the peer is open. */
 extern bool raft_peer_is_reached(RaftPeers *peers, RaftNodeId id);
+
+/*
+ * Returns true if our stream to the peer has broken or was refused, and we have not opened another
+ * since.  Unlike !raft_peer_is_reached(), this is false while our first attempt is under way.
+ */
+extern bool raft_peer_is_down(RaftPeers *peers, RaftNodeId id);
 
 /* Returns a mask with raft_node_bit() of each member to which our stream is not open, or silent. */
 extern uint64 raft_peers_unreached(RaftPeers *peers);

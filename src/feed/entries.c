@@ -12,7 +12,6 @@
 
 #include "access/table.h"
 #include "access/xact.h"
-#include "catalog/indexing.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "server/tables/table.h"
@@ -237,7 +236,7 @@ execute_change(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		raft_table_deform(&raft_feeds_table, table, tuple, old, nulls);
 		memcpy(values, old, sizeof(old));
 		if (!change_row(values, &change, index))
-			CatalogTupleDelete(table, &tuple->t_self);
+			raft_table_delete(table, &tuple->t_self);
 		else if (memcmp(values, old, sizeof(old)) != 0)
 			(void) raft_table_update(table, tuple->t_self, values, nulls);
 	}

@@ -166,7 +166,7 @@ raft_origin_delete(const RaftOriginRow *origin)
 
 	PushActiveSnapshot(GetTransactionSnapshot());
 	if (ItemPointerIsValid(&tid))
-		simple_heap_delete(relation, &tid);
+		raft_table_delete(relation, &tid);
 	PopActiveSnapshot();
 	table_close(relation, NoLock);
 	CommandCounterIncrement();

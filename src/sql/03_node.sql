@@ -265,52 +265,6 @@ COMMENT ON COLUMN raft.tables.schema_name IS 'schema of the table';
 COMMENT ON COLUMN raft.tables.table_name IS 'name of the table; its partitions belong to it';
 COMMENT ON COLUMN raft.tables.added_at IS 'index in the log of the entry that named it';
 
--- raft_pg writes these tables without SQL, and so without firing triggers: any change
--- that fires this one comes from a user.
-CREATE FUNCTION raft.refuse_change() RETURNS trigger
-    AS 'MODULE_PATHNAME', 'raft_refuse_change' LANGUAGE c;
-COMMENT ON FUNCTION raft.refuse_change() IS 'trigger of tables that only raft_pg may write';
-
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.node
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.applied
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.configuration
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.defined
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.indexes
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.maintenance
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.installed
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE ON raft.failures
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.cross_group_changes
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.requests
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.roles
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.skips
-    EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.tables
-    EXECUTE FUNCTION raft.refuse_change();
-ALTER TABLE raft.node ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.applied ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.failures ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.cross_group_changes ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.requests ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.roles ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.skips ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.tables ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.configuration ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.defined ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.indexes ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.maintenance ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.installed ENABLE ALWAYS TRIGGER refuse_change;
-
 -- REINDEX CONCURRENTLY may have replaced the index, and left it behind.
 CREATE FUNCTION raft.is_valid(index oid) RETURNS boolean
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp

@@ -44,17 +44,6 @@ COMMENT ON COLUMN raft.confirmations.incarnation
 COMMENT ON COLUMN raft.confirmations.confirmed_at IS 'when it was called';
 COMMENT ON COLUMN raft.confirmations.confirmed_by IS 'role that called it';
 
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR TRUNCATE ON raft.peers
-    EXECUTE FUNCTION raft.refuse_change();
--- a superuser may delete the row of a member, so that this node forgets it
-CREATE TRIGGER refuse_delete BEFORE DELETE ON raft.peers
-    EXECUTE FUNCTION raft.refuse_change('superuser');
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.confirmations
-    EXECUTE FUNCTION raft.refuse_change();
-ALTER TABLE raft.peers ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.peers ENABLE ALWAYS TRIGGER refuse_delete;
-ALTER TABLE raft.confirmations ENABLE ALWAYS TRIGGER refuse_change;
-
 CREATE PROCEDURE raft.stream(lowest_version integer, highest_version integer, group_id uuid,
                              sender text, recipient text)
     AS 'MODULE_PATHNAME', 'raft_stream' LANGUAGE c;

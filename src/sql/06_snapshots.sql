@@ -9,9 +9,6 @@ COMMENT ON TABLE raft.deferred_unlinks
        'and those of a snapshot that this node has not finished installing';
 COMMENT ON COLUMN raft.deferred_unlinks.tablespace IS 'as pg_class.reltablespace was';
 COMMENT ON COLUMN raft.deferred_unlinks.file IS 'as pg_class.relfilenode was';
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.deferred_unlinks
-    EXECUTE FUNCTION raft.refuse_change();
-ALTER TABLE raft.deferred_unlinks ENABLE ALWAYS TRIGGER refuse_change;
 
 -- Called by another member, which needs the privileges that raft.offer_snapshot() checks.
 CREATE FUNCTION raft.offer_snapshot(lowest integer, highest integer, group_id uuid, reader text,

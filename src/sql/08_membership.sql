@@ -117,9 +117,7 @@ COMMENT ON TABLE raft.settings IS 'the last call of raft_alter_system() for each
 COMMENT ON COLUMN raft.settings.name IS 'name of the setting, in lower case';
 COMMENT ON COLUMN raft.settings.value IS 'as in a configuration file; null after a reset';
 COMMENT ON COLUMN raft.settings.id IS 'identifies the call in raft_pg.applied_settings';
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.settings
-    EXECUTE FUNCTION raft.refuse_change();
-ALTER TABLE raft.settings ENABLE ALWAYS TRIGGER refuse_change, ENABLE ROW LEVEL SECURITY;
+ALTER TABLE raft.settings ENABLE ROW LEVEL SECURITY;
 
 CREATE FUNCTION @extschema@.raft_alter_system(name text, value text) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_alter_system' LANGUAGE c;
@@ -139,9 +137,6 @@ COMMENT ON COLUMN raft.databases.name IS 'name of the database';
 COMMENT ON COLUMN raft.databases.state IS 'creating, ready, dropping or dropped';
 COMMENT ON COLUMN raft.databases.quorum IS 'a drop is complete when fewer servers have the database';
 COMMENT ON COLUMN raft.databases.written_by IS 'id that the main group had when it wrote the row';
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.databases
-    EXECUTE FUNCTION raft.refuse_change();
-ALTER TABLE raft.databases ENABLE ALWAYS TRIGGER refuse_change;
 
 CREATE FUNCTION raft.database_id(name name) RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_database_id' LANGUAGE c STRICT;

@@ -20,9 +20,6 @@ COMMENT ON COLUMN raft.feeds.confirmed IS 'the position that the consumer has co
 COMMENT ON COLUMN raft.feeds.reached IS 'the consumer needs no entry up to this index';
 COMMENT ON COLUMN raft.feeds.is_temporary IS 'true if it is temporary, or is being created';
 COMMENT ON COLUMN raft.feeds.is_lost IS 'true if PostgreSQL has invalidated it on a leader';
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.feeds
-    EXECUTE FUNCTION raft.refuse_change();
-ALTER TABLE raft.feeds ENABLE ALWAYS TRIGGER refuse_change;
 
 CREATE FUNCTION raft.unserved_slots(OUT slot_name name, OUT is_lost boolean, OUT reason text)
     RETURNS SETOF record

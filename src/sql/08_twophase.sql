@@ -22,9 +22,6 @@ COMMENT ON COLUMN raft.in_doubt.flags IS 'bits that describe it; 1 means that it
 COMMENT ON COLUMN raft.in_doubt.padding IS 'how many entries of padding its commit needs, in part 0';
 COMMENT ON COLUMN raft.in_doubt.locks IS 'its heavyweight locks, in part 0';
 COMMENT ON COLUMN raft.in_doubt.changes IS 'its changes, encoded as in an entry of the log';
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.in_doubt
-    EXECUTE FUNCTION raft.refuse_change();
-ALTER TABLE raft.in_doubt ENABLE ALWAYS TRIGGER refuse_change;
 
 CREATE FUNCTION raft.prepared_xact(OUT transaction xid, OUT gid text, OUT prepared timestamptz,
                                    OUT ownerid oid, OUT dbid oid) RETURNS SETOF record

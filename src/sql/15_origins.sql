@@ -20,9 +20,6 @@ COMMENT ON COLUMN raft.origins.system_id
     IS 'identifier of the server that created the row; ends the names of the slots of tables';
 COMMENT ON COLUMN raft.origins.group_id
     IS 'id that the group had when the row was created, or the subscription last enabled';
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.origins
-    EXECUTE FUNCTION raft.refuse_change();
-ALTER TABLE raft.origins ENABLE ALWAYS TRIGGER refuse_change;
 
 CREATE FUNCTION raft.origin_create(text) RETURNS oid
     AS 'MODULE_PATHNAME', 'raft_sql_change_origin' LANGUAGE c STRICT;

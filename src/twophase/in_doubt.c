@@ -98,7 +98,7 @@ look_up(const char *gid, int part, bool deletes)
 	tuple = raft_table_lookup(table, keys, lengthof(keys));
 	row = tuple == NULL ? NULL : read_row(table, tuple);
 	if (tuple != NULL && deletes)
-		simple_heap_delete(table, &tuple->t_self);
+		raft_table_delete(table, &tuple->t_self);
 	table_close(table, deletes ? NoLock : AccessShareLock);
 	return row;
 }

@@ -19,8 +19,14 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON ra
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.trial_notes
     EXECUTE FUNCTION raft.refuse_change();
-ALTER TABLE raft.trial_entries ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.trial_notes ENABLE ALWAYS TRIGGER refuse_change;
+CREATE TRIGGER refuse_row_change BEFORE INSERT OR UPDATE OR DELETE ON raft.trial_entries
+    FOR EACH ROW EXECUTE FUNCTION raft.refuse_change();
+ALTER TABLE raft.trial_entries
+    ENABLE ALWAYS TRIGGER refuse_change, ENABLE ALWAYS TRIGGER refuse_row_change;
+CREATE TRIGGER refuse_row_change BEFORE INSERT OR UPDATE OR DELETE ON raft.trial_notes
+    FOR EACH ROW EXECUTE FUNCTION raft.refuse_change();
+ALTER TABLE raft.trial_notes
+    ENABLE ALWAYS TRIGGER refuse_change, ENABLE ALWAYS TRIGGER refuse_row_change;
 SELECT raft.hide_own_tables();
 
 -- Snapshots contain the replicated one.  A real update would write out the new definition.

@@ -37,6 +37,7 @@
 #include "replication/catalog/temporary_objects.h"
 #include "server/tables/index_rows.h"
 #include "server/tables/table.h"
+#include "server/tables/write_permission.h"
 #include "storage/lmgr.h"
 #include "util/spill.h"
 #include "util/threshold.h"
@@ -613,7 +614,7 @@ remove_toasted_rows(const RaftMerge *merge, const NamedRelation *named, List *ro
 			continue;
 		rows = lappend(rows, toast_flatten_tuple(row, RelationGetDescr(table)));
 		((HeapTuple) llast(rows))->t_tableOid = named->new_oid;
-		simple_heap_delete(table, &row->t_self);
+		raft_table_delete(table, &row->t_self);
 	}
 	systable_endscan(scan);
 	table_close(table, NoLock);
@@ -649,6 +650,7 @@ raft_merge_end(RaftMerge *merge)
 		Relation	table = table_open(tuple->t_tableOid, RowExclusiveLock);
 
 		CatalogTupleInsert(table, tuple);
+		raft_permit_row_write(tuple->t_tableOid);
 		table_close(table, NoLock);
 	}
 	CommandCounterIncrement();

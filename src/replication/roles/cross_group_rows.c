@@ -11,7 +11,6 @@
 #include "replication/roles/cross_group.h"
 
 #include "access/table.h"
-#include "catalog/indexing.h"
 #include "common/hashfn.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
@@ -290,7 +289,7 @@ apply_finish(Relation table, const char *id, RaftFinishKind kind)
 		}
 		raft_assert(kind == RAFT_FINISH_COMMITTED || kind == RAFT_FINISH_ABORTED);
 		raft_roles_apply(kind == RAFT_FINISH_COMMITTED ? records_of(values) : NIL);
-		CatalogTupleDelete(table, &tuple->t_self);
+		raft_table_delete(table, &tuple->t_self);
 	}
 }
 

@@ -38,6 +38,7 @@
 #include "replication/snapshot/shared.h"
 #include "server/tables/node.h"
 #include "server/tables/table.h"
+#include "server/tables/write_permission.h"
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
 #include "storage/smgr.h"
@@ -156,6 +157,7 @@ list_file(Relation table, RaftRelFile file, int options)
 	values[KEPT_FILE] = ObjectIdGetDatum(raft_rel_file_number(file));
 	row = heap_form_tuple(RelationGetDescr(table), values, nulls);
 	heap_insert(table, row, GetCurrentCommandId(true), options, NULL);
+	raft_permit_row_write(RelationGetRelid(table));
 	has_deferred = true;
 	return row->t_self;
 }
@@ -287,7 +289,7 @@ delete_visible(Relation table, Snapshot snapshot)
 		raft_table_deform(&raft_deferred_unlinks_table, table, row, values, nulls);
 		delete_at_commit(DatumGetObjectId(values[KEPT_TABLESPACE]),
 						 DatumGetObjectId(values[KEPT_FILE]));
-		simple_heap_delete(table, &row->t_self);
+		raft_table_delete(table, &row->t_self);
 	}
 	table_endscan(scan);
 }
@@ -326,7 +328,7 @@ note_new_file(RaftRelFile file, bool is_filled_next)
 	Relation	table = raft_table_open(&raft_deferred_unlinks_table, RowExclusiveLock);
 	ItemPointerData row = list_file(table, file, HEAP_INSERT_FROZEN);
 
-	simple_heap_delete(table, &row);
+	raft_table_delete(table, &row);
 	table_close(table, NoLock);
 	if (is_filled_next)
 		XLogFlush(XactLastRecEnd);

@@ -42,6 +42,7 @@
 #include "server/tables/preexisting_data.h"
 #include "server/tables/skips.h"
 #include "server/tables/table.h"
+#include "server/tables/write_permission.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
@@ -85,6 +86,8 @@ copy_table(const RaftSnapshotItem *item, bool is_new)
 		raft_storage_renew(table);
 	}
 	raft_assert(table->rd_rel->relam != HEAP_TABLE_AM_OID || RelationGetNumberOfBlocks(table) == 0);
+	if (raft_table_find(RelationGetRelid(table)) != NULL)
+		raft_permit_all_writes(RelationGetRelid(table));
 	raft_rows_copy(table, item);
 	raft_assert(!CheckRelationLockedByMe(table, AccessExclusiveLock, false));
 	raft_injection_point("snapshot_rows");

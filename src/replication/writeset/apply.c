@@ -33,6 +33,7 @@
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "server/tables/table.h"
+#include "server/tables/write_permission.h"
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "util/table_storage.h"
@@ -52,16 +53,19 @@ open_table(const RaftDecodedTable *decoded)
 {
 	Relation	table = try_relation_open(decoded->oid, decoded->is_emptied ? AccessExclusiveLock :
 										  RowExclusiveLock);
+	bool		is_ours;
 
 	if (table == NULL)
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_DIFFERS),
 				 errmsg("replicated table with OID %u does not exist on this node", decoded->oid)));
+	is_ours = RelationGetNamespace(table) == get_namespace_oid(RAFT_SCHEMA, true);
 	if ((table->rd_rel->relkind != RELKIND_RELATION && table->rd_rel->relkind != RELKIND_MATVIEW) ||
 		!RelationIsPermanent(table) || IsSystemRelation(table) ||
-		(RelationGetNamespace(table) == get_namespace_oid(RAFT_SCHEMA, true) &&
-		 !raft_note_own_table(decoded->oid)))
+		(is_ours && !raft_note_own_table(decoded->oid)))
 		raft_report_corrupted("a table that cannot be replicated");
+	if (is_ours)
+		raft_permit_all_writes(decoded->oid);
 	return table;
 }
 

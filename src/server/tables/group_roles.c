@@ -14,7 +14,6 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/catalog.h"
-#include "catalog/indexing.h"
 #include "server/tables/table.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
@@ -92,7 +91,7 @@ raft_role_unlist(const char *name)
 	if (rows == NIL)
 		return;
 	relation = raft_table_open(&raft_roles_table, RowExclusiveLock);
-	CatalogTupleDelete(relation, &((HeapTuple) linitial(rows))->t_self);
+	raft_table_delete(relation, &((HeapTuple) linitial(rows))->t_self);
 	table_close(relation, NoLock);
 	CommandCounterIncrement();
 }

@@ -9,7 +9,6 @@
 
 #include "access/table.h"
 #include "access/xact.h"
-#include "catalog/indexing.h"
 #include "mb/pg_wchar.h"
 #include "server/tables/table.h"
 #include "util/catalog_rows.h"
@@ -121,7 +120,7 @@ change_row(Oid index, const RaftIndexRow *row)
 	if (row != NULL)
 		write_row(relation, old, row);
 	else if (old != NULL)
-		CatalogTupleDelete(relation, &old->t_self);
+		raft_table_delete(relation, &old->t_self);
 	table_close(relation, RowExclusiveLock);
 	if (row != NULL || old != NULL)
 		CommandCounterIncrement();

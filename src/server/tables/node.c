@@ -282,7 +282,7 @@ raft_node_row_delete(void)
 	HeapTuple	tuple = raft_first_row(relation, snapshot);
 
 	if (tuple != NULL)
-		simple_heap_delete(relation, &tuple->t_self);
+		raft_table_delete(relation, &tuple->t_self);
 	UnregisterSnapshot(snapshot);
 	CommandCounterIncrement();
 	table_close(relation, NoLock);

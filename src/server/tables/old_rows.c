@@ -17,7 +17,6 @@
 
 #include "access/genam.h"
 #include "access/tableam.h"
-#include "catalog/indexing.h"
 #include "executor/tuptable.h"
 #include "server/tables/old_rows.h"
 #include "utils/fmgroids.h"
@@ -57,7 +56,7 @@ delete_row(const RaftTable *table, Relation relation, TupleTableSlot *slot, Item
 		table_tuple_lock(relation, tid, SnapshotSelf, slot, GetCurrentCommandId(true),
 						 LockTupleExclusive, LockWaitSkip, 0, &failure) != TM_Ok)
 		return false;
-	CatalogTupleDelete(relation, tid);
+	raft_table_delete(relation, tid);
 	return true;
 }
 

@@ -9,8 +9,8 @@
  * is committed.  The exceptions are GRANT, REVOKE, COMMENT, a change of owner, the extension's own
  * scripts, and pg_upgrade.
  *
- * Other sessions may not write or lock the extension's tables either, because the workers would
- * have to wait for them.
+ * Other sessions may not lock the extension's tables either, because the workers would have to wait
+ * for them.  For writes, see write_permission.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -191,39 +191,7 @@ raft_protection_object_access(ObjectAccessType access, Oid class_id, Oid object_
 		refuse_alteration(class_id, object_id);
 }
 
-/* --- rows and locks --- */
-
-/*
- * Returns true if a query wants to insert, update or delete rows of this table of raft_pg.  A
- * DELETE does not count if table->deleter allows it to the current user.
- */
-static bool
-is_change(const RaftPermissions *wanted, const RaftTable *table)
-{
-	AclMode		changes = wanted->requiredPerms & (ACL_INSERT | ACL_UPDATE | ACL_DELETE);
-
-	if (table->deleter == RAFT_DELETE_ANYBODY ||
-		(table->deleter == RAFT_DELETE_SUPERUSER && superuser()))
-		changes &= ~ACL_DELETE;
-	return changes != 0;
-}
-
-/*
- * Returns false, or with "complain" raises an ERROR, if a query wants to change one of our tables.
- * This refuses row locks as well, because FOR UPDATE and FOR SHARE require the UPDATE privilege.  A
- * DELETE that the table's definition allows (RaftDeleter) is permitted.
- */
-bool
-raft_protection_permits(const RaftPermissions *wanted, bool complain)
-{
-	const RaftTable *table = raft_table_find(wanted->relid);
-
-	if (table == NULL || !is_change(wanted, table))
-		return true;
-	if (complain)
-		raft_table_refuse_change(table->name);
-	return false;
-}
+/* --- locks --- */
 
 /*
  * Returns true if LOCK TABLE on this relation would lock a relation of raft_pg.  For a view, it

@@ -22,14 +22,11 @@ extern bool raft_is_drop_of_extension(Node *statement);
 extern bool raft_extension_is_being_dropped(void);
 
 /*
- * These refuse to alter, write or lock an object of the extension.  hooks.c calls them from
- * object_access_hook, from ExecutorCheckPerms_hook, and as a utility handler.  raft_protection_permits()
- * returns false for a refused write, or raises an ERROR if "complain" is set; the other two raise
- * an ERROR.
+ * These raise an ERROR if an object of the extension is being altered or locked.  hooks.c calls them
+ * from object_access_hook, and as a utility handler.
  */
 extern void raft_protection_object_access(ObjectAccessType access, Oid class_id, Oid object_id,
 										  int sub_id, const void *arg);
-extern bool raft_protection_permits(const RaftPermissions *wanted, bool complain);
 extern void raft_protection_utility(const RaftUtility *call);
 
 /* --- restoring a dump --- */

@@ -12,7 +12,6 @@
 
 #include "access/table.h"
 #include "access/xact.h"
-#include "catalog/indexing.h"
 #include "catalog/pg_type.h"
 #include "server/tables/registered_tables.h"
 #include "server/tables/table.h"
@@ -95,7 +94,7 @@ raft_table_unregister(const char *schema, const char *table)
 
 	if (row != NULL)
 	{
-		CatalogTupleDelete(relation, &row->t_self);
+		raft_table_delete(relation, &row->t_self);
 		CommandCounterIncrement();
 	}
 	table_close(relation, NoLock);

@@ -19,7 +19,6 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
-#include "catalog/indexing.h"
 #include "catalog/pg_index.h"
 #include "raft/wire/request.h"
 #include "server/tables/failures.h"
@@ -97,7 +96,7 @@ raft_request_find(const pg_uuid_t *id, uint64 now, RaftRequest *request)
 
 	if (tuple != NULL && request->kept_until <= now)
 	{
-		CatalogTupleDelete(relation, &tuple->t_self);
+		raft_table_delete(relation, &tuple->t_self);
 		CommandCounterIncrement();
 		tuple = NULL;
 	}

@@ -23,8 +23,8 @@
 #include "catalog/pg_extension.h"
 #include "catalog/pg_type.h"
 #include "commands/extension.h"
-#include "commands/trigger.h"
 #include "miscadmin.h"
+#include "server/tables/write_permission.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "storage/lock.h"
@@ -36,8 +36,6 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
-
-RAFT_SQL_FUNCTION(raft_refuse_change);
 
 const char *const raft_library_version = "1.0rc3";
 
@@ -634,6 +632,7 @@ raft_table_insert(Relation relation, Datum *values, bool *nulls)
 	HeapTuple	tuple = heap_form_tuple(RelationGetDescr(relation), values, nulls);
 
 	CatalogTupleInsert(relation, tuple);
+	raft_permit_row_write(RelationGetRelid(relation));
 	heap_freetuple(tuple);
 }
 
@@ -644,40 +643,17 @@ raft_table_update(Relation relation, ItemPointerData old, Datum *values, bool *n
 	ItemPointerData tid;
 
 	CatalogTupleUpdate(relation, &old, tuple);
+	raft_permit_row_write(RelationGetRelid(relation));
 	tid = tuple->t_self;
 	heap_freetuple(tuple);
 	return tid;
 }
 
-/* --- changes by users --- */
-
 void
-raft_table_refuse_change(const char *name)
+raft_table_delete(Relation relation, ItemPointer tid)
 {
-	ereport(ERROR,
-			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-			 errmsg("table \"%s.%s\" can only be modified by raft_pg", RAFT_SCHEMA, name),
-			 errdetail("What this node has acknowledged and applied depends on it.")));
-	pg_unreachable();
-}
-
-/*
- * Implements raft.refuse_change(), the trigger on each of our tables that refuses changes by SQL,
- * whichever user makes them.  Exactly-once execution and the identity of the node depend on these
- * tables.  If the trigger has an argument, a superuser may make the change.
- */
-Datum
-raft_refuse_change(PG_FUNCTION_ARGS)
-{
-	TriggerData *trigger = (TriggerData *) fcinfo->context;
-
-	if (!CALLED_AS_TRIGGER(fcinfo))
-		ereport(ERROR,
-				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
-				 errmsg("raft.refuse_change() was not called as a trigger")));
-	if (trigger->tg_trigger->tgnargs > 0 && superuser())
-		return PointerGetDatum(NULL);
-	raft_table_refuse_change(RelationGetRelationName(trigger->tg_relation));
+	CatalogTupleDelete(relation, tid);
+	raft_permit_row_write(RelationGetRelid(relation));
 }
 
 HeapTuple

@@ -4,9 +4,9 @@
  *	  The extension's own tables, as this version of the library knows them.
  *
  * We read and write them directly rather than by SQL, because a trigger or rule that a user has
- * added to them must not run with a superuser's privileges.  protection.c prevents users from changing
- * or locking them.  A trigger (raft.refuse_change) refuses changes too; it also sees TRUNCATE, and
- * works even if the library is not preloaded.
+ * added to them must not run with a superuser's privileges.  protection.c prevents users from altering
+ * or locking them.  Rows must be written by the functions here, because write_permission.c fails a
+ * transaction that has written any others.
  *
  *-------------------------------------------------------------------------
  */
@@ -65,7 +65,7 @@ typedef enum RaftDeleter
 typedef struct RaftTable
 {
 	const char *name;			/* the table's name in schema raft */
-	RaftDeleter deleter;		/* must agree with the table's triggers in the SQL script */
+	RaftDeleter deleter;
 	int			n_columns;
 	const RaftColumn *columns;
 	int			since;			/* position in raft_sql_versions of the version that creates it;
@@ -134,9 +134,6 @@ extern const RaftTable *raft_table_find(Oid relation);
  */
 extern bool raft_table_is_replicated(Oid relation);
 
-/* Raises ERROR 42501, saying that only raft_pg may modify the table with this name. */
-pg_noreturn extern void raft_table_refuse_change(const char *name);
-
 /* Like heap_deform_tuple(), but extracts exactly the columns that this library knows. */
 extern void raft_table_deform(const RaftTable *table, Relation relation, HeapTuple tuple,
 							  Datum *values, bool *nulls);
@@ -176,6 +173,9 @@ extern void raft_table_insert(Relation relation, Datum *values, bool *nulls);
 /* Replaces the row at TID "old", and returns the TID of the new version. */
 extern ItemPointerData raft_table_update(Relation relation, ItemPointerData old,
 										 Datum *values, bool *nulls);
+
+/* Deletes the row at this TID. */
+extern void raft_table_delete(Relation relation, ItemPointer tid);
 
 /* Returns true if the block is within the file of a relation, which the caller must have locked. */
 extern bool raft_has_block(Relation relation, BlockNumber block);

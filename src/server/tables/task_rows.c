@@ -12,7 +12,6 @@
 #include "server/tables/task_rows.h"
 
 #include "access/table.h"
-#include "catalog/indexing.h"
 #include "mb/pg_wchar.h"
 #include "server/tables/table.h"
 #include "util/catalog_rows.h"
@@ -140,7 +139,7 @@ raft_task_delete(const RaftTask *task)
 	foreach_tuple(row, rows_of(relation, task->object))
 	{
 		if (deform(relation, row)->kind == task->kind)
-			CatalogTupleDelete(relation, &row->t_self);
+			raft_table_delete(relation, &row->t_self);
 	}
 	PopActiveSnapshot();
 	table_close(relation, RowExclusiveLock);

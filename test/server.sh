@@ -357,14 +357,21 @@ prepare_trial()
         stop_bin=$next_bin build_injection_points -C "$tree" "$@"
 }
 
+# Prints the commit of the last release, which is the first that CHANGELOG.md names in this form.  Prints
+# nothing while there is no release from which these sources can update.
+release_commit()
+{
+    sed -n 's/^It is commit `\([0-9a-f]*\)`.*/\1/p' "$top/CHANGELOG.md" | head -n 1
+}
+
 # prepare_release [make variable=value...]: builds and installs the last release in $work/release; sets
-# "release_bin" to its programs.  The release is the first commit that CHANGELOG.md names.
+# "release_bin" to its programs.
 prepare_release()
 {
     local tree=$work/release-source commit
 
     release_bin=$work/release${bin#"$work/server"}
-    commit=$(sed -n 's/^It is commit `\([0-9a-f]*\)`.*/\1/p' "$top/CHANGELOG.md" | head -n 1)
+    commit=$(release_commit)
     install_packages git
     git -C "$top" cat-file -e "$commit^{commit}" ||
         die "this clone lacks the last release, commit \"$commit\": try git fetch --unshallow"

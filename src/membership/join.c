@@ -68,9 +68,11 @@ parse_answer(const RaftAnswer *answer, int column, PGFunction input)
  * *answer.  Raises that member's error if the query fails.
  */
 static void
-ask_to_join(RaftAnswer *answer, const char *node, const char *join_to, const char *query)
+ask_to_join(RaftAnswer *answer, const char *node, const char *join_to, const char *query,
+			RaftPeerCheck check)
 {
 	memset(answer, 0, sizeof(*answer));
+	answer->check = check;
 	answer->name = "join_to";
 	answer->conninfo = join_to;
 	answer->query = query;
@@ -96,6 +98,14 @@ raft_request_admission(const RaftJoinOptions *wanted, const RaftNodeRow *origina
 	char	   *clone_of = original != NULL ? raft_group_id_text(original->group_id) : NULL;
 	RaftAnswer	answer;
 
+	/*
+	 * A clone keeps its data, so it can only join the group of its original.  A worker joins one
+	 * of the groups of its server, if that has any.  Otherwise the administrator chooses the
+	 * group.
+	 */
+	RaftPeerCheck check =
+		original != NULL || raft_is_worker() ? RAFT_REFUSE_OTHER_GROUP : RAFT_ACCEPT_ANY_SERVER;
+
 	raft_check_conninfo("join_to", join_to);
 	for (int i = 0;; i++)
 	{
@@ -105,7 +115,7 @@ raft_request_admission(const RaftJoinOptions *wanted, const RaftNodeRow *origina
 							 raft_literal(wanted->node), raft_literal(wanted->kind),
 							 raft_literal(wanted->conninfo), raft_literal(place),
 							 raft_literal(raft_environment()), number,
-							 raft_literal(join_to), raft_literal(clone_of)));
+							 raft_literal(join_to), raft_literal(clone_of)), check);
 		if (raft_answer_value(&answer, 0, ADMIT_NODE_ID) != NULL)
 			break;
 		if (i == MAX_REFERRALS)
@@ -163,7 +173,7 @@ static int
 check_way_back(const char *node, const char *conninfo, int64 number, bool is_known)
 {
 	RaftGroup  *group = raft_group_require();
-	RaftAnswer	answer = {.name = node,.conninfo = conninfo};
+	RaftAnswer	answer = {.name = node,.conninfo = conninfo,.check = RAFT_ACCEPT_ANY_SERVER};
 	const char *hint = is_known ?
 		"Check \"raft_pg.members\" on every server.  If a member has moved, first remove it by raft_remove_node()." :
 		"Give raft_join() a connection string, as \"conninfo\", by which the members can reach that server.";

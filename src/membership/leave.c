@@ -26,6 +26,7 @@
 #include "server/group/database_label.h"
 #include "server/group/node_label.h"
 #include "server/group/startstop.h"
+#include "server/net/proof.h"
 #include "server/proposal/read.h"
 #include "server/tables/role_keys.h"
 #include "session/termination.h"

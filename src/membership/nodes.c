@@ -35,7 +35,7 @@ is_from_member(RaftGroup *group, const RaftAnswer *answer)
 	const char *node = answer->error == NULL ? raft_answer_value(answer, 0, 0) : NULL;
 	const char *group_id = answer->error == NULL ? raft_answer_value(answer, 0, 1) : NULL;
 
-	return node != NULL && group_id != NULL && strcmp(node, answer->name) == 0 &&
+	return answer->is_member && node != NULL && group_id != NULL && strcmp(node, answer->name) == 0 &&
 		strcmp(group_id, raft_group_id_text(group->group_id)) == 0;
 }
 
@@ -59,7 +59,7 @@ check_identity(RaftGroup *group, const RaftAnswer *answer)
 				 group_id == NULL ?
 				 errdetail("Node \"%s\" at \"%s\" is not running.", node, answer->conninfo) :
 				 errdetail("The database at \"%s\" is node \"%s\" of %s group.", answer->conninfo,
-						   node, strcmp(group_id, own_id) == 0 ? "this" : "another")));
+						   node, answer->is_member && strcmp(group_id, own_id) == 0 ? "this" : "another")));
 }
 
 /*
@@ -114,7 +114,7 @@ raft_alter_node(RaftGroup *group, const char *name, const char *conninfo, uint8 
 
 	if (conninfo != NULL)
 	{
-		RaftAnswer	answer = {.name = name,.query = IDENTITY_OF_OTHER};
+		RaftAnswer	answer = {.name = name,.query = IDENTITY_OF_OTHER,.check = RAFT_REFUSE_OTHER_GROUP};
 
 		conninfo = complete_conninfo(group, name, raft_checked_conninfo(name, conninfo));
 		answer.conninfo = request.conninfo = raft_checked_conninfo(name, conninfo);

@@ -192,12 +192,13 @@ ask_members(const Survivor *self, const RaftGroupMember *members, int n, RaftAns
 		answers[i].name = members[i].name;
 		answers[i].conninfo = members[i].conninfo;
 		answers[i].query = query;
+		answers[i].check = RAFT_REFUSE_OTHER_GROUP;
 	}
 	if (members[0].conninfo[0] != '\0') /* a group of one may have no address */
 		raft_ask_members(answers, n, self->row.node, raft_connect_timeout_ms);
 	for (int i = 0; i < n; i++)
 	{
-		RaftAnswer	listed = {.name = members[i].name,.query = query};
+		RaftAnswer	listed = {.name = members[i].name,.query = query,.check = RAFT_REFUSE_OTHER_GROUP};
 
 		listed.conninfo = raft_conninfo_as_listed(members[i].name, members[i].conninfo);
 		if (answers[i].error == NULL || listed.conninfo == members[i].conninfo)
@@ -236,7 +237,7 @@ check_others(Survivor *self)
 
 		if (is_here || is_original)
 			self->conninfo = is_here ? pstrdup(answers[i].conninfo) : members[i].conninfo;
-		runs[i] = is_original || (!is_here && id != NULL && strcmp(id, own_id) == 0);
+		runs[i] = is_original || (!is_here && id != NULL && answers[i].is_member && strcmp(id, own_id) == 0);
 		if (!runs[i] && !is_self)
 			appendStringInfo(&lost, "%s\"%s\" (%s)", lost.len > 0 ? ", " : "", members[i].name,
 							 answers[i].error != NULL ? answers[i].error :

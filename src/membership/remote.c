@@ -17,6 +17,7 @@
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/log/log.h"
+#include "server/net/proof.h"
 #include "server/proposal/propose.h"
 #include "server/proposal/read.h"
 #include "utils/builtins.h"
@@ -155,16 +156,6 @@ raft_query_leader(const char *query, RaftTime deadline, const char **result)
 	 */
 	raft_read_try_barrier(group, raft_deadline_in(raft_connect_timeout_ms));
 	return true;
-}
-
-char *
-raft_membership_proof(const char *purpose, uint64 log_id)
-{
-	Datum		number = CStringGetTextDatum(psprintf("%s " UINT64_FORMAT, purpose, log_id));
-
-	return TextDatumGetCString(DirectFunctionCall2(binary_encode,
-												   DirectFunctionCall1(sha256_bytea, number),
-												   CStringGetTextDatum("hex")));
 }
 
 /*

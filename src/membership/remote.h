@@ -45,14 +45,6 @@ extern void raft_ask_self(RaftAnswer *answer);
 extern bool raft_query_leader(const char *query, RaftTime deadline, const char **result);
 
 /*
- * Returns a proof of membership: a hash, in hexadecimal, of "purpose" (the name of an operation)
- * and of a member's log id, the random number that identifies its Raft log.  Only members know log
- * ids, so the hash proves to the leader that a call comes from a member.  The log id itself is not
- * sent, because statements may end up in the server log.
- */
-extern char *raft_membership_proof(const char *purpose, uint64 log_id);
-
-/*
  * Returns the name of the member for which raft_membership_proof() gives this proof.  Raises ERROR
  * 42501 if there is none, or if the current user is neither a superuser nor has REPLICATION.
  */

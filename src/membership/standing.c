@@ -78,6 +78,7 @@ raft_ask_standing(const char *node, const RaftGivenMembers *members, RaftAnswer 
 	{
 		answers[i].name = members->item[i].name;
 		answers[i].conninfo = members->item[i].conninfo;
+		answers[i].check = RAFT_ACCEPT_ANY_SERVER;
 		answers[i].query = psprintf("SELECT * FROM " RAFT_SCHEMA ".standing(%s)", raft_literal(node));
 	}
 	raft_ask_members(answers, members->n, node, raft_connect_timeout_ms);

@@ -19,6 +19,7 @@
 #include "server/group/health.h"
 #include "server/group/priority.h"
 #include "server/group/shared.h"
+#include "server/net/proof.h"
 #include "server/proposal/propose.h"
 #include "session/preconditions.h"
 #include "session/statement_errors.h"

@@ -239,6 +239,7 @@ raft_ask_reports(ReturnSetInfo *result)
 		others[n_others].name = members[i].name;
 		others[n_others].conninfo = members[i].conninfo;
 		others[n_others].query = REPORT_OF_OTHER;
+		others[n_others].check = RAFT_REFUSE_OTHER_GROUP;
 		position[i] = ++n_others;
 	}
 	raft_ask_self(&answers[0]);

@@ -124,7 +124,8 @@ ask_for_facts(ReturnSetInfo *result, const Datum *names, int n_names, const char
 			continue;
 		if (database != NULL)
 			members[i].conninfo = conninfo_of(&members[i], database);
-		answers[n++] = (RaftAnswer) {members[i].name, members[i].conninfo,.query = query};
+		answers[n++] = (RaftAnswer) {members[i].name, members[i].conninfo,.query = query,
+		.check = RAFT_REFUSE_OTHER_GROUP};
 	}
 	raft_ask_members(answers, n, node.node, FACTS_TIMEOUT_MS);
 	for (int i = 0; i < n; i++)
@@ -166,7 +167,7 @@ prepare_question(const char *name)
 	if (InSecurityRestrictedOperation() || !has_privs_of_role(GetOuterUserId(), ROLE_PG_MONITOR) ||
 		raft_database_aclcheck(database, GetOuterUserId(), ACL_CONNECT) != ACLCHECK_OK)
 		return (RaftAnswer) {.name = name,.error = "The caller needs pg_monitor, and CONNECT there."};
-	return (RaftAnswer) {.name = name,.conninfo = conninfo_of(self, name),.query = FINDINGS};
+	return (RaftAnswer) {.name = name,.conninfo = conninfo_of(self, name),.query = FINDINGS,.group = group};
 }
 
 /*

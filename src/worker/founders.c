@@ -190,6 +190,7 @@ ask_founders(const RaftNodeRow *row, bool is_new, Founders *founders)
 		}
 		answers[n].name = founders->members[i].name;
 		answers[n].conninfo = founders->members[i].conninfo;
+		answers[n].check = RAFT_ACCEPT_ANY_SERVER;
 		answers[n++].query = is_new ? QUESTION "(true)" : QUESTION "(false)";
 	}
 	raft_ask_members(answers, n, row->node, raft_connect_timeout_ms);

@@ -6,6 +6,7 @@ use strict;
 use warnings;
 
 use RaftCluster;
+use RaftFrame;
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -57,6 +58,28 @@ sub one_member_is_down
 	$cluster->proxy->command('reset', 'c', 'a');
 	$cluster->start_groups('c');
 	return wait_for_third('refuses this node');
+}
+
+# An older group with the same id may still have our addresses in its configuration.
+sub older_group_calls
+{
+	my $group  = $cluster->value('a', 'SELECT group_id FROM raft.node');
+	my $id     = $cluster->value('a', q{SELECT node_id FROM raft.members WHERE node = 'c'});
+	my $answer = RaftFrame::open_stream(
+		$cluster->client('a'),
+		RaftFrame::call($group, 'c', 'a'),
+		RaftFrame::introduction(
+			id            => $id,
+			log           => 4711,
+			recipient_log => 4712,
+			boot          => 1,
+			incarnation   => 1));
+
+	like(
+		$answer->{M},
+		qr/has not proved that it is a member/,
+		'a group that is being formed refuses a namesake of a founder that expects another log');
+	return;
 }
 
 sub one_member_is_created_anew
@@ -134,6 +157,7 @@ sub one_member_loses_its_log
 }
 
 one_member_is_down();
+older_group_calls();
 one_member_is_created_anew();
 group_is_formed();
 one_member_loses_its_log();

@@ -146,15 +146,26 @@ is( $client->value('SELECT concat(session_user::text) IS NOT NULL AND session_us
 my $log_id = $cluster->value($follower,
 	"SELECT log_id FROM raft.peers JOIN raft.members USING (node_id) WHERE node = '$leader'");
 
+my $group_id = $cluster->value($leader, 'SELECT group_id FROM raft.node');
+
+# Returns the options of a login that proves the knowledge of the log with this id.
+sub proof
+{
+	my $unsigned = unpack 'Q', pack 'q', shift;
+	return (options => '-c raft.proof=' . substr(sha256_hex("client $group_id $unsigned"), 0, 16));
+}
+
 # Logs in as a relay, and asks for a session of that role.
 sub forge
 {
-	my ($name, $user, $proof, $role, @options) = @_;
-	my $forger = app($name, user => $user, application_name => $relay, @options) or return undef;
+	my ($name, $user, $log, $role, @options) = @_;
+	my $forger =
+	  app($name, user => $user, application_name => $relay, $log ? proof($log) : (), @options)
+	  or return undef;
 	my $memberships = sha256_hex(map { "R$_\0\0\0\0" } 'apps', $role);
 
 	$forger->send_message('r',
-		pack('q> (Z*)*', $proof, $memberships, $role, '', 'trust', '', '10.1.2.3', '99', '', ''));
+		pack('(Z*)*', $memberships, $role, '', 'trust', '', '10.1.2.3', '99', '', ''));
 	return $forger->finish;
 }
 is( who(forge($leader, 'feed', $log_id, 'boss')),
@@ -176,7 +187,7 @@ is(who(forge($leader, 'feed', $log_id, 'boss', replication => 'database')),
 	'28000', "a member cannot ask for a WAL sender of a role that has no slots of the group");
 is(who(forge($leader, 'feed', $log_id, 'boss', replication => 'true')),
 	'42501', 'a member cannot ask for a physical WAL sender');
-is(code(app($leader, user => 'feed', application_name => $relay), 'SELECT'),
+is(code(app($leader, user => 'feed', application_name => $relay, proof($log_id)), 'SELECT'),
 	'08P01', 'a relay cannot run queries as the member');
 my $follower_log = $cluster->value($leader,
 	"SELECT log_id FROM raft.peers JOIN raft.members USING (node_id) WHERE node = '$follower'");
@@ -400,7 +411,7 @@ kill 'STOP', $worker;
 $cluster->node($leader)->restart;
 $points->wait_reached('opening');
 my $early = begin($follower);
-$cluster->node($leader)->wait_for_log(qr/has not proved that it is a member/, $logged);
+$cluster->node($leader)->wait_for_log(qr/only a member of a running Raft group/, $logged);
 $points->clear('opening');
 kill 'CONT', $worker;
 is(who($early->finish), $honest, 'a relayed login waits while the former leader is starting');

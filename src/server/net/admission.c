@@ -105,13 +105,6 @@ refuse_unproven(const char *name, uint64 log_id)
 			 errdetail("A member knows the identifier of this node's log from the configuration of the group.")));
 }
 
-void
-raft_check_proof(RaftGroup *group, const char *name, uint64 log_id)
-{
-	if (!is_our_log(group, log_id))
-		refuse_unproven(name, log_id);
-}
-
 /* --- the node that has opened the stream --- */
 
 static char *
@@ -158,14 +151,15 @@ check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admissio
 	 * Refuse a sender that does not know our log's ID, with two exceptions.  While the group is
 	 * being formed, a name and node ID that match the configuration are enough.  And a stream that
 	 * was admitted in that way may stay afterwards, provided that raft_check_named_log() below
-	 * accepts the sender's log.
+	 * accepts the sender's log.  But a sender that expects another log here is never one of those
+	 * who form our group: it may belong to an older group that had our addresses.
 	 */
-	is_named = found != NULL && strcmp(found->name, caller->name) == 0;
+	is_named = found != NULL && strcmp(found->name, caller->name) == 0 &&
+		caller->intro.recipient_log == 0;
 	if (!admission->proven && !admission->was_named &&
 		!(is_named && (admission->naming.forming || admission->known)))
 	{
-		admission->is_early = is_named && found->log_id == caller->intro.log_id &&
-			caller->intro.recipient_log == 0;
+		admission->is_early = is_named && found->log_id == caller->intro.log_id;
 		refuse_unproven(caller->name, caller->intro.recipient_log);
 	}
 	admission->known = true;

@@ -26,6 +26,7 @@
 #include "server/group/status.h"
 #include "server/net/ask.h"
 #include "server/net/link.h"
+#include "server/net/proof.h"
 #include "storage/fd.h"
 #include "storage/latch.h"
 
@@ -44,6 +45,7 @@ typedef struct Question
 	RaftAddresses addresses;
 	int			address;		/* element of "addresses" that is being tried */
 	int			lookup;			/* descriptor of a running host name lookup; -1 = none */
+	List	   *logs;			/* raft_known_logs(), one of which the server is to know */
 	PGconn	   *conn;
 	PGresult   *result;
 	bool		was_terminated; /* see receive_notice() */
@@ -167,7 +169,8 @@ connect_member(Asking *asking, Question *question)
 	RaftAddresses *known = &question->addresses;
 	const char *address = known->n > 0 ? known->address[question->address] : NULL;
 	const char *error = raft_connect_start(&question->conn, question->answer->conninfo, address,
-										   asking->self_name, question->answer->name, asking->database_id);
+										   asking->self_name, question->answer->name, asking->database_id,
+										   raft_proof_option(question->logs));
 
 	if (error != NULL)
 	{
@@ -209,6 +212,8 @@ begin(Asking *asking, Question *question)
 {
 	char		host[RAFT_MAX_CONNINFO + 1];
 
+	if (question->answer->check != RAFT_ACCEPT_ANY_SERVER)
+		question->logs = raft_known_logs(question->answer->group);
 	raft_conninfo_host_name(question->answer->conninfo, host, sizeof(host));
 	if (host[0] == '\0' || find_stream_address(question->answer->conninfo, &question->addresses))
 	{
@@ -245,14 +250,22 @@ advance_resolving(Asking *asking, Question *question)
 /* --- querying --- */
 
 /*
- * Sends the query on a connection that has just been established.  If there is no query, stores
- * the connection in the RaftAnswer and marks this member as done.
+ * Sends the query on a connection that has just been established, unless the server has failed to prove
+ * its membership.  If there is no query, stores the connection in the RaftAnswer and marks this member
+ * as done.
  */
 static void
 send_query(Question *question)
 {
 	(void) PQsetErrorVerbosity(question->conn, PQERRORS_DEFAULT);
 	question->answer->reached = true;
+	question->answer->is_member =
+		question->logs == NIL || raft_server_has_proved(question->conn, question->logs);
+	if (question->answer->check == RAFT_REQUIRE_MEMBER && !question->answer->is_member)
+	{
+		failed(question, "the server has not proved that it is a member of this Raft group");
+		return;
+	}
 	if (question->answer->query == NULL)
 	{
 		keep_connection(question);

@@ -15,6 +15,14 @@
 /* An SQL expression for the major version of the server that is asked, such as 15. */
 #define RAFT_MAJOR_VERSION_SQL	"pg_catalog.current_setting('server_version_num')::integer / 10000"
 
+/* What raft_ask_members() demands of a server before it sends the query; see proof.c. */
+typedef enum RaftPeerCheck
+{
+	RAFT_REQUIRE_MEMBER,		/* it must prove that it belongs to our group */
+	RAFT_REFUSE_OTHER_GROUP,	/* it may also belong to no group, as an emptied member does */
+	RAFT_ACCEPT_ANY_SERVER		/* nothing, because one of us has yet to join or to form a group */
+} RaftPeerCheck;
+
 typedef struct RaftAnswer
 {
 	/* Set by the caller: name and connection string of the member to ask, and the query. */
@@ -27,12 +35,20 @@ typedef struct RaftAnswer
 	/* true = after a successful query, leave the connection open in "connection" */
 	bool		keep;
 
+	/*
+	 * What the server must prove, and for which group; NULL = that of the current database.  A
+	 * server that belongs to no group itself can demand nothing.
+	 */
+	RaftPeerCheck check;
+	struct RaftGroup *group;
+
 	/* Unless NULL, called when the timeout expires; true = wait as long again. */
 	bool		(*extends_timeout) (const void *arg);
 	const void *extends_timeout_arg;
 
 	/* The remaining fields are set by raft_ask_members(), in the caller's memory context. */
 	bool		reached;		/* a session was opened; the query may still have failed */
+	bool		is_member;		/* the server has passed RAFT_REQUIRE_MEMBER, or would have */
 	char	   *error;			/* why connecting or the query failed; NULL = success */
 	bool		is_not_ready;	/* the error only says that its server or node starts or stops */
 

@@ -10,6 +10,7 @@
 
 #include <arpa/inet.h>
 
+#include "libpq/pqcomm.h"
 #include "server/net/link.h"
 #include "server/net/peer.h"
 
@@ -386,18 +387,19 @@ raft_conninfo_host_name(const char *conninfo, char *name, Size size)
  */
 const char *
 raft_connect_start(PGconn **conn, const char *conninfo, const char *address, const char *self_name,
-				   const char *peer_name, int64 database_id)
+				   const char *peer_name, int64 database_id, const char *proof_option)
 {
 	const char *keywords[lengthof(liveness_options) + 7];
 	const char *values[lengthof(keywords)];
 	char		application_name[2 * RAFT_MAX_NODE_NAME + 32];
-	char		options[512];
+	char		options[MAX_STARTUP_PACKET_LENGTH];
 	int			n = 0;
 
 	/* Write the arrow in ASCII: the server replaces other characters in application_name. */
 	snprintf(application_name, sizeof(application_name), RAFT_APPLICATION_NAME "%s -> %s",
 			 self_name, peer_name);
-	snprintf(options, sizeof(options), SESSION_OPTIONS, raft_connect_timeout_ms, database_id);
+	snprintf(options, sizeof(options), SESSION_OPTIONS "%s", raft_connect_timeout_ms, database_id,
+			 proof_option);
 
 #define PARAM(keyword, value)	(keywords[n] = (keyword), values[n] = (value), n++)
 	for (int i = 0; i < (int) lengthof(liveness_options); i++)

@@ -77,7 +77,7 @@ raft_link_connect(RaftLink *link, RaftTime now)
 	RaftAddresses *known = &link->addresses;
 	const char *address = known->n > 0 ? known->address[link->address % known->n] : NULL;
 	const char *error = raft_connect_start(&link->conn, raft_link_conninfo(link->conninfos[link->source]), address,
-										   link->self->init.self_name, link->name, 0);
+										   link->self->init.self_name, link->name, 0, "");
 
 	if (error != NULL)
 	{

@@ -29,6 +29,7 @@
 #include "server/group/shared.h"
 #include "server/net/link.h"
 #include "server/net/peer.h"
+#include "server/net/proof.h"
 #include "storage/ipc.h"
 #include "util/catalog_rows.h"
 #include "util/catch_errors.h"
@@ -248,7 +249,7 @@ raft_login_authenticated(const Port *port)
 /*
  * A member knows a database by its own name for it, which is wrong while only one of the two servers has
  * repeated a rename.  It could then remove a node of another group, or join that.  A stream needs no
- * such check, since it names its group.
+ * such check, since it names its group.  We also check here that the member belongs to our group at all.
  *
  * InitPostgres() commits after it has locked the database and applied the client's options.
  */
@@ -262,6 +263,7 @@ raft_login_check_database(XactEvent event)
 	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || !OidIsValid(MyDatabaseId) ||
 		(option = GetConfigOption(RAFT_DATABASE_ID_OPTION, true, false)) == NULL)
 		return;
+	(void) raft_accept_proof(MyDatabaseId);
 	meant = strtoi64(option, NULL, 10);
 	found = meant != 0 ? raft_database_label(MyDatabaseId).id : 0;
 	if (found != 0 && found != meant)

@@ -91,14 +91,6 @@ extern void raft_login_check_database(XactEvent event);
  */
 extern void raft_login_check_schema(Oid schema);
 
-/*
- * Raises ERROR 42501 unless log_id, with which node "name" wants to prove that it is a member, is
- * the ID of this node's log.  A wrong ID other than 0 is refused only after a delay: see
- * admission.c.
- */
-struct RaftGroup;
-extern void raft_check_proof(struct RaftGroup *group, const char *name, uint64 log_id);
-
 typedef struct RaftPeers RaftPeers;
 
 /* Arguments of raft_peers_create(): how this node introduces itself, and callbacks. */

@@ -254,6 +254,8 @@ attempt(const char *database, bool *has_advanced)
 		return raft_follow_main_group();
 	raft_shared->starter_is_done = raft_node_name[0] == '\0' || !raft_database_is_listed(database) ||
 		(oid == MyDatabaseId && is_settled(&has_node));
+	raft_shared->empty_database =
+		raft_shared->starter_is_done || raft_database_awaits_adoption(oid) ? InvalidOid : oid;
 	if (!raft_shared->starter_is_done && !OidIsValid(oid))
 		raft_create_database(database);
 

@@ -20,6 +20,12 @@ struct Port;
 extern void raft_client_login(struct Port *port, int status);
 
 /*
+ * Returns true if the role is admitted even by a server that cannot serve clients: a superuser, a
+ * role with REPLICATION (such as that of the other members), or a member of pg_monitor.
+ */
+extern bool raft_is_operator(Oid user);
+
+/*
  * Changes the SQLSTATE of a login that pg_hba.conf rejects to 57P03, if this server may lack the
  * group's current roles.  With that code, libpq tries the client's next host.  Called from
  * emit_log_hook for every message.

@@ -87,6 +87,9 @@ static bool is_member = false;
 /* True if, at the login, the database was labeled as belonging to this server alone. */
 static bool is_local = false;
 
+/* True if the session is in this server's own template1, and raft_pg.databases is '*'. */
+static bool is_in_template = false;
+
 /* The last transaction whose read-only mode compare_with_role() has adjusted to the node's role. */
 static LocalTransactionId compared = InvalidLocalTransactionId;
 
@@ -162,6 +165,9 @@ is_being_adopted(Oid database)
  * is not a leader that has caught up.  For a superuser, any leader will do.  Returns false if the
  * database neither has a node nor is listed in raft_pg.databases, or if is_being_adopted() lets
  * its sessions write.
+ *
+ * template1 is usually not replicated, but tools connect to it in order to create databases and roles.  So
+ * it follows the main group.
  */
 static bool
 must_be_read_only(Oid database, Oid user)
@@ -169,6 +175,8 @@ must_be_read_only(Oid database, Oid user)
 	RaftGroup  *group = raft_group_find_unlocked(database);
 	RaftLeadership leadership;
 
+	if (group == NULL && is_in_template && !is_member)
+		return !raft_leads_main_group();
 	if (group == NULL)
 	{
 		/*
@@ -192,6 +200,7 @@ read_labels(Oid database)
 {
 	is_local = raft_database_label(database).state == RAFT_DATABASE_LOCAL;
 	is_member = raft_database_is_member(database);
+	is_in_template = is_client && raft_replicates_server() && strcmp(MyProcPort->database_name, "template1") == 0;
 }
 
 bool

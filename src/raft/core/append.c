@@ -253,9 +253,9 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	election_defer(core, message->append.defer);
 
 	/*
-	 * Messages from the leader travel on another connection than ours to it.  So we may read the last
-	 * heartbeat of a killed leader after we have heard that our connection broke.  As long as it
-	 * accepts no new connection, we give the leader only the short timeout.
+	 * Messages from the leader travel on another connection than ours to it.  So we may read the
+	 * last heartbeat of a killed leader after we have heard that our connection broke.  As long as
+	 * it accepts no new connection, we give the leader only the short timeout.
 	 */
 	if (core->event->u.receive.sender_is_down)
 		election_leader_unreachable(core);

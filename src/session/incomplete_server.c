@@ -1,0 +1,221 @@
+/*-------------------------------------------------------------------------
+ *
+ * incomplete_server.c
+ *	  Refuses backups of a server that does not have the group's data, and warns those who log in.
+ *
+ * A standby that pg_basebackup is still making accepts no connections.  A new member does, and login.c
+ * admits operators, so that they can watch the copy.  But backups are taken by such roles, too.  They
+ * would succeed without the data, and the nightly job would then expire a good backup.  The same goes for
+ * a witness, which never has data.
+ *
+ * pg_dump needs only its own database to be complete.  pg_dumpall and physical backups need all.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+/* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
+#undef ENABLE_GSS
+
+#include "catalog/namespace.h"
+#include "catalog/pg_database.h"
+#include "libpq/libpq-be.h"
+#include "miscadmin.h"
+#include "replication/walsender.h"
+#include "server/group/control.h"
+#include "server/group/database_label.h"
+#include "server/group/node_label.h"
+#include "server/group/shared.h"
+#include "server/net/peer.h"
+#include "server/tables/preexisting_data.h"
+#include "session/incomplete_server.h"
+#include "session/login.h"
+#include "session/termination.h"
+#include "tcop/tcopprot.h"
+#include "util/catalog_rows.h"
+#include "util/pg_private.h"
+#include "utils/fmgroids.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+
+/* True if the session's database lacked its data when we last looked. */
+static bool lacked_data = false;
+
+/* True if the client has called itself pg_dumpall, and has not been checked yet. */
+static bool is_dumpall = false;
+
+/* In a physical WAL sender, what the server lacked at the login; NULL if nothing. */
+static const char *lacked_at_login = NULL;
+
+/* --- what this server lacks --- */
+
+/* Returns true if the node of this database is a witness. */
+static bool
+is_witness(Oid database)
+{
+	RaftGroup  *group = raft_group_find_unlocked(database);
+
+	return group != NULL && group->is_witness;
+}
+
+/*
+ * The starter works on one database at a time.  With a list in raft_pg.databases, the others may still
+ * be waiting for it, so we look into the current one ourselves.
+ */
+bool
+raft_database_lacks_data(Oid database)
+{
+	RaftGroup  *group = raft_group_find_unlocked(database);
+
+	if (group != NULL && (group->is_witness || (raft_group_snapshot_wanted(group) && raft_group_visible(group) == 0)))
+		return true;
+	if (raft_database_has_label(database))
+		return raft_database_is_empty(database);
+	return database == raft_shared->empty_database ||
+		(database == MyDatabaseId && !raft_replicates_server() && raft_starts_from_settings(database) &&
+		 raft_find_user_object() == NULL);
+}
+
+/* Returns a sentence that says why a database with this name lacks its data. */
+static char *
+describe_lack(Oid database, const char *name)
+{
+	return psprintf(is_witness(database) ? _("Database \"%s\" is a witness, and has no data.") :
+					_("Database \"%s\" has not been copied to this server yet."), name);
+}
+
+/*
+ * Returns a sentence that says what this server lacks of its groups' data, or NULL if it has all.  The
+ * witness of a single database does not count, since it may be a guest on a server with other duties.
+ */
+static const char *
+find_lack(void)
+{
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+	{
+		Form_pg_database database = RAFT_FORM(pg_database, tuple);
+
+		if (raft_database_lacks_data(database->oid) && !raft_database_awaits_drop(database->oid) &&
+			(raft_replicates_server() || !is_witness(database->oid)))
+			return describe_lack(database->oid, NameStr(database->datname));
+	}
+	if (raft_shared->differences.is_known && raft_shared->differences.lacks_node)
+		return _("A database of the group has not been created on this server yet.");
+	return NULL;
+}
+
+/*
+ * Like find_lack(), for a backup.  A server whose main database has just been copied knows the other
+ * databases only when the reconciler has read raft.databases, so we wait a little for that.  Without a
+ * leader it cannot, and the backup of a last survivor must not fail.
+ */
+static const char *
+find_lack_for_backup(void)
+{
+	RaftGroup  *main_group = raft_server_group();
+	RaftTime	deadline = raft_deadline_in(raft_connect_timeout_ms);
+
+	if (main_group != NULL && raft_group_leader(main_group) != 0 && find_lack() == NULL)
+		raft_await_reconciler(raft_shared->differences.is_known, deadline);
+	return find_lack();
+}
+
+/* --- backups --- */
+
+/* Raises ERROR 55000 with this detail, unless it is NULL. */
+static void
+refuse_backup(const char *lack)
+{
+	if (lack != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot take a backup of a server that does not have all data of its Raft group"),
+				 errdetail_internal("%s", lack),
+				 errhint("Back up another member.")));
+}
+
+/*
+ * Sees the type of each message that a physical WAL sender is about to send, and fails BASE_BACKUP at
+ * its first one, the RowDescription of the start position.  There is no hook for replication commands.
+ * We let the others pass, so that pg_receivewal can go on.
+ */
+static bool
+intercept_message(char type)
+{
+	if (type == 'T' && debug_query_string != NULL && strstr(debug_query_string, "BASE_BACKUP") != NULL)
+		refuse_backup(lacked_at_login);
+	return false;
+}
+
+/*
+ * As check_dump() in replication/indexes/writers.c does, we take any read-only transaction with a single
+ * MVCC snapshot for a dump.  That snapshot may be older than the end of the copy, so we go by what we saw
+ * before the previous query.
+ */
+void
+raft_incomplete_before_query(void)
+{
+	bool		has_lacked = lacked_data;
+
+	if (has_lacked)
+		lacked_data = raft_database_lacks_data(MyDatabaseId);
+	if (has_lacked && XactReadOnly && IsolationUsesXactSnapshot())
+		refuse_backup(describe_lack(MyDatabaseId, MyProcPort->database_name));
+	if (is_dumpall)
+		refuse_backup(find_lack_for_backup());
+	is_dumpall = false;
+}
+
+/*
+ * pg_dumpall has no transaction by which we could know it, and PGAPPNAME may hide its name.  So we also
+ * look for its query of the roles, which reads their comments under an empty search_path.  pg_dump does
+ * the same for its database's comment, but within its transaction.
+ */
+void
+raft_incomplete_before_call(Oid function)
+{
+	if (!IsBinaryUpgrade &&
+		(function == F_PG_BACKUP_START ||
+		 (function == F_SHOBJ_DESCRIPTION && namespace_search_path[0] == '\0' && !IsTransactionBlock())))
+		refuse_backup(find_lack_for_backup());
+}
+
+/* --- the login --- */
+
+/*
+ * We do this when InitPostgres() commits, because a client gets no warnings during its authentication.
+ * Most logins go to the leader, which we do not search for an incomplete database: it hands over if it
+ * has one.
+ */
+void
+raft_incomplete_xact_event(XactEvent event)
+{
+	const char *lack = NULL;
+
+	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || MyProcPort == NULL ||
+		IsBinaryUpgrade || raft_login_is_member(MyProcPort))
+		return;
+	is_dumpall = strcmp(application_name, "pg_dumpall") == 0;
+	if (!OidIsValid(MyDatabaseId))
+	{
+		if ((lack = find_lack_for_backup()) != NULL)
+		{
+			lacked_at_login = MemoryContextStrdup(TopMemoryContext, lack);
+			raft_intercept_messages(intercept_message);
+		}
+	}
+	else if (raft_leading_term(MyDatabaseId) == 0 || is_witness(MyDatabaseId))
+	{
+		lacked_data = raft_database_lacks_data(MyDatabaseId);
+		if (raft_is_operator(GetSessionUserId()))
+			lack = find_lack();
+	}
+
+	/* On a witness that is no news. */
+	if (lack != NULL && !(raft_replicates_server() && is_witness(raft_find_database(RAFT_MAIN_DATABASE))))
+		ereport(WARNING_CLIENT_ONLY,
+				(errcode(ERRCODE_WARNING),
+				 errmsg("this server does not have all data of its Raft group"),
+				 errdetail_internal("%s", lack),
+				 errhint("Read data and take backups on another member.")));
+}

@@ -1,0 +1,205 @@
+# A server that does not have all data of its group refuses backups, and warns operators.  On a follower,
+# template1 does not look writable.
+
+use strict;
+use warnings;
+
+use File::Spec ();
+use IPC::Run   ();
+use PostgreSQL::Test::Utils;
+use RaftManual;
+use RaftDatabases;    # after RaftManual, for its password file
+use RaftExtra;
+use RaftShorthand qw(error);
+use Test::More;
+
+my $directory = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
+my $cluster   = RaftDatabases->new(
+	settings => {
+		wal_level       => 'replica',
+		max_wal_senders => 5,
+		archive_mode    => 'on',
+		archive_command => 'true' });
+my $leader  = $cluster->start;
+my ($new)   = $cluster->others($leader);
+my @sources = $cluster->others($new);
+my $node    = $cluster->node($new);
+my $refusal = qr/cannot take a backup of a server that does not have all data/;
+my $warning = qr/WARNING:  this server does not have all data of its Raft group/;
+my $backups = 0;
+
+$cluster->define(
+	'CREATE ROLE builder LOGIN CREATEDB; CREATE TABLE orders AS SELECT generate_series(1, 300) AS id'
+);
+
+# Runs a client program against the new server, and returns "succeeded" or "failed", and all its output.
+sub program
+{
+	local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
+	delete local $ENV{PGAPPNAME};
+	my $output;
+	my $status = IPC::Run::run(\@_, '<', \undef, '&>', \$output) ? 'succeeded' : 'failed';
+
+	return "$status: $output";
+}
+
+sub base_backup
+{
+	return (qw(pg_basebackup --no-sync --checkpoint=fast -D), "$directory/backup" . ++$backups);
+}
+
+# A test: the program fails with our error.
+sub is_refused
+{
+	my ($property, @command) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	return like(program(@command), qr/^failed: .*$refusal/s, $property);
+}
+
+# Tests: no backup of the whole server succeeds.
+sub refuses_server_backups
+{
+	my ($when) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	is_refused("$when, @$_ is refused", @$_)
+	  foreach ['pg_dumpall'], [qw(pg_dumpall --data-only)],
+	  [qw(pg_dumpall --roles-only -l template1)],
+	  [qw(env PGAPPNAME=nightly pg_dumpall)],
+	  [ qw(psql -X postgres -c), q{SELECT pg_backup_start('nightly', true)} ];
+	return is_refused("$when, pg_basebackup is refused", base_backup());
+}
+
+# --- template1 ---
+
+my $hosts = sprintf 'host=%s port=%s', map {
+	my $part = $_;
+	join ',', map { $cluster->node($_)->$part } $cluster->others($leader), $leader
+} qw(host port);
+
+like(
+	program(
+		qw(psql -XAt), "$hosts dbname=template1 target_session_attrs=read-write $_",
+		'-c',          'SHOW port'),
+	qr/^succeeded: ${\ $cluster->node($leader)->port}$/,
+	"a client of template1 finds the leader ($_)"
+) foreach 'application_name=superuser', 'user=builder';
+is(error($new, 'CREATE TABLE local (); DROP TABLE local', dbname => 'template1'),
+	'', "a superuser can still change a follower's template1");
+
+# --- a server that waits to join ---
+
+$cluster->empty($new);
+$cluster->configure([$new], member_options => 'user=nobody');
+$cluster->start_again($new);
+$cluster->in_database(postgres => sub { $cluster->waits($new, qr/./) });
+is_refused('before a server has joined, pg_dump is refused', qw(pg_dump postgres));
+refuses_server_backups('before a server has joined');
+
+# --- a server that copies a database ---
+
+# A lock on each source makes the copy as slow as that of a large database.
+my @lockers = map { $cluster->client($_) } @sources;
+$_->query('BEGIN READ WRITE; LOCK orders') foreach @lockers;
+$cluster->empty($new);
+$cluster->configure([$new], member_options => 'user=raft');
+$cluster->start_again($new);
+$cluster->wait_for($new, 'SELECT count(*) FROM pg_stat_progress_raft_snapshot');
+
+is_refused('pg_dump of a database that is being copied is refused', qw(pg_dump app));
+like(program(qw(pg_dump postgres)),
+	qr/^succeeded/, 'pg_dump of a database that has been copied succeeds');
+refuses_server_backups('while a database is being copied');
+like(
+	program(qw(psql -X -c SELECT), $_),
+	qr/^succeeded: $warning.*"app"/s,
+	"an operator who logs in to $_ is warned") foreach qw(app postgres);
+
+# --- pgBackRest and Barman ---
+
+append_to_file("$directory/pgbackrest.conf", <<"END");
+[global]
+repo1-path=$directory/repository
+log-path=$directory
+lock-path=$directory
+start-fast=y
+archive-check=n
+compress-type=none
+[new]
+pg1-path=@{[ $node->data_dir ]}
+pg1-socket-path=@{[ $node->host ]}
+pg1-port=@{[ $node->port ]}
+END
+append_to_file("$directory/barman.conf", <<"END");
+[barman]
+barman_user = @{[ scalar getpwuid($<) ]}
+barman_home = $directory
+log_file = $directory/barman.log
+[new]
+conninfo = @{[ $node->connstr('postgres') ]}
+backup_method = postgres
+archiver = on
+immediate_checkpoint = true
+END
+my @pgbackrest = ('pgbackrest', "--config=$directory/pgbackrest.conf", '--stanza=new');
+my @barman     = ('barman',     '-c',                                  "$directory/barman.conf");
+
+SKIP:
+{
+	skip 'only with EXTRA=1, and with programs that know this version of PostgreSQL', 2
+	  if $ENV{RAFT_WITHOUT_EXTRA} || !RaftManual::pgbackrest_knows_server();
+	program(@pgbackrest, 'stanza-create');
+	is_refused('pgBackRest fails on a server that is being filled', @pgbackrest, 'backup');
+
+	# Barman takes no backup before it has received a WAL file.
+	$cluster->execute($new,
+		"ALTER SYSTEM SET archive_command = 'cp %p $directory/new/incoming/%f'");
+	$node->reload;
+	program(@barman, qw(check new));
+	program(@barman, qw(switch-wal --force --archive new));
+	is_refused('Barman fails on a server that is being filled', @barman, qw(backup new));
+}
+
+# --- the complete server ---
+
+$_->close foreach @lockers;
+$cluster->wait_for($new, 'SELECT count(*) FROM orders');
+$cluster->settle;
+like(
+	program(@$_),
+	qr/^succeeded: (?!.*WARNING).*CREATE TABLE public.orders/s,
+	"after the copy, @$_ has the table") foreach [qw(pg_dump app)], ['pg_dumpall'];
+
+end_unless_extra();
+
+like(program(base_backup()), qr/^succeeded: $/, 'after the copy, pg_basebackup succeeds');
+
+# --- a server that cannot join one database ---
+
+$leader = $cluster->lead($sources[0]);
+$cluster->outcome($new, 'CREATE DATABASE twin', options => '-c raft_pg.local_databases=on');
+$cluster->outcome($leader, 'CREATE DATABASE twin');
+$cluster->wait_until('the server to miss the database',
+	sub { program(qw(psql -X -c SELECT app)) =~ $warning });
+refuses_server_backups('while a database of the group is missing');
+$cluster->outcome($leader, 'DROP DATABASE twin');
+
+# --- the last survivor ---
+
+$cluster->halt(@sources);
+$node->restart;
+like(
+	program('pg_dumpall'),
+	qr/^succeeded: .*CREATE TABLE public.orders/s,
+	'a complete server can be dumped without a leader');
+$cluster->start_again($_) foreach @sources;
+
+# --- a witness ---
+
+$cluster->wait_leader;
+$cluster->make_witness($new);
+is_refused('pg_dump of a witness is refused', qw(pg_dump postgres));
+refuses_server_backups('on a witness');
+
+done_testing();

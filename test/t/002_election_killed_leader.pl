@@ -31,14 +31,16 @@ $cluster->wait_logged($_, qr/(?:stream to Raft node "$leader" ended(?s:.*)){2}/)
 sleep 0.3;    # for some more heartbeats; without them, the script would merely test less
 $cluster->kill9($leader);
 
-foreach my $database (qw(postgres app))
+sub has_leader
 {
-	$cluster->eventually(
-		"$database gets a new leader, although heartbeats arrived after the streams had broken",
-		sub {
-			grep { $cluster->value($_, 'SELECT raft_is_leader() OR NULL', dbname => $database) }
-			  @followers;
-		}) or last;
+	my ($database) = @_;
+	return
+	  grep { $cluster->value($_, 'SELECT raft_is_leader() OR NULL', dbname => $database) }
+	  @followers;
 }
+
+$cluster->eventually(
+	'all databases get a new leader, although heartbeats arrived after the streams had broken',
+	sub { has_leader('postgres') && has_leader('app') });
 
 done_testing();

@@ -96,13 +96,20 @@ cmp_ok(scalar @tables, '>', 20, 'the script finds the tables of raft_pg');
 
 error($leader, 'SELECT try_all()', @loader);
 writes_nothing($leader, 'client backend', 'loader', 'a session');
-foreach my $end ('COMMIT', q{PREPARE TRANSACTION 'intruder'})
+
+# Returns the errors of transactions that write each table in C, and end with this statement.
+sub write_directly
 {
-	is_deeply(
-		[ map { error($leader, "BEGIN; SELECT insert_directly('$_'); $end", @loader) } @tables ],
-		[ map { '42501 ' . refusal($_) } @tables ],
-		"after a function in C has written any of our tables, $end fails");
+	my ($end) = @_;
+	return [ map { error($leader, "BEGIN; SELECT insert_directly('$_'); $end", @loader) } @tables ];
 }
+
+my @refusals = map { '42501 ' . refusal($_) } @tables;
+
+is_deeply(write_directly('COMMIT'),
+	\@refusals, 'after a function in C has written any of our tables, COMMIT fails');
+is_deeply(write_directly(q{PREPARE TRANSACTION 'intruder'}),
+	\@refusals, 'after a function in C has written any of our tables, PREPARE fails');
 is( error(
 		$leader, q{BEGIN; SELECT raft_alter_system('work_mem', '5MB');
 		SAVEPOINT s; SELECT raft_alter_system('work_mem', '6MB'); ROLLBACK TO s;

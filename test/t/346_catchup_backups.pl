@@ -78,13 +78,17 @@ my $hosts = sprintf 'host=%s port=%s', map {
 	join ',', map { $cluster->node($_)->$part } $cluster->others($leader), $leader
 } qw(host port);
 
-like(
-	program(
-		qw(psql -XAt), "$hosts dbname=template1 target_session_attrs=read-write $_",
-		'-c',          'SHOW port'),
-	qr/^succeeded: ${\ $cluster->node($leader)->port}$/,
-	"a client of template1 finds the leader ($_)"
-) foreach 'application_name=superuser', 'user=builder';
+sub port_found_by
+{
+	return program(qw(psql -XAt), "$hosts dbname=template1 target_session_attrs=read-write @_",
+		'-c', 'SHOW port');
+}
+
+my $found = 'succeeded: ' . $cluster->node($leader)->port . "\n";
+
+is(port_found_by(), $found, 'a superuser who asks for a writable template1 finds the leader');
+is(port_found_by('user=builder'),
+	$found, 'an ordinary role that asks for a writable template1 finds the leader');
 is(error($new, 'CREATE TABLE local (); DROP TABLE local', dbname => 'template1'),
 	'', "a superuser can still change a follower's template1");
 

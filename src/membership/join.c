@@ -54,6 +54,16 @@ enum
  */
 #define MAX_REFERRALS	5
 
+/* Raises the ERROR for a joining node that is a physical copy of a member of another group. */
+static void
+refuse_foreign_clone(const char *node)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("node \"%s\" is a clone of a member of another Raft group", node),
+			 errhint("To give up its data, call raft_leave() there, create the extension again, and join with overwrite => true.")));
+}
+
 /* --- the server that joins --- */
 
 /* Converts a column of an answer's first row to a datum, using the type's input function. */
@@ -66,18 +76,23 @@ parse_answer(const RaftAnswer *answer, int column, PGFunction input)
 /*
  * Sends the query that calls raft.admit() to the member at join_to, and stores the result in
  * *answer.  Raises that member's error if the query fails.
+ *
+ * A clone keeps its data, so it can only join the group of its original.  A worker joins one of the
+ * groups of its server, if that has any.  Otherwise the administrator chooses the group.
  */
 static void
 ask_to_join(RaftAnswer *answer, const char *node, const char *join_to, const char *query,
-			RaftPeerCheck check)
+			bool is_clone)
 {
 	memset(answer, 0, sizeof(*answer));
-	answer->check = check;
+	answer->check = is_clone || raft_is_worker() ? RAFT_REFUSE_OTHER_GROUP : RAFT_ACCEPT_ANY_SERVER;
 	answer->name = "join_to";
 	answer->conninfo = join_to;
 	answer->query = query;
 	raft_ask_members(answer, 1, node,
 					 raft_wait_timeout_ms > 0 ? raft_wait_timeout_ms : INT_MAX);
+	if (is_clone && answer->is_of_other_group)
+		refuse_foreign_clone(node);
 	if (answer->sqlstate != NULL && strcmp(answer->sqlstate, "42501") == 0 && answer->hint == NULL)
 		answer->hint =
 			pstrdup("Connect as a superuser, or let one run there: GRANT EXECUTE ON FUNCTION raft.admit TO that role.");
@@ -98,14 +113,6 @@ raft_request_admission(const RaftJoinOptions *wanted, const RaftNodeRow *origina
 	char	   *clone_of = original != NULL ? raft_group_id_text(original->group_id) : NULL;
 	RaftAnswer	answer;
 
-	/*
-	 * A clone keeps its data, so it can only join the group of its original.  A worker joins one
-	 * of the groups of its server, if that has any.  Otherwise the administrator chooses the
-	 * group.
-	 */
-	RaftPeerCheck check =
-		original != NULL || raft_is_worker() ? RAFT_REFUSE_OTHER_GROUP : RAFT_ACCEPT_ANY_SERVER;
-
 	raft_check_conninfo("join_to", join_to);
 	for (int i = 0;; i++)
 	{
@@ -115,7 +122,8 @@ raft_request_admission(const RaftJoinOptions *wanted, const RaftNodeRow *origina
 							 raft_literal(wanted->node), raft_literal(wanted->kind),
 							 raft_literal(wanted->conninfo), raft_literal(place),
 							 raft_literal(raft_environment()), number,
-							 raft_literal(join_to), raft_literal(clone_of)), check);
+							 raft_literal(join_to), raft_literal(clone_of)),
+					original != NULL);
 		if (raft_answer_value(&answer, 0, ADMIT_NODE_ID) != NULL)
 			break;
 		if (i == MAX_REFERRALS)
@@ -204,10 +212,7 @@ check_clone(RaftGroup *group, const RaftJoinRequest *joining)
 {
 	if (joining->clone_of != NULL &&
 		memcmp(joining->clone_of->data, group->group_id, RAFT_GROUP_ID_BYTES) != 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("node \"%s\" is a clone of a member of another Raft group", joining->node),
-				 errhint("To give up its data, call raft_leave() there, create the extension again, and join with overwrite => true.")));
+		refuse_foreign_clone(joining->node);
 }
 
 /*

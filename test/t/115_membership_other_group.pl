@@ -117,7 +117,7 @@ like(
 			error_of('z',
 				"SELECT raft_join('d', 'host=127.0.0.2 dbname=postgres user=raft port=$port{$leader}')"
 			) }),
-	$refusal,
+	qr/is a clone of a member of another Raft group/,
 	"a base backup of a stranger does not join with the stranger's data");
 
 done_testing();

@@ -175,9 +175,10 @@ is(who(forge($leader, 'app', $log_id, 'boss')),
 	'42501', "a request to relay is refused without a member's role");
 is(who(forge($follower, 'app', $log_id, 'boss')),
 	'42501', 'a request to relay is refused through a follower');
-is(who(forge($leader, 'feed', $_, 'boss')),
-	'42501', 'a request to relay is refused without the proof of membership')
-  foreach 0, $log_id - 1;
+is(who(forge($leader, 'feed', 0, 'boss')),
+	'42501', 'a request to relay is refused without the proof of membership');
+is(who(forge($leader, 'feed', $log_id - 1, 'boss')),
+	'55R07', 'a request to relay is refused with the proof of another group');
 is(who(forge($leader, 'feed', $log_id, $admin)),
 	'28000', 'a request to relay is refused for a role that is not relayed');
 is(who(forge($leader, 'feed', $log_id, 'boss', dbname => $_)),

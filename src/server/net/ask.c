@@ -159,6 +159,7 @@ failed_to_connect(Question *question)
 
 	raft_stream_error_of_connection(question->conn, &error);
 	question->answer->is_not_ready = raft_stream_error_is_not_ready(&error);
+	question->answer->is_of_other_group = strcmp(error.sqlstate, unpack_sql_state(RAFT_ERRCODE_OTHER_GROUP)) == 0;
 	failed(question, error.reason);
 }
 

@@ -49,6 +49,7 @@ typedef struct RaftAnswer
 	/* The remaining fields are set by raft_ask_members(), in the caller's memory context. */
 	bool		reached;		/* a session was opened; the query may still have failed */
 	bool		is_member;		/* the server has passed RAFT_REQUIRE_MEMBER, or would have */
+	bool		is_of_other_group;	/* it has refused us, because it belongs to another group */
 	char	   *error;			/* why connecting or the query failed; NULL = success */
 	bool		is_not_ready;	/* the error only says that its server or node starts or stops */
 

@@ -234,7 +234,7 @@ raft_accept_proof(Oid database)
 		return true;
 	if (any_is_recorded(logs) || stored != NIL)
 		ereport(FATAL,
-				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				(errcode(RAFT_ERRCODE_OTHER_GROUP),
 				 errmsg("this server belongs to another Raft group than the node that has connected"),
 				 errdetail("They know no Raft log in common."),
 				 errhint("If the members of that node's group have moved, correct \"raft_pg.members\" there.")));

@@ -13,6 +13,9 @@
 #include "libpq-fe.h"
 #include "nodes/pg_list.h"
 
+/* SQLSTATE with which a server refuses the login of a node of another group. */
+#define RAFT_ERRCODE_OTHER_GROUP	MAKE_SQLSTATE('5', '5', 'R', '0', '7')
+
 struct RaftGroup;
 
 /*
@@ -44,7 +47,7 @@ extern bool raft_server_has_proved(const PGconn *conn, const List *logs);
  * Returns true if the client has proved that it is a member of the group of this database, or of the
  * main group.  We then send our own proof, so this must be called between AuthenticationOk and
  * ReadyForQuery.  Returns false if the client offers no proof, or if we belong to no group that has
- * been formed.  Otherwise the client belongs to another group, and we raise FATAL 42501.
+ * been formed.  Otherwise the client belongs to another group, and we raise FATAL 55R07.
  */
 extern bool raft_accept_proof(Oid database);
 

@@ -131,6 +131,15 @@ $cluster->define(
 	CREATE FUNCTION noting() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM note(); RETURN new; END';
 	CREATE TRIGGER a BEFORE INSERT ON audited FOR EACH ROW EXECUTE FUNCTION noting();
 	CREATE TRIGGER "A" AFTER INSERT ON watched FOR EACH ROW WHEN (note()) EXECUTE FUNCTION noting();
+	CREATE TABLE compared (id int); CREATE TABLE cast_to (id int); CREATE TABLE announced (id int);
+	CREATE FUNCTION note(int, int) RETURNS boolean LANGUAGE plpgsql AS 'BEGIN RETURN note(); END';
+	CREATE OPERATOR ### (function = note, leftarg = int, rightarg = int);
+	CREATE DOMAIN noted AS int CHECK (NOT note(value, 0));
+	CREATE TRIGGER "A" AFTER INSERT ON compared FOR EACH ROW WHEN (new.id ### 0) EXECUTE FUNCTION noting();
+	CREATE TRIGGER "A" AFTER INSERT ON cast_to FOR EACH ROW WHEN (new.id::noted < 0) EXECUTE FUNCTION noting();
+	CREATE TRIGGER "A" AFTER INSERT ON announced FOR EACH ROW
+		WHEN (pg_logical_emit_message(true, 'outbox', 'paid') IS NULL) EXECUTE FUNCTION noting();
+	CREATE TRIGGER unused AFTER INSERT ON audited FOR EACH ROW WHEN (abs(new.id) < 0) EXECUTE FUNCTION noting();
 	CREATE TRIGGER a AFTER TRUNCATE ON empty EXECUTE FUNCTION noting()});
 
 my $message = q{SELECT pg_logical_emit_message(true, 'outbox', 'paid')};
@@ -163,7 +172,12 @@ my %different = (
 	  'INSERT INTO renamed VALUES (1); ALTER TABLE renamed RENAME id TO key',
 	'a net effect' =>
 	  "INSERT INTO indexed VALUES (1), (1); DELETE FROM indexed; CREATE UNIQUE INDEX ON indexed (id); $rows",
-	"rows of a trigger's condition"           => 'INSERT INTO watched VALUES (1)',
+	"rows of a trigger's condition"       => 'INSERT INTO watched VALUES (1)',
+	'rows of an operator in a condition'  => 'INSERT INTO compared VALUES (1)',
+	'rows of a domain in a condition'     => 'INSERT INTO cast_to VALUES (1)',
+	'a message of a condition'            => 'INSERT INTO announced VALUES (1)',
+	'a materialized view that is emptied' =>
+	  "CREATE MATERIALIZED VIEW gone AS SELECT 1 id; REFRESH MATERIALIZED VIEW gone WITH NO DATA; $rows",
 	'rows of an AFTER TRUNCATE trigger'       => 'TRUNCATE empty',
 	'a prepared transaction with a new table' =>
 	  "BEGIN; CREATE TABLE unborn AS SELECT 1 id; $rows; PREPARE TRANSACTION 'x'");

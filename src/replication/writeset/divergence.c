@@ -21,13 +21,16 @@
  */
 #include "replication/writeset/divergence.h"
 
+#include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
 #include "commands/trigger.h"
+#include "nodes/nodeFuncs.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/padding.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "util/pg_private.h"
+#include "utils/lsyscache.h"
 
 void		(*raft_divergence_hook) (TransactionId xid, int32 amount) = NULL;
 
@@ -66,10 +69,26 @@ raft_divergence_note_record(void)
 		raft_divergence_hook(GetCurrentTransactionId(), -1);
 }
 
+/* Returns true if a function may write, directly or by calling others; a check_function_callback. */
+static bool
+function_may_write(Oid function, void *context)
+{
+	return function >= FirstNormalObjectId || func_volatile(function) == PROVOLATILE_VOLATILE;
+}
+
+/* Tree walker: returns true if an expression may write.  A domain's constraints are not in the tree. */
+static bool
+expression_may_write(Node *node, void *context)
+{
+	return node != NULL &&
+		(IsA(node, CoerceToDomain) || check_functions_in_node(node, function_may_write, NULL) ||
+		 expression_tree_walker(node, expression_may_write, NULL));
+}
+
 /*
  * ExecInsert() and its relatives store a row, insert its index entries, and then evaluate the conditions
- * of its AFTER triggers, ours among them.  If a function in one of these steps writes another table, that
- * row is the later one in the WAL, but the earlier one among our events.  Far more often, the nested
+ * of its AFTER triggers, ours among them.  If a function in one of these steps writes a row or a message, that
+ * is the later one in the WAL, but the earlier one among our events.  Far more often, the nested
  * command is that of a BEFORE trigger, and all is in order.
  */
 void
@@ -82,7 +101,7 @@ raft_divergence_check_nested(Relation table, bool index_calls_functions)
 		const Trigger *trigger = &table->trigdesc->triggers[i];
 
 		calls_functions |= !trigger->tgisinternal && TRIGGER_FOR_AFTER(trigger->tgtype) &&
-			trigger->tgqual != NULL && strstr(trigger->tgqual, "{FUNCEXPR") != NULL;
+			trigger->tgqual != NULL && expression_may_write(stringToNode(trigger->tgqual), NULL);
 	}
 	if (calls_functions)
 		raft_divergence_mark();
@@ -116,7 +135,9 @@ raft_divergence_check_written(bool has_catalog_rows)
 		raft_divergence_mark();
 	foreach_oid(table, raft_written_relations())
 	{
-		if (raft_count_decoded_rows(table) > 0 ? !raft_is_replicated(table) : may_have_become_unlogged(table))
+		/* REFRESH resets the count of a materialized view's rows, but our WAL still has them. */
+		if (get_rel_relkind(table) == RELKIND_MATVIEW ||
+			(raft_count_decoded_rows(table) > 0 ? !raft_is_replicated(table) : may_have_become_unlogged(table)))
 			raft_divergence_mark();
 	}
 }

@@ -30,7 +30,7 @@ extern void raft_divergence_note_record(void);
 
 /*
  * Marks the transaction if the capture trigger may have seen the current row of this table too late.  Call
- * this if a nested command has added an event since the row's own command began.
+ * this if the previous event comes from a nested command, or is a message of the row's own command.
  */
 extern void raft_divergence_check_nested(Relation table, bool index_calls_functions);
 

@@ -671,12 +671,9 @@ encode_table(Relation table, RaftTableWrites *writes, RaftOutput *output, bool o
 		send_new(&source);
 	}
 
-	/*
-	 * Our own WAL has each single change, even of rows that are gone again, or that a REFRESH has
-	 * replaced.
-	 */
+	/* Our own WAL has each single change, even of rows that are gone again. */
 	if (raft_keeps_events() && (source.has_rows || writes->as_net_effect || raft_is_current_xid(writes->replaced)) &&
-		(raft_count_decoded_rows(RelationGetRelid(table)) > 0 || table->rd_rel->relkind == RELKIND_MATVIEW))
+		raft_count_decoded_rows(RelationGetRelid(table)) > 0)
 		raft_divergence_mark();
 	if (!source.has_rows && source.is_emptied)
 		send_table_header(&source);

@@ -297,7 +297,8 @@ raft_events_add_write(Relation table, RaftTableWrites *writes, ItemPointer old, 
 	if (old != NULL && raft_has_replica_identity(table))
 		record_identity(table, writes);
 	writes->is_out_of_order |= command < writes->ahead_command;
-	if (command < state.last_command)
+	if (command < state.last_command ||
+		(command == state.last_command && state.n > 0 && state.events[state.n - 1].record != NULL))
 		raft_divergence_check_nested(table, writes->calls_functions);
 	if (raft_uncaptured_exist(table))
 		writes->ahead_command = command;

@@ -123,6 +123,8 @@ is(scalar keys %deleted,
 $cluster->define(
 	q{CREATE FUNCTION emit_in_c(boolean, text, text, boolean) RETURNS pg_lsn LANGUAGE internal
 		AS 'pg_logical_emit_message_text';
+	SELECT pg_replication_origin_create('hidden');
+	GRANT EXECUTE ON FUNCTION pg_replication_origin_session_setup, pg_replication_origin_session_reset TO writer;
 	SET LOCAL ROLE writer;
 	CREATE TABLE outbox (id int PRIMARY KEY); CREATE TABLE audit (id int); CREATE TABLE watched (id int);
 	CREATE TABLE audited (id int); CREATE TABLE cleared (id int); CREATE TABLE doomed (id int);
@@ -150,6 +152,8 @@ my %alike   = (
 	  'UPDATE outbox SET id = -id WHERE id < 99; DELETE FROM outbox WHERE id % 7 = 1',
 	'a row that is deleted' =>
 	  'INSERT INTO outbox VALUES (10000); DELETE FROM outbox WHERE id = 10000',
+	'rows beside a temporary table' =>
+	  'CREATE TEMP TABLE scratch ON COMMIT DROP AS SELECT 7 id; INSERT INTO audit TABLE scratch',
 	'rows of a trigger'      => 'INSERT INTO audited VALUES (1), (2)',
 	'TRUNCATE'               => 'TRUNCATE cleared; INSERT INTO cleared VALUES (1)',
 	'rows after DDL'         => 'ALTER TABLE audit ADD note text; INSERT INTO audit VALUES (1)',
@@ -178,6 +182,12 @@ my %different = (
 	'a message of a condition'            => 'INSERT INTO announced VALUES (1)',
 	'a materialized view that is emptied' =>
 	  "CREATE MATERIALIZED VIEW gone AS SELECT 1 id; REFRESH MATERIALIZED VIEW gone WITH NO DATA; $rows",
+	'a new table that is emptied and rewritten' =>
+	  "CREATE TABLE redone AS SELECT 1 id; DELETE FROM redone; ALTER TABLE redone ALTER id TYPE bigint; $rows",
+	'a new table that is dropped when it is unlogged' =>
+	  "CREATE TABLE spent AS SELECT 1 id; ALTER TABLE spent SET UNLOGGED; DROP TABLE spent; $rows",
+	'rows with another origin than the commit' =>
+	  "SELECT pg_replication_origin_session_setup('hidden'); $rows; SELECT pg_replication_origin_session_reset()",
 	'rows of an AFTER TRUNCATE trigger'       => 'TRUNCATE empty',
 	'a prepared transaction with a new table' =>
 	  "BEGIN; CREATE TABLE unborn AS SELECT 1 id; $rows; PREPARE TRANSACTION 'x'");

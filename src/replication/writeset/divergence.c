@@ -29,6 +29,7 @@
 #include "replication/writeset/padding.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/uncaptured_writes.h"
+#include "replication/writeset/writeset.h"
 #include "util/pg_private.h"
 #include "utils/lsyscache.h"
 
@@ -114,18 +115,34 @@ raft_divergence_note_later_ddl(void)
 	has_later_ddl = true;
 }
 
-/* Returns true if the transaction may have written this table while it was logged, but it no longer is. */
+/*
+ * Returns true if our WAL may have rows of this relation that are not in the write set, or not in that
+ * form.  The answer counts only if the transaction has written the relation.
+ */
 static bool
-may_have_become_unlogged(Oid oid)
+has_unsent_rows(Oid oid)
 {
-	Relation	table = raft_relation_is_written(RelationRelationId) ? RelationIdGetRelation(oid) : NULL;
+	Relation	table = oid >= FirstNormalObjectId ? RelationIdGetRelation(oid) : NULL;
 	bool		result;
 
 	if (table == NULL)
 		return false;
-	result = table->rd_rel->relpersistence == RELPERSISTENCE_UNLOGGED && raft_has_new_file(table);
+	if (table->rd_rel->relkind == RELKIND_MATVIEW)
+		result = true;			/* REFRESH resets the count of its rows */
+	else if (raft_count_decoded_rows(oid) > 0)
+		result = table->rd_createSubid != InvalidSubTransactionId || !raft_is_replicated(oid);
+	else						/* it may have been logged when the rows were written */
+		result = table->rd_rel->relpersistence == RELPERSISTENCE_UNLOGGED && raft_has_new_file(table);
 	RelationClose(table);
 	return result;
+}
+
+void
+raft_divergence_before_drop(Oid relation)
+{
+	if (!is_marked && raft_keeps_events() && raft_is_replicating_session() && has_unsent_rows(relation) &&
+		list_member_oid(raft_written_relations(), relation))
+		raft_divergence_mark();
 }
 
 void
@@ -135,9 +152,7 @@ raft_divergence_check_written(bool has_catalog_rows)
 		raft_divergence_mark();
 	foreach_oid(table, raft_written_relations())
 	{
-		/* REFRESH resets the count of a materialized view's rows, but our WAL still has them. */
-		if (get_rel_relkind(table) == RELKIND_MATVIEW ||
-			(raft_count_decoded_rows(table) > 0 ? !raft_is_replicated(table) : may_have_become_unlogged(table)))
+		if (has_unsent_rows(table))
 			raft_divergence_mark();
 	}
 }

@@ -37,6 +37,9 @@ extern void raft_divergence_check_nested(Relation table, bool index_calls_functi
 /* Says that the transaction executes DDL after it has added an event. */
 extern void raft_divergence_note_later_ddl(void);
 
+/* Does for a relation that is about to be dropped what the next function does for the others. */
+extern void raft_divergence_before_drop(Oid relation);
+
 /*
  * Marks the transaction if it has written rows that no write set can contain, or that other nodes decode under
  * later definitions.  Called at its commit.  "has_catalog_rows" says whether it sends DDL.

@@ -28,6 +28,7 @@
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/message.h"
+#include "replication/origin.h"
 #include "replication/slot.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/divergence.h"
@@ -72,6 +73,7 @@ static struct
 	List	   *truncates;		/* the RaftLogicalRecord of each TRUNCATE */
 	XLogRecPtr	last_lsn;		/* XactLastRecEnd when the last event was appended */
 	CommandId	last_command;	/* the command that was running then */
+	uint16		last_origin;	/* the session's replication origin then */
 }			state;
 
 /* --- while the transaction runs --- */
@@ -99,6 +101,18 @@ running_command(void)
 }
 
 /*
+ * Marks the transaction as divergent if the session's replication origin has changed since the last event.
+ * Our slots can filter each change by its origin, but other nodes know only that of the commit.
+ */
+static void
+check_origin(void)
+{
+	if (state.n > 0 && state.last_origin != raft_session_origin)
+		raft_divergence_mark();
+	state.last_origin = raft_session_origin;
+}
+
+/*
  * Appends an event of the current (sub)transaction, and returns it with invalid TIDs.  Pass
  * "writes" for the change of a row, or else "record".
  */
@@ -116,6 +130,7 @@ append(RaftTableWrites *writes, RaftLogicalRecord *record)
 	raft_padding_count_event(record != NULL);
 	if (record != NULL)
 		raft_divergence_note_record();
+	check_origin();
 	state.last_lsn = XactLastRecEnd;
 	state.last_command = running_command();
 	state.events[state.n] =
@@ -391,6 +406,7 @@ raft_events_collect(int64 *n, bool is_commit)
 
 	raft_assert(state.n_sent == 0 || raft_capture_can_stream());
 	begin_portion();
+	check_origin();
 	*n = 0;
 	for (int64 i = state.n_sent; i < state.n; i++)
 	{

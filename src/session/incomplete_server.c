@@ -37,6 +37,10 @@
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
+#include "utils/snapmgr.h"
+
+/* How long a backup waits for a database that is just arriving. */
+#define BACKUP_PATIENCE_MS	2000
 
 /* True if the session's database lacked its data when we last looked. */
 static bool lacked_data = false;
@@ -85,38 +89,45 @@ describe_lack(Oid database, const char *name)
 }
 
 /*
- * Returns a sentence that says what this server lacks of its groups' data, or NULL if it has all.  The
- * witness of a single database does not count, since it may be a guest on a server with other duties.
+ * Returns a sentence that says what this server lacks of its groups' data, or NULL if it has all.
+ *
+ * A database that is being created or dropped does not count, since a backup of one server need not have
+ * it either.  The reconciler tells us if the others have finished creating it.  We ask that first, because
+ * the database may become ready while we look.  Nor does the witness of a single database count, which may
+ * be a guest on a server with other duties.
  */
 static const char *
 find_lack(void)
 {
+	bool		lacks_database = raft_shared->differences.lacks_database;
+
+	pg_read_barrier();
+	InvalidateCatalogSnapshot();
 	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
 	{
 		Form_pg_database database = RAFT_FORM(pg_database, tuple);
+		RaftDatabaseState state = raft_database_label(database->oid).state;
 
-		if (raft_database_lacks_data(database->oid) && !raft_database_awaits_drop(database->oid) &&
+		if (!raft_database_is_pending(state) && raft_database_lacks_data(database->oid) &&
 			(raft_replicates_server() || !is_witness(database->oid)))
 			return describe_lack(database->oid, NameStr(database->datname));
 	}
-	if (raft_shared->differences.is_known && raft_shared->differences.lacks_node)
-		return _("A database of the group has not been created on this server yet.");
-	return NULL;
+	return lacks_database ? _("A database of the group has not been created on this server yet.") : NULL;
 }
 
 /*
- * Like find_lack(), for a backup.  A server whose main database has just been copied knows the other
- * databases only when the reconciler has read raft.databases, so we wait a little for that.  Without a
- * leader it cannot, and the backup of a last survivor must not fail.
+ * Like find_lack(), for a backup.  If this server has its main database, we first wait a little.  A new
+ * database usually arrives in a moment, and a new server knows of the others only when its reconciler has
+ * read raft.databases.  Without a leader neither can happen, and the backup of a last survivor must work.
  */
 static const char *
 find_lack_for_backup(void)
 {
 	RaftGroup  *main_group = raft_server_group();
-	RaftTime	deadline = raft_deadline_in(raft_connect_timeout_ms);
+	RaftTime	deadline = raft_deadline_in(BACKUP_PATIENCE_MS);
 
-	if (main_group != NULL && raft_group_leader(main_group) != 0 && find_lack() == NULL)
-		raft_await_reconciler(raft_shared->differences.is_known, deadline);
+	if (main_group != NULL && raft_group_leader(main_group) != 0 && !raft_database_lacks_data(main_group->database))
+		raft_await_reconciler(raft_shared->differences.is_known && find_lack() == NULL, deadline);
 	return find_lack();
 }
 
@@ -131,7 +142,7 @@ refuse_backup(const char *lack)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot take a backup of a server that does not have all data of its Raft group"),
 				 errdetail_internal("%s", lack),
-				 errhint("Back up another member.")));
+				 errhint("Try again later, or back up another member.")));
 }
 
 /*

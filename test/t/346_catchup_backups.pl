@@ -179,6 +179,23 @@ end_unless_extra();
 
 like(program(base_backup()), qr/^succeeded: $/, 'after the copy, pg_basebackup succeeds');
 
+# --- an owner who creates, renames and drops databases ---
+
+$cluster->settle;
+my $builder = $cluster->client($cluster->leader, user => 'builder');
+my @failures;
+
+foreach my $statement ('CREATE DATABASE shop', 'ALTER DATABASE shop RENAME TO store',
+	'DROP DATABASE store')
+{
+	$builder->send_query($statement);
+	push @failures,
+	  grep { $_ }
+	  map { error($_, q{SELECT pg_backup_start('nightly', true)}) } ($cluster->names) x 3;
+	push @failures, $builder->answer->{error}{M} // ();
+}
+is_deeply(\@failures, [], "an owner's work on a database fails no backup of a complete server");
+
 # --- a server that cannot join one database ---
 
 $leader = $cluster->lead($sources[0]);

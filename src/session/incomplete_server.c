@@ -99,9 +99,11 @@ describe_lack(Oid database, const char *name)
 static const char *
 find_lack(void)
 {
-	bool		lacks_database = raft_shared->differences.lacks_database;
+	bool		lacks_database;
 
-	pg_read_barrier();
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	lacks_database = raft_shared->differences.lacks_database;
+	LWLockRelease(raft_shared->lock);
 	InvalidateCatalogSnapshot();
 	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
 	{
@@ -118,7 +120,7 @@ find_lack(void)
 /*
  * Like find_lack(), for a backup.  If this server has its main database, we first wait a little.  A new
  * database usually arrives in a moment, and a new server knows of the others only when its reconciler has
- * read raft.databases.  Without a leader neither can happen, and the backup of a last survivor must work.
+ * read raft.databases.
  */
 static const char *
 find_lack_for_backup(void)
@@ -126,8 +128,8 @@ find_lack_for_backup(void)
 	RaftGroup  *main_group = raft_server_group();
 	RaftTime	deadline = raft_deadline_in(BACKUP_PATIENCE_MS);
 
-	if (main_group != NULL && raft_group_leader(main_group) != 0 && !raft_database_lacks_data(main_group->database))
-		raft_await_reconciler(raft_shared->differences.is_known && find_lack() == NULL, deadline);
+	if (main_group != NULL && main_group->state == RAFT_GROUP_RUNNING && !raft_database_lacks_data(main_group->database))
+		raft_await_reconciler(raft_shared->differences.has_read_rows && find_lack() == NULL, deadline);
 	return find_lack();
 }
 

@@ -189,8 +189,7 @@ foreach my $statement ('CREATE DATABASE shop', 'ALTER DATABASE shop RENAME TO st
 	'DROP DATABASE store')
 {
 	$builder->send_query($statement);
-	push @failures,
-	  grep { $_ }
+	push @failures, grep { $_ }
 	  map { error($_, q{SELECT pg_backup_start('nightly', true)}) } ($cluster->names) x 3;
 	push @failures, $builder->answer->{error}{M} // ();
 }
@@ -204,7 +203,13 @@ $cluster->outcome($leader, 'CREATE DATABASE twin');
 $cluster->wait_until('the server to miss the database',
 	sub { program(qw(psql -X -c SELECT app)) =~ $warning });
 refuses_server_backups('while a database of the group is missing');
-$cluster->outcome($leader, 'DROP DATABASE twin');
+$cluster->halt(@sources);
+$node->restart;
+is_refused('without a leader, a server knows from its own rows that it lacks a database',
+	'pg_dumpall');
+$cluster->start_again($_) foreach @sources;
+$cluster->in_database(postgres => sub { $cluster->on_leader('DROP DATABASE twin WITH (FORCE)') });
+$cluster->settle;
 
 # --- the last survivor ---
 

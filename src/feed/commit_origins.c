@@ -67,14 +67,7 @@ raft_origin_encode(StringInfo out)
 	raft_segment_end(out, begin);
 }
 
-/* Creates the origin with this name; for raft_call_in_subtransaction(). */
-static void
-create_origin(void *name)
-{
-	(void) replorigin_create(name);
-}
-
-/* Makes the origin with this name that of our session; likewise.  PostgreSQL 19 has the second argument. */
+/* Makes the origin with this name that of our session.  PostgreSQL 19 has the second argument. */
 static void
 set_up_origin(void *name)
 {
@@ -83,16 +76,10 @@ set_up_origin(void *name)
 	applying.is_set_up = true;
 }
 
-/* Calls one of these.  Their errors must not stop the applier, unless it was told to stop. */
-static void
-try_with_origin(void (*function) (void *name), char *name)
-{
-	ErrorData  *error = raft_call_in_subtransaction(function, name);
-
-	if (error != NULL && error->sqlerrcode == ERRCODE_QUERY_CANCELED)
-		ReThrowError(error);
-}
-
+/*
+ * If this server does not have a user's origin yet, we bring all origins up to date.  That also drops those
+ * that the leader has dropped, which would otherwise use up max_replication_slots.
+ */
 void
 raft_origin_begin_apply(const RaftSegment *segment)
 {
@@ -107,11 +94,20 @@ raft_origin_begin_apply(const RaftSegment *segment)
 	else if (kind != KIND_USER)
 		return;
 	else if (replorigin_by_name(name, true) == 0)
-		try_with_origin(create_origin, name);
+	{
+		CommandCounterIncrement();
+		raft_origins_restore();
+	}
 	applying.xid = GetTopTransactionId();
 	applying.time = time != 0 ? time : GetCurrentTimestamp();
 	if ((applying.id = replorigin_by_name(name, true)) != 0)
-		try_with_origin(set_up_origin, name);
+	{
+		/* An error must not stop the applier, unless it was told to stop. */
+		ErrorData  *error = raft_call_in_subtransaction(set_up_origin, name);
+
+		if (error != NULL && error->sqlerrcode == ERRCODE_QUERY_CANCELED)
+			ReThrowError(error);
+	}
 	if (applying.is_set_up)
 		(void) DirectFunctionCall2(pg_replication_origin_xact_setup, LSNGetDatum(lsn),
 								   TimestampTzGetDatum(applying.time));

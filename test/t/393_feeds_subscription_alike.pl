@@ -113,6 +113,21 @@ $cluster->crash($behind);
 $cluster->start_again($behind);
 $cluster->becomes([$behind], $origins, $expected, 'a follower keeps the origins through a crash');
 
+# A program may use an origin for each job, and drop it afterwards.
+$cluster->client($leader)->run(
+	map {
+		(   "SELECT pg_replication_origin_create('job$_')",
+			"SELECT pg_replication_origin_session_setup('job$_')",
+			"BEGIN; SELECT pg_replication_origin_xact_setup('0/7', now()); UPDATE item SET version = $_ WHERE id = -1; COMMIT",
+			'SELECT pg_replication_origin_session_reset()',
+			"SELECT pg_replication_origin_drop('job$_')")
+	} 1 .. 3);
+$cluster->catch_up;
+is( $cluster->value(
+		$behind, q{SELECT count(*) FROM pg_replication_origin WHERE roname IN ('job1', 'job2')}),
+	0,
+	'a follower does not collect the origins that the leader has dropped');
+
 # --- a prepared transaction on a new leader ---
 
 $cluster->client($leader, user => 'shop')

@@ -641,7 +641,13 @@ raft_read_only_xact_event(XactEvent event)
 	}
 	if (is_client && written == NIL && raft_commit_needs_entry())
 		confirm_login();
-	if (written == NIL || (!must_be_read_only(MyDatabaseId, GetSessionUserId()) && is_same_leadership()))
+
+	/*
+	 * A transaction that wrote before its database got a node is part of the adopted data, in any
+	 * term.
+	 */
+	if (written == NIL || raft_writes_are_forced_local() ||
+		(!must_be_read_only(MyDatabaseId, GetSessionUserId()) && is_same_leadership()))
 		return;
 	foreach_oid(table, written)
 	{

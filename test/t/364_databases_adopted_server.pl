@@ -81,7 +81,12 @@ like(
 	run('c', q{SELECT detail FROM raft_check() WHERE object = 'second' AND node = 'c'}),
 	qr/not adopted yet/,
 	'raft_check() reports a database that cannot be adopted');
+my $early = $cluster->client('c', dbname => 'second', user => 'shop', ordinary => 1);
+$early->run('BEGIN', 'UPDATE item SET id = id');
 run('c', 'DROP SCHEMA raft', 'second');
+$cluster->wait_for('c', 'SELECT raft_is_leader()', dbname => 'second');
+is(RaftCluster::outcome_of($early, 'COMMIT'),
+	'', "a transaction that has written before its database's node was started can commit");
 ok(servers(qw(a c)), 'an empty server joins both databases');
 ok( stays_out('b', 'role "shop"') && run('b', $verifier) eq $verifier{b},
 	'a server with a role of its own does not join, and keeps the role');

@@ -19,6 +19,7 @@
 #include "session/growth.h"
 #include "session/statement_errors.h"
 #include "tcop/pquery.h"
+#include "tcop/utility.h"
 #include "util/execution.h"
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
@@ -62,13 +63,36 @@ is_making_room(void)
 		 strncmp(GetCommandTagName(ActivePortal->commandTag), "DROP ", strlen("DROP ")) == 0);
 }
 
-/* All databases of a member are concerned, since a local one can fill the disk, too. */
+/*
+ * Returns true if the current statement of this process must respect the reserve.  All databases of a
+ * member are concerned, since a local one can fill the disk, too.
+ */
+static bool
+is_restricted(void)
+{
+	return !raft_is_worker() && raft_shared->main_group != NULL && !is_making_room();
+}
+
+/*
+ * DDL writes little, but a replication slot may keep the WAL of any number of statements.  It gets the
+ * smaller reserve, because it can be a part of the remedy.  ALTER SYSTEM writes no WAL.
+ */
+void
+raft_growth_before_statement(Node *statement)
+{
+	if (IsA(statement, ReindexStmt))
+		raft_growth_begin(RAFT_RESERVE_GROWTH);
+	else if (IsTransactionState() && !IsA(statement, AlterSystemStmt) && is_restricted() &&
+			 GetCommandLogLevel(statement) == LOGSTMT_DDL)
+		raft_disk_require(RAFT_RESERVE_LAST);
+}
+
 void
 raft_growth_begin(RaftDiskReserve reserve)
 {
 	if (raft_is_applier())
 		raft_disk_require(RAFT_RESERVE_LAST);
-	if (raft_is_worker() || raft_shared->main_group == NULL || is_making_room())
+	if (!is_restricted())
 		return;
 	raft_disk_require(reserve);
 	if (is_watching())

@@ -9,6 +9,7 @@
 #define RAFT_SESSION_GROWTH_H
 
 #include "access/xact.h"
+#include "nodes/nodes.h"
 #include "util/disk_reserve.h"
 
 /*
@@ -16,6 +17,9 @@
  * less room than the reserve, and makes the statement fail in the same way if that happens while it runs.
  */
 extern void raft_growth_begin(RaftDiskReserve reserve);
+
+/* Call this before each utility statement.  Raises the same error for REINDEX, and for DDL. */
+extern void raft_growth_before_statement(Node *statement);
 
 /* Call this at the end of each outermost statement.  Raises ERROR 53100 if a cancel of ours is pending. */
 extern void raft_growth_end(void);

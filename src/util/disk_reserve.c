@@ -20,6 +20,7 @@
 
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <time.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
@@ -31,6 +32,10 @@
  * DROP TABLE and checkpoints write other files, too, and a follower may have a segment more than its leader.
  */
 #define MAX_RECYCLED	((uint64) wal_segment_size * 3 / 2)
+
+/* The least time between the checkpoints of release_wal(), and the free space that it wants for one. */
+#define CHECKPOINT_INTERVAL_S	5
+#define CHECKPOINT_BYTES		(1024 * 1024)
 
 /*
  * Segments that RemoveOldXlogFiles() has recycled count as room.  Otherwise a server whose WAL has once
@@ -68,8 +73,24 @@ raft_errdisk_is_low(void)
 	errcode(ERRCODE_DISK_FULL);
 	errmsg("could not write: No space left on device, except for the reserve for WAL");
 	errdetail("The server would stop if it had no room for the next WAL segment.");
-	errhint("Enlarge the disk, or make room with DROP TABLE or TRUNCATE.");
+	errhint("Enlarge the disk, or make room with DROP TABLE or TRUNCATE.  A replication slot or a failing archiver can hold WAL back.");
 	return 0;
+}
+
+/*
+ * Asks for a checkpoint after we have refused a write, unless there has just been one.  If a replication slot
+ * or the archiver has held the WAL back, only a checkpoint makes room when that is over, and refused writes
+ * would never cause one.  On a disk that is completely full, it could end in a PANIC.
+ */
+static void
+release_wal(void)
+{
+	struct stat control;
+	struct statvfs disk;
+
+	if (stat(XLOG_CONTROL_FILE, &control) == 0 && time(NULL) - control.st_mtime >= CHECKPOINT_INTERVAL_S &&
+		statvfs(XLOGDIR, &disk) == 0 && (uint64) disk.f_bavail * disk.f_frsize >= CHECKPOINT_BYTES)
+		RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE);
 }
 
 void
@@ -81,7 +102,10 @@ raft_disk_require(RaftDiskReserve reserve)
 	if (reserve <= found && raft_now() < found_until)
 		return;
 	if (raft_disk_is_low(reserve, GetXLogInsertRecPtr()))
+	{
+		release_wal();
 		ereport(ERROR, (raft_errdisk_is_low()));
+	}
 	found = reserve;
 	found_until = raft_deadline_in(RAFT_RESERVE_INTERVAL_MS);
 }

@@ -69,6 +69,28 @@ foreach my $remedy ('TRUNCATE runaway', 'DROP TABLE runaway')
 		sub { owner('INSERT INTO orders VALUES (1)') eq 'ok' });
 }
 
+# --- WAL that a slot holds back ---
+
+$cluster->execute($_, q{SELECT pg_create_physical_replication_slot('forgotten', true)})
+  foreach $cluster->names;
+leave(110);
+{
+	my $outcome = 'ok';
+
+	$outcome = owner(
+		q{SELECT pg_logical_emit_message(true, 'outbox', repeat('x', 100000)) FROM generate_series(1, 40)}
+	) while $outcome eq 'ok' && !overfull();
+	like($outcome, qr/^53100/, 'logical messages get 53100');
+	is(overfull(), '', 'messages leave each server room for WAL');
+}
+$disk->resize($_, $disk->used($_) + 8) foreach $cluster->names;
+like(owner(q{COMMENT ON TABLE orders IS 'late'}),
+	qr/^53100/, 'DDL gets 53100 when the last reserve is reached');
+$disk->resize($_, $size{$_}) foreach $cluster->names;
+$cluster->execute($_, q{SELECT pg_drop_replication_slot('forgotten')}) foreach $cluster->names;
+$cluster->eventually('the group takes writes again when the slot is dropped, without a CHECKPOINT',
+	sub { owner('INSERT INTO orders VALUES (1)') eq 'ok' });
+
 # --- one statement ---
 
 leave(90);

@@ -116,6 +116,28 @@ like(RaftDatabases::describe($locker->answer),
 is(builder('DELETE FROM item', dbname => 'tenant') . $cluster->value($leader, $term),
 	"ok$before", 'the leader stays, and takes writes again');
 
+# --- a rename fails after its decision, and another transaction keeps the leader from repeating it ---
+
+my ($renamer, $holder) =
+  map { $cluster->client($leader, user => 'builder', dbname => 'template1', ordinary => 1) } 1, 2;
+
+$renamer->run('BEGIN', 'ALTER DATABASE spare RENAME TO extra');
+$holder->send_query('BEGIN; ALTER DATABASE spare RENAME TO other');
+$cluster->wait_for($leader,
+	q{SELECT count(*) FROM pg_locks WHERE NOT granted AND locktype = 'object'});
+$stop->set('names_decided', 'error');
+$renamer->query('COMMIT');
+$stop->clear('names_decided');
+$cluster->wait_for($_, q{SELECT count(*) FROM pg_database WHERE datname = 'extra'})
+  foreach $one, $two;
+$cluster->value($leader, 'SELECT pg_sleep(10)');    # a transfer would have begun by now
+is($cluster->value($leader, $term),
+	$before, 'a leader stays although it cannot repeat a rename yet');
+$holder->close;
+$cluster->becomes(
+	[$leader], q{SELECT count(*) FROM pg_database WHERE datname = 'extra'},
+	1,         'the leader repeats the rename when the lock is released');
+
 # --- a failover ---
 
 $cluster->kill9($leader);

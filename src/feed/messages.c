@@ -15,6 +15,7 @@
 #include "replication/writeset/events.h"
 #include "server/group/status.h"
 #include "server/tables/node.h"
+#include "session/growth.h"
 #include "session/stale_login.h"
 #include "utils/builtins.h"
 
@@ -61,8 +62,10 @@ propose_message(RaftGroup *group, const text *prefix, const bytea *content)
 Datum
 raft_sql_emit_message(PG_FUNCTION_ARGS)
 {
-	Datum		lsn = raft_builtin_original(fcinfo) (fcinfo);
+	Datum		lsn;
 
+	raft_growth_begin(RAFT_RESERVE_GROWTH); /* hooks.c does that only for the original function */
+	lsn = raft_builtin_original(fcinfo) (fcinfo);
 	if (!raft_keeps_events() || raft_writes_are_local() || !raft_replicates_database())
 		return lsn;
 	if (PG_GETARG_BOOL(0) && !raft_is_worker())

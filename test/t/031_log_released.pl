@@ -1,4 +1,4 @@
-# This library reads the pages of the logs that 1.0rc3 has written, and their entries have the effects that
+# This library reads the pages of the logs that an earlier one has written, and their entries have the effects that
 # their statements have today.  Write sets have another form for each wal_level.  See test/released/README.md.
 #
 # Not the README's set-up, because the stored entries need a group of one with known OIDs and indexes.

@@ -8,7 +8,8 @@ use RaftDatabases;
 use RaftDisk;
 use Test::More;
 
-my $cluster = RaftDatabases->new;
+# Only with this level are logical messages replicated.
+my $cluster = RaftDatabases->new(settings => { wal_level => 'logical' });
 my $disk    = RaftDisk->new($cluster);
 my $leader  = $disk->start;
 my $rows    = q{SELECT repeat(md5(i::text), 30) FROM generate_series(1, %d) i};    # 1 kB each

@@ -254,10 +254,10 @@ attempt(const char *database, bool *has_advanced)
 		return raft_follow_main_group();
 	raft_shared->starter_is_done = raft_node_name[0] == '\0' || !raft_database_is_listed(database) ||
 		(oid == MyDatabaseId && is_settled(&has_node));
-	raft_shared->empty_database =
-		raft_shared->starter_is_done || raft_database_awaits_adoption(oid) ? InvalidOid : oid;
 	if (!raft_shared->starter_is_done && !OidIsValid(oid))
 		raft_create_database(database);
+	raft_shared->empty_database = raft_shared->starter_is_done || raft_database_awaits_adoption(oid) ?
+		InvalidOid : get_database_oid(database, true);
 
 	/* A node may still be alone because the others cannot log in. */
 	if (has_node && raft_database_is_alone(oid) && raft_prepare_role(raft_listed_conninfo()))

@@ -38,6 +38,7 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
+#include "utils/varlena.h"
 
 /* How long a backup waits for a database that is just arriving. */
 #define BACKUP_PATIENCE_MS	2000
@@ -88,6 +89,22 @@ describe_lack(Oid database, const char *name)
 					_("Database \"%s\" has not been copied to this server yet."), name);
 }
 
+/* Returns true if the starter has yet to create one of the databases that raft_pg.databases lists. */
+static bool
+lacks_listed_database(void)
+{
+	List	   *names = NIL;
+
+	if (raft_node_name[0] != '\0')
+		(void) SplitGUCList(pstrdup(raft_databases), ',', &names);
+	foreach_ptr(const char, name, names)
+	{
+		if (!OidIsValid(raft_find_database(name)))
+			return true;
+	}
+	return false;
+}
+
 /*
  * Returns a sentence that says what this server lacks of its groups' data, or NULL if it has all.
  *
@@ -114,7 +131,12 @@ find_lack(void)
 			(raft_replicates_server() || !is_witness(database->oid)))
 			return describe_lack(database->oid, NameStr(database->datname));
 	}
-	return lacks_database ? _("A database of the group has not been created on this server yet.") : NULL;
+
+	/* The reconciler's last word is void if this server has left the group since. */
+	if (raft_replicates_server() ? lacks_database && raft_database_is_member(raft_find_database(RAFT_MAIN_DATABASE)) :
+		lacks_listed_database())
+		return _("A database of the group has not been created on this server yet.");
+	return NULL;
 }
 
 /*

@@ -228,4 +228,23 @@ $cluster->make_witness($new);
 is_refused('pg_dump of a witness is refused', qw(pg_dump postgres));
 refuses_server_backups('on a witness');
 
+# --- a server that has left ---
+
+$node = $cluster->node($sources[0]);
+$cluster->in_database(postgres => sub { $cluster->execute($sources[0], 'SELECT raft_leave()') });
+like(
+	program('pg_dumpall'),
+	qr/^succeeded: .*CREATE TABLE public.orders/s,
+	'a server that has left its group can be dumped');
+
+# --- a list of databases ---
+
+$cluster->empty($sources[0]);
+$cluster->configure([ $sources[0] ], databases => 'app, shop', member_options => 'user=nobody');
+$cluster->start_again($sources[0]);
+like(
+	program('pg_dumpall'),
+	qr/^failed: .*$refusal/s,
+	'a server that has yet to create a listed database refuses pg_dumpall');
+
 done_testing();

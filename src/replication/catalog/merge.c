@@ -614,7 +614,7 @@ remove_toasted_rows(const RaftMerge *merge, const NamedRelation *named, List *ro
 			continue;
 		rows = lappend(rows, toast_flatten_tuple(row, RelationGetDescr(table)));
 		((HeapTuple) llast(rows))->t_tableOid = named->new_oid;
-		raft_table_delete(table, &row->t_self);
+		simple_heap_delete(table, &row->t_self);
 	}
 	systable_endscan(scan);
 	table_close(table, NoLock);
@@ -645,12 +645,19 @@ raft_merge_end(RaftMerge *merge)
 	CacheInvalidateRelcacheAll();
 	raft_store_end(merge->store);
 	raft_tables_check();
+
+	/*
+	 * PostgreSQL counts written rows by OID, and an OID that meant another relation may now be
+	 * that of one of our tables.  So the counts of this transaction say nothing about who has
+	 * written those.
+	 */
+	foreach_oid(table, raft_table_oids())
+		raft_permit_all_writes(table);
 	foreach_tuple(tuple, toasted)
 	{
 		Relation	table = table_open(tuple->t_tableOid, RowExclusiveLock);
 
 		CatalogTupleInsert(table, tuple);
-		raft_permit_row_write(tuple->t_tableOid);
 		table_close(table, NoLock);
 	}
 	CommandCounterIncrement();

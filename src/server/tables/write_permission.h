@@ -20,7 +20,7 @@ extern void raft_permit_row_write(Oid table);
 
 /*
  * Permits any number of writes to this table in the current transaction.  This is for the workers that
- * store rows which another node has sent.
+ * store rows or catalogs which another node has sent.
  */
 extern void raft_permit_all_writes(Oid table);
 

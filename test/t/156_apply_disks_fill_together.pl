@@ -118,10 +118,18 @@ my ($small) = $cluster->others($leader);
 owner('CREATE TABLE runaway (pad text)');
 $cluster->catch_up;
 $disk->resize($small, $disk->used($small) + 20);
-owner('INSERT INTO runaway ' . sprintf $rows, 2000) foreach 1 .. 15;
-$cluster->becomes(
-	[$leader], "SELECT state FROM raft_cluster WHERE node = '$small'",
-	'stuck',   "a follower's applier stops short of the reserve");
+
+# How much fits depends on how much WAL the follower's checkpoints release, so we write until it is stuck.
+$cluster->eventually(
+	"a follower's applier stops short of the reserve",
+	sub {
+		my $state = $cluster->state($small);
+
+		return 1 if ($state->{state} // '') eq 'stuck';
+		owner('INSERT INTO runaway ' . sprintf $rows, 2000)
+		  if ($state->{applied_index} // 0) >= $cluster->state($leader)->{commit_index};
+		return 0;
+	});
 owner('DROP TABLE runaway');
 ok($cluster->catch_up, 'that follower catches up when the table is dropped');
 

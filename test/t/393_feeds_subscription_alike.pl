@@ -128,6 +128,10 @@ is( $cluster->value(
 	0,
 	'a follower does not collect the origins that the leader has dropped');
 
+$cluster->execute($busy, 'SELECT raft_repair()');
+is($cluster->value($busy, q{SELECT count(pg_xact_commit_timestamp(xmin)) || ' of ' || count(*) FROM item}),
+	'0 of 3002', 'the rows of a snapshot do not look like local changes');
+
 # --- a prepared transaction on a new leader ---
 
 $cluster->client($leader, user => 'shop')

@@ -12,6 +12,7 @@
  */
 #include "replication/snapshot/install.h"
 
+#include "access/commit_ts.h"
 #include "access/table.h"
 #include "access/transam.h"
 #include "access/xact.h"
@@ -22,6 +23,7 @@
 #include "commands/trigger.h"
 #include "miscadmin.h"
 #include "pgstat.h"
+#include "postmaster/bgwriter.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/applied_index.h"
@@ -448,6 +450,26 @@ replace_contents(const RaftSourceState *state, bool is_first, int requester)
 	return definitions;
 }
 
+/*
+ * Commits the installation, and erases the commit timestamp that track_commit_timestamp has recorded for it.
+ *
+ * We don't know when the rows were written, nor with which replication origin.  With our own commit's
+ * data, a subscription would take each of them for a local change, and report a conflict.  A timestamp of
+ * zero makes TransactionIdGetCommitTsData() answer "unknown", as it does for frozen rows.
+ */
+static void
+commit_without_timestamp(void)
+{
+	TransactionId xid = GetTopTransactionId();
+
+	CommitTransactionCommand();
+	TransactionTreeSetCommitTsData(xid, 0, NULL, 0, 0);
+
+	/* Crash recovery would take the timestamp from the commit record again. */
+	if (track_commit_timestamp)
+		RequestCheckpoint(CHECKPOINT_FORCE);
+}
+
 RaftIndex
 raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshotRequest *request)
 {
@@ -509,7 +531,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_assert(raft_commit_locks_exclude_all());
 	raft_injection_point("snapshot_commit");
 	PopActiveSnapshot();
-	CommitTransactionCommand();
+	commit_without_timestamp();
 	raft_injection_point("snapshot_committed");
 	raft_group_set_index_health(group, RAFT_INDEXING);	/* until the applier has looked */
 	publish_installed(group, description);

@@ -83,6 +83,12 @@ leave(110);
 	) while $outcome eq 'ok' && !overfull();
 	like($outcome, qr/^53100/, 'logical messages get 53100');
 	is(overfull(), '', 'messages leave each server room for WAL');
+
+	# Here the call is not redirected to our own function, as with wal_level = replica.
+	is( $cluster->client($leader, dbname => 'template1')
+		  ->query(q{SELECT pg_logical_emit_message(false, 'outbox', 'x')})->{error}{C},
+		'53100',
+		'so does a message in a database that is not replicated');
 }
 $disk->resize($_, $disk->used($_) + 8) foreach $cluster->names;
 like(owner(q{COMMENT ON TABLE orders IS 'late'}),

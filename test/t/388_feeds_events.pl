@@ -128,6 +128,7 @@ $cluster->define(
 	SET LOCAL ROLE writer;
 	CREATE TABLE outbox (id int PRIMARY KEY); CREATE TABLE audit (id int); CREATE TABLE watched (id int);
 	CREATE TABLE audited (id int); CREATE TABLE cleared (id int); CREATE TABLE doomed (id int);
+	CREATE TABLE keyless (id int, filler text);
 	CREATE TABLE renamed (id int); CREATE TABLE indexed (id int); CREATE TABLE empty (id int) PARTITION BY LIST (id);
 	CREATE FUNCTION note() RETURNS boolean LANGUAGE sql AS 'INSERT INTO audit VALUES (0) RETURNING false';
 	CREATE FUNCTION noting() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM note(); RETURN new; END';
@@ -143,6 +144,8 @@ $cluster->define(
 		WHEN (pg_logical_emit_message(true, 'outbox', 'paid') IS NULL) EXECUTE FUNCTION noting();
 	CREATE TRIGGER unused AFTER INSERT ON audited FOR EACH ROW WHEN (abs(new.id) < 0) EXECUTE FUNCTION noting();
 	CREATE TRIGGER a AFTER TRUNCATE ON empty EXECUTE FUNCTION noting()});
+writer()->run(q{INSERT INTO keyless SELECT generate_series(1, 2000), repeat('x', 1000)});
+events('get');
 
 my $message = q{SELECT pg_logical_emit_message(true, 'outbox', 'paid')};
 my %alike   = (
@@ -176,6 +179,7 @@ my %different = (
 	  'INSERT INTO renamed VALUES (1); ALTER TABLE renamed RENAME id TO key',
 	'a net effect' =>
 	  "INSERT INTO indexed VALUES (1), (1); DELETE FROM indexed; CREATE UNIQUE INDEX ON indexed (id); $rows",
+	'a net effect that saves scans'       => "UPDATE keyless SET id = -id WHERE id <= 500; $rows",
 	"rows of a trigger's condition"       => 'INSERT INTO watched VALUES (1)',
 	'rows of an operator in a condition'  => 'INSERT INTO compared VALUES (1)',
 	'rows of a domain in a condition'     => 'INSERT INTO cast_to VALUES (1)',

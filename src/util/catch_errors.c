@@ -8,7 +8,6 @@
 #include "util/catch_errors.h"
 
 #include "access/xact.h"
-#include "catalog/pg_authid.h"
 #include "miscadmin.h"
 #include "storage/proc.h"
 #include "util/assert.h"
@@ -86,9 +85,7 @@ raft_lock_within(const LOCKTAG *tag, LOCKMODE mode, int timeout_ms)
 	MemoryContext context = CurrentMemoryContext;
 	int			level = NewGUCNestLevel();
 
-	/* We name a role, because there is no current user yet if we are called during a login. */
-	(void) set_config_option_ext("lock_timeout", psprintf("%d", timeout_ms), PGC_USERSET, PGC_S_SESSION,
-								 BOOTSTRAP_SUPERUSERID, GUC_ACTION_SAVE, true, ERROR, false);
+	raft_set_temporarily("lock_timeout", psprintf("%d", timeout_ms));
 	PG_TRY();
 	{
 		(void) LockAcquire(tag, mode, false, timeout_ms == 0);

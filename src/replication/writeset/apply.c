@@ -44,6 +44,13 @@
 /* The most tables that stay open at a time.  Each of them may keep some buffers pinned. */
 #define MAX_OPEN_TARGETS	16
 
+/* Returns true if a table is in the schema of raft_pg. */
+static bool
+is_own_table(Relation table)
+{
+	return RelationGetNamespace(table) == get_namespace_oid(RAFT_SCHEMA, true);
+}
+
 /*
  * Opens and locks the table that a table header names.  Raises ERROR 55R02 if it does not exist,
  * and XX001 if it is a relation that no write set may change, such as a system catalog.
@@ -59,7 +66,7 @@ open_table(const RaftDecodedTable *decoded)
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_DIFFERS),
 				 errmsg("replicated table with OID %u does not exist on this node", decoded->oid)));
-	is_ours = RelationGetNamespace(table) == get_namespace_oid(RAFT_SCHEMA, true);
+	is_ours = is_own_table(table);
 	if ((table->rd_rel->relkind != RELKIND_RELATION && table->rd_rel->relkind != RELKIND_MATVIEW) ||
 		!RelationIsPermanent(table) || IsSystemRelation(table) ||
 		(is_ours && !raft_note_own_table(decoded->oid)))
@@ -77,7 +84,7 @@ static void
 begin_target(RaftTarget *target, Relation table)
 {
 	target->table = table;
-	target->is_ours = raft_table_find(RelationGetRelid(table)) != NULL;
+	target->is_ours = is_own_table(table);
 	target->context = CurrentMemoryContext;
 	target->estate = CreateExecutorState();
 	target->estate->es_snapshot = GetActiveSnapshot();

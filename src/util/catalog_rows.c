@@ -12,6 +12,7 @@
 #include "access/xact.h"
 #include "catalog/catalog.h"
 #include "catalog/indexing.h"
+#include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_shdepend.h"
@@ -157,6 +158,19 @@ raft_catalog_shared_dependencies(const ObjectAddress *object)
 	ScanKeyInit(&keys[lengthof(values)], Anum_pg_shdepend_objsubid, BTEqualStrategyNumber, F_INT4EQ,
 				Int32GetDatum(object->objectSubId));
 	return raft_catalog_scan(SharedDependRelationId, SharedDependDependerIndexId, keys,
+							 lengthof(keys), NULL);
+}
+
+List *
+raft_catalog_role_dependents(Oid role)
+{
+	ScanKeyData keys[2];
+
+	ScanKeyInit(&keys[0], Anum_pg_shdepend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(AuthIdRelationId));
+	ScanKeyInit(&keys[1], Anum_pg_shdepend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(role));
+	return raft_catalog_scan(SharedDependRelationId, SharedDependReferenceIndexId, keys,
 							 lengthof(keys), NULL);
 }
 

@@ -93,6 +93,9 @@ extern Oid	raft_shdepend_database(Oid class_id);
  */
 extern List *raft_catalog_shared_dependencies(const ObjectAddress *object);
 
+/* Returns the current rows of pg_shdepend (HeapTuple) that refer to a role, from all databases. */
+extern List *raft_catalog_role_dependents(Oid role);
+
 /*
  * Returns the OID of the database with this name, or InvalidOid.  Unlike get_database_oid(), this
  * also works before the shared relcache entries are built, when the index cannot be used yet: in

@@ -15,20 +15,18 @@
  */
 #include "raft_pg.h"
 
-#include "access/table.h"
 #include "catalog/index.h"
-#include "catalog/indexing.h"
 #include "catalog/partition.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_enum.h"
 #include "catalog/pg_extension.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_inherits.h"
-#include "catalog/pg_shdepend.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "port/pg_crc32c.h"
 #include "replication/catalog/entry.h"
+#include "replication/catalog/privileges.h"
 #include "replication/catalog/store.h"
 #include "replication/catalog/temporary_objects.h"
 #include "replication/catalog/upgrade.h"
@@ -421,25 +419,6 @@ store_rows(RaftCatalogApply *state)
 	raft_injection_point("catalog_rows_stored");
 }
 
-/*
- * Applies a RAFT_CATALOG_DEPENDENT record: reads the address of an object, and deletes all its
- * rows of pg_shdepend.  The rows that the object still has on the leader arrive later, as new
- * rows.
- */
-static void
-delete_shared_dependencies(StringInfo in)
-{
-	Relation	catalog = table_open(SharedDependRelationId, RowExclusiveLock);
-	ObjectAddress object;
-
-	object.classId = raft_receive_uint32(in);
-	object.objectId = raft_receive_uint32(in);
-	object.objectSubId = (int32) raft_receive_uint32(in);
-	foreach_tuple(tuple, raft_catalog_shared_dependencies(&object))
-		CatalogTupleDelete(catalog, &tuple->t_self);
-	table_close(catalog, NoLock);
-}
-
 /* --- records --- */
 
 /*
@@ -462,8 +441,8 @@ invalidate(RaftCatalogRecord type, Oid relation)
 
 /*
  * Reads one record of the given type from "in", and acts on it.  A lock or an old or new catalog
- * row is added to the lists in "state".  RAFT_CATALOG_DEPENDENT deletes an object's pg_shdepend
- * rows at once.  RAFT_CATALOG_END advances the OID counter and stores all collected rows.
+ * row is added to the lists in "state".  RAFT_CATALOG_DEPENDENT deletes rows of pg_shdepend
+ * at once.  RAFT_CATALOG_END advances the OID counter and stores all collected rows.
  *
  * The caller handles the header and invalidation records.  Raises ERROR XX001 if the type is
  * unknown, or if the record precedes the header record or follows the end record.
@@ -486,7 +465,7 @@ receive_part(RaftCatalogApply *state, RaftCatalogRecord type, StringInfo in)
 			take_weak_lock(state, raft_receive_uint32(in));
 			break;
 		case RAFT_CATALOG_DEPENDENT:
-			delete_shared_dependencies(in);
+			raft_shdepend_apply_deletions(in);
 			break;
 		case RAFT_CATALOG_OLD:
 			old = palloc(sizeof(OldRow));
@@ -495,6 +474,11 @@ receive_part(RaftCatalogApply *state, RaftCatalogRecord type, StringInfo in)
 			break;
 		case RAFT_CATALOG_NEW:
 			state->new = lappend(state->new, raft_row_receive(in));
+			break;
+		case RAFT_CATALOG_KEPT_ITEMS:
+			if (state->new == NIL)
+				raft_report_corrupted("privileges without a row");
+			raft_acl_restore_kept(llast(state->new), in);
 			break;
 		case RAFT_CATALOG_END:
 			raft_advance_next_oid(raft_receive_uint32(in) + FOLLOWER_LEAD);

@@ -22,6 +22,7 @@
 #include "miscadmin.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/files.h"
+#include "replication/catalog/privileges.h"
 #include "replication/catalog/refresh.h"
 #include "replication/catalog/rows.h"
 #include "replication/catalog/upgrade.h"
@@ -158,7 +159,7 @@ raft_catalog_check_ddl(void)
 static void
 decide_replication(RaftChanges *changes)
 {
-	bool		has_rows = changes->rows != NIL || changes->dependents != NIL;
+	bool		has_rows = changes->rows != NIL;
 
 	raft_catalog_check_oid_aliases(changes);
 	if (raft_writes_are_forced_local())
@@ -408,16 +409,12 @@ strongest_lock(Oid relation)
 	return NoLock;
 }
 
-/* Appends a record for each object whose rows of pg_shdepend other nodes must delete. */
+/* Appends a record for each object that has lost rows of pg_shdepend. */
 static void
 send_dependents(Output *output, const RaftChanges *changes)
 {
-	foreach_ptr(const ObjectAddress, object, changes->dependents)
-	{
-		pq_sendint32(begin_record(output, RAFT_CATALOG_DEPENDENT), object->classId);
-		pq_sendint32(&output->stream->data, object->objectId);
-		pq_sendint32(&output->stream->data, object->objectSubId);
-	}
+	foreach_ptr(const List, deletions, raft_shdepend_deletions(changes))
+		raft_shdepend_send_deletions(begin_record(output, RAFT_CATALOG_DEPENDENT), deletions);
 }
 
 /*
@@ -425,8 +422,8 @@ send_dependents(Output *output, const RaftChanges *changes)
  *
  * These are the header record; for each user's relation whose relcache entry we have invalidated,
  * our strongest lock if it is at least ShareUpdateExclusiveLock, which other nodes take as well;
- * and the objects whose rows of pg_shdepend have changed.  Other nodes must delete those rows this
- * early, because the transaction may also drop a role to which they refer.
+ * and the deleted rows of pg_shdepend.  Other nodes must delete those rows this early,
+ * because the transaction may also drop a role to which they refer.
  */
 void
 raft_catalog_encode_locks(RaftStream *stream, const RaftChanges *changes)
@@ -454,47 +451,48 @@ raft_catalog_encode_locks(RaftStream *stream, const RaftChanges *changes)
 /* --- rows --- */
 
 /*
- * Returns all current rows (HeapTuple) of pg_shdepend for the objects in changes->dependents.
- * They replace all rows that other nodes have for these objects.
- */
-static List *
-shared_dependencies(const RaftChanges *changes)
-{
-	List	   *rows = NIL;
-
-	foreach_ptr(ObjectAddress, dependent, changes->dependents)
-		rows = list_concat(rows, raft_catalog_shared_dependencies(dependent));
-	return rows;
-}
-
-/*
- * Appends a segment that describes the roles to which the pg_shdepend tuples in "rows" refer, but
+ * Appends a segment that describes the roles to which new rows of pg_shdepend refer, but
  * only those roles that are not replicated and so may exist on this server alone.  A node that
  * lacks such a role creates a "stand-in": a role of the same name that cannot log in.  Appends
  * nothing if there are no such roles.
  */
 static void
-send_stand_ins(StringInfo out, const List *rows)
+send_stand_ins(StringInfo out, const RaftChanges *changes)
 {
 	List	   *roles = NIL;
 	StringInfo	data;
 
-	foreach_tuple(tuple, rows)
+	foreach_ptr(const RaftChange, change, changes->rows)
 	{
-		Form_pg_shdepend row = RAFT_FORM(pg_shdepend, tuple);
+		Form_pg_shdepend row = RAFT_FORM(pg_shdepend, change->row);
 
-		if (row->refclassid == AuthIdRelationId)
-			roles = list_append_unique_oid(roles, row->refobjid);
+		if (change->is_new && change->catalog->oid == SharedDependRelationId &&
+			row->refclassid == AuthIdRelationId)
+			roles = lappend_oid(roles, row->refobjid);
 	}
+	list_sort(roles, list_oid_cmp);
+	list_deduplicate_oid(roles);
 	data = raft_records_encode(raft_roles_stand_ins(roles));
 	if (data->len > 0)
 		raft_segment_append(out, RAFT_SEGMENT_STAND_INS, data->data, data->len);
 }
 
+/* Appends the record for an inserted catalog row, and that for the kept items of its ACL, if any. */
+static void
+send_new_row(Output *output, const RaftChange *change)
+{
+	StringInfo	kept = change->old_acl != NULL ? makeStringInfo() : NULL;
+
+	raft_row_send(begin_record(output, RAFT_CATALOG_NEW), change->catalog,
+				  kept != NULL ? raft_acl_omit_kept(change, kept) : change->row);
+	if (kept != NULL)
+		appendBinaryStringInfo(begin_record(output, RAFT_CATALOG_KEPT_ITEMS), kept->data, kept->len);
+}
+
 /*
- * If "are_new" is true, appends a record with the full contents of each inserted catalog row in
- * changes->rows.  Otherwise, appends a record with the key and checksum of each deleted row in
- * that list.
+ * If "are_new" is true, appends the records for each inserted catalog row in changes->rows.
+ * Otherwise, appends a record with the key and checksum of each deleted row in that list, except
+ * for those that send_dependents() has sent.
  */
 static void
 send_rows(Output *output, const RaftChanges *changes, bool are_new)
@@ -504,8 +502,8 @@ send_rows(Output *output, const RaftChanges *changes, bool are_new)
 	foreach_ptr(const RaftChange, change, changes->rows)
 	{
 		if (change->is_new && are_new)
-			raft_row_send(begin_record(output, RAFT_CATALOG_NEW), change->catalog, change->row);
-		else if (!change->is_new && !are_new)
+			send_new_row(output, change);
+		else if (!change->is_new && !are_new && change->catalog->oid != SharedDependRelationId)
 			raft_row_send_key(begin_record(output, RAFT_CATALOG_OLD), change->catalog, change->row);
 		MemoryContextReset(context);
 	}
@@ -519,16 +517,12 @@ send_rows(Output *output, const RaftChanges *changes, bool are_new)
 static Output
 send_changes(RaftStream *stream, const RaftChanges *changes)
 {
-	List	   *dependencies = shared_dependencies(changes);
 	Output		output;
 
-	send_stand_ins(&stream->data, dependencies);
+	send_stand_ins(&stream->data, changes);
 	output = begin_output(stream);
 	send_rows(&output, changes, false);
 	send_rows(&output, changes, true);
-	foreach_tuple(tuple, dependencies)
-		raft_row_send(begin_record(&output, RAFT_CATALOG_NEW),
-					  raft_catalog_get(SharedDependRelationId), tuple);
 	pq_sendint32(begin_record(&output, RAFT_CATALOG_END), raft_next_oid());
 	return output;
 }

@@ -25,6 +25,7 @@
 #include "catalog/pg_type.h"
 #include "replication/catalog/changes.h"
 #include "replication/catalog/files.h"
+#include "replication/catalog/privileges.h"
 #include "replication/catalog/rows.h"
 #include "replication/catalog/temporary_objects.h"
 #include "replication/indexes/creators.h"
@@ -53,8 +54,6 @@ typedef struct Search
 								 * is being searched */
 	HTAB	   *checked;		/* the objects (ObjectAddress) already checked for having turned
 								 * from temporary to permanent or back (check_stays_temporary()) */
-	HTAB	   *dependents;		/* the objects (ObjectAddress) with changed pg_shdepend rows that
-								 * are already in changes->dependents; prevents duplicates there */
 } Search;
 
 /*
@@ -219,7 +218,8 @@ visit(HeapTuple row, bool is_new, void *arg)
 	if (is_local)
 		return;
 	change = palloc(sizeof(RaftChange));
-	*change = (RaftChange) {catalog, heap_copytuple(row), is_new, false};
+	*change = (RaftChange) {.catalog = catalog,.row = heap_copytuple(row),.is_new = is_new};
+	raft_privileges_look_back(change, search->before.snapshot);
 	search->rows = lappend(search->rows, change);
 }
 
@@ -279,8 +279,12 @@ bucket_of(HTAB *buckets, const RaftChange *change)
 {
 	uint64		checksum = raft_row_checksum(change->catalog, change->row, false);
 	bool		found;
-	Bucket	   *bucket = hash_search(buckets, &checksum, HASH_ENTER, &found);
+	Bucket	   *bucket;
 
+	/* The checksum leaves out roles, so all grantees of an object would share a bucket. */
+	if (change->catalog->oid == SharedDependRelationId)
+		checksum += RAFT_FORM(pg_shdepend, change->row)->refobjid;
+	bucket = hash_search(buckets, &checksum, HASH_ENTER, &found);
 	if (!found)
 		bucket->rows = NIL;
 	return bucket;
@@ -346,33 +350,14 @@ search_catalog(Search *search, const RaftCatalog *catalog)
 /*
  * Adds the changed rows (RaftChange) of one catalog to search->changes, except for updates that
  * have changed only local columns (is_canceled).
- *
- * For a row of pg_shdepend we record only its dependent object or column.  Other nodes replace all
- * pg_shdepend rows of that object, and so never have to look up an old row by the name of a role
- * that has been dropped.  No other transaction can change these rows meanwhile, since it would
- * have to update the object's ACL or owner, whose catalog row we have updated.
  */
 static void
 keep_rows(Search *search, List *rows)
 {
-	RaftChanges *changes = search->changes;
-
 	foreach_ptr(RaftChange, change, rows)
 	{
-		ObjectAddress *dependent;
-
-		if (change->is_canceled)
-			continue;
-		if (change->catalog->oid != SharedDependRelationId)
-		{
-			changes->rows = lappend(changes->rows, change);
-			continue;
-		}
-		dependent = palloc(sizeof(ObjectAddress));
-		*dependent = raft_catalog_row_object(change->catalog, change->row);
-		dependent->objectSubId = RAFT_FORM(pg_shdepend, change->row)->objsubid;
-		if (raft_hash_add(search->dependents, dependent))
-			changes->dependents = lappend(changes->dependents, dependent);
+		if (!change->is_canceled)
+			search->changes->rows = lappend(search->changes->rows, change);
 	}
 }
 
@@ -388,14 +373,6 @@ begin_state(CommandId command)
 	Snapshot	snapshot = raft_push_snapshot_at(GetLatestSnapshot(), command);
 
 	return (State) {snapshot, raft_temporary_begin(snapshot)};
-}
-
-/* Returns an empty hash table that is used as a set of ObjectAddress. */
-static HTAB *
-create_objects(void)
-{
-	return raft_hash_create("raft_pg objects", 16, sizeof(ObjectAddress), sizeof(ObjectAddress),
-							CurrentMemoryContext);
 }
 
 List *
@@ -419,11 +396,12 @@ raft_changes_catalogs(void)
 RaftChanges *
 raft_changes_find(CommandId since, bool is_final)
 {
-	Search		search = {.changes = palloc0(sizeof(RaftChanges)),.checked = create_objects(),
-	.dependents = create_objects()};
+	Search		search = {.changes = palloc0(sizeof(RaftChanges))};
 	List	   *written = raft_changes_catalogs();
 	List	   *classes = NIL;
 
+	search.checked = raft_hash_create("raft_pg objects", 16, sizeof(ObjectAddress), sizeof(ObjectAddress),
+									  CurrentMemoryContext);
 	search.changes->is_final = is_final;
 	CommandCounterIncrement();
 	search.before = begin_state(since);

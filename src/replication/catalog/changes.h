@@ -10,6 +10,7 @@
 
 #include "replication/catalog/catalogs.h"
 #include "replication/writeset/row_versions.h"
+#include "utils/array.h"
 
 /*
  * A version of a catalog row that the transaction has deleted or inserted.  An update yields two
@@ -23,15 +24,18 @@ typedef struct RaftChange
 	bool		is_new;			/* true if this row version was inserted, false if deleted */
 	bool		is_canceled;	/* true if this row version is not sent, because it is half of an
 								 * update that has changed only local columns */
+
+	/* What privileges.c needs from the catalogs as they were before the change; otherwise NULL. */
+	const ArrayType *old_acl;	/* for a new row with an ACL: that of its old version */
+	const char *role_key;		/* for a deleted row of pg_shdepend: the key of its role, if the
+								 * transaction has dropped that, too */
 } RaftChange;
 
 /* All that a transaction has changed in the replicated catalogs. */
 typedef struct RaftChanges
 {
 	List	   *rows;			/* the catalog row versions to send (RaftChange), grouped by
-								 * catalog, with pg_class first; excludes pg_shdepend */
-	List	   *dependents;		/* the objects and columns (ObjectAddress) whose rows in
-								 * pg_shdepend have changed */
+								 * catalog, with pg_class first */
 	List	   *relations;		/* a RaftFileChange (files.h) for each non-temporary relation whose
 								 * row of pg_class was inserted, updated or deleted */
 	RaftVersionCounts counts;	/* all tuples that were found, even if they are not sent */

@@ -12,7 +12,7 @@
  *
  * The entry of a transaction with DDL has its parts in this order:
  *
- *	1. the header, the locks to take, and the objects whose rows of pg_shdepend are replaced
+ *	1. the header, the locks to take, and the deleted rows of pg_shdepend
  *	2. removed large objects, and changed roles (segments of other types)
  *	3. the old rows, the new rows, the end record, and cache invalidations
  *	4. the settings with which indexes are built, and the write set (segments of other types)
@@ -35,12 +35,13 @@ typedef enum RaftCatalogRecord
 								 * holds on it (4) */
 	RAFT_CATALOG_WEAK_LOCK = 'W',	/* take ShareUpdateExclusiveLock on the relation with this OID
 									 * (4), for a step of streamed DDL */
-	RAFT_CATALOG_DEPENDENT = 'S',	/* delete the pg_shdepend rows of the object with this
-									 * ObjectAddress (12) */
+	RAFT_CATALOG_DEPENDENT = 'S',	/* delete rows of pg_shdepend for one object: see privileges.c */
 	RAFT_CATALOG_HEADER = 'H',	/* precedes all catalog rows, and contains the sender's major
 								 * version and catalog version: see raft_rows_send_header() */
 	RAFT_CATALOG_OLD = 'D',		/* a catalog row to delete: see raft_row_send_key() */
 	RAFT_CATALOG_NEW = 'I',		/* a catalog row to insert: see raft_row_send() */
+	RAFT_CATALOG_KEPT_ITEMS = 'K',	/* the preceding new row keeps items of its old ACL: see
+									 * privileges.c */
 	RAFT_CATALOG_END = 'E',		/* the entry has no further catalog rows, so store those received;
 								 * contains the leader's OID counter (4) */
 	RAFT_CATALOG_INVALIDATE = 'V',	/* invalidate the relcache entry of the relation with this OID
@@ -113,7 +114,7 @@ extern List *raft_catalog_reindexed(void);
  * appends the transaction's changes of roles between the two calls.
  *
  * raft_catalog_encode_locks() appends the relation locks that other nodes must take, and the
- * objects whose pg_shdepend rows they must delete before a role is dropped.
+ * rows of pg_shdepend that they must delete before a role is dropped.
  * raft_catalog_encode_rows() appends the catalog rows, which can name a new role, the cache
  * invalidations, and the settings for index builds; during an upgrade, it appends only a
  * description of REFRESH MATERIALIZED VIEW instead (refresh.c).

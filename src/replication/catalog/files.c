@@ -592,7 +592,7 @@ raft_files_update_triggers(List *relations)
 List *
 raft_files_rows_to_send(const RaftChanges *changes, List *classes)
 {
-	bool		has_rows = changes->rows != NIL || changes->dependents != NIL;
+	bool		has_rows = changes->rows != NIL;
 	List	   *needed = NIL;
 
 	foreach_ptr(const RaftFileChange, change, changes->relations)

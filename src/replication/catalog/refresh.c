@@ -24,6 +24,7 @@
 #include "catalog/pg_attribute.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_index.h"
+#include "catalog/pg_shdepend.h"
 #include "libpq/pqformat.h"
 #include "replication/catalog/files.h"
 #include "replication/catalog/store.h"
@@ -97,12 +98,12 @@ raft_refresh_encode(const RaftChanges *changes)
 	{
 		ObjectAddress owner = raft_catalog_row_object(change->catalog, change->row);
 
-		if (owner.classId != RelationRelationId ||
+		if (owner.classId != RelationRelationId || change->catalog->oid == SharedDependRelationId ||
 			!(list_member_oid(replaced, owner.objectId) ||
 			  (change->catalog->oid == RelationRelationId && list_member_oid(kept, owner.objectId))))
 			return NULL;
 	}
-	return changes->dependents == NIL ? out : NULL;
+	return out;
 }
 
 /* --- other nodes --- */

@@ -73,7 +73,7 @@ count_versions(void)
 static bool
 is_streamable(const RaftChanges *changes)
 {
-	bool		has_ddl = sent.since != 0 || changes->rows != NIL || changes->dependents != NIL;
+	bool		has_ddl = sent.since != 0 || changes->rows != NIL;
 
 	foreach_ptr(RaftFileChange, change, changes->relations)
 	{
@@ -194,7 +194,7 @@ raft_steps_send(StringInfo out)
 		return false;
 	context = raft_context_enter("raft_pg step");
 	changes = find_step();
-	if (changes != NULL && (changes->rows != NIL || changes->dependents != NIL))
+	if (changes != NULL && changes->rows != NIL)
 		append_step(out, changes);
 	raft_context_leave(context);
 	raft_role_names_unlock();

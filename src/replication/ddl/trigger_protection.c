@@ -20,7 +20,6 @@
 #include "access/xact.h"
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
-#include "catalog/pg_authid.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_shdepend.h"
@@ -38,7 +37,6 @@
 #include "util/dependents.h"
 #include "utils/acl.h"
 #include "utils/evtcache.h"
-#include "utils/fmgroids.h"
 
 /* Returns a list of the table's internal triggers (Form_pg_trigger), without locking the table. */
 static List *
@@ -247,14 +245,7 @@ owned_objects(const DropOwnedStmt *statement)
 
 	foreach_ptr(RoleSpec, owner, statement->roles)
 	{
-		ScanKeyData keys[2];
-
-		ScanKeyInit(&keys[0], Anum_pg_shdepend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-					ObjectIdGetDatum(AuthIdRelationId));
-		ScanKeyInit(&keys[1], Anum_pg_shdepend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-					ObjectIdGetDatum(get_rolespec_oid(owner, false)));
-		foreach_tuple(tuple, raft_catalog_scan(SharedDependRelationId, SharedDependReferenceIndexId,
-											   keys, 2, NULL))
+		foreach_tuple(tuple, raft_catalog_role_dependents(get_rolespec_oid(owner, false)))
 		{
 			Form_pg_shdepend row = RAFT_FORM(pg_shdepend, tuple);
 

@@ -159,23 +159,18 @@ try_lock(Oid role, uint16 sub_id)
 static bool
 is_used(Oid role)
 {
-	ScanKeyData keys[2];
+	ScanKeyData key;
 
-	ScanKeyInit(&keys[0], Anum_pg_shdepend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(AuthIdRelationId));
-	ScanKeyInit(&keys[1], Anum_pg_shdepend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(role));
-	foreach_tuple(row, raft_catalog_scan(SharedDependRelationId, SharedDependReferenceIndexId, keys,
-										 lengthof(keys), NULL))
+	foreach_tuple(row, raft_catalog_role_dependents(role))
 	{
 		if (RAFT_FORM(pg_shdepend, row)->classid != ParameterAclRelationId)
 			return true;
 	}
-	ScanKeyInit(&keys[0], Anum_pg_db_role_setting_setrole, BTEqualStrategyNumber, F_OIDEQ,
+	ScanKeyInit(&key, Anum_pg_db_role_setting_setrole, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(role));
 	return raft_catalog_rows(AuthMemRelationId, AuthMemRoleMemIndexId, Anum_pg_auth_members_roleid,
 							 role, NULL) != NIL ||
-		raft_catalog_scan(DbRoleSettingRelationId, InvalidOid, keys, 1, NULL) != NIL;
+		raft_catalog_scan(DbRoleSettingRelationId, InvalidOid, &key, 1, NULL) != NIL;
 }
 
 bool

@@ -169,7 +169,7 @@ remove_rows(Oid table, MemoryContext row_context)
 		MemoryContext context = MemoryContextSwitchTo(row_context);
 
 		if (table == LargeObjectMetadataRelationId)
-			raft_large_object_remove(((Form_pg_largeobject_metadata) GETSTRUCT(tuple))->oid);
+			raft_large_object_remove(((Form_pg_largeobject_metadata) GETSTRUCT(tuple))->oid, false);
 		else
 			CatalogTupleDelete(catalog, &tuple->t_self);
 		MemoryContextSwitchTo(context);

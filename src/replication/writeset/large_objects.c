@@ -4,10 +4,10 @@
  *	  Encodes and applies a transaction's changes to large objects.
  *
  * uncaptured_writes.c finds the changed rows of pg_largeobject and pg_largeobject_metadata, and we
- * send their net effect.  An object that gets a new owner or new privileges is sent as removed and
- * created again, which does not affect its pages.  The changes are sent in segments of type
- * RAFT_SEGMENT_LARGE_OBJECTS, which, unlike the rows of other catalogs, can be applied by every
- * major version of PostgreSQL.
+ * send their net effect.  An object that gets a new owner or new privileges is sent as replaced and
+ * created again, which affects neither its pages nor its other grantees.  The changes are sent in
+ * segments of type RAFT_SEGMENT_LARGE_OBJECTS, which, unlike the rows of other catalogs, can be applied
+ * by every major version of PostgreSQL.
  *
  *	  segment	LOBLKSIZE (4), the leader's next OID (4), changes
  *	  change	Change (1), OID of the object (4), and
@@ -22,6 +22,7 @@
 
 #include "access/heapam.h"
 #include "access/table.h"
+#include "catalog/pg_authid.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/roles/roles.h"
@@ -47,6 +48,8 @@
 typedef enum Change
 {
 	OBJECT_REMOVED = 'R',
+	OBJECT_REPLACED = 'P',		/* likewise, but its rows of pg_shdepend stay until it is created
+								 * again */
 	OBJECT_CREATED = 'C',
 	PAGE_DELETED = 'D',
 	PAGE_WRITTEN = 'W'
@@ -118,13 +121,18 @@ send_change(StringInfo out, Change change, Oid object)
 	pq_sendint32(out, object);
 }
 
-/* Appends the creation (is_new) or the removal of the object in a pg_largeobject_metadata row. */
+/*
+ * Appends the creation (is_new) or the removal of the object in a pg_largeobject_metadata row.  If the
+ * transaction has dropped a role, other nodes must be rid of the old rows of pg_shdepend before they do so.
+ */
 static void
 send_object(StringInfo out, HeapTuple tuple, bool is_new)
 {
 	Form_pg_largeobject_metadata object = (Form_pg_largeobject_metadata) GETSTRUCT(tuple);
 
-	send_change(out, is_new ? OBJECT_CREATED : OBJECT_REMOVED, object->oid);
+	send_change(out, is_new ? OBJECT_CREATED :
+				raft_write_counts(AuthIdRelationId).deleted == 0 && LargeObjectExists(object->oid) ?
+				OBJECT_REPLACED : OBJECT_REMOVED, object->oid);
 	if (is_new)
 		raft_large_object_send_roles(out, tuple);
 }
@@ -261,11 +269,11 @@ add_new_owners(List *owners, RaftTableWrites *writes)
 		if (tuple == NULL)
 			continue;
 		object = (Form_pg_largeobject_metadata) GETSTRUCT(tuple);
-		owners = list_append_unique_oid(owners, object->lomowner);
+		owners = lappend_oid(owners, object->lomowner);
 		privileges = heap_getattr(tuple, Anum_pg_largeobject_metadata_lomacl,
 								  RelationGetDescr(catalog), &is_null);
 		for (int i = is_null ? 0 : aclmembers(DatumGetAclP(privileges), &members); i > 0; i--)
-			owners = list_append_unique_oid(owners, members[i - 1]);
+			owners = lappend_oid(owners, members[i - 1]);
 		heap_freetuple(tuple);
 	}
 	table_close(catalog, AccessShareLock);
@@ -293,6 +301,8 @@ send_stand_ins(StringInfo out)
 	}
 	if (owners == NIL)
 		return;
+	list_sort(owners, list_oid_cmp);
+	list_deduplicate_oid(owners);
 	raft_role_names_lock();
 	data = raft_records_encode(raft_roles_stand_ins(owners));
 	raft_segment_append(out, RAFT_SEGMENT_STAND_INS, data->data, data->len);
@@ -319,6 +329,7 @@ raft_large_objects_encode_removed(RaftStream *stream)
 
 	if (!is_any_written())
 		return;
+	CommandCounterIncrement();
 	begin_segment(&output);
 	send_catalogs(&output, LargeObjectMetadataRelationId, false);
 	end_segment(&output);
@@ -392,7 +403,8 @@ apply_change(StringInfo in)
 	switch (change)
 	{
 		case OBJECT_REMOVED:
-			raft_large_object_remove(object);
+		case OBJECT_REPLACED:
+			raft_large_object_remove(object, change == OBJECT_REPLACED);
 			return;
 		case OBJECT_CREATED:
 			create_object(in, object);

@@ -16,8 +16,10 @@
 #include "access/xact.h"
 #include "catalog/dependency.h"
 #include "catalog/indexing.h"
+#include "catalog/pg_authid.h"
 #include "catalog/pg_largeobject.h"
 #include "catalog/pg_largeobject_metadata.h"
+#include "catalog/pg_shdepend.h"
 #include "libpq/pqformat.h"
 #include "server/tables/large_object_rows.h"
 #include "server/tables/role_keys.h"
@@ -102,6 +104,37 @@ receive_acl(StringInfo in)
 	return acl;
 }
 
+/*
+ * Makes a large object's rows of pg_shdepend agree with its owner and ACL.  If the owner stays, only the
+ * difference is written, by updateAclDependencies().  That wants sorted arrays, and frees them.
+ */
+static void
+store_dependencies(Oid object, Oid owner, Acl *acl)
+{
+	List	   *rows = raft_catalog_shared_dependencies(&(ObjectAddress) {LargeObjectRelationId, object, 0});
+	Oid			old_owner = BOOTSTRAP_SUPERUSERID;	/* which needs no row */
+	Oid		   *old = palloc(list_length(rows) * sizeof(Oid));
+	int			n_old = 0;
+	Oid		   *new;
+	int			n_new = aclmembers(acl, &new);
+
+	foreach_tuple(row, rows)
+	{
+		if (RAFT_FORM(pg_shdepend, row)->deptype == SHARED_DEPENDENCY_OWNER)
+			old_owner = RAFT_FORM(pg_shdepend, row)->refobjid;
+		else
+			old[n_old++] = RAFT_FORM(pg_shdepend, row)->refobjid;
+	}
+	if (old_owner != owner)
+	{
+		deleteSharedDependencyRecordsFor(LargeObjectRelationId, object, 0);
+		recordDependencyOnOwner(LargeObjectRelationId, object, owner);
+		n_old = 0;
+	}
+	qsort(old, n_old, sizeof(Oid), oid_cmp);
+	updateAclDependencies(LargeObjectRelationId, object, 0, owner, n_old, old, n_new, new);
+}
+
 void
 raft_large_object_create(Oid object, StringInfo roles)
 {
@@ -112,20 +145,20 @@ raft_large_object_create(Oid object, StringInfo roles)
 
 	StaticAssertStmt(lengthof(values) == Natts_pg_largeobject_metadata, "unknown column");
 	insert_row(LargeObjectMetadataRelationId, values, nulls);
-	recordDependencyOnOwner(LargeObjectRelationId, object, role);
-	recordDependencyOnNewAcl(LargeObjectRelationId, object, 0, role, acl);
+	store_dependencies(object, role, acl);
 	CommandCounterIncrement();
 }
 
 void
-raft_large_object_remove(Oid object)
+raft_large_object_remove(Oid object, bool is_replaced)
 {
 	ScanKeyData key;
 
 	ScanKeyInit(&key, Anum_pg_largeobject_metadata_oid, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(object));
 	delete_row(LargeObjectMetadataRelationId, LargeObjectMetadataOidIndexId, &key, 1);
-	deleteSharedDependencyRecordsFor(LargeObjectRelationId, object, 0);
+	if (!is_replaced)
+		deleteSharedDependencyRecordsFor(LargeObjectRelationId, object, 0);
 	CommandCounterIncrement();
 }
 

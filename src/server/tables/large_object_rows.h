@@ -28,9 +28,10 @@ extern void raft_large_object_create(Oid object, StringInfo roles);
 
 /*
  * Deletes the metadata and the shared dependencies of a large object, if it exists, but not its
- * pages. Increments the command counter.
+ * pages.  With "is_replaced", raft_large_object_create() must follow, and the dependencies are left to
+ * that.  Increments the command counter.
  */
-extern void raft_large_object_remove(Oid object);
+extern void raft_large_object_remove(Oid object, bool is_replaced);
 
 /* Raises ERROR 0A000 unless "size", the LOBLKSIZE of another node, equals that of this server. */
 extern void raft_large_objects_check_page_size(uint32 size);

@@ -1,0 +1,41 @@
+/*-------------------------------------------------------------------------
+ *
+ * privileges.h
+ *	  Sends and applies only the difference in an object's privileges.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CATALOG_PRIVILEGES_H
+#define RAFT_CATALOG_PRIVILEGES_H
+
+#include "replication/catalog/changes.h"
+#include "replication/catalog/rows.h"
+
+/*
+ * Sets change->old_acl and change->role_key, which the functions below need.  "before" shows the
+ * catalogs as other nodes have them.
+ */
+extern void raft_privileges_look_back(RaftChange *change, Snapshot before);
+
+/*
+ * Returns the new row of a change that has an old_acl, without the ACL items that the old version
+ * had, too.  Appends the data of a RAFT_CATALOG_KEPT_ITEMS record for these items to "kept".
+ */
+extern HeapTuple raft_acl_omit_kept(const RaftChange *change, StringInfo kept);
+
+/*
+ * Reads such a record, and puts the omitted items back into the received row, from this node's old
+ * version of that row.  Raises ERROR 55R02 if that is missing, or has other privileges.
+ */
+extern void raft_acl_restore_kept(RaftRow *row, StringInfo in);
+
+/* Returns the deleted rows of pg_shdepend, as a List of RaftChange for each dependent object. */
+extern List *raft_shdepend_deletions(const RaftChanges *changes);
+
+/* Appends the data of the RAFT_CATALOG_DEPENDENT record for one of these Lists. */
+extern void raft_shdepend_send_deletions(StringInfo out, const List *deletions);
+
+/* Reads such a record, and deletes the rows.  Raises ERROR 55R02 if one is missing. */
+extern void raft_shdepend_apply_deletions(StringInfo in);
+
+#endif							/* RAFT_CATALOG_PRIVILEGES_H */

@@ -14,6 +14,8 @@
 
 #include "access/detoast.h"
 #include "access/htup_details.h"
+#include "access/table.h"
+#include "access/tableam.h"
 #include "access/toast_compression.h"
 #include "access/toast_internals.h"
 #include "catalog/pg_type.h"
@@ -98,6 +100,25 @@ put_stored(StringInfo out, const void *bytes, Size size, bool is_compressed)
 }
 
 /*
+ * Appends a value in a TOAST table as it is stored there.  detoast_external_attr() would take memory for
+ * a second copy, so we have heap_fetch_toast_slice() write into "out".  That touches only VARDATA().
+ */
+static void
+put_toasted(StringInfo out, struct varatt_external pointer)
+{
+	int32		size = VARATT_EXTERNAL_GET_EXTSIZE(pointer);
+	Relation	toast = table_open(pointer.va_toastrelid, AccessShareLock);
+
+	raft_put_head(out, 2 * (uint32) size + VARATT_EXTERNAL_IS_COMPRESSED(pointer));
+	enlargeStringInfo(out, size);
+	table_relation_fetch_toast_slice(toast, pointer.va_valueid, size, 0, size,
+									 (struct varlena *) (out->data + out->len - VARHDRSZ));
+	out->len += size;
+	out->data[out->len] = '\0';
+	table_close(toast, AccessShareLock);
+}
+
+/*
  * Appends a varlena that is sent as it is stored, fetching it from the TOAST table if necessary.
  * A compressed value is decompressed, unless stays_compressed is true, which saves the receivers
  * from compressing it again.
@@ -105,6 +126,14 @@ put_stored(StringInfo out, const void *bytes, Size size, bool is_compressed)
 static void
 put_varlena(StringInfo out, struct varlena *value, bool stays_compressed)
 {
+	if (VARATT_IS_EXTERNAL_ONDISK(value) && stays_compressed)
+	{
+		struct varatt_external pointer;
+
+		VARATT_EXTERNAL_GET_POINTER(pointer, value);
+		put_toasted(out, pointer);
+		return;
+	}
 	if (VARATT_IS_EXTERNAL(value))
 		value = detoast_external_attr(value);
 	if (VARATT_IS_COMPRESSED(value) && !stays_compressed)

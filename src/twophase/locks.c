@@ -56,7 +56,7 @@ add_modes(List *locks, const LOCKTAG *tag, LOCKMASK modes)
 List *
 raft_held_locks(void)
 {
-	return raft_visit_own_locks(add_modes);
+	return raft_visit_own_locks(add_modes, NULL, false);
 }
 
 void
@@ -66,7 +66,10 @@ raft_held_locks_acquire(const List *locks, bool for_session)
 		(void) LockAcquire(&lock->tag, lock->mode, for_session, false);
 }
 
-/* Returns true for a commit lock, and for that of lock_for_others() in writeset/sequences.c. */
+/*
+ * Returns true for a commit lock, for that of lock_for_others() in writeset/sequences.c, and for the
+ * markers of commit/recent_locks.c.
+ */
 static bool
 orders_commits(const LOCKTAG *tag)
 {

@@ -286,13 +286,21 @@ extern void raft_watch_startup_packets(void);
 
 /* --- locks and processes --- */
 
+/* Which of this process's heavyweight locks raft_visit_own_locks() leaves out. */
+typedef struct RaftSeenLocks
+{
+	/* For each partition of the lock table, a lock: if we hold it, it and all that are older. */
+	LOCKTAG		markers[NUM_LOCK_PARTITIONS];
+	Oid		   *fast_path;		/* for each fast-path slot, a relation; at first NULL */
+} RaftSeenLocks;
+
 /*
  * Calls "visit" at least once for each object on which this process has heavyweight locks, with the
  * result of its previous call, and returns the last one.  It runs under an LWLock; "modes" can be
- * 0.
+ * 0.  "seen" can be NULL.  "remember" adds the visited fast-path locks to it, in TopTransactionContext.
  */
 typedef List *(*RaftLockVisitor) (List *result, const LOCKTAG *tag, LOCKMASK modes);
-extern List *raft_visit_own_locks(RaftLockVisitor visit);
+extern List *raft_visit_own_locks(RaftLockVisitor visit, RaftSeenLocks *seen, bool remember);
 
 /* Finds out whether our session, and whether our transaction, holds this lock in any mode. */
 extern void raft_lock_owners(const LOCKTAG *tag, bool *of_session, bool *of_transaction);

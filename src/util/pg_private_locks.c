@@ -14,6 +14,7 @@
 #include "storage/proc.h"
 #include "storage/procarray.h"
 #include "util/table_storage.h"
+#include "utils/memutils.h"
 
 /* --- locks --- */
 
@@ -43,7 +44,7 @@ typedef SHM_QUEUE RaftLockLink;
 
 /* Visits the locks that FastPathGrantRelationLock() has recorded for this process. */
 static pg_attribute_always_inline List *
-visit_fast_path(RaftLockVisitor visit, List *result)
+visit_fast_path(RaftLockVisitor visit, List *result, Oid *seen, bool remember)
 {
 	LWLockAcquire(&MyProc->fpInfoLock, LW_SHARED);
 	for (int group = 0; group < RAFT_FAST_PATH_GROUPS; group++)
@@ -54,8 +55,12 @@ visit_fast_path(RaftLockVisitor visit, List *result)
 		{
 			LOCKTAG		tag;
 
+			if (bits % (1 << BITS_PER_SLOT) == 0 || (seen != NULL && seen[slot] == MyProc->fpRelId[slot]))
+				continue;
 			SET_LOCKTAG_RELATION(tag, MyDatabaseId, MyProc->fpRelId[slot]);
 			result = visit(result, &tag, (bits % (1 << BITS_PER_SLOT)) << AccessShareLock);
+			if (remember)
+				seen[slot] = MyProc->fpRelId[slot];
 		}
 	}
 	LWLockRelease(&MyProc->fpInfoLock);
@@ -63,21 +68,23 @@ visit_fast_path(RaftLockVisitor visit, List *result)
 }
 
 /*
- * Visits this process's locks in one partition of the shared lock table.  SetupLockInTable() links
- * each PROCLOCK to its PGPROC.
+ * Visits this process's locks in one partition of the shared lock table, from the newest back to
+ * "marker", which can be NULL.  SetupLockInTable() appends each new PROCLOCK to a list in its PGPROC.
  */
 static pg_attribute_always_inline List *
-visit_partition(RaftLockVisitor visit, List *result, int partition)
+visit_partition(RaftLockVisitor visit, List *result, int partition, const LOCKTAG *marker)
 {
 	RaftLockLink *head = raft_lock_list(partition);
 
 	if (head->next == head)
 		return result;
 	LWLockAcquire(LockHashPartitionLockByIndex(partition), LW_SHARED);
-	for (RaftLockLink *link = head->next; link != head; link = link->next)
+	for (RaftLockLink *link = head->prev; link != head; link = link->prev)
 	{
 		const PROCLOCK *held = (const PROCLOCK *) ((char *) link - offsetof(PROCLOCK, procLink));
 
+		if (marker != NULL && memcmp(&held->tag.myLock->tag, marker, sizeof(LOCKTAG)) == 0)
+			break;
 		result = visit(result, &held->tag.myLock->tag, held->holdMask);
 	}
 	LWLockRelease(LockHashPartitionLockByIndex(partition));
@@ -94,19 +101,22 @@ visit_partition(RaftLockVisitor visit, List *result, int partition)
  * if we read the fast path first.
  */
 static pg_attribute_always_inline List *
-visit_locks(RaftLockVisitor visit)
+visit_locks(RaftLockVisitor visit, RaftSeenLocks *seen, bool remember)
 {
-	List	   *result = visit_fast_path(visit, NIL);
+	List	   *result = visit_fast_path(visit, NIL, seen == NULL ? NULL : seen->fast_path, remember);
 
 	for (int partition = 0; partition < NUM_LOCK_PARTITIONS; partition++)
-		result = visit_partition(visit, result, partition);
+		result = visit_partition(visit, result, partition, seen == NULL ? NULL : &seen->markers[partition]);
 	return result;
 }
 
 List *
-raft_visit_own_locks(RaftLockVisitor visit)
+raft_visit_own_locks(RaftLockVisitor visit, RaftSeenLocks *seen, bool remember)
 {
-	return visit_locks(visit);
+	if (remember && seen->fast_path == NULL)
+		seen->fast_path = MemoryContextAllocZero(TopTransactionContext,
+												 RAFT_FAST_PATH_GROUPS * RAFT_FAST_PATH_SLOTS * sizeof(Oid));
+	return visit_locks(visit, seen, remember);
 }
 
 /*
@@ -144,7 +154,7 @@ add_row_exclusive(List *relations, const LOCKTAG *tag, LOCKMASK modes)
 List *
 raft_row_exclusive_locks(void)
 {
-	List	   *relations = visit_locks(add_row_exclusive);
+	List	   *relations = visit_locks(add_row_exclusive, NULL, false);
 
 	list_sort(relations, list_oid_cmp);
 	list_deduplicate_oid(relations);

@@ -6,11 +6,16 @@
 use strict;
 use warnings;
 
+use FindBin;
+use lib "$FindBin::RealBin/../differential";
+use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftExtra;
 use RaftInjection;
 use Test::More;
+use Thresholds;
 
+Thresholds::share(PostgreSQL::Test::Utils::tempdir_short() . '/thresholds');
 my $cluster = RaftCluster->new(
 	nodes          => [qw(a b)],
 	reuse_sessions => 1,
@@ -241,9 +246,16 @@ is( $reader->errors(
 # --- values that another transaction has fetched ---
 
 # In each case a session takes ten values of its own sequence "s", and commits none.
-my $ten     = q{SELECT nextval('s') FROM generate_series(1, 10)};
+my $ten = q{SELECT nextval('s') FROM generate_series(1, 10)};
+my $locks =
+  q{SELECT nextval('free'), pg_advisory_xact_lock_shared(n) FROM generate_series(1, 100) n};
 my @fetches = (
-	[ 'ROLLBACK',            '', 'BEGIN', $ten, 'ROLLBACK' ],
+	[ 'ROLLBACK', '', 'BEGIN', $ten, 'ROLLBACK' ],
+	[   'a sequence that was used before many locks and another commit',
+		'', 'BEGIN', q{SELECT nextval('s')},
+		$locks,
+		'another commit',
+		$ten =~ s/10/9/r ],
 	[ 'an open transaction', '', 'BEGIN', $ten ],
 	[ 'a cursor',      '',                  'BEGIN', "DECLARE c CURSOR FOR $ten", 'FETCH ALL c' ],
 	[ 'CACHE',         'CACHE 10',          'BEGIN', q{SELECT nextval('s')} ],
@@ -256,6 +268,11 @@ my @fetches = (
 		'BEGIN',
 		q{SELECT nextval('s'), CASE n WHEN 10 THEN pg_terminate_backend(pg_backend_pid()) END FROM generate_series(1, 10) n}
 	],
+	[ 'a transaction with many locks', '', 'BEGIN', $locks, $ten ],
+	[ 'a sequence that was read before many locks', '', 'BEGIN', 'TABLE s', $locks, $ten ],
+	[   'a sequence that a savepoint had dropped',
+		'',     'BEGIN',         'TABLE s', 'SAVEPOINT p', 'DROP SEQUENCE s',
+		$locks, 'ROLLBACK TO p', $ten ],
 	[   'a sequence that a migration has locked since',
 		'', 'BEGIN', $ten, 'ROLLBACK', 'BEGIN', 'DROP SEQUENCE s' ]);
 leader_does(map { "CREATE SEQUENCE f$_ $fetches[$_][1]" } 0 .. $#fetches);
@@ -263,7 +280,11 @@ my @fetchers = map { $cluster->client($leader) } @fetches;
 foreach my $i (0 .. $#fetches)
 {
 	my (undef, undef, @statements) = @{ $fetches[$i] };
-	$fetchers[$i]->query(s/\bs\b/f$i/gr) foreach @statements;
+	foreach (@statements)
+	{
+		if   (/^another/) { leader_does('INSERT INTO turns DEFAULT VALUES') }
+		else              { $fetchers[$i]->query(s/\bs\b/f$i/gr) }
+	}
 }
 leader_does('INSERT INTO turns DEFAULT VALUES');
 $_->close foreach @fetchers;
@@ -275,13 +296,17 @@ is(next_value("f$_"), 11, "the next commit covers the values of $fetches[$_][0]"
 
 leader_does('BEGIN', q{SELECT nextval('f0'), nextval('f1'), nextval('f2')},
 	'ROLLBACK', 'ALTER SEQUENCE f0 RENAME TO renamed; ALTER SEQUENCE f1 RESTART; DROP SEQUENCE f2');
+Thresholds::lower('RING_SIZE', 100);
 leader_does(
 	q{DO $$ BEGIN FOR i IN 1..150 LOOP EXECUTE 'CREATE SEQUENCE more' || i; END LOOP; END $$},
-	'BEGIN', q{SELECT nextval('more150')},
+	'BEGIN',
+	q{SELECT nextval('more150')},
 	'ROLLBACK',
-	'BEGIN', q{SELECT nextval('more' || i) FROM generate_series(1, 149) i},
-	('SELECT 1') x 60,    # each notes them all again
-	'ROLLBACK', 'INSERT INTO turns DEFAULT VALUES');
+	'BEGIN',
+	q{SELECT nextval('more' || i) FROM generate_series(1, 149) i},
+	'ROLLBACK',
+	'INSERT INTO turns DEFAULT VALUES');
+Thresholds::restore();
 lead_on();
 is(leader_does(q{SELECT nextval('renamed') || ' ' || nextval('f1')}),
 	'13 1', 'a commit that renames a sequence covers its fetched values, and RESTART wins');

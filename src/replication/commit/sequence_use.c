@@ -19,10 +19,10 @@
 #include "commands/sequence.h"
 #include "miscadmin.h"
 #include "replication/commit/fence.h"
+#include "replication/commit/recent_locks.h"
 #include "replication/order/order_shmem.h"
 #include "replication/writeset/sequences.h"
 #include "storage/spin.h"
-#include "util/pg_private.h"
 #include "util/threshold.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
@@ -54,6 +54,19 @@ static struct
 	 * one: it has called a read-only sequence function, or has run with local writes.
 	 */
 	bool		has_harmless_locks;
+
+	/* The sequences among the locks that are no longer recent (recent_locks.h). */
+	List	   *older;
+
+	/* How many of these we have added to the ring, and what RaftFetched.listed was before that. */
+	int			n_added;
+	uint64		listed;
+
+	/*
+	 * True if one of those locks is on a relation that a subtransaction had dropped.  It may turn
+	 * out to be a sequence if that rolls back.
+	 */
+	bool		has_dropped;
 }			transaction;
 
 /*
@@ -67,6 +80,8 @@ static RaftTerm ready_in = 0;
  * cached sequence values.
  */
 static bool was_called = false;
+
+static uint64 count_listed(void);
 
 /*
  * Returns the current term if this node is ready to hand out sequence values, or else 0.  It is
@@ -239,28 +254,107 @@ may_have_moved_sequences(void)
 		(transaction.may_have_advanced || TransactionIdIsValid(GetTopTransactionIdIfAny()));
 }
 
-void
-raft_sequence_use_at_output(void)
+/* Returns the permanent sequences among these relations. */
+static List *
+sequences_among(const List *relations)
 {
-	List	   *sequences = may_have_moved_sequences() ? raft_sequences_locked() : NIL;
+	List	   *sequences = NIL;
+
+	foreach_oid(relation, relations)
+	{
+		if (raft_sequence_persistence(relation) == RELPERSISTENCE_PERMANENT)
+			sequences = lappend_oid(sequences, relation);
+	}
+	return sequences;
+}
+
+/*
+ * Adds the sequences among the recent locks to transaction.older, so that later statements need not
+ * look at these locks again.  Any mode counts, since we would not notice a further one.
+ */
+static void
+age_locks(void)
+{
+	foreach_oid(relation, raft_recent_locks_all())
+	{
+		char		kind = get_rel_relkind(relation);
+		MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+
+		transaction.has_dropped |= kind == '\0' && IsSubTransaction();
+		if (kind == RELKIND_SEQUENCE && get_rel_persistence(relation) != RELPERSISTENCE_TEMP)
+			transaction.older = lappend_oid(transaction.older, relation);
+		MemoryContextSwitchTo(context);
+	}
+	raft_recent_locks_age();
+}
+
+/*
+ * Makes later commits send the positions of the sequences in transaction.older.  We cannot tell which of
+ * them have advanced, so we add all of them again once a commit has begun to send them.
+ */
+static void
+add_older(void)
+{
+	uint64		listed = transaction.older == NIL ? 0 : count_listed();
+	List	   *sequences = list_copy_tail(transaction.older, listed == transaction.listed ? transaction.n_added : 0);
 
 	raft_fetched_add(sequences);
 	list_free(sequences);
+	transaction.listed = listed;
+	transaction.n_added = list_length(transaction.older);
+}
+
+void
+raft_sequence_use_at_output(void)
+{
+	List	   *recent;
+	List	   *sequences;
+
+	if (!may_have_moved_sequences())
+		return;
+	if (raft_recent_locks(&recent))
+		age_locks();
+	sequences = sequences_among(recent);
+	raft_fetched_add(sequences);
+	add_older();
+	list_free(sequences);
+	list_free(recent);
+}
+
+void
+raft_sequence_use_at_savepoint(void)
+{
+	List	   *recent = NIL;
+
+	if (may_have_moved_sequences() && raft_recent_locks(&recent))
+		age_locks();
+	list_free(recent);
 }
 
 /*
  * Makes later commits send the positions of the sequences that an aborting (sub)transaction has
  * used, by passing them to raft_fetched_add(). The transaction's locks are still held, but we
  * cannot read the catalogs to tell sequences from tables. So we add every relation that it has
- * locked in RowExclusiveLock mode.
+ * recently locked in RowExclusiveLock mode.
  */
 void
 raft_sequence_use_at_abort(void)
 {
-	List	   *relations = may_have_moved_sequences() ? raft_row_exclusive_locks() : NIL;
+	List	   *recent = NIL;
 
-	raft_fetched_add(relations);
-	list_free(relations);
+	if (transaction.has_dropped)
+	{
+		raft_recent_locks_forget();
+		transaction.older = NIL;
+		transaction.n_added = 0;
+		transaction.has_dropped = false;
+	}
+	if (!may_have_moved_sequences())
+		return;
+	(void) raft_recent_locks(&recent);
+	raft_fetched_add(recent);
+	add_older();
+	list_free(recent);
 }
 
 /* --- COMMIT --- */
@@ -320,6 +414,7 @@ void
 raft_sequence_use_forget(void)
 {
 	memset(&transaction, 0, sizeof(transaction));
+	raft_recent_locks_forget();
 }
 
 /* --- fetched sequences: those whose values a client got from an uncommitted transaction --- */
@@ -340,6 +435,9 @@ raft_sequence_use_forget(void)
  */
 #define RING_SIZE		8192
 
+/* The size of the hash table by which we avoid adding an OID to the ring twice. */
+#define RING_HINTS		1021
+
 /*
  * A ring buffer in shared memory, one per group, with the OIDs of sequences whose values clients
  * have got from uncommitted transactions. The next commit sends the positions of those sequences.
@@ -350,7 +448,9 @@ struct RaftFetched
 	uint64		added;			/* total number of OIDs ever added to the ring */
 	uint64		sent;			/* number of OIDs, from the first ever added, whose sequences a
 								 * committed transaction has sent */
+	uint64		listed;			/* likewise, those that raft_fetched_list() has returned */
 	Oid			ring[RING_SIZE];
+	uint16		hints[RING_HINTS];	/* where an OID with this hash was last stored in "ring" */
 };
 
 /*
@@ -377,17 +477,43 @@ const RaftGroupPart raft_fetched_part = {
 	.pointer = offsetof(RaftGroup, fetched),.size = sizeof(RaftFetched),.init = shmem_init
 };
 
+/* Returns RaftFetched.listed for this database, or 0 if it has no group. */
+static uint64
+count_listed(void)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	uint64		listed;
+
+	if (group == NULL)
+		return 0;
+	SpinLockAcquire(&group->fetched->mutex);
+	listed = group->fetched->listed;
+	SpinLockRelease(&group->fetched->mutex);
+	return listed;
+}
+
+/*
+ * An OID is not added again if no commit has listed it yet, since that commit will read the position
+ * later than now.  Otherwise a transaction with many statements would make the ring overflow.
+ */
 void
 raft_fetched_add(const List *relations)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	uint64		size = raft_threshold(RING_SIZE);
 
 	foreach_oid(relation, group == NULL ? NIL : relations)
 	{
 		RaftFetched *fetched = group->fetched;
+		uint16	   *hint = &fetched->hints[relation % RING_HINTS];
 
 		SpinLockAcquire(&fetched->mutex);
-		fetched->ring[fetched->added++ % raft_threshold(RING_SIZE)] = relation;
+		if (fetched->ring[*hint % size] != relation ||
+			(fetched->added - 1 - *hint) % size >= fetched->added - fetched->listed)
+		{
+			*hint = fetched->added++ % size;
+			fetched->ring[*hint] = relation;
+		}
 		SpinLockRelease(&fetched->mutex);
 	}
 }
@@ -401,7 +527,7 @@ raft_fetched_list(RaftGroup *group)
 	uint64		n;
 
 	SpinLockAcquire(&fetched->mutex);
-	listed_up_to = fetched->added;
+	listed_up_to = fetched->listed = fetched->added;
 	n = fetched->added - fetched->sent;
 	for (uint64 i = 0; n <= raft_threshold(RING_SIZE) && i < n; i++)
 		copy[i] = fetched->ring[(fetched->sent + i) % raft_threshold(RING_SIZE)];

@@ -46,6 +46,12 @@ extern void raft_sequence_use_at_call(Oid function);
 extern void raft_sequence_use_at_output(void);
 
 /*
+ * Prepares for raft_sequence_use_at_abort(), so that it need not look at the locks that the transaction
+ * has now.  Call this for SAVEPOINT.
+ */
+extern void raft_sequence_use_at_savepoint(void);
+
+/*
  * Makes later commits of any session send the positions of the sequences that an aborting
  * (sub)transaction has used, because their values may have reached the client before the abort.
  * Does not access the catalogs.

@@ -29,6 +29,8 @@
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_namespace.h"
 #include "catalog/pg_sequence.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
@@ -137,9 +139,8 @@ find_sequences(bool (*matches) (const FormData_pg_sequence *definition))
 	return sequences;
 }
 
-/* Returns the relpersistence of a sequence, or 0 if the relation is gone or is not a sequence. */
-static char
-persistence_of(Oid sequence)
+char
+raft_sequence_persistence(Oid sequence)
 {
 	HeapTuple	tuple = SearchSysCache1(RELOID, ObjectIdGetDatum(sequence));
 	Form_pg_class form;
@@ -179,15 +180,8 @@ belongs_to_commands(Oid sequence)
 static bool
 is_replicated(const FormData_pg_sequence *definition)
 {
-	return persistence_of(definition->seqrelid) == RELPERSISTENCE_PERMANENT &&
+	return raft_sequence_persistence(definition->seqrelid) == RELPERSISTENCE_PERMANENT &&
 		!belongs_to_commands(definition->seqrelid);
-}
-
-/* Callback for find_sequences(): matches the temporary sequences of this session. */
-static bool
-is_my_temporary(const FormData_pg_sequence *definition)
-{
-	return isTempNamespace(get_rel_namespace(definition->seqrelid));
 }
 
 /* Callback for find_sequences(): matches sequences whose values sessions cache (CACHE above 1). */
@@ -208,7 +202,16 @@ raft_sequences_all(void)
 bool
 raft_sequences_any_temporary(void)
 {
-	return find_sequences(is_my_temporary) != NIL;
+	Oid			schema;
+	Oid			toast_schema;
+
+	GetTempNamespaceState(&schema, &toast_schema);
+	foreach_ptr(FormData_pg_depend, user, raft_catalog_dependents(NamespaceRelationId, schema))
+	{
+		if (user->classid == RelationRelationId && raft_sequence_persistence(user->objid) != 0)
+			return true;
+	}
+	return false;
 }
 
 bool
@@ -230,7 +233,7 @@ raft_sequences_locked(void)
 
 	foreach_oid(relation, relations)
 	{
-		if (persistence_of(relation) == RELPERSISTENCE_PERMANENT)
+		if (raft_sequence_persistence(relation) == RELPERSISTENCE_PERMANENT)
 			sequences = lappend_oid(sequences, relation);
 	}
 	list_free(relations);
@@ -344,8 +347,12 @@ raft_sequences_encode(StringInfo out, const List *locked, const List *others, bo
 	}
 	foreach_oid(relation, others)
 	{
-		if (persistence_of(relation) == RELPERSISTENCE_PERMANENT &&
-			!list_member_oid(locked, relation))
+		LOCKTAG		tag;
+
+		/* Leave out those that are in "locked", without searching that list. */
+		SET_LOCKTAG_RELATION(tag, MyDatabaseId, relation);
+		if (!raft_lock_is_held(&tag, RowExclusiveLock) &&
+			raft_sequence_persistence(relation) == RELPERSISTENCE_PERMANENT)
 			fetched = lappend_oid(fetched, relation);
 	}
 	foreach_oid(sequence, fetched)
@@ -358,7 +365,7 @@ raft_sequences_encode(StringInfo out, const List *locked, const List *others, bo
 	foreach_oid(sequence, fetched)
 	{
 		/* The sequence may have been dropped while we waited for the locks. */
-		if (persistence_of(sequence) == RELPERSISTENCE_PERMANENT)
+		if (raft_sequence_persistence(sequence) == RELPERSISTENCE_PERMANENT)
 			encode_sequence(out, open_unlocked(sequence), POSITION_FETCHED);
 	}
 	return (shared | exclusive) != 0;
@@ -389,7 +396,7 @@ is_later(const FormData_pg_sequence *definition, const FormData_pg_sequence_data
 static Relation
 open_sequence(Oid oid)
 {
-	if (persistence_of(oid) == 0)
+	if (raft_sequence_persistence(oid) == 0)
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_DIFFERS),
 				 errmsg("replicated sequence with OID %u does not exist on this node", oid)));
@@ -448,7 +455,7 @@ apply_fetched(Oid oid, const FormData_pg_sequence_data *remote)
 	FormData_pg_sequence definition;
 	Relation	sequence;
 
-	if (persistence_of(oid) != RELPERSISTENCE_PERMANENT)
+	if (raft_sequence_persistence(oid) != RELPERSISTENCE_PERMANENT)
 		return;
 	sequence = relation_open(oid, RowExclusiveLock);
 	get_definition(oid, &definition);

@@ -24,6 +24,9 @@
  */
 extern List *raft_sequences_locked(void);
 
+/* Returns the relpersistence of a sequence, or 0 if the relation is gone or is not a sequence. */
+extern char raft_sequence_persistence(Oid sequence);
+
 /*
  * Returns the OIDs of all permanent sequences, except those owned by a table in raft.tables, which
  * each node advances itself when it executes commands.

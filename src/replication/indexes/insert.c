@@ -28,6 +28,7 @@
 #include "access/genam.h"
 #include "catalog/index.h"
 #include "executor/executor.h"
+#include "miscadmin.h"
 #include "postmaster/interrupt.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/creators.h"
@@ -39,6 +40,7 @@
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
+#include "utils/snapmgr.h"
 
 /* What we need to know about an open index in case inserting into it fails. */
 typedef struct Suspect
@@ -50,6 +52,13 @@ typedef struct Suspect
 									 * raft_pg.index_function_timeout then applies */
 	bool		is_delegated;	/* see raft_inserter_delegate() */
 } Suspect;
+
+/* A new version of an updated row that may violate the constraint of an index. */
+typedef struct Collision
+{
+	int			index;			/* position among the open indexes */
+	ItemPointerData tid;
+} Collision;
 
 struct RaftInserter
 {
@@ -64,6 +73,8 @@ struct RaftInserter
 	 * reached, and leave_to_builder() has marked as unbuilt the indexes that it can.
 	 */
 	bool		is_loading;
+
+	List	   *collisions;		/* the Collisions that await raft_inserter_recheck() */
 };
 
 /*
@@ -217,7 +228,7 @@ raft_inserter_begin(ResultRelInfo *table, EState *estate, List *indexes)
 	RaftSelf	self;
 
 	*inserter = (RaftInserter) {table, estate, palloc(n * sizeof(Suspect)),
-	raft_has_new_file(table->ri_RelationDesc)};
+	raft_has_new_file(table->ri_RelationDesc), NIL};
 	table->ri_IndexRelationDescs = palloc(n * sizeof(Relation));
 	table->ri_IndexRelationInfo = palloc(n * sizeof(IndexInfo *));
 	raft_become_user(table->ri_RelationDesc->rd_rel->relowner, RAFT_RESTRICTED_READ_ONLY, &self);
@@ -275,10 +286,11 @@ leave_to_builder(RaftInserter *inserter)
 	inserter->is_loading = false;
 }
 
-/* The arguments of recheck(): a row that has been inserted into the table's only open index. */
+/* The arguments of recheck(): a row that has been inserted into the table's i-th open index. */
 typedef struct Recheck
 {
 	ResultRelInfo *table;
+	int			i;
 	EState	   *estate;
 	TupleTableSlot *row;
 } Recheck;
@@ -293,8 +305,8 @@ recheck(void *arg)
 {
 	const Recheck *task = arg;
 	Relation	table = task->table->ri_RelationDesc;
-	Relation	index = task->table->ri_IndexRelationDescs[0];
-	IndexInfo  *info = task->table->ri_IndexRelationInfo[0];
+	Relation	index = task->table->ri_IndexRelationDescs[task->i];
+	IndexInfo  *info = task->table->ri_IndexRelationInfo[task->i];
 	ItemPointer tid = &task->row->tts_tid;
 	Datum		values[INDEX_MAX_KEYS];
 	bool		nulls[INDEX_MAX_KEYS];
@@ -306,46 +318,49 @@ recheck(void *arg)
 		(void) index_insert(index, values, nulls, tid, table, UNIQUE_CHECK_EXISTING, false, info);
 }
 
-/*
- * Inserts a row into one index, and reports a duplicate.  Possible violations of a deferrable
- * constraint are ignored: the rows may collide for a moment, or for good if the leader's trigger
- * that rechecks the constraint was disabled.
- */
-void
-raft_index_insert(ResultRelInfo *table, EState *estate, TupleTableSlot *row, bool is_update,
-				  TU_UpdateIndexes which)
+/* Reports a duplicate if the row violates the constraint of the table's i-th open index. */
+static void
+check_duplicate(ResultRelInfo *table, int i, EState *estate, TupleTableSlot *row)
 {
-	Relation	index = table->ri_IndexRelationDescs[0];
-	IndexInfo  *info = table->ri_IndexRelationInfo[0];
+	(void) raft_index_check_duplicates(table->ri_IndexRelationDescs[i]->rd_id, recheck,
+									   &(Recheck) {table, i, estate, row});
+}
+
+/*
+ * Inserts a row into the table's i-th open index, and returns true if it may be a duplicate.  The
+ * ResultRelInfo is made to show only that index meanwhile, so that we know which index fails.
+ *
+ * Possible violations of a deferrable constraint are ignored: the rows may collide for a moment, or
+ * for good if the leader's trigger that rechecks the constraint was disabled.
+ */
+static bool
+insert_entry(ResultRelInfo *table, int i, EState *estate, TupleTableSlot *row, bool is_update,
+			 TU_UpdateIndexes which)
+{
+	IndexInfo  *info = table->ri_IndexRelationInfo[i];
+	int			n = table->ri_NumIndices;
+	bool		may_collide;
 
 	/*
 	 * Fill the cache of index_unchanged_by_update().  That would plan the expressions of generated
 	 * columns, and so call users' functions, which may fail on this node.
 	 */
 	info->ii_CheckedUnchanged = info->ii_IndexUnchanged = true;
-	if (raft_insert_index_tuples(table, row, estate, is_update, which) != NIL &&
-		index->rd_index->indimmediate)
-		(void) raft_index_check_duplicates(index->rd_id, recheck, &(Recheck) {table, estate, row});
-}
-
-/*
- * Inserts the row into the i-th open index with raft_index_insert().  The ResultRelInfo is made to
- * show only that index meanwhile, so that we know which index fails.
- */
-static void
-insert_into(RaftInserter *inserter, int i, TupleTableSlot *row, bool is_update,
-			TU_UpdateIndexes which)
-{
-	ResultRelInfo *table = inserter->table;
-	int			n = table->ri_NumIndices;
-
 	table->ri_NumIndices = 1;
 	table->ri_IndexRelationDescs += i;
 	table->ri_IndexRelationInfo += i;
-	raft_index_insert(table, inserter->estate, row, is_update, which);
+	may_collide = raft_insert_index_tuples(table, row, estate, is_update, which) != NIL;
 	table->ri_NumIndices = n;
 	table->ri_IndexRelationDescs -= i;
 	table->ri_IndexRelationInfo -= i;
+	return may_collide && table->ri_IndexRelationDescs[i]->rd_index->indimmediate;
+}
+
+void
+raft_index_insert(ResultRelInfo *table, int i, EState *estate, TupleTableSlot *row, bool is_update)
+{
+	if (insert_entry(table, i, estate, row, is_update, TU_All))
+		check_duplicate(table, i, estate, row);
 }
 
 void
@@ -362,7 +377,7 @@ raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bool is_search
 		if (inserter->suspects[i].is_delegated)
 			continue;
 		set_running(&inserter->suspects[i]);
-		insert_into(inserter, i, row, false, TU_All);
+		raft_index_insert(inserter->table, i, inserter->estate, row, false);
 	}
 	set_running(NULL);
 	if (is_timed)
@@ -407,6 +422,18 @@ insert_again(RaftInserter *inserter, int i, TupleTableSlot *row, bool expects_ga
 						table->ri_IndexRelationInfo[i]);
 }
 
+/* Records a possible duplicate in the i-th open index, for raft_inserter_recheck(). */
+static void
+add_collision(RaftInserter *inserter, int i, ItemPointerData tid)
+{
+	MemoryContext context = MemoryContextSwitchTo(inserter->estate->es_query_cxt);
+	Collision  *collision = palloc(sizeof(Collision));
+
+	*collision = (Collision) {i, tid};
+	inserter->collisions = lappend(inserter->collisions, collision);
+	MemoryContextSwitchTo(context);
+}
+
 void
 raft_inserter_update(RaftInserter *inserter, TupleTableSlot *row, TU_UpdateIndexes which,
 					 const bool *unchanged, bool expects_garbage)
@@ -421,10 +448,34 @@ raft_inserter_update(RaftInserter *inserter, TupleTableSlot *row, TU_UpdateIndex
 		if (which == TU_All &&
 			keeps_key(table->ri_IndexRelationDescs[i], table->ri_IndexRelationInfo[i], unchanged))
 			insert_again(inserter, i, row, expects_garbage);
-		else
-			insert_into(inserter, i, row, expects_garbage, which);
+		else if (insert_entry(table, i, inserter->estate, row, expects_garbage, which))
+			add_collision(inserter, i, row->tts_tid);
 	}
 	set_running(NULL);
+}
+
+/* We skip a row version that has been changed again, as one of several equal rows can be. */
+void
+raft_inserter_recheck(RaftInserter *inserter)
+{
+	Relation	table = inserter->table->ri_RelationDesc;
+	TupleTableSlot *row;
+
+	if (inserter->collisions == NIL)
+		return;
+	row = table_slot_create(table, NULL);
+	foreach_ptr(Collision, collision, inserter->collisions)
+	{
+		CHECK_FOR_INTERRUPTS();
+		set_running(&inserter->suspects[collision->index]);
+		GetPerTupleExprContext(inserter->estate)->ecxt_scantuple = row;
+		if (table_tuple_fetch_row_version(table, &collision->tid, SnapshotSelf, row))
+			check_duplicate(inserter->table, collision->index, inserter->estate, row);
+	}
+	set_running(NULL);
+	ExecDropSingleTupleTableSlot(row);
+	list_free_deep(inserter->collisions);
+	inserter->collisions = NIL;
 }
 
 void
@@ -443,7 +494,7 @@ raft_inserter_insert_delegated(RaftInserter *inserter, TupleTableSlot *row, bool
 		if (!inserter->suspects[i].is_delegated)
 			continue;
 		set_running(&inserter->suspects[i]);
-		insert_into(inserter, i, row, expects_garbage, TU_All);
+		raft_index_insert(inserter->table, i, inserter->estate, row, expects_garbage);
 	}
 	set_running(NULL);
 }

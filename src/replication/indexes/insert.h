@@ -14,12 +14,12 @@
 #include "nodes/execnodes.h"
 
 /*
- * Inserts a row into the only index that "table" has open, with ExecInsertIndexTuples(), to which
- * "is_update" and "which" are passed on.  A row that violates the index's constraint is inserted
- * anyway, and reported with raft_index_check_duplicates().
+ * Inserts a row into the i-th index that "table" has open, with ExecInsertIndexTuples(), to which
+ * "is_update" is passed on.  A row that violates the index's constraint is inserted anyway, and
+ * reported with raft_index_check_duplicates().
  */
-extern void raft_index_insert(ResultRelInfo *table, EState *estate, TupleTableSlot *row,
-							  bool is_update, TU_UpdateIndexes which);
+extern void raft_index_insert(ResultRelInfo *table, int i, EState *estate, TupleTableSlot *row,
+							  bool is_update);
 
 /* The open indexes of one table that the applier is writing. */
 typedef struct RaftInserter RaftInserter;
@@ -54,15 +54,22 @@ extern void raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bo
  * an entry, as table_tuple_update() has reported it.  "unchanged" has an element for each column of
  * the table, which is true if the update has left that column's value as it was.  "expects_garbage"
  * is passed to index_insert() as indexUnchanged: it makes a B-tree look for entries of dead row
- * versions before it splits a page.
+ * versions before it splits a page.  Possible duplicates are left to raft_inserter_recheck().
  */
 extern void raft_inserter_update(RaftInserter *inserter, TupleTableSlot *row,
 								 TU_UpdateIndexes which, const bool *unchanged,
 								 bool expects_garbage);
 
 /*
- * Makes the two functions above skip exactly the indexes with these OIDs.  Some process must call
- * raft_inserter_insert_delegated() for them instead, for each row version that is not heap-only.
+ * Reports those duplicates that raft_inserter_update() has met, and that still exist.  Call this after
+ * a table's last update, since rows that swap their unique values collide until both have changed.
+ */
+extern void raft_inserter_recheck(RaftInserter *inserter);
+
+/*
+ * Makes raft_inserter_insert() and raft_inserter_update() skip exactly the indexes with these OIDs.
+ * Some process must call raft_inserter_insert_delegated() for them instead, for each row version that is
+ * not heap-only.
  */
 extern void raft_inserter_delegate(RaftInserter *inserter, const List *indexes);
 extern void raft_inserter_insert_delegated(RaftInserter *inserter, TupleTableSlot *row, bool expects_garbage);

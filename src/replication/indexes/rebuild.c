@@ -200,7 +200,7 @@ index_page(Rebuild *rebuild, BlockNumber number, BufferAccessStrategy strategy)
 
 		ExecStoreHeapTuple(&rows[i], rebuild->slot, false);
 		rebuild->slot->tts_tableOid = RelationGetRelid(table);
-		raft_index_insert(rebuild->result, rebuild->estate, rebuild->slot, false, TU_All);
+		raft_index_insert(rebuild->result, 0, rebuild->estate, rebuild->slot, false);
 		MemoryContextSwitchTo(context);
 		ResetPerTupleExprContext(rebuild->estate);
 	}

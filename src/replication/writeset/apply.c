@@ -203,8 +203,9 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 
 /*
  * Called after a table's last row in this segment.  Applies the updates and deletions whose rows
- * are still to be found by a scan of the table.  If the table continues in the next segment, we
- * only record that in targets->continued, so that one scan serves both segments.
+ * are still to be found by a scan of the table, and reports the duplicates that updates have left.  If
+ * the table continues in the next segment, we only record that in targets->continued, so that one scan
+ * serves both segments.
  */
 static void
 end_rows(RaftTargets *targets, RaftTarget *target, RaftDecoder *decoder)
@@ -213,6 +214,7 @@ end_rows(RaftTargets *targets, RaftTarget *target, RaftDecoder *decoder)
 	if (targets->continued == NULL)
 	{
 		raft_target_change_postponed(target);
+		raft_inserter_recheck(target->inserter);
 		if (target->search != NULL)
 			raft_search_restart(target->search, target->found);
 	}

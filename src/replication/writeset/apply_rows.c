@@ -189,23 +189,52 @@ update_found(RaftTarget *target, const RaftWanted *wanted)
 	raft_storage_tighten(target->table, loosened);
 	raft_inserter_update(target->inserter, target->row, which, wanted->unchanged,
 						 expects_garbage(target));
+	if (target->decoder->has_events)
+		raft_inserter_recheck(target->inserter);
 	if (target->delegation != NULL && which == TU_All)
 		raft_delegation_insert(target->delegation, target->row, expects_garbage(target));
+}
+
+/* Decodes the row that follows a replaced one.  Raises ERROR XX001 unless it is a successor. */
+static RaftWanted
+decode_successor(RaftDecoder *decoder, Datum *values, bool *nulls, bool *unchanged)
+{
+	RaftWanted	new = {.values = values,.nulls = nulls,.unchanged = unchanged};
+
+	if (!raft_decode_is_next(decoder, RAFT_ROW_SUCCESSOR))
+		raft_report_corrupted("a replaced row without a successor");
+	(void) raft_decode_row(decoder, &new.operation, values, nulls, unchanged);
+	return new;
+}
+
+/*
+ * Passes over the successor of a replaced row in a net effect, and records its bytes in "wanted".
+ * Unlike an event, such a change may stay postponed while we decode further rows.
+ */
+static void
+set_successor_aside(RaftDecoder *decoder, RaftWanted *wanted)
+{
+	int			n = decoder->columns->natts;
+
+	wanted->successor = decoder->next;
+	(void) decode_successor(decoder, palloc(n * sizeof(Datum)), palloc(n), palloc(n));
+	wanted->successor_size = decoder->next - wanted->successor;
 }
 
 /*
  * Applies an update that was sent as two rows: the old key (RAFT_ROW_REPLACED), by which
  * target->found has been found, and the new values (RAFT_ROW_SUCCESSOR).  Decodes the second row,
- * and updates target->found to its values.  Raises ERROR XX001 if the second row is missing.
+ * and updates target->found to its values.
  */
 static void
-replace_found(RaftTarget *target)
+replace_found(RaftTarget *target, const RaftWanted *wanted)
 {
-	RaftWanted	new = {0, target->row->tts_values, target->row->tts_isnull, target->unchanged, 0};
+	MemoryContext old_context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
+	RaftDecoder aside = {wanted->successor, wanted->successor + wanted->successor_size,.columns = target->columns};
+	RaftWanted	new = decode_successor(wanted->successor_size > 0 ? &aside : target->decoder,
+									   target->row->tts_values, target->row->tts_isnull, target->unchanged);
 
-	if (!raft_decode_is_next(target->decoder, RAFT_ROW_SUCCESSOR))
-		raft_report_corrupted("a replaced row without a successor");
-	(void) raft_decode_row(target->decoder, &new.operation, new.values, new.nulls, new.unchanged);
+	MemoryContextSwitchTo(old_context);
 	update_found(target, &new);
 }
 
@@ -226,7 +255,7 @@ change_found(RaftTarget *target, const RaftWanted *wanted)
 		HeapTupleHeaderGetCmin(row) == GetCurrentCommandId(false))
 		CommandCounterIncrement();
 	if (wanted->operation == RAFT_ROW_REPLACED)
-		replace_found(target);
+		replace_found(target, wanted);
 	else if (wanted->operation == RAFT_ROW_UPDATED)
 		update_found(target, wanted);
 	else
@@ -335,10 +364,12 @@ change_row(RaftTarget *target, RaftRowOperation operation)
 {
 	RaftWanted	wanted = {
 		operation, target->row->tts_values, target->row->tts_isnull, target->unchanged,
-		target->decoder->checksum
+		.checksum = target->decoder->checksum
 	};
 	bool		is_found;
 
+	if (operation == RAFT_ROW_REPLACED && !target->decoder->has_events)
+		set_successor_aside(target->decoder, &wanted);
 	if (target->search == NULL)
 	{
 		MemoryContext old_context = MemoryContextSwitchTo(target->context);
@@ -430,7 +461,7 @@ write_row(RaftTarget *target, RaftDecoder *decoder)
 	}
 	if (decoder->has_events)
 		insert_batch(target, 0);
-	if (raft_decode_is_next(decoder, RAFT_ROW_REPLACED))
+	if (decoder->has_events && raft_decode_is_next(decoder, RAFT_ROW_REPLACED))
 		raft_target_change_postponed(target);
 	ExecClearTuple(target->row);
 	if (!raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,

@@ -27,6 +27,9 @@
  * a table's indexes depend on settings, and the writing session has changed these between two
  * rows, the table header is repeated.
  *
+ * A row that keeps large values is the exception: a change of its unique columns is sent among the
+ * updates, as a RAFT_ROW_REPLACED row and its successor.  It may collide until they are all applied.
+ *
  * If a table has no unique index at all, a deleted row may be followed by its "successor": the new
  * version of that row, which omits the unchanged values and may be inserted at any time.
  *

@@ -431,7 +431,12 @@ record_version(Relation table, RaftTableWrites *writes, ItemPointer tid, bool is
 	if (is_new && !writes->has_new)
 		check_first_new(table, writes);
 	if (is_new && writes->needs_settings)
+	{
 		record_settings(table, tid);
+		if (writes->first_settings == NULL)
+			writes->first_settings = recent_settings;
+		writes->settings_vary |= strcmp(writes->first_settings, recent_settings) != 0;
+	}
 	raft_tids_add(is_new ? &writes->new : &writes->old, tid);
 }
 

@@ -87,6 +87,9 @@ typedef struct RaftTableWrites
 	 */
 	bool		needs_settings;
 
+	const char *first_settings; /* those of the first new row version, or NULL */
+	bool		settings_vary;	/* a later version was written with others */
+
 	/*
 	 * True if an index calls a user's function, which might read other tables, while other nodes
 	 * store the rows.  Set for the first new row version, and by raft_writeset_replace().

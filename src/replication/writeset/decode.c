@@ -246,7 +246,7 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 	*operation = take_byte(decoder);
 	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED &&
 		*operation != RAFT_ROW_INSERTED && *operation != RAFT_ROW_SUCCESSOR &&
-		*operation != RAFT_ROW_COPIED && (*operation != RAFT_ROW_REPLACED || !decoder->has_events))
+		*operation != RAFT_ROW_COPIED && *operation != RAFT_ROW_REPLACED)
 		raft_report_corrupted("neither a row nor a table");
 	memset(values, 0, columns->natts * sizeof(Datum));
 	memset(nulls, true, columns->natts * sizeof(bool));

@@ -14,7 +14,7 @@
  *
  * "This transaction" excludes its aborted subtransactions.  An old and a new version of the same
  * row are sent as an update if no column has changed that belongs to a unique or exclusion index,
- * or to the key by which other nodes find the row.
+ * or to the key by which other nodes find the row, or else if they share large values.
  *
  * Rows that were streamed (sent before the commit) count as written by another transaction.  The
  * tuple headers cannot show that, nor which rows a table rewrite has copied.  So after streaming,
@@ -31,6 +31,7 @@
  */
 #include "raft_pg.h"
 
+#include "access/detoast.h"
 #include "access/heapam.h"
 #include "access/htup_details.h"
 #include "access/tableam.h"
@@ -57,6 +58,9 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
+/* An update of a unique column does not send the row's unchanged values again if they are this large. */
+#define KEPT_BYTES	1000
+
 /* What a row version contributes to the transaction's net effect. */
 typedef enum VersionState
 {
@@ -80,8 +84,8 @@ typedef enum UpdateKind
 
 	/*
 	 * A column differs that belongs to a unique or exclusion index, or to the key by which other
-	 * nodes find the row.  A net effect has such a change as a deletion and an insertion: in an
-	 * update, the new value might collide with a row that has not been changed yet.
+	 * nodes find the row.  A net effect normally has such a change as a deletion and an insertion:
+	 * in an update, the new value might collide with a row that has not been changed yet.
 	 */
 	UPDATES_UNIQUE
 } UpdateKind;
@@ -138,7 +142,7 @@ typedef struct Source
 
 	RaftOutput *output;
 	bool		has_rows;		/* at least one row has been sent */
-	bool		has_insertions; /* at least one RAFT_ROW_INSERTED has been sent */
+	RaftRowOperation previous;	/* the operation of the last one */
 
 	/* For count_search(). */
 	BlockNumber pages;			/* the table's size; 0 = not known yet */
@@ -392,18 +396,18 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 	uint32		checksum = 0;
 
 	/*
-	 * In a net effect, a table's insertions follow all its other rows.  A RAFT_ROW_SUCCESSOR also
-	 * inserts a row, but among the deletions, so it is allowed only if the table has no unique
-	 * index.
+	 * In a net effect, a table's insertions follow all its other rows.  The successor of a deleted
+	 * row is inserted among the deletions, so it is allowed only if the table has no unique index.
 	 */
 	if (!raft_keeps_events())
 	{
-		raft_assert(operation == RAFT_ROW_INSERTED || !source->has_insertions);
-		raft_assert(operation != RAFT_ROW_SUCCESSOR || source->layout->has_successors);
+		raft_assert(operation == RAFT_ROW_INSERTED || source->previous != RAFT_ROW_INSERTED);
+		raft_assert(operation != RAFT_ROW_SUCCESSOR || source->previous == RAFT_ROW_REPLACED ||
+					source->layout->has_successors);
 	}
 	else if (operation != RAFT_ROW_COPIED && operation != RAFT_ROW_REPLACED)
 		raft_padding_count_sent();
-	source->has_insertions |= operation == RAFT_ROW_INSERTED;
+	source->previous = operation;
 	if (!source->layout->has_unique_key && raft_has_checksum(operation))
 		count_search(source);
 	pq_sendint8(out, operation);
@@ -434,11 +438,36 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 }
 
 /*
+ * Returns true if a change of a unique column is to be sent as a RAFT_ROW_REPLACED row, so that other
+ * nodes keep the row's large values where they are.  Call this after compare_versions().
+ *
+ * The new version may then collide with a row that is changed later, even in its key.  The applier
+ * tolerates that until the table's rows end (raft_inserter_recheck(), raft_search_skip_new_rows()),
+ * so no table header with other settings may come between.  The consumer of a follower's slot would
+ * not tolerate it at all.
+ */
+static bool
+keeps_large_values(const Source *source)
+{
+	TupleDesc	descriptor = RelationGetDescr(source->table);
+	Size		size = 0;
+
+	if (raft_keeps_events() || source->writes->settings_vary)
+		return false;
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		if (source->same[i] && !source->new.nulls[i] && TupleDescAttr(descriptor, i)->attlen == -1)
+			size += toast_datum_size(source->new.values[i]);
+	}
+	return raft_reaches(size, KEPT_BYTES);
+}
+
+/*
  * Sends the change from source->old to source->new.  Nothing is sent if they are equal.  If a
  * column has changed that belongs to a unique or exclusion index, or to the key by which other
- * nodes find the row, we send a deletion, and otherwise an update.  If the table has no unique
- * index and the segment has room, the new version follows the deletion at once, as a
- * RAFT_ROW_SUCCESSOR.
+ * nodes find the row, we send a deletion or a replaced row, and otherwise an update.  The new version
+ * follows a replaced row at once, as a RAFT_ROW_SUCCESSOR.  So it does a deletion, if the table has no
+ * unique index and the segment has room.
  *
  * Returns false if the new version remains to be sent as an insertion.
  */
@@ -451,8 +480,9 @@ send_update(Source *source)
 		send_row(source, RAFT_ROW_UPDATED, &source->new);
 	if (kind != UPDATES_UNIQUE)
 		return true;
-	send_row(source, RAFT_ROW_DELETED, &source->old);
-	if (!source->layout->has_successors || raft_output_is_full(source->output))
+	send_row(source, keeps_large_values(source) ? RAFT_ROW_REPLACED : RAFT_ROW_DELETED, &source->old);
+	if (source->previous == RAFT_ROW_DELETED &&
+		(!source->layout->has_successors || raft_output_is_full(source->output)))
 		return false;			/* send_new() will insert the new version */
 	send_row(source, RAFT_ROW_SUCCESSOR, &source->new);
 	return true;

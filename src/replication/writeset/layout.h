@@ -29,8 +29,8 @@ typedef struct RaftLayout
 
 	/*
 	 * The columns in "key", and those on which any unique or exclusion index depends; 0 stands for
-	 * the whole row.  In a net effect, an update of any of them is sent as a deletion and an
-	 * insertion.
+	 * the whole row.  In a net effect, an update of any of them is normally sent as a deletion and
+	 * an insertion.
 	 */
 	Bitmapset  *unique;
 

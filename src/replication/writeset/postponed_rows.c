@@ -23,7 +23,7 @@
 
 /*
  * The hash table's entry for one update or deletion.  In the spill file, the change consists of a
- * heap tuple, a flag "unchanged" for each column, the checksum, and the RaftRowOperation (1 byte).
+ * heap tuple, a flag "unchanged" for each column, any successor, and a Trailer.
  */
 typedef struct RowEntry
 {
@@ -35,6 +35,14 @@ typedef struct RowEntry
 		uint32		next;		/* after fill_buckets(): next entry in the bucket, or 0 */
 	}			u;
 } RowEntry;
+
+/* The end of a change in the spill file; the fields are as in RaftWanted. */
+typedef struct Trailer
+{
+	RaftRowOperation operation;
+	uint32		checksum;
+	uint32		successor_size;
+} Trailer;
 
 /*
  * A set of updates and deletions whose rows are to be found in one scan of their table.  The
@@ -89,7 +97,7 @@ raft_postponed_add(RaftPostponed *postponed, const RaftWanted *wanted, uint32 ha
 				   uint32 rough_hash)
 {
 	HeapTuple	tuple = heap_form_tuple(postponed->descriptor, wanted->values, wanted->nulls);
-	char		operation = (char) wanted->operation;
+	Trailer		trailer = {wanted->operation, wanted->checksum, wanted->successor_size};
 
 	raft_assert(postponed->n_buckets == 0);
 	if ((Size) postponed->n + 1 == postponed->allocated)
@@ -101,8 +109,9 @@ raft_postponed_add(RaftPostponed *postponed, const RaftWanted *wanted, uint32 ha
 	raft_spill_append(postponed->spill, (const char *) tuple->t_data, tuple->t_len);
 	raft_spill_append(postponed->spill, (const char *) wanted->unchanged,
 					  postponed->descriptor->natts);
-	raft_spill_append(postponed->spill, (const char *) &wanted->checksum, sizeof(uint32));
-	raft_spill_append(postponed->spill, &operation, 1);
+	if (wanted->successor_size > 0)
+		raft_spill_append(postponed->spill, wanted->successor, wanted->successor_size);
+	raft_spill_append(postponed->spill, (const char *) &trailer, sizeof(Trailer));
 	postponed->entries[++postponed->n] =
 		(RowEntry) {raft_spill_size(postponed->spill), hash, {rough_hash}};
 	heap_freetuple(tuple);
@@ -188,16 +197,20 @@ read_row(RaftPostponed *postponed, const RowEntry *entry)
 	RaftWanted *wanted = &postponed->wanted;
 	Size		size = entry->end - entry[-1].end;
 	char	   *bytes = MemoryContextAllocHuge(postponed->context, size);
+	Trailer		trailer;
 
 	if (postponed->tuple.t_data != NULL)
 		pfree(postponed->tuple.t_data);
 	postponed->tuple.t_data = (HeapTupleHeader) bytes;
-	postponed->tuple.t_len = size - postponed->descriptor->natts - sizeof(uint32) - 1;
 	raft_spill_read(postponed->spill, entry[-1].end, bytes, size);
+	memcpy(&trailer, bytes + size - sizeof(Trailer), sizeof(Trailer));
+	postponed->tuple.t_len = size - sizeof(Trailer) - trailer.successor_size - postponed->descriptor->natts;
 	heap_deform_tuple(&postponed->tuple, postponed->descriptor, wanted->values, wanted->nulls);
 	wanted->unchanged = (bool *) bytes + postponed->tuple.t_len;
-	memcpy(&wanted->checksum, bytes + size - 1 - sizeof(uint32), sizeof(uint32));
-	wanted->operation = (RaftRowOperation) bytes[size - 1];
+	wanted->successor = bytes + size - sizeof(Trailer) - trailer.successor_size;
+	wanted->successor_size = trailer.successor_size;
+	wanted->checksum = trailer.checksum;
+	wanted->operation = trailer.operation;
 	return wanted;
 }
 

@@ -30,6 +30,10 @@ typedef struct RaftWanted
 	bool	   *nulls;
 	bool	   *unchanged;		/* for each column: true if the update keeps the old value */
 	uint32		checksum;		/* of the old row's columns outside the key (bytes.h) */
+
+	/* The encoded successor of a replaced row in a net effect; otherwise the size is 0. */
+	const char *successor;
+	uint32		successor_size;
 } RaftWanted;
 
 typedef struct RaftPostponed RaftPostponed;

@@ -146,7 +146,7 @@ add_row(Table *table)
 	int			n = RelationGetNumberOfAttributes(table->heap);
 	RaftWanted *row = palloc(sizeof(RaftWanted));
 
-	*row = (RaftWanted) {RAFT_ROW_DELETED, palloc(n * sizeof(Datum)), palloc0(n), palloc(n), 0};
+	*row = (RaftWanted) {RAFT_ROW_DELETED, palloc(n * sizeof(Datum)), palloc0(n),.unchanged = palloc(n)};
 	table->rows = lappend(table->rows, row);
 	return row;
 }

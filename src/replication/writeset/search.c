@@ -291,8 +291,8 @@ raft_search_restart(RaftSearch *search, TupleTableSlot *found)
 
 /*
  * Keeps the search from taking a row that we have just updated for another one with the same key,
- * which a corrupt index has let in; their checksums may be equal.  If the key has all columns, rows
- * that match are interchangeable, and we need not skip any.
+ * which is yet to lose that key, or which a corrupt index has let in; their checksums may be equal.  If
+ * the key has all columns, rows that match are interchangeable, and we need not skip any.
  */
 void
 raft_search_skip_new_rows(RaftSearch *search)

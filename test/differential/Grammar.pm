@@ -46,6 +46,7 @@ my $default_privileges =
 my @prelude = (
 	'CREATE ROLE alice',
 	'CREATE ROLE bob',
+	(map { "CREATE ROLE guest$_" } 1 .. 4),
 	'CREATE SCHEMA app',
 	'GRANT ALL ON SCHEMA public, app TO PUBLIC',
 	(map { "$default_privileges GRANT ALL ON $_ TO PUBLIC" } qw(TABLES SEQUENCES)),

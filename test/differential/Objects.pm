@@ -235,6 +235,34 @@ sub privilege
 		"REVOKE $what FROM " . pick($role, 'PUBLIC') . ' CASCADE');
 }
 
+# Several grantees come and go on an object of any kind, so that its ACL keeps some items and loses others.  No
+# session runs as a guest, so these can lose all that they have.
+sub grantees
+{
+	my @guests = map { "guest$_" } 1 .. 4;
+	my $table  = table('put')->{name};
+	my $what   = pick(
+		(map { "$_ ON $table" } 'ALL', 'SELECT', 'UPDATE (id)'),
+		'SELECT ON ALL TABLES IN SCHEMA public, app',
+		'USAGE ON SCHEMA app',
+		'EXECUTE ON FUNCTION public.note');
+	my $some = sub {
+		join ', ', map { pick(@guests) } 0 .. pick(0 .. 2);
+	};
+	my ($guest, $policy) = (pick(@guests), new_name('p'));
+
+	return "GRANT $what TO " . join(', ', @guests), map {
+		pick(
+			"GRANT $what TO " . $some->() . maybe(30, ' WITH GRANT OPTION'),
+			("REVOKE $what FROM " . $some->()) x 3,
+			'DROP OWNED BY ' . $some->(),
+			"DROP OWNED BY $guest \\; DROP ROLE $guest \\; CREATE ROLE $guest",
+			"ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO " . $some->(),
+			"CREATE POLICY $policy ON $table TO " . $some->() . ' USING (true)',
+			"ALTER POLICY $policy ON $table TO " . $some->())
+	} 1 .. 3;
+}
+
 # Settings of the database and of roles also reach the sessions of raft_pg's workers.
 sub role
 {
@@ -314,6 +342,7 @@ our @productions = (
 	[ schema              => 2, \&schema ],
 	[ policy              => 2, \&policy ],
 	[ privilege           => 2, \&privilege ],
+	[ grantees            => 4, \&grantees ],
 	[ 'mixed objects'     => 2, \&mixed ],
 	[ 'catalog'           => 1, \&direct_change ],
 	[ role                => 2, \&role ]);

@@ -1,0 +1,153 @@
+# A small change costs little, however many grantees its table has, however large the rest of its row is, and
+# whatever its transaction has done before.
+
+use strict;
+use warnings;
+
+use RaftDatabases;
+use RaftShorthand qw(everywhere run);
+use Test::More;
+
+my $cluster = RaftDatabases->new(
+	settings => {
+		autovacuum                 => 'off',        # sizes and counts must not change by themselves
+		wal_level                  => 'replica',    # sends net effects
+		'raft_pg.election_timeout' => '5s',
+		'raft_pg.max_command_size' => '64kB' });    # 512 rows are streamed
+my $leader = $cluster->start;
+my ($follower) = $cluster->others($leader);
+
+# Returns a statement that executes SQL for each number from 1 to $n, which replaces each "#".
+sub repeat
+{
+	my ($n, $sql) = @_;
+	return
+	  "DO \$\$BEGIN FOR i IN 1..$n LOOP EXECUTE replace(\$s\$$sql\$s\$, '#', i::text); END LOOP; END\$\$";
+}
+
+$cluster->define('CREATE ROLE dev LOGIN; GRANT ALL ON SCHEMA public TO dev');
+my $dev = $cluster->client($leader, user => 'dev');
+
+# Executes statements as the role dev, and returns the bytes that they have added to the log.
+sub logged
+{
+	my $index = $cluster->value($leader, 'SELECT raft_barrier()');
+
+	$dev->run(@_);
+	$cluster->catch_up;
+	return run($leader, "SELECT sum(length(command)) FROM raft.log WHERE index > $index");
+}
+
+# --- privileges ---
+
+my $grantees = join ', ', map { "r$_" } 1 .. 100;
+my $rights   = q{SELECT md5(concat((SELECT relacl FROM pg_class WHERE relname = 'report'),
+	(SELECT string_agg(concat(refobjid::regrole, deptype), ' ' ORDER BY concat(refobjid::regrole, deptype))
+		FROM pg_shdepend WHERE objid = to_regclass('report'))))};
+
+$cluster->define(repeat(101, 'CREATE ROLE r#'));
+logged("CREATE TABLE report (id int); GRANT SELECT ON report TO $grantees");
+cmp_ok(logged($_), '<', 1000, "with 100 grantees, $_ sends only the difference")
+  foreach 'GRANT SELECT ON report TO r101', 'REVOKE SELECT ON report FROM r1, r50, r99',
+  'GRANT UPDATE ON report TO r7', 'ALTER TABLE report SET (fillfactor = 90)';
+is( $cluster->value(
+		$follower,
+		q{SELECT count(DISTINCT xmin::text) FROM pg_shdepend WHERE objid = 'report'::regclass}),
+	2,
+	'a follower keeps the rows of pg_shdepend for the other grantees');
+like(everywhere($rights), qr/^\w{32}$/, 'all nodes have the same privileges after these changes');
+
+logged("SELECT lo_create(7); GRANT SELECT ON LARGE OBJECT 7 TO $grantees",
+	'GRANT SELECT ON LARGE OBJECT 7 TO r101; REVOKE SELECT ON LARGE OBJECT 7 FROM r1, r2');
+is( everywhere(
+		q{SELECT count(*) || ' ' || count(DISTINCT xmin::text) FROM pg_shdepend WHERE objid = 7}),
+	'100 2',
+	'all nodes keep the rows of pg_shdepend for the other grantees of a large object');
+
+$cluster->define(
+	'DROP OWNED BY r20; DROP ROLE r20; CREATE ROLE r20; GRANT INSERT ON report TO r20');
+like(everywhere($rights), qr/^\w{32}$/,
+	'a transaction can replace a grantee by one of the same name');
+$cluster->locally($leader, 'ALTER ROLE r30 RENAME TO known_here');
+logged('REVOKE SELECT ON report FROM known_here');
+like(everywhere($rights), qr/^\w{32}$/,
+	'a role that only the leader has renamed can lose a privilege');
+
+# --- rows with large values ---
+
+# The bodies have equal lengths, so the checksum of a row does not tell them apart.
+logged(
+	q{CREATE TABLE doc (id int PRIMARY KEY, path text UNIQUE, span int4range, body text,
+		EXCLUDE USING gist (span WITH &&));
+	CREATE UNIQUE INDEX ON doc (upper(path));
+	ALTER TABLE doc ALTER body SET STORAGE EXTERNAL;
+	INSERT INTO doc (id, body) SELECT g, repeat(md5(g::text), 100) FROM generate_series(1, 600) g});
+my $docs  = q{SELECT md5(string_agg(doc::text, '' ORDER BY id)) FROM doc};
+my $toast = q{SELECT pg_relation_size(reltoastrelid) FROM pg_class WHERE relname = 'doc'};
+my $size  = $cluster->value($follower, $toast);
+
+my $swap = 'UPDATE doc SET id = -id WHERE id <= 20; UPDATE doc SET id = 21 + id WHERE id < 0';
+
+cmp_ok(logged($swap), '<', 2000,
+	'rows that swap their primary keys do not send their large values');
+like(everywhere($docs), qr/^\w{32}$/, 'each of these rows keeps its own large value on all nodes');
+cmp_ok(logged('UPDATE doc SET path = id, span = int4range(id, id + 1)'),
+	'<', 60000, 'streamed rows that get unique values do not send their large values');
+cmp_ok(
+	logged(
+		q{UPDATE doc SET path = NULL, span = NULL WHERE id <= 20;
+		UPDATE doc SET path = 21 - id, span = int4range(21 - id, 22 - id) WHERE id <= 20}),
+	'<',
+	2000,
+	'rows that swap unique values do not send their large values');
+like(everywhere($docs), qr/^\w{32}$/,
+	'all nodes have the same rows after unique values have changed');
+is($cluster->value($follower, $toast), $size, 'a follower has not stored the large values again');
+
+logged(
+	q{CREATE FUNCTION public.same(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1; END';
+	CREATE INDEX ON doc (same(id))},
+	"$swap AND id > -10; SET LOCAL TimeZone = 'Asia/Tokyo'; UPDATE doc SET id = 21 + id WHERE id < 0"
+);
+like(everywhere($docs), qr/^\w{32}$/,
+	'rows can swap their keys while the settings for an index change');
+
+# CLUSTER reverses only the leader's heap, so followers leave the rows to one scan.
+logged(
+	q{CREATE TABLE heap AS SELECT id, body FROM doc WHERE false; ALTER TABLE heap ALTER body SET STORAGE EXTERNAL;
+	INSERT INTO heap SELECT id, body || '.' FROM doc WHERE id <= 20 ORDER BY id; CREATE INDEX down ON heap (id DESC)},
+	'CLUSTER heap USING down', 'DROP INDEX down', 'UPDATE heap SET id = id + 1');
+like(everywhere($docs =~ s/doc/heap/gr),
+	qr/^\w{32}$/, 'followers find rows with large values without an index');
+
+# --- a transaction's past ---
+
+logged(repeat(100, 'CREATE TABLE t# (id serial)'));
+
+# The GRANT removes the tables from our catalog cache, so that each lookup shows as a scan.
+my $scans = q{SELECT pg_stat_get_xact_numscans('pg_class_oid_index'::regclass)};
+$dev->run(
+	'BEGIN',
+	repeat(100, 'UPDATE t# SET id = 0'),
+	'INSERT INTO t1 DEFAULT VALUES RETURNING id');
+$cluster->define(repeat(100, 'GRANT SELECT ON t# TO r1'));
+my $before = $dev->value($scans);
+$dev->run('INSERT INTO t2 DEFAULT VALUES RETURNING id');
+cmp_ok($dev->value($scans) - $before,
+	'<', 30, 'a statement does not look at the tables that earlier ones have locked');
+$dev->run('COMMIT');
+
+# Five sequences in 1,700 statements, or 100 tables in 90 rollbacks, are more than the 8,192 that a commit can be told of.
+my $five = 'SELECT ' . join ', ', map { "nextval('t${_}_id_seq')" } 1 .. 5;
+cmp_ok(logged('BEGIN; ' . "$five; " x 1700 . 'COMMIT'),
+	'<', 1000, 'the commit of many statements sends only the sequences that they have used');
+cmp_ok(
+	logged(
+		'BEGIN',
+		repeat(100, 'UPDATE t# SET id = 0 WHERE false'),
+		'INSERT INTO t1 DEFAULT VALUES',
+		'SAVEPOINT s', 'ROLLBACK TO s; ' x 90, 'COMMIT'),
+	'<', 1000,
+	'the commit after many rollbacks to a savepoint sends only the sequences that it has used');
+
+done_testing();

@@ -65,11 +65,21 @@ $cluster->wait_until(
 		$cluster->wait_for($leader, $idle);
 		return 0;
 	});
-my $end =
-  $publisher->run('UPDATE item SET version = 1 WHERE id = 1 RETURNING pg_current_wal_insert_lsn()');
+
+# If another process happens to flush the commit record first, we try the next transaction.
+my $unflushed =
+  'SELECT max(local_lsn) > pg_current_wal_flush_lsn() FROM pg_replication_origin_status';
+my $end;
 $cluster->eventually(
 	'a synchronous subscription confirms a transaction without the WAL writer',
-	sub { $publisher->run("SELECT count(*) FROM pg_stat_replication WHERE flush_lsn > '$end'") });
+	sub {
+		$end //= $publisher->run(
+			'UPDATE item SET version = 1 WHERE id = 1 RETURNING pg_current_wal_insert_lsn()');
+		return 0
+		  if !$publisher->run("SELECT count(*) FROM pg_stat_replication WHERE flush_lsn > '$end'");
+		undef $end;
+		return $cluster->value($leader, $unflushed) eq 't';
+	});
 kill CONT => $writer;
 
 # --- the origin of each row ---
@@ -129,8 +139,10 @@ is( $cluster->value(
 	'a follower does not collect the origins that the leader has dropped');
 
 $cluster->execute($busy, 'SELECT raft_repair()');
-is($cluster->value($busy, q{SELECT count(pg_xact_commit_timestamp(xmin)) || ' of ' || count(*) FROM item}),
-	'0 of 3002', 'the rows of a snapshot do not look like local changes');
+is( $cluster->value(
+		$busy, q{SELECT count(pg_xact_commit_timestamp(xmin)) || ' of ' || count(*) FROM item}),
+	'0 of 3002',
+	'the rows of a snapshot do not look like local changes');
 
 # --- a prepared transaction on a new leader ---
 

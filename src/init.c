@@ -11,6 +11,8 @@
  */
 #include "raft_pg.h"
 
+#include <sys/resource.h>
+
 #include "feed/feed.h"
 #include "feed/subscriptions.h"
 #include "hooks.h"
@@ -28,6 +30,7 @@
 #include "server/group/control.h"
 #include "server/group/group.h"
 #include "server/group/history.h"
+#include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "server/log/log.h"
 #include "server/net/inbox.h"
@@ -56,8 +59,8 @@ close_inboxes(RaftGroup *group)
 }
 
 /*
- * These RaftGroupParts give the size and the callbacks for four areas of a group's shared memory:
- * the log, the inboxes of incoming frames, and the slots and queue of proposals.  They are defined
+ * These RaftGroupParts give the size and the callbacks for three areas of a group's shared memory:
+ * the log, the inboxes of incoming frames, and the queue of proposals.  They are defined
  * here because the modules that own those areas do not export one.
  */
 static const RaftGroupPart log_part = {
@@ -67,10 +70,6 @@ static const RaftGroupPart log_part = {
 static const RaftGroupPart inboxes_part = {
 	.pointer = offsetof(RaftGroup, inboxes),.compute_size = raft_inboxes_shmem_size,
 	.init = raft_inboxes_shmem_init,.node_ended = close_inboxes
-};
-static const RaftGroupPart slots_part = {
-	.pointer = offsetof(RaftGroup, slots),.compute_size = raft_slots_shmem_size,
-	.init = raft_slots_shmem_init
 };
 static const RaftGroupPart queue_part = {
 	.pointer = offsetof(RaftGroup, queue),.compute_size = raft_proposals_shmem_size,
@@ -83,7 +82,7 @@ static const RaftGroupPart queue_part = {
  */
 static const RaftGroupPart *const group_parts[] = {
 	&raft_xids_part, &raft_fetched_part, &raft_drain_part,
-	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
+	&raft_control_part, &log_part, &inboxes_part, &raft_slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
 	&raft_history_part, &raft_parallel_part, &raft_pressure_part, &raft_unserved_part,
 	&raft_worker_failures_part, &raft_twophase_part
@@ -91,16 +90,41 @@ static const RaftGroupPart *const group_parts[] = {
 
 /*
  * Ends the processes that are in a group's way, such as sessions that block the applier or remain
- * on a former leader.  The launcher calls this for the n-th group whenever it wakes up, because the
+ * on a former leader.  The launcher calls this whenever it wakes up, because the
  * group's own workers must not wait for PostgreSQL's locks.  Returns the raft_now() time by which
  * to call it again, or 0 if there is no such limit.
  */
 static RaftTime
-watch_group(RaftGroup *group, int n)
+watch_groups(void)
 {
-	raft_watch_applier(group, n, raft_client_may_fail);
-	raft_watch_residents(group, n);
-	return raft_terminate_stale_sessions(group);
+	for (int n = 0; n < raft_shared->n_groups; n++)
+	{
+		raft_watch_applier(&raft_shared->groups[n], n, raft_client_may_fail);
+		raft_watch_residents(&raft_shared->groups[n], n);
+	}
+	return raft_terminate_stale_sessions();
+}
+
+/* What a group of three runs on each server all the time: three workers, two streams, and a probe's thread. */
+#define PROCESSES_PER_GROUP 6
+
+/*
+ * Warns if the operating system would not let raft_pg.max_groups groups run.  PostgreSQL says by itself
+ * if it lacks shared memory or semaphores, and no process needs more file descriptors with more groups.
+ */
+static void
+check_process_limit(void)
+{
+	struct rlimit limit;
+	int			needed = raft_max_groups * PROCESSES_PER_GROUP;
+
+	if (getrlimit(RLIMIT_NPROC, &limit) == 0 && limit.rlim_cur < (rlim_t) needed)
+		ereport(WARNING,
+				(errcode(ERRCODE_INSUFFICIENT_RESOURCES),
+				 errmsg("the operating system allows too few processes for \"raft_pg.max_groups\""),
+				 errdetail("%d groups need about %d processes besides those of clients, but the limit is %d.",
+						   raft_max_groups, needed, (int) limit.rlim_cur),
+				 errhint("Raise the limit with \"ulimit -u\" or the local equivalent.")));
 }
 
 static void
@@ -155,8 +179,9 @@ _PG_init(void)
 
 	/* do not run groups in the servers that pg_upgrade starts */
 	if (!IsBinaryUpgrade)
-		raft_launcher_register(watch_group);
+		raft_launcher_register(watch_groups);
 	raft_login_add_connections();
+	check_process_limit();
 	raft_feed_add_senders();
 
 	raft_preloaded = true;

@@ -77,7 +77,7 @@ typedef struct Resident
 	 * slot n has been a follower while this worker was running.  The worker is restarted when such
 	 * a node becomes the leader.
 	 */
-	uint64		followed;
+	uint64		followed[RAFT_MAX_GROUPS / 64];
 } Resident;
 
 /*
@@ -175,7 +175,7 @@ take_slot(void)
 	while (residents->slots[i].state != RESIDENT_ABSENT)
 		i++;
 	me = &residents->slots[i];
-	*me = (Resident) {RESIDENT_WAITING, MyProcPid, MyLatch, MyDatabaseId, 0, 0};
+	*me = (Resident) {RESIDENT_WAITING, MyProcPid, MyLatch, MyDatabaseId, 0, {0}};
 	residents->n = Max(residents->n, i + 1);
 	SpinLockRelease(&residents->mutex);
 	before_shmem_exit(leave_at_exit, (Datum) 0);
@@ -327,14 +327,14 @@ dismiss(Resident *slot, const Resident *seen, Oid database)
 static void
 watch_server_wide(Resident *slot, const Resident *seen, RaftGroup *group, int n)
 {
-	uint64		bit = UINT64CONST(1) << n;
+	uint64		bit = UINT64CONST(1) << n % 64;
 
-	if (raft_group_role(group) == RAFT_LEADER && (seen->followed & bit) != 0)
+	if (raft_group_role(group) == RAFT_LEADER && (seen->followed[n / 64] & bit) != 0)
 		dismiss(slot, seen, group->database);
 	else if (raft_group_role(group) == RAFT_FOLLOWER && raft_group_leader(group) != 0)
 	{
 		SpinLockAcquire(&residents->mutex);
-		slot->followed |= bit;
+		slot->followed[n / 64] |= bit;
 		SpinLockRelease(&residents->mutex);
 	}
 }

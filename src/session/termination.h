@@ -95,10 +95,10 @@ extern bool raft_client_may_fail(int pid);
 
 /*
  * Sends SIGTERM to the sessions that rely on a leadership that has ended, but waits a limited time
- * for those that have yet to send the result of a commit.  The launcher calls this for each group
- * whenever it wakes up.  Returns the time by which the launcher must call it again, because such a
- * wait or this node's leadership may expire; or 0 if there is no such time.
+ * for those that have yet to send the result of a commit.  The launcher calls this whenever
+ * it wakes up.  Returns the time by which the launcher must call it again, because such a
+ * wait or a node's leadership may expire; or 0 if there is no such time.
  */
-extern RaftTime raft_terminate_stale_sessions(RaftGroup *group);
+extern RaftTime raft_terminate_stale_sessions(void);
 
 #endif							/* RAFT_TERMINATION_H */

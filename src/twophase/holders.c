@@ -54,11 +54,7 @@ static bool is_restoring = false;
 
 /* --- shared memory --- */
 
-static Size
-shmem_size(void)
-{
-	return offsetof(RaftTwoPhase, reserved) + MaxBackends * sizeof(pg_atomic_uint32);
-}
+pg_atomic_uint32 *raft_reserved_xids;
 
 static void
 shmem_init(void *memory)
@@ -69,8 +65,14 @@ shmem_init(void *memory)
 	pg_atomic_init_u32(&shared->must_release, true);
 	pg_atomic_init_u64(&shared->guarded_at, 0);
 	pg_atomic_init_u64(&shared->serializable_after, 0);
+}
+
+static void
+init_backends(void *array)
+{
+	raft_reserved_xids = array;
 	for (int i = 0; i < MaxBackends; i++)
-		pg_atomic_init_u32(&shared->reserved[i], InvalidTransactionId);
+		pg_atomic_init_u32(&raft_reserved_xids[i], InvalidTransactionId);
 }
 
 /* A node that starts may have holders from its last run. */
@@ -81,8 +83,8 @@ reset(RaftGroup *group)
 }
 
 const RaftGroupPart raft_twophase_part = {
-	.pointer = offsetof(RaftGroup, twophase),.compute_size = shmem_size,.init = shmem_init,
-	.reset = reset
+	.pointer = offsetof(RaftGroup, twophase),.size = sizeof(RaftTwoPhase),.init = shmem_init,
+	.backend_size = sizeof(pg_atomic_uint32),.init_backends = init_backends,.reset = reset
 };
 
 /* --- what a stored transaction has locked --- */

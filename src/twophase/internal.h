@@ -26,10 +26,10 @@ struct RaftTwoPhase
 	 * SERIALIZABLE transaction that has committed.
 	 */
 	pg_atomic_uint64 serializable_after;
-
-	/* For each backend, the xid for which it needs room among max_prepared_transactions, or 0. */
-	pg_atomic_uint32 reserved[FLEXIBLE_ARRAY_MEMBER];
 };
+
+/* For each backend of the server, the xid for which it needs room among max_prepared_transactions, or 0. */
+extern pg_atomic_uint32 *raft_reserved_xids;
 
 /* --- in_doubt.c --- */
 

@@ -154,15 +154,12 @@ has_room(const char *gid)
 	List	   *xids = NIL;
 	bool		is_used = raft_in_doubt_find(gid) != NULL;
 
-	foreach_group(other)
+	for (int i = 0; i < MaxBackends; i++)
 	{
-		for (int i = 0; i < MaxBackends && OidIsValid(other->database); i++)
-		{
-			TransactionId xid = pg_atomic_read_u32(&other->twophase->reserved[i]);
+		TransactionId xid = pg_atomic_read_u32(&raft_reserved_xids[i]);
 
-			if (TransactionIdIsValid(xid))
-				xids = lappend_oid(xids, xid);
-		}
+		if (TransactionIdIsValid(xid))
+			xids = lappend_oid(xids, xid);
 	}
 	foreach_ptr(const RaftPreparedXact, prepared, raft_prepared_xacts())
 	{
@@ -183,11 +180,10 @@ has_room(const char *gid)
  * none take turns to look again, or all could fail because of each other's reservations.
  */
 static void
-reserve(RaftGroup *group, const char *gid)
+reserve(const char *gid)
 {
 	lock_for_session(raft_gid_lock_tag(gid), ExclusiveLock);
-	(void) pg_atomic_exchange_u32(&group->twophase->reserved[raft_my_backend_slot()],
-								  GetTopTransactionId());
+	(void) pg_atomic_exchange_u32(&raft_reserved_xids[raft_my_backend_slot()], GetTopTransactionId());
 	if (has_room(gid))
 		return;
 	LockSharedObject(RelationRelationId, InvalidOid, 1, ExclusiveLock);
@@ -277,7 +273,7 @@ raft_twophase_prepare(const char *gid)
 	raft_client_protect_result();
 	preparing_in = group;
 	session_locks = NIL;
-	reserve(group, gid);
+	reserve(gid);
 	locks = encode(gid);
 	committer = raft_fence_committer(group);
 	committer.kind = RAFT_PENDING_PREPARE;
@@ -294,7 +290,7 @@ raft_twophase_prepare_end(const char *gid, bool is_prepared)
 	if (group == NULL)
 		return;
 	preparing_in = NULL;
-	pg_atomic_write_u32(&group->twophase->reserved[raft_my_backend_slot()], InvalidTransactionId);
+	pg_atomic_write_u32(&raft_reserved_xids[raft_my_backend_slot()], InvalidTransactionId);
 	if (!is_prepared)
 		return;
 	pg_atomic_write_u32(&group->twophase->has_holders, true);

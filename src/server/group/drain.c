@@ -50,24 +50,29 @@ typedef enum Phase
 	PHASE_HOLDING				/* new transactions are blocked until the drain ends */
 } Phase;
 
+/* An open or prepared transaction. */
+typedef struct Entry
+{
+	char		padding[PG_CACHE_LINE_SIZE];	/* avoids false sharing between backends */
+	pg_atomic_uint64 since;		/* raft_now() when it began, or was prepared; 0 = none */
+	RaftGroup  *group;			/* of a backend's transaction; written before "since" */
+	uint32		gid_hash;		/* identifies a prepared transaction */
+} Entry;
+
 /*
- * The shared state of a group's drain.  It has an entry for each backend, and after these, entries
- * for prepared transactions.  A leader may take over more of those than it could prepare, so there is
- * at least one.
+ * The shared state of a group's drain, with entries for its prepared transactions.  A leader may take
+ * over more of those than it could prepare, so there is at least one.
  */
 struct RaftDrain
 {
 	pg_atomic_uint32 phase;
 	pg_atomic_uint64 began;		/* raft_now() at the start of the last drain */
-	struct
-	{
-		char		padding[PG_CACHE_LINE_SIZE];	/* avoids false sharing between backends */
-		pg_atomic_uint64 since; /* raft_now() when it began, or was prepared; 0 = none */
-		uint32		gid_hash;	/* identifies a prepared transaction */
-	}			entries[FLEXIBLE_ARRAY_MEMBER];
+	Entry		prepared[FLEXIBLE_ARRAY_MEMBER];
 };
 
-#define N_ENTRIES	(MaxBackends + max_prepared_xacts + 1)
+#define N_PREPARED	(max_prepared_xacts + 1)
+
+static Entry *backends;			/* array of MaxBackends entries in shared memory, for all groups */
 
 /* The "since" of a prepared transaction that an earlier leader has left. */
 #define LONG_AGO	1
@@ -75,7 +80,7 @@ struct RaftDrain
 /* The group in whose drain state this session has registered an open transaction; NULL = none. */
 static RaftGroup *entered = NULL;
 
-#define MY_ENTRY(group)	(&(group)->drain->entries[raft_my_backend_slot()].since)
+#define MY_ENTRY	(&backends[raft_my_backend_slot()])
 
 /*
  * True if this session's last transaction lasted at least LONG_TRANSACTION_MS and ended during a
@@ -89,7 +94,7 @@ static bool is_deciding;		/* the argument of raft_drain_enter() */
 static Size
 shmem_size(void)
 {
-	return offsetof(RaftDrain, entries) + N_ENTRIES * sizeof(((RaftDrain *) NULL)->entries[0]);
+	return offsetof(RaftDrain, prepared) + N_PREPARED * sizeof(Entry);
 }
 
 static void
@@ -99,13 +104,21 @@ shmem_init(void *memory)
 
 	pg_atomic_init_u32(&drain->phase, PHASE_NONE);
 	pg_atomic_init_u64(&drain->began, 0);
-	for (int i = 0; i < N_ENTRIES; i++)
-		pg_atomic_init_u64(&drain->entries[i].since, 0);
+	for (int i = 0; i < N_PREPARED; i++)
+		pg_atomic_init_u64(&drain->prepared[i].since, 0);
+}
+
+static void
+init_backends(void *array)
+{
+	backends = array;
+	for (int i = 0; i < MaxBackends; i++)
+		pg_atomic_init_u64(&backends[i].since, 0);
 }
 
 const RaftGroupPart raft_drain_part = {
 	.pointer = offsetof(RaftGroup, drain),.compute_size = shmem_size,.init = shmem_init,
-	.node_ended = raft_drain_end
+	.backend_size = sizeof(Entry),.init_backends = init_backends,.node_ended = raft_drain_end
 };
 
 /* Returns true from the beginning of a drain until its transfer has succeeded or failed. */
@@ -115,34 +128,51 @@ raft_drain_is_running(RaftGroup *group)
 	return pg_atomic_read_u32(&group->drain->phase) != PHASE_NONE;
 }
 
-/* Returns the "since" of entry i, or 0 if the running drain does not wait for it. */
+/*
+ * Returns the "since" of a transaction, or 0 if the running drain of this group does not wait for it.
+ * Numbers i below MaxBackends stand for the backends, and higher ones for the prepared transactions.
+ */
 static RaftTime
-awaited_since(RaftDrain *drain, int i)
+awaited_since(RaftGroup *group, int i)
 {
-	RaftTime	since = pg_atomic_read_u64(&drain->entries[i].since);
+	RaftTime	since;
 
-	if (i >= MaxBackends &&
-		(since == LONG_AGO ||
-		 since + (RaftTime) raft_drain_timeout_ms * 1000 < pg_atomic_read_u64(&drain->began)))
+	if (i < MaxBackends)
+	{
+		since = pg_atomic_read_u64(&backends[i].since);
+		pg_read_barrier();
+		return backends[i].group == group ? since : 0;
+	}
+	since = pg_atomic_read_u64(&group->drain->prepared[i - MaxBackends].since);
+	if (since == LONG_AGO ||
+		since + (RaftTime) raft_drain_timeout_ms * 1000 < pg_atomic_read_u64(&group->drain->began))
 		return 0;
 	return since;
+}
+
+/* Returns true if "group", which may be NULL, drains and waits for transaction i, which began by this time. */
+static bool
+awaits(RaftGroup *group, int i, RaftTime begun_by)
+{
+	RaftTime	since = group == NULL ? 0 : awaited_since(group, i);
+
+	return since != 0 && since <= begun_by && raft_drain_is_running(group);
 }
 
 /* Returns true if the drain of another group waits for a transaction that began by this time. */
 static bool
 others_await(RaftGroup *group, RaftTime begun_by)
 {
+	bool		found = false;
+
+	for (int i = 0; i < MaxBackends && !found; i++)
+		found = backends[i].group != group && awaits(backends[i].group, i, begun_by);
 	foreach_group(other)
 	{
-		for (int i = 0; i < N_ENTRIES && other != group && raft_drain_is_running(other); i++)
-		{
-			RaftTime	since = awaited_since(other->drain, i);
-
-			if (since != 0 && since <= begun_by)
-				return true;
-		}
+		for (int i = 0; i < N_PREPARED && !found && other != group && raft_drain_is_running(other); i++)
+			found = awaits(other, MaxBackends + i, begun_by);
 	}
-	return false;
+	return found;
 }
 
 /* --- in a session --- */
@@ -198,14 +228,15 @@ raft_drain_enter(bool decides)
 
 	if (entered != NULL || (group = raft_group_find_unlocked(MyDatabaseId)) == NULL)
 		return;
-	(void) pg_atomic_exchange_u64(MY_ENTRY(group), raft_now());
+	MY_ENTRY->group = group;
+	(void) pg_atomic_exchange_u64(&MY_ENTRY->since, raft_now());
 	is_deciding = decides;
 	while (!decides && is_held(group))
 	{
 		RaftTime	deadline = raft_deadline_in(LONG_TRANSACTION_MS);
 		long		timeout;
 
-		pg_atomic_write_u64(MY_ENTRY(group), 0);
+		pg_atomic_write_u64(&MY_ENTRY->since, 0);
 		raft_group_wake_node(group);	/* it may have seen us as in a transaction, and be waiting
 										 * for our end */
 		while ((timeout = raft_remaining_ms(deadline)) != 0 && is_held(group))
@@ -213,7 +244,7 @@ raft_drain_enter(bool decides)
 		ConditionVariableCancelSleep();
 		if (was_awaited && timeout == 0 && (blocks_others() || others_await(group, last_since)))
 			was_awaited = false;
-		(void) pg_atomic_exchange_u64(MY_ENTRY(group), raft_now());
+		(void) pg_atomic_exchange_u64(&MY_ENTRY->since, raft_now());
 	}
 	entered = group;
 }
@@ -227,7 +258,7 @@ raft_drain_leave(void)
 {
 	if (entered == NULL)
 		return;
-	last_since = pg_atomic_exchange_u64(MY_ENTRY(entered), 0);
+	last_since = pg_atomic_exchange_u64(&MY_ENTRY->since, 0);
 	was_awaited = raft_drain_is_running(entered) &&
 		(is_deciding ? was_awaited : raft_now() >= last_since + LONG_TRANSACTION_MS * 1000);
 	if (raft_drain_is_running(entered))
@@ -268,14 +299,14 @@ raft_drain_await_login(Oid database, bool is_superuser)
 void
 raft_drain_note_prepared(RaftGroup *group, const char *gid, bool is_new)
 {
-	for (int i = MaxBackends; i < N_ENTRIES; i++)
+	for (int i = 0; i < N_PREPARED; i++)
 	{
 		uint64		none = 0;
 
-		if (pg_atomic_compare_exchange_u64(&group->drain->entries[i].since, &none,
+		if (pg_atomic_compare_exchange_u64(&group->drain->prepared[i].since, &none,
 										   is_new ? raft_now() : LONG_AGO))
 		{
-			group->drain->entries[i].gid_hash = string_hash(gid, GIDSIZE);
+			group->drain->prepared[i].gid_hash = string_hash(gid, GIDSIZE);
 			return;
 		}
 	}
@@ -287,12 +318,12 @@ raft_drain_note_decided(RaftGroup *group, const char *gid)
 {
 	uint32		hash = string_hash(gid, GIDSIZE);
 
-	for (int i = MaxBackends; i < N_ENTRIES; i++)
+	for (int i = 0; i < N_PREPARED; i++)
 	{
-		if (group->drain->entries[i].gid_hash == hash)
+		if (group->drain->prepared[i].gid_hash == hash)
 		{
-			group->drain->entries[i].gid_hash = 0;
-			(void) pg_atomic_exchange_u64(&group->drain->entries[i].since, 0);
+			group->drain->prepared[i].gid_hash = 0;
+			(void) pg_atomic_exchange_u64(&group->drain->prepared[i].since, 0);
 		}
 	}
 	if (raft_drain_is_running(group))
@@ -303,10 +334,10 @@ raft_drain_note_decided(RaftGroup *group, const char *gid)
 void
 raft_drain_forget_prepared(RaftGroup *group)
 {
-	for (int i = MaxBackends; i < N_ENTRIES; i++)
+	for (int i = 0; i < N_PREPARED; i++)
 	{
-		group->drain->entries[i].gid_hash = 0;
-		pg_atomic_write_u64(&group->drain->entries[i].since, 0);
+		group->drain->prepared[i].gid_hash = 0;
+		pg_atomic_write_u64(&group->drain->prepared[i].since, 0);
 	}
 }
 
@@ -344,9 +375,9 @@ raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now, RaftTime time
 		phase = PHASE_WAITING;
 		again = began + timeout;
 	}
-	for (int i = 0; i < N_ENTRIES; i++)
+	for (int i = 0; i < MaxBackends + N_PREPARED; i++)
 	{
-		RaftTime	since = awaited_since(group->drain, i);
+		RaftTime	since = awaited_since(group, i);
 		RaftTime	long_at = since + LONG_TRANSACTION_MS * 1000;
 		RaftTime	expiry = Max(since, began) + timeout;
 

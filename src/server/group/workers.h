@@ -13,14 +13,14 @@
 #include "postmaster/bgworker.h"
 
 /*
- * A function that the launcher calls for each element of the array of groups, with its position n,
- * whenever it wakes up.  It returns the time by which it wants to be called again; 0 = no deadline.
+ * A function that the launcher calls whenever it wakes up.  It returns the time by which it wants to be
+ * called again; 0 = no deadline.
  */
-typedef RaftTime (*RaftGroupWatch) (RaftGroup *group, int n);
+typedef RaftTime (*RaftGroupWatch) (void);
 
 /*
  * Registers the launcher as a background worker.  Called from _PG_init().  The launcher will call
- * "watch" for each group whenever it wakes up.
+ * "watch" whenever it wakes up.
  */
 extern void raft_launcher_register(RaftGroupWatch watch);
 

@@ -7,6 +7,9 @@
  * An answer that arrives too late finds a different serial in the slot and is dropped, so a
  * backend may stop waiting at any time, by an error or by exiting.
  *
+ * All groups share one array of slots.  Serials are unique only within a group, so a slot also says
+ * to which group its command belongs.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -38,6 +41,7 @@ typedef enum SlotPhase
 typedef struct Slot
 {
 	slock_t		mutex;
+	RaftSlots  *owner;			/* identifies the group of the backend's last command */
 	SlotPhase	phase;
 	RaftWaitMode mode;
 	uint64		serial;
@@ -45,54 +49,62 @@ typedef struct Slot
 	/* SLOT_FORWARDED: number of the last message that carried the command to the leader */
 	uint64		round;
 	Latch	   *latch;			/* latch of the backend that waits for the outcome */
-
-	/*
-	 * The command's outcome.  result.message is too long to be copied under the spinlock, so the
-	 * applier writes it before the phase becomes SLOT_SETTLED, and the backend reads it only after
-	 * that.
-	 */
-	RaftProposalResult result;
+	RaftProposalResult result;	/* the command's outcome */
 } Slot;
 
+/* The bytes of a result without the error message, which only a failed command has. */
 #define RESULT_HEAD			offsetof(RaftProposalResult, message)
-
-StaticAssertDecl(RESULT_HEAD <= PG_CACHE_LINE_SIZE,
-				 "what is copied under a slot's spinlock is short");
 
 struct RaftSlots
 {
 	pg_atomic_uint64 next_serial;
-	uint32		n;
-	Slot		slot[FLEXIBLE_ARRAY_MEMBER];
 };
+
+static Slot *all_slots;			/* array of MaxBackends elements in shared memory */
+
+/*
+ * Loops over the slots whose last command was for this group.  It reads the owner without the spinlock,
+ * so the body must check that again.  It can miss only a command that is being queued meanwhile.
+ */
+#define foreach_slot(slot, slots) \
+	for (Slot *slot = all_slots; slot < all_slots + MaxBackends; slot++) \
+		if (slot->owner == (slots))
 
 /* --- set-up --- */
 
-Size
-raft_slots_shmem_size(void)
-{
-	return add_size(offsetof(RaftSlots, slot), mul_size(MaxBackends, sizeof(Slot)));
-}
-
-void
-raft_slots_shmem_init(void *memory)
+static void
+shmem_init(void *memory)
 {
 	RaftSlots  *slots = memory;
 
 	pg_atomic_init_u64(&slots->next_serial, 1);
-	slots->n = (uint32) MaxBackends;
-	for (uint32 i = 0; i < slots->n; i++)
-	{
-		MemSet(&slots->slot[i], 0, sizeof(Slot));
-		SpinLockInit(&slots->slot[i].mutex);
-	}
 }
+
+static void
+init_backends(void *array)
+{
+	all_slots = array;
+	for (int i = 0; i < MaxBackends; i++)
+		SpinLockInit(&all_slots[i].mutex);
+}
+
+const RaftGroupPart raft_slots_part = {
+	.pointer = offsetof(RaftGroup, slots),.size = sizeof(RaftSlots),.init = shmem_init,
+	.backend_size = sizeof(Slot),.init_backends = init_backends
+};
 
 /* --- helpers for the node worker and the applier, to store outcomes --- */
 
 /* Bit masks for sets of SlotPhase values. */
 #define IN(phase)			(1 << (phase))
 #define HANDED_OVER			(IN(SLOT_TAKEN) | IN(SLOT_FORWARDED))
+
+/* Returns true if a locked slot has a command of this group, and its phase is in the bit mask "phases". */
+static bool
+is_in(const Slot *slot, const RaftSlots *slots, int phases)
+{
+	return slot->owner == slots && (phases & IN(slot->phase)) != 0;
+}
 
 /*
  * Returns the slot of the backend that proposed the command "origin", with its spinlock held.
@@ -105,12 +117,12 @@ lock_slot(RaftSlots *slots, const RaftOrigin *origin, int phases)
 	Slot	   *slot;
 
 	/* An entry from before a restart with fewer backends may name a slot that no longer exists. */
-	if (origin->slot >= slots->n)
+	if (origin->slot >= (uint32) MaxBackends)
 		return NULL;
 
-	slot = &slots->slot[origin->slot];
+	slot = &all_slots[origin->slot];
 	SpinLockAcquire(&slot->mutex);
-	if (slot->serial == origin->serial && (phases & IN(slot->phase)) != 0)
+	if (slot->serial == origin->serial && is_in(slot, slots, phases))
 		return slot;
 	SpinLockRelease(&slot->mutex);
 	return NULL;
@@ -184,12 +196,10 @@ raft_slots_forward_refused(RaftSlots *slots, uint64 round, RaftOutcome outcome, 
 {
 	RaftProposalResult result = {.outcome = outcome,.leader = leader};
 
-	for (uint32 i = 0; i < slots->n; i++)
+	foreach_slot(slot, slots)
 	{
-		Slot	   *slot = &slots->slot[i];
-
 		SpinLockAcquire(&slot->mutex);
-		if (slot->phase == SLOT_FORWARDED && slot->round == round)
+		if (is_in(slot, slots, IN(SLOT_FORWARDED)) && slot->round == round)
 			settle_and_unlock(slot, &result);
 		else
 			SpinLockRelease(&slot->mutex);
@@ -230,9 +240,8 @@ raft_slot_refused(RaftSlots *slots, const RaftOrigin *origin,
 void
 raft_slots_abandon(RaftSlots *slots, RaftTerm term, RaftIndex ready)
 {
-	for (uint32 i = 0; i < slots->n; i++)
+	foreach_slot(slot, slots)
 	{
-		Slot	   *slot = &slots->slot[i];
 		RaftProposalResult result = {.outcome = RAFT_OUTCOME_UNKNOWN};
 
 		SpinLockAcquire(&slot->mutex);
@@ -240,7 +249,7 @@ raft_slots_abandon(RaftSlots *slots, RaftTerm term, RaftIndex ready)
 			result.outcome = RAFT_OUTCOME_STOPPED;
 		result.is_committed =
 			slot->phase == SLOT_PLACED && slot->result.term == term && slot->result.index <= ready;
-		if ((IN(slot->phase) & (IN(SLOT_QUEUED) | HANDED_OVER | IN(SLOT_PLACED))) != 0)
+		if (is_in(slot, slots, IN(SLOT_QUEUED) | HANDED_OVER | IN(SLOT_PLACED)))
 			settle_and_unlock(slot, &result);
 		else
 			SpinLockRelease(&slot->mutex);
@@ -251,22 +260,25 @@ raft_slots_abandon(RaftSlots *slots, RaftTerm term, RaftIndex ready)
 
 /*
  * Copies a failed command's error message into its backend's slot, if the backend still waits.
- * The copying needs no lock: only the applier writes the message, and the backend does not read it
- * before the phase is SLOT_SETTLED.
+ * We copy under the spinlock, or the slot could pass to a backend of another database meanwhile.
  */
 static void
 put_message(RaftSlots *slots, const RaftOrigin *origin, const char *message)
 {
-	Slot	   *slot = lock_slot(slots, origin, IN(SLOT_PLACED) | IN(SLOT_FORWARDED));
+	RaftProposalResult clipped;
+	Slot	   *slot;
+
+	raft_copy_text(clipped.message, sizeof(clipped.message), message);
 
 	/*
 	 * Write nothing unless the backend still waits for this command: it may be reading the
 	 * message.
 	 */
+	slot = lock_slot(slots, origin, IN(SLOT_PLACED) | IN(SLOT_FORWARDED));
 	if (slot == NULL)
 		return;
+	memcpy(slot->result.message, clipped.message, sizeof(clipped.message));
 	SpinLockRelease(&slot->mutex);
-	raft_copy_text(slot->result.message, sizeof(slot->result.message), message);
 }
 
 void
@@ -296,12 +308,10 @@ settle_all(RaftSlots *slots, int phases, RaftOutcome outcome, RaftIndex last, Ra
 {
 	RaftProposalResult result = {.outcome = outcome};
 
-	for (uint32 i = 0; i < slots->n; i++)
+	foreach_slot(slot, slots)
 	{
-		Slot	   *slot = &slots->slot[i];
-
 		SpinLockAcquire(&slot->mutex);
-		if ((phases & IN(slot->phase)) != 0 && slot->result.term < below &&
+		if (is_in(slot, slots, phases) && slot->result.term < below &&
 			slot->result.index <= last)
 			settle_and_unlock(slot, &result);
 		else
@@ -350,7 +360,7 @@ uint64
 raft_slot_enter(RaftSlots *slots, RaftWaitMode mode)
 {
 	static bool registered = false;
-	Slot	   *slot = &slots->slot[raft_my_backend_slot()];
+	Slot	   *slot = &all_slots[raft_my_backend_slot()];
 	uint64		serial = pg_atomic_fetch_add_u64(&slots->next_serial, 1);
 
 	if (!registered)
@@ -360,6 +370,7 @@ raft_slot_enter(RaftSlots *slots, RaftWaitMode mode)
 	entered = slots;
 	SpinLockAcquire(&slot->mutex);
 	memset(&slot->result, 0, RESULT_HEAD);
+	slot->owner = slots;
 	slot->serial = serial;
 	slot->mode = mode;
 	slot->latch = MyLatch;
@@ -371,7 +382,7 @@ raft_slot_enter(RaftSlots *slots, RaftWaitMode mode)
 bool
 raft_slot_is_settled(RaftSlots *slots)
 {
-	Slot	   *slot = &slots->slot[raft_my_backend_slot()];
+	Slot	   *slot = &all_slots[raft_my_backend_slot()];
 	bool		settled;
 
 	SpinLockAcquire(&slot->mutex);
@@ -383,7 +394,7 @@ raft_slot_is_settled(RaftSlots *slots)
 uint64
 raft_slot_is_forwarded(RaftSlots *slots)
 {
-	Slot	   *slot = &slots->slot[raft_my_backend_slot()];
+	Slot	   *slot = &all_slots[raft_my_backend_slot()];
 	uint64		serial;
 
 	SpinLockAcquire(&slot->mutex);
@@ -395,7 +406,7 @@ raft_slot_is_forwarded(RaftSlots *slots)
 void
 raft_slot_leave(RaftSlots *slots, RaftProposalResult *result)
 {
-	Slot	   *slot = &slots->slot[raft_my_backend_slot()];
+	Slot	   *slot = &all_slots[raft_my_backend_slot()];
 
 	entered = NULL;
 	SpinLockAcquire(&slot->mutex);
@@ -422,11 +433,11 @@ raft_slot_leave(RaftSlots *slots, RaftProposalResult *result)
 bool
 raft_slot_place(RaftSlots *slots, int number, RaftIndex *index, RaftTerm *term)
 {
-	Slot	   *slot = &slots->slot[number];
+	Slot	   *slot = &all_slots[number];
 	bool		placed;
 
 	SpinLockAcquire(&slot->mutex);
-	placed = slot->phase == SLOT_PLACED || slot->phase == SLOT_SETTLED;
+	placed = is_in(slot, slots, IN(SLOT_PLACED) | IN(SLOT_SETTLED));
 	if (placed)
 	{
 		*index = slot->result.index;

@@ -28,9 +28,8 @@
 #ifndef RAFT_SLOTS_H
 #define RAFT_SLOTS_H
 
+#include "server/group/group.h"
 #include "server/proposal/outcome.h"
-
-typedef struct RaftSlots RaftSlots;
 
 typedef enum RaftWaitMode
 {
@@ -44,8 +43,7 @@ typedef enum RaftWaitMode
 	RAFT_WAIT_FORWARDED = 2
 } RaftWaitMode;
 
-extern Size raft_slots_shmem_size(void);
-extern void raft_slots_shmem_init(void *memory);
+extern const RaftGroupPart raft_slots_part;
 
 /* --- backends: each uses the slot with its own number --- */
 

@@ -68,6 +68,8 @@ typedef struct World
 {
 	pg_prng_state random;
 	RaftGroup  *group;
+	void	   *slots;			/* takes the place of the server's array of slots */
+	RaftSlots  *other_group;	/* has no commands of ours, and must not touch them */
 	Client		clients[CLIENTS];
 	Proposal   *proposals;
 	uint32		n_proposals;
@@ -410,7 +412,8 @@ static void
 crash(void)
 {
 	raft_proposals_shmem_init(world->group->queue);
-	raft_slots_shmem_init(world->group->slots);
+	raft_slots_part.init(world->group->slots);
+	raft_slots_part.init_backends(memset(world->slots, 0, MaxBackends * raft_slots_part.backend_size));
 	for (int i = 0; i < CLIENTS; i++)
 		world->clients[i].proposal = NULL;
 	world->open = false;
@@ -646,6 +649,9 @@ run(int steps)
 	for (int step = 0; step < steps && world->wrong == NULL && world->last < MAX_LOG - 100; step++)
 	{
 		act();
+		if (world->last > 0)
+			raft_slot_applied(world->other_group, &world->log[world->last].origin, 1, 1, 0, NULL);
+		raft_slots_abandon(world->other_group, 1, 1);
 		check_clients();
 		if (world->wrong != NULL)
 			world->wrong = psprintf("step %d: %s", step, world->wrong);
@@ -665,6 +671,8 @@ create_world(uint64 seed)
 	pg_prng_seed(&world->random, seed);
 	world->group = host_test_take_group();
 	world->group->node_id = SELF;
+	world->slots = MemoryContextAlloc(TopMemoryContext, MaxBackends * raft_slots_part.backend_size);
+	world->other_group = palloc0(raft_slots_part.size);
 	for (int i = 0; i < CLIENTS; i++)
 	{
 		world->clients[i].number = i;
